@@ -15,7 +15,7 @@ FOREIGN := /compat/(clients|bench|chaos)(/|$$)
 PACKAGES = $(shell $(GO) list ./... | grep -vE '$(FOREIGN)')
 
 # Kafka's own tools: a script that runs each by its name, or a folder of kafka-*.sh.
-KAFKA ?= $(abspath ../shared/tools/kafka/kafka)
+KAFKA ?= $(abspath compat/kafka/kafka)
 
 FUZZTIME ?= 20s
 COUNT ?= 1

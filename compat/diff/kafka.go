@@ -14,7 +14,7 @@ import (
 
 // kafkaTool is where the script that runs Apache Kafka is looked for, from the repository's root,
 // unless KAFKA_TOOL names it.
-const kafkaTool = "../shared/tools/kafka/kafka"
+const kafkaTool = "compat/kafka/kafka"
 
 // kafka is a running Apache Kafka broker, or several.
 type kafka struct {
