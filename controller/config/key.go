@@ -77,6 +77,9 @@ type Key struct {
 	Inert   bool // known to Kafka, without effect here
 	Hidden  bool // described only when it is set
 	Ours    bool // not one of Kafka's
+	// FeatureLevel is the lowest finalized sluice.version at which the key may be stored in the
+	// metadata log. Zero means any level. Static configuration is not affected.
+	FeatureLevel int16
 }
 
 // Alias is a broker key whose value stands in for another key's, times Scale.
