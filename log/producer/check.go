@@ -52,7 +52,7 @@ type Verdict struct {
 // Check judges a batch before it gets its offset and changes nothing. The errors are Kafka's:
 // INVALID_PRODUCER_EPOCH, OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_TXN_STATE, for markers
 // TRANSACTION_COORDINATOR_FENCED. Where a version of Produce knows another code for the same (row
-// 19), the API's handler maps it.
+// 19), the API's handler maps it. POLICY_VIOLATION reports Options.MaxProducers.
 func (s *State) Check(b Batch, o CheckOptions) (Verdict, error) {
 	if b.Producer < 0 {
 		return Verdict{}, nil
@@ -67,6 +67,9 @@ func (s *State) Check(b Batch, o CheckOptions) (Verdict, error) {
 	if o.Origin == Client {
 		if d, ok := s.duplicate(&v, b); ok {
 			return d, nil
+		}
+		if err := s.checkLimit(b, o); err != nil {
+			return Verdict{}, err
 		}
 		if err := s.checkVerified(&v, b, o); err != nil {
 			return Verdict{}, err
@@ -87,6 +90,20 @@ func (s *State) Check(b Batch, o CheckOptions) (Verdict, error) {
 			b.Producer, v.txnFirst)
 	}
 	return Verdict{}, nil
+}
+
+// checkLimit rejects an unknown producer when the table of producers or of verifications is full (P7).
+func (s *State) checkLimit(b Batch, o CheckOptions) error {
+	tracked := len(s.producers)
+	if o.Guard != 0 && s.verifications[b.Producer].guard == 0 {
+		tracked = max(tracked, len(s.verifications))
+	}
+	if tracked < s.o.MaxProducers || s.producers[b.Producer] != nil {
+		return nil
+	}
+	return kafkaproto.Faultf(kerr.PolicyViolation,
+		"new producer %d rejected: the partition tracks %d producers and sluice.partition.max.producers is %d; "+
+			"reuse producers, raise the limit or lower producer.id.expiration.ms", b.Producer, tracked, s.o.MaxProducers)
 }
 
 // duplicate looks for a batch of the same epoch with the same first and last sequence (row 13), and in a transaction
@@ -198,10 +215,10 @@ func (s *State) BeginVerification(b Batch, epochBumps bool, nowMs int64) Guard {
 	v, ok := s.verifications[b.Producer]
 	switch {
 	case !ok:
-		if len(s.verifications) >= s.o.MaxProducers {
-			clear(s.verifications) // who is still being verified is told to try again
-		}
 		s.guards++
+		if s.producers[b.Producer] == nil && len(s.verifications) >= s.o.MaxProducers {
+			return s.guards // not recorded, so Check rejects the batch
+		}
 		v = verification{guard: s.guards, epoch: b.Epoch, lowest: b.BaseSequence, bumps: epochBumps,
 			at: nowMs}
 	case b.Epoch == v.epoch:

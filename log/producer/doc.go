@@ -28,6 +28,8 @@
 //	P6  A transactional batch is no duplicate of one whose transaction is over. Who keeps its epoch
 //	    may give a sequence a second time, to another record, when its transaction was ended under it:
 //	    that one is refused. Kafka acknowledges it, and writes nothing.
+//	P7  Only Expire removes a committed producer. MaxProducers limits what a leader accepts from
+//	    clients; markers, followers and replay are never limited.
 //
 // # Compacted logs
 //

@@ -185,36 +185,6 @@ func TestKafkaSnapshot(t *testing.T) {
 	}
 }
 
-func TestMemoryIsBounded(t *testing.T) {
-	s := New(Options{MaxProducers: 80})
-	s.Append(txn(data(1_000_000, 0, 0, 0, 1)), 0) // the oldest, but with an open transaction
-	for i := range kafkaproto.ProducerID(1000) {
-		off := kafkaproto.Offset(i) + 1
-		s.Append(data(i, 0, 0, off, 1), int64(i)+1)
-		s.Commit(off + 1)
-		if s.Len() > 80 {
-			t.Fatalf("%d producers", s.Len())
-		}
-		if i >= 40 { // the newest half is never touched
-			if v := expect(t, s, data(i-35, 0, 0, 0, 1), CheckOptions{}, nil); v.Kind != Duplicate {
-				t.Fatalf("producer %d forgotten at %d", i-35, i)
-			}
-		}
-	}
-	if !s.HasOpenTxn(1_000_000, 0) {
-		t.Error("a producer with an open transaction was forgotten")
-	}
-	if len(s.pending) > 128 {
-		t.Errorf("the pending list holds %d committed batches", len(s.pending))
-	}
-	for i := range kafkaproto.ProducerID(200) {
-		s.BeginVerification(txn(data(i, 0, 0, 0, 1)), false, 0)
-	}
-	if len(s.verifications) > 80 {
-		t.Errorf("%d verifications", len(s.verifications))
-	}
-}
-
 func TestBrokenInvariantsPanic(t *testing.T) {
 	for name, fn := range map[string]func(s *State){
 		"appended twice":            func(s *State) { s.Append(data(1, 0, 0, 0, 1), 0) },

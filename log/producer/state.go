@@ -1,7 +1,6 @@
 package producer
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -18,15 +17,18 @@ const Retained = 5
 // Defaults of Options.
 const (
 	DefaultExpirationMs = 24 * 60 * 60 * 1000
+	// Deprecated: DefaultMaxProducers has no effect. See Options.MaxProducers for the default.
 	DefaultMaxProducers = 50_000
+
+	defaultProducerLimit = 1_000_000
 )
 
 // Options of a State. The zero value gives the defaults.
 type Options struct {
 	// ExpirationMs is producer.id.expiration.ms.
 	ExpirationMs int64
-	// MaxProducers bounds memory, at about 250 bytes each: above it the producers idle for longest
-	// are forgotten, except those with an open transaction or a pending batch.
+	// MaxProducers is sluice.partition.max.producers, 1,000,000 by default. At the limit Check rejects a client's
+	// batch from an unknown producer. Append and Load ignore it (P7).
 	MaxProducers int
 }
 
@@ -35,7 +37,7 @@ func (o Options) withDefaults() Options {
 		o.ExpirationMs = DefaultExpirationMs
 	}
 	if o.MaxProducers <= 0 {
-		o.MaxProducers = DefaultMaxProducers
+		o.MaxProducers = defaultProducerLimit
 	}
 	return o
 }
@@ -229,6 +231,9 @@ func (s *State) SetExpiration(ms int64) {
 	s.o.ExpirationMs = Options{ExpirationMs: ms}.withDefaults().ExpirationMs
 }
 
+// SetOptions applies changed settings. Lowering MaxProducers removes no producer.
+func (s *State) SetOptions(o Options) { s.o = o.withDefaults() }
+
 // Append adds a batch that has its offsets, live or at replay, as pending. It never refuses what
 // Check would: what stands in the log is the truth. Batches without a producer id change nothing.
 // nowMs is the broker's clock, at replay too: it serves Expire only. Append panics on an offset
@@ -244,7 +249,6 @@ func (s *State) Append(b Batch, nowMs int64) {
 	s.end = b.LastOffset() + 1
 	e, had := s.producers[b.Producer]
 	if !had {
-		s.makeRoom()
 		e = &entry{view: emptyView(), active: nowMs}
 		s.producers[b.Producer] = e
 	}
@@ -314,9 +318,15 @@ func (s *State) Commit(hw kafkaproto.Offset) []Completed {
 	if s.head > 64 && s.head > len(s.pending)/2 {
 		n := copy(s.pending, s.pending[s.head:])
 		s.pending, s.head = s.pending[:n], 0
+		if cap(s.pending) > max(4*n, keptPendingCapacity) {
+			s.pending = append([]op(nil), s.pending...)
+		}
 	}
 	return done
 }
+
+// keptPendingCapacity is the capacity that the pending list may keep after a burst of uncommitted batches.
+const keptPendingCapacity = 4096
 
 func (s *State) close(o *op) Completed {
 	i := s.openAt(o.closes)
@@ -416,30 +426,6 @@ func (s *State) Expire(nowMs int64) int {
 }
 
 func (e *entry) idle() bool { return e.pending == 0 && e.txnFirst < 0 }
-
-// makeRoom keeps the number of producers bounded: an eighth goes at a time, so that a flood of new
-// ids costs each of them little.
-func (s *State) makeRoom() {
-	if len(s.producers) < s.o.MaxProducers {
-		return
-	}
-	type candidate struct {
-		id     kafkaproto.ProducerID
-		active int64
-	}
-	var idle []candidate
-	for id, e := range s.producers {
-		if e.idle() {
-			idle = append(idle, candidate{id, e.active})
-		}
-	}
-	slices.SortFunc(idle, func(a, b candidate) int {
-		return cmp.Or(cmp.Compare(a.active, b.active), cmp.Compare(a.id, b.id))
-	})
-	for _, c := range idle[:min(len(idle), s.o.MaxProducers/8+1)] {
-		delete(s.producers, c.id)
-	}
-}
 
 // Len is the number of producers known.
 func (s *State) Len() int { return len(s.producers) }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/log/keyindex"
+	"github.com/sluicelog/sluice/log/producer"
 )
 
 // Config is what a log needs to know of its topic's configuration. A zero field is the value that
@@ -37,6 +38,7 @@ type Config struct {
 	Keys []keyindex.Field
 
 	ProducerExpiry time.Duration // producer.id.expiration.ms; 1 day
+	MaxProducers   int           // sluice.partition.max.producers; 1,000,000
 	// Internal logs may use the reserve of free space.
 	Internal        bool
 	MaxMessageBytes int // max.message.bytes: bounds what a lookup inside a batch may expand to
@@ -67,6 +69,10 @@ func (c Config) withDefaults() Config {
 		c.Delete = true
 	}
 	return c
+}
+
+func (c *Config) producerOptions() producer.Options {
+	return producer.Options{ExpirationMs: c.ProducerExpiry.Milliseconds(), MaxProducers: c.MaxProducers}
 }
 
 // rollAge is the age at which the active segment is rolled. A compacted log's is rolled early

@@ -246,14 +246,14 @@ func (r *logRecovery) producers(start kafkaproto.Offset) error {
 	if err != nil {
 		return err
 	}
-	if err := replayProducers(r.segs, state, from, r.end, l.store.nowMs()); err != nil {
+	l.hw.Store(max(l.hw.Load(), int64(min(state.Committed(), r.end))))
+	done, err := replayProducers(r.segs, state, from, r.end, l.HighWatermark(), l.store.nowMs())
+	if err != nil {
 		return err
 	}
 	if from == r.end && from > start {
 		l.sidecarAt.Store(int64(r.end))
 	}
-	l.hw.Store(max(l.hw.Load(), int64(min(state.Committed(), r.end))))
-	done := state.Commit(l.HighWatermark())
 	l.prod.state = state
 	for _, c := range done {
 		if !c.Aborted || r.partial(findSegment(r.segs, c.LastOffset)) {
@@ -318,19 +318,21 @@ func (r *logRecovery) partial(seg *segment.Segment) bool {
 	return recovered && seg.Sealed() && to < seg.NextOffset()
 }
 
-// replayProducers feeds the batches of [from, to) to the state.
-func replayProducers(segs []*segment.Segment, state *producer.State, from, to kafkaproto.Offset,
-	nowMs int64) error {
+// replayProducers feeds the batches of [from, to) to the state and returns the transactions that end below hw.
+// It commits batches below hw as it reads them, so that the state keeps no undo record for them.
+func replayProducers(segs []*segment.Segment, state *producer.State, from, to, hw kafkaproto.Offset,
+	nowMs int64) ([]producer.Completed, error) {
+	var done []producer.Completed
 	for _, seg := range segs {
 		if seg.NextOffset() <= from || seg.Size() == 0 {
 			continue
 		}
 		if seg.BaseOffset() >= to {
-			return nil
+			break
 		}
 		pos, err := seg.Lookup(from)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		_, err = seg.ScanHeaders(pos, func(h batch.Header, pos int64) error {
 			if h.BaseOffset >= to {
@@ -342,14 +344,15 @@ func replayProducers(segs []*segment.Segment, state *producer.State, from, to ka
 			p, err := describe(seg, h, pos)
 			if err == nil {
 				state.Append(p, nowMs)
+				done = append(done, state.Commit(min(hw, p.LastOffset()+1))...)
 			}
 			return unlessMalformed(err) // of an imported log: a marker that says nothing
 		})
 		if err != nil && !errors.Is(err, errStop) {
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	return append(done, state.Commit(hw)...), nil
 }
 
 // describe is producer.Describe for a batch of which only the header was read; markers are read
@@ -430,11 +433,7 @@ func (l *Log) rebuildAborted(segs ...*segment.Segment) error {
 // completedTxns are the transactions that end below hw, as the batches tell: all that are there, since a log start in
 // the midst of a batch leaves the whole of it to be read.
 func completedTxns(segs []*segment.Segment, hw kafkaproto.Offset, nowMs int64) ([]producer.Completed, error) {
-	state := producer.New(producer.Options{MaxProducers: math.MaxInt32})
-	if err := replayProducers(segs, state, segs[0].BaseOffset(), hw, nowMs); err != nil {
-		return nil, err
-	}
-	return state.Commit(hw), nil
+	return replayProducers(segs, producer.New(producer.Options{}), segs[0].BaseOffset(), hw, hw, nowMs)
 }
 
 // abortedOf is the list of a segment: those with their marker in it.

@@ -173,7 +173,7 @@ func (l *Log) removeSidecar(end kafkaproto.Offset, ext string) {
 // when that was not committed, without it, and must be replaced.
 func (l *Log) loadProducers(start, end kafkaproto.Offset) (state *producer.State,
 	from kafkaproto.Offset, ahead bool, err error) {
-	o := producer.Options{ExpirationMs: l.config.Load().ProducerExpiry.Milliseconds()}
+	o := l.config.Load().producerOptions()
 	ends, err := l.listSidecars(sidecarExt)
 	if err != nil {
 		return nil, 0, false, err
@@ -251,7 +251,7 @@ func (l *Log) importProducers(state *producer.State, start,
 		if err != nil {
 			return nil, 0, err
 		}
-		o := producer.Options{ExpirationMs: l.config.Load().ProducerExpiry.Milliseconds()}
+		o := l.config.Load().producerOptions()
 		if imported, err := producer.ReadKafkaSnapshot(b, ends[i], o); err == nil {
 			return imported, ends[i], nil
 		}
