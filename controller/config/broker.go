@@ -21,6 +21,7 @@ type Broker struct {
 	MetricsPartitions int
 	Peer              Peer
 
+	MemoryLimit         int64 // bytes; -1: detect
 	MaxRequestBytes     int
 	InflightBytes       int64 // -1: to be chosen
 	SendBuffer          int   // -1: the system's
@@ -91,6 +92,7 @@ type Group struct {
 	InitialDelay           time.Duration
 	MinSession, MaxSession time.Duration
 	MaxSize                int
+	MaxPending             int
 }
 
 // Txn is the settings of transactions and their topic.
@@ -131,6 +133,7 @@ func newBroker(l *Layers) *Broker {
 
 		MetricsPartitions: r.number("sluice.metrics.partitions"),
 
+		MemoryLimit:     r.long("sluice.memory.limit.bytes"),
 		MaxRequestBytes: r.number("socket.request.max.bytes"),
 		InflightBytes:   r.long("queued.max.request.bytes"),
 		SendBuffer:      r.socketBuffer("socket.send.buffer.bytes"),
@@ -250,6 +253,7 @@ func newGroup(r reader) Group {
 		MinSession:   r.millis("group.min.session.timeout.ms"),
 		MaxSession:   r.millis("group.max.session.timeout.ms"),
 		MaxSize:      r.number("group.max.size"),
+		MaxPending:   r.number("sluice.group.max.pending.members"),
 	}
 }
 

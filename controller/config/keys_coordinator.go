@@ -67,6 +67,18 @@ var coordinatorKeys = []Key{
 		Update: Anywhere, Doc: "How long the state of an idle producer is kept.",
 	},
 	{
+		Name: "sluice.group.max.pending.members", Type: Int, Default: "10000", Valid: atLeast(1), Ours: true,
+		FeatureLevel: 2,
+		Doc: "The maximum number of member ids that a group has issued and that have not joined yet. At the " +
+			"limit the oldest id is revoked; its client receives UNKNOWN_MEMBER_ID and joins again.",
+	},
+	{
+		Name: "sluice.partition.max.producers", Type: Int, Default: "1000000", Valid: between(1, 5_000_000),
+		Update: Anywhere, Ours: true, FeatureLevel: 2,
+		Doc: "The maximum number of producer ids that one partition tracks. At the limit, batches from new " +
+			"producers are rejected with POLICY_VIOLATION until idle ones expire (producer.id.expiration.ms).",
+	},
+	{
 		Name: "transaction.abort.timed.out.transaction.cleanup.interval.ms", Type: Int,
 		Default: "10000", Valid: atLeast(1), Inert: true,
 		Doc: "How often Kafka looks for transactions past their timeout, which have a timer each here: accepted, without effect.",

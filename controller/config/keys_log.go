@@ -221,6 +221,16 @@ var logKeys = []Key{
 		Doc: "How long a replica may lag before it leaves the in-sync set.",
 	},
 	{
+		Name: "sluice.compression.validate", Type: Bool, Default: "true", Update: Anywhere, Ours: true,
+		FeatureLevel: 2, Doc: docValidate,
+	},
+	{
+		Name: "sluice.memory.limit.bytes", Type: Long, Default: "-1", Valid: autoOrAtLeast(64 << 20), Ours: true,
+		FeatureLevel: 2,
+		Doc: "The memory that the broker may use. The budgets for requests and decompression derive from it. -1 " +
+			"detects it from GOMEMLIMIT, the cgroup, RLIMIT_AS and physical memory. See docs/memory.md.",
+	},
+	{
 		Name: "sluice.disk.reserve.bytes", Type: Long, Default: "67108864", Valid: atLeast(0),
 		Ours: true,
 		Doc: "The free space that is kept for the journal and internal topics: other writes are " +

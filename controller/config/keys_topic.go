@@ -5,6 +5,9 @@ const maxLong = "9223372036854775807"
 const (
 	docTiered = "Part of tiered storage, which this broker does not have: accepted, without effect."
 	docShare  = "Part of share groups, which this broker does not serve yet: accepted, without effect."
+
+	docValidate = "If true, the broker decompresses each produced batch and validates its records. If false, it " +
+		"checks only the batch header and the codec's framing, so one faulty producer can stop all consumers of a partition."
 )
 
 // topicKeys are Kafka's topic settings and ours, sorted by name.
@@ -214,6 +217,10 @@ var topicKeys = []Key{
 		Name: "segment.ms", Type: Long, Default: "604800000", Valid: atLeast(1),
 		Aliases: []Alias{{Name: "log.roll.ms"}, {Name: "log.roll.hours", Scale: 3_600_000}},
 		Doc:     "The age at which a new segment file is begun even though the old one is not full.",
+	},
+	{
+		Name: "sluice.compression.validate", Type: Bool, Default: "true", Ours: true, FeatureLevel: 2,
+		Aliases: []Alias{{Name: "sluice.compression.validate"}}, Doc: docValidate,
 	},
 	{
 		Name: "sluice.durability", Type: String, Default: "strict", Valid: oneOf("strict", "relaxed"),

@@ -30,7 +30,9 @@ type Topic struct {
 	CompressionType string
 	// CompressionLevel is the level for CompressionType; 0 for codecs without levels.
 	CompressionLevel int
-	MinInsync        int
+	// TrustCompressed is the inverse of sluice.compression.validate.
+	TrustCompressed bool
+	MinInsync       int
 
 	// Compact and Delete are cleanup.policy; both false means that nothing is ever removed.
 	Compact, Delete   bool
@@ -60,6 +62,7 @@ type Topic struct {
 	Keys []keyindex.Field
 
 	ProducerExpiry time.Duration // producer.id.expiration.ms, a setting of the broker
+	MaxProducers   int           // sluice.partition.max.producers, a broker setting
 	// Internal is set for Kafka's internal topics, which are strict whatever the settings say.
 	Internal bool
 	// Transactions is set for the internal topic of the transactions' coordinator. It may be relaxed, since what has
@@ -101,6 +104,8 @@ func (l *Layers) Topic(overrides map[string]string) *Topic {
 		RetentionAge:         r.millis("retention.ms"),
 		ViewSource:           overrides[ViewSource],
 		ProducerExpiry:       l.brokerReader().millis("producer.id.expiration.ms"),
+		MaxProducers:         l.brokerReader().number("sluice.partition.max.producers"),
+		TrustCompressed:      !r.flag("sluice.compression.validate"),
 	}
 	if r.str("message.timestamp.type") == "LogAppendTime" {
 		t.TimestampType = LogAppendTime

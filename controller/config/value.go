@@ -141,6 +141,17 @@ func atLeast(low int64) Valid {
 	return Valid{Text: fmt.Sprintf("[%d,...]", low), check: rangeCheck(&low, nil)}
 }
 
+// autoOrAtLeast accepts -1, which lets the broker choose, and values from low up.
+func autoOrAtLeast(low int64) Valid {
+	bound := atLeast(low)
+	return Valid{Text: "-1 or " + bound.Text, check: func(name, value string) error {
+		if value == "-1" {
+			return nil
+		}
+		return bound.check(name, value)
+	}}
+}
+
 func between(low, high int64) Valid {
 	return Valid{Text: fmt.Sprintf("[%d,...,%d]", low, high), check: rangeCheck(&low, &high)}
 }
