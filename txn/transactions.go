@@ -2,6 +2,7 @@ package txn
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"slices"
 
@@ -37,6 +38,8 @@ type Options struct {
 	Workers     int          // of the coordinator
 	// Outage: what was written and not synced before this start may be gone (store.Outage).
 	Outage bool
+	// Ask, if set, replaces the blocking call to another broker. It calls done once, after it has returned.
+	Ask func(to kafkaproto.NodeID, method uint16, body []byte, done func([]byte, error))
 }
 
 // Transactions are the parts of a broker that only transactions need.
@@ -53,7 +56,7 @@ type Transactions struct {
 func Open(o Options) *Transactions {
 	t := &Transactions{o: o}
 	t.Markers = marker.New(marker.Options{
-		Engine: o.Engine, Clock: o.Clock, Logger: o.Logger, EndOffsets: o.Groups.EndTxn, Peers: o.Peers,
+		Engine: o.Engine, Clock: o.Clock, Logger: o.Logger, EndOffsets: o.Groups.EndTxn, Peers: o.Peers, Ask: o.Ask,
 		Topic: func(name string) *meta.Topic { return o.Controller.Image().Topic(name) },
 		// A command that changes nothing is answered when this broker's image has all that was committed before.
 		Refresh: func(done func(error)) {
@@ -76,7 +79,7 @@ func Open(o Options) *Transactions {
 		},
 		Open: t.shard, EnsureTopic: o.EnsureTopic, DrawID: o.IDs.Draw, Mark: t.mark, Workers: o.Workers,
 	})
-	find := enlist.Options{Coordinator: t.Service, Find: t.findWriters}
+	find := enlist.Options{Coordinator: t.Service, Find: t.findWriters, Ask: o.Ask}
 	to := relay.Options{Coordinator: t.Service, Find: t.find, Coordinators: t.coordinators}
 	if o.Peers != nil {
 		find.Call, to.Call = o.Peers.Call, o.Peers.Call
@@ -192,6 +195,18 @@ func (t *Transactions) coordinators() ([]kafkaproto.NodeID, error) {
 		}
 	}
 	return all, nil
+}
+
+// Serve handles marker.Method or enlist.Method without blocking.
+func (t *Transactions) Serve(method uint16, body []byte, reply func([]byte, error)) {
+	switch method {
+	case marker.Method:
+		t.Markers.Serve(body, reply)
+	case enlist.Method:
+		t.Enlister.Serve(body, reply)
+	default:
+		reply(nil, fmt.Errorf("method %#x has no non-blocking handler", method))
+	}
 }
 
 // Calls are what other brokers ask, by method of the transport.

@@ -2,6 +2,8 @@ package coord
 
 import (
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -168,15 +170,11 @@ func (r *Runtime[In, Out]) Inspect(partition int32, fn func(Machine[In, Out]), d
 	}
 }
 
-// Shards lists the partitions that were ever asked for, in no particular order.
+// Shards lists the partitions that were ever asked for, in ascending order.
 func (r *Runtime[In, Out]) Shards() []int32 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	ns := make([]int32, 0, len(r.mu.shards))
-	for n := range r.mu.shards {
-		ns = append(ns, n)
-	}
-	return ns
+	return slices.Sorted(maps.Keys(r.mu.shards))
 }
 
 // Close answers everyone who waits with NOT_COORDINATOR and stops the workers.
@@ -190,7 +188,7 @@ func (r *Runtime[In, Out]) Close() {
 	shards := r.mu.shards
 	r.mu.Unlock()
 	r.pool.close()
-	for _, s := range shards { // nobody runs them any more
-		s.close(r.closing())
+	for _, n := range slices.Sorted(maps.Keys(shards)) { // nobody runs them any more
+		shards[n].close(r.closing())
 	}
 }

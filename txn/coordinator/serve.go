@@ -1,6 +1,8 @@
 package coordinator
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -179,10 +181,7 @@ func (s *Service) Describe(id string, reply func(*Description, error)) {
 // COORDINATOR_LOAD_IN_PROGRESS while some are being loaded.
 func (s *Service) List(match func(*Description) bool, reply func([]Description, error)) {
 	s.mu.Lock()
-	shards := make([]int32, 0, len(s.mu.led))
-	for p := range s.mu.led {
-		shards = append(shards, p)
-	}
+	shards := slices.Sorted(maps.Keys(s.mu.led))
 	s.mu.Unlock()
 	if len(shards) == 0 {
 		reply(nil, nil)

@@ -3,7 +3,6 @@ package enlist
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/txn/coordinator"
+	"github.com/sluicelog/sluice/txn/internal/peer"
 )
 
 const (
@@ -23,8 +23,6 @@ const (
 	// Patience is how long a question waits while the transaction before is being ended; Kafka's
 	// add.partitions.to.txn.retry.backoff.max.ms.
 	Patience = 100 * time.Millisecond
-
-	callTimeout = 10 * time.Second
 )
 
 // Options is what an Enlister is made of.
@@ -35,34 +33,21 @@ type Options struct {
 	// Kafka code.
 	Find func(id string) (n kafkaproto.NodeID, here bool, err error)
 	Call func(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) ([]byte, error)
+	// Ask, if set, replaces the blocking call to another broker. It calls done once, after it has returned.
+	Ask func(to kafkaproto.NodeID, method uint16, body []byte, done func([]byte, error))
 }
 
 // Enlister asks coordinators. All methods may be called by any goroutine.
 type Enlister struct {
-	o      Options
-	ctx    context.Context
-	cancel context.CancelFunc
-
-	mu     sync.RWMutex
-	closed bool
-	wg     sync.WaitGroup
+	o     Options
+	peers *peer.Caller
 }
 
 // New makes an Enlister.
-func New(o Options) *Enlister {
-	e := &Enlister{o: o}
-	e.ctx, e.cancel = context.WithCancel(context.Background())
-	return e
-}
+func New(o Options) *Enlister { return &Enlister{o: o, peers: peer.NewCaller(o.Call, o.Ask)} }
 
 // Close ends the questions that are on their way.
-func (e *Enlister) Close() {
-	e.mu.Lock()
-	e.closed = true
-	e.mu.Unlock()
-	e.cancel()
-	e.wg.Wait()
-}
+func (e *Enlister) Close() { e.peers.Close() }
 
 // Request is one question.
 type Request struct {
@@ -84,13 +69,7 @@ func (e *Enlister) Enlist(r Request, done func(error)) {
 	case here:
 		e.local(r, done)
 	default:
-		e.mu.RLock()
-		defer e.mu.RUnlock()
-		if e.closed {
-			done(kerr.NotCoordinator)
-			return
-		}
-		e.wg.Go(func() { done(e.remote(n, r)) })
+		e.remote(n, r, done)
 	}
 }
 
@@ -110,18 +89,29 @@ func (e *Enlister) local(r Request, done func(error)) {
 	})
 }
 
-func (e *Enlister) remote(to kafkaproto.NodeID, r Request) error {
+// remote asks the coordinator on another broker, in as many calls as the partitions need.
+func (e *Enlister) remote(to kafkaproto.NodeID, r Request, done func(error)) {
+	n := min(len(r.Partitions), peer.MaxPartitions)
 	t := kmsg.NewAddPartitionsToTxnRequestTransaction()
 	t.TransactionalID, t.ProducerID, t.ProducerEpoch = r.ID, int64(r.Producer.ID), int16(r.Producer.Epoch)
 	t.VerifyOnly = r.Version < 2
-	for _, p := range r.Partitions {
+	for _, p := range r.Partitions[:n] {
 		t.Topics = append(t.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: p.Topic, Partitions: []int32{p.Partition}})
 	}
 	req := kmsg.NewPtrAddPartitionsToTxnRequest()
 	req.Version, req.Transactions = callVersion, []kmsg.AddPartitionsToTxnRequestTransaction{t}
-	ctx, cancel := context.WithTimeout(e.ctx, callTimeout)
-	defer cancel()
-	body, err := e.o.Call(ctx, to, Method, req.AppendTo(nil))
+	e.peers.Send(to, Method, req.AppendTo(nil), func(body []byte, err error) {
+		if err = r.result(to, body, err); err != nil || n == len(r.Partitions) {
+			done(err)
+			return
+		}
+		r.Partitions = r.Partitions[n:]
+		e.remote(to, r, done)
+	})
+}
+
+// result converts the outcome of a call into an error with a Kafka code.
+func (r *Request) result(to kafkaproto.NodeID, body []byte, err error) error {
 	if err != nil {
 		return kafkaproto.Faultf(kerr.CoordinatorNotAvailable, "the coordinator of %q, node %d, does not answer: %v", r.ID, to, err)
 	}
@@ -135,13 +125,20 @@ func (e *Enlister) remote(to kafkaproto.NodeID, r Request) error {
 
 // Handle answers Method for another broker: one transaction, with one error for all of its partitions.
 func (e *Enlister) Handle(ctx context.Context, body []byte) ([]byte, error) {
+	return peer.Await(ctx, func(reply func([]byte, error)) { e.Serve(body, reply) })
+}
+
+// Serve is the non-blocking form of Handle.
+func (e *Enlister) Serve(body []byte, reply func([]byte, error)) {
 	req := kmsg.NewPtrAddPartitionsToTxnRequest()
 	req.Version = callVersion
 	if err := req.ReadFrom(body); err != nil {
-		return nil, fmt.Errorf("partitions of a transaction: %w", err)
+		reply(nil, fmt.Errorf("partitions of a transaction: %w", err))
+		return
 	}
 	if len(req.Transactions) != 1 {
-		return nil, fmt.Errorf("partitions of %d transactions, not of one", len(req.Transactions))
+		reply(nil, fmt.Errorf("partitions of %d transactions, not of one", len(req.Transactions)))
+		return
 	}
 	t := &req.Transactions[0]
 	r := Request{ID: t.TransactionalID, Version: 2, Producer: coord.Producer{
@@ -155,14 +152,9 @@ func (e *Enlister) Handle(ctx context.Context, body []byte) ([]byte, error) {
 			r.Partitions = append(r.Partitions, kafkaproto.TopicPartition{Topic: topic.Topic, Partition: p})
 		}
 	}
-	got := make(chan error, 1)
-	e.local(r, func(err error) { got <- err })
-	select {
-	case err := <-got:
+	e.local(r, func(err error) {
 		resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 		resp.Version, resp.ErrorCode = callVersion, kafkaproto.Code(err)
-		return resp.AppendTo(nil), nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
+		reply(resp.AppendTo(nil), nil)
+	})
 }

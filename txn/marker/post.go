@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/txn/internal/peer"
 )
 
 // Peers are the other brokers of the cluster.
@@ -25,9 +26,8 @@ const (
 	Method uint16 = 0x300
 	// callVersion is the version of that request between brokers.
 	callVersion = 2
-	callTimeout = 10 * time.Second
 	// patience is how long a call waits for markers to be committed before it is answered without them (K4), and
-	// longPatience the same in the lane of those that were late before. It is less than callTimeout.
+	// longPatience the same in the lane of those that were late before. It is less than the timeout of a call.
 	patience     = 500 * time.Millisecond
 	longPatience = 8 * time.Second
 )
@@ -40,37 +40,31 @@ type lane struct {
 
 // letter is one transaction's markers on their way to a broker; took gets nil when there was no answer.
 type letter struct {
-	shard  kafkaproto.PartitionID
-	marker kmsg.WriteTxnMarkersRequestMarker
-	took   func(*kmsg.WriteTxnMarkersResponseMarker)
+	shard      kafkaproto.PartitionID
+	marker     kmsg.WriteTxnMarkersRequestMarker
+	took       func(*kmsg.WriteTxnMarkersResponseMarker)
+	partitions int // in marker, at most peer.MaxPartitions
 }
 
 // post has a queue for each lane (K2).
 type post struct {
-	w      *Writer
-	ctx    context.Context
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
+	w     *Writer
+	peers *peer.Caller
 
 	mu     sync.Mutex
-	queues map[lane][]letter // one with a queue, also an empty one, has a goroutine
+	queues map[lane][]letter // one with a queue, also an empty one, has a call in flight
 	slow   map[kafkaproto.TopicPartition]bool
 	calls  uint64 // the number of the last call, to whomever (K3)
-	closed bool
 }
 
 func (p *post) init(w *Writer) {
 	p.w, p.queues, p.slow = w, make(map[lane][]letter), make(map[kafkaproto.TopicPartition]bool)
-	p.ctx, p.cancel = context.WithCancel(context.Background())
+	p.peers = peer.NewCaller(func(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) ([]byte, error) {
+		return w.o.Peers.Call(ctx, to, method, body)
+	}, w.o.Ask)
 }
 
-func (p *post) close() {
-	p.mu.Lock()
-	p.closed = true
-	p.mu.Unlock()
-	p.cancel()
-	p.wg.Wait()
-}
+func (p *post) close() { p.peers.Close() }
 
 // isSlow tells whether the last marker for a partition was not committed in time.
 func (p *post) isSlow(tp kafkaproto.TopicPartition) bool {
@@ -89,34 +83,43 @@ func (p *post) setSlow(tp kafkaproto.TopicPartition, slow bool) {
 
 func (p *post) send(to lane, l letter) {
 	p.mu.Lock()
-	if p.closed {
-		p.mu.Unlock()
-		l.took(nil)
-		return
-	}
 	q, busy := p.queues[to]
 	p.queues[to] = append(q, l)
-	if !busy {
-		p.wg.Go(func() { p.deliver(to) })
-	}
 	p.mu.Unlock()
+	if !busy {
+		p.deliver(to)
+	}
+}
+
+// take removes the letters for one call from a queue. An empty queue becomes idle.
+func (p *post) take(to lane) []letter {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	q, n := p.queues[to], 0
+	if len(q) == 0 {
+		delete(p.queues, to)
+		return nil
+	}
+	for room := peer.MaxPartitions; n < len(q) && q[n].partitions <= room; n++ {
+		room -= q[n].partitions
+	}
+	p.queues[to] = q[n:]
+	return q[:n]
 }
 
 // deliver sends what is in a queue until it is empty.
 func (p *post) deliver(to lane) {
-	for {
-		p.mu.Lock()
-		batch := p.queues[to]
-		if len(batch) == 0 {
-			delete(p.queues, to)
-			p.mu.Unlock()
-			return
+	batch := p.take(to)
+	if batch == nil {
+		return
+	}
+	p.peers.Send(to.to, Method, p.encode(to, batch), func(body []byte, err error) {
+		var answers []kmsg.WriteTxnMarkersResponseMarker
+		if err == nil {
+			answers, err = p.decode(to, batch, body)
 		}
-		p.queues[to] = nil
-		p.mu.Unlock()
-		answers, err := p.call(to, batch)
 		if err != nil {
-			p.w.log.Info("markers not delivered yet", "node", to.to, "transactions", len(batch), "err", err)
+			p.w.log.Info("markers not delivered yet", "node", to.to, "transactions", len(batch), "error", err)
 		}
 		for i := range batch {
 			if err != nil {
@@ -125,10 +128,11 @@ func (p *post) deliver(to lane) {
 				batch[i].took(&answers[i])
 			}
 		}
-	}
+		p.deliver(to)
+	})
 }
 
-func (p *post) call(to lane, batch []letter) ([]kmsg.WriteTxnMarkersResponseMarker, error) {
+func (p *post) encode(to lane, batch []letter) []byte {
 	req := kmsg.NewPtrWriteTxnMarkersRequest()
 	req.Version = callVersion
 	number, wait := p.number(), patience
@@ -140,12 +144,10 @@ func (p *post) call(to lane, batch []letter) ([]kmsg.WriteTxnMarkersResponseMark
 		batch[i].marker.UnknownTags.Set(tagPatience, binary.BigEndian.AppendUint32(nil, uint32(wait.Milliseconds())))
 		req.Markers = append(req.Markers, batch[i].marker)
 	}
-	ctx, cancel := context.WithTimeout(p.ctx, callTimeout)
-	defer cancel()
-	body, err := p.w.o.Peers.Call(ctx, to.to, Method, req.AppendTo(nil))
-	if err != nil {
-		return nil, err
-	}
+	return req.AppendTo(nil)
+}
+
+func (p *post) decode(to lane, batch []letter, body []byte) ([]kmsg.WriteTxnMarkersResponseMarker, error) {
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()
 	resp.Version = callVersion
 	if err := resp.ReadFrom(body); err != nil {
@@ -180,17 +182,16 @@ func (p *post) heard(latest []byte) {
 
 // Handle answers Method for another broker.
 func (w *Writer) Handle(ctx context.Context, body []byte) ([]byte, error) {
+	return peer.Await(ctx, func(reply func([]byte, error)) { w.Serve(body, reply) })
+}
+
+// Serve is the non-blocking form of Handle.
+func (w *Writer) Serve(body []byte, reply func([]byte, error)) {
 	req := kmsg.NewPtrWriteTxnMarkersRequest()
 	req.Version = callVersion
 	if err := req.ReadFrom(body); err != nil {
-		return nil, fmt.Errorf("markers: %w", err)
+		reply(nil, fmt.Errorf("markers: %w", err))
+		return
 	}
-	got := make(chan *kmsg.WriteTxnMarkersResponse, 1)
-	w.writeInOrder(req, func(resp *kmsg.WriteTxnMarkersResponse) { got <- resp })
-	select {
-	case resp := <-got:
-		return resp.AppendTo(nil), nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
+	w.writeInOrder(req, func(resp *kmsg.WriteTxnMarkersResponse) { reply(resp.AppendTo(nil), nil) })
 }

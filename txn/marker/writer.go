@@ -3,6 +3,7 @@ package marker
 import (
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,6 +18,7 @@ import (
 	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/txn/coordinator"
+	"github.com/sluicelog/sluice/txn/internal/peer"
 )
 
 // Options is what a Writer is made of.
@@ -32,6 +34,8 @@ type Options struct {
 	EndOffsets func(partition int32, m coord.Marker, done func(error))
 	// Peers are the other brokers; nil: there are none.
 	Peers Peers
+	// Ask, if set, replaces the blocking call to another broker. It calls done once, after it has returned.
+	Ask func(to kafkaproto.NodeID, method uint16, body []byte, done func([]byte, error))
 }
 
 // Writer writes markers. All methods may be called by any goroutine.
@@ -152,6 +156,13 @@ func (w *Writer) write(
 // Mark is coordinator.Options.Mark, for the coordinator of a shard.
 func (w *Writer) Mark(from Shard, work coordinator.Work, done func([]kafkaproto.TopicPartition)) {
 	byLeader := make(map[lane][]place)
+	var lanes []lane // in order of first use, so that a simulation repeats
+	route := func(to lane, p place) {
+		if byLeader[to] == nil {
+			lanes = append(lanes, to)
+		}
+		byLeader[to] = append(byLeader[to], p)
+	}
 	var marked collector
 	marked.all.add(1)
 	for _, tp := range work.Partitions {
@@ -166,28 +177,29 @@ func (w *Writer) Mark(from Shard, work coordinator.Work, done func([]kafkaproto.
 				marked.all.done()
 			})
 		case w.o.Peers == nil || w.leads(tp):
-			byLeader[lane{to: here}] = append(byLeader[lane{to: here}], place{TopicPartition: tp})
+			route(lane{to: here}, place{TopicPartition: tp})
 		default:
 			if n, epoch, ok := w.o.Peers.Leader(kafkaproto.PartitionID{Topic: t.ID, Partition: tp.Partition}); ok {
-				to := lane{n, w.post.isSlow(tp)}
-				byLeader[to] = append(byLeader[to], place{tp, t.ID, epoch})
+				route(lane{n, w.post.isSlow(tp)}, place{tp, t.ID, epoch})
 			}
 		}
 	}
-	for to, places := range byLeader {
-		m := request(from.Epoch, &work, places)
-		marked.all.add(1)
-		took := func(r *kmsg.WriteTxnMarkersResponseMarker) {
-			w.took(r, &marked)
-			marked.all.done()
+	for _, to := range lanes {
+		for places := range slices.Chunk(byLeader[to], peer.MaxPartitions) {
+			m := request(from.Epoch, &work, places)
+			marked.all.add(1)
+			took := func(r *kmsg.WriteTxnMarkersResponseMarker) {
+				w.took(r, &marked)
+				marked.all.done()
+			}
+			if to.to != here {
+				w.post.send(to, letter{from.ID, m, took, len(places)})
+				continue
+			}
+			req := kmsg.NewPtrWriteTxnMarkersRequest()
+			req.Version, req.Markers = callVersion, []kmsg.WriteTxnMarkersRequestMarker{m}
+			w.Write(req, func(resp *kmsg.WriteTxnMarkersResponse) { took(&resp.Markers[0]) })
 		}
-		if to.to != here {
-			w.post.send(to, letter{from.ID, m, took})
-			continue
-		}
-		req := kmsg.NewPtrWriteTxnMarkersRequest()
-		req.Version, req.Markers = callVersion, []kmsg.WriteTxnMarkersRequestMarker{m}
-		w.Write(req, func(resp *kmsg.WriteTxnMarkersResponse) { took(&resp.Markers[0]) })
 	}
 	marked.all.then(func() { done(marked.list) })
 	marked.all.done()
