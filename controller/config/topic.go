@@ -159,6 +159,7 @@ func (t *Topic) StoreConfig(id kafkaproto.PartitionID) store.Config {
 		FlushInterval:     t.FlushInterval,
 		Keys:              t.Keys,
 		ProducerExpiry:    t.ProducerExpiry,
+		MaxProducers:      t.MaxProducers,
 		Internal:          t.Internal,
 		MaxMessageBytes:   max(t.MaxMessageBytes, 1),
 	}
