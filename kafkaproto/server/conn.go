@@ -351,7 +351,7 @@ func dropAll(r *Request) {
 	for r != nil {
 		next := r.next
 		r.next = nil
-		r.payload.release()
+		r.releaseResponse()
 		r = next
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 const (
@@ -138,7 +139,7 @@ func (p *pool) keep(f *frameBuf) bool {
 	k := &p.kept
 	k.Lock()
 	defer k.Unlock()
-	if k.closed || k.bytes+len(f.b) > keepBytes {
+	if k.closed || k.bytes+len(f.b) > min(keepBytes, memory.MaxDecoded()/2) {
 		return false
 	}
 	k.bytes += len(f.b)

@@ -7,6 +7,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 // Request is one frame from a client, to be answered exactly once.
@@ -24,6 +26,8 @@ type Request struct {
 	lease lease
 	mute  time.Duration
 	one   [1]Chunk
+
+	reserved memory.Reservation // see Reserve
 
 	// Guarded by Conn.mu until a flusher has taken the request off the queue; then the flusher's.
 	state   requestState
@@ -124,7 +128,7 @@ func (r *Request) Keep() bool {
 		return false
 	}
 	if !r.kept.Load() {
-		if n := int64(len(buf.b)); kept.Add(n) > keptMax {
+		if n := int64(len(buf.b)); kept.Add(n) > int64(min(keptMax, memory.MaxDecoded()/4)) {
 			kept.Add(-n)
 			return false
 		}
@@ -163,7 +167,8 @@ func (r *Request) giveBack() {
 
 // finish is the one way out of a request.
 func (r *Request) finish(state requestState, p Payload, reason string) {
-	_, memory := p.sizes()
+	_, buffered := p.sizes()
+	r.reserved.Shrink(buffered)
 	c := r.Conn
 	c.mu.Lock()
 	if r.state != stateOpen {
@@ -173,7 +178,7 @@ func (r *Request) finish(state requestState, p Payload, reason string) {
 	r.state, r.payload = state, p
 	cut := c.mu.cut
 	if !cut {
-		c.mu.queued += memory
+		c.mu.queued += buffered
 		if r.mute > 0 {
 			c.muteFor(r.mute)
 		}
@@ -190,6 +195,6 @@ func (r *Request) finish(state requestState, p Payload, reason string) {
 	c.mu.Unlock()
 	c.srv.budget.end(&r.lease)
 	if cut {
-		r.payload.release()
+		r.releaseResponse()
 	}
 }

@@ -2,10 +2,12 @@ package server
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net/netip"
 	"sync"
 	"time"
+	"unicode/utf8"
 )
 
 const (
@@ -63,7 +65,26 @@ func (s *strays) logKind(level slog.Level, peer netip.Addr, kind, msg string, ar
 	if skipped > 0 {
 		args = append(args, "skipped", skipped)
 	}
+	for i, arg := range args {
+		if text, ok := arg.(string); ok {
+			args[i] = truncate(text)
+		}
+	}
 	s.logger.Log(context.Background(), level, msg, args...)
+}
+
+// maxLoggedText is the longest value in bytes in a log line about a peer, which may have chosen it.
+const maxLoggedText = 256
+
+func truncate(text string) string {
+	if len(text) <= maxLoggedText {
+		return text
+	}
+	end := maxLoggedText
+	for end > maxLoggedText-utf8.UTFMax && !utf8.RuneStart(text[end]) {
+		end--
+	}
+	return fmt.Sprintf("%s... (%d bytes)", text[:end], len(text))
 }
 
 func (s *strays) peerLocked(key strayKey, now time.Time) *strayPeer {

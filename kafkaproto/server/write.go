@@ -132,7 +132,7 @@ func (c *Conn) writeBatch() (queued int64, failed bool, err error) {
 	}
 	c.resetPieces()
 	for _, r := range w.batch {
-		r.payload.release()
+		r.releaseResponse()
 	}
 	return queued, failed, err
 }
