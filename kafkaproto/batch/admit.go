@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"runtime"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -37,6 +36,12 @@ type Check struct {
 	Version         int16 // of the Produce request
 	TransactionalID bool  // the request carries a transactional id
 	MaxExpanded     int   // bound of a decompressed payload in bytes; 0 is DefaultMaxExpanded
+	// MaxRecordBytes is max.decompressed.message.bytes, which bounds each record of a compressed
+	// batch; 0 is no limit.
+	MaxRecordBytes int
+	// TrustCompressed skips decompression unless another rule needs the records. The codec's
+	// framing is still checked.
+	TrustCompressed bool
 }
 
 // Admitted is a batch that may be appended. Base offset and leader epoch are still the client's:
@@ -62,8 +67,7 @@ const maxRecordErrors = 1000
 // is a Fault with Kafka's code; record errors come with INVALID_RECORD and INVALID_TIMESTAMP only.
 //
 // records is patched in place where a timestamp type or a largest timestamp has to change. A
-// payload is decompressed only if a rule demands it (see the package comment); at most one per
-// processor at a time is, so that memory stays bounded whatever is sent.
+// compressed payload is decompressed for validation, which may wait for the memory budget.
 func Admit(records []byte, c Check) (Admitted, []RecordError, error) {
 	b, err := c.frame(records)
 	if err == nil {
@@ -213,14 +217,13 @@ func (c *Check) records(a *Admitted) (int64, []RecordError, error) {
 	}
 	payload := b.Payload()
 	if b.Codec() != None {
-		if !c.mustExpand(b, target) {
+		if c.TrustCompressed && !c.mustExpand(b, target) {
 			return c.trusted(b)
 		}
-		expanding <- struct{}{}
-		defer func() { <-expanding }()
-		out, err := c.expand(b)
+		x := c.expansion(b)
+		out, err := x.run()
 		if err != nil {
-			return 0, nil, err
+			return 0, nil, c.undecodable(&x, err)
 		}
 		defer out.free()
 		payload = out.b
@@ -228,6 +231,9 @@ func (c *Check) records(a *Admitted) (int64, []RecordError, error) {
 	w, ok := walk(payload, b.Count(), b.BaseTimestamp())
 	if !ok {
 		return 0, nil, c.malformed(b, payload)
+	}
+	if err := c.recordSizes(b, payload); err != nil {
+		return 0, nil, err
 	}
 	if w.gaps && (b.Codec() != None || target != None) {
 		return 0, nil, kafkaproto.Faultf(kerr.InvalidRecord,
@@ -246,9 +252,22 @@ func (c *Check) records(a *Admitted) (int64, []RecordError, error) {
 	return w.max, nil, c.recompress(a, payload, target)
 }
 
-// expanding holds one place per processor for the decompressed payloads in memory: more at a time
-// would cost memory and gain nothing.
-var expanding = make(chan struct{}, runtime.GOMAXPROCS(0))
+// recordSizes applies MaxRecordBytes to a well-formed payload.
+func (c *Check) recordSizes(b Batch, payload []byte) error {
+	if b.Codec() == None || c.MaxRecordBytes <= 0 {
+		return nil
+	}
+	for len(payload) > c.MaxRecordBytes {
+		size, at := varint(payload, 0)
+		if int(size) > c.MaxRecordBytes {
+			return kafkaproto.Faultf(kerr.InvalidRecord,
+				"record of %d bytes in %v is larger than max.decompressed.message.bytes %d", size,
+				c.Partition, c.MaxRecordBytes)
+		}
+		payload = payload[at+int(size):]
+	}
+	return nil
+}
 
 // mustExpand tells whether a rule needs the records of a compressed batch: a key for each, another
 // codec, a bound on old timestamps that the header can not prove, or a largest timestamp that some
@@ -263,8 +282,17 @@ func (c *Check) mustExpand(b Batch, target Codec) bool {
 	return c.BeforeMaxMs != math.MaxInt64 || b.MaxTimestamp() < b.BaseTimestamp()
 }
 
-// trusted checks a compressed batch by its header alone.
+// trusted checks a compressed batch by its header and the framing of its codec.
 func (c *Check) trusted(b Batch) (int64, []RecordError, error) {
+	x := c.expansion(b)
+	e, err := x.measure()
+	if err != nil {
+		return 0, nil, c.undecodable(&x, err)
+	}
+	if most := min(e.most, int64(x.limit)) / (1 + minBody); int64(b.Count()) > most {
+		return 0, nil, kafkaproto.Faultf(kerr.InvalidRecord,
+			"batch in %v announces %d records, but its payload can hold at most %d", c.Partition, b.Count(), most)
+	}
 	ts := b.MaxTimestamp()
 	if c.timely(b, ts, ts) {
 		return ts, nil, nil
@@ -276,22 +304,22 @@ func (c *Check) trusted(b Batch) (int64, []RecordError, error) {
 	return 0, failed, c.untimely()
 }
 
-func (c *Check) expand(b Batch) (*buffer, error) {
+func (c *Check) expansion(b Batch) expansion {
 	limit := c.MaxExpanded
 	if limit <= 0 {
 		limit = DefaultMaxExpanded
 	}
-	out, err := b.Codec().expand(b.Payload(), limit)
-	switch {
-	case errors.Is(err, ErrTooLarge):
-		return nil, kafkaproto.Faultf(kerr.MessageTooLarge,
-			"batch of %d bytes in %v decompresses to more than %d bytes", len(b), c.Partition,
-			limit)
-	case err != nil:
-		return nil, kafkaproto.Faultf(kerr.InvalidRecord,
-			"payload in %v is not %v: %v", c.Partition, b.Codec(), err)
+	return expansion{codec: b.Codec(), src: b.Payload(), limit: limit, strict: true}
+}
+
+// undecodable converts an error of x into the error for the producer.
+func (c *Check) undecodable(x *expansion, err error) error {
+	if errors.Is(err, ErrTooLarge) {
+		return kafkaproto.Faultf(kerr.MessageTooLarge,
+			"batch of %d bytes in %v decompresses to more than %d bytes, the limit derived from "+
+				"max.message.bytes and sluice.memory.limit.bytes", HeaderSize+len(x.src), c.Partition, x.limit)
 	}
-	return out, nil
+	return kafkaproto.Faultf(kerr.InvalidRecord, "payload in %v is not valid %v: %v", c.Partition, x.codec, err)
 }
 
 // malformed says what walk found wrong, by decoding again.
@@ -313,7 +341,7 @@ func (c *Check) malformed(b Batch, payload []byte) error {
 // depend on the codec, so only the payload's compression and the header change.
 func (c *Check) recompress(a *Admitted, payload []byte, target Codec) error {
 	b := a.Batch
-	out := make([]byte, HeaderSize, HeaderSize+len(payload)/2)
+	out := make([]byte, HeaderSize, len(b))
 	out, err := target.shrink(out, payload, c.Compression.Level)
 	if err == nil && len(out) > MaxSize {
 		err = fmt.Errorf("%d bytes are more than a batch can be", len(out))

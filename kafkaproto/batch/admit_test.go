@@ -298,7 +298,7 @@ func TestRow06OffsetDeltas(t *testing.T) {
 	run(t, []verdict{{"negative delta", negative.bytes(), nil, kerr.InvalidRecord}})
 }
 
-// TestRow06GarbagePayload is refused where the payload is opened, and stored unread where not.
+// TestRow06GarbagePayload is rejected on every kind of topic.
 func TestRow06GarbagePayload(t *testing.T) {
 	for _, codec := range allCodecs[1:] {
 		f := newForeign(codec, record("k", "v"))
@@ -309,7 +309,7 @@ func TestRow06GarbagePayload(t *testing.T) {
 			{codec.String() + " to other codec", f.bytes(), func(c *Check) {
 				c.Compression = CompressionPolicy{Codec: None}
 			}, kerr.InvalidRecord},
-			{codec.String() + " unread", f.bytes(), nil, nil},
+			{codec.String() + " by default", f.bytes(), nil, kerr.InvalidRecord},
 		})
 	}
 }
@@ -328,7 +328,7 @@ func TestRow06Bomb(t *testing.T) {
 }
 
 // TestAdmitAcceptsOnlyWhatEachReads admits random changes of valid batches: whatever is admitted
-// uncompressed, or on a compacted topic, must be readable, and as many records as announced.
+// must be readable, and as many records as announced.
 func TestAdmitAcceptsOnlyWhatEachReads(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		codec := rapid.SampledFrom(allCodecs).Draw(t, "codec")
@@ -362,9 +362,6 @@ func admitIsSound(t interface {
 	if err != nil || b.VerifyCRC() != nil {
 		t.Fatalf("admitted batch: %v, %v", err, b.VerifyCRC())
 	}
-	if b.Codec() != None && !compacted {
-		return
-	}
 	n := int32(0)
 	err = b.Each(1<<20, func(r *Record) (bool, error) {
 		if compacted && r.Key == nil {
@@ -384,7 +381,7 @@ func TestAdmitAllocatesNothing(t *testing.T) {
 		raw := valid(codec)
 		for _, kind := range []TimestampType{CreateTime, LogAppendTime} {
 			c := producerCheck()
-			c.TimestampType = kind
+			c.TimestampType, c.TrustCompressed = kind, true
 			n := testing.AllocsPerRun(100, func() {
 				Batch(raw).SetMaxTimestamp(CreateTime, 1002)
 				if _, _, err := Admit(raw, c); err != nil {

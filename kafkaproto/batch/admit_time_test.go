@@ -91,6 +91,8 @@ func TestRow07MaxTimestamp(t *testing.T) {
 		{"too large", None, func(f *foreign) { f.MaxTimestamp = 3000 }, nil, 1001, false},
 		{"beyond the bound", None, func(f *foreign) { f.MaxTimestamp = math.MaxInt64 }, nil, 1001, false},
 		{"compressed is trusted", Gzip, func(f *foreign) { f.MaxTimestamp = 3000 }, nil, 3000, true},
+		{"compressed is validated", Gzip, func(f *foreign) { f.MaxTimestamp = 3000 },
+			func(c *Check) { c.TrustCompressed = false }, 1001, false},
 		{"compressed, not filled in", Gzip, func(f *foreign) { f.MaxTimestamp = -1 }, nil, 1001, false},
 		{"compressed, zero", Gzip, func(f *foreign) { f.MaxTimestamp = 0 }, nil, 1001, false},
 		{"compressed and compacted", Gzip, func(f *foreign) { f.MaxTimestamp = 3000 },
@@ -108,6 +110,7 @@ func TestRow07MaxTimestamp(t *testing.T) {
 			raw := f.bytes()
 			before := bytes.Clone(raw)
 			check := producerCheck()
+			check.TrustCompressed = true
 			if c.check != nil {
 				c.check(&check)
 			}

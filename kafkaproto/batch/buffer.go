@@ -3,6 +3,8 @@ package batch
 import (
 	"math/bits"
 	"sync"
+
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 // Decompressed payloads live in buffers of a few size classes. Larger ones are made for the one use
@@ -13,10 +15,11 @@ const (
 	classes      = 5  // up to 4 MiB
 )
 
-// buffer is a growing byte slice out of a pool. Its owner calls free once.
+// buffer is a byte slice out of a pool. Its owner calls free once.
 type buffer struct {
-	b     []byte
-	class int // -1: not pooled
+	b        []byte
+	class    int // -1: not pooled
+	reserved memory.Reservation
 }
 
 var buffers [classes]sync.Pool
@@ -37,26 +40,25 @@ func newBuffer(n int) *buffer {
 	if got, ok := buffers[class].Get().(*buffer); ok {
 		return got
 	}
-	return &buffer{b: make([]byte, 0, 1<<(minClassBits+classStep*class)), class: class}
+	return &buffer{b: make([]byte, 0, classSize(class)), class: class}
 }
 
-// grow makes room for at least n more bytes, by a factor of two at least so that growing stays
-// linear in the bytes written.
-func (f *buffer) grow(n int) {
-	if cap(f.b)-len(f.b) >= n {
-		return
+func classSize(class int) int { return 1 << (minClassBits + classStep*class) }
+
+// reserveBuffer waits until the memory budget covers a buffer of n bytes and a decoder's state,
+// and then returns the buffer. A large buffer counts twice, because compaction, views and
+// compression.type copy the records that they read from it.
+func reserveBuffer(n, state int) *buffer {
+	var reserved memory.Reservation
+	if class := classOf(n); class < classes {
+		reserved = memory.SmallBatches.Reserve(classSize(class) + state)
+	} else {
+		reserved = memory.LargeBatches.Reserve(2*n + state)
 	}
-	next := newBuffer(max(len(f.b)+n, 2*cap(f.b)))
-	next.b = append(next.b, f.b...)
-	*f, *next = *next, *f
-	next.free()
+	f := newBuffer(n)
+	f.reserved = reserved
+	return f
 }
-
-// room is the unwritten part of the buffer.
-func (f *buffer) room() []byte { return f.b[len(f.b):cap(f.b)] }
-
-// take adds the first n bytes of room to the buffer.
-func (f *buffer) take(n int) { f.b = f.b[:len(f.b)+n] }
 
 func (f *buffer) free() {
 	if mangle {
@@ -64,7 +66,9 @@ func (f *buffer) free() {
 			f.b[i] = 0xdb
 		}
 	}
+	f.reserved.Release()
 	if f.class < 0 {
+		f.b = nil
 		return
 	}
 	f.b = f.b[:0]

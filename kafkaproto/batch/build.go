@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -99,7 +100,7 @@ func (b *Builder) AppendTo(dst []byte) ([]byte, error) {
 		return dst, errors.New("build batch: no records")
 	}
 	start := len(dst)
-	if dst == nil {
+	if dst == nil && b.o.Codec == None {
 		dst = make([]byte, 0, b.Size())
 	}
 	out := append(dst, make([]byte, HeaderSize)...)
@@ -152,18 +153,20 @@ func (b *Builder) header(out Batch) {
 // appendRecord encodes one record: its length, then the body whose length that is.
 func appendRecord(p []byte, r *Record, delta int32, timestampDelta int64) []byte {
 	size := 1 + sizeVarlong(timestampDelta) + sizeVarint(delta) + sizeField(r.Key) +
-		sizeField(r.Value) + sizeVarint(int32(len(r.Headers)))
+		sizeField(r.Value) + sizeVarint(int32(r.HeaderCount())) + len(r.encoded.bytes)
 	for i := range r.Headers {
 		key := len(r.Headers[i].Key)
 		size += sizeVarint(int32(key)) + key + sizeField(r.Headers[i].Value)
 	}
+	p = slices.Grow(p, binary.MaxVarintLen32+size) // a large record is copied only once
 	p = appendVarint(p, int32(size))
 	p = append(p, 0) // attributes: none are defined
 	p = appendVarlong(p, timestampDelta)
 	p = appendVarint(p, delta)
 	p = appendField(p, r.Key)
 	p = appendField(p, r.Value)
-	p = appendVarint(p, int32(len(r.Headers)))
+	p = appendVarint(p, int32(r.HeaderCount()))
+	p = append(p, r.encoded.bytes...)
 	for i := range r.Headers {
 		p = appendVarint(p, int32(len(r.Headers[i].Key)))
 		p = append(p, r.Headers[i].Key...)

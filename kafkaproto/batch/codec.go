@@ -38,42 +38,6 @@ func (c Codec) String() string {
 // known reports whether format 2 defines the codec.
 func (c Codec) known() bool { return c >= None && c <= Zstd }
 
-// firstGuess is how much more than the compressed bytes an output buffer holds at first. It grows
-// by what is really decompressed, so a small bomb does not get a large buffer by announcing one.
-const firstGuess = 4
-
-// expand decompresses src into a pooled buffer, which the caller frees. It never writes more than
-// limit bytes (ErrTooLarge); any other error means that src is not what the codec makes.
-//
-// The decoders are other people's code run on strangers' bytes, so a panic in one of them is taken
-// as malformed input; the decoder it happened in is dropped.
-func (c Codec) expand(src []byte, limit int) (out *buffer, err error) {
-	limit = max(limit, 0)
-	out = newBuffer(min(firstGuess*len(src), limit))
-	defer func() {
-		if r := recover(); r != nil {
-			err = fmt.Errorf("%v decoder: %v", c, r)
-		}
-		if err != nil {
-			out.free()
-			out = nil
-		}
-	}()
-	switch c {
-	case Gzip:
-		err = expandGzip(out, src, limit)
-	case Snappy:
-		err = expandSnappy(out, src, limit)
-	case LZ4:
-		err = expandLZ4(out, src, limit)
-	case Zstd:
-		err = expandZstd(out, src, limit)
-	default:
-		err = fmt.Errorf("unknown codec %d", int(c))
-	}
-	return out, err
-}
-
 // shrink appends the compressed form of src to dst. Level 0 is the codec's default; other levels
 // are those of compression.gzip.level, compression.lz4.level and compression.zstd.level.
 func (c Codec) shrink(dst, src []byte, level int) ([]byte, error) {

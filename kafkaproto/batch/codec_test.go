@@ -19,6 +19,10 @@ import (
 	"pgregory.net/rapid"
 )
 
+func (c Codec) expand(src []byte, limit int) (*buffer, error) {
+	return (&expansion{codec: c, src: src, limit: limit, strict: true}).run()
+}
+
 func expanded(t interface {
 	Helper()
 	Fatalf(string, ...any)
@@ -286,18 +290,6 @@ func TestBufferClasses(t *testing.T) {
 		}
 		b.free()
 	}
-	b := newBuffer(1)
-	for i := range 6 << 20 {
-		b.grow(1)
-		b.room()[0] = byte(i % 251)
-		b.take(1)
-	}
-	for i, v := range b.b {
-		if v != byte(i%251) {
-			t.Fatalf("byte %d is %d after growing", i, v)
-		}
-	}
-	b.free()
 }
 
 // TestCodecsInParallel has goroutines share the pools.

@@ -11,9 +11,9 @@
 //	 | offset  8 |      4 | epoch     4 |     1 |   4 |                      36 |     4 | (codec)
 //	 +----------- outside the CRC ------------+       +----------- under the CRC ------- ...
 //
-// Files: batch.go header.go (the view), varint.go record.go (records), codec.go expand.go shrink.go
-// buffer.go (compression), build.go control.go (making), admit.go timestamp.go (the rules of a
-// Produce request).
+// Files: batch.go header.go (the view), varint.go record.go record_headers.go (records), codec.go
+// framing.go expand.go shrink.go buffer.go (compression), build.go control.go (building), admit.go
+// timestamp.go (the rules of a Produce request).
 //
 // Invariants:
 //
@@ -22,20 +22,18 @@
 //	B2  Base offset and leader epoch lie outside the CRC; every other change computes it anew.
 //	B3  What walk accepts, Each reads, and the other way round: an uncompressed batch that was
 //	    admitted can be decoded for ever. (Compressed ones: see below.)
-//	B4  Decompression writes no more than the bound it was given, and holds no more memory than a
-//	    small multiple of what the input proves and one block of the codec (4 MiB at most),
-//	    whatever sizes it announces.
+//	B4  Decompression reserves its output and the codec's state from package memory before it
+//	    allocates them, and never waits while it holds a reservation.
 //	B5  Admit of an uncompressed batch allocates nothing. A batch it refuses is left as it was.
 //	B6  Each and Marker call wrong bytes corrupt only if the CRC is wrong too; otherwise a client
 //	    sent them, and they are ErrMalformed: no reason to take a partition offline.
 //	B7  Freed buffers are overwritten with -tags invariants: a record kept beyond its callback
 //	    shows.
 //
-// # Where Admit differs from Kafka, on purpose
+// # Validation
 //
-// Kafka decompresses every batch it is sent. That costs 20 to 75 % of the broker's work, and finds
-// something only in batches of broken clients, so Admit decompresses only when a rule can not be
-// kept without:
+// Like Kafka, Admit decompresses every compressed batch and validates its records. It stores the
+// producer's bytes. With Check.TrustCompressed it decompresses only in these cases:
 //
 //   - the topic is compacted: each record needs a key;
 //   - compression.type asks for another codec than the batch has;
@@ -43,10 +41,11 @@
 //   - the largest timestamp in the header is smaller than the base timestamp, as from clients that
 //     do not fill it in.
 //
-// In all other compressed batches the header is trusted for count, offsets and largest timestamp:
-// message.timestamp.after.max.ms is held against the header's largest timestamp, and a payload that
-// can not be decoded is stored as sent. The CRC and the header's own rules are always checked.
-// Readers of stored batches must therefore expect ErrMalformed (B6).
+// Otherwise it then checks the CRC, the header, the codec's framing and that the payload can hold
+// the record count. Readers of stored batches must therefore expect ErrMalformed (B6).
+//
+// Admit rejects linked lz4 blocks, legacy lz4 frames and S2 extensions of snappy, because Kafka's
+// clients cannot read them. Each and Walk accept them, because a log may already hold them.
 //
 // Uncompressed batches are walked to the last byte, since that is cheap. Like Kafka, Admit stores
 // their offset deltas as they are, even out of order; a negative delta is refused. Where it opens a

@@ -2,7 +2,6 @@ package batch
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +12,102 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 )
+
+// Where the framing gives only a loose bound, the first buffer holds guessRatio times the
+// compressed size and at least minGuess bytes. Each further attempt is retryFactor times larger.
+const (
+	guessRatio  = 16
+	minGuess    = 3 << 20
+	retryFactor = 8
+)
+
+// errBufferFull reports that a payload decompresses to more than one attempt allowed.
+var errBufferFull = errors.New("decompressed size exceeds the size in the framing")
+
+// expansion is the decompression of one payload.
+type expansion struct {
+	codec  Codec
+	src    []byte
+	limit  int  // of the decompressed size
+	strict bool // accept only what Kafka's clients can read
+	wasted int  // bytes of output allowed to attempts that failed
+}
+
+// run decompresses the payload into a buffer, which the caller frees. It returns ErrTooLarge past
+// the limit. Any other error means that the payload is invalid.
+//
+// If the buffer is too small, run frees it and starts again with a larger one. Growing it would
+// mean waiting for the budget while holding a part of it, which can deadlock.
+func (x *expansion) run() (*buffer, error) {
+	e, err := x.measure()
+	if err != nil {
+		return nil, err
+	}
+	ceiling := min(e.most, int64(x.limit))
+	size := e.hint
+	if size == 0 {
+		size = max(e.least, guessRatio*int64(len(x.src)), minGuess)
+	}
+	for {
+		size = min(size, ceiling)
+		out, err := x.attempt(int(size), e.state)
+		if err == nil {
+			return out, nil
+		}
+		x.wasted += int(size)
+		if !errors.Is(err, errBufferFull) || size == e.most {
+			return nil, err
+		}
+		if size == ceiling {
+			return nil, tooLarge(x.limit)
+		}
+		size = max(retryFactor*size, minGuess)
+	}
+}
+
+// measure makes the checks that need no decompression.
+func (x *expansion) measure() (extent, error) {
+	e, err := x.codec.measure(x.src, x.strict)
+	if err == nil && e.least > int64(x.limit) {
+		err = tooLarge(x.limit)
+	}
+	return e, err
+}
+
+// attempt decompresses at most size bytes. The decoders run on untrusted input, so a panic in one
+// counts as an invalid payload.
+func (x *expansion) attempt(size, state int) (out *buffer, err error) {
+	slack := 1 // distinguishes an exact fit from an overflow
+	if x.codec == Zstd {
+		slack = maxZstdBlock
+	}
+	out = reserveBuffer(size+slack, state)
+	defer func() {
+		if r := recover(); r != nil {
+			err = fmt.Errorf("%v decoder: %v", x.codec, r)
+		}
+		if err != nil {
+			out.free()
+			out = nil
+		}
+	}()
+	dst, n := out.b[:size+slack:size+slack], 0
+	switch x.codec {
+	case Gzip:
+		n, err = expandGzip(dst, x.src)
+	case Snappy:
+		n, err = expandSnappy(dst, x.src, x.strict)
+	case LZ4:
+		n, err = expandLZ4(dst, x.src)
+	case Zstd:
+		n, err = expandZstd(dst, x.src)
+	}
+	if n > size {
+		return out, errBufferFull
+	}
+	out.b = out.b[:n]
+	return out, err
+}
 
 // Decoders are pooled with the reader they read from. One goes back only after a success: after an
 // error or a panic its state is not trusted.
@@ -33,137 +128,75 @@ var (
 	zstdDecoders = sync.Pool{New: func() any { return newZstdDecoder() }}
 )
 
-func expandGzip(out *buffer, src []byte, limit int) error {
+func expandGzip(dst, src []byte) (int, error) {
 	d := gzipDecoders.Get().(*gzipDecoder)
 	d.src.Reset(src)
 	if err := d.zr.Reset(&d.src); err != nil {
-		return err
+		return 0, err
 	}
-	if err := drain(out, &d.zr, limit); err != nil {
-		return err
+	n, err := drain(dst, &d.zr)
+	if err != nil {
+		return n, err
 	}
 	d.src.Reset(nil)
 	gzipDecoders.Put(d)
-	return nil
+	return n, nil
 }
 
-func expandLZ4(out *buffer, src []byte, limit int) error {
+func expandLZ4(dst, src []byte) (int, error) {
 	d := lz4Decoders.Get().(*lz4Decoder)
 	d.src.Reset(src)
 	d.zr.Reset(&d.src)
-	if err := drain(out, d.zr, limit); err != nil {
-		return err
+	n, err := drain(dst, d.zr)
+	if err != nil {
+		return n, err
 	}
 	if d.src.Len() > 0 {
-		return fmt.Errorf("%d bytes behind the lz4 frame", d.src.Len())
+		return n, fmt.Errorf("%d bytes after the lz4 frame", d.src.Len())
 	}
 	d.src.Reset(nil)
 	lz4Decoders.Put(d)
-	return nil
+	return n, nil
 }
 
 // maxEmptyReads bounds how often a decoder may give neither a byte nor an error.
 const maxEmptyReads = 100
 
-// drain reads r to its end into out, at most limit bytes. The buffer grows only when it is full,
-// and at the limit one byte more is asked for to tell an exact fit from too much.
-func drain(out *buffer, r io.Reader, limit int) error {
-	var probe [1]byte
-	for empty := 0; empty < maxEmptyReads; {
-		room := out.room()
+// drain reads r to its end into dst.
+func drain(dst []byte, r io.Reader) (int, error) {
+	total := 0
+	for empty := 0; empty < maxEmptyReads; empty++ {
+		n, err := r.Read(dst[total:])
+		total += n
 		switch {
-		case len(out.b) >= limit:
-			room = probe[:]
-		case len(room) == 0:
-			out.grow(1)
-			continue
-		}
-		n, err := r.Read(room[:min(len(room), max(limit-len(out.b), 1))])
-		if n > 0 {
-			if len(out.b) >= limit {
-				return tooLarge(limit)
-			}
-			out.take(n)
+		case errors.Is(err, io.EOF):
+			return total, nil
+		case err != nil:
+			return total, err
+		case total == len(dst):
+			return total, errBufferFull
+		case n > 0:
 			empty = 0
-		} else {
-			empty++
-		}
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
 		}
 	}
-	return io.ErrNoProgress
+	return total, io.ErrNoProgress
 }
 
-// xerial is the magic of snappy-java's framing, which Kafka's own clients write: behind the magic
-// two int32 versions, then chunks of an int32 length and a raw snappy block each. Other clients
-// send one raw snappy block; both are read.
-const (
-	xerial       = "\x82SNAPPY\x00"
-	xerialHeader = len(xerial) + 8
-)
-
-// maxSnappyRatio is how many bytes one byte of a snappy block can stand for: a copy of 64 in 3
-// bytes.
-const maxSnappyRatio = 64 / 3
-
-func expandSnappy(out *buffer, src []byte, limit int) error {
-	if !bytes.HasPrefix(src, []byte(xerial)) {
-		return expandSnappyBlock(out, src, limit)
+// expandSnappy requires dst to hold the measured size. The library's Decode also accepts the S2
+// extensions, which Kafka's clients cannot read.
+func expandSnappy(dst, src []byte, strict bool) (int, error) {
+	decode := snappy.Decode
+	if strict {
+		decode = snappy.DecodeStrict
 	}
-	for len(src) > 0 {
-		// Streams may stand one behind the other, each with its own header.
-		if bytes.HasPrefix(src, []byte(xerial)) {
-			if len(src) < xerialHeader {
-				return errSnappy
-			}
-			src = src[xerialHeader:]
-			continue
-		}
-		if len(src) < 4 {
-			return errSnappy
-		}
-		n := int64(binary.BigEndian.Uint32(src))
-		src = src[4:]
-		if n > int64(len(src)) {
-			return errSnappy
-		}
-		if err := expandSnappyBlock(out, src[:n], limit); err != nil {
-			return err
-		}
-		src = src[n:]
-	}
-	return nil
-}
-
-// expandSnappyBlock decodes one raw block. Its announced length is believed only as far as the
-// block could hold it.
-func expandSnappyBlock(out *buffer, block []byte, limit int) error {
-	n, err := snappy.DecodedLen(block)
-	if err != nil {
+	n := 0
+	err := snappyBlocks(src, func(block []byte) error {
+		out, err := decode(dst[n:], block)
+		n += len(out)
 		return err
-	}
-	if n > (maxSnappyRatio+1)*len(block) {
-		return fmt.Errorf("snappy block of %d bytes announces %d", len(block), n)
-	}
-	if n > limit-len(out.b) {
-		return tooLarge(limit)
-	}
-	out.grow(n)
-	room := out.room()
-	if _, err := snappy.Decode(room[:n:n], block); err != nil {
-		return err
-	}
-	out.take(n)
-	return nil
+	})
+	return n, err
 }
-
-// maxZstdWindow is the largest window a zstd frame may ask for, the one Kafka's clients accept: 128
-// MiB.
-const maxZstdWindow = 128 << 20
 
 func newZstdDecoder() *zstd.Decoder {
 	d, err := zstd.NewReader(nil,
@@ -178,46 +211,19 @@ func newZstdDecoder() *zstd.Decoder {
 	return d
 }
 
-// A zstd block takes 4 bytes at least and stands for 128 KiB at most.
-const (
-	minZstdBlock = 4
-	maxZstdBlock = 128 << 10
-)
-
-// zstdStep is the factor by which the output of a zstd payload is tried larger.
-const zstdStep = 4
-
-// expandZstd decodes whole frames at once, which needs no window beside the output: a window is as
-// large as a stranger says. The output's capacity is the bound; while it is too small the payload
-// is decoded again with more room, which costs a third of the work at most.
+// expandZstd decodes whole frames, so it allocates no window, whatever size a frame announces.
 //
-// The library does not always say whether room or the input is at fault. It is the room if less
-// than a block of it was left; so one block more than the limit is allowed for, which makes "too
-// large" and "malformed" exact, and room grows only by what was decoded. An announced content size
-// counts for no more than the input could hold.
-func expandZstd(out *buffer, src []byte, limit int) error {
-	most := (len(src)/minZstdBlock + 1) * maxZstdBlock
-	ceiling := min(limit+maxZstdBlock, most)
+// The library does not always report whether the input is invalid or dst is too small. The caller
+// therefore adds one block of slack: a failure before the output reaches it is the input's fault.
+func expandZstd(dst, src []byte) (int, error) {
 	d := zstdDecoders.Get().(*zstd.Decoder)
-	for {
-		room := out.room()
-		room = room[:0:min(len(room), ceiling)]
-		got, err := d.DecodeAll(src, room)
-		if len(got) > limit {
-			return tooLarge(limit)
-		}
-		if err == nil {
-			out.b = append(out.b[:0], got...) // no move: got lies in room
-			zstdDecoders.Put(d)
-			return nil
-		}
-		full := errors.Is(err, zstd.ErrDecoderSizeExceeded)
-		switch {
-		case full && cap(room) == ceiling && ceiling < most:
-			return tooLarge(limit)
-		case cap(room) == ceiling || !full && cap(room)-len(got) >= maxZstdBlock:
-			return err
-		}
-		out.grow(min(max(zstdStep*cap(room), maxZstdBlock), ceiling))
+	out, err := d.DecodeAll(src, dst[:0])
+	if errors.Is(err, zstd.ErrDecoderSizeExceeded) {
+		return 0, errBufferFull
 	}
+	if err != nil {
+		return len(out), err
+	}
+	zstdDecoders.Put(d)
+	return copy(dst, out), nil // moves nothing unless the library reallocated
 }

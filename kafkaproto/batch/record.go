@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 // Errors of Each beside corruption.
@@ -25,7 +26,11 @@ type Record struct {
 	OffsetDelta int32
 	Timestamp   int64  // milliseconds; the batch's maximum under LogAppendTime
 	Key, Value  []byte // nil is null
-	Headers     []RecordHeader
+	// Headers is empty in a record from Walk. HeaderCount, AllHeaders and HeaderValues work for
+	// every record.
+	Headers []RecordHeader
+
+	encoded encodedHeaders
 }
 
 // RecordHeader is one header of a record (KIP-82). Keys may repeat.
@@ -157,6 +162,14 @@ func walkHeaders(p []byte, at, end int, n int32) int {
 		return -1
 	}
 	for range n {
+		if k, n1 := short(p, at); n1 > 0 && k >= 0 { // short lengths need no function call
+			if v, n2 := short(p, at+n1+int(k)); n2 > 0 {
+				if at += n1 + int(k) + n2 + int(max(v, 0)); at > end {
+					return -1
+				}
+				continue
+			}
+		}
 		key, q := varint(p, at)
 		if key < 0 {
 			return -1
@@ -242,32 +255,18 @@ func field(p []byte, at int) ([]byte, int) {
 	return p[at : at+int(n) : at+int(n)], at + int(n)
 }
 
-// headers reads the record's headers and gives the position behind them, or -1. The slice grows
-// with the headers that are really there.
+// headers validates the record's headers in place and returns the position after them, or -1.
 func (d *decoder) headers(p []byte, at int) int {
 	n, at := varint(p, at)
-	d.rec.Headers = d.rec.Headers[:0]
-	if at < 0 || n < 0 || int(n) > len(p)-at {
-		return -1
+	d.rec.Headers, d.rec.encoded = d.rec.Headers[:0], encodedHeaders{}
+	if n == 0 {
+		return at
 	}
-	for i := range int(n) {
-		key, q := field(p, at)
-		if key == nil {
-			return -1
-		}
-		value, q := field(p, q)
-		if q < 0 {
-			return -1
-		}
-		if i == len(d.names) {
-			d.names = append(d.names, string(key))
-		} else if d.names[i] != string(key) {
-			d.names[i] = string(key)
-		}
-		d.rec.Headers = append(d.rec.Headers, RecordHeader{Key: d.names[i], Value: value})
-		at = q
+	end := walkHeaders(p, at, len(p), n)
+	if end >= 0 {
+		d.rec.encoded = encodedHeaders{count: int(n), bytes: p[at:end]}
 	}
-	return at
+	return end
 }
 
 // maxKeptHeaders bounds what a pooled decoder keeps of an extreme record.
@@ -292,21 +291,52 @@ func (d *decoder) free() {
 // behind the last. When it fails the CRC decides who is to blame: the error is corrupt-marked if
 // the CRC is wrong, and ErrMalformed if the bytes are what a client sent. Offset deltas may have
 // gaps (compaction) and any order, since Kafka stores what uncompressed batches say.
+//
+// Each copies headers into Record.Headers, and fails with ErrTooLarge at a compressed record with
+// more than 65,536 of them. Use Walk for batches that clients wrote.
+//
+// A decompressed payload holds a part of the process's memory budget, for which Each may wait.
+// For that reason fn must not decode another compressed batch or wait for a goroutine that does.
 func (b Batch) Each(maxBytes int, fn func(r *Record) (bool, error)) error {
+	_, err := b.decode(maxBytes, true, fn)
+	return err
+}
+
+// Walk is like Each, but leaves the headers in place, so a record may have any number of them.
+// It returns the size of the decompressed payload as a measure of the work done. If decompression
+// fails, it returns an upper bound of the bytes decompressed.
+func (b Batch) Walk(maxBytes int, fn func(r *Record) (bool, error)) (decoded int, err error) {
+	return b.decode(maxBytes, false, fn)
+}
+
+// ReadLimit returns the maxBytes with which to decode stored batches. It depends only on the memory
+// limit, so a change of topic settings never makes a stored batch unreadable.
+func ReadLimit() int { return memory.MaxDecoded() }
+
+func (b Batch) decode(maxBytes int, copyHeaders bool, fn func(r *Record) (bool, error)) (int, error) {
 	payload := b.Payload()
 	if c := b.Codec(); c != None && len(payload) > 0 {
-		out, err := c.expand(payload, maxBytes)
+		x := expansion{codec: c, src: payload, limit: max(maxBytes, 0)}
+		out, err := x.run()
 		if err != nil {
-			return b.blame(err)
+			return x.wasted, b.blame(err)
 		}
 		defer out.free()
 		payload = out.b
 	}
+	return len(payload), b.decodeRecords(payload, copyHeaders, fn)
+}
+
+func (b Batch) decodeRecords(payload []byte, copyHeaders bool, fn func(r *Record) (bool, error)) error {
 	d := decoders.Get().(*decoder)
 	defer d.free()
 	d.reset(b, payload)
 	for range b.Count() {
-		if err := d.next(); err != nil {
+		err := d.next()
+		if err == nil && copyHeaders && d.rec.encoded.count > 0 {
+			err = d.copyHeaders(b)
+		}
+		if err != nil {
 			return b.blame(err)
 		}
 		if more, err := fn(&d.rec); err != nil || !more {

@@ -69,20 +69,19 @@ func (c *Check) blame(b Batch, payload []byte) ([]RecordError, error) {
 		if err := d.next(); err != nil {
 			return nil, c.malformed(b, payload)
 		}
-		text := ""
-		switch ts := d.rec.Timestamp; {
-		case c.Compacted && d.rec.Key == nil:
-			text = "Compacted topic cannot accept message without key in topic partition " +
-				c.Partition.String() + "."
-		case !c.timely(b, ts, ts):
-			text = c.timestampText(b, i, ts)
-			untimely = true
-		default:
+		ts, keyless := d.rec.Timestamp, c.Compacted && d.rec.Key == nil
+		if !keyless && c.timely(b, ts, ts) {
 			continue
 		}
+		untimely = untimely || !keyless
 		total++
-		if len(failed) < maxRecordErrors {
-			failed = append(failed, RecordError{Index: i, Message: text})
+		switch {
+		case total > maxRecordErrors: // a small batch can hold millions of records
+		case keyless:
+			failed = append(failed, RecordError{Index: i, Message: "Compacted topic cannot accept message " +
+				"without key in topic partition " + c.Partition.String() + "."})
+		default:
+			failed = append(failed, RecordError{Index: i, Message: c.timestampText(b, i, ts)})
 		}
 	}
 	if untimely {

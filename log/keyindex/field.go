@@ -70,8 +70,8 @@ func (f Field) Has(r *batch.Record, value []byte) bool {
 	if f == Key {
 		return r.Key != nil && bytes.Equal(r.Key, value)
 	}
-	for i := range r.Headers {
-		if h := &r.Headers[i]; h.Value != nil && h.Key == string(f[len(header):]) && bytes.Equal(h.Value, value) {
+	for v := range r.HeaderValues(string(f[len(header):])) {
+		if v != nil && bytes.Equal(v, value) {
 			return true
 		}
 	}
@@ -124,9 +124,9 @@ func (h *Hasher) Append(dst []uint32, r *batch.Record) []uint32 {
 		dst = append(dst, h.Key(r.Key))
 	}
 	for i := range h.headers {
-		for j := range r.Headers {
-			if r.Headers[j].Value != nil && r.Headers[j].Key == h.headers[i].name {
-				dst = append(dst, hash(h.headers[i].seed, r.Headers[j].Value))
+		for v := range r.HeaderValues(h.headers[i].name) {
+			if v != nil {
+				dst = append(dst, hash(h.headers[i].seed, v))
 			}
 		}
 	}
