@@ -60,6 +60,9 @@ type Broker struct {
 	Group    Group
 	Txn      Txn
 	Metadata Metadata
+
+	// SkipUnreadable is sluice.coordinator.skip.unreadable, as TOPIC-PARTITION:OFFSET items.
+	SkipUnreadable []string
 }
 
 // Balancer is the sluice.balancer.* settings.
@@ -174,6 +177,8 @@ func newBroker(l *Layers) *Broker {
 		Group:    newGroup(r),
 		Txn:      newTxn(r),
 		Metadata: newMetadata(r),
+
+		SkipUnreadable: splitList(r.str("sluice.coordinator.skip.unreadable")),
 	}
 	if id, ok := l.static.NodeOf(); ok {
 		b.NodeID = int32(id)

@@ -67,6 +67,12 @@ var coordinatorKeys = []Key{
 		Update: Anywhere, Doc: "How long the state of an idle producer is kept.",
 	},
 	{
+		Name: "sluice.coordinator.skip.unreadable", Type: List, Default: "", Valid: partitionOffsets(), Ours: true,
+		FeatureLevel: 2,
+		Doc: "Coordinator partitions that load without their unreadable records, up to and including an offset, " +
+			"such as __transaction_state-3:17. The state in those records is lost.",
+	},
+	{
 		Name: "sluice.group.max.pending.members", Type: Int, Default: "10000", Valid: atLeast(1), Ours: true,
 		FeatureLevel: 2,
 		Doc: "The maximum number of member ids that a group has issued and that have not joined yet. At the " +

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -149,6 +150,20 @@ func autoOrAtLeast(low int64) Valid {
 			return nil
 		}
 		return bound.check(name, value)
+	}}
+}
+
+var partitionOffset = regexp.MustCompile(`^\S+-\d{1,9}:\d{1,18}$`)
+
+// partitionOffsets accepts a list of TOPIC-PARTITION:OFFSET items.
+func partitionOffsets() Valid {
+	return Valid{Text: "TOPIC-PARTITION:OFFSET,...", check: func(name, value string) error {
+		for _, item := range splitList(value) {
+			if !partitionOffset.MatchString(item) {
+				return invalid(name, value, "Each item must have the form TOPIC-PARTITION:OFFSET")
+			}
+		}
+		return nil
 	}}
 }
 
