@@ -57,7 +57,7 @@
 //	OpenLog, Observe             before anything else
 //	StartReplica(conf)           conf is what the group had before its first entry; one on disk wins.
 //	                             From the solo form: it syncs, and all of the log is committed.
-//	raft.NewRawNode              Storage: RaftStorage(), Applied: RaftStorage().Applied(),
+//	raft.NewRawNode              Storage: RaftStorage().ForRawNode(), Applied: RaftStorage().Applied(),
 //	                             AsyncStorageWrites and DisableProposalForwarding set
 //	Campaign                     a single voter wins at once; its no-op is the first entry of the new term
 //

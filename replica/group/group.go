@@ -144,7 +144,7 @@ func New(c Config) (*Group, error) {
 	}
 	g.rn, err = raft.NewRawNode(&raft.Config{
 		ID: c.Self, ElectionTick: orElse(c.ElectionTicks, 10), HeartbeatTick: orElse(c.HeartbeatTicks, 3),
-		Storage: st, Applied: st.Applied(), AsyncStorageWrites: true, MaxSizePerMsg: maxEntryBytes,
+		Storage: st.ForRawNode(), Applied: st.Applied(), AsyncStorageWrites: true, MaxSizePerMsg: maxEntryBytes,
 		MaxCommittedSizePerReady: maxReadyCommit, MaxInflightMsgs: maxInflight,
 		CheckQuorum: true, PreVote: true, ReadOnlyOption: raft.ReadOnlySafe,
 		Logger: logger{c.Logger, c.Log.TP(), c.Self}, DisableProposalForwarding: true, StepDownOnRemoval: true,
