@@ -175,7 +175,7 @@ func (l *Log) SetConfig(c Config) {
 	c = c.withDefaults()
 	l.config.Store(&c)
 	l.prod.Lock()
-	l.prod.state.SetExpiration(c.ProducerExpiry.Milliseconds())
+	l.prod.state.SetOptions(c.producerOptions())
 	l.prod.Unlock()
 	if l.Segments() > 0 {
 		l.store.keyer.look(l)

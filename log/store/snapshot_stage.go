@@ -194,8 +194,7 @@ func (s *Staging) open() error {
 // addLists makes the lists of aborted transactions, seals the segments, and loads the producer state.
 func (s *Staging) addLists() error {
 	l := s.l
-	state, at, err := producer.Load(s.m.Producers, producer.Options{
-		ExpirationMs: l.config.Load().ProducerExpiry.Milliseconds()})
+	state, at, err := producer.Load(s.m.Producers, l.config.Load().producerOptions())
 	if err != nil {
 		return err
 	}
