@@ -239,7 +239,7 @@ func (e *Engine) openReplica(s *Spec) (*Partition, error) {
 	}
 	p := newPartition(l, e.self)
 	p.SetMinInSync(s.MinInSync)
-	p.managed = s.Managed
+	p.managed, p.clustered = s.Managed, e.transport != nil
 	p.replica.Store(s.replicaOn(e.self))
 	return p, nil
 }
@@ -408,12 +408,13 @@ func (e *Engine) begin(r *replicated, s *Spec) {
 
 var errShut = fmt.Errorf("engine is closed: %w", kerr.NotLeaderForPartition)
 
-// Get finds a partition by its topic's name; nil when this broker does not lead it.
+// Get finds a partition by its topic's name; nil when this broker does not lead it. It never returns the
+// metadata log, because the name may come from a client.
 func (e *Engine) Get(topic string, partition int32) *Partition {
 	e.mu.RLock()
 	defer e.mu.RUnlock()
 	p := e.mu.byTP[kafkaproto.TopicPartition{Topic: topic, Partition: partition}]
-	if p == nil || !p.Leadership().Leading {
+	if p == nil || p.isMetadata() || !p.Leadership().Leading {
 		return nil
 	}
 	return p

@@ -22,6 +22,8 @@ type Partition struct {
 	self []kafkaproto.NodeID // this broker: who is in sync in the solo form
 	// managed: see Spec.
 	managed bool
+	// clustered: the broker has peers, so the partition may be replicated now or later.
+	clustered bool
 
 	rep  atomic.Pointer[replicated] // nil in the solo form
 	form sync.RWMutex               // held by appends in the solo form, so that it can be left
@@ -152,6 +154,8 @@ type AppendOptions struct {
 	// Memory is what the batch lies in, when followers may be sent it from there after Append has returned;
 	// nil: they get it from the log.
 	Memory group.Memory
+	// Controller marks a batch of the active controller. The metadata log rejects all others.
+	Controller bool
 }
 
 // AppendResult is what an append came to.
@@ -175,6 +179,9 @@ type mark struct {
 // so. Errors carry Kafka codes; after an error nothing of the batch is in the log.
 func (p *Partition) Append(b batch.Batch, o AppendOptions) (AppendResult, error) {
 	if err := p.Offline(); err != nil {
+		return AppendResult{}, err
+	}
+	if err := p.admit(b, &o); err != nil {
 		return AppendResult{}, err
 	}
 	if r := p.rep.Load(); r != nil && o.All {

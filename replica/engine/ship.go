@@ -31,7 +31,7 @@ const StreamSnapshot uint16 = 1
 const (
 	requestSize = 1 + 16 + 4 + 8 // version u8 = 1 | topic id | partition i32 | follower's replica id u64
 	snapLimit   = 1 << 20        // bytes of a snapshot's description
-	listLimit   = 256 << 20      // bytes of a manifest, which holds the producers
+	listLimit   = 1 << 30        // bytes of a manifest, which holds the producers
 	shipChunk   = 256 << 10
 )
 
