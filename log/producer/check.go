@@ -27,6 +27,10 @@ type CheckOptions struct {
 	// MarkerVersion is the transaction version of a marker; from 2 on its epoch must be above the
 	// stored one (KIP-1228).
 	MarkerVersion int16
+	// Conditional rejects a marker whose transaction has a record at offset Below or later. The sender
+	// examined the transaction when the log ended at Below.
+	Conditional bool
+	Below       kafkaproto.Offset
 }
 
 // Kind of a verdict.
@@ -187,6 +191,10 @@ func checkMarker(v *view, b Batch, o CheckOptions) error {
 		return kafkaproto.Faultf(kerr.TransactionCoordinatorFenced,
 			"marker of producer %d from coordinator epoch %d, the last one seen here is %d",
 			b.Producer, b.CoordinatorEpoch, v.coordEp)
+	}
+	if r, ok := v.last(); o.Conditional && ok && v.txnFirst >= 0 && r.lastOffset >= o.Below {
+		return kafkaproto.Faultf(kerr.ConcurrentTransactions,
+			"producer %d wrote offset %d while the marker was being verified", b.Producer, r.lastOffset)
 	}
 	return nil
 }
