@@ -45,6 +45,7 @@ func ConfigOf(b *config.Broker) Config {
 	c.MaxSessionMs = int32(b.Group.MaxSession.Milliseconds())
 	c.InitialDelayMs = int32(b.Group.InitialDelay.Milliseconds())
 	c.MaxSize = b.Group.MaxSize
+	c.MaxPendingPerGroup = b.Group.MaxPending
 	c.OffsetRetentionMs = b.Offsets.Retention.Milliseconds()
 	c.RetentionCheckMs = b.Offsets.RetentionInterval.Milliseconds()
 	c.MaxMetadataBytes = b.Offsets.MetadataMaxBytes

@@ -27,6 +27,8 @@ type joinInput struct {
 	timeout  int32  // of a rebalance, milliseconds
 	protType string
 	offers   []protocol
+
+	maxMessageBytes int // of OffsetsTopic
 }
 
 func (*joinInput) isInput() {}
@@ -192,7 +194,7 @@ func (m *Machine) joinStatic(g *group, to coord.Ticket, in *joinInput) {
 	m.update(g, mb, to, in)
 	switch g.state {
 	case Stable:
-		if g.vote() == g.proto && g.value(0).size() <= m.cfg.MaxGroupRecordBytes {
+		if g.vote() == g.proto && g.value(0).size() <= m.cfg.recordLimit(in.maxMessageBytes) {
 			m.keepAssignment(g, mb, oldLeader)
 			return
 		}

@@ -27,8 +27,8 @@ type Machine struct {
 	seq     uint64 // counts applied offsets and given ids: their order
 	// byTxn finds the groups with pending offsets of a producer.
 	byTxn map[kafkaproto.ProducerID]map[string]*group
-	// ended are the producers whose transactions have ended here lately. Of those that ended before made, which is when
-	// the machine was made, it does not know; since is made if there are any, else 0.
+	// ended are the producers whose transactions have ended here lately. It is complete after the Moment since, which
+	// covers transactions that ended before the machine was created (made) and entries that have expired.
 	ended       map[kafkaproto.ProducerID]txnEnd
 	made, since uint64
 

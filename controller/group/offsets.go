@@ -1,7 +1,6 @@
 package group
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -95,7 +94,7 @@ func (m *Machine) closeTxn(g *group, id kafkaproto.ProducerID) {
 // ApplyMarker implements coord.Machine: the pending offsets of a transaction count, or never did.
 // An offset that was committed without a transaction after a pending one was written stays.
 func (m *Machine) ApplyMarker(mk coord.Marker) {
-	m.since = m.made
+	m.since = max(m.since, m.made)
 	for _, g := range m.byTxn[mk.Producer.ID] {
 		pending := g.txns[mk.Producer.ID]
 		m.closeTxn(g, mk.Producer.ID)
@@ -223,9 +222,6 @@ type txnEnd struct {
 	at     uint64
 	steady int64
 }
-
-// endedKeptMs is longer than any question to a coordinator takes.
-const endedKeptMs = 300_000
 
 func (m *Machine) endTxn(to coord.Ticket, in *endTxnInput) {
 	m.ended[in.marker.Producer.ID] = txnEnd{in.at, m.now.Steady}
@@ -448,7 +444,7 @@ func (g *group) topicIDOf(k offsetKey) kafkaproto.TopicID {
 // cleanUp writes tombstones for what has expired, and looks again after the check interval.
 func (m *Machine) cleanUp() {
 	m.timers.Set(&m.cleanup, m.now.Steady+m.cfg.RetentionCheckMs)
-	maps.DeleteFunc(m.ended, func(_ kafkaproto.ProducerID, e txnEnd) bool { return m.now.Steady-e.steady > endedKeptMs })
+	m.expireEndedTxns()
 	for _, id := range m.sortedGroups() {
 		g := m.groups[id]
 		if !m.expireOffsets(g) || g.state != Empty || len(g.joiners) > 0 {

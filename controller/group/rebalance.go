@@ -200,6 +200,7 @@ type syncInput struct {
 	generation       int32
 	protoType, proto *string           // nil below v5
 	assignments      map[string][]byte // by member id, copied
+	maxMessageBytes  int               // of OffsetsTopic
 }
 
 func (*syncInput) isInput() {}
@@ -245,7 +246,7 @@ func (m *Machine) sync(to coord.Ticket, in *syncInput) {
 		mb.sync = to
 		m.synced(g, mb)
 		if g.leader == mb.id {
-			m.assign(g, in.assignments)
+			m.assign(g, in.assignments, m.cfg.recordLimit(in.maxMessageBytes))
 		}
 	default:
 		m.synced(g, mb)
@@ -278,12 +279,12 @@ func (m *Machine) synced(g *group, mb *member) {
 
 // assign writes the leader's assignment and hands it out. One that is too large to be written
 // fails for everyone, and the members join again.
-func (m *Machine) assign(g *group, assignments map[string][]byte) {
+func (m *Machine) assign(g *group, assignments map[string][]byte, limit int) {
 	v := g.value(m.now.Wall)
 	for i := range v.Members {
 		v.Members[i].Assignment = assignments[v.Members[i].ID]
 	}
-	if size := v.size(); size > m.cfg.MaxGroupRecordBytes {
+	if v.size() > limit {
 		for _, mb := range g.members {
 			if m.answerSync(mb, nil, kerr.MessageTooLarge) {
 				m.armSession(mb)

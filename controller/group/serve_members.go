@@ -42,6 +42,9 @@ func (s *Service) Join(c Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.Jo
 		reply(resp)
 	}
 	if err := s.checkJoin(req); err != nil {
+		if err == kerr.MessageTooLarge {
+			s.warnTooLarge(req.Group)
+		}
 		fail(err.Code, req.MemberID)
 		return
 	}
@@ -49,7 +52,7 @@ func (s *Service) Join(c Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.Jo
 		client: c, version: req.Version, group: req.Group, member: req.MemberID,
 		instance: deref(req.InstanceID), protType: req.ProtocolType,
 		session: req.SessionTimeoutMillis, timeout: req.RebalanceTimeoutMillis,
-		offers: cloneProtocols(req.Protocols),
+		offers: cloneProtocols(req.Protocols), maxMessageBytes: s.o.MaxMessageBytes(),
 	}
 	if in.timeout < 0 { // version 0 has none
 		in.timeout = in.session
@@ -90,18 +93,18 @@ func (s *Service) checkJoin(req *kmsg.JoinGroupRequest) *kerr.Error {
 	if len(deref(req.InstanceID)) > maxString-uuidLen {
 		return kerr.InvalidRequest
 	}
-	total := 0
+	total, limit := 0, s.o.Config.recordLimit(s.o.MaxMessageBytes())
 	for i := range req.Protocols {
 		p := &req.Protocols[i]
 		if len(p.Name) > maxString {
 			return kerr.InconsistentGroupProtocol
 		}
-		if len(p.Metadata) > s.o.Config.MaxGroupRecordBytes {
+		if len(p.Metadata) > limit {
 			return kerr.MessageTooLarge
 		}
 		total += len(p.Name) + len(p.Metadata)
 	}
-	if total > offersPerRecord*s.o.Config.MaxGroupRecordBytes {
+	if total > offersPerRecord*limit {
 		return kerr.MessageTooLarge
 	}
 	return nil
@@ -132,7 +135,7 @@ func (s *Service) Sync(req *kmsg.SyncGroupRequest, reply func(*kmsg.SyncGroupRes
 	in := &syncInput{
 		version: req.Version, group: req.Group, member: req.MemberID,
 		instance: deref(req.InstanceID), generation: req.Generation,
-		protoType: req.ProtocolType, proto: req.Protocol,
+		protoType: req.ProtocolType, proto: req.Protocol, maxMessageBytes: s.o.MaxMessageBytes(),
 		assignments: make(map[string][]byte, len(req.GroupAssignment)),
 	}
 	for i := range req.GroupAssignment {
@@ -144,7 +147,11 @@ func (s *Service) Sync(req *kmsg.SyncGroupRequest, reply func(*kmsg.SyncGroupRes
 			fail(kafkaproto.Code(err))
 			return
 		}
-		reply(out.(*kmsg.SyncGroupResponse))
+		resp := out.(*kmsg.SyncGroupResponse)
+		if resp.ErrorCode == kerr.MessageTooLarge.Code {
+			s.warnTooLarge(req.Group)
+		}
+		reply(resp)
 	})
 }
 

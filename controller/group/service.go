@@ -29,8 +29,8 @@ type Config struct {
 	OffsetRetentionMs   int64 // offsets.retention.minutes
 	RetentionCheckMs    int64 // offsets.retention.check.interval.ms
 	MaxMetadataBytes    int   // offset.metadata.max.bytes, in UTF-16 units as Kafka counts it
-	MaxGroupRecordBytes int   // bound of a group's record: message.max.bytes of the topic
-	MaxPendingPerGroup  int   // ids given out and not yet used (KIP-394) that a group keeps
+	MaxGroupRecordBytes int   // limit of a group's record, unless Options.MaxMessageBytes is higher
+	MaxPendingPerGroup  int   // sluice.group.max.pending.members (KIP-394)
 	CommitTimeoutMs     int64 // offsets.commit.timeout.ms, for every answer
 }
 
@@ -66,6 +66,8 @@ type Options struct {
 	Config Config
 	// Topics gives the newest generation of the topics.
 	Topics func() Topics
+	// MaxMessageBytes returns the current max.message.bytes of OffsetsTopic. It may be nil.
+	MaxMessageBytes func() int
 	// Refresh calls back when Topics knows all that was committed before the call; nil: it always does.
 	Refresh func(done func(error))
 	// Open finds the log of a partition of OffsetsTopic.
@@ -90,6 +92,8 @@ type Service struct {
 	home    *coord.Home
 	closed  atomic.Bool
 	moments atomic.Uint64 // see Moment
+
+	nextSizeWarning atomic.Int64 // Unix milliseconds; see warnTooLarge
 }
 
 // New makes the service; Start loads what there is.
@@ -99,6 +103,9 @@ func New(o Options) *Service {
 	}
 	if o.Refresh == nil {
 		o.Refresh = func(done func(error)) { done(nil) }
+	}
+	if o.MaxMessageBytes == nil {
+		o.MaxMessageBytes = func() int { return 0 }
 	}
 	s := &Service{o: o, log: o.Logger.With("component", "group")}
 	s.rt = coord.New(coord.Options[input, any]{
