@@ -3,6 +3,7 @@ package ask
 import (
 	"encoding/json"
 	"fmt"
+	"unicode/utf8"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -121,6 +122,7 @@ type recordJSON struct {
 
 type headerJSON struct {
 	Key           string   `json:"key"`
+	KeyBytes      []byte   `json:"key_base64,omitempty"` // only for a key that is not UTF-8, which Key cannot hold
 	Value         *string  `json:"value"`
 	ValueEncoding Encoding `json:"value_encoding,omitempty"`
 }
@@ -139,7 +141,11 @@ func (r Record) MarshalJSON() ([]byte, error) {
 	j.Value, j.ValueEncoding = toJSON(r.Value, r.valueAs)
 	for _, h := range r.Headers {
 		text, as := toJSON(h.Value, Auto)
-		j.Headers = append(j.Headers, headerJSON{h.Key, text, as})
+		header := headerJSON{Key: h.Key, Value: text, ValueEncoding: as}
+		if !utf8.ValidString(h.Key) {
+			header.KeyBytes = []byte(h.Key)
+		}
+		j.Headers = append(j.Headers, header)
 	}
 	return json.Marshal(j)
 }
@@ -187,6 +193,9 @@ func (r *Record) UnmarshalJSON(b []byte) error {
 		value, err := fromJSON(h.Value, h.ValueEncoding)
 		if err != nil {
 			return fmt.Errorf("header %s of %s: %w", h.Key, j.ID, err)
+		}
+		if h.KeyBytes != nil {
+			h.Key = string(h.KeyBytes)
 		}
 		r.Headers = append(r.Headers, Header{h.Key, value})
 	}

@@ -74,16 +74,26 @@ func (c *collector) collect(s *sink) {
 	c.collectRequests(s)
 	ctx, cancel := context.WithTimeout(context.Background(), groupsWithin)
 	defer cancel()
-	select {
-	case g := <-groups:
+	if g, ok := receive(ctx, groups); ok {
 		c.collectGroups(s, g)
-	case <-ctx.Done():
 	}
-	select {
-	case p := <-prepared:
+	if p, ok := receive(ctx, prepared); ok {
 		c.collectPrepared(s, p)
+	}
+}
+
+// receive waits for a value until ctx ends. A buffered value is returned even if ctx has already ended, so that a
+// slow part of a scrape does not drop the families after it.
+func receive[T any](ctx context.Context, from <-chan T) (value T, ok bool) {
+	select {
+	case value = <-from:
+		return value, true
 	case <-ctx.Done():
 	}
+	if len(from) > 0 {
+		return <-from, true
+	}
+	return value, false
 }
 
 func (c *collector) collectPrepared(s *sink, p coordinator.Prepared) {
@@ -166,8 +176,8 @@ func (c *collector) collectRequests(s *sink) {
 		count += uint64(a.Buckets[len(api.LatencyBounds)].Load())
 		total := time.Duration(a.TotalNano.Load())
 		s.set("kafka_network_requestmetrics_requests_total", float64(count), name)
-		s.out <- prometheus.MustNewConstHistogram(
-			s.all["sluice_request_duration_seconds"].desc, count, total.Seconds(), buckets, name)
+		s.send(prometheus.NewConstHistogram(
+			s.all["sluice_request_duration_seconds"].desc, count, total.Seconds(), buckets, name))
 		s.summary("kafka_network_requestmetrics_totaltimems", count,
 			float64(total)/float64(time.Millisecond), name)
 	}

@@ -128,6 +128,7 @@ var Families = []Family{
 	{"sluice_coordinator_late_answers_total", Counter, "Group requests whose write was not durable within offsets.commit.timeout.ms.", nil},
 	{"sluice_transactions_prepared", Gauge, "Transactions coordinated here that wait for their second phase, as no timeout ends them.", nil},
 	{"sluice_transactions_prepared_oldest_seconds", Gauge, "How long the oldest of them waits, and readers of committed records behind it; 0 when there is none.", nil},
+	{"sluice_metrics_lags_left_out", Gauge, "Committed offsets whose lag or time lag is missing from this scrape, because a leader was unavailable or the scrape reached a limit.", nil},
 	{"sluice_metrics_partitions_left_out", Gauge, "1 when partitions have no series of their own, as this broker leads more than sluice.metrics.partitions.", nil},
 
 	// Of a broker with peers; node is the other one.
@@ -170,12 +171,23 @@ func (s *sink) set(name string, v float64, labels ...string) {
 	if d.kind == Counter {
 		kind = prometheus.CounterValue
 	}
-	s.out <- prometheus.MustNewConstMetric(d.desc, kind, v, labels...)
+	for i, label := range labels {
+		labels[i] = escapeLabel(label)
+	}
+	s.send(prometheus.NewConstMetric(d.desc, kind, v, labels...))
+}
+
+// send emits a series. The registry logs an invalid one and keeps the rest of the scrape.
+func (s *sink) send(m prometheus.Metric, err error) {
+	if err != nil {
+		m = prometheus.NewInvalidMetric(prometheus.NewInvalidDesc(err), err)
+	}
+	s.out <- m
 }
 
 // summary gives a count and a sum.
 func (s *sink) summary(name string, count uint64, sum float64, labels ...string) {
-	s.out <- prometheus.MustNewConstSummary(s.all[name].desc, count, sum, nil, labels...)
+	s.send(prometheus.NewConstSummary(s.all[name].desc, count, sum, nil, labels...))
 }
 
 // flag is set for a truth.

@@ -16,13 +16,15 @@ var groupStates = map[string]string{
 func (c *collector) collectGroups(s *sink, groups []group.GroupStats) {
 	states := make(map[string]int)
 	scan, elsewhere := c.unread.begin(), c.askLeaders(groups)
-	for i := range groups {
+	leftOut := 0
+	for i, label := range groupLabels(groups) {
 		g := &groups[i]
 		states[g.State]++
-		s.set("kafka_consumergroup_members", float64(g.Members), g.Group)
-		c.collectGroup(s, scan, elsewhere, g)
+		s.set("kafka_consumergroup_members", float64(g.Members), label)
+		leftOut += c.collectGroup(s, scan, elsewhere, label, g.Offsets)
 	}
 	c.unread.end(scan)
+	s.set("sluice_metrics_lags_left_out", float64(leftOut))
 	const count = "kafka_coordinator_group_groupmetadatamanager_numgroups"
 	s.set(count, float64(len(groups)))
 	for state, suffix := range groupStates {
@@ -31,19 +33,22 @@ func (c *collector) collectGroups(s *sink, groups []group.GroupStats) {
 }
 
 // collectGroup gives the offsets and lags of one group. Offsets of a partition of which nothing is known, as
-// its log is not usable or nobody leads it, have no lag.
-func (c *collector) collectGroup(s *sink, scan *scan, elsewhere remote, g *group.GroupStats) {
+// its log is not usable or nobody leads it, have no lag. It returns the number of offsets with a missing series.
+func (c *collector) collectGroup(s *sink, scan *scan, elsewhere remote, label string, offsets []group.OffsetStats) (leftOut int) {
 	type sum struct{ offset, lag int64 }
 	sums := make(map[string]*sum)
 	nowMs := c.Broker.Clock.Now().UnixMilli()
-	for _, o := range g.Offsets {
-		labels := []string{g.Group, o.Topic, strconv.Itoa(int(o.Partition))}
+	for _, o := range offsets {
+		labels := []string{label, o.Topic, strconv.Itoa(int(o.Partition))}
 		s.set("kafka_consumergroup_current_offset", float64(o.Offset), labels...)
 		if sums[o.Topic] == nil {
 			sums[o.Topic] = &sum{}
 		}
 		sums[o.Topic].offset += int64(o.Offset)
 		at, ok := c.unreadAt(scan, elsewhere, &o)
+		if !ok || at.Late && !c.isView(o.Topic) {
+			leftOut++
+		}
 		if !ok {
 			continue
 		}
@@ -58,9 +63,16 @@ func (c *collector) collectGroup(s *sink, scan *scan, elsewhere remote, g *group
 		}
 	}
 	for topic, sum := range sums {
-		s.set("kafka_consumergroup_current_offset_sum", float64(sum.offset), g.Group, topic)
-		s.set("kafka_consumergroup_lag_sum", float64(sum.lag), g.Group, topic)
+		s.set("kafka_consumergroup_current_offset_sum", float64(sum.offset), label, topic)
+		s.set("kafka_consumergroup_lag_sum", float64(sum.lag), label, topic)
 	}
+	return leftOut
+}
+
+// isView reports whether a topic is a view, which never has a time lag.
+func (c *collector) isView(topic string) bool {
+	t := c.Broker.Controller.Image().Topic(topic)
+	return t != nil && t.IsView()
 }
 
 // unreadAt finds out what a group has not read of a partition.

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -164,6 +165,9 @@ func keyQuestion(r *http.Request, p *recordParams) (ask.Query, error) {
 	text := r.PathValue("key")
 	if p.key != nil {
 		text = *p.key
+	}
+	if !utf8.ValidString(p.by) { // queries travel between brokers as JSON, which would change the name
+		return ask.Query{}, fmt.Errorf("by: %q is not valid UTF-8", p.by)
 	}
 	key, err := p.keyAs.Decode(text)
 	return ask.Query{

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"sync"
 	"time"
 
@@ -19,8 +20,9 @@ import (
 const MethodUnread uint16 = 0x200
 
 const (
-	askedMost   = 5000 // positions in one call; MaxCall has room for three times as many
-	askedWithin = time.Second
+	askedMost      = 5000            // positions in one call; MaxCall has room for three times as many
+	askedWithin    = time.Second     // for one call
+	allAskedWithin = 3 * time.Second // for all calls of a scrape
 )
 
 type asked struct {
@@ -48,6 +50,7 @@ func (c *collector) askLeaders(groups []group.GroupStats) remote {
 		return nil
 	}
 	ask := make(map[kafkaproto.NodeID][]position)
+	all := make(remote)
 	for i := range groups {
 		for _, o := range groups[i].Offsets {
 			t := c.Broker.Topics()[o.Topic]
@@ -55,26 +58,31 @@ func (c *collector) askLeaders(groups []group.GroupStats) remote {
 				continue
 			}
 			at := position{kafkaproto.PartitionID{Topic: t.ID, Partition: o.Partition}, o.Offset}
-			if lead, ok := c.Broker.Peers.Leader(t.PartitionID(o.Partition)); ok && lead.Node != c.Broker.NodeID && len(ask[lead.Node]) < askedMost {
+			if _, seen := all[at]; seen {
+				continue
+			}
+			all[at] = told{}
+			if lead, ok := c.Broker.Peers.Leader(t.PartitionID(o.Partition)); ok && lead.Node != c.Broker.NodeID {
 				ask[lead.Node] = append(ask[lead.Node], at)
 			}
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), askedWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), allAskedWithin)
 	defer cancel()
 	var mu sync.Mutex
-	all := make(remote)
 	var wg sync.WaitGroup
 	for node, positions := range ask {
 		wg.Go(func() {
-			answers, err := c.ask(ctx, node, positions)
-			if err != nil {
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			for i, a := range answers {
-				all[positions[i]] = a
+			for part := range slices.Chunk(positions, askedMost) {
+				answers, err := c.ask(ctx, node, part)
+				if err != nil {
+					return
+				}
+				mu.Lock()
+				for i, a := range answers {
+					all[part[i]] = a
+				}
+				mu.Unlock()
 			}
 		})
 	}
@@ -91,6 +99,8 @@ func (c *collector) ask(ctx context.Context, node kafkaproto.NodeID, positions [
 	if err != nil {
 		return nil, err
 	}
+	ctx, cancel := context.WithTimeout(ctx, askedWithin)
+	defer cancel()
 	out, err := c.Call(ctx, node, MethodUnread, body)
 	if err != nil {
 		return nil, err

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"sync"
+	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
@@ -12,8 +13,11 @@ import (
 
 const (
 	// maxLooks and maxLookBytes bound what one scrape reads of logs.
-	maxLooks     = 1000
+	maxLooks     = 1_000_000
 	maxLookBytes = 32 << 20
+	// After minLooks batches, a scrape also stops reading once it has spent looksWithin on it.
+	minLooks    = 1000
+	looksWithin = 500 * time.Millisecond
 	// maxSteps bounds the batches without a record to be read that are stepped over for one answer.
 	maxSteps = 16
 	// maxExpanded bounds a decompressed batch.
@@ -36,6 +40,7 @@ type position struct {
 type scan struct {
 	known, used  map[position]int64
 	looks, bytes int // left
+	spent        time.Duration
 	views        *view.Budget
 }
 
@@ -62,6 +67,9 @@ func (u *unread) end(s *scan) {
 // behind off; found is false when there is none. ok is false when it could not be looked up.
 func (s *scan) firstUnread(p *engine.Partition, off kafkaproto.Offset) (ts int64, found, ok bool) {
 	at := position{p.ID(), max(off, p.LogStart())}
+	if ts, ok := s.used[at]; ok {
+		return ts, true, true
+	}
 	if ts, ok := s.known[at]; ok {
 		s.used[at] = ts
 		return ts, true, true
@@ -71,12 +79,15 @@ func (s *scan) firstUnread(p *engine.Partition, off kafkaproto.Offset) (ts int64
 		if next >= limit {
 			return 0, false, true
 		}
-		if s.looks <= 0 || s.bytes <= 0 {
+		if s.looks <= 0 || s.bytes <= 0 || s.spent > looksWithin && maxLooks-s.looks >= minLooks {
 			return 0, false, false
 		}
 		s.looks--
 		var err error
-		if ts, found, next, err = s.look(p, next); err != nil {
+		began := time.Now()
+		ts, found, next, err = s.look(p, next)
+		s.spent += time.Since(began)
+		if err != nil {
 			return 0, false, false
 		}
 		if found {
