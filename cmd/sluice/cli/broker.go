@@ -52,7 +52,7 @@ func (e *env) serve(b broker) error {
 		b.log.Warn(w.Text)
 	}
 	if err != nil {
-		return usagef("the configuration is not usable: %w", err)
+		return usagef("invalid configuration: %w", err)
 	}
 	if b.dir == "" {
 		if b.dir, err = e.dataDir(static.Get("log.dirs")); err != nil {
@@ -84,7 +84,7 @@ func (e *env) serve(b broker) error {
 		e.notify("READY=1\nSTATUS=serving")
 		select {
 		case err = <-failed:
-			err = fmt.Errorf("data directory %s takes no more writes: %w", b.dir, err)
+			err = fmt.Errorf("stopping after a fatal error (data directory %s): %w", b.dir, err)
 		case <-e.ctx.Done():
 		}
 	}
@@ -113,16 +113,16 @@ func (b *broker) startError(static *config.Static, err error) error {
 		if other == "" {
 			other = "--override listeners=PLAINTEXT://:19092"
 		}
-		return failf(exitConflict, "the address of %s is in use, perhaps by another broker; stop that, or "+
-			"choose another port with %s", listeners, other)
+		return failf(exitConflict, "listener address %s is already in use; "+
+			"stop the process using it, or choose another port with %s", listeners, other)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return failf(exitFailed, "no interface of this machine has the address of %s; listeners names "+
-			"where to listen, advertised.listeners where clients connect", listeners)
+		return failf(exitFailed, "cannot bind %s: no local interface has that address; "+
+			"set listeners to a local address, and advertised.listeners to the address that clients use", listeners)
 	case errors.Is(err, vfs.ErrLocked):
-		return failf(exitConflict, "data directory %s is in use by another broker; stop that, or choose "+
-			"another directory with --data", b.dir)
+		return failf(exitConflict, "data directory %s is in use by another broker; "+
+			"stop that broker, or choose another directory with --data", b.dir)
 	case errors.Is(err, os.ErrPermission):
-		return failf(exitDenied, "%w; let this user write there, or choose another directory with --data", err)
+		return failf(exitDenied, "%w; grant this user access, or choose another directory with --data", err)
 	}
 	// The store says itself what it was opening.
 	if text, ok := strings.CutPrefix(err.Error(), "open the data directory: "); ok {

@@ -69,7 +69,7 @@ func (e *env) seeds(props properties) []string {
 // once, not when the client's retries end.
 func (e *env) connect(ctx context.Context, opts ...kgo.Opt) (*client, error) {
 	if e.timeout <= 0 {
-		return nil, usagef("--timeout %v leaves no time to wait", e.timeout)
+		return nil, usagef("invalid --timeout %v: must be positive", e.timeout)
 	}
 	props, err := e.clientProperties()
 	if err != nil {
@@ -134,8 +134,8 @@ func (d *dialer) probe(ctx context.Context) error {
 		}
 		errs = append(errs, fmt.Sprintf("%s: %s", addr, why(err)))
 	}
-	return failf(exitUnreachable, "no broker answers at %s; start one with \"sluice serve\", or name "+
-		"another with -b host:port", strings.Join(errs, "; "))
+	return failf(exitUnreachable, "cannot connect to a broker at %s; "+
+		"start one with \"sluice serve\", or specify another with -b host:port", strings.Join(errs, "; "))
 }
 
 // dial is the client's way to open a connection.
@@ -187,18 +187,17 @@ func (c *client) explain(err error) error {
 		return failf(exitUnreachable, "%s: %s", strings.Join(c.dialer.seeds, ","), why(err))
 	case addr == "":
 		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
-			return failf(exitUnreachable, "%s did not answer in time; wait longer with --timeout, or "+
-				"look at the broker's log: %w", strings.Join(c.dialer.seeds, ","), err)
+			return failf(exitUnreachable, "request to %s timed out; increase --timeout, or check the broker log: %w", strings.Join(c.dialer.seeds, ","), err)
 		}
 		return err
 	}
 	for _, s := range c.dialer.seeds {
 		if s == addr {
-			return failf(exitUnreachable, "%s went away: %s", addr, why(cause))
+			return failf(exitUnreachable, "lost the connection to %s: %s", addr, why(cause))
 		}
 	}
-	return failf(exitUnreachable, "the broker at %s tells clients to use %s, which cannot be reached "+
-		"from here (%s); set advertised.listeners on the broker to an address that can",
+	return failf(exitUnreachable, "the broker at %s advertises %s, which is unreachable from this host (%s); "+
+		"set advertised.listeners on the broker to a reachable address",
 		strings.Join(c.dialer.seeds, ","), addr, why(cause))
 }
 
@@ -208,11 +207,11 @@ func closedEarly(c *client, err error) error {
 	if !errors.As(err, &first) {
 		return err
 	}
-	hint := "its listener may want TLS: give --command-config a file with security.protocol=SSL"
+	hint := "the listener may require TLS: set security.protocol=SSL in a --command-config file"
 	if c.dialer.tls != nil {
-		hint = "its listener may want a client certificate, or no TLS at all"
+		hint = "the listener may require a client certificate, or may not use TLS"
 	}
-	return failf(exitUnreachable, "%s closed the connection at once; %s",
+	return failf(exitUnreachable, "%s closed the connection immediately; %s",
 		strings.Join(c.dialer.seeds, ","), hint)
 }
 
@@ -227,14 +226,14 @@ func why(err error) string {
 	case errors.As(err, &dns):
 		return "no such host"
 	case errors.As(err, &record), errors.Is(err, io.EOF):
-		return "it does not speak TLS, drop security.protocol=SSL"
+		return "the listener does not use TLS; remove security.protocol=SSL"
 	case errors.As(err, &verify):
-		return verify.Err.Error() + "; name its CA with ssl.truststore.location"
+		return verify.Err.Error() + "; set ssl.truststore.location to the broker's CA certificate"
 	case tlsAlert(err) != nil:
-		return "it refused the TLS handshake (" + tlsAlert(err).Error() + "); give a certificate that it " +
-			"trusts with ssl.keystore.location"
+		return "the broker rejected the TLS handshake (" + tlsAlert(err).Error() + "); set ssl.keystore.location to a " +
+			"client certificate that the broker trusts"
 	case errors.Is(err, context.DeadlineExceeded):
-		return "no answer in time"
+		return "timed out"
 	case err == nil:
 		return "unknown"
 	}

@@ -23,8 +23,8 @@ func TestAdvertised(t *testing.T) {
 		{"produce", "orders", "--timeout", "1s"}, {"consume", "orders", "-e", "--timeout", "1s"},
 	} {
 		r := f.run("a\n", args...)
-		want := "the broker at " + f.addr + " tells clients to use 127.0.0.1:1, which cannot be reached from " +
-			"here (connection refused); set advertised.listeners on the broker to an address that can"
+		want := "the broker at " + f.addr + " advertises 127.0.0.1:1, which is unreachable from " +
+			"this host (connection refused); set advertised.listeners on the broker to a reachable address"
 		if r.code != exitUnreachable || !strings.Contains(r.errOut, want) {
 			t.Errorf("%v: exit %d, said %q", args, r.code, r.errOut)
 		}
@@ -39,7 +39,7 @@ func TestSilentBroker(t *testing.T) {
 	}
 	defer l.Close()
 	r := offline(t).run("", "topic", "list", "-b", l.Addr().String(), "--timeout", "300ms")
-	if r.code != exitUnreachable || !strings.Contains(r.errOut, "did not answer in time; wait longer with --timeout") {
+	if r.code != exitUnreachable || !strings.Contains(r.errOut, "timed out; increase --timeout") {
 		t.Errorf("exit %d, said %q", r.code, r.errOut)
 	}
 }
@@ -117,11 +117,11 @@ func TestTLS(t *testing.T) {
 	for _, c := range []struct {
 		name, at, config, said string
 	}{
-		{"plain text on TLS", f.addr, "", "may want TLS"},
+		{"plain text on TLS", f.addr, "", "may require TLS"},
 		{"no certificate", f.addr, config(whole[:3]...), "ssl.keystore.location"},
 		{"unknown CA", f.addr, config("security.protocol=SSL"), "ssl.truststore.location"},
 		{"another CA", f.addr, config("security.protocol=SSL", "ssl.truststore.location="+other), "ssl.truststore.location"},
-		{"TLS on plain text", plain.addr, config(whole...), "does not speak TLS"},
+		{"TLS on plain text", plain.addr, config(whole...), "does not use TLS"},
 		{"another name", "localhost:" + port, config(whole...), "ssl."},
 	} {
 		args := []string{"topic", "list", "--timeout", "3s", "-b", c.at}

@@ -5,7 +5,7 @@ import "github.com/spf13/cobra"
 func (e *env) clusterCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cluster",
-		Short: "Look after a cluster: what is degraded, brokers that come and go, an even load",
+		Short: "Check cluster health, rebalance partitions and decommission brokers",
 		Example: `  sluice cluster health
   sluice cluster wait --healthy --timeout 30s
   sluice cluster drain 4 --wait && sluice cluster remove 4

@@ -48,7 +48,7 @@ func (v *clusterView) refused() []*partitionView {
 
 func (b *brokerView) diskSymptom() symptom {
 	return symptom{Kind: "disk_full", Brokers: []int32{b.id}, Partitions: []string{}, Text: fmt.Sprintf(
-		"the disk of broker %d is nearly full, so that it refuses records: %s are free, and %s keeps %s",
+		"broker %d is low on disk space and rejects writes: %s are free, but %s is %s",
 		b.id, bytesText(b.disk.free), reserveKey, bytesText(b.disk.reserve))}
 }
 
@@ -62,10 +62,10 @@ func (v *clusterView) obstacle(topic string) string {
 		return ps[i]
 	}
 	if p := of(v.where((*partitionView).leaderless)); p != nil {
-		return p.String() + " is without a leader that answers"
+		return p.String() + " has no reachable leader"
 	}
 	if p := of(v.where((*partitionView).underMinISR)); p != nil {
-		return p.String() + " has fewer replicas in sync than min.insync.replicas"
+		return p.String() + " has fewer in-sync replicas than min.insync.replicas"
 	}
 	if p := of(v.refused()); p != nil {
 		i := slices.IndexFunc(v.brokers, func(b brokerView) bool { return b.id == p.leader })

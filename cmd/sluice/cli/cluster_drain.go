@@ -18,14 +18,15 @@ func (e *env) clusterDrainCommand() *cobra.Command {
 	var o moveFlags
 	cmd := &cobra.Command{
 		Use:   "drain BROKER...",
-		Short: "Empty brokers: their partitions go to the others",
-		Long: `It is the way to take a broker out, and to give up one that is lost: what the others have is copied.
-Clients go on meanwhile. Sluice goes on when this command has ended, and puts nothing new on the broker until
-"sluice cluster undrain". Apache Kafka keeps no such mark: there each run makes the next 20 moves, with --wait all.`,
+		Short: "Reassign all replicas from the given brokers to other brokers",
+		Long: `Use this command to decommission a broker or to replace a permanently failed one. Partitions stay available.
+Sluice continues the reassignment after the command exits, and assigns no new replicas to the broker until you
+run "sluice cluster undrain". Apache Kafka has no drained state: each run starts up to 20 reassignments, and
+--wait repeats until the broker is empty.`,
 		Example: `  sluice cluster drain 4 --wait
   sluice cluster drain 4 --dry-run
-  sluice cluster undrain 4                        # it was not meant so`,
-		Args:              e.minArgs(1, "the number of a broker"),
+  sluice cluster undrain 4                        # cancel the drain`,
+		Args:              e.minArgs(1, "a broker id"),
 		ValidArgsFunction: e.completeBrokers,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -36,18 +37,18 @@ Clients go on meanwhile. Sluice goes on when this command has ended, and puts no
 			return e.moving(cmd, &o, func(ctx context.Context, c *client) error { return e.drain(ctx, c, &o, brokers) })
 		},
 	}
-	o.bind(cmd, "they are empty")
+	o.bind(cmd, "the brokers have no replicas")
 	return cmd
 }
 
 func (e *env) clusterUndrainCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "undrain BROKER...",
-		Short: "Let brokers that were drained have replicas again",
+		Short: "Allow drained brokers to host replicas again",
 		Example: `  sluice cluster undrain 4
   sluice cluster undrain 4 5
   sluice cluster undrain 4 && sluice cluster rebalance --dry-run`,
-		Args:              e.minArgs(1, "the number of a broker"),
+		Args:              e.minArgs(1, "a broker id"),
 		ValidArgsFunction: e.completeBrokers,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -67,10 +68,10 @@ func (e *env) clusterUndrainCommand() *cobra.Command {
 					return err
 				}
 				if v.marks {
-					e.say("broker %s takes replicas again", ids(brokers))
+					e.say("broker %s can host replicas again", ids(brokers))
 				} else {
-					e.say("nothing to undo: this cluster keeps no mark of drained brokers; \"sluice cluster rebalance\" "+
-						"gives broker %s replicas again", ids(brokers))
+					e.say("nothing to undo: this cluster does not track drained brokers; "+
+						"run \"sluice cluster rebalance\" to assign replicas to broker %s", ids(brokers))
 				}
 				return nil
 			})
@@ -127,7 +128,7 @@ func (e *env) drain(ctx context.Context, c *client, o *moveFlags, brokers []int3
 				return err
 			}
 		case said != len(left) && !stuck:
-			e.say("%s to go from broker %s; the cluster goes on by itself", count(int64(len(left)), "partition"), ids(brokers))
+			e.say("%s left on broker %s; reassignment continues in the background", count(int64(len(left)), "partition"), ids(brokers))
 		}
 		if stuck {
 			return v.keptBack(brokers, p)
@@ -150,20 +151,21 @@ func (e *env) drain(ctx context.Context, c *client, o *moveFlags, brokers []int3
 func (v *clusterView) keptBack(brokers []int32, p planPage) error {
 	why, hint := strings.Join(p.Held, "; "), ""
 	if why == "" { // only the order of the replicas changes
-		why = "all other brokers that take replicas have one of each of its partitions: add a broker"
+		why = "every other eligible broker already hosts these partitions: add a broker"
 	}
 	if v.marks {
-		hint = fmt.Sprintf("; until then it keeps them and leads nothing, and \"sluice cluster undrain %s\" takes it back",
+		hint = fmt.Sprintf("; until then the broker keeps its replicas but gives up leadership; "+
+			"run \"sluice cluster undrain %s\" to cancel",
 			strings.ReplaceAll(ids(brokers), ",", " "))
 	}
-	return failf(exitConflict, "broker %s cannot be emptied: %s%s", ids(brokers), why, hint)
+	return failf(exitConflict, "cannot drain broker %s: %s%s", ids(brokers), why, hint)
 }
 
 // has refuses brokers that the cluster does not know.
 func (v *clusterView) has(brokers []int32) error {
 	for _, id := range brokers {
 		if !slices.ContainsFunc(v.brokers, func(b brokerView) bool { return b.id == id }) {
-			return failf(exitNotFound, "there is no broker %d; \"sluice cluster status\" lists them", id)
+			return failf(exitNotFound, "broker %d does not exist; see \"sluice cluster status\"", id)
 		}
 	}
 	return nil

@@ -37,9 +37,9 @@ func (e *env) clusterHealthCommand() *cobra.Command {
 	var form string
 	cmd := &cobra.Command{
 		Use:   "health",
-		Short: "Say what is degraded, what still works and what to do",
-		Long: `Exit codes: 0 healthy, 1 degraded, 6 when no broker answers. With -q it says nothing else.
-It asks by Kafka's protocol alone, so that it works with any cluster.`,
+		Short: "Report cluster problems, their impact and recommended actions",
+		Long: `Exit codes: 0 healthy, 1 degraded, 6 no broker is reachable. With -q the report is not printed.
+The command uses only the Kafka protocol, so it also works with Apache Kafka.`,
 		Example: `  sluice cluster health
   sluice cluster health -q || echo degraded
   sluice cluster health -o json | jq -r '.degraded[].text'`,
@@ -133,9 +133,9 @@ func (v *clusterView) health() healthPage {
 	thin := v.where(func(p *partitionView) bool {
 		return !p.leaderless() && !p.underMinISR() && p.underReplicated()
 	})
-	p.add("leaderless", dead, "without a leader that answers, neither read nor written")
-	p.add("under_min_isr", readOnly, "with fewer replicas in sync than min.insync.replicas, not written with acks=all")
-	p.add("under_replicated", thin, "with replicas that are not in sync")
+	p.add("leaderless", dead, "offline (no reachable leader)")
+	p.add("under_min_isr", readOnly, "below min.insync.replicas (acks=all writes fail)")
+	p.add("under_replicated", thin, "under-replicated")
 	p.Healthy = len(p.Degraded) == 0
 	p.Works = v.works(len(dead), len(readOnly)+len(v.refused()))
 	if !p.Healthy {
@@ -176,10 +176,10 @@ func (v *clusterView) brokerSymptom(b brokerView) symptom {
 	on := count(int64(v.keeps(b.id)), "partition")
 	switch b.state {
 	case brokerSilent:
-		s.Text = fmt.Sprintf("broker %d does not answer at %s: %s", b.id, b.address, b.why)
+		s.Text = fmt.Sprintf("broker %d is unreachable at %s: %s", b.id, b.address, b.why)
 	case brokerFenced:
 		if b.why == "" {
-			s.Text = fmt.Sprintf("broker %d runs, but the others do not hear from it; it has replicas of %s", b.id, on)
+			s.Text = fmt.Sprintf("broker %d is running but fenced by the controller; it has replicas of %s", b.id, on)
 			break
 		}
 		fallthrough
@@ -197,7 +197,7 @@ func (v *clusterView) works(dead, readOnly int) []string {
 	case all == 0:
 		return []string{"there are no partitions yet"}
 	case led == 0:
-		return []string{"nothing: no partition has a leader that answers"}
+		return []string{"nothing: no partition has a reachable leader"}
 	case led == all && readOnly == 0:
 		return []string{fmt.Sprintf("all %s can be read and written", count(int64(all), "partition"))}
 	}
@@ -211,21 +211,21 @@ func (v *clusterView) advice(dead, behind []*partitionView) []string {
 	for _, b := range v.brokers {
 		switch {
 		case b.state == brokerUp && b.disk.full():
-			out = append(out, fmt.Sprintf("make space on the disk of broker %d, as by deleting topics or with a lower "+
-				"retention.bytes; it takes records again by itself", b.id))
+			out = append(out, fmt.Sprintf("free disk space on broker %d, for example by deleting topics or lowering "+
+				"retention.bytes; writes resume automatically", b.id))
 		case b.state == brokerUp:
 		case b.state == brokerFenced && b.why == "":
-			out = append(out, fmt.Sprintf("look into the log of broker %d, and at the network between it and the others", b.id))
+			out = append(out, fmt.Sprintf("check the log of broker %d and its network connection to the other brokers", b.id))
 		case b.state == brokerSilent:
-			out = append(out, fmt.Sprintf("see whether broker %d runs, and whether %s can be reached from here", b.id, b.address))
+			out = append(out, fmt.Sprintf("check that broker %d is running and that %s is reachable from this host", b.id, b.address))
 		default:
 			down = append(down, b.id)
 		}
 	}
 	if len(down) == 1 {
-		out = append(out, fmt.Sprintf("start broker %d again with its data directory; it catches up by itself", down[0]))
+		out = append(out, fmt.Sprintf("restart broker %d with its data directory; it catches up automatically", down[0]))
 	} else if len(down) > 1 {
-		out = append(out, fmt.Sprintf("start brokers %s again with their data directories; they catch up by themselves",
+		out = append(out, fmt.Sprintf("restart brokers %s with their data directories; they catch up automatically",
 			ids(down)))
 	}
 	out = append(out, v.repairs()...)
@@ -234,15 +234,15 @@ func (v *clusterView) advice(dead, behind []*partitionView) []string {
 		if len(dead) > 0 {
 			what = "the partitions have leaders"
 		}
-		out = append(out, fmt.Sprintf("all brokers answer: wait until %s; if that takes more than seconds, look into the "+
-			"brokers' logs", what))
+		out = append(out, fmt.Sprintf("all brokers are reachable: wait until %s; "+
+			"if that takes more than a few seconds, check the broker logs", what))
 	}
 	// Kafka loses writes below min.insync.replicas, a group of raft below its majority.
 	last := slices.DeleteFunc(behind, func(p *partitionView) bool {
 		return v.lost(p) || len(p.inSync) > p.least() && len(p.inSync) > len(p.wanted())/2+1
 	})
 	if len(last) > 0 {
-		out = append(out, fmt.Sprintf("until then stop no other broker: %s can spare no replica",
+		out = append(out, fmt.Sprintf("do not stop another broker until then: %s cannot tolerate another replica failure",
 			count(int64(len(last)), "partition")))
 	}
 	return out

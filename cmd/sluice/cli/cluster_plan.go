@@ -103,8 +103,8 @@ func (v *clusterView) plan(sizes map[tp]int64, draining []int32) planPage {
 	for _, h := range next.Held {
 		text := h.String()
 		if h.Why == placement.WhyAway {
-			text = fmt.Sprintf("broker %d is away with %s: it is waited for; if it is gone for good, \"sluice cluster "+
-				"drain %d\" makes them anew elsewhere", h.Broker, count(int64(h.Partitions), "replica"), h.Broker)
+			text = fmt.Sprintf("waiting for broker %d, which is down and hosts %s; "+
+				"if it has failed permanently, run \"sluice cluster drain %d\" to re-replicate its partitions", h.Broker, count(int64(h.Partitions), "replica"), h.Broker)
 		}
 		p.Held = append(p.Held, text)
 	}
@@ -153,21 +153,21 @@ var planListing = listing[planPage]{
 func planText(w io.Writer, _ bool, pages []planPage) {
 	p := pages[0]
 	if len(p.Moves) > 0 {
-		fmt.Fprintf(w, "would move %s\n", count(int64(len(p.Moves)), "partition"))
+		fmt.Fprintf(w, "would reassign %s\n", count(int64(len(p.Moves)), "partition"))
 	}
 	for _, m := range p.Moves {
 		fmt.Fprintf(w, "  %s\n", m)
 	}
 	if len(p.Leaders) > 0 {
-		fmt.Fprintf(w, "would give %s back to the preferred leader\n", count(int64(len(p.Leaders)), "partition"))
+		fmt.Fprintf(w, "would elect the preferred leader for %s\n", count(int64(len(p.Leaders)), "partition"))
 	}
 	for _, l := range p.Leaders {
 		fmt.Fprintf(w, "  %s: %d -> %d\n", l.id(), l.From, l.To)
 	}
 	if len(p.Held) > 0 && len(p.Moves)+len(p.Leaders) > 0 {
-		fmt.Fprintln(w, "no more:")
+		fmt.Fprintln(w, "no further reassignments:")
 	} else if len(p.Held) > 0 {
-		fmt.Fprintln(w, "nothing moves:")
+		fmt.Fprintln(w, "no reassignments:")
 	}
 	for _, h := range p.Held {
 		fmt.Fprintf(w, "  %s\n", h)

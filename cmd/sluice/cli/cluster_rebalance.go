@@ -14,9 +14,10 @@ func (e *env) clusterRebalanceCommand() *cobra.Command {
 	var o moveFlags
 	cmd := &cobra.Command{
 		Use:   "rebalance",
-		Short: "Spread replicas, bytes and leaders evenly; say why each partition moves, and why no more do",
-		Long: `Sluice does this by itself; here it is to be looked at, and for clusters of Apache Kafka. Each run makes the
-next moves, 20 at most; with --wait it goes on until all is even. Topics can be used meanwhile.`,
+		Short: "Balance replicas, disk usage and leaders across brokers",
+		Long: `Sluice rebalances automatically unless sluice.balancer.enable is false. Use this command to see the plan and its
+reasons, or to rebalance an Apache Kafka cluster. Each run starts up to 20 partition reassignments; --wait repeats
+until no reassignment improves the balance. Topics stay available.`,
 		Example: `  sluice cluster rebalance --dry-run
   sluice cluster rebalance --wait
   sluice cluster rebalance --dry-run -o json | jq '.moves[].why'`,
@@ -27,7 +28,7 @@ next moves, 20 at most; with --wait it goes on until all is even. Topics can be 
 			return e.moving(cmd, &o, func(ctx context.Context, c *client) error { return e.rebalance(ctx, c, &o) })
 		},
 	}
-	o.bind(cmd, "all is even")
+	o.bind(cmd, "rebalancing is complete")
 	return cmd
 }
 
@@ -79,7 +80,7 @@ func (e *env) settle(ctx context.Context, c *client, moves []moveRow) error {
 		}
 		under, err := c.adm.ListPartitionReassignments(ctx, nil)
 		if err != nil {
-			return kafkaf("ask what is moving", err, "")
+			return kafkaf("list partition reassignments", err, "")
 		}
 		if len(under) == 0 {
 			return nil
@@ -102,7 +103,7 @@ func (e *env) follow(ctx context.Context, c *client, p planPage) error {
 			moves = slices.DeleteFunc(moves, func(m moveRow) bool { return m.id() == id })
 			return nil
 		}
-		return kafkaf("move "+id.String(), err, said)
+		return kafkaf("reassign "+id.String(), err, said)
 	})
 	if err != nil {
 		return err
@@ -115,7 +116,7 @@ func (e *env) follow(ctx context.Context, c *client, p planPage) error {
 		}
 	}
 	for _, l := range p.Leaders {
-		e.say("giving %s back to its preferred leader: %d -> %d", l.id(), l.From, l.To)
+		e.say("electing the preferred leader for %s: %d -> %d", l.id(), l.From, l.To)
 		elect = append(elect, l.id())
 	}
 	if len(elect) == 0 {

@@ -13,8 +13,8 @@ import (
 func (e *env) clusterRemoveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove BROKER",
-		Short: "Strike a broker off the cluster for good, once it is empty and stopped",
-		Example: `  sluice cluster drain 4 --wait                   # its partitions go to the others
+		Short: "Permanently unregister a broker that is drained and stopped",
+		Example: `  sluice cluster drain 4 --wait                   # reassign its replicas
   systemctl stop sluice                           # on broker 4
   sluice cluster remove 4`,
 		Args:              cobra.ExactArgs(1),
@@ -43,7 +43,7 @@ func (e *env) clusterRemoveCommand() *cobra.Command {
 				if err := kafkaf("remove broker "+args[0], kerr.ErrorForCode(resp.ErrorCode), said); err != nil {
 					return err
 				}
-				e.say("broker %d is removed; its data directory is not needed any more", id)
+				e.say("broker %d is removed; its data directory is no longer needed", id)
 				return nil
 			})
 		},
@@ -64,7 +64,7 @@ func gone(ctx context.Context, c *client, id int32) (by *kgo.Broker, err error) 
 			return v.from, nil // the cluster may know more
 		}
 		if n := v.keeps(id); n > 0 {
-			return nil, failf(exitConflict, "broker %d has replicas of %s; empty it first with \"sluice cluster drain %d --wait\"",
+			return nil, failf(exitConflict, "broker %d has replicas of %s; run \"sluice cluster drain %d --wait\" first",
 				id, count(int64(n), "partition"), id)
 		}
 		switch v.brokers[at].state {
@@ -75,8 +75,8 @@ func gone(ctx context.Context, c *client, id int32) (by *kgo.Broker, err error) 
 			return v.from, nil
 		}
 		if !pause(ctx, wait) {
-			return nil, failf(exitConflict, "broker %d does not answer here, but the cluster counts on it still; try again "+
-				"when \"sluice cluster status\" shows it as fenced", id)
+			return nil, failf(exitConflict, "broker %d is unreachable from this host but not fenced yet; "+
+				"retry when \"sluice cluster status\" shows it as fenced", id)
 		}
 	}
 }

@@ -46,12 +46,14 @@ func (e *env) clusterStatusCommand() *cobra.Command {
 	var form string
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show brokers, and how many partitions lack a leader or replicas",
-		Long: `It asks by Kafka's protocol alone, so that it works with any cluster. A broker is up when it answers
-from here, fenced when the controller has not heard from it, unreachable when only others count on
-it, missing when it has replicas and is not listed.`,
+		Short: "Show brokers and the number of offline and under-replicated partitions",
+		Long: `The command uses only the Kafka protocol, so it also works with Apache Kafka. Broker states:
+  up           responds to requests from this host
+  fenced       registered, but the controller does not consider it active
+  unreachable  not fenced, but does not respond to requests from this host
+  missing      has replicas assigned, but is not in the cluster's broker list`,
 		Example: `  sluice cluster status
-  sluice cluster status -o wide                   # with replicas in sync
+  sluice cluster status -o wide                   # include in-sync replica counts
   sluice cluster status -o json | jq .partitions`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -128,7 +130,7 @@ func (n partitionCounts) String() string {
 		what string
 	}{
 		{n.Leaderless, "without a leader"}, {n.UnderMinISR, "below min.insync.replicas"},
-		{n.UnderReplicated, "with replicas out of sync"}, {n.Moving, "on the way to other brokers"},
+		{n.UnderReplicated, "under-replicated"}, {n.Moving, "being reassigned"},
 	} {
 		if c.n > 0 {
 			parts = append(parts, fmt.Sprintf("%d %s", c.n, c.what))

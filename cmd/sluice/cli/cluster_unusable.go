@@ -56,7 +56,7 @@ func (v *clusterView) unusableSymptom(b brokerView) (symptom, bool) {
 	for _, p := range v.where(func(p *partitionView) bool { return b.unusable[p.tp] && slices.Contains(p.replicas, b.id) }) {
 		s.Partitions = append(s.Partitions, p.String())
 	}
-	s.Text = fmt.Sprintf("broker %d cannot use its replica of %s, whose log is damaged: %s", b.id,
+	s.Text = fmt.Sprintf("broker %d has an offline replica of %s because of log corruption: %s", b.id,
 		count(int64(len(s.Partitions)), "partition"), someOf(s.Partitions))
 	return s, len(s.Partitions) > 0
 }
@@ -76,8 +76,9 @@ func (v *clusterView) repairs() []string {
 		healing += len(v.unusable(p))
 	}
 	if healing > 0 {
-		out = append(out, fmt.Sprintf("wait until %s made anew from the others; if that takes long, look into the brokers' logs",
-			map[bool]string{true: "the damaged replica is", false: "the damaged replicas are"}[healing == 1]))
+		out = append(out, fmt.Sprintf("wait until %s rebuilt from the healthy replicas; "+
+			"if there is no progress, check the broker logs",
+			map[bool]string{true: "the corrupt replica is", false: "the corrupt replicas are"}[healing == 1]))
 	}
 	left := make(map[string][]string) // by the brokers whose replicas are whole
 	var order []string
@@ -91,11 +92,13 @@ func (v *clusterView) repairs() []string {
 	for _, whole := range order {
 		names := left[whole]
 		if whole == "" {
-			out = append(out, fmt.Sprintf("restore %s from a backup, as no replica is whole: docs/operations.md, Damage", someOf(names)))
+			out = append(out, fmt.Sprintf("restore %s from a backup, because every replica is corrupt; "+
+				"see \"Corruption\" in docs/operations.md", someOf(names)))
 			continue
 		}
-		out = append(out, fmt.Sprintf("have broker %s go on with %s alone, as no majority is whole: stop it, run `sluice log survive` "+
-			"on the directories, start it again: docs/operations.md, Damage", whole, someOf(names)))
+		out = append(out, fmt.Sprintf("force a quorum on broker %s for %s, because too few replicas are intact (may "+
+			"lose data): stop the broker, run \"sluice log survive\" on the partition directories and restart it; "+
+			"see \"Corruption\" in docs/operations.md", whole, someOf(names)))
 	}
 	return out
 }

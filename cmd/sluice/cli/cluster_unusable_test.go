@@ -33,8 +33,9 @@ func TestDamagedWithoutMajority(t *testing.T) {
 	f.ok("", "local", "start", "2")
 
 	want := []string{
-		"broker 2 cannot use its replica of 1 partition, whose log is damaged: orders/0",
-		"have broker 1 go on with orders/0 alone, as no majority is whole: stop it, run `sluice log survive` on the directories, start it again",
+		"broker 2 has an offline replica of 1 partition because of log corruption: orders/0",
+		"force a quorum on broker 1 for orders/0, because too few replicas are intact (may lose data): " +
+			`stop the broker, run "sluice log survive" on the partition directories and restart it`,
 	}
 	said := func() bool {
 		got := f.run("", "cluster", "health")

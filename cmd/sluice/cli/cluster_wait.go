@@ -16,10 +16,10 @@ func (e *env) clusterWaitCommand() *cobra.Command {
 	var brokers int
 	cmd := &cobra.Command{
 		Use:   "wait",
-		Short: "Wait until the cluster is healthy, or has so many brokers",
-		Long: `It waits as long as it takes, or with --timeout at most so long, and then exits with 6. Between the
-restarts of two brokers it is the line to run. Brokers that do not answer yet are waited for, too, and so are
-those that have not heard yet of what the others know.`,
+		Short: "Wait until the cluster is healthy or enough brokers are up",
+		Long: `Waits until every running broker reports that the condition holds, and retries while no broker is reachable.
+There is no time limit unless you pass --timeout; on timeout the exit code is 6.
+In a rolling restart, run this command after restarting each broker.`,
 		Example: `  sluice cluster wait --healthy --timeout 30s
   sluice cluster wait --nodes 3 && sluice topic create orders
   until sluice cluster wait --healthy --timeout 1m; do echo still waiting; done`,
@@ -28,7 +28,7 @@ those that have not heard yet of what the others know.`,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !healthy && brokers < 1 {
-				return usagef("say what to wait for: --healthy, or --nodes 3")
+				return usagef("specify a condition: --healthy or --nodes N")
 			}
 			ctx, cancel := e.ctx, context.CancelFunc(func() {})
 			if cmd.Flags().Changed("timeout") {
@@ -37,7 +37,7 @@ those that have not heard yet of what the others know.`,
 			defer cancel()
 			return e.await(ctx, func(v *clusterView) string {
 				if up := len(v.brokers) - len(v.away()); up < brokers {
-					return fmt.Sprintf("%s up, not %d", count(int64(up), "broker"), brokers)
+					return fmt.Sprintf("%s up, expected %d", count(int64(up), "broker"), brokers)
 				}
 				if p := v.health(); healthy && !p.Healthy {
 					return p.Degraded[0].Text
@@ -46,8 +46,8 @@ those that have not heard yet of what the others know.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&healthy, "healthy", false, "until all brokers are up and all replicas in sync")
-	cmd.Flags().IntVar(&brokers, "nodes", 0, "until so many brokers are up")
+	cmd.Flags().BoolVar(&healthy, "healthy", false, "wait until all brokers are up and all replicas are in sync")
+	cmd.Flags().IntVar(&brokers, "nodes", 0, "wait until at least this many brokers are up")
 	return cmd
 }
 
@@ -70,7 +70,7 @@ func (e *env) await(ctx context.Context, lacks func(*clusterView) string) error 
 		}
 		if !pause(ctx, wait) {
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return failf(exitUnreachable, "not within %s: %s", e.timeout, last)
+				return failf(exitUnreachable, "timed out after %s: %s", e.timeout, last)
 			}
 			return ctx.Err()
 		}
@@ -114,10 +114,10 @@ func (c *client) dissent(ctx context.Context, told *clusterView, b brokerView, l
 	defer cl.Close()
 	v, err := toldBy(ctx, at)
 	if err != nil {
-		return fmt.Sprintf("broker %d does not answer: %s", b.id, why(err))
+		return fmt.Sprintf("broker %d is unreachable: %s", b.id, why(err))
 	}
 	if known := v.ids(); !slices.Equal(known, told.ids()) {
-		return fmt.Sprintf("broker %d knows of brokers %s, another one of %s", b.id, ids(known), ids(told.ids()))
+		return fmt.Sprintf("broker %d lists brokers %s, but another broker lists %s", b.id, ids(known), ids(told.ids()))
 	}
 	for i := range v.brokers {
 		if v.brokers[i].state == brokerUp { // whether it answers was seen a moment ago
@@ -126,7 +126,7 @@ func (c *client) dissent(ctx context.Context, told *clusterView, b brokerView, l
 	}
 	v.findSilent()
 	if what := lacks(v); what != "" {
-		return fmt.Sprintf("as broker %d sees it, %s", b.id, what)
+		return fmt.Sprintf("according to broker %d, %s", b.id, what)
 	}
 	return ""
 }

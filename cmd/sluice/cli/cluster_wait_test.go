@@ -82,7 +82,7 @@ func TestWaitForAll(t *testing.T) {
 		bootstrap: []string{all[0].at.String()}, timeout: 10 * time.Second,
 	}}
 	what, err := e.look(t.Context(), func(*clusterView) string { return "" })
-	if want := "broker 2 knows of brokers 1,2, another one of 1,2,3"; err != nil || what != want {
+	if want := "broker 2 lists brokers 1,2, but another broker lists 1,2,3"; err != nil || what != want {
 		t.Errorf("%q, %v; want %q", what, err, want)
 	}
 	f.ok("", "cluster", "wait", "--nodes", "3", "-b", all[0].at.String())

@@ -17,7 +17,7 @@ const completionBound = 300 * time.Millisecond
 func (e *env) minArgs(n int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < n {
-			return usagef("%q needs %s; see %q", cmd.CommandPath(), what, cmd.CommandPath()+" --help")
+			return usagef("%q requires %s; see %q", cmd.CommandPath(), what, cmd.CommandPath()+" --help")
 		}
 		return nil
 	}
@@ -61,7 +61,7 @@ func (e *env) complete(args []string, names func(context.Context, *client) ([]st
 func (e *env) completionCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "completion",
-		Short: "Print a script that completes commands, topics and groups in a shell",
+		Short: "Generate a shell completion script",
 		Example: `  source <(sluice completion bash)
   sluice completion zsh > "${fpath[1]}/_sluice"
   sluice completion fish > ~/.config/fish/completions/sluice.fish
@@ -77,7 +77,7 @@ func (e *env) completionCommand() *cobra.Command {
 	} {
 		cmd.AddCommand(&cobra.Command{
 			Use:     name,
-			Short:   "Print the script for " + name,
+			Short:   "Generate the completion script for " + name,
 			Example: exampleOf(cmd, name),
 			Args:    cobra.NoArgs,
 			RunE:    func(c *cobra.Command, _ []string) error { return write(c.Root(), e.stdout) },

@@ -15,8 +15,8 @@ import (
 func (e *env) configCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config",
-		Short: "Show, explain, check and change settings",
-		Example: `  sluice config print server.properties      # what serve would use, and where it comes from
+		Short: "Show, explain, validate and change settings",
+		Example: `  sluice config print server.properties      # effective settings and their sources
   sluice config explain retention.ms
   sluice config lint server.properties
   sluice config get topic orders
@@ -40,12 +40,12 @@ type resource struct {
 func parseResource(args []string) (resource, error) {
 	r := resource{broker: -1}
 	if len(args) == 0 {
-		return r, usagef("settings of what: topic NAME, or broker [ID]?")
+		return r, usagef("specify a resource: topic NAME or broker [ID]")
 	}
 	switch args[0] {
 	case "topic", "topics":
 		if len(args) < 2 {
-			return r, usagef("settings of which topic?")
+			return r, usagef("specify a topic name")
 		}
 		r.topic, r.rest = args[1], args[2:]
 		return r, nil
@@ -58,7 +58,7 @@ func parseResource(args []string) (resource, error) {
 		}
 		return r, nil
 	}
-	return r, usagef("%q is neither topic nor broker%s", args[0],
+	return r, usagef("invalid resource type %q: must be topic or broker%s", args[0],
 		suggest(args[0], []string{"topic", "broker"}))
 }
 
@@ -100,9 +100,9 @@ func (r resource) describe(ctx context.Context, c *client) (kadm.ResourceConfig,
 	case id < 0 && len(ids) == 1:
 		id = ids[0]
 	case id < 0:
-		return kadm.ResourceConfig{}, usagef("there are %d brokers; say which: %v", len(ids), ids)
+		return kadm.ResourceConfig{}, usagef("the cluster has %d brokers; specify one of %v", len(ids), ids)
 	case !slices.Contains(ids, id):
-		return kadm.ResourceConfig{}, failf(exitNotFound, "there is no broker %d; there are %v", id, ids)
+		return kadm.ResourceConfig{}, failf(exitNotFound, "broker %d not found; available brokers are %v", id, ids)
 	}
 	found, err := c.adm.DescribeBrokerConfigs(ctx, id)
 	if err != nil {
@@ -113,7 +113,7 @@ func (r resource) describe(ctx context.Context, c *client) (kadm.ResourceConfig,
 
 func one(found kadm.ResourceConfigs, subject string) (kadm.ResourceConfig, error) {
 	if len(found) != 1 {
-		return kadm.ResourceConfig{}, failf(exitFailed, "%s: %d answers to one question", subject, len(found))
+		return kadm.ResourceConfig{}, failf(exitFailed, "%s: DescribeConfigs returned %d results, expected 1", subject, len(found))
 	}
 	slices.SortFunc(found[0].Configs, func(a, b kadm.Config) int { return cmp.Compare(a.Key, b.Key) })
 	return found[0], kafkaf(subject, found[0].Err, found[0].ErrMessage)

@@ -29,11 +29,11 @@ func (e *env) configExplainCommand() *cobra.Command {
 	var form string
 	cmd := &cobra.Command{
 		Use:   "explain KEY...",
-		Short: "Say what a setting means, what it may be, and what it is by default",
+		Short: "Show a setting's description, valid values and default",
 		Example: `  sluice config explain retention.ms
   sluice config explain sluice.durability
   sluice config explain advertised.listeners listeners -o json`,
-		Args: e.minArgs(1, "the name of a key"),
+		Args: e.minArgs(1, "a setting name"),
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 			return allKeyNames(), cobra.ShellCompDirectiveNoFileComp
 		},
@@ -42,7 +42,7 @@ func (e *env) configExplainCommand() *cobra.Command {
 			for _, name := range args {
 				found := keyPages(name)
 				if len(found) == 0 {
-					return failf(exitNotFound, "there is no setting %q%s", name, suggest(name, allKeyNames()))
+					return failf(exitNotFound, "unknown setting %q%s", name, suggest(name, allKeyNames()))
 				}
 				pages = append(pages, found...)
 			}
@@ -115,9 +115,9 @@ func (p keyPage) text(w io.Writer) {
 	}
 	fmt.Fprintf(w, "  altered: %s\n", p.Altered)
 	if !p.Kafka {
-		fmt.Fprintln(w, "  Kafka does not have it.")
+		fmt.Fprintln(w, "  This setting is specific to Sluice.")
 	}
 	if !p.Effect {
-		fmt.Fprintln(w, "  It is accepted and has no effect.")
+		fmt.Fprintln(w, "  This setting is accepted for compatibility and has no effect.")
 	}
 }

@@ -23,12 +23,12 @@ func (e *env) configGetCommand() *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "get (topic NAME | broker [ID]) [KEY...]",
-		Short: "Show the settings of a topic or broker that are not defaults",
+		Short: "Show the non-default settings of a topic or broker",
 		Example: `  sluice config get topic orders
   sluice config get topic orders retention.ms segment.bytes
   sluice config get broker --all -o wide
   sluice config get broker 1 log.retention.ms -o json`,
-		Args:              e.minArgs(1, "topic NAME, or broker"),
+		Args:              e.minArgs(1, "topic NAME or broker [ID]"),
 		ValidArgsFunction: e.completeResource,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -46,14 +46,14 @@ func (e *env) configGetCommand() *cobra.Command {
 					return err
 				}
 				if len(rows) == 0 {
-					e.say("every setting has its default; --all shows them")
+					e.say("all settings have their default values; use --all to show them")
 				}
 				return show(e, form, settingListing(), rows)
 			})
 		},
 	}
 	outputFlag(cmd, &form, formTable)
-	cmd.Flags().BoolVarP(&all, "all", "a", false, "show defaults as well")
+	cmd.Flags().BoolVarP(&all, "all", "a", false, "include settings with default values")
 	return cmd
 }
 
@@ -81,7 +81,7 @@ func settingRows(found kadm.ResourceConfig, r resource, all bool) ([]settingRow,
 			if err := r.known(key); err != nil {
 				return nil, err
 			}
-			return nil, failf(exitNotFound, "the broker knows no setting %q", key)
+			return nil, failf(exitNotFound, "the broker does not report a setting named %q", key)
 		}
 	}
 	return rows, nil

@@ -20,8 +20,8 @@ func (e *env) configLintCommand() *cobra.Command {
 	var overrides []string
 	cmd := &cobra.Command{
 		Use:   "lint server.properties",
-		Short: "Check a configuration without starting a broker",
-		Long:  "Exit code 1 when a broker would refuse it; warnings alone are no failure.",
+		Short: "Validate a configuration without starting a broker",
+		Long:  "Exits with 1 if a broker would reject the configuration. Warnings do not affect the exit code.",
 		Example: `  sluice config lint server.properties
   sluice config lint server.properties -o json
   KAFKA_LISTENERS=SASL_SSL://:9093 sluice config lint /dev/null`,
@@ -37,14 +37,14 @@ func (e *env) configLintCommand() *cobra.Command {
 				return err
 			}
 			if err != nil {
-				return failf(exitFailed, "%s: a broker would not start with it", args[0])
+				return failf(exitFailed, "%s: invalid configuration; a broker would not start", args[0])
 			}
-			e.say("%s: %s, no error", args[0], count(int64(len(found)), "warning"))
+			e.say("%s: %s, no errors", args[0], count(int64(len(found)), "warning"))
 			return nil
 		},
 	}
 	outputFlag(cmd, &form, formTable)
-	cmd.Flags().StringArrayVar(&overrides, "override", nil, "set one key, as key=value; may be repeated")
+	cmd.Flags().StringArrayVar(&overrides, "override", nil, "override a setting, as key=value; may be repeated")
 	return cmd
 }
 

@@ -12,8 +12,9 @@ func (e *env) configPrintCommand() *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "print [server.properties]",
-		Short: "Show the settings that serve would use, and where each comes from",
-		Long:  "File, then KAFKA_* environment, then --override; the later wins. No broker is asked.",
+		Short: "Show the settings that \"sluice serve\" would use, and their sources",
+		Long: `--override takes precedence over KAFKA_* environment variables, which take precedence over the file.
+The command does not contact a broker.`,
 		Example: `  sluice config print
   sluice config print server.properties --override num.partitions=3
   KAFKA_NUM_PARTITIONS=3 sluice config print
@@ -35,8 +36,8 @@ func (e *env) configPrintCommand() *cobra.Command {
 		},
 	}
 	outputFlag(cmd, &form, formTable)
-	cmd.Flags().StringArrayVar(&overrides, "override", nil, "set one key, as key=value; may be repeated")
-	cmd.Flags().BoolVarP(&all, "all", "a", false, "show defaults as well")
+	cmd.Flags().StringArrayVar(&overrides, "override", nil, "override a setting, as key=value; may be repeated")
+	cmd.Flags().BoolVarP(&all, "all", "a", false, "include settings with default values")
 	return cmd
 }
 

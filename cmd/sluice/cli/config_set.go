@@ -13,12 +13,12 @@ func (e *env) configSetCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set (topic NAME | broker [ID]) [KEY=VALUE...]",
 		Short: "Change settings of a topic, of one broker, or of all brokers",
-		Long:  "Without an ID a broker's setting is set for all brokers, as a default of the cluster.",
+		Long:  "Without a broker ID, the value becomes the cluster-wide default for all brokers.",
 		Example: `  sluice config set topic orders retention.ms=3600000
   sluice config set topic orders --unset retention.ms
   sluice config set broker log.retention.ms=86400000
   sluice config set broker 1 --append log.cleanup.policy=compact --dry-run`,
-		Args:              e.minArgs(1, "topic NAME, or broker"),
+		Args:              e.minArgs(1, "topic NAME or broker [ID]"),
 		ValidArgsFunction: e.completeResource,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -28,7 +28,7 @@ func (e *env) configSetCommand() *cobra.Command {
 			}
 			for _, arg := range r.rest {
 				if !strings.Contains(arg, "=") {
-					return usagef("%q is not key=value", arg)
+					return usagef("invalid setting %q: expected key=value", arg)
 				}
 			}
 			a.set = r.rest

@@ -21,13 +21,13 @@ func (e *env) confirm(verb string, what []string, yes, dryRun bool) (ok bool, er
 		}
 		return true, nil
 	case !e.interactive():
-		return false, usagef("would %s %s; pass --yes to do it, as nobody can be asked here", verb,
+		return false, usagef("would %s %s; pass --yes to confirm when not running in a terminal", verb,
 			strings.Join(what, "; "))
 	}
 	for _, w := range what {
 		writeTo(e.stderr, "%s %s\n", verb, w)
 	}
-	writeTo(e.stderr, "This cannot be undone. Type yes to go on: ")
+	writeTo(e.stderr, "This cannot be undone. Type yes to continue: ")
 	line, _ := bufio.NewReader(e.stdin).ReadString('\n') // the end of the input is a no
 	if strings.TrimSpace(line) != "yes" {
 		return false, failf(exitFailed, "not confirmed; nothing was changed")

@@ -32,19 +32,22 @@ func (e *env) consumeCommand() *cobra.Command {
 	var o consumeFlags
 	cmd := &cobra.Command{
 		Use:   "consume TOPIC...",
-		Short: "Print records, and wait for more",
-		Long: `Offsets (-o):  start  end  100  +5 (after the start)  -10 (before the end)
-  100:200  start:end  -10:end                       ranges end by themselves
-  @-1h  @2026-01-01  @2026-01-01:1h  @-2h:-1h       by time
-Letters (-f):  %t topic  %p partition  %o offset  %k key  %v or %s value  %h headers  %T time in ms
-  %d{rfc3339} %d{go#15:04:05#} %d{strftime[%F]}     time
-  %K %V lengths  %k{hex} %v{base64} encodings  %h{%k=%v } each header  %e epoch  %i count`,
+		Short: "Consume records from topics and print them",
+		Long: `Waits for new records unless an offset range, -e or -n sets an end.
+On a terminal, control characters in records are escaped. Piped or redirected output keeps the exact bytes.
+
+Offsets (-o):  start  end  100  +5 (after the start)  -10 (before the end)
+  100:200  start:end  -10:end                       ranges (the end is exclusive)
+  @-1h  @2026-01-01  @2026-01-01:1h  @-2h:-1h       by timestamp
+Format (-f):  %t topic  %p partition  %o offset  %k key  %v or %s value  %h headers  %T timestamp in ms
+  %d{rfc3339} %d{go#15:04:05#} %d{strftime[%F]}     formatted timestamp
+  %K %V lengths  %k{hex} %v{base64} encodings  %h{%k=%v } each header  %e leader epoch  %i count`,
 		Example: `  sluice consume orders
   sluice consume orders -o start:end -f '%p/%o %d{rfc3339} %k=%v\n'
   sluice consume orders -o -10 -n 10
   sluice consume orders -o @-1h:end -J | jq .value
   sluice consume orders payments -g billing`,
-		Args:              e.minArgs(1, "the name of a topic"),
+		Args:              e.minArgs(1, "a topic name"),
 		ValidArgsFunction: e.completeTopics,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -56,16 +59,17 @@ Letters (-f):  %t topic  %p partition  %o offset  %k key  %v or %s value  %h hea
 		},
 	}
 	f := cmd.Flags()
-	f.StringArrayVarP(&o.where, "offset", "o", nil, "where to begin and end (default start); or json, jsonl")
-	f.StringVar(&o.form, "output", "", "json or jsonl instead of -f")
-	f.BoolVarP(&o.jsonLines, "json-lines", "J", false, "the same as --output jsonl")
-	f.StringVarP(&o.format, "format", "f", `%v\n`, "layout of a record")
-	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "read these partitions alone")
-	f.Int64VarP(&o.count, "num", "n", 0, "stop after so many records")
-	f.BoolVarP(&o.toEnd, "exit", "e", false, "stop at the end of the log as it is now")
-	f.StringVarP(&o.group, "group", "g", "", "read as a member of a group, and commit")
+	f.StringArrayVarP(&o.where, "offset", "o", nil, "start offset or offset range (default start); "+
+		"also accepts json or jsonl")
+	f.StringVar(&o.form, "output", "", "print records as json or jsonl instead of using -f")
+	f.BoolVarP(&o.jsonLines, "json-lines", "J", false, "same as --output jsonl")
+	f.StringVarP(&o.format, "format", "f", `%v\n`, "format string for each record")
+	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "consume only these partitions")
+	f.Int64VarP(&o.count, "num", "n", 0, "exit after this many records")
+	f.BoolVarP(&o.toEnd, "exit", "e", false, "exit at the current end of each partition")
+	f.StringVarP(&o.group, "group", "g", "", "join this consumer group and commit offsets")
 	f.BoolVarP(&o.null, "null", "Z", false, "print null keys and values as NULL")
-	f.BoolVar(&o.committed, "read-committed", false, "leave out records of open and aborted transactions")
+	f.BoolVar(&o.committed, "read-committed", false, "use isolation level read_committed")
 	_ = cmd.RegisterFlagCompletionFunc("group", e.completeGroups)
 	return cmd
 }
@@ -78,7 +82,7 @@ func (o *consumeFlags) check(e *env) error {
 			continue
 		}
 		if o.placed {
-			return usagef("-o names two offsets")
+			return usagef("-o specifies more than one offset")
 		}
 		var err error
 		if o.offsets, err = parseRange(w, e.now()); err != nil {
@@ -90,13 +94,13 @@ func (o *consumeFlags) check(e *env) error {
 		o.form = formLines
 	}
 	if o.form != "" && o.form != formJSON && o.form != formLines {
-		return usagef("records are printed as json or jsonl, or by -f; not as %s", o.form)
+		return usagef("output format %s is not supported for records; use json, jsonl or -f", o.form)
 	}
 	if o.toEnd && !o.offsets.bounded {
 		o.offsets.bounded, o.offsets.to = true, position{whence: fromEnd}
 	}
 	if o.count < 0 {
-		return usagef("-n %d is no number of records", o.count)
+		return usagef("invalid -n %d: must not be negative", o.count)
 	}
 	return o.checkGroup()
 }
@@ -106,13 +110,13 @@ func (o *consumeFlags) checkGroup() error {
 		return nil
 	}
 	if len(o.partitions) > 0 {
-		return usagef("a group shares the partitions out; drop -p, or drop -g")
+		return usagef("-p and -g cannot be combined: the group assigns the partitions")
 	}
 	r := o.offsets
 	if r.from.n != 0 || r.from.whence != fromStart && r.from.whence != fromEnd ||
 		r.bounded && (r.to.n != 0 || r.to.whence != fromEnd) {
-		return usagef("a group goes on where it is; -o may only say start or end, for a group that is "+
-			"nowhere yet; move it with \"sluice group seek %s\"", o.group)
+		return usagef("with -g, -o must be start or end and applies only to partitions without a committed offset; "+
+			"to reset the offsets, run: sluice group seek --to OFFSET %s", o.group)
 	}
 	return nil
 }
@@ -150,11 +154,11 @@ func (e *env) warnSkipped(o *consumeFlags, spans map[tp]span) {
 	var moved []string
 	for k, s := range spans {
 		if s.from != o.offsets.from.n {
-			moved = append(moved, fmt.Sprintf("%s/%d holds %d to %d", k.topic, k.partition, s.start, s.end))
+			moved = append(moved, fmt.Sprintf("%s/%d starts at %d and ends at %d", k.topic, k.partition, s.start, s.end))
 		}
 	}
 	if len(moved) > 0 {
 		slices.Sort(moved)
-		e.say("offset %d is not everywhere: %s", o.offsets.from.n, strings.Join(moved, "; "))
+		e.say("offset %d is out of range, using the nearest offset: %s", o.offsets.from.n, strings.Join(moved, "; "))
 	}
 }

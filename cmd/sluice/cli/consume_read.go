@@ -103,7 +103,7 @@ func (r *reader) run(e *env, p *printer) error {
 	}
 	defer c.CloseAllowingRebalance()
 	c.dialer.lost = func(addr string, err error) {
-		e.say("%s does not answer (%s); trying again", addr, why(err))
+		e.say("%s is unreachable (%s); retrying", addr, why(err))
 	}
 	err = r.poll(e, c, p)
 	if r.group {

@@ -26,9 +26,9 @@ func (e *env) devCommand() *cobra.Command {
 	var o devFlags
 	cmd := &cobra.Command{
 		Use:   "dev",
-		Short: "Run a broker to try things: fresh data, gone on exit",
-		Long: `The data lies in a temporary directory and is removed at the end, so durability is relaxed.
---ready-file names a file that is written once clients can connect, for tests in any language:
+		Short: "Run a temporary broker for development and tests",
+		Long: `Data is stored in a temporary directory with relaxed durability and is deleted on exit.
+For test scripts, --ready-file writes a JSON file as soon as clients can connect:
 {"bootstrap":"localhost:41234","http":["http://127.0.0.1:41235/"],"cluster_id":"...","pid":4711}`,
 		Example: `  sluice dev
   sluice dev --port 19092
@@ -41,9 +41,9 @@ func (e *env) devCommand() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.Uint16Var(&o.port, "port", 9092, "port of the Kafka listener; 0 takes any that is free")
+	f.Uint16Var(&o.port, "port", 9092, "port of the Kafka listener; 0 picks a free port")
 	f.StringVar(&o.readyFile, "ready-file", "", "write addresses to this file once clients can connect")
-	f.StringArrayVar(&o.overrides, "override", nil, "set one key, as key=value; may be repeated")
+	f.StringArrayVar(&o.overrides, "override", nil, "override a setting, as key=value; may be repeated")
 	return cmd
 }
 
@@ -59,7 +59,7 @@ func (e *env) dev(o devFlags) (err error) {
 	sweepDev(os.TempDir())
 	dir, err := os.MkdirTemp("", devPrefix)
 	if err != nil {
-		return fmt.Errorf("make a temporary data directory: %w", err)
+		return fmt.Errorf("create a temporary data directory: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	if o.readyFile != "" {
@@ -70,7 +70,7 @@ func (e *env) dev(o devFlags) (err error) {
 		defer os.Remove(o.readyFile)
 	}
 	return e.serve(broker{
-		layers: layers, dir: dir, log: e.logger(true), otherPort: "--port 19092, or --port 0 for any",
+		layers: layers, dir: dir, log: e.logger(true), otherPort: "--port 19092, or --port 0 for a free port",
 		ready: func(s *screen) error {
 			if !e.quiet {
 				s.text(e.stderr)
@@ -91,7 +91,7 @@ func (o *devFlags) layers(given []config.Layer) ([]config.Layer, error) {
 	}
 	overrides := given[len(given)-1]
 	if overrides.Values["listeners"] != "" {
-		return nil, usagef("--port and --override listeners say the same; drop one")
+		return nil, usagef("--port and --override listeners cannot be combined")
 	}
 	port := config.Layer{Name: "--port", Values: map[string]string{
 		"listeners": fmt.Sprintf("PLAINTEXT://:%d", o.port),
@@ -109,7 +109,7 @@ func (e *env) recipes(addr string) {
 	if addr != "localhost:"+defaultPort {
 		at = " -b " + addr
 	}
-	writeTo(e.stderr, `The data is gone on exit (Ctrl-C). In a second terminal:
+	writeTo(e.stderr, `Data is deleted on exit (Ctrl-C). Try this in a second terminal:
   sluice topic create orders -p 6%[1]s
   printf 'u1:{"total":10}\nu2:{"total":7}\n' | sluice produce orders -K:%[1]s
   sluice consume orders -o start:end -f '%%p/%%o %%d{rfc3339} %%k=%%v\n'%[1]s

@@ -129,7 +129,7 @@ func TestDevFails(t *testing.T) {
 	f := start(t)
 	_, port, _ := strings.Cut(f.addr, ":")
 	r := f.run("", "dev", "--port", port)
-	if r.code != exitConflict || !strings.Contains(r.errOut, "--port 0 for any") {
+	if r.code != exitConflict || !strings.Contains(r.errOut, "--port 0 for a free port") {
 		t.Errorf("exit %d, said %q", r.code, r.errOut)
 	}
 	if left := devDirs(t, tmp); len(left) > 0 {

@@ -122,7 +122,7 @@ func flagError(cmd *cobra.Command, err error) error {
 		if hint == "" {
 			hint = fmt.Sprintf("; see %q", cmd.CommandPath()+" --help")
 		}
-		return usagef("--%s is no flag of %q%s", unknown, cmd.CommandPath(), hint)
+		return usagef("unknown flag --%s for %q%s", unknown, cmd.CommandPath(), hint)
 	}
 	return usagef("%s; see %q", parsing.ReplaceAllString(text, ""), cmd.CommandPath()+" --help")
 }

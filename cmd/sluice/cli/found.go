@@ -18,7 +18,7 @@ type foundForm struct {
 
 func (o *foundForm) flags(cmd *cobra.Command) {
 	outputFlag(cmd, &o.form, "")
-	cmd.Flags().StringVarP(&o.format, "format", "f", "", `layout of a record, as for "sluice consume"`)
+	cmd.Flags().StringVarP(&o.format, "format", "f", "", "format string for each record, as in \"sluice consume\"")
 }
 
 // foundPrinter prints records as they come.
@@ -37,7 +37,7 @@ const (
 func (o *foundForm) open(e *env, history bool) (*foundPrinter, error) {
 	p := &foundPrinter{e: e, form: o.form}
 	if o.format != "" && o.form != "" {
-		return nil, usagef("-o %s and -f say the same; drop one", o.form)
+		return nil, usagef("-o %s and -f cannot be combined", o.form)
 	}
 	if o.form != "" {
 		return p, nil

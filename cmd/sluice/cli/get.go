@@ -29,17 +29,17 @@ func (e *env) getCommand() *cobra.Command {
 	var o getFlags
 	cmd := &cobra.Command{
 		Use:   "get TOPIC KEY",
-		Short: "Print the newest value of a key, or every version of it",
-		Long: `Exit code 3 means that there is no such record: every record was looked at. A key that was deleted (its
-newest record is a tombstone) prints nothing, and says so on stderr.
+		Short: "Print the latest value of a key, or its history",
+		Long: `Exits with 3 if the search was complete and found no record. If the key's latest record is a tombstone, the
+command prints no value and reports the deletion on stderr.
 Bounds (--from, --to):  1200 (an offset)  -1h  2026-01-01  2026-01-01T12:00:00Z  @1767225600000`,
 		Example: `  sluice get orders u1
   sluice get orders u1 --history --from -7d
   sluice get orders u1 --history --limit 5 -f '%d{rfc3339} %p/%o %v\n'
-  sluice get orders 4711 --key-format int64             # a key of Java's LongSerializer
+  sluice get orders 4711 --key-format int64             # a key written by Java's LongSerializer
   sluice get orders A-17 --by header:order-id
-  sluice get orders u1 -o json                          # with id, place on disk and what was looked at`,
-		Args:              e.exactArgs(2, "the name of a topic and a key"),
+  sluice get orders u1 -o json                          # include the id, disk location and searched ranges`,
+		Args:              e.exactArgs(2, "a topic name and a key"),
 		ValidArgsFunction: e.completeOneTopic,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -48,14 +48,14 @@ Bounds (--from, --to):  1200 (an offset)  -1h  2026-01-01  2026-01-01T12:00:00Z 
 		},
 	}
 	f := cmd.Flags()
-	f.BoolVar(&o.history, "history", false, "every version, newest first; implied by the next three")
-	f.StringVar(&o.from, "from", "", "only versions from this offset or time on")
+	f.BoolVar(&o.history, "history", false, "print every version, newest first; implied by --from, --to and --limit")
+	f.StringVar(&o.from, "from", "", "only versions at or after this offset or time")
 	f.StringVar(&o.to, "to", "", "only versions before this offset or time")
-	f.IntVarP(&o.limit, "limit", "n", 0, "at most so many versions")
-	f.StringVar(&o.by, "by", ask.FieldKey, "what KEY is compared with: key, or header:NAME")
-	f.StringVar(&o.keyFormat, "key-format", "text", "what KEY is: text, hex, base64, int32, int64")
-	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "look at these partitions alone")
-	f.BoolVar(&o.uncommitted, "read-uncommitted", false, "records of open and aborted transactions, too")
+	f.IntVarP(&o.limit, "limit", "n", 0, "maximum number of versions")
+	f.StringVar(&o.by, "by", ask.FieldKey, "field to match KEY against: key or header:NAME")
+	f.StringVar(&o.keyFormat, "key-format", "text", "encoding of KEY: text, hex, base64, int32 or int64")
+	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "search only these partitions")
+	f.BoolVar(&o.uncommitted, "read-uncommitted", false, "include records of open and aborted transactions")
 	o.found.flags(cmd)
 	return cmd
 }
@@ -64,7 +64,7 @@ Bounds (--from, --to):  1200 (an offset)  -1h  2026-01-01  2026-01-01T12:00:00Z 
 func (e *env) exactArgs(n int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != n {
-			return usagef("%q needs %s; see %q", cmd.CommandPath(), what, cmd.CommandPath()+" --help")
+			return usagef("%q requires %s; see %q", cmd.CommandPath(), what, cmd.CommandPath()+" --help")
 		}
 		return nil
 	}
@@ -94,11 +94,11 @@ func (e *env) get(o *getFlags, topic, key string) error {
 		return usagef("--%w", err)
 	}
 	if o.limit < 0 {
-		return usagef("--limit %d is no number of versions", o.limit)
+		return usagef("invalid --limit %d: must not be negative", o.limit)
 	}
 	return e.find(&o.found, q, o.history, func(a *ask.Answer) error {
 		what := fmt.Sprintf("%s %q", strings.TrimPrefix(o.by, ask.FieldHeader), key)
-		return failf(exitNotFound, "no record of %s has %s: %s", topic, what, lookedAt(a))
+		return failf(exitNotFound, "no record in %s has %s: %s", topic, what, lookedAt(a))
 	})
 }
 
@@ -110,7 +110,7 @@ func lookedAt(a *ask.Answer) string {
 			offsets += r.To - r.From
 		}
 	}
-	return fmt.Sprintf("%s in %s looked at", count(int64(offsets), "offset"), count(int64(len(a.Partitions)), "partition"))
+	return fmt.Sprintf("searched %s in %s", count(int64(offsets), "offset"), count(int64(len(a.Partitions)), "partition"))
 }
 
 // find asks, page by page, and shows what comes. none is the error for an answer that proves that there is
@@ -148,7 +148,7 @@ func (e *env) find(form *foundForm, q ask.Query, history bool, none func(*ask.An
 		case len(whole.Records) == 0:
 			return none(whole)
 		case whole.Undecided() != nil:
-			e.say("there may be a newer one: %v", whole.Undecided())
+			e.say("a newer record may exist: %v", whole.Undecided())
 		}
 		return nil
 	})

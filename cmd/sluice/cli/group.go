@@ -12,7 +12,7 @@ import (
 func (e *env) groupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "group",
-		Short: "Look at consumer groups, move and delete them",
+		Short: "List, describe and delete consumer groups, and reset their offsets",
 		Example: `  sluice group list
   sluice group describe billing
   sluice group seek billing --to @-1h --dry-run

@@ -14,11 +14,11 @@ func (e *env) groupDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "delete GROUP...",
 		Aliases: []string{"rm"},
-		Short:   "Delete groups and their offsets",
-		Example: `  sluice group delete billing                # asks first
+		Short:   "Delete consumer groups and their committed offsets",
+		Example: `  sluice group delete billing                # prompts for confirmation
   sluice group delete billing audit --yes
-  sluice group delete billing --dry-run      # only says what would go`,
-		Args:              e.minArgs(1, "the name of a group"),
+  sluice group delete billing --dry-run      # preview only`,
+		Args:              e.minArgs(1, "a group id"),
 		ValidArgsFunction: e.completeGroups,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -34,8 +34,8 @@ func (e *env) groupDeleteCommand() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only say what would go")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the effect without changing anything")
 	return cmd
 }
 

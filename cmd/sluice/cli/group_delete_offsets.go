@@ -16,7 +16,7 @@ func (e *env) groupDeleteOffsetsCommand() *cobra.Command {
 	var topics []string
 	cmd := &cobra.Command{
 		Use:   "delete-offsets GROUP --topic TOPIC",
-		Short: "Make a group forget topics",
+		Short: "Delete a group's committed offsets for the given topics",
 		Example: `  sluice group delete-offsets billing --topic orders
   sluice group delete-offsets billing --topic orders:0,1 --yes
   sluice group delete-offsets billing --topic orders --dry-run`,
@@ -25,7 +25,7 @@ func (e *env) groupDeleteOffsetsCommand() *cobra.Command {
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(topics) == 0 {
-				return usagef("say which with --topic; \"sluice group delete %s\" deletes all", args[0])
+				return usagef("--topic is required; to delete the group and all its offsets, run: sluice group delete %s", args[0])
 			}
 			return e.admin(func(ctx context.Context, c *client) error {
 				set, what, err := offsetLosses(ctx, c, args[0], topics)
@@ -40,9 +40,9 @@ func (e *env) groupDeleteOffsetsCommand() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringArrayVarP(&topics, "topic", "t", nil, "a topic, or topic:0,1; may be repeated")
-	f.BoolVarP(&yes, "yes", "y", false, "do not ask")
-	f.BoolVar(&dryRun, "dry-run", false, "only say what would go")
+	f.StringArrayVarP(&topics, "topic", "t", nil, "topic, or topic:0,1 for specific partitions; may be repeated")
+	f.BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
+	f.BoolVar(&dryRun, "dry-run", false, "show the effect without changing anything")
 	_ = cmd.RegisterFlagCompletionFunc("topic", e.completeTopics)
 	return cmd
 }
@@ -71,7 +71,8 @@ func offsetLosses(ctx context.Context, c *client, group string, args []string) (
 		}
 	}
 	if n == 0 {
-		return nil, "", failf(exitNotFound, "group %q has no such offsets; see \"sluice group offsets %s\"",
+		return nil, "", failf(exitNotFound, "group %q has no committed offsets for these partitions; "+
+			"to list its offsets, run: sluice group offsets %s",
 			group, group)
 	}
 	return set, fmt.Sprintf("%s of group %s on %s", count(int64(n), "offset"), group,
@@ -88,7 +89,7 @@ func (e *env) groupDeleteOffsets(c *client, group string, set kadm.TopicsSet) er
 	var errs []error
 	res.EachError(func(t string, p int32, err error) {
 		if errors.Is(err, kerr.GroupSubscribedToTopic) {
-			errs = append(errs, failf(exitConflict, "delete offsets of group %q: a member reads topic %s; "+
+			errs = append(errs, failf(exitConflict, "delete offsets of group %q: a member is subscribed to topic %s; "+
 				"stop it first", group, t))
 			return
 		}

@@ -52,11 +52,11 @@ func (e *env) groupDescribeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "describe GROUP...",
 		Short: "Show a group's members, offsets, lag and time lag",
-		Long:  "The time lag is the age of the first record that the group has not read.",
+		Long:  "Time lag is the age of the record at the group's committed offset.",
 		Example: `  sluice group describe billing
-  sluice group describe billing -o wide          # with the members
+  sluice group describe billing -o wide          # include the members
   sluice group describe billing -o json | jq .lag`,
-		Args:              e.minArgs(1, "the name of a group"),
+		Args:              e.minArgs(1, "a group id"),
 		ValidArgsFunction: e.completeGroups,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {

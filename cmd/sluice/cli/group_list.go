@@ -23,7 +23,7 @@ func (e *env) groupListCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List groups",
+		Short:   "List consumer groups",
 		Example: `  sluice group list
   sluice group list --state empty
   sluice group list -o json`,

@@ -24,7 +24,7 @@ func (e *env) groupOffsetsCommand() *cobra.Command {
 	var topics []string
 	cmd := &cobra.Command{
 		Use:   "offsets GROUP",
-		Short: "Show the offsets that a group has committed",
+		Short: "Show a group's committed offsets",
 		Example: `  sluice group offsets billing
   sluice group offsets billing --topic orders
   sluice group offsets billing -o json`,

@@ -35,12 +35,12 @@ func (e *env) groupSeekCommand() *cobra.Command {
 	var o groupSeek
 	cmd := &cobra.Command{
 		Use:   "seek GROUP --to OFFSET",
-		Short: "Move a group's offsets",
-		Long: `The group must have no members. Offsets are those of consume: start, end, 100, +5 (after the
-start), -10 (before the end), @-1h, @2026-01-01. Without --topic all topics move that the group has
-read. What lies outside of a log is taken as its nearest end.`,
+		Short: "Reset a group's committed offsets",
+		Long: `The group must have no active members. Offsets are written as in "sluice consume": start, end, 100, +5 (after the
+start), -10 (before the end), @-1h, @2026-01-01. Without --topic, every topic with a committed offset is reset.
+An out-of-range offset is replaced by the partition's start or end offset.`,
 		Example: `  sluice group seek billing --to start
-  sluice group seek billing --to @-10m --dry-run     # only shows what would change
+  sluice group seek billing --to @-10m --dry-run     # preview only
   sluice group seek billing --to end --topic orders
   sluice group seek billing --by -100 --topic orders:0,1`,
 		Args:              cobra.ExactArgs(1),
@@ -48,7 +48,7 @@ read. What lies outside of a log is taken as its nearest end.`,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if (o.to == "") == !cmd.Flags().Changed("by") {
-				return usagef("say where to: --to OFFSET, or --by N from where the group is")
+				return usagef("specify exactly one of --to OFFSET and --by N")
 			}
 			return e.admin(func(ctx context.Context, c *client) error {
 				return e.groupSeek(ctx, c, o, args[0])
@@ -57,10 +57,10 @@ read. What lies outside of a log is taken as its nearest end.`,
 	}
 	outputFlag(cmd, &o.form, formTable)
 	f := cmd.Flags()
-	f.StringVar(&o.to, "to", "", "where to: start, end, 100, +5, -10, @-1h")
-	f.Int64Var(&o.by, "by", 0, "how many records forward, or back when negative")
+	f.StringVar(&o.to, "to", "", "target offset: start, end, 100, +5, -10, @-1h")
+	f.Int64Var(&o.by, "by", 0, "shift the committed offsets by this amount; negative values rewind")
 	f.StringArrayVarP(&o.topics, "topic", "t", nil, "only this topic, or topic:0,1; may be repeated")
-	f.BoolVar(&o.dryRun, "dry-run", false, "only show what would change")
+	f.BoolVar(&o.dryRun, "dry-run", false, "show the new offsets without committing them")
 	_ = cmd.RegisterFlagCompletionFunc("topic", e.completeTopics)
 	return cmd
 }
@@ -92,7 +92,7 @@ func (e *env) groupSeek(ctx context.Context, c *client, o groupSeek, group strin
 	if o.dryRun {
 		e.say("nothing was changed (--dry-run)")
 	} else {
-		e.say("moved group %s on %s", group, count(int64(len(rows)), "partition"))
+		e.say("reset offsets of group %s on %s", group, count(int64(len(rows)), "partition"))
 	}
 	return nil
 }
@@ -123,7 +123,7 @@ func (e *env) seekRows(ctx context.Context, c *client, o groupSeek, group string
 		return nil, err
 	}
 	if len(topics) == 0 {
-		return nil, failf(exitNotFound, "group %q has no offsets; name what it shall read with --topic", group)
+		return nil, failf(exitNotFound, "group %q has no committed offsets; specify topics with --topic", group)
 	}
 	var to offsetRange
 	if o.to != "" {
@@ -131,7 +131,7 @@ func (e *env) seekRows(ctx context.Context, c *client, o groupSeek, group string
 			return nil, err
 		}
 		if to.bounded {
-			return nil, usagef("--to %q is a range; a group stands at one offset", o.to)
+			return nil, usagef("invalid --to %q: expected a single offset, not a range", o.to)
 		}
 	}
 	spans, err := resolve(ctx, c, topics, nil, to, false)
@@ -181,7 +181,7 @@ func seekTopics(args []string, committed kadm.OffsetResponses) (topics []string,
 		for _, p := range strings.Split(list, ",") {
 			n, err := strconv.ParseInt(strings.TrimSpace(p), 10, 32)
 			if err != nil || n < 0 {
-				return nil, nil, usagef("--topic %q: %q is no partition", a, p)
+				return nil, nil, usagef("--topic %q: invalid partition %q", a, p)
 			}
 			only[name] = append(only[name], int32(n))
 		}

@@ -17,9 +17,9 @@ const healthBound = 3 * time.Second
 func (e *env) healthcheckCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "healthcheck",
-		Short: "Exit with 0 when the broker answers, with 1 when it does not",
-		Long: `For container engines: HEALTHCHECK CMD ["sluice", "healthcheck"]. Without -b the port is that of
-the first listener in KAFKA_LISTENERS, if it is set.`,
+		Short: "Check that a broker responds (exit code 0 if it does, otherwise 1)",
+		Long: `For container health checks: HEALTHCHECK CMD ["sluice", "healthcheck"]. Without -b or --command-config, the
+command connects to the first plaintext listener in KAFKA_LISTENERS, if set. The default timeout here is 3 s.`,
 		Example: `  sluice healthcheck
   sluice healthcheck -b localhost:19092 --timeout 1s
   until sluice healthcheck -q 2>/dev/null; do sleep 0.1; done`,
@@ -38,7 +38,7 @@ the first listener in KAFKA_LISTENERS, if it is set.`,
 					return err
 				}
 				if len(m.Brokers) == 0 {
-					return failf(exitFailed, "the broker knows of no broker; it is still starting")
+					return failf(exitFailed, "the broker is still starting: its metadata lists no brokers")
 				}
 				e.say("healthy: %s of cluster %s", count(int64(len(m.Brokers)), "broker"), m.Cluster)
 				return nil

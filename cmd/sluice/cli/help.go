@@ -36,9 +36,9 @@ func (e *env) help(cmd *cobra.Command, _ []string) {
 		return f.Name != "help"
 	})
 	if cmd.Annotations[clientVerb] != "" || !cmd.HasParent() {
-		helpFlags(&b, "Connection", cmd.Root().PersistentFlags(), isConnection)
+		helpFlags(&b, "Connection flags", cmd.Root().PersistentFlags(), isConnection)
 	}
-	helpFlags(&b, "Everywhere", cmd.Root().PersistentFlags(), func(f *pflag.Flag) bool {
+	helpFlags(&b, "Global flags", cmd.Root().PersistentFlags(), func(f *pflag.Flag) bool {
 		return !isConnection(f)
 	})
 	_, _ = io.WriteString(e.stdout, b.String()) // nobody to tell when stdout is gone

@@ -14,7 +14,7 @@ func knownTopicKey(name string) error {
 		return nil
 	}
 	if hint := suggest(name, keyNames(config.TopicKeys())); hint != "" {
-		return usagef("%q is no setting of a topic%s", name, hint)
+		return usagef("unknown topic setting %q%s", name, hint)
 	}
 	return nil
 }
@@ -25,7 +25,7 @@ func knownBrokerKey(name string) error {
 		return nil
 	}
 	if hint := suggest(name, keyNames(config.BrokerKeys())); hint != "" {
-		return usagef("%q is no setting of a broker%s", name, hint)
+		return usagef("unknown broker setting %q%s", name, hint)
 	}
 	return nil
 }

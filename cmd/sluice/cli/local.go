@@ -17,11 +17,11 @@ import (
 func (e *env) localCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "local",
-		Short: "Run a cluster on this machine, to try what happens when a broker is lost",
-		Long: `Each broker is a process of its own that goes on when the terminal is closed. Clients reach them at
-127.0.0.1, at --port, --port+1, ...; 100 above it is the listener for peers, 200 above it HTTP.
-At the usual port the other commands find them without -b. Data, the brokers' output and local.json lie in
---data, else in $XDG_STATE_HOME/sluice/local.`,
+		Short: "Run a local multi-broker cluster for development and failover tests",
+		Long: `Each broker is a background process that keeps running after the terminal closes. Brokers listen on 127.0.0.1 at
+--port, --port+1, and so on. A broker's peer port is its client port plus 100, and its HTTP port is plus 200.
+With the default port and directory, other commands find the cluster without -b. Data, broker logs and local.json
+are stored in --data, by default $XDG_STATE_HOME/sluice/local.`,
 		Example: `  sluice local up -n 3
   sluice local kill 2; sluice cluster health
   sluice local start 2
@@ -43,7 +43,7 @@ type local struct {
 
 // localFlag gives a verb its --data.
 func localFlag(cmd *cobra.Command, dir *string) {
-	cmd.Flags().StringVar(dir, "data", "", "where the cluster lies, instead of $XDG_STATE_HOME/sluice/local")
+	cmd.Flags().StringVar(dir, "data", "", "cluster directory (default $XDG_STATE_HOME/sluice/local)")
 	_ = cmd.MarkFlagDirname("data") // fails only for an unknown flag
 }
 
@@ -111,7 +111,7 @@ func lockLocal(dir string) (io.Closer, error) {
 	lock, err := vfs.OS().Lock(filepath.Join(dir, localLock))
 	switch {
 	case errors.Is(err, vfs.ErrLocked):
-		return nil, failf(exitConflict, "another \"sluice local\" is at work in %s; wait until it has ended", dir)
+		return nil, failf(exitConflict, "another \"sluice local\" command is running in %s; wait for it to finish", dir)
 	case err != nil:
 		return nil, fmt.Errorf("lock the cluster's directory: %w", err)
 	}
@@ -121,7 +121,7 @@ func lockLocal(dir string) (io.Closer, error) {
 func (l *local) close() error { return l.lock.Close() }
 
 func noLocal(dir string) error {
-	return failf(exitNotFound, "there is no cluster in %s; make one with \"sluice local up\"", dir)
+	return failf(exitNotFound, "no local cluster in %s; create one with \"sluice local up\"", dir)
 }
 
 // numbers finds the brokers that the arguments name.
@@ -130,10 +130,10 @@ func (l *local) numbers(args []string) ([]*localBroker, error) {
 	for _, a := range args {
 		n, err := strconv.Atoi(a)
 		if err != nil {
-			return nil, usagef("%q is no number of a broker; they are 1 to %d", a, len(l.state.Brokers))
+			return nil, usagef("invalid broker id %q: must be 1 to %d", a, len(l.state.Brokers))
 		}
 		if n < 1 || n > len(l.state.Brokers) {
-			return nil, failf(exitNotFound, "there is no broker %d; they are 1 to %d", n, len(l.state.Brokers))
+			return nil, failf(exitNotFound, "broker %d does not exist; broker ids are 1 to %d", n, len(l.state.Brokers))
 		}
 		out = append(out, &l.state.Brokers[n-1])
 	}

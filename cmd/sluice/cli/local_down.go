@@ -16,11 +16,11 @@ func (e *env) localDownCommand() *cobra.Command {
 	var purge bool
 	cmd := &cobra.Command{
 		Use:   "down",
-		Short: "Stop the cluster on this machine; --purge removes its data as well",
-		Long: `Each broker stops as at SIGTERM, and is killed when that takes more than 35 s; with --purge at once.
-That removes what "sluice local up" has made, and nothing else. A cluster that is not there is no error.`,
+		Short: "Stop the local cluster; --purge also deletes its data",
+		Long: `Sends SIGTERM to each broker, then SIGKILL after 35 s. --purge kills the brokers immediately and deletes only the
+files that "sluice local up" created. The command succeeds if there is no cluster.`,
 		Example: `  sluice local down
-  sluice local down --purge                       # data too, without asking
+  sluice local down --purge                       # also delete the data, without a prompt
   sluice local down --data ./demo`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -60,7 +60,7 @@ That removes what "sluice local up" has made, and nothing else. A cluster that i
 		},
 	}
 	localFlag(cmd, &dir)
-	cmd.Flags().BoolVar(&purge, "purge", false, "remove data and output")
+	cmd.Flags().BoolVar(&purge, "purge", false, "delete the data and the broker logs")
 	return cmd
 }
 

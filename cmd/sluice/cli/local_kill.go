@@ -11,9 +11,9 @@ import (
 func (e *env) localKillCommand() *cobra.Command {
 	return e.endCommand(&cobra.Command{
 		Use:   "kill N...",
-		Short: "Kill brokers of the cluster on this machine, as a crash would",
+		Short: "Kill local brokers with SIGKILL to simulate a crash",
 		Example: `  sluice local kill 2
-  sluice local kill 2 3                           # of three: nothing can be written any more
+  sluice local kill 2 3                           # two of three: quorum is lost and writes fail
   sluice local kill 1 --data ./demo`,
 	}, "killed", syscall.SIGKILL, killBound)
 }
@@ -21,7 +21,7 @@ func (e *env) localKillCommand() *cobra.Command {
 func (e *env) localStopCommand() *cobra.Command {
 	return e.endCommand(&cobra.Command{
 		Use:   "stop N...",
-		Short: "Stop brokers of the cluster on this machine, as for a restart",
+		Short: "Stop local brokers gracefully",
 		Example: `  sluice local stop 2
   sluice local stop 2 && sluice local start 2 && sluice cluster wait --healthy
   sluice local stop 1 --data ./demo`,
@@ -31,7 +31,7 @@ func (e *env) localStopCommand() *cobra.Command {
 // endCommand ends brokers by a signal.
 func (e *env) endCommand(cmd *cobra.Command, done string, s syscall.Signal, bound time.Duration) *cobra.Command {
 	var dir, form string
-	cmd.Args = e.minArgs(1, "the number of a broker")
+	cmd.Args = e.minArgs(1, "a broker id")
 	cmd.ValidArgsFunction = e.completeLocal(&dir, true)
 	cmd.RunE = func(_ *cobra.Command, args []string) (err error) {
 		l, err := e.openLocal(dir)
@@ -45,7 +45,7 @@ func (e *env) endCommand(cmd *cobra.Command, done string, s syscall.Signal, boun
 		}
 		for _, b := range brokers {
 			if !b.Process.alive() {
-				e.say("broker %d is down already", b.Broker)
+				e.say("broker %d is already down", b.Broker)
 				continue
 			}
 			pid := b.Process.PID

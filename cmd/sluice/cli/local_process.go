@@ -84,11 +84,11 @@ func beganByPS(pid int) (string, bool) {
 func (e *env) launch(l *local, b *localBroker) error {
 	binary, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("locate the sluice executable: %w", err)
 	}
 	output, err := os.OpenFile(l.log(b), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
-		return fmt.Errorf("open the output of broker %d: %w", b.Broker, err)
+		return fmt.Errorf("open the log file of broker %d: %w", b.Broker, err)
 	}
 	defer output.Close()
 	command := exec.Command(binary, l.arguments(b)...)
@@ -137,13 +137,13 @@ func (l *local) arguments(b *localBroker) []string {
 
 // ended is the error about a broker that ended by itself, with its last words.
 func (l *local) ended(b *localBroker) error {
-	last := "it said nothing"
+	last := "no output"
 	if text, err := os.ReadFile(l.log(b)); err == nil {
 		if lines := strings.Split(strings.TrimSpace(string(text)), "\n"); lines[0] != "" {
 			last = lines[len(lines)-1]
 		}
 	}
-	return failf(exitFailed, "broker %d ended as it started: %s; its output is %s", b.Broker, last, l.log(b))
+	return failf(exitFailed, "broker %d exited during startup: %s; see %s", b.Broker, last, l.log(b))
 }
 
 // end signals brokers and waits until they are gone; who is not within the bound is killed.
@@ -164,7 +164,7 @@ func (l *local) end(brokers []*localBroker, s syscall.Signal, bound time.Duratio
 	}
 	for _, b := range brokers {
 		if b.Process.alive() {
-			errs = append(errs, failf(exitUnreachable, "broker %d (process %d) does not end", b.Broker, b.Process.PID))
+			errs = append(errs, failf(exitUnreachable, "broker %d (process %d) did not exit", b.Broker, b.Process.PID))
 			continue
 		}
 		b.Process = process{}

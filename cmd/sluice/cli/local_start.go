@@ -10,13 +10,13 @@ func (e *env) localStartCommand() *cobra.Command {
 	var dir, form string
 	cmd := &cobra.Command{
 		Use:   "start N...",
-		Short: "Start brokers of the cluster on this machine that are down",
-		Long: `It waits until they serve, at most --timeout (30 s unless it is given). "sluice local up" starts all
-that are down.`,
+		Short: "Start stopped local brokers",
+		Long: `Waits until the brokers are ready, for at most --timeout (30 s by default). To start all stopped brokers, use
+"sluice local up".`,
 		Example: `  sluice local start 2
   sluice local start 2 3
   sluice local start 1 --data ./demo`,
-		Args:              e.minArgs(1, "the number of a broker"),
+		Args:              e.minArgs(1, "a broker id"),
 		ValidArgsFunction: e.completeLocal(&dir, false),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if !cmd.Flags().Changed("timeout") {
@@ -34,7 +34,7 @@ that are down.`,
 			var down []*localBroker
 			for _, b := range brokers {
 				if b.Process.alive() {
-					e.say("broker %d is up already", b.Broker)
+					e.say("broker %d is already running", b.Broker)
 					continue
 				}
 				down = append(down, b)

@@ -72,9 +72,9 @@ func (l *local) load() error {
 	if err != nil {
 		return fmt.Errorf("read the cluster's state: %w", err)
 	}
-	bad := "not what \"sluice local\" writes"
+	bad := "not a valid \"sluice local\" state file"
 	if err := json.Unmarshal(text, &l.state); err != nil {
-		return failf(exitFailed, "%s is %s (%w); stop the brokers that run and remove the directory", name, bad, err)
+		return failf(exitFailed, "%s is %s (%w); stop any running brokers and remove the directory", name, bad, err)
 	}
 	ok := l.state.Version == 1 && len(l.state.Brokers) > 0 && l.state.Founders > 0 &&
 		l.state.Founders <= len(l.state.Brokers)
@@ -82,7 +82,7 @@ func (l *local) load() error {
 		ok = ok && b.Broker == i+1 && b.Port > 0 && b.Port+httpPorts < 1<<16
 	}
 	if !ok {
-		return failf(exitFailed, "%s is %s; stop the brokers that run and remove the directory", name, bad)
+		return failf(exitFailed, "%s is %s; stop any running brokers and remove the directory", name, bad)
 	}
 	return nil
 }

@@ -6,10 +6,10 @@ func (e *env) localStatusCommand() *cobra.Command {
 	var dir, form string
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show the brokers of the cluster on this machine",
-		Long:  `-o name prints their addresses as clients want them, with commas.`,
+		Short: "Show the brokers of the local cluster",
+		Long:  "-o name prints the broker addresses as a comma-separated bootstrap.servers list.",
 		Example: `  sluice local status
-  sluice local status -o wide                     # with output and data
+  sluice local status -o wide                     # include log and data paths
   export SLUICE_BOOTSTRAP_SERVER=$(sluice local status -o name)`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,

@@ -38,10 +38,11 @@ func (e *env) localUpCommand() *cobra.Command {
 	var o localFlags
 	cmd := &cobra.Command{
 		Use:   "up",
-		Short: "Start a cluster on this machine, or what is down of it",
-		Long: `Topics get up to three replicas. What was given with --port and --override holds for later starts;
-KAFKA_* variables are not heeded. A larger -n adds brokers. It waits until all serve, at most --timeout
-(30 s unless it is given); when one does not, those that it started are stopped again.`,
+		Short: "Create a local cluster, or start its stopped brokers",
+		Long: `The default replication factor is the initial number of brokers, at most 3. --port and --override are saved for
+later starts, and KAFKA_* environment variables are ignored. A larger -n adds brokers.
+Waits until all brokers are ready, for at most --timeout (30 s by default). On failure, the command stops the
+brokers that it started.`,
 		Example: `  sluice local up
   sluice local up -n 5 --port 19092 --override num.partitions=6
   sluice local up -n 3 --data ./demo -o json
@@ -57,9 +58,9 @@ KAFKA_* variables are not heeded. A larger -n adds brokers. It waits until all s
 		},
 	}
 	f := cmd.Flags()
-	f.IntVarP(&o.n, "nodes", "n", 3, "how many brokers")
-	f.Uint16Var(&o.port, "port", 9092, "port of the first broker; 0 takes any that are free")
-	f.StringArrayVar(&o.overrides, "override", nil, "set one key of all brokers, as key=value; may be repeated")
+	f.IntVarP(&o.n, "nodes", "n", 3, "number of brokers")
+	f.Uint16Var(&o.port, "port", 9092, "port of the first broker; 0 picks free ports")
+	f.StringArrayVar(&o.overrides, "override", nil, "override a setting on all brokers, as key=value; may be repeated")
 	localFlag(cmd, &o.dir)
 	outputFlag(cmd, &o.form, "")
 	return cmd
@@ -67,7 +68,7 @@ KAFKA_* variables are not heeded. A larger -n adds brokers. It waits until all s
 
 func (e *env) localUp(o localFlags) (err error) {
 	if o.n < 1 || o.n > localMost {
-		return usagef("-n %d: it takes 1 to %d brokers", o.n, localMost)
+		return usagef("invalid -n %d: must be 1 to %d", o.n, localMost)
 	}
 	if _, err := keyValues("--override", o.overrides); err != nil {
 		return err
@@ -105,7 +106,7 @@ func (e *env) makeLocal(given string) (*local, error) {
 		return nil, err
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, fmt.Errorf("make the cluster's directory: %w", err)
+		return nil, fmt.Errorf("create the cluster's directory: %w", err)
 	}
 	l, err := e.openLocal(dir)
 	if err == nil || codeOf(err) != exitNotFound {
@@ -113,11 +114,11 @@ func (e *env) makeLocal(given string) (*local, error) {
 	}
 	found, err := os.ReadDir(dir)
 	if err != nil {
-		return nil, fmt.Errorf("look into the cluster's directory: %w", err)
+		return nil, fmt.Errorf("read the cluster's directory: %w", err)
 	}
 	for _, f := range found { // what is there and not ours is left alone
 		if strings.HasPrefix(f.Name(), "broker-") {
-			return nil, failf(exitConflict, "%s holds %s but no %s; choose another directory with --data", dir,
+			return nil, failf(exitConflict, "%s contains %s but no %s; choose another directory with --data", dir,
 				f.Name(), localFile)
 		}
 	}
@@ -143,12 +144,12 @@ func (o *localFlags) plan(l *local) error {
 		return s.add(port, o.n)
 	}
 	if o.nSet && o.n < len(s.Brokers) {
-		return failf(exitConflict, "the cluster in %s has %d brokers and none can be taken away; "+
-			"\"sluice local down --purge\" removes all", l.dir, len(s.Brokers))
+		return failf(exitConflict, "the cluster in %s has %d brokers, and -n cannot reduce that; "+
+			"\"sluice local down --purge\" deletes the cluster", l.dir, len(s.Brokers))
 	}
 	if o.portSet && o.port != 0 && int(o.port) != s.Brokers[0].Port {
-		return failf(exitConflict, "the cluster in %s begins at port %d and keeps it; leave --port out, choose "+
-			"another directory with --data, or remove this one with \"sluice local down --purge\"", l.dir, s.Brokers[0].Port)
+		return failf(exitConflict, "the cluster in %s uses --port %d, which cannot be changed; "+
+			"omit --port, choose another directory with --data, or delete the cluster with \"sluice local down --purge\"", l.dir, s.Brokers[0].Port)
 	}
 	if o.overridesSet {
 		s.Overrides = o.overrides
@@ -162,7 +163,7 @@ func (o *localFlags) plan(l *local) error {
 // add adds brokers until there are n.
 func (s *localState) add(port, n int) error {
 	if most := 1<<16 - httpPorts - n; port > most {
-		return usagef("--port %d leaves no room for the ports of %s; take one up to %d", port,
+		return usagef("--port %d is too high for %s; the maximum is %d", port,
 			count(int64(n), "broker"), most)
 	}
 	for i := len(s.Brokers); i < n; i++ {
@@ -187,7 +188,7 @@ func freePorts(n int) (int, error) {
 			return port, nil
 		}
 	}
-	return 0, failf(exitConflict, "no free ports were found; choose some with --port")
+	return 0, failf(exitConflict, "no free ports found; specify --port")
 }
 
 // portsFree tries a broker's ports.
@@ -195,11 +196,11 @@ func (b *localBroker) portsFree() error {
 	for _, addr := range []string{b.address(), b.peer(), b.http()} {
 		l, err := net.Listen("tcp", addr)
 		if errors.Is(err, syscall.EADDRINUSE) {
-			return failf(exitConflict, "%s, for broker %d, is in use; stop who uses it, or choose others with "+
-				"--port 19092, or --port 0 for any", addr, b.Broker)
+			return failf(exitConflict, "address %s for broker %d is already in use; "+
+				"stop the process using it, or pass --port 19092, or --port 0 for free ports", addr, b.Broker)
 		}
 		if err != nil {
-			return fmt.Errorf("try the ports of broker %d: %w", b.Broker, err)
+			return fmt.Errorf("check the ports of broker %d: %w", b.Broker, err)
 		}
 		if err := l.Close(); err != nil {
 			return err
@@ -281,11 +282,10 @@ func (l *local) late(b *localBroker) error {
 		}
 	}
 	if n := len(l.state.Brokers); up <= n/2 {
-		return failf(exitUnreachable, "broker %d did not serve in time: a cluster of %d needs most of them and %d "+
-			"ran; start all with \"sluice local up\"", b.Broker, n, up)
+		return failf(exitUnreachable, "timed out waiting for broker %d: a cluster of %d needs a majority, with only "+
+			"%d running; start all brokers with \"sluice local up\"", b.Broker, n, up)
 	}
-	return failf(exitUnreachable, "broker %d did not serve in time; wait longer with --timeout, or look at its "+
-		"output, %s", b.Broker, l.log(b))
+	return failf(exitUnreachable, "timed out waiting for broker %d; increase --timeout, or see %s", b.Broker, l.log(b))
 }
 
 // localRecipes prints lines to paste.
@@ -297,7 +297,7 @@ func (e *env) localRecipes(l *local, dir string) {
 	if dir != "" {
 		dir = " --data " + dir
 	}
-	writeTo(e.stderr, `They go on when this terminal is closed. To try them:
+	writeTo(e.stderr, `The brokers keep running after this terminal closes. Try:
 %[1]s  sluice topic create orders -p 6
   printf 'u1:{"total":10}\nu2:{"total":7}\n' | sluice produce orders -K:
   sluice local kill 1%[2]s

@@ -14,7 +14,7 @@ import (
 func (e *env) logCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "log",
-		Short: "Look into a data directory while no broker uses it",
+		Short: "Inspect and recover the data directory of a stopped broker",
 		Example: `  sluice log dump ./sluicedata/orders-0 --records
   sluice log verify ./sluicedata
   sluice log import ./copy-of-kafka-data`,
@@ -38,7 +38,7 @@ func claim(path string) (io.Closer, error) {
 		}
 		lock, err := vfs.OS().Lock(name)
 		if errors.Is(err, vfs.ErrLocked) {
-			return nil, failf(exitConflict, "a broker uses %s; stop it first", dir)
+			return nil, failf(exitConflict, "%s is in use by a broker; stop the broker first", dir)
 		}
 		if err != nil {
 			break // it cannot be written, so no broker can use it either

@@ -16,13 +16,13 @@ func (e *env) logDumpCommand() *cobra.Command {
 	var live bool
 	cmd := &cobra.Command{
 		Use:   "dump PATH...",
-		Short: "Print the batches of a log, in the words of kafka-dump-log.sh",
-		Long:  "PATH is a file of a log, the directory of a partition, or a data directory.",
+		Short: "Print record batches in the format of kafka-dump-log.sh",
+		Long:  "PATH is a segment, index or snapshot file, a partition directory, or a data directory.",
 		Example: `  sluice log dump ./sluicedata/orders-0
   sluice log dump ./sluicedata/orders-0/00000000000000000000.log --records
   sluice log dump ./sluicedata/orders-0/00000000000000000000.timeindex
   sluice log dump --live ./sluicedata/orders-0       # while the broker runs`,
-		Args: e.minArgs(1, "the path of a log"),
+		Args: e.minArgs(1, "a log path"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			var errs []error
 			for _, path := range args {
@@ -32,7 +32,7 @@ func (e *env) logDumpCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVarP(&o.Records, "records", "r", false, "print the records of each batch")
-	cmd.Flags().BoolVar(&live, "live", false, "read also while a broker writes; the last batch may be cut")
+	cmd.Flags().BoolVar(&live, "live", false, "allow reading while the broker runs; the last batch may be incomplete")
 	return cmd
 }
 

@@ -25,17 +25,19 @@ func (e *env) logImportCommand() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "import DIR",
-		Short: "Make a data directory ours that Kafka wrote",
-		Long: `Every batch is read and checked first; when a log is damaged nothing is changed. Segments stay
-as they are. Work on a copy: Kafka does not expect to get the directory back.`,
+		Short: "Convert the partition logs of a Kafka data directory (does not register topics)",
+		Long: `Verifies every batch and adds Sluice's own files to the directory. The import fails if a log is corrupt.
+Kafka's metadata is not imported, so the topics are not registered: a broker started on the directory does not
+serve these logs. Read them with "sluice log dump", or migrate topics by consuming and producing their records.
+Work on a copy: Kafka's metadata log is renamed, even if verification fails, and Kafka cannot use the directory.`,
 		Example: `  cp -r /var/lib/kafka/data ./copy && sluice log import ./copy
   sluice log import ./copy --yes -o json
-  sluice serve --data ./copy`,
+  sluice log dump ./copy/orders-0 --records`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error { return e.logImport(args[0], form, yes) },
 	}
 	outputFlag(cmd, &form, formTable)
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
 	return cmd
 }
 
@@ -72,7 +74,8 @@ func (e *env) logImport(dir, form string, yes bool) error {
 	if err := show(e, form, importedListing(), rows); err != nil {
 		return err
 	}
-	e.say("imported %s; start it with \"sluice serve --data %s\"", count(int64(len(rows)), "log"), dir)
+	e.say("imported %s, but did not register the topics, so a broker will not serve them; "+
+		"to read the records, run: sluice log dump --records %s", count(int64(len(rows)), "log"), dir)
 	return nil
 }
 

@@ -19,15 +19,16 @@ func (e *env) logSurviveCommand() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "survive DIR/PARTITION...",
-		Short: "Let a replica go on alone whose partition has lost its majority for good",
-		Long: `Of three replicas two are destroyed, and nobody may lead: the one that is left may lack records that the
-others had acknowledged. This gives those up. It names the first offset that is lost, if anything stood there. Do it
-where the log is longest, while the broker is stopped, and only when the others can never come back with their data;
-then start the broker and drain those that are lost.`,
+		Short: "Recover a partition from one replica after permanent quorum loss (may lose data)",
+		Long: `A partition that has lost the majority of its replicas cannot elect a leader. This command forces a quorum
+(unclean recovery) by making this replica the only voter. Acknowledged records that the replica lacks are lost;
+the command prints the first offset that may be affected.
+Use it only if the other replicas can never return with their data. Stop the broker that has the longest log, run
+the command there, restart the broker, then drain the failed brokers.`,
 		Example: `  sluice log survive /var/lib/sluice/orders-3
   sluice log survive /var/lib/sluice/orders-3 --yes && sluice serve --data /var/lib/sluice
   sluice log survive /var/lib/sluice/* --yes`,
-		Args: e.minArgs(1, "the directory of a partition"),
+		Args: e.minArgs(1, "a partition directory"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			for _, dir := range args {
 				if len(args) > 1 && !holdsPartition(dir) { // what else a data directory has, named by a shell's *
@@ -40,7 +41,7 @@ then start the broker and drain those that are lost.`,
 			return nil
 		},
 	}
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
 	return cmd
 }
 
@@ -59,7 +60,7 @@ func (e *env) logSurvive(dir string, yes bool) error {
 	at := strings.LastIndexByte(name, '-')
 	number, err := strconv.ParseInt(name[at+1:], 10, 32)
 	if at < 1 || err != nil {
-		return failf(exitUsage, "%s is not the directory of a partition", dir)
+		return failf(exitUsage, "%s is not a partition directory", dir)
 	}
 	lock, err := claim(dir)
 	if err != nil {
@@ -80,18 +81,18 @@ func (e *env) logSurvive(dir string, yes bool) error {
 		return err
 	}
 	if len(left.Others) == 0 {
-		e.say("%s is led by this replica alone already", tp)
+		e.say("this replica is already the only voter of %s", tp)
 		return nil
 	}
-	what := fmt.Sprintf("%s goes on with replica %d alone, without %v; records from offset %d on are lost, if there were any",
+	what := fmt.Sprintf("%s: replica %d becomes the only voter, removing %v; any records at or after offset %d are lost",
 		tp, left.Replica, left.Others, left.End)
-	if ok, err := e.confirm("give up the majority", []string{what}, yes, false); !ok {
+	if ok, err := e.confirm("force a quorum for", []string{what}, yes, false); !ok {
 		return err
 	}
 	if _, err := s.Survive(tp, true); err != nil {
 		return err
 	}
-	log.Warn("a lost majority was given up by hand", "partition", tp.String(), "replica", left.Replica,
+	log.Warn("forced a quorum; acknowledged records may be lost", "partition", tp.String(), "replica", left.Replica,
 		"without", left.Others, "first_lost_offset", int64(left.End))
 	return nil
 }

@@ -19,7 +19,7 @@ func written(t *testing.T) (*fixture, string) {
 	f.ok("u1 1700000000000 one\nu2 1700000000001 two\n", "produce", "orders", "-b", addr, "-f", `%k %T %v\n`)
 	for _, verb := range []string{"dump", "verify", "import"} {
 		got := f.run("", "log", verb, data)
-		if got.code != exitConflict || !strings.Contains(got.errOut, "a broker uses "+data+"; stop it first") {
+		if got.code != exitConflict || !strings.Contains(got.errOut, data+" is in use by a broker; stop the broker first") {
 			t.Errorf("log %s under a broker: exit %d, said %q", verb, got.code, got.errOut)
 		}
 	}

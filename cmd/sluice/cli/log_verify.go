@@ -26,12 +26,13 @@ func (e *env) logVerifyCommand() *cobra.Command {
 	var form string
 	cmd := &cobra.Command{
 		Use:   "verify DIR",
-		Short: "Read every batch and check it",
-		Long: `DIR is a data directory or the directory of a partition. Nothing is changed. Exit code 1 when
-there is damage; what a crash left behind the last sync shows as damage until the broker has recovered.`,
+		Short: "Check every record batch for corruption",
+		Long: `DIR is a data directory or a partition directory, and is not modified. Exits with 1 if a log is corrupt.
+After a crash, incomplete writes after the recovery point are reported as corruption until the broker has
+started and recovered the log.`,
 		Example: `  sluice log verify ./sluicedata
   sluice log verify ./sluicedata/orders-0 -o json
-  sluice log verify ./sluicedata -q && echo sound`,
+  sluice log verify ./sluicedata -q && echo intact`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error { return e.logVerify(args[0], form) },
 	}
@@ -53,7 +54,7 @@ func (e *env) logVerify(dir, form string) error {
 		return err
 	}
 	if len(found) == 0 {
-		return failf(exitNotFound, "%s holds no logs", dir)
+		return failf(exitNotFound, "no logs found in %s", dir)
 	}
 	var rows []verifiedRow
 	damaged := 0
@@ -75,9 +76,9 @@ func (e *env) logVerify(dir, form string) error {
 		return err
 	}
 	if damaged > 0 {
-		return failf(exitFailed, "%d of %s in %s damaged", damaged, count(int64(len(rows)), "log"), dir)
+		return failf(exitFailed, "found corruption in %d of %s in %s", damaged, count(int64(len(rows)), "log"), dir)
 	}
-	e.say("%s in %s, no damage", count(int64(len(rows)), "log"), dir)
+	e.say("verified %s in %s, no corruption found", count(int64(len(rows)), "log"), dir)
 	return nil
 }
 

@@ -15,13 +15,13 @@ func (e *env) messageCommand() *cobra.Command {
 	var uncommitted bool
 	cmd := &cobra.Command{
 		Use:   "message ID",
-		Short: "Print one record, by its id or its place",
-		Long: `An id is <topic id>-<partition>-<offset>, as "sluice get -o name" prints it: it names a record for good. A
-place is TOPIC/PARTITION@OFFSET. Exit code 3 means that there is no such record, and stderr says why.`,
+		Short: "Print one record by its id, or by topic, partition and offset",
+		Long: `ID is TOPIC/PARTITION@OFFSET, or a permanent record id as printed by "sluice get -o name":
+<topic id>-<partition>-<offset>. Exits with 3, and prints the reason on stderr, if the record does not exist.`,
 		Example: `  sluice message orders/0@17
   sluice message GKOxvo1UQKOYMzJbQbSBWQ-0-17
-  sluice message orders/0@17 -o json                    # with its place on disk`,
-		Args:              e.exactArgs(1, "the id of a record, or TOPIC/PARTITION@OFFSET"),
+  sluice message orders/0@17 -o json                    # include its disk location`,
+		Args:              e.exactArgs(1, "a record id or TOPIC/PARTITION@OFFSET"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -35,7 +35,7 @@ place is TOPIC/PARTITION@OFFSET. Exit code 3 means that there is no such record,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&uncommitted, "read-uncommitted", false, "records of open and aborted transactions, too")
+	cmd.Flags().BoolVar(&uncommitted, "read-uncommitted", false, "include records of open and aborted transactions")
 	form.flags(cmd)
 	return cmd
 }
@@ -54,5 +54,5 @@ func placeOf(s string) (ask.Query, error) {
 			return ask.Query{Topic: place[:slash], At: &ask.At{Partition: int32(p), Offset: kafkaproto.Offset(o)}, Latest: true}, nil
 		}
 	}
-	return ask.Query{}, usagef("%q is neither the id of a record nor TOPIC/PARTITION@OFFSET, as in orders/0@17", s)
+	return ask.Query{}, usagef("invalid record %q: expected a record id or TOPIC/PARTITION@OFFSET, such as orders/0@17", s)
 }

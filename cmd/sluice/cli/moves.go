@@ -78,8 +78,8 @@ type moveFlags struct {
 
 func (o *moveFlags) bind(cmd *cobra.Command, until string) {
 	outputFlag(cmd, &o.form, "")
-	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "only show what would move")
-	cmd.Flags().BoolVar(&o.wait, "wait", false, "wait until "+until+"; at most --timeout, if that is given")
+	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "show the reassignments without starting them")
+	cmd.Flags().BoolVar(&o.wait, "wait", false, "wait until "+until+"; no time limit unless --timeout is set")
 }
 
 // moving is admin for verbs that may wait for as long as data is copied.
@@ -96,7 +96,7 @@ func (e *env) carryOut(ctx context.Context, c *client, o *moveFlags, moves []mov
 	moves = slices.DeleteFunc(moves, func(m moveRow) bool {
 		there := slices.Equal(m.From, m.To)
 		if there {
-			e.say("%s is on %s already", m.id(), ids(m.To))
+			e.say("%s is already assigned to %s", m.id(), ids(m.To))
 		}
 		return there
 	})
@@ -124,7 +124,7 @@ func (e *env) carryOut(ctx context.Context, c *client, o *moveFlags, moves []mov
 func (e *env) sayMoves(moves []moveRow) {
 	const few = 20
 	for _, m := range moves[:min(few, len(moves))] {
-		e.say("moving %s", m)
+		e.say("reassigning %s", m)
 	}
 	if more := len(moves) - few; more > 0 {
 		e.say("and %s more", count(int64(more), "partition"))
@@ -136,7 +136,7 @@ func (e *env) sayMoves(moves []moveRow) {
 func (c *client) reassign(ctx context.Context, moves []moveRow) error {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	return c.sendMoves(ctx, req, moves, func(id tp, err error, said string) error {
-		return kafkaf("move "+id.String(), err, said)
+		return kafkaf("reassign "+id.String(), err, said)
 	})
 }
 
@@ -167,7 +167,7 @@ func (c *client) sendMoves(
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if err != nil {
-		return kafkaf("move partitions", err, "")
+		return kafkaf("reassign partitions", err, "")
 	}
 	var errs []error
 	for _, t := range resp.Topics {
@@ -208,10 +208,10 @@ func (e *env) arrived(ctx context.Context, c *client, moves []moveRow) error {
 		case elsewhere == "":
 			return nil
 		case still > otherwise:
-			return failf(exitConflict, "%s: somebody else has moved it", elsewhere)
+			return failf(exitConflict, "%s: another client or the balancer changed the assignment", elsewhere)
 		}
 		if left < said && wait == lastLook {
-			e.say("%s on the way", count(int64(left), "partition"))
+			e.say("%s still being reassigned", count(int64(left), "partition"))
 			said = left
 		}
 		if !pause(ctx, wait) {

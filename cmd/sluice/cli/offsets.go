@@ -64,13 +64,13 @@ func parseRange(s string, now time.Time) (offsetRange, error) {
 		r.to.whence = afterFrom
 	}
 	if r.from.whence == exactly && r.to.whence == exactly && r.to.n < r.from.n {
-		return r, usagef("offsets %q end before they begin", s)
+		return r, usagef("invalid offset range %q: the end is before the start", s)
 	}
 	return r, nil
 }
 
 func badOffset(s string) error {
-	return usagef("%q is no offset: start, end, 100, +5, -10, 100:200, @-1h or @2026-01-01:1h", s)
+	return usagef("invalid offset %q: use a form such as start, end, 100, +5, -10, 100:200, @-1h or @2026-01-01:1h", s)
 }
 
 func parsePosition(s string) (position, bool) {
@@ -114,12 +114,12 @@ func parseTimes(s string, now time.Time) (offsetRange, error) {
 		}
 		if to, ok := ask.ParseTime(tail, time.UnixMilli(from), now); ok {
 			if to < from {
-				return r, usagef("times \"@%s\" end before they begin", s)
+				return r, usagef("invalid time range \"@%s\": the end is before the start", s)
 			}
 			r.to = position{atTime, to}
 			return r, nil
 		}
 	}
-	return offsetRange{}, usagef("\"@%s\" is no time: -1h, 2026-01-01, 2026-01-01T12:00:00Z, or "+
-		"milliseconds since 1970", s)
+	return offsetRange{}, usagef("invalid time \"@%s\": use a form such as -1h, 2026-01-01, 2026-01-01T12:00:00Z or "+
+		"Unix milliseconds", s)
 }

@@ -29,7 +29,7 @@ var forms = []string{formTable, formWide, formJSON, formLines, formYAML, formNam
 // their default is "".
 func outputFlag(cmd *cobra.Command, form *string, otherwise string) {
 	*form = otherwise
-	cmd.Flags().VarP(&formValue{form}, "output", "o", strings.Join(forms, ", "))
+	cmd.Flags().VarP(&formValue{form}, "output", "o", "output format: "+strings.Join(forms, ", "))
 	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(forms,
 		cobra.ShellCompDirectiveNoFileComp)) // fails only for an unknown flag
 }
@@ -37,12 +37,12 @@ func outputFlag(cmd *cobra.Command, form *string, otherwise string) {
 type formValue struct{ form *string }
 
 func (v *formValue) String() string { return *v.form }
-func (v *formValue) Type() string   { return "form" }
+func (v *formValue) Type() string   { return "format" }
 
 // Set implements pflag.Value.
 func (v *formValue) Set(s string) error {
 	if !slices.Contains(forms, s) {
-		return fmt.Errorf("%q is none of %s", s, strings.Join(forms, ", "))
+		return fmt.Errorf("%q is not one of %s", s, strings.Join(forms, ", "))
 	}
 	*v.form = s
 	return nil

@@ -14,7 +14,7 @@ import (
 func (e *env) partitionCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "partition",
-		Short: "Say which brokers hold a partition, and which one leads it",
+		Short: "Reassign partitions and change their leaders",
 		Example: `  sluice partition move orders/3 --to 1,2,4
   sluice partition leader orders/3
   sluice partition leader orders/3 2`,
@@ -31,7 +31,7 @@ func parsePartition(arg string) (tp, error) {
 	topic, number, ok := strings.Cut(arg, "/")
 	n, err := strconv.ParseInt(number, 10, 32)
 	if !ok || topic == "" || err != nil || n < 0 {
-		return tp{}, usagef("%q is no partition: write TOPIC/PARTITION, as in orders/3", arg)
+		return tp{}, usagef("invalid partition %q: expected TOPIC/PARTITION, such as orders/3", arg)
 	}
 	return tp{topic, int32(n)}, nil
 }
@@ -59,7 +59,7 @@ func partitionDetails(ctx context.Context, c *client, args []string) ([]kadm.Par
 		at := slices.IndexFunc(details, func(d kadm.TopicDetail) bool { return d.Topic == p.topic })
 		d, ok := details[at].Partitions[p.partition]
 		if !ok {
-			return nil, failf(exitNotFound, "topic %q has no partition %d: they are 0 to %d", p.topic, p.partition,
+			return nil, failf(exitNotFound, "topic %q has no partition %d: its partitions are 0 to %d", p.topic, p.partition,
 				len(details[at].Partitions)-1)
 		}
 		out = append(out, d)
@@ -97,7 +97,7 @@ func (e *env) completeBrokers(_ *cobra.Command, args []string, _ string) ([]stri
 func parseBroker(arg string) (int32, error) {
 	n, err := strconv.ParseInt(arg, 10, 32)
 	if err != nil || n < 0 {
-		return 0, usagef("%q is no number of a broker; \"sluice cluster status\" lists them", arg)
+		return 0, usagef("invalid broker id %q; see \"sluice cluster status\"", arg)
 	}
 	return int32(n), nil
 }

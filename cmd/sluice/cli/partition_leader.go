@@ -16,11 +16,11 @@ func (e *env) partitionLeaderCommand() *cobra.Command {
 	var form string
 	cmd := &cobra.Command{
 		Use:   "leader TOPIC/PARTITION [BROKER]",
-		Short: "Show which broker leads a partition, or have another one lead it",
-		Long: `The broker must have a replica that is in sync. It becomes the preferred leader, so that it leads again
-after a restart; nothing is copied.`,
+		Short: "Show a partition's leader, or transfer leadership to another broker",
+		Long: `BROKER must be an in-sync replica (ISR) of the partition. It becomes the preferred leader, so it regains
+leadership after a restart. No data is copied.`,
 		Example: `  sluice partition leader orders/3
-  sluice partition leader orders/3 -o name        # only the broker's number
+  sluice partition leader orders/3 -o name        # print only the broker id
   sluice partition leader orders/3 2`,
 		Args: cobra.RangeArgs(1, 2),
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
@@ -68,11 +68,11 @@ func (e *env) lead(ctx context.Context, c *client, p kadm.PartitionDetail, to in
 	switch {
 	case at < 0:
 		next := append([]int32{to}, p.Replicas[min(1, len(p.Replicas)):]...)
-		return p, failf(exitConflict, "broker %d has no replica of %s, %s have; move it there first, as with "+
-			"\"sluice partition move %s --to %s --wait\"", to, id, ids(p.Replicas), id, ids(next))
+		return p, failf(exitConflict, "broker %d has no replica of %s (replicas: %s); "+
+			"to reassign the partition first, run: sluice partition move %s --to %s --wait", to, id, ids(p.Replicas), id, ids(next))
 	case !slices.Contains(p.ISR, to):
-		return p, failf(exitConflict, "the replica of %s on broker %d is not in sync; wait until it is, as with "+
-			"\"sluice cluster wait --healthy\"", id, to)
+		return p, failf(exitConflict, "the replica of %s on broker %d is not in sync; "+
+			"run \"sluice cluster wait --healthy\" and retry", id, to)
 	case at > 0:
 		next := append([]int32{to}, slices.Delete(slices.Clone(p.Replicas), at, at+1)...)
 		m := []moveRow{{Topic: p.Topic, Partition: p.Partition, From: p.Replicas, To: next}}
@@ -105,7 +105,8 @@ func (e *env) lead(ctx context.Context, c *client, p kadm.PartitionDetail, to in
 			return p, nil
 		}
 		if !pause(ctx, wait) {
-			return p, failf(exitUnreachable, "broker %d was told to lead %s and does not yet; broker %s does", to, id,
+			return p, failf(exitUnreachable, "timed out waiting for broker %d to become the leader of %s; "+
+				"current leader: %s", to, id,
 				known(int64(p.Leader)))
 		}
 	}

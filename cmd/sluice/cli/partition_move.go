@@ -15,18 +15,18 @@ func (e *env) partitionMoveCommand() *cobra.Command {
 	var cancel bool
 	cmd := &cobra.Command{
 		Use:   "move TOPIC/PARTITION... --to BROKER,...",
-		Short: "Put partitions on other brokers; the first one named is to lead",
-		Long: `Clients go on meanwhile. The old replicas stay until the new ones are in sync, and the move goes on when
-this command has ended. More or fewer brokers than before change the number of replicas.`,
+		Short: "Reassign partitions to the given brokers; the first is the preferred leader",
+		Long: `Partitions stay available. Old replicas are removed once the new ones are in sync, and the reassignment continues
+after the command exits. Listing more or fewer brokers changes the replication factor.`,
 		Example: `  sluice partition move orders/3 --to 1,2,4
   sluice partition move orders/3 orders/4 --to 4,2,1 --wait
-  sluice partition move orders/3 --cancel         # back to where it was`,
-		Args:              e.minArgs(1, "a partition, as in orders/3"),
+  sluice partition move orders/3 --cancel         # restore the original replicas`,
+		Args:              e.minArgs(1, "a partition, such as orders/3"),
 		ValidArgsFunction: e.completePartitions,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cancel == (len(to) > 0) {
-				return usagef("say where to: --to 1,2,3 names the brokers, --cancel takes a move back")
+				return usagef("specify exactly one of --to BROKER,... and --cancel")
 			}
 			return e.moving(cmd, &o, func(ctx context.Context, c *client) error {
 				details, err := partitionDetails(ctx, c, args)
@@ -47,8 +47,8 @@ this command has ended. More or fewer brokers than before change the number of r
 			})
 		},
 	}
-	cmd.Flags().Int32SliceVar(&to, "to", nil, "the brokers that are to hold it")
-	cmd.Flags().BoolVar(&cancel, "cancel", false, "take moves back that are under way")
+	cmd.Flags().Int32SliceVar(&to, "to", nil, "broker ids of the new replicas")
+	cmd.Flags().BoolVar(&cancel, "cancel", false, "cancel reassignments in progress")
 	_ = cmd.RegisterFlagCompletionFunc("to", e.completeBrokers)
 	o.bind(cmd, "the replicas are in sync")
 	return cmd
@@ -62,17 +62,17 @@ func (e *env) cancelMoves(ctx context.Context, c *client, partitions []kadm.Part
 	}
 	res, err := c.adm.AlterPartitionAssignments(ctx, req)
 	if err != nil {
-		return kafkaf("take moves back", err, "")
+		return kafkaf("cancel reassignments", err, "")
 	}
 	var errs []error
 	for _, r := range res.Sorted() {
 		switch id := (tp{r.Topic, r.Partition}); {
 		case r.Err == nil:
-			e.say("%s goes back to where it was", id)
+			e.say("canceled the reassignment of %s", id)
 		case errors.Is(r.Err, kerr.NoReassignmentInProgress):
-			e.say("%s is not being moved", id)
+			e.say("%s has no reassignment in progress", id)
 		default:
-			errs = append(errs, kafkaf("take the move of "+id.String()+" back", r.Err, r.ErrMessage))
+			errs = append(errs, kafkaf("cancel the reassignment of "+id.String(), r.Err, r.ErrMessage))
 		}
 	}
 	return errors.Join(errs...)

@@ -33,15 +33,16 @@ func (e *env) produceCommand() *cobra.Command {
 	var o produceFlags
 	cmd := &cobra.Command{
 		Use:   "produce [TOPIC]",
-		Short: "Send records, one for each line of the input",
-		Long: `Each line is a value; -K splits a key off, and -f reads any layout with kcat's letters:
-%t topic  %k key  %v or %s value  %p partition  %d or %T time in ms  %H{2}%h{%k=%v,} two headers
-%K %V lengths, %k{hex} %v{base64} %v{json} encodings. A topic that is missing is made.`,
+		Short: "Produce records from standard input, one per line",
+		Long: `Each line is a record value. -K splits it into key and value, and -f parses a custom format:
+%t topic  %k key  %v or %s value  %p partition  %d or %T timestamp in ms  %H{2}%h{%k=%v,} two headers
+%K %V lengths  %k{hex} %v{base64} %v{json} encodings
+A missing topic is created if auto.create.topics.enable is true on the broker.`,
 		Example: `  echo hello | sluice produce orders
   printf 'u1:{"total":10}\nu2:{"total":7}\n' | sluice produce orders -K:
   printf 'u1\t10\n' | sluice produce orders -f '%k\t%v\n' -H source=shell -z zstd
   echo 'u1:' | sluice produce orders -K: -Z         # a tombstone
-  sluice produce orders -o jsonl < lines            # where each record went`,
+  sluice produce orders -o jsonl < lines            # print each record's partition and offset`,
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: e.completeTopics,
 		Annotations:       map[string]string{clientVerb: "yes"},
@@ -53,17 +54,17 @@ func (e *env) produceCommand() *cobra.Command {
 	}
 	outputFlag(cmd, &o.form, "")
 	f := cmd.Flags()
-	f.StringVarP(&o.format, "format", "f", "", "layout of the input, such as '%k:%v\\n'")
-	f.StringVarP(&o.keyDelim, "key-delimiter", "K", "", "what stands between key and value")
-	f.StringVarP(&o.delim, "delimiter", "D", `\n`, "what ends a record")
-	f.StringVarP(&o.key, "key", "k", "", "the key of all records")
-	f.StringArrayVarP(&o.headers, "header", "H", nil, "a header of all records, as key=value")
+	f.StringVarP(&o.format, "format", "f", "", "input format string, such as '%k:%v\\n'")
+	f.StringVarP(&o.keyDelim, "key-delimiter", "K", "", "delimiter between key and value")
+	f.StringVarP(&o.delim, "delimiter", "D", `\n`, "delimiter between records")
+	f.StringVarP(&o.key, "key", "k", "", "key for every record")
+	f.StringArrayVarP(&o.headers, "header", "H", nil, "header for every record, as key=value; may be repeated")
 	f.BoolVarP(&o.tombstone, "tombstone", "Z", false, "send an empty value as null")
-	f.StringVarP(&o.codec, "compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
-	f.StringVar(&o.acks, "acks", "all", "all (or -1), 1 or 0")
-	f.Int32VarP(&o.partition, "partition", "p", -1, "the partition of all records (default by key)")
-	f.DurationVar(&o.linger, "linger", 5*time.Millisecond, "how long to wait for more records of a batch")
-	f.Int32Var(&o.maxBytes, "max-message-bytes", 1000012, "how large a batch may be")
+	f.StringVarP(&o.codec, "compression", "z", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
+	f.StringVar(&o.acks, "acks", "all", "required acknowledgements: all (or -1), 1 or 0")
+	f.Int32VarP(&o.partition, "partition", "p", -1, "partition for every record (default: chosen by key)")
+	f.DurationVar(&o.linger, "linger", 5*time.Millisecond, "time to wait for more records before sending a batch")
+	f.Int32Var(&o.maxBytes, "max-message-bytes", 1000012, "maximum size of a record batch in bytes")
 	_ = cmd.RegisterFlagCompletionFunc("compression", cobra.FixedCompletions(slices.Clone(codecNames),
 		cobra.ShellCompDirectiveNoFileComp))
 	return cmd
@@ -79,7 +80,7 @@ func (o *produceFlags) options(e *env, topic string) ([]kgo.Opt, error) {
 	}
 	codec := slices.Index(codecNames, strings.ToLower(o.codec))
 	if codec < 0 {
-		return nil, usagef("--compression %q is none of %s", o.codec, strings.Join(codecNames, ", "))
+		return nil, usagef("invalid --compression %q: must be one of %s", o.codec, strings.Join(codecNames, ", "))
 	}
 	opts := []kgo.Opt{
 		kgo.ProducerBatchCompression(codecs[codec]), kgo.ProducerLinger(o.linger),
@@ -100,13 +101,13 @@ func (o *produceFlags) options(e *env, topic string) ([]kgo.Opt, error) {
 	case "0":
 		opts = append(opts, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite())
 	default:
-		return nil, usagef("--acks %q is none of all, 1, 0", o.acks)
+		return nil, usagef("invalid --acks %q: must be one of all, 1, 0", o.acks)
 	}
 	if topic != "" {
 		opts = append(opts, kgo.DefaultProduceTopic(topic))
 	}
 	if o.partition < -1 {
-		return nil, usagef("--partition %d is no partition", o.partition)
+		return nil, usagef("invalid --partition %d: must not be negative", o.partition)
 	}
 	if o.partition >= 0 || strings.Contains(o.format, "%p") {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -119,7 +120,7 @@ func (e *env) produce(o produceFlags, args []string) error {
 	if len(args) == 1 {
 		topic = args[0]
 	} else if !strings.Contains(o.format, "%t") {
-		return usagef("produce to which topic? Name it, or read it with %%t in -f")
+		return usagef("specify a topic, or read it from the input with %%t in -f")
 	}
 	next, err := o.source(e.stdin)
 	if err != nil {
@@ -137,7 +138,7 @@ func (e *env) produce(o produceFlags, args []string) error {
 	}
 	defer c.Close()
 	if isTerminal(e.stdin) {
-		e.say("reading records from the terminal; Ctrl-D ends")
+		e.say("reading records from the terminal; press Ctrl-D to finish")
 	}
 	p := &producing{e: e, form: o.form, failed: make(chan struct{})}
 	err = p.run(c, next)
@@ -157,7 +158,7 @@ func (e *env) untaken(c *client, topic string, err error) error {
 		return err // it says why none can be reached
 	}
 	if reason := v.obstacle(topic); reason != "" {
-		return failf(exitUnreachable, "no acknowledgement in time: %s; see \"sluice cluster health\"", reason)
+		return failf(exitUnreachable, "timed out waiting for acknowledgement: %s; see \"sluice cluster health\"", reason)
 	}
 	return err
 }
@@ -293,21 +294,21 @@ func produceError(r *kgo.Record, err error) error {
 	subject := "produce to " + r.Topic
 	var chosen, there int32
 	if n, _ := fmt.Sscanf(err.Error(), "invalid record partitioning choice of %d from %d available", &chosen, &there); n == 2 {
-		return failf(exitNotFound, "%s: there is no partition %d: they are 0 to %d", subject, chosen, there-1)
+		return failf(exitNotFound, "%s: partition %d does not exist; the partitions are 0 to %d", subject, chosen, there-1)
 	}
 	switch {
 	case errors.Is(err, kerr.PolicyViolation): // the client drops the broker's sentence
-		return failf(exitDenied, "%s: it is a view and read-only; send to its source, which \"sluice topic describe %s\" "+
-			"names", subject, r.Topic)
+		return failf(exitDenied, "%s: the topic is a read-only view; "+
+			"produce to its source topic, shown by: sluice topic describe %s", subject, r.Topic)
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return failf(exitNotFound, "%s: there is no such topic, and the broker makes none by itself; "+
-			"create it with \"sluice topic create %s\"", subject, r.Topic)
+		return failf(exitNotFound, "%s: the topic does not exist and was not created automatically; "+
+			"to create it, run: sluice topic create %s", subject, r.Topic)
 	case errors.Is(err, kerr.MessageTooLarge):
-		return failf(exitFailed, "%s: a record of %s is too large; raise --max-message-bytes here and "+
-			"max.message.bytes of the topic", subject, bytesText(int64(len(r.Key)+len(r.Value))))
+		return failf(exitFailed, "%s: a record of %s is too large; "+
+			"increase --max-message-bytes and the topic's max.message.bytes", subject, bytesText(int64(len(r.Key)+len(r.Value))))
 	case errors.Is(err, kgo.ErrRecordTimeout):
-		return failf(exitUnreachable, "%s: no acknowledgement in time; wait longer with --timeout, or "+
-			"look at the broker's log", subject)
+		return failf(exitUnreachable, "%s: timed out waiting for acknowledgement; "+
+			"increase --timeout, or check the broker log", subject)
 	}
 	return kafkaf(subject, err, "")
 }

@@ -46,7 +46,7 @@ func (o *produceFlags) source(in io.Reader) (func() (*kgo.Record, error), error)
 func (o *produceFlags) layout(in io.Reader) (func() (*kgo.Record, error), error) {
 	if o.format != "" {
 		if o.keyDelim != "" || o.delimSet {
-			return nil, usagef("-f says all about the input; drop -K and -D")
+			return nil, usagef("-f cannot be combined with -K or -D")
 		}
 		rr, err := kgo.NewRecordReader(in, readLayout(o.format))
 		if err != nil {
@@ -55,11 +55,11 @@ func (o *produceFlags) layout(in io.Reader) (func() (*kgo.Record, error), error)
 		return rr.ReadRecord, nil
 	}
 	if o.keyDelim != "" && o.keySet {
-		return nil, usagef("-k and -K exclude each other")
+		return nil, usagef("-k and -K cannot be combined")
 	}
 	end, between := []byte(unescape(o.delim)), []byte(unescape(o.keyDelim))
 	if len(end) == 0 {
-		return nil, usagef("-D needs something that ends a record")
+		return nil, usagef("-D must not be empty")
 	}
 	r := bufio.NewReaderSize(in, 64<<10)
 	return func() (*kgo.Record, error) {
@@ -104,7 +104,7 @@ func (o *produceFlags) headerList() ([]kgo.RecordHeader, error) {
 			k, v, ok = strings.Cut(h, ":")
 		}
 		if !ok || k == "" {
-			return nil, usagef("-H %q is not key=value", h)
+			return nil, usagef("invalid -H %q: expected key=value", h)
 		}
 		out = append(out, kgo.RecordHeader{Key: k, Value: []byte(v)})
 	}

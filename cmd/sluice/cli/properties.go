@@ -53,13 +53,13 @@ func (p properties) tls() (*tls.Config, error) {
 		return nil, nil
 	case "SSL":
 	default:
-		return nil, usagef("%s: security.protocol %s is not known here: PLAINTEXT or SSL", p.name,
+		return nil, usagef("%s: security.protocol %s is not supported: use PLAINTEXT or SSL", p.name,
 			protocol)
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	for _, key := range []string{"ssl.truststore.type", "ssl.keystore.type"} {
 		if kind := p.get(key, "PEM"); !strings.EqualFold(kind, "PEM") {
-			return nil, usagef("%s: %s %s cannot be read: convert it to PEM", p.name, key, kind)
+			return nil, usagef("%s: %s %s is not supported: convert the store to PEM", p.name, key, kind)
 		}
 	}
 	trust, err := p.pem("ssl.truststore.certificates", "ssl.truststore.location")
@@ -113,7 +113,7 @@ func (p properties) pem(inline, location string) ([]byte, error) {
 		return nil, usagef("%s: %s: %w", p.name, location, err)
 	}
 	if !strings.Contains(string(text), "-----BEGIN") {
-		return nil, usagef("%s: %s %s is not PEM: convert it", p.name, location, name)
+		return nil, usagef("%s: %s %s is not a PEM file: convert it to PEM", p.name, location, name)
 	}
 	return text, nil
 }

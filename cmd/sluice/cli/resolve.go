@@ -109,7 +109,7 @@ func listed(ctx context.Context, list func(context.Context, ...string) (kadm.Lis
 	for _, k := range silent {
 		if len(partitions) == 0 || slices.Contains(partitions, k.partition) {
 			return kafkaf(fmt.Sprintf("offsets of %s/%d", k.topic, k.partition), kerr.LeaderNotAvailable,
-				"the partition has no leader; its broker's log says why")
+				"the partition has no leader; check the broker logs")
 		}
 	}
 	for topic, ps := range found {

@@ -92,9 +92,9 @@ func run(ctx context.Context, args, environ []string, stdin io.Reader, stdout, s
 func (e *env) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "sluice",
-		Short: "A log broker that speaks Kafka's wire protocol",
-		Example: `  sluice dev                                   # try it: the data is gone on exit
-  sluice serve                                 # keep data; what is acknowledged is on disk
+		Short: "A Kafka-compatible log broker",
+		Example: `  sluice dev                                   # temporary broker; data is deleted on exit
+  sluice serve                                 # broker with persistent storage
   sluice topic create orders -p 6
   echo 'u1:{"total":10}' | sluice produce orders -K:
   sluice consume orders -f '%p/%o %k=%v\n'`,
@@ -140,7 +140,7 @@ func usageErrors(cmd *cobra.Command) {
 			if err == nil || errors.As(err, &x) {
 				return err
 			}
-			return usagef("%q does not take these arguments: %s; see %q", cmd.CommandPath(),
+			return usagef("wrong number of arguments for %q: got [%s]; see %q", cmd.CommandPath(),
 				strings.Join(args, " "), cmd.CommandPath()+" --help")
 		}
 	}
@@ -152,13 +152,13 @@ func usageErrors(cmd *cobra.Command) {
 func (e *env) globalFlags(root *cobra.Command) {
 	f := root.PersistentFlags()
 	f.StringSliceVarP(&e.bootstrap, "bootstrap-server", "b", e.list("SLUICE_BOOTSTRAP_SERVER"),
-		"brokers, as host:port,... (default localhost:9092)")
+		"bootstrap brokers, as host:port,... (default localhost:9092)")
 	f.StringVar(&e.commandConfig, "command-config", e.getenv("SLUICE_COMMAND_CONFIG"),
-		"client.properties: security.protocol, ssl.*")
-	f.DurationVar(&e.timeout, "timeout", 10*time.Second, "how long to wait for the broker")
-	f.BoolVarP(&e.quiet, "quiet", "q", false, "say nothing but errors")
-	f.BoolVarP(&e.verbose, "verbose", "v", false, "say what the client does")
-	f.StringVar(&e.color, "color", "auto", "auto, always or never; NO_COLOR is heeded")
+		"client properties file: security.protocol, ssl.*")
+	f.DurationVar(&e.timeout, "timeout", 10*time.Second, "maximum time to wait for the broker")
+	f.BoolVarP(&e.quiet, "quiet", "q", false, "suppress status messages")
+	f.BoolVarP(&e.verbose, "verbose", "v", false, "enable verbose logging")
+	f.StringVar(&e.color, "color", "auto", "colored output: auto, always or never")
 	root.SetGlobalNormalizationFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		if name == "brokers" {
 			name = "bootstrap-server"
@@ -181,7 +181,7 @@ func (e *env) noun(cmd *cobra.Command, args []string) error {
 			names = append(names, c.Name())
 		}
 	}
-	return usagef("%q is no command of %q%s", args[0], cmd.CommandPath(), suggest(args[0], names))
+	return usagef("unknown command %q for %q%s", args[0], cmd.CommandPath(), suggest(args[0], names))
 }
 
 // getenv gives a variable of the environment; "" when it is not set.

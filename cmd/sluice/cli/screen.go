@@ -100,9 +100,9 @@ func securityOf(cfg *config.Broker) string {
 	}
 	names := strings.Join(slices.Sorted(maps.Keys(protocols)), " and ")
 	if verified && len(cfg.Listeners) > 0 {
-		return names + " with client certificates; whoever has one may do all"
+		return names + " with client certificates; every authenticated client has full access"
 	}
-	return names + ", no authentication: whoever can connect may do all"
+	return names + ", no authentication: every client has full access"
 }
 
 // bootstrap is the address to give to clients on this machine.
@@ -120,7 +120,7 @@ func (s *screen) text(w io.Writer) {
 	for _, l := range s.listeners {
 		told := l.Advertised
 		if told == auto {
-			told = "auto (each client is told the address it came by)"
+			told = "auto (advertises the address that each client connected to)"
 		}
 		fmt.Fprintf(w, "  kafka     %s %s -> %s\n", l.Name, l.Bound, told)
 	}
@@ -133,9 +133,9 @@ func (s *screen) text(w io.Writer) {
 
 func durabilityText(d string) string {
 	if d == "relaxed" {
-		return "relaxed: acknowledged before it is on disk"
+		return "relaxed: writes are acknowledged before fsync"
 	}
-	return "strict: on disk before it is acknowledged"
+	return "strict: acks=all writes are acknowledged after fsync"
 }
 
 // firstScreen is serve's: text for somebody who looks, one line of the log for others.

@@ -16,10 +16,11 @@ func (e *env) serveCommand() *cobra.Command {
 	var data string
 	cmd := &cobra.Command{
 		Use:   "serve [server.properties]",
-		Short: "Run a broker; what it acknowledges is on disk",
-		Long: `Settings come from the file, then from KAFKA_* variables, then from --override; the later wins.
-"sluice config print" shows them, "sluice config explain KEY" says what one means.
-Data lies in --data or log.dirs, else in $XDG_DATA_HOME/sluice. SIGTERM stops within 30 s.`,
+		Short: "Run a broker with persistent storage",
+		Long: `--override takes precedence over KAFKA_* environment variables, which take precedence over the file.
+"sluice config print" shows the resulting settings, and "sluice config explain KEY" describes one.
+Data is stored in --data or log.dirs, by default $XDG_DATA_HOME/sluice.
+SIGTERM shuts the broker down gracefully within 30 s.`,
 		Example: `  sluice serve
   sluice serve --data ./sluicedata --override num.partitions=3
   sluice serve server.properties
@@ -36,9 +37,10 @@ Data lies in --data or log.dirs, else in $XDG_DATA_HOME/sluice. SIGTERM stops wi
 			return e.serve(broker{layers: layers, dir: data, log: e.logger(false)})
 		},
 	}
-	cmd.Flags().StringArrayVar(&overrides, "override", nil, "set one key, as key=value; may be repeated")
-	cmd.Flags().StringSliceVar(&seeds, "seeds", nil, "brokers to found a cluster with, or whose cluster to join (host:port of sluice.peer.listener)")
-	cmd.Flags().StringVar(&data, "data", "", "data directory, instead of log.dirs")
+	cmd.Flags().StringArrayVar(&overrides, "override", nil, "override a setting, as key=value; may be repeated")
+	cmd.Flags().StringSliceVar(&seeds, "seeds", nil, "seed brokers to bootstrap or join a cluster (host:port of "+
+		"sluice.peer.listener)")
+	cmd.Flags().StringVar(&data, "data", "", "data directory; overrides log.dirs")
 	return cmd
 }
 

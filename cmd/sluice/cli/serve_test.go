@@ -149,7 +149,7 @@ func TestFirstScreen(t *testing.T) {
 	var b strings.Builder
 	s := &screen{
 		version: "1.2.3", took: 38 * time.Millisecond, cluster: "ID", nodeID: 1, dir: "/data",
-		durability: "strict", security: "PLAINTEXT, no authentication: whoever can connect may do all",
+		durability: "strict", security: "PLAINTEXT, no authentication: every client has full access",
 		http: []string{"http://127.0.0.1:8080/"},
 		listeners: []listenerRow{
 			{Name: "PLAINTEXT", Bound: "[::]:9092", Advertised: auto, local: "localhost:9092"},
@@ -159,11 +159,11 @@ func TestFirstScreen(t *testing.T) {
 	s.text(&b)
 	want := `sluice 1.2.3 ready in 38 ms
   cluster   ID, node 1
-  kafka     PLAINTEXT [::]:9092 -> auto (each client is told the address it came by)
+  kafka     PLAINTEXT [::]:9092 -> auto (advertises the address that each client connected to)
   kafka     OUT [::]:9093 -> kafka.example:9093
   http      http://127.0.0.1:8080/
-  data      /data (strict: on disk before it is acknowledged)
-  security  PLAINTEXT, no authentication: whoever can connect may do all
+  data      /data (strict: acks=all writes are acknowledged after fsync)
+  security  PLAINTEXT, no authentication: every client has full access
 `
 	if b.String() != want {
 		t.Errorf("got\n%s\nwant\n%s", b.String(), want)

@@ -15,7 +15,7 @@ import (
 func (e *env) topicCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "topic",
-		Short: "List, make, change and delete topics",
+		Short: "List, create, describe, alter and delete topics",
 		Example: `  sluice topic list
   sluice topic create orders -p 6 --config retention.ms=86400000
   sluice topic describe orders
@@ -59,7 +59,7 @@ func noTopic(ctx context.Context, c *client, name string) error {
 		hint = suggest(name, all.Names())
 	}
 	if hint == "" {
-		hint = "; create it with \"sluice topic create " + name + "\""
+		hint = "; to create it, run: sluice topic create " + name
 	}
 	return failf(exitNotFound, "topic %q does not exist on %s%s", name,
 		strings.Join(c.dialer.seeds, ","), hint)
@@ -71,7 +71,7 @@ func keyValues(flag string, args []string) ([][2]string, error) {
 	for _, a := range args {
 		k, v, ok := strings.Cut(a, "=")
 		if !ok || strings.TrimSpace(k) == "" {
-			return nil, usagef("%s %q is not key=value", flag, a)
+			return nil, usagef("invalid %s %q: expected key=value", flag, a)
 		}
 		out = append(out, [2]string{strings.TrimSpace(k), v})
 	}

@@ -12,26 +12,26 @@ func (e *env) topicAddPartitionsCommand() *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "add-partitions TOPIC...",
-		Short: "Give a topic more partitions",
-		Long:  "Records of a key may go to another partition from then on; those already there stay.",
+		Short: "Increase a topic's partition count",
+		Long:  "New records with a given key may go to a different partition afterwards. Existing records are not moved.",
 		Example: `  sluice topic add-partitions orders --add 3
   sluice topic add-partitions orders --total 12
   sluice topic add-partitions orders --total 12 --dry-run`,
-		Args:              e.minArgs(1, "the name of a topic"),
+		Args:              e.minArgs(1, "a topic name"),
 		ValidArgsFunction: e.completeTopics,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
 			if (add > 0) == (total > 0) {
-				return usagef("say how many: --add N more, or --total N in all")
+				return usagef("specify exactly one of --add N and --total N, with N greater than 0")
 			}
 			return e.admin(func(ctx context.Context, c *client) error {
 				return e.topicAddPartitions(ctx, c, args, add, total, dryRun)
 			})
 		},
 	}
-	cmd.Flags().IntVar(&add, "add", 0, "how many more")
-	cmd.Flags().IntVar(&total, "total", 0, "how many in all")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only check whether it could be done")
+	cmd.Flags().IntVar(&add, "add", 0, "number of partitions to add")
+	cmd.Flags().IntVar(&total, "total", 0, "new total number of partitions")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "validate the change without applying it")
 	return cmd
 }
 
@@ -43,12 +43,12 @@ func (e *env) topicAddPartitions(ctx context.Context, c *client, names []string,
 	change, n, verb := c.adm.CreatePartitions, add, "added "+count(int64(add), "partition")+" to"
 	switch {
 	case add > 0 && dryRun:
-		change, verb = c.adm.ValidateCreatePartitions, "could add "+count(int64(add), "partition")+" to"
+		change, verb = c.adm.ValidateCreatePartitions, "would add "+count(int64(add), "partition")+" to"
 	case add > 0:
 	case dryRun:
-		change, n, verb = c.adm.ValidateUpdatePartitions, total, "could make "+count(int64(total), "partition")+" of"
+		change, n, verb = c.adm.ValidateUpdatePartitions, total, "would set a total of "+count(int64(total), "partition")+" for"
 	default:
-		change, n, verb = c.adm.UpdatePartitions, total, "made "+count(int64(total), "partition")+" of"
+		change, n, verb = c.adm.UpdatePartitions, total, "set a total of "+count(int64(total), "partition")+" for"
 	}
 	res, err := change(ctx, n, names...)
 	if err != nil {

@@ -16,10 +16,10 @@ type alterFlags struct {
 
 func (a *alterFlags) bind(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringArrayVar(&a.unset, "unset", nil, "take a key back to its default; may be repeated")
-	f.StringArrayVar(&a.add, "append", nil, "add to a list, as key=value")
-	f.StringArrayVar(&a.sub, "subtract", nil, "take from a list, as key=value")
-	f.BoolVar(&a.dryRun, "dry-run", false, "only check whether it could be done")
+	f.StringArrayVar(&a.unset, "unset", nil, "reset a setting to its default; may be repeated")
+	f.StringArrayVar(&a.add, "append", nil, "add a value to a list setting, as key=value")
+	f.StringArrayVar(&a.sub, "subtract", nil, "remove a value from a list setting, as key=value")
+	f.BoolVar(&a.dryRun, "dry-run", false, "validate the change without applying it")
 }
 
 // changes checks the flags and gives them as the protocol has them. known judges each key.
@@ -45,7 +45,7 @@ func (a *alterFlags) changes(known func(string) error) ([]kadm.AlterConfig, erro
 		}
 	}
 	if len(out) == 0 {
-		return nil, usagef("nothing to change: name a key=value, or --unset KEY")
+		return nil, usagef("nothing to change: specify key=value or --unset KEY")
 	}
 	for _, c := range out {
 		if err := known(c.Name); err != nil {
@@ -63,7 +63,7 @@ func (e *env) topicAlterCommand() *cobra.Command {
 		Example: `  sluice topic alter orders --config retention.ms=3600000
   sluice topic alter orders --config cleanup.policy=compact --unset retention.ms
   sluice topic alter orders --config sluice.durability=strict --dry-run`,
-		Args:              e.minArgs(1, "the name of a topic"),
+		Args:              e.minArgs(1, "a topic name"),
 		ValidArgsFunction: e.completeTopics,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -76,7 +76,7 @@ func (e *env) topicAlterCommand() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringArrayVarP(&a.set, "config", "c", nil, "set a key, as key=value; may be repeated")
+	cmd.Flags().StringArrayVarP(&a.set, "config", "c", nil, "topic setting, as key=value; may be repeated")
 	a.bind(cmd)
 	_ = cmd.RegisterFlagCompletionFunc("config", completeTopicKeys)
 	_ = cmd.RegisterFlagCompletionFunc("unset", completeTopicKeys)
@@ -103,7 +103,7 @@ func (e *env) topicAlter(ctx context.Context, c *client, names []string, changes
 func (e *env) altered(kind string, res kadm.AlterConfigsResponses, n int, dryRun bool) error {
 	verb := "changed"
 	if dryRun {
-		verb = "could change"
+		verb = "would change"
 	}
 	var errs []error
 	for _, r := range res {

@@ -29,23 +29,23 @@ func (e *env) topicCreateCommand() *cobra.Command {
 	var o topicCreate
 	cmd := &cobra.Command{
 		Use:   "create TOPIC...",
-		Short: "Make topics",
+		Short: "Create topics",
 		Example: `  sluice topic create orders
   sluice topic create orders payments -p 6
   sluice topic create state --config cleanup.policy=compact
   sluice topic create fast --config sluice.durability=relaxed
   sluice topic create orders.eu -c view.source=orders -c "view.filter=header('region') = 'eu'"`,
-		Args:        e.minArgs(1, "the name of a topic"),
+		Args:        e.minArgs(1, "a topic name"),
 		Annotations: map[string]string{clientVerb: "yes"},
 		RunE:        func(_ *cobra.Command, args []string) error { return e.topicCreate(o, args) },
 	}
 	outputFlag(cmd, &o.form, "")
 	f := cmd.Flags()
-	f.Int32VarP(&o.partitions, "partitions", "p", -1, "how many partitions (default num.partitions of the broker)")
-	f.Int16VarP(&o.replicas, "replicas", "r", -1, "how many replicas (default default.replication.factor)")
-	f.StringArrayVarP(&o.settings, "config", "c", nil, "a setting of the topic, as key=value; may be repeated")
-	f.BoolVar(&o.dryRun, "dry-run", false, "only check whether it could be made")
-	f.BoolVar(&o.ifMissing, "if-not-exists", false, "a topic that exists is no error")
+	f.Int32VarP(&o.partitions, "partitions", "p", -1, "number of partitions (default: the broker's num.partitions)")
+	f.Int16VarP(&o.replicas, "replicas", "r", -1, "replication factor (default: the broker's default.replication.factor)")
+	f.StringArrayVarP(&o.settings, "config", "c", nil, "topic setting, as key=value; may be repeated")
+	f.BoolVar(&o.dryRun, "dry-run", false, "validate the request without creating topics")
+	f.BoolVar(&o.ifMissing, "if-not-exists", false, "succeed if the topic already exists")
 	_ = cmd.RegisterFlagCompletionFunc("config", completeTopicKeys)
 	return cmd
 }
@@ -83,10 +83,10 @@ func (e *env) topicCreate(o topicCreate, names []string) error {
 					Replicas: int(r.ReplicationFactor),
 				})
 			case errors.Is(r.Err, kerr.TopicAlreadyExists) && o.ifMissing:
-				e.say("topic %s exists already", r.Topic)
+				e.say("topic %s already exists", r.Topic)
 			case errors.Is(r.Err, kerr.TopicAlreadyExists):
-				errs = append(errs, failf(exitConflict, "topic %q exists already; look at it with "+
-					"\"sluice topic describe %s\", or pass --if-not-exists", r.Topic, r.Topic))
+				errs = append(errs, failf(exitConflict, "topic %q already exists; pass --if-not-exists, or inspect "+
+					"it with: sluice topic describe %s", r.Topic, r.Topic))
 			default:
 				errs = append(errs, kafkaf("create topic "+r.Topic, r.Err, r.ErrMessage))
 			}
@@ -128,7 +128,7 @@ func awaitLeaders(ctx context.Context, c *client, topics []topicRow) {
 func (e *env) saidCreated(r kadm.CreateTopicResponse, dryRun bool) {
 	verb := "created"
 	if dryRun {
-		verb = "could create"
+		verb = "would create"
 	}
 	e.say("%s topic %s: %s, %s", verb, r.Topic, count(int64(r.NumPartitions), "partition"),
 		count(int64(r.ReplicationFactor), "replica"))
@@ -141,4 +141,5 @@ func (e *env) saidCreated(r kadm.CreateTopicResponse, dryRun bool) {
 const durabilityKey = "sluice.durability"
 
 // twoReplicas is what who comes from Kafka does not expect.
-const twoReplicas = "with 2 replicas a partition stops while either is away, as one is no majority; with 3 it goes on"
+const twoReplicas = "warning: replication factor 2 tolerates no broker failure, because a partition needs a majority " +
+	"of its replicas; use 3 to tolerate one"

@@ -21,10 +21,10 @@ func (e *env) topicDeleteCommand() *cobra.Command {
 		Use:     "delete TOPIC...",
 		Aliases: []string{"rm"},
 		Short:   "Delete topics and all their records",
-		Example: `  sluice topic delete orders                     # asks first
+		Example: `  sluice topic delete orders                     # prompts for confirmation
   sluice topic delete orders payments --yes
-  sluice topic delete orders --dry-run           # only says what would go`,
-		Args:              e.minArgs(1, "the name of a topic"),
+  sluice topic delete orders --dry-run           # preview only`,
+		Args:              e.minArgs(1, "a topic name"),
 		ValidArgsFunction: e.completeTopics,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -40,8 +40,8 @@ func (e *env) topicDeleteCommand() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only say what would go")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the effect without changing anything")
 	return cmd
 }
 

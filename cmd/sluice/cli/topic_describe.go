@@ -46,9 +46,9 @@ func (e *env) topicDescribeCommand() *cobra.Command {
 		Use:   "describe TOPIC...",
 		Short: "Show a topic's partitions, offsets and settings",
 		Example: `  sluice topic describe orders
-  sluice topic describe orders -o wide           # all settings, not only those that were changed
+  sluice topic describe orders -o wide           # include default settings
   sluice topic describe orders -o json`,
-		Args:              e.minArgs(1, "the name of a topic"),
+		Args:              e.minArgs(1, "a topic name"),
 		ValidArgsFunction: e.completeTopics,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {

@@ -62,7 +62,7 @@ func (e *env) topicListCommand() *cobra.Command {
 		},
 	}
 	outputFlag(cmd, &form, formTable)
-	cmd.Flags().BoolVarP(&internal, "internal", "i", false, "show internal topics as well")
+	cmd.Flags().BoolVarP(&internal, "internal", "i", false, "include internal topics")
 	return cmd
 }
 

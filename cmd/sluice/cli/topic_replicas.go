@@ -22,11 +22,11 @@ func (e *env) topicReplicasCommand() *cobra.Command {
 	var form string
 	cmd := &cobra.Command{
 		Use:   "replicas TOPIC...",
-		Short: "Show which brokers hold a topic's partitions, in sync, behind or offline",
+		Short: "Show each partition's leader, replicas, in-sync replicas (ISR) and offline replicas",
 		Example: `  sluice topic replicas orders
   sluice topic replicas orders payments -o json
   sluice topic replicas orders -o jsonl | jq 'select(.in_sync != .replicas)'`,
-		Args:              e.minArgs(1, "the name of a topic"),
+		Args:              e.minArgs(1, "a topic name"),
 		ValidArgsFunction: e.completeTopics,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {

@@ -14,20 +14,20 @@ func (e *env) topicSetReplicasCommand() *cobra.Command {
 	var o moveFlags
 	cmd := &cobra.Command{
 		Use:   "set-replicas TOPIC... N",
-		Short: "Give topics more or fewer replicas; the brokers are chosen by rack and load",
-		Long: `Clients go on meanwhile, and the copying goes on when this command has ended. What a partition has
-stays where it is: new replicas are added, or the least useful ones taken away.`,
+		Short: "Change the replication factor of topics",
+		Long: `Adds or removes replicas, choosing brokers by rack and load. Other replicas are not moved. Topics stay available,
+and the reassignment continues after the command exits.`,
 		Example: `  sluice topic set-replicas orders 3
   sluice topic set-replicas orders payments 3 --wait
   sluice topic set-replicas orders 1 --dry-run`,
-		Args:              e.minArgs(2, "the name of a topic and how many replicas"),
+		Args:              e.minArgs(2, "a topic name and a replication factor"),
 		ValidArgsFunction: e.completeTopics,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			topics, last := args[:len(args)-1], args[len(args)-1]
 			n, err := strconv.ParseInt(last, 10, 16)
 			if err != nil || n < 1 {
-				return usagef("%q is no number of replicas; write \"sluice topic set-replicas %s 3\"", last, topics[0])
+				return usagef("invalid replication factor %q; example: sluice topic set-replicas %s 3", last, topics[0])
 			}
 			return e.moving(cmd, &o, func(ctx context.Context, c *client) error {
 				if _, err := topicDetails(ctx, c, topics); err != nil {
@@ -61,7 +61,7 @@ stays where it is: new replicas are added, or the least useful ones taken away.`
 func (e *env) resized(v *clusterView, sizes map[tp]int64, topic string, n int) ([]moveRow, error) {
 	brokers := v.loads(sizes)
 	if up := len(v.brokers) - len(v.away()); n > up {
-		return nil, failf(exitConflict, "%s cannot have %s: %s up, and none can hold two of a partition", topic,
+		return nil, failf(exitConflict, "%s cannot have %s with only %s up: each replica needs its own broker", topic,
 			count(int64(n), "replica"), count(int64(up), "broker"))
 	}
 	r := placement.Request{Topic: topic, Replication: n}
@@ -84,7 +84,7 @@ func (e *env) resized(v *clusterView, sizes map[tp]int64, topic string, n int) (
 		moves = append(moves, m)
 	}
 	if len(moves) == 0 {
-		e.say("%s has %s already", topic, count(int64(n), "replica"))
+		e.say("%s already has %s", topic, count(int64(n), "replica"))
 	}
 	return moves, nil
 }

@@ -14,7 +14,7 @@ import (
 func (e *env) txnCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "txn",
-		Short: "Look at transactions, end those that hang, commit in two phases",
+		Short: "Inspect transactions, abort hanging ones and run two-phase commit",
 		Example: `  sluice txn list --state prepared
   sluice txn describe transfers
   sluice txn complete transfers --token 1000:3 --commit
@@ -71,14 +71,14 @@ func openTxn(ctx context.Context, t *twophase.Client, id string) (twophase.Trans
 		return twophase.Transaction{}, err
 	}
 	if s := found[0].State; s != "Ongoing" && s != twophase.StatePrepared {
-		return found[0], failf(exitConflict, "%q has no transaction open", id)
+		return found[0], failf(exitConflict, "%q has no open transaction", id)
 	}
 	return found[0], nil
 }
 
 // tokenFlag gives a command its --token.
 func tokenFlag(cmd *cobra.Command, token *string, otherwise string) {
-	cmd.Flags().StringVar(token, "token", "", "the transaction, as prepare named it, such as 1000:3"+otherwise)
+	cmd.Flags().StringVar(token, "token", "", "token of the transaction, such as 1000:3"+otherwise)
 }
 
 func parseToken(s string) (twophase.Token, error) {
@@ -100,7 +100,7 @@ func (e *env) since(ms int64) string {
 // oneTxn wants the id of one transaction.
 func (e *env) oneTxn(cmd *cobra.Command, args []string) error {
 	if len(args) != 1 || args[0] == "" {
-		return usagef("%q needs one transactional id; see %q", cmd.CommandPath(), cmd.CommandPath()+" --help")
+		return usagef("%q requires one transactional id; see %q", cmd.CommandPath(), cmd.CommandPath()+" --help")
 	}
 	return nil
 }
@@ -118,9 +118,10 @@ func (e *env) ended(id string, token twophase.Token, commit bool, err error) err
 	done := twophase.OutcomeOf(token, commit).Outcome
 	switch {
 	case errors.Is(err, kerr.InvalidTxnState):
-		return failf(exitConflict, "transaction %s of %q is not %s: it has ended the other way", token, id, done)
+		return failf(exitConflict, "transaction %s of %q cannot be %s: it already completed with the opposite outcome", token, id, done)
 	case errors.Is(err, kerr.ProducerFenced), errors.Is(err, kerr.InvalidProducerIDMapping):
-		return failf(exitNotFound, "transaction %s of %q is not known any more; \"sluice txn describe %s\" has the last ones",
+		return failf(exitNotFound, "transaction %s of %q is unknown or has expired; "+
+			"to list recent outcomes, run: sluice txn describe %s",
 			token, id, id)
 	case err != nil:
 		return err

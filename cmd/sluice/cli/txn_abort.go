@@ -13,12 +13,12 @@ func (e *env) txnAbortCommand() *cobra.Command {
 	var yes, dryRun bool
 	cmd := &cobra.Command{
 		Use:   "abort ID",
-		Short: "Abort the transaction that an id has open, prepared or not",
-		Long: `For transactions that hang: readers of committed records wait behind them. The producer is fenced, if it lives.
-Of a prepared one the other half may be committed elsewhere: look there first.`,
-		Example: `  sluice txn abort transfers                 # asks first
+		Short: "Abort the open or prepared transaction of a transactional id",
+		Long: `Use this command for a hanging transaction that blocks read_committed consumers. The producer is fenced.
+Before you abort a prepared transaction, check that no other participant, such as a database, has committed it.`,
+		Example: `  sluice txn abort transfers                 # prompts for confirmation
   sluice txn abort transfers --yes
-  sluice txn abort transfers --dry-run       # only says what would go`,
+  sluice txn abort transfers --dry-run       # preview only`,
 		Args:              e.oneTxn,
 		ValidArgsFunction: e.completeTxns,
 		Annotations:       map[string]string{clientVerb: "yes"},
@@ -31,7 +31,7 @@ Of a prepared one the other half may be committed elsewhere: look there first.`,
 				what := fmt.Sprintf("%s: %s, open for %s", open.ID, count(int64(len(open.Partitions)), "partition"),
 					e.since(open.StartedMs))
 				if open.State == twophase.StatePrepared {
-					what += "; PREPARED, the other half may be committed elsewhere"
+					what += "; PREPARED, another participant may already have committed"
 				}
 				if ok, err := e.confirm("abort transaction", []string{what}, yes, dryRun); !ok {
 					return err
@@ -42,7 +42,7 @@ Of a prepared one the other half may be committed elsewhere: look there first.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only say what would go")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the effect without changing anything")
 	return cmd
 }

@@ -13,18 +13,18 @@ func (e *env) txnCompleteCommand() *cobra.Command {
 	var commit, abort bool
 	cmd := &cobra.Command{
 		Use:   "complete ID",
-		Short: "Commit or abort the transaction that a token names",
-		Long: `The second phase of two, for when the producer is gone. It can be repeated: exit code 4 says that the transaction
-has ended the other way, 3 that it is not known any more.`,
+		Short: "Commit or abort a prepared transaction by its token",
+		Long: `Runs the second phase of two-phase commit when the producer is no longer running. The command is safe to retry.
+Exits with 4 if the transaction completed with the opposite outcome, and with 3 if it is unknown or has expired.`,
 		Example: `  sluice txn complete transfers --token 1000:3 --commit
   sluice txn complete transfers --token 1000:3 --abort
-  sluice txn complete transfers --token "$token" --commit -q || echo "it was aborted"`,
+  sluice txn complete transfers --token "$token" --commit -q || echo "commit not confirmed"`,
 		Args:              e.oneTxn,
 		ValidArgsFunction: e.completeTxns,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
 			if commit == abort {
-				return usagef("say how it ends: --commit or --abort")
+				return usagef("specify exactly one of --commit and --abort")
 			}
 			token, err := parseToken(text)
 			if err != nil {
@@ -39,7 +39,7 @@ has ended the other way, 3 that it is not known any more.`,
 		},
 	}
 	tokenFlag(cmd, &text, "")
-	cmd.Flags().BoolVar(&commit, "commit", false, "commit it")
-	cmd.Flags().BoolVar(&abort, "abort", false, "abort it")
+	cmd.Flags().BoolVar(&commit, "commit", false, "commit the transaction")
+	cmd.Flags().BoolVar(&abort, "abort", false, "abort the transaction")
 	return cmd
 }

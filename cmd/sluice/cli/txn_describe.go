@@ -17,9 +17,9 @@ func (e *env) txnDescribeCommand() *cobra.Command {
 	var form string
 	cmd := &cobra.Command{
 		Use:   "describe ID...",
-		Short: "Show what an id's transaction writes to, since when, and how earlier ones ended",
-		Long: `How they ended is remembered of transactions in two phases, of the last 128. It is what to ask after a crash
-when a database knows a token, and nobody knows whether it was committed here.`,
+		Short: "Show a transactional id's state, partitions and recent outcomes",
+		Long: `The coordinator keeps the outcomes of the last 128 two-phase transactions of each transactional id. After a crash,
+use them to find out whether the transaction for a token stored in a database was committed.`,
 		Example: `  sluice txn describe transfers
   sluice txn describe transfers -o json | jq -r '.outcomes[] | select(.token == "1000:3").outcome'
   sluice txn describe transfers payments`,
@@ -58,7 +58,7 @@ func (e *env) txnText(w io.Writer, wide bool, all []twophase.Transaction) {
 		const shown = 5
 		for i, o := range t.Outcomes {
 			if i == shown && !wide {
-				fmt.Fprintf(w, "and %d before that; -o wide shows them\n", len(t.Outcomes)-shown)
+				fmt.Fprintf(w, "and %d older; use -o wide to show all\n", len(t.Outcomes)-shown)
 				break
 			}
 			fmt.Fprintf(w, "%s was %s\n", o.Token, o.Outcome)

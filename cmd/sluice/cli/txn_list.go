@@ -24,7 +24,7 @@ func (e *env) txnListCommand() *cobra.Command {
 		Aliases: []string{"ls"},
 		Short:   "List transactional ids",
 		Example: `  sluice txn list
-  sluice txn list --state ongoing,prepared       # those with a transaction open
+  sluice txn list --state ongoing,prepared       # ids with an open transaction
   sluice txn list --state prepared -o json | jq -r '.[].token'`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -33,7 +33,7 @@ func (e *env) txnListCommand() *cobra.Command {
 			for i, s := range states {
 				at := slices.IndexFunc(txnStates, func(known string) bool { return strings.EqualFold(known, s) })
 				if at < 0 {
-					return usagef("--state %q is none of %s", s, strings.ToLower(strings.Join(txnStates, ", ")))
+					return usagef("invalid --state %q: must be one of %s", s, strings.ToLower(strings.Join(txnStates, ", ")))
 				}
 				states[i] = txnStates[at]
 			}

@@ -14,13 +14,13 @@ func (e *env) txnPrepareCommand() *cobra.Command {
 	var form, token string
 	cmd := &cobra.Command{
 		Use:   "prepare ID",
-		Short: "Make an open transaction wait for its end, and print its token",
-		Long: `The first phase of two. From then on no timeout and no new producer ends the transaction; it is ended by its own
-producer's commit or abort, or by "sluice txn complete". Flush the producer before. The brokers have to run with
-transaction.two.phase.commit.enable=true.`,
+		Short: "Prepare a transaction for two-phase commit and print its token",
+		Long: `Runs the first phase of two-phase commit. Flush the producer first. A prepared transaction does not time out, and
+a new producer does not abort it. Finish it with the producer's own commit or abort, or with "sluice txn complete".
+Requires transaction.two.phase.commit.enable=true on the brokers.`,
 		Example: `  sluice txn prepare transfers
   token=$(sluice txn prepare transfers)
-  sluice txn prepare transfers --token 1000:3    # no other than this one`,
+  sluice txn prepare transfers --token 1000:3    # only if the token matches`,
 		Args:              e.oneTxn,
 		ValidArgsFunction: e.completeTxns,
 		Annotations:       map[string]string{clientVerb: "yes"},
@@ -49,19 +49,21 @@ transaction.two.phase.commit.enable=true.`,
 		},
 	}
 	outputFlag(cmd, &form, formName)
-	tokenFlag(cmd, &token, "; without it what is open")
+	tokenFlag(cmd, &token, " (default: the open transaction)")
 	return cmd
 }
 
 func prepareFault(t twophase.Transaction, err error) error {
 	switch {
 	case errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
-		return failf(exitDenied, "the brokers prepare no transactions; start them with transaction.two.phase.commit.enable=true")
+		return failf(exitDenied, "two-phase commit is disabled; "+
+			"start the brokers with transaction.two.phase.commit.enable=true")
 	case errors.Is(err, kerr.ProducerFenced), errors.Is(err, kerr.InvalidProducerIDMapping), errors.Is(err, kerr.InvalidTxnState):
 		return failf(exitConflict, "transaction %s of %q is not open", t.Token, t.ID)
 	case errors.Is(err, kerr.TransactionAbortable):
-		return failf(exitConflict, "the transaction of %q before had the same token %s, as its client keeps its epoch: abort it, "+
-			"and initialize the producer anew before each transaction in two phases", t.ID, t.Token)
+		return failf(exitConflict, "the previous transaction of %q had the same token %s, because the client does "+
+			"not bump its producer epoch; abort this transaction, and reinitialize the producer before each "+
+			"two-phase transaction", t.ID, t.Token)
 	}
 	return err
 }

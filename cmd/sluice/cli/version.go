@@ -38,7 +38,7 @@ func (e *env) versionCommand() *cobra.Command {
 	var form string
 	cmd := &cobra.Command{
 		Use:   "version",
-		Short: "Print the version, the on-disk format and the level of Kafka's API",
+		Short: "Print the version, on-disk format and Kafka API level",
 		Example: `  sluice version
   sluice version -o wide
   sluice version -o json | jq .disk_format`,

@@ -9,7 +9,7 @@ import (
 func (e *env) viewCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "view",
-		Short: "Try filters for topics that show records of others",
+		Short: "Explain and test filters for views (filtered, read-only topics)",
 		Example: `  sluice view explain "header('region') = 'eu' AND json('$.total') > 100"
   sluice view test orders "header('region') = 'eu'"
   sluice topic create orders.eu -c view.source=orders -c "view.filter=header('region') = 'eu'"
@@ -25,7 +25,7 @@ func (e *env) viewCommand() *cobra.Command {
 func (e *env) withFilter(n int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) > n {
-			return usagef("%q takes %s: put the filter between double quotes", cmd.CommandPath(), what)
+			return usagef("%q takes %s: enclose the filter in double quotes", cmd.CommandPath(), what)
 		}
 		return e.minArgs(n, what)(cmd, args)
 	}

@@ -10,10 +10,10 @@ import (
 func (e *env) viewExplainCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "explain FILTER",
-		Short: "Show how a filter is understood",
+		Short: "Show how a filter is parsed",
 		Long: `Fields: key  value  header('name')  json('$.path')  timestamp  partition  offset
 Operators: = <> < <= > >=  BETWEEN  IN  LIKE  IS NULL  AND  OR  NOT
-What belongs together stands below the word that joins it.`,
+The output is a tree, with operands indented below their operator.`,
 		Example: `  sluice view explain "header('region') = 'eu' AND json('$.total') > 100"
   sluice view explain "key LIKE 'eu-%' OR json('$.to.country') IN ('de', 'fr')"
   sluice view explain "timestamp >= '2026-01-01' AND NOT value IS NULL"`,
@@ -32,7 +32,7 @@ What belongs together stands below the word that joins it.`,
 				}
 			}
 			if len(fields) > 0 {
-				e.say("where the source has %s in index.keys, only batches that may match are read", strings.Join(fields, " or "))
+				e.say("if the source topic has %s in index.keys, the view reads only batches that may match", strings.Join(fields, " or "))
 			}
 			_, err = io.WriteString(e.stdout, f.Explain())
 			return err

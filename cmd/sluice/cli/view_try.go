@@ -17,7 +17,7 @@ func (e *env) viewTestCommand() *cobra.Command {
 	var where string
 	cmd := &cobra.Command{
 		Use:   "test TOPIC FILTER",
-		Short: "Print what a view would show of a topic's last records",
+		Short: "Print the recent records of a topic that match a filter",
 		Example: `  sluice view test orders "header('region') = 'eu'"
   sluice view test orders "json('$.total') > 100" -o @-1h:end -f '%p/%o %v\n'
   sluice view test orders "key IS NULL" --output jsonl`,
@@ -46,9 +46,9 @@ func (e *env) viewTestCommand() *cobra.Command {
 		},
 	}
 	fl := cmd.Flags()
-	fl.StringVarP(&where, "offset", "o", lastTried, "which records to try, as for consume")
-	fl.StringVar(&o.form, "output", "", "json or jsonl instead of -f")
-	fl.StringVarP(&o.format, "format", "f", `%v\n`, "layout of a record, as for consume")
+	fl.StringVarP(&where, "offset", "o", lastTried, "offset range to test, as in \"sluice consume\"")
+	fl.StringVar(&o.form, "output", "", "print records as json or jsonl instead of using -f")
+	fl.StringVarP(&o.format, "format", "f", `%v\n`, "format string for each record, as in \"sluice consume\"")
 	return cmd
 }
 
@@ -84,6 +84,6 @@ func (t *trial) report(e *env) {
 		errors += m.Errors
 	}
 	if errors > 0 {
-		e.say("%s could not be evaluated: the value is no JSON", count(errors, "record"))
+		e.say("%s could not be evaluated: the value is not valid JSON", count(errors, "record"))
 	}
 }
