@@ -12,7 +12,7 @@ var coordinatorKeys = []Key{
 	},
 	{
 		Name: "group.max.size", Type: Int, Default: "2147483647", Valid: atLeast(1),
-		Doc: "The most members that a group may have.",
+		Doc: "The maximum number of members in a group.",
 	},
 	{
 		Name: "group.min.session.timeout.ms", Type: Int, Default: "6000",
@@ -20,19 +20,21 @@ var coordinatorKeys = []Key{
 	},
 	{
 		Name: "offset.metadata.max.bytes", Type: Int, Default: "4096",
-		Doc: "The largest metadata text of a committed offset.",
+		Doc: "The maximum size of the metadata string of a committed offset.",
 	},
 	{
 		Name: "offsets.commit.timeout.ms", Type: Int, Default: "5000", Valid: atLeast(1),
-		Doc: "How long an offset commit may take before it is answered with an error.",
+		Doc: "How long an offset commit may take before it fails.",
 	},
 	{
 		Name: "offsets.load.buffer.size", Type: Int, Default: "5242880", Valid: atLeast(1),
-		Inert: true, Doc: "Kafka's read size while it loads offsets: accepted, without effect.",
+		Inert: true,
+		Doc:   "Coordinators size their own read buffers: accepted, without effect.",
 	},
 	{
 		Name: "offsets.retention.check.interval.ms", Type: Long, Default: "600000",
-		Valid: atLeast(1), Doc: "How often committed offsets are looked through for expired ones.",
+		Valid: atLeast(1),
+		Doc:   "How often the coordinator checks for expired offsets.",
 	},
 	{
 		Name: "offsets.retention.minutes", Type: Int, Default: "10080", Valid: atLeast(1),
@@ -40,18 +42,15 @@ var coordinatorKeys = []Key{
 	},
 	{
 		Name: "offsets.topic.compression.codec", Type: Int, Default: "0", Inert: true,
-		Doc: "The codec of __consumer_offsets: accepted, without effect, batches there are not " +
-			"compressed.",
+		Doc: "__consumer_offsets is not compressed: accepted, without effect.",
 	},
 	{
 		Name: "offsets.topic.num.partitions", Type: Int, Default: "50", Valid: atLeast(1),
-		Doc: "The number of partitions of __consumer_offsets when it is made. Never change it " +
-			"afterwards.",
+		Doc: "The partition count of __consumer_offsets at creation. Do not change it afterwards.",
 	},
 	{
 		Name: "offsets.topic.replication.factor", Type: Short, Default: "3", Valid: atLeast(1),
-		Doc: "The number of replicas of __consumer_offsets; 3 where there are three brokers, else " +
-			"1.",
+		Doc: "The replication factor of __consumer_offsets. It is 1 until the cluster has three brokers.",
 	},
 	{
 		Name: "offsets.topic.segment.bytes", Type: Int, Default: "104857600", Valid: atLeast(1),
@@ -60,7 +59,7 @@ var coordinatorKeys = []Key{
 	{
 		Name: "producer.id.expiration.check.interval.ms", Type: Int, Default: "600000",
 		Valid: atLeast(1), Hidden: true, Inert: true,
-		Doc: "How often Kafka looks through the state of idle producers, which is done here with retention: accepted, without effect.",
+		Doc: "Idle producers expire during the retention check: accepted, without effect.",
 	},
 	{
 		Name: "producer.id.expiration.ms", Type: Int, Default: "86400000", Valid: atLeast(1),
@@ -87,7 +86,7 @@ var coordinatorKeys = []Key{
 	{
 		Name: "transaction.abort.timed.out.transaction.cleanup.interval.ms", Type: Int,
 		Default: "10000", Valid: atLeast(1), Inert: true,
-		Doc: "How often Kafka looks for transactions past their timeout, which have a timer each here: accepted, without effect.",
+		Doc: "Each transactional id has its own timer: accepted, without effect.",
 	},
 	{
 		Name: "transaction.max.timeout.ms", Type: Int, Default: "900000", Valid: atLeast(1),
@@ -96,17 +95,17 @@ var coordinatorKeys = []Key{
 	{
 		Name: "transaction.partition.verification.enable", Type: Bool, Default: "true",
 		Update: Anywhere, Inert: true,
-		Doc: "Whether a transactional batch is refused for a partition that is not part of the transaction. It always is: accepted, without effect.",
+		Doc: "Partitions of a transaction are always verified: accepted, without effect.",
 	},
 	{
 		Name: "transaction.remove.expired.transaction.cleanup.interval.ms", Type: Int,
 		Default: "3600000", Valid: atLeast(1), Inert: true,
-		Doc: "How often Kafka looks for expired transactional ids, which have a timer each here: accepted, without effect.",
+		Doc: "Each transactional id has its own timer: accepted, without effect.",
 	},
 	{
 		Name: "transaction.state.log.load.buffer.size", Type: Int, Default: "5242880",
 		Valid: atLeast(1), Inert: true,
-		Doc: "Kafka's read size while it loads transactions: accepted, without effect.",
+		Doc: "Coordinators size their own read buffers: accepted, without effect.",
 	},
 	{
 		Name: "transaction.state.log.min.isr", Type: Int, Default: "2", Valid: atLeast(1),
@@ -114,14 +113,12 @@ var coordinatorKeys = []Key{
 	},
 	{
 		Name: "transaction.state.log.num.partitions", Type: Int, Default: "50", Valid: atLeast(1),
-		Doc: "The number of partitions of __transaction_state when it is made. Never change it " +
-			"afterwards.",
+		Doc: "The partition count of __transaction_state at creation. Do not change it afterwards.",
 	},
 	{
 		Name: "transaction.state.log.replication.factor", Type: Short, Default: "3",
 		Valid: atLeast(1),
-		Doc: "The number of replicas of __transaction_state; 3 where there are three brokers, else " +
-			"1.",
+		Doc:   "The replication factor of __transaction_state. It is 1 until the cluster has three brokers.",
 	},
 	{
 		Name: "transaction.state.log.segment.bytes", Type: Int, Default: "104857600",
@@ -129,7 +126,8 @@ var coordinatorKeys = []Key{
 	},
 	{
 		Name: "transaction.two.phase.commit.enable", Type: Bool, Default: "false",
-		Doc: "Whether transactions can be prepared, and go without a timeout (KIP-939).",
+		Doc: "Whether transactions can be prepared for two-phase commit, after which they have no timeout " +
+			"(KIP-939).",
 	},
 	{
 		Name: "transactional.id.expiration.ms", Type: Int, Default: "604800000", Valid: atLeast(1),

@@ -2,7 +2,7 @@ package config
 
 // The rows of this file are known, typed and described, and without effect.
 
-var controllerKeys = inert("Part of Kafka's controller quorum, which is built in here", []Key{
+var controllerKeys = inert("The controller quorum is built in and needs no tuning", []Key{
 	{Name: "broker.heartbeat.interval.ms", Type: Int, Default: "2000"},
 	{
 		Name: "controller.performance.always.log.threshold.ms", Type: Long, Default: "2000",
@@ -35,7 +35,7 @@ var controllerKeys = inert("Part of Kafka's controller quorum, which is built in
 	{Name: "metadata.max.idle.interval.ms", Type: Int, Default: "500", Valid: atLeast(0)},
 })
 
-var quotaKeys = inert("Part of quotas, which this broker does not serve yet", []Key{
+var quotaKeys = inert("Quotas are not supported", []Key{
 	{
 		Name: "alter.log.dirs.replication.quota.window.num", Type: Int, Default: "11",
 		Valid: atLeast(1),
@@ -50,7 +50,7 @@ var quotaKeys = inert("Part of quotas, which this broker does not serve yet", []
 	{Name: "replication.quota.window.size.seconds", Type: Int, Default: "1", Valid: atLeast(1)},
 })
 
-var replicaKeys = inert("Part of Kafka's replication, for which a single node has no use", []Key{
+var replicaKeys = inert("Replication uses Raft instead of follower fetches", []Key{
 	{
 		Name: "leader.imbalance.check.interval.seconds", Type: Long, Default: "300",
 		Valid: atLeast(1),
@@ -67,7 +67,7 @@ var replicaKeys = inert("Part of Kafka's replication, for which a single node ha
 	{Name: "replica.socket.timeout.ms", Type: Int, Default: "30000"},
 })
 
-var threadKeys = inert("Sizes one of Kafka's thread pools, of which there are none here", []Key{
+var threadKeys = inert("There are no thread pools to size", []Key{
 	{Name: "background.threads", Type: Int, Default: "10", Valid: atLeast(1), Update: Anywhere},
 	{Name: "group.coordinator.background.threads", Type: Int, Default: "2", Valid: atLeast(1)},
 	{Name: "group.coordinator.threads", Type: Int, Default: "4", Valid: atLeast(1)},
@@ -75,7 +75,7 @@ var threadKeys = inert("Sizes one of Kafka's thread pools, of which there are no
 	{Name: "num.network.threads", Type: Int, Default: "3", Valid: atLeast(1), Update: Anywhere},
 })
 
-var otherKeys = inert("Accepted for the sake of Kafka's configuration files", []Key{
+var otherKeys = inert("Specific to Kafka's implementation", []Key{
 	{
 		Name: "add.partitions.to.txn.retry.backoff.max.ms", Type: Int, Default: "100",
 		Valid: atLeast(0),

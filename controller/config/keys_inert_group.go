@@ -2,7 +2,7 @@ package config
 
 // The rows of this file are known, typed and described, and without effect: newer kinds of groups.
 
-var shareKeys = inert("Part of share groups, which this broker does not serve yet", []Key{
+var shareKeys = inert("Share groups are not supported", []Key{
 	{
 		Name: "errors.deadletterqueue.auto.create.topics.enable", Type: Bool, Default: "false",
 		Update: Anywhere,
@@ -109,7 +109,7 @@ var shareKeys = inert("Part of share groups, which this broker does not serve ye
 	{Name: "share.fetch.purgatory.purge.interval.requests", Type: Int, Default: "1000"},
 })
 
-var streamsKeys = inert("Part of streams groups, which are not served yet", []Key{
+var streamsKeys = inert("Streams groups are not supported", []Key{
 	{
 		Name: "group.streams.acceptable.recovery.lag", Type: Long, Default: "10000",
 		Valid: atLeast(0), Hidden: true,
@@ -167,7 +167,7 @@ var streamsKeys = inert("Part of streams groups, which are not served yet", []Ke
 	{Name: "group.streams.topology.description.plugin.class", Type: Class, Null: true},
 })
 
-var consumerKeys = inert("Part of the group protocol of KIP-848, which is not served yet", []Key{
+var consumerKeys = inert("The KIP-848 group protocol is not supported", []Key{
 	{
 		Name: "group.consumer.assignment.interval.ms", Type: Int, Default: "1000",
 		Valid: atLeast(0), Update: Anywhere,

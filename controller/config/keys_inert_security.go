@@ -3,7 +3,7 @@ package config
 // The rows of this file are known, typed and described, and without effect: what is not served of
 // security, and Java's side of it.
 
-var saslKeys = inert("Part of SASL, which this broker does not serve yet", []Key{
+var saslKeys = inert("SASL is not supported", []Key{
 	{Name: "connections.max.reauth.ms", Type: Long, Default: "0"},
 	{Name: "sasl.client.callback.handler.class", Type: Class, Null: true},
 	{Name: "sasl.enabled.mechanisms", Type: List, Default: "GSSAPI"},
@@ -73,7 +73,7 @@ var saslKeys = inert("Part of SASL, which this broker does not serve yet", []Key
 	{Name: "sasl.server.max.receive.size", Type: Int, Default: "524288"},
 })
 
-var tokenKeys = inert("Part of delegation tokens, which are not served", []Key{
+var tokenKeys = inert("Delegation tokens are not supported", []Key{
 	{
 		Name: "delegation.token.expiry.check.interval.ms", Type: Long, Default: "3600000",
 		Valid: atLeast(1),
@@ -83,7 +83,7 @@ var tokenKeys = inert("Part of delegation tokens, which are not served", []Key{
 	{Name: "delegation.token.secret.key", Type: Password, Null: true},
 })
 
-var javaKeys = inert("Names or sets up a Java class", []Key{
+var javaKeys = inert("Java plug-ins are not supported", []Key{
 	{Name: "alter.config.policy.class.name", Type: Class, Null: true},
 	{Name: "client.quota.callback.class", Type: Class, Null: true},
 	{Name: "config.providers", Type: List, Default: "", Update: Anywhere},

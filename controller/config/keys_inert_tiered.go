@@ -2,7 +2,7 @@ package config
 
 // The rows of this file are known, typed and described, and without effect: tiered storage.
 
-var tieredKeys = inert("Part of tiered storage, which this broker does not have", []Key{
+var tieredKeys = inert("Tiered storage is not supported", []Key{
 	{
 		Name: "follower.fetch.last.tiered.offset.enable", Type: Bool, Default: "false",
 		Update: Anywhere,

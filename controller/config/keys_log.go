@@ -5,7 +5,7 @@ var logKeys = []Key{
 	{
 		Name: "compression.gzip.level", Type: Int, Default: "-1", Valid: gzipLevel(),
 		Update: Anywhere,
-		Doc:    "The level used when compression.type is 'gzip'; -1 is the codec's own choice.",
+		Doc:    "The compression level when compression.type is 'gzip'; -1 is the codec's default.",
 	},
 	{
 		Name: "compression.lz4.level", Type: Int, Default: "9", Valid: between(1, 17),
@@ -15,7 +15,8 @@ var logKeys = []Key{
 		Name: "compression.type", Type: String, Default: "producer",
 		Valid:  oneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"),
 		Update: Anywhere,
-		Doc:    "The codec that batches are stored in; 'producer' keeps the one they came with.",
+		Doc: "The codec of stored batches. 'producer' keeps the producer's codec. With any other value the broker " +
+			"recompresses batches that use a different codec.",
 	},
 	{
 		Name: "compression.zstd.level", Type: Int, Default: "3", Valid: between(-131072, 22),
@@ -27,31 +28,33 @@ var logKeys = []Key{
 	},
 	{
 		Name: "log.cleaner.dedupe.buffer.size", Type: Long, Default: "134217728", Update: Anywhere,
-		Doc: "The memory of the cleaner's map from key to newest offset, in bytes.",
+		Doc: "The size in bytes of the cleaner's map from key to latest offset. A small memory limit lowers the " +
+			"default: see docs/memory.md.",
 	},
 	{
 		Name: "log.cleaner.delete.retention.ms", Type: Long, Default: "86400000",
 		Valid: atLeast(0), Update: Anywhere,
-		Doc: "How long compacted topics keep tombstones after they were cleaned.",
+		Doc: "How long a compacted topic retains tombstones after compaction. A consumer that starts at the " +
+			"beginning must reach the end within this time to see every deletion.",
 	},
 	{
 		Name: "log.cleaner.enable", Type: Bool, Default: "true",
-		Doc: "Whether compacted topics are cleaned. __consumer_offsets grows without bound when " +
-			"they are not.",
+		Doc: "Whether log compaction runs. Without it, __consumer_offsets grows without limit.",
 	},
 	{
 		Name: "log.cleaner.io.buffer.load.factor", Type: Double, Default: "0.9", Update: Anywhere,
-		Inert: true, Doc: "How full Kafka's cleaner map may get: accepted, without effect.",
+		Inert: true,
+		Doc:   "There is one log cleaner, and it sizes its own buffers: accepted, without effect.",
 	},
 	{
 		Name: "log.cleaner.io.buffer.size", Type: Int, Default: "524288", Valid: atLeast(0),
 		Update: Anywhere, Inert: true,
-		Doc: "The cleaner's copy buffers in Kafka: accepted, without effect.",
+		Doc: "There is one log cleaner, and it sizes its own buffers: accepted, without effect.",
 	},
 	{
 		Name: "log.cleaner.io.max.bytes.per.second", Type: Double,
 		Default: "1.7976931348623157E308", Update: Anywhere,
-		Doc: "The most bytes that the cleaner reads and writes per second.",
+		Doc: "The maximum rate at which the cleaner reads and writes.",
 	},
 	{
 		Name: "log.cleaner.max.compaction.lag.ms", Type: Long, Default: maxLong, Valid: atLeast(1),
@@ -61,7 +64,8 @@ var logKeys = []Key{
 	{
 		Name: "log.cleaner.min.cleanable.ratio", Type: Double, Default: "0.5", Valid: fraction(1),
 		Update: Anywhere,
-		Doc:    "Which part of a compacted log must be uncleaned before it is cleaned.",
+		Doc: "The uncompacted fraction of a log at which compaction starts. Lower values save space and cost more " +
+			"I/O.",
 	},
 	{
 		Name: "log.cleaner.min.compaction.lag.ms", Type: Long, Default: "0", Valid: atLeast(0),
@@ -70,53 +74,54 @@ var logKeys = []Key{
 	{
 		Name: "log.cleaner.threads", Type: Int, Default: "1", Valid: atLeast(0), Update: Anywhere,
 		Inert: true,
-		Doc: "Kafka's number of cleaner threads: accepted, without effect, one cleaner is enough " +
-			"here.",
+		Doc:   "There is one log cleaner, and it sizes its own buffers: accepted, without effect.",
 	},
 	{
 		Name: "log.cleanup.policy", Type: List, Default: "delete",
 		Valid: eachOf("compact", "delete"), Update: Anywhere,
-		Doc: "What happens to old segments: 'delete', 'compact' or both.",
+		Doc: "'delete' removes old segments by age and size. 'compact' keeps the latest record of each key. Both " +
+			"can be set. An empty list keeps all records.",
 	},
 	{Name: "log.dir", Type: List, Null: true, Doc: "The data directory, when log.dirs is not set."},
 	{
 		Name: "log.dirs", Type: List, Null: true, Aliases: []Alias{{Name: "log.dir"}},
-		Doc: "The data directory. One broker has one; a list is refused.",
+		Doc: "The data directory. A list of several directories is rejected.",
 	},
 	{
 		Name: "log.flush.interval.messages", Type: Long, Default: maxLong, Valid: atLeast(1),
 		Update: Anywhere,
-		Doc: "1 makes all topics strict; any other number bounds how many records of a relaxed " +
-			"topic are not yet on disk.",
+		Doc: "1 selects strict durability. Any other value limits the number of unsynced records in a relaxed " +
+			"topic.",
 	},
 	{
 		Name: "log.flush.interval.ms", Type: Long, Null: true, Update: Anywhere,
 		Aliases: []Alias{{Name: "log.flush.scheduler.interval.ms"}},
-		Doc: "Bounds how long records of a relaxed topic are not yet on disk. Unset: " +
+		Doc: "The maximum time that a record of a relaxed topic stays unsynced. Defaults to " +
 			"log.flush.scheduler.interval.ms.",
 	},
 	{
 		Name: "log.flush.scheduler.interval.ms", Type: Long, Default: maxLong,
-		Doc: "Stands in for log.flush.interval.ms while that is not set.",
+		Doc: "The default of log.flush.interval.ms.",
 	},
 	{
 		Name: "log.index.interval.bytes", Type: Int, Default: "4096", Valid: atLeast(0),
 		Update: Anywhere,
-		Doc:    "About how many bytes of records lie between two entries of the offset index.",
+		Doc:    "The approximate number of log bytes between entries of the offset index.",
 	},
 	{
 		Name: "log.index.size.max.bytes", Type: Int, Default: "10485760", Valid: atLeast(4),
-		Update: Anywhere, Doc: "The largest offset index; a new segment is begun when it is full.",
+		Update: Anywhere,
+		Doc:    "The maximum size of an offset index. The segment is rolled when its index is full.",
 	},
 	{
 		Name: "log.message.timestamp.after.max.ms", Type: Long, Default: "3600000",
 		Valid: atLeast(0), Update: Anywhere,
-		Doc: "How far in the future of the broker's clock a record's timestamp may lie.",
+		Doc: "How far a record's timestamp may be ahead of the broker's clock. Ignored with LogAppendTime.",
 	},
 	{
 		Name: "log.message.timestamp.before.max.ms", Type: Long, Default: maxLong,
 		Valid: atLeast(0), Update: Anywhere,
-		Doc: "How far in the past of the broker's clock a record's timestamp may lie.",
+		Doc: "How far a record's timestamp may be behind the broker's clock. Ignored with LogAppendTime.",
 	},
 	{
 		Name: "log.message.timestamp.type", Type: String, Default: "CreateTime",
@@ -126,25 +131,24 @@ var logKeys = []Key{
 	},
 	{
 		Name: "log.preallocate", Type: Bool, Default: "false", Update: Anywhere, Inert: true,
-		Doc: "Whether segment files are made at full size: accepted, without effect.",
+		Doc: "Segment files are not preallocated: accepted, without effect.",
 	},
 	{
 		Name: "log.retention.bytes", Type: Long, Default: "-1", Update: Anywhere,
-		Doc: "How many bytes a partition keeps; a negative number means no bound by size.",
+		Doc: "The size that a partition retains under the 'delete' policy. A negative value means no limit.",
 	},
 	{
 		Name: "log.retention.check.interval.ms", Type: Long, Default: "300000", Valid: atLeast(1),
-		Doc: "How often logs are looked through for segments to delete.",
+		Doc: "How often retention checks for segments to delete.",
 	},
 	{
 		Name: "log.retention.hours", Type: Int, Default: "168",
-		Doc: "How long a partition keeps records, in hours; log.retention.minutes and " +
-			"log.retention.ms win over it.",
+		Doc: "The retention time in hours. log.retention.minutes and log.retention.ms take precedence.",
 	},
 	{
 		Name: "log.retention.minutes", Type: Int, Null: true,
 		Aliases: []Alias{{Name: "log.retention.hours", Scale: 60}},
-		Doc:     "How long a partition keeps records, in minutes; log.retention.ms wins over it.",
+		Doc:     "The retention time in minutes. log.retention.ms takes precedence.",
 	},
 	{
 		Name: "log.retention.ms", Type: Long, Null: true, Update: Anywhere,
@@ -152,73 +156,73 @@ var logKeys = []Key{
 			{Name: "log.retention.minutes", Scale: 60_000},
 			{Name: "log.retention.hours", Scale: 3_600_000},
 		},
-		Doc: "How long a partition keeps records, in milliseconds; -1 means no bound by time.",
+		Doc: "How long a partition retains records under the 'delete' policy; -1 means no limit. The active " +
+			"segment expires too.",
 	},
 	{
 		Name: "log.roll.hours", Type: Int, Default: "168", Valid: atLeast(1),
-		Doc: "The age in hours at which a new segment is begun; log.roll.ms wins over it.",
+		Doc: "The age in hours at which a segment is rolled. log.roll.ms takes precedence.",
 	},
 	{
 		Name: "log.roll.jitter.hours", Type: Int, Default: "0", Valid: atLeast(0),
-		Doc: "At most this much is taken off the roll age at random, in hours; log.roll.jitter.ms " +
-			"wins over it.",
+		Doc: "The maximum roll jitter in hours. log.roll.jitter.ms takes precedence.",
 	},
 	{
 		Name: "log.roll.jitter.ms", Type: Long, Null: true, Update: Anywhere,
 		Aliases: []Alias{{Name: "log.roll.jitter.hours", Scale: 3_600_000}},
-		Doc:     "At most this much is taken off the roll age at random.",
+		Doc:     "The maximum random time subtracted from the roll age, so that logs do not all roll at once.",
 	},
 	{
 		Name: "log.roll.ms", Type: Long, Null: true, Update: Anywhere,
 		Aliases: []Alias{{Name: "log.roll.hours", Scale: 3_600_000}},
-		Doc:     "The age at which a new segment is begun even though the old one is not full.",
+		Doc:     "The age at which a segment is rolled even if it is not full.",
 	},
 	{
 		Name: "log.segment.bytes", Type: Int, Default: "1073741824", Valid: atLeast(1 << 20),
-		Update: Anywhere, Doc: "The size at which a new segment file is begun.",
+		Update: Anywhere,
+		Doc:    "The size at which a segment is rolled. Retention and compaction work on whole segments.",
 	},
 	{
 		Name: "log.segment.delete.delay.ms", Type: Long, Default: "60000", Valid: atLeast(0),
 		Update: Anywhere,
-		Doc:    "How long the files of a deleted segment or topic stay before they are removed.",
+		Doc:    "The delay before the files of a deleted segment or topic are removed.",
 	},
 	{
 		Name: "max.decompressed.message.bytes", Type: Int, Default: "2147483639",
 		Valid: between(1, 2147483639), Update: Anywhere,
-		Doc: "The most bytes that may come out of a compressed batch where the broker has to look inside, as in " +
-			"compacted topics. The default stands for 64 MiB.",
+		Doc: "The maximum size of one record of a compressed batch after decompression. Whole batches have " +
+			"a limit too: see docs/memory.md.",
 	},
 	{
 		Name: "message.max.bytes", Type: Int, Default: "1048588", Valid: atLeast(0),
 		Update: Anywhere,
-		Doc:    "The largest batch, in bytes after compression, that a topic takes.",
+		Doc:    "The maximum size of a record batch, after compression.",
 	},
 	{
 		Name: "num.recovery.threads.per.data.dir", Type: Int, Default: "2", Valid: atLeast(1),
 		Update: Anywhere, Inert: true,
-		Doc: "How many logs are recovered at once: accepted, without effect, the number of " +
-			"processors is used.",
+		Doc: "Log recovery uses all processors: accepted, without effect.",
 	},
 	{
 		Name: "follower.replication.throttled.rate", Type: Long, Null: true, Valid: atLeast(0),
 		Update: Anywhere, Hidden: true,
-		Doc: "The most bytes per second of files that a broker fetches for replicas that are being added to it; " +
-			"what is left to be copied then, the leaders bound.",
+		Doc: "The maximum rate, in bytes per second, at which a broker fetches segment files for new replicas. The " +
+			"leader's throttle limits the rest of the catch-up.",
 	},
 	{
 		Name: "auto.leader.rebalance.enable", Type: Bool, Default: "true",
-		Doc: "Whether the preferred replica of a partition is given the lead back once it has everything, ten " +
-			"seconds after another one began to lead at the earliest.",
+		Doc: "Whether leadership returns to the preferred replica once it has caught up, at least ten seconds " +
+			"after the last leader change.",
 	},
 	{
 		Name: "leader.replication.throttled.rate", Type: Long, Null: true, Valid: atLeast(0),
 		Update: Anywhere, Hidden: true,
-		Doc: "The most bytes per second that a broker sends to replicas that are being added, of all its " +
-			"partitions together; kafka-reassign-partitions --throttle sets it.",
+		Doc: "The maximum rate, in bytes per second over all partitions, at which a broker sends data to new " +
+			"replicas. kafka-reassign-partitions --throttle sets it.",
 	},
 	{
 		Name: "replica.lag.time.max.ms", Type: Long, Default: "30000",
-		Doc: "How long a replica may lag before it leaves the in-sync set.",
+		Doc: "How long a follower may lag before it is removed from the ISR.",
 	},
 	{
 		Name: "sluice.compression.validate", Type: Bool, Default: "true", Update: Anywhere, Ours: true,
@@ -233,51 +237,49 @@ var logKeys = []Key{
 	{
 		Name: "sluice.disk.reserve.bytes", Type: Long, Default: "67108864", Valid: atLeast(0),
 		Ours: true,
-		Doc: "The free space that is kept for the journal and internal topics: other writes are " +
-			"refused below it.",
+		Doc: "The free disk space reserved for the journal and internal topics. Below it, other writes are " +
+			"rejected.",
 	},
 	{
 		Name: "sluice.durability", Type: String, Default: "strict",
 		Valid: oneOf("strict", "relaxed"), Update: Anywhere, Ours: true,
-		Doc: "The durability of topics without their own: 'strict' (on disk before it is " +
-			"acknowledged or seen) or 'relaxed' (in the memory of the operating system; lost when " +
-			"the machine fails).",
+		Doc: "'strict' syncs a record to disk before acks=all succeeds and before consumers see it. 'relaxed' does " +
+			"not wait for the sync, so a machine failure can lose recent records; a process crash cannot. A " +
+			"partition with more than one replica is always strict.",
 	},
 	{
 		Name: "sluice.index.build.bytes.per.second", Type: Long, Default: "52428800", Valid: atLeast(1), Ours: true,
-		Doc: "How fast segments are read to make the indexes that index.keys asks for, where records were there " +
-			"before it was set, or an index is missing.",
+		Doc: "The maximum rate at which existing segments are read to build missing key indexes.",
 	},
 	{
 		Name: "sluice.index.memory.bytes", Type: Long, Default: "134217728", Valid: atLeast(1 << 20), Ours: true,
-		Doc: "How much memory the key indexes of the segments that are written to take together, at about 8 " +
-			"bytes a key. Above it the oldest segment is ended early, and its index goes to disk.",
+		Doc: "The memory for the key indexes of all active segments, at about 8 bytes per key. Above it, the " +
+			"oldest active segment is rolled and its index is written to disk. A small memory limit lowers the " +
+			"default: see docs/memory.md.",
 	},
 	{
 		Name: "sluice.page.cache.bytes", Type: Long, Default: "-1", Valid: atLeast(-1), Ours: true,
-		Doc: "How many of the bytes written last are kept in the memory of the operating system: older " +
-			"ones are given back once they are on disk, unless a reader is on its way to them. -1 means " +
-			"a sixteenth of the machine's or the container's memory, 64 MiB at least and 1 GiB at most; 0 " +
-			"leaves it to the kernel, which takes all that is free.",
+		Doc: "How much recently written data stays in the page cache. Older data is evicted once it is synced, " +
+			"unless a consumer is about to read it. -1 means 1/16 of the machine's or container's memory, between " +
+			"64 MiB and 1 GiB. 0 leaves eviction to the kernel.",
 	},
 	{
 		Name: "sluice.scrub.bytes.per.second", Type: Long, Default: "20971520", Valid: atLeast(1), Ours: true,
-		Doc: "How fast segments are read through for damage.",
+		Doc: "The maximum rate at which the scrubber reads segments.",
 	},
 	{
 		Name: "sluice.scrub.interval.ms", Type: Long, Default: "604800000", Valid: atLeast(0), Ours: true,
-		Doc: "How long after the start, and after each round, all segments that are not written to any more are read through for " +
-			"damage, so that it is found while there are good copies; 0: never. What is read by clients is looked at in any case, once after each start.",
+		Doc: "The delay after start-up, and between passes, before sealed segments are scrubbed for corruption; 0 " +
+			"disables scrubbing. Data is also verified on its first read after each start.",
 	},
 	{
 		Name: "sluice.max.open.files", Type: Int, Default: "0", Valid: atLeast(0), Ours: true,
-		Doc: "The most segment files held open beside the active ones; 0 means a quarter of what " +
-			"the system allows, and 4096 at most.",
+		Doc: "The maximum number of open files for sealed segments. 0 means a quarter of the process limit, at " +
+			"most 4096.",
 	},
 	{
 		Name: "unclean.leader.election.enable", Type: Bool, Default: "false", Update: Anywhere,
 		Inert: true,
-		Doc: "Whether a replica that lost data may lead: accepted, without effect, as an election " +
-			"here never loses what was acknowledged.",
+		Doc:   "Raft never elects a replica that lacks committed records: accepted, without effect.",
 	},
 }

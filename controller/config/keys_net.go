@@ -7,13 +7,13 @@ const DrainKey = "sluice.broker.drain"
 var netKeys = []Key{
 	{
 		Name: "advertised.listeners", Type: List, Null: true,
-		Doc: "The addresses that clients are told, as LISTENER://host:port. Unset or 'auto': " +
-			"chosen for each connection from where it comes in.",
+		Doc: "The addresses advertised to clients, as LISTENER://host:port. If unset or 'auto', the address is " +
+			"derived from each connection.",
 	},
 	{
 		Name: "auto.create.topics.enable", Type: Bool, Default: "true",
-		Doc: "Whether a topic that a client names and that is not there is made, with " +
-			"num.partitions and default.replication.factor.",
+		Doc: "Whether a missing topic is created when a client requests it, with num.partitions and " +
+			"default.replication.factor.",
 	},
 	{Name: "broker.id", Type: Int, Default: "-1", Doc: "The older name of node.id."},
 	{
@@ -22,37 +22,38 @@ var netKeys = []Key{
 	},
 	{
 		Name: "broker.session.timeout.ms", Type: Int, Default: "9000",
-		Doc: "How long the active controller hears nothing of a broker until it is fenced: no new replica is " +
-			"put there. Leaders are replaced without waiting for it.",
+		Doc: "How long the active controller waits for a heartbeat before it fences a broker. A fenced broker gets " +
+			"no new replicas. Leader failover does not wait for this timeout.",
 	},
 	{
 		Name: "connection.failed.authentication.delay.ms", Type: Int, Default: "100",
-		Valid: atLeast(0), Inert: true, Doc: "How long the answer to a failed authentication is held back.",
+		Valid: atLeast(0), Inert: true,
+		Doc: "SASL is not supported: accepted, without effect.",
 	},
 	{
 		Name: "connections.max.idle.ms", Type: Long, Default: "600000",
-		Doc: "How long a connection may be silent before it is closed.",
+		Doc: "How long a connection may be idle before it is closed.",
 	},
 	{
 		Name: "controller.listener.names", Type: List, Null: true,
-		Doc: "Names out of 'listeners' that Kafka's controllers use. Brokers of one cluster reach each other over " +
-			"the first of them; none is open to clients.",
+		Doc: "The controller listeners among 'listeners'. Brokers communicate over the first. Clients cannot use " +
+			"them.",
 	},
 	{
 		Name: "controller.quorum.bootstrap.servers", Type: List, Default: "",
-		Doc: "The brokers to found a cluster with, or whose cluster to join, where neither sluice.seeds nor " +
-			"controller.quorum.voters names them. A single one is taken for this broker itself, unless process.roles " +
-			"is 'broker'.",
+		Doc: "The brokers with which to bootstrap or join a cluster, if neither sluice.seeds nor " +
+			"controller.quorum.voters is set. A single entry means this broker itself, unless process.roles is " +
+			"'broker'.",
 	},
 	{
 		Name: "controller.quorum.voters", Type: List, Default: "",
-		Doc: "The brokers to found a cluster with, as id@host:port of their controller listeners, where sluice.seeds " +
-			"does not name them. This broker alone: no cluster.",
+		Doc: "The brokers with which to bootstrap a cluster, as id@host:port of their controller listeners, if " +
+			"sluice.seeds is not set. A list of only this broker selects single-node mode.",
 	},
 	{
 		Name: "default.replication.factor", Type: Int, Default: "1",
-		Doc: "The number of replicas of topics made without one. A cluster of one broker makes " +
-			"one. Take 3: two stop while either is away.",
+		Doc: "The replication factor of topics created without one. A single-node broker uses 1. Use 3 in " +
+			"production: 2 tolerates no broker failure.",
 	},
 	{
 		Name: "delete.topic.enable", Type: Bool, Default: "true",
@@ -60,18 +61,16 @@ var netKeys = []Key{
 	},
 	{
 		Name: "fetch.max.bytes", Type: Int, Default: "57671680", Valid: atLeast(1024),
-		Doc: "The most that one Fetch answer carries, whatever the client asks for.",
+		Doc: "The maximum size of a Fetch response, whatever the client requests.",
 	},
 	{
 		Name: "inter.broker.listener.name", Type: String, Null: true,
-		Doc: "The listener that Kafka's brokers replicate over. Here they do so over the controller listener, which is " +
-			"encrypted when this one is.",
+		Doc: "Replication uses the controller listener, which is encrypted if the listener named here is.",
 	},
 	{
 		Name: "listener.security.protocol.map", Type: String,
 		Default: "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT",
-		Doc: "Which protocol each listener name speaks, as NAME:PROTOCOL. PLAINTEXT and SSL are " +
-			"served.",
+		Doc:     "The security protocol of each listener, as NAME:PROTOCOL. PLAINTEXT and SSL are supported.",
 	},
 	{
 		Name: "listeners", Type: List, Default: "PLAINTEXT://:9092",
@@ -80,7 +79,7 @@ var netKeys = []Key{
 	{
 		Name: "max.connection.creation.rate", Type: Int, Default: "2147483647", Valid: atLeast(0),
 		Update: Anywhere, Inert: true,
-		Doc: "Part of quotas, which this broker does not serve yet: accepted, without effect.",
+		Doc: "Quotas are not supported: accepted, without effect.",
 	},
 	{
 		Name: "max.connections", Type: Int, Default: "2147483647", Valid: atLeast(0),
@@ -100,18 +99,17 @@ var netKeys = []Key{
 	},
 	{
 		Name: "max.request.partition.size.limit", Type: Int, Default: "2000", Valid: atLeast(1),
-		Doc: "How many partitions one DescribeTopicPartitions answer holds.",
+		Doc: "The maximum number of partitions in a DescribeTopicPartitions response.",
 	},
 	{
 		Name: "metadata.log.max.record.bytes.between.snapshots", Type: Long, Default: "20971520",
 		Valid: atLeast(1),
-		Doc:   "How many bytes of metadata records may be written before a snapshot is made.",
+		Doc:   "The number of metadata log bytes after which a snapshot is written.",
 	},
 	{
 		Name: "metadata.log.max.snapshot.interval.ms", Type: Long, Default: "3600000",
 		Valid: atLeast(0),
-		Doc: "How old the newest metadata snapshot may be before another is made; 0 means no " +
-			"bound.",
+		Doc:   "The age of the latest metadata snapshot at which a new one is written; 0 means no limit.",
 	},
 	{
 		Name: "metadata.log.segment.bytes", Type: Int, Default: "1073741824",
@@ -123,26 +121,26 @@ var netKeys = []Key{
 	},
 	{
 		Name: "min.insync.replicas", Type: Int, Default: "1", Valid: atLeast(1), Update: Anywhere,
-		Doc: "How many replicas must have a record before acks=all is answered. Capped at the " +
-			"number of replicas.",
+		Doc: "The number of in-sync replicas that must have a record before acks=all succeeds, capped at the " +
+			"replication factor. acks=all always waits for a majority of the replicas too.",
 	},
 	{
 		Name: "node.id", Type: Int, Null: true, Valid: atLeast(0),
 		Aliases: []Alias{{Name: "broker.id"}},
-		Doc:     "The number this broker asks for. Unset: the number it had before, else 1.",
+		Doc:     "The id of this broker. Defaults to the id stored in the data directory, or 1.",
 	},
 	{
 		Name: "num.partitions", Type: Int, Default: "1", Valid: atLeast(1),
-		Doc: "The number of partitions of topics made without one.",
+		Doc: "The partition count of topics created without one.",
 	},
 	{
 		Name: "process.roles", Type: List, Null: true, Valid: eachOf("broker", "controller"),
-		Doc: "Kafka's roles. Every broker is a controller too, when the cluster needs it as one; 'controller' alone is " +
-			"refused.",
+		Doc: "The KRaft roles. Any broker can act as a controller, so 'controller' alone is rejected.",
 	},
 	{
 		Name: "queued.max.request.bytes", Type: Long, Default: "-1",
-		Doc: "The most bytes of requests in memory at once; -1 lets the broker choose.",
+		Doc: "The maximum total size of the requests held in memory. -1 derives it from the memory limit: see " +
+			"docs/memory.md.",
 	},
 	{
 		Name: "replica.selector.class", Type: String, Null: true, Valid: Valid{check: knownSelector},
@@ -151,95 +149,92 @@ var netKeys = []Key{
 	},
 	{
 		Name: "request.timeout.ms", Type: Int, Default: "30000", Inert: true,
-		Doc: "How long Kafka waits for its other brokers: accepted, without effect, as waits here end by themselves.",
+		Doc: "Requests between brokers have fixed timeouts: accepted, without effect.",
 	},
 	{
 		Name: "security.inter.broker.protocol", Type: String, Default: "PLAINTEXT",
 		Valid: oneOf("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"),
-		Doc:   "The protocol that Kafka's brokers replicate over: see inter.broker.listener.name.",
+		Doc:   "The security protocol for replication: see inter.broker.listener.name.",
 	},
 	{
 		Name: "sluice.balancer.bytes.per.second", Type: Long, Default: "52428800", Ours: true, Update: Anywhere,
 		Valid: atLeast(0),
-		Doc: "The most bytes per second that a broker sends to replicas that are being added, unless " +
-			"leader.replication.throttled.rate is set; 0 means no bound.",
+		Doc: "The maximum rate at which a broker sends data to new replicas, unless " +
+			"leader.replication.throttled.rate is set; 0 means no limit.",
 	},
 	{
 		Name: "sluice.balancer.enable", Type: Bool, Default: "true", Ours: true, Update: Anywhere,
-		Doc: "Whether the cluster moves replicas by itself: to new brokers, off drained and lost ones, and until " +
-			"replicas, bytes and leaders are even. Set it for the whole cluster.",
+		Doc: "Whether the controller reassigns partitions automatically: to new brokers, off drained and lost " +
+			"brokers, and to balance replicas, bytes and leaders. Set it cluster-wide.",
 	},
 	{
 		Name: "sluice.balancer.lost.after.ms", Type: Long, Default: "1800000", Ours: true, Update: Anywhere,
 		Valid: atLeast(0),
-		Doc: "How long a fenced broker is waited for until its replicas are made anew on others. Set it for the " +
-			"whole cluster.",
+		Doc: "How long a broker may stay fenced before its replicas are re-replicated on other brokers. Set it " +
+			"cluster-wide.",
 	},
 	{
 		Name: DrainKey, Type: Bool, Default: "false", Ours: true, Update: PerBroker,
-		Doc: "Set to true on a broker that is running, or lost, it has the cluster empty it: its replicas and " +
-			"leaders go to the others, and no new ones come (sluice cluster drain).",
+		Doc: "If true, the controller moves all replicas and leaders off this broker and assigns it no new ones. " +
+			"The broker may be down. 'sluice cluster drain' sets it.",
 	},
 	{
 		Name: "sluice.cluster.id", Type: String, Null: true, Ours: true,
-		Doc: "The cluster id to take on the first start, 22 characters of URL-safe base64 " +
-			"(CLUSTER_ID in the environment). Unset: drawn at random. Another id than the data " +
-			"directory's is refused.",
+		Doc: "The cluster id for the first start: 22 characters of URL-safe base64 (CLUSTER_ID in the " +
+			"environment). Random if unset. An id that differs from the data directory's is rejected.",
 	},
 	{
 		Name: "sluice.http.listeners", Type: List, Default: "127.0.0.1:8080", Ours: true,
-		Doc: "The addresses of the HTTP listener (console, /api/v1, metrics, health), as " +
-			"host:port. Empty: none.",
+		Doc: "The addresses of the HTTP listener (/api/v1, metrics, health), as host:port. An empty list disables " +
+			"it.",
 	},
 	{
 		Name: "sluice.http.records", Type: String, Default: "local", Valid: oneOf("local", "all", "none"), Ours: true,
-		Doc: "Who may read records over HTTP, where nobody logs in: programs on this machine ('local'), everybody " +
-			"who reaches sluice.http.listeners ('all'), or nobody.",
+		Doc: "Which clients may read records over HTTP, which has no authentication: loopback clients ('local'), " +
+			"any client ('all') or 'none'.",
 	},
 	{
 		Name: "sluice.metrics.partitions", Type: Int, Default: "2000", Valid: atLeast(0), Ours: true,
-		Doc: "Up to how many partitions a broker may lead for each to have metrics of its own. With more there are the " +
-			"sums over broker and topic.",
+		Doc: "The maximum number of led partitions for which a broker exports per-partition metrics. Above it, " +
+			"only broker and topic totals are exported.",
 	},
 	{
 		Name: "sluice.peer.advertised", Type: String, Null: true, Ours: true,
-		Doc: "Where other brokers reach this one, as host:port. Unset: the controller listener in " +
-			"advertised.listeners, else this broker's entry among the seeds, else where sluice.peer.listener listens.",
+		Doc: "The peer address advertised to other brokers, as host:port. Defaults to the controller listener in " +
+			"advertised.listeners, then this broker's entry in the seeds, then sluice.peer.listener.",
 	},
 	{
 		Name: "sluice.peer.listener", Type: String, Null: true, Ours: true,
-		Doc: "Where a broker of several listens for the others, as host:port or LISTENER://host:port. SSL://host:port, " +
-			"or a listener that speaks SSL, is mutual TLS by the ssl.* settings. Unset: the first of " +
-			"controller.listener.names, else the port of the first client listener plus one. Where other machines " +
-			"reach it, it needs TLS or sluice.peer.secret.file.",
+		Doc: "The address for connections from other brokers, as host:port or LISTENER://host:port. An SSL " +
+			"listener uses mutual TLS with the ssl.* settings. Defaults to the first of " +
+			"controller.listener.names, then the first client port plus one. A non-loopback address requires TLS " +
+			"or sluice.peer.secret.file.",
 	},
 	{
 		Name: "sluice.peer.secret.file", Type: String, Null: true, Ours: true,
-		Doc: "A file with the secret, at least 16 bytes, that all brokers of the cluster hold and prove to each other.",
+		Doc: "A file with the shared secret, at least 16 bytes, with which brokers authenticate each other.",
 	},
 	{
 		Name: "sluice.seeds", Type: List, Default: "", Ours: true,
-		Doc: "Brokers with which to found a cluster, or whose cluster to join, as host:port of their " +
-			"sluice.peer.listener (serve --seeds). Founders are given the same list. Empty: this broker is alone.",
+		Doc: "The peer listeners, as host:port, of the brokers with which to bootstrap or join a cluster (serve " +
+			"--seeds). All initial brokers need the same list. An empty list selects single-node mode.",
 	},
 	{
 		Name: "socket.listen.backlog.size", Type: Int, Default: "50", Valid: atLeast(1),
 		Inert: true,
-		Doc: "The length of the queue of connections not yet accepted: accepted, without effect, " +
-			"the system's bound is used.",
+		Doc:   "The operating system's listen backlog is used: accepted, without effect.",
 	},
 	{
 		Name: "socket.receive.buffer.bytes", Type: Int, Default: "102400",
-		Doc: "The receive buffer of a connection's socket. -1 and Kafka's default mean the system's own, which " +
-			"grows with the load.",
+		Doc: "The socket receive buffer size. -1 and Kafka's default let the operating system tune it.",
 	},
 	{
 		Name: "socket.request.max.bytes", Type: Int, Default: "104857600", Valid: atLeast(1),
-		Doc: "The largest request taken; a larger one closes the connection.",
+		Doc: "The maximum size of a request. A larger request closes the connection. A small memory limit lowers " +
+			"the default: see docs/memory.md.",
 	},
 	{
 		Name: "socket.send.buffer.bytes", Type: Int, Default: "102400",
-		Doc: "The send buffer of a connection's socket. -1 and Kafka's default mean the system's own, which " +
-			"grows with the load.",
+		Doc: "The socket send buffer size. -1 and Kafka's default let the operating system tune it.",
 	},
 }

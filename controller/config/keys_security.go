@@ -4,8 +4,7 @@ package config
 var securityKeys = []Key{
 	{
 		Name: "authorizer.class.name", Type: String, Default: "",
-		Doc: "Kafka's access control. It is not served yet: a value is refused unless " +
-			"allow.everyone.if.no.acl.found is true.",
+		Doc: "ACLs are not supported: a value is rejected unless allow.everyone.if.no.acl.found is true.",
 	},
 	{
 		Name: "ssl.cipher.suites", Type: List, Default: "",
@@ -14,15 +13,15 @@ var securityKeys = []Key{
 	{
 		Name: "ssl.client.auth", Type: String, Default: "none",
 		Valid: oneOf("required", "requested", "none"),
-		Doc:   "Whether clients must show a certificate: 'required', 'requested' or 'none'.",
+		Doc:   "Whether clients must authenticate with a certificate: 'required', 'requested' or 'none'.",
 	},
 	{
 		Name: "ssl.enabled.protocols", Type: List, Default: "TLSv1.2,TLSv1.3",
-		Doc: "The TLS versions taken: TLSv1.2, TLSv1.3.",
+		Doc: "The enabled TLS versions: TLSv1.2, TLSv1.3.",
 	},
 	{
 		Name: "ssl.key.password", Type: Password, Null: true,
-		Doc: "The password of the private key: encrypted PEM keys are refused, with the way out.",
+		Doc: "The password of the private key. Encrypted PEM keys are not supported.",
 	},
 	{
 		Name: "ssl.keystore.certificate.chain", Type: Password, Null: true,
@@ -34,23 +33,22 @@ var securityKeys = []Key{
 	},
 	{
 		Name: "ssl.keystore.location", Type: String, Null: true,
-		Doc: "The PEM file with the broker's private key and certificate chain; read again when it " +
-			"changes.",
+		Doc: "The PEM file with the broker's private key and certificate chain. It is reloaded when it changes.",
 	},
 	{
 		Name: "ssl.keystore.type", Type: String, Default: "PEM",
-		Doc: "The form of the keystore: PEM. Java's JKS and PKCS12 are refused.",
+		Doc: "The keystore format. PEM is supported; JKS and PKCS12 are rejected.",
 	},
 	{
 		Name: "ssl.truststore.certificates", Type: Password, Null: true,
-		Doc: "The certificates that client certificates are checked against, as PEM text.",
+		Doc: "The CA certificates that verify client certificates, as PEM text.",
 	},
 	{
 		Name: "ssl.truststore.location", Type: String, Null: true,
-		Doc: "The PEM file with the certificates that client certificates are checked against.",
+		Doc: "The PEM file with the CA certificates that verify client certificates.",
 	},
 	{
 		Name: "ssl.truststore.type", Type: String, Default: "PEM",
-		Doc: "The form of the truststore: PEM.",
+		Doc: "The truststore format. Only PEM is supported.",
 	},
 }

@@ -3,8 +3,8 @@ package config
 const maxLong = "9223372036854775807"
 
 const (
-	docTiered = "Part of tiered storage, which this broker does not have: accepted, without effect."
-	docShare  = "Part of share groups, which this broker does not serve yet: accepted, without effect."
+	docTiered = "Tiered storage is not supported: accepted, without effect."
+	docShare  = "Share groups are not supported: accepted, without effect."
 
 	docValidate = "If true, the broker decompresses each produced batch and validates its records. If false, it " +
 		"checks only the batch header and the codec's framing, so one faulty producer can stop all consumers of a partition."
@@ -15,13 +15,13 @@ var topicKeys = []Key{
 	{
 		Name: "cleanup.policy", Type: List, Default: "delete", Valid: eachOf("compact", "delete"),
 		Aliases: []Alias{{Name: "log.cleanup.policy"}},
-		Doc: "What happens to old segments: 'delete' drops them by age and size, 'compact' keeps " +
-			"the newest record of each key, both do both. Empty keeps everything.",
+		Doc: "'delete' removes old segments by age and size. 'compact' keeps the latest record of each key. Both " +
+			"can be set. An empty list keeps all records.",
 	},
 	{
 		Name: "compression.gzip.level", Type: Int, Default: "-1", Valid: gzipLevel(),
 		Aliases: []Alias{{Name: "compression.gzip.level"}},
-		Doc:     "The level used when compression.type is 'gzip'; -1 is the codec's own choice.",
+		Doc:     "The compression level when compression.type is 'gzip'; -1 is the codec's default.",
 	},
 	{
 		Name: "compression.lz4.level", Type: Int, Default: "9", Valid: between(1, 17),
@@ -32,8 +32,8 @@ var topicKeys = []Key{
 		Name: "compression.type", Type: String, Default: "producer",
 		Valid:   oneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"),
 		Aliases: []Alias{{Name: "compression.type"}},
-		Doc: "The codec that batches are stored in. 'producer' keeps the one they came with; any " +
-			"other value makes the broker compress anew.",
+		Doc: "The codec of stored batches. 'producer' keeps the producer's codec. With any other value the broker " +
+			"recompresses batches that use a different codec.",
 	},
 	{
 		Name: "compression.zstd.level", Type: Int, Default: "3", Valid: between(-131072, 22),
@@ -43,8 +43,8 @@ var topicKeys = []Key{
 	{
 		Name: "delete.retention.ms", Type: Long, Default: "86400000", Valid: atLeast(0),
 		Aliases: []Alias{{Name: "log.cleaner.delete.retention.ms"}},
-		Doc: "How long a compacted topic keeps tombstones after they were cleaned: a reader from " +
-			"the beginning must reach the end within this time to see every deletion.",
+		Doc: "How long a compacted topic retains tombstones after compaction. A consumer that starts at the " +
+			"beginning must reach the end within this time to see every deletion.",
 	},
 	{
 		Name: "errors.deadletterqueue.group.enable", Type: Bool, Default: "false", Inert: true,
@@ -53,47 +53,44 @@ var topicKeys = []Key{
 	{
 		Name: "file.delete.delay.ms", Type: Long, Default: "60000", Valid: atLeast(0),
 		Aliases: []Alias{{Name: "log.segment.delete.delay.ms"}},
-		Doc:     "How long the files of a deleted segment or topic stay before they are removed.",
+		Doc:     "The delay before the files of a deleted segment or topic are removed.",
 	},
 	{
 		Name: "flush.messages", Type: Long, Default: maxLong, Valid: atLeast(1),
 		Aliases: []Alias{{Name: "log.flush.interval.messages"}},
-		Doc: "1 makes the topic strict: every record is on disk before it is acknowledged or seen. " +
-			"Any other number bounds how many records of a relaxed topic are not yet on disk.",
+		Doc: "1 selects strict durability. Any other value limits the number of unsynced records in a relaxed " +
+			"topic.",
 	},
 	{
 		Name: "flush.ms", Type: Long, Default: maxLong, Valid: atLeast(0),
 		Aliases: []Alias{
 			{Name: "log.flush.interval.ms"}, {Name: "log.flush.scheduler.interval.ms"},
 		},
-		Doc: "Bounds how long records of a relaxed topic are not yet on disk.",
+		Doc: "The maximum time that a record of a relaxed topic stays unsynced.",
 	},
 	{
 		Name: "follower.replication.throttled.replicas", Type: List, Default: "", Inert: true,
 		Valid: throttledReplicas(),
-		Doc: "Replicas whose fetching is throttled, as [partition]:[broker] pairs or '*': " +
-			"accepted, without effect.",
+		Doc:   "Replication throttles apply to every replica that is being added: accepted, without effect.",
 	},
 	{
 		Name: "index.interval.bytes", Type: Int, Default: "4096", Valid: atLeast(0),
 		Aliases: []Alias{{Name: "log.index.interval.bytes"}},
-		Doc:     "About how many bytes of records lie between two entries of the offset index.",
+		Doc:     "The approximate number of log bytes between entries of the offset index.",
 	},
 	{
 		Name: "index.keys", Type: List, Default: "", Valid: keyFields(), Ours: true,
-		Doc: "What records can be looked up by without reading the topic: 'key', and 'header:<name>' for the " +
-			"values of a header. Set on a topic that has records, their indexes are made from the newest to the " +
-			"oldest, at sluice.index.build.bytes.per.second.",
+		Doc: "The fields to index for lookup: 'key', and 'header:<name>' for a header's values. Existing records " +
+			"are indexed from newest to oldest, at sluice.index.build.bytes.per.second.",
 	},
 	{
 		Name: "internal.segment.bytes", Type: Int, Null: true, Hidden: true, Inert: true,
-		Doc: "Kafka's way to small segments in tests: accepted, without effect.",
+		Doc: "Used only by Kafka's own tests: accepted, without effect.",
 	},
 	{
 		Name: "leader.replication.throttled.replicas", Type: List, Default: "", Inert: true,
 		Valid: throttledReplicas(),
-		Doc: "Replicas whose serving is throttled, as [partition]:[broker] pairs or '*': " +
-			"accepted, without effect.",
+		Doc:   "Replication throttles apply to every replica that is being added: accepted, without effect.",
 	},
 	{
 		Name: "local.retention.bytes", Type: Long, Default: "-2", Valid: atLeast(-2), Inert: true,
@@ -111,25 +108,23 @@ var topicKeys = []Key{
 	{
 		Name: "max.decompressed.message.bytes", Type: Int, Default: "2147483639",
 		Valid: between(1, 2147483639), Aliases: []Alias{{Name: "max.decompressed.message.bytes"}},
-		Doc: "The most bytes that may come out of a compressed batch where the broker has to look inside, as in " +
-			"compacted topics. The default stands for 64 MiB.",
+		Doc: "The maximum size of one record of a compressed batch after decompression. Whole batches have " +
+			"a limit too: see docs/memory.md.",
 	},
 	{
 		Name: "max.message.bytes", Type: Int, Default: "1048588", Valid: atLeast(0),
 		Aliases: []Alias{{Name: "message.max.bytes"}},
-		Doc:     "The largest batch, in bytes after compression, that the topic takes.",
+		Doc:     "The maximum size of a record batch, after compression.",
 	},
 	{
 		Name: "message.timestamp.after.max.ms", Type: Long, Default: "3600000", Valid: atLeast(0),
 		Aliases: []Alias{{Name: "log.message.timestamp.after.max.ms"}},
-		Doc: "How far in the future of the broker's clock a record's timestamp may lie. Not used " +
-			"with LogAppendTime.",
+		Doc:     "How far a record's timestamp may be ahead of the broker's clock. Ignored with LogAppendTime.",
 	},
 	{
 		Name: "message.timestamp.before.max.ms", Type: Long, Default: maxLong, Valid: atLeast(0),
 		Aliases: []Alias{{Name: "log.message.timestamp.before.max.ms"}},
-		Doc: "How far in the past of the broker's clock a record's timestamp may lie. Not used " +
-			"with LogAppendTime.",
+		Doc:     "How far a record's timestamp may be behind the broker's clock. Ignored with LogAppendTime.",
 	},
 	{
 		Name: "message.timestamp.type", Type: String, Default: "CreateTime",
@@ -141,8 +136,8 @@ var topicKeys = []Key{
 	{
 		Name: "min.cleanable.dirty.ratio", Type: Double, Default: "0.5", Valid: fraction(1),
 		Aliases: []Alias{{Name: "log.cleaner.min.cleanable.ratio"}},
-		Doc: "Which part of a compacted log must be uncleaned before it is cleaned: lower values " +
-			"save space and cost more cleaning.",
+		Doc: "The uncompacted fraction of a log at which compaction starts. Lower values save space and cost more " +
+			"I/O.",
 	},
 	{
 		Name: "min.compaction.lag.ms", Type: Long, Default: "0", Valid: atLeast(0),
@@ -152,13 +147,13 @@ var topicKeys = []Key{
 	{
 		Name: "min.insync.replicas", Type: Int, Default: "1", Valid: atLeast(1),
 		Aliases: []Alias{{Name: "min.insync.replicas"}},
-		Doc: "How many replicas must have a record before acks=all is answered. Capped at the " +
-			"number of replicas.",
+		Doc: "The number of in-sync replicas that must have a record before acks=all succeeds, capped at the " +
+			"replication factor. acks=all always waits for a majority of the replicas too.",
 	},
 	{
 		Name: "preallocate", Type: Bool, Default: "false", Inert: true,
 		Aliases: []Alias{{Name: "log.preallocate"}},
-		Doc:     "Whether segment files are made at full size: accepted, without effect.",
+		Doc:     "Segment files are not preallocated: accepted, without effect.",
 	},
 	{
 		Name: "remote.copy.lag.bytes", Type: Long, Default: "-1", Valid: atLeast(-1), Inert: true,
@@ -178,13 +173,12 @@ var topicKeys = []Key{
 	{
 		Name: "remote.storage.enable", Type: Bool, Default: "false", Inert: true,
 		Valid: Valid{check: noTieredStorage},
-		Doc:   "Tiered storage, which this broker does not have: only 'false' is taken.",
+		Doc:   "Tiered storage is not supported: only 'false' is accepted.",
 	},
 	{
 		Name: "retention.bytes", Type: Long, Default: "-1",
 		Aliases: []Alias{{Name: "log.retention.bytes"}},
-		Doc: "How many bytes a partition keeps under the 'delete' policy; a negative number means " +
-			"no bound by size.",
+		Doc:     "The size that a partition retains under the 'delete' policy. A negative value means no limit.",
 	},
 	{
 		Name: "retention.ms", Type: Long, Default: "604800000", Valid: atLeast(-1),
@@ -193,30 +187,30 @@ var topicKeys = []Key{
 			{Name: "log.retention.minutes", Scale: 60_000},
 			{Name: "log.retention.hours", Scale: 3_600_000},
 		},
-		Doc: "How long a partition keeps records under the 'delete' policy; -1 means no bound by " +
-			"time. The active segment ages out as well.",
+		Doc: "How long a partition retains records under the 'delete' policy; -1 means no limit. The active " +
+			"segment expires too.",
 	},
 	{
 		Name: "segment.bytes", Type: Int, Default: "1073741824", Valid: atLeast(1 << 20),
 		Aliases: []Alias{{Name: "log.segment.bytes"}},
-		Doc:     "The size at which a new segment file is begun. Retention and cleaning go by segment.",
+		Doc:     "The size at which a segment is rolled. Retention and compaction work on whole segments.",
 	},
 	{
 		Name: "segment.index.bytes", Type: Int, Default: "10485760", Valid: atLeast(4),
 		Aliases: []Alias{{Name: "log.index.size.max.bytes"}},
-		Doc:     "The largest offset index; a new segment is begun when it is full.",
+		Doc:     "The maximum size of an offset index. The segment is rolled when its index is full.",
 	},
 	{
 		Name: "segment.jitter.ms", Type: Long, Default: "0", Valid: atLeast(0),
 		Aliases: []Alias{
 			{Name: "log.roll.jitter.ms"}, {Name: "log.roll.jitter.hours", Scale: 3_600_000},
 		},
-		Doc: "At most this much is taken off segment.ms at random, so that not all logs roll at once.",
+		Doc: "The maximum random time subtracted from the roll age, so that logs do not all roll at once.",
 	},
 	{
 		Name: "segment.ms", Type: Long, Default: "604800000", Valid: atLeast(1),
 		Aliases: []Alias{{Name: "log.roll.ms"}, {Name: "log.roll.hours", Scale: 3_600_000}},
-		Doc:     "The age at which a new segment file is begun even though the old one is not full.",
+		Doc:     "The age at which a segment is rolled even if it is not full.",
 	},
 	{
 		Name: "sluice.compression.validate", Type: Bool, Default: "true", Ours: true, FeatureLevel: 2,
@@ -225,24 +219,22 @@ var topicKeys = []Key{
 	{
 		Name: "sluice.durability", Type: String, Default: "strict", Valid: oneOf("strict", "relaxed"),
 		Aliases: []Alias{{Name: "sluice.durability"}}, Ours: true,
-		Doc: "'strict': a record is on disk before it is acknowledged with acks=all, or seen by " +
-			"anyone. 'relaxed': it may be in the memory of the operating system only, and is lost " +
-			"when the machine (not the process) fails; flush.messages and flush.ms bound how much.",
+		Doc: "'strict' syncs a record to disk before acks=all succeeds and before consumers see it. 'relaxed' does " +
+			"not wait for the sync, so a machine failure can lose recent records; a process crash cannot. A " +
+			"partition with more than one replica is always strict.",
 	},
 	{
 		Name: "unclean.leader.election.enable", Type: Bool, Default: "false", Inert: true,
 		Aliases: []Alias{{Name: "unclean.leader.election.enable"}},
-		Doc: "Whether a replica that lost data may lead: accepted, without effect, as an election " +
-			"here never loses what was acknowledged.",
+		Doc:     "Raft never elects a replica that lacks committed records: accepted, without effect.",
 	},
 	{
 		Name: "view.filter", Type: String, Null: true, Valid: filters(), Hidden: true, Ours: true,
-		Doc: "Which records of view.source the topic shows, as header('region') = 'eu': docs/filters.md. It is " +
-			"given when the topic is created, and stays.",
+		Doc: "The filter that selects the view's records from view.source, such as header('region') = 'eu'. It can " +
+			"be set only at topic creation. See docs/filters.md.",
 	},
 	{
 		Name: "view.source", Type: String, Null: true, Hidden: true, Ours: true,
-		Doc: "Makes the topic a view of another one, read-only, without records of its own. It is given when the " +
-			"topic is created, and stays.",
+		Doc: "Creates the topic as a read-only view of this source topic. It can be set only at topic creation.",
 	},
 }
