@@ -27,9 +27,7 @@ func (l *Log) retain(nowMs int64) error {
 	if l.Offline() != nil {
 		return nil
 	}
-	l.prod.Lock()
-	l.prod.state.Expire(nowMs)
-	l.prod.Unlock()
+	l.expireProducers(nowMs)
 	if l.raft.on.Load() {
 		if due := l.startDue(nowMs); due > l.StartOffset() {
 			l.tell(Event{Kind: StartDue, Offset: due}) // the leader's engine proposes it (ruling 15)

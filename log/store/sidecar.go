@@ -291,8 +291,8 @@ func (l *Log) syncEpochs() error {
 	return nil
 }
 
-// writeSidecars is for a clean stop: indexes of the active segment, producer state, epochs. What is
-// there already is not written again.
+// writeSidecars writes the indexes of the active segment, the producer state and the epochs, unless they
+// are up to date.
 func (l *Log) writeSidecars() {
 	l.dirMu.Lock()
 	defer l.dirMu.Unlock()
