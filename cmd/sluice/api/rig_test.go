@@ -1,7 +1,6 @@
 package api
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -10,30 +9,33 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"go.uber.org/goleak"
 
 	"github.com/sluicelog/sluice/controller/config"
-	"github.com/sluicelog/sluice/controller/coord"
-	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
-	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/server"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
-	"github.com/sluicelog/sluice/log/view"
 	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/txn"
 	"github.com/sluicelog/sluice/txn/coordinator"
 	"github.com/sluicelog/sluice/txn/marker"
-	"github.com/sluicelog/sluice/txn/pid"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+// Assemble starts a single-node broker with package assembly. TestMain sets it.
+var Assemble func(cfg *config.Resolver, fsys vfs.FS, dir string, logger *slog.Logger) (Assembled, error)
+
+// Assembled is the part of an assembly.Broker that the rig uses.
+type Assembled struct {
+	Broker              *Broker
+	Store               *store.Store
+	EnsureInternalTopic func(string) error
+	StopCoordinators    func()
+	Close               func() error
+}
 
 // rigOptions say how a broker under test differs from the usual one.
 type rigOptions struct {
@@ -50,6 +52,7 @@ type rigOptions struct {
 type rig struct {
 	t      testing.TB
 	fs     *vfs.ErrFS
+	parts  Assembled
 	store  *store.Store
 	broker *Broker
 	server *server.Server
@@ -101,38 +104,18 @@ func (r *rig) start(o rigOptions) {
 	if o.raw {
 		fsys = o.fs
 	}
-	r.store, err = store.Open(store.Options{
-		FS: fsys, Dir: o.dir, Clock: clock.System, Logger: logger, BootID: "boot",
-	})
+	r.parts, err = Assemble(r.config, fsys, o.dir, logger)
 	must(err)
-	b := &Broker{
-		Engine: engine.New(engine.Options{Store: r.store, Clock: clock.System, Logger: logger}),
-		Config: r.config, Clock: clock.System, Log: logger,
-		Advertise: func(*server.Conn) (string, int32) { return "broker.example", 9092 },
-		Views:     view.NewSet(view.Options{FS: fsys, Dir: o.dir, Clock: clock.System, Logger: logger}),
+	b := r.parts.Broker
+	r.broker, r.store = b, r.parts.Store
+	if o.peers != nil { // the handlers get a coordinator that believes it is in a cluster
+		b.Txns = txn.Open(txn.Options{
+			Clock: clock.System, Logger: logger, Config: r.config.Broker(), Engine: b.Engine, Controller: b.Controller,
+			Groups: b.Groups, IDs: b.PIDs, Workers: 1, Peers: o.peers,
+			EnsureTopic: func() error { return r.makeInternal(coordinator.StateTopic) },
+		})
+		r.t.Cleanup(b.Txns.Close)
 	}
-	r.broker = b
-	b.Controller, err = quorum.Open(quorum.Options{
-		Store: r.store, FS: fsys, Dir: o.dir, Config: r.config, Clock: clock.System, Logger: logger,
-	})
-	must(err)
-	b.NodeID, b.ClusterID = b.Controller.NodeID(), b.Controller.ClusterID()
-	b.PIDs = pid.New(b.Controller, b.NodeID)
-	b.Controller.Subscribe(r.imageChanged)
-	b.Groups = group.New(group.Options{
-		Clock: clock.System, Logger: logger, Config: group.ConfigOf(r.config.Broker()), Workers: 1,
-		Topics:      func() group.Topics { return group.ImageTopics(b.Controller.Image()) },
-		Open:        r.offsetsPartition,
-		EnsureTopic: func() error { return r.makeInternal(group.OffsetsTopic) },
-	})
-	b.Controller.Subscribe(b.Groups.ImageChanged)
-	b.Groups.Start()
-	b.Txns = txn.Open(txn.Options{
-		Clock: clock.System, Logger: logger, Config: r.config.Broker(), Engine: b.Engine, Controller: b.Controller,
-		Groups: b.Groups, IDs: b.PIDs, Workers: 1,
-		EnsureTopic: func() error { return r.makeInternal(coordinator.StateTopic) }, Peers: o.peers,
-	})
-	b.Start()
 	so := server.Options{
 		Listeners: []server.Listener{{Name: "PLAINTEXT", Protocol: server.Plaintext, Addr: "127.0.0.1:0"}},
 		Handler:   b, Logger: logger, Poison: true,
@@ -147,63 +130,17 @@ func (r *rig) start(o rigOptions) {
 	}
 }
 
-// imageChanged is the node's: the engine follows, then the handlers see the image.
-func (r *rig) imageChanged(old, img *meta.Image) {
-	for _, c := range meta.TopicChanges(old, img) {
-		if c.New == nil {
-			for i := range c.Old.Partitions {
-				if err := r.broker.Engine.Delete(kafkaproto.PartitionID{Topic: c.Old.ID, Partition: int32(i)}); err != nil {
-					r.t.Error(err)
-				}
-			}
-			continue
-		}
-		settings := c.New.Settings(r.config)
-		for i := range c.New.Partitions {
-			id := kafkaproto.PartitionID{Topic: c.New.ID, Partition: int32(i)}
-			if p := r.broker.Engine.ByID(id); p != nil {
-				p.SetConfig(settings.StoreConfig(id))
-				continue
-			}
-			if err := r.broker.Engine.Open(engine.Spec{
-				ID: id, TP: kafkaproto.TopicPartition{Topic: c.New.Name, Partition: int32(i)},
-				Config: settings.StoreConfig(id),
-			}); err != nil {
-				r.t.Error(err)
-			}
-		}
-	}
-	r.broker.PublishTopics(img)
-}
-
-func (r *rig) offsetsPartition(partition int32) (coord.Log, error) {
-	p := r.broker.Engine.Get(group.OffsetsTopic, partition)
-	if p == nil {
-		return nil, kerr.NotCoordinator
-	}
-	return coord.OnPartition(p)
-}
-
-func (r *rig) makeInternal(name string) error {
-	_, err := quorum.Call[meta.CreateTopicsResult](r.broker.Controller, meta.CreateTopics{
-		Internal: true, Topics: []meta.NewTopic{meta.InternalTopic(name, r.config.Broker())},
-	})
-	return err
-}
+func (r *rig) makeInternal(name string) error { return r.parts.EnsureInternalTopic(name) }
 
 // close stops everything in the node's order; more calls do nothing.
 func (r *rig) close() {
 	r.stop.Do(func() {
 		r.letGo()
-		r.broker.Txns.Close()
-		r.broker.Groups.Close()
+		r.parts.StopCoordinators()
 		if err := r.server.Close(); err != nil {
 			r.t.Error(err)
 		}
-		r.broker.Engine.Close()
-		r.broker.Close()
-		r.broker.Views.Close()
-		if err := errors.Join(r.broker.Controller.Close(), r.store.Close()); err != nil && r.store.Err() == nil {
+		if err := r.parts.Close(); err != nil && r.store.Err() == nil {
 			r.t.Error(err)
 		}
 		if n := r.server.InflightBytes(); n != 0 {

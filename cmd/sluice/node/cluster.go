@@ -1,12 +1,10 @@
 package node
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"os"
 	"sync/atomic"
@@ -15,20 +13,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/admin"
-	"github.com/sluicelog/sluice/cmd/sluice/api"
-	"github.com/sluicelog/sluice/controller/balancer"
+	"github.com/sluicelog/sluice/cmd/sluice/assembly"
 	"github.com/sluicelog/sluice/controller/config"
-	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/vfs"
-	"github.com/sluicelog/sluice/replica/engine"
-	"github.com/sluicelog/sluice/replica/liveness"
 	"github.com/sluicelog/sluice/replica/member"
 	"github.com/sluicelog/sluice/replica/transport"
-	"github.com/sluicelog/sluice/txn/coordinator"
 )
 
 // cluster is what a broker with peers has beside the rest (N4):
@@ -43,8 +36,6 @@ type cluster struct {
 	membership  quorum.Membership
 	member      atomic.Pointer[member.Member]
 	controller  atomic.Pointer[quorum.Controller]
-	balancer    atomic.Pointer[balancer.Balancer]
-	broker      atomic.Pointer[api.Broker]
 }
 
 // seedsOf gives the seeds; none: the broker is alone.
@@ -81,148 +72,36 @@ func (n *Node) join(ctx context.Context, fsys vfs.FS) error {
 	return c.tcp.SetIdentity(c.membership.Identity.ClusterID, c.membership.Identity.NodeID)
 }
 
-// openCluster makes member and engine and follows the metadata until this broker is registered.
-func (n *Node) openCluster(ctx context.Context, fsys vfs.FS) error {
+// clusterOptions describes the cluster that join has found.
+func (n *Node) clusterOptions() *assembly.Cluster {
 	c := n.cluster
-	self := c.membership.Identity.NodeID
-	m := member.New(member.Options{
-		Self: self, Incarnation: c.incarnation, Clock: clock.System, Logger: n.o.Logger,
-		Random: rand.New(rand.NewPCG(c.incarnation, uint64(self))), FS: fsys, Dir: n.o.Dir, Transport: c.tcp,
-		Calls: n.calls(), Streams: c.streams(), OnExit: n.o.OnFailed, OnChange: n.replication.BrokersChanged,
-	})
-	n.replication.Start(clock.System, m.Up)
-	n.engine = engine.New(engine.Options{
-		LagMax: n.config.Broker().ReplicaLagMax,
-		Store:  n.store, Clock: clock.System, Logger: n.o.Logger, Self: self, Transport: c.tcp, Files: c.tcp,
-		OnLeadership: func(p *engine.Partition, lead engine.Leadership) {
-			m.Leadership(p, lead)
-			n.led(p, lead)
-			n.replication.LeaderChanged(p)
+	return &assembly.Cluster{
+		Membership: c.membership, Transport: c.tcp, Peer: c.peer, Incarnation: c.incarnation, Bootstrap: c.founding,
+		OnChange: n.replication.BrokersChanged,
+		Attach: func(m *member.Member) {
+			n.engine = n.parts.Engine // answerWithout uses it as soon as peers are served
+			n.replication.Start(clock.System, m.Up)
+			c.member.Store(m)
 		},
-		OnPlaced: n.placed, OnUnusable: n.healer.found,
-	})
-	m.Attach(n.engine)
-	c.member.Store(m)
-	spec := c.membership.Spec(n.config.Broker().Metadata)
-	if err := n.engine.Open(spec); err != nil {
-		return fmt.Errorf("open the metadata: %w", err)
+		Calls: map[uint16]member.Call{
+			admin.MethodUnread: func(_ context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
+				return n.admin.Unread(from, body)
+			},
+			methodWithout: func(_ context.Context, _ kafkaproto.NodeID, body []byte) ([]byte, error) {
+				return n.answerWithout(body)
+			},
+		},
 	}
-	if err := n.engine.ByID(spec.ID).Offline(); err != nil {
-		return fmt.Errorf("the metadata here cannot be used, and the other brokers have them: start this one anew, as one whose "+
-			"disk is lost (docs/operations.md): %w", err)
-	}
-	m.Start()
-	var err error
-	n.controller, err = quorum.OpenReplicated(quorum.Options{
-		Store: n.store, FS: fsys, Dir: n.o.Dir, Config: n.config, Clock: clock.System, Logger: n.o.Logger,
-		Endpoints: n.endpoints(),
-	}, quorum.Cluster{
-		Partition: n.engine.ByID(spec.ID), Transport: peerTransport{c.tcp, m, self}, Membership: c.membership,
-		Peer: c.peer, Incarnation: c.incarnation,
-	})
-	if err != nil {
-		return fmt.Errorf("open the metadata: %w", err)
-	}
-	c.controller.Store(n.controller)
+}
+
+// awaitRegistration waits until the active controller has registered this broker.
+func (n *Node) awaitRegistration(ctx context.Context) error {
+	n.cluster.controller.Store(n.controller)
 	select {
 	case <-n.controller.Enrolled():
+		return nil
 	case <-ctx.Done():
 		return ctx.Err()
-	}
-	c.balancer.Store(balancer.Start(balancer.Options{
-		Self: self, Controller: n.controller, Peers: peerTransport{c.tcp, m, self}, Led: n.ledUsage, Config: n.config,
-		Clock: clock.System, Logger: n.o.Logger,
-	}))
-	return nil
-}
-
-// ledUsage goes through what this broker leads, for the balancer.
-func (n *Node) ledUsage(yield func(kafkaproto.PartitionID, balancer.Usage) bool) {
-	for _, p := range n.engine.All() {
-		if !p.Leadership().Leading {
-			continue
-		}
-		written, read := p.Traffic()
-		if !yield(p.ID(), balancer.Usage{Bytes: p.Size(), Written: written, Read: read}) {
-			return
-		}
-	}
-}
-
-// peerTransport is what controller and balancer send by; its peers are the member's too.
-type peerTransport struct {
-	*transport.TCP
-	m    *member.Member
-	self kafkaproto.NodeID
-}
-
-// SetPeers tells who the other brokers are.
-func (t peerTransport) SetPeers(all map[kafkaproto.NodeID]transport.Peer) {
-	others := make(map[kafkaproto.NodeID]transport.Peer, len(all))
-	for id, p := range all {
-		if id != t.self {
-			others[id] = p
-		}
-	}
-	t.m.SetPeers(others)
-}
-
-// Up tells whether a broker lives.
-func (t peerTransport) Up(n kafkaproto.NodeID) bool { return t.m.Up(n) }
-
-// Leader is who leads a partition.
-func (t peerTransport) Leader(id kafkaproto.PartitionID) (liveness.Leader, bool) {
-	return t.m.Leader(id)
-}
-
-// controllerMethods are what the controller answers.
-var controllerMethods = []uint16{quorum.MethodCommand, quorum.MethodFound, quorum.MethodJoin, quorum.MethodQuorum}
-
-func (n *Node) calls() map[uint16]member.Call {
-	c := n.cluster
-	calls := map[uint16]member.Call{
-		admin.MethodUnread: func(_ context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
-			return n.admin.Unread(from, body)
-		},
-		methodWithout: func(_ context.Context, _ kafkaproto.NodeID, body []byte) ([]byte, error) {
-			return n.answerWithout(body)
-		},
-	}
-	calls[methodUnusable] = n.hearUnusable
-	n.txnCalls(calls)
-	for _, method := range controllerMethods {
-		calls[method] = func(ctx context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
-			if ctl := c.controller.Load(); ctl != nil {
-				return ctl.HandleCall(ctx, from, method, body)
-			}
-			return c.founding.HandleCall(ctx, from, method, body)
-		}
-	}
-	calls[balancer.MethodLoad] = func(ctx context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
-		if b := c.balancer.Load(); b != nil {
-			return b.HandleCall(ctx, from, body)
-		}
-		return nil, errStarting
-	}
-	return calls
-}
-
-func (c *cluster) streams() map[uint16]member.Stream {
-	return map[uint16]member.Stream{
-		quorum.MethodImage: func(ctx context.Context, from kafkaproto.NodeID, body []byte) (io.ReadCloser, error) {
-			if ctl := c.controller.Load(); ctl != nil {
-				return ctl.HandleStream(ctx, from, quorum.MethodImage, body)
-			}
-			return nil, errStarting
-		},
-		api.MethodFind: func(ctx context.Context, _ kafkaproto.NodeID, body []byte) (io.ReadCloser, error) {
-			b := c.broker.Load()
-			if b == nil {
-				return nil, errStarting
-			}
-			out, err := b.FindHere(ctx, body)
-			return io.NopCloser(bytes.NewReader(out)), err
-		},
 	}
 }
 
@@ -280,42 +159,6 @@ func (p peers) PeerDown(id kafkaproto.NodeID, err error) {
 func (p peers) Unreachable(to kafkaproto.NodeID, id kafkaproto.PartitionID) {
 	if m := p.c.member.Load(); m != nil {
 		m.Unreachable(to, id)
-	}
-}
-
-// led hears of each change of a partition's leadership: groups and transactions are coordinated where the
-// leader of their partition is.
-func (n *Node) led(p *engine.Partition, lead engine.Leadership) {
-	var office interface {
-		Lead(int32)
-		Resign(int32)
-	}
-	switch p.TP().Topic {
-	case group.OffsetsTopic:
-		if s := n.groupsUp.Load(); s != nil {
-			office = s
-		}
-	case coordinator.StateTopic:
-		if t := n.txnsUp.Load(); t != nil {
-			office = t
-		}
-	}
-	switch {
-	case office == nil:
-	case lead.Leading && lead.Ready:
-		office.Lead(p.TP().Partition)
-	case !lead.Leading:
-		office.Resign(p.TP().Partition)
-	}
-}
-
-// placed has the controller told that a partition is where it was to be.
-func (n *Node) placed(p *engine.Partition, on []engine.Replica) {
-	if id, _ := quorum.MetadataPartition(); p.ID() == id {
-		return
-	}
-	if c := n.cluster.controller.Load(); c != nil {
-		c.Placed(p, on)
 	}
 }
 
@@ -412,25 +255,4 @@ func (n *Node) handOver(ctx context.Context) {
 	})
 	until(ctx, handOverWithin, func() bool { return n.engine.HandOver() == 0 })
 	n.sendAway(ctx, before)
-}
-
-// leave ends all that has to do with other brokers. The engine is closed behind it.
-func (n *Node) leave() error {
-	c := n.cluster
-	var errs []error
-	if b := c.balancer.Load(); b != nil {
-		b.Close()
-	}
-	if n.controller != nil {
-		if err := n.controller.Close(); err != nil {
-			errs = append(errs, fmt.Errorf("close the metadata: %w", err))
-		}
-	}
-	if c.tcp != nil {
-		errs = append(errs, c.tcp.Close())
-	}
-	if m := c.member.Load(); m != nil {
-		m.Close()
-	}
-	return errors.Join(errs...)
 }

@@ -1,19 +1,16 @@
-// Package node assembles a broker from its parts and starts and stops them in order.
+// Package node runs a broker as a process. It gives package assembly the machine's file system, clock and network,
+// and adds cluster discovery, the listeners and the health checks.
 //
-//	data directory ► store ► engine ► controller (image) ► partitions ► groups, ids ► API ► server
+//	HTTP listener ► cluster discovery ► assembly ► client listeners
 //
-// The HTTP listener is there from before the data directory is opened to after it is closed, and
-// tells how far the broker is.
+// The HTTP listener opens first and closes last, so that /readyz can report the progress of a start or a stop.
 //
-// Stopping goes the other way round: others lead, and clients learn of it here; groups answer who waits, the
-// server lets answers out, waits are failed, the controller and then the store write what they must.
+// A stop transfers leadership while clients are still served, fails the requests that wait in a coordinator, lets the
+// server send its remaining responses, and then closes the assembly.
 //
-// Invariants:
+// Invariants (N1 and N2 are in package assembly):
 //
-//	N1  A topic of an image is open in the engine before the image is published to the handlers,
-//	    and before the command that made it is answered.
-//	N2  Files of a partition go only after the image that lacks its topic id is durable.
-//	N3  Stop is bounded by its context; what is left then is what recovery is for.
+//	N3  Stop is bounded by its context. The next start recovers whatever it left unfinished.
 //
 // Goroutines: those of the parts; Node.Stop stops and waits for all of them.
 package node

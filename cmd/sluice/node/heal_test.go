@@ -253,7 +253,7 @@ func TestUnopenedReplica(t *testing.T) {
 	}
 	for range 2 { // the first may be from before the leader has heard that the broker is back
 		inSync(2)
-		time.Sleep(healEvery)
+		time.Sleep(time.Second) // one round of reports to the leader
 	}
 	s.stop(2)
 	s.start(2)
@@ -274,7 +274,7 @@ func TestLostJournal(t *testing.T) {
 			s.nodes[2] = n
 			t.Fatal("it has started")
 		}
-		if !strings.Contains(err.Error(), "start this one anew") {
+		if !strings.Contains(err.Error(), "replace this broker") {
 			t.Error(err)
 		}
 	}

@@ -136,8 +136,8 @@ func (n *Node) offsetsProblem() string {
 
 // partitionsNote tells of partitions that are not served here though their replicas are: the others are.
 func (n *Node) partitionsNote() string {
-	if note := n.reopen.note(); note != "" {
-		return note
+	if count, err := n.parts.Unopened(); err != nil {
+		return fmt.Sprintf("%d cannot be opened, which is tried again: %v", count, err)
 	}
 	var first error
 	offline := 0

@@ -112,7 +112,7 @@ func TestReadyWhenRunning(t *testing.T) {
 	if code, text := readyz(t, n); code != 200 || text != ready {
 		t.Errorf("%d %s", code, text)
 	}
-	if err := n.ensureInternal(group.OffsetsTopic); err != nil {
+	if err := n.parts.EnsureInternalTopic(group.OffsetsTopic); err != nil {
 		t.Fatal(err)
 	}
 	stop(t, n)
@@ -134,7 +134,7 @@ func TestReadyWhenRunning(t *testing.T) {
 // is loaded again later does not take it out of service.
 func TestNotReadyBeforeOffsets(t *testing.T) {
 	n := running(t, t.TempDir())
-	if err := n.ensureInternal(group.OffsetsTopic); err != nil {
+	if err := n.parts.EnsureInternalTopic(group.OffsetsTopic); err != nil {
 		t.Fatal(err)
 	}
 	real := n.groups

@@ -39,7 +39,12 @@ func (n *Node) serve() error {
 	if err != nil {
 		return err
 	}
+	n.serverMu.Lock()
 	n.server = s
+	n.serverMu.Unlock()
+	if n.config.Broker() != cfg { // changed while the server was being created
+		n.applyConnLimits()
+	}
 	if err := s.Start(); err != nil {
 		return err
 	}
@@ -72,6 +77,15 @@ func (n *Node) loadTLS(t config.TLS) (*tls.Config, error) {
 		return nil, fmt.Errorf("none of ssl.cipher.suites (%s) is known or safe", strings.Join(t.Ciphers, ", "))
 	}
 	return server.LoadTLS(f, n.o.Logger)
+}
+
+// applyConnLimits passes the current connection limits to the server, if there is one yet.
+func (n *Node) applyConnLimits() {
+	n.serverMu.Lock()
+	defer n.serverMu.Unlock()
+	if cfg := n.config.Broker(); n.server != nil {
+		n.server.SetConnLimits(cfg.MaxConns, cfg.MaxConnsPerIP, n.connLimitsOf(cfg))
+	}
 }
 
 // connLimitsOf gives the addresses that max.connections.per.ip.overrides names, by number or by name.

@@ -3,7 +3,6 @@ package node
 import (
 	"errors"
 	"io"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,58 +12,7 @@ import (
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
-	"github.com/sluicelog/sluice/kafkaproto/clock"
-	"github.com/sluicelog/sluice/replica/engine"
 )
-
-// TestReopenBackoff: attempts come ever more seldom, are told of once, and end with the broker.
-func TestReopenBackoff(t *testing.T) {
-	clk, full := clock.NewManual(time.UnixMilli(0)), errors.New("no space left")
-	var log output
-	var at []time.Duration
-	err := full
-	r := &reopener{clock: clk, log: slog.New(slog.NewTextHandler(&log, nil))}
-	r.open = func() ([]engine.Spec, error) {
-		at = append(at, clk.Now().Sub(time.UnixMilli(0)))
-		return make([]engine.Spec, 2), err
-	}
-	fail := func() {
-		r.mu.Lock()
-		r.failedLocked(make([]engine.Spec, 2), full)
-		r.mu.Unlock()
-	}
-	fail()
-	if got := r.note(); got != "2 cannot be opened, which is tried again: no space left" {
-		t.Error(got)
-	}
-	for range 1000 {
-		clk.Advance(100 * time.Millisecond)
-	}
-	want := []time.Duration{500, 1500, 3500, 7500, 15500, 31500, 61500, 91500}
-	if len(at) != len(want) {
-		t.Fatalf("tried at %v, want %v ms", at, want)
-	}
-	for i := range want {
-		if at[i] != want[i]*time.Millisecond {
-			t.Errorf("tried at %v, want %v ms", at, want)
-		}
-	}
-	err = nil
-	clk.Advance(reopenMost)
-	if len(at) != len(want)+1 || r.note() != "" {
-		t.Errorf("tried %d times, note %q", len(at), r.note())
-	}
-	if got := strings.Count(log.String(), "level=ERROR"); got != 1 {
-		t.Errorf("%d lines:\n%s", got, log.String())
-	}
-	fail()
-	r.close()
-	fail()
-	clk.Advance(time.Hour)
-	if len(at) != len(want)+1 {
-		t.Error("tried after close")
-	}
-}
 
 // TestReopen: a partition that cannot be made with its topic is made once what was in the way is gone,
 // without a restart; until then /readyz tells of it, and the broker is ready.
@@ -92,9 +40,9 @@ func TestReopen(t *testing.T) {
 	if err := os.Remove(obstacle); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(20 * time.Second); n.reopen.note() != ""; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(20 * time.Second); n.partitionsNote() != ""; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatal(n.reopen.note())
+			t.Fatal(n.partitionsNote())
 		}
 	}
 	if p := n.engine.Get("t", 1); p == nil || p.Offline() != nil || n.broker.Topics()["t"].Partitions[1] != p {
@@ -122,7 +70,7 @@ func TestOlderDirectoriesPutBack(t *testing.T) {
 		if err != nil || res.Topics[0].Err != nil {
 			t.Fatal(err, res)
 		}
-		if err := n.ensureInternal(group.OffsetsTopic); err != nil {
+		if err := n.parts.EnsureInternalTopic(group.OffsetsTopic); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -188,7 +136,7 @@ func TestOffsetsPartitionOffline(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := n.ensureInternal(group.OffsetsTopic); err != nil {
+	if err := n.parts.EnsureInternalTopic(group.OffsetsTopic); err != nil {
 		t.Fatal(err)
 	}
 	stop(t, n)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,7 +40,7 @@ func (n *Node) Stop(ctx context.Context) error {
 func (n *Node) gaveUp() error {
 	what, disk := *n.closing.Load(), ""
 	if n.store != nil {
-		disk = n.store.Stalled()
+		what, disk = cmp.Or(n.parts.Closing(), what), n.store.Stalled()
 	}
 	n.o.Logger.Error("the broker has not stopped in time; it ends as it is, and the next start recovers", "waiting_for", what,
 		"disk", disk)
@@ -71,17 +72,11 @@ func (n *Node) shutdown(ctx context.Context) error {
 	if n.cluster != nil && n.serving {
 		n.handOver(clients)
 	}
-	step("partitions that are being opened")
-	n.reopen.close()
-	n.healer.close()
-	step("transactions")
-	if t := n.txnsUp.Load(); t != nil {
+	if n.prepared != nil {
 		n.prepared.close()
-		t.Close()
 	}
-	step("consumer groups")
-	if n.groups != nil {
-		n.groups.Close()
+	if n.parts != nil {
+		n.parts.StopCoordinators()
 	}
 	step("clients' requests")
 	if n.serving {
@@ -90,29 +85,10 @@ func (n *Node) shutdown(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("stop serving: %w", err))
 		}
 	}
-	step("the metadata")
-	if n.cluster != nil {
-		errs = append(errs, n.leave())
-	}
-	step("partitions")
-	if n.engine != nil {
-		n.engine.Close()
-	}
-	if n.broker != nil {
-		n.broker.Close()
-		n.broker.Views.Close()
-	}
-	step("the metadata")
-	if n.controller != nil && n.cluster == nil {
-		if err := n.controller.Close(); err != nil {
-			errs = append(errs, fmt.Errorf("close the metadata: %w", err))
-		}
-	}
-	step("the data directory")
-	if n.store != nil {
-		if err := n.store.Close(); err != nil {
-			errs = append(errs, fmt.Errorf("close the data directory: %w", err))
-		}
+	if n.parts != nil {
+		errs = append(errs, n.parts.Close())
+	} else if n.cluster != nil {
+		errs = append(errs, n.cluster.tcp.Close())
 	}
 	step("the HTTP listener")
 	if n.admin != nil {

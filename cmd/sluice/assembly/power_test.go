@@ -1,4 +1,4 @@
-package txn
+package assembly
 
 import (
 	"errors"
@@ -17,7 +17,6 @@ import (
 
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/coord"
-	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -27,8 +26,8 @@ import (
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/engine"
+	"github.com/sluicelog/sluice/txn"
 	"github.com/sluicelog/sluice/txn/coordinator"
-	"github.com/sluicelog/sluice/txn/pid"
 )
 
 // site is a broker's transactions on the real logs, relaxed by default, on a file system that loses power.
@@ -37,11 +36,10 @@ type site struct {
 	fs     *vfs.PowerFS
 	boot   int
 	config *config.Resolver
-	store  *store.Store
+	broker *Broker
 	engine *engine.Engine
 	ctl    *quorum.Controller
-	groups *group.Service
-	txns   *Transactions
+	txns   *txn.Transactions
 }
 
 // The topics of a site, of two partitions each: one keeps what a power cut takes from the other.
@@ -73,58 +71,27 @@ func (s *site) start() {
 	if testing.Verbose() {
 		quiet = slog.New(slog.NewTextHandler(s.t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
 	}
-	var err error
-	s.store, err = store.Open(store.Options{FS: s.fs, Dir: "/data", Clock: clock.System, Logger: quiet, BootID: fmt.Sprint("boot", s.boot)})
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	s.engine = engine.New(engine.Options{Store: s.store, Clock: clock.System, Logger: quiet})
-	s.ctl, err = quorum.Open(quorum.Options{
-		Store: s.store, FS: s.fs, Dir: "/data", Config: s.config, Clock: clock.System, Logger: quiet,
+	s.broker = start(s.t, Options{
+		Config: s.config, FS: s.fs, Dir: "/data", Clock: clock.System, Logger: quiet,
+		TuneStore: func(o *store.Options) { o.BootID = fmt.Sprint("boot", s.boot) },
 	})
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	s.ctl.Subscribe(s.openPartitions)
-	s.groups = group.New(group.Options{
-		Clock: clock.System, Logger: quiet, Config: group.ConfigOf(s.config.Broker()), Workers: 1,
-		Topics:      func() group.Topics { return group.ImageTopics(s.ctl.Image()) },
-		Open:        func(int32) (coord.Log, error) { return nil, kerr.NotCoordinator },
-		EnsureTopic: func() error { return kerr.NotCoordinator },
-	})
-	s.txns = Open(Options{
-		Clock: clock.System, Logger: quiet, Config: s.config.Broker(), Engine: s.engine, Controller: s.ctl, Groups: s.groups,
-		IDs: pid.New(s.ctl, s.ctl.NodeID()), Workers: 2, Outage: s.store.Outage(),
-		EnsureTopic: func() error {
-			_, err := quorum.Call[meta.CreateTopicsResult](s.ctl, meta.CreateTopics{
-				Internal: true, Topics: []meta.NewTopic{meta.InternalTopic(coordinator.StateTopic, s.config.Broker())},
-			})
-			return err
-		},
-	})
+	s.engine, s.ctl, s.txns = s.broker.Engine, s.broker.Controller, s.broker.API.Txns
 }
 
-func (s *site) openPartitions(old, img *meta.Image) {
-	for _, c := range meta.TopicChanges(old, img) {
-		for i := range c.New.Partitions {
-			id := kafkaproto.PartitionID{Topic: c.New.ID, Partition: int32(i)}
-			err := s.engine.Open(engine.Spec{ID: id, TP: kafkaproto.TopicPartition{Topic: c.New.Name, Partition: int32(i)},
-				Config: c.New.Settings(s.config).StoreConfig(id)})
-			if err != nil && s.store.Err() == nil {
-				s.t.Error(err)
-			}
+// start runs a single-node broker.
+func start(t *testing.T, o Options) *Broker {
+	t.Helper()
+	b := New(o)
+	for _, step := range []func() error{b.Recover, b.OpenMetadata, b.Start} {
+		if err := step(); err != nil {
+			t.Fatal(err, b.Close())
 		}
 	}
+	return b
 }
 
 // stop ends the process; after a crash its errors mean nothing.
-func (s *site) stop() {
-	s.txns.Close()
-	s.groups.Close()
-	s.engine.Close()
-	_ = s.ctl.Close()
-	_ = s.store.Close()
-}
+func (s *site) stop() { _ = s.broker.Close() }
 
 // attempt is one transaction and what its client knows of it.
 type attempt struct {

@@ -1,0 +1,201 @@
+package assembly
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"github.com/sluicelog/sluice/cmd/sluice/api"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/quorum"
+	"github.com/sluicelog/sluice/log/store"
+	"github.com/sluicelog/sluice/log/view"
+	"github.com/sluicelog/sluice/replica/engine"
+	"github.com/sluicelog/sluice/txn/pid"
+)
+
+// Broker is an assembled broker without listeners. The caller must not change its fields.
+type Broker struct {
+	Store      *store.Store       // set by Recover
+	Engine     *engine.Engine     // set by OpenMetadata
+	Controller *quorum.Controller // set by OpenMetadata
+	API        *api.Broker        // set by Start
+
+	o            Options
+	peers        *peers // nil on a single-node broker
+	partitions   *partitionSet
+	coordinators coordinators
+	closing      atomic.Pointer[string]
+}
+
+// New returns a broker with nothing open. Call Recover, OpenMetadata and Start in that order, and Close at any point
+// afterwards, even if one of them failed.
+func New(o Options) *Broker {
+	b := &Broker{o: o}
+	b.partitions = newPartitionSet(b)
+	if o.Cluster != nil {
+		b.peers = newPeers(b)
+	}
+	return b
+}
+
+// Recover opens the data directory and recovers its logs.
+func (b *Broker) Recover() error {
+	cfg := b.o.Config.Broker()
+	o := store.Options{
+		FS: b.o.FS, Dir: b.o.Dir, Clock: b.o.Clock, Logger: b.o.Logger, Random: b.o.Random,
+		Manual: b.o.Simulation != nil, OnFailed: b.o.OnFailed,
+		Reserve: cfg.DiskReserve, RetentionInterval: cfg.RetentionInterval,
+		Cleaner: cleanerOptions(cfg),
+		Keys:    store.KeyOptions{BytesPerSec: cfg.KeyIndexRate, Memory: cfg.KeyIndexMemory},
+		Scrub:   store.ScrubOptions{Interval: cfg.ScrubInterval, BytesPerSec: cfg.ScrubRate},
+	}
+	if b.o.TuneStore != nil {
+		b.o.TuneStore(&o)
+	}
+	s, err := store.Open(o)
+	if err != nil {
+		return fmt.Errorf("open the data directory: %w", err)
+	}
+	b.Store = s
+	return nil
+}
+
+// OpenMetadata starts the engine and the controller. It does not wait for other brokers.
+func (b *Broker) OpenMetadata() error {
+	eo := engine.Options{
+		Store: b.Store, Clock: b.o.Clock, Logger: b.o.Logger, LagMax: b.o.Config.Broker().ReplicaLagMax,
+		Manual: b.o.Simulation != nil, OnLeadership: b.leadershipChanged,
+	}
+	qo := quorum.Options{
+		Store: b.Store, FS: b.o.FS, Dir: b.o.Dir, Config: b.o.Config, Clock: b.o.Clock, Logger: b.o.Logger,
+		Endpoints: b.o.Endpoints, Random: b.o.Random,
+	}
+	var err error
+	if b.peers != nil {
+		err = b.peers.open(eo, qo)
+	} else {
+		b.Engine = engine.New(eo)
+		b.Controller, err = quorum.Open(qo)
+	}
+	if err != nil {
+		return fmt.Errorf("open the metadata: %w", err)
+	}
+	return nil
+}
+
+// Start opens the partitions and the coordinators; API can then serve requests. Call it only after Controller.Enrolled
+// is closed: until then the metadata may be that of the previous run.
+func (b *Broker) Start() error {
+	if b.peers != nil && b.o.Simulation == nil {
+		b.peers.startBalancer()
+	}
+	if err := b.finishDeletions(); err != nil {
+		return fmt.Errorf("finish deletions: %w", err)
+	}
+	self := b.Controller.NodeID()
+	b.API = &api.Broker{
+		Engine: b.Engine, Controller: b.Controller, Config: b.o.Config, PIDs: pid.New(b.Controller, self),
+		Clock: b.o.Clock, Log: b.o.Logger.With("component", "api"),
+		NodeID: self, ClusterID: b.Controller.ClusterID(), Advertise: b.o.Advertise,
+		Views: view.NewSet(view.Options{FS: b.o.FS, Dir: b.o.Dir, Clock: b.o.Clock, Logger: b.o.Logger}),
+	}
+	if b.peers != nil {
+		b.API.Peers, b.API.Stream = clientPeers{b.peers.member}, b.peers.Transport.OpenStream
+	}
+	b.Controller.Subscribe(b.partitions.imageChanged)
+	b.coordinators.open(b)
+	b.API.Start()
+	if b.peers != nil {
+		b.peers.handlers.Store(b.API)
+	}
+	return nil
+}
+
+func (b *Broker) leadershipChanged(p *engine.Partition, lead engine.Leadership) {
+	if b.peers != nil {
+		b.peers.member.Leadership(p, lead)
+	}
+	b.coordinators.leadershipChanged(p, lead)
+	if b.o.OnLeadership != nil {
+		b.o.OnLeadership(p, lead)
+	}
+}
+
+// applySettings passes the dynamic broker settings to the parts that keep a copy of them.
+func (b *Broker) applySettings() {
+	cfg := b.o.Config.Broker()
+	b.Engine.SetCatchUpRate(cfg.CatchUpRate)
+	b.Engine.SetFetchRate(cfg.FetchRate)
+	b.Engine.SetLeaderRebalance(cfg.LeaderRebalance)
+	b.Store.SetCleaner(cleanerOptions(cfg))
+	if b.o.OnSettings != nil {
+		b.o.OnSettings()
+	}
+}
+
+func cleanerOptions(cfg *config.Broker) store.CleanerOptions {
+	c := &cfg.Cleaner
+	return store.CleanerOptions{Enabled: c.Enabled, Backoff: c.Backoff, BytesPerSec: c.BytesPerSec, DedupeBytes: c.DedupeBytes}
+}
+
+// Unopened returns how many local replicas failed to open and are being retried, and the most recent error.
+func (b *Broker) Unopened() (int, error) {
+	left, err := b.partitions.retry.status()
+	return len(left), err
+}
+
+// StopCoordinators ends background retries and fails the requests that wait in a coordinator, so that a server can
+// shut down without waiting for them. Calling it before Close is optional.
+func (b *Broker) StopCoordinators() {
+	defer b.closing.Store(nil)
+	b.closing.Store(new("partitions that are being opened"))
+	b.partitions.retry.close()
+	if b.peers != nil {
+		b.peers.healer.close()
+	}
+	for _, c := range slices.Backward(b.coordinators.take()) {
+		b.closing.Store(&c.name)
+		c.Close()
+	}
+}
+
+// Close stops all parts that were opened. The server must have stopped before. Call it once.
+func (b *Broker) Close() error {
+	b.StopCoordinators()
+	defer b.closing.Store(nil)
+	var errs []error
+	closePart := func(name string, stop func() error) {
+		b.closing.Store(&name)
+		if err := stop(); err != nil {
+			errs = append(errs, fmt.Errorf("close %s: %w", name, err))
+		}
+	}
+	if b.peers != nil { // a replicated controller uses the engine
+		closePart("the metadata", b.peers.close)
+	}
+	b.closing.Store(new("partitions"))
+	if b.Engine != nil {
+		b.Engine.Close()
+	}
+	if b.API != nil {
+		b.API.Close()
+		b.API.Views.Close()
+	}
+	if b.peers == nil && b.Controller != nil {
+		closePart("the metadata", b.Controller.Close)
+	}
+	if b.Store != nil {
+		closePart("the data directory", b.Store.Close)
+	}
+	return errors.Join(errs...)
+}
+
+// Closing names the part that StopCoordinators or Close is waiting for, or returns "" if neither is running.
+func (b *Broker) Closing() string {
+	if name := b.closing.Load(); name != nil {
+		return *name
+	}
+	return ""
+}

@@ -1,0 +1,189 @@
+package assembly
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/group"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/quorum"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/replica/engine"
+	"github.com/sluicelog/sluice/replica/member"
+	"github.com/sluicelog/sluice/txn"
+	"github.com/sluicelog/sluice/txn/coordinator"
+)
+
+// shardedService is a coordinator. It has one shard for each partition of its internal topic, which runs on the
+// leader of that partition.
+type shardedService interface {
+	Lead(partition int32)
+	Resign(partition int32)
+	Close()
+}
+
+// peerServer is implemented by a coordinator that serves requests from other brokers.
+type peerServer interface {
+	Calls() map[uint16]func(context.Context, []byte) ([]byte, error)
+}
+
+// coordinatorRow registers a coordinator.
+type coordinatorRow struct {
+	name  string
+	topic string
+	// open starts the coordinator and gives it to the request handlers. It may use the coordinators of earlier rows.
+	open func(*Broker) shardedService
+	// methods are the peer methods that it serves as a peerServer.
+	methods []uint16
+}
+
+// coordinatorTable lists the coordinators in the order in which they start. They stop in reverse order.
+var coordinatorTable = []coordinatorRow{
+	{name: "consumer groups", topic: group.OffsetsTopic, open: openGroups},
+	{name: "transactions", topic: coordinator.StateTopic, open: openTransactions,
+		methods: slices.Sorted(maps.Keys(new(txn.Transactions).Calls()))},
+}
+
+func openGroups(b *Broker) shardedService {
+	s := group.New(group.Options{
+		Clock: b.o.Clock, Logger: b.o.Logger, Config: group.ConfigOf(b.o.Config.Broker()),
+		Random: b.o.Random, Workers: b.o.workers(),
+		Topics:          func() group.Topics { return group.ImageTopics(b.Controller.Image()) },
+		MaxMessageBytes: group.MaxMessageBytesOf(b.Controller.Image, b.o.Config),
+		Refresh:         b.refresh,
+		Open:            func(p int32) (coord.Log, error) { return b.shardLog(group.OffsetsTopic, p) },
+		EnsureTopic:     func() error { return b.EnsureInternalTopic(group.OffsetsTopic) },
+	})
+	b.API.Groups = s
+	b.Controller.Subscribe(s.ImageChanged)
+	s.Start()
+	s.Sweep()
+	return s
+}
+
+func openTransactions(b *Broker) shardedService {
+	o := txn.Options{
+		Clock: b.o.Clock, Logger: b.o.Logger, Config: b.o.Config.Broker(), Engine: b.Engine, Controller: b.Controller,
+		Groups: b.API.Groups, IDs: b.API.PIDs, Workers: b.o.workers(), Outage: b.Store.Outage(),
+		EnsureTopic: func() error { return b.EnsureInternalTopic(coordinator.StateTopic) },
+	}
+	if b.peers != nil {
+		o.Peers = txnPeers{b.peers.Transport, b.peers.member}
+	}
+	if b.o.Simulation != nil {
+		o.Ask = b.o.Simulation.Ask
+	}
+	b.API.Txns = txn.Open(o)
+	return b.API.Txns
+}
+
+type runningCoordinator struct {
+	coordinatorRow
+	shardedService
+}
+
+// coordinators routes leadership changes and peer requests to the coordinators that are running.
+type coordinators struct {
+	mu      sync.Mutex
+	running []runningCoordinator
+}
+
+func (c *coordinators) open(b *Broker) {
+	for _, row := range coordinatorTable {
+		s := row.open(b)
+		c.mu.Lock()
+		c.running = append(c.running, runningCoordinator{row, s})
+		c.mu.Unlock()
+	}
+	for _, p := range b.Engine.All() { // leadership gained before the coordinators started
+		c.leadershipChanged(p, p.Leadership())
+	}
+}
+
+// take removes all coordinators, for the caller to close.
+func (c *coordinators) take() []runningCoordinator {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all := c.running
+	c.running = nil
+	return all
+}
+
+// of returns the running coordinator that stores its state in a topic, or nil.
+func (c *coordinators) of(topic string) shardedService {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := range c.running {
+		if c.running[i].topic == topic {
+			return c.running[i].shardedService
+		}
+	}
+	return nil
+}
+
+func (c *coordinators) leadershipChanged(p *engine.Partition, lead engine.Leadership) {
+	switch s := c.of(p.TP().Topic); {
+	case s == nil:
+	case lead.Leading && lead.Ready:
+		s.Lead(p.TP().Partition)
+	case !lead.Leading:
+		s.Resign(p.TP().Partition)
+	}
+}
+
+// addCalls registers the peer methods of all coordinators. They fail while their coordinator is not running.
+func (c *coordinators) addCalls(calls map[uint16]member.Call) {
+	for _, row := range coordinatorTable {
+		for _, method := range row.methods {
+			calls[method] = func(ctx context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
+				s, ok := c.of(row.topic).(peerServer)
+				if !ok || from < 0 {
+					return nil, errNotRunning
+				}
+				return s.Calls()[method](ctx, body)
+			}
+		}
+	}
+}
+
+// shardLog returns the log of one shard of a coordinator.
+func (b *Broker) shardLog(topic string, partition int32) (coord.Log, error) {
+	p := b.Engine.Get(topic, partition)
+	if p == nil {
+		return nil, kerr.NotCoordinator
+	}
+	return coord.OnPartition(p)
+}
+
+// refresh calls done once the local image contains everything that was committed before the call. The response to a
+// command that changes nothing guarantees that.
+func (b *Broker) refresh(done func(error)) {
+	b.Controller.Submit(meta.DeleteTopics{}, func(_ meta.Result, err error) { done(err) })
+}
+
+// EnsureInternalTopic creates the topic of a coordinator unless it exists. A simulation cannot wait for the controller,
+// so there it returns a retriable error until the topic exists.
+func (b *Broker) EnsureInternalTopic(topic string) error {
+	if b.Controller.Image().Topic(topic) != nil {
+		return nil
+	}
+	create := meta.CreateTopics{Internal: true, Topics: []meta.NewTopic{meta.InternalTopic(topic, b.o.Config.Broker())}}
+	if b.o.Simulation != nil {
+		b.Controller.Submit(create, func(meta.Result, error) {})
+		return kerr.CoordinatorNotAvailable
+	}
+	res, err := quorum.Call[meta.CreateTopicsResult](b.Controller, create)
+	if err != nil {
+		return err
+	}
+	if err := res.Topics[0].Err; !errors.Is(err, kerr.TopicAlreadyExists) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,53 @@
+package assembly
+
+import (
+	"sync"
+
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/quorum"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// finishDeletions removes the logs of topics whose deletion a crash interrupted, and of replicas that were reassigned
+// while this broker was down. A log that the metadata merely does not mention is kept (N2).
+func (b *Broker) finishDeletions() error {
+	img := b.Controller.Image()
+	metadata, _ := quorum.MetadataPartition()
+	deletedTopics := sync.OnceValues(b.Controller.Deleted) // replays the metadata log
+	var gone []kafkaproto.PartitionID
+	for _, l := range b.Store.Logs() {
+		id := l.ID()
+		if id == metadata {
+			continue
+		}
+		if t := img.TopicByID(id.Topic); t != nil {
+			if b.reassigned(t, id.Partition) {
+				b.o.Logger.Info("removing a replica that was reassigned to another broker", "partition", l.TP().String())
+				gone = append(gone, id)
+			}
+			continue
+		}
+		switch deleted, err := deletedTopics(); {
+		case err != nil:
+			return err
+		case deleted[id.Topic]:
+			gone = append(gone, id)
+		default:
+			b.o.Logger.Warn("no topic in the metadata has this log; it is left alone",
+				"partition", l.TP().String(), "topic_id", id.Topic.String())
+		}
+	}
+	if err := b.Store.DeleteLogs(gone...); err != nil {
+		b.o.Logger.Error("failed to delete partitions; the next start tries again", "error", err)
+	}
+	return nil
+}
+
+// reassigned reports whether a partition exists and has no replica on this broker.
+func (b *Broker) reassigned(t *meta.Topic, partition int32) bool {
+	if b.peers == nil || int(partition) >= len(t.Partitions) {
+		return false
+	}
+	_, here := t.Partitions[partition].ReplicaOn(b.Controller.NodeID())
+	return !here
+}

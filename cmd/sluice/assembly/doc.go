@@ -1,0 +1,21 @@
+// Package assembly wires the parts of a broker together. The binary, the simulator and the test rigs all run this
+// code; they differ only in the file system, clock, randomness and transport that they pass in. Listeners, HTTP and
+// cluster discovery belong to package node.
+//
+//	Recover          store
+//	OpenMetadata     member (in a cluster) ► engine ► controller
+//	Start            pending deletions ► partitions ► coordinators ► request handlers
+//	StopCoordinators retries, coordinators in reverse order
+//	Close            controller ► transport ► engine ► views ► store
+//
+// To add a coordinator, add a row to coordinatorTable. To pass a new setting to open partitions, extend
+// partitionSet.configure; for a broker-wide setting, extend Broker.applySettings.
+//
+// Invariants:
+//
+//	N1  The partitions of a metadata image are open, with its settings, before the handlers see the image and
+//	    before the command that produced it gets its response. A partition that fails to open is retried.
+//	N2  The files of a partition are removed only because of a committed metadata record.
+//
+// Goroutines: those of the parts, and timers of the clock. Close waits for all of them.
+package assembly

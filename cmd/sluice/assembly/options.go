@@ -1,0 +1,96 @@
+package assembly
+
+import (
+	"io"
+	"log/slog"
+
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/quorum"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/server"
+	"github.com/sluicelog/sluice/log/store"
+	"github.com/sluicelog/sluice/log/vfs"
+	"github.com/sluicelog/sluice/replica/engine"
+	"github.com/sluicelog/sluice/replica/member"
+	"github.com/sluicelog/sluice/replica/transport"
+)
+
+// Options are the surroundings of a broker. Config, FS, Dir, Clock and Logger are required.
+type Options struct {
+	Config *config.Resolver
+	FS     vfs.FS
+	Dir    string // the data directory
+	Clock  clock.Clock
+	Logger *slog.Logger
+	// Random is the source of ids and jitter; nil means crypto/rand. It must be safe for concurrent use, except in a
+	// simulation.
+	Random io.Reader
+	// Cluster is nil on a single-node broker.
+	Cluster *Cluster
+	// Simulation is nil unless the caller steps the broker. It requires Cluster.
+	Simulation *Simulation
+
+	// Endpoints are the client addresses that the broker registers in the metadata.
+	Endpoints []meta.Endpoint
+	// Advertise returns the address at which the client on a connection reaches this broker.
+	Advertise func(*server.Conn) (host string, port int32)
+	// TuneStore sets the store options that depend on the machine, such as the boot id and the file limits.
+	TuneStore func(*store.Options)
+
+	// OnFailed is called when the data directory accepts no more writes. The process must exit.
+	OnFailed func(error)
+	// OnLeadership is called after each leadership change of a local replica. It must not block.
+	OnLeadership func(*engine.Partition, engine.Leadership)
+	// OnSettings is called during Start and after each change of the dynamic broker settings.
+	OnSettings func()
+}
+
+// Transport connects a broker to its peers.
+type Transport interface {
+	transport.Transport
+	quorum.Caller
+}
+
+// Cluster describes the cluster that a broker has joined.
+type Cluster struct {
+	Membership quorum.Membership
+	// Transport is closed by Broker.Close.
+	Transport Transport
+	// Peer is the address at which other brokers reach this one.
+	Peer string
+	// Incarnation distinguishes this run of the process from all others.
+	Incarnation uint64
+	// Attach receives the handler for incoming traffic, before the broker first uses Transport.
+	Attach func(*member.Member)
+	// Bootstrap serves requests for the controller until the controller is open. It may be nil.
+	Bootstrap *quorum.Founding
+	// Calls are additional peer methods that the caller serves.
+	Calls map[uint16]member.Call
+	// OnChange is called when a broker goes up or down, or a known leader changes. It may be nil.
+	OnChange func()
+}
+
+// Simulation makes a broker run on the caller's goroutine. The caller steps the store, the engine and the controller.
+// The balancer and the disk probe do not run.
+type Simulation struct {
+	// Ask replaces Transport.Call for methods whose handler waits for a commit. It calls done once.
+	Ask func(to kafkaproto.NodeID, method uint16, body []byte, done func([]byte, error))
+	// TuneLog overrides log settings with values that users cannot set, such as very small segments.
+	TuneLog func(*store.Config)
+}
+
+func (o *Options) tuneLog(c *store.Config) {
+	if o.Simulation != nil && o.Simulation.TuneLog != nil {
+		o.Simulation.TuneLog(c)
+	}
+}
+
+// workers is the number of goroutines of each coordinator.
+func (o *Options) workers() int {
+	if o.Simulation != nil {
+		return 0
+	}
+	return 2
+}

@@ -1,0 +1,131 @@
+package assembly
+
+import (
+	"slices"
+
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/replica/engine"
+)
+
+// partitionSet keeps the engine's partitions and their settings in line with the metadata.
+type partitionSet struct {
+	b *Broker
+	// retry.mu serializes imageChanged with the retries, and guards the fields below.
+	retry  reopener
+	img    *meta.Image
+	layers *config.Layers // the broker settings that were applied last
+}
+
+func newPartitionSet(b *Broker) *partitionSet {
+	s := &partitionSet{b: b}
+	s.retry = reopener{clock: b.o.Clock, log: b.o.Logger, open: s.reopen}
+	return s
+}
+
+// imageChanged applies an image to the engine and then publishes it to the handlers (N1, N2). It runs on the
+// controller's goroutine.
+func (s *partitionSet) imageChanged(old, img *meta.Image) {
+	s.retry.mu.Lock()
+	defer s.retry.mu.Unlock()
+	b := s.b
+	s.img = img
+	if layers := b.o.Config.Layers(); layers != s.layers {
+		s.layers = layers
+		b.applySettings()
+		s.configureAll() // broker settings are the defaults of every topic
+	}
+	// Collect the changes of all topics, so that they share a journal commit.
+	var specs []engine.Spec
+	var gone []kafkaproto.PartitionID
+	var deleted []kafkaproto.TopicID
+	for _, c := range meta.TopicChanges(old, img) {
+		if c.New != nil {
+			local, moved := s.configure(c.New)
+			specs, gone = append(specs, local...), append(gone, moved...)
+			continue
+		}
+		deleted = append(deleted, c.Old.ID)
+		for i := range c.Old.Partitions {
+			gone = append(gone, kafkaproto.PartitionID{Topic: c.Old.ID, Partition: int32(i)})
+		}
+	}
+	// Delete first: a new topic may have the name of a deleted one.
+	if err := b.Engine.Delete(gone...); err != nil {
+		b.o.Logger.Error("failed to delete partitions; the next start tries again", "error", err)
+	}
+	if b.peers != nil {
+		for _, id := range deleted {
+			b.peers.member.DropTopic(id)
+		}
+	}
+	if err := s.open(specs); err != nil {
+		s.retry.failedLocked(s.unopened(s.configureAll()), err)
+		if b.peers != nil {
+			b.peers.healer.schedule(healFirst)
+		}
+	}
+	b.API.PublishTopics(img)
+}
+
+// configure is the only function that turns settings into partition state. It applies a topic's effective settings to
+// its open partitions. It returns the specs to pass to the engine, which carry the same settings, and the open
+// partitions whose replica has moved to another broker.
+func (s *partitionSet) configure(t *meta.Topic) (local []engine.Spec, moved []kafkaproto.PartitionID) {
+	b := s.b
+	settings := t.Settings(b.o.Config)
+	for i := range t.Partitions {
+		id := kafkaproto.PartitionID{Topic: t.ID, Partition: int32(i)}
+		spec := engine.Spec{
+			ID: id, TP: kafkaproto.TopicPartition{Topic: t.Name, Partition: int32(i)},
+			Config: settings.StoreConfig(id), MinInSync: int32(settings.MinInsync),
+		}
+		b.o.tuneLog(&spec.Config)
+		p := b.Engine.ByID(id)
+		if b.peers != nil && !b.Controller.Replicas(&spec, &t.Partitions[i]) {
+			if p != nil {
+				moved = append(moved, id)
+			}
+			continue
+		}
+		if p != nil {
+			p.SetConfig(spec.Config)
+			p.SetMinInSync(spec.MinInSync)
+		}
+		if p == nil || b.peers != nil { // in a cluster the spec also updates the replicas of an open partition
+			local = append(local, spec)
+		}
+	}
+	return local, moved
+}
+
+// configureAll calls configure for every topic and returns the specs.
+func (s *partitionSet) configureAll() []engine.Spec {
+	var specs []engine.Spec
+	for t := range s.img.Topics() {
+		local, _ := s.configure(t)
+		specs = append(specs, local...)
+	}
+	return specs
+}
+
+func (s *partitionSet) open(specs []engine.Spec) error {
+	if len(specs) == 0 { // a stopping broker still applies images, and its engine rejects even an empty call
+		return nil
+	}
+	return s.b.Engine.Open(specs...)
+}
+
+// reopen retries after a failure. It includes the open partitions, because the failure may have hit one that was
+// changing from a single replica to several.
+func (s *partitionSet) reopen() ([]engine.Spec, error) {
+	specs := s.configureAll()
+	err := s.open(specs)
+	s.b.API.PublishTopics(s.img)
+	return s.unopened(specs), err
+}
+
+func (s *partitionSet) unopened(specs []engine.Spec) []engine.Spec {
+	return slices.DeleteFunc(specs, func(spec engine.Spec) bool { return s.b.Engine.ByID(spec.ID) != nil })
+}
