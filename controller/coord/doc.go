@@ -29,6 +29,8 @@
 //	O8  A shard knows all of its log: it is loaded from a leader that is ready, and anew when it finds, as it
 //	    appends, that the log has gone on without it.
 //	O9  A marker that the log would refuse never reaches the machine: its sender alone is told.
+//	O10 A shard with an unreadable record does not load. Replay leaves out only records that are known not to be
+//	    its state, that a later record replaces, or that the operator has given up (unreadable.go).
 //
 // Goroutines: Options.Workers workers, owned by Runtime, stopped and waited for by Close. With
 // Workers = 0 a shard runs on whoever submits, commits or fires the clock (tests, simulation).

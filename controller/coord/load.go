@@ -9,19 +9,16 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
 
-// maxExpanded bounds a decompressed batch of a coordinator's log. Ours are written uncompressed;
-// a directory copied from Kafka may hold others (offsets.topic.compression.codec).
-const maxExpanded = 64 << 20
-
 // load is a replay in progress.
 type load struct {
-	ready   bool              // everything below target is committed
-	pos     kafkaproto.Offset // next to replay
-	target  kafkaproto.Offset // log end when the load began
-	began   int64             // steady milliseconds
-	skipped int               // records stepped over
-	records int
-	err     error // why the log could not be opened; told to who asks
+	ready      bool              // everything below target is committed
+	pos        kafkaproto.Offset // next to replay
+	target     kafkaproto.Offset // log end when the load began
+	began      int64             // steady milliseconds
+	skipped    int               // records stepped over
+	records    int
+	unreadable map[string]unreadableRecord // by key
+	err        error                       // why the log could not be opened; told to who asks
 }
 
 // want begins to load unless the shard is loaded, being loaded, or has just failed.
@@ -35,6 +32,7 @@ func (s *shard[In, Out]) want() {
 	if err != nil {
 		// Another broker's, or not there: asking again is up to the client.
 		s.wanted, s.load.err = false, err
+		s.r.unreadable.set(s.n, nil)
 		return
 	}
 	s.log, s.state, s.machine = log, loading, s.r.o.NewMachine(s.n)
@@ -70,6 +68,12 @@ func (s *shard[In, Out]) loadSlice() {
 	if s.load.pos < s.load.target {
 		return
 	}
+	err := s.unreadableError()
+	s.r.unreadable.set(s.n, err)
+	if err != nil {
+		s.loadFailed(err)
+		return
+	}
 	now := s.r.now()
 	took := now.Steady - s.load.began
 	if s.load.records > 0 || s.load.skipped > 0 {
@@ -87,7 +91,7 @@ func (s *shard[In, Out]) loadSlice() {
 func (s *shard[In, Out]) loadFailed(err error) {
 	if s.loud() {
 		s.r.log.Error("shard cannot be loaded", "partition", s.n, "offset", int64(s.load.pos),
-			"in_a_row", s.failures+1, "err", err)
+			"in_a_row", s.failures+1, "error", err)
 	}
 	s.drop(err)
 	s.backOff()
@@ -116,7 +120,10 @@ func (s *shard[In, Out]) replay(maxBytes int) (int, error) {
 			continue // the batch that holds pos may begin before it, not end
 		}
 		if err := s.replayBatch(b); err != nil {
-			return 0, fmt.Errorf("replay %s at offset %d: %w", s, b.BaseOffset(), err)
+			if !s.givenUp(b.BaseOffset()) {
+				return 0, s.unreadableBatch(b, err)
+			}
+			s.skip(skippedBySetting, b.BaseOffset(), err)
 		}
 		s.load.pos = b.NextOffset()
 	}
@@ -145,27 +152,12 @@ func (s *shard[In, Out]) replayBatch(b batch.Batch) error {
 		})
 		return nil
 	}
-	return b.Each(maxExpanded, func(rec *batch.Record) (bool, error) {
+	return b.Each(batch.ReadLimit(), func(rec *batch.Record) (bool, error) {
 		if rec.Offset < s.load.pos {
 			return true, nil
 		}
 		s.load.records++
-		err := s.machine.Apply(&Record{
-			Key: rec.Key, Value: rec.Value, Headers: rec.Headers, Producer: producer,
-		})
-		if err != nil {
-			s.skip(rec.Offset, err)
-		}
+		s.apply(rec.Offset, &Record{Key: rec.Key, Value: rec.Value, Headers: rec.Headers, Producer: producer})
 		return true, nil
 	})
-}
-
-// skip counts a record that the machine does not take, and says so once per load: a log written by
-// a newer broker may hold very many.
-func (s *shard[In, Out]) skip(off kafkaproto.Offset, err error) {
-	s.load.skipped++
-	s.r.Counters.Skipped.Add(1)
-	if s.load.skipped == 1 {
-		s.r.log.Warn("record stepped over", "partition", s.n, "offset", int64(off), "err", err)
-	}
 }

@@ -3,6 +3,7 @@ package coord
 import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/producer"
 )
 
 // Now is the time of a step.
@@ -40,6 +41,14 @@ type Marker struct {
 	Commit           bool
 	CoordinatorEpoch int32
 	Version          int16 // transaction version, which tells how a late marker is known; not in the log
+	// Conditional and Below are those of producer.CheckOptions. They are not in the log.
+	Conditional bool
+	Below       kafkaproto.Offset
+}
+
+// CheckOptions returns the options with which the producer state checks the marker.
+func (m *Marker) CheckOptions() producer.CheckOptions {
+	return producer.CheckOptions{Origin: producer.Coordinator, MarkerVersion: m.Version, Conditional: m.Conditional, Below: m.Below}
 }
 
 // Ender is an input that may end a transaction. The log is asked first whether it takes the marker: who sent one that is
@@ -113,7 +122,7 @@ type Machine[In, Out any] interface {
 	// early: then Tick does nothing and moves it.
 	Deadline() int64
 
-	// Apply replays a record of the log. An error is logged and the record is stepped over.
+	// Apply replays a record of the log. An error keeps the shard from loading; but see KeyClassifier.
 	Apply(r *Record) error
 	// ApplyMarker replays the end of a transaction.
 	ApplyMarker(m Marker)

@@ -75,6 +75,8 @@ type Runtime[In, Out any] struct {
 	steady clock.Anchor
 	pool   *pool
 
+	unreadable loadErrors
+
 	// Counters may be read at any time.
 	Counters Counters
 
@@ -148,6 +150,7 @@ func (r *Runtime[In, Out]) Unload(partition int32, err error) {
 	if s := r.shard(partition); s != nil {
 		s.control(func() {
 			s.wanted = false
+			r.unreadable.set(partition, nil)
 			s.drop(err)
 		})
 	}

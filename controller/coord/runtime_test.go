@@ -240,15 +240,19 @@ func TestLoadReplaysShortLogsBeforeTheFirstAnswer(t *testing.T) {
 	r.do("txn", "9", "w", "open")
 	r.do("end", "7", "yes")
 	r.do("end", "8", "no")
-	r.do("set", "?later", "by a newer broker")
 	r2 := newRig(t, nil)
 	r2.logs[0] = r.log(0).Crashed(r.log(0).LogEnd())
 	r2.want(r2.do("get", "a"), "1")
 	r2.want(r2.do("get", "t"), "yes")
 	r2.want(r2.do("get", "u"), "")
 	r2.want(r2.do("get", "w"), "")
-	if n := r2.rt.Counters.Skipped.Load(); n != 1 {
-		t.Fatalf("%d records stepped over, want 1", n)
+
+	r.do("set", "?later", "by a newer broker")
+	r3 := newRig(t, nil)
+	r3.logs[0] = r.log(0).Crashed(r.log(0).LogEnd())
+	r3.do("get", "a")
+	if err := r3.rt.Unreadable(); err == nil || r3.rt.Counters.Loaded.Load() != 0 {
+		t.Fatalf("a shard with an unreadable record was loaded (reported: %v)", err)
 	}
 }
 

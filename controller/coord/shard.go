@@ -237,7 +237,7 @@ func (s *shard[In, Out]) checkMarker(in In) error {
 	}
 	return s.log.CheckProducer(
 		producer.Batch{Producer: m.Producer.ID, Epoch: m.Producer.Epoch, Marker: producer.Abort, CoordinatorEpoch: m.CoordinatorEpoch},
-		producer.CheckOptions{Origin: producer.Coordinator, MarkerVersion: m.Version})
+		m.CheckOptions())
 }
 
 // tick lets the machine do what is due, or loads again what is wanted.

@@ -91,6 +91,9 @@ const (
 	outcomeBytes = 11
 )
 
+// MaxIDBytes is the longest transactional id that a record key can hold.
+const MaxIDBytes = 1<<15 - 1
+
 func encodeKey(id string) []byte {
 	k := kmsg.TxnMetadataKey{Version: keyVersion, TransactionalID: id}
 	return k.AppendTo(nil)
@@ -98,6 +101,10 @@ func encodeKey(id string) []byte {
 
 // decodeKey gives the transactional id; false when a newer release wrote the key.
 func decodeKey(b []byte) (string, error) {
+	// Existing logs can hold ids above MaxIDBytes. Their length field has wrapped around.
+	if n := len(b) - 4; n > MaxIDBytes && binary.BigEndian.Uint32(b) == keyVersion<<16|uint32(uint16(n)) {
+		return string(b[4:]), nil
+	}
 	var k kmsg.TxnMetadataKey
 	if err := k.ReadFrom(b); err != nil {
 		return "", fmt.Errorf("key of a transactional id: %w", err)
@@ -146,6 +153,9 @@ func (s *state) encode() []byte {
 }
 
 func decodeState(b []byte) (*state, error) {
+	if version, ok := coord.VersionOf(b); ok && version > valueVersion {
+		return nil, fmt.Errorf("value of unknown version %d", version)
+	}
 	var v kmsg.TxnMetadataValue
 	if err := v.ReadFrom(b); err != nil {
 		return nil, err
@@ -174,6 +184,7 @@ func decodeState(b []byte) (*state, error) {
 	}
 	slices.SortFunc(s.partitions, comparePartitions)
 	s.partitions = slices.Compact(s.partitions)
+	var err error
 	v.UnknownTags.Each(func(tag uint32, b []byte) {
 		switch {
 		case tag == tagLastEpoch && len(b) == 2:
@@ -187,9 +198,11 @@ func decodeState(b []byte) (*state, error) {
 					Epoch: kafkaproto.ProducerEpoch(binary.BigEndian.Uint16(b[8:])),
 				}})
 			}
+		case tag >= tagLastEpoch && tag <= tagOutcomes:
+			err = fmt.Errorf("tag %#x has an invalid length of %d bytes", tag, len(b))
 		}
 	})
-	return s, nil
+	return s, err
 }
 
 func comparePartitions(a, b kafkaproto.TopicPartition) int {

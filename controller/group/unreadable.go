@@ -1,0 +1,52 @@
+package group
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/sluicelog/sluice/controller/coord"
+)
+
+// lastKafkaKeyVersion is the highest record type of Kafka 4.4. Those above groupKeyVersion hold the membership of
+// consumer (KIP-848), share and streams groups, which are not supported. They hold no committed offsets.
+const lastKafkaKeyVersion = 23
+
+// ForeignKey implements coord.KeyClassifier.
+func (m *Machine) ForeignKey(key []byte) bool {
+	version, ok := coord.VersionOf(key)
+	_, err := decodeKey(key)
+	return !ok || version <= lastKafkaKeyVersion && err != nil
+}
+
+// CheckRecord reports why a client may not produce a record to OffsetsTopic: the coordinator could not read it, or
+// could not write its contents back.
+func CheckRecord(r *coord.Record) error {
+	m := NewMachine(DefaultConfig())
+	if r.Value == nil || m.ForeignKey(r.Key) {
+		return nil
+	}
+	if err := m.Apply(r); err != nil {
+		return err
+	}
+	if version, _ := coord.VersionOf(r.Key); version != groupKeyVersion {
+		return nil
+	}
+	v, err := decodeGroupValue(r.Value)
+	if err != nil {
+		return err
+	}
+	longest, seen := max(len(v.ProtocolType), len(v.Protocol), len(v.Leader)), make(map[string]bool)
+	for _, mb := range v.Members {
+		longest, seen[mb.ID] = max(longest, len(mb.ID), len(mb.Instance), len(mb.ClientID), len(mb.Host)), true
+	}
+	if longest > maxString {
+		return fmt.Errorf("a string has %d bytes, the limit is %d", longest, maxString)
+	}
+	if len(v.Members) > 0 && !seen[v.Leader] {
+		return errors.New("the group's leader is not a member")
+	}
+	return nil
+}
+
+// Unreadable reports the shards that cannot load because of an unreadable record, or nil.
+func (s *Service) Unreadable() error { return s.rt.Unreadable() }
