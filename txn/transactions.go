@@ -77,7 +77,8 @@ func Open(o Options) *Transactions {
 			}
 			return 0
 		},
-		Open: t.shard, EnsureTopic: o.EnsureTopic, DrawID: o.IDs.Draw, Mark: t.mark, Workers: o.Workers,
+		Open:        coord.SkipUnreadable(o.Config.SkipUnreadable, coordinator.StateTopic, t.shard),
+		EnsureTopic: o.EnsureTopic, DrawID: o.IDs.Draw, Mark: t.mark, Workers: o.Workers,
 	})
 	find := enlist.Options{Coordinator: t.Service, Find: t.findWriters, Ask: o.Ask}
 	to := relay.Options{Coordinator: t.Service, Find: t.find, Coordinators: t.coordinators}

@@ -36,6 +36,8 @@
 //	    which epoch, what is in a transaction, what is prepared and how that ends. So no epoch ever writes for
 //	    two transactions, and all that a partition can have open is known; Reconcile ends what is over. Old
 //	    clients keep their epoch, so that all of theirs is synced.
+//	T9  Only its producer commits a transaction that does not wait for a second phase. A client's marker never
+//	    ends a part of a running transaction (client_marker.go).
 //
 // Goroutines: none.
 package coordinator

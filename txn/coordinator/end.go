@@ -142,6 +142,8 @@ type endOutput struct {
 	producer coord.Producer
 	err      *kerr.Error
 	needID   bool
+	// unprepared explains err: a commit by token named a transaction that is open and not prepared.
+	unprepared bool
 }
 
 // end is row 21.
@@ -305,8 +307,10 @@ func (m *Machine) marked(in *markedInput) []kafkaproto.TopicPartition {
 	if t == nil || t.state != in.decision {
 		return nil // told twice
 	}
+	done := slices.SortedFunc(slices.Values(in.partitions), comparePartitions)
 	t.left = slices.DeleteFunc(t.left, func(p kafkaproto.TopicPartition) bool {
-		return slices.Contains(in.partitions, p)
+		_, found := slices.BinarySearchFunc(done, p, comparePartitions)
+		return found
 	})
 	if len(t.left) == 0 {
 		m.complete(t)

@@ -20,7 +20,8 @@ type initInput struct {
 	// expected is what the producer says it has; none: it is new.
 	expected coord.Producer
 	// keep leaves an open transaction to the asker, to end it (KIP-939).
-	keep bool
+	keep        bool
+	recoverOnly bool // see InitRequest
 	// fresh is an id to use if a new one is needed; NoProducerID: none was drawn.
 	fresh kafkaproto.ProducerID
 }
@@ -43,6 +44,9 @@ func (*initInput) isInput() {}
 // left open.
 func (m *Machine) initProducer(in *initInput) initOutput {
 	t := m.ids[in.id]
+	if in.recoverOnly && (t == nil || t.status != Ongoing || !t.waits()) {
+		return refuseInit(kerr.TransactionalIDAuthorizationFailed)
+	}
 	if t == nil {
 		if in.fresh < 0 {
 			return initOutput{needID: true}
@@ -59,6 +63,9 @@ func (m *Machine) initProducer(in *initInput) initOutput {
 		return refuseInit(kerr.ProducerFenced)
 	case t.status != Ongoing:
 		return m.bump(t, in)
+	case in.keep && t.reusesToken():
+		// The caller would find the decision of the earlier transaction and apply it to this unprepared one.
+		m.fence(t)
 	case in.keep:
 		return m.keep(t, in)
 	case in.expected.ID >= 0 && in.expected != t.owner():

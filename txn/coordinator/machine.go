@@ -43,6 +43,10 @@ type Machine struct {
 	// ready are the decided transactions that nobody was told of; worker waits for them.
 	ready  []*txn
 	worker coord.Ticket // 0: nobody waits
+	// unread holds the ids whose last record replay could not read. Their state, if any, is outdated.
+	unread map[string]bool
+	// foundTwoPhase, if set, is called when a loaded id uses two-phase commit.
+	foundTwoPhase func()
 
 	// now and out belong to the call in progress.
 	now coord.Now
@@ -50,7 +54,9 @@ type Machine struct {
 }
 
 // NewMachine makes an empty shard.
-func NewMachine(cfg Config) *Machine { return &Machine{cfg: cfg, ids: make(map[string]*txn)} }
+func NewMachine(cfg Config) *Machine {
+	return &Machine{cfg: cfg, ids: make(map[string]*txn), unread: make(map[string]bool)}
+}
 
 // Step implements coord.Machine.
 func (m *Machine) Step(now coord.Now, to coord.Ticket, in input, e *coord.Effects[any]) {
@@ -73,6 +79,8 @@ func (m *Machine) Step(now coord.Now, to coord.Ticket, in input, e *coord.Effect
 		e.Reply(to, m.marked(in))
 	case *prepareInput:
 		e.Reply(to, m.prepare(in))
+	case *clientMarkerInput:
+		e.ReplyCurrent(to, m.clientMarker(in))
 	case *reconcileInput:
 		e.Reply(to, m.reconcile(in))
 	case *describeInput:
@@ -105,13 +113,15 @@ func (m *Machine) Apply(r *coord.Record) error {
 	if err != nil {
 		return err
 	}
+	delete(m.unread, id)
 	if r.Value == nil {
 		delete(m.ids, id)
 		return nil
 	}
 	s, err := decodeState(r.Value)
 	if err != nil {
-		return fmt.Errorf("state of transactional id %q: %w", id, err)
+		m.unread[id] = true
+		return fmt.Errorf("state of transactional id %.200q: %w", id, err)
 	}
 	if t := m.ids[id]; t != nil {
 		t.state = s
@@ -128,7 +138,11 @@ func (m *Machine) ApplyMarker(coord.Marker) {}
 func (m *Machine) Loaded(now coord.Now) {
 	m.now = now
 	for _, id := range m.sorted() {
-		m.settle(m.ids[id])
+		t := m.ids[id]
+		m.settle(t)
+		if m.foundTwoPhase != nil && (t.timeout == noTimeout || t.status == Ongoing && t.waits()) {
+			m.foundTwoPhase()
+		}
 	}
 }
 

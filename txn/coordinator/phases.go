@@ -27,7 +27,7 @@ func (m *Machine) prepare(in *prepareInput) *kerr.Error {
 	case t.prepared > 0:
 		return nil
 	}
-	if _, before := t.outcome(t.producer); before {
+	if t.reusesToken() {
 		// A client of transaction version 0 keeps its epoch. Who asks later how this pair's transaction ended
 		// could be told of the one before: it has to begin with a new epoch.
 		return kerr.TransactionAbortable
@@ -36,6 +36,12 @@ func (m *Machine) prepare(in *prepareInput) *kerr.Error {
 	n.prepared = m.now.Wall
 	m.put(t, &n)
 	return nil
+}
+
+// reusesToken reports whether the open transaction has the token of an earlier one.
+func (s *state) reusesToken() bool {
+	_, known := s.outcome(s.producer)
+	return known
 }
 
 // outcome is how the transaction that was written with a pair ended, as far as that is remembered.
@@ -56,11 +62,17 @@ func (m *Machine) endByToken(t *txn, in *endInput) (out endOutput, ended bool) {
 	case t.status == Ongoing && t.producer == in.producer && !known:
 		// Where the pair is known already the next transaction of an old client is open, which was not prepared:
 		// the token is the earlier one's (T7).
+		if in.commit && !t.waits() { // its producer may still be writing
+			return endOutput{producer: none, err: kerr.InvalidTxnState, unprepared: true}, true
+		}
 		return m.finish(t, in), true
 	case known && commit == in.commit:
 		return endOutput{producer: in.producer}, true
 	case known, !t.status.decided() && t.owner() == in.producer: // the other way, or nothing is open
 		return endOutput{producer: none, err: kerr.InvalidTxnState}, true
+	case t.version < 2 && t.producer.ID == in.producer.ID && t.producer.Epoch != in.producer.Epoch:
+		// The last transaction kept its epoch, so its outcome says nothing about the epoch before.
+		return endOutput{producer: none, err: kerr.ProducerFenced}, true
 	}
 	return out, false
 }

@@ -42,6 +42,9 @@ func (m *Machine) reconcile(in *reconcileInput) []Fate {
 	writers := make(map[kafkaproto.ProducerID]*txn)
 	for _, id := range m.sorted() {
 		t := m.ids[id]
+		if m.unread[id] {
+			continue
+		}
 		if in.outage && t.status == Ongoing && !t.waits() && slices.ContainsFunc(t.partitions, m.relaxed) {
 			m.fence(t) // records of it may be missing, or it was ended already
 		}
@@ -51,6 +54,8 @@ func (m *Machine) reconcile(in *reconcileInput) []Fate {
 	for i, o := range in.open {
 		if t := writers[o.Producer.ID]; t != nil {
 			fates[i] = t.fate(o)
+		} else if len(m.unread) > 0 {
+			fates[i] = Live // it may be in a record that was skipped; another shard that knows it overrides this
 		}
 	}
 	return fates

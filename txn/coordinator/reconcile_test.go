@@ -60,6 +60,7 @@ func TestPowerCut(t *testing.T) {
 			o.end("a", p, true, 2)
 		}, "CompleteCommit"},
 		{"by its token", 2, []int32{loose}, func(o *office, p coord.Producer) {
+			o.prepare("a", p)
 			o.s.Complete("a", p, true, func(err error) {
 				if err != nil {
 					o.t.Fatal(err)

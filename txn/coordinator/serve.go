@@ -39,6 +39,8 @@ type InitRequest struct {
 	TimeoutMs int32 // NoTimeout: two phases
 	Expected  coord.Producer
 	Keep      bool // of KIP-939: leave an open transaction to the asker
+	// RecoverOnly rejects the request unless a transaction is waiting for its second phase.
+	RecoverOnly bool
 }
 
 // NoTimeout is the timeout of a transaction that only its owner ends.
@@ -47,13 +49,17 @@ const NoTimeout = noTimeout
 // Init gives a producer its pair, and with Keep that of the transaction it is to end. Errors carry the
 // codes of row 17.
 func (s *Service) Init(req InitRequest, reply func(producer, ongoing coord.Producer, err error)) {
+	if len(req.ID) > MaxIDBytes {
+		reply(none, none, kafkaproto.Faultf(kerr.InvalidRequest, "the transactional id has %d bytes, the limit is %d", len(req.ID), MaxIDBytes))
+		return
+	}
 	s.home.At(req.ID, func(partition int32, err error) {
 		if err != nil {
 			reply(none, none, err)
 			return
 		}
 		in := &initInput{id: req.ID, timeout: req.TimeoutMs, expected: req.Expected, keep: req.Keep,
-			fresh: kafkaproto.NoProducerID}
+			recoverOnly: req.RecoverOnly, fresh: kafkaproto.NoProducerID}
 		var ask func()
 		ask = func() {
 			s.rt.Submit(partition, in, func(out any, err error) {
@@ -122,7 +128,7 @@ func (s *Service) End(id string, p coord.Producer, commit bool, version int16, r
 
 // Complete is the second phase of two: it ends the transaction that was written with a pair, whoever owns it
 // now. Repeated it gives the same answer, and INVALID_TXN_STATE to who wants the opposite, for as long as the
-// outcome is remembered.
+// outcome is remembered. It commits only a transaction that waits for its second phase, whatever Config.TwoPhase is.
 func (s *Service) Complete(id string, token coord.Producer, commit bool, reply func(error)) {
 	s.end(&endInput{id: id, producer: token, commit: commit, version: 2, byToken: true},
 		func(_ coord.Producer, err error) { reply(err) })
@@ -137,6 +143,8 @@ func (s *Service) end(in *endInput, reply func(coord.Producer, error)) {
 			switch {
 			case err != nil:
 				reply(none, err)
+			case o.unprepared:
+				reply(none, kafkaproto.Faultf(o.err, "the transaction of %q is not prepared; only its producer can commit it", in.id))
 			case o.needID:
 				s.draw(func(id kafkaproto.ProducerID) { in.fresh = id; ask() }, func(err error) { reply(none, err) })
 			default:
@@ -150,8 +158,14 @@ func (s *Service) end(in *endInput, reply func(coord.Producer, error)) {
 // Prepare is the first phase of two: the transaction waits for End or Complete from now on (T5).
 func (s *Service) Prepare(id string, p coord.Producer, reply func(error)) {
 	if !s.o.Config.TwoPhase {
-		reply(kafkaproto.Faultf(kerr.TransactionalIDAuthorizationFailed,
-			"two-phase commit is off; set transaction.two.phase.commit.enable=true"))
+		s.Describe(id, func(d *Description, err error) {
+			// A retry of a prepare that succeeded before the setting was turned off succeeds again.
+			if !kerr.IsRetriable(err) && (err != nil || d.PreparedMs == 0 || d.Owner != p) {
+				err = kafkaproto.Faultf(kerr.TransactionalIDAuthorizationFailed,
+					"two-phase commit is off; set transaction.two.phase.commit.enable=true")
+			}
+			reply(err)
+		})
 		return
 	}
 	s.ask(id, &prepareInput{id, p}, func(out any, err error) {

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -49,6 +50,8 @@ type Service struct {
 	rt   *coord.Runtime[input, any]
 	home *coord.Home
 
+	foundTwoPhase atomic.Bool
+
 	mu struct {
 		sync.Mutex
 		led    map[int32]uint64 // shards looked after, by the number of the term of office
@@ -69,7 +72,11 @@ func New(o Options) *Service {
 	s.mu.led = make(map[int32]uint64)
 	s.rt = coord.New(coord.Options[input, any]{
 		Clock: o.Clock, Logger: s.log, Name: "transaction", Workers: o.Workers, Open: o.Open,
-		NewMachine: func(int32) coord.Machine[input, any] { return NewMachine(o.Config) },
+		NewMachine: func(int32) coord.Machine[input, any] {
+			m := NewMachine(o.Config)
+			m.foundTwoPhase = func() { s.foundTwoPhase.Store(true) }
+			return m
+		},
 	})
 	s.home = coord.NewHome(coord.HomeOptions{
 		Topic: StateTopic, Partitions: o.Partitions, Ensure: o.EnsureTopic, Inline: o.Workers == 0, Logger: s.log,
@@ -127,6 +134,10 @@ func (s *Service) Close() {
 
 // Ready calls done when StateTopic exists, creating it if need be.
 func (s *Service) Ready(done func(error)) { s.home.Ready(done) }
+
+// FoundTwoPhase reports whether a shard loaded since the start held a transactional id that uses two-phase commit.
+// Its producer must be able to recover even if Config.TwoPhase is now off.
+func (s *Service) FoundTwoPhase() bool { return s.foundTwoPhase.Load() }
 
 // Counters are the runtime's counters: loads, appends, drops.
 func (s *Service) Counters() *coord.Counters { return &s.rt.Counters }

@@ -3,7 +3,7 @@
 //	coordinator.Service ── Work ──► Writer.Mark ── by leader ──┬─► Write ──► engine.Partition, group offsets
 //	                                     ▲                     └─► queue per broker ── Call ──► Write, there
 //	                                     └── done: those that have their marker
-//	API 27 (an operator ends a hanging transaction) ──────────► Write
+//	API 27 (an operator ends a hanging transaction) ──► WriteForClient ── asks the coordinators first
 //
 // Invariants:
 //
@@ -17,6 +17,7 @@
 //	    that was for the leader of an earlier epoch, who may have been this broker.
 //	K4  A partition that commits nothing holds up its own transactions: a call is answered without it, and the
 //	    next markers for it go by a lane of their own, where calls wait as long as it takes.
+//	K5  Markers reach only partitions of topics in the metadata, never the metadata log.
 //
 // Goroutines: one for each broker and lane that markers are on their way to. Writer.Close waits for them.
 package marker

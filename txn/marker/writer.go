@@ -15,7 +15,6 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
-	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/txn/coordinator"
 	"github.com/sluicelog/sluice/txn/internal/peer"
@@ -115,13 +114,8 @@ func (w *Writer) writeAll(
 func (w *Writer) write(
 	m *kmsg.WriteTxnMarkersRequestMarker, t *kmsg.WriteTxnMarkersRequestMarkerTopic, n int, done func(error),
 ) {
-	tp := kafkaproto.TopicPartition{Topic: t.Topic, Partition: t.Partitions[n]}
-	p := w.o.Engine.Get(tp.Topic, tp.Partition)
-	if p == nil {
-		err := kerr.NotLeaderForPartition
-		if t := w.o.Topic(tp.Topic); t == nil || tp.Partition < 0 || int(tp.Partition) >= len(t.Partitions) {
-			err = kerr.UnknownTopicOrPartition
-		}
+	p, err := w.partition(kafkaproto.TopicPartition{Topic: t.Topic, Partition: t.Partitions[n]})
+	if err != nil {
 		done(err)
 		return
 	}
@@ -130,21 +124,46 @@ func (w *Writer) write(
 		done(kerr.FencedLeaderEpoch)
 		return
 	}
-	mark := coord.Marker{
+	w.append(p, lead.Epoch, markerOf(m), done)
+}
+
+// partition finds the local replica of a topic's partition. The metadata decides what is a topic, because the engine
+// also holds the metadata log.
+func (w *Writer) partition(tp kafkaproto.TopicPartition) (*engine.Partition, error) {
+	t := w.o.Topic(tp.Topic)
+	if !hasPartition(t, tp.Partition) {
+		return nil, kerr.UnknownTopicOrPartition
+	}
+	if p := w.o.Engine.ByID(kafkaproto.PartitionID{Topic: t.ID, Partition: tp.Partition}); p != nil {
+		return p, nil
+	}
+	return nil, kerr.NotLeaderForPartition
+}
+
+func hasPartition(t *meta.Topic, n int32) bool {
+	return t != nil && n >= 0 && int(n) < len(t.Partitions)
+}
+
+func markerOf(m *kmsg.WriteTxnMarkersRequestMarker) coord.Marker {
+	return coord.Marker{
 		Producer: coord.Producer{ID: kafkaproto.ProducerID(m.ProducerID), Epoch: kafkaproto.ProducerEpoch(m.ProducerEpoch)},
 		Commit:   m.Committed, CoordinatorEpoch: m.CoordinatorEpoch, Version: int16(m.TransactionVersion),
 	}
-	if tp.Topic == group.OffsetsTopic {
+}
+
+// append writes a marker as the leader of an epoch, and calls done when it is committed.
+func (w *Writer) append(p *engine.Partition, epoch kafkaproto.LeaderEpoch, mark coord.Marker, done func(error)) {
+	if tp := p.TP(); tp.Topic == group.OffsetsTopic {
 		w.o.EndOffsets(tp.Partition, mark, done)
 		return
 	}
 	kind := batch.Abort
-	if m.Committed {
+	if mark.Commit {
 		kind = batch.Commit
 	}
 	now := clock.Millis(w.o.Clock.Now())
-	res, err := p.Append(batch.Control(kind, m.CoordinatorEpoch, mark.Producer.ID, mark.Producer.Epoch, now), engine.AppendOptions{
-		NowMs: now, Epoch: lead.Epoch, Producer: producer.CheckOptions{Origin: producer.Coordinator, MarkerVersion: mark.Version},
+	res, err := p.Append(batch.Control(kind, mark.CoordinatorEpoch, mark.Producer.ID, mark.Producer.Epoch, now), engine.AppendOptions{
+		NowMs: now, Epoch: epoch, Producer: mark.CheckOptions(),
 	})
 	if err != nil {
 		done(err)
@@ -168,7 +187,7 @@ func (w *Writer) Mark(from Shard, work coordinator.Work, done func([]kafkaproto.
 	for _, tp := range work.Partitions {
 		t := w.o.Topic(tp.Topic)
 		switch {
-		case t == nil || int(tp.Partition) >= len(t.Partitions):
+		case !hasPartition(t, tp.Partition):
 			marked.all.add(1)
 			w.gone(tp, func(gone bool) {
 				if gone {
@@ -217,7 +236,7 @@ func (w *Writer) leads(tp kafkaproto.TopicPartition) bool {
 func (w *Writer) gone(tp kafkaproto.TopicPartition, answer func(bool)) {
 	w.o.Refresh(func(err error) {
 		t := w.o.Topic(tp.Topic)
-		gone := err == nil && (t == nil || int(tp.Partition) >= len(t.Partitions))
+		gone := err == nil && !hasPartition(t, tp.Partition)
 		if gone {
 			w.log.Info("a transaction's partition was deleted before its end", "partition", tp.String())
 		}

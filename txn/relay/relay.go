@@ -42,6 +42,7 @@ const (
 	describe = "describe"
 	prepare  = "prepare"
 	complete = "complete"
+	judge    = "marker"
 )
 
 // question goes to a coordinator, as JSON. Its answer is an answer.
@@ -51,12 +52,18 @@ type question struct {
 	Prepared bool           `json:"prepared,omitempty"` // of a list: those alone
 	Token    coord.Producer `json:"token"`
 	Commit   bool           `json:"commit,omitempty"`
+	RawID    []byte         `json:"raw_id,omitempty"` // replaces an ID that is not UTF-8
+	Paged    bool           `json:"paged,omitempty"`  // of a list: one page of the ids after ID
+	Marker   markerRequest  `json:"marker,omitzero"`
 }
 
 type answer struct {
-	Code  int16                     `json:"code,omitempty"` // Kafka's, 0: none
-	Text  string                    `json:"text,omitempty"` // about the code
-	Found []coordinator.Description `json:"found,omitempty"`
+	Code    int16                     `json:"code,omitempty"` // Kafka's, 0: none
+	Text    string                    `json:"text,omitempty"` // about the code
+	Found   []coordinator.Description `json:"found,omitempty"`
+	RawIDs  map[int][]byte            `json:"raw_ids,omitempty"` // by index in Found, the ids that are not UTF-8
+	More    bool                      `json:"more,omitempty"`    // another page follows
+	Verdict coordinator.MarkerVerdict `json:"verdict,omitempty"`
 }
 
 // List gives all transactional ids of the cluster, or those that are prepared, sorted by id.
@@ -69,7 +76,7 @@ func (r *Relay) List(ctx context.Context, prepared bool) ([]coordinator.Descript
 	answers, errs := make([]answer, len(others)+1), make([]error, len(others)+1)
 	var wg sync.WaitGroup
 	for i, n := range others {
-		wg.Go(func() { answers[i], errs[i] = r.remote(ctx, n, q) })
+		wg.Go(func() { answers[i], errs[i] = r.listRemote(ctx, n, q) })
 	}
 	answers[len(others)], errs[len(others)] = r.local(ctx, q)
 	wg.Wait()
@@ -130,8 +137,11 @@ func (r *Relay) local(ctx context.Context, q question) (answer, error) {
 	done := func(found []coordinator.Description, err error) { got <- result{answer{Found: found}, err} }
 	s := r.o.Coordinator
 	switch q.Verb {
+	case judge:
+		verdict, err := r.judgeLocal(ctx, q.Marker)
+		return answer{Verdict: verdict}, err
 	case list:
-		s.List(func(d *coordinator.Description) bool { return !q.Prepared || d.PreparedMs > 0 }, done)
+		s.List(func(d *coordinator.Description) bool { return d.ID > q.ID && (!q.Prepared || d.PreparedMs > 0) }, done)
 	case describe:
 		s.Describe(q.ID, func(d *coordinator.Description, err error) {
 			if err != nil {
@@ -158,7 +168,7 @@ func (r *Relay) local(ctx context.Context, q question) (answer, error) {
 // remote asks another broker's.
 func (r *Relay) remote(ctx context.Context, to kafkaproto.NodeID, q question) (answer, error) {
 	var a answer
-	body, err := json.Marshal(q)
+	body, err := q.encode()
 	if err == nil {
 		body, err = r.o.Call(ctx, to, Method, body)
 	}
@@ -171,6 +181,11 @@ func (r *Relay) remote(ctx context.Context, to kafkaproto.NodeID, q question) (a
 	if a.Code != 0 {
 		return a, &kafkaproto.Fault{Kafka: kerr.TypedErrorForCode(a.Code), Text: a.Text}
 	}
+	for i := range a.Found {
+		if id, ok := a.RawIDs[i]; ok {
+			a.Found[i].ID = string(id)
+		}
+	}
 	return a, nil
 }
 
@@ -180,7 +195,11 @@ func (r *Relay) Handle(ctx context.Context, body []byte) ([]byte, error) {
 	if err := json.Unmarshal(body, &q); err != nil {
 		return nil, fmt.Errorf("question about transactions: %w", err)
 	}
+	q.ID = cmp.Or(string(q.RawID), q.ID)
 	a, err := r.local(ctx, q)
+	if err == nil {
+		err = a.page(q.Paged)
+	}
 	if err != nil {
 		a = answer{Code: kafkaproto.Code(err), Text: *kafkaproto.Message(err)}
 	}

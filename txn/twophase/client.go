@@ -82,10 +82,39 @@ func (c *Client) PrepareToken(ctx context.Context, id string, token Token) error
 	return wrap("prepare", id, err)
 }
 
+// ErrNotPrepared is returned, together with kerr.InvalidTxnState, for a commit by token of a transaction that is open
+// and not prepared. The transaction is unchanged.
+var ErrNotPrepared = errors.New("the transaction is not prepared")
+
+// ClusterID returns the id of the cluster. A token is unique only within one cluster and transactional id, so a
+// stored decision must be keyed by all three.
+func (c *Client) ClusterID(ctx context.Context) (string, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{}
+	var resp *kmsg.MetadataResponse
+	err := insist(ctx, func() (err error) {
+		resp, err = req.RequestWith(ctx, c.kafka)
+		return err
+	})
+	if err != nil {
+		return "", fmt.Errorf("get the cluster id: %w", err)
+	}
+	if resp.ClusterID == nil || *resp.ClusterID == "" {
+		return "", errors.New("the cluster reports no id")
+	}
+	return *resp.ClusterID, nil
+}
+
 // Complete is the second phase by whoever has the token: it commits or aborts the transaction. When the
 // transaction was ended the other way the error is kerr.InvalidTxnState.
 func (c *Client) Complete(ctx context.Context, id string, token Token, commit bool) error {
-	return c.end(ctx, id, token, commit, true)
+	err := c.end(ctx, id, token, commit, true)
+	if commit && errors.Is(err, kerr.InvalidTxnState) {
+		if found, _ := c.Describe(ctx, id); len(found) == 1 && found[0].Unprepared(token) {
+			return fmt.Errorf("%w: %w", ErrNotPrepared, err)
+		}
+	}
+	return err
 }
 
 // Abort aborts a transaction that is open as Describe has shown it, prepared or not. Its producer is fenced.
@@ -117,18 +146,21 @@ type Open struct {
 	ID    string
 	Token Token
 
-	client *Client
-	owner  Token
+	client  *Client
+	owner   Token
+	byToken bool
 }
 
 // End commits or aborts the transaction.
 func (o *Open) End(ctx context.Context, commit bool) error {
-	return o.client.end(ctx, o.ID, o.owner, commit, false)
+	return o.client.end(ctx, o.ID, o.owner, commit, o.byToken)
 }
 
 // Recover begins the next life of a transactional id. Producers from before are fenced. A transaction that was left
 // open, prepared or not, stays open and is the caller's to end; nil: there is none. The next producer of this id
 // begins after that.
+//
+// While two-phase commit is off, Recover returns a transaction that waits for its second phase, and fails otherwise.
 func (c *Client) Recover(ctx context.Context, id string) (*Open, error) {
 	req := phases.NewInitProducerIDRequest()
 	req.Known.TransactionalID, req.Known.TransactionTimeoutMillis = &id, math.MaxInt32
@@ -137,6 +169,13 @@ func (c *Client) Recover(ctx context.Context, id string) (*Open, error) {
 		return resp.(*phases.InitProducerIDResponse).Known.ErrorCode, nil
 	})
 	if err != nil {
+		// With the setting off, a broker offers this request version only once it has loaded the transaction, and
+		// the client may have cached its versions earlier. The token still works; End then fences the producer.
+		if found, _ := c.Describe(ctx, id); len(found) == 1 {
+			if t := found[0]; t.State == StatePrepared || t.TimeoutMs == math.MaxInt32 && t.Unprepared(t.Token) {
+				return &Open{ID: id, Token: t.Token, client: c, owner: t.Token, byToken: true}, nil
+			}
+		}
 		return nil, wrap("recover", id, err)
 	}
 	r := resp.(*phases.InitProducerIDResponse)

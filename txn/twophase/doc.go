@@ -4,7 +4,7 @@
 //
 //	producer: write records
 //	Prepare ────────► token      from now on no timeout and no new producer ends the transaction
-//	database: one transaction stores the business rows and the token: this decides
+//	database: one transaction stores the business rows and (cluster id, transactional id, token): this decides
 //	producer: EndTransaction     or, after a crash:
 //	Recover ────────► token ───► is it in the database? then End(true), else End(false)
 //

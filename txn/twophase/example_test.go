@@ -11,10 +11,12 @@ import (
 
 // decide says whether a transaction is committed. Whoever comes first with its token decides, and the database's
 // primary key sees to it that there is one decision.
-func decide(ctx context.Context, db *sql.DB, token twophase.Token) (commit bool, err error) {
-	_, err = db.ExecContext(ctx, `INSERT INTO kafka_commits (token, commit) VALUES ($1, false) ON CONFLICT DO NOTHING`, token.String())
+func decide(ctx context.Context, db *sql.DB, cluster, id string, token twophase.Token) (commit bool, err error) {
+	_, err = db.ExecContext(ctx, `INSERT INTO kafka_commits (cluster_id, transactional_id, token, commit)
+		VALUES ($1, $2, $3, false) ON CONFLICT DO NOTHING`, cluster, id, token.String())
 	if err == nil {
-		err = db.QueryRowContext(ctx, `SELECT commit FROM kafka_commits WHERE token = $1`, token.String()).Scan(&commit)
+		err = db.QueryRowContext(ctx, `SELECT commit FROM kafka_commits WHERE (cluster_id, transactional_id, token) = ($1, $2, $3)`,
+			cluster, id, token.String()).Scan(&commit)
 	}
 	return commit, err
 }
@@ -27,16 +29,18 @@ func Example() {
 		}
 	}
 	ctx, brokers := context.Background(), kgo.SeedBrokers("localhost:9092")
-	db, err := sql.Open("pgx", "postgres://localhost/shop") // kafka_commits (token text PRIMARY KEY, commit boolean)
+	db, err := sql.Open("pgx", "postgres://localhost/shop") // docs/transactions.md defines kafka_commits
 	must(err)
 	phases, err := twophase.New(brokers)
+	must(err)
+	cluster, err := phases.ClusterID(ctx)
 	must(err)
 
 	// What the life before left open is ended as the database says.
 	left, err := phases.Recover(ctx, "orders-1")
 	must(err)
 	if left != nil {
-		commit, err := decide(ctx, db, left.Token)
+		commit, err := decide(ctx, db, cluster, left.ID, left.Token)
 		must(err)
 		must(left.End(ctx, commit))
 	}
@@ -53,7 +57,8 @@ func Example() {
 	must(err)
 	_, err = tx.ExecContext(ctx, `INSERT INTO orders (what) VALUES ('a chair')`)
 	must(err)
-	_, err = tx.ExecContext(ctx, `INSERT INTO kafka_commits (token, commit) VALUES ($1, true)`, token.String())
+	_, err = tx.ExecContext(ctx, `INSERT INTO kafka_commits (cluster_id, transactional_id, token, commit) VALUES ($1, $2, $3, true)`,
+		cluster, "orders-1", token.String())
 	must(err)
 	must(tx.Commit())
 	must(producer.EndTransaction(ctx, kgo.TryCommit))

@@ -7,6 +7,7 @@ import (
 )
 
 // Token names a transaction: it is the producer id and epoch that the transaction was written with.
+// It is unique only within one cluster and transactional id; see Client.ClusterID.
 type Token struct {
 	ProducerID int64
 	Epoch      int16

@@ -3,9 +3,11 @@ package twophase
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,6 +31,13 @@ type Transaction struct {
 	Partitions []string `json:"partitions"`            // as topic-0
 	// Outcomes are of earlier transactions in two phases, the latest first.
 	Outcomes []Outcome `json:"outcomes,omitempty"`
+	// IDBase64 is set if ID is not UTF-8, which JSON cannot represent.
+	IDBase64 string `json:"id_base64,omitempty"`
+}
+
+// Unprepared reports whether token names the open transaction, and no prepare request was made for it.
+func (t Transaction) Unprepared(token Token) bool {
+	return t.State == "Ongoing" && t.Token == token && !slices.ContainsFunc(t.Outcomes, func(o Outcome) bool { return o.Token == token })
 }
 
 // Outcome is how a transaction ended.
@@ -125,6 +134,9 @@ func transactionOf(s *kmsg.DescribeTransactionsResponseTransactionState) (Transa
 	t := Transaction{
 		ID: s.TransactionalID, State: s.State, Token: Token{s.ProducerID, s.ProducerEpoch}, TimeoutMs: s.TimeoutMillis,
 		Partitions: []string{},
+	}
+	if !utf8.ValidString(t.ID) {
+		t.IDBase64 = base64.StdEncoding.EncodeToString([]byte(t.ID))
 	}
 	if len(s.Topics) > 0 { // else it is about the one before
 		t.StartedMs = s.StartTimestamp

@@ -3,12 +3,14 @@ package admin
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"time"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -187,6 +189,9 @@ func completeTransaction(r *http.Request, to *relay.Relay) (any, error) {
 	id := r.PathValue("id")
 	switch err := to.Complete(r.Context(), id, pairOf(*body.Token), commit); {
 	case errors.Is(err, kerr.InvalidTxnState):
+		if d, failed := to.Describe(r.Context(), id); failed == nil && commit && transactionOf(d).Unprepared(*body.Token) {
+			return nil, err
+		}
 		return nil, kafkaproto.Faultf(kerr.InvalidTxnState, "the transaction %s of %q was not left for this: it has ended the other way",
 			body.Token, id)
 	case err != nil:
@@ -218,6 +223,9 @@ func transactionOf(d *coordinator.Description) twophase.Transaction {
 	t := twophase.Transaction{
 		ID: d.ID, State: d.Status.String(), Token: tokenOf(d.Producer), TimeoutMs: d.TimeoutMs,
 		PreparedMs: d.PreparedMs, Partitions: make([]string, len(d.Partitions)),
+	}
+	if !utf8.ValidString(d.ID) {
+		t.IDBase64 = base64.StdEncoding.EncodeToString([]byte(d.ID))
 	}
 	if d.PreparedMs > 0 {
 		t.State = twophase.StatePrepared

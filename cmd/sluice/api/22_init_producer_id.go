@@ -1,6 +1,9 @@
 package api
 
 import (
+	"slices"
+	"sync/atomic"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -45,6 +48,7 @@ func (b *Broker) initProducerID(r *Request) {
 	if twoPhase.Enable2PC {
 		timeout = coordinator.NoTimeout
 	}
+	off := !b.Config.Broker().Txn.TwoPhase
 	switch {
 	case (expected.ID == -1) != (expected.Epoch == -1), req.TransactionalID != nil && *req.TransactionalID == "",
 		req.TransactionalID == nil && (twoPhase.Enable2PC || twoPhase.KeepPreparedTxn):
@@ -58,14 +62,40 @@ func (b *Broker) initProducerID(r *Request) {
 			}
 			answer(coord.Producer{ID: id}, coordinator.None, nil)
 		})
-	case !b.validTimeout(timeout):
+	case off && twoPhase.Enable2PC && !twoPhase.KeepPreparedTxn:
+		refuse(kerr.TransactionalIDAuthorizationFailed)
+	case !twoPhase.Enable2PC && !b.validTimeout(timeout):
 		refuse(kerr.InvalidTransactionTimeout)
 	default:
 		b.Txns.Init(coordinator.InitRequest{
 			ID: *req.TransactionalID, TimeoutMs: timeout, Expected: expected, Keep: twoPhase.KeepPreparedTxn,
+			RecoverOnly: off && twoPhase.KeepPreparedTxn,
 		}, answer)
 	}
 }
+
+// offered returns the API table that clients see. InitProducerId v6 stays in it after two-phase commit is turned off
+// if this broker has loaded a transaction that may need it for recovery.
+func (b *Broker) offered() []Row {
+	if b.Txns == nil || !b.Txns.FoundTwoPhase() {
+		return b.rows
+	}
+	row := lookup(b.rows, int16(kmsg.InitProducerID))
+	if row.Max >= row.TwoPhase {
+		return b.rows
+	}
+	if rows := recoveryRows.Load(); rows != nil {
+		return *rows
+	}
+	rows := slices.Clone(b.rows)
+	lookup(rows, row.Key).Max = row.TwoPhase
+	recoveryRows.Store(&rows)
+	return rows
+}
+
+// recoveryRows caches the table with InitProducerId v6, which is the same for all brokers. It is built on first use
+// because a handler cannot refer to Table without an initialization cycle.
+var recoveryRows atomic.Pointer[[]Row]
 
 // validTimeout tells whether a producer may ask for a transaction timeout. None at all is for transactions
 // in two phases (KIP-939).

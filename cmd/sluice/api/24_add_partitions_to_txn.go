@@ -76,7 +76,7 @@ func (b *Broker) addToTxn(
 		for _, p := range topic.Partitions {
 			tp := kafkaproto.TopicPartition{Topic: topic.Topic, Partition: p}
 			tps = append(tps, tp)
-			if err := b.writable(tp); err != nil {
+			if err := b.writable(tp, version == txnBumps); err != nil {
 				refused[tp] = kafkaproto.Code(err)
 			}
 		}

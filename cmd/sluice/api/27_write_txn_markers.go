@@ -6,5 +6,6 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // leads. Brokers have a way of their own for it; from a client it is how an operator ends a transaction that
 // hangs (kafka-transactions abort). v2 brings the transaction version (KIP-1228). ACL: ClusterAction Cluster.
 func (b *Broker) writeTxnMarkers(r *Request) {
-	b.Txns.Markers.Write(r.Body.(*kmsg.WriteTxnMarkersRequest), func(resp *kmsg.WriteTxnMarkersResponse) { r.Respond(resp) })
+	req := r.Body.(*kmsg.WriteTxnMarkersRequest)
+	b.spawn(func() { r.Respond(b.Txns.WriteClientMarkers(req)) })
 }

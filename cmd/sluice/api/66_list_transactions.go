@@ -33,6 +33,9 @@ func (b *Broker) listTransactions(r *Request) {
 	}
 	now := b.nowMs()
 	match := func(d *coordinator.Description) bool {
+		if len(d.ID) > coordinator.MaxIDBytes { // Java clients could not decode the response
+			return false
+		}
 		open := d.Status == coordinator.Ongoing || d.Status == coordinator.PrepareCommit || d.Status == coordinator.PrepareAbort
 		return (len(req.StateFilters) == 0 || slices.Contains(req.StateFilters, d.Status.String())) &&
 			(len(req.ProducerIDFilters) == 0 || slices.Contains(req.ProducerIDFilters, int64(d.Producer.ID))) &&

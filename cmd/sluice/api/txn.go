@@ -42,10 +42,13 @@ func fencedCode(err error, version, from int16) int16 {
 	return kafkaproto.Code(err)
 }
 
-// writable refuses partitions that the metadata do not know, and those of views.
-func (b *Broker) writable(tp kafkaproto.TopicPartition) error {
+// writable refuses partitions that the metadata do not know, those of views, and those of internal topics
+// unless the request has a version that only Kafka's brokers send.
+func (b *Broker) writable(tp kafkaproto.TopicPartition, fromBroker bool) error {
 	t, err := b.topic(tp.Topic, kafkaproto.TopicID{}, false)
 	switch {
+	case err == nil && t.Internal && !fromBroker:
+		return kerr.TopicAuthorizationFailed
 	case err != nil:
 		return err
 	case tp.Partition < 0 || int(tp.Partition) >= len(t.Partitions):
