@@ -6,12 +6,20 @@ BIN := bin/sluice
 # (or one that git refuses to read) builds as "devel".
 VCS := $(shell git -C $(CURDIR) status --porcelain >/dev/null 2>&1 && echo true || echo false)
 
-LINT := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+# The last release. Its API and data must keep working. Targets that use it need the git history.
+RELEASED := 2d8f9d3
+
+# Pinned tools, built on first use.
+TOOLS := $(abspath compat/.cache/tools)
+LINT_VERSION := v2.15.0
+LINT := $(TOOLS)/$(LINT_VERSION)/golangci-lint
+APIDIFF_VERSION := v0.0.0-20261121134650-e1094eeca1b5
+APIDIFF := $(TOOLS)/$(APIDIFF_VERSION)/apidiff
 
 GO_DIRS := kafkaproto log replica controller txn cmd compat
 
 # What drives clients of others, or runs for long, has targets of its own.
-FOREIGN := /compat/(clients|bench|chaos)(/|$$)
+FOREIGN := /compat/(clients|bench|chaos|upgrade)(/|$$)
 PACKAGES = $(shell $(GO) list ./... | grep -vE '$(FOREIGN)')
 
 # Kafka's own tools: a script that runs each by its name, or a folder of kafka-*.sh.
@@ -24,7 +32,7 @@ COUNT ?= 1
 export CGO_ENABLED := 0
 export GOFLAGS := $(GOFLAGS) -trimpath
 
-.PHONY: help build run test verify generate tidy race lint fuzz bench bench-kafka diff compat chaos xa soak clean
+.PHONY: help build run test verify generate tidy schema race lint lint-new apidiff upgrade fuzz bench bench-kafka diff compat chaos xa soak clean
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 14
@@ -36,18 +44,21 @@ run: build ## a broker on localhost:9092 that keeps its data
 	$(BIN) serve
 
 # With -vet=off, as verify has vetted all.
-test: build ## everything that needs no JVM and no client of others
+test: build ## the tests that need only Go
 	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off $(PACKAGES)
 
-verify: ## formatting, vet, rules of the house, generated documents
+verify: ## formatting, vet, repository rules, generated docs
 	@out=$$(find $(GO_DIRS) -name '.?*' -prune -o -name '*.go' -print0 | xargs -0 gofmt -l); test -z "$$out" || { echo "not formatted by gofmt:"; echo "$$out"; exit 1; }
 	$(GO) vet ./...
 	$(GO) test ./compat/tidy
 	$(GO) test -run 'Generated|Links|Parse|Replace' ./compat/docs
 
-generate: ## the documents and lists that are made from the code
+generate: ## regenerate the docs tables that derive from the code
 	$(GO) test -count=1 ./compat/docs -run TestGenerated -update
 	$(GO) test -count=1 ./compat/tidy -update
+
+schema: ## regenerate the request layouts from Kafka's message definitions (needs a JDK and Maven)
+	$(GO) run ./compat/kafka/schemagen "$$(compat/kafka/kafka install)"/kafka-clients-*.jar cmd/sluice/internal/schema/requests.go
 
 tidy: ## go.mod and go.sum hold what is imported, no more
 	$(GO) mod tidy -diff
@@ -56,10 +67,25 @@ race: export CGO_ENABLED := 1
 race: ## the tests under the race detector (needs a C compiler)
 	$(GO) test -race -short $(shell $(GO) list ./... | grep -v /compat/)
 
-lint: ## golangci-lint, fetched and built at one version
-	$(GO) run $(LINT) run ./...
+$(LINT):
+	GOBIN=$(@D) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
 
-fuzz: ## every fuzz target, $(FUZZTIME) each
+$(APIDIFF):
+	GOBIN=$(@D) $(GO) install golang.org/x/exp/cmd/apidiff@$(APIDIFF_VERSION)
+
+lint: $(LINT) ## golangci-lint on the whole module
+	$(LINT) run ./...
+
+lint-new: $(LINT) ## golangci-lint on the files added since the last release
+	compat/lint.sh $(LINT) $(RELEASED)
+
+apidiff: $(APIDIFF) ## check that the exported Go API is compatible with the last release
+	GO="$(GO)" compat/apidiff.sh $(APIDIFF) $(RELEASED)
+
+upgrade: build ## rolling upgrade from the last release and rollback, under load
+	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -count=1 -timeout 15m ./compat/upgrade
+
+fuzz: ## every fuzz target, for FUZZTIME each (20s)
 	@GO="$(GO)" FUZZTIME="$(FUZZTIME)" compat/fuzz.sh
 
 bench: ## benchmarks with allocations
@@ -68,22 +94,22 @@ bench: ## benchmarks with allocations
 bench-kafka: ## the same load on this broker and on Apache Kafka 4.4, as ratios (BENCH="-pairs 5 -only consume")
 	$(GO) run ./compat/bench $(BENCH)
 
-diff: ## answers compared field by field with those recorded from Apache Kafka 4.4
+diff: ## responses compared field by field with those recorded from Apache Kafka 4.4
 	$(GO) test -count=1 ./compat/diff
 
 chaos: ## three and five brokers through two minutes of faults (as root: network namespaces, full disks)
 	$(GO) test -count=1 -timeout 15m -v ./compat/chaos
 
-xa: ## two-phase commit with Postgres through kill -9 of all who take part (needs Debian's postgresql)
+xa: ## two-phase commit with Postgres through kill -9 of each participant (needs Debian's postgresql)
 	cd compat/xa && $(GO) vet ./... && $(GO) test -count=1 -v .
 
-soak: ## the proofs at their full amounts, into docs/soak/ledger.md (SOAK="-only kill")
+soak: ## the randomized tests at full length (SOAK="-only kill")
 	$(GO) run ./compat/soak $(SOAK)
 
-compat: ## clients and tools made by others against the built broker (installs them under compat/.cache)
+compat: ## third-party clients and tools against the built broker (installs them under compat/.cache)
 	compat/run
 	@command -v java >/dev/null && test -e "$(KAFKA)" || { echo "!! OF README WAS NOT RUN: no JVM, or no Kafka's tools at $(KAFKA)"; exit 0; }; \
 	SLUICE_README="$(KAFKA)" $(GO) test -count=1 -run Readme ./compat/docs
 
-clean: ## what the other targets made
+clean: ## remove build output
 	rm -rf bin dist
