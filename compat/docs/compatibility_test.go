@@ -12,14 +12,14 @@ import (
 
 // apiTable lists what is served, as the request table says.
 func apiTable() (string, error) {
-	t := newTable("key", "API", "versions", "may wait", "an authorizer is asked for")
+	t := newTable("key", "API", "versions", "may wait", "ACL")
 	for _, row := range api.Table {
 		versions := fmt.Sprintf("%d–%d", row.Min, row.Max)
 		if row.Min == row.Max {
 			versions = strconv.Itoa(int(row.Min))
 		}
 		if row.Shown != row.Min {
-			versions += fmt.Sprintf(" (shown from %d)", row.Shown)
+			versions += fmt.Sprintf(" (advertised from %d)", row.Shown)
 		}
 		if row.TwoPhase > row.Max {
 			versions += fmt.Sprintf(" (%d with `transaction.two.phase.commit.enable`)", row.TwoPhase)

@@ -2,6 +2,7 @@ package docs
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/sluicelog/sluice/controller/config"
@@ -9,7 +10,7 @@ import (
 
 // topicKeys lists the settings of topics that have an effect.
 func topicKeys() (string, error) {
-	t := newTable("key", "type", "default", "values", "broker keys that give the default", "meaning")
+	t := newTable("key", "type", "default", "values", "broker default", "meaning")
 	for _, k := range config.TopicKeys() {
 		if k.Inert {
 			continue
@@ -30,17 +31,17 @@ func ownKeys() (string, error) {
 
 // brokerKeys lists Kafka's broker settings that have an effect.
 func brokerKeys() (string, error) {
-	return brokerTable(func(k config.Key) bool { return !k.Ours && !k.Inert && !k.Hidden }), nil
+	return brokerTable(func(k config.Key) bool { return !k.Ours && !k.Inert }), nil
 }
 
 func brokerTable(want func(config.Key) bool) string {
-	t := newTable("key", "type", "default", "values", "altered", "meaning")
+	t := newTable("key", "type", "default", "values", "update mode", "meaning")
 	for _, k := range config.BrokerKeys() {
 		if !want(k) {
 			continue
 		}
 		altered := map[config.Update]string{
-			config.AtStart: "at start", config.PerBroker: "per broker", config.Anywhere: "at run time",
+			config.AtStart: "read-only", config.PerBroker: "per-broker", config.Anywhere: "cluster-wide",
 		}[k.Update]
 		t.row(code(k.Name), typeName(k), defaultOf(k), k.Valid.Text, altered, k.Doc)
 	}
@@ -60,7 +61,9 @@ func inertKeys() (string, error) {
 			if names[reason] == nil {
 				reasons = append(reasons, reason)
 			}
-			names[reason] = append(names[reason], code(k.Name))
+			if !slices.Contains(names[reason], code(k.Name)) {
+				names[reason] = append(names[reason], code(k.Name))
+			}
 		}
 	}
 	t := newTable("why", "keys")

@@ -3,7 +3,7 @@
 //	api.Table, GAPS.md, differences.txt -> docs/compatibility.md
 //	controller/config                   -> docs/configuration.md
 //	admin.Families                      -> docs/metrics.md
-//	sh blocks of README.md              -> run against a broker of this build
+//	sh blocks of docs/tutorial.md       -> run against a broker of this build
 //
 // A generated part stands between two marks in its document:
 //
@@ -15,5 +15,5 @@
 // TestReadme runs what needs kcat where kcat is installed, and with SLUICE_README also what needs a
 // JVM or modules from outside; its value may name a folder with Kafka's kafka-*.sh.
 //
-// Goroutines: none of its own; the README's test runs shells and one broker, and ends them.
+// Goroutines: none of its own; the tutorial's test runs shells and one broker, and ends them.
 package docs

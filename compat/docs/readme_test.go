@@ -31,10 +31,10 @@ type block struct {
 	expect []string // lines that the output must hold, in order
 }
 
-// TestReadme pastes the blocks of README.md into a shell, one after the other, against a broker of
+// TestReadme pastes the blocks of docs/tutorial.md into a shell, one after the other, against a broker of
 // this build, and looks for the output that the document shows.
 func TestReadme(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(root, "README.md"))
+	text, err := os.ReadFile(filepath.Join(root, "docs/tutorial.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,13 +63,13 @@ func TestReadme(t *testing.T) {
 			broker.Kill()
 			broker.Restart()
 		case b.note != "":
-			t.Fatalf("README.md:%d: what does %q mean?", b.line, b.note)
+			t.Fatalf("docs/tutorial.md:%d: what does %q mean?", b.line, b.note)
 		}
 		if missing := b.missing(); missing != "" {
 			if os.Getenv(allVar) != "" {
-				t.Errorf("README.md:%d: %s", b.line, missing)
+				t.Errorf("docs/tutorial.md:%d: %s", b.line, missing)
 			}
-			t.Logf("README.md:%d: left out: %s", b.line, missing)
+			t.Logf("docs/tutorial.md:%d: left out: %s", b.line, missing)
 			continue
 		}
 		b.run(t, dir, broker.Address())
@@ -114,13 +114,13 @@ func (b block) run(t *testing.T, dir, address string) {
 	command.WaitDelay = time.Second
 	out, err := command.CombinedOutput()
 	if err != nil {
-		t.Fatalf("README.md:%d: %v\n%s", b.line, err, out)
+		t.Fatalf("docs/tutorial.md:%d: %v\n%s", b.line, err, out)
 	}
 	rest := string(out)
 	for _, want := range b.expect {
 		_, after, ok := strings.Cut(rest, want)
 		if !ok {
-			t.Fatalf("README.md:%d: %q is not in the output, or not in this order:\n%s", b.line, want, out)
+			t.Fatalf("docs/tutorial.md:%d: %q is not in the output, or not in this order:\n%s", b.line, want, out)
 		}
 		rest = after
 	}
