@@ -20,8 +20,6 @@ const (
 	looksWithin = 500 * time.Millisecond
 	// maxSteps bounds the batches without a record to be read that are stepped over for one answer.
 	maxSteps = 16
-	// maxExpanded bounds a decompressed batch.
-	maxExpanded = 64 << 20
 )
 
 // unread remembers the timestamps of first unread records from scrape to scrape: a group that does
@@ -149,12 +147,13 @@ func (s *scan) search(
 	if err != nil {
 		return 0, false, 0, err
 	}
-	err = b.Each(maxExpanded, func(rec *batch.Record) (bool, error) {
+	decoded, err := b.Walk(batch.ReadLimit(), func(rec *batch.Record) (bool, error) {
 		if rec.Offset >= off {
 			ts, found = rec.Timestamp, true
 		}
 		return !found, nil
 	})
+	s.bytes -= max(decoded-len(buf), 0) // a batch counts with its decompressed size
 	if found && b.TimestampType() == batch.LogAppendTime {
 		ts = b.MaxTimestamp()
 	}
