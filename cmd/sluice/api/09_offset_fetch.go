@@ -1,6 +1,10 @@
 package api
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // offsetFetch answers key 9, versions 1 to 10: the offsets that groups have committed.
 //
@@ -15,6 +19,7 @@ func (b *Broker) offsetFetch(r *Request) {
 		}
 		return allOffsets{group: g.Group}
 	})
+	dropRepeatedOffsets(req)
 	b.Groups.OffsetFetch(req, func(resp *kmsg.OffsetFetchResponse) {
 		r.Respond(resp)
 	})
@@ -25,4 +30,41 @@ func (b *Broker) offsetFetch(r *Request) {
 type allOffsets struct {
 	group string
 	ask   *kmsg.OffsetFetchRequestGroup
+}
+
+// maxRepeatedOffsets is the number of repeated partitions that one request gets responses for. Kafka responds to
+// all of them, but four bytes of request can cost kilobytes of offset metadata.
+const maxRepeatedOffsets = 100
+
+// dropRepeatedOffsets removes repeated partitions beyond maxRepeatedOffsets, across all entries of the request.
+func dropRepeatedOffsets(req *kmsg.OffsetFetchRequest) {
+	type topic struct {
+		group, name string
+		id          [16]byte
+	}
+	type partition struct{ topic, index int32 }
+	topics, seen, repeats := make(map[topic]int32), make(map[partition]bool), 0
+	filter := func(t topic, partitions []int32) []int32 {
+		number, ok := topics[t]
+		if !ok {
+			number = int32(len(topics))
+			topics[t] = number
+		}
+		return slices.DeleteFunc(partitions, func(index int32) bool {
+			if p := (partition{number, index}); !seen[p] {
+				seen[p] = true
+				return false
+			}
+			repeats++
+			return repeats > maxRepeatedOffsets
+		})
+	}
+	for i, t := range req.Topics {
+		req.Topics[i].Partitions = filter(topic{name: t.Topic}, t.Partitions)
+	}
+	for _, g := range req.Groups {
+		for i, t := range g.Topics {
+			g.Topics[i].Partitions = filter(topic{g.Group, t.Topic, t.TopicID}, t.Partitions)
+		}
+	}
 }
