@@ -126,7 +126,11 @@ func (b *broker) startError(static *config.Static, err error) error {
 	}
 	// The store says itself what it was opening.
 	if text, ok := strings.CutPrefix(err.Error(), "open the data directory: "); ok {
-		return failf(exitFailed, "%s", text)
+		var causes []error
+		for line := range strings.SplitSeq(text, "\n") {
+			causes = append(causes, errors.New(line))
+		}
+		return &exitError{exitFailed, errors.Join(causes...)}
 	}
 	return err
 }

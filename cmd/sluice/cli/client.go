@@ -88,7 +88,7 @@ func (e *env) connect(ctx context.Context, opts ...kgo.Opt) (*client, error) {
 		kgo.MaxVersions(ask.Versions()),
 	}
 	if e.verbose {
-		base = append(base, kgo.WithLogger(kgo.BasicLogger(e.stderr, kgo.LogLevelInfo, nil)))
+		base = append(base, kgo.WithLogger(kgo.BasicLogger(logLineWriter{e.stderr}, kgo.LogLevelInfo, nil)))
 	}
 	base = append(base, opts...)
 	cl, err := kgo.NewClient(base...)

@@ -251,7 +251,7 @@ func (v *clusterView) advice(dead, behind []*partitionView) []string {
 func healthText(w io.Writer, _ bool, pages []healthPage) {
 	p := pages[0]
 	if p.Healthy {
-		fmt.Fprintf(w, "healthy: %s up, %s\n", count(int64(p.brokers), "broker"), p.partitions)
+		writeTo(w, "healthy: %s up, %s\n", count(int64(p.brokers), "broker"), p.partitions)
 		return
 	}
 	var texts []string
@@ -262,6 +262,9 @@ func healthText(w io.Writer, _ bool, pages []healthPage) {
 		title string
 		lines []string
 	}{{"degraded", texts}, {"still works", p.Works}, {"to do", p.Todo}} {
-		fmt.Fprintf(w, "%s\n  %s\n", section.title, strings.Join(section.lines, "\n  "))
+		writeTo(w, "%s\n", section.title)
+		for _, line := range section.lines {
+			writeTo(w, "  %s\n", line)
+		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"io"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -140,12 +139,12 @@ func (v *clusterView) toPreferred(draining []int32) []leaderRow {
 
 var planListing = listing[planPage]{
 	single: true,
-	name: func(p planPage) string {
+	names: func(p planPage) []string {
 		var names []string
 		for _, m := range p.Moves {
 			names = append(names, m.id().String())
 		}
-		return strings.Join(names, "\n")
+		return names
 	},
 	text: planText,
 }
@@ -153,16 +152,16 @@ var planListing = listing[planPage]{
 func planText(w io.Writer, _ bool, pages []planPage) {
 	p := pages[0]
 	if len(p.Moves) > 0 {
-		fmt.Fprintf(w, "would reassign %s\n", count(int64(len(p.Moves)), "partition"))
+		writeTo(w, "would reassign %s\n", count(int64(len(p.Moves)), "partition"))
 	}
 	for _, m := range p.Moves {
-		fmt.Fprintf(w, "  %s\n", m)
+		writeTo(w, "  %s\n", m)
 	}
 	if len(p.Leaders) > 0 {
-		fmt.Fprintf(w, "would elect the preferred leader for %s\n", count(int64(len(p.Leaders)), "partition"))
+		writeTo(w, "would elect the preferred leader for %s\n", count(int64(len(p.Leaders)), "partition"))
 	}
 	for _, l := range p.Leaders {
-		fmt.Fprintf(w, "  %s: %d -> %d\n", l.id(), l.From, l.To)
+		writeTo(w, "  %s: %d -> %d\n", l.id(), l.From, l.To)
 	}
 	if len(p.Held) > 0 && len(p.Moves)+len(p.Leaders) > 0 {
 		fmt.Fprintln(w, "no further reassignments:")
@@ -170,7 +169,7 @@ func planText(w io.Writer, _ bool, pages []planPage) {
 		fmt.Fprintln(w, "no reassignments:")
 	}
 	for _, h := range p.Held {
-		fmt.Fprintf(w, "  %s\n", h)
+		writeTo(w, "  %s\n", h)
 	}
 	var rows [][]string
 	for _, s := range p.Loads {

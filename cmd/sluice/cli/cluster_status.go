@@ -103,7 +103,7 @@ func (v *clusterView) counts() partitionCounts {
 
 func (e *env) clusterPageText(w io.Writer, wide bool, pages []clusterPage) {
 	p := pages[0]
-	fmt.Fprintf(w, "cluster %s, controller %s\n\n", p.ID, known(int64(p.Controller)))
+	writeTo(w, "cluster %s, controller %s\n\n", p.ID, known(int64(p.Controller)))
 	l := listing[brokerRow]{columns: []column[brokerRow]{
 		{head: "BROKER", cell: func(b brokerRow) string { return strconv.Itoa(int(b.ID)) }},
 		{head: "ADDRESS", cell: func(b brokerRow) string { return orDash(b.Address) }},
@@ -119,7 +119,7 @@ func (e *env) clusterPageText(w io.Writer, wide bool, pages []clusterPage) {
 		{head: "IN-SYNC", cell: func(b brokerRow) string { return strconv.Itoa(b.InSync) }, wide: true},
 	}}
 	l.table(e, w, wide, p.Brokers)
-	fmt.Fprintf(w, "\n%s\n", p.Partitions)
+	writeTo(w, "\n%s\n", p.Partitions)
 }
 
 // String says how many there are, and of how many something is to be said.

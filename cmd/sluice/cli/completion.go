@@ -54,7 +54,7 @@ func (e *env) complete(args []string, names func(context.Context, *client) ([]st
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	return slices.DeleteFunc(found, func(n string) bool { return slices.Contains(args, n) }),
+	return slices.DeleteFunc(found, func(n string) bool { return slices.Contains(args, n) || !completable(n) }),
 		cobra.ShellCompDirectiveNoFileComp
 }
 

@@ -77,7 +77,8 @@ func unjoined(err error) []error {
 
 func findingListing() listing[finding] {
 	return listing[finding]{
-		name: func(f finding) string { return f.Key },
+		untruncated: true,
+		name:        func(f finding) string { return f.Key },
 		columns: []column[finding]{
 			{head: "LEVEL", cell: func(f finding) string { return f.Level }},
 			{head: "TEXT", cell: func(f finding) string { return f.Text }},

@@ -116,7 +116,7 @@ func (o *consumeFlags) checkGroup() error {
 	if r.from.n != 0 || r.from.whence != fromStart && r.from.whence != fromEnd ||
 		r.bounded && (r.to.n != 0 || r.to.whence != fromEnd) {
 		return usagef("with -g, -o must be start or end and applies only to partitions without a committed offset; "+
-			"to reset the offsets, run: sluice group seek --to OFFSET %s", o.group)
+			"to reset the offsets, run: sluice group seek --to OFFSET %s", shellArg(o.group))
 	}
 	return nil
 }

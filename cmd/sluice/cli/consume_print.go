@@ -25,7 +25,7 @@ func newPrinter(e *env, o *consumeFlags) (*printer, error) {
 	case formLines:
 	default:
 		var err error
-		p.format, err = newFormatter(o.format, o.null)
+		p.format, err = newFormatter(o.format, o.null, isTerminal(e.stdout))
 		return p, err
 	}
 	return p, nil

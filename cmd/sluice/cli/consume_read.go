@@ -79,7 +79,7 @@ func groupReader(ctx context.Context, c *client, o *consumeFlags, topics []strin
 	}
 	committed, err := c.adm.FetchOffsets(ctx, o.group)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return r, kafkaf("offsets of group "+o.group, err, "")
+		return r, kafkaf("offsets of group "+quoteText(o.group), err, "")
 	}
 	for k, s := range spans {
 		if at, ok := committed.Lookup(k.topic, k.partition); ok && at.At >= 0 {
@@ -212,7 +212,7 @@ func (r *reader) commit(e *env, c *client) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(e.ctx), e.timeout)
 	defer cancel()
 	if err := c.CommitMarkedOffsets(ctx); err != nil {
-		return kafkaf("commit the offsets of group "+r.o.group, err, "")
+		return kafkaf("commit the offsets of group "+quoteText(r.o.group), err, "")
 	}
 	return nil
 }

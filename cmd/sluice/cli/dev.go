@@ -107,14 +107,14 @@ func (o *devFlags) layers(given []config.Layer) ([]config.Layer, error) {
 func (e *env) recipes(addr string) {
 	at := ""
 	if addr != "localhost:"+defaultPort {
-		at = " -b " + addr
+		at = " -b " + shellQuote(addr)
 	}
 	writeTo(e.stderr, `Data is deleted on exit (Ctrl-C). Try this in a second terminal:
   sluice topic create orders -p 6%[1]s
   printf 'u1:{"total":10}\nu2:{"total":7}\n' | sluice produce orders -K:%[1]s
   sluice consume orders -o start:end -f '%%p/%%o %%d{rfc3339} %%k=%%v\n'%[1]s
   kcat -b %[2]s -C -t orders -o beginning -e
-`, at, addr)
+`, at, shellQuote(addr))
 }
 
 // readyFile is what other programs learn of a broker for tests.

@@ -51,8 +51,8 @@ func (e *env) exit(err error) int {
 	case errors.Is(err, context.Canceled) && e.ctx.Err() != nil:
 		return exitInterrupted
 	}
-	if text := strings.TrimSpace(err.Error()); text != "" {
-		writeTo(e.stderr, "sluice: %s\n", text)
+	if text := strings.TrimSpace(errorText(err)); text != "" {
+		fmt.Fprintf(e.stderr, "sluice: %s\n", text)
 	}
 	return codeOf(err)
 }

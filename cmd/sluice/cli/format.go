@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -104,10 +105,12 @@ type formatter struct {
 	steps []func(b []byte, p *kgo.FetchPartition, r *kgo.Record) []byte
 	// null stands for a null key or value.
 	null []byte
+	// terminal enables escaping. Pipes and files receive the exact bytes.
+	terminal bool
 }
 
-func newFormatter(layout string, null bool) (*formatter, error) {
-	f := &formatter{}
+func newFormatter(layout string, null, terminal bool) (*formatter, error) {
+	f := &formatter{terminal: terminal}
 	if null {
 		f.null = []byte("NULL")
 	}
@@ -141,10 +144,25 @@ func (f *formatter) append(b []byte, p *kgo.FetchPartition, r *kgo.Record) []byt
 		}
 		r = &shown
 	}
+	start := len(b)
 	for _, step := range f.steps {
 		b = step(b, p, r)
 	}
+	// Escaping after formatting keeps lengths and encodings such as %v{hex} correct. Checking the record rather than
+	// the output lets the user's own format contain color codes.
+	if f.terminal && recordNeedsEscape(r) {
+		b = append(b[:start], escape(string(b[start:]), isControlInText)...)
+	}
 	return b
+}
+
+// recordNeedsEscape reports whether any field of r is unsafe to show on a terminal.
+func recordNeedsEscape(r *kgo.Record) bool {
+	fields := []string{r.Topic, string(r.Key), string(r.Value)}
+	for _, h := range r.Headers {
+		fields = append(fields, h.Key, string(h.Value))
+	}
+	return slices.ContainsFunc(fields, func(s string) bool { return needsEscape(s, isControlInText) })
 }
 
 // appendHeaders writes headers as kcat does: a=b,c=d.

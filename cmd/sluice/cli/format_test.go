@@ -27,7 +27,7 @@ func TestFormat(t *testing.T) {
 		{``, ""},
 		{`plain`, "plain"},
 	} {
-		f, err := newFormatter(c.layout, false)
+		f, err := newFormatter(c.layout, false, false)
 		if err != nil {
 			t.Errorf("%q: %v", c.layout, err)
 			continue
@@ -37,14 +37,14 @@ func TestFormat(t *testing.T) {
 		}
 	}
 	for _, layout := range []string{`%Q`, `%v{rot13}`, `%d{go#x`, `%`} {
-		if _, err := newFormatter(layout, false); err == nil || codeOf(err) != exitUsage {
+		if _, err := newFormatter(layout, false, false); err == nil || codeOf(err) != exitUsage {
 			t.Errorf("%q: %v; want a usage error", layout, err)
 		}
 	}
 }
 
 func TestFormatNull(t *testing.T) {
-	f, err := newFormatter(`%k=%v`, true)
+	f, err := newFormatter(`%k=%v`, true, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func FuzzFormat(f *testing.F) {
 	}
 	rec := &kgo.Record{Topic: "t", Key: []byte("k"), Headers: []kgo.RecordHeader{{Key: "h"}}}
 	f.Fuzz(func(_ *testing.T, layout string) {
-		if fm, err := newFormatter(layout, true); err == nil {
+		if fm, err := newFormatter(layout, true, false); err == nil {
 			fm.append(nil, &kgo.FetchPartition{}, rec)
 		}
 	})

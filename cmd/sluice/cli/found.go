@@ -49,7 +49,7 @@ func (o *foundForm) open(e *env, history bool) (*foundPrinter, error) {
 		}
 	}
 	var err error
-	p.layout, err = newFormatter(layout, history)
+	p.layout, err = newFormatter(layout, history, isTerminal(e.stdout))
 	return p, err
 }
 

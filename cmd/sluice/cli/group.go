@@ -54,7 +54,7 @@ func describeGroups(ctx context.Context, c *client, names []string) ([]kadm.Desc
 		case groupMissing(g.State, g.Err):
 			return nil, noGroup(ctx, c, g.Group)
 		case g.Err != nil:
-			return nil, kafkaf("group "+g.Group, g.Err, g.ErrMessage)
+			return nil, kafkaf("group "+quoteText(g.Group), g.Err, g.ErrMessage)
 		}
 		out = append(out, g)
 	}
@@ -71,7 +71,7 @@ func groupMissing(state string, err error) bool {
 func members(g kadm.DescribedGroup) string {
 	var who []string
 	for _, m := range g.Members {
-		who = append(who, memberName(m))
+		who = append(who, quoteCell(memberName(m)))
 	}
 	const shown = 5
 	if len(who) > shown {

@@ -52,13 +52,13 @@ func groupLosses(ctx context.Context, c *client, names []string) ([]string, erro
 		}
 		offsets, err := c.adm.FetchOffsets(ctx, g.Group)
 		if err != nil {
-			return nil, kafkaf("offsets of group "+g.Group, err, "")
+			return nil, kafkaf("offsets of group "+quoteText(g.Group), err, "")
 		}
 		n := 0
 		for _, ps := range offsets {
 			n += len(ps)
 		}
-		out = append(out, fmt.Sprintf("%s: %s of %s", g.Group, count(int64(n), "offset"),
+		out = append(out, fmt.Sprintf("%s: %s of %s", quoteText(g.Group), count(int64(n), "offset"),
 			count(int64(len(offsets)), "topic")))
 	}
 	return out, nil
@@ -78,7 +78,7 @@ func (e *env) groupDelete(c *client, names []string) error {
 		case errors.Is(r.Err, kerr.NonEmptyGroup):
 			errs = append(errs, failf(exitConflict, "delete group %q: a member has joined; stop it first", r.Group))
 		case r.Err != nil:
-			errs = append(errs, kafkaf("delete group "+r.Group, r.Err, ""))
+			errs = append(errs, kafkaf("delete group "+quoteText(r.Group), r.Err, ""))
 		default:
 			e.say("deleted group %s", r.Group)
 		}

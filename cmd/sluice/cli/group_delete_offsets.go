@@ -25,7 +25,7 @@ func (e *env) groupDeleteOffsetsCommand() *cobra.Command {
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(topics) == 0 {
-				return usagef("--topic is required; to delete the group and all its offsets, run: sluice group delete %s", args[0])
+				return usagef("--topic is required; to delete the group and all its offsets, run: sluice group delete %s", shellArg(args[0]))
 			}
 			return e.admin(func(ctx context.Context, c *client) error {
 				set, what, err := offsetLosses(ctx, c, args[0], topics)
@@ -55,7 +55,7 @@ func offsetLosses(ctx context.Context, c *client, group string, args []string) (
 	}
 	found, err := c.adm.FetchOffsets(ctx, group)
 	if err != nil {
-		return nil, "", kafkaf("offsets of group "+group, err, "")
+		return nil, "", kafkaf("offsets of group "+quoteText(group), err, "")
 	}
 	topics, only, err := seekTopics(args, found)
 	if err != nil {
@@ -73,9 +73,9 @@ func offsetLosses(ctx context.Context, c *client, group string, args []string) (
 	if n == 0 {
 		return nil, "", failf(exitNotFound, "group %q has no committed offsets for these partitions; "+
 			"to list its offsets, run: sluice group offsets %s",
-			group, group)
+			group, shellArg(group))
 	}
-	return set, fmt.Sprintf("%s of group %s on %s", count(int64(n), "offset"), group,
+	return set, fmt.Sprintf("%s of group %s on %s", count(int64(n), "offset"), quoteText(group),
 		count(int64(len(set)), "topic")), nil
 }
 
@@ -84,7 +84,7 @@ func (e *env) groupDeleteOffsets(c *client, group string, set kadm.TopicsSet) er
 	defer cancel()
 	res, err := c.adm.DeleteOffsets(ctx, group, set)
 	if err != nil {
-		return kafkaf("delete offsets of group "+group, err, "")
+		return kafkaf("delete offsets of group "+quoteText(group), err, "")
 	}
 	var errs []error
 	res.EachError(func(t string, p int32, err error) {

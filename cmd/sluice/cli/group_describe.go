@@ -88,7 +88,7 @@ func (e *env) groupPages(ctx context.Context, c *client, names []string) ([]grou
 		case groupMissing(l.State, l.DescribeErr):
 			return nil, noGroup(ctx, c, l.Group)
 		case l.Error() != nil:
-			return nil, kafkaf("group "+l.Group, l.Error(), "")
+			return nil, kafkaf("group "+quoteText(l.Group), l.Error(), "")
 		}
 		page := groupPageOf(l)
 		e.addTimeLag(ctx, page.Partitions)
@@ -180,12 +180,12 @@ func (e *env) groupPageText(w io.Writer, wide bool, pages []groupPage) {
 		if i > 0 {
 			fmt.Fprintln(w)
 		}
-		fmt.Fprintf(w, "%s: %s, %s, lag %d\n", p.Name, p.State,
+		writeTo(w, "%s: %s, %s, lag %d\n", p.Name, p.State,
 			count(int64(len(p.Members)), "member"), p.Lag)
 		if wide {
-			fmt.Fprintf(w, "protocol: %s %s\ncoordinator: %d\n", p.ProtocolType, p.Protocol, p.Coordinator)
+			writeTo(w, "protocol: %s %s\ncoordinator: %d\n", p.ProtocolType, p.Protocol, p.Coordinator)
 			for _, m := range p.Members {
-				fmt.Fprintf(w, "member: %s at %s, client %s, %s\n", m.ID, m.Host, m.ClientID,
+				writeTo(w, "member: %s at %s, client %s, %s\n", m.ID, m.Host, m.ClientID,
 					count(int64(m.Partitions), "partition"))
 			}
 		}

@@ -38,7 +38,7 @@ func (e *env) groupOffsetsCommand() *cobra.Command {
 				}
 				found, err := c.adm.FetchOffsets(ctx, args[0])
 				if err != nil {
-					return kafkaf("offsets of group "+args[0], err, "")
+					return kafkaf("offsets of group "+quoteText(args[0]), err, "")
 				}
 				var rows []committedRow
 				for _, o := range found.Sorted() {

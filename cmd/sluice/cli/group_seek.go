@@ -71,7 +71,7 @@ func (e *env) groupSeek(ctx context.Context, c *client, o groupSeek, group strin
 	}
 	committed, err := c.adm.FetchOffsets(ctx, group)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return kafkaf("offsets of group "+group, err, "")
+		return kafkaf("offsets of group "+quoteText(group), err, "")
 	}
 	rows, err := e.seekRows(ctx, c, o, group, committed)
 	if err != nil {
@@ -83,7 +83,7 @@ func (e *env) groupSeek(ctx context.Context, c *client, o groupSeek, group strin
 			moved.Add(kadm.Offset{Topic: r.Topic, Partition: r.Partition, At: r.To, LeaderEpoch: -1})
 		}
 		if err := c.adm.CommitAllOffsets(ctx, group, moved); err != nil {
-			return kafkaf("seek group "+group, err, "")
+			return kafkaf("seek group "+quoteText(group), err, "")
 		}
 	}
 	if err := show(e, o.form, seekListing(), rows); err != nil {
@@ -108,7 +108,7 @@ func idle(ctx context.Context, c *client, group, verb string) error {
 		return nil // offsets may be given to a group that is to come
 	}
 	if g.Err != nil {
-		return kafkaf("group "+group, g.Err, g.ErrMessage)
+		return kafkaf("group "+quoteText(group), g.Err, g.ErrMessage)
 	}
 	if len(g.Members) > 0 {
 		return failf(exitConflict, "%s group %q: it has %s; stop them first", verb, group, members(g))

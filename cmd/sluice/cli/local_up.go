@@ -295,9 +295,9 @@ func (e *env) localRecipes(l *local, dir string) {
 		export = "  export SLUICE_BOOTSTRAP_SERVER=" + strings.Join(l.bootstrap(), ",") + "\n"
 	}
 	if dir != "" {
-		dir = " --data " + dir
+		dir = " --data " + shellQuote(dir)
 	}
-	writeTo(e.stderr, `The brokers keep running after this terminal closes. Try:
+	fmt.Fprintf(e.stderr, `The brokers keep running after this terminal closes. Try:
 %[1]s  sluice topic create orders -p 6
   printf 'u1:{"total":10}\nu2:{"total":7}\n' | sluice produce orders -K:
   sluice local kill 1%[2]s

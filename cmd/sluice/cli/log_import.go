@@ -75,7 +75,7 @@ func (e *env) logImport(dir, form string, yes bool) error {
 		return err
 	}
 	e.say("imported %s, but did not register the topics, so a broker will not serve them; "+
-		"to read the records, run: sluice log dump --records %s", count(int64(len(rows)), "log"), dir)
+		"to read the records, run: sluice log dump --records %s", count(int64(len(rows)), "log"), shellArg(dir))
 	return nil
 }
 

@@ -59,6 +59,10 @@ type column[T any] struct {
 type listing[T any] struct {
 	columns []column[T]
 	name    func(T) string
+	// names replaces name for an item that has several names.
+	names func(T) []string
+	// untruncated keeps long cells complete, for tables of diagnostics.
+	untruncated bool
 	// single shows one object instead of a list of one.
 	single bool
 	// text replaces the table.
@@ -73,7 +77,7 @@ func show[T any](e *env, form string, l listing[T], items []T) error {
 	case "":
 	case formName:
 		for _, it := range items {
-			fmt.Fprintln(&b, l.name(it))
+			fmt.Fprintln(&b, l.nameLines(it))
 		}
 	case formJSON:
 		err = writeJSON(&b, l.value(items), "  ")
@@ -97,6 +101,14 @@ func show[T any](e *env, form string, l listing[T], items []T) error {
 	}
 	_, err = e.stdout.Write(b.Bytes())
 	return err
+}
+
+// nameLines returns the output of -o name for one item.
+func (l listing[T]) nameLines(item T) string {
+	if l.names == nil {
+		return quoteLine(l.name(item))
+	}
+	return strings.Join(quoteAll(l.names(item), quoteLine), "\n")
 }
 
 func (l listing[T]) value(items []T) any {
@@ -123,15 +135,24 @@ func (l listing[T]) table(e *env, w io.Writer, wide bool, items []T) {
 			rows[i] = append(rows[i], cell(it))
 		}
 	}
-	writeTable(w, head, rows, e.colorful(e.stdout))
+	quote := quoteCell
+	if l.untruncated {
+		quote = quoteText
+	}
+	writeQuotedTable(w, head, rows, e.colorful(e.stdout), quote)
 }
 
 // writeJSON writes v with int64 as numbers and without HTML's escapes.
 func writeJSON(w io.Writer, v any, indent string) error {
-	enc := json.NewEncoder(w)
+	var b bytes.Buffer
+	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
 	enc.SetIndent("", indent)
-	return enc.Encode(v)
+	if err := enc.Encode(v); err != nil {
+		return err
+	}
+	_, err := w.Write(escapeJSON(b.Bytes()))
+	return err
 }
 
 // colorful tells whether w is shown to somebody who likes colour.
@@ -181,6 +202,14 @@ func (e *env) say(format string, args ...any) {
 	}
 }
 
+// writeTo is Fprintf for human-readable output. It trusts the format and quotes any unprintable argument.
 func writeTo(w io.Writer, format string, args ...any) {
-	_, _ = fmt.Fprintf(w, format, args...) // a closed terminal must not stop a broker
+	if false {
+		_ = fmt.Sprintf(format, args...) // makes go vet check the callers' formats
+	}
+	quoted := make([]any, len(args))
+	for i, arg := range args {
+		quoted[i] = quotedArg{arg}
+	}
+	_, _ = fmt.Fprintf(w, format, quoted...) // a closed terminal must not stop a broker
 }

@@ -69,7 +69,8 @@ func (e *env) lead(ctx context.Context, c *client, p kadm.PartitionDetail, to in
 	case at < 0:
 		next := append([]int32{to}, p.Replicas[min(1, len(p.Replicas)):]...)
 		return p, failf(exitConflict, "broker %d has no replica of %s (replicas: %s); "+
-			"to reassign the partition first, run: sluice partition move %s --to %s --wait", to, id, ids(p.Replicas), id, ids(next))
+			"to reassign the partition first, run: sluice partition move --to %s --wait %s",
+			to, id, ids(p.Replicas), ids(next), shellArg(id.String()))
 	case !slices.Contains(p.ISR, to):
 		return p, failf(exitConflict, "the replica of %s on broker %d is not in sync; "+
 			"run \"sluice cluster wait --healthy\" and retry", id, to)

@@ -299,10 +299,10 @@ func produceError(r *kgo.Record, err error) error {
 	switch {
 	case errors.Is(err, kerr.PolicyViolation): // the client drops the broker's sentence
 		return failf(exitDenied, "%s: the topic is a read-only view; "+
-			"produce to its source topic, shown by: sluice topic describe %s", subject, r.Topic)
+			"produce to its source topic, shown by: sluice topic describe %s", subject, shellArg(r.Topic))
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return failf(exitNotFound, "%s: the topic does not exist and was not created automatically; "+
-			"to create it, run: sluice topic create %s", subject, r.Topic)
+			"to create it, run: sluice topic create %s", subject, shellArg(r.Topic))
 	case errors.Is(err, kerr.MessageTooLarge):
 		return failf(exitFailed, "%s: a record of %s is too large; "+
 			"increase --max-message-bytes and the topic's max.message.bytes", subject, bytesText(int64(len(r.Key)+len(r.Value))))

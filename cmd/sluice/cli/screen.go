@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"io"
 	"log/slog"
 	"maps"
@@ -115,20 +114,20 @@ func (s *screen) bootstrap() string {
 
 // text is the screen for people.
 func (s *screen) text(w io.Writer) {
-	fmt.Fprintf(w, "sluice %s ready in %d ms\n", s.version, s.took.Milliseconds())
-	fmt.Fprintf(w, "  cluster   %s, node %d\n", s.cluster, s.nodeID)
+	writeTo(w, "sluice %s ready in %d ms\n", s.version, s.took.Milliseconds())
+	writeTo(w, "  cluster   %s, node %d\n", s.cluster, s.nodeID)
 	for _, l := range s.listeners {
 		told := l.Advertised
 		if told == auto {
 			told = "auto (advertises the address that each client connected to)"
 		}
-		fmt.Fprintf(w, "  kafka     %s %s -> %s\n", l.Name, l.Bound, told)
+		writeTo(w, "  kafka     %s %s -> %s\n", l.Name, l.Bound, told)
 	}
 	for _, h := range s.http {
-		fmt.Fprintf(w, "  http      %s\n", h)
+		writeTo(w, "  http      %s\n", h)
 	}
-	fmt.Fprintf(w, "  data      %s (%s)\n", s.dir, durabilityText(s.durability))
-	fmt.Fprintf(w, "  security  %s\n", s.security)
+	writeTo(w, "  data      %s (%s)\n", s.dir, durabilityText(s.durability))
+	writeTo(w, "  security  %s\n", s.security)
 }
 
 func durabilityText(d string) string {

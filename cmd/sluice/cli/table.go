@@ -8,6 +8,15 @@ import (
 
 // writeTable aligns columns with two blanks between them; columns of numbers go to the right.
 func writeTable(w io.Writer, head []string, rows [][]string, color bool) {
+	writeQuotedTable(w, head, rows, color, quoteCell)
+}
+
+// writeQuotedTable is writeTable with a custom function for quoting cells.
+func writeQuotedTable(w io.Writer, head []string, raw [][]string, color bool, quote func(string) string) {
+	rows := make([][]string, len(raw))
+	for i, r := range raw {
+		rows[i] = quoteAll(r, quote)
+	}
 	widths := make([]int, len(head))
 	right := make([]bool, len(head))
 	for i, h := range head {

@@ -59,7 +59,7 @@ func noTopic(ctx context.Context, c *client, name string) error {
 		hint = suggest(name, all.Names())
 	}
 	if hint == "" {
-		hint = "; to create it, run: sluice topic create " + name
+		hint = "; to create it, run: sluice topic create " + shellArg(name)
 	}
 	return failf(exitNotFound, "topic %q does not exist on %s%s", name,
 		strings.Join(c.dialer.seeds, ","), hint)

@@ -86,7 +86,7 @@ func (e *env) topicCreate(o topicCreate, names []string) error {
 				e.say("topic %s already exists", r.Topic)
 			case errors.Is(r.Err, kerr.TopicAlreadyExists):
 				errs = append(errs, failf(exitConflict, "topic %q already exists; pass --if-not-exists, or inspect "+
-					"it with: sluice topic describe %s", r.Topic, r.Topic))
+					"it with: sluice topic describe %s", r.Topic, shellArg(r.Topic)))
 			default:
 				errs = append(errs, kafkaf("create topic "+r.Topic, r.Err, r.ErrMessage))
 			}

@@ -91,12 +91,13 @@ func topicLosses(ctx context.Context, c *client, names []string) ([]string, erro
 		}
 		if n := len(active[p.Name]); n > 0 {
 			parts = append(parts, fmt.Sprintf("%s (%s)", count(int64(n), "active group"),
-				strings.Join(active[p.Name], ", ")))
+				strings.Join(quoteAll(active[p.Name], quoteCell), ", ")))
 		}
 		for _, view := range views[p.Name] {
 			text := "the view " + view
 			if groups := active[view]; len(groups) > 0 {
-				text += fmt.Sprintf(" with %s (%s)", count(int64(len(groups)), "active group"), strings.Join(groups, ", "))
+				text += fmt.Sprintf(" with %s (%s)", count(int64(len(groups)), "active group"),
+					strings.Join(quoteAll(groups, quoteCell), ", "))
 			}
 			parts = append(parts, text)
 		}

@@ -160,14 +160,14 @@ func (e *env) topicPageText(w io.Writer, wide bool, pages []topicPage) {
 		if p.Internal {
 			internal = ", internal"
 		}
-		fmt.Fprintf(w, "%s: %s, %s, %s%s\nid: %s\n", p.Name,
+		writeTo(w, "%s: %s, %s, %s%s\nid: %s\n", p.Name,
 			count(int64(len(p.Partitions)), "partition"), count(int64(p.Replicas), "replica"),
 			p.recordsText(), internal, p.ID)
 		for _, c := range p.Config {
 			if wide {
-				fmt.Fprintf(w, "%s=%s (%s)\n", c.Name, c.Value, c.Source)
+				writeTo(w, "%s=%s (%s)\n", c.Name, c.Value, c.Source)
 			} else {
-				fmt.Fprintf(w, "%s=%s\n", c.Name, c.Value)
+				writeTo(w, "%s=%s\n", c.Name, c.Value)
 			}
 		}
 		fmt.Fprintln(w)

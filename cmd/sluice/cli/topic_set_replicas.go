@@ -27,7 +27,7 @@ and the reassignment continues after the command exits.`,
 			topics, last := args[:len(args)-1], args[len(args)-1]
 			n, err := strconv.ParseInt(last, 10, 16)
 			if err != nil || n < 1 {
-				return usagef("invalid replication factor %q; example: sluice topic set-replicas %s 3", last, topics[0])
+				return usagef("invalid replication factor %q; example: sluice topic set-replicas %s 3", last, shellArg(topics[0]))
 			}
 			return e.moving(cmd, &o, func(ctx context.Context, c *client) error {
 				if _, err := topicDetails(ctx, c, topics); err != nil {

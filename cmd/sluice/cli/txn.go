@@ -122,7 +122,7 @@ func (e *env) ended(id string, token twophase.Token, commit bool, err error) err
 	case errors.Is(err, kerr.ProducerFenced), errors.Is(err, kerr.InvalidProducerIDMapping):
 		return failf(exitNotFound, "transaction %s of %q is unknown or has expired; "+
 			"to list recent outcomes, run: sluice txn describe %s",
-			token, id, id)
+			token, id, shellArg(id))
 	case err != nil:
 		return err
 	}

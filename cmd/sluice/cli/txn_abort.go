@@ -28,7 +28,7 @@ Before you abort a prepared transaction, check that no other participant, such a
 				if err != nil {
 					return err
 				}
-				what := fmt.Sprintf("%s: %s, open for %s", open.ID, count(int64(len(open.Partitions)), "partition"),
+				what := fmt.Sprintf("%s: %s, open for %s", quoteText(open.ID), count(int64(len(open.Partitions)), "partition"),
 					e.since(open.StartedMs))
 				if open.State == twophase.StatePrepared {
 					what += "; PREPARED, another participant may already have committed"

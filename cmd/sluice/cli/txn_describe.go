@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"math"
 	"strings"
@@ -45,23 +44,23 @@ use them to find out whether the transaction for a token stored in a database wa
 // txnText shows all that is known, and with wide all outcomes.
 func (e *env) txnText(w io.Writer, wide bool, all []twophase.Transaction) {
 	for _, t := range all {
-		fmt.Fprintf(w, "%s: %s, token %s, timeout %s\n", t.ID, t.State, t.Token, timeoutText(t.TimeoutMs))
+		writeTo(w, "%s: %s, token %s, timeout %s\n", t.ID, t.State, t.Token, timeoutText(t.TimeoutMs))
 		if len(t.Partitions) > 0 {
-			fmt.Fprintf(w, "writes to: %s\n", strings.Join(t.Partitions, ", "))
+			writeTo(w, "writes to: %s\n", strings.Join(t.Partitions, ", "))
 		}
 		if t.StartedMs > 0 {
-			fmt.Fprintf(w, "open for: %s\n", e.since(t.StartedMs))
+			writeTo(w, "open for: %s\n", e.since(t.StartedMs))
 		}
 		if t.PreparedMs > 0 {
-			fmt.Fprintf(w, "prepared for: %s\n", e.since(t.PreparedMs))
+			writeTo(w, "prepared for: %s\n", e.since(t.PreparedMs))
 		}
 		const shown = 5
 		for i, o := range t.Outcomes {
 			if i == shown && !wide {
-				fmt.Fprintf(w, "and %d older; use -o wide to show all\n", len(t.Outcomes)-shown)
+				writeTo(w, "and %d older; use -o wide to show all\n", len(t.Outcomes)-shown)
 				break
 			}
-			fmt.Fprintf(w, "%s was %s\n", o.Token, o.Outcome)
+			writeTo(w, "%s was %s\n", o.Token, o.Outcome)
 		}
 	}
 }

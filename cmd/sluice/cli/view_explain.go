@@ -34,7 +34,7 @@ The output is a tree, with operands indented below their operator.`,
 			if len(fields) > 0 {
 				e.say("if the source topic has %s in index.keys, the view reads only batches that may match", strings.Join(fields, " or "))
 			}
-			_, err = io.WriteString(e.stdout, f.Explain())
+			_, err = io.WriteString(e.stdout, escape(f.Explain(), isControlInText))
 			return err
 		},
 	}
