@@ -117,6 +117,8 @@ func (e *env) completeTxns(_ *cobra.Command, args []string, _ string) ([]string,
 func (e *env) ended(id string, token twophase.Token, commit bool, err error) error {
 	done := twophase.OutcomeOf(token, commit).Outcome
 	switch {
+	case errors.Is(err, twophase.ErrNotPrepared):
+		return failf(exitConflict, "transaction %s of %q is not prepared; only its producer can commit it", token, id)
 	case errors.Is(err, kerr.InvalidTxnState):
 		return failf(exitConflict, "transaction %s of %q cannot be %s: it already completed with the opposite outcome", token, id, done)
 	case errors.Is(err, kerr.ProducerFenced), errors.Is(err, kerr.InvalidProducerIDMapping):

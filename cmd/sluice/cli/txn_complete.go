@@ -15,7 +15,8 @@ func (e *env) txnCompleteCommand() *cobra.Command {
 		Use:   "complete ID",
 		Short: "Commit or abort a prepared transaction by its token",
 		Long: `Runs the second phase of two-phase commit when the producer is no longer running. The command is safe to retry.
-Exits with 4 if the transaction completed with the opposite outcome, and with 3 if it is unknown or has expired.`,
+Exits with 4 if the transaction completed with the opposite outcome, or if --commit is given and it is not prepared.
+Exits with 3 if the transaction is unknown or has expired.`,
 		Example: `  sluice txn complete transfers --token 1000:3 --commit
   sluice txn complete transfers --token 1000:3 --abort
   sluice txn complete transfers --token "$token" --commit -q || echo "commit not confirmed"`,

@@ -27,6 +27,7 @@ func TestTxn(t *testing.T) {
 // TestTxnNotAllowed: without the setting nothing is prepared, and what hangs can be aborted.
 func TestTxnNotAllowed(t *testing.T) {
 	f := start(t)
+	f.now = func() time.Time { return time.Unix(0, 0) }
 	f.ok("", "topic", "create", "orders")
 	f.begin("transfers")
 	f.script("txn_off")
