@@ -1,0 +1,48 @@
+package feature
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// Name identifies the feature in ApiVersions, UpdateFeatures and broker registrations (KIP-584).
+const Name = "sluice.version"
+
+// Level is a value of sluice.version.
+type Level int16
+
+const (
+	// Base is the level of a broker that registers none, and of a cluster that has finalized none.
+	Base Level = 1
+	// Level2 is the first level that is recorded in the metadata and in the data directory.
+	Level2 Level = 2
+)
+
+// summaries is the table of levels. A released level never changes.
+var summaries = [...]string{
+	Base:   "the formats of the first release",
+	Level2: "settings added since the first release; data directory format 2; peer protocol 2",
+}
+
+// Newest returns the highest level that this release supports.
+func Newest() Level { return Level(len(summaries) - 1) }
+
+// Summary describes what a level adds. It is empty for a level that this release does not know.
+func (l Level) Summary() string {
+	if l < Base || l > Newest() {
+		return ""
+	}
+	return summaries[l]
+}
+
+// Require returns nil if a cluster finalized at l may use a format of the needed level. Otherwise it
+// returns UNSUPPORTED_VERSION with a message that starts with subject. The zero Level counts as Base.
+func (l Level) Require(needed Level, subject string) error {
+	finalized := max(l, Base)
+	if needed <= finalized {
+		return nil
+	}
+	return kafkaproto.Faultf(kerr.UnsupportedVersion, "%s requires feature level %d (%s), but the cluster is at "+
+		"level %d: upgrade every broker, then run `sluice cluster upgrade`", subject, needed, Name, finalized)
+}

@@ -1,0 +1,28 @@
+package feature
+
+// methodLevels declares the level of every call and stream between brokers.
+var methodLevels = map[uint16]Level{
+	0x001: Base, // member.MethodElect (call), engine.StreamSnapshot (stream)
+	0x100: Base, // quorum.MethodCommand
+	0x101: Base, // quorum.MethodImage
+	0x102: Base, // quorum.MethodFound
+	0x103: Base, // quorum.MethodJoin
+	0x104: Base, // quorum.MethodQuorum
+	0x120: Base, // balancer.MethodLoad
+	0x200: Base, // admin.MethodUnread
+	0x201: Base, // restart safety check
+	0x202: Base, // api.MethodFind
+	0x203: Base, // report of offline replicas
+	0x300: Base, // marker.Method
+	0x301: Base, // enlist.Method
+	0x302: Base, // relay.Method
+}
+
+// OfMethod returns the level that introduced a peer method. An undeclared method counts as part of the
+// newest level, so a broker never sends it while an older release can be a member of the cluster.
+func OfMethod(method uint16) (level Level, declared bool) {
+	if level, declared = methodLevels[method]; !declared {
+		return Newest(), false
+	}
+	return level, true
+}
