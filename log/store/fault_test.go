@@ -215,7 +215,7 @@ func TestOpenRefuses(t *testing.T) {
 	refused(o, "locked")
 	closeStore(t, s)
 	if err := vfs.WriteFileAtomic(o.FS, path.Join(o.Dir, formatFile),
-		[]byte("version: 2\n")); err != nil {
+		[]byte("version: 99\n")); err != nil {
 		t.Fatal(err)
 	}
 	refused(o, "newer release")

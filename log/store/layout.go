@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -25,8 +26,8 @@ const (
 	maxNameBytes = 255
 )
 
-// FormatVersion is the version of the data directory that this release reads and writes; a later
-// one is refused.
+// FormatVersion is the version of a newly created data directory. RaiseFormat raises it to the finalized
+// feature level. A version above the newest feature level is rejected.
 const FormatVersion = 1
 
 // checkOneDir refuses Kafka's list of directories (ruling 1).
@@ -79,7 +80,7 @@ func deletedDir(random io.Reader, dir string, tp kafkaproto.TopicPartition) (str
 // checkFormat reads the data directory's own version. It is written into an empty directory; one
 // with partitions and without it is somebody else's (ruling 7).
 func checkFormat(fsys vfs.FS, dir string, hasPartitions bool) error {
-	b, err := vfs.ReadFile(fsys, path.Join(dir, formatFile), 1<<10)
+	_, err := readFormat(fsys, dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		if hasPartitions {
 			return fmt.Errorf("%s holds partitions but no %s: if Kafka wrote it, "+
@@ -87,19 +88,34 @@ func checkFormat(fsys vfs.FS, dir string, hasPartitions bool) error {
 		}
 		return writeFormat(fsys, dir)
 	}
+	return err
+}
+
+func readFormat(fsys vfs.FS, dir string) (feature.Level, error) {
+	b, err := vfs.ReadFile(fsys, path.Join(dir, formatFile), 1<<10)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	text := strings.TrimSpace(string(b))
 	v, err := strconv.Atoi(strings.TrimPrefix(text, "version: "))
 	switch {
 	case err != nil || v < 1:
-		return fmt.Errorf("%s says %q, which is no format version", formatFile, text)
-	case v > FormatVersion:
-		return fmt.Errorf("%s was written by a newer release (format %d, this one knows %d): "+
-			"run that release or a later one", dir, v, FormatVersion)
+		return 0, fmt.Errorf("%s says %q, which is no format version", formatFile, text)
+	case v > int(feature.Newest()):
+		return 0, fmt.Errorf("%s was written by a newer release (format %d, this one knows %d): "+
+			"run that release or a later one", dir, v, feature.Newest())
 	}
-	return nil
+	return feature.Level(v), nil
+}
+
+// RaiseFormat durably records a finalized feature level as the version of the data directory, so that
+// releases below that level reject the directory. It never lowers the version.
+func (s *Store) RaiseFormat(level feature.Level) error {
+	current, err := readFormat(s.fs, s.o.Dir)
+	if err != nil || current >= level {
+		return err
+	}
+	return vfs.WriteFileAtomic(s.fs, path.Join(s.o.Dir, formatFile), fmt.Appendf(nil, "version: %d\n", level))
 }
 
 func writeFormat(fsys vfs.FS, dir string) error {
