@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 const (
@@ -171,6 +172,8 @@ func (t *TCP) register(in *inbound, h *hello) refusal {
 		t.mu.joins++
 		key.join = t.mu.joins % maxJoins
 		h.From = NoNode
+	} else if feature.Level(h.Version) < t.mu.level {
+		return refusedVersion
 	} else if h.Incarnation < t.mu.latest[h.From] {
 		return refusedStale
 	} else if t.mu.peers[h.From].isAnother(h.Incarnation) {
@@ -188,7 +191,7 @@ func (t *TCP) register(in *inbound, h *hello) refusal {
 	if old := t.mu.inbound[key]; old != nil {
 		old.close()
 	}
-	in.key = key
+	in.key, in.level = key, feature.Level(h.Version)
 	t.mu.inbound[key] = in
 	t.leaveWaitingLocked(in)
 	if p := t.mu.peers[h.From]; p != nil && h.Role == roleControl {

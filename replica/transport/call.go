@@ -56,6 +56,9 @@ type answer struct {
 
 // Call is Transport's.
 func (t *TCP) Call(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) ([]byte, error) {
+	if err := t.checkMethod(method); err != nil {
+		return nil, err
+	}
 	p := t.peer(to)
 	if p == nil {
 		return nil, fmt.Errorf("node %d: %w: %w", to, ErrUnreachable, errNoPeer)

@@ -31,6 +31,8 @@
 //	    connections end with it. A second connection of a kind takes the place of the first, and a later
 //	    incarnation ends everything of the earlier one. While a node lives at its address, nobody else is
 //	    taken for it.
+//	W7  The handshake version is the highest feature level that a broker supports. A broker below the
+//	    finalized level (Peer.Level) can only ask to join.
 //
 // Goroutines, all owned by TCP, whose Close stops them and waits: one that accepts; per peer and
 // connection one that dials and writes and one that reads answers; per accepted connection one that

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // The handshake of each connection. Integers are big-endian, sums are CRC32C of the bytes before.
@@ -26,8 +27,6 @@ import (
 // exports for this connection, or nothing. Who dialled proves first: a stranger who dials learns
 // nothing that is made with the secret. Without secret the proofs are zeros.
 const (
-	handshakeVersion = 1
-
 	clusterMax  = 64
 	nonceSize   = 32
 	helloSize   = 4 + 1 + 1 + 1 + 1 + clusterMax + 4 + 4 + 8 + nonceSize + 4
@@ -79,7 +78,7 @@ const (
 
 var refusalTexts = [refusals]string{
 	"accepted",
-	"the versions of the peer protocol have nothing in common",
+	"the versions of the peer protocol have nothing in common: one release is older than the finalized feature level",
 	"the cluster ids differ",
 	"the address belongs to another node",
 	"the secrets differ, or only one side has one",
@@ -217,13 +216,14 @@ type party struct {
 	secret      []byte
 	channel     []byte // of TLS
 	random      io.Reader
+	level       feature.Level // finalized; 0 if unknown
 	// admit has the last word on a proven hello (accepting side only).
 	admit func(*hello) refusal
 }
 
 // dial is the handshake of who dialled. It gives the other side's number and incarnation.
 func (p *party) dial(c io.ReadWriter, r role, to kafkaproto.NodeID) (welcome, error) {
-	h := hello{Version: handshakeVersion, Role: r, Secret: len(p.secret) > 0, Cluster: p.cluster, From: p.node,
+	h := hello{Version: handshakeVersion(), Role: r, Secret: len(p.secret) > 0, Cluster: p.cluster, From: p.node,
 		To: to, Incarnation: p.incarnation}
 	if _, err := io.ReadFull(p.random, h.Nonce[:]); err != nil {
 		return welcome{}, err
@@ -242,7 +242,7 @@ func (p *party) dial(c io.ReadWriter, r role, to kafkaproto.NodeID) (welcome, er
 		return w, err
 	case w.Status != refusedNothing:
 		return w, fmt.Errorf("node %d: %w", w.Node, w.Status)
-	case w.Version == 0 || w.Version > handshakeVersion:
+	case w.Version == 0 || w.Version > handshakeVersion(), r != roleJoin && feature.Level(w.Version) < p.level:
 		return w, refusedVersion
 	case w.Secret != h.Secret:
 		return w, refusedSecret
@@ -285,7 +285,7 @@ func (p *party) accept(c io.ReadWriter) (hello, error) {
 	if err != nil {
 		return hello{}, err
 	}
-	w := welcome{Version: min(h.Version, handshakeVersion), Status: p.judge(&h), Secret: len(p.secret) > 0,
+	w := welcome{Version: min(h.Version, handshakeVersion()), Status: p.judge(&h), Secret: len(p.secret) > 0,
 		Node: p.node, Incarnation: p.incarnation}
 	if _, err := io.ReadFull(p.random, w.Nonce[:]); err != nil {
 		return hello{}, err

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 const (
@@ -29,6 +30,7 @@ type inbound struct {
 	key    inboundKey
 	from   kafkaproto.NodeID
 	role   role
+	level  feature.Level  // the highest that the peer supports; guarded by TCP.mu
 	jobs   sync.WaitGroup // calls and streams
 
 	traffic *traffic // of the node; of one without a number nobody asks

@@ -39,6 +39,9 @@ type stream struct {
 
 // OpenStream is Transport's. The reader is for one goroutine; Close may come from another.
 func (t *TCP) OpenStream(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) (io.ReadCloser, error) {
+	if err := t.checkMethod(method); err != nil {
+		return nil, err
+	}
 	p := t.peer(to)
 	if p == nil {
 		return nil, fmt.Errorf("node %d: %w: %w", to, ErrUnreachable, errNoPeer)

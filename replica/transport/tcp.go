@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // TCP is the transport of a broker.
@@ -40,6 +41,7 @@ type TCP struct {
 		order   []*inbound            // of waiting, the oldest first
 		inbound map[inboundKey]*inbound
 		latest  map[kafkaproto.NodeID]uint64 // incarnation
+		level   feature.Level                // finalized; 0 if unknown
 		joins   int
 		closed  bool
 	}
@@ -108,7 +110,7 @@ func (t *TCP) party() party {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return party{cluster: t.mu.cluster, node: t.mu.node, incarnation: t.opt.Incarnation, secret: t.opt.Secret,
-		random: t.opt.random}
+		random: t.opt.random, level: t.mu.level}
 }
 
 // SetPeers is Transport's. This node itself may be among the peers; it is left out.
@@ -118,9 +120,10 @@ func (t *TCP) SetPeers(peers map[kafkaproto.NodeID]Peer) {
 		t.mu.Unlock()
 		return
 	}
+	t.raiseLevelLocked(peers)
 	gone := map[kafkaproto.NodeID]*peer{}
 	for id, p := range t.mu.peers {
-		if want, ok := peers[id]; !ok || want != p.Peer || id == t.mu.node {
+		if want, ok := peers[id]; !ok || want.Addr != p.Addr || id == t.mu.node {
 			p.cancel()
 			gone[id] = p
 			delete(t.mu.peers, id)

@@ -9,6 +9,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // NoNode is the sender of a call that comes from a node without a number: one that wants to join.
@@ -134,6 +135,9 @@ type Transport interface {
 // Peer is another broker.
 type Peer struct {
 	Addr string // host:port of its controller listener
+	// Level is the cluster's finalized feature level, or 0 if it is unknown. TCP keeps the highest value it
+	// is given. It rejects members that do not support that level, and sends no method above it.
+	Level feature.Level
 }
 
 // MaxCall is the most bytes of a request or an answer: what is larger is a stream, as liveness must
