@@ -81,7 +81,7 @@ func (c *core) fence(now time.Time, s sight) (out []decision) {
 		}
 		c.heard[n.ID] = last
 		switch silent := now.Sub(last.at); {
-		case up && n.Fenced:
+		case up && n.Fenced && !n.Stopping: // a stopping broker returns only by registering again
 			out = append(out, decision{
 				meta.ChangeBroker{ID: n.ID, Change: meta.UnfenceBroker, Epoch: n.Epoch},
 				[]string{fmt.Sprintf("broker %d is back", n.ID)},

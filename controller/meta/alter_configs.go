@@ -113,6 +113,9 @@ func (e *execution) alterTopic(r AlterResource, replace bool) (Record, error) {
 	if len(set)+len(remove) == 0 {
 		return nil, nil
 	}
+	if err := e.checkSettings(set, config.TopicKey); err != nil {
+		return nil, err
+	}
 	return topicConfigRecord{ID: id(t.ID), Version: t.Version + 1, Set: set, Delete: remove}, nil
 }
 
@@ -158,6 +161,9 @@ func (e *execution) alterBroker(r AlterResource, replace bool) (Record, error) {
 	set, remove := difference(old, next)
 	if len(set)+len(remove) == 0 {
 		return nil, nil
+	}
+	if err := e.checkSettings(set, config.BrokerKey); err != nil {
+		return nil, err
 	}
 	return brokerConfigRecord{Broker: r.Name, Version: version + 1, Set: set, Delete: remove}, nil
 }

@@ -10,17 +10,24 @@ import (
 )
 
 // Apply gives the image after the records. The error is marked corrupt: records that a command made
-// always apply to the image it saw.
+// always apply to the image it saw. The exception is ErrNewerRelease, for an unsupported feature level.
 func (i *Image) Apply(records ...Record) (*Image, error) {
 	next := *i
 	for _, r := range records {
 		if err := r.apply(&next); err != nil {
 			name, _ := r.form()
-			return nil, kafkaproto.Corruptf("metadata version %d: %s: %w", next.version, name, err)
+			return nil, classify(fmt.Errorf("metadata version %d: %s: %w", next.version, name, err))
 		}
 		next.version++
 	}
 	return &next, nil
+}
+
+// SkipOffset returns the image after a log offset that holds no metadata record.
+func (i *Image) SkipOffset() *Image {
+	next := *i
+	next.version++
+	return &next
 }
 
 func (r clusterRecord) apply(i *Image) error {

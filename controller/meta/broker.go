@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // Node is one registered broker; it never changes.
@@ -24,7 +25,7 @@ type Node struct {
 	Endpoints   []Endpoint `json:"endPoints"`
 	// Peer is the address for other brokers, host:port; "" for a node without peers.
 	Peer string `json:"peer,omitempty"`
-	// Features are the ranges that this broker supports; nil: those of this release.
+	// Features are the ranges that this broker supports; nil: those of feature level 1.
 	Features []FeatureRange `json:"features,omitempty"`
 
 	// Fenced: not heard of for some time. No new replica or leader is put there.
@@ -92,12 +93,15 @@ func (n *Node) equal(o Node) bool {
 func (n *Node) supports(name string) FeatureRange {
 	features := n.Features
 	if features == nil {
-		features = ownFeatures()
+		features = featureRanges(feature.Base)
 	}
 	for _, f := range features {
 		if f.Name == name {
 			return f
 		}
+	}
+	if name == feature.Name {
+		return FeatureRange{Name: name, Min: int16(feature.Base), Max: int16(feature.Base)}
 	}
 	return FeatureRange{Name: name}
 }

@@ -155,6 +155,9 @@ func (e *execution) newConfig(values []ConfigValue) (map[string]string, error) {
 	for _, v := range values {
 		overrides[v.Name] = *v.Value
 	}
+	if err := e.checkSettings(overrides, config.TopicKey); err != nil {
+		return nil, err
+	}
 	for _, name := range slices.Sorted(maps.Keys(overrides)) {
 		canonical, err := config.CanonicalTopic(name, overrides[name])
 		if err != nil {

@@ -27,6 +27,8 @@
 //	    said that it left the raft group: a broker that deletes the replicas it has lost here takes
 //	    no voter from a group.
 //	M8  A broker's number belongs to one data directory, and to no other while a replica stands on it.
+//	M9  Execute returns no record type, version, field or setting above the finalized feature level,
+//	    and no string that is not UTF-8 (level.go). The feature level never decreases.
 //
 // Who leads a partition, and who votes in the metadata's own raft group, is not in here.
 //

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // Env is what a command needs beside the image.
@@ -22,6 +23,8 @@ type Env struct {
 	Bytes map[kafkaproto.NodeID]int64
 	// Random draws topic ids; nil means crypto/rand.
 	Random io.Reader
+	// BootstrapLevel is the sluice.version that InitCluster finalizes in a new cluster; 0 means level 1.
+	BootstrapLevel feature.Level
 }
 
 // Execute checks a command against the image and gives the records that carry it out; none when
@@ -60,6 +63,9 @@ func (i *Image) Execute(c Command, env Env) ([]Record, Result, error) {
 		res, err = e.updateFeatures(c)
 	default:
 		res, err = e.brokerCommand(c)
+	}
+	if err == nil {
+		err = checkRecords(e.records, i.FeatureLevel())
 	}
 	if err != nil {
 		return nil, nil, err

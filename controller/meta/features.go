@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // metadataVersion is the feature that stands for Kafka's release; ours do not depend on it.
@@ -31,16 +32,9 @@ type Supported struct {
 // UIs tell the release by metadata.version; transaction.version 2 keeps producers from learning
 // another protocol when transactions are served. The others come when they are served.
 func SupportedFeatures() []Supported {
-	return []Supported{
-		{Name: metadataVersion, Min: 7, Max: 33, Level: 33},
-		{Name: "transaction.version", Min: 0, Max: 2, Level: 2},
-	}
-}
-
-func ownFeatures() []FeatureRange {
-	var all []FeatureRange
-	for _, s := range SupportedFeatures() {
-		all = append(all, FeatureRange{s.Name, s.Min, s.Max})
+	var all []Supported
+	for _, f := range featureRanges(feature.Newest()) {
+		all = append(all, Supported{Name: f.Name, Min: f.Min, Max: f.Max, Level: f.Max})
 	}
 	return all
 }
@@ -83,6 +77,10 @@ func (r featureRecord) apply(i *Image) error {
 	if r.Name == "" || r.Level < 0 {
 		return fmt.Errorf("feature %.60q at level %d", r.Name, r.Level)
 	}
+	if r.Name == feature.Name && feature.Level(r.Level) > feature.Newest() {
+		return fmt.Errorf("%s is finalized at level %d, but this release supports at most %d: %w", r.Name, r.Level,
+			feature.Newest(), ErrNewerRelease)
+	}
 	i.setFeature(r.Feature)
 	i.featuresEpoch = i.version
 	return nil
@@ -93,11 +91,17 @@ func (e *execution) initCluster(c InitCluster) (Result, error) {
 	case c.ClusterID:
 	case "":
 		e.emit(clusterRecord(c))
+		if e.env.BootstrapLevel > feature.Base {
+			e.emit(featureRecord{Feature{Name: feature.Name, Level: int16(e.env.BootstrapLevel)}})
+		}
 	default:
 		return nil, fmt.Errorf("the metadata is of cluster %s, not of %s", e.image.clusterID,
 			c.ClusterID)
 	}
 	for _, f := range SupportedFeatures() {
+		if f.Name == feature.Name {
+			continue // in an existing cluster only UpdateFeatures raises it
+		}
 		// What somebody lowered stays so, and what some broker does not know has to wait.
 		_, ok := e.image.decided(f.Name)
 		if !ok && f.Level > 0 && e.unsupported(f.Name, f.Level) == "" {
@@ -109,7 +113,7 @@ func (e *execution) initCluster(c InitCluster) (Result, error) {
 
 // unsupported says who cannot do a feature at a level; "" when all can.
 func (e *execution) unsupported(name string, level int16) string {
-	own := Node{}
+	own := Node{Features: featureRanges(feature.Newest())}
 	if text := beyond(own.supports(name), level,
 		fmt.Sprintf("Local controller %d", e.env.Node)); text != "" {
 		return text
@@ -138,7 +142,7 @@ func (e *execution) updateFeatures(c UpdateFeatures) (Result, error) {
 		return nil, kafkaproto.Faultf(kerr.InvalidUpdateVersion,
 			"the features are at epoch %d, the change was made for %d", e.image.featuresEpoch, c.IfEpoch)
 	}
-	level := make(map[string]int16)
+	level := map[string]int16{feature.Name: int16(e.image.FeatureLevel())}
 	for _, u := range c.Updates {
 		have, ok := level[u.Name]
 		if !ok {
@@ -165,6 +169,9 @@ func (e *execution) refusedFeature(u FeatureUpdate, have int16) string {
 		text = "A feature version cannot be less than 0."
 	default:
 		text = e.unsupported(u.Name, u.Level)
+	}
+	if text == "" && u.Name == feature.Name {
+		text = e.levelChangeProblem(have, u.Level)
 	}
 	switch {
 	case text != "":

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // Record is one step of the metadata log. The types below are all there are.
@@ -145,35 +147,47 @@ func (brokerConfigRecord) form() (string, int)    { return "BROKER_CONFIG_RECORD
 func (producerIDsRecord) form() (string, int)     { return "PRODUCER_IDS_RECORD", 0 }
 func (imageRecord) form() (string, int)           { return "IMAGE_RECORD", 1 }
 
-// decoders hold, per record name, how to read its data. The forms of earlier versions are subsets of
-// the present ones.
-var decoders = map[string]func(version int, data []byte) (Record, error){
-	"CLUSTER_RECORD":                    decode[clusterRecord],
-	"FEATURE_LEVEL_RECORD":              decode[featureRecord],
-	"REGISTER_BROKER_RECORD":            decode[nodeRecord],
-	"BROKER_REGISTRATION_CHANGE_RECORD": decode[brokerChangeRecord],
-	"UNREGISTER_BROKER_RECORD":          decode[unregisterRecord],
-	"TOPIC_RECORD":                      decode[topicRecord],
-	"VIEW_RECORD":                       decode[viewRecord],
-	"PARTITIONS_RECORD":                 decode[partitionsRecord],
-	"PARTITION_CHANGE_RECORD":           decode[partitionChangeRecord],
-	"TOPIC_CONFIG_RECORD":               decode[topicConfigRecord],
-	"REMOVE_TOPIC_RECORD":               decode[removeTopicRecord],
-	"BROKER_CONFIG_RECORD":              decode[brokerConfigRecord],
-	"PRODUCER_IDS_RECORD":               decode[producerIDsRecord],
-	"IMAGE_RECORD":                      decode[imageRecord],
+// recordType describes one type of record. The fields of an earlier version are a subset of the newest.
+type recordType struct {
+	levels []feature.Level // the level that introduced each version, indexed by version
+	decode func(data []byte) (Record, error)
 }
 
-func decode[R Record](version int, data []byte) (Record, error) {
-	var r R
-	name, newest := r.form()
-	if version < 0 || version > newest {
-		return nil, fmt.Errorf("metadata record %s of version %d: %w", name, version, ErrNewerRelease)
+// recordTypes declares every record type, with one feature level per version.
+var recordTypes = map[string]recordType{
+	"CLUSTER_RECORD":                    declare[clusterRecord](feature.Base),
+	"FEATURE_LEVEL_RECORD":              declare[featureRecord](feature.Base),
+	"REGISTER_BROKER_RECORD":            declare[nodeRecord](feature.Base, feature.Base),
+	"BROKER_REGISTRATION_CHANGE_RECORD": declare[brokerChangeRecord](feature.Base),
+	"UNREGISTER_BROKER_RECORD":          declare[unregisterRecord](feature.Base),
+	"TOPIC_RECORD":                      declare[topicRecord](feature.Base, feature.Base),
+	"VIEW_RECORD":                       declare[viewRecord](feature.Base),
+	"PARTITIONS_RECORD":                 declare[partitionsRecord](feature.Base, feature.Base),
+	"PARTITION_CHANGE_RECORD":           declare[partitionChangeRecord](feature.Base),
+	"TOPIC_CONFIG_RECORD":               declare[topicConfigRecord](feature.Base),
+	"REMOVE_TOPIC_RECORD":               declare[removeTopicRecord](feature.Base),
+	"BROKER_CONFIG_RECORD":              declare[brokerConfigRecord](feature.Base),
+	"PRODUCER_IDS_RECORD":               declare[producerIDsRecord](feature.Base),
+	"IMAGE_RECORD":                      declare[imageRecord](feature.Base, feature.Base),
+}
+
+func declare[R Record](levels ...feature.Level) recordType {
+	return recordType{levels: levels, decode: func(data []byte) (Record, error) {
+		var r R
+		if err := unmarshal(data, &r); err != nil {
+			name, _ := r.form()
+			return nil, classify(fmt.Errorf("metadata record %s: %w", name, err))
+		}
+		return r, nil
+	}}
+}
+
+// classify marks an error as corruption unless a newer release explains it.
+func classify(err error) error {
+	if errors.Is(err, ErrNewerRelease) {
+		return err
 	}
-	if err := unmarshal(data, &r); err != nil {
-		return nil, kafkaproto.Corruptf("metadata record %s: %w", name, err)
-	}
-	return r, nil
+	return kafkaproto.MarkCorrupt(err)
 }
 
 // unmarshal is strict: no unknown field, nothing behind the value.
@@ -181,6 +195,10 @@ func unmarshal(data []byte, v any) error {
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
+		// encoding/json has no error type for an unknown field.
+		if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
+			return fmt.Errorf("unknown field %.80s: %w", name, ErrNewerRelease)
+		}
 		return err
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
@@ -208,19 +226,22 @@ func EncodeRecord(r Record) ([]byte, error) {
 	return json.Marshal(envelope{Type: name, Version: version, Data: data})
 }
 
-// DecodeRecord reads what EncodeRecord wrote. The error wraps ErrNewerRelease for a type or version
+// DecodeRecord reads what EncodeRecord wrote. The error wraps ErrNewerRelease for a type, version or field
 // that this release does not know, and is marked corrupt otherwise.
 func DecodeRecord(b []byte) (Record, error) {
 	var e envelope
 	if err := unmarshal(b, &e); err != nil {
-		return nil, kafkaproto.Corruptf("metadata record: %w", err)
+		return nil, classify(fmt.Errorf("metadata record: %w", err))
 	}
 	if e.Type == "" {
 		return nil, kafkaproto.Corruptf("metadata record without a type")
 	}
-	dec, ok := decoders[e.Type]
+	declared, ok := recordTypes[e.Type]
 	if !ok {
 		return nil, fmt.Errorf("metadata record of type %.60q: %w", e.Type, ErrNewerRelease)
 	}
-	return dec(e.Version, e.Data)
+	if e.Version < 0 || e.Version >= len(declared.levels) {
+		return nil, fmt.Errorf("metadata record %s of version %d: %w", e.Type, e.Version, ErrNewerRelease)
+	}
+	return declared.decode(e.Data)
 }

@@ -76,7 +76,7 @@ func TestRecordFormat(t *testing.T) {
 	if image.Version() != 13 || image.FeaturesEpoch() != 1 || len(image.departed) != 1 {
 		t.Errorf("version %d, epoch %d", image.Version(), image.FeaturesEpoch())
 	}
-	for name := range decoders {
+	for name := range recordTypes {
 		if !seen[name] {
 			t.Errorf("%s has no golden form", name)
 		}
@@ -87,7 +87,6 @@ func TestRecordFormat(t *testing.T) {
 func TestRecordRefused(t *testing.T) {
 	for _, text := range []string{
 		``, `{`, `[]`, `{"type":"CLUSTER_RECORD"}`, `null`, goldenRecords[0] + " x", goldenRecords[0] + goldenRecords[0],
-		`{"type":"CLUSTER_RECORD","version":0,"data":{"clusterId":"x","more":1}}`,
 		`{"type":"CLUSTER_RECORD","version":0,"data":[]}`,
 		`{"type":"REMOVE_TOPIC_RECORD","version":0,"data":{"topicId":"short","topicVersion":4}}`,
 		`{"type":"PRODUCER_IDS_RECORD","version":0,"data":{"brokerId":1,"nextProducerId":1e40}}`,
@@ -99,6 +98,9 @@ func TestRecordRefused(t *testing.T) {
 	}
 	for _, text := range []string{
 		`{"type":"CLUSTER_RECORD","version":1,"data":{"clusterId":"x","more":1}}`,
+		`{"type":"CLUSTER_RECORD","version":0,"data":{"clusterId":"x","more":1}}`,
+		`{"type":"CLUSTER_RECORD","version":0,"data":{"clusterId":"x"},"more":1}`,
+		`{"type":"PARTITIONS_RECORD","version":1,"data":{"partitions":[{"replicas":[{"more":1}]}]}}`,
 		`{"type":"FUTURE_RECORD","version":0,"data":{}}`,
 	} {
 		if _, err := DecodeRecord([]byte(text)); !errors.Is(err, ErrNewerRelease) || kafkaproto.IsCorrupt(err) {

@@ -34,6 +34,9 @@ type Options struct {
 	Endpoints []meta.Endpoint
 	// Random draws ids; nil means crypto/rand.
 	Random io.Reader
+	// OnFailed, if set, is called once when this broker can no longer apply metadata (see Err). It must
+	// not block or call Close.
+	OnFailed func(error)
 }
 
 // errClosed is the answer of a controller that was closed. It is not fatal to clients: they ask
@@ -62,6 +65,8 @@ type Controller struct {
 	stop   chan struct{}
 	done   chan struct{}
 	work   func(f func()) // runs what takes long, beside the loop
+
+	hasFailed chan struct{} // closed after failed is set
 
 	// subMu is held while subscribers are called, and while one is added.
 	subMu       sync.Mutex
@@ -99,7 +104,7 @@ func Open(o Options) (*Controller, error) {
 func open(o Options, l metadataLog, lead func() error) (*Controller, error) {
 	c := &Controller{
 		o: o, log: l, cut: l, logger: o.Logger.With("component", "controller"),
-		wake: make(chan struct{}, 1), synced: make(chan struct{}, 1),
+		wake: make(chan struct{}, 1), synced: make(chan struct{}, 1), hasFailed: make(chan struct{}),
 		stop: make(chan struct{}), done: make(chan struct{}), work: func(f func()) { go f() },
 	}
 	img, snapshot, err := loadSnapshot(o.FS, l.Dir(), func(file string, err error) {
@@ -125,7 +130,9 @@ func open(o Options, l metadataLog, lead func() error) (*Controller, error) {
 	if c.snap.last = snapshot; snapshot != nil {
 		c.snap.version = int64(snapshot.offset)
 	}
-	c.publish(img)
+	if err := c.publish(img); err != nil {
+		return nil, err
+	}
 	go c.loop()
 	if err := c.bootstrap(); err != nil {
 		return nil, errors.Join(err, c.Close())
@@ -206,7 +213,7 @@ func (c *Controller) Do(cmd meta.Command) (meta.Result, error) {
 // Submit is Do without waiting. reply is called once: on the controller's goroutine, where it must
 // not block nor call Do or Close, or on the caller's when the controller is closed.
 func (c *Controller) Submit(cmd meta.Command, reply func(meta.Result, error)) {
-	if !c.enqueue(request{command: cmd, reply: reply}) {
+	if !c.enqueue(request{command: withOwnFeatures(cmd), reply: reply}) {
 		reply(nil, errClosed())
 	}
 }

@@ -258,7 +258,7 @@ func (c *core) forwarded(p *pending, a answer, now time.Time) {
 	c.away = slices.Delete(c.away, at, at+1)
 	switch a.outcome {
 	case outcomeDone:
-		if a.version <= c.image.Version() {
+		if a.version <= c.image.Version() || c.failed != nil && c.withdraws(p) {
 			c.say(p, a)
 			return
 		}
@@ -295,7 +295,9 @@ func (c *core) step(now time.Time, logEnd kafkaproto.Offset) effects {
 	keep := c.queue[:0]
 	for _, p := range c.queue {
 		switch {
-		case c.failed != nil:
+		case c.failed != nil && p.answer != nil: // the sender retries with the next active controller
+			c.say(p, answer{outcome: outcomeRefused})
+		case c.failed != nil && !c.withdraws(p):
 			c.say(p, answer{outcome: outcomeDone, err: c.failed})
 		case !now.Before(p.until):
 			c.giveUp(p)

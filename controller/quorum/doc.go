@@ -56,6 +56,10 @@
 //	Q14 Who is to vote is said by the active controller, for its term (place.go), by the wishes that stand
 //	    in the metadata (voters.go). The first one registers
 //	    all founders in the batch that names the cluster, so that none is taken for gone.
+//	Q15 A new cluster starts at the highest feature level that all founders support. The data directory
+//	    records a level before an image with that level is published (level.go).
+//	Q16 A broker that cannot apply a committed record publishes no further image, asks to be fenced and
+//	    reports the error through Failed and Options.OnFailed (failure.go).
 //
 // Pure parts: core (what becomes of commands), founding (the founders' agreement), placeReplicas.
 //

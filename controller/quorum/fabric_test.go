@@ -171,7 +171,7 @@ func (b *broker) run(m Membership, static *config.Static, logger *slog.Logger) e
 	if err := e.Open(s); err != nil {
 		return err
 	}
-	c, err := OpenReplicated(Options{FS: b.fs, Dir: "data", Config: resolver, Clock: clock.System, Logger: logger},
+	c, err := OpenReplicated(Options{Store: st, FS: b.fs, Dir: "data", Config: resolver, Clock: clock.System, Logger: logger},
 		Cluster{Partition: e.ByID(s.ID), Transport: b, Membership: m, Peer: b.addr, Incarnation: b.boots})
 	b.mu.Lock()
 	b.c = c

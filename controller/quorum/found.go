@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -15,9 +16,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/internal/schema"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -64,6 +67,10 @@ const (
 
 // NewFounding reads the data directory. One that ran without peers so far is its cluster's only founder.
 func NewFounding(o FoundOptions) (*Founding, error) {
+	registration := joining{Peer: o.Peer, Rack: o.Rack, Endpoints: o.Endpoints}
+	if err := schema.Check(reflect.ValueOf(registration), feature.Newest()); err != nil {
+		return nil, fmt.Errorf("broker.rack or a listener address: %w", err)
+	}
 	f := &Founding{o: o}
 	w := wantedBy(o.Static)
 	id, err := readIdentity(o.FS, o.Dir)
@@ -103,7 +110,7 @@ func NewFounding(o FoundOptions) (*Founding, error) {
 			return nil, err
 		}
 	}
-	own := card{Directory: form.Directory, Seeds: o.Seeds, Node: -1, Wants: w.clusterID}
+	own := card{Directory: form.Directory, Seeds: o.Seeds, Node: -1, Wants: w.clusterID, Level: feature.Newest()}
 	if w.nodeID != nil {
 		own.Node = *w.nodeID
 	}
@@ -221,6 +228,8 @@ type joining struct {
 	Rack        string            `json:"rack,omitempty"`
 	Endpoints   []meta.Endpoint   `json:"endpoints,omitempty"`
 	Incarnation uint64            `json:"incarnation,omitempty"`
+	// Features are the ranges that the broker supports. Level 1 brokers omit and ignore them.
+	Features []meta.FeatureRange `json:"features,omitempty"`
 }
 
 // joined answers it.
@@ -236,7 +245,8 @@ type joined struct {
 func (f *Founding) join(ctx context.Context, seeds []string) (*Membership, error) {
 	own := f.mu.machine.own
 	body, err := json.Marshal(joining{V: 1, Directory: own.Directory, Node: own.Node, Wants: own.Wants, Peer: f.o.Peer,
-		Rack: f.o.Rack, Endpoints: f.o.Endpoints, Incarnation: f.o.Incarnation})
+		Rack: f.o.Rack, Endpoints: f.o.Endpoints, Incarnation: f.o.Incarnation,
+		Features: featureRanges(feature.Newest())})
 	if err != nil {
 		return nil, err
 	}
@@ -278,7 +288,8 @@ const knockAfter = 2 * time.Second
 func (r *replicated) knock() {
 	id := r.c.identity
 	body, err := json.Marshal(joining{V: 1, Directory: id.Directory, Node: id.NodeID, Peer: r.g.Peer,
-		Rack: r.c.o.Config.Broker().Rack, Endpoints: r.c.o.Endpoints, Incarnation: r.g.Incarnation})
+		Rack: r.c.o.Config.Broker().Rack, Endpoints: r.c.o.Endpoints, Incarnation: r.g.Incarnation,
+		Features: featureRanges(feature.Newest())})
 	if err != nil {
 		panic(fmt.Sprint("wish to join: ", err)) // plain values
 	}
@@ -292,6 +303,8 @@ func (r *replicated) knock() {
 		}
 		for _, addr := range slices.Sorted(maps.Keys(addrs)) {
 			select {
+			case <-r.c.Failed():
+				return
 			case <-r.enrolled:
 				return
 			default:
@@ -338,8 +351,11 @@ func (r *replicated) join(body []byte) ([]byte, error) {
 		return nil, kafkaproto.Faultf(kerr.StaleBrokerEpoch, "data directory %s is that of broker %d, which has not been "+
 			"away for broker.session.timeout.ms yet", j.Directory, n.ID)
 	}
+	if j.Features == nil {
+		j.Features = featureRanges(feature.Base)
+	}
 	res, err := Call[meta.BrokerRegistered](r.c, meta.RegisterBroker{ID: j.Node, Directory: j.Directory, Rack: j.Rack,
-		Endpoints: j.Endpoints, Peer: j.Peer, Incarnation: j.Incarnation})
+		Endpoints: j.Endpoints, Peer: j.Peer, Incarnation: j.Incarnation, Features: j.Features})
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // card is what a broker says of itself to whoever looks for a cluster.
@@ -21,6 +22,8 @@ type card struct {
 	Seeds     []string          `json:"seeds,omitempty"` // as it was given them, sorted
 	Node      kafkaproto.NodeID `json:"node"`            // that it asks for, or has; -1: any
 	Wants     string            `json:"wants,omitempty"` // the cluster id that it asks for
+	// Level is the highest feature level that the broker supports. Level 1 brokers omit and ignore it.
+	Level feature.Level `json:"level,omitempty"`
 	// Promise is the digest of the founders that it has agreed to; one at a time.
 	Promise string `json:"promise,omitempty"`
 	// ClusterID and Founders are of a member.
@@ -123,7 +126,7 @@ func (f *founding) judge() verdict {
 		if at := slices.IndexFunc(founders, func(o Founder) bool { return o.Directory == c.Directory }); at >= 0 {
 			return verdict{err: fmt.Errorf("the seeds %s and %s are the same broker", founders[at].Peer, addr)}
 		}
-		founders = append(founders, Founder{Directory: c.Directory, Node: c.Node, Peer: addr})
+		founders = append(founders, Founder{Directory: c.Directory, Node: c.Node, Peer: addr, Level: c.Level})
 	}
 	if me == "" {
 		return verdict{wait: "none of the seeds is this broker, and none has a cluster yet"}

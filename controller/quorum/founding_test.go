@@ -23,12 +23,12 @@ func TestFoundingVerdicts(t *testing.T) {
 	seeds := []string{"a:1", "b:1", "c:1"}
 	mine := card{Directory: uuid(1), Seeds: seeds, Node: -1}
 	fresh := func(n byte) card { return card{Directory: uuid(n), Seeds: seeds, Node: -1} }
-	agreed := []Founder{{uuid(1), 1, "a:1"}, {uuid(2), 2, "b:1"}, {uuid(3), 3, "c:1"}}
+	agreed := []Founder{{Directory: uuid(1), Node: 1, Peer: "a:1"}, {Directory: uuid(2), Node: 2, Peer: "b:1"}, {Directory: uuid(3), Node: 3, Peer: "c:1"}}
 	promised := func(n byte) card { c := fresh(n); c.Promise = digestOf(agreed); return c }
 	member := func(n byte, cluster byte, founders ...Founder) card {
 		return card{Directory: uuid(n), Node: 1, ClusterID: uuid(cluster), Founders: founders}
 	}
-	others := []Founder{{uuid(8), 1, ""}, {uuid(9), 2, ""}}
+	others := []Founder{{Directory: uuid(8), Node: 1, Peer: ""}, {Directory: uuid(9), Node: 2, Peer: ""}}
 	with := func(c card, change func(*card)) card { change(&c); return c }
 	for name, c := range map[string]struct {
 		own   card
@@ -224,7 +224,7 @@ func TestFoundingCrash(t *testing.T) {
 			t.Fatal(err)
 		}
 		m := Membership{Identity: Identity{ClusterID: uuid(5), NodeID: 2, Directory: uuid(2)},
-			Founders: []Founder{{uuid(1), 1, "a:1"}, {uuid(2), 2, "b:1"}}}
+			Founders: []Founder{{Directory: uuid(1), Node: 1, Peer: "a:1"}, {Directory: uuid(2), Node: 2, Peer: "b:1"}}}
 		if seed%2 == 0 {
 			fs.FailSync(int(seed / 2 % 6))
 		}
@@ -278,7 +278,7 @@ func TestJoinRefused(t *testing.T) {
 }
 
 func FuzzFounding(f *testing.F) {
-	m := Membership{Identity: Identity{ClusterID: uuid(5), NodeID: 2, Directory: uuid(2)}, Founders: []Founder{{uuid(2), 2, "b:1"}}}
+	m := Membership{Identity: Identity{ClusterID: uuid(5), NodeID: 2, Directory: uuid(2)}, Founders: []Founder{{Directory: uuid(2), Node: 2, Peer: "b:1"}}}
 	c, err := m.card().encode()
 	if err != nil {
 		f.Fatal(err)

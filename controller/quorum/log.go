@@ -6,6 +6,8 @@ import (
 	"io"
 	"math"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -60,6 +62,8 @@ const (
 	readChunk = 1 << 20
 	// maxBatch bounds what a compressed batch may hold; ours are not compressed.
 	maxBatch = 64 << 20
+	// maxCommandBytes bounds the encoded records of one command, which must fit into one batch.
+	maxCommandBytes = 32 << 20
 )
 
 // replay applies the log from the image's version on up to its end; size is how many bytes it read.
@@ -119,13 +123,18 @@ func applyBatches(img *meta.Image, buf []byte) (*meta.Image, error) {
 		if b.NextOffset() <= kafkaproto.Offset(img.Version()) {
 			return true, nil
 		}
-		records, err := decodeBatch(b)
-		if err != nil {
-			return false, err
-		}
 		if b.BaseOffset() != kafkaproto.Offset(img.Version()) {
 			return false, kafkaproto.Corruptf("a batch of offset %d where %d is next", b.BaseOffset(),
 				img.Version())
+		}
+		if b.IsControl() && b.Count() == 1 {
+			// A level 1 broker lets WriteTxnMarkers append to this log. The marker holds no metadata.
+			img = img.SkipOffset()
+			return true, b.VerifyCRC()
+		}
+		records, err := decodeBatch(b)
+		if err != nil {
+			return false, err
 		}
 		img, err = img.Apply(records...)
 		return true, err
@@ -151,6 +160,26 @@ func decodeBatch(b batch.Batch) ([]meta.Record, error) {
 		return true, nil
 	})
 	return records, err
+}
+
+// addCommandRecords adds all records of a command to a batch, or none.
+func addCommandRecords(b *batch.Builder, records []meta.Record, nowMs int64) error {
+	values, size := make([][]byte, 0, len(records)), 0
+	for _, r := range records {
+		value, err := meta.EncodeRecord(r)
+		if err != nil {
+			return err
+		}
+		if size += len(value); size > maxCommandBytes {
+			return kafkaproto.Faultf(kerr.PolicyViolation,
+				"the request would write more than %d bytes of metadata: split the request", maxCommandBytes)
+		}
+		values = append(values, value)
+	}
+	for _, value := range values {
+		b.Add(batch.Record{Timestamp: nowMs, Value: value})
+	}
+	return nil
 }
 
 // addRecord encodes a record into a batch.

@@ -75,12 +75,12 @@ func (c *Controller) run(requests []request) {
 		r.replies = append(r.replies, answered{reply: q.reply, err: c.failed})
 	}
 	err := c.waitSynced(r.end)
-	if err != nil {
-		c.failed = fmt.Errorf("metadata log has stopped: %w", err)
-		c.logger.Error("metadata log has stopped, no metadata can be changed any more", "error", err)
-	} else if r.image != c.current {
+	if err == nil && r.image != c.current {
 		c.log.Commit(r.end)
-		c.publish(r.image)
+		err = c.publish(r.image)
+	}
+	if err != nil {
+		c.fail(fmt.Errorf("metadata log has stopped: %w", err))
 	}
 	for _, a := range r.replies {
 		if err != nil {
@@ -126,7 +126,9 @@ func (c *Controller) append(r *round, requests []request) []request {
 func (c *Controller) execute(
 	img *meta.Image, cmd meta.Command, b *batch.Builder, nowMs int64,
 ) (*meta.Image, meta.Result, error) {
-	env := meta.Env{Static: c.o.Config.Static(), Node: c.identity.NodeID, Random: c.o.Random}
+	env := meta.Env{
+		Static: c.o.Config.Static(), Node: c.identity.NodeID, Random: c.o.Random, BootstrapLevel: c.bootstrapLevel(),
+	}
 	if stored := c.stored.Load(); stored != nil {
 		env.Bytes = *stored
 	}
@@ -139,10 +141,8 @@ func (c *Controller) execute(
 		panic(fmt.Sprintf("metadata version %d: the records of %T do not apply: %v", img.Version(),
 			cmd, err))
 	}
-	for _, rec := range records {
-		if err := addRecord(b, rec, nowMs); err != nil {
-			panic(fmt.Sprintf("metadata version %d: a record of %T: %v", img.Version(), cmd, err))
-		}
+	if err := addCommandRecords(b, records, nowMs); err != nil {
+		return img, nil, err
 	}
 	return next, res, nil
 }
@@ -177,7 +177,10 @@ func (c *Controller) waitSynced(end kafkaproto.Offset) error {
 }
 
 // publish makes an image the current one: settings first, then subscribers, then everybody (Q4).
-func (c *Controller) publish(img *meta.Image) {
+func (c *Controller) publish(img *meta.Image) error {
+	if err := c.recordLevel(img); err != nil {
+		return err
+	}
 	c.subMu.Lock()
 	defer c.subMu.Unlock()
 	c.o.Config.SetDynamic(img.BrokerConfig(""), img.BrokerConfig(nodeName(c.identity.NodeID)))
@@ -186,6 +189,7 @@ func (c *Controller) publish(img *meta.Image) {
 	}
 	c.current = img
 	c.image.Store(img)
+	return nil
 }
 
 func nodeName(id kafkaproto.NodeID) string { return strconv.Itoa(int(id)) }

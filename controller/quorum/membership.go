@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -26,6 +27,8 @@ type Founder struct {
 	Directory string            `json:"directory"`
 	Node      kafkaproto.NodeID `json:"node"`
 	Peer      string            `json:"peer,omitempty"` // host:port for other brokers; "": not known
+	// Level is the highest feature level that a founder supported at bootstrap; 0 means level 1.
+	Level feature.Level `json:"level,omitempty"`
 }
 
 // Membership is what a broker must know of its cluster before it has read any metadata.

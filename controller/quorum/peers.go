@@ -4,12 +4,15 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"path"
+	"reflect"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/controller/internal/schema"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -34,6 +37,17 @@ const (
 	MethodQuorum                        // the state of the replicas, as the active controller knows it
 )
 
+// peersOf returns the registered brokers that have a peer address.
+func peersOf(img *meta.Image) map[kafkaproto.NodeID]transport.Peer {
+	peers := make(map[kafkaproto.NodeID]transport.Peer, len(img.Nodes()))
+	for _, n := range img.Nodes() {
+		if n.Peer != "" {
+			peers[n.ID] = transport.Peer{Addr: n.Peer, Level: img.FeatureLevel()}
+		}
+	}
+	return peers
+}
+
 // HandleCall answers a peer (transport.Handler).
 func (c *Controller) HandleCall(ctx context.Context, from kafkaproto.NodeID, method uint16, body []byte) ([]byte, error) {
 	switch {
@@ -56,7 +70,10 @@ func (c *Controller) HandleCall(ctx context.Context, from kafkaproto.NodeID, met
 func (c *Controller) Command(body []byte, answered func([]byte, error)) {
 	tell := func(a answer) {
 		out, err := encodeAnswer(a)
-		if err != nil { // carried out, and too much to tell
+		if err == nil {
+			err = schema.Check(reflect.ValueOf(a.result), c.Image().FeatureLevel())
+		}
+		if err != nil { // the command was executed, but its result cannot be sent
 			out, err = encodeAnswer(answer{outcome: outcomeUnknown})
 		}
 		answered(out, err)
@@ -89,6 +106,10 @@ func (r *replicated) command(ctx context.Context, body []byte) ([]byte, error) {
 func (r *replicated) forward(f forwarding) {
 	tell := func(a answer) {
 		r.post(func() { r.core.forwarded(f.p, a, r.c.o.Clock.Now()) })
+	}
+	if err := checkForward(f.p.command, r.core.image, f.to); err != nil {
+		tell(answer{outcome: outcomeDone, err: err})
+		return
 	}
 	body, err := encodeCommand(f.p.command)
 	if err != nil {
@@ -202,6 +223,12 @@ func (r *replicated) fetchFrom(to kafkaproto.NodeID, least int64) (*meta.Image, 
 // fetched installs an image that came.
 func (r *replicated) fetched(img *meta.Image, id snapshotID, err error) {
 	r.fetching = false
+	if errors.Is(err, meta.ErrNewerRelease) || errors.Is(err, kerr.UnsupportedVersion) {
+		r.fail(fmt.Errorf("metadata snapshot from another broker: %w", err))
+	}
+	if r.core.failed != nil {
+		return
+	}
 	if err != nil {
 		r.c.logger.Warn("no metadata from another broker", "error", err)
 		r.fetchAt = r.c.o.Clock.Now().Add(fetchPause)
@@ -214,8 +241,7 @@ func (r *replicated) fetched(img *meta.Image, id snapshotID, err error) {
 	r.c.logger.Info("metadata taken from another broker", "version", img.Version())
 	r.epoch = id.epoch
 	r.c.snap.last, r.c.snap.version, r.c.snap.bytes = &id, img.Version(), 0
-	r.show(img)
-	r.core.applied(img, nil)
+	r.advance(img, nil)
 }
 
 // memberLog is the log as snapshots see it: only the leader moves its start.

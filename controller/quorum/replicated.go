@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
@@ -83,6 +85,8 @@ type replicated struct {
 	placed   placed
 	ledFrom  kafkaproto.LeaderEpoch // the last epoch in which this broker was the active controller
 	founded  bool                   // this leader has begun the log
+
+	unreadableSince time.Time // of the first in a series of failed reads
 }
 
 // shownImage is what other brokers are given.
@@ -108,7 +112,7 @@ func OpenReplicated(o Options, g Cluster) (*Controller, error) {
 	c := &Controller{
 		o: o, logger: o.Logger.With("component", "controller"), rep: r,
 		wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
-		identity: g.Membership.Identity,
+		identity: g.Membership.Identity, hasFailed: make(chan struct{}),
 	}
 	r.c = c
 	c.cut = memberLog{r, path.Join(o.Dir, tp.String())}
@@ -128,9 +132,11 @@ func OpenReplicated(o Options, g Cluster) (*Controller, error) {
 		c.snap.version, r.epoch = int64(snapshot.offset), snapshot.epoch
 	}
 	r.core = core{execute: c.execute, self: c.identity.NodeID, image: img, lead: engine.Leadership{Leader: -1}}
+	if err := r.show(img); err != nil {
+		return nil, err
+	}
 	r.watch = engine.NewWatcher(c.kick)
 	r.p.Watch(r.watch)
-	r.show(img)
 	r.know(g.Membership.replicas())
 	r.enroll(0)
 	if g.Ask != nil {
@@ -271,7 +277,7 @@ func (r *replicated) append(f *flight) {
 		r.p.Confirm(f.epoch, fate)
 		return
 	}
-	a, err := r.p.Append(f.batch, engine.AppendOptions{NowMs: f.nowMs, Epoch: f.epoch})
+	a, err := r.p.Append(f.batch, engine.AppendOptions{Controller: true, NowMs: f.nowMs, Epoch: f.epoch})
 	if err != nil {
 		r.c.logger.Warn("cannot append to the metadata log", "error", err)
 		r.post(func() { r.core.appendFailed(f, err) })
@@ -287,6 +293,10 @@ func (r *replicated) append(f *flight) {
 // catchUp applies what is committed, and publishes it.
 func (r *replicated) catchUp() {
 	for r.core.failed == nil {
+		if err := r.p.Offline(); err != nil {
+			r.readFailed(err)
+			return
+		}
 		at, end := kafkaproto.Offset(r.core.image.Version()), r.p.HighWatermark()
 		if at < r.p.LogStart() {
 			r.fetch()
@@ -309,20 +319,30 @@ func (r *replicated) catchUp() {
 			err = kafkaproto.Corruptf("it does not go on")
 			fallthrough
 		case kafkaproto.IsCorrupt(err) || errors.Is(err, meta.ErrNewerRelease):
-			r.core.fail(fmt.Errorf("metadata log %s at offset %d: %w", r.c.cut.Dir(), at, err))
-			r.c.failed = r.core.failed
-			r.c.logger.Error("metadata log cannot be applied, this broker's metadata stay as they are",
-				"error", r.core.failed)
+			r.fail(fmt.Errorf("metadata log %s at offset %d: %w", r.c.cut.Dir(), at, err))
 			return
 		default:
-			r.c.logger.Warn("metadata log cannot be read", "offset", at, "error", err)
+			r.readFailed(fmt.Errorf("read metadata log %s at offset %d: %w", r.c.cut.Dir(), at, err))
 			return
 		}
 		r.c.snap.bytes += int64(len(buf))
 		r.epoch = spans[len(spans)-1].epoch
-		r.show(img)
-		r.core.applied(img, spans)
+		r.advance(img, spans)
 	}
+}
+
+// advance publishes a committed image and completes the commands that it includes.
+func (r *replicated) advance(img *meta.Image, spans []span) {
+	r.unreadableSince = time.Time{}
+	if img.FeatureLevel() > r.core.image.FeatureLevel() && len(img.Nodes()) > 0 {
+		r.g.Transport.SetPeers(peersOf(img)) // before any subscriber uses a peer method of the new level
+	}
+	if err := r.show(img); err != nil {
+		r.fail(err)
+		return
+	}
+	r.core.applied(img, spans)
+	r.restoreFeatures(img)
 }
 
 // Read is the log's, for readRange.
@@ -349,9 +369,12 @@ func applySpans(img *meta.Image, buf []byte) (*meta.Image, []span, error) {
 }
 
 // show publishes an image to subscribers, callers and other brokers.
-func (r *replicated) show(img *meta.Image) {
-	r.c.publish(img)
+func (r *replicated) show(img *meta.Image) error {
+	if err := r.c.publish(img); err != nil {
+		return err
+	}
 	r.shown.Store(&shownImage{img, r.epoch})
+	return nil
 }
 
 // know tells partition and transport where the replicas are.
@@ -369,7 +392,9 @@ func (r *replicated) found(now time.Time) {
 	m := r.g.Membership
 	first := []meta.Command{meta.InitCluster{ClusterID: m.Identity.ClusterID}}
 	for _, f := range m.Founders {
-		first = append(first, meta.RegisterBroker{ID: f.Node, Directory: f.Directory, Peer: f.Peer})
+		first = append(first, meta.RegisterBroker{
+			ID: f.Node, Directory: f.Directory, Peer: f.Peer, Features: featureRanges(f.Level),
+		})
 	}
 	mine := r.core.queue
 	r.core.queue = nil
@@ -389,18 +414,12 @@ func (r *replicated) found(now time.Time) {
 func (r *replicated) place() {
 	img := r.core.image
 	nodes, lead := img.Nodes(), r.core.lead
-	if len(nodes) == 0 {
+	if len(nodes) == 0 || r.core.failed != nil {
 		return
 	}
 	if len(nodes) != len(r.placed.nodes) || &nodes[0] != &r.placed.nodes[0] {
 		r.placed = placed{nodes: nodes}
-		peers := make(map[kafkaproto.NodeID]transport.Peer, len(nodes))
-		for _, n := range nodes {
-			if n.Peer != "" {
-				peers[n.ID] = transport.Peer{Addr: n.Peer}
-			}
-		}
-		r.know(replicasOf(nodes), peers)
+		r.know(replicasOf(nodes), peersOf(img))
 	}
 	// Once active in an epoch its image is never behind what others have decided.
 	members := r.p.Members()
@@ -419,9 +438,14 @@ func (r *replicated) enroll(tries int) {
 	ended := func(err error) {
 		if err == nil {
 			close(r.enrolled)
+			r.restoreFeatures(c.Image())
 			return
 		}
-		if c.stopping() {
+		if c.stopping() || c.Err() != nil {
+			return
+		}
+		if errors.Is(err, kerr.UnsupportedVersion) || errors.Is(err, kerr.InvalidRequest) { // a retry cannot succeed
+			r.fail(fmt.Errorf("register this broker: %w", err))
 			return
 		}
 		c.logger.Warn("this broker is not registered yet", "error", err)
@@ -432,11 +456,17 @@ func (r *replicated) enroll(tries int) {
 			ended(err)
 			return
 		}
-		c.Submit(meta.RegisterBroker{
-			ID: c.identity.NodeID, Directory: c.identity.Directory, Rack: c.o.Config.Broker().Rack,
-			Endpoints: c.o.Endpoints, Peer: r.g.Peer, Incarnation: r.g.Incarnation,
-		}, func(_ meta.Result, err error) { ended(err) })
+		c.Submit(r.registration(), func(_ meta.Result, err error) { ended(err) })
 	})
+}
+
+// registration describes this broker. Submit adds its features.
+func (r *replicated) registration() meta.RegisterBroker {
+	c := r.c
+	return meta.RegisterBroker{
+		ID: c.identity.NodeID, Directory: c.identity.Directory, Rack: c.o.Config.Broker().Rack,
+		Endpoints: c.o.Endpoints, Peer: r.g.Peer, Incarnation: r.g.Incarnation,
+	}
 }
 
 // pause waits; false when the controller is closed meanwhile.

@@ -87,6 +87,9 @@ func decodeSnapshot(data []byte, id snapshotID) (*meta.Image, error) {
 		records = append(records, more...)
 		return true, err
 	})
+	if errors.Is(err, meta.ErrNewerRelease) {
+		return nil, err
+	}
 	if err != nil {
 		return nil, kafkaproto.MarkCorrupt(fmt.Errorf("byte %d: %w", n, err))
 	}
@@ -102,6 +105,9 @@ func writeSnapshot(
 ) (snapshotID, error) {
 	id := snapshotID{kafkaproto.Offset(img.Version()), epoch}
 	data, err := encodeSnapshot(img, epoch, nowMs)
+	if err == nil && len(data) > maxSnapshot {
+		err = fmt.Errorf("its %d bytes exceed the limit of %d, so the metadata log is retained", len(data), maxSnapshot)
+	}
 	if err == nil {
 		err = vfs.WriteFileAtomic(fsys, path.Join(dir, id.file()), data)
 	}

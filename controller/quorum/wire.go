@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -21,7 +22,7 @@ import (
 //
 //	u8 form: 1 plain, 2 deflated | {"v":1,"type":"CreateTopics","data":{"Topics":[...]}}
 //
-// Fields go by their names, those at their zero value are left out, unknown ones are passed over. v is
+// Fields go by their names, those at their zero value are left out, unknown ones are rejected. v is
 // the oldest release that can read it, and rises only when an old reader would do wrong.
 const (
 	wirePlain    = 1
@@ -32,27 +33,35 @@ const (
 	maxWire     = 32 << 20 // bytes behind a deflated one
 )
 
-// commands and results are all that travel, by name.
+// commands and results declare every type that is forwarded, under the feature level that introduced it.
 var (
-	commands = byName[meta.Command](
+	commands = byName(map[feature.Level][]meta.Command{feature.Base: {
 		meta.CreateTopics{}, meta.DeleteTopics{}, meta.CreatePartitions{}, meta.AlterConfigs{},
 		meta.AllocateProducerIDs{}, meta.InitCluster{}, meta.RegisterBroker{}, meta.ChangeBroker{},
 		meta.UnregisterBroker{}, meta.AlterPartitionReassignments{}, meta.CompleteReassignment{},
 		meta.GrowInternalTopics{}, meta.UpdateFeatures{}, meta.ReplaceReplica{},
-	)
-	results = byName[meta.Result](
+	}})
+	results = byName(map[feature.Level][]meta.Result{feature.Base: {
 		meta.CreateTopicsResult{}, meta.DeleteTopicsResult{}, meta.CreatePartitionsResult{},
 		meta.AlterConfigsResult{}, meta.ProducerIDBlock{}, meta.ClusterInitialized{},
 		meta.BrokerRegistered{}, meta.BrokerChanged{}, meta.PartitionsReassigned{},
 		meta.ReassignmentCompleted{}, meta.FeaturesUpdated{},
-	)
+	}})
 )
 
-func byName[T any](all ...T) map[string]reflect.Type {
-	m := make(map[string]reflect.Type, len(all))
-	for _, v := range all {
-		t := reflect.TypeOf(v)
-		m[t.Name()] = t
+// wireType is a command or result type with its feature level.
+type wireType struct {
+	reflect.Type
+	level feature.Level
+}
+
+func byName[T any](byLevel map[feature.Level][]T) map[string]wireType {
+	m := make(map[string]wireType)
+	for level, all := range byLevel {
+		for _, v := range all {
+			t := reflect.TypeOf(v)
+			m[t.Name()] = wireType{t, level}
+		}
 	}
 	return m
 }
@@ -176,7 +185,7 @@ func (e *envelope) put(v any) (err error) {
 	return nil
 }
 
-func take[T any](e envelope, known map[string]reflect.Type) (none T, err error) {
+func take[T any](e envelope, known map[string]wireType) (none T, err error) {
 	if e.Type == "" {
 		return none, nil
 	}
@@ -190,8 +199,10 @@ func take[T any](e envelope, known map[string]reflect.Type) (none T, err error) 
 	if err := d.Decode(&tree); err != nil {
 		return none, kafkaproto.Corruptf("%s: %w", e.Type, err)
 	}
-	v := reflect.New(t).Elem()
-	if err := unflatten(tree, v); err != nil {
+	v := reflect.New(t.Type).Elem()
+	if err := unflatten(tree, v); errors.Is(err, kerr.UnsupportedVersion) {
+		return none, err
+	} else if err != nil {
 		return none, kafkaproto.Corruptf("%s: %w", e.Type, err)
 	}
 	return v.Interface().(T), nil
@@ -244,6 +255,11 @@ func unseal(b []byte) (e envelope, err error) {
 	if e.V < 1 || e.V > wireVersion {
 		return e, kafkaproto.Faultf(kerr.UnsupportedVersion, "message of version %d; this release knows %d",
 			e.V, wireVersion)
+	}
+	strict := json.NewDecoder(bytes.NewReader(plain))
+	strict.DisallowUnknownFields()
+	if err := strict.Decode(new(envelope)); err != nil { // the lenient pass succeeded, so a field is unknown
+		return e, kafkaproto.Faultf(kerr.UnsupportedVersion, "message from a newer release: %.100v", err)
 	}
 	return e, nil
 }

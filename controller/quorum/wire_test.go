@@ -71,7 +71,7 @@ func TestWireRoundTrip(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 60 {
 		for name, typ := range commands {
-			v := reflect.New(typ).Elem()
+			v := reflect.New(typ.Type).Elem()
 			fill(rng, v)
 			want := v.Interface().(meta.Command)
 			b, err := encodeCommand(want)
@@ -84,7 +84,7 @@ func TestWireRoundTrip(t *testing.T) {
 			}
 		}
 		for name, typ := range results {
-			v := reflect.New(typ).Elem()
+			v := reflect.New(typ.Type).Elem()
 			fill(rng, v)
 			want := answer{outcome: outcomeDone, version: rng.Int64(), result: v.Interface().(meta.Result)}
 			b, err := encodeAnswer(want)
@@ -117,7 +117,7 @@ func TestWireKnowsAll(t *testing.T) {
 				if found[fn.Name.Name]++; fn.Name.Name == "result" {
 					known = results
 				}
-				if known[name] == nil {
+				if known[name].Type == nil {
 					t.Errorf("meta.%s is no %s that travels", name, fn.Name.Name)
 				}
 			}
@@ -153,12 +153,15 @@ func TestWireErrors(t *testing.T) {
 	}
 }
 
-// TestWireForms: new fields are passed over, what cannot be known is refused as such, sizes are bounded.
+// TestWireForms: unknown fields, types and versions are rejected as unsupported, and sizes are bounded.
 func TestWireForms(t *testing.T) {
 	for in, want := range map[string]string{
-		"\x01" + `{"v":1,"type":"InitCluster","data":{"ClusterID":"x","Later":[1,{}]},"more":2}`: "",
-		"\x01" + `{"v":1,"type":"Later","data":{}}`:                                              "UNSUPPORTED_VERSION",
-		"\x01" + `{"v":2,"type":"InitCluster","data":{}}`:                                        "UNSUPPORTED_VERSION",
+		"\x01" + `{"v":1,"type":"InitCluster","data":{"ClusterID":"x","Later":[1,{}]}}`: "UNSUPPORTED_VERSION",
+		"\x01" + `{"v":1,"type":"InitCluster","data":{"ClusterID":"x"},"more":2}`:       "UNSUPPORTED_VERSION",
+		"\x01" + `{"v":1,"type":"DeleteTopics","data":{"Topics":[{"Later":1}]}}`:        "UNSUPPORTED_VERSION",
+		"\x01" + `{"v":1,"type":"InitCluster","data":{"ClusterID":"x"}}`:                "",
+		"\x01" + `{"v":1,"type":"Later","data":{}}`:                                     "UNSUPPORTED_VERSION",
+		"\x01" + `{"v":2,"type":"InitCluster","data":{}}`:                               "UNSUPPORTED_VERSION",
 		"\x07" + `{}`: "UNSUPPORTED_VERSION",
 		"\x01" + `{"v":1,"type":"InitCluster","data":{"ClusterID":5}}`:             "json.Number where string",
 		"\x01" + `{"v":1,"type":"AllocateProducerIDs","data":{"Node":5000000000}}`: "out of range",

@@ -4,8 +4,14 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"reflect"
+	"slices"
 	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/kafkaproto"
 )
 
 var errorType = reflect.TypeFor[error]()
@@ -92,7 +98,7 @@ func flattenScalar(v reflect.Value) (any, error) {
 	return nil, fmt.Errorf("a value of type %s does not travel", v.Type())
 }
 
-// unflatten is flatten backwards: v takes what tree holds. Names that v does not have are passed over.
+// unflatten is flatten backwards: v takes what tree holds. An unknown field is UNSUPPORTED_VERSION.
 func unflatten(tree any, v reflect.Value) error {
 	if tree == nil {
 		return nil
@@ -106,11 +112,14 @@ func unflatten(tree any, v reflect.Value) error {
 		if !ok {
 			return mismatch(tree, v)
 		}
-		for i := range v.NumField() {
-			if x, ok := m[v.Type().Field(i).Name]; ok {
-				if err := unflatten(x, v.Field(i)); err != nil {
-					return fmt.Errorf("%s: %w", v.Type().Field(i).Name, err)
-				}
+		for _, name := range slices.Sorted(maps.Keys(m)) {
+			field := v.FieldByName(name)
+			if !field.CanSet() {
+				return kafkaproto.Faultf(kerr.UnsupportedVersion, "field %.60q of %s is not known to this release",
+					name, v.Type().Name())
+			}
+			if err := unflatten(m[name], field); err != nil {
+				return fmt.Errorf("%s: %w", name, err)
 			}
 		}
 		return nil
