@@ -2,11 +2,13 @@ package api
 
 import (
 	"regexp"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // softwareName is what a client may call itself (KIP-511).
@@ -73,7 +75,11 @@ func (b *Broker) features(resp *kmsg.ApiVersionsResponse) {
 			resp.SupportedFeatures = append(resp.SupportedFeatures, s)
 		}
 	}
-	for _, f := range img.Features() {
+	finalized := img.Features()
+	if img.Feature(feature.Name) == 0 { // the metadata does not record level 1
+		finalized = append(slices.Clone(finalized), meta.Feature{Name: feature.Name, Level: int16(feature.Base)})
+	}
+	for _, f := range finalized {
 		l := kmsg.NewApiVersionsResponseFinalizedFeature()
 		l.Name, l.MinVersionLevel, l.MaxVersionLevel = f.Name, f.Level, f.Level
 		resp.FinalizedFeatures = append(resp.FinalizedFeatures, l)

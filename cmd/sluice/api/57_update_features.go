@@ -24,7 +24,7 @@ func (b *Broker) updateFeatures(r *Request) {
 		}
 		cmd.Updates = append(cmd.Updates, u)
 	}
-	b.Controller.Submit(cmd, func(_ meta.Result, err error) {
+	respond := func(_ meta.Result, err error) {
 		resp := kmsg.NewPtrUpdateFeaturesResponse()
 		resp.ErrorCode, resp.ErrorMessage = kafkaproto.Code(err), kafkaproto.Message(err)
 		if err == nil && r.Version <= 1 {
@@ -34,6 +34,12 @@ func (b *Broker) updateFeatures(r *Request) {
 				resp.Results = append(resp.Results, rf)
 			}
 		}
+		b.addFeatureStatus(req, resp)
 		r.Respond(resp)
-	})
+	}
+	if err := b.checkBrokersReachable(cmd); err != nil {
+		respond(nil, err)
+		return
+	}
+	b.Controller.Submit(cmd, respond)
 }
