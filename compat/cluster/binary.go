@@ -88,5 +88,8 @@ func Main(m *testing.M) int {
 	if built.dir != "" {
 		os.RemoveAll(built.dir)
 	}
+	if released.dir != "" {
+		os.RemoveAll(released.dir)
+	}
 	return code
 }

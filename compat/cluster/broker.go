@@ -19,6 +19,8 @@ import (
 // Options say how a broker is started. The zero value is `sluice serve` with node id 1 on a free
 // loopback port, its data in a directory that goes away with the test.
 type Options struct {
+	// Binary is the executable to run. If empty, it is built from this repository.
+	Binary string
 	// Command is the verb, "serve" when empty.
 	Command string
 	// Overrides are passed as --override key=value, after and therefore above those of this package.
@@ -47,6 +49,7 @@ type Broker struct {
 	child   *child
 	pid     atomic.Int64 // the child's
 	http    string
+	peer    string
 }
 
 // child is one execution of the binary. done is closed once the process is gone and err is set.
@@ -68,7 +71,10 @@ func Start(t testing.TB, o Options) *Broker {
 // New makes a broker that does not run yet: Launch or Restart starts it.
 func New(t testing.TB, o Options) *Broker {
 	t.Helper()
-	b := &Broker{t: t, options: o.withDefaults(t), binary: Binary(t)}
+	if o.Binary == "" {
+		o.Binary = Binary(t)
+	}
+	b := &Broker{t: t, options: o.withDefaults(t), binary: o.Binary}
 	t.Cleanup(b.cleanup)
 	return b
 }
@@ -103,6 +109,9 @@ func (b *Broker) Address() string { return b.options.Reach }
 
 // HTTP is the host and port of the HTTP listener, of a broker of several.
 func (b *Broker) HTTP() string { return b.http }
+
+// Peer is the host and port of the peer listener of a broker in a cluster.
+func (b *Broker) Peer() string { return b.peer }
 
 // Dir is the directory that holds the broker's data (under data) and output (broker.log).
 func (b *Broker) Dir() string { return b.options.Dir }

@@ -10,6 +10,14 @@ import (
 // Options.Dir is not heeded: each has a directory of its own.
 func StartSeveral(t testing.TB, n int, o Options) []*Broker {
 	t.Helper()
+	brokers := NewSeveral(t, n, o)
+	StartAll(t, brokers)
+	return brokers
+}
+
+// NewSeveral creates the brokers of StartSeveral without starting them.
+func NewSeveral(t testing.TB, n int, o Options) []*Broker {
+	t.Helper()
 	peers := make([]string, n)
 	for i := range peers {
 		peers[i] = FreeAddress(t)
@@ -24,8 +32,16 @@ func StartSeveral(t testing.TB, n int, o Options) []*Broker {
 			"sluice.seeds=" + strings.Join(peers, ","), "sluice.http.listeners=" + http,
 		}, o.Overrides...)
 		brokers[i] = New(t, each)
-		brokers[i].http = http
-		if err := brokers[i].Launch(); err != nil {
+		brokers[i].http, brokers[i].peer = http, peers[i]
+	}
+	return brokers
+}
+
+// StartAll launches the brokers together and waits until each accepts connections.
+func StartAll(t testing.TB, brokers []*Broker) {
+	t.Helper()
+	for _, b := range brokers {
+		if err := b.Launch(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -34,5 +50,4 @@ func StartSeveral(t testing.TB, n int, o Options) []*Broker {
 			t.Fatalf("%v\n%s", err, b.Output())
 		}
 	}
-	return brokers
 }
