@@ -14,6 +14,7 @@ func (e *env) clusterCommand() *cobra.Command {
 		RunE: e.noun,
 	}
 	cmd.AddCommand(e.clusterStatusCommand(), e.clusterHealthCommand(), e.clusterRebalanceCommand(),
-		e.clusterWaitCommand(), e.clusterDrainCommand(), e.clusterUndrainCommand(), e.clusterRemoveCommand())
+		e.clusterWaitCommand(), e.clusterDrainCommand(), e.clusterUndrainCommand(), e.clusterRemoveCommand(),
+		e.clusterUpgradeCommand())
 	return cmd
 }
