@@ -40,10 +40,11 @@ func (b *Broker) apiVersions(r *Request) {
 			return
 		}
 	}
-	resp.ApiKeys = make([]kmsg.ApiVersionsResponseApiKey, 0, len(b.rows))
-	for i := range b.rows {
+	rows := b.offered()
+	resp.ApiKeys = make([]kmsg.ApiVersionsResponseApiKey, 0, len(rows))
+	for i := range rows {
 		k := kmsg.NewApiVersionsResponseApiKey()
-		k.ApiKey, k.MinVersion, k.MaxVersion = b.rows[i].Key, b.rows[i].Shown, b.rows[i].Max
+		k.ApiKey, k.MinVersion, k.MaxVersion = rows[i].Key, rows[i].Shown, rows[i].Max
 		resp.ApiKeys = append(resp.ApiKeys, k)
 	}
 	b.features(resp)
