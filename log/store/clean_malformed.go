@@ -34,6 +34,7 @@ func (p *pass) keepUnread(b batch.Batch, cause error) error {
 	if p.unread++; p.unread == 1 {
 		p.firstUnread, p.unreadWhy = b.BaseOffset(), cause
 	}
+	p.oversized = p.oversized || errors.Is(cause, batch.ErrTooLarge)
 	p.lastUnread = b.BaseOffset()
 	return p.keep(b)
 }

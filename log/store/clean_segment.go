@@ -13,6 +13,9 @@ import (
 // cleanBuffer is how many bytes of kept batches are written at once.
 const cleanBuffer = 1 << 20
 
+// maxKeptBuilder is the size of the largest rebuilt batch whose memory a pass keeps for reuse.
+const maxKeptBuilder = 4 << 20
+
 // pass is one run of the cleaner over one log.
 type pass struct {
 	c     *cleaner
@@ -38,6 +41,9 @@ type pass struct {
 	unread                  int // batches that were kept without being read
 	firstUnread, lastUnread kafkaproto.Offset
 	unreadWhy               error
+	// oversized is set after a batch that only the memory limit makes unreadable. Consumers can read
+	// its records, so later tombstones must stay, or deleted keys would reappear.
+	oversized bool
 }
 
 func newPass(c *cleaner, j job) (*pass, error) {
@@ -116,7 +122,7 @@ func (p *pass) mapBatch(b batch.Batch) (full bool, err error) {
 	if _, err := p.judge(b, nil); err != nil {
 		return false, unlessMalformed(err)
 	}
-	err = b.Each(p.log.maxExpanded(), func(r *batch.Record) (bool, error) {
+	_, err = b.Walk(p.log.maxExpanded(), func(r *batch.Record) (bool, error) {
 		if r.Offset < p.from || r.Offset >= p.end {
 			return true, nil
 		}
@@ -284,12 +290,13 @@ func (p *pass) rewrite(b batch.Batch, horizon bool) error {
 func (p *pass) judge(b batch.Batch, keep func(r *batch.Record)) (verdict, error) {
 	var v verdict
 	horizon, has := b.DeleteHorizon()
-	gone := has && horizon <= p.nowMs // tombstones have been seen long enough
+	gone := has && horizon <= p.nowMs && !p.oversized // tombstones have been seen long enough
 	control, next := b.IsControl(), b.BaseOffset()
-	if p.index != nil {
+	indexed := p.index != nil
+	if indexed {
 		p.index.hashes, p.index.judged = p.index.hashes[:0], false
 	}
-	err := b.Each(p.log.maxExpanded(), func(r *batch.Record) (bool, error) {
+	_, err := b.Walk(p.log.maxExpanded(), func(r *batch.Record) (bool, error) {
 		if r.Offset < next || r.Offset > b.LastOffset() {
 			return false, fmt.Errorf("%w: record %d of the batch at %d has offset %d", batch.ErrMalformed,
 				v.all, b.BaseOffset(), r.Offset)
@@ -301,15 +308,15 @@ func (p *pass) judge(b batch.Batch, keep func(r *batch.Record)) (verdict, error)
 		}
 		v.kept++
 		v.tombstones = v.tombstones || !control && r.Value == nil
-		if p.index != nil && !control {
-			p.index.hashes = p.index.hasher.Append(p.index.hashes, r)
+		if indexed && !control {
+			indexed = p.index.hash(r, 0) == nil
 		}
 		if keep != nil {
 			keep(r)
 		}
 		return true, nil
 	})
-	if p.index != nil {
+	if indexed {
 		p.index.judged = err == nil
 	}
 	return v, err
@@ -356,6 +363,9 @@ func (p *pass) rebuild(b batch.Batch, horizon bool) error {
 	}
 	p.builder.SetLastOffsetDelta(b.LastOffsetDelta())
 	out, err := p.builder.Build()
+	if p.builder.Size() > maxKeptBuilder {
+		p.builder = nil
+	}
 	if err != nil {
 		return err
 	}

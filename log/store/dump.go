@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"strconv"
 	"strings"
 
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -23,7 +24,7 @@ const maxDumpFile = 1 << 30
 type DumpOptions struct {
 	// Records prints the records of each batch (kafka-dump-log.sh --print-data-log).
 	Records bool
-	// MaxExpanded bounds what a batch may decompress to; 0 means 64 MiB.
+	// MaxExpanded bounds what a batch may decompress to; 0 means batch.ReadLimit.
 	MaxExpanded int
 }
 
@@ -33,7 +34,7 @@ type DumpOptions struct {
 // where batches cannot be told apart any more, with an error.
 func Dump(fsys vfs.FS, name string, w io.Writer, o DumpOptions) error {
 	if o.MaxExpanded == 0 {
-		o.MaxExpanded = 64 << 20
+		o.MaxExpanded = batch.ReadLimit()
 	}
 	out := bufio.NewWriter(w)
 	err := dump(fsys, name, out, o)
@@ -129,7 +130,8 @@ func codecName(c batch.Codec) string {
 }
 
 func dumpRecords(b batch.Batch, w io.Writer, o DumpOptions) {
-	err := b.Each(o.MaxExpanded, func(r *batch.Record) (bool, error) {
+	m, markerErr := b.Marker() // outside Walk, which holds a part of the memory budget
+	_, err := b.Walk(o.MaxExpanded, func(r *batch.Record) (bool, error) {
 		fmt.Fprintf(w, "| offset: %d %s: %d keySize: %d valueSize: %d", r.Offset,
 			timestampName(b.TimestampType()),
 			r.Timestamp, fieldSize(r.Key), fieldSize(r.Value))
@@ -140,12 +142,8 @@ func dumpRecords(b batch.Batch, w io.Writer, o DumpOptions) {
 			}
 			fmt.Fprintf(w, " sequence: %d", seq)
 		}
-		keys := make([]string, 0, len(r.Headers))
-		for _, h := range r.Headers {
-			keys = append(keys, h.Key)
-		}
-		fmt.Fprintf(w, " headerKeys: [%s]", strings.Join(keys, ","))
-		if m, err := b.Marker(); b.IsControl() && err == nil {
+		fmt.Fprintf(w, " headerKeys: [%s]", headerKeys(r))
+		if markerErr == nil {
 			kind := "COMMIT"
 			if m.Kind == batch.Abort {
 				kind = "ABORT"
@@ -165,6 +163,26 @@ func dumpRecords(b batch.Batch, w io.Writer, o DumpOptions) {
 	if err != nil {
 		fmt.Fprintf(w, "| records cannot be read: %v\n", err)
 	}
+}
+
+// maxDumpedHeaders is the number of header keys that a dump lists for one record.
+const maxDumpedHeaders = 10_000
+
+// headerKeys lists a record's header keys. It quotes those that could be taken for the dump's syntax.
+func headerKeys(r *batch.Record) string {
+	var keys []string
+	for raw := range r.AllHeaders() {
+		if len(keys) == maxDumpedHeaders {
+			keys = append(keys, fmt.Sprintf("... %d more", r.HeaderCount()-len(keys)))
+			break
+		}
+		key := string(raw)
+		if quoted := strconv.Quote(key); len(quoted) != len(key)+2 || strings.ContainsAny(key, ",]") {
+			key = quoted
+		}
+		keys = append(keys, key)
+	}
+	return strings.Join(keys, ",")
 }
 
 func fieldSize(f []byte) int {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -70,7 +71,7 @@ func newKeyer(s *Store) *keyer {
 		k.o.Memory = 128 << 20
 	}
 	if k.o.part == 0 {
-		k.o.part = keysPart
+		k.o.part = int64(min(keysPart, memory.MaxDecoded()/4))
 	}
 	return k
 }

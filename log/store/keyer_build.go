@@ -119,9 +119,9 @@ func (l *Log) growingTable(seg *segment.Segment) bool {
 
 // read adds the next batches.
 func (b *keyBuild) read() error {
-	from := b.pos
+	from := b.keys.work
 	_, err := b.seg.ScanFrom(b.pos, func(bt batch.Batch, pos int64) error {
-		if b.pos-from >= keysStep {
+		if b.keys.work-from >= keysStep {
 			return errStop
 		}
 		if err := bt.VerifyCRC(); err != nil {

@@ -42,6 +42,31 @@ type keysOf struct {
 	fields []keyindex.Field
 	hasher *keyindex.Hasher
 	hashes []uint32
+	// work measures all batches read so far, in bytes. A step ends by this measure, because a few
+	// stored bytes can decompress to millions of keys.
+	work int64
+}
+
+const (
+	// usualRatio is the compression ratio up to which a batch counts as work by its stored size.
+	usualRatio = 4
+	// maxBatchHashes bounds the index entries of one batch. Lookups always read a batch with more.
+	maxBatchHashes = 1 << 20
+)
+
+var errTooManyHashes = errors.New("batch has too many keys and headers to index")
+
+// hash appends the hashes of a record. Those of its batch start at index from.
+func (k *keysOf) hash(r *batch.Record, from int) error {
+	n := len(k.hashes) - from
+	if !k.hasher.OnlyKeys() {
+		n += r.HeaderCount()
+	}
+	if n >= maxBatchHashes {
+		return errTooManyHashes
+	}
+	k.hashes = k.hasher.Append(k.hashes, r)
+	return nil
 }
 
 func newKeysOf(fields []keyindex.Field) keysOf {
@@ -61,6 +86,7 @@ func (k *keysOf) add(t *keyindex.Table, b batch.Batch, pos int64, maxExpanded in
 
 // read appends the hashes of a batch's records to hashes; after an error they are of no use.
 func (k *keysOf) read(b batch.Batch, maxExpanded int) error {
+	k.work += int64(len(b))
 	if b.IsControl() {
 		return nil
 	}
@@ -75,10 +101,9 @@ func (k *keysOf) read(b batch.Batch, maxExpanded int) error {
 		}
 		k.hashes = k.hashes[:from]
 	}
-	return b.Each(maxExpanded, func(r *batch.Record) (bool, error) {
-		k.hashes = k.hasher.Append(k.hashes, r)
-		return true, nil
-	})
+	decoded, err := b.Walk(maxExpanded, func(r *batch.Record) (bool, error) { return true, k.hash(r, from) })
+	k.work += int64(max(decoded/usualRatio-len(b), 0))
+	return err
 }
 
 // put adds the hashes that were found, or that the batch at pos cannot be read.
@@ -106,19 +131,19 @@ func (g *growingKeys) grow(l *Log, most int64) (left int64, err error) {
 		if read >= most {
 			return end - g.pos, nil
 		}
-		from := g.pos
+		from := g.keys.work
 		if err := g.read(l, min(noted, end), most-read); err != nil {
 			return 0, err
 		}
-		read += g.pos - from
+		read += g.keys.work - from
 	}
 }
 
 // read adds the batches up to position to, about most bytes of them.
 func (g *growingKeys) read(l *Log, to, most int64) error {
-	from := g.pos
-	_, err := g.seg.Scan(from, to, func(b batch.Batch, pos int64) error {
-		if pos-from >= most {
+	from := g.keys.work
+	_, err := g.seg.Scan(g.pos, to, func(b batch.Batch, pos int64) error {
+		if g.keys.work-from >= most {
 			return errStop
 		}
 		if b.BaseOffset() < l.keys.since { // what was appended since then has just been checked

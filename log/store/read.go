@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/log/segment"
 )
@@ -165,7 +166,7 @@ func (l *Log) abortedByMarker(from, to kafkaproto.Offset) ([]AbortedTxn, error) 
 }
 
 // maxExpanded bounds what a lookup inside a compressed batch may expand to.
-func (l *Log) maxExpanded() int { return max(64<<20, 16*l.config.Load().MaxMessageBytes) }
+func (l *Log) maxExpanded() int { return batch.ReadLimit() }
 
 // OffsetForTime finds the first record below limit with a timestamp of at least ts, exact to the
 // record (row 37).
@@ -216,12 +217,14 @@ func (l *Log) timeInSegment(seg *segment.Segment, ts int64, limit kafkaproto.Off
 // read although its bytes are what a client sent counts as one record.
 func (l *Log) timeInBatch(seg *segment.Segment, h batch.Header, pos int64,
 	fits func(*batch.Record) bool) (TimedOffset, error) {
+	reserved := memory.Reads.Reserve(h.Size())
+	defer reserved.Release()
 	b, err := seg.ReadBatch(pos, nil)
 	if err != nil {
 		return TimedOffset{}, err
 	}
 	var t TimedOffset
-	err = b.Each(l.maxExpanded(), func(r *batch.Record) (bool, error) {
+	_, err = b.Walk(l.maxExpanded(), func(r *batch.Record) (bool, error) {
 		if !fits(r) {
 			return true, nil
 		}
