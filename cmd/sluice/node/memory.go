@@ -45,7 +45,7 @@ func memory(root fs.FS) int64 {
 	info, _ := fs.ReadFile(root, "proc/meminfo") // unreadable: not told
 	for line := range strings.Lines(string(info)) {
 		if rest, ok := strings.CutPrefix(line, "MemTotal:"); ok {
-			kb, _ := strconv.ParseInt(strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(rest), "kB")), 10, 32)
+			kb, _ := strconv.ParseInt(strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(rest), "kB")), 10, 53)
 			total = kb << 10
 		}
 	}
