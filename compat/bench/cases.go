@@ -89,6 +89,7 @@ func cases() []benchCase {
 			})
 		}
 	}
+	all = append(all, compressed()...)
 	all = append(all, transactional()...)
 	return append(all, several()...)
 }
@@ -193,6 +194,12 @@ func warmUp(b *system, d time.Duration, chosen []experiment) error {
 	}
 	if slices.ContainsFunc(chosen, func(e experiment) bool { c, ok := e.(benchCase); return ok && c.load.Kind == "txn" }) {
 		loads = append(loads, loadOptions{Kind: "txn", Partitions: 6, Size: 1024, PerCommit: 10, Spell: d})
+	}
+	for _, e := range chosen {
+		if c, ok := e.(benchCase); ok && c.load.Codec != "" { // each codec has its own code to compile
+			c.load.Spell = d / 6
+			loads = append(loads, c.load)
+		}
 	}
 	for _, o := range loads {
 		if _, err := (benchCase{name: "warm-up", load: o}).measure(b, unsynced, nil); err != nil {

@@ -29,6 +29,8 @@ type loadOptions struct {
 	Records     int64         // what the topic holds, consume
 	Warm, Spell time.Duration // run before the measured spell, and the spell
 	Linger      time.Duration
+	Codec       string        // if set, values are JSON and batches are compressed with this codec
+	BatchBytes  int           // the largest batch before compression; 0 is the client's default
 	Keys        bool          // each record has a key of its own, produce
 	Commit      time.Duration // a transaction lasts that long, txn; 0: until it has PerCommit records
 	PerCommit   int64
@@ -62,6 +64,8 @@ func (o *loadOptions) flags(f *flag.FlagSet) {
 	f.DurationVar(&o.Warm, "warm", 2*time.Second, "time before the measured spell")
 	f.DurationVar(&o.Spell, "spell", 8*time.Second, "measured time")
 	f.DurationVar(&o.Linger, "linger", 5*time.Millisecond, "producer's linger")
+	f.StringVar(&o.Codec, "codec", "", "send JSON compressed with gzip, snappy, lz4 or zstd")
+	f.IntVar(&o.BatchBytes, "batch-bytes", 0, "largest batch before compression; 0 is the client's default")
 	f.BoolVar(&o.Keys, "keys", false, "give each record a key of its own, for produce")
 	f.DurationVar(&o.Commit, "commit", 0, "length of a transaction, for txn")
 	f.Int64Var(&o.PerCommit, "per-commit", 0, "records of a transaction, for txn")
@@ -77,6 +81,7 @@ func (o loadOptions) arguments() []string {
 		"-records", fmt.Sprint(o.Records), "-warm", o.Warm.String(), "-spell", o.Spell.String(),
 		"-linger", o.Linger.String(), "-commit", o.Commit.String(), "-per-commit", fmt.Sprint(o.PerCommit),
 		"-every", o.Every.String(), "-pids", o.PIDs, fmt.Sprint("-keys=", o.Keys),
+		"-codec", o.Codec, "-batch-bytes", fmt.Sprint(o.BatchBytes),
 	}
 }
 
@@ -102,8 +107,11 @@ func runLoad(args []string, out io.Writer) error {
 	return json.NewEncoder(out).Encode(r)
 }
 
-// values are a few random ones: a broker that looked at them could not make them smaller.
+// values are a few random ones: a broker that looked at them could not make them smaller. With a codec they are JSON.
 func (o loadOptions) values() [][]byte {
+	if o.Codec != "" {
+		return jsonValues(o.Size)
+	}
 	random := rand.NewChaCha8([32]byte{1})
 	all := make([][]byte, 64)
 	for i := range all {
@@ -114,10 +122,17 @@ func (o loadOptions) values() [][]byte {
 }
 
 func (o loadOptions) producer(opts ...kgo.Opt) (*kgo.Client, error) {
+	codec, ok := codecs[o.Codec]
+	if !ok {
+		return nil, fmt.Errorf("unknown codec %q", o.Codec)
+	}
+	if o.BatchBytes > 0 {
+		opts = append(opts, kgo.ProducerBatchMaxBytes(int32(o.BatchBytes)))
+	}
 	return kgo.NewClient(append([]kgo.Opt{
 		kgo.SeedBrokers(strings.Split(o.Address, ",")...), kgo.DefaultProduceTopic(o.Topic),
 		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(o.Linger),
+		kgo.ProducerBatchCompression(codec), kgo.ProducerLinger(o.Linger),
 	}, opts...)...)
 }
 

@@ -78,7 +78,7 @@ func buildSluice(dir string) (string, error) {
 func newKafka(dir string, data []string) (s *system, err error) {
 	tool := os.Getenv("KAFKA_TOOL")
 	if tool == "" {
-		tool = filepath.Join(cluster.Root(), "../shared/tools/kafka/kafka")
+		tool = filepath.Join(cluster.Root(), "compat/kafka/kafka")
 	}
 	log, err := os.Create(filepath.Join(dir, "tool.log"))
 	if err != nil {
