@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/schema"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/phases"
 	"github.com/sluicelog/sluice/kafkaproto/server"
@@ -122,8 +123,15 @@ func requestOf(key, version int16) kmsg.Request {
 	return kmsg.RequestForKey(key)
 }
 
-// decode reads the body. The hot APIs alias the frame, strings too: their handlers copy what they
-// keep (A4).
+const (
+	// unreservedCost is the estimated memory up to which a request bypasses the budget, so that
+	// heartbeats and ordinary Produce and Fetch requests never wait for large requests.
+	unreservedCost = 128 << 10
+	// maxReservedWaitMs bounds how long a parked Fetch holds a part of the budget.
+	maxReservedWaitMs = 10_000
+)
+
+// decode validates the body, reserves memory for the request and its response, and decodes it.
 func (r *Request) decode(body []byte) error {
 	if r.flexible {
 		var err error
@@ -131,6 +139,26 @@ func (r *Request) decode(body []byte) error {
 			return err
 		}
 	}
+	cost, err := schema.Check(r.Key, r.Version, body)
+	if err != nil {
+		return err
+	}
+	if cost <= unreservedCost {
+		return r.readBody(body)
+	}
+	if err := r.Reserve(cost); err != nil {
+		return err
+	}
+	err = r.readBody(body)
+	if fetch, ok := r.Body.(*kmsg.FetchRequest); ok {
+		fetch.MaxWaitMillis = min(fetch.MaxWaitMillis, maxReservedWaitMs)
+	}
+	return err
+}
+
+// readBody fills in r.Body. The hot APIs alias the frame, strings too: their handlers copy what
+// they keep (A4).
+func (r *Request) readBody(body []byte) error {
 	if r.row.aliases {
 		if u, ok := r.Body.(kmsg.UnsafeReadFrom); ok {
 			return u.UnsafeReadFrom(body)

@@ -129,9 +129,11 @@ func (t *Topic) readable(n int32, version int16) (*engine.Partition, error) {
 	return t.led(n)
 }
 
-// noDecompressedBound is the default of max.decompressed.message.bytes. It counts as none, and batch.DefaultMaxExpanded
-// holds: a few bytes of a client's could fill two gigabytes of memory.
+// noDecompressedBound is the default of max.decompressed.message.bytes, which means no limit per record.
 const noDecompressedBound = 2147483639
+
+// expansionRatio times max.message.bytes is the size to which a produced batch may decompress.
+const expansionRatio = 16
 
 // checkOf is what a topic's settings demand of a produced batch; time and version are filled in
 // for each request.
@@ -139,14 +141,16 @@ func checkOf(c *config.Topic) batch.Check {
 	k := batch.Check{
 		MaxBytes: c.MaxMessageBytes, SegmentBytes: c.SegmentBytes, Compacted: c.Compact,
 		BeforeMaxMs: c.TimestampBeforeMax, AfterMaxMs: c.TimestampAfterMax,
-		Compression: batch.CompressionPolicy{Producer: true},
+		Compression: batch.CompressionPolicy{Producer: true}, TrustCompressed: c.TrustCompressed,
 	}
 	if c.TimestampType == config.LogAppendTime {
 		k.TimestampType = batch.LogAppendTime
 	}
 	if c.MaxDecompressedBytes < noDecompressedBound {
-		k.MaxExpanded = c.MaxDecompressedBytes
+		k.MaxRecordBytes = c.MaxDecompressedBytes
 	}
+	wanted := max(batch.DefaultMaxExpanded, expansionRatio*int64(c.MaxMessageBytes), int64(k.MaxRecordBytes))
+	k.MaxExpanded = int(min(wanted, int64(batch.ReadLimit())))
 	if codec, ok := codecs[c.CompressionType]; ok {
 		k.Compression = batch.CompressionPolicy{Codec: codec, Level: c.CompressionLevel}
 	}
