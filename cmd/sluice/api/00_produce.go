@@ -30,7 +30,8 @@ const adminClientID = "__admin_client"
 //
 // v5 brings the log start, v7 zstd, v8 errors per record, v10 the leader in error answers
 // (KIP-951), v13 topic ids. acks=0 is never answered, an error closes the connection; acks=1
-// answers when written, acks=-1 when committed. ACL: Write Topic.
+// responds when the batch is written, or when it is committed if the partition has one voter;
+// acks=-1 responds when it is committed. ACL: Write Topic.
 func (b *Broker) produce(r *Request) {
 	req := r.Body.(*kmsg.ProduceRequest)
 	op := &produceOp{b: b, r: r, acks: req.Acks, resp: kmsg.NewPtrProduceResponse()}
@@ -130,6 +131,9 @@ func (op *produceOp) write(t *Topic, n int32, records []byte, now int64, inTxn b
 		return w
 	}
 	w.logStart, w.appendTime = w.p.LogStart(), adm.AppendTime
+	if w.err = checkCoordinatorRecords(t, adm.Batch); w.err != nil {
+		return w
+	}
 	o := engine.AppendOptions{NowMs: now, All: op.acks == -1, More: true, Memory: op.r}
 	if adm.Batch.IsTransactional() {
 		guard, asked := op.txn.guards[w.p.TP()]
@@ -154,20 +158,21 @@ func (op *produceOp) write(t *Topic, n int32, records []byte, now int64, inTxn b
 
 // settle fills in what came of a batch, and waits for its commit where the client does.
 func (op *produceOp) settle(rp *kmsg.ProduceResponseTopicPartition, t *Topic, w written) {
+	wait := w.err == nil && (op.acks == -1 || op.acks == 1 && w.p.SoleVoter())
 	op.mu.Lock()
 	if !op.answered {
 		rp.LogStartOffset = int64(w.logStart)
 		if w.err == nil {
 			rp.BaseOffset, rp.LogAppendTime, rp.ErrorCode = int64(w.res.BaseOffset), w.appendTime, 0
 		}
-		if w.err == nil && op.acks == -1 {
+		if wait {
 			rp.ErrorCode = kerr.RequestTimedOut.Code // until the commit says better
 		}
 	}
 	op.mu.Unlock()
 	if w.err != nil {
 		op.refuse(rp, t, w.err, w.perRecord)
-	} else if op.acks == -1 {
+	} else if wait {
 		op.pending.Add(1)
 		w.p.WhenAppended(w.res, func(err error) { op.committed(rp, t, err) })
 	}
@@ -261,7 +266,7 @@ func (b *Broker) appendFailed(t *Topic, partition int32, err error) {
 	b.Log.Error("append failed", "topic", name, "partition", partition, "skipped", b.failedSkipped.Swap(0), "err", err)
 }
 
-// committed is called once for each appended partition of an acks=-1 request.
+// committed is called once for each appended partition whose commit the request waits for.
 func (op *produceOp) committed(rp *kmsg.ProduceResponseTopicPartition, t *Topic, err error) {
 	op.mu.Lock()
 	if !op.answered {

@@ -85,7 +85,7 @@ func (b *Broker) Serve(sr *server.Request) {
 		return
 	}
 	r.Key, r.Version, r.CorrelationID, r.ClientID = h.key, h.version, h.correlation, h.clientID
-	row := lookup(b.rows, h.key)
+	row := lookup(b.offered(), h.key)
 	if row == nil {
 		b.refuse(r, fmt.Sprintf("API key %d is not served", h.key))
 		return

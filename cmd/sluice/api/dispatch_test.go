@@ -62,6 +62,9 @@ func sample(key, version int16, topic *Topic) kmsg.Request {
 		q.Topics[0].Partitions[0].Records = recordsOf(batch.BuilderOptions{}, 10)
 	case *kmsg.FetchRequest:
 		q.MaxWaitMillis, q.SessionEpoch = 0, 0
+		if version < 17 { // kmsg would encode the tag in a version that does not define it
+			q.Topics[0].Partitions[0].ReplicaDirectoryID = [16]byte{}
+		}
 	case *kmsg.JoinGroupRequest:
 		q.Group, q.MemberID, q.InstanceID = fmt.Sprint("group", version), "", nil
 		q.SessionTimeoutMillis, q.RebalanceTimeoutMillis = 10_000, 100
