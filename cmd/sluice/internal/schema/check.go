@@ -158,15 +158,13 @@ func (s *scanner) taggedField(fields []field) error {
 		if !f.tagged || f.tag != tag {
 			continue
 		}
-		if !f.present.contains(s.version) {
-			return fmt.Errorf("%s: tag %d is not valid in this version", f.name, tag)
-		}
-		after := s.rest
-		s.rest = contents
+		// kmsg encodes and decodes a known tag even in versions before the one that introduced it.
+		after, version := s.rest, s.version
+		s.rest, s.version = contents, max(version, f.present.from)
 		if err := s.field(f); err != nil {
 			return fmt.Errorf("%s: %w", f.name, err)
 		}
-		s.rest = after
+		s.rest, s.version = after, version
 	}
 	return nil
 }

@@ -83,7 +83,7 @@ func TestLimits(t *testing.T) {
 		return &kmsg.InitProducerIDRequest{Version: 2, TransactionalID: new(strings.Repeat("x", n))}
 	}
 	nestedTags := func(n uint32) kmsg.Request {
-		req := &kmsg.FetchRequest{Version: 15}
+		req := &kmsg.FetchRequest{Version: 12}
 		for tag := range n {
 			req.ReplicaState.UnknownTags.Set(tag, nil)
 		}
