@@ -70,7 +70,7 @@ func (b *Broker) OpenMetadata() error {
 	}
 	qo := quorum.Options{
 		Store: b.Store, FS: b.o.FS, Dir: b.o.Dir, Config: b.o.Config, Clock: b.o.Clock, Logger: b.o.Logger,
-		Endpoints: b.o.Endpoints, Random: b.o.Random,
+		Endpoints: b.o.Endpoints, Random: b.o.Random, OnFailed: b.o.OnFailed,
 	}
 	var err error
 	if b.peers != nil {

@@ -57,7 +57,7 @@ func openGroups(b *Broker) shardedService {
 		Topics:          func() group.Topics { return group.ImageTopics(b.Controller.Image()) },
 		MaxMessageBytes: group.MaxMessageBytesOf(b.Controller.Image, b.o.Config),
 		Refresh:         b.refresh,
-		Open:            func(p int32) (coord.Log, error) { return b.shardLog(group.OffsetsTopic, p) },
+		Open:            b.shardLogs(group.OffsetsTopic),
 		EnsureTopic:     func() error { return b.EnsureInternalTopic(group.OffsetsTopic) },
 	})
 	b.API.Groups = s
@@ -152,13 +152,15 @@ func (c *coordinators) addCalls(calls map[uint16]member.Call) {
 	}
 }
 
-// shardLog returns the log of one shard of a coordinator.
-func (b *Broker) shardLog(topic string, partition int32) (coord.Log, error) {
-	p := b.Engine.Get(topic, partition)
-	if p == nil {
-		return nil, kerr.NotCoordinator
-	}
-	return coord.OnPartition(p)
+// shardLogs returns the function that opens the log of each shard of a coordinator.
+func (b *Broker) shardLogs(topic string) func(int32) (coord.Log, error) {
+	return coord.SkipUnreadable(b.o.Config.Broker().SkipUnreadable, topic, func(partition int32) (coord.Log, error) {
+		p := b.Engine.Get(topic, partition)
+		if p == nil {
+			return nil, kerr.NotCoordinator
+		}
+		return coord.OnPartition(p)
+	})
 }
 
 // refresh calls done once the local image contains everything that was committed before the call. The response to a

@@ -39,7 +39,8 @@ type Options struct {
 	// TuneStore sets the store options that depend on the machine, such as the boot id and the file limits.
 	TuneStore func(*store.Options)
 
-	// OnFailed is called when the data directory accepts no more writes. The process must exit.
+	// OnFailed is called when the data directory accepts no more writes or the metadata cannot be applied. The
+	// process must exit.
 	OnFailed func(error)
 	// OnLeadership is called after each leadership change of a local replica. It must not block.
 	OnLeadership func(*engine.Partition, engine.Leadership)

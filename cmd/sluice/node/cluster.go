@@ -100,6 +100,8 @@ func (n *Node) awaitRegistration(ctx context.Context) error {
 	select {
 	case <-n.controller.Enrolled():
 		return nil
+	case <-n.controller.Failed():
+		return n.controller.Err()
 	case <-ctx.Done():
 		return ctx.Err()
 	}

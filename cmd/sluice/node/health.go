@@ -94,20 +94,24 @@ func (n *Node) health() admin.State {
 	if p := n.phase.Load(); p != nil {
 		return admin.State{Broker: p.state, Checks: []admin.Check{p.check}}
 	}
-	directory := ""
-	if err := n.store.Err(); err != nil {
-		directory = err.Error()
-	}
-	member := []admin.Check{{Name: "metadata"}}
+	member := []admin.Check{{Name: "metadata", Problem: problem(n.controller.Err())}}
 	if n.cluster != nil {
 		member = n.membershipChecks()
 	}
 	return admin.State{Broker: admin.Running, Checks: slices.Concat([]admin.Check{{Name: "listeners"}}, member, []admin.Check{
 		{Name: "partitions", Note: n.partitionsNote()},
-		{Name: "offsets", Problem: n.offsetsProblem(), Note: n.offsetsNote()},
-		{Name: "transactions", Note: n.prepared.note()},
-		{Name: "data directory", Problem: directory, Note: n.diskNote()},
+		{Name: "offsets", Problem: cmp.Or(problem(n.groups.Unreadable()), n.offsetsProblem()), Note: n.offsetsNote()},
+		{Name: "transactions", Problem: problem(n.broker.Txns.Unreadable()), Note: n.prepared.note()},
+		{Name: "data directory", Problem: problem(n.store.Err()), Note: n.diskNote()},
 	})}
+}
+
+// problem is the text of a failed check, or "" if err is nil.
+func problem(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
 }
 
 // diskNote says that producers wait, or are refused: consumers are served, so that it is no reason to send clients away.

@@ -81,6 +81,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	if o.fs == nil {
 		o.fs = vfs.OS()
 	}
+	o.Static = limitMemory(o.Static, o.Logger)
 	n := &Node{o: o, config: config.NewResolver(o.Static), ended: make(chan struct{})}
 	n.enter(admin.Starting, "data directory", "being opened")
 	if err := n.start(ctx); err != nil {

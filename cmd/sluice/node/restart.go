@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -232,6 +233,7 @@ func (n *Node) membershipChecks() []admin.Check {
 	if lead := n.controller.Leadership(); !lead.Ready && (lead.Leader < 0 || !m.Up(lead.Leader)) {
 		metadata = "no active controller can be reached"
 	}
+	metadata = cmp.Or(problem(n.controller.Err()), metadata)
 	replicas := admin.Check{Name: "replicas"}
 	if !n.caughtUp.Load() {
 		if behind := n.behind(); behind == "" {
