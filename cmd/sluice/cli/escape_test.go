@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -93,6 +94,7 @@ func TestCommandsEscapeUntrustedText(t *testing.T) {
 		{[]string{"message", "orders/0@0"}, detailed, 0},
 		{[]string{"consume", "orders", "-n", "1"}, "json jsonl", 0},
 		{[]string{"consume", "orders", "-n", "1", "-v", "-g", oddText + "2"}, "json", 0},
+		{[]string{"log", "dump", "--live", "--records", filepath.Join(data, "orders-0")}, "", 0},
 		{[]string{"view", "explain", "key = 'odd\x1b\u202e'"}, "", 0},
 		{[]string{"topic", "alter", "orders", "-c", "retention.ms=" + oddText}, "", exitFailed},
 		{[]string{"topic", "delete", "orders", "--dry-run"}, "", 0},
