@@ -181,15 +181,16 @@ func (op *produceOp) settle(rp *kmsg.ProduceResponseTopicPartition, t *Topic, w 
 // admissible is what is checked before the batch itself.
 func (op *produceOp) admissible(t *Topic, n int32) (*engine.Partition, error) {
 	p, err := t.led(n)
+	forbidden := t.Internal && op.r.ClientID != adminClientID // on followers too, as in Kafka
 	switch {
 	case t.views != nil:
 		return nil, t.readOnly()
-	case err != nil:
+	case err != nil && !(forbidden && errors.Is(err, kerr.NotLeaderForPartition)):
 		return nil, err
 	case op.acks < -1 || op.acks > 1:
 		return nil, kafkaproto.Faultf(kerr.InvalidRequiredAcks,
 			"acks is %d, and must be -1, 0 or 1", op.acks)
-	case t.Internal && op.r.ClientID != adminClientID:
+	case forbidden:
 		return nil, kafkaproto.Faultf(kerr.InvalidTopicException,
 			"topic %s is internal", t.Name)
 	}
