@@ -50,7 +50,7 @@ func (x *expansion) run() (*buffer, error) {
 	}
 	for {
 		size = min(size, ceiling)
-		out, err := x.attempt(int(size), e.state)
+		out, err := x.attempt(int(size), e)
 		if err == nil {
 			return out, nil
 		}
@@ -76,12 +76,12 @@ func (x *expansion) measure() (extent, error) {
 
 // attempt decompresses at most size bytes. The decoders run on untrusted input, so a panic in one
 // counts as an invalid payload.
-func (x *expansion) attempt(size, state int) (out *buffer, err error) {
-	slack := 1 // distinguishes an exact fit from an overflow
+func (x *expansion) attempt(size int, e extent) (out *buffer, err error) {
+	slack := max(e.block-size, 1) // one byte distinguishes an exact fit from an overflow
 	if x.codec == Zstd {
 		slack = maxZstdBlock
 	}
-	out = reserveBuffer(size+slack, state)
+	out = reserveBuffer(size+slack, e.state)
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("%v decoder: %v", x.codec, r)

@@ -16,6 +16,7 @@ type extent struct {
 	least, most int64 // bounds of the decompressed size
 	hint        int64 // the probable decompressed size; 0 if unknown
 	state       int   // memory that the decoder needs in addition to the output
+	block       int   // the output space from which the decoder writes in place instead of copying
 }
 
 // measure checks the framing of src and returns its extent. It reads only frame and block headers.
@@ -126,7 +127,7 @@ func measureLZ4(src []byte) (extent, error) {
 		return size
 	}
 	maxBlock := 1 << (8 + 2*(sizes>>4))
-	e := extent{state: 2 * maxBlock}
+	e := extent{state: 2 * maxBlock, block: maxBlock}
 	for at := lz4MinHeader + optional(lz4ContentSize, 8); at+4 <= int64(len(src)); {
 		size := int64(binary.LittleEndian.Uint32(src[at:]) &^ lz4Uncompressed)
 		if size == 0 {
@@ -135,6 +136,7 @@ func measureLZ4(src []byte) (extent, error) {
 			}
 			return e, nil
 		}
+		e.hint = min(e.most, guessRatio*at) + minGuess // a last block of 4 MiB is rarely full
 		e.most += min(maxLZ4Ratio*size, int64(maxBlock))
 		at += 4 + size + optional(lz4BlockChecksum, 4)
 	}

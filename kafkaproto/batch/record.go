@@ -305,6 +305,8 @@ func (b Batch) Each(maxBytes int, fn func(r *Record) (bool, error)) error {
 // Walk is like Each, but leaves the headers in place, so a record may have any number of them.
 // It returns the size of the decompressed payload as a measure of the work done. If decompression
 // fails, it returns an upper bound of the bytes decompressed.
+//
+// A shallow copy of a record stays valid until the last call of fn returns.
 func (b Batch) Walk(maxBytes int, fn func(r *Record) (bool, error)) (decoded int, err error) {
 	return b.decode(maxBytes, false, fn)
 }
