@@ -6,23 +6,29 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path"
 	"sync"
 	"syscall"
 )
 
-// OSFS is the machine's file system. It keeps one descriptor open per file system that SyncFS was
-// asked for: a failed write is reported to descriptors that were open when it failed.
+// OSFS is the machine's file system. syncfs reports a failed write only to descriptors that were open when it
+// failed. So SyncFS uses the descriptor of a lock held in the directory: take the lock before the first write.
+// For any other directory, the first SyncFS opens a descriptor and keeps it.
 type OSFS struct {
 	mu struct {
 		sync.Mutex
-		dirs map[string]*os.File
+		dirs  map[string]*fsHandle
+		locks map[string]*dirLock
 	}
 }
 
 // OS gives the machine's file system.
 func OS() *OSFS { return &OSFS{} }
 
-type osFile struct{ f *os.File }
+type osFile struct {
+	f     *os.File
+	guard syncGuard
+}
 
 // OpenFile implements FS.
 func (*OSFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
@@ -33,7 +39,7 @@ func (*OSFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &osFile{f}, nil
+	return &osFile{f: f}, nil
 }
 
 // Rename implements FS.
@@ -66,16 +72,19 @@ func (*OSFS) SyncDir(dir string) error {
 
 // SyncFS implements FS.
 func (o *OSFS) SyncFS(dir string) error {
-	d, err := o.dirHandle(dir)
+	d, err := o.dirHandle(path.Clean(dir))
 	if err != nil {
 		return err
 	}
-	return syncFS(d)
+	return d.sync()
 }
 
-func (o *OSFS) dirHandle(dir string) (*os.File, error) {
+func (o *OSFS) dirHandle(dir string) (*fsHandle, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if l, ok := o.mu.locks[dir]; ok {
+		return l.fsHandle, nil
+	}
 	if d, ok := o.mu.dirs[dir]; ok {
 		return d, nil
 	}
@@ -84,10 +93,10 @@ func (o *OSFS) dirHandle(dir string) (*os.File, error) {
 		return nil, err
 	}
 	if o.mu.dirs == nil {
-		o.mu.dirs = make(map[string]*os.File)
+		o.mu.dirs = make(map[string]*fsHandle)
 	}
-	o.mu.dirs[dir] = d
-	return d, nil
+	o.mu.dirs[dir] = newFSHandle(dir, d)
+	return o.mu.dirs[dir], nil
 }
 
 // Close gives the descriptors back that SyncFS keeps open.
@@ -96,14 +105,14 @@ func (o *OSFS) Close() error {
 	defer o.mu.Unlock()
 	var errs []error
 	for _, d := range o.mu.dirs {
-		errs = append(errs, d.Close())
+		errs = append(errs, d.file.Close())
 	}
 	o.mu.dirs = nil
 	return errors.Join(errs...)
 }
 
 // Lock implements FS, by flock(2): the lock goes with the process, however it ends.
-func (*OSFS) Lock(name string) (io.Closer, error) {
+func (o *OSFS) Lock(name string) (io.Closer, error) {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
 		return nil, err
@@ -112,7 +121,7 @@ func (*OSFS) Lock(name string) (io.Closer, error) {
 		f.Close()
 		return nil, fmt.Errorf("lock %s: %w", name, err)
 	}
-	return f, nil
+	return o.newDirLock(f), nil
 }
 
 // Free implements FS: what an unprivileged process may use.
@@ -130,7 +139,7 @@ func (*OSFS) Capacity(dir string) (int64, error) {
 func (f *osFile) ReadAt(p []byte, off int64) (int, error)  { return f.f.ReadAt(p, off) }
 func (f *osFile) WriteAt(p []byte, off int64) (int, error) { return f.f.WriteAt(p, off) }
 func (f *osFile) Truncate(n int64) error                   { return f.f.Truncate(n) }
-func (f *osFile) Sync() error                              { return fdatasync(f.f) }
+func (f *osFile) Sync() error                              { return f.guard.do(fdatasync, f.f) }
 func (f *osFile) StartWriteback(off, n int64) error        { return startWriteback(f.f, off, n) }
 func (f *osFile) DropCache(off, n int64) error             { return dropCache(f.f, off, n) }
 func (f *osFile) Name() string                             { return f.f.Name() }

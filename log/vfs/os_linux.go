@@ -29,29 +29,40 @@ func control(f *os.File, op string, call func(fd int) error) error {
 
 func fdatasync(f *os.File) error { return control(f, "fdatasync", unix.Fdatasync) }
 
-// syncFS refuses on kernels before 5.8: there syncfs does not report failed writes.
 func syncFS(d *os.File) error {
-	if !kernelAtLeast(5, 8) {
-		return fmt.Errorf("syncfs %s: kernel is older than 5.8: %w", d.Name(), ErrUnsupported)
-	}
 	err := control(d, "syncfs", unix.Syncfs)
-	if errors.Is(err, unix.ENOSYS) {
+	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM) { // a seccomp filter returns either
 		return fmt.Errorf("%w: %w", err, ErrUnsupported)
 	}
 	return err
 }
 
-// kernelAtLeast parses uname's release, "6.18.44-fc"; an unreadable one counts as old.
-func kernelAtLeast(major, minor int) bool {
+// checkSyncFS returns the reason why syncfs on f cannot replace a sync of each file, or nil.
+func checkSyncFS(f *os.File) error {
 	var u unix.Utsname
-	if unix.Uname(&u) != nil {
-		return false
+	if err := unix.Uname(&u); err != nil {
+		return err
 	}
-	var a, b int
-	if _, err := fmt.Sscanf(unix.ByteSliceToString(u.Release[:]), "%d.%d", &a, &b); err != nil {
-		return false
+	var st unix.Statfs_t
+	if err := control(f, "fstatfs", func(fd int) error { return unix.Fstatfs(fd, &st) }); err != nil {
+		return err
 	}
-	return a > major || a == major && b >= minor
+	return trustSyncFS(unix.ByteSliceToString(u.Release[:]), uint32(st.Type))
+}
+
+// trustSyncFS decides by kernel release and statfs type. Before 5.17 the kernel discards the error of a failed
+// journal commit or cache flush. File systems are listed one by one because some, such as FUSE, return success
+// without syncing anything, and overlayfs hides the file system below it.
+func trustSyncFS(release string, fsType uint32) error {
+	var major, minor int
+	if _, err := fmt.Sscanf(release, "%d.%d", &major, &minor); err != nil || major < 5 || major == 5 && minor < 17 {
+		return fmt.Errorf("kernel %q is not 5.17 or later", release)
+	}
+	switch fsType {
+	case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.TMPFS_MAGIC:
+		return nil
+	}
+	return fmt.Errorf("file system type %#x is not ext4, XFS, Btrfs or tmpfs", fsType)
 }
 
 func startWriteback(f *os.File, off, n int64) error {

@@ -14,6 +14,8 @@ func fdatasync(f *os.File) error { return f.Sync() }
 
 func syncFS(d *os.File) error { return fmt.Errorf("syncfs %s: %w", d.Name(), ErrUnsupported) }
 
+func checkSyncFS(*os.File) error { return errors.New("only Linux has this call") }
+
 func startWriteback(*os.File, int64, int64) error { return nil }
 
 func dropCache(*os.File, int64, int64) error { return nil }

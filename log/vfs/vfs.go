@@ -40,8 +40,8 @@ type FS interface {
 	// SyncDir makes the entries of dir durable, not what the files hold.
 	SyncDir(dir string) error
 	// SyncFS makes everything written to the file system that holds dir durable: file data, sizes
-	// and directory entries (syncfs(2)). ErrUnsupported where the kernel cannot do it or would not
-	// report a failed write.
+	// and directory entries (syncfs(2)). ErrUnsupported unless the kernel and the file system are known
+	// to sync everything below dir and to report a failed write.
 	SyncFS(dir string) error
 	// Lock takes an exclusive lock on the file name, which is made when missing. ErrLocked when it
 	// is held. The lock goes with the process, or with Close.
