@@ -109,12 +109,10 @@ func (l *Log) appendLocked(b batch.Batch, o *AppendOptions) (a Appended, rolled 
 	}
 	end := l.EndOffset()
 	last := end + kafkaproto.Offset(b.LastOffsetDelta())
-	if l.mustRoll(b, last, steadyMs) {
-		if err := l.rollLocked(steadyMs); err != nil {
-			return a, false, err
-		}
-		rolled, a.BaseOffset = true, end
+	if rolled, err = l.rollIfDueLocked(b, last, steadyMs); err != nil {
+		return a, false, err
 	}
+	a.BaseOffset = end
 	b.SetBaseOffset(end)
 	b.SetLeaderEpoch(l.Term())
 	pos := m.active.Size()
@@ -189,9 +187,12 @@ func (l *Log) rollLocked(nowMs int64) error {
 	m.rolledMs[old] = m.appendedMs
 	m.active, m.dirDirty, m.checkpoint = seg, true, 0
 	m.createdMs, m.appendedMs = nowMs, nowMs
-	l.prod.Lock()
-	snap := l.takeSnapshotLocked(end)
-	l.prod.Unlock()
+	var snap sidecar
+	if l.store.janitor.backlog.heldBy(l) <= maxQueuedSidecars {
+		l.prod.Lock()
+		snap = l.takeSnapshotLocked(end)
+		l.prod.Unlock()
+	}
 	l.store.janitor.seal(l, old, snap)
 	return nil
 }
@@ -200,6 +201,9 @@ func (l *Log) rollLocked(nowMs int64) error {
 func (l *Log) Roll() error {
 	if err := l.Offline(); err != nil {
 		return err
+	}
+	if j := l.store.janitor; j.backlog.full() {
+		j.sealReady() // this roll cannot be postponed, but its caller can wait
 	}
 	l.mu.Lock()
 	var err error

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -343,20 +342,4 @@ func (l *Log) markAtEnd() (journal.Record, bool) {
 		return journal.Record{}, false
 	}
 	return journal.Record{Group: l.id, Body: mark}, true
-}
-
-// syncFiles makes everything of the log durable, file by file.
-func (l *Log) syncFiles() error {
-	l.mu.Lock()
-	segs := append(append([]*segment.Segment(nil), l.mu.unsynced...), l.mu.active)
-	shut := l.mu.shut
-	l.mu.Unlock()
-	if shut != nil || l.Offline() != nil {
-		return nil
-	}
-	var errs []error
-	for _, s := range segs {
-		errs = append(errs, s.Sync())
-	}
-	return errors.Join(append(errs, l.store.fs.SyncDir(l.dir))...)
 }

@@ -31,6 +31,9 @@ type janitor struct {
 	stop chan struct{}
 	done chan struct{}
 
+	backlog *sealBacklog
+	sealing sync.Mutex // held by sealReady, before any lock of a log
+
 	mu struct {
 		sync.Mutex
 		stopped bool
@@ -61,7 +64,7 @@ type removeJob struct {
 func newJanitor(s *Store) *janitor {
 	return &janitor{
 		s: s, wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
-		lastSync: s.clock.Now(), lastRetention: s.clock.Now(),
+		lastSync: s.clock.Now(), lastRetention: s.clock.Now(), backlog: newSealBacklog(s.o.MaxOpenFiles),
 	}
 }
 
@@ -131,6 +134,7 @@ func (j *janitor) writeEpochs() {
 
 // seal takes over a segment that was rolled.
 func (j *janitor) seal(l *Log, seg *segment.Segment, sc sidecar) {
+	j.backlog.add(l, 1)
 	j.mu.Lock()
 	j.mu.seals = append(j.mu.seals, sealJob{log: l, seg: seg, sidecar: sc})
 	j.mu.Unlock()
@@ -142,7 +146,11 @@ func (j *janitor) forgetSeals(segs []*segment.Segment) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.mu.seals = slices.DeleteFunc(j.mu.seals, func(job sealJob) bool {
-		return slices.Contains(segs, job.seg)
+		reached := slices.Contains(segs, job.seg)
+		if reached {
+			j.backlog.add(job.log, -1)
+		}
+		return reached
 	})
 }
 
@@ -203,6 +211,8 @@ func (j *janitor) pass() {
 // sealReady seals the rolled segments in which every marker is committed: until then aborted
 // transactions may still be added to their lists.
 func (j *janitor) sealReady() {
+	j.sealing.Lock()
+	defer j.sealing.Unlock()
 	j.mu.Lock()
 	listed := make(map[*Log]kafkaproto.Offset)
 	for _, job := range j.mu.seals {
@@ -216,7 +226,7 @@ func (j *janitor) sealReady() {
 	var ready []sealJob
 	rest := j.mu.seals[:0]
 	for _, job := range j.mu.seals {
-		if listed[job.log] >= job.seg.NextOffset() {
+		if listed[job.log] >= job.seg.NextOffset() || job.log.Offline() != nil {
 			ready = append(ready, job)
 		} else {
 			rest = append(rest, job)
@@ -232,7 +242,9 @@ func (j *janitor) sealReady() {
 			j.mu.Lock()
 			j.mu.seals = append(j.mu.seals, job)
 			j.mu.Unlock()
+			continue
 		}
+		j.backlog.add(job.log, -1)
 	}
 }
 

@@ -117,7 +117,10 @@ func (s *RaftStorage) Entries(lo, hi, maxSize uint64) ([]pb.Entry, error) {
 		}
 		return c.out, c.err
 	}
-	err := l.scanEntries(g, lo, hi, c.take)
+	err := l.store.fds.retry(func() error {
+		c = collector{g: g, max: maxSize, hi: hi}
+		return l.scanEntries(g, lo, hi, c.take)
+	})
 	if err = errors.Join(err, c.err); err != nil {
 		if g := l.raft.view.Load(); lo < g.FirstIndex() {
 			return nil, raft.ErrCompacted // retention or compaction was here meanwhile

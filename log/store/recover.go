@@ -9,7 +9,6 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
-	"github.com/sluicelog/sluice/log/vfs"
 )
 
 // opening is what one Open of a data directory goes by.
@@ -51,8 +50,13 @@ func (s *Store) recover() error {
 	if err != nil {
 		return err
 	}
+	if o.state.BootID == "" { // no start has completed here
+		if err := s.syncParents(); err != nil {
+			return fmt.Errorf("sync parent directories: %w", err)
+		}
+	}
 	if !o.clean && !s.o.knobs.off.syncFound {
-		if err := s.syncFound(); err != nil {
+		if err := s.syncFound(dirs.logs); err != nil {
 			return fmt.Errorf("sync what was found: %w", err)
 		}
 	}
@@ -61,7 +65,7 @@ func (s *Store) recover() error {
 		return err
 	}
 	if changed {
-		if err := s.syncFound(); err != nil {
+		if err := s.syncFound(dirs.logs); err != nil {
 			return fmt.Errorf("sync what was recovered: %w", err)
 		}
 	}
@@ -193,39 +197,6 @@ func (s *Store) journalOptions() journal.Options {
 	o := s.o.Journal
 	o.Logger = s.log
 	return o
-}
-
-// syncFound makes everything in the data directory durable.
-func (s *Store) syncFound() error {
-	err := s.fs.SyncFS(s.o.Dir)
-	if !errors.Is(err, vfs.ErrUnsupported) {
-		return err
-	}
-	entries, err := s.fs.ReadDir(s.o.Dir)
-	if err != nil {
-		return err
-	}
-	for _, e := range entries {
-		if !e.IsDir() {
-			continue
-		}
-		dir := path.Join(s.o.Dir, e.Name())
-		files, err := s.fs.ReadDir(dir)
-		if err != nil {
-			return err
-		}
-		for _, f := range files {
-			if path.Ext(f.Name()) == ".log" {
-				if err := syncFile(s.fs, path.Join(dir, f.Name())); err != nil {
-					return err
-				}
-			}
-		}
-		if err := s.fs.SyncDir(dir); err != nil {
-			return err
-		}
-	}
-	return s.fs.SyncDir(s.o.Dir)
 }
 
 // recoverLogs recovers the logs, a few at a time. One that is damaged is offline afterwards, and

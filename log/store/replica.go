@@ -193,11 +193,7 @@ func (l *Log) startReplicaLocked(conf pb.ConfState) (moved bool, err error) {
 // syncLocked syncs all that was written, while the writer waits. The caller holds dirMu and mu.
 func (l *Log) syncLocked() error {
 	m := &l.mu
-	var errs []error
-	for _, seg := range append(m.unsynced[:len(m.unsynced):len(m.unsynced)], m.active) {
-		errs = append(errs, unlessGone(seg.Sync()))
-	}
-	if err := errors.Join(append(errs, l.store.fs.SyncDir(l.dir))...); err != nil {
+	if err := l.syncSegments(); err != nil {
 		return l.store.fail(fmt.Errorf("sync %s: %w", l.tp, err))
 	}
 	m.unsynced, m.dirDirty, m.mark = nil, false, l.markLocked()

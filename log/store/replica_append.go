@@ -208,11 +208,8 @@ func (l *Log) appendDataLocked(e *Entry, nowMs int64) (rolled bool, err error) {
 		return false, err
 	}
 	end := b.BaseOffset()
-	if l.mustRoll(b, b.LastOffset(), nowMs) {
-		if err := l.rollLocked(nowMs); err != nil {
-			return false, err
-		}
-		rolled = true
+	if rolled, err = l.rollIfDueLocked(b, b.LastOffset(), nowMs); err != nil {
+		return false, err
 	}
 	pos := m.active.Size()
 	if err := m.active.Append(b, e.Index); err != nil {

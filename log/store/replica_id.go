@@ -79,12 +79,3 @@ func (l *Log) SetReplica(id uint64) error {
 	}
 	return nil
 }
-
-// syncReplicaFile makes durable what SetReplica wrote into a new directory.
-func (l *Log) syncReplicaFile() error {
-	err := syncFile(l.store.fs, path.Join(l.dir, replicaFile))
-	if errors.Is(err, fs.ErrNotExist) { // a solo log has none
-		return nil
-	}
-	return err
-}

@@ -136,7 +136,7 @@ func (l *Log) cutFilesLocked(segs []*segment.Segment, at int, pos int64) error {
 	for _, s := range segs[at:] {
 		delete(m.rolledMs, s)
 	}
-	if err := errors.Join(append(errs, seg.Truncate(pos), l.cutSidecarsLocked())...); err != nil {
+	if err := errors.Join(append(errs, seg.Truncate(pos), l.store.fds.retry(l.cutSidecarsLocked))...); err != nil {
 		return err
 	}
 	if l.store.o.knobs.off.truncFirst {

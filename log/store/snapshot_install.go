@@ -166,7 +166,7 @@ func (l *Log) placeSnapshot(s *Staging, old []*segment.Segment) error {
 	for _, seg := range s.segs {
 		errs = append(errs, seg.Rename(""))
 	}
-	errs = append(errs, l.placeBeside(s.m.Next))
+	errs = append(errs, l.store.fds.retry(func() error { return l.placeBeside(s.m.Next) }))
 	err := errors.Join(errs...)
 	if err == nil {
 		err = l.store.fs.SyncDir(l.dir)

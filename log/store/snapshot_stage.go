@@ -184,6 +184,9 @@ func (s *Staging) open() error {
 		if err == nil && seg.NextOffset() != want.Next {
 			err = kafkaproto.Corruptf("segment %d ends at %d, not at %d", want.Base, seg.NextOffset(), want.Next)
 		}
+		if err == nil {
+			err = seg.Seal() // an unsealed segment holds a descriptor
+		}
 		if err != nil {
 			return err
 		}
@@ -211,8 +214,10 @@ func (s *Staging) addLists() error {
 		return err
 	}
 	for _, seg := range s.segs {
-		if err := seg.SetAborted(abortedOf(seg, done)); err != nil {
-			return err
+		if list := abortedOf(seg, done); len(list) > 0 {
+			if err := seg.SetAborted(list); err != nil {
+				return err
+			}
 		}
 		if err := seg.Seal(); err != nil {
 			return err
@@ -252,10 +257,14 @@ func (s *Staging) sync() error {
 	for _, seg := range s.segs {
 		errs = append(errs, seg.SyncAll())
 	}
-	if err := errors.Join(append(errs, fsys.SyncDir(s.l.dir))...); err != nil {
-		return s.l.store.fail(fmt.Errorf("sync staged snapshot: %w", err))
+	errs = append(errs, fsys.SyncDir(s.l.dir))
+	for _, err := range errs {
+		// A file that could not be opened, perhaps because the log was deleted, only fails this snapshot.
+		if unlessGone(err) != nil && !outOfDescriptors(err) {
+			return s.l.store.fail(fmt.Errorf("sync staged snapshot: %w", err))
+		}
 	}
-	return nil
+	return errors.Join(errs...)
 }
 
 // Discard gives a staging up and removes its files. Behind InstallSnapshot it does nothing.

@@ -30,7 +30,7 @@ type Options struct {
 	Logger *slog.Logger
 	// BootID names this run of the machine: while it is the same, the page cache has survived.
 	BootID string
-	// MaxOpenFiles bounds the handles of sealed segments; 0 means 4096.
+	// MaxOpenFiles bounds the handles of rolled segments, sealed or not (see sealBacklog); 0 means 4096.
 	MaxOpenFiles int
 	// MaxLogs is how many logs there may be before no more are made, as each holds a file open; 0: no bound.
 	MaxLogs int
@@ -89,6 +89,7 @@ type Store struct {
 	lock    io.Closer
 	journal *journal.Journal
 	files   *segment.FileCache
+	fds     *descriptorWait
 
 	committer *committer
 	janitor   *janitor
@@ -143,8 +144,9 @@ func (o Options) withDefaults() Options {
 // (retention, sealing, deletion) and the cleaner.
 func Open(o Options) (*Store, error) {
 	o = o.withDefaults()
-	s := &Store{o: o, fs: o.FS, clock: o.Clock, steady: clock.NewAnchor(o.Clock), log: o.Logger,
-		files: segment.NewFileCache(o.MaxOpenFiles)}
+	fds := newDescriptorWait(&o)
+	s := &Store{o: o, fs: fds, fds: fds, clock: o.Clock, steady: clock.NewAnchor(o.Clock), log: o.Logger,
+		files: segment.NewFileCache(o.MaxOpenFiles - o.MaxOpenFiles/backlogShare)}
 	s.mu.logs = make(map[kafkaproto.PartitionID]*Log)
 	s.mu.names = make(map[kafkaproto.TopicPartition]*Log)
 	s.mu.absent = make(map[kafkaproto.PartitionID]error)
@@ -154,6 +156,7 @@ func Open(o Options) (*Store, error) {
 	if err := s.open(); err != nil {
 		return nil, fmt.Errorf("open data directory %s: %w", o.Dir, errors.Join(err, s.closeFiles()))
 	}
+	fds.started = true
 	s.committer.start()
 	s.stalls.start()
 	s.space.refresh(s, s.clock.Now()) // a disk that is full already takes no first records
@@ -315,15 +318,7 @@ func (s *Store) syncNewDirs(logs []*Log) error {
 	if len(fresh) == 0 {
 		return nil
 	}
-	err := s.fs.SyncFS(s.o.Dir)
-	if errors.Is(err, vfs.ErrUnsupported) {
-		err = nil
-		for _, l := range fresh {
-			err = errors.Join(err, syncFile(s.fs, path.Join(l.dir, segment.MetadataFile)),
-				l.syncReplicaFile(), s.fs.SyncDir(l.dir))
-		}
-		err = errors.Join(err, s.fs.SyncDir(s.o.Dir))
-	}
+	err := s.syncMany(len(fresh), func(i int) error { return s.syncLogDir(fresh[i].dir) })
 	if err != nil {
 		return s.fail(fmt.Errorf("sync new logs: %w", err))
 	}
@@ -388,6 +383,7 @@ func (s *Store) Close() error {
 	}
 	s.mu.closed = true
 	s.mu.Unlock()
+	close(s.fds.closing)
 	s.cleaner.close()
 	s.keyer.close()
 	s.scrubber.close()
@@ -421,23 +417,6 @@ func (s *Store) closeClean() error {
 	}
 	recs = append(recs, journal.Record{Body: journal.Clean{BootID: s.o.BootID}})
 	return s.journalCommit(recs)
-}
-
-// syncAll makes everything written to logs durable.
-func (s *Store) syncAll(logs []*Log) error {
-	err := s.fs.SyncFS(s.o.Dir)
-	if !errors.Is(err, vfs.ErrUnsupported) {
-		return err
-	}
-	var mu sync.Mutex
-	err = nil
-	s.inParallel(len(logs), func(i int) {
-		e := logs[i].syncFiles()
-		mu.Lock()
-		err = errors.Join(err, e)
-		mu.Unlock()
-	})
-	return errors.Join(err, s.fs.SyncDir(s.o.Dir))
 }
 
 func (s *Store) closeFiles() error {

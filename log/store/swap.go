@@ -34,7 +34,14 @@ func segmentName(base kafkaproto.Offset) string { return fmt.Sprintf("%020d", ba
 // by
 // the next start (finishSwaps).
 func (l *Log) swap(group []*segment.Segment, out *segment.Segment) error {
-	if err := errors.Join(out.SyncAll(), l.store.fs.SyncDir(l.dir)); err != nil {
+	err := l.store.fds.sync(out.SyncAll)
+	if err == nil {
+		err = l.store.fs.SyncDir(l.dir)
+	}
+	if errors.Is(err, fs.ErrNotExist) { // the log was deleted, and no sync has failed
+		return err
+	}
+	if err != nil {
 		return l.store.fail(fmt.Errorf("sync cleaned segment of %s: %w", l.tp, err))
 	}
 	l.dirMu.Lock()

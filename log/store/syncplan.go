@@ -94,7 +94,7 @@ func (c *chooser) syncFS(s *Store, p *syncPlan, n int) (done bool, err error) {
 	err = s.fs.SyncFS(s.o.Dir)
 	if errors.Is(err, vfs.ErrUnsupported) {
 		c.unsupported = true
-		s.log.Warn("syncfs is not supported here; files are synced one by one", "error", err)
+		s.log.Info("syncfs is not used here; files are synced individually", "reason", err)
 		return false, nil
 	}
 	if err != nil {
@@ -121,7 +121,7 @@ func (c *chooser) syncFiles(s *Store, p *syncPlan, n int) error {
 		if n > fewFiles { // all are on their way before the first is waited for
 			begun = failedWrite(seg.StartWriteback(0, 0))
 		}
-		jobs = append(jobs, func() error { return unlessGone(errors.Join(begun, seg.Sync())) })
+		jobs = append(jobs, func() error { return errors.Join(begun, unlessGone(s.fds.sync(seg.Sync))) })
 	}
 	for _, dir := range p.dirs {
 		jobs = append(jobs, func() error { return unlessGone(s.fs.SyncDir(dir)) })

@@ -1,0 +1,94 @@
+package store
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"syscall"
+
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// syncMany makes n parts of the data directory durable, together with its entries. It uses one syncfs where
+// that can be trusted, and otherwise calls syncPart for each part, in parallel.
+func (s *Store) syncMany(n int, syncPart func(i int) error) error {
+	if err := s.fs.SyncFS(s.o.Dir); !errors.Is(err, vfs.ErrUnsupported) {
+		return err
+	}
+	errs := make([]error, n)
+	s.inParallel(n, func(i int) { errs[i] = syncPart(i) })
+	return errors.Join(append(errs, s.fs.SyncDir(s.o.Dir))...)
+}
+
+// syncFound makes everything in the given logs' directories durable. The journal syncs its own files when it opens.
+func (s *Store) syncFound(logs []logDir) error {
+	return s.syncMany(len(logs), func(i int) error { return s.syncLogDir(path.Join(s.o.Dir, logs[i].tp.String())) })
+}
+
+// syncAll makes every record written to the logs durable.
+func (s *Store) syncAll(logs []*Log) error {
+	return s.syncMany(len(logs), func(i int) error {
+		l := logs[i]
+		if l.Offline() != nil { // it may open at the next start, which trusts what a clean shutdown left
+			return s.syncLogDir(l.dir)
+		}
+		return l.syncSegments()
+	})
+}
+
+// syncLogDir syncs every file of a partition directory, and the directory. Index files count too: recovery uses
+// them as evidence of which segments must exist.
+func (s *Store) syncLogDir(dir string) error {
+	var entries []fs.DirEntry
+	err := s.fds.retry(func() (err error) {
+		entries, err = s.fs.ReadDir(dir)
+		return err
+	})
+	if err != nil {
+		return unlessGone(err)
+	}
+	for _, e := range entries {
+		if !e.Type().IsRegular() && !ownFile(e.Name()) || e.IsDir() {
+			continue
+		}
+		err := s.fds.sync(func() error { return syncFile(s.fs, path.Join(dir, e.Name())) })
+		if errors.Is(err, fs.ErrPermission) && !ownFile(e.Name()) {
+			continue // another user's file
+		}
+		if unlessGone(err) != nil {
+			return err
+		}
+	}
+	return unlessGone(s.fs.SyncDir(dir))
+}
+
+// syncSegments syncs the segments that extend past the synced offset, and their directory. It does not move that
+// offset, and it does not rely on a commit round that is in progress.
+func (l *Log) syncSegments() error {
+	synced := l.SyncedOffset()
+	for _, seg := range *l.segs.Load() {
+		if seg.NextOffset() <= synced {
+			continue
+		}
+		if err := unlessGone(l.store.fds.sync(seg.Sync)); err != nil {
+			return err
+		}
+	}
+	return unlessGone(l.store.fs.SyncDir(l.dir))
+}
+
+// syncParents makes the path to a new data directory durable. It stops at the first ancestor that is unreadable
+// or does not support fsync, because the broker cannot have created that one.
+func (s *Store) syncParents() error {
+	for dir := path.Clean(s.o.Dir); dir != path.Dir(dir); dir = path.Dir(dir) {
+		err := s.fs.SyncDir(path.Dir(dir))
+		if errors.Is(err, fs.ErrPermission) || errors.Is(err, vfs.ErrUnsupported) ||
+			errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.EROFS) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
