@@ -30,5 +30,18 @@
 //	    below, as far as it is committed: the entry that says so stands behind those that find no room, and is
 //	    not even committed where no disk has any.
 //
+// # Raft's storage contract
+//
+// With AsyncStorageWrites, Raft leaves these rules to the application. They add to P1 and P5, and package store
+// states the log's half. contract_test.go and membership_test.go test them.
+//
+//   - A storage message is written in this order: term and vote, snapshot, entries. A retry skips what was done.
+//   - A candidate requests votes only after its term is durable. Terms and votes may overtake blocked entries.
+//   - The commit index is stored lazily and covers only entries that are already in the log. After a restart, every
+//     configuration change but the last counts as committed (store.RaftStorage.ForRawNode has the proof).
+//   - A configuration change is applied only after its entry is durable. If the result was not stored before a crash,
+//     the change is applied again.
+//   - A snapshot reaches Raft only after its files are durable, and never with a term above its message's.
+//
 // The driver holds one lock around every call of a Group, and hands Output on without it.
 package group

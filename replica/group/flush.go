@@ -59,7 +59,9 @@ func (g *Group) Flush() Output {
 			}
 		}
 		for i := range send { // behind the write: the payload comes from the file
-			if !g.canWait(&send[i]) {
+			if send[i].Type == pb.MsgVote {
+				g.requestVoteLater(send[i])
+			} else if !g.canWait(&send[i]) {
 				g.send(send[i])
 			}
 		}
@@ -77,6 +79,15 @@ func (g *Group) Flush() Output {
 	out.HighWatermark, out.Role = g.hw, g.role
 	*g.out = Output{Truncated: -1}
 	return out
+}
+
+// requestVoteLater sends a vote request once the candidate's term is durable, and drops it if the term could not be
+// written. Raft would send it at once, and the other replicas' votes alone can elect the candidate. After a crash it
+// could then win the same term a second time with a different log.
+func (g *Group) requestVoteLater(m pb.Message) {
+	if g.hard.Term == m.Term {
+		g.waiting = append(g.waiting, waiting{ticket: g.last, responses: []pb.Message{m}})
+	}
 }
 
 func (g *Group) roleMoved() {
@@ -122,6 +133,8 @@ func (g *Group) storageAppend(m *pb.Message) {
 			return
 		}
 		g.blockEr = err
+	} else {
+		_ = g.saveTerm(m) // the journal has reserved space; RetryBlocked repeats this if it fails
 	}
 	g.hold(m)
 }
@@ -183,15 +196,41 @@ func (g *Group) proposal(base kafkaproto.Offset, term uint64) *proposed {
 	return &g.proposed[i]
 }
 
-// write does one storage message: entries to the log, term and vote to the journal, and its answers
-// into the queue.
+// saveTerm writes a new term or vote. It precedes the message's entries and snapshot in the journal, so a crash
+// cannot keep what a leader sent and lose that leader's term.
+func (g *Group) saveTerm(m *pb.Message) error {
+	if m.Term < g.hard.Term || m.Term == g.hard.Term && m.Vote == raft.None {
+		return nil // unchanged, or a later message's was written while this one was blocked
+	}
+	if hs := (pb.HardState{Term: m.Term, Vote: m.Vote}); !raft.IsEmptyHardState(hs) &&
+		(hs.Term != g.hard.Term || hs.Vote != g.hard.Vote) {
+		// Not m.Commit: the log may still hold conflicting entries at the indexes that it covers.
+		stored, _, err := g.log.RaftStorage().InitialState()
+		if err != nil {
+			return err
+		}
+		hs.Commit = stored.Commit
+		t, err := g.log.SaveHardState(hs)
+		if err != nil {
+			return err
+		}
+		g.hard, g.last = hs, t
+	}
+	return nil
+}
+
+// write performs one storage message and queues its responses. After an error it can be called again.
 func (g *Group) write(m *pb.Message) error {
+	if err := g.saveTerm(m); err != nil {
+		return err
+	}
+	onlyBatches := len(m.Entries) > 0 && m.Snapshot == nil
 	if m.Snapshot != nil && !raft.IsEmptySnap(*m.Snapshot) {
 		if err := g.install(m.Snapshot); err != nil {
 			return err
 		}
+		m.Snapshot = nil // a retry must not install it again
 	}
-	onlyBatches := len(m.Entries) > 0 && m.Snapshot == nil
 	if len(m.Entries) > 0 {
 		ents := make([]store.Entry, len(m.Entries))
 		for i := range m.Entries {
@@ -214,14 +253,6 @@ func (g *Group) write(m *pb.Message) error {
 			return err
 		}
 		g.last = t
-	}
-	if hs := (pb.HardState{Term: m.Term, Vote: m.Vote, Commit: m.Commit}); !raft.IsEmptyHardState(hs) &&
-		(hs.Term != g.hard.Term || hs.Vote != g.hard.Vote) {
-		t, err := g.log.SaveHardState(hs)
-		if err != nil {
-			return err
-		}
-		g.hard, g.last = hs, t
 	}
 	g.answerLater(m.Responses, onlyBatches)
 	return nil

@@ -305,6 +305,10 @@ func (g *Group) StepSnapshot(m pb.Message, staged *store.Staging) error {
 	if g.staged != nil || len(g.blocked) > 0 {
 		return errors.Join(fmt.Errorf("snapshot for %s: another one is being installed", g.log.TP()), staged.Discard())
 	}
+	if s := m.Snapshot; s != nil && s.Metadata.Term > m.Term { // the sender was elected again, and will announce it again
+		return errors.Join(fmt.Errorf("snapshot for %s has term %d, but was announced in term %d",
+			g.log.TP(), s.Metadata.Term, m.Term), staged.Discard())
+	}
 	g.staged = staged
 	if err := g.rn.Step(m); err != nil {
 		return fmt.Errorf("snapshot for %s: %w", g.log.TP(), err)
