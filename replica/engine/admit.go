@@ -20,6 +20,9 @@ func (p *Partition) isMetadata() bool { return p.managed && p.tp.Topic == metada
 
 // admit rejects a batch that would stop the partition permanently once it was in the log.
 func (p *Partition) admit(b batch.Batch, o *AppendOptions) error {
+	if p.isMetadata() && !o.Controller {
+		return kafkaproto.Faultf(kerr.UnknownTopicOrPartition, "only the controller may append to %s", p.tp)
+	}
 	if p.clustered && len(b) > maxReplicatedBatch {
 		return kafkaproto.Faultf(kerr.MessageTooLarge, "batch of %d bytes exceeds the replication limit of %d bytes",
 			len(b), maxReplicatedBatch)
