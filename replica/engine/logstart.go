@@ -41,7 +41,9 @@ func (r *replicated) deleteRecords(off kafkaproto.Offset) error {
 	r.p.Watch(w)
 	defer r.p.Unwatch(w)
 	r.do(func(g *group.Group) {
-		if err := g.ProposeLogStart(off); err != nil {
+		if g.Role().Leading && r.p.log.StartOffset() >= off { // no move would wake the watcher
+			tell(nil)
+		} else if err := g.ProposeLogStart(off); err != nil {
 			tell(err)
 		}
 	})
