@@ -47,16 +47,39 @@ func (s *Store) Survive(tp kafkaproto.TopicPartition, do bool) (Survivor, error)
 	if len(out.Others) == 0 || !do {
 		return out, nil
 	}
-	if err := l.syncLocked(); err != nil {
-		return Survivor{}, err
-	}
-	// Configuration changes in the log were made for the others: the new one stands behind them.
-	err = s.journalCommit([]journal.Record{
-		{Group: l.id, Body: journal.HardState{Term: max(g.HardState.Term, g.LastTerm()) + 1, Commit: l.mu.lastIndex}},
-		{Group: l.id, Body: journal.Conf{Index: l.mu.lastIndex, State: journal.ConfState{Voters: []uint64{id}}}},
-	})
-	if err != nil {
-		return Survivor{}, fmt.Errorf("go on with %s alone: %w", tp, err)
+	if err := l.forceQuorumLocked(g, id); err != nil {
+		return Survivor{}, fmt.Errorf("force a quorum for %s: %w", tp, err)
 	}
 	return out, nil
+}
+
+// forceQuorumLocked makes the whole log a snapshot whose only voter is id. No entry records that change, so a new
+// replica that replayed the log would still count the lost voters. The caller holds dirMu and mu.
+func (l *Log) forceQuorumLocked(g *journal.GroupState, id uint64) error {
+	if l.mu.active.Size() > 0 { // the retained Raft log starts at a segment boundary
+		if err := l.rollLocked(l.store.steady.Millis()); err != nil {
+			return err
+		}
+	}
+	if err := l.syncLocked(); err != nil {
+		return err
+	}
+	if err := l.syncEpochs(); err != nil {
+		return err
+	}
+	// A replica that never received an entry still needs a snapshot with a nonzero index and term.
+	mark, term := l.mu.mark, max(g.LastTerm(), 1)
+	mark.Index = max(mark.Index, 1)
+	err := l.store.journalCommit([]journal.Record{
+		{Group: l.id, Body: journal.HardState{Term: max(g.HardState.Term, term) + 1, Commit: g.HardState.Commit}},
+		{Group: l.id, Body: journal.Snap{Index: mark.Index, Term: term, NextOffset: mark.Offset,
+			LogStart: max(l.StartOffset(), g.LogStart()), Conf: journal.ConfState{Voters: []uint64{id}}}},
+		{Group: l.id, Body: mark},
+	})
+	if err != nil {
+		return err
+	}
+	l.mu.lastIndex, l.mu.mark = mark.Index, mark
+	l.refreshView()
+	return nil
 }
