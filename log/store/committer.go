@@ -39,6 +39,8 @@ type committer struct {
 		waiters []chan error
 	}
 
+	marking sync.Mutex // held while recovery points are checked and appended
+
 	beganMs atomic.Int64 // when the round began that runs, by Store.steady; 0: none does
 
 	// Only the goroutine uses what follows.
@@ -236,28 +238,60 @@ func (c *committer) finish(t *target) {
 func (c *committer) writeMarks() error {
 	now := c.s.clock.Now()
 	if len(c.marks) > 0 && now.Sub(c.lastMark) >= markEvery {
-		recs := make([]journal.Record, 0, len(c.marks))
-		for i, l := range c.marks {
-			l.mu.Lock()
-			l.mu.markQueued = false
-			if l.mu.shut == nil {
-				recs = append(recs, l.markRecordsLocked()...)
-			}
-			l.mu.Unlock()
-			c.marks[i] = nil
-		}
-		c.marks, c.lastMark = c.marks[:0], now
-		if len(recs) > 0 {
-			// A full disk costs time at the next start, no more.
-			if _, err := c.s.journal.Append(recs...); err != nil {
-				c.s.log.Warn("write synced marks", "error", err)
-			} else if c.unsynced.IsZero() {
-				c.unsynced = now
-			}
+		c.lastMark = now
+		// A full disk costs time at the next start, no more.
+		if wrote, err := c.appendMarks(); err != nil {
+			c.s.log.Warn("failed to write recovery points; the next start will scan more", "error", err)
+		} else if wrote && c.unsynced.IsZero() {
+			c.unsynced = now
 		}
 	}
 	c.plan.journal = c.plan.journal || !c.unsynced.IsZero() && now.Sub(c.unsynced) >= markSync
 	return nil
+}
+
+// appendMarks writes the queued recovery points in one journal append. It holds one log's lock at a time, so it
+// drops the points of logs that were truncated, replaced or deleted after it read them.
+func (c *committer) appendMarks() (wrote bool, err error) {
+	type read struct {
+		log   *Log
+		epoch uint64
+		recs  []journal.Record
+	}
+	reads := make([]read, 0, len(c.marks))
+	for _, l := range c.marks {
+		l.mu.Lock()
+		l.mu.markQueued = false
+		if l.mu.shut == nil {
+			reads = append(reads, read{l, l.mu.markEpoch, l.markRecordsLocked()})
+		}
+		l.mu.Unlock()
+	}
+	clear(c.marks)
+	c.marks = c.marks[:0]
+
+	c.marking.Lock()
+	defer c.marking.Unlock()
+	recs := make([]journal.Record, 0, len(reads))
+	for _, r := range reads {
+		if r.epoch == r.log.mu.markEpoch {
+			recs = append(recs, r.recs...)
+		}
+	}
+	if len(recs) == 0 {
+		return false, nil
+	}
+	_, err = c.s.journal.Append(recs...)
+	return err == nil, err
+}
+
+// voidMarksLocked keeps any recovery point that the committer has already read out of the journal. Recovery would
+// report the bytes that the caller is about to remove as missing. The caller holds mu.
+func (l *Log) voidMarksLocked() {
+	c := l.store.committer
+	c.marking.Lock()
+	defer c.marking.Unlock()
+	l.mu.markEpoch++
 }
 
 // arm sees to it that marks are written and synced when no round comes for other reasons.

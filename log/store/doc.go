@@ -38,7 +38,8 @@
 //	    last record in front of what it may not touch, and no empty batches.
 //	S11 A key index is only believed when it proves to be made of its segment. No append waits for one.
 //
-// Lock order: Store.mu, Log.dirMu, Log.keys.mu, Log.mu, Log.prod, the segments' own. Observers are called with
+// Lock order: Store.mu, janitor.sealing, Log.dirMu, Log.keys.mu, Log.mu, Log.prod, the segments' own.
+// committer.marking comes after Log.mu. Observers are called with
 // none of them. StartSolo alone holds the mu of several logs, in the order of their names.
 //
 // Goroutines, each started by Open and ended by Close: the committer (syncs, events), the janitor
@@ -69,9 +70,9 @@
 //
 // Everybody, for each Ready, in the order of its messages:
 //
-//	MsgStorageAppend             1 Snapshot: InstallSnapshot(snapshot, staging)
-//	                             2 Entries: EntryOf each, add the payload, AppendEntries
-//	                             3 Term or Vote changed: SaveHardState
+//	MsgStorageAppend             1 Term or Vote changed: SaveHardState, with the commit index of InitialState
+//	                             2 Snapshot: InstallSnapshot(snapshot, staging)
+//	                             3 Entries: EntryOf each, add the payload, AppendEntries
 //	                             Responses wait for the ticket of the last of these calls, in order, also
 //	                             when this message wrote nothing.
 //	Event{Synced, Ticket}        what waits for tickets up to it may go: to peers, or back into Step
@@ -101,6 +102,22 @@
 // committed configuration change waits for SaveConf. Errors of AppendEntries leave the entries in front of
 // the one that failed written, and the call may be repeated as it is. A panic that names a committed entry
 // means that two replicas disagree: the process must stop.
+//
+// # Raft's storage contract
+//
+// RaftStorage behaves like raft.MemoryStorage (raft_storage_test.go). Across crashes it keeps these rules
+// (contract_test.go, rules_test.go, snapshot_test.go):
+//
+//   - Recovery finds a prefix of the log that includes every entry whose ticket was reported as synced.
+//   - FirstIndex-1 <= Applied <= commit index <= LastIndex. The stored configuration includes exactly the changes up
+//     to Applied. The term is at least the last entry's, and a vote counts only in the term it was cast in.
+//   - FirstIndex moves only past entries that are committed, applied and durable on this replica.
+//   - A truncation is durable before the entries that replace it are written. No recovery point from before it
+//     reaches the journal after it.
+//   - A snapshot's index, configuration, offsets and producer state all describe the same entry.
+//   - Installing a snapshot leaves the whole old log or the whole new one.
+//   - A power loss can keep any prefix of the records of one journal append, so each prefix is a valid state.
+//   - A configuration that no entry produced (Survive) reaches new replicas by snapshot.
 //
 // Not here: when something is committed (replica/engine), what a config key means
 // (controller/config), the bytes of a segment or of the journal (their packages).

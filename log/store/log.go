@@ -98,6 +98,7 @@ type Log struct {
 		checkpoint int64                      // size of the active segment at its last flush
 		mark       journal.Synced             // what the newest sync has covered
 		markQueued bool                       // the committer will write it
+		markEpoch  uint64                     // see voidMarksLocked; committer.marking also suffices to read it
 		noted      pageRange                  // of the active segment, not yet told to pages
 	}
 
@@ -318,6 +319,7 @@ func (l *Log) shut(err error) {
 		return
 	}
 	l.mu.shut = err
+	l.voidMarksLocked()
 	segs := *l.segs.Load()
 	l.mu.Unlock()
 	if !errors.Is(err, ErrClosed) {

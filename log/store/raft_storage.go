@@ -21,7 +21,7 @@ import (
 //	               |------ FirstIndex: the window, above what compaction and retention took
 //
 // Entries are descriptors. Term, FirstIndex and LastIndex never touch the disk; Entries does for
-// what has left the ring. Methods take no lock of the writer, so raft may be asked while the log
+// what has left the ring. Only Snapshot takes the lock of the writer, so raft may be asked while the log
 // writes. An error that is neither raft.ErrCompacted nor raft.ErrUnavailable makes raft panic: the
 // log is offline then, and its group must be taken out of use.
 type RaftStorage struct{ l *Log }
@@ -40,9 +40,11 @@ func (l *Log) RaftStorage() *RaftStorage {
 // has: its own tail may be lost when the quorum did not need it, and raft panics on any other value.
 func (s *RaftStorage) InitialState() (pb.HardState, pb.ConfState, error) {
 	g := s.l.raft.view.Load()
-	return pb.HardState{
-		Term: max(g.HardState.Term, g.LastTerm()), Vote: g.HardState.Vote, Commit: s.commit(g),
-	}, confToRaft(g.Conf.State), nil
+	hard := pb.HardState{Term: g.HardState.Term, Vote: g.HardState.Vote, Commit: s.commit(g)}
+	if term := g.LastTerm(); term > hard.Term {
+		hard.Term, hard.Vote = term, raft.None
+	}
+	return hard, confToRaft(g.Conf.State), nil
 }
 
 func (s *RaftStorage) commit(g *journal.GroupState) uint64 {
@@ -279,8 +281,11 @@ func (l *Log) startOfEntry(g *journal.GroupState, index uint64) (kafkaproto.Offs
 // Snapshot stands for everything that is committed: metadata and a reference to files. It is not
 // available while a committed configuration change waits to be applied.
 func (s *RaftStorage) Snapshot() (pb.Snapshot, error) {
+	s.l.mu.Lock() // Export calls this during appends
 	g := s.l.raft.view.Load()
-	index := s.commit(g)
+	start := s.l.StartOffset() // before the commit index, so that it is not a later entry's
+	index, last, next := s.commit(g), s.l.raft.last.Load(), s.l.EndOffset()
+	s.l.mu.Unlock()
 	if confAppliedTo(g) < index || g.Conf.Index > index {
 		return pb.Snapshot{}, raft.ErrSnapshotTemporarilyUnavailable
 	}
@@ -288,11 +293,17 @@ func (s *RaftStorage) Snapshot() (pb.Snapshot, error) {
 	if !ok {
 		return pb.Snapshot{}, raft.ErrSnapshotTemporarilyUnavailable
 	}
-	next, err := s.l.endOfPrefix(g, index, s.l.raft.last.Load())
+	var err error
+	if index < last {
+		next, err = s.l.endOfPrefix(g, index, last)
+	}
+	if outOfDescriptors(err) {
+		return pb.Snapshot{}, raft.ErrSnapshotTemporarilyUnavailable
+	}
 	if err != nil {
 		return pb.Snapshot{}, s.l.readFailed(fmt.Errorf("snapshot at entry %d: %w", index, err))
 	}
-	ref := SnapshotRef{Next: next, LogStart: s.l.StartOffset()}
+	ref := SnapshotRef{Next: next, LogStart: max(start, logStartAt(g, index))}
 	return pb.Snapshot{Data: ref.Append(nil), Metadata: pb.SnapshotMetadata{
 		Index: index, Term: term, ConfState: confToRaft(g.Conf.State)}}, nil
 }

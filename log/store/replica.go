@@ -220,6 +220,8 @@ func (l *Log) StopReplica() error {
 	switch commit := l.raft.commit.Load(); {
 	case len(c.Voters) != 1 || len(c.VotersOutgoing)+len(c.Learners)+len(c.LearnersNext) > 0:
 		return fmt.Errorf("stop replica of %s: its configuration is %+v", l.tp, c)
+	case confAppliedTo(l.raft.view.Load()) < l.mu.lastIndex:
+		return fmt.Errorf("stop replica of %s: a configuration change is not applied yet", l.tp)
 	case commit != l.mu.lastIndex || l.EndOffset() != l.SyncedOffset():
 		return fmt.Errorf("stop replica of %s: entries up to %d are written, %d committed", l.tp,
 			l.mu.lastIndex, commit)

@@ -45,7 +45,7 @@ func (l *Log) truncateFrom(index uint64) error {
 		}
 	}
 	end := journal.Synced{Offset: off, Index: index - 1, Segment: segs[at].BaseOffset(), Position: pos}
-	if err := l.recordTrunc(g, journal.Trunc{Index: index, OldTerm: oldTerm}, end); err != nil {
+	if err := l.recordTrunc(journal.Trunc{Index: index, OldTerm: oldTerm}, end); err != nil {
 		return err
 	}
 	l.cutMemoryLocked(index, end)
@@ -68,12 +68,14 @@ func lowered(mark, end journal.Synced) journal.Synced {
 	return end
 }
 
-// recordTrunc is the first step. A mark that speaks of what goes away is lowered in the same breath.
-func (l *Log) recordTrunc(g *journal.GroupState, t journal.Trunc, end journal.Synced) error {
-	recs := []journal.Record{{Group: l.id, Body: t}}
-	if g.Synced.Index >= t.Index {
+// recordTrunc is the first step. The recovery point is lowered before the TRUNC record, which would void it.
+func (l *Log) recordTrunc(t journal.Trunc, end journal.Synced) error {
+	l.voidMarksLocked()
+	var recs []journal.Record
+	if g, ok := l.store.journal.Group(l.id); ok && g.Synced.Index >= t.Index {
 		recs = append(recs, journal.Record{Group: l.id, Body: lowered(g.Synced, end)})
 	}
+	recs = append(recs, journal.Record{Group: l.id, Body: t})
 	if l.store.o.knobs.off.truncFirst {
 		_, err := l.store.journal.Append(recs...)
 		return err

@@ -192,6 +192,11 @@ func (l *Log) deleteSegments(nowMs int64) error {
 // commitWindow makes recs, of windowLocked, durable, and before them what the journal forgets with
 // them. The caller holds dirMu.
 func (l *Log) commitWindow(recs []journal.Record) error {
+	if w, ok := recs[0].Body.(journal.Window); ok {
+		if err := l.syncBelow(w.FirstOffset); err != nil {
+			return err
+		}
+	}
 	if err := l.syncEpochs(); err != nil {
 		return err
 	}
@@ -224,6 +229,12 @@ func (l *Log) windowLocked(seg *segment.Segment, start kafkaproto.Offset) []jour
 	if !ok {
 		return nil
 	}
+	// Before StartReplica only the journal knows that the log is replicated, and what is committed.
+	inGroup := replicated(g.Conf.State)
+	commit := l.raft.commit.Load()
+	if !l.raft.on.Load() {
+		commit = clampCommit(g, provenCommit(g), l.mu.lastIndex)
+	}
 	w := g.Window
 	w.FirstIndex, w.LogStart = g.FirstIndex(), start
 	if seg.BaseOffset() > w.FirstOffset {
@@ -231,16 +242,16 @@ func (l *Log) windowLocked(seg *segment.Segment, start kafkaproto.Offset) []jour
 		if w.FirstIndex = seg.BaseIndex(); seg.Size() == 0 {
 			w.FirstIndex = l.mu.lastIndex + 1
 		}
-		if l.raft.on.Load() && w.FirstIndex > l.raft.commit.Load()+1 {
+		if inGroup && w.FirstIndex > commit+1 {
 			// Side entries in front of seg may still be cut off: the window begins with the first.
-			w.FirstIndex = l.raft.commit.Load() + 1
+			w.FirstIndex = commit + 1
 			if side, ok := sideAt(g, w.FirstIndex); !ok || side.AtOffset < seg.BaseOffset() {
 				return nil
 			}
 		}
 		w.Term, _ = g.TermAt(w.FirstIndex - 1)
 	}
-	if l.raft.on.Load() && w.FirstIndex-1 > confAppliedTo(g) {
+	if inGroup && w.FirstIndex-1 > confAppliedTo(g) {
 		return nil
 	}
 	recs := []journal.Record{{Group: l.id, Body: w}}
@@ -289,6 +300,9 @@ func (l *Log) logStartEntry(to kafkaproto.Offset) (moved bool, err error) {
 		return false, ErrReplicated
 	case !l.mu.started:
 		return false, errors.New("no term has begun: call StartSolo first")
+	}
+	if err := l.syncBelow(l.EndOffset()); err != nil { // recovery drops an entry that follows a lost batch
+		return false, err
 	}
 	side := journal.Side{
 		Index: l.mu.lastIndex + 1, Term: uint64(l.Term()), Kind: journal.SideLogStart,

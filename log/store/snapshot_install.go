@@ -1,6 +1,7 @@
 package store
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,13 +17,13 @@ import (
 // InstallSnapshot puts the files of a snapshot in the place of the log (ruling 8):
 //
 //  1. Staging.Finish has checked and synced them, as .swap.
-//  2. The journal says durably: SNAP, with the log start and the configuration, the synced mark of the
-//     new log, and which files are swapped.
+//  2. The journal records durably which files are swapped, then SNAP with the log start and the
+//     configuration, then the new log's recovery point. SNAP is the commit point.
 //  3. Readers and the writer find the new segments.
 //  4. The old files become .deleted, the new ones get their names, the directory is synced.
 //  5. The journal says that the swap is done, and the old files go.
 //
-// A crash before 2 leaves .swap files, which the next start removes; one behind it is finished by the
+// A crash before SNAP leaves .swap files, which the next start removes; one behind it is finished by the
 // next start (finishSnapshot).
 //
 // It is called when raft hands the snapshot to its append thread (MsgStorageAppend.Snapshot), never
@@ -70,6 +71,7 @@ func (l *Log) installLocked(meta pb.SnapshotMetadata, s *Staging) (Ticket, []*se
 		return 0, nil, fmt.Errorf("entry %d is committed, the snapshot ends with %d", l.raft.commit.Load(), meta.Index)
 	}
 	old := *l.segs.Load()
+	l.voidMarksLocked()
 	if err := l.store.journalCommit(l.snapshotRecords(meta, s, old)); err != nil {
 		return 0, nil, err
 	}
@@ -86,7 +88,8 @@ func (l *Log) snapshotRecords(meta pb.SnapshotMetadata, s *Staging, old []*segme
 	if !ok {
 		g = &journal.GroupState{}
 	}
-	intent := journal.SwapIntent{ID: nextSwap(g), Kind: journal.SwapSnapshot}
+	intent := journal.SwapIntent{ID: nextSwap(g), Kind: journal.SwapSnapshot,
+		Data: binary.BigEndian.AppendUint64(nil, meta.Index)}
 	for _, seg := range s.segs {
 		intent.Add = append(intent.Add, segmentName(seg.BaseOffset()))
 	}
@@ -97,8 +100,8 @@ func (l *Log) snapshotRecords(meta pb.SnapshotMetadata, s *Staging, old []*segme
 	for _, open := range g.Swaps {
 		bodies = append(bodies, journal.SwapDone{ID: open.ID})
 	}
-	bodies = append(bodies, journal.Snap{Index: meta.Index, Term: meta.Term, NextOffset: s.m.Next,
-		LogStart: s.m.LogStart, Conf: confFromRaft(meta.ConfState)}, s.mark(), intent)
+	bodies = append(bodies, intent, journal.Snap{Index: meta.Index, Term: meta.Term, NextOffset: s.m.Next,
+		LogStart: s.m.LogStart, Conf: confFromRaft(meta.ConfState)}, s.mark())
 	recs := make([]journal.Record, len(bodies))
 	for i, b := range bodies {
 		recs[i] = journal.Record{Group: l.id, Body: b}
@@ -224,6 +227,16 @@ func (l *Log) placeBeside(next kafkaproto.Offset) error {
 
 // finishSnapshot does what a crash left undone of an install whose intent is in the journal.
 func (r *logRecovery) finishSnapshot(intent journal.SwapIntent) error {
+	// An intent that names the snapshot's index precedes its SNAP record. One without data follows it.
+	w := r.g.Window
+	if len(intent.Data) == 8 && w.FirstIndex <= binary.BigEndian.Uint64(intent.Data) {
+		return nil // SNAP was lost: the old log stays, and list removes the staged files
+	}
+	if r.g.Synced == (journal.Synced{}) { // only the recovery point was lost
+		r.g = r.g.Clone()
+		r.g.Synced = journal.Synced{Offset: w.FirstOffset, Index: w.FirstIndex - 1, Segment: w.FirstOffset}
+		r.recs = append(r.recs, journal.Record{Group: r.l.id, Body: r.g.Synced})
+	}
 	add, err := r.removeSwapped(intent)
 	if err != nil {
 		return err

@@ -2,10 +2,12 @@ package store
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"path"
 	"syscall"
 
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -75,6 +77,17 @@ func (l *Log) syncSegments() error {
 		}
 	}
 	return unlessGone(l.store.fs.SyncDir(l.dir))
+}
+
+// syncBelow makes the records below off durable, ahead of a journal record that is valid only with them.
+func (l *Log) syncBelow(off kafkaproto.Offset) error {
+	if off <= l.SyncedOffset() {
+		return nil
+	}
+	if err := l.syncSegments(); err != nil {
+		return l.store.fail(fmt.Errorf("sync %s: %w", l.tp, err))
+	}
+	return nil
 }
 
 // syncParents makes the path to a new data directory durable. It stops at the first ancestor that is unreadable
