@@ -21,3 +21,16 @@ func TestDescribeProducers(t *testing.T) {
 		t.Errorf("%+v", a)
 	}
 }
+
+func TestDescribeProducersIgnoresRepeats(t *testing.T) {
+	w := newWriter(t, newRig(t, rigOptions{}))
+	req := kmsg.NewPtrDescribeProducersRequest()
+	req.Topics = []kmsg.DescribeProducersRequestTopic{{Topic: "t", Partitions: []int32{0, 0}}, {Topic: "t", Partitions: []int32{0}}}
+	described := 0
+	for _, topic := range ask[*kmsg.DescribeProducersResponse](w.c, req, 0).Topics {
+		described += len(topic.Partitions)
+	}
+	if described != 1 {
+		t.Errorf("the partition is described %d times", described)
+	}
+}
