@@ -19,12 +19,13 @@ import (
 
 // postgres is a server in a directory of its own, reached by a socket in it.
 type postgres struct {
-	t       *testing.T
-	bin     string // folder of its programs
-	dir     string
-	owner   *syscall.Credential // nil: who runs the test
-	command *exec.Cmd
-	ended   chan struct{}
+	t        *testing.T
+	bin      string // folder of its programs
+	dir      string
+	owner    *syscall.Credential // nil: who runs the test
+	command  *exec.Cmd
+	ended    chan struct{}
+	settings []string // further arguments of the server
 }
 
 // startPostgres makes a server, which goes with the test. Where there is no Postgres the test is skipped.
@@ -115,6 +116,7 @@ func (p *postgres) start() {
 		if p.command == nil {
 			p.command = p.program("postgres", "-D", p.data(), "-k", p.dir, "-c", "listen_addresses=", "-c", "max_prepared_transactions=20",
 				"-c", "shared_buffers=16MB", "-c", "max_connections=40")
+			p.command.Args = append(p.command.Args, p.settings...)
 			p.command.Stdout, p.command.Stderr = log, log
 			if err := p.command.Start(); err != nil {
 				p.t.Fatal(err)

@@ -74,8 +74,8 @@ func TestTransfersOfSeveral(t *testing.T) {
 	prove(t, pg, tier.Of(t, 5, uint64(time.Now().Unix())), cluster.StartSeveral(t, 3, options)...)
 }
 
-func prove(t *testing.T, pg *postgres, amount tier.Run, brokers ...*cluster.Broker) {
-	w := &world{t: t, pg: pg, service: buildTransfer(t), brokers: brokers, struck: make(map[string]int)}
+func newWorld(t *testing.T, pg *postgres, service string, brokers ...*cluster.Broker) *world {
+	w := &world{t: t, pg: pg, service: service, brokers: brokers, struck: make(map[string]int)}
 	for _, b := range brokers {
 		w.seeds = append(w.seeds, b.Address())
 	}
@@ -83,11 +83,16 @@ func prove(t *testing.T, pg *postgres, amount tier.Run, brokers ...*cluster.Brok
 	if w.kafka, err = kgo.NewClient(kgo.SeedBrokers(w.seeds...)); err != nil {
 		t.Fatal(err)
 	}
-	defer w.kafka.Close()
+	t.Cleanup(w.kafka.Close)
 	if w.phases, err = twophase.New(kgo.SeedBrokers(w.seeds...)); err != nil {
 		t.Fatal(err)
 	}
-	defer w.phases.Close()
+	t.Cleanup(w.phases.Close)
+	return w
+}
+
+func prove(t *testing.T, pg *postgres, amount tier.Run, brokers ...*cluster.Broker) {
+	w := newWorld(t, pg, buildTransfer(t), brokers...)
 	for seed := range amount.Seeds() {
 		r := newRun(w, seed)
 		r.play()
@@ -150,13 +155,13 @@ func newRun(w *world, seed uint64) *run {
 		w.t.Fatal(err)
 	}
 	w.query("public", func(ctx context.Context, c *pgx.Conn) error {
-		_, err := c.Exec(ctx, "CREATE SCHEMA "+r.name)
+		_, err := c.Exec(ctx, "CREATE SCHEMA IF NOT EXISTS "+r.name)
 		return err
 	})
 	return r
 }
 
-func (r *run) begin(steps bool) *life {
+func (r *run) begin(steps bool, more ...string) *life {
 	args := []string{"-postgres", r.pg.dsn(r.name), "-brokers", strings.Join(r.seeds, ","), "-id", r.name, "-topic", r.name,
 		"-transfers", fmt.Sprint(transfers)}
 	if r.prepare {
@@ -165,7 +170,7 @@ func (r *run) begin(steps bool) *life {
 	if steps {
 		args = append(args, "-steps")
 	}
-	return begin(r.t, r.service, args...)
+	return begin(r.t, r.service, append(args, more...)...)
 }
 
 // play runs the service until it has made all transfers.

@@ -84,7 +84,7 @@ func (m *Machine) Step(now coord.Now, to coord.Ticket, in input, e *coord.Effect
 	case *reconcileInput:
 		e.Reply(to, m.reconcile(in))
 	case *describeInput:
-		e.Reply(to, m.describe(in))
+		e.ReplyCurrent(to, m.describe(in)) // recovery aborts what this shows as not prepared
 	case *listInput:
 		e.Reply(to, m.list(in))
 	default:

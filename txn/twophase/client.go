@@ -145,6 +145,9 @@ func (c *Client) end(ctx context.Context, id string, pair Token, commit, byToken
 type Open struct {
 	ID    string
 	Token Token
+	// Prepared reports that Prepare was called for the transaction. A service that always calls Prepare must abort
+	// any other transaction, whatever its database says: after a restore, the transaction may be incomplete.
+	Prepared bool
 
 	client  *Client
 	owner   Token
@@ -173,7 +176,7 @@ func (c *Client) Recover(ctx context.Context, id string) (*Open, error) {
 		// the client may have cached its versions earlier. The token still works; End then fences the producer.
 		if found, _ := c.Describe(ctx, id); len(found) == 1 {
 			if t := found[0]; t.State == StatePrepared || t.TimeoutMs == math.MaxInt32 && t.Unprepared(t.Token) {
-				return &Open{ID: id, Token: t.Token, client: c, owner: t.Token, byToken: true}, nil
+				return &Open{ID: id, Token: t.Token, Prepared: t.State == StatePrepared, client: c, owner: t.Token, byToken: true}, nil
 			}
 		}
 		return nil, wrap("recover", id, err)
@@ -182,8 +185,13 @@ func (c *Client) Recover(ctx context.Context, id string) (*Open, error) {
 	if r.OngoingTxnProducerID < 0 {
 		return nil, nil
 	}
+	found, err := c.Describe(ctx, id)
+	if err != nil {
+		return nil, wrap("recover", id, err)
+	}
 	return &Open{
-		ID: id, Token: Token{r.OngoingTxnProducerID, r.OngoingTxnProducerEpoch},
+		Prepared: len(found) == 1 && found[0].State == StatePrepared,
+		ID:       id, Token: Token{r.OngoingTxnProducerID, r.OngoingTxnProducerEpoch},
 		client: c, owner: Token{r.Known.ProducerID, r.Known.ProducerEpoch},
 	}, nil
 }

@@ -42,7 +42,7 @@ func Example() {
 	if left != nil {
 		commit, err := decide(ctx, db, cluster, left.ID, left.Token)
 		must(err)
-		must(left.End(ctx, commit))
+		must(left.End(ctx, commit && left.Prepared))
 	}
 
 	producer, err := kgo.NewClient(brokers, kgo.TransactionalID("orders-1"), kgo.DefaultProduceTopic("orders"))

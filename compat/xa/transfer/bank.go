@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"strings"
@@ -29,25 +30,47 @@ func transferOf(n int) transfer {
 
 // bank is the side of Postgres.
 type bank struct {
-	pool *pgxpool.Pool
-	id   string // begins the names of prepared transactions, which all databases of a server share
+	pool     *pgxpool.Pool
+	database string
+	scope
 }
 
-// schema holds the business rows, and the decisions: whether the transaction that a token names is committed. It
-// changes no row that is there: one that belongs to a prepared transaction would not let go before the recovery.
+// schema holds the business rows. It changes no existing row, because a prepared transaction may hold its lock until
+// recovery. The advisory lock serializes services that start together.
 const schema = `
+SELECT pg_advisory_xact_lock(hashtext('transfer schema'));
 CREATE TABLE IF NOT EXISTS accounts (name text PRIMARY KEY, balance bigint NOT NULL);
 INSERT INTO accounts SELECT * FROM (VALUES ('alice', 1000), ('bob', 1000)) AS first WHERE NOT EXISTS (SELECT FROM accounts);
 CREATE TABLE IF NOT EXISTS transfers (n bigint PRIMARY KEY, debtor text NOT NULL, creditor text NOT NULL, amount bigint NOT NULL);
-CREATE TABLE IF NOT EXISTS decisions (token text PRIMARY KEY, commit boolean NOT NULL);`
+`
 
-func openBank(ctx context.Context, dsn, id string) (*bank, error) {
-	pool, err := pgxpool.New(ctx, dsn)
+func openBank(ctx context.Context, dsn, id string, prepare bool) (*bank, error) {
+	config, err := pgxpool.ParseConfig(dsn)
 	if err != nil {
 		return nil, err
 	}
-	_, err = pool.Exec(ctx, schema)
-	return &bank{pool, id}, err
+	config.AfterConnect = func(ctx context.Context, c *pgx.Conn) error { // a decision must be durable before it is used
+		_, err := c.Exec(ctx, `SELECT set_config('synchronous_commit', 'on', false)
+			WHERE current_setting('synchronous_commit') IN ('off', 'local')`)
+		return err
+	}
+	b := &bank{scope: scope{id: id}}
+	if b.pool, err = pgxpool.NewWithConfig(ctx, config); err != nil {
+		return nil, err
+	}
+	var slots int
+	err = b.pool.QueryRow(ctx, `SELECT current_database(), current_setting('max_prepared_transactions')::int`).Scan(&b.database, &slots)
+	if err == nil && prepare && slots == 0 {
+		err = errors.New("-prepare needs max_prepared_transactions above 0 in postgresql.conf")
+	}
+	if err == nil {
+		_, err = b.pool.Exec(ctx, schema+migration) // one transaction
+	}
+	if err != nil {
+		b.close()
+		return nil, err
+	}
+	return b, nil
 }
 
 func (b *bank) close() { b.pool.Close() }
@@ -82,28 +105,28 @@ func (t transfer) write(ctx context.Context, tx pgx.Tx) error {
 	return err
 }
 
-// decide asks for the decision about a token, and makes it when there is none: whoever is first decides.
-func (b *bank) decide(ctx context.Context, token twophase.Token, commit bool) (decided bool, err error) {
-	_, err = b.pool.Exec(ctx, `INSERT INTO decisions VALUES ($1, $2) ON CONFLICT DO NOTHING`, token.String(), commit)
-	if err == nil {
-		err = b.pool.QueryRow(ctx, `SELECT commit FROM decisions WHERE token = $1`, token.String()).Scan(&decided)
-	}
-	return decided, err
-}
-
 // commit writes the rows and the decision in one transaction.
 func (b *bank) commit(ctx context.Context, t transfer, token twophase.Token) error {
 	return refused(pgx.BeginFunc(ctx, b.pool, func(tx pgx.Tx) error {
 		if err := t.write(ctx, tx); err != nil {
 			return err
 		}
-		_, err := tx.Exec(ctx, `INSERT INTO decisions VALUES ($1, true)`, token.String())
+		_, err := tx.Exec(ctx, insertDecision, b.cluster, b.id, token.String(), true)
 		return err
 	}))
 }
 
-// name is what Postgres calls the prepared transaction of a token.
-func (b *bank) name(token twophase.Token) string { return b.id + "/" + token.String() }
+// prefix starts the names of this scope's prepared transactions; the token follows. All databases of a server share
+// these names, which must be shorter than 200 bytes.
+func (b *bank) prefix() string {
+	sum := sha256.Sum256([]byte(b.database + "\x00" + b.id))
+	return fmt.Sprintf("%x/%s/", sum[:16], b.cluster)
+}
+
+// literal quotes a string for the statements that take no parameters.
+func literal(s string) string {
+	return `E'` + strings.NewReplacer(`\`, `\\`, `'`, `''`).Replace(s) + `'`
+}
 
 // prepare writes the rows and leaves them prepared.
 func (b *bank) prepare(ctx context.Context, t transfer, token twophase.Token) error {
@@ -111,18 +134,18 @@ func (b *bank) prepare(ctx context.Context, t transfer, token twophase.Token) er
 		if err := t.write(ctx, tx); err != nil {
 			return err
 		}
-		_, err := tx.Exec(ctx, fmt.Sprintf(`PREPARE TRANSACTION '%s'`, b.name(token))) // it takes no parameters
+		_, err := tx.Exec(ctx, `PREPARE TRANSACTION `+literal(b.prefix()+token.String()))
 		return err
 	})) // the COMMIT behind it finds nothing open
 }
 
 // complete ends a prepared transaction. One that is not there was ended by who recovered.
-func (b *bank) complete(ctx context.Context, token twophase.Token, commit bool) error {
+func (b *bank) complete(ctx context.Context, name string, commit bool) error {
 	verb := "ROLLBACK"
 	if commit {
 		verb = "COMMIT"
 	}
-	_, err := b.pool.Exec(ctx, fmt.Sprintf(`%s PREPARED '%s'`, verb, b.name(token)))
+	_, err := b.pool.Exec(ctx, verb+` PREPARED `+literal(name))
 	var known *pgconn.PgError
 	const undefinedObject = "42704"
 	if errors.As(err, &known) && known.Code == undefinedObject {
@@ -133,7 +156,14 @@ func (b *bank) complete(ctx context.Context, token twophase.Token, commit bool) 
 
 // recover ends the transactions that were left prepared.
 func (b *bank) recover(ctx context.Context) error {
-	rows, err := b.pool.Query(ctx, `SELECT gid FROM pg_prepared_xacts WHERE starts_with(gid, $1)`, b.id+"/")
+	if err := b.recoverScope(ctx, scope{}, b.id+"/"); err != nil { // prepared before the migration
+		return err
+	}
+	return b.recoverScope(ctx, b.scope, b.prefix())
+}
+
+func (b *bank) recoverScope(ctx context.Context, in scope, prefix string) error {
+	rows, err := b.pool.Query(ctx, `SELECT gid FROM pg_prepared_xacts WHERE database = current_database() AND starts_with(gid, $1)`, prefix)
 	if err != nil {
 		return err
 	}
@@ -142,15 +172,15 @@ func (b *bank) recover(ctx context.Context) error {
 		return err
 	}
 	for _, name := range names {
-		token, err := twophase.ParseToken(strings.TrimPrefix(name, b.id+"/"))
+		token, err := twophase.ParseToken(strings.TrimPrefix(name, prefix))
+		if err != nil {
+			continue // another service's id starts with ours
+		}
+		commit, err := b.decide(ctx, in, token, false)
 		if err != nil {
 			return err
 		}
-		commit, err := b.decide(ctx, token, false)
-		if err != nil {
-			return err
-		}
-		if err := b.complete(ctx, token, commit); err != nil {
+		if err := b.complete(ctx, name, commit); err != nil {
 			return err
 		}
 	}

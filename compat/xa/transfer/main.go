@@ -73,7 +73,7 @@ func replaced(err error) bool {
 }
 
 func (s *service) run(ctx context.Context, dsn string, transfers int) (err error) {
-	if s.bank, err = openBank(ctx, dsn, s.id); err != nil {
+	if s.bank, err = openBank(ctx, dsn, s.id, s.prepare); err != nil {
 		return err
 	}
 	defer s.bank.close()
@@ -87,7 +87,7 @@ func (s *service) run(ctx context.Context, dsn string, transfers int) (err error
 		switch {
 		case err == nil && n > transfers:
 			return nil
-		case replaced(err):
+		case replaced(err), errors.Is(err, errRestored), errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
 			return err
 		case err != nil: // a broker or Postgres is away: what was begun is ended when they are back
 			fmt.Fprintln(os.Stderr, "again, after:", err)
@@ -133,14 +133,24 @@ func (s *service) recover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if s.bank.cluster, err = s.phases.ClusterID(ctx); err != nil {
+		return err
+	}
+	var prepared *twophase.Token
+	if left != nil && left.Prepared {
+		prepared = &left.Token
+	}
+	if err := s.bank.adopt(ctx, prepared); err != nil {
+		return err
+	}
 	if left != nil {
 		s.step("recovery found it")
-		commit, err := s.bank.decide(ctx, left.Token, false)
+		commit, err := s.bank.decide(ctx, s.bank.scope, left.Token, false)
 		if err != nil {
 			return err
 		}
 		s.step("recovery decided")
-		if err := left.End(ctx, commit); err != nil {
+		if err := left.End(ctx, commit && left.Prepared); err != nil {
 			return err
 		}
 		s.step("recovery ended it")
@@ -166,6 +176,13 @@ func (s *service) transfer(ctx context.Context, n int) error {
 		return err
 	}
 	s.step("written")
+	id, epoch, err := s.producer.ProducerID(ctx)
+	if err != nil {
+		return err
+	}
+	if err := s.bank.checkUnused(ctx, twophase.Token{ProducerID: id, Epoch: epoch}); err != nil {
+		return errors.Join(err, s.producer.EndTransaction(ctx, kgo.TryAbort))
+	}
 	token, err := s.phases.Prepare(ctx, s.producer)
 	if err != nil {
 		return err
@@ -177,11 +194,11 @@ func (s *service) transfer(ctx context.Context, n int) error {
 			return err
 		}
 		s.step("prepared in Postgres")
-		if commit, err = s.bank.decide(ctx, token, true); err != nil {
+		if commit, err = s.bank.decide(ctx, s.bank.scope, token, true); err != nil {
 			return err
 		}
 		s.step("decided")
-		err = s.bank.complete(ctx, token, commit)
+		err = s.bank.complete(ctx, s.bank.prefix()+token.String(), commit)
 	} else {
 		err = s.bank.commit(ctx, t, token)
 	}
