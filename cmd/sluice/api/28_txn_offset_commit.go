@@ -20,7 +20,14 @@ func (b *Broker) txnOffsetCommit(r *Request) {
 		resp := kmsg.NewPtrTxnOffsetCommitResponse()
 		for _, t := range req.Topics {
 			rt := kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
+			topic, err := b.topic(t.Topic, t.TopicID, r.Version >= 6)
 			for _, p := range t.Partitions {
+				code := code
+				if err != nil { // Kafka checks the topics before it consults a coordinator
+					code = kafkaproto.Code(err)
+				} else if p.Partition < 0 || int(p.Partition) >= len(topic.Partitions) {
+					code = kerr.UnknownTopicOrPartition.Code
+				}
 				rt.Partitions = append(rt.Partitions, kmsg.TxnOffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code})
 			}
 			resp.Topics = append(resp.Topics, rt)

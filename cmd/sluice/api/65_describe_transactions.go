@@ -15,6 +15,7 @@ import (
 // (row 70). Of those in two phases phases.TagState tells more. ACL: Describe TransactionalId.
 func (b *Broker) describeTransactions(r *Request) {
 	req := r.Body.(*kmsg.DescribeTransactionsRequest)
+	req.TransactionalIDs = withoutRepeats(req.TransactionalIDs, func(id *string) string { return *id })
 	resp := kmsg.NewPtrDescribeTransactionsResponse()
 	resp.TransactionStates = make([]kmsg.DescribeTransactionsResponseTransactionState, len(req.TransactionalIDs))
 	var wg sync.WaitGroup
