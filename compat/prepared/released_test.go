@@ -1,0 +1,94 @@
+//go:build upgrade
+
+package prepared
+
+import (
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/compat/cluster"
+)
+
+func TestPreparedByRelease(t *testing.T) { completeWithSettingOff(t, cluster.ReleasedBinary(t)) }
+
+// The coordinator runs the previous release, and the other two brokers receive the markers.
+func TestClientMarkersInMixedCluster(t *testing.T) {
+	c := connect(t, cluster.StartSeveral(t, 3, cluster.Options{Binary: cluster.ReleasedBinary(t), Overrides: append([]string{
+		"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
+	}, settings...)})...)
+	hanging := c.hang()
+	prepared := c.prepare("prepared")
+	coordinator := int(c.admin.FindTxnCoordinators(c.ctx, "prepared")["prepared"].NodeID) - 1
+	var upgraded []int
+	for n, b := range c.brokers {
+		if n != coordinator {
+			b.SetBinary(cluster.Binary(t))
+			b.Restart()
+			c.want(c.mark(prepared, n, false), kerr.InvalidTxnState)
+			upgraded = append(upgraded, n)
+		}
+		c.must(c.mark(hanging, n, false))
+	}
+	c.must(c.phases.Complete(c.ctx, "prepared", prepared, true))
+	c.wantCommitted(append([]string{"prepared"}, c.raceMarkers(upgraded...)...)...)
+}
+
+func TestRecordsAcceptedByReleaseLoad(t *testing.T) {
+	dir := t.TempDir()
+	c, _ := single(t, cluster.ReleasedBinary(t), dir)
+	token := c.prepare("a")
+	for _, length := range []int{40_000, 1<<16 + 1} { // the second length wraps to that of "a"
+		req := kmsg.NewPtrInitProducerIDRequest()
+		req.TransactionalID, req.TransactionTimeoutMillis = kmsg.StringPtr(strings.Repeat("a", length)), 1000
+		resp, err := req.RequestWith(c.ctx, c.kafka.Broker(1))
+		c.must(err)
+		c.must(kerr.ErrorForCode(resp.ErrorCode))
+	}
+	for topic, r := range newerRecords {
+		c.must(c.produceInternal(topic, "junk", "junk"))
+		c.must(c.produceInternal(topic, r[0], "junk"))
+	}
+	c.brokers[0].Kill()
+	c, _ = single(t, cluster.Binary(t), dir)
+	if all, err := c.phases.List(c.ctx); err != nil || len(all) != 1 {
+		t.Errorf("listed %d ids, want 1: %v", len(all), err)
+	}
+	c.must(c.phases.Complete(c.ctx, "a", token, true))
+	c.wantCommitted("a")
+	c.wantGroupCoordinator()
+}
+
+// The previous release stores any record, which stands in for a newer release here.
+func TestUnreadableRecordAndWayOut(t *testing.T) {
+	dir := t.TempDir()
+	c, _ := single(t, cluster.ReleasedBinary(t), dir)
+	token := c.prepare("a")
+	for topic, r := range newerRecords {
+		c.must(c.produceInternal(topic, r[0], r[1]))
+	}
+	c.brokers[0].Kill()
+	c, address := single(t, cluster.Binary(t), dir)
+	var items []string
+	c.eventually("/readyz names both partitions", func() bool {
+		status, text := c.http("GET", address+"/readyz", "")
+		items = regexp.MustCompile(`__\w+-0:\d+`).FindAllString(text, -1)
+		return status == http.StatusServiceUnavailable && len(items) == 2
+	})
+	if !strings.Contains(c.brokers[0].Output(), "unknown version 2") {
+		t.Error("the log does not give the cause")
+	}
+	c.brokers[0].Kill()
+	c, address = single(t, cluster.Binary(t), dir, "sluice.coordinator.skip.unreadable="+strings.Join(items, ","))
+	c.eventually("ready", func() bool {
+		status, _ := c.http("GET", address+"/readyz", "")
+		return status == http.StatusOK
+	})
+	c.must(c.phases.Complete(c.ctx, "a", token, true))
+	c.wantCommitted("a")
+	c.wantGroupCoordinator()
+}
