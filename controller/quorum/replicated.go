@@ -303,6 +303,7 @@ func (r *replicated) catchUp() {
 			return
 		}
 		if at >= end {
+			r.unreadableSince = time.Time{}
 			return
 		}
 		buf, err := readRange(r, at, end)
