@@ -1,0 +1,116 @@
+package upgrade
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/compat/cluster"
+)
+
+// joiner creates a broker with an empty directory that joins through seed.
+func joiner(t *testing.T, id int, binary string, seed *cluster.Broker) *cluster.Broker {
+	return cluster.New(t, cluster.Options{Binary: binary, ReadyWithin: patience, Overrides: []string{
+		fmt.Sprint("node.id=", id), "sluice.peer.listener=" + cluster.FreeAddress(t), "sluice.seeds=" + seed.Peer(),
+		"sluice.http.listeners=",
+	}})
+}
+
+// TestNewClusterRejectsPreviousRelease checks that a new cluster starts at the newest level.
+func TestNewClusterRejectsPreviousRelease(t *testing.T) {
+	t.Parallel()
+	current := cluster.Binary(t)
+	f := startFleet(t, current, current, current)
+	f.wantLevel(2)
+	b := joiner(t, 4, cluster.ReleasedBinary(t), f.brokers[1])
+	wantExit(t, b, "does not support finalized version 2 of sluice.version")
+	b.SetBinary(current)
+	b.Restart()
+	f.wantLevel(2)
+}
+
+// TestMixedBootstrap checks that a cluster with one founder of the previous release starts at level 1,
+// and that each release can join through the other.
+func TestMixedBootstrap(t *testing.T) {
+	t.Parallel()
+	previous, current := cluster.ReleasedBinary(t), cluster.Binary(t)
+	f := startFleet(t, current, current, previous)
+	f.wantBlocked("broker 3 runs an older release")
+	joiner(t, 4, current, f.brokers[2]).Restart()
+	late := joiner(t, 5, previous, f.brokers[0])
+	late.Restart()
+	f.replace(f.brokers[2], current, false)
+	must(t, late.Stop())
+	f.wantBlocked("broker 5 runs an older release and is offline")
+	late.SetBinary(current)
+	late.Restart()
+	f.finalize()
+}
+
+// TestPreviousReleaseMissedFinalization starts the previous release on a directory that has not recorded
+// the finalized level, as after a crash during finalization. Its peers must keep it out.
+func TestPreviousReleaseMissedFinalization(t *testing.T) {
+	t.Parallel()
+	current := cluster.Binary(t)
+	f := startFleet(t, current, current, current)
+	b := f.brokers[2]
+	must(t, b.Stop())
+	must(t, os.WriteFile(filepath.Join(b.DataDir(), "sluice.format"), []byte("version: 1\n"), 0o600))
+	b.SetBinary(cluster.ReleasedBinary(t))
+	must(t, b.Launch())
+	awaitOutput(t, b, "the versions of the peer protocol have nothing in common")
+	if httpOK(b, "/readyz") == nil {
+		t.Fatal("the previous release is ready in a cluster at level 2")
+	}
+	must(t, f.createTopic("unaffected", 1))
+	b.Kill()
+	b.SetBinary(current)
+	b.Restart()
+	f.awaitHTTP(b, "/readyz")
+	b.SetBinary(cluster.ReleasedBinary(t))
+	wantExit(t, b, "written by a newer release")
+}
+
+// TestMarkerInMetadataLog has the previous release write a transaction marker to its own metadata log,
+// which disables it. The current release must start on those directories and lose nothing.
+func TestMarkerInMetadataLog(t *testing.T) {
+	t.Parallel()
+	previous := cluster.ReleasedBinary(t)
+	f := startFleet(t, previous, previous, previous)
+	w := startWorkload(f)
+	cl := f.client()
+	eventually(t, func() error {
+		for id := 1; id <= len(f.brokers); id++ { // only the active controller accepts it
+			req := kmsg.NewPtrWriteTxnMarkersRequest()
+			req.Markers = []kmsg.WriteTxnMarkersRequestMarker{{ProducerID: 77, Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{
+				{Topic: "__cluster_metadata", Partitions: []int32{0}},
+			}}}
+			resp, err := req.RequestWith(t.Context(), cl.Broker(id))
+			if err != nil || resp.Markers[0].Topics[0].Partitions[0].ErrorCode == 0 {
+				return err
+			}
+		}
+		return fmt.Errorf("none of %d brokers accepted the marker", len(f.brokers))
+	})
+	for _, b := range f.brokers {
+		awaitOutput(t, b, "metadata log cannot be applied")
+	}
+	for _, topic := range []string{"after-recovery", "after-restart"} {
+		for _, b := range f.brokers {
+			b.Kill()
+			b.SetBinary(cluster.Binary(t))
+		}
+		f.startAll()
+		must(t, f.createTopic(topic, 1))
+		w.checkpoint()
+	}
+	topics, err := kadm.NewClient(f.client()).ListTopics(t.Context())
+	if err != nil || !topics.Has("after-recovery") {
+		t.Fatalf("topics %v: %v", topics.Names(), err)
+	}
+	w.finish()
+}

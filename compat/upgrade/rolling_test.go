@@ -1,0 +1,97 @@
+package upgrade
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/sluicelog/sluice/compat/cluster"
+)
+
+// TestRollingUpgrade upgrades three brokers under load, rolls them back, upgrades again and finalizes. One
+// broker of each round is killed instead of stopped.
+func TestRollingUpgrade(t *testing.T) {
+	t.Parallel()
+	previous, current := cluster.ReleasedBinary(t), cluster.Binary(t)
+	f := startFleet(t, previous, previous, previous)
+	w := startWorkload(f)
+	f.wantBlocked("no online broker supports a feature level above 1")
+	for round, binary := range []string{current, previous, current} {
+		for i, b := range f.brokers {
+			t.Logf("round %d: restarting broker %d", round+1, i+1)
+			f.replace(b, binary, i == round)
+			w.checkpoint()
+			must(t, f.createTopic(fmt.Sprintf("round-%d-%d", round, i), 1))
+			switch last := i == len(f.brokers)-1; {
+			case last && binary == current:
+				f.wantLevel(1)
+			case binary == current:
+				f.wantBlocked("broker 3 runs an older release")
+			case !last:
+				f.wantBlocked("broker 1 runs an older release")
+			}
+		}
+	}
+	must(t, f.brokers[1].Stop())
+	f.wantBlocked("broker 2 is offline")
+	f.brokers[1].Restart()
+	f.awaitHTTP(f.brokers[1], "/readyz")
+	f.finalize()
+	w.checkpoint()
+	f.wantRollbackRejected(f.brokers[0])
+	w.checkpoint()
+	w.finish()
+}
+
+// TestSingleBroker takes one data directory through the same steps, with a clean stop and a crash in each
+// direction.
+func TestSingleBroker(t *testing.T) {
+	t.Parallel()
+	previous, current := cluster.ReleasedBinary(t), cluster.Binary(t)
+	f := startFleet(t, previous)
+	w := startWorkload(f)
+	for i, binary := range []string{current, previous, current, previous, current} {
+		f.replace(f.brokers[0], binary, i == 2 || i == 3)
+		w.checkpoint()
+	}
+	f.finalize()
+	f.wantRollbackRejected(f.brokers[0])
+	w.checkpoint()
+	w.finish()
+}
+
+// wantRollbackRejected checks that the previous release exits on a finalized data directory and changes
+// no file. It then starts the current release again.
+func (f *fleet) wantRollbackRejected(b *cluster.Broker) {
+	f.t.Helper()
+	f.awaitHTTP(b, "/api/v1/safe-to-restart")
+	must(f.t, b.Stop())
+	before := digests(f.t, b.DataDir())
+	b.SetBinary(cluster.ReleasedBinary(f.t))
+	wantExit(f.t, b, "written by a newer release")
+	if after := digests(f.t, b.DataDir()); !maps.Equal(before, after) {
+		f.t.Fatalf("the previous release changed the data directory:\n%v\n%v", before, after)
+	}
+	b.SetBinary(cluster.Binary(f.t))
+	b.Restart()
+	f.awaitHTTP(b, "/readyz")
+	f.wantLevel(2)
+}
+
+func digests(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	sums := map[string]string{}
+	must(t, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() || entry.Name() == "LOCK" {
+			return err
+		}
+		content, err := os.ReadFile(path)
+		sums[path[len(dir):]] = fmt.Sprintf("%.4x", sha256.Sum256(content))
+		return err
+	}))
+	return sums
+}
