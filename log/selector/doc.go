@@ -10,8 +10,8 @@
 //
 //	F1  Any text gives a filter or an error that names the place and what was expected there. It costs
 //	    no more than MaxText and MaxDepth allow.
-//	F2  Any record gives an answer, in time that grows with its size: there are no loops, and no
-//	    pattern that goes back.
+//	F2  A comparison takes time linear in the size of the record, whatever the length of its pattern or
+//	    list of constants. Each JSON path is followed once per record, and a long list of headers is read once.
 //	F3  A comparison with what is not there is neither true nor false, and stays so under NOT
 //	    (three-valued logic). What cannot be evaluated is the same, and is counted.
 //	F4  Match allocates nothing, but for strings of JSON that hold escapes.

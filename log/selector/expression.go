@@ -146,8 +146,7 @@ func (e *comparison) equality() test {
 		return is(bytes.Equal(b, want))
 	}
 	if f, ok := e.a.(*headerField); ok {
-		name := f.name
-		return func(m *Matcher) truth { return equal(lastHeader(m.record, name)) }
+		return func(m *Matcher) truth { return equal(m.header(f)) }
 	}
 	switch e.a {
 	case keyField:

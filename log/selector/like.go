@@ -16,11 +16,12 @@ type pattern struct {
 type piece struct {
 	chars []byte // without any: the characters in a row
 	runes []rune // with any
+	searcher
 }
 
 const anyRune = -1
 
-// maxAnyPiece bounds the characters of a piece that holds _: it is compared at every place.
+// maxAnyPiece bounds the characters of a piece that holds _: each takes one bit of a word.
 const maxAnyPiece = 64
 
 // parsePattern compiles a pattern; expected is set when it cannot be.
@@ -69,10 +70,11 @@ func parsePattern(s string, escape rune) (p pattern, expected string) {
 func newPiece(runes []rune) piece {
 	for _, r := range runes {
 		if r == anyRune {
-			return piece{runes: runes}
+			return piece{runes: runes, searcher: newWildcards(runes)}
 		}
 	}
-	return piece{chars: []byte(string(runes))}
+	chars := []byte(string(runes))
+	return piece{chars: chars, searcher: newLiteral(chars)}
 }
 
 // prefix gives the length of the piece where b begins with it, or -1.
@@ -92,21 +94,6 @@ func (x *piece) prefix(b []byte) int {
 		at += size
 	}
 	return at
-}
-
-// find gives where the piece stands in b first, and its length; -1 when it does not.
-func (x *piece) find(b []byte) (at, length int) {
-	if x.runes == nil {
-		return bytes.Index(b, x.chars), len(x.chars)
-	}
-	for at < len(b) {
-		if n := x.prefix(b[at:]); n >= 0 {
-			return at, n
-		}
-		_, size := utf8.DecodeRune(b[at:])
-		at += size
-	}
-	return -1, 0
 }
 
 // suffix reports whether b ends with the piece.
@@ -138,11 +125,11 @@ func (p *pattern) match(b []byte) bool {
 		if i == len(rest)-1 && p.last {
 			return rest[i].suffix(b)
 		}
-		at, n := rest[i].find(b)
+		at := rest[i].after(b)
 		if at < 0 {
 			return false
 		}
-		b = b[at+n:]
+		b = b[at:]
 	}
 	return true
 }

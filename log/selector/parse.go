@@ -18,10 +18,12 @@ type parser struct {
 	lexer
 	tok   token // the next one
 	depth int
+
+	headers, paths slots
 }
 
-func parse(src string) (expression, error) {
-	p := &parser{lexer: lexer{src: src}}
+func parse(src string, headers, paths slots) (expression, error) {
+	p := &parser{lexer: lexer{src: src}, headers: headers, paths: paths}
 	if len(src) > MaxText {
 		return nil, &Error{Column: 1, Expected: fmt.Sprintf("at most %d bytes", MaxText), Found: fmt.Sprint(len(src))}
 	}
@@ -305,13 +307,15 @@ func (p *parser) argument(function string) (operand, error) {
 	if t.kind != text {
 		return nil, p.expected(what)
 	}
-	var o operand = &headerField{t.s}
-	if function == "json" {
+	var o operand
+	if function == "header" {
+		o = &headerField{t.s, p.headers.of(t.s)}
+	} else {
 		steps, at, expected := parsePath(t.s)
 		if expected != "" {
 			return nil, p.fail(t.at, fmt.Sprintf("%s at character %d of the path", expected, utf8.RuneCountInString(t.s[:at])+1), t.String())
 		}
-		o = &jsonField{t.s, steps}
+		o = &jsonField{t.s, steps, p.paths.of(t.s)}
 	}
 	if err := p.advance(); err != nil {
 		return nil, err

@@ -11,15 +11,18 @@ type Filter struct {
 	source string
 	tree   expression
 	test   test
+
+	headers, paths slots
 }
 
 // Compile reads a filter. The error is an *Error: it names the column and what was expected there.
 func Compile(source string) (*Filter, error) {
-	tree, err := parse(source)
+	headers, paths := slots{}, slots{}
+	tree, err := parse(source, headers, paths)
 	if err != nil {
 		return nil, err
 	}
-	return &Filter{source: source, tree: tree, test: tree.compile()}, nil
+	return &Filter{source: source, tree: tree, test: tree.compile(), headers: headers, paths: paths}, nil
 }
 
 // String is the text that was compiled.
@@ -57,7 +60,8 @@ type Matcher struct {
 	// Errors counts the records of which a part could not be evaluated: a value that is no JSON.
 	Errors int64
 
-	test      test
+	filter    *Filter
+	fields    extracted
 	partition int32
 	record    *batch.Record
 	bad       bool
@@ -65,14 +69,16 @@ type Matcher struct {
 
 // Matcher makes one for a partition.
 func (f *Filter) Matcher(partition int32) *Matcher {
-	return &Matcher{test: f.test, partition: partition}
+	fields := extracted{headers: make([][]byte, len(f.headers)), paths: make([]pathValue, len(f.paths))}
+	return &Matcher{filter: f, fields: fields, partition: partition}
 }
 
 // Match reports whether the filter is true for a record: neither false nor unknown. It keeps nothing
 // of it.
 func (m *Matcher) Match(r *batch.Record) bool {
 	m.record, m.bad = r, false
-	t := m.test(m)
+	t := m.filter.test(m)
+	m.fields.reset()
 	m.record = nil
 	if m.bad {
 		m.Errors++

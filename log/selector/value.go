@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"strings"
 	"time"
-
-	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
 
 // form is what a value is.
@@ -74,27 +72,22 @@ func bytesOf(b []byte) value {
 }
 
 // headerField is the last header of a name, as Kafka's clients look one up.
-type headerField struct{ name string }
+type headerField struct {
+	name string
+	slot int
+}
 
 // String spells the field.
 func (f *headerField) String() string { return "header(" + quote(f.name) + ")" }
 
 func (*headerField) numeric() bool { return false }
 
-func (f *headerField) load(m *Matcher) value { return bytesOf(lastHeader(m.record, f.name)) }
-
-func lastHeader(r *batch.Record, name string) []byte {
-	for i := len(r.Headers) - 1; i >= 0; i-- {
-		if r.Headers[i].Key == name {
-			return r.Headers[i].Value
-		}
-	}
-	return nil
-}
+func (f *headerField) load(m *Matcher) value { return bytesOf(m.header(f)) }
 
 type jsonField struct {
 	text string
 	path path
+	slot int
 }
 
 // String spells the field.
@@ -103,6 +96,14 @@ func (f *jsonField) String() string { return "json(" + quote(f.text) + ")" }
 func (*jsonField) numeric() bool { return false }
 
 func (f *jsonField) load(m *Matcher) value {
+	cached := &m.fields.paths[f.slot]
+	if !cached.read {
+		*cached = pathValue{f.extract(m), true}
+	}
+	return cached.value
+}
+
+func (f *jsonField) extract(m *Matcher) value {
 	if m.record.Value == nil {
 		return value{}
 	}
