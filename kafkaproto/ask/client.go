@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -84,9 +86,11 @@ func (c *Client) one(ctx context.Context, q Query) (*Record, error) {
 }
 
 // One gives the newest record of an answer. ErrNone is certain; an answer that is not complete and has no
-// record is another error.
+// record is another error. So is one that skipped an unreadable batch, which may hold a newer record.
 func (a *Answer) One() (*Record, error) {
 	switch {
+	case a.skippedBatch():
+		return nil, a.Skipped()
 	case len(a.Records) > 0:
 		return &a.Records[0], nil
 	case !a.Complete:
@@ -95,6 +99,13 @@ func (a *Answer) One() (*Record, error) {
 		return nil, fmt.Errorf("%w: %s", ErrNone, a.Partitions[0].Note)
 	}
 	return nil, ErrNone
+}
+
+// skippedBatch reports whether a batch was unreadable. The range of an unavailable partition has no end.
+func (a *Answer) skippedBatch() bool {
+	return slices.ContainsFunc(a.Partitions, func(p Partition) bool {
+		return slices.ContainsFunc(p.Skipped, func(s Skip) bool { return s.To > s.From })
+	})
 }
 
 // ErrIncomplete means that something could not be looked at.
@@ -138,6 +149,9 @@ const (
 
 // Ask sends one request. What it was too short for is in the answer's Next.
 func (c *Client) Ask(ctx context.Context, q Query) (a *Answer, err error) {
+	if !utf8.ValidString(q.Field) { // the query is sent as JSON, which would change the name
+		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "field %q is not valid UTF-8", q.Field)
+	}
 	for range attempts {
 		if a, err = c.ask(ctx, q); !errors.Is(err, kerr.BrokerNotAvailable) {
 			break

@@ -76,11 +76,14 @@ type Found struct {
 	Unfinished bool
 }
 
+// headerOverhead is roughly the size of an empty header in a response.
+const headerOverhead = 32
+
 // Bytes is about what a record takes in an answer.
 func (r *Record) Bytes() int {
 	n := len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
-		n += len(h.Key) + len(h.Value)
+		n += headerOverhead + len(h.Key) + len(h.Value)
 	}
 	return n
 }

@@ -68,8 +68,11 @@ func at(l Log, off kafkaproto.Offset, uncommitted, noValue bool, f *ask.Found) e
 		}
 	}
 	index := 0
-	err = b.Each(l.MaxExpanded(), func(r *batch.Record) (bool, error) {
-		if r.Offset == off {
+	_, err = b.Walk(l.MaxExpanded(), func(r *batch.Record) (bool, error) {
+		if r.Offset == off && len(f.Records) == 0 {
+			if err := checkHeaders(r); err != nil {
+				return false, err
+			}
 			f.Note = ""
 			f.Records = append(f.Records, record(b, r, noValue))
 			f.Records[0].Location = locate(segs[i], pos, b, index)

@@ -1,7 +1,6 @@
 package lookup
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -24,13 +23,15 @@ type Question struct {
 	NoValues    bool
 	// Limit is the most records, at least 1. MaxBytes bounds their keys, values and headers, but for one.
 	Limit, MaxBytes int
-	// Stop is asked after each piece of work whether it is enough for now.
+	// Stop is asked after each batch whether it is enough for now.
 	Stop func() bool
 }
 
 const (
 	// piece is how many bytes of batches are read at once where there is no index.
-	piece = 4 << 20
+	piece = 1 << 20
+	// maxSkips ends a response after this many unreadable batches; the next request continues.
+	maxSkips = 1000
 	// page is how many positions are taken from an index at once.
 	page = 64
 	// attempts bounds how often a search begins anew because segments were replaced.
@@ -60,6 +61,7 @@ type search struct {
 	out    ask.Found
 	bytes  int
 	buf    []byte
+	placed []placed
 	done   bool
 }
 
@@ -96,7 +98,7 @@ func (s *search) lookAhead(stable kafkaproto.Offset) error {
 		return err
 	case len(ahead.out.Records) > 0:
 		s.out.Undecided = &ask.Range{From: ahead.out.Records[0].ID.Offset, To: s.out.HighWatermark}
-	case ahead.out.Unfinished:
+	case ahead.out.Unfinished || len(ahead.out.Skipped) > 0:
 		s.out.Undecided = &ask.Range{From: stable, To: s.out.HighWatermark}
 	}
 	return nil
@@ -218,51 +220,37 @@ func (s *search) scan(seg Segment, floor, top int64, from kafkaproto.Offset) err
 			return err
 		}
 		begin = max(begin, floor)
-		at, first, err := s.candidates(seg, begin, top)
-		if err != nil {
+		if err := s.readPiece(seg, begin, top); err != nil {
 			return err
 		}
-		for i := len(at) - 1; i >= 0; i-- {
-			if err := s.look(seg, at[i], &s.out.Scanned); err != nil || s.done {
+		for _, p := range slices.Backward(s.placed) {
+			if err := s.examine(seg, p.pos, s.buf[p.from:p.to], &s.out.Scanned); err != nil || s.done {
 				return err
 			}
 		}
-		if top = begin; top > floor {
-			s.cover(&s.out.Scanned, max(from, min(first, s.hi)))
-			s.pause()
-		}
-		if s.done {
-			return nil
-		}
+		top = begin
 	}
 	s.cover(&s.out.Scanned, min(from, s.hi))
 	return nil
 }
 
-// candidates reads a piece: where batches are that hold the value, and the first offset.
-func (s *search) candidates(seg Segment, begin, top int64) (at []int64, first kafkaproto.Offset, err error) {
-	first = -1
-	err = seg.Scan(begin, top, func(b batch.Batch, pos int64) error {
-		if first < 0 {
-			first = b.BaseOffset()
-		}
-		if b.IsControl() || b.NextOffset() <= s.lo || b.BaseOffset() >= s.hi {
-			return nil
-		}
-		found := false
-		err := b.Each(s.log.MaxExpanded(), func(r *batch.Record) (bool, error) {
-			found = s.q.Field.Has(r, s.q.Value)
-			return !found, nil
-		})
-		if kafkaproto.IsCorrupt(err) {
-			return err
-		}
-		if found || err != nil { // look says what is wrong with it
-			at = append(at, pos)
+// placed is a batch at pos in its segment, and at [from, to) in the search's buffer.
+type placed struct {
+	pos      int64
+	from, to int
+}
+
+// readPiece buffers the batches that begin in [begin, top) without decoding them. They are then examined newest
+// first, so that the search can stop after any of them.
+func (s *search) readPiece(seg Segment, begin, top int64) error {
+	s.buf, s.placed = slices.Grow(s.buf[:0], int(top-begin)), s.placed[:0]
+	return seg.Scan(begin, top, func(b batch.Batch, pos int64) error {
+		if b.NextOffset() > s.lo && b.BaseOffset() < s.hi {
+			s.placed = append(s.placed, placed{pos, len(s.buf), len(s.buf) + len(b)})
+			s.buf = append(s.buf, b...)
 		}
 		return nil
 	})
-	return at, first, err
 }
 
 // look takes the records that are asked for out of the batch at pos.
@@ -275,55 +263,39 @@ func (s *search) look(seg Segment, pos int64, covers *[]ask.Range) error {
 	if b.BaseOffset() >= s.hi { // nothing to do, so no pause either (LK3)
 		return nil
 	}
-	seen, err := s.visible(b)
-	if err != nil || !seen {
-		return err
+	return s.examine(seg, pos, b, covers)
+}
+
+// examine adds the requested records of a batch to the response, or reports the batch as skipped.
+func (s *search) examine(seg Segment, pos int64, b batch.Batch, covers *[]ask.Range) error {
+	found, full, unreadable := s.collect(seg, pos, b)
+	if kafkaproto.IsCorrupt(unreadable) {
+		return unreadable
 	}
-	var found []ask.Record
-	index := 0
-	err = b.Each(s.log.MaxExpanded(), func(r *batch.Record) (bool, error) {
-		index++
-		if r.Offset >= s.lo && r.Offset < s.hi && s.q.Field.Has(r, s.q.Value) && s.inTime(r.Timestamp) {
-			found = append(found, record(b, r, s.q.NoValues))
-			found[len(found)-1].Location = locate(seg, pos, b, index-1)
-		}
-		return true, nil
-	})
-	if err != nil {
-		if kafkaproto.IsCorrupt(err) {
+	if len(found) > 0 || full || unreadable != nil {
+		switch seen, err := s.visible(b); {
+		case err != nil:
 			return err
-		}
-		s.skip(b, err)
-		return nil
-	}
-	// Kafka stores uncompressed batches whose offsets are in any order.
-	slices.SortFunc(found, func(a, b ask.Record) int { return cmp.Compare(a.ID.Offset, b.ID.Offset) })
-	for i := len(found) - 1; i >= 0; i-- {
-		r := &found[i]
-		size := len(r.Key) + len(r.Value)
-		for _, h := range r.Headers {
-			size += len(h.Key) + len(h.Value)
-		}
-		if len(s.out.Records) > 0 && s.bytes+size > s.q.MaxBytes {
-			s.done = true // what is left out lies below hi
-			return nil
-		}
-		s.bytes += size
-		s.out.Records = append(s.out.Records, *r)
-		s.cover(covers, r.ID.Offset)
-		if len(s.out.Records) == s.q.Limit {
-			s.done = true
-			return nil
+		case seen && unreadable != nil:
+			s.skip(b, unreadable)
+		case seen:
+			for i := range found {
+				s.bytes += found[i].Bytes()
+				s.cover(covers, found[i].ID.Offset)
+			}
+			s.out.Records, s.done = append(s.out.Records, found...), full // what is left out lies below hi
 		}
 	}
-	s.cover(covers, max(s.lo, min(b.BaseOffset(), s.hi)))
-	s.pause()
+	if !s.done {
+		s.cover(covers, max(s.lo, min(b.BaseOffset(), s.hi)))
+		s.pause()
+	}
 	return nil
 }
 
 // pause ends the search for now, if there is something left to do and Stop says so.
 func (s *search) pause() {
-	if !s.done && s.hi > s.lo && s.q.Stop != nil && s.q.Stop() {
+	if !s.done && s.hi > s.lo && (len(s.out.Skipped) >= maxSkips || s.q.Stop != nil && s.q.Stop()) {
 		s.done, s.out.Unfinished = true, true
 	}
 }
@@ -351,6 +323,9 @@ func (s *search) skip(b batch.Batch, err error) {
 }
 
 func unread(r ask.Range, err error) ask.Skip {
+	if errors.Is(err, batch.ErrTooLarge) {
+		err = fmt.Errorf("%w; raise sluice.memory.limit.bytes", err)
+	}
 	return ask.Skip{Range: r, Reason: fmt.Sprintf("records cannot be read: %v", err)}
 }
 
@@ -366,8 +341,8 @@ func record(b batch.Batch, r *batch.Record, noValue bool) ask.Record {
 	if !noValue {
 		out.Value = clone(r.Value)
 	}
-	for _, h := range r.Headers {
-		out.Headers = append(out.Headers, ask.Header{Key: h.Key, Value: clone(h.Value)})
+	for key, value := range r.AllHeaders() {
+		out.Headers = append(out.Headers, ask.Header{Key: string(key), Value: clone(value)})
 	}
 	return out
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/log/keyindex"
 )
 
@@ -46,17 +47,31 @@ func Holding(l Log, f keyindex.Field, values [][]byte, from kafkaproto.Offset, m
 		}
 	}
 	slices.Sort(at)
-	var buf []byte
 	for _, p := range slices.Compact(at) {
 		if int64(p) < floor {
 			continue
 		}
-		b, err := seg.Batch(int64(p), buf)
+		h, err := headerAt(seg, int64(p))
 		if err != nil {
 			return nil, to, false // who reads the records finds out what is wrong
 		}
-		buf = b
-		batches = append(batches, ask.Range{From: b.BaseOffset(), To: b.NextOffset()})
+		batches = append(batches, ask.Range{From: h.BaseOffset, To: h.NextOffset()})
 	}
 	return batches, to, true
+}
+
+// headerReader is a Segment that can read a batch's header without its records.
+type headerReader interface {
+	Header(pos int64) (batch.Header, error)
+}
+
+func headerAt(seg Segment, pos int64) (batch.Header, error) {
+	if r, ok := seg.(headerReader); ok {
+		return r.Header(pos)
+	}
+	b, err := seg.Batch(pos, nil)
+	if err != nil {
+		return batch.Header{}, err
+	}
+	return b.Header(), nil
 }

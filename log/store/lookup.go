@@ -124,6 +124,15 @@ func (r recordsIn) Batch(pos int64, buf []byte) (batch.Batch, error) {
 	return b, moved(err)
 }
 
+// Header reads only the header of the batch at pos.
+func (r recordsIn) Header(pos int64) (batch.Header, error) {
+	var head [batch.HeaderSize]byte
+	if _, err := r.s.ReadVerified(head[:], pos); err != nil {
+		return batch.Header{}, moved(err)
+	}
+	return batch.PeekHeader(head[:])
+}
+
 func (r recordsIn) Scan(from, to int64, fn func(b batch.Batch, pos int64) error) error {
 	_, err := r.s.ScanFrom(from, func(b batch.Batch, pos int64) error {
 		if pos >= to {

@@ -189,6 +189,12 @@ func (m *askedLog) ask(t *rapid.T) {
 			undecided, aborted = undecided || !s.aborted, aborted || s.aborted
 		}
 	}
+	for _, u := range unread { // may hold the record too
+		if first := max(u.From, from, limit); first < u.To && (q.To == 0 || first < q.To) {
+			// A search from a timestamp may skip the whole segment, and then either result is right.
+			undecided, aborted = undecided || q.FromMs == 0, aborted || q.FromMs != 0 && !undecided
+		}
+	}
 	stopped, stop := false, q.Stop
 	q.Stop = func() bool {
 		now := stop()

@@ -26,6 +26,8 @@ const MethodFind uint16 = 0x202
 const (
 	// findWithin bounds the work on one question, whatever the client would wait for.
 	findWithin = 10 * time.Second
+	// findOverrun is how long after the deadline each remaining partition is still searched for one batch.
+	findOverrun = 250 * time.Millisecond
 	// findTries is how often a leader is asked that does not answer, or does not lead any more.
 	findTries = 5
 	// findMost and findBytes bound the records of one answer.
@@ -48,6 +50,8 @@ type finding struct {
 	mu     sync.Mutex // guards parts while other brokers answer
 	fromMs int64      // of the latest record's search: older ones are of no interest
 	held   int        // bytes of the records in parts, about
+
+	searched bool // a local partition has made progress
 }
 
 // Find answers a question about records: from the partitions that this broker leads, and by asking the
@@ -224,11 +228,15 @@ func (f *finding) find(ctx context.Context, p *engine.Partition) (records.Found,
 	if f.q.At != nil {
 		return p.Log().RecordAt(p.HighWatermark(), f.q.At.Offset, f.q.Uncommitted, f.q.NoValues)
 	}
+	if found, ok := f.postpone(p); ok {
+		return found, nil
+	}
 	select {
 	case f.b.finds <- struct{}{}:
 		defer func() { <-f.b.finds }()
 	case <-ctx.Done():
 	}
+	f.searched = true
 	q := search.Question{
 		Field: f.field, Value: f.q.Value, Window: f.q.Window, Below: f.below[p.ID().Partition],
 		Uncommitted: f.q.Uncommitted, NoValues: f.q.NoValues, Limit: f.limit, MaxBytes: findBytes,
@@ -238,6 +246,22 @@ func (f *finding) find(ctx context.Context, p *engine.Partition) (records.Found,
 	q.FromMs = f.fromMs
 	f.mu.Unlock()
 	return p.Log().FindRecords(p.HighWatermark(), q)
+}
+
+// postpone leaves a partition to the next request when this one is well past its deadline. A first search of a
+// partition with an open transaction is not postponed, because later requests do not look for undecided records.
+func (f *finding) postpone(p *engine.Partition) (records.Found, bool) {
+	if !f.searched || f.b.Clock.Now().Before(f.until.Add(findOverrun)) {
+		return records.Found{}, false
+	}
+	src, below := sourceOf(p), f.below[p.ID().Partition]
+	if below == 0 && (f.q.Uncommitted || src.LastStable == src.HighWatermark) {
+		below = src.HighWatermark
+	}
+	return records.Found{Below: below, Unfinished: true, Partition: records.Partition{
+		LogStart: p.LogStart(), HighWatermark: src.HighWatermark, LastStable: src.LastStable,
+		Indexed: []records.Range{}, Scanned: []records.Range{}, Skipped: []records.Skip{},
+	}}, below > 0
 }
 
 // add takes in what a partition has given. Of many records only as many are kept as one answer holds.
