@@ -114,6 +114,8 @@ type Log struct {
 	pins    atomic.Int64 // exports that read the segments: none may be taken away
 	staging atomic.Bool  // a snapshot is being staged
 
+	deletionGuard atomic.Pointer[func(upTo kafkaproto.Offset) kafkaproto.Offset] // see GuardDeletion
+
 	keys  logKeys    // indexes of keys in memory
 	clean cleanState // the cleaner's
 	raft  raftState  // of the replicated form

@@ -146,7 +146,7 @@ func (l *Log) segmentTime(seg *segment.Segment) int64 {
 // deleteSegments removes the segments at the front that may go. The window and the log start are
 // durable before the first file goes (ruling 15). The caller holds dirMu.
 func (l *Log) deleteSegments(nowMs int64) error {
-	n := l.deletable(nowMs)
+	n := l.released(l.deletable(nowMs))
 	l.mu.Lock()
 	segs := *l.segs.Load()
 	n = min(n, len(segs)-1)
