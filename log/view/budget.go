@@ -7,12 +7,18 @@ import (
 	"time"
 )
 
-// What one call may look through before it answers.
+// The work of one turn. Bytes are counted after decompression.
 const (
 	budgetBytes = 8 << 20
 	budgetTime  = 20 * time.Millisecond
 	// freeBytes are looked through without a place among the scans: what readers at the tail need.
 	freeBytes = 256 << 10
+	// shareBytes are granted to each partition of a request even after the turn, so that a long scan of one
+	// partition does not starve the others. All shares together overrun the turn by at most overrunBytes and
+	// overrunTime.
+	shareBytes   = 64 << 10
+	overrunBytes = 24 << 20
+	overrunTime  = 80 * time.Millisecond
 )
 
 // errBudget ends a scan that the next call goes on with.
@@ -25,6 +31,8 @@ type Budget struct {
 	until time.Time // of the turn
 	free  int
 	left  int
+	share int  // left to the current partition
+	used  bool // until then nothing is denied, so that every request makes progress
 	holds bool
 
 	crowded bool
@@ -65,31 +73,49 @@ func (b *Budget) leave() {
 	}
 }
 
-// spend takes note of n bytes that were looked through.
-func (b *Budget) spend(n int) error {
-	b.left, b.free = b.left-n, b.free-n
-	now := b.set.o.Clock.Now()
-	over := b.left <= 0 || !now.Before(b.until)
-	if b.late == nil {
-		if over {
-			return errBudget
-		}
-		if b.free > 0 || b.holds {
-			return nil
-		}
-		select {
-		case b.set.scans <- struct{}{}:
-			b.holds = true
-			return nil
-		default:
-			b.crowded = true
-			return errBudget
-		}
+// nextPartition grants a partition its share.
+func (b *Budget) nextPartition() { b.share = b.set.share }
+
+// spend records work on n bytes.
+func (b *Budget) spend(n int) {
+	b.left, b.free, b.share, b.used = b.left-n, b.free-n, b.share-n, true
+}
+
+// lasts reports whether another batch may be scanned without waiting.
+func (b *Budget) lasts() bool {
+	over := b.set.o.Clock.Now().Sub(b.until)
+	switch {
+	case !b.used, b.share > 0 && b.left > -overrunBytes && over < overrunTime:
+		return true
+	case b.left <= 0 || over >= 0:
+		return false
+	case b.free > 0 || b.holds:
+		return true
 	}
-	if b.free > 0 || b.holds && !over {
+	select {
+	case b.set.scans <- struct{}{}:
+		b.holds = true
+	default:
+		b.crowded = true
+	}
+	return b.holds
+}
+
+// await returns errBudget unless another batch may be scanned. A patient budget waits for its next turn, so the
+// caller must hold no memory reservation.
+func (b *Budget) await() error {
+	if b.lasts() {
 		return nil
 	}
+	if b.late == nil {
+		return errBudget
+	}
 	b.leave()
+	select {
+	case <-b.late: // first, because select chooses at random among ready cases
+		return errBudget
+	default:
+	}
 	select {
 	case b.set.scans <- struct{}{}:
 		b.holds, b.until = true, b.set.o.Clock.Now().Add(budgetTime)

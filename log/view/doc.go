@@ -1,35 +1,33 @@
-// Package view makes of a partition another one that shows the records which a filter matches: a view
-// topic's. It is read like a log, has the offsets, timestamps and epochs of its source, and holds no
-// record itself.
+// Package view serves one partition of a view topic: the records of a source partition that match a filter. A view
+// has the offsets, timestamps and leader epochs of its source and stores no records.
 //
-//	source  | a b . c | . . . | . b a . | . . . . |      batches; a, b, c match
-//	view    | a b   c |         | b a |                  trimmed, built anew where records are left out
-//	        ^start                    ^ high watermark: behind the last match
+//	source  | x . . | . a b . c | . . . | . b a . | . . . |    batches; letters match, x is deleted
+//	view              | a b   c |         | b a |              rebuilt where records are left out
+//	            ^ start                         ^ end
 //
-//	Fetch ---> memo: where is the next match? ---> source: read, decompress, match ---> batches
-//	             ^--------------------------------------------'
-//	memo, start, high watermark ---> views/<topic id>-<partition>.view         FORMAT.md of package log
+//	Fetch ---> cache: where can the next match be? ---> source: read, decompress, match ---> batches
+//	             ^------------------------------------------'
+//	memo and start ---> views/<topic id>-<partition>.view      log/FORMAT.md
 //
-// What a source holds below its high watermark never changes, so the memo of what was found is one for
-// all readers, and good for ever; after a change of leaders the new one looks through its log itself.
-//
-// Where the filter wants a key or a header to be one of some texts, and the source has an index of it, that tells
-// which batches to read (plan.go).
+// Records and ends follow from the replica's log alone. The cache (cache.go, memo.go) and the key indexes (plan.go)
+// only rule offsets out; a match is always confirmed by reading it. The start depends on deleted records, so every
+// replica finds it before it deletes segments (retention.go), and falls back to 0 if it cannot (start.go).
 //
 // Invariants:
 //
-//	V1  A view gives what a reader of the source would keep if it filtered by itself, with the same
-//	    offsets, under both isolation levels.
-//	V2  No batch without records is given, and no control batch: clients stall or fail on either. A
-//	    batch in which every record matches is given as its producer made it.
-//	V3  A reader that has got the last match stands at the high watermark: no lag is left. An end is
-//	    told only when everything before it was looked through; until then it is the source's.
-//	V4  Ends go up only, and the start never passes a match that is still there; both outlive retention,
-//	    compaction and restarts.
-//	V5  Transactions are resolved here: read_committed gives nothing of aborted ones, and needs no list
-//	    of them.
-//	V6  One call looks through no more than its Budget, and the next one goes on from there.
-//	V7  The memo of a partition takes at most a megabyte, whatever the source holds.
+//	V1  A view returns what a consumer of the source would keep if it applied the filter itself, with the
+//	    same offsets, at both isolation levels.
+//	V2  No empty batch and no control batch is returned: clients stall or fail on either. A batch in which
+//	    every record matches is returned unchanged.
+//	V3  The end is the offset after the last visible match in the log, or the start if there is none. Until
+//	    it is known, Fetch reports the source's end.
+//	V4  The start is the offset after the last deleted committed match, or 0. A consumer that has read every
+//	    match is therefore never out of range, whichever replica leads and whatever local state is lost.
+//	V5  Transactions are resolved here: read_committed returns no aborted record and needs no list of them.
+//	V6  A call stops at the first batch boundary after its Budget is spent, and repeated calls finish.
+//	V7  The cache of a partition is bounded, whatever the source holds.
+//	V8  A batch that cannot be decoded counts as a match, and fetching it is an error.
 //
-// This package starts no goroutine: a timer of the Set's clock writes what has changed, and Set.Close waits for it.
+// This package starts no goroutine. Timers of the Set's clock save state and scan segments that are due for
+// deletion; Set.Close waits for them.
 package view

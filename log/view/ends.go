@@ -4,14 +4,8 @@ import (
 	"errors"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
-
-// end is one of a view's two ends: the high watermark, behind the last match, or the last stable offset,
-// behind the last that a read_committed reader sees.
-type end struct {
-	// mark is the end, when the source's own was at seen.
-	mark, seen kafkaproto.Offset
-}
 
 // The ends by isolation.
 const (
@@ -33,75 +27,79 @@ const (
 	mostStep  = 1 << 30
 )
 
-// endAt brings an end up to the source's end, limit. known is false when the budget did not reach.
-func (p *Partition) endAt(readCommitted bool, limit kafkaproto.Offset, b *Budget) (mark kafkaproto.Offset, known bool, err error) {
-	which := isolation(readCommitted)
-	p.mu.Lock()
-	e := p.mu.ends[which]
-	p.mu.Unlock()
-	if limit <= e.seen {
-		return e.mark, true, nil
+// endAt returns the offset after the last visible match, or the start if the log has none (V3).
+func (p *Partition) endAt(readCommitted bool, src Source, b *Budget) (kafkaproto.Offset, error) {
+	for {
+		s := p.scan(readCommitted, src, b, nil)
+		seen := p.newestSeen(readCommitted)
+		found, err := s.lastMatch(max(seen+1, s.floor), s.limit)
+		switch last := max(seen, found.last); {
+		case errors.Is(err, errOvertaken):
+		case err != nil:
+			return 0, err
+		case last >= 0:
+			return last + 1, nil
+		default:
+			return p.startAt(s.floor, b)
+		}
 	}
-	last, err := p.lastMatch(e.seen, readCommitted, limit, b)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	now := &p.mu.ends[which]
-	if errors.Is(err, errBudget) {
-		return now.mark, false, nil
-	}
-	if err != nil {
-		return 0, false, err
-	}
-	p.mu.changed = true
-	now.seen, now.mark = max(now.seen, limit), max(now.mark, last+1)
-	if high := &p.mu.ends[uncommitted]; high.mark < now.mark {
-		high.mark = now.mark
-	}
-	return now.mark, true, nil
 }
 
-// lastMatch finds the last visible match in [seen, limit), -1 without one: backwards, as the first that is
-// found is the one. What a call that ends early has looked through, the next one skips.
-func (p *Partition) lastMatch(seen kafkaproto.Offset, readCommitted bool, limit kafkaproto.Offset, b *Budget) (kafkaproto.Offset, error) {
-	find := &newest{}
-	s := p.scan(readCommitted, b, find)
-	step := kafkaproto.Offset(firstStep)
-	for hi := limit; ; {
-		floor := max(seen, p.log.StartOffset())
-		if hi <= floor {
-			return -1, nil
-		}
-		r, known := p.below(readCommitted, hi)
-		if known && r.last < r.first { // there is nothing from r.first on
-			hi = r.first
+// lastMatch searches [lo, top) backwards for the last visible match. It fails with errOvertaken if it would have to
+// read below the scan's floor. A call that runs out of budget leaves its progress in the cache.
+func (s *scan) lastMatch(lo, top kafkaproto.Offset) (newest, error) {
+	find := &newest{from: lo, last: -1}
+	s.to = find
+	inRun, inUnknown := kafkaproto.Offset(1), kafkaproto.Offset(firstStep)
+	for hi := top; hi > lo; {
+		r, known := s.p.below(s.committed, hi)
+		if known && r.last+1 < hi {
+			hi = r.last + 1
 			continue
 		}
-		from := max(r.first, hi-step, floor)
-		if known && r.last < hi { // and nothing behind r.last
-			if r.last < floor {
-				return -1, nil
-			}
-			if plain, err := p.plain(r.last, readCommitted); err != nil || plain {
-				return r.last, err
-			}
-			from, hi = r.last, r.last+1
+		if hi <= s.floor {
+			return *find, errOvertaken
 		}
-		find.to, find.last = hi, -1
-		if _, err := s.over(from, hi, limit); err != nil {
-			return -1, err
+		step := &inUnknown
+		if known { // a run usually ends with a match
+			step = &inRun
 		}
-		if find.last >= floor {
-			return find.last, nil
+		from := max(r.first, hi-*step, lo, s.floor)
+		find.to = hi
+		if _, err := s.over(from, hi); err != nil || find.last >= 0 {
+			return *find, err
 		}
-		hi, step = from, min(2*step, mostStep)
+		s.p.hide(s.committed, from, top)
+		hi, *step = from, min(2**step, mostStep)
+	}
+	return *find, nil
+}
+
+// newest finds the last visible match in [from, to).
+type newest struct {
+	from, to kafkaproto.Offset
+	last     kafkaproto.Offset // -1: none
+	// transactional and unreadable describe the batch of last.
+	transactional, unreadable bool
+
+	candidate kafkaproto.Offset // in the current batch
+}
+
+func (n *newest) record(_ batch.Batch, r *batch.Record, m matches) {
+	if m.count == 1 {
+		n.candidate = -1
+	}
+	if r.Offset < n.to {
+		n.candidate = max(n.candidate, r.Offset)
 	}
 }
 
-// plain reports that a match is visible without a look at its transaction: there is no aborted one there.
-func (p *Partition) plain(off kafkaproto.Offset, readCommitted bool) (bool, error) {
-	if !readCommitted {
-		return true, nil
+func (n *newest) batch(b batch.Batch, m matches) (bool, error) {
+	if m.unreadable != nil {
+		n.candidate = min(m.last, n.to-1)
 	}
-	gone, err := p.log.Aborted(off, off+1)
-	return len(gone) == 0, err
+	if n.candidate >= n.from {
+		n.last, n.transactional, n.unreadable = n.candidate, b.IsTransactional(), m.unreadable != nil
+	}
+	return true, nil
 }

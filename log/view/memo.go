@@ -7,8 +7,8 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// run is a stretch of the source in which records match: the first and the last match. What lies between them
-// matches as well, unless the memo had to be thinned.
+// run is a range of the source that may hold matches, both ends included. Not every record in it matches, and
+// compaction may have removed those that did.
 type run struct{ first, last kafkaproto.Offset }
 
 // span is a stretch [from, to) that was looked through, with all its matches in runs.
@@ -176,22 +176,8 @@ func (m *memo) thin() {
 	}
 }
 
-// drop forgets what lies below start, as it is deleted; below old everything was before. It gives the
-// offset behind the last match that goes, -1 without one. known is false where that is not to be had.
-func (m *memo) drop(old, start kafkaproto.Offset) (behind kafkaproto.Offset, known bool) {
-	behind, known = -1, true
-	for hi := start; hi > old; {
-		r, seen := m.below(hi)
-		if !seen || r.last >= start { // its matches go on behind start: where the last deleted one was, it does not say
-			known = false
-			break
-		}
-		if r.last >= r.first {
-			behind = r.last + 1
-			break
-		}
-		hi = r.first
-	}
+// drop forgets everything below start.
+func (m *memo) drop(start kafkaproto.Offset) {
 	i := m.at(start)
 	for _, s := range m.spans[:i] {
 		m.runs -= len(s.runs)
@@ -205,30 +191,6 @@ func (m *memo) drop(old, start kafkaproto.Offset) (behind kafkaproto.Offset, kno
 		if len(s.runs) > 0 {
 			s.runs[0].first = max(s.runs[0].first, start)
 		}
-	}
-	return behind, known
-}
-
-// cut forgets what lies at and behind end: the source has lost it.
-func (m *memo) cut(end kafkaproto.Offset) {
-	i := m.at(end)
-	if i < len(m.spans) && m.spans[i].from < end {
-		s := m.spans[i]
-		n := sort.Search(len(s.runs), func(n int) bool { return s.runs[n].first >= end })
-		s.to, s.runs = end, slices.Clone(s.runs[:n])
-		if n > 0 && s.runs[n-1].last >= end { // the last match before the cut is not known
-			s.to = s.runs[n-1].first
-			s.runs = s.runs[:n-1]
-		}
-		m.spans[i] = s
-		if s.from < s.to {
-			i++
-		}
-	}
-	m.spans = m.spans[:i]
-	m.runs = 0
-	for _, s := range m.spans {
-		m.runs += len(s.runs)
 	}
 }
 

@@ -14,7 +14,7 @@ func TestMemo(t *testing.T) {
 		const size = 60
 		match := rapid.SliceOfN(rapid.Bool(), size, size).Draw(t, "match")
 		seen := make([]bool, size)
-		m, start, virtual := memo{}, 0, kafkaproto.Offset(0)
+		m, start := memo{}, 0
 		for range rapid.IntRange(1, 20).Draw(t, "steps") {
 			from := rapid.IntRange(start, size-1).Draw(t, "from")
 			to := rapid.IntRange(from, size).Draw(t, "to")
@@ -29,19 +29,11 @@ func TestMemo(t *testing.T) {
 					m.thin()
 				}
 			case 9:
-				behind, known := m.drop(kafkaproto.Offset(start), kafkaproto.Offset(from))
-				checkDropped(t, match, seen, start, from, behind, known)
+				m.drop(kafkaproto.Offset(from))
 				start = from
-				if known {
-					virtual = max(virtual, behind)
-				}
 			}
 			checkMemo(t, &m, match, seen, start)
 		}
-		cut := rapid.IntRange(start, size).Draw(t, "cut")
-		m.cut(kafkaproto.Offset(cut))
-		clear(seen[cut:])
-		checkMemo(t, &m, match, seen, start)
 	})
 }
 
@@ -54,24 +46,6 @@ func runsOf(match []bool, from, to int) []run {
 		}
 	}
 	return all
-}
-
-// checkDropped: the last deleted match is exact when it is told, and not told when something was not seen.
-func checkDropped(t *rapid.T, match, seen []bool, start, to int, behind kafkaproto.Offset, known bool) {
-	last := -1
-	for i := start; i < to; i++ {
-		if match[i] {
-			last = i
-		}
-	}
-	for i := max(last, start); i < to; i++ {
-		if known && !seen[i] {
-			t.Fatalf("[%d, %d) is said to be known, and %d was not seen", start, to, i)
-		}
-	}
-	if known && behind != -1 && int(behind) != last+1 || known && behind == -1 && last >= start {
-		t.Fatalf("the last match of [%d, %d) is %d, not before %d", start, to, last, behind)
-	}
 }
 
 func checkMemo(t *rapid.T, m *memo, match, seen []bool, start int) {
@@ -125,7 +99,7 @@ func TestMemoIsBounded(t *testing.T) {
 }
 
 func FuzzState(f *testing.F) {
-	s := state{start: 3, source: 5, epoch: 2}
+	s := state{start: 3, source: 5, epoch: 2, exact: true}
 	s.ends[0] = end{mark: 30, seen: 40}
 	s.memo.learn(5, 20, []run{{6, 7}, {12, 12}})
 	s.memo.learn(30, 40, nil)
@@ -140,6 +114,6 @@ func FuzzState(f *testing.F) {
 		}
 		got.memo.next(got.start)
 		got.memo.below(got.memo.end())
-		got.memo.cut(got.memo.end() / 2)
+		got.memo.drop(got.memo.end() / 2)
 	})
 }

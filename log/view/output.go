@@ -1,6 +1,8 @@
 package view
 
 import (
+	"bytes"
+
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
@@ -13,27 +15,45 @@ type output struct {
 	from   kafkaproto.Offset // a batch is of use only with a match from here on
 	behind kafkaproto.Offset // the last match that was given
 
-	builder     batch.Builder
-	count       int32 // matches of the batch under way
-	first, last kafkaproto.Offset
-	disordered  bool // its offsets do not rise
+	builder  batch.Builder
+	deferred bool // the builder does not hold the matches of the current batch
 	// again gives the matches of a batch once more.
-	again func(b batch.Batch, add func(*batch.Record)) error
+	again func(b batch.Batch, add func(*batch.Record) error) error
 }
 
-func (o *output) record(b batch.Batch, r *batch.Record) {
-	if o.count == 0 {
-		o.first, o.last, o.disordered = r.Offset, r.Offset, false
+// Matches are copied while a batch is scanned, up to these bounds. Beyond them the batch is decoded a second
+// time, and only if it has to be trimmed.
+const (
+	eagerBytes   = 1 << 20
+	eagerHeaders = 1 << 10
+)
+
+func (o *output) record(b batch.Batch, r *batch.Record, m matches) {
+	if m.count == 1 {
+		o.deferred = false
 		o.builder.Reset(trimmed(b, r.Offset))
 	}
-	o.count++
-	o.disordered = o.disordered || r.Offset < o.last
-	if o.last = max(o.last, r.Offset); o.disordered {
-		return
+	// A client may send offsets in any order, and then the first match is not the base offset.
+	if o.deferred = o.deferred || r.Offset < m.last || !fits(r, eagerBytes-o.builder.Size()); !o.deferred {
+		o.builder.Add(rebased(r, m.first))
 	}
+}
+
+// fits reports whether r takes at most about n bytes.
+func fits(r *batch.Record, n int) bool {
+	if r.HeaderCount() > eagerHeaders {
+		return false
+	}
+	for key, value := range r.AllHeaders() {
+		n -= len(key) + len(value)
+	}
+	return len(r.Key)+len(r.Value) <= n
+}
+
+func rebased(r *batch.Record, base kafkaproto.Offset) batch.Record {
 	kept := *r
-	kept.OffsetDelta = int32(r.Offset - o.first)
-	o.builder.Add(kept)
+	kept.OffsetDelta = int32(r.Offset - base)
+	return kept
 }
 
 // trimmed is how a batch begins that holds some records of another. Nothing is left of who wrote it: his
@@ -45,77 +65,47 @@ func trimmed(b batch.Batch, base kafkaproto.Offset) batch.BuilderOptions {
 	}
 }
 
-func (o *output) batch(b batch.Batch, matches int32) (more bool, err error) {
-	o.count = 0
+func (o *output) batch(b batch.Batch, m matches) (more bool, err error) {
 	before := len(o.buf)
 	switch {
-	case matches == 0 || o.last < o.from:
+	case m.last < o.from:
 		return true, nil
-	case matches == b.Count() && o.last == b.LastOffset():
+	case m.unreadable != nil && before > 0:
+		return false, errFull
+	case m.unreadable != nil:
+		return false, m.unreadable
+	case m.count == b.Count() && m.last == b.LastOffset():
+		if o.exceeds(before, len(b)) {
+			return false, errFull
+		}
 		o.buf = append(o.buf, b...)
+	case o.deferred:
+		err = o.rebuild(b, m)
 	default:
-		if o.disordered { // as a client may send it: then the first match has not the least offset
-			o.builder.Reset(trimmed(b, b.BaseOffset()))
-			err = o.again(b, func(r *batch.Record) { o.builder.Add(*r) })
-		}
-		if err == nil {
-			o.buf, err = o.builder.AppendTo(o.buf)
-		}
-		if err != nil {
-			return false, err
-		}
+		o.buf, err = o.builder.AppendTo(o.buf)
 	}
-	if len(o.buf) > o.max && (before > 0 || !o.minOne) {
-		o.buf = o.buf[:before]
+	if err != nil {
+		return false, err
+	}
+	if o.exceeds(before, len(o.buf)-before) {
+		o.buf = bytes.Clone(o.buf[:before]) // the response must not keep the rejected batch in memory
 		return false, errFull
 	}
-	o.behind = o.last + 1
+	o.behind = m.last + 1
 	return len(o.buf) < o.max, nil
 }
 
-// newest finds the last visible match before to.
-type newest struct {
-	to, last kafkaproto.Offset // -1: none
-	batched  kafkaproto.Offset // of the batch under way, and 1 more
-}
+// exceeds reports whether a batch of n bytes does not fit after the given number of bytes.
+func (o *output) exceeds(before, n int) bool { return before+n > o.max && (before > 0 || !o.minOne) }
 
-func (n *newest) record(_ batch.Batch, r *batch.Record) {
-	if r.Offset < n.to {
-		n.batched = max(n.batched, r.Offset+1)
-	}
-}
-
-func (n *newest) batch(_ batch.Batch, matches int32) (bool, error) {
-	if matches > 0 {
-		n.last = max(n.last, n.batched-1)
-	}
-	n.batched = 0
-	return true, nil
-}
-
-// timed finds the first visible match with a timestamp of at least since; with largest the first that has the
-// largest timestamp.
-type timed struct {
-	since   int64
-	from    kafkaproto.Offset
-	largest bool
-	Found
-	batched Found // with the batch under way
-}
-
-func (t *timed) record(b batch.Batch, r *batch.Record) {
-	now := &t.batched
-	if r.Offset < t.from || r.Timestamp < t.since || now.Found && (!t.largest || r.Timestamp <= now.Timestamp) {
-		return
-	}
-	*now = Found{Offset: r.Offset, Timestamp: r.Timestamp, Epoch: b.LeaderEpoch(), Found: true}
-}
-
-func (t *timed) batch(_ batch.Batch, matches int32) (bool, error) {
-	if matches > 0 {
-		t.Found = t.batched
-	} else {
-		t.batched = t.Found
-	}
-	return t.largest || !t.Found.Found, nil
+// rebuild decodes b again and appends a batch of its matches. It finishes inside the last callback, so that the
+// uncompressed copy exists only while the decoder holds its memory reservation.
+func (o *output) rebuild(b batch.Batch, m matches) error {
+	builder := batch.NewBuilder(trimmed(b, m.first))
+	return o.again(b, func(r *batch.Record) (err error) {
+		if builder.Add(rebased(r, m.first)); builder.Len() == int(m.count) {
+			o.buf, err = builder.AppendTo(o.buf)
+		}
+		return err
+	})
 }

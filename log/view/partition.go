@@ -16,7 +16,7 @@ import (
 type Stats struct {
 	Scanned, Matched atomic.Int64 // records
 	Bytes            atomic.Int64 // of the source, as they are stored
-	Errors           atomic.Int64 // records, or whole batches, that could not be evaluated: they match nothing
+	Errors           atomic.Int64 // records that could not be evaluated, and batches that could not be decoded
 }
 
 // Partition is the view of one partition. It may be used by many at once.
@@ -28,19 +28,14 @@ type Partition struct {
 	set    *Set
 	needs  []need
 
-	mu struct {
+	saving sync.Mutex // held while the state file is written; taken before mu
+	mu     struct {
 		sync.Mutex
-		loaded bool
-		memo   memo
-		ends   [2]end
-		// hidden are stretches in which the memo has runs, and a reader of either isolation level sees nothing:
-		// matches of aborted transactions, and what lies between two matches.
-		hidden [2]memo
-		// asked are stretches about which the key indexes were asked.
-		asked memo
-		// start is the view's; below source everything was deleted when that was last looked at.
-		start, source kafkaproto.Offset
-		changed       bool // since it was written
+		cache
+		starts  checkpoints
+		term    kafkaproto.LeaderEpoch // of the log when the cache was last validated
+		loaded  bool
+		changed bool // since it was written
 	}
 }
 
@@ -79,27 +74,20 @@ type Answer struct {
 // Found is the answer to a lookup by time.
 type Found = store.TimedOffset
 
-// Fetch reads matches from an offset on. Any offset from the view's start to the source's end is valid.
+// Fetch reads matches from an offset on. Any offset from the view's start to the source's end is valid. At a batch
+// that cannot be decoded it fails with INVALID_RECORD, after earlier calls have returned the matches before it.
 func (p *Partition) Fetch(q Query, src Source, b *Budget) (Answer, error) {
-	start := p.Start()
-	a := Answer{Start: start, HighWatermark: src.HighWatermark, LastStable: src.LastStable}
-	if end := p.log.EndOffset(); q.Offset < start || q.Offset > end {
-		return a, kafkaproto.Faultf(kerr.OffsetOutOfRange, "offset %d of the view of %s is outside of [%d, %d]",
-			q.Offset, p.log.TP(), start, end)
-	}
+	p.begin(b)
+	a := Answer{HighWatermark: src.HighWatermark, LastStable: src.LastStable}
 	out := &output{max: q.MaxBytes, minOne: q.MinOne, from: q.Offset}
-	limit, err := src.limit(q.Committed), error(nil)
-	if q.MaxBytes > 0 || q.MinOne {
-		sc := p.scan(q.Committed, b, out)
-		out.again = sc.again
-		_, err = sc.over(q.Offset, limit, limit)
-	}
+	err := p.read(q, src, b, out)
+	a.Start = p.knownStart()
 	cut := errors.Is(err, errBudget)
 	if err != nil && !cut && !errors.Is(err, errFull) {
 		return a, err
 	}
 	a.Records = out.buf
-	if len(a.Records) == 0 && err == nil && (q.MaxBytes > 0 || q.MinOne) { // who has everything is at the end
+	if len(a.Records) == 0 && err == nil { // who has everything is at the end
 		if q.Committed {
 			a.LastStable = q.Offset
 		} else {
@@ -108,144 +96,81 @@ func (p *Partition) Fetch(q Query, src Source, b *Budget) (Answer, error) {
 		if a.HighWatermark = q.Offset; !q.Committed || src.LastStable == src.HighWatermark {
 			return a, nil
 		}
-		a.HighWatermark, err = p.upTo(false, src.HighWatermark, b)
+		a.HighWatermark, err = p.upTo(false, src, b)
 		a.HighWatermark = max(a.HighWatermark, q.Offset)
 		return a, err
 	}
 	a.Unfinished, a.More = cut && len(a.Records) == 0, cut && len(a.Records) > 0
-	if a.LastStable, err = p.upTo(true, src.LastStable, b); err == nil {
-		a.HighWatermark, err = p.upTo(false, src.HighWatermark, b)
+	if a.LastStable, err = p.upTo(true, src, b); err == nil {
+		a.HighWatermark, err = p.upTo(false, src, b)
 	}
+	// The records just read may have been deleted or compacted since.
+	a.HighWatermark = max(a.HighWatermark, out.behind)
+	if q.Committed {
+		a.LastStable = max(a.LastStable, out.behind)
+	}
+	a.LastStable = min(a.LastStable, a.HighWatermark)
 	return a, err
+}
+
+// read checks the fetch offset and fills out.
+func (p *Partition) read(q Query, src Source, b *Budget, out *output) error {
+	for {
+		s := p.scan(q.Committed, src, b, out)
+		out.again = s.again
+		if err := p.checkOffset(q.Offset, s.floor, b); err != nil {
+			return err
+		}
+		if q.MaxBytes <= 0 && !q.MinOne {
+			return errFull
+		}
+		_, err := s.over(q.Offset, s.limit)
+		switch {
+		case !errors.Is(err, errOvertaken):
+			return err
+		case len(out.buf) > 0:
+			return errFull
+		}
+	}
+}
+
+// checkOffset rejects a fetch offset that is out of range while the source starts at logStart.
+func (p *Partition) checkOffset(off, logStart kafkaproto.Offset, b *Budget) error {
+	end := p.log.EndOffset()
+	outside := off < 0 || off > end
+	if !outside && off < logStart {
+		start, err := p.startAt(logStart, b)
+		if err != nil {
+			return err
+		}
+		outside = p.missed(off, start)
+	}
+	if outside {
+		return kafkaproto.Faultf(kerr.OffsetOutOfRange, "offset %d of the view of %s is outside of [%d, %d]",
+			off, p.log.TP(), p.knownStart(), end)
+	}
+	return nil
 }
 
 // upTo is the view's end, or while that is not known the source's, so that nobody takes himself to be at the
 // end who is not.
-func (p *Partition) upTo(readCommitted bool, limit kafkaproto.Offset, b *Budget) (kafkaproto.Offset, error) {
-	mark, known, err := p.endAt(readCommitted, limit, b)
-	if err != nil || !known {
-		return limit, err
+func (p *Partition) upTo(readCommitted bool, src Source, b *Budget) (kafkaproto.Offset, error) {
+	end, err := p.endAt(readCommitted, src, b)
+	if errors.Is(err, errBudget) {
+		return src.limit(readCommitted), nil
 	}
-	return mark, nil
+	return end, err
 }
 
 // End is the view's end for an isolation level. known is false when the budget was used up before.
 func (p *Partition) End(readCommitted bool, src Source, b *Budget) (end kafkaproto.Offset, known bool, err error) {
-	p.Start()
-	return p.endAt(readCommitted, src.limit(readCommitted), b)
-}
-
-// Start is the offset behind the last match that was deleted; the source's log start where that is not known.
-// A reader that rests behind a rare match is not sent back to the beginning when retention passes it.
-func (p *Partition) Start() kafkaproto.Offset {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !p.mu.loaded {
-		p.loadLocked()
+	p.begin(b)
+	end, err = p.endAt(readCommitted, src, b)
+	if errors.Is(err, errBudget) {
+		return 0, false, nil
 	}
-	if now := p.log.StartOffset(); now > p.mu.source {
-		behind, known := p.mu.memo.drop(p.mu.source, now)
-		for i := range p.mu.hidden {
-			p.mu.hidden[i].drop(now, now)
-		}
-		p.mu.asked.drop(now, now)
-		if !known {
-			behind = now
-		}
-		p.mu.start, p.mu.source, p.mu.changed = max(p.mu.start, behind), now, true
-		for i := range p.mu.ends {
-			p.mu.ends[i].mark = max(p.mu.ends[i].mark, p.mu.start)
-		}
-	}
-	return p.mu.start
+	return end, err == nil, err
 }
 
 // ErrUnfinished is the answer when a lookup took longer than its budget.
 var ErrUnfinished = errors.New("the view was not looked through in time")
-
-// OffsetForTime finds the first visible match with a timestamp of at least ts.
-func (p *Partition) OffsetForTime(ts int64, readCommitted bool, src Source, b *Budget) (Found, error) {
-	limit := src.limit(readCommitted)
-	t, err := p.log.OffsetForTime(ts, limit)
-	if err != nil || !t.Found {
-		return t, err
-	}
-	return p.find(&timed{since: ts}, t.Offset, readCommitted, limit, b)
-}
-
-// MaxTimestamp finds the first visible match with the largest timestamp.
-func (p *Partition) MaxTimestamp(readCommitted bool, src Source, b *Budget) (Found, error) {
-	return p.find(&timed{largest: true}, p.log.StartOffset(), readCommitted, src.limit(readCommitted), b)
-}
-
-func (p *Partition) find(
-	t *timed, from kafkaproto.Offset, readCommitted bool, limit kafkaproto.Offset, b *Budget,
-) (Found, error) {
-	p.Start()
-	t.from = from
-	_, err := p.scan(readCommitted, b, t).over(from, limit, limit)
-	if errors.Is(err, errBudget) && (t.largest || !t.Found.Found) {
-		return Found{}, ErrUnfinished
-	}
-	if err != nil && !errors.Is(err, errBudget) {
-		return Found{}, err
-	}
-	return t.Found, nil
-}
-
-func (p *Partition) scan(readCommitted bool, b *Budget, to taker) *scan {
-	return &scan{p: p, committed: readCommitted, budget: b, matcher: p.filter.Matcher(p.id.Partition), to: to}
-}
-
-// maxExpanded bounds what one batch may decompress to.
-func (p *Partition) maxExpanded() int { return max(64<<20, 16*p.log.Config().MaxMessageBytes) }
-
-// next is where a reader must look on from off on; see memo.next.
-func (p *Partition) next(readCommitted bool, off kafkaproto.Offset) (at kafkaproto.Offset, known bool, until kafkaproto.Offset) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	hidden := &p.mu.hidden[isolation(readCommitted)]
-	for {
-		at, known, until = p.mu.memo.next(off)
-		if !known {
-			return at, known, until
-		}
-		seen, _, bound := hidden.next(at)
-		if seen == at {
-			return at, known, min(until, bound)
-		}
-		off = seen
-	}
-}
-
-// below is what lies in front of hi; see memo.below.
-func (p *Partition) below(readCommitted bool, hi kafkaproto.Offset) (run, bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if r, known := p.mu.hidden[isolation(readCommitted)].below(hi); known {
-		return r, true
-	}
-	return p.mu.memo.below(hi)
-}
-
-// maxHidden bounds the stretches that are remembered as hidden; beyond it they are found anew.
-const maxHidden = 1 << 12
-
-// hide puts down that a reader sees nothing in [from, to), although there are matches around.
-func (p *Partition) hide(readCommitted bool, from, to kafkaproto.Offset) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	hidden := &p.mu.hidden[isolation(readCommitted)]
-	if len(hidden.spans) >= maxHidden {
-		*hidden = memo{}
-	}
-	hidden.learn(from, to, nil)
-}
-
-// learn puts down what a scan has found, if no other was faster.
-func (p *Partition) learn(from, to kafkaproto.Offset, runs []run) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.mu.memo.learn(from, to, runs)
-	p.mu.changed = true
-}

@@ -29,9 +29,12 @@ func needsOf(f *selector.Filter) []need {
 // mostHolding is how many batches of a segment may hold a value before it is no rare one.
 const mostHolding = 4096
 
+// headerCost is charged for each batch header that an index lookup reads: one page.
+const headerCost = 4 << 10
+
 // plan asks the key indexes about records that nobody has looked through yet, from off on. What no index names is
 // known to hold no match then. It reports whether there was something to ask.
-func (p *Partition) plan(off, until kafkaproto.Offset) bool {
+func (p *Partition) plan(off, until kafkaproto.Offset, budget *Budget) bool {
 	if until-off < p.set.planFrom {
 		return false
 	}
@@ -55,7 +58,7 @@ func (p *Partition) plan(off, until kafkaproto.Offset) bool {
 				at = max(at, b.To)
 			}
 			p.mu.memo.learn(at, to, nil)
-			p.mu.changed = true
+			p.learnedLocked(to)
 		}
 		if len(p.mu.asked.spans) >= maxHidden {
 			p.mu.asked = memo{}
@@ -63,6 +66,7 @@ func (p *Partition) plan(off, until kafkaproto.Offset) bool {
 		p.mu.asked.learn(off, to, nil)
 		p.mu.Unlock()
 		if known {
+			budget.spend(len(batches) * headerCost)
 			return true
 		}
 	}

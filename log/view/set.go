@@ -1,10 +1,13 @@
 package view
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"io/fs"
 	"log/slog"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,8 +23,7 @@ import (
 // Dir is the directory of a data directory that holds what is known of views.
 const Dir = "views"
 
-// saveEvery lies between two writes of what has changed. What a crash loses is found again, but for matches
-// that were deleted in the meantime.
+// saveEvery is the interval between writes of changed state. What a crash loses is found again by scanning.
 const saveEvery = time.Minute
 
 // Options are a Set's surroundings.
@@ -39,6 +41,9 @@ type Set struct {
 	// planFrom is from how many offsets on an index is asked before records are read: what few are new is read
 	// faster.
 	planFrom kafkaproto.Offset
+	share    int // shareBytes, except in tests
+
+	retention retention
 
 	// saving is held while files are written or removed. It is taken before mu.
 	saving struct {
@@ -55,13 +60,14 @@ type Set struct {
 
 // NewSet makes a set without views.
 func NewSet(o Options) *Set {
-	s := &Set{o: o, scans: make(chan struct{}, places()), planFrom: 4096}
+	s := &Set{o: o, scans: make(chan struct{}, places()), planFrom: 4096, share: shareBytes}
+	s.retention.set, s.retention.sources = s, make(map[kafkaproto.PartitionID]*guarded)
 	s.mu.parts = make(map[kafkaproto.PartitionID]*Partition)
 	return s
 }
 
 // Open gives the view of a partition, the same one as long as its log is. id is the view's own, stats are
-// shared by its partitions.
+// shared by its partitions. Followers must open their views too, so that they keep track of the start.
 func (s *Set) Open(id kafkaproto.PartitionID, f *selector.Filter, log *store.Log, stats *Stats) *Partition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -70,6 +76,7 @@ func (s *Set) Open(id kafkaproto.PartitionID, f *selector.Filter, log *store.Log
 	}
 	p := &Partition{log: log, id: id, filter: f, stats: stats, set: s, needs: needsOf(f)}
 	s.mu.parts[id] = p
+	s.retention.add(p)
 	if s.mu.timer == nil {
 		s.mu.timer = s.o.Clock.AfterFunc(saveEvery, s.tick)
 	}
@@ -85,6 +92,7 @@ func (s *Set) Keep(alive func(kafkaproto.TopicID) bool) {
 			delete(s.mu.parts, id)
 		}
 	}
+	s.retention.keep(alive)
 	s.mu.alive = alive
 	if s.mu.timer == nil {
 		s.mu.timer = s.o.Clock.AfterFunc(saveEvery, s.tick)
@@ -108,6 +116,7 @@ func (s *Set) Close() {
 	s.saving.Lock()
 	defer s.saving.Unlock()
 	s.saving.closed = true
+	s.retention.close()
 	s.mu.Lock()
 	if s.mu.timer != nil {
 		s.mu.timer.Stop()
@@ -125,10 +134,11 @@ func (s *Set) saveAll() {
 		parts = append(parts, p)
 	}
 	s.mu.Unlock()
+	slices.SortFunc(parts, func(a, b *Partition) int {
+		return cmp.Or(bytes.Compare(a.id.Topic[:], b.id.Topic[:]), cmp.Compare(a.id.Partition, b.id.Partition))
+	})
 	for _, p := range parts {
-		if err := p.save(); err != nil {
-			s.o.Logger.Warn("what is known of a view was not written", "source", p.log.TP().String(), "err", err)
-		}
+		p.save()
 	}
 	if alive != nil {
 		if err := s.sweep(alive); err != nil {
@@ -162,16 +172,20 @@ func (s *Set) sweep(alive func(kafkaproto.TopicID) bool) error {
 	return err
 }
 
-// save writes the state if it has changed.
-func (p *Partition) save() error {
+// save writes the state if it has changed. A failure is logged, and the next call tries again.
+func (p *Partition) save() {
+	p.saving.Lock()
+	defer p.saving.Unlock()
 	p.mu.Lock()
 	if !p.mu.changed {
 		p.mu.Unlock()
-		return nil
+		return
 	}
+	p.validateLocked()
 	p.mu.changed = false
-	st := state{start: p.mu.start, source: p.mu.source, ends: p.mu.ends, memo: p.mu.memo}
-	st.epoch = p.log.EpochOf(st.top() - 1)
+	last := p.mu.starts.before(maxOffset)
+	st := state{start: last.start, source: last.source, exact: true, memo: p.mu.memo}
+	st.epoch = p.log.EpochOf(st.memo.end() - 1)
 	b := st.append(nil)
 	p.mu.Unlock()
 	name := p.set.file(p.id)
@@ -180,19 +194,16 @@ func (p *Partition) save() error {
 		err = vfs.WriteFileAtomic(p.set.o.FS, name, b)
 	}
 	if err != nil {
+		p.set.o.Logger.Warn("failed to save view state; retrying in a minute", "source", p.log.TP().String(), "error", err)
 		p.mu.Lock()
 		p.mu.changed = true
 		p.mu.Unlock()
 	}
-	return err
 }
 
-// top is the offset behind the last record that was looked at.
-func (s *state) top() kafkaproto.Offset { return max(s.memo.end(), s.ends[0].seen, s.ends[1].seen) }
-
-// loadLocked takes in what the last run knew. What is missing or damaged is found out anew. The caller holds mu.
+// loadLocked reads the saved state, if there is a usable one. The caller holds mu and validates the result.
 func (p *Partition) loadLocked() {
-	p.mu.loaded = true
+	p.mu.loaded, p.mu.term = true, kafkaproto.NoEpoch
 	b, err := vfs.ReadFile(p.set.o.FS, p.set.file(p.id), maxState)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
@@ -202,20 +213,11 @@ func (p *Partition) loadLocked() {
 		st, err = parseState(b)
 	}
 	if err != nil {
-		p.set.o.Logger.Warn("what was known of a view cannot be used: the source is looked through anew",
-			"source", p.log.TP().String(), "err", err)
+		p.set.o.Logger.Warn("failed to load view state; scanning the source again", "source", p.log.TP().String(), "error", err)
 		return
 	}
-	kept, until := p.log.EpochEnd(st.epoch)
-	if kept == kafkaproto.NoEpoch || until < 0 {
-		until = p.log.EndOffset()
-	}
-	if until < st.top() { // the log has lost records since, and may have others in their place
-		st.memo.cut(until)
-		st.ends = [2]end{}
-	}
-	p.mu.start, p.mu.source, p.mu.ends, p.mu.memo = st.start, st.source, st.ends, st.memo
-	for i := range p.mu.ends {
-		p.mu.ends[i].mark = max(p.mu.ends[i].mark, st.start)
+	if st.exact && st.source <= p.log.EndOffset() {
+		p.mu.starts = checkpoints{{start: st.start, source: st.source}}
+		p.mu.cache = cache{memo: st.memo, top: st.memo.end(), topEpoch: st.epoch}
 	}
 }

@@ -12,13 +12,22 @@ import (
 // state is what is kept of a partition between runs. log/FORMAT.md draws its bytes.
 type state struct {
 	start, source kafkaproto.Offset
-	ends          [2]end // mark and seen
+	ends          [2]end // unused, and written as zeros
+	// exact is false in files of the first release. Their start can be too high, and their memo lists undecodable
+	// batches as having no match.
+	exact bool
 	// epoch is that of the last record that was looked at: a log that has lost it ends elsewhere in that epoch.
 	epoch kafkaproto.LeaderEpoch
 	memo  memo
 }
 
+// end is a cached end of the view, mark, for a source that ended at seen.
+type end struct{ mark, seen kafkaproto.Offset }
+
 const (
+	// exactTag fills two bytes that the first release writes as zero and does not read. The checksum does not
+	// cover them, so the tag has more than one bit.
+	exactTag     = 0x4558
 	stateVersion = 1
 	stateHeader  = 2 + 2 + 4
 	stateFixed   = stateHeader + 6*8 + 4
@@ -34,6 +43,9 @@ func (s *state) append(b []byte) []byte {
 	start := len(b)
 	b = be.AppendUint16(b, stateVersion)
 	b = append(b, 0, 0, 0, 0, 0, 0)
+	if s.exact {
+		be.PutUint16(b[start+2:], exactTag)
+	}
 	for _, o := range [...]kafkaproto.Offset{s.start, s.source, s.ends[0].mark, s.ends[0].seen, s.ends[1].mark, s.ends[1].seen} {
 		b = be.AppendUint64(b, uint64(o))
 	}
@@ -65,7 +77,7 @@ func parseState(b []byte) (*state, error) {
 	if len(b) < stateFixed || be.Uint16(b) != stateVersion || be.Uint32(b[4:]) != crc32.Checksum(b[stateHeader:], castagnoli) {
 		return nil, kafkaproto.Corruptf("state of a view: %d bytes with a wrong version or checksum", len(b))
 	}
-	s := &state{epoch: kafkaproto.LeaderEpoch(be.Uint32(b[stateFixed-4:]))}
+	s := &state{epoch: kafkaproto.LeaderEpoch(be.Uint32(b[stateFixed-4:])), exact: be.Uint16(b[2:]) == exactTag}
 	for i, o := range [...]*kafkaproto.Offset{&s.start, &s.source, &s.ends[0].mark, &s.ends[0].seen, &s.ends[1].mark, &s.ends[1].seen} {
 		if *o = kafkaproto.Offset(be.Uint64(b[stateHeader+8*i:])); *o < 0 {
 			return nil, kafkaproto.Corruptf("state of a view: offset %d", *o)

@@ -93,7 +93,7 @@ func (w *world) start() {
 		w.t.Fatal(err)
 	}
 	w.set = NewSet(Options{FS: w.fs, Dir: "/data", Clock: w.clk, Logger: slog.New(slog.DiscardHandler)})
-	w.set.planFrom = 10
+	w.set.planFrom, w.set.share = 10, 1
 	w.view = w.set.Open(kafkaproto.PartitionID{Topic: kafkaproto.TopicID{2}}, w.filter, w.log, &w.stats)
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/engine"
 )
@@ -62,6 +63,7 @@ type fetchResult struct {
 	leader    *leaderHint // set where the answer tells the leader (KIP-951)
 	records   store.Range
 	filtered  []byte             // of a view, in the place of records
+	reserved  memory.Reservation // for filtered
 	committed bool               // read_committed: the aborted list is sent
 	more      bool               // readable records follow in the next segment
 	preferred *kafkaproto.NodeID // whom to read from instead
@@ -73,6 +75,13 @@ type epochEnd struct {
 }
 
 func (r *fetchResult) size() int { return r.records.Len + len(r.filtered) }
+
+// release frees the file range or the memory that holds the records.
+func (r *fetchResult) release() {
+	r.records.Release()
+	r.reserved.Release()
+	r.filtered = nil
+}
 
 // fetchOp is one fetch on its way; when it is parked it watches its partitions.
 type fetchOp struct {
@@ -143,7 +152,7 @@ func (op *fetchOp) evaluate(final bool) bool {
 	}
 	if !enough && !final {
 		for i := range op.results {
-			op.results[i].records.Release()
+			op.results[i].release()
 		}
 		return false
 	}
@@ -187,7 +196,7 @@ func (op *fetchOp) readAll() (enough bool) {
 		op.results = make([]fetchResult, 0, len(op.fc.parts))
 	}
 	op.results, op.electing = op.results[:0], false
-	op.scanning.unfinished = false
+	op.scanning.unfinished, op.scanning.pause, op.scanning.bytes = false, 0, 0
 	defer op.scanning.done()
 	left, total, unknown := op.maxBytes, 0, 0
 	for _, part := range op.fc.parts {
@@ -206,6 +215,8 @@ func (op *fetchOp) readAll() (enough bool) {
 			enough = true
 		}
 	}
+	// Another evaluation would spend its scan budget on the same records again.
+	enough = enough || total > 0 && op.scanning.unfinished
 	return enough || total >= op.minBytes || unknown == len(op.results)
 }
 

@@ -31,7 +31,7 @@ type fetchEncoder struct {
 	fileSize int
 }
 
-// fileCut is a file range that stands in the answer after buf[:at].
+// fileCut is a file range, or a view's records, that stands in the answer after buf[:at].
 type fileCut struct {
 	at  int
 	res *fetchResult
@@ -48,7 +48,7 @@ func (op *fetchOp) respond(results []fetchResult) {
 	op.b.Stats.fetched(results)
 	p := server.Payload{Chunks: e.chunks(), Release: func() {
 		for i := range results {
-			results[i].records.Release()
+			results[i].release()
 		}
 		putBuffer(pooled)
 	}}
@@ -219,16 +219,16 @@ func (e *fetchEncoder) records(op *fetchOp, r *fetchResult, codeAt int) {
 	}
 	before := len(e.buf)
 	e.bytesLen(n)
-	if r.filtered != nil {
-		e.buf = append(e.buf, r.filtered...)
-		return
-	}
 	if n >= sendfileFrom || e.inline+n > maxInlined {
 		e.cuts = append(e.cuts, fileCut{at: len(e.buf), res: r})
 		e.fileSize += n
 		return
 	}
 	e.inline += n
+	if r.filtered != nil {
+		e.buf = append(e.buf, r.filtered...)
+		return
+	}
 	at := len(e.buf)
 	e.buf = slices.Grow(e.buf, n)[:at+n]
 	_, err := r.records.File.ReadAt(e.buf[at:], r.records.Pos)
@@ -289,7 +289,9 @@ func (e *fetchEncoder) chunks() []server.Chunk {
 	for _, c := range e.cuts {
 		r := &c.res.records
 		part := server.Chunk{File: vfs.OSFile(r.File), Off: r.Pos, Len: int64(r.Len)}
-		if part.File == nil {
+		if len(c.res.filtered) > 0 {
+			part = server.Chunk{Buf: c.res.filtered}
+		} else if part.File == nil {
 			part.At = r.File
 		}
 		chunks = append(chunks, server.Chunk{Buf: e.buf[from:c.at]}, part)

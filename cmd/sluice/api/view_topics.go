@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/log/selector"
 	"github.com/sluicelog/sluice/log/view"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -40,7 +41,7 @@ func (b *Broker) openViews(t *Topic, filter string) bool {
 
 // keepViews has what is known of deleted views forgotten.
 func (b *Broker) keepViews(old, next *topicTable) {
-	if b.Views == nil || old != nil && !old.hasViews() {
+	if b.Views == nil || old != nil && !old.hasViews() && !next.hasViews() {
 		return
 	}
 	b.Views.Keep(func(id kafkaproto.TopicID) bool {
@@ -88,8 +89,9 @@ func sourceOf(p *engine.Partition) view.Source {
 type scanning struct {
 	budget     *view.Budget // of the evaluation that runs
 	unfinished bool
-	crowded    bool // others had all places
-	again      bool // another evaluation is on its way
+	pause      time.Duration // before the next evaluation
+	bytes      int           // of the records found in this evaluation
+	again      bool          // another evaluation is on its way
 }
 
 func (s *scanning) done() {
@@ -103,6 +105,7 @@ func (s *scanning) done() {
 const (
 	scanPause    = time.Millisecond
 	crowdedPause = 10 * time.Millisecond
+	memoryPause  = 100 * time.Millisecond // when the records found did not fit in the memory budget
 )
 
 // scanOn has a fetch that waits look on where it has stopped. The caller holds the op's lock.
@@ -111,11 +114,7 @@ func (op *fetchOp) scanOn() {
 		return
 	}
 	op.scanning.again = true
-	pause := scanPause
-	if op.scanning.crowded {
-		pause = crowdedPause
-	}
-	op.b.Clock.AfterFunc(pause, func() {
+	op.b.Clock.AfterFunc(op.scanning.pause, func() {
 		op.b.spawn(func() {
 			op.mu.Lock()
 			op.scanning.again = false
@@ -130,6 +129,10 @@ func (op *fetchOp) readView(res *fetchResult, t *Topic, p *engine.Partition, lef
 	if err := p.Offline(); err != nil {
 		return err
 	}
+	// A new leader's high watermark may still be low, and the consumer would be told that it is at the end.
+	if _, err := t.partition(res.part.partition); err != nil {
+		return err
+	}
 	if op.scanning.budget == nil {
 		op.scanning.budget = op.b.Views.Budget()
 	}
@@ -141,12 +144,30 @@ func (op *fetchOp) readView(res *fetchResult, t *Topic, p *engine.Partition, lef
 		return err
 	}
 	res.hw, res.lso, res.logStart = a.HighWatermark, a.LastStable, a.Start
-	res.filtered, res.more = a.Records, a.More
-	if a.Unfinished {
-		op.scanning.unfinished = true
-		op.scanning.crowded = op.scanning.budget.Crowded()
+	switch s := &op.scanning; {
+	case a.Unfinished && s.budget.Crowded():
+		s.retryAfter(crowdedPause)
+	case a.Unfinished:
+		s.retryAfter(scanPause)
+	case !s.reserve(res, len(a.Records)):
+		s.retryAfter(memoryPause)
+	default:
+		res.filtered, res.more = a.Records, a.More
 	}
 	return nil
+}
+
+func (s *scanning) retryAfter(pause time.Duration) { s.unfinished, s.pause = true, max(s.pause, pause) }
+
+// reserve charges n bytes of a view's records to the memory budget. Unlike a file range they stay in memory until the
+// client has read them. As in any fetch response, the first maxInlined bytes are free.
+func (s *scanning) reserve(res *fetchResult, n int) (ok bool) {
+	if s.bytes += n; n == 0 || s.bytes <= maxInlined {
+		return true
+	}
+	// The cap lets a batch of any size through, even though the request holds a reservation of its own.
+	res.reserved, ok = memory.Requests.TryReserve(min(n, memory.MaxDecoded()/2))
+	return ok
 }
 
 // viewPatience is how long ListOffsets waits until a view was looked through. Clients ask again then.
@@ -168,6 +189,9 @@ func (b *Broker) listView(
 	rp *kmsg.ListOffsetsResponseTopicPartition, v *view.Partition, p *engine.Partition, timestamp int64,
 	iso engine.Isolation, budget *view.Budget,
 ) error {
+	if budget == nil { // the view was created after the request arrived
+		return view.ErrUnfinished
+	}
 	committed, epoch := iso == engine.ReadCommitted, p.LeaderEpoch()
 	found := func(o view.Found, err error) error {
 		if err == nil && o.Found {
@@ -186,7 +210,10 @@ func (b *Broker) listView(
 		}
 		rp.Offset, rp.LeaderEpoch = int64(end), int32(epoch)
 	case listEarliest, listEarliestLocal:
-		start := v.Start()
+		start, err := v.StartWithin(budget)
+		if err != nil {
+			return err
+		}
 		rp.Offset, rp.LeaderEpoch = int64(start), int32(p.Log().EpochOf(start))
 	case listLastTiered, listEarliestUpload:
 	case listMaxTimestamp:
