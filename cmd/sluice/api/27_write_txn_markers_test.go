@@ -39,10 +39,10 @@ func TestMarkerForPreparedOffsets(t *testing.T) {
 		code = ask[*kmsg.TxnOffsetCommitResponse](w.c, commit, 5).Topics[0].Partitions[0].ErrorCode
 	}
 	wantCode(t, "offsets", code, nil)
-	if err := r.b.Txns.Relay.Prepare(t.Context(), w.id, w.Producer); err != nil {
+	if err := r.broker.Txns.Relay.Prepare(t.Context(), w.id, w.Producer); err != nil {
 		t.Fatal(err)
 	}
-	tp := r.b.offsetsPartition("g")
+	tp := r.broker.offsetsPartition("g")
 	req := &kmsg.WriteTxnMarkersRequest{Markers: []kmsg.WriteTxnMarkersRequestMarker{{
 		ProducerID: int64(w.ID), ProducerEpoch: int16(w.Epoch),
 		Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: tp.Topic, Partitions: []int32{tp.Partition}}},
