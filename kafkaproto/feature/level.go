@@ -17,12 +17,18 @@ const (
 	Base Level = 1
 	// Level2 is the first level that is recorded in the metadata and in the data directory.
 	Level2 Level = 2
+	// Level3 adds queues and the group protocols of Kafka 4.
+	Level3 Level = 3
+	// Level4 adds stored credentials, ACLs and quotas.
+	Level4 Level = 4
 )
 
 // summaries is the table of levels. A released level never changes.
 var summaries = [...]string{
 	Base:   "the formats of the first release",
 	Level2: "settings added since the first release; data directory format 2; peer protocol 2",
+	Level3: "consumer, share and streams groups; group settings; acked retention; strict order",
+	Level4: "SCRAM credentials, delegation tokens, ACLs and quotas",
 }
 
 // Newest returns the highest level that this release supports.

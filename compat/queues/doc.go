@@ -1,0 +1,3 @@
+// Package queues tests group protocols and queues on the built binary with real clients.
+// `make e2e` runs it.
+package queues
