@@ -1,6 +1,9 @@
 package group
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -31,11 +34,23 @@ func (i imageTopics) TopicName(id kafkaproto.TopicID) (string, bool) {
 
 // ImageChanged removes the offsets of topics that the newer image has deleted. It does not wait.
 func (s *Service) ImageChanged(old, new *meta.Image) {
+	deleted := make(map[string]kafkaproto.TopicID)
 	for _, c := range meta.TopicChanges(old, new) {
 		if c.New == nil {
-			s.TopicDeleted(c.Old.Name, c.Old.ID)
+			deleted[c.Old.Name] = c.Old.ID
 		}
 	}
+	if _, internal := deleted[OffsetsTopic]; internal || len(deleted) <= 1 {
+		for _, name := range slices.Sorted(maps.Keys(deleted)) {
+			s.TopicDeleted(name, deleted[name])
+		}
+		return
+	}
+	// One pass over the groups serves all topics.
+	s.dropOffsets(&dropOffsetsInput{gone: func(name string, committed kafkaproto.TopicID) bool {
+		id, ok := deleted[name]
+		return ok && (committed == id || committed.IsZero())
+	}})
 }
 
 // ConfigOf is the operator's configuration.

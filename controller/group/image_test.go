@@ -44,6 +44,7 @@ func TestImageChanged(t *testing.T) {
 	img = do(meta.RegisterBroker{ID: 1, Directory: "d"})
 	img = do(meta.CreateTopics{Topics: []meta.NewTopic{
 		{Name: "t", Partitions: 2, Replication: 1}, {Name: "u", Partitions: 1, Replication: 1},
+		{Name: "v", Partitions: 1, Replication: 1}, {Name: "w", Partitions: 1, Replication: 1},
 	}})
 	topics := ImageTopics(img)
 	id, n, ok := topics.Topic("t")
@@ -59,7 +60,7 @@ func TestImageChanged(t *testing.T) {
 
 	w := newWorld()
 	defer func() { w.svc.Close() }()
-	for _, name := range []string{"t", "u"} {
+	for _, name := range []string{"t", "u", "v", "w"} {
 		w.topics[name] = imageTopic{img.Topic(name).ID, 1}
 		req := kmsg.NewPtrOffsetCommitRequest()
 		req.Version, req.Group = 8, "g"
@@ -83,8 +84,14 @@ func TestImageChanged(t *testing.T) {
 		return topics
 	}
 	w.svc.ImageChanged(meta.Empty(), img)
-	if got := left(); len(got) != 2 {
+	if got := left(); len(got) != 4 {
 		t.Fatalf("creations took offsets: %v are left", got)
+	}
+	before, steps := img, w.svc.Counters().Steps.Load()
+	img = do(meta.DeleteTopics{Topics: []meta.TopicRef{{Name: "v"}, {Name: "w"}}})
+	w.svc.ImageChanged(before, img)
+	if passes := w.svc.Counters().Steps.Load() - steps; passes != testShards || len(left()) != 2 {
+		t.Fatalf("%v are left after %d passes over %d shards", left(), passes, testShards)
 	}
 	next := do(meta.DeleteTopics{Topics: []meta.TopicRef{{Name: "t"}}})
 	w.svc.ImageChanged(img, next)
