@@ -128,7 +128,9 @@ type headerJSON struct {
 }
 
 // MarshalJSON writes bytes as text where they are UTF-8, else as base64, unless EncodeAs has chosen.
-func (r Record) MarshalJSON() ([]byte, error) {
+func (r Record) MarshalJSON() ([]byte, error) { return json.Marshal(r.toJSON()) }
+
+func (r *Record) toJSON() recordJSON {
 	j := recordJSON{
 		ID: r.ID.String(), Topic: r.Topic, Partition: r.ID.Partition, Offset: r.ID.Offset,
 		LeaderEpoch: r.LeaderEpoch, Timestamp: r.Timestamp, TimestampType: "create",
@@ -147,7 +149,7 @@ func (r Record) MarshalJSON() ([]byte, error) {
 		}
 		j.Headers = append(j.Headers, header)
 	}
-	return json.Marshal(j)
+	return j
 }
 
 // toJSON names the encoding where it is not plain text.
@@ -175,6 +177,10 @@ func (r *Record) UnmarshalJSON(b []byte) error {
 	if err := json.Unmarshal(b, &j); err != nil {
 		return err
 	}
+	return r.fromJSON(&j)
+}
+
+func (r *Record) fromJSON(j *recordJSON) error {
 	id, err := ParseID(j.ID)
 	if err != nil {
 		return err

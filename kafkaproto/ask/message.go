@@ -109,7 +109,7 @@ func (r *Response) AppendTo(b []byte) []byte {
 	if r.Answer == nil {
 		return append(b, null...)
 	}
-	return appendJSON(b, r.Answer)
+	return appendJSON(b, toWire(r.Answer))
 }
 
 // ReadFrom implements kmsg.Response.
@@ -130,7 +130,12 @@ func (r *Response) ReadFrom(b []byte) error {
 	if r.Answer = nil; err != nil || answer == nil {
 		return err
 	}
-	return json.Unmarshal(answer, &r.Answer)
+	var wire *wireAnswer
+	if err := json.Unmarshal(answer, &wire); err != nil || wire == nil {
+		return err
+	}
+	r.Answer, err = wire.answer()
+	return err
 }
 
 // null is the length of what is not there.
