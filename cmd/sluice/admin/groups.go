@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -14,6 +16,8 @@ var groupStates = map[string]string{
 }
 
 func (c *collector) collectGroups(s *sink, groups []group.GroupStats) {
+	// The registry sorts every family by its labels, which takes linear time for sorted input.
+	slices.SortFunc(groups, func(a, b group.GroupStats) int { return strings.Compare(a.Group, b.Group) })
 	states := make(map[string]int)
 	scan, elsewhere := c.unread.begin(), c.askLeaders(groups)
 	leftOut := 0
