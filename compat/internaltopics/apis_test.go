@@ -1,0 +1,250 @@
+package internaltopics
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/api"
+	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
+)
+
+var record = flag.String("record", "", "record the responses of the Kafka brokers at these addresses")
+
+func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }
+
+const golden = "testdata/kafka.txt"
+
+var settings = []string{
+	"offsets.topic.num.partitions=1", "offsets.topic.replication.factor=3",
+	"transaction.state.log.num.partitions=1", "transaction.state.log.replication.factor=3",
+}
+
+// cases has an entry for every API: the fields that make its request valid, or nil if it cannot name a topic.
+var cases = map[string]fields{
+	"Produce":                     {"Acks": -1},
+	"Fetch":                       {"ReplicaID": -1, "PartitionMaxBytes": 1024, "ForgottenTopics": nil},
+	"ListOffsets":                 {"ReplicaID": -1, "Timestamp": -1},
+	"Metadata":                    {"AllowAutoTopicCreation": true},
+	"OffsetCommit":                {},
+	"OffsetFetch":                 {},
+	"CreateTopics":                {"NumPartitions": 1, "ReplicationFactor": 3, "ReplicaAssignment": nil, "Configs": nil},
+	"DeleteTopics":                {},
+	"DeleteRecords":               {"Offset": -1},
+	"OffsetForLeaderEpoch":        {"ReplicaID": -1},
+	"AddPartitionsToTxn":          {},
+	"WriteTxnMarkers":             {"ProducerID": 777777, "ProducerEpoch": 0},
+	"TxnOffsetCommit":             {},
+	"DescribeConfigs":             {},
+	"AlterConfigs":                {"Name": "cleanup.policy", "Value": "compact"},
+	"AlterReplicaLogDirs":         {"Dir": "/no-such-directory"},
+	"DescribeLogDirs":             {},
+	"CreatePartitions":            {"Count": 2, "Assignment": nil, "ValidateOnly": true},
+	"ElectLeaders":                {"ElectionType": 1},
+	"IncrementalAlterConfigs":     {"Name": "cleanup.policy", "Value": "compact"},
+	"AlterPartitionReassignments": {"Replicas": []int32{1, 2, 3}},
+	"ListPartitionReassignments":  {},
+	"OffsetDelete":                {},
+	"DescribeQuorum":              {},
+	"DescribeProducers":           {},
+	"DescribeTopicPartitions":     {},
+	"FindRecords":                 {},
+
+	"FindCoordinator": nil, "JoinGroup": nil, "Heartbeat": nil, "LeaveGroup": nil, "SyncGroup": nil, "DescribeGroups": nil,
+	"ListGroups": nil, "ApiVersions": nil, "InitProducerId": nil, "AddOffsetsToTxn": nil, "EndTxn": nil, "DeleteGroups": nil,
+	"UpdateFeatures": nil, "DescribeCluster": nil, "UnregisterBroker": nil, "DescribeTransactions": nil,
+	"ListTransactions": nil, "AddRaftVoter": nil, "RemoveRaftVoter": nil, "UnregisterController": nil,
+}
+
+// prober sends requests to all brokers of a cluster.
+type prober struct {
+	t       *testing.T
+	brokers []string
+	common  fields
+	ids     map[string][16]byte
+	got     map[string]string
+}
+
+// everywhere sends a request to each broker and returns the sorted results, since leaders differ between runs.
+func (p *prober) everywhere(req kmsg.Request) string {
+	var all []string
+	for _, address := range p.brokers {
+		all = append(all, summary(send(p.t, address, req)))
+	}
+	slices.Sort(all)
+	return strings.Join(all, " ")
+}
+
+// succeed repeats a request until one of the brokers responds without any error.
+func (p *prober) succeed(brokers []string, key kmsg.Key, version int16, f fields) kmsg.Response {
+	p.t.Helper()
+	last := ""
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+		for _, address := range brokers {
+			resp := send(p.t, address, build(int16(key), version, p.common, f))
+			if last = summary(resp); strings.Trim(last, "[0,]") == "" {
+				return resp
+			}
+		}
+	}
+	p.t.Fatalf("%s %v keeps failing: %s", key.Name(), f, last)
+	return nil
+}
+
+// createInternal creates the internal topics if needed and waits until every broker knows their new ids and leaders.
+func (p *prober) createInternal(deleted [16]byte) {
+	for kind, topic := range []string{meta.ConsumerOffsets, meta.TransactionState} {
+		for i := 0; i < len(p.brokers); {
+			p.succeed(p.brokers[i:i+1], kmsg.FindCoordinator, 2, fields{"CoordinatorKey": "k", "CoordinatorType": kind})
+			resp := send(p.t, p.brokers[i], build(int16(kmsg.Metadata), 12, fields{"Topic": topic})).(*kmsg.MetadataResponse)
+			if found := resp.Topics[0]; found.ErrorCode == 0 && found.TopicID != deleted {
+				p.ids[topic] = found.TopicID
+				i++
+			}
+		}
+	}
+}
+
+// setUp creates a group with an offset, and an open transaction that may commit offsets for it.
+func (p *prober) setUp() {
+	b := batch.NewBuilder(batch.BuilderOptions{})
+	b.Add(batch.Record{Timestamp: time.Now().UnixMilli(), Key: []byte("key"), Value: []byte("value")})
+	records, err := b.Build()
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	p.common = fields{
+		"Partitions": []int32{0}, "TimeoutMillis": 30_000, "Group": "g", "TransactionalID": "x", "Records": []byte(records),
+		"ResourceType": kmsg.ConfigResourceTypeTopic,
+	}
+	p.createTopic("before")
+	p.createInternal([16]byte{})
+	p.succeed(p.brokers, kmsg.OffsetCommit, 8, fields{"Topic": "before"})
+	init := p.succeed(p.brokers, kmsg.InitProducerID, 4, fields{"TransactionTimeoutMillis": 600_000}).(*kmsg.InitProducerIDResponse)
+	p.common["ProducerID"], p.common["ProducerEpoch"] = init.ProducerID, init.ProducerEpoch
+	p.succeed(p.brokers, kmsg.AddOffsetsToTxn, 3, nil)
+}
+
+func (p *prober) createTopic(name string) {
+	f := maps.Clone(cases["CreateTopics"])
+	f["Topic"] = name
+	p.succeed(p.brokers, kmsg.CreateTopics, 5, f)
+}
+
+// probe sends one API in its lowest and highest version, in each way that the version can name a topic.
+func (p *prober) probe(row api.Row, want map[string]string) {
+	own, listed := cases[row.Name]
+	sent := false
+	for _, topic := range []string{meta.ClusterMetadata, meta.ConsumerOffsets, meta.TransactionState} {
+		for _, version := range slices.Compact([]int16{row.Min, row.Max}) {
+			for _, by := range []string{"name", "id"} {
+				name := fields{"Topic": topic, "TopicNames": []string{topic}, "ResourceName": topic}
+				if by == "id" {
+					name = fields{"TopicID": p.ids[topic]}
+				}
+				req := build(row.Key, version, p.common, own, name)
+				if bytes.Equal(req.AppendTo(nil), build(row.Key, version, p.common, own).AppendTo(nil)) {
+					continue
+				}
+				sent = true
+				label := fmt.Sprintf("%s v%d %s by %s", row.Name, version, topic, by)
+				p.got[label] = p.everywhere(req)
+				if row.Name == "DeleteTopics" {
+					if strings.Contains(p.got[label], "[0]") {
+						p.createInternal(p.ids[topic])
+					}
+					continue
+				}
+				// A leader election on a busy machine changes the responses for a moment.
+				for try := 0; try < 20 && want[label] != "" && p.got[label] != want[label] && !p.t.Failed(); try++ {
+					time.Sleep(250 * time.Millisecond)
+					p.got[label] = p.everywhere(req)
+				}
+				if want != nil && p.got[label] != want[label] {
+					p.t.Fail()
+				}
+			}
+		}
+	}
+	if !listed || sent != (own != nil) {
+		p.t.Errorf("%s needs a correct entry in cases (it can name a topic: %v)", row.Name, sent)
+	}
+}
+
+// run probes all APIs. Deletion comes last because it destroys the group and the transaction.
+func (p *prober) run(want map[string]string) {
+	p.setUp()
+	for _, deleting := range []bool{false, true} {
+		for _, row := range api.Table {
+			if (row.Name == "DeleteTopics") == deleting {
+				p.probe(row, want)
+			}
+		}
+	}
+}
+
+func readResponses(t *testing.T, path string) map[string]string {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	all := make(map[string]string)
+	for line := range strings.SplitSeq(string(text), "\n") {
+		if label, result, ok := strings.Cut(line, ": "); ok && line[0] != '#' {
+			all[label] = result
+		}
+	}
+	return all
+}
+
+func TestEveryAPI(t *testing.T) {
+	p := &prober{t: t, ids: map[string][16]byte{meta.ClusterMetadata: {15: 1}}, got: make(map[string]string)}
+	if *record != "" {
+		p.brokers = strings.Split(*record, ",")
+		p.run(nil)
+		text := []byte("# Error codes of three Apache Kafka 4.4.0 brokers, outermost first. Written by -record.\n")
+		for _, label := range slices.Sorted(maps.Keys(p.got)) {
+			text = fmt.Appendf(text, "%s: %s\n", label, p.got[label])
+		}
+		if err := os.WriteFile(golden, text, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
+	brokers := cluster.StartSeveral(t, 3, cluster.Options{Overrides: append([]string{"sluice.balancer.enable=false"}, settings...)})
+	for _, b := range brokers {
+		p.brokers = append(p.brokers, b.Address())
+	}
+	want := readResponses(t, golden)
+	maps.Copy(want, readResponses(t, "testdata/differences.txt"))
+	p.run(want)
+	for _, label := range slices.Sorted(maps.Keys(p.got)) {
+		if p.got[label] != want[label] {
+			t.Errorf("%s: %s, want %s", label, p.got[label], want[label])
+		}
+	}
+	if len(p.got) != len(want) {
+		t.Errorf("made %d requests, recorded are %d", len(p.got), len(want))
+	}
+	for _, b := range brokers {
+		b.Kill()
+	}
+	for _, step := range []func(*cluster.Broker) error{(*cluster.Broker).Launch, (*cluster.Broker).AwaitReady} {
+		for _, b := range brokers {
+			if err := step(b); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	p.createTopic("after")
+}
