@@ -1,0 +1,132 @@
+package shard
+
+import (
+	"iter"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/controller/group/internal/wire"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// Type is a group type, as ListGroups reports it.
+type Type string
+
+// The group types.
+const (
+	Classic  Type = "classic"
+	Consumer Type = "consumer"
+	Share    Type = "share"
+	Streams  Type = "streams"
+)
+
+// Protocol holds the groups of one type in one shard.
+type Protocol interface {
+	// Group returns a group of this type, or nil.
+	Group(id string) Group
+	// GroupIDs returns the IDs of all groups of this type, in any order.
+	GroupIDs() iter.Seq[string]
+	// Apply replays a record of this protocol. A nil value is a tombstone. It must not retain value.
+	Apply(key Key, value []byte) error
+	// Loaded starts the timers after replay. It must not write.
+	Loaded()
+}
+
+// Group is the part of a group that does not depend on its protocol.
+type Group interface {
+	// Summary describes the group.
+	Summary() Summary
+	// Delete writes and applies tombstones for all records of the group and cancels its timers. Offsets remain.
+	Delete()
+	// CheckCommit returns nil if the sender may commit the offsets.
+	CheckCommit(c *Commit) *kerr.Error
+	// CheckFetch returns nil if the sender may fetch offsets. A sender outside the group passes nil and -1.
+	CheckFetch(member *string, epoch int32) *kerr.Error
+	// CheckOffsetDelete returns nil if offsets of unsubscribed topics may be deleted.
+	CheckOffsetDelete() *kerr.Error
+	// Subscribed reports whether a member uses the topic. Its offsets then neither expire nor can be deleted.
+	Subscribed(topic string) bool
+	// RetentionStart returns the wall time at which the retention of an offset starts, given its commit time.
+	// It returns false if no offset of the group may expire now.
+	RetentionStart(committed int64) (int64, bool)
+}
+
+// Summary describes a group for ListGroups, DeleteGroups, expiry and metrics.
+type Summary struct {
+	Type         Type
+	ProtocolType string
+	State        string
+	Members      int
+	// Empty allows DeleteGroups.
+	Empty bool
+	// Retain keeps an empty group without offsets from expiring.
+	Retain bool
+}
+
+// Commit is an OffsetCommit or TxnOffsetCommit request.
+type Commit struct {
+	Version          int16
+	Transactional    bool
+	Member, Instance string
+	Epoch            int32 // generation or member epoch
+	Partitions       []CommitPartition
+}
+
+// CommitPartition is one offset of a Commit.
+type CommitPartition struct {
+	Topic       string
+	TopicID     kafkaproto.TopicID
+	Partition   int32
+	Offset      kafkaproto.Offset
+	LeaderEpoch kafkaproto.LeaderEpoch
+	Metadata    string
+}
+
+// Key is the key of a membership record.
+type Key struct {
+	RecordType int16
+	Group      string
+	// Name is the member ID or regular expression, for record types that have one.
+	Name string
+}
+
+type keyLayout struct {
+	owner Type
+	named bool
+}
+
+// keyLayouts lists Kafka's membership record types.
+var keyLayouts = map[int16]keyLayout{
+	2: {Classic, false},
+	3: {Consumer, false}, 4: {Consumer, false}, 5: {Consumer, true}, 6: {Consumer, false},
+	7: {Consumer, true}, 8: {Consumer, true}, 16: {Consumer, true},
+	10: {Share, true}, 11: {Share, false}, 12: {Share, false}, 13: {Share, true}, 14: {Share, true}, 15: {Share, false},
+	17: {Streams, false}, 19: {Streams, true}, 20: {Streams, false}, 21: {Streams, true}, 22: {Streams, true},
+	23: {Streams, false},
+}
+
+// Owner returns the type of group that the record belongs to.
+func (k Key) Owner() Type { return keyLayouts[k.RecordType].owner }
+
+// Encode returns the key in Kafka's format.
+func (k Key) Encode() []byte {
+	if keyLayouts[k.RecordType].named {
+		return wire.Key(k.RecordType, k.Group, k.Name)
+	}
+	return wire.Key(k.RecordType, k.Group)
+}
+
+// DecodeKey decodes the key of a membership record.
+func DecodeKey(b []byte) (Key, error) {
+	r := wire.NewReader(b)
+	k := Key{RecordType: r.Int16()}
+	layout, known := keyLayouts[k.RecordType]
+	if !known && r.Err() == nil {
+		return k, wire.UnknownVersionError{What: "record key", Version: k.RecordType}
+	}
+	k.Group = r.String()
+	if layout.named {
+		k.Name = r.String()
+	}
+	return k, r.End("group key")
+}
