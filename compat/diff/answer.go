@@ -69,6 +69,8 @@ var keyFields = map[string][]string{
 	"DescribeGroupsResponseGroup":                 {"Group"},
 	"DescribeGroupsResponseGroupMember":           {"MemberID"},
 	"DeleteGroupsResponseGroup":                   {"Group"},
+	"StreamsGroupDescribeResponseGroupMember":     {"MemberID"},
+	"TaskIDs":                                     {"SubtopologyID"},
 	"JoinGroupResponseMember":                     {"MemberID"},
 	"ElectLeadersResponseTopic":                   {"Topic"},
 	"DescribeLogDirsResponseDirTopic":             {"Topic"},
@@ -117,7 +119,7 @@ var stateFields = map[string]string{
 }
 
 // textFields are sentences for people.
-var textFields = map[string]bool{"ErrorMessage": true, "Documentation": true}
+var textFields = map[string]bool{"ErrorMessage": true, "Documentation": true, "StatusDetail": true}
 
 // dump turns an answer into groups.
 func (e *environment) dump(response kmsg.Response) []group {
