@@ -61,6 +61,9 @@ type Broker struct {
 	Txn      Txn
 	Metadata Metadata
 
+	GroupProtocols GroupProtocols
+	Share          Share
+
 	// SkipUnreadable is sluice.coordinator.skip.unreadable, as TOPIC-PARTITION:OFFSET items.
 	SkipUnreadable []string
 }
@@ -177,6 +180,9 @@ func newBroker(l *Layers) *Broker {
 		Group:    newGroup(r),
 		Txn:      newTxn(r),
 		Metadata: newMetadata(r),
+
+		GroupProtocols: newGroupProtocols(r),
+		Share:          newShare(r),
 
 		SkipUnreadable: splitList(r.str("sluice.coordinator.skip.unreadable")),
 	}

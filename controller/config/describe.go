@@ -65,27 +65,34 @@ func sourceOf(chain []Synonym) Source {
 
 // DescribeTopic lists the topic keys of a topic with the given overrides, sorted by name.
 func (l *Layers) DescribeTopic(overrides map[string]string) []Entry {
-	entries := make([]Entry, 0, len(topicKeys))
-	for i := range topicKeys {
-		k := &topicKeys[i]
+	return l.describeOverrides(topicKeys, overrides, SourceTopic, l.TopicText)
+}
+
+// describeOverrides lists the keys of a resource whose overrides take precedence over broker keys.
+func (l *Layers) describeOverrides(keys []Key, overrides map[string]string, source Source,
+	inForce func(name string, overrides map[string]string) (string, bool),
+) []Entry {
+	entries := make([]Entry, 0, len(keys))
+	for i := range keys {
+		k := &keys[i]
 		override, overridden := overrides[k.Name]
 		if k.Hidden && !overridden {
 			continue
 		}
 		e := Entry{Name: k.Name, Type: k.Type, Doc: k.Doc, Sensitive: k.Sensitive()}
-		if v, ok := l.TopicText(k.Name, overrides); ok {
+		if v, ok := inForce(k.Name, overrides); ok {
 			e.Value = shown(v, e.Sensitive)
 		}
 		e.Synonyms = l.topicChain(k)
 		if overridden {
-			own := Synonym{Name: k.Name, Value: shown(override, e.Sensitive), Source: SourceTopic}
+			own := Synonym{Name: k.Name, Value: shown(override, e.Sensitive), Source: source}
 			e.Synonyms = append([]Synonym{own}, e.Synonyms...)
 		}
 		e.Source = sourceOf(e.Synonyms)
 		entries = append(entries, e)
 	}
-	return append(entries, unknownEntries(overrides, SourceTopic, func(name string) bool {
-		_, ok := TopicKey(name)
+	return append(entries, unknownEntries(overrides, source, func(name string) bool {
+		_, ok := find(keys, name)
 		return ok
 	})...)
 }

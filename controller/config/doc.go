@@ -7,7 +7,8 @@
 //	  default of the registry                    5
 //
 // A topic key takes its value from its override, else from its broker keys (Aliases) in their
-// order, layer by layer: retention.ms <- log.retention.ms, .minutes, .hours.
+// order, layer by layer: retention.ms <- log.retention.ms, .minutes, .hours. A group key
+// does the same, and its override has source 8.
 //
 // The registry feeds parsing, DescribeConfigs, the checks of CreateTopics and AlterConfigs, and the
 // typed views that the rest of the broker reads. Names, types, ranges and defaults are those of

@@ -44,6 +44,7 @@ const (
 	SourceDynamicDefault Source = 3
 	SourceStatic         Source = 4
 	SourceDefault        Source = 5
+	SourceGroup          Source = 8
 )
 
 // Update says where a broker key may be altered at run time.
@@ -158,7 +159,8 @@ func find(keys []Key, name string) (*Key, bool) {
 // brokerKeys joins the tables of one file each and sorts them.
 var brokerKeys = sorted(netKeys, logKeys, coordinatorKeys, securityKeys,
 	controllerKeys, quotaKeys, replicaKeys, threadKeys, otherKeys,
-	consumerKeys, streamsKeys, shareKeys, saslKeys, tokenKeys, javaKeys, tieredKeys)
+	consumerKeys, streamsKeys, shareKeys, groupPluginKeys, shareTuningKeys,
+	saslKeys, tokenKeys, javaKeys, tieredKeys)
 
 func sorted(tables ...[]Key) []Key {
 	all := slices.Concat(tables...)

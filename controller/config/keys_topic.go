@@ -4,7 +4,6 @@ const maxLong = "9223372036854775807"
 
 const (
 	docTiered = "Tiered storage is not supported: accepted, without effect."
-	docShare  = "Share groups are not supported: accepted, without effect."
 
 	docValidate = "If true, the broker decompresses each produced batch and validates its records. If false, it " +
 		"checks only the batch header and the codec's framing, so one faulty producer can stop all consumers of a partition."
@@ -47,8 +46,8 @@ var topicKeys = []Key{
 			"beginning must reach the end within this time to see every deletion.",
 	},
 	{
-		Name: "errors.deadletterqueue.group.enable", Type: Bool, Default: "false", Inert: true,
-		Doc: docShare,
+		Name: "errors.deadletterqueue.group.enable", Type: Bool, Default: "false",
+		Doc: "Whether share groups may write dead letters to this topic.",
 	},
 	{
 		Name: "file.delete.delay.ms", Type: Long, Default: "60000", Valid: atLeast(0),
@@ -151,6 +150,11 @@ var topicKeys = []Key{
 			"replication factor. acks=all always waits for a majority of the replicas too.",
 	},
 	{
+		Name: "order.strict", Type: Bool, Default: "false", Ours: true, FeatureLevel: 3,
+		Doc: "If true, the topic accepts records only from idempotent producers, and its partition count cannot " +
+			"change.",
+	},
+	{
 		Name: "preallocate", Type: Bool, Default: "false", Inert: true,
 		Aliases: []Alias{{Name: "log.preallocate"}},
 		Doc:     "Segment files are not preallocated: accepted, without effect.",
@@ -176,6 +180,10 @@ var topicKeys = []Key{
 		Doc:   "Tiered storage is not supported: only 'false' is accepted.",
 	},
 	{
+		Name: "retention.acked.groups", Type: List, Default: "", Valid: ackedGroups(), Ours: true, FeatureLevel: 3,
+		Doc: "The groups, of any type, that must finish with a record before retention.policy=acked deletes it.",
+	},
+	{
 		Name: "retention.bytes", Type: Long, Default: "-1",
 		Aliases: []Alias{{Name: "log.retention.bytes"}},
 		Doc:     "The size that a partition retains under the 'delete' policy. A negative value means no limit.",
@@ -189,6 +197,13 @@ var topicKeys = []Key{
 		},
 		Doc: "How long a partition retains records under the 'delete' policy; -1 means no limit. The active " +
 			"segment expires too.",
+	},
+	{
+		Name: "retention.policy", Type: String, Default: "limits", Valid: oneOf("limits", "acked"), Ours: true,
+		FeatureLevel: 3,
+		Doc: "'limits' deletes records by age and size. 'acked' deletes them once all retention.acked.groups have " +
+			"finished with them; retention.ms and retention.bytes then apply only if set on the topic. See " +
+			"docs/queues.md.",
 	},
 	{
 		Name: "segment.bytes", Type: Int, Default: "1073741824", Valid: atLeast(1 << 20),

@@ -14,6 +14,7 @@ type Layers struct {
 	static         *Static
 	clusterDefault map[string]string
 	broker         map[string]string
+	defaultGroup   atomic.Pointer[GroupSettings] // caches Group(nil)
 }
 
 // NewLayers puts the dynamic settings of the cluster and of this broker over the static ones. The

@@ -61,10 +61,7 @@ func TestRegistryIsKafkas(t *testing.T) {
 	for _, row := range readTable(t, "kafka-4.4.0-keys.tsv", 7) {
 		scope, name, kind, def, valid := row[0], row[1], row[2], row[3], row[4]
 		seen[scope+name] = true
-		lookup := BrokerKey
-		if scope == "topic" {
-			lookup = TopicKey
-		}
+		lookup := map[string]func(string) (*Key, bool){"broker": BrokerKey, "topic": TopicKey, "group": GroupKey}[scope]
 		k, ok := lookup(name)
 		if !ok {
 			t.Errorf("%s key %s is missing", scope, name)
@@ -84,7 +81,7 @@ func TestRegistryIsKafkas(t *testing.T) {
 			t.Errorf("%s: read-only %v, Kafka has %s", name, k.ReadOnly(), row[6])
 		}
 	}
-	for scope, keys := range map[string][]Key{"topic": TopicKeys(), "broker": BrokerKeys()} {
+	for scope, keys := range map[string][]Key{"topic": TopicKeys(), "broker": BrokerKeys(), "group": GroupKeys()} {
 		for _, k := range keys {
 			if !seen[scope+k.Name] && !k.Ours && !dynamicOnly[scope+k.Name] {
 				t.Errorf("%s key %s is neither Kafka's nor ours", scope, k.Name)
@@ -95,7 +92,7 @@ func TestRegistryIsKafkas(t *testing.T) {
 
 // TestRegistryIsSound checks what the code relies on.
 func TestRegistryIsSound(t *testing.T) {
-	for _, keys := range [][]Key{TopicKeys(), BrokerKeys()} {
+	for _, keys := range [][]Key{TopicKeys(), BrokerKeys(), GroupKeys()} {
 		if !slices.IsSortedFunc(keys, func(a, b Key) int { return strings.Compare(a.Name, b.Name) }) {
 			t.Error("keys are not sorted by name")
 		}
@@ -278,7 +275,7 @@ func TestTopicValueTexts(t *testing.T) {
 // TestParseIsCanonical: what Describe gives, Alter takes back unchanged (C3).
 func TestParseIsCanonical(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		keys := rapid.SampledFrom([][]Key{TopicKeys(), BrokerKeys()}).Draw(t, "keys")
+		keys := rapid.SampledFrom([][]Key{TopicKeys(), BrokerKeys(), GroupKeys()}).Draw(t, "keys")
 		k := rapid.SampledFrom(keys).Draw(t, "key")
 		value := rapid.OneOf(
 			rapid.String(),

@@ -65,7 +65,7 @@ func NewStatic(layers ...Layer) (*Static, []Warning, error) {
 	}
 	if len(errs) == 0 {
 		more, err := s.crossCheck()
-		warnings = append(warnings, more...)
+		warnings = slices.Concat(warnings, more, s.groupWarnings())
 		if err != nil {
 			errs = append(errs, err)
 		}

@@ -4,9 +4,11 @@ import "strings"
 
 // nearest gives the known broker or topic key that is closest to name in spelling; "" when none is
 // close.
-func nearest(name string) string {
+func nearest(name string) string { return nearestIn(name, brokerKeys, topicKeys) }
+
+func nearestIn(name string, tables ...[]Key) string {
 	best, bestDistance := "", 1+len(name)/4
-	for _, table := range [][]Key{brokerKeys, topicKeys} {
+	for _, table := range tables {
 		for i := range table {
 			k := &table[i]
 			if k.Hidden {

@@ -61,6 +61,13 @@ type Topic struct {
 	// Keys is index.keys.
 	Keys []keyindex.Field
 
+	// AckedGroups is retention.acked.groups. It is empty unless retention.policy is acked.
+	AckedGroups []string
+	// StrictOrder is order.strict.
+	StrictOrder bool
+	// DeadLetters is errors.deadletterqueue.group.enable.
+	DeadLetters bool
+
 	ProducerExpiry time.Duration // producer.id.expiration.ms, a setting of the broker
 	MaxProducers   int           // sluice.partition.max.producers, a broker setting
 	// Internal is set for Kafka's internal topics, which are strict whatever the settings say.
@@ -120,6 +127,7 @@ func (l *Layers) Topic(overrides map[string]string) *Topic {
 	}
 	t.Keys, _ = keyindex.ParseFields(r.str("index.keys")) // it was checked (C1)
 	t.setDurability(r)
+	t.setQueue(r, overrides)
 	return t
 }
 

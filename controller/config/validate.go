@@ -43,7 +43,7 @@ func (l *Layers) ValidateTopic(overrides map[string]string) error {
 		return kafkaproto.Faultf(kerr.InvalidConfig, "conflict topic config setting "+
 			"min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)", low, high)
 	}
-	return nil
+	return validateQueueTopic(r)
 }
 
 // TopicList reports whether a topic key is a list, which APPEND and SUBTRACT need.

@@ -47,7 +47,9 @@ func (e *execution) alter(r AlterResource, replace bool) (Record, error) {
 		return e.alterTopic(r, replace)
 	case ResourceBroker:
 		return e.alterBroker(r, replace)
-	case 8, 16, 32:
+	case ResourceGroup:
+		return e.alterGroup(r, replace)
+	case 8, 16:
 		return nil, kafkaproto.Faultf(kerr.InvalidRequest,
 			"settings of resource type %d are not served", r.Type)
 	}
@@ -103,7 +105,7 @@ func (e *execution) alterTopic(r AlterResource, replace bool) (Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := e.layers.ValidateTopic(next); err != nil {
+	if err := e.validateTopic(t.Name, next); err != nil {
 		return nil, err
 	}
 	if err := checkViewChange(t, next); err != nil {
@@ -117,6 +119,17 @@ func (e *execution) alterTopic(r AlterResource, replace bool) (Record, error) {
 		return nil, err
 	}
 	return topicConfigRecord{ID: id(t.ID), Version: t.Version + 1, Set: set, Delete: remove}, nil
+}
+
+// validateTopic checks the canonical overrides of a topic as a whole.
+func (e *execution) validateTopic(name string, overrides map[string]string) error {
+	if IsInternal(name) {
+		if s := e.layers.Topic(overrides); s.StrictOrder || s.DeadLetters || len(s.AckedGroups) > 0 {
+			return kafkaproto.Faultf(kerr.InvalidConfig,
+				"Internal topic %s cannot have strict order, acked retention or dead letters.", name)
+		}
+	}
+	return e.layers.ValidateTopic(overrides)
 }
 
 func (e *execution) alterBroker(r AlterResource, replace bool) (Record, error) {

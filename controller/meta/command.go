@@ -102,6 +102,7 @@ type ResourceType int8
 const (
 	ResourceTopic  ResourceType = 2
 	ResourceBroker ResourceType = 4
+	ResourceGroup  ResourceType = 32
 )
 
 // Op is what IncrementalAlterConfigs does to a key.
@@ -125,7 +126,7 @@ type AlterConfigs struct {
 // AlterResource changes one resource's settings, all or nothing.
 type AlterResource struct {
 	Type ResourceType
-	Name string // topic name, broker id, or "" for the cluster-wide broker defaults
+	Name string // topic name, group id, broker id, or "" for the cluster-wide broker defaults
 	Ops  []AlterOp
 	// IfVersion, when above 0, refuses the change with kerr.InvalidUpdateVersion unless the topic
 	// is at this version.

@@ -56,6 +56,9 @@ func (e *execution) grow(g GrowTopic, added *int) (partitionsRecord, error) {
 	case IsInternal(t.Name):
 		return r, kafkaproto.Faultf(kerr.InvalidPartitions, "Topic %s keeps its %d partition(s): which of them holds a "+
 			"group or a transactional id follows from their number, and with another one they would all be lost.", t.Name, have)
+	case e.layers.Topic(t.Config).StrictOrder:
+		return r, kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s has order.strict=true and keeps its %d partition(s), "+
+			"because more partitions would move keys and break their order.", t.Name, have)
 	case more > MaxPartitionsPerCommand-*added:
 		return r, kafkaproto.Faultf(kerr.PolicyViolation,
 			"Excessively large number of additional partitions per request.")

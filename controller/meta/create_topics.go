@@ -87,7 +87,7 @@ func (e *execution) newTopic(t NewTopic, internal bool) (topicRecord, error) {
 		return r, err
 	}
 	var err error
-	if r.Config, err = e.newConfig(t.Config); err != nil {
+	if r.Config, err = e.newConfig(t.Name, t.Config); err != nil {
 		return r, err
 	}
 	if isView(r.Config) {
@@ -137,7 +137,7 @@ func (e *execution) checkNewName(name string) error {
 }
 
 // newConfig checks a new topic's settings. A key given twice keeps its last value.
-func (e *execution) newConfig(values []ConfigValue) (map[string]string, error) {
+func (e *execution) newConfig(topic string, values []ConfigValue) (map[string]string, error) {
 	var null []string
 	for _, v := range values {
 		if v.Value == nil {
@@ -165,7 +165,7 @@ func (e *execution) newConfig(values []ConfigValue) (map[string]string, error) {
 		}
 		overrides[name] = canonical
 	}
-	return overrides, e.layers.ValidateTopic(overrides)
+	return overrides, e.validateTopic(topic, overrides)
 }
 
 // replication is how many replicas a topic gets that is not assigned by hand. A cluster of one

@@ -92,6 +92,8 @@ type execution struct {
 	layers  *config.Layers
 	records []Record
 	removed map[kafkaproto.TopicID]bool // topics
+
+	groupConfigGrowth int // bytes that the command has added to the group settings
 }
 
 func (e *execution) emit(r ...Record) { e.records = append(e.records, r...) }

@@ -43,6 +43,11 @@ func TestGoldenSettings(t *testing.T) {
 				lines = append(lines, fmt.Sprint("topic ", key.Name, " ", key.Type))
 			}
 		}
+		for _, key := range config.GroupKeys() {
+			if feature.Level(key.FeatureLevel) <= level {
+				lines = append(lines, fmt.Sprint("group ", key.Name, " ", key.Type))
+			}
+		}
 		for _, key := range config.BrokerKeys() {
 			if !key.ReadOnly() && feature.Level(key.FeatureLevel) <= level {
 				lines = append(lines, fmt.Sprint("broker ", key.Name, " ", key.Type))

@@ -22,6 +22,7 @@ type Image struct {
 	departed      []departed             // unregistered, and not back
 	used          map[kafkaproto.NodeID]use
 	brokers       map[string]*brokerConfig
+	groups        groupConfigs
 	features      []Feature // by name
 	allFeatures   []Feature // with those finalized at 0
 	featuresEpoch int64
@@ -42,6 +43,7 @@ func Empty() *Image {
 			compare: func(a, b kafkaproto.TopicID) int { return bytes.Compare(a[:], b[:]) },
 		},
 		byFold:        newTree[string, []string](),
+		groups:        groupConfigs{byID: newTree[string, *groupConfig]()},
 		featuresEpoch: -1,
 	}
 }

@@ -76,6 +76,11 @@ func InternalTopic(name string, b *config.Broker) NewTopic {
 			"min.insync.replicas", itoa(b.Txn.MinInsync),
 			"segment.bytes", atLeastSegment(b.Txn.SegmentBytes),
 			"unclean.leader.election.enable", "false")
+	case ShareGroupState:
+		t.Partitions, t.Replication = b.Share.Partitions, b.Share.Replication
+		set("cleanup.policy", "compact", "compression.type", "producer",
+			"min.insync.replicas", itoa(b.Share.MinInsync),
+			"segment.bytes", atLeastSegment(b.Share.SegmentBytes))
 	}
 	return t
 }

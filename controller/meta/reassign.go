@@ -183,6 +183,7 @@ func (e *execution) growInternalTopics(c GrowInternalTopics) Result {
 		for _, topic := range [...]struct{ name, key string }{
 			{ConsumerOffsets, "offsets.topic.replication.factor"},
 			{TransactionState, "transaction.state.log.replication.factor"},
+			{ShareGroupState, "share.coordinator.state.topic.replication.factor"},
 		} {
 			if t := e.image.Topic(topic.name); t != nil && e.number(topic.key) >= internalReplicas {
 				res.Partitions = append(res.Partitions, e.growInternal(changes, t, usable, left-len(res.Partitions))...)

@@ -167,6 +167,7 @@ var recordTypes = map[string]recordType{
 	"TOPIC_CONFIG_RECORD":               declare[topicConfigRecord](feature.Base),
 	"REMOVE_TOPIC_RECORD":               declare[removeTopicRecord](feature.Base),
 	"BROKER_CONFIG_RECORD":              declare[brokerConfigRecord](feature.Base),
+	"GROUP_CONFIG_RECORD":               declare[groupConfigRecord](feature.Level3),
 	"PRODUCER_IDS_RECORD":               declare[producerIDsRecord](feature.Base),
 	"IMAGE_RECORD":                      declare[imageRecord](feature.Base, feature.Base),
 }

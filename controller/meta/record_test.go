@@ -26,6 +26,7 @@ var goldenRecords = []string{
 	`{"type":"BROKER_REGISTRATION_CHANGE_RECORD","version":0,"data":{"brokerId":1,"brokerVersion":2,"fenced":true,"inControlledShutdown":true}}`,
 	`{"type":"UNREGISTER_BROKER_RECORD","version":0,"data":{"brokerId":1,"brokerVersion":3,"directoryId":"AAAAAAAAAAAAAAAAAAAAAQ"}}`,
 	`{"type":"VIEW_RECORD","version":0,"data":{"name":"v","topicId":"AAAAAAAAAAAAAAAAAAAAaQ","topicVersion":1,"sourceId":"AAAAAAAAAAAAAAAAAAAAaA","config":{"view.filter":"key = 'a'","view.source":"c"}}}`,
+	`{"type":"GROUP_CONFIG_RECORD","version":0,"data":{"groupId":"g","config":{"share.order":"key"}}}`,
 	`{"type":"IMAGE_RECORD","version":1,"data":{"version":13,"featuresEpoch":1,"nextBrokerId":2}}`,
 }
 

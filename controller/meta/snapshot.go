@@ -26,6 +26,9 @@ func (i *Image) Snapshot() []Record {
 		c := i.brokers[name]
 		records = append(records, brokerConfigRecord{Broker: name, Version: c.version, Set: c.values})
 	}
+	for g := range i.groups.byID.All() {
+		records = append(records, groupConfigRecord{Group: g.id, Config: g.values})
+	}
 	for t := range i.Topics() {
 		if t.IsView() {
 			continue // behind their sources

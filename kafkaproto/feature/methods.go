@@ -16,6 +16,9 @@ var methodLevels = map[uint16]Level{
 	0x300: Base, // marker.Method
 	0x301: Base, // enlist.Method
 	0x302: Base, // relay.Method
+
+	0x400: Level3, // share.Method
+	0x410: Level3, // acked.Method
 }
 
 // OfMethod returns the level that introduced a peer method. An undeclared method counts as part of the

@@ -1,0 +1,142 @@
+package config
+
+import (
+	"slices"
+	"strconv"
+	"time"
+)
+
+// GroupSettings is the typed view of one group's settings. It must not be changed.
+type GroupSettings struct {
+	Consumer Membership
+	Share    ShareSettings
+	Streams  StreamsSettings
+}
+
+// Membership is the settings that the consumer, share and streams protocols have in common.
+type Membership struct {
+	SessionTimeout     time.Duration
+	HeartbeatInterval  time.Duration
+	AssignmentInterval time.Duration
+	MaxSize            int
+}
+
+// ShareSettings is the settings of a share group.
+type ShareSettings struct {
+	Membership
+	LockDuration   time.Duration
+	DeliveryLimit  int
+	MaxRecordLocks int
+	RenewEnabled   bool
+	ReadCommitted  bool
+	Reset          OffsetReset
+	ResetDuration  time.Duration // for ResetByDuration
+
+	DeadLetterTopic string // "" disables dead letters
+	DeadLetterCopy  bool
+
+	Filter      string // "" selects every record
+	KeyOrder    bool
+	Backoff     time.Duration // 0 redelivers immediately
+	MaxBackoff  time.Duration // at least Backoff
+	DelayHeader string        // "" disables delayed delivery
+}
+
+// StreamsSettings is the settings of a streams group.
+type StreamsSettings struct {
+	Membership
+	InitialDelay          time.Duration
+	TaskOffsetInterval    time.Duration
+	StandbyReplicas       int
+	WarmupReplicas        int
+	AcceptableRecoveryLag int64
+	RackAwareTags         []string
+}
+
+// GroupText returns the value in force of a group key. An override is clamped to the broker's bounds,
+// which may have changed since it was stored.
+func (l *Layers) GroupText(name string, overrides map[string]string) (value string, ok bool) {
+	if v, ok := overrides[name]; ok {
+		i := slices.IndexFunc(groupBounds, func(b groupBound) bool { return b.key == name })
+		if n, err := strconv.ParseInt(v, 10, 64); i >= 0 && err == nil {
+			v = strconv.FormatInt(groupBounds[i].clamp(l, n), 10)
+		}
+		return v, true
+	}
+	k, ok := GroupKey(name)
+	if !ok {
+		return "", false
+	}
+	if v, ok := l.aliasText(k.Aliases); ok {
+		return v, true
+	}
+	return k.Default, !k.Null
+}
+
+func (l *Layers) groupReader(overrides map[string]string) reader {
+	return reader{
+		text: func(name string) (string, bool) { return l.GroupText(name, overrides) },
+		fallback: func(name string) string {
+			k, _ := GroupKey(name)
+			return k.Default
+		},
+	}
+}
+
+// Group returns the typed view of a group with the given overrides. Groups without overrides share one.
+func (l *Layers) Group(overrides map[string]string) *GroupSettings {
+	if len(overrides) > 0 {
+		return l.readGroup(overrides)
+	}
+	if l.defaultGroup.Load() == nil {
+		l.defaultGroup.CompareAndSwap(nil, l.readGroup(nil))
+	}
+	return l.defaultGroup.Load()
+}
+
+func (l *Layers) readGroup(overrides map[string]string) *GroupSettings {
+	r := l.groupReader(overrides)
+	membership := func(protocol string) Membership {
+		return Membership{
+			SessionTimeout:     r.millis(protocol + ".session.timeout.ms"),
+			HeartbeatInterval:  r.millis(protocol + ".heartbeat.interval.ms"),
+			AssignmentInterval: r.millis(protocol + ".assignment.interval.ms"),
+			MaxSize:            int(l.BrokerNumber("group." + protocol + ".max.size")),
+		}
+	}
+	reset, resetDuration, _ := parseOffsetReset(r.str("share.auto.offset.reset"))
+	return &GroupSettings{
+		Consumer: membership("consumer"),
+		Share: ShareSettings{
+			Membership:      membership("share"),
+			LockDuration:    r.millis("share.record.lock.duration.ms"),
+			DeliveryLimit:   r.number("share.delivery.count.limit"),
+			MaxRecordLocks:  r.number("share.partition.max.record.locks"),
+			RenewEnabled:    r.flag("share.renew.acknowledge.enable"),
+			ReadCommitted:   r.str("share.isolation.level") == "read_committed",
+			Reset:           reset,
+			ResetDuration:   resetDuration,
+			DeadLetterTopic: r.str(DeadLetterTopicKey),
+			DeadLetterCopy:  r.flag("errors.deadletterqueue.copy.record.enable"),
+			Filter:          r.str("share.filter"),
+			KeyOrder:        r.str("share.order") == "key",
+			Backoff:         r.millis("share.release.backoff.ms"),
+			MaxBackoff:      r.millis("share.release.backoff.max.ms"),
+			DelayHeader:     r.str("share.delay.header"),
+		},
+		Streams: StreamsSettings{
+			Membership:            membership("streams"),
+			InitialDelay:          r.millis("streams.initial.rebalance.delay.ms"),
+			TaskOffsetInterval:    r.millis("streams.task.offset.interval.ms"),
+			StandbyReplicas:       r.number("streams.num.standby.replicas"),
+			WarmupReplicas:        r.number("streams.num.warmup.replicas"),
+			AcceptableRecoveryLag: r.long("streams.acceptable.recovery.lag"),
+			RackAwareTags:         splitList(r.str("streams.rack.aware.assignment.tags")),
+		},
+	}
+}
+
+// DescribeGroup lists the keys of a group with the given overrides, sorted by name.
+func (l *Layers) DescribeGroup(overrides map[string]string) []Entry {
+	return l.describeOverrides(groupKeys, overrides, SourceGroup, l.GroupText)
+}

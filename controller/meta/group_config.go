@@ -1,0 +1,145 @@
+package meta
+
+import (
+	"errors"
+	"iter"
+	"maps"
+	"math"
+	"sync/atomic"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+const (
+	// maxGroupConfigBytes bounds the settings of all groups, which every broker keeps in memory.
+	maxGroupConfigBytes = 32 << 20
+	// groupConfigOverhead is charged for each group in addition to its id, keys and values.
+	groupConfigOverhead = 256
+)
+
+// groupConfigs holds the groups that have overrides. As in Kafka, settings are independent of the group's
+// lifetime: they can precede its first member and they outlive its deletion.
+type groupConfigs struct {
+	byID  tree[string, *groupConfig]
+	bytes int
+}
+
+type groupConfig struct {
+	id     string
+	values map[string]string
+	cached atomic.Pointer[resolvedGroup]
+}
+
+type resolvedGroup struct {
+	layers   *config.Layers
+	settings *config.GroupSettings
+}
+
+func groupConfigSize(group string, values map[string]string) int {
+	if len(values) == 0 {
+		return 0
+	}
+	size := groupConfigOverhead + len(group)
+	for name, value := range values {
+		size += len(name) + len(value)
+	}
+	return size
+}
+
+// GroupConfig returns the overrides of a group. The map must not be changed.
+func (i *Image) GroupConfig(group string) map[string]string {
+	if g, ok := i.groups.byID.Get(group); ok {
+		return g.values
+	}
+	return nil
+}
+
+// GroupSettings returns the typed view of a group's settings. It is cached until the group's overrides
+// or the layers change.
+func (i *Image) GroupSettings(group string, layers *config.Layers) *config.GroupSettings {
+	g, ok := i.groups.byID.Get(group)
+	if !ok {
+		return layers.Group(nil)
+	}
+	resolved := g.cached.Load()
+	if resolved == nil || resolved.layers != layers {
+		resolved = &resolvedGroup{layers: layers, settings: layers.Group(g.values)}
+		g.cached.Store(resolved)
+	}
+	return resolved.settings
+}
+
+// ConfiguredGroups yields the ids of the groups that have overrides, in order.
+func (i *Image) ConfiguredGroups() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for g := range i.groups.byID.All() {
+			if !yield(g.id) {
+				return
+			}
+		}
+	}
+}
+
+// groupConfigRecord replaces all overrides of a group. An empty Config removes the group's entry.
+type groupConfigRecord struct {
+	Group  string            `json:"groupId"`
+	Config map[string]string `json:"config,omitempty"`
+}
+
+func (groupConfigRecord) form() (string, int) { return "GROUP_CONFIG_RECORD", 0 }
+
+func (r groupConfigRecord) apply(i *Image) error {
+	if r.Group == "" {
+		return errors.New("empty group id")
+	}
+	i.groups.bytes += r.growth(i)
+	if len(r.Config) == 0 {
+		i.groups.byID = i.groups.byID.Delete(r.Group)
+	} else {
+		i.groups.byID = i.groups.byID.Set(r.Group, &groupConfig{id: r.Group, values: r.Config})
+	}
+	return nil
+}
+
+func (r groupConfigRecord) growth(i *Image) int {
+	return groupConfigSize(r.Group, r.Config) - groupConfigSize(r.Group, i.GroupConfig(r.Group))
+}
+
+func (e *execution) alterGroup(r AlterResource, replace bool) (Record, error) {
+	if r.Name == "" {
+		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "Default group resources are not allowed.")
+	}
+	if len(r.Name) > math.MaxInt16 || !utf8.ValidString(r.Name) {
+		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "A group id must be valid UTF-8 of at most %d bytes.", math.MaxInt16)
+	}
+	old := e.image.GroupConfig(r.Name)
+	next, err := altered(old, r.Ops, replace, keyRules{
+		list:      func(name string) bool { k, ok := config.GroupKey(name); return ok && k.Type == config.List },
+		inForce:   func(name string) string { v, _ := e.layers.GroupText(name, old); return v },
+		canonical: config.CanonicalGroup,
+	})
+	if err != nil || maps.Equal(old, next) {
+		return nil, err
+	}
+	if err := e.checkSettings(next, config.GroupKey); err != nil {
+		return nil, err
+	}
+	if err := e.layers.ValidateGroup(next); err != nil {
+		return nil, err
+	}
+	if topic := next[config.DeadLetterTopicKey]; topic != "" && CheckTopicName(topic) != nil {
+		return nil, kafkaproto.Faultf(kerr.InvalidConfig, "%s: %.260q is not a valid topic name.", config.DeadLetterTopicKey, topic)
+	}
+	record := groupConfigRecord{Group: r.Name, Config: next}
+	growth := record.growth(e.image)
+	if growth > 0 && e.image.groups.bytes+e.groupConfigGrowth+growth > maxGroupConfigBytes {
+		return nil, kafkaproto.Faultf(kerr.PolicyViolation, "The settings of all groups would exceed %d MiB. Delete the "+
+			"settings of unused groups.", maxGroupConfigBytes>>20)
+	}
+	e.groupConfigGrowth += growth
+	return record, nil
+}
