@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
 
@@ -61,7 +62,7 @@ func (b broker) checkPeak() {
 
 func (b broker) client(opts ...kgo.Opt) *kgo.Client {
 	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(b.Address()), kgo.RequestTimeoutOverhead(patience),
-		kgo.MetadataMinAge(50*time.Millisecond))...)
+		kgo.MetadataMinAge(50*time.Millisecond), kgo.MaxVersions(ask.Versions()))...)
 	if err != nil {
 		b.t.Fatal(err)
 	}

@@ -138,7 +138,10 @@ func TestLargeGroupSurvivesFailover(t *testing.T) {
 	brokers[c.route(offsetsTopic).leader-1].Kill()
 	var group kmsg.DescribeGroupsResponseGroup
 	eventually(t, func() error {
-		resp, err := (&kmsg.DescribeGroupsRequest{Groups: []string{"large"}}).RequestWith(c.ctx, c)
+		// For this request franz-go keeps its cached coordinator after a failed dial.
+		fresh := connect(t, brokers)
+		defer fresh.Close()
+		resp, err := (&kmsg.DescribeGroupsRequest{Groups: []string{"large"}}).RequestWith(c.ctx, fresh)
 		if err != nil {
 			return err
 		}
