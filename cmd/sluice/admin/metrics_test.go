@@ -21,7 +21,6 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/admin"
 	"github.com/sluicelog/sluice/cmd/sluice/api"
-	"github.com/sluicelog/sluice/controller/coord"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata")
@@ -233,11 +232,7 @@ func (s *scrape) checkGroups(firstMs, before, after int64) {
 	} {
 		s.want(groups+state, n)
 	}
-	loaded := make(map[int32]bool) // those that were asked for, as the topic is new
-	for _, g := range []string{"live", "gone", "ahead"} {
-		loaded[coord.PartitionOf(g, offsetsPartitions)] = true
-	}
-	s.want("sluice_coordinator_loaded_shards", float64(len(loaded)))
+	s.want("sluice_coordinator_loaded_shards", offsetsPartitions)
 	s.want("sluice_coordinator_dropped_appends_total", 0)
 	s.want("sluice_coordinator_late_answers_total", 0)
 }

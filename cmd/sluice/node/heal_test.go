@@ -42,6 +42,9 @@ func startDamaging(t *testing.T, settings map[string]string) *damaging {
 	s.id = kafkaproto.PartitionID{Topic: res.Topics[0].ID}
 	s.client = s.several.client(kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	s.write(25)
+	for i := range s.nodes { // the acknowledgements needed only two replicas
+		s.healed(i, uint64(i+1))
+	}
 	return s
 }
 
