@@ -3,7 +3,8 @@
 version: "2"
 
 run:
-  timeout: 15m
+  timeout: 40m
+  build-tags: [upgrade]
   modules-download-mode: readonly
 
 linters:

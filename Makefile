@@ -20,7 +20,8 @@ GO_DIRS := kafkaproto log replica controller txn cmd compat
 
 # What drives clients of others, or runs for long, has targets of its own.
 FOREIGN := /compat/(clients|bench|chaos|upgrade)(/|$$)
-PACKAGES = $(shell $(GO) list ./... | grep -vE '$(FOREIGN)')
+E2E := $(addprefix ./compat/,queues security internaltopics memory prepared rolling scale transactions views)
+PACKAGES = $(filter-out $(shell $(GO) list $(E2E)),$(shell $(GO) list ./... | grep -vE '$(FOREIGN)'))
 
 # Kafka's own tools: a script that runs each by its name, or a folder of kafka-*.sh.
 KAFKA ?= $(abspath compat/kafka/kafka)
@@ -32,10 +33,10 @@ COUNT ?= 1
 export CGO_ENABLED := 0
 export GOFLAGS := $(GOFLAGS) -trimpath
 
-.PHONY: help build run test verify generate tidy schema race lint lint-new apidiff upgrade fuzz bench bench-kafka diff compat chaos xa soak clean
+.PHONY: help build run test e2e verify generate tidy schema race lint lint-new apidiff upgrade fuzz bench bench-kafka diff compat chaos xa soak clean
 
 help: ## this list
-	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 14
+	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | expand -t 14
 
 build: ## the static binary, bin/sluice
 	$(GO) build -buildvcs=$(VCS) -o $(BIN) ./cmd/sluice
@@ -45,7 +46,10 @@ run: build ## a broker on localhost:9092 that keeps its data
 
 # With -vet=off, as verify has vetted all.
 test: build ## the tests that need only Go
-	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off $(PACKAGES)
+	@SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off $(PACKAGES)
+
+e2e: build ## features end to end, on clusters of the built binary
+	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -parallel 4 $(E2E)
 
 verify: ## formatting, vet, repository rules, generated docs
 	@out=$$(find $(GO_DIRS) -name '.?*' -prune -o -name '*.go' -print0 | xargs -0 gofmt -l); test -z "$$out" || { echo "not formatted by gofmt:"; echo "$$out"; exit 1; }
@@ -65,7 +69,7 @@ tidy: ## go.mod and go.sum hold what is imported, no more
 
 race: export CGO_ENABLED := 1
 race: ## the tests under the race detector (needs a C compiler)
-	$(GO) test -race -short $(shell $(GO) list ./... | grep -v /compat/)
+	@$(GO) test -vet=off -race -short $(shell $(GO) list ./... | grep -v /compat/)
 
 $(LINT):
 	GOBIN=$(@D) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
@@ -83,7 +87,8 @@ apidiff: $(APIDIFF) ## check that the exported Go API is compatible with the las
 	GO="$(GO)" compat/apidiff.sh $(APIDIFF) $(RELEASED)
 
 upgrade: build ## rolling upgrade from the last release and rollback, under load
-	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -count=1 -timeout 15m ./compat/upgrade
+	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -timeout 15m ./compat/upgrade
+	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -count=1 -tags upgrade ./compat/prepared
 
 fuzz: ## every fuzz target, for FUZZTIME each (20s)
 	@GO="$(GO)" FUZZTIME="$(FUZZTIME)" compat/fuzz.sh

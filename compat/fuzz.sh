@@ -2,11 +2,16 @@
 # Runs every fuzz target of the module for FUZZTIME each (20s), one after the other.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-go=${GO:-go} time=${FUZZTIME:-20s} targets=0
+go=${GO:-go} time=${FUZZTIME:-20s} targets=0 work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+corpus=$("$go" env GOCACHE)/fuzz/$("$go" list -m)
 for package in $(grep -rlE '^func Fuzz' --include='*_test.go' --exclude-dir='.?*' . | xargs -n1 dirname | sort -u); do
+  # One instrumented binary runs all targets of the package.
+  "$go" test -c -vet=off -fuzz . -ldflags=-w -o "$work/fuzz.test" "$package"
   for target in $(grep -hoE '^func Fuzz[A-Za-z0-9_]*' "$package"/*_test.go | cut -d' ' -f2 | sort -u); do
     echo "== $package $target"
-    "$go" test -run '^$' -fuzz "^$target\$" -fuzztime "$time" -fuzzminimizetime 1x "$package"
+    (cd "$package" && "$work/fuzz.test" -test.run '^$' -test.fuzz "^$target\$" -test.fuzztime "$time" \
+      -test.fuzzminimizetime 1x -test.fuzzcachedir "$corpus/$package")
     targets=$((targets + 1))
   done
 done
