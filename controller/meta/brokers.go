@@ -25,6 +25,9 @@ func (e *execution) registerBroker(c RegisterBroker) (Result, error) {
 		Features: slices.Clone(c.Features),
 	}
 	for _, f := range e.image.features {
+		if _, implied := groupFeature(f.Name); implied {
+			continue
+		}
 		if s := n.supports(f.Name); f.Level < s.Min || f.Level > s.Max {
 			return nil, kafkaproto.Faultf(kerr.UnsupportedVersion, "Unable to register because the "+
 				"broker does not support finalized version %d of %s. The broker wants a version between "+

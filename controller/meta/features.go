@@ -30,12 +30,13 @@ type Supported struct {
 
 // SupportedFeatures lists what ApiVersions shows as supported, sorted by name (ruling 21). Kafka's
 // UIs tell the release by metadata.version; transaction.version 2 keeps producers from learning
-// another protocol when transactions are served. The others come when they are served.
+// another protocol when transactions are served.
 func SupportedFeatures() []Supported {
 	var all []Supported
-	for _, f := range featureRanges(feature.Newest()) {
+	for _, f := range append(featureRanges(feature.Newest()), groupFeatures...) {
 		all = append(all, Supported{Name: f.Name, Min: f.Min, Max: f.Max, Level: f.Max})
 	}
+	slices.SortFunc(all, func(a, b Supported) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }
 
@@ -48,8 +49,12 @@ func (i *Image) Features() []Feature { return i.features }
 
 // Feature gives a feature's finalized level; 0 when it is not finalized.
 func (i *Image) Feature(name string) int16 {
-	level, _ := i.decided(name)
-	return level
+	for _, f := range i.features {
+		if f.Name == name {
+			return f.Level
+		}
+	}
+	return 0
 }
 
 // decided tells a feature that was finalized at level 0 from one that nobody decided about.
@@ -71,6 +76,7 @@ func (i *Image) setFeature(f Feature) {
 	slices.SortFunc(all, func(a, b Feature) int { return strings.Compare(a.Name, b.Name) })
 	i.allFeatures = all
 	i.features = slices.DeleteFunc(slices.Clone(all), func(x Feature) bool { return x.Level == 0 })
+	i.enableGroupFeatures()
 }
 
 func (r featureRecord) apply(i *Image) error {
@@ -99,7 +105,7 @@ func (e *execution) initCluster(c InitCluster) (Result, error) {
 			c.ClusterID)
 	}
 	for _, f := range SupportedFeatures() {
-		if f.Name == feature.Name {
+		if f.Name == feature.Name || f.Implied() {
 			continue // in an existing cluster only UpdateFeatures raises it
 		}
 		// What somebody lowered stays so, and what some broker does not know has to wait.
@@ -113,6 +119,12 @@ func (e *execution) initCluster(c InitCluster) (Result, error) {
 
 // unsupported says who cannot do a feature at a level; "" when all can.
 func (e *execution) unsupported(name string, level int16) string {
+	if f, ok := groupFeature(name); ok {
+		if err := e.image.FeatureLevel().Require(feature.Level3, "This feature"); err != nil && level > 0 {
+			return *kafkaproto.Message(err)
+		}
+		return beyond(f, level, fmt.Sprintf("Local controller %d", e.env.Node))
+	}
 	own := Node{Features: featureRanges(feature.Newest())}
 	if text := beyond(own.supports(name), level,
 		fmt.Sprintf("Local controller %d", e.env.Node)); text != "" {

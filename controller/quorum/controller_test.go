@@ -24,7 +24,7 @@ func TestFirstStart(t *testing.T) {
 		t.Errorf("identity %+v", id)
 	}
 	img := c.Image()
-	if img.ClusterID() != c.ClusterID() || len(img.Features()) != 3 || img.Node(1).Rack != "r1" || img.Node(1).Directory != id.Directory {
+	if img.ClusterID() != c.ClusterID() || len(img.Features()) != 6 || img.Node(1).Rack != "r1" || img.Node(1).Directory != id.Directory {
 		t.Errorf("image %v", img.Snapshot())
 	}
 	if b := c.o.Config.Broker(); b.NodeID != 1 {

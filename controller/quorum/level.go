@@ -15,6 +15,9 @@ import (
 func featureRanges(level feature.Level) []meta.FeatureRange {
 	var ranges []meta.FeatureRange
 	for _, f := range meta.SupportedFeatures() {
+		if f.Implied() {
+			continue
+		}
 		if f.Name == feature.Name {
 			f.Max = int16(max(level, feature.Base))
 		}
