@@ -16,6 +16,9 @@ import (
 
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/coord/coordtest"
+	"github.com/sluicelog/sluice/controller/group/internal/classic"
+	"github.com/sluicelog/sluice/controller/group/internal/offsets"
+	"github.com/sluicelog/sluice/controller/group/internal/shard"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -336,7 +339,7 @@ func showRecord(k, v []byte) string {
 		if v == nil {
 			return fmt.Sprintf("group %s gone", key)
 		}
-		g, err := decodeGroupValue(v)
+		g, err := classic.DecodeValue(v)
 		if err != nil {
 			return err.Error()
 		}
@@ -346,11 +349,11 @@ func showRecord(k, v []byte) string {
 			s += fmt.Sprintf(" [%s %s %q %q]", m.ID, m.Instance, m.Subscription, m.Assignment)
 		}
 		return s
-	case offsetKey:
+	case offsets.Key:
 		if v == nil {
 			return fmt.Sprintf("offset %s %s-%d gone", key.Group, key.Topic, key.Partition)
 		}
-		o, err := decodeOffsetValue(v)
+		o, err := offsets.DecodeValue(v)
 		if err != nil {
 			return err.Error()
 		}
@@ -363,14 +366,28 @@ func showRecord(k, v []byte) string {
 	return "?"
 }
 
-// subscribe is a consumer's subscription to topics, version 0, without user data.
-func subscribe(topics ...string) []byte {
-	b := appendInt32(appendInt16(nil, 0), int32(len(topics)))
-	for _, t := range topics {
-		b = appendString(b, t)
-	}
-	return appendInt32(b, -1)
-}
-
 // errDisk is what a full disk answers an append with.
 var errDisk = fmt.Errorf("disk: %w", kerr.KafkaStorageError)
+
+// subscribe is a consumer's subscription to topics, version 0, without user data.
+func subscribe(topics ...string) []byte {
+	return (&kmsg.ConsumerMemberMetadata{Topics: topics}).AppendTo(nil)
+}
+
+type groupKey string
+
+func appendGroupKey(b []byte, id string) []byte {
+	return append(b, shard.Key{RecordType: classic.RecordType, Group: id}.Encode()...)
+}
+
+// decodeKey returns an offsets.Key, the groupKey of a classic group, or the shard.Key of another protocol.
+func decodeKey(b []byte) (any, error) {
+	if offsets.IsKey(b) {
+		return offsets.DecodeKey(b)
+	}
+	k, err := shard.DecodeKey(b)
+	if k.Owner() == shard.Classic {
+		return groupKey(k.Group), err
+	}
+	return k, err
+}

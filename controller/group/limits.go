@@ -46,7 +46,7 @@ func (s *Service) warnTooLarge(group string) {
 // verified again, whichever producer sent it.
 func (m *Machine) expireEndedTxns() {
 	for id, end := range m.ended {
-		if m.now.Steady-end.steady > endedKeptMs {
+		if m.env.Now.Steady-end.steady > endedKeptMs {
 			m.since = max(m.since, end.at)
 			delete(m.ended, id)
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/group/internal/shard"
 )
 
 // formGroup joins and syncs one member, and returns the first error or "ok".
@@ -58,13 +59,13 @@ func TestLateTransactionalCommitAfterCleanup(t *testing.T) {
 	r.do(&endTxnInput{marker: coord.Marker{Producer: coord.Producer{ID: 8}}, at: 6})
 	commit := &commitInput{
 		group: "g", generation: -1, retention: -1, producer: &producer, asked: 4,
-		partitions: []commitPartition{{topic: "t"}},
+		partitions: []shard.CommitPartition{{Topic: "t"}},
 	}
-	if r.do(commit); len(r.m.byTxn) != 0 {
+	if r.do(commit); len(r.m.offsets.Pending()) != 0 {
 		t.Fatal("the late commit is pending")
 	}
 	commit.asked = 7
-	if r.do(commit); len(r.m.byTxn) != 1 {
+	if r.do(commit); len(r.m.offsets.Pending()) != 1 {
 		t.Fatal("a commit of the next transaction was rejected")
 	}
 }

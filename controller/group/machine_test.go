@@ -8,115 +8,62 @@ import (
 	"testing"
 
 	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/group/internal/classic"
+	"github.com/sluicelog/sluice/controller/group/internal/offsets"
+	"github.com/sluicelog/sluice/controller/group/internal/shard"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// check verifies what must hold between the parts of a machine's state at any time.
+// check verifies the invariants of a machine that has only classic groups.
 func (m *Machine) check() error {
-	known := 0
-	for id, g := range m.groups {
-		if g.id != id || g.idle() {
-			return fmt.Errorf("group %q is kept as %q, idle %v", g.id, id, g.idle())
+	known, err := m.classic.Check()
+	if err != nil {
+		return err
+	}
+	pending := map[offsets.Key]bool{}
+	for _, txn := range m.offsets.Pending() {
+		for k := range txn {
+			pending[k] = true
 		}
-		if err := g.check(); err != nil {
-			return fmt.Errorf("group %q in %v: %w", id, g.state, err)
-		}
-		known += len(g.members) + len(g.joiners)
-		if g.phase.Armed() {
-			known++
-		}
-		for p := range g.txns {
-			if m.byTxn[p][id] != g {
-				return fmt.Errorf("group %q is not found by producer %d", id, p)
-			}
+	}
+	for id := range m.offsets.GroupIDs() {
+		keys := m.offsets.Keys(id, "")
+		if len(keys) == 0 || slices.ContainsFunc(keys, func(k offsets.Key) bool { return m.offsets.IsPending(k) != pending[k] }) {
+			return fmt.Errorf("group %q has offsets %v, and %v are found by producer", id, keys, pending)
 		}
 	}
 	if m.cleanup.Armed() {
 		known++
 	}
-	if m.timers.Len() > known {
-		return fmt.Errorf("%d timers are armed, %d have an owner", m.timers.Len(), known)
-	}
-	return nil
-}
-
-func (g *group) check() error {
-	awaiting, syncing, static := 0, 0, 0
-	for _, mb := range g.members {
-		if g.byID[mb.id] != mb || mb.group != g {
-			return fmt.Errorf("member %q is not found by its id", mb.id)
-		}
-		if mb.join != 0 {
-			awaiting++
-		}
-		if mb.pending {
-			syncing++
-		}
-		if mb.instance != "" {
-			static++
-			if g.static[mb.instance] != mb {
-				return fmt.Errorf("member %q is not found by its instance", mb.id)
-			}
-		}
-		if mb.join != 0 && g.state != PreparingRebalance || mb.sync != 0 &&
-			g.state != CompletingRebalance {
-			return fmt.Errorf("member %q has parked join %d, sync %d", mb.id, mb.join, mb.sync)
-		}
-		if !mb.session.Armed() && !g.phase.Armed() {
-			return fmt.Errorf("member %q has no deadline", mb.id) // C4
-		}
-	}
-	switch {
-	case awaiting != g.awaiting || syncing != g.syncing:
-		return fmt.Errorf("%d await and %d sync, counted %d and %d", awaiting, syncing, g.awaiting,
-			g.syncing)
-	case len(g.byID) != len(g.members) || len(g.static) != static:
-		return fmt.Errorf("%d members, %d by id, %d static, %d by instance",
-			len(g.members), len(g.byID), static, len(g.static))
-	case len(g.members) == 0 && (g.state == Stable || g.state == CompletingRebalance):
-		return fmt.Errorf("no members")
-	case len(g.members) > 0 && g.state == Empty:
-		return fmt.Errorf("%d members", len(g.members))
-	case g.state == PreparingRebalance && !g.phase.Armed():
-		return fmt.Errorf("the join phase has no end")
-	case g.syncing > 0 && !g.phase.Armed():
-		return fmt.Errorf("the wait for %d syncs has no end", g.syncing)
+	if m.env.Timers.Len() > known {
+		return fmt.Errorf("%d timers are armed, %d have an owner", m.env.Timers.Len(), known)
 	}
 	return nil
 }
 
 // settled is what the log tells of a shard: the groups that are at rest, and all offsets.
 type settled struct {
-	Groups  map[string]*groupValue
-	Offsets map[offsetKey]offsetValue
-	Pending map[kafkaproto.ProducerID]map[offsetKey]offsetValue
+	Groups  map[string]*classic.GroupValue
+	Offsets map[offsets.Key]offsets.Value
+	Pending map[kafkaproto.ProducerID]map[offsets.Key]offsets.Value
 }
 
 func (m *Machine) settled() settled {
 	s := settled{
-		map[string]*groupValue{}, map[offsetKey]offsetValue{},
-		map[kafkaproto.ProducerID]map[offsetKey]offsetValue{},
+		map[string]*classic.GroupValue{}, map[offsets.Key]offsets.Value{},
+		m.offsets.Pending(),
 	}
-	for id, g := range m.groups {
-		if g.recorded && (g.state == Stable || g.state == Empty) {
-			s.Groups[id] = g.value(g.since)
-			for i := range s.Groups[id].Members {
-				mv := &s.Groups[id].Members[i]
-				mv.Subscription, mv.Assignment = append([]byte{}, mv.Subscription...), append([]byte{},
-					mv.Assignment...)
+	for _, id := range m.sortedGroups() {
+		if v, state := m.classic.Snapshot(id), m.find(id).Summary().State; v != nil && v.Since >= 0 && (state == "Stable" || state == "Empty") {
+			s.Groups[id] = v
+			for i := range v.Members {
+				mv := &v.Members[i]
+				mv.Subscription, mv.Assignment = append([]byte{}, mv.Subscription...), append([]byte{}, mv.Assignment...)
 			}
 		}
-		for t, ps := range g.offsets {
-			for p, o := range ps {
-				s.Offsets[offsetKey{id, t, p}] = o.offsetValue
-			}
-		}
-		for pid, pending := range g.txns {
-			if s.Pending[pid] == nil {
-				s.Pending[pid] = map[offsetKey]offsetValue{}
-			}
-			for k, o := range pending {
-				s.Pending[pid][k] = o.offsetValue
+		for _, k := range m.offsets.Keys(id, "") {
+			if o := m.offsets.Committed(k); o != nil {
+				s.Offsets[k] = *o
 			}
 		}
 	}
@@ -125,14 +72,14 @@ func (m *Machine) settled() settled {
 
 // diff compares a replayed machine with the live one. Groups of the live machine that are not at
 // rest are told by the log as they were before, which need not be compared.
-func (s settled) diff(live settled, liveGroups map[string]*group) string {
+func (s settled) diff(live settled, liveGroups *classic.Machine) string {
 	for id, g := range live.Groups {
 		if !reflect.DeepEqual(s.Groups[id], g) {
 			return fmt.Sprintf("group %q: replayed %+v, live %+v", id, s.Groups[id], g)
 		}
 	}
 	for id := range s.Groups {
-		if liveGroups[id] == nil || !liveGroups[id].recorded {
+		if liveGroups.Group(id) == nil {
 			return fmt.Sprintf("group %q is replayed, and not live", id)
 		}
 	}
@@ -146,13 +93,18 @@ func (s settled) diff(live settled, liveGroups map[string]*group) string {
 }
 
 // replayAnything gives a machine a group as no broker would write it, and lets time pass.
-func replayAnything(t *testing.T, id string, g *groupValue) {
+func replayAnything(t *testing.T, id string, g *classic.GroupValue) {
 	m := NewMachine(DefaultConfig())
 	now := coord.Now{Wall: 1, Steady: 1}
-	m.applyGroup(id, &groupValue{ProtocolType: "consumer", Generation: 1, Protocol: "range",
+	apply := func(v *classic.GroupValue) {
+		if err := m.Apply(&coord.Record{Key: appendGroupKey(nil, id), Value: classic.AppendValue(nil, v)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	apply(&classic.GroupValue{ProtocolType: "consumer", Generation: 1, Protocol: "range",
 		Leader:  "m",
-		Members: []memberValue{{ID: "m", Instance: "i"}, {ID: "n"}}})
-	m.applyGroup(id, g)
+		Members: []classic.MemberValue{{ID: "m", Instance: "i"}, {ID: "n"}}})
+	apply(g)
 	m.Loaded(now)
 	if err := m.check(); err != nil {
 		t.Fatalf("%+v: %v", g, err)
@@ -164,8 +116,8 @@ func replayAnything(t *testing.T, id string, g *groupValue) {
 			t.Fatalf("%+v, after ticks: %v", g, err)
 		}
 	}
-	if m.groups[id] != nil {
-		t.Fatalf("%+v: the group does not end: %+v", g, m.groups[id])
+	if m.find(id) != nil {
+		t.Fatalf("%+v: the group does not end: %+v", g, m.find(id))
 	}
 }
 
@@ -231,11 +183,11 @@ func (r *recorder) replay(n int) *Machine {
 }
 
 func (r *recorder) join(group, member, instance string, n int) []coord.Reply[any] {
-	return r.do(&joinInput{
-		version: 3, group: group, member: member, instance: instance, newID: fmt.Sprint("id", n),
-		session: 10_000, timeout: 20_000, protType: "consumer",
-		offers: []protocol{{"range", subscribe("t")}, {"rr", subscribe("t", "u")}},
-	})
+	return r.do(joinStep(&classic.JoinRequest{
+		Version: 3, Group: group, Member: member, Instance: instance, NewID: fmt.Sprint("id", n),
+		Session: 10_000, Timeout: 20_000, ProtType: "consumer",
+		Offers: []classic.Offer{{Name: "range", Metadata: subscribe("t")}, {Name: "rr", Metadata: subscribe("t", "u")}},
+	}))
 }
 
 // TestCrashAtEveryRecord writes every kind of record there is, several times, cuts the log behind
@@ -252,17 +204,17 @@ func TestCrashAtEveryRecord(t *testing.T) {
 		in := &commitInput{version: 9, group: group, member: member, generation: gen, retention: -1,
 			producer: p}
 		for i, t := range topics {
-			in.partitions = append(in.partitions, commitPartition{
-				topic: t, topicID: kafkaproto.TopicID{byte(i)}, partition: int32(i),
-				offset: kafkaproto.Offset(len(r.log)),
+			in.partitions = append(in.partitions, shard.CommitPartition{
+				Topic: t, TopicID: kafkaproto.TopicID{byte(i)}, Partition: int32(i),
+				Offset: kafkaproto.Offset(len(r.log)),
 			})
 		}
 		r.do(in)
 		note()
 	}
 	assign := func(group, leader string, gen int32) {
-		r.do(&syncInput{group: group, member: leader, generation: gen,
-			assignments: map[string][]byte{leader: []byte("all"), "id2": []byte("some")}})
+		r.do(syncStep(&classic.SyncRequest{Group: group, Member: leader, Generation: gen,
+			Assignments: map[string][]byte{leader: []byte("all"), "id2": []byte("some")}}))
 		note()
 	}
 	commit("simple", "", -1, nil, "t", "u") // offsets, no group record
@@ -288,34 +240,34 @@ func TestCrashAtEveryRecord(t *testing.T) {
 	note()
 	r.do(&dropOffsetsInput{"u", func(string, kafkaproto.TopicID) bool { return true }})
 	note()
-	r.do(&leaveInput{"g", []leaver{{"id1", ""}, {"", "inst"}}}) // empty again
+	r.do(leaveStep(&classic.LeaveRequest{Group: "g", Leavers: []classic.Leaver{{Member: "id1"}, {Instance: "inst"}}})) // empty again
 	note()
 	r.do(&deleteGroupInput{"simple"}) // tombstones
 	note()
 	commit("late", "", -1, nil, "t")
 	r.advance(cfg.OffsetRetentionMs + 2*cfg.RetentionCheckMs) // expiry: tombstones
 	note()
-	if len(r.m.groups) != 0 {
+	if len(r.m.sortedGroups()) != 0 {
 		t.Fatalf("groups are left: %v", r.m.sortedGroups())
 	}
 	checkKinds(t, r.log)
 	for n := range len(r.log) + 1 {
 		m := r.replay(n)
 		if want, ok := live[n]; ok {
-			if d := m.settled().diff(want, m.groups); d != "" {
+			if d := m.settled().diff(want, m.classic); d != "" {
 				t.Errorf("after %d records: %s", n, d)
 			}
 		}
 		// Go on: everything runs out, and a deletion keeps deleted.
 		after := &recorder{t: t, m: m, now: r.now, log: slices.Clone(r.log[:n])}
 		after.advance(2 * (cfg.OffsetRetentionMs + 2*cfg.RetentionCheckMs))
-		for id, g := range m.groups {
-			if len(g.txns) == 0 { // an open transaction keeps its group until it ends
-				t.Errorf("after %d records: group %q stays: %+v", n, id, g)
+		for _, id := range m.sortedGroups() {
+			if !slices.ContainsFunc(m.offsets.Keys(id, ""), m.offsets.IsPending) { // an open transaction keeps its group until it ends
+				t.Errorf("after %d records: group %q stays: %+v", n, id, m.find(id))
 			}
 		}
 		again := after.replay(len(after.log))
-		if d := again.settled().diff(m.settled(), m.groups); d != "" {
+		if d := again.settled().diff(m.settled(), m.classic); d != "" {
 			t.Errorf("after %d records, replayed again: %s", n, d)
 		}
 	}
@@ -336,7 +288,7 @@ func checkKinds(t *testing.T, log []coord.Entry) {
 		kind := fmt.Sprintf("%T value %v transaction %v", k, e.Record.Value != nil,
 			e.Record.Producer != nil)
 		if _, ok := k.(groupKey); ok && e.Record.Value != nil {
-			g, err := decodeGroupValue(e.Record.Value)
+			g, err := classic.DecodeValue(e.Record.Value)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -346,8 +298,8 @@ func checkKinds(t *testing.T, log []coord.Entry) {
 	}
 	for _, want := range []string{
 		"marker true", "marker false", "group with members true", "group with members false",
-		"group.groupKey value false transaction false", "group.offsetKey value true transaction false",
-		"group.offsetKey value false transaction false", "group.offsetKey value true transaction true",
+		"group.groupKey value false transaction false", "offsets.Key value true transaction false",
+		"offsets.Key value false transaction false", "offsets.Key value true transaction true",
 	} {
 		if kinds[want] == 0 {
 			t.Errorf("no record of kind %q; there are %v", want, kinds)
@@ -366,13 +318,13 @@ func TestForeignRecords(t *testing.T) {
 		{nil, nil},                            // no key
 		{appendGroupKey(nil, "g"), {0, 9}},    // a value of a later version
 		{appendGroupKey(nil, "g"), {0, 3, 0}}, // a damaged value
-		{appendOffsetKey(nil, offsetKey{"g", "t", 0}), {0, 3, 0}},
+		{offsets.AppendKey(nil, offsets.Key{Group: "g", Topic: "t", Partition: 0}), {0, 3, 0}},
 	} {
 		if err := apply(kv[0], kv[1]); err == nil {
 			t.Errorf("key %x value %x is taken", kv[0], kv[1])
 		}
 	}
-	if len(m.groups) != 0 {
+	if len(m.sortedGroups()) != 0 {
 		t.Fatalf("they made groups: %v", m.sortedGroups())
 	}
 	must := func(err error) {
@@ -381,23 +333,23 @@ func TestForeignRecords(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	must(apply(appendOffsetKey(nil, offsetKey{"g", "t", 0}), appendOffsetValue(nil,
-		&offsetValue{Offset: 5, Expires: -1})))
-	must(apply(appendGroupKey(nil, "g"), appendGroupValue(nil, &groupValue{
+	must(apply(offsets.AppendKey(nil, offsets.Key{Group: "g", Topic: "t", Partition: 0}), offsets.AppendValue(nil,
+		&offsets.Value{Offset: 5, Expires: -1})))
+	must(apply(appendGroupKey(nil, "g"), classic.AppendValue(nil, &classic.GroupValue{
 		ProtocolType: "consumer", Protocol: "range", Generation: 1, Leader: "m",
-		Members: []memberValue{{ID: "m"}},
+		Members: []classic.MemberValue{{ID: "m"}},
 	})))
 	must(apply(appendGroupKey(nil, "g"), nil))
-	g := m.groups["g"]
-	if g == nil || g.offsets["t"][0] == nil || len(g.members) != 0 || g.state != Empty ||
-		g.protoType != "" {
+	g := m.find("g")
+	if g == nil || m.offsets.Committed(offsets.Key{Group: "g", Topic: "t", Partition: 0}) == nil ||
+		g.Summary() != (shard.Summary{Type: shard.Classic, State: "Empty", Empty: true}) {
 		t.Fatalf("the group is %+v", g)
 	}
-	must(apply(appendOffsetKey(nil, offsetKey{"g", "t", 0}), nil))
-	if len(m.groups) != 0 {
+	must(apply(offsets.AppendKey(nil, offsets.Key{Group: "g", Topic: "t", Partition: 0}), nil))
+	if len(m.sortedGroups()) != 0 {
 		t.Fatal("a group without anything stays")
 	}
-	must(apply(appendOffsetKey(nil, offsetKey{"g", "t", 0}), nil))
+	must(apply(offsets.AppendKey(nil, offsets.Key{Group: "g", Topic: "t", Partition: 0}), nil))
 	must(apply(appendGroupKey(nil, "g"), nil))
 }
 
@@ -406,7 +358,7 @@ func TestForeignRecords(t *testing.T) {
 func TestClockThatWasWrong(t *testing.T) {
 	const month = 30 * 24 * 3600 * 1000
 	r := &recorder{t: t, m: NewMachine(DefaultConfig()), now: coord.Now{Wall: 1000, Steady: 1000 + month}}
-	r.do(&commitInput{group: "g", generation: -1, retention: -1, partitions: []commitPartition{{topic: "t", offset: 5}}})
+	r.do(&commitInput{group: "g", generation: -1, retention: -1, partitions: []shard.CommitPartition{{Topic: "t", Offset: 5}}})
 	tick := func(ms int64) {
 		r.now.Wall, r.now.Steady = r.now.Wall+ms, r.now.Steady+ms
 		var e coord.Effects[any]
@@ -414,11 +366,11 @@ func TestClockThatWasWrong(t *testing.T) {
 	}
 	r.m.Loaded(r.now)
 	tick(3600 * 1000)
-	if r.m.groups["g"] == nil {
+	if r.m.find("g") == nil {
 		t.Fatal("an offset of an hour ago has expired")
 	}
 	tick(month)
-	if r.m.groups["g"] != nil {
+	if r.m.find("g") != nil {
 		t.Fatal("an offset of a month ago is kept")
 	}
 }

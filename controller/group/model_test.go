@@ -451,7 +451,7 @@ func (m *model) compare() {
 				if err := again.check(); err != nil {
 					m.rt.Fatal(err)
 				}
-				if d := again.settled().diff(live.settled(), live.groups); d != "" {
+				if d := again.settled().diff(live.settled(), live.classic); d != "" {
 					m.rt.Fatalf("%s: %s", name, d)
 				}
 			}, func(ok bool) {

@@ -1,7 +1,6 @@
 package group
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -9,13 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/group/internal/shard"
+	"github.com/sluicelog/sluice/kafkaproto"
 )
 
 // dead is the state of a group that is not there.
 const dead = "Dead"
-
-// classicType is the type of every group here (KIP-848).
-const classicType = "classic"
 
 // describeKnowsGroup is the version of DescribeGroups from which on a missing group is an error
 // (KIP-1043).
@@ -32,32 +30,17 @@ func (*describeInput) isInput() {}
 func (m *Machine) describe(to coord.Ticket, in *describeInput) {
 	out := kmsg.NewDescribeGroupsResponseGroup()
 	out.Group = in.group
-	g := m.groups[in.group]
-	if g == nil {
+	if g := m.find(in.group); g == nil || g.Summary().Type != shard.Classic {
 		out.State = dead
 		if in.version >= describeKnowsGroup {
 			out.ErrorCode = kerr.GroupIDNotFound.Code
-			text := fmt.Sprintf("Group %s not found.", in.group)
-			out.ErrorMessage = &text
+			out.ErrorMessage = kafkaproto.Message(m.env.NotFound(in.group, shard.Classic))
 		}
-		m.out.Reply(to, out)
+		m.env.Out.Reply(to, out)
 		return
 	}
-	out.State, out.ProtocolType = g.state.String(), g.protoType
-	if g.state == Stable {
-		out.Protocol = g.proto
-	}
-	out.Members = make([]kmsg.DescribeGroupsResponseGroupMember, len(g.members))
-	for i, mb := range g.members {
-		rm := &out.Members[i]
-		rm.MemberID, rm.InstanceID = mb.id, nullable(mb.instance)
-		rm.ClientID, rm.ClientHost = mb.clientID, mb.host
-		rm.MemberAssignment = mb.assignment
-		if g.state == Stable {
-			rm.ProtocolMetadata = mb.metadata(g.proto)
-		}
-	}
-	m.out.Reply(to, out)
+	m.classic.Describe(&out)
+	m.env.Out.Reply(to, out)
 }
 
 // listInput lists groups. The answer is a []kmsg.ListGroupsResponseGroup sorted by id.
@@ -68,18 +51,18 @@ type listInput struct {
 func (*listInput) isInput() {}
 
 func (m *Machine) list(to coord.Ticket, in *listInput) {
-	out := make([]kmsg.ListGroupsResponseGroup, 0, len(m.groups))
+	var out []kmsg.ListGroupsResponseGroup
 	for _, id := range m.sortedGroups() {
-		g := m.groups[id]
-		if !listed(in.states, g.state.String()) || !listed(in.types, classicType) {
+		g := m.find(id).Summary()
+		if !listed(in.states, g.State) || !listed(in.types, string(g.Type)) {
 			continue
 		}
 		e := kmsg.NewListGroupsResponseGroup()
-		e.Group, e.ProtocolType = id, g.protoType
-		e.GroupState, e.GroupType = g.state.String(), classicType
+		e.Group, e.ProtocolType = id, g.ProtocolType
+		e.GroupState, e.GroupType = g.State, string(g.Type)
 		out = append(out, e)
 	}
-	m.out.Reply(to, out)
+	m.env.Out.Reply(to, out)
 }
 
 // listed reports whether a filter lets a value through; case does not count.
@@ -96,32 +79,32 @@ type deleteGroupInput struct{ group string }
 func (*deleteGroupInput) isInput() {}
 
 func (m *Machine) deleteGroup(to coord.Ticket, in *deleteGroupInput) {
-	g := m.groups[in.group]
+	g := m.find(in.group)
 	var err *kerr.Error
 	switch {
 	case g == nil:
 		err = kerr.GroupIDNotFound
-	case g.state != Empty:
+	case !g.Summary().Empty:
 		err = kerr.NonEmptyGroup
 	default:
-		for _, k := range g.keys("") {
-			m.writeOffset(k, nil, nil)
+		for _, k := range m.offsets.Keys(in.group, "") {
+			m.offsets.Write(k, nil, nil)
 		}
-		m.writeGroup(in.group, nil)
+		g.Delete()
 	}
-	m.out.Reply(to, err)
+	m.env.Out.Reply(to, err)
 }
 
 // stats copies what the metrics show.
 func (m *Machine) stats() []GroupStats {
-	out := make([]GroupStats, 0, len(m.groups))
+	var out []GroupStats
 	for _, id := range m.sortedGroups() {
-		g := m.groups[id]
+		g := m.find(id).Summary()
 		s := GroupStats{
-			Group: id, State: g.state.String(), Protocol: g.protoType, Members: len(g.members),
+			Group: id, State: g.State, Protocol: g.ProtocolType, Members: g.Members, Type: string(g.Type),
 		}
-		for _, k := range g.keys("") {
-			if o := g.offsets[k.Topic][k.Partition]; o != nil {
+		for _, k := range m.offsets.Keys(id, "") {
+			if o := m.offsets.Committed(k); o != nil {
 				s.Offsets = append(s.Offsets, OffsetStats{
 					Topic: k.Topic, Partition: k.Partition,
 					Offset: o.Offset, Committed: o.Committed,

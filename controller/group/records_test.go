@@ -11,11 +11,14 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/group/internal/classic"
+	"github.com/sluicelog/sluice/controller/group/internal/offsets"
+	"github.com/sluicelog/sluice/controller/group/internal/wire"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-func drawOffsetValue(t *rapid.T) offsetValue {
-	v := offsetValue{
+func drawOffsetValue(t *rapid.T) offsets.Value {
+	v := offsets.Value{
 		Offset:    kafkaproto.Offset(rapid.Int64().Draw(t, "offset")),
 		Epoch:     kafkaproto.LeaderEpoch(rapid.Int32().Draw(t, "epoch")),
 		Metadata:  rapid.String().Draw(t, "metadata"),
@@ -29,8 +32,8 @@ func drawOffsetValue(t *rapid.T) offsetValue {
 	return v
 }
 
-func drawGroupValue(t *rapid.T) *groupValue {
-	v := &groupValue{
+func drawGroupValue(t *rapid.T) *classic.GroupValue {
+	v := &classic.GroupValue{
 		ProtocolType: rapid.String().Draw(t, "type"), Generation: rapid.Int32().Draw(t, "generation"),
 		Protocol: rapid.String().Draw(t, "protocol"), Leader: rapid.String().Draw(t, "leader"),
 		Since: rapid.Int64().Draw(t, "since"),
@@ -43,7 +46,7 @@ func drawGroupValue(t *rapid.T) *groupValue {
 		return b
 	}
 	for range rapid.IntRange(0, 3).Draw(t, "members") {
-		v.Members = append(v.Members, memberValue{
+		v.Members = append(v.Members, classic.MemberValue{
 			ID: rapid.String().Draw(t, "id"), Instance: rapid.String().Draw(t, "instance"),
 			ClientID: rapid.String().Draw(t, "client"), Host: rapid.String().Draw(t, "host"),
 			RebalanceTimeout: rapid.Int32Min(0).Draw(t, "rebalance"),
@@ -58,11 +61,11 @@ func drawGroupValue(t *rapid.T) *groupValue {
 // written from Kafka's definitions by somebody else.
 func TestRecordsSurviveARoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		k := offsetKey{
+		k := offsets.Key{
 			Group: rapid.String().Draw(t, "group"), Topic: rapid.String().Draw(t, "topic"),
 			Partition: rapid.Int32().Draw(t, "partition"),
 		}
-		kb := appendOffsetKey(nil, k)
+		kb := offsets.AppendKey(nil, k)
 		if got, err := decodeKey(kb); err != nil || got != k {
 			t.Fatalf("offset key %v read as %v, %v", k, got, err)
 		}
@@ -72,8 +75,8 @@ func TestRecordsSurviveARoundTrip(t *testing.T) {
 			t.Fatalf("offset key %v read by kmsg as %v, %v", k, theirKey, err)
 		}
 		v := drawOffsetValue(t)
-		vb := appendOffsetValue(nil, &v)
-		if got, err := decodeOffsetValue(vb); err != nil || got != v {
+		vb := offsets.AppendValue(nil, &v)
+		if got, err := offsets.DecodeValue(vb); err != nil || got != v {
 			t.Fatalf("offset value %v read as %v, %v", v, got, err)
 		}
 		var theirs kmsg.OffsetCommitValue
@@ -89,12 +92,12 @@ func TestRecordsSurviveARoundTrip(t *testing.T) {
 			t.Fatalf("group key %q read as %v, %v", gk, got, err)
 		}
 		g := drawGroupValue(t)
-		gb := appendGroupValue(nil, g)
-		if got, err := decodeGroupValue(gb); err != nil || !reflect.DeepEqual(got, g) {
+		gb := classic.AppendValue(nil, g)
+		if got, err := classic.DecodeValue(gb); err != nil || !reflect.DeepEqual(got, g) {
 			t.Fatalf("group value %+v read as %+v, %v", g, got, err)
 		}
-		if len(gb) > g.size() {
-			t.Fatalf("group value of %d bytes was taken for %d at most", len(gb), g.size())
+		if len(gb) > g.Size() {
+			t.Fatalf("group value of %d bytes was taken for %d at most", len(gb), g.Size())
 		}
 		var theirGroup kmsg.GroupMetadataValue
 		if err := theirGroup.ReadFrom(gb); err != nil {
@@ -114,7 +117,7 @@ func TestEveryVersionIsRead(t *testing.T) {
 			Version: version, Offset: 5, LeaderEpoch: 6, Metadata: "m", CommitTimestamp: 7,
 			ExpireTimestamp: 8, TopicID: id,
 		}
-		want := offsetValue{Offset: 5, Epoch: -1, Metadata: "m", Committed: 7, Expires: -1}
+		want := offsets.Value{Offset: 5, Epoch: -1, Metadata: "m", Committed: 7, Expires: -1}
 		if version >= 3 {
 			want.Epoch = 6
 		}
@@ -124,7 +127,7 @@ func TestEveryVersionIsRead(t *testing.T) {
 		if version == 4 {
 			want.TopicID = id
 		}
-		if got, err := decodeOffsetValue(theirs.AppendTo(nil)); err != nil || got != want {
+		if got, err := offsets.DecodeValue(theirs.AppendTo(nil)); err != nil || got != want {
 			t.Errorf("offset value version %d: %+v, %v, want %+v", version, got, err, want)
 		}
 
@@ -137,9 +140,9 @@ func TestEveryVersionIsRead(t *testing.T) {
 				Subscription: []byte("sub"), Assignment: []byte("ass"),
 			}},
 		}
-		wantGroup := &groupValue{
+		wantGroup := &classic.GroupValue{
 			ProtocolType: "consumer", Generation: 3, Protocol: "range", Leader: "m1", Since: 9,
-			Members: []memberValue{{
+			Members: []classic.MemberValue{{
 				ID: "m1", Instance: "i1", ClientID: "c", Host: "/h", RebalanceTimeout: 60,
 				SessionTimeout: 10, Subscription: []byte("sub"), Assignment: []byte("ass"),
 			}},
@@ -153,14 +156,14 @@ func TestEveryVersionIsRead(t *testing.T) {
 		if version < 1 {
 			wantGroup.Members[0].RebalanceTimeout = 10
 		}
-		got, err := decodeGroupValue(group.AppendTo(nil))
+		got, err := classic.DecodeValue(group.AppendTo(nil))
 		if err != nil || !reflect.DeepEqual(got, wantGroup) {
 			t.Errorf("group value version %d: %+v, %v, want %+v", version, got, err, wantGroup)
 		}
 	}
 	if k, err := decodeKey((&kmsg.OffsetCommitKey{Group: "g", Topic: "t",
 		Partition: 2}).AppendTo(nil)); err != nil ||
-		k != (offsetKey{"g", "t", 2}) {
+		k != (offsets.Key{Group: "g", Topic: "t", Partition: 2}) {
 		t.Errorf("offset key version 0: %v, %v", k, err)
 	}
 }
@@ -172,22 +175,22 @@ func TestGoldenBytes(t *testing.T) {
 		got  []byte
 		want string
 	}{
-		{"offset key", appendOffsetKey(nil, offsetKey{"grp", "top", 7}), "0001" + "0003677270" +
+		{"offset key", offsets.AppendKey(nil, offsets.Key{Group: "grp", Topic: "top", Partition: 7}), "0001" + "0003677270" +
 			"0003746f70" + "00000007"},
-		{"offset value", appendOffsetValue(nil, &offsetValue{Offset: 66, Epoch: 3, Metadata: "md",
+		{"offset value", offsets.AppendValue(nil, &offsets.Value{Offset: 66, Epoch: 3, Metadata: "md",
 			Committed: 258, Expires: -1}),
 			"0003" + "0000000000000042" + "00000003" + "00026d64" + "0000000000000102"},
-		{"offset value that expires", appendOffsetValue(nil, &offsetValue{Offset: 66, Epoch: 3,
+		{"offset value that expires", offsets.AppendValue(nil, &offsets.Value{Offset: 66, Epoch: 3,
 			Metadata: "md", Committed: 258, Expires: 259}),
 			"0001" + "0000000000000042" + "00026d64" + "0000000000000102" + "0000000000000103"},
 		{"group key", appendGroupKey(nil, "grp"), "0002" + "0003677270"},
-		{"empty group", appendGroupValue(nil, &groupValue{ProtocolType: "consumer", Generation: 2,
+		{"empty group", classic.AppendValue(nil, &classic.GroupValue{ProtocolType: "consumer", Generation: 2,
 			Since: 5}),
 			"0003" + "0008636f6e73756d6572" + "00000002" + "ffff" + "ffff" + "0000000000000005" +
 				"00000000"},
-		{"group", appendGroupValue(nil, &groupValue{
+		{"group", classic.AppendValue(nil, &classic.GroupValue{
 			ProtocolType: "consumer", Generation: 2, Protocol: "range", Leader: "m", Since: 5,
-			Members: []memberValue{{
+			Members: []classic.MemberValue{{
 				ID: "m", Instance: "i", ClientID: "c", Host: "/h", RebalanceTimeout: 60, SessionTimeout: 10,
 				Subscription: []byte{1}, Assignment: []byte{2, 3},
 			}},
@@ -204,12 +207,12 @@ func TestGoldenBytes(t *testing.T) {
 
 func TestUnknownVersionsAreNotDamage(t *testing.T) {
 	for name, err := range map[string]error{
-		"key":          second(decodeKey([]byte{0, 3, 0, 1, 'g'})),
-		"offset value": second(decodeOffsetValue([]byte{0, 5})),
-		"group value":  second(decodeGroupValue([]byte{0, 5})),
-		"negative":     second(decodeGroupValue([]byte{255, 255})),
+		"key":          second(decodeKey([]byte{0, 24, 0, 1, 'g'})),
+		"offset value": second(offsets.DecodeValue([]byte{0, 5})),
+		"group value":  second(classic.DecodeValue([]byte{0, 5})),
+		"negative":     second(classic.DecodeValue([]byte{255, 255})),
 	} {
-		if !errors.As(err, &unknownVersion{}) {
+		if !errors.As(err, &wire.UnknownVersionError{}) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -218,10 +221,10 @@ func TestUnknownVersionsAreNotDamage(t *testing.T) {
 		"short key":    second(decodeKey([]byte{0, 2, 0, 9, 'g'})),
 		"trailing":     second(decodeKey([]byte{0, 2, 0, 1, 'g', 0})),
 		"null group":   second(decodeKey([]byte{0, 2, 255, 255})),
-		"empty offset": second(decodeOffsetValue(nil)),
-		"empty group":  second(decodeGroupValue(nil)),
+		"empty offset": second(offsets.DecodeValue(nil)),
+		"empty group":  second(classic.DecodeValue(nil)),
 	} {
-		if err == nil || errors.As(err, &unknownVersion{}) {
+		if err == nil || errors.As(err, &wire.UnknownVersionError{}) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -273,13 +276,13 @@ func TestJavaLen(t *testing.T) {
 }
 
 func FuzzRecord(f *testing.F) {
-	f.Add(appendOffsetKey(nil, offsetKey{"g", "t", 1}), appendOffsetValue(nil,
-		&offsetValue{Offset: 1, Expires: -1}))
-	f.Add(appendOffsetKey(nil, offsetKey{"g", "t", 1}), appendOffsetValue(nil,
-		&offsetValue{Offset: 1, Expires: 1}))
-	f.Add(appendGroupKey(nil, "g"), appendGroupValue(nil, &groupValue{ProtocolType: "consumer",
+	f.Add(offsets.AppendKey(nil, offsets.Key{Group: "g", Topic: "t", Partition: 1}), offsets.AppendValue(nil,
+		&offsets.Value{Offset: 1, Expires: -1}))
+	f.Add(offsets.AppendKey(nil, offsets.Key{Group: "g", Topic: "t", Partition: 1}), offsets.AppendValue(nil,
+		&offsets.Value{Offset: 1, Expires: 1}))
+	f.Add(appendGroupKey(nil, "g"), classic.AppendValue(nil, &classic.GroupValue{ProtocolType: "consumer",
 		Protocol: "range",
-		Members:  []memberValue{{ID: "m", Subscription: subscribe("t")}}}))
+		Members:  []classic.MemberValue{{ID: "m", Subscription: subscribe("t")}}}))
 	f.Add((&kmsg.OffsetCommitKey{Group: "g", Topic: "t"}).AppendTo(nil),
 		(&kmsg.OffsetCommitValue{Version: 4, TopicID: [16]byte{1}}).AppendTo(nil))
 	f.Add(appendGroupKey(nil, "g"), (&kmsg.GroupMetadataValue{Version: 4,
@@ -290,12 +293,12 @@ func FuzzRecord(f *testing.F) {
 			return
 		}
 		switch key := key.(type) {
-		case offsetKey:
-			o, err := decodeOffsetValue(v)
+		case offsets.Key:
+			o, err := offsets.DecodeValue(v)
 			if err != nil {
 				return
 			}
-			again, err := decodeOffsetValue(appendOffsetValue(nil, &o))
+			again, err := offsets.DecodeValue(offsets.AppendValue(nil, &o))
 			if err != nil {
 				t.Fatalf("%+v is not read again: %v", o, err)
 			}
@@ -310,11 +313,11 @@ func FuzzRecord(f *testing.F) {
 				t.Fatalf("%+v is read again as %+v", o, again)
 			}
 		case groupKey:
-			g, err := decodeGroupValue(v)
+			g, err := classic.DecodeValue(v)
 			if err != nil {
 				return
 			}
-			again, err := decodeGroupValue(appendGroupValue(nil, g))
+			again, err := classic.DecodeValue(classic.AppendValue(nil, g))
 			if err != nil || !reflect.DeepEqual(again, g) {
 				t.Fatalf("%+v is read again as %+v, %v", g, again, err)
 			}
@@ -327,7 +330,7 @@ func FuzzRecord(f *testing.F) {
 func FuzzSubscription(f *testing.F) {
 	f.Add(subscribe("a", "b"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		topics, err := subscriptionTopics(b)
+		topics, err := classic.SubscriptionTopics(b)
 		if err == nil && len(topics)*2 > len(b) {
 			t.Fatalf("%d topics from %d bytes", len(topics), len(b))
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/group/internal/shard"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -441,9 +442,9 @@ func (s *scenario) txnCommit([]string) {
 	}
 	for _, o := range offsetsOf(s.str("offsets", "")) {
 		id, _, _ := s.w.topics.Topic(o.topic)
-		in.partitions = append(in.partitions, commitPartition{
-			topic: o.topic, topicID: id, partition: o.partition, offset: kafkaproto.Offset(o.offset),
-			epoch: -1,
+		in.partitions = append(in.partitions, shard.CommitPartition{
+			Topic: o.topic, TopicID: id, Partition: o.partition, Offset: kafkaproto.Offset(o.offset),
+			LeaderEpoch: -1,
 		})
 	}
 	s.w.svc.rt.Submit(coord.PartitionOf(group, testShards), in, func(out any, err error) {

@@ -99,6 +99,7 @@ type GroupStats struct {
 	Protocol string // protocol type
 	Members  int
 	Offsets  []OffsetStats
+	Type     string // classic, consumer, share or streams
 }
 
 // OffsetStats is one committed offset.

@@ -8,6 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/controller/group/internal/classic"
+	"github.com/sluicelog/sluice/controller/group/internal/shard"
+	"github.com/sluicelog/sluice/controller/group/internal/wire"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -16,7 +19,7 @@ const uuidLen = 36 + 1
 
 // checkGroupID checks a group id of an API that needs one.
 func checkGroupID(id string) *kerr.Error {
-	if id == "" || len(id) > maxString {
+	if id == "" || len(id) > wire.MaxString {
 		return kerr.InvalidGroupID
 	}
 	return nil
@@ -30,7 +33,7 @@ func (s *Service) newMemberID(prefix string) (string, error) {
 	}
 	u[6] = u[6]&0x0f | 0x40
 	u[8] = u[8]&0x3f | 0x80
-	prefix = prefix[:min(len(prefix), maxString-uuidLen)]
+	prefix = prefix[:min(len(prefix), wire.MaxString-uuidLen)]
 	return fmt.Sprintf("%s-%x-%x-%x-%x-%x", prefix, u[:4], u[4:6], u[6:8], u[8:10], u[10:]), nil
 }
 
@@ -48,17 +51,17 @@ func (s *Service) Join(c Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.Jo
 		fail(err.Code, req.MemberID)
 		return
 	}
-	in := &joinInput{
-		client: c, version: req.Version, group: req.Group, member: req.MemberID,
-		instance: deref(req.InstanceID), protType: req.ProtocolType,
-		session: req.SessionTimeoutMillis, timeout: req.RebalanceTimeoutMillis,
-		offers: cloneProtocols(req.Protocols), maxMessageBytes: s.o.MaxMessageBytes(),
+	in := &classic.JoinRequest{
+		Client: shard.Client(c), Version: req.Version, Group: req.Group, Member: req.MemberID,
+		Instance: wire.Deref(req.InstanceID), ProtType: req.ProtocolType,
+		Session: req.SessionTimeoutMillis, Timeout: req.RebalanceTimeoutMillis,
+		Offers: classic.CloneOffers(req.Protocols),
 	}
-	if in.timeout < 0 { // version 0 has none
-		in.timeout = in.session
+	if in.Timeout < 0 { // version 0 has none
+		in.Timeout = in.Session
 	}
-	if in.member == "" {
-		prefix := in.instance
+	if in.Member == "" {
+		prefix := in.Instance
 		if prefix == "" {
 			prefix = c.ID
 		}
@@ -68,9 +71,9 @@ func (s *Service) Join(c Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.Jo
 			fail(kerr.CoordinatorNotAvailable.Code, "")
 			return
 		}
-		in.newID = id
+		in.NewID = id
 	}
-	s.tell(req.Group, in, func(out any, err error) {
+	s.tell(req.Group, joinStep(in), func(out any, err error) {
 		if err != nil {
 			fail(kafkaproto.Code(err), req.MemberID)
 			return
@@ -87,16 +90,16 @@ func (s *Service) checkJoin(req *kmsg.JoinGroupRequest) *kerr.Error {
 	if t := req.SessionTimeoutMillis; t < s.o.Config.MinSessionMs || t > s.o.Config.MaxSessionMs {
 		return kerr.InvalidSessionTimeout
 	}
-	if len(req.ProtocolType) > maxString {
+	if len(req.ProtocolType) > wire.MaxString {
 		return kerr.InconsistentGroupProtocol
 	}
-	if len(deref(req.InstanceID)) > maxString-uuidLen {
+	if len(wire.Deref(req.InstanceID)) > wire.MaxString-uuidLen {
 		return kerr.InvalidRequest
 	}
 	total, limit := 0, s.o.Config.recordLimit(s.o.MaxMessageBytes())
 	for i := range req.Protocols {
 		p := &req.Protocols[i]
-		if len(p.Name) > maxString {
+		if len(p.Name) > wire.MaxString {
 			return kerr.InconsistentGroupProtocol
 		}
 		if len(p.Metadata) > limit {
@@ -132,17 +135,17 @@ func (s *Service) Sync(req *kmsg.SyncGroupRequest, reply func(*kmsg.SyncGroupRes
 		fail(err.Code)
 		return
 	}
-	in := &syncInput{
-		version: req.Version, group: req.Group, member: req.MemberID,
-		instance: deref(req.InstanceID), generation: req.Generation,
-		protoType: req.ProtocolType, proto: req.Protocol, maxMessageBytes: s.o.MaxMessageBytes(),
-		assignments: make(map[string][]byte, len(req.GroupAssignment)),
+	in := &classic.SyncRequest{
+		Version: req.Version, Group: req.Group, Member: req.MemberID,
+		Instance: wire.Deref(req.InstanceID), Generation: req.Generation,
+		ProtoType: req.ProtocolType, Proto: req.Protocol,
+		Assignments: make(map[string][]byte, len(req.GroupAssignment)),
 	}
 	for i := range req.GroupAssignment {
 		a := &req.GroupAssignment[i]
-		in.assignments[a.MemberID] = slices.Clone(a.MemberAssignment)
+		in.Assignments[a.MemberID] = slices.Clone(a.MemberAssignment)
 	}
-	s.ask(req.Group, in, func(out any, err error) {
+	s.ask(req.Group, syncStep(in), func(out any, err error) {
 		if err != nil {
 			fail(kafkaproto.Code(err))
 			return
@@ -167,14 +170,14 @@ func (s *Service) Heartbeat(req *kmsg.HeartbeatRequest, reply func(*kmsg.Heartbe
 		answer(err.Code)
 		return
 	}
-	in := &heartbeatInput{
-		group: req.Group, member: req.MemberID, instance: deref(req.InstanceID),
-		generation: req.Generation,
+	in := &classic.HeartbeatRequest{
+		Group: req.Group, Member: req.MemberID, Instance: wire.Deref(req.InstanceID),
+		Generation: req.Generation,
 	}
-	s.ask(req.Group, in, func(out any, err error) {
+	s.ask(req.Group, heartbeatStep(in), func(out any, err error) {
 		switch code := kafkaproto.Code(err); code {
 		case 0:
-			reply(out.(*kmsg.HeartbeatResponse))
+			answer(out.(int16))
 		case kerr.CoordinatorLoadInProgress.Code:
 			answer(0)
 		default:
@@ -194,16 +197,16 @@ func (s *Service) Leave(req *kmsg.LeaveGroupRequest, reply func(*kmsg.LeaveGroup
 		reply(resp)
 		return
 	}
-	in := &leaveInput{group: req.Group}
+	in := &classic.LeaveRequest{Group: req.Group}
 	if req.Version < leaveBatch {
-		in.leavers = []leaver{{member: req.MemberID}}
+		in.Leavers = []classic.Leaver{{Member: req.MemberID}}
 	} else {
 		for i := range req.Members {
 			m := &req.Members[i]
-			in.leavers = append(in.leavers, leaver{m.MemberID, deref(m.InstanceID)})
+			in.Leavers = append(in.Leavers, classic.Leaver{Member: m.MemberID, Instance: wire.Deref(m.InstanceID)})
 		}
 	}
-	s.ask(req.Group, in, func(out any, err error) {
+	s.ask(req.Group, leaveStep(in), func(out any, err error) {
 		if err != nil {
 			resp.ErrorCode = kafkaproto.Code(err)
 			reply(resp)

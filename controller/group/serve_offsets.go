@@ -4,6 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/controller/group/internal/shard"
+	"github.com/sluicelog/sluice/controller/group/internal/wire"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -22,7 +24,7 @@ func (s *Service) OffsetCommit(
 ) {
 	in := &commitInput{
 		version: req.Version, group: req.Group, member: req.MemberID,
-		instance: deref(req.InstanceID), generation: req.Generation, retention: -1,
+		instance: wire.Deref(req.InstanceID), generation: req.Generation, retention: -1,
 	}
 	if req.Version <= 4 {
 		in.retention = req.RetentionTimeMillis
@@ -45,7 +47,7 @@ func (s *Service) commitOffsets(
 		}
 		reply(resp)
 	}
-	if len(in.group) > maxString {
+	if len(in.group) > wire.MaxString {
 		answer(func(int) int16 { return kerr.InvalidGroupID.Code })
 		return
 	}
@@ -85,10 +87,10 @@ func (s *Service) resolveCommit(
 			case p.Partition < 0 || p.Partition >= count:
 				rp.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			default:
-				in.partitions = append(in.partitions, commitPartition{
-					topic: name, topicID: id, partition: p.Partition,
-					offset: kafkaproto.Offset(p.Offset),
-					epoch:  kafkaproto.LeaderEpoch(p.LeaderEpoch), metadata: deref(p.Metadata),
+				in.partitions = append(in.partitions, shard.CommitPartition{
+					Topic: name, TopicID: id, Partition: p.Partition,
+					Offset:      kafkaproto.Offset(p.Offset),
+					LeaderEpoch: kafkaproto.LeaderEpoch(p.LeaderEpoch), Metadata: wire.Deref(p.Metadata),
 				})
 				codes = append(codes, &rp.ErrorCode)
 			}
@@ -192,13 +194,13 @@ func (s *Service) fetchGroup(
 ) {
 	resp := kmsg.NewOffsetFetchResponseGroup()
 	resp.Group = g.Group
-	if len(g.Group) > maxString {
+	if len(g.Group) > wire.MaxString {
 		resp.ErrorCode = kerr.InvalidGroupID.Code
 		reply(resp)
 		return
 	}
 	topics := s.o.Topics()
-	in := &fetchInput{group: g.Group, requireStable: req.RequireStable}
+	in := &fetchInput{group: g.Group, requireStable: req.RequireStable, member: g.MemberID, epoch: g.MemberEpoch}
 	var unknown []kmsg.OffsetFetchResponseGroupTopic
 	if g.Topics == nil {
 		in.all = topics
@@ -213,6 +215,9 @@ func (s *Service) fetchGroup(
 		in.topics = append(in.topics, fetchTopic{name, id, t.Partitions})
 	}
 	s.ask(g.Group, in, func(out any, err error) {
+		if e, ok := out.(*kerr.Error); ok && err == nil {
+			err = e
+		}
 		if err != nil {
 			resp.ErrorCode = fetchCode(err)
 			reply(resp)

@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/group/internal/wire"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -33,7 +34,7 @@ func (s *Service) TxnOffsetCommit(req *kmsg.TxnOffsetCommitRequest, asked uint64
 		}
 	}
 	in := &commitInput{
-		version: req.Version, group: req.Group, member: req.MemberID, instance: deref(req.InstanceID),
+		version: req.Version, group: req.Group, member: req.MemberID, instance: wire.Deref(req.InstanceID),
 		generation: req.Generation, retention: -1, producer: &coord.Producer{
 			ID: kafkaproto.ProducerID(req.ProducerID), Epoch: kafkaproto.ProducerEpoch(req.ProducerEpoch),
 		}, asked: asked,

@@ -11,7 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
@@ -66,6 +68,10 @@ type Options struct {
 	Config Config
 	// Topics gives the newest generation of the topics.
 	Topics func() Topics
+	// Image returns the current metadata and Settings resolves group settings. If Image is nil, the service supports
+	// only classic groups.
+	Image    func() *meta.Image
+	Settings *config.Resolver
 	// MaxMessageBytes returns the current max.message.bytes of OffsetsTopic. It may be nil.
 	MaxMessageBytes func() int
 	// Refresh calls back when Topics knows all that was committed before the call; nil: it always does.
@@ -85,9 +91,10 @@ type Options struct {
 // reply function, exactly once, perhaps before it returns and perhaps much later on another
 // goroutine. A request's memory may be used until then; what is kept longer is copied.
 type Service struct {
-	o   Options
-	log *slog.Logger
-	rt  *coord.Runtime[input, any]
+	o       Options
+	log     *slog.Logger
+	rt      *coord.Runtime[input, any]
+	cluster cluster
 	// home is OffsetsTopic.
 	home    *coord.Home
 	closed  atomic.Bool
@@ -104,14 +111,12 @@ func New(o Options) *Service {
 	if o.Refresh == nil {
 		o.Refresh = func(done func(error)) { done(nil) }
 	}
-	if o.MaxMessageBytes == nil {
-		o.MaxMessageBytes = func() int { return 0 }
-	}
 	s := &Service{o: o, log: o.Logger.With("component", "group")}
+	s.cluster = clusterOf(&s.o)
 	s.rt = coord.New(coord.Options[input, any]{
 		Clock: o.Clock, Logger: s.log, Name: "group", Workers: o.Workers, Open: o.Open,
 		NewMachine: func(int32) coord.Machine[input, any] {
-			m := NewMachine(o.Config)
+			m := newMachine(o.Config, s.cluster)
 			m.made = s.Moment()
 			return m
 		},
@@ -169,7 +174,7 @@ func (s *Service) ask(group string, in input, done func(any, error)) {
 		return
 	}
 	var e coord.Effects[any]
-	NewMachine(s.o.Config).Step(coord.Now{}, 1, in, &e)
+	newMachine(s.o.Config, s.cluster).Step(coord.Now{}, 1, in, &e)
 	if len(e.Entries) != 0 || len(e.Replies) != 1 {
 		panic(fmt.Sprintf("%T of group %q without a log: %d entries, %d replies",
 			in, group, len(e.Entries), len(e.Replies)))

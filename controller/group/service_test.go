@@ -3,7 +3,6 @@ package group
 import (
 	"io"
 	"log/slog"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/coord/coordtest"
+	"github.com/sluicelog/sluice/controller/group/internal/wire"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
@@ -165,7 +165,7 @@ func TestWhatNoRecordCanHold(t *testing.T) {
 	w := newWorld()
 	defer func() { w.svc.Close() }()
 	w.addTopic("t", 1)
-	long := strings.Repeat("x", maxString+1)
+	long := strings.Repeat("x", wire.MaxString+1)
 	join := func(mod func(*kmsg.JoinGroupRequest), client string) string {
 		req := validJoin("g")
 		mod(req)
@@ -187,7 +187,7 @@ func TestWhatNoRecordCanHold(t *testing.T) {
 					900_000)})
 			}
 		}, "c"), "MESSAGE_TOO_LARGE"},
-		"client": {join(func(*kmsg.JoinGroupRequest) {}, long[:maxString]), "waiting"},
+		"client": {join(func(*kmsg.JoinGroupRequest) {}, long[:wire.MaxString]), "waiting"},
 	} {
 		if c.got != c.want {
 			t.Errorf("%s: %s, want %s", name, c.got, c.want)
@@ -272,8 +272,8 @@ func TestSweepWaitsForTheLead(t *testing.T) {
 	w.clock.Advance(10 * time.Second)
 	var kept []string
 	w.svc.rt.Inspect(0, func(m coord.Machine[input, any]) {
-		if g := m.(*Machine).groups["g"]; g != nil {
-			kept = slices.Collect(maps.Keys(g.offsets))
+		for _, k := range m.(*Machine).offsets.Keys("g", "") {
+			kept = append(kept, k.Topic)
 		}
 	}, func(bool) {})
 	if !slices.Equal(kept, []string{"new"}) {

@@ -5,17 +5,24 @@ import (
 	"fmt"
 
 	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/group/internal/classic"
+	"github.com/sluicelog/sluice/controller/group/internal/offsets"
+	"github.com/sluicelog/sluice/controller/group/internal/shard"
+	"github.com/sluicelog/sluice/controller/group/internal/wire"
 )
 
-// lastKafkaKeyVersion is the highest record type of Kafka 4.4. Those above groupKeyVersion hold the membership of
-// consumer (KIP-848), share and streams groups, which are not supported. They hold no committed offsets.
+// lastKafkaKeyVersion is the highest record type of Kafka 4.4.
 const lastKafkaKeyVersion = 23
 
 // ForeignKey implements coord.KeyClassifier.
 func (m *Machine) ForeignKey(key []byte) bool {
 	version, ok := coord.VersionOf(key)
-	_, err := decodeKey(key)
-	return !ok || version <= lastKafkaKeyVersion && err != nil
+	if offsets.IsKey(key) {
+		_, err := offsets.DecodeKey(key)
+		return err != nil
+	}
+	k, err := shard.DecodeKey(key)
+	return !ok || version <= lastKafkaKeyVersion && (err != nil || m.protocol(k.Owner()) == nil)
 }
 
 // CheckRecord reports why a client may not produce a record to OffsetsTopic: the coordinator could not read it, or
@@ -28,10 +35,10 @@ func CheckRecord(r *coord.Record) error {
 	if err := m.Apply(r); err != nil {
 		return err
 	}
-	if version, _ := coord.VersionOf(r.Key); version != groupKeyVersion {
+	if version, _ := coord.VersionOf(r.Key); version != classic.RecordType {
 		return nil
 	}
-	v, err := decodeGroupValue(r.Value)
+	v, err := classic.DecodeValue(r.Value)
 	if err != nil {
 		return err
 	}
@@ -39,8 +46,8 @@ func CheckRecord(r *coord.Record) error {
 	for _, mb := range v.Members {
 		longest, seen[mb.ID] = max(longest, len(mb.ID), len(mb.Instance), len(mb.ClientID), len(mb.Host)), true
 	}
-	if longest > maxString {
-		return fmt.Errorf("a string has %d bytes, the limit is %d", longest, maxString)
+	if longest > wire.MaxString {
+		return fmt.Errorf("a string has %d bytes, the limit is %d", longest, wire.MaxString)
 	}
 	if len(v.Members) > 0 && !seen[v.Leader] {
 		return errors.New("the group's leader is not a member")

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/group/internal/classic"
+	"github.com/sluicelog/sluice/controller/group/internal/offsets"
 )
 
 func TestForeignKeys(t *testing.T) {
@@ -21,9 +23,9 @@ func TestForeignKeys(t *testing.T) {
 // FuzzCheckRecord verifies that a shard loads and runs with any record that a client may produce.
 func FuzzCheckRecord(f *testing.F) {
 	for _, leader := range []string{"m", "absent"} {
-		f.Add(appendGroupKey(nil, "g"), appendGroupValue(nil, &groupValue{Leader: leader, Members: []memberValue{{ID: "m"}, {ID: "n"}}}))
+		f.Add(appendGroupKey(nil, "g"), classic.AppendValue(nil, &classic.GroupValue{Leader: leader, Members: []classic.MemberValue{{ID: "m"}, {ID: "n"}}}))
 	}
-	f.Add(appendOffsetKey(nil, offsetKey{Group: "g", Topic: "t"}), appendOffsetValue(nil, &offsetValue{}))
+	f.Add(offsets.AppendKey(nil, offsets.Key{Group: "g", Topic: "t"}), offsets.AppendValue(nil, &offsets.Value{}))
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		m, r := NewMachine(DefaultConfig()), &coord.Record{Key: key, Value: value}
 		if CheckRecord(r) != nil {

@@ -53,7 +53,7 @@ var coordinatorTable = []coordinatorRow{
 func openGroups(b *Broker) shardedService {
 	s := group.New(group.Options{
 		Clock: b.o.Clock, Logger: b.o.Logger, Config: group.ConfigOf(b.o.Config.Broker()),
-		Random: b.o.Random, Workers: b.o.workers(),
+		Random: b.o.Random, Workers: b.o.workers(), Image: b.Controller.Image, Settings: b.o.Config,
 		Topics:          func() group.Topics { return group.ImageTopics(b.Controller.Image()) },
 		MaxMessageBytes: group.MaxMessageBytesOf(b.Controller.Image, b.o.Config),
 		Refresh:         b.refresh,

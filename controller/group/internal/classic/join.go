@@ -1,4 +1,4 @@
-package group
+package classic
 
 import (
 	"slices"
@@ -7,72 +7,72 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/group/internal/shard"
+	"github.com/sluicelog/sluice/controller/group/internal/wire"
 )
 
 // Versions of JoinGroup from which on it behaves differently.
 const (
-	joinKnownID = 4 // a dynamic member must come with an id it was given (KIP-394)
+	JoinKnownID = 4 // a dynamic member must come with an id it was given (KIP-394)
 	joinSkip    = 9 // the leader is told to skip the assignment (KIP-814)
 )
 
-// joinInput is a JoinGroup request that has passed the checks that need no group.
-type joinInput struct {
-	client   Client
-	version  int16
-	group    string
-	member   string // "" for a newcomer
-	instance string // "" for a dynamic member
-	newID    string // the id to give to a newcomer
-	session  int32  // milliseconds
-	timeout  int32  // of a rebalance, milliseconds
-	protType string
-	offers   []protocol
-
-	maxMessageBytes int // of OffsetsTopic
+// JoinRequest is a JoinGroup request that has passed the checks that need no group.
+type JoinRequest struct {
+	Client   shard.Client
+	Version  int16
+	Group    string
+	Member   string // "" for a newcomer
+	Instance string // "" for a dynamic member
+	NewID    string // the id to give to a newcomer
+	Session  int32  // milliseconds
+	Timeout  int32  // of a rebalance, milliseconds
+	ProtType string
+	Offers   []Offer
 }
-
-func (*joinInput) isInput() {}
 
 // joinFailed answers a JoinGroup with an error.
 func (m *Machine) joinFailed(to coord.Ticket, member string, code *kerr.Error) {
 	resp := kmsg.NewPtrJoinGroupResponse()
 	resp.ErrorCode, resp.MemberID = code.Code, member
-	m.out.Reply(to, resp)
+	m.env.Out.Reply(to, resp)
 }
 
-// join handles a JoinGroup.
-func (m *Machine) join(to coord.Ticket, in *joinInput) {
-	g := m.groups[in.group]
+// Join handles a JoinGroup.
+func (m *Machine) Join(to coord.Ticket, in *JoinRequest) {
+	g := m.groups[in.Group]
 	if g == nil {
 		switch {
-		case in.member != "":
-			m.joinFailed(to, in.member, kerr.UnknownMemberID)
+		case in.Member != "":
+			m.joinFailed(to, in.Member, kerr.UnknownMemberID)
 			return
-		case in.protType == "" || len(in.offers) == 0:
+		case in.ProtType == "" || len(in.Offers) == 0:
 			m.joinFailed(to, "", kerr.InconsistentGroupProtocol)
 			return
 		}
-		m.writeGroup(in.group, &groupValue{Since: m.now.Wall})
-		g = m.groups[in.group]
+		if m.env.Find(in.Group) == nil { // otherwise its offsets already record that it exists
+			m.writeGroup(in.Group, &GroupValue{Since: m.env.Now.Wall})
+		}
+		g = m.getOrMake(in.Group)
 	}
-	if !m.accepts(g, in.member) {
-		m.turnAway(g, in.member)
+	if !m.accepts(g, in.Member) {
+		m.turnAway(g, in.Member)
 		m.joinFailed(to, "", kerr.GroupMaxSizeReached)
 		return
 	}
-	if !g.supports(in.protType, in.offers) {
-		m.joinFailed(to, in.member, kerr.InconsistentGroupProtocol)
+	if !g.supports(in.ProtType, in.Offers) {
+		m.joinFailed(to, in.Member, kerr.InconsistentGroupProtocol)
 		return
 	}
 	switch {
-	case in.member == "" && in.instance != "":
+	case in.Member == "" && in.Instance != "":
 		m.joinStatic(g, to, in)
-	case in.member == "" && in.version >= joinKnownID:
+	case in.Member == "" && in.Version >= JoinKnownID:
 		m.giveID(g, to, in)
-	case in.member == "":
-		m.joinNew(g, to, in, in.newID)
-	case g.joiners[in.member] != nil && in.instance == "":
-		m.joinNew(g, to, in, in.member)
+	case in.Member == "":
+		m.joinNew(g, to, in, in.NewID)
+	case g.joiners[in.Member] != nil && in.Instance == "":
+		m.joinNew(g, to, in, in.Member)
 	default:
 		m.rejoin(g, to, in)
 	}
@@ -102,19 +102,18 @@ func (m *Machine) turnAway(g *group, id string) {
 }
 
 // giveID answers a newcomer with an id to come again with, and expects it within a session.
-func (m *Machine) giveID(g *group, to coord.Ticket, in *joinInput) {
+func (m *Machine) giveID(g *group, to coord.Ticket, in *JoinRequest) {
 	if len(g.joiners) >= m.cfg.MaxPendingPerGroup {
 		m.removeJoiner(g, g.oldestJoiner())
 	}
 	m.seq++
-	j := &joiner{group: g, id: in.newID, seq: m.seq}
-	j.session.Fire = func(m *Machine) {
+	j := &joiner{group: g, id: in.NewID, seq: m.seq}
+	j.session.Fire = func(*shard.Env) {
 		m.removeJoiner(j.group, j.id)
 		m.maybeFinishWaiting(j.group)
-		m.forget(j.group)
 	}
 	g.joiners[j.id] = j
-	m.timers.Set(&j.session, m.now.Steady+int64(in.session))
+	m.env.Timers.Set(&j.session, m.env.Now.Steady+int64(in.Session))
 	m.joinFailed(to, j.id, kerr.MemberIDRequired)
 }
 
@@ -130,30 +129,30 @@ func (g *group) oldestJoiner() string {
 
 func (m *Machine) removeJoiner(g *group, id string) {
 	if j := g.joiners[id]; j != nil {
-		m.timers.Cancel(&j.session)
+		m.env.Timers.Cancel(&j.session)
 		delete(g.joiners, id)
 	}
 }
 
 // joinNew adds a member and begins a rebalance.
-func (m *Machine) joinNew(g *group, to coord.Ticket, in *joinInput, id string) {
+func (m *Machine) joinNew(g *group, to coord.Ticket, in *JoinRequest, id string) {
 	m.removeJoiner(g, id)
-	mb := newMember(id, in.instance)
-	mb.clientID, mb.host = in.client.ID, in.client.Host
-	mb.rebalanceTimeout, mb.sessionTimeout = in.timeout, in.session
-	mb.protocols = in.offers
+	mb := m.newMember(id, in.Instance)
+	mb.clientID, mb.host = in.Client.ID, in.Client.Host
+	mb.rebalanceTimeout, mb.sessionTimeout = in.Timeout, in.Session
+	mb.protocols = in.Offers
 	mb.isNew = true
 	if len(g.members) == 0 {
-		g.protoType = in.protType
+		g.protoType = in.ProtType
 	}
 	if g.state == PreparingRebalance && g.initial {
 		g.joined = true
 	}
 	g.add(mb)
-	m.park(g, mb, to, in.version)
+	m.park(g, mb, to, in.Version)
 	// The member has no id to send heartbeats with, and a client that gave up and came again
 	// leaves it behind: its join runs out.
-	m.timers.Set(&mb.session, m.now.Steady+int64(m.cfg.NewMemberJoinMs))
+	m.env.Timers.Set(&mb.session, m.env.Now.Steady+int64(m.cfg.NewMemberJoinMs))
 	m.rebalance(g)
 }
 
@@ -173,28 +172,28 @@ func (m *Machine) answerJoin(g *group, mb *member, resp *kmsg.JoinGroupResponse)
 	if mb.join == 0 {
 		return
 	}
-	m.out.Reply(mb.join, resp)
+	m.env.Out.Reply(mb.join, resp)
 	mb.join = 0
 	g.awaiting--
 }
 
 // joinStatic lets a static member in: a new one, or a known one under a new id, which fences the
 // old (KIP-345).
-func (m *Machine) joinStatic(g *group, to coord.Ticket, in *joinInput) {
-	mb := g.static[in.instance]
+func (m *Machine) joinStatic(g *group, to coord.Ticket, in *JoinRequest) {
+	mb := g.static[in.Instance]
 	if mb == nil {
-		m.joinNew(g, to, in, in.newID)
+		m.joinNew(g, to, in, in.NewID)
 		return
 	}
 	oldLeader := g.leader
 	m.fence(g, mb)
-	g.rename(mb, in.newID)
+	g.rename(mb, in.NewID)
 	mb.isNew = false
 	m.armSession(mb)
 	m.update(g, mb, to, in)
 	switch g.state {
 	case Stable:
-		if g.vote() == g.proto && g.value(0).size() <= m.cfg.recordLimit(in.maxMessageBytes) {
+		if g.vote() == g.proto && g.value(0).Size() <= m.env.RecordLimit() {
 			m.keepAssignment(g, mb, oldLeader)
 			return
 		}
@@ -225,7 +224,7 @@ func (m *Machine) fence(g *group, mb *member) {
 // and the new id is written. From v9 on the leader learns that it leads and need not assign; an
 // older one is shown the old leader, so that it does not assign.
 func (m *Machine) keepAssignment(g *group, mb *member, oldLeader string) {
-	m.writeGroup(g.id, g.value(m.now.Wall))
+	m.writeGroup(g.id, g.value(m.env.Now.Wall))
 	resp := m.joined(g, mb)
 	if mb.version >= joinSkip {
 		resp.SkipAssignment = g.leader == mb.id
@@ -236,41 +235,41 @@ func (m *Machine) keepAssignment(g *group, mb *member, oldLeader string) {
 }
 
 // update takes over what a member says of itself in a new JoinGroup.
-func (m *Machine) update(g *group, mb *member, to coord.Ticket, in *joinInput) {
-	mb.protocols = in.offers
-	mb.rebalanceTimeout, mb.sessionTimeout = in.timeout, in.session
-	m.park(g, mb, to, in.version)
+func (m *Machine) update(g *group, mb *member, to coord.Ticket, in *JoinRequest) {
+	mb.protocols = in.Offers
+	mb.rebalanceTimeout, mb.sessionTimeout = in.Timeout, in.Session
+	m.park(g, mb, to, in.Version)
 }
 
 // rejoin handles a JoinGroup with a member id.
-func (m *Machine) rejoin(g *group, to coord.Ticket, in *joinInput) {
-	if err := g.validate(in.member, in.instance); err != nil {
-		m.joinFailed(to, in.member, err)
+func (m *Machine) rejoin(g *group, to coord.Ticket, in *JoinRequest) {
+	if err := g.validate(in.Member, in.Instance); err != nil {
+		m.joinFailed(to, in.Member, err)
 		return
 	}
-	mb := g.byID[in.member]
-	same := mb.matches(in.offers)
+	mb := g.byID[in.Member]
+	same := mb.matches(in.Offers)
 	switch g.state {
 	case PreparingRebalance:
 		m.update(g, mb, to, in)
 		m.maybeCompleteJoin(g)
 	case CompletingRebalance:
 		if same { // it did not get the answer of this generation
-			m.out.Reply(to, m.joined(g, mb))
+			m.env.Out.Reply(to, m.joined(g, mb))
 			return
 		}
 		m.update(g, mb, to, in)
 		m.rebalance(g)
 	case Stable:
 		if same && g.leader != mb.id {
-			m.out.Reply(to, m.joined(g, mb))
+			m.env.Out.Reply(to, m.joined(g, mb))
 			return
 		}
 		// The leader asks for a rebalance by joining again: topics have changed.
 		m.update(g, mb, to, in)
 		m.rebalance(g)
 	default:
-		m.joinFailed(to, in.member, kerr.UnknownMemberID)
+		m.joinFailed(to, in.Member, kerr.UnknownMemberID)
 	}
 }
 
@@ -295,41 +294,27 @@ func (g *group) validate(id, instance string) *kerr.Error {
 func (m *Machine) joined(g *group, mb *member) *kmsg.JoinGroupResponse {
 	resp := kmsg.NewPtrJoinGroupResponse()
 	resp.Generation, resp.LeaderID, resp.MemberID = g.generation, g.leader, mb.id
-	resp.ProtocolType, resp.Protocol = nullable(g.protoType), nullable(g.proto)
+	resp.ProtocolType, resp.Protocol = wire.Nullable(g.protoType), wire.Nullable(g.proto)
 	if g.leader != mb.id {
 		return resp
 	}
 	resp.Members = make([]kmsg.JoinGroupResponseMember, len(g.members))
 	for i, other := range g.members {
 		rm := &resp.Members[i]
-		rm.MemberID, rm.InstanceID = other.id, nullable(other.instance)
+		rm.MemberID, rm.InstanceID = other.id, wire.Nullable(other.instance)
 		rm.ProtocolMetadata = other.metadata(g.proto)
 	}
 	return resp
 }
 
-func nullable(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
-}
-
-func deref(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
-}
-
-// cloneProtocols copies what a request offers, without what it repeats.
-func cloneProtocols(ps []kmsg.JoinGroupRequestProtocol) []protocol {
-	out := make([]protocol, 0, len(ps))
+// CloneOffers copies what a request offers, without what it repeats.
+func CloneOffers(ps []kmsg.JoinGroupRequestProtocol) []Offer {
+	out := make([]Offer, 0, len(ps))
 	for i := range ps {
-		if slices.ContainsFunc(out, func(p protocol) bool { return p.name == ps[i].Name }) {
+		if slices.ContainsFunc(out, func(p Offer) bool { return p.Name == ps[i].Name }) {
 			continue
 		}
-		out = append(out, protocol{name: ps[i].Name, metadata: slices.Clone(ps[i].Metadata)})
+		out = append(out, Offer{Name: ps[i].Name, Metadata: slices.Clone(ps[i].Metadata)})
 	}
 	return out
 }

@@ -1,4 +1,4 @@
-package group
+package classic
 
 import (
 	"slices"
@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/group/internal/wire"
 )
 
 // A generation is made in two phases.
@@ -22,12 +23,12 @@ import (
 
 // armSession gives a member a whole session from now.
 func (m *Machine) armSession(mb *member) {
-	m.timers.Set(&mb.session, m.now.Steady+int64(mb.sessionTimeout))
+	m.env.Timers.Set(&mb.session, m.env.Now.Steady+int64(mb.sessionTimeout))
 }
 
 // transition moves the group to a state that its log does not tell.
 func (m *Machine) transition(g *group, s State) {
-	g.state, g.since = s, m.now.Wall
+	g.state, g.since = s, m.env.Now.Wall
 }
 
 // rebalance begins a rebalance, or moves the one that runs on.
@@ -56,12 +57,12 @@ func (m *Machine) prepareRebalance(g *group) {
 		g.joined = false
 		g.delay = m.cfg.InitialDelayMs
 		g.left = max(g.rebalanceTimeout()-g.delay, 0)
-		m.timers.Set(&g.phase, m.now.Steady+int64(g.delay))
+		m.env.Timers.Set(&g.phase, m.env.Now.Steady+int64(g.delay))
 		return
 	}
 	m.maybeFinishWaiting(g)
 	if g.state == PreparingRebalance {
-		m.timers.Set(&g.phase, m.now.Steady+int64(g.rebalanceTimeout()))
+		m.env.Timers.Set(&g.phase, m.env.Now.Steady+int64(g.rebalanceTimeout()))
 	}
 }
 
@@ -71,7 +72,7 @@ func (m *Machine) clearSyncing(g *group) {
 		mb.pending = false
 	}
 	g.syncing = 0
-	m.timers.Cancel(&g.phase)
+	m.env.Timers.Cancel(&g.phase)
 }
 
 // maybeCompleteJoin ends the join phase when everybody is there, except for the first generation,
@@ -97,7 +98,7 @@ func (m *Machine) phaseEnded(g *group) {
 		next := min(m.cfg.InitialDelayMs, g.left)
 		g.left = max(g.left-g.delay, 0)
 		g.delay = next
-		m.timers.Set(&g.phase, m.now.Steady+int64(next))
+		m.env.Timers.Set(&g.phase, m.env.Now.Steady+int64(next))
 	case g.state == PreparingRebalance:
 		m.completeJoin(g)
 	case g.syncing > 0: // who does not fetch its assignment is gone
@@ -113,7 +114,7 @@ func (m *Machine) phaseEnded(g *group) {
 // completeJoin ends the join phase: dynamic members that have not come are out, one of those that
 // are there leads, and everyone learns of the new generation.
 func (m *Machine) completeJoin(g *group) {
-	m.timers.Cancel(&g.phase)
+	m.env.Timers.Cancel(&g.phase)
 	for _, mb := range slices.Clone(g.members) {
 		if mb.join == 0 && mb.instance == "" {
 			m.removeMember(g, mb)
@@ -121,14 +122,14 @@ func (m *Machine) completeJoin(g *group) {
 	}
 	if len(g.members) > 0 && !g.electLeader() {
 		// Only static members are left, and none has come: wait until sessions run out.
-		m.timers.Set(&g.phase, m.now.Steady+int64(g.rebalanceTimeout()))
+		m.env.Timers.Set(&g.phase, m.env.Now.Steady+int64(g.rebalanceTimeout()))
 		return
 	}
 	g.initial = false
 	g.generation++
 	if len(g.members) == 0 {
 		g.proto, g.leader = "", ""
-		m.writeGroup(g.id, g.value(m.now.Wall))
+		m.writeGroup(g.id, g.value(m.env.Now.Wall))
 		return
 	}
 	g.proto = g.vote()
@@ -141,7 +142,7 @@ func (m *Machine) completeJoin(g *group) {
 		mb.pending = true
 	}
 	g.syncing = len(g.members)
-	m.timers.Set(&g.phase, m.now.Steady+int64(g.rebalanceTimeout()))
+	m.env.Timers.Set(&g.phase, m.env.Now.Steady+int64(g.rebalanceTimeout()))
 }
 
 // electLeader keeps the leader if it has joined, or takes the oldest member that has; false when
@@ -188,22 +189,19 @@ func (m *Machine) removeMember(g *group, mb *member) {
 		m.answerJoin(g, mb, resp)
 	}
 	m.answerSync(mb, nil, kerr.UnknownMemberID)
-	m.timers.Cancel(&mb.session)
+	m.env.Timers.Cancel(&mb.session)
 	g.remove(mb)
 }
 
-// syncInput is a SyncGroup request.
-type syncInput struct {
-	version          int16
-	group            string
-	member, instance string
-	generation       int32
-	protoType, proto *string           // nil below v5
-	assignments      map[string][]byte // by member id, copied
-	maxMessageBytes  int               // of OffsetsTopic
+// SyncRequest is a SyncGroup request.
+type SyncRequest struct {
+	Version          int16
+	Group            string
+	Member, Instance string
+	Generation       int32
+	ProtoType, Proto *string           // nil below v5
+	Assignments      map[string][]byte // by member id, copied
 }
-
-func (*syncInput) isInput() {}
 
 // answerSync ends a parked SyncGroup; false when there is none.
 func (m *Machine) answerSync(mb *member, g *group, code *kerr.Error) bool {
@@ -220,15 +218,15 @@ func (m *Machine) replySync(to coord.Ticket, g *group, assignment []byte, code *
 	resp := kmsg.NewPtrSyncGroupResponse()
 	resp.ErrorCode = codeOf(code)
 	if code == nil {
-		resp.ProtocolType, resp.Protocol = nullable(g.protoType), nullable(g.proto)
+		resp.ProtocolType, resp.Protocol = wire.Nullable(g.protoType), wire.Nullable(g.proto)
 		resp.MemberAssignment = assignment
 	}
-	m.out.Reply(to, resp)
+	m.env.Out.Reply(to, resp)
 }
 
-// sync handles a SyncGroup.
-func (m *Machine) sync(to coord.Ticket, in *syncInput) {
-	g := m.groups[in.group]
+// Sync handles a SyncGroup.
+func (m *Machine) Sync(to coord.Ticket, in *SyncRequest) {
+	g := m.groups[in.Group]
 	if g == nil || g.state == Empty {
 		m.replySync(to, nil, nil, kerr.UnknownMemberID)
 		return
@@ -237,7 +235,7 @@ func (m *Machine) sync(to coord.Ticket, in *syncInput) {
 		m.replySync(to, nil, nil, err)
 		return
 	}
-	mb := g.byID[in.member]
+	mb := g.byID[in.Member]
 	switch g.state {
 	case PreparingRebalance:
 		m.replySync(to, nil, nil, kerr.RebalanceInProgress)
@@ -246,7 +244,7 @@ func (m *Machine) sync(to coord.Ticket, in *syncInput) {
 		mb.sync = to
 		m.synced(g, mb)
 		if g.leader == mb.id {
-			m.assign(g, in.assignments, m.cfg.recordLimit(in.maxMessageBytes))
+			m.assign(g, in.Assignments, m.env.RecordLimit())
 		}
 	default:
 		m.synced(g, mb)
@@ -254,15 +252,15 @@ func (m *Machine) sync(to coord.Ticket, in *syncInput) {
 	}
 }
 
-func (g *group) validateSync(in *syncInput) *kerr.Error {
-	if err := g.validate(in.member, in.instance); err != nil {
+func (g *group) validateSync(in *SyncRequest) *kerr.Error {
+	if err := g.validate(in.Member, in.Instance); err != nil {
 		return err
 	}
 	switch {
-	case in.generation != g.generation:
+	case in.Generation != g.generation:
 		return kerr.IllegalGeneration
-	case in.protoType != nil && *in.protoType != g.protoType,
-		in.proto != nil && *in.proto != g.proto:
+	case in.ProtoType != nil && *in.ProtoType != g.protoType,
+		in.Proto != nil && *in.Proto != g.proto:
 		return kerr.InconsistentGroupProtocol
 	}
 	return nil
@@ -280,11 +278,11 @@ func (m *Machine) synced(g *group, mb *member) {
 // assign writes the leader's assignment and hands it out. One that is too large to be written
 // fails for everyone, and the members join again.
 func (m *Machine) assign(g *group, assignments map[string][]byte, limit int) {
-	v := g.value(m.now.Wall)
+	v := g.value(m.env.Now.Wall)
 	for i := range v.Members {
 		v.Members[i].Assignment = assignments[v.Members[i].ID]
 	}
-	if v.size() > limit {
+	if v.Size() > limit {
 		for _, mb := range g.members {
 			if m.answerSync(mb, nil, kerr.MessageTooLarge) {
 				m.armSession(mb)
@@ -301,56 +299,47 @@ func (m *Machine) assign(g *group, assignments map[string][]byte, limit int) {
 	}
 }
 
-// heartbeatInput is a Heartbeat request.
-type heartbeatInput struct {
-	group, member, instance string
-	generation              int32
+// HeartbeatRequest is a Heartbeat request.
+type HeartbeatRequest struct {
+	Group, Member, Instance string
+	Generation              int32
 }
 
-func (*heartbeatInput) isInput() {}
-
-func (m *Machine) heartbeat(to coord.Ticket, in *heartbeatInput) {
-	resp := kmsg.NewPtrHeartbeatResponse()
-	resp.ErrorCode = codeOf(m.beat(in))
-	m.out.Reply(to, resp)
-}
-
-// beat keeps a member's session up and tells it of a rebalance.
-func (m *Machine) beat(in *heartbeatInput) *kerr.Error {
-	g := m.groups[in.group]
+// Heartbeat keeps a member's session up and tells it of a rebalance.
+func (m *Machine) Heartbeat(in *HeartbeatRequest) *kerr.Error {
+	g := m.groups[in.Group]
 	if g == nil {
 		return kerr.UnknownMemberID
 	}
-	if err := g.validate(in.member, in.instance); err != nil {
+	if err := g.validate(in.Member, in.Instance); err != nil {
 		return err
 	}
-	if in.generation != g.generation {
+	if in.Generation != g.generation {
 		return kerr.IllegalGeneration
 	}
-	m.armSession(g.byID[in.member])
+	m.armSession(g.byID[in.Member])
 	if g.state == PreparingRebalance {
 		return kerr.RebalanceInProgress
 	}
 	return nil
 }
 
-// leaver is one member of a LeaveGroup.
-type leaver struct{ member, instance string }
+// Leaver is one member of a LeaveGroup.
+type Leaver struct{ Member, Instance string }
 
-// leaveInput is a LeaveGroup request. The answer is a []int16 with one code for each member, or a
+// LeaveRequest is a LeaveGroup request. The answer is a []int16 with one code for each member, or a
 // *kerr.Error for the request.
-type leaveInput struct {
-	group   string
-	leavers []leaver
+type LeaveRequest struct {
+	Group   string
+	Leavers []Leaver
 }
 
-func (*leaveInput) isInput() {}
-
-func (m *Machine) leave(to coord.Ticket, in *leaveInput) {
-	codes := make([]int16, len(in.leavers))
-	g := m.groups[in.group]
+// Leave handles a LeaveGroup.
+func (m *Machine) Leave(to coord.Ticket, in *LeaveRequest) {
+	codes := make([]int16, len(in.Leavers))
+	g := m.groups[in.Group]
 	left := false
-	for i, l := range in.leavers {
+	for i, l := range in.Leavers {
 		err := kerr.UnknownMemberID
 		if g != nil {
 			err = m.leaveOne(g, l)
@@ -365,28 +354,27 @@ func (m *Machine) leave(to coord.Ticket, in *leaveInput) {
 		case PreparingRebalance:
 			m.maybeCompleteJoin(g)
 		}
-		m.forget(g)
 	}
-	m.out.Reply(to, codes)
+	m.env.Out.Reply(to, codes)
 }
 
 // leaveOne takes out one member: by its id, or by its instance alone, as an operator does
 // (KIP-345).
-func (m *Machine) leaveOne(g *group, l leaver) *kerr.Error {
+func (m *Machine) leaveOne(g *group, l Leaver) *kerr.Error {
 	var mb *member
 	switch {
-	case l.member == "":
-		if mb = g.static[l.instance]; mb == nil || l.instance == "" {
+	case l.Member == "":
+		if mb = g.static[l.Instance]; mb == nil || l.Instance == "" {
 			return kerr.UnknownMemberID
 		}
-	case g.joiners[l.member] != nil:
-		m.removeJoiner(g, l.member)
+	case g.joiners[l.Member] != nil:
+		m.removeJoiner(g, l.Member)
 		return nil
 	default:
-		if err := g.validate(l.member, l.instance); err != nil {
+		if err := g.validate(l.Member, l.Instance); err != nil {
 			return err
 		}
-		mb = g.byID[l.member]
+		mb = g.byID[l.Member]
 	}
 	m.removeMember(g, mb)
 	return nil

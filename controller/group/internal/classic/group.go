@@ -1,4 +1,4 @@
-package group
+package classic
 
 import (
 	"bytes"
@@ -6,7 +6,8 @@ import (
 	"slices"
 
 	"github.com/sluicelog/sluice/controller/coord"
-	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/controller/group/internal/shard"
+	"github.com/sluicelog/sluice/controller/group/internal/wire"
 )
 
 // State is where a group is in its life.
@@ -36,14 +37,14 @@ func (s State) String() string {
 	}
 }
 
-// consumerProtocol is the protocol type whose metadata the coordinator looks into, for the topics
+// ConsumerProtocol is the protocol type whose metadata the coordinator looks into, for the topics
 // that a group is subscribed to. Of all others (connect, sr, …) it knows nothing.
-const consumerProtocol = "consumer"
+const ConsumerProtocol = "consumer"
 
-// protocol is one protocol that a member offers, with its opaque metadata.
-type protocol struct {
-	name     string
-	metadata []byte
+// Offer is one protocol that a member offers, with its opaque metadata.
+type Offer struct {
+	Name     string
+	Metadata []byte
 }
 
 // member is one member of a group.
@@ -53,10 +54,10 @@ type member struct {
 	clientID, host   string
 	rebalanceTimeout int32 // milliseconds
 	sessionTimeout   int32 // milliseconds
-	protocols        []protocol
+	protocols        []Offer
 	assignment       []byte
 
-	session timer
+	session shard.Timer
 	join    coord.Ticket // parked JoinGroup, 0 for none
 	version int16        // of that request
 	sync    coord.Ticket // parked SyncGroup, 0 for none
@@ -67,17 +68,17 @@ type member struct {
 // metadata gives what the member sent for a protocol.
 func (m *member) metadata(name string) []byte {
 	for i := range m.protocols {
-		if m.protocols[i].name == name {
-			return m.protocols[i].metadata
+		if m.protocols[i].Name == name {
+			return m.protocols[i].Metadata
 		}
 	}
 	return nil
 }
 
 // matches reports whether the member offers exactly these protocols.
-func (m *member) matches(ps []protocol) bool {
-	return slices.EqualFunc(m.protocols, ps, func(a, b protocol) bool {
-		return a.name == b.name && bytes.Equal(a.metadata, b.metadata)
+func (m *member) matches(ps []Offer) bool {
+	return slices.EqualFunc(m.protocols, ps, func(a, b Offer) bool {
+		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
 	})
 }
 
@@ -86,14 +87,14 @@ type joiner struct {
 	group   *group
 	id      string
 	seq     uint64
-	session timer
+	session shard.Timer
 }
 
 // group is one group. What apply sets is what the log says; the rest is the talk in between, and
 // is lost when the shard moves.
 type group struct {
 	id         string
-	recorded   bool // the log holds a value for it
+	machine    *Machine
 	state      State
 	initial    bool // PreparingRebalance began in Empty: wait for the initial delay
 	generation int32
@@ -106,26 +107,15 @@ type group struct {
 	byID     map[string]*member
 	static   map[string]*member // by instance id
 	joiners  map[string]*joiner
-	awaiting int   // members with a parked JoinGroup
-	syncing  int   // members pending in this generation
-	phase    timer // end of the join or of the sync phase
-	joined   bool  // a member joined since the initial delay was set
-	left     int32 // milliseconds by which the initial delay may still be extended
-	delay    int32 // milliseconds of the present initial delay
+	awaiting int         // members with a parked JoinGroup
+	syncing  int         // members pending in this generation
+	phase    shard.Timer // end of the join or of the sync phase
+	joined   bool        // a member joined since the initial delay was set
+	left     int32       // milliseconds by which the initial delay may still be extended
+	delay    int32       // milliseconds of the present initial delay
 
 	subscribed      map[string]struct{}
 	subscribedKnown bool
-
-	offsets map[string]map[int32]*offset
-	txns    map[kafkaproto.ProducerID]map[offsetKey]*offset // pending commits of open transactions
-}
-
-func newGroup(id string) *group {
-	return &group{
-		id: id, since: -1,
-		byID: make(map[string]*member), static: make(map[string]*member),
-		joiners: make(map[string]*joiner),
-	}
 }
 
 // add puts a member in. The caller has checked that its protocols go with the group's.
@@ -199,14 +189,14 @@ func (g *group) rebalanceTimeout() int32 {
 
 // supports reports whether a joiner with these protocols can be in one group with the members:
 // all must have one protocol in common.
-func (g *group) supports(protoType string, ps []protocol) bool {
+func (g *group) supports(protoType string, ps []Offer) bool {
 	if g.state == Empty {
 		return protoType != "" && len(ps) > 0
 	}
 	if g.protoType != protoType {
 		return false
 	}
-	return slices.ContainsFunc(ps, func(p protocol) bool { return g.common(p.name) })
+	return slices.ContainsFunc(ps, func(p Offer) bool { return g.common(p.Name) })
 }
 
 // common reports whether every member offers the protocol.
@@ -220,7 +210,7 @@ func (g *group) common(name string) bool {
 }
 
 func (m *member) offers(name string) bool {
-	return slices.ContainsFunc(m.protocols, func(p protocol) bool { return p.name == name })
+	return slices.ContainsFunc(m.protocols, func(p Offer) bool { return p.Name == name })
 }
 
 // vote chooses the protocol: each member votes for the first of its list that all members offer,
@@ -231,16 +221,16 @@ func (g *group) vote() string {
 	}
 	candidate := make(map[string]bool)
 	for _, p := range g.members[0].protocols { // what all offer, the first offers
-		candidate[p.name] = g.common(p.name)
+		candidate[p.Name] = g.common(p.Name)
 	}
 	votes := make(map[string]int)
 	var order []string
 	for _, m := range g.members {
-		i := slices.IndexFunc(m.protocols, func(p protocol) bool { return candidate[p.name] })
+		i := slices.IndexFunc(m.protocols, func(p Offer) bool { return candidate[p.Name] })
 		if i < 0 {
 			continue
 		}
-		name := m.protocols[i].name
+		name := m.protocols[i].Name
 		if votes[name] == 0 {
 			order = append(order, name)
 		}
@@ -259,7 +249,7 @@ func (g *group) vote() string {
 // are not known, and a consumer group counts as subscribed to every topic.
 func (g *group) computeSubscribed() {
 	g.subscribed, g.subscribedKnown = nil, false
-	if g.protoType != consumerProtocol {
+	if g.protoType != ConsumerProtocol {
 		return
 	}
 	topics := make(map[string]struct{})
@@ -267,7 +257,7 @@ func (g *group) computeSubscribed() {
 		if g.proto == "" {
 			return
 		}
-		names, err := subscriptionTopics(m.metadata(g.proto))
+		names, err := SubscriptionTopics(m.metadata(g.proto))
 		if err != nil {
 			return
 		}
@@ -278,30 +268,24 @@ func (g *group) computeSubscribed() {
 	g.subscribed, g.subscribedKnown = topics, true
 }
 
-// isSubscribed reports whether offsets of the topic are in use by a member.
-func (g *group) isSubscribed(topic string) bool {
+// Subscribed reports whether offsets of the topic are in use by a member.
+func (g *group) Subscribed(topic string) bool {
 	if !g.subscribedKnown {
-		return g.protoType == consumerProtocol
+		return g.protoType == ConsumerProtocol
 	}
 	_, ok := g.subscribed[topic]
 	return ok
 }
 
-// idle reports whether nothing is left of the group.
-func (g *group) idle() bool {
-	return !g.recorded && len(g.members) == 0 && len(g.joiners) == 0 &&
-		len(g.offsets) == 0 && len(g.txns) == 0
-}
-
-// subscriptionTopics reads the topics of a consumer's subscription: version int16, then an array
+// SubscriptionTopics reads the topics of a consumer's subscription: version int16, then an array
 // of strings. Every later version begins the same (KIP-429, KIP-848).
-func subscriptionTopics(b []byte) ([]string, error) {
-	r := reader{b: b}
-	r.int16()
-	n := r.array(2)
+func SubscriptionTopics(b []byte) ([]string, error) {
+	r := wire.NewReader(b)
+	r.Int16()
+	n := r.Array(2)
 	var topics []string
-	for ; n > 0 && r.err == nil; n-- {
-		topics = append(topics, r.string())
+	for ; n > 0 && r.Err() == nil; n-- {
+		topics = append(topics, r.String())
 	}
-	return topics, r.err
+	return topics, r.Err()
 }

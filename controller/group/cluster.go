@@ -1,0 +1,78 @@
+package group
+
+import (
+	"fmt"
+	"iter"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/group/internal/shard"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+)
+
+// cluster gives the machines read access to the current metadata and settings.
+type cluster struct{ o *Options }
+
+func clusterOf(o *Options) cluster {
+	if o.Image == nil {
+		o.Image = meta.Empty
+	}
+	if o.Settings == nil {
+		o.Settings = defaultSettings()
+	}
+	if o.MaxMessageBytes == nil {
+		o.MaxMessageBytes = func() int { return 0 }
+	}
+	return cluster{o}
+}
+
+var defaultSettings = sync.OnceValue(func() *config.Resolver {
+	static, _, err := config.NewStatic()
+	if err != nil {
+		panic(fmt.Sprintf("the default configuration is invalid: %v", err))
+	}
+	return config.NewResolver(static)
+})
+
+func (c cluster) topics() shard.Topics { return imageTopics{c.o.Image()} }
+
+func (c cluster) maxMessageBytes() int { return c.o.MaxMessageBytes() }
+
+func (c cluster) broker() *config.Broker { return c.o.Settings.Broker() }
+
+func (c cluster) group(id string) *config.GroupSettings {
+	return c.o.Image().GroupSettings(id, c.o.Settings.Layers())
+}
+
+// Names implements shard.Topics.
+func (i imageTopics) Names() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for t := range i.img.Topics() {
+			if !yield(t.Name) {
+				return
+			}
+		}
+	}
+}
+
+// Version implements shard.Topics.
+func (i imageTopics) Version() int64 { return i.img.Version() }
+
+// enabled returns UNSUPPORTED_VERSION, with the remedy, unless the protocol of a Kafka feature may be used.
+func (s *Service) enabled(name string) error {
+	img, protocols := s.o.Image(), &s.cluster.broker().GroupProtocols
+	if err := img.FeatureLevel().Require(feature.Level3, "This group protocol"); err != nil {
+		return err
+	}
+	if img.Feature(name) == 0 {
+		return kafkaproto.Faultf(kerr.UnsupportedVersion, "This group protocol is disabled because feature %s is at level 0.", name)
+	}
+	if name == meta.GroupVersion && !protocols.Consumer || name == meta.StreamsVersion && !protocols.Streams {
+		return kafkaproto.Faultf(kerr.UnsupportedVersion, "This group protocol is not listed in group.coordinator.rebalance.protocols.")
+	}
+	return nil
+}

@@ -1,0 +1,61 @@
+package offsets
+
+import (
+	"iter"
+	"maps"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// GroupIDs returns the groups with committed or pending offsets, in any order.
+func (s *Store) GroupIDs() iter.Seq[string] { return maps.Keys(s.groups) }
+
+// Has reports whether a group has committed or pending offsets.
+func (s *Store) Has(id string) bool { return s.groups[id] != nil }
+
+// Keys returns the sorted keys of a group's committed and pending offsets. An empty topic selects all topics.
+func (s *Store) Keys(id, topic string) []Key {
+	if g := s.groups[id]; g != nil {
+		return g.keys(topic)
+	}
+	return nil
+}
+
+// Committed returns a committed offset, or nil. The caller must not modify it.
+func (s *Store) Committed(k Key) *Value {
+	if g := s.groups[k.Group]; g != nil {
+		if o := g.offsets[k.Topic][k.Partition]; o != nil {
+			return &o.Value
+		}
+	}
+	return nil
+}
+
+// IsPending reports whether an open transaction has an offset for the key.
+func (s *Store) IsPending(k Key) bool {
+	g := s.groups[k.Group]
+	return g != nil && g.hasPending(k)
+}
+
+// Pending copies the offsets of all open transactions.
+func (s *Store) Pending() map[kafkaproto.ProducerID]map[Key]Value {
+	all := make(map[kafkaproto.ProducerID]map[Key]Value)
+	for producer, groups := range s.byTxn {
+		all[producer] = make(map[Key]Value)
+		for _, g := range groups {
+			for k, o := range g.txns[producer] {
+				all[producer][k] = o.Value
+			}
+		}
+	}
+	return all
+}
+
+// TopicID returns the topic ID of the newest offset for a key that Keys returned.
+func (s *Store) TopicID(k Key) kafkaproto.TopicID { return s.groups[k.Group].topicIDOf(k) }
+
+// BelongsTo reports whether the offset is for the topic with this ID, and not for a deleted topic of the same name.
+// If either ID is unknown, the name decides.
+func (v *Value) BelongsTo(id kafkaproto.TopicID) bool {
+	return v.TopicID == id || v.TopicID.IsZero() || id.IsZero()
+}
