@@ -71,21 +71,6 @@ func (s *Static) checkSessions(add func(format string, args ...any)) {
 	}
 }
 
-// checkAuthorizer refuses to run open where access control was asked for.
-func (s *Static) checkAuthorizer() ([]Warning, error) {
-	class := s.Get("authorizer.class.name")
-	if class == "" {
-		return nil, nil
-	}
-	if s.values["allow.everyone.if.no.acl.found"] == "true" {
-		return []Warning{{Key: "authorizer.class.name", Text: "access control is not served yet: " +
-			"every client may do everything"}}, nil
-	}
-	return nil, fmt.Errorf("authorizer.class.name is %s, but access control is not served yet and "+
-		"every client could do everything: remove the key, or accept that by "+
-		"allow.everyone.if.no.acl.found=true", class)
-}
-
 // parseIPOverrides reads host:count pairs.
 func parseIPOverrides(value string) (map[string]int, error) {
 	overrides := make(map[string]int)

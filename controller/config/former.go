@@ -8,7 +8,7 @@ import (
 // formerKeys are broker keys that Kafka had before 4.0, or that other distributions know. Files
 // that set them are taken; they have no effect.
 var formerKeys = []string{
-	"advertised.host.name", "advertised.port", "allow.everyone.if.no.acl.found",
+	"advertised.host.name", "advertised.port",
 	"broker.id.generation.enable", "control.plane.listener.name",
 	"controlled.shutdown.enable", "controlled.shutdown.max.retries",
 	"controlled.shutdown.retry.backoff.ms", "controller.message.queue.size",
@@ -16,7 +16,7 @@ var formerKeys = []string{
 	"leader.imbalance.per.broker.percentage", "log.message.downconversion.enable",
 	"log.message.format.version", "log.message.timestamp.difference.max.ms",
 	"log.cleaner.min.cleanable.dirty.ratio", "offsets.commit.required.acks", "port",
-	"quota.consumer.default", "quota.producer.default", "reserved.broker.max.id", "super.users",
+	"quota.consumer.default", "quota.producer.default", "reserved.broker.max.id",
 }
 
 // formerPrefixes are whole families of such keys.

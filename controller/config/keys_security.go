@@ -3,10 +3,6 @@ package config
 // securityKeys are the settings of TLS.
 var securityKeys = []Key{
 	{
-		Name: "authorizer.class.name", Type: String, Default: "",
-		Doc: "ACLs are not supported: a value is rejected unless allow.everyone.if.no.acl.found is true.",
-	},
-	{
 		Name: "ssl.cipher.suites", Type: List, Default: "",
 		Doc: "The cipher suites of TLS 1.2, by their IANA names; empty means Go's defaults.",
 	},

@@ -47,6 +47,10 @@ func (i *Image) Execute(c Command, env Env) ([]Record, Result, error) {
 		res = e.createPartitions(c)
 	case AlterConfigs:
 		res = e.alterConfigs(c)
+	case CreateACLs:
+		res, err = e.createACLs(c)
+	case DeleteACLs:
+		res = e.deleteACLs(c)
 	case AllocateProducerIDs:
 		res, err = e.allocateProducerIDs(c)
 	case AlterPartitionReassignments:

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"maps"
 
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -12,6 +13,7 @@ import (
 // what did not change.
 type Image struct {
 	version       int64
+	acls          acl.Set
 	clusterID     string
 	byName        tree[string, *Topic]
 	byID          tree[kafkaproto.TopicID, *Topic]

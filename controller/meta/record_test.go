@@ -25,6 +25,8 @@ var goldenRecords = []string{
 	`{"type":"PARTITION_CHANGE_RECORD","version":0,"data":{"topicId":"AAAAAAAAAAAAAAAAAAAAaA","partitions":[{"partitionId":1,"state":{"partitionVersion":5,"nextReplicaId":5,"firstReplicas":2,"replicas":[{"replicaId":4,"brokerId":2}]}}]}}`,
 	`{"type":"BROKER_REGISTRATION_CHANGE_RECORD","version":0,"data":{"brokerId":1,"brokerVersion":2,"fenced":true,"inControlledShutdown":true}}`,
 	`{"type":"UNREGISTER_BROKER_RECORD","version":0,"data":{"brokerId":1,"brokerVersion":3,"directoryId":"AAAAAAAAAAAAAAAAAAAAAQ"}}`,
+	`{"type":"ACCESS_CONTROL_ENTRY_RECORD","version":0,"data":{"resourceType":2,"resourceName":"t","patternType":3,"principal":"User:a","host":"*","operation":3,"permissionType":3}}`,
+	`{"type":"REMOVE_ACCESS_CONTROL_ENTRY_RECORD","version":0,"data":{"resourceType":2,"resourceName":"t","patternType":3,"principal":"User:a","host":"*","operation":3,"permissionType":3}}`,
 	`{"type":"VIEW_RECORD","version":0,"data":{"name":"v","topicId":"AAAAAAAAAAAAAAAAAAAAaQ","topicVersion":1,"sourceId":"AAAAAAAAAAAAAAAAAAAAaA","config":{"view.filter":"key = 'a'","view.source":"c"}}}`,
 	`{"type":"GROUP_CONFIG_RECORD","version":0,"data":{"groupId":"g","config":{"share.order":"key"}}}`,
 	`{"type":"IMAGE_RECORD","version":1,"data":{"version":13,"featuresEpoch":1,"nextBrokerId":2}}`,

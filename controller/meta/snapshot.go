@@ -19,6 +19,7 @@ func (i *Image) Snapshot() []Record {
 	for _, n := range i.nodes {
 		records = append(records, nodeRecord{*n})
 	}
+	records = i.appendACLRecords(records)
 	for _, d := range i.departed {
 		records = append(records, unregisterRecord{ID: d.id, Directory: d.directory})
 	}

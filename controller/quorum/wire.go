@@ -40,12 +40,16 @@ var (
 		meta.AllocateProducerIDs{}, meta.InitCluster{}, meta.RegisterBroker{}, meta.ChangeBroker{},
 		meta.UnregisterBroker{}, meta.AlterPartitionReassignments{}, meta.CompleteReassignment{},
 		meta.GrowInternalTopics{}, meta.UpdateFeatures{}, meta.ReplaceReplica{},
+	}, feature.Level4: {
+		meta.CreateACLs{}, meta.DeleteACLs{},
 	}})
 	results = byName(map[feature.Level][]meta.Result{feature.Base: {
 		meta.CreateTopicsResult{}, meta.DeleteTopicsResult{}, meta.CreatePartitionsResult{},
 		meta.AlterConfigsResult{}, meta.ProducerIDBlock{}, meta.ClusterInitialized{},
 		meta.BrokerRegistered{}, meta.BrokerChanged{}, meta.PartitionsReassigned{},
 		meta.ReassignmentCompleted{}, meta.FeaturesUpdated{},
+	}, feature.Level4: {
+		meta.CreateACLsResult{}, meta.DeleteACLsResult{},
 	}})
 )
 

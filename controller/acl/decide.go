@@ -1,0 +1,107 @@
+package acl
+
+import (
+	"net/netip"
+	"slices"
+)
+
+// Policy holds the broker settings that take part in a decision.
+type Policy struct {
+	SuperUsers   []string
+	AllowIfNoACL bool
+}
+
+// Request is an attempt of a principal to perform an operation on a resource.
+type Request struct {
+	Principal string
+	Addr      netip.Addr
+	Operation Operation
+	Resource  Resource
+}
+
+// Reason is the kind of rule that decided a request.
+type Reason string
+
+// The reasons for a decision.
+const (
+	SuperUser   Reason = "super_user"      // the principal is in super.users
+	MatchingACL Reason = "acl"             // Decision.Binding matched
+	NoMatch     Reason = "no_matching_acl" // the resource has ACLs, and none matched
+	NoACL       Reason = "no_acl"          // the resource has no ACL, so Policy.AllowIfNoACL decided
+)
+
+// Decision is the outcome of a request.
+type Decision struct {
+	Allowed bool
+	Reason  Reason
+	Binding *Binding // set for MatchingACL; it must not be modified
+}
+
+// Rule describes the rule that decided.
+func (d Decision) Rule() string {
+	switch {
+	case d.Binding != nil:
+		return d.Binding.String()
+	case d.Reason == SuperUser:
+		return "the principal is in super.users"
+	case d.Reason == NoMatch:
+		return "no ACL of the resource allows the operation"
+	case d.Allowed:
+		return "the resource has no ACL, and allow.everyone.if.no.acl.found is true"
+	}
+	return "the resource has no ACL"
+}
+
+// Decide decides a request. A super user is always allowed; otherwise any matching Deny overrides every Allow.
+func (p Policy) Decide(s *Set, r Request) Decision {
+	if slices.Contains(p.SuperUsers, r.Principal) {
+		return Decision{Allowed: true, Reason: SuperUser}
+	}
+	d := Decision{Allowed: p.AllowIfNoACL, Reason: NoACL}
+	s.applicable(r.Resource, func(tree *byPrincipal) {
+		if d.Reason == NoACL {
+			d = Decision{Reason: NoMatch}
+		}
+		r.matching(tree, func(b *Binding) {
+			if d.Binding == nil || d.Allowed && b.Permission == Deny {
+				d = Decision{Allowed: b.Permission == Allow, Reason: MatchingACL, Binding: b}
+			}
+		})
+	})
+	return d
+}
+
+// matching visits the bindings of a resource pattern that match the principal, address and operation.
+func (r *Request) matching(tree *byPrincipal, visit func(*Binding)) {
+	addr := r.Addr.Unmap().WithZone("")
+	for _, principal := range [...]string{r.Principal, Everyone} {
+		for _, e := range tree.get(principal) {
+			covers := e.Operation == All || e.Operation == r.Operation || e.Permission == Allow && e.Operation.implies(r.Operation)
+			if covers && (e.Host == Wildcard || e.hosts.Contains(addr)) {
+				visit(&e.Binding)
+			}
+		}
+	}
+}
+
+// AllowsAny reports whether the request would be allowed for at least one resource of its type, whatever the name.
+// Its cost grows with the number of resource names in the set.
+func (p Policy) AllowsAny(s *Set, r Request) bool {
+	// No binding contains this byte, because it is not UTF-8. A name that ends in it escapes every longer pattern.
+	const unlisted = "\xff"
+	r.Resource.Name = unlisted
+	allowed := p.Decide(s, r).Allowed
+	try := func(b *Binding) {
+		if r.Resource.Name = b.Name; b.Pattern == Prefixed {
+			r.Resource.Name += unlisted
+		}
+		allowed = allowed || p.Decide(s, r).Allowed
+	}
+	s.byType[r.Resource.Type].each(func(named *patterns) {
+		if !allowed {
+			r.matching(named.literal, try)
+			r.matching(named.prefixed, try)
+		}
+	})
+	return allowed
+}

@@ -1,0 +1,115 @@
+package acl
+
+import (
+	"net/netip"
+	"slices"
+)
+
+// Set is an immutable set of bindings. The zero value is empty.
+type Set struct {
+	byType [TypeUser + 1]*radix[patterns]
+	count  int
+}
+
+// patterns holds the bindings that have one resource type and name.
+type patterns struct{ literal, prefixed *byPrincipal }
+
+// byPrincipal holds the bindings of one resource pattern.
+type byPrincipal = radix[[]*entry]
+
+// entry is a binding with its parsed host.
+type entry struct {
+	Binding
+	hosts netip.Prefix
+}
+
+// Len returns the number of bindings.
+func (s *Set) Len() int { return s.count }
+
+// With returns the set with a binding added. The binding must be valid.
+func (s *Set) With(b Binding) *Set { return s.update(b, true) }
+
+// Without returns the set with a binding removed. The binding must be valid.
+func (s *Set) Without(b Binding) *Set { return s.update(b, false) }
+
+func (s *Set) update(b Binding, add bool) *Set {
+	named := s.byType[b.Type].get(b.Name)
+	tree := &named.literal
+	if b.Pattern == Prefixed {
+		tree = &named.prefixed
+	}
+	entries := (*tree).get(b.Principal)
+	at := slices.IndexFunc(entries, func(e *entry) bool { return e.Binding == b })
+	next := *s
+	switch {
+	case add == (at >= 0):
+		return s
+	case add:
+		entries = append(slices.Clip(entries), &entry{b, parseHost(b.Host)})
+		next.count++
+	default:
+		entries = slices.Concat(entries[:at], entries[at+1:])
+		next.count--
+	}
+	*tree = (*tree).with(b.Principal, pointerIf(len(entries) > 0, entries))
+	next.byType[b.Type] = s.byType[b.Type].with(b.Name, pointerIf(named != patterns{}, named))
+	return &next
+}
+
+func pointerIf[V any](keep bool, v V) *V {
+	if keep {
+		return &v
+	}
+	return nil
+}
+
+// applicable visits the non-empty resource patterns that apply to a resource.
+func (s *Set) applicable(r Resource, visit func(*byPrincipal)) {
+	names := s.byType[r.Type]
+	names.descend(r.Name, func(p *patterns, exact bool) {
+		if p.prefixed != nil {
+			visit(p.prefixed)
+		}
+		if exact && p.literal != nil {
+			visit(p.literal)
+		}
+	})
+	if wildcard := names.get(Wildcard).literal; wildcard != nil && r.Name != Wildcard {
+		visit(wildcard)
+	}
+}
+
+// All returns every binding.
+func (s *Set) All() []Binding {
+	return s.Find(Filter{Type: AnyType, Pattern: AnyPattern, Operation: AnyOperation, Permission: AnyPermission})
+}
+
+// Find returns the bindings that a filter selects. Those of one resource pattern are adjacent.
+func (s *Set) Find(f Filter) []Binding {
+	var found []Binding
+	collect := func(tree *byPrincipal) {
+		tree.each(func(entries *[]*entry) {
+			for _, e := range *entries {
+				if f.matchesEntry(e.Binding) {
+					found = append(found, e.Binding)
+				}
+			}
+		})
+	}
+	collectBoth := func(p *patterns) {
+		collect(p.literal)
+		collect(p.prefixed)
+	}
+	for t := TypeTopic; t <= TypeUser; t++ {
+		switch {
+		case f.Type != AnyType && f.Type != t:
+		case f.Name == nil:
+			s.byType[t].each(collectBoth)
+		case f.Pattern == Match:
+			s.applicable(Resource{t, *f.Name}, collect)
+		default:
+			collectBoth(new(s.byType[t].get(*f.Name)))
+		}
+	}
+	return found
+}
