@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/quorum"
@@ -38,6 +40,9 @@ type Broker struct {
 	ClusterID string
 	// Advertise gives the address that a client on this connection reaches the broker at.
 	Advertise func(c *server.Conn) (host string, port int32)
+
+	Authorizer *authz.Authorizer // nil if ACLs are not enforced
+	Audit      *audit.Log        // may be nil
 
 	Stats Stats
 

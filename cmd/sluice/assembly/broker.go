@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/log/store"
@@ -101,6 +103,8 @@ func (b *Broker) Start() error {
 		NodeID: self, ClusterID: b.Controller.ClusterID(), Advertise: b.o.Advertise,
 		Views: view.NewSet(view.Options{FS: b.o.FS, Dir: b.o.Dir, Clock: b.o.Clock, Logger: b.o.Logger}),
 	}
+	acls := func() *acl.Set { return b.Controller.Image().ACLs() }
+	b.API.Authorizer, b.API.Audit = authz.New(b.o.Config.Static().Authorization(), acls, b.o.Audit), b.o.Audit
 	if b.peers != nil {
 		b.API.Peers, b.API.Stream = clientPeers{b.peers.member}, b.peers.Transport.OpenStream
 	}

@@ -4,6 +4,7 @@ import (
 	"io"
 	"log/slog"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
@@ -24,6 +25,8 @@ type Options struct {
 	Dir    string // the data directory
 	Clock  clock.Clock
 	Logger *slog.Logger
+	// Audit receives the audit events. It may be nil.
+	Audit *audit.Log
 	// Random is the source of ids and jitter; nil means crypto/rand. It must be safe for concurrent use, except in a
 	// simulation.
 	Random io.Reader

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/admin"
 	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/cmd/sluice/assembly"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/quorum"
@@ -43,6 +44,7 @@ type Options struct {
 type Node struct {
 	o      Options
 	config *config.Resolver
+	audit  *audit.Log
 	parts  *assembly.Broker
 	// Shortcuts into parts.
 	store      *store.Store
@@ -91,6 +93,9 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 }
 
 func (n *Node) start(ctx context.Context) error {
+	if err := n.openAudit(); err != nil {
+		return err
+	}
 	if err := n.startAdmin(); err != nil {
 		return err
 	}
@@ -130,7 +135,7 @@ func (n *Node) start(ctx context.Context) error {
 func (n *Node) assemble(ctx context.Context) error {
 	n.advertise = newAdvertiser(n.config.Broker())
 	o := assembly.Options{
-		Config: n.config, FS: n.o.fs, Dir: n.o.Dir, Clock: clock.System, Logger: n.o.Logger,
+		Config: n.config, FS: n.o.fs, Dir: n.o.Dir, Clock: clock.System, Logger: n.o.Logger, Audit: n.audit,
 		Endpoints: endpoints(n.config.Broker()), Advertise: n.advertise.address, TuneStore: n.tuneStore,
 		OnFailed: n.o.OnFailed, OnSettings: n.applyConnLimits,
 	}
@@ -161,6 +166,14 @@ func (n *Node) assemble(ctx context.Context) error {
 	n.prepared = &preparedWatch{clock: clock.System, log: n.o.Logger.With("component", "transactions"), ask: n.broker.Txns.Prepared}
 	n.prepared.start()
 	return nil
+}
+
+func (n *Node) openAudit() (err error) {
+	settings := n.o.Static.Authorization()
+	n.audit, err = audit.Open(audit.Options{
+		Clock: clock.System, Logger: n.o.Logger.With("component", "audit"), File: settings.AuditFile, MaxBytes: settings.AuditMaxBytes,
+	})
+	return err
 }
 
 // tuneStore fits the store to this machine.

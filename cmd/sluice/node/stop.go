@@ -96,5 +96,6 @@ func (n *Node) shutdown(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("stop the HTTP listener: %w", err))
 		}
 	}
-	return errors.Join(errs...)
+	step("the audit log")
+	return errors.Join(append(errs, n.audit.Close())...)
 }

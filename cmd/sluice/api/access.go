@@ -1,0 +1,30 @@
+package api
+
+import (
+	"net"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
+	"github.com/sluicelog/sluice/controller/acl"
+)
+
+// actor identifies the request to the authorizer and the audit log.
+func (r *Request) actor() audit.Actor {
+	a := audit.Actor{Principal: "User:ANONYMOUS", Listener: r.Conn.Listener().Name, ClientID: r.ClientID}
+	if tcp, ok := r.Conn.RemoteAddr().(*net.TCPAddr); ok {
+		a.Addr = tcp.AddrPort().Addr()
+	}
+	if r.row != nil {
+		a.Request = r.row.Name
+	}
+	return a
+}
+
+// allow reports whether the client may perform an operation, and audits a denial.
+func (r *Request) allow(op acl.Operation, resource acl.Resource) bool {
+	return r.broker.Authorizer == nil || r.broker.Authorizer.Allow(r.actor(), op, resource)
+}
+
+// permits is allow without the audit event. It is for resources that the client did not name.
+func (r *Request) permits(op acl.Operation, resource acl.Resource) bool {
+	return r.broker.Authorizer == nil || r.broker.Authorizer.Permits(r.actor(), op, resource)
+}

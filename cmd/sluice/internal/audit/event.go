@@ -1,0 +1,77 @@
+package audit
+
+import (
+	"log/slog"
+	"net/netip"
+	"strings"
+	"time"
+)
+
+// Actor identifies the client and the request that caused an event.
+type Actor struct {
+	Principal string
+	Addr      netip.Addr
+	Listener  string
+	ClientID  string
+	Request   string // the name of the Kafka API or HTTP route
+}
+
+// Kind is the type of an event.
+type Kind string
+
+// The kinds of events.
+const (
+	AuthenticationFailure Kind = "authentication_failure"
+	Denial                Kind = "denial"
+	Change                Kind = "change"
+	Dropped               Kind = "dropped"
+)
+
+// maxFieldBytes limits each text of an event.
+const maxFieldBytes = 1024
+
+type event struct {
+	Actor
+	kind                                            Kind
+	mechanism, operation, resource, detail, failure string
+}
+
+// detach truncates and copies the texts, which may point into a request's buffer.
+func (e *event) detach() {
+	for _, text := range []*string{&e.Principal, &e.ClientID, &e.Request, &e.mechanism, &e.resource, &e.detail, &e.failure} {
+		if len(*text) > maxFieldBytes {
+			*text = (*text)[:maxFieldBytes] + "..."
+		} else {
+			*text = strings.Clone(*text)
+		}
+	}
+}
+
+// line is count occurrences of an event.
+type line struct {
+	event
+	at    time.Time
+	count int
+}
+
+func (l *line) record() slog.Record {
+	level, address := slog.LevelWarn, ""
+	if l.kind == Change {
+		level = slog.LevelInfo
+	}
+	if l.Addr.IsValid() {
+		address = l.Addr.Unmap().String()
+	}
+	r := slog.NewRecord(l.at, level, "audit", 0)
+	for _, field := range [][2]string{
+		{"event", string(l.kind)}, {"principal", l.Principal}, {"address", address}, {"listener", l.Listener},
+		{"client_id", l.ClientID}, {"request", l.Request}, {"mechanism", l.mechanism}, {"operation", l.operation},
+		{"resource", l.resource}, {"detail", l.detail}, {"error", l.failure},
+	} {
+		if field[1] != "" {
+			r.AddAttrs(slog.String(field[0], field[1]))
+		}
+	}
+	r.AddAttrs(slog.Int("count", l.count))
+	return r
+}

@@ -1,0 +1,71 @@
+package authz
+
+import (
+	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+// Authorizer decides operations. A nil *Authorizer allows everything.
+type Authorizer struct {
+	policy acl.Policy
+	acls   func() *acl.Set
+	audit  *audit.Log
+}
+
+// New returns an authorizer, or nil if the settings enable none. While acls returns nil, because the metadata is
+// not loaded, only super users are allowed.
+func New(settings config.Authorization, acls func() *acl.Set, log *audit.Log) *Authorizer {
+	if !settings.Enabled {
+		return nil
+	}
+	return &Authorizer{acl.Policy{SuperUsers: settings.SuperUsers, AllowIfNoACL: settings.AllowIfNoACL}, acls, log}
+}
+
+var noACLs acl.Set
+
+func (a *Authorizer) current() (acl.Policy, *acl.Set) {
+	if a == nil {
+		return acl.Policy{AllowIfNoACL: true}, &noACLs
+	}
+	if set := a.acls(); set != nil {
+		return a.policy, set
+	}
+	return acl.Policy{SuperUsers: a.policy.SuperUsers}, &noACLs
+}
+
+// Decide returns the decision and its reason, without an audit event.
+func (a *Authorizer) Decide(actor audit.Actor, op acl.Operation, resource acl.Resource) acl.Decision {
+	policy, set := a.current()
+	return policy.Decide(set, acl.Request{Principal: actor.Principal, Addr: actor.Addr, Operation: op, Resource: resource})
+}
+
+// Allow reports whether the operation is allowed, and audits a denial. It allocates only for a denial.
+func (a *Authorizer) Allow(actor audit.Actor, op acl.Operation, resource acl.Resource) bool {
+	d := a.Decide(actor, op, resource)
+	if !d.Allowed {
+		a.audit.Denied(actor, op.String(), resource.String(), d.Rule())
+	}
+	return d.Allowed
+}
+
+// Permits is Allow without the audit event, for resources that the client did not name.
+func (a *Authorizer) Permits(actor audit.Actor, op acl.Operation, resource acl.Resource) bool {
+	return a.Decide(actor, op, resource).Allowed
+}
+
+// PermitsAny reports whether the operation is allowed on at least one resource of a type.
+func (a *Authorizer) PermitsAny(actor audit.Actor, op acl.Operation, t acl.ResourceType) bool {
+	policy, set := a.current()
+	return policy.AllowsAny(set, acl.Request{Principal: actor.Principal, Addr: actor.Addr, Operation: op, Resource: acl.Resource{Type: t}})
+}
+
+// Operations returns the allowed operations on a resource as Kafka's authorized-operations bit field.
+func (a *Authorizer) Operations(actor audit.Actor, resource acl.Resource) (bits int32) {
+	for _, op := range resource.Type.Operations() {
+		if a.Permits(actor, op, resource) {
+			bits |= 1 << op
+		}
+	}
+	return bits
+}

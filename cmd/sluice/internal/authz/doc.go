@@ -1,0 +1,6 @@
+// Package authz is the authorizer that Kafka requests, HTTP requests and peers share. It applies the broker's
+// settings and the current ACLs, and writes denials to the audit log. It caches nothing, so a change of the ACLs
+// applies to the next check.
+//
+// This package starts no goroutine.
+package authz
