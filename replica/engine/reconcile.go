@@ -9,6 +9,29 @@ import (
 	"github.com/sluicelog/sluice/replica/group"
 )
 
+// assign takes over who the replicas are, and tells whether there is something to do, or to tell: others are
+// wanted than before, or what was wanted meanwhile was taken back. The caller holds mu, or is the only user.
+func (r *replicated) assign(s *Spec) (changed bool) {
+	defer r.setVoters() // Raft may have added a voter before the metadata named its broker
+	for _, m := range s.Replicas {
+		r.nodes[m.ID] = m.Node
+	}
+	if r.managed {
+		return false
+	}
+	for id := range r.nodes { // a damaged one's place was given to another; raft may count it still
+		if !slices.ContainsFunc(s.Replicas, func(m Replica) bool { return m.ID == id }) {
+			delete(r.nodes, id)
+		}
+	}
+	target := slices.DeleteFunc(slices.Clone(s.Replicas), func(m Replica) bool { return m.isIn(s.Removing) })
+	if slices.Equal(target, r.target) && len(s.Adding)+len(s.Removing) == 0 {
+		return false
+	}
+	r.target, r.reported, r.widening = target, false, widening{}
+	return true
+}
+
 // reconcile is the leader's way from the configuration in force to the target (replication.md §4):
 //
 //	files for what is long written, where that is much (files.go)

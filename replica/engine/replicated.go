@@ -157,28 +157,6 @@ func (s *Spec) firstConf(l *store.Log, self uint64) pb.ConfState {
 
 func (m Replica) isIn(list []Replica) bool { return slices.Contains(list, m) }
 
-// assign takes over who the replicas are, and tells whether there is something to do, or to tell: others are
-// wanted than before, or what was wanted meanwhile was taken back. The caller holds mu, or is the only user.
-func (r *replicated) assign(s *Spec) (changed bool) {
-	for _, m := range s.Replicas {
-		r.nodes[m.ID] = m.Node
-	}
-	if r.managed {
-		return false
-	}
-	for id := range r.nodes { // a damaged one's place was given to another; raft may count it still
-		if !slices.ContainsFunc(s.Replicas, func(m Replica) bool { return m.ID == id }) {
-			delete(r.nodes, id)
-		}
-	}
-	target := slices.DeleteFunc(slices.Clone(s.Replicas), func(m Replica) bool { return m.isIn(s.Removing) })
-	if slices.Equal(target, r.target) && len(s.Adding)+len(s.Removing) == 0 {
-		return false
-	}
-	r.target, r.reported, r.widening = target, false, widening{}
-	return true
-}
-
 // append proposes one batch and writes it. Many callers at once are done by the first of them.
 func (r *replicated) append(b batch.Batch, o AppendOptions) (store.Appended, mark, error) {
 	w := &proposal{b: b, o: o}
