@@ -58,9 +58,10 @@ func (c *cleaner) set(o CleanerOptions) {
 		o.DedupeBytes = 128 << 20
 	}
 	c.o.Store(&o)
+	c.pace.rate.Store(o.BytesPerSec)
 }
 
-// SetCleaner changes how the cleaner works, from its next pass on. Whether there is one stays as it was.
+// SetCleaner changes the cleaner's rate within a second, and its other options from the next pass. Enabled is ignored.
 func (s *Store) SetCleaner(o CleanerOptions) {
 	s.cleaner.set(o)
 	s.cleaner.kick() // it may sleep for long by the old settings
@@ -116,7 +117,6 @@ func (c *cleaner) cleanFilthiest() bool {
 	if c.s.Err() != nil {
 		return false
 	}
-	c.pace.rate = c.o.Load().BytesPerSec
 	if c.from == nil {
 		c.from = readCleanerCheckpoint(c.s)
 	}
@@ -281,7 +281,7 @@ func (l *Log) prepareSwaps() error {
 // pacer spreads reads and writes over time.
 type pacer struct {
 	clock clock.Clock
-	rate  int64
+	rate  atomic.Int64 // bytes per second; 0 means no limit
 	stop  chan struct{}
 	free  time.Time // when all that was taken is paid for
 }
@@ -293,19 +293,29 @@ func (p *pacer) take(n int) error {
 		return errStop
 	default:
 	}
-	if p.rate <= 0 {
+	rate := p.rate.Load()
+	if rate <= 0 {
 		return nil
 	}
 	now := p.clock.Now()
 	if p.free.Before(now) {
 		p.free = now
 	}
-	p.free = p.free.Add(time.Duration(float64(n) / float64(p.rate) * float64(time.Second)))
+	p.free = p.free.Add(time.Duration(float64(n) / float64(rate) * float64(time.Second)))
 	wait := p.free.Sub(now)
 	if wait < 20*time.Millisecond { // not worth a sleep
 		return nil
 	}
-	return p.sleep(wait)
+	for ; wait > 0; wait = min(wait-time.Second, p.free.Sub(p.clock.Now())) {
+		if p.rate.Load() != rate { // the remaining wait belongs to the old rate
+			p.free = time.Time{}
+			return nil
+		}
+		if err := p.sleep(min(wait, time.Second)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // groups splits the closed segments into runs that become one segment each, as Kafka's

@@ -188,7 +188,8 @@ type scrubber struct {
 func newScrubber(s *Store) *scrubber {
 	c := &scrubber{s: s, wake: make(chan struct{}, 1), stop: make(chan struct{}),
 		done: make(chan struct{})}
-	c.pace = pacer{clock: s.clock, rate: s.o.Scrub.BytesPerSec, stop: c.stop}
+	c.pace = pacer{clock: s.clock, stop: c.stop}
+	c.pace.rate.Store(s.o.Scrub.BytesPerSec)
 	return c
 }
 
