@@ -31,7 +31,7 @@ type admin struct {
 	knows int64 // the version that was read last
 }
 
-// retention is the setting that admins change.
+// retention is the setting that admins change. Its values are far longer than a run.
 const retention = "retention.ms"
 
 // setting is the register: a value, and how often it was set.
@@ -92,7 +92,7 @@ func (a *admins) step() {
 		}
 		var in alteration
 		if c.knows > 0 && a.w.rng.IntN(2) == 0 {
-			in = alteration{c.knows, strconv.Itoa(1000 + len(a.history))}
+			in = alteration{c.knows, strconv.Itoa(1_000_000_000 + len(a.history))}
 		}
 		a.clock++
 		c.at, c.since, c.broker, c.boot = len(a.history), 0, b, b.boot

@@ -2,13 +2,16 @@ package sim
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"io"
 	"log/slog"
 	"math/rand/v2"
 	"time"
 
-	"github.com/sluicelog/sluice/controller/group"
+	"github.com/sluicelog/sluice/cmd/sluice/api"
+	"github.com/sluicelog/sluice/cmd/sluice/assembly"
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -40,20 +43,20 @@ type Broker struct {
 	crashHow vfs.CrashKind
 	crashed  *vfs.PowerFS // what is left of the disk, once that has happened
 
+	parts  *assembly.Broker
 	store  *store.Store
 	engine *engine.Engine
 	member *member.Member
-	groups *group.Service // nil: the world has none
+	api    *api.Broker // nil until the broker is registered
 	// What it has of the metadata, and until when it gets no more of them.
 	controller *quorum.Controller
 	image      *meta.Image
-	follows    bool
 	deaf       time.Time
 	net        *transport.Endpoint
 	// What was looked at since the start: offsets that are shown, and committed entries.
 	shown   map[kafkaproto.PartitionID]kafkaproto.Offset
 	matched map[kafkaproto.PartitionID]uint64
-	holds   map[kafkaproto.PartitionID]uint64 // the replicas here
+	holds   map[kafkaproto.PartitionID]*engine.Partition // the replicas that were looked at
 }
 
 // late is a transport that is not there yet when the member is made.
@@ -62,14 +65,36 @@ type late struct{ *Broker }
 func (l late) Send(to kafkaproto.NodeID, m transport.Message)      { l.net.Send(to, m) }
 func (l late) SendLiveness(to kafkaproto.NodeID, b []byte)         { l.net.SendLiveness(to, b) }
 func (l late) SetPeers(peers map[kafkaproto.NodeID]transport.Peer) { l.net.SetPeers(peers) }
-func (l late) Close() error                                        { return l.net.Close() }
 func (l late) Call(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) ([]byte, error) {
 	return l.net.Call(ctx, to, method, body)
 }
 func (l late) OpenStream(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) (io.ReadCloser, error) {
-	l.w.Stats.Files++
+	if method == quorum.MethodImage {
+		l.w.Stats.Images++
+	} else {
+		l.w.Stats.Files++
+	}
 	return l.net.OpenStream(ctx, to, method, body)
 }
+
+// CallAddr always fails: only brokers without a node id use it.
+func (late) CallAddr(context.Context, string, uint16, []byte) ([]byte, error) {
+	return nil, transport.ErrUnreachable
+}
+
+// Close does nothing if the broker failed before it joined the network.
+func (l late) Close() error {
+	if l.net == nil {
+		return nil
+	}
+	return l.net.Close()
+}
+
+// running reports whether the given run of the process is still alive.
+func (b *Broker) running(boot int) bool { return b.up && b.boot == boot && b.crashed == nil }
+
+// serving reports whether the broker accepts client requests.
+func (b *Broker) serving() bool { return b.running(b.boot) && b.api != nil }
 
 // String names the broker.
 func (b *Broker) String() string {
@@ -110,53 +135,50 @@ func (b *Broker) start() {
 	w := b.w
 	w.note("start %d", b.node)
 	b.up, b.stalled, b.full, b.crashIn, b.crashed = true, false, false, 0, nil
-	b.controller, b.image, b.follows, b.deaf = nil, meta.Empty(), false, time.Time{}
+	b.net, b.api, b.image, b.deaf = nil, nil, meta.Empty(), time.Time{}
 	b.shown = map[kafkaproto.PartitionID]kafkaproto.Offset{}
 	b.matched = map[kafkaproto.PartitionID]uint64{}
-	b.holds = map[kafkaproto.PartitionID]uint64{}
+	b.holds = map[kafkaproto.PartitionID]*engine.Partition{}
 	b.inject = vfs.Inject(b.disk)
 	b.inject.Hook(b.operation)
-	var err error
-	b.store, err = store.Open(store.Options{
-		FS: b.inject, Dir: "/data", Clock: b.clock, Logger: w.logger(b.node), Manual: true,
-		Journal: journal.Options{FileBytes: 32 << 10, ExtendBytes: 4 << 10},
-		BootID:  fmt.Sprint(b.node, ".", b.runs), Random: rand.NewChaCha8([32]byte{byte(b.node), byte(b.boot)}),
-	})
+	b.parts = assembly.New(b.options())
+	err := b.parts.Recover()
+	if b.store = b.parts.Store; err == nil {
+		err = b.parts.OpenMetadata()
+	}
 	if err != nil {
-		if !w.broken(b, err) {
-			w.fail("heals", "broker %d does not start: %v", b.node, err)
-		}
-		w.note("%d does not start: %v", b.node, err)
-		b.up, b.disk = false, b.disk.Crash(vfs.PowerCrash)
-		b.runs++
+		b.failedToStart(err)
 		return
 	}
-	b.member = member.New(member.Options{
-		Streams: map[uint16]member.Stream{
-			quorum.MethodImage: func(ctx context.Context, from kafkaproto.NodeID, body []byte) (io.ReadCloser, error) {
-				return b.controller.HandleStream(ctx, from, quorum.MethodImage, body)
-			},
-		},
-		Self: b.node, Incarnation: uint64(b.boot), Clock: b.clock, Logger: w.logger(b.node),
-		Random: rand.New(rand.NewPCG(w.seed, uint64(b.node)<<32|uint64(b.boot))), Transport: late{b},
-	})
-	b.engine = engine.New(engine.Options{
-		Store: b.store, Clock: b.clock, Logger: w.logger(b.node), Self: b.node, Transport: late{b}, Files: late{b},
-		LagMax: 10 * time.Second, Manual: true, OnLeadership: b.leadership, OnPlaced: b.placed,
-	})
-	b.member.Attach(b.engine)
-	if w.groups != nil {
-		b.groups = w.groups.coordinator(b)
-	}
-	b.net = w.net.Join(b.node, uint64(b.boot), b.member)
-	b.member.Start()
+	b.engine, b.controller = b.parts.Engine, b.parts.Controller
 	b.ticks(b.boot)
-	if err := b.govern(); err != nil {
-		if !w.broken(b, err) {
-			w.fail("heals", "broker %d does not find its metadata: %v", b.node, err)
-		}
-		b.crash(vfs.PowerCrash)
+}
+
+// options gives the assembly the simulated disk, clock, randomness and network.
+func (b *Broker) options() assembly.Options {
+	w, m := b.w, b.w.membership(b.node)
+	return assembly.Options{
+		Config: config.NewResolver(staticSettings()), FS: b.inject, Dir: "/data", Clock: b.clock, Logger: w.logger(b.node),
+		Random: rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, w.seed, b.node, b.boot))),
+		Cluster: &assembly.Cluster{
+			Membership: m, Transport: late{b}, Peer: m.Founders[b.node-1].Peer, Incarnation: uint64(b.boot),
+			Attach: func(m *member.Member) { b.member, b.net = m, w.net.Join(b.node, uint64(b.boot), m) },
+		},
+		Simulation: &assembly.Simulation{Ask: b.ask, TuneLog: func(c *store.Config) { c.SegmentBytes = segmentBytes }},
+		TuneStore: func(o *store.Options) {
+			o.BootID, o.Journal = fmt.Sprint(b.node, ".", b.runs), journal.Options{FileBytes: 32 << 10, ExtendBytes: 4 << 10}
+		},
+		OnLeadership: b.leadership,
 	}
+}
+
+// failedToStart ends the process. Only a disk fault may keep a broker from starting.
+func (b *Broker) failedToStart(err error) {
+	if !b.w.broken(b, err) {
+		b.w.fail("heals", "broker %d does not start: %v", b.node, err)
+	}
+	b.w.note("%d does not start: %v", b.node, err)
+	b.crash(vfs.PowerCrash)
 }
 
 // ticks arms the next tick of this boot.
@@ -203,16 +225,8 @@ func (b *Broker) crash(kind vfs.CrashKind) {
 		left = b.disk.Crash(kind)
 	}
 	b.crashed, b.crashIn = left, 0 // what Close still tries finds no disk
-	_ = b.net.Close()              // first: what the others do at their end nobody hears
-	if b.controller != nil {
-		_ = b.controller.Close() // it fails never
-	}
-	if b.groups != nil {
-		b.groups.Close()
-	}
-	b.member.Close()
-	b.engine.Close()
-	_ = b.store.Close() // its disk is gone
+	_ = late{b}.Close()            // first: what the others do at their end nobody hears
+	_ = b.parts.Close()            // its disk is gone
 	b.disk = left
 	b.w.forget(b)
 }
@@ -238,19 +252,8 @@ func (b *Broker) run() {
 }
 
 func (b *Broker) leadership(p *engine.Partition, lead engine.Leadership) {
-	b.member.Leadership(p, lead)
-	if b.w.groups != nil {
-		b.w.groups.led(b, p, lead)
-	}
 	if lead.Leading {
 		b.w.led(b.node, p.ID(), lead.Epoch)
-	}
-}
-
-// placed says that a move is done.
-func (b *Broker) placed(p *engine.Partition, on []engine.Replica) {
-	if p.ID() != b.w.meta.id {
-		b.controller.Placed(p, on)
 	}
 }
 

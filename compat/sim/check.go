@@ -37,6 +37,9 @@ type seen struct {
 	value string
 	epoch kafkaproto.LeaderEpoch
 	crc   uint32 // of the batch
+
+	kind     recordKind
+	producer kafkaproto.ProducerID
 }
 
 func (c *checker) init(w *World) {
@@ -87,6 +90,10 @@ func (c *checker) look() {
 		}
 		for _, p := range c.w.all() {
 			ep := b.engine.ByID(p.id)
+			if b.holds[p.id] != ep {
+				b.holds[p.id] = ep
+				b.forgetLook(p.id)
+			}
 			if ep == nil || ep.Offline() != nil {
 				continue
 			}
@@ -152,7 +159,7 @@ func (c *checker) holds(p *Part, bb batch.Batch, next kafkaproto.Offset) (kafkap
 	}
 	truth := c.truth[p.id]
 	return bb.NextOffset(), bb.Each(1<<20, func(rec *batch.Record) (bool, error) {
-		got := seen{string(rec.Value), bb.LeaderEpoch(), bb.CRC()}
+		got := seen{string(rec.Value), bb.LeaderEpoch(), bb.CRC(), kindOf(bb), bb.ProducerID()}
 		if next >= 0 && rec.Offset != next {
 			return false, fmt.Errorf("offset %d follows %d", rec.Offset, next-1)
 		}
@@ -176,15 +183,15 @@ func (c *checker) accepted(b *Broker, ep *engine.Partition, p *Part) {
 	if ep.Alone() || !lead.Leading {
 		return
 	}
-	if need := min(int(p.minInSync), len(voters)); len(lead.InSync) < need {
+	if need := min(b.minInSync(p), len(voters)); len(lead.InSync) < need {
 		c.w.fail("in-sync", "%s on %d takes a write with %v in sync, of %v, min.insync.replicas is %d", p.tp, b.node, lead.InSync,
-			voters, p.minInSync)
+			voters, b.minInSync(p))
 	}
 }
 
 // spread is asked when such a write is acknowledged: so many replicas must have it on disk. A leader that
 // was deposed, and perhaps does not know it, does not know the replicas either.
-func (c *checker) spread(b *Broker, p *Part, at kafkaproto.Offset, value string) {
+func (c *checker) spread(b *Broker, p *Part, at kafkaproto.Offset, value string, minInSync int) {
 	ep := b.engine.ByID(p.id)
 	if ep == nil || !ep.Leadership().Leading || ep.LeaderEpoch() < c.epoch[p.id] {
 		return
@@ -196,9 +203,9 @@ func (c *checker) spread(b *Broker, p *Part, at kafkaproto.Offset, value string)
 			have = append(have, n)
 		}
 	}
-	if need := min(int(p.minInSync), len(voters)); len(have) < need {
+	if need := min(minInSync, len(voters)); len(have) < need {
 		c.w.fail("in-sync", "%s on %d acknowledges %q at offset %d, which %v have on disk, of %v; min.insync.replicas is %d", p.tp, b.node,
-			value, at, have, voters, p.minInSync)
+			value, at, have, voters, minInSync)
 	}
 }
 
@@ -287,7 +294,7 @@ func (c *checker) final() {
 		last := -1
 		for off := kafkaproto.Offset(0); off < c.high[p.id]; off++ {
 			s, ok := truth[off]
-			if !ok || strings.HasPrefix(s.value, ofStranger) {
+			if !ok || s.kind != plainRecord || strings.HasPrefix(s.value, ofStranger) {
 				continue // nobody looked before it was deleted, or it has no order
 			}
 			n, err := strconv.Atoi(s.value[strings.IndexByte(s.value, ':')+1:])

@@ -47,7 +47,7 @@ func newClient(w *World, p *Part, pid kafkaproto.ProducerID) *Client {
 func (c *Client) leader() *Broker {
 	var found []*Broker
 	for _, b := range c.w.brokers {
-		if !b.up || b.crashed != nil {
+		if !b.serving() {
 			continue
 		}
 		if p := b.engine.Get(c.p.tp.Topic, 0); p != nil && p.LeaderEpoch() >= c.epoch {
@@ -69,7 +69,7 @@ func (c *Client) leader() *Broker {
 func (w *World) stranger(p *Part) {
 	for _, i := range w.rng.Perm(len(w.brokers)) {
 		b := w.brokers[i]
-		if !b.up || b.crashed != nil {
+		if !b.serving() {
 			continue
 		}
 		ep := b.engine.Get(p.tp.Topic, 0)
@@ -78,12 +78,7 @@ func (w *World) stranger(p *Part) {
 		}
 		w.strangers++
 		value := fmt.Sprint(ofStranger, w.strangers)
-		builder := batch.NewBuilder(batch.BuilderOptions{})
-		builder.Add(batch.Record{Timestamp: 1_700_000_000_000, Value: []byte(value)})
-		bb, err := builder.Build()
-		if err != nil {
-			panic(err)
-		}
+		bb := oneRecord(batch.BuilderOptions{}, value)
 		a, err := ep.Append(bb, engine.AppendOptions{NowMs: 1_700_000_000_000, All: w.rng.IntN(2) == 0})
 		if err != nil {
 			return
@@ -157,12 +152,7 @@ func (c *Client) step() {
 
 // send hands a batch to a broker; false when it was refused.
 func (c *Client) send(b *Broker, x *write) bool {
-	builder := batch.NewBuilder(batch.BuilderOptions{Producer: &batch.Producer{ID: c.pid, BaseSequence: x.sequence}})
-	builder.Add(batch.Record{Timestamp: 1_700_000_000_000, Value: []byte(x.value)})
-	bb, err := builder.Build()
-	if err != nil {
-		panic(err)
-	}
+	bb := oneRecord(batch.BuilderOptions{Producer: &batch.Producer{ID: c.pid, BaseSequence: x.sequence}}, x.value)
 	p := b.engine.Get(c.p.tp.Topic, 0)
 	if p == nil {
 		return false
@@ -184,12 +174,12 @@ func (c *Client) send(b *Broker, x *write) bool {
 		c.w.check.accepted(b, p, c.p)
 	}
 	x.broker, x.boot, x.since, x.base = b, b.boot, 0, a.BaseOffset
-	boot := b.boot
+	boot, minInSync := b.boot, b.minInSync(c.p)
 	p.WhenAppended(a, func(err error) {
 		if err == nil && b.up && b.boot == boot && b.crashed == nil { // it is true also for who has gone elsewhere
 			c.w.check.acked(c.p, a.BaseOffset, x.value)
 			if c.all {
-				c.w.check.spread(b, c.p, a.BaseOffset, x.value)
+				c.w.check.spread(b, c.p, a.BaseOffset, x.value, min(minInSync, b.minInSync(c.p)))
 			}
 		}
 		if x.done || x.broker != b || x.boot != boot {
@@ -218,4 +208,15 @@ func (c *Client) lower(x *write) bool {
 		}
 	}
 	return false
+}
+
+// oneRecord builds a batch with a single record.
+func oneRecord(o batch.BuilderOptions, value string) batch.Batch {
+	builder := batch.NewBuilder(o)
+	builder.Add(batch.Record{Timestamp: 1_700_000_000_000, Value: []byte(value)})
+	b, err := builder.Build()
+	if err != nil {
+		panic(err)
+	}
+	return b
 }

@@ -3,15 +3,17 @@
 //
 //	seed ──► World: clock.Manual, transport.Network, per broker vfs.PowerFS
 //	            │  each step: some time, packets, syncs, a client's word, or a fault
-//	            ├─ Broker: store, engine, member (liveness), controller; what a process has, stepped by the world
+//	            ├─ Broker: the assembly that the binary runs, stepped by the world
 //	            ├─ Client: an idempotent producer per partition that retries what it does not know
 //	            ├─ groups: consumers, and the real coordinator of groups on each broker
+//	            ├─ txnProducer: transactions, some with two-phase commit
+//	            ├─ viewConsumer: follows a view at each isolation level
 //	            ├─ admins: who change and read a topic's settings, by any broker
 //	            └─ Checker: what must hold after every step, and after all is healed
 //
-// What is real: log/store with its journal, recovery and snapshots, replica/group and engine, liveness,
-// the leader table, the wire's codec, controller/quorum on every broker (metadata.go). What is simulated: time, disks,
-// network. How brokers find each other at first is not here: they begin as founders that have agreed.
+// Everything that package assembly wires together is real, except the cleaner, scrubber and balancer, which do not run.
+// Time, disks and the network are simulated. Clients call the engine and the coordinators directly, without sockets or
+// request handlers. The brokers start as a bootstrapped cluster, at a feature level chosen by the seed.
 //
 // Besides the clients strangers write, each record once, also to leaders that were deposed, and ask late what has
 // become of it.
@@ -22,7 +24,7 @@
 // run at different rates; a broker that hears of no metadata for up to 3 s, and does nothing as a controller either;
 // partitions of one, three and five replicas that are moved, also while they are, grow from the solo form and return
 // to it; voters on the metadata that change; log starts that move, so that who is behind gets files; leads that are
-// handed over.
+// handed over; setting changes; crashes between writing and applying membership changes (membership.go).
 //
 // Invariants, by name in a failure:
 //
@@ -39,6 +41,9 @@
 //	commands      what admins are answered: linearizable, as one register that is changed by who knows its version
 //	busy          a controller that has done what can be done waits for something to happen
 //	offsets       what a group has committed is what is fetched, whoever is asked: linearizable
+//	atomic        a transaction is committed once in all its partitions or in none, as reported to its producer
+//	prepared      a prepared transaction can always be completed
+//	view          a view's consumer receives every retained match, and is reset only if it missed one
 //	heals         without faults all partitions are led, and their replicas equal, within 30 s
 //	quiet         without writes no group gets ticks, and a write wakes it
 //	rebuilt       then the power goes everywhere at once, and each broker finds what it had

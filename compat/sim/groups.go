@@ -3,17 +3,12 @@ package sim
 import (
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"time"
 
 	"github.com/anishathalye/porcupine"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/group"
-	"github.com/sluicelog/sluice/kafkaproto"
-	"github.com/sluicelog/sluice/replica/engine"
 )
 
 // groups are consumers that commit offsets and fetch them again, from the real coordinator: it runs on each
@@ -50,20 +45,6 @@ type unanswered struct{}
 // giveUp is how many steps a consumer waits for an answer.
 const giveUp = 300
 
-// offsetsTopic is what the coordinators see of the topics: their own, and one to commit offsets of.
-type offsetsTopic struct{ id kafkaproto.TopicID }
-
-func (t offsetsTopic) Topic(name string) (kafkaproto.TopicID, int32, bool) {
-	if name == group.OffsetsTopic {
-		return t.id, 1, true
-	}
-	return kafkaproto.TopicID{2}, 1, name == "t"
-}
-
-func (t offsetsTopic) TopicName(id kafkaproto.TopicID) (string, bool) {
-	return "t", id == kafkaproto.TopicID{2}
-}
-
 // newGroups gives a partition to the coordinators.
 func newGroups(w *World, p *Part) *groups {
 	g := &groups{w: w, p: p}
@@ -71,34 +52,6 @@ func newGroups(w *World, p *Part) *groups {
 		g.consumers = append(g.consumers, &consumer{at: -1})
 	}
 	return g
-}
-
-// coordinator starts the coordinator of a broker.
-func (g *groups) coordinator(b *Broker) *group.Service {
-	return group.New(group.Options{
-		Clock: b.clock, Logger: g.w.logger(b.node), Config: group.DefaultConfig(),
-		Topics: func() group.Topics { return offsetsTopic{g.p.id.Topic} },
-		Open: func(int32) (coord.Log, error) {
-			p := b.engine.Get(group.OffsetsTopic, 0)
-			if p == nil {
-				return nil, kerr.NotCoordinator
-			}
-			return coord.OnPartition(p)
-		},
-		EnsureTopic: func() error { return nil },
-		Random:      rand.NewChaCha8([32]byte{byte(b.node), byte(b.boot), 1}),
-	})
-}
-
-// led has the groups be where their partition is led, as the node does.
-func (g *groups) led(b *Broker, p *engine.Partition, lead engine.Leadership) {
-	switch {
-	case p.ID() != g.p.id || b.groups == nil:
-	case lead.Leading && lead.Ready:
-		b.groups.Lead(0)
-	case !lead.Leading:
-		b.groups.Resign(0)
-	}
 }
 
 // step lets each consumer go on: it asks any broker that says it leads, also one that was deposed.
@@ -112,7 +65,7 @@ func (g *groups) step() {
 			continue
 		}
 		b := g.w.brokers[g.w.rng.IntN(len(g.w.brokers))]
-		if !b.up || b.crashed != nil || b.engine.Get(group.OffsetsTopic, 0) == nil {
+		if !b.serving() || b.engine.Get(group.OffsetsTopic, 0) == nil {
 			continue
 		}
 		op := offsetOp{group: fmt.Sprint("group", g.w.rng.IntN(2))}
@@ -145,18 +98,18 @@ func (g *groups) ask(b *Broker, c *consumer, at int, op offsetOp) {
 		req := kmsg.NewPtrOffsetCommitRequest()
 		req.Version, req.Group, req.Generation = 8, op.group, -1
 		t, p := kmsg.NewOffsetCommitRequestTopic(), kmsg.NewOffsetCommitRequestTopicPartition()
-		t.Topic, p.Offset = "t", op.commit
+		t.Topic, p.Offset = g.w.parts[0].tp.Topic, op.commit
 		t.Partitions = append(t.Partitions, p)
 		req.Topics = append(req.Topics, t)
-		b.groups.OffsetCommit(req, func(r *kmsg.OffsetCommitResponse) { answer(r.Topics[0].Partitions[0].ErrorCode, op.commit) })
+		b.api.Groups.OffsetCommit(req, func(r *kmsg.OffsetCommitResponse) { answer(r.Topics[0].Partitions[0].ErrorCode, op.commit) })
 		return
 	}
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Version, req.Group = 7, op.group
 	t := kmsg.NewOffsetFetchRequestTopic()
-	t.Topic, t.Partitions = "t", []int32{0}
+	t.Topic, t.Partitions = g.w.parts[0].tp.Topic, []int32{0}
 	req.Topics = append(req.Topics, t)
-	b.groups.OffsetFetch(req, func(r *kmsg.OffsetFetchResponse) {
+	b.api.Groups.OffsetFetch(req, func(r *kmsg.OffsetFetchResponse) {
 		if r.ErrorCode != 0 || len(r.Topics) == 0 {
 			answer(max(r.ErrorCode, 1), 0)
 			return

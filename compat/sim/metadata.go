@@ -1,72 +1,39 @@
 package sim
 
 import (
-	"context"
 	"fmt"
 	"hash/fnv"
-	"io"
-	"math/rand/v2"
-	"sync"
 	"time"
 
-	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
-	"github.com/sluicelog/sluice/log/store"
-	"github.com/sluicelog/sluice/replica/engine"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
 // The metadata are the real controller's: each broker has one, which the world steps, over a log like the others.
-// What a broker has of them opens and closes its partitions, as the node does:
+// The assembly opens and closes partitions as the metadata changes:
 //
-//	World.move, admins ── Submit ──► Controller ──► __cluster_metadata-0 ──► imageChanged ──► engine.Open
+//	World.move, admins ── Submit ──► Controller ──► __cluster_metadata-0 ──► assembly ──► engine.Open
 //	                                    ▲  └─ ask: to the active one              (late, on a broker that is deaf)
 //	                                    └──── Placed ◄── the leader of a partition that has moved
 
-// settings are the brokers', with snapshots of the metadata as often as a short life can have them.
-var settings = sync.OnceValue(func() *config.Static {
-	s, _, err := config.NewStatic(config.Layer{Name: "sim", Values: map[string]string{
-		"metadata.log.max.record.bytes.between.snapshots": "1200",
-	}})
-	if err != nil {
-		panic(err)
-	}
-	return s
-})
-
 // membership is what the founders of the cluster have agreed upon.
 func (w *World) membership(self kafkaproto.NodeID) quorum.Membership {
+	level := feature.Level(1 + w.seed/4%uint64(feature.Newest()))
 	m := quorum.Membership{Identity: quorum.Identity{ClusterID: kafkaproto.TopicID{9, 6: 0x40, 8: 0x80}.String(), NodeID: self}}
 	for _, b := range w.brokers {
 		dir := kafkaproto.TopicID{8, byte(b.node), 6: 0x40, 8: 0x80}.String()
-		m.Founders = append(m.Founders, quorum.Founder{Directory: dir, Node: b.node, Peer: fmt.Sprint("b", b.node, ":9093")})
+		m.Founders = append(m.Founders, quorum.Founder{
+			Directory: dir, Node: b.node, Peer: fmt.Sprint("b", b.node, ":9093"), Level: level,
+		})
 		if b.node == self {
 			m.Identity.Directory = dir
 		}
 	}
 	return m
-}
-
-// govern opens the metadata on this broker, and follows them.
-func (b *Broker) govern() error {
-	m, resolver := b.w.membership(b.node), config.NewResolver(settings())
-	spec := m.Spec(resolver.Broker().Metadata)
-	spec.Config.SegmentBytes = segmentBytes
-	if err := b.engine.Open(spec); err != nil {
-		return err
-	}
-	var err error
-	b.controller, err = quorum.OpenReplicated(quorum.Options{
-		FS: b.inject, Dir: "/data", Config: resolver, Clock: b.clock, Logger: b.w.logger(b.node),
-		Random: rand.NewChaCha8([32]byte{byte(b.node), byte(b.boot), 2}),
-	}, quorum.Cluster{
-		Partition: b.engine.ByID(spec.ID), Transport: office{late{b}}, Membership: m, Incarnation: uint64(b.boot),
-		Peer: m.Founders[b.node-1].Peer, Ask: b.ask,
-	})
-	return err
 }
 
 // step does what the broker's controller has to do; false: nothing. Partitions are opened once the broker is
@@ -77,39 +44,23 @@ func (b *Broker) step() bool {
 	}
 	select {
 	case <-b.controller.Enrolled():
-		if !b.follows {
-			b.follows = true
+		if b.api == nil {
 			b.controller.Subscribe(b.imageChanged)
+			if err := b.parts.Start(); err != nil {
+				b.failedToStart(err)
+			}
+			b.api = b.parts.API
 		}
 	default:
 	}
 	return true
 }
 
-// office is what a controller sends by.
-type office struct{ late }
-
-// SetPeers tells the member who the others are.
-func (o office) SetPeers(peers map[kafkaproto.NodeID]transport.Peer) {
-	delete(peers, o.node)
-	o.member.SetPeers(peers)
-}
-
-// CallAddr is for who has no number.
-func (office) CallAddr(context.Context, string, uint16, []byte) ([]byte, error) {
-	return nil, transport.ErrUnreachable
-}
-
-func (o office) OpenStream(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) (io.ReadCloser, error) {
-	o.w.Stats.Images++
-	return o.net.OpenStream(ctx, to, method, body)
-}
-
 // lostAfter is when a broker gives up a connection that brings no answer.
 const lostAfter = 2 * time.Second
 
-// ask carries a command to another broker's controller, and what it says back.
-func (b *Broker) ask(to kafkaproto.NodeID, command []byte, answered func([]byte, error)) {
+// ask carries a request to another broker, and the response back.
+func (b *Broker) ask(to kafkaproto.NodeID, method uint16, body []byte, answered func([]byte, error)) {
 	boot, told := b.boot, false
 	var late clock.Timer
 	tell := func(out []byte, err error) {
@@ -124,57 +75,38 @@ func (b *Broker) ask(to kafkaproto.NodeID, command []byte, answered func([]byte,
 	err := b.net.Carry(to, func() {
 		other := b.w.broker(to)
 		theirs := other.boot
-		other.controller.Command(command, func(out []byte, err error) {
-			if other.up && other.boot == theirs {
+		other.serve(method, body, func(out []byte, err error) {
+			if other.running(theirs) {
 				_ = other.net.Carry(b.node, func() { tell(out, err) }) // else the connection is given up
 			}
 		})
 	})
 	if err != nil {
-		tell(nil, err)
+		b.w.clock.AfterFunc(0, func() { tell(nil, err) })
 		return
 	}
 	late = b.w.clock.AfterFunc(lostAfter, func() { tell(nil, transport.ErrLost) })
 }
 
-// imageChanged makes the engine follow the metadata.
+// serve handles a request that ask has delivered.
+func (b *Broker) serve(method uint16, body []byte, reply func([]byte, error)) {
+	switch {
+	case method == quorum.MethodCommand:
+		b.controller.Command(body, reply)
+	case b.api == nil:
+		reply(nil, transport.ErrUnreachable)
+	default:
+		b.api.Txns.Serve(method, body, reply)
+	}
+}
+
+// imageChanged checks each image just before the assembly applies it.
 func (b *Broker) imageChanged(old, img *meta.Image) {
 	if img.Version() < old.Version() {
 		b.w.fail("metadata", "broker %d goes back from version %d to %d", b.node, old.Version(), img.Version())
 	}
 	b.w.check.image(b, img)
 	b.image = img
-	b.open()
-}
-
-// open gives the broker the partitions that it has a replica of by its metadata, and takes others away.
-func (b *Broker) open() {
-	w := b.w
-	for _, p := range w.parts {
-		t := b.image.Topic(p.tp.Topic)
-		if t == nil {
-			continue
-		}
-		id := kafkaproto.PartitionID{Topic: t.ID}
-		s := engine.Spec{ID: id, TP: p.tp, MinInSync: p.minInSync, Config: store.Config{
-			SegmentBytes: segmentBytes, Strict: !p.relaxed, Delete: true, RetentionBytes: -1, RetentionAge: -1, MaxMessageBytes: 1 << 20}}
-		if !b.controller.Replicas(&s, &t.Partitions[0]) {
-			if b.engine.ByID(id) != nil {
-				b.forgetLook(id)
-				if err := b.engine.Delete(id); err != nil && !w.broken(b, err) {
-					w.fail("heals", "delete %s on %d: %v", p.tp, b.node, err)
-				}
-			}
-			continue
-		}
-		if r, _ := t.Partitions[0].ReplicaOn(b.node); b.holds[id] != r.ID {
-			b.holds[id] = r.ID
-			b.forgetLook(id)
-		}
-		if err := b.engine.Open(s); err != nil && !w.broken(b, err) {
-			w.fail("heals", "open %s on %d: %v", p.tp, b.node, err)
-		}
-	}
 }
 
 // image holds the metadata that a broker shows against what others showed at the same version.
@@ -222,11 +154,21 @@ func (w *World) found() {
 	}
 	var topics []meta.NewTopic
 	for _, p := range w.parts {
-		topics = append(topics, meta.NewTopic{Name: p.tp.Topic, Partitions: -1, Replication: -1,
-			Assignment: []meta.Assignment{{Replicas: p.first}}})
+		topics = append(topics, p.newTopic())
 	}
-	at := w.brokers[0]
-	at.controller.Submit(meta.CreateTopics{Topics: topics, Internal: true}, func(r meta.Result, err error) {
+	w.create(topics, func(i int, id kafkaproto.TopicID) { w.parts[i].id.Topic = id })
+	w.settle(5 * time.Millisecond)
+	created := false
+	w.create([]meta.NewTopic{newViewTopic(w.viewers[0].source)}, func(int, kafkaproto.TopicID) { created = true })
+	if !w.await(func() bool { return created }) {
+		w.fail("heals", "the view was not created")
+	}
+	w.healing = false
+}
+
+// create submits topics that must be created, and reports the id of each.
+func (w *World) create(topics []meta.NewTopic, created func(int, kafkaproto.TopicID)) {
+	w.brokers[0].controller.Submit(meta.CreateTopics{Topics: topics, Internal: true}, func(r meta.Result, err error) {
 		if err != nil {
 			w.fail("heals", "no topics: %v", err)
 		}
@@ -234,11 +176,9 @@ func (w *World) found() {
 			if t.Err != nil {
 				w.fail("heals", "no topic %s: %v", t.Name, t.Err)
 			}
-			w.parts[i].id.Topic = t.ID
+			created(i, t.ID)
 		}
 	})
-	w.settle(5 * time.Millisecond)
-	w.healing = false
 }
 
 // move has a partition brought to other brokers, or what is under way taken back or replaced; now and then the
@@ -267,6 +207,11 @@ func (w *World) move() {
 			to = nil
 		}
 	}
+	w.reassign(b, p, to)
+}
+
+// reassign submits a partition reassignment; nil cancels the one in progress.
+func (w *World) reassign(b *Broker, p *Part, to []kafkaproto.NodeID) {
 	w.command(b, meta.AlterPartitionReassignments{Partitions: []meta.ReassignPartition{{Topic: p.tp.Topic, Replicas: to}}},
 		fmt.Sprintf("move %s to %v", p.tp, to))
 	w.Stats.Moves++

@@ -17,9 +17,16 @@ func (w *World) Run(steps int) {
 		}
 		w.close()
 	}()
+	if w.scripted() {
+		w.crashDuringReassignment(w.parts[0])
+	}
 	w.steps(steps)
 	w.Heal()
 	w.check.final()
+	w.check.atomic()
+	for _, c := range w.viewers {
+		c.check()
+	}
 	w.check.bytes()
 	w.quiet()
 	w.check.bytes()
@@ -46,6 +53,16 @@ func (w *World) Step() {
 	if w.groups != nil && w.chance(m.Produce) {
 		w.groups.step()
 	}
+	for _, t := range w.producers {
+		if w.chance(m.Produce) {
+			t.step()
+		}
+	}
+	for _, c := range w.viewers {
+		if w.chance(100) {
+			c.step()
+		}
+	}
 	w.admins.step()
 	b := w.brokers[w.rng.IntN(len(w.brokers))]
 	w.faults(b)
@@ -55,8 +72,8 @@ func (w *World) Step() {
 	if w.chance(m.Delete) {
 		w.deleteRecords()
 	}
-	if w.chance(m.Again) {
-		w.openAll() // what could not be done when it was told first
+	if w.chance(8 + m.Again) {
+		w.changeSetting()
 	}
 	w.disks()
 	w.pass(time.Duration(1+w.rng.IntN(20)) * time.Millisecond)
@@ -227,12 +244,12 @@ func (w *World) settle(step time.Duration) {
 		for _, p := range w.parts {
 			p.client.step()
 		}
+		for _, t := range w.producers {
+			t.step()
+		}
 		w.disks()
 		w.pass(step)
 		w.restart()
-		if w.rng.IntN(10) == 0 {
-			w.openAll()
-		}
 		if why = w.unwell(); why == "" {
 			return
 		}
@@ -276,10 +293,17 @@ func (w *World) unwell() string {
 			if hw >= 0 && ep.HighWatermark() != hw || ep.LogEnd() != ep.HighWatermark() {
 				return p.tp.String() + " differs between its replicas"
 			}
-			hw = ep.HighWatermark()
+			if hw = ep.HighWatermark(); ep.LastStable() < hw {
+				return fmt.Sprintf("%s has an open transaction on %d: %+v", p.tp, n, ep.Producers())
+			}
 		}
 		if leaders != 1 {
 			return p.tp.String() + " is not led"
+		}
+	}
+	for _, t := range w.producers {
+		if t.busy() {
+			return t.id + " cannot finish its transaction"
 		}
 	}
 	return ""

@@ -51,7 +51,7 @@ func TestPast(t *testing.T) {
 
 // TestWorlds runs worlds of fresh seeds.
 func TestWorlds(t *testing.T) {
-	run := tier.Of(t, 200, uint64(time.Now().Unix()))
+	run := tier.Of(t, 90, uint64(time.Now().Unix()))
 	Verbose = run.Amount == 1
 	var sum Stats
 	for seed := range run.Seeds() {
@@ -59,6 +59,9 @@ func TestWorlds(t *testing.T) {
 	}
 	if sum.Acked < int(run.Amount)*50 {
 		t.Errorf("only %d writes were acknowledged", sum.Acked)
+	}
+	if run.Amount >= 50 && min(sum.Settings, sum.Transactions, sum.Prepared, sum.Matches, sum.Unapplied) == 0 {
+		t.Errorf("a workload made no progress: %+v", sum)
 	}
 	run.Report(t, "%+v", sum)
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/transport"
+	"github.com/sluicelog/sluice/txn/coordinator"
 )
 
 // World is the brokers, what is between them, and who looks on.
@@ -42,14 +43,23 @@ type World struct {
 	history   []string
 	groups    *groups // nil: none
 	admins    *admins
-	strangers int         // records of others than the clients
-	digest    hash.Hash64 // of all that happened
+	producers []*txnProducer
+	viewers   []*viewConsumer
+	drop      func(transport.Packet) bool // selects Raft messages to lose; may be nil
+	strangers int                         // records of others than the clients
+	digest    hash.Hash64                 // of all that happened
 	Stats     Stats
 }
 
 // Stats says how much happened.
 type Stats struct {
 	Crashes, Acked, Fetched, Failovers, Moves, Packets, Lost, Files, Solo, Full, Broken, Cuts, Commands, Images, Deaf int
+
+	Settings     int // setting changes submitted
+	Transactions int // committed transactions
+	Prepared     int // transactions prepared for two-phase commit
+	Matches      int // records fetched from the view
+	Unapplied    int // crashes with several membership changes written but not applied
 }
 
 // Add adds what happened in another world.
@@ -69,6 +79,11 @@ func (s *Stats) Add(o Stats) {
 	s.Commands += o.Commands
 	s.Images += o.Images
 	s.Deaf += o.Deaf
+	s.Settings += o.Settings
+	s.Transactions += o.Transactions
+	s.Prepared += o.Prepared
+	s.Matches += o.Matches
+	s.Unapplied += o.Unapplied
 }
 
 // Part is a partition.
@@ -77,8 +92,8 @@ type Part struct {
 	tp        kafkaproto.TopicPartition
 	first     []kafkaproto.NodeID // where it is made
 	client    *Client
-	minInSync int32
-	relaxed   bool // sluice.durability
+	minInSync int32 // set on the topic at creation; 0: inherited
+	relaxed   bool  // sluice.durability
 }
 
 // segmentBytes is small: a short life is to see many segments.
@@ -90,7 +105,8 @@ type Mood struct {
 	Produce, Sync, Upkeep                               int
 	Kill, Power, MidWrite, Restart                      int
 	Cut, Heal, Lose, Repeat, Delay, Stall, Move, Delete int
-	Full, SyncError, Slow, HandOver, Again, Isolate     int
+	Full, SyncError, Slow, HandOver, Isolate            int
+	Again                                               int // setting changes, beyond the base rate
 	Deaf                                                int // to metadata
 	AtWord                                              int // per such word, not per step
 	Skew                                                int // thousandths by which a clock may run fast or slow
@@ -128,32 +144,57 @@ func New(t testing.TB, seed uint64) *World {
 	w.digest = fnv.New64a()
 	w.check.init(w)
 	w.newest = meta.Empty()
-	for i := range 3 + w.rng.IntN(3) {
+	brokers := 3 + w.rng.IntN(3)
+	if w.scripted() {
+		brokers = 5
+	}
+	for i := range brokers {
 		w.brokers = append(w.brokers, &Broker{w: w, node: kafkaproto.NodeID(i + 1), disk: vfs.PowerLoss(seed*31 + uint64(i)),
 			clock: skewed{w, 1 + float64(w.rng.IntN(2*w.mood.Skew+1)-w.mood.Skew)/1000}})
 	}
 	for i := range 1 + w.rng.IntN(4) {
 		p := &Part{tp: kafkaproto.TopicPartition{Topic: fmt.Sprint("topic", i)}, first: w.pick(w.factor(3))}
-		p.minInSync = int32(1 + w.rng.IntN(3))
+		p.minInSync = int32(max(0, w.rng.IntN(6)-2))
 		// Its topic asks for as little durability as there is. That holds for a replica that is alone, and so it never is.
-		if p.relaxed = (seed+uint64(i))%4 == 0; p.relaxed && len(p.first) < 3 {
+		if p.relaxed = (seed+uint64(i))%4 == 0; p.relaxed && len(p.first) < 3 || i == 0 && w.scripted() {
 			p.first = w.pick(3)
 		}
-		p.client = newClient(w, p, kafkaproto.ProducerID(100+i))
+		p.client = newClient(w, p, kafkaproto.ProducerID(firstClientID+i))
 		w.parts = append(w.parts, p)
 	}
-	if seed/uint64(len(Moods))%2 == 0 { // nobody writes to the partition that keeps the groups but their coordinators
-		p := &Part{minInSync: 1, tp: kafkaproto.TopicPartition{Topic: group.OffsetsTopic}, first: w.pick(3)}
-		w.parts = append(w.parts, p)
-		p.client = newClient(w, p, 0)
-		w.groups = newGroups(w, p)
+	source := w.parts[w.rng.IntN(len(w.parts))]
+	w.viewers = []*viewConsumer{{w: w, source: source}, {w: w, source: source, readCommitted: true}}
+	if seed/uint64(len(Moods))%2 == 0 {
+		w.groups = newGroups(w, w.addInternal(group.OffsetsTopic))
+	} else {
+		state := w.addInternal(coordinator.StateTopic)
+		for _, id := range []string{"alpha", "beta"} {
+			w.producers = append(w.producers, &txnProducer{w: w, id: id, state: state, producer: coordinator.None})
+		}
 	}
-	w.meta = &Part{minInSync: 1}
+	w.meta = &Part{}
 	w.meta.id, w.meta.tp = quorum.MetadataPartition()
 	w.admins = newAdmins(w)
 	w.found()
 	return w
 }
+
+// firstClientID is the first producer id of the idempotent clients, far above those that the brokers allocate.
+const firstClientID = 1_000_000
+
+// scripted reports whether the run begins with crashDuringReassignment.
+func (w *World) scripted() bool { return w.seed%10 == 3 }
+
+// addInternal adds the partition of a coordinator. Its client only finds the leader.
+func (w *World) addInternal(topic string) *Part {
+	p := &Part{minInSync: 1, tp: kafkaproto.TopicPartition{Topic: topic}, first: w.pick(3)}
+	p.client = newClient(w, p, 0)
+	w.parts = append(w.parts, p)
+	return p
+}
+
+// userParts are the partitions that clients write to: all but the last, which belongs to a coordinator.
+func (w *World) userParts() []*Part { return w.parts[:len(w.parts)-1] }
 
 // all are the partitions, that of the metadata included.
 func (w *World) all() []*Part { return append(w.parts[:len(w.parts):len(w.parts)], w.meta) }
@@ -182,19 +223,13 @@ func (w *World) broken(b *Broker, err error) bool {
 	return b.crashed != nil || errors.Is(err, syscall.EIO) || vfs.IsNoSpace(err) || b.store != nil && b.store.Err() != nil
 }
 
-// openAll has all brokers do what could not be done when they were told first.
-func (w *World) openAll() {
-	for _, b := range w.brokers {
-		if b.up {
-			b.open()
-		}
-	}
-}
-
 // fate says what becomes of a packet.
 func (w *World) fate(p transport.Packet) transport.Fate {
 	w.Stats.Packets++
 	fmt.Fprint(w.digest, p.From, p.To, p.Kind)
+	if w.drop != nil && p.Kind == transport.PacketRaft && w.drop(p) {
+		return transport.Fate{}
+	}
 	w.atWord(p)
 	delay := func() time.Duration { return time.Duration(w.rng.IntN(400)) * time.Microsecond }
 	if w.healing {
@@ -234,12 +269,16 @@ func (w *World) atWord(p transport.Packet) {
 		return
 	}
 	b := w.broker(p.From)
+	after, kind := time.Duration(w.rng.IntN(300))*time.Microsecond, vfs.PowerCrash
+	if p.Message.Raft.Type == pb.MsgApp && w.rng.IntN(3) == 0 { // kill the receiver between writing and applying instead
+		b, after, kind = w.broker(p.To), time.Millisecond, vfs.KillCrash
+	}
 	boot, again := b.boot, w.rng.IntN(3) > 0
-	w.clock.AfterFunc(time.Duration(w.rng.IntN(300))*time.Microsecond, func() {
+	w.clock.AfterFunc(after, func() {
 		if !b.up || b.boot != boot || w.healing {
 			return
 		}
-		b.crash(vfs.PowerCrash)
+		b.crash(kind)
 		if again {
 			b.start()
 		}
