@@ -86,5 +86,5 @@ var mutants = []mutant{
 	{"a cluster default of min.insync.replicas misses open partitions", "cmd/sluice/assembly/partitions.go",
 		"			p.SetMinInSync(spec.MinInSync)\n", ""},
 	{"a replica restarts two membership changes behind its log", "replica/group/group.go", "st.ForRawNode()", "st"},
-	{"a voter added before its metadata arrives is never in sync", "replica/engine/replicated.go", "	defer r.setVoters()", ""},
+	{"a voter added before its metadata arrives is never in sync", "replica/engine/reconcile.go", "	defer r.setVoters()", ""},
 }
