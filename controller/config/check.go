@@ -60,7 +60,7 @@ func (s *Static) crossCheck() ([]Warning, error) {
 	if _, err := parseIPOverrides(s.Get("max.connections.per.ip.overrides")); err != nil {
 		errs = append(errs, err)
 	}
-	return warnings, errors.Join(errs...)
+	return append(warnings, s.listenerWarnings()...), errors.Join(errs...)
 }
 
 func (s *Static) checkSessions(add func(format string, args ...any)) {

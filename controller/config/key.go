@@ -157,7 +157,7 @@ func find(keys []Key, name string) (*Key, bool) {
 }
 
 // brokerKeys joins the tables of one file each and sorts them.
-var brokerKeys = sorted(authorizationKeys, netKeys, logKeys, coordinatorKeys, securityKeys,
+var brokerKeys = sorted(authorizationKeys, netKeys, logKeys, coordinatorKeys, tlsKeys,
 	controllerKeys, quotaKeys, replicaKeys, threadKeys, otherKeys,
 	consumerKeys, streamsKeys, shareKeys, groupPluginKeys, shareTuningKeys,
 	saslKeys, tokenKeys, javaKeys, tieredKeys)

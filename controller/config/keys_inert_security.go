@@ -86,7 +86,6 @@ var tokenKeys = inert("Delegation tokens are not supported", []Key{
 var javaKeys = inert("Java plug-ins are not supported", []Key{
 	{Name: "alter.config.policy.class.name", Type: Class, Null: true},
 	{Name: "client.quota.callback.class", Type: Class, Null: true},
-	{Name: "config.providers", Type: List, Default: "", Update: Anywhere},
 	{Name: "create.topic.policy.class.name", Type: Class, Null: true},
 	{Name: "kafka.metrics.reporters", Type: List, Default: ""},
 	{
@@ -98,16 +97,10 @@ var javaKeys = inert("Java plug-ins are not supported", []Key{
 		Default: "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
 	},
 	{Name: "security.providers", Type: String, Null: true},
-	{Name: "ssl.allow.dn.changes", Type: Bool, Default: "false"},
-	{Name: "ssl.allow.san.changes", Type: Bool, Default: "false"},
-	{Name: "ssl.endpoint.identification.algorithm", Type: String, Default: "https"},
-	{Name: "ssl.engine.factory.class", Type: Class, Null: true},
 	{Name: "ssl.keymanager.algorithm", Type: String, Default: "SunX509"},
-	{Name: "ssl.keystore.password", Type: Password, Null: true},
 	{Name: "ssl.principal.mapping.rules", Type: String, Default: "DEFAULT"},
 	{Name: "ssl.protocol", Type: String, Default: "TLSv1.3"},
 	{Name: "ssl.provider", Type: String, Null: true},
 	{Name: "ssl.secure.random.implementation", Type: String, Null: true},
 	{Name: "ssl.trustmanager.algorithm", Type: String, Default: "PKIX"},
-	{Name: "ssl.truststore.password", Type: Password, Null: true},
 })

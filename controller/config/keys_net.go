@@ -185,13 +185,13 @@ var netKeys = []Key{
 	},
 	{
 		Name: "sluice.http.listeners", Type: List, Default: "127.0.0.1:8080", Ours: true,
-		Doc: "The addresses of the HTTP listener (/api/v1, metrics, health), as host:port. An empty list disables " +
-			"it.",
+		Doc: "The addresses of the HTTP listener (/api/v1, metrics, health), as host:port or https://host:port. An " +
+			"empty list disables it.",
 	},
 	{
 		Name: "sluice.http.records", Type: String, Default: "local", Valid: oneOf("local", "all", "none"), Ours: true,
-		Doc: "Which clients may read records over HTTP, which has no authentication: loopback clients ('local'), " +
-			"any client ('all') or 'none'.",
+		Doc: "Which anonymous callers may read records over HTTP: loopback callers ('local') or 'all'. 'none' disables " +
+			"the routes for authenticated callers too.",
 	},
 	{
 		Name: "sluice.metrics.partitions", Type: Int, Default: "2000", Valid: atLeast(0), Ours: true,

@@ -164,19 +164,3 @@ func protocolOf(protocols map[string]string, name string) (string, error) {
 			"protocol %s", name, protocol)
 	}
 }
-
-// checkHTTP checks sluice.http.listeners.
-func (s *Static) checkHTTP() error {
-	for _, item := range splitList(s.Get("sluice.http.listeners")) {
-		_, port, err := net.SplitHostPort(httpAddr(item))
-		if err == nil {
-			_, err = strconv.ParseUint(port, 10, 16)
-		}
-		if err != nil {
-			return invalid("sluice.http.listeners", item, "not host:port")
-		}
-	}
-	return nil
-}
-
-func httpAddr(item string) string { return strings.TrimPrefix(item, "http://") }

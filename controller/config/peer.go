@@ -21,7 +21,8 @@ type Peer struct {
 	// Advertised is where other brokers reach this one, host:port; "" when no key says so.
 	Advertised string
 	SecretFile string
-	// TLS, if not nil, is mutual TLS between the brokers.
+	// TLS, if not nil, encrypts the connections between brokers. Unless its ClientAuth is "required", the secret is
+	// sufficient where the brokers' certificates are not valid for client authentication.
 	TLS *TLS
 }
 
@@ -40,18 +41,8 @@ func (s *Static) Peer() (Peer, error) {
 		protocol, secured = between, name // what is encrypted in Kafka goes over this listener here
 	}
 	p.Listener.Protocol = protocol
-	switch {
-	case strings.HasSuffix(protocol, "SSL"):
-		t := s.tls(secured)
-		t.ClientAuth = "required"
-		p.TLS = &t
-		return p, t.check()
-	case strings.HasPrefix(protocol, "SASL") && p.SecretFile == "":
-		return p, fmt.Errorf("listener %s asks for %s between brokers, which prove a shared secret to each other here: "+
-			"set sluice.peer.secret.file to a file with the same secret, at least 16 bytes, on every broker",
-			p.Listener.Name, protocol)
-	}
-	return p, nil
+	err = s.securePeer(&p, secured)
+	return p, err
 }
 
 // seeds are the other brokers that the configuration names.
@@ -188,10 +179,6 @@ func (s *Static) checkPeers() ([]Warning, error) {
 		add("inter.broker.listener.name", "brokers replicate over the controller listener (%s://%s): %s is for clients alone",
 			p.Listener.Name, p.Listener.Addr(), name)
 	}
-	if p.TLS != nil && s.namesUnchecked(p.TLS.Listener) {
-		add("ssl.endpoint.identification.algorithm", "brokers check each other's host names in any case: each certificate "+
-			"must hold the host by which the others know its broker")
-	}
 	// Kafka's stock server.properties has both at 1, for a broker that is alone.
 	for _, key := range []string{"offsets.topic.replication.factor", "transaction.state.log.replication.factor"} {
 		if v, _, ok := s.Lookup(key); ok && v == "1" {
@@ -200,16 +187,6 @@ func (s *Static) checkPeers() ([]Warning, error) {
 		}
 	}
 	return warnings, nil
-}
-
-// namesUnchecked reports whether Kafka would not compare host names with certificates.
-func (s *Static) namesUnchecked(listener string) bool {
-	const key = "ssl.endpoint.identification.algorithm"
-	v, _, own := s.Lookup("listener.name." + strings.ToLower(listener) + "." + key)
-	if !own {
-		v = s.Get(key)
-	}
-	return v == ""
 }
 
 // Local reports whether an address, host:port or id@host:port, can only mean this machine.

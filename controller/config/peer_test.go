@@ -38,9 +38,13 @@ func TestPeer(t *testing.T) {
 		{"SASL, secret", controller + "sluice.peer.secret.file=/s\n" +
 			"listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT,PLAINTEXT:PLAINTEXT",
 			"CONTROLLER SASL_PLAINTEXT :9093 [1@a:9093 2@b:9093]", "do not speak SASL among themselves"},
-		{"names", controller + tls + "ssl.endpoint.identification.algorithm=\n" +
-			"listener.security.protocol.map=CONTROLLER:SSL,PLAINTEXT:PLAINTEXT",
-			"CONTROLLER SSL :9093 [1@a:9093 2@b:9093] tls CONTROLLER", "check each other's host names in any case"},
+		{"authorizer", controller + "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+			"set sluice.peer.secret.file", ""},
+		{"SASL_SSL", controller + tls + "listener.security.protocol.map=CONTROLLER:SASL_SSL,PLAINTEXT:PLAINTEXT",
+			"set sluice.peer.secret.file", ""},
+		{"SASL_SSL, secret, no truststore", controller + "sluice.peer.secret.file=/s\nssl.keystore.location=/k.pem\n" +
+			"listener.security.protocol.map=CONTROLLER:SASL_SSL,PLAINTEXT:PLAINTEXT",
+			"CONTROLLER SASL_SSL :9093 [1@a:9093 2@b:9093] tls CONTROLLER", ""},
 		{"one copy", controller + "offsets.topic.replication.factor=1", "CONTROLLER PLAINTEXT :9093 [1@a:9093 2@b:9093]",
 			"offsets.topic.replication.factor=1: what is kept there is on one broker"},
 	} {

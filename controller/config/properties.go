@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -13,7 +14,7 @@ import (
 // MaxPropertiesBytes bounds a .properties file: a larger one is surely not meant as such.
 const MaxPropertiesBytes = 4 << 20
 
-// ParseProperties reads a .properties file in Java's format (java.util.Properties.load), in UTF-8:
+// ParseProperties reads a .properties file in Java's format (java.util.Properties.load), in UTF-8 or else Latin-1:
 //
 //	# comment, also !           key=value   key: value   key value
 //	key = a, \                  a backslash at the end goes on in the next line,
@@ -29,12 +30,12 @@ func ParseProperties(r io.Reader) (map[string]string, error) {
 	if len(text) > MaxPropertiesBytes {
 		return nil, fmt.Errorf("properties are larger than %d bytes", MaxPropertiesBytes)
 	}
-	text = bytes.TrimPrefix(text, []byte("\ufeff"))
-	if i := invalidUTF8(text); i >= 0 {
-		return nil, fmt.Errorf("line %d is not UTF-8", 1+bytes.Count(text[:i], []byte("\n")))
+	decoded, err := decodeText(text)
+	if err != nil {
+		return nil, err
 	}
 	values := make(map[string]string)
-	lines := logicalLines{rest: string(text)}
+	lines := logicalLines{rest: decoded}
 	for lines.next() {
 		rawKey, rawValue := splitPair(lines.line)
 		key, err := unescape(rawKey)
@@ -50,16 +51,21 @@ func ParseProperties(r io.Reader) (map[string]string, error) {
 	return values, nil
 }
 
-// invalidUTF8 is the position of the first bad byte, or -1.
-func invalidUTF8(text []byte) int {
-	for i := 0; i < len(text); {
-		r, n := utf8.DecodeRune(text[i:])
-		if r == utf8.RuneError && n <= 1 {
-			return i
-		}
-		i += n
+// decodeText reads UTF-8, and anything else as Latin-1, which is what Kafka assumes. UTF-16 is rejected: as Latin-1 it
+// would yield only unknown keys, and the broker would start without its security settings.
+func decodeText(text []byte) (string, error) {
+	if bytes.HasPrefix(text, []byte{0xff, 0xfe}) || bytes.HasPrefix(text, []byte{0xfe, 0xff}) ||
+		bytes.IndexByte(text[:min(2, len(text))], 0) >= 0 {
+		return "", errors.New("the file is encoded as UTF-16: save it as UTF-8")
 	}
-	return -1
+	if text = bytes.TrimPrefix(text, []byte("\ufeff")); utf8.Valid(text) {
+		return string(text), nil
+	}
+	var latin1 strings.Builder
+	for _, b := range text {
+		latin1.WriteRune(rune(b))
+	}
+	return latin1.String(), nil
 }
 
 // logicalLines joins continued lines and skips blank ones and comments.

@@ -41,8 +41,12 @@ func NewStatic(layers ...Layer) (*Static, []Warning, error) {
 			s.values[name], s.origin[name] = value, layer.Name
 		}
 	}
+	warnings := s.undeclaredProviders()
+	var err error
+	if s.values, err = ResolveProviders(s.values); err != nil {
+		return nil, warnings, err
+	}
 	var errs []error
-	var warnings []Warning
 	var inert []string
 	for _, name := range s.Names() {
 		k, ok := BrokerKey(name)
@@ -57,6 +61,7 @@ func NewStatic(layers ...Layer) (*Static, []Warning, error) {
 			if k.Inert {
 				inert = append(inert, name)
 			}
+		case providerSetting.MatchString(name):
 		case known(name):
 			inert = append(inert, name)
 		default:

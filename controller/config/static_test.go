@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -49,11 +50,11 @@ func TestStaticRefuses(t *testing.T) {
 		{kv{"advertised.listeners": "PLAINTEXT://h:1,PLAINTEXT://i:1"}, "names PLAINTEXT twice"},
 		{kv{"advertised.listeners": "auto"}, ""},
 		{kv{"listeners": "SSL://:9093"}, "has no certificate"},
-		{kv{"listeners": "SSL://:9093", "ssl.keystore.location": "/k.jks", "ssl.keystore.type": "JKS"}, "only PEM is read"},
+		{kv{"listeners": "SSL://:9093", "ssl.keystore.location": "/k.jks", "ssl.keystore.type": "PKCS11"}, "use JKS, PKCS12 or PEM"},
 		{kv{"listeners": "SSL://:9093", "ssl.keystore.location": "/k.pem"}, ""},
 		{kv{"listeners": "SSL://:9093", "listener.name.ssl.ssl.keystore.location": "/k.pem"}, ""},
 		{kv{"listeners": "SSL://:9093", "ssl.keystore.location": "/k.pem", "ssl.client.auth": "required"}, "needs ssl.truststore"},
-		{kv{"listeners": "SSL://:9093", "ssl.keystore.location": "/k.pem", "ssl.key.password": "x"}, "encrypted keys are not read"},
+		{kv{"listeners": "SSL://:9093", "ssl.keystore.location": "/k.pem", "ssl.key.password": "x"}, ""},
 		{kv{"listeners": "SSL://:9093", "ssl.keystore.location": "/k.pem", "ssl.enabled.protocols": "TLSv1.1"}, "names TLSv1.1"},
 		{kv{"sluice.http.listeners": "8080"}, "not host:port"},
 		{kv{"sluice.http.listeners": ""}, ""},
@@ -240,7 +241,8 @@ func TestParseProperties(t *testing.T) {
 		{text: "\ufeffa=é", want: map[string]string{"a": "é"}},
 		{text: "a=1\nb=\\u12", err: "line 2: malformed"},
 		{text: "a=1\n\nb=\\uzzzz", err: "line 3: malformed"},
-		{text: "a=1\nb=\xff", err: "line 2 is not UTF-8"},
+		{text: "# J\xfcrgen\nb=\xe9", want: map[string]string{"b": "é"}},
+		{text: "\xff\xfea\x00=\x00", err: "UTF-16"},
 		{text: strings.Repeat("#", MaxPropertiesBytes+1), err: "larger than"},
 	} {
 		got, err := ParseProperties(strings.NewReader(c.text))
@@ -271,7 +273,7 @@ func FuzzParseProperties(f *testing.F) {
 		}
 		written := escapeProperty(key) + "=" + escapeProperty(value) + "\n"
 		got, err := ParseProperties(strings.NewReader(written))
-		if invalidUTF8([]byte(written)) >= 0 || key == "" || strings.HasPrefix(written, "\ufeff") {
+		if !utf8.ValidString(written) || strings.Contains(written[:2], "\x00") || key == "" || strings.HasPrefix(written, "\ufeff") {
 			return
 		}
 		if err != nil || got[key] != value {

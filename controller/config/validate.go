@@ -79,6 +79,9 @@ func CanonicalBroker(values map[string]string, clusterWide bool) (map[string]str
 		return nil, kafkaproto.Faultf(kerr.InvalidRequest,
 			"Cannot update these configs dynamically: [%s]", strings.Join(readOnly, ", "))
 	}
+	if err := requireListenerPrefix(names); err != nil {
+		return nil, err
+	}
 	if len(perBroker) > 0 {
 		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "Cannot update these configs at default "+
 			"cluster level, broker id must be specified: [%s]", strings.Join(perBroker, ", "))

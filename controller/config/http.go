@@ -1,0 +1,112 @@
+package config
+
+import (
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// httpsListener is the name under which listener.name.<listener>.ssl.* configures the HTTP listeners.
+const httpsListener = "HTTPS"
+
+// HTTP is the sluice.http.* settings. An address is host:port, or https://host:port for TLS.
+type HTTP struct {
+	Listeners []string
+	// MonitoringListeners serve only health and metrics.
+	MonitoringListeners []string
+	// Transactions is local, all or none.
+	Transactions   string
+	AllowedHosts   []string
+	AllowAnonymous bool
+	// MappingListener is the listener whose ssl.principal.mapping.rules apply to client certificates.
+	MappingListener string
+}
+
+// HTTP returns the settings of the HTTP listeners.
+func (s *Static) HTTP() HTTP {
+	h := HTTP{
+		Listeners:           s.httpAddrs("sluice.http.listeners"),
+		MonitoringListeners: s.httpAddrs("sluice.http.monitoring.listeners"),
+		Transactions:        s.Get("sluice.http.transactions"),
+		AllowedHosts:        splitList(s.Get("sluice.http.allowed.hosts")),
+		AllowAnonymous:      s.Get("sluice.http.allow.anonymous") == "true",
+		MappingListener:     httpsListener,
+	}
+	if _, own := s.values[listenerPrefix(httpsListener)+"ssl.principal.mapping.rules"]; !own {
+		h.MappingListener, _ = s.httpsParent()
+	}
+	return h
+}
+
+func (s *Static) httpAddrs(key string) []string {
+	addrs := splitList(s.Get(key))
+	for i := range addrs {
+		addrs[i] = httpAddr(addrs[i])
+	}
+	return addrs
+}
+
+func httpAddr(item string) string { return strings.TrimPrefix(item, "http://") }
+
+// UsesTLS reports whether any address uses TLS.
+func (h HTTP) UsesTLS() bool {
+	return slices.ContainsFunc(slices.Concat(h.Listeners, h.MonitoringListeners), func(addr string) bool {
+		return strings.HasPrefix(addr, "https://")
+	})
+}
+
+// httpsParent returns the listener whose TLS settings HTTPS inherits: the first that identifies clients by
+// certificate, or else the first that uses TLS.
+func (s *Static) httpsParent() (name string, identifiesClients bool) {
+	set, _ := s.listeners()
+	name = httpsListener
+	for _, l := range set.client {
+		if l.Protocol == "SSL" && s.tls(l.Name).ClientAuth != "none" {
+			return l.Name, true
+		}
+		if strings.HasSuffix(l.Protocol, "SSL") && name == httpsListener {
+			name = l.Name
+		}
+	}
+	return name, false
+}
+
+// HTTPS returns the current TLS settings of the HTTP listeners. By default a client certificate is optional, because
+// probes have none, and it is accepted only if a Kafka listener also accepts it as a login.
+func (l *Layers) HTTPS() TLS {
+	parent, identifiesClients := l.static.httpsParent()
+	t := l.tlsWithPrefixes(listenerPrefix(httpsListener), listenerPrefix(parent), "")
+	t.Listener = httpsListener
+	if _, own := l.own(listenerPrefix(httpsListener) + "ssl.client.auth"); !own {
+		t.ClientAuth = "none"
+		if identifiesClients {
+			t.ClientAuth = "requested"
+		}
+	}
+	return t
+}
+
+func (s *Static) checkHTTP() error {
+	for _, key := range []string{"sluice.http.listeners", "sluice.http.monitoring.listeners"} {
+		for _, addr := range s.httpAddrs(key) {
+			_, port, err := net.SplitHostPort(strings.TrimPrefix(addr, "https://"))
+			if err == nil {
+				_, err = strconv.ParseUint(port, 10, 16)
+			}
+			if err != nil {
+				return invalid(key, addr, "not host:port or https://host:port")
+			}
+		}
+	}
+	h := s.HTTP()
+	for _, host := range h.AllowedHosts {
+		if host != "*" && net.ParseIP(host) == nil && strings.ContainsAny(strings.TrimPrefix(host, "*."), ":/* ") {
+			return invalid("sluice.http.allowed.hosts", host, "expected a host name without scheme or port, *.domain, or *")
+		}
+	}
+	if h.UsesTLS() {
+		return NewLayers(s, nil, nil).HTTPS().check()
+	}
+	return nil
+}
