@@ -2,10 +2,12 @@ package transport
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"slices"
 	"time"
@@ -141,15 +143,19 @@ func (in *inbound) handshake() (hello, error) {
 	if err != nil {
 		return hello{}, err
 	}
+	var denied error
 	p.admit = func(h *hello) refusal {
 		if state != nil {
-			if err := t.opt.Admit(*state, h.From); err != nil {
+			if denied = t.opt.admit(*state, h.From, conn.RemoteAddr()); denied != nil {
 				return refusedIdentity
 			}
 		}
 		return t.register(in, h)
 	}
 	h, err := p.accept(conn)
+	if denied != nil {
+		return h, fmt.Errorf("%w: %w", err, denied)
+	}
 	if err == nil && !timer.Stop() {
 		err = errors.New("the handshake took too long")
 	}
@@ -198,6 +204,18 @@ func (t *TCP) register(in *inbound, h *hello) refusal {
 		p.heard()
 	}
 	return refusedNothing
+}
+
+// Reauthorize closes the accepted TLS connections that Options.Admit or Options.Authorize now rejects.
+func (t *TCP) Reauthorize() {
+	t.mu.Lock()
+	accepted := maps.Clone(t.mu.inbound)
+	t.mu.Unlock()
+	for key, in := range accepted {
+		if c, ok := in.conn.(*tls.Conn); ok && t.opt.admit(c.ConnectionState(), key.node, c.RemoteAddr()) != nil {
+			in.close()
+		}
+	}
 }
 
 // close ends the connection; its goroutine cleans up.

@@ -63,12 +63,18 @@ func (t *TCP) secureDial(ctx context.Context, conn net.Conn, addr string, to kaf
 			return conn, err
 		}
 	}
+	if verify := t.opt.VerifyServer; verify != nil {
+		conf.InsecureSkipVerify = true
+		conf.VerifyConnection = func(s tls.ConnectionState) error {
+			return verify(s.PeerCertificates, conf.RootCAs, conf.ServerName)
+		}
+	}
 	c := tls.Client(conn, conf)
 	if err := c.HandshakeContext(ctx); err != nil {
 		return conn, fmt.Errorf("TLS with %s: %w", addr, err)
 	}
 	state := c.ConnectionState()
-	if err := t.opt.Admit(state, to); err != nil {
+	if err := t.opt.admit(state, to, conn.RemoteAddr()); err != nil {
 		return c, fmt.Errorf("TLS with %s: %w", addr, err)
 	}
 	p.channel, err = state.ExportKeyingMaterial(channelLabel, nil, 32)

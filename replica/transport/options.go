@@ -34,10 +34,18 @@ type Options struct {
 	// same when nil. The host of a peer's address must be in its certificate. GetConfigForClient, if
 	// set, is asked for both directions, so that files can be read again; its argument may be empty.
 	TLS *tls.Config
+	// VerifyServer, if set, replaces the standard verification of the certificate of a dialled node. It receives
+	// RootCAs unchanged.
+	VerifyServer func(chain []*x509.Certificate, roots *x509.CertPool, host string) error
+	// SecretSuffices, if set, is called for each TLS handshake. If it returns true and there is a Secret, a dialling
+	// node needs no certificate. Its proof of the secret is bound to the TLS connection.
+	SecretSuffices func() bool
 	// Admit judges the certificate of who claims to be node. The default, where no secret tells nodes from
 	// others, wants one made for servers and clients both (extended key usage), which no client of the
 	// cluster should have.
 	Admit func(s tls.ConnectionState, node kafkaproto.NodeID) error
+	// Authorize, if set, must also accept the verified certificate of the other side. See TCP.Reauthorize.
+	Authorize func(leaf *x509.Certificate, remote net.Addr) error
 	// Member tells whether a node is one of the cluster. Who is none may only make the calls of a node
 	// without a number (CallAddr), whatever it has proved. nil: all are. It is called without locks held.
 	Member func(node kafkaproto.NodeID) bool
@@ -144,18 +152,32 @@ func (o *Options) tlsNow(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	}
 	c = c.Clone()
 	c.GetConfigForClient = nil
-	if c.RootCAs == nil {
+	if c.RootCAs == nil && o.VerifyServer == nil {
 		c.RootCAs = c.ClientCAs
 	}
 	if c.ClientCAs == nil {
 		return nil, errors.New("no authority for the peers' certificates")
 	}
 	c.ClientAuth = tls.RequireAndVerifyClientCert
+	if len(o.Secret) > 0 && o.SecretSuffices != nil && o.SecretSuffices() {
+		c.ClientAuth = tls.NoClientCert
+	}
 	c.InsecureSkipVerify = false
 	c.MinVersion, c.MaxVersion = tls.VersionTLS13, 0
 	c.SessionTicketsDisabled = true // a resumed session would go on with an authority that is gone
 	c.ClientSessionCache = nil
 	return c, nil
+}
+
+// admit applies Admit and Authorize to an established TLS connection.
+func (o *Options) admit(s tls.ConnectionState, node kafkaproto.NodeID, remote net.Addr) error {
+	if err := o.Admit(s, node); err != nil || o.Authorize == nil {
+		return err
+	}
+	if len(s.PeerCertificates) == 0 {
+		return errors.New("no certificate")
+	}
+	return o.Authorize(s.PeerCertificates[0], remote)
 }
 
 // madeForNodes tells nodes' certificates from those of clients, which the same authority may sign.
