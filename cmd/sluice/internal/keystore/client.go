@@ -1,0 +1,78 @@
+package keystore
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+// ClientConfig returns the TLS configuration for the ssl.* properties of a Java or librdkafka client. Without a
+// truststore it trusts the system's CAs.
+func ClientConfig(properties map[string]string) (*tls.Config, error) {
+	t, err := config.ClientTLS(properties)
+	if err != nil {
+		return nil, err
+	}
+	for name, text := range map[string]*string{"ssl.ca": &t.Trust, "ssl.certificate": &t.Chain, "ssl.key": &t.Key} {
+		file := strings.TrimSpace(properties[name+".location"])
+		data, err := textOrFile(cmp.Or(*text, properties[name+".pem"]), file)
+		if err != nil {
+			return nil, fmt.Errorf("%s.location %q: %w", name, file, err)
+		}
+		*text = string(data)
+	}
+	m, err := Load(t)
+	if err != nil {
+		return nil, err
+	}
+	c := baseConfig(t, m)
+	c.RootCAs = m.Roots()
+	if t.SkipHostname {
+		verifyAs(c, "")
+	}
+	return c, nil
+}
+
+// ForHost returns a copy of a client configuration for one connection. The copy checks the host name as Java does.
+func ForHost(c *tls.Config, host string) *tls.Config {
+	c = c.Clone()
+	c.ServerName = host
+	if c.VerifyConnection == nil {
+		verifyAs(c, host)
+	}
+	return c
+}
+
+// verifyAs replaces the verification of crypto/tls with VerifyServer.
+func verifyAs(c *tls.Config, host string) {
+	c.InsecureSkipVerify = true
+	c.VerifyConnection = func(s tls.ConnectionState) error { return VerifyServer(s.PeerCertificates, c.RootCAs, host) }
+}
+
+// VerifyServer verifies a server's certificate chain and, unless host is empty, its name. Like Java and unlike Go, it
+// uses the common name of a certificate that has no DNS names.
+func VerifyServer(chain []*x509.Certificate, roots *x509.CertPool, host string) error {
+	if len(chain) == 0 {
+		return errors.New("the server sent no certificate")
+	}
+	leaf := *chain[0]
+	if host != "" && net.ParseIP(host) == nil && len(leaf.DNSNames) == 0 {
+		leaf.DNSNames = []string{leaf.Subject.CommonName}
+	}
+	if _, err := leaf.Verify(x509.VerifyOptions{DNSName: host, Roots: roots, Intermediates: poolOf(chain[1:])}); err != nil {
+		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
+	}
+	return nil
+}
+
+func baseConfig(t config.TLS, m *Material) *tls.Config {
+	c := &tls.Config{Certificates: m.Pairs, CipherSuites: t.CipherSuites()}
+	c.MinVersion, c.MaxVersion = t.Versions()
+	return c
+}
