@@ -17,12 +17,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }
 
 // patience bounds every wait. It is generous because the machine may be busy.
 const patience = 90 * time.Second
+
+var newest = int(feature.Newest())
 
 // fleet is a cluster, or a single broker, whose binaries a test replaces.
 type fleet struct {
@@ -189,7 +192,7 @@ func (f *fleet) wantLevel(level int) {
 	}
 }
 
-// finalize raises the level from 1 to 2, and checks that this is what enables a level 2 setting.
+// finalize raises the level from 1 to the newest, and checks that this is what enables a level 2 setting.
 func (f *fleet) finalize() {
 	f.t.Helper()
 	const setting = "sluice.compression.validate=false"
@@ -197,7 +200,7 @@ func (f *fleet) finalize() {
 	if err := f.createTopic("gated", 1, setting); err == nil || !strings.Contains(err.Error(), "sluice cluster upgrade") {
 		f.t.Fatalf("a level 2 setting at level 1: %v", err)
 	}
-	if got := f.upgrade(); got.exit != 0 || got.Finalized != 2 || !got.Upgraded {
+	if got := f.upgrade(); got.exit != 0 || got.Finalized != newest || !got.Upgraded {
 		f.t.Fatalf("cluster upgrade: %+v", got)
 	}
 	must(f.t, f.createTopic("gated", 1, setting))

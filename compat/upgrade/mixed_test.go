@@ -25,12 +25,12 @@ func TestNewClusterRejectsPreviousRelease(t *testing.T) {
 	t.Parallel()
 	current := cluster.Binary(t)
 	f := startFleet(t, current, current, current)
-	f.wantLevel(2)
+	f.wantLevel(newest)
 	b := joiner(t, 4, cluster.ReleasedBinary(t), f.brokers[1])
-	wantExit(t, b, "does not support finalized version 2 of sluice.version")
+	wantExit(t, b, fmt.Sprintf("does not support finalized version %d of sluice.version", newest))
 	b.SetBinary(current)
 	b.Restart()
-	f.wantLevel(2)
+	f.wantLevel(newest)
 }
 
 // TestMixedBootstrap checks that a cluster with one founder of the previous release starts at level 1,
@@ -64,7 +64,7 @@ func TestPreviousReleaseMissedFinalization(t *testing.T) {
 	must(t, b.Launch())
 	awaitOutput(t, b, "the versions of the peer protocol have nothing in common")
 	if httpOK(b, "/readyz") == nil {
-		t.Fatal("the previous release is ready in a cluster at level 2")
+		t.Fatal("the previous release is ready in a finalized cluster")
 	}
 	must(t, f.createTopic("unaffected", 1))
 	b.Kill()

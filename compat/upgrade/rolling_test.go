@@ -79,7 +79,7 @@ func (f *fleet) wantRollbackRejected(b *cluster.Broker) {
 	b.SetBinary(cluster.Binary(f.t))
 	b.Restart()
 	f.awaitHTTP(b, "/readyz")
-	f.wantLevel(2)
+	f.wantLevel(newest)
 }
 
 func digests(t *testing.T, dir string) map[string]string {

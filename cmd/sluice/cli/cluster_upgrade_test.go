@@ -1,15 +1,18 @@
 package cli
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 func TestClusterUpgradeOfNewBroker(t *testing.T) {
-	const want = `{"finalized_level":2,"target_level":2,"upgraded":false,` +
-		`"brokers":[{"id":1,"supported_level":2,"online":true,"blocking":""}]}` + "\n"
+	want := fmt.Sprintf(`{"finalized_level":%[1]d,"target_level":%[1]d,"upgraded":false,`+
+		`"brokers":[{"id":1,"supported_level":%[1]d,"online":true,"blocking":""}]}`+"\n", feature.Newest())
 	if got := start(t).ok("", "cluster", "upgrade", "-o", "jsonl"); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
