@@ -98,6 +98,9 @@ func New(o Options) *Engine {
 	e.mu.byTP = make(map[kafkaproto.TopicPartition]*Partition)
 	e.mu.byID = make(map[kafkaproto.PartitionID]*Partition)
 	e.tasks.ctx, e.tasks.cancel = context.WithCancel(context.Background())
+	if o.Manual {
+		e.sched.postponed = new(postponed)
+	}
 	e.startWorkers(o.Manual || o.Transport == nil)
 	return e
 }
@@ -238,6 +241,7 @@ func (e *Engine) openReplica(s *Spec) (*Partition, error) {
 		return nil, err
 	}
 	p := newPartition(l, e.self)
+	p.postponed = e.sched.postponed
 	p.SetMinInSync(s.MinInSync)
 	p.managed, p.clustered = s.Managed, e.transport != nil
 	p.replica.Store(s.replicaOn(e.self))
@@ -300,6 +304,7 @@ func (e *Engine) add(opened []*Partition) bool {
 // assign tells an open partition of its replicas. One in solo form that gets more goes into its
 // replicated form, with clients running.
 func (e *Engine) assign(p *Partition, s *Spec) error {
+	defer p.postponed.hold()()
 	r := p.rep.Load()
 	if r == nil {
 		if s.solo() || p.log.Offline() != nil {

@@ -38,6 +38,7 @@ type Partition struct {
 	gone      atomic.Pointer[error] // why it is out of service for good; set with mu held
 	shared    atomic.Bool           // without a group, as the log was damaged when it was opened: others may lead
 	news      news
+	postponed *postponed // shared by all partitions
 
 	mu struct {
 		sync.Mutex
@@ -265,6 +266,10 @@ func (p *Partition) advance() {
 		if p.hw.CompareAndSwap(hw, int64(bound)) {
 			break
 		}
+	}
+	if p.postponed.active() {
+		p.postponed.add(p, p.takeDue(bound, nil))
+		return
 	}
 	var few [8]commitWait
 	for _, w := range p.takeDue(bound, few[:0]) {

@@ -24,8 +24,10 @@ type schedule struct {
 	queue   []*replicated
 	stopped bool
 	manual  bool
-	workers sync.WaitGroup
-	ticker  clock.Timer
+
+	postponed *postponed
+	workers   sync.WaitGroup
+	ticker    clock.Timer
 }
 
 // startWorkers starts the goroutines that run groups, and the ticks; with manual neither: Run and Tick
