@@ -61,6 +61,8 @@ func (i *Image) Execute(c Command, env Env) ([]Record, Result, error) {
 		res, err = e.replaceReplica(c)
 	case GrowInternalTopics:
 		res = e.growInternalTopics(c)
+	case AlterScramCredentials, BootstrapScramCredentials, CreateDelegationToken, SetDelegationTokenExpiry:
+		res, err = e.credentialCommand(c)
 	case InitCluster:
 		res, err = e.initCluster(c)
 	case UpdateFeatures:

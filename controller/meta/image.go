@@ -29,6 +29,7 @@ type Image struct {
 	allFeatures   []Feature // with those finalized at 0
 	featuresEpoch int64
 	nextProducer  kafkaproto.ProducerID
+	credentials   credentials
 }
 
 // brokerConfig is the dynamic settings of one broker, or of the cluster. It never changes.
@@ -47,6 +48,7 @@ func Empty() *Image {
 		byFold:        newTree[string, []string](),
 		groups:        groupConfigs{byID: newTree[string, *groupConfig]()},
 		featuresEpoch: -1,
+		credentials:   newCredentials(),
 	}
 }
 

@@ -173,6 +173,12 @@ var recordTypes = map[string]recordType{
 	"GROUP_CONFIG_RECORD":               declare[groupConfigRecord](feature.Level3),
 	"PRODUCER_IDS_RECORD":               declare[producerIDsRecord](feature.Base),
 	"IMAGE_RECORD":                      declare[imageRecord](feature.Base, feature.Base),
+
+	"SCRAM_SEED_RECORD":                   declare[scramSeedRecord](feature.Level4),
+	"USER_SCRAM_CREDENTIAL_RECORD":        declare[scramRecord](feature.Level4),
+	"REMOVE_USER_SCRAM_CREDENTIAL_RECORD": declare[removeScramRecord](feature.Level4),
+	"DELEGATION_TOKEN_RECORD":             declare[tokenRecord](feature.Level4),
+	"REMOVE_DELEGATION_TOKEN_RECORD":      declare[removeTokenRecord](feature.Level4),
 }
 
 func declare[R Record](levels ...feature.Level) recordType {

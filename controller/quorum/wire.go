@@ -42,6 +42,8 @@ var (
 		meta.GrowInternalTopics{}, meta.UpdateFeatures{}, meta.ReplaceReplica{},
 	}, feature.Level4: {
 		meta.CreateACLs{}, meta.DeleteACLs{},
+		meta.AlterScramCredentials{}, meta.BootstrapScramCredentials{},
+		meta.CreateDelegationToken{}, meta.SetDelegationTokenExpiry{},
 	}})
 	results = byName(map[feature.Level][]meta.Result{feature.Base: {
 		meta.CreateTopicsResult{}, meta.DeleteTopicsResult{}, meta.CreatePartitionsResult{},
@@ -50,6 +52,7 @@ var (
 		meta.ReassignmentCompleted{}, meta.FeaturesUpdated{},
 	}, feature.Level4: {
 		meta.CreateACLsResult{}, meta.DeleteACLsResult{},
+		meta.ScramCredentialsAltered{}, meta.DelegationTokenChanged{},
 	}})
 )
 
