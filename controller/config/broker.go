@@ -214,7 +214,7 @@ func (b *Broker) readListeners(s *Static, r reader) {
 	b.Listeners, b.Advertised = set.client, set.advertised
 	b.TLS = make(map[string]TLS)
 	for _, listener := range b.Listeners {
-		if listener.Protocol == "SSL" {
+		if listener.UsesTLS() {
 			b.TLS[listener.Name] = s.tls(listener.Name)
 		}
 	}

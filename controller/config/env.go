@@ -15,7 +15,8 @@ var notKeys = []string{
 
 // FromEnv gives the keys that variables of the form NAME=value set, by the rule of Kafka's image:
 // KAFKA_ is cut off, then "___" is '-', "__" is '_' and "_" is '.'. CLUSTER_ID sets
-// sluice.cluster.id. Variables for the Java machine, and those that Kubernetes makes for a service
+// sluice.cluster.id, and the JAAS file in KAFKA_OPTS sets sluice.sasl.jaas.file.
+// Other variables for the Java machine, and those that Kubernetes makes for a service
 // called kafka, are passed over.
 func FromEnv(environ []string) map[string]string {
 	values := make(map[string]string)
@@ -27,6 +28,9 @@ func FromEnv(environ []string) map[string]string {
 		if name == "CLUSTER_ID" && value != "" {
 			values["sluice.cluster.id"] = value
 			continue
+		}
+		if name == "KAFKA_OPTS" && values[jaasFileKey] == "" && jaasFileOption(value) != "" {
+			values[jaasFileKey] = jaasFileOption(value)
 		}
 		rest, ok := strings.CutPrefix(name, "KAFKA_")
 		if !ok || rest == "" || slices.Contains(notKeys, name) || serviceLink(rest, value) {
@@ -48,4 +52,16 @@ func serviceLink(rest, value string) bool {
 	}
 	return strings.HasPrefix(rest, "SERVICE_HOST") || strings.HasPrefix(rest, "SERVICE_PORT") ||
 		(strings.HasPrefix(rest, "PORT_") && strings.ContainsAny(rest, "0123456789"))
+}
+
+const jaasFileKey = "sluice.sasl.jaas.file"
+
+// jaasFileOption returns the JAAS file that JVM options name, or "". Java also accepts a second '=' and a file URL.
+func jaasFileOption(options string) (file string) {
+	for _, option := range strings.Fields(options) {
+		if value, ok := strings.CutPrefix(strings.Trim(option, `"'`), "-Djava.security.auth.login.config="); ok {
+			file = strings.TrimPrefix(strings.TrimLeft(value, `="'`), "file:")
+		}
+	}
+	return file
 }

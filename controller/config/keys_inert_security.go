@@ -3,11 +3,8 @@ package config
 // The rows of this file are known, typed and described, and without effect: what is not served of
 // security, and Java's side of it.
 
-var saslKeys = inert("SASL is not supported", []Key{
-	{Name: "connections.max.reauth.ms", Type: Long, Default: "0"},
+var saslKeys = inert("Brokers do not act as SASL clients, and use neither Kerberos nor OAuth scopes", []Key{
 	{Name: "sasl.client.callback.handler.class", Type: Class, Null: true},
-	{Name: "sasl.enabled.mechanisms", Type: List, Default: "GSSAPI"},
-	{Name: "sasl.jaas.config", Type: Password, Null: true},
 	{Name: "sasl.kerberos.kinit.cmd", Type: String, Default: "/usr/bin/kinit"},
 	{Name: "sasl.kerberos.min.time.before.relogin", Type: Long, Default: "60000"},
 	{Name: "sasl.kerberos.principal.to.local.rules", Type: List, Default: "DEFAULT"},
@@ -26,8 +23,6 @@ var saslKeys = inert("SASL is not supported", []Key{
 	{Name: "sasl.login.retry.backoff.ms", Type: Long, Default: "100"},
 	{Name: "sasl.mechanism.controller.protocol", Type: String, Default: "GSSAPI"},
 	{Name: "sasl.mechanism.inter.broker.protocol", Type: String, Default: "GSSAPI"},
-	{Name: "sasl.oauthbearer.allow.unverified.audience", Type: Bool, Default: "false"},
-	{Name: "sasl.oauthbearer.allow.unverified.issuer", Type: Bool, Default: "false"},
 	{
 		Name: "sasl.oauthbearer.assertion.algorithm", Type: String, Default: "RS256",
 		Valid: oneOfFold("ES256", "RS256"),
@@ -50,37 +45,20 @@ var saslKeys = inert("SASL is not supported", []Key{
 	{Name: "sasl.oauthbearer.assertion.template.file", Type: String, Null: true},
 	{Name: "sasl.oauthbearer.client.credentials.client.id", Type: String, Null: true},
 	{Name: "sasl.oauthbearer.client.credentials.client.secret", Type: Password, Null: true},
-	{Name: "sasl.oauthbearer.clock.skew.seconds", Type: Int, Default: "30"},
-	{Name: "sasl.oauthbearer.expected.audience", Type: List, Default: ""},
-	{Name: "sasl.oauthbearer.expected.issuer", Type: String, Null: true},
-	{Name: "sasl.oauthbearer.jwks.endpoint.refresh.ms", Type: Long, Default: "3600000"},
-	{Name: "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", Type: Long, Default: "10000"},
-	{Name: "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", Type: Long, Default: "100"},
-	{Name: "sasl.oauthbearer.jwks.endpoint.url", Type: String, Null: true},
 	{
 		Name: "sasl.oauthbearer.jwt.retriever.class", Type: Class,
 		Default: "org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever",
 	},
-	{
-		Name: "sasl.oauthbearer.jwt.validator.class", Type: Class,
-		Default: "org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator",
-	},
 	{Name: "sasl.oauthbearer.scope", Type: String, Null: true},
 	{Name: "sasl.oauthbearer.scope.claim.name", Type: String, Default: "scope"},
-	{Name: "sasl.oauthbearer.sub.claim.name", Type: String, Default: "sub"},
 	{Name: "sasl.oauthbearer.token.endpoint.url", Type: String, Null: true},
-	{Name: "sasl.server.callback.handler.class", Type: Class, Null: true},
-	{Name: "sasl.server.max.receive.size", Type: Int, Default: "524288"},
 })
 
-var tokenKeys = inert("Delegation tokens are not supported", []Key{
+var tokenKeys = inert("Expired tokens are hidden immediately and removed when a token is created", []Key{
 	{
 		Name: "delegation.token.expiry.check.interval.ms", Type: Long, Default: "3600000",
 		Valid: atLeast(1),
 	},
-	{Name: "delegation.token.expiry.time.ms", Type: Long, Default: "86400000", Valid: atLeast(1)},
-	{Name: "delegation.token.max.lifetime.ms", Type: Long, Default: "604800000", Valid: atLeast(1)},
-	{Name: "delegation.token.secret.key", Type: Password, Null: true},
 })
 
 var javaKeys = inert("Java plug-ins are not supported", []Key{
@@ -92,13 +70,8 @@ var javaKeys = inert("Java plug-ins are not supported", []Key{
 		Name: "metric.reporters", Type: List,
 		Default: "org.apache.kafka.common.metrics.JmxReporter", Update: Anywhere,
 	},
-	{
-		Name: "principal.builder.class", Type: Class,
-		Default: "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
-	},
 	{Name: "security.providers", Type: String, Null: true},
 	{Name: "ssl.keymanager.algorithm", Type: String, Default: "SunX509"},
-	{Name: "ssl.principal.mapping.rules", Type: String, Default: "DEFAULT"},
 	{Name: "ssl.protocol", Type: String, Default: "TLSv1.3"},
 	{Name: "ssl.provider", Type: String, Null: true},
 	{Name: "ssl.secure.random.implementation", Type: String, Null: true},

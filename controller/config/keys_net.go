@@ -26,11 +26,6 @@ var netKeys = []Key{
 			"no new replicas. Leader failover does not wait for this timeout.",
 	},
 	{
-		Name: "connection.failed.authentication.delay.ms", Type: Int, Default: "100",
-		Valid: atLeast(0), Inert: true,
-		Doc: "SASL is not supported: accepted, without effect.",
-	},
-	{
 		Name: "connections.max.idle.ms", Type: Long, Default: "600000",
 		Doc: "How long a connection may be idle before it is closed.",
 	},
@@ -70,7 +65,7 @@ var netKeys = []Key{
 	{
 		Name: "listener.security.protocol.map", Type: String,
 		Default: "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT",
-		Doc:     "The security protocol of each listener, as NAME:PROTOCOL. PLAINTEXT and SSL are supported.",
+		Doc:     "The security protocol of each listener, as NAME:PROTOCOL.",
 	},
 	{
 		Name: "listeners", Type: List, Default: "PLAINTEXT://:9092",

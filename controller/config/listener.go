@@ -13,7 +13,7 @@ import (
 // Listener is one entry of listeners or advertised.listeners.
 type Listener struct {
 	Name string
-	// Protocol is PLAINTEXT or SSL.
+	// Protocol is PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL.
 	Protocol string
 	// Host is empty for "all interfaces".
 	Host string
@@ -22,6 +22,12 @@ type Listener struct {
 
 // Addr is host:port, as net.Listen takes it.
 func (l Listener) Addr() string { return net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))) }
+
+// UsesTLS reports whether the protocol is SSL or SASL_SSL.
+func (l Listener) UsesTLS() bool { return strings.HasSuffix(l.Protocol, "SSL") }
+
+// UsesSASL reports whether the protocol is SASL_PLAINTEXT or SASL_SSL.
+func (l Listener) UsesSASL() bool { return strings.HasPrefix(l.Protocol, "SASL") }
 
 // listenerSet is what the listener keys say together.
 type listenerSet struct {
@@ -102,7 +108,7 @@ func (s *Static) checkListeners(client []Listener) (errs []error) {
 					other.Name, l.Name, l.Addr()))
 			}
 		}
-		if l.Protocol == "SSL" {
+		if l.UsesTLS() {
 			if err := s.tls(l.Name).check(); err != nil {
 				errs = append(errs, err)
 			}
@@ -151,11 +157,8 @@ func (s *Static) protocolMap() (map[string]string, error) {
 
 func protocolOf(protocols map[string]string, name string) (string, error) {
 	switch protocol := protocols[name]; protocol {
-	case "PLAINTEXT", "SSL":
+	case "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL":
 		return protocol, nil
-	case "SASL_PLAINTEXT", "SASL_SSL":
-		return "", fmt.Errorf("listener %s asks for %s, which is not served yet: use SSL with "+
-			"ssl.client.auth=required, or PLAINTEXT", name, protocol)
 	case "":
 		return "", fmt.Errorf("no security protocol defined for listener %s: add it to "+
 			"listener.security.protocol.map", name)

@@ -33,7 +33,7 @@ func TestStaticRefuses(t *testing.T) {
 		{kv{"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}, ""},
 		{kv{"authorizer.class.name": "X", "allow.everyone.if.no.acl.found": "true"}, `custom Java class "X" is not supported`},
 		{kv{"authorizer.class.name": authorizerClasses[1], "super.users": "User:a; b"}, `principal "b" has no type`},
-		{kv{"listeners": "SASL_SSL://:9093"}, "listener SASL_SSL asks for SASL_SSL, which is not served yet"},
+		{kv{"listeners": "SASL_SSL://:9093"}, "no certificate"},
 		{kv{"listeners": "CLIENT://:9093"}, "no security protocol defined for listener CLIENT"},
 		{kv{"listeners": "CLIENT://:9093", "listener.security.protocol.map": "client:plaintext"}, ""},
 		{kv{"listeners": "PLAINTEXT://:9092,PLAINTEXT://:9093"}, "each listener must have a different name"},

@@ -101,7 +101,7 @@ func (s *Server) admit(l *Listener, nc net.Conn) {
 	c.maxFrame.Store(int64(s.opt.MaxRequestBytes))
 	if t, ok := nc.(*net.TCPConn); ok {
 		s.tune(t)
-		if l.Protocol == Plaintext {
+		if !l.UsesTLS() {
 			c.tcp = t
 		}
 	}

@@ -70,6 +70,9 @@ func (c *Conn) ID() uint64 { return c.id }
 // RemoteAddr is the peer's address.
 func (c *Conn) RemoteAddr() net.Addr { return c.raw.RemoteAddr() }
 
+// RemoteIP is the peer's IP address. It is invalid if the peer has none.
+func (c *Conn) RemoteIP() netip.Addr { return c.peer }
+
 // LocalAddr is the address the peer reached.
 func (c *Conn) LocalAddr() net.Addr { return c.raw.LocalAddr() }
 
@@ -84,6 +87,9 @@ func (c *Conn) Done() <-chan struct{} { return c.quit }
 
 // Close ends the connection at once; answers that are not out are dropped.
 func (c *Conn) Close() { c.kill() }
+
+// StopReading serves no further request and closes the connection after the responses to those already served.
+func (c *Conn) StopReading() { c.stop() }
 
 // SetUser keeps the handler's state of this connection.
 func (c *Conn) SetUser(v any) { c.user.Store(&v) }

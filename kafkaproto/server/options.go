@@ -11,21 +11,29 @@ import (
 
 // Protocols of a Listener, by Kafka's names.
 const (
-	Plaintext = "PLAINTEXT"
-	SSL       = "SSL"
+	Plaintext     = "PLAINTEXT"
+	SSL           = "SSL"
+	SASLPlaintext = "SASL_PLAINTEXT"
+	SASLSSL       = "SASL_SSL"
 )
 
 // Listener is one address that clients connect to.
 type Listener struct {
 	// Name is what `listeners` calls it; it is unique in a server.
 	Name string
-	// Protocol is PLAINTEXT or SSL.
+	// Protocol is one of the four protocols. The Handler enforces SASL.
 	Protocol string
 	// Addr is host:port; port 0 takes a free one.
 	Addr string
 	// TLS is needed for SSL, see LoadTLS.
 	TLS *tls.Config
 }
+
+// UsesTLS reports whether the protocol is SSL or SASL_SSL.
+func (l Listener) UsesTLS() bool { return l.Protocol == SSL || l.Protocol == SASLSSL }
+
+// UsesSASL reports whether the protocol is SASL_PLAINTEXT or SASL_SSL.
+func (l Listener) UsesSASL() bool { return l.Protocol == SASLPlaintext || l.Protocol == SASLSSL }
 
 // Options are what New needs. Zero values mean the defaults named here.
 type Options struct {
@@ -65,6 +73,8 @@ type Options struct {
 	Handler Handler
 	// Observer counts; may be nil.
 	Observer Observer
+	// OnHandshakeFailure is called when a TLS handshake fails; may be nil. It must not block.
+	OnHandshakeFailure func(c *Conn, reason string)
 	// Poison overwrites each recycled frame, so that tests see who still reads it.
 	Poison bool
 }

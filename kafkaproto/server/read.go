@@ -343,7 +343,7 @@ func (c *Conn) handshake() error {
 	now := time.Now()
 	c.in.since = now
 	c.nc = c.raw
-	if c.listener.Protocol != SSL {
+	if !c.listener.UsesTLS() {
 		return nil
 	}
 	session := tls.Server(c.raw, c.listener.TLS)
@@ -381,6 +381,9 @@ func (c *Conn) handshakeFailed(err error) {
 			_, _ = c.raw.Write([]byte(httpHint))
 			defer c.drain()
 		}
+	}
+	if report := c.srv.opt.OnHandshakeFailure; report != nil {
+		report(c, why)
 	}
 	c.stray(slog.LevelWarn, "TLS handshake failed: connection closed", "err", why)
 }

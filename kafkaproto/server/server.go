@@ -54,10 +54,9 @@ func New(o Options) (*Server, error) {
 		switch {
 		case l.Name == "" || names[l.Name]:
 			return nil, fmt.Errorf("server: listener name %q is empty or used twice", l.Name)
-		case l.Protocol != Plaintext && l.Protocol != SSL:
-			return nil, fmt.Errorf("server: listener %s: protocol %q is not %s or %s",
-				l.Name, l.Protocol, Plaintext, SSL)
-		case l.Protocol == SSL && l.TLS == nil:
+		case l.Protocol != Plaintext && l.Protocol != SSL && !l.UsesSASL():
+			return nil, fmt.Errorf("server: listener %s: protocol %q is not supported", l.Name, l.Protocol)
+		case l.UsesTLS() && l.TLS == nil:
 			return nil, fmt.Errorf("server: listener %s: SSL without a TLS configuration", l.Name)
 		}
 		names[l.Name] = true

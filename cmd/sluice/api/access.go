@@ -9,7 +9,7 @@ import (
 
 // actor identifies the request to the authorizer and the audit log.
 func (r *Request) actor() audit.Actor {
-	a := audit.Actor{Principal: "User:ANONYMOUS", Listener: r.Conn.Listener().Name, ClientID: r.ClientID}
+	a := audit.Actor{Principal: r.Principal(), Listener: r.Conn.Listener().Name, ClientID: r.ClientID}
 	if tcp, ok := r.Conn.RemoteAddr().(*net.TCPAddr); ok {
 		a.Addr = tcp.AddrPort().Addr()
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
@@ -44,6 +45,9 @@ type Broker struct {
 	Authorizer *authz.Authorizer // nil if ACLs are not enforced
 	Audit      *audit.Log        // may be nil
 
+	// Authn verifies credentials. If it is nil, SASL listeners reject every login.
+	Authn *authn.Service
+
 	Stats Stats
 
 	rows []Row // the table, which the handlers of its own rows cannot name
@@ -71,12 +75,14 @@ func (b *Broker) Opened(c *server.Conn) {
 	info := &ClientInfo{}
 	c.SetUser(info)
 	b.conns.Store(info, nil)
+	b.openLogin(c, &info.login)
 }
 
 // Closed is called when a connection is gone: what waits for it is let go.
 func (b *Broker) Closed(c *server.Conn) {
 	info := c.User().(*ClientInfo)
 	b.conns.Delete(info)
+	info.login.stopDeadline()
 	for _, op := range info.waiting() {
 		op.abandon()
 	}

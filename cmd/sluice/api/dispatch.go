@@ -79,6 +79,9 @@ func skipTags(b []byte) ([]byte, error) {
 // order.
 func (b *Broker) Serve(sr *server.Request) {
 	r := &Request{Request: sr, broker: b, size: len(sr.Frame)}
+	if !b.admit(r) {
+		return
+	}
 	h, err := parseHeader(sr.Frame)
 	if err != nil {
 		sr.Fail("request header: " + err.Error())

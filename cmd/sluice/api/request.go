@@ -35,6 +35,8 @@ type ClientInfo struct {
 	SoftwareName    string
 	SoftwareVersion string
 
+	login login
+
 	coordinated atomic.Int64 // when it last took this broker for a coordinator, in ms since 1970; 0: never
 
 	mu     sync.Mutex

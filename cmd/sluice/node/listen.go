@@ -23,11 +23,11 @@ func (n *Node) serve() error {
 		InflightBytes: max(cfg.InflightBytes, 0),
 		SendBuffer:    cfg.SendBuffer, RecvBuffer: cfg.ReceiveBuffer,
 		Clock: clock.System, Logger: n.o.Logger.With("component", "server"), Handler: n.broker,
-		Observer: &n.connections,
+		Observer: &n.connections, OnHandshakeFailure: n.broker.HandshakeFailed,
 	}
 	for _, l := range cfg.Listeners {
 		sl := server.Listener{Name: l.Name, Protocol: l.Protocol, Addr: l.Addr()}
-		if l.Protocol == server.SSL {
+		if l.UsesTLS() {
 			var err error
 			if sl.TLS, err = n.loadTLS(cfg.TLS[l.Name]); err != nil {
 				return fmt.Errorf("listener %s: %w", l.Name, err)

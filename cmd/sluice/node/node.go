@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/cmd/sluice/assembly"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/quorum"
@@ -46,6 +47,7 @@ type Node struct {
 	config *config.Resolver
 	audit  *audit.Log
 	parts  *assembly.Broker
+	authn  *authn.Service
 	// Shortcuts into parts.
 	store      *store.Store
 	engine     *engine.Engine
@@ -96,6 +98,9 @@ func (n *Node) start(ctx context.Context) error {
 	if err := n.openAudit(); err != nil {
 		return err
 	}
+	if err := n.loadAuthentication(ctx); err != nil {
+		return err
+	}
 	if err := n.startAdmin(); err != nil {
 		return err
 	}
@@ -118,6 +123,9 @@ func (n *Node) start(ctx context.Context) error {
 		}
 	}
 	if err := n.assemble(ctx); err != nil {
+		return err
+	}
+	if err := n.bootstrapUsers(ctx); err != nil {
 		return err
 	}
 	n.enter(admin.Starting, "listeners", "opening")
@@ -163,6 +171,7 @@ func (n *Node) assemble(ctx context.Context) error {
 		return err
 	}
 	n.broker, n.groups = n.parts.API, n.parts.API.Groups
+	n.broker.Authn = n.authn
 	n.prepared = &preparedWatch{clock: clock.System, log: n.o.Logger.With("component", "transactions"), ask: n.broker.Txns.Prepared}
 	n.prepared.start()
 	return nil

@@ -174,6 +174,10 @@ var requests = [...]request{
 		{name: "StatesFilter", present: versions{4, unbounded}, array: true, kind: stringKind},
 		{name: "TypesFilter", present: versions{5, unbounded}, array: true, kind: stringKind},
 	}},
+	// SaslHandshake
+	17: {valid: versions{0, 2}, fields: []field{
+		{name: "Mechanism", present: versions{0, unbounded}, kind: stringKind},
+	}},
 	// ApiVersions
 	18: {valid: versions{0, 6}, flexible: versions{3, unbounded}, fields: []field{
 		{name: "ClientSoftwareName", present: versions{3, unbounded}, kind: stringKind},
@@ -347,6 +351,10 @@ var requests = [...]request{
 			{name: "Partitions", present: versions{0, unbounded}, array: true, size: 4},
 		}},
 	}},
+	// SaslAuthenticate
+	36: {valid: versions{0, 3}, flexible: versions{2, unbounded}, fields: []field{
+		{name: "AuthBytes", present: versions{0, unbounded}, kind: bytesKind},
+	}},
 	// CreatePartitions
 	37: {valid: versions{0, 4}, flexible: versions{2, unbounded}, fields: []field{
 		{name: "Topics", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
@@ -358,6 +366,33 @@ var requests = [...]request{
 		}},
 		{name: "TimeoutMs", present: versions{0, unbounded}, size: 4},
 		{name: "ValidateOnly", present: versions{0, unbounded}, size: 1},
+	}},
+	// CreateDelegationToken
+	38: {valid: versions{1, 4}, flexible: versions{2, unbounded}, fields: []field{
+		{name: "OwnerPrincipalType", present: versions{3, unbounded}, nullable: versions{3, unbounded}, kind: stringKind},
+		{name: "OwnerPrincipalName", present: versions{3, unbounded}, nullable: versions{3, unbounded}, kind: stringKind},
+		{name: "Renewers", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+			{name: "PrincipalType", present: versions{0, unbounded}, kind: stringKind},
+			{name: "PrincipalName", present: versions{0, unbounded}, kind: stringKind},
+		}},
+		{name: "MaxLifetimeMs", present: versions{0, unbounded}, size: 8},
+	}},
+	// RenewDelegationToken
+	39: {valid: versions{1, 3}, flexible: versions{2, unbounded}, fields: []field{
+		{name: "Hmac", present: versions{0, unbounded}, kind: bytesKind},
+		{name: "RenewPeriodMs", present: versions{0, unbounded}, size: 8},
+	}},
+	// ExpireDelegationToken
+	40: {valid: versions{1, 3}, flexible: versions{2, unbounded}, fields: []field{
+		{name: "Hmac", present: versions{0, unbounded}, kind: bytesKind},
+		{name: "ExpiryTimePeriodMs", present: versions{0, unbounded}, size: 8},
+	}},
+	// DescribeDelegationToken
+	41: {valid: versions{1, 4}, flexible: versions{2, unbounded}, fields: []field{
+		{name: "Owners", present: versions{0, unbounded}, nullable: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+			{name: "PrincipalType", present: versions{0, unbounded}, kind: stringKind},
+			{name: "PrincipalName", present: versions{0, unbounded}, kind: stringKind},
+		}},
 	}},
 	// DeleteGroups
 	42: {valid: versions{0, 4}, flexible: versions{2, unbounded}, fields: []field{
@@ -413,6 +448,26 @@ var requests = [...]request{
 			{name: "Partitions", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
 				{name: "PartitionIndex", present: versions{0, unbounded}, size: 4},
 			}},
+		}},
+	}},
+	// DescribeUserScramCredentials
+	50: {valid: versions{0, 1}, flexible: versions{0, unbounded}, fields: []field{
+		{name: "Users", present: versions{0, unbounded}, nullable: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+			{name: "Name", present: versions{0, unbounded}, kind: stringKind},
+		}},
+	}},
+	// AlterUserScramCredentials
+	51: {valid: versions{0, 1}, flexible: versions{0, unbounded}, fields: []field{
+		{name: "Deletions", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+			{name: "Name", present: versions{0, unbounded}, kind: stringKind},
+			{name: "Mechanism", present: versions{0, unbounded}, size: 1},
+		}},
+		{name: "Upsertions", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+			{name: "Name", present: versions{0, unbounded}, kind: stringKind},
+			{name: "Mechanism", present: versions{0, unbounded}, size: 1},
+			{name: "Iterations", present: versions{0, unbounded}, size: 4},
+			{name: "Salt", present: versions{0, unbounded}, kind: bytesKind},
+			{name: "SaltedPassword", present: versions{0, unbounded}, kind: bytesKind},
 		}},
 	}},
 	// DescribeQuorum

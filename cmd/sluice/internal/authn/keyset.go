@@ -1,0 +1,136 @@
+package authn
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	"github.com/go-jose/go-jose/v4"
+
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+)
+
+const (
+	maxKeySetBytes  = 1 << 20
+	providerTimeout = 5 * time.Second
+	// minReloadInterval protects the provider from clients that send forged tokens.
+	minReloadInterval = time.Second
+)
+
+// keySet caches a provider's signing keys. It replaces oidc.RemoteKeySet, which sends a request for every forged
+// token, reads a response of any size, and trusts a retired key until it meets a new one.
+type keySet struct {
+	url                    *url.URL
+	client                 *http.Client
+	clock                  clock.Clock
+	logger                 *slog.Logger
+	maxAge                 time.Duration
+	minBackoff, maxBackoff time.Duration
+
+	loading chan struct{} // a lock that a canceled login can stop waiting for
+	state   atomic.Pointer[keySetState]
+}
+
+// keySetState is the outcome of the last attempt to load the keys. A failed attempt keeps the previous keys.
+type keySetState struct {
+	keys    oidc.StaticKeySet
+	at      time.Time
+	failed  bool
+	backoff time.Duration
+}
+
+// VerifySignature implements oidc.KeySet.
+func (k *keySet) VerifySignature(ctx context.Context, jwt string) ([]byte, error) {
+	state := k.state.Load()
+	age := k.clock.Now().Sub(state.at)
+	// While the provider is down, only the login that retries waits for it.
+	if state.failed && len(k.loading) == 0 && age >= max(state.backoff, minReloadInterval) ||
+		!state.failed && age >= max(k.maxAge, minReloadInterval) {
+		return k.reload(ctx, state).keys.VerifySignature(ctx, jwt)
+	}
+	payload, err := state.keys.VerifySignature(ctx, jwt)
+	if err != nil && !state.failed { // the provider may have a new key
+		return k.reload(ctx, state).keys.VerifySignature(ctx, jwt)
+	}
+	return payload, err
+}
+
+// reload returns a state that is newer than seen, unless ctx ends first. Concurrent callers share one request.
+func (k *keySet) reload(ctx context.Context, seen *keySetState) *keySetState {
+	select {
+	case k.loading <- struct{}{}:
+		defer func() { <-k.loading }()
+	case <-ctx.Done():
+		return &keySetState{}
+	}
+	if k.state.Load() == seen {
+		// The request outlives a canceled login, or clients could avoid the interval by disconnecting.
+		Sleep(k.clock, minReloadInterval-k.clock.Now().Sub(seen.at), nil)
+		k.load(context.WithoutCancel(ctx), seen)
+	}
+	return k.state.Load()
+}
+
+func (k *keySet) load(ctx context.Context, previous *keySetState) {
+	keys, err := k.read(ctx)
+	next := &keySetState{keys: keys, at: k.clock.Now()}
+	if err != nil {
+		next.keys, next.failed = previous.keys, true
+		next.backoff = min(max(2*previous.backoff, k.minBackoff), k.maxBackoff)
+		k.logger.Warn("failed to load the OAuth signing keys; only tokens of the cached keys are accepted",
+			"url", k.url.Redacted(), "cached", len(next.keys.PublicKeys), "error", err)
+	}
+	k.state.Store(next)
+}
+
+func (k *keySet) read(ctx context.Context) (keys oidc.StaticKeySet, err error) {
+	body, err := k.open(ctx)
+	if err != nil {
+		return keys, err
+	}
+	defer func() { err = errors.Join(err, body.Close()) }()
+	var set struct {
+		Keys []json.RawMessage `json:"keys"`
+	}
+	if err := json.NewDecoder(io.LimitReader(body, maxKeySetBytes)).Decode(&set); err != nil {
+		return keys, fmt.Errorf("not a JSON key set of at most %d bytes: %w", maxKeySetBytes, err)
+	}
+	if set.Keys == nil {
+		return keys, errors.New(`not a key set: it has no "keys"`)
+	}
+	for _, raw := range set.Keys {
+		// RFC 7517 asks readers to skip the keys that they do not understand.
+		var key jose.JSONWebKey
+		if key.UnmarshalJSON(raw) == nil && key.IsPublic() && key.Use != "enc" {
+			keys.PublicKeys = append(keys.PublicKeys, key.Key)
+		}
+	}
+	return keys, nil
+}
+
+func (k *keySet) open(ctx context.Context) (io.ReadCloser, error) {
+	if k.url.Scheme == "file" {
+		return os.Open(k.url.Opaque + k.url.Path)
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, k.url.String(), nil)
+	if err != nil {
+		return nil, err
+	}
+	response, err := k.client.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	if response.StatusCode != http.StatusOK {
+		return nil, errors.Join(fmt.Errorf("HTTP status %d", response.StatusCode), response.Body.Close())
+	}
+	return response.Body, nil
+}

@@ -1,0 +1,175 @@
+package authn
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/pbkdf2"
+	"crypto/rand"
+	"encoding/base32"
+	"encoding/base64"
+	"errors"
+	"hash"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/xdg-go/scram"
+
+	"github.com/sluicelog/sluice/controller/meta"
+)
+
+var scramVariants = map[meta.ScramMechanism]struct {
+	name string
+	hash scram.HashGeneratorFcn
+}{
+	meta.ScramSHA256: {ScramSHA256, scram.SHA256},
+	meta.ScramSHA512: {ScramSHA512, scram.SHA512},
+}
+
+// ScramMechanism returns the number of a SCRAM mechanism.
+func ScramMechanism(name string) (meta.ScramMechanism, bool) {
+	for mechanism, variant := range scramVariants {
+		if variant.name == name {
+			return mechanism, true
+		}
+	}
+	return 0, false
+}
+
+// saltLength is the length of the salts that Kafka's tools generate, which are lower-case text too.
+const saltLength = 26
+
+// NewSalt returns a random salt that looks like the salt of an unknown user.
+func NewSalt() []byte { return []byte(strings.ToLower(rand.Text()[:saltLength])) }
+
+// SaltPassword hashes a password with the mechanism, salt and iterations of c. Like Kafka it does not apply SASLprep.
+func SaltPassword(c meta.ScramCredential, password string) ([]byte, error) {
+	newHash := scramVariants[c.Mechanism].hash
+	return pbkdf2.Key(newHash, password, c.Salt, int(c.Iterations), newHash().Size())
+}
+
+// WithKeys returns c with the keys of a salted password (RFC 5802, section 3). If the mechanism is unknown or the
+// salted password has the wrong length, the keys stay empty and the credential fails its Check.
+func WithKeys(c meta.ScramCredential, salted []byte) meta.ScramCredential {
+	c.StoredKey, c.ServerKey = nil, nil
+	if variant, ok := scramVariants[c.Mechanism]; ok && len(salted) == variant.hash().Size() {
+		digest := variant.hash()
+		digest.Write(sign(variant.hash, salted, "Client Key"))
+		c.StoredKey, c.ServerKey = digest.Sum(nil), sign(variant.hash, salted, "Server Key")
+	}
+	return c
+}
+
+func sign(newHash func() hash.Hash, key []byte, text string) []byte {
+	mac := hmac.New(newHash, key)
+	mac.Write([]byte(text))
+	return mac.Sum(nil)
+}
+
+func (s *Service) withPassword(c meta.ScramCredential, password string) (meta.ScramCredential, error) {
+	s.hashing <- struct{}{}
+	defer func() { <-s.hashing }()
+	salted, err := SaltPassword(c, password)
+	return WithKeys(c, salted), err
+}
+
+// decoy returns a credential without keys, which no password matches. Its salt is the same on all brokers.
+func (s *Service) decoy(mechanism meta.ScramMechanism, user string) meta.ScramCredential {
+	salt := base32.StdEncoding.EncodeToString(sign(scramVariants[mechanism].hash, s.image().ScramSeed(), user))
+	return meta.ScramCredential{
+		Mechanism: mechanism, Iterations: meta.MinScramIterations, Salt: []byte(strings.ToLower(salt[:saltLength])),
+	}
+}
+
+// credential returns the stored credential of a user, or a decoy.
+func (s *Service) credential(mechanism meta.ScramMechanism, user string) meta.ScramCredential {
+	found := s.decoy(mechanism, user)
+	for _, c := range s.image().ScramCredentials(user) {
+		if c.Mechanism == mechanism {
+			found = c
+		}
+	}
+	return found
+}
+
+func (s *Service) verifyScramPassword(mechanism meta.ScramMechanism, user, password string) bool {
+	want := s.credential(mechanism, user)
+	got, err := s.withPassword(want, password)
+	return err == nil && hmac.Equal(got.StoredKey, want.StoredKey)
+}
+
+// scramExchange is a SCRAM login with a password or a delegation token.
+type scramExchange struct {
+	service      *Service
+	mechanism    meta.ScramMechanism
+	conversation *scram.ServerConversation
+	useToken     bool
+	identity     *Identity // nil while the name is unknown
+}
+
+func (x *scramExchange) step(_ context.Context, message []byte) Step {
+	if x.conversation == nil {
+		// Extensions follow the two fields of the GS2 header, the name and the nonce.
+		fields := strings.Split(string(message), ",")
+		x.useToken = slices.ContainsFunc(fields[min(4, len(fields)):], func(extension string) bool {
+			return strings.EqualFold(extension, "tokenauth=true")
+		})
+		server, err := scramVariants[x.mechanism].hash.NewServer(x.lookup)
+		if err != nil {
+			return Step{Err: err}
+		}
+		// The library's nonce is base64. Kafka's is alphanumeric, which is what clients are tested with.
+		x.conversation = server.WithNonceGenerator(rand.Text).NewConversation()
+	}
+	challenge, err := x.conversation.Step(string(message))
+	step := Step{User: x.conversation.Username()}
+	switch authorizationID := x.conversation.AuthzID(); {
+	case err != nil: // the library's errors quote the message
+		step.Err = x.explain(challenge)
+	case authorizationID != "" && authorizationID != step.User:
+		step.Err = errAuthorizationID
+	case x.conversation.Valid():
+		step.Challenge, step.Identity = []byte(challenge), x.identity
+	default:
+		step.Challenge = []byte(challenge)
+	}
+	return step
+}
+
+func (x *scramExchange) explain(serverError string) error {
+	switch {
+	case serverError == scram.ErrOtherError:
+		return errors.New("wrong SCRAM nonce or proof length; librdkafka before 2.6.1 sends a wrong nonce")
+	case serverError != scram.ErrInvalidProof:
+		return errors.New("malformed SCRAM message")
+	case x.identity != nil:
+		return errors.New("wrong password")
+	case x.useToken:
+		return errors.New("unknown or expired delegation token")
+	}
+	return errors.New("the user has no credential for this mechanism")
+}
+
+func (x *scramExchange) lookup(name string) (scram.StoredCredentials, error) {
+	s := x.service
+	identity := Identity{Principal: userPrefix + name, Mechanism: scramVariants[x.mechanism].name}
+	var c meta.ScramCredential
+	var err error
+	if x.useToken {
+		c = s.decoy(x.mechanism, name)
+		token, ok := s.image().DelegationToken(name)
+		identity.Principal, identity.TokenID, identity.Expires = token.Owner, token.ID, time.UnixMilli(token.ExpiryMs)
+		if ok && s.tokens != nil && identity.Expires.After(s.clock.Now()) {
+			c, err = s.withPassword(c, base64.StdEncoding.EncodeToString(s.tokens.HMAC(name)))
+		}
+	} else {
+		c = s.credential(x.mechanism, name)
+	}
+	if c.StoredKey != nil {
+		x.identity = &identity
+	}
+	return scram.StoredCredentials{
+		KeyFactors: scram.KeyFactors{Salt: string(c.Salt), Iters: int(c.Iterations)},
+		StoredKey:  c.StoredKey, ServerKey: c.ServerKey,
+	}, err
+}

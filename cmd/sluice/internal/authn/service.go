@@ -1,0 +1,168 @@
+package authn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+)
+
+// Anonymous is the principal of a client that has not authenticated.
+const Anonymous = userPrefix + "ANONYMOUS"
+
+const userPrefix = "User:"
+
+// The names of the SASL mechanisms.
+const (
+	Plain       = "PLAIN"
+	ScramSHA256 = "SCRAM-SHA-256"
+	ScramSHA512 = "SCRAM-SHA-512"
+	OAuthBearer = "OAUTHBEARER"
+)
+
+// Identity is the result of a successful login.
+type Identity struct {
+	Principal string    // User:name
+	Mechanism string    // empty for a certificate
+	TokenID   string    // set if the client used a delegation token
+	Expires   time.Time // zero if the credential does not expire
+}
+
+// ClientError is a login error whose text may be sent to the client. Other errors are for the operator only.
+type ClientError string
+
+// Error returns the text.
+func (e ClientError) Error() string { return string(e) }
+
+// Kafka's texts.
+const (
+	errPassword        ClientError = "Authentication failed: Invalid username or password"
+	errAuthorizationID ClientError = "Authentication failed: Client requested an authorization id that is different from username"
+)
+
+// Step is the server's reaction to one SASL message.
+type Step struct {
+	Challenge []byte
+	Identity  *Identity // set by the last step of a successful login
+	User      string    // the name that the client claims, if known
+	// Err fails the login. If Challenge is set too, the client gets the challenge first (RFC 7628).
+	Err error
+}
+
+// Exchange is the server side of one login. It must not be called again after it returned an identity or an error.
+type Exchange func(ctx context.Context, message []byte) Step
+
+// Mechanism is a SASL mechanism as configured for one listener.
+type Mechanism struct {
+	Name string
+	// MaxSession is connections.max.reauth.ms; zero means no limit.
+	MaxSession time.Duration
+	// MaxBytes bounds the requests of an exchange.
+	MaxBytes int
+	// Start begins a login.
+	Start func() Exchange
+}
+
+// Listener holds the authentication settings of a listener.
+type Listener struct {
+	Mechanisms []Mechanism
+	Rules      MappingRules
+	// MaxBytes bounds the requests up to the SASL handshake.
+	MaxBytes int
+	// Timeout bounds a login.
+	Timeout time.Duration
+}
+
+// Service verifies the credentials of one broker's clients. It is safe for concurrent use. A nil Service accepts no
+// credentials.
+type Service struct {
+	clock        clock.Clock
+	image        func() *meta.Image
+	listeners    map[string]*Listener
+	failureDelay time.Duration
+	tokens       *Tokens
+	bootstrap    []meta.ScramCredential
+	hashing      chan struct{} // a semaphore for password hashing
+
+	// What any listener accepts, for HTTP.
+	plain []plainUsers
+	scram []meta.ScramMechanism
+	oauth []*oauthVerifier
+}
+
+// Listener returns the settings of a listener. An unknown listener has no mechanisms.
+func (s *Service) Listener(name string) *Listener {
+	if s == nil || s.listeners[name] == nil {
+		return &Listener{}
+	}
+	return s.listeners[name]
+}
+
+// FailureDelay is how long the response to a failed login is held back.
+func (s *Service) FailureDelay() time.Duration {
+	if s == nil {
+		return 0
+	}
+	return s.failureDelay
+}
+
+// Tokens returns the settings of delegation tokens, or nil if tokens are disabled.
+func (s *Service) Tokens() *Tokens {
+	if s == nil {
+		return nil
+	}
+	return s.tokens
+}
+
+// BootstrapCredentials returns the credentials of sluice.bootstrap.scram.
+func (s *Service) BootstrapCredentials() []meta.ScramCredential { return s.bootstrap }
+
+// VerifyPassword accepts the PLAIN and SCRAM users that can log in on any listener.
+func (s *Service) VerifyPassword(user, password string) (Identity, error) {
+	if s == nil || password == "" {
+		return Identity{}, errPassword
+	}
+	for _, users := range s.plain {
+		if users.verify(user, password) {
+			return Identity{Principal: userPrefix + user, Mechanism: Plain}, nil
+		}
+	}
+	for _, mechanism := range s.scram {
+		if s.verifyScramPassword(mechanism, user, password) {
+			return Identity{Principal: userPrefix + user, Mechanism: scramVariants[mechanism].name}, nil
+		}
+	}
+	return Identity{}, errPassword
+}
+
+// VerifyBearer accepts the OAuth tokens that are valid on any listener.
+func (s *Service) VerifyBearer(ctx context.Context, token string) (Identity, error) {
+	if s == nil || len(s.oauth) == 0 {
+		return Identity{}, fmt.Errorf("no listener has %s enabled", OAuthBearer)
+	}
+	var errs []error
+	for _, verifier := range s.oauth {
+		identity, err := verifier.verify(ctx, token)
+		if err == nil {
+			return identity, nil
+		}
+		errs = append(errs, err)
+	}
+	return Identity{}, errors.Join(errs...)
+}
+
+// Sleep waits for d on a clock, or until cancel is closed.
+func Sleep(c clock.Clock, d time.Duration, cancel <-chan struct{}) {
+	if d <= 0 {
+		return
+	}
+	elapsed := make(chan struct{})
+	defer c.AfterFunc(d, func() { close(elapsed) }).Stop()
+	select {
+	case <-elapsed:
+	case <-cancel:
+	}
+}
