@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/keystore"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
 
@@ -76,7 +77,11 @@ func (e *env) connect(ctx context.Context, opts ...kgo.Opt) (*client, error) {
 		return nil, err
 	}
 	d := &dialer{seeds: e.seeds(props)}
-	if d.tls, err = props.tls(); err != nil {
+	if d.tls, err = props.tls(e.login.ca); err != nil {
+		return nil, err
+	}
+	mechanisms, err := e.mechanisms(props, d.tls != nil)
+	if err != nil {
 		return nil, err
 	}
 	if err := d.probe(ctx); err != nil {
@@ -89,6 +94,9 @@ func (e *env) connect(ctx context.Context, opts ...kgo.Opt) (*client, error) {
 	}
 	if e.verbose {
 		base = append(base, kgo.WithLogger(kgo.BasicLogger(logLineWriter{e.stderr}, kgo.LogLevelInfo, nil)))
+	}
+	if base, err = e.logIn(ctx, base, mechanisms); err != nil {
+		return nil, err
 	}
 	base = append(base, opts...)
 	cl, err := kgo.NewClient(base...)
@@ -112,13 +120,17 @@ func (e *env) adminFor(bound time.Duration, fn func(ctx context.Context, c *clie
 		ctx, cancel = context.WithTimeout(ctx, bound)
 	}
 	defer cancel()
-	// A broker that hangs must not take all of the time: others can be asked.
-	c, err := e.connect(ctx, kgo.RequestTimeoutOverhead(min(max(e.timeout/4, 100*time.Millisecond), 10*time.Second)))
+	c, err := e.connect(ctx, kgo.RequestTimeoutOverhead(e.requestOverhead()))
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	return c.explain(fn(ctx, c))
+}
+
+// requestOverhead bounds the wait for one broker, so that a hanging broker leaves time to try another.
+func (e *env) requestOverhead() time.Duration {
+	return min(max(e.timeout/4, 100*time.Millisecond), 10*time.Second)
 }
 
 // probe tries the seeds in turn and is content with the first that accepts.
@@ -160,11 +172,8 @@ func (d *dialer) open(ctx context.Context, addr string) (net.Conn, error) {
 	if d.tls == nil {
 		return nd.DialContext(ctx, "tcp", addr)
 	}
-	config := d.tls.Clone()
-	if config.ServerName == "" {
-		config.ServerName, _, _ = net.SplitHostPort(addr)
-	}
-	td := tls.Dialer{NetDialer: &nd, Config: config}
+	host, _, _ := net.SplitHostPort(addr)
+	td := tls.Dialer{NetDialer: &nd, Config: keystore.ForHost(d.tls, host)}
 	return td.DialContext(ctx, "tcp", addr)
 }
 
@@ -207,9 +216,9 @@ func closedEarly(c *client, err error) error {
 	if !errors.As(err, &first) {
 		return err
 	}
-	hint := "the listener may require TLS: set security.protocol=SSL in a --command-config file"
+	hint := "the listener may require TLS (--tls-ca) or a login (--user); a --command-config file can set both"
 	if c.dialer.tls != nil {
-		hint = "the listener may require a client certificate, or may not use TLS"
+		hint = "the listener may require a client certificate or a login (--user), or may not use TLS"
 	}
 	return failf(exitUnreachable, "%s closed the connection immediately; %s",
 		strings.Join(c.dialer.seeds, ","), hint)

@@ -6,8 +6,6 @@ import (
 	"testing"
 
 	"github.com/sluicelog/sluice/kafkaproto/feature"
-
-	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 func TestClusterUpgradeOfNewBroker(t *testing.T) {

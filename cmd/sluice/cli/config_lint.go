@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
@@ -31,7 +32,12 @@ func (e *env) configLintCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			_, warnings, err := config.NewStatic(layers...)
+			static, warnings, err := config.NewStatic(layers...)
+			if err == nil {
+				var more []config.Warning
+				more, err = authn.Check(static)
+				warnings = append(warnings, more...)
+			}
 			found := findings(warnings, err)
 			if err := show(e, form, findingListing(), found); err != nil {
 				return err

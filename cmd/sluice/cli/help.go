@@ -37,9 +37,10 @@ func (e *env) help(cmd *cobra.Command, _ []string) {
 	})
 	if cmd.Annotations[clientVerb] != "" || !cmd.HasParent() {
 		helpFlags(&b, "Connection flags", cmd.Root().PersistentFlags(), isConnection)
+		helpFlags(&b, "Login flags", cmd.Root().PersistentFlags(), isLoginFlag)
 	}
 	helpFlags(&b, "Global flags", cmd.Root().PersistentFlags(), func(f *pflag.Flag) bool {
-		return !isConnection(f)
+		return !isConnection(f) && !isLoginFlag(f)
 	})
 	_, _ = io.WriteString(e.stdout, b.String()) // nobody to tell when stdout is gone
 }

@@ -49,7 +49,7 @@ func (e *env) logDump(path string, o store.DumpOptions, live bool) error {
 	}
 	var errs []error
 	for _, p := range partitionsIn(path) {
-		errs = append(errs, store.Dump(vfs.OS(), p, e.stdout, o))
+		errs = append(errs, store.Dump(vfs.OS(), p, &redactor{out: e.stdout}, o))
 	}
 	return errors.Join(errs...)
 }

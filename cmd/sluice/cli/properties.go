@@ -1,16 +1,18 @@
 package cli
 
 import (
+	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
+	"maps"
 	"os"
 	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/keystore"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
-// properties is a client.properties file (--command-config), with the keys of Kafka's Java client.
+// properties is a client.properties file (--command-config), with the keys of Kafka's Java client or of librdkafka.
 type properties struct {
 	name   string
 	values map[string]string
@@ -40,95 +42,44 @@ func (e *env) clientProperties() (properties, error) {
 		return p, usagef("--command-config: %w", err)
 	}
 	p.values, err = config.ParseProperties(f)
-	if err = errors.Join(err, f.Close()); err != nil {
+	if err = errors.Join(err, f.Close()); err == nil {
+		p.values, err = config.ResolveProviders(p.values)
+	}
+	if err != nil {
 		return p, usagef("%s: %w", p.name, err)
 	}
 	return p, nil
 }
 
-// tls is what the properties ask for; nil means plain text.
-func (p properties) tls() (*tls.Config, error) {
-	switch protocol := strings.ToUpper(p.get("security.protocol", "PLAINTEXT")); protocol {
-	case "PLAINTEXT":
-		return nil, nil
-	case "SSL":
+func (p properties) protocol() string {
+	return strings.ToUpper(p.get("security.protocol", "PLAINTEXT"))
+}
+
+func (p properties) usesSASL() bool { return strings.HasPrefix(p.protocol(), "SASL_") }
+
+// tls returns the TLS configuration, or nil for plain text. A value of --tls-ca enables TLS and replaces the truststore.
+func (p properties) tls(ca string) (*tls.Config, error) {
+	switch p.protocol() {
+	case "PLAINTEXT", "SASL_PLAINTEXT":
+		if ca == "" {
+			return nil, nil
+		}
+	case "SSL", "SASL_SSL":
 	default:
-		return nil, usagef("%s: security.protocol %s is not supported: use PLAINTEXT or SSL", p.name,
-			protocol)
+		return nil, usagef("%s: unknown security.protocol %s: use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", p.name, p.protocol())
 	}
-	config := &tls.Config{MinVersion: tls.VersionTLS12}
-	for _, key := range []string{"ssl.truststore.type", "ssl.keystore.type"} {
-		if kind := p.get(key, "PEM"); !strings.EqualFold(kind, "PEM") {
-			return nil, usagef("%s: %s %s is not supported: convert the store to PEM", p.name, key, kind)
+	values := maps.Collect(maps.All(p.values))
+	if ca != "" {
+		maps.DeleteFunc(values, func(key, _ string) bool {
+			return strings.HasPrefix(key, "ssl.truststore.") || strings.HasPrefix(key, "ssl.ca.")
+		})
+		if ca != "system" {
+			values["ssl.truststore.location"] = ca
 		}
 	}
-	trust, err := p.pem("ssl.truststore.certificates", "ssl.truststore.location")
+	tlsConfig, err := keystore.ClientConfig(values)
 	if err != nil {
-		return nil, err
+		return nil, usagef("%s: %w", cmp.Or(p.name, "--tls-ca"), err)
 	}
-	if trust != nil {
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(trust) {
-			return nil, usagef("%s: no PEM certificate in ssl.truststore", p.name)
-		}
-	}
-	if err := p.identity(config); err != nil {
-		return nil, err
-	}
-	if check, set := p.values["ssl.endpoint.identification.algorithm"]; set && strings.TrimSpace(check) == "" {
-		skipHostname(config)
-	}
-	return config, nil
-}
-
-// identity adds the client's own certificate, if there is one.
-func (p properties) identity(config *tls.Config) error {
-	chain, err := p.pem("ssl.keystore.certificate.chain", "ssl.keystore.location")
-	if err != nil || chain == nil {
-		return err
-	}
-	key := chain
-	if v := p.get("ssl.keystore.key", ""); v != "" {
-		key = []byte(v)
-	}
-	pair, err := tls.X509KeyPair(chain, key)
-	if err != nil {
-		return usagef("%s: ssl.keystore: %w", p.name, err)
-	}
-	config.Certificates = []tls.Certificate{pair}
-	return nil
-}
-
-// pem is the text under one key, or the file named by another; nil when neither is set.
-func (p properties) pem(inline, location string) ([]byte, error) {
-	if v := p.get(inline, ""); v != "" {
-		return []byte(v), nil
-	}
-	name := p.get(location, "")
-	if name == "" {
-		return nil, nil
-	}
-	text, err := os.ReadFile(name)
-	if err != nil {
-		return nil, usagef("%s: %s: %w", p.name, location, err)
-	}
-	if !strings.Contains(string(text), "-----BEGIN") {
-		return nil, usagef("%s: %s %s is not a PEM file: convert it to PEM", p.name, location, name)
-	}
-	return text, nil
-}
-
-// skipHostname checks the chain but not the name, which is what an empty
-// ssl.endpoint.identification.algorithm means to the Java client.
-func skipHostname(config *tls.Config) {
-	roots := config.RootCAs
-	config.InsecureSkipVerify = true // VerifyConnection does it, without the name
-	config.VerifyConnection = func(s tls.ConnectionState) error {
-		between := x509.NewCertPool()
-		for _, c := range s.PeerCertificates[1:] {
-			between.AddCert(c)
-		}
-		_, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between})
-		return err
-	}
+	return tlsConfig, nil
 }

@@ -37,6 +37,7 @@ type globals struct {
 	quiet         bool
 	verbose       bool
 	color         string
+	login         loginFlags
 }
 
 // Main runs one command line and gives the exit code.
@@ -128,7 +129,7 @@ func (e *env) root() *cobra.Command {
 	root.AddCommand(e.serveCommand(), e.devCommand(), e.topicCommand(), e.produceCommand(),
 		e.consumeCommand(), e.getCommand(), e.messageCommand(), e.groupCommand(), e.configCommand(), e.logCommand(),
 		e.partitionCommand(), e.txnCommand(), e.viewCommand(), e.localCommand(), e.clusterCommand(),
-		e.healthcheckCommand(), e.completionCommand(), e.versionCommand())
+		e.userCommand(), e.healthcheckCommand(), e.completionCommand(), e.versionCommand())
 	usageErrors(root)
 	return root
 }
@@ -157,6 +158,7 @@ func (e *env) globalFlags(root *cobra.Command) {
 		"bootstrap brokers, as host:port,... (default localhost:9092)")
 	f.StringVar(&e.commandConfig, "command-config", e.getenv("SLUICE_COMMAND_CONFIG"),
 		"client properties file: security.protocol, ssl.*")
+	e.addLoginFlags(f)
 	f.DurationVar(&e.timeout, "timeout", 10*time.Second, "maximum time to wait for the broker")
 	f.BoolVarP(&e.quiet, "quiet", "q", false, "suppress status messages")
 	f.BoolVarP(&e.verbose, "verbose", "v", false, "enable verbose logging")

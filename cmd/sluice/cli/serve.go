@@ -12,7 +12,7 @@ import (
 )
 
 func (e *env) serveCommand() *cobra.Command {
-	var overrides, seeds []string
+	var overrides, seeds, users []string
 	var data string
 	cmd := &cobra.Command{
 		Use:   "serve [server.properties]",
@@ -30,6 +30,9 @@ SIGTERM shuts the broker down gracefully within 30 s.`,
 			if len(seeds) > 0 {
 				overrides = append(overrides, "sluice.seeds="+strings.Join(seeds, ","))
 			}
+			if len(users) > 0 {
+				overrides = append(overrides, "sluice.bootstrap.scram="+strings.Join(users, ","))
+			}
 			layers, err := e.layers(args, overrides)
 			if err != nil {
 				return err
@@ -40,6 +43,7 @@ SIGTERM shuts the broker down gracefully within 30 s.`,
 	cmd.Flags().StringArrayVar(&overrides, "override", nil, "override a setting, as key=value; may be repeated")
 	cmd.Flags().StringSliceVar(&seeds, "seeds", nil, "seed brokers to bootstrap or join a cluster (host:port of "+
 		"sluice.peer.listener)")
+	cmd.Flags().StringArrayVar(&users, "add-scram", nil, "first user, as SCRAM-SHA-256=[name=NAME,password=PASSWORD]; may be repeated")
 	cmd.Flags().StringVar(&data, "data", "", "data directory; overrides log.dirs")
 	return cmd
 }

@@ -1,0 +1,165 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+// loginFlags are the global flags for authentication. None takes a secret, because other users of the host can read
+// a command line.
+type loginFlags struct {
+	user, passwordFile, tokenFile, mechanism, ca string
+}
+
+// loginFlag is the annotation of the flags in loginFlags.
+const loginFlag = "login"
+
+func (e *env) addLoginFlags(set *pflag.FlagSet) {
+	for _, f := range []struct {
+		value       *string
+		name, usage string
+	}{
+		{&e.login.user, "user", "log in as this user"},
+		{&e.login.passwordFile, "password-file", "file with the password, instead of $SLUICE_PASSWORD"},
+		{&e.login.tokenFile, "token-file", "file with an OAuth token, instead of $SLUICE_TOKEN"},
+		{&e.login.mechanism, "sasl-mechanism", "SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER"},
+		{&e.login.ca, "tls-ca", `use TLS with this CA file, or "system"`},
+	} {
+		variable := "SLUICE_" + strings.ToUpper(strings.ReplaceAll(f.name, "-", "_"))
+		set.StringVar(f.value, f.name, "", f.usage+" [$"+variable+"]")
+		set.Lookup(f.name).Annotations = map[string][]string{loginFlag: {}}
+		*f.value = e.getenv(variable)
+	}
+}
+
+func isLoginFlag(f *pflag.Flag) bool { return f.Annotations[loginFlag] != nil }
+
+// readSecret returns the content of a file without its final line break.
+func readSecret(file string) (string, error) {
+	content, err := os.ReadFile(file)
+	if err != nil {
+		return "", usagef("%w", err)
+	}
+	return strings.TrimRight(string(content), "\r\n"), nil
+}
+
+// clientJAAS returns the entry of sasl.jaas.config, or of the KafkaClient section of the JAAS file in KAFKA_OPTS.
+func (e *env) clientJAAS(props properties) (authn.JAASEntry, error) {
+	if text := props.get("sasl.jaas.config", ""); text != "" {
+		return authn.ParseJAASEntry(text)
+	}
+	file := config.FromEnv(e.environ)["sluice.sasl.jaas.file"]
+	if file == "" || !props.usesSASL() || cmp.Or(e.login.user, props.get("sasl.username", "")) != "" {
+		return authn.JAASEntry{}, nil
+	}
+	entries, err := authn.ReadJAASSection(file, "KafkaClient")
+	if err != nil {
+		return authn.JAASEntry{}, err
+	}
+	return entries[0], nil
+}
+
+// mechanisms returns the logins to try, in order. Flags override the environment, which overrides the properties.
+func (e *env) mechanisms(props properties, encrypted bool) ([]sasl.Mechanism, error) {
+	if !props.usesSASL() { // Kafka's clients ignore the sasl.* properties too
+		props = properties{}
+	}
+	jaas, err := e.clientJAAS(props)
+	if err != nil {
+		return nil, usagef("%s: %w", props.name, err)
+	}
+	if !slices.Contains([]string{"", authn.PlainModule, authn.ScramModule, authn.OAuthModule}, jaas.Module) {
+		return nil, usagef("%s: the JAAS login module %s is not supported", props.name, jaas.Module)
+	}
+	name := e.login.mechanism
+	if name == "" && e.login.user == "" && cmp.Or(e.login.tokenFile, e.getenv("SLUICE_TOKEN")) != "" {
+		name = authn.OAuthBearer
+	}
+	name = strings.ToUpper(cmp.Or(name, props.get("sasl.mechanism", ""), props.get("sasl.mechanisms", "")))
+	switch name {
+	case "":
+		if e.login.user == "" && e.login.passwordFile == "" && !props.usesSASL() {
+			return nil, nil
+		}
+	case authn.OAuthBearer:
+		mechanism, err := e.oauthLogin(props, jaas.Options)
+		return []sasl.Mechanism{mechanism}, err
+	case authn.Plain, authn.ScramSHA256, authn.ScramSHA512:
+	default:
+		return nil, usagef("SASL mechanism %s is not supported: use SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER", name)
+	}
+	auth, err := e.passwordLogin(props, jaas.Options)
+	all := []sasl.Mechanism{auth.AsSha256Mechanism(), auth.AsSha512Mechanism()}
+	if encrypted || name == authn.Plain { // a password goes out in clear text only on request
+		all = append(all, plain.Auth{User: auth.User, Pass: auth.Pass}.AsMechanism())
+	}
+	return slices.DeleteFunc(all, func(m sasl.Mechanism) bool { return name != "" && m.Name() != name }), err
+}
+
+func (e *env) passwordLogin(props properties, jaas map[string]string) (auth scram.Auth, err error) {
+	auth = scram.Auth{
+		User: props.get("sasl.username", jaas["username"]), Pass: cmp.Or(props.values["sasl.password"], jaas["password"]),
+		IsToken: strings.EqualFold(jaas["tokenauth"], "true"),
+	}
+	if e.login.user != "" && e.login.user != auth.User {
+		auth = scram.Auth{User: e.login.user}
+	}
+	auth.Pass = cmp.Or(e.getenv("SLUICE_PASSWORD"), auth.Pass)
+	if e.login.passwordFile != "" {
+		auth.Pass, err = readSecret(e.login.passwordFile)
+	}
+	switch {
+	case err != nil:
+	case auth.User == "":
+		err = usagef("no user to log in as: set --user, or sasl.jaas.config in a --command-config file")
+	case auth.Pass == "":
+		err = usagef("no password for user %q: set SLUICE_PASSWORD or --password-file", auth.User)
+	}
+	return auth, err
+}
+
+// logIn adds the first mechanism that a broker accepts to the client options. Without this check, a producer or
+// consumer with a wrong password would retry until it timed out.
+func (e *env) logIn(ctx context.Context, opts []kgo.Opt, mechanisms []sasl.Mechanism) ([]kgo.Opt, error) {
+	ctx, cancel := context.WithTimeout(ctx, e.timeout)
+	defer cancel()
+	var failures []string
+	for _, mechanism := range mechanisms {
+		candidate := append(slices.Clip(opts), kgo.SASL(mechanism))
+		cl, err := kgo.NewClient(append(slices.Clip(candidate), kgo.RequestTimeoutOverhead(e.requestOverhead()))...)
+		if err != nil {
+			return nil, usagef("%w", err)
+		}
+		err = cl.Ping(ctx)
+		cl.Close()
+		switch {
+		case errors.Is(err, kerr.IllegalSaslState):
+			return nil, usagef("the listener does not use SASL: remove the login flags, variables or properties")
+		case errors.Is(err, kerr.UnsupportedSaslMechanism):
+			failures = append(failures, mechanism.Name()+" is not enabled")
+		case errors.Is(err, kerr.SaslAuthenticationFailed):
+			failures = append(failures, fmt.Sprintf("%s rejected the credentials", mechanism.Name()))
+		default: // the command reports any other error
+			return candidate, nil
+		}
+	}
+	if len(failures) == 0 {
+		return opts, nil
+	}
+	return nil, failf(exitDenied, "authentication failed: %s; check the credentials and --sasl-mechanism", strings.Join(failures, ", "))
+}
