@@ -251,13 +251,13 @@ func ReadJAASSection(file string, names ...string) ([]JAASEntry, error) {
 }
 
 func (l *loader) oauth(settings scope, entries []JAASEntry) (*oauthVerifier, error) {
-	const prefix = "sasl.oauthbearer.jwks.endpoint."
-	location, err := url.Parse(settings.get(prefix + "url"))
+	const urlKey = "sasl.oauthbearer.jwks.endpoint.url"
+	location, err := url.Parse(settings.get(urlKey))
 	if err != nil || !slices.Contains([]string{"https", "http", "file"}, location.Scheme) {
-		return nil, errors.New("set " + prefix + "url to an https, http or file URL; unsigned tokens are not supported")
+		return nil, errors.New("set " + urlKey + " to an https, http or file URL; unsigned tokens are not supported")
 	}
 	if location.Scheme == "http" {
-		l.warn(settings, prefix+"url", "the OAuth signing keys are loaded without TLS; use https")
+		l.warn(settings, urlKey, "the OAuth signing keys are loaded without TLS; use https")
 	}
 	var options map[string]string
 	if len(entries) > 0 {
@@ -274,8 +274,9 @@ func (l *loader) oauth(settings scope, entries []JAASEntry) (*oauthVerifier, err
 	}
 	keys := &keySet{
 		url: location, client: client, clock: l.service.clock, loading: make(chan struct{}, 1),
-		maxAge:     settings.millis(prefix + "refresh.ms"),
-		minBackoff: settings.millis(prefix + "retry.backoff.ms"), maxBackoff: settings.millis(prefix + "retry.backoff.max.ms"),
+		maxAge:     settings.millis("sasl.oauthbearer.jwks.endpoint.refresh.ms"),
+		minBackoff: settings.millis("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms"),
+		maxBackoff: settings.millis("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms"),
 	}
 	l.keySets = append(l.keySets, keys)
 	return newOAuthVerifier(settings, keys, l.service.clock)

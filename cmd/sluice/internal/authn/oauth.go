@@ -30,10 +30,12 @@ type oauthVerifier struct {
 }
 
 func newOAuthVerifier(settings scope, keys oidc.KeySet, c clock.Clock) (*oauthVerifier, error) {
-	for _, claim := range []string{"issuer", "audience"} {
-		expected, unverified := "sasl.oauthbearer.expected."+claim, "sasl.oauthbearer.allow.unverified."+claim
-		if len(settings.list(expected)) == 0 && settings.get(unverified) != "true" {
-			return nil, fmt.Errorf("set %s, or accept tokens of any %s with %s=true", expected, claim, unverified)
+	for _, keys := range [][2]string{
+		{"sasl.oauthbearer.expected.issuer", "sasl.oauthbearer.allow.unverified.issuer"},
+		{"sasl.oauthbearer.expected.audience", "sasl.oauthbearer.allow.unverified.audience"},
+	} {
+		if unverified := settings.get(keys[1]) == "true"; len(settings.list(keys[0])) == 0 && !unverified {
+			return nil, fmt.Errorf("set %s, or accept any value with %s=true", keys[0], keys[1])
 		}
 	}
 	issuer := settings.get("sasl.oauthbearer.expected.issuer")

@@ -74,8 +74,8 @@ func (s *Service) withPassword(c meta.ScramCredential, password string) (meta.Sc
 }
 
 // decoy returns a credential without keys, which no password matches. Its salt is the same on all brokers.
-func (s *Service) decoy(mechanism meta.ScramMechanism, user string) meta.ScramCredential {
-	salt := base32.StdEncoding.EncodeToString(sign(scramVariants[mechanism].hash, s.image().ScramSeed(), user))
+func (s *Service) decoy(mechanism meta.ScramMechanism, name string) meta.ScramCredential {
+	salt := base32.StdEncoding.EncodeToString(sign(scramVariants[mechanism].hash, s.image().ScramSeed(), name))
 	return meta.ScramCredential{
 		Mechanism: mechanism, Iterations: meta.MinScramIterations, Salt: []byte(strings.ToLower(salt[:saltLength])),
 	}
@@ -83,7 +83,7 @@ func (s *Service) decoy(mechanism meta.ScramMechanism, user string) meta.ScramCr
 
 // credential returns the stored credential of a user, or a decoy.
 func (s *Service) credential(mechanism meta.ScramMechanism, user string) meta.ScramCredential {
-	found := s.decoy(mechanism, user)
+	found := s.decoy(mechanism, userPrefix+user)
 	for _, c := range s.image().ScramCredentials(user) {
 		if c.Mechanism == mechanism {
 			found = c
@@ -156,7 +156,7 @@ func (x *scramExchange) lookup(name string) (scram.StoredCredentials, error) {
 	var c meta.ScramCredential
 	var err error
 	if x.useToken {
-		c = s.decoy(x.mechanism, name)
+		c = s.decoy(x.mechanism, "Token:"+name) // an equal salt would reveal that no user has this name
 		token, ok := s.image().DelegationToken(name)
 		identity.Principal, identity.TokenID, identity.Expires = token.Owner, token.ID, time.UnixMilli(token.ExpiryMs)
 		if ok && s.tokens != nil && identity.Expires.After(s.clock.Now()) {
