@@ -134,6 +134,9 @@ func (op *produceOp) write(t *Topic, n int32, records []byte, now int64, inTxn b
 	if w.err = checkCoordinatorRecords(t, adm.Batch); w.err != nil {
 		return w
 	}
+	if w.err = checkStrictOrder(t, adm.Batch); w.err != nil {
+		return w
+	}
 	o := engine.AppendOptions{NowMs: now, All: op.acks == -1, More: true, Memory: op.r}
 	if adm.Batch.IsTransactional() {
 		guard, asked := op.txn.guards[w.p.TP()]

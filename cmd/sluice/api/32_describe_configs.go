@@ -12,7 +12,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// describeConfigs answers key 32, versions 1 to 4: the settings of topics and of this broker, with
+// describeConfigs answers key 32, versions 1 to 4: the settings of topics, groups and this broker, with
 // the layer each value comes from (row 60).
 //
 // v1 brings synonyms, v3 types and documentation. Another broker's id is refused, so that tools
@@ -59,6 +59,11 @@ func (b *Broker) described(ask *kmsg.DescribeConfigsRequestResource) ([]config.E
 			return nil, kerr.UnknownTopicOrPartition
 		}
 		return b.Config.DescribeTopic(t.Config), nil
+	case kmsg.ConfigResourceTypeGroupConfig:
+		if ask.ResourceName == "" {
+			return nil, kafkaproto.Faultf(kerr.InvalidRequest, "Group name must not be empty")
+		}
+		return b.Config.Layers().DescribeGroup(b.Controller.Image().GroupConfig(ask.ResourceName)), nil
 	case kmsg.ConfigResourceTypeBroker:
 		if ask.ResourceName == "" {
 			return b.Config.DescribeDefaults(), nil
