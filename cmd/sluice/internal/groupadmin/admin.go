@@ -1,0 +1,130 @@
+package groupadmin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+)
+
+// Type is a group's protocol, as ListGroups spells it.
+type Type string
+
+// The group types. Missing is the type of a group that does not exist.
+const (
+	Missing  Type = ""
+	Classic  Type = "classic"
+	Consumer Type = "consumer"
+	Share    Type = "share"
+	Streams  Type = "streams"
+)
+
+// Group is the membership of a group.
+type Group struct {
+	Name         string
+	Type         Type
+	State        string
+	ProtocolType string
+	Assignor     string
+	Coordinator  int32
+	Members      []Member
+}
+
+// Member is one member of a group.
+type Member struct {
+	ID         string
+	InstanceID *string
+	ClientID   string
+	Host       string
+	Subscribed []string
+	Assigned   []Partition
+}
+
+// Partition names a partition.
+type Partition struct {
+	Topic  string
+	Number int32
+}
+
+func (m *Member) assign(topic string, partitions []int32) {
+	for _, n := range partitions {
+		m.Assigned = append(m.Assigned, Partition{topic, n})
+	}
+}
+
+// Topics returns the topics that the members subscribe to or are assigned.
+func (g Group) Topics() map[string]bool {
+	topics := make(map[string]bool)
+	for _, m := range g.Members {
+		for _, topic := range m.Subscribed {
+			topics[topic] = true
+		}
+		for _, p := range m.Assigned {
+			topics[p.Topic] = true
+		}
+	}
+	return topics
+}
+
+// Admin sends the requests.
+type Admin struct {
+	cl  *kgo.Client
+	adm *kadm.Client
+}
+
+// New returns an Admin that uses cl.
+func New(cl *kgo.Client) Admin { return Admin{cl, kadm.NewClient(cl)} }
+
+// List returns all groups, sorted by name.
+func (a Admin) List(ctx context.Context) ([]kadm.ListedGroup, error) {
+	found, err := retry.Value(ctx, func() (kadm.ListedGroups, error) { return a.adm.ListGroups(ctx) })
+	return found.Sorted(), err
+}
+
+// Delete deletes an empty group with its offsets or share state.
+func (a Admin) Delete(ctx context.Context, group string) error {
+	attempts := 0
+	return retry.Do(ctx, func() error {
+		attempts++
+		res, err := a.adm.DeleteGroup(ctx, group)
+		if err = cmp.Or(err, res.Err); attempts > 1 && errors.Is(err, kerr.GroupIDNotFound) {
+			return nil // an attempt whose response was lost has deleted it
+		}
+		return err
+	})
+}
+
+// responseError is an error code of a response, with the broker's message.
+type responseError struct {
+	group   string
+	code    *kerr.Error
+	message string
+}
+
+func (e *responseError) Unwrap() error { return e.code }
+
+func (e *responseError) Error() string {
+	text := strings.TrimSuffix(cmp.Or(e.message, e.code.Description), ".")
+	return fmt.Sprintf("group %q: %s (%s)", e.group, text, e.code.Message)
+}
+
+func errorOf(group string, code int16, message *string) error {
+	if code == 0 {
+		return nil
+	}
+	return &responseError{group, kerr.TypedErrorForCode(code), orEmpty(message)}
+}
+
+func orEmpty(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}

@@ -1,0 +1,204 @@
+package groupadmin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+)
+
+// Describe returns one Group for each distinct name, sorted by name.
+func (a Admin) Describe(ctx context.Context, names ...string) ([]Group, error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	return retry.Value(ctx, func() ([]Group, error) { return a.describe(ctx, names) })
+}
+
+// describe tries the API of each group type in turn. ListGroups would tell the type, but it needs every broker.
+func (a Admin) describe(ctx context.Context, names []string) ([]Group, error) {
+	classic, err := a.adm.DescribeGroups(ctx, names...)
+	if err != nil {
+		return nil, err
+	}
+	found := make(map[string]Group)
+	others := make(map[int32][]string) // by coordinator
+	for _, name := range names {
+		switch g, ok := classic[name]; {
+		case !ok:
+			return nil, fmt.Errorf("group %q is missing from the DescribeGroups response", name)
+		case errors.Is(g.Err, kerr.GroupIDNotFound), g.Err == nil && g.State == "Dead":
+			found[name] = Group{Name: name}
+			others[g.Coordinator.NodeID] = append(others[g.Coordinator.NodeID], name)
+		case g.Err != nil:
+			return nil, fmt.Errorf("group %q: %w", name, g.Err)
+		default:
+			found[name] = classicGroup(g)
+		}
+	}
+	for coordinator, names := range others {
+		if err := a.describeAt(ctx, coordinator, names, found); err != nil {
+			return nil, err
+		}
+	}
+	groups := make([]Group, 0, len(found))
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		groups = append(groups, found[name])
+	}
+	return groups, nil
+}
+
+// described is one group of a response.
+type described struct {
+	Group
+	err error
+}
+
+var describers = []struct {
+	key      kmsg.Key
+	kind     Type
+	describe func(context.Context, kmsg.Requestor, []string) ([]described, error)
+}{
+	{kmsg.ConsumerGroupDescribe, Consumer, describeConsumerGroups},
+	{kmsg.ShareGroupDescribe, Share, describeShareGroups},
+	{kmsg.StreamsGroupDescribe, Streams, describeStreamsGroups},
+}
+
+func (a Admin) describeAt(ctx context.Context, coordinator int32, names []string, found map[string]Group) error {
+	broker := a.cl.Broker(int(coordinator))
+	versions, err := apiVersions(ctx, broker)
+	if err != nil {
+		return err
+	}
+	supported := kversion.FromApiVersionsResponse(versions)
+	for _, d := range describers {
+		if len(names) == 0 || !supported.HasKey(d.key.Int16()) {
+			continue
+		}
+		groups, err := d.describe(ctx, broker, names)
+		if err != nil {
+			return err
+		}
+		names = nil
+		for _, g := range groups {
+			switch {
+			case errors.Is(g.err, kerr.GroupIDNotFound), errors.Is(g.err, kerr.UnsupportedVersion):
+				names = append(names, g.Name)
+			case g.err != nil:
+				return g.err
+			default:
+				g.Type, g.ProtocolType, g.Coordinator = d.kind, string(d.kind), coordinator
+				found[g.Name] = g.Group
+			}
+		}
+	}
+	return nil
+}
+
+func classicGroup(from kadm.DescribedGroup) Group {
+	g := Group{
+		Name: from.Group, Type: Classic, State: from.State, ProtocolType: from.ProtocolType, Assignor: from.Protocol,
+		Coordinator: from.Coordinator.NodeID,
+	}
+	for _, m := range from.Members {
+		member := Member{ID: m.MemberID, InstanceID: m.InstanceID, ClientID: m.ClientID, Host: m.ClientHost}
+		if join, ok := m.Join.AsConsumer(); ok {
+			member.Subscribed = join.Topics
+		}
+		if assignment, ok := m.Assigned.AsConsumer(); ok {
+			for _, t := range assignment.Topics {
+				member.assign(t.Topic, t.Partitions)
+			}
+		}
+		g.Members = append(g.Members, member)
+	}
+	return g
+}
+
+func describeConsumerGroups(ctx context.Context, broker kmsg.Requestor, names []string) ([]described, error) {
+	resp, err := (&kmsg.ConsumerGroupDescribeRequest{Groups: names}).RequestWith(ctx, broker)
+	if err != nil {
+		return nil, err
+	}
+	var groups []described
+	for _, from := range resp.Groups {
+		g := Group{Name: from.Group, State: from.State, Assignor: from.AssignorName}
+		for _, m := range from.Members {
+			member := Member{
+				ID: m.MemberID, InstanceID: m.InstanceID, ClientID: m.ClientID, Host: m.ClientHost, Subscribed: m.SubscribedTopics,
+			}
+			for _, t := range m.Assignment.TopicPartitions {
+				member.assign(t.Topic, t.Partitions)
+			}
+			g.Members = append(g.Members, member)
+		}
+		groups = append(groups, described{g, errorOf(g.Name, from.ErrorCode, from.ErrorMessage)})
+	}
+	return groups, nil
+}
+
+func describeShareGroups(ctx context.Context, broker kmsg.Requestor, names []string) ([]described, error) {
+	resp, err := (&kmsg.ShareGroupDescribeRequest{GroupIDs: names}).RequestWith(ctx, broker)
+	if err != nil {
+		return nil, err
+	}
+	var groups []described
+	for _, from := range resp.Groups {
+		g := Group{Name: from.GroupID, State: from.GroupState, Assignor: from.Assignor}
+		for _, m := range from.Members {
+			member := Member{ID: m.MemberID, ClientID: m.ClientID, Host: m.ClientHost, Subscribed: m.SubscribedTopicNames}
+			for _, t := range m.Assignment.TopicPartitions {
+				member.assign(t.Topic, t.Partitions)
+			}
+			g.Members = append(g.Members, member)
+		}
+		groups = append(groups, described{g, errorOf(g.Name, from.ErrorCode, from.ErrorMessage)})
+	}
+	return groups, nil
+}
+
+func describeStreamsGroups(ctx context.Context, broker kmsg.Requestor, names []string) ([]described, error) {
+	resp, err := (&kmsg.StreamsGroupDescribeRequest{Groups: names}).RequestWith(ctx, broker)
+	if err != nil {
+		return nil, err
+	}
+	var groups []described
+	for _, from := range resp.Groups {
+		g := Group{Name: from.Group, State: from.State, Assignor: orEmpty(from.AssignorName)}
+		inputs := inputTopics(from.Topology)
+		for _, m := range from.Members {
+			member := Member{ID: m.MemberID, InstanceID: m.InstanceID, ClientID: m.ClientID, Host: m.ClientHost}
+			for _, tasks := range m.Assignment.ActiveTasks {
+				for _, topic := range inputs[tasks.SubtopologyID] {
+					member.assign(topic, tasks.Partitions)
+				}
+			}
+			g.Members = append(g.Members, member)
+		}
+		groups = append(groups, described{g, errorOf(g.Name, from.ErrorCode, from.ErrorMessage)})
+	}
+	return groups, nil
+}
+
+// inputTopics returns the topics that each subtopology consumes.
+func inputTopics(topology *kmsg.StreamsGroupDescribeResponseGroupTopology) map[string][]string {
+	if topology == nil {
+		return nil
+	}
+	inputs := make(map[string][]string)
+	for _, s := range topology.Subtopologies {
+		inputs[s.SubtopologyID] = s.SourceTopics
+		for _, t := range s.RepartitionSourceTopics {
+			inputs[s.SubtopologyID] = append(inputs[s.SubtopologyID], t.Topic)
+		}
+	}
+	return inputs
+}

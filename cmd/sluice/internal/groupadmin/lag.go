@@ -1,0 +1,141 @@
+package groupadmin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+)
+
+// PartitionLag is the progress of a group in one partition.
+type PartitionLag struct {
+	Partition
+	Position   int64 // -1 if the group has none; the lag then counts from Start
+	Start, End int64 // of the log; -1 if unavailable, and the lag is then 0
+	Lag        int64
+	Members    []Member // more than one only in a share group
+}
+
+// Lag returns, by group name, every partition of the topics that the group consumes or has positions in.
+func (a Admin) Lag(ctx context.Context, groups []Group) (map[string][]PartitionLag, error) {
+	positions, err := a.positions(ctx, groups)
+	if err != nil {
+		return nil, err
+	}
+	topicsOf, all := make(map[string]map[string]bool), make(map[string]bool)
+	for _, g := range groups {
+		topicsOf[g.Name] = g.Topics()
+		for p := range positions[g.Name] {
+			topicsOf[g.Name][p.Topic] = true
+		}
+		maps.Copy(all, topicsOf[g.Name])
+	}
+	logs, err := a.logs(ctx, slices.Collect(maps.Keys(all)))
+	if err != nil {
+		return nil, err
+	}
+	lags := make(map[string][]PartitionLag, len(groups))
+	for _, g := range groups {
+		lags[g.Name] = lagOf(g, topicsOf[g.Name], positions[g.Name], logs)
+	}
+	return lags, nil
+}
+
+func lagOf(g Group, topics map[string]bool, positions Positions, logs logOffsets) []PartitionLag {
+	members := make(map[Partition][]Member)
+	for p := range positions {
+		members[p] = nil
+	}
+	for topic := range topics {
+		for _, p := range logs.partitions(topic) {
+			members[p] = nil
+		}
+	}
+	for _, m := range g.Members {
+		for _, p := range m.Assigned {
+			// A streams task spans all its input topics, and some may have fewer partitions.
+			if _, exists := members[p]; exists || g.Type != Streams {
+				members[p] = append(members[p], m)
+			}
+		}
+	}
+	var rows []PartitionLag
+	for _, p := range slices.SortedFunc(maps.Keys(members), comparePartitions) {
+		row := PartitionLag{Partition: p, Position: -1, Members: members[p]}
+		row.Start, row.End = logs.bounds(p)
+		row.Lag = row.End - row.Start
+		if at, ok := positions[p]; ok {
+			row.Position, row.Lag = at.Offset, max(row.End-at.Offset, 0)
+			if at.Lag >= 0 {
+				row.Lag = min(row.Lag, at.Lag)
+			}
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+type logOffsets struct{ starts, ends kadm.ListedOffsets }
+
+func (l logOffsets) partitions(topic string) []Partition {
+	var partitions []Partition
+	for _, n := range slices.Sorted(maps.Keys(l.ends[topic])) {
+		if n >= 0 { // kadm reports a missing topic as partition -1
+			partitions = append(partitions, Partition{topic, n})
+		}
+	}
+	return partitions
+}
+
+func (l logOffsets) bounds(p Partition) (start, end int64) {
+	first, hasFirst := l.starts.Lookup(p.Topic, p.Number)
+	last, hasLast := l.ends.Lookup(p.Topic, p.Number)
+	if !hasFirst || !hasLast || first.Err != nil || last.Err != nil {
+		return -1, -1
+	}
+	return first.Offset, last.Offset
+}
+
+func (a Admin) logs(ctx context.Context, topics []string) (logs logOffsets, err error) {
+	if len(topics) == 0 {
+		return logs, nil
+	}
+	if logs.starts, err = listAvailable(ctx, a.adm.ListStartOffsets, topics); err != nil {
+		return logs, err
+	}
+	logs.ends, err = listAvailable(ctx, a.adm.ListEndOffsets, topics)
+	return logs, err
+}
+
+// listAvailable retries for a third of the remaining time, so that an offline partition does not hide the others.
+func listAvailable(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error),
+	topics []string,
+) (kadm.ListedOffsets, error) {
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/3)
+		defer cancel()
+	}
+	available := kadm.ListedOffsets{}
+	err := retry.Do(ctx, func() error {
+		found, err := list(ctx, topics...)
+		maps.Copy(available, found)
+		found.Each(func(o kadm.ListedOffset) {
+			if o.Partition >= 0 && kerr.IsRetriable(o.Err) {
+				err = cmp.Or(err, o.Err)
+			}
+		})
+		return err
+	})
+	if retry.Retriable(err) || errors.Is(err, context.DeadlineExceeded) {
+		err = nil
+	}
+	return available, err
+}

@@ -1,0 +1,46 @@
+package groupadmin
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+)
+
+func apiVersions(ctx context.Context, broker kmsg.Requestor) (*kmsg.ApiVersionsResponse, error) {
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "sluice", "admin"
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil {
+		return nil, err
+	}
+	return resp, kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// CheckShareSupport explains why the cluster does not accept share consumers, or returns nil.
+func (a Admin) CheckShareSupport(ctx context.Context) error {
+	resp, err := retry.Value(ctx, func() (*kmsg.ApiVersionsResponse, error) { return apiVersions(ctx, a.cl) })
+	if err != nil {
+		return err
+	}
+	finalized := make(map[string]int16)
+	for _, f := range resp.FinalizedFeatures {
+		finalized[f.Name] = f.MaxVersionLevel
+	}
+	if slices.ContainsFunc(resp.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool {
+		return f.Name == feature.Name
+	}) {
+		if err := feature.Level(finalized[feature.Name]).Require(feature.Level3, "A share group"); err != nil {
+			return err
+		}
+	}
+	if finalized["share.version"] < 1 {
+		return errors.New("the cluster does not support share groups: the feature share.version is not enabled")
+	}
+	return nil
+}
