@@ -1,0 +1,9 @@
+// Package redrive sends the records behind dead letters (KIP-1191) back to their topics. It is a Kafka client
+// and prints nothing.
+//
+// Each batch is one transaction that holds the new records and the offset reached in the dead-letter topic. A run
+// can therefore stop at any point, and the next run continues there. The transactional id is fixed, so a new run
+// also fences one that is still alive.
+//
+// Goroutines: none beyond those of the Kafka client.
+package redrive

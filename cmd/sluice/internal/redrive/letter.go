@@ -1,0 +1,62 @@
+package redrive
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const headerPrefix = "__dlq.errors."
+
+// ErrUnrecoverable marks a dead letter whose record cannot be restored, however often redrive runs.
+var ErrUnrecoverable = errors.New("cannot restore the record")
+
+// origin is the place of the record that became a dead letter.
+type origin struct {
+	topic     string
+	topicID   string // "" if the dead letter does not carry it
+	partition int32
+	offset    int64
+}
+
+func (o origin) String() string { return fmt.Sprintf("%s/%d@%d", o.topic, o.partition, o.offset) }
+
+// originOf parses the headers of a dead letter. The last of repeated headers counts.
+func originOf(letter *kgo.Record) (origin, error) {
+	values := make(map[string]string)
+	for _, h := range letter.Headers {
+		if name, ok := strings.CutPrefix(h.Key, headerPrefix); ok {
+			values[name] = string(h.Value)
+		}
+	}
+	partition, partitionErr := strconv.ParseUint(values["partition"], 10, 31)
+	offset, offsetErr := strconv.ParseUint(values["offset"], 10, 63)
+	if values["topic"] == "" || partitionErr != nil || offsetErr != nil {
+		return origin{}, fmt.Errorf("%w: the headers %stopic, partition and offset are missing or malformed",
+			ErrUnrecoverable, headerPrefix)
+	}
+	return origin{values["topic"], values["topic.id"], int32(partition), int64(offset)}, nil
+}
+
+// contentOf returns a new record with the key, the value and the application's headers of r.
+func contentOf(r *kgo.Record) *kgo.Record {
+	content := &kgo.Record{Key: slices.Clone(r.Key), Value: slices.Clone(r.Value)}
+	for _, h := range r.Headers {
+		if !strings.HasPrefix(h.Key, headerPrefix) {
+			content.Headers = append(content.Headers, kgo.RecordHeader{Key: strings.Clone(h.Key), Value: slices.Clone(h.Value)})
+		}
+	}
+	return content
+}
+
+func sizeOf(r *kgo.Record) int {
+	size := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		size += len(h.Key) + len(h.Value)
+	}
+	return size
+}
