@@ -25,12 +25,14 @@ type healthPage struct {
 // symptom is one thing that is not as it should be.
 type symptom struct {
 	// Kind is broker_fenced, broker_unreachable, broker_missing, disk_full, replica_unusable, leaderless,
-	// under_min_isr or under_replicated.
+	// under_min_isr, under_replicated, retention_blocked or retention_unknown.
 	Kind string `json:"kind"`
 	Text string `json:"text"`
 	// Brokers are those to look at: the one that is away, or those whose replicas are not in sync.
 	Brokers    []int32  `json:"brokers"`
 	Partitions []string `json:"partitions"`
+	// Group is the group that blocks acked retention.
+	Group string `json:"group,omitempty"`
 }
 
 func (e *env) clusterHealthCommand() *cobra.Command {
@@ -53,6 +55,7 @@ The command uses only the Kafka protocol, so it also works with Apache Kafka.`,
 					return err
 				}
 				p := v.health()
+				p.checkRetention(ctx, c, v.ackedGroups)
 				if e.quiet && form == formTable {
 					form = ""
 				}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -28,6 +29,8 @@ type clusterView struct {
 	// Sluice does.
 	marks, balances bool
 	from            *kgo.Broker // who told all this
+
+	ackedGroups map[string][]string // retention.acked.groups by topic
 }
 
 // The states of a broker.
@@ -205,7 +208,7 @@ func (v *clusterView) askMinISRs(ctx context.Context, b *kgo.Broker) error {
 		}
 		r := kmsg.NewDescribeConfigsRequestResource()
 		r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeTopic, p.topic
-		r.ConfigNames = []string{"min.insync.replicas", config.ViewSource}
+		r.ConfigNames = []string{"min.insync.replicas", config.ViewSource, ackedGroupsKey}
 		req.Resources = append(req.Resources, r)
 	}
 	if len(req.Resources) == 0 {
@@ -215,6 +218,7 @@ func (v *clusterView) askMinISRs(ctx context.Context, b *kgo.Broker) error {
 	if err != nil {
 		return err
 	}
+	v.ackedGroups = make(map[string][]string)
 	mins, views := make(map[string]int), make(map[string]bool)
 	for _, r := range resp.Resources {
 		err := kerr.ErrorForCode(r.ErrorCode)
@@ -222,12 +226,15 @@ func (v *clusterView) askMinISRs(ctx context.Context, b *kgo.Broker) error {
 			return kafkaf("settings of "+r.ResourceName, err, "")
 		}
 		for _, s := range r.Configs {
-			if s.Value == nil {
+			if s.Value == nil || *s.Value == "" {
 				continue
 			}
-			if s.Name == config.ViewSource {
+			switch s.Name {
+			case config.ViewSource:
 				views[r.ResourceName] = true
-			} else {
+			case ackedGroupsKey:
+				v.ackedGroups[r.ResourceName] = strings.Split(*s.Value, ",")
+			default:
 				mins[r.ResourceName], _ = strconv.Atoi(*s.Value)
 			}
 		}

@@ -47,7 +47,7 @@ func TestCompleteNames(t *testing.T) {
 		{[]string{"group", "describe", ""}, "billing"},
 		{[]string{"consume", "orders", "-g", ""}, "billing"},
 		{[]string{"topic", "list", "-o", ""}, "table wide json jsonl yaml name"},
-		{[]string{"config", "get", "t"}, "topic broker"},
+		{[]string{"config", "get", "t"}, "topic broker group"},
 		{[]string{"config", "get", "topic", ""}, "audit orders"},
 		{[]string{"group", "del"}, "delete delete-offsets"},
 		{[]string{"partition", "move", "orders/0", ""}, "audit/0"},

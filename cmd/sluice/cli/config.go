@@ -29,18 +29,19 @@ func (e *env) configCommand() *cobra.Command {
 	return cmd
 }
 
-// resource is what config get and set are about: a topic, one broker, or all brokers.
+// resource is what config get and set are about: a topic, a group, one broker, or all brokers.
 type resource struct {
 	topic  string
+	group  string
 	broker int32 // -1: all, or the only one
 	rest   []string
 }
 
-// parseResource reads "topic NAME ..." or "broker [ID] ...".
+// parseResource reads "topic NAME ...", "group NAME ..." or "broker [ID] ...".
 func parseResource(args []string) (resource, error) {
 	r := resource{broker: -1}
 	if len(args) == 0 {
-		return r, usagef("specify a resource: topic NAME or broker [ID]")
+		return r, usagef("specify a resource: topic NAME, group NAME or broker [ID]")
 	}
 	switch args[0] {
 	case "topic", "topics":
@@ -48,6 +49,12 @@ func parseResource(args []string) (resource, error) {
 			return r, usagef("specify a topic name")
 		}
 		r.topic, r.rest = args[1], args[2:]
+		return r, nil
+	case "group", "groups":
+		if len(args) < 2 || args[1] == "" {
+			return r, usagef("specify a group id")
+		}
+		r.group, r.rest = args[1], args[2:]
 		return r, nil
 	case "broker", "brokers":
 		r.rest = args[1:]
@@ -58,14 +65,17 @@ func parseResource(args []string) (resource, error) {
 		}
 		return r, nil
 	}
-	return r, usagef("invalid resource type %q: must be topic or broker%s", args[0],
-		suggest(args[0], []string{"topic", "broker"}))
+	return r, usagef("invalid resource type %q: must be topic, group or broker%s", args[0],
+		suggest(args[0], []string{"topic", "broker", "group"}))
 }
 
 // known judges a key of the resource.
 func (r resource) known(name string) error {
 	if r.topic != "" {
 		return knownTopicKey(name)
+	}
+	if r.group != "" {
+		return nil // the broker rejects an unknown key and suggests the nearest one
 	}
 	return knownBrokerKey(name)
 }
@@ -74,6 +84,9 @@ func (r resource) known(name string) error {
 func (r resource) key(name string) (*config.Key, bool) {
 	if r.topic != "" {
 		return config.TopicKey(name)
+	}
+	if r.group != "" {
+		return config.GroupKey(name)
 	}
 	return config.BrokerKey(name)
 }
@@ -89,6 +102,13 @@ func (r resource) describe(ctx context.Context, c *client) (kadm.ResourceConfig,
 			return kadm.ResourceConfig{}, err
 		}
 		return one(found, "topic "+r.topic)
+	}
+	if r.group != "" {
+		found, err := c.groups().Settings(ctx, r.group)
+		if err != nil {
+			return found, err
+		}
+		return one(kadm.ResourceConfigs{found}, "group "+r.group)
 	}
 	brokers, err := c.adm.ListBrokers(ctx)
 	if err != nil {
@@ -119,12 +139,16 @@ func one(found kadm.ResourceConfigs, subject string) (kadm.ResourceConfig, error
 	return found[0], kafkaf(subject, found[0].Err, found[0].ErrMessage)
 }
 
-// completeResource offers topic and broker, then topics, then keys.
+// completeResource offers resource types, then names, then keys.
 func (e *env) completeResource(cmd *cobra.Command, args []string, part string) ([]string,
 	cobra.ShellCompDirective) {
 	switch {
 	case len(args) == 0:
-		return []string{"topic", "broker"}, cobra.ShellCompDirectiveNoFileComp
+		return []string{"topic", "broker", "group"}, cobra.ShellCompDirectiveNoFileComp
+	case args[0] == "group" && len(args) == 1:
+		return e.completeGroups(cmd, nil, part)
+	case args[0] == "group":
+		return keyNames(config.GroupKeys()), cobra.ShellCompDirectiveNoFileComp
 	case args[0] == "topic" && len(args) == 1:
 		return e.completeTopics(cmd, nil, part)
 	case args[0] == "topic":

@@ -14,7 +14,7 @@ import (
 // keyPage is what the registry knows of a key.
 type keyPage struct {
 	Name      string   `json:"name"`
-	Scope     string   `json:"scope"` // topic or broker
+	Scope     string   `json:"scope"` // topic, group or broker
 	Type      string   `json:"type"`
 	Default   *string  `json:"default"`
 	Values    string   `json:"values,omitempty"`
@@ -64,7 +64,7 @@ func (e *env) configExplainCommand() *cobra.Command {
 }
 
 func allKeyNames() []string {
-	names := append(keyNames(config.TopicKeys()), keyNames(config.BrokerKeys())...)
+	names := keyNames(slices.Concat(config.TopicKeys(), config.GroupKeys(), config.BrokerKeys()))
 	slices.Sort(names)
 	return slices.Compact(names)
 }
@@ -74,6 +74,9 @@ func keyPages(name string) []keyPage {
 	var out []keyPage
 	if k, ok := config.TopicKey(name); ok {
 		out = append(out, keyPageOf(k, "topic"))
+	}
+	if k, ok := config.GroupKey(name); ok {
+		out = append(out, keyPageOf(k, "group"))
 	}
 	if k, ok := config.BrokerKey(name); ok {
 		out = append(out, keyPageOf(k, "broker"))

@@ -22,13 +22,13 @@ func (e *env) configGetCommand() *cobra.Command {
 	var form string
 	var all bool
 	cmd := &cobra.Command{
-		Use:   "get (topic NAME | broker [ID]) [KEY...]",
-		Short: "Show the non-default settings of a topic or broker",
-		Example: `  sluice config get topic orders
+		Use:   "get (topic NAME | group NAME | broker [ID]) [KEY...]",
+		Short: "Show the non-default settings of a topic, group or broker",
+		Example: `  sluice config get group workers
   sluice config get topic orders retention.ms segment.bytes
   sluice config get broker --all -o wide
   sluice config get broker 1 log.retention.ms -o json`,
-		Args:              e.minArgs(1, "topic NAME or broker [ID]"),
+		Args:              e.minArgs(1, "topic NAME, group NAME or broker [ID]"),
 		ValidArgsFunction: e.completeResource,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -21,6 +22,8 @@ type consumeFlags struct {
 	null         bool
 	jsonLines    bool
 	committed    bool
+	share        bool
+	ack          string
 
 	offsets offsetRange
 	placed  bool // -o named an offset
@@ -35,6 +38,8 @@ func (e *env) consumeCommand() *cobra.Command {
 		Short: "Consume records from topics and print them",
 		Long: `Waits for new records unless an offset range, -e or -n sets an end.
 On a terminal, control characters in records are escaped. Piped or redirected output keeps the exact bytes.
+With --share, each record is acknowledged after it is printed, and -e waits until the group has finished with
+all current records, including delayed ones.
 
 Offsets (-o):  start  end  100  +5 (after the start)  -10 (before the end)
   100:200  start:end  -10:end                       ranges (the end is exclusive)
@@ -46,7 +51,8 @@ Format (-f):  %t topic  %p partition  %o offset  %k key  %v or %s value  %h head
   sluice consume orders -o start:end -f '%p/%o %d{rfc3339} %k=%v\n'
   sluice consume orders -o -10 -n 10
   sluice consume orders -o @-1h:end -J | jq .value
-  sluice consume orders payments -g billing`,
+  sluice consume orders payments -g billing
+  sluice consume jobs --share -g workers`,
 		Args:              e.minArgs(1, "a topic name"),
 		ValidArgsFunction: e.completeTopics,
 		Annotations:       map[string]string{clientVerb: "yes"},
@@ -68,6 +74,8 @@ Format (-f):  %t topic  %p partition  %o offset  %k key  %v or %s value  %h head
 	f.Int64VarP(&o.count, "num", "n", 0, "exit after this many records")
 	f.BoolVarP(&o.toEnd, "exit", "e", false, "exit at the current end of each partition")
 	f.StringVarP(&o.group, "group", "g", "", "join this consumer group and commit offsets")
+	f.BoolVar(&o.share, "share", false, "consume as a queue: -g names a share group")
+	f.StringVar(&o.ack, "ack", "", "with --share: accept (default), release or reject each record")
 	f.BoolVarP(&o.null, "null", "Z", false, "print null keys and values as NULL")
 	f.BoolVar(&o.committed, "read-committed", false, "use isolation level read_committed")
 	_ = cmd.RegisterFlagCompletionFunc("group", e.completeGroups)
@@ -102,7 +110,7 @@ func (o *consumeFlags) check(e *env) error {
 	if o.count < 0 {
 		return usagef("invalid -n %d: must not be negative", o.count)
 	}
-	return o.checkGroup()
+	return cmp.Or(o.checkShare(), o.checkGroup())
 }
 
 func (o *consumeFlags) checkGroup() error {
@@ -127,10 +135,14 @@ func (e *env) consume(o *consumeFlags, topics []string) error {
 	if err != nil {
 		return err
 	}
+	if o.share {
+		return e.consumeShare(o, topics, p)
+	}
 	var r reader
 	if err := e.admin(func(ctx context.Context, c *client) error {
 		if o.group != "" {
 			r, err = groupReader(ctx, c, o, topics)
+			r.failures.timeout = e.timeout
 			return err
 		}
 		spans, err := resolve(ctx, c, topics, o.partitions, o.offsets, o.committed)

@@ -61,6 +61,7 @@ type recordRow struct {
 	Value         *string     `json:"value"`
 	ValueEncoding string      `json:"value_encoding,omitempty"`
 	Headers       []headerRow `json:"headers"`
+	DeliveryCount int32       `json:"delivery_count,omitempty"` // only in a share group
 }
 
 type headerRow struct {
@@ -73,6 +74,7 @@ func recordRowOf(r *kgo.Record) recordRow {
 	row := recordRow{
 		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset,
 		TimestampMs: r.Timestamp.UnixMilli(), TimestampType: "create", Headers: []headerRow{},
+		DeliveryCount: r.DeliveryCount(),
 	}
 	if r.Attrs.TimestampType() == 1 {
 		row.TimestampType = "append"

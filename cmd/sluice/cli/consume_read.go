@@ -8,8 +8,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 )
 
 // idleEnd is how long a bounded read waits at an end that no record marks: compaction may have taken
@@ -18,13 +20,14 @@ const idleEnd = time.Second
 
 // reader reads the ranges of partitions that are still open, or those that a group gives it.
 type reader struct {
-	o       *consumeFlags
-	opts    []kgo.Opt
-	open    map[tp]int64 // where each partition's range ends
-	bounded bool
-	left    int64 // records of -n that are still to come; MaxInt64 without a bound
-	group   bool
-	fetches *fetchCounter
+	o        *consumeFlags
+	opts     []kgo.Opt
+	open     map[tp]int64 // where each partition's range ends
+	bounded  bool
+	left     int64 // records of -n that are still to come; MaxInt64 without a bound
+	group    bool
+	fetches  *fetchCounter
+	failures pollFailures
 }
 
 func (o *consumeFlags) newReader() reader {
@@ -73,17 +76,24 @@ func groupReader(ctx context.Context, c *client, o *consumeFlags, topics []strin
 	}
 	r.opts = append(r.opts, kgo.ConsumerGroup(o.group), kgo.ConsumeTopics(topics...),
 		kgo.ConsumeResetOffset(reset), kgo.AutoCommitMarks())
-	spans, err := resolve(ctx, c, topics, nil, o.offsets, o.committed)
+	g, err := groupOfType(ctx, c, o.group, false)
+	if err != nil {
+		return r, err
+	}
+	if g.Type == groupadmin.Share {
+		return r, failf(exitConflict, "group %q is a share group; add --share", o.group)
+	}
+	spans, err := resolveRetrying(ctx, c, topics, o.offsets, o.committed)
 	if err != nil || !r.bounded {
 		return r, err
 	}
-	committed, err := c.adm.FetchOffsets(ctx, o.group)
-	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return r, kafkaf("offsets of group "+quoteText(o.group), err, "")
+	committed, err := c.groups().Positions(ctx, g)
+	if err != nil {
+		return r, err
 	}
 	for k, s := range spans {
-		if at, ok := committed.Lookup(k.topic, k.partition); ok && at.At >= 0 {
-			s.from = at.At
+		if at, ok := committed[k.inGroup()]; ok {
+			s.from = at.Offset
 		}
 		if s.from < s.to {
 			r.open[k] = s.to
@@ -163,11 +173,7 @@ func (r *reader) finished() bool {
 
 // take prints the records of one poll and gives their number, those that are not printed included.
 func (r *reader) take(c *client, p *printer, got kgo.Fetches) (n int, err error) {
-	got.EachError(func(topic string, partition int32, e error) {
-		if err == nil && !errors.Is(e, context.DeadlineExceeded) && !errors.Is(e, context.Canceled) {
-			err = c.explain(kafkaf("read "+topic, e, ""))
-		}
-	})
+	err = c.explain(r.failures.check(got))
 	got.EachPartition(func(t kgo.FetchTopicPartition) {
 		for _, rec := range t.Records {
 			n++
@@ -211,7 +217,7 @@ func (r *reader) close(c *client, k tp) {
 func (r *reader) commit(e *env, c *client) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(e.ctx), e.timeout)
 	defer cancel()
-	if err := c.CommitMarkedOffsets(ctx); err != nil {
+	if err := retry.Do(ctx, func() error { return c.CommitMarkedOffsets(ctx) }); err != nil {
 		return kafkaf("commit the offsets of group "+quoteText(r.o.group), err, "")
 	}
 	return nil

@@ -108,8 +108,17 @@ func kafkaf(subject string, err error, said string) error {
 	if said == "" {
 		said = k.Description
 	}
-	return failf(codeOfKafka(k), "%s: %s (%s)", subject, strings.TrimSuffix(said, "."), k.Message)
+	return &brokerError{k, fmt.Sprintf("%s: %s (%s)", subject, strings.TrimSuffix(said, "."), k.Message)}
 }
+
+// brokerError is an explained error code. The code decides the exit status and whether to retry.
+type brokerError struct {
+	code *kerr.Error
+	text string
+}
+
+func (e *brokerError) Error() string { return e.text }
+func (e *brokerError) Unwrap() error { return e.code }
 
 // parsing is what Go's number parser says of itself.
 var parsing = regexp.MustCompile(`strconv\.\w+: parsing "[^"]*": `)

@@ -6,13 +6,15 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 )
 
 func (e *env) groupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "group",
-		Short: "List, describe and delete consumer groups, and reset their offsets",
+		Short: "List, describe and delete groups of any type, and reset their offsets",
 		Example: `  sluice group list
   sluice group describe billing
   sluice group seek billing --to @-1h --dry-run
@@ -26,8 +28,16 @@ func (e *env) groupCommand() *cobra.Command {
 	return cmd
 }
 
-// dead is the state of a group that is not there.
-const dead = "Dead"
+func (c *client) groups() groupadmin.Admin { return groupadmin.New(c.Client) }
+
+func (p tp) inGroup() groupadmin.Partition {
+	return groupadmin.Partition{Topic: p.topic, Number: p.partition}
+}
+
+// resolveRetrying is resolve for all partitions. It waits for leaders until ctx ends.
+func resolveRetrying(ctx context.Context, c *client, topics []string, r offsetRange, committed bool) (map[tp]span, error) {
+	return retry.Value(ctx, func() (map[tp]span, error) { return resolve(ctx, c, topics, nil, r, committed) })
+}
 
 // noGroup is the error about a group that does not exist.
 func noGroup(ctx context.Context, c *client, name string) error {
@@ -43,32 +53,49 @@ func noGroup(ctx context.Context, c *client, name string) error {
 }
 
 // describeGroups asks for groups by name; one that is not there is an error.
-func describeGroups(ctx context.Context, c *client, names []string) ([]kadm.DescribedGroup, error) {
-	found, err := c.adm.DescribeGroups(ctx, names...)
-	if err != nil {
-		return nil, err
-	}
-	var out []kadm.DescribedGroup
-	for _, g := range found.Sorted() {
-		switch {
-		case groupMissing(g.State, g.Err):
-			return nil, noGroup(ctx, c, g.Group)
-		case g.Err != nil:
-			return nil, kafkaf("group "+quoteText(g.Group), g.Err, g.ErrMessage)
+func describeGroups(ctx context.Context, c *client, names []string) ([]groupadmin.Group, error) {
+	groups, err := c.groups().Describe(ctx, names...)
+	for _, g := range groups {
+		if g.Type == groupadmin.Missing {
+			return nil, noGroup(ctx, c, g.Name)
 		}
-		out = append(out, g)
 	}
-	return out, nil
+	return groups, err
 }
 
-// groupMissing tells a group that is not there: a broker says so by an error, or, in answers of
-// old versions, by a dead group.
-func groupMissing(state string, err error) bool {
-	return err != nil && codeOf(err) == exitNotFound || err == nil && state == dead
+// groupPositions returns an existing group and its positions.
+func groupPositions(ctx context.Context, c *client, name string) (groupadmin.Group, groupadmin.Positions, error) {
+	groups, err := describeGroups(ctx, c, []string{name})
+	if err != nil {
+		return groupadmin.Group{}, nil, err
+	}
+	positions, err := c.groups().Positions(ctx, groups[0])
+	return groups[0], positions, err
+}
+
+// groupOfType describes a group that need not exist. With share set, it rejects a group of another type.
+func groupOfType(ctx context.Context, c *client, name string, share bool) (groupadmin.Group, error) {
+	groups, err := c.groups().Describe(ctx, name)
+	if err != nil {
+		return groupadmin.Group{}, err
+	}
+	g := groups[0]
+	if share && g.Type != groupadmin.Share && g.Type != groupadmin.Missing {
+		return g, failf(exitConflict, "group %q is a %s group, not a share group; omit --share or use another group", name, g.Type)
+	}
+	return g, nil
+}
+
+// requireEmpty rejects a group with members, which would overwrite the change.
+func requireEmpty(g groupadmin.Group, verb string) error {
+	if len(g.Members) > 0 {
+		return failf(exitConflict, "%s group %q: it has %s; stop them first", verb, g.Name, members(g))
+	}
+	return nil
 }
 
 // members says who is in a group, for a sentence.
-func members(g kadm.DescribedGroup) string {
+func members(g groupadmin.Group) string {
 	var who []string
 	for _, m := range g.Members {
 		who = append(who, quoteCell(memberName(m)))
@@ -81,10 +108,10 @@ func members(g kadm.DescribedGroup) string {
 }
 
 // memberName is a member's static name or client id, and where it runs.
-func memberName(m kadm.DescribedGroupMember) string {
+func memberName(m groupadmin.Member) string {
 	name := m.ClientID
 	if m.InstanceID != nil {
 		name = *m.InstanceID
 	}
-	return name + "@" + strings.TrimPrefix(m.ClientHost, "/")
+	return name + "@" + strings.TrimPrefix(m.Host, "/")
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,7 +15,7 @@ func (e *env) groupDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "delete GROUP...",
 		Aliases: []string{"rm"},
-		Short:   "Delete consumer groups and their committed offsets",
+		Short:   "Delete groups and their committed offsets or share state",
 		Example: `  sluice group delete billing                # prompts for confirmation
   sluice group delete billing audit --yes
   sluice group delete billing --dry-run      # preview only`,
@@ -47,19 +48,15 @@ func groupLosses(ctx context.Context, c *client, names []string) ([]string, erro
 	}
 	var out []string
 	for _, g := range groups {
-		if len(g.Members) > 0 {
-			return nil, failf(exitConflict, "delete group %q: it has %s; stop them first", g.Group, members(g))
+		if err := requireEmpty(g, "delete"); err != nil {
+			return nil, err
 		}
-		offsets, err := c.adm.FetchOffsets(ctx, g.Group)
+		positions, err := c.groups().Positions(ctx, g)
 		if err != nil {
-			return nil, kafkaf("offsets of group "+quoteText(g.Group), err, "")
+			return nil, err
 		}
-		n := 0
-		for _, ps := range offsets {
-			n += len(ps)
-		}
-		out = append(out, fmt.Sprintf("%s: %s of %s", quoteText(g.Group), count(int64(n), "offset"),
-			count(int64(len(offsets)), "topic")))
+		out = append(out, fmt.Sprintf("%s: %s of %s", quoteText(g.Name), count(int64(len(positions)), "offset"),
+			count(int64(len(positions.Topics())), "topic")))
 	}
 	return out, nil
 }
@@ -68,19 +65,15 @@ func groupLosses(ctx context.Context, c *client, names []string) ([]string, erro
 func (e *env) groupDelete(c *client, names []string) error {
 	ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
 	defer cancel()
-	res, err := c.adm.DeleteGroups(ctx, names...)
-	if err != nil {
-		return err
-	}
 	var errs []error
-	for _, r := range res.Sorted() {
-		switch {
-		case errors.Is(r.Err, kerr.NonEmptyGroup):
-			errs = append(errs, failf(exitConflict, "delete group %q: a member has joined; stop it first", r.Group))
-		case r.Err != nil:
-			errs = append(errs, kafkaf("delete group "+quoteText(r.Group), r.Err, ""))
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		switch err := c.groups().Delete(ctx, name); {
+		case errors.Is(err, kerr.NonEmptyGroup):
+			errs = append(errs, failf(exitConflict, "delete group %q: a member has joined; stop it first", name))
+		case err != nil:
+			errs = append(errs, kafkaf("delete group "+quoteText(name), err, ""))
 		default:
-			e.say("deleted group %s", r.Group)
+			e.say("deleted group %s", name)
 		}
 	}
 	return errors.Join(errs...)

@@ -9,6 +9,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 )
 
 func (e *env) groupDeleteOffsetsCommand() *cobra.Command {
@@ -28,14 +31,18 @@ func (e *env) groupDeleteOffsetsCommand() *cobra.Command {
 				return usagef("--topic is required; to delete the group and all its offsets, run: sluice group delete %s", shellArg(args[0]))
 			}
 			return e.admin(func(ctx context.Context, c *client) error {
-				set, what, err := offsetLosses(ctx, c, args[0], topics)
+				g, found, err := groupPositions(ctx, c, args[0])
+				if err != nil {
+					return err
+				}
+				set, what, err := offsetLosses(g, found, topics)
 				if err != nil {
 					return err
 				}
 				if ok, err := e.confirm("delete", []string{what}, yes, dryRun); !ok {
 					return err
 				}
-				return e.groupDeleteOffsets(c, args[0], set)
+				return e.groupDeleteOffsets(c, g, set)
 			})
 		},
 	}
@@ -48,26 +55,20 @@ func (e *env) groupDeleteOffsetsCommand() *cobra.Command {
 }
 
 // offsetLosses finds the offsets that are meant, and says what they are.
-func offsetLosses(ctx context.Context, c *client, group string, args []string) (kadm.TopicsSet,
-	string, error) {
-	if _, err := describeGroups(ctx, c, []string{group}); err != nil {
-		return nil, "", err
-	}
-	found, err := c.adm.FetchOffsets(ctx, group)
-	if err != nil {
-		return nil, "", kafkaf("offsets of group "+quoteText(group), err, "")
-	}
+func offsetLosses(g groupadmin.Group, found groupadmin.Positions, args []string) (kadm.TopicsSet, string, error) {
+	group := g.Name
 	topics, only, err := seekTopics(args, found)
 	if err != nil {
 		return nil, "", err
 	}
+	if g.Type == groupadmin.Share && len(only) > 0 {
+		return nil, "", usagef("the offsets of a share group can be deleted only for whole topics")
+	}
 	set, n := kadm.TopicsSet{}, 0
-	for _, t := range topics {
-		for p := range found[t] {
-			if ps := only[t]; len(ps) == 0 || slices.Contains(ps, p) {
-				set.Add(t, p)
-				n++
-			}
+	for p := range found {
+		if ps := only[p.Topic]; slices.Contains(topics, p.Topic) && (len(ps) == 0 || slices.Contains(ps, p.Number)) {
+			set.Add(p.Topic, p.Number)
+			n++
 		}
 	}
 	if n == 0 {
@@ -79,10 +80,17 @@ func offsetLosses(ctx context.Context, c *client, group string, args []string) (
 		count(int64(len(set)), "topic")), nil
 }
 
-func (e *env) groupDeleteOffsets(c *client, group string, set kadm.TopicsSet) error {
+func (e *env) groupDeleteOffsets(c *client, g groupadmin.Group, set kadm.TopicsSet) error {
 	ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
 	defer cancel()
-	res, err := c.adm.DeleteOffsets(ctx, group, set)
+	group := g.Name
+	var res kadm.DeleteOffsetsResponses
+	var err error
+	if g.Type == groupadmin.Share {
+		err = c.groups().DeleteShareOffsets(ctx, group, set.Topics())
+	} else {
+		res, err = retry.Value(ctx, func() (kadm.DeleteOffsetsResponses, error) { return c.adm.DeleteOffsets(ctx, group, set) })
+	}
 	if err != nil {
 		return kafkaf("delete offsets of group "+quoteText(group), err, "")
 	}

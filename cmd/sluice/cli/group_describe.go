@@ -9,14 +9,16 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
 )
 
 // groupPage is all that group describe knows of a group.
 type groupPage struct {
 	Name         string      `json:"name"`
 	State        string      `json:"state"`
+	Type         string      `json:"type"`
 	ProtocolType string      `json:"protocol_type"`
 	Protocol     string      `json:"protocol"`
 	Coordinator  int32       `json:"coordinator"`
@@ -52,7 +54,8 @@ func (e *env) groupDescribeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "describe GROUP...",
 		Short: "Show a group's members, offsets, lag and time lag",
-		Long:  "Time lag is the age of the record at the group's committed offset.",
+		Long: `Time lag is the age of the record at the group's committed offset. For a share group, the committed offset is
+that of the first unfinished record, and the lag excludes later records that are already acknowledged.`,
 		Example: `  sluice group describe billing
   sluice group describe billing -o wide          # include the members
   sluice group describe billing -o json | jq .lag`,
@@ -78,52 +81,43 @@ func (e *env) groupDescribeCommand() *cobra.Command {
 }
 
 func (e *env) groupPages(ctx context.Context, c *client, names []string) ([]groupPage, error) {
-	lags, err := c.adm.Lag(ctx, names...)
+	groups, err := describeGroups(ctx, c, names)
+	if err != nil {
+		return nil, err
+	}
+	lags, err := c.groups().Lag(ctx, groups)
 	if err != nil {
 		return nil, err
 	}
 	var pages []groupPage
-	for _, l := range lags.Sorted() {
-		switch {
-		case groupMissing(l.State, l.DescribeErr):
-			return nil, noGroup(ctx, c, l.Group)
-		case l.Error() != nil:
-			return nil, kafkaf("group "+quoteText(l.Group), l.Error(), "")
-		}
-		page := groupPageOf(l)
+	for _, g := range groups {
+		page := groupPageOf(g, lags[g.Name])
 		e.addTimeLag(ctx, page.Partitions)
 		pages = append(pages, page)
 	}
 	return pages, nil
 }
 
-func groupPageOf(l kadm.DescribedGroupLag) groupPage {
+func groupPageOf(g groupadmin.Group, lags []groupadmin.PartitionLag) groupPage {
 	p := groupPage{
-		Name: l.Group, State: l.State, ProtocolType: l.ProtocolType, Protocol: l.Protocol,
-		Coordinator: l.Coordinator.NodeID, Members: []memberRow{}, Partitions: []lagRow{},
+		Name: g.Name, State: g.State, Type: string(g.Type), ProtocolType: g.ProtocolType, Protocol: g.Assignor,
+		Coordinator: g.Coordinator, Members: []memberRow{}, Partitions: []lagRow{},
 	}
-	for _, m := range l.Members {
-		row := memberRow{ID: m.MemberID, ClientID: m.ClientID, Host: m.ClientHost}
+	for _, m := range g.Members {
+		row := memberRow{ID: m.ID, ClientID: m.ClientID, Host: m.Host, Partitions: len(m.Assigned)}
 		if m.InstanceID != nil {
 			row.InstanceID = *m.InstanceID
 		}
-		if a, ok := m.Assigned.AsConsumer(); ok {
-			for _, t := range a.Topics {
-				row.Partitions += len(t.Partitions)
-			}
-		}
 		p.Members = append(p.Members, row)
 	}
-	for _, g := range l.Lag.Sorted() {
+	for _, l := range lags {
+		var names []string
+		for _, m := range l.Members {
+			names = append(names, memberName(m))
+		}
 		row := lagRow{
-			Topic: g.Topic, Partition: g.Partition, Committed: g.Commit.At, Start: g.Start.Offset,
-			End: g.End.Offset, Lag: max(g.Lag, 0),
-		}
-		if g.Member != nil {
-			row.Member = memberName(*g.Member)
-		}
-		if row.Committed < 0 {
-			row.Lag = max(row.End-row.Start, 0)
+			Topic: l.Topic, Partition: l.Number, Committed: l.Position, Start: l.Start, End: l.End, Lag: l.Lag,
+			Member: someOf(names),
 		}
 		p.Lag += row.Lag
 		p.Partitions = append(p.Partitions, row)
@@ -141,6 +135,10 @@ func (e *env) addTimeLag(ctx context.Context, rows []lagRow) {
 	behind := make(map[tp]*lagRow)
 	for i := range rows {
 		r := &rows[i]
+		if r.End < 0 {
+			e.say("the lag of %s/%d is unknown: the partition is unavailable", r.Topic, r.Partition)
+			continue
+		}
 		if r.Lag == 0 {
 			r.LagMs = new(int64)
 			continue

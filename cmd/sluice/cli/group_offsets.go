@@ -33,17 +33,14 @@ func (e *env) groupOffsetsCommand() *cobra.Command {
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
 			return e.admin(func(ctx context.Context, c *client) error {
-				if _, err := describeGroups(ctx, c, args); err != nil {
+				_, found, err := groupPositions(ctx, c, args[0])
+				if err != nil {
 					return err
 				}
-				found, err := c.adm.FetchOffsets(ctx, args[0])
-				if err != nil {
-					return kafkaf("offsets of group "+quoteText(args[0]), err, "")
-				}
 				var rows []committedRow
-				for _, o := range found.Sorted() {
-					if len(topics) == 0 || slices.Contains(topics, o.Topic) {
-						rows = append(rows, committedRow{o.Topic, o.Partition, o.At, o.LeaderEpoch, o.Metadata})
+				for _, p := range found.Sorted() {
+					if o := found[p]; len(topics) == 0 || slices.Contains(topics, p.Topic) {
+						rows = append(rows, committedRow{p.Topic, p.Number, o.Offset, o.LeaderEpoch, o.Metadata})
 					}
 				}
 				return show(e, form, committedListing(), rows)

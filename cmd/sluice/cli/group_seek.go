@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -10,7 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
 )
 
 // groupSeek is what the flags of group seek say.
@@ -20,6 +20,7 @@ type groupSeek struct {
 	by     int64
 	topics []string
 	dryRun bool
+	share  bool
 }
 
 // seekRow is where a group stands on a partition, and where it goes.
@@ -38,7 +39,8 @@ func (e *env) groupSeekCommand() *cobra.Command {
 		Short: "Reset a group's committed offsets",
 		Long: `The group must have no active members. Offsets are written as in "sluice consume": start, end, 100, +5 (after the
 start), -10 (before the end), @-1h, @2026-01-01. Without --topic, every topic with a committed offset is reset.
-An out-of-range offset is replaced by the partition's start or end offset.`,
+An out-of-range offset is replaced by the partition's start or end offset.
+A share group also forgets its acknowledgements and delivery counts in the partitions that are reset.`,
 		Example: `  sluice group seek billing --to start
   sluice group seek billing --to @-10m --dry-run     # preview only
   sluice group seek billing --to end --topic orders
@@ -61,17 +63,28 @@ An out-of-range offset is replaced by the partition's start or end offset.`,
 	f.Int64Var(&o.by, "by", 0, "shift the committed offsets by this amount; negative values rewind")
 	f.StringArrayVarP(&o.topics, "topic", "t", nil, "only this topic, or topic:0,1; may be repeated")
 	f.BoolVar(&o.dryRun, "dry-run", false, "show the new offsets without committing them")
+	f.BoolVar(&o.share, "share", false, "create a group that does not exist as a share group")
 	_ = cmd.RegisterFlagCompletionFunc("topic", e.completeTopics)
 	return cmd
 }
 
 func (e *env) groupSeek(ctx context.Context, c *client, o groupSeek, group string) error {
-	if err := idle(ctx, c, group, "seek"); err != nil {
+	g, err := groupOfType(ctx, c, group, o.share)
+	if err != nil {
 		return err
 	}
-	committed, err := c.adm.FetchOffsets(ctx, group)
-	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return kafkaf("offsets of group "+quoteText(group), err, "")
+	if err := requireEmpty(g, "seek"); err != nil {
+		return err
+	}
+	committed, err := c.groups().Positions(ctx, g)
+	if err != nil {
+		return err
+	}
+	if o.share {
+		if err := c.groups().CheckShareSupport(ctx); err != nil {
+			return err
+		}
+		g.Type = groupadmin.Share
 	}
 	rows, err := e.seekRows(ctx, c, o, group, committed)
 	if err != nil {
@@ -82,8 +95,8 @@ func (e *env) groupSeek(ctx context.Context, c *client, o groupSeek, group strin
 		for _, r := range rows {
 			moved.Add(kadm.Offset{Topic: r.Topic, Partition: r.Partition, At: r.To, LeaderEpoch: -1})
 		}
-		if err := c.adm.CommitAllOffsets(ctx, group, moved); err != nil {
-			return kafkaf("seek group "+quoteText(group), err, "")
+		if err := c.groups().Reset(ctx, g, moved); err != nil {
+			return fmt.Errorf("seek %w", err)
 		}
 	}
 	if err := show(e, o.form, seekListing(), rows); err != nil {
@@ -97,27 +110,8 @@ func (e *env) groupSeek(ctx context.Context, c *client, o groupSeek, group strin
 	return nil
 }
 
-// idle refuses a group with members: they would write over what is changed.
-func idle(ctx context.Context, c *client, group, verb string) error {
-	found, err := c.adm.DescribeGroups(ctx, group)
-	if err != nil {
-		return err
-	}
-	g := found[group]
-	if groupMissing(g.State, g.Err) {
-		return nil // offsets may be given to a group that is to come
-	}
-	if g.Err != nil {
-		return kafkaf("group "+quoteText(group), g.Err, g.ErrMessage)
-	}
-	if len(g.Members) > 0 {
-		return failf(exitConflict, "%s group %q: it has %s; stop them first", verb, group, members(g))
-	}
-	return nil
-}
-
 func (e *env) seekRows(ctx context.Context, c *client, o groupSeek, group string,
-	committed kadm.OffsetResponses) ([]seekRow, error) {
+	committed groupadmin.Positions) ([]seekRow, error) {
 	topics, only, err := seekTopics(o.topics, committed)
 	if err != nil {
 		return nil, err
@@ -134,7 +128,7 @@ func (e *env) seekRows(ctx context.Context, c *client, o groupSeek, group string
 			return nil, usagef("invalid --to %q: expected a single offset, not a range", o.to)
 		}
 	}
-	spans, err := resolve(ctx, c, topics, nil, to, false)
+	spans, err := resolveRetrying(ctx, c, topics, to, false)
 	if err != nil {
 		return nil, err
 	}
@@ -144,8 +138,8 @@ func (e *env) seekRows(ctx context.Context, c *client, o groupSeek, group string
 			continue
 		}
 		r := seekRow{Topic: k.topic, Partition: k.partition, From: -1, To: s.from, End: s.end}
-		if at, ok := committed.Lookup(k.topic, k.partition); ok && at.Err == nil {
-			r.From = at.At
+		if at, ok := committed[k.inGroup()]; ok {
+			r.From = at.Offset
 		}
 		if o.to == "" {
 			r.To = min(max(max(r.From, s.start)+o.by, s.start), s.end)
@@ -169,7 +163,7 @@ func (e *env) seekRows(ctx context.Context, c *client, o groupSeek, group string
 }
 
 // seekTopics reads --topic, or takes all topics with an offset. only holds the partitions named.
-func seekTopics(args []string, committed kadm.OffsetResponses) (topics []string,
+func seekTopics(args []string, committed groupadmin.Positions) (topics []string,
 	only map[string][]int32, err error) {
 	only = make(map[string][]int32)
 	for _, a := range args {
@@ -187,7 +181,7 @@ func seekTopics(args []string, committed kadm.OffsetResponses) (topics []string,
 		}
 	}
 	if len(args) == 0 {
-		topics = slices.Collect(mapKeys(committed))
+		topics = committed.Topics()
 	}
 	slices.Sort(topics)
 	return slices.Compact(topics), only, nil

@@ -7,6 +7,8 @@ import (
 
 func TestGroup(t *testing.T) { start(t).script("group") }
 
+func TestGroupConfig(t *testing.T) { start(t).script("group_config") }
+
 // TestGroupMembers refuses to move or delete what somebody uses, and names who it is.
 func TestGroupMembers(t *testing.T) {
 	f := start(t)

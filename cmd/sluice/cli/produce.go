@@ -303,6 +303,9 @@ func produceError(r *kgo.Record, err error) error {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return failf(exitNotFound, "%s: the topic does not exist and was not created automatically; "+
 			"to create it, run: sluice topic create %s", subject, shellArg(r.Topic))
+	case errors.Is(err, kerr.InvalidRecord):
+		return kafkaf(subject, err, "the broker rejected the record; a compacted topic requires a key, and a topic with "+
+			"order.strict=true requires an idempotent producer (--acks all)")
 	case errors.Is(err, kerr.MessageTooLarge):
 		return failf(exitFailed, "%s: a record of %s is too large; "+
 			"increase --max-message-bytes and the topic's max.message.bytes", subject, bytesText(int64(len(r.Key)+len(r.Value))))

@@ -142,22 +142,14 @@ func activeGroups(ctx context.Context, c *client) (map[string][]string, error) {
 	if err != nil || len(listed) == 0 {
 		return nil, err
 	}
-	described, err := c.adm.DescribeGroups(ctx, listed.Groups()...)
+	described, err := c.groups().Describe(ctx, listed.Groups()...)
 	if err != nil {
 		return nil, err
 	}
 	out := make(map[string][]string)
-	for _, g := range described.Sorted() {
-		topics := kadm.TopicsSet{}
-		for _, m := range g.Members {
-			if meta, ok := m.Join.AsConsumer(); ok {
-				for _, t := range meta.Topics {
-					topics.Add(t, 0)
-				}
-			}
-		}
-		for t := range topics {
-			out[t] = append(out[t], g.Group)
+	for _, g := range described {
+		for t := range g.Topics() {
+			out[t] = append(out[t], g.Name)
 		}
 	}
 	return out, nil
