@@ -45,6 +45,7 @@ func (c scraped) Collect(out chan<- prometheus.Metric) {
 	s := &sink{out: out, all: descriptions()}
 	s.set("sluice_build_info", 1, c.s.o.Version)
 	s.set("kafka_server_kafkaserver_brokerstate", float64(c.s.o.State().Broker))
+	c.s.collectKeyMaterial(s)
 	if running := c.s.source.Load(); running != nil {
 		running.collect(s)
 	}

@@ -13,6 +13,9 @@
 //	engine, member ──events──► Replication            but elections and replicas in sync
 //	other brokers ◄──MethodUnread──► Server.Unread    lags of partitions without a replica here
 //
+// Health and metrics need no login. Every other route calls Server.admit, which checks the host name and
+// authenticates the caller, and then asks the broker's authorizer (access.go, hosts.go).
+//
 // Metric names are those that dashboards and alerts for Kafka ask for, where there is one; our own
 // begin with sluice_ and count in seconds and bytes. Families is the one list of them: the
 // collector, its tests and docs/metrics.md come from it.

@@ -46,8 +46,8 @@ func (s *Server) recordRoutes(mux *http.ServeMux) {
 		"/api/v1/topics/{topic}/partitions/{partition}/records/{offset}": offsetQuestion,
 	} {
 		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
-			if err := s.mayRead(r); err != nil {
-				sayNotFound(w, err, nil)
+			c := s.admit(w, r, scope{"sluice.http.records", s.o.Records, kerr.TopicAuthorizationFailed})
+			if c == nil {
 				return
 			}
 			p, err := readParams(r.URL.Query())
@@ -63,23 +63,9 @@ func (s *Server) recordRoutes(mux *http.ServeMux) {
 				sayNotFound(w, kafkaproto.Faultf(kerr.InvalidRequest, "%v", err), nil)
 				return
 			}
-			s.answerRecords(w, r, q, p)
+			s.answerRecords(w, r, c, q, p)
 		})
 	}
-}
-
-// mayRead keeps records, as long as nobody can log in here, from other machines: by the peer's address, and by
-// the name that it used, so that no web page reaches them.
-func (s *Server) mayRead(r *http.Request) error {
-	switch {
-	case s.source.Load() == nil:
-		return kafkaproto.Faultf(kerr.BrokerNotAvailable, "this broker is not serving")
-	case s.o.Records == RecordsAll, s.o.Records != RecordsNone && loopback(r.RemoteAddr) && loopback(r.Host):
-		return nil
-	}
-	return kafkaproto.Faultf(kerr.TopicAuthorizationFailed, "records are not shown to %s: sluice.http.records=%s lets "+
-		"only some read them here, all with %s; clients and \"sluice get\" read them by Kafka's protocol", r.RemoteAddr,
-		s.o.Records, RecordsAll)
 }
 
 // recordParams are what may stand behind the '?'.
@@ -194,18 +180,17 @@ func offsetQuestion(r *http.Request, p *recordParams) (ask.Query, error) {
 }
 
 // answerRecords searches for as long as one answer may take.
-func (s *Server) answerRecords(w http.ResponseWriter, r *http.Request, q ask.Query, p *recordParams) {
+func (s *Server) answerRecords(w http.ResponseWriter, r *http.Request, c *caller, q ask.Query, p *recordParams) {
 	ctx, cancel := context.WithTimeout(r.Context(), recordsWithin)
 	defer cancel()
 	step := func(ctx context.Context, q ask.Query) (*ask.Answer, error) {
-		c := s.source.Load()
-		if c == nil {
+		if s.source.Load() == nil {
 			return nil, kafkaproto.Faultf(kerr.BrokerNotAvailable, "this broker is not serving")
 		}
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		return c.Broker.Find(ctx, q, 0)
+		return c.find(ctx, q)
 	}
 	if p.lines || strings.Contains(r.Header.Get("Accept"), "ndjson") {
 		answerLines(w, p, ask.Pages(r.Context(), q, step)) // as long as the client reads

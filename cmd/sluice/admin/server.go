@@ -10,7 +10,6 @@ import (
 	"net/http/pprof"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -30,7 +29,7 @@ const (
 
 // Options is what the HTTP side is made of.
 type Options struct {
-	Addrs   []string // host:port; none serves nothing
+	Addrs   []string // host:port or https://host:port; none serves nothing
 	Logger  *slog.Logger
 	Version string // of this build
 	// State tells how far the broker is; it may be called at any time, from any goroutine.
@@ -40,6 +39,11 @@ type Options struct {
 	Restart func(ctx context.Context, node kafkaproto.NodeID) (answer Restart, known bool)
 	// Records says who may read records: RecordsLocal, RecordsAll or RecordsNone.
 	Records string
+	Access  Access
+	// MonitoringAddrs are like Addrs, but serve only health and metrics.
+	MonitoringAddrs []string
+	// KeyMaterial, if set, reports the state of the TLS listeners for the metrics.
+	KeyMaterial func() []KeyMaterial
 }
 
 // Server is the HTTP listener.
@@ -63,10 +67,14 @@ func New(o Options) *Server {
 	s.http = http.Server{
 		Handler:           s.routes(),
 		ReadHeaderTimeout: 10 * time.Second,
-		ConnState:         s.connState,
-		IdleTimeout:       2 * time.Minute,
-		MaxHeaderBytes:    16 << 10,
-		ErrorLog:          slog.NewLogLogger(o.Logger.Handler(), slog.LevelWarn),
+		BaseContext: func(l net.Listener) context.Context {
+			_, only := l.(monitoringListener)
+			return context.WithValue(context.Background(), monitoringOnly{}, only)
+		},
+		ConnState:      s.connState,
+		IdleTimeout:    2 * time.Minute,
+		MaxHeaderBytes: 16 << 10,
+		ErrorLog:       slog.NewLogLogger(handshakeAuditor{o.Logger.Handler(), s}, slog.LevelWarn),
 	}
 	return s
 }
@@ -80,28 +88,7 @@ func (s *Server) Serve(src *Source) {
 	s.source.Store(newCollector(*src))
 }
 
-// Start binds the addresses. An error is one sentence that names the address and the setting.
-func (s *Server) Start() error {
-	for _, addr := range s.o.Addrs {
-		l, err := net.Listen("tcp", addr)
-		if errors.Is(err, syscall.EADDRINUSE) {
-			return fmt.Errorf("HTTP address %s is in use by another process: give "+
-				"sluice.http.listeners a free address, or nothing to do without metrics and health", addr)
-		}
-		if err != nil {
-			return fmt.Errorf("HTTP address %s (sluice.http.listeners) cannot be bound: %w", addr, err)
-		}
-		s.bound = append(s.bound, l.Addr())
-		s.running.Go(func() {
-			if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-				s.o.Logger.Error("HTTP listener ended", "addr", addr, "err", err)
-			}
-		})
-	}
-	return nil
-}
-
-// Addrs are the bound addresses.
+// Addrs are the bound addresses of Options.Addrs, in the same order.
 func (s *Server) Addrs() []net.Addr { return s.bound }
 
 // Stop lets answers out for a moment, within ctx, cuts what is left, and waits.
@@ -144,28 +131,37 @@ const index = `sluice: a log broker that speaks Kafka's protocol
 `
 
 func (s *Server) routes() http.Handler {
-	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(s.registry, promhttp.HandlerOpts{
+	mux, monitoring := http.NewServeMux(), http.NewServeMux()
+	metrics := promhttp.HandlerFor(s.registry, promhttp.HandlerOpts{
 		ErrorLog: promErrors{s.o.Logger}, ErrorHandling: promhttp.ContinueOnError,
 		MaxRequestsInFlight: scrapesAtOnce,
-	}))
-	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) {
-		say(w, http.StatusOK, "ok\n")
 	})
-	mux.HandleFunc("GET /readyz", s.readyz)
-	mux.HandleFunc("GET /api/v1/safe-to-restart", s.safeToRestart)
+	for pattern, h := range map[string]http.HandlerFunc{
+		"GET /metrics": metrics.ServeHTTP, "GET /readyz": s.readyz, "GET /api/v1/safe-to-restart": s.safeToRestart,
+		"GET /livez": func(w http.ResponseWriter, _ *http.Request) { say(w, http.StatusOK, "ok\n") },
+	} {
+		mux.Handle(pattern, s.o.Access.forMonitors(h))
+		monitoring.Handle(pattern, s.o.Access.forMonitors(h))
+	}
 	s.transactionRoutes(mux)
 	s.recordRoutes(mux)
-	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
+	mux.Handle("GET /{$}", s.o.Access.forMonitors(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		say(w, http.StatusOK, index)
-	})
+	})))
 	for path, h := range map[string]http.HandlerFunc{
 		"/debug/pprof/": pprof.Index, "/debug/pprof/profile": pprof.Profile,
 		"/debug/pprof/trace": pprof.Trace, "/debug/pprof/symbol": pprof.Symbol,
 	} {
-		mux.Handle(path, loopbackOnly(h))
+		mux.Handle(path, loopbackOnly(s.forOperators(h)))
 	}
-	return mux
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("X-Content-Type-Options", "nosniff")
+		if only, _ := r.Context().Value(monitoringOnly{}).(bool); only {
+			monitoring.ServeHTTP(w, r)
+		} else {
+			mux.ServeHTTP(w, r)
+		}
+	})
 }
 
 func say(w http.ResponseWriter, code int, text string) {

@@ -9,15 +9,16 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"time"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/txn/coordinator"
-	"github.com/sluicelog/sluice/txn/relay"
 	"github.com/sluicelog/sluice/txn/twophase"
 )
 
@@ -42,26 +43,23 @@ func (s *Server) transactionRoutes(mux *http.ServeMux) {
 }
 
 // relayed answers a request with something to be shown as JSON, or an error with a Kafka code.
-type relayed func(r *http.Request, to *relay.Relay) (any, error)
+type relayed func(r *http.Request, c *caller) (any, error)
 
 func (s *Server) relay(w http.ResponseWriter, r *http.Request, h relayed) {
 	// A page in a browser has no business here; it could be anybody's, and reach what listens on loopback.
-	// One that came by a name which leads here would even be shown the answer.
-	if r.Method != http.MethodGet && (r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "") ||
-		loopback(r.RemoteAddr) && !loopback(r.Host) {
+	if r.Method != http.MethodGet && (r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "") {
 		sayProblem(w, http.StatusForbidden, kerr.ClusterAuthorizationFailed, "this is not for pages in a browser")
 		return
 	}
-	src := s.source.Load()
-	if src == nil {
-		sayProblem(w, http.StatusServiceUnavailable, kerr.BrokerNotAvailable, "this broker is not serving: ask another")
+	c := s.admit(w, r, scope{"sluice.http.transactions", s.o.Access.Transactions, kerr.ClusterAuthorizationFailed})
+	if c == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), relayWithin)
 	defer cancel()
 	r = r.WithContext(ctx)
 	r.Body = http.MaxBytesReader(w, r.Body, bodyMost)
-	answer, err := h(r, src.Broker.Txns.Relay)
+	answer, err := h(r, c)
 	if err != nil {
 		var k *kerr.Error
 		if !errors.As(err, &k) {
@@ -119,33 +117,41 @@ func sayJSON(w http.ResponseWriter, status int, kind string, v any) {
 }
 
 // listTransactions takes ?state=prepared.
-func listTransactions(r *http.Request, to *relay.Relay) (any, error) {
+func listTransactions(r *http.Request, c *caller) (any, error) {
 	state := r.URL.Query().Get("state")
 	if state != "" && state != "prepared" {
 		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "state can be prepared, or be left out; it is %q", state)
 	}
-	found, err := to.List(r.Context(), state != "")
+	found, err := c.broker.Txns.Relay.List(r.Context(), state != "")
 	if err != nil {
 		return nil, err
 	}
-	all := make([]twophase.Transaction, len(found))
-	for i := range found {
-		all[i] = transactionOf(&found[i])
+	all := []twophase.Transaction{}
+	for _, d := range found {
+		if c.mayDescribe(acl.TransactionalID(d.ID)) {
+			all = append(all, c.visible(d))
+		}
 	}
 	return all, nil
 }
 
-func describeTransaction(r *http.Request, to *relay.Relay) (any, error) {
-	d, err := to.Describe(r.Context(), r.PathValue("id"))
+func describeTransaction(r *http.Request, c *caller) (any, error) {
+	if err := c.requireOnID(r, acl.Describe); err != nil {
+		return nil, err
+	}
+	d, err := c.broker.Txns.Relay.Describe(r.Context(), r.PathValue("id"))
 	if err != nil {
 		return nil, err
 	}
-	return transactionOf(d), nil
+	return c.visible(*d), nil
 }
 
 // prepareTransaction takes {"token": "1000:3"}, so that a producer that was replaced prepares nothing of its
 // successor's. Who does not know it prepares what is open.
-func prepareTransaction(r *http.Request, to *relay.Relay) (any, error) {
+func prepareTransaction(r *http.Request, c *caller) (any, error) {
+	if err := c.requireOnID(r, acl.Write, acl.TwoPhaseCommit); err != nil {
+		return nil, err
+	}
 	var body struct {
 		Token *twophase.Token `json:"token"`
 	}
@@ -153,7 +159,7 @@ func prepareTransaction(r *http.Request, to *relay.Relay) (any, error) {
 		return nil, err
 	}
 	id := r.PathValue("id")
-	d, err := to.Describe(r.Context(), id)
+	d, err := c.broker.Txns.Relay.Describe(r.Context(), id)
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +167,9 @@ func prepareTransaction(r *http.Request, to *relay.Relay) (any, error) {
 	if body.Token != nil {
 		owner = pairOf(*body.Token)
 	}
-	switch err := to.Prepare(r.Context(), id, owner); {
+	err = c.broker.Txns.Relay.Prepare(r.Context(), id, owner)
+	c.broker.Audit.Changed(c.actor, acl.TransactionalID(id).String(), "prepare", err)
+	switch {
 	case errors.Is(err, kerr.InvalidTxnState):
 		return nil, kafkaproto.Faultf(kerr.InvalidTxnState, "%q has no transaction open: nothing was written, or it was aborted", id)
 	case errors.Is(err, kerr.TransactionAbortable):
@@ -170,11 +178,14 @@ func prepareTransaction(r *http.Request, to *relay.Relay) (any, error) {
 	case err != nil:
 		return nil, err
 	}
-	return describeTransaction(r, to)
+	return describeTransaction(r, c)
 }
 
 // completeTransaction takes {"token": "1000:3", "outcome": "commit"}, or "abort".
-func completeTransaction(r *http.Request, to *relay.Relay) (any, error) {
+func completeTransaction(r *http.Request, c *caller) (any, error) {
+	if err := c.requireOnID(r, acl.Write); err != nil {
+		return nil, err
+	}
 	var body struct {
 		Token   *twophase.Token `json:"token"`
 		Outcome string          `json:"outcome"`
@@ -187,9 +198,11 @@ func completeTransaction(r *http.Request, to *relay.Relay) (any, error) {
 		return nil, kafkaproto.Faultf(kerr.InvalidRequest, `it takes a body such as {"token": "1000:3", "outcome": "commit"}, or "abort"`)
 	}
 	id := r.PathValue("id")
-	switch err := to.Complete(r.Context(), id, pairOf(*body.Token), commit); {
+	err := c.broker.Txns.Relay.Complete(r.Context(), id, pairOf(*body.Token), commit)
+	c.broker.Audit.Changed(c.actor, acl.TransactionalID(id).String(), body.Outcome, err)
+	switch {
 	case errors.Is(err, kerr.InvalidTxnState):
-		if d, failed := to.Describe(r.Context(), id); failed == nil && commit && transactionOf(d).Unprepared(*body.Token) {
+		if d, failed := c.broker.Txns.Relay.Describe(r.Context(), id); failed == nil && commit && transactionOf(d).Unprepared(*body.Token) {
 			return nil, err
 		}
 		return nil, kafkaproto.Faultf(kerr.InvalidTxnState, "the transaction %s of %q was not left for this: it has ended the other way",
@@ -198,6 +211,22 @@ func completeTransaction(r *http.Request, to *relay.Relay) (any, error) {
 		return nil, err
 	}
 	return twophase.OutcomeOf(*body.Token, commit), nil
+}
+
+// requireOnID authorizes operations on the transactional id in the path.
+func (c *caller) requireOnID(r *http.Request, ops ...acl.Operation) error {
+	return c.require(kerr.TransactionalIDAuthorizationFailed, acl.TransactionalID(r.PathValue("id")), ops...)
+}
+
+// visible omits the topics that the caller may not describe, as DescribeTransactions does.
+func (c *caller) visible(d coordinator.Description) twophase.Transaction {
+	t := transactionOf(&d)
+	for i, tp := range slices.Backward(d.Partitions) {
+		if !c.mayDescribe(acl.Topic(tp.Topic)) {
+			t.Partitions = slices.Delete(t.Partitions, i, i+1)
+		}
+	}
+	return t
 }
 
 // readBody decodes JSON; no body leaves v as it is.

@@ -34,6 +34,7 @@ func (b *Broker) alterConfigs(r *Request) {
 
 // alter runs the command; when it cannot be made durable every resource gets that error.
 func (b *Broker) alter(cmd meta.AlterConfigs, done func([]meta.AlteredResource)) {
+	rejected := b.removeInvalidTLS(&cmd)
 	b.Controller.Submit(cmd, func(res meta.Result, err error) {
 		altered, _ := res.(meta.AlterConfigsResult)
 		if err != nil {
@@ -42,6 +43,6 @@ func (b *Broker) alter(cmd meta.AlterConfigs, done func([]meta.AlteredResource))
 					meta.AlteredResource{Type: a.Type, Name: a.Name, Err: err})
 			}
 		}
-		done(altered.Resources)
+		done(append(altered.Resources, rejected...))
 	})
 }

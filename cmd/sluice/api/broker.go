@@ -47,6 +47,8 @@ type Broker struct {
 
 	// Authn verifies credentials. If it is nil, SASL listeners reject every login.
 	Authn *authn.Service
+	// ValidateTLS, if set, checks proposed dynamic TLS settings of this broker. set names the keys that the request sets.
+	ValidateTLS func(dynamic map[string]string, set []string) error
 
 	Stats Stats
 

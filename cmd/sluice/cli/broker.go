@@ -62,6 +62,11 @@ func (e *env) serve(b broker) error {
 	// Whoever read our output may leave: that must not stop a broker.
 	signal.Ignore(syscall.SIGPIPE)
 	defer signal.Reset(syscall.SIGPIPE)
+	var reload chan os.Signal
+	if static.UsesTLS() && b.ready == nil { // A dev broker stops with its terminal.
+		reload = reloadSignals()
+		defer signal.Stop(reload)
+	}
 	failed := make(chan error, 1)
 	started := time.Now()
 	n, err := node.Start(e.ctx, node.Options{
@@ -82,7 +87,11 @@ func (e *env) serve(b broker) error {
 	err = b.ready(newScreen(n, static, b, time.Since(started)))
 	if err == nil {
 		e.notify("READY=1\nSTATUS=serving")
+	}
+	for err == nil && e.ctx.Err() == nil {
 		select {
+		case <-reload:
+			n.ReloadTLS()
 		case err = <-failed:
 			err = fmt.Errorf("stopping after a fatal error (data directory %s): %w", b.dir, err)
 		case <-e.ctx.Done():
@@ -121,6 +130,8 @@ func (b *broker) startError(static *config.Static, err error) error {
 	case errors.Is(err, vfs.ErrLocked):
 		return failf(exitConflict, "data directory %s is in use by another broker; "+
 			"stop that broker, or choose another directory with --data", b.dir)
+	case errors.Is(err, os.ErrPermission) && strings.Contains(err.Error(), "store.location"):
+		return failf(exitDenied, "%w; grant this user access", err)
 	case errors.Is(err, os.ErrPermission):
 		return failf(exitDenied, "%w; grant this user access, or choose another directory with --data", err)
 	}

@@ -69,8 +69,12 @@ func newScreen(n *node.Node, static *config.Static, b broker, took time.Duration
 		}
 		s.listeners = append(s.listeners, row)
 	}
-	for _, a := range n.HTTPAddrs() {
-		s.http = append(s.http, "http://"+localAddress(a)+"/")
+	for i, a := range n.HTTPAddrs() {
+		scheme := "http://"
+		if strings.HasPrefix(static.HTTP().Listeners[i], "https://") {
+			scheme = "https://"
+		}
+		s.http = append(s.http, scheme+localAddress(a)+"/")
 	}
 	s.security = securityOf(cfg)
 	return s

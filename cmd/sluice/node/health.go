@@ -20,19 +20,25 @@ import (
 // default address a second broker on the same machine does without one, instead of not starting; an
 // address that was asked for must be had.
 func (n *Node) startAdmin() error {
-	n.admin = admin.New(admin.Options{
+	h := n.o.Static.HTTP()
+	access, err := n.httpAccess(h)
+	if err != nil {
+		return err
+	}
+	o := admin.Options{
 		Addrs: n.config.Broker().HTTPListeners, Logger: n.o.Logger.With("component", "http"),
 		Version: n.o.Version, State: n.health, Restart: n.restart, Records: n.config.Broker().HTTPRecords,
-	})
-	err := n.admin.Start()
-	if err == nil {
-		return nil
+		MonitoringAddrs: h.MonitoringListeners, Access: access, KeyMaterial: n.keys.status,
 	}
-	if _, _, set := n.o.Static.Lookup("sluice.http.listeners"); set {
+	n.admin = admin.New(o)
+	err = n.admin.Start()
+	if _, _, set := n.o.Static.Lookup("sluice.http.listeners"); err == nil || set || len(n.admin.Addrs()) > 0 {
 		return err
 	}
 	n.o.Logger.Warn("metrics and health are not served: " + err.Error())
-	return nil
+	o.Addrs = nil
+	n.admin = admin.New(o)
+	return n.admin.Start()
 }
 
 // HTTPAddrs are the bound addresses of the HTTP listener; none when there is none.

@@ -1,12 +1,10 @@
 package node
 
 import (
-	"crypto/tls"
 	"fmt"
 	"net"
 	"net/netip"
 	"strconv"
-	"strings"
 
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -52,31 +50,6 @@ func (n *Node) serve() error {
 	n.listened = s.Addrs()
 	n.advertise.bound(n.listened)
 	return nil
-}
-
-func (n *Node) loadTLS(t config.TLS) (*tls.Config, error) {
-	auth := map[string]tls.ClientAuthType{
-		"required": tls.RequireAndVerifyClientCert, "requested": tls.VerifyClientCertIfGiven,
-	}
-	f := server.TLSFiles{
-		Cert: t.KeystoreFile, Key: t.KeystoreFile, CA: t.TruststoreFile,
-		CertText: t.Chain, KeyText: t.Key, CAText: t.Trust, ClientAuth: auth[t.ClientAuth],
-	}
-	if len(t.Protocols) == 1 { // both are the default
-		f.MinVersion = map[string]uint16{"TLSv1.2": tls.VersionTLS12, "TLSv1.3": tls.VersionTLS13}[t.Protocols[0]]
-		f.MaxVersion = f.MinVersion
-	}
-	for _, name := range t.Ciphers {
-		for _, suite := range tls.CipherSuites() {
-			if suite.Name == name {
-				f.Ciphers = append(f.Ciphers, suite.ID)
-			}
-		}
-	}
-	if len(t.Ciphers) > 0 && len(f.Ciphers) == 0 {
-		return nil, fmt.Errorf("none of ssl.cipher.suites (%s) is known or safe", strings.Join(t.Ciphers, ", "))
-	}
-	return server.LoadTLS(f, n.o.Logger)
 }
 
 // applyConnLimits passes the current connection limits to the server, if there is one yet.

@@ -60,6 +60,7 @@ type Node struct {
 	serverMu  sync.Mutex // orders the creation of server with changes of its limits
 	server    *server.Server
 	advertise *advertiser
+	keys      *keyring
 
 	admin       *admin.Server
 	connections admin.Connections
@@ -83,10 +84,11 @@ type Node struct {
 // with seeds waits for its cluster as long as ctx lets it.
 func Start(ctx context.Context, o Options) (*Node, error) {
 	if o.fs == nil {
-		o.fs = vfs.OS()
+		o.fs = dataFS(o)
 	}
 	o.Static = limitMemory(o.Static, o.Logger)
 	n := &Node{o: o, config: config.NewResolver(o.Static), ended: make(chan struct{})}
+	n.keys = newKeyring(n.config, o.Logger)
 	n.enter(admin.Starting, "data directory", "being opened")
 	if err := n.start(ctx); err != nil {
 		return nil, errors.Join(err, n.Stop(context.Background()))
@@ -172,6 +174,7 @@ func (n *Node) assemble(ctx context.Context) error {
 	}
 	n.broker, n.groups = n.parts.API, n.parts.API.Groups
 	n.broker.Authn = n.authn
+	n.broker.ValidateTLS = n.keys.validate
 	n.prepared = &preparedWatch{clock: clock.System, log: n.o.Logger.With("component", "transactions"), ask: n.broker.Txns.Prepared}
 	n.prepared.start()
 	return nil

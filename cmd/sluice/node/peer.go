@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -30,7 +31,7 @@ func (n *Node) listenForPeers(c *cluster) error {
 		return err
 	}
 	if p.TLS != nil {
-		if o.TLS, err = n.loadTLS(*p.TLS); err != nil {
+		if err := n.encryptPeers(&o, p, c); err != nil {
 			return fmt.Errorf("TLS between brokers: %w", err)
 		}
 	}
@@ -46,6 +47,16 @@ func (n *Node) listenForPeers(c *cluster) error {
 	}
 	if err != nil {
 		return fmt.Errorf("listen for other brokers on %s: %w", l.Addr(), err)
+	}
+	if o.Authorize != nil {
+		n.keys.periodically(c.tcp.Reauthorize)
+	}
+	if worldReadable(p.SecretFile) {
+		n.o.Logger.Warn("sluice.peer.secret.file is readable by all local users, who could join as a broker; run chmod o-r on it",
+			"file", p.SecretFile)
+	}
+	if !guarded && authn.Required(n.o.Static) {
+		n.o.Logger.Warn("clients must authenticate, but any local process can join as a broker; set sluice.peer.secret.file")
 	}
 	c.peer = peerAddress(p, c.tcp.Addr(), n.o.Static)
 	n.o.Logger.Info("listening for other brokers", "addr", c.tcp.Addr().String(), "advertised", c.peer,

@@ -90,6 +90,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 	} else if n.cluster != nil {
 		errs = append(errs, n.cluster.tcp.Close())
 	}
+	n.keys.close()
 	step("the HTTP listener")
 	if n.admin != nil {
 		if err := n.admin.Stop(ctx); err != nil {

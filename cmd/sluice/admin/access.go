@@ -1,0 +1,175 @@
+package admin
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/api"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/ask"
+)
+
+// Access configures who may use records, transactions and profiles. The zero value admits only loopback callers.
+type Access struct {
+	// TLS is used by the addresses that start with https://.
+	TLS *tls.Config
+	// Principal maps a verified client certificate to a principal.
+	Principal func(*x509.Certificate) (string, error)
+	// SASL enables the Authorization header. Without SASL users the header is ignored, because a proxy may have set it.
+	SASL bool
+	// LoginRequired rejects anonymous callers.
+	LoginRequired bool
+	// ACLs is set if the broker has an authorizer.
+	ACLs bool
+	// Transactions is sluice.http.transactions. It has the same values as Options.Records.
+	Transactions string
+	// AllowedHosts is sluice.http.allowed.hosts. OwnHosts are the broker's names, which are always allowed.
+	AllowedHosts, OwnHosts []string
+}
+
+// scope is a group of routes with the setting that exposes it.
+type scope struct {
+	setting, value string
+	denied         *kerr.Error
+}
+
+// caller is the sender of an admitted request.
+type caller struct {
+	actor   audit.Actor
+	expires time.Time
+	broker  *api.Broker
+}
+
+func anonymous(remoteAddr, route string) audit.Actor {
+	remote, _ := netip.ParseAddrPort(remoteAddr) // An invalid address matches only ACLs for all hosts.
+	return audit.Actor{Principal: authn.Anonymous, Addr: remote.Addr().Unmap().WithZone(""), Listener: "HTTP", Request: route}
+}
+
+// admit authenticates a request and checks that its caller may use the scope. Otherwise it responds and returns nil.
+func (s *Server) admit(w http.ResponseWriter, r *http.Request, in scope) *caller {
+	reject := func(status int, code *kerr.Error, format string, args ...any) *caller {
+		if status == http.StatusUnauthorized {
+			w.Header()["Www-Authenticate"] = []string{`Basic realm="sluice", charset="UTF-8"`, `Bearer realm="sluice"`}
+		}
+		sayProblem(w, status, code, fmt.Sprintf(format, args...))
+		return nil
+	}
+	access, src := &s.o.Access, s.source.Load()
+	switch {
+	case !access.allowsHost(r):
+		return reject(http.StatusForbidden, in.denied, hostDenied, hostOf(r))
+	case in.value == RecordsNone:
+		return reject(http.StatusForbidden, in.denied, "this route is disabled by %s=none", in.setting)
+	case src == nil:
+		return reject(http.StatusServiceUnavailable, kerr.BrokerNotAvailable, "this broker is not serving: ask another")
+	}
+	c := &caller{broker: src.Broker, actor: anonymous(r.RemoteAddr, r.Pattern)}
+	mechanism, id, err := access.authenticate(r, c.broker.Authn)
+	switch {
+	case err != nil:
+		c.broker.Audit.AuthenticationFailed(c.actor, mechanism, err.Error())
+		select {
+		case <-time.After(c.broker.Authn.FailureDelay()):
+		case <-r.Context().Done():
+		}
+		return reject(http.StatusUnauthorized, kerr.SaslAuthenticationFailed, "authentication failed: invalid credentials")
+	case mechanism != "":
+		c.actor.Principal, c.expires = id.Principal, id.Expires
+	case access.LoginRequired:
+		c.broker.Audit.AuthenticationFailed(c.actor, "none", "no credentials")
+		return reject(http.StatusUnauthorized, kerr.SaslAuthenticationFailed, "authentication is required: send Basic or Bearer "+
+			"credentials or a client certificate, or set sluice.http.allow.anonymous=true on the broker")
+	case in.value != RecordsAll && !access.isLocal(r):
+		return reject(http.StatusForbidden, in.denied, "anonymous callers must connect to localhost: log in, or set %s=all "+
+			"on the broker", in.setting)
+	}
+	w.Header().Set("Cache-Control", "no-store")
+	return c
+}
+
+// authenticate returns an empty mechanism for an anonymous caller. The Authorization header takes precedence over a
+// client certificate, as SASL does on a SASL_SSL listener.
+func (a *Access) authenticate(r *http.Request, users *authn.Service) (mechanism string, id authn.Identity, err error) {
+	if header := r.Header.Get("Authorization"); header != "" && a.SASL {
+		if user, password, ok := r.BasicAuth(); ok {
+			if id, err = users.VerifyPassword(user, password); err != nil {
+				err = fmt.Errorf("user %.80q: %w", user, err)
+			}
+			return "Basic", id, err
+		}
+		if scheme, token, _ := strings.Cut(header, " "); strings.EqualFold(scheme, "Bearer") {
+			id, err = users.VerifyBearer(r.Context(), strings.TrimSpace(token))
+			return "Bearer", id, err
+		}
+		return "unknown", id, errors.New("the Authorization header is neither valid Basic nor Bearer")
+	}
+	if r.TLS == nil || len(r.TLS.VerifiedChains) == 0 || a.Principal == nil {
+		return "", id, nil
+	}
+	id.Principal, err = a.Principal(r.TLS.VerifiedChains[0][0])
+	return "SSL", id, err
+}
+
+// require returns the error code denied unless the caller may perform all the operations.
+func (c *caller) require(denied *kerr.Error, resource acl.Resource, ops ...acl.Operation) error {
+	for _, op := range ops {
+		if !c.broker.Authorizer.Allow(c.actor, op, resource) {
+			return kafkaproto.Faultf(denied, "%s lacks the %s permission on this %s", c.actor.Principal, op, resource.Type)
+		}
+	}
+	return nil
+}
+
+func (c *caller) mayDescribe(resource acl.Resource) bool {
+	return c.broker.Authorizer.Permits(c.actor, acl.Describe, resource)
+}
+
+// find runs one step of a lookup. Each step is authorized, so a revocation also ends a streaming response.
+func (c *caller) find(ctx context.Context, q ask.Query) (*ask.Answer, error) {
+	if !c.expires.IsZero() && time.Now().After(c.expires) {
+		return nil, kafkaproto.Faultf(kerr.TopicAuthorizationFailed, "the credentials have expired")
+	}
+	name := q.Topic
+	if name == "" {
+		id, _ := kafkaproto.ParseTopicID(q.TopicID) // An invalid id belongs to no topic.
+		topic := c.broker.Controller.Image().TopicByID(id)
+		if topic == nil {
+			return nil, kafkaproto.Faultf(kerr.UnknownTopicOrPartition, "topic with id %s does not exist", q.TopicID)
+		}
+		name = topic.Name
+	}
+	if err := c.require(kerr.TopicAuthorizationFailed, acl.Topic(name), acl.Read); err != nil {
+		return nil, err
+	}
+	return c.broker.Find(ctx, q, 0)
+}
+
+// forOperators requires Alter on the cluster, if the broker has authentication or ACLs.
+func (s *Server) forOperators(next http.Handler) http.Handler {
+	if !s.o.Access.LoginRequired && !s.o.Access.ACLs {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		c := s.admit(w, r, scope{value: RecordsAll, denied: kerr.ClusterAuthorizationFailed})
+		if c == nil {
+			return
+		}
+		if err := c.require(kerr.ClusterAuthorizationFailed, acl.Cluster(), acl.Alter); err != nil {
+			sayProblem(w, http.StatusForbidden, kerr.ClusterAuthorizationFailed, *kafkaproto.Message(err))
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}

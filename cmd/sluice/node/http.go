@@ -1,0 +1,60 @@
+package node
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/admin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+// httpAccess translates the security settings for the HTTP listeners.
+func (n *Node) httpAccess(h config.HTTP) (admin.Access, error) {
+	cfg, static := n.config.Broker(), n.o.Static
+	a := admin.Access{
+		SASL:          slices.ContainsFunc(cfg.Listeners, config.Listener.UsesSASL),
+		LoginRequired: authn.Required(static) && !h.AllowAnonymous,
+		ACLs:          static.Authorization().Enabled,
+		Transactions:  h.Transactions, AllowedHosts: h.AllowedHosts, OwnHosts: ownHosts(cfg, h),
+	}
+	if authn.Required(static) && h.AllowAnonymous {
+		n.o.Logger.Warn("sluice.http.allow.anonymous=true: HTTP callers need no credentials, although Kafka clients do")
+	}
+	for _, addr := range h.Listeners {
+		if a.SASL && !strings.HasPrefix(addr, "https://") && !config.Local(addr) {
+			n.o.Logger.Warn("HTTP passwords and tokens are sent unencrypted; use https:// in sluice.http.listeners, or move "+
+				"the address to sluice.http.monitoring.listeners", "addr", addr)
+		}
+	}
+	if !h.UsesTLS() {
+		return a, nil
+	}
+	source, err := n.keys.open(httpKeys, (*config.Layers).HTTPS)
+	if err != nil {
+		return a, fmt.Errorf("HTTPS: %w", err)
+	}
+	rules, err := authn.RulesFor(static, h.MappingListener)
+	a.TLS, a.Principal = source.ServerConfig(), rules.Principal
+	return a, err
+}
+
+// ownHosts returns the names of this broker.
+func ownHosts(cfg *config.Broker, h config.HTTP) []string {
+	var hosts []string
+	if name, err := os.Hostname(); err == nil {
+		hosts = append(hosts, name)
+	}
+	for _, l := range slices.Concat(cfg.Listeners, cfg.Advertised) {
+		hosts = append(hosts, l.Host)
+	}
+	for _, addr := range slices.Concat(h.Listeners, h.MonitoringListeners) {
+		if host, _, err := net.SplitHostPort(strings.TrimPrefix(addr, "https://")); err == nil {
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts
+}

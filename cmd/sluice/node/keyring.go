@@ -1,0 +1,149 @@
+package node
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/sluicelog/sluice/cmd/sluice/admin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/keystore"
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+const (
+	// keyCheckInterval is how often the keyring looks for changed files and settings.
+	keyCheckInterval = 500 * time.Millisecond
+	// expiryWarning is the remaining validity below which loading a certificate logs a warning.
+	expiryWarning = 14 * 24 * time.Hour
+
+	// The names of the peer and HTTP listeners in logs and metrics. Client listeners have upper-case names.
+	peerKeys, httpKeys = "peer", "http"
+)
+
+// keyring keeps the key material of all TLS listeners current.
+type keyring struct {
+	config *config.Resolver
+	log    *slog.Logger
+	quit   chan struct{}
+	loops  sync.WaitGroup
+
+	mu        sync.Mutex
+	listeners []listenerKeys
+}
+
+type listenerKeys struct {
+	name     string
+	settings func(*config.Layers) config.TLS
+	*keystore.Source
+}
+
+func newKeyring(cfg *config.Resolver, log *slog.Logger) *keyring {
+	return &keyring{config: cfg, log: log.With("component", "tls"), quit: make(chan struct{})}
+}
+
+// open loads a listener's key material and starts to watch it.
+func (k *keyring) open(name string, settings func(*config.Layers) config.TLS) (*keystore.Source, error) {
+	source, err := keystore.NewSource(settings(k.config.Layers()))
+	if err != nil {
+		return nil, err
+	}
+	l := listenerKeys{name, settings, source}
+	k.logLoaded(l)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.listeners = append(k.listeners, l)
+	k.periodically(func() { k.refresh(l, false) })
+	return source, nil
+}
+
+// periodically calls check until the keyring is closed.
+func (k *keyring) periodically(check func()) {
+	k.loops.Go(func() {
+		for tick := time.Tick(keyCheckInterval); ; {
+			select {
+			case <-tick:
+				check()
+			case <-k.quit:
+				return
+			}
+		}
+	})
+}
+
+func (k *keyring) close() {
+	close(k.quit)
+	k.loops.Wait()
+}
+
+func (k *keyring) all() []listenerKeys {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return slices.Clone(k.listeners)
+}
+
+func (k *keyring) refresh(l listenerKeys, force bool) {
+	settings := l.settings(k.config.Layers())
+	switch reloaded, err := l.Refresh(settings, force); {
+	case err != nil:
+		k.log.Error("failed to reload TLS key material; the previous keys and CAs stay in use", "listener", l.name, "error", err)
+	case reloaded:
+		k.logLoaded(l)
+		for _, w := range settings.Warnings() {
+			k.log.Warn(w.Text)
+		}
+	}
+}
+
+func (k *keyring) logLoaded(l listenerKeys) {
+	expiry := l.status().KeystoreExpiry
+	k.log.Info("loaded TLS key material", "listener", l.name, "expires", expiry)
+	if time.Until(expiry) < expiryWarning {
+		k.log.Warn("a certificate has expired or expires soon; replace the keystore", "listener", l.name, "expires", expiry)
+	}
+}
+
+func (l listenerKeys) status() admin.KeyMaterial {
+	m := l.Material()
+	var own []*x509.Certificate
+	for _, pair := range m.Pairs {
+		own = append(own, keystore.Chain(pair)...)
+	}
+	return admin.KeyMaterial{
+		Listener: l.name, KeystoreExpiry: earliestExpiry(own), TruststoreExpiry: earliestExpiry(m.Trusted), ReloadFailed: l.Failed(),
+	}
+}
+
+func (k *keyring) status() []admin.KeyMaterial {
+	var all []admin.KeyMaterial
+	for _, l := range k.all() {
+		all = append(all, l.status())
+	}
+	return all
+}
+
+func earliestExpiry(certs []*x509.Certificate) time.Time {
+	if len(certs) == 0 {
+		return time.Time{}
+	}
+	return slices.MinFunc(certs, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
+}
+
+// ReloadTLS reloads all keystores and truststores, even if they appear unchanged. It logs the result.
+func (n *Node) ReloadTLS() {
+	for _, l := range n.keys.all() {
+		n.keys.refresh(l, true)
+	}
+}
+
+// loadTLS returns the configuration of a client listener. Dynamic settings override the static ones in t.
+func (n *Node) loadTLS(t config.TLS) (*tls.Config, error) {
+	source, err := n.keys.open(t.Listener, func(l *config.Layers) config.TLS { return l.TLS(t.Listener) })
+	if err != nil {
+		return nil, fmt.Errorf("load TLS key material: %w", err)
+	}
+	return source.ServerConfig(), nil
+}
