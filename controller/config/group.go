@@ -138,5 +138,11 @@ func (l *Layers) readGroup(overrides map[string]string) *GroupSettings {
 
 // DescribeGroup lists the keys of a group with the given overrides, sorted by name.
 func (l *Layers) DescribeGroup(overrides map[string]string) []Entry {
-	return l.describeOverrides(groupKeys, overrides, SourceGroup, l.GroupText)
+	entries := l.describeOverrides(groupKeys, overrides, SourceGroup, l.GroupText)
+	for i, e := range entries {
+		if k, ok := GroupKey(e.Name); ok && len(k.Aliases) == 0 { // Kafka lists such a key's default as its synonym
+			entries[i].Synonyms = append(e.Synonyms, Synonym{Name: k.Name, Value: new(k.Default), Source: SourceDefault})
+		}
+	}
+	return entries
 }

@@ -87,6 +87,7 @@ var Table = [...]Row{
 	{Key: 64, Name: "UnregisterBroker", Min: 0, Max: 0, Shown: 0, ACL: "Alter Cluster", MayBlock: true, serve: (*Broker).unregisterBroker},
 	{Key: 65, Name: "DescribeTransactions", Min: 0, Max: 0, Shown: 0, ACL: "Describe TransactionalId", MayBlock: true, serve: (*Broker).describeTransactions},
 	{Key: 66, Name: "ListTransactions", Min: 0, Max: 2, Shown: 0, ACL: "Describe TransactionalId", MayBlock: true, serve: (*Broker).listTransactions},
+	{Key: 74, Name: "ListConfigResources", Min: 0, Max: 1, Shown: 0, ACL: "DescribeConfigs Cluster", serve: (*Broker).listConfigResources},
 	{Key: 75, Name: "DescribeTopicPartitions", Min: 0, Max: 0, Shown: 0, ACL: "Describe Topic", serve: (*Broker).describeTopicPartitions},
 	{Key: 80, Name: "AddRaftVoter", Min: 0, Max: 1, Shown: 0, ACL: "Alter Cluster", MayBlock: true, serve: (*Broker).addRaftVoter},
 	{Key: 81, Name: "RemoveRaftVoter", Min: 0, Max: 0, Shown: 0, ACL: "Alter Cluster", MayBlock: true, serve: (*Broker).removeRaftVoter},

@@ -518,6 +518,10 @@ var requests = [...]request{
 		{name: "DurationFilter", present: versions{1, unbounded}, size: 8},
 		{name: "TransactionalIdPattern", present: versions{2, unbounded}, nullable: versions{2, unbounded}, kind: stringKind},
 	}},
+	// ListConfigResources
+	74: {valid: versions{0, 2}, flexible: versions{0, unbounded}, fields: []field{
+		{name: "ResourceTypes", present: versions{1, unbounded}, array: true, size: 1},
+	}},
 	// DescribeTopicPartitions
 	75: {valid: versions{0, 1}, flexible: versions{0, unbounded}, fields: []field{
 		{name: "Topics", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
