@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -50,7 +51,7 @@ func (b *Broker) produce(r *Request) {
 		rt := &op.resp.Topics[i]
 		rt.Topic, rt.TopicID = t.Topic, t.TopicID
 		rt.Partitions = make([]kmsg.ProduceResponseTopicPartition, len(t.Partitions))
-		topic, err := b.topic(t.Topic, t.TopicID, r.Version >= 13)
+		topic, err := r.authorizedTopic(acl.Write, t.Topic, t.TopicID, r.Version >= 13)
 		if topic != nil {
 			topic.Stats.ProduceRequests.Add(1)
 		}

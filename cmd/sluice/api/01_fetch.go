@@ -220,15 +220,16 @@ func (op *fetchOp) readAll() (enough bool) {
 	return enough || total >= op.minBytes || unknown == len(op.results)
 }
 
-// unknown reports whether the partition is not known here.
+// unknown reports whether the partition is not known here, or hidden from the client.
 func (r *fetchResult) unknown() bool {
-	return r.code == kerr.UnknownTopicOrPartition.Code || r.code == kerr.UnknownTopicID.Code
+	return r.code == kerr.UnknownTopicOrPartition.Code || r.code == kerr.UnknownTopicID.Code ||
+		r.code == kerr.TopicAuthorizationFailed.Code
 }
 
 // readOne reads one partition. The first that has records gives one whole batch even above all
 // limits (KIP-74); a later one that cannot fit a batch gives none.
 func (op *fetchOp) readOne(res *fetchResult, left int, first bool) {
-	t, err := op.b.topic(res.part.topic, res.part.id, op.r.Version >= 13)
+	t, err := op.authorizedTopic(res.part)
 	if err == nil {
 		res.topic = t
 		err = op.readPartition(res, t, left, first)

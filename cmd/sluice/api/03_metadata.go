@@ -1,6 +1,7 @@
 package api
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -29,7 +30,7 @@ func (b *Broker) metadata(r *Request) {
 		b.metadataRefused(r, req)
 		return
 	}
-	missing := b.missingTopics(r, req)
+	missing := slices.DeleteFunc(b.missingTopics(r, req), func(name string) bool { return !r.mayAutoCreate(name) })
 	if len(missing) == 0 {
 		b.answerMetadata(r, req, nil, electionLook)
 		return
@@ -39,6 +40,7 @@ func (b *Broker) metadata(r *Request) {
 		cmd.Topics = append(cmd.Topics, meta.NewTopic{Name: name, Partitions: -1, Replication: -1})
 	}
 	b.Controller.Submit(cmd, func(res meta.Result, err error) {
+		r.auditAutoCreation(res)
 		failed := make(map[string]error)
 		if err != nil {
 			b.Log.Error("auto-creation failed", "topics", missing, "err", err)

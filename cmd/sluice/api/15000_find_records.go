@@ -12,7 +12,7 @@ import (
 func (b *Broker) findRecords(r *Request) {
 	b.spawn(func() {
 		req := r.Body.(*records.Request)
-		answer, err := b.Find(context.Background(), req.Query, millis(req.TimeoutMillis))
+		answer, err := b.findAs(context.Background(), r.actor(), req.Query, millis(req.TimeoutMillis))
 		r.Respond(&records.Response{ErrorCode: kafkaproto.Code(err), ErrorMessage: kafkaproto.Message(err), Answer: answer})
 	})
 }

@@ -31,6 +31,10 @@ func (b *Broker) describeTopicPartitions(r *Request) {
 	}
 	left := max(1, min(int(req.ResponsePartitionLimit), b.Config.Broker().MaxDescribedPartitions))
 	for _, name := range names {
+		if r.hides(name) {
+			from = 0
+			continue
+		}
 		if left <= 0 {
 			resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name, Partition: 0}
 			break

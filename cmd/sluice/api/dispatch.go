@@ -115,7 +115,10 @@ func (b *Broker) Serve(sr *server.Request) {
 	if row.coordinated {
 		r.Info().coordinated.Store(clock.Millis(b.Clock.Now()))
 	}
-	row.serve(b, r)
+	if b.authorize(r) {
+		r.auditChanges()
+		row.serve(b, r)
+	}
 }
 
 // requestOf makes the empty request of a version. The message library ends one version before ours.

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
@@ -53,6 +54,9 @@ func ofOneProducer(req *kmsg.ProduceRequest) error {
 // Markers of the transaction before may still be on their way: the coordinator answers when all are written. They
 // take the guards of the questions that were asked before them, which are asked again.
 func (op *produceOp) enlist(req *kmsg.ProduceRequest, now int64) (out enlisted) {
+	if err := op.r.checkTransaction(*req.TransactionID, false); err != nil {
+		return enlisted{all: err}
+	}
 	if err := ofOneProducer(req); err != nil {
 		return enlisted{all: err}
 	}
@@ -88,7 +92,7 @@ func (op *produceOp) question(req *kmsg.ProduceRequest, now int64) question {
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		topic, err := op.b.topic(t.Topic, t.TopicID, op.r.Version >= 13)
-		if err != nil {
+		if err != nil || !op.r.permits(acl.Write, acl.Topic(topic.Name)) {
 			continue // as are those below, it is refused when its turn comes
 		}
 		for j := range t.Partitions {

@@ -25,6 +25,7 @@ type Request struct {
 
 	broker   *Broker
 	row      *Row
+	hooks    responseHooks
 	flexible bool
 	size     int
 }
@@ -91,6 +92,7 @@ func (r *Request) appendResponseHeader(dst []byte) []byte {
 // Respond encodes and sends the answer. It is called exactly once, from any goroutine; resp may
 // be reused when it returns.
 func (r *Request) Respond(resp kmsg.Response) {
+	resp = r.applyHooks(resp)
 	resp.SetVersion(r.Version)
 	buf := bytebufferpool.Get()
 	buf.B = r.appendResponseHeader(buf.B[:0])

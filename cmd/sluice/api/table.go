@@ -20,7 +20,7 @@ type Row struct {
 	Shown int16
 	// TwoPhase is the highest version while transaction.two.phase.commit.enable is on, where that is more than Max.
 	TwoPhase int16
-	// ACL is the operation and resource that an authorizer is asked for.
+	// ACL describes the required permissions. The entry for Key in accessRules enforces them.
 	ACL string
 	// MayBlock tells that the answer can wait for others: for commits, records or members.
 	MayBlock bool
@@ -37,19 +37,19 @@ type Row struct {
 
 // Table lists every API that is served, by key: the one place where versions are named.
 var Table = [...]Row{
-	{Key: 0, Name: "Produce", Min: 3, Max: 13, Shown: 0, ACL: "Write Topic", MayBlock: true, serve: (*Broker).produce, aliases: true, keeps: true},
+	{Key: 0, Name: "Produce", Min: 3, Max: 13, Shown: 0, ACL: "Write Topic, Write TransactionalId", MayBlock: true, serve: (*Broker).produce, aliases: true, keeps: true},
 	{Key: 1, Name: "Fetch", Min: 4, Max: 18, Shown: 4, ACL: "Read Topic", MayBlock: true, serve: (*Broker).fetch},
 	{Key: 2, Name: "ListOffsets", Min: 1, Max: 11, Shown: 1, ACL: "Describe Topic", MayBlock: true, serve: (*Broker).listOffsets},
 	{Key: 3, Name: "Metadata", Min: 0, Max: 13, Shown: 0, ACL: "Describe Topic", MayBlock: true, serve: (*Broker).metadata},
 	{Key: 8, Name: "OffsetCommit", Min: 2, Max: 10, Shown: 2, ACL: "Read Group, Read Topic", MayBlock: true, serve: (*Broker).offsetCommit, coordinated: true},
 	{Key: 9, Name: "OffsetFetch", Min: 1, Max: 10, Shown: 1, ACL: "Describe Group, Describe Topic", MayBlock: true, serve: (*Broker).offsetFetch},
-	{Key: 10, Name: "FindCoordinator", Min: 0, Max: 6, Shown: 0, ACL: "Describe Group", MayBlock: true, serve: (*Broker).findCoordinator},
+	{Key: 10, Name: "FindCoordinator", Min: 0, Max: 6, Shown: 0, ACL: "Describe Group or TransactionalId", MayBlock: true, serve: (*Broker).findCoordinator},
 	{Key: 11, Name: "JoinGroup", Min: 0, Max: 9, Shown: 0, ACL: "Read Group", MayBlock: true, serve: (*Broker).joinGroup, keeps: true, coordinated: true},
 	{Key: 12, Name: "Heartbeat", Min: 0, Max: 4, Shown: 0, ACL: "Read Group", MayBlock: true, serve: (*Broker).heartbeat, coordinated: true},
 	{Key: 13, Name: "LeaveGroup", Min: 0, Max: 5, Shown: 0, ACL: "Read Group", MayBlock: true, serve: (*Broker).leaveGroup},
 	{Key: 14, Name: "SyncGroup", Min: 0, Max: 5, Shown: 0, ACL: "Read Group", MayBlock: true, serve: (*Broker).syncGroup, keeps: true, coordinated: true},
 	{Key: 15, Name: "DescribeGroups", Min: 0, Max: 6, Shown: 0, ACL: "Describe Group", MayBlock: true, serve: (*Broker).describeGroups},
-	{Key: 16, Name: "ListGroups", Min: 0, Max: 5, Shown: 0, ACL: "Describe Cluster", MayBlock: true, serve: (*Broker).listGroups},
+	{Key: 16, Name: "ListGroups", Min: 0, Max: 5, Shown: 0, ACL: "Describe Cluster or Group", MayBlock: true, serve: (*Broker).listGroups},
 	{Key: 17, Name: "SaslHandshake", Min: 0, Max: 1, Shown: 0, ACL: "none", serve: (*Broker).saslHandshake},
 	{Key: 18, Name: "ApiVersions", Min: 0, Max: 5, Shown: 0, ACL: "", serve: (*Broker).apiVersions},
 	{Key: 19, Name: "CreateTopics", Min: 2, Max: 7, Shown: 2, ACL: "Create Cluster or Topic", MayBlock: true, serve: (*Broker).createTopics},
@@ -60,10 +60,13 @@ var Table = [...]Row{
 	{Key: 24, Name: "AddPartitionsToTxn", Min: 0, Max: 5, Shown: 0, ACL: "Write TransactionalId, Write Topic", MayBlock: true, serve: (*Broker).addPartitionsToTxn, coordinated: true},
 	{Key: 25, Name: "AddOffsetsToTxn", Min: 0, Max: 4, Shown: 0, ACL: "Write TransactionalId, Read Group", MayBlock: true, serve: (*Broker).addOffsetsToTxn, coordinated: true},
 	{Key: 26, Name: "EndTxn", Min: 0, Max: 5, Shown: 0, ACL: "Write TransactionalId", MayBlock: true, serve: (*Broker).endTxn, coordinated: true},
-	{Key: 27, Name: "WriteTxnMarkers", Min: 1, Max: 2, Shown: 1, ACL: "ClusterAction Cluster", MayBlock: true, serve: (*Broker).writeTxnMarkers},
+	{Key: 27, Name: "WriteTxnMarkers", Min: 1, Max: 2, Shown: 1, ACL: "Alter or ClusterAction Cluster", MayBlock: true, serve: (*Broker).writeTxnMarkers},
 	{Key: 28, Name: "TxnOffsetCommit", Min: 0, Max: 6, Shown: 0, ACL: "Write TransactionalId, Read Group, Read Topic", MayBlock: true, serve: (*Broker).txnOffsetCommit, coordinated: true},
-	{Key: 32, Name: "DescribeConfigs", Min: 1, Max: 4, Shown: 1, ACL: "DescribeConfigs Topic or Cluster", serve: (*Broker).describeConfigs},
-	{Key: 33, Name: "AlterConfigs", Min: 0, Max: 2, Shown: 0, ACL: "AlterConfigs Topic or Cluster", MayBlock: true, serve: (*Broker).alterConfigs},
+	{Key: 29, Name: "DescribeAcls", Min: 1, Max: 3, Shown: 1, ACL: "Describe Cluster", serve: (*Broker).describeACLs},
+	{Key: 30, Name: "CreateAcls", Min: 1, Max: 3, Shown: 1, ACL: "Alter Cluster", MayBlock: true, serve: (*Broker).createACLs},
+	{Key: 31, Name: "DeleteAcls", Min: 1, Max: 3, Shown: 1, ACL: "Alter Cluster", MayBlock: true, serve: (*Broker).deleteACLs},
+	{Key: 32, Name: "DescribeConfigs", Min: 1, Max: 4, Shown: 1, ACL: "DescribeConfigs Topic, Group or Cluster", serve: (*Broker).describeConfigs},
+	{Key: 33, Name: "AlterConfigs", Min: 0, Max: 2, Shown: 0, ACL: "AlterConfigs Topic, Group or Cluster", MayBlock: true, serve: (*Broker).alterConfigs},
 	{Key: 34, Name: "AlterReplicaLogDirs", Min: 1, Max: 2, Shown: 1, ACL: "Alter Cluster", serve: (*Broker).alterReplicaLogDirs},
 	{Key: 35, Name: "DescribeLogDirs", Min: 1, Max: 5, Shown: 1, ACL: "Describe Cluster", serve: (*Broker).describeLogDirs},
 	{Key: 36, Name: "SaslAuthenticate", Min: 0, Max: 2, Shown: 0, ACL: "none", MayBlock: true, serve: (*Broker).saslAuthenticate, keeps: true},
@@ -74,7 +77,7 @@ var Table = [...]Row{
 	{Key: 41, Name: "DescribeDelegationToken", Min: 1, Max: 3, Shown: 1, ACL: "Describe DelegationToken or DescribeTokens User", serve: (*Broker).describeDelegationToken},
 	{Key: 42, Name: "DeleteGroups", Min: 0, Max: 3, Shown: 0, ACL: "Delete Group", MayBlock: true, serve: (*Broker).deleteGroups},
 	{Key: 43, Name: "ElectLeaders", Min: 0, Max: 2, Shown: 0, ACL: "Alter Cluster", MayBlock: true, serve: (*Broker).electLeaders},
-	{Key: 44, Name: "IncrementalAlterConfigs", Min: 0, Max: 1, Shown: 0, ACL: "AlterConfigs Topic or Cluster", MayBlock: true, serve: (*Broker).incrementalAlterConfigs},
+	{Key: 44, Name: "IncrementalAlterConfigs", Min: 0, Max: 1, Shown: 0, ACL: "AlterConfigs Topic, Group or Cluster", MayBlock: true, serve: (*Broker).incrementalAlterConfigs},
 	{Key: 45, Name: "AlterPartitionReassignments", Min: 0, Max: 1, Shown: 0, ACL: "Alter Cluster", MayBlock: true, serve: (*Broker).alterPartitionReassignments, keeps: true},
 	{Key: 46, Name: "ListPartitionReassignments", Min: 0, Max: 0, Shown: 0, ACL: "Describe Cluster", serve: (*Broker).listPartitionReassignments},
 	{Key: 47, Name: "OffsetDelete", Min: 0, Max: 0, Shown: 0, ACL: "Delete Group, Read Topic", MayBlock: true, serve: (*Broker).offsetDelete},
@@ -82,7 +85,7 @@ var Table = [...]Row{
 	{Key: 51, Name: "AlterUserScramCredentials", Min: 0, Max: 0, Shown: 0, ACL: "Alter Cluster", MayBlock: true, serve: (*Broker).alterUserScramCredentials, keeps: true},
 	{Key: 55, Name: "DescribeQuorum", Min: 0, Max: 2, Shown: 0, ACL: "Describe Cluster", MayBlock: true, serve: (*Broker).describeQuorum},
 	{Key: 57, Name: "UpdateFeatures", Min: 0, Max: 2, Shown: 0, ACL: "Alter Cluster", MayBlock: true, serve: (*Broker).updateFeatures},
-	{Key: 60, Name: "DescribeCluster", Min: 0, Max: 2, Shown: 0, ACL: "Describe Cluster", serve: (*Broker).describeCluster},
+	{Key: 60, Name: "DescribeCluster", Min: 0, Max: 2, Shown: 0, ACL: "none", serve: (*Broker).describeCluster},
 	{Key: 61, Name: "DescribeProducers", Min: 0, Max: 0, Shown: 0, ACL: "Read Topic", MayBlock: true, serve: (*Broker).describeProducers},
 	{Key: 64, Name: "UnregisterBroker", Min: 0, Max: 0, Shown: 0, ACL: "Alter Cluster", MayBlock: true, serve: (*Broker).unregisterBroker},
 	{Key: 65, Name: "DescribeTransactions", Min: 0, Max: 0, Shown: 0, ACL: "Describe TransactionalId", MayBlock: true, serve: (*Broker).describeTransactions},

@@ -312,6 +312,40 @@ var requests = [...]request{
 			}},
 		}},
 	}},
+	// DescribeAcls
+	29: {valid: versions{1, 4}, flexible: versions{2, unbounded}, fields: []field{
+		{name: "ResourceTypeFilter", present: versions{0, unbounded}, size: 1},
+		{name: "ResourceNameFilter", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
+		{name: "PatternTypeFilter", present: versions{1, unbounded}, size: 1},
+		{name: "PrincipalFilter", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
+		{name: "HostFilter", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
+		{name: "Operation", present: versions{0, unbounded}, size: 1},
+		{name: "PermissionType", present: versions{0, unbounded}, size: 1},
+	}},
+	// CreateAcls
+	30: {valid: versions{1, 4}, flexible: versions{2, unbounded}, fields: []field{
+		{name: "Creations", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+			{name: "ResourceType", present: versions{0, unbounded}, size: 1},
+			{name: "ResourceName", present: versions{0, unbounded}, kind: stringKind},
+			{name: "ResourcePatternType", present: versions{1, unbounded}, size: 1},
+			{name: "Principal", present: versions{0, unbounded}, kind: stringKind},
+			{name: "Host", present: versions{0, unbounded}, kind: stringKind},
+			{name: "Operation", present: versions{0, unbounded}, size: 1},
+			{name: "PermissionType", present: versions{0, unbounded}, size: 1},
+		}},
+	}},
+	// DeleteAcls
+	31: {valid: versions{1, 4}, flexible: versions{2, unbounded}, fields: []field{
+		{name: "Filters", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+			{name: "ResourceTypeFilter", present: versions{0, unbounded}, size: 1},
+			{name: "ResourceNameFilter", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
+			{name: "PatternTypeFilter", present: versions{1, unbounded}, size: 1},
+			{name: "PrincipalFilter", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
+			{name: "HostFilter", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
+			{name: "Operation", present: versions{0, unbounded}, size: 1},
+			{name: "PermissionType", present: versions{0, unbounded}, size: 1},
+		}},
+	}},
 	// DescribeConfigs
 	32: {valid: versions{1, 5}, flexible: versions{4, unbounded}, fields: []field{
 		{name: "Resources", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{

@@ -1,0 +1,48 @@
+package api
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// createACLs handles key 30, versions 1 to 3. It responds once the ACLs are committed and this broker enforces them.
+// ACL: Alter Cluster.
+func (b *Broker) createACLs(r *Request) {
+	req := r.Body.(*kmsg.CreateACLsRequest)
+	var cmd meta.CreateACLs
+	for _, c := range req.Creations {
+		cmd.Bindings = append(cmd.Bindings, authz.BindingOf(c))
+	}
+	b.submitACLs(cmd, func(res meta.Result, err error) {
+		resp := kmsg.NewPtrCreateACLsResponse()
+		if err != nil {
+			failCreateACLs(req, resp, err)
+		} else {
+			for _, err := range res.(meta.CreateACLsResult).Errs {
+				row := appendNew(&resp.Results)
+				row.ErrorCode, row.ErrorMessage = kafkaproto.Code(err), cmp.Or(kafkaproto.Message(err), new(""))
+			}
+		}
+		r.Respond(resp)
+	})
+}
+
+func failCreateACLs(req *kmsg.CreateACLsRequest, resp *kmsg.CreateACLsResponse, err error) {
+	row := kmsg.CreateACLsResponseResult{ErrorCode: kafkaproto.Code(err), ErrorMessage: kafkaproto.Message(err)}
+	resp.Results = slices.Repeat([]kmsg.CreateACLsResponseResult{row}, len(req.Creations))
+}
+
+// submitACLs passes a change of the ACLs to the controller, unless this broker has no authorizer.
+func (b *Broker) submitACLs(cmd meta.Command, done func(meta.Result, error)) {
+	if b.Authorizer == nil {
+		done(nil, errNoAuthorizer)
+		return
+	}
+	b.Controller.Submit(cmd, done)
+}

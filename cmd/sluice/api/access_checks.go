@@ -1,0 +1,116 @@
+package api
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/kafkaproto"
+	records "github.com/sluicelog/sluice/kafkaproto/ask"
+)
+
+// denials holds the error for each resource type and operation. The errors do not name the resource, because the
+// client may know only its id.
+var denials = func() (all [acl.TypeTransactionalID + 1][acl.TwoPhaseCommit + 1]error) {
+	for t, code := range map[acl.ResourceType]*kerr.Error{
+		acl.TypeTopic: kerr.TopicAuthorizationFailed, acl.TypeGroup: kerr.GroupAuthorizationFailed,
+		acl.TypeCluster: kerr.ClusterAuthorizationFailed, acl.TypeTransactionalID: kerr.TransactionalIDAuthorizationFailed,
+	} {
+		for op := range all[t] {
+			all[t][op] = kafkaproto.Faultf(code, "%s authorization failed: the request needs %s permission.", t, acl.Operation(op))
+		}
+	}
+	return all
+}()
+
+// check is allow with Kafka's error for a denial on a topic, group, transactional id or the cluster.
+func (r *Request) check(op acl.Operation, resource acl.Resource) error {
+	if r.allow(op, resource) {
+		return nil
+	}
+	return denials[resource.Type][op]
+}
+
+// checkTopic authorizes a topic by name or id. It fails for an unknown id, because the topic could appear before the
+// handler looks it up.
+func (r *Request) checkTopic(op acl.Operation, name string, id kafkaproto.TopicID, byID bool) error {
+	if byID {
+		t, err := r.broker.topic("", id, true)
+		if err != nil {
+			return err
+		}
+		name = t.Name
+	}
+	return r.check(op, acl.Topic(name))
+}
+
+// authorizedTopic looks up a topic for an operation. A denial by name does not reveal whether the topic exists.
+func (r *Request) authorizedTopic(op acl.Operation, name string, id kafkaproto.TopicID, byID bool) (*Topic, error) {
+	if r.broker.Authorizer != nil {
+		if err := r.checkTopic(op, name, id, byID); err != nil {
+			return nil, err
+		}
+	}
+	return r.broker.topic(name, id, byID)
+}
+
+// checkCreate authorizes the creation of a topic.
+func (r *Request) checkCreate(topic string) error {
+	if r.permits(acl.Create, acl.Cluster()) {
+		return nil
+	}
+	return r.check(acl.Create, acl.Topic(topic))
+}
+
+// hides reports whether a topic must be omitted from a list.
+func (r *Request) hides(topic string) bool { return !r.permits(acl.Describe, acl.Topic(topic)) }
+
+// restrict replaces an authorized-operations field that the handler has filled in with the client's operations.
+func (r *Request) restrict(operations *int32, resource acl.Resource) {
+	switch {
+	case *operations == notAsked:
+	case resource.Type == acl.TypeCluster && !r.permits(acl.Describe, resource):
+		*operations = 0
+	default:
+		*operations = r.broker.Authorizer.Operations(r.actor(), resource)
+	}
+}
+
+// authorizedTopic looks up the topic of a partition. It runs on every evaluation, so a revocation also applies to the
+// partitions of a session and to a parked fetch.
+func (op *fetchOp) authorizedTopic(part *fetchPart) (*Topic, error) {
+	byID := op.r.Version >= 13
+	switch {
+	case !op.asBroker():
+		return op.r.authorizedTopic(acl.Read, part.topic, part.id, byID)
+	case op.r.allow(acl.ClusterAction, acl.Cluster()):
+		return op.b.topic(part.topic, part.id, byID)
+	}
+	return nil, kerr.TopicAuthorizationFailed
+}
+
+// findAs is Find for a client, which needs Read on the topic both before and after the search.
+func (b *Broker) findAs(ctx context.Context, actor audit.Actor, q records.Query, within time.Duration) (*records.Answer, error) {
+	name := q.Topic
+	if name == "" && b.Authorizer != nil {
+		id, err := kafkaproto.ParseTopicID(q.TopicID)
+		if err != nil {
+			return nil, kafkaproto.Faultf(kerr.InvalidRequest, "%v", err)
+		}
+		t, err := b.topic("", id, true)
+		if err != nil {
+			return nil, kafkaproto.Faultf(kerr.UnknownTopicOrPartition, "topic with id %s does not exist", id)
+		}
+		name = t.Name
+	}
+	if b.Authorizer.Allow(actor, acl.Read, acl.Topic(name)) {
+		answer, err := b.Find(ctx, q, within)
+		if b.Authorizer.Allow(actor, acl.Read, acl.Topic(name)) {
+			return answer, err
+		}
+	}
+	return nil, denials[acl.TypeTopic][acl.Read]
+}

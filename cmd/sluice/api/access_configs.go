@@ -1,0 +1,136 @@
+package api
+
+import (
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+const deadLetterCopyKey = "errors.deadletterqueue.copy.record.enable"
+
+// configResource returns the resource whose ACLs protect a configuration.
+func configResource(kind kmsg.ConfigResourceType, name string) acl.Resource {
+	switch kind {
+	case kmsg.ConfigResourceTypeTopic:
+		return acl.Topic(name)
+	case kmsg.ConfigResourceTypeGroupConfig:
+		return acl.Group(name)
+	}
+	return acl.Cluster()
+}
+
+func describeConfigsRule(r *Request, req *kmsg.DescribeConfigsRequest) kmsg.Response {
+	type resource = kmsg.DescribeConfigsRequestResource
+	check := func(c resource) error {
+		return r.check(acl.DescribeConfigs, configResource(c.ResourceType, c.ResourceName))
+	}
+	return withhold(r, &req.Resources, check, func(resp *kmsg.DescribeConfigsResponse, c resource, err error) {
+		resp.Resources = append(resp.Resources, kmsg.DescribeConfigsResponseResource{
+			ResourceType: c.ResourceType, ResourceName: c.ResourceName, ErrorCode: kafkaproto.Code(err), ErrorMessage: kafkaproto.Message(err),
+		})
+	})
+}
+
+func alterConfigsRule(r *Request, req *kmsg.AlterConfigsRequest) kmsg.Response {
+	type resource = kmsg.AlterConfigsRequestResource
+	check := func(c resource) error {
+		if c.ResourceType == kmsg.ConfigResourceTypeBrokerLogger {
+			return kafkaproto.Faultf(kerr.InvalidRequest, "Use IncrementalAlterConfigs to change broker loggers.")
+		}
+		target := configResource(c.ResourceType, c.ResourceName)
+		err := r.checkAlterConfigs(target)
+		for i := 0; err == nil && i < len(c.Configs); i++ {
+			err = r.checkSetting(target, c.Configs[i].Name, c.Configs[i].Value)
+		}
+		return err
+	}
+	return withhold(r, &req.Resources, check, func(resp *kmsg.AlterConfigsResponse, c resource, err error) {
+		resp.Resources = append(resp.Resources, kmsg.AlterConfigsResponseResource{
+			ResourceType: c.ResourceType, ResourceName: c.ResourceName, ErrorCode: kafkaproto.Code(err), ErrorMessage: kafkaproto.Message(err),
+		})
+	})
+}
+
+func incrementalAlterConfigsRule(r *Request, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
+	type resource = kmsg.IncrementalAlterConfigsRequestResource
+	check := func(c resource) error {
+		target := configResource(c.ResourceType, c.ResourceName)
+		err := r.checkAlterConfigs(target)
+		for _, change := range c.Configs {
+			if err == nil && change.Op != kmsg.IncrementalAlterConfigOpDelete {
+				err = r.checkSetting(target, change.Name, change.Value)
+			}
+		}
+		return err
+	}
+	return withhold(r, &req.Resources, check, func(resp *kmsg.IncrementalAlterConfigsResponse, c resource, err error) {
+		resp.Resources = append(resp.Resources, kmsg.IncrementalAlterConfigsResponseResource{
+			ResourceType: c.ResourceType, ResourceName: c.ResourceName, ErrorCode: kafkaproto.Code(err), ErrorMessage: kafkaproto.Message(err),
+		})
+	})
+}
+
+func (r *Request) checkAlterConfigs(target acl.Resource) error {
+	if err := r.check(acl.AlterConfigs, target); err != nil || target.Type != acl.TypeTopic {
+		return err
+	}
+	img := r.broker.Controller.Image()
+	if t := img.Topic(target.Name); t != nil && t.IsView() {
+		return r.requireOnTopic(acl.Read, img.Source(t).Name, "Altering a view needs Read permission on its source.")
+	}
+	return nil
+}
+
+// checkSetting authorizes a setting that makes the broker read, write or delete records on the client's behalf.
+func (r *Request) checkSetting(target acl.Resource, name string, given *string) error {
+	value := strings.TrimSpace(unnull(given)) // as the controller stores it
+	switch {
+	case value == "":
+	case target.Type == acl.TypeTopic && name == config.ViewSource:
+		return r.requireOnTopic(acl.Read, value, "Creating a view needs Read permission on its source.")
+	case target.Type == acl.TypeTopic && (name == "retention.acked.groups" || name == "retention.policy" && value == "acked"):
+		return r.requireOnTopic(acl.Delete, target.Name, "Acked retention needs Delete permission on the topic.")
+	case target.Type == acl.TypeGroup && name == config.DeadLetterTopicKey:
+		return r.checkDeadLetters(value, r.broker.Controller.Image().GroupConfig(target.Name)[deadLetterCopyKey] == "true")
+	case target.Type == acl.TypeGroup && name == deadLetterCopyKey && strings.EqualFold(value, "true"):
+		return r.checkDeadLetters(r.broker.Controller.Image().GroupConfig(target.Name)[config.DeadLetterTopicKey], true)
+	}
+	return nil
+}
+
+// checkDeadLetters authorizes a group's dead-letter topic, which is empty if it is not set yet.
+func (r *Request) checkDeadLetters(topic string, copiesRecords bool) error {
+	img := r.broker.Controller.Image()
+	if topic != "" {
+		if err := r.requireOnTopic(acl.Write, topic, "Dead-letter settings need Write permission on the dead-letter topic."); err != nil {
+			return err
+		}
+		if img.Topic(topic) == nil && r.checkCreate(topic) != nil {
+			return kafkaproto.Faultf(kerr.TopicAuthorizationFailed, "A dead-letter topic that does not exist needs Create permission.")
+		}
+	}
+	if !copiesRecords {
+		return nil
+	}
+	// Another member of the group could consume a view's source, and its rejected records would bypass the view.
+	for t := range img.Topics() {
+		if t.IsView() && r.permits(acl.Read, acl.Topic(t.Name)) && !r.allow(acl.Read, acl.Topic(img.Source(t).Name)) {
+			return kafkaproto.Faultf(kerr.TopicAuthorizationFailed,
+				"A reader of view %s needs Read permission on its source to copy records to a dead-letter topic.", t.Name)
+		}
+	}
+	return nil
+}
+
+// requireOnTopic is check with a specific error message.
+func (r *Request) requireOnTopic(op acl.Operation, topic, message string) error {
+	if r.allow(op, acl.Topic(topic)) {
+		return nil
+	}
+	return kafkaproto.Faultf(kerr.TopicAuthorizationFailed, "%s", message)
+}

@@ -1,0 +1,46 @@
+package authz
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/controller/acl"
+)
+
+// ExplainTag is a tagged field of DescribeAcls. In a request it turns the filter into an operation to be decided,
+// with the caller as the default principal and host. In the response it holds an Explanation as JSON.
+const ExplainTag uint32 = 0x51F8
+
+// Explanation is a decision with the rule that produced it.
+type Explanation struct {
+	Allowed   bool       `json:"allowed"`
+	Principal string     `json:"principal"`
+	Host      string     `json:"host"`
+	Operation string     `json:"operation"`
+	Resource  string     `json:"resource"`
+	Reason    acl.Reason `json:"reason"`
+	Rule      string     `json:"rule"`
+}
+
+// BindingOf converts an entry of a CreateAcls request.
+func BindingOf(c kmsg.CreateACLsRequestCreation) acl.Binding {
+	return acl.Binding{
+		Type: acl.ResourceType(c.ResourceType), Name: c.ResourceName, Pattern: acl.Pattern(c.ResourcePatternType),
+		Principal: c.Principal, Host: c.Host, Operation: acl.Operation(c.Operation), Permission: acl.Permission(c.PermissionType),
+	}
+}
+
+// Creation is the inverse of BindingOf.
+func Creation(b acl.Binding) kmsg.CreateACLsRequestCreation {
+	return kmsg.CreateACLsRequestCreation{
+		ResourceType: kmsg.ACLResourceType(b.Type), ResourceName: b.Name, ResourcePatternType: kmsg.ACLResourcePatternType(b.Pattern),
+		Principal: b.Principal, Host: b.Host, Operation: kmsg.ACLOperation(b.Operation), PermissionType: kmsg.ACLPermissionType(b.Permission),
+	}
+}
+
+// DeletedBinding converts an entry of a DeleteAcls response.
+func DeletedBinding(m kmsg.DeleteACLsResponseResultMatchingACL) acl.Binding {
+	return BindingOf(kmsg.CreateACLsRequestCreation{
+		ResourceType: m.ResourceType, ResourceName: m.ResourceName, ResourcePatternType: m.ResourcePatternType,
+		Principal: m.Principal, Host: m.Host, Operation: m.Operation, PermissionType: m.PermissionType,
+	})
+}
