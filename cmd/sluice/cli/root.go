@@ -129,7 +129,7 @@ func (e *env) root() *cobra.Command {
 	root.AddCommand(e.serveCommand(), e.devCommand(), e.topicCommand(), e.produceCommand(),
 		e.consumeCommand(), e.getCommand(), e.messageCommand(), e.groupCommand(), e.configCommand(), e.logCommand(),
 		e.partitionCommand(), e.txnCommand(), e.viewCommand(), e.localCommand(), e.clusterCommand(),
-		e.userCommand(), e.redriveCommand(), e.healthcheckCommand(), e.completionCommand(), e.versionCommand())
+		e.userCommand(), e.redriveCommand(), e.aclCommand(), e.healthcheckCommand(), e.completionCommand(), e.versionCommand())
 	usageErrors(root)
 	return root
 }

@@ -1,0 +1,82 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/controller/acl"
+)
+
+// aclDeleteBatch is the number of ACLs that one request deletes.
+const aclDeleteBatch = 1000
+
+func (e *env) aclDeleteCommand() *cobra.Command {
+	var f aclSelection
+	var yes, dryRun bool
+	cmd := &cobra.Command{
+		Use:     "delete",
+		Aliases: []string{"rm"},
+		Short:   "Delete the ACLs that match all given flags",
+		Example: `  sluice acl delete --principal alice       # prompts for confirmation
+  sluice acl delete --principal shop --topic orders --operation write --yes
+  sluice acl delete --topic team. --pattern prefixed --dry-run`,
+		RunE: func(*cobra.Command, []string) error {
+			if len(f.principals)+len(f.resources)+len(f.hosts) == 0 {
+				return usagef("give --principal, --host or a resource, such as --topic")
+			}
+			return e.admin(func(ctx context.Context, c *client) error {
+				found, err := f.find(ctx, c)
+				if err != nil || len(found) == 0 {
+					return cmp.Or(err, failf(exitNotFound, `no ACL matches; see "sluice acl list"`))
+				}
+				var what []string
+				for _, b := range found {
+					what = append(what, "ACL: "+b.String())
+				}
+				if ok, err := e.confirm("delete", what, yes, dryRun); !ok {
+					return err
+				}
+				for some := range slices.Chunk(found, aclDeleteBatch) {
+					if err := e.deleteACLs(c, some); err != nil {
+						return err
+					}
+				}
+				return nil
+			})
+		},
+	}
+	f.register(cmd, acl.AnyPattern)
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the effect without changing anything")
+	return cmd
+}
+
+// deleteACLs deletes exactly the confirmed ACLs. It has its own timeout, because the prompt may have taken long.
+func (e *env) deleteACLs(c *client, bindings []acl.Binding) error {
+	ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
+	defer cancel()
+	req := kmsg.NewPtrDeleteACLsRequest()
+	for _, b := range bindings {
+		exact := authz.Creation(b)
+		req.Filters = append(req.Filters, kmsg.DeleteACLsRequestFilter{
+			ResourceType: exact.ResourceType, ResourceName: &b.Name, ResourcePatternType: exact.ResourcePatternType,
+			Principal: &b.Principal, Host: &b.Host, Operation: exact.Operation, PermissionType: exact.PermissionType,
+		})
+	}
+	resp, err := req.RequestWith(ctx, c.Client)
+	if err != nil {
+		return err
+	}
+	var deleted int64
+	for _, row := range resp.Results {
+		err = cmp.Or(err, aclError("delete ACLs", row.ErrorCode, row.ErrorMessage))
+		deleted += int64(len(row.MatchingACLs))
+	}
+	e.say("deleted %s", count(deleted, "ACL"))
+	return err
+}

@@ -1,0 +1,96 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/kafkaproto/phases"
+)
+
+func (e *env) aclExplainCommand() *cobra.Command {
+	var f aclFlags
+	var form string
+	cmd := &cobra.Command{
+		Use:   "explain",
+		Short: "Show whether an operation is allowed, and the rule that decides",
+		Long: `Asks a broker's authorizer to decide, so the result includes super.users and allow.everyone.if.no.acl.found.
+The default is your own principal and address, and every operation of the resource.
+The exit status is 5 if an operation given with --operation is denied.`,
+		Example: `  sluice acl explain --principal alice --topic orders
+  sluice acl explain --principal alice --operation read --topic orders --group billing --host 10.0.0.7
+  sluice acl explain --cluster -o json`,
+		RunE: func(*cobra.Command, []string) error {
+			if len(f.resources) == 0 || len(f.principals) > 1 || len(f.hosts) > 1 {
+				return usagef("give a resource, such as --topic or --cluster, and at most one --principal and --host")
+			}
+			return e.admin(func(ctx context.Context, c *client) error { return e.explainACLs(ctx, c, &f, form) })
+		},
+	}
+	f.register(cmd, "client IP `address`")
+	outputFlag(cmd, &form, formTable)
+	return cmd
+}
+
+func (e *env) explainACLs(ctx context.Context, c *client, f *aclFlags, form string) error {
+	type row = authz.Explanation
+	var rows []row
+	var denied error
+	for _, r := range f.resources {
+		ops := f.operations
+		if len(ops) == 0 || slices.Contains(ops, acl.All) {
+			ops = r.Type.Operations()
+		}
+		for _, op := range ops {
+			x, err := f.explain(ctx, c, op, r)
+			if err != nil {
+				return err
+			}
+			if rows = append(rows, x); !x.Allowed && len(f.operations) > 0 {
+				denied = failf(exitDenied, "%s on %q is denied", op, r)
+			}
+		}
+	}
+	e.say("principal %s from %s", rows[0].Principal, rows[0].Host)
+	decision := func(x row) string { return map[bool]string{true: "allowed", false: "denied"}[x.Allowed] }
+	return cmp.Or(show(e, form, listing[row]{
+		name: decision, untruncated: true,
+		columns: []column[row]{
+			{head: "RESOURCE", cell: func(x row) string { return x.Resource }},
+			{head: "OPERATION", cell: func(x row) string { return x.Operation }},
+			{head: "DECISION", cell: decision},
+			{head: "RULE", cell: func(x row) string { return x.Rule }},
+		},
+	}, rows), denied)
+}
+
+func (f *aclFlags) explain(ctx context.Context, c *client, op acl.Operation, r acl.Resource) (x authz.Explanation, err error) {
+	req := kmsg.NewPtrDescribeACLsRequest()
+	req.ResourceType, req.ResourceName = kmsg.ACLResourceType(r.Type), &r.Name
+	req.Operation, req.PermissionType = kmsg.ACLOperation(op), kmsg.ACLPermissionTypeAny
+	req.UnknownTags.Set(authz.ExplainTag, nil)
+	if len(f.principals) > 0 {
+		req.Principal = &f.principals[0]
+	}
+	if len(f.hosts) > 0 {
+		req.Host = &f.hosts[0]
+	}
+	resp, err := req.RequestWith(ctx, c.Client)
+	if err != nil {
+		return x, err
+	}
+	encoded, ok := phases.Tag(&resp.UnknownTags, authz.ExplainTag)
+	if !ok {
+		return x, cmp.Or(aclError("explain", resp.ErrorCode, resp.ErrorMessage),
+			errors.New(`only a Sluice broker can explain a decision; "sluice acl list" shows the ACLs of a resource`))
+	}
+	err = json.Unmarshal(encoded, &x)
+	return x, err
+}
