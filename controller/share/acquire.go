@@ -1,0 +1,223 @@
+package share
+
+import (
+	"errors"
+	"slices"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/share/internal/source"
+	"github.com/sluicelog/sluice/controller/share/internal/window"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
+	"github.com/sluicelog/sluice/replica/engine"
+)
+
+const (
+	// maxBlocked is the number of records waiting for their keys at which a partition stops reading ahead.
+	maxBlocked = 100_000
+	// guaranteedBytes is the size up to which a window may grow even if the broker's budget is used up.
+	guaranteedBytes = 16 << 10
+
+	memoryRetryMs = 100
+	scanRetryMs   = 10_000
+)
+
+// waitingFetches is the fetches that found nothing in a partition, oldest first.
+type waitingFetches struct {
+	queue   []*exchange
+	watcher *engine.Watcher
+	wakes   atomic.Int64 // requested and not yet served; does not need partition.mu
+}
+
+// stall records why a partition does not read its log for a while. Times are monotonic.
+type stall struct {
+	scanErr     error
+	scanUntil   int64
+	memoryUntil int64
+}
+
+// acquisition is the records that one fetch locked in one partition.
+type acquisition struct {
+	lease   window.LeaseID
+	offsets []window.Acquired
+	records source.Records
+}
+
+// acquire locks records for a fetch. If there are none, or d is nil, it queues the fetch until leave is called.
+func (p *partition) acquire(x *exchange, d *source.Demand) (a acquisition, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.refresh(); p.dropped != nil {
+		return a, p.dropped
+	}
+	if p.window != nil && d != nil {
+		a, err = p.lockRecords(x.member, d)
+	}
+	switch i := slices.Index(p.waiting.queue, x); {
+	case a.offsets == nil && err == nil:
+		if p.waiting.watcher.Arm(); i < 0 {
+			p.waiting.queue = append(p.waiting.queue, x)
+		}
+	case i >= 0:
+		p.waiting.queue = slices.Delete(p.waiting.queue, i, i+1)
+	}
+	if d != nil {
+		p.advance()
+	}
+	return a, err
+}
+
+func (p *partition) lockRecords(member string, d *source.Demand) (a acquisition, err error) {
+	now, want := p.s.now(), min(d.Records, p.window.FreeLocks())
+	if want == 0 || now.Steady < p.stall.memoryUntil {
+		return a, nil
+	}
+	if p.canScan(now) {
+		if offer := p.window.Offer(now.Wall, 0, want); offer.Count < want && !offer.Throttled {
+			p.scan(now, want-offer.Count)
+		}
+	}
+	var taken []window.Range
+	if a.records, taken, err = p.reader.Collect(p.window, now.Wall, d); len(taken) > 0 {
+		a.lease, a.offsets = p.window.Acquire(now, member, taken)
+		return a, nil
+	}
+	a.records.Release()
+	switch {
+	case errors.Is(err, source.ErrNoMemory):
+		p.stall.memoryUntil, err = now.Steady+memoryRetryMs, nil
+	case errors.Is(err, kerr.OffsetOutOfRange): // retention ran; the next refresh follows it
+		err = nil
+	case err == nil && now.Steady < p.stall.scanUntil:
+		err = p.stall.scanErr
+	}
+	return a, err
+}
+
+func (p *partition) scan(now coord.Now, want int) {
+	if err := p.reader.Scan(p.window, p.limit(), now.Wall, want); err != nil && !errors.Is(err, kerr.OffsetOutOfRange) {
+		p.warn("failed to read the log; the share group receives no later records", "error", err)
+		p.stall.scanErr, p.stall.scanUntil = err, now.Steady+scanRetryMs
+	}
+}
+
+func (p *partition) limit() kafkaproto.Offset {
+	if p.rules.ReadCommitted {
+		return p.log.LastStable()
+	}
+	return p.log.HighWatermark()
+}
+
+func (p *partition) canScan(now coord.Now) bool {
+	return p.window.NextScan() < p.limit() && now.Steady >= p.stall.scanUntil && !p.saturated()
+}
+
+// saturated reports whether a limit keeps the window from tracking more records.
+func (p *partition) saturated() bool {
+	overBudget := p.bytes > guaranteedBytes && p.s.partitions.bytes.Load() > int64(memory.MaxDecoded())
+	return p.window.Stats().Blocked >= maxBlocked || overBudget && !p.window.Rescanning()
+}
+
+// readyAt returns the monotonic time from which a fetch can make progress, or window.Never.
+func (p *partition) readyAt(now coord.Now) int64 {
+	if p.window.FreeLocks() == 0 {
+		return window.Never
+	}
+	wait := int64(0)
+	if !p.canScan(now) {
+		due := p.window.NextDue()
+		if due == window.Never {
+			return due
+		}
+		wait = min(due-now.Wall, sweepInterval.Milliseconds())
+	}
+	return max(now.Steady+wait, p.stall.memoryUntil)
+}
+
+// advanceFetches returns the monotonic time at which it must run again.
+func (p *partition) advanceFetches(now coord.Now) int64 {
+	if len(p.waiting.queue) == 0 {
+		return window.Never
+	}
+	if at := p.readyAt(now); at > now.Steady {
+		return at
+	}
+	p.wake()
+	return window.Never
+}
+
+// wake retries the waiting fetches in the background. It does not need the lock.
+func (p *partition) wake() {
+	if p.waiting.wakes.Add(1) == 1 {
+		p.s.tasks.Go(p.retryFetches)
+	}
+}
+
+// retryFetches serves the queue in order and stops when nothing is left, so that one record wakes one fetch.
+func (p *partition) retryFetches() {
+	wakes := p.waiting.wakes.Load()
+	p.mu.Lock()
+	queue := slices.Clone(p.waiting.queue)
+	p.mu.Unlock()
+	if len(queue) > 0 {
+		p.waiting.watcher.Arm()
+	}
+	for i, x := range queue {
+		if i > 0 && p.drained() {
+			break
+		}
+		x.attempt(false)
+	}
+	if p.waiting.wakes.Add(-wakes) > 0 {
+		p.s.tasks.Go(p.retryFetches)
+	}
+}
+
+func (p *partition) drained() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := p.s.now()
+	return p.window != nil && p.readyAt(now) > now.Steady
+}
+
+func (p *partition) leave(x *exchange) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.waiting.queue = slices.DeleteFunc(p.waiting.queue, func(queued *exchange) bool { return queued == x })
+}
+
+// pendingBytes estimates the size of the deliverable records, up to enough.
+func (p *partition) pendingBytes(enough int) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.window == nil {
+		return 0
+	}
+	from := p.window.NextScan()
+	if offer := p.window.Offer(p.s.now().Wall, 0, 1); offer.Count > 0 {
+		from = offer.Ranges[0].First
+	}
+	return p.reader.BytesFrom(from, p.limit(), enough)
+}
+
+// commit reports whether an acquisition may be sent: it is confirmed and still locked. Otherwise it cancels the locks.
+func (p *partition) commit(lease window.LeaseID, confirmed bool) (send bool) {
+	p.whileOpen(func() {
+		if send = confirmed && p.window.Held(lease) > 0; !send {
+			p.window.Cancel(lease)
+		}
+	})
+	return send
+}
+
+// confirm asks the Raft group whether this broker is still the leader. It does not need the lock.
+func (p *partition) confirm(done func(error)) {
+	p.log.Confirm(p.epoch, func(err error) {
+		if !p.s.tasks.Go(func() { done(err) }) { // done may wait for a lock, which the engine must not
+			done(errStopping)
+		}
+	})
+}

@@ -1,0 +1,82 @@
+package share
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/share/internal/state"
+	"github.com/sluicelog/sluice/controller/share/internal/window"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// lingerMs delays a checkpoint for which nothing waits, so that it does not hold up the next acknowledgement.
+const lingerMs = 20
+
+var errNotDurable = kafkaproto.Faultf(kerr.CoordinatorNotAvailable,
+	"the acknowledgement was not stored within share.coordinator.write.timeout.ms; it may still take effect")
+
+// checkpoints tracks the writes of a partition. One is in flight at a time, and the next covers all changes since.
+type checkpoints struct {
+	stateEpoch      int64
+	started, stored int64 // sequence numbers
+	lingerUntil     int64
+	waits           []durableWait // ascending
+}
+
+type durableWait struct {
+	sequence, deadline int64
+	done               func(error)
+}
+
+// whenDurable calls done, without locks, once the current state of the window is stored.
+func (p *partition) whenDurable(done func(error)) {
+	wait := durableWait{p.writes.started, p.s.now().Steady + p.s.writeTimeout().Milliseconds(), done}
+	if p.window.Changed() {
+		wait.sequence++
+	}
+	p.writes.waits = append(p.writes.waits, wait)
+}
+
+// completeWaits ends the leading waits that satisfy a condition.
+func (p *partition) completeWaits(err error, ends func(durableWait) bool) {
+	for len(p.writes.waits) > 0 && ends(p.writes.waits[0]) {
+		done := p.writes.waits[0].done
+		p.writes.waits[0], p.writes.waits = durableWait{}, p.writes.waits[1:]
+		p.s.tasks.Go(func() { done(err) })
+	}
+}
+
+// advanceWrites returns the monotonic time at which it must run again.
+func (p *partition) advanceWrites(now coord.Now) int64 {
+	c := &p.writes
+	p.completeWaits(nil, func(w durableWait) bool { return w.sequence <= c.stored })
+	p.completeWaits(errNotDurable, func(w durableWait) bool { return w.deadline <= now.Steady })
+	if c.started == c.stored && p.window.Changed() {
+		if c.lingerUntil == 0 {
+			c.lingerUntil = now.Steady + lingerMs
+		}
+		if len(c.waits) == 0 && now.Steady < c.lingerUntil {
+			return c.lingerUntil
+		}
+		c.started, c.lingerUntil = c.started+1, 0
+		p.write(p.window.Checkpoint())
+	}
+	if len(c.waits) > 0 {
+		return c.waits[0].deadline
+	}
+	return window.Never
+}
+
+// write sends a checkpoint in as many requests as its pages need.
+func (p *partition) write(c window.Checkpoint) {
+	r := state.Request{Op: state.WritePages, Head: state.Head{StateEpoch: p.writes.stateEpoch, LeaderEpoch: p.epoch, Sequence: p.writes.started}}
+	if r.Pages, c.Pages = state.SplitPages(c.Pages); len(c.Pages) > 0 {
+		p.request(r, p.orDrop(func(state.Response) { p.write(c) }))
+		return
+	}
+	r.Op, r.Head.Progress = state.Write, c.Progress
+	p.request(r, p.orDrop(func(state.Response) {
+		p.writes.stored = p.writes.started
+		p.window.Stored(c)
+	}))
+}

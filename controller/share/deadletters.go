@@ -1,0 +1,165 @@
+package share
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/share/internal/source"
+	"github.com/sluicelog/sluice/controller/share/internal/state"
+	"github.com/sluicelog/sluice/controller/share/internal/window"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/replica/engine"
+	"github.com/sluicelog/sluice/replica/transport"
+)
+
+const (
+	lettersPerRound = 2000
+	maxLetterBytes  = transport.MaxCall - 2<<10
+	letterRetryMs   = 500
+	letterWarningMs = 60_000
+	enableKey       = "errors.deadletterqueue.group.enable"
+)
+
+// errCreatingTopic means that the round continues when the controller responds.
+var errCreatingTopic = errors.New("the dead-letter topic is being created")
+
+// deadLetters tracks the dead letters of a partition. One batch is in flight at a time.
+type deadLetters struct {
+	busy              bool
+	retryAt, warnAt   int64 // monotonic
+	written, uncopied int64
+}
+
+// advanceLetters returns the monotonic time at which it must run again.
+func (p *partition) advanceLetters(now coord.Now) int64 {
+	switch {
+	case p.letters.busy || p.window.Stats().Dead == 0:
+		return window.Never
+	case now.Steady < p.letters.retryAt:
+		return p.letters.retryAt
+	}
+	p.letters.busy = true
+	n := min(p.window.Stats().Dead, lettersPerRound)
+	p.whenDurable(func(err error) {
+		p.whileOpen(func() {
+			if err == nil {
+				err = p.sendLetters(n)
+			}
+			if err != nil && !errors.Is(err, errCreatingTopic) {
+				p.endRound(source.Letters{}, err)
+			}
+		})
+	})
+	return window.Never
+}
+
+// sendLetters writes letters for at most n records. Unless it fails, endRound follows.
+func (p *partition) sendLetters(n int) error {
+	settings := p.s.settings(p.key.Group)
+	if settings.DeadLetterTopic == "" {
+		p.endRound(source.Letters{Covered: n}, nil)
+		return nil
+	}
+	topic, err := p.letterTopic(settings.DeadLetterTopic)
+	if err != nil {
+		return err
+	}
+	letters, err := p.reader.Letters(p.window.Dead(n), source.Envelope{
+		Group: p.key.Group, Topic: p.topic, TopicID: p.key.ID.Topic, Copy: settings.DeadLetterCopy, Timestamp: p.s.now().Wall,
+		MaxBytes: min(topic.Settings(p.s.o.Config).MaxMessageBytes, maxLetterBytes),
+	})
+	if err != nil || letters.Batch == nil {
+		p.endRound(letters, err)
+		return nil
+	}
+	to := kafkaproto.PartitionID{Topic: topic.ID, Partition: p.key.ID.Partition % int32(len(topic.Partitions))}
+	p.s.router.Send(state.Request{Op: state.Append, Key: state.Key{ID: to}, Batch: letters.Batch}, p.s.writeTimeout(),
+		func(resp state.Response) { p.whileOpen(func() { p.endRound(letters, resp.Err) }) })
+	return nil
+}
+
+func (p *partition) endRound(letters source.Letters, err error) {
+	l, now := &p.letters, p.s.now().Steady
+	warn := func(message string, args ...any) {
+		if now >= l.warnAt {
+			l.warnAt = now + letterWarningMs
+			p.warn(message, args...)
+		}
+	}
+	if l.busy = false; err != nil {
+		l.retryAt = now + letterRetryMs
+		warn("failed to write dead letters; their records stay unarchived until a retry succeeds", "error", err)
+		return
+	}
+	p.window.Archive(letters.Covered)
+	if letters.Batch != nil {
+		l.written += int64(letters.Batch.Count())
+	}
+	if l.uncopied += int64(letters.Uncopied); letters.Uncopied > 0 {
+		warn("wrote dead letters without a copy of their records, which are deleted, too large or undecodable", "count", letters.Uncopied)
+	}
+}
+
+func (p *partition) letterTopic(name string) (*meta.Topic, error) {
+	broker := &p.s.o.Config.Broker().Share
+	switch t := p.s.o.Image().Topic(name); {
+	case !strings.HasPrefix(name, broker.DeadLetterPrefix):
+		return nil, fmt.Errorf("topic %q does not start with errors.deadletterqueue.topic.name.prefix (%q)", name, broker.DeadLetterPrefix)
+	case t == nil && broker.DeadLetterAutoCreate:
+		p.s.tasks.Go(func() { p.createLetterTopic(name) })
+		return nil, errCreatingTopic
+	case t == nil:
+		return nil, fmt.Errorf("topic %q does not exist; create it with %s=true", name, enableKey)
+	case t.Internal || t.IsView():
+		return nil, fmt.Errorf("topic %q is internal or a view", name)
+	case !t.Settings(p.s.o.Config).DeadLetters:
+		return nil, fmt.Errorf("topic %q needs %s=true", name, enableKey)
+	case t.Settings(p.s.o.Config).StrictOrder:
+		return nil, fmt.Errorf("topic %q has order.strict=true, but dead letters are not idempotent", name)
+	default:
+		return t, nil
+	}
+}
+
+func (p *partition) createLetterTopic(name string) {
+	topic := meta.NewTopic{Name: name, Partitions: -1, Replication: -1, Config: []meta.ConfigValue{{Name: enableKey, Value: new("true")}}}
+	p.s.o.Submit(meta.CreateTopics{Topics: []meta.NewTopic{topic}}, func(result meta.Result, err error) {
+		if created, ok := result.(meta.CreateTopicsResult); ok && err == nil && p.s.o.Image().Topic(name) == nil {
+			err = created.Topics[0].Err
+		}
+		p.s.tasks.Go(func() { p.whileOpen(func() { p.endRound(source.Letters{}, err) }) })
+	})
+}
+
+// appendLetters appends a batch on the leader of a dead-letter partition, and calls done once it is committed.
+func (s *Service) appendLetters(id kafkaproto.PartitionID, letters batch.Batch, done func(error)) {
+	topic, log, err := s.ledLog(id)
+	if err != nil {
+		done(err)
+		return
+	}
+	settings := topic.Settings(s.o.Config)
+	check := batch.Check{
+		Partition: log.TP(), Compacted: settings.Compact, NowMs: s.now().Wall, BeforeMaxMs: math.MaxInt64, AfterMaxMs: math.MaxInt64,
+		Compression: batch.CompressionPolicy{Producer: true}, TrustCompressed: true,
+	}
+	if settings.TimestampType == config.LogAppendTime {
+		check.TimestampType = batch.LogAppendTime
+	}
+	var appended engine.AppendResult
+	admitted, _, err := batch.Admit(letters.Clone(), check) // the append changes the batch, which may be sent again
+	if err == nil {
+		appended, err = log.Append(admitted.Batch, engine.AppendOptions{NowMs: check.NowMs, All: true, Synced: true})
+	}
+	if err != nil {
+		done(err)
+		return
+	}
+	log.WhenAppended(appended, done)
+}

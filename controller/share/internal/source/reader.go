@@ -1,0 +1,136 @@
+package source
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/valyala/bytebufferpool"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
+	"github.com/sluicelog/sluice/log/selector"
+	"github.com/sluicelog/sluice/log/store"
+)
+
+const (
+	workPerCall  = 4 << 20 // bytes read or decompressed
+	workPerBatch = 512     // added for each batch
+	maxPooled    = 2 << 20
+)
+
+// Rules are the settings that decide which records are delivered, and when.
+type Rules struct {
+	ViewFilter, GroupFilter string
+	DelayHeader             string
+	KeyOrder                bool
+	ReadCommitted           bool
+}
+
+func (r Rules) decodes() bool { return r != Rules{ReadCommitted: r.ReadCommitted} }
+
+// Reader reads one log under fixed rules.
+type Reader struct {
+	// MalformedDelays counts the delay headers that could not be parsed.
+	MalformedDelays int64
+
+	log      *store.Log
+	rules    Rules
+	matchers []*selector.Matcher
+	resume   kafkaproto.Offset // where the last Collect ran out of work
+}
+
+// NewReader fails if a filter does not compile.
+func NewReader(log *store.Log, rules Rules) (*Reader, error) {
+	r := &Reader{log: log, rules: rules}
+	for _, text := range []string{rules.ViewFilter, rules.GroupFilter} {
+		if text == "" {
+			continue
+		}
+		f, err := selector.Compile(text)
+		if err != nil {
+			return nil, kafkaproto.Faultf(kerr.InvalidConfig, "invalid filter: %v", err)
+		}
+		r.matchers = append(r.matchers, f.Matcher(log.TP().Partition))
+	}
+	return r, nil
+}
+
+func (r *Reader) matches(rec *batch.Record) bool {
+	for _, m := range r.matchers {
+		if !m.Match(rec) {
+			return false
+		}
+	}
+	return true
+}
+
+// batchAt returns the batch that holds an offset, or the next one. The range is empty if there is none.
+func (r *Reader) batchAt(off kafkaproto.Offset) (store.Range, error) {
+	return r.log.Read(off, 1, r.log.EndOffset(), true)
+}
+
+func (r *Reader) readAt(in store.Range, buf []byte) error {
+	if n, err := in.File.ReadAt(buf, in.Pos); n < len(buf) {
+		return fmt.Errorf("read %s after offset %d: %w", r.log.TP(), in.First, err)
+	}
+	return nil
+}
+
+var batchBuffers bytebufferpool.Pool
+
+// walk decodes the batch in a range until visit returns false, and returns the work done. It fails with
+// INVALID_RECORD if the batch is intact but cannot be decoded.
+func (r *Reader) walk(one store.Range, visit func(batch.Batch, *batch.Record) bool) (int, error) {
+	reserved := memory.Reads.Reserve(one.Len)
+	defer reserved.Release()
+	buf := batchBuffers.Get()
+	if buf.B = slices.Grow(buf.B[:0], one.Len)[:one.Len]; one.Len <= maxPooled {
+		defer batchBuffers.Put(buf)
+	}
+	if err := r.readAt(one, buf.B); err != nil {
+		return 0, err
+	}
+	b, err := batch.First(buf.B)
+	if err == nil {
+		err = b.VerifyCRC() // a rebuilt batch would hide corruption from the consumer
+	}
+	if err != nil {
+		return 0, fmt.Errorf("read %s after offset %d: %w", r.log.TP(), one.First, err)
+	}
+	last := b.LastOffset()
+	decoded, err := b.Walk(batch.ReadLimit(), func(rec *batch.Record) (bool, error) {
+		return rec.Offset > last || visit(b, rec), nil // an offset outside the batch belongs to another record
+	})
+	if errors.Is(err, batch.ErrMalformed) || errors.Is(err, batch.ErrTooLarge) {
+		err = kafkaproto.Faultf(kerr.InvalidRecord, "cannot decode offsets %d to %d of %s: %v; move the group to offset %d to skip them",
+			b.BaseOffset(), last, r.log.TP(), err, last+1)
+	}
+	return max(decoded, one.Len), err
+}
+
+// TimestampAt returns the largest timestamp of the batch at an offset, or batch.NoTimestamp if it cannot be read.
+func (r *Reader) TimestampAt(off kafkaproto.Offset) int64 {
+	one, err := r.batchAt(off)
+	defer one.Release()
+	header := make(batch.Batch, batch.HeaderSize)
+	if err != nil || one.Len == 0 || r.readAt(one, header) != nil {
+		return batch.NoTimestamp
+	}
+	return header.MaxTimestamp()
+}
+
+// BytesFrom returns the size of the batches between two offsets, or enough if there are more than that.
+func (r *Reader) BytesFrom(off, limit kafkaproto.Offset, enough int) int {
+	if off >= limit {
+		return 0
+	}
+	all, err := r.log.Read(off, enough, limit, true)
+	defer all.Release()
+	if err != nil || all.Next < limit {
+		return enough
+	}
+	return all.Len
+}

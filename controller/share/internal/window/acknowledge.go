@@ -1,0 +1,147 @@
+package window
+
+import (
+	"iter"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// The acknowledgement types of the protocol.
+const (
+	Gap int8 = iota
+	Accept
+	Release
+	Reject
+	Renew
+)
+
+// Ack is an acknowledgement batch. It has one type for all offsets, or one for each.
+type Ack struct {
+	Range
+	Types []int8
+}
+
+// Validate checks the form of a partition's acknowledgements.
+func Validate(acks []Ack, mayRenew bool) error {
+	previous := kafkaproto.Offset(-1)
+	for _, a := range acks {
+		switch {
+		case a.First > a.Last || a.First <= previous:
+			return kafkaproto.Faultf(kerr.InvalidRequest,
+				"acknowledged offsets %d to %d are negative, reversed or not after the previous batch", a.First, a.Last)
+		case len(a.Types) != 1 && len(a.Types) != a.Len():
+			return kafkaproto.Faultf(kerr.InvalidRequest,
+				"offsets %d to %d have %d acknowledgement types; expected one, or one per offset", a.First, a.Last, len(a.Types))
+		}
+		for _, t := range a.Types {
+			if t < Gap || t > Renew || t == Renew && !mayRenew {
+				return kafkaproto.Faultf(kerr.InvalidRequest, "acknowledgement type %d is not valid in this request", t)
+			}
+		}
+		previous = a.Last
+	}
+	return nil
+}
+
+// byType yields the longest ranges that have one type.
+func (a Ack) byType() iter.Seq2[Range, int8] {
+	return func(yield func(Range, int8) bool) {
+		first := a.First
+		for i := 1; i < len(a.Types); i++ {
+			if a.Types[i] != a.Types[i-1] {
+				next := a.First + kafkaproto.Offset(i)
+				if !yield(Range{first, next - 1}, a.Types[i-1]) {
+					return
+				}
+				first = next
+			}
+		}
+		yield(Range{first, a.Last}, a.Types[len(a.Types)-1])
+	}
+}
+
+// Acknowledge applies all of a member's acknowledgements, or none. They must have passed Validate. As in Kafka,
+// offsets below the start offset are ignored.
+func (w *Window) Acknowledge(now coord.Now, member string, acks []Ack) error {
+	tracked := Range{w.Start(), lastOffset}
+	for _, a := range acks {
+		if err := w.checkOwner(member, a.clip(tracked)); err != nil {
+			return err
+		}
+	}
+	renewed := w.leases.add(member, now.Steady+w.Policy.LockDuration)
+	for _, a := range acks {
+		for within, kind := range a.byType() {
+			w.runs.update(within, func(r run) run {
+				w.leases.find(LeaseID(r.value)).held -= r.Len()
+				switch kind {
+				case Renew:
+					return renewed.lock(r)
+				case Release:
+					return w.release(r, w.retryAt(now.Wall, r.deliveries))
+				case Reject:
+					return w.settle(r, rejected)
+				default:
+					return w.settle(r, finished)
+				}
+			})
+		}
+	}
+	w.leases.prune()
+	return nil
+}
+
+func (w *Window) checkOwner(member string, acked Range) error {
+	next := acked.First
+	for r := range w.runs.all(acked) {
+		if r.First != next || r.status != acquired || w.leases.find(LeaseID(r.value)).member != member {
+			break
+		}
+		next = r.Last + 1
+	}
+	switch {
+	case next > acked.Last:
+		return nil
+	case acked.Last >= w.end && w.runs.size > 0:
+		return kafkaproto.Faultf(kerr.InvalidRequest, "offset %d has not been delivered", acked.Last)
+	default:
+		return kafkaproto.Faultf(kerr.InvalidRecordState,
+			"offset %d is not acquired by this member: it was already acknowledged, or its lock was lost", next)
+	}
+}
+
+// retryAt returns the end of the backoff after a failed delivery. The extra millisecond covers the truncated clock.
+func (w *Window) retryAt(wall int64, deliveries int16) int64 {
+	wait := min(w.Policy.Backoff, maxValue)
+	if wait == 0 {
+		return 0
+	}
+	for range deliveries - 1 {
+		wait = min(2*wait, w.Policy.MaxBackoff, maxValue)
+	}
+	return min(wall+wait+1, maxValue)
+}
+
+func (w *Window) release(r run, due int64) run {
+	if r.deliveries >= w.Policy.DeliveryLimit {
+		return w.settle(r, exhausted)
+	}
+	w.unsaved.touch(r.Range)
+	r.status, r.value = available, due
+	return r
+}
+
+// settle ends the delivery of an acquired run.
+func (w *Window) settle(r run, outcome status) run {
+	w.unsaved.touch(r.Range)
+	w.keys.settle(r.Range)
+	r.status, r.value = finished, 0
+	if outcome != finished && w.Policy.DeadLetters {
+		r.status = outcome
+		w.dead = append(w.dead, Dead{r.Range, r.deliveries, outcome == rejected})
+	}
+	return r
+}

@@ -1,0 +1,178 @@
+package window
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// LeaseID identifies the acquisition locks that one call took.
+type LeaseID int64
+
+type lease struct {
+	id       LeaseID
+	member   string
+	deadline int64   // monotonic
+	ranges   []Range // as acquired; some may have been acknowledged since
+	held     int     // offsets that it still locks
+}
+
+// leases are ordered by id.
+type leases struct {
+	all  []*lease
+	last LeaseID
+}
+
+func (ls *leases) add(member string, deadline int64) *lease {
+	ls.last++
+	l := &lease{id: ls.last, member: member, deadline: deadline}
+	ls.all = append(ls.all, l)
+	return l
+}
+
+func (ls *leases) find(id LeaseID) *lease {
+	if i, ok := slices.BinarySearchFunc(ls.all, id, func(l *lease, id LeaseID) int { return cmp.Compare(l.id, id) }); ok {
+		return ls.all[i]
+	}
+	return nil
+}
+
+func (ls *leases) prune() {
+	ls.all = slices.DeleteFunc(ls.all, func(l *lease) bool { return l.held == 0 })
+}
+
+func (l *lease) lock(r run) run {
+	r.status, r.value = acquired, int64(l.id)
+	l.ranges, l.held = append(l.ranges, r.Range), l.held+r.Len()
+	return r
+}
+
+// FreeLocks returns how many more records may be acquired.
+func (w *Window) FreeLocks() int { return max(0, w.Policy.MaxLocks-w.runs.offsets[acquired]) }
+
+// NextDue returns the earliest wall time at which an admitted record can be acquired, or Never.
+func (w *Window) NextDue() int64 { return w.runs.earliestDue(w.scanned) }
+
+// Offer is records that can be acquired.
+type Offer struct {
+	Ranges []Range // ascending, not adjacent
+	Count  int
+	// Throttled means that no record may be added, because of records that failed repeatedly.
+	Throttled bool
+}
+
+// Offer selects at most limit deliverable records at or after an offset.
+//
+// One record that crashes its consumer also uses up the deliveries of the records fetched with it. As in Kafka,
+// records past half of the delivery limit are therefore offered in ever smaller sets, and alone on the last attempt.
+func (w *Window) Offer(wall int64, from kafkaproto.Offset, limit int) Offer {
+	var o Offer
+	suspect := max(2, (w.Policy.DeliveryLimit+1)/2)
+	asked := limit
+	for r := range w.runs.dueBy(Range{from, w.scanned - 1}, wall) {
+		if r.deliveries >= suspect {
+			o.Throttled, limit = true, min(limit, max(1, asked>>(r.deliveries-suspect+1)))
+			if r.deliveries >= w.Policy.DeliveryLimit-1 {
+				limit = min(limit, 1)
+			}
+		}
+		if o.Count >= limit {
+			break
+		}
+		r.Last = r.First + kafkaproto.Offset(min(r.Len(), limit-o.Count)-1)
+		o.Count += r.Len()
+		if n := len(o.Ranges); n > 0 && o.Ranges[n-1].Last+1 == r.First {
+			o.Ranges[n-1].Last = r.Last
+		} else {
+			o.Ranges = append(o.Ranges, r.Range)
+		}
+	}
+	return o
+}
+
+// Acquired is records that were locked for a member.
+type Acquired struct {
+	Range
+	Deliveries int16 // including this one
+}
+
+// Acquire locks the deliverable records within the ascending ranges for a member.
+func (w *Window) Acquire(now coord.Now, member string, ranges []Range) (LeaseID, []Acquired) {
+	var out []Acquired
+	l := w.leases.add(member, now.Steady+w.Policy.LockDuration)
+	for _, within := range ranges {
+		w.runs.update(within.clip(Range{0, w.scanned - 1}), func(r run) run {
+			if r.status != available || r.value > now.Wall {
+				return r
+			}
+			if r.deliveries > 0 {
+				w.redelivered += int64(r.Len())
+			}
+			r.deliveries = min(r.deliveries+1, maxDeliveries)
+			if n := len(out); n > 0 && out[n-1].Last+1 == r.First && out[n-1].Deliveries == r.deliveries {
+				out[n-1].Last = r.Last
+			} else {
+				out = append(out, Acquired{r.Range, r.deliveries})
+			}
+			return l.lock(r)
+		})
+	}
+	w.leases.prune()
+	return l.id, out
+}
+
+// Held returns the number of records that a lease still locks.
+func (w *Window) Held(id LeaseID) int {
+	if l := w.leases.find(id); l != nil {
+		return l.held
+	}
+	return 0
+}
+
+// Cancel undoes an acquisition whose records were not sent. It does not count as a delivery.
+func (w *Window) Cancel(id LeaseID) {
+	w.endLeases(func(l *lease) bool { return l.id == id }, func(r run) run {
+		return run{Range: r.Range, deliveries: r.deliveries - 1}
+	})
+}
+
+// ReleaseMember releases the records of a member whose session ended. No backoff applies.
+func (w *Window) ReleaseMember(member string) {
+	w.endLeases(func(l *lease) bool { return l.member == member }, func(r run) run { return w.release(r, 0) })
+}
+
+// Expire releases the records whose locks have timed out.
+func (w *Window) Expire(now coord.Now) {
+	w.endLeases(func(l *lease) bool { return l.deadline <= now.Steady }, func(r run) run {
+		return w.release(r, w.retryAt(now.Wall, r.deliveries))
+	})
+}
+
+// NextExpiry returns the monotonic time at which the first lock times out, or Never.
+func (w *Window) NextExpiry() int64 {
+	at := Never
+	for _, l := range w.leases.all {
+		at = min(at, l.deadline)
+	}
+	return at
+}
+
+func (w *Window) endLeases(ends func(*lease) bool, unlock func(run) run) {
+	for _, l := range w.leases.all {
+		if !ends(l) {
+			continue
+		}
+		for _, within := range l.ranges {
+			w.runs.update(within, func(r run) run {
+				if r.status != acquired || LeaseID(r.value) != l.id {
+					return r
+				}
+				return unlock(r)
+			})
+		}
+		l.held = 0
+	}
+	w.leases.prune()
+}

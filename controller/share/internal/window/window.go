@@ -1,0 +1,164 @@
+package window
+
+import (
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// Policy holds the group settings that can change while a window is in use. Durations are in milliseconds.
+type Policy struct {
+	LockDuration        int64
+	DeliveryLimit       int16
+	MaxLocks            int
+	Backoff, MaxBackoff int64
+	DeadLetters         bool
+}
+
+// Window is the delivery state of one share partition. Create it with Restore.
+type Window struct {
+	Policy Policy
+
+	runs    runList
+	end     kafkaproto.Offset // offsets from here on were never admitted
+	scanned kafkaproto.Offset // offsets from here on were not admitted since Restore
+	leases  leases
+	keys    keyQueues
+	dead    []Dead
+	unsaved unsaved
+
+	redelivered int64
+}
+
+// Start returns the lowest unfinished offset: Kafka's share-partition start offset.
+func (w *Window) Start() kafkaproto.Offset { return w.unfinishedFrom(0) }
+
+// NextScan returns the offset at which the caller continues to read the log for Admit.
+func (w *Window) NextScan() kafkaproto.Offset { return w.unfinishedFrom(w.scanned) }
+
+// Rescanning reports whether NextScan is an offset that the window already tracks.
+func (w *Window) Rescanning() bool { return w.NextScan() < w.end }
+
+func (w *Window) unfinishedFrom(off kafkaproto.Offset) kafkaproto.Offset {
+	for r := range w.runs.all(Range{off, lastOffset}) {
+		return r.First
+	}
+	return w.end
+}
+
+// Admit makes records deliverable from the wall time due on, unless they are finished. Calls must ascend; offsets
+// that they leave out are finished, as by SkipTo.
+func (w *Window) Admit(records Range, due int64) { w.admit(records, due, NoKey) }
+
+// AdmitKeyed is like Admit for one record that must wait for earlier records with the same key.
+func (w *Window) AdmitKeyed(off kafkaproto.Offset, due int64, key Key) {
+	w.admit(Range{off, off}, due, key)
+}
+
+func (w *Window) admit(records Range, due int64, key Key) {
+	if records.First = max(records.First, w.scanned); records.First > records.Last {
+		return
+	}
+	w.SkipTo(records.First)
+	prepare := func(r run) run {
+		if r.status == available {
+			r.value = max(r.value, min(due, maxValue))
+			if key != NoKey && w.keys.push(key, r.First) {
+				r.status = blocked
+			}
+		}
+		return r
+	}
+	w.runs.update(Range{records.First, min(records.Last, w.end-1)}, prepare)
+	if records.Last >= w.end {
+		added := Range{w.end, records.Last}
+		w.runs.push(prepare(run{Range: added}))
+		w.unsaved.touchPages(added)
+		w.end = records.Last + 1
+	}
+	w.scanned = records.Last + 1
+}
+
+// SkipTo finishes the offsets from NextScan up to off, exclusive: they hold nothing to deliver.
+func (w *Window) SkipTo(off kafkaproto.Offset) {
+	if off <= w.scanned {
+		return
+	}
+	w.Discard(Range{w.scanned, off - 1})
+	w.scanned = off
+	if off > w.end {
+		w.end, w.unsaved.changed = off, true
+	}
+}
+
+// Discard finishes offsets whose records no longer exist. Acquired records can still be acknowledged, and pending
+// dead letters are still written.
+func (w *Window) Discard(gone Range) {
+	w.runs.update(gone, func(r run) run {
+		if r.status == available {
+			w.keys.settle(r.Range)
+		}
+		if r.status == available || r.status == blocked {
+			w.unsaved.touch(r.Range)
+			r.status = finished
+		}
+		return r
+	})
+}
+
+// Trim discards everything below the log start offset.
+func (w *Window) Trim(logStart kafkaproto.Offset) {
+	if w.Start() < logStart {
+		w.Discard(Range{0, logStart - 1})
+		w.SkipTo(logStart)
+	}
+}
+
+// Dead is records that await their dead letters.
+type Dead struct {
+	Range
+	Deliveries int16
+	Rejected   bool // by a consumer; otherwise they reached the delivery limit
+}
+
+// Dead returns the first records that await their dead letters, at most limit of them.
+func (w *Window) Dead(limit int) []Dead {
+	var out []Dead
+	for _, d := range w.dead {
+		if limit == 0 {
+			break
+		}
+		d.Last = min(d.Last, d.First+kafkaproto.Offset(limit-1))
+		out, limit = append(out, d), limit-d.Len()
+	}
+	return out
+}
+
+// Archive finishes the first n records that Dead returned.
+func (w *Window) Archive(n int) {
+	for _, d := range w.Dead(n) {
+		w.runs.update(d.Range, func(r run) run { return run{Range: r.Range, status: finished} })
+		w.unsaved.touch(d.Range)
+		if w.dead[0].First = d.Last + 1; w.dead[0].Len() == 0 {
+			w.dead = w.dead[1:]
+		}
+	}
+}
+
+// Stats describes a window.
+type Stats struct {
+	End                                 kafkaproto.Offset
+	Unfinished, Acquired, Blocked, Dead int // offsets below End
+	Redelivered                         int64
+	Bytes                               int // estimated memory
+}
+
+// Stats takes constant time.
+func (w *Window) Stats() Stats {
+	const runBytes, keyBytes, deadBytes = 17, 80, 24
+	n := &w.runs.offsets
+	dead := n[rejected] + n[exhausted]
+	return Stats{
+		End: w.end, Unfinished: n[available] + n[blocked] + n[acquired] + dead,
+		Acquired: n[acquired], Blocked: n[blocked], Dead: dead, Redelivered: w.redelivered,
+		Bytes: w.runs.size*runBytes + len(w.keys.links)*keyBytes + len(w.dead)*deadBytes,
+	}
+}

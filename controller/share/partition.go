@@ -1,0 +1,160 @@
+package share
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/share/internal/source"
+	"github.com/sluicelog/sluice/controller/share/internal/state"
+	"github.com/sluicelog/sluice/controller/share/internal/window"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/replica/engine"
+)
+
+// errReopen drops a partition that this broker can open again at once. Only acknowledgements in progress report it.
+var errReopen = kafkaproto.Faultf(kerr.NotLeaderForPartition, "the leader, offsets or settings of the share partition changed")
+
+// partition drives the window of one share partition during one leader epoch. Methods that do not take mu, directly
+// or through whileOpen, require it.
+type partition struct {
+	s     *Service
+	key   state.Key
+	topic string
+	log   *engine.Partition
+	epoch kafkaproto.LeaderEpoch
+	rules source.Rules
+
+	mu      sync.Mutex
+	dropped error
+	window  *window.Window // nil while loading and once dropped
+	reader  *source.Reader
+	writes  checkpoints
+	waiting waitingFetches
+	letters deadLetters
+	stall   stall
+	bytes   int // counted in partitions.bytes
+	timer   clock.Timer
+	timerAt int64 // monotonic; 0 if the timer is not armed
+}
+
+func rulesOf(t *meta.Topic, settings *config.ShareSettings) source.Rules {
+	return source.Rules{
+		ViewFilter: t.Config[config.ViewFilter], GroupFilter: settings.Filter,
+		DelayHeader: settings.DelayHeader, KeyOrder: settings.KeyOrder, ReadCommitted: settings.ReadCommitted,
+	}
+}
+
+// whileOpen runs f with the lock held, unless the partition is dropped, and then starts the work that f made necessary.
+func (p *partition) whileOpen(f func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.refresh(); p.dropped == nil {
+		f()
+		p.advance()
+	}
+}
+
+// maintain applies the passage of time, retention and new settings.
+func (p *partition) maintain() { p.whileOpen(func() {}) }
+
+// refresh brings the window up to date with the leadership, the settings, the log start offset and the clock.
+func (p *partition) refresh() {
+	if p.dropped != nil {
+		return
+	}
+	settings := p.s.settings(p.key.Group)
+	switch topic, log, err := p.s.ledLog(p.key.ID); {
+	case err != nil:
+		p.drop(err)
+	case log != p.log || log.LeaderEpoch() != p.epoch || rulesOf(topic, settings) != p.rules:
+		p.drop(errReopen)
+	case p.window != nil:
+		p.window.Policy = window.Policy{
+			LockDuration: settings.LockDuration.Milliseconds(), MaxLocks: settings.MaxRecordLocks,
+			Backoff: settings.Backoff.Milliseconds(), MaxBackoff: settings.MaxBackoff.Milliseconds(),
+			DeliveryLimit: int16(settings.DeliveryLimit), DeadLetters: settings.DeadLetterTopic != "",
+		}
+		p.window.Expire(p.s.now())
+		p.window.Trim(log.LogStart())
+	}
+}
+
+// advance starts checkpoints and dead letters, wakes fetches and arms the timer.
+func (p *partition) advance() {
+	if p.window == nil {
+		return
+	}
+	p.account(p.window.Stats().Bytes)
+	now := p.s.now()
+	at := min(p.window.NextExpiry(), p.advanceLetters(now), p.advanceWrites(now), p.advanceFetches(now))
+	if at == window.Never || p.timerAt != 0 && p.timerAt <= at {
+		return
+	}
+	p.timerAt = at
+	wait := time.Duration(at-now.Steady) * time.Millisecond
+	if p.timer == nil {
+		p.timer = p.s.tasks.After(wait, func() { p.whileOpen(func() { p.timerAt = 0 }) })
+	} else {
+		p.timer.Reset(wait)
+	}
+}
+
+func (p *partition) account(bytes int) {
+	p.s.partitions.bytes.Add(int64(bytes - p.bytes))
+	p.bytes = bytes
+}
+
+// drop closes the partition permanently and fails what waits for it.
+func (p *partition) drop(err error) {
+	if p.dropped != nil {
+		return
+	}
+	p.s.partitions.remove(p.key)
+	if p.window != nil && errors.Is(err, errReopen) {
+		p.s.router.Send(state.Request{Op: state.Load, Key: p.key}, 0, func(state.Response) {})
+	}
+	p.dropped, p.window = err, nil
+	p.account(0)
+	p.log.Unwatch(p.waiting.watcher)
+	if p.timer != nil {
+		p.timer.Stop()
+	}
+	p.completeWaits(err, func(durableWait) bool { return true })
+	p.wake()
+}
+
+// acknowledge applies valid acknowledgements. Unless it fails, it calls done later, once they are durable; fences
+// then reports that a success also confirms this leader (Q2).
+func (p *partition) acknowledge(member string, acks []window.Ack, done func(error)) (fences bool, err error) {
+	err = errNotAcquired
+	p.whileOpen(func() {
+		if p.window == nil {
+			return
+		}
+		if err = p.window.Acknowledge(p.s.now(), member, acks); err == nil {
+			fences = p.window.Changed()
+			p.whenDurable(done)
+		}
+	})
+	return fences, err
+}
+
+var errNotAcquired = kafkaproto.Faultf(kerr.InvalidRecordState, "this member holds no acquisition locks on the current leader")
+
+func (p *partition) releaseMember(member string) {
+	p.whileOpen(func() {
+		if p.window != nil {
+			p.window.ReleaseMember(member)
+		}
+	})
+}
+
+func (p *partition) warn(message string, args ...any) {
+	p.s.log.Warn(message, append([]any{"group", p.key.Group, "topic", p.topic, "partition", p.key.ID.Partition}, args...)...)
+}

@@ -1,0 +1,174 @@
+package share
+
+import (
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/controller/share/internal/state"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// The session epochs with a special meaning.
+const (
+	openEpoch  = 0
+	closeEpoch = -1
+)
+
+// maxUnknownPartitions bounds the partitions of a session that do not exist.
+const maxUnknownPartitions = 1000
+
+type sessionKey struct{ group, member string }
+
+type session struct {
+	sessionKey
+	conn       uint64
+	nextEpoch  int32
+	fetches    int
+	partitions []kafkaproto.PartitionID // sorted; replaced, never modified
+	fetch      *exchange                // the latest, which may still wait
+}
+
+// sessions is the share sessions of a broker.
+type sessions struct {
+	mu     sync.Mutex
+	byKey  map[sessionKey]*session
+	byConn map[uint64][]*session
+	closed bool
+}
+
+// sessionRequest is the part of a request that concerns its session.
+type sessionRequest struct {
+	sessionKey
+	conn             uint64
+	epoch            int32
+	fetch            *exchange // nil for ShareAcknowledge
+	added, forgotten []kafkaproto.PartitionID
+	exists           func(kafkaproto.PartitionID) bool
+}
+
+// sessionStep is the result of a request for its session.
+type sessionStep struct {
+	before, after []kafkaproto.PartitionID
+	fetches       int       // earlier ShareFetch requests of the session
+	superseded    *exchange // a fetch that must stop waiting, or nil
+	reconnected   bool      // the session replaces one from another connection
+}
+
+// step opens, advances or closes a session. It changes nothing if it fails.
+func (ss *sessions) step(r sessionRequest, limit int) (sessionStep, error) {
+	ss.mu.Lock()
+	defer ss.mu.Unlock()
+	s := ss.byKey[r.sessionKey]
+	var step sessionStep
+	switch {
+	case ss.closed, s == nil && r.epoch != openEpoch:
+		return step, kerr.ShareSessionNotFound
+	case s == nil && len(ss.byKey) >= limit:
+		return step, kafkaproto.Faultf(kerr.ShareSessionLimitReached, "this broker has reached group.share.max.share.sessions (%d)", limit)
+	case r.epoch == closeEpoch:
+		ss.remove(s)
+		return sessionStep{superseded: s.fetch}, nil
+	case r.epoch == openEpoch:
+	case r.epoch != s.nextEpoch:
+		return step, kerr.InvalidShareSessionEpoch
+	default:
+		step.before = s.partitions
+	}
+	var err error
+	if step.after, err = r.apply(step.before); err != nil {
+		return step, err
+	}
+	if s != nil && r.fetch != nil {
+		step.superseded = s.fetch
+	}
+	if r.epoch == openEpoch {
+		if s != nil {
+			step.reconnected = s.conn != r.conn
+			ss.remove(s)
+		}
+		s = ss.add(r.sessionKey, r.conn)
+	}
+	if s.nextEpoch = max(1, r.epoch+1); r.fetch != nil {
+		step.fetches = s.fetches
+		s.partitions, s.fetch, s.fetches = step.after, r.fetch, s.fetches+1
+	}
+	return step, nil
+}
+
+func contains(sorted []kafkaproto.PartitionID, id kafkaproto.PartitionID) bool {
+	_, found := slices.BinarySearchFunc(sorted, id, state.CompareIDs)
+	return found
+}
+
+// apply returns the partitions of the session after the request.
+func (r *sessionRequest) apply(before []kafkaproto.PartitionID) ([]kafkaproto.PartitionID, error) {
+	if len(r.forgotten) == 0 && !slices.ContainsFunc(r.added, func(id kafkaproto.PartitionID) bool { return !contains(before, id) }) {
+		return before, nil
+	}
+	after := slices.Concat(before, r.added)
+	slices.SortFunc(after, state.CompareIDs)
+	slices.SortFunc(r.forgotten, state.CompareIDs)
+	after = slices.DeleteFunc(slices.Compact(after), func(id kafkaproto.PartitionID) bool { return contains(r.forgotten, id) })
+	if unknown := len(slices.DeleteFunc(slices.Clone(after), r.exists)); unknown > maxUnknownPartitions && len(after) > len(before) {
+		return nil, kafkaproto.Faultf(kerr.InvalidRequest,
+			"the share session would hold %d unknown partitions; the limit is %d", unknown, maxUnknownPartitions)
+	}
+	return slices.Clone(after), nil
+}
+
+func (ss *sessions) add(key sessionKey, conn uint64) *session {
+	if ss.byKey == nil {
+		ss.byKey, ss.byConn = make(map[sessionKey]*session), make(map[uint64][]*session)
+	}
+	s := &session{sessionKey: key, conn: conn}
+	ss.byKey[key], ss.byConn[conn] = s, append(ss.byConn[conn], s)
+	return s
+}
+
+func (ss *sessions) remove(s *session) {
+	delete(ss.byKey, s.sessionKey)
+	if ss.byConn[s.conn] = slices.DeleteFunc(ss.byConn[s.conn], func(other *session) bool { return other == s }); len(ss.byConn[s.conn]) == 0 {
+		delete(ss.byConn, s.conn)
+	}
+}
+
+// disconnect removes and returns the sessions that a connection opened.
+func (ss *sessions) disconnect(conn uint64) []*session {
+	ss.mu.Lock()
+	defer ss.mu.Unlock()
+	all := slices.Clone(ss.byConn[conn])
+	for _, s := range all {
+		ss.remove(s)
+	}
+	return all
+}
+
+// close rejects further requests and returns the fetches that may still wait.
+func (ss *sessions) close() (fetches []*exchange) {
+	ss.mu.Lock()
+	defer ss.mu.Unlock()
+	ss.closed = true
+	for _, conn := range slices.Sorted(maps.Keys(ss.byConn)) {
+		for _, s := range ss.byConn[conn] {
+			fetches = append(fetches, s.fetch)
+		}
+	}
+	return fetches
+}
+
+// Disconnected ends the sessions that a connection opened and releases their records.
+func (s *Service) Disconnected(conn uint64) {
+	for _, ended := range s.sessions.disconnect(conn) {
+		ended.fetch.stop()
+		s.release(ended.sessionKey)
+	}
+}
+
+func (s *Service) release(key sessionKey) {
+	for _, p := range s.partitions.ofGroup(key.group) {
+		p.releaseMember(key.member)
+	}
+}

@@ -1,0 +1,55 @@
+package share
+
+import (
+	"time"
+
+	"github.com/sluicelog/sluice/controller/share/internal/state"
+)
+
+// PartitionStats describes a share partition that this broker leads. Counters start when the broker opens it.
+type PartitionStats struct {
+	Group, Topic string
+	Partition    int32
+
+	Backlog            int64 // offsets that are unfinished or were not read yet
+	InFlight           int64
+	PendingDeadLetters int64
+	// OldestAge is the age of the batch at the start offset, by its timestamp. It is 0 without a backlog.
+	OldestAge time.Duration
+	// Saturated means that a memory limit keeps the broker from reading further records.
+	Saturated bool
+
+	Redeliveries        int64
+	DeadLetters         int64
+	UncopiedDeadLetters int64
+	MalformedDelays     int64
+}
+
+// Stats returns the share partitions in the order of group, topic id and partition.
+func (s *Service) Stats() (all []PartitionStats) {
+	for _, p := range s.partitions.all() {
+		p.whileOpen(func() {
+			if p.window != nil {
+				all = append(all, p.stats())
+			}
+		})
+	}
+	return all
+}
+
+func (p *partition) stats() PartitionStats {
+	w := p.window.Stats()
+	stats := PartitionStats{
+		Group: p.key.Group, Topic: p.topic, Partition: p.key.ID.Partition,
+		Backlog:  lag(state.Progress{End: w.End, Unfinished: int64(w.Unfinished)}, p.log.LogStart(), p.log.HighWatermark()),
+		InFlight: int64(w.Acquired), PendingDeadLetters: int64(w.Dead), Saturated: p.saturated(),
+		Redeliveries: w.Redelivered, DeadLetters: p.letters.written, UncopiedDeadLetters: p.letters.uncopied,
+		MalformedDelays: p.reader.MalformedDelays,
+	}
+	if stats.Backlog > 0 {
+		if at := p.reader.TimestampAt(max(p.window.Start(), p.log.LogStart())); at >= 0 {
+			stats.OldestAge = time.Duration(max(0, p.s.now().Wall-at)) * time.Millisecond
+		}
+	}
+	return stats
+}
