@@ -5,11 +5,13 @@ import (
 
 	"github.com/sluicelog/sluice/controller/group/internal/classic"
 	"github.com/sluicelog/sluice/controller/group/internal/shard"
+	"github.com/sluicelog/sluice/controller/group/internal/streams"
 )
 
 // protocols holds the state machine of each group type in one shard.
 type protocols struct {
 	classic *classic.Machine
+	streams *streams.Protocol
 	// all is in order of precedence, which matters only in findConflicts.
 	all []registeredProtocol
 	// superseded are groups whose ID belongs to another type. The first step after a load deletes them.
@@ -26,8 +28,10 @@ func (m *Machine) addProtocols() {
 		InitialDelayMs: m.cfg.InitialDelayMs, NewMemberJoinMs: m.cfg.NewMemberJoinMs,
 		MaxSize: m.cfg.MaxSize, MaxPendingPerGroup: m.cfg.MaxPendingPerGroup,
 	})
+	m.streams = streams.New(&m.env, m.streamsSettings)
 	m.all = []registeredProtocol{
 		{shard.Classic, m.classic},
+		{shard.Streams, m.streams},
 	}
 }
 
