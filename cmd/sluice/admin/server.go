@@ -67,6 +67,7 @@ func New(o Options) *Server {
 	s.http = http.Server{
 		Handler:           s.routes(),
 		ReadHeaderTimeout: 10 * time.Second,
+		ReadTimeout:       30 * time.Second,
 		BaseContext: func(l net.Listener) context.Context {
 			_, only := l.(monitoringListener)
 			return context.WithValue(context.Background(), monitoringOnly{}, only)

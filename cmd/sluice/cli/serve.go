@@ -20,7 +20,7 @@ func (e *env) serveCommand() *cobra.Command {
 		Long: `--override takes precedence over KAFKA_* environment variables, which take precedence over the file.
 "sluice config print" shows the resulting settings, and "sluice config explain KEY" describes one.
 Data is stored in --data or log.dirs, by default $XDG_DATA_HOME/sluice.
-SIGTERM shuts the broker down gracefully within 30 s.`,
+SIGTERM shuts the broker down gracefully within 30 s. If it uses TLS, SIGHUP reloads its certificates.`,
 		Example: `  sluice serve
   sluice serve --data ./sluicedata --override num.partitions=3
   sluice serve server.properties

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"strings"
 
 	"github.com/sluicelog/sluice/controller/config"
@@ -26,6 +27,14 @@ func ClientConfig(properties map[string]string) (*tls.Config, error) {
 			return nil, fmt.Errorf("%s.location %q: %w", name, file, err)
 		}
 		*text = string(data)
+	}
+	// Load reads only regular files, but a shell passes the output of <(command) as a pipe.
+	if info, err := os.Stat(t.TruststoreFile); err == nil && t.Trust == "" && info.Mode().Type() == os.ModeNamedPipe {
+		data, err := os.ReadFile(t.TruststoreFile)
+		if err != nil {
+			return nil, fmt.Errorf("ssl.truststore.location: %w", err)
+		}
+		t.Trust = string(data)
 	}
 	m, err := Load(t)
 	if err != nil {
