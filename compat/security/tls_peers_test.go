@@ -1,0 +1,132 @@
+package security
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/kafkaproto/testcert"
+)
+
+// saslEverywhere is the security part of a Kafka node whose listeners are all SASL_SSL, without its key material.
+const saslEverywhere = tlsAuthorizer + `process.roles=broker,controller
+listener.security.protocol.map=CLIENT:SASL_SSL,CONTROLLER:SASL_SSL
+sasl.enabled.mechanisms=PLAIN
+sasl.mechanism.inter.broker.protocol=PLAIN
+sasl.mechanism.controller.protocol=PLAIN
+listener.name.client.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \
+  username="admin" password="admin-pass" user_admin="admin-pass" user_alice="alice-pass";
+listener.name.controller.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \
+  username="admin" password="admin-pass" user_admin="admin-pass";
+super.users=User:admin
+`
+
+var plainAdmin = kgo.SASL(plain.Auth{User: "admin", Pass: "admin-pass"}.AsMechanism())
+
+func peerSecretSetting(t *testing.T) string {
+	return "sluice.peer.secret.file=" + tlsFile(t, "the secret of this test's brokers\n") + "\n"
+}
+
+// TestKafkaConfigurationNeedsOnlyPeerSecret uses a Latin-1 file, config providers, and stores that keytool wrote. Their
+// certificate has no alternative names.
+func TestKafkaConfigurationNeedsOnlyPeerSecret(t *testing.T) {
+	t.Parallel()
+	stores := strings.NewReplacer(
+		"STORES", filepath.Join(cluster.Root(), "cmd/sluice/internal/keystore/testdata"),
+		"SECRETS", tlsFile(t, "store=store-pass\nkey=key-pass\n"),
+	).Replace("# Schl\xfcssel" + `
+config.providers=file
+config.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider
+ssl.enabled.protocols=TLSv1.2,TLSv1.1,TLSv1
+ssl.keystore.location=STORES/keytool.jks
+ssl.keystore.password=${file:SECRETS:store}
+ssl.key.password=${file:SECRETS:key}
+ssl.truststore.type=PKCS12
+ssl.truststore.location=STORES/trust.p12
+ssl.truststore.password=${file:SECRETS:store}
+`)
+	file := saslEverywhere + stores
+	if n := tlsNodes(t, 3, file, file, file)[0]; n.TryRestart() == nil || !strings.Contains(n.Output(), "set sluice.peer.secret.file") {
+		t.Fatal("a broker without the secret must exit and name the setting")
+	}
+	tlsStart(t, tlsNodes(t, 1, file))
+
+	file += peerSecretSetting(t)
+	nodes := tlsNodes(t, 3, file, file, file)
+	tlsStart(t, nodes)
+	client := nodes[0].client(t, &tls.Config{InsecureSkipVerify: true}, plainAdmin) // Go requires alternative names.
+	createOrders(t, client)
+	for _, n := range nodes[1:] {
+		n.Kill()
+		produceOrder(t, client)
+		n.Restart()
+	}
+	properties := tlsFile(t, stores+`security.protocol=SASL_SSL
+sasl.mechanism=PLAIN
+sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="admin-pass";`)
+	out, err := exec.Command(cluster.Binary(t), "topic", "list", "-b", nodes[0].Address(), "--command-config", properties).CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "orders") {
+		t.Errorf("sluice topic list: %v\n%s", err, out)
+	}
+	if strings.Contains(nodes[0].Output(), "-pass") {
+		t.Error("the broker logged a password")
+	}
+}
+
+func TestPeersWithServerOnlyCertificates(t *testing.T) {
+	t.Parallel()
+	ca := testcert.NewCA(t)
+	id := ca.Issue(t, "broker", func(c *x509.Certificate) {
+		c.ExtKeyUsage, c.DNSNames, c.IPAddresses = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, []string{"other"}, nil
+	})
+	file := saslEverywhere + peerSecretSetting(t) +
+		"ssl.endpoint.identification.algorithm=\nssl.keystore.location=" + id.File + "\nssl.truststore.location=" + ca.File
+	nodes := tlsNodes(t, 3, file, file, file, file+"\nsluice.peer.secret.file="+tlsFile(t, "the secret of another cluster"))
+	tlsStart(t, nodes[:3])
+	createOrders(t, nodes[0].client(t, &tls.Config{RootCAs: ca.Pool(), ServerName: "other"}, plainAdmin))
+	noError(t, nodes[3].Launch())
+	nodes[0].awaitLog(t, "the secrets differ")
+}
+
+// mutualTLS configures a broker whose clients and peers log in with certificates.
+func mutualTLS(ca *testcert.CA, id *testcert.Identity) string {
+	return tlsAuthorizer + `listener.security.protocol.map=CLIENT:SSL,CONTROLLER:SSL
+ssl.client.auth=required
+ssl.principal.mapping.rules=RULE:^CN=(.*)$/$1/
+super.users=User:broker;User:admin
+ssl.keystore.location=` + id.File + "\nssl.truststore.location=" + ca.File + "\n"
+}
+
+func TestPeerCertificateNeedsClusterAction(t *testing.T) {
+	t.Parallel()
+	ca := testcert.NewCA(t)
+	const open = "allow.everyone.if.no.acl.found=true\nbroker.session.timeout.ms=2000"
+	file := mutualTLS(ca, ca.Issue(t, "broker")) + open
+	nodes := tlsNodes(t, 3, file, file, file, mutualTLS(ca, ca.Issue(t, "fourth"))+open)
+	tlsStart(t, nodes[:3])
+	admin := nodes[0].client(t, ca.Client(ca.Issue(t, "admin")))
+	brokers := func(n int) func() bool {
+		return func() bool {
+			resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), admin.SeedBrokers()[0])
+			return err == nil && len(resp.Brokers) == n
+		}
+	}
+	noError(t, nodes[3].Launch())
+	nodes[0].awaitLog(t, "User:fourth")
+	pollUntil(t, "three brokers", brokers(3))
+
+	revoke := grantLiteral(t, admin, kadm.NewACLs().Allow("User:fourth").Clusters().Operations(kadm.OpClusterAction))
+	noError(t, nodes[3].AwaitReady())
+	pollUntil(t, "the fourth broker joins", brokers(4))
+	revoke()
+	pollUntil(t, "the fourth broker is disconnected", brokers(3))
+}
