@@ -114,13 +114,13 @@ func (b block) run(t *testing.T, dir, address string) {
 	command.WaitDelay = time.Second
 	out, err := command.CombinedOutput()
 	if err != nil {
-		t.Fatalf("docs/tutorial.md:%d: %v\n%s", b.line, err, out)
+		t.Fatalf("block at line %d: %v\n%s", b.line, err, out)
 	}
 	rest := string(out)
 	for _, want := range b.expect {
 		_, after, ok := strings.Cut(rest, want)
 		if !ok {
-			t.Fatalf("docs/tutorial.md:%d: %q is not in the output, or not in this order:\n%s", b.line, want, out)
+			t.Fatalf("block at line %d: %q is not in the output, or not in this order:\n%s", b.line, want, out)
 		}
 		rest = after
 	}
