@@ -121,7 +121,7 @@ var stateFields = map[string]string{
 }
 
 // textFields are sentences for people.
-var textFields = map[string]bool{"ErrorMessage": true, "Documentation": true, "StatusDetail": true}
+var textFields = map[string]bool{"ErrorMessage": true, "AcknowledgeErrorMessage": true, "Documentation": true, "StatusDetail": true}
 
 // dump turns an answer into groups.
 func (e *environment) dump(response kmsg.Response) []group {
@@ -141,7 +141,7 @@ func (e *environment) dumpStruct(groups []group, path string, v reflect.Value) [
 			if tags := f.Addr().Interface().(*kmsg.Tags); tags.Len() > 0 {
 				g.fields = append(g.fields, field{name: name, value: strconv.Itoa(tags.Len())})
 			}
-		case name == "RecordBatches":
+		case name == "RecordBatches", name == "Records" && f.Type() == reflect.TypeFor[[]byte]():
 			groups = e.dumpBatches(groups, sub, f.Bytes(), &g)
 		case f.Kind() == reflect.Pointer && f.Type().Elem().Kind() == reflect.Struct && !f.IsNil():
 			groups = e.dumpStruct(groups, sub, f.Elem())
@@ -286,7 +286,7 @@ func (e *environment) list(name string, v reflect.Value) string {
 }
 
 func (e *environment) number(owner reflect.Value, name string, n int64) string {
-	if name == "ErrorCode" {
+	if name == "ErrorCode" || name == "AcknowledgeErrorCode" {
 		if err := kerr.TypedErrorForCode(int16(n)); err != nil {
 			return fmt.Sprintf("%d:%s", n, err.Message)
 		}
@@ -305,6 +305,9 @@ func (e *environment) number(owner reflect.Value, name string, n int64) string {
 	}
 	if strings.HasPrefix(typeName(owner), "OffsetFetch") {
 		return strconv.FormatInt(n, 10) // the epoch of a committed offset is the client's own number
+	}
+	if name == "LeaderEpoch" && n >= 0 && strings.Contains(typeName(owner), "Share") {
+		return "$epoch" // 0 is both the default and Kafka's first epoch
 	}
 	s, ok := symbolFields[name]
 	if !ok && name == "Epoch" && strings.HasSuffix(typeName(owner), "DivergingEpoch") {

@@ -28,11 +28,11 @@ func (s *Service) checkGroup(group string, create bool, done func(error)) {
 	case err != nil:
 		done(err)
 	case group == "":
-		done(kerr.InvalidGroupID)
+		done(kafkaproto.Faultf(kerr.InvalidGroupID, "the group id is empty"))
 	default:
 		s.o.Groups.ShareGroupStatus(group, create, func(empty bool, err error) {
 			if err == nil && !empty {
-				err = kerr.NonEmptyGroup
+				err = kafkaproto.Faultf(kerr.NonEmptyGroup, "share group %q has members; stop them first", group)
 			}
 			done(err)
 		})
@@ -143,7 +143,7 @@ func (s *Service) AlterOffsets(req *kmsg.AlterShareGroupOffsetsRequest, done fun
 func (s *Service) alterPartition(key state.Key, start kafkaproto.Offset, done func(error)) {
 	switch _, _, err := s.logOf(key.ID); {
 	case err != nil:
-		done(kerr.UnknownTopicOrPartition)
+		done(kafkaproto.Faultf(kerr.UnknownTopicOrPartition, "the topic or partition does not exist"))
 	case start < 0 || start > state.MaxOffset:
 		done(kafkaproto.Faultf(kerr.InvalidRequest, "start offset %d is not between 0 and %d", start, state.MaxOffset))
 	default:
