@@ -98,6 +98,20 @@ func (r *Request) topicFilter() func(topic string) bool {
 	return func(topic string) bool { return authorizer.Permits(actor, acl.Describe, acl.Topic(topic)) }
 }
 
+// shareCheck returns the check that precedes every acquisition and acknowledgement, or nil if there is no authorizer.
+// It includes the group, whose permission may be revoked while a ShareFetch is parked.
+func (r *Request) shareCheck(group *string) func(kafkaproto.TopicID) error {
+	if r.broker.Authorizer == nil {
+		return nil
+	}
+	return func(topic kafkaproto.TopicID) error {
+		if !r.allow(acl.Read, acl.Group(unnull(group))) {
+			return kerr.TopicAuthorizationFailed // clients accept no group error for a partition
+		}
+		return r.checkTopic(acl.Read, "", topic, true)
+	}
+}
+
 func consumerHeartbeatRule(r *Request, req *kmsg.ConsumerGroupHeartbeatRequest) kmsg.Response {
 	return r.rejection(r.checkSubscription(req.Group, req.SubscribedTopicNames))
 }
@@ -106,8 +120,6 @@ func shareHeartbeatRule(r *Request, req *kmsg.ShareGroupHeartbeatRequest) kmsg.R
 	return r.rejection(r.checkSubscription(req.GroupID, req.SubscribedTopicNames))
 }
 
-// streamsHeartbeatRule checks the settings of internal topics when a topology is submitted, because the heartbeat
-// of another member may create them.
 func streamsHeartbeatRule(r *Request, req *kmsg.StreamsGroupHeartbeatRequest) kmsg.Response {
 	var topics []string
 	var internal []kmsg.TopicInfo
@@ -117,13 +129,7 @@ func streamsHeartbeatRule(r *Request, req *kmsg.StreamsGroupHeartbeatRequest) km
 			internal = append(append(internal, s.StateChangelogTopics...), s.RepartitionSourceTopics...)
 		}
 	}
-	err := r.checkSubscription(req.Group, append(topics, topicInfoNames(internal)...))
-	for _, t := range internal {
-		for i := 0; err == nil && i < len(t.Configs); i++ {
-			err = r.checkSetting(acl.Topic(t.Topic), t.Configs[i].Key, &t.Configs[i].Value)
-		}
-	}
-	return r.rejection(err)
+	return r.rejection(r.checkSubscription(req.Group, append(topics, topicInfoNames(internal)...)))
 }
 
 func topicInfoNames(topics []kmsg.TopicInfo) (names []string) {
