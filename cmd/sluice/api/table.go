@@ -94,6 +94,9 @@ var Table = [...]Row{
 	{Key: 75, Name: "DescribeTopicPartitions", Min: 0, Max: 0, Shown: 0, ACL: "Describe Topic", serve: (*Broker).describeTopicPartitions},
 	{Key: 80, Name: "AddRaftVoter", Min: 0, Max: 1, Shown: 0, ACL: "Alter Cluster", MayBlock: true, serve: (*Broker).addRaftVoter},
 	{Key: 81, Name: "RemoveRaftVoter", Min: 0, Max: 0, Shown: 0, ACL: "Alter Cluster", MayBlock: true, serve: (*Broker).removeRaftVoter},
+	{Key: 88, Name: "StreamsGroupHeartbeat", Min: 0, Max: 1, Shown: 0, ACL: "Read Group, Describe Topic, Create Topic", MayBlock: true, serve: (*Broker).streamsGroupHeartbeat, coordinated: true},
+	{Key: 89, Name: "StreamsGroupDescribe", Min: 0, Max: 1, Shown: 0, ACL: "Describe Group, Describe Topic", MayBlock: true, serve: (*Broker).streamsGroupDescribe},
+	{Key: 93, Name: "StreamsGroupTopologyDescriptionUpdate", Min: 0, Max: 0, Shown: 0, ACL: "Read Group", serve: (*Broker).streamsGroupTopologyDescriptionUpdate},
 	{Key: 94, Name: "UnregisterController", Min: 0, Max: 0, Shown: 0, ACL: "Alter Cluster", serve: (*Broker).unregisterController},
 	{Key: records.Key, Name: "FindRecords", Min: 0, Max: 0, Shown: 0, ACL: "Read Topic", MayBlock: true, serve: (*Broker).findRecords, body: func() kmsg.Request { return new(records.Request) }},
 }

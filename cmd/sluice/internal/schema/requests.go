@@ -586,6 +586,123 @@ var requests = [...]request{
 		{name: "VoterId", present: versions{0, unbounded}, size: 4},
 		{name: "VoterDirectoryId", present: versions{0, unbounded}, size: 16},
 	}},
+	// StreamsGroupHeartbeat
+	88: {valid: versions{0, 2}, flexible: versions{0, unbounded}, fields: []field{
+		{name: "GroupId", present: versions{0, unbounded}, kind: stringKind},
+		{name: "MemberId", present: versions{0, unbounded}, kind: stringKind},
+		{name: "MemberEpoch", present: versions{0, unbounded}, size: 4},
+		{name: "EndpointInformationEpoch", present: versions{0, unbounded}, size: 4},
+		{name: "InstanceId", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
+		{name: "RackId", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
+		{name: "RebalanceTimeoutMs", present: versions{0, unbounded}, size: 4},
+		{name: "Topology", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: structKind, fields: []field{
+			{name: "Epoch", present: versions{0, unbounded}, size: 4},
+			{name: "Subtopologies", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+				{name: "SubtopologyId", present: versions{0, unbounded}, kind: stringKind},
+				{name: "SourceTopics", present: versions{0, unbounded}, array: true, kind: stringKind},
+				{name: "SourceTopicRegex", present: versions{0, unbounded}, array: true, kind: stringKind},
+				{name: "StateChangelogTopics", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+					{name: "Name", present: versions{0, unbounded}, kind: stringKind},
+					{name: "Partitions", present: versions{0, unbounded}, size: 4},
+					{name: "ReplicationFactor", present: versions{0, unbounded}, size: 2},
+					{name: "TopicConfigs", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+						{name: "Key", present: versions{0, unbounded}, kind: stringKind},
+						{name: "Value", present: versions{0, unbounded}, kind: stringKind},
+					}},
+				}},
+				{name: "RepartitionSinkTopics", present: versions{0, unbounded}, array: true, kind: stringKind},
+				{name: "RepartitionSourceTopics", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+					{name: "Name", present: versions{0, unbounded}, kind: stringKind},
+					{name: "Partitions", present: versions{0, unbounded}, size: 4},
+					{name: "ReplicationFactor", present: versions{0, unbounded}, size: 2},
+					{name: "TopicConfigs", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+						{name: "Key", present: versions{0, unbounded}, kind: stringKind},
+						{name: "Value", present: versions{0, unbounded}, kind: stringKind},
+					}},
+				}},
+				{name: "CopartitionGroups", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+					{name: "SourceTopics", present: versions{0, unbounded}, array: true, size: 2},
+					{name: "SourceTopicRegex", present: versions{0, unbounded}, array: true, size: 2},
+					{name: "RepartitionSourceTopics", present: versions{0, unbounded}, array: true, size: 2},
+				}},
+			}},
+		}},
+		{name: "ActiveTasks", present: versions{0, unbounded}, nullable: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+			{name: "SubtopologyId", present: versions{0, unbounded}, kind: stringKind},
+			{name: "Partitions", present: versions{0, unbounded}, array: true, size: 4},
+		}},
+		{name: "StandbyTasks", present: versions{0, unbounded}, nullable: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+			{name: "SubtopologyId", present: versions{0, unbounded}, kind: stringKind},
+			{name: "Partitions", present: versions{0, unbounded}, array: true, size: 4},
+		}},
+		{name: "WarmupTasks", present: versions{0, unbounded}, nullable: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+			{name: "SubtopologyId", present: versions{0, unbounded}, kind: stringKind},
+			{name: "Partitions", present: versions{0, unbounded}, array: true, size: 4},
+		}},
+		{name: "ProcessId", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
+		{name: "UserEndpoint", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: structKind, fields: []field{
+			{name: "Host", present: versions{0, unbounded}, kind: stringKind},
+			{name: "Port", present: versions{0, unbounded}, size: 2},
+		}},
+		{name: "ClientTags", present: versions{0, unbounded}, nullable: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+			{name: "Key", present: versions{0, unbounded}, kind: stringKind},
+			{name: "Value", present: versions{0, unbounded}, kind: stringKind},
+		}},
+		{name: "TaskOffsets", present: versions{0, unbounded}, nullable: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+			{name: "SubtopologyId", present: versions{0, unbounded}, kind: stringKind},
+			{name: "Partition", present: versions{0, unbounded}, size: 4},
+			{name: "Offset", present: versions{0, unbounded}, size: 8},
+		}},
+		{name: "TaskEndOffsets", present: versions{0, unbounded}, nullable: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+			{name: "SubtopologyId", present: versions{0, unbounded}, kind: stringKind},
+			{name: "Partition", present: versions{0, unbounded}, size: 4},
+			{name: "Offset", present: versions{0, unbounded}, size: 8},
+		}},
+		{name: "ShutdownApplication", present: versions{0, unbounded}, size: 1},
+	}},
+	// StreamsGroupDescribe
+	89: {valid: versions{0, 2}, flexible: versions{0, unbounded}, fields: []field{
+		{name: "GroupIds", present: versions{0, unbounded}, array: true, kind: stringKind},
+		{name: "IncludeAuthorizedOperations", present: versions{0, unbounded}, size: 1},
+		{name: "IncludeTopologyDescription", present: versions{1, unbounded}, size: 1},
+	}},
+	// StreamsGroupTopologyDescriptionUpdate
+	93: {valid: versions{0, 1}, flexible: versions{0, unbounded}, fields: []field{
+		{name: "GroupId", present: versions{0, unbounded}, kind: stringKind},
+		{name: "MemberId", present: versions{0, unbounded}, kind: stringKind},
+		{name: "TopologyEpoch", present: versions{0, unbounded}, size: 4},
+		{name: "TopologyDescription", present: versions{0, unbounded}, kind: structKind, fields: []field{
+			{name: "Subtopologies", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+				{name: "SubtopologyId", present: versions{0, unbounded}, kind: stringKind},
+				{name: "Nodes", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+					{name: "Name", present: versions{0, unbounded}, kind: stringKind},
+					{name: "NodeType", present: versions{0, unbounded}, size: 1},
+					{name: "SourceTopics", present: versions{0, unbounded}, array: true, kind: stringKind},
+					{name: "SinkTopic", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
+					{name: "Stores", present: versions{0, unbounded}, array: true, kind: stringKind},
+					{name: "Successors", present: versions{0, unbounded}, array: true, kind: stringKind},
+				}},
+			}},
+			{name: "GlobalStores", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+				{name: "Source", present: versions{0, unbounded}, kind: structKind, fields: []field{
+					{name: "Name", present: versions{0, unbounded}, kind: stringKind},
+					{name: "NodeType", present: versions{0, unbounded}, size: 1},
+					{name: "SourceTopics", present: versions{0, unbounded}, array: true, kind: stringKind},
+					{name: "SinkTopic", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
+					{name: "Stores", present: versions{0, unbounded}, array: true, kind: stringKind},
+					{name: "Successors", present: versions{0, unbounded}, array: true, kind: stringKind},
+				}},
+				{name: "Processor", present: versions{0, unbounded}, kind: structKind, fields: []field{
+					{name: "Name", present: versions{0, unbounded}, kind: stringKind},
+					{name: "NodeType", present: versions{0, unbounded}, size: 1},
+					{name: "SourceTopics", present: versions{0, unbounded}, array: true, kind: stringKind},
+					{name: "SinkTopic", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
+					{name: "Stores", present: versions{0, unbounded}, array: true, kind: stringKind},
+					{name: "Successors", present: versions{0, unbounded}, array: true, kind: stringKind},
+				}},
+			}},
+		}},
+	}},
 	// UnregisterController
 	94: {valid: versions{0, 1}, flexible: versions{0, unbounded}, fields: []field{
 		{name: "ControllerId", present: versions{0, unbounded}, size: 4},
