@@ -163,7 +163,7 @@ func (c benchCase) measure(b *system, m mode, during func()) (r loadResult, err 
 	}
 	err = b.withTopic(c.load.Partitions, m.config, func(topic string) error {
 		o := c.load
-		o.Address, o.Topic, o.PIDs = b.addresses(), topic, b.pids()
+		o.Address, o.Topic, o.PIDs, o.Login = b.addresses(), topic, b.pids(), b.login
 		if o.Kind == "consume" {
 			o.Kind = "fill"
 			if _, err := generate(o); err != nil {

@@ -10,7 +10,6 @@ import (
 	"math/rand/v2"
 	"runtime/debug"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,6 +21,7 @@ import (
 type loadOptions struct {
 	Kind        string // produce, consume, e2e or txn
 	Address     string // of the brokers, with commas
+	Login       login
 	Topic       string
 	Partitions  int
 	Size        int           // bytes of a record's value
@@ -56,6 +56,8 @@ func (r loadResult) cpuPerGB() float64 { return r.CPU / (float64(r.Bytes) / 1e9)
 func (o *loadOptions) flags(f *flag.FlagSet) {
 	f.StringVar(&o.Kind, "kind", "produce", "produce, consume, e2e or txn")
 	f.StringVar(&o.Address, "address", "127.0.0.1:9092", "brokers, with commas")
+	f.StringVar(&o.Login.Address, "sasl-ssl", "", "SASL_SSL listener to use instead of -address")
+	f.StringVar(&o.Login.Truststore, "truststore", "", "PEM file with that listener's certificate")
 	f.StringVar(&o.Topic, "topic", "bench", "topic, which exists")
 	f.IntVar(&o.Partitions, "partitions", 1, "its partitions")
 	f.IntVar(&o.Size, "size", 1024, "bytes of a value")
@@ -77,6 +79,7 @@ func (o *loadOptions) flags(f *flag.FlagSet) {
 func (o loadOptions) arguments() []string {
 	return []string{
 		"load", "-kind", o.Kind, "-address", o.Address, "-topic", o.Topic,
+		"-sasl-ssl", o.Login.Address, "-truststore", o.Login.Truststore,
 		"-partitions", fmt.Sprint(o.Partitions), "-size", fmt.Sprint(o.Size), "-rate", fmt.Sprint(o.Rate),
 		"-records", fmt.Sprint(o.Records), "-warm", o.Warm.String(), "-spell", o.Spell.String(),
 		"-linger", o.Linger.String(), "-commit", o.Commit.String(), "-per-commit", fmt.Sprint(o.PerCommit),
@@ -129,8 +132,8 @@ func (o loadOptions) producer(opts ...kgo.Opt) (*kgo.Client, error) {
 	if o.BatchBytes > 0 {
 		opts = append(opts, kgo.ProducerBatchMaxBytes(int32(o.BatchBytes)))
 	}
-	return kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(strings.Split(o.Address, ",")...), kgo.DefaultProduceTopic(o.Topic),
+	return o.newClient(append([]kgo.Opt{
+		kgo.DefaultProduceTopic(o.Topic),
 		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
 		kgo.ProducerBatchCompression(codec), kgo.ProducerLinger(o.Linger),
 	}, opts...)...)
@@ -249,7 +252,7 @@ func consume(o loadOptions) (loadResult, error) {
 }
 
 func (o loadOptions) readAll(read *atomic.Int64) error {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(o.Address, ",")...), kgo.ConsumeTopics(o.Topic),
+	cl, err := o.newClient(kgo.ConsumeTopics(o.Topic),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		return err
@@ -272,7 +275,7 @@ func (o loadOptions) readAll(read *atomic.Int64) error {
 // endToEnd sends at a rate, without linger, and takes the time from Produce to the poll that gives
 // the record back, in one process and thus by one clock.
 func endToEnd(o loadOptions) (loadResult, error) {
-	reader, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(o.Address, ",")...), kgo.ConsumeTopics(o.Topic),
+	reader, err := o.newClient(kgo.ConsumeTopics(o.Topic),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		return loadResult{}, err

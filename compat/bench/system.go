@@ -23,6 +23,7 @@ import (
 type system struct {
 	name    string
 	brokers []*broker
+	login   login
 }
 
 // newSluice prepares brokers of the binary at path, each with its data in one of the directories. with
