@@ -49,13 +49,17 @@ func (e *env) addLoginFlags(set *pflag.FlagSet) {
 
 func isLoginFlag(f *pflag.Flag) bool { return f.Annotations[loginFlag] != nil }
 
-// readSecret returns the content of a file without its final line break.
+// readSecret returns the only line of a file.
 func readSecret(file string) (string, error) {
 	content, err := os.ReadFile(file)
 	if err != nil {
 		return "", usagef("%w", err)
 	}
-	return strings.TrimRight(string(content), "\r\n"), nil
+	line, rest, _ := strings.Cut(string(content), "\n")
+	if strings.TrimSpace(rest) != "" {
+		return "", usagef("%s must contain only the secret, on its first line", file)
+	}
+	return strings.TrimSuffix(line, "\r"), nil
 }
 
 // clientJAAS returns the entry of sasl.jaas.config, or of the KafkaClient section of the JAAS file in KAFKA_OPTS.

@@ -50,7 +50,7 @@ func TestLoginSources(t *testing.T) {
 	librdkafka := secretFile(t, "security.protocol=sasl_ssl", "sasl.mechanisms=PLAIN", "ssl.ca.location="+ca.File,
 		"sasl.username=pat", "sasl.password=plain")
 	for _, line := range []string{
-		"user list --tls-ca " + ca.File + " --user admin --password-file " + secretFile(t, "secret"),
+		"user list --tls-ca " + ca.File + " --user admin --password-file " + secretFile(t, "secret\r", " "),
 		"SLUICE_USER=pat SLUICE_PASSWORD=plain SLUICE_TLS_CA=" + ca.File + " user list",
 		"user list --command-config " + secretFile(t, java, "sasl.jaas.config="+entry),
 		"KAFKA_OPTS=-Djava.security.auth.login.config=" + secretFile(t, "KafkaClient {", entry, "};") +
@@ -67,6 +67,7 @@ func TestLoginSources(t *testing.T) {
 	f.expectExit(exitDenied, "PLAIN rejected the credentials", "", "SLUICE_PASSWORD=wrong consume orders")
 	f.expectExit(exitDenied, "OAUTHBEARER is not enabled", "", "SLUICE_TOKEN=abc topic list")
 	f.expectExit(exitUsage, `no password for user "other"`, "", "topic list --user other")
+	f.expectExit(exitUsage, "only the secret", "", "topic list --password-file "+librdkafka)
 	f.expectExit(exitUsage, "GSSAPI is not supported", "", "topic list --sasl-mechanism GSSAPI")
 	start(t).expectExit(exitUsage, "does not use SASL", "", "SLUICE_PASSWORD=x topic list --user admin")
 }

@@ -87,7 +87,7 @@ func (p *jaasParser) atEnd() bool {
 		case rest[0] <= ' ':
 			rest = rest[1:]
 		case strings.HasPrefix(rest, "//"):
-			_, rest, _ = strings.Cut(rest, "\n")
+			rest = strings.TrimLeftFunc(rest, func(r rune) bool { return r != '\n' && r != '\r' })
 		case strings.HasPrefix(rest, "/*"):
 			_, rest, _ = strings.Cut(rest[2:], "*/")
 		default:

@@ -9,7 +9,7 @@ import (
 )
 
 func TestJAASEntry(t *testing.T) {
-	entry, err := ParseJAASEntry(`a.B REQUIRED // comment
+	entry, err := ParseJAASEntry("// ends with CR\r" + `a.B REQUIRED // comment
 		bare=word /* x="y" */ quoted = "a;b // c" 'user_a@b'='it\'s' escapes="\\\"\t\101\400\q" empty="";`)
 	want := map[string]string{"bare": "word", "quoted": "a;b // c", "user_a@b": "it's", "escapes": "\\\"\tA 0q", "empty": ""}
 	if err != nil || entry.Module != "a.B" || !maps.Equal(entry.Options, want) {
