@@ -39,6 +39,23 @@ needs() {
   done
 }
 
+# python_environment NAME REQUIREMENTS: creates the venv $CACHE/NAME with these packages, unless it exists; the script
+# ends as skipped if that fails
+python_environment() {
+  needs python3
+  export PYTHONDONTWRITEBYTECODE=1
+  {
+    flock 9
+    cmp -s "$2" "$CACHE/$1/installed" && return
+    python3 -c 'import ensurepip, venv' 2>/dev/null ||
+      { apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends python3-venv; }
+    rm -rf "${CACHE:?}/$1"
+    python3 -m venv "$CACHE/$1" &&
+      "$CACHE/$1/bin/pip" install -q --disable-pip-version-check -r "$2" &&
+      cp "$2" "$CACHE/$1/installed"
+  } 9>"$CACHE/lock" >&2 || { echo "skip: pip cannot fetch the packages of $2"; exit 0; }
+}
+
 # has_kafka: whether Kafka's tools can be used. A script that fetches them does so now, once for long.
 # Then come nearly a hundred starts of a JVM: an archive of the classes they load takes almost half off each.
 has_kafka() {
