@@ -143,6 +143,9 @@ func (p *prober) createTopic(name string) {
 
 // probe sends one API in its lowest and highest version, in each way that the version can name a topic.
 func (p *prober) probe(row api.Row, want map[string]string) {
+	if strings.HasSuffix(row.Name, "Acls") {
+		return // an ACL names a pattern, and no topic is looked up
+	}
 	own, listed := cases[row.Name]
 	sent := false
 	for _, topic := range []string{meta.ClusterMetadata, meta.ConsumerOffsets, meta.TransactionState} {

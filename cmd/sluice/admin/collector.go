@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/server"
@@ -162,6 +163,9 @@ func collectTraffic(s *sink, t *api.TopicStats, topic string) {
 }
 
 func (c *collector) collectRequests(s *sink) {
+	for _, kind := range []audit.Kind{audit.AuthenticationFailure, audit.Denial, audit.Change, audit.Dropped} {
+		s.set("sluice_audit_events_total", float64(c.Broker.Audit.Total(kind)), string(kind))
+	}
 	for i := range api.Table {
 		name := api.Table[i].Name
 		a := c.Broker.Stats.API(api.Table[i].Key)

@@ -110,6 +110,7 @@ var Families = []Family{
 	{"sluice_view_matched_records_total", Counter, "Those of them that matched.", byTopic},
 	{"sluice_view_scanned_bytes_total", Counter, "Their bytes, as they are stored.", byTopic},
 	{"sluice_view_errors_total", Counter, "Records that could not be evaluated, as a value that is no JSON, and matched nothing.", byTopic},
+	{"sluice_audit_events_total", Counter, "Audit events: authentication_failure, denial, change and dropped.", []string{"event"}},
 	{"sluice_connections", Gauge, "Client connections now.", nil},
 	{"sluice_connections_opened_total", Counter, "Client connections taken.", nil},
 	{"sluice_connections_refused_total", Counter, "Connections turned away or cut, by reason.", []string{"reason"}},

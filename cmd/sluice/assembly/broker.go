@@ -105,6 +105,9 @@ func (b *Broker) Start() error {
 	}
 	acls := func() *acl.Set { return b.Controller.Image().ACLs() }
 	b.API.Authorizer, b.API.Audit = authz.New(b.o.Config.Static().Authorization(), acls, b.o.Audit), b.o.Audit
+	if b.API.Authorizer == nil && acls().Len() > 0 {
+		b.o.Logger.Warn("the cluster has ACLs, but this broker allows every request; set authorizer.class.name", "acls", acls().Len())
+	}
 	if b.peers != nil {
 		b.API.Peers, b.API.Stream = clientPeers{b.peers.member}, b.peers.Transport.OpenStream
 	}
