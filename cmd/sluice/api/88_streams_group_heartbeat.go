@@ -53,6 +53,7 @@ func (b *Broker) createStreamsTopics(r *Request, topics []kmsg.TopicInfo, done f
 		return
 	}
 	b.Controller.Submit(cmd, func(res meta.Result, err error) {
+		r.auditAutoCreation(res)
 		created, _ := res.(meta.CreateTopicsResult)
 		for _, t := range created.Topics {
 			if t.Err != nil && !errors.Is(t.Err, kerr.TopicAlreadyExists) {
