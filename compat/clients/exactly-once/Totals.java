@@ -8,7 +8,7 @@ import org.apache.kafka.streams.StreamsConfig;
 import org.apache.kafka.streams.kstream.Materialized;
 import org.apache.kafka.streams.state.Stores;
 
-/** Writes to "totals" how many records of each key came on "words". Arguments: the broker, a directory for state. */
+/** Writes to "totals" how many records of each key came on "words". Arguments: brokers, state directory, key=value... */
 public final class Totals {
   private Totals() {}
 
@@ -21,14 +21,15 @@ public final class Totals {
     p.put(StreamsConfig.DEFAULT_KEY_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
     p.put(StreamsConfig.DEFAULT_VALUE_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
     p.put(StreamsConfig.STATESTORE_CACHE_MAX_BYTES_CONFIG, 0); // each count is written, not the last of many
-    // Who was killed is missed soon, and what it left open is ended soon.
-    p.put(StreamsConfig.consumerPrefix("session.timeout.ms"), 6000);
-    p.put(StreamsConfig.consumerPrefix("heartbeat.interval.ms"), 500);
-    p.put(StreamsConfig.producerPrefix("transaction.timeout.ms"), 5000);
+    p.put(StreamsConfig.producerPrefix("transaction.timeout.ms"), 5000); // a killed instance blocks readers until then
+    for (int i = 2; i < args.length; i++) {
+      String[] setting = args[i].split("=", 2);
+      p.put(setting[0], setting[1]);
+    }
 
     StreamsBuilder b = new StreamsBuilder();
     b.<String, String>stream("words")
-        .groupByKey()
+        .groupBy((key, value) -> key) // adds a repartition topic
         .count(Materialized.as(Stores.inMemoryKeyValueStore("counts")))
         .toStream()
         .mapValues(n -> n.toString())
@@ -40,6 +41,7 @@ public final class Totals {
         Runtime.getRuntime().halt(1);
       }
     });
+    Runtime.getRuntime().addShutdownHook(new Thread(streams::close));
     streams.start();
   }
 }
