@@ -36,6 +36,7 @@ type client struct {
 type dialer struct {
 	tls   *tls.Config
 	seeds []string
+	login loginDetector
 	// lost is told of connections that fail, when it is set.
 	lost func(addr string, err error)
 
@@ -90,7 +91,7 @@ func (e *env) connect(ctx context.Context, opts ...kgo.Opt) (*client, error) {
 	base := []kgo.Opt{
 		kgo.SeedBrokers(d.seeds...), kgo.Dialer(d.dial), kgo.ClientID(props.get("client.id", "sluice")),
 		kgo.RetryTimeout(e.timeout), kgo.SoftwareNameAndVersion("sluice", softwareVersion(version())),
-		kgo.MaxVersions(ask.Versions()),
+		kgo.MaxVersions(ask.Versions()), kgo.WithHooks(&d.login),
 	}
 	if e.verbose {
 		base = append(base, kgo.WithLogger(kgo.BasicLogger(logLineWriter{e.stderr}, kgo.LogLevelInfo, nil)))
@@ -187,6 +188,9 @@ func (d *dialer) failed() (string, error) {
 // explain turns the end of the client's patience into the cause: an advertised address that is no
 // good from here, or a listener that speaks another protocol.
 func (c *client) explain(err error) error {
+	if err != nil && !errors.Is(err, context.Canceled) && c.dialer.login.required() {
+		return failf(exitUnreachable, "%s closed the connection; the listener may require a login (--user)", strings.Join(c.dialer.seeds, ","))
+	}
 	if err == nil || codeOf(err) != exitUnreachable && !errors.Is(err, kgo.ErrClientClosed) {
 		return closedEarly(c, err)
 	}
@@ -216,9 +220,9 @@ func closedEarly(c *client, err error) error {
 	if !errors.As(err, &first) {
 		return err
 	}
-	hint := "the listener may require TLS (--tls-ca) or a login (--user); a --command-config file can set both"
+	hint := "the listener may require TLS: set --tls-ca, or security.protocol in a --command-config file"
 	if c.dialer.tls != nil {
-		hint = "the listener may require a client certificate or a login (--user), or may not use TLS"
+		hint = "the listener may require a client certificate, or may not use TLS"
 	}
 	return failf(exitUnreachable, "%s closed the connection immediately; %s",
 		strings.Join(c.dialer.seeds, ","), hint)

@@ -5,13 +5,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
@@ -167,3 +171,19 @@ func (e *env) logIn(ctx context.Context, opts []kgo.Opt, mechanisms []sasl.Mecha
 	}
 	return nil, failf(exitDenied, "authentication failed: %s; check the credentials and --sasl-mechanism", strings.Join(failures, ", "))
 }
+
+// loginDetector recognizes a SASL listener, which responds to ApiVersions and disconnects at any other request.
+type loginDetector struct{ served, disconnected atomic.Bool }
+
+// OnBrokerRead implements kgo.HookBrokerRead.
+func (d *loginDetector) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
+	switch {
+	case key == int16(kmsg.ApiVersions):
+	case err == nil:
+		d.served.Store(true)
+	case errors.Is(err, io.EOF):
+		d.disconnected.Store(true)
+	}
+}
+
+func (d *loginDetector) required() bool { return d.disconnected.Load() && !d.served.Load() }

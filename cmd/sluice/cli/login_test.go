@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/testcert"
 )
 
@@ -77,6 +78,7 @@ func TestUserCommands(t *testing.T) {
 	data := t.TempDir()
 	f := startWithSASL(t, data)
 	f.expectExit(exitUnreachable, "a login (--user)", "", "user list")
+	f.expectExit(exitUnreachable, "a login (--user)", "", "cluster status")
 	f.env = append(f.env, "SLUICE_USER=admin", "SLUICE_PASSWORD=secret")
 	// PLAIN without TLS is never chosen automatically.
 	f.expectExit(exitDenied, "authentication failed", "", "SLUICE_PASSWORD=plain user list --user pat")
@@ -107,4 +109,18 @@ func TestLintChecksAuthentication(t *testing.T) {
 	file := secretFile(t, "listeners=SASL_PLAINTEXT://127.0.0.1:0")
 	offline(t).expectExit(exitFailed, "GSSAPI is not supported", "", "config lint "+file)
 	offline(t).expectExit(0, "PLAIN without TLS", "", "config lint "+file+" --override sasl.enabled.mechanisms=PLAIN")
+}
+
+func TestSecuritySummary(t *testing.T) {
+	sasl, open := config.Listener{Name: "A", Protocol: "SASL_SSL"}, config.Listener{Name: "B", Protocol: "PLAINTEXT"}
+	for want, listeners := range map[string][]config.Listener{
+		"SASL_SSL; ACLs control access":                                                {sasl},
+		"SASL_SSL; every authenticated client has full access":                         {sasl},
+		"PLAINTEXT, no authentication: every client has full access":                   {open},
+		"PLAINTEXT and SASL_SSL, no authentication on B: every client has full access": {sasl, open},
+	} {
+		if got := securityOf(&config.Broker{Listeners: listeners}, strings.Contains(want, "ACLs")); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
 }

@@ -76,7 +76,7 @@ func newScreen(n *node.Node, static *config.Static, b broker, took time.Duration
 		}
 		s.http = append(s.http, scheme+localAddress(a)+"/")
 	}
-	s.security = securityOf(cfg)
+	s.security = securityOf(cfg, n.Broker().Authorizer != nil)
 	return s
 }
 
@@ -93,19 +93,32 @@ func localAddress(a net.Addr) string {
 	return net.JoinHostPort(host, strconv.Itoa(t.Port))
 }
 
-// securityOf says in a few words who can do what.
-func securityOf(cfg *config.Broker) string {
+// securityOf summarizes authentication and authorization for the start-up message.
+func securityOf(cfg *config.Broker, acls bool) string {
 	protocols := make(map[string]bool)
-	verified := true
+	var open []string
 	for _, l := range cfg.Listeners {
-		protocols[l.Protocol] = true
-		verified = verified && cfg.TLS[l.Name].ClientAuth == "required"
+		protocol := l.Protocol
+		if cfg.TLS[l.Name].ClientAuth == "required" {
+			protocol += " with client certificates"
+		} else if !l.UsesSASL() {
+			open = append(open, l.Name)
+		}
+		protocols[protocol] = true
 	}
-	names := strings.Join(slices.Sorted(maps.Keys(protocols)), " and ")
-	if verified && len(cfg.Listeners) > 0 {
-		return names + " with client certificates; every authenticated client has full access"
+	text, access := strings.Join(slices.Sorted(maps.Keys(protocols)), " and "), "every client has full access"
+	switch len(open) {
+	case len(cfg.Listeners):
+		text += ", no authentication: "
+	case 0:
+		text, access = text+"; ", "every authenticated client has full access"
+	default:
+		text += ", no authentication on " + strings.Join(open, ", ") + ": "
 	}
-	return names + ", no authentication: every client has full access"
+	if acls {
+		access = "ACLs control access"
+	}
+	return text + access
 }
 
 // bootstrap is the address to give to clients on this machine.
