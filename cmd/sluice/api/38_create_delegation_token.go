@@ -11,6 +11,9 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
+// maxRenewers bounds the memory of a response that lists every token.
+const maxRenewers = 64
+
 // createDelegationToken handles key 38, versions 1 to 3. Version 3 can name another owner, which needs CreateTokens
 // on that user.
 func (b *Broker) createDelegationToken(r *Request) {
@@ -48,6 +51,8 @@ func (b *Broker) newToken(r *Request, ownerType, ownerName string) (token meta.D
 		return token, kerr.DelegationTokenRequestNotAllowed
 	case owner != r.Principal() && !r.allow(acl.CreateTokens, acl.User(owner)):
 		return token, kerr.DelegationTokenAuthorizationFailed
+	case len(req.Renewers) > maxRenewers:
+		return token, kerr.InvalidRequest
 	case ownerType != "User":
 		return token, kerr.InvalidPrincipalType
 	case b.Authn.Tokens() == nil:

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func TestCreateTokenForAnotherOwner(t *testing.T) {
@@ -18,4 +19,10 @@ func TestCreateTokenForAnotherOwner(t *testing.T) {
 func TestCreateTokenWithoutSecretKey(t *testing.T) {
 	c := newSASLRig(t, map[string]string{"delegation.token.secret.key": ""}).dial().logInAs("alice")
 	wantCode(t, "create", c.createToken("", "").ErrorCode, kerr.DelegationTokenAuthDisabled)
+}
+
+func TestCreateTokenWithTooManyRenewers(t *testing.T) {
+	c := newSASLRig(t, nil).dial().logInAs("alice")
+	req := &kmsg.CreateDelegationTokenRequest{Renewers: make([]kmsg.CreateDelegationTokenRequestRenewer, maxRenewers+1)}
+	wantCode(t, "create", ask[*kmsg.CreateDelegationTokenResponse](c, req, 3).ErrorCode, kerr.InvalidRequest)
 }

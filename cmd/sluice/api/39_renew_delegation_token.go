@@ -3,6 +3,7 @@ package api
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -21,8 +22,12 @@ func (b *Broker) renewDelegationToken(r *Request) {
 
 // setTokenExpiry finds a token by its HMAC, which never leaves this broker, and has the controller change it.
 func (b *Broker) setTokenExpiry(r *Request, mac []byte, periodMs int64, respond func(code int16, expiryMs int64)) {
+	finish := func(id string, err error, expiryMs int64) {
+		r.changed(acl.DelegationToken(id), kafkaproto.Code(err), "expiry timestamp %d", expiryMs)
+		respond(kafkaproto.Code(err), expiryMs)
+	}
 	if err := b.checkTokenRequest(r); err != nil {
-		respond(kafkaproto.Code(err), -1)
+		finish("", err, -1)
 		return
 	}
 	submit := func() {
@@ -30,13 +35,13 @@ func (b *Broker) setTokenExpiry(r *Request, mac []byte, periodMs int64, respond 
 		command := meta.SetDelegationTokenExpiry{ID: id, Principal: r.Principal(), NowMs: b.nowMs(), PeriodMs: periodMs}
 		b.Controller.Submit(command, func(result meta.Result, err error) {
 			changed, _ := result.(meta.DelegationTokenChanged)
-			respond(kafkaproto.Code(err), changed.ExpiryMs)
+			finish(id, err, changed.ExpiryMs)
 		})
 	}
 	// The token may have been created through another broker a moment ago. An empty command updates the local image.
 	b.Controller.Submit(meta.AlterScramCredentials{}, func(_ meta.Result, err error) {
 		if err != nil {
-			respond(kafkaproto.Code(err), -1)
+			finish("", err, -1)
 			return
 		}
 		b.spawn(submit) // the search is too slow for the controller's goroutine

@@ -51,12 +51,6 @@ var changeAudits = map[kmsg.Key]func(*Request){
 	kmsg.CreateDelegationToken: onResponse(func(r *Request, _ kmsg.Request, resp *kmsg.CreateDelegationTokenResponse) {
 		r.changed(acl.DelegationToken(resp.TokenID), resp.ErrorCode, "owner %s:%s", resp.PrincipalType, resp.PrincipalName)
 	}),
-	kmsg.RenewDelegationToken: onResponse(func(r *Request, _ kmsg.Request, resp *kmsg.RenewDelegationTokenResponse) {
-		r.changed(acl.DelegationToken(""), resp.ErrorCode, "expiry timestamp %d", resp.ExpiryTimestamp)
-	}),
-	kmsg.ExpireDelegationToken: onResponse(func(r *Request, _ kmsg.Request, resp *kmsg.ExpireDelegationTokenResponse) {
-		r.changed(acl.DelegationToken(""), resp.ErrorCode, "expiry timestamp %d", resp.ExpiryTimestamp)
-	}),
 }
 
 // auditChanges arranges the audit events of a request. It runs after authorize, so the events cover only the

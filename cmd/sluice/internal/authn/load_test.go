@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/xdg-go/scram"
+
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -142,5 +144,25 @@ func TestScramHidesUnknownUsers(t *testing.T) {
 	}
 	if parameters("a", "") == parameters("a", ",tokenauth=true") {
 		t.Error("only an unknown user has the same salt as a token of that name")
+	}
+}
+
+func TestUserDeletedDuringScramLogin(t *testing.T) {
+	s := newService(t, "sasl.enabled.mechanisms=SCRAM-SHA-256", "sluice.bootstrap.scram=SCRAM-SHA-256=[name=admin,password=a]")
+	client, err := scram.SHA256.NewClient("admin", "a", "")
+	check(t, err)
+	for _, deleted := range []bool{false, true} {
+		conversation, exchange := client.NewConversation(), s.Listener("SASL_PLAINTEXT").Mechanisms[0].Start()
+		var step Step
+		for range 2 {
+			message, err := conversation.Step(string(step.Challenge))
+			check(t, err)
+			if step = exchange(t.Context(), []byte(message)); deleted {
+				s.image = meta.Empty
+			}
+		}
+		if (step.Identity == nil) != deleted {
+			t.Errorf("deleted=%t: got %+v", deleted, step)
+		}
 	}
 }

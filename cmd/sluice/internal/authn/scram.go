@@ -104,6 +104,7 @@ type scramExchange struct {
 	mechanism    meta.ScramMechanism
 	conversation *scram.ServerConversation
 	useToken     bool
+	storedKey    []byte
 	identity     *Identity // nil while the name is unknown
 }
 
@@ -128,12 +129,24 @@ func (x *scramExchange) step(_ context.Context, message []byte) Step {
 		step.Err = x.explain(challenge)
 	case authorizationID != "" && authorizationID != step.User:
 		step.Err = errAuthorizationID
+	case x.conversation.Valid() && !x.current(step.User):
+		step.Err = errors.New("the credential changed during the login")
 	case x.conversation.Valid():
 		step.Challenge, step.Identity = []byte(challenge), x.identity
 	default:
 		step.Challenge = []byte(challenge)
 	}
 	return step
+}
+
+// current reports whether the credential of the first step is still valid. A client can delay its last message.
+func (x *scramExchange) current(name string) bool {
+	if x.useToken {
+		token, ok := x.service.image().DelegationToken(name)
+		x.identity.Expires = time.UnixMilli(token.ExpiryMs)
+		return ok && x.identity.Expires.After(x.service.clock.Now())
+	}
+	return hmac.Equal(x.service.credential(x.mechanism, name).StoredKey, x.storedKey)
 }
 
 func (x *scramExchange) explain(serverError string) error {
@@ -166,7 +179,7 @@ func (x *scramExchange) lookup(name string) (scram.StoredCredentials, error) {
 		c = s.credential(x.mechanism, name)
 	}
 	if c.StoredKey != nil {
-		x.identity = &identity
+		x.identity, x.storedKey = &identity, c.StoredKey
 	}
 	return scram.StoredCredentials{
 		KeyFactors: scram.KeyFactors{Salt: string(c.Salt), Iters: int(c.Iterations)},
