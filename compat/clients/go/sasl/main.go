@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"log"
 	"os"
 	"strings"
 	"time"
@@ -34,7 +33,8 @@ type login struct {
 func main() {
 	roots := x509.NewCertPool()
 	if pem, err := os.ReadFile(os.Getenv("BROKER_CA")); !roots.AppendCertsFromPEM(pem) {
-		log.Fatalf("no certificate in $BROKER_CA: %v", err)
+		fmt.Println("FAIL no certificate in $BROKER_CA:", err)
+		os.Exit(1)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
