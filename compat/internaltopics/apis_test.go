@@ -64,6 +64,8 @@ var cases = map[string]fields{
 	"ListGroups": nil, "ApiVersions": nil, "InitProducerId": nil, "AddOffsetsToTxn": nil, "EndTxn": nil, "DeleteGroups": nil,
 	"UpdateFeatures": nil, "DescribeCluster": nil, "UnregisterBroker": nil, "DescribeTransactions": nil,
 	"ListTransactions": nil, "AddRaftVoter": nil, "RemoveRaftVoter": nil, "UnregisterController": nil,
+	"StreamsGroupDescribe": nil, "StreamsGroupTopologyDescriptionUpdate": nil,
+	"StreamsGroupHeartbeat": nil, // only a topology names topics; compat/diff sends one with an internal topic
 }
 
 // prober sends requests to all brokers of a cluster.
