@@ -1,0 +1,104 @@
+package window
+
+import (
+	"bytes"
+	"encoding/hex"
+	"math"
+	"runtime"
+	"testing"
+
+	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/share/internal/state"
+)
+
+func acknowledged(t testing.TB, types ...int8) *Window {
+	w := &Window{Policy: Policy{DeliveryLimit: 5, Backoff: 100, MaxBackoff: 100, DeadLetters: true}}
+	all := Range{10, 19}
+	w.Admit(all, 0)
+	w.Acquire(coord.Now{}, "a", []Range{all})
+	if err := w.Acknowledge(coord.Now{}, "a", []Ack{{Range{10, 9 + offset(len(types))}, types}}); err != nil {
+		t.Fatal(err)
+	}
+	return w
+}
+
+func TestRunEncoding(t *testing.T) {
+	p := acknowledged(t, Accept, Release, Release, Accept, Reject).Checkpoint().Progress
+	if got, want := hex.EncodeToString(p.Runs), "0b018465"+"010005"+"000400"; got != want || p.Start != 11 || p.End != 20 || p.Unfinished != 8 {
+		t.Errorf("runs %s, want %s, in %+v", got, want, p)
+	}
+}
+
+func TestRestoreAfterTheLogLostItsTail(t *testing.T) {
+	w, err := Restore(acknowledged(t, Accept, Accept, Accept, Reject).Checkpoint().Progress, nil, 11)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.Admit(Range{11, 14}, 0)
+	if offer := w.Offer(0, 0, 100); offer.Count != 4 || !w.Changed() {
+		t.Errorf("offer %+v, want the 4 records that reuse acknowledged offsets", offer)
+	}
+}
+
+func TestAcknowledgeHugeRange(t *testing.T) {
+	w, acks := acknowledged(t, Accept), []Ack{{Range{0, math.MaxInt64}, []int8{Accept}}}
+	if err := w.Acknowledge(coord.Now{}, "a", acks); err == nil || w.Stats().Acquired != 9 {
+		t.Errorf("error %v, %+v", err, w.Stats())
+	}
+}
+
+func TestMemoryOfAMillionDelayedRecords(t *testing.T) {
+	heap := func() int64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+	const n = 1_000_000
+	before, w := heap(), &Window{}
+	for i := range int64(n) {
+		w.AdmitKeyed(offset(2*i), 1+i*7919%n, NoKey)
+	}
+	c := w.Checkpoint() // what the coordinator holds
+	if used := heap() - before; used > 24<<20 || w.Offer(1000, 0, n).Count != 1000 {
+		t.Errorf("%d bytes, %d records due", used, w.Offer(1000, 0, n).Count)
+	}
+	if restored, err := Restore(c.Progress, c.Pages, 2*n); err != nil || restored.Stats().Unfinished != n {
+		t.Errorf("the restored window lacks records: %v", err)
+	}
+}
+
+// FuzzStoredState feeds the same bytes to the decoders of runs, records and peer messages.
+func FuzzStoredState(f *testing.F) {
+	progress := acknowledged(f, Accept, Release, Reject).Checkpoint().Progress
+	request := state.Request{Op: state.Create, Head: state.Head{Progress: progress}, Pages: []state.Page{{Runs: progress.Runs}}}
+	var e coord.Effects[state.Response]
+	state.NewMachine().Step(coord.Now{}, 1, request, &e)
+	f.Add(progress.Runs, progress.Runs)
+	f.Add(e.Entries[0].Record.Key, e.Entries[0].Record.Value)
+	f.Add(state.EncodeRequests([]state.Request{request}), state.EncodeResponses([]state.Response{e.Replies[0].Out}))
+	f.Fuzz(func(t *testing.T, a, b []byte) {
+		if m := state.NewMachine(); m.Apply(&coord.Record{Key: a, Value: b}) != nil {
+			for key := range m.Heads() {
+				t.Errorf("an unreadable record created %v", key)
+			}
+		}
+		checkStable(t, a, state.DecodeRequests, state.EncodeRequests)
+		checkStable(t, b, state.DecodeResponses, state.EncodeResponses)
+		checkStable(t, b, func(runs []byte) (*Window, error) {
+			return Restore(state.Progress{End: 1 << 40, Paged: pageOffsets, Runs: runs}, []state.Page{{Runs: a}}, state.MaxOffset)
+		}, func(w *Window) []byte { return w.encode(Range{pageOffsets, lastOffset}) })
+	})
+}
+
+// checkStable checks that a value that was decoded once survives further round trips.
+func checkStable[T any](t *testing.T, data []byte, decode func([]byte) (T, error), encode func(T) []byte) {
+	value, err := decode(data)
+	if err != nil {
+		return
+	}
+	data = encode(value)
+	if again, err := decode(data); err != nil || !bytes.Equal(encode(again), data) {
+		t.Errorf("%x does not survive a round trip: %v", data, err)
+	}
+}
