@@ -62,6 +62,7 @@ type Options struct {
 type Service struct {
 	o      Options
 	log    *slog.Logger
+	steady clock.Anchor
 	tasks  *route.Tasks
 	router *route.Router
 	ctx    context.Context // ends with Close
@@ -75,6 +76,7 @@ type Service struct {
 // New starts a Service.
 func New(o Options) *Service {
 	s := &Service{o: o, log: o.Logger.With("component", "share"), tasks: &route.Tasks{Clock: o.Clock, Simulated: o.Workers == 0}}
+	s.steady = clock.NewAnchor(o.Clock)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.router = route.New(route.Options{Tasks: s.tasks, Locate: s.locate, Serve: s.serve, Call: s.call})
 	s.coordinator = newCoordinator(s)
@@ -114,7 +116,7 @@ func (s *Service) Close() {
 }
 
 func (s *Service) now() coord.Now {
-	return coord.Now{Wall: clock.Millis(s.o.Clock.Now()), Steady: s.o.Clock.Steady().Milliseconds()}
+	return coord.Now{Wall: clock.Millis(s.o.Clock.Now()), Steady: s.steady.Millis()}
 }
 
 func (s *Service) settings(group string) *config.ShareSettings {
