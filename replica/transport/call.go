@@ -105,6 +105,7 @@ func (t *TCP) CallAddr(ctx context.Context, addr string, method uint16, body []b
 	defer context.AfterFunc(t.ctx, cancel)()
 	conn, w, err := t.connect(ctx, addr, roleJoin, NoNode)
 	if err != nil {
+		t.reportRejection(addr, err)
 		return nil, fmt.Errorf("%s: %w: %w", addr, ErrUnreachable, err)
 	}
 	defer func() { _ = conn.Close() }()

@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"syscall"
@@ -95,6 +96,19 @@ func (t *TCP) secureAccept(ctx context.Context, conn net.Conn, p *party) (net.Co
 	var err error
 	p.channel, err = state.ExportKeyingMaterial(channelLabel, nil, 32)
 	return c, &state, err
+}
+
+// reportRejection logs a failure of authentication, once a minute per address. A broker that looks for its cluster
+// retries forever, and would otherwise report only that a seed does not respond.
+func (t *TCP) reportRejection(addr string, err error) {
+	why, _ := errors.AsType[refusal](err)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	op, _ := errors.AsType[*net.OpError](err)
+	alert := op != nil && op.Op == "remote error"
+	if (why == refusedSecret || why == refusedIdentity || untrusted || alert) && t.strays.firstOf(addr) {
+		t.opt.Logger.Warn("failed to authenticate with another broker; check the peer secret and the certificates",
+			"addr", addr, "error", err)
+	}
 }
 
 // guard watches a connection for stalls.

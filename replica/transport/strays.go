@@ -24,8 +24,10 @@ type strays struct {
 }
 
 // first reports whether the address was quiet for a minute.
-func (s *strays) first(a net.Addr) bool {
-	host, now := hostOf(a), s.clock.Now()
+func (s *strays) first(a net.Addr) bool { return s.firstOf(hostOf(a)) }
+
+func (s *strays) firstOf(host string) bool {
+	now := s.clock.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if last, ok := s.mu.seen[host]; ok && now.Sub(last) < strayEvery {
