@@ -94,7 +94,7 @@ func TestPeersWithServerOnlyCertificates(t *testing.T) {
 	tlsStart(t, nodes[:3])
 	createOrders(t, nodes[0].client(t, &tls.Config{RootCAs: ca.Pool(), ServerName: "other"}, plainAdmin))
 	noError(t, nodes[3].Launch())
-	nodes[0].awaitLog(t, "the secrets differ")
+	nodes[3].awaitLog(t, "the secrets differ")
 }
 
 // mutualTLS configures a broker whose clients and peers log in with certificates.
@@ -111,7 +111,9 @@ func TestPeerCertificateNeedsClusterAction(t *testing.T) {
 	ca := testcert.NewCA(t)
 	const open = "allow.everyone.if.no.acl.found=true\nbroker.session.timeout.ms=2000"
 	file := mutualTLS(ca, ca.Issue(t, "broker")) + open
-	nodes := tlsNodes(t, 3, file, file, file, mutualTLS(ca, ca.Issue(t, "fourth"))+open)
+	// The fourth broker is not among the voters, so it must advertise the name in its certificate, not its IP address.
+	fourth := ca.Issue(t, "fourth", func(c *x509.Certificate) { c.IPAddresses = nil })
+	nodes := tlsNodes(t, 3, file, file, file, mutualTLS(ca, fourth)+open)
 	tlsStart(t, nodes[:3])
 	admin := nodes[0].client(t, ca.Client(ca.Issue(t, "admin")))
 	brokers := func(n int) func() bool {
@@ -122,6 +124,7 @@ func TestPeerCertificateNeedsClusterAction(t *testing.T) {
 	}
 	noError(t, nodes[3].Launch())
 	nodes[0].awaitLog(t, "User:fourth")
+	nodes[3].awaitLog(t, "failed to authenticate with another broker")
 	pollUntil(t, "three brokers", brokers(3))
 
 	revoke := grantLiteral(t, admin, kadm.NewACLs().Allow("User:fourth").Clusters().Operations(kadm.OpClusterAction))

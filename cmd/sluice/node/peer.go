@@ -59,6 +59,9 @@ func (n *Node) listenForPeers(c *cluster) error {
 		n.o.Logger.Warn("clients must authenticate, but any local process can join as a broker; set sluice.peer.secret.file")
 	}
 	c.peer = peerAddress(p, c.tcp.Addr(), n.o.Static)
+	if p.TLS != nil && !p.TLS.SkipHostname && p.Advertised == "" {
+		c.peer = certifiedAddress(c.peer, o.TLS.Certificates[0].Leaf, l.Host, n.config.Broker().Advertised)
+	}
 	n.o.Logger.Info("listening for other brokers", "addr", c.tcp.Addr().String(), "advertised", c.peer,
 		"secret", len(o.Secret) > 0, "tls", o.TLS != nil)
 	return nil

@@ -47,6 +47,26 @@ func (n *Node) encryptPeers(o *transport.Options, p config.Peer, c *cluster) err
 	return n.authorizePeers(o, p, c, own())
 }
 
+// certifiedAddress replaces the host of a derived peer address if the other brokers would reject the certificate for it.
+// The alternatives are the name that the listener is bound to or, if it is bound to all interfaces, the advertised names.
+func certifiedAddress(addr string, own *x509.Certificate, bound string, advertised []config.Listener) string {
+	host, port, _ := net.SplitHostPort(addr)
+	hosts := []string{host, bound}
+	if bound == "" || net.ParseIP(bound).IsUnspecified() {
+		for _, l := range advertised {
+			if !config.Local(l.Addr()) {
+				hosts = append(hosts, l.Host)
+			}
+		}
+	}
+	for _, host := range hosts {
+		if host != "" && keystore.VerifyHost(own, host) == nil {
+			return net.JoinHostPort(host, port)
+		}
+	}
+	return addr
+}
+
 func validForClients(c *x509.Certificate) bool {
 	return len(c.ExtKeyUsage) == 0 || slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageClientAuth)
 }

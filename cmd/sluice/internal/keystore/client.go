@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"strings"
 
@@ -64,20 +63,29 @@ func verifyAs(c *tls.Config, host string) {
 	c.VerifyConnection = func(s tls.ConnectionState) error { return VerifyServer(s.PeerCertificates, c.RootCAs, host) }
 }
 
-// VerifyServer verifies a server's certificate chain and, unless host is empty, its name. Like Java and unlike Go, it
-// uses the common name of a certificate that has no DNS names.
+// VerifyServer verifies a server's certificate chain and, unless host is empty, its name.
 func VerifyServer(chain []*x509.Certificate, roots *x509.CertPool, host string) error {
 	if len(chain) == 0 {
 		return errors.New("the server sent no certificate")
 	}
-	leaf := *chain[0]
-	if host != "" && net.ParseIP(host) == nil && len(leaf.DNSNames) == 0 {
-		leaf.DNSNames = []string{leaf.Subject.CommonName}
+	_, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: poolOf(chain[1:])})
+	if err == nil && host != "" {
+		err = VerifyHost(chain[0], host)
 	}
-	if _, err := leaf.Verify(x509.VerifyOptions{DNSName: host, Roots: roots, Intermediates: poolOf(chain[1:])}); err != nil {
+	if err != nil {
 		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
 	}
 	return nil
+}
+
+// VerifyHost checks that a certificate names host. Like Java and unlike Go, it uses the common name of a certificate
+// that has no DNS names.
+func VerifyHost(c *x509.Certificate, host string) error {
+	leaf := *c
+	if len(leaf.DNSNames) == 0 {
+		leaf.DNSNames = []string{leaf.Subject.CommonName}
+	}
+	return leaf.VerifyHostname(host)
 }
 
 func baseConfig(t config.TLS, m *Material) *tls.Config {
