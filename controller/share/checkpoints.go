@@ -69,7 +69,7 @@ func (p *partition) advanceWrites(now coord.Now) int64 {
 
 // write sends a checkpoint in as many requests as its pages need.
 func (p *partition) write(c window.Checkpoint) {
-	r := state.Request{Op: state.WritePages, Head: state.Head{StateEpoch: p.writes.stateEpoch, LeaderEpoch: p.epoch, Sequence: p.writes.started}}
+	r := state.Request{Op: state.WritePages, Head: state.Head{StateEpoch: p.writes.stateEpoch, Sequence: p.writes.started}}
 	if r.Pages, c.Pages = state.SplitPages(c.Pages); len(c.Pages) > 0 {
 		p.request(r, p.orDrop(func(state.Response) { p.write(c) }))
 		return

@@ -31,12 +31,7 @@ func newCoordinator(s *Service) *coordinator {
 		}),
 		home: coord.NewHome(coord.HomeOptions{
 			Topic: meta.ShareGroupState, Ensure: s.o.EnsureTopic, Inline: s.o.Workers == 0, Logger: s.log,
-			Partitions: func() int32 {
-				if t := s.o.Image().Topic(meta.ShareGroupState); t != nil {
-					return int32(len(t.Partitions))
-				}
-				return 0
-			},
+			Partitions: func() int32 { return s.partitionCount(s.topicID(meta.ShareGroupState)) },
 		}),
 	}
 }

@@ -83,7 +83,7 @@ func isFenced(err error) bool {
 }
 
 func (p *partition) create(latest kafkaproto.Offset) {
-	head := state.Head{LeaderEpoch: p.epoch, Progress: state.Progress{Start: latest}}
+	head := state.Head{LeaderEpoch: p.epoch, Progress: state.Progress{Start: latest}, Partitions: p.s.partitionCount(p.key.ID.Topic)}
 	switch settings := p.s.settings(p.key.Group); settings.Reset {
 	case config.ResetEarliest:
 		head.Start = p.log.LogStart()

@@ -159,6 +159,14 @@ func (s *Service) logOf(id kafkaproto.PartitionID) (*meta.Topic, kafkaproto.Part
 	return t, kafkaproto.PartitionID{Topic: source.ID, Partition: id.Partition}, nil
 }
 
+func (s *Service) partitionCount(id kafkaproto.TopicID) int32 {
+	img := s.o.Image()
+	if t := img.TopicByID(id); t != nil {
+		return int32(len(img.Source(t).Partitions))
+	}
+	return 0
+}
+
 // ledLog is like logOf, but fails unless this broker is the ready leader of the log.
 func (s *Service) ledLog(id kafkaproto.PartitionID) (*meta.Topic, *engine.Partition, error) {
 	t, id, err := s.logOf(id)

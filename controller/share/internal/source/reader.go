@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	workPerCall  = 4 << 20 // bytes read or decompressed
-	workPerBatch = 512     // added for each batch
+	workPerCall  = 12 << 20 // bytes read or decompressed
+	workPerBatch = 512      // added for each batch
 	maxPooled    = 2 << 20
 )
 

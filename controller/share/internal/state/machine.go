@@ -77,7 +77,7 @@ func (m *Machine) Step(now coord.Now, to coord.Ticket, r Request, e *effects) {
 }
 
 func (m *Machine) beginEpoch(now coord.Now, r *Request, e *effects) (Head, error) {
-	head := Head{Progress: Progress{Start: r.Head.Start, End: r.Head.Start}}
+	var head Head
 	switch old := m.get(r.Key).head; {
 	case old == nil && r.Op == Open:
 		return Head{}, ErrNoState
@@ -85,6 +85,7 @@ func (m *Machine) beginEpoch(now coord.Now, r *Request, e *effects) (Head, error
 		return Head{}, kafkaproto.Faultf(kerr.PolicyViolation,
 			"this share coordinator shard already holds %d share partitions; delete unused share groups", maxPartitions)
 	case old == nil || r.Op == Reset:
+		head = m.initialHead(r)
 	case r.Head.LeaderEpoch < old.LeaderEpoch:
 		return Head{}, kafkaproto.Faultf(kerr.FencedLeaderEpoch, "leader epoch %d is below %d", r.Head.LeaderEpoch, old.LeaderEpoch)
 	default:
@@ -95,6 +96,21 @@ func (m *Machine) beginEpoch(now coord.Now, r *Request, e *effects) (Head, error
 	e.Write(m.putHead(r.Key, &head))
 	m.deletePages(r.Key, head.Paged, e)
 	return head, nil
+}
+
+// initialHead returns an empty state. As in Kafka, a partition that was added to a topic which the group already
+// consumes starts at offset 0, so that the group misses none of its records.
+func (m *Machine) initialHead(r *Request) Head {
+	head := Head{Progress: Progress{Start: r.Head.Start, End: r.Head.Start}, Partitions: r.Head.Partitions}
+	for id, sibling := range m.groups[r.Group] {
+		if id.Topic == r.ID.Topic && sibling.head != nil { // all siblings have the same count
+			if head.Partitions = sibling.head.Partitions; r.Op == Create && r.ID.Partition >= head.Partitions {
+				head.Progress = Progress{}
+			}
+			break
+		}
+	}
+	return head
 }
 
 func (m *Machine) checkEpoch(r *Request) error {
@@ -131,7 +147,9 @@ func (m *Machine) write(r *Request, e *effects) error {
 		e.WriteRelaxed(m.putPage(r.Key, p))
 	}
 	if r.Op == Write {
-		e.WriteRelaxed(m.putHead(r.Key, new(r.Head)))
+		head := *m.get(r.Key).head
+		head.Sequence, head.Progress = r.Head.Sequence, r.Head.Progress
+		e.WriteRelaxed(m.putHead(r.Key, &head))
 	}
 	return nil
 }

@@ -36,18 +36,18 @@ func TestFencing(t *testing.T) {
 		err       error
 		wantStart kafkaproto.Offset
 	}{
-		{Create, Head{0, 3, 0, Progress{Start: 5}}, nil, 5},
-		{Write, Head{1000, 3, 2, Progress{Start: 9}}, nil, 9},
-		{Write, Head{1000, 3, 1, Progress{Start: 7}}, nil, 9}, // delayed
-		{Create, Head{0, 4, 0, Progress{Start: 99}}, nil, 9},  // the next leader
-		{Write, Head{1000, 3, 3, Progress{Start: 20}}, kerr.FencedStateEpoch, 9},
+		{Create, Head{0, 3, 0, Progress{Start: 5}, 3}, nil, 5},
+		{Write, Head{1000, 3, 2, Progress{Start: 9}, 3}, nil, 9},
+		{Write, Head{1000, 3, 1, Progress{Start: 7}, 3}, nil, 9}, // delayed
+		{Create, Head{0, 4, 0, Progress{Start: 99}, 3}, nil, 9},  // the next leader
+		{Write, Head{1000, 3, 3, Progress{Start: 20}, 3}, kerr.FencedStateEpoch, 9},
 		{Open, Head{LeaderEpoch: 3}, kerr.FencedLeaderEpoch, 9},
-		{Reset, Head{0, -1, 0, Progress{Start: 1}}, nil, 1},
-		{Write, Head{1001, 4, 3, Progress{Start: 20}}, kerr.FencedStateEpoch, 1},
+		{Reset, Head{0, -1, 0, Progress{Start: 1}, 3}, nil, 1},
+		{Write, Head{1001, 4, 3, Progress{Start: 20}, 3}, kerr.FencedStateEpoch, 1},
 		{Delete, Head{}, nil, -1},
 		{Open, Head{LeaderEpoch: 4}, ErrNoState, -1},
 		{Create, Head{LeaderEpoch: 4}, nil, 0},
-		{Write, Head{1002, 4, 9, Progress{Start: 20}}, kerr.FencedStateEpoch, 0},
+		{Write, Head{1002, 4, 9, Progress{Start: 20}, 3}, kerr.FencedStateEpoch, 0},
 	} {
 		err, start := s.do(Request{Op: step.op, Key: jobs, Head: step.head}).Err, kafkaproto.Offset(-1)
 		for _, head := range s.Heads() {
@@ -56,6 +56,21 @@ func TestFencing(t *testing.T) {
 		if !errors.Is(err, step.err) || start != step.wantStart {
 			t.Fatalf("step %d: error %v and start %d, want %v and %d", i, err, start, step.err, step.wantStart)
 		}
+	}
+}
+
+func TestAddedPartitionsStartAtZero(t *testing.T) {
+	s, key := shard{Machine: NewMachine()}, jobs
+	for _, step := range []struct {
+		partition, count int32
+		want             kafkaproto.Offset
+	}{{0, 2, 7}, {3, 4, 0}, {1, 4, 7}, {2, 4, 0}} {
+		key.ID.Partition = step.partition
+		head := s.do(Request{Op: Create, Key: key, Head: Head{Progress: Progress{Start: 7}, Partitions: step.count}}).Head
+		if head.Start != step.want {
+			t.Errorf("partition %d starts at %d, want %d", step.partition, head.Start, step.want)
+		}
+		s.do(Request{Op: Write, Key: key, Head: Head{StateEpoch: head.StateEpoch, Sequence: 1}})
 	}
 }
 
@@ -90,7 +105,7 @@ func TestReplayOfACompactedLog(t *testing.T) {
 func TestListInParts(t *testing.T) {
 	s, key, listed := shard{Machine: NewMachine()}, jobs, 0
 	for key.ID.Partition = range int32(3000) {
-		s.do(Request{Op: Create, Key: key, Head: Head{Progress: Progress{Start: MaxOffset}}})
+		s.do(Request{Op: Create, Key: key, Head: Head{Progress: Progress{Start: MaxOffset}, Partitions: 3000}})
 	}
 	for r, more := (Request{Op: List, Key: Key{Group: jobs.Group}}), true; more; {
 		resp := s.do(r)
@@ -106,8 +121,8 @@ func TestListInParts(t *testing.T) {
 
 func TestLevel3Encodings(t *testing.T) {
 	s := shard{Machine: NewMachine()}
-	head, pages := Head{1000, 3, 1, Progress{600, 1030, 4, 1024, []byte{1, 1, 0}}}, []Page{{512, []byte{88, 1, 4}}}
-	requests := []Request{{Op: Create, Key: jobs}, {Op: Write, Key: jobs, Head: head, Pages: pages}, {Op: Delete, Key: jobs}, {Op: Append, Batch: []byte{9}}}
+	head, pages := Head{1000, 3, 1, Progress{600, 1030, 4, 1024, []byte{1, 1, 0}}, 3}, []Page{{512, []byte{88, 1, 4}}}
+	requests := []Request{{Op: Create, Key: jobs, Head: head}, {Op: Write, Key: jobs, Head: head, Pages: pages}, {Op: Delete, Key: jobs}, {Op: Append, Batch: []byte{9}}}
 	responses := []Response{{Err: kafkaproto.Faultf(kerr.FencedStateEpoch, "x")}, {Head: head, Pages: pages, Entries: []Entry{{jobs.ID, head}}, More: true}}
 	for _, r := range requests {
 		s.do(r)

@@ -45,6 +45,8 @@ type Head struct {
 	LeaderEpoch kafkaproto.LeaderEpoch // NoEpoch until a leader opens the state
 	Sequence    int64                  // of the last checkpoint; 0 after a reset
 	Progress
+	// Partitions is the partition count of the topic when the group first got state for it.
+	Partitions int32
 }
 
 // Page holds the unfinished offsets of a fixed range. Writing a page without runs deletes it.
@@ -73,7 +75,7 @@ func (h *Head) appendTo(dst []byte) []byte {
 	for _, v := range [...]int64{h.Sequence, int64(h.Start), int64(h.End), h.Unfinished, int64(h.Paged)} {
 		dst = kbin.AppendVarlong(dst, v)
 	}
-	return kbin.AppendCompactBytes(dst, h.Runs)
+	return kbin.AppendVarint(kbin.AppendCompactBytes(dst, h.Runs), h.Partitions)
 }
 
 func versioned(version int16) []byte { return kbin.AppendInt16(make([]byte, 0, 64), version) }
@@ -110,7 +112,7 @@ func (d *decoder) key() Key { return Key{d.CompactString(), d.id()} }
 
 func (d *decoder) head() Head {
 	return Head{d.Varlong(), kafkaproto.LeaderEpoch(d.Varint()), d.Varlong(),
-		Progress{d.offset(), d.offset(), d.Varlong(), d.offset(), d.bytes()}}
+		Progress{d.offset(), d.offset(), d.Varlong(), d.offset(), d.bytes()}, d.Varint()}
 }
 
 func (d *decoder) finish() error {
