@@ -96,3 +96,21 @@ func TestStaticMemberRestartsAfterShutdown(t *testing.T) {
 		t.Fatalf("status %v, tasks %v, epoch %d after %d", resp.Status, b.running, b.epoch, a.epoch)
 	}
 }
+
+func TestMissedPromotionStillNeedsRevocation(t *testing.T) {
+	h, a, b := newHarness(t), &thread{id: "a", process: "a"}, &thread{id: "b", process: "b"}
+	h.settings.StandbyReplicas = 1
+	h.heartbeat(a)
+	h.heartbeat(b)
+	a.epoch = leaveEpoch
+	h.heartbeat(a)
+	for range 2 { // b misses the promotion of its standbys, and then their revocation
+		if _, err := h.send(b.request()); err != nil {
+			t.Fatal(err)
+		}
+		h.topics.set("in", 0)
+	}
+	if state := h.group().members["b"].current.state; state != stateRevoking {
+		t.Fatalf("b runs %v, but its state is %d", b.running, state)
+	}
+}

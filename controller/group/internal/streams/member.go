@@ -88,13 +88,21 @@ func (o owners) blocked(m *member, t task, r role) bool {
 	})
 }
 
+// stillRuns reports whether a member may still run a revoked task, other than as a standby that it keeps. The reported
+// role can differ from the revoked one if the member missed the response that promoted the task.
+func stillRuns(owned taskLists, revoked, kept taskSet) bool {
+	return len(revoked) > 0 && (!owned.reported() || owned.contains(func(t task, r role) bool {
+		_, isRevoked := revoked[t]
+		return isRevoked && !kept.has(t, r)
+	}))
+}
+
 // reconcile moves a member one step towards its target. The owned tasks are those of its heartbeat.
 //
 // A task whose role changes stays with the member throughout, so that Kafka Streams keeps its state stores open.
 func (g *group) reconcile(m *member, owned taskLists) {
 	now := m.current
-	mayOwn := func(set taskSet) bool { return len(set) > 0 && (!owned.reported() || owned.contains(set.has)) }
-	if now.reached(g.target.epoch) || mayOwn(now.revoking) {
+	if now.reached(g.target.epoch) || stillRuns(owned, now.revoking, now.tasks) {
 		return
 	}
 	kept, lost := taskSet{}, taskSet{}
@@ -109,7 +117,7 @@ func (g *group) reconcile(m *member, owned taskLists) {
 		}
 	}
 	next := assignment{epoch: now.epoch, previousEpoch: now.previousEpoch, state: stateStable, tasks: kept}
-	if mayOwn(lost) {
+	if stillRuns(owned, lost, kept) {
 		next.state, next.revoking = stateRevoking, lost
 		g.setCurrent(m, next)
 		return
