@@ -114,3 +114,19 @@ func TestMissedPromotionStillNeedsRevocation(t *testing.T) {
 		t.Fatalf("b runs %v, but its state is %d", b.running, state)
 	}
 }
+
+func TestFailoverWhileReplacingStaticMember(t *testing.T) {
+	for committed := range 7 { // three tombstones and three records
+		h, a := newHarness(t), &thread{id: "a", instance: kmsg.StringPtr("i")}
+		h.heartbeat(a)
+		a.epoch = staticLeaveEpoch
+		h.heartbeat(a)
+		before, b := len(h.log.Entries), &thread{id: "b", instance: a.instance}
+		h.heartbeat(b)
+		h.failover(before + committed)
+		b.reset()
+		if h.heartbeat(b); len(b.running) != 5 {
+			t.Errorf("after %d records the member runs %v", committed, b.running)
+		}
+	}
+}

@@ -51,7 +51,7 @@ func (g *group) checkJoin(id string, next profile, topology []byte) error {
 	switch limit := g.settings().MaxSize; {
 	case known == nil && holder == nil && len(g.members) >= limit:
 		return kafkaproto.Faultf(kerr.GroupMaxSizeReached, "the group has reached group.streams.max.size (%d)", limit)
-	case holder != nil && holder != known && holder.current.epoch != staticLeaveEpoch:
+	case holder != nil && holder != known && holder.current.epoch > joinEpoch:
 		return kafkaproto.Faultf(kerr.UnreleasedInstanceID, "instance ID %.255q is in use by member %.255q", next.instance, holder.id)
 	case known != nil && known.profile.instance != next.instance:
 		return invalidRequest("member %.255q cannot change its instance ID", id)
