@@ -91,6 +91,8 @@ func cases() []benchCase {
 	}
 	all = append(all, compressed()...)
 	all = append(all, transactional()...)
+	all = append(all, shareCases()...)
+	all = append(all, settleCase())
 	return append(all, several()...)
 }
 
@@ -198,6 +200,8 @@ func warmUp(b *system, d time.Duration, chosen []experiment) error {
 	for _, e := range chosen {
 		if c, ok := e.(benchCase); ok && c.load.Codec != "" { // each codec has its own code to compile
 			c.load.Spell = d / 6
+			loads = append(loads, c.load)
+		} else if ok && c.load.Members > 0 && !slices.Contains(loads, c.load) { // and so has each group protocol
 			loads = append(loads, c.load)
 		}
 	}

@@ -19,7 +19,7 @@ import (
 
 // loadOptions is one run of the load generator.
 type loadOptions struct {
-	Kind        string // produce, consume, e2e or txn
+	Kind        string // see runLoad
 	Address     string // of the brokers, with commas
 	Login       login
 	Topic       string
@@ -35,6 +35,8 @@ type loadOptions struct {
 	Commit      time.Duration // a transaction lasts that long, txn; 0: until it has PerCommit records
 	PerCommit   int64
 	Every       time.Duration // a transaction begins that long after the one before, txn; 0: as soon as that is over
+	Members     int           // consumers, share and settle
+	HTTP        string        // the broker's HTTP address, delay
 	PIDs        string        // the brokers, with commas, whose CPU time is read at both ends of the spell
 }
 
@@ -47,6 +49,7 @@ type loadResult struct {
 	P50     float64 // end to end, milliseconds
 	P99     float64
 	P999    float64
+	HeapMB  float64 // growth of the broker's live heap
 }
 
 func (r loadResult) rate() float64     { return float64(r.Records) / r.Seconds }
@@ -54,7 +57,7 @@ func (r loadResult) cpuPerGB() float64 { return r.CPU / (float64(r.Bytes) / 1e9)
 
 // flags puts the options on a command line.
 func (o *loadOptions) flags(f *flag.FlagSet) {
-	f.StringVar(&o.Kind, "kind", "produce", "produce, consume, e2e or txn")
+	f.StringVar(&o.Kind, "kind", "produce", "produce, consume, e2e, txn, share, settle or delay")
 	f.StringVar(&o.Address, "address", "127.0.0.1:9092", "brokers, with commas")
 	f.StringVar(&o.Login.Address, "sasl-ssl", "", "SASL_SSL listener to use instead of -address")
 	f.StringVar(&o.Login.Truststore, "truststore", "", "PEM file with that listener's certificate")
@@ -72,6 +75,8 @@ func (o *loadOptions) flags(f *flag.FlagSet) {
 	f.DurationVar(&o.Commit, "commit", 0, "length of a transaction, for txn")
 	f.Int64Var(&o.PerCommit, "per-commit", 0, "records of a transaction, for txn")
 	f.DurationVar(&o.Every, "every", 0, "time from the begin of a transaction to the next one's, for txn; 0: no wait")
+	f.IntVar(&o.Members, "members", 1, "consumers, for share and settle")
+	f.StringVar(&o.HTTP, "http", "", "the broker's HTTP address, for delay")
 	f.StringVar(&o.PIDs, "pids", "", "processes whose CPU time is measured")
 }
 
@@ -84,7 +89,7 @@ func (o loadOptions) arguments() []string {
 		"-records", fmt.Sprint(o.Records), "-warm", o.Warm.String(), "-spell", o.Spell.String(),
 		"-linger", o.Linger.String(), "-commit", o.Commit.String(), "-per-commit", fmt.Sprint(o.PerCommit),
 		"-every", o.Every.String(), "-pids", o.PIDs, fmt.Sprint("-keys=", o.Keys),
-		"-codec", o.Codec, "-batch-bytes", fmt.Sprint(o.BatchBytes),
+		"-codec", o.Codec, "-batch-bytes", fmt.Sprint(o.BatchBytes), "-members", fmt.Sprint(o.Members), "-http", o.HTTP,
 	}
 }
 
@@ -97,7 +102,7 @@ func runLoad(args []string, out io.Writer) error {
 		return err
 	}
 	run := map[string]func(loadOptions) (loadResult, error){"produce": produce, "consume": consume, "e2e": endToEnd, "fill": fill,
-		"txn": transactions}[o.Kind]
+		"txn": transactions, "share": consumeShared, "settle": settle, "delay": consumeDelayed}[o.Kind]
 	if run == nil {
 		return fmt.Errorf("no kind of load %q", o.Kind)
 	}

@@ -124,7 +124,7 @@ func experiments() []experiment {
 	for _, c := range indexCases() {
 		all = append(all, c)
 	}
-	return append(all, idleCase{3, 10_000}, securedCase{})
+	return append(all, newDelayCase(), idleCase{3, 10_000}, securedCase{})
 }
 
 // runOn runs experiments on systems of n brokers each.
