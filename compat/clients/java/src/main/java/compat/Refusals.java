@@ -2,6 +2,7 @@ package compat;
 
 import static compat.Check.fails;
 import static compat.Check.holds;
+import static compat.Check.same;
 import static compat.Check.that;
 
 import java.time.Duration;
@@ -20,6 +21,8 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.acl.AclBindingFilter;
 import org.apache.kafka.common.errors.ElectionNotNeededException;
 import org.apache.kafka.common.errors.NoReassignmentInProgressException;
+import org.apache.kafka.common.errors.SecurityDisabledException;
+import org.apache.kafka.common.errors.UnsupportedByAuthenticationException;
 import org.apache.kafka.common.errors.UnsupportedVersionException;
 import org.apache.kafka.common.quota.ClientQuotaFilter;
 import org.apache.kafka.common.serialization.StringDeserializer;
@@ -44,10 +47,10 @@ final class Refusals {
     that("listPartitionReassignments", () -> holds(a.listPartitionReassignments().reassignments().get().isEmpty(), "something moves"));
     that("describeMetadataQuorum", () -> holds(a.describeMetadataQuorum().quorumInfo().get().voters().size() == 1, "not one voter"));
     that("describeLogDirs", () -> holds(a.describeLogDirs(List.of(1)).allDescriptions().get().containsKey(1), "nothing of broker 1"));
-    unsupported("describeAcls", () -> a.describeAcls(AclBindingFilter.ANY).values().get());
+    that("describeAcls", () -> fails(SecurityDisabledException.class, () -> a.describeAcls(AclBindingFilter.ANY).values().get()));
     unsupported("describeClientQuotas", () -> a.describeClientQuotas(ClientQuotaFilter.all()).entities().get());
-    unsupported("describeUserScramCredentials", () -> a.describeUserScramCredentials().all().get());
-    unsupported("describeDelegationToken", () -> a.describeDelegationToken().delegationTokens().get());
+    that("describeUserScramCredentials", () -> same(Map.of(), a.describeUserScramCredentials().all().get()));
+    that("describeDelegationToken", () -> fails(UnsupportedByAuthenticationException.class, () -> a.describeDelegationToken().delegationTokens().get()));
     that("describeProducers", () -> holds(a.describeProducers(List.of(tp)).all().get().containsKey(tp), "nothing of " + tp));
     that("listTransactions", () -> holds(a.listTransactions().all().get().stream().anyMatch(t -> t.transactionalId().equals("t")), "no t"));
     that("describeFeatures", () -> holds(a.describeFeatures().featureMetadata().get().finalizedFeatures().containsKey("metadata.version"), "no metadata.version"));
