@@ -64,6 +64,8 @@ var cases = map[string]fields{
 	"ListGroups": nil, "ApiVersions": nil, "InitProducerId": nil, "AddOffsetsToTxn": nil, "EndTxn": nil, "DeleteGroups": nil,
 	"UpdateFeatures": nil, "DescribeCluster": nil, "UnregisterBroker": nil, "DescribeTransactions": nil,
 	"ListTransactions": nil, "AddRaftVoter": nil, "RemoveRaftVoter": nil, "UnregisterController": nil,
+	"ConsumerGroupDescribe": nil, "ShareGroupDescribe": nil,
+	"ConsumerGroupHeartbeat": nil, "ShareGroupHeartbeat": nil, // a subscription only reads topic metadata
 	"StreamsGroupDescribe": nil, "StreamsGroupTopologyDescriptionUpdate": nil,
 	"StreamsGroupHeartbeat": nil, // only a topology names topics; compat/diff sends one with an internal topic
 }

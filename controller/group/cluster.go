@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/group/internal/consumer"
 	"github.com/sluicelog/sluice/controller/group/internal/shard"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -46,6 +47,11 @@ func (c cluster) broker() *config.Broker { return c.o.Settings.Broker() }
 
 func (c cluster) group(id string) *config.GroupSettings {
 	return c.o.Image().GroupSettings(id, c.o.Settings.Layers())
+}
+
+func (c cluster) consumerSettings(id string) consumer.Settings {
+	p := &c.broker().GroupProtocols
+	return consumer.Settings{Membership: c.group(id).Consumer, Assignors: p.Assignors, Upgrade: p.Upgrade, Downgrade: p.Downgrade}
 }
 
 // Names implements shard.Topics.

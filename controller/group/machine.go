@@ -7,7 +7,6 @@ import (
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/group/internal/offsets"
 	"github.com/sluicelog/sluice/controller/group/internal/shard"
-	"github.com/sluicelog/sluice/controller/group/internal/wire"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -60,8 +59,6 @@ func (m *Machine) Step(now coord.Now, to coord.Ticket, in input, e *coord.Effect
 		m.describe(to, in)
 	case *listInput:
 		m.list(to, in)
-	case *deleteGroupInput:
-		m.deleteGroup(to, in)
 	case *dropOffsetsInput:
 		m.dropOffsets(to, in)
 	case *endTxnInput:
@@ -96,11 +93,7 @@ func (m *Machine) Apply(r *coord.Record) error {
 	if err != nil {
 		return err
 	}
-	p := m.protocol(k.Owner())
-	if p == nil {
-		return wire.UnknownVersionError{What: "record key", Version: k.RecordType}
-	}
-	if err := p.Apply(k, r.Value); err != nil {
+	if err := m.protocol(k.Owner()).Apply(k, r.Value); err != nil {
 		return fmt.Errorf("group %q: %w", k.Group, err)
 	}
 	return nil

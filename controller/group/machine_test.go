@@ -242,7 +242,7 @@ func TestCrashAtEveryRecord(t *testing.T) {
 	note()
 	r.do(leaveStep(&classic.LeaveRequest{Group: "g", Leavers: []classic.Leaver{{Member: "id1"}, {Instance: "inst"}}})) // empty again
 	note()
-	r.do(&deleteGroupInput{"simple"}) // tombstones
+	r.do(stepInput(func(m *Machine, to coord.Ticket) { m.env.Out.Reply(to, m.deleteGroup("simple")) })) // tombstones
 	note()
 	commit("late", "", -1, nil, "t")
 	r.advance(cfg.OffsetRetentionMs + 2*cfg.RetentionCheckMs) // expiry: tombstones
@@ -314,7 +314,7 @@ func TestForeignRecords(t *testing.T) {
 	m := NewMachine(DefaultConfig())
 	apply := func(k, v []byte) error { return m.Apply(&coord.Record{Key: k, Value: v}) }
 	for _, kv := range [][2][]byte{
-		{{0, 3, 0, 1, 'g'}, {0, 0}},           // ConsumerGroupMetadata
+		{{0, 3, 0, 1, 'g'}, {0, 0}},           // a truncated ConsumerGroupMetadata
 		{nil, nil},                            // no key
 		{appendGroupKey(nil, "g"), {0, 9}},    // a value of a later version
 		{appendGroupKey(nil, "g"), {0, 3, 0}}, // a damaged value

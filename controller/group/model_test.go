@@ -50,8 +50,8 @@ func TestModel(t *testing.T) {
 
 const modelPartitions = 4
 
-// consumer is one simulated member.
-type consumer struct {
+// modelConsumer is one simulated member.
+type modelConsumer struct {
 	name     string
 	instance string
 	id       string
@@ -66,7 +66,7 @@ type model struct {
 	rt        *rapid.T
 	w         *world
 	shard     int32
-	consumers []*consumer
+	consumers []*modelConsumer
 	issued    int
 	answers   []int
 
@@ -90,7 +90,7 @@ func newModel(rt *rapid.T) *model {
 		floor: map[int32]int64{}, reset: map[int32]int{}, next: 1,
 	}
 	for i, instance := range []string{"", "", "i1", "i2"} {
-		m.consumers = append(m.consumers, &consumer{name: fmt.Sprint("c", i), instance: instance,
+		m.consumers = append(m.consumers, &modelConsumer{name: fmt.Sprint("c", i), instance: instance,
 			state: "idle"})
 	}
 	return m
@@ -121,7 +121,7 @@ func (m *model) check() {
 	})
 }
 
-func (m *model) pick(rt *rapid.T) *consumer {
+func (m *model) pick(rt *rapid.T) *modelConsumer {
 	return rapid.SampledFrom(m.consumers).Draw(rt, "consumer")
 }
 
@@ -138,7 +138,7 @@ func (m *model) step(rt *rapid.T) {
 	}
 }
 
-func (m *model) join(rt *rapid.T, c *consumer) {
+func (m *model) join(rt *rapid.T, c *modelConsumer) {
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Version = int16(rapid.SampledFrom([]int{3, 9}).Draw(rt, "version"))
 	req.Group, req.MemberID, req.ProtocolType = "g", c.id, "consumer"
@@ -184,7 +184,7 @@ func (m *model) join(rt *rapid.T, c *consumer) {
 	})
 }
 
-func (m *model) sync(rt *rapid.T, c *consumer) {
+func (m *model) sync(rt *rapid.T, c *modelConsumer) {
 	req := kmsg.NewPtrSyncGroupRequest()
 	req.Version, req.Group, req.MemberID, req.Generation = 4, "g", c.id, c.gen
 	if c.instance != "" {
@@ -249,7 +249,7 @@ func (m *model) own(owner string, gen int32, assignment string) {
 	}
 }
 
-func (m *model) heartbeat(c *consumer) {
+func (m *model) heartbeat(c *modelConsumer) {
 	req := kmsg.NewPtrHeartbeatRequest()
 	req.Group, req.MemberID, req.Generation = "g", c.id, c.gen
 	if c.instance != "" {

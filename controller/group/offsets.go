@@ -68,7 +68,7 @@ func (m *Machine) checkCommit(in *commitInput) *kerr.Error {
 		})
 	case in.generation < 0:
 		return nil
-	case in.version >= commitKnowsGroup && in.producer == nil:
+	case in.version >= commitKnowsGroup && in.producer == nil, in.version >= txnOffsetsByID && in.producer != nil:
 		return kerr.GroupIDNotFound
 	default:
 		return kerr.IllegalGeneration

@@ -3,15 +3,20 @@ package group
 import (
 	"slices"
 
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group/internal/classic"
+	"github.com/sluicelog/sluice/controller/group/internal/consumer"
 	"github.com/sluicelog/sluice/controller/group/internal/shard"
+	"github.com/sluicelog/sluice/controller/group/internal/share"
 	"github.com/sluicelog/sluice/controller/group/internal/streams"
 )
 
 // protocols holds the state machine of each group type in one shard.
 type protocols struct {
-	classic *classic.Machine
-	streams *streams.Protocol
+	classic  *classic.Machine
+	consumer *consumer.Machine
+	share    *share.Machine
+	streams  *streams.Protocol
 	// all is in order of precedence, which matters only in findConflicts.
 	all []registeredProtocol
 	// superseded are groups whose ID belongs to another type. The first step after a load deletes them.
@@ -28,9 +33,13 @@ func (m *Machine) addProtocols() {
 		InitialDelayMs: m.cfg.InitialDelayMs, NewMemberJoinMs: m.cfg.NewMemberJoinMs,
 		MaxSize: m.cfg.MaxSize, MaxPendingPerGroup: m.cfg.MaxPendingPerGroup,
 	})
+	m.consumer = consumer.New(&m.env, m.classic, m.cluster.consumerSettings)
+	m.share = share.New(&m.env, func(id string) config.Membership { return m.cluster.group(id).Share.Membership })
 	m.streams = streams.New(&m.env, m.streamsSettings)
 	m.all = []registeredProtocol{
 		{shard.Classic, m.classic},
+		{shard.Consumer, m.consumer},
+		{shard.Share, m.share},
 		{shard.Streams, m.streams},
 	}
 }

@@ -72,27 +72,20 @@ func listed(filter []string, value string) bool {
 	})
 }
 
-// deleteGroupInput deletes a group with its offsets. The answer is a *kerr.Error, nil when it is
-// gone.
-type deleteGroupInput struct{ group string }
-
-func (*deleteGroupInput) isInput() {}
-
-func (m *Machine) deleteGroup(to coord.Ticket, in *deleteGroupInput) {
-	g := m.find(in.group)
-	var err *kerr.Error
-	switch {
-	case g == nil:
-		err = kerr.GroupIDNotFound
-	case !g.Summary().Empty:
-		err = kerr.NonEmptyGroup
-	default:
-		for _, k := range m.offsets.Keys(in.group, "") {
-			m.offsets.Write(k, nil, nil)
-		}
-		g.Delete()
+// deleteGroup deletes an empty group with its offsets.
+func (m *Machine) deleteGroup(id string) error {
+	g := m.find(id)
+	if g == nil {
+		return kerr.GroupIDNotFound
 	}
-	m.env.Out.Reply(to, err)
+	if !g.Summary().Empty {
+		return kerr.NonEmptyGroup
+	}
+	for _, k := range m.offsets.Keys(id, "") {
+		m.offsets.Write(k, nil, nil)
+	}
+	g.Delete()
+	return nil
 }
 
 // stats copies what the metrics show.

@@ -7,11 +7,16 @@ import (
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/group/internal/classic"
 	"github.com/sluicelog/sluice/controller/group/internal/shard"
+	"github.com/sluicelog/sluice/kafkaproto"
 )
 
 // joinStep routes a JoinGroup. A new member replaces an empty consumer or streams group and inherits its offsets.
 func joinStep(in *classic.JoinRequest) stepInput {
 	return func(m *Machine, to coord.Ticket) {
+		if m.consumer.HasMembers(in.Group) {
+			m.env.Out.Reply(to, m.consumer.ClassicJoin(in))
+			return
+		}
 		if g := m.find(in.Group); g != nil {
 			switch s := g.Summary(); {
 			case s.Type == shard.Classic:
@@ -30,6 +35,10 @@ func joinStep(in *classic.JoinRequest) stepInput {
 
 func syncStep(in *classic.SyncRequest) stepInput {
 	return func(m *Machine, to coord.Ticket) {
+		if m.consumer.HasMembers(in.Group) {
+			m.env.Out.Reply(to, m.consumer.ClassicSync(in))
+			return
+		}
 		m.classic.Sync(to, in)
 	}
 }
@@ -37,6 +46,10 @@ func syncStep(in *classic.SyncRequest) stepInput {
 // heartbeatStep replies with an error code.
 func heartbeatStep(in *classic.HeartbeatRequest) stepInput {
 	return func(m *Machine, to coord.Ticket) {
+		if m.consumer.HasMembers(in.Group) {
+			m.env.Out.Reply(to, kafkaproto.Code(m.consumer.ClassicHeartbeat(in)))
+			return
+		}
 		var code int16
 		if err := m.classic.Heartbeat(in); err != nil {
 			code = err.Code
@@ -47,6 +60,10 @@ func heartbeatStep(in *classic.HeartbeatRequest) stepInput {
 
 func leaveStep(in *classic.LeaveRequest) stepInput {
 	return func(m *Machine, to coord.Ticket) {
+		if m.consumer.HasMembers(in.Group) {
+			m.env.Out.Reply(to, m.consumer.ClassicLeave(in))
+			return
+		}
 		m.classic.Leave(to, in)
 	}
 }

@@ -78,12 +78,9 @@ func (s *Service) Delete(req *kmsg.DeleteGroupsRequest, reply func(*kmsg.DeleteG
 	resp.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(ids))
 	gather(len(ids), func(i int, done func()) {
 		id := ids[i]
-		s.ask(id, &deleteGroupInput{id}, func(out any, err error) {
+		s.deleteGroup(id, func(err error) {
 			g := &resp.Groups[i]
 			g.Group = id
-			if err == nil && out.(*kerr.Error) != nil {
-				err = out.(*kerr.Error)
-			}
 			if err != nil {
 				g.ErrorCode, g.ErrorMessage = kafkaproto.Code(err), kafkaproto.Message(err)
 			}

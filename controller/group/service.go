@@ -100,7 +100,8 @@ type Service struct {
 	closed  atomic.Bool
 	moments atomic.Uint64 // see Moment
 
-	nextSizeWarning atomic.Int64 // Unix milliseconds; see warnTooLarge
+	nextSizeWarning  atomic.Int64 // Unix milliseconds; see warnTooLarge
+	deleteShareState atomic.Pointer[func(group string, done func(error))]
 }
 
 // New makes the service; Start loads what there is.

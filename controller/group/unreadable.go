@@ -21,8 +21,8 @@ func (m *Machine) ForeignKey(key []byte) bool {
 		_, err := offsets.DecodeKey(key)
 		return err != nil
 	}
-	k, err := shard.DecodeKey(key)
-	return !ok || version <= lastKafkaKeyVersion && (err != nil || m.protocol(k.Owner()) == nil)
+	_, err := shard.DecodeKey(key)
+	return !ok || version <= lastKafkaKeyVersion && err != nil
 }
 
 // CheckRecord reports why a client may not produce a record to OffsetsTopic: the coordinator could not read it, or
@@ -31,6 +31,9 @@ func CheckRecord(r *coord.Record) error {
 	m := NewMachine(DefaultConfig())
 	if r.Value == nil || m.ForeignKey(r.Key) {
 		return nil
+	}
+	if k, err := shard.DecodeKey(r.Key); err == nil && k.Owner() != shard.Classic {
+		return fmt.Errorf("only the coordinator writes the records of %s groups", k.Owner())
 	}
 	if err := m.Apply(r); err != nil {
 		return err

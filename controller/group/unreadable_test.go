@@ -11,7 +11,7 @@ import (
 func TestForeignKeys(t *testing.T) {
 	for key, foreign := range map[string]bool{
 		"": true, "junk": true, "\x00\x01truncated": true,
-		"\x00\x03\x00\x01g": true, "\x00\x17\x00\x01g": false, // Kafka's consumer and streams groups
+		"\x00\x03\x00\x01g": false, "\x00\x17\x00\x01g": false, // Kafka's consumer and streams groups
 		"\x00\x02\x00\x01g": false, "\x00\x18\x00\x01g": false,
 	} {
 		if got := NewMachine(DefaultConfig()).ForeignKey([]byte(key)); got != foreign {

@@ -552,6 +552,27 @@ var requests = [...]request{
 		{name: "DurationFilter", present: versions{1, unbounded}, size: 8},
 		{name: "TransactionalIdPattern", present: versions{2, unbounded}, nullable: versions{2, unbounded}, kind: stringKind},
 	}},
+	// ConsumerGroupHeartbeat
+	68: {valid: versions{0, 2}, flexible: versions{0, unbounded}, fields: []field{
+		{name: "GroupId", present: versions{0, unbounded}, kind: stringKind},
+		{name: "MemberId", present: versions{0, unbounded}, kind: stringKind},
+		{name: "MemberEpoch", present: versions{0, unbounded}, size: 4},
+		{name: "InstanceId", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
+		{name: "RackId", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
+		{name: "RebalanceTimeoutMs", present: versions{0, unbounded}, size: 4},
+		{name: "SubscribedTopicNames", present: versions{0, unbounded}, nullable: versions{0, unbounded}, array: true, kind: stringKind},
+		{name: "SubscribedTopicRegex", present: versions{1, unbounded}, nullable: versions{1, unbounded}, kind: stringKind},
+		{name: "ServerAssignor", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
+		{name: "TopicPartitions", present: versions{0, unbounded}, nullable: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+			{name: "TopicId", present: versions{0, unbounded}, size: 16},
+			{name: "Partitions", present: versions{0, unbounded}, array: true, size: 4},
+		}},
+	}},
+	// ConsumerGroupDescribe
+	69: {valid: versions{0, 2}, flexible: versions{0, unbounded}, fields: []field{
+		{name: "GroupIds", present: versions{0, unbounded}, array: true, kind: stringKind},
+		{name: "IncludeAuthorizedOperations", present: versions{0, unbounded}, size: 1},
+	}},
 	// ListConfigResources
 	74: {valid: versions{0, 2}, flexible: versions{0, unbounded}, fields: []field{
 		{name: "ResourceTypes", present: versions{1, unbounded}, array: true, size: 1},
@@ -566,6 +587,19 @@ var requests = [...]request{
 			{name: "TopicName", present: versions{0, unbounded}, kind: stringKind},
 			{name: "PartitionIndex", present: versions{0, unbounded}, size: 4},
 		}},
+	}},
+	// ShareGroupHeartbeat
+	76: {valid: versions{1, 2}, flexible: versions{0, unbounded}, fields: []field{
+		{name: "GroupId", present: versions{0, unbounded}, kind: stringKind},
+		{name: "MemberId", present: versions{0, unbounded}, kind: stringKind},
+		{name: "MemberEpoch", present: versions{0, unbounded}, size: 4},
+		{name: "RackId", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
+		{name: "SubscribedTopicNames", present: versions{0, unbounded}, nullable: versions{0, unbounded}, array: true, kind: stringKind},
+	}},
+	// ShareGroupDescribe
+	77: {valid: versions{1, 2}, flexible: versions{0, unbounded}, fields: []field{
+		{name: "GroupIds", present: versions{0, unbounded}, array: true, kind: stringKind},
+		{name: "IncludeAuthorizedOperations", present: versions{0, unbounded}, size: 1},
 	}},
 	// AddRaftVoter
 	80: {valid: versions{0, 2}, flexible: versions{0, unbounded}, fields: []field{

@@ -70,10 +70,10 @@ func (e *Env) NotFound(id string, t Type) error {
 	if e.Find(id) != nil {
 		return WrongType(id, t)
 	}
-	return kafkaproto.Faultf(kerr.GroupIDNotFound, "Group %s not found.", id)
+	return kafkaproto.Faultf(kerr.GroupIDNotFound, "Group %.255s not found.", id)
 }
 
 // WrongType returns the GROUP_ID_NOT_FOUND error for a group that exists but is not of type t.
 func WrongType(id string, t Type) error {
-	return kafkaproto.Faultf(kerr.GroupIDNotFound, "Group %s is not a %s group.", id, t)
+	return kafkaproto.Faultf(kerr.GroupIDNotFound, "Group %.255s is not a %s group.", id, t)
 }

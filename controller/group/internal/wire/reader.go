@@ -221,3 +221,6 @@ func ReadArray[T any](r *Reader, element func() T) []T {
 	}
 	return all
 }
+
+// Len returns the number of unread bytes.
+func (r *Reader) Len() int { return len(r.b) }
