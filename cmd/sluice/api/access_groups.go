@@ -120,6 +120,8 @@ func shareHeartbeatRule(r *Request, req *kmsg.ShareGroupHeartbeatRequest) kmsg.R
 	return r.rejection(r.checkSubscription(req.GroupID, req.SubscribedTopicNames))
 }
 
+// streamsHeartbeatRule checks the settings of internal topics when a topology is submitted, because the heartbeat
+// of another member may create them.
 func streamsHeartbeatRule(r *Request, req *kmsg.StreamsGroupHeartbeatRequest) kmsg.Response {
 	var topics []string
 	var internal []kmsg.TopicInfo
@@ -129,7 +131,13 @@ func streamsHeartbeatRule(r *Request, req *kmsg.StreamsGroupHeartbeatRequest) km
 			internal = append(append(internal, s.StateChangelogTopics...), s.RepartitionSourceTopics...)
 		}
 	}
-	return r.rejection(r.checkSubscription(req.Group, append(topics, topicInfoNames(internal)...)))
+	err := r.checkSubscription(req.Group, append(topics, topicInfoNames(internal)...))
+	for _, t := range internal {
+		for i := 0; err == nil && i < len(t.Configs); i++ {
+			err = r.checkSetting(acl.Topic(t.Topic), t.Configs[i].Key, &t.Configs[i].Value)
+		}
+	}
+	return r.rejection(err)
 }
 
 func topicInfoNames(topics []kmsg.TopicInfo) (names []string) {
