@@ -101,6 +101,7 @@ var Families = []Family{
 	{"kafka_coordinator_group_groupmetadatamanager_numgroupsdead", Gauge, "Groups about to be removed.", nil},
 
 	// Our own.
+	{"sluice_groups", Gauge, "Groups that this broker coordinates, by type and state.", []string{"type", "state"}},
 	{"sluice_build_info", Gauge, "This build; always 1.", []string{"version"}},
 	{"sluice_request_duration_seconds", Histogram, "Time from a request's arrival to its answer; long polls count whole.", byRequest},
 	{"sluice_request_bytes_total", Counter, "Bytes of requests.", byRequest},

@@ -18,17 +18,21 @@ var groupStates = map[string]string{
 func (c *collector) collectGroups(s *sink, groups []group.GroupStats) {
 	// The registry sorts every family by its labels, which takes linear time for sorted input.
 	slices.SortFunc(groups, func(a, b group.GroupStats) int { return strings.Compare(a.Group, b.Group) })
-	states := make(map[string]int)
+	states, byType := make(map[string]int), make(map[[2]string]int)
 	scan, elsewhere := c.unread.begin(), c.askLeaders(groups)
 	leftOut := 0
 	for i, label := range groupLabels(groups) {
 		g := &groups[i]
 		states[g.State]++
+		byType[[2]string{g.Type, g.State}]++
 		s.set("kafka_consumergroup_members", float64(g.Members), label)
 		leftOut += c.collectGroup(s, scan, elsewhere, label, g.Offsets)
 	}
 	c.unread.end(scan)
 	s.set("sluice_metrics_lags_left_out", float64(leftOut))
+	for labels, n := range byType {
+		s.set("sluice_groups", float64(n), labels[:]...)
+	}
 	const count = "kafka_coordinator_group_groupmetadatamanager_numgroups"
 	s.set(count, float64(len(groups)))
 	for state, suffix := range groupStates {
