@@ -1,20 +1,17 @@
-// Package group is the coordinator of consumer groups in the classic protocol, and the keeper of
-// committed offsets.
+// Package group is the coordinator of classic, consumer, share and streams groups, and stores committed offsets.
 //
 //	api handler ──► Service ──► coord.Runtime ──► Machine ──► __consumer_offsets
 //	   ▲              │ checks that need no group,    │ one per partition, pure
 //	   │              │ names and ids of topics       │
 //	   └── reply ◄────┴── parts of one answer ◄───────┘
 //
-//	Machine
-//	  join.go rebalance.go   members, generations, assignments
-//	  offsets.go             commits, transactions' pending commits, expiry
-//	  queries.go             describe, list, delete
-//	  records.go wire.go     Kafka's record formats
+// A Machine combines one state machine for each protocol with the offset store. Under internal/:
 //
-// What the log tells of a group is its last complete generation and its offsets; members that
-// join, wait and sync are the talk in between and are lost when the shard moves: clients then join
-// again, as they do with Kafka.
+//	shard                               the contract between a Machine and its protocols
+//	classic, consumer, share, streams   the protocols and their records
+//	assign                              assignors and target assignments of consumer and share groups
+//	offsets                             committed and pending offsets
+//	wire                                primitive types of Kafka's record formats
 //
 // Invariants:
 //
@@ -26,8 +23,8 @@
 //	C4  Every parked request has a member, and every member a deadline.
 //	C5  An offset belongs to a topic's identity, not to its name: a topic made anew under an old
 //	    name begins without offsets.
-//	C6  Nothing here knows what a protocol's bytes mean, but for the topics of a consumer's
-//	    subscription.
+//	C6  Nothing here knows what a protocol's bytes mean, except for a consumer's subscription and
+//	    assignment.
 //
 // Goroutines: the runtime's workers, and one that creates __consumer_offsets while somebody waits
 // for it; Service.Close waits for both.

@@ -38,7 +38,7 @@ type Plan struct {
 	subscribed Counts[string]
 	hash       int64 // of the subscribed topics at Epoch
 	hashedAt   int64 // metadata version at which hash was last verified, or -1
-	notBefore  int64 // monotonic time of the next assignment
+	lastRun    int64 // monotonic time of the last assignment, or 0 if the next one need not wait
 	// verified is false until the assignor has run since the load. The log may end between a member's record and the
 	// epoch bump that it caused.
 	verified bool
@@ -91,7 +91,7 @@ func (p *Plan) Refresh(changed bool) {
 func (p *Plan) MemberLeft(remaining int) {
 	p.Refresh(true)
 	if remaining == 0 {
-		p.notBefore = 0
+		p.lastRun = 0
 		p.writeTargetEpoch()
 	}
 }
@@ -107,11 +107,13 @@ func (p *Plan) hashTopics() (sum int64) {
 	return sum
 }
 
-// Due reports whether Assign should run now.
-func (p *Plan) Due() bool { return !p.verified || p.Stale() && p.env.Now.Steady >= p.notBefore }
+// Due reports whether Assign should run now, given the minimum interval between assignments.
+func (p *Plan) Due(interval time.Duration) bool {
+	return !p.verified || p.Stale() && (p.lastRun == 0 || p.env.Now.Steady-p.lastRun >= interval.Milliseconds())
+}
 
-// Assign computes and records the target assignment of all members. The next one is due after interval at the earliest.
-func (p *Plan) Assign(assignor Assignor, members []Member, interval time.Duration) {
+// Assign computes and records the target assignment of all members.
+func (p *Plan) Assign(assignor Assignor, members []Member) {
 	slices.SortFunc(members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
 	for i := range members {
 		members[i].Previous = p.targets[members[i].ID]
@@ -127,7 +129,7 @@ func (p *Plan) Assign(assignor Assignor, members []Member, interval time.Duratio
 	}
 	p.verified = true
 	if p.Stale() {
-		p.notBefore = p.env.Now.Steady + interval.Milliseconds()
+		p.lastRun = p.env.Now.Steady
 		p.writeTargetEpoch()
 	}
 }

@@ -36,9 +36,7 @@ func (m *Machine) ClassicJoin(in *classic.JoinRequest) *kmsg.JoinGroupResponse {
 	}
 	mb := g.admit(resp.MemberID, in.Instance)
 	g.Refresh(g.update(mb, next))
-	if g.Due() || g.Stale() { // a delay would make the member rejoin in a loop
-		g.computeTarget()
-	}
+	g.updateTarget(0) // a delay would make the member rejoin in a loop
 	g.reconcile(mb, ownership{reported: true, partitions: owned})
 	g.armSession(mb)
 	m.env.After(&mb.rebalance, mb.rebalanceTimeout)
@@ -122,9 +120,7 @@ func (m *Machine) ClassicHeartbeat(in *classic.HeartbeatRequest) error {
 	}
 	g.armSession(mb)
 	g.Refresh(false)
-	if g.Due() {
-		g.computeTarget()
-	}
+	g.updateTarget(g.settings().AssignmentInterval)
 	target := g.Target(mb.id)
 	if mb.epoch == g.Epoch && (mb.state == stable || mb.state == unreleased && len(g.available(mb, target)) < len(target)) {
 		return nil

@@ -109,9 +109,7 @@ func (m *Machine) Heartbeat(h *Heartbeat) (*kmsg.ConsumerGroupHeartbeatResponse,
 	}
 	changed := g.update(mb, h.merge(mb.metadata))
 	g.Refresh(g.resolveRegex(mb.regex, h.MayDescribe) || changed)
-	if g.Due() {
-		g.computeTarget()
-	}
+	g.updateTarget(g.settings().AssignmentInterval)
 	if g.reconcile(mb, owned) || h.isFull() {
 		resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
 		for _, t := range mb.assigned.ByTopic() {

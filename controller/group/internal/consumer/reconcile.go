@@ -2,6 +2,7 @@ package consumer
 
 import (
 	"slices"
+	"time"
 
 	"github.com/sluicelog/sluice/controller/group/internal/assign"
 )
@@ -22,12 +23,16 @@ func (g *group) update(mb *member, next metadata) bool {
 	return resubscribed || assignor != g.assignor()
 }
 
-func (g *group) computeTarget() {
+// updateTarget computes the target assignment if it is stale and at least interval old.
+func (g *group) updateTarget(interval time.Duration) {
+	if !g.Due(interval) {
+		return
+	}
 	members := make([]assign.Member, 0, len(g.members))
 	for _, mb := range g.members {
 		members = append(members, assign.Member{ID: mb.id, Instance: mb.instance, Topics: g.subscription(mb)})
 	}
-	g.Assign(assignors[g.assignor()], members, g.settings().AssignmentInterval)
+	g.Assign(assignors[g.assignor()], members)
 }
 
 // reconcile moves a member one step towards its target and reports whether its assigned partitions changed.
