@@ -14,18 +14,16 @@ type GroupProtocols struct {
 	Assignors []string
 	// Upgrade and Downgrade allow online migration from and to the classic protocol.
 	Upgrade, Downgrade bool
-	RegexRefresh       time.Duration
 }
 
 // Share is the broker settings of share sessions, the share state topic and dead letters.
 type Share struct {
-	MaxSessions        int
-	Partitions         int32
-	Replication        int16
-	MinInsync          int
-	SegmentBytes       int
-	UpdatesPerSnapshot int
-	WriteTimeout       time.Duration
+	MaxSessions  int
+	Partitions   int32
+	Replication  int16
+	MinInsync    int
+	SegmentBytes int
+	WriteTimeout time.Duration
 
 	DeadLetterAutoCreate bool
 	DeadLetterPrefix     string
@@ -41,11 +39,10 @@ func newGroupProtocols(r reader) GroupProtocols {
 	enabled := splitList(r.str("group.coordinator.rebalance.protocols"))
 	policy := strings.ToLower(r.str("group.consumer.migration.policy"))
 	p := GroupProtocols{
-		Consumer:     slices.Contains(enabled, "consumer"),
-		Streams:      slices.Contains(enabled, "streams"),
-		Upgrade:      policy == "bidirectional" || policy == "upgrade",
-		Downgrade:    policy == "bidirectional" || policy == "downgrade",
-		RegexRefresh: r.millis("group.consumer.regex.refresh.interval.ms"),
+		Consumer:  slices.Contains(enabled, "consumer"),
+		Streams:   slices.Contains(enabled, "streams"),
+		Upgrade:   policy == "bidirectional" || policy == "upgrade",
+		Downgrade: policy == "bidirectional" || policy == "downgrade",
 	}
 	for _, item := range splitList(r.str("group.consumer.assignors")) {
 		if name, ok := consumerAssignors[item]; ok {
@@ -60,13 +57,12 @@ func newGroupProtocols(r reader) GroupProtocols {
 
 func newShare(r reader) Share {
 	return Share{
-		MaxSessions:        r.number("group.share.max.share.sessions"),
-		Partitions:         int32(r.long("share.coordinator.state.topic.num.partitions")),
-		Replication:        int16(r.long("share.coordinator.state.topic.replication.factor")),
-		MinInsync:          r.number("share.coordinator.state.topic.min.isr"),
-		SegmentBytes:       r.number("share.coordinator.state.topic.segment.bytes"),
-		UpdatesPerSnapshot: r.number("share.coordinator.snapshot.update.records.per.snapshot"),
-		WriteTimeout:       r.millis("share.coordinator.write.timeout.ms"),
+		MaxSessions:  r.number("group.share.max.share.sessions"),
+		Partitions:   int32(r.long("share.coordinator.state.topic.num.partitions")),
+		Replication:  int16(r.long("share.coordinator.state.topic.replication.factor")),
+		MinInsync:    r.number("share.coordinator.state.topic.min.isr"),
+		SegmentBytes: r.number("share.coordinator.state.topic.segment.bytes"),
+		WriteTimeout: r.millis("share.coordinator.write.timeout.ms"),
 
 		DeadLetterAutoCreate: r.flag("errors.deadletterqueue.auto.create.topics.enable"),
 		DeadLetterPrefix:     r.str("errors.deadletterqueue.topic.name.prefix"),

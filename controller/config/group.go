@@ -48,7 +48,6 @@ type StreamsSettings struct {
 	InitialDelay          time.Duration
 	TaskOffsetInterval    time.Duration
 	StandbyReplicas       int
-	WarmupReplicas        int
 	AcceptableRecoveryLag int64
 	RackAwareTags         []string
 }
@@ -129,7 +128,6 @@ func (l *Layers) readGroup(overrides map[string]string) *GroupSettings {
 			InitialDelay:          r.millis("streams.initial.rebalance.delay.ms"),
 			TaskOffsetInterval:    r.millis("streams.task.offset.interval.ms"),
 			StandbyReplicas:       r.number("streams.num.standby.replicas"),
-			WarmupReplicas:        r.number("streams.num.warmup.replicas"),
 			AcceptableRecoveryLag: r.long("streams.acceptable.recovery.lag"),
 			RackAwareTags:         splitList(r.str("streams.rack.aware.assignment.tags")),
 		},

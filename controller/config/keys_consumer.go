@@ -52,7 +52,7 @@ var consumerKeys = []Key{
 	{
 		Name: "group.consumer.regex.refresh.interval.ms", Type: Int, Default: "600000", Valid: atLeast(10000),
 		Hidden: true,
-		Doc:    "How often regular expression subscriptions are resolved again.",
+		Inert:  true, Doc: "Regular expressions follow every metadata change: accepted, without effect.",
 	},
 	{
 		Name: "group.consumer.session.timeout.ms", Type: Int, Default: "45000", Valid: atLeast(1),

@@ -156,7 +156,7 @@ var kafkaGroupKeys = []Key{
 	{
 		Name: "streams.num.warmup.replicas", Type: Int, Default: "2", Valid: atLeast(0), Hidden: true,
 		Aliases: []Alias{{Name: "group.streams.num.warmup.replicas"}},
-		Doc:     "The maximum number of warm-up tasks.",
+		Inert:   true, Doc: "The assignor creates no warm-up tasks: accepted, without effect.",
 	},
 	{
 		Name: "streams.rack.aware.assignment.tags", Type: List, Default: "", Valid: Valid{check: distinctTags},

@@ -96,7 +96,7 @@ var shareKeys = []Key{
 	{
 		Name: "share.coordinator.snapshot.update.records.per.snapshot", Type: Int, Default: "500",
 		Valid: between(0, 500),
-		Doc:   "The number of updates between two snapshots of a share partition.",
+		Inert: true, Doc: "The share coordinator needs no such tuning: accepted, without effect.",
 	},
 	{
 		Name: "share.coordinator.state.topic.min.isr", Type: Short, Default: "2", Valid: atLeast(1),

@@ -67,7 +67,7 @@ var streamsKeys = []Key{
 	},
 	{
 		Name: "group.streams.num.warmup.replicas", Type: Int, Default: "2", Valid: atLeast(0), Hidden: true,
-		Doc: "The maximum number of warm-up tasks.",
+		Inert: true, Doc: "The assignor creates no warm-up tasks: accepted, without effect.",
 	},
 	{
 		Name: "group.streams.rack.aware.assignment.tags", Type: List, Default: "",
