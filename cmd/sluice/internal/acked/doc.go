@@ -1,0 +1,17 @@
+// Package acked implements retention.policy=acked. The leader of a partition periodically reads the position of
+// every listed group and moves the log start to the lowest one.
+//
+//	tick ► read positions ► refresh the metadata ► move log starts ► next tick
+//
+// A position is a committed offset, or the start offset of a share partition. Coordinators respond only with
+// durable state, so an open transaction or an unconfirmed acknowledgement deletes nothing. The package stores
+// nothing: a new leader starts with its next round.
+//
+// Invariants:
+//
+//	K1  The log start never passes the position that a listed group had during the round, nor the last stable offset.
+//	K2  A group without a position blocks the partition. So does a position that is unreadable or past the log's end.
+//	K3  The list of groups is newer than the positions, so a broker with stale metadata cannot ignore an added group.
+//
+// Goroutines: timers of the clock, and one for each call to another broker. The Close methods wait for them.
+package acked
