@@ -211,3 +211,19 @@ func FuzzMembership(f *testing.F) {
 		}
 	})
 }
+
+func TestFailoverAtEveryRecordOfAJoin(t *testing.T) {
+	for _, protocol := range []shard.Type{shard.Consumer, shard.Share} {
+		for kept, written := 0, 0; kept <= written; kept++ {
+			r, a, b := newShardRig(t, feature.Level3, nil), memberOf(protocol, "a"), memberOf(protocol, "b")
+			r.pollFor(4, a)
+			before := len(r.log)
+			r.submit(b.request(r))
+			written, r.log = len(r.log)-before, r.log[:before+kept]
+			r.reload()
+			if r.pollFor(10, a, b); len(a.owned) != 2 || len(b.owned) != 2 {
+				t.Errorf("%s, %d of %d records: the members own %v and %v", protocol, kept, written, a.owned, b.owned)
+			}
+		}
+	}
+}
