@@ -102,6 +102,9 @@ func createTopicsRule(r *Request, req *kmsg.CreateTopicsRequest) kmsg.Response {
 }
 
 func deleteTopicsRule(r *Request, req *kmsg.DeleteTopicsRequest) kmsg.Response {
+	if r.permits(acl.Delete, acl.Cluster()) {
+		return nil
+	}
 	img := r.broker.Controller.Image()
 	checkName := func(name string) error {
 		if err := r.check(acl.Describe, acl.Topic(name)); err != nil {
