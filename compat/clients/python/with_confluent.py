@@ -24,7 +24,7 @@ def record(m):
 
 class Client:
     features = {*CODECS, "null key and value", "null headers", "idempotent", "incremental", "delete records", "static", "drop group", "transactions"}
-    strategies = ["range", "roundrobin", "cooperative-sticky"]
+    strategies = ["range", "roundrobin", "cooperative-sticky", "kip848-uniform", "kip848-range"]
     unknown = "unknowntopic"
 
     def __init__(self, address):
@@ -116,9 +116,11 @@ class Client:
         return Reader(self.base, ck.TopicPartition(topic, partition))
 
     def join(self, group, topic, strategy, instance=None):
+        protocol = {"partition.assignment.strategy": strategy, "session.timeout.ms": 10000, "heartbeat.interval.ms": 300}
+        if strategy.startswith("kip848-"):
+            protocol = {"group.protocol": "consumer", "group.remote.assignor": strategy.removeprefix("kip848-")}
         return Joined({
-            **self.base, "group.id": group, "partition.assignment.strategy": strategy, "auto.offset.reset": "earliest",
-            "enable.auto.commit": False, "session.timeout.ms": 10000, "heartbeat.interval.ms": 300,
+            **self.base, **protocol, "group.id": group, "auto.offset.reset": "earliest", "enable.auto.commit": False,
             "topic.metadata.refresh.interval.ms": 1000, **({"group.instance.id": instance} if instance else {}),
         }, topic)
 

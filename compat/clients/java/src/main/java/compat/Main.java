@@ -12,7 +12,8 @@ public final class Main {
       new Reading(broker).run();
       new Members(broker).run();
       new GroupAdmin(broker).run();
-      new Refusals(broker).run();
+      new ClusterAdmin(broker).run();
+      new ConsumerProtocol(broker).run();
       new Restarts(broker).run();
     }
     System.exit(Check.failures() > 0 ? 1 : 0);
