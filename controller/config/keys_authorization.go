@@ -1,12 +1,5 @@
 package config
 
-import (
-	"fmt"
-	"slices"
-	"strconv"
-	"strings"
-)
-
 // authorizerClasses are the names of Kafka's built-in authorizer, the current one first.
 var authorizerClasses = []string{
 	"org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -37,61 +30,4 @@ var authorizationKeys = []Key{
 		Name: "sluice.audit.log.max.bytes", Type: Long, Default: "104857600", Valid: atLeast(65536), Ours: true, Hidden: true,
 		Doc: "The size at which the audit log file is rotated. Four rotated files are kept.",
 	},
-}
-
-// Authorization holds the settings of the authorizer and the audit log.
-type Authorization struct {
-	Enabled       bool
-	SuperUsers    []string
-	AllowIfNoACL  bool
-	AuditFile     string
-	AuditMaxBytes int64
-}
-
-// Authorization returns the settings of the authorizer and the audit log.
-func (s *Static) Authorization() Authorization {
-	a := Authorization{
-		Enabled:      s.Get("authorizer.class.name") != "",
-		AllowIfNoACL: s.Get("allow.everyone.if.no.acl.found") == "true",
-		AuditFile:    s.Get("sluice.audit.log.file"),
-	}
-	a.AuditMaxBytes, _ = strconv.ParseInt(s.Get("sluice.audit.log.max.bytes"), 10, 64) // validated by NewStatic
-	for user := range strings.SplitSeq(s.Get("super.users"), ";") {
-		if user = strings.TrimSpace(user); user != "" {
-			a.SuperUsers = append(a.SuperUsers, user)
-		}
-	}
-	return a
-}
-
-// checkAuthorizer rejects an authorizer that cannot be enforced, and warns of settings that have no effect.
-func (s *Static) checkAuthorizer() (warnings []Warning, err error) {
-	a := s.Authorization()
-	if !a.Enabled {
-		for _, name := range []string{"super.users", "allow.everyone.if.no.acl.found"} {
-			if s.values[name] != "" {
-				warnings = append(warnings, Warning{Key: name,
-					Text: name + " has no effect without authorizer.class.name: every client may do everything"})
-			}
-		}
-		return warnings, nil
-	}
-	if class := s.Get("authorizer.class.name"); !slices.Contains(authorizerClasses, class) {
-		return nil, fmt.Errorf("authorizer.class.name: custom Java class %q is not supported; set %s to enforce ACLs, "+
-			"or remove the setting to allow every client everything", class, authorizerClasses[0])
-	}
-	for _, user := range a.SuperUsers {
-		if !strings.Contains(user, ":") {
-			return nil, fmt.Errorf("super.users: principal %q has no type; use the form User:name", user)
-		}
-		if strings.Contains(strings.ReplaceAll(user, " ", ""), ",User:") {
-			warnings = append(warnings, Warning{Key: "super.users",
-				Text: fmt.Sprintf("super.users: %q is read as one principal; separate principals with semicolons", user)})
-		}
-	}
-	if len(a.SuperUsers) == 0 && !a.AllowIfNoACL {
-		warnings = append(warnings, Warning{Key: "super.users",
-			Text: "super.users is empty: unless an existing ACL allows it, no client can create ACLs"})
-	}
-	return warnings, nil
 }
