@@ -30,6 +30,8 @@ type client struct {
 	adm    *kadm.Client
 	dialer *dialer
 	opts   []kgo.Opt
+	// connectOpts is the part of opts that only reaches the cluster.
+	connectOpts []kgo.Opt
 }
 
 // dialer opens connections for the client.
@@ -106,7 +108,7 @@ func (e *env) connect(ctx context.Context, opts ...kgo.Opt) (*client, error) {
 	}
 	adm := kadm.NewClient(cl)
 	adm.SetTimeoutMillis(int32(e.timeout.Milliseconds()))
-	return &client{Client: cl, adm: adm, dialer: d, opts: base}, nil
+	return &client{Client: cl, adm: adm, dialer: d, opts: base, connectOpts: base[:len(base)-len(opts)]}, nil
 }
 
 // admin runs fn with a client and a bound on its time, and explains what went wrong.

@@ -15,6 +15,9 @@ import (
 // rejoinWindow exceeds the client's longest backoff. Errors that are further apart belong to different outages.
 const rejoinWindow = 8 * time.Second
 
+// groupMetadataAge lets a group member find a new leader well within the default timeout.
+const groupMetadataAge = 250 * time.Millisecond
+
 // pollFailures decides which errors end a consumer. The client rejoins its group automatically, so a
 // retriable error is fatal only once it has recurred for the timeout. The zero value tolerates no error.
 type pollFailures struct {

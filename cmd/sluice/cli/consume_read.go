@@ -75,7 +75,7 @@ func groupReader(ctx context.Context, c *client, o *consumeFlags, topics []strin
 		reset = kgo.NewOffset().AtEnd()
 	}
 	r.opts = append(r.opts, kgo.ConsumerGroup(o.group), kgo.ConsumeTopics(topics...),
-		kgo.ConsumeResetOffset(reset), kgo.AutoCommitMarks())
+		kgo.ConsumeResetOffset(reset), kgo.AutoCommitMarks(), kgo.MetadataMinAge(groupMetadataAge))
 	g, err := groupOfType(ctx, c, o.group, false)
 	if err != nil {
 		return r, err

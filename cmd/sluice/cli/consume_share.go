@@ -62,7 +62,7 @@ func (e *env) consumeShare(o *consumeFlags, topics []string, p *printer) error {
 	}
 	opts := []kgo.Opt{
 		kgo.ShareGroup(o.group), kgo.ConsumeTopics(topics...), kgo.FetchMaxWait(sharePollWait),
-		kgo.ShareMaxRecords(int32(min(r.left, maxShareRecords))),
+		kgo.ShareMaxRecords(int32(min(r.left, maxShareRecords))), kgo.MetadataMinAge(groupMetadataAge),
 		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 			if err := results.Error(); err != nil {
 				r.unconfirmed.Store(&err)

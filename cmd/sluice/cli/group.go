@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
@@ -28,7 +30,11 @@ func (e *env) groupCommand() *cobra.Command {
 	return cmd
 }
 
-func (c *client) groups() groupadmin.Admin { return groupadmin.New(c.Client) }
+func (c *client) groups() groupadmin.Admin { return groupadmin.New(c.retrying()) }
+
+func (c *client) retrying() retry.Client {
+	return retry.Client{Client: c.Client, ConnectOptions: c.connectOpts}
+}
 
 func (p tp) inGroup() groupadmin.Partition {
 	return groupadmin.Partition{Topic: p.topic, Number: p.partition}
@@ -36,7 +42,14 @@ func (p tp) inGroup() groupadmin.Partition {
 
 // resolveRetrying is resolve for all partitions. It waits for leaders until ctx ends.
 func resolveRetrying(ctx context.Context, c *client, topics []string, r offsetRange, committed bool) (map[tp]span, error) {
-	return retry.Value(ctx, func() (map[tp]span, error) { return resolve(ctx, c, topics, nil, r, committed) })
+	var spans map[tp]span
+	err := c.retrying().Do(ctx, func(cl *kgo.Client) (err error) {
+		attempt := *c
+		attempt.Client, attempt.adm = cl, kadm.NewClient(cl)
+		spans, err = resolve(ctx, &attempt, topics, nil, r, committed)
+		return err
+	})
+	return spans, err
 }
 
 // noGroup is the error about a group that does not exist.

@@ -61,7 +61,7 @@ func (e *env) redrive(o redrive.Options) error {
 		return err
 	}
 	defer c.Close()
-	result, err := redrive.Run(e.ctx, c.Client, o)
+	result, err := redrive.Run(e.ctx, c.retrying(), o)
 	for _, topic := range slices.Sorted(maps.Keys(result.Records)) {
 		if records := count(result.Records[topic], "record"); o.DryRun {
 			writeTo(e.stdout, "would send %s to %s\n", records, topic)

@@ -75,23 +75,34 @@ func (g Group) Topics() map[string]bool {
 
 // Admin sends the requests.
 type Admin struct {
-	cl  *kgo.Client
+	cl  retry.Client
 	adm *kadm.Client
 }
 
 // New returns an Admin that uses cl.
-func New(cl *kgo.Client) Admin { return Admin{cl, kadm.NewClient(cl)} }
+func New(cl retry.Client) Admin { return Admin{cl, kadm.NewClient(cl.Client)} }
+
+// retrying repeats an attempt, which must send its requests through the Admin that it receives.
+func (a Admin) retrying(ctx context.Context, attempt func(Admin) error) error {
+	return a.cl.Do(ctx, func(cl *kgo.Client) error {
+		return attempt(New(retry.Client{Client: cl, ConnectOptions: a.cl.ConnectOptions}))
+	})
+}
 
 // List returns all groups, sorted by name.
 func (a Admin) List(ctx context.Context) ([]kadm.ListedGroup, error) {
-	found, err := retry.Value(ctx, func() (kadm.ListedGroups, error) { return a.adm.ListGroups(ctx) })
+	var found kadm.ListedGroups
+	err := a.retrying(ctx, func(a Admin) (err error) {
+		found, err = a.adm.ListGroups(ctx)
+		return err
+	})
 	return found.Sorted(), err
 }
 
 // Delete deletes an empty group with its offsets or share state.
 func (a Admin) Delete(ctx context.Context, group string) error {
 	attempts := 0
-	return retry.Do(ctx, func() error {
+	return a.retrying(ctx, func(a Admin) error {
 		attempts++
 		res, err := a.adm.DeleteGroup(ctx, group)
 		if err = cmp.Or(err, res.Err); attempts > 1 && errors.Is(err, kerr.GroupIDNotFound) {

@@ -11,8 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
-
-	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 )
 
 // Describe returns one Group for each distinct name, sorted by name.
@@ -20,7 +18,12 @@ func (a Admin) Describe(ctx context.Context, names ...string) ([]Group, error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
-	return retry.Value(ctx, func() ([]Group, error) { return a.describe(ctx, names) })
+	var groups []Group
+	err := a.retrying(ctx, func(a Admin) (err error) {
+		groups, err = a.describe(ctx, names)
+		return err
+	})
+	return groups, err
 }
 
 // describe tries the API of each group type in turn. ListGroups would tell the type, but it needs every broker.

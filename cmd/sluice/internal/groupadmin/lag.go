@@ -107,16 +107,16 @@ func (a Admin) logs(ctx context.Context, topics []string) (logs logOffsets, err 
 	if len(topics) == 0 {
 		return logs, nil
 	}
-	if logs.starts, err = listAvailable(ctx, a.adm.ListStartOffsets, topics); err != nil {
+	if logs.starts, err = a.listAvailable(ctx, (*kadm.Client).ListStartOffsets, topics); err != nil {
 		return logs, err
 	}
-	logs.ends, err = listAvailable(ctx, a.adm.ListEndOffsets, topics)
+	logs.ends, err = a.listAvailable(ctx, (*kadm.Client).ListEndOffsets, topics)
 	return logs, err
 }
 
 // listAvailable retries for a third of the remaining time, so that an offline partition does not hide the others.
-func listAvailable(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error),
-	topics []string,
+func (a Admin) listAvailable(ctx context.Context,
+	list func(*kadm.Client, context.Context, ...string) (kadm.ListedOffsets, error), topics []string,
 ) (kadm.ListedOffsets, error) {
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
@@ -124,8 +124,8 @@ func listAvailable(ctx context.Context, list func(context.Context, ...string) (k
 		defer cancel()
 	}
 	available := kadm.ListedOffsets{}
-	err := retry.Do(ctx, func() error {
-		found, err := list(ctx, topics...)
+	err := a.retrying(ctx, func(a Admin) error {
+		found, err := list(a.adm, ctx, topics...)
 		maps.Copy(available, found)
 		found.Each(func(o kadm.ListedOffset) {
 			if o.Partition >= 0 && kerr.IsRetriable(o.Err) {

@@ -11,8 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 )
 
 // Position is a committed offset, or the start offset of a share partition.
@@ -59,7 +57,7 @@ func (a Admin) positions(ctx context.Context, groups []Group) (map[string]Positi
 		}
 	}
 	all := make(map[string]Positions)
-	return all, retry.Do(ctx, func() error {
+	return all, a.retrying(ctx, func(a Admin) error {
 		return cmp.Or(a.committedOffsets(ctx, committing, all), a.shareOffsets(ctx, sharing, all))
 	})
 }
@@ -115,7 +113,7 @@ func (a Admin) shareOffsets(ctx context.Context, groups []string, into map[strin
 // in those partitions. A group that does not exist is created.
 func (a Admin) Reset(ctx context.Context, g Group, to kadm.Offsets) error {
 	if g.Type != Share {
-		if err := retry.Do(ctx, func() error { return a.adm.CommitAllOffsets(ctx, g.Name, to) }); err != nil {
+		if err := a.retrying(ctx, func(a Admin) error { return a.adm.CommitAllOffsets(ctx, g.Name, to) }); err != nil {
 			return fmt.Errorf("group %q: %w", g.Name, err)
 		}
 		return nil
@@ -128,7 +126,7 @@ func (a Admin) Reset(ctx context.Context, g Group, to kadm.Offsets) error {
 		}
 		req.Topics = append(req.Topics, t)
 	}
-	return retry.Do(ctx, func() error {
+	return a.retrying(ctx, func(a Admin) error {
 		resp, err := req.RequestWith(ctx, a.cl)
 		if err != nil {
 			return err
@@ -149,7 +147,7 @@ func (a Admin) DeleteShareOffsets(ctx context.Context, group string, topics []st
 	for _, topic := range topics {
 		req.Topics = append(req.Topics, kmsg.DeleteShareGroupOffsetsRequestTopic{Topic: topic})
 	}
-	return retry.Do(ctx, func() error {
+	return a.retrying(ctx, func(a Admin) error {
 		resp, err := req.RequestWith(ctx, a.cl)
 		if err != nil {
 			return err

@@ -46,7 +46,7 @@ func (a Admin) AlterSettings(ctx context.Context, group string, changes []kadm.A
 	}
 	req := &kmsg.IncrementalAlterConfigsRequest{ValidateOnly: validateOnly}
 	req.Resources = append(req.Resources, resource)
-	return retry.Do(ctx, func() error {
+	return a.retrying(ctx, func(a Admin) error {
 		resp, err := req.RequestWith(ctx, a.cl)
 		if err != nil {
 			return err

@@ -40,7 +40,7 @@ type Result struct {
 
 type run struct {
 	Options
-	cl     *kgo.Client
+	cl     retry.Client
 	logs   *logs
 	left   int64 // records until Limit
 	sent   map[origin]bool
@@ -49,14 +49,18 @@ type run struct {
 
 // Run redrives the dead letters that exist when it starts, so a record that fails again waits for the next run.
 // The client needs ClientOptions. The result is valid after an error too.
-func Run(ctx context.Context, cl *kgo.Client, o Options) (Result, error) {
+func Run(ctx context.Context, cl retry.Client, o Options) (Result, error) {
 	r := &run{
-		Options: o, cl: cl, logs: newLogs(cl), left: cmp.Or(o.Limit, math.MaxInt64),
+		Options: o, cl: cl, logs: newLogs(cl.Client), left: cmp.Or(o.Limit, math.MaxInt64),
 		sent: make(map[origin]bool), result: Result{Records: make(map[string]int64)},
 	}
 	start, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	pending, err := retry.Value(start, func() ([]offsetRange, error) { return r.pending(start) })
+	var pending []offsetRange
+	err := cl.Do(start, func(reader *kgo.Client) (err error) {
+		pending, err = r.pending(start, reader)
+		return err
+	})
 	for partition := 0; err == nil && partition < len(pending); partition++ {
 		err = r.drain(ctx, int32(partition), pending[partition])
 	}
@@ -66,8 +70,8 @@ func Run(ctx context.Context, cl *kgo.Client, o Options) (Result, error) {
 type offsetRange struct{ from, to int64 }
 
 // pending fences earlier runs and returns the remaining dead letters of each partition.
-func (r *run) pending(ctx context.Context) ([]offsetRange, error) {
-	adm := kadm.NewClient(r.cl)
+func (r *run) pending(ctx context.Context, reader *kgo.Client) ([]offsetRange, error) {
+	adm := kadm.NewClient(reader)
 	if !r.DryRun {
 		if _, _, err := r.cl.ProducerID(ctx); err != nil {
 			return nil, fmt.Errorf("transactional id %q: %w", r.Group, err)
@@ -82,7 +86,7 @@ func (r *run) pending(ctx context.Context) ([]offsetRange, error) {
 	for n := range int32(len(ends[r.Topic])) {
 		ranges = append(ranges, offsetRange{starts[r.Topic][n].Offset, ends[r.Topic][n].Offset})
 	}
-	if err := r.skipCommitted(ctx, ranges); err != nil {
+	if err := r.skipCommitted(ctx, reader, ranges); err != nil {
 		return nil, fmt.Errorf("offsets of group %q: %w", r.Group, err)
 	}
 	return ranges, nil
@@ -90,7 +94,7 @@ func (r *run) pending(ctx context.Context) ([]offsetRange, error) {
 
 // skipCommitted advances the ranges to the committed offsets. It names each partition, because a request for
 // all offsets omits a partition whose first offset is still part of a transaction.
-func (r *run) skipCommitted(ctx context.Context, ranges []offsetRange) error {
+func (r *run) skipCommitted(ctx context.Context, reader *kgo.Client, ranges []offsetRange) error {
 	t, err := r.logs.topic(ctx, r.Topic)
 	if err != nil {
 		return err
@@ -101,7 +105,7 @@ func (r *run) skipCommitted(ctx context.Context, ranges []offsetRange) error {
 		group.Topics[0].Partitions = append(group.Topics[0].Partitions, n)
 	}
 	req := &kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{group}, RequireStable: !r.DryRun}
-	resp, err := req.RequestWith(ctx, r.cl)
+	resp, err := req.RequestWith(ctx, reader)
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,8 @@ package retry
 import (
 	"context"
 	"errors"
-	"syscall"
+	"net"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,8 +18,15 @@ const (
 
 // Retriable reports whether the same request may succeed later.
 func Retriable(err error) bool {
+	if err == nil {
+		return false
+	}
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
+		return true
+	}
+	// franz-go does not export its error for a broker that has left the metadata.
 	return kerr.IsRetriable(err) || errors.Is(err, kerr.ConcurrentTransactions) ||
-		errors.Is(err, syscall.ECONNREFUSED) || kgo.IsRetryableBrokerErr(err)
+		strings.HasSuffix(err.Error(), "unknown broker") || kgo.IsRetryableBrokerErr(err)
 }
 
 // Do calls attempt until it succeeds, fails permanently or ctx ends. At the deadline it returns the last
@@ -30,7 +38,7 @@ func Do(ctx context.Context, attempt func() error) error {
 		switch {
 		case last != nil && errors.Is(err, context.DeadlineExceeded):
 			return last
-		case err == nil || !Retriable(err):
+		case !Retriable(err):
 			return err
 		}
 		last = err
