@@ -25,7 +25,7 @@ func TestSettingsAreUsed(t *testing.T) {
 	}
 	named := func(k *config.Key) bool { return strings.Contains(views.String()+others.String(), `"`+k.Name+`"`) }
 	standsIn := map[string]bool{} // as a default of a topic's, or of another key
-	for _, keys := range [][]config.Key{config.TopicKeys(), config.BrokerKeys()} {
+	for _, keys := range [][]config.Key{config.TopicKeys(), config.GroupKeys(), config.BrokerKeys()} {
 		for i := range keys {
 			for _, a := range keys[i].Aliases {
 				standsIn[a.Name] = true

@@ -95,19 +95,19 @@ func (l *Layers) Group(overrides map[string]string) *GroupSettings {
 
 func (l *Layers) readGroup(overrides map[string]string) *GroupSettings {
 	r := l.groupReader(overrides)
-	membership := func(protocol string) Membership {
+	membership := func(protocol, maxSizeKey string) Membership {
 		return Membership{
 			SessionTimeout:     r.millis(protocol + ".session.timeout.ms"),
 			HeartbeatInterval:  r.millis(protocol + ".heartbeat.interval.ms"),
 			AssignmentInterval: r.millis(protocol + ".assignment.interval.ms"),
-			MaxSize:            int(l.BrokerNumber("group." + protocol + ".max.size")),
+			MaxSize:            int(l.BrokerNumber(maxSizeKey)),
 		}
 	}
 	reset, resetDuration, _ := parseOffsetReset(r.str("share.auto.offset.reset"))
 	return &GroupSettings{
-		Consumer: membership("consumer"),
+		Consumer: membership("consumer", "group.consumer.max.size"),
 		Share: ShareSettings{
-			Membership:      membership("share"),
+			Membership:      membership("share", "group.share.max.size"),
 			LockDuration:    r.millis("share.record.lock.duration.ms"),
 			DeliveryLimit:   r.number("share.delivery.count.limit"),
 			MaxRecordLocks:  r.number("share.partition.max.record.locks"),
@@ -124,7 +124,7 @@ func (l *Layers) readGroup(overrides map[string]string) *GroupSettings {
 			DelayHeader:     r.str("share.delay.header"),
 		},
 		Streams: StreamsSettings{
-			Membership:            membership("streams"),
+			Membership:            membership("streams", "group.streams.max.size"),
 			InitialDelay:          r.millis("streams.initial.rebalance.delay.ms"),
 			TaskOffsetInterval:    r.millis("streams.task.offset.interval.ms"),
 			StandbyReplicas:       r.number("streams.num.standby.replicas"),

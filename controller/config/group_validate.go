@@ -16,25 +16,21 @@ var groupProtocolNames = []string{"consumer", "share", "streams"}
 // groupBound names the broker keys that bound a group key. An empty name means no bound.
 type groupBound struct{ key, low, high string }
 
-func bounded(protocol, suffix string) groupBound {
-	return groupBound{protocol + "." + suffix, "group." + protocol + ".min." + suffix, "group." + protocol + ".max." + suffix}
-}
-
 // groupBounds is in the order of Kafka's checks, which decides the error for several bad values.
 var groupBounds = []groupBound{
-	bounded("consumer", "heartbeat.interval.ms"),
-	bounded("consumer", "session.timeout.ms"),
-	bounded("consumer", "assignment.interval.ms"),
-	bounded("share", "heartbeat.interval.ms"),
-	bounded("share", "session.timeout.ms"),
-	bounded("share", "record.lock.duration.ms"),
-	bounded("share", "delivery.count.limit"),
-	bounded("share", "partition.max.record.locks"),
-	bounded("share", "assignment.interval.ms"),
-	bounded("streams", "heartbeat.interval.ms"),
-	bounded("streams", "session.timeout.ms"),
+	{"consumer.heartbeat.interval.ms", "group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms"},
+	{"consumer.session.timeout.ms", "group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms"},
+	{"consumer.assignment.interval.ms", "group.consumer.min.assignment.interval.ms", "group.consumer.max.assignment.interval.ms"},
+	{"share.heartbeat.interval.ms", "group.share.min.heartbeat.interval.ms", "group.share.max.heartbeat.interval.ms"},
+	{"share.session.timeout.ms", "group.share.min.session.timeout.ms", "group.share.max.session.timeout.ms"},
+	{"share.record.lock.duration.ms", "group.share.min.record.lock.duration.ms", "group.share.max.record.lock.duration.ms"},
+	{"share.delivery.count.limit", "group.share.min.delivery.count.limit", "group.share.max.delivery.count.limit"},
+	{"share.partition.max.record.locks", "group.share.min.partition.max.record.locks", "group.share.max.partition.max.record.locks"},
+	{"share.assignment.interval.ms", "group.share.min.assignment.interval.ms", "group.share.max.assignment.interval.ms"},
+	{"streams.heartbeat.interval.ms", "group.streams.min.heartbeat.interval.ms", "group.streams.max.heartbeat.interval.ms"},
+	{"streams.session.timeout.ms", "group.streams.min.session.timeout.ms", "group.streams.max.session.timeout.ms"},
 	{key: "streams.num.standby.replicas", high: "group.streams.max.standby.replicas"},
-	bounded("streams", "assignment.interval.ms"),
+	{"streams.assignment.interval.ms", "group.streams.min.assignment.interval.ms", "group.streams.max.assignment.interval.ms"},
 	{key: "streams.task.offset.interval.ms", low: "group.streams.min.task.offset.interval.ms"},
 	{key: "streams.num.warmup.replicas", high: "group.streams.max.warmup.replicas"},
 }
