@@ -28,6 +28,7 @@ type Broker struct {
 	peers        *peers // nil on a single-node broker
 	partitions   *partitionSet
 	coordinators coordinators
+	acked        atomic.Pointer[ackedRetention]
 	closing      atomic.Pointer[string]
 }
 
@@ -113,6 +114,7 @@ func (b *Broker) Start() error {
 	}
 	b.Controller.Subscribe(b.partitions.imageChanged)
 	b.coordinators.open(b)
+	b.startAckedRetention()
 	b.API.Start()
 	if b.peers != nil {
 		b.peers.handlers.Store(b.API)
@@ -162,6 +164,7 @@ func (b *Broker) StopCoordinators() {
 	if b.peers != nil {
 		b.peers.healer.close()
 	}
+	b.stopAckedRetention()
 	for _, c := range slices.Backward(b.coordinators.take()) {
 		b.closing.Store(&c.name)
 		c.Close()

@@ -125,7 +125,8 @@ func (c *peers) placed(p *engine.Partition, on []engine.Replica) {
 
 func (c *peers) calls() map[uint16]member.Call {
 	calls := map[uint16]member.Call{
-		methodUnusable: c.healer.handle,
+		methodUnusable:     c.healer.handle,
+		MethodGroupOffsets: c.b.handleGroupOffsets,
 		balancer.MethodLoad: func(ctx context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
 			if b := c.balancer.Load(); b != nil {
 				return b.HandleCall(ctx, from, body)

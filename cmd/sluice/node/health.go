@@ -109,7 +109,15 @@ func (n *Node) health() admin.State {
 		{Name: "offsets", Problem: cmp.Or(problem(n.groups.Unreadable()), n.offsetsProblem()), Note: n.offsetsNote()},
 		{Name: "transactions", Problem: problem(n.broker.Txns.Unreadable()), Note: n.prepared.note()},
 		{Name: "data directory", Problem: problem(n.store.Err()), Note: n.diskNote()},
-	})}
+	}, n.retentionChecks())}
+}
+
+// retentionChecks names the groups that block acked retention. They do not affect readiness.
+func (n *Node) retentionChecks() []admin.Check {
+	if note := n.parts.RetentionNote(); note != "" {
+		return []admin.Check{{Name: "acked retention", Note: note}}
+	}
+	return nil
 }
 
 // problem is the text of a failed check, or "" if err is nil.
