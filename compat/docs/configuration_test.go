@@ -9,9 +9,14 @@ import (
 )
 
 // topicKeys lists the settings of topics that have an effect.
-func topicKeys() (string, error) {
+func topicKeys() (string, error) { return overrideTable(config.TopicKeys()) }
+
+// groupKeys lists the settings of groups that have an effect.
+func groupKeys() (string, error) { return overrideTable(config.GroupKeys()) }
+
+func overrideTable(keys []config.Key) (string, error) {
 	t := newTable("key", "type", "default", "values", "broker default", "meaning")
-	for _, k := range config.TopicKeys() {
+	for _, k := range keys {
 		if k.Inert {
 			continue
 		}

@@ -22,6 +22,7 @@ var parts = []struct {
 	{"docs/compatibility.md", "gaps", gapsTable},
 	{"docs/compatibility.md", "differences", differencesTables},
 	{"docs/configuration.md", "topic keys", topicKeys},
+	{"docs/configuration.md", "group keys", groupKeys},
 	{"docs/configuration.md", "own keys", ownKeys},
 	{"docs/configuration.md", "broker keys", brokerKeys},
 	{"docs/configuration.md", "keys without effect", inertKeys},
