@@ -74,6 +74,7 @@ func (c *collector) collect(s *sink) {
 	c.collectTopics(s)
 	c.collectPeers(s)
 	c.collectRequests(s)
+	c.collectShares(s)
 	ctx, cancel := context.WithTimeout(context.Background(), groupsWithin)
 	defer cancel()
 	if g, ok := receive(ctx, groups); ok {

@@ -145,6 +145,17 @@ var Families = []Family{
 	{"sluice_peer_lag_records", Gauge, "Records that it lacks of the partitions led here of which it has a replica.", byNode},
 	{"sluice_peer_lag_bytes", Gauge, "Bytes of those.", byNode},
 	{"sluice_peer_lag_seconds", Gauge, "How long ago it had all of every partition.", byNode},
+
+	// Share groups, from the leader of each partition.
+	{"sluice_share_backlog_records", Gauge, "Offsets that the share group has not finished, including delayed and in-flight records.", bySharePartition},
+	{"sluice_share_in_flight_records", Gauge, "Records that members have acquired and not acknowledged.", bySharePartition},
+	{"sluice_share_oldest_unacknowledged_seconds", Gauge, "Age of the batch at the share group's start offset; 0 without a backlog.", bySharePartition},
+	{"sluice_share_redeliveries_total", Counter, "Records acquired with a delivery count above 1.", bySharePartition},
+	{"sluice_share_dead_letters_total", Counter, "Records written to the dead-letter topic.", bySharePartition},
+	{"sluice_share_dead_letters_pending", Gauge, "Records whose dead letters are not written yet.", bySharePartition},
+	{"sluice_share_dead_letters_uncopied_total", Counter, "Dead letters without the requested copy of their record.", bySharePartition},
+	{"sluice_share_malformed_delays_total", Counter, "Delay headers that could not be parsed; their records are not delayed.", bySharePartition},
+	{"sluice_share_saturated", Gauge, "1 while too many records wait for a delay, a key or a dead letter for later ones to be read.", bySharePartition},
 }
 
 // descriptions makes Prometheus descriptions of all families, by name.

@@ -296,7 +296,7 @@ func (s *scrape) checkNames() {
 		return !strings.HasPrefix(name, "kafka_") && !strings.HasPrefix(name, "sluice_")
 	})
 	maps.DeleteFunc(want, func(name, _ string) bool {
-		return strings.HasPrefix(name, "sluice_tls_") ||
+		return strings.HasPrefix(name, "sluice_tls_") || strings.HasPrefix(name, "sluice_share_") ||
 			strings.HasPrefix(name, "sluice_peer_") || strings.HasPrefix(name, "sluice_view_") // there are none
 	})
 	for _, name := range slices.Sorted(maps.Keys(want)) {

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/quorum"
+	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/server"
@@ -29,6 +30,7 @@ type Broker struct {
 	Controller *quorum.Controller
 	Config     *config.Resolver
 	Groups     *group.Service
+	Shares     *share.Service
 	PIDs       *pid.Allocator
 	Txns       *txn.Transactions
 	Views      *view.Set
@@ -87,6 +89,9 @@ func (b *Broker) Closed(c *server.Conn) {
 	info.login.stopDeadline()
 	for _, op := range info.waiting() {
 		op.abandon()
+	}
+	if b.Shares != nil {
+		b.Shares.Disconnected(c.ID())
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/group"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/txn/coordinator"
@@ -18,6 +20,8 @@ func checkCoordinatorRecords(t *Topic, b batch.Batch) error {
 		check = group.CheckRecord
 	case coordinator.StateTopic:
 		check = coordinator.CheckRecord
+	case meta.ShareGroupState:
+		check = share.CheckRecord
 	default:
 		return nil
 	}

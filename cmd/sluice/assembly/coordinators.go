@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
+	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/replica/member"
@@ -48,6 +49,7 @@ var coordinatorTable = []coordinatorRow{
 	{name: "consumer groups", topic: group.OffsetsTopic, open: openGroups},
 	{name: "transactions", topic: coordinator.StateTopic, open: openTransactions,
 		methods: slices.Sorted(maps.Keys(new(txn.Transactions).Calls()))},
+	{name: "share groups", topic: meta.ShareGroupState, open: openShares, methods: []uint16{share.Method}},
 }
 
 func openGroups(b *Broker) shardedService {

@@ -601,6 +601,53 @@ var requests = [...]request{
 		{name: "GroupIds", present: versions{0, unbounded}, array: true, kind: stringKind},
 		{name: "IncludeAuthorizedOperations", present: versions{0, unbounded}, size: 1},
 	}},
+	// ShareFetch
+	78: {valid: versions{1, 3}, flexible: versions{0, unbounded}, fields: []field{
+		{name: "GroupId", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
+		{name: "MemberId", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
+		{name: "ShareSessionEpoch", present: versions{0, unbounded}, size: 4},
+		{name: "MaxWaitMs", present: versions{0, unbounded}, size: 4},
+		{name: "MinBytes", present: versions{0, unbounded}, size: 4},
+		{name: "MaxBytes", present: versions{0, unbounded}, size: 4},
+		{name: "MaxRecords", present: versions{1, unbounded}, size: 4},
+		{name: "BatchSize", present: versions{1, unbounded}, size: 4},
+		{name: "ShareAcquireMode", present: versions{2, unbounded}, size: 1},
+		{name: "IsRenewAck", present: versions{2, unbounded}, size: 1},
+		{name: "Topics", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+			{name: "TopicId", present: versions{0, unbounded}, size: 16},
+			{name: "Partitions", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+				{name: "PartitionIndex", present: versions{0, unbounded}, size: 4},
+				{name: "PartitionMaxBytes", present: versions{0, 1}, size: 4},
+				{name: "AcknowledgementBatches", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+					{name: "FirstOffset", present: versions{0, unbounded}, size: 8},
+					{name: "LastOffset", present: versions{0, unbounded}, size: 8},
+					{name: "AcknowledgeTypes", present: versions{0, unbounded}, array: true, size: 1},
+				}},
+			}},
+		}},
+		{name: "ForgottenTopicsData", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+			{name: "TopicId", present: versions{0, unbounded}, size: 16},
+			{name: "Partitions", present: versions{0, unbounded}, array: true, size: 4},
+		}},
+	}},
+	// ShareAcknowledge
+	79: {valid: versions{1, 3}, flexible: versions{0, unbounded}, fields: []field{
+		{name: "GroupId", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
+		{name: "MemberId", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
+		{name: "ShareSessionEpoch", present: versions{0, unbounded}, size: 4},
+		{name: "IsRenewAck", present: versions{2, unbounded}, size: 1},
+		{name: "Topics", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+			{name: "TopicId", present: versions{0, unbounded}, size: 16},
+			{name: "Partitions", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+				{name: "PartitionIndex", present: versions{0, unbounded}, size: 4},
+				{name: "AcknowledgementBatches", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+					{name: "FirstOffset", present: versions{0, unbounded}, size: 8},
+					{name: "LastOffset", present: versions{0, unbounded}, size: 8},
+					{name: "AcknowledgeTypes", present: versions{0, unbounded}, array: true, size: 1},
+				}},
+			}},
+		}},
+	}},
 	// AddRaftVoter
 	80: {valid: versions{0, 2}, flexible: versions{0, unbounded}, fields: []field{
 		{name: "ClusterId", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
@@ -699,6 +746,34 @@ var requests = [...]request{
 		{name: "GroupIds", present: versions{0, unbounded}, array: true, kind: stringKind},
 		{name: "IncludeAuthorizedOperations", present: versions{0, unbounded}, size: 1},
 		{name: "IncludeTopologyDescription", present: versions{1, unbounded}, size: 1},
+	}},
+	// DescribeShareGroupOffsets
+	90: {valid: versions{0, 2}, flexible: versions{0, unbounded}, fields: []field{
+		{name: "Groups", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+			{name: "GroupId", present: versions{0, unbounded}, kind: stringKind},
+			{name: "Topics", present: versions{0, unbounded}, nullable: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+				{name: "TopicName", present: versions{0, unbounded}, kind: stringKind},
+				{name: "Partitions", present: versions{0, unbounded}, array: true, size: 4},
+			}},
+		}},
+	}},
+	// AlterShareGroupOffsets
+	91: {valid: versions{0, 1}, flexible: versions{0, unbounded}, fields: []field{
+		{name: "GroupId", present: versions{0, unbounded}, kind: stringKind},
+		{name: "Topics", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+			{name: "TopicName", present: versions{0, unbounded}, kind: stringKind},
+			{name: "Partitions", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+				{name: "PartitionIndex", present: versions{0, unbounded}, size: 4},
+				{name: "StartOffset", present: versions{0, unbounded}, size: 8},
+			}},
+		}},
+	}},
+	// DeleteShareGroupOffsets
+	92: {valid: versions{0, 1}, flexible: versions{0, unbounded}, fields: []field{
+		{name: "GroupId", present: versions{0, unbounded}, kind: stringKind},
+		{name: "Topics", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+			{name: "TopicName", present: versions{0, unbounded}, kind: stringKind},
+		}},
 	}},
 	// StreamsGroupTopologyDescriptionUpdate
 	93: {valid: versions{0, 1}, flexible: versions{0, unbounded}, fields: []field{

@@ -1,0 +1,15 @@
+package api
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+// alterShareGroupOffsets handles key 91, version 0: it sets start offsets of a share group that has no members, and
+// creates the group if necessary.
+func (b *Broker) alterShareGroupOffsets(r *Request) {
+	req := r.Body.(*kmsg.AlterShareGroupOffsetsRequest)
+	req.Topics = withoutRepeats(req.Topics, func(t *kmsg.AlterShareGroupOffsetsRequestTopic) string { return t.Topic })
+	for i := range req.Topics {
+		t := &req.Topics[i]
+		t.Partitions = withoutRepeats(t.Partitions, func(p *kmsg.AlterShareGroupOffsetsRequestTopicPartition) int32 { return p.Partition })
+	}
+	b.Shares.AlterOffsets(req, func(resp *kmsg.AlterShareGroupOffsetsResponse) { r.Respond(resp) })
+}
