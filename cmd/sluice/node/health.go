@@ -106,7 +106,8 @@ func (n *Node) health() admin.State {
 	}
 	return admin.State{Broker: admin.Running, Checks: slices.Concat([]admin.Check{{Name: "listeners"}}, member, []admin.Check{
 		{Name: "partitions", Note: n.partitionsNote()},
-		{Name: "offsets", Problem: cmp.Or(problem(n.groups.Unreadable()), n.offsetsProblem()), Note: n.offsetsNote()},
+		{Name: "offsets", Problem: cmp.Or(problem(n.groups.Unreadable()), problem(n.broker.Shares.Unreadable()), n.offsetsProblem()),
+			Note: n.offsetsNote()},
 		{Name: "transactions", Problem: problem(n.broker.Txns.Unreadable()), Note: n.prepared.note()},
 		{Name: "data directory", Problem: problem(n.store.Err()), Note: n.diskNote()},
 	}, n.retentionChecks())}
