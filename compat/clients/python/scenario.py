@@ -140,6 +140,8 @@ class Scenario:
             self.attempt("transactions: committed, aborted, with offsets, fenced, through kill -9", self.transactions)
         for strategy in self.client.strategies:
             self.attempt(f"group, {strategy}: two members, one leaves", self.group, strategy)
+        if self.has("share"):
+            self.attempt("share group: accept, release and reject survive kill -9", self.client.share, self)
         if self.has("static"):
             self.attempt("group: a static member comes back to its partitions", self.static)
         self.attempt("group: a member lives through kill -9 and a restart", self.survives)

@@ -5,6 +5,7 @@ import time
 import confluent_kafka as ck
 from confluent_kafka import admin
 
+import share_confluent
 from member import Member
 from scenario import CODECS, Record
 
@@ -23,8 +24,9 @@ def record(m):
 
 
 class Client:
-    features = {*CODECS, "null key and value", "null headers", "idempotent", "incremental", "delete records", "static", "drop group", "transactions"}
+    features = {*CODECS, "null key and value", "null headers", "idempotent", "incremental", "delete records", "static", "drop group", "transactions", "share"}
     strategies = ["range", "roundrobin", "cooperative-sticky", "kip848-uniform", "kip848-range"]
+    share = staticmethod(share_confluent.acknowledgements)
     unknown = "unknowntopic"
 
     def __init__(self, address):

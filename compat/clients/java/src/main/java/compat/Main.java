@@ -14,6 +14,7 @@ public final class Main {
       new GroupAdmin(broker).run();
       new ClusterAdmin(broker).run();
       new ConsumerProtocol(broker).run();
+      new ShareConsumers(broker).run();
       new Restarts(broker).run();
     }
     System.exit(Check.failures() > 0 ? 1 : 0);
