@@ -118,13 +118,3 @@ func wantFirstError(t *testing.T, resp kmsg.Response, want *kerr.Error) {
 		t.Errorf("%T: got %v, want %v: %s", resp, got, want, summarize(resp))
 	}
 }
-
-func (c *aclConn) skipWithoutShareFetch() {
-	apis := c.call(kmsg.NewPtrApiVersionsRequest()).(*kmsg.ApiVersionsResponse).ApiKeys
-	for _, api := range apis {
-		if api.ApiKey == kmsg.ShareFetch.Int16() {
-			return
-		}
-	}
-	c.t.Skip("the broker does not support ShareFetch")
-}

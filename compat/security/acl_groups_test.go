@@ -19,7 +19,6 @@ func (c aclCluster) shareFetch(group, topics string, epoch int32, more values) k
 }
 
 func (c aclCluster) joinShareGroup(group, topic string) {
-	c.as("admin", 1).skipWithoutShareFetch()
 	join := c.ids.request(kmsg.ShareGroupHeartbeat, 1, values{"GroupID": group, "MemberID": shareMember, "topics": list(topic)})
 	c.as("worker", c.coordinator()).succeed(join)
 }

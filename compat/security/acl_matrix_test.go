@@ -165,7 +165,6 @@ func newACLMatrix(t *testing.T) *aclMatrix {
 		address = cluster.Start(t, cluster.Options{Overrides: settings}).Address()
 	}
 	m := &aclMatrix{ids: topicIDs{}, admin: dialAs(t, address, "admin"), users: append(users, "admin")}
-	m.admin.skipWithoutShareFetch()
 	m.admin.createACLs(bindings...)
 	m.createResources()
 	for _, user := range m.users {
