@@ -36,6 +36,15 @@ func newCoordinator(s *Service) *coordinator {
 	}
 }
 
+// Ready calls done once the coordinator's topic exists, and creates it if necessary.
+func (s *Service) Ready(done func(error)) {
+	if err := s.o.Groups.ShareEnabled(); err != nil {
+		done(err)
+		return
+	}
+	s.coordinator.home.Ready(done)
+}
+
 // Lead loads a shard of the coordinator.
 func (s *Service) Lead(partition int32) { s.coordinator.shards.Load(partition) }
 

@@ -1,11 +1,15 @@
 package api
 
 import (
+	"regexp"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/group"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/txn/coordinator"
 )
@@ -14,6 +18,7 @@ import (
 const (
 	groupCoordinator = 0
 	txnCoordinator   = 1
+	shareCoordinator = 2
 )
 
 // findCoordinatorBatch is the version from which on many keys are asked for at once (KIP-699).
@@ -23,13 +28,15 @@ const findCoordinatorBatch = 4
 // id: the leader of its partition of the coordinators' topic, which the first caller makes.
 //
 // v1 brings the kind of coordinator and an error message, v4 many keys (KIP-699), v6 share groups
-// (KIP-932), which are not served. ACL: Describe Group or TransactionalId.
+// (KIP-932). ACL: Describe Group or TransactionalId.
 func (b *Broker) findCoordinator(r *Request) {
 	req := r.Body.(*kmsg.FindCoordinatorRequest)
-	switch req.CoordinatorType {
-	case groupCoordinator:
+	switch kind := req.CoordinatorType; {
+	case kind == groupCoordinator:
 		b.Groups.Ready(func(err error) { b.coordinatorAnswer(r, req, err) })
-	case txnCoordinator:
+	case kind == shareCoordinator && r.Version >= 6:
+		b.findShareCoordinators(r, req.CoordinatorKeys)
+	case kind == txnCoordinator:
 		b.Txns.Ready(func(err error) { b.coordinatorAnswer(r, req, err) })
 	default:
 		b.coordinatorAnswer(r, req, kafkaproto.Faultf(kerr.InvalidRequest,
@@ -67,6 +74,33 @@ func (b *Broker) coordinatorAnswer(r *Request, req *kmsg.FindCoordinatorRequest,
 	r.Respond(resp)
 }
 
+// shareKey matches the key of a share partition: group, topic id and partition.
+var shareKey = regexp.MustCompile(`(?s)^(.+):[\w-]{22}:\d{1,10}$`)
+
+func (b *Broker) findShareCoordinators(r *Request, keys []string) {
+	respond := func(err error) {
+		resp := kmsg.NewPtrFindCoordinatorResponse()
+		for _, key := range keys {
+			c := kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: -1, Port: -1, ErrorMessage: new("")}
+			switch match := shareKey.FindStringSubmatch(key); {
+			case match == nil:
+				c.ErrorCode, c.ErrorMessage = kerr.InvalidRequest.Code, new("the key must have the form GROUP:TOPIC-ID:PARTITION")
+			case err != nil:
+				c.ErrorCode, c.ErrorMessage = kafkaproto.Code(err), kafkaproto.Message(err)
+			default:
+				b.locate(r, &c, shareCoordinator, match[1])
+			}
+			resp.Coordinators = append(resp.Coordinators, c)
+		}
+		r.Respond(resp)
+	}
+	if slices.ContainsFunc(keys, shareKey.MatchString) {
+		b.Shares.Ready(respond)
+	} else {
+		respond(nil)
+	}
+}
+
 // locate fills in who coordinates a group or a transactional id.
 func (b *Broker) locate(r *Request, c *kmsg.FindCoordinatorResponseCoordinator, kind int8, id string) {
 	if b.Peers == nil {
@@ -76,8 +110,11 @@ func (b *Broker) locate(r *Request, c *kmsg.FindCoordinatorResponseCoordinator, 
 	}
 	c.NodeID, c.Host, c.Port = -1, "", -1
 	home := group.OffsetsTopic
-	if kind == txnCoordinator {
+	switch kind {
+	case txnCoordinator:
 		home = coordinator.StateTopic
+	case shareCoordinator:
+		home = meta.ShareGroupState
 	}
 	t := b.Controller.Image().Topic(home)
 	if t == nil || len(t.Partitions) == 0 {
