@@ -70,14 +70,14 @@ final class ShareConsumers {
   }
 
   private void acknowledgements() throws Exception {
-    queue("acks", Map.of());
-    broker.fill("acks", "ACCEPT", "RELEASE", "REJECT");
-    try (KafkaShareConsumer<String, String> c = consumer("acks")) {
+    queue("outcomes", Map.of());
+    broker.fill("outcomes", "ACCEPT", "RELEASE", "REJECT");
+    try (KafkaShareConsumer<String, String> c = consumer("outcomes")) {
       expect(c, AcknowledgeType::valueOf, "ACCEPT 1", "RELEASE 1", "REJECT 1");
     }
     broker.process("crash");
-    broker.fill("acks", "last");
-    try (KafkaShareConsumer<String, String> c = consumer("acks")) {
+    broker.fill("outcomes", "last");
+    try (KafkaShareConsumer<String, String> c = consumer("outcomes")) {
       expect(c, value -> AcknowledgeType.ACCEPT, "RELEASE 2", "last 1");
     }
   }
