@@ -18,11 +18,13 @@ func TestFive(t *testing.T) { run(t, 5, tier.Of(t, 40, uint64(time.Now().Unix())
 func run(t *testing.T, brokers int, amount tier.Run) {
 	w := newWorld(t, brokers, amount.Seed, history.Options{Writers: 4, Members: 2, Readers: 1, Rate: 100})
 	w.churn = w.startChurn(amount.Seed)
-	faults, longest := w.live(time.Duration(amount.Amount) * time.Second)
+	lasts := time.Duration(amount.Amount) * time.Second
+	queue := startQueue(t, w.seeds, amount.Seed, lasts)
+	faults, longest := w.live(lasts)
 	found := w.finish()
 	report(t, found)
-	amount.Report(t, "%d faults, %d records acknowledged, %d topics came and went, %d violations, %s",
-		faults, w.load.Acked(), w.churn.lives, len(found), longest)
+	amount.Report(t, "%d faults, %d records acknowledged, %d topics came and went, %d violations, %s; queue: %s",
+		faults, w.load.Acked(), w.churn.lives, len(found), longest, queue.finish())
 }
 
 func report(t *testing.T, found []history.Violation) {

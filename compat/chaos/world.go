@@ -127,7 +127,11 @@ func (w *world) newBroker(i int) *cluster.Broker {
 			"sluice.peer.secret.file=" + w.secret, "sluice.http.listeners=", "auto.create.topics.enable=false",
 			"log.segment.bytes=1048576", "offsets.topic.segment.bytes=65536", "offsets.topic.num.partitions=4",
 			"transaction.state.log.num.partitions=4", "group.initial.rebalance.delay.ms=0", "default.replication.factor=3", "min.insync.replicas=2",
-			"log.segment.delete.delay.ms=1000",
+			"log.segment.delete.delay.ms=1000", "log.retention.check.interval.ms=1000", "share.coordinator.state.topic.num.partitions=4",
+			"share.coordinator.state.topic.segment.bytes=65536",
+			"group.share.min.record.lock.duration.ms=3000", "group.share.record.lock.duration.ms=3000",
+			"group.share.min.heartbeat.interval.ms=500", "group.share.heartbeat.interval.ms=500",
+			"group.share.min.session.timeout.ms=3000", "group.share.session.timeout.ms=3000",
 		}})
 }
 

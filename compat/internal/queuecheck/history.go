@@ -2,6 +2,7 @@ package queuecheck
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"strconv"
 	"time"
 )
@@ -67,6 +68,18 @@ const (
 	Release
 	Reject
 )
+
+// ChooseAck draws a workload's acknowledgement. Some offsets are always released, so that they reach the delivery limit.
+func ChooseAck(rng *rand.Rand, offset int64) Ack {
+	switch n := rng.IntN(100); {
+	case n < 12 || offset%64 == 7:
+		return Release
+	case n < 16:
+		return Reject
+	default:
+		return Accept
+	}
+}
 
 // Delivery is one record that a consumer acquired, and the consumer's acknowledgement.
 type Delivery struct {
