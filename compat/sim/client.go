@@ -78,7 +78,7 @@ func (w *World) stranger(p *Part) {
 		}
 		w.strangers++
 		value := fmt.Sprint(ofStranger, w.strangers)
-		bb := oneRecord(batch.BuilderOptions{}, value)
+		bb := w.oneRecord(batch.BuilderOptions{}, value)
 		a, err := ep.Append(bb, engine.AppendOptions{NowMs: 1_700_000_000_000, All: w.rng.IntN(2) == 0})
 		if err != nil {
 			return
@@ -152,7 +152,7 @@ func (c *Client) step() {
 
 // send hands a batch to a broker; false when it was refused.
 func (c *Client) send(b *Broker, x *write) bool {
-	bb := oneRecord(batch.BuilderOptions{Producer: &batch.Producer{ID: c.pid, BaseSequence: x.sequence}}, x.value)
+	bb := c.w.oneRecord(batch.BuilderOptions{Producer: &batch.Producer{ID: c.pid, BaseSequence: x.sequence}}, x.value)
 	p := b.engine.Get(c.p.tp.Topic, 0)
 	if p == nil {
 		return false
@@ -211,9 +211,13 @@ func (c *Client) lower(x *write) bool {
 }
 
 // oneRecord builds a batch with a single record.
-func oneRecord(o batch.BuilderOptions, value string) batch.Batch {
+func (w *World) oneRecord(o batch.BuilderOptions, value string) batch.Batch {
 	builder := batch.NewBuilder(o)
-	builder.Add(batch.Record{Timestamp: 1_700_000_000_000, Value: []byte(value)})
+	rec := batch.Record{Timestamp: 1_700_000_000_000, Value: []byte(value)}
+	if w.queue != nil {
+		w.queue.decorate(&rec)
+	}
+	builder.Add(rec)
 	b, err := builder.Build()
 	if err != nil {
 		panic(err)

@@ -8,6 +8,7 @@
 //	            ├─ groups: consumers, and the real coordinator of groups on each broker
 //	            ├─ txnProducer: transactions, some with two-phase commit
 //	            ├─ viewConsumer: follows a view at each isolation level
+//	            ├─ queue: share consumers that pause and are killed, in every fifth world
 //	            ├─ admins: who change and read a topic's settings, by any broker
 //	            └─ Checker: what must hold after every step, and after all is healed
 //
@@ -44,6 +45,7 @@
 //	atomic        a transaction is committed once in all its partitions or in none, as reported to its producer
 //	prepared      a prepared transaction can always be completed
 //	view          a view's consumer receives every retained match, and is reset only if it missed one
+//	queue         the rules of package queuecheck hold, and after healing acked retention empties the topic
 //	heals         without faults all partitions are led, and their replicas equal, within 30 s
 //	quiet         without writes no group gets ticks, and a write wakes it
 //	rebuilt       then the power goes everywhere at once, and each broker finds what it had

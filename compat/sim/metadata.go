@@ -5,8 +5,10 @@ import (
 	"hash/fnv"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/assembly"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
+	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -23,6 +25,9 @@ import (
 // membership is what the founders of the cluster have agreed upon.
 func (w *World) membership(self kafkaproto.NodeID) quorum.Membership {
 	level := feature.Level(1 + w.seed/4%uint64(feature.Newest()))
+	if w.queue != nil {
+		level = max(level, feature.Level3)
+	}
 	m := quorum.Membership{Identity: quorum.Identity{ClusterID: kafkaproto.TopicID{9, 6: 0x40, 8: 0x80}.String(), NodeID: self}}
 	for _, b := range w.brokers {
 		dir := kafkaproto.TopicID{8, byte(b.node), 6: 0x40, 8: 0x80}.String()
@@ -95,6 +100,10 @@ func (b *Broker) serve(method uint16, body []byte, reply func([]byte, error)) {
 		b.controller.Command(body, reply)
 	case b.api == nil:
 		reply(nil, transport.ErrUnreachable)
+	case method == share.Method:
+		b.api.Shares.Serve(method, body, reply)
+	case method == assembly.MethodGroupOffsets:
+		b.parts.ServeGroupOffsets(body, reply)
 	default:
 		b.api.Txns.Serve(method, body, reply)
 	}
@@ -162,6 +171,9 @@ func (w *World) found() {
 	w.create([]meta.NewTopic{newViewTopic(w.viewers[0].source)}, func(int, kafkaproto.TopicID) { created = true })
 	if !w.await(func() bool { return created }) {
 		w.fail("heals", "the view was not created")
+	}
+	if w.queue != nil {
+		w.queue.configure()
 	}
 	w.healing = false
 }

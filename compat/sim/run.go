@@ -27,6 +27,9 @@ func (w *World) Run(steps int) {
 	for _, c := range w.viewers {
 		c.check()
 	}
+	if w.queue != nil {
+		w.queue.drain()
+	}
 	w.check.bytes()
 	w.quiet()
 	w.check.bytes()
@@ -62,6 +65,9 @@ func (w *World) Step() {
 		if w.chance(100) {
 			c.step()
 		}
+	}
+	if w.queue != nil {
+		w.queue.step()
 	}
 	w.admins.step()
 	b := w.brokers[w.rng.IntN(len(w.brokers))]
@@ -202,7 +208,7 @@ func (w *World) disks() {
 func (w *World) deleteRecords() {
 	p := w.parts[w.rng.IntN(len(w.parts))]
 	at := p.client.leader()
-	if at == nil || p.client.pid == 0 {
+	if at == nil || p.client.pid == 0 || w.queue != nil && p == w.queue.source {
 		return
 	}
 	ep := at.engine.Get(p.tp.Topic, 0)

@@ -24,6 +24,13 @@ var staticSettings = sync.OnceValue(func() *config.Static {
 		"log.cleaner.enable":                              "false",
 		"sluice.scrub.interval.ms":                        "0",
 		"sluice.disk.reserve.bytes":                       "0",
+		"group.share.min.record.lock.duration.ms":         fmt.Sprint(lockDuration.Milliseconds()),
+		"group.share.record.lock.duration.ms":             fmt.Sprint(lockDuration.Milliseconds()),
+		"group.share.min.heartbeat.interval.ms":           "300",
+		"group.share.heartbeat.interval.ms":               "300",
+		"group.share.min.session.timeout.ms":              "2000",
+		"group.share.session.timeout.ms":                  "2000",
+		"group.share.assignment.interval.ms":              "100",
 	}})
 	if err != nil {
 		panic(err)
@@ -34,6 +41,7 @@ var staticSettings = sync.OnceValue(func() *config.Static {
 // newTopic is the request that creates a partition's topic.
 func (p *Part) newTopic() meta.NewTopic {
 	t := meta.NewTopic{Name: p.tp.Topic, Partitions: -1, Replication: -1, Assignment: []meta.Assignment{{Replicas: p.first}}}
+	t.Config = append(t.Config, p.settings...)
 	if p.minInSync > 0 {
 		t.Config = append(t.Config, meta.ConfigValue{Name: minInSyncKey, Value: new(fmt.Sprint(p.minInSync))})
 	}

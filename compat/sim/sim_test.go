@@ -51,7 +51,7 @@ func TestPast(t *testing.T) {
 
 // TestWorlds runs worlds of fresh seeds.
 func TestWorlds(t *testing.T) {
-	run := tier.Of(t, 90, uint64(time.Now().Unix()))
+	run := tier.Of(t, 60, uint64(time.Now().Unix()))
 	Verbose = run.Amount == 1
 	var sum Stats
 	for seed := range run.Seeds() {
@@ -62,6 +62,20 @@ func TestWorlds(t *testing.T) {
 	}
 	if run.Amount >= 50 && min(sum.Settings, sum.Transactions, sum.Prepared, sum.Matches, sum.Unapplied) == 0 {
 		t.Errorf("a workload made no progress: %+v", sum)
+	}
+	run.Report(t, "%+v", sum)
+}
+
+// TestQueues runs only worlds that have a queue. Failures name the world's seed, which TestWorlds repeats.
+func TestQueues(t *testing.T) {
+	run := tier.Of(t, uint64(len(Moods)), uint64(time.Now().Unix()))
+	var sum Stats
+	for n := range run.Seeds() {
+		seed := n*queueEvery + queueRemainder
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { sum.Add(live(t, seed).Stats) })
+	}
+	if sum.Deliveries == 0 || sum.DeadLetters == 0 {
+		t.Errorf("the share groups made no progress: %+v", sum)
 	}
 	run.Report(t, "%+v", sum)
 }

@@ -151,7 +151,7 @@ func (t *txnProducer) write(x *transaction, p *Part) {
 		return
 	}
 	ep, boot, id, now := b.engine.ByID(p.id), b.boot, t.producer, clock.Millis(b.clock.Now())
-	records := oneRecord(batch.BuilderOptions{Transactional: true, Producer: &batch.Producer{ID: id.ID, Epoch: id.Epoch}}, x.value)
+	records := t.w.oneRecord(batch.BuilderOptions{Transactional: true, Producer: &batch.Producer{ID: id.ID, Epoch: id.Epoch}}, x.value)
 	verify := func() producer.Guard {
 		return ep.BeginVerification(producer.Batch{Producer: id.ID, Epoch: id.Epoch, Transactional: true}, true, now)
 	}

@@ -7,6 +7,7 @@ import (
 	"hash/fnv"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -42,6 +43,7 @@ type World struct {
 	slow      kafkaproto.NodeID // whose packets take long; 0: nobody's
 	history   []string
 	groups    *groups // nil: none
+	queue     *queue  // nil: none
 	admins    *admins
 	producers []*txnProducer
 	viewers   []*viewConsumer
@@ -60,6 +62,8 @@ type Stats struct {
 	Prepared     int // transactions prepared for two-phase commit
 	Matches      int // records fetched from the view
 	Unapplied    int // crashes with several membership changes written but not applied
+	Deliveries   int // to share consumers
+	DeadLetters  int
 }
 
 // Add adds what happened in another world.
@@ -84,6 +88,8 @@ func (s *Stats) Add(o Stats) {
 	s.Prepared += o.Prepared
 	s.Matches += o.Matches
 	s.Unapplied += o.Unapplied
+	s.Deliveries += o.Deliveries
+	s.DeadLetters += o.DeadLetters
 }
 
 // Part is a partition.
@@ -92,8 +98,9 @@ type Part struct {
 	tp        kafkaproto.TopicPartition
 	first     []kafkaproto.NodeID // where it is made
 	client    *Client
-	minInSync int32 // set on the topic at creation; 0: inherited
-	relaxed   bool  // sluice.durability
+	minInSync int32              // set on the topic at creation; 0: inherited
+	relaxed   bool               // sluice.durability
+	settings  []meta.ConfigValue // other topic settings
 }
 
 // segmentBytes is small: a short life is to see many segments.
@@ -172,6 +179,9 @@ func New(t testing.TB, seed uint64) *World {
 			w.producers = append(w.producers, &txnProducer{w: w, id: id, state: state, producer: coordinator.None})
 		}
 	}
+	if seed%queueEvery == queueRemainder {
+		w.queue = newQueue(w)
+	}
 	w.meta = &Part{}
 	w.meta.id, w.meta.tp = quorum.MetadataPartition()
 	w.admins = newAdmins(w)
@@ -185,7 +195,7 @@ const firstClientID = 1_000_000
 // scripted reports whether the run begins with crashDuringReassignment.
 func (w *World) scripted() bool { return w.seed%10 == 3 }
 
-// addInternal adds the partition of a coordinator. Its client only finds the leader.
+// addInternal adds a partition that only brokers write to. Its client only finds the leader.
 func (w *World) addInternal(topic string) *Part {
 	p := &Part{minInSync: 1, tp: kafkaproto.TopicPartition{Topic: topic}, first: w.pick(3)}
 	p.client = newClient(w, p, 0)
@@ -193,8 +203,10 @@ func (w *World) addInternal(topic string) *Part {
 	return p
 }
 
-// userParts are the partitions that clients write to: all but the last, which belongs to a coordinator.
-func (w *World) userParts() []*Part { return w.parts[:len(w.parts)-1] }
+// userParts are the partitions that clients write to. They come first.
+func (w *World) userParts() []*Part {
+	return w.parts[:slices.IndexFunc(w.parts, func(p *Part) bool { return p.client.pid == 0 })]
+}
 
 // all are the partitions, that of the metadata included.
 func (w *World) all() []*Part { return append(w.parts[:len(w.parts):len(w.parts)], w.meta) }
