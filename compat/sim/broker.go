@@ -38,6 +38,7 @@ type Broker struct {
 	up       bool
 	full     bool // its disk
 	stalled  bool // its disk hangs
+	frozen   bool // its Raft groups get no ticks
 	inject   *vfs.ErrFS
 	crashIn  int // operations until it crashes in the middle of one; 0: not planned
 	crashHow vfs.CrashKind
@@ -185,7 +186,9 @@ func (b *Broker) failedToStart(err error) {
 func (b *Broker) ticks(boot int) {
 	b.clock.AfterFunc(tick, func() {
 		if b.up && b.boot == boot {
-			b.engine.Tick()
+			if !b.frozen {
+				b.engine.Tick()
+			}
 			if !b.stalled {
 				b.member.DiskAnswered()
 			}

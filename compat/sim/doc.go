@@ -25,7 +25,8 @@
 // run at different rates; a broker that hears of no metadata for up to 3 s, and does nothing as a controller either;
 // partitions of one, three and five replicas that are moved, also while they are, grow from the solo form and return
 // to it; voters on the metadata that change; log starts that move, so that who is behind gets files; leads that are
-// handed over; setting changes; crashes between writing and applying membership changes (membership.go).
+// handed over; setting changes; crashes between writing and applying membership changes (membership.go);
+// leaders that are deposed without noticing (stale_leader.go).
 //
 // Invariants, by name in a failure:
 //

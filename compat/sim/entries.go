@@ -92,6 +92,8 @@ func (w *World) rebuilt() {
 	w.restart()
 	w.settle(10 * time.Millisecond)
 	for _, was := range logs {
+		// Healing waits for high watermarks, which say nothing about the commit of trailing entries without records.
+		w.await(func() bool { return was.b.matched[was.p.id] >= was.last })
 		if shown, matched := was.b.shown[was.p.id], was.b.matched[was.p.id]; shown < was.end || matched < was.last {
 			w.fail("rebuilt", "%s on %d has offsets up to %d and entries up to %d, and had %d and %d before the power went", was.p.tp,
 				was.b.node, shown, matched, was.end, was.last)

@@ -19,18 +19,19 @@ const queueEvery, queueRemainder = 5, 2
 // queue runs two share groups on the first topic, which has acked retention. All producers of the world write to it,
 // including the transactional ones.
 type queue struct {
-	w                        *World
-	source, letters, offsets *Part
-	consumers                []*shareConsumer
-	written                  map[string]queuecheck.Record // key and delay, by value
-	history                  queuecheck.History
-	logStart                 kafkaproto.Offset // the highest seen on any replica
-	lastID                   uint64            // of members and connections
+	w               *World
+	source, letters *Part
+	offsets, state  *Part // of the group and share coordinators
+	consumers       []*shareConsumer
+	written         map[string]queuecheck.Record // key and delay, by value
+	history         queuecheck.History
+	logStart        kafkaproto.Offset // the highest seen on any replica
+	lastID          uint64            // of members and connections
 }
 
 func newQueue(w *World) *queue {
 	q := &queue{w: w, source: w.parts[0], letters: w.addInternal("dlq.queue"), written: map[string]queuecheck.Record{}}
-	w.addInternal(meta.ShareGroupState)
+	q.state = w.addInternal(meta.ShareGroupState)
 	if w.groups != nil {
 		q.offsets = w.groups.p
 	} else {

@@ -20,6 +20,10 @@ func (w *World) Run(steps int) {
 	if w.scripted() {
 		w.crashDuringReassignment(w.parts[0])
 	}
+	if q := w.queue; q != nil && w.chance(500) {
+		w.staleLeader([]*Part{q.source, q.source, q.letters, q.state}[w.rng.IntN(4)])
+		steps -= staleLeaderSteps
+	}
 	w.steps(steps)
 	w.Heal()
 	w.check.final()
@@ -122,14 +126,7 @@ func (w *World) faults(b *Broker) {
 		b.engine.HandOver()
 	}
 	if w.chance(m.Isolate) {
-		w.note("%d is cut off", b.node)
-		w.Stats.Cuts++
-		for _, other := range w.brokers {
-			if other != b {
-				w.net.Cut(b.node, other.node)
-				w.net.Cut(other.node, b.node)
-			}
-		}
+		w.isolate(b)
 	}
 	if w.chance(m.Cut) {
 		to := w.brokers[w.rng.IntN(len(w.brokers))]

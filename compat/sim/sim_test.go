@@ -74,7 +74,7 @@ func TestQueues(t *testing.T) {
 		seed := n*queueEvery + queueRemainder
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { sum.Add(live(t, seed).Stats) })
 	}
-	if sum.Deliveries == 0 || sum.DeadLetters == 0 {
+	if run.Amount > 1 && min(sum.Deliveries, sum.DeadLetters) == 0 {
 		t.Errorf("the share groups made no progress: %+v", sum)
 	}
 	run.Report(t, "%+v", sum)

@@ -94,7 +94,7 @@ func (t *txnProducer) send(p *Part) (*Broker, func(error) bool) {
 		if request != t.request || !b.running(boot) {
 			return false
 		}
-		fmt.Fprint(t.w.digest, t.id, request, kafkaproto.Code(err))
+		_, _ = fmt.Fprint(t.w.digest, t.id, request, kafkaproto.Code(err))
 		t.resumeAt = time.Time{}
 		if err == nil || errors.Is(err, kerr.ConcurrentTransactions) || kerr.IsRetriable(kerr.ErrorForCode(kafkaproto.Code(err))) {
 			return err == nil

@@ -90,7 +90,7 @@ func (c *viewConsumer) step() {
 	default:
 		f.covered = src.HighWatermark
 	}
-	fmt.Fprint(c.w.digest, f)
+	_, _ = fmt.Fprint(c.w.digest, f)
 	c.fetches = append(c.fetches, f)
 }
 

@@ -47,6 +47,7 @@ var proofs = []proof{
 	{"transactions of old clients, requests delayed and repeated", "./compat/transactions", "TestDelayedRequestsOfOldClients", 300, 2},
 	{"rolling restarts under load", "./compat/rolling", "TestRollingRestart", 10, 1},
 	{"brokers together under faults", "./compat/sim", "TestWorlds", 10000, 1},
+	{"queues under faults", "./compat/sim", "TestQueues", 2000, 1},
 	{"power loss, log", "./log/store", "TestCrash", 1000, 1},
 	{"power loss, transactions in the log", "./log/store", "TestCrashTransactions", 1000, 1},
 	{"rules of recovery", "./log/store", "TestRules", 5000, 1},

@@ -87,4 +87,11 @@ var mutants = []mutant{
 		"			p.SetMinInSync(spec.MinInSync)\n", ""},
 	{"a replica restarts two membership changes behind its log", "replica/group/group.go", "st.ForRawNode()", "st"},
 	{"a voter added before its metadata arrives is never in sync", "replica/engine/reconcile.go", "	defer r.setVoters()", ""},
+	{"queue: an acknowledgement succeeds before it is durable", "controller/share/checkpoints.go", "w.sequence <= c.stored", "true"},
+	{"queue: a deposed leader delivers records", "controller/share/exchange.go", "case p.log.Alone():", "case true:"},
+	{"queue: a key does not block its next record", "controller/share/internal/window/keys.go", "return waits\n", "return false\n"},
+	{"queue: a record is archived before its dead letter is written", "controller/share/deadletters.go",
+		"	log.WhenAppended(appended, done)\n", "	_ = appended\n	done(nil)\n"},
+	{"queue: a delay ends early", "controller/share/internal/window/window.go", "min(due, maxValue)", "min(due-20, maxValue)"},
+	{"queue: retention follows only one group", "cmd/sluice/internal/acked/plan.go", "min(target, position)", "position"},
 }
