@@ -28,6 +28,7 @@ const golden = "testdata/kafka.txt"
 var settings = []string{
 	"offsets.topic.num.partitions=1", "offsets.topic.replication.factor=3",
 	"transaction.state.log.num.partitions=1", "transaction.state.log.replication.factor=3",
+	"share.coordinator.state.topic.num.partitions=1",
 }
 
 // cases has an entry for every API: the fields that make its request valid, or nil if it cannot name a topic.
@@ -58,6 +59,12 @@ var cases = map[string]fields{
 	"DescribeQuorum":              {},
 	"DescribeProducers":           {},
 	"DescribeTopicPartitions":     {},
+	"ConsumerGroupHeartbeat":      {},
+	"ShareFetch":                  {"GroupID": "s", "MemberID": "m", "MaxRecords": 1, "MaxWaitMillis": 5000, "AcknowledgementBatches": nil, "ForgottenTopicsData": nil},
+	"ShareAcknowledge":            {"GroupID": "s", "MemberID": "no-session", "ShareSessionEpoch": 1},
+	"DescribeShareGroupOffsets":   {"GroupID": "s"},
+	"AlterShareGroupOffsets":      {"GroupID": "s"},
+	"DeleteShareGroupOffsets":     {"GroupID": "s"},
 	"FindRecords":                 {},
 
 	"FindCoordinator": nil, "JoinGroup": nil, "Heartbeat": nil, "LeaveGroup": nil, "SyncGroup": nil, "DescribeGroups": nil,
@@ -66,7 +73,9 @@ var cases = map[string]fields{
 	"UpdateFeatures":      nil, "DescribeCluster": nil, "UnregisterBroker": nil, "DescribeTransactions": nil,
 	"ListTransactions": nil, "AddRaftVoter": nil, "RemoveRaftVoter": nil, "UnregisterController": nil,
 	"ConsumerGroupDescribe": nil, "ShareGroupDescribe": nil,
-	"ConsumerGroupHeartbeat": nil, "ShareGroupHeartbeat": nil, // a subscription only reads topic metadata
+	"ShareGroupHeartbeat": nil, // a subscription only reads topic metadata
+	"SaslHandshake":       nil, "SaslAuthenticate": nil, "DescribeUserScramCredentials": nil, "AlterUserScramCredentials": nil,
+	"CreateDelegationToken": nil, "RenewDelegationToken": nil, "ExpireDelegationToken": nil, "DescribeDelegationToken": nil,
 	"StreamsGroupDescribe": nil, "StreamsGroupTopologyDescriptionUpdate": nil,
 	"StreamsGroupHeartbeat": nil, // only a topology names topics; compat/diff sends one with an internal topic
 }
@@ -134,6 +143,7 @@ func (p *prober) setUp() {
 	}
 	p.createTopic("before")
 	p.createInternal([16]byte{})
+	p.succeed(p.brokers, kmsg.AlterShareGroupOffsets, 0, fields{"GroupID": "other", "Topic": "before"}) // starts the share coordinator
 	p.succeed(p.brokers, kmsg.OffsetCommit, 8, fields{"Topic": "before"})
 	init := p.succeed(p.brokers, kmsg.InitProducerID, 4, fields{"TransactionTimeoutMillis": 600_000}).(*kmsg.InitProducerIDResponse)
 	p.common["ProducerID"], p.common["ProducerEpoch"] = init.ProducerID, init.ProducerEpoch

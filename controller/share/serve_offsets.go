@@ -76,6 +76,10 @@ func (s *Service) describeGroup(g askedGroup, done func([]describedTopic, error)
 			})
 		}, func(topics []describedTopic) { done(topics, nil) })
 	}
+	if g.Topics != nil && s.o.Groups.ShareEnabled() == nil { // as in Kafka, any broker describes named topics
+		s.list(g.GroupID, nil, describe)
+		return
+	}
 	s.checkGroup(g.GroupID, false, func(err error) {
 		switch {
 		case err == nil || errors.Is(err, kerr.NonEmptyGroup):
