@@ -293,7 +293,8 @@ func TestRow12Timeout(t *testing.T) {
 			t.Errorf("answered after %v", took)
 		}
 		wantCode(t, "not synced", resp.Topics[0].Partitions[0].ErrorCode, kerr.RequestTimedOut)
-		wantCode(t, "acks=1", c.produceOne(topic, 1, recordsOf(batch.BuilderOptions{}, 10), 9).ErrorCode, kerr.RequestTimedOut)
+		req.Acks = 1
+		wantCode(t, "acks=1", ask[*kmsg.ProduceResponse](c, req, 9).Topics[0].Partitions[0].ErrorCode, kerr.RequestTimedOut)
 		r.letGo()
 		got := c.produceOne(topic, -1, recordsOf(batch.BuilderOptions{}, 10), 9)
 		if got.ErrorCode != 0 || got.BaseOffset != 2 {

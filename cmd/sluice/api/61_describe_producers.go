@@ -47,8 +47,8 @@ func (b *Broker) describeProducers(r *Request) {
 
 // localReplica finds this broker's replica of a partition. As in Kafka, followers describe their producers too.
 func (t *Topic) localReplica(n int32) (*engine.Partition, error) {
-	if n >= 0 && int(n) < len(t.Partitions) && t.Partitions[n] != nil {
+	if n >= 0 && int(n) < len(t.Partitions) && t.Partitions[n] != nil && !t.Partitions[n].Leadership().Leading {
 		return t.Partitions[n], t.Partitions[n].Offline()
 	}
-	return t.led(n)
+	return t.partition(n) // a leader responds only once it is ready
 }
