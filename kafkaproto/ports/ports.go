@@ -22,6 +22,13 @@ func Free(t testing.TB, n int) []int {
 	var free []int
 	for range many {
 		port := first + int((start+given.Add(1))%many)
+		// The UDP port of the same number reserves the TCP port against other test processes, even while the
+		// broker that uses it is down.
+		reservation, err := net.ListenPacket("udp", fmt.Sprint("127.0.0.1:", port))
+		if err != nil {
+			continue
+		}
+		t.Cleanup(func() { _ = reservation.Close() })
 		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
 		if err != nil {
 			continue
