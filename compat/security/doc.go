@@ -1,3 +1,3 @@
-// Package security tests authentication, authorization and quotas on the built binary with real clients.
+// Package security tests authentication and authorization on the built binary with real clients.
 // `make e2e` runs it.
 package security

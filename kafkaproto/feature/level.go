@@ -19,7 +19,7 @@ const (
 	Level2 Level = 2
 	// Level3 adds queues and the group protocols of Kafka 4.
 	Level3 Level = 3
-	// Level4 adds stored credentials, ACLs and quotas.
+	// Level4 adds stored credentials and ACLs.
 	Level4 Level = 4
 )
 
@@ -28,7 +28,7 @@ var summaries = [...]string{
 	Base:   "the formats of the first release",
 	Level2: "settings added since the first release; data directory format 2; peer protocol 2",
 	Level3: "consumer, share and streams groups; group settings; acked retention; strict order",
-	Level4: "SCRAM credentials, delegation tokens, ACLs and quotas",
+	Level4: "SCRAM credentials, delegation tokens, ACLs and dynamic TLS settings",
 }
 
 // Newest returns the highest level that this release supports.
