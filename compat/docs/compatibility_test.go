@@ -13,7 +13,7 @@ import (
 // apiTable lists what is served, as the request table says.
 func apiTable() (string, error) {
 	t := newTable("key", "API", "versions", "may wait", "ACL")
-	for _, row := range api.Table {
+	for _, row := range api.Supported {
 		versions := fmt.Sprintf("%d–%d", row.Min, row.Max)
 		if row.Min == row.Max {
 			versions = strconv.Itoa(int(row.Min))

@@ -203,7 +203,7 @@ func (p *prober) probe(row api.Row, want map[string]string) {
 func (p *prober) run(want map[string]string) {
 	p.setUp()
 	for _, deleting := range []bool{false, true} {
-		for _, row := range api.Table {
+		for _, row := range api.Supported {
 			if (row.Name == "DeleteTopics") == deleting {
 				p.probe(row, want)
 			}

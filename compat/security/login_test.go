@@ -49,7 +49,7 @@ func TestNoAPIBeforeAuthentication(t *testing.T) {
 		"after a failure":   func(c frameConn) { c.login(plainLogin("nobody"), 2) },
 		"re-authenticating": func(c frameConn) { c.login(plainLogin("alice"), 2); c.handshake("PLAIN") },
 	}
-	for _, row := range api.Table {
+	for _, row := range api.Supported {
 		if slices.Contains([]kmsg.Key{kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate}, kmsg.Key(row.Key)) {
 			continue
 		}

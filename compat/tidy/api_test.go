@@ -19,7 +19,7 @@ var handlerFile = regexp.MustCompile(`^\d\d+_[a-z_]+\.go$`)
 func TestHandlerFiles(t *testing.T) {
 	folder := filepath.Join(root, "cmd", "sluice", "api")
 	want := map[string]bool{}
-	for _, row := range api.Table {
+	for _, row := range api.Supported {
 		want[fmt.Sprintf("%02d_%s.go", row.Key, snake(row.Name))] = true
 	}
 	found := map[string]bool{}
@@ -49,7 +49,7 @@ func TestHandlerFiles(t *testing.T) {
 // TestTable checks what the literal table must hold for its readers to be right.
 func TestTable(t *testing.T) {
 	last := int16(-1)
-	for _, row := range api.Table {
+	for _, row := range api.Supported {
 		if row.Key <= last {
 			t.Errorf("%s: keys must rise", row.Name)
 		}

@@ -167,9 +167,9 @@ func (c *collector) collectRequests(s *sink) {
 	for _, kind := range []audit.Kind{audit.AuthenticationFailure, audit.Denial, audit.Change, audit.Dropped} {
 		s.set("sluice_audit_events_total", float64(c.Broker.Audit.Total(kind)), string(kind))
 	}
-	for i := range api.Table {
-		name := api.Table[i].Name
-		a := c.Broker.Stats.API(api.Table[i].Key)
+	for i := range api.Supported {
+		name := api.Supported[i].Name
+		a := c.Broker.Stats.API(api.Supported[i].Key)
 		s.set("sluice_request_bytes_total", float64(a.BytesIn.Load()), name)
 		s.set("sluice_response_bytes_total", float64(a.BytesOut.Load()), name)
 		// The count is that of the buckets, so that the two agree while requests go on.

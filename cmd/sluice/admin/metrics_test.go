@@ -366,8 +366,8 @@ func (r *rig) checkNetwork(ctx context.Context) {
 			t.Errorf("%v fetches of topic %q", n, topic)
 		}
 	}
-	for i := range api.Table {
-		row := &api.Table[i]
+	for i := range api.Supported {
+		row := &api.Supported[i]
 		if row.Key == int16(kmsg.Fetch) || row.Key == int16(kmsg.Heartbeat) {
 			continue // the consumer left without waiting for some answers
 		}

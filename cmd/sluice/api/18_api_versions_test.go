@@ -30,11 +30,11 @@ func TestRow67ApiVersions(t *testing.T) {
 		}
 		resp := c.decode(req, frame).(*kmsg.ApiVersionsResponse)
 		c.owed = nil
-		if len(resp.ApiKeys) != len(Table) {
+		if len(resp.ApiKeys) != len(Supported) {
 			t.Fatalf("%d keys", len(resp.ApiKeys))
 		}
 		for i, k := range resp.ApiKeys {
-			if row := Table[i]; k.ApiKey != row.Key || k.MinVersion != row.Shown || k.MaxVersion != row.Max {
+			if row := Supported[i]; k.ApiKey != row.Key || k.MinVersion != row.Shown || k.MaxVersion != row.Max {
 				t.Errorf("key %+v of %+v", k, row)
 			}
 		}

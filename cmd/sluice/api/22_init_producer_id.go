@@ -94,7 +94,7 @@ func (b *Broker) offered() []Row {
 }
 
 // recoveryRows caches the table with InitProducerId v6, which is the same for all brokers. It is built on first use
-// because a handler cannot refer to Table without an initialization cycle.
+// because a handler cannot refer to Supported without an initialization cycle.
 var recoveryRows atomic.Pointer[[]Row]
 
 // validTimeout tells whether a producer may ask for a transaction timeout. None at all is for transactions

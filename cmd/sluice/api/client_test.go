@@ -136,7 +136,7 @@ func wantCode(t testing.TB, what string, got int16, want *kerr.Error) {
 // eachVersion runs fn for the versions that the table serves of an API.
 func eachVersion(t *testing.T, key kmsg.Key, fn func(t *testing.T, version int16)) {
 	t.Helper()
-	row := lookup(Table[:], int16(key))
+	row := lookup(Supported, int16(key))
 	if row == nil {
 		t.Fatalf("%s is not served", key.Name())
 	}

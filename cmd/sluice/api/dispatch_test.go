@@ -50,7 +50,7 @@ func fill(v reflect.Value, id kafkaproto.TopicID) {
 
 // sample is a request with one of everything, tame enough to be answered soon.
 func sample(key, version int16, topic *Topic) kmsg.Request {
-	req := lookup(Table[:], key).request(version)
+	req := lookup(Supported, key).request(version)
 	if d, ok := req.(interface{ Default() }); ok {
 		d.Default()
 	}
@@ -89,7 +89,7 @@ func sample(key, version int16, topic *Topic) kmsg.Request {
 func TestEveryVersion(t *testing.T) {
 	r := newRig(t, rigOptions{})
 	topic := r.create("t", 1)
-	for _, row := range Table {
+	for _, row := range Supported {
 		for v := row.Min; v <= row.Max; v++ {
 			c := r.dial() // group members of their own
 			req := sample(row.Key, v, topic)
@@ -219,7 +219,7 @@ func FuzzDispatch(f *testing.F) {
 		"auto.create.topics.enable": "true", "offsets.topic.num.partitions": "2",
 	}})
 	topic := r.create("t", 2)
-	for _, row := range Table {
+	for _, row := range Supported {
 		for v := row.Min; v <= row.Max; v++ {
 			format := kmsg.NewRequestFormatter(kmsg.FormatterClientID("x"))
 			f.Add(format.AppendRequest(nil, sample(row.Key, v, topic), 1)[4:])

@@ -130,7 +130,7 @@ func (e *encodeRig) draw(t *rapid.T, i int) (fetchResult, kmsg.FetchResponseTopi
 // every part of an answer, tags included.
 func TestFetchEncoding(t *testing.T) {
 	e := newEncodeRig(t)
-	for v := lookup(Table[:], 1).Min; v <= lookup(Table[:], 1).Max; v++ {
+	for v := lookup(Supported, 1).Min; v <= lookup(Supported, 1).Max; v++ {
 		rapid.Check(t, func(t *rapid.T) {
 			want := kmsg.NewPtrFetchResponse()
 			want.SetVersion(v)

@@ -35,8 +35,8 @@ type Row struct {
 	coordinated bool
 }
 
-// Table lists every API that is served, by key: the one place where versions are named.
-var Table = [...]Row{
+// Supported lists every API that is served, by key: the one place where versions are named.
+var Supported = []Row{
 	{Key: 0, Name: "Produce", Min: 3, Max: 13, Shown: 0, ACL: "Write Topic, Write TransactionalId", MayBlock: true, serve: (*Broker).produce, aliases: true, keeps: true},
 	{Key: 1, Name: "Fetch", Min: 4, Max: 18, Shown: 4, ACL: "Read Topic", MayBlock: true, serve: (*Broker).fetch},
 	{Key: 2, Name: "ListOffsets", Min: 1, Max: 11, Shown: 1, ACL: "Describe Topic", MayBlock: true, serve: (*Broker).listOffsets},
@@ -122,7 +122,7 @@ func (r *Row) request(version int16) kmsg.Request {
 
 // served is the table as this broker's settings have it.
 func served(twoPhase bool) []Row {
-	rows := slices.Clone(Table[:])
+	rows := slices.Clone(Supported)
 	for i := range rows {
 		if twoPhase {
 			rows[i].Max = max(rows[i].Max, rows[i].TwoPhase)

@@ -215,3 +215,6 @@ func (s *scanner) take(n int64) ([]byte, error) {
 	s.rest = s.rest[n:]
 	return b, nil
 }
+
+// requests is indexed by API key.
+var requests = append(lowRequests[:], highRequests[len(lowRequests):]...)

@@ -45,7 +45,7 @@ func samples(seed uint64) []kmsg.Request {
 	twoPhase := phases.NewInitProducerIDRequest()
 	twoPhase.SetVersion(phases.InitVersion)
 	all := []kmsg.Request{twoPhase}
-	for _, row := range api.Table {
+	for _, row := range api.Supported {
 		for version := row.Min; version <= row.Max; version++ {
 			if req := kmsg.RequestForKey(row.Key); req != nil {
 				fill(reflect.ValueOf(req).Elem(), rng)

@@ -5,7 +5,7 @@
 // into gigabytes. Check walks the encoded request without allocating, applies Kafka's limits, and
 // estimates the memory needed to handle it.
 //
-// The field layouts in requests.go are generated from Apache Kafka's message definitions. Run
+// The field layouts in requests_*.go are generated from Apache Kafka's message definitions. Run
 // `make schema` after adding an API to the request table.
 //
 // Goroutines: none.
