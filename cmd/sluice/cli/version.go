@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/log/store"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // kafkaLevel is the release of Kafka whose APIs are served at their exact version ranges.
@@ -56,7 +56,7 @@ func (e *env) versionCommand() *cobra.Command {
 func versionOf() versionPage {
 	v := versionPage{
 		Version: version(), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH,
-		DiskFormat: store.FormatVersion, KafkaLevel: kafkaLevel,
+		DiskFormat: int(feature.Newest()), KafkaLevel: kafkaLevel,
 	}
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, s := range info.Settings {
