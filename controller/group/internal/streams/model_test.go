@@ -137,7 +137,7 @@ func durableState(p *Protocol) string {
 	}
 	out := fmt.Sprintln(g.metadata, g.target, g.topology.subtopologies, len(g.owners), slices.Sorted(maps.Keys(g.static)), p.env.Timers.Len())
 	for _, m := range g.sortedMembers() {
-		out += fmt.Sprintln(m.id, m.profile.encode(), m.target, m.current)
+		out += fmt.Sprintln(m.id, string(m.profile.encode()), m.target, m.current)
 	}
 	return out
 }
