@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"sync"
 	"testing"
 	"time"
 
@@ -126,7 +127,10 @@ func (r *rulesRun) disk() vfs.FS {
 	r.dead = false
 	under := r.fs
 	fsys := vfs.Inject(under)
+	var mu sync.Mutex // files are synced in parallel
 	fsys.Hook(func(op vfs.Op, _ string) error {
+		mu.Lock()
+		defer mu.Unlock()
 		if under != r.fs {
 			return errDied
 		}
