@@ -4,12 +4,21 @@
 const { CompressionCodecs, CompressionTypes } = require('kafkajs');
 const snappy = require('kafkajs-snappy');
 const lz4 = require('lz4js');
+const xxhash = require('lz4js/xxh32');
 const { ZstdCodec } = require('zstd-codec');
 
 CompressionCodecs[CompressionTypes.Snappy] = snappy;
 
+// lz4js declares linked blocks, which Kafka rejects. A batch here fits one 4 MiB block, so its frame can declare
+// independent blocks. The descriptor's checksum follows the flags.
+function independentBlocks(frame) {
+  frame[4] |= 0x20;
+  frame[6] = xxhash.hash(0, frame, 4, 2) >> 8;
+  return frame;
+}
+
 CompressionCodecs[CompressionTypes.LZ4] = () => ({
-  compress: async (encoder) => Buffer.from(lz4.compress(encoder.buffer)),
+  compress: async (encoder) => independentBlocks(Buffer.from(lz4.compress(encoder.buffer))),
   decompress: async (buffer) => Buffer.from(lz4.decompress(buffer)),
 });
 
