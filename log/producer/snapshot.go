@@ -157,12 +157,12 @@ func Load(b []byte, o Options) (*State, kafkaproto.Offset, error) {
 	end := kafkaproto.Offset(be.Uint64(b[16:]))
 	s.committed = kafkaproto.Offset(be.Uint64(b[24:]))
 	entries, pending := int(be.Uint32(b[32:])), int(be.Uint32(b[36:]))
-	if end < 0 || s.committed < 0 {
+	if s.committed < 0 || s.committed > end {
 		return nil, 0, kafkaproto.Corruptf("producer state at %d, committed up to %d", end, s.committed)
 	}
 	d := &decoder{b: b[sidecarHead:]}
 	for range entries {
-		if err := s.loadEntry(d, min(end, s.committed)); err != nil {
+		if err := s.loadEntry(d, s.committed); err != nil {
 			return nil, 0, err
 		}
 	}
