@@ -16,7 +16,7 @@ func memberRule[Q kmsg.Request](groupOf func(Q) string) accessRule {
 	return func(r *Request) kmsg.Response {
 		resp := check(r)
 		if resp == nil {
-			r.hooks.recheck = check
+			r.ensureHooks().recheck = check
 		}
 		return resp
 	}

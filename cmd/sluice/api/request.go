@@ -25,7 +25,7 @@ type Request struct {
 
 	broker   *Broker
 	row      *Row
-	hooks    responseHooks
+	hooks    *responseHooks // nil without hooks; a pointer keeps Request comparable
 	flexible bool
 	size     int
 }
