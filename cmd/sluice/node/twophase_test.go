@@ -27,7 +27,12 @@ func TestTwoPhasesOfSeveral(t *testing.T) {
 		files[i] += "transaction.two.phase.commit.enable=true\n" +
 			"transaction.state.log.num.partitions=4\ntransaction.state.log.replication.factor=3\n"
 	}
-	nodes, _ := fromFiles(t, files)
+	nodes, logs := fromFiles(t, files)
+	defer func() {
+		if t.Failed() {
+			t.Logf("broker logs:\n%s", logs)
+		}
+	}()
 	replicate(t, nodes)
 	seeds := make([]string, len(nodes))
 	for i, n := range nodes {
