@@ -21,6 +21,8 @@ const (
 	Level3 Level = 3
 	// Level4 adds stored credentials and ACLs.
 	Level4 Level = 4
+	// Level5 adds quotas, automatic recovery, the write-ahead log and mirrors.
+	Level5 Level = 5
 )
 
 // summaries is the table of levels. A released level never changes.
@@ -29,6 +31,7 @@ var summaries = [...]string{
 	Level2: "settings added since the first release; data directory format 2; peer protocol 2",
 	Level3: "consumer, share and streams groups; group settings; acked retention; strict order",
 	Level4: "SCRAM credentials, delegation tokens, ACLs and dynamic TLS settings",
+	Level5: "quotas; recovery of lost brokers; two-replica failover; write-ahead log; mirrors",
 }
 
 // Newest returns the highest level that this release supports.
