@@ -2,8 +2,9 @@ package cli
 
 import (
 	"bufio"
-	"fmt"
 	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 )
 
 // confirm asks before something is destroyed. Where nobody can be asked --yes must have been given.
@@ -40,22 +41,6 @@ func (e *env) interactive() bool {
 	return e.asked || isTerminal(e.stdin) && isTerminal(e.stderr)
 }
 
-// count is a number with its noun: "1 partition", "12 partitions".
-func count(n int64, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
+func count(n int64, noun string) string { return wording.Count(n, noun) }
 
-// bytesText is a size for people, in powers of 1000: "3.1 GB".
-func bytesText(n int64) string {
-	if n < 1000 {
-		return fmt.Sprintf("%d B", n)
-	}
-	value, units := float64(n)/1000, "kMGTPE"
-	for value >= 999.95 && len(units) > 1 {
-		value, units = value/1000, units[1:]
-	}
-	return fmt.Sprintf("%.1f %cB", value, units[0])
-}
+func bytesText(n int64) string { return wording.Bytes(n) }

@@ -4,14 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"os"
 	"regexp"
 	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 )
 
 // The exit codes.
@@ -57,68 +56,20 @@ func (e *env) exit(err error) int {
 	return codeOf(err)
 }
 
+var exitCodes = map[service.Kind]int{
+	service.Failed: exitFailed, service.Invalid: exitUsage, service.NotFound: exitNotFound,
+	service.Conflict: exitConflict, service.Denied: exitDenied, service.Unavailable: exitUnreachable,
+}
+
 // codeOf finds the exit code of an error: its own, or the one that its cause means.
 func codeOf(err error) int {
-	var x *exitError
-	var k *kerr.Error
-	var n *net.OpError
-	var d *net.DNSError
-	switch {
-	case errors.As(err, &x):
+	if x, ok := errors.AsType[*exitError](err); ok {
 		return x.code
-	case errors.As(err, &k):
-		return codeOfKafka(k)
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded),
-		errors.As(err, &n), errors.As(err, &d):
-		return exitUnreachable
 	}
-	return exitFailed
+	return exitCodes[service.KindOf(err)]
 }
 
-func codeOfKafka(k *kerr.Error) int {
-	switch k {
-	case kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.GroupIDNotFound,
-		kerr.ResourceNotFound, kerr.BrokerIDNotRegistered, kerr.TransactionalIDNotFound, kerr.InvalidProducerIDMapping:
-		return exitNotFound
-	case kerr.TopicAlreadyExists, kerr.NonEmptyGroup, kerr.GroupSubscribedToTopic,
-		kerr.ReassignmentInProgress, kerr.FencedInstanceID, kerr.InvalidTxnState, kerr.ProducerFenced,
-		kerr.InvalidUpdateVersion:
-		return exitConflict
-	case kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.SaslAuthenticationFailed,
-		kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed,
-		kerr.SecurityDisabled, kerr.PolicyViolation, kerr.TopicDeletionDisabled:
-		return exitDenied
-	case kerr.RequestTimedOut, kerr.BrokerNotAvailable, kerr.CoordinatorNotAvailable,
-		kerr.NotCoordinator, kerr.CoordinatorLoadInProgress, kerr.LeaderNotAvailable:
-		return exitUnreachable
-	}
-	return exitFailed
-}
-
-// kafkaf is what the broker said of one thing: the broker's own words when it gave some, else those
-// of its error code.
-func kafkaf(subject string, err error, said string) error {
-	if err == nil {
-		return nil
-	}
-	var k *kerr.Error
-	if !errors.As(err, &k) {
-		return fmt.Errorf("%s: %w", subject, err)
-	}
-	if said == "" {
-		said = k.Description
-	}
-	return &brokerError{k, fmt.Sprintf("%s: %s (%s)", subject, strings.TrimSuffix(said, "."), k.Message)}
-}
-
-// brokerError is an explained error code. The code decides the exit status and whether to retry.
-type brokerError struct {
-	code *kerr.Error
-	text string
-}
-
-func (e *brokerError) Error() string { return e.text }
-func (e *brokerError) Unwrap() error { return e.code }
+func kafkaf(subject string, err error, said string) error { return service.Explain(subject, err, said) }
 
 // parsing is what Go's number parser says of itself.
 var parsing = regexp.MustCompile(`strconv\.\w+: parsing "[^"]*": `)

@@ -1,15 +1,11 @@
 package cli
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 func (e *env) topicCommand() *cobra.Command {
@@ -30,26 +26,8 @@ func (e *env) topicCommand() *cobra.Command {
 	return cmd
 }
 
-// topicDetails asks for topics by name, or for all. A topic that is not there is an error that names
-// the nearest one that is.
 func topicDetails(ctx context.Context, c *client, names []string) ([]kadm.TopicDetail, error) {
-	details, err := c.adm.ListTopicsWithInternal(ctx, names...)
-	if err != nil {
-		return nil, err
-	}
-	var out []kadm.TopicDetail
-	for _, t := range details {
-		switch {
-		case t.Err == nil:
-			out = append(out, t)
-		case errors.Is(t.Err, kerr.UnknownTopicOrPartition):
-			return nil, noTopic(ctx, c, t.Topic)
-		default:
-			return nil, kafkaf("topic "+t.Topic, t.Err, "")
-		}
-	}
-	slices.SortFunc(out, func(a, b kadm.TopicDetail) int { return cmp.Compare(a.Topic, b.Topic) })
-	return out, nil
+	return c.service().Topics(ctx, names...)
 }
 
 // noTopic is the error about a topic that does not exist.

@@ -1,0 +1,29 @@
+package cli
+
+import (
+	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+)
+
+// service adapts the client to the operations that the command line shares with the HTTP API and the console.
+func (c *client) service() *service.Client {
+	return &service.Client{Client: c.Client, Admin: c.adm, Options: c.connectOpts, Style: service.Style{
+		Location: " on " + strings.Join(c.dialer.seeds, ","), Advise: remedy, Quote: quoteCell,
+	}}
+}
+
+// remedy names the command or flag that solves a problem.
+func remedy(p service.Problem, name string) string {
+	return map[service.Problem]string{
+		service.NoTopic:            "to create it, run: sluice topic create " + shellArg(name),
+		service.NoGroup:            `see "sluice group list"`,
+		service.NotShareGroup:      "omit --share or use another group",
+		service.NoOffsets:          "specify topics with --topic",
+		service.NoSelectedOffsets:  "to list its offsets, run: sluice group offsets " + shellArg(name),
+		service.ShareProgressGroup: "choose another --progress-group",
+		service.NoTransactionalID:  `see "sluice txn list"`,
+		service.NoTransaction:      "to list recent outcomes, run: sluice txn describe " + shellArg(name),
+		service.UserExists:         `change the password with "sluice user password"`,
+	}[p]
+}

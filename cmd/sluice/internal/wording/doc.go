@@ -1,0 +1,2 @@
+// Package wording formats counts, sizes and suggestions for messages. It starts no goroutine.
+package wording

@@ -1,0 +1,20 @@
+package wording
+
+import (
+	"testing"
+)
+
+func TestNearest(t *testing.T) {
+	known := []string{"topic", "produce", "consume", "group", "a"}
+	for name, want := range map[string]string{
+		"topci": "topic", "prodcue": "produce", "gruop": "group", "xyz": "", "d": "", "conzume": "consume",
+		"frobnicate": "",
+	} {
+		if got := Nearest(name, known); got != want {
+			t.Errorf("%q: got %q, want %q", name, got, want)
+		}
+	}
+	if d := edits("kitten", "sitting"); d != 3 {
+		t.Errorf("kitten to sitting takes %d edits, want 3", d)
+	}
+}
