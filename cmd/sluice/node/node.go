@@ -29,14 +29,18 @@ import (
 
 // Options is what a broker is started with.
 type Options struct {
+	// Static holds the broker's settings, from config.NewStatic. If it is nil, the defaults apply.
 	Static *config.Static
 	// Dir is the data directory; it is made when missing.
-	Dir    string
+	Dir string
+	// Logger receives the broker's log. If it is nil, slog.Default is used.
 	Logger *slog.Logger
 	// Version is what the build calls itself, for metrics.
 	Version string
 	// OnFailed is told when the data directory can take no more writes: the process must end.
 	OnFailed func(error)
+	// WrapFS, if set, wraps the file system of the data directory, for example to inject faults.
+	WrapFS func(vfs.FS) vfs.FS
 
 	fs vfs.FS // nil: the machine's
 }
@@ -83,8 +87,8 @@ type Node struct {
 // Start opens the data directory, recovers it and serves; when it returns clients can connect. A broker
 // with seeds waits for its cluster as long as ctx lets it.
 func Start(ctx context.Context, o Options) (*Node, error) {
-	if o.fs == nil {
-		o.fs = dataFS(o)
+	if err := o.setDefaults(); err != nil {
+		return nil, err
 	}
 	o.Static = limitMemory(o.Static, o.Logger)
 	n := &Node{o: o, config: config.NewResolver(o.Static), ended: make(chan struct{})}

@@ -1,0 +1,41 @@
+package node
+
+import (
+	"errors"
+	"log/slog"
+
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+// setDefaults fills in the options that an embedding program may omit.
+func (o *Options) setDefaults() (err error) {
+	if o.Dir == "" {
+		return errors.New("no data directory: set Options.Dir")
+	}
+	if o.Logger == nil {
+		o.Logger = slog.Default()
+	}
+	if o.Static == nil {
+		if o.Static, _, err = config.NewStatic(); err != nil {
+			return err
+		}
+	}
+	if o.fs == nil {
+		o.fs = dataFS(*o)
+	}
+	if o.WrapFS != nil {
+		o.fs = o.WrapFS(o.fs)
+	}
+	return nil
+}
+
+// Disconnect permanently closes all client and peer connections without transferring leadership, so that the broker
+// appears to have crashed. Call Stop afterwards, not concurrently, to release its resources.
+func (n *Node) Disconnect() error {
+	var err error
+	if n.cluster != nil {
+		err = n.cluster.tcp.Close()
+	}
+	n.serving = false
+	return errors.Join(err, n.server.Close())
+}
