@@ -64,7 +64,7 @@ func (e *execution) checkSettings(values map[string]string, lookup func(string) 
 			}
 		}
 	}
-	return nil
+	return e.checkFilters(values)
 }
 
 // levelChangeProblem returns the reason why sluice.version cannot change to a level that every broker has

@@ -264,7 +264,7 @@ func (p *parser) operand(what string) (operand, error) {
 		return &quotedText{[]byte(t.s)}, p.advance()
 	case p.is("null"):
 		return nil, p.fail(t.at, what+"; what is not there is found by IS NULL", "NULL")
-	case p.is("header") || p.is("json"):
+	case p.is("header") || p.is("json") || p.is(schemaJSON):
 		return p.argument(t.s)
 	case t.kind == word:
 		if f, ok := fields[t.s]; ok {
@@ -294,8 +294,8 @@ func (p *parser) signed() (operand, error) {
 // argument reads header('name') and json('$.path').
 func (p *parser) argument(function string) (operand, error) {
 	what := "the name of a header in parentheses, as header('region')"
-	if function == "json" {
-		what = "a path in parentheses, as json('$.order.id')"
+	if function != "header" {
+		what = "a path in parentheses, as " + function + "('$.order.id')"
 	}
 	if err := p.advance(); err != nil {
 		return nil, err
@@ -315,7 +315,7 @@ func (p *parser) argument(function string) (operand, error) {
 		if expected != "" {
 			return nil, p.fail(t.at, fmt.Sprintf("%s at character %d of the path", expected, utf8.RuneCountInString(t.s[:at])+1), t.String())
 		}
-		o = &jsonField{t.s, steps, p.paths.of(t.s)}
+		o = &jsonField{t.s, steps, p.paths.of(function + t.s), function}
 	}
 	if err := p.advance(); err != nil {
 		return nil, err

@@ -88,10 +88,12 @@ type jsonField struct {
 	text string
 	path path
 	slot int
+	// function is json or schema_json.
+	function string
 }
 
 // String spells the field.
-func (f *jsonField) String() string { return "json(" + quote(f.text) + ")" }
+func (f *jsonField) String() string { return f.function + "(" + quote(f.text) + ")" }
 
 func (*jsonField) numeric() bool { return false }
 
@@ -107,7 +109,11 @@ func (f *jsonField) extract(m *Matcher) value {
 	if m.record.Value == nil {
 		return value{}
 	}
-	b, bad := f.path.find(m.record.Value)
+	document := m.record.Value
+	if f.function == schemaJSON {
+		document = withoutSchemaHeader(document)
+	}
+	b, bad := f.path.find(document)
 	if bad {
 		m.bad = true
 		return value{form: failed}
