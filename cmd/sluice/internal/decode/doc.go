@@ -1,0 +1,14 @@
+// Package decode turns keys and values into text for the console and the command line.
+//
+// A value in Schema Registry framing starts with a zero byte and a 32-bit schema ID. A Decoder looks the ID up in a
+// directory and then in a registry, and converts Avro, Protobuf and JSON payloads to JSON. Any other value is shown as
+// JSON, text or hex.
+//
+// Invariants:
+//
+//	D1  A value that cannot be decoded is shown as hex with the reason. No bytes are dropped silently.
+//	D2  Producers choose the IDs and payloads, so the cache, the rate of failed lookups and the size of a decoded
+//	    value are bounded.
+//
+// A Decoder is safe for concurrent use. Its only goroutines are those of HTTP connections, which Close ends.
+package decode
