@@ -19,6 +19,8 @@ var methodLevels = map[uint16]Level{
 
 	0x400: Level3, // share.Method
 	0x410: Level3, // acked.Method
+
+	0x540: Level5, // activity.Method
 }
 
 // OfMethod returns the level that introduced a peer method. An undeclared method counts as part of the

@@ -31,6 +31,8 @@ type Access struct {
 	SASL bool
 	// LoginRequired rejects anonymous callers.
 	LoginRequired bool
+	// ReadOnly is sluice.http.read.only.
+	ReadOnly bool
 	// ACLs is set if the broker has an authorizer.
 	ACLs bool
 	// Transactions is sluice.http.transactions. It has the same values as Options.Records.

@@ -18,6 +18,7 @@ func (n *Node) httpAccess(h config.HTTP) (admin.Access, error) {
 	a := admin.Access{
 		SASL:          slices.ContainsFunc(cfg.Listeners, config.Listener.UsesSASL),
 		LoginRequired: authn.Required(static) && !h.AllowAnonymous,
+		ReadOnly:      static.Get("sluice.http.read.only") == "true",
 		ACLs:          static.Authorization().Enabled,
 		Transactions:  h.Transactions, AllowedHosts: h.AllowedHosts, OwnHosts: ownHosts(cfg, h),
 	}

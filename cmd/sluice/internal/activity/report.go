@@ -1,0 +1,137 @@
+package activity
+
+import "time"
+
+// Method is the peer call that returns a Report for a Query.
+const Method uint16 = 0x540
+
+const (
+	// Interval is the length of a slot.
+	Interval = 5 * time.Second
+	// Slots is the number of samples in a full series.
+	Slots = 180
+	// MaxRows limits the connections, and the queue partitions, that one broker reports.
+	MaxRows = 5000
+	// Unknown marks a slot without a sample.
+	Unknown = -1
+)
+
+// Slot is a number of intervals since 1970.
+type Slot int64
+
+// SlotAt returns the slot that contains a time.
+func SlotAt(t time.Time) Slot { return Slot(t.UnixMilli() / Interval.Milliseconds()) }
+
+// Time returns the start of the slot.
+func (s Slot) Time() time.Time { return time.UnixMilli(int64(s) * Interval.Milliseconds()) }
+
+// Metric names what a series measures.
+type Metric string
+
+// Lag is in records. The other metrics are rates per second.
+const (
+	BytesIn   Metric = "bytes_in"
+	BytesOut  Metric = "bytes_out"
+	RecordsIn Metric = "records_in"
+	Lag       Metric = "lag"
+)
+
+// Key identifies a series. A rate without a topic is the total of all topics.
+type Key struct {
+	Metric Metric `json:"metric"`
+	Topic  string `json:"topic,omitempty"`
+	Group  string `json:"group,omitempty"`
+}
+
+// Series has one value for each slot, oldest first.
+type Series struct {
+	Key
+	Values []float32 `json:"values"`
+}
+
+// Query selects the rates of Topics and the lag and queue state of Groups, or all series. Totals are always included.
+type Query struct {
+	Until       Slot     `json:"until"`
+	Slots       int      `json:"slots"`
+	All         bool     `json:"all,omitempty"`
+	Topics      []string `json:"topics,omitempty"`
+	Groups      []string `json:"groups,omitempty"`
+	Connections bool     `json:"connections,omitempty"`
+}
+
+// Report is the response of one broker, or of several after Add.
+type Report struct {
+	Series      []Series         `json:"series,omitempty"`
+	Queues      []QueuePartition `json:"queues,omitempty"`
+	Connections []Connection     `json:"connections,omitempty"`
+	// Truncated means that a limit has left something out.
+	Truncated bool `json:"truncated,omitempty"`
+	// Missing lists the brokers that did not respond.
+	Missing []int32 `json:"-"`
+}
+
+// QueuePartition is the state of a share partition on its leader.
+type QueuePartition struct {
+	Group        string `json:"group"`
+	Topic        string `json:"topic"`
+	Partition    int32  `json:"partition"`
+	InFlight     int64  `json:"in_flight"`
+	Redeliveries int64  `json:"redeliveries"`
+	DeadLetters  int64  `json:"dead_letters"`
+	OldestMs     int64  `json:"oldest_ms"`
+}
+
+// Connection is a client's connection to a Kafka listener.
+type Connection struct {
+	Broker      int32  `json:"broker"`
+	Listener    string `json:"listener"`
+	Address     string `json:"address"`
+	Principal   string `json:"principal"`
+	ClientID    string `json:"client_id"`
+	Software    string `json:"software"`
+	LastAPI     string `json:"last_api"`
+	Requests    int64  `json:"requests"`
+	ThrottledMs int64  `json:"throttled_ms"`
+}
+
+// Add includes the report of another broker.
+func (r *Report) Add(other Report) {
+	r.Series = append(r.Series, other.Series...)
+	r.Queues = append(r.Queues, other.Queues...)
+	r.Connections = append(r.Connections, other.Connections...)
+	r.Missing = append(r.Missing, other.Missing...)
+	r.Truncated = r.Truncated || other.Truncated
+}
+
+// Rate returns a metric of a topic, or of all topics for "". A topic without a series had no traffic.
+func (r *Report) Rate(metric Metric, topic string) []float32 {
+	values := r.sum(func(k Key) bool { return k == Key{Metric: metric, Topic: topic} })
+	total := r.sum(func(k Key) bool { return k == Key{Metric: metric} })
+	for i := range total {
+		if total[i] = min(total[i], 0); i < len(values) {
+			total[i] = max(total[i], values[i])
+		}
+	}
+	return total
+}
+
+// GroupLag returns the lag of a group over all of its topics.
+func (r *Report) GroupLag(group string) []float32 {
+	return r.sum(func(k Key) bool { return k.Metric == Lag && k.Group == group })
+}
+
+func (r *Report) sum(match func(Key) bool) (sum []float32) {
+	for _, s := range r.Series {
+		if !match(s.Key) {
+			continue
+		}
+		for i, v := range s.Values {
+			if i == len(sum) {
+				sum = append(sum, v)
+			} else if v != Unknown {
+				sum[i] = max(sum[i], 0) + v
+			}
+		}
+	}
+	return sum
+}
