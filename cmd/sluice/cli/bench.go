@@ -1,0 +1,192 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/cmd/sluice/load"
+)
+
+const (
+	maxBenchClients   = 10_000
+	defaultBenchTime  = 10 * time.Second
+	maxBenchValueSize = 100 << 20
+)
+
+// benchRun is a bench command and its flags.
+type benchRun struct {
+	run      func(context.Context, load.Options) (load.Result, error)
+	options  load.Options
+	producer *produceFlags // nil for a load that only consumes
+	size     int
+	form     string
+}
+
+func (e *env) benchCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "bench",
+		Short: "Measure throughput and latency of any Kafka cluster",
+		Long:  "The topic must exist. produce and e2e leave random records in it, so use a topic of its own.",
+		Example: `  sluice topic create bench -p 12
+  sluice bench produce bench
+  sluice bench consume bench
+  sluice bench e2e bench --rate 5000`,
+		Args: cobra.ArbitraryArgs,
+		RunE: e.noun,
+	}
+	produce := benchRun{run: load.Produce, producer: &produceFlags{linger: 5 * time.Millisecond, partition: -1}}
+	consume := benchRun{run: load.Consume}
+	e2e := benchRun{run: load.EndToEnd, producer: &produceFlags{partition: -1}, options: load.Options{Rate: 1000}}
+	cmd.AddCommand(produce.command(e, &cobra.Command{
+		Use:   "produce TOPIC",
+		Short: "Write random records and measure their acknowledgements",
+		Long:  "Without --rate or --sync, latency is sampled and consists mostly of waiting in the client's buffer.",
+		Example: `  sluice bench produce bench
+  sluice bench produce bench --clients 100 --sync --keys --record-size 200
+  sluice bench produce bench --records 1000000 -o json`,
+	}), consume.command(e, &cobra.Command{
+		Use:   "consume TOPIC",
+		Short: "Read a topic from start to end and measure the rate",
+		Example: `  sluice bench consume bench
+  sluice bench consume bench --duration 30s
+  sluice bench consume bench --records 1000000 -o json`,
+	}), e2e.command(e, &cobra.Command{
+		Use:   "e2e TOPIC",
+		Short: "Measure the latency from producer to consumer",
+		Example: `  sluice bench e2e bench
+  sluice bench e2e bench --rate 5000 --warm-up 5s --duration 1m
+  sluice bench e2e bench -o json | jq .p99_ms`,
+	}))
+	return cmd
+}
+
+func (b *benchRun) command(e *env, cmd *cobra.Command) *cobra.Command {
+	cmd.Args, cmd.Annotations = cobra.ExactArgs(1), map[string]string{clientVerb: "yes"}
+	f, o := cmd.Flags(), &b.options
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		if o.Sync && !f.Changed("linger") {
+			b.producer.linger = 0
+		}
+		o.Topic = args[0]
+		return e.bench(b)
+	}
+	outputFlag(cmd, &b.form, formTable)
+	f.Int64VarP(&o.Records, "records", "n", 0, "stop after this many records")
+	if b.producer == nil {
+		f.DurationVar(&o.Duration, "duration", 0, "stop after this time")
+		return cmd
+	}
+	f.DurationVar(&o.Duration, "duration", 0, "stop after this time (default 10s without --records)")
+	f.DurationVar(&o.WarmUp, "warm-up", 0, "time to run before measuring")
+	f.IntVar(&b.size, "record-size", 1024, "bytes in each value")
+	f.IntVar(&o.Rate, "rate", o.Rate, "records per second of all clients together; 0 is unlimited")
+	f.IntVar(&o.Clients, "clients", 1, "number of producers, at most 10000")
+	f.BoolVar(&o.Sync, "sync", false, "wait for each acknowledgement before the next record; --linger defaults to 0")
+	f.BoolVar(&o.Keyed, "keys", false, "give each record a distinct key")
+	f.StringVarP(&b.producer.codec, "compression", "z", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
+	f.StringVar(&b.producer.acks, "acks", "all", "required acknowledgements: all (or -1), 1 or 0")
+	f.DurationVar(&b.producer.linger, "linger", b.producer.linger, "time to wait for more records before sending a batch")
+	f.Int32Var(&b.producer.maxBytes, "batch-size", 1000012, "maximum size of a record batch in bytes")
+	return cmd
+}
+
+// prepare validates the flags, completes the load's options and returns those of its clients.
+func (b *benchRun) prepare(e *env) ([]kgo.Opt, error) {
+	o := &b.options
+	switch {
+	case o.Records < 0 || o.Rate < 0 || o.Duration < 0 || o.WarmUp < 0:
+		return nil, usagef("--records, --rate, --duration and --warm-up must not be negative")
+	case b.producer == nil:
+		return nil, nil
+	case o.Clients < 1 || o.Clients > maxBenchClients:
+		return nil, usagef("invalid --clients %d: must be 1 to %d", o.Clients, maxBenchClients)
+	case b.size < 0 || b.size > maxBenchValueSize || b.size >= int(b.producer.maxBytes):
+		return nil, usagef("invalid --record-size %d: must be 0 to %d, and less than --batch-size", b.size, maxBenchValueSize)
+	case o.Records == 0 && o.Duration == 0:
+		o.Duration = defaultBenchTime
+	}
+	o.Values = load.RandomValues(b.size)
+	return b.producer.options(e, o.Topic)
+}
+
+func (e *env) bench(b *benchRun) error {
+	opts, err := b.prepare(e)
+	if err != nil {
+		return err
+	}
+	return e.admin(func(ctx context.Context, c *client) error {
+		o := b.options
+		topics, err := c.adm.ListTopicsWithInternal(ctx, o.Topic)
+		if err = errors.Join(err, topics[o.Topic].Err); err != nil {
+			return kafkaf("describe topic "+o.Topic, err, "")
+		}
+		o.NewClient = func(more ...kgo.Opt) (*kgo.Client, error) {
+			return kgo.NewClient(slices.Concat(c.connectOpts, opts, more)...)
+		}
+		o.Timeout, o.Progress = e.timeout, e.benchProgress()
+		result, err := b.run(e.ctx, o)
+		if err != nil && e.ctx.Err() == nil { // An interrupted run still prints its result.
+			return err
+		}
+		return errors.Join(show(e, b.form, benchListing(b.producer != nil), []benchRow{benchRowOf(o.Topic, result)}), err)
+	})
+}
+
+// benchProgress returns a function that prints the rate of each second.
+func (e *env) benchProgress() func(load.Result) {
+	var last load.Result
+	return func(r load.Result) {
+		if seconds := (r.Elapsed - last.Elapsed).Seconds(); seconds >= 0.9 {
+			e.say("%4.0fs %10.0f records/s %8.1f MB/s", r.Elapsed.Seconds(), float64(r.Records-last.Records)/seconds,
+				float64(r.Bytes-last.Bytes)/1e6/seconds)
+			last = r
+		}
+	}
+}
+
+type benchRow struct {
+	Topic      string  `json:"topic"`
+	Records    int64   `json:"records"`
+	Bytes      int64   `json:"bytes"`
+	DurationMs float64 `json:"duration_ms"`
+	RecordRate float64 `json:"records_per_second"`
+	ByteRate   float64 `json:"bytes_per_second"`
+	P50Ms      float64 `json:"p50_ms,omitempty"`
+	P99Ms      float64 `json:"p99_ms,omitempty"`
+	P999Ms     float64 `json:"p999_ms,omitempty"`
+	MaxMs      float64 `json:"max_ms,omitempty"`
+}
+
+func benchRowOf(topic string, r load.Result) benchRow {
+	ms := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1e3 }
+	seconds := max(r.Elapsed, time.Microsecond).Seconds()
+	return benchRow{
+		Topic: topic, Records: r.Records, Bytes: r.Bytes, DurationMs: ms(r.Elapsed),
+		RecordRate: float64(r.Records) / seconds, ByteRate: float64(r.Bytes) / seconds,
+		P50Ms: ms(r.P50), P99Ms: ms(r.P99), P999Ms: ms(r.P999), MaxMs: ms(r.Max),
+	}
+}
+
+func benchListing(latency bool) listing[benchRow] {
+	l := listing[benchRow]{single: true, name: func(r benchRow) string { return r.Topic }}
+	add := func(head string, decimals int, of func(benchRow) float64) {
+		l.columns = append(l.columns, column[benchRow]{head: head, cell: func(r benchRow) string { return fmt.Sprintf("%.*f", decimals, of(r)) }})
+	}
+	add("RECORDS", 0, func(r benchRow) float64 { return float64(r.Records) })
+	add("SECONDS", 1, func(r benchRow) float64 { return r.DurationMs / 1e3 })
+	add("RECORDS/S", 0, func(r benchRow) float64 { return r.RecordRate })
+	add("MB/S", 1, func(r benchRow) float64 { return r.ByteRate / 1e6 })
+	if latency {
+		add("P50-MS", 2, func(r benchRow) float64 { return r.P50Ms })
+		add("P99-MS", 2, func(r benchRow) float64 { return r.P99Ms })
+		add("P99.9-MS", 2, func(r benchRow) float64 { return r.P999Ms })
+		add("MAX-MS", 2, func(r benchRow) float64 { return r.MaxMs })
+	}
+	return l
+}
