@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"time"
 )
@@ -89,6 +90,8 @@ func cases() []benchCase {
 			})
 		}
 	}
+	all = append(all, everyday(1)...)
+	all = append(all, everyday(3)...)
 	all = append(all, compressed()...)
 	all = append(all, transactional()...)
 	all = append(all, shareCases()...)
@@ -146,7 +149,12 @@ func several() []benchCase {
 // generate runs the load generator as a process of its own.
 func generate(o loadOptions) (loadResult, error) {
 	var r loadResult
-	c := exec.Command(os.Args[0], o.arguments()...)
+	options, err := json.Marshal(o)
+	if err != nil {
+		return r, err
+	}
+	c := exec.Command(os.Args[0], "load")
+	c.Stdin = bytes.NewReader(options)
 	var out, errs bytes.Buffer
 	c.Stdout, c.Stderr = &out, &errs
 	if err := c.Run(); err != nil {
@@ -165,7 +173,7 @@ func (c benchCase) measure(b *system, m mode, during func()) (r loadResult, err 
 	}
 	err = b.withTopic(c.load.Partitions, m.config, func(topic string) error {
 		o := c.load
-		o.Address, o.Topic, o.PIDs, o.Login = b.addresses(), topic, b.pids(), b.login
+		o.Address, o.Topic, o.PIDs, o.Login, o.Dir = b.addresses(), topic, b.pids(), b.login, filepath.Dir(b.brokers[0].output)
 		if o.Kind == "consume" {
 			o.Kind = "fill"
 			if _, err := generate(o); err != nil {
@@ -198,9 +206,10 @@ func warmUp(b *system, d time.Duration, chosen []experiment) error {
 		loads = append(loads, loadOptions{Kind: "txn", Partitions: 6, Size: 1024, PerCommit: 10, Spell: d})
 	}
 	for _, e := range chosen {
-		if c, ok := e.(benchCase); ok && c.load.Codec != "" { // each codec has its own code to compile
-			c.load.Spell = d / 6
-			loads = append(loads, c.load)
+		if c, ok := e.(benchCase); ok && (c.load.Codec != "" || c.load.ByKey) { // each has its own code to compile
+			if c.load.Spell = d / 6; !slices.Contains(loads, c.load) {
+				loads = append(loads, c.load)
+			}
 		} else if ok && c.load.Members > 0 && !slices.Contains(loads, c.load) { // and so has each group protocol
 			loads = append(loads, c.load)
 		}

@@ -70,6 +70,9 @@ func (c idleCase) run(t *table, systems []*system, s settings) error {
 			return err
 		}
 		cpu[0] = append(cpu[0], 100*(spentNow-spent)/idled.Seconds())
+		if s.profiles != "" {
+			sys.profile(filepath.Join(s.profiles, fileName(c.key())), 0, idled)
+		}
 		for _, b := range sys.brokers {
 			b.signal(syscall.SIGKILL)
 		}
@@ -88,7 +91,7 @@ func (c idleCase) run(t *table, systems []*system, s settings) error {
 	}
 	name := c.key() + fmt.Sprintf(" over %d brokers", c.brokers)
 	t.add(name, strict.name, "", line{what: "heap KiB/replica", format: "%.1f", less: true}.bound(10), heap)
-	t.add(name, strict.name, "", line{what: "idle CPU of all, % of a core", format: "%.1f", less: true}.bound(5), cpu)
+	t.add(name, strict.name, "", line{what: "idle CPU of all, % of a core", format: "%.1f", less: true}.bound(1), cpu)
 	t.add(name, strict.name, "", line{what: "s from kill -9 of all until each is in sync", format: "%.1f", less: true}.bound(15), back)
 	return sys.deleteTopic(topic)
 }

@@ -35,7 +35,7 @@ import (
 func main() {
 	var err error
 	if len(os.Args) > 1 && os.Args[1] == "load" {
-		err = runLoad(os.Args[2:], os.Stdout)
+		err = runLoad(os.Stdin, os.Stdout)
 	} else {
 		err = compare(os.Args[1:])
 	}
@@ -124,7 +124,7 @@ func experiments() []experiment {
 	for _, c := range indexCases() {
 		all = append(all, c)
 	}
-	return append(all, newDelayCase(), idleCase{3, 10_000}, securedCase{})
+	return append(all, floorCase{}, modelCase{}, newDelayCase(), idleCase{3, 10_000}, securedCase{})
 }
 
 // runOn runs experiments on systems of n brokers each.
@@ -219,6 +219,9 @@ func (c benchCase) run(t *table, systems []*system, s settings) error {
 			figures = append(figures, f)
 		}
 		t.add(c.name, c.ours.name, c.their.name, l, figures)
+		if l.what == rate.what && c.load.Kind != "consume" {
+			t.setDeviceWrites(results)
+		}
 	}
 	return nil
 }

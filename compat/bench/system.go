@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -74,13 +75,14 @@ func buildSluice(dir string) (string, error) {
 	return path, nil
 }
 
+func kafkaTool() string {
+	return cmp.Or(os.Getenv("KAFKA_TOOL"), filepath.Join(cluster.Root(), "compat/kafka/kafka"))
+}
+
 // newKafka formats directories with the tool of compat/diff, starts the brokers there once, and takes
 // over their command lines.
 func newKafka(dir string, data []string) (s *system, err error) {
-	tool := os.Getenv("KAFKA_TOOL")
-	if tool == "" {
-		tool = filepath.Join(cluster.Root(), "compat/kafka/kafka")
-	}
+	tool := kafkaTool()
 	log, err := os.Create(filepath.Join(dir, "tool.log"))
 	if err != nil {
 		return nil, err

@@ -53,8 +53,22 @@ func (t *table) add(name, ours, their string, l line, figures [][]float64) {
 		}
 		met = map[bool]string{true: "yes", false: "no"}[ok]
 	}
-	t.rows = append(t.rows, fmt.Sprintf("| %s | %s | %s | %s | %s | %s | %s | %s | %s |",
+	t.rows = append(t.rows, fmt.Sprintf("| %s | %s | %s | %s | %s | %s | %s | %s | %s | |",
 		name, l.what, ours, their, show(figures[0]), kafka, ratio, goal, met))
+}
+
+// setDeviceWrites fills the last column of the last line.
+func (t *table) setDeviceWrites(results [][]loadResult) {
+	var cells []string
+	for _, runs := range results {
+		var writes []float64
+		for _, r := range runs {
+			writes = append(writes, writesPerRecord.of(r))
+		}
+		cells = append(cells, fmt.Sprintf(writesPerRecord.format, middle(writes)))
+	}
+	row := &t.rows[len(t.rows)-1]
+	*row = strings.TrimSuffix(*row, "|") + strings.Join(cells, ", ") + " |"
 }
 
 // middle is the median, the mean of the two in the middle of an even number.
@@ -70,12 +84,12 @@ func (t *table) print(file string) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s, commit %s, %d cores, %s, %s. Median of %d runs each, in turn (least–most); Kafka 4.4.0 warmed up for %s.\n",
 		time.Now().UTC().Format("2006-01-02 15:04 UTC"), head(), runtime.NumCPU(), kernel(), runtime.Version(), t.s.pairs, t.s.warm)
-	fmt.Fprintf(&b, "Load: franz-go in a process of its own, no compression, acks=all, idempotent, round robin, linger 5 ms (end to end: 0).\n")
+	fmt.Fprintf(&b, "Load: franz-go in a process of its own, no compression, acks=all, idempotent, round robin unless keyed, linger 5 ms (end to end and waiting clients: 0).\n")
 	if t.s.with != "" {
 		fmt.Fprintf(&b, "Sluice with %s.\n", t.s.with)
 	}
 	fmt.Fprintln(&b)
-	fmt.Fprintf(&b, "| case | figure | sluice mode | Kafka mode | sluice | Kafka | ratio | goal | met |\n|---|---|---|---|---|---|---|---|---|\n")
+	fmt.Fprintf(&b, "| case | figure | sluice mode | Kafka mode | sluice | Kafka | ratio | goal | met | device writes/record, sluice and Kafka |\n|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, r := range t.rows {
 		fmt.Fprintln(&b, r)
 	}
