@@ -44,6 +44,8 @@ var keyFields = map[string][]string{
 	"DescribeConfigsResponseResourceConfig":      {"Name"},
 	"AlterConfigsResponseResource":               {"ResourceName"},
 	"IncrementalAlterConfigsResponseResource":    {"ResourceName"},
+	"AlterClientQuotasResponseEntryEntity":       {"Type"},
+	"DescribeClientQuotasResponseEntryEntity":    {"Type"},
 	"CreateTopicsResponseTopic":                  {"Topic"},
 	"CreateTopicsResponseTopicConfig":            {"Name"},
 	"DeleteTopicsResponseTopic":                  {"Topic", "TopicID"},

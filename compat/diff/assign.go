@@ -3,6 +3,7 @@ package diff
 import (
 	"fmt"
 	"reflect"
+	"strconv"
 	"strings"
 )
 
@@ -33,6 +34,11 @@ func assign(to reflect.Value, v any) error {
 			return nil
 		case int64:
 			to.SetString(fmt.Sprint(v))
+			return nil
+		}
+	case reflect.Float64:
+		if f, err := strconv.ParseFloat(fmt.Sprint(v), 64); err == nil {
+			to.SetFloat(f)
 			return nil
 		}
 	case reflect.Bool:

@@ -23,16 +23,16 @@ var authenticationKeys = []Key{
 		Doc: "The secret that signs delegation tokens, the same on all brokers. Tokens are disabled without it.",
 	},
 	{
-		Name: "principal.builder.class", Type: Class,
+		Name: "principal.builder.class", Type: Class, Update: PerBroker, FeatureLevel: 5,
 		Default: "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
 		Doc:     "Only the default is supported. Use ssl.principal.mapping.rules to map certificates.",
 	},
 	{
-		Name: "sasl.enabled.mechanisms", Type: List, Default: "GSSAPI",
+		Name: "sasl.enabled.mechanisms", Type: List, Default: "GSSAPI", Update: PerBroker, FeatureLevel: 5,
 		Doc: "The mechanisms of SASL listeners: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER. GSSAPI is rejected.",
 	},
 	{
-		Name: "sasl.jaas.config", Type: Password, Null: true,
+		Name: "sasl.jaas.config", Type: Password, Null: true, Update: PerBroker, FeatureLevel: 5,
 		Doc: "The JAAS entry of one mechanism, with the prefix listener.name.LISTENER.MECHANISM. It holds the PLAIN users.",
 	},
 	{

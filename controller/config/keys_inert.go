@@ -27,15 +27,13 @@ var controllerKeys = inert("The controller quorum is built in and needs no tunin
 	{Name: "controller.quorum.fetch.timeout.ms", Type: Int, Default: "2000", Valid: atLeast(0)},
 	{Name: "controller.quorum.request.timeout.ms", Type: Int, Default: "2000", Valid: atLeast(0)},
 	{Name: "controller.quorum.retry.backoff.ms", Type: Int, Default: "20", Valid: atLeast(0)},
-	{Name: "controller.quota.window.num", Type: Int, Default: "11", Valid: atLeast(1)},
-	{Name: "controller.quota.window.size.seconds", Type: Int, Default: "1", Valid: atLeast(1)},
 	{Name: "controller.socket.timeout.ms", Type: Int, Default: "30000"},
 	{Name: "early.start.listeners", Type: List, Null: true},
 	{Name: "initial.broker.registration.timeout.ms", Type: Int, Default: "60000"},
 	{Name: "metadata.max.idle.interval.ms", Type: Int, Default: "500", Valid: atLeast(0)},
 })
 
-var quotaKeys = inert("Quotas are not supported", []Key{
+var quotaKeys = inert("Replication throttles need no sampling windows", []Key{
 	{
 		Name: "alter.log.dirs.replication.quota.window.num", Type: Int, Default: "11",
 		Valid: atLeast(1),
@@ -44,8 +42,6 @@ var quotaKeys = inert("Quotas are not supported", []Key{
 		Name: "alter.log.dirs.replication.quota.window.size.seconds", Type: Int, Default: "1",
 		Valid: atLeast(1),
 	},
-	{Name: "quota.window.num", Type: Int, Default: "11", Valid: atLeast(1)},
-	{Name: "quota.window.size.seconds", Type: Int, Default: "1", Valid: atLeast(1)},
 	{Name: "replication.quota.window.num", Type: Int, Default: "11", Valid: atLeast(1)},
 	{Name: "replication.quota.window.size.seconds", Type: Int, Default: "1", Valid: atLeast(1)},
 })

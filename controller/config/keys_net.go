@@ -46,6 +46,14 @@ var netKeys = []Key{
 			"sluice.seeds is not set. A list of only this broker selects single-node mode.",
 	},
 	{
+		Name: "controller.quota.window.num", Type: Int, Default: "11", Valid: atLeast(1),
+		Doc: "How many windows of unused controller_mutation_rate a client can save for a burst.",
+	},
+	{
+		Name: "controller.quota.window.size.seconds", Type: Int, Default: "1", Valid: atLeast(1),
+		Doc: "The length of a window of controller_mutation_rate.",
+	},
+	{
 		Name: "default.replication.factor", Type: Int, Default: "1",
 		Doc: "The replication factor of topics created without one. A single-node broker uses 1. Use 3 in " +
 			"production: 2 tolerates no broker failure.",
@@ -73,12 +81,12 @@ var netKeys = []Key{
 	},
 	{
 		Name: "max.connection.creation.rate", Type: Int, Default: "2147483647", Valid: atLeast(0),
-		Update: Anywhere, Inert: true,
-		Doc: "Quotas are not supported: accepted, without effect.",
+		Update: Anywhere,
+		Doc:    "How many connections are accepted per second; further ones wait. Can also be set per listener.",
 	},
 	{
 		Name: "max.connections", Type: Int, Default: "2147483647", Valid: atLeast(0),
-		Update: Anywhere, Doc: "How many connections may be open at once.",
+		Update: Anywhere, Doc: "How many connections may be open at once. Can also be set per listener.",
 	},
 	{
 		Name: "max.connections.per.ip", Type: Int, Default: "2147483647", Valid: atLeast(0),
@@ -138,6 +146,14 @@ var netKeys = []Key{
 			"docs/memory.md.",
 	},
 	{
+		Name: "quota.window.num", Type: Int, Default: "11", Valid: atLeast(1),
+		Doc: "How many windows of unused quota a client can save for a burst.",
+	},
+	{
+		Name: "quota.window.size.seconds", Type: Int, Default: "1", Valid: atLeast(1),
+		Doc: "The length of a quota window.",
+	},
+	{
 		Name: "replica.selector.class", Type: String, Null: true, Valid: Valid{check: knownSelector},
 		Doc: "Which replica a consumer is sent to. Unset: the leader. '" + rackSelector + "': one in its own rack " +
 			"(client.rack), where there is one in sync.",
@@ -182,6 +198,10 @@ var netKeys = []Key{
 		Name: "sluice.http.listeners", Type: List, Default: "127.0.0.1:8080", Ours: true,
 		Doc: "The addresses of the HTTP listener (/api/v1, metrics, health), as host:port or https://host:port. An " +
 			"empty list disables it.",
+	},
+	{
+		Name: "sluice.http.max.connections", Type: Int, Default: "1024", Valid: atLeast(1), Ours: true,
+		Doc: "How many connections each HTTP address keeps open. At the limit a new connection replaces an idle one, or is closed.",
 	},
 	{
 		Name: "sluice.http.records", Type: String, Default: "local", Valid: oneOf("local", "all", "none"), Ours: true,

@@ -77,11 +77,13 @@ func (s *Static) whyUnused(name string, encrypted []string) string {
 	switch {
 	case open.Name == "" && !slices.Contains(encrypted, listener) && !slices.Contains(s.controllerNames(), listener):
 		return "there is no listener " + listener
-	case !slices.ContainsFunc(perListenerKeys, func(p string) bool { return strings.HasPrefix(key.Name, p) }):
+	case isListenerLimit(key) && (open.Name == "" || slices.Contains(s.controllerNames(), listener)):
+		return key.Name + " applies only to Kafka client listeners"
+	case !isListenerLimit(key) && !slices.ContainsFunc(perListenerKeys, func(p string) bool { return strings.HasPrefix(key.Name, p) }):
 		return key.Name + " cannot be set per listener"
 	case name != strings.ToLower(name):
 		return "write it in lower case, as " + strings.ToLower(name)
-	case isTLS && name != listenerPrefix(listener)+key.Name:
+	case (isTLS || isListenerLimit(key)) && name != listenerPrefix(listener)+key.Name:
 		return "write it as " + listenerPrefix(listener) + key.Name
 	case isTLS && !slices.Contains(encrypted, listener):
 		return "listener " + listener + " does not accept TLS connections"
@@ -92,8 +94,8 @@ func (s *Static) whyUnused(name string, encrypted []string) string {
 // requireListenerPrefix rejects dynamic TLS settings that name no listener, as Kafka does.
 func requireListenerPrefix(names []string) error {
 	bare := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		_, known := BrokerKey(name)
-		return !known || !strings.HasPrefix(name, "ssl.")
+		key, known := BrokerKey(name)
+		return !known || key.Inert || !strings.HasPrefix(name, "ssl.")
 	})
 	if len(bare) == 0 {
 		return nil

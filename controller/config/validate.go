@@ -71,7 +71,7 @@ func CanonicalBroker(values map[string]string, clusterWide bool) (map[string]str
 		case !ok:
 		case k.Update == AtStart:
 			readOnly = append(readOnly, name)
-		case clusterWide && (k.Update == PerBroker || strings.HasPrefix(name, "listener.name.")):
+		case clusterWide && (k.Update == PerBroker || strings.HasPrefix(name, "listener.name.") && !isListenerLimit(k)):
 			perBroker = append(perBroker, name)
 		}
 	}

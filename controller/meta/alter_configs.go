@@ -49,9 +49,8 @@ func (e *execution) alter(r AlterResource, replace bool) (Record, error) {
 		return e.alterBroker(r, replace)
 	case ResourceGroup:
 		return e.alterGroup(r, replace)
-	case 8, 16:
-		return nil, kafkaproto.Faultf(kerr.InvalidRequest,
-			"settings of resource type %d are not served", r.Type)
+	case resourceClientMetrics:
+		return e.alterClientMetrics(r, replace)
 	}
 	return nil, kafkaproto.Faultf(kerr.InvalidRequest, "Unknown resource type %d", r.Type)
 }

@@ -131,6 +131,8 @@ type AlterResource struct {
 	// IfVersion, when above 0, refuses the change with kerr.InvalidUpdateVersion unless the topic
 	// is at this version.
 	IfVersion int64
+	// DeadLetterAuthor is the requester, if ACLs are enforced and Ops change a group's dead-letter settings.
+	DeadLetterAuthor *Author `level:"5"`
 }
 
 // AlterOp changes one key; with AlterConfigs.Replace the Op is ignored.

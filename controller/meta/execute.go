@@ -47,6 +47,8 @@ func (i *Image) Execute(c Command, env Env) ([]Record, Result, error) {
 		res = e.createPartitions(c)
 	case AlterConfigs:
 		res = e.alterConfigs(c)
+	case AlterQuotas:
+		res, err = e.alterQuotas(c)
 	case CreateACLs:
 		res, err = e.createACLs(c)
 	case DeleteACLs:
@@ -100,6 +102,7 @@ type execution struct {
 	removed map[kafkaproto.TopicID]bool // topics
 
 	groupConfigGrowth int // bytes that the command has added to the group settings
+	newSubscriptions  int // client metrics subscriptions that the command has added
 }
 
 func (e *execution) emit(r ...Record) { e.records = append(e.records, r...) }

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"errors"
 	"iter"
 	"maps"
@@ -32,6 +33,22 @@ type groupConfig struct {
 	id     string
 	values map[string]string
 	cached atomic.Pointer[resolvedGroup]
+
+	deadLetterAuthor *Author
+}
+
+// Author identifies the client that changed a setting, as ACLs see it.
+type Author struct {
+	Principal string `json:"principal"`
+	Host      string `json:"host"`
+}
+
+// DeadLetterAuthor returns the client that last set a group's dead-letter settings, or nil if none was recorded.
+func (i *Image) DeadLetterAuthor(group string) *Author {
+	if g, ok := i.groups.byID.Get(group); ok {
+		return g.deadLetterAuthor
+	}
+	return nil
 }
 
 type resolvedGroup struct {
@@ -88,6 +105,8 @@ func (i *Image) ConfiguredGroups() iter.Seq[string] {
 type groupConfigRecord struct {
 	Group  string            `json:"groupId"`
 	Config map[string]string `json:"config,omitempty"`
+
+	DeadLetterAuthor *Author `json:"deadLetterAuthor,omitempty" level:"5"`
 }
 
 func (groupConfigRecord) form() (string, int) { return "GROUP_CONFIG_RECORD", 0 }
@@ -100,7 +119,7 @@ func (r groupConfigRecord) apply(i *Image) error {
 	if len(r.Config) == 0 {
 		i.groups.byID = i.groups.byID.Delete(r.Group)
 	} else {
-		i.groups.byID = i.groups.byID.Set(r.Group, &groupConfig{id: r.Group, values: r.Config})
+		i.groups.byID = i.groups.byID.Set(r.Group, &groupConfig{id: r.Group, values: r.Config, deadLetterAuthor: r.DeadLetterAuthor})
 	}
 	return nil
 }
@@ -122,7 +141,7 @@ func (e *execution) alterGroup(r AlterResource, replace bool) (Record, error) {
 		inForce:   func(name string) string { v, _ := e.layers.GroupText(name, old); return v },
 		canonical: config.CanonicalGroup,
 	})
-	if err != nil || maps.Equal(old, next) {
+	if err != nil || maps.Equal(old, next) && r.DeadLetterAuthor == nil {
 		return nil, err
 	}
 	if err := e.checkSettings(next, config.GroupKey); err != nil {
@@ -134,7 +153,7 @@ func (e *execution) alterGroup(r AlterResource, replace bool) (Record, error) {
 	if topic := next[config.DeadLetterTopicKey]; topic != "" && CheckTopicName(topic) != nil {
 		return nil, kafkaproto.Faultf(kerr.InvalidConfig, "%s: %.260q is not a valid topic name.", config.DeadLetterTopicKey, topic)
 	}
-	record := groupConfigRecord{Group: r.Name, Config: next}
+	record := groupConfigRecord{Group: r.Name, Config: next, DeadLetterAuthor: cmp.Or(r.DeadLetterAuthor, e.image.DeadLetterAuthor(r.Name))}
 	growth := record.growth(e.image)
 	if growth > 0 && e.image.groups.bytes+e.groupConfigGrowth+growth > maxGroupConfigBytes {
 		return nil, kafkaproto.Faultf(kerr.PolicyViolation, "The settings of all groups would exceed %d MiB. Delete the "+

@@ -6,6 +6,7 @@ import (
 	"maps"
 
 	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/quota"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -30,6 +31,8 @@ type Image struct {
 	featuresEpoch int64
 	nextProducer  kafkaproto.ProducerID
 	credentials   credentials
+	quotas        quotaRules
+	clientMetrics tree[string, clientMetricsRecord]
 }
 
 // brokerConfig is the dynamic settings of one broker, or of the cluster. It never changes.
@@ -49,6 +52,8 @@ func Empty() *Image {
 		groups:        groupConfigs{byID: newTree[string, *groupConfig]()},
 		featuresEpoch: -1,
 		credentials:   newCredentials(),
+		quotas:        quotaRules{compare: quota.Entity.Compare},
+		clientMetrics: newTree[string, clientMetricsRecord](),
 	}
 }
 

@@ -179,6 +179,9 @@ var recordTypes = map[string]recordType{
 	"REMOVE_USER_SCRAM_CREDENTIAL_RECORD": declare[removeScramRecord](feature.Level4),
 	"DELEGATION_TOKEN_RECORD":             declare[tokenRecord](feature.Level4),
 	"REMOVE_DELEGATION_TOKEN_RECORD":      declare[removeTokenRecord](feature.Level4),
+
+	"CLIENT_QUOTA_RECORD":   declare[quotaRecord](feature.Level5),
+	"CLIENT_METRICS_RECORD": declare[clientMetricsRecord](feature.Level5),
 }
 
 func declare[R Record](levels ...feature.Level) recordType {

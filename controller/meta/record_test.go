@@ -33,6 +33,8 @@ var goldenRecords = []string{
 	`{"type":"DELEGATION_TOKEN_RECORD","version":0,"data":{"tokenId":"t","owner":"User:a","requester":"User:b","renewers":["User:c"],"issueTimestamp":1,"expirationTimestamp":2,"maxTimestamp":3}}`,
 	`{"type":"REMOVE_DELEGATION_TOKEN_RECORD","version":0,"data":{"tokenId":"t"}}`,
 	`{"type":"VIEW_RECORD","version":0,"data":{"name":"v","topicId":"AAAAAAAAAAAAAAAAAAAAaQ","topicVersion":1,"sourceId":"AAAAAAAAAAAAAAAAAAAAaA","config":{"view.filter":"key = 'a'","view.source":"c"}}}`,
+	`{"type":"CLIENT_QUOTA_RECORD","version":0,"data":{"entity":{"user":{"name":"a"},"clientId":{"default":true}},"values":{"request_percentage":"0.5"}}}`,
+	`{"type":"CLIENT_METRICS_RECORD","version":0,"data":{"name":"s","config":{"metrics":"*"}}}`,
 	`{"type":"GROUP_CONFIG_RECORD","version":0,"data":{"groupId":"g","config":{"share.order":"key"}}}`,
 	`{"type":"IMAGE_RECORD","version":1,"data":{"version":13,"featuresEpoch":1,"nextBrokerId":2}}`,
 }

@@ -28,7 +28,13 @@ func (i *Image) Snapshot() []Record {
 		records = append(records, brokerConfigRecord{Broker: name, Version: c.version, Set: c.values})
 	}
 	for g := range i.groups.byID.All() {
-		records = append(records, groupConfigRecord{Group: g.id, Config: g.values})
+		records = append(records, groupConfigRecord{Group: g.id, Config: g.values, DeadLetterAuthor: g.deadLetterAuthor})
+	}
+	for rule := range i.Quotas() {
+		records = append(records, quotaRecord{Entity: rule.Entity, Values: rule.Limits.Values()})
+	}
+	for subscription := range i.clientMetrics.All() {
+		records = append(records, subscription)
 	}
 	for t := range i.Topics() {
 		if t.IsView() {

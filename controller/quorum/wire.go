@@ -44,6 +44,8 @@ var (
 		meta.CreateACLs{}, meta.DeleteACLs{},
 		meta.AlterScramCredentials{}, meta.BootstrapScramCredentials{},
 		meta.CreateDelegationToken{}, meta.SetDelegationTokenExpiry{},
+	}, feature.Level5: {
+		meta.AlterQuotas{},
 	}})
 	results = byName(map[feature.Level][]meta.Result{feature.Base: {
 		meta.CreateTopicsResult{}, meta.DeleteTopicsResult{}, meta.CreatePartitionsResult{},
@@ -53,6 +55,8 @@ var (
 	}, feature.Level4: {
 		meta.CreateACLsResult{}, meta.DeleteACLsResult{},
 		meta.ScramCredentialsAltered{}, meta.DelegationTokenChanged{},
+	}, feature.Level5: {
+		meta.QuotasAltered{},
 	}})
 )
 

@@ -61,7 +61,8 @@ func (p *partition) advanceLetters(now coord.Now) int64 {
 
 // sendLetters writes letters for at most n records. Unless it fails, endRound follows.
 func (p *partition) sendLetters(n int) error {
-	settings := p.s.settings(p.key.Group)
+	image := p.s.o.Image() // The settings and their author must come from the same image.
+	settings := &image.GroupSettings(p.key.Group, p.s.o.Config.Layers()).Share
 	if settings.DeadLetterTopic == "" {
 		p.endRound(source.Letters{Covered: n}, nil)
 		return nil
@@ -69,6 +70,11 @@ func (p *partition) sendLetters(n int) error {
 	topic, err := p.letterTopic(settings.DeadLetterTopic)
 	if err != nil {
 		return err
+	}
+	author := image.DeadLetterAuthor(p.key.Group)
+	if settings.DeadLetterCopy && author != nil && p.s.o.MayCopy != nil && !p.s.o.MayCopy(*author, p.topic) {
+		return fmt.Errorf("%q configured record copies but lacks Read permission on topic %s; grant it, or set %s again as "+
+			"a principal that has it", author.Principal, p.topic, config.DeadLetterTopicKey)
 	}
 	letters, err := p.reader.Letters(p.window.Dead(n), source.Envelope{
 		Group: p.key.Group, Topic: p.topic, TopicID: p.key.ID.Topic, Copy: settings.DeadLetterCopy, Timestamp: p.s.now().Wall,

@@ -42,6 +42,8 @@ type Options struct {
 	Engine *engine.Engine
 	Groups Groups
 	Image  func() *meta.Image
+	// MayCopy reports whether the author of a group's dead-letter settings may copy the records of a topic. Nil allows all.
+	MayCopy func(author meta.Author, topic string) bool
 	// Submit sends a command to the controller.
 	Submit func(meta.Command, func(meta.Result, error))
 	// Refresh calls done once Image includes everything that was committed before the call.
