@@ -1,13 +1,11 @@
 package cli
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/controller/acl"
 )
@@ -98,11 +96,6 @@ func parseACLEnum[E acl.Operation | acl.Pattern | acl.Permission](name string, f
 		known = append(known, fmt.Sprint(value))
 	}
 	return 0, fmt.Errorf("must be one of %s", strings.Join(known, ", "))
-}
-
-// aclError converts the error fields of a response.
-func aclError(action string, code int16, message *string) error {
-	return kafkaf(action, kerr.ErrorForCode(code), *cmp.Or(message, new("")))
 }
 
 // aclRow is an ACL in the output of a command.

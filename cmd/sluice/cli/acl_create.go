@@ -3,15 +3,13 @@ package cli
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -123,23 +121,9 @@ func (f *aclCreation) bindings() (all []acl.Binding, err error) {
 }
 
 func (e *env) createACLs(ctx context.Context, c *client, bindings []acl.Binding, form string) error {
-	req := kmsg.NewPtrCreateACLsRequest()
-	for _, b := range bindings {
-		req.Creations = append(req.Creations, authz.Creation(b))
-	}
-	resp, err := req.RequestWith(ctx, c.Client)
-	if err != nil {
-		return err
-	}
-	if len(resp.Results) != len(bindings) {
-		return fmt.Errorf("the broker returned %d results for %d ACLs", len(resp.Results), len(bindings))
-	}
-	var created []acl.Binding
-	for i, row := range resp.Results {
-		if err = cmp.Or(err, aclError("create ACLs", row.ErrorCode, row.ErrorMessage)); row.ErrorCode == 0 {
-			created = append(created, bindings[i])
-			e.say("created ACL: %s", bindings[i])
-		}
+	created, err := access.CreateACLs(ctx, c.service(), bindings)
+	for _, b := range created {
+		e.say("created ACL: %s", b)
 	}
 	return cmp.Or(err, e.showACLs(form, created))
 }

@@ -6,9 +6,8 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
@@ -60,23 +59,7 @@ func (e *env) aclDeleteCommand() *cobra.Command {
 func (e *env) deleteACLs(c *client, bindings []acl.Binding) error {
 	ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
 	defer cancel()
-	req := kmsg.NewPtrDeleteACLsRequest()
-	for _, b := range bindings {
-		exact := authz.Creation(b)
-		req.Filters = append(req.Filters, kmsg.DeleteACLsRequestFilter{
-			ResourceType: exact.ResourceType, ResourceName: &b.Name, ResourcePatternType: exact.ResourcePatternType,
-			Principal: &b.Principal, Host: &b.Host, Operation: exact.Operation, PermissionType: exact.PermissionType,
-		})
-	}
-	resp, err := req.RequestWith(ctx, c.Client)
-	if err != nil {
-		return err
-	}
-	var deleted int64
-	for _, row := range resp.Results {
-		err = cmp.Or(err, aclError("delete ACLs", row.ErrorCode, row.ErrorMessage))
-		deleted += int64(len(row.MatchingACLs))
-	}
+	deleted, err := access.DeleteACLs(ctx, c.service(), bindings)
 	e.say("deleted %s", count(deleted, "ACL"))
 	return err
 }

@@ -3,16 +3,13 @@ package cli
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
 	"github.com/sluicelog/sluice/controller/acl"
-	"github.com/sluicelog/sluice/kafkaproto/phases"
 )
 
 func (e *env) aclExplainCommand() *cobra.Command {
@@ -49,7 +46,7 @@ func (e *env) explainACLs(ctx context.Context, c *client, f *aclFlags, form stri
 			ops = r.Type.Operations()
 		}
 		for _, op := range ops {
-			x, err := f.explain(ctx, c, op, r)
+			x, err := access.Explain(ctx, c.service(), cmp.Or(f.principals...), cmp.Or(f.hosts...), op, r)
 			if err != nil {
 				return err
 			}
@@ -69,28 +66,4 @@ func (e *env) explainACLs(ctx context.Context, c *client, f *aclFlags, form stri
 			{head: "RULE", cell: func(x row) string { return x.Rule }},
 		},
 	}, rows), denied)
-}
-
-func (f *aclFlags) explain(ctx context.Context, c *client, op acl.Operation, r acl.Resource) (x authz.Explanation, err error) {
-	req := kmsg.NewPtrDescribeACLsRequest()
-	req.ResourceType, req.ResourceName = kmsg.ACLResourceType(r.Type), &r.Name
-	req.Operation, req.PermissionType = kmsg.ACLOperation(op), kmsg.ACLPermissionTypeAny
-	req.UnknownTags.Set(authz.ExplainTag, nil)
-	if len(f.principals) > 0 {
-		req.Principal = &f.principals[0]
-	}
-	if len(f.hosts) > 0 {
-		req.Host = &f.hosts[0]
-	}
-	resp, err := req.RequestWith(ctx, c.Client)
-	if err != nil {
-		return x, err
-	}
-	encoded, ok := phases.Tag(&resp.UnknownTags, authz.ExplainTag)
-	if !ok {
-		return x, cmp.Or(aclError("explain", resp.ErrorCode, resp.ErrorMessage),
-			errors.New(`only a Sluice broker can explain a decision; "sluice acl list" shows the ACLs of a resource`))
-	}
-	err = json.Unmarshal(encoded, &x)
-	return x, err
 }

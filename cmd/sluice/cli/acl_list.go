@@ -1,14 +1,12 @@
 package cli
 
 import (
-	"cmp"
 	"context"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
@@ -58,47 +56,9 @@ func (e *env) aclListCommand() *cobra.Command {
 	return cmd
 }
 
-// find returns the selected ACLs in order.
-func (f *aclSelection) find(ctx context.Context, c *client) (found []acl.Binding, err error) {
-	resources := f.resources
-	if len(resources) == 0 {
-		resources = []acl.Resource{{Type: acl.AnyType}}
-	}
-	for _, r := range resources {
-		req := &kmsg.DescribeACLsRequest{
-			ResourceType: kmsg.ACLResourceType(r.Type), ResourcePatternType: kmsg.ACLResourcePatternType(f.pattern),
-			Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionType(f.permission),
-		}
-		if r.Type != acl.AnyType {
-			req.ResourceName = &r.Name
-		}
-		resp, err := req.RequestWith(ctx, c.Client)
-		if err != nil {
-			return nil, err
-		}
-		if err := aclError("list ACLs", resp.ErrorCode, resp.ErrorMessage); err != nil {
-			return nil, err
-		}
-		for _, of := range resp.Resources {
-			for _, a := range of.ACLs {
-				found = append(found, acl.Binding{
-					Type: acl.ResourceType(of.ResourceType), Name: of.ResourceName, Pattern: acl.Pattern(of.ResourcePatternType),
-					Principal: a.Principal, Host: a.Host, Operation: acl.Operation(a.Operation), Permission: acl.Permission(a.PermissionType),
-				})
-			}
-		}
-	}
-	found = slices.DeleteFunc(found, func(b acl.Binding) bool {
-		return excludes(f.principals, b.Principal) || excludes(f.hosts, b.Host) || excludes(f.operations, b.Operation)
+func (f *aclSelection) find(ctx context.Context, c *client) ([]acl.Binding, error) {
+	return access.ACLs(ctx, c.service(), access.Filter{
+		Principals: f.principals, Hosts: f.hosts, Resources: f.resources, Operations: f.operations,
+		Pattern: f.pattern, Permission: f.permission,
 	})
-	slices.SortFunc(found, func(a, b acl.Binding) int {
-		return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name),
-			cmp.Compare(a.Pattern, b.Pattern), cmp.Compare(a.Permission, b.Permission), cmp.Compare(a.Operation, b.Operation),
-			cmp.Compare(a.Host, b.Host))
-	})
-	return slices.Compact(found), nil
-}
-
-func excludes[T comparable](filter []T, value T) bool {
-	return len(filter) > 0 && !slices.Contains(filter, value)
 }

@@ -1,14 +1,11 @@
 package cli
 
 import (
-	"cmp"
-	"context"
-	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
@@ -45,7 +42,7 @@ func parseResource(args []string) (resource, error) {
 	}
 	switch args[0] {
 	case "topic", "topics":
-		if len(args) < 2 {
+		if len(args) < 2 || args[1] == "" {
 			return r, usagef("specify a topic name")
 		}
 		r.topic, r.rest = args[1], args[2:]
@@ -80,63 +77,14 @@ func (r resource) known(name string) error {
 	return knownBrokerKey(name)
 }
 
-// key finds a key of the resource in the registry.
-func (r resource) key(name string) (*config.Key, bool) {
-	if r.topic != "" {
-		return config.TopicKey(name)
-	}
-	if r.group != "" {
-		return config.GroupKey(name)
-	}
-	return config.BrokerKey(name)
-}
-
-// describe asks for the settings in force. Without an id the only broker is meant.
-func (r resource) describe(ctx context.Context, c *client) (kadm.ResourceConfig, error) {
-	if r.topic != "" {
-		if _, err := topicDetails(ctx, c, []string{r.topic}); err != nil {
-			return kadm.ResourceConfig{}, err
-		}
-		found, err := c.adm.DescribeTopicConfigs(ctx, r.topic)
-		if err != nil {
-			return kadm.ResourceConfig{}, err
-		}
-		return one(found, "topic "+r.topic)
-	}
-	if r.group != "" {
-		found, err := c.groups().Settings(ctx, r.group)
-		if err != nil {
-			return found, err
-		}
-		return one(kadm.ResourceConfigs{found}, "group "+r.group)
-	}
-	brokers, err := c.adm.ListBrokers(ctx)
-	if err != nil {
-		return kadm.ResourceConfig{}, err
-	}
-	id := r.broker
-	ids := brokers.NodeIDs()
+func (r resource) target() settings.Resource {
 	switch {
-	case id < 0 && len(ids) == 1:
-		id = ids[0]
-	case id < 0:
-		return kadm.ResourceConfig{}, usagef("the cluster has %d brokers; specify one of %v", len(ids), ids)
-	case !slices.Contains(ids, id):
-		return kadm.ResourceConfig{}, failf(exitNotFound, "broker %d not found; available brokers are %v", id, ids)
+	case r.topic != "":
+		return settings.Topic(r.topic)
+	case r.group != "":
+		return settings.Group(r.group)
 	}
-	found, err := c.adm.DescribeBrokerConfigs(ctx, id)
-	if err != nil {
-		return kadm.ResourceConfig{}, err
-	}
-	return one(found, "broker "+strconv.Itoa(int(id)))
-}
-
-func one(found kadm.ResourceConfigs, subject string) (kadm.ResourceConfig, error) {
-	if len(found) != 1 {
-		return kadm.ResourceConfig{}, failf(exitFailed, "%s: DescribeConfigs returned %d results, expected 1", subject, len(found))
-	}
-	slices.SortFunc(found[0].Configs, func(a, b kadm.Config) int { return cmp.Compare(a.Key, b.Key) })
-	return found[0], kafkaf(subject, found[0].Err, found[0].ErrMessage)
+	return settings.Broker(r.broker)
 }
 
 // completeResource offers resource types, then names, then keys.

@@ -5,18 +5,11 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 )
 
-// settingRow is one setting in force. Value is null where there is none, or where it is secret.
-type settingRow struct {
-	Name      string  `json:"name"`
-	Value     *string `json:"value"`
-	Source    string  `json:"source"`
-	Default   *string `json:"default"`
-	Sensitive bool    `json:"sensitive"`
-}
+type settingRow = settings.Setting
 
 func (e *env) configGetCommand() *cobra.Command {
 	var form string
@@ -37,7 +30,7 @@ func (e *env) configGetCommand() *cobra.Command {
 				return err
 			}
 			return e.admin(func(ctx context.Context, c *client) error {
-				found, err := r.describe(ctx, c)
+				found, err := settings.Describe(ctx, c.service(), r.target())
 				if err != nil {
 					return err
 				}
@@ -58,24 +51,10 @@ func (e *env) configGetCommand() *cobra.Command {
 }
 
 // settingRows picks the keys asked for, else those that are not defaults, else all.
-func settingRows(found kadm.ResourceConfig, r resource, all bool) ([]settingRow, error) {
-	var rows []settingRow
-	for _, c := range found.Configs {
-		if len(r.rest) > 0 && !slices.Contains(r.rest, c.Key) ||
-			len(r.rest) == 0 && !all && c.Source == kmsg.ConfigSourceDefaultConfig {
-			continue
-		}
-		row := settingRow{Name: c.Key, Value: c.Value, Source: sourceName(c.Source), Sensitive: c.Sensitive}
-		if k, ok := r.key(c.Key); ok && !k.Null {
-			row.Default = &k.Default
-		}
-		for _, s := range c.Synonyms {
-			if s.Source == kmsg.ConfigSourceDefaultConfig && s.Key == c.Key {
-				row.Default = s.Value
-			}
-		}
-		rows = append(rows, row)
-	}
+func settingRows(found []settingRow, r resource, all bool) ([]settingRow, error) {
+	rows := slices.DeleteFunc(found, func(s settingRow) bool {
+		return len(r.rest) > 0 && !slices.Contains(r.rest, s.Name) || len(r.rest) == 0 && !all && s.Source == "default"
+	})
 	for _, key := range r.rest {
 		if !slices.ContainsFunc(rows, func(row settingRow) bool { return row.Name == key }) {
 			if err := r.known(key); err != nil {

@@ -2,11 +2,9 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 func (e *env) configSetCommand() *cobra.Command {
@@ -39,37 +37,10 @@ func (e *env) configSetCommand() *cobra.Command {
 				return err
 			}
 			return e.admin(func(ctx context.Context, c *client) error {
-				if r.topic != "" {
-					return e.topicAlter(ctx, c, []string{r.topic}, changes, a.dryRun)
-				}
-				if r.group != "" {
-					if err := c.groups().AlterSettings(ctx, r.group, changes, a.dryRun); err != nil {
-						return fmt.Errorf("change settings of %w", err)
-					}
-					return e.altered("group", kadm.AlterConfigsResponses{{Name: r.group}}, len(changes), a.dryRun)
-				}
-				return e.brokerAlter(ctx, c, r.broker, changes, a.dryRun)
+				return e.alter(ctx, c, r.target(), changes, a.dryRun)
 			})
 		},
 	}
 	a.bind(cmd)
 	return cmd
-}
-
-func (e *env) brokerAlter(ctx context.Context, c *client, id int32, changes []kadm.AlterConfig,
-	dryRun bool) error {
-	var brokers []int32 // none means the cluster's defaults
-	kind := "all brokers"
-	if id >= 0 {
-		brokers, kind = []int32{id}, "broker"
-	}
-	alter := c.adm.AlterBrokerConfigs
-	if dryRun {
-		alter = c.adm.ValidateAlterBrokerConfigs
-	}
-	res, err := alter(ctx, changes, brokers...)
-	if err != nil {
-		return err
-	}
-	return e.altered(kind, res, len(changes), dryRun)
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 )
 
 // consumeFlags are the flags of consume.
@@ -25,7 +27,7 @@ type consumeFlags struct {
 	share        bool
 	ack          string
 
-	offsets offsetRange
+	offsets offsets.Range
 	placed  bool // -o named an offset
 	// keep tells which records are printed and counted; nil: all.
 	keep func(*kgo.Record) bool
@@ -93,7 +95,7 @@ func (o *consumeFlags) check(e *env) error {
 			return usagef("-o specifies more than one offset")
 		}
 		var err error
-		if o.offsets, err = parseRange(w, e.now()); err != nil {
+		if o.offsets, err = offsets.Parse(w, e.now()); err != nil {
 			return err
 		}
 		o.placed = true
@@ -104,8 +106,8 @@ func (o *consumeFlags) check(e *env) error {
 	if o.form != "" && o.form != formJSON && o.form != formLines {
 		return usagef("output format %s is not supported for records; use json, jsonl or -f", o.form)
 	}
-	if o.toEnd && !o.offsets.bounded {
-		o.offsets.bounded, o.offsets.to = true, position{whence: fromEnd}
+	if o.toEnd && !o.offsets.Bounded {
+		o.offsets.Bounded, o.offsets.To = true, offsets.Position{Whence: offsets.FromEnd}
 	}
 	if o.count < 0 {
 		return usagef("invalid -n %d: must not be negative", o.count)
@@ -121,8 +123,8 @@ func (o *consumeFlags) checkGroup() error {
 		return usagef("-p and -g cannot be combined: the group assigns the partitions")
 	}
 	r := o.offsets
-	if r.from.n != 0 || r.from.whence != fromStart && r.from.whence != fromEnd ||
-		r.bounded && (r.to.n != 0 || r.to.whence != fromEnd) {
+	if r.From.N != 0 || r.From.Whence != offsets.FromStart && r.From.Whence != offsets.FromEnd ||
+		r.Bounded && (r.To.N != 0 || r.To.Whence != offsets.FromEnd) {
 		return usagef("with -g, -o must be start or end and applies only to partitions without a committed offset; "+
 			"to reset the offsets, run: sluice group seek --to OFFSET %s", shellArg(o.group))
 	}
@@ -142,10 +144,9 @@ func (e *env) consume(o *consumeFlags, topics []string) error {
 	if err := e.admin(func(ctx context.Context, c *client) error {
 		if o.group != "" {
 			r, err = groupReader(ctx, c, o, topics)
-			r.failures.timeout = e.timeout
 			return err
 		}
-		spans, err := resolve(ctx, c, topics, o.partitions, o.offsets, o.committed)
+		spans, err := o.resolve(ctx, c, topics)
 		if err != nil {
 			return err
 		}
@@ -155,22 +156,27 @@ func (e *env) consume(o *consumeFlags, topics []string) error {
 	}); err != nil {
 		return err
 	}
+	r.failures.timeout = e.timeout
 	return r.run(e, p)
 }
 
+func (o *consumeFlags) resolve(ctx context.Context, c *client, topics []string) (offsets.Spans, error) {
+	return offsets.Resolve(ctx, c.service(), offsets.Query{Topics: topics, Partitions: o.partitions, Range: o.offsets, Committed: o.committed})
+}
+
 // warnSkipped tells when an exact offset is no longer, or not yet, in the log.
-func (e *env) warnSkipped(o *consumeFlags, spans map[tp]span) {
-	if o.offsets.from.whence != exactly {
+func (e *env) warnSkipped(o *consumeFlags, spans offsets.Spans) {
+	if o.offsets.From.Whence != offsets.Exactly {
 		return
 	}
 	var moved []string
 	for k, s := range spans {
-		if s.from != o.offsets.from.n {
-			moved = append(moved, fmt.Sprintf("%s/%d starts at %d and ends at %d", k.topic, k.partition, s.start, s.end))
+		if s.From != o.offsets.From.N {
+			moved = append(moved, fmt.Sprintf("%s/%d starts at %d and ends at %d", k.Topic, k.Number, s.Start, s.End))
 		}
 	}
 	if len(moved) > 0 {
 		slices.Sort(moved)
-		e.say("offset %d is out of range, using the nearest offset: %s", o.offsets.from.n, strings.Join(moved, "; "))
+		e.say("offset %d is out of range, using the nearest offset: %s", o.offsets.From.N, strings.Join(moved, "; "))
 	}
 }

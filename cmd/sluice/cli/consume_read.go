@@ -12,6 +12,9 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 )
 
 // idleEnd is how long a bounded read waits at an end that no record marks: compaction may have taken
@@ -22,7 +25,7 @@ const idleEnd = time.Second
 type reader struct {
 	o        *consumeFlags
 	opts     []kgo.Opt
-	open     map[tp]int64 // where each partition's range ends
+	open     offsets.Spans // where each partition's range ends
 	bounded  bool
 	left     int64 // records of -n that are still to come; MaxInt64 without a bound
 	group    bool
@@ -32,7 +35,7 @@ type reader struct {
 
 func (o *consumeFlags) newReader() reader {
 	r := reader{
-		o: o, open: make(map[tp]int64), bounded: o.offsets.bounded, left: math.MaxInt64,
+		o: o, open: make(offsets.Spans), bounded: o.offsets.Bounded, left: math.MaxInt64,
 		fetches: &fetchCounter{},
 	}
 	if o.count > 0 {
@@ -40,6 +43,7 @@ func (o *consumeFlags) newReader() reader {
 	}
 	r.opts = []kgo.Opt{
 		kgo.FetchMaxWait(500 * time.Millisecond), kgo.WithHooks(r.fetches), kgo.KeepControlRecords(),
+		kgo.MetadataMinAge(groupMetadataAge),
 	}
 	if o.committed {
 		r.opts = append(r.opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
@@ -48,18 +52,18 @@ func (o *consumeFlags) newReader() reader {
 }
 
 // directReader reads given ranges.
-func directReader(o *consumeFlags, spans map[tp]span) reader {
+func directReader(o *consumeFlags, spans offsets.Spans) reader {
 	r := o.newReader()
 	from := make(map[string]map[int32]kgo.Offset)
 	for k, s := range spans {
-		if s.from >= s.to {
+		if s.From >= s.To {
 			continue
 		}
-		r.open[k] = s.to
-		if from[k.topic] == nil {
-			from[k.topic] = make(map[int32]kgo.Offset)
+		r.open[k] = s
+		if from[k.Topic] == nil {
+			from[k.Topic] = make(map[int32]kgo.Offset)
 		}
-		from[k.topic][k.partition] = kgo.NewOffset().At(s.from)
+		from[k.Topic][k.Number] = kgo.NewOffset().At(s.From)
 	}
 	r.opts = append(r.opts, kgo.ConsumePartitions(from))
 	return r
@@ -71,19 +75,19 @@ func groupReader(ctx context.Context, c *client, o *consumeFlags, topics []strin
 	r := o.newReader()
 	r.group = true
 	reset := kgo.NewOffset().AtStart()
-	if o.offsets.from.whence == fromEnd {
+	if o.offsets.From.Whence == offsets.FromEnd {
 		reset = kgo.NewOffset().AtEnd()
 	}
 	r.opts = append(r.opts, kgo.ConsumerGroup(o.group), kgo.ConsumeTopics(topics...),
-		kgo.ConsumeResetOffset(reset), kgo.AutoCommitMarks(), kgo.MetadataMinAge(groupMetadataAge))
-	g, err := groupOfType(ctx, c, o.group, false)
+		kgo.ConsumeResetOffset(reset), kgo.AutoCommitMarks())
+	g, err := groups.Lookup(ctx, c.service(), o.group, false)
 	if err != nil {
 		return r, err
 	}
 	if g.Type == groupadmin.Share {
 		return r, failf(exitConflict, "group %q is a share group; add --share", o.group)
 	}
-	spans, err := resolveRetrying(ctx, c, topics, o.offsets, o.committed)
+	spans, err := o.resolve(ctx, c, topics)
 	if err != nil || !r.bounded {
 		return r, err
 	}
@@ -92,11 +96,11 @@ func groupReader(ctx context.Context, c *client, o *consumeFlags, topics []strin
 		return r, err
 	}
 	for k, s := range spans {
-		if at, ok := committed[k.inGroup()]; ok {
-			s.from = at.Offset
+		if at, ok := committed[k]; ok {
+			s.From = at.Offset
 		}
-		if s.from < s.to {
-			r.open[k] = s.to
+		if s.From < s.To {
+			r.open[k] = s
 		}
 	}
 	return r, nil
@@ -145,25 +149,39 @@ func (r *reader) poll(e *env, c *client, p *printer) error {
 		}
 		// Two answers without a record since the last one: there is none.
 		if r.bounded && time.Since(last) > idleEnd && r.fetches.n.Load() >= seen+2 {
-			return r.ended(e, c)
+			if done, err := r.ended(e, c); done || err != nil {
+				return err
+			}
+			c.ForceMetadataRefresh()
+			last, seen = time.Now(), r.fetches.n.Load()
 		}
 	}
 	return nil
 }
 
-// ended looks whether the partitions that are silent are there: without a leader they would be as
-// silent as at their end.
-func (r *reader) ended(e *env, c *client) error {
+// ended reports whether the silent partitions have no more records in their range. A partition is also silent during
+// an election, so its leader must be the same as at the previous check.
+func (r *reader) ended(e *env, c *client) (bool, error) {
 	ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
 	defer cancel()
-	var topics []string
-	var partitions []int32
+	silent := make(map[string][]int32)
 	for k := range r.open {
-		topics = append(topics, k.topic)
-		partitions = append(partitions, k.partition)
+		silent[k.Topic] = append(silent[k.Topic], k.Number)
 	}
-	err := listed(ctx, c.adm.ListEndOffsets, topics, partitions, make(map[tp]span), func(*span, int64) {})
-	return c.explain(err)
+	stable := true
+	for topic, partitions := range silent {
+		now, err := offsets.Resolve(ctx, c.service(), offsets.Query{Topics: []string{topic}, Partitions: partitions})
+		if err != nil {
+			return false, c.explain(err)
+		}
+		for k, s := range now {
+			if span := r.open[k]; span.LeaderEpoch != s.LeaderEpoch {
+				span.LeaderEpoch = s.LeaderEpoch
+				r.open[k], stable = span, false
+			}
+		}
+	}
+	return stable, nil
 }
 
 // finished tells that all is printed that was asked for.
@@ -187,9 +205,9 @@ func (r *reader) take(c *client, p *printer, got kgo.Fetches) (n int, err error)
 
 // one prints a record if it is in the range, and closes the partition at the range's end.
 func (r *reader) one(c *client, p *printer, fp *kgo.FetchPartition, rec *kgo.Record) error {
-	k := tp{rec.Topic, rec.Partition}
-	to, open := r.open[k]
-	if r.bounded && (!open || rec.Offset >= to) {
+	k := service.Partition{Topic: rec.Topic, Number: rec.Partition}
+	span, open := r.open[k]
+	if r.bounded && (!open || rec.Offset >= span.To) {
 		r.close(c, k)
 		return nil
 	}
@@ -202,15 +220,15 @@ func (r *reader) one(c *client, p *printer, fp *kgo.FetchPartition, rec *kgo.Rec
 	if r.group {
 		c.MarkCommitRecords(rec)
 	}
-	if r.bounded && rec.Offset >= to-1 {
+	if r.bounded && rec.Offset >= span.To-1 {
 		r.close(c, k)
 	}
 	return nil
 }
 
-func (r *reader) close(c *client, k tp) {
+func (r *reader) close(c *client, k service.Partition) {
 	delete(r.open, k)
-	c.PauseFetchPartitions(map[string][]int32{k.topic: {k.partition}})
+	c.PauseFetchPartitions(map[string][]int32{k.Topic: {k.Number}})
 }
 
 // commit saves what was printed, also after an interrupt.

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 )
 
 const (
@@ -49,8 +51,8 @@ type shareReader struct {
 	e       *env
 	o       *consumeFlags
 	printer *printer
-	logs    map[tp]span // when the command started
-	left    int64       // records until -n is reached
+	logs    offsets.Spans // when the command started
+	left    int64         // records until -n is reached
 	// unconfirmed is the most recent error of an acknowledgement.
 	unconfirmed atomic.Pointer[error]
 }
@@ -85,11 +87,11 @@ func (r *shareReader) prepare(ctx context.Context, c *client, topics []string) e
 	if err := c.groups().CheckShareSupport(ctx); err != nil {
 		return err
 	}
-	g, err := groupOfType(ctx, c, r.o.group, true)
+	g, err := groups.Lookup(ctx, c.service(), r.o.group, true)
 	if err != nil {
 		return err
 	}
-	if r.logs, err = resolveRetrying(ctx, c, topics, offsetRange{}, false); err != nil {
+	if r.logs, err = offsets.Resolve(ctx, c.service(), offsets.Query{Topics: topics}); err != nil {
 		return err
 	}
 	// A consumer may lack the right to read settings. It then gets no warning.
@@ -98,7 +100,7 @@ func (r *shareReader) prepare(ctx context.Context, c *client, topics []string) e
 		return s.Key == "share.auto.offset.reset" && s.MaybeValue() == "latest"
 	})
 	for _, log := range r.logs {
-		if g.Type == groupadmin.Missing && startsAtEnd && log.start < log.end {
+		if g.Type == groupadmin.Missing && startsAtEnd && log.Start < log.End {
 			r.e.say("the new share group skips existing records (share.auto.offset.reset=latest); to receive them, "+
 				"stop it and run: sluice group seek --to start %s", shellArg(g.Name))
 			break
@@ -158,7 +160,7 @@ func (r *shareReader) drained(c *client) (bool, error) {
 		return false, err
 	}
 	for k, log := range r.logs {
-		if at := positions[k.inGroup()]; max(at.Offset, log.start) < log.end {
+		if at := positions[k]; max(at.Offset, log.Start) < log.End {
 			return false, nil
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 )
 
 func TestConsume(t *testing.T) { start(t).script("consume") }
@@ -73,7 +75,7 @@ func TestConsumeCompactedEnd(t *testing.T) {
 	f := start(t)
 	f.ok("", "topic", "create", "orders")
 	f.ok("1\n2\n3\n", "produce", "orders")
-	o := &consumeFlags{format: `%v\n`, offsets: offsetRange{bounded: true}}
+	o := &consumeFlags{format: `%v\n`, offsets: offsets.Range{Bounded: true}}
 	var out buffer
 	e := &env{ctx: t.Context(), environ: f.env, stdout: &out, stderr: io.Discard}
 	e.bootstrap, e.timeout = []string{f.addr}, idleEnd*5
@@ -82,7 +84,7 @@ func TestConsumeCompactedEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	// As if offset 3, which the log does not hold, had been there when the range was made.
-	r := directReader(o, map[tp]span{{"orders", 0}: {from: 0, to: 4}})
+	r := directReader(o, offsets.Spans{{Topic: "orders"}: {From: 0, To: 4}})
 	if err := r.run(e, p); err != nil {
 		t.Fatal(err)
 	}

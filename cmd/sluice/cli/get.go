@@ -2,12 +2,12 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/log/keyindex"
@@ -122,20 +122,14 @@ func (e *env) find(form *foundForm, q ask.Query, history bool, none func(*ask.An
 	}
 	// However long it takes to read a large topic: each request has its own bound.
 	return e.adminFor(0, func(ctx context.Context, c *client) error {
-		var whole *ask.Answer
-		pages := func(yield func(*ask.Answer, error) bool) {
-			for a, err := range ask.New(c.Client).Pages(ctx, q) {
-				if err == nil && !q.Latest {
-					err = show.page(a)
-				}
-				if !yield(a, err) {
-					return
-				}
+		whole, err := records.Find(ctx, c.service(), q, func(page *ask.Answer) error {
+			if q.Latest {
+				return nil
 			}
-		}
-		whole, err := ask.Collect(q, pages)
+			return show.page(page)
+		})
 		if err != nil {
-			return explainFind(ctx, c, q, err)
+			return err
 		}
 		if err := show.end(whole, q.Latest); err != nil {
 			return err
@@ -152,16 +146,4 @@ func (e *env) find(form *foundForm, q ask.Query, history bool, none func(*ask.An
 		}
 		return nil
 	})
-}
-
-// explainFind names the nearest topic to one that is not there.
-func explainFind(ctx context.Context, c *client, q ask.Query, err error) error {
-	var f *kafkaproto.Fault
-	if !errors.As(err, &f) {
-		return err
-	}
-	if codeOf(err) == exitNotFound && q.Topic != "" && strings.HasSuffix(f.Text, "does not exist") {
-		return noTopic(ctx, c, q.Topic)
-	}
-	return failf(codeOf(err), "%s", f.Text)
 }

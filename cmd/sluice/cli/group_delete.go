@@ -7,7 +7,8 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 )
 
 func (e *env) groupDeleteCommand() *cobra.Command {
@@ -42,23 +43,12 @@ func (e *env) groupDeleteCommand() *cobra.Command {
 
 // groupLosses says of each group what goes with it.
 func groupLosses(ctx context.Context, c *client, names []string) ([]string, error) {
-	groups, err := describeGroups(ctx, c, names)
-	if err != nil {
-		return nil, err
-	}
+	losses, err := groups.PlanDelete(ctx, c.service(), names)
 	var out []string
-	for _, g := range groups {
-		if err := requireEmpty(g, "delete"); err != nil {
-			return nil, err
-		}
-		positions, err := c.groups().Positions(ctx, g)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, fmt.Sprintf("%s: %s of %s", quoteText(g.Name), count(int64(len(positions)), "offset"),
-			count(int64(len(positions.Topics())), "topic")))
+	for _, l := range losses {
+		out = append(out, fmt.Sprintf("%s: %s of %s", quoteText(l.Name), count(int64(l.Offsets), "offset"), count(int64(l.Topics), "topic")))
 	}
-	return out, nil
+	return out, err
 }
 
 // groupDelete has its own bound: the question may have taken long.
@@ -67,12 +57,8 @@ func (e *env) groupDelete(c *client, names []string) error {
 	defer cancel()
 	var errs []error
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
-		switch err := c.groups().Delete(ctx, name); {
-		case errors.Is(err, kerr.NonEmptyGroup):
-			errs = append(errs, failf(exitConflict, "delete group %q: a member has joined; stop it first", name))
-		case err != nil:
-			errs = append(errs, kafkaf("delete group "+quoteText(name), err, ""))
-		default:
+		err := groups.Delete(ctx, c.service(), name)
+		if errs = append(errs, err); err == nil {
 			e.say("deleted group %s", name)
 		}
 	}

@@ -6,17 +6,9 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-)
 
-// groupRow is one group of a list.
-type groupRow struct {
-	Name         string `json:"name"`
-	State        string `json:"state"`
-	Type         string `json:"type"`
-	ProtocolType string `json:"protocol_type"`
-	Coordinator  int32  `json:"coordinator"`
-	Lag          *int64 `json:"lag"` // null if unknown
-}
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
+)
 
 func (e *env) groupListCommand() *cobra.Command {
 	var form string
@@ -39,18 +31,18 @@ func (e *env) groupListCommand() *cobra.Command {
 				}
 			}
 			return e.admin(func(ctx context.Context, c *client) error {
-				found, err := c.groups().List(ctx)
+				found, err := groups.List(ctx, c.service())
 				if err != nil {
 					return err
 				}
-				var rows []groupRow
+				var rows []groups.Group
 				for _, g := range found {
-					if wantedState(states, g.State) && wantedState(types, g.GroupType) {
-						rows = append(rows, groupRow{g.Group, g.State, g.GroupType, g.ProtocolType, g.Coordinator, nil})
+					if wantedState(states, g.State) && wantedState(types, g.Type) {
+						rows = append(rows, g)
 					}
 				}
 				if form != formName {
-					if err := addLag(ctx, c, rows); err != nil {
+					if err := groups.AddLag(ctx, c.service(), rows); err != nil {
 						e.say("the lag is unknown: %v", err)
 					}
 				}
@@ -64,32 +56,6 @@ func (e *env) groupListCommand() *cobra.Command {
 	return cmd
 }
 
-// addLag sets the total lag of each group whose partitions are all available.
-func addLag(ctx context.Context, c *client, rows []groupRow) error {
-	var names []string
-	for _, r := range rows {
-		names = append(names, r.Name)
-	}
-	groups, err := c.groups().Describe(ctx, names...)
-	if err != nil {
-		return err
-	}
-	lags, err := c.groups().Lag(ctx, groups)
-	if err != nil {
-		return err
-	}
-	for i, r := range rows {
-		total, known := int64(0), true
-		for _, p := range lags[r.Name] {
-			total, known = total+p.Lag, known && p.End >= 0
-		}
-		if known {
-			rows[i].Lag = &total
-		}
-	}
-	return nil
-}
-
 func wantedState(states []string, state string) bool {
 	for _, s := range states {
 		if strings.EqualFold(s, state) {
@@ -99,16 +65,16 @@ func wantedState(states []string, state string) bool {
 	return len(states) == 0
 }
 
-func groupListing() listing[groupRow] {
-	return listing[groupRow]{
-		name: func(g groupRow) string { return g.Name },
-		columns: []column[groupRow]{
-			{head: "NAME", cell: func(g groupRow) string { return g.Name }},
-			{head: "STATE", cell: func(g groupRow) string { return g.State }},
-			{head: "PROTOCOL", cell: func(g groupRow) string { return g.ProtocolType }},
-			{head: "TYPE", cell: func(g groupRow) string { return g.Type }},
-			{head: "COORDINATOR", cell: func(g groupRow) string { return strconv.Itoa(int(g.Coordinator)) }, wide: true},
-			{head: "LAG", cell: func(g groupRow) string {
+func groupListing() listing[groups.Group] {
+	return listing[groups.Group]{
+		name: func(g groups.Group) string { return g.Name },
+		columns: []column[groups.Group]{
+			{head: "NAME", cell: func(g groups.Group) string { return g.Name }},
+			{head: "STATE", cell: func(g groups.Group) string { return g.State }},
+			{head: "PROTOCOL", cell: func(g groups.Group) string { return g.ProtocolType }},
+			{head: "TYPE", cell: func(g groups.Group) string { return g.Type }},
+			{head: "COORDINATOR", cell: func(g groups.Group) string { return strconv.Itoa(int(g.Coordinator)) }, wide: true},
+			{head: "LAG", cell: func(g groups.Group) string {
 				if g.Lag == nil {
 					return "-"
 				}

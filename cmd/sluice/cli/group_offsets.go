@@ -8,16 +8,9 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-)
 
-// committedRow is an offset that a group has committed.
-type committedRow struct {
-	Topic       string `json:"topic"`
-	Partition   int32  `json:"partition"`
-	Offset      int64  `json:"offset"`
-	LeaderEpoch int32  `json:"leader_epoch"`
-	Metadata    string `json:"metadata"`
-}
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
+)
 
 func (e *env) groupOffsetsCommand() *cobra.Command {
 	var form string
@@ -33,16 +26,11 @@ func (e *env) groupOffsetsCommand() *cobra.Command {
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
 			return e.admin(func(ctx context.Context, c *client) error {
-				_, found, err := groupPositions(ctx, c, args[0])
+				found, err := groups.Offsets(ctx, c.service(), args[0])
 				if err != nil {
 					return err
 				}
-				var rows []committedRow
-				for _, p := range found.Sorted() {
-					if o := found[p]; len(topics) == 0 || slices.Contains(topics, p.Topic) {
-						rows = append(rows, committedRow{p.Topic, p.Number, o.Offset, o.LeaderEpoch, o.Metadata})
-					}
-				}
+				rows := slices.DeleteFunc(found, func(o groups.Offset) bool { return len(topics) > 0 && !slices.Contains(topics, o.Topic) })
 				return show(e, form, committedListing(), rows)
 			})
 		},
@@ -53,15 +41,15 @@ func (e *env) groupOffsetsCommand() *cobra.Command {
 	return cmd
 }
 
-func committedListing() listing[committedRow] {
-	return listing[committedRow]{
-		name: func(r committedRow) string { return fmt.Sprintf("%s/%d/%d", r.Topic, r.Partition, r.Offset) },
-		columns: []column[committedRow]{
-			{head: "TOPIC", cell: func(r committedRow) string { return r.Topic }},
-			{head: "PARTITION", cell: func(r committedRow) string { return strconv.Itoa(int(r.Partition)) }},
-			{head: "OFFSET", cell: func(r committedRow) string { return offsetText(r.Offset) }},
-			{head: "EPOCH", cell: func(r committedRow) string { return strconv.Itoa(int(r.LeaderEpoch)) }, wide: true},
-			{head: "METADATA", cell: func(r committedRow) string { return strings.TrimSpace(r.Metadata) }, wide: true},
+func committedListing() listing[groups.Offset] {
+	return listing[groups.Offset]{
+		name: func(r groups.Offset) string { return fmt.Sprintf("%s/%d/%d", r.Topic, r.Partition, r.Offset) },
+		columns: []column[groups.Offset]{
+			{head: "TOPIC", cell: func(r groups.Offset) string { return r.Topic }},
+			{head: "PARTITION", cell: func(r groups.Offset) string { return strconv.Itoa(int(r.Partition)) }},
+			{head: "OFFSET", cell: func(r groups.Offset) string { return offsetText(r.Offset) }},
+			{head: "EPOCH", cell: func(r groups.Offset) string { return strconv.Itoa(int(r.LeaderEpoch)) }, wide: true},
+			{head: "METADATA", cell: func(r groups.Offset) string { return strings.TrimSpace(r.Metadata) }, wide: true},
 		},
 	}
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/config"
 )
@@ -39,25 +38,6 @@ func keyNames(keys []config.Key) []string {
 		}
 	}
 	return out
-}
-
-// sourceName says where a value comes from.
-func sourceName(s kmsg.ConfigSource) string {
-	switch s {
-	case kmsg.ConfigSourceDynamicTopicConfig:
-		return "topic"
-	case kmsg.ConfigSourceGroupConfig:
-		return "group"
-	case kmsg.ConfigSourceDynamicBrokerConfig:
-		return "broker"
-	case kmsg.ConfigSourceDynamicDefaultBrokerConfig:
-		return "cluster"
-	case kmsg.ConfigSourceStaticBrokerConfig:
-		return "static"
-	case kmsg.ConfigSourceDefaultConfig:
-		return "default"
-	}
-	return "unknown"
 }
 
 func completeTopicKeys(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {

@@ -1,17 +1,15 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
 )
 
 func (e *env) redriveCommand() *cobra.Command {
@@ -29,7 +27,7 @@ is restored from the original topic. Progress is committed with the records, so 
 		ValidArgsFunction: e.completeTopics,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
-			o.Topic, o.Group, o.Timeout = args[0], cmp.Or(o.Group, "sluice-redrive-"+args[0]), e.timeout
+			o.Topic, o.Timeout = args[0], e.timeout
 			if o.Limit < 0 {
 				return usagef("invalid -n %d: must not be negative", o.Limit)
 			}
@@ -39,7 +37,7 @@ is restored from the original topic. Progress is committed with the records, so 
 			if skip {
 				o.OnSkip = func(err error) { e.say("skipping %v", err) }
 			}
-			return e.redrive(o)
+			return e.adminFor(0, func(ctx context.Context, c *client) error { return e.redrive(ctx, c, o) })
 		},
 	}
 	f := cmd.Flags()
@@ -52,16 +50,8 @@ is restored from the original topic. Progress is committed with the records, so 
 	return cmd
 }
 
-func (e *env) redrive(o redrive.Options) error {
-	if err := e.admin(func(ctx context.Context, c *client) error { return checkRedrive(ctx, c, o) }); err != nil {
-		return err
-	}
-	c, err := e.connect(e.ctx, redrive.ClientOptions(o.Group)...)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	result, err := redrive.Run(e.ctx, c.retrying(), o)
+func (e *env) redrive(ctx context.Context, c *client, o redrive.Options) error {
+	result, err := queues.Redrive(ctx, c.service(), o)
 	for _, topic := range slices.Sorted(maps.Keys(result.Records)) {
 		if records := count(result.Records[topic], "record"); o.DryRun {
 			writeTo(e.stdout, "would send %s to %s\n", records, topic)
@@ -76,23 +66,9 @@ func (e *env) redrive(o redrive.Options) error {
 	case errors.Is(err, redrive.ErrUnrecoverable):
 		return failf(exitNotFound, "%w; to continue without it, add --skip-missing", err)
 	case err != nil:
-		return fmt.Errorf("redrive stopped, and can be repeated: %w", c.explain(err))
+		return err
 	case len(result.Records) == 0 && result.Skipped == 0:
 		e.say("%s has no new dead letters", o.Topic)
 	}
 	return nil
-}
-
-func checkRedrive(ctx context.Context, c *client, o redrive.Options) error {
-	if _, err := topicDetails(ctx, c, slices.Compact([]string{o.Topic, cmp.Or(o.To, o.Topic)})); err != nil {
-		return err
-	}
-	g, err := groupOfType(ctx, c, o.Group, false)
-	if err != nil {
-		return err
-	}
-	if g.Type == groupadmin.Share {
-		return failf(exitConflict, "share group %q cannot store the progress; choose another --progress-group", o.Group)
-	}
-	return requireEmpty(g, "store the progress in")
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
@@ -26,4 +27,11 @@ func remedy(p service.Problem, name string) string {
 		service.NoTransaction:      "to list recent outcomes, run: sluice txn describe " + shellArg(name),
 		service.UserExists:         `change the password with "sluice user password"`,
 	}[p]
+}
+
+// timed runs a step with a timeout of its own, because a prompt or an earlier step may have taken long.
+func (e *env) timed(step func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
+	defer cancel()
+	return step(ctx)
 }

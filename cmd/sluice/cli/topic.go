@@ -30,19 +30,6 @@ func topicDetails(ctx context.Context, c *client, names []string) ([]kadm.TopicD
 	return c.service().Topics(ctx, names...)
 }
 
-// noTopic is the error about a topic that does not exist.
-func noTopic(ctx context.Context, c *client, name string) error {
-	hint := ""
-	if all, err := c.adm.ListTopics(ctx); err == nil {
-		hint = suggest(name, all.Names())
-	}
-	if hint == "" {
-		hint = "; to create it, run: sluice topic create " + shellArg(name)
-	}
-	return failf(exitNotFound, "topic %q does not exist on %s%s", name,
-		strings.Join(c.dialer.seeds, ","), hint)
-}
-
 // keyValues splits arguments of the form key=value.
 func keyValues(flag string, args []string) ([][2]string, error) {
 	var out [][2]string

@@ -5,6 +5,8 @@ import (
 	"errors"
 
 	"github.com/spf13/cobra"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
 )
 
 func (e *env) topicAddPartitionsCommand() *cobra.Command {
@@ -37,30 +39,28 @@ func (e *env) topicAddPartitionsCommand() *cobra.Command {
 
 func (e *env) topicAddPartitions(ctx context.Context, c *client, names []string, add, total int,
 	dryRun bool) error {
-	if _, err := topicDetails(ctx, c, names); err != nil {
-		return err
-	}
-	change, n, verb := c.adm.CreatePartitions, add, "added "+count(int64(add), "partition")+" to"
-	switch {
-	case add > 0 && dryRun:
-		change, verb = c.adm.ValidateCreatePartitions, "would add "+count(int64(add), "partition")+" to"
-	case add > 0:
-	case dryRun:
-		change, n, verb = c.adm.ValidateUpdatePartitions, total, "would set a total of "+count(int64(total), "partition")+" for"
-	default:
-		change, n, verb = c.adm.UpdatePartitions, total, "set a total of "+count(int64(total), "partition")+" for"
-	}
-	res, err := change(ctx, n, names...)
+	details, err := topicDetails(ctx, c, names)
 	if err != nil {
 		return err
 	}
+	verb := "set a total of " + count(int64(total), "partition") + " for"
+	switch {
+	case add > 0 && dryRun:
+		verb = "would add " + count(int64(add), "partition") + " to"
+	case add > 0:
+		verb = "added " + count(int64(add), "partition") + " to"
+	case dryRun:
+		verb = "would " + verb
+	}
 	var errs []error
-	for _, r := range res.Sorted() {
-		if r.Err != nil {
-			errs = append(errs, kafkaf("add partitions to "+r.Topic, r.Err, r.ErrMessage))
-			continue
+	for _, t := range details {
+		if add > 0 { // A total is safe to retry.
+			total = len(t.Partitions) + add
 		}
-		e.say("%s topic %s", verb, r.Topic)
+		err := e.timed(func(ctx context.Context) error { return topics.SetPartitions(ctx, c.service(), t.Topic, total, dryRun) })
+		if errs = append(errs, err); err == nil {
+			e.say("%s topic %s", verb, t.Topic)
+		}
 	}
 	return errors.Join(errs...)
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 )
 
 // alterFlags are the changes that topic alter and config set share.
@@ -88,34 +90,21 @@ func (e *env) topicAlter(ctx context.Context, c *client, names []string, changes
 	if _, err := topicDetails(ctx, c, names); err != nil {
 		return err
 	}
-	alter := c.adm.AlterTopicConfigs
-	if dryRun {
-		alter = c.adm.ValidateAlterTopicConfigs
+	var errs []error
+	for _, name := range names {
+		errs = append(errs, e.timed(func(ctx context.Context) error { return e.alter(ctx, c, settings.Topic(name), changes, dryRun) }))
 	}
-	res, err := alter(ctx, changes, names...)
-	if err != nil {
-		return err
-	}
-	return e.altered("topic", res, len(changes), dryRun)
+	return errors.Join(errs...)
 }
 
-// altered tells of each resource what came of its changes.
-func (e *env) altered(kind string, res kadm.AlterConfigsResponses, n int, dryRun bool) error {
+func (e *env) alter(ctx context.Context, c *client, r settings.Resource, changes []kadm.AlterConfig, dryRun bool) error {
+	if err := settings.Alter(ctx, c.service(), r, changes, dryRun); err != nil {
+		return err
+	}
 	verb := "changed"
 	if dryRun {
 		verb = "would change"
 	}
-	var errs []error
-	for _, r := range res {
-		subject := kind
-		if r.Name != "" {
-			subject += " " + r.Name
-		}
-		if r.Err != nil {
-			errs = append(errs, kafkaf("change settings of "+subject, r.Err, r.ErrMessage))
-			continue
-		}
-		e.say("%s %s of %s", verb, count(int64(n), "setting"), subject)
-	}
-	return errors.Join(errs...)
+	e.say("%s %s of %s", verb, count(int64(len(changes)), "setting"), r)
+	return nil
 }

@@ -3,16 +3,12 @@ package cli
 import (
 	"context"
 	"errors"
-	"maps"
-	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
 )
 
 // topicCreate is what the flags of topic create say.
@@ -55,74 +51,32 @@ func (e *env) topicCreate(o topicCreate, names []string) error {
 	if err != nil {
 		return err
 	}
-	settings := make(map[string]*string)
+	spec := topics.Spec{Partitions: o.partitions, Replicas: o.replicas, Config: make(map[string]string)}
 	for _, p := range pairs {
 		if err := knownTopicKey(p[0]); err != nil {
 			return err
 		}
-		settings[p[0]] = &p[1]
+		spec.Config[p[0]] = p[1]
 	}
 	return e.admin(func(ctx context.Context, c *client) error {
-		create := c.adm.CreateTopics
-		if o.dryRun {
-			create = c.adm.ValidateCreateTopics
-		}
-		res, err := create(ctx, o.partitions, o.replicas, settings, names...)
-		if err != nil {
-			return err
-		}
-		var made []topicRow
+		var made []topics.Topic
 		var errs []error
-		for _, name := range slices.Sorted(maps.Keys(res)) {
-			r := res[name]
+		for _, r := range topics.CreateAll(ctx, c.service(), spec, names, o.dryRun) {
 			switch {
 			case r.Err == nil:
-				e.saidCreated(r, o.dryRun)
-				made = append(made, topicRow{
-					Name: r.Topic, ID: kafkaproto.TopicID(r.ID).String(), Partitions: int(r.NumPartitions),
-					Replicas: int(r.ReplicationFactor),
-				})
+				e.saidCreated(r.Response, o.dryRun)
+				made = append(made, r.Topic)
 			case errors.Is(r.Err, kerr.TopicAlreadyExists) && o.ifMissing:
-				e.say("topic %s already exists", r.Topic)
+				e.say("topic %s already exists", r.Name)
 			case errors.Is(r.Err, kerr.TopicAlreadyExists):
 				errs = append(errs, failf(exitConflict, "topic %q already exists; pass --if-not-exists, or inspect "+
-					"it with: sluice topic describe %s", r.Topic, shellArg(r.Topic)))
+					"it with: sluice topic describe %s", r.Name, shellArg(r.Name)))
 			default:
-				errs = append(errs, kafkaf("create topic "+r.Topic, r.Err, r.ErrMessage))
+				errs = append(errs, r.Err)
 			}
 		}
-		awaitLeaders(ctx, c, made)
 		return errors.Join(append(errs, show(e, o.form, topicListing(), made))...)
 	})
-}
-
-// leaderBound is how long a new topic's replicas are given to choose leaders.
-const leaderBound = 3 * time.Second
-
-// awaitLeaders waits until replicated topics can be used: the next command is not to find them without
-// leaders. That there are none in time is no error: cluster health tells.
-func awaitLeaders(ctx context.Context, c *client, topics []topicRow) {
-	ctx, cancel := context.WithTimeout(ctx, leaderBound)
-	defer cancel()
-	var names []string
-	for _, t := range topics {
-		if t.Replicas > 1 {
-			names = append(names, t.Name)
-		}
-	}
-	if len(names) == 0 {
-		return
-	}
-	for again := true; again; again = again && pause(ctx, lookAgain) {
-		again = false
-		_ = c.each(ctx, func(b *kgo.Broker) error { // each hears of leaders by itself
-			now, err := partitionsAt(ctx, b, names)
-			for _, p := range now {
-				again = again || p.Leader < 0
-			}
-			return err
-		})
-	}
 }
 
 func (e *env) saidCreated(r kadm.CreateTopicResponse, dryRun bool) {

@@ -5,29 +5,19 @@ import (
 	"strconv"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
 )
 
-// topicRow is one topic of a list.
-type topicRow struct {
-	Name       string `json:"name"`
-	ID         string `json:"id"`
-	Partitions int    `json:"partitions"`
-	Replicas   int    `json:"replicas"`
-	Internal   bool   `json:"internal"`
-}
-
-func topicListing() listing[topicRow] {
-	return listing[topicRow]{
-		name: func(t topicRow) string { return t.Name },
-		columns: []column[topicRow]{
-			{head: "NAME", cell: func(t topicRow) string { return t.Name }},
-			{head: "PARTITIONS", cell: func(t topicRow) string { return strconv.Itoa(t.Partitions) }},
-			{head: "REPLICAS", cell: func(t topicRow) string { return strconv.Itoa(t.Replicas) }},
-			{head: "ID", cell: func(t topicRow) string { return t.ID }, wide: true},
-			{head: "INTERNAL", cell: func(t topicRow) string { return strconv.FormatBool(t.Internal) }, wide: true},
+func topicListing() listing[topics.Topic] {
+	return listing[topics.Topic]{
+		name: func(t topics.Topic) string { return t.Name },
+		columns: []column[topics.Topic]{
+			{head: "NAME", cell: func(t topics.Topic) string { return t.Name }},
+			{head: "PARTITIONS", cell: func(t topics.Topic) string { return strconv.Itoa(t.Partitions) }},
+			{head: "REPLICAS", cell: func(t topics.Topic) string { return strconv.Itoa(t.Replicas) }},
+			{head: "ID", cell: func(t topics.Topic) string { return t.ID }, wide: true},
+			{head: "INTERNAL", cell: func(t topics.Topic) string { return strconv.FormatBool(t.Internal) }, wide: true},
 		},
 	}
 }
@@ -47,15 +37,9 @@ func (e *env) topicListCommand() *cobra.Command {
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(*cobra.Command, []string) error {
 			return e.admin(func(ctx context.Context, c *client) error {
-				details, err := topicDetails(ctx, c, nil)
+				rows, err := topics.List(ctx, c.service(), internal)
 				if err != nil {
 					return err
-				}
-				var rows []topicRow
-				for _, t := range details {
-					if !t.IsInternal || internal {
-						rows = append(rows, topicRowOf(t))
-					}
 				}
 				return show(e, form, topicListing(), rows)
 			})
@@ -64,11 +48,4 @@ func (e *env) topicListCommand() *cobra.Command {
 	outputFlag(cmd, &form, formTable)
 	cmd.Flags().BoolVarP(&internal, "internal", "i", false, "include internal topics")
 	return cmd
-}
-
-func topicRowOf(t kadm.TopicDetail) topicRow {
-	return topicRow{
-		Name: t.Topic, ID: kafkaproto.TopicID(t.ID).String(), Partitions: len(t.Partitions),
-		Replicas: t.Partitions.NumReplicas(), Internal: t.IsInternal,
-	}
 }

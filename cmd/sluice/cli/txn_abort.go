@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/txns"
 	"github.com/sluicelog/sluice/txn/twophase"
 )
 
@@ -23,8 +24,8 @@ Before you abort a prepared transaction, check that no other participant, such a
 		ValidArgsFunction: e.completeTxns,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
-			return e.txns(func(ctx context.Context, t *twophase.Client) error {
-				open, err := openTxn(ctx, t, args[0])
+			return e.admin(func(ctx context.Context, c *client) error {
+				open, err := txns.Current(ctx, c.service(), args[0])
 				if err != nil {
 					return err
 				}
@@ -38,7 +39,7 @@ Before you abort a prepared transaction, check that no other participant, such a
 				}
 				ctx, cancel := context.WithTimeout(e.ctx, e.timeout) // the question may have taken long
 				defer cancel()
-				return e.ended(open.ID, open.Token, false, t.Abort(ctx, open))
+				return e.ended(open.ID, open.Token, false, txns.Abort(ctx, c.service(), open))
 			})
 		},
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/txn/twophase"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/txns"
 )
 
 func (e *env) txnCompleteCommand() *cobra.Command {
@@ -31,11 +31,8 @@ Exits with 3 if the transaction is unknown or has expired.`,
 			if err != nil {
 				return err
 			}
-			return e.txns(func(ctx context.Context, t *twophase.Client) error {
-				if _, err := describeTxns(ctx, t, args[0]); err != nil {
-					return err
-				}
-				return e.ended(args[0], token, commit, t.Complete(ctx, args[0], token, commit))
+			return e.admin(func(ctx context.Context, c *client) error {
+				return e.ended(args[0], token, commit, txns.Complete(ctx, c.service(), args[0], token, commit))
 			})
 		},
 	}

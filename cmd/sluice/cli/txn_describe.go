@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/txns"
 	"github.com/sluicelog/sluice/txn/twophase"
 )
 
@@ -26,8 +27,8 @@ use them to find out whether the transaction for a token stored in a database wa
 		ValidArgsFunction: e.completeTxns,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
-			return e.txns(func(ctx context.Context, t *twophase.Client) error {
-				found, err := describeTxns(ctx, t, args...)
+			return e.admin(func(ctx context.Context, c *client) error {
+				found, err := txns.Describe(ctx, c.service(), args...)
 				if err != nil {
 					return err
 				}

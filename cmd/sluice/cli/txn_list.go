@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/txns"
 	"github.com/sluicelog/sluice/txn/twophase"
 )
 
@@ -37,8 +38,8 @@ func (e *env) txnListCommand() *cobra.Command {
 				}
 				states[i] = txnStates[at]
 			}
-			return e.txns(func(ctx context.Context, t *twophase.Client) error {
-				rows, err := t.List(ctx, states...)
+			return e.admin(func(ctx context.Context, c *client) error {
+				rows, err := txns.List(ctx, c.service(), states...)
 				if err != nil {
 					return err
 				}

@@ -2,11 +2,10 @@ package cli
 
 import (
 	"context"
-	"errors"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/txns"
 	"github.com/sluicelog/sluice/txn/twophase"
 )
 
@@ -25,8 +24,8 @@ Requires transaction.two.phase.commit.enable=true on the brokers.`,
 		ValidArgsFunction: e.completeTxns,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
-			return e.txns(func(ctx context.Context, t *twophase.Client) error {
-				open, err := openTxn(ctx, t, args[0])
+			return e.admin(func(ctx context.Context, c *client) error {
+				open, err := txns.Current(ctx, c.service(), args[0])
 				if err != nil {
 					return err
 				}
@@ -35,10 +34,10 @@ Requires transaction.two.phase.commit.enable=true on the brokers.`,
 						return err
 					}
 				}
-				if err := t.PrepareToken(ctx, open.ID, open.Token); err != nil {
-					return prepareFault(open, err)
+				if err := txns.Prepare(ctx, c.service(), open); err != nil {
+					return err
 				}
-				found, err := describeTxns(ctx, t, open.ID)
+				found, err := txns.Describe(ctx, c.service(), open.ID)
 				if err != nil {
 					return err
 				}
@@ -51,19 +50,4 @@ Requires transaction.two.phase.commit.enable=true on the brokers.`,
 	outputFlag(cmd, &form, formName)
 	tokenFlag(cmd, &token, " (default: the open transaction)")
 	return cmd
-}
-
-func prepareFault(t twophase.Transaction, err error) error {
-	switch {
-	case errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
-		return failf(exitDenied, "two-phase commit is disabled; "+
-			"start the brokers with transaction.two.phase.commit.enable=true")
-	case errors.Is(err, kerr.ProducerFenced), errors.Is(err, kerr.InvalidProducerIDMapping), errors.Is(err, kerr.InvalidTxnState):
-		return failf(exitConflict, "transaction %s of %q is not open", t.Token, t.ID)
-	case errors.Is(err, kerr.TransactionAbortable):
-		return failf(exitConflict, "the previous transaction of %q had the same token %s, because the client does "+
-			"not bump its producer epoch; abort this transaction, and reinitialize the producer before each "+
-			"two-phase transaction", t.ID, t.Token)
-	}
-	return err
 }

@@ -2,13 +2,11 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
 )
 
 func (e *env) userDeleteCommand() *cobra.Command {
@@ -27,7 +25,7 @@ func (e *env) userDeleteCommand() *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			names := slices.Compact(slices.Sorted(slices.Values(args)))
 			return e.admin(func(ctx context.Context, c *client) error {
-				users, err := describeUsers(ctx, c, names...)
+				users, err := access.Users(ctx, c.service(), names...)
 				if err != nil {
 					return err
 				}
@@ -36,7 +34,7 @@ func (e *env) userDeleteCommand() *cobra.Command {
 					if i == len(users) || users[i].Name != name {
 						return failf(exitNotFound, "user %q does not exist", name)
 					}
-					what = append(what, quoteText(name)+": "+users[i].mechanisms())
+					what = append(what, quoteText(name)+": "+users[i].Mechanisms())
 				}
 				if ok, err := e.confirm("delete user", what, yes, dryRun); !ok {
 					return err
@@ -50,15 +48,10 @@ func (e *env) userDeleteCommand() *cobra.Command {
 	return cmd
 }
 
-func (e *env) deleteUsers(c *client, users []userRow) error {
+func (e *env) deleteUsers(c *client, users []access.User) error {
 	for _, user := range users {
-		for _, credential := range user.Credentials {
-			mechanism, _ := authn.ScramMechanism(credential.Mechanism)
-			req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
-			req.Deletions = []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: user.Name, Mechanism: int8(mechanism)}}
-			if err := e.alterUser(c, req, fmt.Sprintf("delete the %s credential of %q", credential.Mechanism, user.Name)); err != nil {
-				return err
-			}
+		if err := e.timed(func(ctx context.Context) error { return access.DeleteUser(ctx, c.service(), user) }); err != nil {
+			return err
 		}
 		e.say("deleted user %s", user.Name)
 	}

@@ -2,8 +2,6 @@ package cli
 
 import (
 	"github.com/spf13/cobra"
-
-	"github.com/sluicelog/sluice/log/selector"
 )
 
 func (e *env) viewCommand() *cobra.Command {
@@ -29,13 +27,4 @@ func (e *env) withFilter(n int, what string) cobra.PositionalArgs {
 		}
 		return e.minArgs(n, what)(cmd, args)
 	}
-}
-
-// filterOf compiles a filter from the command line.
-func filterOf(text string) (*selector.Filter, error) {
-	f, err := selector.Compile(text)
-	if err != nil {
-		return nil, usagef("filter %q: %w", text, err)
-	}
-	return f, nil
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
 )
 
 func (e *env) viewExplainCommand() *cobra.Command {
@@ -19,7 +21,7 @@ The output is a tree, with operands indented below their operator.`,
   sluice view explain "timestamp >= '2026-01-01' AND NOT value IS NULL"`,
 		Args: e.withFilter(1, "a filter"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			f, err := filterOf(args[0])
+			f, err := records.NewFilter(args[0])
 			if err != nil {
 				return err
 			}

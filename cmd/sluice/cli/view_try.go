@@ -2,11 +2,9 @@ package cli
 
 import (
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/kafkaproto"
-	"github.com/sluicelog/sluice/kafkaproto/batch"
-	"github.com/sluicelog/sluice/log/selector"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
 )
 
 // lastTried is the range that a filter is tried on, of each partition.
@@ -25,7 +23,7 @@ func (e *env) viewTestCommand() *cobra.Command {
 		ValidArgsFunction: e.completeTopics,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
-			f, err := filterOf(args[1])
+			f, err := records.NewFilter(args[1])
 			if err != nil {
 				return err
 			}
@@ -33,15 +31,17 @@ func (e *env) viewTestCommand() *cobra.Command {
 			if err := o.check(e); err != nil {
 				return err
 			}
-			if !o.offsets.bounded {
-				o.offsets.bounded, o.offsets.to = true, position{whence: fromEnd}
+			if !o.offsets.Bounded {
+				o.offsets.Bounded, o.offsets.To = true, offsets.Position{Whence: offsets.FromEnd}
 			}
-			t := trial{filter: f, matchers: make(map[int32]*selector.Matcher)}
-			o.keep = t.keep
+			o.keep = f.Match
 			if err := e.consume(&o, args[:1]); err != nil {
 				return err
 			}
-			t.report(e)
+			e.say("%d of %s match", f.Matched, count(f.Seen, "record"))
+			if n := f.Errors(); n > 0 {
+				e.say("%s could not be evaluated: the value is not valid JSON", count(n, "record"))
+			}
 			return nil
 		},
 	}
@@ -50,40 +50,4 @@ func (e *env) viewTestCommand() *cobra.Command {
 	fl.StringVar(&o.form, "output", "", "print records as json or jsonl instead of using -f")
 	fl.StringVarP(&o.format, "format", "f", `%v\n`, "format string for each record, as in \"sluice consume\"")
 	return cmd
-}
-
-// trial applies a filter to what is consumed.
-type trial struct {
-	filter       *selector.Filter
-	matchers     map[int32]*selector.Matcher
-	all, matched int64
-}
-
-func (t *trial) keep(r *kgo.Record) bool {
-	m := t.matchers[r.Partition]
-	if m == nil {
-		m = t.filter.Matcher(r.Partition)
-		t.matchers[r.Partition] = m
-	}
-	rec := batch.Record{Offset: kafkaproto.Offset(r.Offset), Timestamp: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value}
-	for _, h := range r.Headers {
-		rec.Headers = append(rec.Headers, batch.RecordHeader{Key: h.Key, Value: h.Value})
-	}
-	t.all++
-	if !m.Match(&rec) {
-		return false
-	}
-	t.matched++
-	return true
-}
-
-func (t *trial) report(e *env) {
-	e.say("%d of %s match", t.matched, count(t.all, "record"))
-	errors := int64(0)
-	for _, m := range t.matchers {
-		errors += m.Errors
-	}
-	if errors > 0 {
-		e.say("%s could not be evaluated: the value is not valid JSON", count(errors, "record"))
-	}
 }

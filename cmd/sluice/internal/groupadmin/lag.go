@@ -67,7 +67,7 @@ func lagOf(g Group, topics map[string]bool, positions Positions, logs logOffsets
 		}
 	}
 	var rows []PartitionLag
-	for _, p := range slices.SortedFunc(maps.Keys(members), comparePartitions) {
+	for _, p := range slices.SortedFunc(maps.Keys(members), ComparePartitions) {
 		row := PartitionLag{Partition: p, Position: -1, Members: members[p]}
 		row.Start, row.End = logs.bounds(p)
 		row.Lag = row.End - row.Start

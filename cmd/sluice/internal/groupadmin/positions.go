@@ -26,7 +26,7 @@ type Position struct {
 type Positions map[Partition]Position
 
 // Sorted returns the partitions by topic and number.
-func (ps Positions) Sorted() []Partition { return slices.SortedFunc(maps.Keys(ps), comparePartitions) }
+func (ps Positions) Sorted() []Partition { return slices.SortedFunc(maps.Keys(ps), ComparePartitions) }
 
 // Topics returns the distinct topics, sorted.
 func (ps Positions) Topics() []string {
@@ -37,7 +37,8 @@ func (ps Positions) Topics() []string {
 	return slices.Compact(topics)
 }
 
-func comparePartitions(a, b Partition) int {
+// ComparePartitions orders partitions by topic and number.
+func ComparePartitions(a, b Partition) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
 }
 

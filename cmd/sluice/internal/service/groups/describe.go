@@ -1,0 +1,153 @@
+package groups
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+)
+
+// Detail describes a group.
+type Detail struct {
+	Name         string   `json:"name"`
+	State        string   `json:"state"`
+	Type         string   `json:"type"`
+	ProtocolType string   `json:"protocol_type"`
+	Protocol     string   `json:"protocol"`
+	Coordinator  int32    `json:"coordinator"`
+	Members      []Member `json:"members"`
+	Lag          int64    `json:"lag"`
+	Partitions   []Lag    `json:"partitions"`
+}
+
+// Member is a member of a group.
+type Member struct {
+	ID         string `json:"id"`
+	InstanceID string `json:"instance_id,omitempty"`
+	ClientID   string `json:"client_id"`
+	Host       string `json:"host"`
+	Partitions int    `json:"partitions"`
+}
+
+// Lag is the progress of a group in a partition. Without a committed offset it counts from the log start.
+// End is -1 if the partition is unavailable.
+type Lag struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Committed int64  `json:"committed_offset"` // -1: none
+	Start     int64  `json:"start_offset"`
+	End       int64  `json:"end_offset"`
+	Lag       int64  `json:"lag"`
+	// LagMs is the age of the first record that is not read yet; null when it is not known.
+	LagMs     *int64   `json:"lag_ms"`
+	Member    string   `json:"member,omitempty"`
+	BlockedBy *Blocker `json:"blocked_by,omitempty"`
+}
+
+// Describe returns the named groups, sorted by name. Time lags count from now.
+func Describe(ctx context.Context, c *service.Client, names []string, now time.Time) ([]Detail, error) {
+	found, err := existing(ctx, c, names)
+	if err != nil {
+		return nil, err
+	}
+	lags, err := c.Groups().Lag(ctx, found)
+	if err != nil {
+		return nil, err
+	}
+	var details []Detail
+	for _, g := range found {
+		d := detailOf(g, lags[g.Name])
+		behind := lagging{}
+		for i, row := range d.Partitions {
+			if row.Lag > 0 {
+				behind[service.Partition{Topic: row.Topic, Number: row.Partition}] = &d.Partitions[i]
+			} else if row.End >= 0 {
+				d.Partitions[i].LagMs = new(int64)
+			}
+		}
+		if len(behind) > 0 {
+			behind.addBlockers(ctx, c)
+			behind.addTimeLag(ctx, c, now)
+		}
+		details = append(details, d)
+	}
+	return details, nil
+}
+
+func detailOf(g groupadmin.Group, lags []groupadmin.PartitionLag) Detail {
+	p := Detail{
+		Name: g.Name, State: g.State, Type: string(g.Type), ProtocolType: g.ProtocolType, Protocol: g.Assignor,
+		Coordinator: g.Coordinator, Members: []Member{}, Partitions: []Lag{},
+	}
+	for _, m := range g.Members {
+		row := Member{ID: m.ID, ClientID: m.ClientID, Host: m.Host, Partitions: len(m.Assigned)}
+		if m.InstanceID != nil {
+			row.InstanceID = *m.InstanceID
+		}
+		p.Members = append(p.Members, row)
+	}
+	for _, l := range lags {
+		var names []string
+		for _, m := range l.Members {
+			names = append(names, memberName(m))
+		}
+		row := Lag{
+			Topic: l.Topic, Partition: l.Number, Committed: l.Position, Start: l.Start, End: l.End, Lag: l.Lag,
+			Member: wording.SomeOf(names),
+		}
+		p.Lag += row.Lag
+		p.Partitions = append(p.Partitions, row)
+	}
+	return p
+}
+
+// lagging holds the partitions in which a group has unread records.
+type lagging map[service.Partition]*Lag
+
+// addTimeLag reads the first unread record of each partition. The time lag stays unknown if that fails.
+func (l lagging) addTimeLag(ctx context.Context, c *service.Client, now time.Time) {
+	from := make(map[string]map[int32]kgo.Offset)
+	for p, row := range l {
+		if from[p.Topic] == nil {
+			from[p.Topic] = make(map[int32]kgo.Offset)
+		}
+		from[p.Topic][p.Number] = kgo.NewOffset().At(max(row.Committed, row.Start))
+	}
+	reader, err := c.With(kgo.ConsumePartitions(from), kgo.FetchMaxPartitionBytes(1), kgo.FetchMaxWait(100*time.Millisecond),
+		kgo.KeepControlRecords())
+	if err != nil {
+		return
+	}
+	defer reader.Close()
+	ctx, cancel := service.Optional(ctx)
+	defer cancel()
+	for pending := maps.Clone(l); len(pending) > 0 && ctx.Err() == nil; {
+		reader.PollFetches(ctx).EachPartition(func(got kgo.FetchTopicPartition) {
+			p := service.Partition{Topic: got.Topic, Number: got.Partition}
+			if row := pending[p]; row != nil && (row.setAge(got.Records, now) || got.Err != nil) {
+				delete(pending, p)
+				reader.PauseFetchPartitions(map[string][]int32{p.Topic: {p.Number}})
+			}
+		})
+	}
+}
+
+// setAge reports whether the records determine the time lag. If only transaction markers are unread, it is zero.
+func (l *Lag) setAge(unread []*kgo.Record, now time.Time) bool {
+	for _, r := range unread {
+		if !r.Attrs.IsControl() {
+			l.LagMs = new(max(now.UnixMilli()-r.Timestamp.UnixMilli(), 0))
+			return true
+		}
+		if r.Offset >= l.End-1 {
+			l.LagMs = new(int64)
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,73 @@
+package groups
+
+import (
+	"context"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+)
+
+// Group is the summary of a group.
+type Group struct {
+	Name         string `json:"name"`
+	State        string `json:"state"`
+	Type         string `json:"type"`
+	ProtocolType string `json:"protocol_type"`
+	Coordinator  int32  `json:"coordinator"`
+	Lag          *int64 `json:"lag"` // null if unknown
+}
+
+// List returns the groups that the client may describe, sorted by name and without their lag.
+func List(ctx context.Context, c *service.Client) ([]Group, error) {
+	found, err := c.Groups().List(ctx)
+	all := make([]Group, 0, len(found))
+	for _, g := range found {
+		all = append(all, Group{g.Group, g.State, g.GroupType, g.ProtocolType, g.Coordinator, nil})
+	}
+	return all, err
+}
+
+// AddLag sets the total lag of each group whose partitions are all available.
+func AddLag(ctx context.Context, c *service.Client, rows []Group) error {
+	var names []string
+	for _, r := range rows {
+		names = append(names, r.Name)
+	}
+	groups, err := c.Groups().Describe(ctx, names...)
+	if err != nil {
+		return err
+	}
+	lags, err := c.Groups().Lag(ctx, groups)
+	if err != nil {
+		return err
+	}
+	for i, r := range rows {
+		total, known := int64(0), true
+		for _, p := range lags[r.Name] {
+			total, known = total+p.Lag, known && p.End >= 0
+		}
+		if known {
+			rows[i].Lag = &total
+		}
+	}
+	return nil
+}
+
+// Offset is a committed offset, or the start offset of a share partition.
+type Offset struct {
+	Topic       string `json:"topic"`
+	Partition   int32  `json:"partition"`
+	Offset      int64  `json:"offset"`
+	LeaderEpoch int32  `json:"leader_epoch"`
+	Metadata    string `json:"metadata"`
+}
+
+// Offsets returns the offsets of a group, sorted by partition.
+func Offsets(ctx context.Context, c *service.Client, name string) ([]Offset, error) {
+	_, found, err := positionsOf(ctx, c, name)
+	all := make([]Offset, 0, len(found))
+	for _, p := range found.Sorted() {
+		o := found[p]
+		all = append(all, Offset{p.Topic, p.Number, o.Offset, o.LeaderEpoch, o.Metadata})
+	}
+	return all, err
+}

@@ -1,0 +1,82 @@
+package groups
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+)
+
+func noGroup(ctx context.Context, c *service.Client, name string) error {
+	ctx, cancel := service.Optional(ctx)
+	defer cancel()
+	all, _ := c.Admin.ListGroups(ctx) // Without the list there is no suggestion.
+	return service.Codef(service.NotFound, kerr.GroupIDNotFound, "group %q does not exist%s%s", name, c.Style.Location,
+		cmp.Or(wording.Suggest(name, all.Groups()), c.Style.Advice(service.NoGroup, name)))
+}
+
+// existing describes groups. A missing group is an error.
+func existing(ctx context.Context, c *service.Client, names []string) ([]groupadmin.Group, error) {
+	groups, err := c.Groups().Describe(ctx, names...)
+	for _, g := range groups {
+		if g.Type == groupadmin.Missing {
+			return nil, noGroup(ctx, c, g.Name)
+		}
+	}
+	return groups, err
+}
+
+func positionsOf(ctx context.Context, c *service.Client, name string) (groupadmin.Group, groupadmin.Positions, error) {
+	groups, err := existing(ctx, c, []string{name})
+	if err != nil {
+		return groupadmin.Group{}, nil, err
+	}
+	positions, err := c.Groups().Positions(ctx, groups[0])
+	return groups[0], positions, err
+}
+
+// Lookup describes a group that need not exist. With share set, it rejects a group of another type.
+func Lookup(ctx context.Context, c *service.Client, name string, share bool) (groupadmin.Group, error) {
+	groups, err := c.Groups().Describe(ctx, name)
+	if err != nil {
+		return groupadmin.Group{}, err
+	}
+	g := groups[0]
+	if share && g.Type != groupadmin.Share && g.Type != groupadmin.Missing {
+		return g, service.Errorf(service.Conflict, "group %q is a %s group, not a share group%s", name, g.Type,
+			c.Style.Advice(service.NotShareGroup, name))
+	}
+	return g, nil
+}
+
+// RequireEmpty rejects a group with members, which would overwrite a change of its offsets.
+func RequireEmpty(c *service.Client, g groupadmin.Group, verb string) error {
+	if len(g.Members) == 0 {
+		return nil
+	}
+	var names []string
+	for _, m := range g.Members {
+		names = append(names, c.Style.Name(memberName(m)))
+	}
+	const shown = 5
+	if len(names) > shown {
+		names = append(names[:shown], fmt.Sprintf("and %d more", len(names)-shown))
+	}
+	return service.Codef(service.Conflict, kerr.NonEmptyGroup, "%s group %q: it has %s (%s); stop them first", verb, g.Name,
+		wording.Count(int64(len(g.Members)), "active member"), strings.Join(names, ", "))
+}
+
+// memberName returns a member's instance id or client id, and its host.
+func memberName(m groupadmin.Member) string {
+	name := m.ClientID
+	if m.InstanceID != nil {
+		name = *m.InstanceID
+	}
+	return name + "@" + strings.TrimPrefix(m.Host, "/")
+}

@@ -1,0 +1,172 @@
+package groups
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
+)
+
+// Selection maps topics to partitions. An empty list selects the whole topic, and an empty Selection every topic.
+type Selection map[string][]int32
+
+func (s Selection) has(p service.Partition) bool {
+	numbers, ok := s[p.Topic]
+	return len(s) == 0 || ok && (len(numbers) == 0 || slices.Contains(numbers, p.Number))
+}
+
+// Seek describes an offset reset. Exactly one of To, By, ToGroup and ToOffsets must be set.
+type Seek struct {
+	Group  string
+	Topics Selection // by default, the topics that have offsets
+	Share  bool      // create a missing group as a share group
+
+	To        *offsets.Position
+	By        *int64
+	ToGroup   string
+	ToOffsets offsets.Table
+}
+
+// Move is the change of one committed offset.
+type Move struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	From      int64  `json:"from_offset"` // -1: none
+	To        int64  `json:"to_offset"`
+	End       int64  `json:"end_offset"`
+}
+
+// SeekPlan is a resolved offset reset.
+type SeekPlan struct {
+	Moves []Move
+	group groupadmin.Group
+}
+
+// PlanSeek resolves a reset. An offset outside a log becomes the log's start or end offset.
+func PlanSeek(ctx context.Context, c *service.Client, s Seek) (plan SeekPlan, err error) {
+	targets := []bool{s.To != nil, s.By != nil, s.ToGroup != "", s.ToOffsets != nil}
+	if len(slices.DeleteFunc(targets, func(set bool) bool { return !set })) != 1 {
+		return plan, service.Errorf(service.Invalid, "specify exactly one target: an offset, a distance or another group")
+	}
+	if plan.group, err = Lookup(ctx, c, s.Group, s.Share); err != nil {
+		return plan, err
+	}
+	if err := RequireEmpty(c, plan.group, "seek"); err != nil {
+		return plan, err
+	}
+	committed, err := c.Groups().Positions(ctx, plan.group)
+	if err != nil {
+		return plan, err
+	}
+	if s.Share {
+		if err := c.Groups().CheckShareSupport(ctx); err != nil {
+			return plan, err
+		}
+		plan.group.Type = groupadmin.Share
+	}
+	if err := s.selectPartitions(ctx, c, committed); err != nil {
+		return plan, err
+	}
+	plan.Moves, err = s.moves(ctx, c, committed)
+	return plan, err
+}
+
+// selectPartitions replaces ToGroup by its offsets, and makes Topics explicit.
+func (s *Seek) selectPartitions(ctx context.Context, c *service.Client, committed groupadmin.Positions) error {
+	if s.ToGroup != "" {
+		_, source, err := positionsOf(ctx, c, s.ToGroup)
+		if err != nil {
+			return err
+		}
+		s.ToOffsets = offsets.Table{}
+		for p, at := range source {
+			s.ToOffsets[p] = at.Offset
+		}
+	}
+	selected := Selection{}
+	switch {
+	case s.ToOffsets != nil:
+		for p := range s.ToOffsets {
+			if s.Topics.has(p) {
+				selected[p.Topic] = append(selected[p.Topic], p.Number)
+			}
+		}
+		if len(selected) < max(len(s.Topics), 1) {
+			return service.Errorf(service.NotFound, "the source does not have offsets for every selected topic")
+		}
+	case len(s.Topics) > 0:
+		return nil
+	case len(committed) == 0:
+		return service.Errorf(service.NotFound, "group %q has no committed offsets%s", s.Group, c.Style.Advice(service.NoOffsets, s.Group))
+	default:
+		for p := range committed {
+			selected[p.Topic] = nil
+		}
+	}
+	s.Topics = selected
+	return nil
+}
+
+func (s *Seek) moves(ctx context.Context, c *service.Client, committed groupadmin.Positions) ([]Move, error) {
+	q := offsets.Query{Topics: slices.Sorted(maps.Keys(s.Topics))}
+	if s.To != nil {
+		q.Range.From = *s.To
+	}
+	spans, err := offsets.Resolve(ctx, c, q)
+	if err != nil {
+		return nil, err
+	}
+	for _, topic := range q.Topics {
+		for _, n := range s.Topics[topic] {
+			if _, ok := spans[service.Partition{Topic: topic, Number: n}]; !ok {
+				return nil, offsets.MissingPartition(topic, n)
+			}
+		}
+	}
+	var moves []Move
+	for _, p := range slices.SortedFunc(maps.Keys(spans), groupadmin.ComparePartitions) {
+		span := spans[p]
+		m := Move{Topic: p.Topic, Partition: p.Number, From: -1, To: span.From, End: span.End}
+		if at, ok := committed[p]; ok {
+			m.From = at.Offset
+		}
+		if s.By != nil {
+			m.To = span.Clamp(max(m.From, span.Start), *s.By)
+		} else if s.ToOffsets != nil {
+			m.To = span.Clamp(0, s.ToOffsets[p])
+		}
+		if s.Topics.has(p) {
+			moves = append(moves, m)
+		}
+	}
+	return moves, rejectTimestamp(q.Range.From, moves)
+}
+
+// rejectTimestamp catches a Unix time that was given as an offset, which would skip all unread records.
+func rejectTimestamp(to offsets.Position, moves []Move) error {
+	plausible := func(seconds int64) bool { return seconds >= 1.2e9 && seconds <= 2.1e9 } // 2008 to 2036
+	if to.Whence != offsets.Exactly || !plausible(to.N) && !plausible(to.N/1000) ||
+		slices.ContainsFunc(moves, func(m Move) bool { return m.End >= to.N }) {
+		return nil
+	}
+	return service.Errorf(service.Invalid, "offset %d is after the end of every partition and looks like a timestamp; "+
+		"use @%[1]d for a time, or end", to.N)
+}
+
+// Apply commits the planned offsets. The coordinator rejects them if a member has joined since.
+func (p SeekPlan) Apply(ctx context.Context, c *service.Client) error {
+	moved := kadm.Offsets{}
+	for _, m := range p.Moves {
+		moved.AddOffset(m.Topic, m.Partition, m.To, -1)
+	}
+	if err := c.Groups().Reset(ctx, p.group, moved); err != nil {
+		return fmt.Errorf("seek %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,76 @@
+package logdirs
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+)
+
+// Dir is a log directory of a broker.
+type Dir struct {
+	Broker     int32     `json:"broker"`
+	Path       string    `json:"path"`
+	SizeBytes  int64     `json:"size_bytes"`  // of the listed replicas
+	TotalBytes int64     `json:"total_bytes"` // of the file system; -1 if unknown
+	FreeBytes  int64     `json:"free_bytes"`
+	Replicas   []Replica `json:"replicas"`
+}
+
+// Replica is the size of a partition in one directory.
+type Replica struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	SizeBytes int64  `json:"size_bytes"`
+}
+
+// List returns the directories of the active brokers with the replicas of the named topics, or of all topics. With an
+// error it returns the directories that could be described.
+func List(ctx context.Context, c *service.Client, topics ...string) ([]Dir, error) {
+	var selected kadm.TopicsSet
+	if len(topics) > 0 {
+		details, err := c.Topics(ctx, topics...)
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range details {
+			selected.Add(t.Topic, t.Partitions.Numbers()...)
+		}
+	}
+	all := kadm.DescribedAllLogDirs{}
+	err := c.Do(ctx, func(c *service.Client) error {
+		found, err := c.Admin.DescribeAllLogDirs(ctx, selected)
+		maps.Copy(all, found)
+		return service.Explain("describe log directories", err, "")
+	})
+	dirs := []Dir{}
+	for _, d := range all.Sorted() {
+		err = cmp.Or(err, service.Explain(fmt.Sprintf("%s on broker %d", d.Dir, d.Broker), d.Err, ""))
+		dir := Dir{d.Broker, d.Dir, d.Size(), d.TotalBytes, d.UsableBytes, []Replica{}}
+		for _, p := range d.Topics.Sorted() {
+			dir.Replicas = append(dir.Replicas, Replica{p.Topic, p.Partition, p.Size})
+		}
+		dirs = append(dirs, dir)
+	}
+	return dirs, err
+}
+
+// Sizes returns the size of the largest replica of each partition. It omits the sizes that the client may not read or
+// that do not arrive promptly.
+func Sizes(ctx context.Context, c *service.Client, topics ...string) map[service.Partition]int64 {
+	ctx, cancel := service.Optional(ctx)
+	defer cancel()
+	dirs, _ := List(ctx, c, topics...)
+	sizes := make(map[service.Partition]int64)
+	for _, d := range dirs {
+		for _, r := range d.Replicas {
+			p := service.Partition{Topic: r.Topic, Number: r.Partition}
+			sizes[p] = max(sizes[p], r.SizeBytes)
+		}
+	}
+	return sizes
+}

@@ -1,0 +1,208 @@
+package settings
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+// Resource is a topic, a group or a broker.
+type Resource struct {
+	kind   kmsg.ConfigResourceType
+	name   string
+	broker int32
+}
+
+// Topic returns the resource of a topic.
+func Topic(name string) Resource { return Resource{kind: kmsg.ConfigResourceTypeTopic, name: name} }
+
+// Group returns the resource of a group id. The group need not exist.
+func Group(name string) Resource {
+	return Resource{kind: kmsg.ConfigResourceTypeGroupConfig, name: name}
+}
+
+// Broker returns the resource of a broker. The id -1 means all brokers for Alter, and the only broker for Describe.
+func Broker(id int32) Resource { return Resource{kind: kmsg.ConfigResourceTypeBroker, broker: id} }
+
+// String names the resource in a message.
+func (r Resource) String() string {
+	switch {
+	case r.kind == kmsg.ConfigResourceTypeTopic:
+		return "topic " + r.name
+	case r.kind == kmsg.ConfigResourceTypeGroupConfig:
+		return "group " + r.name
+	case r.broker < 0:
+		return "all brokers"
+	}
+	return fmt.Sprint("broker ", r.broker)
+}
+
+// Setting is an effective setting. Value is nil if it is unset or sensitive.
+type Setting struct {
+	Name      string  `json:"name"`
+	Value     *string `json:"value"`
+	Source    string  `json:"source"`
+	Default   *string `json:"default"`
+	Sensitive bool    `json:"sensitive"`
+}
+
+// Describe returns all settings of a resource, sorted by name.
+func Describe(ctx context.Context, c *service.Client, r Resource) ([]Setting, error) {
+	describe, registered := r.describeBroker, config.BrokerKey
+	switch r.kind {
+	case kmsg.ConfigResourceTypeTopic:
+		describe, registered = r.describeTopic, config.TopicKey
+	case kmsg.ConfigResourceTypeGroupConfig:
+		describe, registered = r.describeGroup, config.GroupKey
+	}
+	found, err := service.Get(ctx, c, func(c *service.Client) ([]kadm.Config, error) { return describe(ctx, c) })
+	all := []Setting{}
+	for _, entry := range found {
+		s := Setting{Name: entry.Key, Value: entry.Value, Source: SourceName(entry.Source), Sensitive: entry.Sensitive}
+		if k, ok := registered(s.Name); ok && !k.Null {
+			s.Default = new(k.Default)
+		}
+		for _, synonym := range entry.Synonyms {
+			if synonym.Source == kmsg.ConfigSourceDefaultConfig && synonym.Key == s.Name {
+				s.Default = synonym.Value
+			}
+		}
+		all = append(all, s)
+	}
+	slices.SortFunc(all, func(a, b Setting) int { return cmp.Compare(a.Name, b.Name) })
+	return all, err
+}
+
+func (r Resource) describeTopic(ctx context.Context, c *service.Client) ([]kadm.Config, error) {
+	if _, err := c.Topics(ctx, r.name); err != nil {
+		return nil, err
+	}
+	return r.only(c.Admin.DescribeTopicConfigs(ctx, r.name))
+}
+
+func (r Resource) describeGroup(ctx context.Context, c *service.Client) ([]kadm.Config, error) {
+	found, err := c.Groups().Settings(ctx, r.name)
+	return found.Configs, err
+}
+
+func (r Resource) describeBroker(ctx context.Context, c *service.Client) ([]kadm.Config, error) {
+	id, err := findBroker(ctx, c, r.broker)
+	if err != nil {
+		return nil, err
+	}
+	return Broker(id).only(c.Admin.DescribeBrokerConfigs(ctx, id))
+}
+
+func findBroker(ctx context.Context, c *service.Client, id int32) (int32, error) {
+	brokers, err := c.Admin.ListBrokers(ctx)
+	switch ids := brokers.NodeIDs(); {
+	case err != nil:
+		return 0, err
+	case id < 0 && len(ids) == 1:
+		return ids[0], nil
+	case id < 0:
+		return 0, service.Errorf(service.Invalid, "the cluster has %d brokers; specify one of %v", len(ids), ids)
+	case !slices.Contains(ids, id):
+		return 0, service.Errorf(service.NotFound, "broker %d not found; available brokers are %v", id, ids)
+	}
+	return id, nil
+}
+
+func (r Resource) only(found kadm.ResourceConfigs, err error) ([]kadm.Config, error) {
+	if err != nil {
+		return nil, err
+	}
+	if len(found) != 1 {
+		return nil, fmt.Errorf("%s: DescribeConfigs returned %d results, expected 1", r, len(found))
+	}
+	return found[0].Configs, service.Explain(r.String(), found[0].Err, found[0].ErrMessage)
+}
+
+// Alter applies all changes or none.
+func Alter(ctx context.Context, c *service.Client, r Resource, changes []kadm.AlterConfig, dryRun bool) error {
+	if r.kind == kmsg.ConfigResourceTypeGroupConfig {
+		if err := c.Groups().AlterSettings(ctx, r.name, changes, dryRun); err != nil {
+			return fmt.Errorf("change settings of %w", err)
+		}
+		return nil
+	}
+	return c.Do(ctx, func(c *service.Client) error {
+		results, err := r.alter(ctx, c, changes, dryRun)
+		for _, result := range results {
+			err = cmp.Or(err, service.Explain("change settings of "+r.String(), result.Err, result.ErrMessage))
+		}
+		return err
+	})
+}
+
+func (r Resource) alter(ctx context.Context, c *service.Client, changes []kadm.AlterConfig, dryRun bool) (kadm.AlterConfigsResponses, error) {
+	alterTopic, alterBroker := c.Admin.AlterTopicConfigs, c.Admin.AlterBrokerConfigs
+	if dryRun {
+		alterTopic, alterBroker = c.Admin.ValidateAlterTopicConfigs, c.Admin.ValidateAlterBrokerConfigs
+	}
+	if r.kind == kmsg.ConfigResourceTypeTopic {
+		if _, err := c.Topics(ctx, r.name); err != nil {
+			return nil, err
+		}
+		return alterTopic(ctx, changes, r.name)
+	}
+	if r.broker < 0 {
+		return alterBroker(ctx, changes)
+	}
+	if _, err := findBroker(ctx, c, r.broker); err != nil {
+		return nil, err
+	}
+	return alterBroker(ctx, changes, r.broker)
+}
+
+// Values returns one setting of many topics or groups by resource name. It omits empty and unreadable values.
+func Values(ctx context.Context, c *service.Client, resources []Resource, key string) (map[string]string, error) {
+	const batch = 5000
+	values := make(map[string]string)
+	for some := range slices.Chunk(resources, batch) {
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		for _, r := range some {
+			req.Resources = append(req.Resources,
+				kmsg.DescribeConfigsRequestResource{ResourceType: r.kind, ResourceName: r.name, ConfigNames: []string{key}})
+		}
+		resp, err := retry.Value(ctx, func() (*kmsg.DescribeConfigsResponse, error) { return req.RequestWith(ctx, c) })
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range resp.Resources {
+			for _, s := range r.Configs {
+				if s.Name == key && s.Value != nil && *s.Value != "" {
+					values[r.ResourceName] = *s.Value
+				}
+			}
+		}
+	}
+	return values, nil
+}
+
+// SourceName names the origin of a value.
+func SourceName(s kmsg.ConfigSource) string {
+	switch s {
+	case kmsg.ConfigSourceDynamicTopicConfig:
+		return "topic"
+	case kmsg.ConfigSourceGroupConfig:
+		return "group"
+	case kmsg.ConfigSourceDynamicBrokerConfig:
+		return "broker"
+	case kmsg.ConfigSourceDynamicDefaultBrokerConfig:
+		return "cluster"
+	case kmsg.ConfigSourceStaticBrokerConfig:
+		return "static"
+	case kmsg.ConfigSourceDefaultConfig:
+		return "default"
+	}
+	return "unknown"
+}

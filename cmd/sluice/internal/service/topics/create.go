@@ -1,0 +1,98 @@
+package topics
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// Spec describes a new topic. The value -1 selects the broker's default.
+type Spec struct {
+	Name       string            `json:"name"`
+	Partitions int32             `json:"partitions,omitempty"`
+	Replicas   int16             `json:"replicas,omitempty"`
+	Config     map[string]string `json:"config,omitempty"`
+}
+
+// ViewSpec describes a view that shows the records of source that match a filter.
+func ViewSpec(name, source, filter string) Spec {
+	return Spec{name, -1, -1, map[string]string{config.ViewSource: source, config.ViewFilter: filter}}
+}
+
+// Created is the outcome for one topic.
+type Created struct {
+	Topic
+	Response kadm.CreateTopicResponse
+	Err      error
+}
+
+// Create creates one topic.
+func Create(ctx context.Context, c *service.Client, spec Spec, dryRun bool) (Created, error) {
+	created := CreateAll(ctx, c, spec, []string{spec.Name}, dryRun)[0]
+	return created, created.Err
+}
+
+// CreateAll creates topics that differ from spec only in name, and waits briefly for their leaders.
+func CreateAll(ctx context.Context, c *service.Client, spec Spec, names []string, dryRun bool) []Created {
+	configs := make(map[string]*string)
+	for key, value := range spec.Config {
+		configs[key] = &value
+	}
+	create := (*kadm.Client).CreateTopics
+	if dryRun {
+		create = (*kadm.Client).ValidateCreateTopics
+	}
+	responses := kadm.CreateTopicResponses{}
+	errs := retryEach(ctx, c, names, func(c *service.Client, pending []string, errs map[string]error) error {
+		got, err := create(c.Admin, ctx, spec.Partitions, spec.Replicas, configs, pending...)
+		for name, r := range got {
+			responses[name], errs[name] = r, service.Explain("create topic "+name, r.Err, r.ErrMessage)
+		}
+		return err
+	})
+	var all []Created
+	var usable []string
+	for _, name := range slices.Sorted(maps.Keys(errs)) {
+		r := responses[name]
+		t := Topic{Name: name, ID: kafkaproto.TopicID(r.ID).String(), Partitions: int(r.NumPartitions), Replicas: int(r.ReplicationFactor)}
+		if all = append(all, Created{t, r, errs[name]}); errs[name] == nil && !dryRun {
+			usable = append(usable, name)
+		}
+	}
+	await(ctx, c, usable, hasLeaders)
+	return all
+}
+
+// SetPartitions increases the number of partitions of a topic to total.
+func SetPartitions(ctx context.Context, c *service.Client, name string, total int, dryRun bool) error {
+	if total < 1 || total > math.MaxInt32 {
+		return service.Errorf(service.Invalid, "invalid number of partitions %d", total)
+	}
+	update := (*kadm.Client).UpdatePartitions
+	if dryRun {
+		update = (*kadm.Client).ValidateUpdatePartitions
+	}
+	sent := false
+	err := c.Do(ctx, func(c *service.Client) error {
+		now, err := c.Topics(ctx, name)
+		if err != nil || sent && len(now[0].Partitions) == total {
+			return err
+		}
+		sent = true
+		got, err := update(c.Admin, ctx, total, name)
+		return cmp.Or(err, service.Explain("add partitions to "+name, got[name].Err, got[name].ErrMessage))
+	})
+	if err == nil && !dryRun {
+		await(ctx, c, []string{name}, func(t kmsg.MetadataResponseTopic) bool { return len(t.Partitions) >= total && hasLeaders(t) })
+	}
+	return err
+}

@@ -1,0 +1,94 @@
+package topics
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+)
+
+// Loss is the effect of deleting a topic.
+type Loss struct {
+	Detail
+	ActiveGroups []string `json:"active_groups,omitempty"`
+	Views        []View   `json:"views,omitempty"`
+}
+
+// View is a view that is deleted with its source.
+type View struct {
+	Name         string   `json:"name"`
+	ActiveGroups []string `json:"active_groups,omitempty"`
+}
+
+// PlanDelete returns the effect of deleting topics.
+func PlanDelete(ctx context.Context, c *service.Client, names []string) ([]Loss, error) {
+	details, err := Describe(ctx, c, names, Include{})
+	if err != nil {
+		return nil, err
+	}
+	active, err := service.Get(ctx, c, func(c *service.Client) (map[string][]string, error) { return activeGroups(ctx, c) })
+	if err != nil {
+		return nil, err
+	}
+	views, err := Views(ctx, c)
+	var losses []Loss
+	for _, d := range details {
+		loss := Loss{Detail: d, ActiveGroups: active[d.Name]}
+		for _, view := range views[d.Name] {
+			loss.Views = append(loss.Views, View{view, active[view]})
+		}
+		losses = append(losses, loss)
+	}
+	return losses, err
+}
+
+// activeGroups maps topics to the groups whose members subscribe to them.
+func activeGroups(ctx context.Context, c *service.Client) (map[string][]string, error) {
+	listed, err := c.Admin.ListGroups(ctx)
+	if err != nil || len(listed) == 0 {
+		return nil, err
+	}
+	described, err := c.Groups().Describe(ctx, listed.Groups()...)
+	if err != nil {
+		return nil, err
+	}
+	out := make(map[string][]string)
+	for _, g := range described {
+		for t := range g.Topics() {
+			out[t] = append(out[t], g.Name)
+		}
+	}
+	return out, nil
+}
+
+// Delete deletes a topic and its views.
+func Delete(ctx context.Context, c *service.Client, name string) error {
+	return DeleteAll(ctx, c, []string{name})[name]
+}
+
+// DeleteAll deletes topics and returns the outcome of each.
+func DeleteAll(ctx context.Context, c *service.Client, names []string) map[string]error {
+	attempts := 0
+	errs := retryEach(ctx, c, names, func(c *service.Client, pending []string, errs map[string]error) error {
+		attempts++
+		got, err := c.Admin.DeleteTopics(ctx, pending...)
+		for name, r := range got {
+			switch {
+			case !errors.Is(r.Err, kerr.UnknownTopicOrPartition):
+				errs[name] = service.Explain("delete topic "+name, r.Err, r.ErrMessage)
+			case attempts > 1: // An attempt whose response was lost has deleted it.
+				errs[name] = nil
+			default:
+				errs[name] = c.MissingTopic(ctx, name)
+			}
+		}
+		return err
+	})
+	deleted := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return errs[name] != nil })
+	await(ctx, c, deleted, func(t kmsg.MetadataResponseTopic) bool { return t.ErrorCode != 0 })
+	return errs
+}

@@ -1,0 +1,179 @@
+package topics
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/logdirs"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+// Detail describes a topic.
+type Detail struct {
+	Topic
+	ViewOf string `json:"view_of,omitempty"`
+	// Records counts offsets, so a compacted topic has fewer. It is nil for a view and while a partition is unavailable.
+	Records       *int64      `json:"records"`
+	SizeBytes     *int64      `json:"size_bytes,omitempty"` // of one replica of each partition
+	Policy        string      `json:"-"`                    // cleanup.policy
+	PartitionList []Partition `json:"partition_list"`
+	Config        []Setting   `json:"config"`
+}
+
+// Setting is an effective setting of a topic.
+type Setting struct {
+	Name   string `json:"name"`
+	Value  string `json:"value"`
+	Source string `json:"source"`
+}
+
+// Partition describes a partition. Without a leader, Leader, Start and End are -1.
+type Partition struct {
+	Partition   int32   `json:"partition"`
+	Leader      int32   `json:"leader"`
+	LeaderEpoch int32   `json:"leader_epoch"`
+	Replicas    []int32 `json:"replicas"`
+	InSync      []int32 `json:"in_sync"`
+	Start       int64   `json:"start_offset"`
+	End         int64   `json:"end_offset"`
+	Stable      *int64  `json:"last_stable_offset,omitempty"`
+	SizeBytes   *int64  `json:"size_bytes,omitempty"`
+}
+
+// Include selects the optional parts of a Detail.
+type Include struct {
+	Defaults bool // settings that the topic does not override
+	Storage  bool // sizes and last stable offsets
+}
+
+// Describe returns the named topics, sorted by name. The number of requests does not depend on the number of topics.
+// A topic whose settings the client may not read has none.
+func Describe(ctx context.Context, c *service.Client, names []string, include Include) ([]Detail, error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	metadata, err := c.Topics(ctx, names...)
+	if err != nil {
+		return nil, err
+	}
+	logs, err := describeLogs(ctx, c, names, include.Storage)
+	if err != nil {
+		return nil, err
+	}
+	configs, err := service.Get(ctx, c, func(c *service.Client) (configsByTopic, error) { return describeConfigs(ctx, c, metadata) })
+	if err != nil {
+		return nil, err
+	}
+	var details []Detail
+	for _, t := range metadata {
+		d := Detail{Topic: topicOf(t), Config: []Setting{}, Records: new(int64), SizeBytes: new(int64)}
+		for _, p := range t.Partitions.Sorted() {
+			d.addPartition(logs.partition(p))
+		}
+		d.addSettings(configs[t.Topic], include.Defaults)
+		details = append(details, d)
+	}
+	return details, nil
+}
+
+type configsByTopic map[string][]kmsg.DescribeConfigsResponseResourceConfig
+
+func describeConfigs(ctx context.Context, c *service.Client, metadata []kadm.TopicDetail) (configsByTopic, error) {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for _, t := range metadata {
+		req.Resources = append(req.Resources,
+			kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.Topic})
+	}
+	resp, err := req.RequestWith(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	configs := configsByTopic{}
+	for _, r := range resp.Resources {
+		configs[r.ResourceName] = r.Configs
+	}
+	return configs, nil
+}
+
+func (d *Detail) addPartition(p Partition) {
+	d.PartitionList = append(d.PartitionList, p)
+	if d.Records == nil || p.Start < 0 || p.End < 0 {
+		d.Records = nil
+	} else {
+		*d.Records += max(p.End-p.Start, 0)
+	}
+	if d.SizeBytes == nil || p.SizeBytes == nil {
+		d.SizeBytes = nil
+	} else {
+		*d.SizeBytes += *p.SizeBytes
+	}
+}
+
+func (d *Detail) addSettings(configs []kmsg.DescribeConfigsResponseResourceConfig, defaults bool) {
+	for _, entry := range configs {
+		s := Setting{entry.Name, *cmp.Or(entry.Value, new("")), settings.SourceName(entry.Source)}
+		switch {
+		case s.Name == config.ViewSource && s.Value != "":
+			d.ViewOf, d.Records, d.SizeBytes = s.Value, nil, nil
+		case s.Name == "cleanup.policy":
+			d.Policy = s.Value
+		}
+		if defaults || entry.Source == kmsg.ConfigSourceDynamicTopicConfig {
+			d.Config = append(d.Config, s)
+		}
+	}
+	slices.SortFunc(d.Config, func(a, b Setting) int { return cmp.Compare(a.Name, b.Name) })
+}
+
+// Contents returns the number of records, or the source of a view, for a message.
+func (d *Detail) Contents() string {
+	switch {
+	case d.ViewOf != "":
+		return "a view of " + d.ViewOf
+	case d.Records == nil:
+		return "an unknown number of records"
+	}
+	return wording.Count(*d.Records, "record")
+}
+
+type logState struct {
+	starts, ends, stable offsets.Listed
+	sizes                map[service.Partition]int64
+}
+
+// describeLogs lists the offsets in ascending order, so that concurrent writes cannot make them inconsistent.
+func describeLogs(ctx context.Context, c *service.Client, names []string, storage bool) (l logState, err error) {
+	if l.starts, err = offsets.Available(ctx, c, (*kadm.Client).ListStartOffsets, names); err != nil {
+		return l, err
+	}
+	if storage {
+		l.sizes = logdirs.Sizes(ctx, c, names...)
+		if l.stable, err = offsets.Available(ctx, c, (*kadm.Client).ListCommittedOffsets, names); err != nil {
+			return l, err
+		}
+	}
+	l.ends, err = offsets.Available(ctx, c, (*kadm.Client).ListEndOffsets, names)
+	return l, err
+}
+
+func (l logState) partition(d kadm.PartitionDetail) Partition {
+	p := Partition{
+		Partition: d.Partition, Leader: d.Leader, LeaderEpoch: d.LeaderEpoch, Replicas: d.Replicas, InSync: d.ISR,
+		Start: l.starts.At(d.Topic, d.Partition), End: l.ends.At(d.Topic, d.Partition),
+	}
+	if stable := l.stable.At(d.Topic, d.Partition); stable >= 0 {
+		p.Stable = &stable
+	}
+	if size, ok := l.sizes[service.Partition{Topic: d.Topic, Number: d.Partition}]; ok {
+		p.SizeBytes = &size
+	}
+	return p
+}

@@ -1,0 +1,69 @@
+package topics
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
+)
+
+// Trim advances the log start offset of a partition, which deletes the records before To.
+type Trim struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	From      int64  `json:"from_offset"`
+	To        int64  `json:"to_offset"`
+	End       int64  `json:"end_offset"`
+}
+
+// PlanTrim resolves the new start of the given partitions, or of all. It rejects an exact offset after the end of a
+// log, because a mistyped number must not empty the partition.
+func PlanTrim(ctx context.Context, c *service.Client, topic string, partitions []int32, to offsets.Position) ([]Trim, error) {
+	details, err := Describe(ctx, c, []string{topic}, Include{})
+	if err != nil {
+		return nil, err
+	}
+	if d := details[0]; d.ViewOf != "" || d.Policy == "compact" {
+		return nil, service.Codef(service.Conflict, kerr.PolicyViolation,
+			"topic %q cannot be trimmed: it is a view, or its cleanup.policy lacks delete", topic)
+	}
+	spans, err := offsets.Resolve(ctx, c, offsets.Query{Topics: []string{topic}, Partitions: partitions, Range: offsets.Range{From: to}})
+	if err != nil {
+		return nil, err
+	}
+	var plan []Trim
+	for _, p := range slices.SortedFunc(maps.Keys(spans), groupadmin.ComparePartitions) {
+		s := spans[p]
+		if to.Whence == offsets.Exactly && to.N > s.End {
+			return nil, service.Codef(service.Invalid, kerr.OffsetOutOfRange,
+				"offset %d is after the end of %s/%d (%d); use end to delete all records, or @ before a time", to.N, topic, p.Number, s.End)
+		}
+		plan = append(plan, Trim{topic, p.Number, s.Start, s.From, s.End})
+	}
+	return plan, nil
+}
+
+// ApplyTrim deletes exactly the planned records. It can be repeated after a failure.
+func ApplyTrim(ctx context.Context, c *service.Client, plan []Trim) error {
+	starts := kadm.Offsets{}
+	for _, t := range plan {
+		if t.To > t.From {
+			starts.AddOffset(t.Topic, t.Partition, t.To, -1)
+		}
+	}
+	return c.Do(ctx, func(c *service.Client) error {
+		got, err := c.Admin.DeleteRecords(ctx, starts)
+		for _, r := range got.Sorted() {
+			err = cmp.Or(err, service.Explain(fmt.Sprintf("trim %s/%d", r.Topic, r.Partition), r.Err, ""))
+		}
+		return err
+	})
+}
