@@ -38,6 +38,7 @@ var kinds = []kind{
 	{"full", 2, (*world).fullDisk},
 	{"wipe", 1, (*world).wipe},
 	{"guest", 1, (*world).guest},
+	{"readdress", 1, (*world).readdress},
 }
 
 // only narrows the faults down, to look into one: go test ./compat/chaos -args -faults='kill|pause'.

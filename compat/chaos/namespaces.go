@@ -25,6 +25,8 @@ type namespaces struct {
 	name string   // of the bridge; those of namespaces begin with it
 	sub  string   // of the subnet, with the last dot
 	macs []string // hardware addresses by end
+
+	peerMoves [hostNumber]int // changes of the peer address, by broker
 }
 
 const (
@@ -101,7 +103,7 @@ func (s *namespaces) reach(n int) error {
 
 // site is network's.
 func (s *namespaces) site(n int) site {
-	client, peer := s.address(n, 9092), s.address(n, 9093)
+	client, peer := s.address(n, 9092), s.address(n, 9093+s.peerMoves[n])
 	return site{within: []string{"nsenter", "--net=/run/netns/" + s.space(n), "--"},
 		client: client, toClient: client, peer: peer, toPeer: peer}
 }

@@ -16,6 +16,8 @@ type site struct {
 type network interface {
 	// site of broker n, from 1.
 	site(n int) site
+	// movePeer gives the site of broker n a new peer address.
+	movePeer(n int)
 	// cut loses what from sends to another end, without a word to either; connections stay. heal ends it.
 	cut(from, to int)
 	heal(from, to int)

@@ -103,6 +103,7 @@ func (t *TCP) CallAddr(ctx context.Context, addr string, method uint16, body []b
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(t.ctx, cancel)()
+	addr = t.currentAddress(addr)
 	conn, w, err := t.connect(ctx, addr, roleJoin, NoNode)
 	if err != nil {
 		t.reportRejection(addr, err)

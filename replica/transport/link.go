@@ -227,7 +227,7 @@ func (l *link) wanted() context.Context {
 // attempt dials, and serves the connection until it ends.
 func (l *link) attempt(session context.Context) {
 	t := l.p.t
-	conn, w, err := t.connect(session, l.p.Addr, l.role, l.p.id)
+	conn, w, err := t.connect(session, l.p.address(), l.role, l.p.id)
 	if err != nil {
 		l.failed(err)
 		return
@@ -240,7 +240,7 @@ func (l *link) attempt(session context.Context) {
 	}
 	session, end := context.WithCancel(session)
 	defer end()
-	t.opt.Logger.Info("peer is up", "node", l.p.id, "addr", l.p.Addr, "incarnation", w.Incarnation)
+	t.opt.Logger.Info("peer is up", "node", l.p.id, "addr", l.p.address(), "incarnation", w.Incarnation)
 	for _, other := range l.p.links {
 		other.settle(nil)
 	}
@@ -253,7 +253,7 @@ func (l *link) attempt(session context.Context) {
 	if l.p.ctx.Err() != nil {
 		err = fmt.Errorf("%w: %w", errNoPeer, err)
 	}
-	t.opt.Logger.Info("peer is down", "node", l.p.id, "addr", l.p.Addr, "err", err)
+	t.opt.Logger.Info("peer is down", "node", l.p.id, "addr", l.p.address(), "err", err)
 	t.handler.PeerDown(l.p.id, err)
 }
 
@@ -262,19 +262,20 @@ func (l *link) failed(err error) {
 	if l.p.ctx.Err() != nil {
 		return
 	}
-	l.p.t.opt.Logger.Debug("peer can't be reached", "node", l.p.id, "addr", l.p.Addr, "connection", l.role, "err", err)
+	l.p.t.opt.Logger.Debug("peer can't be reached", "node", l.p.id, "addr", l.p.address(), "connection", l.role, "err", err)
 	if l.role != roleControl {
 		l.settle(err)
 		return
 	}
 	var refused refusal
-	if errors.As(err, &refused) && l.p.t.strays.first(stringAddr(l.p.Addr)) {
-		l.p.t.opt.Logger.Log(l.p.ctx, refused.level(slog.LevelError), "peer refuses", "node", l.p.id, "addr", l.p.Addr, "err", err)
+	if errors.As(err, &refused) && l.p.t.strays.first(stringAddr(l.p.address())) {
+		l.p.t.opt.Logger.Log(l.p.ctx, refused.level(slog.LevelError), "peer refuses", "node", l.p.id, "addr", l.p.address(), "err", err)
 	}
 	for _, other := range l.p.links {
 		other.settle(err)
 	}
 	l.p.t.handler.PeerDown(l.p.id, err)
+	l.p.relocate()
 }
 
 type stringAddr string

@@ -27,6 +27,8 @@ type peer struct {
 	done   chan struct{}
 	kick   chan struct{} // the peer was heard of: dial now
 
+	seed atomic.Pointer[string] // the entry of Options.Seeds to dial instead of Addr, or nil
+
 	running atomic.Int32 // links that have not ended
 
 	bytes    [2]atomic.Int64 // backlog of control, data

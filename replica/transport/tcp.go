@@ -31,6 +31,7 @@ type TCP struct {
 	dropped  drops
 	strays   strays
 	traffic  traffics
+	locator  locator
 
 	mu struct {
 		sync.Mutex
@@ -67,6 +68,7 @@ func NewTCP(opt Options) (*TCP, error) {
 	t.SetStreamRate(opt.StreamRate)
 	t.dropped.wake = make(chan struct{}, 1)
 	t.strays.clock = opt.Clock
+	t.locator.seeds = map[string]seedState{}
 	t.mu.cluster, t.mu.node = opt.ClusterID, opt.Node
 	t.mu.peers = map[kafkaproto.NodeID]*peer{}
 	t.mu.waiting = map[*inbound]struct{}{}
