@@ -45,8 +45,8 @@ func (s *Server) listen(addr, setting string) (net.Listener, error) {
 	}
 	switch l, err := net.Listen("tcp", addr); {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return nil, fmt.Errorf("HTTP address %s is in use by another process: give "+
-			"%s a free address, or nothing to do without metrics and health", addr, setting)
+		return nil, inUseError{fmt.Errorf("HTTP address %s is in use by another process: give "+
+			"%s a free address, or nothing to do without metrics and health", addr, setting)}
 	case err != nil:
 		return nil, fmt.Errorf("HTTP address %s (%s) cannot be bound: %w", addr, setting, err)
 	case encrypted:
@@ -83,3 +83,8 @@ func (h handshakeAuditor) Handle(ctx context.Context, r slog.Record) error {
 	}
 	return nil
 }
+
+// inUseError is an explained EADDRINUSE.
+type inUseError struct{ error }
+
+func (inUseError) Unwrap() error { return syscall.EADDRINUSE }

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/startup"
 	"github.com/sluicelog/sluice/cmd/sluice/node"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -47,17 +48,21 @@ func (e *env) logger(calm bool) *slog.Logger {
 
 // serve runs a broker until a signal comes or the data directory fails.
 func (e *env) serve(b broker) error {
-	static, warnings, err := config.NewStatic(b.layers...)
-	for _, w := range warnings {
+	loaded, err := e.brokerConfig(b.layers, b.dir)
+	for _, w := range loaded.Warnings {
 		b.log.Warn(w.Text)
 	}
 	if err != nil {
 		return usagef("invalid configuration: %w", err)
 	}
+	static := loaded.Static
 	if b.dir == "" {
-		if b.dir, err = e.dataDir(static.Get("log.dirs")); err != nil {
+		if b.dir, err = e.dataDir(loaded.Dir); err != nil {
 			return err
 		}
+	}
+	if err := startup.Mark(b.dir); err != nil {
+		return b.startError(static, err)
 	}
 	// Whoever read our output may leave: that must not stop a broker.
 	signal.Ignore(syscall.SIGPIPE)
@@ -115,8 +120,10 @@ func (b *broker) stop(n *node.Node) error {
 func (b *broker) startError(static *config.Static, err error) error {
 	listeners := static.Get("listeners")
 	switch {
-	case errors.Is(err, syscall.EADDRINUSE) && strings.Contains(err.Error(), "sluice.http.listeners"):
+	case errors.Is(err, syscall.EADDRINUSE) && strings.Contains(err.Error(), "sluice.http."):
 		return failf(exitConflict, "%w", err)
+	case errors.Is(err, syscall.EADDRINUSE) && strings.Contains(err.Error(), "listen for other brokers"):
+		return failf(exitConflict, "%w; stop the process using it, or set sluice.peer.listener", err)
 	case errors.Is(err, syscall.EADDRINUSE):
 		other := b.otherPort
 		if other == "" {

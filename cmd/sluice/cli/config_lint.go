@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/node"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
@@ -17,7 +17,7 @@ type finding struct {
 }
 
 func (e *env) configLintCommand() *cobra.Command {
-	var form string
+	var form, data string
 	var overrides []string
 	cmd := &cobra.Command{
 		Use:   "lint server.properties",
@@ -32,10 +32,11 @@ func (e *env) configLintCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			static, warnings, err := config.NewStatic(layers...)
+			loaded, err := e.brokerConfig(layers, data)
+			warnings := loaded.Warnings
 			if err == nil {
 				var more []config.Warning
-				more, err = authn.Check(static)
+				more, err = node.Check(loaded.Static, loaded.Dir)
 				warnings = append(warnings, more...)
 			}
 			found := findings(warnings, err)
@@ -51,6 +52,7 @@ func (e *env) configLintCommand() *cobra.Command {
 	}
 	outputFlag(cmd, &form, formTable)
 	cmd.Flags().StringArrayVar(&overrides, "override", nil, "override a setting, as key=value; may be repeated")
+	cmd.Flags().StringVar(&data, "data", "", "data directory; overrides log.dirs")
 	return cmd
 }
 
@@ -70,8 +72,11 @@ func unjoined(err error) []error {
 	if err == nil {
 		return nil
 	}
-	var many interface{ Unwrap() []error }
-	if !errors.As(err, &many) {
+	var many interface {
+		error
+		Unwrap() []error
+	}
+	if !errors.As(err, &many) || many.Error() != err.Error() { // Splitting a wrapped error would drop its context.
 		return []error{err}
 	}
 	var out []error

@@ -25,14 +25,14 @@ The command does not contact a broker.`,
 			if err != nil {
 				return err
 			}
-			static, warnings, err := config.NewStatic(layers...)
-			for _, w := range warnings {
+			loaded, err := e.brokerConfig(layers, "")
+			for _, w := range loaded.Warnings {
 				e.say("warning: %s", w.Text)
 			}
 			if err != nil {
 				return usagef("%w", err)
 			}
-			return show(e, form, settingListing(), staticRows(static, all))
+			return show(e, form, settingListing(), staticRows(loaded.Static, all))
 		},
 	}
 	outputFlag(cmd, &form, formTable)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/startup"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
@@ -29,7 +30,7 @@ command connects to the first plaintext listener in KAFKA_LISTENERS, if set. The
 			if !cmd.Flags().Changed("timeout") {
 				e.timeout = healthBound
 			}
-			if len(e.bootstrap) == 0 && e.commandConfig == "" {
+			if p, _ := e.clientProperties(); len(e.bootstrap) == 0 && p.name == "" {
 				e.bootstrap = e.ownListener()
 			}
 			err := e.admin(func(ctx context.Context, c *client) error {
@@ -55,12 +56,12 @@ command connects to the first plaintext listener in KAFKA_LISTENERS, if set. The
 // ownListener is the address of the broker that the same environment configures: the first
 // plaintext listener. nil when the environment does not say.
 func (e *env) ownListener() []string {
-	values := config.FromEnv(e.environ)
-	if values["listeners"] == "" {
+	loaded, _ := e.brokerConfig([]config.Layer{{Name: startup.Environment, Values: config.FromEnv(e.environ)}}, "")
+	static := loaded.Static
+	if static == nil {
 		return nil
 	}
-	static, _, err := config.NewStatic(config.Layer{Name: "environment", Values: values})
-	if err != nil {
+	if _, _, set := static.Lookup("listeners"); !set {
 		return nil
 	}
 	for _, l := range config.NewResolver(static).Broker().Listeners {

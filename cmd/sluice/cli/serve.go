@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/startup"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
@@ -62,7 +63,7 @@ func (e *env) layers(files, overrides []string) ([]config.Layer, error) {
 		}
 		layers = append(layers, config.Layer{Name: filepath.Base(name), Values: values})
 	}
-	layers = append(layers, config.Layer{Name: "environment", Values: config.FromEnv(e.environ)})
+	layers = append(layers, config.Layer{Name: startup.Environment, Values: config.FromEnv(e.environ)})
 	pairs, err := keyValues("--override", overrides)
 	if err != nil {
 		return nil, err
@@ -72,6 +73,14 @@ func (e *env) layers(files, overrides []string) ([]config.Layer, error) {
 		values[p[0]] = p[1]
 	}
 	return append(layers, config.Layer{Name: "--override", Values: values}), nil
+}
+
+// brokerConfig translates and checks the layers. dir is the value of --data.
+func (e *env) brokerConfig(layers []config.Layer, dir string) (startup.Result, error) {
+	in := startup.Input{Layers: layers, Getenv: e.getenv, Dir: dir}
+	in.DefaultDir, _ = e.dataDir("") // Only serve needs a directory, and it reports the error.
+	in.Hostname, _ = os.Hostname()   // An empty advertised host is rejected.
+	return startup.Load(in)
 }
 
 // dataDir chooses where data lies: what the configuration says, else the user's data directory,

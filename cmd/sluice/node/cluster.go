@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -66,7 +67,7 @@ func (n *Node) join(ctx context.Context, fsys vfs.FS) error {
 	if c.membership, err = c.founding.Run(ctx); err != nil {
 		return fmt.Errorf("find the cluster: %w", err)
 	}
-	if as := foundedAs(c.membership, c.seeds); as != "" && cfg.Peer.Advertised == "" {
+	if as := foundedAs(c.membership, c.seeds); as != "" && cfg.Peer.Advertised == "" && !slices.Contains(c.seeds, c.peer) {
 		c.peer = as
 	}
 	return c.tcp.SetIdentity(c.membership.Identity.ClusterID, c.membership.Identity.NodeID)

@@ -25,25 +25,13 @@ func (n *Node) listenForPeers(c *cluster) error {
 	if err != nil {
 		return err
 	}
-	o := transport.Options{Node: transport.NoNode, Incarnation: c.incarnation, Clock: clock.System,
-		Logger: n.o.Logger.With("component", "transport"), Member: c.admits}
-	if o.Secret, err = readSecret(p.SecretFile); err != nil {
+	o, l, err := n.peerOptions(p, c)
+	if err != nil {
 		return err
 	}
-	if p.TLS != nil {
-		if err := n.encryptPeers(&o, p, c); err != nil {
-			return fmt.Errorf("TLS between brokers: %w", err)
-		}
-	}
-	guarded := len(o.Secret) > 0 || o.TLS != nil
-	l := peerListener(p, n.config.Broker().Listeners[0], c.seeds, guarded)
-	if far := slices.IndexFunc(c.seeds, isFar); !guarded && far >= 0 {
-		return unguarded("this broker is to reach " + c.seeds[far])
-	}
-	o.Listen = l.Addr()
 	c.tcp, err = transport.NewTCP(o)
 	if errors.Is(err, transport.ErrUnguarded) {
-		return unguarded(fmt.Sprintf("this broker is to listen for others on %s (%s)", l.Addr(), p.From))
+		return unguardedListener(p, l)
 	}
 	if err != nil {
 		return fmt.Errorf("listen for other brokers on %s: %w", l.Addr(), err)
@@ -55,7 +43,7 @@ func (n *Node) listenForPeers(c *cluster) error {
 		n.o.Logger.Warn("sluice.peer.secret.file is readable by all local users, who could join as a broker; run chmod o-r on it",
 			"file", p.SecretFile)
 	}
-	if !guarded && authn.Required(n.o.Static) {
+	if len(o.Secret) == 0 && o.TLS == nil && authn.Required(n.o.Static) {
 		n.o.Logger.Warn("clients must authenticate, but any local process can join as a broker; set sluice.peer.secret.file")
 	}
 	c.peer = peerAddress(p, c.tcp.Addr(), n.o.Static)
@@ -65,6 +53,31 @@ func (n *Node) listenForPeers(c *cluster) error {
 	n.o.Logger.Info("listening for other brokers", "addr", c.tcp.Addr().String(), "advertised", c.peer,
 		"secret", len(o.Secret) > 0, "tls", o.TLS != nil)
 	return nil
+}
+
+// peerOptions loads the credentials of the peer listener and chooses its address.
+func (n *Node) peerOptions(p config.Peer, c *cluster) (o transport.Options, l config.Listener, err error) {
+	o = transport.Options{Node: transport.NoNode, Incarnation: c.incarnation, Clock: clock.System,
+		Logger: n.o.Logger.With("component", "transport"), Member: c.admits, Seeds: c.seeds}
+	if o.Secret, err = readSecret(p.SecretFile); err != nil {
+		return o, l, err
+	}
+	if p.TLS != nil {
+		if err := n.encryptPeers(&o, p, c); err != nil {
+			return o, l, fmt.Errorf("TLS between brokers: %w", err)
+		}
+	}
+	guarded := len(o.Secret) > 0 || o.TLS != nil
+	l = peerListener(p, n.config.Broker().Listeners[0], c.seeds, guarded)
+	if far := slices.IndexFunc(c.seeds, isFar); !guarded && far >= 0 {
+		return o, l, unguarded("this broker is to reach " + c.seeds[far])
+	}
+	o.Listen = l.Addr()
+	return o, l, nil
+}
+
+func unguardedListener(p config.Peer, l config.Listener) error {
+	return unguarded(fmt.Sprintf("this broker is to listen for others on %s (%s)", l.Addr(), p.From))
 }
 
 // unguarded is the sentence that says what to set.

@@ -1,0 +1,147 @@
+package startup
+
+import (
+	"maps"
+	"net"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+// criticalKeys decide the bind address, the data directory, retention, security and replication.
+var criticalKeys = []string{
+	"listeners", "listener.security.protocol.map", "log.dirs", "log.retention.hours", "log.retention.ms",
+	"authorizer.class.name", "ssl.client.auth", "default.replication.factor", "min.insync.replicas",
+	"controller.quorum.voters", "controller.quorum.bootstrap.servers", "sluice.seeds", "sluice.peer.secret.file",
+}
+
+var (
+	nonLetters = regexp.MustCompile(`[^a-z]+`)
+	// variableLine matches a line of an env file, a shell script or a Compose file.
+	variableLine = regexp.MustCompile(`^(?:export |- )?["']?KAFKA_[A-Z]`)
+	placeholder  = regexp.MustCompile(`\$[{(A-Za-z_]|_\{|\{\{|^~`)
+	decoration   = regexp.MustCompile(`^["'“‘]|;$|\s(#|//|;)|[\pC\x{a0}]|^[A-Za-z]:`)
+)
+
+// skeleton removes the case, punctuation, invisible characters and plural of a key.
+func skeleton(key string) string {
+	return strings.TrimSuffix(nonLetters.ReplaceAllString(strings.ToLower(key), ""), "s")
+}
+
+// checkKeys rejects an unknown key that stands for a critical one, whose default would otherwise apply.
+func (r *reading) checkKeys() {
+	for _, layer := range r.layers {
+		if layer.Name == Environment { // Other programs use KAFKA_ variables too.
+			continue
+		}
+		for _, name := range slices.Sorted(maps.Keys(layer.Values)) {
+			if _, known := config.BrokerKey(name); known {
+				continue
+			}
+			if variableLine.MatchString(name + " " + layer.Values[name]) {
+				r.rejectf("%s holds KAFKA_ variables instead of properties: put them in the broker's environment", layer.Name)
+				break
+			}
+			for _, key := range criticalKeys {
+				if skeleton(key) == skeleton(name) && r.get(key) == "" {
+					r.rejectf("%s: unknown key %+q would leave %s at its default: write it as %[3]s", layer.Name, name, key)
+				}
+			}
+		}
+	}
+}
+
+// checkValues rejects free-form values that are valid but cannot be meant literally.
+func (r *reading) checkValues(s *config.Static) {
+	for _, key := range []string{"log.dirs", "log.dir", "broker.rack", "advertised.listeners", "sluice.audit.log.file"} {
+		isDir := strings.HasPrefix(key, "log.dir")
+		switch value, layer, set := s.Lookup(key); {
+		case !set || isDir && r.in.Dir != "":
+		case isDir && s.Get("log.dirs") == "":
+			r.rejectf("%s: %s is empty: name a directory, or remove the setting to use the default", layer, key)
+		case placeholder.MatchString(value):
+			r.rejectf("%s: %s=%q has a placeholder that is not expanded: write the value, or use ${env:NAME} with config.providers=env "+
+				"and config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider", layer, key, value)
+		case key != "advertised.listeners" && decoration.MatchString(value):
+			r.rejectf("%s: %s=%+q would be used literally: remove any quotes, trailing comment or semicolon, "+
+				"invisible character or Windows drive", layer, key, value)
+		}
+	}
+	if dir := s.Get("metadata.log.dir"); dir != "" && dir != s.Get("log.dirs") {
+		r.warnf("metadata.log.dir", "metadata.log.dir is not used: the metadata log is stored in the data directory")
+	}
+	for _, key := range []string{"create.topic.policy.class.name", "alter.config.policy.class.name"} {
+		if s.Get(key) != "" {
+			r.warnf(key, "%s is NOT ENFORCED because Java classes cannot be loaded: restrict these requests with ACLs", key)
+		}
+	}
+}
+
+var partitionName = regexp.MustCompile(`.-\d+$`)
+
+// linkedPartitions warns of partition directories that are symbolic links, which Kafka follows and the store does not.
+func linkedPartitions(dir string) []config.Warning {
+	entries, _ := os.ReadDir(dir) // The store reports an unreadable directory.
+	var warnings []config.Warning
+	for _, entry := range entries {
+		if entry.Type() == os.ModeSymlink && partitionName.MatchString(entry.Name()) {
+			warnings = append(warnings, config.Warning{Key: "log.dirs", Text: "partition directory " + entry.Name() +
+				" is a symbolic link; links are not followed, so it counts as missing: replace the link with the directory itself"})
+		}
+	}
+	return warnings
+}
+
+// checkReplication reports a configuration that was written for a cluster but starts a single node.
+func (r *reading) checkReplication(s *config.Static) {
+	if peer, _ := s.Peer(); len(peer.Seeds) > 0 {
+		return
+	}
+	const fix = "to form a cluster, set sluice.seeds (--seeds) to the peer listeners of its brokers"
+	var wanted []string
+	for _, key := range []string{
+		"default.replication.factor", "min.insync.replicas", "offsets.topic.replication.factor", "transaction.state.log.replication.factor",
+	} {
+		value, _, _ := s.Lookup(key)
+		if n, _ := strconv.Atoi(value); n > 1 {
+			wanted = append(wanted, key+"="+value)
+		}
+	}
+	switch key, reason := r.unusedClusterSetting(s); {
+	case key != "" && len(wanted) > 0:
+		r.rejectf("%s %s, so this broker would run as a single node with one replica despite %s: %s; for a single node, remove %[1]s",
+			key, reason, strings.Join(wanted, ", "), fix)
+	case key != "":
+		r.warnf(key, "%s %s, so this broker runs as a single node: %s", key, reason, fix)
+	case len(wanted) > 0:
+		r.warnf("", "no seeds are set, and a single node keeps ONE REPLICA despite %s: %s", strings.Join(wanted, ", "), fix)
+	}
+}
+
+// unusedClusterSetting returns a key that would have connected a Kafka broker to others, and why it does not here.
+func (r *reading) unusedClusterSetting(s *config.Static) (key, reason string) {
+	if r.get("zookeeper.connect") != "" {
+		return "zookeeper.connect", "is not supported"
+	}
+	if s.Get("process.roles") == "broker" {
+		return "process.roles", "is broker but no other controller is named"
+	}
+	if _, hasID := s.NodeOf(); !hasID && s.Get("controller.quorum.voters") != "" {
+		return "controller.quorum.voters", "has one entry and node.id is not set"
+	}
+	const servers = "controller.quorum.bootstrap.servers"
+	host, port, err := net.SplitHostPort(s.Get(servers))
+	if err != nil {
+		return "", ""
+	}
+	own := slices.Concat(endpoints(s.Get("listeners")), endpoints(s.Get("advertised.listeners")))
+	ownHost := config.Local(s.Get(servers)) || host == r.in.Hostname || slices.ContainsFunc(own, func(e endpoint) bool { return e.host == host })
+	if ownHost && slices.ContainsFunc(own, func(e endpoint) bool { return e.port == port }) {
+		return "", ""
+	}
+	return servers, "names one other controller, but a single entry is taken to mean this broker"
+}

@@ -1,0 +1,167 @@
+package startup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+const (
+	// Environment is the name of the layer that config.FromEnv fills.
+	Environment = "environment"
+	// MarkerFile is an empty file in each data directory whose configuration is translated and checked.
+	MarkerFile = "sluice.strict-config"
+)
+
+// Input is what a broker process was given.
+type Input struct {
+	Layers []config.Layer
+	Getenv func(name string) string
+	// Dir overrides log.dirs. DefaultDir applies if neither is set.
+	Dir, DefaultDir string
+	Hostname        string
+	// Root is prepended to the fixed paths of container images.
+	Root string
+}
+
+// Result is the configuration to start with. Warnings is also set when Load fails.
+type Result struct {
+	Static *config.Static
+	// Dir is empty if no data directory is configured and there is no default.
+	Dir      string
+	Warnings []config.Warning
+}
+
+// Load reads the configuration. It writes no file.
+func Load(in Input) (Result, error) {
+	r := newReading(in)
+	configuredDir := cmp.Or(in.Dir, r.get("log.dirs"), r.get("log.dir"))
+	r.translateImages()
+	r.translateListeners()
+	r.checkKeys()
+	result, err := in.resolve(r.layers)
+	if err == nil {
+		r.checkValues(result.Static)
+		r.checkReplication(result.Static)
+		r.checkImageDefaults(result.Static)
+	}
+	result.Warnings = slices.Concat(result.Warnings, r.warnings, linkedPartitions(result.Dir))
+	if !exists(result.Dir, MarkerFile) {
+		if literal, ok := r.literal(configuredDir); ok {
+			literal.Warnings = append(literal.Warnings, linkedPartitions(literal.Dir)...)
+			return literal, nil
+		}
+	}
+	return result, errors.Join(append(r.problems, err)...)
+}
+
+func (in Input) resolve(layers []config.Layer) (Result, error) {
+	static, warnings, err := config.NewStatic(layers...)
+	result := Result{Static: static, Warnings: warnings}
+	if err == nil {
+		result.Dir = cmp.Or(in.Dir, static.Get("log.dirs"), in.DefaultDir)
+	} else {
+		raw := reading{layers: layers}
+		result.Dir = cmp.Or(in.Dir, raw.get("log.dirs"), raw.get("log.dir"), in.DefaultDir)
+	}
+	return result, err
+}
+
+// literal returns the untranslated configuration, if it differs and leads to the data of an earlier release.
+func (r *reading) literal(configuredDir string) (Result, bool) {
+	result, err := r.in.resolve(r.in.Layers)
+	var differences []string
+	if !hasData(result.Dir) && hasData(configuredDir) { // The first release did not resolve config providers.
+		differences = append(differences, fmt.Sprintf("log.dirs resolves to %q: stop the broker and move the data there", result.Dir))
+		result.Dir = configuredDir
+	}
+	for _, key := range r.translated {
+		differences = append(differences, "the setting "+key+" is NOT APPLIED as the configuration implies: set it under that name")
+	}
+	for _, problem := range r.problems {
+		differences = append(differences, problem.Error())
+	}
+	if err != nil || len(differences) == 0 || !hasData(result.Dir) || exists(result.Dir, MarkerFile) {
+		return Result{}, false
+	}
+	for _, text := range differences {
+		result.Warnings = append(result.Warnings, config.Warning{Text: fmt.Sprintf(
+			"ACTION REQUIRED: starting as before because %q holds the data of an earlier release, but %s", result.Dir, text)})
+	}
+	return result, true
+}
+
+// Mark creates MarkerFile in a directory that no broker has used yet. It must run before the broker creates its files.
+func Mark(dir string) error {
+	if hasData(dir) || exists(dir, "meta.properties") || exists(dir, MarkerFile) {
+		return nil
+	}
+	fsys := vfs.OS()
+	if err := fsys.MkdirAll(dir, 0o755); err != nil {
+		return fmt.Errorf("make the data directory: %w", err)
+	}
+	return vfs.WriteFileAtomic(fsys, filepath.Join(dir, MarkerFile), nil)
+}
+
+func hasData(dir string) bool { return exists(dir, "sluice.format") }
+
+func exists(dir, name string) bool {
+	_, err := os.Stat(filepath.Join(dir, name))
+	return dir != "" && err == nil
+}
+
+// reading is a translation in progress.
+type reading struct {
+	in         Input
+	layers     []config.Layer
+	bitnami    bool
+	translated []string // keys whose value differs from the literal reading
+	problems   []error
+	warnings   []config.Warning
+}
+
+func newReading(in Input) *reading {
+	r := &reading{in: in, layers: slices.Clone(in.Layers)}
+	for i := range r.layers {
+		r.layers[i].Values = maps.Clone(r.layers[i].Values)
+	}
+	return r
+}
+
+// source returns the layer of highest precedence that has one of the keys, or the zero Layer.
+func (r *reading) source(keys ...string) config.Layer {
+	for _, layer := range slices.Backward(r.layers) {
+		for _, key := range keys {
+			if _, ok := layer.Values[key]; ok {
+				return layer
+			}
+		}
+	}
+	return config.Layer{}
+}
+
+func (r *reading) get(key string) string { return strings.TrimSpace(r.source(key).Values[key]) }
+
+func (r *reading) set(layer config.Layer, key, value string) {
+	before := r.get(key)
+	layer.Values[key] = value
+	if r.get(key) != before && !slices.Contains(r.translated, key) {
+		r.translated = append(r.translated, key)
+	}
+}
+
+func (r *reading) rejectf(format string, args ...any) {
+	r.problems = append(r.problems, fmt.Errorf(format, args...))
+}
+
+func (r *reading) warnf(key, format string, args ...any) {
+	r.warnings = append(r.warnings, config.Warning{Key: key, Text: fmt.Sprintf(format, args...)})
+}

@@ -1,0 +1,69 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/quorum"
+	"github.com/sluicelog/sluice/log/store"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// Check returns what Start would reject in the settings and in the files that they name. It opens no socket and
+// writes no file. An empty dir is not checked.
+func Check(static *config.Static, dir string) ([]config.Warning, error) {
+	n := &Node{o: Options{Static: static, Logger: slog.New(slog.DiscardHandler)}, config: config.NewResolver(static)}
+	n.keys = newKeyring(n.config, n.o.Logger)
+	defer n.keys.close()
+	warnings, authnErr := authn.Check(static)
+	_, httpErr := n.httpAccess(static.HTTP())
+	errs := []error{authnErr, httpErr}
+	cfg := n.config.Broker()
+	for _, l := range slices.DeleteFunc(slices.Clone(cfg.Listeners), func(l config.Listener) bool { return !l.UsesTLS() }) {
+		if _, err := n.loadTLS(cfg.TLS[l.Name]); err != nil {
+			errs = append(errs, fmt.Errorf("listener %s: %w", l.Name, err))
+		}
+	}
+	if seeds := seedsOf(static, cfg); len(seeds) > 0 {
+		errs = append(errs, n.checkPeerListener(cfg.Peer, seeds))
+	}
+	if file := static.Authorization().AuditFile; file != "" && unix.Access(file, unix.W_OK) != nil {
+		if err := unix.Access(filepath.Dir(file), unix.W_OK); err != nil {
+			errs = append(errs, fmt.Errorf("sluice.audit.log.file: cannot create %s: %w", file, err))
+		}
+	}
+	if dir != "" {
+		errs = append(errs, checkDataDir(static, dir))
+	}
+	return warnings, errors.Join(errs...)
+}
+
+func (n *Node) checkPeerListener(p config.Peer, seeds []string) error {
+	o, l, err := n.peerOptions(p, &cluster{seeds: seeds})
+	if err == nil && len(o.Secret) == 0 && o.TLS == nil && isFar(l.Addr()) {
+		return unguardedListener(p, l)
+	}
+	return err
+}
+
+func checkDataDir(static *config.Static, dir string) error {
+	existing := dir
+	for errors.Is(unix.Access(existing, unix.F_OK), fs.ErrNotExist) && existing != filepath.Dir(existing) {
+		existing = filepath.Dir(existing)
+	}
+	if err := unix.Access(existing, unix.W_OK); err != nil {
+		return fmt.Errorf("data directory %s: this user cannot write to %s: %w", dir, existing, err)
+	}
+	if err := store.CheckDir(vfs.OS(), dir); err != nil {
+		return fmt.Errorf("data directory: %w", err)
+	}
+	return quorum.Check(vfs.OS(), dir, static)
+}
