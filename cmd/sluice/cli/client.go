@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -60,7 +61,15 @@ func (e *env) seeds(props properties) []string {
 	}
 	var out []string
 	for _, s := range given {
-		s = strings.TrimSpace(s)
+		if s = strings.TrimSpace(s); s == "" && len(out) > 0 {
+			continue
+		}
+		if scheme, addr, ok := strings.Cut(s, "://"); ok { // Kafka's clients ignore the listener name too.
+			if strings.HasSuffix(strings.ToUpper(scheme), "SSL") && !props.usesTLS() && e.login.ca == "" {
+				e.say("warning: %s:// does not enable TLS; set --tls-ca or security.protocol", scheme)
+			}
+			s = addr
+		}
 		if _, _, err := net.SplitHostPort(s); err != nil {
 			s = net.JoinHostPort(strings.Trim(s, "[]"), defaultPort)
 		}
@@ -138,7 +147,7 @@ func (e *env) requestOverhead() time.Duration {
 
 // probe tries the seeds in turn and is content with the first that accepts.
 func (d *dialer) probe(ctx context.Context) error {
-	var errs []string
+	var errs, handshakes []string
 	for _, addr := range d.seeds {
 		conn, err := d.open(ctx, addr)
 		if err == nil {
@@ -148,6 +157,12 @@ func (d *dialer) probe(ctx context.Context) error {
 			return ctx.Err()
 		}
 		errs = append(errs, fmt.Sprintf("%s: %s", addr, why(err)))
+		if errors.Is(err, errHandshake) {
+			handshakes = append(handshakes, errs[len(errs)-1])
+		}
+	}
+	if len(handshakes) > 0 {
+		return failf(exitUnreachable, "%w with %s", errHandshake, strings.Join(handshakes, "; "))
 	}
 	return failf(exitUnreachable, "cannot connect to a broker at %s; "+
 		"start one with \"sluice serve\", or specify another with -b host:port", strings.Join(errs, "; "))
@@ -172,13 +187,21 @@ func (d *dialer) open(ctx context.Context, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	var nd net.Dialer
-	if d.tls == nil {
-		return nd.DialContext(ctx, "tcp", addr)
+	conn, err := nd.DialContext(ctx, "tcp", addr)
+	if err != nil || d.tls == nil {
+		return conn, err
 	}
 	host, _, _ := net.SplitHostPort(addr)
-	td := tls.Dialer{NetDialer: &nd, Config: keystore.ForHost(d.tls, host)}
-	return td.DialContext(ctx, "tcp", addr)
+	secured := tls.Client(conn, keystore.ForHost(d.tls, host))
+	if err := secured.HandshakeContext(ctx); err != nil {
+		_ = conn.Close()
+		return nil, fmt.Errorf("%w: %w", errHandshake, err)
+	}
+	return secured, nil
 }
+
+// errHandshake marks a failure after the TCP connection was established.
+var errHandshake = errors.New("TLS handshake failed")
 
 // failed gives the last address that could not be reached, and why.
 func (d *dialer) failed() (string, error) {
@@ -193,13 +216,15 @@ func (c *client) explain(err error) error {
 	if err != nil && !errors.Is(err, context.Canceled) && c.dialer.login.required() {
 		return failf(exitUnreachable, "%s closed the connection; the listener may require a login (--user)", strings.Join(c.dialer.seeds, ","))
 	}
-	if err == nil || codeOf(err) != exitUnreachable && !errors.Is(err, kgo.ErrClientClosed) {
+	if err == nil || codeOf(err) != exitUnreachable && !errors.Is(err, kgo.ErrClientClosed) && !errors.Is(err, errHandshake) {
 		return closedEarly(c, err)
 	}
 	addr, cause := c.dialer.failed()
 	switch {
 	case tlsAlert(err) != nil: // a client's certificate is judged after its connection is made
 		return failf(exitUnreachable, "%s: %s", strings.Join(c.dialer.seeds, ","), why(err))
+	case errors.Is(cause, errHandshake):
+		return failf(exitUnreachable, "%w with %s: %s", errHandshake, addr, why(cause))
 	case addr == "":
 		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
 			return failf(exitUnreachable, "request to %s timed out; increase --timeout, or check the broker log: %w", strings.Join(c.dialer.seeds, ","), err)
@@ -240,10 +265,16 @@ func why(err error) string {
 		return "connection refused"
 	case errors.As(err, &dns):
 		return "no such host"
-	case errors.As(err, &record), errors.Is(err, io.EOF):
-		return "the listener does not use TLS; remove security.protocol=SSL"
+	case errors.As(err, &record), errors.Is(err, io.EOF), errors.Is(err, errHandshake) && errors.Is(err, syscall.ECONNRESET):
+		return "the listener does not use TLS; remove security.protocol=SSL or --tls-ca"
+	case errors.As(err, &verify) && errors.As(err, new(x509.HostnameError)):
+		return verify.Err.Error() + "; connect to a name in the certificate, or reissue it for this one"
+	case errors.As(err, &verify) && errors.As(err, new(x509.CertificateInvalidError)):
+		return verify.Err.Error() + "; replace the broker's certificate"
 	case errors.As(err, &verify):
-		return verify.Err.Error() + "; set ssl.truststore.location to the broker's CA certificate"
+		return verify.Err.Error() + "; set ssl.truststore.location to the broker's CA certificate, or use --tls-ca"
+	case tlsAlert(err) != nil && strings.Contains(err.Error(), "protocol version"):
+		return tlsAlert(err).Error() + "; check ssl.enabled.protocols"
 	case tlsAlert(err) != nil:
 		return "the broker rejected the TLS handshake (" + tlsAlert(err).Error() + "); set ssl.keystore.location to a " +
 			"client certificate that the broker trusts"

@@ -46,7 +46,8 @@ func (e *env) help(cmd *cobra.Command, _ []string) {
 }
 
 func isConnection(f *pflag.Flag) bool {
-	return f.Name == "bootstrap-server" || f.Name == "command-config" || f.Name == "timeout"
+	return f.Name == "bootstrap-server" || f.Name == "command-config" || f.Name == "timeout" ||
+		f.Name == "context" || f.Name == "command-property"
 }
 
 func usageLine(cmd *cobra.Command) string {

@@ -59,7 +59,10 @@ func readSecret(file string) (string, error) {
 	if err != nil {
 		return "", usagef("%w", err)
 	}
-	line, rest, _ := strings.Cut(string(content), "\n")
+	if slices.Contains(content, 0) {
+		return "", usagef("%s is binary or encoded as UTF-16: save it as UTF-8", file)
+	}
+	line, rest, _ := strings.Cut(strings.TrimPrefix(string(content), utf8BOM), "\n")
 	if strings.TrimSpace(rest) != "" {
 		return "", usagef("%s must contain only the secret, on its first line", file)
 	}
@@ -98,7 +101,7 @@ func (e *env) mechanisms(props properties, encrypted bool) ([]sasl.Mechanism, er
 	if name == "" && e.login.user == "" && cmp.Or(e.login.tokenFile, e.getenv("SLUICE_TOKEN")) != "" {
 		name = authn.OAuthBearer
 	}
-	name = strings.ToUpper(cmp.Or(name, props.get("sasl.mechanism", ""), props.get("sasl.mechanisms", "")))
+	name = strings.ToUpper(cmp.Or(name, props.get("sasl.mechanism", "")))
 	switch name {
 	case "":
 		if e.login.user == "" && e.login.passwordFile == "" && !props.usesSASL() {

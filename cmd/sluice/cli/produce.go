@@ -23,6 +23,7 @@ type produceFlags struct {
 	keySet, delimSet bool
 	headers          []string
 	tombstone        bool
+	normalize        bool
 	codec, acks      string
 	partition        int32
 	linger           time.Duration
@@ -60,6 +61,7 @@ A missing topic is created if auto.create.topics.enable is true on the broker.`,
 	f.StringVarP(&o.key, "key", "k", "", "key for every record")
 	f.StringArrayVarP(&o.headers, "header", "H", nil, "header for every record, as key=value; may be repeated")
 	f.BoolVarP(&o.tombstone, "tombstone", "Z", false, "send an empty value as null")
+	f.BoolVar(&o.normalize, "normalize", false, "decode UTF-16, convert CRLF and CR, and drop a BOM and blank lines")
 	f.StringVarP(&o.codec, "compression", "z", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
 	f.StringVar(&o.acks, "acks", "all", "required acknowledgements: all (or -1), 1 or 0")
 	f.Int32VarP(&o.partition, "partition", "p", -1, "partition for every record (default: chosen by key)")
@@ -122,7 +124,11 @@ func (e *env) produce(o produceFlags, args []string) error {
 	} else if !strings.Contains(o.format, "%t") {
 		return usagef("specify a topic, or read it from the input with %%t in -f")
 	}
-	next, err := o.source(e.stdin)
+	in, err := e.textInput(&o)
+	if err != nil {
+		return err
+	}
+	next, err := o.source(in)
 	if err != nil {
 		return err
 	}

@@ -38,6 +38,7 @@ type globals struct {
 	verbose       bool
 	color         string
 	login         loginFlags
+	source        propertySource
 }
 
 // Main runs one command line and gives the exit code.
@@ -128,7 +129,7 @@ func (e *env) root() *cobra.Command {
 	e.globalFlags(root)
 	root.AddCommand(e.serveCommand(), e.devCommand(), e.topicCommand(), e.produceCommand(),
 		e.consumeCommand(), e.getCommand(), e.messageCommand(), e.groupCommand(), e.configCommand(), e.logCommand(),
-		e.benchCommand(), e.partitionCommand(), e.txnCommand(), e.viewCommand(), e.localCommand(), e.clusterCommand(),
+		e.benchCommand(), e.partitionCommand(), e.txnCommand(), e.viewCommand(), e.localCommand(), e.contextCommand(), e.clusterCommand(),
 		e.userCommand(), e.redriveCommand(), e.aclCommand(), e.healthcheckCommand(), e.completionCommand(), e.versionCommand())
 	usageErrors(root)
 	return root
@@ -159,6 +160,7 @@ func (e *env) globalFlags(root *cobra.Command) {
 	f.StringVar(&e.commandConfig, "command-config", e.getenv("SLUICE_COMMAND_CONFIG"),
 		"client properties file: security.protocol, ssl.*")
 	e.addLoginFlags(f)
+	e.addPropertyFlags(root)
 	f.DurationVar(&e.timeout, "timeout", 10*time.Second, "maximum time to wait for the broker")
 	f.BoolVarP(&e.quiet, "quiet", "q", false, "suppress status messages")
 	f.BoolVarP(&e.verbose, "verbose", "v", false, "enable verbose logging")

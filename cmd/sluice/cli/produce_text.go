@@ -1,0 +1,125 @@
+package cli
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"io"
+	"regexp"
+	"strings"
+
+	"golang.org/x/text/encoding/unicode"
+)
+
+const utf8BOM = "\ufeff"
+
+// binaryVerb matches the format verbs whose fields may contain any byte.
+var binaryVerb = regexp.MustCompile(`%[KVT]|\{(big|little|byte)`)
+
+// textInput wraps line-oriented input, to normalize it or to warn of what --normalize would change.
+func (e *env) textInput(o *produceFlags) (io.Reader, error) {
+	layout := readLayout(o.format)
+	text := unescape(o.delim)
+	if o.format != "" {
+		text = strings.NewReplacer(`\n`, "\n", `\r`, "\r").Replace(layout)
+	}
+	if !strings.HasSuffix(text, "\n") || strings.Count(text, "\n") > 1 || strings.Contains(text, "\r") || binaryVerb.MatchString(layout) {
+		if o.normalize {
+			return nil, usagef(`--normalize needs one record per line: end -f or -D with \n, and use no \r or length fields`)
+		}
+		return e.stdin, nil
+	}
+	return &textReader{
+		in: bufio.NewReaderSize(e.stdin, 64<<10), normalize: o.normalize, line: 1, previous: '\n',
+		blankIsValue: o.keyDelim == "" && strings.Count(layout, "%") <= 1,
+		warn: func(line int, finding string) {
+			e.say("warning: line %d of the input %s; it is sent unchanged unless you add --normalize", line, finding)
+		},
+	}, nil
+}
+
+// textReader passes its input through unchanged and warns once of each kind of editor artifact. With normalize it
+// decodes UTF-16, drops a byte order mark and blank lines, and turns CRLF and CR into LF.
+type textReader struct {
+	in           *bufio.Reader
+	normalize    bool
+	blankIsValue bool
+	warn         func(line int, finding string)
+
+	started, warnedCR, warnedBlank bool
+	line                           int
+	previous                       byte
+}
+
+// Read implements io.Reader.
+func (r *textReader) Read(p []byte) (int, error) {
+	if !r.started {
+		r.started = true
+		if err := r.readEncoding(); err != nil {
+			return 0, err
+		}
+	}
+	for {
+		n, err := r.in.Read(p)
+		if !r.normalize {
+			r.inspect(p[:n])
+			return n, err
+		}
+		if n = r.rewrite(p[:n]); n > 0 || err != nil || len(p) == 0 {
+			return n, err
+		}
+	}
+}
+
+func (r *textReader) readEncoding() error {
+	head, err := r.in.Peek(1)
+	if err != nil || head[0] < utf8BOM[0] { // Waiting for more bytes would delay a short line from a terminal.
+		return err
+	}
+	if head, err = r.in.Peek(len(utf8BOM)); err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	switch utf16 := bytes.HasPrefix(head, []byte{0xff, 0xfe}) || bytes.HasPrefix(head, []byte{0xfe, 0xff}); {
+	case utf16 && r.normalize:
+		r.in = bufio.NewReader(unicode.UTF16(unicode.LittleEndian, unicode.ExpectBOM).NewDecoder().Reader(r.in))
+	case utf16:
+		r.warn(1, "starts with a UTF-16 byte order mark (BOM)")
+	case string(head) == utf8BOM && r.normalize:
+		_, err = r.in.Discard(len(utf8BOM))
+		return err
+	case string(head) == utf8BOM:
+		r.warn(1, "starts with a UTF-8 byte order mark (BOM)")
+	}
+	return nil
+}
+
+func (r *textReader) inspect(p []byte) {
+	for part := range bytes.Lines(p) {
+		if !r.warnedCR && bytes.IndexByte(part, '\r') >= 0 {
+			r.warnedCR = true
+			r.warn(r.line, "has a carriage return (CRLF or CR line ending)")
+		}
+		if part[0] == '\n' && r.previous == '\n' && !r.blankIsValue && !r.warnedBlank {
+			r.warnedBlank = true
+			r.warn(r.line, "is blank")
+		}
+		if r.previous = part[len(part)-1]; r.previous == '\n' {
+			r.line++
+		}
+	}
+}
+
+// rewrite normalizes p in place and returns its new length.
+func (r *textReader) rewrite(p []byte) int {
+	out := p[:0]
+	for _, b := range p {
+		if b == '\r' {
+			b = '\n'
+		}
+		if b != '\n' || r.previous != '\n' {
+			out = append(out, b)
+		}
+		r.previous = b
+	}
+	return len(out)
+}

@@ -1,0 +1,145 @@
+package cli
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+// propertySource holds the flags that supply client properties, besides --command-config.
+type propertySource struct {
+	context string
+	options []string
+	// loaded caches the properties of file, which may be a pipe.
+	loaded *properties
+	file   string
+}
+
+func (e *env) addPropertyFlags(root *cobra.Command) {
+	f := root.PersistentFlags()
+	f.StringVar(&e.source.context, "context", "", "saved connection settings; see \"sluice context\" [$SLUICE_CONTEXT]")
+	f.StringArrayVarP(&e.source.options, "command-property", "X", nil, "client property, as key=value; may be repeated")
+	_ = root.RegisterFlagCompletionFunc("context", e.completeContexts)
+	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
+		if cmd.Annotations[clientVerb] == "" || cmd.HasSubCommands() {
+			return nil
+		}
+		return e.loadProperties(cmd)
+	}
+}
+
+// loadProperties reads the client properties once, before a command runs.
+func (e *env) loadProperties(cmd *cobra.Command) error {
+	flags := cmd.Flags()
+	options := properties{values: map[string]string{}}
+	if err := options.apply(e.source.options); err != nil {
+		return err
+	}
+	// The command line overrides the environment.
+	if !flags.Changed("bootstrap-server") && (e.source.context != "" || options.list("bootstrap.servers") != nil) {
+		e.bootstrap = nil
+	}
+	if !flags.Changed("command-config") && e.source.context != "" {
+		e.commandConfig = ""
+	}
+	p, err := e.clientProperties()
+	if err != nil {
+		return err
+	}
+	e.source.loaded, e.source.file = &p, e.commandConfig
+	e.warnOfIgnored(p)
+	return p.setFlagDefaults(cmd)
+}
+
+// clientProperties merges the context, --command-config and -X. Later ones win.
+func (e *env) clientProperties() (properties, error) {
+	if e.source.loaded != nil && e.source.file == e.commandConfig {
+		return *e.source.loaded, nil
+	}
+	p := properties{values: map[string]string{}}
+	name, err := e.selectedContext()
+	if err != nil {
+		return p, err
+	}
+	if name != "" {
+		p.name = "context " + name
+		if p.values, err = e.contexts().read(name); err != nil {
+			return p, err
+		}
+	}
+	if e.commandConfig != "" {
+		values, err := readClientFile(e.commandConfig)
+		if err != nil {
+			return p, usagef("--command-config: %w", err)
+		}
+		p.name = e.commandConfig
+		maps.Copy(p.values, values)
+	}
+	if len(e.source.options) > 0 {
+		p.name = strings.TrimPrefix(p.name+" and -X", " and ")
+	}
+	if err := p.apply(e.source.options); err != nil {
+		return p, err
+	}
+	if p.values, err = config.ResolveProviders(p.values); err != nil {
+		return p, usagef("%s: %w", p.name, err)
+	}
+	return p, p.checkProtocol()
+}
+
+// selectedContext returns the context in effect, or "". Only --context sends a context's credentials to other brokers.
+func (e *env) selectedContext() (string, error) {
+	options := properties{values: map[string]string{}}
+	err := options.apply(e.source.options)
+	if err != nil || e.source.context != "" || len(e.bootstrap) > 0 || e.commandConfig != "" || options.list("bootstrap.servers") != nil {
+		return e.source.context, err
+	}
+	if name := e.getenv("SLUICE_CONTEXT"); name != "" {
+		return name, nil
+	}
+	return e.contexts().current()
+}
+
+// javaSyntaxHeader starts a file in which librdkafka's keys use Java's escapes too.
+const javaSyntaxHeader = "# Sluice context, in Java properties syntax."
+
+// librdkafkaLogin matches the credentials that only librdkafka reads. Its files have no backslash escapes.
+var librdkafkaLogin = regexp.MustCompile(`(?m)^[ \t\x{feff}]*sasl\.(username|password|oauthbearer\.client\.secret)[ \t]*=.*`)
+
+// readClientFile reads a properties file of the Java client or of librdkafka.
+func readClientFile(name string) (map[string]string, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	text, err := io.ReadAll(io.LimitReader(f, config.MaxPropertiesBytes+1))
+	if err = errors.Join(err, f.Close()); err != nil {
+		return nil, err
+	}
+	if !bytes.Contains(text, []byte(javaSyntaxHeader)) {
+		text = librdkafkaLogin.ReplaceAllFunc(text, func(line []byte) []byte { return bytes.ReplaceAll(line, []byte(`\`), []byte(`\\`)) })
+	}
+	values, err := config.ParseProperties(bytes.NewReader(text))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	for alias, key := range librdkafkaAliases {
+		if value, ok := values[alias]; ok && values[key] == "" {
+			values[key] = value
+			delete(values, alias)
+		}
+	}
+	if values["ssl.ca.location"] == "probe" { // This selects the system's CAs in librdkafka.
+		values["ssl.ca.location"] = ""
+	}
+	return values, nil
+}
