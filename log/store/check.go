@@ -8,8 +8,12 @@ import (
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
-// CheckDir returns the error with which Open would reject the layout or format version of dir. It writes nothing.
-func CheckDir(fsys vfs.FS, dir string) error {
+// CheckDir returns the error with which Open would reject the layout or format version of Dir. It writes nothing.
+func (o *Options) CheckDir() error {
+	fsys, dir := o.FS, o.Dir
+	if fsys == nil {
+		fsys = vfs.OS()
+	}
 	if err := checkOneDir(dir); err != nil {
 		return err
 	}

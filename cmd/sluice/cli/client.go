@@ -268,7 +268,7 @@ func why(err error) string {
 	case errors.As(err, &record), errors.Is(err, io.EOF), errors.Is(err, errHandshake) && errors.Is(err, syscall.ECONNRESET):
 		return "the listener does not use TLS; remove security.protocol=SSL or --tls-ca"
 	case errors.As(err, &verify) && errors.As(err, new(x509.HostnameError)):
-		return verify.Err.Error() + "; connect to a name in the certificate, or reissue it for this one"
+		return verify.Err.Error() + "; connect to a name in the certificate, or clear ssl.endpoint.identification.algorithm"
 	case errors.As(err, &verify) && errors.As(err, new(x509.CertificateInvalidError)):
 		return verify.Err.Error() + "; replace the broker's certificate"
 	case errors.As(err, &verify):

@@ -33,7 +33,11 @@ func (e *env) addPropertyFlags(root *cobra.Command) {
 		if cmd.Annotations[clientVerb] == "" || cmd.HasSubCommands() {
 			return nil
 		}
-		return e.loadProperties(cmd)
+		err := e.loadProperties(cmd)
+		if err != nil && cmd.Name() == "healthcheck" { // Container engines reserve exit code 2.
+			return failf(exitFailed, "%w", err)
+		}
+		return err
 	}
 }
 

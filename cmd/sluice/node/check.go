@@ -62,7 +62,7 @@ func checkDataDir(static *config.Static, dir string) error {
 	if err := unix.Access(existing, unix.W_OK); err != nil {
 		return fmt.Errorf("data directory %s: this user cannot write to %s: %w", dir, existing, err)
 	}
-	if err := store.CheckDir(vfs.OS(), dir); err != nil {
+	if err := (&store.Options{Dir: dir}).CheckDir(); err != nil {
 		return fmt.Errorf("data directory: %w", err)
 	}
 	return quorum.Check(vfs.OS(), dir, static)

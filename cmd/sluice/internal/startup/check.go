@@ -66,7 +66,7 @@ func (r *reading) checkValues(s *config.Static) {
 		case placeholder.MatchString(value):
 			r.rejectf("%s: %s=%q has a placeholder that is not expanded: write the value, or use ${env:NAME} with config.providers=env "+
 				"and config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider", layer, key, value)
-		case key != "advertised.listeners" && decoration.MatchString(value):
+		case (isDir || key == "sluice.audit.log.file") && decoration.MatchString(value):
 			r.rejectf("%s: %s=%+q would be used literally: remove any quotes, trailing comment or semicolon, "+
 				"invisible character or Windows drive", layer, key, value)
 		}

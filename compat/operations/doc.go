@@ -1,0 +1,2 @@
+// Package operations runs operators' procedures against the built binary.
+package operations
