@@ -15,6 +15,7 @@ type Origin int8
 const (
 	Client      Origin = iota // sequence, epoch, duplicates, verification
 	Coordinator               // a coordinator's own transactional write or marker: no sequence check
+	Mirror                    // copied from another cluster, which has done all checks
 )
 
 // CheckOptions are the facts of a request beside the batch.
@@ -58,7 +59,7 @@ type Verdict struct {
 // TRANSACTION_COORDINATOR_FENCED. Where a version of Produce knows another code for the same (row
 // 19), the API's handler maps it. POLICY_VIOLATION reports Options.MaxProducers.
 func (s *State) Check(b Batch, o CheckOptions) (Verdict, error) {
-	if b.Producer < 0 {
+	if b.Producer < 0 || o.Origin == Mirror {
 		return Verdict{}, nil
 	}
 	v := emptyView()

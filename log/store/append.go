@@ -90,6 +90,9 @@ func (l *Log) appendLocked(b batch.Batch, o *AppendOptions) (a Appended, rolled 
 	case !m.started:
 		return a, false, errors.New("no term has begun: call StartSolo first")
 	}
+	if err := l.checkOrigin(b, o.Producer.Origin, l.EndOffset()); err != nil {
+		return a, false, err
+	}
 	if o.NowMs == 0 {
 		o.NowMs = l.store.nowMs()
 	}

@@ -34,6 +34,9 @@ type Config struct {
 	FlushMessages int64
 	FlushInterval time.Duration
 
+	// Mirrored means that only a mirror may append (producer.Mirror).
+	Mirrored bool
+
 	// Keys is index.keys: what of the records can be looked up by an index; none: nothing.
 	Keys []keyindex.Field
 

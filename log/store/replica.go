@@ -377,6 +377,9 @@ func (l *Log) Reserve(term uint64, b batch.Batch, o AppendOptions) (Appended, er
 		l.unreserveLocked(l.EndOffset())
 		l.raft.reservedTerm = term
 	}
+	if err := l.checkOrigin(b, o.Producer.Origin, l.raft.reserved); err != nil {
+		return Appended{}, err
+	}
 	if o.NowMs == 0 {
 		o.NowMs = l.store.nowMs()
 	}
