@@ -7,16 +7,19 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
 
 // Key is the API key of FindRecords. Kafka's own keys are small; vendors' begin at 10000.
 const Key int16 = 15000
 
-// Versions are what kgo speaks, and Key: its clients send nothing that they were not told of. Give it to
+// Versions are what kgo speaks, Key and mirrors.Key: its clients send nothing that they were not told of. Give it to
 // kgo.MaxVersions.
 func Versions() *kversion.Versions {
 	v := kversion.Stable()
 	v.SetMaxKeyVersion(Key, 0)
+	v.SetMaxKeyVersion(mirrors.Key, 0)
 	return v
 }
 

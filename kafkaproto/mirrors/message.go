@@ -1,0 +1,125 @@
+package mirrors
+
+import (
+	"encoding/json"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Key is the API key of Mirrors.
+const Key int16 = 15001
+
+// TimeoutMillis is how long a broker works on one request.
+const TimeoutMillis = 60_000
+
+// Action selects what a request does.
+type Action string
+
+// The actions. Describe needs Describe permission on the cluster, and the others need Alter.
+const (
+	Describe Action = "describe"
+	Create   Action = "create"
+	Alter    Action = "alter"
+	Pause    Action = "pause"
+	Resume   Action = "resume"
+	Promote  Action = "promote"
+	Delete   Action = "delete"
+)
+
+// Request is Mirrors, version 0.
+type Request struct {
+	version0
+	Action Action `json:"action"`
+	// Name may be empty for Describe, which then returns every mirror without its partitions.
+	Name string `json:"name,omitempty"`
+
+	// These are for Create and Alter. Alter keeps the settings that are nil.
+	Source   *Source `json:"source,omitempty"`
+	Topics   *string `json:"topics,omitempty"`   // a regular expression that matches whole names
+	Throttle *int64  `json:"throttle,omitempty"` // bytes per second for each broker; 0 is unlimited
+	ACLs     *bool   `json:"acls,omitempty"`
+
+	// These are for Promote. Commit and Abort name open transactions by transactional id or producer id.
+	Force  bool     `json:"force,omitempty"`
+	Commit []string `json:"commit,omitempty"`
+	Abort  []string `json:"abort,omitempty"`
+}
+
+// Source describes how to connect to a source cluster. It holds values, never paths.
+type Source struct {
+	Brokers []string `json:"brokers"`
+	TLS     *TLS     `json:"tls,omitempty"`
+	SASL    *SASL    `json:"sasl,omitempty"`
+}
+
+// TLS holds PEM text. Without CA, brokers trust their system's CAs.
+type TLS struct {
+	CA           string `json:"ca,omitempty"`
+	Chain        string `json:"chain,omitempty"`
+	Key          string `json:"key,omitempty"`
+	SkipHostname bool   `json:"skip_hostname,omitempty"`
+}
+
+// SASL is a login. For OAUTHBEARER, User and Password are the client id and secret for TokenURL.
+type SASL struct {
+	Mechanism       string `json:"mechanism"`
+	User            string `json:"user"`
+	Password        string `json:"password"`
+	DelegationToken bool   `json:"delegation_token,omitempty"`
+	TokenURL        string `json:"token_url,omitempty"`
+	Scope           string `json:"scope,omitempty"`
+}
+
+// Response is the response to Mirrors, version 0.
+type Response struct {
+	version0
+	ErrorCode    int16   `json:"error_code,omitempty"`
+	ErrorMessage *string `json:"error_message,omitempty"`
+	// Mirrors has the affected mirrors. If Promote returns one that is still Active, the mirror is catching up and the
+	// client repeats the request.
+	Mirrors []Status `json:"mirrors,omitempty"`
+}
+
+// version0 implements the methods that kmsg.Request and kmsg.Response share.
+type version0 struct{}
+
+func (version0) Key() int16        { return Key }
+func (version0) MaxVersion() int16 { return 0 }
+func (version0) SetVersion(int16)  {}
+func (version0) GetVersion() int16 { return 0 }
+func (version0) IsFlexible() bool  { return false }
+
+// Timeout implements kmsg.TimeoutRequest.
+func (*Request) Timeout() int32 { return TimeoutMillis }
+
+// SetTimeout has no effect, because the timeout is fixed.
+func (*Request) SetTimeout(int32) {}
+
+// ResponseKind implements kmsg.Request.
+func (*Request) ResponseKind() kmsg.Response { return new(Response) }
+
+// AppendTo implements kmsg.Request.
+func (r *Request) AppendTo(b []byte) []byte { return appendJSON(b, r) }
+
+// ReadFrom implements kmsg.Request. Its error does not quote the request, which may hold credentials.
+func (r *Request) ReadFrom(b []byte) error {
+	if json.Unmarshal(b, r) != nil {
+		return errors.New("the body is not the JSON of a Mirrors request")
+	}
+	return nil
+}
+
+// RequestKind implements kmsg.Response.
+func (*Response) RequestKind() kmsg.Request { return new(Request) }
+
+// AppendTo implements kmsg.Response.
+func (r *Response) AppendTo(b []byte) []byte { return appendJSON(b, r) }
+
+// ReadFrom implements kmsg.Response.
+func (r *Response) ReadFrom(b []byte) error { return json.Unmarshal(b, r) }
+
+func appendJSON[M Request | Response](b []byte, m *M) []byte {
+	text, _ := json.Marshal(m) // neither type has a field that can fail
+	return append(b, text...)
+}
