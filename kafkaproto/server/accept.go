@@ -56,6 +56,7 @@ func (s *Server) acceptLoop(l *Listener, ln net.Listener) {
 		nc, err := ln.Accept()
 		if err == nil {
 			wait = 0
+			s.paceAccept(l)
 			s.admit(l, nc)
 			continue
 		}
@@ -134,10 +135,11 @@ const refusedClosing Refusal = "closing"
 func (s *Server) register(c *Conn) Refusal {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	listener := s.listeners[c.listener.Name]
 	switch {
 	case s.mu.closing:
 		return refusedClosing
-	case s.mu.maxConns > 0 && len(s.mu.conns) >= s.mu.maxConns:
+	case s.mu.maxConns > 0 && len(s.mu.conns) >= s.mu.maxConns, listener.open >= listener.maxOpen:
 		return RefusedTotal
 	}
 	if c.peer.IsValid() {
@@ -149,6 +151,7 @@ func (s *Server) register(c *Conn) Refusal {
 			return RefusedPerIP
 		}
 	}
+	listener.open++
 	s.mu.lastID++
 	c.id = s.mu.lastID
 	s.mu.conns[c] = struct{}{}
@@ -162,6 +165,7 @@ func (s *Server) register(c *Conn) Refusal {
 func (s *Server) forget(c *Conn) {
 	s.mu.Lock()
 	delete(s.mu.conns, c)
+	s.listeners[c.listener.Name].open--
 	if s.mu.perIP[c.peer]--; s.mu.perIP[c.peer] == 0 {
 		delete(s.mu.perIP, c.peer)
 	}

@@ -110,6 +110,9 @@ func (c *Conn) SetMaxRequestBytes(n int) { c.maxFrame.Store(int64(n)) }
 func (c *Conn) run() {
 	defer c.srv.forget(c)
 	defer c.kill()
+	if !c.withinAddressRate() {
+		return
+	}
 	if err := c.handshake(); err != nil {
 		c.handshakeFailed(err)
 		return

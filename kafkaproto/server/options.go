@@ -56,6 +56,8 @@ type Options struct {
 	MaxConnsPerIP int
 	// MaxConnsOf are the addresses with a limit of their own (max.connections.per.ip.overrides).
 	MaxConnsOf map[netip.Addr]int
+	// ThrottleAddress returns how long a new connection waits, and whether it is then served or closed; may be nil.
+	ThrottleAddress func(netip.Addr) (delay time.Duration, ok bool)
 	// InflightBytes bounds the frame buffers of all connections together; default 256 MiB.
 	InflightBytes int64
 	// MaxPipelined is how many requests of one connection may be under way; default 64.
@@ -99,6 +101,7 @@ type Refusal string
 const (
 	RefusedTotal     Refusal = "max-connections"
 	RefusedPerIP     Refusal = "max-connections-per-ip"
+	RefusedRate      Refusal = "connection-rate"
 	RefusedHandshake Refusal = "tls-handshake"
 	RefusedStranger  Refusal = "not-kafka"
 	RefusedSize      Refusal = "request-size"

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
 
@@ -25,6 +27,9 @@ type Server struct {
 	budget   budget
 	kept     atomic.Int64 // bytes of frames that may outlive their handlers
 	started  time.Time
+
+	accepts   *rate.Limiter
+	listeners map[string]*listenerState // the map never changes
 
 	quit chan struct{}  // closed when no more connections are taken
 	wg   sync.WaitGroup // all goroutines; grows only under mu, or under the mu of a running Conn
@@ -72,6 +77,10 @@ func New(o Options) (*Server, error) {
 		budget:   budget{limit: o.InflightBytes},
 		started:  time.Now(),
 		quit:     make(chan struct{}),
+	}
+	s.accepts, s.listeners = rate.NewLimiter(rate.Inf, 0), make(map[string]*listenerState)
+	for name := range names {
+		s.listeners[name] = newListenerState()
 	}
 	s.mu.bound = make(map[string]net.Listener)
 	s.mu.conns = make(map[*Conn]struct{})
