@@ -87,7 +87,7 @@ func (b *Balancer) every(f func()) {
 	for b.ctx.Err() == nil {
 		f()
 		wake := make(chan struct{})
-		t := b.o.Clock.AfterFunc(lookEvery, func() { close(wake) })
+		t := b.o.Clock.AfterFunc(clock.UntilTick(b.o.Clock.Now(), lookEvery), func() { close(wake) })
 		select {
 		case <-wake:
 		case <-b.ctx.Done():

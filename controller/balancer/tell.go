@@ -17,12 +17,17 @@ type Usage struct{ Bytes, Written, Read int64 }
 // tellEvery lies between two reports of changes.
 const tellEvery = 5 * time.Second
 
+// idlePausePerPartition extends the pause after a report without changes, because each report visits every led
+// partition. The extension is at most idleEvery.
+const idlePausePerPartition = 5 * time.Millisecond
+
 // teller works out what the active controller is to be told. It is pure.
 type teller struct {
-	to   kafkaproto.NodeID // who was told; -1: nobody
-	at   time.Time         // of the last report
-	seen map[kafkaproto.PartitionID]seen
-	turn int // number of the last report
+	to    kafkaproto.NodeID // who was told; -1: nobody
+	at    time.Time         // of the last report
+	seen  map[kafkaproto.PartitionID]seen
+	turn  int           // number of the last report
+	pause time.Duration // added to tellEvery
 }
 
 // seen is what the last report found of a partition. It is changed in place: there are thousands that nobody uses.
@@ -37,7 +42,7 @@ func (t *teller) again() { t.to = -1 }
 
 // due tells whether there may be something to tell to the broker.
 func (t *teller) due(now time.Time, to kafkaproto.NodeID) bool {
-	return to != t.to || now.Sub(t.at) >= tellEvery
+	return to != t.to || now.Sub(t.at) >= tellEvery+t.pause
 }
 
 // report gives the requests for the active controller: one at least, so that it can say that it has forgotten.
@@ -71,7 +76,9 @@ func (t *teller) report(now time.Time, to kafkaproto.NodeID, led iter.Seq2[kafka
 	if len(t.seen) > n {
 		maps.DeleteFunc(t.seen, func(_ kafkaproto.PartitionID, s seen) bool { return s.turn != t.turn })
 	}
-	t.at = now
+	if t.at, t.pause = now, 0; len(list) == 0 && n >= 1000 {
+		t.pause = min(time.Duration(n)*idlePausePerPartition, idleEvery)
+	}
 	slices.SortFunc(list, func(a, b news) int {
 		return cmp.Or(slices.Compare(a.id.Topic[:], b.id.Topic[:]), cmp.Compare(a.id.Partition, b.id.Partition))
 	})

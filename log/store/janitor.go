@@ -205,7 +205,7 @@ func (j *janitor) pass() {
 		j.lastRetention = now
 		j.s.retain()
 	}
-	j.timer.Reset(tickEvery)
+	j.timer.Reset(clock.UntilTick(j.s.clock.Now(), tickEvery))
 }
 
 // sealReady seals the rolled segments in which every marker is committed: until then aborted

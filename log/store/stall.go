@@ -2,6 +2,8 @@ package store
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +17,8 @@ const (
 	stallEvery = time.Second
 	// stallAfter is how long the disk may take for anything before that is told.
 	stallAfter = 5 * time.Second
+	// stallSweep is the number of logs checked per look, besides those whose lock was held at the last one.
+	stallSweep = 1000
 )
 
 // stalls watches for a disk that answers no more. Who asks such a disk waits and can tell nobody, so the watch looks
@@ -28,6 +32,7 @@ type stalls struct {
 
 	mu   sync.Mutex // of look
 	logs []*Log
+	next int           // where the sweep of logs continues
 	held map[*Log]held // whose lock was taken whenever the watch looked
 
 	now atomic.Pointer[stall] // nil: the disk answers
@@ -65,7 +70,7 @@ func (w *stalls) start() {
 			select {
 			case <-w.wake:
 				w.look()
-				w.timer.Reset(stallEvery)
+				w.timer.Reset(clock.UntilTick(w.s.clock.Now(), stallEvery))
 			case <-w.stop:
 				w.timer.Stop()
 				return
@@ -94,7 +99,12 @@ func (w *stalls) look() {
 	}
 	before := w.held
 	w.held = make(map[*Log]held)
-	for _, l := range w.logs {
+	if w.next >= len(w.logs) {
+		w.next = 0
+	}
+	sweep := slices.Clip(w.logs[w.next:min(w.next+stallSweep, len(w.logs))])
+	w.next += stallSweep
+	for _, l := range slices.AppendSeq(sweep, maps.Keys(before)) {
 		if l.mu.TryLock() {
 			l.mu.Unlock()
 			continue

@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"context"
+	"math/rand/v2"
 	"runtime"
 	"slices"
 	"strings"
@@ -28,6 +29,7 @@ type schedule struct {
 	postponed *postponed
 	workers   sync.WaitGroup
 	ticker    clock.Timer
+	aligned   bool // the last tick was aligned; guarded by Engine.quiet.mu
 }
 
 // startWorkers starts the goroutines that run groups, and the ticks; with manual neither: Run and Tick
@@ -47,10 +49,20 @@ func (e *Engine) startWorkers(manual bool) {
 
 func (e *Engine) ticked() {
 	e.Tick()
+	// Only an idle engine aligns its ticks: brokers that tick in step would split votes more often.
+	wait := tickEvery
+	e.quiet.mu.Lock()
+	if len(e.quiet.active) == 0 {
+		wait = clock.UntilTick(e.clock.Now(), tickEvery)
+	} else if e.sched.aligned {
+		wait += rand.N(tickEvery / 2)
+	}
+	e.sched.aligned = len(e.quiet.active) == 0
+	e.quiet.mu.Unlock()
 	e.sched.mu.Lock()
 	defer e.sched.mu.Unlock()
 	if !e.sched.stopped {
-		e.sched.ticker.Reset(tickEvery)
+		e.sched.ticker.Reset(wait)
 	}
 }
 

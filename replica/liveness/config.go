@@ -30,6 +30,8 @@ type Config struct {
 	Incarnation uint64
 	Random      Random
 	Replicas    Replicas
+	// Aligned sends heartbeats at multiples of Interval on the wall clock, together with other periodic work.
+	Aligned bool
 
 	Interval    time.Duration // between beats, and the unit of the rates: 100 ms
 	SilentAfter time.Duration // without a frame a peer is down: 1.1 s

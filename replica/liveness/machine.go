@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
 
 // flushDelay is how long a change of the own leaderships waits for others before it is told: a beat of
@@ -231,7 +232,9 @@ func (m *Machine) round(now time.Time) {
 		}
 	}
 	m.nextBeat = m.nextBeat.Add(m.cfg.Interval)
-	if !m.nextBeat.After(now) {
+	if m.cfg.Aligned {
+		m.nextBeat = now.Add(clock.UntilTick(now, m.cfg.Interval))
+	} else if !m.nextBeat.After(now) {
 		m.nextBeat = now.Add(m.cfg.Interval)
 	}
 }

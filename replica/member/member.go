@@ -63,7 +63,7 @@ type Member struct {
 func New(o Options) *Member {
 	m := &Member{o: o, log: o.Logger.With("component", "member")}
 	m.mu.machine = liveness.New(liveness.Config{
-		Node: o.Self, Incarnation: o.Incarnation, Random: o.Random, Replicas: replicas{m},
+		Node: o.Self, Incarnation: o.Incarnation, Random: o.Random, Replicas: replicas{m}, Aligned: true,
 	}, o.Clock.Now())
 	return m
 }

@@ -3,6 +3,7 @@ package member
 import (
 	"errors"
 	"io/fs"
+	"os"
 	"path"
 	"sync"
 	"time"
@@ -69,12 +70,12 @@ func (p *probe) run(m *Member) {
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			m.log.Error("probe of the disk", "error", err)
 		}
-		p.timer.Reset(probeEvery)
+		p.timer.Reset(clock.UntilTick(m.o.Clock.Now(), probeEvery))
 	}
 }
 
 func touch(fsys vfs.FS, name string) error {
-	f, err := vfs.Create(fsys, name)
+	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644) // Truncating would force a file system journal commit.
 	if err != nil {
 		return err
 	}
