@@ -76,6 +76,7 @@ func (c *checker) acked(p *Part, at kafkaproto.Offset, value string) {
 		c.w.fail("acknowledged", "offset %d of %s is told to be %q and %q", at, p.tp, old, value)
 	}
 	m[at] = value
+	c.onEligible(p, at, value)
 	if s, ok := c.truth[p.id][at]; ok && s.value != value {
 		c.w.fail("acknowledged", "offset %d of %s is told to be %q and is %q", at, p.tp, value, s.value)
 	}

@@ -39,6 +39,8 @@
 //	acknowledged  a record whose producer was told so is there, once, in its producer's order
 //	in-sync       a write for all replicas is taken with min.insync.replicas of them in sync, and acknowledged
 //	              when so many have it on disk
+//	eligible      an acknowledged record is on the disk of each eligible replica of a two-replica partition
+//	failover      such a partition commits without either replica, and then returns to two (pairs.go)
 //	metadata      a version of the metadata is the same on all brokers, and none goes back while it runs
 //	commands      what admins are answered: linearizable, as one register that is changed by who knows its version
 //	busy          a controller that has done what can be done waits for something to happen

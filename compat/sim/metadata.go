@@ -28,6 +28,9 @@ func (w *World) membership(self kafkaproto.NodeID) quorum.Membership {
 	if w.queue != nil {
 		level = max(level, feature.Level3)
 	}
+	if w.hasPairs() {
+		level = max(level, feature.Level5)
+	}
 	m := quorum.Membership{Identity: quorum.Identity{ClusterID: kafkaproto.TopicID{9, 6: 0x40, 8: 0x80}.String(), NodeID: self}}
 	for _, b := range w.brokers {
 		dir := kafkaproto.TopicID{8, byte(b.node), 6: 0x40, 8: 0x80}.String()
@@ -208,7 +211,7 @@ func (w *World) move() {
 	}
 	p := w.parts[w.rng.IntN(len(w.parts))]
 	to := w.pick(w.factor(1))
-	if p.relaxed && len(to) < 3 {
+	if p.relaxed && len(to) < 2 {
 		to = w.pick(3)
 	}
 	if _, settled := w.on(p); !settled {
@@ -226,6 +229,7 @@ func (w *World) move() {
 func (w *World) reassign(b *Broker, p *Part, to []kafkaproto.NodeID) {
 	w.command(b, meta.AlterPartitionReassignments{Partitions: []meta.ReassignPartition{{Topic: p.tp.Topic, Replicas: to}}},
 		fmt.Sprintf("move %s to %v", p.tp, to))
+	p.reassigned = true
 	w.Stats.Moves++
 }
 

@@ -20,6 +20,9 @@ func (w *World) Run(steps int) {
 	if w.scripted() {
 		w.crashDuringReassignment(w.parts[0])
 	}
+	if w.hasPairs() && w.chance(500) {
+		w.failPairs()
+	}
 	if q := w.queue; q != nil && w.chance(500) {
 		w.staleLeader([]*Part{q.source, q.source, q.letters, q.state}[w.rng.IntN(4)])
 		steps -= staleLeaderSteps
@@ -283,6 +286,9 @@ func (w *World) unwell() string {
 		nodes, settled := w.on(p)
 		if !settled {
 			return p.tp.String() + " is being moved, or not made"
+		}
+		if why := w.singleCopy(p); why != "" {
+			return why
 		}
 		leaders, hw := 0, kafkaproto.Offset(-1)
 		for _, n := range nodes {

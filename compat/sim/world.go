@@ -64,6 +64,7 @@ type Stats struct {
 	Unapplied    int // crashes with several membership changes written but not applied
 	Deliveries   int // to share consumers
 	DeadLetters  int
+	SingleCopy   int // records acknowledged by the only eligible replica of two
 }
 
 // Add adds what happened in another world.
@@ -88,6 +89,7 @@ func (s *Stats) Add(o Stats) {
 	s.Prepared += o.Prepared
 	s.Matches += o.Matches
 	s.Unapplied += o.Unapplied
+	s.SingleCopy += o.SingleCopy
 	s.Deliveries += o.Deliveries
 	s.DeadLetters += o.DeadLetters
 }
@@ -101,6 +103,8 @@ type Part struct {
 	minInSync int32              // set on the topic at creation; 0: inherited
 	relaxed   bool               // sluice.durability
 	settings  []meta.ConfigValue // other topic settings
+
+	reassigned bool // a reassignment has been submitted
 }
 
 // segmentBytes is small: a short life is to see many segments.
@@ -163,7 +167,7 @@ func New(t testing.TB, seed uint64) *World {
 		p := &Part{tp: kafkaproto.TopicPartition{Topic: fmt.Sprint("topic", i)}, first: w.pick(w.factor(3))}
 		p.minInSync = int32(max(0, w.rng.IntN(6)-2))
 		// Its topic asks for as little durability as there is. That holds for a replica that is alone, and so it never is.
-		if p.relaxed = (seed+uint64(i))%4 == 0; p.relaxed && len(p.first) < 3 || i == 0 && w.scripted() {
+		if p.relaxed = (seed+uint64(i))%4 == 0; p.relaxed && len(p.first) < 2 || i == 0 && w.scripted() {
 			p.first = w.pick(3)
 		}
 		p.client = newClient(w, p, kafkaproto.ProducerID(firstClientID+i))
@@ -193,7 +197,7 @@ func New(t testing.TB, seed uint64) *World {
 const firstClientID = 1_000_000
 
 // scripted reports whether the run begins with crashDuringReassignment.
-func (w *World) scripted() bool { return w.seed%10 == 3 }
+func (w *World) scripted() bool { return w.seed%10 == 3 && !w.hasPairs() }
 
 // addInternal adds a partition that only brokers write to. Its client only finds the leader.
 func (w *World) addInternal(topic string) *Part {
@@ -213,6 +217,9 @@ func (w *World) all() []*Part { return append(w.parts[:len(w.parts):len(w.parts)
 
 // factor draws how many replicas a partition has: mostly usual, else 1, 3 or 5, as far as there are brokers.
 func (w *World) factor(usual int) int {
+	if w.hasPairs() && w.chance(700) {
+		return 2
+	}
 	if w.rng.IntN(2) == 0 {
 		return usual
 	}

@@ -147,7 +147,7 @@ var topicKeys = []Key{
 		Name: "min.insync.replicas", Type: Int, Default: "1", Valid: atLeast(1),
 		Aliases: []Alias{{Name: "min.insync.replicas"}},
 		Doc: "The number of in-sync replicas that must have a record before acks=all succeeds, capped at the " +
-			"replication factor. acks=all always waits for a majority of the replicas too.",
+			"replication factor. acks=all always waits for a majority of the voting replicas too.",
 	},
 	{
 		Name: "order.strict", Type: Bool, Default: "false", Ours: true, FeatureLevel: 3,
@@ -237,6 +237,12 @@ var topicKeys = []Key{
 		Doc: "'strict' syncs a record to disk before acks=all succeeds and before consumers see it. 'relaxed' does " +
 			"not wait for the sync, so a machine failure can lose recent records; a process crash cannot. A " +
 			"partition with more than one replica is always strict.",
+	},
+	{
+		Name: "sluice.two.replica.failover", Type: String, Default: "auto", Valid: oneOf("auto", "true", "false"),
+		Ours: true, FeatureLevel: 5,
+		Doc: "If true and min.insync.replicas is 1, a partition with two replicas continues on one when the other " +
+			"fails. 'auto' means true for a topic created at feature level 5 or later. See docs/two-replicas.md.",
 	},
 	{
 		Name: "unclean.leader.election.enable", Type: Bool, Default: "false", Inert: true,

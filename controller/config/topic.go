@@ -33,6 +33,8 @@ type Topic struct {
 	// TrustCompressed is the inverse of sluice.compression.validate.
 	TrustCompressed bool
 	MinInsync       int
+	// TwoReplicaFailover is sluice.two.replica.failover: auto, true or false.
+	TwoReplicaFailover string
 
 	// Compact and Delete are cleanup.policy; both false means that nothing is ever removed.
 	Compact, Delete   bool
@@ -97,6 +99,7 @@ func (l *Layers) Topic(overrides map[string]string) *Topic {
 		TimestampAfterMax:    r.long("message.timestamp.after.max.ms"),
 		CompressionType:      r.str("compression.type"),
 		MinInsync:            r.number("min.insync.replicas"),
+		TwoReplicaFailover:   r.str("sluice.two.replica.failover"),
 		DeleteRetention:      r.millis("delete.retention.ms"),
 		MinCompactionLag:     r.millis("min.compaction.lag.ms"),
 		MaxCompactionLag:     r.millis("max.compaction.lag.ms"),

@@ -67,7 +67,7 @@ func (r topicRecord) apply(i *Image) error {
 	}
 	i.addTopic(&Topic{
 		Name: r.Name, ID: tid, Version: r.Version, Config: r.Config,
-		Internal: IsInternal(r.Name), Partitions: r.Partitions,
+		Internal: IsInternal(r.Name), Partitions: r.Partitions, autoFailover: r.AutoFailover,
 	})
 	return nil
 }
@@ -169,6 +169,7 @@ func (r removeTopicRecord) apply(i *Image) error {
 	i.byName = i.byName.Delete(t.Name)
 	i.byID = i.byID.Delete(t.ID)
 	i.count(t, nil)
+	i.addTombstone(t.ID)
 	if collides(t.Name) {
 		names, _ := i.byFold.Get(folded(t.Name))
 		names = slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == t.Name })
@@ -219,6 +220,6 @@ func (r imageRecord) apply(i *Image) error {
 	}
 	i.nextNode = max(i.nextNode, r.NextNode)
 	i.version = r.Version - 1 // the record itself is not counted
-	i.featuresEpoch = r.FeaturesEpoch
+	i.featuresEpoch, i.tombstones = r.FeaturesEpoch, r.Deleted
 	return nil
 }

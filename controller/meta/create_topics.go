@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // MaxPartitionsPerCommand bounds the partitions that one command makes, as Kafka does.
@@ -82,7 +83,7 @@ func (e *execution) askedPartitions(c CreateTopics) int64 {
 
 // newTopic makes a topic's record, still without an id.
 func (e *execution) newTopic(t NewTopic, internal bool) (topicRecord, error) {
-	r := topicRecord{Name: t.Name, Version: 1}
+	r := topicRecord{Name: t.Name, Version: 1, AutoFailover: e.image.FeatureLevel() >= feature.Level5}
 	if err := e.checkNewName(t.Name); err != nil {
 		return r, err
 	}

@@ -61,6 +61,8 @@ func (i *Image) Execute(c Command, env Env) ([]Record, Result, error) {
 		res, err = e.completeReassignment(c)
 	case ReplaceReplica:
 		res, err = e.replaceReplica(c)
+	case SetEligible:
+		res = e.setEligible(c)
 	case GrowInternalTopics:
 		res = e.growInternalTopics(c)
 	case AlterScramCredentials, BootstrapScramCredentials, CreateDelegationToken, SetDelegationTokenExpiry:

@@ -20,6 +20,7 @@ type Image struct {
 	byID          tree[kafkaproto.TopicID, *Topic]
 	views         []kafkaproto.TopicID   // those of byID that are
 	byFold        tree[string, []string] // folded name -> names, for names that collide
+	tombstones    []id                   // the most recently deleted topics, oldest first
 	nodes         []*Node                // by id
 	nextNode      kafkaproto.NodeID      // above all ids that ever were
 	departed      []departed             // unregistered, and not back
@@ -95,6 +96,9 @@ func (i *Image) NextProducerID() kafkaproto.ProducerID { return i.nextProducer }
 
 // putTopic adds a topic, or replaces old.
 func (i *Image) putTopic(old, t *Topic) {
+	if old != nil {
+		t.autoFailover = old.autoFailover
+	}
 	i.byName = i.byName.Set(t.Name, t)
 	i.byID = i.byID.Set(t.ID, t)
 	i.count(old, t)

@@ -20,6 +20,8 @@ type Partition struct {
 	First uint64
 	// Version counts the changes of the replicas, from 1: Kafka's partition epoch.
 	Version int64
+	// Eligible is nil until the first SetEligible. Image.Eligibility interprets it.
+	Eligible *Eligible `level:"5"`
 }
 
 // Replica is one incarnation of a partition on a broker. A broker may delete its data only when a
@@ -247,6 +249,7 @@ type partitionForm struct {
 	NextReplica uint64        `json:"nextReplicaId"`
 	First       uint64        `json:"firstReplicas"`
 	Replicas    []replicaForm `json:"replicas"`
+	Eligible    *Eligible     `json:"eligible,omitempty" level:"5"`
 }
 
 type replicaForm struct {
@@ -264,7 +267,7 @@ func (p Partition) MarshalJSON() ([]byte, error) {
 		slices.Equal(p.Replicas, made.Replicas) {
 		return json.Marshal(brokers)
 	}
-	form := partitionForm{Version: p.Version, NextReplica: p.NextReplica, First: p.First, Replicas: []replicaForm{}}
+	form := partitionForm{Version: p.Version, NextReplica: p.NextReplica, First: p.First, Replicas: []replicaForm{}, Eligible: p.Eligible}
 	for _, r := range p.Replicas {
 		form.Replicas = append(form.Replicas, replicaForm(r))
 	}
@@ -285,7 +288,7 @@ func (p *Partition) UnmarshalJSON(b []byte) error {
 	if err := unmarshal(b, &form); err != nil {
 		return err
 	}
-	*p = Partition{Version: form.Version, NextReplica: form.NextReplica, First: form.First}
+	*p = Partition{Version: form.Version, NextReplica: form.NextReplica, First: form.First, Eligible: form.Eligible}
 	for _, r := range form.Replicas {
 		p.Replicas = append(p.Replicas, Replica(r))
 	}

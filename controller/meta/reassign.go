@@ -43,6 +43,9 @@ func (e *execution) newChanges() *changes {
 }
 
 func (c *changes) add(t *Topic, n int32, next Partition) {
+	if next.Eligible == nil { // only SetEligible changes it
+		next.Eligible = t.Partitions[n].Eligible
+	}
 	r := c.changed[t.ID]
 	if r == nil {
 		r = &partitionChangeRecord{ID: id(t.ID)}

@@ -79,6 +79,8 @@ type (
 		Version    int64             `json:"topicVersion"`
 		Partitions partitions        `json:"partitions"`
 		Config     map[string]string `json:"config,omitempty"`
+		// AutoFailover is the meaning of sluice.two.replica.failover=auto for this topic.
+		AutoFailover bool `json:"autoFailover,omitempty" level:"5"`
 	}
 	// viewRecord makes a topic that shows records of another one.
 	viewRecord struct {
@@ -129,6 +131,7 @@ type (
 		Version       int64             `json:"version"`
 		FeaturesEpoch int64             `json:"featuresEpoch"`
 		NextNode      kafkaproto.NodeID `json:"nextBrokerId,omitempty"`
+		Deleted       []id              `json:"deletedTopicIds,omitempty" level:"5"`
 	}
 )
 

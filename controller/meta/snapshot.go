@@ -42,6 +42,7 @@ func (i *Image) Snapshot() []Record {
 		}
 		records = append(records, topicRecord{
 			Name: t.Name, ID: id(t.ID), Version: t.Version, Partitions: t.Partitions, Config: t.Config,
+			AutoFailover: t.autoFailover,
 		})
 	}
 	for _, v := range i.views {
@@ -53,7 +54,7 @@ func (i *Image) Snapshot() []Record {
 		records = append(records, producerIDsRecord{Broker: -1, Next: i.nextProducer})
 	}
 	return append(records, imageRecord{
-		Version: i.version, FeaturesEpoch: i.featuresEpoch, NextNode: i.nextNode,
+		Version: i.version, FeaturesEpoch: i.featuresEpoch, NextNode: i.nextNode, Deleted: i.tombstones,
 	})
 }
 

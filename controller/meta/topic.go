@@ -17,6 +17,8 @@ type Topic struct {
 	Version    int64              // counts changes of this topic, from 1, but not of its replicas
 	ViewOf     kafkaproto.TopicID // the source of a view; zero of a topic with records
 
+	autoFailover bool // the topic was created at feature level 5 or later
+
 	settings atomic.Pointer[settings] // what Settings remembers
 }
 

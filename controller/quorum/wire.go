@@ -45,6 +45,7 @@ var (
 		meta.AlterScramCredentials{}, meta.BootstrapScramCredentials{},
 		meta.CreateDelegationToken{}, meta.SetDelegationTokenExpiry{},
 	}, feature.Level5: {
+		meta.SetEligible{},
 		meta.AlterQuotas{},
 	}})
 	results = byName(map[feature.Level][]meta.Result{feature.Base: {
@@ -56,6 +57,7 @@ var (
 		meta.CreateACLsResult{}, meta.DeleteACLsResult{},
 		meta.ScramCredentialsAltered{}, meta.DelegationTokenChanged{},
 	}, feature.Level5: {
+		meta.EligibleSet{},
 		meta.QuotasAltered{},
 	}})
 )

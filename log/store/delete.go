@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -34,7 +35,7 @@ func (s *Store) deleteLogs(keepDamaged bool, ids ...kafkaproto.PartitionID) erro
 	var moved []deletion
 	var drops []journal.Record
 	for _, id := range ids {
-		d, err := s.moveAway(id)
+		d, err := s.moveAway(id, deleteSuffix)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("delete log %w", err))
 			continue
@@ -65,7 +66,7 @@ func (s *Store) deleteLogs(keepDamaged bool, ids ...kafkaproto.PartitionID) erro
 }
 
 // moveAway ends a log and renames its directory. Nothing of it is synced.
-func (s *Store) moveAway(id kafkaproto.PartitionID) (deletion, error) {
+func (s *Store) moveAway(id kafkaproto.PartitionID, suffix string) (deletion, error) {
 	s.mu.Lock()
 	l := s.mu.logs[id]
 	if l == nil {
@@ -86,6 +87,7 @@ func (s *Store) moveAway(id kafkaproto.PartitionID) (deletion, error) {
 	}
 	gone, err := deletedDir(s.o.Random, s.o.Dir, l.tp)
 	if err == nil {
+		gone = strings.TrimSuffix(gone, deleteSuffix) + suffix
 		l.dirMu.Lock()
 		err = s.fs.Rename(l.dir, gone)
 		l.dirMu.Unlock()

@@ -43,6 +43,8 @@ type Options struct {
 	OnPlaced func(*Partition, []Replica)
 	// OnUnusable is told of a replica here that is out of use while there are others. It must not block.
 	OnUnusable func(*Partition)
+	// OnEligible passes a request of a two-replica partition to the controller. It must not block.
+	OnEligible func(EligibleChange)
 	// LagMax is how long a replica may have less than everything before it counts as out of sync
 	// (replica.lag.time.max.ms); 0: 30 s.
 	LagMax time.Duration
@@ -74,6 +76,8 @@ type Engine struct {
 	onLeadership func(*Partition, Leadership)
 	onPlaced     func(*Partition, []Replica)
 	onUnusable   func(*Partition)
+	onEligible   func(EligibleChange)
+	stopping     atomic.Pointer[[]kafkaproto.NodeID]
 	sched        schedule
 	quiet        quiet
 	turns        turns
@@ -93,7 +97,7 @@ type Engine struct {
 func New(o Options) *Engine {
 	e := &Engine{store: o.Store, clock: o.Clock, log: o.Logger.With("component", "replica"),
 		self: o.Self, transport: o.Transport, files: o.Files, onLeadership: o.OnLeadership, onPlaced: o.OnPlaced,
-		onUnusable: o.OnUnusable}
+		onUnusable: o.OnUnusable, onEligible: o.OnEligible}
 	e.lagTicks = int(cmp.Or(o.LagMax, 30*time.Second) / tickEvery)
 	e.mu.byTP = make(map[kafkaproto.TopicPartition]*Partition)
 	e.mu.byID = make(map[kafkaproto.PartitionID]*Partition)
@@ -104,28 +108,6 @@ func New(o Options) *Engine {
 	e.startWorkers(o.Manual || o.Transport == nil)
 	return e
 }
-
-// Spec names one partition to open.
-type Spec struct {
-	ID     kafkaproto.PartitionID
-	TP     kafkaproto.TopicPartition
-	Config store.Config
-	// Replicas are all of them, those that come and those that go included, the preferred leader first.
-	// None, or one: the partition is in its solo form.
-	Replicas []Replica
-	// Adding are not voters yet, Removing are to be none (KIP-455).
-	Adding, Removing []Replica
-	// Managed: a group whatever the number of its replicas, that stays where it is until Place is called.
-	// Replicas are who is known, Adding those of them that were none when the log began.
-	Managed bool
-	// First are the ids of the replicas that the partition was made with: the group's configuration before
-	// its first entry, whatever has become of it since. None: those that are not being added.
-	First []uint64
-	// MinInSync is min.insync.replicas; it is capped at the number of voters (ruling 14).
-	MinInSync int32
-}
-
-func (s *Spec) solo() bool { return len(s.Replicas) <= 1 && !s.Managed }
 
 // opening is a partition that is about to get a group.
 type opening struct {

@@ -22,14 +22,16 @@ type Follower struct {
 type followers struct {
 	sync.Mutex
 	all []noted
+	// failsOver: the partition has two replicas and continues on either once both have caught up.
+	failsOver bool
 }
 
 type noted struct {
 	node     kafkaproto.NodeID
 	match    uint64
 	behind   time.Duration
-	votes    bool
-	caughtUp bool // it has what was there a tick ago
+	caughtUp bool
+	session  uint64 // of its broker, for which caughtUp holds
 }
 
 // note keeps how far the replicas are. The caller holds the group's lock and leads.
@@ -37,12 +39,14 @@ func (r *replicated) note() {
 	r.seen.Lock()
 	defer r.seen.Unlock()
 	r.seen.all = r.seen.all[:0]
+	r.seen.failsOver = r.failover.Enabled
 	r.g.Progress(func(id uint64, p group.Progress) {
 		node, known := r.nodes[id]
 		if id == r.self || !known {
 			return
 		}
-		n := noted{node: node, match: p.Match, votes: !p.Learner, caughtUp: r.caughtAt[id] == r.ticks}
+		n := noted{node: node, match: p.Match}
+		n.caughtUp, n.session = r.hasCaughtUp(id, &p)
 		if p.Match < p.LastIndexHere {
 			n.behind = time.Duration(r.ticks-r.caughtAt[id]) * tickEvery
 		}

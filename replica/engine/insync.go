@@ -38,6 +38,9 @@ func (r *replicated) setVoters() {
 	r.voters.Store(&voters)
 	r.seats.Store(int32(max(len(voters), len(conf.Voters), len(conf.VotersOutgoing))))
 	r.quorum.Store(int32(max(len(conf.Voters), len(conf.VotersOutgoing))/2 + 1))
+	if r.g.Excluded() != 0 {
+		r.quorum.Store(1)
+	}
 }
 
 // lookAtLag notes which replicas have everything that there was a tick ago, and tells when the set of
@@ -59,8 +62,8 @@ func (r *replicated) lookAtLag(after *after) {
 			in[node] = true
 		}
 	})
-	r.lastAt, r.committed = last, committed
 	r.note()
+	r.lastAt, r.committed = last, committed
 	for _, n := range *r.voters.Load() {
 		if in[n] {
 			inSync = append(inSync, n)
@@ -79,7 +82,7 @@ func (r *replicated) enough(code *kerr.Error) error {
 	if !lead.Leading {
 		return nil // refused for another reason
 	}
-	need, n := max(r.minInSync(), int(r.quorum.Load())), 0
+	need, n := r.required(), 0
 	for _, node := range lead.InSync {
 		if !r.e.isDead(node) {
 			n++
@@ -92,8 +95,22 @@ func (r *replicated) enough(code *kerr.Error) error {
 	return nil
 }
 
-// minInSync is min.insync.replicas, capped at the number of voters.
-func (r *replicated) minInSync() int { return min(int(r.p.minInSync.Load()), int(r.seats.Load())) }
+// required is the number of replicas that acks=all needs now. Where failover is possible, a write waits for it.
+func (r *replicated) required() int {
+	if r.failover.ready.Load() {
+		return max(r.minInSync(), 1)
+	}
+	return max(r.minInSync(), int(r.quorum.Load()))
+}
+
+// minInSync is min.insync.replicas, capped at the number of voters. A replica that failover has demoted still counts.
+func (r *replicated) minInSync() int {
+	seats := r.seats.Load()
+	if r.failover.sole.Load() {
+		seats = max(seats, 2)
+	}
+	return int(min(r.p.minInSync.Load(), seats))
+}
 
 // everything is Partition.spread where the commit says enough.
 const everything = math.MaxUint64

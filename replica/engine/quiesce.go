@@ -28,6 +28,8 @@ type quiet struct {
 	up     map[kafkaproto.NodeID]bool
 	full   map[kafkaproto.NodeID]bool // whose disk has no room for records
 	table  LeaderTable
+
+	sessions map[kafkaproto.NodeID]uint64
 }
 
 // LeaderTable is what brokers have told each other of who leads (replica/liveness).
@@ -174,7 +176,10 @@ func (e *Engine) BrokerUp(n kafkaproto.NodeID) { e.setUp(n, true) }
 
 // BrokerDown tells that a broker is dead, or cannot be reached. What is to be done about it, and how
 // fast, is said by Campaign and Wake.
-func (e *Engine) BrokerDown(n kafkaproto.NodeID) { e.setUp(n, false) }
+func (e *Engine) BrokerDown(n kafkaproto.NodeID) {
+	e.setUp(n, false)
+	e.wakePairs(n)
+}
 
 // Wake gives a quiet group ticks again: a replica may lag, or the leader must find out whether it still
 // has a majority.
@@ -197,6 +202,10 @@ func (e *Engine) setUp(n kafkaproto.NodeID, up bool) {
 	defer e.quiet.mu.Unlock()
 	if e.quiet.up == nil {
 		e.quiet.up = make(map[kafkaproto.NodeID]bool)
+		e.quiet.sessions = make(map[kafkaproto.NodeID]uint64)
+	}
+	if up {
+		e.quiet.sessions[n]++
 	}
 	e.quiet.up[n] = up
 }

@@ -19,6 +19,7 @@ func (r *replicated) assign(s *Spec) (changed bool) {
 	if r.managed {
 		return false
 	}
+	changed = r.failover.update(s.Failover, r.self)
 	for id := range r.nodes { // a damaged one's place was given to another; raft may count it still
 		if !slices.ContainsFunc(s.Replicas, func(m Replica) bool { return m.ID == id }) {
 			delete(r.nodes, id)
@@ -26,7 +27,7 @@ func (r *replicated) assign(s *Spec) (changed bool) {
 	}
 	target := slices.DeleteFunc(slices.Clone(s.Replicas), func(m Replica) bool { return m.isIn(s.Removing) })
 	if slices.Equal(target, r.target) && len(s.Adding)+len(s.Removing) == 0 {
-		return false
+		return changed
 	}
 	r.target, r.reported, r.widening = target, false, widening{}
 	return true
@@ -47,7 +48,7 @@ func (r *replicated) assign(s *Spec) (changed bool) {
 // by it. One change at a time; each call proposes at most one.
 func (r *replicated) reconcile() {
 	conf := r.g.Conf()
-	if len(conf.VotersOutgoing) > 0 || len(r.target) == 0 || r.awaitsPlace() {
+	if len(conf.VotersOutgoing) > 0 || len(r.target) == 0 || r.awaitsPlace() || r.g.Excluded() != 0 {
 		return // a joint change is on its way
 	}
 	want := func(id uint64) bool {
@@ -71,7 +72,7 @@ func (r *replicated) reconcile() {
 			return
 		}
 	}
-	if !r.caughtUp(promote) {
+	if !r.caughtUp(promote) || !r.mayChangeVoters(promote) {
 		return
 	}
 	mayVote := want(r.self) && !slices.Contains(demote, r.self)
@@ -159,12 +160,15 @@ func (r *replicated) successor() uint64 {
 
 // HandOver asks others to lead the groups that this broker leads, a few at a time, and tells how many it leads still
 // that another broker could. Groups of which no other voter lives stay. Who calls it again has those asked anew that
-// nobody took.
+// nobody took. In controlled shutdown the count includes two-replica partitions that still need this broker's vote.
 func (e *Engine) HandOver() int {
 	n := 0
 	other := func(n kafkaproto.NodeID) bool { return n != e.self && e.lives(n) }
 	for _, p := range e.All() {
 		r := p.rep.Load()
+		if r != nil && r.awaitsDemotion() {
+			n++
+		}
 		if r == nil || !r.lead.Load().Leading || !slices.ContainsFunc(*r.voters.Load(), other) {
 			continue
 		}

@@ -82,10 +82,12 @@ type replicated struct {
 	widening  widening
 	unsettled unsettled
 	countTo   uint64         // of a leader: a commit does not tell how many have what is up to there
-	shipped   map[uint64]int // of a leader: when each replica was last sent files, or told of them
+	shipped   map[uint64]int // of a leader: the tick at which each snapshot transfer times out
 	fetching  bool           // files are on their way here
 	election  election
-	spare     *inbox // what a round took; a group that rests has none
+	failover  failover
+	evidence  map[uint64]*evidence // of a leader
+	spare     *inbox               // what a round took; a group that rests has none
 
 	placeEpoch kafkaproto.LeaderEpoch // of a managed group: the term that target is for
 	asked      []question             // of Confirm, by id
@@ -307,7 +309,11 @@ func (r *replicated) stepAll(after *after) {
 	if news { // a question alone lets the group rest again once it is answered
 		r.idle = 0
 	}
+	if s.tick || len(s.calls) > 0 {
+		r.stepFailover(after)
+	}
 	for i := range s.msgs {
+		r.noteResponse(&s.msgs[i].Raft)
 		r.hearOf(s.msgs[i].Raft.From)
 		r.hearVote(&s.msgs[i])
 		r.hearRefusal(&s.msgs[i].Raft)
@@ -386,6 +392,8 @@ func (r *replicated) publish(out *group.Output, after *after) {
 			r.heardAt = make(map[uint64]int)
 			lead.InSync = r.fit(*r.voters.Load()) // each gets the time of lagTicks to prove it
 			r.g.Progress(func(id uint64, _ group.Progress) { r.caughtAt[id], r.heardAt[id] = r.ticks, r.ticks })
+			r.evidence = make(map[uint64]*evidence)
+			r.note()
 		}
 		r.setLeadership(lead, after)
 		after.add(r.p.wake)

@@ -35,9 +35,12 @@ const (
 	shipChunk   = 256 << 10
 )
 
-// shipTicks is how long a leader waits between telling a replica of files and the end of their stream's
-// last piece before it takes the shipping for failed.
+// shipTicks is how long a leader waits for a replica to read more of an open stream.
 const shipTicks = 100
+
+// announceTicks is how long a leader waits for a replica to open the stream. The announcement may have been lost, or
+// ignored by a replica that was busy, so Raft then repeats it.
+const announceTicks = 3
 
 // ship tells a replica that it must fetch files.
 func (r *replicated) ship(m pb.Message) {
@@ -46,14 +49,14 @@ func (r *replicated) ship(m pb.Message) {
 		r.g.ReportSnapshot(m.To, false)
 		return
 	}
-	r.shipped[m.To] = r.ticks
+	r.shipped[m.To] = max(r.shipped[m.To], r.ticks+announceTicks)
 	r.e.transport.Send(node, transport.Message{Group: r.p.id, Raft: m})
 }
 
 // giveUpShipping reports files that nobody fetched. The caller holds mu and leads.
 func (r *replicated) giveUpShipping() {
-	for id, at := range r.shipped {
-		if r.ticks-at > shipTicks {
+	for id, deadline := range r.shipped {
+		if r.ticks > deadline {
 			delete(r.shipped, id)
 			r.g.ReportSnapshot(id, false)
 		}
@@ -130,7 +133,7 @@ func (s *shipment) Read(b []byte) (int, error) {
 
 // alive tells that the files are on their way still.
 func (s *shipment) alive() {
-	s.r.do(func(*group.Group) { s.r.shipped[s.to] = s.r.ticks })
+	s.r.do(func(*group.Group) { s.r.shipped[s.to] = s.r.ticks + shipTicks })
 }
 
 // Close lets go of the files and tells raft how it went.
@@ -149,11 +152,16 @@ func (r *replicated) fetch(m pb.Message) {
 	if !ok || r.fetching || m.Snapshot == nil || m.To != r.self || m.Term < r.g.Role().Term {
 		return
 	}
+	if m.Snapshot.Metadata.Index <= r.g.Commit() {
+		// A repeated announcement. Raft responds to an append below the commit index with that index.
+		_ = r.g.Step(&transport.Message{Raft: pb.Message{Type: pb.MsgApp, From: m.From, To: m.To, Term: m.Term}})
+		return
+	}
 	r.fetching = true
 	r.e.spawn(func(ctx context.Context) {
 		staged, snap, err := r.receive(ctx, node)
 		if err != nil {
-			r.e.log.Warn("fetch files", "partition", r.p.tp.String(), "from", node, "error", err)
+			r.e.log.Warn("failed to fetch a snapshot; the leader will retry", "partition", r.p.tp.String(), "from", node, "error", err)
 		}
 		r.do(func(g *group.Group) {
 			r.fetching = false

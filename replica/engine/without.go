@@ -8,7 +8,7 @@ import (
 
 // Without is what a leader says of a broker that is about to stop, or has just started.
 type Without struct {
-	// Behind: its replica does not have what was there a tick ago.
+	// Behind: its replica had not caught up at the leader's last tick.
 	Behind bool
 	// Stops: without the broker too few replicas would be left that have everything, for a majority or for
 	// min.insync.replicas, so that writes would wait or be refused.
@@ -21,25 +21,18 @@ type Without struct {
 // in it.
 func (p *Partition) Without(node kafkaproto.NodeID) (w Without, ok bool) {
 	r := p.rep.Load()
-	if r == nil || !r.lead.Load().Ready || !slices.Contains(*r.voters.Load(), node) {
+	state, ok := p.Replication()
+	if r == nil || !ok || !slices.Contains(*r.voters.Load(), node) {
 		return Without{}, false
 	}
-	need := max(r.minInSync(), int(r.quorum.Load()))
-	left := 0
-	if node != r.e.self {
-		left++ // this one
+	left := len(state.CaughtUp)
+	if slices.Contains(state.CaughtUp, node) {
+		left--
 	}
 	r.seen.Lock()
 	defer r.seen.Unlock()
-	for _, n := range r.seen.all {
-		switch {
-		case n.node == node:
-			w.Behind = !n.caughtUp
-		case n.votes && n.caughtUp && !r.e.isDead(n.node):
-			left++
-		}
-	}
-	w.Always = int(r.seats.Load())-1 < need
-	w.Stops = left < need
+	w.Behind = slices.ContainsFunc(r.seen.all, func(n noted) bool { return n.node == node && !n.caughtUp })
+	w.Always = !r.seen.failsOver && int(r.seats.Load()) <= r.required()
+	w.Stops = left < r.required()
 	return w, true
 }

@@ -122,6 +122,7 @@ func (g *Group) respond(responses []pb.Message) {
 
 // storageAppend writes what raft hands to its append thread, in order behind what is blocked (P5).
 func (g *Group) storageAppend(m *pb.Message) {
+	g.exclusion.observe(m)
 	if n := len(m.Entries); n > 0 {
 		g.tail = m.Entries[n-1].Index
 	} else if m.Snapshot != nil && !raft.IsEmptySnap(*m.Snapshot) {
@@ -289,6 +290,7 @@ func (g *Group) install(snap *pb.Snapshot) error {
 		return err
 	}
 	g.staged, g.last, g.conf, g.confAt = nil, t, snap.Metadata.ConfState, t
+	g.confIndex, g.exclusion.essentialFrom = snap.Metadata.Index, snap.Metadata.Index
 	g.out.Conf = &snap.Metadata.ConfState
 	g.hw, g.out.Committed = max(g.hw, ref.Next), true
 	return nil
@@ -337,10 +339,10 @@ func (g *Group) applyConf(e *pb.Entry) {
 	if err != nil {
 		panic(fmt.Sprintf("group: configuration change %d of %s: %v", e.Index, g.log.TP(), err))
 	}
-	g.conf, g.calm = *g.rn.ApplyConfChange(cc), 0
+	g.changeConf(cc, e.Index)
+	g.calm = 0
 	conf := g.conf
 	g.out.Conf = &conf
-	g.confIndex = e.Index
 	g.saveConf()
 }
 

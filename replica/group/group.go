@@ -76,6 +76,7 @@ type Group struct {
 	conf      pb.ConfState
 	confAt    store.Ticket // of the write of conf
 	confIndex uint64       // of the entry that made it
+	exclusion exclusion
 	role      Role
 	hw        kafkaproto.Offset
 	wanted    kafkaproto.Offset // of a leader: the log start that was proposed last
@@ -137,6 +138,7 @@ func New(c Config) (*Group, error) {
 		log: c.Log, id: c.Log.ID(), self: c.Self, logger: c.Logger, hard: hs, conf: conf,
 		arrived: make(map[entryKey]batch.Batch), hw: c.Log.HighWatermark(),
 		role: Role{Term: hs.Term}, prompt: c.Prompt,
+		confIndex: st.ConfIndex(), exclusion: exclusion{essentialFrom: st.ConfIndex()},
 	}
 	g.out = &Output{Truncated: -1}
 	if g.tail, err = st.LastIndex(); err != nil {
@@ -252,8 +254,8 @@ func (g *Group) ProposeConf(cc pb.ConfChangeV2) error {
 // Step takes a message of another replica. A message that breaks the protocol is an error, and nothing
 // has happened: who sent it is not to be trusted.
 func (g *Group) Step(m *transport.Message) error {
-	if m.Raft.To != g.self || raft.IsLocalMsg(m.Raft.Type) || m.Raft.From == g.self {
-		return nil // of an earlier replica of ours, which is gone
+	if m.Raft.To != g.self || raft.IsLocalMsg(m.Raft.Type) || m.Raft.From == g.self || g.Excluded() != 0 {
+		return nil // for an earlier replica on this broker, or ignored during an exclusion
 	}
 	if m.Raft.Type == pb.MsgSnap {
 		return fmt.Errorf("snapshot for %s without its files", g.log.TP())
@@ -302,7 +304,7 @@ func (g *Group) learnCommit(m *pb.Message) {
 // StepSnapshot takes a snapshot whose files are staged. raft may have no use for it: the files are
 // discarded by the next Flush then.
 func (g *Group) StepSnapshot(m pb.Message, staged *store.Staging) error {
-	if g.staged != nil || len(g.blocked) > 0 {
+	if g.staged != nil || len(g.blocked) > 0 || g.Excluded() != 0 {
 		return errors.Join(fmt.Errorf("snapshot for %s: another one is being installed", g.log.TP()), staged.Discard())
 	}
 	if s := m.Snapshot; s != nil && s.Metadata.Term > m.Term { // the sender was elected again, and will announce it again

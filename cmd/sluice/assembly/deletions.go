@@ -6,6 +6,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/replica/engine"
 )
 
 // finishDeletions removes the logs of topics whose deletion a crash interrupted, and of replicas that were reassigned
@@ -27,6 +28,10 @@ func (b *Broker) finishDeletions() error {
 			}
 			continue
 		}
+		if img.WasDeleted(id.Topic) { // also covers a deletion that this broker missed by receiving a snapshot
+			gone = append(gone, id)
+			continue
+		}
 		switch deleted, err := deletedTopics(); {
 		case err != nil:
 			return err
@@ -41,6 +46,19 @@ func (b *Broker) finishDeletions() error {
 		b.o.Logger.Error("failed to delete partitions; the next start tries again", "error", err)
 	}
 	return nil
+}
+
+// setAsideStrays frees the directory names of replicas that are about to be opened. A name can be held by an earlier topic
+// whose deletion the metadata no longer records. Without that proof the files are kept (N2).
+func (b *Broker) setAsideStrays(specs []engine.Spec) {
+	if b.peers == nil { // a single node misses no deletion
+		return
+	}
+	for i := range specs {
+		if err := b.Store.SetAsideStray(specs[i].ID, specs[i].TP); err != nil {
+			b.o.Logger.Error("failed to set aside the log of an earlier topic", "partition", specs[i].TP.String(), "error", err)
+		}
+	}
 }
 
 // reassigned reports whether a partition exists and has no replica on this broker.

@@ -31,7 +31,8 @@ func (s *partitionSet) imageChanged(old, img *meta.Image) {
 	defer s.retry.mu.Unlock()
 	b := s.b
 	s.img = img
-	if layers := b.o.Config.Layers(); layers != s.layers {
+	b.Engine.SetStopping(stoppingBrokers(img))
+	if layers := b.o.Config.Layers(); layers != s.layers || old.FeatureLevel() != img.FeatureLevel() {
 		s.layers = layers
 		b.applySettings()
 		s.configureAll() // broker settings are the defaults of every topic
@@ -79,7 +80,7 @@ func (s *partitionSet) configure(t *meta.Topic) (local []engine.Spec, moved []ka
 		id := kafkaproto.PartitionID{Topic: t.ID, Partition: int32(i)}
 		spec := engine.Spec{
 			ID: id, TP: kafkaproto.TopicPartition{Topic: t.Name, Partition: int32(i)},
-			Config: settings.StoreConfig(id), MinInSync: int32(settings.MinInsync),
+			Config: settings.StoreConfig(id), MinInSync: int32(settings.MinInsync), Failover: s.failoverOf(t, int32(i)),
 		}
 		b.o.tuneLog(&spec.Config)
 		p := b.Engine.ByID(id)
@@ -92,6 +93,7 @@ func (s *partitionSet) configure(t *meta.Topic) (local []engine.Spec, moved []ka
 		if p != nil {
 			p.SetConfig(spec.Config)
 			p.SetMinInSync(spec.MinInSync)
+			p.SetFailover(spec.Failover)
 		}
 		if p == nil || b.peers != nil { // in a cluster the spec also updates the replicas of an open partition
 			local = append(local, spec)
@@ -114,6 +116,7 @@ func (s *partitionSet) open(specs []engine.Spec) error {
 	if len(specs) == 0 { // a stopping broker still applies images, and its engine rejects even an empty call
 		return nil
 	}
+	s.b.setAsideStrays(specs)
 	return s.b.Engine.Open(specs...)
 }
 

@@ -46,6 +46,7 @@ func (c *peers) open(eo engine.Options, qo quorum.Options) error {
 	}
 	eo.Self, eo.Transport, eo.Files = c.self(), c.Transport, c.Transport
 	eo.OnPlaced, eo.OnUnusable = c.placed, func(*engine.Partition) { c.healer.schedule(healFirst) }
+	eo.OnEligible = (&eligibleQueue{c: c}).add
 	b.Engine = engine.New(eo)
 	c.member.Attach(b.Engine)
 	c.Attach(c.member)

@@ -1,0 +1,30 @@
+package engine
+
+import (
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/store"
+)
+
+// Spec names one partition to open.
+type Spec struct {
+	ID     kafkaproto.PartitionID
+	TP     kafkaproto.TopicPartition
+	Config store.Config
+	// Replicas are all of them, those that come and those that go included, the preferred leader first.
+	// None, or one: the partition is in its solo form.
+	Replicas []Replica
+	// Adding are not voters yet, Removing are to be none (KIP-455).
+	Adding, Removing []Replica
+	// Managed: a group whatever the number of its replicas, that stays where it is until Place is called.
+	// Replicas are who is known, Adding those of them that were none when the log began.
+	Managed bool
+	// First are the ids of the replicas that the partition was made with: the group's configuration before
+	// its first entry, whatever has become of it since. None: those that are not being added.
+	First []uint64
+	// MinInSync is min.insync.replicas; it is capped at the number of voters.
+	MinInSync int32
+	// Failover is set for a partition with two replicas.
+	Failover Failover
+}
+
+func (s *Spec) solo() bool { return len(s.Replicas) <= 1 && !s.Managed }
