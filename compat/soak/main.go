@@ -1,17 +1,9 @@
-// Command soak runs the proofs of the soak tier at their full amounts and writes what came of each
-// into the ledger, docs/soak/ledger.md.
+// Command soak runs the randomized tests at full length and prints one table row for each run.
 //
-//	make soak ──▶ soak ── SLUICE_SOAK_AMOUNT, SLUICE_SOAK_SEED ──▶ go test -run Proof
-//	                └──▶ ledger.md: date, commit, proof, amount, seeds, result
+//	make soak ──▶ soak ── SLUICE_SOAK_AMOUNT, SLUICE_SOAK_SEED ──▶ go test -run NAME
 //
-// Invariants:
-//
-//	S1  Every run gets a line, failed ones too, and lines are only ever appended.
-//	S2  A run counts as ok only when the test passed and reported the amount that was asked for.
-//	S3  A commit with a + behind it names a tree with changes of its own: its line proves little.
-//
-// `soak -list` names the proofs, `-only` runs those that match, `-seed` begins elsewhere, `-amount` and `-runs` ask
-// for more or less than the full numbers. The exit status is 1 when a run failed. Goroutines: none.
+// A run counts as ok only if the test passed and reported the requested number of iterations. The output of a failed
+// run is kept in a temporary directory, and the exit status is 1. A + after the commit marks uncommitted changes.
 package main
 
 import (
@@ -36,7 +28,7 @@ type proof struct {
 	runs            int
 }
 
-// proofs are the full numbers of issues 3 and 5, and of ruling 29.
+// proofs lists the randomized tests with their full lengths.
 var proofs = []proof{
 	{"kill -9 under load", "./compat/crash", "TestKillUnderLoad", 60, 4},
 	{"chaos, three brokers", "./compat/chaos", "TestThree", 1200, 3},
@@ -60,12 +52,12 @@ var proofs = []proof{
 }
 
 func main() {
-	list := flag.Bool("list", false, "name the proofs and end")
-	only := flag.String("only", "", "run the proofs whose name matches this regular expression")
+	list := flag.Bool("list", false, "list the tests and exit")
+	only := flag.String("only", "", "run the tests whose name matches this regular expression")
 	seed := flag.Uint64("seed", uint64(time.Now().Unix()), "first seed")
-	amount := flag.Uint64("amount", 0, "amount of each run, for the proofs' own; most count seconds, kills or seeds")
-	runs := flag.Int("runs", 0, "runs of each proof, for the proofs' own number")
-	ledger := flag.String("ledger", filepath.Join(cluster.Root(), "docs", "soak", "ledger.md"), "file to append to")
+	amount := flag.Uint64("amount", 0, "seconds, kills or seeds per run; 0 is each test's full length")
+	runs := flag.Int("runs", 0, "runs of each test; 0 is its usual number")
+	ledger := flag.String("ledger", "", "also append the results to this file")
 	flag.Parse()
 	chosen, err := regexp.Compile(*only)
 	if err != nil {
@@ -151,24 +143,21 @@ func commit() string {
 		return strings.TrimSpace(string(out))
 	}
 	id := git("rev-parse", "--short", "HEAD")
-	if git("status", "--porcelain", "--untracked-files=no", "--", ".", ":!docs/soak") != "" {
+	if git("status", "--porcelain", "--untracked-files=no") != "" {
 		id += "+"
 	}
 	return id
 }
 
-// header opens a new ledger.
-const header = `# Ledger of the soak tier
-
-Appended by ` + "`make soak`" + `, never edited. A line counts for the commit it names; a + there marks a tree with
-changes that were not committed. Amounts are kills or seeds; each seed of a power-loss proof holds
-several crashes.
-
-| date (UTC) | commit | proof | amount | seeds | result | reported | took |
+// header starts the table of results.
+const header = `| date (UTC) | commit | test | iterations | seeds | result | reported | took |
 |---|---|---|---|---|---|---|---|
 `
 
 func appendLine(name, line string) error {
+	if name == "" {
+		return nil
+	}
 	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
 		return err
 	}
