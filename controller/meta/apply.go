@@ -168,6 +168,7 @@ func (r removeTopicRecord) apply(i *Image) error {
 	i.views = slices.DeleteFunc(slices.Clone(i.views), func(v kafkaproto.TopicID) bool { return v == t.ID })
 	i.byName = i.byName.Delete(t.Name)
 	i.byID = i.byID.Delete(t.ID)
+	i.mirrors.topics = i.mirrors.topics.Delete(t.Name)
 	i.count(t, nil)
 	i.addTombstone(t.ID)
 	if collides(t.Name) {

@@ -23,6 +23,8 @@ func (e *execution) createPartitions(c CreatePartitions) Result {
 		case copies[g.Name] > 1:
 			copies[g.Name] = 0
 			row.Err = kafkaproto.Faultf(kerr.InvalidRequest, "Duplicate topic name.")
+		case e.image.Mirrored(g.Name) != nil:
+			row.Err = kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s is mirrored: add the partitions on its source.", g.Name)
 		default:
 			record, err := e.grow(g, &added)
 			if row.Err = err; err == nil && !c.ValidateOnly {

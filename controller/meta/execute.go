@@ -67,6 +67,10 @@ func (i *Image) Execute(c Command, env Env) ([]Record, Result, error) {
 		res = e.growInternalTopics(c)
 	case AlterScramCredentials, BootstrapScramCredentials, CreateDelegationToken, SetDelegationTokenExpiry:
 		res, err = e.credentialCommand(c)
+	case ChangeMirror:
+		res, err = e.changeMirror(c)
+	case SyncMirror:
+		res, err = e.syncMirror(c)
 	case InitCluster:
 		res, err = e.initCluster(c)
 	case UpdateFeatures:

@@ -32,6 +32,7 @@ type Image struct {
 	featuresEpoch int64
 	nextProducer  kafkaproto.ProducerID
 	credentials   credentials
+	mirrors       mirrorSet
 	quotas        quotaRules
 	clientMetrics tree[string, clientMetricsRecord]
 }
@@ -53,6 +54,7 @@ func Empty() *Image {
 		groups:        groupConfigs{byID: newTree[string, *groupConfig]()},
 		featuresEpoch: -1,
 		credentials:   newCredentials(),
+		mirrors:       newMirrorSet(),
 		quotas:        quotaRules{compare: quota.Entity.Compare},
 		clientMetrics: newTree[string, clientMetricsRecord](),
 	}

@@ -177,6 +177,10 @@ var recordTypes = map[string]recordType{
 	"PRODUCER_IDS_RECORD":               declare[producerIDsRecord](feature.Base),
 	"IMAGE_RECORD":                      declare[imageRecord](feature.Base, feature.Base),
 
+	"MIRROR_RECORD":         declare[mirrorRecord](feature.Level5),
+	"REMOVE_MIRROR_RECORD":  declare[removeMirrorRecord](feature.Level5),
+	"MIRRORED_TOPIC_RECORD": declare[mirroredTopicRecord](feature.Level5),
+
 	"SCRAM_SEED_RECORD":                   declare[scramSeedRecord](feature.Level4),
 	"USER_SCRAM_CREDENTIAL_RECORD":        declare[scramRecord](feature.Level4),
 	"REMOVE_USER_SCRAM_CREDENTIAL_RECORD": declare[removeScramRecord](feature.Level4),

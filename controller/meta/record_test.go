@@ -35,6 +35,10 @@ var goldenRecords = []string{
 	`{"type":"VIEW_RECORD","version":0,"data":{"name":"v","topicId":"AAAAAAAAAAAAAAAAAAAAaQ","topicVersion":1,"sourceId":"AAAAAAAAAAAAAAAAAAAAaA","config":{"view.filter":"key = 'a'","view.source":"c"}}}`,
 	`{"type":"CLIENT_QUOTA_RECORD","version":0,"data":{"entity":{"user":{"name":"a"},"clientId":{"default":true}},"values":{"request_percentage":"0.5"}}}`,
 	`{"type":"CLIENT_METRICS_RECORD","version":0,"data":{"name":"s","config":{"metrics":"*"}}}`,
+	`{"type":"MIRROR_RECORD","version":0,"data":{"name":"m","mirrorVersion":1,"state":"active","source":{"brokers":["h:1"],"sasl":{"mechanism":"PLAIN","user":"u","password":"p"}},"topics":".*","owner":"User:a","facts":{"twoPhase":true}}}`,
+	`{"type":"MIRRORED_TOPIC_RECORD","version":0,"data":{"name":"c","mirror":"m","sourceTopicId":"AAAAAAAAAAAAAAAAAAAAAA","copied":["retention.ms"],"stopped":{"0":"why"}}}`,
+	`{"type":"MIRROR_RECORD","version":0,"data":{"name":"m","mirrorVersion":2,"state":"promoted","source":{"brokers":["h:1"]},"topics":".*","owner":"User:a"}}`,
+	`{"type":"REMOVE_MIRROR_RECORD","version":0,"data":{"name":"m"}}`,
 	`{"type":"GROUP_CONFIG_RECORD","version":0,"data":{"groupId":"g","config":{"share.order":"key"}}}`,
 	`{"type":"IMAGE_RECORD","version":1,"data":{"version":13,"featuresEpoch":1,"nextBrokerId":2}}`,
 }

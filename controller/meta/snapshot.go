@@ -49,6 +49,7 @@ func (i *Image) Snapshot() []Record {
 		t := i.TopicByID(v)
 		records = append(records, viewRecord{Name: t.Name, ID: id(t.ID), Version: t.Version, Source: id(t.ViewOf), Config: t.Config})
 	}
+	records = i.mirrors.appendSnapshot(records)
 	records = i.credentials.appendSnapshot(records)
 	if i.nextProducer > 0 {
 		records = append(records, producerIDsRecord{Broker: -1, Next: i.nextProducer})

@@ -47,6 +47,7 @@ var (
 	}, feature.Level5: {
 		meta.SetEligible{},
 		meta.AlterQuotas{},
+		meta.ChangeMirror{}, meta.SyncMirror{},
 	}})
 	results = byName(map[feature.Level][]meta.Result{feature.Base: {
 		meta.CreateTopicsResult{}, meta.DeleteTopicsResult{}, meta.CreatePartitionsResult{},
@@ -59,6 +60,7 @@ var (
 	}, feature.Level5: {
 		meta.EligibleSet{},
 		meta.QuotasAltered{},
+		meta.MirrorChanged{},
 	}})
 )
 

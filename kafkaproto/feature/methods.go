@@ -20,6 +20,8 @@ var methodLevels = map[uint16]Level{
 	0x400: Level3, // share.Method
 	0x410: Level3, // acked.Method
 
+	0x520: Level5, // mirror.Method
+
 	0x540: Level5, // activity.Method
 }
 

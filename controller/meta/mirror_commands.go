@@ -1,0 +1,164 @@
+package meta
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+)
+
+// maxMirrors limits the mirrors of a cluster.
+const maxMirrors = 32
+
+// ChangeMirror replaces or deletes the mirror that has Mirror.Version, or creates one if that is 0.
+type ChangeMirror struct {
+	Mirror Mirror
+	Delete bool
+	// Restart clears the stopped partitions.
+	Restart bool
+}
+
+// SyncMirror applies what a broker has read from the source, unless the mirror is no longer at Version. It replaces the
+// facts if Facts is set, stops partitions of Topic if Stop is set, and otherwise creates or updates Topic.
+type SyncMirror struct {
+	Mirror  string
+	Version int64
+	Facts   *MirrorFacts
+
+	Topic string
+	// LocalID and LocalVersion identify the local topic as the broker saw it. They are zero for a new topic.
+	LocalID      kafkaproto.TopicID
+	LocalVersion int64
+	Stop         map[string]string
+	SourceID     kafkaproto.TopicID
+	Partitions   int32
+	Config       map[string]string
+}
+
+// MirrorChanged is the result of ChangeMirror and SyncMirror.
+type MirrorChanged struct{ Version int64 }
+
+func (ChangeMirror) command() {}
+func (SyncMirror) command()   {}
+func (MirrorChanged) result() {}
+
+func (e *execution) mirrorAt(name string, version int64) (*Mirror, error) {
+	if m := e.image.Mirror(name); m != nil && m.Version == version {
+		return m, nil
+	}
+	return nil, kafkaproto.Faultf(kerr.InvalidUpdateVersion, "another request changed mirror %s; check its status and try again", name)
+}
+
+func (e *execution) changeMirror(c ChangeMirror) (Result, error) {
+	if err := e.image.FeatureLevel().Require(feature.Level5, "Mirroring"); err != nil {
+		return nil, err
+	}
+	m := c.Mirror
+	if err := m.check(); err != nil {
+		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "%v", err)
+	}
+	switch {
+	case m.Version != 0 || c.Delete:
+		old, err := e.mirrorAt(m.Name, m.Version)
+		if err != nil {
+			return nil, err
+		}
+		m.Facts = old.Facts
+	case e.image.Mirror(m.Name) != nil:
+		return nil, kafkaproto.Faultf(kerr.DuplicateResource, "mirror %s already exists", m.Name)
+	case e.image.mirrors.byName.Len() >= maxMirrors:
+		return nil, kafkaproto.Faultf(kerr.PolicyViolation, "the cluster has reached its limit of %d mirrors", maxMirrors)
+	}
+	links := e.image.MirroredBy(m.Name)
+	if c.Delete {
+		if len(links) > 0 {
+			return nil, kafkaproto.Faultf(kerr.PolicyViolation, "mirror %s has topics; promote it first", m.Name)
+		}
+		e.emit(removeMirrorRecord{m.Name})
+		return MirrorChanged{}, nil
+	}
+	for _, link := range links {
+		if restarted := *link; c.Restart && len(link.Stopped) > 0 {
+			restarted.Stopped = nil
+			e.emit(mirroredTopicRecord{restarted})
+		}
+	}
+	if m.Version = e.image.version + 1; m.State == mirrors.Promoted {
+		m.Source, m.Facts = mirrors.Source{Brokers: m.Source.Brokers}, MirrorFacts{}
+	}
+	e.emit(mirrorRecord{m})
+	return MirrorChanged{m.Version}, nil
+}
+
+func (e *execution) syncMirror(c SyncMirror) (Result, error) {
+	m, err := e.mirrorAt(c.Mirror, c.Version)
+	t, link := e.image.Topic(c.Topic), e.image.Mirrored(c.Topic)
+	switch {
+	case err != nil:
+	case m.State == mirrors.Promoted:
+		err = kafkaproto.Faultf(kerr.PolicyViolation, "mirror %s was promoted", m.Name)
+	case c.Facts != nil:
+		next := *m
+		next.Facts = *c.Facts
+		e.emit(mirrorRecord{next})
+	case t == nil && c.LocalID.IsZero():
+		err = e.createMirrored(c)
+	case t == nil || t.ID != c.LocalID || link == nil || link.Mirror != m.Name || c.Stop == nil && t.Version != c.LocalVersion:
+		err = kafkaproto.Faultf(kerr.InvalidUpdateVersion, "another request changed topic %s", c.Topic)
+	case c.Stop != nil:
+		next := *link
+		next.Stopped = changed(link.Stopped, c.Stop, nil)
+		e.emit(mirroredTopicRecord{next})
+	default:
+		err = e.updateMirrored(c, t, *link)
+	}
+	return MirrorChanged{c.Version}, err
+}
+
+func (e *execution) createMirrored(c SyncMirror) error {
+	if IsInternal(c.Topic) {
+		return kafkaproto.Faultf(kerr.InvalidTopicException, "topic %s is internal", c.Topic)
+	}
+	t, names := NewTopic{Name: c.Topic, Partitions: c.Partitions, Replication: -1}, slices.Sorted(maps.Keys(c.Config))
+	for _, name := range names {
+		t.Config = append(t.Config, ConfigValue{name, new(c.Config[name])})
+	}
+	if isView(c.Config) {
+		t.Partitions = -1
+	}
+	e.emit(mirroredTopicRecord{MirroredTopic{Name: c.Topic, Mirror: c.Mirror, SourceID: c.SourceID.String(), Copied: names}})
+	res, err := e.createTopics(CreateTopics{Topics: []NewTopic{t}})
+	if err != nil {
+		return err
+	}
+	return res.(CreateTopicsResult).Topics[0].Err
+}
+
+// updateMirrored adds partitions if the topic has too few, and otherwise changes its settings.
+func (e *execution) updateMirrored(c SyncMirror, t *Topic, link MirroredTopic) error {
+	if !t.IsView() && int(c.Partitions) > len(t.Partitions) {
+		record, err := e.grow(GrowTopic{Name: t.Name, Count: c.Partitions}, new(int))
+		e.emit(record)
+		return err
+	}
+	change := AlterResource{Type: ResourceTopic, Name: t.Name}
+	for _, name := range link.Copied {
+		if _, kept := c.Config[name]; !kept {
+			change.Ops = append(change.Ops, AlterOp{Name: name, Op: OpDelete})
+		}
+	}
+	link.Copied = slices.Sorted(maps.Keys(c.Config))
+	for _, name := range link.Copied {
+		change.Ops = append(change.Ops, AlterOp{Name: name, Op: OpSet, Value: new(c.Config[name])})
+	}
+	record, err := e.alter(change, false)
+	if record != nil {
+		e.emit(record)
+	}
+	e.emit(mirroredTopicRecord{link})
+	return err
+}
