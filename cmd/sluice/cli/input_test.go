@@ -40,6 +40,9 @@ func TestProduceTextFromOtherSystems(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", topic, got, want)
 		}
 	}
+	f.expectExit(0, "record 2 has no -K delimiter", "a,1\nb;2\n", "produce bom -K,")
+	f.expectExit(0, "CSV quoting", `"a,b",1`, "produce bom -K,")
+	f.expectExit(0, "is not UTF-8", "caf\xe9", "produce bom --normalize")
 	f.expectExit(exitUsage, "one record per line", "", "produce bom --normalize -D ;")
 }
 
@@ -98,6 +101,10 @@ func TestContexts(t *testing.T) {
 	f.ok("", "context", "use", "kcat")
 	f.ok("", "topic", "create", "orders")
 	f.expectExit(exitDenied, "authentication failed", "", "topic list -X pass=wrong")
+	f.expectExit(exitDenied, "white space", "", "topic list --password-file "+f.inputFile("a\\tb \n"))
+	if _, err := (&env{environ: f.env, globals: globals{source: propertySource{options: []string{"brokers="}}}}).clientProperties(); err == nil {
+		t.Error("a context without brokers falls back to the default address")
+	}
 	// These would fail if the current context's login went to the other cluster.
 	f.ok("", "topic", "list", "-b", open.addr)
 	f.ok("", "topic", "list", "-X", "brokers="+open.addr)

@@ -140,6 +140,8 @@ func (e *env) passwordLogin(props properties, jaas map[string]string) (auth scra
 		err = usagef("no user to log in as: set --user, or sasl.jaas.config in a --command-config file")
 	case auth.Pass == "":
 		err = usagef("no password for user %q: set SLUICE_PASSWORD or --password-file", auth.User)
+	case strings.TrimSpace(auth.Pass) != auth.Pass:
+		e.say("warning: the password starts or ends with white space, which is sent as part of it")
 	}
 	return auth, err
 }

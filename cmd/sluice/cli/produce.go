@@ -147,7 +147,7 @@ func (e *env) produce(o produceFlags, args []string) error {
 		e.say("reading records from the terminal; press Ctrl-D to finish")
 	}
 	p := &producing{e: e, form: o.form, failed: make(chan struct{})}
-	err = p.run(c, next)
+	err = p.run(c, e.warnOfSpreadsheet(&o, next))
 	return errors.Join(e.untaken(c, topic, c.explain(p.finish(c))), err)
 }
 

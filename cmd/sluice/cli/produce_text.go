@@ -7,7 +7,9 @@ import (
 	"io"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/text/encoding/unicode"
 )
 
@@ -122,4 +124,30 @@ func (r *textReader) rewrite(p []byte) int {
 		r.previous = b
 	}
 	return len(out)
+}
+
+// warnOfSpreadsheet wraps a record source. It warns once of each sign that -K does not split the input as intended.
+func (e *env) warnOfSpreadsheet(o *produceFlags, next func() (*kgo.Record, error)) func() (*kgo.Record, error) {
+	delimiter := unescape(o.keyDelim)
+	csv := delimiter == "," || delimiter == ";" || delimiter == "\t"
+	number, warned := 0, map[string]bool{}
+	warnIf := func(found bool, finding string) {
+		if found && !warned[finding] {
+			warned[finding] = true
+			e.say("warning: record %d %s", number, finding)
+		}
+	}
+	return func() (*kgo.Record, error) {
+		r, err := next()
+		if err != nil {
+			return nil, err
+		}
+		number++
+		warnIf(delimiter != "" && r.Key == nil && len(r.Value) > 0, "has no -K delimiter, so it is sent without a key")
+		warnIf(csv && (bytes.HasPrefix(r.Key, []byte(`"`)) || bytes.HasPrefix(r.Value, []byte(`"`))),
+			"has a quoted field; CSV quoting is not decoded, so the quotes are sent too")
+		warnIf(o.normalize && o.format == "" && (!utf8.Valid(r.Key) || !utf8.Valid(r.Value)),
+			"is not UTF-8 and keeps its encoding; save the file as UTF-8, or convert it with iconv")
+		return r, nil
+	}
 }

@@ -52,9 +52,7 @@ func (p properties) tls(ca string) (*tls.Config, error) {
 	}
 	values := maps.Collect(maps.All(p.values))
 	if ca != "" {
-		maps.DeleteFunc(values, func(key, _ string) bool {
-			return strings.HasPrefix(key, "ssl.truststore.") || strings.HasPrefix(key, "ssl.ca.")
-		})
+		maps.DeleteFunc(values, isTrustProperty)
 		if ca != "system" {
 			values["ssl.truststore.location"] = ca
 		}

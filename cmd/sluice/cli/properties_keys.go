@@ -39,6 +39,10 @@ func supportedProperty(key string) bool {
 	return slices.Contains(clientKeys, key) || providerKey.MatchString(key)
 }
 
+func isTrustProperty(key, _ string) bool {
+	return strings.HasPrefix(key, "ssl.truststore.") || strings.HasPrefix(key, "ssl.ca.")
+}
+
 // apply sets -X options. As in rpk, user enables SASL and the tls.* options enable TLS.
 func (p properties) apply(options []string) error {
 	for _, option := range options {
@@ -59,6 +63,9 @@ func (p properties) apply(options []string) error {
 			return usagef("unsupported -X property %q%s", name, cmp.Or(suggest(name, clientKeys), "; see -X help"))
 		case name == "user" || strings.HasPrefix(name, "tls."):
 			p.setProtocol(p.usesSASL() || name == "user", p.usesTLS() || name != "user")
+		}
+		if name == "tls.ca" {
+			maps.DeleteFunc(p.values, isTrustProperty)
 		}
 		p.values[key] = value
 	}

@@ -97,6 +97,9 @@ func (e *env) clientProperties() (properties, error) {
 	if p.values, err = config.ResolveProviders(p.values); err != nil {
 		return p, usagef("%s: %w", p.name, err)
 	}
+	if name != "" && len(e.bootstrap) == 0 && p.list("bootstrap.servers") == nil {
+		return p, usagef("context %s has no bootstrap.servers; run: sluice context set %[1]s -b host:port", name)
+	}
 	return p, p.checkProtocol()
 }
 
