@@ -69,8 +69,8 @@ var cases = map[string]fields{
 
 	"FindCoordinator": nil, "JoinGroup": nil, "Heartbeat": nil, "LeaveGroup": nil, "SyncGroup": nil, "DescribeGroups": nil,
 	"ListGroups": nil, "ApiVersions": nil, "InitProducerId": nil, "AddOffsetsToTxn": nil, "EndTxn": nil, "DeleteGroups": nil,
-	"ListConfigResources": nil,
-	"UpdateFeatures":      nil, "DescribeCluster": nil, "UnregisterBroker": nil, "DescribeTransactions": nil,
+	"ListConfigResources": nil, "DescribeClientQuotas": nil, "AlterClientQuotas": nil,
+	"UpdateFeatures": nil, "DescribeCluster": nil, "UnregisterBroker": nil, "DescribeTransactions": nil,
 	"ListTransactions": nil, "AddRaftVoter": nil, "RemoveRaftVoter": nil, "UnregisterController": nil,
 	"ConsumerGroupDescribe": nil, "ShareGroupDescribe": nil,
 	"ShareGroupHeartbeat": nil, // a subscription only reads topic metadata

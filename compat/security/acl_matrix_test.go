@@ -265,11 +265,6 @@ func (m *aclMatrix) record(t *testing.T) {
 	}
 }
 
-// unsupportedProbes name config resource types that the broker rejects after authorization. Their denials are compared
-// with Kafka's, and every other user must get INVALID_REQUEST.
-var unsupportedProbes = list("DescribeConfigs/logger DescribeConfigs/metrics AlterConfigs/metrics " +
-	"IncrementalAlterConfigs/logger IncrementalAlterConfigs/metrics")
-
 // TestACLMatrix sends every version of every API as users with each kind of ACL, and compares the responses with
 // those recorded from Kafka.
 func TestACLMatrix(t *testing.T) {
@@ -287,9 +282,6 @@ func TestACLMatrix(t *testing.T) {
 			return
 		}
 		for n, got := range row {
-			if slices.Contains(unsupportedProbes, name) && !strings.Contains(want[n], "ErrorCode") {
-				want[n] = strings.Replace(want[n], "{{", "{{ErrorCode=42 ", 1)
-			}
 			if compared++; got != want[n] && reported[name] < 3 && reported[name+got] == 0 {
 				t.Errorf("%s %s as %s:\n   got %s\n Kafka %s", name, version, m.users[n], got, want[n])
 				reported[name]++

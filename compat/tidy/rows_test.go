@@ -10,7 +10,7 @@ import (
 // rowsWaiting are the behaviours that are not served yet, with what they wait for.
 var rowsWaiting = map[int]string{
 	58: "KIP-848 groups",
-	61: "quotas", 62: "quotas", 64: "ACLs and delegation tokens",
+	64: "ACLs and delegation tokens",
 }
 
 const lastRow = 70

@@ -39,6 +39,8 @@ type Access struct {
 	Transactions string
 	// AllowedHosts is sluice.http.allowed.hosts. OwnHosts are the broker's names, which are always allowed.
 	AllowedHosts, OwnHosts []string
+	// MaxConns bounds the connections of each port; 0 means no limit.
+	MaxConns int
 }
 
 // scope is a group of routes with the setting that exposes it.
@@ -81,6 +83,7 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request, in scope) *caller
 	mechanism, id, err := access.authenticate(r, c.broker.Authn)
 	switch {
 	case err != nil:
+		c.broker.Logins.Add(c.actor.Listener, mechanism, authn.Failed)
 		c.broker.Audit.AuthenticationFailed(c.actor, mechanism, err.Error())
 		select {
 		case <-time.After(c.broker.Authn.FailureDelay()):
@@ -88,6 +91,7 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request, in scope) *caller
 		}
 		return reject(http.StatusUnauthorized, kerr.SaslAuthenticationFailed, "authentication failed: invalid credentials")
 	case mechanism != "":
+		c.broker.Logins.Add(c.actor.Listener, mechanism, authn.Succeeded)
 		c.actor.Principal, c.expires = id.Principal, id.Expires
 	case access.LoginRequired:
 		c.broker.Audit.AuthenticationFailed(c.actor, "none", "no credentials")
@@ -155,7 +159,7 @@ func (c *caller) find(ctx context.Context, q ask.Query) (*ask.Answer, error) {
 	if err := c.require(kerr.TopicAuthorizationFailed, acl.Topic(name), acl.Read); err != nil {
 		return nil, err
 	}
-	return c.broker.Find(ctx, q, 0)
+	return c.broker.FindWithinQuota(ctx, c.actor.Principal, q)
 }
 
 // forOperators requires Alter on the cluster, if the broker has authentication or ACLs.

@@ -49,6 +49,7 @@ func (c scraped) Collect(out chan<- prometheus.Metric) {
 	c.s.collectKeyMaterial(s)
 	if running := c.s.source.Load(); running != nil {
 		running.collect(s)
+		s.set("sluice_http_connections_dropped_total", float64(c.s.conns.closed.Load()))
 	}
 }
 
@@ -75,6 +76,8 @@ func (c *collector) collect(s *sink) {
 	c.collectPeers(s)
 	c.collectRequests(s)
 	c.collectShares(s)
+	c.collectQuotas(s)
+	c.collectLogins(s)
 	ctx, cancel := context.WithTimeout(context.Background(), groupsWithin)
 	defer cancel()
 	if g, ok := receive(ctx, groups); ok {

@@ -9,7 +9,7 @@ import (
 // refusals are the reasons for which a connection is turned away or cut.
 var refusals = [...]server.Refusal{
 	server.RefusedTotal, server.RefusedPerIP, server.RefusedHandshake, server.RefusedStranger,
-	server.RefusedSize, server.RefusedIdle, server.RefusedStalled, server.RefusedStuck,
+	server.RefusedSize, server.RefusedIdle, server.RefusedStalled, server.RefusedStuck, server.RefusedRate,
 }
 
 // Connections counts what happens on the Kafka listeners; it is the server's Observer. The zero

@@ -54,6 +54,7 @@ type Server struct {
 	bound    []net.Addr
 	running  sync.WaitGroup // accept loops and connections
 	source   atomic.Pointer[collector]
+	conns    connLimit
 }
 
 // New makes the server; Start binds it.
@@ -106,7 +107,8 @@ func (s *Server) Stop(ctx context.Context) error {
 
 // connState lets Stop wait for connections: the first state is told by an accept loop, the last one
 // when the connection's goroutine ends.
-func (s *Server) connState(_ net.Conn, state http.ConnState) {
+func (s *Server) connState(c net.Conn, state http.ConnState) {
+	s.conns.track(c, state, s.o.Access.MaxConns)
 	switch state {
 	case http.StateNew:
 		s.running.Add(1)

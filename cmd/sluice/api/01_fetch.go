@@ -37,7 +37,10 @@ func (b *Broker) fetch(r *Request) {
 	if r.Version >= 11 && cfg.SelectByRack && req.Rack != "" && req.Rack != cfg.Rack {
 		op.near = b.inRack(r.Conn, req.Rack)
 	}
-	if req.MaxWaitMillis <= 0 || len(fc.parts) == 0 {
+	if op.overQuota = r.overFetchQuota(); op.overQuota {
+		op.maxBytes = 0
+	}
+	if op.overQuota || req.MaxWaitMillis <= 0 || len(fc.parts) == 0 {
 		op.evaluate(true)
 		return
 	}
@@ -89,6 +92,7 @@ type fetchOp struct {
 	r                  *Request
 	fc                 *fetchContext
 	minBytes, maxBytes int
+	overQuota          bool // the response has no records
 	iso                engine.Isolation
 	near               []kafkaproto.NodeID // the brokers in the consumer's rack, where it is to be sent there
 
@@ -141,6 +145,9 @@ func (op *fetchOp) evaluate(final bool) bool {
 	defer op.mu.Unlock()
 	if op.done {
 		return true
+	}
+	if op.r.metering != nil {
+		defer op.r.chargeTime(op.b.Clock.Steady())
 	}
 	enough := op.readAll()
 	if op.electing && !final {
@@ -204,7 +211,7 @@ func (op *fetchOp) readAll() (enough bool) {
 			part: part, hw: -1, lso: -1, logStart: -1, committed: op.iso == engine.ReadCommitted,
 		})
 		res := &op.results[len(op.results)-1]
-		op.readOne(res, left, total == 0)
+		op.readOne(res, left, total == 0 && !op.overQuota)
 		n := res.size()
 		left -= n
 		total += n

@@ -41,6 +41,7 @@ func (b *Broker) metadata(r *Request) {
 	}
 	b.Controller.Submit(cmd, func(res meta.Result, err error) {
 		r.auditAutoCreation(res)
+		r.chargeAutoCreation(res)
 		failed := make(map[string]error)
 		if err != nil {
 			b.Log.Error("auto-creation failed", "topics", missing, "err", err)

@@ -12,7 +12,11 @@ import (
 func (b *Broker) findRecords(r *Request) {
 	b.spawn(func() {
 		req := r.Body.(*records.Request)
+		started := b.Clock.Steady()
 		answer, err := b.findAs(context.Background(), r.actor(), req.Query, millis(req.TimeoutMillis))
+		if r.metering != nil {
+			r.chargeTime(started)
+		}
 		r.Respond(&records.Response{ErrorCode: kafkaproto.Code(err), ErrorMessage: kafkaproto.Message(err), Answer: answer})
 	})
 }

@@ -32,6 +32,8 @@ func (b *Broker) apiVersions(r *Request) {
 		info := r.Info()
 		info.SoftwareName = req.ClientSoftwareName
 		info.SoftwareVersion = req.ClientSoftwareVersion
+		info.activity.software.Store(new(info.SoftwareName))
+		info.activity.softwareVersion.Store(new(info.SoftwareVersion))
 	}
 	if r.Version >= 5 {
 		if code := b.wrongCluster(req); code != 0 {

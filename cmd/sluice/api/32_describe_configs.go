@@ -64,6 +64,13 @@ func (b *Broker) described(ask *kmsg.DescribeConfigsRequestResource) ([]config.E
 			return nil, kafkaproto.Faultf(kerr.InvalidRequest, "Group name must not be empty")
 		}
 		return b.Config.Layers().DescribeGroup(b.Controller.Image().GroupConfig(ask.ResourceName)), nil
+	case kmsg.ConfigResourceTypeBrokerLogger:
+		return b.describeLoggers(ask.ResourceName)
+	case kmsg.ConfigResourceTypeClientMetrics:
+		if ask.ResourceName == "" {
+			return nil, kafkaproto.Faultf(kerr.InvalidRequest, "Subscription name must not be empty")
+		}
+		return config.ClientMetrics{}.Describe(b.Controller.Image().ClientMetrics(ask.ResourceName)), nil
 	case kmsg.ConfigResourceTypeBroker:
 		if ask.ResourceName == "" {
 			return b.Config.DescribeDefaults(), nil

@@ -20,6 +20,7 @@ func (b *Broker) alterConfigs(r *Request) {
 		}
 		cmd.Resources = append(cmd.Resources, res)
 	}
+	r.recordDeadLetterAuthor(cmd.Resources)
 	b.alter(cmd, func(altered []meta.AlteredResource) {
 		resp := kmsg.NewPtrAlterConfigsResponse()
 		for _, a := range altered {
@@ -34,7 +35,11 @@ func (b *Broker) alterConfigs(r *Request) {
 
 // alter runs the command; when it cannot be made durable every resource gets that error.
 func (b *Broker) alter(cmd meta.AlterConfigs, done func([]meta.AlteredResource)) {
-	rejected := b.removeInvalidTLS(&cmd)
+	local := append(b.removeInvalidTLS(&cmd), b.alterLoggers(&cmd)...)
+	if len(cmd.Resources) == 0 {
+		done(local)
+		return
+	}
 	b.Controller.Submit(cmd, func(res meta.Result, err error) {
 		altered, _ := res.(meta.AlterConfigsResult)
 		if err != nil {
@@ -43,6 +48,6 @@ func (b *Broker) alter(cmd meta.AlterConfigs, done func([]meta.AlteredResource))
 					meta.AlteredResource{Type: a.Type, Name: a.Name, Err: err})
 			}
 		}
-		done(append(altered.Resources, rejected...))
+		done(append(altered.Resources, local...))
 	})
 }

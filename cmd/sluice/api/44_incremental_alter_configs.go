@@ -20,6 +20,7 @@ func (b *Broker) incrementalAlterConfigs(r *Request) {
 		}
 		cmd.Resources = append(cmd.Resources, res)
 	}
+	r.recordDeadLetterAuthor(cmd.Resources)
 	b.alter(cmd, func(altered []meta.AlteredResource) {
 		resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 		for _, a := range altered {

@@ -53,6 +53,8 @@ func configResourceNames(img *meta.Image, kind kmsg.ConfigResourceType) []string
 		for _, n := range img.Nodes() {
 			names = append(names, strconv.Itoa(int(n.ID)))
 		}
+	case kmsg.ConfigResourceTypeClientMetrics:
+		names = img.ClientMetricsNames()
 	case kmsg.ConfigResourceTypeTopic:
 		for t := range img.Topics() {
 			names = append(names, t.Name)

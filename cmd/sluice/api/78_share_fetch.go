@@ -25,12 +25,15 @@ func (b *Broker) shareFetch(r *Request) {
 		for _, n := range leaders.endpoints(r) {
 			resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareFetchResponseNodeEndpoint(n))
 		}
+		fetched := 0
 		for id, n := range result.RecordBytes() {
+			fetched += n
 			b.Stats.All.BytesOut.Add(int64(n))
 			if t, err := b.topic("", id, true); err == nil {
 				t.Stats.BytesOut.Add(int64(n))
 			}
 		}
+		resp.ThrottleMillis = r.throttle(fetched)
 		r.send(result.Payload(r.appendResponseHeader(make([]byte, 0, 256))))
 	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -31,11 +32,11 @@ func (b *Broker) removeInvalidTLS(cmd *meta.AlterConfigs) (rejected []meta.Alter
 	return rejected
 }
 
-// checkTLSUpdate validates a change of a broker's dynamic TLS settings. Only that broker can read the files, so the
+// checkTLSUpdate validates a change of a broker's dynamic TLS and SASL settings. Only that broker can read the files, so the
 // check runs before the command goes to the controller. The controller reports all other errors.
 func (b *Broker) checkTLSUpdate(id int64, ops []meta.AlterOp, replace, repeated bool) error {
 	old := maps.Clone(b.Controller.Image().BrokerConfig(strconv.FormatInt(id, 10)))
-	maps.DeleteFunc(old, func(name, _ string) bool { return !isDynamicTLS(name) })
+	maps.DeleteFunc(old, func(name, _ string) bool { return !isDynamicSecurity(name) })
 	next := map[string]string{}
 	if !replace {
 		maps.Copy(next, old)
@@ -43,7 +44,7 @@ func (b *Broker) checkTLSUpdate(id int64, ops []meta.AlterOp, replace, repeated 
 	var set []string
 	for _, op := range ops {
 		switch {
-		case !isDynamicTLS(op.Name):
+		case !isDynamicSecurity(op.Name):
 		case op.Value == nil || !replace && op.Op == meta.OpDelete:
 			delete(next, op.Name)
 		case replace || op.Op == meta.OpSet:
@@ -64,12 +65,12 @@ func (b *Broker) checkTLSUpdate(id int64, ops []meta.AlterOp, replace, repeated 
 		return kafkaproto.Faultf(kerr.InvalidRequest, "Unexpected broker id, expected %d, but received %d", self, id)
 	}
 	if err := b.ValidateTLS(next, set); err != nil {
-		return kafkaproto.Faultf(kerr.InvalidRequest, "Invalid TLS configuration: %v", err)
+		return kafkaproto.Faultf(kerr.InvalidRequest, "Invalid TLS or SASL configuration: %v", err)
 	}
 	return nil
 }
 
-func isDynamicTLS(name string) bool {
+func isDynamicSecurity(name string) bool {
 	key, ok := config.BrokerKey(name)
-	return ok && key.Name != name && !key.ReadOnly() && !key.Inert && strings.HasPrefix(key.Name, "ssl.")
+	return authn.IsDynamic(name) || ok && key.Name != name && !key.ReadOnly() && !key.Inert && strings.HasPrefix(key.Name, "ssl.")
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/loggers"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/throttle"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/quorum"
@@ -49,10 +51,14 @@ type Broker struct {
 
 	// Authn verifies credentials. If it is nil, SASL listeners reject every login.
 	Authn *authn.Service
-	// ValidateTLS, if set, checks proposed dynamic TLS settings of this broker. set names the keys that the request sets.
+	// ValidateTLS, if set, checks proposed dynamic TLS and SASL settings of this broker. set names the keys that the request sets.
 	ValidateTLS func(dynamic map[string]string, set []string) error
 
-	Stats Stats
+	Quotas  *throttle.Meter // nil if quotas are not enforced
+	Loggers *loggers.Levels // may be nil
+
+	Stats  Stats
+	Logins authn.Counts
 
 	rows []Row // the table, which the handlers of its own rows cannot name
 

@@ -115,9 +115,22 @@ func (b *Broker) Serve(sr *server.Request) {
 	if row.coordinated {
 		r.Info().coordinated.Store(clock.Millis(b.Clock.Now()))
 	}
-	if b.authorize(r) {
-		r.auditChanges()
-		row.serve(b, r)
+	r.Info().activity.record(r)
+	if b.hasQuotas() {
+		b.handleMetered(r)
+	} else {
+		b.handle(r)
+	}
+}
+
+// handle authorizes a decoded request and calls its handler.
+func (b *Broker) handle(r *Request) {
+	if !b.authorize(r) {
+		return
+	}
+	r.auditChanges()
+	if r.admitMutations() {
+		r.row.serve(b, r)
 	}
 }
 

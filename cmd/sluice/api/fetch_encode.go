@@ -43,7 +43,9 @@ func (op *fetchOp) respond(results []fetchResult) {
 	pooled := bytebufferpool.Get()
 	e := &fetchEncoder{version: r.Version, flexible: r.flexible}
 	e.buf = r.appendResponseHeader(pooled.B[:0])
+	throttleAt := len(e.buf)
 	e.body(op, results)
+	binary.BigEndian.PutUint32(e.buf[throttleAt:], uint32(r.throttle(len(e.buf)+e.fileSize)))
 	pooled.B = e.buf
 	op.b.Stats.fetched(results)
 	p := server.Payload{Chunks: e.chunks(), Release: func() {

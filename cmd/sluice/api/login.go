@@ -77,6 +77,7 @@ func (b *Broker) openLogin(c *server.Conn, l *login) {
 			return
 		}
 		l.identity.Store(&authn.Identity{Principal: principal})
+		b.Logins.Add(listener.Name, server.SSL, authn.Succeeded)
 	}
 }
 
@@ -169,7 +170,11 @@ func (b *Broker) completeLogin(r *Request, identity *authn.Identity) error {
 	if limit := b.Clock.Now().Add(l.mechanism.MaxSession); l.mechanism.MaxSession > 0 && (l.expires.IsZero() || limit.Before(l.expires)) {
 		l.expires = limit
 	}
-	l.identity.Store(identity)
+	outcome := authn.Succeeded
+	if l.identity.Swap(identity) != nil {
+		outcome = authn.Reauthenticated
+	}
+	b.Logins.Add(r.Conn.Listener().Name, l.mechanism.Name, outcome)
 	r.Conn.SetMaxRequestBytes(b.Config.Broker().MaxRequestBytes)
 	return nil
 }
@@ -202,5 +207,6 @@ func (b *Broker) auditLogin(c *server.Conn, user, mechanism string, reason error
 	if user != "" {
 		actor.Principal = "User:" + user
 	}
+	b.Logins.Add(actor.Listener, mechanism, authn.Failed)
 	b.Audit.AuthenticationFailed(actor, mechanism, reason.Error())
 }

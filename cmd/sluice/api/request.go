@@ -26,6 +26,7 @@ type Request struct {
 	broker   *Broker
 	row      *Row
 	hooks    *responseHooks // nil without hooks; a pointer keeps Request comparable
+	metering *metering      // nil without quotas
 	flexible bool
 	size     int
 }
@@ -36,7 +37,8 @@ type ClientInfo struct {
 	SoftwareName    string
 	SoftwareVersion string
 
-	login login
+	login    login
+	activity activity
 
 	coordinated atomic.Int64 // when it last took this broker for a coordinator, in ms since 1970; 0: never
 
@@ -93,6 +95,9 @@ func (r *Request) appendResponseHeader(dst []byte) []byte {
 // be reused when it returns.
 func (r *Request) Respond(resp kmsg.Response) {
 	resp = r.applyHooks(resp)
+	if r.metering != nil {
+		r.throttleResponse(resp)
+	}
 	resp.SetVersion(r.Version)
 	buf := bytebufferpool.Get()
 	buf.B = r.appendResponseHeader(buf.B[:0])
@@ -114,6 +119,7 @@ func (r *Request) send(p server.Payload, size int) {
 
 // Nothing ends a request that has no answer (acks=0).
 func (r *Request) Nothing() {
+	r.throttle(0)
 	r.broker.Stats.answered(r, 0)
 	r.Request.NoReply()
 }

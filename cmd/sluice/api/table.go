@@ -81,6 +81,8 @@ var Supported = []Row{
 	{Key: 45, Name: "AlterPartitionReassignments", Min: 0, Max: 1, Shown: 0, ACL: "Alter Cluster", MayBlock: true, serve: (*Broker).alterPartitionReassignments, keeps: true},
 	{Key: 46, Name: "ListPartitionReassignments", Min: 0, Max: 0, Shown: 0, ACL: "Describe Cluster", serve: (*Broker).listPartitionReassignments},
 	{Key: 47, Name: "OffsetDelete", Min: 0, Max: 0, Shown: 0, ACL: "Delete Group, Read Topic", MayBlock: true, serve: (*Broker).offsetDelete},
+	{Key: 48, Name: "DescribeClientQuotas", Min: 0, Max: 1, Shown: 0, ACL: "DescribeConfigs Cluster", serve: (*Broker).describeClientQuotas},
+	{Key: 49, Name: "AlterClientQuotas", Min: 0, Max: 1, Shown: 0, ACL: "AlterConfigs Cluster", MayBlock: true, serve: (*Broker).alterClientQuotas},
 	{Key: 50, Name: "DescribeUserScramCredentials", Min: 0, Max: 0, Shown: 0, ACL: "Describe Cluster", serve: (*Broker).describeUserScramCredentials},
 	{Key: 51, Name: "AlterUserScramCredentials", Min: 0, Max: 0, Shown: 0, ACL: "Alter Cluster", MayBlock: true, serve: (*Broker).alterUserScramCredentials, keeps: true},
 	{Key: 55, Name: "DescribeQuorum", Min: 0, Max: 2, Shown: 0, ACL: "Describe Cluster", MayBlock: true, serve: (*Broker).describeQuorum},

@@ -104,6 +104,7 @@ func (b *Broker) Start() error {
 		NodeID: self, ClusterID: b.Controller.ClusterID(), Advertise: b.o.Advertise,
 		Views: view.NewSet(view.Options{FS: b.o.FS, Dir: b.o.Dir, Clock: b.o.Clock, Logger: b.o.Logger}),
 	}
+	b.API.Quotas = b.newQuotaMeter()
 	acls := func() *acl.Set { return b.Controller.Image().ACLs() }
 	b.API.Authorizer, b.API.Audit = authz.New(b.o.Config.Static().Authorization(), acls, b.o.Audit), b.o.Audit
 	if b.API.Authorizer == nil && acls().Len() > 0 {

@@ -21,6 +21,7 @@ func (n *Node) httpAccess(h config.HTTP) (admin.Access, error) {
 		ReadOnly:      static.Get("sluice.http.read.only") == "true",
 		ACLs:          static.Authorization().Enabled,
 		Transactions:  h.Transactions, AllowedHosts: h.AllowedHosts, OwnHosts: ownHosts(cfg, h),
+		MaxConns: int(n.config.Layers().BrokerNumber("sluice.http.max.connections")),
 	}
 	if authn.Required(static) && h.AllowAnonymous {
 		n.o.Logger.Warn("sluice.http.allow.anonymous=true: HTTP callers need no credentials, although Kafka clients do")

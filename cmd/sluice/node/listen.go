@@ -21,7 +21,7 @@ func (n *Node) serve() error {
 		InflightBytes: max(cfg.InflightBytes, 0),
 		SendBuffer:    cfg.SendBuffer, RecvBuffer: cfg.ReceiveBuffer,
 		Clock: clock.System, Logger: n.o.Logger.With("component", "server"), Handler: n.broker,
-		Observer: &n.connections, OnHandshakeFailure: n.broker.HandshakeFailed,
+		Observer: &n.connections, OnHandshakeFailure: n.broker.HandshakeFailed, ThrottleAddress: n.broker.ThrottleAddress,
 	}
 	for _, l := range cfg.Listeners {
 		sl := server.Listener{Name: l.Name, Protocol: l.Protocol, Addr: l.Addr()}
@@ -39,6 +39,7 @@ func (n *Node) serve() error {
 	}
 	n.serverMu.Lock()
 	n.server = s
+	n.applyListenerLimits(s)
 	n.serverMu.Unlock()
 	if n.config.Broker() != cfg { // changed while the server was being created
 		n.applyConnLimits()
@@ -58,6 +59,7 @@ func (n *Node) applyConnLimits() {
 	defer n.serverMu.Unlock()
 	if cfg := n.config.Broker(); n.server != nil {
 		n.server.SetConnLimits(cfg.MaxConns, cfg.MaxConnsPerIP, n.connLimitsOf(cfg))
+		n.applyListenerLimits(n.server)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/assembly"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/loggers"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/quorum"
@@ -50,6 +51,7 @@ type Node struct {
 	o      Options
 	config *config.Resolver
 	audit  *audit.Log
+	levels *loggers.Levels
 	parts  *assembly.Broker
 	authn  *authn.Service
 	// Shortcuts into parts.
@@ -91,7 +93,9 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 		return nil, err
 	}
 	o.Static = limitMemory(o.Static, o.Logger)
-	n := &Node{o: o, config: config.NewResolver(o.Static), ended: make(chan struct{})}
+	var levels *loggers.Levels
+	o.Logger, levels = loggers.Wrap(o.Logger)
+	n := &Node{o: o, levels: levels, config: config.NewResolver(o.Static), ended: make(chan struct{})}
 	n.keys = newKeyring(n.config, o.Logger)
 	n.enter(admin.Starting, "data directory", "being opened")
 	if err := n.start(ctx); err != nil {
@@ -151,7 +155,7 @@ func (n *Node) assemble(ctx context.Context) error {
 	o := assembly.Options{
 		Config: n.config, FS: n.o.fs, Dir: n.o.Dir, Clock: clock.System, Logger: n.o.Logger, Audit: n.audit,
 		Endpoints: endpoints(n.config.Broker()), Advertise: n.advertise.address, TuneStore: n.tuneStore,
-		OnFailed: n.o.OnFailed, OnSettings: n.applyConnLimits,
+		OnFailed: n.o.OnFailed, OnSettings: n.applySettings,
 	}
 	if n.cluster != nil {
 		o.Cluster, o.Endpoints = n.clusterOptions(), n.endpoints()
@@ -178,7 +182,7 @@ func (n *Node) assemble(ctx context.Context) error {
 	}
 	n.broker, n.groups = n.parts.API, n.parts.API.Groups
 	n.broker.Authn = n.authn
-	n.broker.ValidateTLS = n.keys.validate
+	n.broker.ValidateTLS, n.broker.Loggers = n.validateSecurity, n.levels
 	n.prepared = &preparedWatch{clock: clock.System, log: n.o.Logger.With("component", "transactions"), ask: n.broker.Txns.Prepared}
 	n.prepared.start()
 	return nil

@@ -36,6 +36,7 @@ public class Logins {
     Properties bob = properties("SCRAM-SHA-256", "bob", "pw", "");
     expect("configs: add SCRAM", "Completed updating",
         tool("ConfigCommand", user + "--alter --add-config SCRAM-SHA-256=[iterations=8192,password=pw]"));
+    expect("configs: describe SCRAM", "iterations=8192", tool("ConfigCommand", user + "--describe"));
     expect("configs: the user logs in", "^produced", produce(bob));
     expect("configs: delete SCRAM", "Completed updating", tool("ConfigCommand", user + "--alter --delete-config SCRAM-SHA-256"));
     expect("configs: the deleted user is rejected", REJECTED, produce(bob));

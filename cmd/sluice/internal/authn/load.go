@@ -65,6 +65,7 @@ func Load(ctx context.Context, o Options) (*Service, error) {
 		keys.logger = o.Logger
 		keys.load(ctx, &keySetState{})
 	}
+	l.service.reloading.options, l.service.reloading.keySets = o, l.keySets
 	return l.service, nil
 }
 

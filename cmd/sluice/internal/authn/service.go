@@ -86,6 +86,7 @@ type Service struct {
 	tokens       *Tokens
 	bootstrap    []meta.ScramCredential
 	hashing      chan struct{} // a semaphore for password hashing
+	reloading    reloading
 
 	// What any listener accepts, for HTTP.
 	plain []plainUsers
@@ -95,7 +96,7 @@ type Service struct {
 
 // Listener returns the settings of a listener. An unknown listener has no mechanisms.
 func (s *Service) Listener(name string) *Listener {
-	if s == nil || s.listeners[name] == nil {
+	if s = s.current(); s == nil || s.listeners[name] == nil {
 		return &Listener{}
 	}
 	return s.listeners[name]
@@ -122,7 +123,7 @@ func (s *Service) BootstrapCredentials() []meta.ScramCredential { return s.boots
 
 // VerifyPassword accepts the PLAIN and SCRAM users that can log in on any listener.
 func (s *Service) VerifyPassword(user, password string) (Identity, error) {
-	if s == nil || password == "" {
+	if s = s.current(); s == nil || password == "" {
 		return Identity{}, errPassword
 	}
 	for _, users := range s.plain {
@@ -140,7 +141,7 @@ func (s *Service) VerifyPassword(user, password string) (Identity, error) {
 
 // VerifyBearer accepts the OAuth tokens that are valid on any listener.
 func (s *Service) VerifyBearer(ctx context.Context, token string) (Identity, error) {
-	if s == nil || len(s.oauth) == 0 {
+	if s = s.current(); s == nil || len(s.oauth) == 0 {
 		return Identity{}, fmt.Errorf("no listener has %s enabled", OAuthBearer)
 	}
 	var errs []error

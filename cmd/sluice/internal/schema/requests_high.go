@@ -72,6 +72,30 @@ var highRequests = [...]request{
 			}},
 		}},
 	}},
+	// DescribeClientQuotas
+	48: {valid: versions{0, 2}, flexible: versions{1, unbounded}, fields: []field{
+		{name: "Components", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+			{name: "EntityType", present: versions{0, unbounded}, kind: stringKind},
+			{name: "MatchType", present: versions{0, unbounded}, size: 1},
+			{name: "Match", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
+		}},
+		{name: "Strict", present: versions{0, unbounded}, size: 1},
+	}},
+	// AlterClientQuotas
+	49: {valid: versions{0, 2}, flexible: versions{1, unbounded}, fields: []field{
+		{name: "Entries", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+			{name: "Entity", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+				{name: "EntityType", present: versions{0, unbounded}, kind: stringKind},
+				{name: "EntityName", present: versions{0, unbounded}, nullable: versions{0, unbounded}, kind: stringKind},
+			}},
+			{name: "Ops", present: versions{0, unbounded}, array: true, kind: structKind, fields: []field{
+				{name: "Key", present: versions{0, unbounded}, kind: stringKind},
+				{name: "Value", present: versions{0, unbounded}, size: 8},
+				{name: "Remove", present: versions{0, unbounded}, size: 1},
+			}},
+		}},
+		{name: "ValidateOnly", present: versions{0, unbounded}, size: 1},
+	}},
 	// DescribeUserScramCredentials
 	50: {valid: versions{0, 1}, flexible: versions{0, unbounded}, fields: []field{
 		{name: "Users", present: versions{0, unbounded}, nullable: versions{0, unbounded}, array: true, kind: structKind, fields: []field{

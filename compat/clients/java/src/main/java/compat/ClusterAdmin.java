@@ -19,7 +19,6 @@ import org.apache.kafka.common.errors.ElectionNotNeededException;
 import org.apache.kafka.common.errors.NoReassignmentInProgressException;
 import org.apache.kafka.common.errors.SecurityDisabledException;
 import org.apache.kafka.common.errors.UnsupportedByAuthenticationException;
-import org.apache.kafka.common.errors.UnsupportedVersionException;
 import org.apache.kafka.common.quota.ClientQuotaFilter;
 
 /** Transactions and the administration of a cluster without security settings. */
@@ -41,7 +40,7 @@ final class ClusterAdmin {
     that("describeMetadataQuorum", () -> holds(a.describeMetadataQuorum().quorumInfo().get().voters().size() == 1, "not one voter"));
     that("describeLogDirs", () -> holds(a.describeLogDirs(List.of(1)).allDescriptions().get().containsKey(1), "nothing of broker 1"));
     that("describeAcls", () -> fails(SecurityDisabledException.class, () -> a.describeAcls(AclBindingFilter.ANY).values().get()));
-    that("describeClientQuotas", () -> fails(UnsupportedVersionException.class, () -> a.describeClientQuotas(ClientQuotaFilter.all()).entities().get()));
+    that("describeClientQuotas", () -> same(Map.of(), a.describeClientQuotas(ClientQuotaFilter.all()).entities().get()));
     that("describeUserScramCredentials", () -> same(Map.of(), a.describeUserScramCredentials().all().get()));
     that("describeDelegationToken", () -> fails(UnsupportedByAuthenticationException.class, () -> a.describeDelegationToken().delegationTokens().get()));
     that("describeProducers", () -> holds(a.describeProducers(List.of(tp)).all().get().containsKey(tp), "nothing of " + tp));

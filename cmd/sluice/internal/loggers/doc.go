@@ -1,0 +1,5 @@
+// Package loggers lets an operator change a broker's log levels at run time (KIP-412). A logger is a value of the
+// "component" attribute. A logger without a level of its own follows the root logger.
+//
+// Levels are not stored. The package starts no goroutines.
+package loggers
