@@ -174,3 +174,12 @@ func TestPortConflictsShareAnExitCode(t *testing.T) {
 		f.expectExit(exitConflict, addr, "", "serve "+f.inputFile("listeners=PLAINTEXT://127.0.0.1:0\nsluice.http.listeners=\n"+setting+addr))
 	}
 }
+
+func TestJAASFileFromWindows(t *testing.T) {
+	f := offline(t)
+	const lint = "config lint /dev/null --override listeners=SASL_PLAINTEXT://127.0.0.1:0 --override sasl.enabled.mechanisms=PLAIN " +
+		"--override sluice.sasl.jaas.file="
+	const jaas = "KafkaServer {\r\norg.apache.kafka.common.security.plain.PlainLoginModule required user_ada=\"secret\";\r\n};\r\n"
+	f.expectExit(0, "no errors", "", lint+f.inputFile(utf8BOM+jaas))
+	f.expectExit(exitFailed, "UTF-16", "", lint+f.inputFile("\xff\xfeK\x00"))
+}

@@ -30,9 +30,6 @@ func (e *env) addPropertyFlags(root *cobra.Command) {
 	f.StringArrayVarP(&e.source.options, "command-property", "X", nil, "client property, as key=value; may be repeated")
 	_ = root.RegisterFlagCompletionFunc("context", e.completeContexts)
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
-		if cmd.Annotations[clientVerb] == "" || cmd.HasSubCommands() {
-			return nil
-		}
 		err := e.loadProperties(cmd)
 		if err != nil && cmd.Name() == "healthcheck" { // Container engines reserve exit code 2.
 			return failf(exitFailed, "%w", err)
@@ -54,6 +51,9 @@ func (e *env) loadProperties(cmd *cobra.Command) error {
 	}
 	if !flags.Changed("command-config") && e.source.context != "" {
 		e.commandConfig = ""
+	}
+	if cmd.Annotations[clientVerb] == "" || cmd.HasSubCommands() {
+		return nil
 	}
 	p, err := e.clientProperties()
 	if err != nil {

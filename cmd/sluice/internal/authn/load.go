@@ -234,7 +234,10 @@ func ReadJAASSection(file string, names ...string) ([]JAASEntry, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the JAAS file: %w", err)
 	}
-	sections, err := parseJAASFile(string(text))
+	if strings.ContainsRune(string(text), 0) {
+		return nil, fmt.Errorf("%s is binary or encoded as UTF-16: save it as UTF-8", file)
+	}
+	sections, err := parseJAASFile(strings.TrimPrefix(string(text), "\ufeff"))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}

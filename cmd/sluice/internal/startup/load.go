@@ -92,6 +92,15 @@ func (r *reading) literal(configuredDir string) (Result, bool) {
 	if err != nil || len(differences) == 0 || !hasData(result.Dir) || exists(result.Dir, MarkerFile) {
 		return Result{}, false
 	}
+	untranslated := newReading(r.in)
+	untranslated.checkValues(result.Static)
+	untranslated.checkReplication(result.Static)
+	result.Warnings = append(result.Warnings, untranslated.warnings...)
+	for _, problem := range untranslated.problems {
+		if !slices.Contains(differences, problem.Error()) {
+			differences = append(differences, problem.Error())
+		}
+	}
 	for _, text := range differences {
 		result.Warnings = append(result.Warnings, config.Warning{Text: fmt.Sprintf(
 			"ACTION REQUIRED: starting as before because %q holds the data of an earlier release, but %s", result.Dir, text)})

@@ -139,3 +139,12 @@ func TestNewDirectoryNeverFallsBackToPlaintext(t *testing.T) {
 		t.Errorf("started on %s without a keystore", got.Static.Get("listeners"))
 	}
 }
+
+func TestLiteralReadingWarnsOfOneReplica(t *testing.T) {
+	t.Chdir(t.TempDir())
+	write(t, "default/sluice.format", "")
+	got, err := load(t, "default.replication.factor=3", "KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=1@a:1,2@b:1,3@c:1")
+	if err != nil || !strings.Contains(fmt.Sprint(got.Warnings), "ONE REPLICA") {
+		t.Errorf("got %v, %v", got.Warnings, err)
+	}
+}
