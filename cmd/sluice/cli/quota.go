@@ -1,14 +1,11 @@
 package cli
 
 import (
-	"cmp"
 	"context"
-	"strconv"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/quotas"
 	"github.com/sluicelog/sluice/controller/quota"
 )
 
@@ -49,7 +46,7 @@ func (e *env) quotaListCommand() *cobra.Command {
   sluice quota list -o json`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return e.showQuotas(form, func(rules quotaRules) (rows []quotaRow) {
+			return e.showQuotas(form, func(rules quotas.Rules) (rows []quotaRow) {
 				for _, rule := range rules {
 					for kind, limit := range rule.Limits {
 						if limit != 0 {
@@ -75,7 +72,7 @@ func (e *env) quotaExplainCommand() *cobra.Command {
   sluice quota explain ip=192.0.2.7 -o json`,
 		Args: e.minArgs(1, "a user, client id or IP address"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			entity, rest, err := parseQuotaEntity(args)
+			entity, rest, err := quotas.ParseEntity(args)
 			switch {
 			case err != nil:
 				return err
@@ -84,7 +81,7 @@ func (e *env) quotaExplainCommand() *cobra.Command {
 			case !entity.IP.IsSet() && !entity.User.IsSet():
 				entity.User.Text = "ANONYMOUS"
 			}
-			return e.showQuotas(form, func(rules quotaRules) (rows []quotaRow) {
+			return e.showQuotas(form, func(rules quotas.Rules) (rows []quotaRow) {
 				for kind, rule := range quota.Resolve(rules, entity) {
 					if rule != nil {
 						rows = append(rows, quotaRow{rule.Entity, quota.Kind(kind).String(), rule.Limits[kind]})
@@ -98,9 +95,9 @@ func (e *env) quotaExplainCommand() *cobra.Command {
 	return cmd
 }
 
-func (e *env) showQuotas(form string, pick func(quotaRules) []quotaRow) error {
+func (e *env) showQuotas(form string, pick func(quotas.Rules) []quotaRow) error {
 	return e.admin(func(ctx context.Context, c *client) error {
-		rules, err := describeQuotas(ctx, c)
+		rules, err := quotas.List(ctx, c.service())
 		if err != nil {
 			return err
 		}
@@ -108,51 +105,7 @@ func (e *env) showQuotas(form string, pick func(quotaRules) []quotaRow) error {
 		return show(e, form, listing[quotaRow]{name: entity, columns: []column[quotaRow]{
 			{head: "ENTITY", cell: entity},
 			{head: "QUOTA", cell: func(r quotaRow) string { return r.Quota }},
-			{head: "VALUE", cell: func(r quotaRow) string { return quotaValue(r.Value) }},
+			{head: "VALUE", cell: func(r quotaRow) string { return quotas.Format(r.Value) }},
 		}}, pick(rules))
 	})
-}
-
-func quotaValue(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
-
-type quotaRules []quota.Rule
-
-// Quota implements quota.Store.
-func (rules quotaRules) Quota(entity quota.Entity) *quota.Rule {
-	for i := range rules {
-		if rules[i].Entity == entity {
-			return &rules[i]
-		}
-	}
-	return nil
-}
-
-// askController prefers the controller, so that a command sees the changes of the previous one.
-func askController(ctx context.Context, c *client, req kmsg.Request) (kmsg.Response, error) {
-	if cluster, err := c.adm.BrokerMetadata(ctx); err == nil {
-		if resp, err := c.Broker(int(cluster.Controller)).Request(ctx, req); err == nil {
-			return resp, nil
-		}
-	}
-	return c.Request(ctx, req)
-}
-
-func describeQuotas(ctx context.Context, c *client) (quotaRules, error) {
-	const action = "describe quotas"
-	raw, err := askController(ctx, c, kmsg.NewPtrDescribeClientQuotasRequest())
-	if err != nil {
-		return nil, kafkaf(action, err, "")
-	}
-	resp := raw.(*kmsg.DescribeClientQuotasResponse)
-	rules := make(quotaRules, len(resp.Entries))
-	err = kerr.ErrorForCode(resp.ErrorCode)
-	for i, entry := range resp.Entries {
-		for _, part := range entry.Entity {
-			err = cmp.Or(err, rules[i].Entity.Add(part.Type, part.Name))
-		}
-		for _, v := range entry.Values {
-			err = cmp.Or(err, rules[i].Limits.Set(rules[i].Entity, v.Key, new(quotaValue(v.Value))))
-		}
-	}
-	return rules, kafkaf(action, err, "")
 }

@@ -1,4 +1,4 @@
-package cli
+package quotas
 
 import (
 	"strings"
@@ -22,13 +22,29 @@ func TestQuotaArguments(t *testing.T) {
 		"user=a request_percentage=1MiB": "not QUOTA=NUMBER",
 		"user=a typo=1":                  "not a quota",
 	} {
-		var ops []quotaOp
-		entity, rest, err := parseQuotaEntity(strings.Fields(line))
+		var ops []Op
+		entity, rest, err := ParseEntity(strings.Fields(line))
 		if err == nil {
-			ops, err = parseQuotaSettings(entity, rest)
+			ops, err = ParseSettings(entity, rest)
 		}
-		if err != nil && !strings.Contains(err.Error(), want) || err == nil && entity.String()+" "+quotaValue(ops[0].Value) != want {
+		if err != nil && !strings.Contains(err.Error(), want) || err == nil && entity.String()+" "+Format(ops[0].Value) != want {
 			t.Errorf("%s: got %s, %v, %v; want %s", line, entity, ops, err, want)
 		}
 	}
+}
+
+// FuzzArguments checks that accepted arguments describe a valid change that prints on one line.
+func FuzzArguments(f *testing.F) {
+	f.Add("user=a\nb", "producer_byte_rate=1MiB")
+	f.Add("default-ip", "connection_creation_rate=1e400")
+	f.Fuzz(func(t *testing.T, first, second string) {
+		entity, rest, err := ParseEntity([]string{first, second})
+		if err != nil {
+			return
+		}
+		ops, err := ParseSettings(entity, rest)
+		if strings.ContainsAny(entity.String(), "\n\x1b") || err == nil && (len(ops) != 1 || ops[0].Value <= 0) {
+			t.Fatalf("accepted %q with %v", entity, ops)
+		}
+	})
 }

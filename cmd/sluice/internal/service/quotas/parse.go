@@ -1,0 +1,70 @@
+package quotas
+
+import (
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/controller/quota"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+var byteRateUnits = map[string]float64{"KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "kB": 1e3, "KB": 1e3, "MB": 1e6, "GB": 1e9}
+
+// Format returns a quota as a decimal without an exponent.
+func Format(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+
+// ParseEntity returns the entity that arguments such as user=NAME and default-ip describe, and the other arguments.
+func ParseEntity(args []string) (entity quota.Entity, rest []string, err error) {
+	for _, arg := range args {
+		key, value, named := strings.Cut(arg, "=")
+		entityType, isDefault := strings.CutPrefix(key, "default-")
+		switch part := entity.Part(entityType); {
+		case part == nil || named == isDefault:
+			rest = append(rest, arg)
+		case part.IsSet():
+			return entity, nil, service.Errorf(service.Invalid, "%s is given twice", entityType)
+		case isDefault || value == "<default>": // as "quota list" prints it
+			part.Default = true
+		case entityType == quota.TypeUser && strings.HasPrefix(value, "User:"):
+			return entity, nil, service.Errorf(service.Invalid, "give the user name without the prefix \"User:\"")
+		case strings.Contains(value, ","+quota.TypeClientID+"="):
+			return entity, nil, service.Errorf(service.Invalid, "separate the user and the client id with a space")
+		default:
+			if err := entity.Add(entityType, &value); err != nil {
+				return entity, nil, service.Errorf(service.Invalid, "%s", *kafkaproto.Message(err))
+			}
+		}
+	}
+	if entity.Check() != nil {
+		return entity, nil, service.Errorf(service.Invalid, "give user=NAME, client-id=NAME, both, or ip=ADDRESS; see \"sluice quota --help\"")
+	}
+	return entity, rest, nil
+}
+
+// ParseSettings validates arguments of the form QUOTA=VALUE. A byte rate may have a unit.
+func ParseSettings(entity quota.Entity, settings []string) (ops []Op, err error) {
+	if len(settings) == 0 {
+		return nil, service.Errorf(service.Invalid, "give at least one QUOTA=VALUE")
+	}
+	for _, setting := range settings {
+		key, text, _ := strings.Cut(setting, "=")
+		scale, digits := 1.0, strings.TrimRight(text, "kKMGiB")
+		if unit, ok := byteRateUnits[text[len(digits):]]; ok && strings.HasSuffix(key, "_byte_rate") {
+			text, scale = digits, unit
+		}
+		value, err := strconv.ParseFloat(text, 64)
+		if err != nil {
+			return nil, service.Errorf(service.Invalid, "%q is not QUOTA=NUMBER; see \"sluice quota set --help\"", setting)
+		}
+		if scale > 1 {
+			value = math.Round(value * scale)
+		}
+		if err := new(quota.Limits).Set(entity, key, new(Format(value))); err != nil {
+			return nil, service.Errorf(service.Invalid, "%s; see \"sluice quota set --help\"", *kafkaproto.Message(err))
+		}
+		ops = append(ops, Op{Key: key, Value: value})
+	}
+	return ops, nil
+}
