@@ -158,6 +158,7 @@ func TestHTTPClientCertificates(t *testing.T) {
 		caller := httpCaller{t: t, base: nodes[0].https, tls: client}
 		caller.await("/readyz", 200, "")
 		caller.expect("/api/v1/topics/missing/keys/k", status, "")
+		caller.expect("/api/v1/topics/missing", status, "")
 	}
 }
 
@@ -188,5 +189,6 @@ sasl.oauthbearer.jwks.endpoint.url=file://`+tlsFile(t, string(jwks)))
 		caller := httpCaller{t, nodes[0].https, "Bearer " + token, ca.Client()}
 		caller.await("/readyz", 200, "")
 		caller.expect("/api/v1/topics/missing/keys/k", c.status, "")
+		caller.expect("/api/v1/topics/missing", c.status, "")
 	}
 }

@@ -23,6 +23,7 @@ var methodLevels = map[uint16]Level{
 	0x520: Level5, // mirror.Method
 
 	0x540: Level5, // activity.Method
+	0x550: Level5, // delegate.Method
 }
 
 // OfMethod returns the level that introduced a peer method. An undeclared method counts as part of the

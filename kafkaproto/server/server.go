@@ -79,6 +79,7 @@ func New(o Options) (*Server, error) {
 		quit:     make(chan struct{}),
 	}
 	s.accepts, s.listeners = rate.NewLimiter(rate.Inf, 0), make(map[string]*listenerState)
+	names[adopted.Name] = true
 	for name := range names {
 		s.listeners[name] = newListenerState()
 	}

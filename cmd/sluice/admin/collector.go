@@ -10,6 +10,8 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/delegate"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/server"
@@ -32,6 +34,8 @@ type Source struct {
 	Peers func() []transport.PeerStats
 	// Call asks another broker (transport.Call); nil likewise.
 	Call func(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) ([]byte, error)
+	// Connect returns a client that acts as an authenticated caller on every broker.
+	Connect func(delegate.Caller) (*service.Client, error)
 }
 
 // scraped is what the registry knows: which families a scrape gives follows from the broker's state

@@ -148,6 +148,7 @@ func (s *Server) routes() http.Handler {
 	}
 	s.transactionRoutes(mux)
 	s.recordRoutes(mux)
+	s.manageRoutes(mux)
 	mux.Handle("GET /{$}", s.o.Access.forMonitors(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		say(w, http.StatusOK, index)
 	})))

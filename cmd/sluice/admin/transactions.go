@@ -46,9 +46,7 @@ func (s *Server) transactionRoutes(mux *http.ServeMux) {
 type relayed func(r *http.Request, c *caller) (any, error)
 
 func (s *Server) relay(w http.ResponseWriter, r *http.Request, h relayed) {
-	// A page in a browser has no business here; it could be anybody's, and reach what listens on loopback.
-	if r.Method != http.MethodGet && (r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "") {
-		sayProblem(w, http.StatusForbidden, kerr.ClusterAuthorizationFailed, "this is not for pages in a browser")
+	if !s.allowsMethod(w, r) {
 		return
 	}
 	c := s.admit(w, r, scope{"sluice.http.transactions", s.o.Access.Transactions, kerr.ClusterAuthorizationFailed})

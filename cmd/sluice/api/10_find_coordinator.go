@@ -105,7 +105,7 @@ func (b *Broker) findShareCoordinators(r *Request, keys []string) {
 func (b *Broker) locate(r *Request, c *kmsg.FindCoordinatorResponseCoordinator, kind int8, id string) {
 	if b.Peers == nil {
 		c.NodeID = int32(b.NodeID)
-		c.Host, c.Port = b.Advertise(r.Conn)
+		c.Host, c.Port = b.ownAddress(r.Conn)
 		return
 	}
 	c.NodeID, c.Host, c.Port = -1, "", -1

@@ -63,7 +63,12 @@ func (r *Request) Principal() string { return r.Info().Principal() }
 
 // openLogin sets the initial state of a connection. On a SASL listener a certificate does not determine the principal.
 func (b *Broker) openLogin(c *server.Conn, l *login) {
+	delegated, isDelegated := c.NetConn().(delegatedConn)
 	switch listener := c.Listener(); {
+	case isDelegated:
+		identity := delegated.Identity()
+		l.expires = identity.Expires
+		l.identity.Store(&identity)
 	case listener.UsesSASL():
 		l.state = awaitHandshake
 		c.SetMaxRequestBytes(b.Authn.Listener(listener.Name).MaxBytes)

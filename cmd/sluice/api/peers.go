@@ -104,7 +104,7 @@ func (b *Broker) controller(nodes []brokerAddress) int32 {
 // registered lists all brokers of the cluster, in the order of their ids. A client is shown the addresses
 // of the listener that it came by.
 func (b *Broker) registered(c *server.Conn) []brokerAddress {
-	host, port := b.Advertise(c)
+	host, port := b.ownAddress(c)
 	self := brokerAddress{id: int32(b.NodeID), host: host, port: port}
 	if rack := b.Config.Broker().Rack; rack != "" {
 		self.rack = &rack
@@ -117,11 +117,11 @@ func (b *Broker) registered(c *server.Conn) []brokerAddress {
 		if n.ID == b.NodeID {
 			continue
 		}
-		at := slices.IndexFunc(n.Endpoints, func(e meta.Endpoint) bool { return e.Listener == c.Listener().Name })
-		if at < 0 {
+		at, ok := endpointFor(c, n.ID, n.Endpoints)
+		if !ok {
 			continue // it cannot be reached from there
 		}
-		a := brokerAddress{id: int32(n.ID), host: n.Endpoints[at].Host, port: n.Endpoints[at].Port,
+		a := brokerAddress{id: int32(n.ID), host: at.Host, port: at.Port,
 			fenced: n.Fenced || !b.Peers.Up(n.ID)}
 		if n.Rack != "" {
 			a.rack = &n.Rack

@@ -72,6 +72,8 @@ type Cluster struct {
 	Bootstrap *quorum.Founding
 	// Calls are additional peer methods that the caller serves.
 	Calls map[uint16]member.Call
+	// Streams are additional peer streams that the caller serves.
+	Streams map[uint16]member.Stream
 	// OnChange is called when a broker goes up or down, or a known leader changes. It may be nil.
 	OnChange func()
 }

@@ -88,6 +88,7 @@ func (c *peers) newMember() error {
 		Random: rand.New(rand.NewPCG(seed, uint64(c.self()))), Transport: c.Transport,
 		Calls: c.calls(), Streams: c.streams(), OnExit: o.OnFailed, OnChange: c.OnChange,
 	}
+	maps.Copy(mo.Streams, c.Streams)
 	if o.Simulation == nil {
 		mo.FS = o.FS // enables the disk probe
 	}

@@ -46,7 +46,7 @@ func TestOfflinePartition(t *testing.T) {
 	if got := f.run("", "consume", "t", "-e", "-p", "0"); got.code != 0 || got.out != "a\nb\n" {
 		t.Errorf("the sound partition: %+v", got)
 	}
-	if got := f.run("", "consume", "t", "-e"); got.code != exitUnreachable ||
+	if got := f.run("", "consume", "t", "-e", "--timeout", "2s"); got.code != exitUnreachable ||
 		!strings.Contains(got.errOut, "t/1: the partition has no leader") {
 		t.Errorf("both: %+v", got)
 	}
@@ -56,7 +56,7 @@ func TestOfflinePartition(t *testing.T) {
 // is no end.
 func TestRangeOfDamage(t *testing.T) {
 	f := damaged(t, func(log []byte) []byte { log[len(log)-2] ^= 1; return log })
-	got := f.run("", "consume", "t", "-o", "start:end")
+	got := f.run("", "consume", "t", "-o", "start:end", "--timeout", "2s")
 	if got.code == 0 || !strings.Contains(got.errOut, "t/1") || got.out != "a\nb\n" {
 		t.Errorf("%+v", got)
 	}

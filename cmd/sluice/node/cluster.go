@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/admin"
 	"github.com/sluicelog/sluice/cmd/sluice/assembly"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/delegate"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
@@ -84,6 +85,7 @@ func (n *Node) clusterOptions() *assembly.Cluster {
 			n.replication.Start(clock.System, m.Up)
 			c.member.Store(m)
 		},
+		Streams: map[uint16]member.Stream{delegate.Method: n.serveDelegated},
 		Calls: map[uint16]member.Call{
 			admin.MethodUnread: func(_ context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
 				return n.admin.Unread(from, body)

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/assembly"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/delegate"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/loggers"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
@@ -66,6 +67,7 @@ type Node struct {
 	serverMu  sync.Mutex // orders the creation of server with changes of its limits
 	server    *server.Server
 	advertise *advertiser
+	gateway   atomic.Pointer[delegate.Gateway] // nil until clients are served
 	keys      *keyring
 
 	admin       *admin.Server

@@ -1,0 +1,94 @@
+package admin
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/delegate"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/httpapi"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+)
+
+const (
+	// maxManageRequests bounds the concurrent requests for topics, groups and the cluster.
+	maxManageRequests = 32
+	manageTimeout     = 10 * time.Second
+)
+
+// manageRoutes adds the routes of package httpapi.
+func (s *Server) manageRoutes(mux *http.ServeMux) {
+	slots := make(chan struct{}, maxManageRequests)
+	for _, route := range httpapi.Routes() {
+		mux.HandleFunc(route.Pattern, func(w http.ResponseWriter, r *http.Request) { s.manage(w, r, route, slots) })
+	}
+	mux.Handle("GET /api/v1/openapi.yaml", s.o.Access.forMonitors(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/yaml")
+		_, _ = io.WriteString(w, httpapi.OpenAPI) // The client may have gone.
+	})))
+}
+
+// allowsMethod rejects changes in read-only mode, and changes from web pages, which could belong to any site.
+func (s *Server) allowsMethod(w http.ResponseWriter, r *http.Request) bool {
+	switch {
+	case r.Method == http.MethodGet || r.Method == http.MethodHead:
+		return true
+	case r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "":
+		sayProblem(w, http.StatusForbidden, kerr.ClusterAuthorizationFailed, "this is not for pages in a browser")
+	case s.o.Access.ReadOnly:
+		sayProblem(w, http.StatusForbidden, kerr.PolicyViolation, "changes are disabled by sluice.http.read.only=true")
+	default:
+		return true
+	}
+	return false
+}
+
+func (s *Server) manage(w http.ResponseWriter, r *http.Request, route httpapi.Route, slots chan struct{}) {
+	if !s.allowsMethod(w, r) {
+		return
+	}
+	c := s.admit(w, r, scope{value: RecordsAll, denied: kerr.ClusterAuthorizationFailed})
+	if c == nil {
+		return
+	}
+	if c.actor.Principal == authn.Anonymous && !s.o.Access.isLocal(r) {
+		sayProblem(w, http.StatusForbidden, kerr.ClusterAuthorizationFailed, "anonymous callers must connect to localhost")
+		return
+	}
+	r.Body = http.MaxBytesReader(w, r.Body, bodyMost)
+	request, err := route.Parse(r)
+	if err == nil {
+		err = s.actAs(r.Context(), c, slots, request.Run)
+	}
+	if err != nil {
+		sayProblem(w, service.StatusOf(err), service.CodeOf(err), err.Error())
+		return
+	}
+	sayJSON(w, request.Status, "application/json", request.Result)
+}
+
+// actAs runs an operation with a client that has the caller's identity.
+func (s *Server) actAs(ctx context.Context, c *caller, slots chan struct{}, run func(context.Context, *service.Client) error) error {
+	ctx, cancel := context.WithTimeout(ctx, manageTimeout)
+	defer cancel()
+	select {
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
+	case <-ctx.Done():
+		return service.Errorf(service.Unavailable, "%d other requests are in progress; try again", cap(slots))
+	}
+	src := s.source.Load()
+	if src == nil || src.Connect == nil {
+		return service.Errorf(service.Unavailable, "this broker is not serving; use another")
+	}
+	client, err := src.Connect(delegate.Caller{Principal: c.actor.Principal, Addr: c.actor.Addr, Expires: c.expires})
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	return run(ctx, client)
+}

@@ -1,0 +1,92 @@
+package httpapi
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"io"
+	"math"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+)
+
+// maxNameBytes is the longest string that the Kafka protocol can carry.
+const maxNameBytes = math.MaxInt16
+
+// Request is a parsed request, and after Run its response.
+type Request struct {
+	Status int
+	Result any // to be encoded as JSON
+
+	handle               handler
+	topic, group, broker string
+	query                url.Values
+	body                 []byte
+	dryRun               bool
+}
+
+func invalid(format string, args ...any) error {
+	return service.Errorf(service.Invalid, format, args...)
+}
+
+// Parse reads a request. It rejects all input that the route would ignore, so that a misspelled or misplaced dry_run
+// cannot cause a change.
+func (route Route) Parse(from *http.Request) (r *Request, err error) {
+	r = &Request{
+		Status: http.StatusOK, handle: route.handle,
+		topic: from.PathValue("topic"), group: from.PathValue("group"), broker: from.PathValue("broker"),
+	}
+	if r.query, err = url.ParseQuery(from.URL.RawQuery); err != nil {
+		return nil, invalid("invalid query: %v", err)
+	}
+	for name := range r.query {
+		if !slices.Contains(route.Parameters, name) {
+			return nil, invalid("unknown parameter %.80q; this route accepts %v", name, route.Parameters)
+		}
+	}
+	if r.body, err = io.ReadAll(from.Body); err != nil {
+		return nil, invalid("failed to read the body: %v", err)
+	}
+	if len(r.body) > 0 && from.Method != http.MethodPost && from.Method != http.MethodPatch {
+		return nil, invalid("%s takes no body", from.Method)
+	}
+	r.dryRun, err = r.flag("dry_run")
+	return r, err
+}
+
+// Run performs the operation.
+func (r *Request) Run(ctx context.Context, c *service.Client) error { return r.handle(ctx, c, r) }
+
+func (r *Request) flag(name string) (bool, error) {
+	value := strings.Join(r.query[name], ",")
+	if r.query.Has(name) && value != "true" && value != "false" {
+		return false, invalid("invalid %s %.80q: must be true or false", name, value)
+	}
+	return value == "true", nil
+}
+
+func decode[T any](r *Request, into *T) error {
+	if !json.Valid(r.body) || !utf8.Valid(r.body) {
+		return invalid("the body must be one JSON object in UTF-8")
+	}
+	for tokens := json.NewDecoder(bytes.NewReader(r.body)); ; {
+		token, err := tokens.Token()
+		if err != nil {
+			break
+		}
+		if text, _ := token.(string); len(text) > maxNameBytes {
+			return invalid("a string in the body is longer than %d bytes", maxNameBytes)
+		}
+	}
+	d := json.NewDecoder(bytes.NewReader(r.body))
+	d.DisallowUnknownFields()
+	if err := d.Decode(into); err != nil {
+		return invalid("invalid body: %v", err)
+	}
+	return nil
+}

@@ -1,0 +1,102 @@
+package access
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// Grant describes a set of ACLs.
+type Grant struct {
+	Principals, Hosts  []string // no hosts means all
+	Resources          []acl.Resource
+	Operations         []acl.Operation
+	Deny, Prefixed     bool
+	Producer, Consumer bool // add the operations of that role
+	FromFlags          bool // errors name command-line flags
+}
+
+func (g Grant) term(flag, plain string) string {
+	if g.FromFlags {
+		return flag
+	}
+	return plain
+}
+
+func (g Grant) operationsOn(t acl.ResourceType) ([]acl.Operation, error) {
+	ops := slices.Clone(g.Operations)
+	if g.Producer && (t == acl.TypeTopic || t == acl.TypeTransactionalID) {
+		ops = append(ops, acl.Write)
+	}
+	if g.Producer && t == acl.TypeTopic {
+		ops = append(ops, acl.Create)
+	}
+	if g.Consumer && (t == acl.TypeTopic || t == acl.TypeGroup) {
+		ops = append(ops, acl.Read)
+	}
+	if len(ops) == 0 || slices.ContainsFunc(ops, func(op acl.Operation) bool { return op != acl.All && !slices.Contains(t.Operations(), op) }) {
+		return nil, service.Errorf(service.Invalid, "a %s resource needs %s All or some of %v", t,
+			g.term("--operation with", "the operation"), t.Operations())
+	}
+	slices.Sort(ops)
+	return slices.Compact(ops), nil
+}
+
+// validate rejects ACLs that a broker would store but that could never match.
+func (g Grant) validate() error {
+	if len(g.Principals) == 0 || len(g.Resources) == 0 {
+		return service.Errorf(service.Invalid, "an ACL needs a principal and a resource")
+	}
+	for _, host := range g.Hosts {
+		if _, err := netip.ParseAddr(host); err != nil && host != acl.Wildcard && !strings.Contains(host, "/") {
+			return service.Errorf(service.Invalid, "%s %q is not an IP address or CIDR block", g.term("--host", "host"), host)
+		}
+	}
+	for _, r := range g.Resources {
+		if r.Name == acl.Wildcard && g.Prefixed || r.Name != acl.Wildcard && r.Type == acl.TypeTopic && strings.ContainsAny(r.Name, "*,") {
+			return service.Errorf(service.Invalid, "%q would match nothing: give %s, or '*' alone", r.Name,
+				g.term("one name per flag, a prefix with --prefixed", "one name, a prefix"))
+		}
+	}
+	return nil
+}
+
+// Bindings validates the grant and returns one ACL for each principal, host, resource and operation.
+func (g Grant) Bindings() (all []acl.Binding, err error) {
+	if err := g.validate(); err != nil {
+		return nil, err
+	}
+	if len(g.Hosts) == 0 {
+		g.Hosts = []string{acl.Wildcard}
+	}
+	for _, r := range g.Resources {
+		b := acl.Binding{Type: r.Type, Name: r.Name, Pattern: acl.Literal, Permission: acl.Allow}
+		if g.Prefixed && r.Type != acl.TypeCluster {
+			b.Pattern = acl.Prefixed
+		}
+		if g.Deny {
+			b.Permission = acl.Deny
+		}
+		ops, err := g.operationsOn(r.Type)
+		if err != nil {
+			return nil, err
+		}
+		for _, b.Principal = range g.Principals {
+			for _, b.Host = range g.Hosts {
+				for _, b.Operation = range ops {
+					all = append(all, b)
+				}
+			}
+		}
+	}
+	for _, b := range all {
+		if err := b.Validate(); err != nil {
+			return nil, service.Errorf(service.Invalid, "%s", *kafkaproto.Message(err))
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,155 @@
+package operations
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/getkin/kin-openapi/openapi3"
+	"github.com/getkin/kin-openapi/openapi3filter"
+	"github.com/getkin/kin-openapi/routers"
+
+	"github.com/sluicelog/sluice/compat/cluster"
+)
+
+// apiClient sends requests to one broker and validates them, and the responses, against the document that it serves.
+type apiClient struct {
+	t      *testing.T
+	base   string
+	doc    *openapi3.T
+	router *http.ServeMux
+	unused map[string]bool // operations that have not succeeded yet
+}
+
+func (c *apiClient) check(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func newAPIClient(t *testing.T, base string) *apiClient {
+	c := &apiClient{t: t, base: base, router: http.NewServeMux(), unused: map[string]bool{}}
+	_, text := c.send(c.request("GET openapi.yaml"))
+	var err error
+	c.doc, err = openapi3.NewLoader().LoadFromData([]byte(text))
+	c.check(err)
+	c.check(c.doc.Validate(t.Context()))
+	for _, schema := range c.doc.Components.Schemas {
+		schema.Value.WithoutAdditionalProperties() // Every field must be documented.
+	}
+	for path, item := range c.doc.Paths.Map() {
+		for method := range item.Operations() {
+			c.router.Handle(method+" "+path, http.NotFoundHandler())
+			c.unused[method+" "+path] = true
+		}
+	}
+	return c
+}
+
+// request parses "METHOD PATH BODY". A relative path starts at /api/v1.
+func (c *apiClient) request(line string) *http.Request {
+	method, rest, _ := strings.Cut(line, " ")
+	path, body, _ := strings.Cut(rest, " ")
+	if !strings.HasPrefix(path, "/") {
+		path = "/api/v1/" + path
+	}
+	req, err := http.NewRequestWithContext(c.t.Context(), method, c.base+path, strings.NewReader(body))
+	c.check(err)
+	req.Header.Set("Content-Type", "application/json")
+	return req
+}
+
+// send returns the response and its body, with JSON compacted.
+func (c *apiClient) send(req *http.Request) (*http.Response, string) {
+	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
+	c.check(err)
+	body, err := io.ReadAll(resp.Body)
+	c.check(errors.Join(err, resp.Body.Close()))
+	var compact bytes.Buffer
+	if json.Compact(&compact, body) == nil {
+		body = compact.Bytes()
+	}
+	return resp, string(body)
+}
+
+// expect requires a status and a body that matches a pattern, and returns the pattern's last group. It repeats a GET,
+// because brokers learn of a change at different times.
+func (c *apiClient) expect(line string, status int, pattern string) string {
+	c.t.Helper()
+	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(50 * time.Millisecond) {
+		resp, body := c.send(c.request(line))
+		c.validate(c.request(line), resp, body)
+		if match := regexp.MustCompile(pattern).FindStringSubmatch(body); match != nil && resp.StatusCode == status {
+			return match[len(match)-1]
+		}
+		if !strings.HasPrefix(line, "GET") || time.Now().After(deadline) {
+			c.t.Fatalf("%.200s: got %d %s, want %d %s", line, resp.StatusCode, body, status, pattern)
+		}
+	}
+}
+
+func (c *apiClient) validate(req *http.Request, resp *http.Response, body string) {
+	c.t.Helper()
+	c.router.ServeHTTP(httptest.NewRecorder(), req)
+	method, path, documented := strings.Cut(req.Pattern, " ")
+	if !documented {
+		c.t.Fatalf("%s %s is not documented", req.Method, req.URL)
+	}
+	item := c.doc.Paths.Value(path)
+	input := &openapi3filter.RequestValidationInput{
+		Request: req, PathParams: map[string]string{},
+		Route:   &routers.Route{Spec: c.doc, Path: path, PathItem: item, Method: method, Operation: item.GetOperation(method)},
+		Options: &openapi3filter.Options{AuthenticationFunc: openapi3filter.NoopAuthenticationFunc},
+	}
+	for _, p := range item.Parameters {
+		input.PathParams[p.Value.Name] = req.PathValue(p.Value.Name)
+	}
+	if resp.StatusCode < http.StatusBadRequest {
+		delete(c.unused, req.Pattern)
+		c.check(openapi3filter.ValidateRequest(c.t.Context(), input))
+		for name := range req.URL.Query() {
+			if input.Route.Operation.Parameters.GetByInAndName("query", name) == nil {
+				c.t.Errorf("%s: the parameter %s is not documented", req.Pattern, name)
+			}
+		}
+	}
+	c.check(openapi3filter.ValidateResponse(c.t.Context(), &openapi3filter.ResponseValidationInput{
+		RequestValidationInput: input, Status: resp.StatusCode, Header: resp.Header, Body: io.NopCloser(strings.NewReader(body)),
+	}))
+}
+
+// checkComplete requires that every documented operation has succeeded, and that every route in the source is documented.
+func (c *apiClient) checkComplete() {
+	if len(c.unused) > 0 {
+		c.t.Errorf("documented but not tested: %v", slices.Sorted(maps.Keys(c.unused)))
+	}
+	route := regexp.MustCompile(`"(?:([A-Z]+) (/[^"$]+)|(/api/[^"$]*[^"$/]))"`)
+	for _, folder := range []string{"admin", "internal/httpapi"} {
+		names, err := filepath.Glob(filepath.Join(cluster.Root(), "cmd/sluice", folder, "*.go"))
+		if err != nil || len(names) == 0 {
+			c.t.Fatalf("no source in %s: %v", folder, err)
+		}
+		for _, name := range slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
+			source, err := os.ReadFile(name)
+			c.check(err)
+			for _, m := range route.FindAllStringSubmatch(string(source), -1) {
+				if item := c.doc.Paths.Value(m[2] + m[3]); item == nil || item.GetOperation(cmp.Or(m[1], "GET")) == nil {
+					c.t.Errorf("%s: %s is missing from openapi.yaml", name, m[0])
+				}
+			}
+		}
+	}
+}
