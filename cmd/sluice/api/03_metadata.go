@@ -71,6 +71,7 @@ func (b *Broker) answerMetadata(r *Request, req *kmsg.MetadataRequest, failed ma
 	default:
 		b.nameLikely(resp, true)
 	}
+	b.tagReplicas(req, resp)
 	r.Respond(resp)
 }
 

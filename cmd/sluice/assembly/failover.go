@@ -22,6 +22,10 @@ type eligibleQueue struct {
 }
 
 func (q *eligibleQueue) add(change engine.EligibleChange) {
+	if !q.hearsController() {
+		change.Done(false)
+		return
+	}
 	q.mu.Lock()
 	q.queue = append(q.queue, change)
 	idle := !q.inFlight
@@ -30,6 +34,13 @@ func (q *eligibleQueue) add(change engine.EligibleChange) {
 	if idle {
 		q.submit()
 	}
+}
+
+// hearsController reports whether a response is likely to arrive. A broker that can send but not receive must not claim:
+// it would never use the grant, and its healthy peer could no longer get one.
+func (q *eligibleQueue) hearsController() bool {
+	leader := q.c.controller.Load().Leadership().Leader
+	return leader == q.c.self() || leader >= 0 && q.c.member.Up(leader) && !q.c.member.Doubted(leader)
 }
 
 func (q *eligibleQueue) submit() {

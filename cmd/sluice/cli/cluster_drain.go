@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
@@ -67,7 +68,7 @@ func (e *env) clusterUndrainCommand() *cobra.Command {
 				if err := v.mark(ctx, brokers, false); err != nil {
 					return err
 				}
-				if v.marks {
+				if v.Sluice {
 					e.say("broker %s can host replicas again", ids(brokers))
 				} else {
 					e.say("nothing to undo: this cluster does not track drained brokers; "+
@@ -114,16 +115,16 @@ func (e *env) drain(ctx context.Context, c *client, o *moveFlags, brokers []int3
 				return err
 			}
 		}
-		left := v.where(func(p *partitionView) bool {
-			return slices.ContainsFunc(p.replicas, func(id int32) bool { return slices.Contains(brokers, id) })
+		left := v.Where(func(p *cluster.Partition) bool {
+			return slices.ContainsFunc(p.Replicas, func(id int32) bool { return slices.Contains(brokers, id) })
 		})
-		stuck := !slices.ContainsFunc(left, (*partitionView).moving) &&
+		stuck := !slices.ContainsFunc(left, (*cluster.Partition).Moving) &&
 			!slices.ContainsFunc(p.Moves, func(m moveRow) bool { return len(m.added()) > 0 })
 		switch {
 		case len(left) == 0:
 			e.say("broker %s is empty", ids(brokers))
 			return show(e, o.form, planListing, []planPage{p})
-		case !v.balances:
+		case !v.Balances:
 			if err := e.follow(ctx, c, p); err != nil {
 				return err
 			}
@@ -137,7 +138,7 @@ func (e *env) drain(ctx context.Context, c *client, o *moveFlags, brokers []int3
 		if !o.wait {
 			return show(e, o.form, planListing, []planPage{p})
 		}
-		if v.balances {
+		if v.Balances {
 			p.Moves = nil // others make them, and not at once
 			pause(ctx, lastLook)
 		}
@@ -153,7 +154,7 @@ func (v *clusterView) keptBack(brokers []int32, p planPage) error {
 	if why == "" { // only the order of the replicas changes
 		why = "every other eligible broker already hosts these partitions: add a broker"
 	}
-	if v.marks {
+	if v.Sluice {
 		hint = fmt.Sprintf("; until then the broker keeps its replicas but gives up leadership; "+
 			"run \"sluice cluster undrain %s\" to cancel",
 			strings.ReplaceAll(ids(brokers), ",", " "))
@@ -164,7 +165,7 @@ func (v *clusterView) keptBack(brokers []int32, p planPage) error {
 // has refuses brokers that the cluster does not know.
 func (v *clusterView) has(brokers []int32) error {
 	for _, id := range brokers {
-		if !slices.ContainsFunc(v.brokers, func(b brokerView) bool { return b.id == id }) {
+		if !slices.ContainsFunc(v.Brokers, func(b cluster.Broker) bool { return b.ID == id }) {
 			return failf(exitNotFound, "broker %d does not exist; see \"sluice cluster status\"", id)
 		}
 	}
@@ -182,7 +183,7 @@ func (p *planPage) only(brokers []int32) {
 // mark tells the cluster that brokers are to be emptied, or are not, if it keeps that in mind. Kafka would take
 // the setting without a word.
 func (v *clusterView) mark(ctx context.Context, brokers []int32, drain bool) error {
-	if !v.marks {
+	if !v.Sluice {
 		return nil
 	}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
@@ -197,7 +198,7 @@ func (v *clusterView) mark(ctx context.Context, brokers []int32, drain bool) err
 		r.Configs = append(r.Configs, s)
 		req.Resources = append(req.Resources, r)
 	}
-	resp, err := req.RequestWith(ctx, v.from) // not to the brokers themselves: they may be lost
+	resp, err := req.RequestWith(ctx, v.Source) // not to the brokers themselves: they may be lost
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -47,22 +48,22 @@ type spread struct {
 // that none counts as lost.
 func (v *clusterView) placement(sizes map[tp]int64, draining []int32) placement.Cluster {
 	var out placement.Cluster
-	for _, b := range v.brokers {
+	for _, b := range v.Brokers {
 		out.Brokers = append(out.Brokers, placement.Broker{
-			ID: kafkaproto.NodeID(b.id), Rack: b.rack, Fenced: b.state != brokerUp,
-			Draining: b.draining || slices.Contains(draining, b.id),
+			ID: kafkaproto.NodeID(b.ID), Rack: b.Rack, Fenced: b.State != cluster.Up,
+			Draining: b.Draining || slices.Contains(draining, b.ID),
 		})
 	}
-	for i := range v.partitions {
-		p := &v.partitions[i]
-		leader := p.leader
-		if p.silent {
+	for i := range v.Partitions {
+		p := &v.Partitions[i]
+		leader := p.Leader
+		if p.Leaderless() {
 			leader = -1
 		}
 		out.Partitions = append(out.Partitions, placement.Partition{
-			ID:    kafkaproto.PartitionID{Topic: p.topicID, Partition: p.partition},
-			Topic: p.topic, Replicas: nodes(p.wanted()), Moving: p.moving(), Bytes: sizes[p.tp],
-			Leader: kafkaproto.NodeID(leader), InSync: nodes(p.inSync),
+			ID:    kafkaproto.PartitionID{Topic: p.TopicID, Partition: p.Number},
+			Topic: p.Topic, Replicas: nodes(p.Target()), Moving: p.Moving(), Bytes: sizes[tp{p.Topic, p.Number}],
+			Leader: kafkaproto.NodeID(leader), InSync: nodes(p.InSync),
 		})
 	}
 	return out
@@ -123,15 +124,15 @@ func (v *clusterView) plan(sizes map[tp]int64, draining []int32) planPage {
 // toPreferred finds the partitions that are led by another than their preferred leader, though that could.
 func (v *clusterView) toPreferred(draining []int32) []leaderRow {
 	out := []leaderRow{}
-	for i := range v.partitions {
-		p := &v.partitions[i]
-		to := p.replicas[0]
-		if p.leaderless() || p.moving() || p.leader == to || !slices.Contains(p.inSync, to) ||
+	for i := range v.Partitions {
+		p := &v.Partitions[i]
+		to := p.Replicas[0]
+		if p.Leaderless() || p.Moving() || p.Leader == to || !slices.Contains(p.InSync, to) ||
 			slices.Contains(draining, to) {
 			continue
 		}
-		if slices.ContainsFunc(v.brokers, func(b brokerView) bool { return b.id == to && b.state == brokerUp && !b.draining }) {
-			out = append(out, leaderRow{p.topic, p.partition, p.leader, to})
+		if slices.ContainsFunc(v.Brokers, func(b cluster.Broker) bool { return b.ID == to && b.State == cluster.Up && !b.Draining }) {
+			out = append(out, leaderRow{p.Topic, p.Number, p.Leader, to})
 		}
 	}
 	return out

@@ -8,6 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 )
 
 func (e *env) clusterRebalanceCommand() *cobra.Command {
@@ -55,7 +57,7 @@ func (e *env) rebalance(ctx context.Context, c *client, o *moveFlags) error {
 		if len(p.Moves) > 0 {
 			idle = 0
 		}
-		left := len(p.Moves) + len(p.Leaders) + len(v.where((*partitionView).moving))
+		left := len(p.Moves) + len(p.Leaders) + len(v.Where((*cluster.Partition).Moving))
 		if !o.wait || left == 0 || idle == leaderTries {
 			for _, h := range p.Held {
 				e.say("%s", h)

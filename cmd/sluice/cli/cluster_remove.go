@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 )
 
 func (e *env) clusterRemoveCommand() *cobra.Command {
@@ -59,20 +61,20 @@ func gone(ctx context.Context, c *client, id int32) (by *kgo.Broker, err error) 
 		if err != nil {
 			return nil, err
 		}
-		at := slices.IndexFunc(v.brokers, func(b brokerView) bool { return b.id == id })
+		at := slices.IndexFunc(v.Brokers, func(b cluster.Broker) bool { return b.ID == id })
 		if at < 0 {
-			return v.from, nil // the cluster may know more
+			return v.Source, nil // the cluster may know more
 		}
-		if n := v.keeps(id); n > 0 {
+		if n := v.ReplicaCount(id); n > 0 {
 			return nil, failf(exitConflict, "broker %d has replicas of %s; run \"sluice cluster drain %d --wait\" first",
 				id, count(int64(n), "partition"), id)
 		}
-		switch v.brokers[at].state {
-		case brokerUp:
+		switch v.Brokers[at].State {
+		case cluster.Up:
 			return nil, failf(exitConflict, "broker %d is up; stop it first", id)
-		case brokerSilent:
+		case cluster.Unreachable:
 		default:
-			return v.from, nil
+			return v.Source, nil
 		}
 		if !pause(ctx, wait) {
 			return nil, failf(exitConflict, "broker %d is unreachable from this host but not fenced yet; "+

@@ -14,7 +14,7 @@ import (
 func TestDamagedWithoutMajority(t *testing.T) {
 	t.Parallel() // it waits most of the time
 	f := group(t, 3, "--override", "sluice.balancer.enable=false")
-	f.ok("", "topic", "create", "orders", "-p", "1", "-r", "2")
+	f.ok("", "topic", "create", "orders", "-p", "1", "-r", "2", "-c", "sluice.two.replica.failover=false")
 	f.ok("", "partition", "move", "orders/0", "--to", "1,2", "--wait", "--timeout", "20s")
 	f.ok("a\nb\nc\n", "produce", "orders", "-q")
 	f.ok("", "cluster", "wait", "--healthy", "--timeout", "20s")

@@ -1,14 +1,13 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"sync"
 
 	"github.com/spf13/cobra"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 )
 
 func (e *env) clusterWaitCommand() *cobra.Command {
@@ -36,17 +35,17 @@ In a rolling restart, run this command after restarting each broker.`,
 			}
 			defer cancel()
 			return e.await(ctx, func(v *clusterView) string {
-				if up := len(v.brokers) - len(v.away()); up < brokers {
+				if up := v.UpCount(); up < brokers {
 					return fmt.Sprintf("%s up, expected %d", count(int64(up), "broker"), brokers)
 				}
-				if p := v.health(); healthy && !p.Healthy {
+				if p := v.Health(); healthy && !p.Healthy {
 					return p.Degraded[0].Text
 				}
 				return ""
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&healthy, "healthy", false, "wait until all brokers are up and all replicas are in sync")
+	cmd.Flags().BoolVar(&healthy, "healthy", false, "wait until all brokers are up and all replicas have caught up")
 	cmd.Flags().IntVar(&brokers, "nodes", 0, "wait until at least this many brokers are up")
 	return cmd
 }
@@ -87,55 +86,9 @@ func (e *env) look(ctx context.Context, lacks func(*clusterView) string) (string
 		return "", err
 	}
 	defer c.Close()
-	v, err := viewCluster(ctx, c)
+	what, err := cluster.Check(ctx, c.service(), func(v *cluster.View) string { return lacks(&clusterView{v}) })
 	if err != nil {
 		return "", c.explain(err)
 	}
-	if what := lacks(v); what != "" {
-		return what, nil
-	}
-	said := make([]string, len(v.brokers))
-	var all sync.WaitGroup
-	for i, b := range v.brokers {
-		if b.state == brokerUp {
-			all.Go(func() { said[i] = c.dissent(ctx, v, b, lacks) })
-		}
-	}
-	all.Wait()
-	return cmp.Or(said...), nil
-}
-
-// dissent is what one broker lacks of what another has told; "" when it is nothing.
-func (c *client) dissent(ctx context.Context, told *clusterView, b brokerView, lacks func(*clusterView) string) string {
-	cl, at, err := c.at(b.address)
-	if err != nil {
-		return err.Error()
-	}
-	defer cl.Close()
-	v, err := toldBy(ctx, at)
-	if err != nil {
-		return fmt.Sprintf("broker %d is unreachable: %s", b.id, why(err))
-	}
-	if known := v.ids(); !slices.Equal(known, told.ids()) {
-		return fmt.Sprintf("broker %d lists brokers %s, but another broker lists %s", b.id, ids(known), ids(told.ids()))
-	}
-	for i := range v.brokers {
-		if v.brokers[i].state == brokerUp { // whether it answers was seen a moment ago
-			v.brokers[i] = told.brokers[i]
-		}
-	}
-	v.findSilent()
-	if what := lacks(v); what != "" {
-		return fmt.Sprintf("according to broker %d, %s", b.id, what)
-	}
-	return ""
-}
-
-// ids are the numbers of all brokers.
-func (v *clusterView) ids() []int32 {
-	var out []int32
-	for _, b := range v.brokers {
-		out = append(out, b.id)
-	}
-	return out
+	return what, nil
 }

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 )
 
 // actVar makes this test binary the program itself: "sluice local" starts brokers by running itself. Its
@@ -75,11 +77,11 @@ func (f *fixture) localPage() localPage {
 }
 
 // settled waits until a condition holds for the cluster's page.
-func (f *fixture) settled(what string, cond func(p clusterPage) bool) {
+func (f *fixture) settled(what string, cond func(p cluster.StatusReport) bool) {
 	f.t.Helper()
 	out := ""
 	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-		var p clusterPage
+		var p cluster.StatusReport
 		out = f.ok("", "cluster", "status", "-o", "json")
 		if err := json.Unmarshal([]byte(out), &p); err != nil {
 			f.t.Fatal(err)
@@ -97,26 +99,26 @@ func TestLocal(t *testing.T) {
 	f := group(t, 3)
 	f.script("cluster")
 	f.ok("", "local", "kill", "3")
-	f.settled("without broker 3", func(p clusterPage) bool {
-		return p.Partitions.Leaderless == 0 && p.Partitions.UnderReplicated == 2 && p.Brokers[2].State != brokerUp
+	f.settled("without broker 3", func(p cluster.StatusReport) bool {
+		return p.Partitions.Leaderless == 0 && p.Partitions.UnderReplicated == 2 && p.Brokers[2].State != cluster.Up
 	})
 	f.script("cluster_degraded")
 	f.ok("", "local", "start", "3")
-	f.settled("whole", func(p clusterPage) bool {
+	f.settled("whole", func(p cluster.StatusReport) bool {
 		return p.Partitions.Leaderless == 0 && p.Partitions.UnderReplicated == 0
 	})
 	f.script("local")
 	if p := f.localPage(); len(p.Brokers) != 4 || p.Brokers[3].State != "up" {
 		t.Errorf("after local up -n 4: %+v", p)
 	}
-	f.settled("with broker 4", func(p clusterPage) bool { return len(p.Brokers) == 4 })
+	f.settled("with broker 4", func(p cluster.StatusReport) bool { return len(p.Brokers) == 4 })
 	// The cluster empties the broker by itself, once it is told to.
 	f.ok("", "cluster", "drain", "3", "--wait", "--timeout", "20s")
-	f.settled("without replicas on broker 3", func(p clusterPage) bool {
+	f.settled("without replicas on broker 3", func(p cluster.StatusReport) bool {
 		return p.Brokers[2].Draining && p.Brokers[2].Replicas == 0 && p.Brokers[3].Replicas == 2
 	})
 	f.ok("", "cluster", "undrain", "3")
-	f.settled("with broker 3 in use", func(p clusterPage) bool { return !p.Brokers[2].Draining })
+	f.settled("with broker 3 in use", func(p cluster.StatusReport) bool { return !p.Brokers[2].Draining })
 }
 
 // TestLocalRefuses holds the sentences about a cluster that cannot be.

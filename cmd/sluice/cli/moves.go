@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 	"github.com/sluicelog/sluice/kafkaproto/seen"
 )
 
@@ -231,8 +232,8 @@ func (c *client) underway(ctx context.Context, moves []moveRow) (left int, elsew
 		}
 	}
 	err = c.each(ctx, func(b *kgo.Broker) error {
-		under := make(map[tp]kmsg.ListPartitionReassignmentsResponseTopicPartition)
-		if err := askMoves(ctx, b, under); err != nil {
+		under := make(cluster.Reassignments)
+		if err := under.Load(ctx, b); err != nil {
 			return err
 		}
 		now, err := partitionsAt(ctx, b, topics)
@@ -242,7 +243,7 @@ func (c *client) underway(ctx context.Context, moves []moveRow) (left int, elsew
 		n := 0
 		for _, m := range moves {
 			p := now[m.id()]
-			if _, ok := under[m.id()]; ok {
+			if _, ok := under[cluster.Name{Topic: m.Topic, Number: m.Partition}]; ok {
 				n++
 			} else if !slices.Equal(p.Replicas, m.To) {
 				elsewhere = fmt.Sprintf("%s is on broker %s, not on %s", m.id(), orDash(ids(p.Replicas)), ids(m.To))

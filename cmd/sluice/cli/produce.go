@@ -160,10 +160,10 @@ func (e *env) untaken(c *client, topic string, err error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(e.ctx), lookBound)
 	defer cancel()
 	v, lost := viewCluster(ctx, c)
-	if lost != nil || !slices.ContainsFunc(v.brokers, func(b brokerView) bool { return b.why == "" }) {
+	if lost != nil || !v.Reachable() {
 		return err // it says why none can be reached
 	}
-	if reason := v.obstacle(topic); reason != "" {
+	if reason := v.Obstacle(topic); reason != "" {
 		return failf(exitUnreachable, "timed out waiting for acknowledgement: %s; see \"sluice cluster health\"", reason)
 	}
 	return err

@@ -94,6 +94,6 @@ func (e *env) saidCreated(r kadm.CreateTopicResponse, dryRun bool) {
 // durabilityKey is a setting that all topics have here, and none of Kafka's.
 const durabilityKey = "sluice.durability"
 
-// twoReplicas is what who comes from Kafka does not expect.
-const twoReplicas = "warning: replication factor 2 tolerates no broker failure, because a partition needs a majority " +
-	"of its replicas; use 3 to tolerate one"
+// twoReplicas states when replication factor 2 tolerates a failure.
+const twoReplicas = "note: replication factor 2 tolerates a broker failure only with three or more brokers, " +
+	"min.insync.replicas=1 and sluice.two.replica.failover; \"sluice cluster health\" warns if it does not"

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 	"github.com/sluicelog/sluice/controller/placement"
 )
 
@@ -38,7 +39,7 @@ and the reassignment continues after the command exits.`,
 					return err
 				}
 				sizes := c.sizes(ctx)
-				if n == 2 && v.marks {
+				if n == 2 && v.Sluice {
 					e.say(twoReplicas)
 				}
 				var moves []moveRow
@@ -60,25 +61,25 @@ and the reassignment continues after the command exits.`,
 // resized gives the partitions of a topic that are to have other replicas when each is to have n.
 func (e *env) resized(v *clusterView, sizes map[tp]int64, topic string, n int) ([]moveRow, error) {
 	brokers := v.loads(sizes)
-	if up := len(v.brokers) - len(v.away()); n > up {
+	if up := v.UpCount(); n > up {
 		return nil, failf(exitConflict, "%s cannot have %s with only %s up: each replica needs its own broker", topic,
 			count(int64(n), "replica"), count(int64(up), "broker"))
 	}
 	r := placement.Request{Topic: topic, Replication: n}
-	partitions := v.where(func(p *partitionView) bool { return p.topic == topic })
+	partitions := v.Where(func(p *cluster.Partition) bool { return p.Topic == topic })
 	for _, p := range partitions {
-		r.Have = append(r.Have, nodes(p.wanted()))
+		r.Have = append(r.Have, nodes(p.Target()))
 	}
 	var moves []moveRow
 	for i, p := range partitions {
-		to := placement.Shrink(brokers, r.Have[i], nodes(p.inSync), r)
+		to := placement.Shrink(brokers, r.Have[i], nodes(p.InSync), r)
 		to = placement.Extend(brokers, to, r)
 		if slices.Equal(to, r.Have[i]) {
 			continue
 		}
 		r.Have[i] = to
-		m := moveRow{Topic: topic, Partition: p.partition, From: p.wanted(), To: numbers(to), CopyBytes: -1}
-		if size, ok := sizes[p.tp]; ok {
+		m := moveRow{Topic: topic, Partition: p.Number, From: p.Target(), To: numbers(to), CopyBytes: -1}
+		if size, ok := sizes[tp{p.Topic, p.Number}]; ok {
 			m.CopyBytes = size * int64(len(m.added()))
 		}
 		moves = append(moves, m)
@@ -94,10 +95,10 @@ func (v *clusterView) loads(sizes map[tp]int64) []placement.Broker {
 	out := v.placement(sizes, nil).Brokers
 	for i := range out {
 		b := &out[i]
-		for _, p := range v.partitions {
-			if at := slices.Index(p.wanted(), int32(b.ID)); at >= 0 {
+		for _, p := range v.Partitions {
+			if at := slices.Index(p.Target(), int32(b.ID)); at >= 0 {
 				b.Replicas++
-				b.Bytes += sizes[p.tp]
+				b.Bytes += sizes[tp{p.Topic, p.Number}]
 				if at == 0 {
 					b.Leaders++
 				}

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/replica/engine"
 )
 
 // methodWithout is the method of transport.Call by which a broker asks another what its partitions would be
@@ -116,10 +117,11 @@ type standing struct {
 // lead judges the partitions that this broker leads.
 func (n *Node) lead(without kafkaproto.NodeID) standing {
 	var s standing
+	img := n.controller.Image()
 	for _, p := range n.engine.All() {
 		w, ok := p.Without(without)
 		name := p.TP().String()
-		if ok && w.Behind {
+		if ok && w.Behind || lags(img, p, without) {
 			s.Behind.add(name)
 		}
 		switch {
@@ -130,6 +132,18 @@ func (n *Node) lead(without kafkaproto.NodeID) standing {
 		}
 	}
 	return s
+}
+
+// lags reports whether this broker leads a partition whose replica on a broker has not caught up. That includes a
+// learner that rejoins after a failover or a rebuild, but not a replica that a reassignment adds or removes.
+func lags(img *meta.Image, p *engine.Partition, node kafkaproto.NodeID) bool {
+	t := img.TopicByID(p.ID().Topic)
+	state, leads := p.Replication()
+	if !leads || t == nil || int(p.ID().Partition) >= len(t.Partitions) {
+		return false
+	}
+	r, ok := t.Partitions[p.ID().Partition].ReplicaOn(node)
+	return ok && r.State.Wanted() && r.State != meta.ReplicaAdding && !slices.Contains(state.CaughtUp, node)
 }
 
 // answerWithout serves methodWithout.

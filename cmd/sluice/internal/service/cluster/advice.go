@@ -1,0 +1,155 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+)
+
+// advice returns the actions for an unhealthy cluster. The tests in compat/operations carry them out.
+func (v *View) advice() []string {
+	out := v.brokerAdvice()
+	for _, g := range v.groupBy(v.partitionAdvice) {
+		out = append(out, fmt.Sprintf(g.key, wording.SomeOf(names(g.partitions))))
+	}
+	if len(out) == 0 {
+		goal := "the replicas have caught up"
+		if len(v.Where((*Partition).Leaderless)) > 0 {
+			goal = "the partitions have leaders"
+		}
+		out = append(out, "all brokers are reachable: wait until "+goal+"; if that takes more than a few seconds, check the broker logs")
+	}
+	atRisk := v.Where(func(p *Partition) bool {
+		return !p.Leaderless() && v.classify(p) != "" && !v.needsRecovery(p) && len(p.state.CaughtUp) <= v.required(p)
+	})
+	if len(atRisk) > 0 {
+		out = append(out, fmt.Sprintf("do not stop another broker until then: %s cannot tolerate another replica failure",
+			count(len(atRisk), "partition")))
+	}
+	return out
+}
+
+func (v *View) brokerAdvice() []string {
+	var out []string
+	var down []int32
+	for _, b := range v.Brokers {
+		switch {
+		case b.State == Up && b.diskFull():
+			out = append(out, fmt.Sprintf("free disk space on broker %d, for example by deleting topics or lowering "+
+				"retention.bytes; writes resume automatically", b.ID))
+		case b.State == Up && len(v.Where(b.failed)) > 0:
+			out = append(out, fmt.Sprintf("fix the error that /readyz?verbose shows on broker %d, and restart the broker "+
+				"if its replicas stay offline", b.ID))
+		case b.State == Up:
+		case b.State == Fenced && b.Problem == "":
+			out = append(out, fmt.Sprintf("check the log of broker %d and its network connection to the other brokers", b.ID))
+		case b.State == Unreachable:
+			out = append(out, fmt.Sprintf("check that broker %d is running and that %s is reachable from this host", b.ID, b.Address))
+		default:
+			down = append(down, b.ID)
+		}
+	}
+	if len(down) == 1 {
+		out = append(out, fmt.Sprintf("restart broker %d with its data directory; it catches up automatically", down[0]))
+	} else if len(down) > 1 {
+		out = append(out, fmt.Sprintf("restart brokers %s with their data directories; they catch up automatically", joinIDs(down)))
+	}
+	return out
+}
+
+// partitionAdvice returns a format with one verb for the names of partitions, or "".
+func (v *View) partitionAdvice(p *Partition) string {
+	corrupt := v.corruptReplicas(p)
+	switch intact := without(p.Target(), corrupt); {
+	case !v.Sluice:
+	case len(intact) == 0:
+		return `restore %s from a backup, because every replica is corrupt; see "Corruption" in docs/operations.md`
+	case v.needsRecovery(p):
+		return "force a quorum on broker " + joinIDs(intact) + " for %s, because too few replicas are intact (may lose data): " +
+			`stop the broker, run "sluice log survive" on the partition directories and restart it; see "Corruption" in docs/operations.md`
+	case len(corrupt) > 0:
+		return "wait until the corrupt replicas of %s are rebuilt; if there is no progress, check the broker logs"
+	case p.Leaderless() && len(p.state.Eligible) == 1:
+		return "only broker " + joinIDs(p.state.Eligible) + " has all records of %s; the other replica waits for it"
+	}
+	return ""
+}
+
+func (v *View) corruptReplicas(p *Partition) []int32 {
+	return v.brokerIDs(func(b *Broker) bool { return b.corrupt(p) })
+}
+
+// needsRecovery reports whether a partition would stay offline even if all brokers were up.
+func (v *View) needsRecovery(p *Partition) bool {
+	corrupt := v.corruptReplicas(p)
+	if len(corrupt) == 0 {
+		return false
+	}
+	if p.state.Failover {
+		return len(without(p.state.Eligible, corrupt)) == 0
+	}
+	return len(without(p.Target(), corrupt)) < v.quorum(p)
+}
+
+// warnings lists what a single broker failure would stop. A single-node broker gets none, because that is obvious there.
+func (v *View) warnings() []Symptom {
+	var out []Symptom
+	add := func(text string, partitions []*Partition) {
+		out = append(out, Symptom{Kind: "no_fault_tolerance", Text: text, Brokers: []int32{}, Partitions: names(partitions)})
+	}
+	if len(v.Brokers) < 2 {
+		return nil
+	}
+	if v.Sluice && len(v.Brokers) == 2 {
+		add("with two brokers the controller has one voter and tolerates no failure of it; add a third broker", nil)
+	}
+	for _, g := range v.groupBy(v.fragility) {
+		var topics []string
+		for _, p := range g.partitions {
+			topics = append(topics, p.Topic)
+		}
+		topics = slices.Compact(topics)
+		add(fmt.Sprintf("%s cannot tolerate a broker failure (%s): %s", count(len(topics), "topic"), wording.SomeOf(topics), g.key),
+			g.partitions)
+	}
+	return out
+}
+
+// fragility returns why a partition needs all its replicas and how to change that, or "".
+func (v *View) fragility(p *Partition) string {
+	const grow = `run "sluice topic set-replicas TOPIC 3"`
+	switch factor := len(p.Target()); {
+	case factor > v.required(p):
+		return ""
+	case factor == 1 || factor == 2 && p.internal:
+		return fmt.Sprintf("the replication factor is %d; %s", factor, grow)
+	case factor > 2:
+		return fmt.Sprintf(`min.insync.replicas requires every replica; run "sluice topic alter TOPIC -c min.insync.replicas=%d"`, factor-1)
+	case p.minISR > 2:
+		return "min.insync.replicas exceeds the replication factor; " + grow + ` and "sluice topic alter TOPIC -c min.insync.replicas=2"`
+	case p.minISR == 2 || len(p.state.Eligible) == 0:
+		return "both replicas are required; " + grow
+	}
+	return "two-replica failover is off; " + grow + ` or "sluice topic alter TOPIC -c sluice.two.replica.failover=true"`
+}
+
+type partitionGroup struct {
+	key        string
+	partitions []*Partition
+}
+
+// groupBy groups the partitions that have a non-empty key, in order of first appearance.
+func (v *View) groupBy(keyOf func(*Partition) string) []partitionGroup {
+	var groups []partitionGroup
+	for i := range v.Partitions {
+		p := &v.Partitions[i]
+		key := keyOf(p)
+		if at := slices.IndexFunc(groups, func(g partitionGroup) bool { return g.key == key }); at >= 0 {
+			groups[at].partitions = append(groups[at].partitions, p)
+		} else if key != "" {
+			groups = append(groups, partitionGroup{key, []*Partition{p}})
+		}
+	}
+	return groups
+}

@@ -1,0 +1,230 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+)
+
+// HealthReport lists a cluster's problems, their impact and the recommended actions.
+type HealthReport struct {
+	Healthy  bool      `json:"healthy"`
+	Degraded []Symptom `json:"degraded"`
+	Works    []string  `json:"works"`
+	Todo     []string  `json:"todo"`
+	// Warnings are risks that do not make the cluster unhealthy.
+	Warnings []Symptom `json:"warnings,omitempty"`
+	// Summary counts the brokers and partitions.
+	Summary string `json:"-"`
+}
+
+// Symptom is one problem or risk.
+type Symptom struct {
+	// Kind is broker_fenced, broker_unreachable, broker_missing, disk_full, replica_unusable, leaderless, under_min_isr,
+	// no_quorum, under_replicated, catching_up, retention_blocked or retention_unknown. A warning is no_fault_tolerance.
+	Kind string `json:"kind"`
+	Text string `json:"text"`
+	// Brokers are those that are down, or whose replicas have not caught up.
+	Brokers    []int32  `json:"brokers"`
+	Partitions []string `json:"partitions"`
+	// Group is the group that blocks acked retention.
+	Group string `json:"group,omitempty"`
+}
+
+// The problems of a partition, worst first.
+const (
+	leaderless      = "leaderless"
+	underMinISR     = "under_min_isr"
+	noQuorum        = "no_quorum"
+	underReplicated = "under_replicated"
+	catchingUp      = "catching_up"
+)
+
+// Health inspects a cluster, including the groups that block acked retention.
+func Health(ctx context.Context, c *service.Client) (HealthReport, error) {
+	v, err := inspectSettled(ctx, c)
+	if err != nil {
+		return HealthReport{}, err
+	}
+	report := v.Health()
+	if len(v.ackedGroups) > 0 {
+		report.addBlockers(ctx, c, v.ackedGroups)
+	}
+	return report, nil
+}
+
+// classify returns the worst problem of a partition, or "".
+func (v *View) classify(p *Partition) string {
+	switch {
+	case p.Leaderless():
+		return leaderless
+	case p.underMinISR():
+		return underMinISR
+	case len(p.InSync) < v.quorum(p):
+		return noQuorum
+	case p.underReplicated():
+		return underReplicated
+	case len(p.lagging()) > 0:
+		return catchingUp
+	}
+	return ""
+}
+
+// Health evaluates the brokers and partitions.
+func (v *View) Health() HealthReport {
+	r := HealthReport{
+		Degraded: []Symptom{}, Todo: []string{}, Works: []string{v.works()}, Warnings: v.warnings(),
+		Summary: fmt.Sprintf("%s up, %s", count(v.UpCount(), "broker"), v.counts()),
+	}
+	for i := range v.Brokers {
+		r.Degraded = append(r.Degraded, v.brokerSymptoms(&v.Brokers[i])...)
+	}
+	for _, problem := range [...]struct{ kind, text string }{
+		{leaderless, "offline (no reachable leader)"},
+		{underMinISR, "below min.insync.replicas (acks=all writes fail)"},
+		{noQuorum, "without a majority of replicas in sync (writes fail)"},
+		{underReplicated, "under-replicated"},
+		{catchingUp, "with a replica that has not caught up"},
+	} {
+		affected := v.Where(func(p *Partition) bool { return v.classify(p) == problem.kind })
+		if len(affected) == 0 {
+			continue
+		}
+		s := Symptom{Kind: problem.kind, Brokers: []int32{}, Partitions: names(affected)}
+		for _, p := range affected {
+			s.Brokers = append(append(s.Brokers, without(p.Replicas, p.InSync)...), p.lagging()...)
+		}
+		slices.Sort(s.Brokers)
+		s.Brokers = slices.Compact(s.Brokers)
+		s.Text = fmt.Sprintf("%s %s: %s", count(len(affected), "partition"), problem.text, wording.SomeOf(s.Partitions))
+		r.Degraded = append(r.Degraded, s)
+	}
+	if r.Healthy = len(r.Degraded) == 0; !r.Healthy {
+		r.Todo = v.advice()
+	}
+	return r
+}
+
+func (v *View) brokerSymptoms(b *Broker) []Symptom {
+	var out []Symptom
+	add := func(kind, text string, partitions ...*Partition) {
+		out = append(out, Symptom{Kind: kind, Text: text, Brokers: []int32{b.ID}, Partitions: names(partitions)})
+	}
+	kind, hosted := "broker_"+b.State, count(v.ReplicaCount(b.ID), "partition")
+	switch {
+	case b.State == Unreachable:
+		add(kind, fmt.Sprintf("broker %d is unreachable at %s: %s", b.ID, b.Address, b.Problem))
+	case b.State == Fenced && b.Problem == "":
+		add(kind, fmt.Sprintf("broker %d is running but fenced by the controller; it has replicas of %s", b.ID, hosted))
+	case b.State != Up:
+		add(kind, fmt.Sprintf("broker %d is down; it has replicas of %s", b.ID, hosted))
+	case b.diskFull():
+		add("disk_full", b.diskProblem())
+	}
+	offline := func(cause string, cond func(*Partition) bool) {
+		if bad := v.Where(cond); len(bad) > 0 {
+			add("replica_unusable", fmt.Sprintf("broker %d has an offline replica of %s because of %s: %s",
+				b.ID, count(len(bad), "partition"), cause, wording.SomeOf(names(bad))), bad...)
+		}
+	}
+	offline("log corruption", b.corrupt)
+	offline("a failure to open or write it", b.failed)
+	return out
+}
+
+func (b *Broker) diskProblem() string {
+	return fmt.Sprintf("broker %d is low on disk space and rejects writes: %s are free, but %s is %s",
+		b.ID, wording.Bytes(b.free), reserveKey, wording.Bytes(b.reserve))
+}
+
+// obstacle returns the reason why a partition rejects acks=all, or "".
+func (v *View) obstacle(p *Partition) string {
+	switch v.classify(p) {
+	case leaderless:
+		return p.String() + " has no reachable leader"
+	case underMinISR:
+		return p.String() + " has fewer in-sync replicas than min.insync.replicas"
+	case noQuorum:
+		return p.String() + " has no majority of replicas in sync"
+	}
+	if b := v.Broker(p.Leader); b != nil && b.diskFull() && !p.internal { // internal topics may use the reserve
+		return b.diskProblem()
+	}
+	return ""
+}
+
+// Obstacle returns a reason why a topic, or any topic if it is empty, rejects writes. It returns "" if none is known.
+func (v *View) Obstacle(topic string) string {
+	for _, p := range v.Where(func(p *Partition) bool { return topic == "" || p.Topic == topic }) {
+		if reason := v.obstacle(p); reason != "" {
+			return reason
+		}
+	}
+	return ""
+}
+
+func (v *View) works() string {
+	all := len(v.Partitions)
+	readable := all - len(v.Where((*Partition).Leaderless))
+	writable := len(v.Where(func(p *Partition) bool { return v.obstacle(p) == "" }))
+	switch {
+	case all == 0:
+		return "there are no partitions yet"
+	case readable == 0:
+		return "nothing: no partition has a reachable leader"
+	case writable == all:
+		return fmt.Sprintf("all %s can be read and written", count(all, "partition"))
+	}
+	return fmt.Sprintf("%d of %s can be read, %d written", readable, count(all, "partition"), writable)
+}
+
+// addBlockers adds the groups that block acked retention.
+func (r *HealthReport) addBlockers(ctx context.Context, c *service.Client, groupsByTopic map[string][]string) {
+	blockers, err := c.Groups().Blockers(ctx, groupsByTopic)
+	if err != nil {
+		r.Degraded = append(r.Degraded, Symptom{
+			Kind: "retention_unknown", Brokers: []int32{}, Partitions: []string{},
+			Text: fmt.Sprintf("cannot check the groups of topics with acked retention: %v", err),
+		})
+		r.Todo = append(r.Todo, "check that sluice group describe works for every group in "+ackedGroupsKey)
+	}
+	for _, b := range blockers {
+		s := Symptom{Kind: "retention_blocked", Group: b.Group.Name, Brokers: []int32{}}
+		for _, n := range b.Partitions {
+			s.Partitions = append(s.Partitions, Name{b.Topic, n}.String())
+		}
+		reason := "has no valid position"
+		if b.Group.Type == groupadmin.Missing {
+			reason = "does not exist or has expired"
+		}
+		s.Text = fmt.Sprintf("group %q %s, which blocks acked retention of %s", s.Group, reason, wording.SomeOf(s.Partitions))
+		r.Degraded = append(r.Degraded, s)
+		r.Todo = append(r.Todo, fmt.Sprintf("consume topic %s with group %q, or remove the group from the topic's %s",
+			b.Topic, s.Group, ackedGroupsKey))
+	}
+	r.Healthy = len(r.Degraded) == 0
+}
+
+func count(n int, noun string) string { return wording.Count(int64(n), noun) }
+
+func names(partitions []*Partition) []string {
+	out := make([]string, len(partitions))
+	for i, p := range partitions {
+		out[i] = p.String()
+	}
+	return out
+}
+
+func joinIDs(ids []int32) string {
+	out := make([]string, len(ids))
+	for i, id := range ids {
+		out[i] = strconv.Itoa(int(id))
+	}
+	return strings.Join(out, ",")
+}

@@ -1,0 +1,54 @@
+package cluster
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/replicatag"
+)
+
+func TestHealth(t *testing.T) {
+	name := Name{"t", 0}
+	offline := func(v *View, intact bool) {
+		for _, id := range []int32{2, 3} {
+			v.Broker(id).offline = map[Name]bool{name: true}
+			v.Broker(id).replicas = map[Name]replicatag.State{name: {Intact: intact}}
+		}
+	}
+	for _, c := range []struct {
+		name, kinds, want, not string
+		change                 func(*View, *Partition)
+	}{
+		{"healthy", "", "all 1 partition can be", "tolerate", func(*View, *Partition) {}},
+		{"in the ISR but lagging", "catching_up", "wait until the replicas have caught up", "restart", func(v *View, _ *Partition) {
+			v.Broker(1).replicas = map[Name]replicatag.State{name: {CaughtUp: []int32{1, 2}}}
+		}},
+		{"a reassignment is copying", "", "1 being reassigned", "wait", func(_ *View, p *Partition) {
+			p.InSync, p.adding = []int32{1}, []int32{2, 3}
+		}},
+		{"minority", "no_quorum", "0 written", "recover", func(_ *View, p *Partition) { p.InSync = []int32{1} }},
+		{"minority on Kafka", "under_replicated", "read and written", "majority", func(v *View, p *Partition) {
+			v.Sluice, p.InSync = false, []int32{1}
+		}},
+		{"fenced", "broker_fenced", "check the log of broker 3", "restart", func(v *View, _ *Partition) { v.Broker(3).State = Fenced }},
+		{"not opened", "replica_unusable replica_unusable", "fix the error", "lose data", func(v *View, _ *Partition) { offline(v, true) }},
+		{"corrupt", "replica_unusable replica_unusable", "may lose data", "wait", func(v *View, _ *Partition) { offline(v, false) }},
+	} {
+		v := &View{
+			Sluice: true, Brokers: []Broker{{ID: 1, State: Up}, {ID: 2, State: Up}, {ID: 3, State: Up}},
+			Partitions: []Partition{{Name: name, Leader: 1, Replicas: []int32{1, 2, 3}, InSync: []int32{1, 2, 3}, minISR: 1}},
+		}
+		c.change(v, &v.Partitions[0])
+		v.merge()
+		report := v.Health()
+		var kinds []string
+		for _, s := range report.Degraded {
+			kinds = append(kinds, s.Kind)
+		}
+		if all := fmt.Sprint(report); strings.Join(kinds, " ") != c.kinds || report.Healthy != (c.kinds == "") ||
+			!strings.Contains(all, c.want) || strings.Contains(all, c.not) {
+			t.Errorf("%s: got %+v, want kinds %q, with %q and without %q", c.name, report, c.kinds, c.want, c.not)
+		}
+	}
+}

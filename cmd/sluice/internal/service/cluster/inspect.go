@@ -1,0 +1,249 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/replicatag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+)
+
+// probeTimeout is how long a broker may take to report on itself before it counts as unreachable.
+const probeTimeout = 2 * time.Second
+
+// Inspect reads the metadata from the first seed that responds, and then probes every broker.
+func Inspect(ctx context.Context, c *service.Client) (*View, error) {
+	return retry.Value(ctx, func() (*View, error) {
+		b, err := fastestSeed(ctx, c)
+		if err != nil {
+			return nil, err
+		}
+		return inspectFrom(ctx, c, b)
+	})
+}
+
+func inspectFrom(ctx context.Context, c *service.Client, source *kgo.Broker) (*View, error) {
+	v, err := load(ctx, source)
+	if err != nil {
+		return nil, err
+	}
+	var probes sync.WaitGroup
+	for i := range v.Brokers {
+		b := &v.Brokers[i]
+		if b.State == Missing {
+			continue
+		}
+		probes.Go(func() {
+			if err := b.probe(ctx, c, len(v.Partitions) > 0); err != nil {
+				if b.Problem = cause(err); b.State == Up {
+					b.State = Unreachable
+				}
+			}
+		})
+	}
+	probes.Wait()
+	v.merge()
+	return v, ctx.Err()
+}
+
+// cause shortens the error of a failed connection.
+func cause(err error) string {
+	if _, ok := errors.AsType[*net.DNSError](err); ok {
+		return "no such host"
+	}
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return "connection refused"
+	case errors.Is(err, context.DeadlineExceeded):
+		return "timed out"
+	}
+	return err.Error()
+}
+
+// fastestSeed tries all seeds in parallel, because some may hang.
+func fastestSeed(ctx context.Context, c *service.Client) (*kgo.Broker, error) {
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type response struct {
+		from *kgo.Broker
+		err  error
+	}
+	seeds := c.SeedBrokers()
+	responses := make(chan response, len(seeds))
+	for _, b := range seeds {
+		requests.Go(func() {
+			req := kmsg.NewPtrApiVersionsRequest()
+			req.ClientSoftwareName, req.ClientSoftwareVersion = "sluice", "unknown"
+			_, err := b.Request(ctx, req)
+			responses <- response{b, err}
+		})
+	}
+	var last response
+	for range seeds {
+		if last = <-responses; last.err == nil {
+			break
+		}
+	}
+	return last.from, last.err
+}
+
+// probe reads a broker's settings, free space and replicas. It connects by address, because a Kafka client does not know
+// fenced brokers.
+func (b *Broker) probe(ctx context.Context, c *service.Client, withReplicas bool) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	direct, err := c.With(kgo.SeedBrokers(b.Address))
+	if err != nil {
+		return err
+	}
+	defer direct.Close()
+	at := direct.SeedBrokers()[0]
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(b.ID)),
+		ConfigNames: []string{drainKey, balancerKey, reserveKey},
+	}}
+	resp, err := req.RequestWith(ctx, at)
+	if err != nil {
+		return err
+	}
+	b.settings = make(map[string]string)
+	for _, r := range resp.Resources {
+		for _, s := range r.Configs {
+			if s.Value != nil {
+				b.settings[s.Name] = *s.Value
+			}
+		}
+	}
+	b.probeDisk(ctx, at)
+	if !withReplicas {
+		return nil
+	}
+	return b.probeReplicas(ctx, at)
+}
+
+// probeDisk leaves the free space unknown if the broker keeps no reserve or does not report it.
+func (b *Broker) probeDisk(ctx context.Context, at *kgo.Broker) {
+	reserve, err := strconv.ParseInt(b.settings[reserveKey], 10, 64)
+	if err != nil || reserve <= 0 {
+		return
+	}
+	req := kmsg.NewPtrDescribeLogDirsRequest()
+	req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // nil would mean all
+	resp, err := req.RequestWith(ctx, at)
+	if err == nil && len(resp.Dirs) == 1 && resp.Dirs[0].ErrorCode == 0 && resp.Dirs[0].UsableBytes >= 0 {
+		b.free, b.reserve = resp.Dirs[0].UsableBytes, reserve
+	}
+}
+
+// probeReplicas reads what only this broker knows: its offline replicas and the state of the partitions that it leads.
+func (b *Broker) probeReplicas(ctx context.Context, at *kgo.Broker) error {
+	resp, err := taggedMetadata(ctx, at)
+	if err != nil {
+		return err
+	}
+	b.offline, b.replicas = make(map[Name]bool), make(map[Name]replicatag.State)
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			name := Name{text(t.Topic), p.Partition}
+			if slices.Contains(p.OfflineReplicas, b.ID) {
+				b.offline[name] = true
+			}
+			if state, ok := replicatag.Get(&p.UnknownTags); ok {
+				b.replicas[name] = state
+			}
+		}
+	}
+	return nil
+}
+
+// Check returns the first complaint of check about the view of any running broker, or "". Brokers learn of a change at
+// different times, and a caller that has waited for it may contact any of them next.
+func Check(ctx context.Context, c *service.Client, check func(*View) string) (string, error) {
+	v, err := Inspect(ctx, c)
+	if err != nil {
+		return "", err
+	}
+	if complaint := check(v); complaint != "" {
+		return complaint, nil
+	}
+	complaints := make([]string, len(v.Brokers))
+	var checks sync.WaitGroup
+	for i, b := range v.Brokers {
+		if b.State == Up {
+			checks.Go(func() { complaints[i] = v.checkAt(ctx, c, &b, check) })
+		}
+	}
+	checks.Wait()
+	return cmp.Or(complaints...), nil
+}
+
+// checkAt runs check on another broker's metadata, combined with the probes of v.
+func (v *View) checkAt(ctx context.Context, c *service.Client, b *Broker, check func(*View) string) string {
+	direct, err := c.With(kgo.SeedBrokers(b.Address))
+	if err != nil {
+		return err.Error()
+	}
+	defer direct.Close()
+	other, err := load(ctx, direct.SeedBrokers()[0])
+	if err != nil {
+		return fmt.Sprintf("broker %d is unreachable: %s", b.ID, cause(err))
+	}
+	all := func(*Broker) bool { return true }
+	if theirs, ours := other.brokerIDs(all), v.brokerIDs(all); !slices.Equal(theirs, ours) {
+		return fmt.Sprintf("broker %d lists brokers %s, but another broker lists %s", b.ID, joinIDs(theirs), joinIDs(ours))
+	}
+	for i := range other.Brokers {
+		if other.Brokers[i].State == Up {
+			other.Brokers[i] = v.Brokers[i]
+		}
+	}
+	other.merge()
+	if complaint := check(other); complaint != "" {
+		return fmt.Sprintf("according to broker %d, %s", b.ID, complaint)
+	}
+	return ""
+}
+
+// inspectSettled keeps looking for a moment while a failover may be in progress, and returns the best view. It rotates
+// through the brokers, because a partitioned broker sees all others as down.
+func inspectSettled(ctx context.Context, c *service.Client) (*View, error) {
+	moment, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	best, err := Inspect(ctx, c)
+	if err != nil || best.transientProblems() == 0 {
+		return best, err
+	}
+	_, _ = c.Admin.BrokerMetadata(moment) // Without it, only the first source is tried again.
+	sources := append(c.DiscoveredBrokers(), best.Source)
+	for round := 0; best.transientProblems() > 0 && moment.Err() == nil; round++ {
+		pause, stop := context.WithTimeout(moment, 50*time.Millisecond)
+		<-pause.Done()
+		stop()
+		if v, err := inspectFrom(moment, c, sources[round%len(sources)]); err == nil && v.transientProblems() <= best.transientProblems() {
+			best = v
+		}
+	}
+	return best, nil
+}
+
+func (v *View) transientProblems() int {
+	return len(v.brokerIDs(func(b *Broker) bool { return b.State == Unreachable })) + len(v.Where(func(p *Partition) bool {
+		kind := v.classify(p)
+		return kind != "" && kind != underReplicated
+	}))
+}

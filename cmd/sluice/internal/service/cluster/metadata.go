@@ -1,0 +1,172 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/replicatag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+const (
+	drainKey       = config.DrainKey
+	balancerKey    = "sluice.balancer.enable"
+	reserveKey     = "sluice.disk.reserve.bytes"
+	ackedGroupsKey = "retention.acked.groups"
+)
+
+// Reassignments holds the partitions that are being reassigned.
+type Reassignments map[Name]kmsg.ListPartitionReassignmentsResponseTopicPartition
+
+// Load adds the reassignments that a broker lists. A broker that cannot list them adds none.
+func (r Reassignments) Load(ctx context.Context, b *kgo.Broker) error {
+	resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, b)
+	if err != nil {
+		return ctx.Err()
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			r[Name{t.Topic, p.Partition}] = p
+		}
+	}
+	return nil
+}
+
+func taggedMetadata(ctx context.Context, b *kgo.Broker) (*kmsg.MetadataResponse, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	replicatag.Put(&req.UnknownTags, replicatag.State{})
+	return req.RequestWith(ctx, b)
+}
+
+func text(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}
+
+// load reads the metadata of one broker.
+func load(ctx context.Context, b *kgo.Broker) (*View, error) {
+	// Reassignments are listed before and after, because one may begin or end in between.
+	moves := make(Reassignments)
+	if err := moves.Load(ctx, b); err != nil {
+		return nil, err
+	}
+	meta, err := taggedMetadata(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	if err := moves.Load(ctx, b); err != nil {
+		return nil, err
+	}
+	v := &View{ID: text(meta.ClusterID), Controller: meta.ControllerID, Source: b}
+	for _, t := range meta.Topics {
+		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
+			return nil, service.Explain("topic "+text(t.Topic), err, "")
+		}
+		for _, row := range t.Partitions {
+			p := Partition{
+				Name: Name{text(t.Topic), row.Partition}, TopicID: t.TopicID, Leader: row.Leader, Replicas: row.Replicas,
+				InSync: row.ISR, internal: t.IsInternal,
+			}
+			if state, ok := replicatag.Get(&row.UnknownTags); ok {
+				p.state, v.Sluice = state, true
+			}
+			if m, ok := moves[p.Name]; ok {
+				p.Replicas, p.adding, p.removing = m.Replicas, m.AddingReplicas, m.RemovingReplicas
+			}
+			v.Partitions = append(v.Partitions, p)
+		}
+	}
+	slices.SortFunc(v.Partitions, func(a, b Partition) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
+	})
+	if err := v.loadTopicSettings(ctx); err != nil {
+		return nil, err
+	}
+	v.loadBrokers(ctx, meta.Brokers)
+	return v, ctx.Err()
+}
+
+// loadTopicSettings also drops the partitions of views, which have no replicas of their own.
+func (v *View) loadTopicSettings(ctx context.Context) error {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for i, p := range v.Partitions {
+		if i == 0 || p.Topic != v.Partitions[i-1].Topic {
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
+				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: p.Topic,
+				ConfigNames: []string{"min.insync.replicas", config.ViewSource, ackedGroupsKey},
+			})
+		}
+	}
+	if len(req.Resources) == 0 {
+		return nil
+	}
+	resp, err := req.RequestWith(ctx, v.Source)
+	if err != nil {
+		return err
+	}
+	v.ackedGroups = make(map[string][]string)
+	minISR, views := make(map[string]int), make(map[string]bool)
+	for _, r := range resp.Resources {
+		if err := kerr.ErrorForCode(r.ErrorCode); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+			return service.Explain("settings of "+r.ResourceName, err, "")
+		}
+		for _, s := range r.Configs {
+			switch value := text(s.Value); {
+			case value == "":
+			case s.Name == config.ViewSource:
+				views[r.ResourceName] = true
+			case s.Name == ackedGroupsKey:
+				v.ackedGroups[r.ResourceName] = strings.Split(value, ",")
+			default:
+				minISR[r.ResourceName], _ = strconv.Atoi(value) // The broker has validated it.
+			}
+		}
+	}
+	v.Partitions = slices.DeleteFunc(v.Partitions, func(p Partition) bool { return views[p.Topic] })
+	for i := range v.Partitions {
+		v.Partitions[i].minISR = max(1, minISR[v.Partitions[i].Topic])
+	}
+	return nil
+}
+
+// loadBrokers prefers DescribeCluster to Metadata, because it includes fenced brokers.
+func (v *View) loadBrokers(ctx context.Context, fallback []kmsg.MetadataResponseBroker) {
+	add := func(id int32, host string, port int32, rack *string, fenced bool) {
+		b := Broker{ID: id, Address: net.JoinHostPort(host, strconv.Itoa(int(port))), Rack: text(rack), State: Up}
+		if fenced {
+			b.State = Fenced
+		}
+		v.Brokers = append(v.Brokers, b)
+	}
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeFencedBrokers = true
+	if resp, err := req.RequestWith(ctx, v.Source); err == nil && resp.ErrorCode == 0 {
+		for _, b := range resp.Brokers {
+			add(b.NodeID, b.Host, b.Port, b.Rack, b.IsFenced)
+		}
+	} else {
+		for _, b := range fallback {
+			add(b.NodeID, b.Host, b.Port, b.Rack, false)
+		}
+	}
+	for _, p := range v.Partitions {
+		for _, id := range p.Replicas {
+			if v.Broker(id) == nil {
+				v.Brokers = append(v.Brokers, Broker{ID: id, State: Missing})
+			}
+		}
+	}
+	slices.SortFunc(v.Brokers, func(a, b Broker) int { return cmp.Compare(a.ID, b.ID) })
+}

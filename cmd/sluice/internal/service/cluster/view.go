@@ -1,0 +1,190 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/replicatag"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// View is one broker's metadata, together with what each broker reports about itself.
+type View struct {
+	ID         string
+	Controller int32 // -1 if unknown
+	Brokers    []Broker
+	Partitions []Partition
+	// Sluice is false for Apache Kafka, which has no drained state and needs no majority of replicas.
+	Sluice bool
+	// Balances is true if the controller reassigns replicas automatically.
+	Balances bool
+	// Source is the broker that supplied the metadata.
+	Source *kgo.Broker
+
+	ackedGroups map[string][]string // retention.acked.groups by topic
+}
+
+// The states of a broker.
+const (
+	Up          = "up"
+	Fenced      = "fenced"      // the controller does not consider it active
+	Unreachable = "unreachable" // not fenced, but it does not respond to this client
+	Missing     = "missing"     // it has replicas, but is not in the broker list
+)
+
+// Broker is a broker in a View.
+type Broker struct {
+	ID       int32
+	Address  string // empty if it is missing
+	Rack     string
+	State    string
+	Problem  string // why it did not respond, or empty
+	Draining bool
+
+	settings      map[string]string
+	free, reserve int64 // bytes of disk space; zero if unknown
+	offline       map[Name]bool
+	replicas      map[Name]replicatag.State
+}
+
+func (b *Broker) diskFull() bool { return b.free < b.reserve }
+
+// corrupt reports whether the broker's replica is offline and has lost data.
+func (b *Broker) corrupt(p *Partition) bool {
+	return b.offline[p.Name] && slices.Contains(p.Replicas, b.ID) && !b.replicas[p.Name].Intact
+}
+
+// failed reports whether the broker's replica is offline for a reason that an operator can remove.
+func (b *Broker) failed(p *Partition) bool { return b.offline[p.Name] && b.replicas[p.Name].Intact }
+
+// Name identifies a partition.
+type Name struct {
+	Topic  string
+	Number int32
+}
+
+// String returns the form that commands accept: orders/3.
+func (n Name) String() string { return fmt.Sprintf("%s/%d", n.Topic, n.Number) }
+
+// Partition is a partition in a View.
+type Partition struct {
+	Name
+	TopicID kafkaproto.TopicID
+	Leader  int32 // -1 if there is none
+	// Replicas includes both the old and the new replicas during a reassignment.
+	Replicas, InSync []int32
+
+	adding, removing []int32
+	minISR           int
+	internal         bool
+	leaderDown       bool
+	state            replicatag.State
+}
+
+// Target returns the replicas after any reassignment, with the preferred leader first.
+func (p *Partition) Target() []int32 { return without(p.Replicas, p.removing) }
+
+// Moving reports whether a reassignment is in progress.
+func (p *Partition) Moving() bool { return len(p.adding)+len(p.removing) > 0 }
+
+// Leaderless reports whether the partition has no reachable leader.
+func (p *Partition) Leaderless() bool { return p.Leader < 0 || p.leaderDown }
+
+// These three match the filters of kafka-topics.sh.
+func (p *Partition) underReplicated() bool { return len(p.InSync) < len(p.Replicas)-len(p.adding) }
+func (p *Partition) underMinISR() bool     { return len(p.InSync) < p.effectiveMinISR() }
+func (p *Partition) atMinISR() bool        { return len(p.InSync) == p.effectiveMinISR() }
+
+func (p *Partition) effectiveMinISR() int { return min(p.minISR, len(p.Target())) }
+
+// lagging returns the replicas that have not caught up, except those that a reassignment adds or removes.
+func (p *Partition) lagging() []int32 {
+	return without(without(p.Target(), p.adding), p.state.CaughtUp)
+}
+
+// quorum is the number of replicas without which a partition commits nothing.
+func (v *View) quorum(p *Partition) int {
+	if !v.Sluice || p.state.Failover {
+		return 1
+	}
+	return min(len(p.Target()), len(p.Replicas)-len(p.adding))/2 + 1
+}
+
+// required is the number of replicas that acks=all needs. Sluice's coordinators ignore min.insync.replicas.
+func (v *View) required(p *Partition) int {
+	if v.Sluice && p.internal {
+		return v.quorum(p)
+	}
+	return max(v.quorum(p), p.effectiveMinISR())
+}
+
+func without(ids, drop []int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return slices.Contains(drop, id) })
+}
+
+// Where returns the partitions that meet a condition.
+func (v *View) Where(cond func(*Partition) bool) []*Partition {
+	var out []*Partition
+	for i := range v.Partitions {
+		if p := &v.Partitions[i]; cond(p) {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// Broker returns nil for an unknown id.
+func (v *View) Broker(id int32) *Broker {
+	for i := range v.Brokers {
+		if v.Brokers[i].ID == id {
+			return &v.Brokers[i]
+		}
+	}
+	return nil
+}
+
+// Reachable reports whether any broker responded at its advertised address.
+func (v *View) Reachable() bool {
+	return slices.ContainsFunc(v.Brokers, func(b Broker) bool { return b.State != Missing && b.Problem == "" })
+}
+
+// UpCount returns the number of brokers that are up.
+func (v *View) UpCount() int { return len(v.brokerIDs(func(b *Broker) bool { return b.State == Up })) }
+
+func (v *View) brokerIDs(cond func(*Broker) bool) []int32 {
+	var out []int32
+	for i := range v.Brokers {
+		if b := &v.Brokers[i]; cond(b) {
+			out = append(out, b.ID)
+		}
+	}
+	return out
+}
+
+// ReplicaCount returns the number of replicas on a broker.
+func (v *View) ReplicaCount(broker int32) int {
+	return len(v.Where(func(p *Partition) bool { return slices.Contains(p.Replicas, broker) }))
+}
+
+// merge applies what the brokers have reported about themselves.
+func (v *View) merge() {
+	for i := range v.Brokers {
+		b := &v.Brokers[i]
+		if value, ok := b.settings[drainKey]; ok {
+			v.Sluice, b.Draining = true, value == "true"
+		}
+		v.Balances = v.Balances || b.settings[balancerKey] == "true"
+	}
+	for i := range v.Partitions {
+		p := &v.Partitions[i]
+		p.state.CaughtUp = p.InSync
+		if leader := v.Broker(p.Leader); leader != nil {
+			p.leaderDown = leader.State != Up
+			if state, ok := leader.replicas[p.Name]; ok {
+				p.state = state
+			}
+		}
+	}
+}
