@@ -51,6 +51,9 @@ func (t *Transactions) open() (open []coordinator.Open, writers []producer.Info)
 		if p.TP().Topic == group.OffsetsTopic || p.Offline() != nil || p.LastStable() == p.HighWatermark() {
 			continue
 		}
+		if p.Log().Config().Mirrored { // the source's coordinator ends these
+			continue
+		}
 		for _, w := range p.Producers() {
 			if w.TxnFirstOffset >= 0 {
 				open = append(open, coordinator.Open{TopicPartition: p.TP(), Producer: coord.Producer{ID: w.Producer, Epoch: w.Epoch}})

@@ -73,6 +73,7 @@ var cases = map[string]fields{
 	"UpdateFeatures": nil, "DescribeCluster": nil, "UnregisterBroker": nil, "DescribeTransactions": nil,
 	"ListTransactions": nil, "AddRaftVoter": nil, "RemoveRaftVoter": nil, "UnregisterController": nil,
 	"ConsumerGroupDescribe": nil, "ShareGroupDescribe": nil,
+	"Mirrors":             nil, // compat/mirror checks that a pattern selects no internal topic
 	"ShareGroupHeartbeat": nil, // a subscription only reads topic metadata
 	"SaslHandshake":       nil, "SaslAuthenticate": nil, "DescribeUserScramCredentials": nil, "AlterUserScramCredentials": nil,
 	"CreateDelegationToken": nil, "RenewDelegationToken": nil, "ExpireDelegationToken": nil, "DescribeDelegationToken": nil,

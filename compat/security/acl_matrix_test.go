@@ -18,6 +18,7 @@ import (
 	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
+	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 	"github.com/sluicelog/sluice/kafkaproto/ports"
 )
 
@@ -233,8 +234,8 @@ func readMatrix(t *testing.T) map[string][]string {
 func (m *aclMatrix) each(t *testing.T, visit func(name, version string, row []string)) {
 	probes := slices.Concat(topicProbes, groupProbes, transactionProbes, clusterProbes, configProbes(), deletionProbes)
 	apis := m.admin.call(kmsg.NewPtrApiVersionsRequest()).(*kmsg.ApiVersionsResponse).ApiKeys
-	// Kafka has no FindRecords, and supports telemetry only with a plug-in.
-	probed := []kmsg.Key{kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.Key(ask.Key), kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry}
+	// Kafka has no FindRecords or Mirrors, and supports telemetry only with a plug-in.
+	probed := []kmsg.Key{kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.Key(ask.Key), kmsg.Key(mirrors.Key), kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry}
 	for _, p := range probes {
 		probed = append(probed, p.key)
 		for _, api := range apis {

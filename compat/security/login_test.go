@@ -22,6 +22,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
+	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
 
 const loginTokenKey = "canary-token-key"
@@ -54,8 +55,11 @@ func TestNoAPIBeforeAuthentication(t *testing.T) {
 			continue
 		}
 		req := kmsg.RequestForKey(row.Key)
-		if row.Key == ask.Key {
+		switch row.Key {
+		case ask.Key:
 			req = new(ask.Request)
+		case mirrors.Key:
+			req = new(mirrors.Request)
 		}
 		for version := row.Min; version <= row.Max; version++ {
 			req.SetVersion(version)

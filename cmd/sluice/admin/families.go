@@ -151,6 +151,12 @@ var Families = []Family{
 	{"sluice_peer_lag_bytes", Gauge, "Bytes of those.", byNode},
 	{"sluice_peer_lag_seconds", Gauge, "How long ago it had all of every partition.", byNode},
 
+	// Mirrors. The leader of a partition reports it.
+	{"sluice_mirror_lag_records", Gauge, "Offsets between the local high watermark and the source's, as last seen.", byMirrorPartition},
+	{"sluice_mirror_partition_failing", Gauge, "1 while the partition is stopped or cannot reach its source; its lag is then out of date.", byMirrorPartition},
+	{"sluice_mirror_problems", Gauge, "Topics, groups and ACL sets that this broker fails to copy.", byMirror},
+	{"sluice_mirror_fetched_bytes_total", Counter, "Bytes of record batches that this broker has fetched from the source.", byMirror},
+
 	// Share groups, from the leader of each partition.
 	{"sluice_share_backlog_records", Gauge, "Offsets that the share group has not finished, including delayed and in-flight records.", bySharePartition},
 	{"sluice_share_in_flight_records", Gauge, "Records that members have acquired and not acknowledged.", bySharePartition},

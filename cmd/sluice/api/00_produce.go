@@ -187,7 +187,7 @@ func (op *produceOp) admissible(t *Topic, n int32) (*engine.Partition, error) {
 	p, err := t.led(n)
 	forbidden := t.Internal && op.r.ClientID != adminClientID // on followers too, as in Kafka
 	switch {
-	case t.views != nil:
+	case t.readOnly() != nil:
 		return nil, t.readOnly()
 	case err != nil && !(forbidden && errors.Is(err, kerr.NotLeaderForPartition)):
 		return nil, err

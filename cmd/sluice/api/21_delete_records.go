@@ -52,8 +52,8 @@ func (b *Broker) deleteRecords(r *Request) {
 
 // mayDeleteRecords refuses views, internal topics, and those that keep the last value of every key.
 func (t *Topic) mayDeleteRecords() error {
-	if t.views != nil {
-		return t.readOnly()
+	if err := t.readOnly(); err != nil {
+		return err
 	}
 	if t.Internal {
 		return kafkaproto.Faultf(kerr.InvalidTopicException, "topic %s is internal", t.Name)

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 	records "github.com/sluicelog/sluice/kafkaproto/ask"
+	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
 
 // accessRule authorizes a request before its handler runs. It returns a response to skip the handler, or nil to run
@@ -27,6 +28,7 @@ var accessRules = map[kmsg.Key]accessRule{
 	kmsg.Produce:                 checkedByHandler,
 	kmsg.Fetch:                   checkedByHandler,
 	kmsg.Key(records.Key):        checkedByHandler,
+	kmsg.Key(mirrors.Key):        checkedByHandler,
 	kmsg.CreateDelegationToken:   checkedByHandler,
 	kmsg.RenewDelegationToken:    checkedByHandler,
 	kmsg.ExpireDelegationToken:   checkedByHandler,

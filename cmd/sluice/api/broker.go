@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/loggers"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/mirror"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/throttle"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
@@ -35,6 +36,7 @@ type Broker struct {
 	Shares     *share.Service
 	PIDs       *pid.Allocator
 	Txns       *txn.Transactions
+	Mirrors    *mirror.Service
 	Views      *view.Set
 	Peers      Peers // nil on a broker that is alone
 	// Stream has another broker answer at length (MethodFind); nil on one that is alone.

@@ -50,10 +50,18 @@ type Stats struct {
 	ByAPI [numKeys + 1]APIStats
 	// All sums the topics, those deleted since included.
 	All TopicStats
+
+	// extensions continues ByAPI, whose length is part of the released API.
+	extensions [4]APIStats
 }
 
 // API gives the counters of one API key.
-func (s *Stats) API(key int16) *APIStats { return &s.ByAPI[slot(key)] }
+func (s *Stats) API(key int16) *APIStats {
+	if i := slot(key); i >= len(s.ByAPI) {
+		return &s.extensions[i-len(s.ByAPI)]
+	}
+	return &s.ByAPI[slot(key)]
+}
 
 func (s *Stats) answered(r *Request, size int) {
 	if r.row == nil {

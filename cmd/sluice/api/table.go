@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	records "github.com/sluicelog/sluice/kafkaproto/ask"
+	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 	"github.com/sluicelog/sluice/kafkaproto/phases"
 )
 
@@ -110,6 +111,7 @@ var Supported = []Row{
 	{Key: 93, Name: "StreamsGroupTopologyDescriptionUpdate", Min: 0, Max: 0, Shown: 0, ACL: "Read Group", serve: (*Broker).streamsGroupTopologyDescriptionUpdate},
 	{Key: 94, Name: "UnregisterController", Min: 0, Max: 0, Shown: 0, ACL: "Alter Cluster", serve: (*Broker).unregisterController},
 	{Key: records.Key, Name: "FindRecords", Min: 0, Max: 0, Shown: 0, ACL: "Read Topic", MayBlock: true, serve: (*Broker).findRecords, body: func() kmsg.Request { return new(records.Request) }},
+	{Key: mirrors.Key, Name: "Mirrors", Min: 0, Max: 0, Shown: 0, ACL: "Describe or Alter Cluster", MayBlock: true, serve: (*Broker).manageMirrors, body: func() kmsg.Request { return new(mirrors.Request) }},
 }
 
 // request makes an empty request in a version.

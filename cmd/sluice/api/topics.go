@@ -25,6 +25,8 @@ type Topic struct {
 	logs   kafkaproto.TopicID // whose partitions they are: the topic's own id, or its source's
 	views  []*view.Partition  // of a view, by number
 	filter *selector.Filter
+
+	mirrored *meta.MirroredTopic // nil unless a mirror writes the topic
 }
 
 // topicTable is one immutable generation of the topics.
@@ -45,7 +47,7 @@ func (b *Broker) PublishTopics(img *meta.Image) {
 	for t := range img.Topics() {
 		source := img.Source(t)
 		nt := &Topic{Name: t.Name, ID: t.ID, Internal: t.Internal, Config: t.Settings(b.Config), logs: source.ID}
-		nt.Check = checkOf(nt.Config)
+		nt.Check, nt.mirrored = checkOf(nt.Config), img.Mirrored(t.Name)
 		if old != nil && old.byID[t.ID] != nil {
 			nt.Stats = old.byID[t.ID].Stats
 		} else {

@@ -53,8 +53,6 @@ func (b *Broker) writable(tp kafkaproto.TopicPartition, fromBroker bool) error {
 		return err
 	case tp.Partition < 0 || int(tp.Partition) >= len(t.Partitions):
 		return kerr.UnknownTopicOrPartition
-	case t.views != nil:
-		return t.readOnly()
 	}
-	return nil
+	return t.readOnly()
 }

@@ -74,11 +74,6 @@ func (b *Broker) ViewEnd(id kafkaproto.TopicID, n int32, budget *view.Budget) (e
 	return end, known && err == nil, true
 }
 
-// readOnly is the answer to who would change a view.
-func (t *Topic) readOnly() error {
-	return kafkaproto.Faultf(kerr.PolicyViolation, "topic %s is a view and read-only", t.Name)
-}
-
 func sourceOf(p *engine.Partition) view.Source {
 	hw := p.HighWatermark()
 	return view.Source{HighWatermark: hw, LastStable: min(hw, p.LastStable())}

@@ -116,6 +116,7 @@ func (b *Broker) Start() error {
 	b.Controller.Subscribe(b.partitions.imageChanged)
 	b.coordinators.open(b)
 	b.startAckedRetention()
+	b.startMirrors()
 	b.API.Start()
 	if b.peers != nil {
 		b.peers.handlers.Store(b.API)
@@ -165,6 +166,7 @@ func (b *Broker) StopCoordinators() {
 	if b.peers != nil {
 		b.peers.healer.close()
 	}
+	b.stopMirrors()
 	b.stopAckedRetention()
 	for _, c := range slices.Backward(b.coordinators.take()) {
 		b.closing.Store(&c.name)

@@ -82,6 +82,9 @@ func (s *partitionSet) configure(t *meta.Topic) (local []engine.Spec, moved []ka
 			ID: id, TP: kafkaproto.TopicPartition{Topic: t.Name, Partition: int32(i)},
 			Config: settings.StoreConfig(id), MinInSync: int32(settings.MinInsync), Failover: s.failoverOf(t, int32(i)),
 		}
+		if s.img.Mirrored(t.Name) != nil { // the log start follows the source, so a stopped mirror keeps its records
+			spec.Config.Mirrored, spec.Config.RetentionAge, spec.Config.RetentionBytes = true, 0, 0
+		}
 		b.o.tuneLog(&spec.Config)
 		p := b.Engine.ByID(id)
 		if b.peers != nil && !b.Controller.Replicas(&spec, &t.Partitions[i]) {

@@ -13,7 +13,7 @@ import (
 
 var (
 	// secretPayload matches the dumped value of a metadata record that can hold secrets.
-	secretPayload = regexp.MustCompile(`"\{\\"type\\":\\"(?:SCRAM_SEED|USER_SCRAM_CREDENTIAL|BROKER_CONFIG)_RECORD\\".*"`)
+	secretPayload = regexp.MustCompile(`"\{\\"type\\":\\"(?:SCRAM_SEED|USER_SCRAM_CREDENTIAL|BROKER_CONFIG|MIRROR)_RECORD\\".*"`)
 	stringMember  = regexp.MustCompile(`"((?:[^"\\]|\\.)*)":"(?:[^"\\]|\\.)*"`)
 )
 

@@ -129,7 +129,7 @@ func (e *env) root() *cobra.Command {
 	e.globalFlags(root)
 	root.AddCommand(e.serveCommand(), e.devCommand(), e.topicCommand(), e.produceCommand(),
 		e.consumeCommand(), e.getCommand(), e.messageCommand(), e.groupCommand(), e.configCommand(), e.logCommand(),
-		e.benchCommand(), e.partitionCommand(), e.txnCommand(), e.viewCommand(), e.localCommand(), e.contextCommand(), e.clusterCommand(),
+		e.benchCommand(), e.partitionCommand(), e.txnCommand(), e.viewCommand(), e.localCommand(), e.contextCommand(), e.clusterCommand(), e.mirrorCommand(),
 		e.userCommand(), e.redriveCommand(), e.aclCommand(), e.quotaCommand(), e.healthcheckCommand(), e.completionCommand(), e.versionCommand())
 	usageErrors(root)
 	return root

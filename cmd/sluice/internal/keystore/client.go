@@ -15,27 +15,7 @@ import (
 // ClientConfig returns the TLS configuration for the ssl.* properties of a Java or librdkafka client. Without a
 // truststore it trusts the system's CAs.
 func ClientConfig(properties map[string]string) (*tls.Config, error) {
-	t, err := config.ClientTLS(properties)
-	if err != nil {
-		return nil, err
-	}
-	for name, text := range map[string]*string{"ssl.ca": &t.Trust, "ssl.certificate": &t.Chain, "ssl.key": &t.Key} {
-		file := strings.TrimSpace(properties[name+".location"])
-		data, err := textOrFile(cmp.Or(*text, properties[name+".pem"]), file)
-		if err != nil {
-			return nil, fmt.Errorf("%s.location %q: %w", name, file, err)
-		}
-		*text = string(data)
-	}
-	// Load reads only regular files, but a shell passes the output of <(command) as a pipe.
-	if info, err := os.Stat(t.TruststoreFile); err == nil && t.Trust == "" && info.Mode().Type() == os.ModeNamedPipe {
-		data, err := os.ReadFile(t.TruststoreFile)
-		if err != nil {
-			return nil, fmt.Errorf("ssl.truststore.location: %w", err)
-		}
-		t.Trust = string(data)
-	}
-	m, err := Load(t)
+	t, m, err := loadClient(properties)
 	if err != nil {
 		return nil, err
 	}
@@ -45,6 +25,31 @@ func ClientConfig(properties map[string]string) (*tls.Config, error) {
 		verifyAs(c, "")
 	}
 	return c, nil
+}
+
+func loadClient(properties map[string]string) (config.TLS, *Material, error) {
+	t, err := config.ClientTLS(properties)
+	if err != nil {
+		return t, nil, err
+	}
+	for name, text := range map[string]*string{"ssl.ca": &t.Trust, "ssl.certificate": &t.Chain, "ssl.key": &t.Key} {
+		file := strings.TrimSpace(properties[name+".location"])
+		data, err := textOrFile(cmp.Or(*text, properties[name+".pem"]), file)
+		if err != nil {
+			return t, nil, fmt.Errorf("%s.location %q: %w", name, file, err)
+		}
+		*text = string(data)
+	}
+	// Load reads only regular files, but a shell passes the output of <(command) as a pipe.
+	if info, err := os.Stat(t.TruststoreFile); err == nil && t.Trust == "" && info.Mode().Type() == os.ModeNamedPipe {
+		data, err := os.ReadFile(t.TruststoreFile)
+		if err != nil {
+			return t, nil, fmt.Errorf("ssl.truststore.location: %w", err)
+		}
+		t.Trust = string(data)
+	}
+	m, err := Load(t)
+	return t, m, err
 }
 
 // ForHost returns a copy of a client configuration for one connection. The copy checks the host name as Java does.

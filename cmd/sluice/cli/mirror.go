@@ -1,0 +1,199 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+)
+
+func (e *env) mirrorCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "mirror",
+		Short: "Copy topics from another cluster with the same offsets",
+		Example: `  sluice mirror create old --from kafka-1:9092
+  sluice mirror status old
+  sluice mirror promote old`,
+		Args: cobra.ArbitraryArgs,
+		RunE: e.noun,
+	}
+	cmd.AddCommand(e.mirrorCreateCommand(), e.mirrorAlterCommand(), e.mirrorListCommand(), e.mirrorStatusCommand(),
+		e.mirrorSwitchCommand(mirrors.Pause, "Stop copying; the topics stay read-only"),
+		e.mirrorSwitchCommand(mirrors.Resume, "Continue copying, and check stopped partitions again"),
+		e.mirrorPromoteCommand(), e.mirrorDeleteCommand())
+	return cmd
+}
+
+// onMirror completes a command whose argument is a mirror's name.
+func (e *env) onMirror(cmd *cobra.Command, run func(c *client, name string) error) *cobra.Command {
+	cmd.Args, cmd.Annotations = e.exactArgs(1, "a mirror name"), map[string]string{clientVerb: "yes"}
+	cmd.ValidArgsFunction = func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+		return e.complete(args, func(ctx context.Context, c *client) (names []string, err error) {
+			all, err := mirrors.List(ctx, c)
+			for _, m := range all {
+				names = append(names, m.Name)
+			}
+			return names, err
+		})
+	}
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		return e.adminFor(0, func(_ context.Context, c *client) error { return run(c, args[0]) })
+	}
+	return cmd
+}
+
+// mirrorRequest sends one request. A change may take the broker's timeout in addition to --timeout.
+func (e *env) mirrorRequest(c *client, req *mirrors.Request) (mirrors.Status, error) {
+	timeout := e.timeout
+	if req.Action != mirrors.Describe {
+		timeout += mirrors.TimeoutMillis * time.Millisecond
+	}
+	ctx, cancel := context.WithTimeout(e.ctx, timeout)
+	defer cancel()
+	status, err := mirrors.Do(ctx, c, req)
+	return status, mirrorError(err)
+}
+
+func mirrorError(err error) error {
+	fault, ok := errors.AsType[*kafkaproto.Fault](err)
+	if !ok {
+		return err
+	}
+	code := codeOf(err)
+	switch fault.Kafka {
+	case kerr.InvalidRequest:
+		code = exitUsage
+	case kerr.ResourceNotFound:
+		code = exitNotFound
+	case kerr.DuplicateResource, kerr.PolicyViolation, kerr.InvalidUpdateVersion:
+		code = exitConflict
+	case kerr.NetworkException:
+		code = exitFailed
+	}
+	return failf(code, "%s", fault.Text)
+}
+
+func (e *env) mirrorListCommand() *cobra.Command {
+	var form string
+	cmd := &cobra.Command{
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List mirrors with their state and lag",
+		Example: `  sluice mirror list
+  sluice mirror list -o wide
+  sluice mirror list -o json`,
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		Annotations:       map[string]string{clientVerb: "yes"},
+		RunE: func(*cobra.Command, []string) error {
+			return e.admin(func(ctx context.Context, c *client) error {
+				all, err := mirrors.List(ctx, c)
+				if err != nil {
+					return mirrorError(err)
+				}
+				return show(e, form, mirrorListing(), all)
+			})
+		},
+	}
+	outputFlag(cmd, &form, formTable)
+	return cmd
+}
+
+func mirrorListing() listing[mirrors.Status] {
+	name := func(m mirrors.Status) string { return m.Name }
+	return listing[mirrors.Status]{name: name, columns: []column[mirrors.Status]{
+		{head: "MIRROR", cell: name},
+		{head: "STATE", cell: func(m mirrors.Status) string { return string(m.State) }},
+		{head: "FROM", cell: func(m mirrors.Status) string { return strings.Join(m.From, ",") }},
+		{head: "PARTITIONS", cell: func(m mirrors.Status) string { return strconv.Itoa(m.PartitionCount) }},
+		{head: "NOT-COPYING", cell: func(m mirrors.Status) string { return strconv.Itoa(m.NotCopying) }},
+		{head: "LAG", cell: func(m mirrors.Status) string { return knownNumber(m.Lag) }},
+		{head: "NOTES", cell: func(m mirrors.Status) string { return strconv.Itoa(len(m.Notes)) }},
+		{head: "TOPICS", wide: true, cell: func(m mirrors.Status) string { return m.Pattern }},
+		{head: "THROTTLE", wide: true, cell: func(m mirrors.Status) string { return knownNumber(m.Throttle) }},
+		{head: "OWNER", wide: true, cell: func(m mirrors.Status) string { return m.Owner }},
+	}}
+}
+
+func knownNumber(n int64) string {
+	if n < 0 {
+		return "-"
+	}
+	return strconv.FormatInt(n, 10)
+}
+
+func (e *env) mirrorStatusCommand() *cobra.Command {
+	var form string
+	cmd := &cobra.Command{
+		Use:     "status NAME",
+		Aliases: []string{"describe"},
+		Short:   "Show the lag of each partition and what is not copied",
+		Example: `  sluice mirror status old
+  sluice mirror status old -o wide
+  sluice mirror status old -o json`,
+	}
+	outputFlag(cmd, &form, formTable)
+	return e.onMirror(cmd, func(c *client, name string) error {
+		status, err := e.mirrorRequest(c, &mirrors.Request{Action: mirrors.Describe, Name: name})
+		if err != nil {
+			return err
+		}
+		l := mirrorListing()
+		l.single, l.text = true, e.mirrorStatusText
+		return show(e, form, l, []mirrors.Status{status})
+	})
+}
+
+func (e *env) mirrorStatusText(w io.Writer, wide bool, one []mirrors.Status) {
+	mirrorListing().table(e, w, wide, one)
+	var rows [][]string
+	for _, p := range one[0].Partitions {
+		rows = append(rows, []string{
+			p.Topic, strconv.Itoa(int(p.Partition)), knownNumber(p.End), knownNumber(p.SourceEnd), knownNumber(p.Lag),
+			strings.TrimSuffix(string(p.State)+": "+p.Reason, ": "),
+		})
+	}
+	if len(rows) > 0 {
+		writeTo(w, "\n")
+		writeTable(w, []string{"TOPIC", "PARTITION", "END", "SOURCE-END", "LAG", "STATE"}, rows, e.colorful(w))
+	}
+	if len(one[0].Notes) > 0 {
+		writeTo(w, "\n")
+	}
+	writeMirrorNotes(w, one[0])
+}
+
+func writeMirrorNotes(w io.Writer, m mirrors.Status) {
+	for _, n := range m.Notes {
+		kind := "note"
+		if n.Blocking {
+			kind = "problem"
+		}
+		writeTo(w, "%s: %s\n", kind, n.String())
+	}
+}
+
+func (e *env) mirrorSwitchCommand(action mirrors.Action, short string) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   string(action) + " NAME",
+		Short: short,
+		Example: `  sluice mirror pause old
+  sluice mirror status old
+  sluice mirror resume old`,
+	}
+	return e.onMirror(cmd, func(c *client, name string) error {
+		status, err := e.mirrorRequest(c, &mirrors.Request{Action: action, Name: name})
+		if err == nil {
+			e.say("mirror %s is %s", name, status.State)
+		}
+		return err
+	})
+}

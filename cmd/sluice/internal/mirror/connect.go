@@ -1,0 +1,105 @@
+package mirror
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+	"golang.org/x/oauth2"
+	"golang.org/x/oauth2/clientcredentials"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/keystore"
+	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+)
+
+const (
+	// sourceTimeout bounds connecting to a source broker, and the retries of a request.
+	sourceTimeout = 5 * time.Second
+	// maxResponseBytes leaves room for the largest batch that can be replicated.
+	maxResponseBytes = 130 << 20
+)
+
+// connect returns a client for a source. It reads no file and opens no connection.
+func connect(name string, s mirrors.Source) (source, error) {
+	if len(s.Brokers) == 0 {
+		return source{}, errors.New("no source broker is given")
+	}
+	for _, address := range s.Brokers {
+		host, port, _ := net.SplitHostPort(address)
+		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || host == "" {
+			return source{}, fmt.Errorf("source broker %.100q is not HOST:PORT", address)
+		}
+	}
+	opts := []kgo.Opt{
+		kgo.SeedBrokers(s.Brokers...), kgo.ClientID("sluice-mirror-" + name), kgo.DisableClientMetrics(),
+		kgo.DialTimeout(sourceTimeout), kgo.RetryTimeout(sourceTimeout), kgo.RequestRetries(3),
+		kgo.MetadataMinAge(100 * time.Millisecond), kgo.BrokerMaxReadBytes(maxResponseBytes),
+	}
+	if s.TLS != nil {
+		config, err := keystore.Inline(*s.TLS).ClientConfig()
+		if err != nil {
+			return source{}, err
+		}
+		opts = append(opts, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+			host, _, _ := net.SplitHostPort(address)
+			d := tls.Dialer{NetDialer: &net.Dialer{Timeout: sourceTimeout}, Config: keystore.ForHost(config, host)}
+			return d.DialContext(ctx, network, address)
+		}))
+	}
+	if s.SASL != nil {
+		mechanism, err := mechanismOf(s.SASL)
+		if err != nil {
+			return source{}, err
+		}
+		opts = append(opts, kgo.SASL(mechanism))
+	}
+	client, err := kgo.NewClient(opts...)
+	return source{client}, err
+}
+
+func mechanismOf(login *mirrors.SASL) (sasl.Mechanism, error) {
+	if login.User == "" || login.Password == "" {
+		return nil, errors.New("SASL needs a user and a password, or an OAuth client id and secret")
+	}
+	auth := scram.Auth{User: login.User, Pass: login.Password, IsToken: login.DelegationToken}
+	switch login.Mechanism {
+	case authn.Plain:
+		return plain.Auth{User: login.User, Pass: login.Password}.AsMechanism(), nil
+	case authn.ScramSHA256:
+		return auth.AsSha256Mechanism(), nil
+	case authn.ScramSHA512:
+		return auth.AsSha512Mechanism(), nil
+	case authn.OAuthBearer:
+		return clientCredentials(login)
+	}
+	return nil, fmt.Errorf("SASL mechanism %.40q is not supported: use SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER", login.Mechanism)
+}
+
+func clientCredentials(login *mirrors.SASL) (sasl.Mechanism, error) {
+	if !strings.HasPrefix(login.TokenURL, "https://") && !strings.HasPrefix(login.TokenURL, "http://") {
+		return nil, errors.New("sasl.oauthbearer.token.endpoint.url must be an HTTP or HTTPS URL")
+	}
+	grant := clientcredentials.Config{
+		TokenURL: login.TokenURL, ClientID: login.User, ClientSecret: login.Password, Scopes: strings.Fields(login.Scope),
+	}
+	tokens := grant.TokenSource(context.WithValue(context.Background(), oauth2.HTTPClient, &http.Client{Timeout: sourceTimeout}))
+	return oauth.Oauth(func(context.Context) (oauth.Auth, error) {
+		token, err := tokens.Token()
+		if err != nil { // the library's error quotes the response body, which may repeat the secret
+			return oauth.Auth{}, errors.New("the OAuth token endpoint is unreachable or rejected the client id and secret")
+		}
+		return oauth.Auth{Token: token.AccessToken}, nil
+	}), nil
+}

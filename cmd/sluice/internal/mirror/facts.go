@@ -1,0 +1,165 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/phases"
+)
+
+const (
+	// maxProducers and maxProducerName limit the transactional ids that a mirror remembers.
+	maxProducers    = 1000
+	maxProducerName = 255
+	// maxACLs limits the ACLs that a mirror copies.
+	maxACLs = 10_000
+)
+
+// syncFacts copies the ACLs, and records what a forced promotion must know when the source is gone.
+func (r *runner) syncFacts(ctx context.Context, m *meta.Mirror) error {
+	facts, err := r.source.transactionFacts(ctx, m.Facts)
+	if err != nil {
+		return err
+	}
+	if facts.TwoPhase != m.Facts.TwoPhase || !maps.Equal(facts.Producers, m.Facts.Producers) {
+		err = r.saveFacts(ctx, m, facts)
+	}
+	if err != nil || !m.ACLs {
+		return err
+	}
+	if err := r.syncACLs(ctx, m, facts); err != nil {
+		return fmt.Errorf("ACLs are not copied: %s", textOf(err))
+	}
+	return nil
+}
+
+func (r *runner) saveFacts(ctx context.Context, m *meta.Mirror, facts meta.MirrorFacts) error {
+	_, err := r.submit(ctx, meta.SyncMirror{Mirror: m.Name, Version: m.Version, Facts: &facts})
+	return err
+}
+
+// transactionFacts returns facts with the source's current support for two-phase commit and its transactional ids.
+func (s source) transactionFacts(ctx context.Context, facts meta.MirrorFacts) (meta.MirrorFacts, error) {
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "sluice-mirror", "1"
+	versions, err := req.RequestWith(ctx, s)
+	if err != nil {
+		return facts, explain(err)
+	}
+	for _, api := range versions.ApiKeys {
+		facts.TwoPhase = facts.TwoPhase || api.ApiKey == int16(kmsg.InitProducerID) && api.MaxVersion >= phases.InitVersion
+	}
+	if !facts.TwoPhase {
+		return facts, nil
+	}
+	// The names are a convenience: without one, the operator decides by producer id.
+	if listed, err := kmsg.NewPtrListTransactionsRequest().RequestWith(ctx, s); err == nil && listed.ErrorCode == 0 {
+		facts.Producers = make(map[string]int64)
+		for _, t := range listed.TransactionStates {
+			wanted := len(listed.TransactionStates) <= maxProducers || t.TransactionState == "Ongoing"
+			if id := t.TransactionalID; wanted && len(facts.Producers) < maxProducers && len(id) <= maxProducerName && utf8.ValidString(id) {
+				facts.Producers[id] = t.ProducerID
+			}
+		}
+	}
+	return facts, nil
+}
+
+// hashOf identifies an ACL in MirrorFacts.ACLs. It is a stored format.
+func hashOf(b acl.Binding) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d %x %d %x %x %d %d", b.Type, b.Name, b.Pattern, b.Principal, b.Host, b.Operation, b.Permission))
+	return base64.RawStdEncoding.EncodeToString(sum[:12])
+}
+
+// acls returns the source's ACLs for groups, for transactional ids and for the given topics, by hash.
+func (s source) acls(ctx context.Context, topics []*meta.MirroredTopic) (map[string]acl.Binding, error) {
+	req := kmsg.NewPtrDescribeACLsRequest()
+	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
+	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	resp, err := req.RequestWith(ctx, s)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		return nil, explain(err)
+	}
+	all := make(map[string]acl.Binding)
+	for _, resource := range resp.Resources {
+		b := acl.Binding{Type: acl.ResourceType(resource.ResourceType), Name: resource.ResourceName, Pattern: acl.Pattern(resource.ResourcePatternType)}
+		covers := func(t *meta.MirroredTopic) bool {
+			return b.Name == t.Name || b.Name == acl.Wildcard || b.Pattern == acl.Prefixed && strings.HasPrefix(t.Name, b.Name)
+		}
+		if b.Type == acl.TypeGroup || b.Type == acl.TypeTransactionalID || b.Type == acl.TypeTopic && slices.ContainsFunc(topics, covers) {
+			for _, entry := range resource.ACLs {
+				b.Principal, b.Host, b.Operation, b.Permission = entry.Principal, entry.Host, acl.Operation(entry.Operation), acl.Permission(entry.PermissionType)
+				if err := b.Validate(); err != nil { // copying the others could drop a Deny
+					return nil, err
+				}
+				all[hashOf(b)] = b
+			}
+		}
+	}
+	if len(all) > maxACLs {
+		return nil, fmt.Errorf("the source has %d and the limit is %d", len(all), maxACLs)
+	}
+	return all, nil
+}
+
+// syncACLs creates the source's ACLs, and deletes those that the mirror created and the source no longer has.
+func (r *runner) syncACLs(ctx context.Context, m *meta.Mirror, facts meta.MirrorFacts) error {
+	img := r.image.Load()
+	missing, err := r.source.acls(ctx, img.MirroredBy(m.Name))
+	if err = cmp.Or(r.require(m, acl.Alter, acl.Cluster()), err); err != nil {
+		return err
+	}
+	var owned []string
+	var revoke meta.DeleteACLs
+	for _, b := range img.ACLs().All() {
+		hash := hashOf(b)
+		if _, ours := slices.BinarySearch(facts.ACLs, hash); ours {
+			owned = append(owned, hash)
+			if _, wanted := missing[hash]; !wanted {
+				revoke.Filters = append(revoke.Filters, acl.Filter{
+					Type: b.Type, Name: &b.Name, Pattern: b.Pattern, Principal: &b.Principal, Host: &b.Host, Operation: b.Operation, Permission: b.Permission,
+				})
+			}
+		}
+		delete(missing, hash)
+	}
+	// Ownership is recorded first, so that a crash cannot leave an ACL that is never revoked.
+	owned = slices.AppendSeq(owned, maps.Keys(missing))
+	if slices.Sort(owned); !slices.Equal(owned, facts.ACLs) {
+		facts.ACLs = owned
+		if err := r.saveFacts(ctx, m, facts); err != nil {
+			return err
+		}
+	}
+	if len(missing) > 0 {
+		created, err := r.submit(ctx, meta.CreateACLs{Bindings: slices.Collect(maps.Values(missing))})
+		if err == nil {
+			err = cmp.Or(created.(meta.CreateACLsResult).Errs...)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if len(revoke.Filters) > 0 {
+		_, err = r.submit(ctx, revoke)
+	}
+	if err == nil && len(missing)+len(revoke.Filters) > 0 {
+		r.log.Info("copied ACL changes from the source", "created", len(missing), "deleted", len(revoke.Filters), "owner", m.Owner)
+	}
+	return err
+}

@@ -1,0 +1,246 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/replica/engine"
+)
+
+const (
+	fetchWaitMillis = 250
+	// fetchBudget is shared by the fetchers of a mirror. Each may request at least partitionBytes.
+	fetchBudget    = 6 << 20
+	partitionBytes = 1 << 20
+	// commitWait is how long a partition that is slow to commit delays the others of its fetcher.
+	commitWait = 100 * time.Millisecond
+	// batchesPerAppend limits the time for which one append holds the Raft group's lock.
+	batchesPerAppend = 512
+	// fetchByID is the first version of Fetch that names topics by id.
+	fetchByID = 13
+)
+
+// fetchFrom fetches from one source broker until no task is routed there.
+func (c *copier) fetchFrom(ctx context.Context, broker int32) {
+	for round := 0; ctx.Err() == nil; round++ {
+		tasks, budget, delay := c.tasksOf(broker)
+		if len(tasks) == 0 {
+			return
+		}
+		if delay > 0 {
+			c.r.sleep(ctx, min(delay, scanInterval))
+			round--
+			continue
+		}
+		if tasks = slices.DeleteFunc(tasks, func(t *task) bool { return !c.prepare(ctx, t) }); len(tasks) == 0 {
+			c.r.sleep(ctx, commitWait/10)
+			continue
+		}
+		// The source fills a response in request order, and only the first batch may exceed the limits.
+		first := round % len(tasks)
+		c.fetch(ctx, broker, slices.Concat(tasks[first:], tasks[:first]), budget)
+	}
+}
+
+// tasksOf returns the tasks of a fetcher, how many bytes it may request and how long the throttle delays it. If there
+// is no task, the fetcher must end.
+func (c *copier) tasksOf(broker int32) (tasks []*task, budget int32, delay time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, t := range c.tasks {
+		switch {
+		case t.route == nil || t.route.broker != broker:
+		case t.veto != nil:
+			c.failLocked(t, t.veto)
+		default:
+			tasks = append(tasks, t)
+		}
+	}
+	if len(tasks) == 0 {
+		delete(c.fetchers, broker)
+		return nil, 0, 0
+	}
+	slices.SortFunc(tasks, func(a, b *task) int {
+		return cmp.Or(cmp.Compare(a.p.TP().Topic, b.p.TP().Topic), cmp.Compare(a.p.TP().Partition, b.p.TP().Partition))
+	})
+	bytes := int64(max(fetchBudget/len(c.fetchers), partitionBytes))
+	if rate := tasks[0].mirror.Throttle; rate > 0 {
+		bytes, delay = min(bytes, rate/4+1), c.paidAt-c.r.o.Clock.Steady()
+	}
+	return tasks, int32(bytes), delay
+}
+
+// charge counts fetched bytes against the throttle.
+func (c *copier) charge(bytes int, rate int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.bytes += int64(bytes); rate > 0 {
+		c.paidAt = max(c.paidAt, c.r.o.Clock.Steady()-scanInterval) + time.Duration(bytes)*time.Second/time.Duration(rate)
+	}
+}
+
+// prepare reports whether a task can take another response.
+func (c *copier) prepare(ctx context.Context, t *task) bool {
+	if t.cursor == nil {
+		var err error
+		if t.cursor, err = openCursor(t.p.Log()); err != nil {
+			c.fail(ctx, t, err)
+			return false
+		}
+		t.settle = t.cursor.end
+	}
+	return t.p.HighWatermark() >= t.settle
+}
+
+// fetchKey identifies a partition in a response, by topic name or by topic id.
+type fetchKey struct {
+	topic     string
+	id        [16]byte
+	partition int32
+}
+
+func fetchRequest(tasks []*task, budget int32) *kmsg.FetchRequest {
+	req := kmsg.NewPtrFetchRequest()
+	req.ReplicaID, req.SessionEpoch, req.MinBytes, req.MaxBytes, req.MaxWaitMillis = -1, -1, 1, budget, fetchWaitMillis
+	for _, t := range tasks {
+		tp := t.p.TP()
+		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != tp.Topic {
+			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: tp.Topic, TopicID: t.route.topicID})
+		}
+		topic, p := &req.Topics[len(req.Topics)-1], kmsg.NewFetchRequestTopicPartition()
+		p.Partition, p.FetchOffset, p.CurrentLeaderEpoch = tp.Partition, int64(t.cursor.next), t.route.epoch
+		p.PartitionMaxBytes = max(partitionBytes, budget/int32(len(tasks)))
+		topic.Partitions = append(topic.Partitions, p)
+	}
+	return req
+}
+
+// fetch copies one response.
+func (c *copier) fetch(ctx context.Context, broker int32, tasks []*task, budget int32) {
+	resp, err := fetchRequest(tasks, budget).RequestWith(ctx, c.r.source.Broker(int(broker)))
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		for _, t := range tasks {
+			c.fail(ctx, t, explain(err))
+		}
+		return
+	}
+	parts := make(map[fetchKey]*kmsg.FetchResponseTopicPartition, len(tasks))
+	for _, topic := range resp.Topics {
+		for i, p := range topic.Partitions {
+			parts[fetchKey{topic.Topic, topic.TopicID, p.Partition}] = &topic.Partitions[i]
+		}
+	}
+	unsettled := make(map[*engine.Partition]kafkaproto.Offset)
+	for _, t := range tasks {
+		key := fetchKey{topic: t.p.TP().Topic, partition: t.p.TP().Partition}
+		if resp.Version >= fetchByID {
+			key.topic, key.id = "", t.route.topicID
+		}
+		if parts[key] == nil { // a throttled response has no partitions
+			continue
+		}
+		if err := c.take(ctx, t, parts[key]); err != nil {
+			c.fail(ctx, t, err)
+		} else if t.p.HighWatermark() < t.settle {
+			unsettled[t.p] = t.settle
+		}
+	}
+	bounded, cancel := context.WithTimeout(ctx, commitWait)
+	defer cancel()
+	for p, end := range unsettled {
+		_ = awaitCommit(bounded, p, end) // prepare skips the partitions that are still behind
+	}
+}
+
+func awaitCommit(ctx context.Context, p *engine.Partition, end kafkaproto.Offset) error {
+	failure, err := await(ctx, func(reply func(error)) { p.WhenCommitted(end, reply) })
+	return cmp.Or(err, failure)
+}
+
+// take appends one partition's part of a response.
+func (c *copier) take(ctx context.Context, t *task, part *kmsg.FetchResponseTopicPartition) error {
+	c.charge(len(part.RecordBatches), t.mirror.Throttle)
+	source := bounds{kafkaproto.Offset(part.LogStartOffset), kafkaproto.Offset(part.HighWatermark)}
+	switch err := kerr.ErrorForCode(part.ErrorCode); {
+	case errors.Is(err, kerr.OffsetOutOfRange), err == nil && source.end < t.cursor.end:
+		// A new leader's high watermark may lag in Fetch, but not in ListOffsets (KIP-207).
+		if source, err = c.r.source.bounds(ctx, t.p.TP()); err != nil {
+			return err
+		}
+		tried := t.cursor.next
+		if err := t.cursor.reposition(source); err != nil || t.cursor.next != tried {
+			return err
+		}
+		return explain(kerr.OffsetNotAvailable)
+	case err != nil:
+		return explain(err)
+	}
+	t.settle = t.cursor.end
+	batches, err := t.cursor.accept(part.RecordBatches, source)
+	if err != nil || !t.cursor.verified() {
+		return err
+	}
+	if err := c.write(t, batches, source.start); err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	t.progress = progress{verified: true, source: source, seenMs: clock.Millis(c.r.o.Clock.Now())}
+	return nil
+}
+
+// write appends batches and follows the source's log start, unless the mirror has changed (M5).
+func (c *copier) write(t *task, batches []batch.Batch, start kafkaproto.Offset) error {
+	c.r.appending.RLock()
+	defer c.r.appending.RUnlock()
+	if !c.r.isCurrent(t.mirror) {
+		return errors.New("the mirror has changed")
+	}
+	for chunk := range slices.Chunk(batches, batchesPerAppend) {
+		if err := t.p.AppendMirrored(chunk, t.epoch); err != nil {
+			// Deleting may be what frees the disk.
+			return errors.Join(err, followStart(t.p, start))
+		}
+	}
+	return followStart(t.p, start)
+}
+
+func followStart(p *engine.Partition, start kafkaproto.Offset) (err error) {
+	switch start = min(start, p.HighWatermark()); {
+	case start <= p.LogStart():
+	case p.Alone():
+		_, err = p.DeleteRecords(start)
+	default:
+		p.MoveLogStart(start)
+	}
+	return err
+}
+
+// fail gives a task back to the copier. The fetcher must not use it afterwards.
+func (c *copier) fail(ctx context.Context, t *task, err error) {
+	if stop, ok := errors.AsType[*stopError](err); ok && stop.latched {
+		tp := t.p.TP()
+		// If this fails, the next attempt finds the same cause and submits it again.
+		_, _ = c.r.submit(ctx, meta.SyncMirror{
+			Mirror: t.mirror.Name, Version: t.mirror.Version, Topic: tp.Topic, LocalID: t.p.ID().Topic,
+			Stop: map[string]string{strconv.Itoa(int(tp.Partition)): stop.reason},
+		})
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.failLocked(t, err)
+}

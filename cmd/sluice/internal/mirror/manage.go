@@ -1,0 +1,202 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+)
+
+const (
+	// maxRequestBytes limits a request, and so the stored settings of a mirror. A bundle of public CAs fits.
+	maxRequestBytes = 384 << 10
+	maxPatternBytes = 16 << 10
+)
+
+func invalidf(format string, args ...any) error {
+	return kafkaproto.Faultf(kerr.InvalidRequest, format, args...)
+}
+
+// rejectf returns the error for a request that the state of the mirror or its source does not allow.
+func rejectf(format string, args ...any) error {
+	return kafkaproto.Faultf(kerr.PolicyViolation, format, args...)
+}
+
+// Handle executes a request that the caller has authorized. It blocks.
+func (s *Service) Handle(actor audit.Actor, req *mirrors.Request) ([]mirrors.Status, error) {
+	ctx, cancel := context.WithTimeout(s.ctx, requestTimeout)
+	defer cancel()
+	if size := len(req.AppendTo(nil)); size > maxRequestBytes {
+		return nil, invalidf("the request has %d bytes and the limit is %d", size, maxRequestBytes)
+	}
+	if req.Action == mirrors.Describe && req.Name == "" {
+		var all []mirrors.Status
+		for m := range s.image.Load().Mirrors() {
+			status := s.status(ctx, m, nil)
+			status.Partitions = nil
+			all = append(all, status)
+		}
+		return all, nil
+	}
+	status, err := s.handleOne(ctx, actor, req)
+	switch {
+	case err == nil:
+		return []mirrors.Status{status}, nil
+	case errors.As(err, new(*kafkaproto.Fault)):
+		return nil, err
+	case isStop(err):
+		return nil, rejectf("%s", textOf(err))
+	}
+	return nil, kafkaproto.Faultf(kerr.NetworkException, "%s", textOf(err))
+}
+
+func (s *Service) handleOne(ctx context.Context, actor audit.Actor, req *mirrors.Request) (none mirrors.Status, err error) {
+	m := s.image.Load().Mirror(req.Name)
+	switch {
+	case req.Action == mirrors.Create && m != nil:
+		return none, kafkaproto.Faultf(kerr.DuplicateResource, "mirror %s already exists", m.Name)
+	case req.Action == mirrors.Create:
+		return s.configure(ctx, actor, req, meta.Mirror{Name: req.Name, State: mirrors.Active, Pattern: ".*"})
+	case m == nil:
+		return none, kafkaproto.Faultf(kerr.ResourceNotFound, "mirror %.260q does not exist", req.Name)
+	case req.Action == mirrors.Describe, req.Action == mirrors.Promote && m.State == mirrors.Promoted:
+	case req.Action == mirrors.Promote:
+		return s.promote(ctx, m, req)
+	case req.Action == mirrors.Delete:
+		_, err = s.submit(ctx, meta.ChangeMirror{Mirror: *m, Delete: true})
+	case m.State == mirrors.Promoting || m.State == mirrors.Promoted:
+		err = rejectf("mirror %s is %s and cannot copy again", m.Name, m.State)
+	case req.Action == mirrors.Alter:
+		return s.configure(ctx, actor, req, *m)
+	case req.Action == mirrors.Pause:
+		m, err = s.enter(ctx, m, mirrors.Paused)
+	case req.Action == mirrors.Resume:
+		cmd := meta.ChangeMirror{Mirror: *m, Restart: true}
+		cmd.Mirror.State = mirrors.Active
+		m, err = s.change(ctx, cmd)
+	default:
+		err = invalidf("unknown action %.40q", req.Action)
+	}
+	if err != nil {
+		return none, err
+	}
+	return s.status(ctx, m, nil), nil
+}
+
+// change submits a command and returns the mirror that it produced.
+func (s *Service) change(ctx context.Context, cmd meta.ChangeMirror) (*meta.Mirror, error) {
+	result, err := s.submit(ctx, cmd)
+	if err != nil {
+		return nil, err
+	}
+	m := s.image.Load().Mirror(cmd.Mirror.Name)
+	if m == nil || m.Version != result.(meta.MirrorChanged).Version {
+		return nil, rejectf("another request changed mirror %s; check its status", cmd.Mirror.Name)
+	}
+	return m, nil
+}
+
+func (s *Service) enter(ctx context.Context, m *meta.Mirror, state mirrors.State) (*meta.Mirror, error) {
+	cmd := meta.ChangeMirror{Mirror: *m}
+	cmd.Mirror.State = state
+	return s.change(ctx, cmd)
+}
+
+// configure creates or alters a mirror.
+func (s *Service) configure(ctx context.Context, actor audit.Actor, req *mirrors.Request, next meta.Mirror) (none mirrors.Status, err error) {
+	next.Source, next.Pattern = *cmp.Or(req.Source, &next.Source), *cmp.Or(req.Topics, &next.Pattern)
+	next.Throttle, next.ACLs = *cmp.Or(req.Throttle, &next.Throttle), *cmp.Or(req.ACLs, &next.ACLs)
+	if req.Source != nil || req.Topics != nil || req.ACLs != nil { // the caller must not borrow the owner's permissions
+		next.Owner, next.OwnerHost = actor.Principal, ""
+		if actor.Addr.IsValid() {
+			next.OwnerHost = actor.Addr.String()
+		}
+	}
+	if err = s.validate(&next); err == nil && (req.Source != nil || req.Action == mirrors.Create) {
+		err = s.probe(ctx, &next)
+	}
+	if err != nil {
+		return none, err
+	}
+	m, err := s.change(ctx, meta.ChangeMirror{Mirror: next})
+	if err != nil {
+		return none, err
+	}
+	var found notes
+	if r, err := s.runner(m.Name); err == nil && req.Action == mirrors.Create {
+		bounded, cancel := context.WithTimeout(ctx, requestTimeout/2) // the active controller creates any remaining topics
+		defer cancel()
+		found = r.syncMetadata(bounded, m)
+	}
+	return s.status(ctx, m, found), nil
+}
+
+func (s *Service) validate(m *meta.Mirror) error {
+	switch {
+	case meta.CheckTopicName(m.Name) != nil:
+		return invalidf("invalid mirror name %.80q: use up to 249 letters, digits, '.', '_' and '-'", m.Name)
+	case m.Pattern == "" || len(m.Pattern) > maxPatternBytes:
+		return invalidf("the topic pattern must have 1 to %d bytes", maxPatternBytes)
+	case m.Throttle < 0:
+		return invalidf("the throttle is %d and must not be negative", m.Throttle)
+	case m.ACLs && s.o.Authorizer == nil:
+		return invalidf("copying ACLs needs authorizer.class.name on this cluster")
+	}
+	if _, err := compilePattern(m.Pattern); err != nil {
+		return invalidf("invalid topic pattern: %s", textOf(err))
+	}
+	return s.image.Load().FeatureLevel().Require(feature.Level5, "Mirroring")
+}
+
+// probe connects to the source of m, and records its cluster id and whether it offers two-phase commit.
+func (s *Service) probe(ctx context.Context, m *meta.Mirror) error {
+	client, err := connect(m.Name, m.Source)
+	if err != nil {
+		return invalidf("invalid source settings: %s", textOf(err))
+	}
+	defer client.Close()
+	remote, err := client.catalog(ctx, m, []string{})
+	if err != nil {
+		return err
+	}
+	if m.SourceCluster = remote.cluster; len(remote.cluster) > maxProducerName || remote.cluster == s.o.Controller.ClusterID() {
+		return invalidf("the source is this cluster, or has an unusable cluster id (%.40q)", remote.cluster)
+	}
+	m.Facts, err = client.transactionFacts(ctx, m.Facts)
+	return err
+}
+
+// status surveys a mirror. That also waits until all brokers have applied its last change.
+func (s *Service) status(ctx context.Context, m *meta.Mirror, found notes) mirrors.Status {
+	all := s.survey(ctx, surveyRequest{Mirror: m.Name})
+	return statusOf(m, all.Partitions, append(found, all.Notes...))
+}
+
+func statusOf(m *meta.Mirror, partitions []mirrors.Partition, found notes) mirrors.Status {
+	slices.SortFunc(found, func(a, b mirrors.Note) int {
+		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Text, b.Text))
+	})
+	status := mirrors.Status{
+		Name: m.Name, State: m.State, From: m.Source.Brokers, Pattern: m.Pattern, Throttle: m.Throttle, ACLs: m.ACLs, Owner: m.Owner,
+		PartitionCount: len(partitions), Partitions: partitions, Notes: slices.Compact(found),
+	}
+	for _, p := range partitions {
+		if p.State != mirrors.Copying {
+			status.NotCopying++
+		}
+		if p.Lag < 0 || status.Lag < 0 {
+			status.Lag = -1
+		} else {
+			status.Lag += p.Lag
+		}
+	}
+	return status
+}

@@ -1,0 +1,251 @@
+package mirror
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"net/netip"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/group"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/quorum"
+	"github.com/sluicelog/sluice/controller/share"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+	"github.com/sluicelog/sluice/replica/engine"
+)
+
+const (
+	// syncInterval is the least time between two copies of topics, settings, ACLs and group offsets.
+	syncInterval = 2 * time.Second
+	// syncRest times the duration of a copy is also waited, so that a large source is polled less often.
+	syncRest = 4
+	// maxSyncInterval limits that wait.
+	maxSyncInterval = 30 * time.Second
+	// requestTimeout bounds a client's request, and one such copy.
+	requestTimeout = mirrors.TimeoutMillis * time.Millisecond
+)
+
+// Options are the parts of the broker that mirrors use.
+type Options struct {
+	Clock      clock.Clock
+	Logger     *slog.Logger
+	Config     *config.Resolver
+	Engine     *engine.Engine
+	Controller *quorum.Controller
+	Groups     *group.Service
+	Shares     *share.Service
+	Authorizer *authz.Authorizer // nil if ACLs are not enforced
+	// EnsureTopic creates an internal topic unless it exists.
+	EnsureTopic func(name string) error
+	// Up and Stream reach the other brokers. They are nil on a single-node broker.
+	Up     func(kafkaproto.NodeID) bool
+	Stream func(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) (io.ReadCloser, error)
+}
+
+// Service does one broker's share of the work of all mirrors.
+type Service struct {
+	o      Options
+	ctx    context.Context
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+	image  atomic.Pointer[meta.Image] // the engine and the handlers have applied it
+	// appending is read-locked from the check of a mirror's version to the end of the append (M5).
+	appending sync.RWMutex
+
+	mu      sync.Mutex
+	runners map[string]*runner
+}
+
+// runner is one mirror on this broker, for one set of connection settings.
+type runner struct {
+	*Service
+	name     string
+	settings mirrors.Source
+	source   source
+	log      *slog.Logger
+	stop     context.CancelFunc
+	copier   *copier
+	groups   groupSync
+
+	topicNotes, groupNotes noteBoard
+}
+
+// Start returns a service that follows the metadata. It must subscribe after the engine and the handlers.
+func Start(o Options) *Service {
+	s := &Service{o: o, runners: make(map[string]*runner)}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	o.Controller.Subscribe(s.imageChanged)
+	return s
+}
+
+// Close stops all mirrors on this broker and fails the requests in progress.
+func (s *Service) Close() {
+	s.mu.Lock()
+	s.cancel()
+	s.mu.Unlock()
+	s.wg.Wait()
+}
+
+func (s *Service) imageChanged(_, img *meta.Image) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.image.Store(img)
+	for name, r := range s.runners {
+		if m := img.Mirror(name); m == nil || m.State == mirrors.Promoted || !reflect.DeepEqual(m.Source, r.settings) {
+			r.stop()
+			delete(s.runners, name)
+		}
+	}
+	for m := range img.Mirrors() {
+		if m.State != mirrors.Promoted && s.runners[m.Name] == nil && s.ctx.Err() == nil {
+			s.startLocked(m)
+		}
+	}
+}
+
+func (s *Service) startLocked(m *meta.Mirror) {
+	r := &runner{Service: s, name: m.Name, settings: m.Source, log: s.o.Logger.With("mirror", m.Name)}
+	var err error
+	if r.source, err = connect(m.Name, m.Source); err != nil {
+		r.log.Error("the mirror cannot start; replace its connection settings with sluice mirror alter", "error", err)
+		return
+	}
+	ctx, stop := context.WithCancel(s.ctx)
+	r.stop, r.copier, s.runners[m.Name] = stop, newCopier(r), r
+	s.wg.Go(func() {
+		defer r.source.Close()
+		r.copier.run(ctx)
+	})
+	s.wg.Go(func() {
+		r.repeat(ctx, &r.topicNotes, func(ctx context.Context, m *meta.Mirror) notes {
+			if !s.o.Controller.Leadership().Leading {
+				return nil
+			}
+			return r.syncMetadata(ctx, m)
+		})
+	})
+	s.wg.Go(func() {
+		r.repeat(ctx, &r.groupNotes, func(ctx context.Context, m *meta.Mirror) notes {
+			return r.syncGroups(ctx, m, r.ledShards(), false)
+		})
+	})
+}
+
+// repeat calls step periodically while the mirror is active.
+func (r *runner) repeat(ctx context.Context, board *noteBoard, step func(context.Context, *meta.Mirror) notes) {
+	for wait := syncInterval; r.sleep(ctx, wait); {
+		began := r.o.Clock.Steady()
+		if m := r.image.Load().Mirror(r.name); m != nil && m.State == mirrors.Active {
+			bounded, cancel := context.WithTimeout(ctx, requestTimeout)
+			if found := step(bounded, m); ctx.Err() == nil && r.isCurrent(m) {
+				board.replace(found, r.log)
+			}
+			cancel()
+		}
+		wait = min(max(syncInterval, syncRest*(r.o.Clock.Steady()-began)), maxSyncInterval)
+	}
+}
+
+func (s *Service) runner(name string) (*runner, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r := s.runners[name]; r != nil {
+		return r, nil
+	}
+	return nil, kafkaproto.Faultf(kerr.BrokerNotAvailable, "mirror %s is not running on broker %d", name, s.o.Controller.NodeID())
+}
+
+// isCurrent reports whether the mirror is still at the version of m.
+func (s *Service) isCurrent(m *meta.Mirror) bool {
+	now := s.image.Load().Mirror(m.Name)
+	return now != nil && now.Version == m.Version
+}
+
+// sleep waits for d and reports whether ctx is still alive.
+func (s *Service) sleep(ctx context.Context, d time.Duration) bool {
+	timed, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer s.o.Clock.AfterFunc(d, cancel).Stop()
+	<-timed.Done()
+	return ctx.Err() == nil
+}
+
+// await turns a call with a callback into a blocking one.
+func await[T any](ctx context.Context, start func(reply func(T))) (result T, err error) {
+	done := make(chan T, 1)
+	start(func(v T) { done <- v })
+	select {
+	case result = <-done:
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	return result, err
+}
+
+// submit runs a metadata command and returns once this broker has applied it.
+func (s *Service) submit(ctx context.Context, cmd meta.Command) (meta.Result, error) {
+	type outcome struct {
+		result meta.Result
+		err    error
+	}
+	o, err := await(ctx, func(reply func(outcome)) {
+		s.o.Controller.Submit(cmd, func(result meta.Result, err error) { reply(outcome{result, err}) })
+	})
+	if err != nil {
+		return nil, err
+	}
+	return o.result, o.err
+}
+
+// require checks a permission of the mirror's owner.
+func (s *Service) require(m *meta.Mirror, op acl.Operation, resource acl.Resource) error {
+	host, _ := netip.ParseAddr(m.OwnerHost) // a connection without an address matches only wildcard hosts
+	if s.o.Authorizer == nil || s.o.Authorizer.Permits(audit.Actor{Principal: m.Owner, Addr: host}, op, resource) {
+		return nil
+	}
+	return stopf("the mirror's owner %s needs %s permission on %s", m.Owner, op, resource)
+}
+
+// led returns a partition if this broker is its ready leader.
+func (s *Service) led(t *meta.Topic, n int) *engine.Partition {
+	if p := s.o.Engine.ByID(kafkaproto.PartitionID{Topic: t.ID, Partition: int32(n)}); p != nil {
+		if lead := p.Leadership(); lead.Leading && lead.Ready {
+			return p
+		}
+	}
+	return nil
+}
+
+// topicsOf returns the local topics of a mirror.
+func topicsOf(img *meta.Image, mirror string) (topics []*meta.Topic) {
+	for _, link := range img.MirroredBy(mirror) {
+		if t := img.Topic(link.Name); t != nil {
+			topics = append(topics, t)
+		}
+	}
+	return topics
+}
+
+// ledPartitions returns the partitions of a mirror that this broker leads, sorted by topic.
+func (s *Service) ledPartitions(img *meta.Image, mirror string) (all []*engine.Partition) {
+	for _, t := range topicsOf(img, mirror) {
+		for n := range t.Partitions {
+			if p := s.led(t, n); p != nil {
+				all = append(all, p)
+			}
+		}
+	}
+	return all
+}

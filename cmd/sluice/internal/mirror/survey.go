@@ -1,0 +1,213 @@
+package mirror
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+)
+
+// Method is the peer stream that Service.ServePeer handles.
+const Method uint16 = 0x520
+
+const (
+	// statusTimeout is how long a survey without a step waits for a broker.
+	statusTimeout = 5 * time.Second
+	// maxSurveyBytes limits one broker's response.
+	maxSurveyBytes = 256 << 20
+)
+
+// step is work that every broker does before it responds to a survey.
+type step string
+
+const (
+	stepSettle      step = "settle"       // wait until the logs are committed, and report the open transactions
+	stepGroups      step = "groups"       // copy the group offsets that are available
+	stepFinalGroups step = "final-groups" // copy all group offsets
+	stepEnd         step = "end"          // end the open transactions
+)
+
+// surveyRequest asks a broker for its share of a mirror.
+type surveyRequest struct {
+	Mirror string `json:"mirror"`
+	// Image is the metadata version that the broker must apply first.
+	Image int64 `json:"image"`
+	Step  step  `json:"step,omitempty"`
+	// Producers makes stepSettle also report these producers' last ended transactions.
+	Producers []int64 `json:"producers,omitempty"`
+}
+
+// report is the response of one broker, or the union of all responses.
+type report struct {
+	Partitions   []mirrors.Partition `json:"partitions,omitempty"`
+	Notes        notes               `json:"notes,omitempty"`
+	Transactions []transaction       `json:"transactions,omitempty"`
+	Shards       []int32             `json:"shards,omitempty"` // whose groups were copied
+}
+
+func partitionOf(p mirrors.Partition) kafkaproto.TopicPartition {
+	return kafkaproto.TopicPartition{Topic: p.Topic, Partition: p.Partition}
+}
+
+// survey sends a request to all brokers that are alive. The result has one row for each partition of the mirror.
+func (s *Service) survey(ctx context.Context, req surveyRequest) report {
+	if req.Step == "" {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, statusTimeout)
+		defer cancel()
+	}
+	img := s.image.Load()
+	req.Image = img.Version()
+	var all report
+	var mu sync.Mutex
+	rows := make(map[kafkaproto.TopicPartition]mirrors.Partition)
+	all.Notes = inParallel(img.Nodes(), func(n *meta.Node, found *notes) {
+		one, err := s.surveyBroker(ctx, n.ID, req)
+		if err != nil {
+			found.warnf("", "", "broker %d did not report: %s", n.ID, textOf(err))
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		for _, p := range one.Partitions {
+			if other, twice := rows[partitionOf(p)]; !twice || p.End > other.End { // a deposed leader may not know it yet
+				rows[partitionOf(p)] = p
+			}
+		}
+		*found, all.Transactions, all.Shards = one.Notes, append(all.Transactions, one.Transactions...), append(all.Shards, one.Shards...)
+	})
+	for _, t := range topicsOf(img, req.Mirror) {
+		for n := range t.Partitions {
+			tp := kafkaproto.TopicPartition{Topic: t.Name, Partition: int32(n)}
+			all.Partitions = append(all.Partitions, cmp.Or(rows[tp], unknownPartition(tp)))
+		}
+	}
+	return all
+}
+
+func (s *Service) surveyBroker(ctx context.Context, node kafkaproto.NodeID, req surveyRequest) (one report, err error) {
+	if node == s.o.Controller.NodeID() {
+		return s.respond(ctx, req)
+	}
+	if s.o.Up == nil || !s.o.Up(node) {
+		return one, nil
+	}
+	body, err := json.Marshal(req)
+	if err != nil {
+		return one, err
+	}
+	stream, err := s.o.Stream(ctx, node, Method, body)
+	if err != nil {
+		return one, err
+	}
+	err = json.NewDecoder(io.LimitReader(stream, maxSurveyBytes)).Decode(&one)
+	return one, errors.Join(err, stream.Close())
+}
+
+// ServePeer handles Method.
+func (s *Service) ServePeer(ctx context.Context, body []byte) (io.ReadCloser, error) {
+	var req surveyRequest
+	if err := json.Unmarshal(body, &req); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	defer context.AfterFunc(s.ctx, cancel)()
+	one, err := s.respond(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	body, err = json.Marshal(one)
+	return io.NopCloser(bytes.NewReader(body)), err
+}
+
+// respond does this broker's part of a survey.
+func (s *Service) respond(ctx context.Context, req surveyRequest) (one report, err error) {
+	for s.image.Load().Version() < req.Image {
+		if !s.sleep(ctx, 5*time.Millisecond) {
+			return one, ctx.Err()
+		}
+	}
+	img := s.image.Load()
+	m := img.Mirror(req.Mirror)
+	if m == nil || m.State == mirrors.Promoted {
+		return one, nil
+	}
+	r, err := s.runner(m.Name)
+	if err != nil {
+		return one, err
+	}
+	s.appending.Lock() // waits for the appends of earlier versions (M5)
+	led := s.ledPartitions(img, m.Name)
+	s.appending.Unlock()
+	switch req.Step {
+	case "":
+		one.Notes = slices.Concat(r.topicNotes.get(), r.groupNotes.get())
+	case stepGroups, stepFinalGroups:
+		one.Shards = s.ledShards()
+		one.Notes = r.syncGroups(ctx, m, one.Shards, req.Step == stepFinalGroups)
+	case stepSettle:
+		one.Notes = r.groups.clamped()
+		one.Transactions, err = r.settle(ctx, m, led, req.Producers)
+	case stepEnd:
+		err = r.endTransactions(ctx, m, led)
+	default:
+		err = fmt.Errorf("unknown step %.40q", req.Step)
+	}
+	for _, p := range led {
+		one.Partitions = append(one.Partitions, r.copier.status(img, m, p))
+	}
+	return one, err
+}
+
+// complete returns an error unless the leader of every partition has responded.
+func (r *report) complete() error {
+	for _, p := range r.Partitions {
+		if p.Leader < 0 {
+			return rejectf("the leader of %s did not respond; check sluice cluster health and try again", partitionOf(p))
+		}
+	}
+	return nil
+}
+
+// Stats is one broker's share of a mirror.
+type Stats struct {
+	Name       string
+	Bytes      int64 // fetched by this broker
+	Problems   int   // blocking notes
+	Partitions []mirrors.Partition
+}
+
+// Stats returns the numbers for this broker's metrics.
+func (s *Service) Stats() (all []Stats) {
+	img := s.image.Load()
+	for m := range img.Mirrors() {
+		r, err := s.runner(m.Name)
+		if err != nil {
+			continue
+		}
+		r.copier.mu.Lock()
+		stats := Stats{Name: m.Name, Bytes: r.copier.bytes}
+		r.copier.mu.Unlock()
+		for _, n := range slices.Concat(r.topicNotes.get(), r.groupNotes.get()) {
+			if n.Blocking {
+				stats.Problems++
+			}
+		}
+		for _, p := range s.ledPartitions(img, m.Name) {
+			stats.Partitions = append(stats.Partitions, r.copier.status(img, m, p))
+		}
+		all = append(all, stats)
+	}
+	return all
+}

@@ -1,0 +1,171 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/group"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// perRequest is how many topics or groups are read from the source at once, and then applied in parallel.
+const perRequest = 100
+
+// compilePattern returns an expression that matches whole names.
+func compilePattern(pattern string) (*regexp.Regexp, error) {
+	if _, err := regexp.Compile(pattern); err != nil {
+		return nil, err
+	}
+	return regexp.Compile("^(?:" + pattern + ")$")
+}
+
+// inParallel calls step for each item and returns the notes in the order of the items.
+func inParallel[T any](items []T, step func(T, *notes)) notes {
+	found := make([]notes, len(items))
+	var wg sync.WaitGroup
+	for i, item := range items {
+		wg.Go(func() { step(item, &found[i]) })
+	}
+	wg.Wait()
+	return slices.Concat(found...)
+}
+
+// syncMetadata copies topics, partition counts, settings and ACLs.
+func (r *runner) syncMetadata(ctx context.Context, m *meta.Mirror) (found notes) {
+	if r.image.Load().Topic(group.OffsetsTopic) == nil {
+		found.fail("", "", r.o.EnsureTopic(group.OffsetsTopic))
+	}
+	pattern, invalid := compilePattern(m.Pattern)
+	all, err := r.source.catalog(ctx, m, nil)
+	if err = cmp.Or(invalid, err); err != nil {
+		found.fail("", "", err)
+		return found
+	}
+	var names []string
+	for name, t := range all.topics {
+		link := r.image.Load().Mirrored(name)
+		if link != nil && link.Mirror == m.Name || !t.IsInternal && !meta.IsInternal(name) && pattern.MatchString(name) {
+			names = append(names, name)
+		}
+	}
+	if slices.Sort(names); len(names) == 0 {
+		found.warnf("", "", "the source shows no topic that matches %q", m.Pattern)
+	}
+	// A further pass handles a view whose source is new, a topic with both new partitions and new settings, and a
+	// race with another broker.
+	const passes = 3
+	s := topicSync{r: r, m: m, source: all, defaults: localDefaults(r.o.Config)}
+	for pass := 1; pass <= passes; pass++ {
+		s.again, s.last = nil, pass == passes
+		for chunk := range slices.Chunk(names, perRequest) {
+			found = append(found, s.sync(ctx, chunk)...)
+		}
+		names = s.again
+	}
+	found.fail("", "", r.syncFacts(ctx, m))
+	return found
+}
+
+// topicSync is one copy of the source's topic metadata.
+type topicSync struct {
+	r        *runner
+	m        *meta.Mirror
+	source   catalog
+	defaults map[string]string
+	last     bool // no further pass follows
+
+	mu    sync.Mutex
+	again []string
+}
+
+func (s *topicSync) sync(ctx context.Context, names []string) (found notes) {
+	img := s.r.image.Load() // read before the source, so that the controller rejects stale settings
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for _, name := range names {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
+	}
+	resp, err := req.RequestWith(ctx, s.r.source)
+	if err != nil {
+		found.fail("", "", explain(err))
+		return found
+	}
+	return inParallel(names, func(name string, found *notes) {
+		described := kmsg.DescribeConfigsResponseResource{ErrorCode: kerr.UnknownTopicOrPartition.Code}
+		for _, resource := range resp.Resources {
+			if resource.ResourceName == name {
+				described = resource
+			}
+		}
+		if err := kerr.ErrorForCode(cmp.Or(s.source.topics[name].ErrorCode, described.ErrorCode)); err != nil {
+			found.fail(name, "", explain(err))
+			return
+		}
+		overrides, unsupported := overridesFor(described.Configs, s.defaults)
+		cmd, err := s.plan(img, name, overrides)
+		if cmd != nil && err == nil {
+			if _, err = s.r.submit(ctx, *cmd); !s.last {
+				s.mu.Lock()
+				defer s.mu.Unlock()
+				s.again = append(s.again, name)
+				return
+			}
+		}
+		if found.fail(name, "", err); len(unsupported) > 0 {
+			found.warnf(name, "", "unsupported settings are not copied: %.500s", strings.Join(unsupported, ", "))
+		}
+	})
+}
+
+// plan returns the command that brings a topic up to date, or nil if it needs none.
+func (s *topicSync) plan(img *meta.Image, name string, overrides map[string]string) (*meta.SyncMirror, error) {
+	remote, local, link := s.source.topics[name], img.Topic(name), img.Mirrored(name)
+	cmd := &meta.SyncMirror{
+		Mirror: s.m.Name, Version: s.m.Version, Topic: name,
+		SourceID: kafkaproto.TopicID(remote.TopicID), Partitions: int32(len(remote.Partitions)), Config: overrides,
+	}
+	if local == nil {
+		if s.r.require(s.m, acl.Create, acl.Cluster()) == nil {
+			return cmd, s.authorizeSettings(cmd)
+		}
+		return cmd, cmp.Or(s.r.require(s.m, acl.Create, acl.Topic(name)), s.authorizeSettings(cmd))
+	}
+	if link == nil || link.Mirror != s.m.Name {
+		return nil, errors.New("not copied, because a local topic has this name; delete that topic or narrow --topics")
+	}
+	cmd.LocalID, cmd.LocalVersion = local.ID, local.Version
+	switch _, err := s.source.topic(link); {
+	case err != nil:
+		return nil, err
+	case !local.IsView() && len(remote.Partitions) > len(local.Partitions):
+		return cmd, s.r.require(s.m, acl.Alter, acl.Topic(name))
+	case inSync(local.Config, link.Copied, overrides):
+		return nil, nil
+	}
+	return cmd, cmp.Or(s.r.require(s.m, acl.AlterConfigs, acl.Topic(name)), s.authorizeSettings(cmd))
+}
+
+// authorizeSettings checks the settings that make the broker read or delete records.
+func (s *topicSync) authorizeSettings(cmd *meta.SyncMirror) error {
+	if viewed := cmd.Config[config.ViewSource]; viewed != "" {
+		// Otherwise the source could expose any local topic through a view.
+		if link := s.r.image.Load().Mirrored(viewed); s.r.image.Load().Topic(viewed) != nil && (link == nil || link.Mirror != s.m.Name) {
+			return errors.New("not copied, because it is a view of a topic that is not in this mirror")
+		}
+		return s.r.require(s.m, acl.Read, acl.Topic(viewed))
+	}
+	if cmd.Config["retention.acked.groups"] != "" || cmd.Config["retention.policy"] == "acked" {
+		return s.r.require(s.m, acl.Delete, acl.Topic(cmd.Topic))
+	}
+	return nil
+}
