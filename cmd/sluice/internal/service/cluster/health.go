@@ -48,15 +48,21 @@ const (
 
 // Health inspects a cluster, including the groups that block acked retention.
 func Health(ctx context.Context, c *service.Client) (HealthReport, error) {
+	_, report, err := Overview(ctx, c)
+	return report, err
+}
+
+// Overview returns the results of Status and Health from one inspection.
+func Overview(ctx context.Context, c *service.Client) (StatusReport, HealthReport, error) {
 	v, err := inspectSettled(ctx, c)
 	if err != nil {
-		return HealthReport{}, err
+		return StatusReport{}, HealthReport{}, err
 	}
 	report := v.Health()
 	if len(v.ackedGroups) > 0 {
 		report.addBlockers(ctx, c, v.ackedGroups)
 	}
-	return report, nil
+	return v.status(), report, nil
 }
 
 // classify returns the worst problem of a partition, or "".
