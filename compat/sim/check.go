@@ -103,7 +103,8 @@ func (c *checker) look() {
 				c.w.fail("watermark", "%s on %d goes back from %d to %d", p.tp, b.node, was, hw)
 			}
 			if hw > was || ep.LogEnd() > hw {
-				b.shown[p.id] = c.read(b, p, max(was, ep.LogStart()))
+				// After a restart the log start can be above the high watermark, which is stored lazily.
+				b.shown[p.id] = min(hw, c.read(b, p, max(was, ep.LogStart())))
 			}
 			if hw > was || c.looks%8 == 0 { // those without bytes move no high watermark
 				c.entries(b, p, ep.Log())
