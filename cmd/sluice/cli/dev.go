@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/demo"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -20,6 +22,7 @@ type devFlags struct {
 	port      uint16
 	portSet   bool
 	readyFile string
+	demo      bool
 }
 
 func (e *env) devCommand() *cobra.Command {
@@ -31,6 +34,7 @@ func (e *env) devCommand() *cobra.Command {
 For test scripts, --ready-file writes a JSON file as soon as clients can connect:
 {"bootstrap":"localhost:41234","http":["http://127.0.0.1:41235/"],"cluster_id":"...","pid":4711}`,
 		Example: `  sluice dev
+  sluice dev --demo                                 # sample traffic for the web console
   sluice dev --port 19092
   sluice dev --port 0 --ready-file ready.json       # any free port
   sluice dev --override num.partitions=6`,
@@ -42,6 +46,7 @@ For test scripts, --ready-file writes a JSON file as soon as clients can connect
 	}
 	f := cmd.Flags()
 	f.Uint16Var(&o.port, "port", 9092, "port of the Kafka listener; 0 picks a free port")
+	f.BoolVar(&o.demo, "demo", false, "create sample topics and run producers and consumers")
 	f.StringVar(&o.readyFile, "ready-file", "", "write addresses to this file once clients can connect")
 	f.StringArrayVar(&o.overrides, "override", nil, "override a setting, as key=value; may be repeated")
 	return cmd
@@ -69,12 +74,25 @@ func (e *env) dev(o devFlags) (err error) {
 		}
 		defer os.Remove(o.readyFile)
 	}
+	var shop *demo.Shop
+	if o.demo {
+		values, err := demo.Settings(dir)
+		if err != nil {
+			return fmt.Errorf("--demo: %w", err)
+		}
+		maps.Copy(layers[0].Values, values)
+		defer func() { shop.Close() }()
+	}
 	return e.serve(broker{
 		layers: layers, dir: dir, log: e.logger(true), otherPort: "--port 19092, or --port 0 for a free port",
-		ready: func(s *screen) error {
+		ready: func(s *screen) (err error) {
+			if o.demo {
+				if shop, err = demo.Start(e.ctx, s.bootstrap()); err != nil {
+					return fmt.Errorf("--demo: %w", err)
+				}
+			}
 			if !e.quiet {
-				s.text(e.stderr)
-				e.recipes(s.bootstrap())
+				e.devScreen(s, layers, o.demo)
 			}
 			return o.writeReady(s)
 		},
@@ -101,6 +119,19 @@ func (o *devFlags) layers(given []config.Layer) ([]config.Layer, error) {
 	}
 	layers := append([]config.Layer{dev}, given[:len(given)-1]...)
 	return append(layers, port, overrides), nil
+}
+
+// devScreen prints the broker's addresses and what to try first.
+func (e *env) devScreen(s *screen, layers []config.Layer, withDemo bool) {
+	s.text(e.stderr)
+	if static, _, err := config.NewStatic(layers...); err == nil && static.Get("sluice.console.enable") == "true" && len(s.http) > 0 {
+		writeTo(e.stderr, "Web console: %s\n", s.http[0])
+	}
+	if withDemo {
+		writeTo(e.stderr, "Sample traffic is running. Try the key order-1000 in the topic orders. Data is deleted on exit (Ctrl-C).\n")
+	} else {
+		e.recipes(s.bootstrap())
+	}
 }
 
 // recipes prints lines to paste into a second terminal.

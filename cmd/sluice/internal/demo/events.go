@@ -1,0 +1,82 @@
+package demo
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// The IDs of the files in schemas.
+const (
+	paymentSchema  = 1
+	shipmentSchema = 2
+)
+
+const firstOrder = 1000
+
+var (
+	regions  = []string{"eu", "us", "apac"}
+	products = []string{"kettle", "desk-lamp", "notebook", "backpack", "headphones"}
+)
+
+func header(schema uint32) []byte { return binary.BigEndian.AppendUint32([]byte{0}, schema) }
+
+// order is derived from its number, so that all of its events agree.
+type order struct {
+	id, customer, region, product string
+	quantity, cents               int
+}
+
+func newOrder(n int) order {
+	rng := rand.New(rand.NewPCG(uint64(n), 0))
+	customer := rng.IntN(200)
+	return order{
+		id: fmt.Sprint("order-", firstOrder+n), customer: fmt.Sprint("customer-", customer), region: regions[customer%len(regions)],
+		product: products[rng.IntN(len(products))], quantity: 1 + rng.IntN(3), cents: 500 + rng.IntN(25000),
+	}
+}
+
+func (o order) record(topic string, value []byte) *kgo.Record {
+	return &kgo.Record{Topic: topic, Key: []byte(o.id), Value: value, Headers: []kgo.RecordHeader{{Key: "region", Value: []byte(o.region)}}}
+}
+
+func (o order) status(status string) *kgo.Record {
+	return o.record("orders", fmt.Appendf(nil, `{"status":%q,"total":%.2f,"customer":%q,"item":{"sku":%q,"quantity":%d}}`,
+		status, float64(o.cents)/100, o.customer, o.product, o.quantity))
+}
+
+// payment is Avro, whose lengths, numbers and enum indexes are zigzag varints.
+func (o order) payment() *kgo.Record {
+	b := append(binary.AppendVarint(header(paymentSchema), int64(len(o.id))), o.id...)
+	return o.record("payments", binary.AppendVarint(binary.AppendVarint(b, int64(o.cents)), int64(o.cents%3)))
+}
+
+func (o order) shipment() *kgo.Record {
+	b := append(header(shipmentSchema), 0) // the first message of the schema
+	b = protowire.AppendString(protowire.AppendTag(b, 1, protowire.BytesType), o.id)
+	b = protowire.AppendString(protowire.AppendTag(b, 2, protowire.BytesType), o.region+"-1")
+	return o.record("shipments", protowire.AppendVarint(protowire.AppendTag(b, 3, protowire.VarintType), uint64(450*o.quantity)))
+}
+
+// events returns the records of step n, which places one order and advances two earlier ones.
+func events(n int) []*kgo.Record {
+	placed := newOrder(n)
+	customer := &kgo.Record{Topic: "customers", Key: []byte(placed.customer)}
+	if n%25 != 0 { // The others are tombstones.
+		customer.Value = fmt.Appendf(nil, `{"region":%q,"last_order":%q}`, placed.region, placed.id)
+	}
+	all := []*kgo.Record{placed.status("placed"), customer}
+	if n%4 == 0 {
+		all = append(all, placed.record("emails", fmt.Appendf(nil, `{"template":"receipt","to":"%s@example.com"}`, placed.customer)))
+	}
+	if paid := newOrder(n - 5); n >= 5 {
+		all = append(all, paid.status("paid"), paid.payment())
+	}
+	if shipped := newOrder(n - 40); n >= 40 {
+		all = append(all, shipped.status("shipped"), shipped.shipment())
+	}
+	return all
+}

@@ -1,0 +1,134 @@
+package demo
+
+import (
+	"context"
+	"embed"
+	"maps"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/txn/twophase"
+)
+
+const (
+	backfillSteps = 300
+	setupTimeout  = time.Minute
+)
+
+//go:embed schemas
+var schemas embed.FS
+
+// Settings writes the shop's schemas below dir, and returns the broker settings that the shop needs.
+func Settings(dir string) (map[string]string, error) {
+	return map[string]string{
+		"sluice.console.schema.dir": filepath.Join(dir, "schemas"), "transaction.two.phase.commit.enable": "true",
+	}, os.CopyFS(dir, schemas)
+}
+
+// Shop is a running demo.
+type Shop struct {
+	admin   *service.Client
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+}
+
+// Start creates the topics with some history, and starts the traffic.
+func Start(ctx context.Context, bootstrap string) (*Shop, error) {
+	admin, err := service.Open(kgo.SeedBrokers(bootstrap), kgo.ClientID("storefront"), kgo.MetadataMinAge(time.Second))
+	if err != nil {
+		return nil, err
+	}
+	s := &Shop{admin: admin}
+	ctx, s.cancel = context.WithCancel(ctx)
+	defer time.AfterFunc(setupTimeout, s.cancel).Stop()
+	for _, step := range []func(context.Context) error{s.createTopics, s.backfill, s.prepareTransaction, s.startClients} {
+		if err := step(ctx); err != nil {
+			s.Close()
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+// Close stops the traffic. It accepts nil.
+func (s *Shop) Close() {
+	if s == nil {
+		return
+	}
+	s.cancel()
+	s.running.Wait()
+	s.admin.Close()
+}
+
+func (s *Shop) createTopics(ctx context.Context) error {
+	topic := func(name string, partitions int32, values map[string]string) topics.Spec {
+		bounded := map[string]string{"retention.bytes": "8388608", "segment.bytes": "4194304"}
+		maps.Copy(bounded, values)
+		return topics.Spec{Name: name, Partitions: partitions, Replicas: -1, Config: bounded}
+	}
+	for _, spec := range []topics.Spec{
+		topic("orders", 6, map[string]string{"index.keys": "key"}),
+		topic("customers", 3, map[string]string{"cleanup.policy": "compact"}),
+		topic("dlq.emails", 1, map[string]string{"errors.deadletterqueue.group.enable": "true"}),
+		topic("payments", 3, nil), topic("shipments", 3, nil), topic("emails", 2, nil), topic("ledger", 1, nil),
+		topics.ViewSpec("orders.eu", "orders", "header('region') = 'eu'"),
+	} {
+		if _, err := topics.Create(ctx, s.admin, spec, false); err != nil {
+			return err
+		}
+	}
+	return settings.Alter(ctx, s.admin, settings.Group("mailer"), []kadm.AlterConfig{
+		{Name: "share.auto.offset.reset", Value: new("earliest")},
+		{Name: "errors.deadletterqueue.topic.name", Value: new("dlq.emails")},
+		{Name: "errors.deadletterqueue.copy.record.enable", Value: new("true")},
+	}, false)
+}
+
+// backfill also leaves a stopped group, whose offsets can be reset.
+func (s *Shop) backfill(ctx context.Context) error {
+	var all []*kgo.Record
+	for n := range backfillSteps {
+		for _, r := range events(n) {
+			r.Timestamp = time.Now().Add(-time.Duration(backfillSteps-n) * time.Second)
+			all = append(all, r)
+		}
+	}
+	if err := s.admin.ProduceSync(ctx, all...).FirstErr(); err != nil {
+		return err
+	}
+	plan, err := groups.PlanSeek(ctx, s.admin, groups.Seek{Group: "nightly-report", Topics: groups.Selection{"payments": nil}, By: new(int64(50))})
+	if err != nil {
+		return err
+	}
+	return plan.Apply(ctx, s.admin)
+}
+
+func (s *Shop) prepareTransaction(ctx context.Context) error {
+	coordinator, err := twophase.New(s.admin.Options...)
+	if err != nil {
+		return err
+	}
+	defer coordinator.Close()
+	producer, err := s.admin.With(kgo.TransactionalID("ledger-writer"))
+	if err != nil {
+		return err
+	}
+	defer producer.Close()
+	if err := producer.BeginTransaction(); err != nil {
+		return err
+	}
+	if err := producer.ProduceSync(ctx, newOrder(0).record("ledger", []byte(`{"refund_cents":1250}`))).FirstErr(); err != nil {
+		return err
+	}
+	_, err = coordinator.Prepare(ctx, producer.Client)
+	return err
+}
