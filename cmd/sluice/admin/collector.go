@@ -62,6 +62,8 @@ type collector struct {
 	Source
 	unread unread
 	asked  sync.Map // by the broker that asks: what it was told, *unread
+
+	sampler sampler
 }
 
 // groupsWithin bounds the wait for the group coordinator's copy: a scrape must not hang on it.

@@ -1,5 +1,6 @@
 // Package admin is the HTTP listener: metrics, health and profiles.
 //
+//	/                  the web console (console.go), with chart data from all brokers (activity.go)
 //	/metrics           Prometheus text, made at each scrape from what the broker counts
 //	/livez             200 while the process answers
 //	/readyz[?verbose]  200 while clients are served, else 503 and why
@@ -32,5 +33,5 @@
 //	    partition without a leader, by the active controller, a group by its coordinator.
 //	M5  No name can fail a scrape. Distinct groups have distinct labels, and valid UTF-8 is unchanged.
 //
-// Goroutines: one per address, and those of net/http for requests; Server.Stop ends them and waits.
+// Goroutines: one per address, the sampler, and those of net/http for requests; Server.Stop ends them and waits.
 package admin

@@ -44,6 +44,8 @@ type Options struct {
 	MonitoringAddrs []string
 	// KeyMaterial, if set, reports the state of the TLS listeners for the metrics.
 	KeyMaterial func() []KeyMaterial
+	// Console, if set, enables the web console.
+	Console *Console
 }
 
 // Server is the HTTP listener.
@@ -83,11 +85,15 @@ func New(o Options) *Server {
 
 // Serve lets /metrics show a broker. With nil it shows none any more.
 func (s *Server) Serve(src *Source) {
-	if src == nil {
-		s.source.Store(nil)
-		return
+	var next *collector
+	if src != nil {
+		if next = newCollector(*src); s.o.Console != nil {
+			next.sampler.start(next)
+		}
 	}
-	s.source.Store(newCollector(*src))
+	if previous := s.source.Swap(next); previous != nil && s.o.Console != nil {
+		previous.sampler.stop()
+	}
 }
 
 // Addrs are the bound addresses of Options.Addrs, in the same order.
@@ -102,6 +108,10 @@ func (s *Server) Stop(ctx context.Context) error {
 		err = s.http.Close()
 	}
 	s.running.Wait()
+	s.Serve(nil)
+	if s.o.Console != nil {
+		s.o.Console.Decoder.Close()
+	}
 	return err
 }
 
@@ -119,6 +129,7 @@ func (s *Server) connState(c net.Conn, state http.ConnState) {
 
 const index = `sluice: a log broker that speaks Kafka's protocol
 
+/                  the web console, in a browser
 /metrics           Prometheus metrics
 /livez             200 while the process answers
 /readyz            200 while clients are served
@@ -149,9 +160,7 @@ func (s *Server) routes() http.Handler {
 	s.transactionRoutes(mux)
 	s.recordRoutes(mux)
 	s.manageRoutes(mux)
-	mux.Handle("GET /{$}", s.o.Access.forMonitors(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		say(w, http.StatusOK, index)
-	})))
+	s.consoleRoutes(mux)
 	for path, h := range map[string]http.HandlerFunc{
 		"/debug/pprof/": pprof.Index, "/debug/pprof/profile": pprof.Profile,
 		"/debug/pprof/trace": pprof.Trace, "/debug/pprof/symbol": pprof.Symbol,

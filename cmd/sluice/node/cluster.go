@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/admin"
 	"github.com/sluicelog/sluice/cmd/sluice/assembly"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/delegate"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -87,6 +88,7 @@ func (n *Node) clusterOptions() *assembly.Cluster {
 		},
 		Streams: map[uint16]member.Stream{delegate.Method: n.serveDelegated},
 		Calls: map[uint16]member.Call{
+			activity.Method: n.admin.Activity,
 			admin.MethodUnread: func(_ context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
 				return n.admin.Unread(from, body)
 			},

@@ -30,6 +30,9 @@ func (n *Node) startAdmin() error {
 		Version: n.o.Version, State: n.health, Restart: n.restart, Records: n.config.Broker().HTTPRecords,
 		MonitoringAddrs: h.MonitoringListeners, Access: access, KeyMaterial: n.keys.status,
 	}
+	if o.Console, err = consoleOptions(n.o.Static); err != nil {
+		return err
+	}
 	n.admin = admin.New(o)
 	err = n.admin.Start()
 	if _, _, set := n.o.Static.Lookup("sluice.http.listeners"); err == nil || set || len(n.admin.Addrs()) > 0 {

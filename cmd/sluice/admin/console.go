@@ -1,0 +1,127 @@
+package admin
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/api"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/console"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/decode"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/delegate"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/controller/acl"
+)
+
+// Console configures the web console.
+type Console struct {
+	// Decoder converts records for display. Server.Stop closes it.
+	Decoder *decode.Decoder
+}
+
+// consoleRoutes adds the console, and a root page that is its overview for browsers and a list of routes for other clients.
+func (s *Server) consoleRoutes(mux *http.ServeMux) {
+	plain := s.o.Access.forMonitors(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { say(w, http.StatusOK, index) }))
+	overview := plain
+	if a := &s.o.Access; s.o.Console != nil {
+		c := console.New(console.Options{
+			Host: consoleHost{s}, Decoder: s.o.Console.Decoder, Logger: s.o.Logger, Version: s.o.Version, Login: a.SASL, ACLs: a.ACLs,
+			ReadOnly: a.ReadOnly, NoRecords: s.o.Records == RecordsNone, NoTransactions: a.Transactions == RecordsNone,
+		})
+		c.Register(mux)
+		overview = c.Overview()
+	}
+	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Vary", "Accept")
+		if strings.Contains(r.Header.Get("Accept"), "text/html") || r.Header.Get("HX-Request") != "" {
+			overview.ServeHTTP(w, r)
+		} else {
+			plain.ServeHTTP(w, r)
+		}
+	})
+}
+
+var errNotServing = service.Errorf(service.Unavailable, "this broker is starting or stopping; /readyz?verbose has the details")
+
+// consoleHost implements console.Host.
+type consoleHost struct{ s *Server }
+
+// Check implements console.Host.
+func (h consoleHost) Check(r *http.Request) error {
+	if !h.s.o.Access.allowsHost(r) {
+		return service.Errorf(service.Denied, hostDenied, hostOf(r))
+	}
+	return nil
+}
+
+// Identify implements console.Host.
+func (h consoleHost) Identify(r *http.Request) (console.User, error) {
+	a, src := &h.s.o.Access, h.s.source.Load()
+	if src == nil {
+		return console.User{}, errNotServing
+	}
+	switch mechanism, id, err := a.authenticate(r, src.Broker.Authn); {
+	case err != nil:
+		return console.User{}, rejectLogin(r, src.Broker, mechanism, err)
+	case mechanism != "":
+		src.Broker.Logins.Add("HTTP", mechanism, authn.Succeeded)
+		return console.User{Principal: id.Principal, Expires: id.Expires}, nil
+	case !a.LoginRequired && a.isLocal(r):
+		return console.User{Principal: authn.Anonymous}, nil
+	case a.SASL:
+		return console.User{}, console.ErrLoginRequired
+	case a.LoginRequired:
+		return console.User{}, service.Errorf(service.Denied, "the console requires a client certificate on an https:// listener")
+	}
+	return console.User{}, service.Errorf(service.Denied,
+		"without authentication the console is available only on localhost; use an SSH tunnel, or add a SASL listener and log in")
+}
+
+// LogIn implements console.Host.
+func (h consoleHost) LogIn(r *http.Request, c console.Credentials) (console.User, error) {
+	src := h.s.source.Load()
+	if src == nil {
+		return console.User{}, errNotServing
+	}
+	users := src.Broker.Authn
+	if c.Token != "" {
+		id, err := users.VerifyBearer(r.Context(), c.Token)
+		if err != nil {
+			return console.User{}, rejectLogin(r, src.Broker, "Bearer", err)
+		}
+		src.Broker.Logins.Add("HTTP", "Bearer", authn.Succeeded)
+		return console.User{Principal: id.Principal, Expires: id.Expires}, nil
+	}
+	name := strings.Clone(c.User) // The session must not retain the form, which holds the password.
+	stamp := users.PasswordStamp(name)
+	id, err := users.VerifyPassword(name, c.Password)
+	if err != nil {
+		return console.User{}, rejectLogin(r, src.Broker, "Form", fmt.Errorf("user %.80q: %w", name, err))
+	}
+	src.Broker.Logins.Add("HTTP", "Form", authn.Succeeded)
+	return console.User{Principal: id.Principal, Revoked: func() bool { return users.PasswordStamp(name) != stamp }}, nil
+}
+
+func rejectLogin(r *http.Request, b *api.Broker, mechanism string, cause error) error {
+	b.Logins.Add("HTTP", mechanism, authn.Failed)
+	b.Audit.AuthenticationFailed(anonymous(r.RemoteAddr, r.Pattern), mechanism, cause.Error())
+	authn.Sleep(b.Clock, b.Authn.FailureDelay(), r.Context().Done())
+	return service.Errorf(service.Denied, "the credentials are not valid")
+}
+
+// Connect implements console.Host.
+func (h consoleHost) Connect(r *http.Request, u console.User) (*service.Client, error) {
+	src := h.s.source.Load()
+	if src == nil || src.Connect == nil {
+		return nil, errNotServing
+	}
+	return src.Connect(delegate.Caller{Principal: u.Principal, Addr: anonymous(r.RemoteAddr, r.Pattern).Addr, Expires: u.Expires})
+}
+
+// MayDescribe implements console.Host.
+func (h consoleHost) MayDescribe(r *http.Request, u console.User, resource acl.Resource) bool {
+	actor, src := anonymous(r.RemoteAddr, r.Pattern), h.s.source.Load()
+	actor.Principal = u.Principal
+	return src != nil && src.Broker.Authorizer.Permits(actor, acl.Describe, resource)
+}

@@ -1,0 +1,115 @@
+package admin
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicelog/sluice/cmd/sluice/api"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
+	"github.com/sluicelog/sluice/controller/group"
+)
+
+// sampler fills the history behind the console's charts. Rates come from counters and are always sampled. Lag takes
+// requests to other brokers, so it is sampled only for the length of a chart after the last query.
+type sampler struct {
+	history activity.History
+	queried atomic.Int64 // an activity.Slot
+	stop    func()
+
+	// The sampling goroutine owns the rest.
+	sampledAt time.Time
+	total     traffic
+	topics    map[*api.TopicStats]traffic
+}
+
+var trafficMetrics = [...]activity.Metric{activity.BytesIn, activity.BytesOut, activity.RecordsIn}
+
+type traffic [len(trafficMetrics)]int64
+
+func trafficOf(s *api.TopicStats) traffic {
+	return traffic{s.BytesIn.Load(), s.BytesOut.Load(), s.MessagesIn.Load()}
+}
+
+// start samples at the beginning of every slot, until stop.
+func (s *sampler) start(c *collector) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var wg sync.WaitGroup
+	s.sampledAt, s.stop = time.Now(), func() {
+		cancel()
+		wg.Wait()
+	}
+	wg.Go(func() {
+		for {
+			slot := activity.SlotAt(time.Now()) + 1
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(time.Until(slot.Time())):
+			}
+			if time.Since(s.sampledAt) < time.Second {
+				continue // The rate over a shorter time would be a spike.
+			}
+			s.history.Record(slot, s.rates(c.Broker, time.Now()))
+			if slot-activity.Slot(s.queried.Load()) <= activity.Slots {
+				s.history.Record(slot, c.lags(ctx))
+			}
+		}
+	})
+}
+
+// rates omits idle topics, and does not visit any topic on an idle broker.
+func (s *sampler) rates(b *api.Broker, now time.Time) map[activity.Key]float32 {
+	samples, seconds := map[activity.Key]float32{}, float32(now.Sub(s.sampledAt).Seconds())
+	add := func(topic string, before, after traffic) {
+		for i, metric := range trafficMetrics {
+			if after[i] != before[i] || topic == "" {
+				samples[activity.Key{Metric: metric, Topic: topic}] = float32(after[i]-before[i]) / seconds
+			}
+		}
+	}
+	total := trafficOf(&b.Stats.All)
+	add("", s.total, total)
+	if total != s.total {
+		counted := make(map[*api.TopicStats]traffic, len(s.topics))
+		for name, t := range b.Topics() {
+			if after := trafficOf(t.Stats); after != (traffic{}) {
+				add(name, s.topics[t.Stats], after)
+				counted[t.Stats] = after
+			}
+		}
+		s.topics = counted
+	}
+	s.sampledAt, s.total = now, total
+	return samples
+}
+
+// lags returns the lag of the groups that this broker coordinates, and the backlog of the share partitions that it leads.
+func (c *collector) lags(ctx context.Context) map[activity.Key]float32 {
+	ctx, cancel := context.WithTimeout(ctx, groupsWithin)
+	defer cancel()
+	reply := make(chan []group.GroupStats, 1)
+	c.Groups.Stats(func(g []group.GroupStats) { reply <- g })
+	all, _ := receive(ctx, reply) // A late coordinator leaves a gap in the chart.
+	var timestamps unread
+	samples, scan, elsewhere := map[activity.Key]float32{}, timestamps.begin(), c.askLeaders(all)
+	defer timestamps.end(scan)
+	scan.looks = 0 // Time lags are not needed.
+	for _, g := range all {
+		for _, o := range g.Offsets {
+			key := activity.Key{Metric: activity.Lag, Topic: o.Topic, Group: g.Group}
+			if at, known := c.unreadAt(scan, elsewhere, &o); !known {
+				samples[key] = activity.Unknown
+			} else if samples[key] != activity.Unknown {
+				samples[key] += float32(max(at.End-o.Offset, 0))
+			}
+		}
+	}
+	if c.Broker.Shares != nil {
+		for _, p := range c.Broker.Shares.Stats() {
+			samples[activity.Key{Metric: activity.Lag, Topic: p.Topic, Group: p.Group}] += float32(p.Backlog)
+		}
+	}
+	return samples
+}

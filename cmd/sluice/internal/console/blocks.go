@@ -1,0 +1,155 @@
+package console
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// page is the content of a response.
+type page struct {
+	Title, Subtitle string
+	Badges          []badge
+	Crumbs, Tabs    []link
+	Actions         []link
+	Toolbar         *toolbar
+	Blocks          []block
+	Live            bool // the browser refreshes Blocks periodically
+	Narrow          bool
+}
+
+func (p *page) add(blocks ...block) *page {
+	p.Blocks = append(p.Blocks, blocks...)
+	return p
+}
+
+// block is a part of a page. Its kind selects the template.
+type block interface{ kind() string }
+
+func (notice) kind() string      { return "notice" }
+func (stats) kind() string       { return "stats" }
+func (empty) kind() string       { return "empty" }
+func (columns) kind() string     { return "columns" }
+func (*table) kind() string      { return "table" }
+func (*chart) kind() string      { return "chart" }
+func (*form) kind() string       { return "form" }
+func (*recordList) kind() string { return "records" }
+
+// tone is the CSS class of a status colour.
+type tone string
+
+const (
+	neutral tone = "neutral"
+	info    tone = "info"
+	good    tone = "good"
+	warn    tone = "warn"
+	bad     tone = "bad"
+)
+
+func (t tone) when(condition bool) tone {
+	if condition {
+		return t
+	}
+	return ""
+}
+
+// style is the CSS class of a button or link.
+type style string
+
+const (
+	primary style = "primary"
+	danger  style = "danger"
+)
+
+type link struct {
+	Text, URL string
+	Style     style
+	Current   bool
+}
+
+func to(text, url string) link { return link{Text: text, URL: url} }
+
+func (l link) as(s style) link {
+	l.Style = s
+	return l
+}
+
+type badge struct {
+	Text string
+	Tone tone
+}
+
+type notice struct {
+	Tone        tone
+	Title, Text string
+}
+
+type stat struct {
+	Label, Value, Note string
+	Tone               tone
+}
+
+type (
+	stats   []stat
+	columns []block
+	empty   struct{ Title, Text string }
+)
+
+type table struct {
+	Title, Footer  string
+	Heads          []string
+	Rows           [][]cell
+	Empty          empty
+	Actions, Pages []link
+}
+
+func newTable(title string, heads ...string) *table { return &table{Title: title, Heads: heads} }
+
+func (t *table) add(cells ...cell) { t.Rows = append(t.Rows, cells) }
+
+type cell struct {
+	Text, URL, Note, Class string
+	Badges                 []badge
+	Links                  []link
+	Bar                    *bar
+	Spark                  *curve
+}
+
+type bar struct{ Part, Whole int64 }
+
+func text(s string) cell           { return cell{Text: s} }
+func long(s string) cell           { return cell{Text: s, Class: "wrap"} }
+func code(s string) cell           { return cell{Text: s, Class: "wrap mono"} }
+func number(s string) cell         { return cell{Text: s, Class: "number"} }
+func linked(s, url string) cell    { return cell{Text: s, URL: url, Class: "wrap"} }
+func badged(badges ...badge) cell  { return cell{Badges: badges} }
+func actionCell(links []link) cell { return cell{Links: links, Class: "number"} }
+func gauge(s string, n, of int64) cell {
+	return cell{Text: s, Class: "number", Bar: &bar{n, max(of, 1)}}
+}
+
+func (c cell) noting(note string) cell {
+	c.Note = note
+	return c
+}
+
+const pageSize = 50
+
+// paginate returns the items of the requested page, and adds links to the neighbouring pages to the table.
+func paginate[T any](r *request, t *table, items []T) []T {
+	if len(items) <= pageSize {
+		return items
+	}
+	param := strings.ToLower(strings.ReplaceAll(t.Title, " ", "")) + "page" // A page can have several tables.
+	n, _ := strconv.Atoi(r.get(param))                                      // An invalid number selects the first page.
+	n = min(max(n, 1), (len(items)+pageSize-1)/pageSize)
+	from, end := (n-1)*pageSize, min(n*pageSize, len(items))
+	t.Footer = fmt.Sprintf("%s–%s of %s", count(from+1), count(end), count(len(items)))
+	if from > 0 {
+		t.Pages = append(t.Pages, to("Previous", r.with(param, strconv.Itoa(n-1))))
+	}
+	if end < len(items) {
+		t.Pages = append(t.Pages, to("Next", r.with(param, strconv.Itoa(n+1))))
+	}
+	return items[from:end]
+}

@@ -1,0 +1,60 @@
+package console
+
+import (
+	"cmp"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/logdirs"
+	"github.com/sluicelog/sluice/controller/acl"
+)
+
+func brokerCell(id int32) cell {
+	return cell{Text: "Broker " + digits(id), URL: address("/brokers/settings", "name", digits(id))}
+}
+
+// diskUsage returns the directories that the user may describe and whose brokers respond promptly.
+func diskUsage(r *request) map[int32]logdirs.Dir {
+	if !r.mayDescribe(acl.Cluster()) {
+		return nil
+	}
+	ctx, cancel := service.Optional(r.ctx)
+	defer cancel()
+	dirs, _ := logdirs.List(ctx, r.client) // The others are shown as unknown.
+	byBroker := map[int32]logdirs.Dir{}
+	for _, d := range dirs {
+		byBroker[d.Broker] = d
+	}
+	return byBroker
+}
+
+func brokerList(r *request) (*page, error) {
+	p := &page{Title: "Brokers", Live: true}
+	status, err := cluster.Status(r.ctx, r.client)
+	if err != nil {
+		return p, err
+	}
+	dirs := diskUsage(r)
+	t := newTable("", "Broker", "State", "Address", "Rack", "Leaders", "Replicas in sync")
+	storage := newTable("Storage", "Broker", "Directory", "Logs", "Free", "Disk used")
+	storage.Empty = empty{"Disk usage is not available", "It needs the Describe permission on the cluster."}
+	for _, b := range status.Brokers {
+		state := badged(badge{b.State, cmp.Or(good.when(b.State == cluster.Up), bad)})
+		if b.Controller {
+			state.Badges = append(state.Badges, badge{"controller", info})
+		}
+		if b.Draining {
+			state.Badges = append(state.Badges, badge{"draining", warn})
+		}
+		t.add(brokerCell(b.ID), state, code(cmp.Or(b.Address, absent)), text(cmp.Or(b.Rack, absent)),
+			gauge(count(b.Leads), int64(b.Leads), int64(status.Partitions.All)), number(count(b.InSync)+" of "+count(b.Replicas)))
+		if d, ok := dirs[b.ID]; ok {
+			free, used := number(absent), number(absent)
+			if n := d.TotalBytes - d.FreeBytes; d.TotalBytes > 0 {
+				free, used = number(size(d.FreeBytes)), gauge(digits(100*n/d.TotalBytes)+"%", n, d.TotalBytes)
+			}
+			storage.add(brokerCell(b.ID), code(d.Path), number(size(d.SizeBytes)), free, used)
+		}
+	}
+	return p.add(clusterStats(&status, dirs), t, storage), nil
+}

@@ -1,0 +1,134 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/decode"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/controller/acl"
+)
+
+const (
+	maxRequests    = 8
+	maxFormBytes   = 4 << 20
+	maxLoginBytes  = 64 << 10
+	requestTimeout = 15 * time.Second
+
+	contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+		"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+)
+
+// ErrLoginRequired makes the console show its login page.
+var ErrLoginRequired = errors.New("a login is required")
+
+// User is an admitted caller.
+type User struct {
+	Principal string
+	Expires   time.Time // zero if the credentials do not expire
+	// Revoked, if set, reports whether the user's password has changed since the login.
+	Revoked func() bool
+}
+
+// Credentials are a user name and password, or an OAuth token.
+type Credentials struct{ User, Password, Token string }
+
+// Host is the broker that serves the console.
+type Host interface {
+	// Check rejects a request for an unknown host name.
+	Check(r *http.Request) error
+	// Identify admits a request that has no session.
+	Identify(r *http.Request) (User, error)
+	// LogIn verifies credentials. It audits and delays a failure.
+	LogIn(r *http.Request, c Credentials) (User, error)
+	// Connect returns a client that acts as the user.
+	Connect(r *http.Request, u User) (*service.Client, error)
+	// MayDescribe reports whether the user has the Describe permission.
+	MayDescribe(r *http.Request, u User, resource acl.Resource) bool
+	// Activity queries all brokers.
+	Activity(ctx context.Context, q activity.Query) activity.Report
+}
+
+// Options configure a Console.
+type Options struct {
+	Host    Host
+	Decoder *decode.Decoder
+	Logger  *slog.Logger
+	Version string
+	// Login enables the login page.
+	Login bool
+	// ACLs is set if the broker has an authorizer.
+	ACLs     bool
+	ReadOnly bool
+	// NoRecords and NoTransactions disable the pages that show them.
+	NoRecords, NoTransactions bool
+}
+
+// Console serves the pages.
+type Console struct {
+	o        Options
+	sessions sessions
+	origins  http.CrossOriginProtection
+	working  chan struct{} // holds one token for each running handler
+}
+
+// New returns a console.
+func New(o Options) *Console { return &Console{o: o, working: make(chan struct{}, maxRequests)} }
+
+// handler builds a page. With an error, it may return the part of the page that it has built.
+// It returns no page after it has set request.response.
+type handler func(*request) (*page, error)
+
+// public serves a handler that needs no user.
+func (c *Console) public(h handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		w.Header().Set("Content-Security-Policy", contentPolicy)
+		w.Header().Set("Cross-Origin-Opener-Policy", "same-origin")
+		w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
+		w.Header().Set("Referrer-Policy", "strict-origin")
+		w.Header().Set("Cache-Control", "no-store")
+		ctx, cancel := context.WithTimeout(req.Context(), requestTimeout)
+		defer cancel()
+		r := &request{http: req, w: w, ctx: ctx, console: c, now: time.Now()}
+		var p *page
+		err := c.o.Host.Check(req)
+		if err == nil && c.origins.Check(req) != nil {
+			err = service.Errorf(service.Denied, "the request came from another web site")
+		}
+		if err == nil {
+			p, err = h(r)
+		}
+		r.respond(p, err)
+	})
+}
+
+// private serves a handler with a user and a client.
+func (c *Console) private(h handler) http.Handler {
+	return c.public(func(r *request) (p *page, err error) {
+		if r.user, r.loggedIn = c.sessions.find(r.cookie(sessionCookie), r.now); !r.loggedIn {
+			if r.user, err = c.o.Host.Identify(r.http); errors.Is(err, ErrLoginRequired) {
+				return r.askForLogin()
+			} else if err != nil {
+				return nil, err
+			}
+		}
+		if err := r.parseForm(maxFormBytes); err != nil {
+			return nil, err
+		}
+		select {
+		case c.working <- struct{}{}:
+			defer func() { <-c.working }()
+		case <-r.ctx.Done():
+			return nil, service.Errorf(service.Unavailable, "the console is busy with %d other requests; try again", maxRequests)
+		}
+		if r.client, err = c.o.Host.Connect(r.http, r.user); err != nil {
+			return nil, err
+		}
+		defer r.client.Close()
+		return h(r)
+	})
+}

@@ -1,0 +1,89 @@
+package console
+
+import (
+	"slices"
+	"strings"
+)
+
+type form struct {
+	URL, Submit, Cancel string
+	Style               style
+	Fields              []field
+}
+
+// toolbar is a form whose values are in the URL. Without Submit it applies as the user types.
+type toolbar struct {
+	URL, Submit  string
+	Fields, More []field
+	Expanded     bool
+}
+
+type fieldType string
+
+const (
+	checkbox fieldType = "checkbox"
+	hidden   fieldType = "hidden"
+	numeric  fieldType = "number"
+	password fieldType = "password"
+	search   fieldType = "search"
+	textarea fieldType = "textarea"
+)
+
+type field struct {
+	Name, Label, Value   string
+	Example, Help        string
+	Type                 fieldType
+	Choices              []choice
+	When                 string // name=value of another field, without which this one is hidden
+	Beside               bool   // shares the line of the previous field
+	Autocomplete         string
+	Required, Mono, Wide bool
+}
+
+type choice struct{ Value, Text string }
+
+func choices(values ...string) []choice {
+	all := make([]choice, len(values))
+	for i, v := range values {
+		all[i] = choice{v, v}
+	}
+	return all
+}
+
+// fill replaces the defaults of fields with what the user has sent, except passwords.
+func (r *request) fill(fields []field) []field {
+	for i, f := range fields {
+		if f.Type != password && (r.posted() || r.http.Form.Has(f.Name)) {
+			fields[i].Value = r.get(f.Name)
+		}
+	}
+	return fields
+}
+
+func (r *request) toolbar(submit string, fields []field, more ...field) *toolbar {
+	return &toolbar{
+		URL: r.http.URL.EscapedPath(), Submit: submit, Fields: r.fill(fields), More: r.fill(more),
+		Expanded: slices.ContainsFunc(more, func(f field) bool { return r.has(f.Name) }),
+	}
+}
+
+func (r *request) searchBox(label string, others ...field) *toolbar {
+	return r.toolbar("", append([]field{{Name: "q", Label: label, Example: label, Type: search, Wide: true}}, others...))
+}
+
+// multiline returns the text of a textarea, in which browsers send every line break as CRLF.
+func (r *request) multiline(name string) string { return strings.ReplaceAll(r.get(name), "\r\n", "\n") }
+
+type pair struct{ Name, Value string }
+
+// pairs parses a textarea that has one name=value on each line.
+func (r *request) pairs(name string) (all []pair, err error) {
+	for i, line := range strings.Split(r.multiline(name), "\n") {
+		if key, value, ok := strings.Cut(line, "="); ok && key != "" {
+			all = append(all, pair{key, value})
+		} else if strings.TrimSpace(line) != "" {
+			return nil, invalid("line %d of the %s must have the form name=value", i+1, name)
+		}
+	}
+	return all, nil
+}

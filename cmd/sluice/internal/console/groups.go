@@ -1,0 +1,124 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
+)
+
+func groupURL(name string) string { return address("/groups/detail", "name", name) }
+
+func groupState(state string) badge {
+	return badge{state, cmp.Or(map[string]tone{"Stable": good, "Empty": neutral, "Dead": neutral}[state], warn)}
+}
+
+func groupList(r *request) (*page, error) {
+	p := &page{Title: "Groups", Live: true, Toolbar: r.searchBox("Filter groups")}
+	all, err := groups.List(r.ctx, r.client)
+	if err != nil {
+		return p, err
+	}
+	t := newTable("", "Name", "State", "Protocol", "Coordinator", "Lag")
+	t.Empty = r.nothing("No groups yet", "A group appears when a consumer joins it or commits an offset.")
+	shown := paginate(r, t, slices.DeleteFunc(all, func(g groups.Group) bool { return !r.matches(g.Name) }))
+	q := activity.Query{Slots: sparkSlots}
+	for _, g := range shown {
+		q.Groups = append(q.Groups, g.Name)
+	}
+	report := r.activity(q)
+	ctx, cancel := service.Optional(r.ctx)
+	defer cancel()
+	if err := groups.AddLag(ctx, r.client, shown); err != nil {
+		p.add(notice{warn, "Lag is not available.", errorText(err)})
+	}
+	for _, g := range shown {
+		t.add(linked(cmp.Or(g.Name, `""`), groupURL(g.Name)), badged(groupState(g.State)), text(strings.ToLower(g.Type)),
+			text("Broker "+digits(g.Coordinator)), trend(optional(g.Lag, count), report.GroupLag(g.Name)))
+	}
+	return p.add(t), nil
+}
+
+// groupPage returns the heading and tabs that all pages of a group share.
+func groupPage(r *request) *page {
+	name := r.get("name")
+	at := func(path string) string { return address("/groups/"+path, "name", name) }
+	return &page{
+		Title: name, Crumbs: []link{to("Groups", "/groups")}, Tabs: r.tabs(to("Progress", at("detail")), to("Settings", at("settings"))),
+		Actions: r.changes(to("Delete offsets", at("delete-offsets")), to("Delete", at("delete")).as(danger),
+			to("Reset offsets", at("seek")).as(primary)),
+	}
+}
+
+func describeGroup(r *request) (*groups.Detail, *activity.Report, error) {
+	names := []string{r.get("name")}
+	details, err := groups.Describe(r.ctx, r.client, names, r.now)
+	if err != nil {
+		return nil, nil, err
+	}
+	return &details[0], r.activity(activity.Query{Groups: names, Slots: activity.Slots}), nil
+}
+
+func groupDetail(r *request) (*page, error) {
+	g, report, err := describeGroup(r)
+	if err != nil {
+		return nil, err
+	}
+	p := groupPage(r)
+	p.Live, p.Badges = true, []badge{{g.Type, neutral}}
+	if g.Type == string(groupadmin.Share) {
+		p.Actions = append([]link{to("Open queue", queueURL(g.Name))}, p.Actions...)
+	}
+	var largest int64
+	var oldest *int64
+	lag := stat{Label: "Lag", Value: count(g.Lag), Note: "records"}
+	for _, l := range g.Partitions {
+		if largest = max(largest, l.Lag); l.LagMs != nil && (l.Lag > 0 || g.Lag == 0) {
+			oldest = new(max(orZero(oldest), *l.LagMs))
+		}
+		if l.End < 0 {
+			lag.Note, lag.Tone = "without unavailable partitions", warn
+		}
+	}
+	t := newTable("Partitions", "Topic", "Partition", "Committed", "End", "Lag", "Time lag", "Member")
+	t.Empty = empty{"No offsets", "The group has no assignment and no committed offset."}
+	for _, l := range paginate(r, t, g.Partitions) {
+		t.add(unreadCell(l), number(digits(l.Partition)), knownOffset(l.Committed), knownOffset(l.End), lagCell(l, largest),
+			number(optional(l.LagMs, duration)), long(cmp.Or(l.Member, absent)))
+	}
+	return p.add(stats{
+		{Label: "State", Value: g.State, Tone: groupState(g.State).Tone, Note: "coordinated by broker " + digits(g.Coordinator)},
+		{Label: "Members", Value: count(len(g.Members)), Note: g.Protocol}, lag,
+		{Label: "Time lag", Value: optional(oldest, duration), Note: "age of the oldest unread record"},
+	}, newChart("Lag", r.slot(), compact, series{"Records", report.GroupLag(g.Name)}), t, memberTable(r, g)), nil
+}
+
+func lagCell(l groups.Lag, largest int64) cell {
+	if l.End < 0 {
+		return gauge(absent, 0, 1)
+	}
+	return gauge(count(l.Lag), l.Lag, largest)
+}
+
+// unreadCell links to the first record that a group has not read.
+func unreadCell(l groups.Lag) cell {
+	c := linked(l.Topic, address(topicURL(l.Topic), "from", "offset", "partition", digits(l.Partition), "offset", digits(max(l.Committed, 0))))
+	if b := l.BlockedBy; b != nil {
+		c.Note = fmt.Sprintf("Open transaction %s at offset %d", b.TransactionalID, b.Offset)
+	}
+	return c
+}
+
+func memberTable(r *request, g *groups.Detail) *table {
+	t := newTable("Members", "Client ID", "Member ID", "Host", "Partitions")
+	t.Empty = empty{"No members", "No consumer is running in this group."}
+	for _, m := range paginate(r, t, g.Members) {
+		t.add(long(m.ClientID).noting(m.InstanceID), code(m.ID), text(strings.TrimPrefix(m.Host, "/")), number(count(m.Partitions)))
+	}
+	return t
+}

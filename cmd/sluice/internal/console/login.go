@@ -1,0 +1,61 @@
+package console
+
+import (
+	"net/http"
+	"strings"
+)
+
+func (r *request) askForLogin() (*page, error) {
+	if !r.background() {
+		return r.redirect(address("/login", "next", r.with()))
+	}
+	r.w.Header().Set("HX-Refresh", "true")
+	r.response = &response{status: http.StatusUnauthorized}
+	return nil, nil
+}
+
+func logIn(r *request) (*page, error) {
+	if !r.console.o.Login {
+		return r.redirect("/")
+	}
+	if err := r.parseForm(maxLoginBytes); err != nil {
+		return nil, err
+	}
+	p := &page{Title: "Log in", Subtitle: "Use the credentials of a Kafka client.", Tabs: []link{
+		{Text: "Password", URL: r.with("oauth", ""), Current: !r.has("oauth")},
+		{Text: "OAuth token", URL: r.with("oauth", "on"), Current: r.has("oauth")},
+	}}
+	fields := []field{
+		{Name: "user", Label: "User name", Required: true, Autocomplete: "username"},
+		{Name: "password", Label: "Password", Type: password, Required: true, Autocomplete: "current-password"},
+	}
+	if r.has("oauth") {
+		fields = []field{{Name: "token", Label: "Access token", Type: password, Required: true}}
+	}
+	p.add(&form{URL: r.with(), Fields: r.fill(fields), Submit: "Log in", Style: primary})
+	if !r.posted() {
+		return p, nil
+	}
+	sent := r.http.PostForm
+	user, err := r.console.o.Host.LogIn(r.http, Credentials{sent.Get("user"), sent.Get("password"), strings.TrimSpace(sent.Get("token"))})
+	if err != nil {
+		return p, err
+	}
+	r.console.sessions.close(r.cookie(sessionCookie))
+	r.setCookie(sessionCookie, r.console.sessions.open(user, r.now))
+	return r.redirect(localPath(r.get("next")))
+}
+
+// localPath returns next if it cannot lead to another site, and the overview otherwise.
+func localPath(next string) string {
+	if len(next) < 2 || next[0] != '/' || next[1] < 'a' || next[1] > 'z' {
+		return "/"
+	}
+	return next
+}
+
+func logOut(r *request) (*page, error) {
+	r.console.sessions.close(r.cookie(sessionCookie))
+	r.setCookie(sessionCookie, "")
+	return r.redirect("/login")
+}

@@ -1,0 +1,135 @@
+package console
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"embed"
+	"errors"
+	"fmt"
+	"html/template"
+	"mime"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+)
+
+const flashCookie = "sluice_flash"
+
+//go:embed assets templates
+var files embed.FS
+
+var templates = sync.OnceValue(func() *template.Template {
+	return template.Must(template.New("").Funcs(template.FuncMap{"visible": visible, "kind": block.kind}).ParseFS(files, "templates/*"))
+})
+
+// frame is a page with the navigation around it.
+type frame struct {
+	*page
+	Sections                      []section
+	Section, URL                  string
+	User, Version, Flash          string
+	ReadOnly, CanLogIn, CanLogOut bool
+}
+
+// response is written after the handler has returned, so that a slow browser does not hold a Kafka client.
+type response struct {
+	status int
+	body   []byte
+}
+
+func (r *request) respond(p *page, err error) {
+	if r.response == nil {
+		status := http.StatusOK
+		if err != nil {
+			status, p = service.StatusOf(err), errorPage(p, err)
+		}
+		render(r, status, "page", r.frame(p))
+	}
+	// The server has no write timeout. An error means that the browser is gone.
+	_ = http.NewResponseController(r.w).SetWriteDeadline(time.Now().Add(time.Minute))
+	r.w.WriteHeader(r.response.status)
+	_, _ = r.w.Write(r.response.body)
+}
+
+func (r *request) frame(p *page) *frame {
+	o := &r.console.o
+	first, _, _ := strings.Cut(r.http.URL.Path[1:], "/")
+	f := &frame{
+		page: p, Section: "/" + strings.TrimSuffix(first, "-new"), URL: r.with(), User: r.user.Principal, Version: o.Version,
+		ReadOnly: o.ReadOnly, CanLogIn: o.Login, CanLogOut: r.loggedIn,
+	}
+	if f.User != "" {
+		f.Sections = sections
+	}
+	if flash := r.cookie(flashCookie); flash != "" && !r.background() {
+		f.Flash = flash
+		r.setCookie(flashCookie, "")
+	}
+	return f
+}
+
+func render[T *frame | *recordList](r *request, status int, name string, data T) {
+	var body bytes.Buffer
+	if err := templates().ExecuteTemplate(&body, name, data); err != nil {
+		r.console.o.Logger.Error("failed to render a console page", "route", r.http.Pattern, "error", err)
+		r.response = &response{http.StatusInternalServerError, []byte("The page could not be rendered. See the broker's log.\n")}
+		return
+	}
+	r.w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	r.response = &response{status, body.Bytes()}
+}
+
+func errorTitle(err error) string {
+	return cmp.Or(map[int]string{
+		http.StatusBadRequest: "Invalid input", http.StatusForbidden: "Access denied", http.StatusNotFound: "Not found",
+		http.StatusConflict: "Conflict", http.StatusServiceUnavailable: "Unavailable",
+	}[service.StatusOf(err)], "Request failed")
+}
+
+func errorText(err error) string {
+	text := sentence(shorten(err.Error(), 2000))
+	if errors.Is(err, context.DeadlineExceeded) {
+		return "The cluster did not respond in time. " + text
+	}
+	return text
+}
+
+func errorPage(p *page, err error) *page {
+	if p == nil {
+		return &page{Title: errorTitle(err), Narrow: true, Blocks: []block{notice{Tone: bad, Text: errorText(err)}}}
+	}
+	p.Live = p.Live && service.StatusOf(err) == http.StatusServiceUnavailable
+	p.Blocks = append([]block{notice{bad, errorTitle(err) + ".", errorText(err)}}, p.Blocks...)
+	return p
+}
+
+func (r *request) redirect(url string) (*page, error) {
+	r.w.Header().Set("Location", url)
+	r.response = &response{status: http.StatusSeeOther}
+	return nil, nil
+}
+
+// download sends a file that the browser saves and never displays.
+func (r *request) download(name string, body []byte) (*page, error) {
+	r.w.Header().Set("Content-Type", "application/octet-stream")
+	r.w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
+	r.response = &response{http.StatusOK, body}
+	return nil, nil
+}
+
+func serveAsset(w http.ResponseWriter, r *http.Request) {
+	name := r.PathValue("file")
+	body, err := files.ReadFile("assets/" + name)
+	if err != nil {
+		http.NotFound(w, r)
+		return
+	}
+	w.Header().Set("Cache-Control", "no-cache")
+	w.Header().Set("ETag", fmt.Sprintf(`"%x"`, sha256.Sum256(body)))
+	http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(body))
+}

@@ -1,0 +1,159 @@
+package console
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/controller/acl"
+)
+
+// request is one HTTP request with its user.
+type request struct {
+	http    *http.Request
+	w       http.ResponseWriter
+	ctx     context.Context
+	console *Console
+	now     time.Time
+
+	user     User
+	loggedIn bool // the user has a session
+	client   *service.Client
+	// response replaces the page, if it is set.
+	response *response
+}
+
+func invalid(format string, args ...any) error {
+	return service.Errorf(service.Invalid, format, args...)
+}
+
+func (r *request) parseForm(limit int64) error {
+	r.http.Body = http.MaxBytesReader(r.w, r.http.Body, limit)
+	if err := r.http.ParseForm(); err != nil {
+		return invalid("cannot read the form (limit %s): %v", size(limit), err)
+	}
+	return nil
+}
+
+func (r *request) get(name string) string { return r.http.Form.Get(name) }
+func (r *request) has(name string) bool   { return r.get(name) != "" }
+func (r *request) topic() string          { return r.http.PathValue("topic") }
+func (r *request) posted() bool           { return r.http.Method == http.MethodPost }
+
+// background reports whether a script sent the request.
+func (r *request) background() bool { return r.http.Header.Get("HX-Request") != "" }
+
+// integer returns a parameter that must be between low and high, or the fallback if it is empty.
+func (r *request) integer(name string, fallback, low, high int64) (int64, error) {
+	if !r.has(name) {
+		return fallback, nil
+	}
+	n, err := strconv.ParseInt(strings.TrimSpace(r.get(name)), 10, 64)
+	if err != nil || n < low || n > high {
+		return 0, invalid("%s must be a whole number from %d to %d, not %.40q", name, low, high, r.get(name))
+	}
+	return n, nil
+}
+
+// matches reports whether one of the texts contains the text in the search box.
+func (r *request) matches(texts ...string) bool {
+	q := strings.ToLower(strings.TrimSpace(r.get("q")))
+	return slices.ContainsFunc(texts, func(s string) bool { return strings.Contains(strings.ToLower(s), q) })
+}
+
+// nothing describes an empty list, unless the search box has emptied it.
+func (r *request) nothing(title, text string) empty {
+	if r.has("q") {
+		return empty{"No matches", "Nothing matches “" + r.get("q") + "”."}
+	}
+	return empty{title, text}
+}
+
+// with returns the URL of the request with some parameters replaced.
+func (r *request) with(pairs ...string) string {
+	return withQuery(r.http.URL.EscapedPath(), r.http.URL.Query(), pairs)
+}
+
+// changes returns links to dialogs, or none in read-only mode.
+func (r *request) changes(links ...link) []link {
+	if r.console.o.ReadOnly {
+		return nil
+	}
+	return links
+}
+
+// tabs marks the link to the current path.
+func (r *request) tabs(links ...link) []link {
+	for i := range links {
+		path, _, _ := strings.Cut(links[i].URL, "?")
+		links[i].Current = path == r.http.URL.EscapedPath()
+	}
+	return links
+}
+
+// cookieName includes the port, because browsers share cookies between the brokers of one host.
+func (r *request) cookieName(name string) string { return name + (&url.URL{Host: r.http.Host}).Port() }
+
+func (r *request) cookie(name string) string {
+	c, err := r.http.Cookie(r.cookieName(name))
+	if err != nil {
+		return ""
+	}
+	value, _ := url.QueryUnescape(c.Value) // A malformed cookie counts as absent.
+	return value
+}
+
+// setCookie deletes the cookie if the value is empty.
+func (r *request) setCookie(name, value string) {
+	c := &http.Cookie{
+		Name: r.cookieName(name), Value: url.QueryEscape(value), Path: "/", HttpOnly: true, SameSite: http.SameSiteLaxMode,
+		Secure: r.http.TLS != nil || strings.HasPrefix(r.http.Header.Get("Origin"), "https://"),
+	}
+	if value == "" {
+		c.MaxAge = -1
+	}
+	http.SetCookie(r.w, c)
+}
+
+func (r *request) mayDescribe(resource acl.Resource) bool {
+	return r.console.o.Host.MayDescribe(r.http, r.user, resource)
+}
+
+// slot is the last slot that every broker has had time to sample.
+func (r *request) slot() activity.Slot { return activity.SlotAt(r.now.Add(-time.Second)) }
+
+// activity returns the part of the brokers' reports that the user may see.
+func (r *request) activity(q activity.Query) *activity.Report {
+	cluster := r.mayDescribe(acl.Cluster())
+	q.Until, q.Connections = r.slot(), q.Connections && cluster
+	report := r.console.o.Host.Activity(r.ctx, q)
+	report.Series = slices.DeleteFunc(report.Series, func(s activity.Series) bool {
+		return s.Topic != "" && !r.mayDescribe(acl.Topic(s.Topic)) || s.Metric == activity.Lag && !r.mayDescribe(acl.Group(s.Group))
+	})
+	for _, s := range report.Series {
+		for i := 0; s.Topic == "" && !cluster && i < len(s.Values); i++ {
+			s.Values[i] = min(s.Values[i], 0) // The totals still tell which slots were sampled.
+		}
+	}
+	report.Queues = slices.DeleteFunc(report.Queues, func(p activity.QueuePartition) bool {
+		return !r.mayDescribe(acl.Topic(p.Topic)) || !r.mayDescribe(acl.Group(p.Group))
+	})
+	return &report
+}
+
+// warnIfPartial adds a notice if a report is incomplete.
+func (p *page) warnIfPartial(report *activity.Report) {
+	switch {
+	case len(report.Missing) > 0:
+		p.add(notice{warn, "Live figures are incomplete.", "No data from broker " + idList(report.Missing) +
+			". It is unreachable, or its console is disabled."})
+	case report.Truncated:
+		p.add(notice{warn, "Live figures are incomplete.", "A broker has more series or rows than the console keeps."})
+	}
+}

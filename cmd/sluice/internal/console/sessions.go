@@ -1,0 +1,73 @@
+package console
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	sessionCookie   = "sluice_session"
+	sessionLifetime = 12 * time.Hour
+	maxSessions     = 1000
+	maxUserSessions = 20
+)
+
+// sessions holds the logins of this broker. It stores neither passwords nor cookies.
+type sessions struct {
+	mu  sync.Mutex
+	all []session // oldest first
+}
+
+type session struct {
+	hash [sha256.Size]byte
+	user User
+}
+
+// open returns the cookie of a new session. At a limit it closes the oldest session.
+func (s *sessions) open(u User, now time.Time) string {
+	if end := now.Add(sessionLifetime); u.Expires.IsZero() || u.Expires.After(end) {
+		u.Expires = end
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.all = slices.DeleteFunc(s.all, func(old session) bool { return !now.Before(old.user.Expires) })
+	var own []int
+	for i, old := range s.all {
+		if old.user.Principal == u.Principal {
+			own = append(own, i)
+		}
+	}
+	if len(own) >= maxUserSessions {
+		s.all = slices.Delete(s.all, own[0], own[0]+1)
+	} else if len(s.all) >= maxSessions {
+		s.all = slices.Delete(s.all, 0, 1)
+	}
+	cookie := rand.Text()
+	s.all = append(s.all, session{sha256.Sum256([]byte(cookie)), u})
+	return cookie
+}
+
+func withCookie(cookie string) func(session) bool {
+	hash := sha256.Sum256([]byte(cookie))
+	return func(s session) bool { return s.hash == hash }
+}
+
+func (s *sessions) find(cookie string, now time.Time) (User, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if i := slices.IndexFunc(s.all, withCookie(cookie)); i >= 0 {
+		if u := s.all[i].user; now.Before(u.Expires) && (u.Revoked == nil || !u.Revoked()) {
+			return u, true
+		}
+	}
+	return User{}, false
+}
+
+func (s *sessions) close(cookie string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.all = slices.DeleteFunc(s.all, withCookie(cookie))
+}

@@ -1,0 +1,143 @@
+package console
+
+import (
+	"cmp"
+	"math"
+	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+)
+
+func (r *request) topicLink() link { return to(r.topic(), topicURL(r.topic())) }
+
+func createTopic(r *request) (*dialog, error) {
+	d := &dialog{title: "Create topic", back: to("Topics", "/topics"), fields: []field{
+		{Name: "name", Label: "Name", Required: true, Help: "Letters, digits, dots, underscores and hyphens."},
+		{Name: "partitions", Label: "Partitions", Type: numeric, Example: "Broker default"},
+		{Name: "replicas", Label: "Replication factor", Type: numeric, Example: "Broker default"},
+		{Name: "policy", Label: "Cleanup policy", Choices: []choice{
+			{"", "Broker default"}, {"delete", "Delete old records"}, {"compact", "Compact: keep the latest record of each key"},
+			{"compact,delete", "Compact and delete"},
+		}},
+		{Name: "index", Label: "Index keys", Type: checkbox, Help: "Key lookups use an index instead of scanning the log."},
+		{Name: "settings", Label: "Other settings", Type: textarea, Example: "retention.ms=86400000", Help: "One name=value per line."},
+	}}
+	d.plan = func() (*change, error) {
+		partitions, partitionsErr := r.integer("partitions", -1, 1, math.MaxInt32)
+		replicas, replicasErr := r.integer("replicas", -1, 1, math.MaxInt16)
+		pairs, err := r.pairs("settings")
+		values := map[string]string{}
+		if r.has("policy") {
+			values["cleanup.policy"] = r.get("policy")
+		}
+		if r.has("index") {
+			values["index.keys"] = "key"
+		}
+		for _, p := range pairs {
+			name := strings.TrimSpace(p.Name)
+			if _, repeated := values[name]; repeated {
+				return nil, invalid("the setting %s is given twice", name)
+			}
+			values[name] = strings.TrimSpace(p.Value)
+		}
+		spec := topics.Spec{Name: strings.TrimSpace(r.get("name")), Partitions: int32(partitions), Replicas: int16(replicas), Config: values}
+		return creation(r, "topic", spec), cmp.Or(partitionsErr, replicasErr, err)
+	}
+	return d, nil
+}
+
+func creation(r *request, noun string, spec topics.Spec) *change {
+	return &change{done: "Created " + noun + " " + spec.Name + ".", next: topicURL(spec.Name), apply: func() error {
+		_, err := topics.Create(r.ctx, r.client, spec, false)
+		return err
+	}}
+}
+
+func createView(r *request) (*dialog, error) {
+	return &dialog{
+		title: "Create view", back: r.topicLink(),
+		about: "A view is a read-only topic with the matching records, past and future. It stores nothing, and any Kafka consumer can read it.",
+		fields: []field{
+			{Name: "name", Label: "Name", Required: true, Example: r.topic() + ".filtered"},
+			{Name: "filter", Label: "Filter", Required: true, Mono: true, Help: "The filter cannot be changed later."},
+		},
+		plan: func() (*change, error) {
+			return creation(r, "view", topics.ViewSpec(strings.TrimSpace(r.get("name")), r.topic(), r.get("filter"))), nil
+		},
+	}, nil
+}
+
+func addPartitions(r *request) (*dialog, error) {
+	topic, err := describeTopic(r)
+	if err != nil {
+		return nil, err
+	}
+	d := &dialog{title: "Add partitions", back: r.topicLink(), submit: "Preview", fields: []field{{
+		Name: "total", Label: "New total", Type: numeric, Required: true, Help: "The topic has " + plural(topic.Partitions, "partition") + ".",
+	}}}
+	d.plan = func() (*change, error) {
+		total, err := r.integer("total", 0, int64(topic.Partitions)+1, math.MaxInt32)
+		if err != nil {
+			return nil, err
+		}
+		return &change{
+			warning: "Partitions cannot be removed. Existing keys may map to other partitions, which breaks their order.",
+			effect:  []block{stats{{Label: "Partitions now", Value: count(topic.Partitions)}, {Label: "Afterwards", Value: count(total)}}},
+			apply:   func() error { return topics.SetPartitions(r.ctx, r.client, topic.Name, int(total), false) },
+			done:    "The topic now has " + plural(total, "partition") + ".", next: topicURL(topic.Name) + "/partitions",
+		}, topics.SetPartitions(r.ctx, r.client, topic.Name, int(total), true)
+	}
+	return d, nil
+}
+
+func purgeTopic(r *request) (*dialog, error) {
+	type purge struct {
+		TopicID string
+		Trims   []topics.Trim
+	}
+	topic, err := describeTopic(r)
+	return &dialog{title: "Purge topic", back: r.topicLink(), plan: func() (*change, error) {
+		trims, err := topics.PlanTrim(r.ctx, r.client, topic.Name, nil, offsets.Position{Whence: offsets.FromEnd})
+		if err != nil {
+			return nil, err
+		}
+		c := &change{typed: topic.Name}
+		shown, err := pin(r, c, purge{topic.ID, trims})
+		if shown.TopicID != topic.ID {
+			return nil, cmp.Or(err, errChanged("topic"))
+		}
+		t, total := newTable("", "Partition", "Start now", "New start", "Records deleted"), int64(0)
+		for _, trim := range shown.Trims {
+			t.add(text(digits(trim.Partition)), knownOffset(trim.From), knownOffset(trim.To), number(count(trim.To-trim.From)))
+			total += trim.To - trim.From
+		}
+		c.warning = "This permanently deletes " + plural(total, "record") + ". Records that arrive after this preview are kept."
+		c.effect, c.done = []block{t}, "Deleted "+plural(total, "record")+"."
+		c.apply = func() error { return topics.ApplyTrim(r.ctx, r.client, shown.Trims) }
+		return c, err
+	}}, err
+}
+
+func deleteTopic(r *request) (*dialog, error) {
+	return &dialog{title: "Delete topic", back: r.topicLink(), plan: func() (*change, error) {
+		losses, err := topics.PlanDelete(r.ctx, r.client, []string{r.topic()})
+		if err != nil {
+			return nil, err
+		}
+		loss := losses[0]
+		names := func(groups []string) cell { return long(cmp.Or(strings.Join(groups, ", "), "none")) }
+		t, state := newTable("", "Topic", "Contents", "Active groups"), loss.ID
+		t.add(long(loss.Name), text(loss.Contents()).noting(plural(loss.Partitions, "partition")), names(loss.ActiveGroups))
+		for _, view := range loss.Views {
+			t.add(long(view.Name), text("a view of "+loss.Name), names(view.ActiveGroups))
+			state += " " + view.Name
+		}
+		c := &change{
+			warning: "This permanently deletes the following, with the offsets that groups have committed there.",
+			effect:  []block{t}, typed: loss.Name, done: "Deleted topic " + loss.Name + ".", next: "/topics",
+			apply: func() error { return topics.Delete(r.ctx, r.client, loss.Name) },
+		}
+		return c, unchanged(r, c, "topic", state)
+	}}, nil
+}

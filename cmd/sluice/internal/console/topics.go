@@ -1,0 +1,167 @@
+package console
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+func topicList(r *request) (*page, error) {
+	p := &page{
+		Title: "Topics", Live: true, Actions: r.changes(to("Create topic", "/topics-new").as(primary)),
+		Toolbar: r.searchBox("Filter topics", field{Name: "internal", Label: "Show internal topics", Type: checkbox}),
+	}
+	all, err := topics.List(r.ctx, r.client, r.has("internal"))
+	if err != nil {
+		return p, err
+	}
+	t := newTable("", "Name", "Cleanup", "Partitions", "Replicas", "Records", "Size", "Produced")
+	t.Empty = r.nothing("No topics yet", "Create a topic, or run sluice dev --demo for sample data.")
+	var names []string
+	for _, topic := range paginate(r, t, slices.DeleteFunc(all, func(t topics.Topic) bool { return !r.matches(t.Name) })) {
+		names = append(names, topic.Name)
+	}
+	details, err := topics.Describe(r.ctx, r.client, names, topics.Include{Storage: true})
+	if err != nil {
+		return p, err
+	}
+	report := r.activity(activity.Query{Topics: names, Slots: sparkSlots})
+	for _, d := range details {
+		name, rate := linked(d.Name, topicURL(d.Name)), report.Rate(activity.RecordsIn, d.Name)
+		name.Badges = topicBadges(&d)
+		if d.ViewOf != "" {
+			rate, d.Policy = nil, ""
+		}
+		t.add(name, text(cmp.Or(d.Policy, absent)), number(count(d.Partitions)), number(count(d.Replicas)),
+			number(optional(d.Records, count)), number(optional(d.SizeBytes, size)), trend(latest(rate, recordRate), rate))
+	}
+	p.warnIfPartial(report)
+	return p.add(t), nil
+}
+
+func topicSetting(d *topics.Detail, name string) string {
+	if i := slices.IndexFunc(d.Config, func(s topics.Setting) bool { return s.Name == name }); i >= 0 {
+		return d.Config[i].Value
+	}
+	return ""
+}
+
+func topicBadges(d *topics.Detail) (all []badge) {
+	add := func(applies bool, b badge) {
+		if applies && !slices.Contains(all, b) {
+			all = append(all, b)
+		}
+	}
+	add(d.Internal, badge{"internal", neutral})
+	add(d.ViewOf != "", badge{"view", info})
+	add(topicSetting(d, "index.keys") != "", badge{"indexed", neutral})
+	add(topicSetting(d, "errors.deadletterqueue.group.enable") == "true", badge{"dead letters", neutral})
+	for _, p := range d.PartitionList {
+		state := partitionState(p)
+		add(state.Tone != good, state)
+	}
+	return all
+}
+
+func partitionState(p topics.Partition) badge {
+	switch {
+	case p.Leader < 0:
+		return badge{"offline", bad}
+	case len(p.InSync) < len(p.Replicas):
+		return badge{"under-replicated", warn}
+	}
+	return badge{"in sync", good}
+}
+
+func describeTopic(r *request) (*topics.Detail, error) {
+	details, err := topics.Describe(r.ctx, r.client, []string{r.topic()}, topics.Include{Storage: true})
+	if err != nil {
+		return nil, err
+	}
+	return &details[0], nil
+}
+
+// topicPage returns the heading and tabs that all pages of a topic share.
+func topicPage(r *request) (*page, *topics.Detail, error) {
+	d, err := describeTopic(r)
+	if err != nil {
+		return nil, nil, err
+	}
+	base := topicURL(d.Name)
+	p := &page{Title: d.Name, Crumbs: []link{to("Topics", "/topics")}, Badges: topicBadges(d), Tabs: r.tabs(
+		to("Records", base), to("Key lookup", base+"/lookup"), to("Partitions", base+"/partitions"), to("Settings", base+"/settings"),
+	)}
+	p.Subtitle = plural(d.Partitions, "partition") + " · " + plural(d.Replicas, "replica")
+	if d.Records != nil {
+		p.Subtitle += " · " + plural(*d.Records, "record")
+	}
+	if d.SizeBytes != nil {
+		p.Subtitle += " · " + size(*d.SizeBytes)
+	}
+	remove := to("Delete", base+"/delete").as(danger)
+	switch {
+	case d.ViewOf != "":
+		p.Subtitle = "Records of " + d.ViewOf + " where " + topicSetting(d, config.ViewFilter)
+		p.Actions = append([]link{to("Source topic", topicURL(d.ViewOf))}, r.changes(remove)...)
+	case !d.Internal:
+		p.Actions = r.changes(to("Purge", base+"/purge"), remove)
+		if !r.console.o.NoRecords {
+			p.Actions = append(p.Actions, r.changes(to("Produce record", base+"/produce").as(primary))...)
+		}
+	}
+	if r.console.o.NoRecords {
+		p.Tabs = p.Tabs[2:]
+	}
+	return p, d, nil
+}
+
+func knownOffset(n int64) cell {
+	if n < 0 {
+		return number(absent)
+	}
+	return number(digits(n))
+}
+
+func topicPartitions(r *request) (*page, error) {
+	p, d, err := topicPage(r)
+	if err != nil {
+		return nil, err
+	}
+	t := newTable("Partitions", "Partition", "State", "Leader", "Replicas", "In sync", "Start", "Last stable", "High watermark", "Size")
+	if d.ViewOf == "" && !d.Internal {
+		t.Actions = r.changes(to("Add partitions", topicURL(d.Name)+"/add-partitions"))
+	}
+	var largest int64
+	for _, part := range d.PartitionList {
+		largest = max(largest, orZero(part.SizeBytes))
+	}
+	for _, part := range paginate(r, t, d.PartitionList) {
+		n := digits(part.Partition)
+		t.add(cell{Text: n, URL: address(topicURL(d.Name), "partition", n)}, badged(partitionState(part)),
+			knownOffset(int64(part.Leader)), text(idList(part.Replicas)), text(idList(part.InSync)), knownOffset(part.Start),
+			number(optional(part.Stable, digits)), knownOffset(part.End), gauge(optional(part.SizeBytes, size), orZero(part.SizeBytes), largest))
+	}
+	report := r.activity(activity.Query{Topics: []string{d.Name}, Slots: activity.Slots})
+	p.Live = true
+	p.warnIfPartial(report)
+	return p.add(throughputCharts(r, report, d.Name), t, placement(d)), nil
+}
+
+func placement(d *topics.Detail) *table {
+	leaders, replicas := map[int32]int64{}, map[int32]int64{}
+	for _, p := range d.PartitionList {
+		leaders[p.Leader]++
+		for _, id := range p.Replicas {
+			replicas[id]++
+		}
+	}
+	t, all := newTable("Placement", "Broker", "Leaders", "Replicas"), int64(d.Partitions)
+	for _, id := range slices.Sorted(maps.Keys(replicas)) {
+		t.add(brokerCell(id), gauge(count(leaders[id]), leaders[id], all), gauge(count(replicas[id]), replicas[id], all))
+	}
+	return t
+}
