@@ -82,6 +82,7 @@ func (c *collector) collect(s *sink) {
 	c.collectPeers(s)
 	c.collectRequests(s)
 	c.collectShares(s)
+	c.collectMirrors(s)
 	c.collectQuotas(s)
 	c.collectLogins(s)
 	ctx, cancel := context.WithTimeout(context.Background(), groupsWithin)
