@@ -77,19 +77,25 @@ func measureQuota(o loadOptions) (produceRate, fetchRate float64, err error) {
 		}
 	}
 	for range 2 {
-		cl, err := o.producer(kgo.ClientID(quotaClientID), kgo.ConsumeTopics(o.Topic), kgo.MaxBufferedRecords(1000))
+		cl, err := o.producer(kgo.ClientID(quotaClientID), kgo.MaxBufferedRecords(1000))
 		if err != nil {
 			return 0, 0, err
 		}
 		running.Go(func() {
+			defer cl.Close()
 			for value := make([]byte, o.Size); ctx.Err() == nil; {
 				cl.Produce(ctx, &kgo.Record{Value: value}, func(_ *kgo.Record, err error) { count(&produced, 1, err) })
 			}
 		})
+		// A throttled request delays all of a client's requests to that broker, so the consumer is a separate client.
+		consumer, err := o.newClient(kgo.ClientID(quotaClientID), kgo.ConsumeTopics(o.Topic))
+		if err != nil {
+			return 0, 0, err
+		}
 		running.Go(func() {
-			defer cl.Close()
+			defer consumer.Close()
 			for ctx.Err() == nil {
-				fetches := cl.PollFetches(ctx)
+				fetches := consumer.PollFetches(ctx)
 				count(&fetched, fetches.NumRecords(), fetches.Err())
 			}
 		})
