@@ -26,6 +26,7 @@ type consumeFlags struct {
 	committed    bool
 	share        bool
 	ack          string
+	decode       decodeFlags
 
 	offsets offsets.Range
 	placed  bool // -o named an offset
@@ -80,6 +81,7 @@ Format (-f):  %t topic  %p partition  %o offset  %k key  %v or %s value  %h head
 	f.StringVar(&o.ack, "ack", "", "with --share: accept (default), release or reject each record")
 	f.BoolVarP(&o.null, "null", "Z", false, "print null keys and values as NULL")
 	f.BoolVar(&o.committed, "read-committed", false, "use isolation level read_committed")
+	o.decode.register(cmd)
 	_ = cmd.RegisterFlagCompletionFunc("group", e.completeGroups)
 	return cmd
 }
@@ -137,6 +139,7 @@ func (e *env) consume(o *consumeFlags, topics []string) error {
 	if err != nil {
 		return err
 	}
+	defer p.decoder.close()
 	if o.share {
 		return e.consumeShare(o, topics, p)
 	}

@@ -15,16 +15,21 @@ type printer struct {
 	line   []byte
 	format *formatter
 	indent string
+
+	decoder recordDecoder
 }
 
 func newPrinter(e *env, o *consumeFlags) (*printer, error) {
-	p := &printer{e: e}
+	decoder, err := o.decode.open(e)
+	if err != nil {
+		return nil, err
+	}
+	p := &printer{e: e, decoder: decoder}
 	switch o.form {
 	case formJSON:
 		p.indent = "  "
 	case formLines:
 	default:
-		var err error
 		p.format, err = newFormatter(o.format, o.null, isTerminal(e.stdout))
 		return p, err
 	}
@@ -32,6 +37,9 @@ func newPrinter(e *env, o *consumeFlags) (*printer, error) {
 }
 
 func (p *printer) add(fp *kgo.FetchPartition, r *kgo.Record) error {
+	if err := p.decoder.decode(r); err != nil {
+		return err
+	}
 	if p.format == nil {
 		return writeJSON(&p.buf, recordRowOf(r), p.indent)
 	}

@@ -14,10 +14,12 @@ import (
 // foundForm is how get and message print records.
 type foundForm struct {
 	form, format string
+	decode       decodeFlags
 }
 
 func (o *foundForm) flags(cmd *cobra.Command) {
 	outputFlag(cmd, &o.form, "")
+	o.decode.register(cmd)
 	cmd.Flags().StringVarP(&o.format, "format", "f", "", "format string for each record, as in \"sluice consume\"")
 }
 
@@ -27,6 +29,8 @@ type foundPrinter struct {
 	form   string
 	layout *formatter
 	out    bytes.Buffer
+
+	decoder recordDecoder
 }
 
 const (
@@ -35,7 +39,11 @@ const (
 )
 
 func (o *foundForm) open(e *env, history bool) (*foundPrinter, error) {
-	p := &foundPrinter{e: e, form: o.form}
+	decoder, err := o.decode.open(e)
+	if err != nil {
+		return nil, err
+	}
+	p := &foundPrinter{e: e, form: o.form, decoder: decoder}
 	if o.format != "" && o.form != "" {
 		return nil, usagef("-o %s and -f cannot be combined", o.form)
 	}
@@ -48,13 +56,15 @@ func (o *foundForm) open(e *env, history bool) (*foundPrinter, error) {
 			layout = historyLayout
 		}
 	}
-	var err error
 	p.layout, err = newFormatter(layout, history, isTerminal(e.stdout))
 	return p, err
 }
 
 // page prints the records of one answer where they are lines of their own.
 func (p *foundPrinter) page(a *ask.Answer) error {
+	if err := p.decoder.decodeFound(a.Records); err != nil {
+		return err
+	}
 	for i := range a.Records {
 		r := &a.Records[i]
 		switch {
@@ -75,6 +85,9 @@ func (p *foundPrinter) page(a *ask.Answer) error {
 
 // end prints what is shown as a whole. Of the latest record nothing was printed before.
 func (p *foundPrinter) end(a *ask.Answer, latest bool) error {
+	if err := p.decoder.decodeFound(a.Records); err != nil {
+		return err
+	}
 	switch p.form {
 	case formJSON, formYAML:
 		return show(p.e, p.form, listing[*ask.Answer]{single: true}, []*ask.Answer{a})

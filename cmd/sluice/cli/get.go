@@ -120,6 +120,7 @@ func (e *env) find(form *foundForm, q ask.Query, history bool, none func(*ask.An
 	if err != nil {
 		return err
 	}
+	defer show.decoder.close()
 	// However long it takes to read a large topic: each request has its own bound.
 	return e.adminFor(0, func(ctx context.Context, c *client) error {
 		whole, err := records.Find(ctx, c.service(), q, func(page *ask.Answer) error {

@@ -16,11 +16,7 @@ const topRows = 5
 
 func overview(r *request) (*page, error) {
 	p := &page{Title: "Overview", Live: true}
-	status, err := cluster.Status(r.ctx, r.client)
-	if err != nil {
-		return p, err
-	}
-	health, err := cluster.Health(r.ctx, r.client)
+	status, health, err := cluster.Overview(r.ctx, r.client)
 	if err != nil {
 		return p, err
 	}
