@@ -123,6 +123,7 @@ func (l *Log) appendLocked(b batch.Batch, o *AppendOptions) (a Appended, rolled 
 		return a, rolled, err
 	}
 	l.noteKeys(b, pos)
+	l.copyToTailLocked(b, pos, o.Synced || l.config.Load().Strict)
 	m.lastIndex++
 	if m.appendedMs = steadyMs; end == m.active.BaseOffset() {
 		m.createdMs = steadyMs // an empty segment has no age
@@ -233,14 +234,13 @@ func (l *Log) Roll() error {
 func (l *Log) wakeCommitter(o *AppendOptions) {
 	c := l.config.Load()
 	if c.Strict || o.Synced || c.FlushMessages > 0 && int64(l.EndOffset()-l.SyncedOffset()) >= c.FlushMessages {
-		l.store.committer.add(l)
+		l.store.committer.Add(&l.rounds)
 		if !o.More {
 			l.store.Push()
 		}
 		return
 	}
-	if l.relaxed.CompareAndSwap(false, true) {
-		l.store.committer.enqueueRelaxed(l)
+	if l.store.committer.Defer(&l.rounds) {
 		if c.FlushInterval > 0 && c.FlushInterval < time.Duration(math.MaxInt64/2) {
 			l.store.clock.AfterFunc(c.FlushInterval, func() { l.store.committer.enqueue(l) })
 		}
@@ -250,7 +250,7 @@ func (l *Log) wakeCommitter(o *AppendOptions) {
 // Push starts the sync of what was appended with AppendOptions.More.
 func (s *Store) Push() {
 	if !s.o.knobs.manual {
-		s.committer.kick()
+		s.committer.Wake()
 	}
 }
 
@@ -259,7 +259,7 @@ func (l *Log) Flush() error {
 	if err := l.Offline(); err != nil {
 		return err
 	}
-	return l.store.committer.flush(l)
+	return l.store.committer.Flush(&l.rounds)
 }
 
 // Commit tells that the high watermark moved to hw; it never moves back.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/internal/commit"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -42,7 +43,7 @@ func TestCommitterChooses(t *testing.T) {
 	s := openStore(t, testOptions(t, fsys, clk))
 	defer closeStore(t, s)
 	var logs []*Log
-	for n := range byte(someFiles + 1) {
+	for n := range byte(commit.MaxParallelFiles + 1) {
 		logs = append(logs, openLog(t, s, n, Config{Strict: true}))
 	}
 	var syncFS, sync atomic.Int32
@@ -68,12 +69,12 @@ func TestCommitterChooses(t *testing.T) {
 	if syncFS.Load() != 0 || sync.Load() != 1 {
 		t.Fatalf("one log: %d syncfs, %d syncs", syncFS.Load(), sync.Load())
 	}
-	appendTogether(t, s, logs[:someFiles])
-	if syncFS.Load() != 0 || sync.Load() != 1+someFiles {
+	appendTogether(t, s, logs[:commit.MaxParallelFiles])
+	if syncFS.Load() != 0 || sync.Load() != 1+commit.MaxParallelFiles {
 		t.Fatalf("some logs: %d syncfs, %d syncs", syncFS.Load(), sync.Load())
 	}
 	appendTogether(t, s, logs)
-	if syncFS.Load() != 1 || sync.Load() != 1+someFiles {
+	if syncFS.Load() != 1 || sync.Load() != 1+commit.MaxParallelFiles {
 		t.Fatalf("many logs: %d syncfs, %d syncs", syncFS.Load(), sync.Load())
 	}
 	slow.Store(true)
@@ -87,7 +88,7 @@ func TestCommitterChooses(t *testing.T) {
 	}
 	slow.Store(true)
 	syncFS.Store(0)
-	rounds := 3 * retryRounds
+	rounds := 3 * commit.MaxPenalty
 	for range rounds {
 		appendTogether(t, s, logs)
 	}
@@ -203,7 +204,7 @@ func TestMarks(t *testing.T) {
 		return g.Synced.Offset
 	}
 	for range 30 { // the committer's timer, and its round, are not ours to wait for
-		clk.Advance(markSync / 4)
+		clk.Advance(commit.PointSyncDelay / 4)
 		settle(s)
 		if err := l.Flush(); err != nil {
 			t.Fatal(err)

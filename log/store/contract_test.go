@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/internal/commit"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -75,7 +76,7 @@ func markedReplica(t *testing.T, fsys vfs.FS, clk *clock.Manual) (*Store, *Log) 
 	s, l := replicaOf(t, fsys, clk, Config{})
 	appendEntries(t, l, entriesFrom(l, 1, 1, 0, 10))
 	for range 3 {
-		clk.Advance(markSync)
+		clk.Advance(commit.PointSyncDelay)
 		s.StepSync()
 	}
 	return s, l
@@ -111,7 +112,7 @@ func TestStaleRecoveryPointIsNotWritten(t *testing.T) {
 	appendEntries(t, l, entriesFrom(l, 1, 1, 0, 10))
 	appendTo(t, busy, values(1, "a"))
 	s.StepSync()
-	clk.Advance(markEvery)
+	clk.Advance(commit.PointInterval)
 	busy.mu.Lock()
 	var round sync.WaitGroup
 	round.Go(s.StepSync)

@@ -33,7 +33,9 @@ func (r *crashRun) open() {
 	o := testOptions(r.t, r.fs, r.clk)
 	o.BootID = fmt.Sprint("boot", r.boot)
 	o.Random = rand.NewChaCha8([32]byte{byte(r.rng.Uint32())})
+	o.WALBytes = int64(r.rng.IntN(3)) * testWALBytes
 	r.s = openStore(r.t, o)
+	noError(r.t, startWAL(r.s))
 	r.logs = nil
 	for i := range r.strict {
 		l, err := r.s.OpenLog(testID(byte(i)), testTP(byte(i)), Config{SegmentBytes: 700,

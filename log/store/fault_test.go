@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/internal/commit"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -146,7 +147,7 @@ func TestSyncError(t *testing.T) {
 		}
 		s := openStore(t, o)
 		var logs []*Log
-		for n := range byte(someFiles + 1) {
+		for n := range byte(commit.MaxParallelFiles + 1) {
 			logs = append(logs, openLog(t, s, n, Config{Strict: true}))
 		}
 		fsys.Add(vfs.Rule{Op: op, Times: -1, Err: syscall.EIO})
@@ -160,14 +161,10 @@ func TestSyncError(t *testing.T) {
 		if op == vfs.OpSync {
 			_, _ = logs[0].Append(values(1, "a"), AppendOptions{})
 		} else {
-			s.committer.mu.Lock() // so that one round takes all of them
 			for _, l := range logs {
-				l.queued.Store(true)
-				_, _ = l.Append(values(1, "a"), AppendOptions{})
-				s.committer.mu.queue = append(s.committer.mu.queue, l)
+				_, _ = l.Append(values(1, "a"), AppendOptions{More: true})
 			}
-			s.committer.mu.Unlock()
-			s.committer.kick()
+			s.Push()
 		}
 		<-stopped
 		for _, l := range logs {

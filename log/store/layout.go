@@ -115,7 +115,11 @@ func (s *Store) RaiseFormat(level feature.Level) error {
 	if err != nil || current >= level {
 		return err
 	}
-	return vfs.WriteFileAtomic(s.fs, path.Join(s.o.Dir, formatFile), fmt.Appendf(nil, "version: %d\n", level))
+	err = vfs.WriteFileAtomic(s.fs, path.Join(s.o.Dir, formatFile), fmt.Appendf(nil, "version: %d\n", level))
+	if err == nil {
+		s.enableWAL(level)
+	}
+	return err
 }
 
 func writeFormat(fsys vfs.FS, dir string) error {

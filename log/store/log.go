@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/internal/commit"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/log/segment"
@@ -78,8 +79,7 @@ type Log struct {
 
 	readAt, readMs atomic.Int64 // offset and time of a reader behind the others; see pages
 
-	queued  atomic.Bool // waits in the committer's queue
-	relaxed atomic.Bool // waits in the committer's list for background syncs
+	rounds commit.Member // the committer's state
 
 	// mu is the writer's lock.
 	mu struct {
@@ -98,7 +98,7 @@ type Log struct {
 		checkpoint int64                      // size of the active segment at its last flush
 		mark       journal.Synced             // what the newest sync has covered
 		markQueued bool                       // the committer will write it
-		markEpoch  uint64                     // see voidMarksLocked; committer.marking also suffices to read it
+		tail       walTail                    // for the write-ahead log
 		noted      pageRange                  // of the active segment, not yet told to pages
 	}
 
@@ -123,6 +123,7 @@ type Log struct {
 
 func newLog(s *Store, id kafkaproto.PartitionID, tp kafkaproto.TopicPartition) *Log {
 	l := &Log{store: s, id: id, tp: tp, dir: path.Join(s.o.Dir, tp.String())}
+	l.rounds.Log = &target{log: l}
 	l.prod.state = producer.New(producer.Options{})
 	l.segs.Store(new([]*segment.Segment))
 	l.SetConfig(Config{})
@@ -322,6 +323,7 @@ func (l *Log) shut(err error) {
 	}
 	l.mu.shut = err
 	l.voidMarksLocked()
+	l.dropTailLocked()
 	segs := *l.segs.Load()
 	l.mu.Unlock()
 	if !errors.Is(err, ErrClosed) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/internal/commit"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -70,16 +71,12 @@ func TestLostBeforeTheSync(t *testing.T) {
 		h := &hintFS{FS: vfs.Memory(), fail: fail}
 		s := openStore(t, testOptions(t, h, clock.NewManual(testStart)))
 		var logs []*Log
-		for n := range byte(someFiles) {
+		for n := range byte(commit.MaxParallelFiles) {
 			logs = append(logs, openLog(t, s, n, Config{Strict: true}))
 		}
-		s.committer.mu.Lock() // so that one round takes all of them
 		for _, l := range logs {
-			l.queued.Store(true)
-			_, _ = l.Append(values(1, "a"), AppendOptions{})
-			s.committer.mu.queue = append(s.committer.mu.queue, l)
+			_, _ = l.Append(values(1, "a"), AppendOptions{More: true})
 		}
-		s.committer.mu.Unlock()
 		err := logs[0].Flush()
 		if lost := fail == syscall.EIO; (err != nil) != lost || (s.Err() != nil) != lost {
 			t.Errorf("%v: flush gives %v, the store %v", fail, err, s.Err())

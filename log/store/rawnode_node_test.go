@@ -80,12 +80,15 @@ func (n *rnode) open() error {
 	o.BootID = fmt.Sprint("boot", n.boot)
 	o.Random = rand.NewChaCha8([32]byte{byte(n.c.rng.Uint32())})
 	o.knobs = knobs{manual: true}
-	o.Journal = n.c.journal
+	o.Journal, o.WALBytes = n.c.journal, int64(n.id%2)*testWALBytes
 	s, err := Open(o)
 	if err != nil {
 		return err
 	}
 	n.s = s
+	if err := startWAL(s); err != nil {
+		return err
+	}
 	if n.l, err = s.OpenLog(testID(1), testTP(1), n.c.cfg); err != nil {
 		return err
 	}

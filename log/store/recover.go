@@ -26,7 +26,7 @@ type opening struct {
 // recover opens the journal and every log. Steps, with the rules of replication.md §1.5:
 //
 //  1. The journal: no-ops, marks, windows, swaps. A damaged one is set aside.
-//  2. After an unclean stop everything is synced (R5) before it is read from the disk.
+//  2. After an unclean stop the write-ahead log is replayed, and everything is synced (R5) before it is read.
 //  3. Each log, in parallel: swaps finished or undone, tails cut, side entries beyond the prefix
 //     dropped (R2).
 //  4. Another sync when something was cut, then one commit of the journal: RESET and the new mark
@@ -54,6 +54,9 @@ func (s *Store) recover() error {
 		if err := s.syncParents(); err != nil {
 			return fmt.Errorf("sync parent directories: %w", err)
 		}
+	}
+	if err := s.replayWAL(dirs.logs, o.clean); err != nil {
+		return fmt.Errorf("replay the write-ahead log: %w", err)
 	}
 	if !o.clean && !s.o.knobs.off.syncFound {
 		if err := s.syncFound(dirs.logs); err != nil {

@@ -216,6 +216,7 @@ func (l *Log) appendDataLocked(e *Entry, nowMs int64) (rolled bool, err error) {
 		return rolled, err
 	}
 	l.noteKeys(b, pos)
+	l.copyToTailLocked(b, pos, true)
 	if m.appendedMs = nowMs; end == m.active.BaseOffset() {
 		m.createdMs = nowMs
 	}

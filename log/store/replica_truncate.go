@@ -45,6 +45,9 @@ func (l *Log) truncateFrom(index uint64) error {
 		}
 	}
 	end := journal.Synced{Offset: off, Index: index - 1, Segment: segs[at].BaseOffset(), Position: pos}
+	if err := l.releaseWALLocked(); err != nil {
+		return err
+	}
 	if err := l.recordTrunc(journal.Trunc{Index: index, OldTerm: oldTerm}, end); err != nil {
 		return err
 	}

@@ -19,4 +19,5 @@ type rules struct {
 	truncCheck bool // R3 in recovery: the entry at the last TRUNC's index has another term
 	reset      bool // R4: a durable RESET before a recovered log writes anything
 	syncFound  bool // R5: what was found is synced before it counts as stable
+	walRelease bool // the write-ahead log forgets a segment before its bytes are replaced
 }

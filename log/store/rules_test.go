@@ -177,6 +177,9 @@ func (r *rulesRun) open() error {
 		return err
 	}
 	r.s = s
+	if err := startWAL(s); err != nil {
+		return err
+	}
 	if r.l, err = s.OpenLog(testID(1), testTP(1), r.cfg); err == nil {
 		err = r.l.Offline()
 	}
@@ -267,7 +270,7 @@ func (r *rulesRun) step() {
 	case n < 87:
 		r.clk.Advance(time.Duration(r.rng.IntN(1500)) * time.Millisecond)
 	case n < 90:
-		r.do("housekeeping", func() error { r.s.janitor.pass(); return nil })
+		r.do("housekeeping", func() error { r.s.janitor.pass(); return r.s.wal.Maintain() })
 	case n < 92:
 		r.do("cleaning", func() error { r.s.cleaner.cleanFilthiest(); return nil })
 	case n < 94:

@@ -70,6 +70,9 @@ func (l *Log) installLocked(meta pb.SnapshotMetadata, s *Staging) (Ticket, []*se
 	case meta.Index <= l.raft.commit.Load():
 		return 0, nil, fmt.Errorf("entry %d is committed, the snapshot ends with %d", l.raft.commit.Load(), meta.Index)
 	}
+	if err := l.releaseWALLocked(); err != nil {
+		return 0, nil, err
+	}
 	old := *l.segs.Load()
 	l.voidMarksLocked()
 	if err := l.store.journalCommit(l.snapshotRecords(meta, s, old)); err != nil {

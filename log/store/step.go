@@ -5,6 +5,11 @@ package store
 // simulation decides when anything becomes durable.
 func (s *Store) Step() {
 	s.StepSync()
+	if s.Err() == nil {
+		if err := s.wal.Maintain(); err != nil {
+			_ = s.fail(err) // Err returns it
+		}
+	}
 	s.janitor.pass()
 	s.keyer.pass()
 }
@@ -14,5 +19,5 @@ func (s *Store) StepSync() {
 	if !s.o.knobs.manual {
 		panic("store: Step of a store that runs by itself")
 	}
-	s.committer.round()
+	s.committer.Round()
 }

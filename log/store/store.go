@@ -51,6 +51,8 @@ type Options struct {
 	Manual bool
 	// Journal has the sizes of the journal's files; 0: its own. A simulation takes small ones.
 	Journal journal.Options
+	// WALBytes limits the disk space of the write-ahead log. 0 means 128 MiB, and a negative value disables the log.
+	WALBytes int64
 	// OnFailed is told once that the whole directory has stopped (a sync failed, ruling 6).
 	OnFailed func(error)
 
@@ -91,6 +93,7 @@ type Store struct {
 	files   *segment.FileCache
 	fds     *descriptorWait
 
+	wal       *writeAhead
 	committer *committer
 	janitor   *janitor
 	cleaner   *cleaner
@@ -152,7 +155,7 @@ func Open(o Options) (*Store, error) {
 	s.mu.absent = make(map[kafkaproto.PartitionID]error)
 	s.committer, s.janitor, s.cleaner = newCommitter(s), newJanitor(s), newCleaner(s)
 	s.scrubber, s.pages, s.keyer = newScrubber(s), newPages(s), newKeyer(s)
-	s.stalls = newStalls(s)
+	s.stalls, s.wal = newStalls(s), newWriteAhead(s)
 	if err := s.open(); err != nil {
 		return nil, fmt.Errorf("open data directory %s: %w", o.Dir, errors.Join(err, s.closeFiles()))
 	}
@@ -250,6 +253,9 @@ func (s *Store) createLog(id kafkaproto.PartitionID, tp kafkaproto.TopicPartitio
 	l.SetConfig(c)
 	if _, err := s.fs.Stat(l.dir); err == nil {
 		return nil, fmt.Errorf("directory %s is there already and is not a log of ours", l.dir)
+	}
+	if err := l.releaseWALLocked(); err != nil { // of an earlier replica; nothing else can reach l yet
+		return nil, err
 	}
 	if err := s.fs.MkdirAll(l.dir, 0o755); err != nil {
 		return nil, err
@@ -392,7 +398,6 @@ func (s *Store) Close() error {
 	s.pages.close()
 	err := s.Err()
 	if err == nil {
-		s.committer.beganMs.Store(s.steady.Millis()) // this syncs, too
 		err = s.closeClean()
 	}
 	for _, l := range s.Logs() {

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/internal/wal"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
 )
@@ -34,6 +35,9 @@ func segmentName(base kafkaproto.Offset) string { return fmt.Sprintf("%020d", ba
 // by
 // the next start (finishSwaps).
 func (l *Log) swap(group []*segment.Segment, out *segment.Segment) error {
+	if err := l.releaseWAL(wal.Background, group[len(group)-1].BaseOffset()); err != nil {
+		return err
+	}
 	err := l.store.fds.sync(out.SyncAll)
 	if err == nil {
 		err = l.store.fs.SyncDir(l.dir)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/internal/commit"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -30,7 +31,7 @@ func steppedOptions(t testing.TB, fsys vfs.FS) Options {
 
 // One commit round covers many logs in a data directory that the store has just created.
 func TestPowerLossWithoutSyncFS(t *testing.T) {
-	const logs = 2 * someFiles
+	const logs = 2 * commit.MaxParallelFiles
 	for seed := range uint64(8) {
 		disk := vfs.PowerLoss(seed)
 		o := steppedOptions(t, withoutSyncFS(disk))

@@ -176,7 +176,7 @@ func (r *rig) hold() {
 	r.fs.Hook(func(op vfs.Op, name string) error {
 		records := op == vfs.OpSync && strings.HasSuffix(name, ".log") &&
 			!strings.Contains(name, "__cluster_metadata")
-		if records || op == vfs.OpSyncFS {
+		if records || op == vfs.OpSyncFS || op == vfs.OpSync && strings.HasSuffix(name, ".redo") {
 			<-gate
 		}
 		return nil

@@ -40,16 +40,20 @@ func (e *env) logDump(path string, o store.DumpOptions, live bool) error {
 	if err := present(path); err != nil {
 		return err
 	}
+	var fsys vfs.FS = vfs.OS()
 	if !live {
 		lock, err := claim(path)
 		if err != nil {
 			return err
 		}
 		defer lock.Close()
+		if fsys, err = store.WithWAL(fsys, path); err != nil {
+			return err
+		}
 	}
 	var errs []error
 	for _, p := range partitionsIn(path) {
-		errs = append(errs, store.Dump(vfs.OS(), p, &redactor{out: e.stdout}, o))
+		errs = append(errs, store.Dump(fsys, p, &redactor{out: e.stdout}, o))
 	}
 	return errors.Join(errs...)
 }

@@ -1,0 +1,231 @@
+package commit
+
+import (
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/internal/wal"
+	"github.com/sluicelog/sluice/log/journal"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// Log is a partition's part in a round.
+type Log interface {
+	// Prepare adds the log's unsynced writes to the plan. It returns false if there are none.
+	Prepare(*Plan) bool
+	// Finish publishes that the prepared writes are durable. It returns true to request a call of RecoveryPoint.
+	Finish() bool
+	// RecoveryPoint returns the journal records for the newest recovery point, if the log is still open.
+	RecoveryPoint() []journal.Record
+}
+
+// Member is the committer's state for one log.
+type Member struct {
+	Log Log
+
+	queued, deferred atomic.Bool
+	epoch            atomic.Uint64 // of its recovery points
+}
+
+// Options configure a Committer.
+type Options struct {
+	FS      vfs.FS
+	Dir     string
+	Journal *journal.Journal
+	WAL     *wal.Log
+	Clock   clock.Clock
+	Logger  *slog.Logger
+	// Manual disables the timer that writes recovery points on an idle broker.
+	Manual bool
+	// SyncFile runs a step that may have to open a file to sync it.
+	SyncFile func(step func() error) error
+	// Busy is called at the start and at the end of each round.
+	Busy func(bool)
+	// Fail stops the data directory, and Err returns the cause from then on.
+	Fail func(error) error
+	Err  func() error
+	// ErrStopped is what Flush returns after Stop.
+	ErrStopped error
+}
+
+// Committer runs the rounds.
+type Committer struct {
+	o          Options
+	wake, done chan struct{}
+	stopping   atomic.Bool
+	syncer     syncer
+	points     recoveryPoints
+
+	mu struct {
+		sync.Mutex
+		queue, deferred []*Member
+		waiters         []chan error
+	}
+
+	// Only Round uses the following fields.
+	spare []*Member
+	plan  Plan
+	timer clock.Timer
+	armed atomic.Bool // the timer clears it
+}
+
+// New returns a committer that queues logs until Start.
+func New() *Committer {
+	return &Committer{wake: make(chan struct{}, 1), done: make(chan struct{})}
+}
+
+// Start runs a round after each Wake.
+func (c *Committer) Start(o Options) {
+	c.o, c.syncer.o, c.points.o = o, &c.o, &c.o
+	go func() {
+		defer close(c.done)
+		for last := false; !last; {
+			<-c.wake
+			if last = c.stopping.Load(); last {
+				c.AddDeferred()
+			}
+			c.Round()
+		}
+		if c.timer != nil {
+			c.timer.Stop()
+		}
+	}()
+}
+
+// Stop runs a last round, which includes the deferred logs.
+func (c *Committer) Stop() {
+	c.stopping.Store(true)
+	c.Wake()
+	<-c.done
+}
+
+// Wake starts a round as soon as the current one has ended.
+func (c *Committer) Wake() {
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Add includes the log in the next round.
+func (c *Committer) Add(m *Member) {
+	if m.queued.Load() {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.addLocked(m)
+}
+
+func (c *Committer) addLocked(m *Member) {
+	if m.queued.CompareAndSwap(false, true) {
+		c.mu.queue = append(c.mu.queue, m)
+	}
+}
+
+// Defer notes the log for AddDeferred. It returns true for the first call since the log's last round.
+func (c *Committer) Defer(m *Member) bool {
+	if !m.deferred.CompareAndSwap(false, true) {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.deferred = append(c.mu.deferred, m)
+	return true
+}
+
+// AddDeferred includes the deferred logs in the next round, and reports whether there were any.
+func (c *Committer) AddDeferred() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	deferred := c.mu.deferred
+	c.mu.deferred = nil
+	for _, m := range deferred {
+		c.addLocked(m)
+	}
+	return len(deferred) > 0
+}
+
+// Flush waits until everything written to the log before the call is durable.
+func (c *Committer) Flush(m *Member) error {
+	done := make(chan error, 1)
+	c.mu.Lock()
+	c.addLocked(m) // if it is queued already, its Prepare is still to come
+	c.mu.waiters = append(c.mu.waiters, done)
+	c.mu.Unlock()
+	c.Wake()
+	select {
+	case err := <-done:
+		return err
+	case <-c.done:
+		if len(done) > 0 {
+			return <-done
+		}
+		return c.o.ErrStopped
+	}
+}
+
+// Round syncs the queued logs. Only a simulation calls it directly.
+func (c *Committer) Round() {
+	c.mu.Lock()
+	members, waiters := c.mu.queue, c.mu.waiters
+	c.mu.queue, c.mu.waiters = c.spare[:0], nil
+	c.mu.Unlock()
+	err := c.o.Err()
+	if err == nil {
+		c.o.Busy(true)
+		err = c.commit(members)
+		c.o.Busy(false)
+	}
+	clear(members)
+	c.spare = members
+	for _, w := range waiters {
+		w <- err
+	}
+}
+
+func (c *Committer) commit(members []*Member) error {
+	defer c.plan.reset()
+	prepared := members[:0]
+	for _, m := range members {
+		m.queued.Store(false)
+		m.deferred.Store(false)
+		if m.Log.Prepare(&c.plan) {
+			prepared = append(prepared, m)
+		}
+	}
+	c.points.write(&c.plan)
+	if err := c.syncer.sync(&c.plan); err != nil {
+		return c.o.Fail(fmt.Errorf("sync: %w", err))
+	}
+	if c.plan.Journal {
+		c.points.unsyncedSince = time.Time{}
+	}
+	for _, m := range prepared {
+		if m.Log.Finish() {
+			c.points.queue = append(c.points.queue, m)
+		}
+	}
+	c.armTimer()
+	return nil
+}
+
+// armTimer schedules a round for pending recovery points, in case no append causes one.
+func (c *Committer) armTimer() {
+	if c.o.Manual || !c.points.pending() || c.armed.Swap(true) {
+		return
+	}
+	c.timer = c.o.Clock.AfterFunc(PointInterval, func() {
+		c.armed.Store(false)
+		c.Wake()
+	})
+}
+
+// Syncs returns the number of rounds that synced anything, and their total time.
+func (c *Committer) Syncs() (rounds int64, took time.Duration) {
+	return c.syncer.rounds.Load(), time.Duration(c.syncer.nanos.Load())
+}

@@ -1,0 +1,265 @@
+package wal
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"maps"
+	"path"
+	"slices"
+	"time"
+)
+
+const (
+	// maxAge is how long a file stays active. It bounds how long deleted records remain in the log.
+	maxAge        = 30 * time.Second
+	maintainEvery = 5 * time.Second
+
+	// A file starts small and grows each time it fills up, by at most one freeShare-th of the free disk space.
+	initialSize  = 256 << 10
+	growthFactor = 8
+	freeShare    = 16
+
+	// fewSegments is how many segments are synced one by one even in a hurry.
+	fewSegments = 8
+)
+
+var errStopped = errors.New("write-ahead log is closed")
+
+// Maintain runs the checkpoints that are due and creates missing files.
+func (l *Log) Maintain() error {
+	l.maintenance.Lock()
+	defer l.maintenance.Unlock()
+	if err := l.checkpointIf(l.dueLocked); err != nil {
+		return err
+	}
+	for _, name := range fileNames {
+		if err := l.ensureFile(path.Join(l.o.Dir, name)); err != nil {
+			return l.fail(err)
+		}
+	}
+	return nil
+}
+
+func (l *Log) dueLocked(active *file) bool {
+	old := l.o.Clock.Now().Sub(active.since) >= maxAge
+	return active.full || active.broken || old && (active.holdsRecords() || l.mu.standby.holdsRecords())
+}
+
+// Urgency is how fast a checkpoint runs.
+type Urgency uint8
+
+const (
+	// Background syncs one segment at a time, which leaves the disk to commits.
+	Background Urgency = iota
+	// Urgent syncs all segments at once.
+	Urgent
+)
+
+// Release returns when the log durably holds no entry for a partition's segments up to last. That takes a checkpoint
+// if it holds any now. The caller must keep new entries for these segments from being added.
+func (l *Log) Release(urgency Urgency, last SegmentID) error {
+	if !l.live.has(last.Partition) {
+		return nil
+	}
+	covers := func(f *file) bool {
+		if f != nil {
+			for id := range f.segments {
+				if id.Partition == last.Partition && id.Base <= last.Base {
+					return true
+				}
+			}
+		}
+		return false
+	}
+	l.mu.Lock()
+	live, err := covers(l.mu.active) || covers(l.mu.retiring), l.mu.err
+	l.mu.Unlock()
+	if !live || err != nil {
+		return err
+	}
+	if urgency == Urgent {
+		l.urgent.Add(1)
+		defer l.urgent.Add(-1)
+	}
+	l.maintenance.Lock()
+	defer l.maintenance.Unlock()
+	return l.checkpointIf(covers)
+}
+
+// checkpointIf finishes a pending checkpoint, and then retires the active file if due returns true for it. The caller
+// holds maintenance; due runs under mu.
+func (l *Log) checkpointIf(due func(active *file) bool) error {
+	m := &l.mu
+	for range fileNames {
+		m.Lock()
+		if m.retiring == nil && m.active != nil && due(m.active) && l.commitLocked() == nil {
+			if !m.active.full {
+				m.frame = nil // the load is light, so free the buffer
+			}
+			l.rotateLocked()
+		}
+		f, err := m.retiring, m.err
+		m.Unlock()
+		if f == nil || err != nil {
+			return err
+		}
+		if err := l.retire(f); err != nil {
+			return l.fail(err)
+		}
+	}
+	return nil
+}
+
+// retire syncs the segments that f covers and prepares f for reuse. It deletes a file that cannot be written.
+func (l *Log) retire(f *file) error {
+	segments := f.sortedSegments()
+	for len(segments) > 0 && !l.hurried() {
+		if err := segments[0].Sync(); err != nil {
+			return err
+		}
+		segments = segments[1:]
+	}
+	if err := l.syncAtOnce(segments); err != nil {
+		return err
+	}
+	l.Checkpoints.Add(1)
+	size := f.size
+	if f.full && l.urgent.Load() == 0 {
+		size = l.allowedSize(f.size, growthFactor*f.size)
+	}
+	covered := f.segments
+	if err := l.prepare(f, size); err != nil {
+		return err
+	}
+	for id := range covered {
+		l.live.add(id.Partition, -1)
+	}
+	return nil
+}
+
+// hurried reports whether a caller waits for the checkpoint, or the active file may fill up before it ends.
+func (l *Log) hurried() bool {
+	if l.urgent.Load() > 0 {
+		return true
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f := l.mu.active
+	return f == nil || f.full || f.end > f.size/2 || l.o.Clock.Now().Sub(f.since) >= maxAge
+}
+
+func (l *Log) syncAtOnce(segments []Segment) error {
+	if len(segments) > fewSegments {
+		return l.o.SyncMany(len(segments), func(i int) error { return segments[i].Sync() })
+	}
+	for _, seg := range segments {
+		if err := seg.Sync(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func compareIDs(a, b SegmentID) int {
+	return cmp.Or(bytes.Compare(a.Partition.Topic[:], b.Partition.Topic[:]),
+		cmp.Compare(a.Partition.Partition, b.Partition.Partition), cmp.Compare(a.Base, b.Base))
+}
+
+// sortedSegments has a fixed order, so that a simulation is repeatable.
+func (f *file) sortedSegments() []Segment {
+	segments := make([]Segment, 0, len(f.segments))
+	for _, id := range slices.SortedFunc(maps.Keys(f.segments), compareIDs) {
+		segments = append(segments, f.segments[id])
+	}
+	return segments
+}
+
+// allowedSize returns how far a file of the given size may grow towards want.
+func (l *Log) allowedSize(size, want int64) int64 {
+	free, err := l.o.FS.Free(path.Dir(l.o.Dir))
+	if err != nil {
+		return size
+	}
+	return max(size, min(want, l.o.MaxBytes/2, size+(free-l.o.Reserve)/freeShare)&^(blockSize-1))
+}
+
+// prepare kills the frames of f, extends it to size and puts it into service.
+//
+// It erases only what the use before last left beyond the last one's end. The next use overwrites the rest, so a
+// steady load writes no zeros.
+func (l *Log) prepare(f *file, size int64) error {
+	l.maintenance.generation++
+	err := errors.Join(f.writeHeader(l.maintenance.generation), f.zero(f.end, f.staleEnd), f.zero(f.size, size))
+	if err != nil || f.broken {
+		return l.abandon(f, err)
+	}
+	if err := f.Sync(); err != nil {
+		return err
+	}
+	l.Size.Add(size - f.size)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f.size, f.staleEnd, f.end, f.full = size, f.end, firstFrame, false
+	f.segments, f.since = make(map[SegmentID]Segment), l.o.Clock.Now()
+	if l.mu.retiring = nil; l.mu.active == nil {
+		l.mu.active = f
+	} else {
+		l.mu.standby = f
+	}
+	return nil
+}
+
+// abandon durably deletes a file whose entries are no longer needed.
+func (l *Log) abandon(f *file, cause error) error {
+	l.postpone(cause)
+	_ = f.Close() // its contents no longer matter
+	if err := errors.Join(unlessMissing(l.o.FS.Remove(f.Name())), l.o.FS.SyncDir(l.o.Dir)); err != nil {
+		return err
+	}
+	l.Size.Add(-f.size)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mu.retiring = nil
+	return nil
+}
+
+func (l *Log) postpone(cause error) {
+	l.maintenance.retryAt = l.o.Clock.Now().Add(maxAge)
+	if cause != nil {
+		l.o.Logger.Warn("failed to prepare a write-ahead log file; small appends are slower until a retry succeeds",
+			"error", cause)
+	}
+}
+
+// ensureFile creates the named file if it is needed and the disk has space. Only a failed sync is an error.
+func (l *Log) ensureFile(name string) error {
+	l.mu.Lock()
+	needed := l.mu.wanted && !slices.ContainsFunc([]*file{l.mu.active, l.mu.standby, l.mu.retiring},
+		func(f *file) bool { return f != nil && f.Name() == name })
+	l.mu.Unlock()
+	if !needed || l.o.Clock.Now().Before(l.maintenance.retryAt) {
+		return nil
+	}
+	size := l.allowedSize(0, initialSize)
+	if size <= firstFrame {
+		return nil
+	}
+	var f *file
+	err := l.o.FS.MkdirAll(l.o.Dir, 0o755)
+	if err == nil {
+		f, err = createFile(l.o.FS, name)
+	}
+	if err != nil {
+		l.postpone(err)
+		return nil
+	}
+	l.Size.Add(f.size)
+	if err = errors.Join(l.o.FS.SyncDir(l.o.Dir), l.o.FS.SyncDir(path.Dir(l.o.Dir))); err == nil {
+		err = l.prepare(f, size)
+	}
+	if err != nil {
+		_ = f.Close() // the sync error is the one to report
+	}
+	return err
+}

@@ -1,0 +1,5 @@
+//go:build !linux
+
+package wal
+
+const directIO = 0

@@ -1,0 +1,23 @@
+// Package wal is the write-ahead log of a data directory. It makes small appends to any number of segments durable
+// with one sequential write and one fdatasync. log/FORMAT.md describes the files.
+//
+// An entry is a copy of bytes that were already written to a segment file, with their position. The log knows nothing
+// of offsets or Raft. Two files take turns:
+//
+//	standby ──► active ──► retiring ──► standby
+//	            Add, Commit    checkpoint: sync the segments, then replace the header
+//
+// Invariants:
+//
+//	W1  Every live entry matches its segment file, if that file exists. The owner calls Release before it truncates or
+//	    replaces a segment or reuses its name. Replay is therefore idempotent and cannot restore removed records.
+//	W2  A file's entries stay live until their segments are synced. Files retire in the order in which they were used.
+//	W3  A commit writes whole blocks that are already allocated and hold no live frame. It changes no file size, and
+//	    a torn write cannot harm an earlier commit.
+//	W4  A commit never waits for a checkpoint. If there is no space, Add returns false and the owner syncs the segment.
+//	W5  A failed sync is permanent. The files then stay on disk for the next start.
+//
+// Lock order: the owner's locks, Log.maintenance, Log.mu. Segment.Sync must take none of the owner's locks.
+//
+// Goroutines: one for checkpoints, from Start to Stop. A simulation calls Maintain instead.
+package wal

@@ -1,0 +1,109 @@
+package wal
+
+import (
+	"crypto/rand"
+	"errors"
+	"io/fs"
+	"os"
+	"path"
+	"syscall"
+	"time"
+	"unsafe"
+
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// zeroChunk is the size of one background write. A commit may queue behind it on the device.
+const zeroChunk = 256 << 10
+
+// file is one of the two files. Log.mu guards the active file, and Log.maintenance the other one.
+type file struct {
+	vfs.File
+	header
+	size     int64     // bytes allocated and synced
+	end      int64     // position of the next frame
+	staleEnd int64     // end of the frames left from the previous use
+	full     bool      // a frame did not fit, or the next one probably will not
+	broken   bool      // a write failed
+	since    time.Time // when it became active
+
+	segments map[SegmentID]Segment // those with live entries; Log.mu guards changes
+}
+
+// alignedBuffer returns n zero bytes at an address that direct I/O accepts.
+func alignedBuffer(n int64) []byte {
+	b := make([]byte, n+blockSize)
+	skip := int64(-uintptr(unsafe.Pointer(&b[0])) & (blockSize - 1))
+	return b[skip : skip+n : skip+n]
+}
+
+// createFile creates an empty file, with direct I/O if the file system supports it.
+func createFile(fsys vfs.FS, name string) (*file, error) {
+	f, err := createWithFlag(fsys, name, directIO)
+	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
+		return createWithFlag(fsys, name, 0)
+	}
+	return f, err
+}
+
+func createWithFlag(fsys vfs.FS, name string, flag int) (*file, error) {
+	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC|flag, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := f.WriteAt(alignedBuffer(blockSize), blockSize); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return &file{File: f, size: firstFrame, end: firstFrame, staleEnd: firstFrame}, nil
+}
+
+// writeHeader starts a new generation. Once it is synced, all frames in the file are dead.
+func (f *file) writeHeader(generation uint64) error {
+	var salt [8]byte
+	_, _ = rand.Read(salt[:]) // never fails
+	f.header = header{generation: generation, salt: be.Uint64(salt[:])}
+	b := alignedBuffer(firstFrame)
+	f.put(b)
+	f.put(b[blockSize:])
+	_, err := f.WriteAt(b, 0)
+	return err
+}
+
+// zero overwrites or allocates the range [from, to).
+func (f *file) zero(from, to int64) error {
+	if from >= to {
+		return nil
+	}
+	zeros := alignedBuffer(min(zeroChunk, to-from))
+	for ; from < to; from += zeroChunk {
+		if _, err := f.WriteAt(zeros[:min(zeroChunk, to-from)], from); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// holdsRecords reports whether the file contains frames, live or dead.
+func (f *file) holdsRecords() bool {
+	return f != nil && (len(f.segments) > 0 || f.staleEnd > firstFrame)
+}
+
+// Remove durably deletes the write-ahead log in dir. The segments that it covers must be synced.
+func Remove(fsys vfs.FS, dir string) error {
+	if _, err := fsys.Stat(dir); err != nil {
+		return unlessMissing(err)
+	}
+	for _, name := range fileNames {
+		if err := unlessMissing(fsys.Remove(path.Join(dir, name))); err != nil {
+			return err
+		}
+	}
+	return fsys.SyncDir(dir)
+}
+
+func unlessMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}

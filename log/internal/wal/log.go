@@ -1,0 +1,304 @@
+package wal
+
+import (
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// Segment is a file whose appends the log covers until a checkpoint.
+type Segment interface {
+	// Sync makes the file's contents durable, or else its deletion.
+	Sync() error
+}
+
+// Options configure a Log.
+type Options struct {
+	FS     vfs.FS
+	Dir    string
+	Clock  clock.Clock
+	Logger *slog.Logger
+	// MaxBytes limits both files together; 0 means 128 MiB.
+	MaxBytes int64
+	// Reserve is free disk space that the log does not grow into.
+	Reserve int64
+	// SyncMany has the effect of calling sync for 0 to n-1, as fast as the disk allows.
+	SyncMany func(n int, sync func(i int) error) error
+	// OnFailed is called when a background checkpoint fails.
+	OnFailed func(error)
+}
+
+// Counters describe the activity of a Log. Reading them never waits for the disk.
+type Counters struct {
+	Commits, WrittenBytes, Checkpoints atomic.Int64
+	// Overflows counts the entries that Add rejected.
+	Overflows atomic.Int64
+	// Size is the disk space of the files.
+	Size atomic.Int64
+}
+
+// Log is a write-ahead log. One goroutine at a time calls Add, Commit and Discard.
+type Log struct {
+	Counters
+
+	o          Options
+	wake, stop chan struct{}
+	running    sync.WaitGroup
+	urgent     atomic.Int32 // callers that wait for a checkpoint
+	live       liveCounts
+
+	maintenance struct {
+		ioMutex
+		generation uint64
+		retryAt    time.Time // of creating a file
+	}
+
+	mu struct {
+		ioMutex
+		active, standby, retiring *file     // at most two are set
+		frame                     []byte    // entries for the next commit, after space for the frame header
+		pending                   []Segment // their segments
+		wanted                    bool      // Add was called, so the files are needed
+		err                       error
+	}
+}
+
+// ioMutex is a lock that is held across disk I/O. Unlike a sync.Mutex, it lets testing/synctest advance time while
+// a goroutine waits for a stalled disk.
+type ioMutex chan struct{}
+
+func (m ioMutex) Lock()   { m <- struct{}{} }
+func (m ioMutex) Unlock() { <-m }
+
+// liveCounts counts each partition's segments in both files. It lets Release return without waiting for a commit.
+type liveCounts struct {
+	mu     sync.Mutex
+	counts map[kafkaproto.PartitionID]int
+}
+
+func (c *liveCounts) add(id kafkaproto.PartitionID, n int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.counts == nil {
+		c.counts = make(map[kafkaproto.PartitionID]int)
+	}
+	if c.counts[id] += n; c.counts[id] == 0 {
+		delete(c.counts, id)
+	}
+}
+
+func (c *liveCounts) has(id kafkaproto.PartitionID) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.counts[id] > 0
+}
+
+// New returns a log for a directory that holds none. It creates its files in the background after the first Add.
+func New(o Options) *Log {
+	if o.MaxBytes <= 0 {
+		o.MaxBytes = 128 << 20
+	}
+	l := &Log{o: o, wake: make(chan struct{}, 1), stop: make(chan struct{})}
+	l.mu.ioMutex, l.maintenance.ioMutex = make(ioMutex, 1), make(ioMutex, 1)
+	return l
+}
+
+// Add copies e into the next commit. If it returns false, the caller must sync the segment instead. The segment's
+// directory entry and its bytes before e.Position must already be durable, in the segment or in this log.
+func (l *Log) Add(e Entry, seg Segment) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	m, f := &l.mu, l.mu.active
+	used := max(len(m.frame), frameHeaderSize)
+	need := wholeBlocks(int64(used + entryHeaderSize + len(e.Data)))
+	if !l.fitsLocked(need) {
+		l.Overflows.Add(1)
+		return false
+	}
+	if need > int64(cap(m.frame)) {
+		m.frame = append(alignedBuffer(min(2*need, maxFrameSize))[:0], m.frame...)
+	}
+	m.frame = appendEntry(m.frame[:used], e)
+	m.pending = append(m.pending, seg)
+	if len(f.segments) == 0 {
+		l.kick() // the timer may be off
+	}
+	if f.segments[e.Segment] == nil {
+		l.live.add(e.Segment.Partition, 1)
+	}
+	f.segments[e.Segment] = seg
+	return true
+}
+
+func (l *Log) fitsLocked(frameSize int64) bool {
+	m, f := &l.mu, l.mu.active
+	if !m.wanted {
+		m.wanted = true
+		l.kick()
+	}
+	if f == nil || f.broken || m.err != nil || frameSize > maxFrameSize {
+		return false
+	}
+	if f.end+frameSize > f.size {
+		f.full = true
+		l.kick()
+		return false
+	}
+	return true
+}
+
+// Commit makes the added entries durable.
+func (l *Log) Commit() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.commitLocked(); err != nil {
+		return err
+	}
+	if f := l.mu.active; f != nil && f.full && l.mu.standby != nil {
+		l.rotateLocked()
+		l.kick()
+	}
+	return nil
+}
+
+// Discard drops the added entries. The caller has synced their segments.
+func (l *Log) Discard() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.discardLocked()
+}
+
+func (l *Log) discardLocked() {
+	clear(l.mu.pending)
+	l.mu.frame, l.mu.pending = l.mu.frame[:0], l.mu.pending[:0]
+}
+
+func (l *Log) commitLocked() error {
+	m, f := &l.mu, l.mu.active
+	if m.err != nil || len(m.pending) == 0 {
+		return m.err
+	}
+	defer l.discardLocked()
+	frame := sealFrame(m.frame, f.salt, f.end)
+	size := int64(len(frame))
+	_, err := f.WriteAt(frame, f.end)
+	f.end += size
+	if err != nil { // a copy-on-write file system needs free space even to overwrite
+		l.o.Logger.Warn("failed to write to the write-ahead log; syncing segments directly", "error", err)
+		f.broken = true
+		l.kick()
+		return l.failLocked(l.syncAtOnce(m.pending))
+	}
+	f.full = f.full || f.end+2*size > f.size
+	l.Commits.Add(1)
+	l.WrittenBytes.Add(size)
+	return l.failLocked(f.Sync())
+}
+
+// rotateLocked starts to retire the active file. No entries are pending, and no other file is retiring.
+func (l *Log) rotateLocked() {
+	m := &l.mu
+	m.retiring, m.active, m.standby = m.active, m.standby, nil
+	if m.active != nil {
+		m.active.since = l.o.Clock.Now()
+	}
+}
+
+// failLocked records the first error, if any, and returns it.
+func (l *Log) failLocked(err error) error {
+	if err != nil && l.mu.err == nil {
+		l.mu.err = fmt.Errorf("write-ahead log: %w", err)
+	}
+	return l.mu.err
+}
+
+func (l *Log) fail(err error) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.failLocked(err)
+}
+
+// Unsynced returns the number of segments that the next checkpoint will sync.
+func (l *Log) Unsynced() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.mu.active == nil {
+		return 0
+	}
+	return len(l.mu.active.segments)
+}
+
+func (l *Log) kick() {
+	select {
+	case l.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Start runs Maintain in the background until Stop.
+func (l *Log) Start() {
+	timer := l.o.Clock.AfterFunc(maintainEvery, l.kick)
+	l.running.Go(func() {
+		defer timer.Stop()
+		for {
+			select {
+			case <-l.wake:
+			case <-l.stop:
+				return
+			}
+			if err := l.Maintain(); err != nil {
+				l.o.OnFailed(err)
+				return
+			}
+			if !l.idle() {
+				timer.Reset(maintainEvery)
+			}
+		}
+	})
+}
+
+// idle reports whether Maintain has nothing to do until the next Add.
+func (l *Log) idle() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	m := &l.mu
+	return !m.wanted || m.standby != nil && !m.active.holdsRecords() && !m.standby.holdsRecords()
+}
+
+// Stop ends the background goroutine and closes the files. With checkpoint set, it also syncs all segments and
+// removes the files.
+func (l *Log) Stop(checkpoint bool) error {
+	l.urgent.Add(1)
+	close(l.stop)
+	l.running.Wait()
+	l.maintenance.Lock()
+	defer l.maintenance.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	m := &l.mu
+	var segments []Segment
+	for _, f := range []*file{m.retiring, m.active, m.standby} {
+		if f != nil {
+			segments = append(segments, f.sortedSegments()...)
+			_ = f.Close() // syncs have reported every error that matters
+		}
+	}
+	m.retiring, m.active, m.standby = nil, nil, nil
+	defer func() { m.err = errStopped }()
+	if !checkpoint || !m.wanted {
+		return nil
+	}
+	if m.err != nil {
+		return m.err
+	}
+	if err := l.syncAtOnce(segments); err != nil {
+		return l.failLocked(err)
+	}
+	return l.failLocked(Remove(l.o.FS, l.o.Dir))
+}

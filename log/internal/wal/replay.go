@@ -1,0 +1,178 @@
+package wal
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"slices"
+
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// replayBuffer is how many bytes Replay collects before it writes them.
+const replayBuffer = 16 << 20
+
+// Locator returns the path of a segment file, or false if its partition is gone.
+type Locator func(SegmentID) (name string, ok bool)
+
+// patch is the entries of one segment in ascending order, with adjacent ones merged.
+type patch []Entry
+
+func (e Entry) end() int64 { return e.Position + int64(len(e.Data)) }
+
+func (p patch) add(e Entry) patch {
+	if n := len(p); n > 0 && p[n-1].end() == e.Position {
+		p[n-1].Data = append(p[n-1].Data, e.Data...)
+		return p
+	}
+	e.Data = slices.Clone(e.Data)
+	return append(p, e)
+}
+
+// fit returns the entries that apply to the named file, and its size with them. It stops before an entry that would
+// leave a hole: the file then stays short, and recovery sees that records are missing.
+func (p patch) fit(fsys vfs.FS, name string) (patch, int64, error) {
+	info, err := fsys.Stat(name)
+	if err != nil || info.IsDir() {
+		return nil, 0, unlessMissing(err)
+	}
+	size := info.Size()
+	for i, e := range p {
+		if e.Position > size {
+			return p[:i], size, nil
+		}
+		size = max(size, e.end())
+	}
+	return p, size, nil
+}
+
+// apply writes even bytes that appear to be there. After a failed sync they may exist in the page cache alone.
+func (p patch) apply(fsys vfs.FS, name string) error {
+	p, _, err := p.fit(fsys, name)
+	if len(p) == 0 {
+		return err
+	}
+	f, err := fsys.OpenFile(name, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	for _, e := range p {
+		if _, err = f.WriteAt(e.Data, e.Position); err != nil {
+			break
+		}
+	}
+	return errors.Join(err, f.Close())
+}
+
+// Replay writes the entries in dir to the segment files that still exist. The caller then syncs those files and
+// calls Remove, before it changes any of them.
+func Replay(fsys vfs.FS, dir string, locate Locator) (Report, error) {
+	patches, buffered := make(map[SegmentID]patch), 0
+	flush := func() error {
+		for _, id := range slices.SortedFunc(maps.Keys(patches), compareIDs) {
+			if name, ok := locate(id); ok {
+				if err := patches[id].apply(fsys, name); err != nil {
+					return err
+				}
+			}
+		}
+		clear(patches)
+		buffered = 0
+		return nil
+	}
+	report, err := scan(fsys, dir, func(e Entry) error {
+		patches[e.Segment] = patches[e.Segment].add(e)
+		if buffered += len(e.Data); buffered < replayBuffer {
+			return nil
+		}
+		return flush()
+	})
+	if err != nil {
+		return report, err
+	}
+	return report, flush()
+}
+
+// Overlay returns a view of fsys for reading, in which segment files look as they would after Replay. It holds the
+// entries in memory and writes nothing.
+func Overlay(fsys vfs.FS, dir string, locate Locator) (vfs.FS, error) {
+	patches := make(map[SegmentID]patch)
+	_, err := scan(fsys, dir, func(e Entry) error {
+		patches[e.Segment] = patches[e.Segment].add(e)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	o := overlay{FS: fsys, files: make(map[string]patchedFile)}
+	for id, p := range patches {
+		name, ok := locate(id)
+		if !ok {
+			continue
+		}
+		p, size, err := p.fit(fsys, name)
+		if err != nil {
+			return nil, err
+		}
+		if len(p) > 0 {
+			o.files[path.Clean(name)] = patchedFile{patch: p, size: size}
+		}
+	}
+	return o, nil
+}
+
+type overlay struct {
+	vfs.FS
+	files map[string]patchedFile
+}
+
+func (o overlay) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	f, err := o.FS.OpenFile(name, flag, perm)
+	if patched, ok := o.files[path.Clean(name)]; ok && err == nil {
+		patched.File = f
+		return patched, nil
+	}
+	return f, err
+}
+
+func (o overlay) Stat(name string) (fs.FileInfo, error) {
+	info, err := o.FS.Stat(name)
+	if patched, ok := o.files[path.Clean(name)]; ok && err == nil {
+		return patchedInfo{info, patched.size}, nil
+	}
+	return info, err
+}
+
+type patchedInfo struct {
+	fs.FileInfo
+	size int64
+}
+
+func (i patchedInfo) Size() int64 { return i.size }
+
+type patchedFile struct {
+	vfs.File
+	patch patch
+	size  int64
+}
+
+func (f patchedFile) Size() (int64, error) { return f.size, nil }
+
+func (f patchedFile) ReadAt(b []byte, pos int64) (int, error) {
+	n := max(0, min(int64(len(b)), f.size-pos))
+	if _, err := f.File.ReadAt(b[:n], pos); err != nil && !errors.Is(err, io.EOF) {
+		return 0, err
+	}
+	for _, e := range f.patch {
+		if from := max(pos, e.Position); from < min(pos+n, e.end()) {
+			copy(b[from-pos:n], e.Data[from-e.Position:])
+		}
+	}
+	if n < int64(len(b)) {
+		return int(n), io.EOF
+	}
+	return int(n), nil
+}

@@ -1,0 +1,240 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"path"
+	"sync"
+	"sync/atomic"
+
+	"github.com/valyala/bytebufferpool"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/log/internal/wal"
+	"github.com/sluicelog/sluice/log/segment"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+const (
+	walDir = "wal"
+	// maxTailBytes is the most that one log puts into the write-ahead log in one round. Above it, writing the bytes
+	// twice costs more than syncing the segment.
+	maxTailBytes = 96 << 10
+	// maxBufferedBytes limits the tails of all logs together.
+	maxBufferedBytes = 8 << 20
+)
+
+// writeAhead connects the logs of a store to its write-ahead log.
+type writeAhead struct {
+	*wal.Log
+	enabled  atomic.Bool
+	buffered atomic.Int64
+	buffers  bytebufferpool.Pool
+}
+
+// walTail is a copy of what was appended to a log since the last commit round. The log's mu guards it.
+type walTail struct {
+	buf    *bytebufferpool.ByteBuffer // nil if empty
+	file   *walSegment
+	pos    int64             // of buf in the segment
+	from   kafkaproto.Offset // the log end before buf
+	bypass bool              // an append was not copied, so the next round syncs the segment
+}
+
+func newWriteAhead(s *Store) *writeAhead {
+	return &writeAhead{Log: wal.New(wal.Options{
+		FS: s.fs, Dir: path.Join(s.o.Dir, walDir), Clock: s.clock, Logger: s.log, MaxBytes: s.o.WALBytes,
+		Reserve: s.o.Reserve, SyncMany: s.syncMany, OnFailed: func(err error) { _ = s.fail(err) },
+	})}
+}
+
+// enableWAL starts to use the write-ahead log if the directory's durable format allows it.
+func (s *Store) enableWAL(format feature.Level) {
+	if format >= feature.Level5 && s.o.WALBytes >= 0 {
+		s.wal.enabled.Store(true)
+	}
+}
+
+// copyToTailLocked notes that b was written at pos of the active segment, before the log end moves. An append that is
+// not awaited is left to the background sync. The caller holds mu.
+func (l *Log) copyToTailLocked(b []byte, pos int64, awaited bool) {
+	w, t := l.store.wal, &l.mu.tail
+	if t.bypass || !w.enabled.Load() {
+		return
+	}
+	if t.buf == nil {
+		t.pos, t.from = pos, l.EndOffset()
+		if t.file == nil || t.file.seg != l.mu.active {
+			t.file = &walSegment{l.store, l.mu.active}
+		}
+	}
+	size := int64(len(b))
+	if !awaited || t.file.seg != l.mu.active || pos+size-t.pos > maxTailBytes || w.buffered.Load()+size > maxBufferedBytes {
+		l.dropTailLocked()
+		t.bypass = true
+		return
+	}
+	if t.buf == nil {
+		t.buf = w.buffers.Get()
+	}
+	t.buf.B = append(t.buf.B, b...)
+	w.buffered.Add(size)
+}
+
+func (l *Log) dropTailLocked() {
+	w, t := l.store.wal, &l.mu.tail
+	if t.buf != nil {
+		w.buffered.Add(-int64(t.buf.Len()))
+		w.buffers.Put(t.buf)
+	}
+	t.buf, t.bypass = nil, false
+}
+
+// logTailLocked adds the tail to the write-ahead log if it holds everything after the synced offset. The caller holds
+// mu, and must sync the active segment if the result is false.
+func (l *Log) logTailLocked() bool {
+	t, active := &l.mu.tail, l.mu.active
+	if t.buf == nil || t.file.seg != active || t.from != l.SyncedOffset() || t.pos+int64(t.buf.Len()) != active.Size() {
+		return false
+	}
+	id := wal.SegmentID{Partition: l.id, Base: active.BaseOffset()}
+	return l.store.wal.Add(wal.Entry{Segment: id, Position: t.pos, Data: t.buf.B}, t.file)
+}
+
+// releaseWALLocked must precede any change to existing bytes of the log's segments, or a replay would undo the
+// change. The caller holds mu.
+func (l *Log) releaseWALLocked() error {
+	l.dropTailLocked()
+	return l.releaseWAL(wal.Urgent, math.MaxInt64)
+}
+
+// releaseWAL drops the entries of the segments up to lastBase. For rolled segments the caller need not hold mu.
+func (l *Log) releaseWAL(urgency wal.Urgency, lastBase kafkaproto.Offset) error {
+	s := l.store
+	if s.o.knobs.off.walRelease {
+		return nil
+	}
+	if err := s.wal.Release(urgency, wal.SegmentID{Partition: l.id, Base: lastBase}); err != nil {
+		return s.fail(err)
+	}
+	return nil
+}
+
+// walSegment implements wal.Segment.
+type walSegment struct {
+	store *Store
+	seg   *segment.Segment
+}
+
+// Sync also handles a segment that is being deleted. A power loss could undo the deletion, so either the file or its
+// absence must be durable before the write-ahead log forgets it.
+func (w *walSegment) Sync() error {
+	s := w.store
+	if err := s.Err(); err != nil { // a sync that follows a failed one proves nothing
+		return err
+	}
+	err := s.fds.sync(w.seg.Sync)
+	if errors.Is(err, segment.ErrGone) {
+		err = s.fds.sync(func() error { return syncFile(s.fs, w.seg.Path()) })
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		err = s.fs.SyncDir(path.Dir(w.seg.Path()))
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		err = s.fs.SyncDir(s.o.Dir)
+	}
+	return err
+}
+
+// replayWAL restores the segment bytes that were durable only in the write-ahead log, and removes that log. If it is
+// missing or corrupt, the recovery points reveal which partitions lost records.
+func (s *Store) replayWAL(logs []logDir, clean bool) error {
+	dir := path.Join(s.o.Dir, walDir)
+	if !clean {
+		report, err := wal.Replay(s.fs, dir, segmentLocator(s.o.Dir, logs))
+		if err != nil {
+			return err
+		}
+		if n := len(report.Corrupt); n > 0 {
+			s.log.Error("the write-ahead log is corrupt; partitions that lack records below their recovery point go offline",
+				"error", report.Corrupt[0], "ranges", n)
+		}
+		if report.Entries > 0 {
+			if err := s.syncFound(logs); err != nil {
+				return err
+			}
+			s.log.Info("replayed the write-ahead log", "entries", report.Entries, "bytes", report.Bytes)
+		}
+	}
+	format, err := readFormat(s.fs, s.o.Dir)
+	if err != nil {
+		return err
+	}
+	s.enableWAL(format)
+	return wal.Remove(s.fs, dir)
+}
+
+func segmentLocator(dataDir string, logs []logDir) wal.Locator {
+	names := make(map[kafkaproto.PartitionID]kafkaproto.TopicPartition, len(logs))
+	for _, d := range logs {
+		names[d.id] = d.tp
+	}
+	return func(id wal.SegmentID) (string, bool) {
+		tp, ok := names[id.Partition]
+		return path.Join(dataDir, tp.String(), segmentName(id.Base)+".log"), ok
+	}
+}
+
+// WithWAL returns a view of fsys for reading, in which segments include the records that a power loss left only in
+// the write-ahead log. name is a data directory, or a partition directory or segment in one. For any other name the
+// result is fsys.
+func WithWAL(fsys vfs.FS, name string) (vfs.FS, error) {
+	for _, up := range []string{".", "..", "../.."} {
+		dir := path.Join(name, up)
+		if _, err := fsys.Stat(path.Join(dir, formatFile)); err != nil {
+			continue
+		}
+		entries, err := fsys.ReadDir(dir)
+		if err != nil {
+			return nil, err
+		}
+		locator := sync.OnceValue(func() wal.Locator { return segmentLocator(dir, identifyLogs(fsys, dir, entries)) })
+		view, err := wal.Overlay(fsys, path.Join(dir, walDir), func(id wal.SegmentID) (string, bool) { return locator()(id) })
+		if err != nil {
+			return nil, fmt.Errorf("read the write-ahead log: %w", err)
+		}
+		return view, nil
+	}
+	return fsys, nil
+}
+
+// identifyLogs returns the entries of a data directory that are partitions with a readable topic ID.
+func identifyLogs(fsys vfs.FS, dir string, entries []fs.DirEntry) (logs []logDir) {
+	for _, e := range entries {
+		if tp, gone, ok := partitionDir(e.Name()); ok && !gone {
+			if topic, err := segment.ReadMetadata(fsys, path.Join(dir, e.Name())); err == nil {
+				logs = append(logs, logDir{kafkaproto.PartitionID{Topic: topic, Partition: tp.Partition}, tp})
+			}
+		}
+	}
+	return logs
+}
+
+// WALStats describes the write-ahead log since Open.
+type WALStats struct {
+	Commits, WrittenBytes, Checkpoints int64
+	// Overflows counts the segment syncs that were needed because the write-ahead log had no space.
+	Overflows int64
+	// Size is its current disk space in bytes.
+	Size int64
+}
+
+// WALStats returns the counters of the write-ahead log.
+func (s *Store) WALStats() WALStats {
+	w := s.wal
+	return WALStats{Commits: w.Commits.Load(), WrittenBytes: w.WrittenBytes.Load(), Checkpoints: w.Checkpoints.Load(),
+		Overflows: w.Overflows.Load(), Size: w.Size.Load()}
+}
