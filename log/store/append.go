@@ -122,7 +122,7 @@ func (l *Log) appendLocked(b batch.Batch, o *AppendOptions) (a Appended, rolled 
 	if err := m.active.Append(b, m.lastIndex+1); err != nil {
 		return a, rolled, err
 	}
-	l.noteKeys(b, pos)
+	l.keys.Appended(m.active, b, pos)
 	l.copyToTailLocked(b, pos, o.Synced || l.config.Load().Strict)
 	m.lastIndex++
 	if m.appendedMs = steadyMs; end == m.active.BaseOffset() {

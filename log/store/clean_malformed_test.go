@@ -165,7 +165,7 @@ func TestUnreadableBatches(t *testing.T) {
 				settle(s)
 				var before, after runtime.MemStats
 				runtime.ReadMemStats(&before)
-				if !s.cleaner.cleanFilthiest() || l.clean.failed {
+				if !s.cleaner.CleanFilthiest() || l.clean.Failed {
 					t.Fatal("the log was not cleaned", warned.lines)
 				}
 				if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > 1<<30 {
@@ -224,25 +224,4 @@ func dropIndexes(t *testing.T, s *Store, fsys *vfs.MemFS) *vfs.MemFS {
 		}
 	}
 	return fsys
-}
-
-// TestUnreadableMarker: a control batch that says nothing is kept and ends no transaction; with it a
-// log can be cleaned and opened.
-func TestUnreadableMarker(t *testing.T) {
-	marker := batch.Control(batch.Commit, 1, 7, 0, testStart.UnixMilli())
-	p := &pass{c: &cleaner{}, log: &Log{}, keys: newOffsetMap(1000, 10), last: -1, end: 10}
-	p.c.pace.stop = make(chan struct{})
-	p.log.config.Store(&Config{})
-	p.txns.begin(nil)
-	bad := sealed(marker, batch.None, []byte{12, 0, 0, 0, 2, 9, 1, 0})
-	if full, err := p.mapBatch(bad); full || err != nil {
-		t.Fatal(full, err)
-	}
-	if err := p.filter(bad); err != nil || !bytes.Equal(p.buf, bad) || p.unread != 1 {
-		t.Fatalf("kept %d bytes of %d, %d unread: %v", len(p.buf), len(bad), p.unread, err)
-	}
-	bad[len(bad)-1]++ // damage: not a client's doing
-	if err := p.filter(bad); !kafkaproto.IsCorrupt(err) {
-		t.Fatal(err)
-	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/internal/cleaner"
 	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -147,10 +148,10 @@ func TestCompaction(t *testing.T) {
 			c.open(fsys)
 			for range 4 {
 				c.write(20)
-				if !c.s.cleaner.cleanFilthiest() {
+				if !c.s.cleaner.CleanFilthiest() {
 					t.Fatal("nothing was cleaned")
 				}
-				cleaned := c.s.cleaner.from[c.l.tp]
+				cleaned := c.s.cleaner.FirstDirty(c.l.tp)
 				c.check(cleaned, false)
 				checkIndexes(t, c.l)
 				closeStore(t, c.s)
@@ -162,7 +163,7 @@ func TestCompaction(t *testing.T) {
 			// Tombstones go once they have been seen for delete.retention.ms.
 			clean := func() {
 				t.Helper()
-				if !c.s.cleaner.cleanFilthiest() {
+				if !c.s.cleaner.CleanFilthiest() {
 					t.Fatal("nothing was cleaned")
 				}
 			}
@@ -208,29 +209,29 @@ func TestCompactionIsDue(t *testing.T) {
 		c.l.SetConfig(cfg)
 	}
 	with(func(cfg *Config) { cfg.Compact = false })
-	if _, due := c.s.cleaner.look(c.l); due {
+	if _, due := c.s.cleaner.Look(cleanerLog{segmentReader{c.l}}); due {
 		t.Error("a log that is not compacted is due")
 	}
 	with(func(cfg *Config) { cfg.MinCompactionLag = time.Hour })
-	if j, due := c.s.cleaner.look(c.l); due {
+	if j, due := c.s.cleaner.Look(cleanerLog{segmentReader{c.l}}); due {
 		t.Errorf("due within min.compaction.lag.ms: %+v", j)
 	}
 	with(func(cfg *Config) {})
-	if j, due := c.s.cleaner.look(c.l); !due || j.ratio != 1 {
+	if j, due := c.s.cleaner.Look(cleanerLog{segmentReader{c.l}}); !due || j.Ratio != 1 {
 		t.Errorf("not due: %+v", j)
 	}
-	c.s.cleaner.cleanFilthiest()
-	if _, due := c.s.cleaner.look(c.l); due {
+	c.s.cleaner.CleanFilthiest()
+	if _, due := c.s.cleaner.Look(cleanerLog{segmentReader{c.l}}); due {
 		t.Error("due again without a write")
 	}
 	c.write(5)
 	with(func(cfg *Config) { cfg.MinCleanableRatio = 0.9 })
-	if j, due := c.s.cleaner.look(c.l); due || j.ratio == 0 {
+	if j, due := c.s.cleaner.Look(cleanerLog{segmentReader{c.l}}); due || j.Ratio == 0 {
 		t.Errorf("due below min.cleanable.dirty.ratio: %+v", j)
 	}
 	with(func(cfg *Config) { cfg.MinCleanableRatio, cfg.MaxCompactionLag = 0.9, time.Minute })
 	c.clk.Advance(2 * time.Minute)
-	if j, due := c.s.cleaner.look(c.l); !due || !j.must {
+	if j, due := c.s.cleaner.Look(cleanerLog{segmentReader{c.l}}); !due || !j.Overdue {
 		t.Errorf("not due after max.compaction.lag.ms: %+v", j)
 	}
 }
@@ -241,10 +242,10 @@ func TestCompactionSmallMap(t *testing.T) {
 		keys: 40}
 	c.open(vfs.Memory())
 	defer func() { closeStore(t, c.s) }()
-	c.s.SetCleaner(CleanerOptions{Enabled: true, DedupeBytes: 20 * slotBytes})
+	c.s.SetCleaner(CleanerOptions{Enabled: true, DedupeBytes: 20 * cleaner.SlotBytes})
 	c.write(60)
 	passes := 0
-	for c.s.cleaner.cleanFilthiest() {
+	for c.s.cleaner.CleanFilthiest() {
 		passes++
 		got := readAll(t, c.l, 0)
 		newest, want := map[string]rec{}, map[string]rec{}
@@ -293,7 +294,7 @@ func compactionCrash(t *testing.T, kind vfs.CrashKind, op int) (hit bool) {
 	c.open(fsys)
 	c.write(12)
 	if op%2 == 0 { // from the second pass on, cleaned segments are cleaned again
-		c.s.cleaner.cleanFilthiest()
+		c.s.cleaner.CleanFilthiest()
 		c.write(8)
 	}
 	var left atomic.Int64
@@ -304,7 +305,7 @@ func compactionCrash(t *testing.T, kind vfs.CrashKind, op int) (hit bool) {
 		}
 		return nil
 	})
-	c.s.cleaner.cleanFilthiest()
+	c.s.cleaner.CleanFilthiest()
 	hit = left.Load() < 0
 	if hit {
 		power = power.Crash(kind)
@@ -327,9 +328,9 @@ func compactionCrash(t *testing.T, kind vfs.CrashKind, op int) (hit bool) {
 	c.retries()
 	checkIndexes(t, c.l)
 	c.write(4)
-	for c.s.cleaner.cleanFilthiest() {
+	for c.s.cleaner.CleanFilthiest() {
 	}
-	c.check(c.s.cleaner.from[c.l.tp], false)
+	c.check(c.s.cleaner.FirstDirty(c.l.tp), false)
 	closeStore(t, c.s)
 	return hit
 }
@@ -381,7 +382,7 @@ func TestSwapRenamesOutOfOrder(t *testing.T) {
 		}
 		return nil
 	})
-	c.s.cleaner.cleanFilthiest()
+	c.s.cleaner.CleanFilthiest()
 	if !dead {
 		t.Fatal("no segment was swapped")
 	}

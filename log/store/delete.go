@@ -80,7 +80,7 @@ func (s *Store) moveAway(id kafkaproto.PartitionID, suffix string) (deletion, er
 	delete(s.mu.absent, id)
 	s.mu.Unlock()
 
-	s.cleaner.forget(l.tp)
+	s.cleaner.Forget(l.tp)
 	l.shut(kafkaproto.Faultf(kerr.UnknownTopicOrPartition, "%s was deleted", l.tp))
 	if absent { // what may stand under its name is not known to be this log
 		return deletion{log: l}, nil

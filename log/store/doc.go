@@ -12,6 +12,7 @@
 //	data dir   LOCK                       held while the broker runs
 //	           sluice.format              "version: 1": the layout of the directory
 //	           journal/                   log/journal
+//	           wal/                       log/internal/wal
 //	           cleaner-offset-checkpoint  Kafka's: how far logs are cleaned
 //	           orders-0/                  log/FORMAT.md, and of ours:
 //	             <end>.producers          producer state at log end <end>; <end>.snapshot is Kafka's
@@ -20,11 +21,14 @@
 //	             *.swap                   a snapshot that is being staged
 //	             damaged, forgetful       a replica that others are to replace (condemn.go, aside.go)
 //
+// Commit rounds, the write-ahead log, compaction and key indexing are packages under log/internal. Their adapters are
+// committer.go, wal.go, cleaner.go and indexer.go.
+//
 // Invariants:
 //
 //	S1  Offsets of a log are dense at append: a batch begins where the one before it ended.
 //	S2  A failed write leaves nothing: file, indexes, producer state and offsets are as before.
-//	S3  The synced offset never passes bytes that a sync has not covered.
+//	S3  The synced offset never passes bytes that a sync has not covered, in the segment or in the write-ahead log.
 //	S4  Bytes below the synced mark are never cut. Damage there takes the log offline, and only it;
 //	    so do files, or a directory, that are missing (missing.go, absent.go).
 //	S5  The log start only moves up, and is durable before it is seen.
@@ -37,12 +41,13 @@
 //	S10 From every offset in [start, end) a reader can advance to the end: compaction keeps the
 //	    last record in front of what it may not touch, and no empty batches.
 //	S11 A key index is only believed when it proves to be made of its segment. No append waits for one.
+//	S12 Existing bytes of a segment change only after releaseWAL.
 //
 // Lock order: Store.mu, janitor.sealing, Log.dirMu, Log.keys.mu, Log.mu, Log.prod, the segments' own.
-// committer.marking comes after Log.mu. Observers are called with
+// The locks of packages commit and wal come after Log.mu. Observers are called with
 // none of them. StartSolo alone holds the mu of several logs, in the order of their names.
 //
-// Goroutines, each started by Open and ended by Close: the committer (syncs, events), the janitor
+// Goroutines, each started by Open and ended by Close: the committer (syncs, events), checkpoints, the janitor
 // (sealing, retention, removal, background syncs, free space), pages (what stays in the page cache),
 // the keyer (indexes of keys), stalls (a disk that hangs), the cleaner and the scrubber when they are enabled. Timers are the clock's, and only wake these.
 //

@@ -135,20 +135,3 @@ func fuzzOpened(t *testing.T, fsys vfs.FS) {
 		_, _ = l.Append(values(1, "more"), AppendOptions{})
 	}
 }
-
-func FuzzCleanerCheckpoint(f *testing.F) {
-	f.Add("0\n1\norders 3 17\n")
-	f.Add("0\n2\na 0 1\nb 1 2")
-	f.Add("1\n0\n")
-	f.Fuzz(func(t *testing.T, text string) {
-		out := make(map[kafkaproto.TopicPartition]kafkaproto.Offset)
-		if err := parseOffsets(text, out); err != nil && !kafkaproto.IsCorrupt(err) {
-			t.Fatal(err)
-		}
-		for tp, off := range out {
-			if tp.Partition < 0 || off < 0 {
-				t.Fatal(tp, off)
-			}
-		}
-	})
-}

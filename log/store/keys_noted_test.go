@@ -34,7 +34,7 @@ func TestNotedKeysCutOff(t *testing.T) {
 	write(1, 1, 0, "kept", "cut")
 	l.CommitEntries(2, 1)
 	s.Step()
-	if l.keys.growing[0].noted == nil {
+	if !l.keys.AwaitsCommit() {
 		t.Fatal("the keyer has not taken the hashes of what is not committed")
 	}
 	write(3, 2, 1, "new")

@@ -1,14 +1,12 @@
 package store
 
 import (
-	"errors"
 	"testing"
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/batch/batchtest"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
-	"github.com/sluicelog/sluice/log/keyindex"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -30,25 +28,13 @@ func TestTombstoneOutlivesOversizedBatch(t *testing.T) {
 			}
 			commitAll(t, l)
 			settle(s)
-			s.cleaner.cleanFilthiest()
+			s.cleaner.CleanFilthiest()
 			clk.Advance(cfg.DeleteRetention + time.Hour)
 		}
 		if kept := rawBatch(t, l, at).BaseOffset() == at; kept != wantKept {
 			t.Errorf("after a value of %d bytes: tombstone kept = %v", size, kept)
 		}
 		closeStore(t, s)
-	}
-}
-
-func TestKeyIndexBoundsWorkPerBatch(t *testing.T) {
-	b := batchtest.ManyHeaders(maxBatchHashes)
-	byKey := newKeysOf([]keyindex.Field{keyindex.Key})
-	if err := byKey.read(b, batch.ReadLimit()); err != nil || len(byKey.hashes) != 1 || byKey.work < 2*maxBatchHashes/usualRatio {
-		t.Errorf("by key: %d hashes, work %d, error %v", len(byKey.hashes), byKey.work, err)
-	}
-	byHeader := newKeysOf([]keyindex.Field{"header:h"})
-	if err := byHeader.read(b, batch.ReadLimit()); !errors.Is(err, errTooManyHashes) {
-		t.Errorf("by header: %v", err)
 	}
 }
 

@@ -12,7 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/internal/cleaner"
 	"github.com/sluicelog/sluice/log/internal/commit"
+	"github.com/sluicelog/sluice/log/internal/indexer"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/log/segment"
@@ -116,13 +118,14 @@ type Log struct {
 
 	deletionGuard atomic.Pointer[func(upTo kafkaproto.Offset) kafkaproto.Offset] // see GuardDeletion
 
-	keys  logKeys    // indexes of keys in memory
-	clean cleanState // the cleaner's
-	raft  raftState  // of the replicated form
+	keys  *indexer.Log  // indexes of keys in memory
+	clean cleaner.State // the cleaner's
+	raft  raftState     // of the replicated form
 }
 
 func newLog(s *Store, id kafkaproto.PartitionID, tp kafkaproto.TopicPartition) *Log {
 	l := &Log{store: s, id: id, tp: tp, dir: path.Join(s.o.Dir, tp.String())}
+	l.keys = s.keyer.NewLog(indexerLog{segmentReader{l}})
 	l.rounds.Log = &target{log: l}
 	l.prod.state = producer.New(producer.Options{})
 	l.segs.Store(new([]*segment.Segment))
@@ -182,7 +185,7 @@ func (l *Log) SetConfig(c Config) {
 	l.prod.state.SetOptions(c.producerOptions())
 	l.prod.Unlock()
 	if l.Segments() > 0 {
-		l.store.keyer.look(l)
+		l.store.keyer.Look(l.keys)
 	}
 	if c.Strict && l.EndOffset() > l.SyncedOffset() {
 		l.store.committer.enqueue(l)

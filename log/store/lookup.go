@@ -149,4 +149,4 @@ func (r recordsIn) Scan(from, to int64, fn func(b batch.Batch, pos int64) error)
 	return moved(err)
 }
 
-func (r recordsIn) Index(f keyindex.Field) lookup.Index { return r.l.keyIndex(r.s, f) }
+func (r recordsIn) Index(f keyindex.Field) lookup.Index { return r.l.keys.Index(r.s, f) }

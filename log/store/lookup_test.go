@@ -308,18 +308,18 @@ func (m *askedLog) commit(*rapid.T) {
 // index has the keyer do some of its work.
 func (m *askedLog) index(t *rapid.T) {
 	for range rapid.IntRange(1, 5).Draw(t, "passes") {
-		m.s.keyer.pass()
+		m.s.keyer.Pass()
 	}
 }
 
 // indexed has the keyer do all its work: then no lookup reads records one by one.
 func (m *askedLog) indexed(t *rapid.T) {
 	m.commit(t)
-	m.s.keyer.pass()
+	m.s.keyer.Pass()
 	settle(m.s) // what was rolled to make room is sealed
 	commitAll(m.t, m.l)
 	settle(m.s)
-	for m.s.keyer.pass() == 0 {
+	for m.s.keyer.Pass() == 0 {
 	}
 	if len(m.cfg.Keys) == 0 {
 		eachFile(m.t, m.fs, ".keyindex", func(name string) { t.Fatalf("%s is there, and nobody asks for it", name) })
@@ -340,18 +340,18 @@ func (m *askedLog) indexed(t *rapid.T) {
 		if tries == 10 {
 			t.Fatalf("%v are read one by one, and nobody makes their indexes", scanned)
 		}
-		for m.s.keyer.pass() == 0 {
+		for m.s.keyer.Pass() == 0 {
 		}
 	}
 }
 
 // clean compacts, and the new segments have indexes at once.
 func (m *askedLog) clean(t *rapid.T) {
-	if !m.s.cleaner.cleanFilthiest() {
+	if !m.s.cleaner.CleanFilthiest() {
 		return
 	}
 	for _, seg := range *m.l.segs.Load() {
-		if seg.NextOffset() > m.s.cleaner.from[m.l.tp] || seg.Size() == 0 || len(m.cfg.Keys) == 0 {
+		if seg.NextOffset() > m.s.cleaner.FirstDirty(m.l.tp) || seg.Size() == 0 || len(m.cfg.Keys) == 0 {
 			continue
 		}
 		if k := must(seg.KeyIndex()); k == nil || !k.Has(m.cfg.Keys...) {

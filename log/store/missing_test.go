@@ -96,7 +96,7 @@ func lossy(t *testing.T) (earlier, later image, recs map[string][]rec) {
 		t.Fatal(err)
 	}
 	settle(c.s)
-	if !c.s.cleaner.cleanFilthiest() {
+	if !c.s.cleaner.CleanFilthiest() {
 		t.Fatal("nothing was cleaned")
 	}
 	closeStore(t, c.s)

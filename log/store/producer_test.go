@@ -388,7 +388,7 @@ func TestCompactTransactions(t *testing.T) {
 	}
 	pass := func() {
 		t.Helper()
-		if !s.cleaner.cleanFilthiest() {
+		if !s.cleaner.CleanFilthiest() {
 			t.Fatal("nothing was cleaned")
 		}
 	}

@@ -201,7 +201,7 @@ func (m *storageModel) compact(t *rapid.T) {
 	if err := m.l.retain(m.l.store.nowMs()); err != nil {
 		t.Fatalf("retention: %v", err)
 	}
-	for m.cfg.Compact && m.s.cleaner.cleanFilthiest() {
+	for m.cfg.Compact && m.s.cleaner.CleanFilthiest() {
 		m.seen.cleaned++
 	}
 	m.follow(t)

@@ -160,7 +160,7 @@ func (c *rcluster) soloLife(steps int) {
 			err = c.soloTrim(n)
 		case k < 36:
 			n.s.janitor.pass()
-			for c.cfg.Compact && n.s.cleaner.cleanFilthiest() {
+			for c.cfg.Compact && n.s.cleaner.CleanFilthiest() {
 				c.seen.cleaned++
 			}
 		case k < 38:
@@ -390,7 +390,7 @@ func (c *rcluster) step() {
 	case k < 95:
 		n.do("housekeeping", func() error {
 			n.s.janitor.pass()
-			for c.cfg.Compact && n.s.cleaner.cleanFilthiest() {
+			for c.cfg.Compact && n.s.cleaner.CleanFilthiest() {
 				c.seen.cleaned++
 			}
 			return errors.Join(n.s.Err(), n.l.Offline())

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
+	"github.com/sluicelog/sluice/log/internal/pace"
 	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/log/segment"
 )
@@ -240,7 +241,7 @@ func (l *Log) timeInBatch(seg *segment.Segment, h batch.Header, pos int64,
 }
 
 // errStop ends a scan early.
-var errStop = errors.New("stop")
+var errStop = pace.ErrStop
 
 // MaxTimestamp finds the first record below limit with the largest timestamp (row 36, -3).
 func (l *Log) MaxTimestamp(limit kafkaproto.Offset) (TimedOffset, error) {

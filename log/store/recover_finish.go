@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/internal/cleaner"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/log/segment"
@@ -346,7 +347,7 @@ func replayProducers(segs []*segment.Segment, state *producer.State, from, to, h
 				state.Append(p, nowMs)
 				done = append(done, state.Commit(min(hw, p.LastOffset()+1))...)
 			}
-			return unlessMalformed(err) // of an imported log: a marker that says nothing
+			return cleaner.UnlessMalformed(err) // of an imported log: a marker that says nothing
 		})
 		if err != nil && !errors.Is(err, errStop) {
 			return nil, err

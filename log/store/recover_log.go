@@ -135,7 +135,7 @@ func (r *logRecovery) list() error {
 	if err := segment.RemoveHalfKeys(fsys, r.l.dir, files.Other); err != nil {
 		return err
 	}
-	r.l.keys.files.Store(files.Keys)
+	r.l.keys.HasFiles.Store(files.Keys)
 	r.bases, r.orphans, r.others = files.Segments, files.Orphans, files.Other
 	r.must = inventory{fs: fsys, dir: r.l.dir, g: r.g, lost: r.o.lost}
 	return r.must.take(r.orphans)

@@ -215,7 +215,7 @@ func (l *Log) appendDataLocked(e *Entry, nowMs int64) (rolled bool, err error) {
 	if err := m.active.Append(b, e.Index); err != nil {
 		return rolled, err
 	}
-	l.noteKeys(b, pos)
+	l.keys.Appended(m.active, b, pos)
 	l.copyToTailLocked(b, pos, true)
 	if m.appendedMs = nowMs; end == m.active.BaseOffset() {
 		m.createdMs = nowMs

@@ -92,7 +92,7 @@ func (l *Log) cutMemoryLocked(index uint64, end journal.Synced) {
 	l.refreshView()
 	g := l.raft.view.Load()
 	l.raft.cuts++
-	l.voidNoted()
+	l.keys.Truncated()
 	l.raft.ring.cut(index)
 	l.raft.last.Store(index - 1)
 	m.lastIndex, m.lastNoop = index-1, 0

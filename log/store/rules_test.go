@@ -272,7 +272,7 @@ func (r *rulesRun) step() {
 	case n < 90:
 		r.do("housekeeping", func() error { r.s.janitor.pass(); return r.s.wal.Maintain() })
 	case n < 92:
-		r.do("cleaning", func() error { r.s.cleaner.cleanFilthiest(); return nil })
+		r.do("cleaning", func() error { r.s.cleaner.CleanFilthiest(); return nil })
 	case n < 94:
 		if r.do("clean stop", func() error { return r.s.Close() }) {
 			r.acked, r.kept, r.s = len(r.log), len(r.log), nil

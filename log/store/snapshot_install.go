@@ -48,7 +48,7 @@ func (l *Log) InstallSnapshot(snap pb.Snapshot, s *Staging) (Ticket, error) {
 	if err != nil {
 		return 0, fmt.Errorf("install snapshot in %s: %w", l.tp, err)
 	}
-	l.store.cleaner.forget(l.tp)
+	l.store.cleaner.Forget(l.tp)
 	l.tell(Event{Kind: Truncated, Offset: same})
 	l.tell(Event{Kind: StartMoved, Offset: l.StartOffset()})
 	l.tell(Event{Kind: Synced, Offset: l.SyncedOffset(), Ticket: t})
@@ -129,7 +129,7 @@ func (l *Log) takeSnapshotFiles(s *Staging, old []*segment.Segment) {
 	m.appendedMs = m.createdMs
 	m.lastIndex, m.lastNoop, m.mark = s.m.Index, 0, s.mark()
 	r.cuts++
-	l.voidNoted()
+	l.keys.Truncated()
 	r.ring.clear()
 	r.last.Store(s.m.Index)
 	r.commit.Store(s.m.Index)

@@ -270,7 +270,7 @@ func TestInstallCompacted(t *testing.T) {
 	}
 	from.CommitEntries(31, 30)
 	src.janitor.pass()
-	if !src.cleaner.cleanFilthiest() {
+	if !src.cleaner.CleanFilthiest() {
 		t.Fatal("nothing was cleaned")
 	}
 	x := mustExport(t, from)

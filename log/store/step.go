@@ -11,7 +11,7 @@ func (s *Store) Step() {
 		}
 	}
 	s.janitor.pass()
-	s.keyer.pass()
+	s.keyer.Pass()
 }
 
 // StepSync is the committer's part of Step.

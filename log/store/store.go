@@ -17,6 +17,8 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/internal/cleaner"
+	"github.com/sluicelog/sluice/log/internal/indexer"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -96,8 +98,8 @@ type Store struct {
 	wal       *writeAhead
 	committer *committer
 	janitor   *janitor
-	cleaner   *cleaner
-	keyer     *keyer
+	cleaner   *cleaner.Cleaner
+	keyer     *indexer.Indexer
 	scrubber  *scrubber
 	pages     *pages
 	stalls    *stalls
@@ -153,8 +155,8 @@ func Open(o Options) (*Store, error) {
 	s.mu.logs = make(map[kafkaproto.PartitionID]*Log)
 	s.mu.names = make(map[kafkaproto.TopicPartition]*Log)
 	s.mu.absent = make(map[kafkaproto.PartitionID]error)
-	s.committer, s.janitor, s.cleaner = newCommitter(s), newJanitor(s), newCleaner(s)
-	s.scrubber, s.pages, s.keyer = newScrubber(s), newPages(s), newKeyer(s)
+	s.committer, s.janitor, s.keyer = newCommitter(s), newJanitor(s), newKeyer(s)
+	s.scrubber, s.pages, s.cleaner = newScrubber(s), newPages(s), newCleaner(s)
 	s.stalls, s.wal = newStalls(s), newWriteAhead(s)
 	if err := s.open(); err != nil {
 		return nil, fmt.Errorf("open data directory %s: %w", o.Dir, errors.Join(err, s.closeFiles()))
@@ -164,10 +166,12 @@ func Open(o Options) (*Store, error) {
 	s.stalls.start()
 	s.space.refresh(s, s.clock.Now()) // a disk that is full already takes no first records
 	s.janitor.start()
-	s.cleaner.start()
+	s.cleaner.Start()
 	s.scrubber.start()
 	s.pages.start()
-	s.keyer.start()
+	if !o.knobs.manual && !o.knobs.keysByHand {
+		s.keyer.Start()
+	}
 	return s, nil
 }
 
@@ -241,7 +245,7 @@ func (s *Store) OpenLog(id kafkaproto.PartitionID, tp kafkaproto.TopicPartition,
 		return nil, fmt.Errorf("create log %s: %w", tp, err)
 	}
 	s.mu.logs[id], s.mu.names[tp], s.mu.sorted = l, l, nil
-	s.keyer.look(l)
+	s.keyer.Look(l.keys)
 	return l, nil
 }
 
@@ -390,8 +394,8 @@ func (s *Store) Close() error {
 	s.mu.closed = true
 	s.mu.Unlock()
 	close(s.fds.closing)
-	s.cleaner.close()
-	s.keyer.close()
+	s.cleaner.Stop()
+	s.keyer.Stop()
 	s.scrubber.close()
 	s.janitor.close()
 	s.committer.close()

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/internal/cleaner"
 	"github.com/sluicelog/sluice/log/internal/wal"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
@@ -16,7 +17,7 @@ import (
 
 // errSwapped is in the chain of an error behind the point of no return: the new segment is in use,
 // and the next start finishes the swap.
-var errSwapped = errors.New("swap is not finished")
+var errSwapped = cleaner.ErrSwapped
 
 // indexExts are the files beside a segment's .log that can be made again.
 var indexExts = [...]string{".index", ".timeindex", ".raftindex", ".txnindex", ".sum", ".keyindex"}

@@ -8,6 +8,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/internal/pace"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -186,14 +187,14 @@ type scrubber struct {
 	wake chan struct{}
 	stop chan struct{}
 	done chan struct{}
-	pace pacer
+	pace pace.Pacer
 }
 
 func newScrubber(s *Store) *scrubber {
 	c := &scrubber{s: s, wake: make(chan struct{}, 1), stop: make(chan struct{}),
 		done: make(chan struct{})}
-	c.pace = pacer{clock: s.clock, stop: c.stop}
-	c.pace.rate.Store(s.o.Scrub.BytesPerSec)
+	c.pace = pace.Pacer{Clock: s.clock, Stop: c.stop}
+	c.pace.Rate.Store(s.o.Scrub.BytesPerSec)
 	return c
 }
 
@@ -244,7 +245,7 @@ func (c *scrubber) scrub() error {
 			if !seg.Sealed() {
 				continue
 			}
-			err := seg.Verify(c.pace.take)
+			err := seg.Verify(c.pace.Take)
 			switch {
 			case err == nil, errors.Is(err, segment.ErrGone):
 			case errors.Is(err, errStop):

@@ -202,7 +202,7 @@ func TestWALDoesNotUndoCompaction(t *testing.T) {
 	r.write(l, "no key", "no key", "last")
 	noError(t, l.Roll())
 	r.Step()
-	r.cleaner.cleanFilthiest()
+	r.cleaner.CleanFilthiest()
 	r.crash(vfs.PowerCrash)
 	r.start()
 	wantValues(t, readAll(t, r.strict(1), 0), 2, []string{"last"})
@@ -233,7 +233,7 @@ func TestWALCheckpointDuringDeletion(t *testing.T) {
 	for seed := range uint64(12) {
 		r := newWALRig(t, seed)
 		r.write(r.strict(1), "a")
-		must(r.moveAway(testID(1)))
+		must(r.moveAway(testID(1), deleteSuffix))
 		r.clk.Advance(time.Minute)
 		noError(t, r.wal.Maintain())
 		r.crash(vfs.PowerCrash)

@@ -1,4 +1,4 @@
-package store
+package cleaner
 
 import (
 	"github.com/sluicelog/sluice/kafkaproto"

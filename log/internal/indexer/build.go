@@ -1,4 +1,4 @@
-package store
+package indexer
 
 import (
 	"errors"
@@ -24,7 +24,7 @@ type keyBuild struct {
 
 // step reads on in the segment whose file is being made, or begins with the next. It tells when there is
 // more to do, -1: nothing.
-func (k *keyer) step(logs []*Log) time.Duration {
+func (k *Indexer) step(logs []*Log) time.Duration {
 	if wait := k.pause(); wait > 0 {
 		return wait
 	}
@@ -50,7 +50,7 @@ func (k *keyer) step(logs []*Log) time.Duration {
 	if err != nil {
 		k.abandon(nil)
 		if kafkaproto.IsCorrupt(err) {
-			_ = b.l.readFailed(err)
+			_ = b.l.ReadFailed(err)
 		} else {
 			k.fail(b.l, b.seg, err)
 		}
@@ -58,22 +58,16 @@ func (k *keyer) step(logs []*Log) time.Duration {
 	return k.pause()
 }
 
-// KeyIndexes tells how much memory the indexes of active segments take, in bytes, and how many sealed segments
-// still lack the index that is asked for.
-func (s *Store) KeyIndexes() (memory, missing int64) {
-	return s.keyer.memory.Load(), s.keyer.missing.Load()
-}
-
 // next finds a sealed segment without an index: the newest of the log that comes first.
-func (k *keyer) next(logs []*Log) bool {
-	now := k.s.clock.Now()
+func (k *Indexer) next(logs []*Log) bool {
+	now := k.env.Clock.Now()
 	missing := int64(0)
 	for _, l := range logs {
-		fields := l.config.Load().Keys
+		fields := l.Fields()
 		if l.Offline() != nil || len(fields) == 0 {
 			continue
 		}
-		for _, seg := range slices.Backward(*l.segs.Load()) {
+		for _, seg := range slices.Backward(l.SegmentList()) {
 			if !l.lacksKeys(seg, fields) {
 				continue
 			}
@@ -102,7 +96,7 @@ func (l *Log) lacksKeys(seg *segment.Segment, fields []keyindex.Field) bool {
 	return file == nil || !file.Has(fields...)
 }
 
-func (k *keyer) begin(l *Log, seg *segment.Segment, fields []keyindex.Field) {
+func (k *Indexer) begin(l *Log, seg *segment.Segment, fields []keyindex.Field) {
 	w, err := seg.WriteKeys(fields)
 	if err != nil {
 		k.fail(l, seg, err)
@@ -112,9 +106,9 @@ func (k *keyer) begin(l *Log, seg *segment.Segment, fields []keyindex.Field) {
 }
 
 func (l *Log) growingTable(seg *segment.Segment) bool {
-	l.keys.mu.Lock()
-	defer l.keys.mu.Unlock()
-	return l.keys.growingOf(seg) != nil
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.growingOf(seg) != nil
 }
 
 // read adds the next batches.
@@ -128,12 +122,12 @@ func (b *keyBuild) read() error {
 			return err
 		}
 		b.pos = pos + int64(len(bt))
-		return b.keys.add(&b.table, bt, pos, b.l.maxExpanded())
+		return b.keys.add(&b.table, bt, pos, batch.ReadLimit())
 	})
 	if errors.Is(err, errStop) {
 		err = nil
 	}
-	if err == nil && b.table.Bytes() > b.l.store.keyer.o.part {
+	if err == nil && b.table.Bytes() > b.l.indexer.o.Part {
 		err = b.flush()
 	}
 	return err
@@ -147,7 +141,7 @@ func (b *keyBuild) flush() error {
 }
 
 // abandon gives up the file that is being made, if it is one of l, or any with nil.
-func (k *keyer) abandon(l *Log) {
+func (k *Indexer) abandon(l *Log) {
 	b := k.build
 	if b == nil || l != nil && b.l != l {
 		return
@@ -157,6 +151,6 @@ func (k *keyer) abandon(l *Log) {
 		return
 	}
 	if err := b.w.Abort(); err != nil {
-		k.s.log.Warn("abandon key index", "partition", b.l.tp.String(), "error", err)
+		k.env.Logger.Warn("abandon key index", "partition", b.l.TP().String(), "error", err)
 	}
 }

@@ -1,4 +1,4 @@
-package store
+package cleaner
 
 import (
 	"errors"
@@ -18,14 +18,14 @@ import (
 const cleanerCheckpoint = "cleaner-offset-checkpoint"
 
 // readCleanerCheckpoint reads the file. What is missing or damaged costs one longer pass.
-func readCleanerCheckpoint(s *Store) map[kafkaproto.TopicPartition]kafkaproto.Offset {
+func readCleanerCheckpoint(env Env) map[kafkaproto.TopicPartition]kafkaproto.Offset {
 	out := make(map[kafkaproto.TopicPartition]kafkaproto.Offset)
-	b, err := vfs.ReadFile(s.fs, path.Join(s.o.Dir, cleanerCheckpoint), 64<<20)
+	b, err := vfs.ReadFile(env.FS, path.Join(env.Dir, cleanerCheckpoint), 64<<20)
 	if err == nil {
 		err = parseOffsets(string(b), out)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		s.log.Warn("read "+cleanerCheckpoint+"; logs are cleaned from their start", "error", err)
+		env.Logger.Warn("read "+cleanerCheckpoint+"; logs are cleaned from their start", "error", err)
 		clear(out)
 	}
 	return out
@@ -53,17 +53,17 @@ func parseOffsets(text string, out map[kafkaproto.TopicPartition]kafkaproto.Offs
 }
 
 // writeCheckpoint replaces the file. Logs that are gone, or compacted no more, drop out.
-func (c *cleaner) writeCheckpoint() {
+func (c *Cleaner) writeCheckpoint() {
 	var lines []string
-	for _, l := range c.s.Logs() {
-		if off, ok := c.from[l.tp]; ok && l.config.Load().Compact {
-			lines = append(lines, fmt.Sprintf("%s %d %d", l.tp.Topic, l.tp.Partition, off))
+	for l := range c.env.Logs {
+		if off, ok := c.from[l.TP()]; ok && l.Policy().Compact {
+			lines = append(lines, fmt.Sprintf("%s %d %d", l.TP().Topic, l.TP().Partition, off))
 		}
 	}
 	sort.Strings(lines)
 	text := fmt.Sprintf("0\n%d\n%s\n", len(lines), strings.Join(lines, "\n"))
-	if err := vfs.WriteFileAtomic(c.s.fs, path.Join(c.s.o.Dir, cleanerCheckpoint),
+	if err := vfs.WriteFileAtomic(c.env.FS, path.Join(c.env.Dir, cleanerCheckpoint),
 		[]byte(text)); err != nil {
-		c.s.log.Warn("write "+cleanerCheckpoint, "error", err)
+		c.env.Logger.Warn("write "+cleanerCheckpoint, "error", err)
 	}
 }

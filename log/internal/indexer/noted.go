@@ -1,4 +1,4 @@
-package store
+package indexer
 
 import (
 	"math"
@@ -12,9 +12,9 @@ import (
 	"github.com/sluicelog/sluice/log/segment"
 )
 
-// notedKeys are hashes that appends leave for the keyer. They are made while a batch is in the processor's
+// notedKeys are hashes that appends leave for the indexer. They are made while a batch is in the processor's
 // cache: to read it again later costs several times as much. They only spare work. Batches without, which
-// are compressed, or came when the keyer was far behind, are read from the segment.
+// are compressed, or came when the indexer was far behind, are read from the segment.
 type notedKeys struct {
 	cuts atomic.Uint64 // how often all that was noted has become void
 
@@ -39,13 +39,13 @@ type notedBatch struct {
 
 const (
 	notedSize = 32 // bytes of a notedBatch
-	// notedMany is from how many hashes on the keyer is called early: lookups have to add what it has not.
+	// notedMany is from how many hashes on the indexer is called early: lookups have to add what it has not.
 	notedMany = 64 << 10
-	// notedShare is the part of KeyOptions.Memory that may be taken by what the keyer has not looked at yet.
+	// notedShare is the part of Options.Memory that may be taken by what the indexer has not looked at yet.
 	notedShare = 8
 )
 
-// keyPages are pages that the keyer is done with.
+// keyPages are pages that the indexer is done with.
 var keyPages = sync.Pool{New: func() any { return new(keyPage) }}
 
 func (p *keyPage) begin(seg *segment.Segment, fields []keyindex.Field, cuts uint64) {
@@ -56,10 +56,10 @@ func (p *keyPage) begin(seg *segment.Segment, fields []keyindex.Field, cuts uint
 
 func (p *keyPage) bytes() int64 { return int64(len(p.keys.hashes)*4 + len(p.batches)*notedSize) }
 
-// noteKeys leaves the hashes of a batch that has been written at pos. The caller holds mu.
-func (l *Log) noteKeys(b batch.Batch, pos int64) {
-	fields, k, keyer := l.config.Load().Keys, &l.keys.noted, l.store.keyer
-	if len(fields) == 0 || b.Codec() != batch.None || keyer.noted.Load() > keyer.o.Memory/notedShare {
+// Appended leaves the hashes of a batch that has been written at pos. The caller holds the writer's lock.
+func (l *Log) Appended(active *segment.Segment, b batch.Batch, pos int64) {
+	fields, k, indexer := l.Fields(), &l.noted, l.indexer
+	if len(fields) == 0 || b.Codec() != batch.None || indexer.noted.Load() > indexer.o.Memory/notedShare {
 		return
 	}
 	k.mu.Lock()
@@ -68,39 +68,39 @@ func (l *Log) noteKeys(b batch.Batch, pos int64) {
 	if n := len(k.pages); n > 0 {
 		p = k.pages[n-1]
 	}
-	if p == nil || p.seg != l.mu.active || !slices.Equal(p.keys.fields, fields) {
+	if p == nil || p.seg != active || !slices.Equal(p.keys.fields, fields) {
 		p = keyPages.Get().(*keyPage)
-		p.begin(l.mu.active, fields, k.cuts.Load())
+		p.begin(active, fields, k.cuts.Load())
 		k.pages = append(k.pages, p)
 	}
 	before, had := p.bytes(), len(p.keys.hashes)
 	if err := p.keys.read(b, 0); err != nil {
 		p.keys.hashes = p.keys.hashes[:had]
-		return // the keyer finds out what is wrong
+		return // the indexer finds out what is wrong
 	}
 	p.batches = append(p.batches, notedBatch{pos, pos + int64(len(b)), b.NextOffset(), len(p.keys.hashes)})
-	keyer.noted.Add(p.bytes() - before)
+	indexer.noted.Add(p.bytes() - before)
 	if len(p.keys.hashes) >= notedMany {
-		keyer.kick()
+		indexer.kick()
 	}
 }
 
-// voidNoted forgets what was noted, as it may speak of batches that have been cut off.
-func (l *Log) voidNoted() {
-	l.keys.noted.cuts.Add(1)
+// Truncated forgets what was noted, as it may speak of batches that have been cut off.
+func (l *Log) Truncated() {
+	l.noted.cuts.Add(1)
 	l.takeNoted(func(*keyPage) bool { return true })
 }
 
 // takeNoted takes the pages away that are chosen, and gives the first.
 func (l *Log) takeNoted(chosen func(*keyPage) bool) (first *keyPage) {
-	k := &l.keys.noted
+	k := &l.noted
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.pages = slices.DeleteFunc(k.pages, func(p *keyPage) bool {
 		if !chosen(p) {
 			return false
 		}
-		l.store.keyer.noted.Add(-p.bytes())
+		l.indexer.noted.Add(-p.bytes())
 		if first == nil {
 			first = p
 		}
@@ -109,20 +109,20 @@ func (l *Log) takeNoted(chosen func(*keyPage) bool) (first *keyPage) {
 	return first
 }
 
-// pruneNoted forgets what was noted of segments that have no table in memory. The caller holds keys.mu.
+// pruneNoted forgets what was noted of segments that have no table in memory. The caller holds mu.
 func (l *Log) pruneNoted() {
 	l.takeNoted(func(p *keyPage) bool {
-		segs := *l.segs.Load() // the newest may have begun a moment ago
-		return (len(segs) == 0 || p.seg != segs[len(segs)-1]) && l.keys.growingOf(p.seg) == nil
+		segs := l.SegmentList() // the newest may have begun a moment ago
+		return (len(segs) == 0 || p.seg != segs[len(segs)-1]) && l.growingOf(p.seg) == nil
 	})
 }
 
 // addNoted adds the batches below hw that come next, as far as their hashes were noted. It tells where the next
-// one begins that was. The caller holds keys.mu, and has looked at the high watermark before: what is below
+// one begins that was. The caller holds mu, and has looked at the high watermark before: what is below
 // is not cut off any more.
 func (g *growingKeys) addNoted(l *Log, hw kafkaproto.Offset) int64 {
 	for {
-		if g.noted == nil || g.noted.cuts != l.keys.noted.cuts.Load() {
+		if g.noted == nil || g.noted.cuts != l.noted.cuts.Load() {
 			g.noted = l.takeNoted(func(p *keyPage) bool { return p.seg == g.seg && slices.Equal(p.keys.fields, g.keys.fields) })
 		}
 		p := g.noted

@@ -1,10 +1,9 @@
-package store
+package indexer
 
 import (
 	"errors"
+	"fmt"
 	"slices"
-	"sync"
-	"sync/atomic"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
@@ -12,19 +11,6 @@ import (
 	"github.com/sluicelog/sluice/log/lookup"
 	"github.com/sluicelog/sluice/log/segment"
 )
-
-// logKeys are the key indexes of a log that are not on disk yet. Those of sealed segments lie beside them.
-type logKeys struct {
-	// files: there may be key indexes on disk, also when none are asked for.
-	files atomic.Bool
-	// mu is held while batches are added, never over the writing of a file.
-	mu      sync.Mutex
-	growing []*growingKeys // one for a segment, ascending
-	noted   notedKeys
-	// since is where the log ended when the keyer first saw it: what lies below was there before.
-	since kafkaproto.Offset
-	known bool
-}
 
 // growingKeys is the index of a segment that is not sealed, or was a moment ago.
 type growingKeys struct {
@@ -53,6 +39,8 @@ const (
 	// maxBatchHashes bounds the index entries of one batch. Lookups always read a batch with more.
 	maxBatchHashes = 1 << 20
 )
+
+var errStop = errors.New("stop scanning")
 
 var errTooManyHashes = errors.New("batch has too many keys and headers to index")
 
@@ -124,7 +112,7 @@ func (g *growingKeys) grow(l *Log, most int64) (left int64, err error) {
 		if g.next >= hw || g.pos >= g.seg.Size() {
 			return 0, nil
 		}
-		end, err := recordsIn{g.seg, l}.Seek(hw)
+		end, err := l.Position(g.seg, hw)
 		if err != nil || end <= g.pos {
 			return 0, err
 		}
@@ -146,12 +134,12 @@ func (g *growingKeys) read(l *Log, to, most int64) error {
 		if g.keys.work-from >= most {
 			return errStop
 		}
-		if b.BaseOffset() < l.keys.since { // what was appended since then has just been checked
+		if b.BaseOffset() < l.since { // what was appended since then has just been checked
 			if err := b.VerifyCRC(); err != nil {
 				return err
 			}
 		}
-		if err := g.keys.add(&g.table, b, pos, l.maxExpanded()); err != nil {
+		if err := g.keys.add(&g.table, b, pos, batch.ReadLimit()); err != nil {
 			return err
 		}
 		g.pos, g.next = pos+int64(len(b)), b.NextOffset()
@@ -167,8 +155,8 @@ func (g *growingKeys) read(l *Log, to, most int64) error {
 func (g *growingKeys) complete() bool { return g.seg.Sealed() && g.pos == g.seg.Size() }
 
 // growingOf finds the table of a segment. The caller holds mu.
-func (k *logKeys) growingOf(seg *segment.Segment) *growingKeys {
-	for _, g := range slices.Backward(k.growing) {
+func (l *Log) growingOf(seg *segment.Segment) *growingKeys {
+	for _, g := range slices.Backward(l.growing) {
 		if g.seg == seg {
 			return g
 		}
@@ -179,17 +167,17 @@ func (k *logKeys) growingOf(seg *segment.Segment) *growingKeys {
 // lookupGrow is how many bytes a lookup adds to a table rather than read them for itself alone.
 const lookupGrow = 8 << 20
 
-// keyIndex is the index of a segment for a lookup, nil when there is none.
-func (l *Log) keyIndex(seg *segment.Segment, f keyindex.Field) lookup.Index {
-	l.keys.mu.Lock()
-	if g := l.keys.growingOf(seg); g != nil && slices.Contains(g.keys.fields, f) {
-		defer l.keys.mu.Unlock()
+// Index is the index of a segment for a lookup, nil when there is none.
+func (l *Log) Index(seg *segment.Segment, f keyindex.Field) lookup.Index {
+	l.mu.Lock()
+	if g := l.growingOf(seg); g != nil && slices.Contains(g.keys.fields, f) {
+		defer l.mu.Unlock()
 		if _, err := g.grow(l, lookupGrow); err != nil || g.pos == 0 {
 			return nil // who scans finds out what is wrong
 		}
 		return tableIndex{l, g, g.pos, g.next}
 	}
-	l.keys.mu.Unlock()
+	l.mu.Unlock()
 	file, err := seg.KeyIndex()
 	if err != nil && !errors.Is(err, segment.ErrGone) {
 		l.keysDamaged(seg, err)
@@ -202,12 +190,12 @@ func (l *Log) keyIndex(seg *segment.Segment, f keyindex.Field) lookup.Index {
 
 // keysDamaged has a key index made again.
 func (l *Log) keysDamaged(seg *segment.Segment, err error) {
-	l.store.log.Warn("a key index cannot be used; its segment is read instead until it is made again", "partition",
-		l.tp.String(), "segment", int64(seg.BaseOffset()), "error", err)
+	l.indexer.env.Logger.Warn("a key index cannot be used; its segment is read instead until it is made again", "partition",
+		l.TP().String(), "segment", int64(seg.BaseOffset()), "error", err)
 	if err := seg.ForgetKeys(); err != nil {
-		l.store.log.Warn("remove a damaged key index", "partition", l.tp.String(), "error", err)
+		l.indexer.env.Logger.Warn("remove a damaged key index", "partition", l.TP().String(), "error", err)
 	}
-	l.store.keyer.look(l)
+	l.indexer.Look(l)
 }
 
 // tableIndex is a table in memory, as far as it went when it was asked for.
@@ -221,8 +209,8 @@ type tableIndex struct {
 func (i tableIndex) Reach() (int64, kafkaproto.Offset) { return i.pos, i.next }
 
 func (i tableIndex) Find(dst []uint32, hash, limit uint32, most int) ([]uint32, error) {
-	i.l.keys.mu.Lock()
-	defer i.l.keys.mu.Unlock()
+	i.l.mu.Lock()
+	defer i.l.mu.Unlock()
 	return i.g.table.Find(dst, hash, limit, most), nil
 }
 
@@ -237,8 +225,11 @@ func (i fileIndex) Reach() (int64, kafkaproto.Offset) { return i.file.ID.Size, i
 
 func (i fileIndex) Find(dst []uint32, hash, limit uint32, most int) ([]uint32, error) {
 	dst, err := i.file.Find(dst, hash, limit, most)
-	if err == nil || errors.Is(err, segment.ErrGone) {
-		return dst, moved(err)
+	if err == nil {
+		return dst, nil
+	}
+	if errors.Is(err, segment.ErrGone) {
+		return dst, fmt.Errorf("%w: %w", lookup.ErrMoved, err)
 	}
 	i.l.keysDamaged(i.seg, err)
 	return dst, err

@@ -1,4 +1,4 @@
-package store
+package cleaner
 
 import (
 	"errors"
@@ -18,8 +18,8 @@ func malformed(err error) bool {
 		(errors.Is(err, batch.ErrMalformed) || errors.Is(err, batch.ErrTooLarge))
 }
 
-// unlessMalformed drops the error of a batch that cannot be read.
-func unlessMalformed(err error) error {
+// UnlessMalformed drops the error of a batch that cannot be read.
+func UnlessMalformed(err error) error {
 	if malformed(err) {
 		return nil
 	}
@@ -41,12 +41,12 @@ func (p *pass) keepUnread(b batch.Batch, cause error) error {
 
 // warnUnread tells of the batches that were kept unread, of each once in the life of the process.
 func (p *pass) warnUnread() {
-	warned := &p.log.clean.unreadTo
+	warned := &p.log.State().unreadTo
 	if p.unread == 0 || p.lastUnread < *warned {
 		return
 	}
 	*warned = p.lastUnread + 1
-	p.c.s.log.Warn("records that a producer sent cannot be read; their batches are kept and the log is "+
-		"cleaned around them", "partition", p.log.tp.String(), "batches", p.unread, "first",
+	p.c.env.Logger.Warn("records that a producer sent cannot be read; their batches are kept and the log is "+
+		"cleaned around them", "partition", p.log.TP().String(), "batches", p.unread, "first",
 		int64(p.firstUnread), "last", int64(p.lastUnread), "error", p.unreadWhy)
 }

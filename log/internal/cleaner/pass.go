@@ -1,4 +1,4 @@
-package store
+package cleaner
 
 import (
 	"errors"
@@ -7,6 +7,8 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/internal/indexer"
+	"github.com/sluicelog/sluice/log/internal/pace"
 	"github.com/sluicelog/sluice/log/segment"
 )
 
@@ -18,8 +20,8 @@ const maxKeptBuilder = 4 << 20
 
 // pass is one run of the cleaner over one log.
 type pass struct {
-	c     *cleaner
-	log   *Log
+	c     *Cleaner
+	log   Log
 	segs  []*segment.Segment // the closed segments to rewrite, from the first on
 	after int64
 	// before and after are bytes of batches.
@@ -35,8 +37,9 @@ type pass struct {
 	horizonMs int64
 	builder   *batch.Builder
 	out       *segment.Segment
-	index     *cleanKeys // of out; nil: none
+	index     *indexer.Rewrite // of out; nil: none
 	buf       []byte
+	pos       int64 // in out, of the next batch that is kept
 
 	unread                  int // batches that were kept without being read
 	firstUnread, lastUnread kafkaproto.Offset
@@ -46,13 +49,13 @@ type pass struct {
 	oversized bool
 }
 
-func newPass(c *cleaner, j job) (*pass, error) {
+func newPass(c *Cleaner, j Job) (*pass, error) {
 	p := &pass{
-		c: c, log: j.log, from: j.from, end: j.to, last: -1, nowMs: c.s.nowMs(),
+		c: c, log: j.log, from: j.from, end: j.to, last: -1, nowMs: c.env.NowMs(),
 		keys: newOffsetMap(c.o.Load().DedupeBytes, int64(j.to-j.from)),
 	}
-	p.horizonMs = c.s.lateMs() + j.log.config.Load().DeleteRetention.Milliseconds()
-	for _, seg := range *j.log.segs.Load() {
+	p.horizonMs = c.env.LateMs() + j.log.Policy().DeleteRetention.Milliseconds()
+	for _, seg := range j.log.SegmentList() {
 		if seg.BaseOffset() < j.to {
 			p.segs = append(p.segs, seg)
 		}
@@ -74,7 +77,7 @@ func (p *pass) fillMap() error {
 		}
 		_, err := seg.ScanFrom(0, func(b batch.Batch, _ int64) error {
 			if full || b.BaseOffset() >= p.end {
-				return errStop
+				return pace.ErrStop
 			}
 			if err := p.take(b); err != nil {
 				return err
@@ -83,7 +86,7 @@ func (p *pass) fillMap() error {
 			full, err = p.mapBatch(b)
 			return err
 		})
-		if err != nil && (!errors.Is(err, errStop) || !full) {
+		if err != nil && (!errors.Is(err, pace.ErrStop) || !full) {
 			return err
 		}
 	}
@@ -106,23 +109,23 @@ func (p *pass) take(b batch.Batch) error {
 	if err := b.VerifyCRC(); err != nil {
 		return err
 	}
-	return p.c.pace.take(len(b))
+	return p.c.pace.Take(len(b))
 }
 
 // mapBatch puts the keys of a batch of committed records into the map; full: not all.
 func (p *pass) mapBatch(b batch.Batch) (full bool, err error) {
 	if b.IsControl() {
 		_, err := p.txns.marker(b)
-		return false, unlessMalformed(err)
+		return false, UnlessMalformed(err)
 	}
 	if p.txns.data(b) {
 		return false, nil
 	}
 	// First of all it is read whole: a record that nobody can read must not supersede one that can be.
 	if _, err := p.judge(b, nil); err != nil {
-		return false, unlessMalformed(err)
+		return false, UnlessMalformed(err)
 	}
-	_, err = b.Walk(p.log.maxExpanded(), func(r *batch.Record) (bool, error) {
+	_, err = b.Walk(batch.ReadLimit(), func(r *batch.Record) (bool, error) {
 		if r.Offset < p.from || r.Offset >= p.end {
 			return true, nil
 		}
@@ -148,8 +151,8 @@ func (p *pass) keepLast() {
 // abortedTxns lists the aborted transactions with data in the pass, by first offset.
 func (p *pass) abortedTxns() ([]segment.AbortedTxn, error) {
 	var out []segment.AbortedTxn
-	for _, seg := range *p.log.segs.Load() {
-		list, err := p.log.abortedIn(seg)
+	for _, seg := range p.log.SegmentList() {
+		list, err := p.log.AbortedIn(seg)
 		if err != nil {
 			return nil, err
 		}
@@ -166,14 +169,15 @@ func (p *pass) abortedTxns() ([]segment.AbortedTxn, error) {
 // cleanGroup writes one segment in the place of a run of segments.
 func (p *pass) cleanGroup(group []*segment.Segment) (err error) {
 	l, base := p.log, group[0].BaseOffset()
-	if err := segment.RemoveFiles(p.c.s.fs, l.dir, base, segment.Cleaned); err != nil {
+	if err := segment.RemoveFiles(p.c.env.FS, l.Dir(), base, segment.Cleaned); err != nil {
 		return err
 	}
-	if p.out, err = segment.Create(p.c.s.fs, l.dir, base, 0,
-		l.segmentOptions(segment.Cleaned)); err != nil {
+	if p.out, err = segment.Create(p.c.env.FS, l.Dir(), base, 0,
+		l.Policy().Output); err != nil {
 		return err
 	}
-	p.beginKeys()
+	p.index = p.c.env.Indexer.Rewrite(l.TP(), p.out, l.Policy().Keys)
+	p.pos = 0
 	for _, seg := range group {
 		p.before += seg.Size()
 		if _, err = seg.ScanFrom(0, func(b batch.Batch,
@@ -191,12 +195,12 @@ func (p *pass) cleanGroup(group []*segment.Segment) (err error) {
 	}
 	if err == nil {
 		p.after += p.out.Size()
-		p.endKeys()
-		err = l.swap(group, p.out)
+		p.index.Commit()
+		err = l.Swap(group, p.out)
 	}
-	p.dropKeys(nil)
-	if err != nil && !errors.Is(err, errSwapped) {
-		return errors.Join(err, p.out.Close(), segment.RemoveFiles(p.c.s.fs, l.dir, base,
+	p.index.Abort()
+	if err != nil && !errors.Is(err, ErrSwapped) {
+		return errors.Join(err, p.out.Close(), segment.RemoveFiles(p.c.env.FS, l.Dir(), base,
 			segment.Cleaned))
 	}
 	return err
@@ -207,7 +211,7 @@ func (p *pass) write() error {
 	if len(p.buf) == 0 {
 		return nil
 	}
-	if err := p.c.pace.take(len(p.buf)); err != nil {
+	if err := p.c.pace.Take(len(p.buf)); err != nil {
 		return err
 	}
 	err := p.out.Append(p.buf, 0)
@@ -221,7 +225,8 @@ func (p *pass) keep(b []byte) error {
 			return err
 		}
 	}
-	p.noteKeys(b)
+	p.index.Add(b, p.pos)
+	p.pos += int64(len(b))
 	p.buf = append(p.buf, b...)
 	return nil
 }
@@ -231,9 +236,7 @@ func (p *pass) filter(b batch.Batch) error {
 	if err := p.take(b); err != nil {
 		return err
 	}
-	if p.index != nil {
-		p.index.judged = false
-	}
+	p.index.BeginBatch()
 	discard, empty := false, false
 	horizon, hasHorizon := b.DeleteHorizon()
 	if b.IsControl() {
@@ -292,11 +295,8 @@ func (p *pass) judge(b batch.Batch, keep func(r *batch.Record)) (verdict, error)
 	horizon, has := b.DeleteHorizon()
 	gone := has && horizon <= p.nowMs && !p.oversized // tombstones have been seen long enough
 	control, next := b.IsControl(), b.BaseOffset()
-	indexed := p.index != nil
-	if indexed {
-		p.index.hashes, p.index.judged = p.index.hashes[:0], false
-	}
-	_, err := b.Walk(p.log.maxExpanded(), func(r *batch.Record) (bool, error) {
+	p.index.BeginBatch()
+	_, err := b.Walk(batch.ReadLimit(), func(r *batch.Record) (bool, error) {
 		if r.Offset < next || r.Offset > b.LastOffset() {
 			return false, fmt.Errorf("%w: record %d of the batch at %d has offset %d", batch.ErrMalformed,
 				v.all, b.BaseOffset(), r.Offset)
@@ -308,16 +308,16 @@ func (p *pass) judge(b batch.Batch, keep func(r *batch.Record)) (verdict, error)
 		}
 		v.kept++
 		v.tombstones = v.tombstones || !control && r.Value == nil
-		if indexed && !control {
-			indexed = p.index.hash(r, 0) == nil
+		if !control {
+			p.index.Record(r)
 		}
 		if keep != nil {
 			keep(r)
 		}
 		return true, nil
 	})
-	if indexed {
-		p.index.judged = err == nil
+	if err == nil {
+		p.index.EndBatch()
 	}
 	return v, err
 }

@@ -1,4 +1,4 @@
-package store
+package indexer
 
 import (
 	"errors"
@@ -13,17 +13,6 @@ import (
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
-// KeyOptions bound what key indexes cost.
-type KeyOptions struct {
-	// BytesPerSec is how fast segments are read whose index is missing; 0 means 50 MiB, negative: no bound.
-	BytesPerSec int64
-	// Memory is what the indexes of active segments may take together; above it the oldest is ended early
-	// (ruling 28). 0 means 128 MiB. An eighth of it may be used beside, for keys on their way into an index.
-	Memory int64
-
-	part int64 // the memory of the table that a file is made with; a larger index has several parts
-}
-
 const (
 	// keysEvery is how often the tables of active segments are brought up to the high watermark.
 	keysEvery = 200 * time.Millisecond
@@ -32,19 +21,19 @@ const (
 	// keysBehind is how far a table may be behind and still be brought up at once, when what it lacks was there
 	// before the broker started, or before the index was asked for.
 	keysBehind = 16 << 20
-	// keysPart is KeyOptions.part.
+	// keysPart is Options.Part.
 	keysPart = 64 << 20
 )
 
-// keyer makes the key indexes of the logs whose configuration asks for them (Config.Keys): in memory for
+// Indexer makes the key indexes of the logs whose configuration asks for them (Config.Keys): in memory for
 // active segments, which it follows, as files for sealed ones, the newest first. One goroutine per store; it
 // sleeps while no log asks. Appends leave it the hashes of what they write (notedKeys), and never wait for it.
-type keyer struct {
-	s    *Store
-	o    KeyOptions
-	wake chan struct{}
-	stop chan struct{}
-	done chan struct{}
+type Indexer struct {
+	env     Env
+	o       Options
+	wake    chan struct{}
+	stop    chan struct{}
+	running sync.WaitGroup
 
 	mu struct {
 		sync.Mutex
@@ -57,12 +46,13 @@ type keyer struct {
 	freeAt time.Time // when what was read is paid for
 	failed map[*segment.Segment]time.Time
 
-	memory, missing atomic.Int64 // KeyIndexes
-	noted           atomic.Int64 // bytes that appends have left for the keyer
+	memory, missing atomic.Int64 // see Usage
+	noted           atomic.Int64 // bytes that appends have left for the indexer
 }
 
-func newKeyer(s *Store) *keyer {
-	k := &keyer{s: s, o: s.o.Keys, wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
+// New returns an indexer that is not running.
+func New(env Env, o Options) *Indexer {
+	k := &Indexer{env: env, o: o, wake: make(chan struct{}, 1), stop: make(chan struct{}),
 		failed: make(map[*segment.Segment]time.Time)}
 	if k.o.BytesPerSec == 0 {
 		k.o.BytesPerSec = 50 << 20
@@ -70,15 +60,15 @@ func newKeyer(s *Store) *keyer {
 	if k.o.Memory <= 0 {
 		k.o.Memory = 128 << 20
 	}
-	if k.o.part == 0 {
-		k.o.part = int64(min(keysPart, memory.MaxDecoded()/4))
+	if k.o.Part == 0 {
+		k.o.Part = int64(min(keysPart, memory.MaxDecoded()/4))
 	}
 	return k
 }
 
-// look has the goroutine look at a log, whose configuration or files have changed.
-func (k *keyer) look(l *Log) {
-	if len(l.config.Load().Keys) == 0 && !l.keys.files.Load() {
+// Look has the goroutine look at a log, whose configuration or files have changed.
+func (k *Indexer) Look(l *Log) {
+	if len(l.Fields()) == 0 && !l.HasFiles.Load() {
 		return
 	}
 	k.mu.Lock()
@@ -89,31 +79,30 @@ func (k *keyer) look(l *Log) {
 	k.kick()
 }
 
-func (k *keyer) kick() {
+func (k *Indexer) kick() {
 	select {
 	case k.wake <- struct{}{}:
 	default:
 	}
 }
 
-func (k *keyer) start() {
-	if k.s.o.knobs.manual || k.s.o.knobs.keysByHand {
-		close(k.done)
-		return
-	}
-	k.timer = k.s.clock.AfterFunc(keysEvery, k.kick)
-	go k.run()
+// Start runs passes in the background.
+func (k *Indexer) Start() {
+	k.timer = k.env.Clock.AfterFunc(keysEvery, k.kick)
+	k.running.Go(k.run)
 }
 
-// close ends the goroutine; a file that is being made is abandoned.
-func (k *keyer) close() {
+// Stop waits for the goroutine and abandons an unfinished file.
+func (k *Indexer) Stop() {
 	close(k.stop)
-	<-k.done
+	k.running.Wait()
 	k.abandon(nil)
 }
 
-func (k *keyer) run() {
-	defer close(k.done)
+// Usage returns the memory of the active segments' indexes, and the number of sealed segments without an index.
+func (k *Indexer) Usage() (memory, missing int64) { return k.memory.Load(), k.missing.Load() }
+
+func (k *Indexer) run() {
 	defer k.timer.Stop()
 	for {
 		select {
@@ -121,15 +110,15 @@ func (k *keyer) run() {
 		case <-k.stop:
 			return
 		}
-		if wait := k.pass(); wait >= 0 {
+		if wait := k.Pass(); wait >= 0 {
 			k.timer.Reset(wait)
 		}
 	}
 }
 
-// pass does one step for each log and one step of the file that is being made. It tells when to come again,
+// Pass does one step for each log and one step of the file that is being made. It tells when to come again,
 // -1: when somebody calls.
-func (k *keyer) pass() time.Duration {
+func (k *Indexer) Pass() time.Duration {
 	k.mu.Lock()
 	logs := slices.Clone(k.mu.logs)
 	k.mu.Unlock()
@@ -139,11 +128,11 @@ func (k *keyer) pass() time.Duration {
 	wait := keysEvery
 	memory := int64(0)
 	for _, l := range logs {
-		if l.Offline() != nil || k.s.Err() != nil || k.stopping() {
+		if l.Offline() != nil || k.env.Err() != nil || k.stopping() {
 			k.drop(l)
 			continue
 		}
-		if len(l.config.Load().Keys) == 0 {
+		if len(l.Fields()) == 0 {
 			k.clear(l)
 			continue
 		}
@@ -162,7 +151,7 @@ func (k *keyer) pass() time.Duration {
 	return wait
 }
 
-func (k *keyer) stopping() bool {
+func (k *Indexer) stopping() bool {
 	select {
 	case <-k.stop:
 		return true
@@ -172,37 +161,37 @@ func (k *keyer) stopping() bool {
 }
 
 // drop forgets a log that is closed, deleted or damaged.
-func (k *keyer) drop(l *Log) {
+func (k *Indexer) drop(l *Log) {
 	k.mu.Lock()
 	k.mu.logs = slices.DeleteFunc(k.mu.logs, func(other *Log) bool { return other == l })
 	k.mu.Unlock()
-	l.keys.mu.Lock()
-	l.keys.growing = nil
-	l.keys.mu.Unlock()
-	l.voidNoted()
+	l.mu.Lock()
+	l.growing = nil
+	l.mu.Unlock()
+	l.Truncated()
 	k.abandon(l)
 }
 
 // clear takes away what a log has that does not ask for indexes any more.
-func (k *keyer) clear(l *Log) {
+func (k *Indexer) clear(l *Log) {
 	k.drop(l)
-	l.keys.files.Store(false)
-	for _, seg := range *l.segs.Load() {
+	l.HasFiles.Store(false)
+	for _, seg := range l.SegmentList() {
 		if err := seg.ForgetKeys(); err != nil {
-			k.s.log.Warn("remove key index", "partition", l.tp.String(), "error", err)
+			k.env.Logger.Warn("remove key index", "partition", l.TP().String(), "error", err)
 		}
 	}
 }
 
 // follow brings the tables of a log up to its high watermark, and writes those of sealed segments. It tells
 // what memory that of the active segment takes, and how many bytes are left for the next pass.
-func (k *keyer) follow(l *Log) (memory, left int64) {
-	l.keys.files.Store(true)
+func (k *Indexer) follow(l *Log) (memory, left int64) {
+	l.HasFiles.Store(true)
 	for _, g := range l.growingKeys() {
 		now, err := k.grow(l, g)
 		if err != nil {
 			if !errors.Is(err, segment.ErrGone) {
-				_ = l.readFailed(err)
+				_ = l.ReadFailed(err)
 			}
 			return memory, left
 		}
@@ -220,40 +209,39 @@ func (k *keyer) follow(l *Log) (memory, left int64) {
 
 // growingKeys are the tables that a log is to have, the newest first.
 func (l *Log) growingKeys() []*growingKeys {
-	fields, segs := l.config.Load().Keys, *l.segs.Load()
+	fields, segs := l.Fields(), l.SegmentList()
 	if len(segs) == 0 {
 		return nil // it is being closed
 	}
-	k := &l.keys
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if !k.known {
-		k.since, k.known = l.EndOffset(), true
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.known {
+		l.since, l.known = l.EndOffset(), true
 	}
-	k.growing = slices.DeleteFunc(k.growing, func(g *growingKeys) bool {
+	l.growing = slices.DeleteFunc(l.growing, func(g *growingKeys) bool {
 		return !slices.Contains(segs, g.seg) || !slices.Equal(g.keys.fields, fields)
 	})
 	l.pruneNoted()
-	out := slices.Clone(k.growing)
+	out := slices.Clone(l.growing)
 	slices.Reverse(out)
 	first := len(segs)
 	for first > 0 && !segs[first-1].Sealed() {
 		first--
 	}
 	for _, seg := range segs[first:] {
-		if k.growingOf(seg) == nil {
+		if l.growingOf(seg) == nil {
 			g := &growingKeys{seg: seg, keys: newKeysOf(fields), next: seg.BaseOffset()}
-			k.growing, out = append(k.growing, g), append([]*growingKeys{g}, out...)
+			l.growing, out = append(l.growing, g), append([]*growingKeys{g}, out...)
 		}
 	}
 	return out
 }
 
-// old reports whether a segment was there before the keyer knew the log: its index is made at a bounded rate.
+// old reports whether a segment was there before the indexer knew the log: its index is made at a bounded rate.
 func (l *Log) old(seg *segment.Segment) bool {
-	l.keys.mu.Lock()
-	defer l.keys.mu.Unlock()
-	return seg.BaseOffset() < l.keys.since
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return seg.BaseOffset() < l.since
 }
 
 // grown is what became of a table in one step.
@@ -264,11 +252,11 @@ type grown struct {
 
 // grow takes one step. A table that is far behind with what was there before is brought up at the rate of
 // files.
-func (k *keyer) grow(l *Log, g *growingKeys) (grown, error) {
-	l.keys.mu.Lock()
-	defer l.keys.mu.Unlock()
+func (k *Indexer) grow(l *Log, g *growingKeys) (grown, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	before := g.pos
-	slow := g.next < l.keys.since && g.seg.Size()-before > keysBehind
+	slow := g.next < l.since && g.seg.Size()-before > keysBehind
 	if slow && k.pause() > 0 {
 		return grown{memory: g.table.Bytes()}, nil
 	}
@@ -281,7 +269,7 @@ func (k *keyer) grow(l *Log, g *growingKeys) (grown, error) {
 }
 
 // seal writes the table of a segment that was sealed, and lets it go.
-func (k *keyer) seal(l *Log, g *growingKeys) {
+func (k *Indexer) seal(l *Log, g *growingKeys) {
 	w, err := g.seg.WriteKeys(g.keys.fields)
 	if err == nil {
 		if err = w.Add(&g.table); err == nil {
@@ -293,59 +281,57 @@ func (k *keyer) seal(l *Log, g *growingKeys) {
 	if err != nil {
 		k.fail(l, g.seg, err)
 	}
-	l.keys.mu.Lock()
-	l.keys.growing = slices.DeleteFunc(l.keys.growing, func(other *growingKeys) bool { return other == g })
-	l.keys.mu.Unlock()
+	l.mu.Lock()
+	l.growing = slices.DeleteFunc(l.growing, func(other *growingKeys) bool { return other == g })
+	l.mu.Unlock()
 }
 
 // keysAgain is how long a segment is left alone whose index could not be written.
 const keysAgain = time.Minute
 
-func (k *keyer) fail(l *Log, seg *segment.Segment, err error) {
+func (k *Indexer) fail(l *Log, seg *segment.Segment, err error) {
 	if errors.Is(err, segment.ErrGone) {
 		return
 	}
-	k.failed[seg] = k.s.clock.Now().Add(keysAgain)
+	k.failed[seg] = k.env.Clock.Now().Add(keysAgain)
 	if !vfs.IsNoSpace(err) || len(k.failed) == 1 {
-		k.s.log.Warn("write key index; trying again later", "partition", l.tp.String(), "segment",
+		k.env.Logger.Warn("write key index; trying again later", "partition", l.TP().String(), "segment",
 			int64(seg.BaseOffset()), "error", err)
 	}
 }
 
 // makeRoom ends the active segment whose table is the oldest: sealed, its index goes to disk.
-func (k *keyer) makeRoom(logs []*Log) {
+func (k *Indexer) makeRoom(logs []*Log) {
 	var oldest *Log
 	var table *growingKeys
 	since := int64(0)
 	for _, l := range logs {
-		l.keys.mu.Lock()
-		n := len(l.keys.growing)
 		l.mu.Lock()
-		if created := l.mu.createdMs; n > 0 && (oldest == nil || created < since) {
-			if g := l.keys.growing[n-1]; g.seg == l.mu.active && !g.rolled && g.table.Len() > 0 {
+		n := len(l.growing)
+		if active, created := l.Active(); n > 0 && (oldest == nil || created < since) {
+			if g := l.growing[n-1]; g.seg == active && !g.rolled && g.table.Len() > 0 {
 				oldest, table, since = l, g, created
 			}
 		}
 		l.mu.Unlock()
-		l.keys.mu.Unlock()
 	}
 	if oldest == nil {
 		return
 	}
 	table.rolled = true
 	if err := oldest.Roll(); err != nil {
-		k.s.log.Warn("end a segment whose key index has grown large", "partition", oldest.tp.String(), "error", err)
+		k.env.Logger.Warn("end a segment whose key index has grown large", "partition", oldest.TP().String(), "error", err)
 	}
 }
 
 // pause is how long until what was read is paid for.
-func (k *keyer) pause() time.Duration { return max(k.freeAt.Sub(k.s.clock.Now()), 0) }
+func (k *Indexer) pause() time.Duration { return max(k.freeAt.Sub(k.env.Clock.Now()), 0) }
 
-func (k *keyer) pay(bytes int64) {
+func (k *Indexer) pay(bytes int64) {
 	if k.o.BytesPerSec < 0 {
 		return
 	}
-	now := k.s.clock.Now()
+	now := k.env.Clock.Now()
 	if k.freeAt.Before(now) {
 		k.freeAt = now
 	}

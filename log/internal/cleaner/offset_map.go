@@ -1,4 +1,4 @@
-package store
+package cleaner
 
 import (
 	"crypto/sha256"
@@ -22,13 +22,14 @@ type offsetSlot struct {
 }
 
 const (
-	slotBytes = 24
+	// SlotBytes is the memory that one key takes in the offset map.
+	SlotBytes = 24
 	mapLoad   = 0.75
 )
 
 // newOffsetMap makes a map of at most memory bytes that need not hold more than want keys.
 func newOffsetMap(memory int, want int64) *offsetMap {
-	n := max(int(min(int64(memory/slotBytes), int64(float64(want)/mapLoad)+16)), 16)
+	n := max(int(min(int64(memory/SlotBytes), int64(float64(want)/mapLoad)+16)), 16)
 	return &offsetMap{slots: make([]offsetSlot, n), max: int(float64(n) * mapLoad), latest: -1}
 }
 

@@ -1,0 +1,272 @@
+package cleaner
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/internal/pace"
+	"github.com/sluicelog/sluice/log/segment"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// Cleaner compacts logs whose cleanup.policy has "compact", one after the other, as Kafka's
+// LogCleaner does: it reads what was written since the last pass into a map from key to newest
+// offset, and then rewrites every closed segment without the records that the map shows to be
+// superseded. One goroutine per store.
+//
+// Offsets, batch boundaries and batch headers stay. Batches without a record left go, as our
+// producer sidecars are the authority on sequences (ruling 16) and many clients are stuck on empty
+// batches. The last batch in front of the active segment keeps its last record, whatever it is:
+// a reader can always advance to the end of the log.
+type Cleaner struct {
+	env     Env
+	wake    chan struct{}
+	stop    chan struct{}
+	running sync.WaitGroup
+	pace    pace.Pacer
+	o       atomic.Pointer[Options]
+	from    map[kafkaproto.TopicPartition]kafkaproto.Offset // first dirty offset
+
+	mu   sync.Mutex
+	gone []kafkaproto.TopicPartition // deleted since the last round
+}
+
+// New returns a cleaner that is not running.
+func New(env Env, o Options) *Cleaner {
+	c := &Cleaner{env: env, wake: make(chan struct{}, 1), stop: make(chan struct{})}
+	c.pace = pace.Pacer{Clock: env.Clock, Stop: c.stop}
+	c.set(o)
+	return c
+}
+
+// Start runs the cleaner in the background, if it is enabled.
+func (c *Cleaner) Start() {
+	if c.o.Load().Enabled {
+		c.running.Go(c.run)
+	}
+}
+
+// Stop abandons the current pass and waits for the goroutine.
+func (c *Cleaner) Stop() {
+	close(c.stop)
+	c.running.Wait()
+}
+
+// Configure changes the rate within a second, and the other options from the next pass.
+func (c *Cleaner) Configure(o Options) {
+	c.set(o)
+	c.kick() // the old backoff may be long
+}
+
+// FirstDirty returns the offset up to which a partition is cleaned. No pass may run meanwhile.
+func (c *Cleaner) FirstDirty(tp kafkaproto.TopicPartition) kafkaproto.Offset { return c.from[tp] }
+
+func (c *Cleaner) set(o Options) {
+	if o.Backoff <= 0 {
+		o.Backoff = 15 * time.Second
+	}
+	if o.DedupeBytes <= 0 {
+		o.DedupeBytes = 128 << 20
+	}
+	c.o.Store(&o)
+	c.pace.Rate.Store(o.BytesPerSec)
+}
+
+func (c *Cleaner) run() {
+	timer := c.env.Clock.AfterFunc(c.o.Load().Backoff, c.kick)
+	defer timer.Stop()
+	for {
+		select {
+		case <-c.wake:
+		case <-c.stop:
+			return
+		}
+		for c.CleanFilthiest() {
+		}
+		timer.Reset(c.o.Load().Backoff)
+	}
+}
+
+func (c *Cleaner) kick() {
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Job is one log to clean.
+type Job struct {
+	log      Log
+	from, to kafkaproto.Offset // dirty, and may be cleaned
+	Ratio    float64           // dirty share of what may be cleaned
+	Overdue  bool              // max.compaction.lag.ms has passed
+}
+
+// CleanFilthiest cleans the log with the largest dirty share, if one is due.
+func (c *Cleaner) CleanFilthiest() bool {
+	if c.env.Err() != nil {
+		return false
+	}
+	if c.from == nil {
+		c.from = readCleanerCheckpoint(c.env)
+	}
+	c.dropGone()
+	var best *Job
+	for l := range c.env.Logs {
+		j, due := c.Look(l)
+		if due && (best == nil || j.Overdue && !best.Overdue || j.Overdue == best.Overdue &&
+			j.Ratio > best.Ratio) {
+			best = &j
+		}
+	}
+	if best == nil {
+		return false
+	}
+	select {
+	case <-c.stop:
+		return false
+	default:
+	}
+	end, err := c.clean(*best)
+	if err != nil {
+		return c.failed(best.log, err)
+	}
+	c.from[best.log.TP()] = end
+	c.writeCheckpoint()
+	return true
+}
+
+// Forget drops what is known of a deleted log, so that a new one of its name begins at its start.
+func (c *Cleaner) Forget(tp kafkaproto.TopicPartition) {
+	c.mu.Lock()
+	c.gone = append(c.gone, tp)
+	c.mu.Unlock()
+}
+
+func (c *Cleaner) dropGone() {
+	c.mu.Lock()
+	gone := c.gone
+	c.gone = nil
+	c.mu.Unlock()
+	known := len(c.from)
+	for _, tp := range gone {
+		delete(c.from, tp)
+	}
+	if len(c.from) != known {
+		c.writeCheckpoint()
+	}
+}
+
+// failed sorts out why a pass ended early. The log is left alone until the next start, unless the
+// disk was full.
+func (c *Cleaner) failed(l Log, err error) bool {
+	switch {
+	case errors.Is(err, pace.ErrStop) || errors.Is(err, segment.ErrGone) || l.Offline() != nil ||
+		c.env.Err() != nil:
+		return false
+	case kafkaproto.IsCorrupt(err):
+		_ = l.ReadFailed(err)
+		return true
+	}
+	c.env.Logger.Warn("clean log", "partition", l.TP().String(), "error", err)
+	if vfs.IsNoSpace(err) && !errors.Is(err, ErrSwapped) {
+		return false
+	}
+	l.State().Failed = true
+	return true
+}
+
+// Look says what of a log may be cleaned, and whether it is due (min.cleanable.dirty.ratio,
+// max.compaction.lag.ms).
+func (c *Cleaner) Look(l Log) (Job, bool) {
+	cfg := l.Policy()
+	if !cfg.Compact || l.Offline() != nil || l.State().Failed || cfg.Pinned {
+		return Job{}, false
+	}
+	now := c.env.NowMs()
+	j := Job{log: l, from: max(c.from[l.TP()], l.StartOffset())}
+	if j.from > l.EndOffset() {
+		j.from = l.StartOffset() // the checkpoint belongs to a log that is gone
+	}
+	var clean, dirty int64
+	limit := l.StableEnd()
+	segs := l.SegmentList()
+	j.to = j.from
+	for i, seg := range segs[:len(segs)-1] {
+		next := segs[i+1].BaseOffset()
+		largest, _ := seg.LargestTimestamp()
+		if next > limit || !seg.Sealed() ||
+			cfg.MinCompactionLag > 0 && next > j.from &&
+				largest > now-cfg.MinCompactionLag.Milliseconds() {
+			break
+		}
+		if next <= j.from {
+			clean += seg.Size()
+			continue
+		}
+		dirty += seg.Size()
+		if first, ok := seg.FirstTimestamp(); ok && cfg.MaxCompactionLag > 0 &&
+			first < now-cfg.MaxCompactionLag.Milliseconds() {
+			j.Overdue = true
+		}
+		j.to = next
+	}
+	if dirty == 0 {
+		return j, false
+	}
+	j.Ratio = float64(dirty) / float64(clean+dirty)
+	return j, j.Overdue || j.Ratio > cfg.MinCleanableRatio
+}
+
+// clean runs one pass and gives the first offset that it left dirty.
+func (c *Cleaner) clean(j Job) (kafkaproto.Offset, error) {
+	begun := c.env.Clock.Now()
+	p, err := newPass(c, j)
+	if err != nil {
+		return 0, err
+	}
+	if err := p.fillMap(); err != nil {
+		return 0, fmt.Errorf("read keys: %w", err)
+	}
+	if err := j.log.PrepareSwaps(); err != nil {
+		return 0, err
+	}
+	for _, group := range p.groups() {
+		if err := p.cleanGroup(group); err != nil {
+			return 0, fmt.Errorf("clean segments from %d on: %w", group[0].BaseOffset(), err)
+		}
+	}
+	p.warnUnread()
+	c.env.Logger.Info("cleaned log", "partition", j.log.TP().String(), "from", int64(j.from), "to",
+		int64(p.end),
+		"keys", p.keys.n, "before", p.before, "after", p.after, "took",
+		c.env.Clock.Now().Sub(begun).String())
+	return p.end, nil
+}
+
+// groups splits the closed segments into runs that become one segment each, as Kafka's
+// groupSegmentsBySize: within segment.bytes, segment.index.bytes and 31 bits of offsets.
+func (p *pass) groups() [][]*segment.Segment {
+	cfg := p.log.Policy()
+	var out [][]*segment.Segment
+	var run []*segment.Segment
+	var size, index int64
+	for _, seg := range p.segs {
+		fits := len(run) > 0 && size+seg.Size() <= int64(cfg.SegmentBytes) &&
+			index+seg.IndexSize() <= int64(cfg.IndexBytes) &&
+			seg.NextOffset()-run[0].BaseOffset() <= math.MaxInt32
+		if !fits && len(run) > 0 {
+			out, run, size, index = append(out, run), nil, 0, 0
+		}
+		run, size, index = append(run, seg), size+seg.Size(), index+seg.IndexSize()
+	}
+	if len(run) > 0 {
+		out = append(out, run)
+	}
+	return out
+}

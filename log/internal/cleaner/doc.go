@@ -1,0 +1,11 @@
+// Package cleaner compacts logs. It chooses a log, maps its keys to their newest offsets and writes new segments.
+// The owner of the log makes them durable and swaps them in, through the Log interface.
+//
+// Invariants:
+//
+//	L1  Offsets and batch boundaries do not change, and the last record of a pass stays.
+//	L2  A pass covers only sealed segments below the last stable offset.
+//	L3  A corrupt batch is never copied. A malformed one is kept as it is.
+//
+// Goroutines: one from Start to Stop.
+package cleaner

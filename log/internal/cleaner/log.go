@@ -1,0 +1,83 @@
+package cleaner
+
+import (
+	"errors"
+	"iter"
+	"log/slog"
+	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/internal/indexer"
+	"github.com/sluicelog/sluice/log/keyindex"
+	"github.com/sluicelog/sluice/log/segment"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// ErrSwapped marks an error after the commit point of a swap. The new files must stay, and the next start finishes
+// the swap.
+var ErrSwapped = errors.New("swap is not finished")
+
+// Log is a partition as the cleaner sees it.
+type Log interface {
+	TP() kafkaproto.TopicPartition
+	Dir() string
+	Offline() error
+	Policy() Policy
+	State() *State
+
+	StartOffset() kafkaproto.Offset
+	EndOffset() kafkaproto.Offset
+	// StableEnd is the last stable offset.
+	StableEnd() kafkaproto.Offset
+	// SegmentList ends with the active segment.
+	SegmentList() []*segment.Segment
+	// AbortedIn lists the aborted transactions whose markers are in the segment.
+	AbortedIn(*segment.Segment) ([]segment.AbortedTxn, error)
+	// ReadFailed takes the log offline if the error is corruption.
+	ReadFailed(error) error
+
+	// PrepareSwaps makes durable the state that could not be rebuilt from compacted segments.
+	PrepareSwaps() error
+	// Swap durably replaces group with out. It returns pace.ErrStop if the log has changed meanwhile.
+	Swap(group []*segment.Segment, out *segment.Segment) error
+}
+
+// Policy is the part of a log's configuration that concerns compaction.
+type Policy struct {
+	Compact                                             bool
+	Pinned                                              bool // a snapshot is reading the segments
+	MinCleanableRatio                                   float64
+	MinCompactionLag, MaxCompactionLag, DeleteRetention time.Duration
+	SegmentBytes, IndexBytes                            int
+	Keys                                                []keyindex.Field
+	Output                                              segment.Options // for new segments
+}
+
+// State is what the cleaner remembers about one log. Only its goroutine uses it.
+type State struct {
+	Failed   bool              // a pass failed, so the log is skipped until the next start
+	unreadTo kafkaproto.Offset // malformed batches below it were reported
+}
+
+// Env is the data directory that a cleaner works in.
+type Env struct {
+	FS      vfs.FS
+	Dir     string
+	Clock   clock.Clock
+	Logger  *slog.Logger
+	Indexer *indexer.Indexer
+	Logs    iter.Seq[Log]
+	// Err returns the reason if the directory has stopped.
+	Err func() error
+	// NowMs and LateMs are the earliest and latest plausible time. They differ after the wall clock jumps.
+	NowMs, LateMs func() int64
+}
+
+// Options are the log.cleaner.* settings, as documented by store.CleanerOptions.
+type Options struct {
+	Enabled     bool
+	Backoff     time.Duration
+	BytesPerSec int64
+	DedupeBytes int
+}

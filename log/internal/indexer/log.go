@@ -1,0 +1,69 @@
+package indexer
+
+import (
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/keyindex"
+	"github.com/sluicelog/sluice/log/segment"
+)
+
+// Source is a partition as the indexer sees it.
+type Source interface {
+	TP() kafkaproto.TopicPartition
+	Offline() error
+	// Fields is the index.keys setting.
+	Fields() []keyindex.Field
+	EndOffset() kafkaproto.Offset
+	HighWatermark() kafkaproto.Offset
+	SegmentList() []*segment.Segment
+	// Active returns the active segment and when it was created.
+	Active() (seg *segment.Segment, createdMs int64)
+	// Position returns where the batch with an offset starts, or the size of the segment if it ends earlier.
+	Position(*segment.Segment, kafkaproto.Offset) (int64, error)
+	// ReadFailed takes the log offline if the error is corruption.
+	ReadFailed(error) error
+	Roll() error
+}
+
+// Env is the data directory that an indexer works in.
+type Env struct {
+	Clock  clock.Clock
+	Logger *slog.Logger
+	// Err returns the reason if the directory has stopped.
+	Err func() error
+}
+
+// Options limit the cost of indexes, as documented by store.KeyOptions.
+type Options struct {
+	BytesPerSec, Memory, Part int64
+}
+
+// Log holds the indexes of one partition that are not on disk yet.
+type Log struct {
+	Source
+	// HasFiles is set if index files may exist, even if no field is configured.
+	HasFiles atomic.Bool
+
+	indexer *Indexer
+	noted   notedKeys
+
+	mu      sync.Mutex        // held while batches are added, never while a file is written
+	growing []*growingKeys    // one per segment, ascending
+	since   kafkaproto.Offset // the log end when the indexer first saw the log
+	known   bool              // since is set
+}
+
+// NewLog returns the state for one partition. Look starts its indexing.
+func (k *Indexer) NewLog(source Source) *Log { return &Log{Source: source, indexer: k} }
+
+// AwaitsCommit reports whether a table holds hashes of batches that it cannot add yet.
+func (l *Log) AwaitsCommit() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.growing, func(g *growingKeys) bool { return g.noted != nil })
+}
