@@ -1,6 +1,8 @@
 package cli
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/spf13/cobra"
+)
 
 func (e *env) clusterCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -15,6 +17,6 @@ func (e *env) clusterCommand() *cobra.Command {
 	}
 	cmd.AddCommand(e.clusterStatusCommand(), e.clusterHealthCommand(), e.clusterRebalanceCommand(),
 		e.clusterWaitCommand(), e.clusterDrainCommand(), e.clusterUndrainCommand(), e.clusterRemoveCommand(),
-		e.clusterUpgradeCommand())
+		e.clusterUpgradeCommand(), e.clusterLogDirsCommand())
 	return cmd
 }

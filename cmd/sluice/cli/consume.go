@@ -25,11 +25,13 @@ type consumeFlags struct {
 	jsonLines    bool
 	committed    bool
 	share        bool
+	regex        bool
 	ack          string
 	decode       decodeFlags
 
-	offsets offsets.Range
-	placed  bool // -o named an offset
+	offsets   offsets.Range
+	placed    bool // -o named an offset
+	discovery topicDiscovery
 	// keep tells which records are printed and counted; nil: all.
 	keep func(*kgo.Record) bool
 }
@@ -63,6 +65,9 @@ Format (-f):  %t topic  %p partition  %o offset  %k key  %v or %s value  %h head
 			if err := o.check(e); err != nil {
 				return err
 			}
+			if o.regex {
+				return e.consumeMatching(&o, args)
+			}
 			slices.Sort(args)
 			return e.consume(&o, slices.Compact(args))
 		},
@@ -77,6 +82,7 @@ Format (-f):  %t topic  %p partition  %o offset  %k key  %v or %s value  %h head
 	f.Int64VarP(&o.count, "num", "n", 0, "exit after this many records")
 	f.BoolVarP(&o.toEnd, "exit", "e", false, "exit at the current end of each partition")
 	f.StringVarP(&o.group, "group", "g", "", "join this consumer group and commit offsets")
+	f.BoolVar(&o.regex, "regex", false, regexHelp)
 	f.BoolVar(&o.share, "share", false, "consume as a queue: -g names a share group")
 	f.StringVar(&o.ack, "ack", "", "with --share: accept (default), release or reject each record")
 	f.BoolVarP(&o.null, "null", "Z", false, "print null keys and values as NULL")

@@ -31,6 +31,7 @@ type reader struct {
 	group    bool
 	fetches  *fetchCounter
 	failures pollFailures
+	progress *progress
 }
 
 func (o *consumeFlags) newReader() reader {
@@ -116,8 +117,11 @@ func (r *reader) run(e *env, p *printer) error {
 		return err
 	}
 	defer c.CloseAllowingRebalance()
+	r.progress = e.startProgress("consuming", "record", true)
+	defer r.progress.stop()
+	r.progress.total.Store(r.expected())
 	c.dialer.lost = func(addr string, err error) {
-		e.say("%s is unreachable (%s); retrying", addr, why(err))
+		r.progress.say("%s is unreachable (%s); retrying", addr, why(err))
 	}
 	err = r.poll(e, c, p)
 	if r.group {
@@ -129,6 +133,7 @@ func (r *reader) run(e *env, p *printer) error {
 func (r *reader) poll(e *env, c *client, p *printer) error {
 	last, seen := time.Now(), r.fetches.n.Load()
 	for !r.finished() {
+		r.o.discovery.poll(e.ctx, c)
 		ctx, cancel := context.WithTimeout(e.ctx, 250*time.Millisecond)
 		got := c.PollRecords(ctx, int(min(r.left, 10_000)))
 		cancel()
@@ -184,6 +189,17 @@ func (r *reader) ended(e *env, c *client) (bool, error) {
 	return stable, nil
 }
 
+// expected returns an upper bound of the number of records to print, or 0 if there is none.
+func (r *reader) expected() (n int64) {
+	if !r.bounded {
+		return r.o.count
+	}
+	for _, s := range r.open {
+		n += s.To - s.From
+	}
+	return min(n, r.left)
+}
+
 // finished tells that all is printed that was asked for.
 func (r *reader) finished() bool {
 	return r.left == 0 || len(r.open) == 0 && (r.bounded || !r.group)
@@ -216,6 +232,7 @@ func (r *reader) one(c *client, p *printer, fp *kgo.FetchPartition, rec *kgo.Rec
 			return err
 		}
 		r.left--
+		r.progress.done.Add(1)
 	}
 	if r.group {
 		c.MarkCommitRecords(rec)

@@ -115,6 +115,7 @@ func (r *shareReader) poll(c *client) error {
 		if err := r.unconfirmed.Swap(nil); err != nil {
 			r.e.say("an acknowledgement failed, so its records may be delivered again: %v", *err)
 		}
+		r.o.discovery.poll(r.e.ctx, c)
 		ctx, cancel := context.WithTimeout(r.e.ctx, sharePollWait)
 		got := c.PollRecords(ctx, int(min(r.left, maxShareRecords)))
 		cancel()

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// onTerminal runs a command with a new pseudo-terminal as stdout and returns the output, which must be short.
-func (f *fixture) onTerminal(args ...string) string {
+// newTerminal returns both ends of a pseudo-terminal. The caller closes the second.
+func (f *fixture) newTerminal() (*os.File, *os.File) {
 	f.t.Helper()
 	check := func(err error) {
 		f.t.Helper()
@@ -21,17 +21,26 @@ func (f *fixture) onTerminal(args ...string) string {
 	}
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	check(err)
-	defer master.Close()
+	f.t.Cleanup(func() { check(master.Close()) })
 	check(unix.IoctlSetPointerInt(int(master.Fd()), unix.TIOCSPTLCK, 0))
 	number, err := unix.IoctlGetUint32(int(master.Fd()), unix.TIOCGPTN)
 	check(err)
 	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	check(err)
+	return master, terminal
+}
+
+// onTerminal runs a command with a new pseudo-terminal as stdout and returns the output, which must be short.
+func (f *fixture) onTerminal(args ...string) string {
+	f.t.Helper()
+	master, terminal := f.newTerminal()
 	var stderr buffer
 	if code := f.start(f.t.Context(), nil, terminal, &stderr, args...); code != 0 {
 		f.t.Errorf("%q: exit %d: %s", args, code, stderr.String())
 	}
-	check(terminal.Close())
+	if err := terminal.Close(); err != nil {
+		f.t.Fatal(err)
+	}
 	out, _ := io.ReadAll(master) // ends with EIO because the other side is closed
 	return strings.ReplaceAll(string(out), "\r\n", "\n")
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
 )
 
 // oddText contains ESC, BEL, CR, LF, DEL, the 8-bit CSI and a bidi override.
@@ -59,7 +60,9 @@ func (f *fixture) createGroups(groups ...string) {
 
 func TestCommandsEscapeUntrustedText(t *testing.T) {
 	data := t.TempDir()
-	f := startIn(t, data, "broker.rack="+oddText, "transaction.two.phase.commit.enable=true")
+	f := startIn(t, data, "broker.rack="+oddText, "transaction.two.phase.commit.enable=true",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
+	f.ok("secret", "user", "create", oddText)
 	f.ok("", "topic", "create", "orders")
 	f.ok("", "topic", "create", "view", "-c", "view.source=orders", "-c", "view.filter=key = '"+oddText+"'")
 	f.ok(oddText, "produce", "orders", "-D", "|", "-k", "k", "-H", oddText+"="+oddText)
@@ -77,6 +80,15 @@ func TestCommandsEscapeUntrustedText(t *testing.T) {
 		forms string
 		code  int
 	}{
+		{[]string{"user", "list"}, all, 0},
+		{[]string{"user", "delete", oddText, "--yes"}, "", 0},
+		{[]string{"acl", "create", "--principal", oddText, "--consumer", "--group", oddText}, all, 0},
+		{[]string{"acl", "list"}, all, 0},
+		{[]string{"acl", "explain", "--principal", oddText, "--group", oddText}, detailed, 0},
+		{[]string{"acl", "delete", "--principal", oddText, "--yes"}, "", 0},
+		{[]string{"config", "set", "group", oddText, "share.auto.offset.reset=earliest"}, "", 0},
+		{[]string{"topic", "trim", "--regex", oddText, "--to", "end"}, "", exitUsage},
+		{[]string{"redrive", "orders", "--progress-group", oddText}, "", exitConflict},
 		{[]string{"group", "list"}, all, 0},
 		{[]string{"group", "describe", oddText, inactive}, all, 0},
 		{[]string{"group", "offsets", inactive}, "wide json jsonl yaml", 0},

@@ -3,12 +3,12 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
-	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/log/keyindex"
 )
@@ -104,13 +104,28 @@ func (e *env) get(o *getFlags, topic, key string) error {
 
 // lookedAt is what an empty answer rests on.
 func lookedAt(a *ask.Answer) string {
-	offsets := kafkaproto.Offset(0)
+	return fmt.Sprintf("searched %s in %s", count(searchedOffsets(a), "offset"), count(int64(len(a.Partitions)), "partition"))
+}
+
+func searchedOffsets(a *ask.Answer) (n int64) {
 	for _, p := range a.Partitions {
-		for _, r := range append(p.Indexed, p.Scanned...) {
-			offsets += r.To - r.From
+		for _, r := range slices.Concat(p.Indexed, p.Scanned) {
+			n += int64(r.To - r.From)
 		}
 	}
-	return fmt.Sprintf("searched %s in %s", count(int64(offsets), "offset"), count(int64(len(a.Partitions)), "partition"))
+	return n
+}
+
+// search runs a lookup, and prints a history as it arrives.
+func (e *env) search(ctx context.Context, c *client, q ask.Query, show *foundPrinter) (*ask.Answer, error) {
+	line := e.startProgress("searching", "offset", !q.Latest)
+	defer line.stop()
+	return records.FindRetrying(ctx, c.service(), q, e.timeout, func(page *ask.Answer) error {
+		if line.done.Add(searchedOffsets(page)); q.Latest {
+			return nil
+		}
+		return show.page(page)
+	})
 }
 
 // find asks, page by page, and shows what comes. none is the error for an answer that proves that there is
@@ -123,12 +138,7 @@ func (e *env) find(form *foundForm, q ask.Query, history bool, none func(*ask.An
 	defer show.decoder.close()
 	// However long it takes to read a large topic: each request has its own bound.
 	return e.adminFor(0, func(ctx context.Context, c *client) error {
-		whole, err := records.Find(ctx, c.service(), q, func(page *ask.Answer) error {
-			if q.Latest {
-				return nil
-			}
-			return show.page(page)
-		})
+		whole, err := e.search(ctx, c, q, show)
 		if err != nil {
 			return err
 		}

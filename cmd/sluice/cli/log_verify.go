@@ -49,7 +49,9 @@ func (e *env) logVerify(dir, form string) error {
 		return err
 	}
 	defer lock.Close()
+	line := e.startProgress("verifying", "", false)
 	found, err := store.Verify(vfs.OS(), dir)
+	line.stop()
 	if err != nil {
 		return err
 	}

@@ -34,10 +34,7 @@ is restored from the original topic. Progress is committed with the records, so 
 			if o.To != "" && o.To == o.Topic {
 				return usagef("--to must differ from the dead-letter topic")
 			}
-			if skip {
-				o.OnSkip = func(err error) { e.say("skipping %v", err) }
-			}
-			return e.adminFor(0, func(ctx context.Context, c *client) error { return e.redrive(ctx, c, o) })
+			return e.adminFor(0, func(ctx context.Context, c *client) error { return e.redrive(ctx, c, o, skip) })
 		},
 	}
 	f := cmd.Flags()
@@ -50,8 +47,14 @@ is restored from the original topic. Progress is committed with the records, so 
 	return cmd
 }
 
-func (e *env) redrive(ctx context.Context, c *client, o redrive.Options) error {
+func (e *env) redrive(ctx context.Context, c *client, o redrive.Options, skip bool) error {
+	line := e.startProgress("redriving", "record", false)
+	o.OnBatch = func(records int) { line.done.Add(int64(records)) }
+	if skip {
+		o.OnSkip = func(err error) { line.say("skipping %v", err) }
+	}
 	result, err := queues.Redrive(ctx, c.service(), o)
+	line.stop()
 	for _, topic := range slices.Sorted(maps.Keys(result.Records)) {
 		if records := count(result.Records[topic], "record"); o.DryRun {
 			writeTo(e.stdout, "would send %s to %s\n", records, topic)

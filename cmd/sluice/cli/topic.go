@@ -20,9 +20,13 @@ func (e *env) topicCommand() *cobra.Command {
 		Args:    cobra.ArbitraryArgs,
 		RunE:    e.noun,
 	}
-	cmd.AddCommand(e.topicListCommand(), e.topicCreateCommand(), e.topicDescribeCommand(),
-		e.topicDeleteCommand(), e.topicReplicasCommand(), e.topicAlterCommand(), e.topicAddPartitionsCommand(),
-		e.topicSetReplicasCommand())
+	cmd.AddCommand(e.topicListCommand(), e.topicCreateCommand(), e.topicSetReplicasCommand())
+	for _, verb := range []*cobra.Command{
+		e.topicDescribeCommand(), e.topicDeleteCommand(), e.topicReplicasCommand(), e.topicAlterCommand(),
+		e.topicAddPartitionsCommand(), e.topicTrimCommand(),
+	} {
+		cmd.AddCommand(e.withRegex(verb))
+	}
 	return cmd
 }
 

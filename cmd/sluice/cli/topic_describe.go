@@ -23,7 +23,7 @@ func (e *env) topicDescribeCommand() *cobra.Command {
 		Args:              e.minArgs(1, "a topic name"),
 		ValidArgsFunction: e.completeTopics,
 		Annotations:       map[string]string{clientVerb: "yes"},
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			return e.admin(func(ctx context.Context, c *client) error {
 				pages, err := topics.Describe(ctx, c.service(), args, topics.Include{Defaults: form == formWide})
 				if err != nil {
@@ -31,7 +31,7 @@ func (e *env) topicDescribeCommand() *cobra.Command {
 				}
 				return show(e, form, listing[topics.Detail]{
 					name:   func(p topics.Detail) string { return p.Name },
-					single: len(args) == 1,
+					single: len(args) == 1 && !cmd.Flags().Changed("regex"),
 					text:   e.topicPageText,
 				}, pages)
 			})

@@ -25,6 +25,7 @@ func topicListing() listing[topics.Topic] {
 func (e *env) topicListCommand() *cobra.Command {
 	var form string
 	var internal bool
+	var match []string
 	cmd := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
@@ -36,16 +37,21 @@ func (e *env) topicListCommand() *cobra.Command {
 		ValidArgsFunction: cobra.NoFileCompletions,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(*cobra.Command, []string) error {
+			pattern, err := topics.Compile(match...)
+			if err != nil {
+				return err
+			}
 			return e.admin(func(ctx context.Context, c *client) error {
 				rows, err := topics.List(ctx, c.service(), internal)
 				if err != nil {
 					return err
 				}
-				return show(e, form, topicListing(), rows)
+				return show(e, form, topicListing(), pattern.Select(rows))
 			})
 		},
 	}
 	outputFlag(cmd, &form, formTable)
 	cmd.Flags().BoolVarP(&internal, "internal", "i", false, "include internal topics")
+	cmd.Flags().StringArrayVar(&match, "regex", nil, "only topics whose whole name matches this regular expression")
 	return cmd
 }

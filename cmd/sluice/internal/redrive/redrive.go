@@ -29,6 +29,8 @@ type Options struct {
 	Timeout time.Duration // of each read and each transaction
 	// OnSkip receives each ErrUnrecoverable that the run has passed. If it is nil, the first one ends the run.
 	OnSkip func(error)
+	// OnBatch, if set, receives the number of records of each committed transaction.
+	OnBatch func(records int)
 }
 
 // Result counts the committed work of a run.
@@ -137,6 +139,9 @@ func (r *run) drain(ctx context.Context, partition int32, pending offsetRange) e
 		}
 		for _, err := range b.skipped {
 			r.OnSkip(err)
+		}
+		if r.OnBatch != nil {
+			r.OnBatch(len(b.records))
 		}
 		r.result.Skipped += int64(len(b.skipped))
 		r.result.Repeated += b.repeated

@@ -1,0 +1,97 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+)
+
+// topicTrim holds the flags of `topic trim`.
+type topicTrim struct {
+	form, to    string
+	partitions  []int32
+	yes, dryRun bool
+}
+
+func (e *env) topicTrimCommand() *cobra.Command {
+	var o topicTrim
+	cmd := &cobra.Command{
+		Use:     "trim TOPIC... --to OFFSET",
+		Aliases: []string{"trim-prefix"},
+		Short:   "Delete the records before an offset or a time",
+		Long:    "Advances the log start offset. The remaining records keep their offsets.",
+		Example: `  sluice topic trim orders --to @-7d             # prompts for confirmation
+  sluice topic trim orders --to 1200 -p 3 --yes
+  sluice topic trim orders --to end --dry-run    # all records; preview only`,
+		Args:              e.minArgs(1, "a topic name"),
+		ValidArgsFunction: e.completeTopics,
+		Annotations:       map[string]string{clientVerb: "yes"},
+		RunE: func(_ *cobra.Command, args []string) error {
+			if o.to == "" {
+				return usagef("--to is required; to delete all records, use --to end")
+			}
+			to, err := offsets.ParseOne("--to", o.to, e.now())
+			if err != nil {
+				return err
+			}
+			return e.admin(func(_ context.Context, c *client) error { return e.topicTrim(c, o, args, to) })
+		},
+	}
+	outputFlag(cmd, &o.form, "")
+	f := cmd.Flags()
+	f.StringVar(&o.to, "to", "", "first offset to keep: 100, +5, -10, @-7d, or end")
+	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "trim only these partitions")
+	f.BoolVarP(&o.yes, "yes", "y", false, "skip the confirmation prompt")
+	f.BoolVar(&o.dryRun, "dry-run", false, "show the effect without changing anything")
+	return cmd
+}
+
+func (e *env) topicTrim(c *client, o topicTrim, names []string, to offsets.Position) error {
+	var plan []topics.Trim
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		if err := e.timed(func(ctx context.Context) error {
+			trims, err := topics.PlanTrim(ctx, c.service(), name, o.partitions, to)
+			plan = append(plan, trims...)
+			return err
+		}); err != nil {
+			return err
+		}
+	}
+	var what []string
+	for _, t := range plan {
+		if t.To > t.From {
+			what = append(what, fmt.Sprintf("%s/%d: %s before offset %d", t.Topic, t.Partition, count(t.To-t.From, "record"), t.To))
+		}
+	}
+	switch {
+	case o.dryRun:
+		e.say("nothing was changed (--dry-run)")
+		o.form = cmp.Or(o.form, formTable)
+	case len(what) == 0:
+		e.say("there are no records before %s", o.to)
+	default:
+		if ok, err := e.confirm("delete from", what, o.yes, false); !ok {
+			return err
+		}
+		if err := e.timed(func(ctx context.Context) error { return topics.ApplyTrim(ctx, c.service(), plan) }); err != nil {
+			return err
+		}
+		e.say("trimmed %s", count(int64(len(what)), "partition"))
+	}
+	return show(e, o.form, listing[topics.Trim]{
+		name: func(t topics.Trim) string { return fmt.Sprintf("%s/%d", t.Topic, t.Partition) },
+		columns: []column[topics.Trim]{
+			{head: "TOPIC", cell: func(t topics.Trim) string { return t.Topic }},
+			{head: "PARTITION", cell: func(t topics.Trim) string { return fmt.Sprint(t.Partition) }},
+			{head: "NEW-START", cell: func(t topics.Trim) string { return fmt.Sprint(t.To) }},
+			{head: "DELETED", cell: func(t topics.Trim) string { return fmt.Sprint(t.To - t.From) }},
+			{head: "KEPT", cell: func(t topics.Trim) string { return fmt.Sprint(t.End - t.To) }},
+		},
+	}, plan)
+}

@@ -1,0 +1,7 @@
+package cli
+
+import (
+	"testing"
+)
+
+func TestTopicTrim(t *testing.T) { start(t).script("topic_trim") }

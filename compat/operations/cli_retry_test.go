@@ -1,0 +1,63 @@
+package operations
+
+import (
+	"encoding/json"
+	"fmt"
+	"os/exec"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/sluicelog/sluice/compat/cluster"
+)
+
+// TestCommandsOutlastFailover starts every kind of command at the moment the controller is killed.
+func TestCommandsOutlastFailover(t *testing.T) {
+	t.Parallel()
+	brokers := cluster.StartSeveral(t, 3, cluster.Options{Overrides: []string{
+		"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "group.initial.rebalance.delay.ms=0",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
+	}})
+	binary, seeds := cluster.Binary(t), brokers[0].Address()+","+brokers[1].Address()+","+brokers[2].Address()
+	run := func(line, want string) []byte {
+		cmd := exec.CommandContext(t.Context(), binary, append(strings.Fields(line), "-b", seeds, "--timeout", "1m")...)
+		cmd.Stdin = strings.NewReader("value\n")
+		out, err := cmd.CombinedOutput()
+		if err != nil || !strings.Contains(string(out), want) {
+			t.Errorf("%s: %v, want %q in:\n%s", line, err, want, out)
+		}
+		return out
+	}
+	const all = "value\nvalue\nvalue\n"
+	run("cluster wait --healthy", "")
+	run("topic create orders trimmed grown deleted dlq -p 3 -r 3", "")
+	for p := range 3 {
+		run(fmt.Sprint("produce orders -k k -p ", p), "")
+		run(fmt.Sprint("produce trimmed -p ", p), "")
+	}
+	run("consume orders -g first -e", all) // creates the offsets topic
+	run("group seek second --to-group first", "")
+	run("group seek third --to-group first", "")
+	var status struct{ Controller int }
+	if err := json.Unmarshal(run("cluster status -o json", ""), &status); err != nil {
+		t.Fatal(err)
+	}
+
+	brokers[status.Controller-1].Kill()
+	var commands sync.WaitGroup
+	for line, want := range map[string]string{
+		"topic list": "orders", "topic describe orders": "3 records", "topic create new -r 1": "created",
+		"topic alter orders -c retention.ms=-1": "changed", "topic delete deleted --yes": "deleted topic",
+		"topic trim trimmed --to end --yes": "trimmed 3", "topic replicas orders": "OFFLINE",
+		"produce grown": "sent", "consume orders -e": all, "consume orders -e -g new": all, "redrive dlq": "no new",
+		"get orders k --history -f %v\\n": all, "message orders/1@0": "value", "view test orders key='k'": all,
+		"group list": "first", "group describe first": "lag 0", "group seek other --to-group first": "3 partitions",
+		"group delete second --yes": "deleted", "group delete-offsets third -t orders --yes": "deleted",
+		"config get topic orders --all": "retention.ms", "config set broker log.retention.ms=-1": "changed",
+		"user create alice": "created", "acl create --principal alice --producer --topic orders": "created", "acl list": "PRINCIPAL",
+		"txn list": "STATE", "cluster log-dirs": "SIZE", "cluster status": "BROKER",
+	} {
+		commands.Go(func() { run(line, want) })
+	}
+	commands.Wait()
+}
