@@ -3,7 +3,9 @@ package operations
 import (
 	"encoding/json"
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -14,9 +16,14 @@ import (
 // TestCommandsOutlastFailover starts every kind of command at the moment the controller is killed.
 func TestCommandsOutlastFailover(t *testing.T) {
 	t.Parallel()
+	secret := filepath.Join(t.TempDir(), "secret")
+	if err := os.WriteFile(secret, []byte(strings.Repeat("secret", 8)), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	brokers := cluster.StartSeveral(t, 3, cluster.Options{Overrides: []string{
 		"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "group.initial.rebalance.delay.ms=0",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
+		"sluice.peer.secret.file=" + secret,
 	}})
 	binary, seeds := cluster.Binary(t), brokers[0].Address()+","+brokers[1].Address()+","+brokers[2].Address()
 	run := func(line, want string) []byte {
@@ -31,6 +38,7 @@ func TestCommandsOutlastFailover(t *testing.T) {
 	const all = "value\nvalue\nvalue\n"
 	run("cluster wait --healthy", "")
 	run("topic create orders trimmed grown deleted dlq -p 3 -r 3", "")
+	run("topic create single -r 1", "")
 	for p := range 3 {
 		run(fmt.Sprint("produce orders -k k -p ", p), "")
 		run(fmt.Sprint("produce trimmed -p ", p), "")
@@ -55,7 +63,9 @@ func TestCommandsOutlastFailover(t *testing.T) {
 		"group delete second --yes": "deleted", "group delete-offsets third -t orders --yes": "deleted",
 		"config get topic orders --all": "retention.ms", "config set broker log.retention.ms=-1": "changed",
 		"user create alice": "created", "acl create --principal alice --producer --topic orders": "created", "acl list": "PRINCIPAL",
-		"txn list": "STATE", "cluster log-dirs": "SIZE", "cluster status": "BROKER",
+		"txn list": "STATE", "cluster log-dirs": "SIZE", "cluster status": "BROKER", "quota list": "",
+		"cluster undrain 1": "", "cluster upgrade --dry-run": "level", "partition move orders/0 --cancel": "no reassignment",
+		"topic add-partitions single --add 1": "added",
 	} {
 		commands.Go(func() { run(line, want) })
 	}

@@ -29,12 +29,15 @@ func TestHTTPAPI(t *testing.T) {
 	c.blockAndCommit(brokers[0].Address())
 	c.rejectBadInput()
 	c.lookUpAndConfigure()
+	c.expect("GET cluster/health", 200, `"healthy":true`)
+	c.expect("GET cluster", 200, `("state":"up".*){3}`)
 
 	brokers[1].Kill() // Every change from here on must succeed at the first attempt.
 	c.expect(`POST topics/orders/trim?dry_run=true {"to":"end"}`, 200, `"from_offset":0,"to_offset":3`)
 	c.expect(`POST topics/orders/trim {"to":"1"}`, 200, `"from_offset":0,"to_offset":1`)
 	c.expect("GET topics/orders", 200, `"records":6,"size_bytes":[1-9]`)
 	c.changeGroups()
+	c.expect("GET cluster/health", 200, `"healthy":false.*broker 2`)
 	c.expect("DELETE topics/orders?dry_run=true", 200, `"views":\[{"name":"eu"}`)
 	c.expect("DELETE topics/orders", 200, `"records":6`)
 	c.expect("GET topics", 200, `^\[\]$`)

@@ -9,8 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 	"github.com/sluicelog/sluice/controller/config"
 )
@@ -65,7 +67,7 @@ func (e *env) clusterUndrainCommand() *cobra.Command {
 				if err := v.has(brokers); err != nil {
 					return err
 				}
-				if err := v.mark(ctx, brokers, false); err != nil {
+				if err := v.mark(ctx, c, brokers, false); err != nil {
 					return err
 				}
 				if v.Sluice {
@@ -111,7 +113,7 @@ func (e *env) drain(ctx context.Context, c *client, o *moveFlags, brokers []int3
 			return show(e, o.form, planListing, []planPage{p})
 		}
 		if said == 0 {
-			if err := v.mark(ctx, brokers, true); err != nil {
+			if err := v.mark(ctx, c, brokers, true); err != nil {
 				return err
 			}
 		}
@@ -182,7 +184,7 @@ func (p *planPage) only(brokers []int32) {
 
 // mark tells the cluster that brokers are to be emptied, or are not, if it keeps that in mind. Kafka would take
 // the setting without a word.
-func (v *clusterView) mark(ctx context.Context, brokers []int32, drain bool) error {
+func (v *clusterView) mark(ctx context.Context, c *client, brokers []int32, drain bool) error {
 	if !v.Sluice {
 		return nil
 	}
@@ -198,7 +200,16 @@ func (v *clusterView) mark(ctx context.Context, brokers []int32, drain bool) err
 		r.Configs = append(r.Configs, s)
 		req.Resources = append(req.Resources, r)
 	}
-	resp, err := req.RequestWith(ctx, v.Source) // not to the brokers themselves: they may be lost
+	// The client would route the request to the named brokers, which may be down.
+	targets, attempt := append([]*kgo.Broker{v.Source}, c.SeedBrokers()...), -1
+	return retry.Do(ctx, func() error {
+		attempt++
+		return sendMarks(ctx, targets[attempt%len(targets)], req)
+	})
+}
+
+func sendMarks(ctx context.Context, to *kgo.Broker, req *kmsg.IncrementalAlterConfigsRequest) error {
+	resp, err := req.RequestWith(ctx, to)
 	if err != nil {
 		return err
 	}

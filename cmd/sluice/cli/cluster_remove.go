@@ -27,7 +27,7 @@ func (e *env) clusterRemoveCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return e.admin(func(ctx context.Context, c *client) error {
+			return e.adminRetrying(func(ctx context.Context, c *client) error {
 				by, err := gone(ctx, c, id)
 				if err != nil {
 					return err

@@ -50,7 +50,7 @@ Every registered broker must be online and support that level; otherwise the exi
 		ValidArgsFunction: cobra.NoFileCompletions,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(*cobra.Command, []string) error {
-			return e.admin(func(ctx context.Context, c *client) error { return e.upgradeCluster(ctx, c, dryRun, form) })
+			return e.adminRetrying(func(ctx context.Context, c *client) error { return e.upgradeCluster(ctx, c, dryRun, form) })
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the levels and the blocking brokers, and change nothing")

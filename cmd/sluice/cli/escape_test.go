@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-
 )
 
 // oddText contains ESC, BEL, CR, LF, DEL, the 8-bit CSI and a bidi override.
@@ -62,7 +61,7 @@ func TestCommandsEscapeUntrustedText(t *testing.T) {
 	data := t.TempDir()
 	f := startIn(t, data, "broker.rack="+oddText, "transaction.two.phase.commit.enable=true",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
-	f.ok("secret", "user", "create", oddText)
+	f.ok("secret", "user", "create", "odd\u202e") // The broker rejects control characters in user names.
 	f.ok("", "topic", "create", "orders")
 	f.ok("", "topic", "create", "view", "-c", "view.source=orders", "-c", "view.filter=key = '"+oddText+"'")
 	f.ok(oddText, "produce", "orders", "-D", "|", "-k", "k", "-H", oddText+"="+oddText)
@@ -81,7 +80,7 @@ func TestCommandsEscapeUntrustedText(t *testing.T) {
 		code  int
 	}{
 		{[]string{"user", "list"}, all, 0},
-		{[]string{"user", "delete", oddText, "--yes"}, "", 0},
+		{[]string{"user", "delete", "odd\u202e", "--yes"}, "", 0},
 		{[]string{"acl", "create", "--principal", oddText, "--consumer", "--group", oddText}, all, 0},
 		{[]string{"acl", "list"}, all, 0},
 		{[]string{"acl", "explain", "--principal", oddText, "--group", oddText}, detailed, 0},

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 	"github.com/sluicelog/sluice/kafkaproto/seen"
 )
@@ -163,10 +164,13 @@ func (c *client) sendMoves(
 		seen.Put(&p.UnknownTags, m.From)
 		req.Topics[at].Partitions = append(req.Topics[at].Partitions, p)
 	}
-	resp, err := req.RequestWith(ctx, c.Client)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
+	resp, err := retry.Value(ctx, func() (*kmsg.AlterPartitionAssignmentsResponse, error) {
+		resp, err := req.RequestWith(ctx, c.Client)
+		if err != nil {
+			return nil, err
+		}
+		return resp, kerr.ErrorForCode(resp.ErrorCode)
+	})
 	if err != nil {
 		return kafkaf("reassign partitions", err, "")
 	}

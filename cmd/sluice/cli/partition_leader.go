@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 )
 
 func (e *env) partitionLeaderCommand() *cobra.Command {
@@ -119,7 +121,9 @@ func (c *client) elect(ctx context.Context, partitions ...tp) error {
 	for _, p := range partitions {
 		set.Add(p.topic, p.partition)
 	}
-	res, err := c.adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, set)
+	res, err := retry.Value(ctx, func() (kadm.ElectLeadersResults, error) {
+		return c.adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, set)
+	})
 	if err != nil {
 		return kafkaf("elect leaders", err, "")
 	}

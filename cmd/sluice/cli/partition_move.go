@@ -7,6 +7,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 )
 
 func (e *env) partitionMoveCommand() *cobra.Command {
@@ -60,7 +62,9 @@ func (e *env) cancelMoves(ctx context.Context, c *client, partitions []kadm.Part
 	for _, p := range partitions {
 		req.CancelAssign(p.Topic, p.Partition)
 	}
-	res, err := c.adm.AlterPartitionAssignments(ctx, req)
+	res, err := retry.Value(ctx, func() (kadm.AlterPartitionAssignmentsResponses, error) {
+		return c.adm.AlterPartitionAssignments(ctx, req)
+	})
 	if err != nil {
 		return kafkaf("cancel reassignments", err, "")
 	}

@@ -146,8 +146,12 @@ func (e *env) produce(o produceFlags, args []string) error {
 	if isTerminal(e.stdin) {
 		e.say("reading records from the terminal; press Ctrl-D to finish")
 	}
-	p := &producing{e: e, form: o.form, failed: make(chan struct{})}
+	p := &producing{e: e, form: o.form, failed: make(chan struct{}), progress: &progress{}}
+	if !isTerminal(e.stdin) {
+		p.progress = e.startProgress("producing", "record", o.form == formLines)
+	}
 	err = p.run(c, e.warnOfSpreadsheet(&o, next))
+	p.progress.stop()
 	return errors.Join(e.untaken(c, topic, c.explain(p.finish(c))), err)
 }
 
@@ -171,14 +175,14 @@ func (e *env) untaken(c *client, topic string, err error) error {
 
 // producing counts what the broker said of the records sent so far.
 type producing struct {
-	e      *env
-	form   string
-	failed chan struct{} // closed at the first error
+	e        *env
+	form     string
+	failed   chan struct{} // closed at the first error
+	progress *progress
 
 	mu struct {
 		sync.Mutex
 		err   error
-		sent  int64
 		went  map[string]int64 // records by topic
 		rows  []sentRow
 		write error
@@ -245,7 +249,7 @@ func (p *producing) acked(r *kgo.Record, err error) {
 		}
 		return
 	}
-	p.mu.sent++
+	p.progress.done.Add(1)
 	if p.mu.went == nil {
 		p.mu.went = make(map[string]int64)
 	}

@@ -64,7 +64,7 @@ func (p *progress) amount(unit string) string {
 func (p *progress) draw(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	writeTo(p.e.stderr, "\r%s\x1b[K", text)
+	writeTo(p.e.stderr, "\r%s\x1b[K\r", text) // A warning from elsewhere then overwrites the line.
 	p.drawn = true
 }
 
@@ -84,6 +84,9 @@ func (p *progress) say(format string, args ...any) {
 }
 
 func (p *progress) stop() {
+	if p.cancel == nil { // The zero value only counts.
+		return
+	}
 	p.cancel()
 	p.running.Wait()
 	p.mu.Lock()

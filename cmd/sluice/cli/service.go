@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 )
 
@@ -34,4 +35,11 @@ func (e *env) timed(step func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
 	defer cancel()
 	return step(ctx)
+}
+
+// adminRetrying is admin for a command that is safe to repeat from its start and prints only at its end.
+func (e *env) adminRetrying(attempt func(context.Context, *client) error) error {
+	return e.admin(func(ctx context.Context, c *client) error {
+		return retry.Do(ctx, func() error { return attempt(ctx, c) })
+	})
 }

@@ -8,7 +8,7 @@ func TestTopicRegex(t *testing.T) { start(t).script("topic_regex") }
 
 func TestConsumeRegexFindsNewTopics(t *testing.T) {
 	t.Parallel()
-	f := start(t)
+	f := start(t, "group.share.min.heartbeat.interval.ms=100", "group.share.heartbeat.interval.ms=100")
 	f.ok("first\n", "produce", "log-a")
 	f.ok("", "config", "set", "group", "queue", "share.auto.offset.reset=earliest")
 	var consumers []*running

@@ -4,9 +4,18 @@ import (
 	"context"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/logdirs"
 )
 
 func listLogDirs(ctx context.Context, c *service.Client, r *Request) ([]logdirs.Dir, error) {
 	return logdirs.List(ctx, c, r.query["topic"]...)
+}
+
+func clusterStatus(ctx context.Context, c *service.Client, _ *Request) (cluster.StatusReport, error) {
+	return cluster.Status(ctx, c)
+}
+
+func clusterHealth(ctx context.Context, c *service.Client, _ *Request) (cluster.HealthReport, error) {
+	return cluster.Health(ctx, c)
 }

@@ -285,6 +285,24 @@ paths:
           description: OK
           content: {application/json: {schema: {type: array, items: {type: string}}}}
         default: {$ref: '#/components/responses/Problem'}
+  /api/v1/cluster:
+    get:
+      operationId: getCluster
+      summary: List brokers and count partitions
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Cluster'}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /api/v1/cluster/health:
+    get:
+      operationId: getHealth
+      summary: Report what is degraded; the status is 200 either way
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Health'}}}
+        default: {$ref: '#/components/responses/Problem'}
   /api/v1/cluster/log-dirs:
     get:
       operationId: listLogDirs
@@ -666,6 +684,56 @@ components:
         topic: {type: string}
         partition: {type: integer, format: int32}
         size_bytes: {type: integer, format: int64}
+    Cluster:
+      type: object
+      required: [id, controller, brokers, partitions]
+      properties:
+        id: {type: string}
+        controller: {type: integer, format: int32}
+        brokers: {type: array, items: {$ref: '#/components/schemas/Broker'}}
+        partitions: {$ref: '#/components/schemas/PartitionCounts'}
+    Broker:
+      type: object
+      required: [id, address, rack, state, draining, controller, leads, replicas, in_sync]
+      properties:
+        id: {type: integer, format: int32}
+        address: {type: string}
+        rack: {type: string}
+        state: {type: string, enum: [up, fenced, unreachable, missing]}
+        draining: {type: boolean}
+        controller: {type: boolean}
+        leads: {type: integer, format: int32}
+        replicas: {type: integer, format: int32}
+        in_sync: {type: integer, format: int32}
+    PartitionCounts:
+      type: object
+      required: [all, internal, moving, leaderless, under_replicated, under_min_isr, at_min_isr]
+      properties:
+        all: {type: integer, format: int32}
+        internal: {type: integer, format: int32}
+        moving: {type: integer, format: int32}
+        leaderless: {type: integer, format: int32}
+        under_replicated: {type: integer, format: int32}
+        under_min_isr: {type: integer, format: int32}
+        at_min_isr: {type: integer, format: int32}
+    Health:
+      type: object
+      required: [healthy, degraded, works, todo]
+      properties:
+        healthy: {type: boolean}
+        degraded: {type: array, items: {$ref: '#/components/schemas/Symptom'}}
+        works: {type: array, items: {type: string}}
+        todo: {type: array, items: {type: string}}
+        warnings: {type: array, items: {$ref: '#/components/schemas/Symptom'}}
+    Symptom:
+      type: object
+      required: [kind, text, brokers, partitions]
+      properties:
+        kind: {type: string}
+        text: {type: string}
+        brokers: {type: array, items: {type: integer, format: int32}, nullable: true}
+        partitions: {type: array, items: {type: string}, nullable: true}
+        group: {type: string}
     Restart:
       type: object
       required: [node, safe, reasons, notes]

@@ -41,6 +41,8 @@ func Routes() []Route {
 		{"POST /api/v1/groups/{group}/seek", change, returning(seekGroup)},
 		{"GET /api/v1/groups/{group}/config", nil, returning(describeSettings)},
 		{"PATCH /api/v1/groups/{group}/config", change, returning(alterSettings)},
+		{"GET /api/v1/cluster", nil, returning(clusterStatus)},
+		{"GET /api/v1/cluster/health", nil, returning(clusterHealth)},
 		{"GET /api/v1/cluster/log-dirs", []string{"topic"}, returning(listLogDirs)},
 		{"GET /api/v1/cluster/brokers/{broker}/config", nil, returning(describeSettings)},
 		{"PATCH /api/v1/cluster/brokers/{broker}/config", change, returning(alterSettings)},
