@@ -1,0 +1,46 @@
+package meta
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+)
+
+func TestMirrorLifecycle(t *testing.T) {
+	create := ChangeMirror{Mirror: Mirror{Name: "m", State: mirrors.Active, Source: mirrors.Source{SASL: &mirrors.SASL{Password: "secret"}}}}
+	m := aclMachine(t, feature.Level4)
+	if _, _, err := m.image.Execute(create, m.env); err == nil || !strings.Contains(err.Error(), "cluster upgrade") {
+		t.Fatalf("at level 4: %v", err)
+	}
+	m = aclMachine(t, feature.Level5)
+	m.do(t, RegisterBroker{ID: 1, Directory: "one", Features: featureRanges(feature.Level5)})
+	rejects := func(c Command, want error) {
+		t.Helper()
+		if _, _, err := m.image.Execute(c, m.env); !errors.Is(err, want) {
+			t.Errorf("%+v: %v, want %v", c, err, want)
+		}
+	}
+	topic := SyncMirror{Mirror: "m", Version: m.do(t, create).(MirrorChanged).Version, Topic: "t", Partitions: 1}
+	m.do(t, topic)
+	rejects(create, kerr.DuplicateResource)
+	rejects(topic, kerr.InvalidUpdateVersion)
+	rejects(ChangeMirror{Mirror: *m.image.Mirror("m"), Delete: true}, kerr.PolicyViolation)
+	if loaded, err := Load(m.image.Snapshot()); err != nil || loaded.Mirrored("t") == nil || loaded.Mirror("m").Source.SASL == nil {
+		t.Fatalf("a snapshot lost the mirror: %v", err)
+	}
+
+	before, promote := m.image, ChangeMirror{Mirror: *m.image.Mirror("m")}
+	promote.Mirror.State = mirrors.Promoted
+	m.do(t, promote)
+	if m.image.Mirrored("t") != nil || len(TopicChanges(before, m.image)) != 1 || m.image.Mirror("m").Source.SASL != nil {
+		t.Error("the promotion must unlink the topic, report it as changed and drop the credentials")
+	}
+	topic.Topic = "late"
+	rejects(topic, kerr.InvalidUpdateVersion)
+	rejects(ChangeMirror{Mirror: *before.Mirror("m")}, kerr.InvalidUpdateVersion)
+}
