@@ -19,6 +19,10 @@ func (e *execution) registerBroker(c RegisterBroker) (Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	return e.registerAs(id, c)
+}
+
+func (e *execution) registerAs(id kafkaproto.NodeID, c RegisterBroker) (Result, error) {
 	n := Node{
 		ID: id, Version: 1, Epoch: e.image.version + 1, Directory: c.Directory,
 		Incarnation: c.Incarnation, Rack: c.Rack, Endpoints: slices.Clone(c.Endpoints), Peer: c.Peer,
@@ -37,7 +41,7 @@ func (e *execution) registerBroker(c RegisterBroker) (Result, error) {
 	old := e.image.Node(id)
 	if old != nil {
 		n.Version, n.Draining, n.Vote = old.Version, old.Draining, old.Vote
-		if old.Incarnation == c.Incarnation {
+		if old.Incarnation == c.Incarnation && old.Directory == c.Directory {
 			n.Epoch = old.Epoch
 		}
 		if old.equal(n) {

@@ -80,7 +80,7 @@ func (e *execution) allowsEligible(t *Topic, c EligibleChange) bool {
 		return false
 	}
 	for _, id := range ids {
-		if !slices.ContainsFunc(p.Replicas, func(r Replica) bool { return r.ID == id }) {
+		if !slices.ContainsFunc(p.Replicas, func(r Replica) bool { return r.ID == id && !r.Lost }) {
 			return false
 		}
 	}

@@ -91,6 +91,10 @@ func (e *execution) brokerCommand(c Command) (Result, error) {
 	switch c := c.(type) {
 	case RegisterBroker:
 		return e.registerBroker(c)
+	case ReplaceBroker:
+		return e.replaceBroker(c)
+	case CompleteRecovery:
+		return e.completeRecovery(c)
 	case ChangeBroker:
 		return e.changeBroker(c)
 	case UnregisterBroker:

@@ -28,12 +28,14 @@ func (e *execution) replaceReplica(c ReplaceReplica) (Result, error) {
 	} else {
 		next.Replicas[at].State = ReplicaActive // it may be damaged in its turn
 	}
-	if len(p.Replicas) < 2 || !was.State.Wanted() || state == ReplicaHealing && !next.Settled() {
+	// A lost or healing replica cannot wait for another change, because that change may be waiting for it to catch up.
+	busy := state == ReplicaHealing && !next.Settled() && !was.Lost && was.State != ReplicaHealing
+	next.Replicas[at] = Replica{ID: p.NextReplica, Node: was.Node, State: state}
+	next.NextReplica, next.Version = p.NextReplica+1, p.Version+1
+	if busy || !was.State.Wanted() || next.check() != nil {
 		return nil, kafkaproto.Faultf(kerr.ReassignmentInProgress,
 			"%s-%d has no replica to spare while others are being changed", t.Name, n)
 	}
-	next.Replicas[at] = Replica{ID: p.NextReplica, Node: was.Node, State: state}
-	next.NextReplica, next.Version = p.NextReplica+1, p.Version+1
 	changes := e.newChanges()
 	changes.add(t, n, next)
 	changes.emit()

@@ -31,6 +31,8 @@ type Replica struct {
 	ID    uint64
 	Node  kafkaproto.NodeID
 	State ReplicaState
+	// Lost means that the broker has lost state since it got this replica. The replica stays offline until it is replaced.
+	Lost bool `level:"5"`
 }
 
 // ReplicaState is how a replica stands to the assignment that is wanted.
@@ -256,6 +258,7 @@ type replicaForm struct {
 	ID    uint64            `json:"replicaId"`
 	Node  kafkaproto.NodeID `json:"brokerId"`
 	State ReplicaState      `json:"state,omitempty"` // ACTIVE is left out
+	Lost  bool              `json:"lost,omitempty" level:"5"`
 }
 
 // MarshalJSON gives [1,2,3], the brokers, for a partition as it was made, and all there is to say

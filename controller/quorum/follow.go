@@ -20,6 +20,9 @@ func (c *Controller) Replicas(s *engine.Spec, part *meta.Partition) bool {
 		case meta.ReplicaRemoving, meta.ReplicaCancelled:
 			s.Removing = append(s.Removing, m)
 		}
+		if r.Lost {
+			s.Lost = append(s.Lost, r.ID)
+		}
 		here = here || r.Node == c.identity.NodeID
 	}
 	for id := range part.First {

@@ -57,9 +57,12 @@ type Founding struct {
 		member  *Membership // decided and durable
 	}
 	said string // why it waits, as logged
+	// history is set if the broker rejoins with intact partitions.
+	history runHistory
 }
 
 const (
+	firstPause   = 10 * time.Millisecond  // doubles up to roundPause
 	roundPause   = 200 * time.Millisecond // between two rounds of asking the seeds
 	roundTimeout = 3 * time.Second        // for a seed's answer
 	joinTimeout  = 30 * time.Second
@@ -81,10 +84,14 @@ func NewFounding(o FoundOptions) (*Founding, error) {
 	if err != nil {
 		return nil, err
 	}
+	in, err := readIncarnation(o.FS, o.Dir)
+	if err != nil {
+		return nil, err
+	}
 	switch {
 	case form != nil && form.ClusterID != "":
 		m := form.membership()
-		if id != nil && *id != m.Identity {
+		if id != nil && *id != m.Identity && in.Retired == nil { // a rejoin rewrites one file after the other
 			return nil, fmt.Errorf("%s and %s of %s say different things: %+v and %+v", propertiesFile, membershipFile,
 				o.Dir, *id, m.Identity)
 		}
@@ -97,6 +104,10 @@ func NewFounding(o FoundOptions) (*Founding, error) {
 	if m := f.mu.member; m != nil {
 		if err := m.Identity.check(o.Dir, w, meta.Empty()); err != nil {
 			return nil, err
+		}
+		if in.Retired != nil && in.Retired.Successor != m.Identity.Directory {
+			f.rejoin(*m, in)
+			return f, nil
 		}
 		return f, m.settle(o.FS, o.Dir)
 	}
@@ -119,7 +130,7 @@ func NewFounding(o FoundOptions) (*Founding, error) {
 }
 
 // HandleCall answers brokers that look for their cluster, until a Controller does.
-func (f *Founding) HandleCall(_ context.Context, _ kafkaproto.NodeID, method uint16, _ []byte) ([]byte, error) {
+func (f *Founding) HandleCall(_ context.Context, _ kafkaproto.NodeID, method uint16, body []byte) ([]byte, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if method != MethodFound {
@@ -128,26 +139,29 @@ func (f *Founding) HandleCall(_ context.Context, _ kafkaproto.NodeID, method uin
 	if f.mu.member != nil {
 		return f.mu.member.card().encode()
 	}
+	f.mu.machine.invited(body)
 	return f.mu.machine.own.encode()
 }
 
 // Run asks the seeds, round by round, until this broker is a member. The membership is durable then.
 func (f *Founding) Run(ctx context.Context) (Membership, error) {
-	for {
+	began := f.o.Clock.Now()
+	for backoff := firstPause; ; backoff = min(2*backoff, roundPause) {
 		f.mu.Lock()
-		m := f.mu.member
+		m, addrs := f.mu.member, f.mu.machine.addresses()
 		f.mu.Unlock()
 		if m != nil {
 			return *m, nil
 		}
-		heard := f.ask(ctx)
+		heard := f.ask(ctx, addrs)
 		f.mu.Lock()
 		f.mu.machine.heard = heard
+		f.mu.machine.early = len(f.o.Seeds) < 3 && f.o.Clock.Now().Sub(began) < inviteWait
 		v := f.mu.machine.judge()
 		f.mu.Unlock()
 		if v.form == nil && v.err == nil && len(v.join) > 0 {
+			f.report(waitForQuorum)
 			v.form, v.err = f.join(ctx, v.join)
-			v.wait = "no seed of the cluster answers to the wish to join"
 		}
 		switch {
 		case v.err != nil:
@@ -161,13 +175,20 @@ func (f *Founding) Run(ctx context.Context) (Membership, error) {
 			f.mu.Unlock()
 			f.o.Logger.Info("member of a cluster", "cluster", v.form.Identity.ClusterID, "node", v.form.Identity.NodeID)
 			continue
-		case v.wait != f.said:
-			f.said = v.wait
-			f.o.Logger.Info("no cluster yet", "reason", v.wait)
+		case v.wait != "":
+			f.report(v.wait)
 		}
-		if err := pause(ctx, f.o.Clock, roundPause); err != nil {
+		if err := pause(ctx, f.o.Clock, backoff); err != nil {
 			return Membership{}, err
 		}
+	}
+}
+
+// report logs the reason for waiting if it has changed.
+func (f *Founding) report(reason string) {
+	if reason != f.said {
+		f.said = reason
+		f.o.Logger.Info("no cluster yet", "reason", reason)
 	}
 }
 
@@ -194,11 +215,11 @@ func (f *Founding) call(ctx context.Context, d time.Duration, addr string, metho
 }
 
 // ask gets the cards of all seeds at once.
-func (f *Founding) ask(ctx context.Context) map[string]card {
+func (f *Founding) ask(ctx context.Context, addrs []string) map[string]card {
 	var mu sync.Mutex
 	heard := make(map[string]card)
 	var wg sync.WaitGroup
-	for _, addr := range f.o.Seeds {
+	for _, addr := range addrs {
 		wg.Go(func() {
 			b, err := f.call(ctx, roundTimeout, addr, MethodFound, nil)
 			if err != nil {
@@ -230,6 +251,12 @@ type joining struct {
 	Incarnation uint64            `json:"incarnation,omitempty"`
 	// Features are the ranges that the broker supports. Level 1 brokers omit and ignore them.
 	Features []meta.FeatureRange `json:"features,omitempty"`
+	// New means that the directory id has never been a member, so it may replace a fenced broker.
+	New bool `json:"new,omitempty" level:"5"`
+	// Seed is the seed address that reaches the broker, if any.
+	Seed string `json:"seed,omitempty" level:"5"`
+	// History belongs to the directory id under which the broker's partitions were written.
+	History runHistory `json:"history,omitzero" level:"5"`
 }
 
 // joined answers it.
@@ -245,7 +272,7 @@ type joined struct {
 func (f *Founding) join(ctx context.Context, seeds []string) (*Membership, error) {
 	own := f.mu.machine.own
 	body, err := json.Marshal(joining{V: 1, Directory: own.Directory, Node: own.Node, Wants: own.Wants, Peer: f.o.Peer,
-		Rack: f.o.Rack, Endpoints: f.o.Endpoints, Incarnation: f.o.Incarnation,
+		Rack: f.o.Rack, Endpoints: f.o.Endpoints, Incarnation: f.o.Incarnation, New: true, Seed: f.Seed(), History: f.history,
 		Features: featureRanges(feature.Newest())})
 	if err != nil {
 		return nil, err
@@ -288,7 +315,7 @@ const knockAfter = 2 * time.Second
 func (r *replicated) knock() {
 	id := r.c.identity
 	body, err := json.Marshal(joining{V: 1, Directory: id.Directory, Node: id.NodeID, Peer: r.g.Peer,
-		Rack: r.c.o.Config.Broker().Rack, Endpoints: r.c.o.Endpoints, Incarnation: r.g.Incarnation,
+		Rack: r.c.o.Config.Broker().Rack, Endpoints: r.c.o.Endpoints, Incarnation: r.g.Incarnation, History: r.self.atStart,
 		Features: featureRanges(feature.Newest())})
 	if err != nil {
 		panic(fmt.Sprint("wish to join: ", err)) // plain values
@@ -312,7 +339,12 @@ func (r *replicated) knock() {
 			if addr == "" || !addrs[addr] {
 				continue
 			}
-			if _, err := r.callAddr(addr, MethodJoin, body); err != nil {
+			_, err := r.callAddr(joinTimeout, addr, MethodJoin, body)
+			if errors.Is(err, kerr.DuplicateBrokerRegistration) {
+				r.post(func() { r.self.rejected(err) })
+				return
+			}
+			if err != nil {
 				r.c.logger.Info("a broker does not register this one now", "addr", addr, "error", err)
 				continue
 			}
@@ -322,10 +354,10 @@ func (r *replicated) knock() {
 }
 
 // callAddr is CallAddr with a bound.
-func (r *replicated) callAddr(addr string, method uint16, body []byte) ([]byte, error) {
+func (r *replicated) callAddr(timeout time.Duration, addr string, method uint16, body []byte) ([]byte, error) {
 	ctx, cancel := context.WithCancel(r.ctx)
 	defer cancel()
-	t := r.c.o.Clock.AfterFunc(joinTimeout, cancel)
+	t := r.c.o.Clock.AfterFunc(timeout, cancel)
 	defer t.Stop()
 	return r.g.Transport.CallAddr(ctx, addr, method, body)
 }
@@ -354,8 +386,7 @@ func (r *replicated) join(body []byte) ([]byte, error) {
 	if j.Features == nil {
 		j.Features = featureRanges(feature.Base)
 	}
-	res, err := Call[meta.BrokerRegistered](r.c, meta.RegisterBroker{ID: j.Node, Directory: j.Directory, Rack: j.Rack,
-		Endpoints: j.Endpoints, Peer: j.Peer, Incarnation: j.Incarnation, Features: j.Features})
+	res, err := r.admit(j)
 	if err != nil {
 		return nil, err
 	}

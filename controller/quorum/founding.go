@@ -29,6 +29,10 @@ type card struct {
 	// ClusterID and Founders are of a member.
 	ClusterID string    `json:"cluster,omitempty"`
 	Founders  []Founder `json:"founders,omitempty"`
+	// Rejoining means that the broker was a member and has lost state.
+	Rejoining bool `json:"rejoining,omitempty" level:"5"`
+	// Caller is the registration of the member that requested the card.
+	Caller *registeredRun `json:"caller,omitempty" level:"5"`
 }
 
 func (c card) encode() ([]byte, error) {
@@ -92,6 +96,10 @@ func SeedsOf(asked []string, s *config.Static) []string {
 type founding struct {
 	own   card
 	heard map[string]card // by seed's address, of this round
+	// contacts are addresses of members that this broker remembers or was invited by.
+	contacts []string
+	// early means that an invitation may still arrive.
+	early bool
 }
 
 // verdict is what a round came to.
@@ -106,6 +114,9 @@ type verdict struct {
 func (f *founding) judge() verdict {
 	if v, ok := f.member(); ok {
 		return v
+	}
+	if f.clusterExists() {
+		return verdict{wait: waitForQuorum}
 	}
 	var founders []Founder
 	me := ""
@@ -134,6 +145,9 @@ func (f *founding) judge() verdict {
 	if err := number(founders); err != nil {
 		return verdict{err: err}
 	}
+	if f.early {
+		return verdict{wait: "waiting for brokers of an existing cluster to call this seed"}
+	}
 	digest := digestOf(founders)
 	f.own.Promise = digest
 	for addr, c := range f.heard {
@@ -148,10 +162,10 @@ func (f *founding) judge() verdict {
 func (f *founding) member() (verdict, bool) {
 	var v verdict
 	id := ""
-	for _, addr := range f.own.Seeds {
+	for _, addr := range f.addresses() {
 		c := f.heard[addr]
 		switch {
-		case c.ClusterID == "":
+		case c.ClusterID == "", f.own.Rejoining && c.ClusterID != f.own.Wants:
 			continue
 		case id != "" && id != c.ClusterID:
 			return verdict{err: fmt.Errorf("the seeds belong to different clusters: %s and %s", id, c.ClusterID)}, true

@@ -58,7 +58,7 @@ func (c *Controller) HandleCall(ctx context.Context, from kafkaproto.NodeID, met
 	case method == MethodQuorum && from >= 0:
 		return c.answerQuorum()
 	case method == MethodFound:
-		return c.rep.g.Membership.card().encode()
+		return c.rep.self.cardFor(from).encode()
 	case method == MethodJoin:
 		return c.rep.join(body)
 	}

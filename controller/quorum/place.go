@@ -74,6 +74,13 @@ func placeReplicas(nodes []*meta.Node, members engine.Members, self kafkaproto.N
 			count++
 		}
 	}
+	// The successor of a replaced voter may be down. Waiting for it is safer than leaving the log on fewer voters.
+	replaced := slices.ContainsFunc(members.Voters, func(id uint64) bool {
+		return !slices.ContainsFunc(all, func(c candidate) bool { return c.r.ID == id })
+	})
+	if full := voterCount(len(all)); replaced && count > 0 && len(members.Voters) == full {
+		count = full
+	}
 	if count == 0 {
 		return nil
 	}

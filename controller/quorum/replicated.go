@@ -10,8 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
@@ -63,6 +61,7 @@ type replicated struct {
 	g     Cluster
 	p     Partition
 	core  core
+	self  selfCheck
 	watch *engine.Watcher
 	shown atomic.Pointer[shownImage]
 
@@ -123,7 +122,7 @@ func OpenReplicated(o Options, g Cluster) (*Controller, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.identity.check(o.Dir, wantedBy(o.Config.Static()), img); err != nil {
+	if err := r.self.open(r, img); err != nil {
 		return nil, err
 	}
 	c.pin()
@@ -216,6 +215,7 @@ func (r *replicated) step() {
 	r.happened()
 	r.core.leadership(r.p.Leadership())
 	r.catchUp()
+	r.self.step()
 	now := c.o.Clock.Now()
 	for _, q := range c.take() {
 		r.core.submit(&pending{command: q.command, reply: q.reply, answer: q.answer}, now)
@@ -292,7 +292,7 @@ func (r *replicated) append(f *flight) {
 
 // catchUp applies what is committed, and publishes it.
 func (r *replicated) catchUp() {
-	for r.core.failed == nil {
+	for r.core.failed == nil && !r.self.failIfCorrupt() {
 		if err := r.p.Offline(); err != nil {
 			r.readFailed(err)
 			return
@@ -314,7 +314,7 @@ func (r *replicated) catchUp() {
 		}
 		switch {
 		case err == nil && img.Version() > int64(at):
-		case at < r.p.LogStart(): // it has moved meanwhile
+		case at < r.p.LogStart(), r.self.failIfCorrupt(): // the log has changed meanwhile
 			continue
 		case err == nil:
 			err = kafkaproto.Corruptf("it does not go on")
@@ -430,43 +430,6 @@ func (r *replicated) place() {
 	if target := placeReplicas(nodes, members, r.core.self); target != nil {
 		r.placed.epoch, r.placed.members = lead.Epoch, members
 		r.p.Place(lead.Epoch, target)
-	}
-}
-
-// enroll registers this broker as it is now, again and again until it is. tries have failed.
-func (r *replicated) enroll(tries int) {
-	c := r.c
-	ended := func(err error) {
-		if err == nil {
-			close(r.enrolled)
-			r.restoreFeatures(c.Image())
-			return
-		}
-		if c.stopping() || c.Err() != nil {
-			return
-		}
-		if errors.Is(err, kerr.UnsupportedVersion) || errors.Is(err, kerr.InvalidRequest) { // a retry cannot succeed
-			r.fail(fmt.Errorf("register this broker: %w", err))
-			return
-		}
-		c.logger.Warn("this broker is not registered yet", "error", err)
-		r.again = c.o.Clock.AfterFunc(min(retryMost<<min(tries, 4), 5*time.Second), func() { r.enroll(tries + 1) })
-	}
-	c.Submit(meta.InitCluster{ClusterID: c.identity.ClusterID}, func(_ meta.Result, err error) {
-		if err != nil {
-			ended(err)
-			return
-		}
-		c.Submit(r.registration(), func(_ meta.Result, err error) { ended(err) })
-	})
-}
-
-// registration describes this broker. Submit adds its features.
-func (r *replicated) registration() meta.RegisterBroker {
-	c := r.c
-	return meta.RegisterBroker{
-		ID: c.identity.NodeID, Directory: c.identity.Directory, Rack: c.o.Config.Broker().Rack,
-		Endpoints: c.o.Endpoints, Peer: r.g.Peer, Incarnation: r.g.Incarnation,
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -331,7 +332,7 @@ func TestBelowLogStart(t *testing.T) {
 	})
 }
 
-// TestWipedDisk: a broker that has lost its disk is another one; the old one is taken out.
+// TestWipedDisk: a broker that has lost its disk rejoins under its id, and its old voter is replaced.
 func TestWipedDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFabric(t, 3)
@@ -344,13 +345,13 @@ func TestWipedDisk(t *testing.T) {
 		lost.fs = vfs.Memory()
 		lost.start()
 		f.enrolled(lost)
-		if id := lost.controller().NodeID(); id == old || lost.controller().ClusterID() != f.brokers[0].controller().ClusterID() {
+		if id := lost.controller().NodeID(); id != old || lost.controller().ClusterID() != f.brokers[0].controller().ClusterID() {
 			t.Errorf("node %d of %s", id, lost.controller().ClusterID())
 		}
-		if _, err := f.leader().controller().Do(meta.UnregisterBroker{ID: old}); err != nil {
-			t.Fatal(err)
-		}
 		f.voters(3, 0)
+		if !slices.Contains(f.leader().controller().voters(), Voter{old, lost.controller().Identity().Directory}) {
+			t.Error("the new incarnation does not vote")
+		}
 		f.agree()
 	})
 }

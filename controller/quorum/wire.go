@@ -45,6 +45,7 @@ var (
 		meta.AlterScramCredentials{}, meta.BootstrapScramCredentials{},
 		meta.CreateDelegationToken{}, meta.SetDelegationTokenExpiry{},
 	}, feature.Level5: {
+		meta.ReplaceBroker{}, meta.CompleteRecovery{},
 		meta.SetEligible{},
 		meta.AlterQuotas{},
 		meta.ChangeMirror{}, meta.SyncMirror{},

@@ -97,31 +97,46 @@ func (r *replicated) setUnfit(replica uint64) {
 // sure to lead it, and a majority of the voters has all that is committed, none of them being unfit. Raft would not ask
 // for that, as it counts what a replica has once acknowledged.
 func (p *Partition) Spare(ctx context.Context, replica uint64) error {
+	result := make(chan error, 1)
+	p.WhenSpare(replica, func(err error) { result <- err })
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return kafkaproto.Faultf(kerr.NotEnoughReplicas, "no majority of the replicas of %s answers without the damaged one", p.tp)
+	}
+}
+
+// WhenSpare is Spare without waiting. It calls done at most once, possibly under the group's lock, so done must not block.
+func (p *Partition) WhenSpare(replica uint64, done func(error)) {
 	r := p.rep.Load()
 	if r == nil {
-		return kafkaproto.Faultf(kerr.NotLeaderForPartition, "%s has no other replicas here", p.tp)
+		done(kafkaproto.Faultf(kerr.NotLeaderForPartition, "%s has no other replicas here", p.tp))
+		return
 	}
 	epoch := p.LeaderEpoch()
-	fate := make(chan error, 3)
-	look := func() {
+	check := func(then func(error)) {
 		r.do(func(*group.Group) {
 			r.setUnfit(replica)
-			fate <- r.maySpare(replica, uint64(epoch))
+			then(r.maySpare(replica, uint64(epoch)))
 		})
 	}
-	// What can be known is looked at before others are asked: questions that nobody answers add up.
-	for _, ask := range []func(){look, func() { p.Confirm(epoch, func(err error) { fate <- err }) }, look} {
-		ask()
-		select {
-		case err := <-fate:
-			if err != nil {
-				return err
-			}
-		case <-ctx.Done():
-			return kafkaproto.Faultf(kerr.NotEnoughReplicas, "no majority of the replicas of %s answers without the damaged one", p.tp)
+	confirmed := func(err error) {
+		if err != nil {
+			done(err)
+			return
 		}
+		check(done)
 	}
-	return nil
+	check(func(err error) { // check first, because confirmations that get no response accumulate
+		if err != nil {
+			done(err)
+			return
+		}
+		r.in.Lock() // the current round takes the request
+		defer r.in.Unlock()
+		r.in.questions = append(r.in.questions, question{epoch: epoch, fn: confirmed})
+	})
 }
 
 // maySpare is Spare once the others have answered. The caller holds mu.

@@ -43,6 +43,8 @@ type Options struct {
 	OnPlaced func(*Partition, []Replica)
 	// OnUnusable is told of a replica here that is out of use while there are others. It must not block.
 	OnUnusable func(*Partition)
+	// MayVoteWith reports whether a managed group may exchange votes with a broker. It must not block; nil allows all.
+	MayVoteWith func(kafkaproto.NodeID) bool
 	// OnEligible passes a request of a two-replica partition to the controller. It must not block.
 	OnEligible func(EligibleChange)
 	// LagMax is how long a replica may have less than everything before it counts as out of sync
@@ -78,6 +80,7 @@ type Engine struct {
 	onUnusable   func(*Partition)
 	onEligible   func(EligibleChange)
 	stopping     atomic.Pointer[[]kafkaproto.NodeID]
+	managed      managedPeers
 	sched        schedule
 	quiet        quiet
 	turns        turns
@@ -98,6 +101,7 @@ func New(o Options) *Engine {
 	e := &Engine{store: o.Store, clock: o.Clock, log: o.Logger.With("component", "replica"),
 		self: o.Self, transport: o.Transport, files: o.Files, onLeadership: o.OnLeadership, onPlaced: o.OnPlaced,
 		onUnusable: o.OnUnusable, onEligible: o.OnEligible}
+	e.managed.mayVoteWith = o.MayVoteWith
 	e.lagTicks = int(cmp.Or(o.LagMax, 30*time.Second) / tickEvery)
 	e.mu.byTP = make(map[kafkaproto.TopicPartition]*Partition)
 	e.mu.byID = make(map[kafkaproto.PartitionID]*Partition)
@@ -138,7 +142,7 @@ func (e *Engine) Open(specs ...Spec) error {
 	var failed []error
 	for i := range specs {
 		s := &specs[i]
-		if self := s.replicaOn(e.self); self != 0 && !slices.ContainsFunc(s.Adding, func(m Replica) bool { return m.ID == self }) {
+		if s.complete(s.replicaOn(e.self)) {
 			e.store.ForgetDamaged(s.ID) // it has everything
 		}
 		if p := e.ByID(s.ID); p != nil && p.isReplica(s.replicaOn(e.self)) {
@@ -228,30 +232,6 @@ func (e *Engine) openReplica(s *Spec) (*Partition, error) {
 	p.managed, p.clustered = s.Managed, e.transport != nil
 	p.replica.Store(s.replicaOn(e.self))
 	return p, nil
-}
-
-// openLog opens the log of this broker's replica. A directory of an earlier replica is taken away: what
-// was removed from the partition is no part of it any more, whatever it holds.
-func (e *Engine) openLog(s *Spec) (*store.Log, error) {
-	l, err := e.store.OpenLog(s.ID, s.TP, s.Config)
-	if err != nil || len(s.Replicas) == 0 {
-		return l, err
-	}
-	self := s.replicaOn(e.self)
-	was, err := l.Replica()
-	if err != nil || self == 0 || was == self {
-		return l, err
-	}
-	if was != 0 {
-		e.log.Info("data of an earlier replica is removed", "partition", s.TP.String(), "replica", was, "now", self)
-		if err := e.store.ReplaceLog(s.ID); err != nil {
-			return nil, err
-		}
-		if l, err = e.store.OpenLog(s.ID, s.TP, s.Config); err != nil {
-			return nil, err
-		}
-	}
-	return l, l.SetReplica(self)
 }
 
 // others tells whether other brokers have what the partition holds, too.

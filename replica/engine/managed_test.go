@@ -169,7 +169,7 @@ func TestManagedStart(t *testing.T) {
 	})
 }
 
-// TestLeaderFromElsewhere: a broker that does not know yet where the leader's replica is names it as soon as it does.
+// TestLeaderFromElsewhere: a broker that does not know yet where the leader's replica is learns it from its messages.
 func TestLeaderFromElsewhere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFabric(t, 3)
@@ -185,8 +185,8 @@ func TestLeaderFromElsewhere(t *testing.T) {
 			t.Fatal("another one leads")
 		}
 		time.Sleep(time.Second)
-		if lead := f.at(3).Leadership(); lead.Leader != noNode || lead.Epoch != f.at(1).LeaderEpoch() {
-			t.Fatalf("it knows more than it was told: %+v", lead)
+		if lead := f.at(3).Leadership(); lead.Leader != 1 || lead.Epoch != f.at(1).LeaderEpoch() {
+			t.Fatalf("it has not located the leader: %+v", lead)
 		}
 		f.at(3).Know(on(1, 2, 3))
 		if synctest.Wait(); f.at(3).Leadership().Leader != 1 {

@@ -223,6 +223,9 @@ func (e *Engine) Voters(id kafkaproto.PartitionID) (voters []kafkaproto.NodeID, 
 // Lags tells whether a replica on the broker may lack something of a group that this one leads
 // (liveness.Replicas). One that was started anew lacks at least the leader's name.
 func (e *Engine) Lags(id kafkaproto.PartitionID, node kafkaproto.NodeID) bool {
+	if r := e.group(id); r != nil && r.managed {
+		return true // a learner never campaigns, so only the leader can reach it
+	}
 	voters, _ := e.Voters(id)
 	return slices.Contains(voters, node)
 }

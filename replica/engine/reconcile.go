@@ -21,12 +21,12 @@ func (r *replicated) assign(s *Spec) (changed bool) {
 	}
 	changed = r.failover.update(s.Failover, r.self)
 	for id := range r.nodes { // a damaged one's place was given to another; raft may count it still
-		if !slices.ContainsFunc(s.Replicas, func(m Replica) bool { return m.ID == id }) {
+		if slices.Contains(s.Lost, id) || !slices.ContainsFunc(s.Replicas, func(m Replica) bool { return m.ID == id }) {
 			delete(r.nodes, id)
 		}
 	}
 	target := slices.DeleteFunc(slices.Clone(s.Replicas), func(m Replica) bool { return m.isIn(s.Removing) })
-	if slices.Equal(target, r.target) && len(s.Adding)+len(s.Removing) == 0 {
+	if slices.Equal(target, r.target) && len(s.Adding)+len(s.Removing)+len(s.Lost) == 0 {
 		return changed
 	}
 	r.target, r.reported, r.widening = target, false, widening{}

@@ -314,6 +314,9 @@ func (r *replicated) stepAll(after *after) {
 	}
 	for i := range s.msgs {
 		r.noteResponse(&s.msgs[i].Raft)
+		if r.stopIfRolledBack(&s.msgs[i].Raft, after) {
+			return
+		}
 		r.hearOf(s.msgs[i].Raft.From)
 		r.hearVote(&s.msgs[i])
 		r.hearRefusal(&s.msgs[i].Raft)

@@ -169,11 +169,11 @@ func (e *Engine) stopWorkers() {
 
 // Raft takes messages of a peer (transport.Handler). Entries are written here and now, on the goroutine that
 // has read them: they are in its processor's caches still, and a disk that is slow holds up who sends more.
-func (e *Engine) Raft(_ kafkaproto.NodeID, msgs []transport.Message) {
+func (e *Engine) Raft(from kafkaproto.NodeID, msgs []transport.Message) {
 	var last *replicated
 	for i := range msgs {
 		p := e.ByID(msgs[i].Group)
-		if p == nil || p.rep.Load() == nil {
+		if p == nil || p.rep.Load() == nil || p.managed && !e.managed.admit(p, from, &msgs[i].Raft) {
 			msgs[i].Release() // not here yet, or no longer: raft sends again
 			continue
 		}

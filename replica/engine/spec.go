@@ -15,6 +15,8 @@ type Spec struct {
 	Replicas []Replica
 	// Adding are not voters yet, Removing are to be none (KIP-455).
 	Adding, Removing []Replica
+	// Lost are the ids of the replicas whose brokers have lost state. They stay offline and receive no messages.
+	Lost []uint64
 	// Managed: a group whatever the number of its replicas, that stays where it is until Place is called.
 	// Replicas are who is known, Adding those of them that were none when the log began.
 	Managed bool

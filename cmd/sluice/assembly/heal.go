@@ -25,8 +25,8 @@ const (
 	// healFirst delays the first report, because the offline replica may have been the leader.
 	healFirst = 200 * time.Millisecond
 	healEvery = time.Second
-	// spareTimeout bounds the leader's wait for a healthy quorum.
-	spareTimeout = 2 * time.Second
+	// reportTimeout bounds one report.
+	reportTimeout = 4 * time.Second
 )
 
 // unusableReplica is the request of methodUnusable.
@@ -140,7 +140,7 @@ func (h *healer) report(id kafkaproto.PartitionID, replica uint64, corrupt bool)
 	}
 	body, err := binary.Append(nil, binary.BigEndian, unusableReplica{id.Topic, id.Partition, replica, corrupt})
 	if err == nil {
-		ctx, cancel := context.WithTimeout(h.ctx, 2*spareTimeout)
+		ctx, cancel := context.WithTimeout(h.ctx, reportTimeout)
 		_, err = c.Transport.Call(ctx, lead.Node, methodUnusable, body)
 		cancel()
 	}
@@ -152,7 +152,7 @@ func (h *healer) report(id kafkaproto.PartitionID, replica uint64, corrupt bool)
 
 // handle serves methodUnusable on the leader, which then counts the replica as out of sync. It asks the controller to
 // replace a corrupt replica, but only once the other replicas hold all committed data.
-func (h *healer) handle(ctx context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
+func (h *healer) handle(_ context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
 	var u unusableReplica
 	if size, err := binary.Decode(body, binary.BigEndian, &u); err != nil || size != len(body) {
 		return nil, kafkaproto.Corruptf("malformed report of an offline replica (%d bytes)", len(body))
@@ -172,18 +172,20 @@ func (h *healer) handle(ctx context.Context, from kafkaproto.NodeID, body []byte
 		p.Unfit(u.Replica)
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, spareTimeout)
-	defer cancel()
-	if err := p.Spare(ctx, u.Replica); err != nil {
-		return nil, err
-	}
-	ctl.Submit(meta.ReplaceReplica{Partition: id, Replica: u.Replica}, func(_ meta.Result, err error) {
-		log := h.b.o.Logger.With("partition", p.TP().String(), "broker", from, "replica", u.Replica)
-		if err != nil {
+	log := h.b.o.Logger.With("partition", p.TP().String(), "broker", from, "replica", u.Replica)
+	replaced := func(_ meta.Result, err error) {
+		if err != nil { // the broker reports the replica again
 			log.Debug("failed to replace a corrupt replica", "error", err)
 			return
 		}
 		log.Warn("re-replicating a corrupt replica")
+	}
+	p.WhenSpare(u.Replica, func(err error) {
+		if err != nil {
+			replaced(nil, err)
+			return
+		}
+		ctl.Submit(meta.ReplaceReplica{Partition: id, Replica: u.Replica}, replaced)
 	})
 	return nil, nil
 }

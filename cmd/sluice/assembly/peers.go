@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/mirror"
 	"github.com/sluicelog/sluice/controller/balancer"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -41,12 +42,19 @@ func (c *peers) self() kafkaproto.NodeID { return c.Membership.Identity.NodeID }
 // open starts the member, the engine, and the controller on the replicated metadata log.
 func (c *peers) open(eo engine.Options, qo quorum.Options) error {
 	b := c.b
+	if err := quorum.PrepareReplica(qo, c.Membership); err != nil {
+		return err
+	}
 	if err := c.newMember(); err != nil {
 		return err
 	}
 	eo.Self, eo.Transport, eo.Files = c.self(), c.Transport, c.Transport
 	eo.OnPlaced, eo.OnUnusable = c.placed, func(*engine.Partition) { c.healer.schedule(healFirst) }
 	eo.OnEligible = (&eligibleQueue{c: c}).add
+	eo.MayVoteWith = func(peer kafkaproto.NodeID) bool {
+		ctl := c.controller.Load()
+		return ctl != nil && ctl.MayVoteWith(peer)
+	}
 	b.Engine = engine.New(eo)
 	c.member.Attach(b.Engine)
 	c.Attach(c.member)
@@ -57,8 +65,8 @@ func (c *peers) open(eo engine.Options, qo quorum.Options) error {
 		return err
 	}
 	log := b.Engine.ByID(spec.ID)
-	if err := log.Offline(); err != nil {
-		return fmt.Errorf("the local copy is unusable; replace this broker as if its disk were lost (docs/operations.md): %w", err)
+	if err := log.Offline(); err != nil && !errors.Is(err, engine.ErrLostEntries) { // the controller handles that
+		return fmt.Errorf("the local copy is unusable; see \"Corruption\" in docs/recovery.md: %w", err)
 	}
 	c.member.Start()
 	qc := quorum.Cluster{
@@ -154,6 +162,7 @@ func (c *peers) calls() map[uint16]member.Call {
 
 func (c *peers) streams() map[uint16]member.Stream {
 	return map[uint16]member.Stream{
+		mirror.Method: c.serveMirrors,
 		quorum.MethodImage: func(ctx context.Context, from kafkaproto.NodeID, body []byte) (io.ReadCloser, error) {
 			if ctl := c.controller.Load(); ctl != nil {
 				return ctl.HandleStream(ctx, from, quorum.MethodImage, body)

@@ -36,6 +36,7 @@ type cluster struct {
 	incarnation uint64
 	tcp         *transport.TCP
 	founding    *quorum.Founding
+	inviter     inviter
 	membership  quorum.Membership
 	member      atomic.Pointer[member.Member]
 	controller  atomic.Pointer[quorum.Controller]
@@ -102,6 +103,7 @@ func (n *Node) clusterOptions() *assembly.Cluster {
 // awaitRegistration waits until the active controller has registered this broker.
 func (n *Node) awaitRegistration(ctx context.Context) error {
 	n.cluster.controller.Store(n.controller)
+	n.cluster.inviter.start(n.cluster)
 	select {
 	case <-n.controller.Enrolled():
 		return nil

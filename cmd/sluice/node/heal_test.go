@@ -263,22 +263,20 @@ func TestUnopenedReplica(t *testing.T) {
 	inSync(3)
 }
 
-// TestLostJournal: a broker of several that has forgotten its votes would lead all that it has alone. It does not start.
+// TestLostJournal: a broker of several that has forgotten its votes rejoins as a new incarnation, once.
 func TestLostJournal(t *testing.T) {
 	t.Parallel() // it waits, mostly
 	s := startSeveral(t, 3, nil)
+	old := s.nodes[2].controller.Identity()
 	s.stop(2)
 	if err := os.RemoveAll(filepath.Join(s.dirs[2], "journal")); err != nil {
 		t.Fatal(err)
 	}
-	for range 2 {
-		n, err := s.tryStart(2)
-		if err == nil {
-			s.nodes[2] = n
-			t.Fatal("it has started")
-		}
-		if !strings.Contains(err.Error(), "replace this broker") {
-			t.Error(err)
-		}
+	s.start(2)
+	next := s.nodes[2].controller.Identity()
+	s.stop(2)
+	s.start(2)
+	if last := s.nodes[2].controller.Identity(); next.NodeID != old.NodeID || next.Directory == old.Directory || last != next {
+		t.Errorf("identities %+v, %+v, %+v", old, next, last)
 	}
 }

@@ -88,9 +88,8 @@ type Node struct {
 	listened map[string]net.Addr
 }
 
-// Start opens the data directory, recovers it and serves; when it returns clients can connect. A broker
-// with seeds waits for its cluster as long as ctx lets it.
-func Start(ctx context.Context, o Options) (*Node, error) {
+// startOnce starts the broker under its current directory id.
+func startOnce(ctx context.Context, o Options) (*Node, error) {
 	if err := o.setDefaults(); err != nil {
 		return nil, err
 	}

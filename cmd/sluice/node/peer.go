@@ -149,7 +149,7 @@ func peerAddress(p config.Peer, bound net.Addr, s *config.Static) string {
 // a seed still: it was reached there, which the machine's name does not promise.
 func foundedAs(m quorum.Membership, seeds []string) string {
 	for _, f := range m.Founders {
-		if f.Directory == m.Identity.Directory && slices.Contains(seeds, f.Peer) {
+		if f.Node == m.Identity.NodeID && slices.Contains(seeds, f.Peer) {
 			return f.Peer
 		}
 	}

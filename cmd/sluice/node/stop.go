@@ -72,6 +72,9 @@ func (n *Node) shutdown(ctx context.Context) error {
 	if n.cluster != nil && n.serving {
 		n.handOver(clients)
 	}
+	if n.cluster != nil {
+		n.cluster.inviter.close()
+	}
 	if n.prepared != nil {
 		n.prepared.close()
 	}

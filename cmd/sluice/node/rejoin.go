@@ -1,0 +1,105 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/sluicelog/sluice/controller/quorum"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+)
+
+// Start opens the data directory, recovers it and serves; when it returns clients can connect. A broker with seeds waits
+// for its cluster as long as ctx lets it. If it finds that it has lost state, it starts again as a new incarnation.
+func Start(ctx context.Context, o Options) (*Node, error) {
+	first, relay := o, failureRelay{onFailed: o.OnFailed}
+	first.OnFailed = relay.failed
+	n, err := startOnce(ctx, first)
+	if isStateLost(err) {
+		return startOnce(ctx, o)
+	}
+	relay.release()
+	return n, err
+}
+
+func isStateLost(err error) bool {
+	var lost *quorum.StateLostError
+	return errors.As(err, &lost)
+}
+
+// failureRelay withholds a loss of state from Options.OnFailed while Start can still handle it.
+type failureRelay struct {
+	onFailed func(error)
+
+	mu       sync.Mutex
+	released bool
+	held     error
+}
+
+func (r *failureRelay) failed(err error) {
+	r.mu.Lock()
+	hold := !r.released && isStateLost(err)
+	if hold {
+		r.held = err
+	}
+	r.mu.Unlock()
+	if !hold && r.onFailed != nil {
+		r.onFailed(err)
+	}
+}
+
+func (r *failureRelay) release() {
+	r.mu.Lock()
+	r.released = true
+	held := r.held
+	r.mu.Unlock()
+	if held != nil {
+		r.failed(held)
+	}
+}
+
+// inviter keeps calling the brokers that are down, so that one that returns with an empty disk finds this cluster.
+type inviter struct {
+	cancel context.CancelFunc
+	tasks  sync.WaitGroup
+}
+
+func (v *inviter) start(c *cluster) {
+	var ctx context.Context
+	ctx, v.cancel = context.WithCancel(context.Background())
+	v.tasks.Go(func() {
+		due := make(chan struct{}, 1)
+		timer := clock.System.AfterFunc(quorum.InviteEvery, func() { due <- struct{}{} })
+		defer timer.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-due:
+				v.invite(ctx, c)
+				timer.Reset(quorum.InviteEvery)
+			}
+		}
+	})
+}
+
+func (v *inviter) invite(ctx context.Context, c *cluster) {
+	ctl := c.controller.Load()
+	for _, n := range ctl.Image().Nodes() {
+		if n.ID == ctl.NodeID() || n.Peer == "" || c.member.Load().Up(n.ID) {
+			continue
+		}
+		v.tasks.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, 2*quorum.InviteEvery)
+			defer cancel()
+			_ = ctl.Invite(ctx, n) // it fails as long as the broker is down
+		})
+	}
+}
+
+func (v *inviter) close() {
+	if v.cancel != nil {
+		v.cancel()
+		v.tasks.Wait()
+	}
+}

@@ -1,0 +1,103 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/salvage"
+	"github.com/sluicelog/sluice/log/store"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// Stopped is the controller's state in the data directory of a stopped broker.
+type Stopped struct {
+	Identity Identity
+	// Member is false for a single-node broker.
+	Member bool
+
+	fs   vfs.FS
+	dir  string
+	file incarnation
+}
+
+// OpenStopped reads the identity of a data directory. It writes nothing.
+func OpenStopped(fsys vfs.FS, dir string) (*Stopped, error) {
+	id, err := readIdentity(fsys, dir)
+	if err != nil {
+		return nil, err
+	}
+	if id == nil {
+		return nil, fmt.Errorf("%s is not a data directory, or is empty: it has no %s", dir, propertiesFile)
+	}
+	d := &Stopped{Identity: *id, fs: fsys, dir: dir}
+	if d.Member, err = Member(fsys, dir); err != nil {
+		return nil, err
+	}
+	d.file, err = readIncarnation(fsys, dir)
+	return d, err
+}
+
+// Retired returns the loss of state that the broker has detected, or nil.
+func (d *Stopped) Retired() *StateLostError { return d.file.Retired }
+
+// Metadata returns the newest image that the directory can produce, including uncommitted records. The copy ends there.
+func (d *Stopped) Metadata(s *store.Store) (*meta.Image, salvage.Copy, error) {
+	id, tp := MetadataPartition()
+	img, snapshot, err := loadSnapshot(d.fs, path.Join(d.dir, tp.String()), func(string, error) {})
+	if err != nil {
+		return nil, salvage.Copy{}, err
+	}
+	var term kafkaproto.LeaderEpoch // of the last record in the image
+	if snapshot != nil {
+		term = snapshot.epoch
+	}
+	var stopped error
+	c, err := s.Inspect(id, func(b batch.Batch) {
+		if stopped != nil {
+			return
+		}
+		var next *meta.Image
+		if next, stopped = applyBatches(img, b); stopped == nil {
+			img, term = next, max(term, b.LeaderEpoch())
+		}
+	})
+	if err != nil || errors.Is(stopped, meta.ErrNewerRelease) {
+		return nil, c, errors.Join(err, stopped)
+	}
+	if end := kafkaproto.Offset(img.Version()); end != c.End {
+		if c.Problem == "" && !d.Member { // a member gets snapshots from its peers
+			c.Problem = fmt.Sprintf("the metadata log ends at offset %d, but its usable state is at offset %d", c.End, end)
+		}
+		c.End, c.KnownEnd, c.LastTerm = end, max(c.KnownEnd, end), uint64(term)
+	}
+	c.Start, c.KnownStart = 0, 0 // the image covers all earlier records
+	return img, c, nil
+}
+
+// Retire makes the broker rejoin as a new incarnation at its next start.
+func (d *Stopped) Retire(reason string, metadataOnly bool) error {
+	if err := d.file.retire(nil, reason, metadataOnly); err != nil {
+		return err
+	}
+	return d.file.write(d.fs, d.dir)
+}
+
+// RecordRecovery stores a command that the broker submits at its next start, merged with one that is still pending.
+// If the metadata is recovered from this directory, the directory keeps its id.
+func (d *Stopped) RecordRecovery(c meta.CompleteRecovery) error {
+	if c.Metadata {
+		d.file.Retired, d.file.History = nil, runHistory{}
+	}
+	if old := d.file.Recovery; old != nil {
+		c.Survivors = slices.Concat(old.Survivors, c.Survivors)
+		c.LostDirectories = slices.Concat(old.LostDirectories, c.LostDirectories)
+		c.Restored, c.Metadata = c.Restored || old.Restored, c.Metadata || old.Metadata
+	}
+	d.file.Recovery = &c
+	return d.file.write(d.fs, d.dir)
+}

@@ -1,0 +1,167 @@
+package quorum
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+)
+
+const (
+	// InviteEvery is how often a broker calls Invite for a peer that is down.
+	InviteEvery = 400 * time.Millisecond
+	// inviteWait is how long fewer than three seeds wait for an invitation before they bootstrap a cluster.
+	inviteWait = 5 * InviteEvery
+)
+
+// invitation is the optional request of MethodFound. It names the cluster of a seed that has lost its disk, which would
+// otherwise bootstrap a second cluster.
+type invitation struct {
+	Node kafkaproto.NodeID `json:"node"` // the broker that is registered at the called address
+	From string            `json:"from"` // the peer address of the caller
+}
+
+// Invite notifies the process at a broker's peer address that it belongs to this cluster.
+func (c *Controller) Invite(ctx context.Context, n *meta.Node) error {
+	body, err := json.Marshal(invitation{Node: n.ID, From: c.rep.g.Peer})
+	if err == nil {
+		_, err = c.rep.g.Transport.CallAddr(ctx, n.Peer, MethodFound, body)
+	}
+	return err
+}
+
+// invited takes the request of MethodFound.
+func (f *founding) invited(body []byte) {
+	var in invitation
+	if json.Unmarshal(body, &in) == nil && (f.own.Node < 0 || f.own.Node == in.Node) {
+		f.addContact(in.From)
+	}
+}
+
+func (f *founding) addContact(addr string) {
+	if addr != "" && len(f.contacts) < maxSeeds && !slices.Contains(f.contacts, addr) {
+		f.contacts = append(f.contacts, addr)
+	}
+}
+
+// addresses lists the seeds and the contacts.
+func (f *founding) addresses() []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(f.own.Seeds, f.contacts))))
+}
+
+// ownSeed returns the seed address that reaches this broker, or "".
+func (f *founding) ownSeed() string {
+	for _, addr := range f.own.Seeds {
+		if f.heard[addr].Directory == f.own.Directory {
+			return addr
+		}
+	}
+	return ""
+}
+
+// Seed returns the seed address under which Run found this broker while joining, or "".
+func (f *Founding) Seed() string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.mu.machine.ownSeed()
+}
+
+// rejoin prepares a retired member to join under its next directory id.
+func (f *Founding) rejoin(m Membership, in incarnation) {
+	f.o.Logger.Warn("this broker has lost state; it rejoins as a new incarnation once the metadata quorum admits it",
+		"error", in.Retired.Reason)
+	machine := founding{own: card{
+		Directory: in.Retired.Successor, Node: m.Identity.NodeID, Wants: m.Identity.ClusterID, Level: feature.Newest(),
+		Seeds: f.o.Seeds, Rejoining: true,
+	}}
+	for _, peer := range slices.Concat(m.Founders, m.Contacts) {
+		machine.addContact(peer.Peer)
+	}
+	if in.Retired.MetadataOnly {
+		f.history = in.History
+	}
+	f.mu.member, f.mu.machine = nil, machine
+}
+
+// clusterExists reports whether there is evidence of a cluster, although no member has responded.
+func (f *founding) clusterExists() bool {
+	for _, c := range f.heard {
+		if c.Rejoining {
+			return true
+		}
+	}
+	return f.own.Rejoining || len(f.contacts) > 0
+}
+
+const waitForQuorum = "the cluster exists, but has not admitted this broker yet; if a majority of the brokers has lost " +
+	"state, run `sluice recover` (docs/recovery.md)"
+
+// admit registers a broker that asks to join. A new data directory replaces the one that is registered under its id.
+func (r *replicated) admit(j joining) (none meta.BrokerRegistered, err error) {
+	c := r.c
+	// The response to any command implies that the local image is current.
+	if _, err := c.Do(meta.InitCluster{ClusterID: c.identity.ClusterID}); err != nil {
+		return none, err
+	}
+	img := c.Image()
+	register := meta.RegisterBroker{ID: j.Node, Directory: j.Directory, Rack: j.Rack, Endpoints: j.Endpoints, Peer: j.Peer,
+		Incarnation: j.Incarnation, Features: j.Features}
+	known := img.NodeOf(j.Directory)
+	if j.History.misses(runOf(known)) {
+		return none, kafkaproto.Faultf(kerr.DuplicateBrokerRegistration, "%v", errOlderCopy)
+	}
+	if !j.New || known != nil || img.FeatureLevel() < feature.Level5 {
+		res, err := Call[meta.BrokerRegistered](c, register)
+		if j.New && errors.Is(err, kerr.DuplicateBrokerRegistration) {
+			err = kafkaproto.Faultf(kerr.DuplicateBrokerRegistration, "%s; below feature level 5 a broker cannot replace its "+
+				"data directory automatically (docs/recovery.md)", *kafkaproto.Message(err))
+		}
+		return res, err
+	}
+	cmd := meta.ReplaceBroker{Broker: register}
+	if old := j.predecessor(img); old != nil {
+		if err := r.fencePredecessor(old, j.Directory); err != nil {
+			return none, err
+		}
+		cmd.Broker.ID, cmd.Epoch = old.ID, old.Epoch
+		cmd.KeepReplicas = j.History.Directory == old.Directory && !j.History.misses(runOf(old))
+	}
+	return Call[meta.BrokerRegistered](c, cmd)
+}
+
+// predecessor returns the broker with the requested id. Without node.id it is the broker at the same peer address.
+func (j joining) predecessor(img *meta.Image) *meta.Node {
+	for _, n := range img.Nodes() {
+		if n.ID == j.Node || j.Node < 0 && n.Peer != "" && (n.Peer == j.Peer || n.Peer == j.Seed) {
+			return n
+		}
+	}
+	return nil
+}
+
+// fencePredecessor calls the registered address of a broker. It rejects the successor if the broker responds there, and
+// fences the broker if the successor does. Otherwise the broker's session has to expire.
+func (r *replicated) fencePredecessor(old *meta.Node, successor string) error {
+	var there card
+	if out, err := r.callAddr(roundTimeout, old.Peer, MethodFound, nil); err == nil {
+		there, _ = decodeCard(out) // a malformed response proves nothing
+	}
+	switch there.Directory {
+	case old.Directory:
+		return kafkaproto.Faultf(kerr.DuplicateBrokerRegistration, "broker id %d belongs to data directory %s, whose broker "+
+			"is running at %s: give this broker another node.id", old.ID, old.Directory, old.Peer)
+	case successor:
+		if _, err := r.c.Do(meta.ChangeBroker{ID: old.ID, Change: meta.FenceBroker, Epoch: old.Epoch}); err != nil {
+			return fmt.Errorf("fence the previous incarnation of broker %d: %w", old.ID, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,92 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/store"
+)
+
+// ErrLostEntries marks a replica that no longer has Raft state that it has acknowledged.
+var ErrLostEntries = errors.New("the replica has lost acknowledged Raft entries")
+
+// complete reports whether the metadata counts a replica as an intact voter.
+func (s *Spec) complete(id uint64) bool {
+	return id != 0 && !slices.Contains(s.Lost, id) && !slices.ContainsFunc(s.Adding, func(m Replica) bool { return m.ID == id })
+}
+
+// withholdLost takes the log offline if the metadata marks the local replica as lost. The files stay as they are.
+func (s *Spec) withholdLost(l *store.Log, self uint64) bool {
+	lost := slices.Contains(s.Lost, self)
+	if lost {
+		l.MarkCorrupt(fmt.Errorf("%w with its broker's previous data directory; it is re-replicated if a majority is "+
+			"intact, and otherwise needs `sluice recover` (docs/recovery.md)", ErrLostEntries))
+	}
+	return lost
+}
+
+// stopIfRolledBack stops the replica if a message proves that its state is older than what it has acknowledged. A leader
+// caps the commit index of a heartbeat at the last index that the follower has acknowledged in the leader's term. The
+// follower had synced both that entry and that term. The caller holds mu.
+func (r *replicated) stopIfRolledBack(m *pb.Message, after *after) bool {
+	if m.Type != pb.MsgHeartbeat || m.To != r.self || m.Commit == 0 {
+		return false
+	}
+	term, last := r.g.Role().Term, r.g.Tail()
+	if m.Term < term || m.Term == term && (m.Commit <= last || m.Commit <= r.g.Commit()) {
+		return false
+	}
+	cause := fmt.Errorf("%w, as in an older copy of the data directory: it is at index %d in term %d, but has acknowledged "+
+		"index %d in term %d", ErrLostEntries, last, term, m.Commit, m.Term)
+	after.add(func() { r.p.log.MarkCorrupt(cause) })
+	r.die(errOffline(r.p.tp, cause), after)
+	return true
+}
+
+// managedPeers screens the messages of managed Raft groups.
+type managedPeers struct {
+	mayVoteWith func(kafkaproto.NodeID) bool
+	located     sync.Map // the replica ids whose broker was passed to Know
+}
+
+// admit reports whether Raft may see a message. It also records the sender's broker: a replica that was down while the
+// leader got a new id can learn that id only from the log that this leader sends.
+func (g *managedPeers) admit(p *Partition, from kafkaproto.NodeID, m *pb.Message) bool {
+	if _, known := g.located.LoadOrStore(m.From, true); !known {
+		p.Know([]Replica{{ID: m.From, Node: from}})
+	}
+	election := m.Type == pb.MsgPreVote || m.Type == pb.MsgPreVoteResp || m.Type == pb.MsgVote || m.Type == pb.MsgVoteResp
+	return !election || g.mayVoteWith == nil || g.mayVoteWith(from)
+}
+
+// openLog opens the log of this broker's replica. A directory of an earlier replica is taken away: what
+// was removed from the partition is no part of it any more, whatever it holds.
+func (e *Engine) openLog(s *Spec) (*store.Log, error) {
+	l, err := e.store.OpenLog(s.ID, s.TP, s.Config)
+	if err != nil || len(s.Replicas) == 0 {
+		return l, err
+	}
+	self := s.replicaOn(e.self)
+	if s.withholdLost(l, self) {
+		return l, nil
+	}
+	was, err := l.Replica()
+	if err != nil || self == 0 || was == self {
+		return l, err
+	}
+	if was != 0 {
+		e.log.Info("data of an earlier replica is removed", "partition", s.TP.String(), "replica", was, "now", self)
+		if err := e.store.ReplaceLog(s.ID); err != nil {
+			return nil, err
+		}
+		if l, err = e.store.OpenLog(s.ID, s.TP, s.Config); err != nil {
+			return nil, err
+		}
+	}
+	return l, l.SetReplica(self)
+}
