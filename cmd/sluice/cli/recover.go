@@ -1,0 +1,192 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/unclean"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// recovery is one run of the recover command.
+type recovery struct {
+	*env
+	lost                          []int32
+	restored, survey, yes, dryRun bool
+	form                          string
+
+	dirs    []*unclean.Directory
+	surveys []*unclean.Survey
+}
+
+func (e *env) recoverCommand() *cobra.Command {
+	r := &recovery{env: e}
+	cmd := &cobra.Command{
+		Use:   "recover DIR|SURVEY...",
+		Short: "Recover stopped brokers after quorum loss or a restore (may lose data)",
+		Long: `Finds every partition that has no intact majority, including the metadata, continues it from its most complete
+replica and lists the offsets that are lost. A broker that is neither named nor in --lost counts as intact.
+Each DIR is the data directory of a stopped broker. For brokers on several machines, first write a --survey of each,
+then run the command on each machine with the surveys of the others. See docs/recovery.md.`,
+		Example: `  sluice recover /var/lib/sluice --dry-run
+  sluice recover /var/lib/sluice --lost 2,3
+  sluice recover /var/lib/sluice --survey > broker1.json
+  sluice recover /var/lib/sluice broker2.json broker3.json --restored`,
+		Args: e.minArgs(1, "a data directory"),
+		RunE: func(_ *cobra.Command, args []string) error {
+			err := r.run(args)
+			for _, d := range r.dirs {
+				if closeErr := d.Close(); closeErr != nil {
+					err = errors.Join(err, closeErr)
+				}
+			}
+			return err
+		},
+	}
+	cmd.Flags().Int32SliceVar(&r.lost, "lost", nil, "ids of the brokers whose data is permanently gone")
+	cmd.Flags().BoolVar(&r.restored, "restored", false, "the named brokers were restored from backups")
+	cmd.Flags().BoolVar(&r.survey, "survey", false, "only print a description of DIR for use on another machine")
+	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "only list what would be lost")
+	cmd.Flags().BoolVarP(&r.yes, "yes", "y", false, "skip the confirmation prompt")
+	outputFlag(cmd, &r.form, formTable)
+	return cmd
+}
+
+func (r *recovery) run(args []string) error {
+	if r.survey && (len(args) > 1 || r.restored || len(r.lost) > 0) {
+		return usagef("--survey takes one data directory, and neither --lost nor --restored")
+	}
+	for _, name := range args {
+		if err := r.load(filepath.Clean(name)); err != nil {
+			return err
+		}
+	}
+	if len(r.dirs) == 0 && !r.dryRun {
+		return usagef("name a data directory, or pass --dry-run to see the plan for these surveys")
+	}
+	if r.survey {
+		return writeJSON(r.stdout, r.surveys[0], "")
+	}
+	facts := unclean.Facts{Restored: r.restored}
+	for _, id := range r.lost {
+		facts.Lost = append(facts.Lost, kafkaproto.NodeID(id))
+	}
+	plan, err := unclean.NewPlan(r.surveys, facts)
+	if err != nil {
+		return usagef("%w", err)
+	}
+	if len(plan.Steps) > 0 || r.form != formTable {
+		if err := show(r.env, r.form, recoveryListing(), plan.Steps); err != nil {
+			return err
+		}
+	}
+	return r.apply(plan)
+}
+
+// load opens a data directory or reads a survey.
+func (r *recovery) load(name string) error {
+	if err := present(name); err != nil {
+		return err
+	}
+	if info, err := os.Stat(name); err == nil && info.IsDir() {
+		r.say("verifying %s", name)
+		d, err := unclean.Open(vfs.OS(), name)
+		if errors.Is(err, vfs.ErrLocked) {
+			return failf(exitConflict, "%s is in use by a broker, or is named twice; stop the broker first", name)
+		}
+		if err == nil {
+			r.dirs, r.surveys = append(r.dirs, d), append(r.surveys, d.Survey)
+		}
+		return err
+	}
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	s, err := unclean.ReadSurvey(f)
+	if err = errors.Join(err, f.Close()); err != nil {
+		return usagef("%s: %w", name, err)
+	}
+	r.surveys = append(r.surveys, s)
+	return nil
+}
+
+func (r *recovery) apply(plan *unclean.Plan) error {
+	var skipped int64
+	for _, s := range plan.Steps {
+		if s.Broker < 0 {
+			skipped++
+		}
+	}
+	var what []string
+	if n := int64(len(plan.Steps)) - skipped; n > 0 {
+		what = append(what, count(n, "partition")+", giving up the listed offsets")
+	}
+	for _, id := range plan.Rejoin {
+		what = append(what, fmt.Sprintf("broker %d as a new incarnation, which copies what it lacks from the others", id))
+	}
+	switch {
+	case len(what) == 0 && skipped == 0:
+		r.say("nothing to recover: every partition has an intact majority, provided that the brokers not named here are intact")
+	case len(what) == 0:
+	case r.dryRun:
+		r.say("would recover %s", strings.Join(what, "; "))
+	default:
+		if ok, err := r.confirm("recover", what, r.yes, false); !ok {
+			return err
+		}
+		for _, d := range r.dirs {
+			if err := d.Apply(plan); err != nil {
+				return fmt.Errorf("recover broker %d: %w; run the command again before starting any broker", d.Survey.Broker, err)
+			}
+		}
+		r.say("done; start the brokers once the command has run on the data directory of each named broker")
+	}
+	if skipped > 0 {
+		return failf(exitFailed, "skipped %s; the list gives the next step", count(skipped, "partition"))
+	}
+	return nil
+}
+
+func recoveryListing() listing[unclean.Step] {
+	name := func(s unclean.Step) string { return s.Partition }
+	unlessSkipped := func(cell func(unclean.Step) string) func(unclean.Step) string {
+		return func(s unclean.Step) string {
+			if s.Broker < 0 {
+				return "-"
+			}
+			return cell(s)
+		}
+	}
+	return listing[unclean.Step]{name: name, columns: []column[unclean.Step]{
+		{head: "PARTITION", cell: name},
+		{head: "BROKER", cell: unlessSkipped(func(s unclean.Step) string { return fmt.Sprint(s.Broker) })},
+		{head: "KEPT", cell: unlessSkipped(func(s unclean.Step) string { return offsetSpan(s.Start, s.End) })},
+		{head: "LOST", cell: unlessSkipped(lostOffsets)},
+		{head: "NOTE", cell: func(s unclean.Step) string { return s.Note }},
+	}}
+}
+
+func offsetSpan(start, end kafkaproto.Offset) string {
+	if start >= end {
+		return "none"
+	}
+	return fmt.Sprintf("%d-%d", start, end-1)
+}
+
+func lostOffsets(s unclean.Step) string {
+	var spans []string
+	if s.KnownStart < s.Start {
+		spans = append(spans, offsetSpan(s.KnownStart, s.Start))
+	}
+	if s.End < s.KnownEnd {
+		spans = append(spans, offsetSpan(s.End, s.KnownEnd))
+	}
+	return strings.Join(append(spans, fmt.Sprintf("any from %d", s.KnownEnd)), ", ")
+}

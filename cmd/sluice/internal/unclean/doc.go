@@ -1,0 +1,8 @@
+// Package unclean recovers partitions and metadata that have no intact majority, on the data directories of stopped
+// brokers (docs/recovery.md).
+//
+//	Open ► Survey of each broker ► NewPlan ► Directory.Apply on each broker ► meta.CompleteRecovery at the next start
+//
+// NewPlan is a pure function of the surveys and does not depend on their order. Brokers on different machines therefore
+// reach the same plan by exchanging surveys as files. The package starts no goroutines.
+package unclean

@@ -1,0 +1,92 @@
+package unclean
+
+import (
+	"bytes"
+	"encoding/json"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/quorum"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/salvage"
+)
+
+// surveyOf describes one of five brokers. Brokers 1 to 3 have a replica of t-0.
+func surveyOf(broker kafkaproto.NodeID, c salvage.Copy) *Survey {
+	metadata, _ := quorum.MetadataPartition()
+	id := kafkaproto.PartitionID{Topic: kafkaproto.TopicID{1}}
+	brokers := map[kafkaproto.NodeID]string{1: "a", 2: "b", 3: "c", 4: "d", 5: "e"}
+	return &Survey{
+		Version: surveyVersion, Broker: broker, Directory: brokers[broker], Member: true, Brokers: brokers,
+		Copies: map[string]salvage.Copy{metadata.String(): {Term: 1, LastTerm: 1, End: 9}, id.String(): c},
+		Assignments: []assignment{{ID: id, Topic: "t", State: meta.Partition{
+			Replicas: []meta.Replica{{ID: 1, Node: 1}, {ID: 2, Node: 2}, {ID: 3, Node: 3}}, NextReplica: 4, First: 3, Version: 1,
+		}}},
+	}
+}
+
+// TestPlan checks that a plan leaves an intact majority alone, and otherwise never passes over a better copy.
+func TestPlan(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var surveys []*Survey
+		var facts Facts
+		copies, intact, unseen := map[kafkaproto.NodeID]salvage.Copy{}, 0, 0
+		for i, choices := range []int{2, 4, 4} {
+			n, state := kafkaproto.NodeID(i+1), rapid.SampledFrom([]string{"", "corrupt", "lost", "running"}[:choices]).Draw(t, "state")
+			switch state {
+			case "lost":
+				facts.Lost = append(facts.Lost, n)
+				continue
+			case "running":
+				unseen++
+				continue
+			case "":
+				intact++
+			}
+			term, end := rapid.Uint64Range(1, 3).Draw(t, "term"), kafkaproto.Offset(rapid.IntRange(1, 3).Draw(t, "end"))
+			copies[n] = salvage.Copy{Problem: state, LastTerm: term, Term: term, End: end, KnownEnd: end}
+			surveys = append(surveys, surveyOf(n, copies[n]))
+		}
+		p, err := NewPlan(surveys, facts)
+		if err != nil || (len(p.Steps) == 0) != (intact+unseen >= 2) || len(p.Rejoin) > 0 {
+			t.Fatalf("plan %+v: %v", p, err)
+		}
+		slices.Reverse(surveys)
+		if other, _ := NewPlan(surveys, facts); !reflect.DeepEqual(p, other) {
+			t.Fatal("the plan depends on the order of the surveys")
+		}
+		for _, s := range p.Steps {
+			if (s.Broker < 0) != (unseen > 0) {
+				t.Fatalf("%+v with %d unseen replicas", s, unseen)
+			}
+			for _, c := range copies {
+				chosen := copies[s.Broker]
+				better := c.LastTerm > chosen.LastTerm || c.LastTerm == chosen.LastTerm && c.End > s.End
+				if s.Broker >= 0 && (better || c.End > s.KnownEnd || c.Term >= s.target.Term) {
+					t.Fatalf("%+v ignores %+v", s, c)
+				}
+			}
+		}
+	})
+}
+
+func TestReadSurvey(t *testing.T) {
+	want := surveyOf(1, salvage.Copy{End: 3, Voters: []uint64{1}})
+	data, err := json.Marshal(want)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := ReadSurvey(bytes.NewReader(data)); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("read %+v: %v", got, err)
+	}
+	for _, bad := range []string{"", "{}", "[]", string(data[:len(data)/2]), strings.Replace(string(data), `"t"`, `"../t"`, 1)} {
+		if _, err := ReadSurvey(strings.NewReader(bad)); err == nil {
+			t.Errorf("accepted %q", bad)
+		}
+	}
+}
