@@ -37,6 +37,8 @@ var kinds = []kind{
 	{"rolling", 1, (*world).rolling},
 	{"full", 2, (*world).fullDisk},
 	{"wipe", 1, (*world).wipe},
+	{"lose", 2, (*world).loseFiles},
+	{"restore", 1, (*world).olderCopy},
 	{"guest", 1, (*world).guest},
 	{"readdress", 1, (*world).readdress},
 }

@@ -35,6 +35,8 @@ type Broker struct {
 	runs  int // of the machine: a power loss ends one
 	clock skewed
 
+	rejoin rejoiner
+
 	up       bool
 	full     bool // its disk
 	stalled  bool // its disk hangs
@@ -132,6 +134,9 @@ func (t skewedTimer) Reset(d time.Duration) bool { return t.Timer.Reset(t.s.wait
 
 // start boots the broker on its disk.
 func (b *Broker) start() {
+	if !b.admitted() {
+		return
+	}
 	b.boot++
 	w := b.w
 	w.note("start %d", b.node)
@@ -157,7 +162,7 @@ func (b *Broker) start() {
 
 // options gives the assembly the simulated disk, clock, randomness and network.
 func (b *Broker) options() assembly.Options {
-	w, m := b.w, b.w.membership(b.node)
+	w, m := b.w, b.membership()
 	return assembly.Options{
 		Config: config.NewResolver(staticSettings()), FS: b.inject, Dir: "/data", Clock: b.clock, Logger: w.logger(b.node),
 		Random: rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, w.seed, b.node, b.boot))),
@@ -175,6 +180,9 @@ func (b *Broker) options() assembly.Options {
 
 // failedToStart ends the process. Only a disk fault may keep a broker from starting.
 func (b *Broker) failedToStart(err error) {
+	if b.retired(err) {
+		return
+	}
 	if !b.w.broken(b, err) {
 		b.w.fail("heals", "broker %d does not start: %v", b.node, err)
 	}
@@ -244,6 +252,9 @@ func (b *Broker) run() {
 		if n > 1000 {
 			b.w.fail("busy", "the controller of %d always has something to do, and no time passes", b.node)
 		}
+	}
+	if b.up && b.controller.Err() != nil && !b.retired(b.controller.Err()) && b.rejoin.expected {
+		b.failedToStart(b.controller.Err())
 	}
 	if b.up && b.crashed != nil {
 		b.crash(b.crashHow)

@@ -26,7 +26,8 @@
 // partitions of one, three and five replicas that are moved, also while they are, grow from the solo form and return
 // to it; voters on the metadata that change; log starts that move, so that who is behind gets files; leads that are
 // handed over; setting changes; crashes between writing and applying membership changes (membership.go);
-// leaders that are deposed without noticing (stale_leader.go).
+// leaders that are deposed without noticing (stale_leader.go); lost disks, journals and directories, and older copies
+// (lost_state.go).
 //
 // Invariants, by name in a failure:
 //
@@ -49,6 +50,7 @@
 //	prepared      a prepared transaction can always be completed
 //	view          a view's consumer receives every retained match, and is reset only if it missed one
 //	queue         the rules of package queuecheck hold, and after healing acked retention empties the topic
+//	amnesia       a replica that has lost state never votes, and an intact broker never reports lost state
 //	heals         without faults all partitions are led, and their replicas equal, within 30 s
 //	quiet         without writes no group gets ticks, and a write wakes it
 //	rebuilt       then the power goes everywhere at once, and each broker finds what it had

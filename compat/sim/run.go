@@ -275,7 +275,7 @@ func (w *World) restart() {
 // unwell says what is not as it should be.
 func (w *World) unwell() string {
 	for _, b := range w.brokers {
-		if b.image.Version() != w.newest.Version() {
+		if !b.up || b.image.Version() != w.newest.Version() {
 			return fmt.Sprint(b, " lacks metadata")
 		}
 	}

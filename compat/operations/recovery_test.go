@@ -1,0 +1,237 @@
+package operations
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/sluicelog/sluice/compat/cluster"
+)
+
+// These tests run the procedures of docs/recovery.md.
+
+// TestRecoveryIsAutomatic damages one broker after the other, so that in the end no original replica is left.
+func TestRecoveryIsAutomatic(t *testing.T) {
+	s := newSite(t, 3)
+	end := 100
+	for i, lose := range []func(n int){
+		func(n int) { s.must(os.RemoveAll(s.path(n))) },
+		func(n int) {
+			restore := s.backUp(s.path(n))
+			s.start(n)
+			s.healthy()
+			s.stop(n)
+			restore()
+		},
+		func(n int) { s.corrupt(s.path(n, "journal", "*"), 40) },
+		func(n int) { s.corrupt(s.path(n, "__cluster_metadata-0", "*.log"), 100) },
+		func(n int) { s.must(os.RemoveAll(s.path(n, "__cluster_metadata-0"))) },
+		func(n int) { s.must(os.RemoveAll(s.path(n, "t-0"))) },
+	} {
+		n := i%3 + 1
+		t.Logf("fault %d on broker %d", i, n)
+		s.stop(n)
+		s.produce("t", end, end+10)
+		end += 10
+		lose(n)
+		s.start(n)
+		s.servedBy(n, 0, end)
+		s.poll("the removal of the old files", func() bool {
+			kept, err := filepath.Glob(s.path(n, "*-damaged"))
+			return err == nil && len(kept) == 0
+		})
+	}
+}
+
+func TestRecoveryRestoresOneBroker(t *testing.T) {
+	s := newSite(t, 3)
+	s.client("", "topic", "create", "single", "-p", "1", "-r", "1")
+	s.client("", "partition", "move", "single/0", "--to", "3", "--wait")
+	s.produce("single", 0, 10)
+	s.healthy()
+	s.brokers[2].Signal(syscall.SIGSTOP) // stands in for a snapshot of the file system
+	s.poll("the broker to pause", func() bool {
+		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.brokers[2].PID()))
+		return err == nil && strings.Contains(string(stat), ") T ")
+	})
+	restore := s.backUp(s.path(3))
+	s.brokers[2].Signal(syscall.SIGCONT)
+	s.produce("single", 10, 20)
+	s.produce("t", 100, 200)
+	s.stop(3)
+	restore()
+	s.recover("single-0 3 0-9 any from 10", s.path(3), "--restored")
+	s.start(3)
+	s.servedBy(3, 0, 200)
+	s.holds("single", 0, 10)
+
+	// A corrupt metadata log does not affect the broker's partitions.
+	s.stop(3)
+	s.must(os.RemoveAll(s.path(3, "__cluster_metadata-0")))
+	s.start(3)
+	s.healthy()
+	s.holds("single", 0, 10)
+
+	// After a disk replacement, the partition without another replica waits for the operator.
+	s.brokers[2].Kill()
+	s.must(os.RemoveAll(s.path(3)))
+	s.start(3)
+	if out, err := s.run("", "cluster", "health", "-b", s.brokers[2].Address()); err == nil || !strings.Contains(out, "single/0") {
+		t.Fatalf("cluster health does not report the lost partition: %v\n%s", err, out)
+	}
+	s.stop(3)
+	s.recover("single-0 3 none any from 0", s.path(3))
+	s.start(3)
+	s.servedBy(3, 0, 200)
+	s.produce("single", 0, 5)
+	s.holds("single", 0, 5)
+}
+
+func TestRecoveryAfterQuorumLoss(t *testing.T) {
+	s := newSite(t, 3)
+	s.servedBy(1, 0, 100)
+	s.recoverFails("in use by a broker", s.path(1))
+	s.stop(1)
+	s.produce("t", 100, 150)
+	s.client("", "topic", "create", "forgotten", "-p", "1", "-r", "2")
+	s.brokers[1].Kill()
+	s.brokers[2].Kill()
+	s.must(os.RemoveAll(s.path(2)))
+
+	s.recoverFails("the cluster has the brokers [1 2 3]", s.path(1), "--lost", "2,4")
+	s.recoverFails("pass --yes", s.path(1), "--lost", "2,3")
+	s.recover("", s.path(1), "--lost", "2")
+	s.recover("__cluster_metadata-0 1", s.path(1), "--lost", "2,3", "--dry-run")
+	s.recover("t-0 1 0-99 any from 100", s.path(1), "--lost", "2,3")
+	s.start(1)
+	s.produce("t", 100, 110)
+	s.start(2, 3) // broker 3 returns with a diverging log
+	s.servedBy(3, 0, 110)
+	s.brokers[0].Kill()
+	s.client("", "topic", "create", "later", "-p", "1", "-r", "2")
+	s.holds("t", 0, 110)
+}
+
+func TestRecoveryRestoresCluster(t *testing.T) {
+	s := newSite(t, 3)
+	var restores []func()
+	for n := 1; n <= 3; n++ {
+		s.servedBy(n, 0, 100*n)
+		s.stop(n)
+		restores = append(restores, s.backUp(s.path(n)))
+		s.start(n)
+		s.produce("t", 100*n, 100*n+100)
+	}
+	var surveys []string
+	for i, restore := range restores {
+		s.brokers[i].Kill()
+		restore()
+		survey, err := s.run("", "recover", s.path(i+1), "--survey")
+		s.must(err)
+		surveys = append(surveys, filepath.Join(t.TempDir(), "survey.json"))
+		s.must(os.WriteFile(surveys[i], []byte(survey), 0o600))
+	}
+	s.recoverFails("brokers [3] may have a better copy", s.path(1), surveys[1], "--restored")
+	for n := 1; n <= 3; n++ {
+		s.recover("t-0 3 0-299 any from 300", s.path(n), surveys[n%3], surveys[(n+1)%3], "--restored")
+	}
+	s.start(1, 2, 3)
+	s.produce("t", 300, 310)
+	s.servedBy(1, 0, 310)
+}
+
+func TestRecoveryOfRemovedDirectories(t *testing.T) {
+	s := newSite(t, 3)
+	s.servedBy(2, 0, 100)
+	s.stop(1, 2, 3)
+	restore := s.backUp(s.path(2, "t-0"))
+	removeAll := func() {
+		for n := 1; n <= 3; n++ {
+			s.must(os.RemoveAll(s.path(n, "t-0")))
+		}
+	}
+	removeAll()
+	s.recover("none 0-99, any from 100", s.path(1), s.path(2), s.path(3))
+	s.start(1, 2, 3)
+	s.produce("t", 100, 110)
+	s.servedBy(3, 100, 110)
+
+	s.stop(1, 2, 3)
+	removeAll()
+	restore()
+	s.recover("t-0 2 0-99 100-109", s.path(1), s.path(2), s.path(3))
+	s.start(1, 2, 3)
+	s.servedBy(1, 0, 100)
+}
+
+func TestRecoveryOnSingleNode(t *testing.T) {
+	s := newSite(t, 1)
+	s.stop(1)
+	restore, restoreAll := s.backUp(s.path(1, "t-0")), s.backUp(s.path(1))
+	s.start(1)
+	s.produce("t", 100, 200)
+	s.stop(1)
+	restore()
+	s.recover("t-0 1 0-99 100-199, any from 200", s.path(1))
+	s.start(1)
+	s.produce("t", 100, 101)
+	s.holds("t", 0, 101)
+
+	s.stop(1)
+	s.corrupt(s.path(1, "t-0", "*100.log"), -1)
+	s.recover("t-0 1 0-99 100-100", s.path(1))
+	s.recover("", s.path(1))
+	s.start(1)
+	s.holds("t", 0, 100)
+
+	s.client("", "topic", "create", "last")
+	s.stop(1)
+	s.corrupt(s.path(1, "__cluster_metadata-0", "*.log"), -1)
+	s.recover("__cluster_metadata-0 1", s.path(1))
+	s.start(1)
+	s.produce("t", 100, 110)
+	s.holds("t", 0, 110)
+
+	s.stop(1)
+	restoreAll()
+	s.start(1)
+	s.holds("t", 0, 100)
+}
+
+// TestRecoveryOfOnlySeed wipes the broker that bootstrapped the cluster and knows no other seed.
+func TestRecoveryOfOnlySeed(t *testing.T) {
+	t.Parallel()
+	s, seed := &site{t: t}, cluster.FreeAddress(t)
+	broker := func(id int, peer string) *cluster.Broker {
+		return cluster.New(t, cluster.Options{ReadyWithin: time.Minute, Overrides: []string{fmt.Sprint("node.id=", id),
+			"sluice.seeds=" + seed, "sluice.peer.listener=" + peer, "sluice.http.listeners=" + cluster.FreeAddress(t)}})
+	}
+	s.brokers = []*cluster.Broker{broker(1, seed), broker(2, cluster.FreeAddress(t)), broker(3, cluster.FreeAddress(t))}
+	s.start(1, 2, 3)
+	s.client("", "topic", "create", "t", "-p", "1", "-r", "3")
+	s.produce("t", 0, 100)
+	duplicate := broker(2, cluster.FreeAddress(t))
+	if err := duplicate.TryRestart(); err == nil || !strings.Contains(duplicate.Output(), "whose broker is running") {
+		t.Fatalf("a duplicate of a live broker was not rejected: %v", err)
+	}
+	s.servedBy(2, 0, 100)
+	s.stop(1)
+	s.must(os.RemoveAll(s.path(1)))
+	s.start(1)
+	s.servedBy(1, 0, 100)
+
+	// Without a quorum it waits instead of bootstrapping.
+	s.brokers[0].Kill()
+	s.brokers[1].Kill()
+	s.must(os.RemoveAll(s.path(1)))
+	s.must(os.Remove(filepath.Join(s.brokers[0].Dir(), "broker.log")))
+	s.must(s.brokers[0].Launch())
+	s.logs(1, "the cluster exists")
+	s.start(2)
+	s.must(s.brokers[0].AwaitReady())
+	s.servedBy(1, 0, 100)
+}

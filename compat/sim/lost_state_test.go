@@ -1,0 +1,57 @@
+package sim
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/cryptotest"
+	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/tier"
+	"github.com/sluicelog/sluice/log/vfs"
+	"github.com/sluicelog/sluice/replica/engine"
+)
+
+// TestLostState runs worlds in which two losses of state follow each other. All the usual invariants must hold.
+func TestLostState(t *testing.T) {
+	kinds := uint64(len(stateLosses))
+	run := tier.Of(t, 2*kinds, uint64(time.Now().Unix()))
+	Verbose = run.Amount == 1
+	var sum Stats
+	for n := range run.Seeds() {
+		t.Run(fmt.Sprint(n), func(t *testing.T) {
+			seed := 4*((n+1)*uint64(feature.Newest())-1) + n%4 // selects the newest feature level
+			cryptotest.SetGlobalRandom(t, seed)
+			w := New(t, seed)
+			w.loseState(stateLosses[n%kinds], stateLosses[n/kinds%kinds])
+			w.Run(0)
+			sum.Add(w.Stats)
+		})
+	}
+	if sum.Acked == 0 {
+		t.Error("no write was acknowledged")
+	}
+	run.Report(t, "%+v", sum)
+}
+
+// TestOlderCopyBelowLevel5 checks that a broker that cannot rejoin automatically fails with advice, and that Raft does not panic.
+func TestOlderCopyBelowLevel5(t *testing.T) {
+	cryptotest.SetGlobalRandom(t, 0)
+	w := New(t, 0)
+	defer w.close()
+	victim, backup := w.brokers[len(w.brokers)-1], vfs.PowerLoss(0)
+	victim.crash(vfs.KillCrash)
+	if err := copyTree(backup, victim.disk, "/data"); err != nil {
+		t.Fatal(err)
+	}
+	w.Heal()
+	victim.crash(vfs.KillCrash)
+	victim.disk = backup
+	victim.start()
+	w.await(func() bool { return victim.controller.Err() != nil })
+	if err := victim.controller.Err(); !errors.Is(err, engine.ErrLostEntries) || !strings.Contains(err.Error(), "below feature level 5") {
+		t.Fatalf("the broker reports %v", err)
+	}
+}
