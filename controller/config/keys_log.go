@@ -258,6 +258,11 @@ var logKeys = []Key{
 			"default: see docs/memory.md.",
 	},
 	{
+		Name: "sluice.wal.max.bytes", Type: Long, Default: "134217728", Valid: atLeast(0), Ours: true,
+		Doc: "The most disk space that the write-ahead log uses, and so the most that a start after a crash replays. " +
+			"0 disables the log, and other values count as at least 32 KiB. See docs/write-ahead-log.md.",
+	},
+	{
 		Name: "sluice.page.cache.bytes", Type: Long, Default: "-1", Valid: atLeast(-1), Ours: true,
 		Doc: "How much recently written data stays in the page cache. Older data is evicted once it is synced, " +
 			"unless a consumer is about to read it. -1 means 1/16 of the machine's or container's memory, between " +

@@ -77,6 +77,7 @@ func (c *collector) collect(s *sink) {
 	prepared := make(chan coordinator.Prepared, 1)
 	c.Broker.Txns.Prepared(func(p coordinator.Prepared) { prepared <- p })
 	c.collectBroker(s)
+	c.collectWAL(s)
 	c.collectNetwork(s)
 	c.collectTopics(s)
 	c.collectPeers(s)

@@ -54,6 +54,9 @@ func (b *Broker) Recover() error {
 		Keys:    store.KeyOptions{BytesPerSec: cfg.KeyIndexRate, Memory: cfg.KeyIndexMemory},
 		Scrub:   store.ScrubOptions{Interval: cfg.ScrubInterval, BytesPerSec: cfg.ScrubRate},
 	}
+	if o.WALBytes = cfg.WALBytes; o.WALBytes == 0 {
+		o.WALBytes = -1 // disabled
+	}
 	if b.o.TuneStore != nil {
 		b.o.TuneStore(&o)
 	}

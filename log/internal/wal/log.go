@@ -104,6 +104,7 @@ func New(o Options) *Log {
 	if o.MaxBytes <= 0 {
 		o.MaxBytes = 128 << 20
 	}
+	o.MaxBytes = max(o.MaxBytes, 4*firstFrame)
 	l := &Log{o: o, wake: make(chan struct{}, 1), stop: make(chan struct{})}
 	l.mu.ioMutex, l.maintenance.ioMutex = make(ioMutex, 1), make(ioMutex, 1)
 	return l
