@@ -32,7 +32,7 @@ type Verified struct {
 // journal beside it, or the segments' own summaries, know of. It opens nothing for writing. The bytes above
 // the synced mark of a broker that was killed may be torn: that is no damage.
 func Verify(fsys vfs.FS, dir string) ([]Verified, error) {
-	fsys, err := WithWAL(fsys, dir)
+	fsys, err := segment.WithWAL(fsys, dir)
 	if err != nil {
 		return nil, err
 	}

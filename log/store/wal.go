@@ -2,11 +2,9 @@ package store
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"math"
 	"path"
-	"sync"
 	"sync/atomic"
 
 	"github.com/valyala/bytebufferpool"
@@ -15,11 +13,9 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/internal/wal"
 	"github.com/sluicelog/sluice/log/segment"
-	"github.com/sluicelog/sluice/log/vfs"
 )
 
 const (
-	walDir = "wal"
 	// maxTailBytes is the most that one log puts into the write-ahead log in one round. Above it, writing the bytes
 	// twice costs more than syncing the segment.
 	maxTailBytes = 96 << 10
@@ -46,7 +42,7 @@ type walTail struct {
 
 func newWriteAhead(s *Store) *writeAhead {
 	return &writeAhead{Log: wal.New(wal.Options{
-		FS: s.fs, Dir: path.Join(s.o.Dir, walDir), Clock: s.clock, Logger: s.log, MaxBytes: s.o.WALBytes,
+		FS: s.fs, Dir: path.Join(s.o.Dir, wal.DirName), Clock: s.clock, Logger: s.log, MaxBytes: s.o.WALBytes,
 		Reserve: s.o.Reserve, SyncMany: s.syncMany, OnFailed: func(err error) { _ = s.fail(err) },
 	})}
 }
@@ -152,7 +148,7 @@ func (w *walSegment) Sync() error {
 // replayWAL restores the segment bytes that were durable only in the write-ahead log, and removes that log. If it is
 // missing or corrupt, the recovery points reveal which partitions lost records.
 func (s *Store) replayWAL(logs []logDir, clean bool) error {
-	dir := path.Join(s.o.Dir, walDir)
+	dir := path.Join(s.o.Dir, wal.DirName)
 	if !clean {
 		report, err := wal.Replay(s.fs, dir, segmentLocator(s.o.Dir, logs))
 		if err != nil {
@@ -188,53 +184,5 @@ func segmentLocator(dataDir string, logs []logDir) wal.Locator {
 	}
 }
 
-// WithWAL returns a view of fsys for reading, in which segments include the records that a power loss left only in
-// the write-ahead log. name is a data directory, or a partition directory or segment in one. For any other name the
-// result is fsys.
-func WithWAL(fsys vfs.FS, name string) (vfs.FS, error) {
-	for _, up := range []string{".", "..", "../.."} {
-		dir := path.Join(name, up)
-		if _, err := fsys.Stat(path.Join(dir, formatFile)); err != nil {
-			continue
-		}
-		entries, err := fsys.ReadDir(dir)
-		if err != nil {
-			return nil, err
-		}
-		locator := sync.OnceValue(func() wal.Locator { return segmentLocator(dir, identifyLogs(fsys, dir, entries)) })
-		view, err := wal.Overlay(fsys, path.Join(dir, walDir), func(id wal.SegmentID) (string, bool) { return locator()(id) })
-		if err != nil {
-			return nil, fmt.Errorf("read the write-ahead log: %w", err)
-		}
-		return view, nil
-	}
-	return fsys, nil
-}
-
-// identifyLogs returns the entries of a data directory that are partitions with a readable topic ID.
-func identifyLogs(fsys vfs.FS, dir string, entries []fs.DirEntry) (logs []logDir) {
-	for _, e := range entries {
-		if tp, gone, ok := partitionDir(e.Name()); ok && !gone {
-			if topic, err := segment.ReadMetadata(fsys, path.Join(dir, e.Name())); err == nil {
-				logs = append(logs, logDir{kafkaproto.PartitionID{Topic: topic, Partition: tp.Partition}, tp})
-			}
-		}
-	}
-	return logs
-}
-
-// WALStats describes the write-ahead log since Open.
-type WALStats struct {
-	Commits, WrittenBytes, Checkpoints int64
-	// Overflows counts the segment syncs that were needed because the write-ahead log had no space.
-	Overflows int64
-	// Size is its current disk space in bytes.
-	Size int64
-}
-
 // WALStats returns the counters of the write-ahead log.
-func (s *Store) WALStats() WALStats {
-	w := s.wal
-	return WALStats{Commits: w.Commits.Load(), WrittenBytes: w.WrittenBytes.Load(), Checkpoints: w.Checkpoints.Load(),
-		Overflows: w.Overflows.Load(), Size: w.Size.Load()}
-}
+func (s *Store) WALStats() wal.Stats { return s.wal.Stats() }

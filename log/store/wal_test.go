@@ -19,6 +19,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/tier"
 	"github.com/sluicelog/sluice/log/internal/commit"
 	"github.com/sluicelog/sluice/log/internal/wal"
+	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -284,7 +285,7 @@ func TestWALServesOfflineToolsAndLostJournal(t *testing.T) {
 	}
 	var out strings.Builder
 	name := l.mu.active.Path()
-	noError(t, Dump(must(WithWAL(readOnly, name)), name, &out, DumpOptions{Records: true}))
+	noError(t, Dump(must(segment.WithWAL(readOnly, name)), name, &out, DumpOptions{Records: true}))
 	if !strings.Contains(out.String(), "second") {
 		t.Errorf("dumped %s", &out)
 	}

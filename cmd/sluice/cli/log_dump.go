@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -47,7 +48,7 @@ func (e *env) logDump(path string, o store.DumpOptions, live bool) error {
 			return err
 		}
 		defer lock.Close()
-		if fsys, err = store.WithWAL(fsys, path); err != nil {
+		if fsys, err = segment.WithWAL(fsys, path); err != nil {
 			return err
 		}
 	}

@@ -123,7 +123,7 @@ func (l *Log) retire(f *file) error {
 	if err := l.syncAtOnce(segments); err != nil {
 		return err
 	}
-	l.Checkpoints.Add(1)
+	l.checkpoints.Add(1)
 	size := f.size
 	if f.full && l.urgent.Load() == 0 {
 		size = l.allowedSize(f.size, growthFactor*f.size)
@@ -197,7 +197,7 @@ func (l *Log) prepare(f *file, size int64) error {
 	if err := f.Sync(); err != nil {
 		return err
 	}
-	l.Size.Add(size - f.size)
+	l.size.Add(size - f.size)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f.size, f.staleEnd, f.end, f.full = size, f.end, firstFrame, false
@@ -217,7 +217,7 @@ func (l *Log) abandon(f *file, cause error) error {
 	if err := errors.Join(unlessMissing(l.o.FS.Remove(f.Name())), l.o.FS.SyncDir(l.o.Dir)); err != nil {
 		return err
 	}
-	l.Size.Add(-f.size)
+	l.size.Add(-f.size)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.retiring = nil
@@ -254,7 +254,7 @@ func (l *Log) ensureFile(name string) error {
 		l.postpone(err)
 		return nil
 	}
-	l.Size.Add(f.size)
+	l.size.Add(f.size)
 	if err = errors.Join(l.o.FS.SyncDir(l.o.Dir), l.o.FS.SyncDir(path.Dir(l.o.Dir))); err == nil {
 		err = l.prepare(f, size)
 	}

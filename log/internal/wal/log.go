@@ -12,6 +12,9 @@ import (
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
+// DirName is the directory of the log within a data directory.
+const DirName = "wal"
+
 // Segment is a file whose appends the log covers until a checkpoint.
 type Segment interface {
 	// Sync makes the file's contents durable, or else its deletion.
@@ -34,18 +37,18 @@ type Options struct {
 	OnFailed func(error)
 }
 
-// Counters describe the activity of a Log. Reading them never waits for the disk.
-type Counters struct {
-	Commits, WrittenBytes, Checkpoints atomic.Int64
-	// Overflows counts the entries that Add rejected.
-	Overflows atomic.Int64
-	// Size is the disk space of the files.
-	Size atomic.Int64
+// Stats describes the write-ahead log since New.
+type Stats struct {
+	Commits, WrittenBytes, Checkpoints int64
+	// Overflows counts the segment syncs that were needed because the write-ahead log had no space.
+	Overflows int64
+	// Size is its current disk space in bytes.
+	Size int64
 }
 
 // Log is a write-ahead log. One goroutine at a time calls Add, Commit and Discard.
 type Log struct {
-	Counters
+	commits, written, checkpoints, overflows, size atomic.Int64 // see Stats
 
 	o          Options
 	wake, stop chan struct{}
@@ -119,7 +122,7 @@ func (l *Log) Add(e Entry, seg Segment) bool {
 	used := max(len(m.frame), frameHeaderSize)
 	need := wholeBlocks(int64(used + entryHeaderSize + len(e.Data)))
 	if !l.fitsLocked(need) {
-		l.Overflows.Add(1)
+		l.overflows.Add(1)
 		return false
 	}
 	if need > int64(cap(m.frame)) {
@@ -197,8 +200,8 @@ func (l *Log) commitLocked() error {
 		return l.failLocked(l.syncAtOnce(m.pending))
 	}
 	f.full = f.full || f.end+2*size > f.size
-	l.Commits.Add(1)
-	l.WrittenBytes.Add(size)
+	l.commits.Add(1)
+	l.written.Add(size)
 	return l.failLocked(f.Sync())
 }
 
@@ -223,6 +226,12 @@ func (l *Log) fail(err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.failLocked(err)
+}
+
+// Stats never waits for the disk.
+func (l *Log) Stats() Stats {
+	return Stats{Commits: l.commits.Load(), WrittenBytes: l.written.Load(), Checkpoints: l.checkpoints.Load(),
+		Overflows: l.overflows.Load(), Size: l.size.Load()}
 }
 
 // Unsynced returns the number of segments that the next checkpoint will sync.

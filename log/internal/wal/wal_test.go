@@ -95,8 +95,8 @@ func TestGrowsToItsLimitOnRealDisk(t *testing.T) {
 	check(t, r.Release(Urgent, SegmentID{}))
 	r.write("last")
 	data, _, err := live(r.o.FS, r.o.Dir)
-	if size := len(r.contents(0)) + len(r.contents(1)); size != 1<<20 || r.Size.Load() != 1<<20 || data != "last" || err != nil {
-		t.Errorf("%d bytes, reported %d; live %.20q; %v", size, r.Size.Load(), data, err)
+	if size := len(r.contents(0)) + len(r.contents(1)); size != 1<<20 || r.size.Load() != 1<<20 || data != "last" || err != nil {
+		t.Errorf("%d bytes, reported %d; live %.20q; %v", size, r.size.Load(), data, err)
 	}
 }
 
@@ -104,13 +104,13 @@ func TestWaitsForFreeSpace(t *testing.T) {
 	fsys := vfs.Inject(vfs.Memory())
 	fsys.SetBudget(10_000)
 	r := newRig(t, fsys, "/data", 0)
-	if r.write("a") || r.Size.Load() != 0 {
-		t.Errorf("uses %d bytes of a full disk", r.Size.Load())
+	if r.write("a") || r.size.Load() != 0 {
+		t.Errorf("uses %d bytes of a full disk", r.size.Load())
 	}
 	fsys.Clear()
 	r.clk.Advance(maxAge)
 	check(t, r.Maintain())
-	if fsys.SetBudget(0); !r.write("a") || r.Commits.Load() != 1 {
+	if fsys.SetBudget(0); !r.write("a") || r.commits.Load() != 1 {
 		t.Error("a commit needs free space")
 	}
 }
@@ -147,7 +147,7 @@ func TestOldRecordsAreErased(t *testing.T) {
 			t.Errorf("idle %v: the record is still there", idle)
 		}
 		r.clk.Advance(maxAge)
-		if check(t, r.Maintain()); idle && r.Checkpoints.Load() != 3 {
+		if check(t, r.Maintain()); idle && r.checkpoints.Load() != 3 {
 			t.Error("an empty log keeps running checkpoints")
 		}
 	}
