@@ -4,6 +4,7 @@
 //	/metrics           Prometheus text, made at each scrape from what the broker counts
 //	/livez             200 while the process answers
 //	/readyz[?verbose]  200 while clients are served, else 503 and why
+//	/api/v1/topics, groups, cluster  the service layer, acting as the caller (manage.go)
 //	/api/v1/safe-to-restart[?node=N]  200 while a broker can be stopped, else 409 and why
 //	/api/v1/transactions[/ID[/prepare|/complete]]  two-phase commit; errors are problem details (RFC 9457)
 //	/api/v1/topics/TOPIC/keys/KEY and neighbours     records, by default for loopback peers (records.go)

@@ -134,6 +134,7 @@ const index = `sluice: a log broker that speaks Kafka's protocol
 /livez             200 while the process answers
 /readyz            200 while clients are served
 /readyz?verbose    the same, with each check
+/api/v1/openapi.yaml      all routes, including /api/v1/topics, /api/v1/groups and /api/v1/cluster
 /api/v1/safe-to-restart   200 while this broker can be stopped (?node=N: another), else 409 and why
 /api/v1/transactions      transactional ids (?state=prepared: those that wait for their second phase)
 /api/v1/transactions/ID   one of them; POST .../prepare and .../complete are the two phases

@@ -68,7 +68,7 @@ func newEncodeRig(t *testing.T) *encodeRig {
 		NodeID: 7, Config: r.config, Log: slog.New(slog.DiscardHandler),
 		Advertise: func(*server.Conn) (string, int32) { return "broker.example", 9092 },
 	}
-	e.op = &fetchOp{b: b, fc: &fetchContext{id: 99}, r: &Request{Request: &server.Request{}}}
+	e.op = &fetchOp{b: b, fc: &fetchContext{id: 99}, r: &Request{Request: &server.Request{Conn: &server.Conn{}}}}
 	return e
 }
 
