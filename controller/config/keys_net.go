@@ -56,7 +56,7 @@ var netKeys = []Key{
 	{
 		Name: "default.replication.factor", Type: Int, Default: "1",
 		Doc: "The replication factor of topics created without one. A single-node broker uses 1. Use 3 in " +
-			"production: 2 tolerates no broker failure.",
+			"production: 2 leaves one copy while a broker is down.",
 	},
 	{
 		Name: "delete.topic.enable", Type: Bool, Default: "true",

@@ -34,8 +34,7 @@ func TestDamagedWithoutMajority(t *testing.T) {
 
 	want := []string{
 		"broker 2 has an offline replica of 1 partition because of log corruption: orders/0",
-		"force a quorum on broker 1 for orders/0, because too few replicas are intact (may lose data): " +
-			`stop the broker, run "sluice log survive" on the partition directories and restart it`,
+		`too few replicas of orders/0 are intact: stop broker 1,2, run "sluice recover DIR..."`,
 	}
 	said := func() bool {
 		got := f.run("", "cluster", "health")

@@ -55,19 +55,19 @@ func (v *View) brokerAdvice() []string {
 	} else if len(down) > 1 {
 		out = append(out, fmt.Sprintf("restart brokers %s with their data directories; they catch up automatically", joinIDs(down)))
 	}
+	if v.Sluice && 2*v.UpCount() <= len(v.Brokers) && len(v.Where((*Partition).Leaderless)) > 0 {
+		out = append(out, `if a majority of the brokers is permanently lost, see "Quorum loss" in docs/recovery.md`)
+	}
 	return out
 }
 
 // partitionAdvice returns a format with one verb for the names of partitions, or "".
 func (v *View) partitionAdvice(p *Partition) string {
-	corrupt := v.corruptReplicas(p)
-	switch intact := without(p.Target(), corrupt); {
+	switch corrupt := v.corruptReplicas(p); {
 	case !v.Sluice:
-	case len(intact) == 0:
-		return `restore %s from a backup, because every replica is corrupt; see "Corruption" in docs/operations.md`
 	case v.needsRecovery(p):
-		return "force a quorum on broker " + joinIDs(intact) + " for %s, because too few replicas are intact (may lose data): " +
-			`stop the broker, run "sluice log survive" on the partition directories and restart it; see "Corruption" in docs/operations.md`
+		return "too few replicas of %s are intact: stop broker " + joinIDs(slices.Sorted(slices.Values(p.Replicas))) +
+			`, run "sluice recover DIR..." on the data directories (may lose data) and restart; see docs/recovery.md`
 	case len(corrupt) > 0:
 		return "wait until the corrupt replicas of %s are rebuilt; if there is no progress, check the broker logs"
 	case p.Leaderless() && len(p.state.Eligible) == 1:

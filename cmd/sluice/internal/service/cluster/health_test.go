@@ -27,6 +27,7 @@ func TestHealth(t *testing.T) {
 		{"a reassignment is copying", "", "1 being reassigned", "wait", func(_ *View, p *Partition) {
 			p.InSync, p.adding = []int32{1}, []int32{2, 3}
 		}},
+		{"election", "leaderless", "wait until the partitions have leaders", "can be read", func(_ *View, p *Partition) { p.InSync = nil }},
 		{"minority", "no_quorum", "0 written", "recover", func(_ *View, p *Partition) { p.InSync = []int32{1} }},
 		{"minority on Kafka", "under_replicated", "read and written", "majority", func(v *View, p *Partition) {
 			v.Sluice, p.InSync = false, []int32{1}

@@ -181,7 +181,8 @@ func (v *View) merge() {
 		p := &v.Partitions[i]
 		p.state.CaughtUp = p.InSync
 		if leader := v.Broker(p.Leader); leader != nil {
-			p.leaderDown = leader.State != Up
+			// During an election Sluice names the likely winner, with an empty ISR.
+			p.leaderDown = leader.State != Up || len(p.InSync) == 0
 			if state, ok := leader.replicas[p.Name]; ok {
 				p.state = state
 			}

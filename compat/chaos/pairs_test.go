@@ -1,0 +1,27 @@
+package chaos
+
+import (
+	"testing"
+	"time"
+
+	"github.com/sluicelog/sluice/compat/history"
+	"github.com/sluicelog/sluice/kafkaproto/tier"
+)
+
+// TestTwoReplicas requires partitions with two replicas to accept writes during any fault of one broker, and to lose no
+// acknowledged record during any fault at all.
+func TestTwoReplicas(t *testing.T) {
+	amount := tier.Of(t, 25, uint64(time.Now().Unix()))
+	w := newWorld(t, 3, amount.Seed, history.Options{Writers: 4, Members: 2, Readers: 1, Rate: 100})
+	w.sluice("topic", "alter", "lasting", "-c", "min.insync.replicas=1")
+	w.sluice("topic", "set-replicas", "lasting", "2", "--wait")
+	var longest silence
+	faults := 0
+	for ; time.Since(w.began) < time.Duration(amount.Amount)*time.Second && !t.Failed(); faults++ {
+		w.sluice("cluster", "wait", "--healthy") // until then, the next fault would be a second failure
+		longest = longest.orLonger(w.round())
+	}
+	found := w.finish()
+	report(t, found)
+	amount.Report(t, "%d faults, %d records acknowledged, %d violations, %s", faults, w.load.Acked(), len(found), longest)
+}
