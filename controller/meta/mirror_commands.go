@@ -37,6 +37,8 @@ type SyncMirror struct {
 	SourceID     kafkaproto.TopicID
 	Partitions   int32
 	Config       map[string]string
+	// Replication is the source's replication factor. A new topic gets at least that, if there are enough brokers.
+	Replication int16
 }
 
 // MirrorChanged is the result of ChangeMirror and SyncMirror.
@@ -129,6 +131,8 @@ func (e *execution) createMirrored(c SyncMirror) error {
 	}
 	if isView(c.Config) {
 		t.Partitions = -1
+	} else if replicas := min(int(c.Replication), len(e.image.nodes)); int64(replicas) > e.number("default.replication.factor") {
+		t.Replication = int16(replicas)
 	}
 	e.emit(mirroredTopicRecord{MirroredTopic{Name: c.Topic, Mirror: c.Mirror, SourceID: c.SourceID.String(), Copied: names}})
 	res, err := e.createTopics(CreateTopics{Topics: []NewTopic{t}})

@@ -135,6 +135,9 @@ func (s *topicSync) plan(img *meta.Image, name string, overrides map[string]stri
 		SourceID: kafkaproto.TopicID(remote.TopicID), Partitions: int32(len(remote.Partitions)), Config: overrides,
 	}
 	if local == nil {
+		if len(remote.Partitions) > 0 {
+			cmd.Replication = int16(len(remote.Partitions[0].Replicas))
+		}
 		if s.r.require(s.m, acl.Create, acl.Cluster()) == nil {
 			return cmd, s.authorizeSettings(cmd)
 		}
