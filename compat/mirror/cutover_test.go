@@ -1,0 +1,207 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os/exec"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/compat/cluster"
+)
+
+// keepDoing calls step repeatedly until the returned function is called.
+func keepDoing(t *testing.T, step func(n int)) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for n := 0; ctx.Err() == nil; n++ {
+			step(n)
+			time.Sleep(30 * time.Millisecond)
+		}
+	})
+	return func() { cancel(); wg.Wait() }
+}
+
+func TestCutOver(t *testing.T) {
+	t.Parallel()
+	old, s := startSite(t, 3, "log.cleaner.backoff.ms=100", "log.retention.ms=-1"), startSite(t, 3, "log.cleaner.backoff.ms=3600000")
+	old.run("topic create orders -p 2 -r 3 -c index.keys=key -c segment.ms=3600000")
+	old.run("topic create a-view -c view.source=orders -c view.filter=key='k0-3'")
+	old.compacted("state")
+	old.write(old.kafka, "orders", 0, 100)
+	old.deleteBefore("orders", 42)
+	old.check(old.begin("a", "orders", 0, 1).EndTransaction(t.Context(), kgo.TryAbort))
+	open := old.begin("b", "orders", 0, 1)
+
+	s.expect(0, "active with 3 partitions\n$", "mirror create m --from "+old.servers)
+	s.awaitCopy(old, "orders")
+	if err := s.client().ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(); !errors.Is(err, kerr.PolicyViolation) {
+		t.Errorf("producing to a mirrored topic: %v", err)
+	}
+	if grown, err := s.UpdatePartitions(t.Context(), 9, "orders"); !errors.Is(grown.Error(), kerr.PolicyViolation) {
+		t.Errorf("adding partitions to a mirrored topic: %v, %v", grown, err)
+	}
+	s.expect(0, "^93\n", `get orders k0-3 -f %o\n`)
+	s.expect(0, "^43,53,63,73,83,93,", "consume a-view -n 6 -f %o,")
+	s.expect(4, "open transaction in orders-0", "mirror promote m --yes")
+	old.check(open.EndTransaction(t.Context(), kgo.TryCommit))
+
+	stop := keepDoing(t, func(n int) { old.kafka.ProduceSync(t.Context(), sampleRecords("orders", int32(n%2), 20)...) })
+	s.expect(4, "still takes writes", "mirror promote m --yes")
+	for _, side := range []*site{s, old} {
+		victim := side.leaderOf("orders")
+		victim.Kill()
+		old.write(old.kafka, "orders", 0, 1)
+		s.awaitCopy(old, "orders")
+		victim.Restart()
+	}
+	stop()
+	old.run("topic create later -p 1")
+	_, err := old.UpdatePartitions(t.Context(), 3, "orders")
+	old.check(err)
+	old.write(old.client(), "orders", 2, 10)
+	old.write(old.client(), "later", 0, 10)
+	old.commit("billing", "orders", 70)
+	s.eventually(func() error { return s.hasOffset("billing", "orders", 70, -1) })
+	s.awaitCopy(old, "later")
+	s.awaitCopy(old, "orders")
+
+	old.commit("billing", "orders", 60)
+	old.commit("moved", "orders", 50)
+	s.commit("moved", "orders", 90)
+	old.run("topic alter orders -c max.message.bytes=777777 --unset segment.ms")
+	s.await("group moved: it has read further", "mirror promote m --yes")
+	s.check(s.hasOffset("billing", "orders", 60, -1))
+	s.check(s.hasOffset("moved", "orders", 90, 77))
+	if out := s.expect(0, `(?s)index.keys\W+key.*777777.*retention.ms\W+-1`, "topic describe orders"); strings.Contains(out, "segment.ms") {
+		t.Errorf("a deleted setting remains:\n%s", out)
+	}
+	s.equals(old, false, "orders", "later")
+	s.equals(old, true, "state")
+	before := len(s.committedRecords("orders"))
+	s.check(s.begin("a", "orders", 0, 1).EndTransaction(t.Context(), kgo.TryCommit))
+	if got := len(s.committedRecords("orders")); got != before+10 {
+		t.Errorf("%d committed records after a new transaction, want %d", got, before+10)
+	}
+	s.run("mirror delete m")
+	s.expect(3, "does not exist", "mirror status m")
+	s.compactAndVerify("state")
+}
+
+// compactAndVerify checks that local compaction keeps the latest values of a copied topic, and that all files are intact.
+func (s *site) compactAndVerify(topic string) {
+	latest := func() (string, int) {
+		records, values := s.committedRecords(topic), map[string]string{}
+		for _, r := range records {
+			values[string(r.Key)] = fmt.Sprint(r.Offset, r.Value)
+		}
+		delete(values, "roll")
+		return fmt.Sprint(values), len(records) - len(values)
+	}
+	want, superseded := latest()
+	s.run("config set broker log.cleaner.backoff.ms=100")
+	s.eventually(func() error {
+		s.check(s.kafka.ProduceSync(s.t.Context(), &kgo.Record{Topic: topic, Key: []byte("roll"), Value: []byte("x")}).FirstErr())
+		if got, left := latest(); got != want || left >= superseded {
+			return fmt.Errorf("%d of %d superseded records are left; the latest values are equal: %t", left, superseded, got == want)
+		}
+		return nil
+	})
+	for _, b := range s.brokers {
+		s.check(b.Stop())
+		if out, err := exec.Command(cluster.Binary(s.t), "log", "verify", b.DataDir()).CombinedOutput(); err != nil {
+			s.t.Errorf("log verify: %v\n%s", err, out)
+		}
+	}
+}
+
+func TestShareGroupOffsetsFollow(t *testing.T) {
+	t.Parallel()
+	old, s := startSite(t, 1), startSite(t, 1)
+	old.run("topic create jobs -p 1")
+	old.write(old.kafka, "jobs", 0, 10)
+	old.eventually(func() error {
+		resp, err := (&kmsg.AlterShareGroupOffsetsRequest{GroupID: "workers", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
+			{Topic: "jobs", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: 7}}},
+		}}).RequestWith(t.Context(), old.kafka)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(resp.ErrorCode)
+	})
+	s.run("mirror create m --from " + old.servers)
+	s.run("mirror promote m --yes")
+	s.expect(0, "^7,8,9,", "consume jobs --share -g workers -n 3 -f %o,")
+}
+
+func TestStandbyTakesOver(t *testing.T) {
+	t.Parallel()
+	primary, s := startSite(t, 1, "transaction.two.phase.commit.enable=true"), startSite(t, 3, "default.replication.factor=3")
+	primary.run("topic create payments -p 2")
+	primary.run("topic create clicks -p 1")
+	primary.begin("transfers", "payments", 0, 1)
+	primary.run("txn prepare transfers")
+	primary.begin("other", "payments", 0)
+	primary.write(primary.kafka, "clicks", 0, 10)
+	s.run("mirror create m --from " + primary.servers)
+	s.awaitCopy(primary, "payments")
+	s.awaitCopy(primary, "clicks")
+
+	s.run("mirror alter m --throttle 1") // one batch, and then nothing for minutes
+	for range 20 {
+		primary.write(primary.kafka, "clicks", 0, 1)
+	}
+	primary.commit("reader", "clicks", 30)
+	s.await(`clicks +0 +1[01] +30 `, "mirror status m")
+	resp, err := http.Get("http://" + s.leaderOf("clicks").HTTP() + "/metrics")
+	s.check(err)
+	metrics, err := io.ReadAll(resp.Body)
+	s.check(errors.Join(err, resp.Body.Close()))
+	if !strings.Contains(string(metrics), `sluice_mirror_lag_records{mirror="m",partition="0",topic="clicks"} 20`) {
+		t.Error("the metrics do not show a lag of 20")
+	}
+	s.eventually(func() error { return s.hasOffset("reader", "clicks", 10, -1) })
+	primary.brokers[0].Kill()
+
+	s.expect(4, "cannot read the source", "mirror promote m --yes")
+	s.expect(4, `may be prepared: "other" .*"transfers"`, "mirror promote m --yes --force")
+	s.expect(4, "may be prepared", "mirror delete m --yes")
+	s.expect(0, `m +active`, "mirror list")
+	s.expect(0, `(?s)offsets 10 to 29 are missing.*aborted the transaction of "other".*committed the transaction of "transfers".*offset 30 was clamped to 10`,
+		"mirror promote m --yes --force --commit transfers --abort *")
+	s.leaderOf("payments").Kill()
+	s.write(s.kafka, "payments", 0, 1)
+	if got := len(s.committedRecords("payments")); got != 11 {
+		t.Errorf("%d committed records, want the 10 prepared ones and a new one", got)
+	}
+}
+
+// A single broker ends the transactions that its coordinator does not know when it starts. Mirrored ones must stay open.
+func TestOpenTransactionsSurviveRestart(t *testing.T) {
+	t.Parallel()
+	primary, s := startSite(t, 1), startSite(t, 1, "sluice.durability=relaxed")
+	primary.run("topic create t -p 1")
+	first := primary.begin("first", "t", 0)
+	primary.begin("second", "t", 0)
+	s.run("mirror create m --from " + primary.servers)
+	s.awaitCopy(primary, "t")
+	s.brokers[0].Kill()
+	s.brokers[0].Restart()
+	primary.check(first.EndTransaction(t.Context(), kgo.TryCommit))
+	s.await(`t +0 +11 +11 +0 +copying`, "mirror status m")
+	s.expect(2, "--yes", "mirror delete m")
+	s.expect(0, `aborted the transaction of producer \d+ .* from offset 5`, "mirror delete m --yes")
+	if got := len(s.committedRecords("t")); got != 5 {
+		t.Errorf("%d committed records, want 5", got)
+	}
+}

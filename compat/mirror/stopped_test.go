@@ -1,0 +1,93 @@
+package mirror
+
+import (
+	"os"
+	"testing"
+
+	"github.com/sluicelog/sluice/compat/cluster"
+)
+
+func TestSourceChangesStopPartitions(t *testing.T) {
+	t.Parallel()
+	old, s := startSite(t, 1), startSite(t, 1)
+	stopped := map[string]string{
+		"truncated": "was truncated: it ends at offset 10", "rewritten": "truncated and rewritten", "deleted": "topic was deleted",
+		"recreated": "topic was recreated", "expired": "deleted offsets 20 to 29",
+	}
+	for topic := range stopped {
+		old.run("topic create -p 1 " + topic)
+		old.write(old.kafka, topic, 0, 10)
+	}
+	old.run("topic create -p 1 healthy")
+	source, backup := old.brokers[0], t.TempDir()
+	old.check(source.Stop())
+	old.check(os.CopyFS(backup, os.DirFS(source.DataDir())))
+	source.Restart()
+	for topic := range stopped {
+		old.write(old.client(), topic, 0, 10)
+	}
+	s.run("mirror create m --from " + old.servers)
+	for topic := range stopped {
+		s.awaitCopy(old, topic)
+	}
+
+	s.run("mirror pause m")
+	source.Kill()
+	old.check(os.RemoveAll(source.DataDir()))
+	old.check(os.CopyFS(source.DataDir(), os.DirFS(backup)))
+	source.Restart()
+	old = siteAt(t, old.servers)
+	old.run("topic delete deleted recreated --yes")
+	old.run("topic create -p 1 recreated")
+	for _, topic := range []string{"rewritten", "recreated", "expired", "healthy"} {
+		for range 3 {
+			old.write(old.kafka, topic, 0, 10)
+		}
+	}
+	old.deleteBefore("expired", 30)
+	s.await(`healthy +0 +0 +30 +30 +paused`, "mirror status m")
+	s.run("mirror resume m")
+	for range 2 {
+		for topic, reason := range stopped {
+			s.await(topic+` +0 +20 .* stopped: .*`+reason, "mirror status m")
+			if got := len(s.committedRecords(topic)); got != 20 {
+				t.Errorf("%s has %d records, want 20", topic, got)
+			}
+		}
+		old.write(old.kafka, "truncated", 0, 15)
+		s.brokers[0].Restart()
+	}
+	s.expect(4, "recreated", "mirror promote m --yes")
+	s.run("topic delete truncated rewritten deleted recreated expired --yes")
+	s.run("mirror promote m --yes")
+	siteAt(t, s.servers).equals(old, false, "truncated", "rewritten", "recreated", "expired", "healthy")
+}
+
+func TestInvalidMirrors(t *testing.T) {
+	t.Parallel()
+	old, s := startSite(t, 1), startSite(t, 1)
+	gone := cluster.Start(t, cluster.Options{})
+	gone.Kill()
+	from := " --from " + old.servers
+	for arguments, want := range map[string]string{
+		"m": "no source", "m --from 127.0.0.1:x": "not HOST:PORT", "m --from " + s.servers: "is this cluster",
+		"a/b" + from: "invalid mirror name", "m --topics a)(b" + from: "invalid topic pattern", "m --topics=" + from: "1 to",
+		"m --throttle -1" + from: "negative", "m --acls" + from: "authorizer", "m --source-config missing" + from: "no such file",
+	} {
+		s.expect(2, want, "mirror create "+arguments)
+	}
+	s.expect(1, "cannot read the source", "mirror create m --from "+gone.Address())
+	s.expect(0, `^\[\]`, "mirror list -o json")
+
+	for _, topic := range []string{"both", "one", "one-more"} {
+		old.run("topic create -p 1 " + topic)
+	}
+	old.commit("g", "one", 0)
+	s.run("topic create -p 1 both")
+	s.expect(0, "1 partition\nproblem: topic both: not copied.*\n$", "mirror create m --topics both|one|__.*"+from)
+	s.expect(4, "already exists", "mirror create m"+from)
+	s.expect(4, "topic both", "mirror promote m --yes")
+	s.write(s.kafka, "both", 0, 1)
+	gone.Restart()
+	s.expect(4, "the source was replaced", "mirror alter m --from "+gone.Address())
+}
