@@ -1,0 +1,109 @@
+# Scrape each cluster as one job. "and on (job) sluice_build_info" excludes Kafka clusters, which use the same names.
+groups:
+  - name: sluice
+    rules:
+      - alert: SluiceBrokerDown
+        expr: up == 0 and on (job, instance) last_over_time(sluice_build_info[1d])
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus cannot scrape {{ $labels.instance }}."
+          description: "Check the broker's process and log."
+      - alert: SluiceNoController
+        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount or 0 * sluice_build_info) != 1 and on (job) sluice_build_info
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} does not have exactly one active controller."
+          description: "Metadata cannot change. Check that a majority of the brokers is running and connected."
+      - alert: SluiceOfflinePartitions
+        expr: sum by (job) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0 and on (job) sluice_build_info
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} have no leader."
+          description: "Reads and writes fail. Run sluice cluster health."
+      - alert: SluiceUnderMinISR
+        expr: sum by (job) (kafka_server_replicamanager_underminisrpartitioncount) > 0 and on (job) sluice_build_info
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} are below min.insync.replicas."
+          description: "Writes with acks=all fail. Run sluice cluster health."
+      - alert: SluiceDiskFull
+        expr: sluice_data_directory_low == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} rejects records because its disk is full."
+          description: "Enlarge the volume, lower retention or delete topics."
+      - alert: SluiceUnderReplicated
+        expr: sum by (job) (kafka_server_replicamanager_underreplicatedpartitions) > 0 and on (job) sluice_build_info
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} are under-replicated."
+          description: "Do not restart another broker. Run sluice cluster health."
+      - alert: SluiceOfflineReplicas
+        expr: kafka_server_replicamanager_offlinereplicacount > 0 and on (job) sluice_build_info
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} replicas on {{ $labels.instance }} are offline."
+          description: "Check the broker's log and disk."
+      - alert: SluicePeerUnreachable
+        expr: min by (job, node) (sluice_peer_up) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A peer cannot reach broker {{ $labels.node }} of {{ $labels.job }}."
+          description: "Check that broker, the network and the peer credentials."
+      - alert: SluiceFileDescriptors
+        expr: process_open_fds / process_max_fds > 0.8 and on (job) sluice_build_info
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses over 80% of its file descriptors."
+          description: "Raise the limit, or look for clients that leak connections."
+      - alert: SluiceCertificateExpiring
+        expr: sluice_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of listener {{ $labels.listener }} on {{ $labels.instance }} expires within 14 days."
+          description: "Renew the certificate in the {{ $labels.store }}."
+      - alert: SluiceCertificateReloadFailed
+        expr: sluice_tls_reload_failed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Listener {{ $labels.listener }} on {{ $labels.instance }} still uses its previous certificate."
+          description: "The broker's log has the cause."
+      - alert: SluiceConsumerLag
+        expr: max by (job, consumergroup, topic) (kafka_consumergroup_lag_seconds) > 900 and on (job) sluice_build_info
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.consumergroup }} is over 15 minutes behind on {{ $labels.topic }}."
+          description: "Run sluice group describe. Delete the group if it is no longer used."
+      - alert: SluicePreparedTransaction
+        expr: sluice_transactions_prepared_oldest_seconds > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A prepared transaction on {{ $labels.instance }} is blocking read_committed consumers."
+          description: "Run sluice txn list, and check the application that must complete it."
+      - alert: SluiceQueueSaturated
+        expr: max by (job, group, topic) (sluice_share_saturated) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Share group {{ $labels.group }} cannot read further in {{ $labels.topic }}."
+          description: "Too many records are waiting for a delay, a key or the dead-letter topic."
+      - alert: SluiceMirrorFailing
+        expr: sum by (job, mirror) (sluice_mirror_partition_failing or sluice_mirror_problems) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} is failing to copy from its source."
+          description: "Run sluice mirror status."

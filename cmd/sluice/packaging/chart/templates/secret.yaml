@@ -1,0 +1,12 @@
+{{- if not .Values.peer.existingSecret }}
+{{- $name := printf "%s-peer" (include "sluice.name" .) }}
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $name }}
+  {{- include "sluice.metadata" . | nindent 2 }}
+# Brokers with different secrets cannot connect to each other, so applying a regenerated secret must fail.
+immutable: true
+data:
+  secret: {{ lookup "v1" "Secret" .Release.Namespace $name | dig "data" "secret" (randAlphaNum 43 | b64enc) | quote }}
+{{- end }}
