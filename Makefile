@@ -33,7 +33,7 @@ COUNT ?= 1
 export CGO_ENABLED := 0
 export GOFLAGS := $(GOFLAGS) -trimpath
 
-.PHONY: help build run test e2e verify generate tidy schema race lint lint-new apidiff upgrade fuzz bench bench-kafka diff compat chaos xa soak clean
+.PHONY: help build run test e2e verify generate tidy schema race lint lint-new apidiff upgrade fuzz bench bench-kafka diff compat chaos xa soak dist dist-test clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | expand -t 14
@@ -115,6 +115,12 @@ compat: ## third-party clients and tools against the built broker (installs them
 	compat/run
 	@command -v java >/dev/null && test -e "$(KAFKA)" || { echo "!! OF README WAS NOT RUN: no JVM, or no Kafka's tools at $(KAFKA)"; exit 0; }; \
 	SLUICE_README="$(KAFKA)" $(GO) test -count=1 -run Readme ./compat/docs
+
+dist: ## archives, deb, rpm, images and the Helm chart, in dist/ (PLATFORMS=linux/amd64,darwin/arm64)
+	$(GO) -C cmd/sluice/packaging/release run . -platforms "$(PLATFORMS)"
+
+dist-test: ## install and run the host's packages, image and chart (as root; needs the tools in docs/testing.md)
+	PATH="$$PATH:$(TOOLS)/helm/bin:$(TOOLS)/prometheus/usr/bin" $(GO) -C cmd/sluice/packaging/release test -vet=off -count=1 -parallel 4 -timeout 20m .
 
 clean: ## remove build output
 	rm -rf bin dist

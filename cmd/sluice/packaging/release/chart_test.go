@@ -1,0 +1,117 @@
+package main
+
+import (
+	"fmt"
+	"testing"
+)
+
+const (
+	withTLS        = "--set=tls.enabled=true,tls.existingSecret=tls"
+	withSASL       = "--set=sasl.enabled=true,sasl.existingSecret=admin"
+	withExternal   = `--set-json=external={"enabled":true,"host":"broker-{id}.external.test"}`
+	withMonitoring = "--set=monitoring.podMonitor=true,monitoring.alerts=true,monitoring.dashboard=true"
+)
+
+func TestChartValues(t *testing.T) {
+	t.Parallel()
+	lint := []string{"lint", "--strict", artifact(t, ".tgz"), "--set=image.repository=sluice"}
+	tool(t, "helm", lint...)
+	tool(t, "helm", append(lint, withTLS, withSASL, withExternal, withMonitoring, "--set=antiAffinity=preferred,rackLabel=zone")...)
+
+	m := render(t, `--set-json=config={"log.retention.bytes":107374182400,"auto.create.topics.enable":false,"broker.rack":"a\\b\nc=d"}`)
+	contains(t, m["ConfigMap/sluice"].Data["server.properties"],
+		"log.retention.bytes=107374182400\n", "auto.create.topics.enable=false\n", `broker.rack=a\\b\nc=d`)
+	if n := m["PodDisruptionBudget/sluice"].Spec.MaxUnavailable; n != 1 {
+		t.Errorf("the disruption budget is %d", n)
+	}
+	template := func(args ...string) string { return string(render(t, args...)["StatefulSet/sluice"].Spec.Template) }
+	if base := template(); base != template("--set=replicas=5") || base == template(`--set=config.num\.partitions=2`) {
+		t.Error("a changed setting must restart the pods, and scaling must not")
+	}
+	for arg, message := range map[string]string{
+		"--set=image.repository=":       "set image.repository",
+		"--set=replicas=2":              "1 or at least 3",
+		"--set=tls.enable=true":         "not allowed",
+		"--set=tls.enabled=true":        "needs tls.existingSecret",
+		"--set=tls.clientAuth=required": "needs tls.enabled",
+		"--set=sasl.enabled=true":       "needs sasl.existingSecret",
+		"--set=external.enabled=true":   "must contain {id}",
+		`--set=config.log\.dirs=/data`:  "remove log.dirs from config",
+		withExternal:                    "full access",
+	} {
+		_, err := output(helmTemplate(t, arg))
+		contains(t, fmt.Sprint(err), message)
+	}
+}
+
+func TestChartEmptyVolume(t *testing.T) {
+	t.Parallel()
+	n, m := newNetwork(t), render(t)
+	pods := n.startCluster(m)
+	pods[0].stop()
+	pods[0] = n.startPod(m, 0, nil)
+	n.awaitPods(pods)
+	awaitReplica(pods[0].host, dataDir+"/data")
+	contains(t, read(t, pods[0].root+dataDir+"/data/meta.properties"), "node.id=0")
+
+	// Now the new replicas are part of every majority.
+	pods[1].stop()
+	pods[0].consume()
+	pods[0].run("sluice", "topic", "delete", "orders", "--yes", "--timeout=1m")
+}
+
+func TestChartScaleUp(t *testing.T) {
+	t.Parallel()
+	n, one, four := newNetwork(t), render(t, "--set=replicas=1"), render(t, "--set=replicas=4")
+	four["Secret/sluice-peer"] = one["Secret/sluice-peer"]
+	pods := []*pod{n.startPod(one, 0, nil)}
+	pods[0].roundTrip()
+	pods = append(pods, n.startPod(four, 1, nil), n.startPod(four, 2, nil), n.startPod(four, 3, nil))
+	n.awaitPods(pods)
+	pods[0].stop()
+	pods[0] = n.startPod(four, 0, pods[0])
+	n.awaitPods(pods)
+	pods[3].consume()
+}
+
+func tlsSecret(t *testing.T) object {
+	dir := t.TempDir()
+	tool(t, "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=broker",
+		"-addext", "subjectAltName=DNS:*.sluice-brokers.test.svc.cluster.local,DNS:*.external.test",
+		"-addext", "extendedKeyUsage=serverAuth,clientAuth", "-keyout", dir+"/key", "-out", dir+"/crt")
+	key, certificate := read(t, dir+"/key"), read(t, dir+"/crt")
+	return object{Data: map[string]string{"tls.key": key, "tls.crt": certificate, "ca.crt": certificate, "both.pem": key + certificate}}
+}
+
+func TestChartSecurity(t *testing.T) {
+	t.Parallel()
+	const password = `a,b]c\d $e`
+	for name, c := range map[string]struct {
+		values      string
+		credentials []string
+	}{
+		"SASL": {withSASL, []string{"--user=admin", "--password-file=/password"}},
+		"mTLS": {"--set=tls.clientAuth=required,tls.combinedKey=both.pem", []string{"-Xssl.keystore.location=/both.pem"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n, m := newNetwork(t), render(t, withTLS, withExternal, c.values)
+			m["Secret/tls"], m["Secret/admin"] = tlsSecret(t), object{Data: map[string]string{"password": password}}
+			pods := n.startCluster(m)
+			client, _ := n.container()
+			write(t, client.root+"/password", password)
+			for key, value := range m["Secret/tls"].Data {
+				write(t, client.root+"/"+key, value)
+			}
+			for _, listener := range []string{"kafka", "external"} {
+				consume := []string{"sluice", "consume", "orders", "-e", "--tls-ca=/ca.crt",
+					"-b", fmt.Sprint("broker-1.external.test:", pods[1].port(listener))}
+				contains(t, client.run(append(consume, c.credentials...)...), records)
+				if client.command(append(consume, "--timeout=2s")...).Run() == nil {
+					t.Errorf("port %s accepts an anonymous client", listener)
+				}
+			}
+			checkScrape(t, n, pods)
+		})
+	}
+}

@@ -1,0 +1,25 @@
+rule_files: [../../chart/monitoring/alerts.yaml]
+tests:
+  - name: a restart and a failing Kafka cluster raise no alert
+    interval: 1m
+    input_series:
+      - {series: 'up{job="s",instance="a"}', values: 1 1 0 1x20}
+      - {series: 'sluice_build_info{job="s",instance="a"}', values: 1 1 stale 1x20}
+      - {series: 'kafka_controller_kafkacontroller_activecontrollercount{job="s",instance="a"}', values: 1 1 stale 1x20}
+      - {series: 'kafka_server_replicamanager_underreplicatedpartitions{job="s",instance="b"}', values: 0 0 9 9 0x20}
+      - {series: 'up{job="kafka",instance="k"}', values: 0x20}
+      - {series: 'kafka_controller_kafkacontroller_offlinepartitionscount{job="kafka",instance="k"}', values: 5x20}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertstate="firing"}[20m])', eval_time: 20m, exp_samples: []}
+  - name: one broker is down and the other waits for a quorum
+    interval: 1m
+    input_series:
+      - {series: 'up{job="s",instance="a"}', values: 1 0x20}
+      - {series: 'sluice_build_info{job="s",instance="a"}', values: 1 stale}
+      - {series: 'sluice_build_info{job="s",instance="b"}', values: 1x20}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="SluiceBrokerDown"}', value: 1}
+          - {labels: '{alertname="SluiceNoController"}', value: 1}
