@@ -3,6 +3,7 @@ package commit
 import (
 	"fmt"
 	"log/slog"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,9 @@ import (
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/vfs"
 )
+
+// maxYields bounds how long gather delays a round.
+const maxYields = 4
 
 // Log is a partition's part in a round.
 type Log interface {
@@ -85,6 +89,7 @@ func (c *Committer) Start(o Options) {
 		defer close(c.done)
 		for last := false; !last; {
 			<-c.wake
+			c.gather()
 			if last = c.stopping.Load(); last {
 				c.AddDeferred()
 			}
@@ -94,6 +99,26 @@ func (c *Committer) Start(o Options) {
 			c.timer.Stop()
 		}
 	}()
+}
+
+// gather yields the processor while that brings more logs into the round. On a busy broker, requests that have
+// already arrived then share this sync. On an idle one nothing else is runnable, so no latency is added.
+func (c *Committer) gather() {
+	if len(c.spare) <= 1 { // the last round served a single writer
+		return
+	}
+	for range maxYields {
+		before := c.queueLength()
+		if runtime.Gosched(); c.queueLength() == before {
+			return
+		}
+	}
+}
+
+func (c *Committer) queueLength() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.mu.queue)
 }
 
 // Stop runs a last round, which includes the deferred logs.
