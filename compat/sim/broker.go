@@ -173,6 +173,7 @@ func (b *Broker) options() assembly.Options {
 		Simulation: &assembly.Simulation{Ask: b.ask, TuneLog: func(c *store.Config) { c.SegmentBytes = segmentBytes }},
 		TuneStore: func(o *store.Options) {
 			o.BootID, o.Journal = fmt.Sprint(b.node, ".", b.runs), journal.Options{FileBytes: 32 << 10, ExtendBytes: 4 << 10}
+			o.WALBytes = 64 << 10 << (b.runs % 3) // small files fill up and are reused
 		},
 		OnLeadership: b.leadership,
 	}
@@ -228,6 +229,9 @@ func (b *Broker) crash(kind vfs.CrashKind) {
 	}
 	if kind == vfs.PowerCrash {
 		b.runs++
+	}
+	if b.store != nil {
+		b.w.Stats.WALCommits += int(b.store.WALStats().Commits)
 	}
 	b.w.note("crash %d, kind %d", b.node, kind)
 	b.up = false

@@ -24,7 +24,7 @@ import (
 
 // membership is what the founders of the cluster have agreed upon.
 func (w *World) membership(self kafkaproto.NodeID) quorum.Membership {
-	level := feature.Level(1 + w.seed/4%uint64(feature.Newest()))
+	level := min(feature.Level(1+w.seed/4%uint64(2*feature.Newest())), feature.Newest()) // mostly the newest
 	if w.queue != nil {
 		level = max(level, feature.Level3)
 	}

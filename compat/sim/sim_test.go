@@ -60,7 +60,7 @@ func TestWorlds(t *testing.T) {
 	if sum.Acked < int(run.Amount)*50 {
 		t.Errorf("only %d writes were acknowledged", sum.Acked)
 	}
-	if run.Amount >= 50 && min(sum.Settings, sum.Transactions, sum.Prepared, sum.Matches, sum.Unapplied) == 0 {
+	if run.Amount >= 50 && min(sum.Settings, sum.Transactions, sum.Prepared, sum.Matches, sum.WALCommits, sum.Unapplied) == 0 {
 		t.Errorf("a workload made no progress: %+v", sum)
 	}
 	run.Report(t, "%+v", sum)

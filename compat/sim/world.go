@@ -64,12 +64,14 @@ type Stats struct {
 	Unapplied    int // crashes with several membership changes written but not applied
 	Deliveries   int // to share consumers
 	DeadLetters  int
+	WALCommits   int // to the write-ahead logs of brokers that later crashed
 	SingleCopy   int // records acknowledged by the only eligible replica of two
 }
 
 // Add adds what happened in another world.
 func (s *Stats) Add(o Stats) {
 	s.Crashes += o.Crashes
+	s.WALCommits += o.WALCommits
 	s.Acked += o.Acked
 	s.Fetched += o.Fetched
 	s.Failovers += o.Failovers
