@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -32,8 +33,10 @@ func TestHTTPAPI(t *testing.T) {
 	c.expect("GET cluster/health", 200, `"healthy":true`)
 	c.expect("GET cluster", 200, `("state":"up".*){3}`)
 
-	brokers[1].Kill() // Every change from here on must succeed at the first attempt.
+	brokers[1].Signal(syscall.SIGSTOP) // Every change from here on must succeed at the first attempt.
 	c.expect(`POST topics/orders/trim?dry_run=true {"to":"end"}`, 200, `"from_offset":0,"to_offset":3`)
+	brokers[1].Kill()
+	c.expect("GET cluster/log-dirs?topic=orders", 200, `"broker":1.*"broker":3`)
 	c.expect(`POST topics/orders/trim {"to":"1"}`, 200, `"from_offset":0,"to_offset":1`)
 	c.expect("GET topics/orders", 200, `"records":6,"size_bytes":[1-9]`)
 	c.changeGroups()

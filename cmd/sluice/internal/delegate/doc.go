@@ -10,5 +10,5 @@
 // A forwarded request has a connection of its own and must have a response. The client therefore cannot produce with
 // acks=0 or join a share group.
 //
-// Goroutines: one per connection to another broker. Closing the connection stops it and waits.
+// Goroutines: two per connection to another broker. Closing the connection stops them and waits.
 package delegate

@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -40,7 +41,24 @@ func (g *Gateway) dialPeer(caller Caller, node kafkaproto.NodeID) net.Conn {
 		c.cancel(err)
 		_ = far.Close() // Closing a pipe cannot fail.
 	})
+	c.serving.Go(func() { g.watch(c, node) })
 	return c
+}
+
+const watchInterval = 100 * time.Millisecond
+
+// watch ends a connection when its broker stops sending heartbeats, so that a hanging broker leaves time for a retry.
+func (g *Gateway) watch(c *clientConn, node kafkaproto.NodeID) {
+	ticker := time.NewTicker(watchInterval)
+	defer ticker.Stop()
+	for g.Broker.Peers.Up(node) {
+		select {
+		case <-ticker.C:
+		case <-c.ctx.Done():
+			return
+		}
+	}
+	c.cancel(fmt.Errorf("broker %d is down", node))
 }
 
 // forward passes one request of a client to a broker, and the response back.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -43,8 +42,17 @@ func List(ctx context.Context, c *service.Client, topics ...string) ([]Dir, erro
 	}
 	all := kadm.DescribedAllLogDirs{}
 	err := c.Do(ctx, func(c *service.Client) error {
-		found, err := c.Admin.DescribeAllLogDirs(ctx, selected)
-		maps.Copy(all, found)
+		// DescribeAllLogDirs would also wait for the brokers that hold a selected replica and are down.
+		brokers, err := c.Admin.ListBrokers(ctx)
+		for _, b := range brokers {
+			if all[b.NodeID] != nil {
+				continue
+			}
+			found, failure := c.Admin.DescribeBrokerLogDirs(ctx, b.NodeID, selected)
+			if err = cmp.Or(err, failure); failure == nil {
+				all[b.NodeID] = found
+			}
+		}
 		return service.Explain("describe log directories", err, "")
 	})
 	dirs := []Dir{}
