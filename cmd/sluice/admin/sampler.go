@@ -36,7 +36,7 @@ func trafficOf(s *api.TopicStats) traffic {
 func (s *sampler) start(c *collector) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
-	s.sampledAt, s.stop = time.Now(), func() {
+	s.sampledAt, s.stop = activity.SlotAt(time.Now()).Time(), func() {
 		cancel()
 		wg.Wait()
 	}
@@ -48,8 +48,8 @@ func (s *sampler) start(c *collector) {
 				return
 			case <-time.After(time.Until(slot.Time())):
 			}
-			if time.Since(s.sampledAt) < time.Second {
-				continue // The rate over a shorter time would be a spike.
+			if time.Since(s.sampledAt) < activity.Interval/2 {
+				continue // The previous sample was late, or the wall clock is slow. A rate would be a spike.
 			}
 			s.history.Record(slot, s.rates(c.Broker, time.Now()))
 			if slot-activity.Slot(s.queried.Load()) <= activity.Slots {

@@ -105,10 +105,16 @@ type table struct {
 
 func newTable(title string, heads ...string) *table { return &table{Title: title, Heads: heads} }
 
-func (t *table) add(cells ...cell) { t.Rows = append(t.Rows, cells) }
+func (t *table) add(cells ...cell) {
+	for i := range cells {
+		cells[i].Label = t.Heads[i]
+	}
+	t.Rows = append(t.Rows, cells)
+}
 
 type cell struct {
 	Text, URL, Note, Class string
+	Label                  string // replaces the table head on a phone
 	Badges                 []badge
 	Links                  []link
 	Bar                    *bar

@@ -36,6 +36,7 @@ type field struct {
 	Choices              []choice
 	When                 string // name=value of another field, without which this one is hidden
 	Beside               bool   // shares the line of the previous field
+	Unlabelled           bool   // only screen readers get the label
 	Autocomplete         string
 	Required, Mono, Wide bool
 }
@@ -68,7 +69,16 @@ func (r *request) toolbar(submit string, fields []field, more ...field) *toolbar
 }
 
 func (r *request) searchBox(label string, others ...field) *toolbar {
-	return r.toolbar("", append([]field{{Name: "q", Label: label, Example: label, Type: search, Wide: true}}, others...))
+	return r.toolbar("", append([]field{{Name: "q", Label: label, Example: label, Type: search, Wide: true, Unlabelled: true}}, others...))
+}
+
+// sortField offers the name, which is the default, and other orders.
+func sortField(orders ...string) field {
+	f := field{Name: "sort", Label: "Order", Unlabelled: true, Choices: []choice{{"", "Sort by name"}}}
+	for _, order := range orders {
+		f.Choices = append(f.Choices, choice{order, "Sort by " + order})
+	}
+	return f
 }
 
 // multiline returns the text of a textarea, in which browsers send every line break as CRLF.

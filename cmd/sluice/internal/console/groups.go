@@ -19,29 +19,54 @@ func groupState(state string) badge {
 }
 
 func groupList(r *request) (*page, error) {
-	p := &page{Title: "Groups", Live: true, Toolbar: r.searchBox("Filter groups")}
+	p := &page{Title: "Groups", Live: true, Toolbar: r.searchBox("Filter groups", sortField("lag"))}
 	all, err := groups.List(r.ctx, r.client)
 	if err != nil {
 		return p, err
 	}
-	t := newTable("", "Name", "State", "Protocol", "Coordinator", "Lag")
+	all = slices.DeleteFunc(all, func(g groups.Group) bool { return !r.matches(g.Name) })
+	measured := all
+	if !r.has("sort") {
+		measured = paginate(r, &table{}, all)
+	}
+	ctx, cancel := service.Optional(r.ctx)
+	defer cancel()
+	if err := groups.AddLag(ctx, r.client, measured); err != nil {
+		p.add(notice{warn, "Lag is not available.", errorText(err)})
+	}
+	if r.has("sort") {
+		slices.SortStableFunc(all, func(a, b groups.Group) int { return cmp.Compare(orZero(b.Lag), orZero(a.Lag)) })
+	}
+	return p.add(groupTable(r, all)), nil
+}
+
+func topicGroups(r *request) (*page, error) {
+	p, d, err := topicPage(r)
+	if err != nil {
+		return nil, err
+	}
+	all, err := groups.OfTopic(r.ctx, r.client, d.Name)
+	if p.Live = true; err != nil {
+		return p, err
+	}
+	return p.add(groupTable(r, all)), nil
+}
+
+// groupTable charts the lag in the request's topic, or in all topics.
+func groupTable(r *request, all []groups.Group) *table {
+	t := newTable("", "Group", "State", "Protocol", "Coordinator", "Lag")
 	t.Empty = r.nothing("No groups yet", "A group appears when a consumer joins it or commits an offset.")
-	shown := paginate(r, t, slices.DeleteFunc(all, func(g groups.Group) bool { return !r.matches(g.Name) }))
-	q := activity.Query{Slots: sparkSlots}
+	shown, q := paginate(r, t, all), activity.Query{Slots: sparkSlots}
 	for _, g := range shown {
 		q.Groups = append(q.Groups, g.Name)
 	}
 	report := r.activity(q)
-	ctx, cancel := service.Optional(r.ctx)
-	defer cancel()
-	if err := groups.AddLag(ctx, r.client, shown); err != nil {
-		p.add(notice{warn, "Lag is not available.", errorText(err)})
-	}
+	report.Series = slices.DeleteFunc(report.Series, func(s activity.Series) bool { return r.topic() != "" && s.Topic != r.topic() })
 	for _, g := range shown {
 		t.add(linked(cmp.Or(g.Name, `""`), groupURL(g.Name)), badged(groupState(g.State)), text(strings.ToLower(g.Type)),
 			text("Broker "+digits(g.Coordinator)), trend(optional(g.Lag, count), report.GroupLag(g.Name)))
 	}
-	return p.add(t), nil
+	return t
 }
 
 // groupPage returns the heading and tabs that all pages of a group share.

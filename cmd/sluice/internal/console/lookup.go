@@ -60,7 +60,7 @@ func lookUp(r *request) (*page, error) {
 		list.Rows[0].Open = true
 		list.Rows[0].Badges = append(list.Rows[0].Badges, badge{"latest", good})
 	default:
-		list.Empty = empty{"No record has this key", "Every partition was searched completely."}
+		list.Empty = empty{"No such record", "Every partition was searched completely."}
 	}
 	return p.add(list), nil
 }

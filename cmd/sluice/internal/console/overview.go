@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/logdirs"
 	"github.com/sluicelog/sluice/controller/acl"
@@ -16,17 +17,19 @@ const topRows = 5
 
 func overview(r *request) (*page, error) {
 	p := &page{Title: "Overview", Live: true}
-	status, health, err := cluster.Overview(r.ctx, r.client)
-	if err != nil {
+	switch status, health, err := cluster.Overview(r.ctx, r.client); {
+	case err == nil:
+		p.Subtitle = "Cluster " + status.ID
+		p.add(healthNotices(&health)...).add(clusterStats(&status, diskUsage(r)))
+	case service.KindOf(err) == service.Denied:
+		p.add(notice{info, "Cluster health is not shown.", "It needs the DescribeConfigs permission on every topic that you can see."})
+	default:
 		return p, err
 	}
-	p.Subtitle = "Cluster " + status.ID
-	p.add(healthNotices(&health)...)
 	now := r.activity(activity.Query{All: true, Slots: 1})
 	q := activity.Query{Topics: largest(now, activity.BytesIn), Groups: largest(now, activity.Lag), Slots: activity.Slots}
-	report, dirs := r.activity(q), diskUsage(r)
+	report := r.activity(q)
 	p.warnIfPartial(report)
-	p.add(clusterStats(&status, dirs))
 	if r.mayDescribe(acl.Cluster()) {
 		p.add(throughputCharts(r, report, ""))
 	}

@@ -138,6 +138,9 @@ func browsedList(r *request, q *browse.Query, found *browse.Page) *recordList {
 		list.Pages = append(list.Pages, to("First page", r.with("cursor", "")))
 	} else if q.NewestFirst {
 		list.TailURL, list.After = withQuery(topicURL(q.Topic)+"/tail", r.http.URL.Query(), nil), found.Ends.String()
+		if pinned := r.with("download", "on", "cursor", list.After); len(pinned) <= maxLinkBytes {
+			list.Actions[0].URL = pinned // The export has the records on the page, not those that arrive later.
+		}
 	}
 	list.linkNext(r, found.Next.String())
 	return list
@@ -181,7 +184,13 @@ func export(r *request, all []browse.Record) (*page, error) {
 		if rec.Marker != "" {
 			continue
 		}
-		if err := json.NewEncoder(&body).Encode(rec.Record); err != nil {
+		var fields map[string]json.RawMessage
+		text, err := rec.MarshalJSON()
+		if err = cmp.Or(err, json.Unmarshal(text, &fields)); err != nil {
+			return nil, err
+		}
+		delete(fields, "location") // A Fetch response does not have it.
+		if err := json.NewEncoder(&body).Encode(fields); err != nil {
 			return nil, err
 		}
 	}

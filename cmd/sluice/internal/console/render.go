@@ -93,6 +93,9 @@ func errorTitle(err error) string {
 
 func errorText(err error) string {
 	text := sentence(shorten(err.Error(), 2000))
+	if code := service.CodeOf(err); strings.HasSuffix(code.Message, "_AUTHORIZATION_FAILED") {
+		return strings.Replace(text, strings.TrimSuffix(code.Description, "."), "the ACLs do not allow this for your user", 1)
+	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		return "The cluster did not respond in time. " + text
 	}

@@ -32,6 +32,7 @@ func (c *Console) Register(mux *http.ServeMux) {
 		"/topics/{topic}/lookup":     records(lookUp),
 		"/topics/{topic}/record":     records(oneRecord),
 		"/topics/{topic}/partitions": topicPartitions,
+		"/topics/{topic}/groups":     topicGroups,
 		"/topics/{topic}/settings":   topicSettings.list,
 		"/groups":                    groupList,
 		"/groups/detail":             groupDetail,

@@ -109,7 +109,7 @@ func (s settingsPages) edit(r *request) (*dialog, error) {
 		title: "Change setting", submit: "Preview", fields: []field{{Name: "value", Label: name, Value: orZero(all[i].Value), Mono: true, Help: key.Doc}},
 		back: to(p.Title, address(strings.TrimSuffix(r.http.URL.EscapedPath(), "/edit"), "name", r.get("name"))),
 	}
-	if all[i].Source == s.own {
+	if all[i].Source == s.own || r.has("inherit") {
 		d.fields = append(d.fields, field{Name: "inherit", Label: "Remove the override and inherit the default", Type: checkbox})
 	}
 	d.plan = func() (*change, error) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/logdirs"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
 	"github.com/sluicelog/sluice/controller/config"
 )
@@ -13,7 +14,8 @@ import (
 func topicList(r *request) (*page, error) {
 	p := &page{
 		Title: "Topics", Live: true, Actions: r.changes(to("Create topic", "/topics-new").as(primary)),
-		Toolbar: r.searchBox("Filter topics", field{Name: "internal", Label: "Show internal topics", Type: checkbox}),
+		Toolbar: r.searchBox("Filter topics", sortField("size", "rate", "partitions"),
+			field{Name: "internal", Label: "Show internal topics", Type: checkbox}),
 	}
 	all, err := topics.List(r.ctx, r.client, r.has("internal"))
 	if err != nil {
@@ -21,14 +23,18 @@ func topicList(r *request) (*page, error) {
 	}
 	t := newTable("", "Name", "Cleanup", "Partitions", "Replicas", "Records", "Size", "Produced")
 	t.Empty = r.nothing("No topics yet", "Create a topic, or run sluice dev --demo for sample data.")
+	all = slices.DeleteFunc(all, func(t topics.Topic) bool { return !r.matches(t.Name) })
+	order := topicOrder(r, all)
+	slices.SortFunc(all, order)
 	var names []string
-	for _, topic := range paginate(r, t, slices.DeleteFunc(all, func(t topics.Topic) bool { return !r.matches(t.Name) })) {
+	for _, topic := range paginate(r, t, all) {
 		names = append(names, topic.Name)
 	}
 	details, err := topics.Describe(r.ctx, r.client, names, topics.Include{Storage: true})
 	if err != nil {
 		return p, err
 	}
+	slices.SortFunc(details, func(a, b topics.Detail) int { return order(a.Topic, b.Topic) })
 	report := r.activity(activity.Query{Topics: names, Slots: sparkSlots})
 	for _, d := range details {
 		name, rate := linked(d.Name, topicURL(d.Name)), report.Rate(activity.RecordsIn, d.Name)
@@ -41,6 +47,30 @@ func topicList(r *request) (*page, error) {
 	}
 	p.warnIfPartial(report)
 	return p.add(t), nil
+}
+
+// topicOrder compares topics by the selected measure, largest first, and then by name.
+func topicOrder(r *request, all []topics.Topic) func(a, b topics.Topic) int {
+	measure := map[string]float64{}
+	switch r.get("sort") {
+	case "size":
+		for p, n := range logdirs.Sizes(r.ctx, r.client) {
+			measure[p.Topic] += float64(n)
+		}
+	case "rate":
+		for _, s := range r.activity(activity.Query{All: true, Slots: 1}).Series {
+			if s.Metric == activity.RecordsIn && span(s.Values) > 0 {
+				measure[s.Topic] += float64(s.Values[0])
+			}
+		}
+	case "partitions":
+		for _, t := range all {
+			measure[t.Name] = float64(t.Partitions)
+		}
+	}
+	return func(a, b topics.Topic) int {
+		return cmp.Or(cmp.Compare(measure[b.Name], measure[a.Name]), cmp.Compare(a.Name, b.Name))
+	}
 }
 
 func topicSetting(d *topics.Detail, name string) string {
@@ -93,7 +123,8 @@ func topicPage(r *request) (*page, *topics.Detail, error) {
 	}
 	base := topicURL(d.Name)
 	p := &page{Title: d.Name, Crumbs: []link{to("Topics", "/topics")}, Badges: topicBadges(d), Tabs: r.tabs(
-		to("Records", base), to("Key lookup", base+"/lookup"), to("Partitions", base+"/partitions"), to("Settings", base+"/settings"),
+		to("Records", base), to("Key lookup", base+"/lookup"), to("Partitions", base+"/partitions"),
+		to("Consumers", base+"/groups"), to("Settings", base+"/settings"),
 	)}
 	p.Subtitle = plural(d.Partitions, "partition") + " · " + plural(d.Replicas, "replica")
 	if d.Records != nil {

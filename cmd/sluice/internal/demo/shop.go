@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	backfillSteps = 300
+	backfillSteps = 80
 	setupTimeout  = time.Minute
 )
 
@@ -31,6 +31,7 @@ var schemas embed.FS
 func Settings(dir string) (map[string]string, error) {
 	return map[string]string{
 		"sluice.console.schema.dir": filepath.Join(dir, "schemas"), "transaction.two.phase.commit.enable": "true",
+		"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1",
 	}, os.CopyFS(dir, schemas)
 }
 
@@ -105,7 +106,7 @@ func (s *Shop) backfill(ctx context.Context) error {
 	if err := s.admin.ProduceSync(ctx, all...).FirstErr(); err != nil {
 		return err
 	}
-	plan, err := groups.PlanSeek(ctx, s.admin, groups.Seek{Group: "nightly-report", Topics: groups.Selection{"payments": nil}, By: new(int64(50))})
+	plan, err := groups.PlanSeek(ctx, s.admin, groups.Seek{Group: "nightly-report", Topics: groups.Selection{"payments": nil}, By: new(int64(10))})
 	if err != nil {
 		return err
 	}
