@@ -71,6 +71,7 @@ func mirrorDetail(r *request) (*page, error) {
 	slices.SortStableFunc(m.Partitions, func(a, b mirrors.Partition) int { return cmp.Compare(b.Reason, a.Reason) }) // Problems come first.
 	for _, part := range paginate(r, t, m.Partitions) {
 		progress := knownOffset(part.End)
+		progress.Bar = &bar{0, 1}
 		if part.SourceEnd >= 0 {
 			progress.Bar = &bar{part.End + 1, part.SourceEnd + 1}
 		}

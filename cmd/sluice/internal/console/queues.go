@@ -2,6 +2,8 @@ package console
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -135,7 +137,11 @@ func redriveQueue(r *request) (*dialog, error) {
 	return &dialog{title: "Redrive dead letters", back: to(r.get("name"), queueURL(r.get("name"))), plan: func() (*change, error) {
 		var planned redrive.Result
 		if !r.confirmed() {
-			if planned, err = queues.Redrive(r.ctx, r.client, redrive.Options{Topic: topic, Limit: maxRedrive, DryRun: true}); err != nil {
+			planned, err = queues.Redrive(r.ctx, r.client, redrive.Options{Topic: topic, Limit: maxRedrive, DryRun: true})
+			if errors.Is(err, redrive.ErrUnrecoverable) {
+				err = fmt.Errorf("%w; sluice redrive --skip-missing skips such dead letters", err)
+			}
+			if err != nil {
 				return nil, err
 			}
 		}

@@ -24,11 +24,12 @@ document.addEventListener("keydown", (event) => {
   search.focus();
 });
 
-// A double click must not produce a record twice.
+// A second click while the request is running must not produce a record twice.
 let submittedAt = -Infinity;
+addEventListener("pageshow", () => { submittedAt = -Infinity; });
 document.addEventListener("submit", (event) => {
   if (event.target.method !== "post") return;
-  if (event.timeStamp - submittedAt < 1000) event.preventDefault();
+  if (event.timeStamp - submittedAt < 15000) event.preventDefault();
   else submittedAt = event.timeStamp;
 });
 
