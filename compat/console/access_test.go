@@ -1,0 +1,101 @@
+package console
+
+import (
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/sluicelog/sluice/compat/sluicetest"
+)
+
+func TestPermissionsAndSessions(t *testing.T) {
+	t.Parallel()
+	brokers, _ := startSecured(t, 3)
+	admin, reader := newSite(t, "http://"+brokers[0].HTTP()), newSite(t, "http://"+brokers[1].HTTP())
+	admin.logIn("admin", "secret")
+	admin.await("/", "Healthy.", "3 of 3")
+	admin.post("/security/password", "name=reader", "password=one", "repeated=one").settles("SCRAM-SHA-256")
+	admin.post("/security/acls/create", "principal=reader", "role=consumer", "resource=public").submit().settles("User:reader Allow Read")
+	for _, topic := range []string{"public", "payroll"} {
+		admin.post("/topics-new", "name="+topic, "partitions=3").want(200)
+		admin.post("/topics/"+topic+"/produce", "key=k", "value=in-"+topic).want(200)
+	}
+	admin.post("/groups/seek?name=payroll-readers", "to=start", "topic=public").submit().want(200)
+	reader.logIn("reader", "one")
+	reader.await("/topics/public", "in-public")
+	admin.await("/", "payroll-readers")
+	for _, path := range []string{"/", "/topics", "/groups", "/queues", "/topics/public/groups", "/transactions", "/topics/public/partitions"} {
+		reader.get(path).want(200).lacks("payroll")
+	}
+	for _, path := range []string{
+		"/topics/payroll", "/topics/payroll/lookup?key=k", "/topics/payroll/record?download=on", "/topics/public/settings",
+		"/groups/detail?name=payroll-readers", "/clients", "/brokers",
+		"/security", "/security/acls", "/security/quotas", "/brokers/settings?name=1", "/mirrors",
+	} {
+		reader.get(path).want(403, "Access denied")
+	}
+	reader.post("/topics/payroll/tail").want(403)
+	reader.post("/topics-new", "name=mine").want(403)
+	reader.get("/topics/public/delete").submit("typed=public").want(403)
+	reader.get("/topics/public/purge").submit("typed=public").want(403)
+
+	admin.post("/security/acls/create", "principal=reader", "role=producer", "resource=payroll").submit().want(200)
+	reader.await("/topics/payroll/partitions", "High watermark")
+	reader.await("/topics/payroll", "Access denied").lacks("in-payroll")
+	reader.get("/topics/payroll/lookup?key=k").want(403)
+	admin.get("/security/acls?q=public").follow("Delete").submit().want(200, "Deleted the ACL")
+	reader.await("/topics/public", "Access denied")
+
+	admin.post("/security/password?user=reader", "password=two", "repeated=two").want(200)
+	reader.await("/topics", "Use the credentials").submit("user=reader", "password=two").want(200, "User:reader")
+	admin.get("/security/delete-user?user=reader").submit().want(200, "Deleted user")
+	reader.await("/topics", "Use the credentials")
+
+	root, err := url.Parse(admin.base)
+	check(t, err)
+	cookies := admin.client.Jar.Cookies(root)
+	admin.post("/logout")
+	admin.client.Jar.SetCookies(root, cookies)
+	admin.get("/topics").want(200, "Use the credentials")
+}
+
+func TestGuards(t *testing.T) {
+	t.Parallel()
+	base := sluicetest.New(t).URL(1)
+	for name, value := range map[string]string{"Sec-Fetch-Site": "same-site", "Origin": "http://other.test", "Host": "other.test"} {
+		s := newSite(t, base)
+		s.header.Set(name, value)
+		s.post("/topics-new", "name=forged").want(403)
+	}
+	s := newSite(t, base)
+	s.get("/topics-new?name=forged&confirmed=").want(200)
+	if policy := s.get("/topics").want(200, "No topics yet").received.Get("Content-Security-Policy"); !strings.Contains(policy, "default-src 'none'") {
+		t.Errorf("the policy is %q", policy)
+	}
+	s.header.Del("Accept")
+	s.get("/").want(200, "/metrics")
+
+	proxied := newSite(t, sluicetest.New(t, sluicetest.Setting("sluice.http.allowed.hosts", "*"), sluicetest.Setting("sluice.http.records", "all")).URL(1))
+	proxied.header.Set("Host", "other.test")
+	proxied.get("/topics").want(403, "only on localhost")
+}
+
+func TestRestrictingSettings(t *testing.T) {
+	t.Parallel()
+	with := func(name, value string) *site {
+		return newSite(t, sluicetest.New(t, sluicetest.Topic("t", 1), sluicetest.Setting(name, value)).URL(1))
+	}
+	s := with("sluice.http.read.only", "true")
+	crawl(s, func(d document) { d.want(200, "Read-only").lacks(`method="post"`) })
+	s.post("/topics/t/produce", "value=v").want(403, "read-only")
+	s.post("/topics/t/tail").want(200)
+
+	s = with("sluice.http.records", "none")
+	crawl(s, func(d document) { d.want(200).lacks(`id="rows"`) })
+	s.post("/topics/t/tail").want(403)
+	for _, path := range []string{"lookup?key=k", "record", "produce?source=0"} {
+		s.get("/topics/t/"+path).want(403, "sluice.http.records")
+	}
+	with("sluice.http.transactions", "none").get("/transactions").want(403)
+	with("sluice.console.enable", "false").get("/topics").want(404)
+}

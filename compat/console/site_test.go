@@ -1,0 +1,167 @@
+package console
+
+import (
+	"fmt"
+	"html"
+	"io"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/sluicetest"
+)
+
+const (
+	patience = 90 * time.Second
+	markup   = `</pre></textarea>"'><img src=x onerror=alert(1)><script>alert(2)</script><b hx-post=/logout hx-trigger=load>`
+)
+
+func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }
+
+func check(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// eventually polls until the text contains all the wanted parts.
+func eventually(t testing.TB, text func() string, want ...string) {
+	t.Helper()
+	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+		got := strings.Join(strings.Fields(text()), " ")
+		if !slices.ContainsFunc(want, func(s string) bool { return !strings.Contains(got, s) }) {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("want %q in: %.3000s", want, got)
+		}
+	}
+}
+
+// site uses the console like a browser without JavaScript.
+type site struct {
+	t      testing.TB
+	base   string
+	client http.Client
+	header http.Header
+}
+
+func newSite(t testing.TB, base string) *site {
+	jar, err := cookiejar.New(nil)
+	check(t, err)
+	return &site{t, strings.TrimSuffix(base, "/"), http.Client{Jar: jar}, http.Header{"Accept": {"text/html"}}}
+}
+
+type document struct {
+	*site
+	path, body string
+	status     int
+	received   http.Header
+}
+
+func (s *site) get(path string) document { return s.send(http.MethodGet, path, nil) }
+
+// post sends fields that are given as name=value.
+func (s *site) post(path string, fields ...string) document {
+	return s.send(http.MethodPost, path, fields)
+}
+
+func (s *site) send(method, path string, fields []string) document {
+	form := url.Values{}
+	for _, f := range fields {
+		name, value, _ := strings.Cut(f, "=")
+		form.Set(name, value)
+	}
+	req, err := http.NewRequest(method, s.base+path, strings.NewReader(form.Encode()))
+	check(s.t, err)
+	req.Header, req.Host = s.header.Clone(), s.header.Get("Host")
+	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	resp, err := s.client.Do(req)
+	check(s.t, err)
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	check(s.t, err)
+	return document{s, resp.Request.URL.RequestURI(), string(body), resp.StatusCode, resp.Header}
+}
+
+func (s *site) await(path string, want ...string) (d document) {
+	s.t.Helper()
+	eventually(s.t, func() string { d = s.get(path); return d.text() }, want...)
+	return d
+}
+
+var (
+	tags         = regexp.MustCompile(`(<[^>]*>|\s)+`)
+	links        = regexp.MustCompile(`<a [^>]*href="(/[^"]*)"[^>]*>([^<]*)`)
+	hiddenFields = regexp.MustCompile(`type="hidden" name="([^"]*)" value="([^"]*)"`)
+)
+
+func (d document) text() string { return html.UnescapeString(tags.ReplaceAllString(d.body, " ")) }
+
+func (d document) want(status int, parts ...string) document {
+	d.t.Helper()
+	if d.status != status || slices.ContainsFunc(parts, func(s string) bool { return !strings.Contains(d.text(), s) }) {
+		d.t.Fatalf("%s: want %d with %q, got %d: %.3000s", d.path, status, parts, d.status, d.text())
+	}
+	return d
+}
+
+func (d document) lacks(part string) {
+	d.t.Helper()
+	if strings.Contains(d.body, part) {
+		d.t.Fatalf("%s contains %q: %.3000s", d.path, part, d.text())
+	}
+}
+
+// link returns the target of the first link with the text, or "".
+func (d document) link(text string) string {
+	for _, m := range links.FindAllStringSubmatch(d.body, -1) {
+		if html.UnescapeString(m[2]) == text {
+			return html.UnescapeString(m[1])
+		}
+	}
+	return ""
+}
+
+func (d document) follow(text string) document {
+	d.t.Helper()
+	if d.link(text) == "" {
+		d.t.Fatalf("%s has no link %q: %.3000s", d.path, text, d.text())
+	}
+	return d.get(d.link(text))
+}
+
+// submit posts the page's form with its hidden fields.
+func (d document) submit(fields ...string) document {
+	for _, m := range hiddenFields.FindAllStringSubmatch(d.body, -1) {
+		fields = append(fields, m[1]+"="+html.UnescapeString(m[2]))
+	}
+	return d.post(d.path, fields...)
+}
+
+// settles waits for a change to appear on the page, which may be built by a broker that has not applied it yet.
+func (d document) settles(want ...string) document {
+	d.t.Helper()
+	return d.want(200).await(d.path, want...)
+}
+
+func (s *site) logIn(user, password string) {
+	s.t.Helper()
+	eventually(s.t, func() string { return s.post("/login", "user="+user, "password="+password).text() }, "User:"+user, "Busiest topics")
+}
+
+// threeBrokers returns a cluster with the topic t, which all brokers know, and the console of one of them.
+func threeBrokers(t *testing.T, partitions int) (*sluicetest.Cluster, *site) {
+	c := sluicetest.New(t, sluicetest.Nodes(3))
+	s := newSite(t, c.URL(2))
+	s.post("/topics-new", "name=t", fmt.Sprint("partitions=", partitions)).want(200)
+	return c, s
+}
