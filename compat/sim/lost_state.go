@@ -173,7 +173,9 @@ func (a *amnesia) lose(b *Broker, loss stateLoss, backup *vfs.PowerFS) {
 	if only != nil {
 		a.must(b.disk.RemoveAll(path.Join("/data", only.tp.String())))
 	}
-	a.must(b.disk.SyncFS("/"))
+	if err := b.disk.SyncFS("/"); err != nil { // it reports an earlier injected failure once
+		a.must(b.disk.SyncFS("/"))
+	}
 	lost := maps.Clone(a.acknowledged)
 	maps.DeleteFunc(lost, func(k replicaKey, n kafkaproto.NodeID) bool {
 		return n != b.node || only != nil && k.partition != only.id

@@ -55,3 +55,37 @@ func TestOlderCopyBelowLevel5(t *testing.T) {
 		t.Fatalf("the broker reports %v", err)
 	}
 }
+
+// TestSnapshotOfRunningBroker restores a copy that knows the broker's last start, so that only a leader can expose it.
+func TestSnapshotOfRunningBroker(t *testing.T) {
+	seed := 4 * (uint64(feature.Newest()) - 1)
+	cryptotest.SetGlobalRandom(t, seed)
+	w := New(t, seed)
+	defer w.close()
+	w.loseState() // gives every partition at least three replicas
+	p := w.parts[0]
+	nodes, _ := w.on(p)
+	victim, backup := w.broker(nodes[1]), vfs.PowerLoss(seed)
+	if victim == p.client.leader() {
+		victim = w.broker(nodes[2])
+	}
+	old := victim.engine.ByID(p.id).Replica()
+	if err := copyTree(backup, victim.disk, "/data"); err != nil {
+		t.Fatal(err)
+	}
+	w.mood = Mood{Sync: 1000}
+	for range 50 {
+		p.client.step()
+		w.disks()
+		w.pass(10 * time.Millisecond)
+	}
+	w.Heal()
+	victim.crash(vfs.KillCrash)
+	victim.disk = backup
+	w.Heal()
+	w.check.final()
+	w.check.bytes()
+	if victim.engine.ByID(p.id).Replica() == old {
+		t.Error("the replica was not replaced")
+	}
+}

@@ -59,6 +59,9 @@ func (e *execution) replaceBroker(c ReplaceBroker) (Result, error) {
 		return nil, err
 	}
 	id := c.Broker.ID
+	if n := e.image.NodeOf(c.Broker.Directory); n != nil && n.ID == id {
+		return BrokerRegistered{ID: id, Epoch: n.Epoch}, nil // a delayed request must not undo a later registration
+	}
 	if _, err := e.numberFor(c.Broker); kafkaproto.Code(err) != kerr.DuplicateBrokerRegistration.Code {
 		return e.registerBroker(c.Broker) // there is nothing to replace
 	}

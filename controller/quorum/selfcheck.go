@@ -129,22 +129,23 @@ func (s *selfCheck) verify() bool {
 	case n == nil || c.Image().FeatureLevel() < feature.Level5:
 	case n.Directory != c.identity.Directory:
 		s.fail(fmt.Errorf("data directory %s has replaced %s as broker %d", n.Directory, c.identity.Directory, n.ID), false)
-	case s.atStart.misses(runOf(n)):
+	case !s.registered() && s.atStart.misses(runOf(n)):
 		s.fail(errOlderCopy, false)
 	}
 	return c.Err() == nil
 }
 
-// recordEpoch stores the broker epoch of this start. A failure only weakens the detection of older copies.
+// recordEpoch stores the current broker epoch, even if it comes from a delayed registration of an earlier start.
+// A failure only weakens the detection of older copies.
 func (s *selfCheck) recordEpoch() {
 	c := s.r.c
 	img := c.Image()
 	run := runOf(img.Node(c.identity.NodeID))
-	if img.FeatureLevel() < feature.Level5 || len(img.Nodes()) < 2 || run.Run != s.r.g.Incarnation ||
+	if img.FeatureLevel() < feature.Level5 || len(img.Nodes()) < 2 || run.Directory != c.identity.Directory ||
 		run.Epoch == s.file.History.Epoch {
 		return
 	}
-	s.file.History = runHistory{Directory: run.Directory, Epoch: run.Epoch, Runs: s.file.History.Runs}.with(run.Run)
+	s.file.History = runHistory{Directory: run.Directory, Epoch: run.Epoch, Runs: s.file.History.Runs}.with(s.r.g.Incarnation)
 	if err := s.file.write(c.o.FS, c.o.Dir); err != nil {
 		c.logger.Warn("failed to record the broker epoch in the data directory; the next start tries again", "error", err)
 	}
