@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -76,6 +78,7 @@ func diskFull(t *testing.T, reserve int) {
 	d.verify("the full disk")
 	d.commit("on the full disk")
 	d.b.Kill()
+	d.pinWAL()
 	d.b.Restart()
 	d.verify("a kill and a restart on the full disk")
 	if err := d.produce("filling", d.value()); !errors.Is(err, kerr.KafkaStorageError) {
@@ -186,5 +189,15 @@ func (d *fullDisk) verify(after string) {
 			}
 			next++
 		})
+	}
+}
+
+// pinWAL keeps the disk full across a restart, which removes the write-ahead log after replaying it.
+func (d *fullDisk) pinWAL() {
+	files, _ := filepath.Glob(filepath.Join(d.b.DataDir(), "wal", "*"))
+	for _, name := range files {
+		if err := os.Link(name, filepath.Join(d.b.Dir(), filepath.Base(name))); err != nil {
+			d.t.Fatal(err)
+		}
 	}
 }
