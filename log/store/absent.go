@@ -51,7 +51,7 @@ func (s *Store) deletedID(name string) (id kafkaproto.PartitionID, ok bool) {
 // lostDirectory is why a log without directory cannot be used; nil when nothing was in it.
 func lostDirectory(g *journal.GroupState) error {
 	start, end := g.LogStart(), max(g.Synced.Offset, g.Window.FirstOffset)
-	if end <= start && g.HardState.Term > 0 && len(g.Conf.State.Voters)+len(g.Conf.State.VotersOutgoing) > 1 {
+	if end <= start && g.HardState.Term > 0 && len(g.Conf.State.Voters)+len(g.Conf.State.VotersOutgoing)+len(g.Conf.State.Learners) > 1 {
 		return kafkaproto.Corruptf("the replica has taken part in Raft term %d, and its directory is missing", g.HardState.Term)
 	}
 	if end <= start {
