@@ -18,10 +18,11 @@
   </dependencies>
   <profiles>
     <profile>
-      <!-- The file connectors run only on a Connect runtime of the same version. -->
+      <!-- The file connectors and MirrorMaker 2 run only on a Connect runtime of the same version. -->
       <id>file-connectors</id>
       <dependencies>
         <dependency><groupId>org.apache.kafka</groupId><artifactId>connect-file</artifactId><version>${kafka.version}</version></dependency>
+        <dependency><groupId>org.apache.kafka</groupId><artifactId>connect-mirror</artifactId><version>${kafka.version}</version></dependency>
       </dependencies>
     </profile>
   </profiles>
