@@ -68,7 +68,7 @@ func (b *Broker) createdTopic(t meta.CreatedTopic) kmsg.CreateTopicsResponseTopi
 		return rt
 	}
 	rt.NumPartitions, rt.ReplicationFactor = t.Partitions, t.Replication
-	for _, e := range b.Config.DescribeTopic(t.Config) {
+	for _, e := range b.topicConfigEntries(t.Config) {
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
 		c.Name, c.Value, c.ReadOnly = e.Name, e.Value, e.ReadOnly
 		c.Source, c.IsSensitive = int8(e.Source), e.Sensitive
