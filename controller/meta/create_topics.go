@@ -60,6 +60,9 @@ func (e *execution) createTopics(c CreateTopics) (Result, error) {
 // drawID draws a topic id. With a working source of randomness none comes twice.
 func (e *execution) drawID() (id, error) {
 	drawn, err := kafkaproto.NewTopicID(e.env.Random)
+	if !e.env.ImportedTopicID.IsZero() {
+		drawn = e.env.ImportedTopicID
+	}
 	if err == nil && e.image.TopicByID(drawn) != nil {
 		err = fmt.Errorf("topic id %s was drawn twice", drawn)
 	}

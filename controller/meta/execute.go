@@ -25,6 +25,10 @@ type Env struct {
 	Random io.Reader
 	// BootstrapLevel is the sluice.version that InitCluster finalizes in a new cluster; 0 means level 1.
 	BootstrapLevel feature.Level
+	// ImportedTopicID, unless zero, is the id of the one topic that CreateTopics creates.
+	ImportedTopicID kafkaproto.TopicID
+	// MinProducerID is the lowest id that AllocateProducerIDs may return.
+	MinProducerID kafkaproto.ProducerID
 }
 
 // Execute checks a command against the image and gives the records that carry it out; none when
@@ -125,7 +129,7 @@ func nodeName(id kafkaproto.NodeID) string { return itoa(int(id)) }
 func itoa(n int) string { return strconv.Itoa(n) }
 
 func (e *execution) allocateProducerIDs(c AllocateProducerIDs) (Result, error) {
-	first := e.image.nextProducer
+	first := max(e.image.nextProducer, e.env.MinProducerID)
 	if first > math.MaxInt64-ProducerIDBlockSize {
 		return nil, kafkaproto.Faultf(kerr.UnknownServerError, "all producer ids were given away")
 	}
