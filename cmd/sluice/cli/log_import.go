@@ -1,13 +1,16 @@
 package cli
 
 import (
-	"path/filepath"
+	"errors"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/kraft"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/store"
+	"github.com/sluicelog/sluice/log/vfs"
 )
 
 // importedRow is one log of a directory that became ours.
@@ -22,50 +25,57 @@ type importedRow struct {
 
 func (e *env) logImportCommand() *cobra.Command {
 	var form string
-	var yes bool
+	var yes, dryRun bool
 	cmd := &cobra.Command{
 		Use:   "import DIR",
-		Short: "Convert the partition logs of a Kafka data directory (does not register topics)",
-		Long: `Verifies every batch and adds Sluice's own files to the directory. The import fails if a log is corrupt.
-Kafka's metadata is not imported, so the topics are not registered: a broker started on the directory does not
-serve these logs. Read them with "sluice log dump", or migrate topics by consuming and producing their records.
-Work on a copy: Kafka's metadata log is renamed, even if verification fails, and Kafka cannot use the directory.`,
-		Example: `  cp -r /var/lib/kafka/data ./copy && sluice log import ./copy
-  sluice log import ./copy --yes -o json
-  sluice log dump ./copy/orders-0 --records`,
+		Short: "Import the data directory of a stopped Kafka broker",
+		Long: `Converts the directory of a single-broker KRaft cluster in place. Topics keep their ids, settings, offsets and
+transaction outcomes. Group offsets, ACLs, SCRAM credentials and quotas are imported too.
+Everything is verified before the first change. For a larger cluster, use "sluice mirror".
+Run the command again after a crash, or to register the topics of a directory that an earlier release imported.
+Work on a copy: Kafka cannot use the directory afterwards.`,
+		Example: `  sluice log import /var/lib/kafka/data --dry-run
+  cp -a /var/lib/kafka/data ./copy && sluice log import ./copy
+  sluice log import ./copy --yes -o json`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error { return e.logImport(args[0], form, yes) },
+		RunE: func(_ *cobra.Command, args []string) error { return e.logImport(args[0], form, yes, dryRun) },
 	}
 	outputFlag(cmd, &form, formTable)
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "verify the directory and list its partitions without changing it")
 	return cmd
 }
 
-func (e *env) logImport(dir, form string, yes bool) error {
+func (e *env) logImport(dir, form string, yes, dryRun bool) error {
 	if err := present(dir); err != nil {
 		return err
 	}
-	lock, err := claim(dir)
-	if err != nil {
-		return err
+	plan, err := kraft.Prepare(store.Options{FS: vfs.OS(), Dir: dir, Clock: clock.System})
+	switch {
+	case errors.Is(err, vfs.ErrLocked):
+		return failf(exitConflict, "%s is in use by a broker; stop the broker first", dir)
+	case errors.Is(err, kraft.ErrConflict):
+		return failf(exitConflict, "cannot import %s (nothing was changed): %v", dir, err)
+	case err != nil:
+		return failf(exitFailed, "cannot import %s (nothing was changed): %v", dir, err)
 	}
-	if err := lock.Close(); err != nil { // the import takes it itself
-		return err
+	defer func() { _ = plan.Close() }() // it only releases the lock
+	for _, warning := range plan.Warnings {
+		writeTo(e.stderr, "warning: %s\n", warning)
 	}
-	logs, err := filepath.Glob(filepath.Join(dir, "*", "partition.metadata"))
-	if err != nil {
-		return err
-	}
-	what := dir + ": " + count(int64(len(logs)), "partition") + "; Kafka must not use it afterwards"
-	if ok, err := e.confirm("import", []string{what}, yes, false); !ok {
-		return err
-	}
-	found, err := store.Import(store.Options{Dir: dir})
-	if err != nil {
-		return err
+	outcome := "would import"
+	if !dryRun {
+		what := dir + ": " + count(int64(len(plan.Logs)), "partition") + "; Kafka must not use it afterwards"
+		if ok, err := e.confirm("import", []string{what}, yes, false); !ok {
+			return err
+		}
+		if err := plan.Apply(); err != nil {
+			return failf(exitFailed, "the import of %s is incomplete; fix the cause and run the command again: %v", dir, err)
+		}
+		outcome = "imported"
 	}
 	var rows []importedRow
-	for _, f := range found {
+	for _, f := range plan.Logs {
 		rows = append(rows, importedRow{
 			Topic: f.TP.Topic, TopicID: f.ID.Topic.String(), Partition: f.TP.Partition,
 			Start: int64(f.Start), End: int64(f.End), Bytes: f.Bytes,
@@ -74,8 +84,11 @@ func (e *env) logImport(dir, form string, yes bool) error {
 	if err := show(e, form, importedListing(), rows); err != nil {
 		return err
 	}
-	e.say("imported %s, but did not register the topics, so a broker will not serve them; "+
-		"to read the records, run: sluice log dump --records %s", count(int64(len(rows)), "log"), shellArg(dir))
+	e.say("%s %s, %s, %s and %s as node %d of cluster %s", outcome, count(int64(plan.Topics), "topic"), count(int64(plan.ACLs), "ACL"),
+		count(int64(plan.Credentials), "SCRAM credential"), count(int64(plan.Quotas), "quota"), plan.Identity.NodeID, plan.Identity.ClusterID)
+	if !dryRun {
+		e.say("start the broker with: sluice serve server.properties --data %s", shellArg(dir))
+	}
 	return nil
 }
 

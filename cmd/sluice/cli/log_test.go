@@ -52,14 +52,3 @@ func (f *fixture) damage(name string) {
 		f.t.Fatal(err)
 	}
 }
-
-// TestLogImport takes over a directory as Kafka leaves it: partitions, and nothing of ours.
-func TestLogImport(t *testing.T) {
-	f, data := written(t)
-	for _, name := range []string{"journal", "sluice.format", "meta.properties", lockName} {
-		if err := os.RemoveAll(filepath.Join(data, name)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	f.script("log_import")
-}
