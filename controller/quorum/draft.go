@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -39,7 +40,7 @@ func ReadImage(fsys vfs.FS, dir string) (*meta.Image, error) {
 		return nil, err
 	}
 	var applyErr error
-	err = store.ScanBatches(fsys, dir, func(b batch.Batch) error {
+	err = segment.ScanBatches(fsys, dir, func(b batch.Batch) error {
 		img, applyErr = applyBatches(img, b)
 		return applyErr
 	})

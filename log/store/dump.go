@@ -91,7 +91,7 @@ func dumpLog(fsys vfs.FS, name string, w io.Writer, o DumpOptions) error {
 	if base, err := segmentBase(name); err == nil {
 		fmt.Fprintf(w, "Log starting offset: %d\n", base)
 	}
-	return scanFile(fsys, name, func(b batch.Batch, pos int64) error {
+	return segment.ScanFile(fsys, name, func(b batch.Batch, pos int64) error {
 		valid := b.VerifyCRC() == nil
 		horizon := "OptionalLong.empty"
 		if h, ok := b.DeleteHorizon(); ok {
@@ -293,46 +293,4 @@ func segmentBase(name string) (kafkaproto.Offset, error) {
 		return 0, fmt.Errorf("%s is no name of a segment file", path.Base(name))
 	}
 	return base, nil
-}
-
-// scanFile reads the batches of a .log file from its start, without indexes and without writing.
-// A batch is given whole, not verified, and is valid during the call.
-func scanFile(fsys vfs.FS, name string, fn func(b batch.Batch, pos int64) error) error {
-	f, err := vfs.Open(fsys, name)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return err
-	}
-	r := bufio.NewReaderSize(io.NewSectionReader(f, 0, size), int(min(max(size, 4<<10), 1<<20)))
-	var buf []byte
-	for pos := int64(0); pos < size; {
-		head, err := r.Peek(batch.HeaderSize)
-		if err != nil {
-			return kafkaproto.Corruptf("%s: %d bytes at %d are too few for a batch", name,
-				size-pos, pos)
-		}
-		h, err := batch.PeekHeader(head)
-		if err != nil {
-			return kafkaproto.MarkCorrupt(fmt.Errorf("%s: at %d: %w", name, pos, err))
-		}
-		if int64(h.Size()) > size-pos {
-			return kafkaproto.Corruptf("%s: batch at %d of %d bytes ends behind the file's %d",
-				name, pos, h.Size(), size)
-		}
-		if cap(buf) < h.Size() {
-			buf = make([]byte, h.Size())
-		}
-		if _, err := io.ReadFull(r, buf[:h.Size()]); err != nil {
-			return fmt.Errorf("read %s: %w", name, err)
-		}
-		if err := fn(batch.Batch(buf[:h.Size()]), pos); err != nil {
-			return err
-		}
-		pos += int64(h.Size())
-	}
-	return nil
 }

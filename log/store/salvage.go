@@ -100,7 +100,7 @@ func (p *intactPrefix) scan(must inventory, offline bool, visit func(batch.Batch
 		}
 		p.segments, p.lastSize, p.End = append(p.segments, base), 0, base
 		name := path.Join(must.dir, segmentName(base)+".log")
-		err := scanFile(must.fs, name, func(b batch.Batch, pos int64) error {
+		err := segment.ScanFile(must.fs, name, func(b batch.Batch, pos int64) error {
 			term := uint64(max(b.LeaderEpoch(), 0))
 			if b.VerifyCRC() != nil || b.BaseOffset() < p.End || term < p.LastTerm {
 				return kafkaproto.Corruptf("%s: the batch at position %d is corrupt", name, pos)

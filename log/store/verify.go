@@ -143,7 +143,7 @@ func (v *verification) segment(base kafkaproto.Offset, whole bool) {
 	}
 	v.Holes += max(int64(base-v.End), 0)
 	v.End = max(v.End, base)
-	err := scanFile(v.fs, name, func(b batch.Batch, pos int64) error {
+	err := segment.ScanFile(v.fs, name, func(b batch.Batch, pos int64) error {
 		v.batch(name, b, pos)
 		return nil
 	})

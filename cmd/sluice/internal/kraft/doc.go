@@ -1,7 +1,7 @@
 // Package kraft imports the data directory of a single-broker Kafka cluster in KRaft mode (docs/import.md).
 //
 //	Prepare      reads Kafka's metadata, verifies every log and drafts Sluice's metadata in memory
-//	Plan.Apply   converts the logs (store.Conversion) and commits the draft (quorum.Draft)
+//	Plan.Apply   converts the logs (convert.Conversion) and commits the draft (quorum.Draft)
 //
 // Invariants:
 //

@@ -13,7 +13,7 @@ import (
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
-	"github.com/sluicelog/sluice/log/store"
+	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -30,7 +30,7 @@ func readMetadata(fsys vfs.FS, dir string) (*metadata, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = store.ScanBatches(fsys, dir, func(b batch.Batch) error {
+	err = segment.ScanBatches(fsys, dir, func(b batch.Batch) error {
 		if b.BaseOffset() > next {
 			return fmt.Errorf("offsets %d to %d are missing", next, b.BaseOffset()-1)
 		}
@@ -69,7 +69,7 @@ func (m *metadata) loadSnapshot(fsys vfs.FS, dir string) (end kafkaproto.Offset,
 		return 0, nil
 	}
 	complete := false
-	err = store.ScanBatches(fsys, path.Join(dir, newest), func(b batch.Batch) error {
+	err = segment.ScanBatches(fsys, path.Join(dir, newest), func(b batch.Batch) error {
 		return b.Each(maxBytes, func(r *batch.Record) (bool, error) {
 			if complete = b.IsControl() && bytes.Equal(r.Key, snapshotFooter); b.IsControl() {
 				return true, nil

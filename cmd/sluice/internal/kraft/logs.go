@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/txn/coordinator"
 )
@@ -113,7 +114,7 @@ func (p *Plan) checkCoordinatorLog(tp kafkaproto.TopicPartition) error {
 		return nil
 	}
 	unreadable := make(map[string]error) // by key, because only the last value counts
-	err := store.ScanBatches(p.fs, path.Join(p.dir, tp.String()), func(b batch.Batch) error {
+	err := segment.ScanBatches(p.fs, path.Join(p.dir, tp.String()), func(b batch.Batch) error {
 		if b.IsControl() {
 			return nil
 		}

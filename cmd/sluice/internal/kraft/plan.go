@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/convert"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -41,7 +42,7 @@ type Plan struct {
 	fs         vfs.FS
 	dir        string
 	clock      clock.Clock
-	conversion *store.Conversion
+	conversion *convert.Conversion
 	kafka      *metadata
 }
 
@@ -51,7 +52,7 @@ func Prepare(o store.Options) (*Plan, error) {
 		return nil, fmt.Errorf("%w: Kafka is running on the directory; stop it, or %s", ErrConflict, useMirror)
 	}
 	o.Logger = slog.New(slog.DiscardHandler) // recovery reports the missing journal as an error
-	conversion, err := store.NewConversion(o)
+	conversion, err := convert.New(o)
 	if err != nil {
 		return nil, err
 	}
