@@ -36,8 +36,8 @@
 //	Q4  Subscribers see every image in order, and before the commands behind it are answered.
 //	Q5  The log is kept from the older of two snapshots on, so that one damaged snapshot is survived.
 //	    On several brokers the leader's two count; a broker that lacks what was cut gets an image.
-//	Q6  A data directory never changes its cluster id, node id or directory id; another one asked
-//	    for is refused before anything is written.
+//	Q6  A data directory never changes its cluster id or node id; another one asked for is refused
+//	    before anything is written. Its directory id changes only after it has lost state (Q17).
 //	Q7  After an append that failed the image is as before; after a sync that failed nothing is
 //	    taken any more.
 //	Q8  An image is made of the committed log alone. What a leader has worked out counts when its batch,
@@ -60,6 +60,8 @@
 //	    records a level before an image with that level is published (level.go).
 //	Q16 A broker that cannot apply a committed record publishes no further image, asks to be fenced and
 //	    reports the error through Failed and Options.OnFailed (failure.go).
+//	Q17 A broker that detects lost state (incarnation.go, selfcheck.go) durably retires its directory id and
+//	    rejoins under a new one (rejoin.go). docs/recovery.md has the safety argument.
 //
 // Pure parts: core (what becomes of commands), founding (the founders' agreement), placeReplicas.
 //

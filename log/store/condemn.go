@@ -31,10 +31,14 @@ func (l *Log) Condemn() error {
 	l.dirMu.Lock()
 	defer l.dirMu.Unlock()
 	l.mu.Lock()
+	fresh := l.mu.fresh
 	shut := l.mu.shut // another log may have its directory's name by now
 	l.mu.Unlock()
 	if shut != nil {
 		return fmt.Errorf("mark %s as damaged: %w", l.tp, shut)
+	}
+	if fresh { // it has acknowledged nothing
+		return nil
 	}
 	if _, err := l.store.fs.Stat(l.dir); errors.Is(err, fs.ErrNotExist) { // the journal knows what is missing
 		return nil

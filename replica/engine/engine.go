@@ -136,15 +136,15 @@ func (e *Engine) startReplicas(groups []opening) error {
 // on. So do they when one cannot be opened at all; the error names it. A partition that is open is
 // told of its new replicas.
 func (e *Engine) Open(specs ...Spec) error {
-	opened := make([]*Partition, 0, len(specs))
-	logs := make([]*store.Log, 0, len(specs))
+	opened, logs := make([]*Partition, 0, len(specs)), make([]*store.Log, 0, len(specs))
 	var groups []opening
+	if err := e.replaceCorrupt(specs); err != nil {
+		return err
+	}
 	var failed []error
 	for i := range specs {
 		s := &specs[i]
-		if s.complete(s.replicaOn(e.self)) {
-			e.store.ForgetDamaged(s.ID) // it has everything
-		}
+		e.forgetIfComplete(s)
 		if p := e.ByID(s.ID); p != nil && p.isReplica(s.replicaOn(e.self)) {
 			if err := e.assign(p, s); err != nil {
 				failed = append(failed, err)

@@ -15,9 +15,23 @@ import (
 // ErrLostEntries marks a replica that no longer has Raft state that it has acknowledged.
 var ErrLostEntries = errors.New("the replica has lost acknowledged Raft entries")
 
-// complete reports whether the metadata counts a replica as an intact voter.
-func (s *Spec) complete(id uint64) bool {
-	return id != 0 && !slices.Contains(s.Lost, id) && !slices.ContainsFunc(s.Adding, func(m Replica) bool { return m.ID == id })
+// forgetIfComplete removes the files of replaced replicas once the metadata counts the local replica as an intact voter.
+func (e *Engine) forgetIfComplete(s *Spec) {
+	id := s.replicaOn(e.self)
+	if id != 0 && !slices.Contains(s.Lost, id) && !slices.ContainsFunc(s.Adding, func(m Replica) bool { return m.ID == id }) {
+		e.store.ForgetDamaged(s.ID)
+	}
+}
+
+// replaceCorrupt removes all open corrupt replicas that have a successor at once, because a lost disk leaves thousands.
+func (e *Engine) replaceCorrupt(specs []Spec) error {
+	var ids []kafkaproto.PartitionID
+	for i := range specs {
+		if p := e.ByID(specs[i].ID); p != nil && p.Damaged() && !p.isReplica(specs[i].replicaOn(e.self)) {
+			ids = append(ids, p.id)
+		}
+	}
+	return e.store.ReplaceLogs(e.withdraw(ids...)...)
 }
 
 // withholdLost takes the log offline if the metadata marks the local replica as lost. The files stay as they are.
