@@ -20,7 +20,7 @@ func TestGoldenMessageFields(t *testing.T) {
 		"seed":          {reflect.TypeFor[card](), feature.Base},
 		"join request":  {reflect.TypeFor[joining](), feature.Base},
 		"join response": {reflect.TypeFor[joined](), feature.Base},
-		"invitation": {reflect.TypeFor[invitation](), feature.Level5},
+		"invitation":    {reflect.TypeFor[invitation](), feature.Level5},
 		"quorum status": {reflect.TypeFor[Quorum](), feature.Base},
 		membershipFile:  {reflect.TypeFor[membershipForm](), feature.Base},
 	}
