@@ -20,7 +20,7 @@ GO_DIRS := kafkaproto log replica controller txn cmd compat
 
 # What drives clients of others, or runs for long, has targets of its own.
 FOREIGN := /compat/(clients|bench|chaos|upgrade)(/|$$)
-E2E := $(addprefix ./compat/,queues security internaltopics memory prepared rolling scale transactions views)
+E2E := $(addprefix ./compat/,operations queues security mirror console internaltopics memory prepared rolling scale transactions views)
 PACKAGES = $(filter-out $(shell $(GO) list $(E2E)),$(shell $(GO) list ./... | grep -vE '$(FOREIGN)'))
 
 # Kafka's own tools: a script that runs each by its name, or a folder of kafka-*.sh.
@@ -48,8 +48,8 @@ run: build ## a broker on localhost:9092 that keeps its data
 test: build ## the tests that need only Go
 	@SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off $(PACKAGES)
 
-e2e: build ## features end to end, on clusters of the built binary
-	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -parallel 4 $(E2E)
+e2e: build ## features end to end, on clusters of the built binary (needs Chromium and curl)
+	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -parallel 4 -timeout 20m $(E2E)
 
 verify: ## formatting, vet, repository rules, generated docs
 	@out=$$(find $(GO_DIRS) -name '.?*' -prune -o -name '*.go' -print0 | xargs -0 gofmt -l); test -z "$$out" || { echo "not formatted by gofmt:"; echo "$$out"; exit 1; }
