@@ -68,6 +68,22 @@ func (l *Layers) DescribeTopic(overrides map[string]string) []Entry {
 	return l.describeOverrides(topicKeys, overrides, SourceTopic, l.TopicText)
 }
 
+// DescribeTopicKeys returns the entries of DescribeTopic that have one of the names, without resolving the others.
+// Without names it returns all entries.
+func (l *Layers) DescribeTopicKeys(overrides map[string]string, names []string) []Entry {
+	if len(names) == 0 {
+		return l.DescribeTopic(overrides)
+	}
+	var keys []Key
+	for i := range topicKeys {
+		if slices.Contains(names, topicKeys[i].Name) {
+			keys = append(keys, topicKeys[i])
+		}
+	}
+	entries := l.describeOverrides(keys, overrides, SourceTopic, l.TopicText)
+	return slices.DeleteFunc(entries, func(e Entry) bool { return !slices.Contains(names, e.Name) })
+}
+
 // describeOverrides lists the keys of a resource whose overrides take precedence over broker keys.
 func (l *Layers) describeOverrides(keys []Key, overrides map[string]string, source Source,
 	inForce func(name string, overrides map[string]string) (string, bool),

@@ -58,7 +58,7 @@ func (b *Broker) described(ask *kmsg.DescribeConfigsRequestResource) ([]config.E
 		if t == nil {
 			return nil, kerr.UnknownTopicOrPartition
 		}
-		return b.topicConfigEntries(t.Config), nil
+		return b.topicConfigEntries(t.Config, ask.ConfigNames...), nil
 	case kmsg.ConfigResourceTypeGroupConfig:
 		if ask.ResourceName == "" {
 			return nil, kafkaproto.Faultf(kerr.InvalidRequest, "Group name must not be empty")

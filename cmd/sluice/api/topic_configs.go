@@ -17,12 +17,12 @@ var inheritedByViews = []string{
 // MirrorMaker 2 copies every entry that is writable and comes from a dynamic source. Sluice's own settings are therefore
 // marked read-only, although they can be altered. Their effect on retention is reported under Kafka's names as a
 // dynamic default, so that the copy keeps its records at least as long and no tool takes the value for an override.
-func (b *Broker) topicConfigEntries(overrides map[string]string) []config.Entry {
+func (b *Broker) topicConfigEntries(overrides map[string]string, names ...string) []config.Entry {
 	stored := overrides // the overrides of the topic that holds the records
 	if source := b.Controller.Image().Topic(overrides[config.ViewSource]); source != nil {
 		stored = source.Config
 	}
-	entries := b.Config.DescribeTopic(overrides)
+	entries := b.Config.Layers().DescribeTopicKeys(overrides, names)
 	for i := range entries {
 		e := &entries[i]
 		if key, known := config.TopicKey(e.Name); known && key.Ours {
