@@ -215,7 +215,7 @@ func (s *site) equals(source *site, superset bool, topics ...string) {
 			}
 			for _, line := range want {
 				if _, found := slices.BinarySearch(got, line); !found {
-					s.t.Fatalf("%s at level %v lacks %s", topic, level, line)
+					s.t.Fatalf("%s at level %v lacks %.300s", topic, level, line)
 				}
 			}
 		}
