@@ -124,7 +124,7 @@ func experiments() []experiment {
 	for _, c := range indexCases() {
 		all = append(all, c)
 	}
-	return append(all, floorCase{}, modelCase{}, newDelayCase(), idleCase{3, 9_990}, quotaCase{}, securedCase{})
+	return append(all, floorCase{}, modelCase{}, newDelayCase(), idleCase{3, 9_990}, mirrorCase{1_000_000}, quotaCase{}, securedCase{})
 }
 
 // runOn runs experiments on systems of n brokers each.
