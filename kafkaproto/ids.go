@@ -42,7 +42,7 @@ func NewTopicID(random io.Reader) (TopicID, error) {
 	for {
 		var id TopicID
 		if _, err := io.ReadFull(random, id[:]); err != nil {
-			return TopicID{}, fmt.Errorf("draw topic id: %w", err)
+			return TopicID{}, fmt.Errorf("generate topic id: %w", err)
 		}
 		id[6] = id[6]&0x0f | 0x40
 		id[8] = id[8]&0x3f | 0x80

@@ -32,7 +32,7 @@ func (t *Transactions) reconcile() {
 	<-done
 	log := t.o.Logger.With("component", "transactions")
 	if unread != nil {
-		log.Error("the coordinator's log cannot be read as a whole: transactions that are over may stay open", "err", unread)
+		log.Error("failed to read the whole transaction log; completed transactions may stay open", "error", unread)
 	}
 	for i, o := range open {
 		if fates[i] == coordinator.Live || fates[i] == coordinator.Unheard && unread != nil {
@@ -40,8 +40,8 @@ func (t *Transactions) reconcile() {
 		}
 		commit := fates[i] == coordinator.Committed
 		err := t.mend(o, writers[i].CoordinatorEpoch, commit)
-		log.Warn("a transaction had lost its marker", "partition", o.String(), "producer_id", int64(o.Producer.ID),
-			"first_offset", int64(writers[i].TxnFirstOffset), "commit", commit, "err", err)
+		log.Warn("a transaction's marker was lost; rewriting it", "partition", o.String(), "producer_id", int64(o.Producer.ID),
+			"first_offset", int64(writers[i].TxnFirstOffset), "commit", commit, "error", err)
 	}
 }
 

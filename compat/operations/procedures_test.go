@@ -163,7 +163,7 @@ func TestManualRestoresPartitionMetadata(t *testing.T) {
 	s.must(err)
 	s.must(os.Remove(name))
 	s.start(1)
-	s.logs(1, s.excerpt(`\| (directory holds records[^|]*) \|`))
+	s.logs(1, s.excerpt(`\| (directory has records[^|]*) \|`))
 	s.stop(1)
 	s.must(os.WriteFile(name, content, 0o600))
 	s.start(1)

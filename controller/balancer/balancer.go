@@ -137,12 +137,12 @@ func (b *Balancer) leader(id kafkaproto.PartitionID) kafkaproto.NodeID {
 func (b *Balancer) done(res meta.Result, err error) {
 	b.asked.Add(-1)
 	if err != nil {
-		b.log.Info("a change of the cluster was not made", "error", err)
+		b.log.Info("the balancer failed to apply a metadata change", "error", err)
 	}
 	if res, ok := res.(meta.PartitionsReassigned); ok {
 		for _, p := range res.Partitions {
 			if p.Err != nil {
-				b.log.Info("a partition was not moved", "partition", fmt.Sprint(p.Topic, "-", p.Partition), "error", p.Err)
+				b.log.Info("the balancer failed to reassign a partition", "partition", fmt.Sprint(p.Topic, "-", p.Partition), "error", p.Err)
 			}
 		}
 	}

@@ -89,7 +89,7 @@ func (c *core) fence(now time.Time, s sight) (out []decision) {
 		case !up && !n.Fenced && silent >= s.session:
 			out = append(out, decision{
 				meta.ChangeBroker{ID: n.ID, Change: meta.FenceBroker, Epoch: n.Epoch},
-				[]string{fmt.Sprintf("broker %d was not heard of for %s: it is fenced", n.ID, silent.Round(time.Second))},
+				[]string{fmt.Sprintf("broker %d sent no heartbeat for %s: it is fenced", n.ID, silent.Round(time.Second))},
 			})
 		}
 	}

@@ -247,7 +247,7 @@ func TestFence(t *testing.T) {
 	w.brokers[2].down, w.brokers[3].down = true, true
 	w.tell()
 	w.run(20)
-	w.tell("24s broker 2 was not heard of for 9s: it is fenced", "24s broker 3 was not heard of for 9s: it is fenced")
+	w.tell("24s broker 2 sent no heartbeat for 9s: it is fenced", "24s broker 3 sent no heartbeat for 9s: it is fenced")
 	w.brokers[2].down = false
 	w.restart(3)
 	w.brokers[3].down = true // it has registered, was not heard of yet, and has the whole time to be so
@@ -272,7 +272,7 @@ func TestFenceAnew(t *testing.T) {
 	w.decide()
 	w.tell()
 	w.run(1)
-	w.tell("1h1m50s broker 2 was not heard of for 9s: it is fenced")
+	w.tell("1h1m50s broker 2 sent no heartbeat for 9s: it is fenced")
 }
 
 // TestLostInTime: what a lost broker had is made anew as soon as it counts as lost.

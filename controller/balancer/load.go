@@ -120,16 +120,16 @@ func (w *loadWriter) request(part byte) []byte {
 // readLoads reads a request to its end.
 func readLoads(b []byte, each func(kafkaproto.PartitionID, Load)) (part byte, err error) {
 	if len(b) > 0 && b[0] != loadVersion {
-		return 0, kafkaproto.Faultf(kerr.UnsupportedVersion, "load report of version %d", b[0])
+		return 0, kafkaproto.Faultf(kerr.UnsupportedVersion, "unsupported load report version %d", b[0])
 	}
 	if len(b) < loadHead || b[1] > partLast {
-		return 0, kafkaproto.Corruptf("%d bytes are no load report", len(b))
+		return 0, kafkaproto.Corruptf("%d bytes are not a valid load report", len(b))
 	}
 	part, b = b[1], b[loadHead:]
 	number := func() int64 {
 		x, n := binary.Uvarint(b)
 		if n <= 0 || x > 1<<62 {
-			err = kafkaproto.Corruptf("load report: a number is damaged")
+			err = kafkaproto.Corruptf("load report: malformed number")
 			return 0
 		}
 		b = b[n:]
@@ -137,7 +137,7 @@ func readLoads(b []byte, each func(kafkaproto.PartitionID, Load)) (part byte, er
 	}
 	for len(b) > 0 && err == nil {
 		if len(b) < topicSize {
-			return part, kafkaproto.Corruptf("load report: it ends in a topic's id")
+			return part, kafkaproto.Corruptf("load report: truncated topic id")
 		}
 		topic := kafkaproto.TopicID(b[:topicSize])
 		b = b[topicSize:]

@@ -126,7 +126,7 @@ func grow(s sight, atMost int) []decision {
 	if records, _, err := s.image.Execute(cmd, s.env); err != nil || len(records) == 0 {
 		return nil
 	}
-	return []decision{{cmd, []string{"internal topics get three replicas, as three brokers are there"}}}
+	return []decision{{cmd, []string{"raising the replication factor of internal topics to 3: three brokers are available"}}}
 }
 
 // move carries out a plan, and says why there is no more to it.

@@ -173,16 +173,16 @@ func (s *Static) checkPeers() ([]Warning, error) {
 		if p.SecretFile != "" {
 			by = "the secret of sluice.peer.secret.file"
 		}
-		add("controller.listener.names", "brokers do not speak SASL among themselves: they prove who they are by %s", by)
+		add("controller.listener.names", "SASL is not used between brokers: they authenticate with %s", by)
 	}
 	if _, name := s.interBroker(); name != "" && name != p.Listener.Name {
-		add("inter.broker.listener.name", "brokers replicate over the controller listener (%s://%s): %s is for clients alone",
+		add("inter.broker.listener.name", "brokers replicate over the controller listener (%s://%s): %s serves only clients",
 			p.Listener.Name, p.Listener.Addr(), name)
 	}
 	// Kafka's stock server.properties has both at 1, for a broker that is alone.
 	for _, key := range []string{"offsets.topic.replication.factor", "transaction.state.log.replication.factor"} {
 		if v, _, ok := s.Lookup(key); ok && v == "1" {
-			add(key, "%s=1: what is kept there is on one broker, and waits while that is away; without the setting it gets "+
+			add(key, "%s=1: each partition is unavailable while its only broker is down; remove the setting to get "+
 				"three replicas as soon as there are three brokers", key)
 		}
 	}

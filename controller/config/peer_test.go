@@ -30,14 +30,14 @@ func TestPeer(t *testing.T) {
 		{"TLS by a name", "sluice.seeds=x:1\nsluice.peer.listener=SSL://y:2\n" + tls, "SSL SSL y:2 [x:1] tls SSL", ""},
 		{"replication over TLS", controller + tls + "inter.broker.listener.name=SAFE\n" +
 			"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SAFE:SSL",
-			"CONTROLLER SSL :9093 [1@a:9093 2@b:9093] tls SAFE", "SAFE is for clients alone"},
+			"CONTROLLER SSL :9093 [1@a:9093 2@b:9093] tls SAFE", "SAFE serves only clients"},
 		{"the same by protocol", controller + tls + "security.inter.broker.protocol=SSL",
 			"CONTROLLER SSL :9093 [1@a:9093 2@b:9093] tls SSL", ""},
 		{"SASL", controller + "listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT,PLAINTEXT:PLAINTEXT",
 			"set sluice.peer.secret.file", ""},
 		{"SASL, secret", controller + "sluice.peer.secret.file=/s\n" +
 			"listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT,PLAINTEXT:PLAINTEXT",
-			"CONTROLLER SASL_PLAINTEXT :9093 [1@a:9093 2@b:9093]", "do not speak SASL among themselves"},
+			"CONTROLLER SASL_PLAINTEXT :9093 [1@a:9093 2@b:9093]", "SASL is not used between brokers"},
 		{"authorizer", controller + "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 			"set sluice.peer.secret.file", ""},
 		{"SASL_SSL", controller + tls + "listener.security.protocol.map=CONTROLLER:SASL_SSL,PLAINTEXT:PLAINTEXT",
@@ -46,7 +46,7 @@ func TestPeer(t *testing.T) {
 			"listener.security.protocol.map=CONTROLLER:SASL_SSL,PLAINTEXT:PLAINTEXT",
 			"CONTROLLER SASL_SSL :9093 [1@a:9093 2@b:9093] tls CONTROLLER", ""},
 		{"one copy", controller + "offsets.topic.replication.factor=1", "CONTROLLER PLAINTEXT :9093 [1@a:9093 2@b:9093]",
-			"offsets.topic.replication.factor=1: what is kept there is on one broker"},
+			"offsets.topic.replication.factor=1: each partition is unavailable while its only broker is down"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			values, err := ParseProperties(strings.NewReader(c.file))

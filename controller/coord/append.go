@@ -90,7 +90,7 @@ func (s *shard[In, Out]) appendSome(entries []Entry) (int, error) {
 
 // behind is why a shard is loaded anew whose log has gone on without it (O8).
 func (s *shard[In, Out]) behind(at kafkaproto.Offset) error {
-	return fmt.Errorf("the log goes on at offset %d, and the shard knows it up to %d", at, s.end)
+	return fmt.Errorf("the log continues at offset %d, but the shard has applied it up to %d", at, s.end)
 }
 
 // build makes a data batch of the first entries.
@@ -136,7 +136,7 @@ func (s *shard[In, Out]) hold() {
 	for _, rep := range s.effects.Replies {
 		done := s.tickets[rep.To]
 		if done == nil {
-			panic(fmt.Sprintf("%s: answer to ticket %d, which is not owed (%d are, the last is %d)",
+			panic(fmt.Sprintf("%s: reply to ticket %d, which is not pending (%d pending, the last is %d)",
 				s, rep.To, len(s.tickets), s.nextTicket))
 		}
 		delete(s.tickets, rep.To)
@@ -226,8 +226,8 @@ func (s *shard[In, Out]) commitMoved(lost error) {
 func (s *shard[In, Out]) dropped(cause error) {
 	s.r.Counters.Drops.Add(1)
 	if s.loud() {
-		s.r.log.Warn("append dropped, shard unloaded", "partition", s.n, "end", int64(s.end),
-			"in_a_row", s.failures+1, "err", cause)
+		s.r.log.Warn("coordinator write failed; the partition's state is unloaded and clients will retry", "partition", s.n, "end", int64(s.end),
+			"in_a_row", s.failures+1, "error", cause)
 	}
 	s.drop(kafkaproto.Faultf(kerr.NotCoordinator, "%s was unloaded: %v", s, cause))
 	s.backOff()

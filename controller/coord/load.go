@@ -77,7 +77,7 @@ func (s *shard[In, Out]) loadSlice() {
 	now := s.r.now()
 	took := now.Steady - s.load.began
 	if s.load.records > 0 || s.load.skipped > 0 {
-		s.r.log.Info("shard loaded", "partition", s.n, "end", int64(s.load.target),
+		s.r.log.Info("coordinator partition loaded", "partition", s.n, "end", int64(s.load.target),
 			"records", s.load.records, "skipped", s.load.skipped, "took_ms", took)
 	}
 	s.end, s.state = max(s.load.pos, s.load.target), active
@@ -90,7 +90,7 @@ func (s *shard[In, Out]) loadSlice() {
 
 func (s *shard[In, Out]) loadFailed(err error) {
 	if s.loud() {
-		s.r.log.Error("shard cannot be loaded", "partition", s.n, "offset", int64(s.load.pos),
+		s.r.log.Error("failed to load a coordinator partition; its coordinator is unavailable", "partition", s.n, "offset", int64(s.load.pos),
 			"in_a_row", s.failures+1, "error", err)
 	}
 	s.drop(err)

@@ -105,7 +105,7 @@ func (s *shard[In, Out]) submit(in In, done func(Out, error)) error {
 		s.mu.Unlock()
 		s.r.Counters.Refused.Add(1)
 		return kafkaproto.Faultf(kerr.CoordinatorLoadInProgress,
-			"%s has %d requests waiting; come again", s, s.r.o.QueueLimit)
+			"%s has %d requests waiting; retry later", s, s.r.o.QueueLimit)
 	}
 	s.mu.queue = append(s.mu.queue, input[In, Out]{in, done})
 	s.wakeLocked()

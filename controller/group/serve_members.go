@@ -29,7 +29,7 @@ func checkGroupID(id string) *kerr.Error {
 func (s *Service) newMemberID(prefix string) (string, error) {
 	var u [16]byte
 	if _, err := io.ReadFull(s.o.Random, u[:]); err != nil {
-		return "", fmt.Errorf("draw a member id: %w", err)
+		return "", fmt.Errorf("generate a member id: %w", err)
 	}
 	u[6] = u[6]&0x0f | 0x40
 	u[8] = u[8]&0x3f | 0x80
@@ -67,7 +67,7 @@ func (s *Service) Join(c Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.Jo
 		}
 		id, err := s.newMemberID(prefix)
 		if err != nil {
-			s.log.Error("no member id", "err", err)
+			s.log.Error("failed to generate a member id; the client will retry", "error", err)
 			fail(kerr.CoordinatorNotAvailable.Code, "")
 			return
 		}

@@ -94,7 +94,7 @@ func (e *execution) alterTopic(r AlterResource, replace bool) (Record, error) {
 	}
 	if r.IfVersion > 0 && r.IfVersion != t.Version {
 		return nil, kafkaproto.Faultf(kerr.InvalidUpdateVersion,
-			"topic %s is at version %d, the change was made for %d", t.Name, t.Version, r.IfVersion)
+			"topic %s is at version %d, the change expected %d", t.Name, t.Version, r.IfVersion)
 	}
 	next, err := altered(t.Config, r.Ops, replace, keyRules{
 		list:      config.TopicList,

@@ -35,7 +35,7 @@ func (r clusterRecord) apply(i *Image) error {
 		return fmt.Errorf("cluster id %.60q is not 22 characters of URL-safe base64", r.ClusterID)
 	}
 	if i.clusterID != "" {
-		return fmt.Errorf("cluster %s is named %s", i.clusterID, r.ClusterID)
+		return fmt.Errorf("cluster id is already %s, the record sets %s", i.clusterID, r.ClusterID)
 	}
 	i.clusterID = r.ClusterID
 	return nil
@@ -57,7 +57,7 @@ func (r topicRecord) apply(i *Image) error {
 	case CheckTopicName(r.Name) != nil || r.Name == ClusterMetadata:
 		return fmt.Errorf("topic name %.260q", r.Name)
 	case tid.IsZero() || i.TopicByID(tid) != nil || i.Topic(r.Name) != nil:
-		return fmt.Errorf("topic %s with id %s is there already", r.Name, tid)
+		return fmt.Errorf("topic %s with id %s already exists", r.Name, tid)
 	case r.Version < 1 || len(r.Partitions) == 0:
 		return fmt.Errorf("topic %s at version %d with %d partitions", r.Name, r.Version,
 			len(r.Partitions))
@@ -87,7 +87,7 @@ func (i *Image) changeable(tid id, version int64) (*Topic, error) {
 		return nil, fmt.Errorf("no topic has id %s", kafkaproto.TopicID(tid))
 	}
 	if version != t.Version+1 {
-		return nil, fmt.Errorf("topic %s is at version %d, the record makes %d", t.Name, t.Version,
+		return nil, fmt.Errorf("topic %s is at version %d, the record sets %d", t.Name, t.Version,
 			version)
 	}
 	return t, nil
@@ -187,7 +187,7 @@ func (r brokerConfigRecord) apply(i *Image) error {
 		old = &brokerConfig{version: max(r.Version, 1) - 1} // a snapshot holds any version
 	}
 	if r.Version != old.version+1 {
-		return fmt.Errorf("settings of broker %.20q are at version %d, the record makes %d", r.Broker,
+		return fmt.Errorf("settings of broker %.20q are at version %d, the record sets %d", r.Broker,
 			old.version, r.Version)
 	}
 	next := maps.Clone(i.brokers)
@@ -207,7 +207,7 @@ func (r brokerConfigRecord) apply(i *Image) error {
 
 func (r producerIDsRecord) apply(i *Image) error {
 	if r.Next <= i.nextProducer {
-		return fmt.Errorf("producer ids up to %d were given away, the record gives up to %d",
+		return fmt.Errorf("producer ids up to %d are allocated, the record allocates up to %d",
 			i.nextProducer, r.Next)
 	}
 	i.nextProducer = r.Next

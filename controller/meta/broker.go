@@ -194,7 +194,7 @@ func (r nodeRecord) apply(i *Image) error {
 	case r.ID < 0 || r.ID == maxNode:
 		return fmt.Errorf("broker id %d", r.ID)
 	case node.Version != version+1:
-		return fmt.Errorf("broker %d is at version %d, the record makes %d", r.ID, version, r.Version)
+		return fmt.Errorf("broker %d is at version %d, the record sets %d", r.ID, version, r.Version)
 	}
 	i.putNode(node)
 	return nil
@@ -206,7 +206,7 @@ func (r brokerChangeRecord) apply(i *Image) error {
 		return fmt.Errorf("no broker has id %d", r.ID)
 	}
 	if r.Version != old.Version+1 {
-		return fmt.Errorf("broker %d is at version %d, the record makes %d", r.ID, old.Version, r.Version)
+		return fmt.Errorf("broker %d is at version %d, the record sets %d", r.ID, old.Version, r.Version)
 	}
 	node := *old
 	node.Version, node.Fenced, node.Stopping, node.Vote = r.Version, r.Fenced, r.Stopping, r.Vote
@@ -219,7 +219,7 @@ func (r unregisterRecord) apply(i *Image) error {
 		return fmt.Errorf("broker id %d", r.ID)
 	}
 	if old := i.Node(r.ID); old != nil && (r.Directory != old.Directory || r.Version != old.Version+1) {
-		return fmt.Errorf("broker %d is directory %s at version %d, the record makes %s at %d", r.ID,
+		return fmt.Errorf("broker %d is directory %s at version %d, the record sets %s at %d", r.ID,
 			old.Directory, old.Version, r.Directory, r.Version)
 	} else if old == nil && r.Version != 0 { // a snapshot tells of brokers that are gone
 		return fmt.Errorf("no broker has id %d", r.ID)

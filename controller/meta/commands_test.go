@@ -289,7 +289,7 @@ func TestIfVersion(t *testing.T) {
 		checkErr(t, value, res.Resources[0].Err, want)
 	}
 	alter(1, "5", "")
-	alter(1, "6", "INVALID_UPDATE_VERSION: topic t is at version 2, the change was made for 1")
+	alter(1, "6", "INVALID_UPDATE_VERSION: topic t is at version 2, the change expected 1")
 	alter(2, "6", "")
 	alter(0, "7", "")
 	if got := m.image.Topic("t"); got.Version != 4 || got.Config["retention.ms"] != "7" {

@@ -131,7 +131,7 @@ func itoa(n int) string { return strconv.Itoa(n) }
 func (e *execution) allocateProducerIDs(c AllocateProducerIDs) (Result, error) {
 	first := max(e.image.nextProducer, e.env.MinProducerID)
 	if first > math.MaxInt64-ProducerIDBlockSize {
-		return nil, kafkaproto.Faultf(kerr.UnknownServerError, "all producer ids were given away")
+		return nil, kafkaproto.Faultf(kerr.UnknownServerError, "producer ids are exhausted")
 	}
 	e.emit(producerIDsRecord{Broker: c.Node, Next: first + ProducerIDBlockSize})
 	return ProducerIDBlock{First: first, Count: ProducerIDBlockSize}, nil

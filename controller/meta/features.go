@@ -152,7 +152,7 @@ func beyond(f FeatureRange, level int16, who string) string {
 func (e *execution) updateFeatures(c UpdateFeatures) (Result, error) {
 	if c.IfEpoch > 0 && c.IfEpoch != e.image.featuresEpoch {
 		return nil, kafkaproto.Faultf(kerr.InvalidUpdateVersion,
-			"the features are at epoch %d, the change was made for %d", e.image.featuresEpoch, c.IfEpoch)
+			"the features are at epoch %d, the change expected %d", e.image.featuresEpoch, c.IfEpoch)
 	}
 	level := map[string]int16{feature.Name: int16(e.image.FeatureLevel())}
 	for _, u := range c.Updates {

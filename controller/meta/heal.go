@@ -34,7 +34,7 @@ func (e *execution) replaceReplica(c ReplaceReplica) (Result, error) {
 	next.NextReplica, next.Version = p.NextReplica+1, p.Version+1
 	if busy || !was.State.Wanted() || next.check() != nil {
 		return nil, kafkaproto.Faultf(kerr.ReassignmentInProgress,
-			"%s-%d has no replica to spare while others are being changed", t.Name, n)
+			"cannot replace a replica of %s-%d while a reassignment is in progress", t.Name, n)
 	}
 	changes := e.newChanges()
 	changes.add(t, n, next)

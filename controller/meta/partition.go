@@ -195,7 +195,7 @@ const maxReplicas = 1 << 10
 // check refuses what no command makes.
 func (p Partition) check() error {
 	if len(p.Replicas) == 0 || len(p.Replicas) > maxReplicas {
-		return fmt.Errorf("no replica, or %d", len(p.Replicas))
+		return fmt.Errorf("invalid replica count %d", len(p.Replicas))
 	}
 	data := false
 	for at, r := range p.Replicas {
@@ -204,17 +204,17 @@ func (p Partition) check() error {
 		}
 		for _, o := range p.Replicas[:at] {
 			if o.ID == r.ID || o.Node == r.Node {
-				return fmt.Errorf("replica %d on broker %d stands there twice", r.ID, r.Node)
+				return fmt.Errorf("replica %d on broker %d is listed twice", r.ID, r.Node)
 			}
 			if rank(o.State) > rank(r.State) {
-				return fmt.Errorf("replica %d, %s, stands behind %s", r.ID, r.State, o.State)
+				return fmt.Errorf("replica %d, %s, is listed after %s", r.ID, r.State, o.State)
 			}
 		}
 		data = data || r.State == ReplicaActive || r.State == ReplicaRemoving
 	}
 	switch {
 	case !p.Replicas[0].State.Wanted() || !data:
-		return fmt.Errorf("no replica is wanted, or none holds data")
+		return fmt.Errorf("the partition has no target replica, or no replica holds data")
 	case p.Version < 1:
 		return fmt.Errorf("partition version %d", p.Version)
 	}
@@ -233,7 +233,7 @@ func rank(s ReplicaState) int {
 // uses a replica id again (M7).
 func (p Partition) follows(next Partition) error {
 	if next.Version != p.Version+1 || next.NextReplica < p.NextReplica {
-		return fmt.Errorf("the partition is at version %d and replica %d, the record makes %d and %d",
+		return fmt.Errorf("the partition is at version %d and replica %d, the record sets %d and %d",
 			p.Version, p.NextReplica, next.Version, next.NextReplica)
 	}
 	for _, r := range next.Replicas {

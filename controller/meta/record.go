@@ -222,7 +222,7 @@ func unmarshal(data []byte, v any) error {
 		return err
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("bytes behind the record")
+		return errors.New("bytes after the record")
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ func (r viewRecord) apply(i *Image) error {
 	case CheckTopicName(r.Name) != nil || IsInternal(r.Name) || r.Name == ClusterMetadata:
 		return fmt.Errorf("topic name %.260q", r.Name)
 	case tid.IsZero() || i.TopicByID(tid) != nil || i.Topic(r.Name) != nil:
-		return fmt.Errorf("topic %s with id %s is there already", r.Name, tid)
+		return fmt.Errorf("topic %s with id %s already exists", r.Name, tid)
 	case r.Version < 1 || source == nil || source.IsView():
 		return fmt.Errorf("view %s at version %d of topic id %s", r.Name, r.Version, kafkaproto.TopicID(r.Source))
 	}
@@ -63,21 +63,21 @@ func (e *execution) viewed(t NewTopic, settings map[string]string) (partitions, 
 	})
 	switch {
 	case name == "":
-		return nil, kafkaproto.Faultf(kerr.InvalidConfig, "A view needs %s, the topic that it shows records of.", config.ViewSource)
+		return nil, kafkaproto.Faultf(kerr.InvalidConfig, "A view needs %s, the name of its source topic.", config.ViewSource)
 	case settings[config.ViewFilter] == "":
-		return nil, kafkaproto.Faultf(kerr.InvalidConfig, "A view needs %s, as header('region') = 'eu'.", config.ViewFilter)
+		return nil, kafkaproto.Faultf(kerr.InvalidConfig, "A view needs %s, such as header('region') = 'eu'.", config.ViewFilter)
 	case len(others) > 0:
-		return nil, kafkaproto.Faultf(kerr.InvalidConfig, "A view has no records of its own, and no use for %s: that is "+
-			"for its source, %s.", others[0], name)
+		return nil, kafkaproto.Faultf(kerr.InvalidConfig, "A view stores no records, so %s does not apply: set it "+
+			"on the source, %s.", others[0], name)
 	case IsInternal(t.Name):
 		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "Topic %s is internal and cannot be a view.", t.Name)
 	case source == nil:
 		return nil, kafkaproto.Faultf(kerr.InvalidConfig, "The source of the view, topic %s, does not exist.", name)
 	case source.IsView():
-		return nil, kafkaproto.Faultf(kerr.InvalidConfig, "Topic %s is a view itself: make one of %s, with both filters.",
+		return nil, kafkaproto.Faultf(kerr.InvalidConfig, "Topic %s is a view itself: create a view of %s that combines both filters.",
 			name, e.image.Source(source).Name)
 	case len(t.Assignment) > 0:
-		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "A view is where its source is: it takes no assignment.")
+		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "A view uses the replicas of its source and accepts no replica assignment.")
 	}
 	count, factor := len(source.Partitions), len(source.Partitions[0].Target())
 	if t.Partitions != -1 && int(t.Partitions) != count {
@@ -104,8 +104,8 @@ func (e *execution) viewOr(r topicRecord) Record {
 func checkViewChange(t *Topic, next map[string]string) error {
 	set, remove := difference(t.Config, next)
 	if t.IsView() && len(set)+len(remove) > 0 {
-		return kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s is a view: its settings stay as they are. Create another "+
-			"one with the new filter.", t.Name)
+		return kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s is a view: its settings cannot be changed. Create another "+
+			"view with the new filter.", t.Name)
 	}
 	if isView(set) {
 		return kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s has records of its own and cannot become a view: create "+

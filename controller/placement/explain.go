@@ -25,9 +25,9 @@ func (m Move) Reason() string {
 	case CauseLost:
 		return fmt.Sprintf("broker %d is lost", m.Broker)
 	case CauseDrain:
-		return fmt.Sprintf("broker %d is drained", m.Broker)
+		return fmt.Sprintf("broker %d is draining", m.Broker)
 	case CauseRack:
-		return fmt.Sprintf("the replica on broker %d shares its rack with another", m.Broker)
+		return fmt.Sprintf("the replica on broker %d shares its rack with another replica", m.Broker)
 	}
 	return uneven(m.Broker, m.Measure, m.Value, m.Mean)
 }
@@ -65,23 +65,23 @@ func size(x float64) string {
 func (h Held) String() string {
 	switch h.Why {
 	case WhyBalanced:
-		return "replicas, bytes and leaders are even"
+		return "replicas, bytes and leaders are balanced"
 	case WhyLimit:
-		return fmt.Sprintf("%d moves are under way: the next ones wait for them", h.Partitions)
+		return fmt.Sprintf("%d reassignments are in progress: further ones wait for them", h.Partitions)
 	case WhyAway:
 		if h.Left > 0 {
-			return fmt.Sprintf("broker %d is away with %d replicas: it is waited for, %s more", h.Broker,
+			return fmt.Sprintf("broker %d is down with %d replicas: waiting another %s for it to return", h.Broker,
 				h.Partitions, h.Left.Round(time.Second))
 		}
-		return fmt.Sprintf("broker %d is being shut down: it is waited for", h.Broker)
+		return fmt.Sprintf("broker %d is shutting down: waiting for it to return", h.Broker)
 	case WhyLeaderless:
-		return fmt.Sprintf("%d partitions that should move have no leader: they need most of their "+
-			"replicas back", h.Partitions)
+		return fmt.Sprintf("%d partitions that need reassignment have no leader: restore a majority of "+
+			"their replicas", h.Partitions)
 	case WhyNoBroker:
-		return fmt.Sprintf("%d partitions should move, but all brokers that take replicas have one of "+
-			"theirs: add a broker", h.Partitions)
+		return fmt.Sprintf("%d partitions need reassignment, but every eligible broker already has a replica "+
+			"of them: add a broker", h.Partitions)
 	case WhyNoMove:
-		return uneven(h.Broker, h.Measure, h.Value, h.Mean) + ", but no move helps: " + h.Refused.String()
+		return uneven(h.Broker, h.Measure, h.Value, h.Mean) + ", but no reassignment helps: " + h.Refused.String()
 	}
 	return fmt.Sprintf("reason %d", h.Why)
 }
@@ -94,12 +94,12 @@ func (r Refused) String() string {
 			parts = append(parts, fmt.Sprintf("%d %s", n, what))
 		}
 	}
-	add(r.TooBig, "would make it no more even")
-	add(r.Worsens, "would make something else uneven")
-	add(r.Racks, "would put replicas into one rack")
-	add(r.Busy, "are moving already or have no leader")
+	add(r.TooBig, "would not improve the balance")
+	add(r.Worsens, "would unbalance another measure")
+	add(r.Racks, "would put replicas in the same rack")
+	add(r.Busy, "are already being reassigned or have no leader")
 	if len(parts) == 0 {
-		return "there is nothing that could go"
+		return "there are no candidates"
 	}
 	return strings.Join(parts, ", ")
 }

@@ -53,11 +53,11 @@ func TestPlans(t *testing.T) {
 		want    string
 	}{
 		{
-			"nothing at all", Cluster{}, limits(nil), "held: replicas, bytes and leaders are even",
+			"nothing at all", Cluster{}, limits(nil), "held: replicas, bytes and leaders are balanced",
 		},
 		{
 			"even", Cluster{brokersIn("", "", ""), parts(5, ids{1, 2}, ids{2, 3}, ids{3, 1})}, limits(nil),
-			"held: replicas, bytes and leaders are even",
+			"held: replicas, bytes and leaders are balanced",
 		},
 		{
 			"a join", Cluster{brokersIn("", ""), parts(2048, ids{1}, ids{1}, ids{1}, ids{1})}, limits(nil),
@@ -68,36 +68,36 @@ func TestPlans(t *testing.T) {
 			"one at a time", Cluster{brokersIn("", ""), parts(2048, ids{1}, ids{1}, ids{1}, ids{1})},
 			limits(func(l *Limits) { l.Moves = 1 }),
 			"t-0: [1] -> [2], copies 2.0 KiB: broker 2 has 0 replicas, the mean is 2 replicas\n" +
-				"held: 1 moves are under way: the next ones wait for them",
+				"held: 1 reassignments are in progress: further ones wait for them",
 		},
 		{
 			"larger than what may be copied at once", Cluster{brokersIn("", ""), parts(3<<30, ids{1}, ids{1}, ids{1}, ids{1})},
 			limits(func(l *Limits) { l.Bytes = 1 }),
 			"t-0: [1] -> [2], copies 3.0 GiB: broker 2 has 0 replicas, the mean is 2 replicas\n" +
-				"held: 1 moves are under way: the next ones wait for them",
+				"held: 1 reassignments are in progress: further ones wait for them",
 		},
 		{
 			"moves under way count", Cluster{brokersIn("", ""), with2(parts(5, ids{1}, ids{1}, ids{1}, ids{2}, ids{1}, ids{1}), func(p []Partition) { p[3].Moving, p[3].Adding = true, ids{2} })},
-			limits(func(l *Limits) { l.Moves = 1 }), "held: 1 moves are under way: the next ones wait for them",
+			limits(func(l *Limits) { l.Moves = 1 }), "held: 1 reassignments are in progress: further ones wait for them",
 		},
 		{
 			"no moves at all", Cluster{brokersIn("", ""), parts(5, ids{1}, ids{1}, ids{1}, ids{1})},
-			limits(func(l *Limits) { l.Moves = 0 }), "held: 0 moves are under way: the next ones wait for them",
+			limits(func(l *Limits) { l.Moves = 0 }), "held: 0 reassignments are in progress: further ones wait for them",
 		},
 		{
 			"a drain; the leader's place goes to one that stays",
 			Cluster{with(brokersIn("", "", ""), func(b []Broker) { b[0].Draining = true }), parts(5, ids{1, 2}, ids{2, 3})}, limits(nil),
-			"t-0: [1 2] -> [2 3], copies 5 B: broker 1 is drained\n" +
+			"t-0: [1 2] -> [2 3], copies 5 B: broker 1 is draining\n" +
 				"t-1: [2 3] -> [3 2], copies nothing: broker 3 has 0 leaders, the mean is 1 leaders",
 		},
 		{
 			"a drain with nowhere to go: the leaders go", Cluster{with(brokersIn("", ""), func(b []Broker) { b[0].Draining = true }), parts(5, ids{1, 2})}, limits(nil),
-			"t-0: [1 2] -> [2 1], copies nothing: broker 1 is drained",
+			"t-0: [1 2] -> [2 1], copies nothing: broker 1 is draining",
 		},
 		{
 			"a drain with nowhere to go",
 			Cluster{with(brokersIn("", ""), func(b []Broker) { b[0].Draining = true }), parts(5, ids{2, 1})}, limits(nil),
-			"held: 1 partitions should move, but all brokers that take replicas have one of theirs: add a broker",
+			"held: 1 partitions need reassignment, but every eligible broker already has a replica of them: add a broker",
 		},
 		{
 			"lost before drained, the fewest replicas first",
@@ -106,7 +106,7 @@ func TestPlans(t *testing.T) {
 				parts(5, ids{2, 3}, ids{3, 1, 4}, ids{3, 1}),
 			}, limits(func(l *Limits) { l.Moves = 2 }),
 			"t-2: [3 1] -> [3 5], copies 5 B: broker 1 is lost\nt-1: [3 1 4] -> [3 5 4], copies 5 B: broker 1 is lost\n" +
-				"held: 2 moves are under way: the next ones wait for them",
+				"held: 2 reassignments are in progress: further ones wait for them",
 		},
 		{
 			"unregistered is lost", Cluster{brokersIn("", "", ""), parts(5, ids{3, 9}, ids{1, 2})}, limits(nil),
@@ -114,7 +114,7 @@ func TestPlans(t *testing.T) {
 		},
 		{
 			"away, not lost", Cluster{with(brokersIn("", "", ""), func(b []Broker) { b[2].Fenced, b[2].Away = true, 20*time.Second }), parts(5, ids{1}, ids{1}, ids{3})}, limits(nil),
-			"held: broker 3 is away with 1 replicas: it is waited for, 40s more",
+			"held: broker 3 is down with 1 replicas: waiting another 40s for it to return",
 		},
 		{
 			"stopped, and lost", Cluster{with(brokersIn("", "", ""), func(b []Broker) { b[2].Stopping, b[2].Fenced, b[2].Away = true, true, time.Hour }), parts(5, ids{1}, ids{1}, ids{1})}, limits(nil),
@@ -131,35 +131,35 @@ func TestPlans(t *testing.T) {
 				with(brokersIn("", "", "", "", ""), func(b []Broker) { b[3].Fenced, b[1].Draining = true, true }),
 				with2(parts(5, ids{1, 4}, ids{2}), func(p []Partition) { p[0].Moving, p[0].Adding = true, ids{4} }),
 			}, limits(func(l *Limits) { l.Moves = 1 }),
-			"t-1: [2] -> [3], copies 5 B: broker 2 is drained\nheld: broker 4 is away with 1 replicas: it is waited for, 1m0s more",
+			"t-1: [2] -> [3], copies 5 B: broker 2 is draining\nheld: broker 4 is down with 1 replicas: waiting another 1m0s for it to return",
 		},
 		{
 			"stopping", Cluster{with(brokersIn("", "", ""), func(b []Broker) { b[2].Stopping = true }), parts(5, ids{1}, ids{1}, ids{3})}, limits(nil),
-			"held: broker 3 is being shut down: it is waited for",
+			"held: broker 3 is shutting down: waiting for it to return",
 		},
 		{
 			"without a leader", Cluster{with(brokersIn("", "", ""), func(b []Broker) { b[0].Draining = true }), with2(parts(5, ids{1}), func(p []Partition) { p[0].Leader = -1 })}, limits(nil),
-			"held: 1 partitions that should move have no leader: they need most of their replicas back",
+			"held: 1 partitions that need reassignment have no leader: restore a majority of their replicas",
 		},
 		{
 			"racks", Cluster{brokersIn("a", "a", "b"), parts(5, ids{1, 2})}, limits(nil),
-			"t-0: [1 2] -> [1 3], copies 5 B: the replica on broker 2 shares its rack with another",
+			"t-0: [1 2] -> [1 3], copies 5 B: the replica on broker 2 shares its rack with another replica",
 		},
 		{
 			"racks before evenness", Cluster{brokersIn("a", "b", "b"), parts(5, ids{1, 2}, ids{2, 1}, ids{1, 3}, ids{3, 1})}, limits(nil),
-			"held: broker 1 has 4 replicas, the mean is 2.7 replicas, but no move helps: 4 would put replicas into one rack\n" +
-				"held: broker 1 has 20 B, the mean is 13 B, but no move helps: 4 would put replicas into one rack\n" +
-				"held: broker 2 has 10 B, the mean is 13 B, but no move helps: 6 would make it no more even, 2 would put replicas into one rack\n" +
-				"held: broker 3 has 10 B, the mean is 13 B, but no move helps: 6 would make it no more even, 2 would put replicas into one rack",
+			"held: broker 1 has 4 replicas, the mean is 2.7 replicas, but no reassignment helps: 4 would put replicas in the same rack\n" +
+				"held: broker 1 has 20 B, the mean is 13 B, but no reassignment helps: 4 would put replicas in the same rack\n" +
+				"held: broker 2 has 10 B, the mean is 13 B, but no reassignment helps: 6 would not improve the balance, 2 would put replicas in the same rack\n" +
+				"held: broker 3 has 10 B, the mean is 13 B, but no reassignment helps: 6 would not improve the balance, 2 would put replicas in the same rack",
 		},
 		{
 			"one giant", Cluster{brokersIn("", ""), append(parts(1<<30, ids{1}), with2(parts(5, ids{2}), func(p []Partition) { p[0].Topic = "u" })...)}, limits(nil),
-			"held: broker 1 has 1.0 GiB, the mean is 512.0 MiB, but no move helps: 2 would make it no more even\n" +
-				"held: broker 2 has 5 B, the mean is 512.0 MiB, but no move helps: 2 would make it no more even",
+			"held: broker 1 has 1.0 GiB, the mean is 512.0 MiB, but no reassignment helps: 2 would not improve the balance\n" +
+				"held: broker 2 has 5 B, the mean is 512.0 MiB, but no reassignment helps: 2 would not improve the balance",
 		},
 		{
 			"not worth it", Cluster{brokersIn("", ""), append(parts(1<<20, ids{1}), with2(parts(5, ids{2}), func(p []Partition) { p[0].Topic = "u" })...)},
-			limits(func(l *Limits) { l.SmallBytes = 1 << 20 }), "held: replicas, bytes and leaders are even",
+			limits(func(l *Limits) { l.SmallBytes = 1 << 20 }), "held: replicas, bytes and leaders are balanced",
 		},
 		{
 			"leaders", Cluster{brokersIn("", ""), parts(5, ids{1, 2}, ids{1, 2}, ids{1, 2}, ids{1, 2})}, limits(nil),

@@ -72,7 +72,7 @@ func (s *snapshotState) arm(c *Controller, d time.Duration) {
 func (c *Controller) beginSnapshot(img *meta.Image) {
 	s := &c.snap
 	if err := c.cut.Roll(); err != nil {
-		c.logger.Warn("cannot roll the metadata log", "error", err)
+		c.logger.Warn("failed to roll the metadata log; its active segment keeps growing", "error", err)
 	}
 	s.bytes, s.since, s.version = 0, time.Time{}, img.Version()
 	s.writing = make(chan written, 1)
@@ -105,7 +105,7 @@ func (c *Controller) forget(newest snapshotID, older *snapshotID) error {
 func (c *Controller) snapshotWritten(w written) {
 	if w.err != nil {
 		// The next one is tried when as much has come again: the log itself holds everything.
-		c.logger.Warn("metadata snapshot failed", "error", w.err)
+		c.logger.Warn("failed to write a metadata snapshot; the log is kept until a later snapshot succeeds", "error", w.err)
 		return
 	}
 	c.logger.Info("metadata snapshot written", "file", w.id.file())

@@ -108,7 +108,7 @@ func open(o Options, l metadataLog, lead func() error) (*Controller, error) {
 		stop: make(chan struct{}), done: make(chan struct{}), work: func(f func()) { go f() },
 	}
 	img, snapshot, err := loadSnapshot(o.FS, l.Dir(), func(file string, err error) {
-		c.logger.Warn("metadata snapshot is damaged, an older one or the whole log is read instead",
+		c.logger.Warn("metadata snapshot is corrupt; loading an older snapshot or the whole log instead",
 			"file", file, "error", err)
 	})
 	if err != nil {
@@ -151,7 +151,7 @@ func (c *Controller) pin() {
 // registers this broker as it is now.
 func (c *Controller) bootstrap() error {
 	if _, err := c.Do(meta.InitCluster{ClusterID: c.identity.ClusterID}); err != nil {
-		return fmt.Errorf("make cluster: %w", err)
+		return fmt.Errorf("bootstrap cluster: %w", err)
 	}
 	_, err := c.Do(meta.RegisterBroker{
 		ID: c.identity.NodeID, Directory: c.identity.Directory, Rack: c.o.Config.Broker().Rack,

@@ -212,8 +212,8 @@ func (c *core) lose() {
 }
 
 func errLost() error {
-	return kafkaproto.Faultf(kerr.NotController, "this broker is not the active controller any more: what was "+
-		"asked for may have been carried out")
+	return kafkaproto.Faultf(kerr.NotController, "this broker is no longer the active controller: the "+
+		"request may have been applied")
 }
 
 // unsure ends a try that may have been carried out: it is repeated only when that does no harm.
@@ -269,8 +269,8 @@ func (c *core) forwarded(p *pending, a answer, now time.Time) {
 		c.queue = append(c.queue, p)
 	default:
 		p.backOff(now)
-		c.unsure(p, kafkaproto.Faultf(kerr.RequestTimedOut, "the active controller was lost before it answered: "+
-			"what was asked for may have been carried out"))
+		c.unsure(p, kafkaproto.Faultf(kerr.RequestTimedOut, "the active controller was lost before it "+
+			"responded: the request may have been applied"))
 	}
 }
 
@@ -317,8 +317,8 @@ func (c *core) step(now time.Time, logEnd kafkaproto.Offset) effects {
 		if now.Before(p.until) {
 			return false
 		}
-		c.say(p, answer{err: kafkaproto.Faultf(kerr.RequestTimedOut, "it was carried out, but this broker does "+
-			"not get the metadata that say so")})
+		c.say(p, answer{err: kafkaproto.Faultf(kerr.RequestTimedOut, "the request was applied, but this broker has "+
+			"not received the updated metadata")})
 		return true
 	})
 	out := c.out
@@ -338,8 +338,8 @@ func (c *core) giveUp(p *pending) {
 	case p.answer != nil:
 		c.say(p, answer{outcome: outcomeRefused})
 	case p.maybe:
-		c.say(p, answer{err: kafkaproto.Faultf(kerr.RequestTimedOut, "no controller has answered: what was asked "+
-			"for may have been carried out")})
+		c.say(p, answer{err: kafkaproto.Faultf(kerr.RequestTimedOut, "no controller responded: the "+
+			"request may have been applied")})
 	default:
 		c.say(p, answer{err: kafkaproto.Faultf(kerr.NotController, "no active controller was found within %v",
 			commandTimeout)})

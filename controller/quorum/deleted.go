@@ -44,7 +44,7 @@ func (c *Controller) Deleted() (map[kafkaproto.TopicID]bool, error) {
 			return nil, fmt.Errorf("metadata log %s from offset %d on: %w", c.cut.Dir(), at, err)
 		}
 		if kafkaproto.Offset(img.Version()) <= at {
-			return nil, kafkaproto.Corruptf("metadata log %s does not go on at offset %d", c.cut.Dir(), at)
+			return nil, kafkaproto.Corruptf("metadata log %s cannot be read past offset %d", c.cut.Dir(), at)
 		}
 	}
 	return deleted, nil

@@ -52,7 +52,7 @@ func (c *Controller) Quorum() (Quorum, error) {
 	defer t.Stop()
 	b, err := c.rep.g.Transport.Call(ctx, lead.Leader, MethodQuorum, nil)
 	if err != nil {
-		return Quorum{}, kafkaproto.Faultf(kerr.NotController, "broker %d, the active controller, does not answer: %v", lead.Leader, err)
+		return Quorum{}, kafkaproto.Faultf(kerr.NotController, "broker %d, the active controller, does not respond: %v", lead.Leader, err)
 	}
 	return decodeQuorum(b)
 }

@@ -26,7 +26,7 @@ func (r *replicated) enroll(tries int) {
 			r.fail(fmt.Errorf("register this broker: %w", err))
 			return
 		}
-		c.logger.Warn("this broker is not registered yet", "error", err)
+		c.logger.Warn("failed to register this broker; retrying", "error", err)
 		r.again = c.o.Clock.AfterFunc(min(retryMost<<min(tries, 4), 5*time.Second), func() { r.enroll(tries + 1) })
 	}
 	c.Submit(meta.InitCluster{ClusterID: c.identity.ClusterID}, func(_ meta.Result, err error) {

@@ -48,7 +48,7 @@ func (c *Controller) Placed(p *engine.Partition, on []engine.Replica) {
 		Partition: p.ID(), Version: part.Version, Leader: self.ID, Voters: members.Voters, Learners: members.Learners,
 	}, func(_ meta.Result, err error) {
 		if err != nil {
-			c.logger.Info("reassignment not completed yet", "partition", p.TP().String(), "err", err)
+			c.logger.Info("reassignment not completed yet", "partition", p.TP().String(), "error", err)
 			p.TellAgain()
 		}
 	})

@@ -92,7 +92,7 @@ func NewFounding(o FoundOptions) (*Founding, error) {
 	case form != nil && form.ClusterID != "":
 		m := form.membership()
 		if id != nil && *id != m.Identity && in.Retired == nil { // a rejoin rewrites one file after the other
-			return nil, fmt.Errorf("%s and %s of %s say different things: %+v and %+v", propertiesFile, membershipFile,
+			return nil, fmt.Errorf("%s and %s of %s disagree: %+v and %+v", propertiesFile, membershipFile,
 				o.Dir, *id, m.Identity)
 		}
 		f.mu.member = &m
@@ -227,7 +227,7 @@ func (f *Founding) ask(ctx context.Context, addrs []string) map[string]card {
 			}
 			c, err := decodeCard(b)
 			if err != nil {
-				f.o.Logger.Warn("a seed does not say what it is", "seed", addr, "error", err)
+				f.o.Logger.Warn("failed to decode a seed's discovery response; check that it runs a compatible release", "seed", addr, "error", err)
 				return
 			}
 			mu.Lock()
@@ -292,7 +292,7 @@ func (f *Founding) join(ctx context.Context, seeds []string) (*Membership, error
 				return nil, fmt.Errorf("join the cluster of %s: %w", addr, err)
 			}
 		}
-		f.o.Logger.Info("a seed cannot register this broker now", "seed", addr, "error", err)
+		f.o.Logger.Info("failed to register through a seed; retrying", "seed", addr, "error", err)
 	}
 	return nil, nil
 }
@@ -300,10 +300,10 @@ func (f *Founding) join(ctx context.Context, seeds []string) (*Membership, error
 func decodeJoined(b []byte) (joined, error) {
 	var j joined
 	if err := json.Unmarshal(b, &j); err != nil {
-		return j, kafkaproto.Corruptf("answer to a join: %w", err)
+		return j, kafkaproto.Corruptf("join response: %w", err)
 	}
 	if _, err := kafkaproto.ParseTopicID(j.ClusterID); err != nil || j.V != 1 || j.Node < 0 {
-		return j, kafkaproto.Corruptf("answer to a join: version %d, cluster %.40q, node %d", j.V, j.ClusterID, j.Node)
+		return j, kafkaproto.Corruptf("invalid join response: version %d, cluster %.40q, node %d", j.V, j.ClusterID, j.Node)
 	}
 	return j, checkFounders(j.Founders)
 }
@@ -318,7 +318,7 @@ func (r *replicated) knock() {
 		Rack: r.c.o.Config.Broker().Rack, Endpoints: r.c.o.Endpoints, Incarnation: r.g.Incarnation, History: r.self.atStart,
 		Features: featureRanges(feature.Newest())})
 	if err != nil {
-		panic(fmt.Sprint("wish to join: ", err)) // plain values
+		panic(fmt.Sprint("join request: ", err)) // plain values
 	}
 	for r.pause(knockAfter) {
 		addrs := make(map[string]bool)
@@ -345,7 +345,7 @@ func (r *replicated) knock() {
 				return
 			}
 			if err != nil {
-				r.c.logger.Info("a broker does not register this one now", "addr", addr, "error", err)
+				r.c.logger.Info("failed to register through a peer; retrying", "addr", addr, "error", err)
 				continue
 			}
 			break
@@ -366,12 +366,12 @@ func (r *replicated) callAddr(timeout time.Duration, addr string, method uint16,
 func (r *replicated) join(body []byte) ([]byte, error) {
 	var j joining
 	if err := json.Unmarshal(body, &j); err != nil {
-		return nil, kafkaproto.Corruptf("wish to join: %w", err)
+		return nil, kafkaproto.Corruptf("join request: %w", err)
 	}
 	m := r.g.Membership
 	switch _, err := kafkaproto.ParseTopicID(j.Directory); {
 	case j.V != 1:
-		return nil, kafkaproto.Faultf(kerr.UnsupportedVersion, "wish to join of version %d", j.V)
+		return nil, kafkaproto.Faultf(kerr.UnsupportedVersion, "unsupported join request version %d", j.V)
 	case err != nil:
 		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "%v", err)
 	case j.Wants != "" && j.Wants != m.Identity.ClusterID:
@@ -380,8 +380,8 @@ func (r *replicated) join(body []byte) ([]byte, error) {
 	// A member registers itself. Who asks with a member's directory crashed before it knew that it had joined,
 	// or takes the place of a broker that lives.
 	if n := r.c.Image().NodeOf(j.Directory); n != nil && !n.Fenced && n.Incarnation > 0 && n.Incarnation != j.Incarnation {
-		return nil, kafkaproto.Faultf(kerr.StaleBrokerEpoch, "data directory %s is that of broker %d, which has not been "+
-			"away for broker.session.timeout.ms yet", j.Directory, n.ID)
+		return nil, kafkaproto.Faultf(kerr.StaleBrokerEpoch, "data directory %s belongs to broker %d, which has not yet "+
+			"been down for broker.session.timeout.ms", j.Directory, n.ID)
 	}
 	if j.Features == nil {
 		j.Features = featureRanges(feature.Base)

@@ -46,10 +46,10 @@ func decodeCard(b []byte) (card, error) {
 		return card{}, kafkaproto.Corruptf("card: %w", err)
 	}
 	if c.V != 1 {
-		return card{}, kafkaproto.Faultf(kerr.UnsupportedVersion, "card of version %d", c.V)
+		return card{}, kafkaproto.Faultf(kerr.UnsupportedVersion, "unsupported discovery response version %d", c.V)
 	}
 	if _, err := kafkaproto.ParseTopicID(c.Directory); err != nil || c.Node < -1 || len(c.Seeds) > maxSeeds {
-		return card{}, kafkaproto.Corruptf("card of directory %.40q, node %d, %d seeds", c.Directory, c.Node, len(c.Seeds))
+		return card{}, kafkaproto.Corruptf("invalid discovery response: directory %.40q, node %d, %d seeds", c.Directory, c.Node, len(c.Seeds))
 	}
 	if c.ClusterID != "" {
 		if _, err := kafkaproto.ParseTopicID(c.ClusterID); err != nil {
@@ -124,12 +124,12 @@ func (f *founding) judge() verdict {
 		c, ok := f.heard[addr]
 		switch {
 		case !ok:
-			return verdict{wait: fmt.Sprintf("seed %s does not answer", addr)}
+			return verdict{wait: fmt.Sprintf("seed %s does not respond", addr)}
 		case !slices.Equal(c.Seeds, f.own.Seeds):
 			return verdict{wait: fmt.Sprintf("seed %s was given the seeds %s, this broker %s", addr,
 				strings.Join(c.Seeds, ","), strings.Join(f.own.Seeds, ","))}
 		case c.Wants != f.own.Wants:
-			return verdict{err: fmt.Errorf("seed %s asks for the cluster id %q, this broker for %q", addr, c.Wants, f.own.Wants)}
+			return verdict{err: fmt.Errorf("seed %s is configured with cluster id %q, this broker with %q", addr, c.Wants, f.own.Wants)}
 		}
 		if c.Directory == f.own.Directory {
 			me = addr
@@ -170,7 +170,7 @@ func (f *founding) member() (verdict, bool) {
 		case id != "" && id != c.ClusterID:
 			return verdict{err: fmt.Errorf("the seeds belong to different clusters: %s and %s", id, c.ClusterID)}, true
 		case f.own.Wants != "" && f.own.Wants != c.ClusterID:
-			return verdict{err: fmt.Errorf("seed %s belongs to cluster %s, but sluice.cluster.id asks for %s", addr,
+			return verdict{err: fmt.Errorf("seed %s belongs to cluster %s, but sluice.cluster.id is %s", addr,
 				c.ClusterID, f.own.Wants)}, true
 		}
 		id = c.ClusterID
@@ -198,7 +198,7 @@ func number(founders []Founder) error {
 	taken := make(map[kafkaproto.NodeID]string)
 	for _, o := range founders {
 		if o.Node >= 0 && taken[o.Node] != "" {
-			return fmt.Errorf("the seeds %s and %s both ask for node.id %d", taken[o.Node], o.Peer, o.Node)
+			return fmt.Errorf("the seeds %s and %s both have node.id %d", taken[o.Node], o.Peer, o.Node)
 		}
 		if o.Node >= 0 {
 			taken[o.Node] = o.Peer

@@ -35,7 +35,7 @@ func TestFoundingVerdicts(t *testing.T) {
 		heard map[string]card
 		want  string
 	}{
-		"a seed is silent":  {mine, map[string]card{"a:1": mine, "b:1": fresh(2)}, "wait: seed c:1 does not answer"},
+		"a seed is silent":  {mine, map[string]card{"a:1": mine, "b:1": fresh(2)}, "wait: seed c:1 does not respond"},
 		"nobody has agreed": {mine, map[string]card{"a:1": mine, "b:1": fresh(2), "c:1": fresh(3)}, "wait: seed "},
 		"one has not agreed": {mine, map[string]card{"a:1": mine, "b:1": promised(2), "c:1": fresh(3)},
 			"wait: seed c:1 has not agreed"},
@@ -48,9 +48,9 @@ func TestFoundingVerdicts(t *testing.T) {
 			map[string]card{"a:1": mine, "b:1": fresh(2), "c:1": fresh(3)}, "wait: none of the seeds is this broker"},
 		"twice": {mine, map[string]card{"a:1": mine, "b:1": mine, "c:1": fresh(3)}, "error: the seeds a:1 and b:1 are the same"},
 		"same number": {mine, map[string]card{"a:1": mine, "b:1": with(fresh(2), func(c *card) { c.Node = 5 }),
-			"c:1": with(fresh(3), func(c *card) { c.Node = 5 })}, "error: the seeds b:1 and c:1 both ask for node.id 5"},
+			"c:1": with(fresh(3), func(c *card) { c.Node = 5 })}, "error: the seeds b:1 and c:1 both have node.id 5"},
 		"other cluster id": {mine, map[string]card{"a:1": mine, "b:1": with(fresh(2), func(c *card) { c.Wants = uuid(9) }),
-			"c:1": fresh(3)}, "error: seed b:1 asks for the cluster id"},
+			"c:1": fresh(3)}, "error: seed b:1 is configured with cluster id"},
 		"decided":   {mine, map[string]card{"b:1": member(2, 5, agreed...)}, "form: node 1 of 3"},
 		"a cluster": {mine, map[string]card{"a:1": mine, "c:1": member(9, 5, others...)}, "join: c:1"},
 		"two clusters": {mine, map[string]card{"b:1": member(8, 5, others...), "c:1": member(9, 6, others...)},
@@ -253,7 +253,7 @@ func TestJoinRefused(t *testing.T) {
 		f.startAll()
 		for values, want := range map[string]string{
 			"node.id=1":                     "another node.id",
-			"sluice.cluster.id=" + uuid(99): "sluice.cluster.id asks for",
+			"sluice.cluster.id=" + uuid(99): "but sluice.cluster.id is",
 		} {
 			key, value, _ := strings.Cut(values, "=")
 			s, _, err := config.NewStatic(config.Layer{Name: "test", Values: map[string]string{key: value}})

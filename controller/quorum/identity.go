@@ -81,7 +81,7 @@ func parseIdentity(data []byte) (*Identity, error) {
 	case "":
 		return nil, kafkaproto.Corruptf("there is no version")
 	default:
-		return nil, fmt.Errorf("version %.20q, and this release knows version 1: %w", version,
+		return nil, fmt.Errorf("version %.20q, and this release supports version 1: %w", version,
 			meta.ErrNewerRelease)
 	}
 	for _, key := range []string{"cluster.id", "directory.id"} {
@@ -148,12 +148,12 @@ func lostIdentity(img *meta.Image) *Identity {
 // check refuses a configuration that asks for another identity (Q6).
 func (id Identity) check(dir string, w wanted, img *meta.Image) error {
 	if w.clusterID != "" && w.clusterID != id.ClusterID {
-		return fmt.Errorf("data directory %s belongs to cluster %s, but sluice.cluster.id (%s) asks "+
-			"for %s: remove the setting to go on with %s, or give log.dirs another directory to "+
-			"begin a new cluster", dir, id.ClusterID, w.clusterFrom, w.clusterID, id.ClusterID)
+		return fmt.Errorf("data directory %s belongs to cluster %s, but sluice.cluster.id (%s) "+
+			"specifies %s: remove the setting to stay in %s, or set log.dirs to another directory "+
+			"to start a new cluster", dir, id.ClusterID, w.clusterFrom, w.clusterID, id.ClusterID)
 	}
 	if w.nodeID != nil && *w.nodeID != id.NodeID {
-		return fmt.Errorf("data directory %s belongs to node %d, but %s asks for %d: set it to %d, "+
+		return fmt.Errorf("data directory %s belongs to node %d, but %s specifies %d: set it to %d, "+
 			"or give this node a log.dirs of its own", dir, id.NodeID, w.nodeFrom, *w.nodeID, id.NodeID)
 	}
 	if c := img.ClusterID(); c != "" && c != id.ClusterID {
@@ -191,7 +191,7 @@ func settleIdentity(o Options, w wanted, img *meta.Image) (Identity, error) {
 	}
 	if found == nil {
 		if img.Version() > 0 {
-			return Identity{}, fmt.Errorf("%s is missing, and the metadata beside it knows %d brokers: "+
+			return Identity{}, fmt.Errorf("%s is missing, and the metadata lists %d brokers: "+
 				"restore the file of this node", path.Join(o.Dir, propertiesFile), len(img.Nodes()))
 		}
 		drawn, err := newIdentity(w, o.Random)

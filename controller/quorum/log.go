@@ -74,7 +74,7 @@ func replay(l metadataLog, img *meta.Image) (last *meta.Image, size int64, err e
 	from, end := kafkaproto.Offset(img.Version()), l.EndOffset()
 	if start := l.StartOffset(); from < start {
 		return nil, 0, kafkaproto.Corruptf("metadata log %s begins at offset %d, and no "+
-			"snapshot that can be read reaches it: restore the .checkpoint files of this directory",
+			"readable snapshot reaches that offset: restore the .checkpoint files of this directory",
 			l.Dir(), start)
 	}
 	if from > end {
@@ -93,7 +93,7 @@ func replay(l metadataLog, img *meta.Image) (last *meta.Image, size int64, err e
 			at, size = next, size+int64(len(buf))
 			continue
 		}
-		return nil, 0, kafkaproto.Corruptf("metadata log %s does not go on at offset %d", l.Dir(), at)
+		return nil, 0, kafkaproto.Corruptf("metadata log %s cannot be read past offset %d", l.Dir(), at)
 	}
 	return img, size, nil
 }
@@ -124,7 +124,7 @@ func applyBatches(img *meta.Image, buf []byte) (*meta.Image, error) {
 			return true, nil
 		}
 		if b.BaseOffset() != kafkaproto.Offset(img.Version()) {
-			return false, kafkaproto.Corruptf("a batch of offset %d where %d is next", b.BaseOffset(),
+			return false, kafkaproto.Corruptf("batch has offset %d, expected %d", b.BaseOffset(),
 				img.Version())
 		}
 		if b.IsControl() && b.Count() == 1 {
@@ -148,7 +148,7 @@ func decodeBatch(b batch.Batch) ([]meta.Record, error) {
 		return nil, err
 	}
 	if b.IsControl() || b.Count() < 1 {
-		return nil, kafkaproto.Corruptf("batch %d is not one of metadata records", b.BaseOffset())
+		return nil, kafkaproto.Corruptf("batch %d does not contain metadata records", b.BaseOffset())
 	}
 	var records []meta.Record
 	err := b.Each(maxBatch, func(r *batch.Record) (bool, error) {

@@ -111,7 +111,7 @@ func parseMembership(data []byte) (*membershipForm, error) {
 		return nil, kafkaproto.MarkCorrupt(err)
 	}
 	if f.Version != 1 {
-		return nil, fmt.Errorf("version %d, and this release knows version 1: %w", f.Version, meta.ErrNewerRelease)
+		return nil, fmt.Errorf("version %d, and this release supports version 1: %w", f.Version, meta.ErrNewerRelease)
 	}
 	for _, id := range []string{f.Directory, f.ClusterID} {
 		if _, err := kafkaproto.ParseTopicID(id); err != nil && (id != "" || f.Directory == "") {
@@ -119,7 +119,7 @@ func parseMembership(data []byte) (*membershipForm, error) {
 		}
 	}
 	if f.ClusterID != "" && (f.Node < 0 || checkFounders(f.Founders) != nil) {
-		return nil, kafkaproto.Corruptf("node %d with founders %v", f.Node, f.Founders)
+		return nil, kafkaproto.Corruptf("node %d with bootstrap voters %v", f.Node, f.Founders)
 	}
 	return &f, nil
 }
@@ -128,11 +128,11 @@ func parseMembership(data []byte) (*membershipForm, error) {
 func checkFounders(all []Founder) error {
 	for i, f := range all {
 		if _, err := kafkaproto.ParseTopicID(f.Directory); err != nil || f.Node < 0 || i > 0 && all[i-1].Node >= f.Node {
-			return kafkaproto.Corruptf("founder %d of directory %.40q", f.Node, f.Directory)
+			return kafkaproto.Corruptf("bootstrap voter %d of directory %.40q", f.Node, f.Directory)
 		}
 	}
 	if len(all) == 0 {
-		return kafkaproto.Corruptf("no founders")
+		return kafkaproto.Corruptf("no bootstrap voters")
 	}
 	return nil
 }

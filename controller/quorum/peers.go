@@ -52,7 +52,7 @@ func peersOf(img *meta.Image) map[kafkaproto.NodeID]transport.Peer {
 func (c *Controller) HandleCall(ctx context.Context, from kafkaproto.NodeID, method uint16, body []byte) ([]byte, error) {
 	switch {
 	case c.rep == nil:
-		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "this broker is alone")
+		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "this broker runs in single-node mode")
 	case method == MethodCommand && from >= 0:
 		return c.rep.command(ctx, body)
 	case method == MethodQuorum && from >= 0:
@@ -160,7 +160,7 @@ func (c *Controller) HandleStream(_ context.Context, from kafkaproto.NodeID, met
 	}
 	s := c.rep.shown.Load()
 	if s.img.Version() < least {
-		return nil, kafkaproto.Faultf(kerr.SnapshotNotFound, "the metadata here are of version %d, and %d is asked for",
+		return nil, kafkaproto.Faultf(kerr.SnapshotNotFound, "this broker has metadata version %d, but %d was requested",
 			s.img.Version(), least)
 	}
 	out, err := encodeImage(s.img, s.epoch, clock.Millis(c.o.Clock.Now()))
@@ -230,7 +230,7 @@ func (r *replicated) fetched(img *meta.Image, id snapshotID, err error) {
 		return
 	}
 	if err != nil {
-		r.c.logger.Warn("no metadata from another broker", "error", err)
+		r.c.logger.Warn("failed to fetch a metadata snapshot from a peer; retrying", "error", err)
 		r.fetchAt = r.c.o.Clock.Now().Add(fetchPause)
 		r.c.o.Clock.AfterFunc(fetchPause, r.c.kick)
 		return
@@ -238,7 +238,7 @@ func (r *replicated) fetched(img *meta.Image, id snapshotID, err error) {
 	if img.Version() <= r.core.image.Version() {
 		return
 	}
-	r.c.logger.Info("metadata taken from another broker", "version", img.Version())
+	r.c.logger.Info("loaded a metadata snapshot from a peer", "version", img.Version())
 	r.epoch = id.epoch
 	r.c.snap.last, r.c.snap.version, r.c.snap.bytes = &id, img.Version(), 0
 	r.advance(img, nil)

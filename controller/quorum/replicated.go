@@ -116,7 +116,7 @@ func OpenReplicated(o Options, g Cluster) (*Controller, error) {
 	r.c = c
 	c.cut = memberLog{r, path.Join(o.Dir, tp.String())}
 	img, snapshot, err := loadSnapshot(o.FS, c.cut.Dir(), func(file string, err error) {
-		c.logger.Warn("metadata snapshot is damaged, an older one, the log or another broker is asked instead",
+		c.logger.Warn("metadata snapshot is corrupt; using an older snapshot, the log or a peer instead",
 			"file", file, "error", err)
 	})
 	if err != nil {
@@ -317,7 +317,7 @@ func (r *replicated) catchUp() {
 		case at < r.p.LogStart(), r.self.failIfCorrupt(): // the log has changed meanwhile
 			continue
 		case err == nil:
-			err = kafkaproto.Corruptf("it does not go on")
+			err = kafkaproto.Corruptf("the read made no progress")
 			fallthrough
 		case kafkaproto.IsCorrupt(err) || errors.Is(err, meta.ErrNewerRelease):
 			r.fail(fmt.Errorf("metadata log %s at offset %d: %w", r.c.cut.Dir(), at, err))
@@ -403,7 +403,7 @@ func (r *replicated) found(now time.Time) {
 		r.core.submit(&pending{command: cmd, reply: func(_ meta.Result, err error) {
 			if err != nil {
 				r.founded = false // by the next leader, or by this one again
-				r.c.logger.Warn("the cluster was not founded", "command", fmt.Sprintf("%T", cmd), "error", err)
+				r.c.logger.Warn("failed to bootstrap the cluster; the active controller will retry", "command", fmt.Sprintf("%T", cmd), "error", err)
 			}
 		}}, now)
 	}

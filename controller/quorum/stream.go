@@ -34,7 +34,7 @@ func decodeAsk(b []byte) (least int64, err error) {
 		return 0, kafkaproto.Faultf(kerr.UnsupportedVersion, "request of version %d for the metadata image", b[0])
 	}
 	if len(b) != askSize {
-		return 0, kafkaproto.Corruptf("%d bytes are no request for the metadata image", len(b))
+		return 0, kafkaproto.Corruptf("%d bytes are not a valid request for the metadata image", len(b))
 	}
 	return int64(binary.BigEndian.Uint64(b[1:])), nil
 }
@@ -65,7 +65,7 @@ func readImage(r io.Reader) (*meta.Image, snapshotID, error) {
 		return nil, snapshotID{}, kafkaproto.Faultf(kerr.UnsupportedVersion, "metadata image of version %d", head[0])
 	}
 	if crc32.Checksum(head[:imageHead-4], castagnoli) != binary.BigEndian.Uint32(head[imageHead-4:]) {
-		return nil, snapshotID{}, kafkaproto.Corruptf("the head of a metadata image is damaged")
+		return nil, snapshotID{}, kafkaproto.Corruptf("the header of a metadata image is corrupt")
 	}
 	id := snapshotID{
 		kafkaproto.Offset(binary.BigEndian.Uint64(head[1:])), kafkaproto.LeaderEpoch(binary.BigEndian.Uint32(head[9:])),
@@ -82,7 +82,7 @@ func readImage(r io.Reader) (*meta.Image, snapshotID, error) {
 	case uint64(len(file)) != size:
 		return nil, id, kafkaproto.Corruptf("a metadata image of %d bytes has %d", size, len(file))
 	case crc32.Checksum(file, castagnoli) != binary.BigEndian.Uint32(head[21:]):
-		return nil, id, kafkaproto.Corruptf("a metadata image is damaged")
+		return nil, id, kafkaproto.Corruptf("a metadata image is corrupt")
 	}
 	img, err := decodeSnapshot(file, id)
 	return img, id, err

@@ -56,8 +56,8 @@ func (c *Controller) AddVoter(v Voter, within time.Duration) error {
 		return kafkaproto.Faultf(kerr.RequestTimedOut, "Aborted add voter operation for %s: no such broker runs in this cluster", v)
 	}
 	if !c.wouldVote(n, meta.VoteWanted) {
-		return kafkaproto.Faultf(kerr.InvalidRequest, "%s cannot vote: of %d brokers %d vote, all of which were asked for, or this "+
-			"one is drained", v, len(c.Image().Nodes()), len(have))
+		return kafkaproto.Faultf(kerr.InvalidRequest, "%s cannot vote: the cluster has %d brokers and %d voters, and either all voters were explicitly requested or "+
+			"this broker is draining", v, len(c.Image().Nodes()), len(have))
 	}
 	return c.wishVote(n, meta.WantVote, within)
 }
@@ -119,6 +119,6 @@ func (c *Controller) wishVote(n *meta.Node, change meta.BrokerChange, within tim
 		case <-over:
 		case <-c.stop:
 		}
-		return kafkaproto.Faultf(kerr.RequestTimedOut, "the voters are being changed: the wish is written down")
+		return kafkaproto.Faultf(kerr.RequestTimedOut, "the voter change is recorded and still in progress")
 	}
 }

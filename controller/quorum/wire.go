@@ -180,9 +180,9 @@ func decodeAnswer(b []byte) (answer, error) {
 	a := answer{outcome: e.Outcome, version: e.Version, err: e.Err.err()}
 	switch {
 	case a.outcome != outcomeDone && a.outcome != outcomeRefused && a.outcome != outcomeUnknown:
-		return answer{}, kafkaproto.Corruptf("an answer with outcome %.20q", string(a.outcome))
+		return answer{}, kafkaproto.Corruptf("unknown response outcome %.20q", string(a.outcome))
 	case a.version < 0:
-		return answer{}, kafkaproto.Corruptf("an answer of version %d", a.version)
+		return answer{}, kafkaproto.Corruptf("invalid version %d in a response", a.version)
 	}
 	a.result, err = take[meta.Result](e, results)
 	return a, err
@@ -245,7 +245,7 @@ func (e envelope) seal() ([]byte, error) {
 	}
 	if len(out) > transport.MaxCall {
 		return nil, kafkaproto.Faultf(kerr.InvalidRequest,
-			"%d bytes, and brokers exchange at most %d: divide the request", len(out), transport.MaxCall)
+			"%d bytes exceed the peer message limit of %d: split the request", len(out), transport.MaxCall)
 	}
 	return out, nil
 }
@@ -263,13 +263,13 @@ func unseal(b []byte) (e envelope, err error) {
 			return e, kafkaproto.Corruptf("deflated message: more than %d bytes, or %w", maxWire, err)
 		}
 	default:
-		return e, kafkaproto.Faultf(kerr.UnsupportedVersion, "message of form %d", b[0])
+		return e, kafkaproto.Faultf(kerr.UnsupportedVersion, "unknown message encoding %d", b[0])
 	}
 	if err := json.Unmarshal(plain, &e); err != nil {
 		return e, kafkaproto.Corruptf("message: %w", err)
 	}
 	if e.V < 1 || e.V > wireVersion {
-		return e, kafkaproto.Faultf(kerr.UnsupportedVersion, "message of version %d; this release knows %d",
+		return e, kafkaproto.Faultf(kerr.UnsupportedVersion, "message of version %d; this release supports %d",
 			e.V, wireVersion)
 	}
 	strict := json.NewDecoder(bytes.NewReader(plain))

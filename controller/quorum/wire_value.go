@@ -95,7 +95,7 @@ func flattenScalar(v reflect.Value) (any, error) {
 			return base64.RawURLEncoding.EncodeToString(b), nil
 		}
 	}
-	return nil, fmt.Errorf("a value of type %s does not travel", v.Type())
+	return nil, fmt.Errorf("cannot encode a value of type %s", v.Type())
 }
 
 // unflatten is flatten backwards: v takes what tree holds. An unknown field is UNSUPPORTED_VERSION.
@@ -209,5 +209,5 @@ func unflattenScalar(tree any, v reflect.Value) error {
 }
 
 func mismatch(tree any, v reflect.Value) error {
-	return fmt.Errorf("%T where %s is wanted", tree, v.Type())
+	return fmt.Errorf("got %T, expected %s", tree, v.Type())
 }

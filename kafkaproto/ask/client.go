@@ -109,13 +109,13 @@ func (a *Answer) skippedBatch() bool {
 }
 
 // ErrIncomplete means that something could not be looked at.
-var ErrIncomplete = errors.New("not everything could be looked at")
+var ErrIncomplete = errors.New("the search is incomplete")
 
 // Undecided is an ErrIncomplete that names a record which nobody can tell yet whether it counts, or nil.
 func (a *Answer) Undecided() error {
 	for _, p := range a.Partitions {
 		if u := p.Undecided; u != nil {
-			return fmt.Errorf("%w: %s/%d@%d has it and is not decided: a transaction that began at %d is open",
+			return fmt.Errorf("%w: %s/%d@%d matches but is not yet stable: a transaction that began at %d is open",
 				ErrIncomplete, a.Topic, p.Partition, u.From, p.LastStable)
 		}
 	}
@@ -167,7 +167,7 @@ func (c *Client) ask(ctx context.Context, q Query) (*Answer, error) {
 	}
 	r, ok := resp.(*Response)
 	if !ok {
-		return nil, fmt.Errorf("find records: answered by a %T", resp)
+		return nil, fmt.Errorf("find records: unexpected response type %T", resp)
 	}
 	if r.ErrorCode != 0 {
 		var k *kerr.Error
@@ -180,7 +180,7 @@ func (c *Client) ask(ctx context.Context, q Query) (*Answer, error) {
 		return nil, k
 	}
 	if r.Answer == nil {
-		return nil, errors.New("find records: the answer is empty")
+		return nil, errors.New("find records: the response is empty")
 	}
 	return r.Answer, nil
 }
@@ -190,9 +190,9 @@ func explain(err error) error {
 	hint := ""
 	switch text := err.Error(); {
 	case strings.Contains(text, "request key is unknown"):
-		hint = "; make the client with kgo.MaxVersions(ask.Versions())"
+		hint = "; create the client with kgo.MaxVersions(ask.Versions())"
 	case strings.Contains(text, "broker is too old"):
-		hint = "; only Sluice finds records by their keys, and these brokers are others"
+		hint = "; key lookup requires Sluice brokers"
 	}
 	return fmt.Errorf("find records: %w%s", err, hint)
 }

@@ -35,7 +35,7 @@ func ParseEncoding(s string) (Encoding, error) {
 			return e, nil
 		}
 	}
-	return "", fmt.Errorf("%q is no encoding: %v", s, Encodings)
+	return "", fmt.Errorf("unknown encoding %q: expected one of %v", s, Encodings)
 }
 
 // Decode gives the bytes that text stands for. Auto takes text for itself.

@@ -23,7 +23,7 @@ func (id ID) String() string {
 
 // ParseID reads what String gives.
 func ParseID(s string) (ID, error) {
-	wrong := fmt.Errorf("%q is no id of a record: <topic id>-<partition>-<offset>", s)
+	wrong := fmt.Errorf("%q is not a record id: expected <topic id>-<partition>-<offset>", s)
 	rest, offset, ok := cutLast(s)
 	topic, partition, ok2 := cutLast(rest)
 	if !ok || !ok2 {

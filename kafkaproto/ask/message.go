@@ -40,7 +40,7 @@ type Response struct {
 	Answer       *Answer
 }
 
-var errShort = errors.New("message is cut short")
+var errShort = errors.New("message is truncated")
 
 // Key implements kmsg.Request.
 func (*Request) Key() int16 { return Key }

@@ -88,9 +88,9 @@ func ParseWindow(from, to string, now time.Time) (Window, error) {
 	switch {
 	case to == "" || w.To > w.From || w.ToMs > w.FromMs:
 	case from == "":
-		return w, fmt.Errorf("to %q: nothing is before that", to)
+		return w, fmt.Errorf("to %q: the range is empty", to)
 	default:
-		return w, fmt.Errorf("to %q is not behind from %q", to, from)
+		return w, fmt.Errorf("to %q must be after from %q", to, from)
 	}
 	return w, nil
 }
@@ -160,7 +160,7 @@ func ParseCursor(s string) (Cursor, error) {
 		p, err := strconv.ParseUint(partition, 10, 31)
 		o, err2 := strconv.ParseUint(below, 10, 63)
 		if cmp.Or(err, err2) != nil {
-			return nil, fmt.Errorf("next: %q is not what an answer has given", s)
+			return nil, fmt.Errorf("next: %q is not a cursor from a previous response", s)
 		}
 		c[int32(p)] = kafkaproto.Offset(o)
 	}

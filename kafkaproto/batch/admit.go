@@ -106,7 +106,7 @@ func (c *Check) next(p []byte) (size int, ok bool, err error) {
 	length := int32(binary.BigEndian.Uint32(p[atLength:]))
 	if length < legacyOverhead {
 		return 0, false, kafkaproto.Faultf(kerr.CorruptMessage,
-			"batch length %d in %v is less than the smallest, %d", length, c.Partition,
+			"batch length %d in %v is less than the minimum, %d", length, c.Partition,
 			legacyOverhead)
 	}
 	if len(p) <= atMagic {
@@ -129,7 +129,7 @@ func (c *Check) frame(records []byte) (Batch, error) {
 	}
 	if !ok {
 		return nil, kafkaproto.Faultf(kerr.InvalidRecord,
-			"%d bytes for %v hold no whole record batch", len(records), c.Partition)
+			"%d bytes for %v hold no complete record batch", len(records), c.Partition)
 	}
 	if magic := records[atMagic]; magic != magic2 {
 		return nil, kafkaproto.Faultf(kerr.InvalidRecord,
@@ -333,7 +333,7 @@ func (c *Check) malformed(b Batch, payload []byte) error {
 				c.Partition, err)
 		}
 	}
-	return kafkaproto.Faultf(kerr.InvalidRecord, "%d bytes behind the last of %d records in %v",
+	return kafkaproto.Faultf(kerr.InvalidRecord, "%d bytes after the last of %d records in %v",
 		len(payload)-d.at, b.Count(), c.Partition)
 }
 
@@ -344,7 +344,7 @@ func (c *Check) recompress(a *Admitted, payload []byte, target Codec) error {
 	out := make([]byte, HeaderSize, len(b))
 	out, err := target.shrink(out, payload, c.Compression.Level)
 	if err == nil && len(out) > MaxSize {
-		err = fmt.Errorf("%d bytes are more than a batch can be", len(out))
+		err = fmt.Errorf("%d bytes exceed the maximum batch size", len(out))
 	}
 	if err != nil {
 		return kafkaproto.Faultf(kerr.InvalidRecord, "compress batch in %v as %v: %v", c.Partition,

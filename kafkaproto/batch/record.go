@@ -213,7 +213,7 @@ func (d *decoder) next() error {
 	case size < minBody:
 		return fmt.Errorf("record length %d at byte %d is less than %d", size, d.at, minBody)
 	case int(size) > len(d.p)-q:
-		return fmt.Errorf("record of %d bytes at byte %d goes beyond the %d there are", size, d.at,
+		return fmt.Errorf("record of %d bytes at byte %d exceeds the %d available", size, d.at,
 			len(d.p))
 	}
 	body, start := d.p[q:q+int(size):q+int(size)], d.at
@@ -346,7 +346,7 @@ func (b Batch) decodeRecords(payload []byte, copyHeaders bool, fn func(r *Record
 		}
 	}
 	if d.at != len(payload) {
-		return b.blame(fmt.Errorf("%d bytes behind the last of %d records", len(payload)-d.at,
+		return b.blame(fmt.Errorf("%d bytes after the last of %d records", len(payload)-d.at,
 			b.Count()))
 	}
 	return nil

@@ -81,7 +81,7 @@ func bit(b bool) byte {
 	return 0
 }
 
-var errCut = errors.New("InitProducerId 6 is cut short")
+var errCut = errors.New("InitProducerId 6 is truncated")
 
 // ReadFrom decodes a request. Tags are stepped over.
 func (r *InitProducerIDRequest) ReadFrom(src []byte) error {
@@ -119,7 +119,7 @@ func skipTags(b []byte) error {
 		b = b[n+int(size):]
 	}
 	if len(b) > 0 {
-		return errors.New("InitProducerId 6 goes on behind its end")
+		return errors.New("InitProducerId 6 has trailing bytes")
 	}
 	return nil
 }

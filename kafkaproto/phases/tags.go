@@ -60,7 +60,7 @@ func (s *State) Append(dst []byte) []byte {
 // ReadState decodes a State.
 func ReadState(b []byte) (*State, error) {
 	if len(b) < 8 || (len(b)-8)%outcomeBytes != 0 {
-		return nil, kafkaproto.Corruptf("%d bytes are no state of a transaction in two phases", len(b))
+		return nil, kafkaproto.Corruptf("%d bytes are not a valid two-phase transaction state", len(b))
 	}
 	s := &State{PreparedMs: int64(binary.BigEndian.Uint64(b))}
 	for b = b[8:]; len(b) > 0; b = b[outcomeBytes:] {

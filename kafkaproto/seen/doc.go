@@ -40,7 +40,7 @@ func Replicas(tags *kmsg.Tags) ([]kafkaproto.NodeID, error) {
 		}
 	})
 	if len(value)%4 != 0 {
-		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "%d bytes are no list of brokers", len(value))
+		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "%d bytes are not a valid list of brokers", len(value))
 	}
 	var out []kafkaproto.NodeID
 	for ; len(value) > 0; value = value[4:] {

@@ -246,7 +246,7 @@ func (c *Conn) report(err error) bool {
 		return true
 	}
 	if !errors.Is(err, io.EOF) {
-		c.srv.logger.Debug("connection lost", "peer", c.RemoteAddr().String(), "err", err)
+		c.srv.logger.Debug("connection lost", "peer", c.RemoteAddr().String(), "error", err)
 	}
 	return false
 }

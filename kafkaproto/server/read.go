@@ -133,11 +133,11 @@ func (c *Conn) turnAway(s stranger) error {
 		c.armWrite()
 		_, _ = c.nc.Write([]byte(httpHint))
 		return &refusedError{RefusedStranger,
-			"HTTP request on a Kafka listener: answered 400 and closed", nil}
+			"HTTP request on a Kafka listener: responded with 400 and closed the connection", nil}
 	}
 	return &refusedError{RefusedStranger,
-		"TLS handshake on a PLAINTEXT listener: connection closed; " +
-			"the client has security.protocol=SSL, or the listener should", nil}
+		"TLS handshake on a PLAINTEXT listener: connection " +
+			"closed; match the client's security.protocol to the listener", nil}
 }
 
 // readBody reads size bytes into a buffer of their own. On an error it gives the buffer too.
@@ -375,7 +375,7 @@ func (c *Conn) handshakeFailed(err error) {
 	case errors.Is(err, io.EOF):
 		return // a port check, by a load balancer for one
 	case errors.As(err, &header) && header.Conn != nil:
-		why = "the client speaks no TLS; it has security.protocol=PLAINTEXT, or the listener should"
+		why = "the client is not using TLS; match its security.protocol to the listener"
 		if sniff([4]byte(header.RecordHeader[:4])) == strangerHTTP {
 			why = "plain HTTP request"
 			_, _ = c.raw.Write([]byte(httpHint))
@@ -385,7 +385,7 @@ func (c *Conn) handshakeFailed(err error) {
 	if report := c.srv.opt.OnHandshakeFailure; report != nil {
 		report(c, why)
 	}
-	c.stray(slog.LevelWarn, "TLS handshake failed: connection closed", "err", why)
+	c.stray(slog.LevelWarn, "TLS handshake failed: connection closed", "error", why)
 }
 
 // remoteIP is the address that limits and log lines count by.

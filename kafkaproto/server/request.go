@@ -85,7 +85,7 @@ func (p *Payload) sizes() (wire, memory int64) {
 		memory += int64(len(k.Buf))
 	}
 	if wire > math.MaxInt32 {
-		panic(fmt.Sprintf("server: answer of %d bytes is above the protocol's limit", wire))
+		panic(fmt.Sprintf("server: response of %d bytes is above the protocol's limit", wire))
 	}
 	return wire, memory
 }

@@ -114,12 +114,12 @@ func (l *tlsLoader) current() *tls.Config {
 		// read once both are there. Each state of the files is logged once.
 		if l.mu.failed == nil || *l.mu.failed != stamp {
 			l.mu.failed = &stamp
-			l.logger.Error("TLS files changed and can't be read; the old ones stay", "err", err)
+			l.logger.Error("failed to reload changed TLS files; the previous certificates stay in use until the files are fixed", "error", err)
 		}
 		return l.mu.conf
 	}
 	l.mu.stamp, l.mu.conf, l.mu.failed = stamp, conf, nil
-	l.logger.Info("TLS files changed and were read again", "cert", l.files.Cert)
+	l.logger.Info("reloaded changed TLS files", "cert", l.files.Cert)
 	return conf
 }
 

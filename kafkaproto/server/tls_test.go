@@ -267,7 +267,7 @@ func TestTLSReload(t *testing.T) {
 func TestNoTLS(t *testing.T) {
 	certs := newCerts(t)
 	for _, tc := range []struct{ name, send, answer, line string }{
-		{"kafka", string(frame([]byte("\x00\x12\x00\x03\x00\x00\x00\x01"))), "", "speaks no TLS"},
+		{"kafka", string(frame([]byte("\x00\x12\x00\x03\x00\x00\x00\x01"))), "", "is not using TLS"},
 		{"http", "GET / HTTP/1.1\r\n\r\n", httpHint, "plain HTTP"},
 		{"port check", "", "", ""},
 	} {

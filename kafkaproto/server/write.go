@@ -142,10 +142,10 @@ func (c *Conn) writeFailed(err error) {
 	var short *shortFileError
 	switch {
 	case errors.As(err, &short):
-		c.srv.logger.Error("answer cut: file range can't be read", "peer", c.RemoteAddr().String(), "err", err)
+		c.srv.logger.Error("failed to read a file range for a response: connection closed", "peer", c.RemoteAddr().String(), "error", err)
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		c.srv.observer.Refused(c.listener, RefusedStuck)
-		c.stray(slog.LevelWarn, "client does not take its answers: connection closed",
+		c.stray(slog.LevelWarn, "client is not reading its responses: connection closed",
 			"timeout", c.srv.opt.WriteTimeout)
 		if t, ok := c.raw.(*net.TCPConn); ok {
 			_ = t.SetLinger(0) // else the kernel keeps what is unsent for minutes

@@ -108,7 +108,7 @@ func parse[T any](name string, b []byte, size int, decode func([]byte) T,
 	follows func(prev, e T) bool,
 ) ([]T, error) {
 	if len(b)%size != 0 {
-		return nil, kafkaproto.Corruptf("%s: %d bytes are no whole number of %d-byte entries", name, len(b), size)
+		return nil, kafkaproto.Corruptf("%s: %d bytes are not a whole number of %d-byte entries", name, len(b), size)
 	}
 	out := make([]T, 0, len(b)/size)
 	for at := 0; at < len(b); at += size {

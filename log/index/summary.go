@@ -26,8 +26,8 @@ type NewerError struct {
 }
 
 func (e *NewerError) Error() string {
-	return fmt.Sprintf("%s has format version %d; this sluice reads up to %d: use the newer one, "+
-		"or remove the file to have it made again", e.File, e.Version, e.Known)
+	return fmt.Sprintf("%s has format version %d; this sluice reads up to %d: use the newer "+
+		"release, or remove the file to rebuild it", e.File, e.Version, e.Known)
 }
 
 // Count is how many entries of a file are valid, and the CRC-32C over their bytes.
@@ -203,7 +203,7 @@ func ParseSumFile(b []byte) (SumHeader, []Sum, error) {
 func (c Count) Take(file string, b []byte, size int) ([]byte, error) {
 	n := int64(c.N) * int64(size)
 	if n > int64(len(b)) {
-		return nil, kafkaproto.Corruptf("%s: %d entries expected, %d bytes there", file, c.N, len(b))
+		return nil, kafkaproto.Corruptf("%s: %d entries expected, %d bytes found", file, c.N, len(b))
 	}
 	if got := CRC(0, b[:n]); got != c.CRC {
 		return nil, kafkaproto.Corruptf("%s: CRC of %d entries is %08x, not %08x", file, c.N, got, c.CRC)

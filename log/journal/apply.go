@@ -33,7 +33,7 @@ func (g *GroupState) Apply(b Body) error {
 		g.HardState.Commit = max(g.HardState.Commit, v.Index)
 	case Synced:
 		if v.Offset < 0 || v.Segment < 0 || v.Position < 0 {
-			return fmt.Errorf("synced mark below zero: %+v", v)
+			return fmt.Errorf("negative recovery point: %+v", v)
 		}
 		g.Synced = v
 	case SwapIntent:
@@ -46,7 +46,7 @@ func (g *GroupState) Apply(b Body) error {
 	case SwapDone:
 		g.dropSwap(v.ID)
 	default:
-		return fmt.Errorf("%T is no record of a group", b)
+		return fmt.Errorf("%T is not a Raft group record", b)
 	}
 	return nil
 }
@@ -83,9 +83,9 @@ func (g *GroupState) applySide(v Side) error {
 	case v.Kind == SideNoop && v.Term <= term:
 		return fmt.Errorf("no-op %d of term %d, not above %d", v.Index, v.Term, term)
 	case v.Kind != SideNoop && v.Term != term:
-		return fmt.Errorf("%v entry %d of term %d, where %d is in force", v.Kind, v.Index, v.Term, term)
+		return fmt.Errorf("%v entry %d has term %d, but the current term is %d", v.Kind, v.Index, v.Term, term)
 	case v.Kind < SideNoop || v.Kind > SideConfV2:
-		return fmt.Errorf("side entry %d of unknown kind %d", v.Index, v.Kind)
+		return fmt.Errorf("non-data entry %d of unknown kind %d", v.Index, v.Kind)
 	}
 	if v.Kind == SideLogStart {
 		if _, err := ParseLogStart(v.Data); err != nil {
@@ -99,7 +99,7 @@ func (g *GroupState) applySide(v Side) error {
 // applyTrunc implements R3: what stood from v.Index on is void.
 func (g *GroupState) applyTrunc(v Trunc) error {
 	if v.Index < g.FirstIndex() {
-		return fmt.Errorf("truncation at %d, below the window's %d", v.Index, g.FirstIndex())
+		return fmt.Errorf("truncation at %d, before the first retained index %d", v.Index, g.FirstIndex())
 	}
 	g.voidFrom(v.Index)
 	g.Trunc = v
@@ -110,7 +110,7 @@ func (g *GroupState) applyTrunc(v Trunc) error {
 // must go, as the entry that comes to stand at its index may have its old term again.
 func (g *GroupState) applyReset(v Reset) error {
 	if v.Last+1 < g.FirstIndex() || v.Last == math.MaxUint64 {
-		return fmt.Errorf("reset to %d, below the window's %d", v.Last, g.FirstIndex())
+		return fmt.Errorf("reset to %d, before the first retained index %d", v.Last, g.FirstIndex())
 	}
 	g.voidFrom(v.Last + 1)
 	if g.Trunc.Index > v.Last {
@@ -135,7 +135,7 @@ func (g *GroupState) voidFrom(index uint64) {
 func (g *GroupState) applyWindow(v Window) error {
 	if v.FirstIndex < g.FirstIndex() || v.Term > maxTerm || v.Term < g.Window.Term ||
 		v.FirstOffset < g.Window.FirstOffset || v.LogStart < 0 {
-		return fmt.Errorf("window %+v after %+v", v, g.Window)
+		return fmt.Errorf("retained Raft log start %+v cannot follow %+v", v, g.Window)
 	}
 	out := sort.Search(len(g.Sides), func(i int) bool { return g.Sides[i].Index >= v.FirstIndex })
 	term := g.Window.Term
@@ -144,14 +144,14 @@ func (g *GroupState) applyWindow(v Window) error {
 	}
 	if out > 0 || g.Window.FirstIndex > 0 {
 		if v.Term != term {
-			return fmt.Errorf("window at %d says term %d before it, the log says %d",
+			return fmt.Errorf("retained Raft log at %d has previous term %d, but the log has %d",
 				v.FirstIndex, v.Term, term)
 		}
 	}
 	if out < len(g.Sides) {
 		if s := g.Sides[out]; s.AtOffset < v.FirstOffset || s.Term < v.Term ||
 			(s.Kind == SideNoop) == (s.Term == v.Term) {
-			return fmt.Errorf("window %+v before %v entry %d of term %d at offset %d",
+			return fmt.Errorf("retained Raft log start %+v conflicts with %v entry %d of term %d at offset %d",
 				v, s.Kind, s.Index, s.Term, s.AtOffset)
 		}
 	}
@@ -179,7 +179,7 @@ func (g *GroupState) applySnap(v Snap) error {
 	if v.Index+1 < g.FirstIndex() || v.Index == math.MaxUint64 ||
 		v.Term > maxTerm || v.Term < g.Window.Term ||
 		v.NextOffset < 0 || v.LogStart < 0 || v.LogStart > v.NextOffset {
-		return fmt.Errorf("snapshot %+v over window %+v", v, g.Window)
+		return fmt.Errorf("snapshot %+v conflicts with retained Raft log start %+v", v, g.Window)
 	}
 	g.Sides = nil
 	g.Window = Window{FirstIndex: v.Index + 1, Term: v.Term, FirstOffset: v.NextOffset,

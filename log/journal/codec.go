@@ -107,7 +107,7 @@ func checkBody(b Body) error {
 	switch v := b.(type) {
 	case Side:
 		if len(v.Data) > maxSideBytes {
-			return fmt.Errorf("side entry with %d bytes of data, above %d", len(v.Data), maxSideBytes)
+			return fmt.Errorf("non-data entry with %d bytes of data, above %d", len(v.Data), maxSideBytes)
 		}
 	case Opened:
 		if len(v.BootID) > maxBootID {

@@ -59,7 +59,7 @@ func dumpFile(fsys vfs.FS, dir string, seq uint64, out *bufio.Writer) error {
 					size-fr.pos)
 				return nil
 			}
-			fmt.Fprintf(out, "%10d  %d bytes that are no record\n", fr.pos, next-fr.pos)
+			fmt.Fprintf(out, "%10d  %d bytes that are not a valid record\n", fr.pos, next-fr.pos)
 			fr.pos = next
 			continue
 		}

@@ -65,7 +65,7 @@ func (j *Journal) writeCheckpoint(w *walFile) error {
 	sealFrames(last, w.seq, w.off)
 	if n, err := w.f.WriteAt(last, w.off); err != nil {
 		if n == len(last) {
-			j.fail(fmt.Errorf("%s may be whole or not: %w", walName(w.seq), err))
+			j.fail(fmt.Errorf("%s may be incomplete: %w", walName(w.seq), err))
 		}
 		return err
 	}
@@ -90,7 +90,7 @@ func (j *Journal) roll() error {
 			return j.mu.failed
 		}
 		j.mu.cur.isNew, j.mu.rollAt = old.isNew, old.off+j.o.ExtendBytes
-		j.tellFull("the next journal file cannot be made, the current one goes on", err)
+		j.tellFull("failed to create the next journal file; the current file stays in use; check free disk space", err)
 		return nil
 	}
 	j.mu.retired = append(j.mu.retired, old)
@@ -122,7 +122,7 @@ func (j *Journal) extend() {
 	n, err := writeZeros(cur.f, cur.size, j.o.ExtendBytes)
 	cur.size += n
 	if err != nil {
-		j.tellFull("journal file cannot be extended", err)
+		j.tellFull("failed to preallocate journal space; check free disk space", err)
 		return
 	}
 	j.mu.full = false
@@ -140,7 +140,7 @@ func (j *Journal) tellFull(what string, err error) {
 func (j *Journal) remove(w walFile) {
 	err := errors.Join(w.f.Close(), j.fs.Remove(path.Join(j.dir, walName(w.seq))))
 	if err != nil {
-		j.o.Logger.Warn("old journal file not removed", "file", walName(w.seq), "error", err)
+		j.o.Logger.Warn("failed to remove an old journal file", "file", walName(w.seq), "error", err)
 	}
 }
 
@@ -171,7 +171,7 @@ func (j *Journal) makeReserve() {
 	j.mu.reserve, j.mu.reserveAt = size, 0
 	if err != nil {
 		j.mu.reserveAt = j.mu.pos + Pos(j.o.ExtendBytes/8)
-		j.tellFull("no reserve for the journal", err)
+		j.tellFull("failed to create the journal's reserve file; check free disk space", err)
 	}
 }
 
@@ -194,7 +194,7 @@ func (j *Journal) adoptReserve() {
 		return
 	}
 	if err := j.fs.Remove(name); err != nil {
-		j.o.Logger.Warn("bad reserve file not removed", "error", err)
+		j.o.Logger.Warn("failed to remove an invalid journal reserve file", "error", err)
 	}
 }
 

@@ -274,7 +274,7 @@ type DamageError struct {
 
 // Error gives the sentence.
 func (e *DamageError) Error() string {
-	return fmt.Sprintf("journal file %s is damaged at byte %d: %s", e.File, e.Pos, e.What)
+	return fmt.Sprintf("journal file %s is corrupt at byte %d: %s", e.File, e.Pos, e.What)
 }
 
 func damagef(seq uint64, pos int64, format string, args ...any) error {

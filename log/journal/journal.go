@@ -166,7 +166,7 @@ func (j *Journal) applyAll(recs []Record) {
 		j.mu.undo = append(j.mu.undo, u)
 		if err := st.Apply(r); err != nil {
 			j.rollback()
-			panic(fmt.Sprintf("journal: record of group %v breaks a rule: %v", r.Group, err))
+			panic(fmt.Sprintf("journal: record of group %v violates an invariant: %v", r.Group, err))
 		}
 	}
 }
@@ -196,7 +196,7 @@ func (j *Journal) write(buf []byte) error {
 			cut = cur.f.Sync()
 		}
 		if cut != nil {
-			j.fail(fmt.Errorf("cut %s back to %d after a failed write: %w", walName(cur.seq), cur.off, cut))
+			j.fail(fmt.Errorf("truncate %s to %d after a failed write: %w", walName(cur.seq), cur.off, cut))
 		}
 		cur.size = cur.off
 		return err
@@ -211,7 +211,7 @@ func (j *Journal) write(buf []byte) error {
 func (j *Journal) fail(err error) {
 	if j.mu.failed == nil {
 		j.mu.failed = fmt.Errorf("journal stopped: %w", err)
-		j.o.Logger.Error("journal stopped", "dir", j.dir, "error", err)
+		j.o.Logger.Error("journal stopped and accepts no writes; check the disk and restart the broker", "dir", j.dir, "error", err)
 	}
 }
 

@@ -295,7 +295,7 @@ func TestDump(t *testing.T) {
 	writeAll(t, fs, name, b)
 	out.Reset()
 	mustDo(t, Dump(fs, testDir, &out))
-	if s := out.String(); !strings.Contains(s, "bytes that are no record") || !strings.Contains(s,
+	if s := out.String(); !strings.Contains(s, "bytes that are not a valid record") || !strings.Contains(s,
 		"trunc Bw") {
 		t.Errorf("dump of a damaged file:\n%s", s)
 	}

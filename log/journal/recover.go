@@ -103,7 +103,7 @@ func recoverWith(fsys vfs.FS, dir string, replay func(seq uint64) (*replayed, er
 		}
 		if seq != 1 && (i == 0 || seqs[i-1] != seq-1) {
 			return &recovery{state: r.state},
-				damagef(seq, r.end, "the checkpoint is not whole and the file before it is missing")
+				damagef(seq, r.end, "the checkpoint is incomplete and the previous file is missing")
 		}
 		rec.unfinished = append(rec.unfinished, seq)
 	}
@@ -146,11 +146,11 @@ func replayPath(fsys vfs.FS, dir string, seq uint64) (r *replayed, err error) {
 // start begins the file behind the recovered one, makes it durable and removes the others.
 func (j *Journal) start(rec *recovery) error {
 	if r := rec.cut; r != nil {
-		j.o.Logger.Warn("journal cut at its torn end: what follows was never synced",
+		j.o.Logger.Warn("truncated the journal's torn tail, which was never synced",
 			"file", walName(r.seq), "at", r.end, "bytes", r.torn)
 	}
 	for _, seq := range rec.unfinished {
-		j.o.Logger.Info("journal file begun and not finished is removed", "file", walName(seq))
+		j.o.Logger.Info("removing an incomplete journal file", "file", walName(seq))
 		if err := j.fs.Remove(path.Join(j.dir, walName(seq))); err != nil {
 			return err
 		}
@@ -169,7 +169,7 @@ func (j *Journal) start(rec *recovery) error {
 	}
 	for _, seq := range rec.stale {
 		if err := j.fs.Remove(path.Join(j.dir, walName(seq))); err != nil {
-			j.o.Logger.Warn("old journal file not removed", "file", walName(seq), "error", err)
+			j.o.Logger.Warn("failed to remove an old journal file", "file", walName(seq), "error", err)
 		}
 	}
 	j.extend()

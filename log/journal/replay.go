@@ -48,7 +48,7 @@ func replayFile(f vfs.File, seq uint64) (*replayed, error) {
 			return r, nil
 		case st == stopBad:
 			r.whole = cp.done
-			return r, r.stopAt(fr, fr.pos, "bytes that are no record")
+			return r, r.stopAt(fr, fr.pos, "invalid record")
 		}
 		if err := r.apply(&cp, f); err != nil {
 			r.end, r.whole = f.pos, cp.done
@@ -68,7 +68,7 @@ func (r *replayed) stopAt(fr *frameReader, pos int64, what string) error {
 		return err
 	}
 	if below {
-		r.damaged = damagef(r.seq, pos, "%s, below a mark that says synced", what)
+		r.damaged = damagef(r.seq, pos, "%s, before a sync mark", what)
 	}
 	return nil
 }
@@ -106,7 +106,7 @@ func (r *replayed) apply(cp *checkpointReader, f frame) error {
 		return nil
 	case kindMark:
 		if len(f.body) != 8 || be.Uint64(f.body) > uint64(f.pos) {
-			return fmt.Errorf("mark of %d bytes that speaks of what comes after it", len(f.body))
+			return fmt.Errorf("sync mark of %d bytes is malformed or points past itself", len(f.body))
 		}
 		return nil
 	}

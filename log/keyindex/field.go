@@ -29,7 +29,7 @@ const (
 func ParseField(s string) (Field, error) {
 	name, isHeader := strings.CutPrefix(s, header)
 	if Field(s) != Key && (!isHeader || name == "" || strings.ContainsAny(name, ",\x00")) {
-		return "", fmt.Errorf("%q is neither %q nor %q and the name of a header", s, Key, header)
+		return "", fmt.Errorf("%q is neither %q nor %q followed by a header name", s, Key, header)
 	}
 	return Field(s), nil
 }

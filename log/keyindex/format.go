@@ -126,7 +126,7 @@ func seal(b []byte, no uint32) {
 func (b *block) read(r io.ReaderAt, no uint32) error {
 	if n, err := r.ReadAt(b[:], int64(no)*BlockSize); n < BlockSize {
 		if err == nil || err == io.EOF {
-			return kafkaproto.Corruptf("key index: block %d is cut short", no)
+			return kafkaproto.Corruptf("key index: block %d is truncated", no)
 		}
 		return fmt.Errorf("key index: block %d: %w", no, err)
 	}
@@ -193,7 +193,7 @@ func (f *File) readFoot(b []byte, last uint32) error {
 		f.parts = append(f.parts, q)
 	}
 	if at != last {
-		return kafkaproto.Corruptf("key index: parts end at block %d, the foot is %d", at, last)
+		return kafkaproto.Corruptf("key index: parts end at block %d, the footer is at %d", at, last)
 	}
 	return nil
 }

@@ -19,9 +19,9 @@ func At(l Log, off kafkaproto.Offset, uncommitted, noValue bool) (ask.Found, err
 		case off < f.LogStart:
 			f.Note = fmt.Sprintf("offset %d was deleted: the log starts at %d", off, f.LogStart)
 		case off >= f.HighWatermark:
-			f.Note = fmt.Sprintf("offset %d is not there yet: the log ends at %d", off, f.HighWatermark)
+			f.Note = fmt.Sprintf("offset %d does not exist yet: the log ends at %d", off, f.HighWatermark)
 		case off >= limit:
-			f.Note = fmt.Sprintf("offset %d is not decided: a transaction that began at %d is open", off, limit)
+			f.Note = fmt.Sprintf("offset %d is not yet stable: a transaction that began at %d is open", off, limit)
 		default:
 			err = at(l, off, uncommitted, noValue, &f)
 		}

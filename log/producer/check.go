@@ -91,7 +91,7 @@ func (s *State) Check(b Batch, o CheckOptions) (Verdict, error) {
 	}
 	if v.txnFirst >= 0 && !b.Transactional {
 		return Verdict{}, kafkaproto.Faultf(kerr.InvalidTxnState,
-			"producer %d has a transaction open since offset %d: a batch outside of it is refused",
+			"producer %d has a transaction open since offset %d: a batch outside of it is rejected",
 			b.Producer, v.txnFirst)
 	}
 	return Verdict{}, nil
@@ -141,11 +141,11 @@ func (s *State) checkSequence(v *view, b Batch) error {
 	if w, ok := s.verifications[b.Producer]; ok && b.Transactional {
 		if w.bumps && b.BaseSequence != 0 && v.n == 0 {
 			return outOfOrder(b,
-				"producers of transaction version 2 begin at 0 where nothing of them is known")
+				"an unknown producer must start at sequence 0 with transaction version 2")
 		}
 		if b.BaseSequence > w.lowest {
 			return kafkaproto.Faultf(kerr.OutOfOrderSequenceNumber,
-				"sequence %d of producer %d, epoch %d: %d was to come first and is still to be written",
+				"sequence %d of producer %d, epoch %d: sequence %d must be written first",
 				b.BaseSequence, b.Producer, b.Epoch, w.lowest)
 		}
 	}

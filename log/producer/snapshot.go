@@ -175,7 +175,7 @@ func Load(b []byte, o Options) (*State, kafkaproto.Offset, error) {
 		}
 	}
 	if len(d.b) != 0 {
-		return nil, 0, kafkaproto.Corruptf("%d bytes behind the producer state", len(d.b))
+		return nil, 0, kafkaproto.Corruptf("%d bytes after the producer state", len(d.b))
 	}
 	s.end = end
 	return s, end, nil

@@ -58,7 +58,7 @@ func (s *Segment) writable() error {
 	case s.broken.Load():
 		return ErrBroken
 	case s.fileSize != s.w.size:
-		return fmt.Errorf("%d bytes behind the end at %d must be cut first: %w",
+		return fmt.Errorf("%d bytes after the end at %d must be truncated first: %w",
 			s.fileSize-s.w.size, s.w.size, ErrStale)
 	}
 	return nil
@@ -97,7 +97,7 @@ func (s *Segment) check(b []byte) (first batch.Header, err error) {
 func (s *Segment) undo(err error) error {
 	if cut := s.log.file.Truncate(s.w.size); cut != nil {
 		s.broken.Store(true)
-		return s.errorf("append: %w: %w; and cutting it back: %w", ErrBroken, err, cut)
+		return s.errorf("append: %w: %w; truncating the partial write: %w", ErrBroken, err, cut)
 	}
 	if !vfs.IsNoSpace(err) && !errors.Is(err, io.ErrShortWrite) {
 		s.broken.Store(true)

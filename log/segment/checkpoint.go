@@ -55,7 +55,7 @@ func ParseEpochs(b []byte) ([]EpochStart, error) {
 	b, whole := bytes.CutSuffix(b, []byte("\n"))
 	lines := bytes.Split(b, []byte("\n"))
 	if len(lines) < 2 || !whole { // the last number may be cut off
-		return nil, kafkaproto.Corruptf("%d lines, the last one ended: %t", len(lines), whole)
+		return nil, kafkaproto.Corruptf("%d lines, final newline: %t", len(lines), whole)
 	}
 	version, err := parseNumber(lines[0], math.MaxInt32)
 	if err != nil {

@@ -84,7 +84,7 @@ func (s *Segment) Seal() error {
 	}
 	if s.txnsLost {
 		s.mu.Unlock()
-		return s.corruptf("seal: .txnindex was damaged, and SetAborted was not called")
+		return s.corruptf("seal: .txnindex was corrupt, and SetAborted was not called")
 	}
 	s.sealing = true
 	s.w.addTime()

@@ -208,7 +208,7 @@ func RemoveHalfKeys(fsys vfs.FS, dir string, names []string) error {
 	for _, name := range names {
 		if base, _, ok := strings.Cut(name, extKeys); ok && len(base) == 20 && strings.HasSuffix(name, keysTmp) {
 			if err := fsys.Remove(path.Join(dir, name)); err != nil {
-				return fmt.Errorf("remove half a key index: %w", err)
+				return fmt.Errorf("remove incomplete key index: %w", err)
 			}
 		}
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // errIndex means that an index on disk is not what was written: it is made anew.
-var errIndex = errors.New("index is damaged")
+var errIndex = errors.New("index is corrupt")
 
 // Which indexes of a sealed segment had their CRC verified since Open.
 const (
@@ -224,7 +224,7 @@ func (s *Segment) rebuilt(f vfs.File) (*builder, error) {
 		b.add(h, head, 0)
 	}
 	if b.next != old.NextOffset || b.lastHeader != old.LastHeader {
-		return nil, s.corruptf("the batches end at offset %d, .raftindex knows %d", b.next, old.NextOffset)
+		return nil, s.corruptf("the batches end at offset %d, .raftindex records %d", b.next, old.NextOffset)
 	}
 	b.addTime()
 	b.endBlock()

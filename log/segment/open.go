@@ -189,7 +189,7 @@ func (s *Segment) checkLast(f vfs.File, sum *index.Summary) error {
 	}
 	if index.CRC(0, head) != sum.LastHeader || int64(sum.LastPos)+int64(h.Size()) != sum.LogSize ||
 		h.NextOffset() != sum.NextOffset {
-		return kafkaproto.Corruptf("%s: the batch at %d is not the one that .raftindex knows", f.Name(), sum.LastPos)
+		return kafkaproto.Corruptf("%s: the batch at %d does not match .raftindex", f.Name(), sum.LastPos)
 	}
 	return nil
 }
@@ -249,10 +249,10 @@ func (s *Segment) loadMemory(sum *index.Summary) (*memory, error) {
 	}
 	rel := uint32(sum.NextOffset - s.base)
 	if n := len(offsets); n > 0 && (offsets[n-1].Rel >= rel || int64(offsets[n-1].Pos) >= sum.LogSize) {
-		return nil, kafkaproto.Corruptf("%s: entry %+v lies behind the end", s.path(extOffset), offsets[n-1])
+		return nil, kafkaproto.Corruptf("%s: entry %+v lies after the end", s.path(extOffset), offsets[n-1])
 	}
 	if n := len(times); n > 0 && times[n-1].Rel >= rel {
-		return nil, kafkaproto.Corruptf("%s: entry %+v lies behind the end", s.path(extTime), times[n-1])
+		return nil, kafkaproto.Corruptf("%s: entry %+v lies after the end", s.path(extTime), times[n-1])
 	}
 	mem := &memory{}
 	mem.offsets.Set(offsets)
@@ -273,7 +273,7 @@ func (s *Segment) loadSums(sum *index.Summary) ([]index.Sum, error) {
 		return nil, err
 	}
 	if h.BaseOffset != s.base || h.Entries != sum.Sums {
-		return nil, kafkaproto.Corruptf("%s: %+v, .raftindex knows %+v", s.path(extSum), h.Entries, sum.Sums)
+		return nil, kafkaproto.Corruptf("%s: %+v, .raftindex records %+v", s.path(extSum), h.Entries, sum.Sums)
 	}
 	return sums, nil
 }

@@ -423,7 +423,7 @@ func (s *Segment) Scan(pos, end int64, fn func(b batch.Batch, pos int64) error) 
 			err = fn(b, at)
 		}
 		if kafkaproto.IsCorrupt(err) && s.cuts.Load() != cuts {
-			err = s.errorf("cut off while it was read: %w", ErrGone)
+			err = s.errorf("truncated during the read: %w", ErrGone)
 		}
 		if err != nil {
 			return at, err

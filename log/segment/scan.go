@@ -64,7 +64,7 @@ func ScanFile(fsys vfs.FS, name string, fn func(b batch.Batch, pos int64) error)
 			return kafkaproto.MarkCorrupt(fmt.Errorf("%s: at %d: %w", name, pos, err))
 		}
 		if int64(h.Size()) > size-pos {
-			return kafkaproto.Corruptf("%s: batch at %d of %d bytes ends behind the file's %d",
+			return kafkaproto.Corruptf("%s: batch at %d of %d bytes ends after the file's %d",
 				name, pos, h.Size(), size)
 		}
 		if cap(buf) < h.Size() {

@@ -37,7 +37,7 @@ func (s *Segment) Aborted() ([]AbortedTxn, error) {
 	txns, lost := slices.Clone(s.txns), s.txnsLost
 	s.mu.Unlock()
 	if lost {
-		return nil, s.corruptf(".txnindex was damaged")
+		return nil, s.corruptf(".txnindex was corrupt")
 	}
 	sum := s.summary.Load()
 	if sum == nil {

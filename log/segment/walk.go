@@ -65,7 +65,7 @@ func (w *walker) header(pos, end int64) (h batch.Header, head []byte, err error)
 		return h, nil, kafkaproto.MarkCorrupt(errAt(w.f, pos, err))
 	}
 	if pos+int64(h.Size()) > end {
-		return h, nil, kafkaproto.Corruptf("%s: batch at %d of %d bytes ends behind %d", w.f.Name(), pos, h.Size(), end)
+		return h, nil, kafkaproto.Corruptf("%s: batch at %d of %d bytes ends after %d", w.f.Name(), pos, h.Size(), end)
 	}
 	return h, head, nil
 }

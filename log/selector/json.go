@@ -19,7 +19,7 @@ type step struct {
 // parsePath reads a path; ok is false with where it is wrong, in bytes, and what was expected.
 func parsePath(s string) (p path, at int, expected string) {
 	if !strings.HasPrefix(s, "$") {
-		return nil, 0, "a path that begins with $, as $.order.id"
+		return nil, 0, "a path that begins with $, such as $.order.id"
 	}
 	for at = 1; at < len(s); {
 		switch rest := s[at:]; {
@@ -29,14 +29,14 @@ func parsePath(s string) (p path, at int, expected string) {
 				n = len(rest)
 			}
 			if n == 1 {
-				return nil, at + 1, "a member's name"
+				return nil, at + 1, "a member name"
 			}
 			p = append(p, step{name: []byte(rest[1:n])})
 			at += n
 		case strings.HasPrefix(rest, "['"):
 			n := strings.Index(rest, "']")
 			if n < 2 {
-				return nil, at, "a name as [''unit price'']"
+				return nil, at, "a name such as [''unit price'']"
 			}
 			p = append(p, step{name: []byte(rest[2:n])})
 			at += n + 2
@@ -44,12 +44,12 @@ func parsePath(s string) (p path, at int, expected string) {
 			n := strings.IndexByte(rest, ']')
 			index, err := strconv.ParseUint(rest[1:max(n, 1)], 10, 31)
 			if err != nil {
-				return nil, at, "a place as [0], or a name as [''unit price'']"
+				return nil, at, "an index such as [0], or a name such as [''unit price'']"
 			}
 			p = append(p, step{index: int(index)})
 			at += n + 1
 		default:
-			return nil, at, "a step of the path: .name, ['name'] or [0]"
+			return nil, at, "a path step: .name, ['name'] or [0]"
 		}
 	}
 	return p, at, ""

@@ -43,7 +43,7 @@ func (t token) String() string {
 	case end:
 		return "the end"
 	case text:
-		return "the text '" + shortened(strings.ReplaceAll(t.s, "'", "''")) + "'"
+		return "the string '" + shortened(strings.ReplaceAll(t.s, "'", "''")) + "'"
 	}
 	return shortened(t.s)
 }
@@ -101,10 +101,10 @@ func (l *lexer) next() (token, error) {
 	r, size := utf8.DecodeRuneInString(l.src[start:])
 	expected := "a field, a value or an operator"
 	if r == '"' {
-		expected = "text between single quotes"
+		expected = "a string in single quotes"
 	}
 	if r == utf8.RuneError && size == 1 {
-		return token{}, l.fail(start, "text in UTF-8", fmt.Sprintf("the byte 0x%02x", l.src[start]))
+		return token{}, l.fail(start, "valid UTF-8", fmt.Sprintf("the byte 0x%02x", l.src[start]))
 	}
 	return token{}, l.fail(start, expected, fmt.Sprintf("%q", r))
 }
@@ -127,7 +127,7 @@ func (l *lexer) quoted() (token, error) {
 		b.WriteByte('\'')
 		at++
 	}
-	return token{}, l.fail(len(l.src), fmt.Sprintf("the quote that ends the text of column %d",
+	return token{}, l.fail(len(l.src), fmt.Sprintf("a closing quote for the string at column %d",
 		utf8.RuneCountInString(l.src[:start])+1), "")
 }
 
@@ -143,7 +143,7 @@ func (l *lexer) number() (token, error) {
 	}
 	s := l.src[start:l.at]
 	if _, ok := parseNumber([]byte(s)); !ok {
-		return token{}, l.fail(start, "a number, as 12, 0.5 or 1e6", shortened(s))
+		return token{}, l.fail(start, "a number, such as 12, 0.5 or 1e6", shortened(s))
 	}
 	return token{number, start, s}, nil
 }

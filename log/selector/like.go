@@ -33,7 +33,7 @@ func parsePattern(s string, escape rune) (p pattern, expected string) {
 		switch {
 		case escaped:
 			if r != '%' && r != '_' && r != escape {
-				return p, "%, _ or the escape character itself behind the escape character"
+				return p, "%, _ or the escape character itself after the escape character"
 			}
 			cur, escaped = append(cur, r), false
 		case r == escape:
@@ -47,7 +47,7 @@ func parsePattern(s string, escape rune) (p pattern, expected string) {
 		}
 	}
 	if escaped {
-		return p, "%, _ or the escape character itself behind the escape character"
+		return p, "%, _ or the escape character itself after the escape character"
 	}
 	piecesOf = append(piecesOf, cur)
 	p.first, p.last = len(piecesOf[0]) > 0, len(cur) > 0
@@ -60,7 +60,7 @@ func parsePattern(s string, escape rune) (p pattern, expected string) {
 		}
 		x := newPiece(runes)
 		if len(x.runes) > maxAnyPiece {
-			return p, "at most 64 characters between two % where _ is among them"
+			return p, "at most 64 characters between two % when they include _"
 		}
 		p.pieces = append(p.pieces, x)
 	}

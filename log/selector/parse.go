@@ -112,7 +112,7 @@ func (p *parser) not() (expression, error) {
 		return nil, err
 	}
 	column := utf8.RuneCountInString(p.src[:opened]) + 1
-	return e, p.need(")", fmt.Sprintf("AND, OR or the parenthesis that ends the one of column %d", column))
+	return e, p.need(")", fmt.Sprintf("AND, OR or a closing parenthesis for the one at column %d", column))
 }
 
 // predicate reads a comparison, or one of BETWEEN, IN, LIKE and IS NULL.
@@ -172,18 +172,18 @@ func (p *parser) membership(left operand) (expression, error) {
 		return p.in(left)
 	case p.is("like"):
 		if left.numeric() {
-			return nil, p.fail(word.at, "a comparison with a number, as "+left.String()+" is one", "LIKE")
+			return nil, p.fail(word.at, "a numeric comparison, because "+left.String()+" has that type", "LIKE")
 		}
 		if err := p.advance(); err != nil {
 			return nil, err
 		}
 		return p.like(left)
 	}
-	return nil, p.expected("=, <>, <, >, <=, >=, BETWEEN, IN, LIKE or IS behind " + left.String())
+	return nil, p.expected("=, <>, <, >, <=, >=, BETWEEN, IN, LIKE or IS after " + left.String())
 }
 
 func (p *parser) in(left operand) (expression, error) {
-	if err := p.need("(", "a list in parentheses behind IN"); err != nil {
+	if err := p.need("(", "a list in parentheses after IN"); err != nil {
 		return nil, err
 	}
 	e := &in{x: left}
@@ -196,7 +196,7 @@ func (p *parser) in(left operand) (expression, error) {
 		if more, err := p.skip(","); err != nil {
 			return nil, err
 		} else if !more {
-			return e, p.need(")", "a comma or the parenthesis that ends the list")
+			return e, p.need(")", "a comma or a closing parenthesis")
 		}
 	}
 }
@@ -205,7 +205,7 @@ func (p *parser) like(left operand) (expression, error) {
 	e := &like{x: left, pattern: p.tok.s, escape: -1}
 	at := p.tok.at
 	if p.tok.kind != text {
-		return nil, p.expected("a pattern between single quotes, as 'eu-%'")
+		return nil, p.expected("a pattern in single quotes, such as 'eu-%'")
 	}
 	if err := p.advance(); err != nil {
 		return nil, err
@@ -214,7 +214,7 @@ func (p *parser) like(left operand) (expression, error) {
 		return nil, err
 	} else if ok {
 		if p.tok.kind != text || utf8.RuneCountInString(p.tok.s) != 1 {
-			return nil, p.expected("one character between single quotes")
+			return nil, p.expected("one character in single quotes")
 		}
 		e.escape, _ = utf8.DecodeRuneInString(p.tok.s)
 		if err := p.advance(); err != nil {
@@ -240,10 +240,10 @@ func (p *parser) against(left operand) (operand, error) {
 		return p.time(at, quoted)
 	}
 	if left.numeric() && isText {
-		return nil, p.fail(at.at, "a number, as "+left.String()+" is one", at.String())
+		return nil, p.fail(at.at, "a number, because "+left.String()+" has that type", at.String())
 	}
 	if _, leftIsText := left.(*quotedText); leftIsText && right.numeric() {
-		return nil, p.fail(at.at, "a text, as "+left.String()+" is one", at.String())
+		return nil, p.fail(at.at, "a string, because "+left.String()+" has that type", at.String())
 	}
 	return right, nil
 }
@@ -263,15 +263,15 @@ func (p *parser) operand(what string) (operand, error) {
 	case p.is("true") || p.is("false"):
 		return &quotedText{[]byte(t.s)}, p.advance()
 	case p.is("null"):
-		return nil, p.fail(t.at, what+"; what is not there is found by IS NULL", "NULL")
+		return nil, p.fail(t.at, what+"; use IS NULL to test for a missing value", "NULL")
 	case p.is("header") || p.is("json") || p.is(schemaJSON):
 		return p.argument(t.s)
 	case t.kind == word:
 		if f, ok := fields[t.s]; ok {
 			return f, p.advance()
 		}
-		return nil, p.fail(t.at, what+"; the fields are key, value, header('name'), json('$.path'), timestamp, partition "+
-			"and offset, and text stands between single quotes", p.src[t.at:t.at+len(t.s)])
+		return nil, p.fail(t.at, what+"; the fields are key, value, header('name'), json('$.path'), timestamp, "+
+			"partition and offset, and strings need single quotes", p.src[t.at:t.at+len(t.s)])
 	}
 	return nil, p.expected(what)
 }
@@ -284,7 +284,7 @@ func (p *parser) signed() (operand, error) {
 			return nil, err
 		}
 		if p.tok.kind != number {
-			return nil, p.expected("a number behind " + sign)
+			return nil, p.expected("a number after " + sign)
 		}
 	}
 	n, _ := parseNumber([]byte(sign + p.tok.s))
@@ -293,9 +293,9 @@ func (p *parser) signed() (operand, error) {
 
 // argument reads header('name') and json('$.path').
 func (p *parser) argument(function string) (operand, error) {
-	what := "the name of a header in parentheses, as header('region')"
+	what := "a header name in parentheses, such as header('region')"
 	if function != "header" {
-		what = "a path in parentheses, as " + function + "('$.order.id')"
+		what = "a path in parentheses, such as " + function + "('$.order.id')"
 	}
 	if err := p.advance(); err != nil {
 		return nil, err
@@ -320,5 +320,5 @@ func (p *parser) argument(function string) (operand, error) {
 	if err := p.advance(); err != nil {
 		return nil, err
 	}
-	return o, p.need(")", "the parenthesis behind the argument of "+function)
+	return o, p.need(")", "a closing parenthesis after the argument of "+function)
 }

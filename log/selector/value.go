@@ -151,7 +151,7 @@ func (p *parser) time(at token, t *quotedText) (operand, error) {
 			return &timeValue{numberValue{n: whole(x.UnixMilli())}, t.String()}, nil
 		}
 	}
-	return nil, p.fail(at.at, "milliseconds since 1970, or a time as '2026-01-31' or '2026-01-31T13:00:00Z'", at.String())
+	return nil, p.fail(at.at, "milliseconds since 1970, or a time such as '2026-01-31' or '2026-01-31T13:00:00Z'", at.String())
 }
 
 // timeValue is a number that was written as a time.

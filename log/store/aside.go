@@ -50,10 +50,10 @@ func (a *aside) take(id kafkaproto.PartitionID, all bool) []string {
 func (s *Store) setAside(d deletion) bool {
 	dir := strings.TrimSuffix(d.gone, deleteSuffix) + damagedSuffix
 	if err := s.fs.Rename(d.gone, dir); err != nil {
-		s.log.Warn("the data of a damaged replica are not kept", "partition", d.log.tp.String(), "error", err)
+		s.log.Warn("failed to set a corrupt replica's data aside; deleting it instead", "partition", d.log.tp.String(), "error", err)
 		return false
 	}
-	s.log.Info("the data of a damaged replica are kept until it is made anew", "partition", d.log.tp.String(), "directory", dir)
+	s.log.Info("keeping a corrupt replica's data until the replica is rebuilt", "partition", d.log.tp.String(), "directory", dir)
 	s.aside.add(d.log.id, dir)
 	return true
 }
@@ -71,7 +71,7 @@ func (s *Store) makeRoom() {
 		return
 	}
 	for _, dir := range s.aside.take(kafkaproto.PartitionID{}, true) {
-		s.log.Warn("the data of a damaged replica are removed before it is made anew: the disk is nearly full", "directory", dir)
+		s.log.Warn("removing a corrupt replica's data before the replica is rebuilt: the disk is nearly full", "directory", dir)
 		s.janitor.removeDirLater(dir, 0)
 	}
 }

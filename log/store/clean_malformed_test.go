@@ -177,7 +177,7 @@ func TestUnreadableBatches(t *testing.T) {
 				check()
 				appendTo(t, l, keyed(ts+2000, "x", []string{"again"}))
 			}
-			if n := warned.count("cannot be read"); n != 1 {
+			if n := warned.count("found malformed records"); n != 1 {
 				t.Fatalf("%d warnings: %q", n, warned.lines)
 			}
 			fsys = dropIndexes(t, s, fsys)

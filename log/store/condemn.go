@@ -35,7 +35,7 @@ func (l *Log) Condemn() error {
 	shut := l.mu.shut // another log may have its directory's name by now
 	l.mu.Unlock()
 	if shut != nil {
-		return fmt.Errorf("mark %s as damaged: %w", l.tp, shut)
+		return fmt.Errorf("mark %s as corrupt: %w", l.tp, shut)
 	}
 	if fresh { // it has acknowledged nothing
 		return nil
@@ -44,7 +44,7 @@ func (l *Log) Condemn() error {
 		return nil
 	}
 	if err := vfs.WriteFileAtomic(l.store.fs, path.Join(l.dir, damagedFile), fmt.Appendf(nil, "%.1000s\n", why.Error())); err != nil {
-		return fmt.Errorf("mark %s as damaged: %w", l.tp, err)
+		return fmt.Errorf("mark %s as corrupt: %w", l.tp, err)
 	}
 	l.marked.Store(true)
 	return nil
@@ -81,7 +81,7 @@ func (l *Log) Remember(others bool) error {
 		return nil
 	}
 	if others {
-		l.goOffline(kafkaproto.Corruptf("the journal of %s was lost: what this replica has promised the others is not known", l.tp))
+		l.goOffline(kafkaproto.Corruptf("the journal of %s was lost: this replica's Raft term and vote are unknown", l.tp))
 		return nil
 	}
 	l.dirMu.Lock()

@@ -59,7 +59,7 @@ func dump(fsys vfs.FS, name string, w io.Writer, o DumpOptions) error {
 		show, ok = dumpEpochs, true
 	}
 	if !ok {
-		return fmt.Errorf("%s is no file of a log", name)
+		return fmt.Errorf("%s is not a recognized log file", name)
 	}
 	b, err := vfs.ReadFile(fsys, name, maxDumpFile)
 	if err == nil {
@@ -245,7 +245,7 @@ var dumpers = map[string]func(name string, b []byte, w io.Writer) error{
 	snapshotExt: func(name string, b []byte, w io.Writer) error {
 		end, ok := sidecarEnd(path.Base(name), snapshotExt)
 		if !ok {
-			return fmt.Errorf("its name does not say where in the log it was taken")
+			return fmt.Errorf("the file name contains no offset")
 		}
 		s, err := producer.ReadKafkaSnapshot(b, end, producer.Options{})
 		if err != nil {
@@ -290,7 +290,7 @@ func segmentBase(name string) (kafkaproto.Offset, error) {
 	digits, _, _ := strings.Cut(path.Base(name), ".")
 	base, ok := sidecarEnd(digits, "")
 	if !ok {
-		return 0, fmt.Errorf("%s is no name of a segment file", path.Base(name))
+		return 0, fmt.Errorf("%s is not a segment file name", path.Base(name))
 	}
 	return base, nil
 }

@@ -68,7 +68,7 @@ func (d Descriptor) Append(dst []byte) []byte {
 // ParseDescriptor reads what Append wrote. Anything else is marked as corrupt.
 func ParseDescriptor(data []byte) (Descriptor, error) {
 	if len(data) != descriptorSize || data[0] != dataDescriptor {
-		return Descriptor{}, kafkaproto.Corruptf("%d bytes are no descriptor of a batch", len(data))
+		return Descriptor{}, kafkaproto.Corruptf("%d bytes are not a valid batch descriptor", len(data))
 	}
 	d := Descriptor{
 		Base: kafkaproto.Offset(binary.BigEndian.Uint64(data[1:])),
@@ -124,7 +124,7 @@ func raftEntry(s journal.Side) pb.Entry {
 	case journal.SideLogStart:
 		e.Data = append([]byte{dataLogStart}, s.Data...)
 	default:
-		panic(fmt.Sprintf("store: side entry %d has kind %d", s.Index, s.Kind))
+		panic(fmt.Sprintf("store: non-data entry %d has kind %d", s.Index, s.Kind))
 	}
 	return e
 }
@@ -160,7 +160,7 @@ func (r SnapshotRef) Append(dst []byte) []byte {
 // ParseSnapshotRef reads what Append wrote. Anything else is marked as corrupt.
 func ParseSnapshotRef(data []byte) (SnapshotRef, error) {
 	if len(data) != snapshotSize || data[0] != snapshotVersion {
-		return SnapshotRef{}, kafkaproto.Corruptf("%d bytes are no reference to a snapshot", len(data))
+		return SnapshotRef{}, kafkaproto.Corruptf("%d bytes are not a valid snapshot reference", len(data))
 	}
 	r := SnapshotRef{Next: kafkaproto.Offset(binary.BigEndian.Uint64(data[1:])),
 		LogStart: kafkaproto.Offset(binary.BigEndian.Uint64(data[9:]))}

@@ -180,7 +180,7 @@ func TestSyncError(t *testing.T) {
 			}
 		}
 		before := syncs.Load()
-		if err := s.Close(); err == nil || !strings.Contains(err.Error(), "stopped") {
+		if err := s.Close(); err == nil || !strings.Contains(err.Error(), "is offline") {
 			t.Errorf("close: %v", err)
 		}
 		if now := syncs.Load(); now != before || told.Load() != 1 {
@@ -219,7 +219,7 @@ func TestOpenRefuses(t *testing.T) {
 	if err := vfs.WriteFileAtomic(o.FS, path.Join(o.Dir, formatFile), []byte("hello")); err != nil {
 		t.Fatal(err)
 	}
-	refused(o, "no format version")
+	refused(o, "not a format version")
 
 	o = testOptions(t, vfs.Memory(), clk)
 	s = openStore(t, o)

@@ -52,7 +52,7 @@ func Import(o Options) ([]Imported, error) {
 func checkForeign(o Options) error {
 	for _, name := range []string{formatFile, journalDir} {
 		if _, err := o.FS.Stat(path.Join(o.Dir, name)); err == nil {
-			return fmt.Errorf("%s is there: the directory is ours already", name)
+			return fmt.Errorf("%s exists: this is already a Sluice data directory", name)
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

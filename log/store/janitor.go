@@ -237,7 +237,7 @@ func (j *janitor) sealReady() {
 	j.mu.Unlock()
 	for _, job := range ready {
 		if err := job.log.sealSegment(job); err != nil {
-			j.s.log.Warn("seal segment; trying again", "partition", job.log.tp.String(), "error",
+			j.s.log.Warn("failed to seal a segment; retrying", "partition", job.log.tp.String(), "error",
 				err)
 			j.mu.Lock()
 			j.mu.seals = append(j.mu.seals, job)
@@ -293,7 +293,7 @@ func (j *janitor) removeDirs(now time.Time) {
 	j.mu.Unlock()
 	for _, dir := range due {
 		if err := j.s.fs.RemoveAll(dir); err != nil {
-			j.s.log.Warn("remove directory of a deleted log", "dir", dir, "error", err)
+			j.s.log.Warn("failed to remove the directory of a deleted log; its disk space is not freed", "dir", dir, "error", err)
 		}
 	}
 }
@@ -302,7 +302,7 @@ func (j *janitor) removeDirs(now time.Time) {
 func (j *janitor) checkpoints() {
 	for _, l := range j.s.Logs() {
 		if err := l.checkpoint(); err != nil {
-			j.s.log.Warn("checkpoint", "partition", l.tp.String(), "error", err)
+			j.s.log.Warn("failed to checkpoint a log; recovery after a crash may take longer", "partition", l.tp.String(), "error", err)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func checkOneDir(dir string) error {
 	}
 	if strings.Contains(dir, ",") {
 		return errors.New("log.dirs holds a list; a broker keeps one data directory: " +
-			"join the disks below the file system, or run a broker for each")
+			"combine the disks with RAID or LVM, or run one broker per disk")
 	}
 	return nil
 }
@@ -70,7 +70,7 @@ func isMovedAway(name, suffix string) bool {
 func deletedDir(random io.Reader, dir string, tp kafkaproto.TopicPartition) (string, error) {
 	var id [16]byte
 	if _, err := io.ReadFull(random, id[:]); err != nil {
-		return "", fmt.Errorf("draw directory name: %w", err)
+		return "", fmt.Errorf("generate directory name: %w", err)
 	}
 	tail := fmt.Sprintf("-%d.%s%s", tp.Partition, hex.EncodeToString(id[:]), deleteSuffix)
 	topic := tp.Topic[:min(len(tp.Topic), maxNameBytes-len(tail))]
@@ -100,10 +100,10 @@ func readFormat(fsys vfs.FS, dir string) (feature.Level, error) {
 	v, err := strconv.Atoi(strings.TrimPrefix(text, "version: "))
 	switch {
 	case err != nil || v < 1:
-		return 0, fmt.Errorf("%s says %q, which is no format version", formatFile, text)
+		return 0, fmt.Errorf("%s contains %q, which is not a format version", formatFile, text)
 	case v > int(feature.Newest()):
-		return 0, fmt.Errorf("%s was written by a newer release (format %d, this one knows %d): "+
-			"run that release or a later one", dir, v, feature.Newest())
+		return 0, fmt.Errorf("%s was written by a newer release (format %d, this release supports "+
+			"%d): run that release or a later one", dir, v, feature.Newest())
 	}
 	return feature.Level(v), nil
 }

@@ -291,7 +291,7 @@ func (l *Log) startSoloLocked() []journal.Record {
 	}
 	term := max(g.HardState.Term, g.LastTerm(), uint64(max(l.term.Load(), 0))) + 1
 	if term > math.MaxInt32 {
-		l.store.log.Error("leader epochs are used up", "partition", l.tp.String())
+		l.store.log.Error("leader epochs are exhausted; the partition cannot start a new term", "partition", l.tp.String())
 		return nil
 	}
 	hard := journal.HardState{Term: term, Vote: g.HardState.Vote, Commit: max(g.HardState.Commit,
@@ -336,7 +336,7 @@ func (l *Log) shut(err error) {
 	}
 	for _, s := range segs {
 		if err := s.Close(); err != nil {
-			l.store.log.Warn("close segment", "partition", l.tp.String(), "error", err)
+			l.store.log.Warn("failed to close a segment", "partition", l.tp.String(), "error", err)
 		}
 	}
 }

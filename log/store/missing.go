@@ -63,7 +63,7 @@ func (v *inventory) none() error {
 	if end <= start {
 		return nil
 	}
-	return kafkaproto.Corruptf("offsets %d to %d were synced, and no segment is there: %s", start, end-1,
+	return kafkaproto.Corruptf("offsets %d to %d were synced, but no segment exists: %s", start, end-1,
 		v.gone(start, end))
 }
 
@@ -88,7 +88,7 @@ func (v *inventory) hole(from, to kafkaproto.Offset, cleaned bool) error {
 func (v *inventory) gone(from, to kafkaproto.Offset) string {
 	for _, o := range v.orphans {
 		if from <= o.BaseOffset && o.BaseOffset < to {
-			return fmt.Sprintf("%s is missing (offsets %d to %d), its indexes are there",
+			return fmt.Sprintf("%s is missing (offsets %d to %d), but its indexes exist",
 				path.Join(v.dir, segmentName(o.BaseOffset)+".log"), o.BaseOffset, o.NextOffset-1)
 		}
 	}
@@ -105,7 +105,7 @@ func (v *inventory) size(base kafkaproto.Offset, size int64, placed bool) error 
 	name := path.Join(v.dir, segmentName(base)+".log")
 	switch {
 	case sum != nil && sum.LogSize > size && !placed:
-		return kafkaproto.Corruptf("%s has %d bytes, and its index knows of %d, up to offset %d: its end is missing",
+		return kafkaproto.Corruptf("%s has %d bytes, but its index covers %d, up to offset %d: its end is missing",
 			name, size, sum.LogSize, sum.NextOffset-1)
 	case size == 0 && sum == nil && !v.lost && !placed && !segment.ProvedEmpty(v.fs, v.dir, base):
 		return kafkaproto.Corruptf("%s is empty, and other segments follow: its records are missing", name)
@@ -139,6 +139,6 @@ func (v *inventory) appended(base kafkaproto.Offset, size int64, err error) erro
 	if !kafkaproto.IsCorrupt(err) || e != nil || sum == nil || !sum.Sealed || sum.LogSize >= size {
 		return err
 	}
-	return fmt.Errorf("%s was sealed with %d bytes and has %d, which was appended to it by another hand: %w",
+	return fmt.Errorf("%s was sealed with %d bytes and has %d; it was appended to outside the broker: %w",
 		path.Join(v.dir, segmentName(base)+".log"), sum.LogSize, size, err)
 }

@@ -152,7 +152,7 @@ func TestMissing(t *testing.T) {
 			func(m image) { m.cut(nth(m, plainDir, 1)+".log", 0) }, false},
 		{"sealed segment without its last byte", plainDir, "its end is missing",
 			func(m image) { m.cut(nth(m, plainDir, 1)+".log", -1) }, false},
-		{"garbage behind a sealed segment", plainDir, "was appended to it by another hand",
+		{"garbage behind a sealed segment", plainDir, "was appended to outside the broker",
 			func(m image) {
 				name := nth(m, plainDir, 1) + ".log"
 				m[name] = append(slices.Clone(m[name]), strings.Repeat("garbage", 20)...)
@@ -161,7 +161,7 @@ func TestMissing(t *testing.T) {
 			func(m image) { m.cut(last(m, plainDir)+".log", 0) }, false},
 		{"active segment removed with its indexes", plainDir, "newer records are missing",
 			func(m image) { m.removeAll(last(m, plainDir)) }, false},
-		{"all segments removed", plainDir, "no segment is there",
+		{"all segments removed", plainDir, "no segment exists",
 			func(m image) {
 				for _, name := range m.logs(plainDir) {
 					m.removeAll(name)

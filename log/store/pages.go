@@ -150,14 +150,14 @@ func (p *pages) work() {
 	old := p.mu.followed.beyond(p.mu.led.beyond(nil))
 	p.mu.Unlock()
 	for _, r := range flush {
-		p.told("start writing back", r, r.seg.StartWriteback(r.pos, r.n))
+		p.told("failed to start writeback", r, r.seg.StartWriteback(r.pos, r.n))
 	}
 	for _, r := range old {
 		if r.log.awaited(r) {
 			continue
 		}
 		from := max(0, r.pos-pageOverlap)
-		p.told("give pages back", r, r.seg.DropRange(from, r.pos+r.n-from))
+		p.told("failed to evict from the page cache", r, r.seg.DropRange(from, r.pos+r.n-from))
 	}
 }
 

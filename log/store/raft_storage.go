@@ -31,7 +31,7 @@ var _ raft.Storage = (*RaftStorage)(nil)
 // RaftStorage gives raft's view of the log; StartReplica must have been called.
 func (l *Log) RaftStorage() *RaftStorage {
 	if !l.raft.on.Load() {
-		panic("store: " + l.tp.String() + " is not in its replicated form")
+		panic("store: " + l.tp.String() + " is not in replicated mode")
 	}
 	return &RaftStorage{l}
 }
@@ -157,7 +157,7 @@ func (c *collector) take(index uint64, s slot) bool {
 	if s.size == 0 {
 		side, ok := sideAt(c.g, index)
 		if !ok {
-			c.err = fmt.Errorf("side entry %d is not in the journal", index)
+			c.err = fmt.Errorf("non-data entry %d is not in the journal", index)
 			return false
 		}
 		e = raftEntry(side)
@@ -230,7 +230,7 @@ func (l *Log) scanEntries(g *journal.GroupState, lo, hi uint64, visit func(uint6
 			// Headers are not verified here, and what raft is told of is taken for committed.
 			end := h.BaseOffset + kafkaproto.Offset(h.LastOffsetDelta) + 1
 			if (h.BaseOffset < from || at+1 < len(segs) && end > segs[at+1].BaseOffset()) && l.segs.Load() == list {
-				return kafkaproto.Corruptf("a batch at offsets %d to %d stands behind offset %d in %s", h.BaseOffset, end-1, from, seg.Path())
+				return kafkaproto.Corruptf("a batch at offsets %d to %d follows offset %d in %s", h.BaseOffset, end-1, from, seg.Path())
 			}
 			from = end
 			if !first {
@@ -314,7 +314,7 @@ func (l *Log) endOfPrefix(g *journal.GroupState, index, last uint64) (kafkaproto
 	case index >= last:
 		return l.EndOffset(), nil
 	case index+1 < g.FirstIndex():
-		return 0, fmt.Errorf("entry %d lies below the window: %w", index, raft.ErrCompacted)
+		return 0, fmt.Errorf("entry %d precedes the retained Raft log: %w", index, raft.ErrCompacted)
 	}
 	return l.startOfEntry(g, index+1)
 }

@@ -60,7 +60,7 @@ func (s *Store) recover() error {
 	}
 	if !o.clean && !s.o.knobs.off.syncFound {
 		if err := s.syncFound(dirs.logs); err != nil {
-			return fmt.Errorf("sync what was found: %w", err)
+			return fmt.Errorf("sync existing files: %w", err)
 		}
 	}
 	recs, changed, err := s.recoverLogs(dirs.logs, o)
@@ -69,7 +69,7 @@ func (s *Store) recover() error {
 	}
 	if changed {
 		if err := s.syncFound(dirs.logs); err != nil {
-			return fmt.Errorf("sync what was recovered: %w", err)
+			return fmt.Errorf("sync recovered logs: %w", err)
 		}
 	}
 	recs = append(recs, s.noteAbsent(o.state, dirs)...)
@@ -141,7 +141,7 @@ func (s *Store) listDirs() (dirList, error) {
 			continue
 		}
 		d.unreadable = true
-		s.log.Error("directory holds records but does not say of which topic; it is left alone",
+		s.log.Error("directory has records but no readable topic id and is ignored; restore its partition.metadata",
 			"dir", dir, "error", err)
 	}
 	return d, nil
@@ -174,9 +174,9 @@ func (s *Store) openJournal(hasLogs bool) (*opening, error) {
 		}
 		names, aside := journal.SetAside(s.fs, dir)
 		if aside != nil {
-			return nil, fmt.Errorf("set damaged journal aside: %w", aside)
+			return nil, fmt.Errorf("set corrupt journal aside: %w", aside)
 		}
-		s.log.Error("the journal is damaged; leader epochs are rebuilt from the logs", "error",
+		s.log.Error("the journal is corrupt; leader epochs are rebuilt from the logs", "error",
 			err, "kept", names)
 		if j, _, err = journal.Open(s.fs, dir, s.journalOptions()); err != nil {
 			return nil, fmt.Errorf("begin new journal: %w", err)
@@ -236,7 +236,7 @@ func (s *Store) recoverLogs(dirs []logDir, o *opening) (recs []journal.Record, c
 		}
 	})
 	if len(dirs) > 0 && !o.clean {
-		s.log.Info("recovered logs after an unclean stop", "logs", len(dirs), "took",
+		s.log.Info("recovered logs after an unclean shutdown", "logs", len(dirs), "took",
 			s.clock.Now().Sub(begun).String())
 	}
 	return recs, changed, err

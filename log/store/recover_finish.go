@@ -417,7 +417,7 @@ func (l *Log) rebuildAborted(segs ...*segment.Segment) error {
 	}
 	l.prod.Lock()
 	defer l.prod.Unlock()
-	l.store.log.Warn("lists of aborted transactions are damaged; making them again from the log",
+	l.store.log.Warn("aborted transaction indexes are corrupt; rebuilding them from the log",
 		"partition", l.tp.String(), "segments", len(segs))
 	done, err := completedTxns(*l.segs.Load(), l.HighWatermark(), l.store.nowMs())
 	if err != nil {

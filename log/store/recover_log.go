@@ -105,7 +105,7 @@ func (r *logRecovery) begin() error {
 	r.g = &journal.GroupState{}
 	empty, err := r.l.store.holdsNothing(r.l.dir)
 	if err == nil && !empty && !r.o.lost {
-		r.l.store.log.Warn("the journal does not know a log; its leader epochs are rebuilt",
+		r.l.store.log.Warn("log is missing from the journal; its leader epochs are rebuilt",
 			"partition", r.l.tp.String())
 		o := *r.o
 		o.lost, o.clean = true, false
@@ -245,7 +245,7 @@ func (r *logRecovery) recoverSegment(i int) (stop bool, err error) {
 	r.takeSides()
 	if whole && !stop && i < len(r.bases)-1 && r.bases[i+1] < r.end {
 		return false,
-			kafkaproto.Corruptf("segment %d holds offsets up to %d, and segment %d begins below",
+			kafkaproto.Corruptf("segment %d holds offsets up to %d and overlaps segment %d",
 				seg.BaseOffset(), r.end, r.bases[i+1])
 	}
 	return stop, nil
@@ -325,7 +325,7 @@ func (r *logRecovery) check(seg *segment.Segment) func(h batch.Header, pos int64
 			return kafkaproto.Corruptf("batch at %d has offset %d, expected %d", pos, h.BaseOffset,
 				next)
 		case !old && h.LeaderEpoch != epoch && !r.l.store.o.knobs.off.epoch:
-			return kafkaproto.Corruptf("batch at %d has leader epoch %d, %d was in force", pos,
+			return kafkaproto.Corruptf("batch at %d has leader epoch %d, expected %d", pos,
 				h.LeaderEpoch, epoch)
 		case old && h.LeaderEpoch < r.epoch:
 			return kafkaproto.Corruptf("batch at %d has leader epoch %d after %d", pos,
@@ -352,7 +352,7 @@ func (r *logRecovery) cut(i int, rec segment.Recovered) error {
 	if err := r.segs[i].Truncate(rec.End); err != nil {
 		return err
 	}
-	return r.dropFrom(i+1, errors.New("the segment before it was cut"))
+	return r.dropFrom(i+1, errors.New("the previous segment was truncated"))
 }
 
 // dropFrom removes the segments from i on, which lie above the mark.
@@ -378,7 +378,7 @@ func (r *logRecovery) dropFrom(i int, cause error) error {
 // damage, not a torn write.
 func (r *logRecovery) refuseLostCut(i int, rec segment.Recovered) error {
 	if i < len(r.bases)-1 {
-		return fmt.Errorf("segment %d is damaged at %d: %w", r.bases[i], rec.End, rec.Cause)
+		return fmt.Errorf("segment %d is corrupt at %d: %w", r.bases[i], rec.End, rec.Cause)
 	}
 	tail := make([]byte, min(rec.FileSize-rec.End, 4*maxCutBytes))
 	if _, err := r.segs[i].ReadAt(tail, rec.End); err != nil {
@@ -387,7 +387,7 @@ func (r *logRecovery) refuseLostCut(i int, rec segment.Recovered) error {
 	for n := 1; n+batch.HeaderSize <= len(tail); n++ {
 		if b, err := batch.First(tail[n:]); err == nil && b.BaseOffset() >= r.end &&
 			b.VerifyCRC() == nil {
-			return fmt.Errorf("segment %d is damaged at %d, and a good batch follows at %d: %w",
+			return fmt.Errorf("segment %d is corrupt at %d, and a good batch follows at %d: %w",
 				r.bases[i], rec.End, rec.End+int64(n), rec.Cause)
 		}
 	}
@@ -401,7 +401,7 @@ func (r *logRecovery) saveCut(seg *segment.Segment, from, to int64, cause error)
 		return
 	}
 	name := path.Join(r.l.dir, fmt.Sprintf("%020d.%d.cut", seg.BaseOffset(), from))
-	r.l.store.log.Warn("cut the torn tail of a log, which was never acknowledged as durable",
+	r.l.store.log.Warn("truncated the torn tail of a log, which was never acknowledged as durable",
 		"partition", r.l.tp.String(), "segment", int64(seg.BaseOffset()), "from", from, "bytes",
 		to-from,
 		"cause", cause, "kept", name)
@@ -411,7 +411,7 @@ func (r *logRecovery) saveCut(seg *segment.Segment, from, to int64, cause error)
 		err = vfs.WriteFileAtomic(unsynced{r.l.store.fs}, name, tail[:n])
 	}
 	if err != nil {
-		r.l.store.log.Warn("keep what was cut", "file", name, "error", err)
+		r.l.store.log.Warn("failed to save truncated log tail; recovery continues without a copy", "file", name, "error", err)
 	}
 }
 
@@ -452,7 +452,7 @@ func (r *logRecovery) cutAtTrunc() error {
 			return err
 		}
 		if seg.Sealed() {
-			return kafkaproto.Corruptf("truncation at index %d lies below the synced mark", t.Index)
+			return kafkaproto.Corruptf("truncation at index %d is below the recovery point", t.Index)
 		}
 		later := r.segs[i+1:]
 		r.segs = r.segs[:i+1]

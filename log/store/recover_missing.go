@@ -33,7 +33,7 @@ func (r *logRecovery) checkMark() error {
 	}
 	i := sort.Search(len(r.bases), func(i int) bool { return r.bases[i] >= mark.Segment })
 	if i == len(r.bases) || r.bases[i] != mark.Segment && r.bases[i] != mark.Offset {
-		return kafkaproto.Corruptf("offsets up to %d were synced, and segment %d is not there: newer records "+
+		return kafkaproto.Corruptf("offsets up to %d were synced, but segment %d does not exist: newer records "+
 			"are missing, as in an older copy of the directory", mark.Offset-1, mark.Segment)
 	}
 	return nil
@@ -107,7 +107,7 @@ func (r *logRecovery) setDirsAside() error {
 		for n := 2; names[aside]; n++ {
 			aside = fmt.Sprintf("%s.%d.aside", name, n)
 		}
-		r.l.store.log.Warn("a directory stands in the place of a file, which is made again", "partition",
+		r.l.store.log.Warn("found a directory in place of a file; renaming it and rebuilding the file", "partition",
 			r.l.tp.String(), "directory", name, "kept", aside)
 		if err := fsys.Rename(path.Join(r.l.dir, name), path.Join(r.l.dir, aside)); err != nil {
 			return err

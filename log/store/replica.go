@@ -18,7 +18,7 @@ import (
 
 // ErrReplicated is the answer of calls that belong to the other form of a log: one in its replicated
 // form takes entries from raft and nothing else.
-var ErrReplicated = errors.New("log is in its replicated form")
+var ErrReplicated = errors.New("log is in replicated mode")
 
 // Ticket numbers the writes of one log in its replicated form. An Event{Synced} with a ticket says
 // that this write and all before it are durable.
@@ -281,7 +281,7 @@ func (l *Log) record(body journal.Body) (Ticket, error) {
 	case l.mu.shut != nil:
 		return 0, l.mu.shut
 	case !l.raft.on.Load():
-		return 0, fmt.Errorf("%s is in its solo form", l.tp)
+		return 0, fmt.Errorf("%s is in single-replica mode", l.tp)
 	}
 	pos, err := l.store.journal.Append(journal.Record{Group: l.id, Body: body})
 	if err != nil {
@@ -371,7 +371,7 @@ func (l *Log) Reserve(term uint64, b batch.Batch, o AppendOptions) (Appended, er
 	case l.store.Err() != nil:
 		return Appended{}, l.store.Err()
 	case !l.raft.on.Load() || term > math.MaxInt32:
-		return Appended{}, fmt.Errorf("reserve in %s for term %d: not possible", l.tp, term)
+		return Appended{}, fmt.Errorf("cannot reserve offsets in %s for term %d", l.tp, term)
 	}
 	if l.raft.reservedTerm != term {
 		l.unreserveLocked(l.EndOffset())

@@ -54,7 +54,7 @@ func (l *Log) fresh(ents []Entry) (fresh []Entry, conflict uint64, err error) {
 	case l.store.Err() != nil:
 		return nil, 0, l.store.Err()
 	case !l.raft.on.Load():
-		return nil, 0, errors.New("it is in its solo form")
+		return nil, 0, errors.New("the log is in single-replica mode")
 	case len(ents) == 0:
 		return nil, 0, nil
 	}
@@ -65,7 +65,7 @@ func (l *Log) fresh(ents []Entry) (fresh []Entry, conflict uint64, err error) {
 	for i := range ents {
 		index := ents[i].Index
 		if index != ents[0].Index+uint64(i) {
-			return nil, 0, fmt.Errorf("entry %d stands where %d is expected", index,
+			return nil, 0, fmt.Errorf("got entry %d, expected %d", index,
 				ents[0].Index+uint64(i))
 		}
 		if index > last {
@@ -144,16 +144,16 @@ func (l *Log) checkEntries(ents []Entry) ([]journal.Record, error) {
 		}
 		switch {
 		case e.Index != index:
-			return nil, fmt.Errorf("entry %d stands where %d is expected", e.Index, index)
+			return nil, fmt.Errorf("got entry %d, expected %d", e.Index, index)
 		case e.Term > math.MaxInt32:
 			return nil, fmt.Errorf("entry %d: term %d does not fit a leader epoch", index, e.Term)
 		case e.Kind == EntryNoop && e.Term <= term, e.Kind != EntryNoop && e.Term != term:
-			return nil, fmt.Errorf("entry %d of kind %d has term %d, %d is in force", index, e.Kind,
+			return nil, fmt.Errorf("entry %d of kind %d has term %d, but the current term is %d", index, e.Kind,
 				e.Term, term)
 		case e.Kind == EntryData:
 			b := e.Batch
 			if whole, err := batch.First(b); err != nil || len(whole) != len(b) {
-				return nil, fmt.Errorf("entry %d is not one whole batch: %w", index, err)
+				return nil, fmt.Errorf("entry %d is not exactly one batch: %w", index, err)
 			}
 			if b.BaseOffset() != end || uint64(b.LeaderEpoch()) != e.Term {
 				return nil, fmt.Errorf("entry %d of term %d has a batch at offset %d, %d is next, "+
@@ -254,7 +254,7 @@ func (l *Log) voidSidesLocked() error {
 	err := l.store.journalCommit([]journal.Record{{Group: l.id, Body: journal.Reset{Last: l.mu.lastIndex}}})
 	l.refreshView()
 	if err != nil {
-		return fmt.Errorf("%w: void side entries behind %d: %w", segment.ErrBroken, l.mu.lastIndex, err)
+		return fmt.Errorf("%w: discard non-data entries after %d: %w", segment.ErrBroken, l.mu.lastIndex, err)
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func (l *Log) readReplica() (uint64, error) {
 	id, err := strconv.ParseUint(strings.TrimSuffix(text, "\n"), 10, 64)
 	switch {
 	case strings.HasPrefix(version, "version: ") && version != "version: 0":
-		return 0, fmt.Errorf("%s of %s has %s, this release knows version 0", replicaFile, l.tp, version)
+		return 0, fmt.Errorf("%s of %s has %s, this release supports version 0", replicaFile, l.tp, version)
 	case version != "version: 0" || !found || err != nil || id == 0:
 		return 0, kafkaproto.Corruptf("%s of %s says %.40q", replicaFile, l.tp, data)
 	}

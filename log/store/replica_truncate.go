@@ -28,7 +28,7 @@ func (l *Log) truncateFrom(index uint64) error {
 	}
 	g := l.raft.view.Load()
 	if commit := l.raft.commit.Load(); index <= commit || index < g.FirstIndex() {
-		panic(fmt.Sprintf("store: truncation of %s at %d, committed up to %d, window from %d", l.tp, index,
+		panic(fmt.Sprintf("store: truncation of %s at %d, committed up to %d, retained from %d", l.tp, index,
 			commit, g.FirstIndex()))
 	}
 	oldTerm, _ := g.TermAt(index)

@@ -16,7 +16,7 @@ import (
 func (s *Store) retain() {
 	for _, l := range s.Logs() {
 		if err := l.retain(s.nowMs()); err != nil {
-			s.log.Warn("retention", "partition", l.tp.String(), "error", err)
+			s.log.Warn("failed to apply retention; retrying at the next check", "partition", l.tp.String(), "error", err)
 		}
 	}
 }
@@ -94,7 +94,7 @@ func (l *Log) Obsolete(start kafkaproto.Offset) {
 func (l *Log) retainSoon() {
 	l.store.janitor.post(func() {
 		if err := l.retain(l.store.nowMs()); err != nil {
-			l.store.log.Warn("retention", "partition", l.tp.String(), "error", err)
+			l.store.log.Warn("failed to apply retention; retrying at the next check", "partition", l.tp.String(), "error", err)
 		}
 	})
 }

@@ -67,7 +67,7 @@ func (l *Log) writeSidecar(sc sidecar) {
 		fsys = l.store.fs
 	}
 	if err := l.putSidecar(fsys, sc); err != nil {
-		l.store.log.Warn("write producer state", "partition", l.tp.String(), "error", err)
+		l.store.log.Warn("failed to write producer state; recovery will replay more of the log", "partition", l.tp.String(), "error", err)
 	}
 }
 
@@ -164,7 +164,7 @@ func (l *Log) trimSidecars(ext string) {
 func (l *Log) removeSidecar(end kafkaproto.Offset, ext string) {
 	err := l.store.fs.Remove(path.Join(l.dir, sidecarName(end, ext)))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		l.store.log.Warn("remove old producer state", "partition", l.tp.String(), "error", err)
+		l.store.log.Warn("failed to remove old producer state", "partition", l.tp.String(), "error", err)
 	}
 }
 
@@ -198,7 +198,7 @@ func (l *Log) loadProducers(start, end kafkaproto.Offset) (state *producer.State
 		case err == nil && at == ends[i]:
 			continue
 		}
-		l.store.log.Warn("producer state is damaged; an older one and the log replace it",
+		l.store.log.Warn("producer state is corrupt; rebuilding it from older state and the log",
 			"partition", l.tp.String(), "file", name, "error", err)
 	}
 	return producer.New(o), start, ahead, nil
@@ -263,7 +263,7 @@ func (l *Log) importProducers(state *producer.State, start,
 func (l *Log) writeEpochs() {
 	l.epochsQueued.Store(false) // a change from here on is written again
 	if err := segment.WriteEpochs(l.store.fs, l.dir, l.keptEpochs()); err != nil {
-		l.store.log.Warn("write leader epochs", "partition", l.tp.String(), "error", err)
+		l.store.log.Warn("failed to write the leader epoch checkpoint; check the disk", "partition", l.tp.String(), "error", err)
 	}
 }
 
@@ -307,7 +307,7 @@ func (l *Log) writeSidecars() {
 	l.prod.Unlock()
 	l.mu.Unlock()
 	if err := l.flushIndexes(active); err != nil {
-		l.store.log.Warn("write indexes", "partition", l.tp.String(), "error", err)
+		l.store.log.Warn("failed to write indexes; recovery will rebuild them", "partition", l.tp.String(), "error", err)
 		return
 	}
 	if l.sidecarAt.Load() != int64(end) {

@@ -67,7 +67,7 @@ func (m *Manifest) Append(dst []byte) []byte {
 func ParseManifest(b []byte) (*Manifest, error) {
 	be := binary.BigEndian
 	if len(b) < manifestHead || b[0] != manifestVersion {
-		return nil, kafkaproto.Corruptf("%d bytes are no manifest of a snapshot", len(b))
+		return nil, kafkaproto.Corruptf("%d bytes are not a valid snapshot manifest", len(b))
 	}
 	m := &Manifest{
 		Index: be.Uint64(b[1:]), Term: be.Uint64(b[9:]),
@@ -99,7 +99,7 @@ func ParseManifest(b []byte) (*Manifest, error) {
 		n, ok = list(1)
 	}
 	if !ok || n != len(b) {
-		return nil, kafkaproto.Corruptf("a manifest of a snapshot is cut short, or longer than it says")
+		return nil, kafkaproto.Corruptf("snapshot manifest is truncated or has trailing bytes")
 	}
 	m.Producers = b
 	return m, m.check()
@@ -116,7 +116,7 @@ func (m *Manifest) check() error {
 	for _, s := range m.Segments {
 		if s.Base < at || s.Next < s.Base || s.Next > m.Next || s.Next-s.Base > 1<<31 || s.Base >= m.Next ||
 			(s.Size == 0) != (s.Next == s.Base) || s.Size < 0 || s.Size > segment.MaxSize {
-			return kafkaproto.Corruptf("snapshot with a segment %+v behind offset %d", s, at)
+			return kafkaproto.Corruptf("snapshot with a segment %+v after offset %d", s, at)
 		}
 		at = max(s.Next, s.Base+1)
 	}
@@ -169,7 +169,7 @@ const exportTries = 100
 // fit. The caller holds dirMu.
 func (l *Log) export() (*Export, error) {
 	if !l.raft.on.Load() {
-		return nil, fmt.Errorf("export %s: it is in its solo form", l.tp)
+		return nil, fmt.Errorf("export %s: it is in single-replica mode", l.tp)
 	}
 	snap, err := l.RaftStorage().Snapshot()
 	if err != nil {

@@ -33,7 +33,7 @@ func (l *Log) InstallSnapshot(snap pb.Snapshot, s *Staging) (Ticket, error) {
 	meta := snap.Metadata
 	if s.l != l || s.used || len(s.segs) != len(s.m.Segments)+1 || meta.Index != s.m.Index ||
 		meta.Term != s.m.Term {
-		return 0, fmt.Errorf("install snapshot of entry %d in %s: staged is entry %d", meta.Index, l.tp, s.m.Index)
+		return 0, fmt.Errorf("install snapshot of entry %d in %s: the staged snapshot is of entry %d", meta.Index, l.tp, s.m.Index)
 	}
 	if err := l.Offline(); err != nil {
 		return 0, err
@@ -66,7 +66,7 @@ func (l *Log) installLocked(meta pb.SnapshotMetadata, s *Staging) (Ticket, []*se
 	case l.store.Err() != nil:
 		return 0, nil, l.store.Err()
 	case !l.raft.on.Load():
-		return 0, nil, errors.New("it is in its solo form")
+		return 0, nil, errors.New("the log is in single-replica mode")
 	case meta.Index <= l.raft.commit.Load():
 		return 0, nil, fmt.Errorf("entry %d is committed, the snapshot ends with %d", l.raft.commit.Load(), meta.Index)
 	}
@@ -194,7 +194,7 @@ func (l *Log) placeSnapshot(s *Staging, old []*segment.Segment) error {
 	}
 	for _, seg := range old {
 		if err := seg.Remove(); err != nil {
-			l.store.log.Warn("remove what a snapshot has replaced", "partition", l.tp.String(), "error", err)
+			l.store.log.Warn("failed to remove a segment that a snapshot replaced", "partition", l.tp.String(), "error", err)
 		}
 	}
 	return nil

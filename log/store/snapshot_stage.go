@@ -179,7 +179,7 @@ func (s *Staging) open() error {
 			return nil
 		}})
 		if err == nil && rec.End != rec.FileSize {
-			err = kafkaproto.Corruptf("segment %d is damaged at %d: %w", want.Base, rec.End, rec.Cause)
+			err = kafkaproto.Corruptf("segment %d is corrupt at %d: %w", want.Base, rec.End, rec.Cause)
 		}
 		if err == nil && seg.NextOffset() != want.Next {
 			err = kafkaproto.Corruptf("segment %d ends at %d, not at %d", want.Base, seg.NextOffset(), want.Next)

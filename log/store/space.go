@@ -60,7 +60,7 @@ func (s *space) refresh(st *Store, now time.Time) {
 	}
 	free, err := st.fs.Free(st.o.Dir)
 	if err != nil {
-		st.log.Warn("ask for free space", "error", err)
+		st.log.Warn("failed to read free disk space; a nearly full disk may go undetected", "error", err)
 		return
 	}
 	s.written.Store(0)
@@ -70,9 +70,9 @@ func (s *space) refresh(st *Store, now time.Time) {
 		return
 	}
 	if low {
-		st.log.Error("disk is nearly full: appends are refused, internal ones excepted",
+		st.log.Error("disk is nearly full: appends are rejected, except internal ones; free some disk space",
 			"free", free, "reserve", st.o.Reserve)
 	} else {
-		st.log.Info("disk has space again: appends are taken", "free", free)
+		st.log.Info("disk has space again: appends are accepted", "free", free)
 	}
 }

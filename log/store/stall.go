@@ -121,12 +121,12 @@ func (w *stalls) look() {
 	switch hangs := now-oldest.sinceMs >= stallAfter.Milliseconds(); {
 	case hangs:
 		if w.now.Store(&oldest); was == nil {
-			w.s.log.Warn("the disk does not answer; what is written waits for it", "waiting", oldest.what,
+			w.s.log.Warn("the disk is stalled and writes are blocked; check the device", "waiting", oldest.what,
 				"for_ms", now-oldest.sinceMs)
 		}
 	case was != nil:
 		w.now.Store(nil)
-		w.s.log.Warn("the disk answers again", "after_ms", now-was.sinceMs)
+		w.s.log.Warn("the disk is responding again", "after_ms", now-was.sinceMs)
 	}
 }
 
@@ -136,5 +136,5 @@ func (s *Store) Stalled() string {
 	if st == nil {
 		return ""
 	}
-	return fmt.Sprintf("the disk does not answer: %s has waited for %d s", st.what, (s.steady.Millis()-st.sinceMs)/1000)
+	return fmt.Sprintf("the disk is stalled: %s has waited for %d s", st.what, (s.steady.Millis()-st.sinceMs)/1000)
 }

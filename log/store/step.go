@@ -17,7 +17,7 @@ func (s *Store) Step() {
 // StepSync is the committer's part of Step.
 func (s *Store) StepSync() {
 	if !s.o.knobs.manual {
-		panic("store: Step of a store that runs by itself")
+		panic("store: Step called on a store with background workers")
 	}
 	s.committer.Round()
 }

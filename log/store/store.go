@@ -233,7 +233,7 @@ func (s *Store) OpenLog(id kafkaproto.PartitionID, tp kafkaproto.TopicPartition,
 			tp, id.Topic, other.id.Topic)
 	}
 	if s.o.MaxLogs > 0 && len(s.mu.logs) >= s.o.MaxLogs {
-		return nil, fmt.Errorf("create log %s: %d partitions are here, and the system lets the process hold too few files open for "+
+		return nil, fmt.Errorf("create log %s: this broker has %d partitions, and the open file limit allows no "+
 			"more (ulimit -n)", tp, len(s.mu.logs))
 	}
 	create := s.createLog
@@ -256,7 +256,7 @@ func (s *Store) createLog(id kafkaproto.PartitionID, tp kafkaproto.TopicPartitio
 	l := newLog(s, id, tp)
 	l.SetConfig(c)
 	if _, err := s.fs.Stat(l.dir); err == nil {
-		return nil, fmt.Errorf("directory %s is there already and is not a log of ours", l.dir)
+		return nil, fmt.Errorf("directory %s already exists and is not a Sluice log", l.dir)
 	}
 	if err := l.releaseWALLocked(); err != nil { // of an earlier replica; nothing else can reach l yet
 		return nil, err
@@ -367,11 +367,11 @@ func (s *Store) Err() error {
 // disk, and nobody may try again. It gives err back. The caller may hold the lock of one log, so
 // observers are told by another goroutine: the janitor's.
 func (s *Store) fail(err error) error {
-	err = fmt.Errorf("data directory %s has stopped: %w", s.o.Dir, err)
+	err = fmt.Errorf("data directory %s is offline: %w", s.o.Dir, err)
 	if !s.failed.CompareAndSwap(nil, &err) {
 		return s.Err()
 	}
-	s.log.Error("data directory has stopped; it must be checked and the broker restarted", "error",
+	s.log.Error("data directory is offline; check the disk and restart the broker", "error",
 		err)
 	s.janitor.post(func() {
 		for _, l := range s.Logs() {

@@ -26,11 +26,11 @@ func (s *Store) Survive(tp kafkaproto.TopicPartition, do bool) (Survivor, error)
 	l := s.mu.names[tp]
 	s.mu.Unlock()
 	if l == nil {
-		return Survivor{}, fmt.Errorf("no log of %s is here", tp)
+		return Survivor{}, fmt.Errorf("no log of %s exists in this directory", tp)
 	}
 	id, err := l.Replica()
 	if err = errors.Join(err, l.Offline()); err != nil {
-		return Survivor{}, fmt.Errorf("go on with %s alone: %w", tp, err)
+		return Survivor{}, fmt.Errorf("force a quorum for %s: %w", tp, err)
 	}
 	l.dirMu.Lock()
 	defer l.dirMu.Unlock()

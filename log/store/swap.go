@@ -221,7 +221,7 @@ func (r *logRecovery) placeSegment(base kafkaproto.Offset, suffix string) error 
 	err := fsys.Rename(name+".log"+suffix, name+".log")
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, err = fsys.Stat(name + ".log"); errors.Is(err, fs.ErrNotExist) {
-			return kafkaproto.Corruptf("neither the old nor the new segment %d is there", base)
+			return kafkaproto.Corruptf("neither the old nor the new segment %d exists", base)
 		}
 	}
 	if err != nil {

@@ -22,7 +22,7 @@ const (
 )
 
 // errBudget ends a scan that the next call goes on with.
-var errBudget = errors.New("the budget of the scan is used up")
+var errBudget = errors.New("the scan budget is exhausted")
 
 // Budget bounds how much of the sources is looked through in one go. Scans of more than a little take
 // turns, so that no number of readers of cold views takes the machine from everybody else.

@@ -173,4 +173,4 @@ func (p *Partition) End(readCommitted bool, src Source, b *Budget) (end kafkapro
 }
 
 // ErrUnfinished is the answer when a lookup took longer than its budget.
-var ErrUnfinished = errors.New("the view was not looked through in time")
+var ErrUnfinished = errors.New("the view scan timed out")

@@ -30,7 +30,7 @@ type taker interface {
 
 var (
 	// errFull ends a scan in front of a batch.
-	errFull = errors.New("no room for the next batch")
+	errFull = errors.New("no space for the next batch")
 	// errOvertaken ends a scan whose position was deleted while it ran.
 	errOvertaken = errors.New("the records were deleted during the scan")
 )

@@ -142,7 +142,7 @@ func (s *Set) saveAll() {
 	}
 	if alive != nil {
 		if err := s.sweep(alive); err != nil {
-			s.o.Logger.Warn("files of deleted views are left", "err", err)
+			s.o.Logger.Warn("failed to remove the files of deleted views", "error", err)
 		}
 	}
 }

@@ -94,7 +94,7 @@ func parseState(b []byte) (*state, error) {
 		s.memo.runs += len(x.runs)
 	}
 	if r.bad || s.memo.runs > maxRuns {
-		return nil, kafkaproto.Corruptf("state of a view: its spans are out of order, cut off, or too many")
+		return nil, kafkaproto.Corruptf("state of a view: its spans are out of order, truncated, or too many")
 	}
 	return s, nil
 }

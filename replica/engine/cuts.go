@@ -47,5 +47,5 @@ func (p *Partition) cutSinceLocked(cuts uint64) kafkaproto.Offset {
 }
 
 func errCut(tp kafkaproto.TopicPartition, end kafkaproto.Offset) error {
-	return kafkaproto.Faultf(kerr.NotLeaderForPartition, "another leader of %s has replaced what was appended up to offset %d", tp, end)
+	return kafkaproto.Faultf(kerr.NotLeaderForPartition, "another leader of %s has overwritten the records appended up to offset %d", tp, end)
 }

@@ -49,7 +49,7 @@ func (e *Engine) tellUnusable(p *Partition) {
 		return
 	}
 	if err := p.Condemn(); err != nil {
-		e.log.Error("a damaged replica cannot be marked as such, and is not replaced until it is", "partition", p.tp.String(), "error", err)
+		e.log.Error("failed to mark a replica as corrupt; it is not replaced until it is marked; check the disk", "partition", p.tp.String(), "error", err)
 	}
 	if e.onUnusable != nil {
 		e.onUnusable(p)
@@ -103,7 +103,7 @@ func (p *Partition) Spare(ctx context.Context, replica uint64) error {
 	case err := <-result:
 		return err
 	case <-ctx.Done():
-		return kafkaproto.Faultf(kerr.NotEnoughReplicas, "no majority of the replicas of %s answers without the damaged one", p.tp)
+		return kafkaproto.Faultf(kerr.NotEnoughReplicas, "%s has no responding quorum without the corrupt replica", p.tp)
 	}
 }
 
@@ -158,7 +158,7 @@ func (r *replicated) maySpare(replica, term uint64) error {
 			}
 		}
 		if len(voters) > 0 && n <= len(voters)/2 {
-			return kafkaproto.Faultf(kerr.NotEnoughReplicas, "%d of %d replicas of %s have all that is committed, without the damaged one",
+			return kafkaproto.Faultf(kerr.NotEnoughReplicas, "%d of %d replicas of %s have all committed records, excluding the corrupt replica",
 				n, len(voters), r.p.tp)
 		}
 	}

@@ -313,7 +313,7 @@ func (e *Engine) settle(p *Partition) {
 }
 
 // errSolo is why a group is out of use whose partition has gone back to its solo form.
-var errSolo = errors.New("partition is in its solo form")
+var errSolo = errors.New("partition is in single-replica mode")
 
 // toSolo takes a partition of which this broker has the only replica left back to its solo form, with
 // clients running. A group that is not at rest stays as it is: one voter commits by itself as well.
@@ -330,7 +330,7 @@ func (e *Engine) toSolo(p *Partition, r *replicated) error {
 		return nil
 	}
 	if err := p.log.StopReplica(); err != nil {
-		e.log.Info("partition keeps its replicated form", "partition", p.tp.String(), "error", err)
+		e.log.Info("partition stays in replicated mode", "partition", p.tp.String(), "error", err)
 		return nil
 	}
 	r.dead = errSolo

@@ -50,7 +50,7 @@ func (r *replicated) filesFirst() bool {
 	r.e.spawn(func(context.Context) {
 		done, err := r.p.log.TrimWindow(have, filesFrom)
 		if err != nil {
-			r.e.log.Warn("new replicas get entries where files would do", "partition", r.p.tp.String(), "error", err)
+			r.e.log.Warn("failed to trim the retained Raft log; new replicas receive entries instead of a snapshot", "partition", r.p.tp.String(), "error", err)
 		}
 		r.do(func(*group.Group) { o.busy, o.done = false, done || err != nil })
 	})

@@ -89,7 +89,7 @@ func (r *replicated) enough(code *kerr.Error) error {
 		}
 	}
 	if n < need {
-		return kafkaproto.Faultf(code, "%d replicas of %s are in sync, %d must be; min.insync.replicas is %d",
+		return kafkaproto.Faultf(code, "%d replicas of %s are in sync, %d are required; min.insync.replicas is %d",
 			n, r.p.tp, need, r.p.minInSync.Load())
 	}
 	return nil

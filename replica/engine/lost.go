@@ -94,7 +94,7 @@ func (e *Engine) openLog(s *Spec) (*store.Log, error) {
 		return l, err
 	}
 	if was != 0 {
-		e.log.Info("data of an earlier replica is removed", "partition", s.TP.String(), "replica", was, "now", self)
+		e.log.Info("removing the data of an earlier replica", "partition", s.TP.String(), "replica", was, "now", self)
 		if err := e.store.ReplaceLog(s.ID); err != nil {
 			return nil, err
 		}

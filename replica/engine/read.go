@@ -83,10 +83,10 @@ func (p *Partition) CheckEpoch(asked kafkaproto.LeaderEpoch) error {
 		return nil
 	case asked < cur:
 		return kafkaproto.Faultf(kerr.FencedLeaderEpoch,
-			"leader epoch %d of %s is over: it is %d", asked, p.tp, cur)
+			"leader epoch %d of %s is stale: the current epoch is %d", asked, p.tp, cur)
 	default:
 		return kafkaproto.Faultf(kerr.UnknownLeaderEpoch,
-			"leader epoch %d of %s is not known here: it is %d", asked, p.tp, cur)
+			"leader epoch %d of %s is unknown to this broker: the current epoch is %d", asked, p.tp, cur)
 	}
 }
 

@@ -66,21 +66,21 @@ func (r *replicated) giveUpShipping() {
 // Stream answers a follower's request for files (transport.Handler).
 func (e *Engine) Stream(ctx context.Context, _ kafkaproto.NodeID, body []byte) (io.ReadCloser, error) {
 	if len(body) != requestSize || body[0] != 1 {
-		return nil, kafkaproto.Corruptf("%d bytes are no request for files", len(body))
+		return nil, kafkaproto.Corruptf("%d bytes are not a valid snapshot request", len(body))
 	}
 	id := kafkaproto.PartitionID{Topic: kafkaproto.TopicID(body[1:17]), Partition: int32(binary.BigEndian.Uint32(body[17:]))}
 	r := e.group(id)
 	if r == nil || !r.lead.Load().Leading {
-		return nil, fmt.Errorf("files of %s: this broker does not lead it", id)
+		return nil, fmt.Errorf("snapshot of %s: this broker does not lead it", id)
 	}
 	x, err := r.p.log.Export()
 	if err != nil {
-		return nil, fmt.Errorf("files of %s: %w", r.p.tp, err)
+		return nil, fmt.Errorf("snapshot of %s: %w", r.p.tp, err)
 	}
 	snap, err := x.Snapshot.Marshal()
 	if err != nil {
 		x.Close()
-		return nil, fmt.Errorf("files of %s: %w", r.p.tp, err)
+		return nil, fmt.Errorf("snapshot of %s: %w", r.p.tp, err)
 	}
 	list := x.Manifest.Append(nil)
 	head := binary.BigEndian.AppendUint32(nil, uint32(len(snap)))
@@ -170,7 +170,7 @@ func (r *replicated) fetch(m pb.Message) {
 			}
 			m.Snapshot = snap
 			if err := g.StepSnapshot(m, staged); err != nil {
-				r.e.log.Warn("snapshot refused", "partition", r.p.tp.String(), "error", err)
+				r.e.log.Warn("rejected a Raft snapshot", "partition", r.p.tp.String(), "error", err)
 			}
 		})
 	})
@@ -234,7 +234,7 @@ func (e *Engine) writeSegments(ctx context.Context, staged *store.Staging, list 
 		}
 	}
 	if n, err := stream.Read(buf[:1]); n > 0 || !errors.Is(err, io.EOF) {
-		return fmt.Errorf("files do not end where they should: %w", err)
+		return fmt.Errorf("snapshot stream does not end at its declared size: %w", err)
 	}
 	return nil
 }
@@ -247,7 +247,7 @@ func readSized(r io.Reader, limit uint32) ([]byte, error) {
 	}
 	size := binary.BigEndian.Uint32(n[:])
 	if size > limit {
-		return nil, kafkaproto.Corruptf("%d bytes announced, %d are the most", size, limit)
+		return nil, kafkaproto.Corruptf("declared size of %d bytes exceeds the limit of %d", size, limit)
 	}
 	b, err := io.ReadAll(io.LimitReader(r, int64(size)))
 	if err == nil && len(b) < int(size) {

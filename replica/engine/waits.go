@@ -161,5 +161,5 @@ func (p *Partition) fail(err error) {
 
 func errDeposed(tp kafkaproto.TopicPartition) error {
 	return kafkaproto.Faultf(kerr.NotEnoughReplicasAfterAppend,
-		"this broker leads %s no more, and does not know whether min.insync.replicas have what was appended", tp)
+		"this broker no longer leads %s and cannot confirm that the records reached min.insync.replicas", tp)
 }

@@ -197,7 +197,7 @@ func (g *Group) Propose(b batch.Batch, in Memory, o store.AppendOptions) (store.
 		return store.Appended{}, g.notLeader()
 	}
 	if g.blockEr != nil {
-		return store.Appended{}, fmt.Errorf("writes of %s wait: %w", g.log.TP(), g.blockEr)
+		return store.Appended{}, fmt.Errorf("writes to %s are blocked: %w", g.log.TP(), g.blockEr)
 	}
 	a, err := g.log.Reserve(g.role.Term, b, o)
 	if err != nil || a.Duplicate {
@@ -363,7 +363,7 @@ func (g *Group) takePayload(m *transport.Message) error {
 		rest = rest[d.Size:]
 	}
 	if len(rest) > 0 {
-		return kafkaproto.Corruptf("%d bytes behind the batches of a message for %s", len(rest), g.log.TP())
+		return kafkaproto.Corruptf("%d bytes after the batches of a message for %s", len(rest), g.log.TP())
 	}
 	return nil
 }

@@ -182,6 +182,6 @@ func (p *filePayload) check(b []byte, i int) (n int, err error) {
 }
 
 func (p *filePayload) gone(i int) error {
-	return fmt.Errorf("the batch at offset %d of %s is no longer the one that was to be sent",
+	return fmt.Errorf("the batch at offset %d of %s changed before it was sent",
 		p.batches[min(i, len(p.batches)-1)].Base, p.log.TP())
 }

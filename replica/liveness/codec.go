@@ -101,7 +101,7 @@ func decode(b []byte, scratch []kafkaproto.NodeID) (frame, []kafkaproto.NodeID, 
 		return f, scratch, malformed("empty")
 	}
 	if b[0] != version {
-		return f, scratch, fmt.Errorf("%w: %d, known is %d", ErrVersion, b[0], version)
+		return f, scratch, fmt.Errorf("%w: %d, expected %d", ErrVersion, b[0], version)
 	}
 	if err := f.header(b); err != nil {
 		return f, scratch, err
@@ -117,7 +117,7 @@ func decode(b []byte, scratch []kafkaproto.NodeID) (frame, []kafkaproto.NodeID, 
 		}
 	}
 	if len(r.rest) > 0 {
-		return f, r.scratch, malformed("%d bytes behind the items", len(r.rest))
+		return f, r.scratch, malformed("%d bytes after the items", len(r.rest))
 	}
 	return f, r.scratch, nil
 }
@@ -187,7 +187,7 @@ func (r *itemReader) next() (item, error) {
 		return it, malformed("first item without topic")
 	case flags&itemSameTopic == 0:
 		if len(r.rest) < len(r.topic) {
-			return it, malformed("topic cut short")
+			return it, malformed("topic truncated")
 		}
 		r.topic, r.begun = kafkaproto.TopicID(r.rest[:len(r.topic)]), true
 		r.rest = r.rest[len(r.topic):]
@@ -198,7 +198,7 @@ func (r *itemReader) next() (item, error) {
 	seq, ok3 := r.number(math.MaxUint64)
 	n, ok4 := r.number(MaxInSync)
 	if !ok1 || !ok2 || !ok3 || !ok4 || n > uint64(len(r.rest)) {
-		return it, malformed("item's numbers")
+		return it, malformed("malformed numbers in an item")
 	}
 	it.group = kafkaproto.PartitionID{Topic: r.topic, Partition: int32(partition)}
 	it.term, it.seq = kafkaproto.LeaderEpoch(term), seq

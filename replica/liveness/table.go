@@ -201,7 +201,7 @@ func (m *Machine) create(group kafkaproto.PartitionID) *entry {
 // set makes an entry what leader p tells, and live if p is.
 func (m *Machine) set(e *entry, p *peer, it item) {
 	if e.leader != nil && it.term < e.term {
-		panic("liveness: term goes back")
+		panic("liveness: term decreased")
 	}
 	if e.leader != p || e.term != it.term {
 		e.queued, e.noQuorum = false, false

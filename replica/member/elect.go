@@ -53,8 +53,8 @@ func (m *Member) elect(leader kafkaproto.NodeID, part []engine.Election) []error
 			return errs
 		}
 	}
-	m.log.Warn("no leader is elected", "leader", leader, "partitions", len(part), "error", err)
-	return slices.Repeat([]error{kafkaproto.Faultf(kerr.RequestTimedOut, "broker %d, which leads, does not answer", leader)},
+	m.log.Warn("failed to forward an election request to the leader; retry the election", "leader", leader, "partitions", len(part), "error", err)
+	return slices.Repeat([]error{kafkaproto.Faultf(kerr.RequestTimedOut, "the leader, broker %d, does not respond", leader)},
 		len(part))
 }
 
@@ -84,10 +84,10 @@ func encodeElections(all []engine.Election) []byte {
 
 func decodeElections(b []byte) ([]engine.Election, error) {
 	if len(b) > 0 && b[0] != electVersion {
-		return nil, kafkaproto.Faultf(kerr.UnsupportedVersion, "elections of version %d", b[0])
+		return nil, kafkaproto.Faultf(kerr.UnsupportedVersion, "unsupported election request version %d", b[0])
 	}
 	if len(b)%electSize != 1 || len(b) > 1+electMost*electSize {
-		return nil, kafkaproto.Corruptf("%d bytes are no elections", len(b))
+		return nil, kafkaproto.Corruptf("%d bytes are not a valid election request", len(b))
 	}
 	all := make([]engine.Election, 0, len(b)/electSize)
 	for b := range slices.Chunk(b[1:], electSize) {
@@ -104,7 +104,7 @@ func decodeElections(b []byte) ([]engine.Election, error) {
 // decodeFates reads the answer to n elections.
 func decodeFates(b []byte, n int) ([]error, error) {
 	if len(b) != 1+2*n || b[0] != electVersion {
-		return nil, kafkaproto.Corruptf("%d bytes do not answer %d elections", len(b), n)
+		return nil, kafkaproto.Corruptf("%d bytes are not a valid response to %d elections", len(b), n)
 	}
 	errs := make([]error, n)
 	for i := range errs {

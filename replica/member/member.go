@@ -123,7 +123,7 @@ func (m *Member) with(f func(*liveness.Machine)) {
 		m.o.OnChange()
 	}
 	if out.Exit && m.o.OnExit != nil {
-		m.o.OnExit(errors.New("no sync of the data directory has ended for 20 s"))
+		m.o.OnExit(errors.New("no sync of the data directory has completed for 20 s"))
 	}
 }
 
@@ -152,15 +152,15 @@ func (m *Member) handOn(out *liveness.Output) {
 	}
 	switch out.Quorum {
 	case liveness.QuorumLost:
-		m.log.Warn("less than a majority of the brokers can be reached")
+		m.log.Warn("cannot reach a majority of the brokers; partitions may be unavailable; check the brokers and the network")
 	case liveness.QuorumBack:
 		m.log.Info("a majority of the brokers can be reached")
 	}
 	switch out.Disk {
 	case liveness.DiskStalled:
-		m.log.Error("the disk hangs: others take over if theirs answer", "directory", m.o.Dir)
+		m.log.Error("the disk is stalled; leadership moves to brokers with healthy disks; check the device", "directory", m.o.Dir)
 	case liveness.DiskBack:
-		m.log.Info("the disk answers again", "directory", m.o.Dir)
+		m.log.Info("the disk is responding again", "directory", m.o.Dir)
 	}
 }
 
@@ -257,7 +257,7 @@ func (m *Member) Unreachable(to kafkaproto.NodeID, id kafkaproto.PartitionID) {
 func (m *Member) Liveness(from kafkaproto.NodeID, b []byte) {
 	m.with(func(l *liveness.Machine) {
 		if err := l.Receive(m.o.Clock.Now(), from, b); err != nil {
-			m.log.Warn("beat refused", "from", from, "error", err)
+			m.log.Warn("rejected an invalid heartbeat", "from", from, "error", err)
 		}
 	})
 }
@@ -285,7 +285,7 @@ func (m *Member) Call(ctx context.Context, from kafkaproto.NodeID, method uint16
 	}
 	call := m.o.Calls[method]
 	if call == nil {
-		return nil, fmt.Errorf("call %d is not known here", method)
+		return nil, fmt.Errorf("unknown call method %d", method)
 	}
 	return call(ctx, from, body)
 }
@@ -297,7 +297,7 @@ func (m *Member) Stream(ctx context.Context, from kafkaproto.NodeID, method uint
 	}
 	stream := m.o.Streams[method]
 	if stream == nil {
-		return nil, fmt.Errorf("stream %d is not known here", method)
+		return nil, fmt.Errorf("unknown stream method %d", method)
 	}
 	return stream(ctx, from, body)
 }

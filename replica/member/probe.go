@@ -68,7 +68,7 @@ func (p *probe) run(m *Member) {
 		if err := touch(m.o.FS, path.Join(m.o.Dir, ProbeFile)); err == nil || vfs.IsNoSpace(err) {
 			m.with(func(l *liveness.Machine) { l.DiskCycle(m.o.Clock.Now()) })
 		} else if !errors.Is(err, fs.ErrNotExist) {
-			m.log.Error("probe of the disk", "error", err)
+			m.log.Error("disk probe failed; the disk counts as stalled if this persists; check the device", "error", err)
 		}
 		p.timer.Reset(clock.UntilTick(m.o.Clock.Now(), probeEvery))
 	}

@@ -40,7 +40,7 @@ func (t *TCP) acceptLoop() {
 			}
 			// Out of descriptors, most likely: it passes.
 			delay = min(max(2*delay, backoffMin), backoffMax)
-			t.opt.Logger.Error("peers' connections can't be accepted", "err", err)
+			t.opt.Logger.Error("failed to accept a peer connection; retrying; check the open file limit", "error", err)
 			if !pause(t.opt.Clock, delay, t.ctx.Done()) {
 				return
 			}
@@ -121,8 +121,8 @@ func (in *inbound) run() {
 	if err != nil && t.ctx.Err() == nil && !errors.Is(err, io.EOF) && t.strays.first(in.raw.RemoteAddr()) {
 		var why refusal
 		errors.As(err, &why)
-		t.opt.Logger.Log(t.ctx, why.level(slog.LevelWarn), "a connection to the controller listener was refused",
-			"remote", in.raw.RemoteAddr().String(), "err", err)
+		t.opt.Logger.Log(t.ctx, why.level(slog.LevelWarn), "a connection to the controller listener was rejected",
+			"remote", in.raw.RemoteAddr().String(), "error", err)
 	}
 }
 
@@ -157,7 +157,7 @@ func (in *inbound) handshake() (hello, error) {
 		return h, fmt.Errorf("%w: %w", err, denied)
 	}
 	if err == nil && !timer.Stop() {
-		err = errors.New("the handshake took too long")
+		err = errors.New("the handshake timed out")
 	}
 	return h, err
 }

@@ -160,7 +160,7 @@ func (l *link) read(conn net.Conn) error {
 			}
 		case kindChunk:
 			if r := l.request(id); r != nil && (r.stream == nil || !r.stream.push(fr.body[idSize:])) {
-				return kafkaproto.Corruptf("node %d sends more of a stream than it may", l.p.id)
+				return kafkaproto.Corruptf("node %d exceeded a stream's flow control window", l.p.id)
 			}
 		}
 	}
@@ -187,7 +187,7 @@ func (in *inbound) call(b []byte) error {
 		defer in.jobs.Done()
 		defer cancel()
 		var out []byte
-		err := kafkaproto.Faultf(kerr.ThrottlingQuotaExceeded, "%d calls are under way", callsMax)
+		err := kafkaproto.Faultf(kerr.ThrottlingQuotaExceeded, "%d calls are in progress", callsMax)
 		if !full {
 			out, err = in.t.handler.Call(ctx, in.from, method, body)
 			in.mu.Lock()
@@ -195,7 +195,7 @@ func (in *inbound) call(b []byte) error {
 			in.mu.Unlock()
 		}
 		if err == nil && len(out) > MaxCall {
-			err = fmt.Errorf("an answer of %d bytes, more than %d", len(out), MaxCall)
+			err = fmt.Errorf("a response of %d bytes, more than %d", len(out), MaxCall)
 		}
 		if in.ctx.Err() == nil {
 			_ = in.write(answerFrame(kindAnswer, id, out, err)) // who asked learns it from the connection's end

@@ -55,7 +55,7 @@ func raftSize(m *pb.Message) int {
 // appendRaft encodes a message without its payload. What can't be encoded is an error.
 func appendRaft(b []byte, group kafkaproto.PartitionID, m *pb.Message) ([]byte, error) {
 	if !travels(m.Type) || len(m.Responses) > 0 {
-		return b, fmt.Errorf("raft message %v does not go to other replicas", m.Type)
+		return b, fmt.Errorf("raft message %v cannot be sent to other replicas", m.Type)
 	}
 	if n := raftSize(m); n > maxRaft || len(m.Context) > math.MaxUint16 {
 		return b, fmt.Errorf("raft message %v takes %d bytes, more than %d", m.Type, n, maxRaft)
@@ -172,7 +172,7 @@ func parseRaft(b []byte, m *Message) error {
 		c.short = true
 	}
 	if c.short || len(c.b) > 0 || (r.Snapshot != nil) != (r.Type == pb.MsgSnap) {
-		return kafkaproto.Corruptf("raft message %v of %d bytes does not end where it should", r.Type, len(b))
+		return kafkaproto.Corruptf("raft message %v of %d bytes is truncated or has trailing bytes", r.Type, len(b))
 	}
 	return nil
 }
@@ -202,10 +202,10 @@ func parseEntries(c *cursor, r *pb.Message) error {
 			e.Data = data[at:len(data):len(data)]
 		}
 		if c.short || e.Type > pb.EntryConfChangeV2 {
-			return kafkaproto.Corruptf("entry %d of %d is cut short or of type %d", i, n, e.Type)
+			return kafkaproto.Corruptf("entry %d of %d is truncated or of type %d", i, n, e.Type)
 		}
 		if r.Type == pb.MsgApp && (e.Index != r.Index+1+uint64(i) || e.Index == 0 || e.Term < last || e.Term > r.Term) {
-			return kafkaproto.Corruptf("entry %d has index %d and term %d behind index %d and term %d, in term %d", i,
+			return kafkaproto.Corruptf("entry %d has index %d and term %d after index %d and term %d, in term %d", i,
 				e.Index, e.Term, r.Index, last, r.Term)
 		}
 		last = e.Term

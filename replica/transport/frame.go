@@ -117,7 +117,7 @@ func allow(maxPayload int, kinds ...uint8) allowed {
 func (a allowed) header(h []byte) (kind uint8, body, payload int, err error) {
 	kind = h[0]
 	if kind >= kinds || a.kinds&(1<<kind) == 0 || h[1]|h[2]|h[3] != 0 {
-		return 0, 0, 0, kafkaproto.Corruptf("a frame begins with % x, which has no place on this connection", h[:4])
+		return 0, 0, 0, kafkaproto.Corruptf("a frame begins with % x, which is invalid on this connection", h[:4])
 	}
 	n, p := binary.BigEndian.Uint32(h[4:]), binary.BigEndian.Uint32(h[8:])
 	if uint64(n) > uint64(bodyMax[kind]) || uint64(n) < uint64(bodyMin[kind]) {

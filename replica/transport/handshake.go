@@ -82,10 +82,10 @@ var refusalTexts = [refusals]string{
 	"the cluster ids differ",
 	"the address belongs to another node",
 	"the secrets differ, or only one side has one",
-	"a later start of the node is known: two processes run with one node id, or its incarnation went back",
-	"the certificate is not one of this cluster's nodes",
-	"another process has this node's number, and lives",
-	"this node is no member of the cluster, or not known as one yet",
+	"a newer incarnation of the node is known: two processes run with one node id, or its incarnation decreased",
+	"the certificate does not belong to a node of this cluster",
+	"another running process has this node id",
+	"this node is not a member of the cluster, or not yet known as one",
 }
 
 // Error says it in words.
@@ -93,7 +93,7 @@ func (r refusal) Error() string {
 	if r < refusals {
 		return refusalTexts[r]
 	}
-	return fmt.Sprintf("refused for reason %d", uint8(r))
+	return fmt.Sprintf("rejected for reason %d", uint8(r))
 }
 
 // level is how loud it is told: a node that has just joined is a stranger to some for a moment.
@@ -132,7 +132,7 @@ func (h *hello) encode() [helloSize]byte {
 	return b
 }
 
-var errNoHandshake = kafkaproto.Corruptf("these bytes are no handshake of a peer")
+var errNoHandshake = kafkaproto.Corruptf("invalid peer handshake")
 
 func parseHello(b *[helloSize]byte) (h hello, err error) {
 	if [4]byte(b[:4]) != handshakeMagic || !sumHolds(b[:]) || b[7] > clusterMax || role(b[5]) >= roles ||
@@ -234,7 +234,7 @@ func (p *party) dial(c io.ReadWriter, r role, to kafkaproto.NodeID) (welcome, er
 	}
 	var wb [welcomeSize]byte
 	if _, err := io.ReadFull(c, wb[:]); err != nil {
-		return welcome{}, fmt.Errorf("no answer to the handshake: %w", err)
+		return welcome{}, fmt.Errorf("no response to the handshake: %w", err)
 	}
 	w, err := parseWelcome(&wb)
 	switch {
@@ -255,7 +255,7 @@ func (p *party) dial(c io.ReadWriter, r role, to kafkaproto.NodeID) (welcome, er
 	}
 	var verdict [verdictSize]byte
 	if _, err := io.ReadFull(c, verdict[:]); err != nil {
-		return w, fmt.Errorf("no verdict in the handshake: %w", err)
+		return w, fmt.Errorf("failed to read the handshake result: %w", err)
 	}
 	if s := refusal(verdict[0]); s != refusedNothing {
 		return w, fmt.Errorf("node %d: %w", w.Node, s)
@@ -299,7 +299,7 @@ func (p *party) accept(c io.ReadWriter) (hello, error) {
 	}
 	var proof [proofSize]byte
 	if _, err := io.ReadFull(c, proof[:]); err != nil {
-		return h, fmt.Errorf("no proof in the handshake: %w", err)
+		return h, fmt.Errorf("failed to read the handshake's authentication proof: %w", err)
 	}
 	want := prove(p.secret, labelDial, &hb, &wb, p.channel)
 	status := refusedNothing
@@ -344,7 +344,7 @@ func (p *party) judge(h *hello) refusal {
 func foreign(b [4]byte) error {
 	switch s := string(b[:]); {
 	case b[0] == 0x16 && b[1] == 3:
-		return errors.New("TLS on a listener that has none")
+		return errors.New("TLS on a plaintext listener")
 	case s == "GET " || s == "POST" || s == "HEAD" || s == "PUT " || s == "OPTI":
 		return errors.New("an HTTP request")
 	default:

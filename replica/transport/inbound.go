@@ -63,7 +63,7 @@ func (in *inbound) serve() {
 	err := in.read(f)
 	in.deliver()
 	if t.ctx.Err() == nil && !errors.Is(err, io.EOF) && in.ctx.Err() == nil {
-		t.opt.Logger.Warn("a peer's connection broke", "node", in.from, "connection", in.role, "err", err)
+		t.opt.Logger.Warn("inbound peer connection failed; waiting for the peer to reconnect", "node", in.from, "connection", in.role, "error", err)
 	}
 }
 

@@ -253,7 +253,7 @@ func (l *link) attempt(session context.Context) {
 	if l.p.ctx.Err() != nil {
 		err = fmt.Errorf("%w: %w", errNoPeer, err)
 	}
-	t.opt.Logger.Info("peer is down", "node", l.p.id, "addr", l.p.address(), "err", err)
+	t.opt.Logger.Info("peer is down", "node", l.p.id, "addr", l.p.address(), "error", err)
 	t.handler.PeerDown(l.p.id, err)
 }
 
@@ -262,14 +262,14 @@ func (l *link) failed(err error) {
 	if l.p.ctx.Err() != nil {
 		return
 	}
-	l.p.t.opt.Logger.Debug("peer can't be reached", "node", l.p.id, "addr", l.p.address(), "connection", l.role, "err", err)
+	l.p.t.opt.Logger.Debug("peer can't be reached", "node", l.p.id, "addr", l.p.address(), "connection", l.role, "error", err)
 	if l.role != roleControl {
 		l.settle(err)
 		return
 	}
 	var refused refusal
 	if errors.As(err, &refused) && l.p.t.strays.first(stringAddr(l.p.address())) {
-		l.p.t.opt.Logger.Log(l.p.ctx, refused.level(slog.LevelError), "peer refuses", "node", l.p.id, "addr", l.p.address(), "err", err)
+		l.p.t.opt.Logger.Log(l.p.ctx, refused.level(slog.LevelError), "peer handshake was rejected; retrying; check both brokers' cluster and security settings", "node", l.p.id, "addr", l.p.address(), "error", err)
 	}
 	for _, other := range l.p.links {
 		other.settle(err)
@@ -393,7 +393,7 @@ func (l *link) writeItem(w *frameWriter, it *item) error {
 }
 
 func (l *link) dropMessage(m *Message, why error) {
-	l.p.t.opt.Logger.Debug("message dropped", "to", l.p.id, "group", m.Group, "type", m.Raft.Type, "err", why)
+	l.p.t.opt.Logger.Debug("message dropped", "to", l.p.id, "group", m.Group, "type", m.Raft.Type, "error", why)
 	l.p.t.drop(l.p.id, m.Group)
 }
 

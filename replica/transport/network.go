@@ -156,7 +156,7 @@ func (n *Network) deliver(d *delivered) {
 	case PacketRaft:
 		m := make([]Message, 1)
 		if err := parseRaft(d.body, &m[0]); err != nil {
-			panic(fmt.Sprintf("transport: the codec does not take what it made: %v", err))
+			panic(fmt.Sprintf("transport: the codec cannot decode its own output: %v", err))
 		}
 		if d.payload != nil {
 			b, err := load(d.payload)
@@ -186,7 +186,7 @@ func load(p Payload) (Bytes, error) {
 		out = append(out, b...)
 	}
 	if int64(len(out)) != p.Size() {
-		return nil, errors.New("a payload does not have the size it said")
+		return nil, errors.New("a payload does not have its declared size")
 	}
 	return out, nil
 }

@@ -86,7 +86,7 @@ const (
 const MinSecret = 16
 
 // ErrUnguarded is that an address leaves this machine, while nothing proves who is there.
-var ErrUnguarded = errors.New("that takes a secret that all nodes share, or mutual TLS")
+var ErrUnguarded = errors.New("peer authentication is required: configure a shared secret or mutual TLS")
 
 func (o *Options) complete() error {
 	if o.Clock == nil {
@@ -128,7 +128,7 @@ func (o *Options) completeTLS() error {
 		return errors.New("peers over TLS need a certificate, and must verify the other side's")
 	}
 	if c.ClientCAs == nil && c.GetConfigForClient == nil {
-		return errors.New("peers over TLS need the authority (ClientCAs) that signs the nodes' certificates")
+		return errors.New("peers over TLS need the CA (ClientCAs) that signs the nodes' certificates")
 	}
 	o.TLS = c
 	if o.Admit == nil && len(o.Secret) > 0 {
@@ -158,7 +158,7 @@ func (o *Options) tlsNow(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		c.RootCAs = c.ClientCAs
 	}
 	if c.ClientCAs == nil {
-		return nil, errors.New("no authority for the peers' certificates")
+		return nil, errors.New("no CA for the peers' certificates")
 	}
 	c.ClientAuth = tls.RequireAndVerifyClientCert
 	if len(o.Secret) > 0 && o.SecretSuffices != nil && o.SecretSuffices() {
@@ -191,8 +191,8 @@ func madeForNodes(s tls.ConnectionState, _ kafkaproto.NodeID) error {
 	if slices.Contains(usage, x509.ExtKeyUsageServerAuth) && slices.Contains(usage, x509.ExtKeyUsageClientAuth) {
 		return nil
 	}
-	return errors.New("the certificate is not made for both servers and clients (extendedKeyUsage = serverAuth, clientAuth), " +
-		"and no secret tells this cluster's nodes from its clients")
+	return errors.New("the certificate is not valid for both servers and clients (extendedKeyUsage = serverAuth, clientAuth), and no " +
+		"shared secret distinguishes this cluster's nodes from its clients")
 }
 
 // guarded reports whether connections prove who is at their other end.
@@ -210,5 +210,5 @@ func (o *Options) checkAddr(addr string) error {
 	if ip := net.ParseIP(host); ip != nil && ip.IsLoopback() {
 		return nil
 	}
-	return fmt.Errorf("the address %s of the controller listener leaves this machine: %w", addr, ErrUnguarded)
+	return fmt.Errorf("the address %s of the controller listener is not a loopback address: %w", addr, ErrUnguarded)
 }

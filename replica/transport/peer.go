@@ -162,4 +162,4 @@ func (p *peer) heard() {
 	}
 }
 
-var errNoPeer = errors.New("it is not among the peers")
+var errNoPeer = errors.New("not a known peer")

@@ -250,14 +250,14 @@ func TestUnguarded(t *testing.T) {
 		if n != nil {
 			_ = n.Close()
 		}
-		refused := err != nil && strings.Contains(err.Error(), "leaves this machine")
+		refused := err != nil && strings.Contains(err.Error(), "is not a loopback address")
 		if ok && refused || !ok && !refused {
 			t.Errorf("listen on %s without a secret: %v", addr, err)
 		}
 	}
 	a := &recorder{}
 	one := startNode(t, 1, a, func(o *Options) { o.Secret = nil })
-	if _, err := one.CallAddr(context.Background(), "192.0.2.1:9", 1, nil); err == nil || !strings.Contains(err.Error(), "leaves this machine") {
+	if _, err := one.CallAddr(context.Background(), "192.0.2.1:9", 1, nil); err == nil || !strings.Contains(err.Error(), "is not a loopback address") {
 		t.Errorf("dial without a secret: %v", err)
 	}
 	if n, err := NewTCP(Options{Listen: "0.0.0.0:0", Secret: testSecret}); err != nil {

@@ -235,7 +235,7 @@ func (in *inbound) open(b []byte) error {
 	go func() {
 		defer in.jobs.Done()
 		defer cancel()
-		err := kafkaproto.Faultf(kerr.ThrottlingQuotaExceeded, "%d streams are under way", streamsMax)
+		err := kafkaproto.Faultf(kerr.ThrottlingQuotaExceeded, "%d streams are in progress", streamsMax)
 		if !full {
 			err = in.copyStream(ctx, id, s, method, body)
 			in.mu.Lock()

@@ -91,7 +91,7 @@ func (t *TCP) Addr() net.Addr { return t.listener.Addr() }
 // SetIdentity tells who this node is, once it has joined.
 func (t *TCP) SetIdentity(cluster string, node kafkaproto.NodeID) error {
 	if cluster == "" || len(cluster) > clusterMax || node < 0 {
-		return fmt.Errorf("transport: node %d of cluster %q is no identity", node, cluster)
+		return fmt.Errorf("transport: node %d of cluster %q is not a valid identity", node, cluster)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -82,7 +82,7 @@ func (s *Service) Init(req InitRequest, reply func(producer, ongoing coord.Produ
 func (s *Service) draw(then func(kafkaproto.ProducerID), failed func(error)) {
 	s.o.DrawID(func(id kafkaproto.ProducerID, err error) {
 		if err != nil {
-			s.log.Error("no producer id", "err", err)
+			s.log.Error("failed to allocate a producer id; the client will retry", "error", err)
 			failed(kerr.CoordinatorLoadInProgress) // retried by every client
 			return
 		}

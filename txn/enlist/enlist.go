@@ -113,12 +113,12 @@ func (e *Enlister) remote(to kafkaproto.NodeID, r Request, done func(error)) {
 // result converts the outcome of a call into an error with a Kafka code.
 func (r *Request) result(to kafkaproto.NodeID, body []byte, err error) error {
 	if err != nil {
-		return kafkaproto.Faultf(kerr.CoordinatorNotAvailable, "the coordinator of %q, node %d, does not answer: %v", r.ID, to, err)
+		return kafkaproto.Faultf(kerr.CoordinatorNotAvailable, "the coordinator of %q, node %d, does not respond: %v", r.ID, to, err)
 	}
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	resp.Version = callVersion
 	if err := resp.ReadFrom(body); err != nil {
-		return kafkaproto.Faultf(kerr.CoordinatorNotAvailable, "the coordinator of %q, node %d, answers what cannot be read: %v", r.ID, to, err)
+		return kafkaproto.Faultf(kerr.CoordinatorNotAvailable, "the coordinator of %q, node %d, sent an invalid response: %v", r.ID, to, err)
 	}
 	return kerr.ErrorForCode(resp.ErrorCode)
 }
@@ -137,7 +137,7 @@ func (e *Enlister) Serve(body []byte, reply func([]byte, error)) {
 		return
 	}
 	if len(req.Transactions) != 1 {
-		reply(nil, fmt.Errorf("partitions of %d transactions, not of one", len(req.Transactions)))
+		reply(nil, fmt.Errorf("got partitions of %d transactions, expected one", len(req.Transactions)))
 		return
 	}
 	t := &req.Transactions[0]

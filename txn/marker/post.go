@@ -151,10 +151,10 @@ func (p *post) decode(to lane, batch []letter, body []byte) ([]kmsg.WriteTxnMark
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()
 	resp.Version = callVersion
 	if err := resp.ReadFrom(body); err != nil {
-		return nil, fmt.Errorf("answer of node %d: %w", to.to, err)
+		return nil, fmt.Errorf("response of node %d: %w", to.to, err)
 	}
 	if len(resp.Markers) != len(batch) {
-		return nil, fmt.Errorf("node %d answers for %d transactions of %d", to.to, len(resp.Markers), len(batch))
+		return nil, fmt.Errorf("node %d responded for %d of %d transactions", to.to, len(resp.Markers), len(batch))
 	}
 	for i := range resp.Markers {
 		p.heard(tagOf(&resp.Markers[i].UnknownTags, tagHeard))

@@ -155,13 +155,13 @@ func (r *Relay) local(ctx context.Context, q question) (answer, error) {
 	case complete:
 		s.Complete(q.ID, q.Token, q.Commit, func(err error) { done(nil, err) })
 	default:
-		return answer{}, kafkaproto.Faultf(kerr.InvalidRequest, "%q is nothing that is asked about transactions", q.Verb)
+		return answer{}, kafkaproto.Faultf(kerr.InvalidRequest, "unknown transaction operation %q", q.Verb)
 	}
 	select {
 	case a := <-got:
 		return a.answer, a.err
 	case <-ctx.Done():
-		return answer{}, kafkaproto.Faultf(kerr.RequestTimedOut, "the coordinator of %q does not answer: %v", q.ID, ctx.Err())
+		return answer{}, kafkaproto.Faultf(kerr.RequestTimedOut, "the coordinator of %q does not respond: %v", q.ID, ctx.Err())
 	}
 }
 
@@ -176,7 +176,7 @@ func (r *Relay) remote(ctx context.Context, to kafkaproto.NodeID, q question) (a
 		err = json.Unmarshal(body, &a)
 	}
 	if err != nil {
-		return a, kafkaproto.Faultf(kerr.CoordinatorNotAvailable, "broker %d does not answer about transactions: %v", to, err)
+		return a, kafkaproto.Faultf(kerr.CoordinatorNotAvailable, "broker %d does not respond to transaction requests: %v", to, err)
 	}
 	if a.Code != 0 {
 		return a, &kafkaproto.Fault{Kafka: kerr.TypedErrorForCode(a.Code), Text: a.Text}
@@ -193,7 +193,7 @@ func (r *Relay) remote(ctx context.Context, to kafkaproto.NodeID, q question) (a
 func (r *Relay) Handle(ctx context.Context, body []byte) ([]byte, error) {
 	var q question
 	if err := json.Unmarshal(body, &q); err != nil {
-		return nil, fmt.Errorf("question about transactions: %w", err)
+		return nil, fmt.Errorf("transaction request: %w", err)
 	}
 	q.ID = cmp.Or(string(q.RawID), q.ID)
 	a, err := r.local(ctx, q)

@@ -75,7 +75,7 @@ func (c *Client) PrepareToken(ctx context.Context, id string, token Token) error
 	_, err := c.ask(ctx, id, prepareRequest{req}, func(resp kmsg.Response) (int16, error) {
 		code, ok := phases.Tag(&resp.(*kmsg.AddPartitionsToTxnResponse).UnknownTags, phases.TagPrepare)
 		if !ok || len(code) != 2 {
-			return 0, errors.New("this cluster prepares no transactions")
+			return 0, errors.New("this cluster does not support prepared transactions")
 		}
 		return int16(binary.BigEndian.Uint16(code)), nil
 	})
@@ -239,7 +239,7 @@ func insist(ctx context.Context, do func() error) error {
 			return err
 		}
 		if !pause(ctx, wait) {
-			return fmt.Errorf("%w; the last answer: %w", ctx.Err(), err)
+			return fmt.Errorf("%w; the last response: %w", ctx.Err(), err)
 		}
 	}
 }

@@ -22,7 +22,7 @@ func ParseToken(s string) (Token, error) {
 	n, err := strconv.ParseInt(id, 10, 64)
 	e, err2 := strconv.ParseInt(epoch, 10, 16)
 	if err != nil || err2 != nil || n < 0 || e < 0 {
-		return Token{}, fmt.Errorf("%q is no token: a producer id and an epoch, such as 1000:3", s)
+		return Token{}, fmt.Errorf("%q is not a token: expected a producer id and an epoch, such as 1000:3", s)
 	}
 	return Token{n, int16(e)}, nil
 }

@@ -77,7 +77,7 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request, in scope) *caller
 	case in.value == RecordsNone:
 		return reject(http.StatusForbidden, in.denied, "this route is disabled by %s=none", in.setting)
 	case src == nil:
-		return reject(http.StatusServiceUnavailable, kerr.BrokerNotAvailable, "this broker is not serving: ask another")
+		return reject(http.StatusServiceUnavailable, kerr.BrokerNotAvailable, "this broker is not serving: try another broker")
 	}
 	c := &caller{broker: src.Broker, actor: anonymous(r.RemoteAddr, r.Pattern)}
 	mechanism, id, err := access.authenticate(r, c.broker.Authn)

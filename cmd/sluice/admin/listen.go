@@ -59,7 +59,7 @@ func (s *Server) listen(addr, setting string) (net.Listener, error) {
 func (s *Server) accept(l net.Listener) {
 	s.running.Go(func() {
 		if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-			s.o.Logger.Error("HTTP listener ended", "addr", l.Addr().String(), "error", err)
+			s.o.Logger.Error("HTTP listener failed; restart the broker to serve this address again", "addr", l.Addr().String(), "error", err)
 		}
 	})
 }

@@ -38,7 +38,7 @@ func (s *Server) allowsMethod(w http.ResponseWriter, r *http.Request) bool {
 	case r.Method == http.MethodGet || r.Method == http.MethodHead:
 		return true
 	case r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "":
-		sayProblem(w, http.StatusForbidden, kerr.ClusterAuthorizationFailed, "this is not for pages in a browser")
+		sayProblem(w, http.StatusForbidden, kerr.ClusterAuthorizationFailed, "this endpoint does not accept requests from a browser")
 	case s.o.Access.ReadOnly:
 		sayProblem(w, http.StatusForbidden, kerr.PolicyViolation, "changes are disabled by sluice.http.read.only=true")
 	default:

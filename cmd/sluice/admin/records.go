@@ -57,7 +57,7 @@ func (s *Server) recordRoutes(mux *http.ServeMux) {
 			}
 			q, err := question(r, p)
 			if (p.key != nil) != (path == keyParam) {
-				err = errors.New("the parameter key stands behind /keys, and only there")
+				err = errors.New("the key parameter is required on /keys and not allowed elsewhere")
 			}
 			if err != nil {
 				sayNotFound(w, kafkaproto.Faultf(kerr.InvalidRequest, "%v", err), nil)
@@ -88,13 +88,13 @@ func readParams(v url.Values) (*recordParams, error) {
 	number := func(name, text string) int {
 		n, e := strconv.ParseInt(text, 10, 32)
 		if e != nil || n < 0 {
-			err = errors.Join(err, fmt.Errorf("%s: %q is no number", name, text))
+			err = errors.Join(err, fmt.Errorf("%s: %q is not a number", name, text))
 		}
 		return int(n)
 	}
 	choice := func(name, text string, known ...string) string {
 		if !slices.Contains(known, text) {
-			err = errors.Join(err, fmt.Errorf("%s: %q is none of %s", name, text, strings.Join(known, ", ")))
+			err = errors.Join(err, fmt.Errorf("%s: %q is not one of %s", name, text, strings.Join(known, ", ")))
 		}
 		return text
 	}
@@ -135,8 +135,8 @@ func readParams(v url.Values) (*recordParams, error) {
 		case "value_encoding":
 			p.valueAs = encoding(name, text)
 		default:
-			err = errors.Join(err, fmt.Errorf("%q is no parameter here: key, mode, from, to, limit, next, by, partition, "+
-				"isolation, values, format, key_encoding, value_encoding", name))
+			err = errors.Join(err, fmt.Errorf("unknown parameter %q: expected key, mode, from, to, limit, next, by, "+
+				"partition, isolation, values, format, key_encoding, value_encoding", name))
 		}
 	}
 	window, bad := ask.ParseWindow(v.Get("from"), v.Get("to"), time.Now())
@@ -270,7 +270,7 @@ func sayNotFound(w http.ResponseWriter, err error, a *ask.Answer) {
 		p.Status, k = http.StatusServiceUnavailable, kerr.LeaderNotAvailable
 	case errors.Is(err, context.DeadlineExceeded):
 		p.Status, k = http.StatusGatewayTimeout, kerr.RequestTimedOut
-		p.Detail = "the search is not finished: go on with next, or set index.keys on the topic"
+		p.Detail = "the search is not finished: continue with next, or set index.keys on the topic"
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		p.Status = http.StatusNotFound
 	case errors.Is(err, kerr.TopicAuthorizationFailed):

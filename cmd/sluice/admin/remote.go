@@ -107,7 +107,7 @@ func (c *collector) ask(ctx context.Context, node kafkaproto.NodeID, positions [
 	}
 	var answers []told
 	if err := json.Unmarshal(out, &answers); err != nil || len(answers) != len(positions) {
-		return nil, kafkaproto.Corruptf("%d answers to %d questions about offsets: %w", len(answers), len(positions), err)
+		return nil, kafkaproto.Corruptf("%d results for %d offset queries: %w", len(answers), len(positions), err)
 	}
 	return answers, nil
 }
@@ -120,7 +120,7 @@ func (s *Server) Unread(from kafkaproto.NodeID, body []byte) ([]byte, error) {
 	}
 	var list []asked
 	if err := json.Unmarshal(body, &list); err != nil || len(list) > askedMost {
-		return nil, kafkaproto.Corruptf("%d questions about offsets: %w", len(list), err)
+		return nil, kafkaproto.Corruptf("%d offset queries: %w", len(list), err)
 	}
 	seen, _ := c.asked.LoadOrStore(from, &unread{})
 	memory := seen.(*unread)

@@ -23,13 +23,13 @@ func (s *Server) safeToRestart(w http.ResponseWriter, r *http.Request) {
 	if text := r.URL.Query().Get("node"); text != "" {
 		id, err := strconv.ParseInt(text, 10, 32)
 		if err != nil || id < 0 {
-			say(w, http.StatusBadRequest, "node is to be the number of a broker\n")
+			say(w, http.StatusBadRequest, "node must be a broker id\n")
 			return
 		}
 		node = kafkaproto.NodeID(id)
 	}
 	if s.o.Restart == nil || s.source.Load() == nil {
-		say(w, http.StatusServiceUnavailable, "this broker is not serving: ask another, with ?node=\n")
+		say(w, http.StatusServiceUnavailable, "this broker is not serving: query another broker with ?node=\n")
 		return
 	}
 	answer, known := s.o.Restart(r.Context(), node)

@@ -189,7 +189,7 @@ func say(w http.ResponseWriter, code int, text string) {
 func loopbackOnly(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !loopback(r.RemoteAddr) || !loopback(r.Host) {
-			say(w, http.StatusForbidden, "profiles are for loopback peers\n")
+			say(w, http.StatusForbidden, "profiles are available only from a loopback address\n")
 			return
 		}
 		next.ServeHTTP(w, r)
@@ -210,4 +210,4 @@ func loopback(addr string) bool {
 type promErrors struct{ log *slog.Logger }
 
 // Println implements promhttp.Logger.
-func (p promErrors) Println(v ...any) { p.log.Warn("scrape", "err", fmt.Sprint(v...)) }
+func (p promErrors) Println(v ...any) { p.log.Warn("metrics scrape failed", "error", fmt.Sprint(v...)) }

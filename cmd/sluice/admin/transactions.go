@@ -118,7 +118,7 @@ func sayJSON(w http.ResponseWriter, status int, kind string, v any) {
 func listTransactions(r *http.Request, c *caller) (any, error) {
 	state := r.URL.Query().Get("state")
 	if state != "" && state != "prepared" {
-		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "state can be prepared, or be left out; it is %q", state)
+		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "state must be prepared or omitted, not %q", state)
 	}
 	found, err := c.broker.Txns.Relay.List(r.Context(), state != "")
 	if err != nil {
@@ -171,8 +171,8 @@ func prepareTransaction(r *http.Request, c *caller) (any, error) {
 	case errors.Is(err, kerr.InvalidTxnState):
 		return nil, kafkaproto.Faultf(kerr.InvalidTxnState, "%q has no transaction open: nothing was written, or it was aborted", id)
 	case errors.Is(err, kerr.TransactionAbortable):
-		return nil, kafkaproto.Faultf(kerr.TransactionAbortable, "the transaction before had the same token, as this client keeps "+
-			"its epoch: abort, and initialize the producer anew before each transaction in two phases")
+		return nil, kafkaproto.Faultf(kerr.TransactionAbortable, "the previous transaction had the same token because this client "+
+			"does not bump its epoch: abort, and reinitialize the producer before each two-phase transaction")
 	case err != nil:
 		return nil, err
 	}
@@ -203,7 +203,7 @@ func completeTransaction(r *http.Request, c *caller) (any, error) {
 		if d, failed := c.broker.Txns.Relay.Describe(r.Context(), id); failed == nil && commit && transactionOf(d).Unprepared(*body.Token) {
 			return nil, err
 		}
-		return nil, kafkaproto.Faultf(kerr.InvalidTxnState, "the transaction %s of %q was not left for this: it has ended the other way",
+		return nil, kafkaproto.Faultf(kerr.InvalidTxnState, "transaction %s of %q has already ended with the opposite outcome",
 			body.Token, id)
 	case err != nil:
 		return nil, err
@@ -232,7 +232,7 @@ func readBody(r *http.Request, v any) error {
 	d := json.NewDecoder(r.Body)
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil && !errors.Is(err, io.EOF) {
-		return kafkaproto.Faultf(kerr.InvalidRequest, "the body does not decode: %v", err)
+		return kafkaproto.Faultf(kerr.InvalidRequest, "invalid request body: %v", err)
 	}
 	return nil
 }

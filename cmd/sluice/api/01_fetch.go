@@ -264,11 +264,11 @@ func (op *fetchOp) readPartition(res *fetchResult, t *Topic, left int, first boo
 		return err
 	}
 	if op.asBroker() {
-		return kafkaproto.Faultf(kerr.NotLeaderForPartition, "brokers replicate over connections of their own: "+
-			"no replica of %s fetches here", p.TP())
+		return kafkaproto.Faultf(kerr.NotLeaderForPartition, "replica fetches of %s are not supported: brokers "+
+			"replicate over peer connections", p.TP())
 	}
 	if op.iso != engine.ReadUncommitted && op.iso != engine.ReadCommitted {
-		return kafkaproto.Faultf(kerr.InvalidRequest, "isolation level %d", op.iso)
+		return kafkaproto.Faultf(kerr.InvalidRequest, "invalid isolation level %d", op.iso)
 	}
 	if part.maxBytes < 0 || op.maxBytes < 0 {
 		return kafkaproto.Faultf(kerr.InvalidRequest, "negative byte limit")

@@ -40,7 +40,7 @@ func (b *Broker) findCoordinator(r *Request) {
 		b.Txns.Ready(func(err error) { b.coordinatorAnswer(r, req, err) })
 	default:
 		b.coordinatorAnswer(r, req, kafkaproto.Faultf(kerr.InvalidRequest,
-			"coordinators of type %d are not served", req.CoordinatorType))
+			"coordinator type %d is not supported", req.CoordinatorType))
 	}
 }
 

@@ -95,7 +95,7 @@ func TestFindRecordsRefuses(t *testing.T) {
 		{records.Query{Topic: "nope"}, kerr.UnknownTopicOrPartition, "topic nope does not exist"},
 		{records.Query{TopicID: "short"}, kerr.InvalidRequest, `"short"`},
 		{records.Query{Topic: "orders", Field: "value"}, kerr.InvalidRequest, `"value"`},
-		{records.Query{Topic: "orders", Partitions: []int32{1}}, kerr.UnknownTopicOrPartition, "partitions 0 to 0, and not 1"},
+		{records.Query{Topic: "orders", Partitions: []int32{1}}, kerr.UnknownTopicOrPartition, "partitions 0 to 0, not 1"},
 		{records.Query{Topic: "orders", Next: "x"}, kerr.InvalidRequest, `"x"`},
 		{records.Query{Topic: "orders", Next: "5:9"}, kerr.InvalidRequest, "no partition 5"},
 	} {

@@ -60,7 +60,7 @@ func (t *Topic) mayDeleteRecords() error {
 	}
 	if t.Config.Compact && !t.Config.Delete {
 		return kafkaproto.Faultf(kerr.PolicyViolation,
-			"topic %s is compacted and not deleted from (cleanup.policy)", t.Name)
+			"cannot delete records of topic %s: its cleanup.policy does not include delete", t.Name)
 	}
 	return nil
 }

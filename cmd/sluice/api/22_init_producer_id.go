@@ -56,7 +56,7 @@ func (b *Broker) initProducerID(r *Request) {
 	case req.TransactionalID == nil:
 		b.PIDs.Draw(func(id kafkaproto.ProducerID, err error) {
 			if err != nil {
-				b.Log.Error("no producer id", "err", err)
+				b.Log.Error("failed to allocate a producer id; the client will retry", "error", err)
 				refuse(kerr.CoordinatorLoadInProgress) // retried by every client
 				return
 			}

@@ -83,7 +83,7 @@ func (b *Broker) described(ask *kmsg.DescribeConfigsRequestResource) ([]config.E
 		return b.Config.DescribeBroker(), nil
 	}
 	return nil, kafkaproto.Faultf(kerr.InvalidRequest,
-		"resource type %d has no settings here", ask.ResourceType)
+		"resource type %d has no supported settings", ask.ResourceType)
 }
 
 func describedEntry(

@@ -98,8 +98,8 @@ func (b *Broker) judge(img *meta.Image, e *election, unclean bool) {
 	}
 	to, err := placement.Elect(p, there, unclean)
 	if err == nil && unclean {
-		err = kafkaproto.Faultf(kerr.EligibleLeadersNotAvailable, "Eligible topic partition leaders are not available: "+
-			"no replica is known to have all that was acknowledged, and records are not given up by an election.")
+		err = kafkaproto.Faultf(kerr.EligibleLeadersNotAvailable, "Eligible topic partition leaders are not "+
+			"available: no replica is known to have all acknowledged records, and unclean election is not supported.")
 	}
 	e.leader, e.err = p.Leader, err
 	e.wish = engine.Election{Partition: kafkaproto.PartitionID{Topic: t.ID, Partition: e.partition}, To: to}

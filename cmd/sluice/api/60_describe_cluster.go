@@ -22,7 +22,7 @@ func (b *Broker) describeCluster(r *Request) {
 		case 1:
 		case 2:
 			err = kafkaproto.Faultf(kerr.MismatchedEndpointType,
-				"the request was sent to an endpoint of the wrong type: brokers are here")
+				"the request was sent to an endpoint of the wrong type: this is a broker endpoint")
 		default:
 			err = kafkaproto.Faultf(kerr.UnsupportedEndpointType,
 				"endpoint type %d is not known", req.EndpointType)

@@ -21,7 +21,7 @@ type header struct {
 	body         []byte
 }
 
-var errCut = errors.New("request is cut short")
+var errCut = errors.New("request is truncated")
 
 // parseHeader reads what stands before a request's body. The tags of a flexible header are
 // skipped; whether there are any follows from the key and version.
@@ -90,7 +90,7 @@ func (b *Broker) Serve(sr *server.Request) {
 	r.Key, r.Version, r.CorrelationID, r.ClientID = h.key, h.version, h.correlation, h.clientID
 	row := lookup(b.offered(), h.key)
 	if row == nil {
-		b.refuse(r, fmt.Sprintf("API key %d is not served", h.key))
+		b.refuse(r, fmt.Sprintf("API key %d is not supported", h.key))
 		return
 	}
 	r.row = row
@@ -99,14 +99,14 @@ func (b *Broker) Serve(sr *server.Request) {
 			b.unsupportedApiVersions(r)
 			return
 		}
-		b.refuse(r, fmt.Sprintf("%s version %d is not served (%d to %d are)",
+		b.refuse(r, fmt.Sprintf("%s version %d is not supported (supported: %d to %d)",
 			row.Name, h.version, row.Min, row.Max))
 		return
 	}
 	r.Body = row.request(h.version)
 	r.flexible = r.Body.IsFlexible()
 	if err := r.decode(h.body); err != nil {
-		b.refuse(r, fmt.Sprintf("%s version %d does not decode: %v", row.Name, h.version, err))
+		b.refuse(r, fmt.Sprintf("cannot decode %s version %d: %v", row.Name, h.version, err))
 		return
 	}
 	if !row.keeps {
@@ -190,7 +190,7 @@ func (r *Request) readBody(body []byte) error {
 // for: the client itself sees only an end of file (lessons.md 1), and most come again at once.
 func (b *Broker) refuse(r *Request, why string) {
 	info := r.Info()
-	r.Conn.Warn(kmsg.NameForKey(r.Key), "request refused, connection closed", "why", why, "client_id", r.ClientID,
+	r.Conn.Warn(kmsg.NameForKey(r.Key), "request rejected, connection closed", "why", why, "client_id", r.ClientID,
 		"software", info.SoftwareName, "software_version", info.SoftwareVersion)
 	r.Close(why)
 }

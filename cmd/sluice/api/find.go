@@ -58,7 +58,7 @@ type finding struct {
 // leaders of the others. An answer for which within was too short says where to go on.
 func (b *Broker) Find(ctx context.Context, q records.Query, within time.Duration) (*records.Answer, error) {
 	if b.draining.Load() {
-		return nil, kafkaproto.Faultf(kerr.BrokerNotAvailable, "this broker is stopping: ask another")
+		return nil, kafkaproto.Faultf(kerr.BrokerNotAvailable, "this broker is stopping: try another broker")
 	}
 	f, partitions, err := b.findWhat(&q, within)
 	if err != nil {
@@ -105,7 +105,7 @@ func (b *Broker) findWhat(q *records.Query, within time.Duration) (*finding, []i
 		return nil, nil, kafkaproto.Faultf(kerr.UnknownTopicOrPartition, "topic %s does not exist", what)
 	}
 	if f.topic.views != nil {
-		return nil, nil, kafkaproto.Faultf(kerr.InvalidRequest, "topic %s is a view: ask for records of its source, %s",
+		return nil, nil, kafkaproto.Faultf(kerr.InvalidRequest, "topic %s is a view: look up records in its source, %s",
 			f.topic.Name, f.topic.Config.ViewSource)
 	}
 	if q.Field == "" && q.At == nil {
@@ -136,7 +136,7 @@ func (f *finding) partitions() ([]int32, error) {
 	all = withoutRepeats(slices.Clone(all), func(n *int32) int32 { return *n })
 	for _, n := range all {
 		if n < 0 || int(n) >= len(f.topic.Partitions) {
-			return nil, kafkaproto.Faultf(kerr.UnknownTopicOrPartition, "topic %s has partitions 0 to %d, and not %d",
+			return nil, kafkaproto.Faultf(kerr.UnknownTopicOrPartition, "topic %s has partitions 0 to %d, not %d",
 				f.topic.Name, len(f.topic.Partitions)-1, n)
 		}
 	}
@@ -286,7 +286,7 @@ func (f *finding) add(found records.Found) *records.Found {
 
 // follow looks at a partition without a leader: a follower shows what it has.
 func (f *finding) follow(ctx context.Context, n int32) {
-	none := fmt.Errorf("nobody leads %s-%d", f.topic.Name, n)
+	none := fmt.Errorf("%s-%d has no leader", f.topic.Name, n)
 	if p := f.topic.Partitions[n]; p == nil || p.Offline() != nil {
 		found := unsearched(none)
 		found.Partition.Partition = n
@@ -298,7 +298,7 @@ func (f *finding) follow(ctx context.Context, n int32) {
 	defer f.mu.Unlock()
 	found.Follower = true
 	found.Skipped = append(found.Skipped, records.Skip{
-		Range: records.Range{From: found.HighWatermark, To: -1}, Reason: none.Error() + "; a follower has shown what it knows",
+		Range: records.Range{From: found.HighWatermark, To: -1}, Reason: none.Error() + "; the results come from a follower and may be incomplete",
 	})
 }
 
@@ -312,7 +312,7 @@ func (f *finding) answer() *records.Answer {
 func (f *finding) ask(ctx context.Context, node kafkaproto.NodeID, partitions []int32) (left []int32) {
 	answer, err := f.askOne(ctx, node, partitions)
 	if err != nil {
-		f.b.Log.Debug("records are not found on another broker", "node", int32(node), "topic", f.topic.Name, "err", err)
+		f.b.Log.Debug("record lookup on another broker failed", "node", int32(node), "topic", f.topic.Name, "error", err)
 		return partitions
 	}
 	next, err := records.ParseCursor(answer.Next)
@@ -363,18 +363,18 @@ func (f *finding) askOne(ctx context.Context, node kafkaproto.NodeID, partitions
 		return nil, err
 	}
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil || resp.Answer == nil {
-		return nil, fmt.Errorf("it answers: %w", errors.Join(err, errNoAnswer))
+		return nil, fmt.Errorf("remote lookup failed: %w", errors.Join(err, errNoAnswer))
 	}
 	return resp.Answer, nil
 }
 
-var errNoAnswer = errors.New("no answer")
+var errNoAnswer = errors.New("no response")
 
 // FindHere answers MethodFind: from the partitions that this broker leads, and from no other.
 func (b *Broker) FindHere(ctx context.Context, body []byte) ([]byte, error) {
 	var req records.Request
 	if err := req.ReadFrom(body); err != nil {
-		return nil, kafkaproto.Corruptf("question about records: %w", err)
+		return nil, kafkaproto.Corruptf("record lookup request: %w", err)
 	}
 	resp := new(records.Response)
 	f, partitions, err := b.findWhat(&req.Query, millis(req.TimeoutMillis))

@@ -103,7 +103,7 @@ func (r *Request) Respond(resp kmsg.Response) {
 	buf.B = r.appendResponseHeader(buf.B[:0])
 	buf.B = resp.AppendTo(buf.B)
 	if len(buf.B) > math.MaxInt32 {
-		r.Close("the answer is larger than a frame can be")
+		r.Close("the response exceeds the maximum frame size")
 		return
 	}
 	r.send(server.Payload{

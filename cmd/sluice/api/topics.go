@@ -105,7 +105,7 @@ func (b *Broker) topic(name string, id kafkaproto.TopicID, byID bool) (*Topic, e
 func (t *Topic) partition(n int32) (*engine.Partition, error) {
 	p, err := t.led(n)
 	if err == nil && !p.Leadership().Ready {
-		return nil, kafkaproto.Faultf(kerr.NotLeaderForPartition, "this broker is about to lead %s-%d, and not ready", t.Name, n)
+		return nil, kafkaproto.Faultf(kerr.NotLeaderForPartition, "this broker is becoming the leader of %s-%d and is not ready", t.Name, n)
 	}
 	return p, err
 }

@@ -25,7 +25,7 @@ func (b *Broker) openViews(t *Topic, filter string) bool {
 	} else {
 		var err error
 		if t.filter, err = selector.Compile(filter); err != nil {
-			b.Log.Error("the view cannot be served", "topic", t.Name, "filter", filter, "err", err)
+			b.Log.Error("failed to compile the view's filter; the view is unavailable on this broker", "topic", t.Name, "filter", filter, "error", err)
 			return false
 		}
 	}

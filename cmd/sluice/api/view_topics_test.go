@@ -209,14 +209,14 @@ func TestViewRefused(t *testing.T) {
 		want       *kerr.Error
 		text       string
 	}{
-		{"no filter", -1, []string{"view.source", "orders"}, kerr.InvalidConfig, "A view needs view.filter, as header('region') = 'eu'."},
-		{"no source", -1, []string{"view.filter", europe}, kerr.InvalidConfig, "A view needs view.source, the topic that it shows records of."},
+		{"no filter", -1, []string{"view.source", "orders"}, kerr.InvalidConfig, "A view needs view.filter, such as header('region') = 'eu'."},
+		{"no source", -1, []string{"view.filter", europe}, kerr.InvalidConfig, "A view needs view.source, the name of its source topic."},
 		{"no such source", -1, []string{"view.filter", europe, "view.source", "x"}, kerr.InvalidConfig, "The source of the view, topic x, does not exist."},
 		{"a view of a view", -1, []string{"view.filter", europe, "view.source", "orders.eu"}, kerr.InvalidConfig,
-			"Topic orders.eu is a view itself: make one of orders, with both filters."},
+			"Topic orders.eu is a view itself: create a view of orders that combines both filters."},
 		{"a bad filter", -1, []string{"view.filter", "region = 'eu", "view.source", "orders"}, kerr.InvalidConfig, ""},
 		{"retention", -1, []string{"view.filter", europe, "view.source", "orders", "retention.ms", "1"}, kerr.InvalidConfig,
-			"A view has no records of its own, and no use for retention.ms: that is for its source, orders."},
+			"A view stores no records, so retention.ms does not apply: set it on the source, orders."},
 		{"partitions", 1, []string{"view.filter", europe, "view.source", "orders"}, kerr.InvalidPartitions,
 			"A view has the partitions of its source: orders has 3; give that number, or -1."},
 	} {

@@ -38,7 +38,7 @@ func (b *Broker) finishDeletions() error {
 		case deleted[id.Topic]:
 			gone = append(gone, id)
 		default:
-			b.o.Logger.Warn("no topic in the metadata has this log; it is left alone",
+			b.o.Logger.Warn("no topic in the metadata owns this log; it stays on disk and is not served",
 				"partition", l.TP().String(), "topic_id", id.Topic.String())
 		}
 	}

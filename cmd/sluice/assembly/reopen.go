@@ -73,7 +73,7 @@ func (r *reopener) attempt() {
 		r.log.Info("all partitions are open")
 		return
 	}
-	r.log.Debug("partitions not opened", "partitions", len(left), "error", err)
+	r.log.Debug("failed to open partitions", "partitions", len(left), "error", err)
 	r.backoff = min(2*r.backoff, reopenMost)
 	r.timer = r.clock.AfterFunc(r.backoff, r.attempt)
 }

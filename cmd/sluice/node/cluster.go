@@ -138,7 +138,7 @@ func (p peers) Liveness(from kafkaproto.NodeID, b []byte) {
 // Call lets a node without a number ask what joining needs, and nothing else.
 func (p peers) Call(ctx context.Context, from kafkaproto.NodeID, method uint16, body []byte) ([]byte, error) {
 	if from < 0 && method != quorum.MethodFound && method != quorum.MethodJoin {
-		return nil, kafkaproto.Faultf(kerr.ClusterAuthorizationFailed, "call %#x is for members of the cluster", method)
+		return nil, kafkaproto.Faultf(kerr.ClusterAuthorizationFailed, "call %#x is restricted to cluster members", method)
 	}
 	if m := p.c.member.Load(); m != nil {
 		return m.Call(ctx, from, method, body)
@@ -250,7 +250,7 @@ func (n *Node) handOver(ctx context.Context) {
 	}
 	n.controller.Submit(meta.ChangeBroker{ID: self, Change: meta.StopBroker}, func(_ meta.Result, err error) {
 		if err != nil {
-			n.o.Logger.Info("the cluster was not told that this broker stops", "err", err)
+			n.o.Logger.Info("failed to notify the controller of this broker's shutdown", "error", err)
 		}
 		close(told)
 	})

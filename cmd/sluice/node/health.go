@@ -38,7 +38,7 @@ func (n *Node) startAdmin() error {
 	if _, _, set := n.o.Static.Lookup("sluice.http.listeners"); err == nil || set || len(n.admin.Addrs()) > 0 {
 		return err
 	}
-	n.o.Logger.Warn("metrics and health are not served: " + err.Error())
+	n.o.Logger.Warn("metrics and health endpoints are disabled: " + err.Error())
 	o.Addrs = nil
 	n.admin = admin.New(o)
 	return n.admin.Start()
@@ -138,7 +138,7 @@ func (n *Node) diskNote() string {
 	if stalled := n.store.Stalled(); stalled != "" || !n.store.LowOnSpace() {
 		return stalled
 	}
-	return "the disk is nearly full: records are refused while less than sluice.disk.reserve.bytes is free"
+	return "the disk is nearly full: records are rejected while less than sluice.disk.reserve.bytes is free"
 }
 
 // offsetsProblem says which groups cannot be served yet. It is a matter of the start: a partition
@@ -160,7 +160,7 @@ func (n *Node) offsetsProblem() string {
 // partitionsNote tells of partitions that are not served here though their replicas are: the others are.
 func (n *Node) partitionsNote() string {
 	if count, err := n.parts.Unopened(); err != nil {
-		return fmt.Sprintf("%d cannot be opened, which is tried again: %v", count, err)
+		return fmt.Sprintf("%d failed to open and will be retried: %v", count, err)
 	}
 	var first error
 	offline := 0

@@ -317,7 +317,7 @@ func TestHTTPPortInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stop(t, n)
-	if got := strings.Count(log.String(), "metrics and health are not served: "+sentence(byDefault)); got != 1 {
+	if got := strings.Count(log.String(), "metrics and health endpoints are disabled: "+sentence(byDefault)); got != 1 {
 		t.Errorf("the line is there %d times:\n%s", got, log.String())
 	}
 	if len(n.HTTPAddrs()) != 0 || len(n.Addrs()) != 1 {

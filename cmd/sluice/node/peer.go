@@ -70,21 +70,21 @@ func (n *Node) peerOptions(p config.Peer, c *cluster) (o transport.Options, l co
 	guarded := len(o.Secret) > 0 || o.TLS != nil
 	l = peerListener(p, n.config.Broker().Listeners[0], c.seeds, guarded)
 	if far := slices.IndexFunc(c.seeds, isFar); !guarded && far >= 0 {
-		return o, l, unguarded("this broker is to reach " + c.seeds[far])
+		return o, l, unguarded("this broker is configured to connect to " + c.seeds[far])
 	}
 	o.Listen = l.Addr()
 	return o, l, nil
 }
 
 func unguardedListener(p config.Peer, l config.Listener) error {
-	return unguarded(fmt.Sprintf("this broker is to listen for others on %s (%s)", l.Addr(), p.From))
+	return unguarded(fmt.Sprintf("this broker is configured to listen for peers on %s (%s)", l.Addr(), p.From))
 }
 
 // unguarded is the sentence that says what to set.
 func unguarded(what string) error {
-	return fmt.Errorf("%s, and nothing would prove to them who is there: set sluice.peer.secret.file to a file with "+
-		"the same secret, at least 16 bytes, on every broker; or have them speak mutual TLS, by "+
-		"listener.security.protocol.map=CONTROLLER:SSL with controller.listener.names=CONTROLLER, "+
+	return fmt.Errorf("%s, but peer authentication is not configured: set sluice.peer.secret.file to a file with "+
+		"the same secret, at least 16 bytes, on every broker; or enable mutual TLS with "+
+		"listener.security.protocol.map=CONTROLLER:SSL, controller.listener.names=CONTROLLER, "+
 		"ssl.keystore.location and ssl.truststore.location", what)
 }
 
@@ -97,8 +97,8 @@ func readSecret(file string) ([]byte, error) {
 		return nil, fmt.Errorf("sluice.peer.secret.file: %w", err)
 	}
 	if secret = bytes.TrimSpace(secret); len(secret) < transport.MinSecret {
-		return nil, fmt.Errorf("sluice.peer.secret.file: %s holds %d bytes, and a secret has at least %d; "+
-			"make one with: openssl rand -base64 32", file, len(secret), transport.MinSecret)
+		return nil, fmt.Errorf("sluice.peer.secret.file: %s holds %d bytes, but a secret needs at least %d; "+
+			"create one with: openssl rand -base64 32", file, len(secret), transport.MinSecret)
 	}
 	return secret, nil
 }

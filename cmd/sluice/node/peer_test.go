@@ -158,9 +158,9 @@ func TestPeerSettings(t *testing.T) {
 	short := secretFile(t, "short")
 	own := ownAddress(t)
 	for _, c := range []struct{ file, want string }{
-		{"sluice.seeds=" + own + ":1", "this broker is to reach " + own + ":1, and nothing would prove to them who is there: set sluice.peer.secret.file"},
-		{"sluice.seeds=localhost:1\nsluice.peer.listener=0.0.0.0:0", "this broker is to listen for others on 0.0.0.0:0 (sluice.peer.listener)"},
-		{"sluice.seeds=localhost:1\nsluice.peer.secret.file=" + short, "a secret has at least 16"},
+		{"sluice.seeds=" + own + ":1", "this broker is configured to connect to " + own + ":1, but peer authentication is not configured: set sluice.peer.secret.file"},
+		{"sluice.seeds=localhost:1\nsluice.peer.listener=0.0.0.0:0", "this broker is configured to listen for peers on 0.0.0.0:0 (sluice.peer.listener)"},
+		{"sluice.seeds=localhost:1\nsluice.peer.secret.file=" + short, "a secret needs at least 16"},
 		{"sluice.seeds=localhost:1\nsluice.peer.secret.file=/nowhere/x", "sluice.peer.secret.file: open /nowhere/x"},
 		{"sluice.seeds=localhost:1\nsluice.peer.listener=SSL://127.0.0.1:0", "listener SSL speaks SSL but has no certificate"},
 		{"sluice.seeds=localhost:1\nsluice.peer.listener=SSL://127.0.0.1:0\nssl.keystore.location=/k.pem", "needs ssl.truststore.location"},

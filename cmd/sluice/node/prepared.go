@@ -59,7 +59,7 @@ func (w *preparedWatch) seen(p coordinator.Prepared) {
 	}
 	w.oldest = p
 	if age := w.ageLocked(); age >= w.warnAt && p.Count > 0 {
-		w.log.Warn("a transaction without a timeout waits for its end, and readers of committed records behind it",
+		w.log.Warn("open transaction has no timeout and is blocking read_committed consumers; complete or abort it",
 			"transactional_id", p.OldestID, "age", age.Round(time.Second).String(), "waiting", p.Count,
 			"help", "sluice txn describe")
 		w.warnAt = 2 * age
@@ -79,6 +79,6 @@ func (w *preparedWatch) note() string {
 	if w.oldest.Count == 0 || age < preparedLong {
 		return ""
 	}
-	return fmt.Sprintf("the transaction of %q waits for its end since %v, and no timeout ends it", w.oldest.OldestID,
+	return fmt.Sprintf("the transaction of %q has awaited completion for %v and has no timeout", w.oldest.OldestID,
 		age.Round(time.Second))
 }

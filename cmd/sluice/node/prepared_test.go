@@ -32,7 +32,7 @@ func TestPreparedWatch(t *testing.T) {
 	if n := strings.Count(log.String(), "transactional_id=transfers"); n != 4 { // after 5, 10, 20 and 40 minutes
 		t.Errorf("%d lines:\n%s", n, log.String())
 	}
-	if !strings.Contains(w.note(), `"transfers" waits for its end since 1h`) {
+	if !strings.Contains(w.note(), `"transfers" has awaited completion for 1h`) {
 		t.Errorf("note: %q", w.note())
 	}
 	there = coordinator.Prepared{}

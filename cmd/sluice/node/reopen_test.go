@@ -34,7 +34,7 @@ func TestReopen(t *testing.T) {
 	}
 	n.health() // the offsets are known to be loaded from here on
 	code, text := readyz(t, n)
-	if code != 200 || !strings.Contains(text, "[!] partitions: 1 cannot be opened, which is tried again: ") {
+	if code != 200 || !strings.Contains(text, "[!] partitions: 1 failed to open and will be retried: ") {
 		t.Errorf("%d %s", code, text)
 	}
 	if err := os.Remove(obstacle); err != nil {

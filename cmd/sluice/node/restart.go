@@ -150,7 +150,7 @@ func lags(img *meta.Image, p *engine.Partition, node kafkaproto.NodeID) bool {
 func (n *Node) answerWithout(body []byte) ([]byte, error) {
 	node, err := strconv.ParseInt(string(body), 10, 32)
 	if err != nil {
-		return nil, kafkaproto.Corruptf("%.20q is no number of a broker", body)
+		return nil, kafkaproto.Corruptf("%.20q is not a broker id", body)
 	}
 	return json.Marshal(n.lead(kafkaproto.NodeID(node)))
 }
@@ -229,9 +229,9 @@ func (n *Node) restart(ctx context.Context, node kafkaproto.NodeID) (admin.Resta
 		}
 	}
 	because(&a.Reasons, s.Stops.N > 0, "%s would have too few replicas in sync for acks=all", &s.Stops)
-	because(&a.Reasons, s.leaderless.N > 0, "%s with a replica on it: no leader", &s.leaderless)
-	because(&a.Reasons, len(s.silent) > 0, "brokers that do not answer: %v", s.silent)
-	because(&a.Notes, s.Always.N > 0, "%s cannot do without this broker, however well the others are", &s.Always)
+	because(&a.Reasons, s.leaderless.N > 0, "%s with a replica on this broker: no leader", &s.leaderless)
+	because(&a.Reasons, len(s.silent) > 0, "brokers that do not respond: %v", s.silent)
+	because(&a.Notes, s.Always.N > 0, "%s cannot tolerate the loss of this broker, even with all other replicas in sync", &s.Always)
 	a.Safe = len(a.Reasons) == 0
 	return a, true
 }
@@ -241,7 +241,7 @@ func (n *Node) restart(ctx context.Context, node kafkaproto.NodeID) (admin.Resta
 func (n *Node) membershipChecks() []admin.Check {
 	registered, metadata := "", ""
 	if o := n.controller.Image().Node(n.controller.NodeID()); o == nil || o.Fenced {
-		registered = "the cluster does not count on this broker: it was not heard of for broker.session.timeout.ms, or removed"
+		registered = "this broker is fenced or unregistered: it sent no heartbeat for broker.session.timeout.ms, or was removed"
 	}
 	m := n.cluster.member.Load()
 	if lead := n.controller.Leadership(); !lead.Ready && (lead.Leader < 0 || !m.Up(lead.Leader)) {
@@ -270,7 +270,7 @@ func (n *Node) behind() string {
 	case s.leaderless.N > 0:
 		return "no leader: " + s.leaderless.String()
 	case len(s.silent) > 0:
-		return fmt.Sprintf("brokers that do not answer: %v", s.silent)
+		return fmt.Sprintf("brokers that do not respond: %v", s.silent)
 	}
 	return ""
 }

@@ -86,7 +86,7 @@ func TestRestartGate(t *testing.T) {
 			t.Errorf("broker %d by another: %d %+v", i+1, code, a)
 		}
 		for _, note := range a.Notes {
-			if strings.Contains(note, "single-0") && strings.Contains(note, "cannot do without this broker") {
+			if strings.Contains(note, "single-0") && strings.Contains(note, "cannot tolerate the loss of this broker") {
 				holds++
 			}
 		}

@@ -17,7 +17,7 @@ const lastMoment = 2 * time.Second
 // nobody close it: then Stop gives up when ctx ends, and the process must end, with an error.
 func (n *Node) Stop(ctx context.Context) error {
 	n.stop.Do(func() {
-		n.closing.Store(new("the start"))
+		n.closing.Store(new("startup"))
 		done := make(chan error, 1)
 		go func() {
 			defer close(n.ended)
@@ -42,12 +42,12 @@ func (n *Node) gaveUp() error {
 	if n.store != nil {
 		what, disk = cmp.Or(n.parts.Closing(), what), n.store.Stalled()
 	}
-	n.o.Logger.Error("the broker has not stopped in time; it ends as it is, and the next start recovers", "waiting_for", what,
+	n.o.Logger.Error("graceful shutdown timed out; the broker exits now and recovers its logs at the next start", "waiting_for", what,
 		"disk", disk)
 	if disk != "" {
 		disk = "; " + disk
 	}
-	return fmt.Errorf("not stopped in time: waited for %s%s", what, disk)
+	return fmt.Errorf("shutdown timed out waiting for %s%s", what, disk)
 }
 
 // forClients is the part of a stop's time that clients and other brokers may take; the rest is for the disk.
@@ -81,7 +81,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 	if n.parts != nil {
 		n.parts.StopCoordinators()
 	}
-	step("clients' requests")
+	step("client requests")
 	if n.serving {
 		n.broker.Drain() // clients that wait for records would hold the server up
 		if err := n.server.Shutdown(clients); err != nil {

@@ -35,7 +35,7 @@ func TestStopWithHungDisk(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
 	defer cancel()
 	err = n.Stop(ctx)
-	if err == nil || !strings.Contains(err.Error(), "waited for the") || !strings.Contains(log.String(), "has not stopped in time") {
+	if err == nil || !strings.Contains(err.Error(), "waiting for the") || !strings.Contains(log.String(), "graceful shutdown timed out") {
 		t.Errorf("%v, log:\n%s", err, log.String())
 	}
 	close(thaw)

@@ -25,7 +25,7 @@ func readCleanerCheckpoint(env Env) map[kafkaproto.TopicPartition]kafkaproto.Off
 		err = parseOffsets(string(b), out)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		env.Logger.Warn("read "+cleanerCheckpoint+"; logs are cleaned from their start", "error", err)
+		env.Logger.Warn("failed to read "+cleanerCheckpoint+"; logs are cleaned from their start", "error", err)
 		clear(out)
 	}
 	return out
@@ -64,6 +64,6 @@ func (c *Cleaner) writeCheckpoint() {
 	text := fmt.Sprintf("0\n%d\n%s\n", len(lines), strings.Join(lines, "\n"))
 	if err := vfs.WriteFileAtomic(c.env.FS, path.Join(c.env.Dir, cleanerCheckpoint),
 		[]byte(text)); err != nil {
-		c.env.Logger.Warn("write "+cleanerCheckpoint, "error", err)
+		c.env.Logger.Warn("compaction may be repeated after a restart: failed to write "+cleanerCheckpoint, "error", err)
 	}
 }

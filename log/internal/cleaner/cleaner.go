@@ -173,7 +173,7 @@ func (c *Cleaner) failed(l Log, err error) bool {
 		_ = l.ReadFailed(err)
 		return true
 	}
-	c.env.Logger.Warn("clean log", "partition", l.TP().String(), "error", err)
+	c.env.Logger.Warn("failed to compact a log; obsolete records remain", "partition", l.TP().String(), "error", err)
 	if vfs.IsNoSpace(err) && !errors.Is(err, ErrSwapped) {
 		return false
 	}

@@ -46,7 +46,7 @@ func (p *pass) warnUnread() {
 		return
 	}
 	*warned = p.lastUnread + 1
-	p.c.env.Logger.Warn("records that a producer sent cannot be read; their batches are kept and the log is "+
-		"cleaned around them", "partition", p.log.TP().String(), "batches", p.unread, "first",
+	p.c.env.Logger.Warn("compaction found malformed records; their batches are kept and the rest of the "+
+		"log is compacted", "partition", p.log.TP().String(), "batches", p.unread, "first",
 		int64(p.firstUnread), "last", int64(p.lastUnread), "error", p.unreadWhy)
 }

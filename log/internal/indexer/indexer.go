@@ -178,7 +178,7 @@ func (k *Indexer) clear(l *Log) {
 	l.HasFiles.Store(false)
 	for _, seg := range l.SegmentList() {
 		if err := seg.ForgetKeys(); err != nil {
-			k.env.Logger.Warn("remove key index", "partition", l.TP().String(), "error", err)
+			k.env.Logger.Warn("failed to remove an unused key index", "partition", l.TP().String(), "error", err)
 		}
 	}
 }
@@ -295,7 +295,7 @@ func (k *Indexer) fail(l *Log, seg *segment.Segment, err error) {
 	}
 	k.failed[seg] = k.env.Clock.Now().Add(keysAgain)
 	if !vfs.IsNoSpace(err) || len(k.failed) == 1 {
-		k.env.Logger.Warn("write key index; trying again later", "partition", l.TP().String(), "segment",
+		k.env.Logger.Warn("failed to write a key index; lookups scan the segment until a retry succeeds", "partition", l.TP().String(), "segment",
 			int64(seg.BaseOffset()), "error", err)
 	}
 }
@@ -320,7 +320,7 @@ func (k *Indexer) makeRoom(logs []*Log) {
 	}
 	table.rolled = true
 	if err := oldest.Roll(); err != nil {
-		k.env.Logger.Warn("end a segment whose key index has grown large", "partition", oldest.TP().String(), "error", err)
+		k.env.Logger.Warn("failed to roll a segment to free key index memory", "partition", oldest.TP().String(), "error", err)
 	}
 }
 

@@ -190,10 +190,10 @@ func (l *Log) Index(seg *segment.Segment, f keyindex.Field) lookup.Index {
 
 // keysDamaged has a key index made again.
 func (l *Log) keysDamaged(seg *segment.Segment, err error) {
-	l.indexer.env.Logger.Warn("a key index cannot be used; its segment is read instead until it is made again", "partition",
+	l.indexer.env.Logger.Warn("key index is unusable; lookups scan the segment until the index is rebuilt", "partition",
 		l.TP().String(), "segment", int64(seg.BaseOffset()), "error", err)
 	if err := seg.ForgetKeys(); err != nil {
-		l.indexer.env.Logger.Warn("remove a damaged key index", "partition", l.TP().String(), "error", err)
+		l.indexer.env.Logger.Warn("failed to remove a corrupt key index", "partition", l.TP().String(), "error", err)
 	}
 	l.indexer.Look(l)
 }

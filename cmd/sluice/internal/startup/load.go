@@ -115,7 +115,7 @@ func Mark(dir string) error {
 	}
 	fsys := vfs.OS()
 	if err := fsys.MkdirAll(dir, 0o755); err != nil {
-		return fmt.Errorf("make the data directory: %w", err)
+		return fmt.Errorf("create the data directory: %w", err)
 	}
 	return vfs.WriteFileAtomic(fsys, filepath.Join(dir, MarkerFile), nil)
 }

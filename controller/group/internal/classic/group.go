@@ -128,7 +128,7 @@ func (g *group) add(m *member) {
 	g.byID[m.id] = m
 	if m.instance != "" {
 		if old := g.static[m.instance]; old != nil {
-			panic(fmt.Sprintf("group %q: instance %q is %q and would be %q too",
+			panic(fmt.Sprintf("group %q: instance %q belongs to member %q and cannot also belong to %q",
 				g.id, m.instance, old.id, m.id))
 		}
 		g.static[m.instance] = m

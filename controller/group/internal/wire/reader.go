@@ -8,7 +8,7 @@ import (
 )
 
 // errShort is what the decoders give for bytes that end early or announce more than there is.
-var errShort = errors.New("bytes end early")
+var errShort = errors.New("unexpected end of data")
 
 // Reader decodes the primitive types of Kafka's records: big endian, strings and bytes with a
 // length before them, which is an unsigned varint of length+1 in a flexible version (KIP-482). The
@@ -179,7 +179,7 @@ func (r *Reader) Tags(fn func(tag int, value []byte)) {
 // End gives the error of the reading, or one for bytes left over.
 func (r *Reader) End(what string) error {
 	if r.err == nil && len(r.b) > 0 {
-		r.err = fmt.Errorf("%d bytes behind the end", len(r.b))
+		r.err = fmt.Errorf("%d bytes after the end", len(r.b))
 	}
 	if r.err != nil {
 		return fmt.Errorf("%s: %w", what, r.err)
