@@ -62,8 +62,8 @@ func TestForeignIDs(t *testing.T) {
 		want   []string
 	}{
 		{map[string]string{"sluice.cluster.id": clusterB}, []string{"data directory data", clusterA, clusterB, "sluice.cluster.id (server.properties)", "remove the setting", "log.dirs"}},
-		{map[string]string{"node.id": "8"}, []string{"data directory data", "node 7", "node.id (server.properties) asks for 8", "set it to 7", "log.dirs"}},
-		{map[string]string{"broker.id": "8"}, []string{"broker.id (server.properties) asks for 8"}},
+		{map[string]string{"node.id": "8"}, []string{"data directory data", "node 7", "node.id (server.properties) specifies 8", "set it to 7", "log.dirs"}},
+		{map[string]string{"broker.id": "8"}, []string{"broker.id (server.properties) specifies 8"}},
 	} {
 		w.static = c.static
 		before, end, epoch := properties(t, w), w.log.EndOffset(), w.log.Term()
