@@ -15,6 +15,8 @@ type Mirror struct {
 	// Version rises with every ChangeMirror, also across a deletion.
 	Version int64         `json:"mirrorVersion"`
 	State   mirrors.State `json:"state"`
+	// PausedByPromotion is true if a promotion paused the mirror. Another promotion may then resume it.
+	PausedByPromotion bool `json:"pausedByPromotion,omitempty"`
 	// Source holds the credentials. It must not be shown or logged.
 	Source        mirrors.Source `json:"source"`
 	SourceCluster string         `json:"sourceClusterId,omitempty"`
@@ -48,6 +50,16 @@ type MirroredTopic struct {
 	Copied []string `json:"copied,omitempty"`
 	// Stopped has the reason for each stopped partition, by its number in decimal.
 	Stopped map[string]string `json:"stopped,omitempty"`
+	// Checkpoints has the last stored checkpoint of each partition of a compacted topic, by its number in decimal.
+	Checkpoints map[string]MirrorCheckpoint `json:"checkpoints,omitempty"`
+}
+
+// MirrorCheckpoint states that a copy that has reached Offset lacked no tombstone or transaction marker at TimeMs.
+type MirrorCheckpoint struct {
+	Offset int64 `json:"offset"`
+	TimeMs int64 `json:"timeMs"`
+	// RetentionMs is the lowest delete.retention.ms that the source is known to have had since TimeMs.
+	RetentionMs int64 `json:"retentionMs"`
 }
 
 // mirrorSet is the mirrors of an image.

@@ -23,7 +23,8 @@ type ChangeMirror struct {
 }
 
 // SyncMirror applies what a broker has read from the source, unless the mirror is no longer at Version. It replaces the
-// facts if Facts is set, stops partitions of Topic if Stop is set, and otherwise creates or updates Topic.
+// facts if Facts is set, stops partitions of Topic if Stop is set, stores Checkpoints if that is set, and otherwise
+// creates or updates Topic.
 type SyncMirror struct {
 	Mirror  string
 	Version int64
@@ -34,6 +35,7 @@ type SyncMirror struct {
 	LocalID      kafkaproto.TopicID
 	LocalVersion int64
 	Stop         map[string]string
+	Checkpoints  map[string]MirrorCheckpoint
 	SourceID     kafkaproto.TopicID
 	Partitions   int32
 	Config       map[string]string
@@ -109,11 +111,17 @@ func (e *execution) syncMirror(c SyncMirror) (Result, error) {
 		e.emit(mirrorRecord{next})
 	case t == nil && c.LocalID.IsZero():
 		err = e.createMirrored(c)
-	case t == nil || t.ID != c.LocalID || link == nil || link.Mirror != m.Name || c.Stop == nil && t.Version != c.LocalVersion:
+	case t == nil || t.ID != c.LocalID || link == nil || link.Mirror != m.Name || c.Stop == nil && c.Checkpoints == nil && t.Version != c.LocalVersion:
 		err = kafkaproto.Faultf(kerr.InvalidUpdateVersion, "another request changed topic %s", c.Topic)
 	case c.Stop != nil:
 		next := *link
 		next.Stopped = changed(link.Stopped, c.Stop, nil)
+		e.emit(mirroredTopicRecord{next})
+	case c.Checkpoints != nil:
+		next := *link
+		next.Checkpoints = make(map[string]MirrorCheckpoint)
+		maps.Copy(next.Checkpoints, link.Checkpoints)
+		maps.Copy(next.Checkpoints, c.Checkpoints)
 		e.emit(mirroredTopicRecord{next})
 	default:
 		err = e.updateMirrored(c, t, *link)

@@ -42,10 +42,13 @@ type task struct {
 	cursor *cursor
 	// settle must be committed before the next fetch, which limits the uncommitted data to two responses.
 	settle kafkaproto.Offset
+	// described is the source's policy, read at the cursor's first gap.
+	described *compaction
 
 	// copier.mu guards these. Only the copier sets route, and only the fetcher clears it.
-	route *route
-	veto  error // why the copier wants the fetcher to give the task up
+	route   *route
+	veto    error // why the copier wants the fetcher to give the task up
+	horizon horizon
 	progress
 }
 
@@ -98,6 +101,7 @@ func (c *copier) scan(img *meta.Image, m *meta.Mirror) (tasks []*task, added boo
 			t, added = &task{p: p, epoch: epoch, mirror: m}, true
 			if old != nil {
 				t.source, t.seenMs = old.source, old.seenMs
+				t.horizon = horizon{reached: old.horizon.reached, pending: slices.Clone(old.horizon.pending)}
 			}
 			if old != nil && old.mirror.Throttle != m.Throttle {
 				c.paidAt = 0
@@ -111,6 +115,7 @@ func (c *copier) scan(img *meta.Image, m *meta.Mirror) (tasks []*task, added boo
 
 // refresh routes the tasks that have no fetcher, and reads the source's end offsets.
 func (c *copier) refresh(ctx context.Context, img *meta.Image, m *meta.Mirror, tasks []*task) {
+	c.checkpoint(ctx, img, m, tasks) // first, so that a new copy has a checkpoint before it has records
 	bounded, cancel := context.WithTimeout(ctx, 3*sourceTimeout)
 	defer cancel()
 	var names []string
@@ -133,12 +138,14 @@ func (c *copier) refresh(ctx context.Context, img *meta.Image, m *meta.Mirror, t
 			c.assign(ctx, t, to, err)
 		}
 	}
+	askedMs := clock.Millis(c.r.o.Clock.Now())
 	ends, _ := c.r.source.offsets(bounded, highWatermark, reachable...) // the fetchers report failures
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, t := range tasks {
 		if end, ok := ends[t.p.TP()]; ok {
 			t.source.end, t.seenMs = end, clock.Millis(c.r.o.Clock.Now())
+			t.horizon.observe(meta.MirrorCheckpoint{Offset: int64(end), TimeMs: askedMs, RetentionMs: compactionOf(t.p).retentionMs}, t.p.HighWatermark())
 		}
 	}
 }

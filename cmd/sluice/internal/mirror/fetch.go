@@ -98,7 +98,7 @@ func (c *copier) prepare(ctx context.Context, t *task) bool {
 			c.fail(ctx, t, err)
 			return false
 		}
-		t.settle = t.cursor.end
+		t.settle, t.described = t.cursor.end, nil
 	}
 	return t.p.HighWatermark() >= t.settle
 }
@@ -190,9 +190,15 @@ func (c *copier) take(ctx context.Context, t *task, part *kmsg.FetchResponseTopi
 		return explain(err)
 	}
 	t.settle = t.cursor.end
+	fresh := t.cursor.fresh
 	batches, err := t.cursor.accept(part.RecordBatches, source)
 	if err != nil || !t.cursor.verified() {
 		return err
+	}
+	if !fresh && slices.ContainsFunc(batches, hasGap) {
+		if err := c.checkHorizon(ctx, t); err != nil {
+			return err
+		}
 	}
 	if err := c.write(t, batches, source.start); err != nil {
 		return err

@@ -80,7 +80,7 @@ func (s *Service) handleOne(ctx context.Context, actor audit.Actor, req *mirrors
 		m, err = s.enter(ctx, m, mirrors.Paused)
 	case req.Action == mirrors.Resume:
 		cmd := meta.ChangeMirror{Mirror: *m, Restart: true}
-		cmd.Mirror.State = mirrors.Active
+		cmd.Mirror.State, cmd.Mirror.PausedByPromotion = mirrors.Active, false
 		m, err = s.change(ctx, cmd)
 	default:
 		err = invalidf("unknown action %.40q", req.Action)
@@ -106,7 +106,7 @@ func (s *Service) change(ctx context.Context, cmd meta.ChangeMirror) (*meta.Mirr
 
 func (s *Service) enter(ctx context.Context, m *meta.Mirror, state mirrors.State) (*meta.Mirror, error) {
 	cmd := meta.ChangeMirror{Mirror: *m}
-	cmd.Mirror.State = state
+	cmd.Mirror.State, cmd.Mirror.PausedByPromotion = state, false
 	return s.change(ctx, cmd)
 }
 
@@ -181,6 +181,9 @@ func (s *Service) status(ctx context.Context, m *meta.Mirror, found notes) mirro
 }
 
 func statusOf(m *meta.Mirror, partitions []mirrors.Partition, found notes) mirrors.Status {
+	if m.PausedByPromotion {
+		found.warnf("", "", "a promotion paused the mirror; if it was interrupted, repeat it or resume the mirror")
+	}
 	slices.SortFunc(found, func(a, b mirrors.Note) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Text, b.Text))
 	})

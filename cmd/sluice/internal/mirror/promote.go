@@ -3,8 +3,11 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -15,6 +18,9 @@ import (
 
 // quietPeriod is how long the source must take no write before a promotion.
 const quietPeriod = 3 * time.Second
+
+// takeOverWait is how long a promotion waits for an earlier one, which may still be running.
+const takeOverWait = 5 * time.Second
 
 // promotion is one attempt to promote a mirror. It pauses the mirror for its last checks, and resumes it if they fail.
 type promotion struct {
@@ -32,6 +38,8 @@ func (s *Service) promote(ctx context.Context, m *meta.Mirror, req *mirrors.Requ
 		err = p.force(ctx, req)
 	case len(req.Commit)+len(req.Abort) > 0:
 		err = invalidf("--commit and --abort need --force")
+	case m.PausedByPromotion:
+		err = p.takeOver(ctx)
 	case m.State == mirrors.Paused:
 		err = rejectf("mirror %s is paused; resume it first", m.Name)
 	case m.State == mirrors.Promoting:
@@ -42,6 +50,11 @@ func (s *Service) promote(ctx context.Context, m *meta.Mirror, req *mirrors.Requ
 	if err == nil {
 		return statusOf(p.m, p.rows, p.found), nil
 	}
+	// Another request has changed the mirror, such as a promotion whose client was killed. The client repeats this one
+	// unless the mirror is promoted.
+	if now := s.image.Load().Mirror(m.Name); now != nil && (now.Version != p.m.Version || errors.Is(err, kerr.InvalidUpdateVersion)) {
+		return s.status(ctx, now, nil), nil
+	}
 	if m.State == mirrors.Active && p.m.State == mirrors.Paused && p.enter(s.ctx, mirrors.Active) != nil {
 		err = rejectf("%s; the mirror may still be paused", textOf(err))
 	}
@@ -49,11 +62,26 @@ func (s *Service) promote(ctx context.Context, m *meta.Mirror, req *mirrors.Requ
 }
 
 func (p *promotion) enter(ctx context.Context, state mirrors.State) error {
-	m, err := p.r.enter(ctx, p.m, state)
+	next := *p.m
+	next.State, next.PausedByPromotion = state, state == mirrors.Paused
+	m, err := p.r.change(ctx, meta.ChangeMirror{Mirror: next})
 	if err == nil {
 		p.m = m
 	}
 	return err
+}
+
+// takeOver resumes a mirror that an earlier promotion left paused, so that the client's next request repeats all checks.
+// The new version fences the earlier promotion.
+func (p *promotion) takeOver(ctx context.Context) error {
+	for waited := time.Duration(0); waited < takeOverWait && p.r.isCurrent(p.m); waited += scanInterval {
+		p.r.sleep(ctx, scanInterval)
+	}
+	if err := p.enter(ctx, mirrors.Active); err != nil {
+		return err
+	}
+	_, _ = p.survey(ctx, "") // only for the status
+	return nil
 }
 
 // survey runs a step on all brokers and fails unless every partition's leader has done it.
