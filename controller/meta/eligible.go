@@ -10,7 +10,7 @@ import (
 
 // Eligible names the replicas of a two-replica partition that may continue alone (docs/two-replicas.md).
 type Eligible struct {
-	// Replicas holds one or two replica ids. An id is never reused, so it identifies an incarnation.
+	// Replicas holds at most two replica ids. An id is never reused, so it identifies an incarnation.
 	Replicas []uint64 `json:"replicaIds"`
 	// Barrier is a Raft index that these replicas have reached.
 	Barrier uint64 `json:"barrier"`

@@ -82,3 +82,27 @@ func TestSnapshotKeepsRecentDeletions(t *testing.T) {
 		t.Errorf("the snapshot does not hold exactly the last %d deletions", maxTombstones)
 	}
 }
+
+// The lost metadata records may include a claim, after which the other replica lacks acknowledged records.
+func TestMetadataRecoveryRevokesEligibility(t *testing.T) {
+	m := upgradedPairs(t)
+	set := func(replicas ...uint64) bool {
+		topic := m.image.Topic("new")
+		change := EligibleChange{kafkaproto.PartitionID{Topic: topic.ID}, topic.Partitions[0].Version, Eligible{Replicas: replicas}}
+		return m.do(t, SetEligible{[]EligibleChange{change}}).(EligibleSet).Applied[0]
+	}
+	m.do(t, CompleteRecovery{Broker: 3, Metadata: true})
+	var err error
+	if m.image, err = Load(m.image.Snapshot()); err != nil {
+		t.Fatal(err)
+	}
+	if set(1) || set(2) {
+		t.Fatal("granted a claim from metadata that may be outdated")
+	}
+	if !set(1, 2) {
+		t.Fatal("rejected the leader's report")
+	}
+	if m.do(t, CompleteRecovery{Broker: 3}); !set(2) {
+		t.Error("a recovery that kept the metadata disabled failover")
+	}
+}

@@ -100,6 +100,10 @@ func (e *execution) completeRecovery(c CompleteRecovery) (Result, error) {
 	}
 	e.changePartitions(func(id kafkaproto.PartitionID, p Partition) Partition {
 		p = p.withLost(lost...)
+		// The lost metadata may include a claim, so neither replica may continue alone until a leader reports both.
+		if now, _ := e.image.Eligibility(e.image.TopicByID(id.Topic), id.Partition); c.Metadata && len(now.Replicas) > 0 {
+			p.Eligible = &Eligible{Replicas: []uint64{}}
+		}
 		s, chosen := survivors[id]
 		own, here := p.ReplicaOn(c.Broker)
 		switch {
@@ -134,13 +138,13 @@ func (e *execution) revokeDirectories(directories []string) (revoked []kafkaprot
 	return revoked, nil
 }
 
-// changePartitions emits every partition whose replicas the function changes.
+// changePartitions emits every partition whose replicas or eligible replicas the function changes.
 func (e *execution) changePartitions(change func(kafkaproto.PartitionID, Partition) Partition) {
 	changes := e.newChanges()
 	for t := range e.image.Topics() {
 		for n, p := range t.Partitions {
 			next := change(kafkaproto.PartitionID{Topic: t.ID, Partition: int32(n)}, p)
-			if !slices.Equal(next.Replicas, p.Replicas) {
+			if !slices.Equal(next.Replicas, p.Replicas) || next.Eligible != p.Eligible {
 				next.Version = p.Version + 1
 				changes.add(t, int32(n), next)
 			}
@@ -160,7 +164,7 @@ func (p Partition) withLost(brokers ...kafkaproto.NodeID) Partition {
 
 // recoveredFrom keeps the target assignment, and gives every replica but the survivor a new id.
 func (p Partition) recoveredFrom(survivor Replica) Partition {
-	next := Partition{NextReplica: p.NextReplica, First: p.First}
+	next := Partition{NextReplica: p.NextReplica, First: p.First, Eligible: p.Eligible}
 	for _, r := range p.Replicas {
 		switch {
 		case r.ID == survivor.ID && r.State.Wanted():
