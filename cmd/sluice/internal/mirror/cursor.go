@@ -126,6 +126,7 @@ func (c *cursor) accept(records []byte, source bounds) (out []batch.Batch, err e
 			}
 		default:
 			if out, err = c.place(out, b, source); err != nil || c.end < b.NextOffset() {
+				c.next = max(c.next, c.end) // the filled part of the gap has no record to compare
 				return out, err
 			}
 		}

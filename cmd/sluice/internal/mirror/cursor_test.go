@@ -144,6 +144,9 @@ func (r *replica) copyFrom(t rapid.TB, l *compactedLog, extra int) error {
 		return err
 	}
 	batches, err := r.cursor.accept(l.fetch(r.cursor.next, extra), l.bounds)
+	if len(batches) > 0 && !r.cursor.verified() {
+		t.Fatalf("the fetcher would drop %d batches, because the cursor is not verified", len(batches))
+	}
 	for _, b := range batches {
 		_, err := r.log.Append(b, asMirror)
 		check(t, err)
@@ -194,6 +197,22 @@ func TestGapsSurvivePowerLoss(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestGapLargerThanOneResponse(t *testing.T) {
+	const far = 2 * fillersPerFetch * fillerSpan
+	source := &compactedLog{bounds: bounds{0, far + 1}, batches: []batch.Batch{
+		build(t, batch.BuilderOptions{}, "a"), build(t, batch.BuilderOptions{BaseOffset: far}, "b"),
+	}}
+	r := &replica{disk: vfs.PowerLoss(1)}
+	r.open(t)
+	defer func() { _ = r.store.Close() }()
+	for range 3 {
+		check(t, r.copyFrom(t, source, 1000))
+	}
+	if got, want := contents(t, r.batches(t)), contents(t, source.batches); !slices.Equal(got, want) {
+		t.Errorf("the copy has %q, want %q", got, want)
+	}
 }
 
 func TestCursorComparesWithSource(t *testing.T) {
