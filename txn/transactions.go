@@ -57,7 +57,8 @@ func Open(o Options) *Transactions {
 	t := &Transactions{o: o}
 	t.Markers = marker.New(marker.Options{
 		Engine: o.Engine, Clock: o.Clock, Logger: o.Logger, EndOffsets: o.Groups.EndTxn, Peers: o.Peers, Ask: o.Ask,
-		Topic: func(name string) *meta.Topic { return o.Controller.Image().Topic(name) },
+		Topic:    func(name string) *meta.Topic { return o.Controller.Image().Topic(name) },
+		Mirrored: func(name string) bool { return o.Controller.Image().Mirrored(name) != nil },
 		// A command that changes nothing is answered when this broker's image has all that was committed before.
 		Refresh: func(done func(error)) {
 			o.Controller.Submit(meta.DeleteTopics{}, func(_ meta.Result, err error) { done(err) })

@@ -27,6 +27,8 @@ type Options struct {
 	Logger *slog.Logger
 	// Topic finds a topic of the metadata by name; nil when it is not there.
 	Topic func(name string) *meta.Topic
+	// Mirrored, if set, reports whether a topic is mirrored in the same metadata.
+	Mirrored func(name string) bool
 	// Refresh calls back when Topic knows all that was committed before the call.
 	Refresh func(done func(error))
 	// EndOffsets ends a transaction on a partition of __consumer_offsets that is led here.
@@ -185,7 +187,7 @@ func (w *Writer) Mark(from Shard, work coordinator.Work, done func([]kafkaproto.
 	var marked collector
 	marked.all.add(1)
 	for _, tp := range work.Partitions {
-		t := w.o.Topic(tp.Topic)
+		t := w.writableTopic(tp.Topic)
 		switch {
 		case !hasPartition(t, tp.Partition):
 			marked.all.add(1)
@@ -232,10 +234,19 @@ func (w *Writer) leads(tp kafkaproto.TopicPartition) bool {
 	return p != nil && p.Leadership().Leading
 }
 
+// writableTopic returns nil for a mirrored topic. Such a topic has been read-only since its creation, so a local
+// transaction that names it wrote to a deleted topic of the same name.
+func (w *Writer) writableTopic(name string) *meta.Topic {
+	if w.o.Mirrored != nil && w.o.Mirrored(name) {
+		return nil
+	}
+	return w.o.Topic(name)
+}
+
 // gone finds out whether a topic that is not known here was deleted.
 func (w *Writer) gone(tp kafkaproto.TopicPartition, answer func(bool)) {
 	w.o.Refresh(func(err error) {
-		t := w.o.Topic(tp.Topic)
+		t := w.writableTopic(tp.Topic)
 		gone := err == nil && !hasPartition(t, tp.Partition)
 		if gone {
 			w.log.Info("a transaction's partition was deleted before its end", "partition", tp.String())
