@@ -46,6 +46,10 @@ func (s *Static) crossCheck() ([]Warning, error) {
 	if err != nil {
 		errs = append(errs, err)
 	}
+	if s.Get(CordonKey) != "" {
+		warnings = append(warnings, Warning{Key: CordonKey, Text: CordonKey + " has no effect in the static configuration; " +
+			"set it on the running broker with kafka-configs.sh"})
+	}
 	if s.Get("default.replication.factor") == "2" {
 		warnings = append(warnings, Warning{Key: "default.replication.factor", Text: "default.replication.factor=2: a " +
 			"partition with two replicas stops while either is away, as one is no majority; with 3 it goes on"})

@@ -78,7 +78,6 @@ var otherKeys = inert("Specific to Kafka's implementation", []Key{
 	},
 	{Name: "add.partitions.to.txn.retry.backoff.ms", Type: Int, Default: "20", Valid: atLeast(1)},
 	{Name: "controlled.shutdown.enable", Type: Bool, Default: "true"},
-	{Name: "cordoned.log.dirs", Type: List, Default: ""},
 	{Name: "delete.records.purgatory.purge.interval.requests", Type: Int, Default: "1"},
 	{Name: "fetch.purgatory.purge.interval.requests", Type: Int, Default: "1000"},
 	{Name: "group.coordinator.append.linger.ms", Type: Int, Default: "-1", Valid: atLeast(-1)},

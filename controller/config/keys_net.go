@@ -54,6 +54,10 @@ var netKeys = []Key{
 		Doc: "The length of a window of controller_mutation_rate.",
 	},
 	{
+		Name: CordonKey, Type: List, Default: "", Update: PerBroker, FeatureLevel: 5,
+		Doc: "If set to * or to the data directory, the broker gets no new replicas. Only the dynamic setting has an effect.",
+	},
+	{
 		Name: "default.replication.factor", Type: Int, Default: "1",
 		Doc: "The replication factor of topics created without one. A single-node broker uses 1. Use 3 in " +
 			"production: 2 leaves one copy while a broker is down.",
@@ -71,12 +75,12 @@ var netKeys = []Key{
 		Doc: "Replication uses the controller listener, which is encrypted if the listener named here is.",
 	},
 	{
-		Name: "listener.security.protocol.map", Type: String,
+		Name: "listener.security.protocol.map", Type: String, Update: PerBroker, FeatureLevel: 5,
 		Default: "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT",
 		Doc:     "The security protocol of each listener, as NAME:PROTOCOL.",
 	},
 	{
-		Name: "listeners", Type: List, Default: "PLAINTEXT://:9092",
+		Name: "listeners", Type: List, Default: "PLAINTEXT://:9092", Update: PerBroker, FeatureLevel: 5,
 		Doc: "The addresses to listen on, as NAME://host:port; an empty host means all interfaces.",
 	},
 	{

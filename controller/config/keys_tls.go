@@ -45,7 +45,7 @@ var tlsKeys = []Key{
 			"restricted.",
 	},
 	{
-		Name: "ssl.client.auth", Type: String, Default: "none", Valid: oneOf("required", "requested", "none"),
+		Name: "ssl.client.auth", Type: String, Default: "none", Valid: oneOf("required", "requested", "none"), Update: PerBroker, FeatureLevel: 5,
 		Doc: "Whether clients must present a certificate: 'required', 'requested' or 'none'. A SASL_SSL listener uses only " +
 			"the form with its listener prefix.",
 	},
@@ -54,7 +54,7 @@ var tlsKeys = []Key{
 		Doc: "The enabled TLS versions: TLSv1.2, TLSv1.3. Brokers always use TLS 1.3 with each other.",
 	},
 	{
-		Name: "ssl.endpoint.identification.algorithm", Type: String, Default: "https",
+		Name: "ssl.endpoint.identification.algorithm", Type: String, Default: "https", Update: PerBroker, FeatureLevel: 5,
 		Doc: "If empty, a broker does not compare the host name of another broker with its certificate.",
 	},
 	{

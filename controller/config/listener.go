@@ -138,16 +138,18 @@ func checkAdvertised(set listenerSet, l Listener) (errs []error) {
 
 // protocolMap reads listener.security.protocol.map.
 func (s *Static) protocolMap() (map[string]string, error) {
-	const key = "listener.security.protocol.map"
+	return parseProtocolMap(s.Get(protocolMapKey))
+}
+
+func parseProtocolMap(value string) (map[string]string, error) {
 	protocols := make(map[string]string)
-	value := s.Get(key)
 	for _, item := range strings.Split(value, ",") {
 		if item = strings.TrimSpace(item); item == "" {
 			continue
 		}
 		name, protocol, ok := strings.Cut(item, ":")
 		if !ok {
-			return nil, invalid(key, value, "not NAME:PROTOCOL pairs")
+			return nil, invalid(protocolMapKey, value, "not NAME:PROTOCOL pairs")
 		}
 		protocols[strings.ToUpper(strings.TrimSpace(name))] =
 			strings.ToUpper(strings.TrimSpace(protocol))

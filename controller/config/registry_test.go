@@ -44,9 +44,7 @@ var defaultDifferences = map[string]string{
 
 // readOnlyHere are keys that Kafka alters at run time and that are read at start here.
 func readOnlyHere(name string) bool {
-	return name == "listeners" || name == "listener.security.protocol.map" ||
-		name == "cordoned.log.dirs" || name == "ssl.client.auth" ||
-		name == "ssl.endpoint.identification.algorithm" || name == "ssl.engine.factory.class"
+	return name == "ssl.engine.factory.class"
 }
 
 // dynamicOnly are keys that Kafka keeps apart from its tables: they are set at run time alone.

@@ -266,7 +266,7 @@ func TestValidate(t *testing.T) {
 		{map[string]string{"log.segment.bytes": "1"}, false, "Invalid value 1 for configuration log.segment.bytes: Value must be at least 1048576"},
 		{map[string]string{"num.partitions": "3", "default.replication.factor": "1"}, false, "Cannot update these configs dynamically: [default.replication.factor, num.partitions]"},
 		{map[string]string{"log.retention.hours": "3"}, true, "Cannot update these configs dynamically: [log.retention.hours]"},
-		{map[string]string{"listeners": "PLAINTEXT://:1"}, false, "Cannot update these configs dynamically: [listeners]"},
+		{map[string]string{"advertised.listeners": "PLAINTEXT://a:1"}, false, "Cannot update these configs dynamically: [advertised.listeners]"},
 		{map[string]string{"max.connections.per.ip.overrides": "a"}, false, "Invalid value a for configuration max.connections.per.ip.overrides: not host:count pairs"},
 		{map[string]string{"max.connections.per.ip.overrides": "127.0.0.1:5,[::1]:6"}, false, ""},
 	} {

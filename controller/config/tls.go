@@ -37,16 +37,19 @@ func (s *Static) tls(listener string) TLS { return NewLayers(s, nil, nil).TLS(li
 func (l *Layers) TLS(listener string) TLS {
 	t := l.tlsWithPrefixes(listenerPrefix(listener), "")
 	t.Listener = listener
-	if l.static.ignoresGlobalClientAuth(listener) {
+	if l.ignoresGlobalClientAuth(listener) {
 		t.ClientAuth = "none"
 	}
 	return t
 }
 
 // ignoresGlobalClientAuth implements KIP-684: on a SASL_SSL listener, only the prefixed ssl.client.auth counts.
-func (s *Static) ignoresGlobalClientAuth(listener string) bool {
-	protocols, _ := s.protocolMap()
-	_, own := s.values[listenerPrefix(listener)+"ssl.client.auth"]
+func (l *Layers) ignoresGlobalClientAuth(listener string) bool {
+	protocols, _ := parseProtocolMap(l.BrokerText(protocolMapKey))
+	if fromFile, _ := l.static.named("listeners", listener); fromFile.Name != "" {
+		protocols, _ = l.static.protocolMap() // A stored map can be older than the file.
+	}
+	_, own := l.own(listenerPrefix(listener) + "ssl.client.auth")
 	return protocols[listener] == "SASL_SSL" && !own
 }
 

@@ -42,7 +42,7 @@ func (s *Static) listenerWarnings() []Warning {
 		}
 		encrypted = append(encrypted, t.Listener)
 		warnings = append(warnings, t.Warnings()...)
-		if s.Get(clientAuth) != "none" && t.ClientAuth == "none" && s.ignoresGlobalClientAuth(t.Listener) {
+		if s.Get(clientAuth) != "none" && t.ClientAuth == "none" && NewLayers(s, nil, nil).ignoresGlobalClientAuth(t.Listener) {
 			warnings = append(warnings, Warning{Key: clientAuth, Text: fmt.Sprintf("%s does not apply to the SASL_SSL listener %s, "+
 				"as in Kafka; to ask for client certificates there, set %s", clientAuth, t.Listener, listenerPrefix(t.Listener)+clientAuth)})
 		}
@@ -95,7 +95,7 @@ func (s *Static) whyUnused(name string, encrypted []string) string {
 func requireListenerPrefix(names []string) error {
 	bare := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		key, known := BrokerKey(name)
-		return !known || key.Inert || !strings.HasPrefix(name, "ssl.")
+		return !known || key.Inert || !strings.HasPrefix(name, "ssl.") || name == "ssl.client.auth" || name == identificationKey
 	})
 	if len(bare) == 0 {
 		return nil

@@ -10,6 +10,9 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
+// CordonKey is the setting of a broker that gets no new replicas (KIP-1066).
+const CordonKey = "cordoned.log.dirs"
+
 // CanonicalTopic checks one topic value and gives its canonical spelling. The error is
 // kerr.InvalidConfig with Kafka's sentence.
 func CanonicalTopic(name, value string) (string, error) {
@@ -95,6 +98,12 @@ func CanonicalBroker(values map[string]string, clusterWide bool) (map[string]str
 		v, err := k.Parse(values[name])
 		if err == nil && name == "max.connections.per.ip.overrides" {
 			_, err = parseIPOverrides(v)
+		}
+		if err == nil && name == "listeners" && len(splitList(v)) < len(splitList(values[name])) {
+			return nil, kafkaproto.Faultf(kerr.InvalidRequest, "Configuration 'listeners' values must not be duplicated.")
+		}
+		if name == CordonKey && v != "*" && slices.Contains(splitList(v), "*") {
+			return nil, kafkaproto.Faultf(kerr.InvalidRequest, "When %s is set to *, it must not contain other values", name)
 		}
 		if err != nil {
 			return nil, kafkaproto.Faultf(kerr.InvalidRequest, "%s", err.Error())

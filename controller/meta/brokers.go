@@ -148,9 +148,16 @@ func (e *execution) unregisterBroker(c UnregisterBroker) (Result, error) {
 		return nil, kafkaproto.Faultf(kerr.IneligibleReplica,
 			"broker %d has replicas still: drain it first", c.ID)
 	}
-	if n.Draining { // whoever gets the number next is to be used
+	var reset []string
+	if e.image.cordoned(c.ID) {
+		reset = append(reset, config.CordonKey)
+	}
+	if n.Draining {
+		reset = append(reset, config.DrainKey)
+	}
+	if len(reset) > 0 { // whoever gets the number next is to be used
 		name := nodeName(c.ID)
-		e.emit(brokerConfigRecord{Broker: name, Version: e.image.brokers[name].version + 1, Delete: []string{config.DrainKey}})
+		e.emit(brokerConfigRecord{Broker: name, Version: e.image.brokers[name].version + 1, Delete: reset})
 	}
 	e.emit(unregisterRecord{ID: c.ID, Version: n.Version + 1, Directory: n.Directory})
 	return BrokerChanged{Version: n.Version + 1}, nil

@@ -73,7 +73,7 @@ func (e *execution) grow(g GrowTopic, added *int) (partitionsRecord, error) {
 				len(g.Assignment))
 		}
 		for n, brokers := range g.Assignment {
-			if err := e.checkReplicas(brokers, factor); err != nil {
+			if err := e.checkReplicas(brokers, nil, factor); err != nil {
 				return r, err
 			}
 			if err := e.checkActive(have+n, brokers); err != nil {

@@ -204,9 +204,11 @@ func (e *execution) replication(t NewTopic, internal bool) (int, error) {
 func (e *execution) place(
 	topic string, have [][]kafkaproto.NodeID, count, replication int,
 ) (partitions, error) {
-	brokers := e.image.candidates(e.env.Bytes)
+	brokers := slices.DeleteFunc(e.image.candidates(e.env.Bytes), func(b placement.Broker) bool { return b.Cordoned })
+	cordoned := len(e.image.nodes) - len(brokers)
 	fenced, active := 0, 0
-	for _, n := range e.image.nodes {
+	for _, b := range brokers {
+		n := e.image.Node(b.ID)
 		if n.Fenced {
 			fenced++
 		}
@@ -215,6 +217,12 @@ func (e *execution) place(
 		}
 	}
 	switch {
+	case cordoned > 0 && fenced == len(brokers):
+		//nolint:revive,staticcheck // Kafka's sentence
+		return nil, errors.New("All brokers are currently fenced, or have all their log directories cordoned.")
+	case cordoned > 0 && replication > len(brokers):
+		return nil, fmt.Errorf("The target replication factor of %d cannot be reached because only "+ //nolint:staticcheck // Kafka's sentence
+			"%d broker(s) are registered or some brokers have all their log directories cordoned.", replication, len(brokers))
 	case len(brokers) == 0:
 		return nil, errors.New("no broker is registered.") //nolint:revive,staticcheck // Kafka's sentence
 	case fenced == len(brokers):
@@ -251,7 +259,7 @@ func (e *execution) assigned(t NewTopic) (partitions, error) {
 			return nil, kafkaproto.Faultf(kerr.InvalidReplicaAssignment,
 				"Found multiple manual partition assignments for partition %d", a.Partition)
 		}
-		if err := e.checkReplicas(a.Replicas, factor); err != nil {
+		if err := e.checkReplicas(a.Replicas, nil, factor); err != nil {
 			return nil, err
 		}
 		all[a.Partition], factor = slices.Clone(a.Replicas), len(a.Replicas)
@@ -283,7 +291,7 @@ func (e *execution) checkActive(partition int, brokers []kafkaproto.NodeID) erro
 }
 
 // checkReplicas checks one partition's replicas by hand; factor 0 means any number of them.
-func (e *execution) checkReplicas(brokers []kafkaproto.NodeID, factor int) error {
+func (e *execution) checkReplicas(brokers, current []kafkaproto.NodeID, factor int) error {
 	if len(brokers) == 0 {
 		return kafkaproto.Faultf(kerr.InvalidReplicaAssignment,
 			"The manual partition assignment includes an empty replica list.")
@@ -292,6 +300,10 @@ func (e *execution) checkReplicas(brokers []kafkaproto.NodeID, factor int) error
 		if e.image.Node(b) == nil {
 			return kafkaproto.Faultf(kerr.InvalidReplicaAssignment, "The manual partition "+
 				"assignment includes broker %d, but no such broker is registered.", b)
+		}
+		if e.image.cordoned(b) && !slices.Contains(current, b) {
+			return kafkaproto.Faultf(kerr.InvalidReplicaAssignment, "The manual partition "+
+				"assignment includes broker %d, but all its log directories are cordoned.", b)
 		}
 		if slices.Contains(brokers[:at], b) {
 			return kafkaproto.Faultf(kerr.InvalidReplicaAssignment, "The manual partition "+

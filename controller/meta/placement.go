@@ -3,6 +3,7 @@ package meta
 import (
 	"slices"
 
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -29,7 +30,7 @@ func (i *Image) candidates(bytes map[kafkaproto.NodeID]int64) []placement.Broker
 	for _, n := range i.nodes {
 		b := placement.Broker{
 			ID: n.ID, Rack: n.Rack, Fenced: n.Fenced, Stopping: n.Stopping, Draining: n.Draining,
-			Bytes: bytes[n.ID],
+			Cordoned: i.cordoned(n.ID), Bytes: bytes[n.ID],
 		}
 		b.Replicas, b.Leaders = i.ReplicasOn(n.ID)
 		all = append(all, b)
@@ -37,10 +38,15 @@ func (i *Image) candidates(bytes map[kafkaproto.NodeID]int64) []placement.Broker
 	return all
 }
 
+// cordoned reports whether a broker gets no new replicas. A broker has one data directory, so any entry cordons it.
+func (i *Image) cordoned(id kafkaproto.NodeID) bool {
+	return i.BrokerConfig(nodeName(id))[config.CordonKey] != ""
+}
+
 // usable are the brokers that are there and shall stay.
 func (e *execution) usable() []placement.Broker {
 	return slices.DeleteFunc(e.image.candidates(e.env.Bytes), func(b placement.Broker) bool {
-		return b.Fenced || b.Draining || b.Stopping
+		return b.Fenced || b.Draining || b.Stopping || b.Cordoned
 	})
 }
 

@@ -97,7 +97,7 @@ func (e *execution) reassign(
 		}
 		target = p.reverted()
 	} else {
-		if err := e.checkReplicas(target, 0); err != nil {
+		if err := e.checkReplicas(target, p.Nodes(), 0); err != nil {
 			return p.Version, err
 		}
 		if have := len(p.Target()); keepFactor && have != len(target) {

@@ -16,6 +16,7 @@ type Broker struct {
 	Fenced   bool          // not heard of
 	Stopping bool          // in controlled shutdown
 	Draining bool          // to be emptied
+	Cordoned bool          // keeps its replicas and gets no new ones
 	Away     time.Duration // how long it has been fenced; for Next
 
 	Replicas int   // kept, or wanted to be kept
@@ -28,7 +29,7 @@ func (b *Broker) tier() int {
 	switch {
 	case b.Fenced:
 		return 3
-	case b.Draining:
+	case b.Draining, b.Cordoned:
 		return 2
 	case b.Stopping:
 		return 1

@@ -72,7 +72,7 @@ func newWork(c Cluster, l Limits) *work {
 	w := &work{limits: l, byID: make(map[kafkaproto.NodeID]*node)}
 	for _, b := range c.Brokers {
 		n := &node{Broker: b, rackOf: b.rack(), lost: b.Fenced && b.Away >= l.LostAfter}
-		n.takes = !b.Fenced && !b.Draining && !b.Stopping
+		n.takes = !b.Fenced && !b.Draining && !b.Stopping && !b.Cordoned
 		if n.takes {
 			w.takers++
 		}

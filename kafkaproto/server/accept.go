@@ -137,7 +137,7 @@ func (s *Server) register(c *Conn) Refusal {
 	defer s.mu.Unlock()
 	listener := s.listeners[c.listener.Name]
 	switch {
-	case s.mu.closing:
+	case s.mu.closing, listener.changed && listener.current != c.listener && c.listener != &adopted:
 		return refusedClosing
 	case s.mu.maxConns > 0 && len(s.mu.conns) >= s.mu.maxConns, listener.open >= listener.maxOpen:
 		return RefusedTotal

@@ -13,10 +13,14 @@ import (
 // maxAcceptDelay bounds the wait of one connection, as in Kafka. A rate of 0 therefore admits one per second.
 const maxAcceptDelay = time.Second
 
-// listenerState holds the limits of one listener. Server.mu guards open and maxOpen.
+// listenerState holds the limits of one listener. Server.mu guards all fields but accepts.
 type listenerState struct {
 	open, maxOpen int
 	accepts       *rate.Limiter
+
+	// Once the listener has been added or removed at run time, only connections of current are admitted.
+	changed bool
+	current *Listener
 }
 
 func newListenerState() *listenerState {
@@ -47,7 +51,10 @@ func setRate(l *rate.Limiter, perSecond int) {
 
 // paceAccept waits until the broker's and the listener's rates admit another connection.
 func (s *Server) paceAccept(l *Listener) {
-	pause(min(max(s.accepts.Reserve().Delay(), s.listeners[l.Name].accepts.Reserve().Delay()), maxAcceptDelay), s.quit)
+	s.mu.Lock()
+	state := s.listeners[l.Name]
+	s.mu.Unlock()
+	pause(min(max(s.accepts.Reserve().Delay(), state.accepts.Reserve().Delay()), maxAcceptDelay), s.quit)
 }
 
 // withinAddressRate applies Options.ThrottleAddress. It runs before the TLS handshake, which is the expensive part.

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -29,7 +28,7 @@ type Server struct {
 	started  time.Time
 
 	accepts   *rate.Limiter
-	listeners map[string]*listenerState // the map never changes
+	listeners map[string]*listenerState // guarded by mu; entries are never removed
 
 	quit chan struct{}  // closed when no more connections are taken
 	wg   sync.WaitGroup // all goroutines; grows only under mu, or under the mu of a running Conn
@@ -56,13 +55,8 @@ func New(o Options) (*Server, error) {
 	names := make(map[string]bool)
 	for i := range o.Listeners {
 		l := &o.Listeners[i]
-		switch {
-		case l.Name == "" || names[l.Name]:
-			return nil, fmt.Errorf("server: listener name %q is empty or used twice", l.Name)
-		case l.Protocol != Plaintext && l.Protocol != SSL && !l.UsesSASL():
-			return nil, fmt.Errorf("server: listener %s: protocol %q is not supported", l.Name, l.Protocol)
-		case l.UsesTLS() && l.TLS == nil:
-			return nil, fmt.Errorf("server: listener %s: SSL without a TLS configuration", l.Name)
+		if err := l.check(names[l.Name]); err != nil {
+			return nil, err
 		}
 		names[l.Name] = true
 	}

@@ -24,6 +24,7 @@ func (b *Broker) describeLogDirs(r *Request) {
 	if err == nil {
 		dir.TotalBytes, dir.UsableBytes = disk.Total, disk.Free
 	}
+	dir.IsCordoned = b.cordoned()
 	topics := b.Topics()
 	asked := make(map[string][]int32, len(req.Topics))
 	for _, t := range req.Topics {

@@ -14,7 +14,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// removeInvalidTLS removes the resources with invalid TLS settings from cmd and returns their results.
+// removeInvalidTLS removes the resources with invalid TLS, listener or cordon settings from cmd and returns their results.
 func (b *Broker) removeInvalidTLS(cmd *meta.AlterConfigs) (rejected []meta.AlteredResource) {
 	// Loading key material is expensive, so a request may ask for it only once.
 	checked := map[int64]bool{}
@@ -23,7 +23,10 @@ func (b *Broker) removeInvalidTLS(cmd *meta.AlterConfigs) (rejected []meta.Alter
 		if res.Type != meta.ResourceBroker || err != nil || b.ValidateTLS == nil {
 			return false
 		}
-		if err = b.checkTLSUpdate(id, res.Ops, cmd.Replace, checked[id]); err != nil {
+		if err = b.checkCordon(kafkaproto.NodeID(id), res.Ops); err == nil {
+			err = b.checkTLSUpdate(id, res.Ops, cmd.Replace, checked[id])
+		}
+		if err != nil {
 			rejected = append(rejected, meta.AlteredResource{Type: res.Type, Name: res.Name, Err: err})
 		}
 		checked[id] = true
@@ -64,13 +67,17 @@ func (b *Broker) checkTLSUpdate(id int64, ops []meta.AlterOp, replace, repeated 
 	case kafkaproto.NodeID(id) != self:
 		return kafkaproto.Faultf(kerr.InvalidRequest, "Unexpected broker id, expected %d, but received %d", self, id)
 	}
+	next, err := config.CanonicalBroker(next, false)
+	if err != nil {
+		return err
+	}
 	if err := b.ValidateTLS(next, set); err != nil {
-		return kafkaproto.Faultf(kerr.InvalidRequest, "Invalid TLS or SASL configuration: %v", err)
+		return kafkaproto.Faultf(kerr.InvalidRequest, "Invalid listener, TLS or SASL configuration: %v", err)
 	}
 	return nil
 }
 
 func isDynamicSecurity(name string) bool {
 	key, ok := config.BrokerKey(name)
-	return authn.IsDynamic(name) || ok && key.Name != name && !key.ReadOnly() && !key.Inert && strings.HasPrefix(key.Name, "ssl.")
+	return authn.IsDynamic(name) || ok && !key.ReadOnly() && !key.Inert && strings.HasPrefix(key.Name, "ssl.")
 }

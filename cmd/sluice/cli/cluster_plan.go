@@ -51,7 +51,7 @@ func (v *clusterView) placement(sizes map[tp]int64, draining []int32) placement.
 	for _, b := range v.Brokers {
 		out.Brokers = append(out.Brokers, placement.Broker{
 			ID: kafkaproto.NodeID(b.ID), Rack: b.Rack, Fenced: b.State != cluster.Up,
-			Draining: b.Draining || slices.Contains(draining, b.ID),
+			Draining: b.Draining || slices.Contains(draining, b.ID), Cordoned: b.Cordoned,
 		})
 	}
 	for i := range v.Partitions {

@@ -44,7 +44,7 @@ type listenerRow struct {
 const auto = "auto"
 
 func newScreen(n *node.Node, static *config.Static, b broker, took time.Duration) *screen {
-	cfg := config.NewResolver(static).Broker()
+	cfg := config.NewResolver(n.StartSettings()).Broker()
 	s := &screen{
 		version: version(), took: took, cluster: n.ClusterID(), nodeID: int32(n.Broker().NodeID),
 		dir: b.dir, durability: static.Get("sluice.durability"), log: b.log,

@@ -28,7 +28,7 @@ func Check(static *config.Static, dir string) ([]config.Warning, error) {
 	errs := []error{authnErr, httpErr}
 	cfg := n.config.Broker()
 	for _, l := range slices.DeleteFunc(slices.Clone(cfg.Listeners), func(l config.Listener) bool { return !l.UsesTLS() }) {
-		if _, err := n.loadTLS(cfg.TLS[l.Name]); err != nil {
+		if _, err := n.keys.openClient(l.Name); err != nil {
 			errs = append(errs, fmt.Errorf("listener %s: %w", l.Name, err))
 		}
 	}

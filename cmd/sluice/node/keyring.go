@@ -39,6 +39,7 @@ type listenerKeys struct {
 	name     string
 	settings func(*config.Layers) config.TLS
 	*keystore.Source
+	removed chan struct{}
 }
 
 func newKeyring(cfg *config.Resolver, log *slog.Logger) *keyring {
@@ -51,22 +52,36 @@ func (k *keyring) open(name string, settings func(*config.Layers) config.TLS) (*
 	if err != nil {
 		return nil, err
 	}
-	l := listenerKeys{name, settings, source}
+	l := listenerKeys{name, settings, source, make(chan struct{})}
 	k.logLoaded(l)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.listeners = append(k.listeners, l)
-	k.periodically(func() { k.refresh(l, false) })
+	k.until(l.removed, func() { k.refresh(l, false) })
 	return source, nil
 }
 
+// remove stops watching a listener's key material.
+func (k *keyring) remove(name string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if i := slices.IndexFunc(k.listeners, func(l listenerKeys) bool { return l.name == name }); i >= 0 {
+		close(k.listeners[i].removed)
+		k.listeners = slices.Delete(k.listeners, i, i+1)
+	}
+}
+
 // periodically calls check until the keyring is closed.
-func (k *keyring) periodically(check func()) {
+func (k *keyring) periodically(check func()) { k.until(nil, check) }
+
+func (k *keyring) until(done <-chan struct{}, check func()) {
 	k.loops.Go(func() {
 		for tick := time.Tick(keyCheckInterval); ; {
 			select {
 			case <-tick:
 				check()
+			case <-done:
+				return
 			case <-k.quit:
 				return
 			}
@@ -139,9 +154,9 @@ func (n *Node) ReloadTLS() {
 	}
 }
 
-// loadTLS returns the configuration of a client listener. Dynamic settings override the static ones in t.
-func (n *Node) loadTLS(t config.TLS) (*tls.Config, error) {
-	source, err := n.keys.open(t.Listener, func(l *config.Layers) config.TLS { return l.TLS(t.Listener) })
+// openClient returns the TLS configuration of a client listener.
+func (k *keyring) openClient(listener string) (*tls.Config, error) {
+	source, err := k.open(listener, tlsSettingsOf(listener))
 	if err != nil {
 		return nil, fmt.Errorf("load TLS key material: %w", err)
 	}

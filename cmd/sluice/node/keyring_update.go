@@ -12,17 +12,17 @@ import (
 )
 
 // validate checks this broker's proposed dynamic settings before they are stored. set names the TLS keys that the
-// request sets.
-func (k *keyring) validate(dynamic map[string]string, set []string) error {
+// request sets, and listeners are the client listeners after the change.
+func (k *keyring) validate(dynamic map[string]string, set []string, listeners []config.Listener) error {
 	current, next := k.config.Layers(), config.NewLayers(k.config.Static(), nil, dynamic)
 	unused := slices.Clone(set)
-	for _, l := range k.all() {
+	for _, l := range k.after(listeners) {
 		settings, before := l.settings(next), len(unused)
 		unused = slices.DeleteFunc(unused, func(name string) bool {
 			return strings.HasPrefix(name, "listener.name."+strings.ToLower(settings.Listener)+".ssl.")
 		})
 		// Setting the same location again is how Kafka's users ask for a reload, so that is validated too.
-		if len(unused) == before && reflect.DeepEqual(settings, l.settings(current)) {
+		if l.Source != nil && len(unused) == before && reflect.DeepEqual(settings, l.settings(current)) {
 			continue
 		}
 		if err := l.validate(settings, next); err != nil {
@@ -35,12 +35,29 @@ func (k *keyring) validate(dynamic map[string]string, set []string) error {
 	return nil
 }
 
+// after returns the keyring's entries for the given client listeners, peers and HTTP. A new listener has no Source.
+func (k *keyring) after(listeners []config.Listener) []listenerKeys {
+	all := slices.DeleteFunc(k.all(), func(l listenerKeys) bool {
+		return l.name != peerKeys && l.name != httpKeys && !slices.ContainsFunc(listeners, func(c config.Listener) bool { return c.Name == l.name })
+	})
+	for _, c := range listeners {
+		if c.UsesTLS() && !slices.ContainsFunc(all, func(l listenerKeys) bool { return c.Name == l.name }) {
+			all = append(all, listenerKeys{name: c.Name, settings: tlsSettingsOf(c.Name)})
+		}
+	}
+	return all
+}
+
+func tlsSettingsOf(listener string) func(*config.Layers) config.TLS {
+	return func(l *config.Layers) config.TLS { return l.TLS(listener) }
+}
+
 func (l listenerKeys) validate(settings config.TLS, layers *config.Layers) error {
 	if err := settings.Validate(); err != nil {
 		return err
 	}
 	m, err := keystore.Load(settings)
-	if err != nil || l.name == httpKeys { // The rules below are those of Kafka's listeners.
+	if err != nil || l.name == httpKeys || l.Source == nil { // The rules below are those of open Kafka listeners.
 		return err
 	}
 	allows := func(key string) bool {

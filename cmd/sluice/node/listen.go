@@ -1,7 +1,7 @@
 package node
 
 import (
-	"fmt"
+	"errors"
 	"net"
 	"net/netip"
 	"strconv"
@@ -23,29 +23,18 @@ func (n *Node) serve() error {
 		Clock: clock.System, Logger: n.o.Logger.With("component", "server"), Handler: n.broker,
 		Observer: &n.connections, OnHandshakeFailure: n.broker.HandshakeFailed, ThrottleAddress: n.broker.ThrottleAddress,
 	}
-	for _, l := range cfg.Listeners {
-		sl := server.Listener{Name: l.Name, Protocol: l.Protocol, Addr: l.Addr()}
-		if l.UsesTLS() {
-			var err error
-			if sl.TLS, err = n.loadTLS(cfg.TLS[l.Name]); err != nil {
-				return fmt.Errorf("listener %s: %w", l.Name, err)
-			}
-		}
-		o.Listeners = append(o.Listeners, sl)
-	}
 	s, err := server.New(o)
 	if err != nil {
 		return err
 	}
 	n.serverMu.Lock()
 	n.server = s
-	n.applyListenerLimits(s)
 	n.serverMu.Unlock()
 	if n.config.Broker() != cfg { // changed while the server was being created
 		n.applyConnLimits()
 	}
-	if err := s.Start(); err != nil {
-		return err
+	if err := n.listeners.start(s); err != nil {
+		return errors.Join(err, s.Close())
 	}
 	n.serving = true
 	n.listened = s.Addrs()
@@ -59,7 +48,6 @@ func (n *Node) applyConnLimits() {
 	defer n.serverMu.Unlock()
 	if cfg := n.config.Broker(); n.server != nil {
 		n.server.SetConnLimits(cfg.MaxConns, cfg.MaxConnsPerIP, n.connLimitsOf(cfg))
-		n.applyListenerLimits(n.server)
 	}
 }
 

@@ -69,6 +69,7 @@ type Node struct {
 	advertise *advertiser
 	gateway   atomic.Pointer[delegate.Gateway] // nil until clients are served
 	keys      *keyring
+	listeners *clientListeners
 
 	admin       *admin.Server
 	connections admin.Connections
@@ -112,6 +113,7 @@ func (n *Node) start(ctx context.Context) error {
 	if err := n.loadAuthentication(ctx); err != nil {
 		return err
 	}
+	n.listeners = newClientListeners(n)
 	if err := n.startAdmin(); err != nil {
 		return err
 	}
@@ -183,7 +185,7 @@ func (n *Node) assemble(ctx context.Context) error {
 	}
 	n.broker, n.groups = n.parts.API, n.parts.API.Groups
 	n.broker.Authn = n.authn
-	n.broker.ValidateTLS, n.broker.Loggers = n.validateSecurity, n.levels
+	n.broker.ValidateTLS, n.broker.Loggers = n.listeners.validate, n.levels
 	n.prepared = &preparedWatch{clock: clock.System, log: n.o.Logger.With("component", "transactions"), ask: n.broker.Txns.Prepared}
 	n.prepared.start()
 	return nil
@@ -217,7 +219,7 @@ func bootID() string {
 // Broker gives the API side, for the admin surface.
 func (n *Node) Broker() *api.Broker { return n.broker }
 
-// Addrs gives the bound address of each listener by name.
+// Addrs gives the bound address of each listener that was open at start, by name.
 func (n *Node) Addrs() map[string]net.Addr { return n.listened }
 
 // ClusterID is the cluster's identity.

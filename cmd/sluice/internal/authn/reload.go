@@ -20,7 +20,13 @@ type reloading struct {
 // IsDynamic reports whether a broker setting affects logins and can change at run time.
 func IsDynamic(name string) bool {
 	key, ok := config.BrokerKey(name)
-	return ok && !key.ReadOnly() && !key.Inert && (strings.HasPrefix(key.Name, "sasl.") || key.Name == "principal.builder.class")
+	return DefinesListeners(name) ||
+		ok && !key.ReadOnly() && !key.Inert && (strings.HasPrefix(key.Name, "sasl.") || key.Name == "principal.builder.class")
+}
+
+// DefinesListeners reports whether a broker setting decides which listeners exist.
+func DefinesListeners(name string) bool {
+	return name == "listeners" || name == "listener.security.protocol.map"
 }
 
 func (s *Service) current() *Service {

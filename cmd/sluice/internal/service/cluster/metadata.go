@@ -19,6 +19,7 @@ import (
 )
 
 const (
+	cordonKey      = config.CordonKey
 	drainKey       = config.DrainKey
 	balancerKey    = "sluice.balancer.enable"
 	reserveKey     = "sluice.disk.reserve.bytes"

@@ -42,6 +42,7 @@ type Broker struct {
 	State    string
 	Problem  string // why it did not respond, or empty
 	Draining bool
+	Cordoned bool
 
 	settings      map[string]string
 	free, reserve int64 // bytes of disk space; zero if unknown
@@ -175,6 +176,7 @@ func (v *View) merge() {
 		if value, ok := b.settings[drainKey]; ok {
 			v.Sluice, b.Draining = true, value == "true"
 		}
+		b.Cordoned = b.settings[cordonKey] == "*" || v.Sluice && b.settings[cordonKey] != "" // Kafka can have other directories.
 		v.Balances = v.Balances || b.settings[balancerKey] == "true"
 	}
 	for i := range v.Partitions {
