@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/controller/config"
@@ -40,9 +39,8 @@ func New(t testing.TB, opts ...Option) *Cluster {
 	c.configure(o)
 	t.Cleanup(c.close)
 	c.start(c.brokers)
-	for name, partitions := range o.topics {
-		_, err := kadm.NewClient(c.Client()).CreateTopic(t.Context(), partitions, -1, nil, name)
-		c.check("create topic "+name, err)
+	if len(o.topics) > 0 {
+		c.createTopics(o.topics)
 	}
 	return c
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/goleak"
 
 	"github.com/sluicelog/sluice/compat/sluicetest"
@@ -77,6 +78,24 @@ func TestClusterSurvivesKills(t *testing.T) {
 	}
 	c.Restart(1, 2, 3)
 	o.writeAndCheck()
+}
+
+func TestEveryBrokerKnowsTheTopic(t *testing.T) {
+	t.Parallel()
+	const partitions = 24
+	c := sluicetest.New(t, sluicetest.Nodes(3), sluicetest.Topic("orders", partitions))
+	for i, b := range c.Client().SeedBrokers() {
+		req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("orders")}}}
+		resp, err := req.RequestWith(t.Context(), b)
+		if err != nil || len(resp.Topics[0].Partitions) != partitions {
+			t.Fatalf("broker %d: %+v, %v", i+1, resp, err)
+		}
+		for _, p := range resp.Topics[0].Partitions {
+			if p.Leader < 1 || len(p.ISR) == 0 {
+				t.Errorf("broker %d knows no leader: %+v", i+1, p)
+			}
+		}
+	}
 }
 
 func BenchmarkNew(b *testing.B) {

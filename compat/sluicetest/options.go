@@ -15,7 +15,7 @@ func Nodes(n int) Option { return func(o *options) { o.nodes = n } }
 // Setting sets a server.properties key on every broker. The cluster chooses node IDs and addresses itself.
 func Setting(key, value string) Option { return func(o *options) { o.settings[key] = value } }
 
-// Topic creates a topic with the default replication factor before New returns.
+// Topic creates a topic with the default replication factor. New returns when every broker knows its leaders.
 func Topic(name string, partitions int32) Option {
 	return func(o *options) { o.topics[name] = partitions }
 }
