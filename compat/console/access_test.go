@@ -29,11 +29,15 @@ func TestPermissionsAndSessions(t *testing.T) {
 	}
 	for _, path := range []string{
 		"/topics/payroll", "/topics/payroll/lookup?key=k", "/topics/payroll/record?download=on", "/topics/public/settings",
-		"/groups/detail?name=payroll-readers", "/clients", "/brokers",
+		"/groups/detail?name=payroll-readers", "/clients",
 		"/security", "/security/acls", "/security/quotas", "/brokers/settings?name=1", "/mirrors",
 	} {
 		reader.get(path).want(403, "Access denied")
 	}
+	const skipped = "not checked without the DescribeConfigs permission on 1 topic: public"
+	reader.await("/", "Healthy.", skipped)
+	reader.await("/brokers", "3 of 3", skipped).want(200).lacks("payroll")
+	admin.get("/brokers").want(200).lacks("not checked")
 	reader.post("/topics/payroll/tail").want(403)
 	reader.post("/topics-new", "name=mine").want(403)
 	reader.get("/topics/public/delete").submit("typed=public").want(403)

@@ -68,6 +68,7 @@ func healthText(w io.Writer, _ bool, pages []cluster.HealthReport) {
 	for _, s := range p.Warnings {
 		writeTo(w, "warning: %s\n", s.Text)
 	}
+	writeNotes(w, p.Notes)
 }
 
 func degradedText(w io.Writer, p cluster.HealthReport) {

@@ -63,6 +63,13 @@ func (e *env) clusterPageText(w io.Writer, wide bool, pages []cluster.StatusRepo
 	}}
 	l.table(e, w, wide, p.Brokers)
 	writeTo(w, "\n%s\n", p.Partitions)
+	writeNotes(w, p.Notes)
+}
+
+func writeNotes(w io.Writer, notes []string) {
+	for _, note := range notes {
+		writeTo(w, "note: %s\n", note)
+	}
 }
 
 func orDash(s string) string {

@@ -56,5 +56,5 @@ func brokerList(r *request) (*page, error) {
 			storage.add(brokerCell(b.ID), code(d.Path), number(size(d.SizeBytes)), free, used)
 		}
 	}
-	return p.add(clusterStats(&status, dirs), t, storage), nil
+	return p.add(skippedChecks(&status)...).add(clusterStats(&status, dirs), t, storage), nil
 }

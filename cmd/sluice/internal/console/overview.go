@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/logdirs"
 	"github.com/sluicelog/sluice/controller/acl"
@@ -17,15 +16,12 @@ const topRows = 5
 
 func overview(r *request) (*page, error) {
 	p := &page{Title: "Overview", Live: true}
-	switch status, health, err := cluster.Overview(r.ctx, r.client); {
-	case err == nil:
-		p.Subtitle = "Cluster " + status.ID
-		p.add(healthNotices(&health)...).add(clusterStats(&status, diskUsage(r)))
-	case service.KindOf(err) == service.Denied:
-		p.add(notice{info, "Cluster health is not shown.", "It needs the DescribeConfigs permission on every topic that you can see."})
-	default:
+	status, health, err := cluster.Overview(r.ctx, r.client)
+	if err != nil {
 		return p, err
 	}
+	p.Subtitle = "Cluster " + status.ID
+	p.add(healthNotices(&health)...).add(skippedChecks(&status)...).add(clusterStats(&status, diskUsage(r)))
 	now := r.activity(activity.Query{All: true, Slots: 1})
 	q := activity.Query{Topics: largest(now, activity.BytesIn), Groups: largest(now, activity.Lag), Slots: activity.Slots}
 	report := r.activity(q)
@@ -86,6 +82,13 @@ func healthNotices(h *cluster.HealthReport) []block {
 		add(badge{"Action", info}, s)
 	}
 	return []block{summary, t}
+}
+
+func skippedChecks(s *cluster.StatusReport) (notices []block) {
+	for _, note := range s.Notes {
+		notices = append(notices, notice{info, "Some checks were skipped.", sentence(note)})
+	}
+	return notices
 }
 
 func clusterStats(s *cluster.StatusReport, dirs map[int32]logdirs.Dir) stats {

@@ -692,6 +692,7 @@ components:
         controller: {type: integer, format: int32}
         brokers: {type: array, items: {$ref: '#/components/schemas/Broker'}}
         partitions: {$ref: '#/components/schemas/PartitionCounts'}
+        notes: {type: array, items: {type: string}, description: Checks that were skipped for lack of a permission.}
     Broker:
       type: object
       required: [id, address, rack, state, draining, controller, leads, replicas, in_sync]
@@ -725,6 +726,7 @@ components:
         works: {type: array, items: {type: string}}
         todo: {type: array, items: {type: string}}
         warnings: {type: array, items: {$ref: '#/components/schemas/Symptom'}}
+        notes: {type: array, items: {type: string}, description: Checks that were skipped for lack of a permission.}
     Symptom:
       type: object
       required: [kind, text, brokers, partitions]

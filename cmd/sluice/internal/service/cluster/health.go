@@ -20,6 +20,8 @@ type HealthReport struct {
 	Todo     []string  `json:"todo"`
 	// Warnings are risks that do not make the cluster unhealthy.
 	Warnings []Symptom `json:"warnings,omitempty"`
+	// Notes name the checks that were skipped for lack of a permission.
+	Notes []string `json:"notes,omitempty"`
 	// Summary counts the brokers and partitions.
 	Summary string `json:"-"`
 }
@@ -85,7 +87,7 @@ func (v *View) classify(p *Partition) string {
 // Health evaluates the brokers and partitions.
 func (v *View) Health() HealthReport {
 	r := HealthReport{
-		Degraded: []Symptom{}, Todo: []string{}, Works: []string{v.works()}, Warnings: v.warnings(),
+		Degraded: []Symptom{}, Todo: []string{}, Works: []string{v.works()}, Warnings: v.warnings(), Notes: v.notes(),
 		Summary: fmt.Sprintf("%s up, %s", count(v.UpCount(), "broker"), v.counts()),
 	}
 	for i := range v.Brokers {

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -123,6 +124,7 @@ func (b *Broker) probe(ctx context.Context, c *service.Client, withReplicas bool
 	}
 	b.settings = make(map[string]string)
 	for _, r := range resp.Resources {
+		b.denied = r.ErrorCode == kerr.ClusterAuthorizationFailed.Code
 		for _, s := range r.Configs {
 			if s.Value != nil {
 				b.settings[s.Name] = *s.Value

@@ -120,6 +120,10 @@ func (v *View) loadTopicSettings(ctx context.Context) error {
 	v.ackedGroups = make(map[string][]string)
 	minISR, views := make(map[string]int), make(map[string]bool)
 	for _, r := range resp.Resources {
+		if r.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+			v.DeniedTopics = append(v.DeniedTopics, r.ResourceName)
+			continue
+		}
 		if err := kerr.ErrorForCode(r.ErrorCode); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
 			return service.Explain("settings of "+r.ResourceName, err, "")
 		}

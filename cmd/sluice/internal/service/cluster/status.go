@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 )
 
 // StatusReport lists the brokers and counts the partitions.
@@ -15,6 +16,8 @@ type StatusReport struct {
 	Controller int32           `json:"controller"` // -1: none is known
 	Brokers    []BrokerStatus  `json:"brokers"`
 	Partitions PartitionCounts `json:"partitions"`
+	// Notes name the checks that were skipped for lack of a permission.
+	Notes []string `json:"notes,omitempty"`
 }
 
 // BrokerStatus is a broker in a StatusReport.
@@ -51,7 +54,7 @@ func Status(ctx context.Context, c *service.Client) (StatusReport, error) {
 }
 
 func (v *View) status() StatusReport {
-	p := StatusReport{ID: v.ID, Controller: v.Controller, Brokers: []BrokerStatus{}, Partitions: v.counts()}
+	p := StatusReport{ID: v.ID, Controller: v.Controller, Brokers: []BrokerStatus{}, Partitions: v.counts(), Notes: v.notes()}
 	for _, b := range v.Brokers {
 		row := BrokerStatus{ID: b.ID, Address: b.Address, Rack: b.Rack, State: b.State, Draining: b.Draining,
 			Controller: b.ID == v.Controller}
@@ -61,6 +64,17 @@ func (v *View) status() StatusReport {
 		p.Brokers = append(p.Brokers, row)
 	}
 	return p
+}
+
+func (v *View) notes() (notes []string) {
+	if n := len(v.DeniedTopics); n > 0 {
+		notes = append(notes, fmt.Sprintf("acked retention and min.insync.replicas are not checked without the DescribeConfigs permission on %s: %s",
+			count(n, "topic"), wording.SomeOf(v.DeniedTopics)))
+	}
+	if slices.ContainsFunc(v.Brokers, func(b Broker) bool { return b.denied }) {
+		notes = append(notes, "low disk space and draining are not checked without the DescribeConfigs permission on the cluster")
+	}
+	return notes
 }
 
 func (v *View) counts() PartitionCounts {

@@ -22,6 +22,8 @@ type View struct {
 	Balances bool
 	// Source is the broker that supplied the metadata.
 	Source *kgo.Broker
+	// DeniedTopics are the topics whose settings the user may not describe. Some of them may be views.
+	DeniedTopics []string
 
 	ackedGroups map[string][]string // retention.acked.groups by topic
 }
@@ -45,6 +47,7 @@ type Broker struct {
 	Cordoned bool
 
 	settings      map[string]string
+	denied        bool  // the user may not describe its settings
 	free, reserve int64 // bytes of disk space; zero if unknown
 	offline       map[Name]bool
 	replicas      map[Name]replicatag.State
