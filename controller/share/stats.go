@@ -1,6 +1,8 @@
 package share
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/sluicelog/sluice/controller/share/internal/state"
@@ -52,4 +54,38 @@ func (p *partition) stats() PartitionStats {
 		}
 	}
 	return stats
+}
+
+// InFlightRecord is a record that a member has acquired and not yet acknowledged.
+type InFlightRecord struct {
+	Topic       string
+	Partition   int32
+	Offset      int64
+	Deliveries  int16
+	Member      string
+	ExpiresInMs int64
+}
+
+// InFlight returns at most limit records that a group has acquired from the topics on this broker, by lock expiry.
+func (s *Service) InFlight(group string, topics []string, limit int) (records []InFlightRecord) {
+	now := s.now().Steady
+	for _, p := range s.partitions.ofGroup(group) {
+		if !slices.Contains(topics, p.topic) {
+			continue
+		}
+		p.whileOpen(func() {
+			if p.window == nil {
+				return
+			}
+			for _, l := range p.window.Locks(limit) {
+				records = append(records, InFlightRecord{
+					Topic: p.topic, Partition: p.key.ID.Partition, Offset: int64(l.Offset),
+					Deliveries: l.Deliveries, Member: l.Member, ExpiresInMs: l.Deadline - now,
+				})
+			}
+		})
+		slices.SortStableFunc(records, func(a, b InFlightRecord) int { return cmp.Compare(a.ExpiresInMs, b.ExpiresInMs) })
+		records = records[:min(len(records), limit)]
+	}
+	return records
 }

@@ -79,6 +79,10 @@ func (c *collector) activity(q activity.Query) activity.Report {
 				})
 			}
 		}
+		for _, record := range c.Broker.Shares.InFlight(q.Groups[0], q.InFlightTopics, activity.MaxInFlight) {
+			record.Member = fmt.Sprintf("%.200s", record.Member)
+			r.InFlight = append(r.InFlight, activity.InFlightRecord(record))
+		}
 	}
 	if q.Connections {
 		r.Connections = c.clientConnections()

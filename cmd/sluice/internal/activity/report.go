@@ -12,6 +12,8 @@ const (
 	Slots = 180
 	// MaxRows limits the connections, and the queue partitions, that one broker reports.
 	MaxRows = 5000
+	// MaxInFlight limits the in-flight records that one broker reports and that the console lists.
+	MaxInFlight = 500
 	// Unknown marks a slot without a sample.
 	Unknown = -1
 )
@@ -57,6 +59,8 @@ type Query struct {
 	Topics      []string `json:"topics,omitempty"`
 	Groups      []string `json:"groups,omitempty"`
 	Connections bool     `json:"connections,omitempty"`
+	// InFlightTopics selects the in-flight records of the first of Groups.
+	InFlightTopics []string `json:"in_flight_topics,omitempty"`
 }
 
 // Report is the response of one broker, or of several after Add.
@@ -64,6 +68,7 @@ type Report struct {
 	Series      []Series         `json:"series,omitempty"`
 	Queues      []QueuePartition `json:"queues,omitempty"`
 	Connections []Connection     `json:"connections,omitempty"`
+	InFlight    []InFlightRecord `json:"in_flight,omitempty"`
 	// Truncated means that a limit has left something out.
 	Truncated bool `json:"truncated,omitempty"`
 	// Missing lists the brokers that did not respond.
@@ -79,6 +84,16 @@ type QueuePartition struct {
 	Redeliveries int64  `json:"redeliveries"`
 	DeadLetters  int64  `json:"dead_letters"`
 	OldestMs     int64  `json:"oldest_ms"`
+}
+
+// InFlightRecord is a record that a member of a share group has acquired and not yet acknowledged.
+type InFlightRecord struct {
+	Topic       string `json:"topic"`
+	Partition   int32  `json:"partition"`
+	Offset      int64  `json:"offset"`
+	Deliveries  int16  `json:"deliveries"`
+	Member      string `json:"member"`
+	ExpiresInMs int64  `json:"expires_in_ms"`
 }
 
 // Connection is a client's connection to a Kafka listener.
@@ -99,6 +114,7 @@ func (r *Report) Add(other Report) {
 	r.Series = append(r.Series, other.Series...)
 	r.Queues = append(r.Queues, other.Queues...)
 	r.Connections = append(r.Connections, other.Connections...)
+	r.InFlight = append(r.InFlight, other.InFlight...)
 	r.Missing = append(r.Missing, other.Missing...)
 	r.Truncated = r.Truncated || other.Truncated
 }

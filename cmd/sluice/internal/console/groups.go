@@ -86,7 +86,14 @@ func describeGroup(r *request) (*groups.Detail, *activity.Report, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return &details[0], r.activity(activity.Query{Groups: names, Slots: activity.Slots}), nil
+	g, q := &details[0], activity.Query{Groups: names, Slots: activity.Slots}
+	if g.Type == string(groupadmin.Share) {
+		for _, p := range g.Partitions {
+			q.InFlightTopics = append(q.InFlightTopics, p.Topic)
+		}
+		q.InFlightTopics = slices.Compact(q.InFlightTopics)
+	}
+	return g, r.activity(q), nil
 }
 
 func groupDetail(r *request) (*page, error) {

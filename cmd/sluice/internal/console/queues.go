@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/browse"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 )
@@ -98,13 +99,38 @@ func queueDetail(r *request) (*page, error) {
 		{Label: "In flight", Value: count(total.InFlight), Note: "with " + plural(len(g.Members), "consumer")},
 		{Label: "Oldest unacknowledged", Value: duration(total.OldestMs)},
 		{Label: "Dead-lettered", Value: count(total.DeadLetters), Note: "since the last leader change", Tone: warn.when(total.DeadLetters > 0)},
-	}, newChart("Backlog", r.slot(), compact, series{"Records", report.GroupLag(g.Name)}), t)
+	}, newChart("Backlog", r.slot(), compact, series{"Records", report.GroupLag(g.Name)}), t, inFlight(r, g, report))
 	topic, err := deadLetterTopic(r)
 	if topic == "" || r.console.o.NoRecords {
 		return p, err
 	}
 	p.Actions = append(p.Actions, r.changes(to("Redrive", address("/queues/redrive", "name", g.Name)).as(primary))...)
 	return p.add(deadLetters(r, topic)), nil
+}
+
+// inFlight lists the acquired records whose locks expire first.
+func inFlight(r *request, g *groups.Detail, report *activity.Report) *table {
+	t := newTable("In-flight records", "Topic", "Partition", "Offset", "Deliveries", "Consumer", "Member", "Lock expires in")
+	t.Empty = empty{"No records in flight", "Records appear here from their delivery until they are acknowledged or their lock expires."}
+	records := report.InFlight
+	slices.SortStableFunc(records, func(a, b activity.InFlightRecord) int { return cmp.Compare(a.ExpiresInMs, b.ExpiresInMs) })
+	records = records[:min(len(records), activity.MaxInFlight)]
+	clients := map[string]string{}
+	for _, m := range g.Members {
+		clients[m.ID] = shorten(m.ClientID, previewBytes)
+	}
+	for _, rec := range paginate(r, t, records) {
+		offset := number(digits(rec.Offset))
+		if !r.console.o.NoRecords {
+			offset.URL = address(topicURL(rec.Topic)+"/record", "partition", digits(rec.Partition), "offset", digits(rec.Offset))
+		}
+		t.add(long(rec.Topic), number(digits(rec.Partition)), offset, number(count(int64(rec.Deliveries))),
+			long(cmp.Or(clients[rec.Member], absent)), code(rec.Member), number(duration(rec.ExpiresInMs)))
+	}
+	if total := queueTotal(report, g.Name).InFlight; len(records) == activity.MaxInFlight && total > activity.MaxInFlight {
+		t.Footer += " whose locks expire first; " + count(total) + " are in flight"
+	}
+	return t
 }
 
 func deadLetters(r *request, topic string) block {

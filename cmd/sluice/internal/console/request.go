@@ -132,6 +132,9 @@ func (r *request) slot() activity.Slot { return activity.SlotAt(r.now.Add(-time.
 func (r *request) activity(q activity.Query) *activity.Report {
 	cluster := r.mayDescribe(acl.Cluster())
 	q.Until, q.Connections = r.slot(), q.Connections && cluster
+	q.InFlightTopics = slices.DeleteFunc(q.InFlightTopics, func(topic string) bool {
+		return !r.mayDescribe(acl.Topic(topic)) || !r.mayDescribe(acl.Group(q.Groups[0]))
+	})
 	report := r.console.o.Host.Activity(r.ctx, q)
 	report.Series = slices.DeleteFunc(report.Series, func(s activity.Series) bool {
 		return s.Topic != "" && !r.mayDescribe(acl.Topic(s.Topic)) || s.Metric == activity.Lag && !r.mayDescribe(acl.Group(s.Group))

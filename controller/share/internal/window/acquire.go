@@ -176,3 +176,31 @@ func (w *Window) endLeases(ends func(*lease) bool, unlock func(run) run) {
 	}
 	w.leases.prune()
 }
+
+// Lock is the acquisition lock of one record.
+type Lock struct {
+	Offset     kafkaproto.Offset
+	Deliveries int16
+	Member     string
+	Deadline   int64 // monotonic
+}
+
+// Locks returns at most limit locks, oldest first.
+func (w *Window) Locks(limit int) (locks []Lock) {
+	for _, l := range w.leases.all {
+		for _, within := range l.ranges {
+			for r := range w.runs.all(within) {
+				if r.status != acquired || LeaseID(r.value) != l.id {
+					continue
+				}
+				for off := r.First; off <= r.Last; off++ {
+					if len(locks) >= limit {
+						return locks
+					}
+					locks = append(locks, Lock{off, r.deliveries, l.member, l.deadline})
+				}
+			}
+		}
+	}
+	return locks
+}

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"math"
 	"runtime"
+	"slices"
 	"testing"
 
 	"github.com/sluicelog/sluice/controller/coord"
@@ -100,5 +101,22 @@ func checkStable[T any](t *testing.T, data []byte, decode func([]byte) (T, error
 	data = encode(value)
 	if again, err := decode(data); err != nil || !bytes.Equal(encode(again), data) {
 		t.Errorf("%x does not survive a round trip: %v", data, err)
+	}
+}
+
+func TestLocks(t *testing.T) {
+	w := acknowledged(t, Release, Accept, Reject, Release, Accept, Accept, Accept, Accept)
+	w.Policy.LockDuration = 30
+	w.Admit(Range{20, 21}, 0)
+	w.Acquire(coord.Now{Wall: 1000, Steady: 5}, "b", []Range{{10, 10}, {20, 20}, {21, 21}})
+	want := []Lock{{18, 1, "a", 0}, {19, 1, "a", 0}, {10, 2, "b", 35}, {20, 1, "b", 35}, {21, 1, "b", 35}}
+	for limit := range len(want) + 2 {
+		if got := w.Locks(limit); !slices.Equal(got, want[:min(limit, len(want))]) {
+			t.Errorf("limit %d: got %v", limit, got)
+		}
+	}
+	w.Expire(coord.Now{})
+	if got := w.Locks(10); !slices.Equal(got, want[2:]) {
+		t.Errorf("after the first locks expired: got %v", got)
 	}
 }

@@ -1,0 +1,61 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func TestInFlightRecords(t *testing.T) {
+	t.Parallel()
+	const page, jobs = "/queues/detail?name=workers", 600
+	brokers, connect := startSecured(t, 3)
+	admin, reader := newSite(t, "http://"+brokers[0].HTTP()), newSite(t, "http://"+brokers[1].HTTP())
+	admin.logIn("admin", "secret")
+	admin.await("/", "Healthy.", "3 of 3")
+	admin.post("/topics-new", "name=payroll", "partitions=1").want(200)
+	admin.post("/security/password", "name=reader", "password=one", "repeated=one").want(200)
+	admin.post("/security/acls/create", "principal=reader", "role=consumer", "resource=public", "group=workers").submit().want(200)
+	reader.logIn("reader", "one")
+	for name, value := range map[string]string{"share.auto.offset.reset": "earliest", "share.record.lock.duration.ms": "60000"} {
+		admin.post("/groups/settings/edit?name=workers&setting="+name, "value="+value).submit().want(200, "Changed")
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	defer cancel()
+	producer := connect(kgo.DefaultProduceTopic("payroll"), kgo.ManualFlushing()) // One batch is acquired as a whole.
+	for i := range jobs {
+		producer.Produce(ctx, kgo.StringRecord(fmt.Sprint("job-", i)), nil)
+	}
+	check(t, producer.Flush(ctx))
+	worker := connect(kgo.ShareGroup("workers"), kgo.ConsumeTopics("payroll"), kgo.ClientID(markup), kgo.FetchMaxWait(200*time.Millisecond))
+	held := worker.PollFetches(ctx).Records()
+	if len(held) != jobs {
+		t.Fatalf("acquired %d of %d records", len(held), jobs)
+	}
+
+	row := regexp.MustCompile(`payroll 0 7 1 </pre>.*? \S{22,} (\d+ s|1 min) payroll 0 8 1`)
+	for _, b := range brokers { // Two of them do not lead the partition.
+		s := newSite(t, "http://"+b.HTTP())
+		s.logIn("admin", "secret")
+		d := s.await(page, "1–50 of 500 whose locks expire first; 600 are in flight")
+		if !row.MatchString(d.text()) {
+			t.Fatalf("no row for offset 7 in: %.3000s", d.text())
+		}
+		d.lacks("<img src=x")
+		d.follow("7").want(200, "job-7")
+	}
+	reader.get(page).want(403, "topics that the client may not describe").lacks("payroll")
+	admin.post("/security/acls/create", "principal=reader", "role=producer", "resource=payroll").submit().want(200)
+	reader.await(page, "payroll 0 7 1").follow("7").want(403) // Describe lists a record, but does not read it.
+
+	for _, record := range held[1:] {
+		record.Ack(kgo.AckAccept)
+	}
+	held[0].Ack(kgo.AckRelease)
+	check(t, worker.FlushAcks(ctx))
+	admin.await(page, "In flight 1 ", "payroll 0 0 2 </pre>").lacks("offset=7")
+}
