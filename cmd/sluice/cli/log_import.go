@@ -50,7 +50,12 @@ func (e *env) logImport(dir, form string, yes, dryRun bool) error {
 	if err := present(dir); err != nil {
 		return err
 	}
-	plan, err := kraft.Prepare(store.Options{FS: vfs.OS(), Dir: dir, Clock: clock.System})
+	verifying := e.startProgress("verifying", "partition", false)
+	plan, err := kraft.Prepare(store.Options{FS: vfs.OS(), Dir: dir, Clock: clock.System}, func(done, total int) {
+		verifying.done.Store(int64(done))
+		verifying.total.Store(int64(total))
+	})
+	verifying.stop()
 	switch {
 	case errors.Is(err, vfs.ErrLocked):
 		return failf(exitConflict, "%s is in use by a broker; stop the broker first", dir)
@@ -69,7 +74,10 @@ func (e *env) logImport(dir, form string, yes, dryRun bool) error {
 		if ok, err := e.confirm("import", []string{what}, yes, false); !ok {
 			return err
 		}
-		if err := plan.Apply(); err != nil {
+		importing := e.startProgress("importing", "partition", false)
+		err := plan.Apply()
+		importing.stop()
+		if err != nil {
 			return failf(exitFailed, "the import of %s is incomplete; fix the cause and run the command again: %v", dir, err)
 		}
 		outcome = "imported"

@@ -13,6 +13,12 @@ import (
 )
 
 func TestLogImport(t *testing.T) {
+	f, _ := kafkaDirectory(t)
+	f.script("log_import")
+}
+
+// kafkaDirectory returns a data directory in Kafka's layout with one partition.
+func kafkaDirectory(t *testing.T) (*fixture, string) {
 	f, data := written(t)
 	id, err := segment.ReadMetadata(vfs.OS(), filepath.Join(data, "orders-0"))
 	for _, name := range []string{"journal", "sluice.format", "__cluster_metadata-0", lockName} {
@@ -33,5 +39,5 @@ func TestLogImport(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
-	f.script("log_import")
+	return f, data
 }

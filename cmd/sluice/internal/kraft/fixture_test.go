@@ -173,7 +173,7 @@ func (d *directory) useUnregistered(written string) {
 }
 
 func runImport(fsys vfs.FS) (Report, error) {
-	p, err := Prepare(options(fsys))
+	p, err := Prepare(options(fsys), func(int, int) {})
 	if err != nil {
 		return Report{}, err
 	}

@@ -72,7 +72,8 @@ func (p *Plan) matchLogs(found []store.Imported) error {
 }
 
 // verifyLogs reads all logs and sets their bounds.
-func (p *Plan) verifyLogs() error {
+func (p *Plan) verifyLogs(progress func(done, total int)) error {
+	progress(0, len(p.Logs))
 	starts, err := readCheckpoint(p.fs, path.Join(p.dir, "log-start-offset-checkpoint"))
 	if err != nil {
 		return err
@@ -92,6 +93,7 @@ func (p *Plan) verifyLogs() error {
 			return fmt.Errorf("%s: %w; %s", l.TP, err, useMirror)
 		}
 		l.Start = max(l.Start, starts[l.TP])
+		progress(i+1, len(p.Logs))
 	}
 	if len(errs) > 0 {
 		return fmt.Errorf("%w; %s", errors.Join(errs...), stopCleanly)

@@ -47,7 +47,8 @@ type Plan struct {
 }
 
 // Prepare verifies that a directory can be imported completely. o needs FS, Dir and Clock. The caller must close the plan.
-func Prepare(o store.Options) (*Plan, error) {
+// Prepare calls progress with the number of partitions that it has verified.
+func Prepare(o store.Options, progress func(done, total int)) (*Plan, error) {
 	if kafkaIsRunning(o.FS, o.Dir) {
 		return nil, fmt.Errorf("%w: Kafka is running on the directory; stop it, or %s", ErrConflict, useMirror)
 	}
@@ -57,13 +58,13 @@ func Prepare(o store.Options) (*Plan, error) {
 		return nil, err
 	}
 	p := &Plan{Report: Report{Repair: conversion.Repair}, fs: o.FS, dir: o.Dir, clock: o.Clock, conversion: conversion}
-	if err := p.prepare(); err != nil {
+	if err := p.prepare(progress); err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
 	return p, nil
 }
 
-func (p *Plan) prepare() error {
+func (p *Plan) prepare(progress func(done, total int)) error {
 	found, err := p.conversion.Logs()
 	if err != nil {
 		return err
@@ -92,7 +93,7 @@ func (p *Plan) prepare() error {
 	if _, err := p.translate(img, &p.Report); err != nil {
 		return err
 	}
-	return p.verifyLogs()
+	return p.verifyLogs(progress)
 }
 
 func (p *Plan) storedImage() (*meta.Image, error) {

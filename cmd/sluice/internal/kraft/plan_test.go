@@ -184,7 +184,7 @@ func FuzzMetadata(f *testing.F) {
 				d = newDirectory(t, 1)
 				d.write(name, data)
 			}
-			if p, err := Prepare(options(d.fs)); err == nil { // an accepted directory must start
+			if p, err := Prepare(options(d.fs), func(int, int) {}); err == nil { // an accepted directory must start
 				d.check(p.Apply())
 				d.check(p.Close())
 				d.serve(func(*store.Store, *quorum.Controller) {})
