@@ -65,3 +65,17 @@ func TestRecordsAreEscapedOnTerminal(t *testing.T) {
 		}
 	}
 }
+
+func TestBinaryValuesFromHex(t *testing.T) {
+	f := start(t)
+	const colored, framed = "\x1b[31mred\x1b[2J", "\x00\x00\x00\x00\x09" + `{"region":"eu"}`
+	f.ok(fmt.Sprintf("esc %x\nframed %x\n", colored, framed), "produce", "v", "-f", `%k %v{hex}\n`)
+	for _, got := range []string{f.ok("", "get", "v", "esc", "-o", "table"), f.onTerminal("get", "v", "esc")} {
+		if strings.Contains(got, "\x1b") || !strings.Contains(got, `\x1b[31mred`) {
+			t.Errorf("the value is shown as %q", got)
+		}
+	}
+	f.expectExit(0, colored, "", "get v esc")
+	f.expectExit(0, "use schema_json()", "", "view test v json('$.region')='eu'")
+	f.expectExit(0, framed+"\n1 of 2 records match", "", "view test v schema_json('$.region')='eu'")
+}

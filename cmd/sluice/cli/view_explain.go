@@ -13,7 +13,7 @@ func (e *env) viewExplainCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "explain FILTER",
 		Short: "Show how a filter is parsed",
-		Long: `Fields: key  value  header('name')  json('$.path')  timestamp  partition  offset
+		Long: `Fields: key  value  header('name')  json('$.path')  schema_json('$.path')  timestamp  partition  offset
 Operators: = <> < <= > >=  BETWEEN  IN  LIKE  IS NULL  AND  OR  NOT
 The output is a tree, with operands indented below their operator.`,
 		Example: `  sluice view explain "header('region') = 'eu' AND json('$.total') > 100"

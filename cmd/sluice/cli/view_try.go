@@ -1,7 +1,11 @@
 package cli
 
 import (
+	"encoding/json"
+	"strings"
+
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
@@ -34,13 +38,20 @@ func (e *env) viewTestCommand() *cobra.Command {
 			if !o.offsets.Bounded {
 				o.offsets.Bounded, o.offsets.To = true, offsets.Position{Whence: offsets.FromEnd}
 			}
-			o.keep = f.Match
+			framed := false
+			o.keep = func(r *kgo.Record) bool {
+				framed = framed || len(r.Value) > 5 && r.Value[0] == 0 && json.Valid(r.Value[5:])
+				return f.Match(r)
+			}
 			if err := e.consume(&o, args[:1]); err != nil {
 				return err
 			}
 			e.say("%d of %s match", f.Matched, count(f.Seen, "record"))
 			if n := f.Errors(); n > 0 {
 				e.say("%s could not be evaluated: the value is not valid JSON", count(n, "record"))
+				if framed && !strings.Contains(strings.ToLower(args[1]), "schema_json") {
+					e.say("some values start with a Schema Registry header; use schema_json() instead of json()")
+				}
 			}
 			return nil
 		},
