@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/sluicetest"
 )
 
 // TestCommandsOutlastFailover starts every kind of command at the moment the controller is killed.
@@ -46,6 +47,7 @@ func TestCommandsOutlastFailover(t *testing.T) {
 	run("consume orders -g first -e", all) // creates the offsets topic
 	run("group seek second --to-group first", "")
 	run("group seek third --to-group first", "")
+	run("mirror create old --from "+sluicetest.New(t).Bootstrap()[0], "")
 	var status struct{ Controller int }
 	if err := json.Unmarshal(run("cluster status -o json", ""), &status); err != nil {
 		t.Fatal(err)
@@ -65,7 +67,8 @@ func TestCommandsOutlastFailover(t *testing.T) {
 		"user create alice": "created", "acl create --principal alice --producer --topic orders": "created", "acl list": "PRINCIPAL",
 		"txn list": "STATE", "cluster log-dirs": "SIZE", "cluster status": "BROKER", "quota list": "",
 		"cluster undrain 1": "", "cluster upgrade --dry-run": "level", "partition move orders/0 --cancel": "no reassignment",
-		"topic add-partitions single --add 1": "added",
+		"topic add-partitions single --add 1": "added", "bench consume orders": "RECORDS",
+		"mirror list": "old", "mirror status old": "old", "mirror pause old": "paused",
 	} {
 		commands.Go(func() { run(line, want) })
 	}

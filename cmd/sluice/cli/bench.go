@@ -122,9 +122,8 @@ func (e *env) bench(b *benchRun) error {
 	}
 	return e.admin(func(ctx context.Context, c *client) error {
 		o := b.options
-		topics, err := c.adm.ListTopicsWithInternal(ctx, o.Topic)
-		if err = errors.Join(err, topics[o.Topic].Err); err != nil {
-			return kafkaf("describe topic "+o.Topic, err, "")
+		if _, err := c.service().Topics(ctx, o.Topic); err != nil {
+			return err
 		}
 		o.NewClient = func(more ...kgo.Opt) (*kgo.Client, error) {
 			return kgo.NewClient(slices.Concat(c.connectOpts, opts, more)...)

@@ -33,6 +33,7 @@ type client struct {
 	opts   []kgo.Opt
 	// connectOpts is the part of opts that only reaches the cluster.
 	connectOpts []kgo.Opt
+	timeout     time.Duration
 }
 
 // dialer opens connections for the client.
@@ -117,7 +118,7 @@ func (e *env) connect(ctx context.Context, opts ...kgo.Opt) (*client, error) {
 	}
 	adm := kadm.NewClient(cl)
 	adm.SetTimeoutMillis(int32(e.timeout.Milliseconds()))
-	return &client{Client: cl, adm: adm, dialer: d, opts: base, connectOpts: base[:len(base)-len(opts)]}, nil
+	return &client{Client: cl, adm: adm, dialer: d, opts: base, connectOpts: base[:len(base)-len(opts)], timeout: e.timeout}, nil
 }
 
 // admin runs fn with a client and a bound on its time, and explains what went wrong.
@@ -170,6 +171,9 @@ func (d *dialer) probe(ctx context.Context) error {
 
 // dial is the client's way to open a connection.
 func (d *dialer) dial(ctx context.Context, _, addr string) (net.Conn, error) {
+	if d.login.confirmed() {
+		return nil, errors.New("the listener may require a login (--user)") // This error is not retriable.
+	}
 	conn, err := d.open(ctx, addr)
 	d.mu.Lock()
 	defer d.mu.Unlock()

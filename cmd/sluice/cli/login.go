@@ -178,7 +178,10 @@ func (e *env) logIn(ctx context.Context, opts []kgo.Opt, mechanisms []sasl.Mecha
 }
 
 // loginDetector recognizes a SASL listener, which responds to ApiVersions and disconnects at any other request.
-type loginDetector struct{ served, disconnected atomic.Bool }
+type loginDetector struct {
+	served      atomic.Bool
+	disconnects atomic.Int64
+}
 
 // OnBrokerRead implements kgo.HookBrokerRead.
 func (d *loginDetector) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
@@ -187,8 +190,11 @@ func (d *loginDetector) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, 
 	case err == nil:
 		d.served.Store(true)
 	case errors.Is(err, io.EOF):
-		d.disconnected.Store(true)
+		d.disconnects.Add(1)
 	}
 }
 
-func (d *loginDetector) required() bool { return d.disconnected.Load() && !d.served.Load() }
+func (d *loginDetector) required() bool { return d.disconnects.Load() > 0 && !d.served.Load() }
+
+// confirmed reports whether further retries are pointless. A single disconnect may be a broker that has crashed.
+func (d *loginDetector) confirmed() bool { return d.disconnects.Load() > 3 && d.required() }

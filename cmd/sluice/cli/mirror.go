@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"strconv"
 	"strings"
@@ -10,7 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
@@ -50,15 +53,31 @@ func (e *env) onMirror(cmd *cobra.Command, run func(c *client, name string) erro
 	return cmd
 }
 
-// mirrorRequest sends one request. A change may take the broker's timeout in addition to --timeout.
-func (e *env) mirrorRequest(c *client, req *mirrors.Request) (mirrors.Status, error) {
+// mirrorRequest retries a request until --timeout. A change may take the broker's timeout in addition to --timeout.
+func (e *env) mirrorRequest(c kmsg.Requestor, req *mirrors.Request) (mirrors.Status, error) {
 	timeout := e.timeout
 	if req.Action != mirrors.Describe {
 		timeout += mirrors.TimeoutMillis * time.Millisecond
 	}
 	ctx, cancel := context.WithTimeout(e.ctx, timeout)
 	defer cancel()
-	status, err := mirrors.Do(ctx, c, req)
+	retries, stop := context.WithTimeout(ctx, e.timeout)
+	defer stop()
+	attempts := 0
+	status, err := retry.Value(retries, func() (mirrors.Status, error) {
+		attempts++
+		status, err := mirrors.Do(ctx, c, req)
+		if errors.Is(err, kerr.NetworkException) { // The broker has given up on the source, so the failure is final.
+			err = mirrorError(err)
+		}
+		return status, err
+	})
+	switch { // A failed attempt may have taken effect.
+	case attempts > 1 && req.Action == mirrors.Delete && errors.Is(err, kerr.ResourceNotFound):
+		return status, nil
+	case attempts > 1 && errors.Is(err, kerr.DuplicateResource):
+		return status, fmt.Errorf("%w; an interrupted attempt of this command may have created it", mirrorError(err))
+	}
 	return status, mirrorError(err)
 }
 
@@ -95,7 +114,7 @@ func (e *env) mirrorListCommand() *cobra.Command {
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(*cobra.Command, []string) error {
 			return e.admin(func(ctx context.Context, c *client) error {
-				all, err := mirrors.List(ctx, c)
+				all, err := retry.Value(ctx, func() ([]mirrors.Status, error) { return mirrors.List(ctx, c) })
 				if err != nil {
 					return mirrorError(err)
 				}

@@ -272,8 +272,14 @@ func (c *client) brokers(ctx context.Context) ([]*kgo.Broker, error) {
 	return append(c.DiscoveredBrokers(), c.SeedBrokers()[0]), nil
 }
 
-// each asks all brokers. It is an error when none answers.
+// each calls ask for every broker. While no broker responds, it retries for the client's timeout.
 func (c *client) each(ctx context.Context, ask func(b *kgo.Broker) error) error {
+	retries, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	return retry.Do(retries, func() error { return c.eachOnce(ctx, ask) })
+}
+
+func (c *client) eachOnce(ctx context.Context, ask func(b *kgo.Broker) error) error {
 	all, err := c.brokers(ctx)
 	if err != nil {
 		return err

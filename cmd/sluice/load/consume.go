@@ -1,8 +1,10 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -10,10 +12,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 )
 
 // stampBytes is the size of the run ID and the send time at the start of an end-to-end value.
 const stampBytes = 16
+
+// defaultListTimeout limits the retries of listing offsets in a load without a Timeout.
+const defaultListTimeout = time.Minute
 
 // Consume reads the topic from its start, without a group, and stops at the end offsets that it had at the call.
 func Consume(ctx context.Context, o Options) (Result, error) {
@@ -112,10 +119,15 @@ func EndToEnd(ctx context.Context, o Options) (Result, error) {
 }
 
 func (o Options) offsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error)) (kadm.ListedOffsets, error) {
-	listed, err := list(ctx, o.Topic)
-	if err == nil {
-		err = listed.Error()
-	}
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(o.Timeout, defaultListTimeout))
+	defer cancel()
+	listed, err := retry.Value(ctx, func() (kadm.ListedOffsets, error) {
+		listed, err := list(ctx, o.Topic)
+		if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
+			err = shards.Errs[0].Err
+		}
+		return listed, cmp.Or(err, listed.Error())
+	})
 	if err != nil {
 		return nil, fmt.Errorf("list the offsets of topic %q: %w", o.Topic, err)
 	}
