@@ -171,7 +171,7 @@ func (t *Transactions) find(id string) (n kafkaproto.NodeID, here bool, err erro
 // does not know the coordinators' topic will hear of it in a moment.
 func (t *Transactions) findWriters(id string) (kafkaproto.NodeID, bool, error) {
 	if t.o.Peers != nil && t.home() == nil {
-		return -1, false, kafkaproto.Faultf(kerr.CoordinatorNotAvailable, "this broker has not heard of %s yet", coordinator.StateTopic)
+		return -1, false, kafkaproto.Faultf(kerr.CoordinatorNotAvailable, "this broker has no metadata for %s yet", coordinator.StateTopic)
 	}
 	return t.find(id)
 }

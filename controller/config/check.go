@@ -16,8 +16,8 @@ func (s *Static) crossCheck() ([]Warning, error) {
 	add := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 
 	if dirs := splitList(s.Get("log.dirs")); len(dirs) > 1 {
-		add("log.dirs names %d directories (%s): one broker has one data directory; join the "+
-			"disks below it, or run one broker per disk", len(dirs), strings.Join(dirs, ", "))
+		add("log.dirs names %d directories (%s): one broker has one data directory; combine the disks "+
+			"with RAID or LVM, or run one broker per disk", len(dirs), strings.Join(dirs, ", "))
 	}
 	if node, ok := s.values["node.id"]; ok {
 		if broker, ok := s.values["broker.id"]; ok && broker != "-1" && broker != node {
@@ -25,7 +25,7 @@ func (s *Static) crossCheck() ([]Warning, error) {
 		}
 	}
 	if roles, ok := s.values["process.roles"]; ok && roles == "controller" {
-		add("process.roles=controller: a broker here is its own controller; use broker,controller")
+		add("process.roles=controller: dedicated controllers are not supported; use broker,controller")
 	}
 	if id, ok := s.values["sluice.cluster.id"]; ok && id != "" {
 		if _, err := kafkaproto.ParseTopicID(id); err != nil {
@@ -33,7 +33,7 @@ func (s *Static) crossCheck() ([]Warning, error) {
 		}
 	}
 	if s.values[DrainKey] == "true" {
-		add("%s is set while a broker is in its cluster (sluice cluster drain), not where it starts", DrainKey)
+		add("%s cannot be set at startup: use sluice cluster drain on a registered broker", DrainKey)
 	}
 	s.checkSessions(add)
 	if err := s.checkHTTP(); err != nil {
@@ -51,8 +51,8 @@ func (s *Static) crossCheck() ([]Warning, error) {
 			"set it on the running broker with kafka-configs.sh"})
 	}
 	if s.Get("default.replication.factor") == "2" {
-		warnings = append(warnings, Warning{Key: "default.replication.factor", Text: "default.replication.factor=2: a " +
-			"partition with two replicas stops while either is away, as one is no majority; with 3 it goes on"})
+		warnings = append(warnings, Warning{Key: "default.replication.factor", Text: "default.replication.factor=2: " +
+			"while one replica is down, a partition has one copy or, without failover, is offline; use 3"})
 	}
 	if len(errs) == 0 {
 		more, err := s.checkPeers()

@@ -100,8 +100,8 @@ func (s *Static) checkListeners(client []Listener) (errs []error) {
 	for i, l := range client {
 		for _, other := range client[:i] {
 			if other.Name == l.Name {
-				errs = append(errs, fmt.Errorf("listeners: each listener must have a different "+
-					"name, but %s stands there twice", l.Name))
+				errs = append(errs, fmt.Errorf("listeners: each listener must have a "+
+					"different name, but %s appears twice", l.Name))
 			}
 			if l.Port != 0 && other.Addr() == l.Addr() {
 				errs = append(errs, fmt.Errorf("listeners: %s and %s both listen on %s",

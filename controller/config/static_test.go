@@ -24,8 +24,8 @@ func TestStaticRefuses(t *testing.T) {
 		{kv{"node.id": "1", "broker.id": "2"}, "node.id 1 and broker.id 2 differ"},
 		{kv{"node.id": "1", "broker.id": "1"}, ""},
 		{kv{"node.id": "1", "broker.id": "-1"}, ""},
-		{kv{DrainKey: "true"}, "is set while a broker is in its cluster"},
-		{kv{"process.roles": "controller"}, "a broker here is its own controller"},
+		{kv{DrainKey: "true"}, "cannot be set at startup"},
+		{kv{"process.roles": "controller"}, "dedicated controllers are not supported"},
 		{kv{"process.roles": "broker"}, ""},
 		{kv{"sluice.cluster.id": "short"}, "22 characters"},
 		{kv{"sluice.cluster.id": "4L6g3nShT-eMCtK--X86sw"}, ""},
@@ -93,7 +93,7 @@ func TestStaticWarns(t *testing.T) {
 		"server.properties: unknown key num_partitions, did you mean num.partitions?",
 		"server.properties: retention.ms is a topic key and does nothing here, the broker's key is log.retention.ms",
 		"server.properties: unknown key xyzzy",
-		"default.replication.factor=2: a partition with two replicas stops while either is away, as one is no majority; with 3 it goes on",
+		"default.replication.factor=2: while one replica is down, a partition has one copy or, without failover, is offline; use 3",
 		"known to Kafka, without effect here: confluent.metrics.enable, " +
 			"inter.broker.protocol.version, num.network.threads, zookeeper.connect",
 	}

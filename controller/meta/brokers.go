@@ -59,7 +59,7 @@ func (e *execution) numberFor(c RegisterBroker) (kafkaproto.NodeID, error) {
 		return 0, kafkaproto.Faultf(kerr.InvalidRegistration, "a broker needs the uuid of its data directory")
 	}
 	if c.ID < -1 || c.ID == maxNode {
-		return 0, kafkaproto.Faultf(kerr.InvalidRequest, "broker id %d is negative, or the last there is", c.ID)
+		return 0, kafkaproto.Faultf(kerr.InvalidRequest, "broker id %d is out of range", c.ID)
 	}
 	id, known := c.ID, kafkaproto.NodeID(-1)
 	if n := e.image.NodeOf(c.Directory); n != nil {
@@ -78,7 +78,7 @@ func (e *execution) numberFor(c RegisterBroker) (kafkaproto.NodeID, error) {
 		return known, nil
 	case id < 0:
 		if e.image.nextNode == maxNode {
-			return 0, kafkaproto.Faultf(kerr.InvalidRequest, "all broker ids were given away")
+			return 0, kafkaproto.Faultf(kerr.InvalidRequest, "broker ids are exhausted")
 		}
 		return max(e.image.nextNode, 1), nil
 	}
@@ -88,9 +88,9 @@ func (e *execution) numberFor(c RegisterBroker) (kafkaproto.NodeID, error) {
 	}
 	// An empty directory under the number of a lost broker would vote as one that had the data.
 	if e.image.stands(id) {
-		return 0, kafkaproto.Faultf(kerr.DuplicateBrokerRegistration, "broker id %d was another data "+
-			"directory's, and partitions have replicas on it: give this broker another node.id, or "+
-			"move them first", id)
+		return 0, kafkaproto.Faultf(kerr.DuplicateBrokerRegistration, "broker id %d belonged to "+
+			"another data directory and still has replicas: give this broker another node.id, or "+
+			"reassign them first", id)
 	}
 	return id, nil
 }
@@ -107,7 +107,7 @@ func (e *execution) registered(id kafkaproto.NodeID, epoch, version int64) (*Nod
 			"Expected broker epoch %d, but got broker epoch %d", n.Epoch, epoch)
 	case version > 0 && version != n.Version:
 		return nil, kafkaproto.Faultf(kerr.InvalidUpdateVersion,
-			"broker %d is at version %d, the change was made for %d", id, n.Version, version)
+			"broker %d is at version %d, the change expected %d", id, n.Version, version)
 	}
 	return n, nil
 }
@@ -146,7 +146,7 @@ func (e *execution) unregisterBroker(c UnregisterBroker) (Result, error) {
 	}
 	if c.IfEmpty && e.image.stands(c.ID) {
 		return nil, kafkaproto.Faultf(kerr.IneligibleReplica,
-			"broker %d has replicas still: drain it first", c.ID)
+			"broker %d still has replicas: drain it first", c.ID)
 	}
 	var reset []string
 	if e.image.cordoned(c.ID) {

@@ -69,14 +69,14 @@ func TestRegisterBroker(t *testing.T) {
 func TestRegisterOverReplicas(t *testing.T) {
 	m := newMachine(t, nil, 1, 2)
 	m.do(t, CreateTopics{Topics: []NewTopic{{Name: "t", Partitions: 1, Replication: 2}}})
-	m.fails(t, UnregisterBroker{ID: 2, IfEmpty: true}, "INELIGIBLE_REPLICA: broker 2 has replicas still: drain it first")
+	m.fails(t, UnregisterBroker{ID: 2, IfEmpty: true}, "INELIGIBLE_REPLICA: broker 2 still has replicas: drain it first")
 	m.fails(t, UnregisterBroker{ID: 2, IfVersion: 7}, "INVALID_UPDATE_VERSION")
 	m.do(t, UnregisterBroker{ID: 2, IfVersion: 1})
 	m.fails(t, UnregisterBroker{ID: 2}, "BROKER_ID_NOT_REGISTERED: Broker ID 2 is not currently registered")
 	if r, l := m.image.ReplicasOn(2); r != 1 || m.image.Node(2) != nil {
 		t.Errorf("%d replicas, %d leaders", r, l)
 	}
-	m.fails(t, RegisterBroker{ID: 2, Directory: "new"}, "DUPLICATE_BROKER_REGISTRATION: broker id 2 was another data directory's, and partitions have replicas on it: give this broker another node.id, or move them first")
+	m.fails(t, RegisterBroker{ID: 2, Directory: "new"}, "DUPLICATE_BROKER_REGISTRATION: broker id 2 belonged to another data directory and still has replicas: give this broker another node.id, or reassign them first")
 	back := m.do(t, RegisterBroker{ID: 2, Directory: "dir2"}).(BrokerRegistered)
 	if back.ID != 2 {
 		t.Errorf("%+v", back)
@@ -134,7 +134,7 @@ func TestBrokerEpochs(t *testing.T) {
 	if m.image.Version() != version {
 		t.Error("unfencing what is not fenced made a record")
 	}
-	m.fails(t, ChangeBroker{ID: 3, Change: FenceBroker, IfVersion: 4}, "INVALID_UPDATE_VERSION: broker 3 is at version 5, the change was made for 4")
+	m.fails(t, ChangeBroker{ID: 3, Change: FenceBroker, IfVersion: 4}, "INVALID_UPDATE_VERSION: broker 3 is at version 5, the change expected 4")
 	m.fails(t, ChangeBroker{ID: 3, Change: FenceBroker, IfVersion: 5}, "")
 	m.fails(t, ChangeBroker{ID: 4, Change: FenceBroker}, "BROKER_ID_NOT_REGISTERED")
 	m.fails(t, ChangeBroker{ID: 3, Change: 99}, "INVALID_REQUEST")
@@ -367,8 +367,8 @@ func TestReassign(t *testing.T) {
 	if p.Settled() || p.NextReplica != 6 || len(p.Replicas) != 5 {
 		t.Errorf("%+v", p)
 	}
-	one(ReassignPartition{Replicas: ids{1}, IfVersion: p.Version - 1}, false, fmt.Sprintf("INVALID_UPDATE_VERSION: partition t:0 is at version %d, the change was made for %d", p.Version, p.Version-1))
-	one(ReassignPartition{Replicas: ids{1}, IfReplicas: ids{1, 3, 2}}, false, "INVALID_UPDATE_VERSION: somebody else has changed the replicas of t:0: they are to be on [3 1 2], the change was made for [1 3 2]")
+	one(ReassignPartition{Replicas: ids{1}, IfVersion: p.Version - 1}, false, fmt.Sprintf("INVALID_UPDATE_VERSION: partition t:0 is at version %d, the change expected %d", p.Version, p.Version-1))
+	one(ReassignPartition{Replicas: ids{1}, IfReplicas: ids{1, 3, 2}}, false, "INVALID_UPDATE_VERSION: the replicas of t:0 were changed concurrently: the target is [3 1 2], the change expected [1 3 2]")
 	if row := one(ReassignPartition{Replicas: ids{1, 5}, IfVersion: p.Version, IfReplicas: ids{3, 1, 2}}, false, ""); row.Version != p.Version+1 {
 		t.Errorf("%+v", row)
 	}
@@ -418,8 +418,8 @@ func TestComplete(t *testing.T) {
 		t.Fatalf("%+v", p)
 	}
 	report(2, 1, u{}, nil, "INVALID_REQUEST: replica 1 reports voters [] without itself")
-	report(2, 9, u{9}, nil, "INVALID_REQUEST: replica 9 is none of this partition")
-	report(1, 2, u{2}, nil, "INVALID_UPDATE_VERSION: partition t:0 is at version 2, the leader worked on 1")
+	report(2, 9, u{9}, nil, "INVALID_REQUEST: replica 9 is not assigned to this partition")
+	report(1, 2, u{2}, nil, "INVALID_UPDATE_VERSION: partition t:0 is at version 2, the leader expected 1")
 	// The change is through, but an administrator was faster: nobody loses data.
 	move(nil)
 	report(2, 2, u{2}, nil, "INVALID_UPDATE_VERSION")

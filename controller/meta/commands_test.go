@@ -93,8 +93,8 @@ func TestInternalTopicsKeepTheirPartitions(t *testing.T) {
 	for _, name := range []string{ConsumerOffsets, TransactionState} {
 		m.do(t, CreateTopics{Internal: true, Topics: []NewTopic{{Name: name, Partitions: 3, Replication: 1}}})
 		res := m.do(t, CreatePartitions{Topics: []GrowTopic{{Name: name, Count: 4}}}).(CreatePartitionsResult)
-		checkErr(t, name, res.Topics[0].Err, "INVALID_PARTITIONS: Topic "+name+" keeps its 3 partition(s): which of them holds a "+
-			"group or a transactional id follows from their number, and with another one they would all be lost.")
+		checkErr(t, name, res.Topics[0].Err, "INVALID_PARTITIONS: Topic "+name+" keeps its 3 partition(s): groups and transactional ids "+
+			"are mapped to partitions by the partition count, so changing it would lose their state.")
 		if n := len(m.image.Topic(name).Partitions); n != 3 {
 			t.Errorf("%s has %d partitions", name, n)
 		}

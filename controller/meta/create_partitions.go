@@ -43,8 +43,8 @@ func (e *execution) grow(g GrowTopic, added *int) (partitionsRecord, error) {
 		return partitionsRecord{}, kerr.UnknownTopicOrPartition
 	}
 	if t.IsView() {
-		return partitionsRecord{}, kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s is a view and has the partitions "+
-			"of its source, %s: grow that one.", t.Name, e.image.Source(t).Name)
+		return partitionsRecord{}, kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s is a view and has the partitions of its "+
+			"source, %s: add partitions to the source.", t.Name, e.image.Source(t).Name)
 	}
 	have := len(t.Partitions)
 	r := partitionsRecord{ID: id(t.ID), Version: t.Version + 1, First: int32(have)}
@@ -56,8 +56,8 @@ func (e *execution) grow(g GrowTopic, added *int) (partitionsRecord, error) {
 		return r, kafkaproto.Faultf(kerr.InvalidPartitions, "The topic %s currently has %d "+
 			"partition(s); %d would not be an increase.", g.Name, have, g.Count)
 	case IsInternal(t.Name):
-		return r, kafkaproto.Faultf(kerr.InvalidPartitions, "Topic %s keeps its %d partition(s): which of them holds a "+
-			"group or a transactional id follows from their number, and with another one they would all be lost.", t.Name, have)
+		return r, kafkaproto.Faultf(kerr.InvalidPartitions, "Topic %s keeps its %d partition(s): groups and "+
+			"transactional ids are mapped to partitions by the partition count, so changing it would lose their state.", t.Name, have)
 	case e.layers.Topic(t.Config).StrictOrder:
 		return r, kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s has order.strict=true and keeps its %d partition(s), "+
 			"because more partitions would move keys and break their order.", t.Name, have)

@@ -64,7 +64,7 @@ func (e *execution) drawID() (id, error) {
 		drawn = e.env.ImportedTopicID
 	}
 	if err == nil && e.image.TopicByID(drawn) != nil {
-		err = fmt.Errorf("topic id %s was drawn twice", drawn)
+		err = fmt.Errorf("topic id %s was generated twice", drawn)
 	}
 	return id(drawn), err
 }

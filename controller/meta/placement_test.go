@@ -76,7 +76,7 @@ func TestBalance(t *testing.T) {
 	m.do(t, RegisterBroker{ID: -1, Directory: "four"})
 	even(14, 8, 1, 2, 3, 4)
 	m.drain(t, 1, true)
-	m.fails(t, UnregisterBroker{ID: 1, IfEmpty: true}, "INELIGIBLE_REPLICA: broker 1 has replicas still: drain it first")
+	m.fails(t, UnregisterBroker{ID: 1, IfEmpty: true}, "INELIGIBLE_REPLICA: broker 1 still has replicas: drain it first")
 	even(19, 11, 2, 3, 4)
 	m.do(t, UnregisterBroker{ID: 1, IfEmpty: true})
 	for topic := range m.image.Topics() {

@@ -70,7 +70,7 @@ func (e *execution) reassign(
 		return 0, kafkaproto.Faultf(kerr.UnknownTopicOrPartition, "Unable to find a topic named %s.", topic)
 	}
 	if t.IsView() {
-		return 0, kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s is a view and goes with its source: reassign %s.",
+		return 0, kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s is a view and follows its source: reassign %s.",
 			topic, e.image.Source(t).Name)
 	}
 	if r.Partition < 0 || int(r.Partition) >= len(t.Partitions) {
@@ -84,11 +84,11 @@ func (e *execution) reassign(
 		return p.Version, kafkaproto.Faultf(kerr.InvalidRequest, "Duplicate partition %s:%d.", topic, r.Partition)
 	case r.IfVersion > 0 && r.IfVersion != p.Version:
 		return p.Version, kafkaproto.Faultf(kerr.InvalidUpdateVersion, "partition %s:%d is at version "+
-			"%d, the change was made for %d", topic, r.Partition, p.Version, r.IfVersion)
+			"%d, the change expected %d", topic, r.Partition, p.Version, r.IfVersion)
 	case r.IfReplicas != nil && !slices.Equal(r.IfReplicas, p.Target()) && !slices.Equal(r.IfReplicas, p.Nodes()) &&
 		!slices.Equal(r.Replicas, p.Target()): // who wants the same need not be told
-		return p.Version, kafkaproto.Faultf(kerr.InvalidUpdateVersion, "somebody else has changed the replicas of "+
-			"%s:%d: they are to be on %v, the change was made for %v", topic, r.Partition, p.Target(), r.IfReplicas)
+		return p.Version, kafkaproto.Faultf(kerr.InvalidUpdateVersion, "the replicas of %s:%d were changed "+
+			"concurrently: the target is %v, the change expected %v", topic, r.Partition, p.Target(), r.IfReplicas)
 	}
 	target := r.Replicas
 	if target == nil {
@@ -128,7 +128,7 @@ func (e *execution) completeReassignment(c CompleteReassignment) (Result, error)
 	p := t.Partitions[n]
 	if c.Version != p.Version {
 		return nil, kafkaproto.Faultf(kerr.InvalidUpdateVersion, "partition %s:%d is at version %d, the "+
-			"leader worked on %d", t.Name, n, p.Version, c.Version)
+			"leader expected %d", t.Name, n, p.Version, c.Version)
 	}
 	if err := c.check(p); err != nil {
 		return nil, err
@@ -151,7 +151,7 @@ func (c CompleteReassignment) check(p Partition) error {
 	}
 	for _, id := range slices.Concat(c.Voters, c.Learners) {
 		if !slices.ContainsFunc(p.Replicas, func(r Replica) bool { return r.ID == id }) {
-			return kafkaproto.Faultf(kerr.InvalidRequest, "replica %d is none of this partition", id)
+			return kafkaproto.Faultf(kerr.InvalidRequest, "replica %d is not assigned to this partition", id)
 		}
 	}
 	return nil

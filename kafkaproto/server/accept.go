@@ -66,7 +66,7 @@ func (s *Server) acceptLoop(l *Listener, ln net.Listener) {
 		wait = min(max(2*wait, backoffMin), backoffMax)
 		if now := time.Now(); now.Sub(logged) >= strayInterval {
 			logged = now
-			s.logger.Error("can't accept connections", "listener", l.Name, "err", err, "wait", wait)
+			s.logger.Error("failed to accept a client connection; retrying; check the open file limit", "listener", l.Name, "error", err, "wait", wait)
 		}
 		t := time.NewTimer(wait)
 		select {
@@ -112,7 +112,7 @@ func (s *Server) admit(l *Listener, nc net.Conn) {
 	}
 	if why != refusedClosing {
 		s.observer.Refused(l, why)
-		s.strays.log(slog.LevelWarn, ip, "too many connections: closed at once",
+		s.strays.log(slog.LevelWarn, ip, "too many connections: new connection closed",
 			"listener", l.Name, "peer", nc.RemoteAddr().String(), "limit", string(why))
 	}
 	_ = nc.Close()

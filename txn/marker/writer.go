@@ -249,7 +249,7 @@ func (w *Writer) gone(tp kafkaproto.TopicPartition, answer func(bool)) {
 		t := w.writableTopic(tp.Topic)
 		gone := err == nil && !hasPartition(t, tp.Partition)
 		if gone {
-			w.log.Info("a transaction's partition was deleted before its end", "partition", tp.String())
+			w.log.Info("a partition was deleted before its transaction completed", "partition", tp.String())
 		}
 		answer(gone)
 	})

@@ -58,7 +58,7 @@ func (n *Node) connLimitsOf(cfg *config.Broker) map[netip.Addr]int {
 		all := []string{host}
 		if _, err := netip.ParseAddr(host); err != nil {
 			if all, err = net.LookupHost(host); err != nil {
-				n.o.Logger.Warn("max.connections.per.ip.overrides: no such host", "host", host, "err", err)
+				n.o.Logger.Warn("failed to resolve a host in max.connections.per.ip.overrides; its override is ignored", "host", host, "error", err)
 			}
 		}
 		for _, a := range all {

@@ -119,7 +119,7 @@ func (n *Node) start(ctx context.Context) error {
 	}
 	fsys := n.o.fs
 	if err := fsys.MkdirAll(n.o.Dir, 0o755); err != nil {
-		return fmt.Errorf("make the data directory: %w", err)
+		return fmt.Errorf("create the data directory: %w", err)
 	}
 	if err := quorum.Check(fsys, n.o.Dir, n.o.Static); err != nil {
 		return err
@@ -130,7 +130,7 @@ func (n *Node) start(ctx context.Context) error {
 		return err
 	}
 	if joined || len(seedsOf(n.o.Static, n.config.Broker())) > 0 {
-		n.enter(admin.Starting, "cluster", "looking for it")
+		n.enter(admin.Starting, "cluster", "discovering the cluster")
 		if err := n.join(ctx, fsys); err != nil {
 			return err
 		}
