@@ -104,7 +104,7 @@ func (s *site) compactAndVerify(topic string) {
 	latest := func() (string, int) {
 		records, values := s.committedRecords(topic), map[string]string{}
 		for _, r := range records {
-			values[string(r.Key)] = fmt.Sprint(r.Offset, r.Value)
+			values[string(r.Key)] = fmt.Sprintf("%d %q", r.Offset, r.Value)
 		}
 		delete(values, "roll")
 		return fmt.Sprint(values), len(records) - len(values)

@@ -41,7 +41,7 @@ func contents(t rapid.TB, batches []batch.Batch) (all []string) {
 	for _, b := range batches {
 		check(t, b.VerifyCRC())
 		_, err := b.Walk(batch.ReadLimit(), func(r *batch.Record) (bool, error) {
-			all = append(all, fmt.Sprint(r.Offset, r.Timestamp, r.Key, r.Value, r.HeaderCount(), b.Attributes()))
+			all = append(all, fmt.Sprint(r.Offset, r.Timestamp, string(r.Key), "=", string(r.Value), r.Key == nil, r.Value == nil, r.HeaderCount(), b.Attributes()))
 			return true, nil
 		})
 		check(t, err)
