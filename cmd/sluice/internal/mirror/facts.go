@@ -28,7 +28,7 @@ const (
 )
 
 // syncFacts copies the ACLs, and records what a forced promotion must know when the source is gone.
-func (r *runner) syncFacts(ctx context.Context, m *meta.Mirror) error {
+func (r *runner) syncFacts(ctx context.Context, m *meta.Mirror, matched []string) error {
 	facts, err := r.source.transactionFacts(ctx, m.Facts)
 	if err != nil {
 		return err
@@ -39,7 +39,7 @@ func (r *runner) syncFacts(ctx context.Context, m *meta.Mirror) error {
 	if err != nil || !m.ACLs {
 		return err
 	}
-	if err := r.syncACLs(ctx, m, facts); err != nil {
+	if err := r.syncACLs(ctx, m, facts, matched); err != nil {
 		return fmt.Errorf("ACLs are not copied: %s", textOf(err))
 	}
 	return nil
@@ -84,7 +84,7 @@ func hashOf(b acl.Binding) string {
 }
 
 // acls returns the source's ACLs for groups, for transactional ids and for the given topics, by hash.
-func (s source) acls(ctx context.Context, topics []*meta.MirroredTopic) (map[string]acl.Binding, error) {
+func (s source) acls(ctx context.Context, topics []string) (map[string]acl.Binding, error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
 	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
@@ -98,8 +98,8 @@ func (s source) acls(ctx context.Context, topics []*meta.MirroredTopic) (map[str
 	all := make(map[string]acl.Binding)
 	for _, resource := range resp.Resources {
 		b := acl.Binding{Type: acl.ResourceType(resource.ResourceType), Name: resource.ResourceName, Pattern: acl.Pattern(resource.ResourcePatternType)}
-		covers := func(t *meta.MirroredTopic) bool {
-			return b.Name == t.Name || b.Name == acl.Wildcard || b.Pattern == acl.Prefixed && strings.HasPrefix(t.Name, b.Name)
+		covers := func(topic string) bool {
+			return b.Name == topic || b.Name == acl.Wildcard || b.Pattern == acl.Prefixed && strings.HasPrefix(topic, b.Name)
 		}
 		if b.Type == acl.TypeGroup || b.Type == acl.TypeTransactionalID || b.Type == acl.TypeTopic && slices.ContainsFunc(topics, covers) {
 			for _, entry := range resource.ACLs {
@@ -118,9 +118,14 @@ func (s source) acls(ctx context.Context, topics []*meta.MirroredTopic) (map[str
 }
 
 // syncACLs creates the source's ACLs, and deletes those that the mirror created and the source no longer has.
-func (r *runner) syncACLs(ctx context.Context, m *meta.Mirror, facts meta.MirrorFacts) error {
+// It covers the mirrored topics, and the matched ones that are yet to be created.
+func (r *runner) syncACLs(ctx context.Context, m *meta.Mirror, facts meta.MirrorFacts, matched []string) error {
 	img := r.image.Load()
-	missing, err := r.source.acls(ctx, img.MirroredBy(m.Name))
+	topics := slices.DeleteFunc(slices.Clone(matched), func(name string) bool { return img.Topic(name) != nil })
+	for _, t := range img.MirroredBy(m.Name) {
+		topics = append(topics, t.Name)
+	}
+	missing, err := r.source.acls(ctx, topics)
 	if err = cmp.Or(r.require(m, acl.Alter, acl.Cluster()), err); err != nil {
 		return err
 	}

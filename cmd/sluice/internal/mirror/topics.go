@@ -62,6 +62,11 @@ func (r *runner) syncMetadata(ctx context.Context, m *meta.Mirror) (found notes)
 	if slices.Sort(names); len(names) == 0 {
 		found.warnf("", "", "the source shows no topic that matches %q", m.Pattern)
 	}
+	// A topic's ACLs come first. Otherwise a wildcard Allow would expose its records until its Deny arrives.
+	err = r.syncFacts(ctx, m, names)
+	if found.fail("", "", err); err != nil && m.ACLs {
+		names = slices.DeleteFunc(names, func(name string) bool { return r.image.Load().Topic(name) == nil })
+	}
 	// A further pass handles a view whose source is new, a topic with both new partitions and new settings, and a
 	// race with another broker.
 	const passes = 3
@@ -73,7 +78,6 @@ func (r *runner) syncMetadata(ctx context.Context, m *meta.Mirror) (found notes)
 		}
 		names = s.again
 	}
-	found.fail("", "", r.syncFacts(ctx, m))
 	return found
 }
 
