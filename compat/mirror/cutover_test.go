@@ -168,6 +168,11 @@ func TestStandbyTakesOver(t *testing.T) {
 	s.check(err)
 	metrics, err := io.ReadAll(resp.Body)
 	s.check(errors.Join(err, resp.Body.Close()))
+	for _, family := range []string{"lag_records gauge", "partition_failing gauge", "problems gauge", "fetched_bytes_total counter"} {
+		if !strings.Contains(string(metrics), "# TYPE sluice_mirror_"+family) {
+			t.Errorf("the metrics lack sluice_mirror_%s", family)
+		}
+	}
 	if !strings.Contains(string(metrics), `sluice_mirror_lag_records{mirror="m",partition="0",topic="clicks"} 20`) {
 		t.Error("the metrics do not show a lag of 20")
 	}

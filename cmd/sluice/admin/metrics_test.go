@@ -298,6 +298,7 @@ func (s *scrape) checkNames() {
 	maps.DeleteFunc(want, func(name, _ string) bool {
 		return strings.HasPrefix(name, "sluice_tls_") || strings.HasPrefix(name, "sluice_share_") ||
 			strings.HasPrefix(name, "sluice_quota_") || name == "sluice_logins_total" ||
+			strings.HasPrefix(name, "sluice_mirror_") || // compat/mirror scrapes these
 			strings.HasPrefix(name, "sluice_peer_") || strings.HasPrefix(name, "sluice_view_") // there are none
 	})
 	for _, name := range slices.Sorted(maps.Keys(want)) {
