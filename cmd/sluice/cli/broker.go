@@ -43,6 +43,7 @@ func (e *env) logger(calm bool) *slog.Logger {
 	if isTerminal(e.stderr) {
 		return slog.New(slog.NewTextHandler(e.stderr, o))
 	}
+	o.ReplaceAttr = withErrAlias
 	return slog.New(slog.NewJSONHandler(e.stderr, o))
 }
 
