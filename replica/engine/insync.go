@@ -103,13 +103,23 @@ func (r *replicated) required() int {
 	return max(r.minInSync(), int(r.quorum.Load()))
 }
 
+// VoterCount returns the number of voters in the Raft configuration, including those that are down, lost or demoted.
+func (p *Partition) VoterCount() int {
+	if r := p.rep.Load(); r != nil {
+		return int(r.voterCount())
+	}
+	return 1
+}
+
 // minInSync is min.insync.replicas, capped at the number of voters. A replica that failover has demoted still counts.
-func (r *replicated) minInSync() int {
+func (r *replicated) minInSync() int { return int(min(r.p.minInSync.Load(), r.voterCount())) }
+
+func (r *replicated) voterCount() int32 {
 	seats := r.seats.Load()
 	if r.failover.sole.Load() {
 		seats = max(seats, 2)
 	}
-	return int(min(r.p.minInSync.Load(), seats))
+	return seats
 }
 
 // everything is Partition.spread where the commit says enough.

@@ -37,8 +37,14 @@ func (b *Broker) replicaState(img *meta.Image, t *meta.Topic, n int32) replicata
 			verdict.CaughtUp = []kafkaproto.NodeID{b.NodeID}
 		}
 		caughtUp, state.Intact = verdict.CaughtUp, !kafkaproto.IsCorrupt(p.Log().Offline())
+		state.SoleVoter = leads && p.VoterCount() == 1
 	}
 	for _, r := range t.Partitions[n].Replicas {
+		if r.Lost {
+			state.Lost = append(state.Lost, int32(r.Node))
+		} else if r.State == meta.ReplicaHealing {
+			state.Rebuilding = append(state.Rebuilding, int32(r.Node))
+		}
 		if slices.Contains(eligible.Replicas, r.ID) {
 			state.Eligible = append(state.Eligible, int32(r.Node))
 		}

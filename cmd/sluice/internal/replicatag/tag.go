@@ -18,6 +18,11 @@ type State struct {
 	Eligible []int32 `json:"eligible,omitempty"`
 	// Intact is true if the responding broker has no evidence that its own replica is corrupt or lost.
 	Intact bool `json:"intact,omitempty"`
+	// Lost lists the brokers whose replicas the controller has marked as lost, and Rebuilding those that have a replacement.
+	Lost       []int32 `json:"lost,omitempty"`
+	Rebuilding []int32 `json:"rebuilding,omitempty"`
+	// SoleVoter is true if the leader is the only voter, as after an unclean recovery. Only the leader sets it.
+	SoleVoter bool `json:"sole_voter,omitempty"`
 }
 
 // Put stores a state. A request carries the zero State.

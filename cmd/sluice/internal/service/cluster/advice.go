@@ -32,7 +32,7 @@ func (v *View) advice() []string {
 
 func (v *View) brokerAdvice() []string {
 	var out []string
-	var down []int32
+	var down, replaced []int32
 	for _, b := range v.Brokers {
 		switch {
 		case b.State == Up && b.diskFull():
@@ -44,11 +44,17 @@ func (v *View) brokerAdvice() []string {
 		case b.State == Up:
 		case b.State == Fenced && b.Problem == "":
 			out = append(out, fmt.Sprintf("check the log of broker %d and its network connection to the other brokers", b.ID))
+		case len(v.Where(b.replaced)) > 0:
+			replaced = append(replaced, b.ID)
 		case b.State == Unreachable:
 			out = append(out, fmt.Sprintf("check that broker %d is running and that %s is reachable from this host", b.ID, b.Address))
 		default:
 			down = append(down, b.ID)
 		}
+	}
+	if len(replaced) > 0 { // The metadata does not distinguish a lost broker from one that stopped during a rebuild.
+		out = append(out, "start or decommission broker "+joinIDs(replaced)+`; a broker named in "sluice recover --lost" must `+
+			"start with an empty data directory, or it could form a second cluster; any other broker keeps its directory")
 	}
 	if len(down) == 1 {
 		out = append(out, fmt.Sprintf("restart broker %d with its data directory; it catches up automatically", down[0]))
@@ -61,6 +67,11 @@ func (v *View) brokerAdvice() []string {
 	return out
 }
 
+// replaced reports whether the cluster has given up the broker's previous replica of a partition.
+func (b *Broker) replaced(p *Partition) bool {
+	return slices.Contains(p.state.Lost, b.ID) || slices.Contains(p.state.Rebuilding, b.ID)
+}
+
 // partitionAdvice returns a format with one verb for the names of partitions, or "".
 func (v *View) partitionAdvice(p *Partition) string {
 	switch corrupt := v.corruptReplicas(p); {
@@ -68,8 +79,12 @@ func (v *View) partitionAdvice(p *Partition) string {
 	case v.needsRecovery(p):
 		return "too few replicas of %s are intact: stop broker " + joinIDs(slices.Sorted(slices.Values(p.Replicas))) +
 			`, run "sluice recover DIR..." on the data directories (may lose data) and restart; see docs/recovery.md`
+	case len(corrupt) > 0 && len(without(corrupt, p.state.Lost)) == 0:
+		return "wait until the lost replicas of %s are rebuilt; if there is no progress, check the broker logs"
 	case len(corrupt) > 0:
 		return "wait until the corrupt replicas of %s are rebuilt; if there is no progress, check the broker logs"
+	case len(without(p.Replicas, p.state.Lost)) == 0:
+		return `all replicas of %s are lost: once their brokers have rejoined, run "sluice recover" on them; see docs/recovery.md`
 	case p.Leaderless() && len(p.state.Eligible) == 1:
 		return "only broker " + joinIDs(p.state.Eligible) + " has all records of %s; the other replica waits for it"
 	}

@@ -141,7 +141,9 @@ func (v *View) brokerSymptoms(b *Broker) []Symptom {
 				b.ID, count(len(bad), "partition"), cause, wording.SomeOf(names(bad))), bad...)
 		}
 	}
-	offline("log corruption", b.corrupt)
+	lost := func(p *Partition) bool { return slices.Contains(b.replicas[p.Name].Lost, b.ID) }
+	offline("an empty, restored or incomplete data directory", func(p *Partition) bool { return b.corrupt(p) && lost(p) })
+	offline("log corruption", func(p *Partition) bool { return b.corrupt(p) && !lost(p) })
 	offline("a failure to open or write it", b.failed)
 	return out
 }

@@ -29,6 +29,12 @@ func TestHealth(t *testing.T) {
 		}},
 		{"election", "leaderless", "wait until the partitions have leaders", "can be read", func(_ *View, p *Partition) { p.InSync = nil }},
 		{"minority", "no_quorum", "0 written", "recover", func(_ *View, p *Partition) { p.InSync = []int32{1} }},
+		{"recovered", "under_replicated", "read and written", "writes fail", func(_ *View, p *Partition) {
+			p.InSync, p.minISR, p.state = []int32{1}, 2, replicatag.State{SoleVoter: true, Rebuilding: []int32{2, 3}}
+		}},
+		{"minority during a rebuild", "no_quorum", "0 written", "recover", func(_ *View, p *Partition) {
+			p.InSync, p.state.Rebuilding = []int32{1}, []int32{2}
+		}},
 		{"minority on Kafka", "under_replicated", "read and written", "majority", func(v *View, p *Partition) {
 			v.Sluice, p.InSync = false, []int32{1}
 		}},

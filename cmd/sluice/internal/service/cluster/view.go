@@ -101,7 +101,15 @@ func (p *Partition) underReplicated() bool { return len(p.InSync) < len(p.Replic
 func (p *Partition) underMinISR() bool     { return len(p.InSync) < p.effectiveMinISR() }
 func (p *Partition) atMinISR() bool        { return len(p.InSync) == p.effectiveMinISR() }
 
-func (p *Partition) effectiveMinISR() int { return min(p.minISR, len(p.Target())) }
+func (p *Partition) effectiveMinISR() int {
+	if p.recovering() {
+		return 1
+	}
+	return min(p.minISR, len(p.Target()))
+}
+
+// recovering reports whether the leader commits alone until the other replicas are rebuilt.
+func (p *Partition) recovering() bool { return p.state.SoleVoter && len(p.state.Rebuilding) > 0 }
 
 // lagging returns the replicas that have not caught up, except those that a reassignment adds or removes.
 func (p *Partition) lagging() []int32 {
@@ -110,7 +118,7 @@ func (p *Partition) lagging() []int32 {
 
 // quorum is the number of replicas without which a partition commits nothing.
 func (v *View) quorum(p *Partition) int {
-	if !v.Sluice || p.state.Failover {
+	if !v.Sluice || p.state.Failover || p.recovering() {
 		return 1
 	}
 	return min(len(p.Target()), len(p.Replicas)-len(p.adding))/2 + 1
