@@ -26,6 +26,10 @@ func (r *replicated) enroll(tries int) {
 			r.fail(fmt.Errorf("register this broker: %w", err))
 			return
 		}
+		if errors.Is(err, kerr.NotController) {
+			err = fmt.Errorf("%w; check that a majority of the controller voters is running and can reach this broker at %s "+
+				"(sluice.peer.advertised, or its entry in controller.quorum.voters)", err, r.g.Peer)
+		}
 		c.logger.Warn("failed to register this broker; retrying", "error", err)
 		r.again = c.o.Clock.AfterFunc(min(retryMost<<min(tries, 4), 5*time.Second), func() { r.enroll(tries + 1) })
 	}

@@ -59,6 +59,8 @@ type Founding struct {
 	said string // why it waits, as logged
 	// history is set if the broker rejoins with intact partitions.
 	history runHistory
+	// joinErrors holds the last error that was logged for each seed.
+	joinErrors map[string]string
 }
 
 const (
@@ -292,9 +294,25 @@ func (f *Founding) join(ctx context.Context, seeds []string) (*Membership, error
 				return nil, fmt.Errorf("join the cluster of %s: %w", addr, err)
 			}
 		}
-		f.o.Logger.Info("failed to register through a seed; retrying", "seed", addr, "error", err)
+		f.logJoinError(addr, err)
 	}
 	return nil, nil
+}
+
+// logJoinError logs a seed's error unless it repeats the previous one.
+func (f *Founding) logJoinError(seed string, err error) {
+	if f.joinErrors[seed] == err.Error() {
+		return
+	}
+	if f.joinErrors == nil {
+		f.joinErrors = make(map[string]string)
+	}
+	f.joinErrors[seed] = err.Error()
+	text := "failed to register through a seed; retrying"
+	if errors.Is(err, kerr.StaleBrokerEpoch) {
+		text = "waiting for this broker's previous registration to expire (broker.session.timeout.ms)"
+	}
+	f.o.Logger.Info(text, "seed", seed, "error", err)
 }
 
 func decodeJoined(b []byte) (joined, error) {

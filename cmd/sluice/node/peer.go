@@ -52,6 +52,12 @@ func (n *Node) listenForPeers(c *cluster) error {
 	}
 	n.o.Logger.Info("listening for other brokers", "addr", c.tcp.Addr().String(), "advertised", c.peer,
 		"secret", len(o.Secret) > 0, "tls", o.TLS != nil)
+	_, advertisedPort, _ := net.SplitHostPort(c.peer) // An invalid address is rejected at registration.
+	if p.Advertised == "" && !strings.HasSuffix(c.tcp.Addr().String(), ":"+advertisedPort) {
+		n.o.Logger.Warn("this broker's entry in controller.quorum.voters or sluice.seeds has a port on which it does not listen, "+
+			"so other brokers may not reach it; correct the entry and restart, or set sluice.peer.advertised if the port is forwarded",
+			"entry", c.peer, "listener", c.tcp.Addr().String())
+	}
 	return nil
 }
 
