@@ -179,7 +179,8 @@ func (s *site) recover(want string, args ...string) {
 
 func (s *site) recoverFails(want string, args ...string) {
 	s.t.Helper()
-	if _, err := s.run("", append([]string{"recover"}, args...)...); err == nil || !strings.Contains(err.Error(), want) {
+	_, err := s.run("", append([]string{"recover"}, args...)...)
+	if err == nil || !strings.Contains(strings.Join(strings.Fields(err.Error()), " "), want) {
 		s.t.Fatalf("got %v, want an error with %q", err, want)
 	}
 }

@@ -93,6 +93,8 @@ func TestRecoveryRestoresOneBroker(t *testing.T) {
 
 func TestRecoveryAfterQuorumLoss(t *testing.T) {
 	s := newSite(t, 3)
+	s.placeTopic("single", "2")
+	s.client("", "topic", "alter", "t", "-c", "min.insync.replicas=2")
 	s.servedBy(1, 0, 100)
 	s.recoverFails("in use by a broker", s.path(1))
 	s.stop(1)
@@ -104,12 +106,21 @@ func TestRecoveryAfterQuorumLoss(t *testing.T) {
 
 	s.recoverFails("the cluster has the brokers [1 2 3]", s.path(1), "--lost", "2,4")
 	s.recoverFails("pass --yes", s.path(1), "--lost", "2,3")
-	s.recover("", s.path(1), "--lost", "2")
-	s.recover("__cluster_metadata-0 1", s.path(1), "--lost", "2,3", "--dry-run")
-	s.recover("t-0 1 0-99 any from 100", s.path(1), "--lost", "2,3")
+	s.recover("", s.path(1), "--lost", "3")
+	s.recoverFails("__cluster_metadata-0 1", s.path(1), "--lost", "2,3", "--dry-run")
+	s.recoverFails("t-0 1 0-99 any from 100", s.path(1), "--lost", "2,3", "--yes") // it recovers t-0 and skips single-0
 	s.start(1)
 	s.produce("t", 100, 110)
+	report := s.reports("under-replicated", "start or decommission broker 2,3", "all replicas of single/0 are lost")
+	if strings.Contains(report, "writes fail") || strings.Contains(report, "with their data directories") {
+		t.Errorf("health ignores the recovery:\n%s", report)
+	}
 	s.start(2, 3) // broker 3 returns with a diverging log
+	s.reports("an empty, restored or incomplete data directory: single/0", "too few replicas of single/0 are intact: stop broker 2")
+	s.stop(2)
+	s.recover("single-0 2 none", s.path(2))
+	s.start(2)
+	s.produce("single", 0, 5)
 	s.servedBy(3, 0, 110)
 	s.brokers[0].Kill()
 	s.client("", "topic", "create", "later", "-p", "1", "-r", "2")
@@ -234,4 +245,20 @@ func TestRecoveryOfOnlySeed(t *testing.T) {
 	s.start(2)
 	s.must(s.brokers[0].AwaitReady())
 	s.servedBy(1, 0, 100)
+
+	// A replacement has a new listener, but at first its entry among the voters has another port.
+	s.stop(3)
+	dir, peer := t.TempDir(), cluster.FreeAddress(t)
+	replacement := func(entry string) *cluster.Broker {
+		return cluster.New(t, cluster.Options{Dir: dir, ReadyWithin: time.Minute, Overrides: []string{"node.id=3",
+			"controller.quorum.voters=1@" + seed + ",3@" + entry, "sluice.peer.listener=" + peer, "sluice.http.listeners="}})
+	}
+	s.brokers[2] = replacement(cluster.FreeAddress(t))
+	s.must(s.brokers[2].Launch())
+	s.logs(3, "has a port on which it does not listen")
+	s.logs(3, "member of a cluster")
+	s.brokers[2].Kill()
+	s.brokers[2] = replacement(peer)
+	s.start(3)
+	s.servedBy(3, 0, 100)
 }
