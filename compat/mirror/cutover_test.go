@@ -48,6 +48,11 @@ func TestCutOver(t *testing.T) {
 	if err := s.client().ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(); !errors.Is(err, kerr.PolicyViolation) {
 		t.Errorf("producing to a mirrored topic: %v", err)
 	}
+	produce := exec.CommandContext(t.Context(), cluster.Binary(t), "produce", "orders", "-b", s.servers)
+	produce.Stdin = strings.NewReader("rejected\n")
+	if out, err := produce.CombinedOutput(); err == nil || !strings.Contains(string(out), "read-only until mirror m is promoted") {
+		t.Errorf("sluice produce to a mirrored topic: %v\n%s", err, out)
+	}
 	if grown, err := s.UpdatePartitions(t.Context(), 9, "orders"); !errors.Is(grown.Error(), kerr.PolicyViolation) {
 		t.Errorf("adding partitions to a mirrored topic: %v, %v", grown, err)
 	}

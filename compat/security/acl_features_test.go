@@ -134,6 +134,8 @@ func (c aclCluster) testCommands() {
 	for _, line := range []string{"consume orders -n 1", "topic delete orders --yes", "acl list"} {
 		c.sluice("shop", 5, "AUTHORIZATION_FAILED", line)
 	}
+	c.sluice("billing", 5, `the Read permission on group "other" is missing`, "consume orders -g other -n 1")
+	c.sluice("billing", 5, `the Describe permission on group "other" is missing`, "group describe other")
 	for _, line := range []string{"produce orders", "consume orders -g other -n 1", "acl create --principal billing --operation all --cluster"} {
 		c.sluice("billing", 5, "AUTHORIZATION_FAILED", line)
 	}

@@ -48,4 +48,10 @@ func TestBenchReportsFailures(t *testing.T) {
 			t.Errorf("%s: %+v, want a failure that mentions %q", args, r, want)
 		}
 	}
+	f.ok("", "topic", "create", "limited")
+	f.ok("", "quota", "set", "default-user", "producer_byte_rate=1000")
+	r := f.run("", "bench", "produce", "limited", "-n", "2", "--sync", "--record-size", "12000")
+	if !strings.Contains(r.errOut, "MB/s  throttled by a broker quota") || !strings.Contains(r.errOut, "a broker throttled this run") {
+		t.Errorf("the quota is not reported: %+v", r)
+	}
 }

@@ -165,7 +165,7 @@ func (e *env) consume(o *consumeFlags, topics []string) error {
 	}); err != nil {
 		return err
 	}
-	r.failures.timeout = e.timeout
+	r.failures = pollFailures{timeout: e.timeout, group: o.group}
 	return r.run(e, p)
 }
 

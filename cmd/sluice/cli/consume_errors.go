@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 )
 
@@ -22,6 +23,7 @@ const groupMetadataAge = 250 * time.Millisecond
 // retriable error is fatal only once it has recurred for the timeout. The zero value tolerates no error.
 type pollFailures struct {
 	timeout     time.Duration
+	group       string
 	first, last time.Time
 }
 
@@ -41,7 +43,7 @@ func (f *pollFailures) check(got kgo.Fetches) error {
 		f.last = now
 		rejoins := errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration)
 		if !rejoins && !retry.Retriable(err) || now.Sub(f.first) >= f.timeout {
-			return kafkaf("read "+cmp.Or(failure.Topic, "as a group member"), err, "")
+			return kafkaf("read "+cmp.Or(failure.Topic, "as a group member"), groupadmin.ExplainDenial(err, "Read", f.group), "")
 		}
 	}
 	return nil

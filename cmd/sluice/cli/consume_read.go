@@ -83,7 +83,7 @@ func groupReader(ctx context.Context, c *client, o *consumeFlags, topics []strin
 		kgo.ConsumeResetOffset(reset), kgo.AutoCommitMarks())
 	g, err := groups.Lookup(ctx, c.service(), o.group, false)
 	if err != nil {
-		return r, err
+		return r, groupadmin.ExplainDenial(err, "Read", o.group) // Read implies Describe
 	}
 	if g.Type == groupadmin.Share {
 		return r, failf(exitConflict, "group %q is a share group; add --share", o.group)

@@ -110,7 +110,7 @@ func (r *shareReader) prepare(ctx context.Context, c *client, topics []string) e
 }
 
 func (r *shareReader) poll(c *client) error {
-	failures := pollFailures{timeout: r.e.timeout}
+	failures := pollFailures{timeout: r.e.timeout, group: r.o.group}
 	for checked := time.Now(); r.left > 0; {
 		if err := r.unconfirmed.Swap(nil); err != nil {
 			r.e.say("an acknowledgement failed, so its records may be delivered again: %v", *err)

@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
 )
 
 // produceFlags are the flags of produce.
@@ -275,6 +277,9 @@ func (p *producing) finish(c *client) error {
 		p.e.say("sent %s to %s", count(p.mu.went[topic], "record"), topic)
 	}
 	err := p.mu.err
+	if rejected, ok := errors.AsType[policyError](err); ok {
+		err = rejected.explain(ctx, c)
+	}
 	if err == nil {
 		err = flushed
 	}
@@ -296,6 +301,20 @@ func sentListing() listing[sentRow] {
 	}
 }
 
+// policyError is a POLICY_VIOLATION whose reason is not known yet, because a produce callback must not send requests.
+type policyError struct {
+	error
+	topic string
+}
+
+func (e policyError) explain(ctx context.Context, c *client) error {
+	reason := records.ViolatedPolicy(ctx, c.service(), e.topic)
+	if strings.Contains(reason, " is a view") {
+		reason = "the topic is a read-only view; produce to its source topic, shown by: sluice topic describe " + shellArg(e.topic)
+	}
+	return failf(exitDenied, "produce to %s: %s", e.topic, reason)
+}
+
 // produceError says which record did not get through, and why.
 func produceError(r *kgo.Record, err error) error {
 	if errors.Is(err, context.Canceled) {
@@ -308,8 +327,7 @@ func produceError(r *kgo.Record, err error) error {
 	}
 	switch {
 	case errors.Is(err, kerr.PolicyViolation): // the client drops the broker's sentence
-		return failf(exitDenied, "%s: the topic is a read-only view; "+
-			"produce to its source topic, shown by: sluice topic describe %s", subject, shellArg(r.Topic))
+		return policyError{err, r.Topic}
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return failf(exitNotFound, "%s: the topic does not exist and was not created automatically; "+
 			"to create it, run: sluice topic create %s", subject, shellArg(r.Topic))

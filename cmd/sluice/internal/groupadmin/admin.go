@@ -108,7 +108,7 @@ func (a Admin) Delete(ctx context.Context, group string) error {
 		if err = cmp.Or(err, res.Err); attempts > 1 && errors.Is(err, kerr.GroupIDNotFound) {
 			return nil // an attempt whose response was lost has deleted it
 		}
-		return err
+		return ExplainDenial(err, "Delete", group)
 	})
 }
 

@@ -23,7 +23,7 @@ func (a Admin) Describe(ctx context.Context, names ...string) ([]Group, error) {
 		groups, err = a.describe(ctx, names)
 		return err
 	})
-	return groups, err
+	return groups, ExplainDenial(err, "Describe", names...)
 }
 
 // describe tries the API of each group type in turn. ListGroups would tell the type, but it needs every broker.

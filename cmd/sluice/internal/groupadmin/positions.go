@@ -115,7 +115,7 @@ func (a Admin) shareOffsets(ctx context.Context, groups []string, into map[strin
 func (a Admin) Reset(ctx context.Context, g Group, to kadm.Offsets) error {
 	if g.Type != Share {
 		if err := a.retrying(ctx, func(a Admin) error { return a.adm.CommitAllOffsets(ctx, g.Name, to) }); err != nil {
-			return fmt.Errorf("group %q: %w", g.Name, err)
+			return ExplainDenial(fmt.Errorf("group %q: %w", g.Name, err), "Read", g.Name)
 		}
 		return nil
 	}

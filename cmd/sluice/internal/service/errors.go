@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 )
 
@@ -121,7 +122,7 @@ func Explain(subject string, err error, message string) error {
 		return nil
 	}
 	code, ok := errors.AsType[*kerr.Error](err)
-	if !ok {
+	if _, explained := errors.AsType[*groupadmin.DeniedError](err); !ok || explained {
 		return fmt.Errorf("%s: %w", subject, err)
 	}
 	message = strings.TrimSuffix(cmp.Or(message, code.Description), ".")

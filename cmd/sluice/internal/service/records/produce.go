@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
@@ -39,11 +40,39 @@ func Produce(ctx context.Context, c *service.Client, r *kgo.Record) error {
 	case <-ctx.Done():
 		return fmt.Errorf("produce to %s: the record was not acknowledged, but may have been written: %w", r.Topic, ctx.Err())
 	}
-	return service.Explain("produce to "+r.Topic, err, rejections[service.CodeOf(err)])
+	var reason string // franz-go drops the broker's message
+	switch service.CodeOf(err) {
+	case kerr.PolicyViolation:
+		reason = ViolatedPolicy(ctx, c, r.Topic)
+	case kerr.InvalidRecord:
+		reason = "the broker rejected the record; a compacted topic requires a key"
+	}
+	return service.Explain("produce to "+r.Topic, err, reason)
 }
 
-// rejections replace the broker's messages, which franz-go drops.
-var rejections = map[*kerr.Error]string{
-	kerr.PolicyViolation: "the topic is a read-only view",
-	kerr.InvalidRecord:   "the broker rejected the record; a compacted topic requires a key",
+// ViolatedPolicy explains why a write to a topic failed with POLICY_VIOLATION. It gets the broker's message from a Produce
+// request without records, which writes nothing and needs no further permission.
+func ViolatedPolicy(ctx context.Context, c *service.Client, topic string) string {
+	const unknown = "the topic is read-only, or the partition has reached sluice.partition.max.producers"
+	ctx, cancel := service.Optional(ctx)
+	defer cancel()
+	details, err := c.Topics(ctx, topic)
+	if err != nil {
+		return unknown
+	}
+	req := kmsg.NewPtrProduceRequest()
+	req.Acks = -1
+	req.Topics = []kmsg.ProduceRequestTopic{{
+		Topic: topic, TopicID: details[0].ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: []byte{}}},
+	}}
+	resp, err := req.RequestWith(ctx, c.Client)
+	if err != nil || len(resp.Topics) != 1 {
+		return unknown
+	}
+	for _, p := range resp.Topics[0].Partitions {
+		if p.ErrorCode == kerr.PolicyViolation.Code && p.ErrorMessage != nil {
+			return *p.ErrorMessage
+		}
+	}
+	return unknown
 }
