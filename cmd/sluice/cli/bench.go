@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -120,6 +121,8 @@ func (e *env) bench(b *benchRun) error {
 	if err != nil {
 		return err
 	}
+	var throttle throttleWatch
+	opts = append(opts, kgo.WithHooks(&throttle))
 	return e.admin(func(ctx context.Context, c *client) error {
 		o := b.options
 		if _, err := c.service().Topics(ctx, o.Topic); err != nil {
@@ -128,8 +131,11 @@ func (e *env) bench(b *benchRun) error {
 		o.NewClient = func(more ...kgo.Opt) (*kgo.Client, error) {
 			return kgo.NewClient(slices.Concat(c.connectOpts, opts, more)...)
 		}
-		o.Timeout, o.Progress = e.timeout, e.benchProgress()
+		o.Timeout, o.Progress = e.timeout, e.benchProgress(&throttle)
 		result, err := b.run(e.ctx, o)
+		if throttle.until.Load() != nil {
+			e.say("a broker throttled this run, so the result reflects a quota; see: sluice quota list")
+		}
 		if err != nil && e.ctx.Err() == nil { // An interrupted run still prints its result.
 			return err
 		}
@@ -137,13 +143,33 @@ func (e *env) bench(b *benchRun) error {
 	})
 }
 
+// throttleWatch records the latest end of a delay that a broker has imposed for a quota.
+type throttleWatch struct{ until atomic.Pointer[time.Time] }
+
+// OnBrokerThrottle implements kgo.HookBrokerThrottle.
+func (w *throttleWatch) OnBrokerThrottle(_ kgo.BrokerMetadata, delay time.Duration, _ bool) {
+	for end := time.Now().Add(delay); delay > 0; {
+		if old := w.until.Load(); old != nil && old.After(end) || w.until.CompareAndSwap(old, &end) {
+			return
+		}
+	}
+}
+
+// note returns the suffix of a progress line for the period that has just ended.
+func (w *throttleWatch) note(period time.Duration) string {
+	if end := w.until.Load(); end != nil && time.Since(*end) < period {
+		return "  throttled by a broker quota"
+	}
+	return ""
+}
+
 // benchProgress returns a function that prints the rate of each second.
-func (e *env) benchProgress() func(load.Result) {
+func (e *env) benchProgress(throttle *throttleWatch) func(load.Result) {
 	var last load.Result
 	return func(r load.Result) {
 		if seconds := (r.Elapsed - last.Elapsed).Seconds(); seconds >= 0.9 {
-			e.say("%4.0fs %10.0f records/s %8.1f MB/s", r.Elapsed.Seconds(), float64(r.Records-last.Records)/seconds,
-				float64(r.Bytes-last.Bytes)/1e6/seconds)
+			e.say("%4.0fs %10.0f records/s %8.1f MB/s%s", r.Elapsed.Seconds(), float64(r.Records-last.Records)/seconds,
+				float64(r.Bytes-last.Bytes)/1e6/seconds, throttle.note(r.Elapsed-last.Elapsed))
 			last = r
 		}
 	}
