@@ -136,6 +136,10 @@ func (c aclCluster) testCommands() {
 	}
 	c.sluice("billing", 5, `the Read permission on group "other" is missing`, "consume orders -g other -n 1")
 	c.sluice("billing", 5, `the Describe permission on group "other" is missing`, "group describe other")
+	wait := exec.CommandContext(c.t.Context(), cluster.Binary(c.t), "cluster", "wait", "--healthy", "--timeout=30s", "-b", c.brokers[0].Address())
+	if out, err := wait.CombinedOutput(); wait.ProcessState.ExitCode() != 5 || !strings.Contains(string(out), "--user") {
+		c.t.Errorf("cluster wait without a login: %v\n%s", err, out)
+	}
 	for _, line := range []string{"produce orders", "consume orders -g other -n 1", "acl create --principal billing --operation all --cluster"} {
 		c.sluice("billing", 5, "AUTHORIZATION_FAILED", line)
 	}

@@ -87,6 +87,9 @@ func (e *env) look(ctx context.Context, lacks func(*clusterView) string) (string
 	}
 	defer c.Close()
 	what, err := cluster.Check(ctx, c.service(), func(v *cluster.View) string { return lacks(&clusterView{v}) })
+	if err != nil && ctx.Err() == nil && c.dialer.login.confirmed() { // waiting cannot help
+		return "", failf(exitDenied, "%w", c.explain(err))
+	}
 	if err != nil {
 		return "", c.explain(err)
 	}
