@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 )
 
@@ -80,11 +81,18 @@ func (e *env) settle(ctx context.Context, c *client, moves []moveRow) error {
 		if !pause(ctx, wait) {
 			return ctx.Err()
 		}
-		under, err := c.adm.ListPartitionReassignments(ctx, nil)
+		// kadm sends no request for an empty set of topics.
+		under, err := service.Get(ctx, c.service(), func(c *service.Client) (int, error) {
+			resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, c.Client)
+			if err != nil {
+				return 0, err
+			}
+			return len(resp.Topics), kerr.ErrorForCode(resp.ErrorCode)
+		})
 		if err != nil {
 			return kafkaf("list partition reassignments", err, "")
 		}
-		if len(under) == 0 {
+		if under == 0 {
 			return nil
 		}
 	}
