@@ -52,7 +52,7 @@ func TestRecoveryRestoresOneBroker(t *testing.T) {
 	s.client("", "topic", "create", "single", "-p", "1", "-r", "1")
 	s.client("", "partition", "move", "single/0", "--to", "3", "--wait")
 	s.produce("single", 0, 10)
-	s.healthy()
+	s.placeTopic("pair", "2,3")
 	s.brokers[2].Signal(syscall.SIGSTOP) // stands in for a snapshot of the file system
 	s.poll("the broker to pause", func() bool {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.brokers[2].PID()))
@@ -61,13 +61,16 @@ func TestRecoveryRestoresOneBroker(t *testing.T) {
 	restore := s.backUp(s.path(3))
 	s.brokers[2].Signal(syscall.SIGCONT)
 	s.produce("single", 10, 20)
+	s.produce("pair", 100, 110)
 	s.produce("t", 100, 200)
 	s.stop(3)
 	restore()
+	s.recover("pair-0 - - - rebuilt from broker 2", s.path(3), "--restored", "--dry-run")
 	s.recover("single-0 3 0-9 any from 10", s.path(3), "--restored")
 	s.start(3)
 	s.servedBy(3, 0, 200)
 	s.holds("single", 0, 10)
+	s.holds("pair", 0, 110)
 
 	// A corrupt metadata log does not affect the broker's partitions.
 	s.stop(3)

@@ -118,15 +118,17 @@ func (r *recovery) load(name string) error {
 }
 
 func (r *recovery) apply(plan *unclean.Plan) error {
-	var skipped int64
+	var recovered, skipped int64
 	for _, s := range plan.Steps {
-		if s.Broker < 0 {
+		if s.Broker >= 0 {
+			recovered++
+		} else if !s.Deferred {
 			skipped++
 		}
 	}
 	var what []string
-	if n := int64(len(plan.Steps)) - skipped; n > 0 {
-		what = append(what, count(n, "partition")+", giving up the listed offsets")
+	if recovered > 0 {
+		what = append(what, count(recovered, "partition")+", giving up the listed offsets")
 	}
 	for _, id := range plan.Rejoin {
 		what = append(what, fmt.Sprintf("broker %d as a new incarnation, which copies what it lacks from the others", id))

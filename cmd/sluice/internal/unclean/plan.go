@@ -38,6 +38,8 @@ type Step struct {
 	KnownEnd   kafkaproto.Offset `json:"known_end_offset"`
 	// Note is the reason for skipping the partition, or the defect of the chosen replica.
 	Note string `json:"note"`
+	// Deferred means that the partition is skipped because two-replica failover can repair it, if that is enabled.
+	Deferred bool `json:"deferred,omitempty"`
 
 	target      salvage.Target
 	nextReplica uint64
@@ -204,9 +206,14 @@ func (p *Plan) step(a assignment) Step {
 		}
 	}
 	switch {
+	case p.facts.Restored && len(unseen) == 1 && len(a.State.Replicas) == 2 && !s.isMetadata():
+		// A backup cannot tell whether failover is enabled now, or which replica is eligible.
+		s.Broker, s.Deferred = -1, true
+		s.Note = fmt.Sprintf("rebuilt from broker %d if it can fail over; otherwise `sluice cluster health` gives the next step", unseen[0])
+		return s
 	case len(unseen) > 0:
-		s.Broker, s.Note = -1, fmt.Sprintf("brokers %v may have a better copy; name their data directories or surveys too, or add "+
-			"them to --lost", unseen)
+		s.Broker, s.Note = -1, fmt.Sprintf("brokers %v may have a better copy; name their data directories or surveys too "+
+			"(--lost is only for brokers whose data is permanently gone)", unseen)
 		return s
 	case s.Broker < 0:
 		s.Note = fmt.Sprintf("its replicas were on brokers %v; once one of them has rejoined, stop it and recover its data directory",
