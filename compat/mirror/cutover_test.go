@@ -57,6 +57,12 @@ func TestCutOver(t *testing.T) {
 		t.Errorf("adding partitions to a mirrored topic: %v, %v", grown, err)
 	}
 	s.expect(0, "^93\n", `get orders k0-3 -f %o\n`)
+	s.eventually(func() error { // The log start offset follows once the copied records are committed.
+		if s.listed(s.ListStartOffsets, "orders")[0] != 42 {
+			return errors.New("the log start offset of orders-0 is not 42")
+		}
+		return nil
+	})
 	s.expect(0, "^43,53,63,73,83,93,", "consume a-view -n 6 -f %o,")
 	s.expect(4, "open transaction in orders-0", "mirror promote m --yes")
 	old.check(open.EndTransaction(t.Context(), kgo.TryCommit))
