@@ -20,13 +20,13 @@ func (e *env) configLintCommand() *cobra.Command {
 	var form, data string
 	var overrides []string
 	cmd := &cobra.Command{
-		Use:   "lint server.properties",
+		Use:   "lint [server.properties]",
 		Short: "Validate a configuration without starting a broker",
 		Long:  "Exits with 1 if a broker would reject the configuration. Warnings do not affect the exit code.",
 		Example: `  sluice config lint server.properties
   sluice config lint server.properties -o json
-  KAFKA_LISTENERS=SASL_SSL://:9093 sluice config lint /dev/null`,
-		Args: cobra.ExactArgs(1),
+  KAFKA_LISTENERS=SASL_SSL://:9093 sluice config lint`,
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			layers, err := e.layers(args, overrides)
 			if err != nil {
@@ -39,14 +39,15 @@ func (e *env) configLintCommand() *cobra.Command {
 				more, err = node.Check(loaded.Static, loaded.Dir)
 				warnings = append(warnings, more...)
 			}
+			subject := append(args, "environment")[0]
 			found := findings(warnings, err)
 			if err := show(e, form, findingListing(), found); err != nil {
 				return err
 			}
 			if err != nil {
-				return failf(exitFailed, "%s: invalid configuration; a broker would not start", args[0])
+				return failf(exitFailed, "%s: invalid configuration; a broker would not start", subject)
 			}
-			e.say("%s: %s, no errors", args[0], count(int64(len(found)), "warning"))
+			e.say("%s: %s, no errors", subject, count(int64(len(found)), "warning"))
 			return nil
 		},
 	}

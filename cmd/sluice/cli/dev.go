@@ -31,6 +31,7 @@ func (e *env) devCommand() *cobra.Command {
 		Use:   "dev",
 		Short: "Run a temporary broker for development and tests",
 		Long: `Data is stored in a temporary directory with relaxed durability and is deleted on exit.
+Like Kafka, it listens on all interfaces without authentication; --override listeners=... restricts that.
 For test scripts, --ready-file writes a JSON file as soon as clients can connect:
 {"bootstrap":"localhost:41234","http":["http://127.0.0.1:41235/"],"cluster_id":"...","pid":4711}`,
 		Example: `  sluice dev

@@ -107,7 +107,7 @@ func flagHelp(f *pflag.Flag) [2]string {
 		name += " " + value
 	}
 	switch f.DefValue {
-	case "", "false", "[]", "0", "-1":
+	case "0s", "", "false", "[]", "0", "-1":
 	default:
 		text += " (default " + f.DefValue + ")"
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/kraft"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/store"
@@ -84,6 +85,9 @@ func (e *env) logImport(dir, form string, yes, dryRun bool) error {
 	}
 	var rows []importedRow
 	for _, f := range plan.Logs {
+		if form == formTable && f.End == 0 && meta.IsInternal(f.TP.Topic) { // They would scroll the warnings away.
+			continue
+		}
 		rows = append(rows, importedRow{
 			Topic: f.TP.Topic, TopicID: f.ID.Topic.String(), Partition: f.TP.Partition,
 			Start: int64(f.Start), End: int64(f.End), Bytes: f.Bytes,

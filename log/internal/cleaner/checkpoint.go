@@ -21,7 +21,7 @@ const cleanerCheckpoint = "cleaner-offset-checkpoint"
 func readCleanerCheckpoint(env Env) map[kafkaproto.TopicPartition]kafkaproto.Offset {
 	out := make(map[kafkaproto.TopicPartition]kafkaproto.Offset)
 	b, err := vfs.ReadFile(env.FS, path.Join(env.Dir, cleanerCheckpoint), 64<<20)
-	if err == nil {
+	if err == nil && len(b) > 0 { // Kafka creates the file empty.
 		err = parseOffsets(string(b), out)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
