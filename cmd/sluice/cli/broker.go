@@ -62,7 +62,7 @@ func (e *env) serve(b broker) error {
 			return err
 		}
 	}
-	if err := startup.Mark(b.dir); err != nil {
+	if err := startup.Mark(b.dir, static.Get("sluice.data.world.readable") == "true"); err != nil {
 		return b.startError(static, err)
 	}
 	// Whoever read our output may leave: that must not stop a broker.

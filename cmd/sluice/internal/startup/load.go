@@ -109,15 +109,21 @@ func (r *reading) literal(configuredDir string) (Result, bool) {
 }
 
 // Mark creates MarkerFile in a directory that no broker has used yet. It must run before the broker creates its files.
-func Mark(dir string) error {
+func Mark(dir string, worldReadable bool) error {
 	if hasData(dir) || exists(dir, "meta.properties") || exists(dir, MarkerFile) {
 		return nil
 	}
-	fsys := vfs.OS()
-	if err := fsys.MkdirAll(dir, 0o755); err != nil {
+	fsys, mode := vfs.OS(), os.FileMode(0o750)
+	if worldReadable {
+		mode = 0o755
+	}
+	if err := fsys.MkdirAll(dir, mode); err != nil {
 		return fmt.Errorf("create the data directory: %w", err)
 	}
-	return vfs.WriteFileAtomic(fsys, filepath.Join(dir, MarkerFile), nil)
+	if err := os.WriteFile(filepath.Join(dir, MarkerFile), nil, mode&0o666); err != nil {
+		return err
+	}
+	return fsys.SyncDir(dir)
 }
 
 func hasData(dir string) bool { return exists(dir, "sluice.format") }

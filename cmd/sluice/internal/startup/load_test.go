@@ -118,7 +118,7 @@ func TestDataOfAnEarlierReleaseKeepsStarting(t *testing.T) {
 	} {
 		t.Chdir(t.TempDir())
 		write(t, filepath.Join(c.dir, "sluice.format"), "")
-		if err := Mark(c.dir); err != nil {
+		if err := Mark(c.dir, false); err != nil {
 			t.Fatal(err)
 		}
 		got, err := load(t, c.file, c.env)
@@ -131,7 +131,7 @@ func TestDataOfAnEarlierReleaseKeepsStarting(t *testing.T) {
 
 func TestNewDirectoryNeverFallsBackToPlaintext(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if err := Mark("default"); err != nil {
+	if err := Mark("default", false); err != nil {
 		t.Fatal(err)
 	}
 	write(t, "default/sluice.format", "")
