@@ -73,7 +73,6 @@ var cases = map[string]fields{
 	"UpdateFeatures": nil, "DescribeCluster": nil, "UnregisterBroker": nil, "DescribeTransactions": nil,
 	"ListTransactions": nil, "AddRaftVoter": nil, "RemoveRaftVoter": nil, "UnregisterController": nil,
 	"ConsumerGroupDescribe": nil, "ShareGroupDescribe": nil,
-	"Mirrors":             nil, // compat/mirror checks that a pattern selects no internal topic
 	"ShareGroupHeartbeat": nil, // a subscription only reads topic metadata
 	"SaslHandshake":       nil, "SaslAuthenticate": nil, "DescribeUserScramCredentials": nil, "AlterUserScramCredentials": nil,
 	"CreateDelegationToken": nil, "RenewDelegationToken": nil, "ExpireDelegationToken": nil, "DescribeDelegationToken": nil,
@@ -161,6 +160,9 @@ func (p *prober) createTopic(name string) {
 func (p *prober) probe(row api.Row, want map[string]string) {
 	if strings.HasSuffix(row.Name, "Acls") {
 		return // an ACL names a pattern, and no topic is looked up
+	}
+	if row.Name == "Mirrors" {
+		return // a mirror names a pattern too; compat/mirror checks that it selects no internal topic
 	}
 	own, listed := cases[row.Name]
 	sent := false
