@@ -77,7 +77,7 @@ func (v *inviter) start(c *cluster) {
 				return
 			case <-due:
 				v.invite(ctx, c)
-				timer.Reset(quorum.InviteEvery)
+				timer.Reset(clock.UntilTick(clock.System.Now(), quorum.InviteEvery))
 			}
 		}
 	})
