@@ -233,6 +233,7 @@ func (s *system) withTopic(partitions int, config map[string]string, f func(topi
 		runErr = err
 	}
 	time.Sleep(2500 * time.Millisecond)
+	syscall.Sync() // Otherwise the next run waits for the file system to free the blocks.
 	return runErr
 }
 
