@@ -46,7 +46,20 @@ func TestRollingUpgrade(t *testing.T) {
 	w.checkpoint()
 	f.wantRollbackRejected(f.brokers[0])
 	w.checkpoint()
+	f.replaceDisk(f.brokers[1])
+	w.checkpoint()
 	w.finish()
+}
+
+// replaceDisk checks that a broker whose last start preceded the finalization can rejoin with an empty directory.
+func (f *fleet) replaceDisk(b *cluster.Broker) {
+	f.t.Helper()
+	f.awaitHTTP(b, "/api/v1/safe-to-restart")
+	b.Kill()
+	must(f.t, os.RemoveAll(b.DataDir()))
+	b.Restart()
+	f.awaitHTTP(b, "/readyz")
+	f.awaitHTTP(f.brokers[0], "/api/v1/safe-to-restart")
 }
 
 // TestSingleBroker takes one data directory through the same steps, with a clean stop and a crash in each
