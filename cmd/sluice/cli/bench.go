@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -128,7 +129,10 @@ func (e *env) bench(b *benchRun) error {
 		if _, err := c.service().Topics(ctx, o.Topic); err != nil {
 			return err
 		}
+		var creating sync.Mutex // kgo.NewClient writes to the codec list of the shared options.
 		o.NewClient = func(more ...kgo.Opt) (*kgo.Client, error) {
+			creating.Lock()
+			defer creating.Unlock()
 			return kgo.NewClient(slices.Concat(c.connectOpts, opts, more)...)
 		}
 		o.Timeout, o.Progress = e.timeout, e.benchProgress(&throttle)
