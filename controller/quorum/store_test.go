@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/sluicelog/sluice/controller/config"
@@ -202,11 +203,14 @@ func checkCrash(t *testing.T, seed uint64, c *Controller, steps []step, answered
 }
 
 // TestSyncError: a failed sync stops the controller with the store; nothing unsynced was answered.
-func TestSyncError(t *testing.T) {
+func TestSyncError(t *testing.T) { synctest.Test(t, testSyncError) }
+
+func testSyncError(t *testing.T) {
 	fs := vfs.PowerLoss(1)
 	d := newDisk(t, fs, nil)
 	d.open()
 	create(t, d.c, "a")
+	synctest.Wait() // The write-ahead log syncs its new files in the background.
 	fs.FailSync(1)
 	_, err := d.c.Do(meta.DeleteTopics{Topics: []meta.TopicRef{{Name: "a"}}})
 	if err == nil || len(topics(d.c.Image())) != 1 {

@@ -16,7 +16,7 @@ func written(t *testing.T) (*fixture, string) {
 		"--override", "sluice.http.listeners=")
 	listener := readyLine(t, r)["listeners"].([]any)[0].(map[string]any)
 	addr := listener["bound"].(string)
-	f.ok("u1 1700000000000 one\nu2 1700000000001 two\n", "produce", "orders", "-b", addr, "-f", `%k %T %v\n`)
+	f.ok("u1 1700000000000 one\nu2 1700000000001 two\n", "produce", "orders", "--linger", "2s", "-b", addr, "-f", `%k %T %v\n`)
 	for _, verb := range []string{"dump", "verify", "import"} {
 		got := f.run("", "log", verb, data)
 		if got.code != exitConflict || !strings.Contains(got.errOut, data+" is in use by a broker; stop the broker first") {
