@@ -99,11 +99,9 @@ func compare(args []string) error {
 		if len(chosen) == 0 && !idle {
 			continue
 		}
-		if err := s.runOn(t, n, path, idle, chosen); err != nil {
-			return err
-		}
+		err = errors.Join(err, s.runOn(t, n, path, idle, chosen))
 	}
-	return t.print(s.out)
+	return errors.Join(err, t.print(s.out))
 }
 
 // experiment is what is measured on running systems.
@@ -164,11 +162,9 @@ func (s settings) runOn(t *table, n int, path string, idle bool, chosen []experi
 		}
 	}
 	for _, c := range chosen {
-		if err := c.run(t, systems, s); err != nil {
-			return err
-		}
+		err = errors.Join(err, c.run(t, systems, s))
 	}
-	return nil
+	return err
 }
 
 // prepare configures ours and formats Kafka's directories; nothing runs when it returns.

@@ -55,6 +55,7 @@ func (t *table) add(name, ours, their string, l line, figures [][]float64) {
 	}
 	t.rows = append(t.rows, fmt.Sprintf("| %s | %s | %s | %s | %s | %s | %s | %s | %s | |",
 		name, l.what, ours, their, show(figures[0]), kafka, ratio, goal, met))
+	progress("%s", t.rows[len(t.rows)-1])
 }
 
 // setDeviceWrites fills the last column of the last line.
