@@ -122,7 +122,7 @@ func experiments() []experiment {
 	for _, c := range indexCases() {
 		all = append(all, c)
 	}
-	return append(all, floorCase{}, modelCase{}, newDelayCase(), idleCase{3, 9_990}, mirrorCase{1_000_000}, quotaCase{}, securedCase{})
+	return append(all, floorCase{}, modelCase{}, newDelayCase(), mirrorCase{1_000_000}, idleCase{3, 9_990}, quotaCase{}, securedCase{})
 }
 
 // runOn runs experiments on systems of n brokers each.
@@ -253,7 +253,7 @@ func startAndIdle(t *table, systems []*system, pairs int) error {
 		}
 	}
 	t.add("start", "serve", "", line{what: "exec to first answer, ms", format: "%.0f", goal: 50, less: true, alone: true}, first)
-	t.add("idle", "serve", "", line{what: "resident MB", format: "%.1f", goal: 40, less: true, alone: true}, resident)
+	t.add("idle", "serve", "", line{what: "resident MB", format: "%.1f", goal: 30, less: true, alone: true}, resident)
 	t.add("idle", "serve", "", line{what: "% of a core", format: "%.1f", less: true}, busy)
 	return nil
 }

@@ -40,6 +40,8 @@ var proofs = []proof{
 	{"rolling restarts under load", "./compat/rolling", "TestRollingRestart", 10, 1},
 	{"brokers together under faults", "./compat/sim", "TestWorlds", 10000, 1},
 	{"queues under faults", "./compat/sim", "TestQueues", 2000, 1},
+	{"lost disks and older copies", "./compat/sim", "TestLostState", 2000, 1},
+	{"two-replica failover", "./compat/sim", "TestTwoReplicas", 2000, 1},
 	{"power loss, log", "./log/store", "TestCrash", 1000, 1},
 	{"power loss, transactions in the log", "./log/store", "TestCrashTransactions", 1000, 1},
 	{"rules of recovery", "./log/store", "TestRules", 5000, 1},
