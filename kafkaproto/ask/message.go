@@ -14,7 +14,7 @@ import (
 // Key is the API key of FindRecords. Kafka's own keys are small; vendors' begin at 10000.
 const Key int16 = 15000
 
-// Versions are what kgo speaks, Key and mirrors.Key: its clients send nothing that they were not told of. Give it to
+// Versions returns the stable Kafka API versions plus Key and mirrors.Key. To send those two, pass the result to
 // kgo.MaxVersions.
 func Versions() *kversion.Versions {
 	v := kversion.Stable()
