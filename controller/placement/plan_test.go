@@ -76,9 +76,12 @@ func testLimits() Limits {
 	return Limits{Moves: 12, Bytes: 5000, Reorders: 20, Tolerance: 0.1, LostAfter: time.Minute}
 }
 
+// acceptsReplicas selects the brokers that the balancer evens out.
+func acceptsReplicas(b Broker) bool { return !b.Fenced && !b.Draining && !b.Stopping && !b.Cordoned }
+
 // beyond is what the brokers are out of tolerance by, for each measure (L2), counted anew.
 func beyond(c Cluster, l Limits) (sum [3]float64) {
-	for m, v := range loads(c, func(b Broker) bool { return !b.Fenced && !b.Draining }) {
+	for m, v := range loads(c, acceptsReplicas) {
 		mean := 0.0
 		for _, x := range v {
 			mean += x / float64(len(v))
@@ -195,7 +198,7 @@ func run(t tb, c *Cluster, l Limits) Plan {
 // checkEven: no broker is further than a tenth from the mean, or by one.
 func checkEven(t tb, c Cluster, plan Plan) {
 	t.Helper()
-	for m, v := range loads(c, func(b Broker) bool { return !b.Fenced && !b.Draining }) {
+	for m, v := range loads(c, acceptsReplicas) {
 		mean := 0.0
 		for _, x := range v {
 			mean += x / float64(len(v))
