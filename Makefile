@@ -29,6 +29,9 @@ KAFKA ?= $(abspath compat/kafka/kafka)
 FUZZTIME ?= 20s
 COUNT ?= 1
 
+# Property tests draw the same cases in every run. RAPID_SEED=0 draws new ones.
+export RAPID_SEED ?= 1
+
 # The broker, its tests and vet share what is compiled.
 export CGO_ENABLED := 0
 export GOFLAGS := $(GOFLAGS) -trimpath
