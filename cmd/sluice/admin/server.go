@@ -210,4 +210,6 @@ func loopback(addr string) bool {
 type promErrors struct{ log *slog.Logger }
 
 // Println implements promhttp.Logger.
-func (p promErrors) Println(v ...any) { p.log.Warn("metrics scrape failed", "error", fmt.Sprint(v...)) }
+func (p promErrors) Println(v ...any) {
+	p.log.Warn("metrics scrape failed; some metrics are missing until a later scrape succeeds", "error", fmt.Sprint(v...))
+}

@@ -268,7 +268,8 @@ func (b *Broker) appendFailed(t *Topic, partition int32, err error) {
 	if t != nil {
 		name = t.Name
 	}
-	b.Log.Error("append failed", "topic", name, "partition", partition, "skipped", b.failedSkipped.Swap(0), "error", err)
+	b.Log.Error("append failed; the producer receives KAFKA_STORAGE_ERROR; check the disk and its free space",
+		"topic", name, "partition", partition, "skipped", b.failedSkipped.Swap(0), "error", err)
 }
 
 // committed is called once for each appended partition whose commit the request waits for.

@@ -44,7 +44,8 @@ func (b *Broker) metadata(r *Request) {
 		r.chargeAutoCreation(res)
 		failed := make(map[string]error)
 		if err != nil {
-			b.Log.Error("failed to auto-create topics; the client receives UNKNOWN_TOPIC_OR_PARTITION", "topics", missing, "error", err)
+			b.Log.Error("failed to auto-create topics; the client receives UNKNOWN_TOPIC_OR_PARTITION and may retry",
+				"topics", missing, "error", err)
 			for _, name := range missing {
 				failed[name] = kerr.UnknownTopicOrPartition
 			}

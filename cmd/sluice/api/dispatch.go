@@ -190,7 +190,7 @@ func (r *Request) readBody(body []byte) error {
 // for: the client itself sees only an end of file (lessons.md 1), and most come again at once.
 func (b *Broker) refuse(r *Request, why string) {
 	info := r.Info()
-	r.Conn.Warn(kmsg.NameForKey(r.Key), "request rejected, connection closed", "why", why, "client_id", r.ClientID,
-		"software", info.SoftwareName, "software_version", info.SoftwareVersion)
+	r.Conn.Warn(kmsg.NameForKey(r.Key), "request rejected, connection closed; check the client's version and settings",
+		"why", why, "client_id", r.ClientID, "software", info.SoftwareName, "software_version", info.SoftwareVersion)
 	r.Close(why)
 }

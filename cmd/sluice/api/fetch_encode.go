@@ -236,7 +236,8 @@ func (e *fetchEncoder) records(op *fetchOp, r *fetchResult, codeAt int) {
 	_, err := r.records.File.ReadAt(e.buf[at:], r.records.Pos)
 	r.records.Release()
 	if err != nil {
-		op.b.Log.Error("failed to read records for a fetch; check the disk", "topic", r.topic.Name, "partition", r.part.partition, "error", err)
+		op.b.Log.Error("failed to read records for a fetch; the consumer receives KAFKA_STORAGE_ERROR; check the disk",
+			"topic", r.topic.Name, "partition", r.part.partition, "error", err)
 		e.buf = e.buf[:before]
 		e.bytesLen(0)
 		r.code, r.records.Len = kerr.KafkaStorageError.Code, 0

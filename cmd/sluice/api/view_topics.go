@@ -25,7 +25,8 @@ func (b *Broker) openViews(t *Topic, filter string) bool {
 	} else {
 		var err error
 		if t.filter, err = selector.Compile(filter); err != nil {
-			b.Log.Error("failed to compile the view's filter; the view is unavailable on this broker", "topic", t.Name, "filter", filter, "error", err)
+			b.Log.Error("failed to compile the view's filter; the view is unavailable on this broker; upgrade the broker",
+				"topic", t.Name, "filter", filter, "error", err)
 			return false
 		}
 	}

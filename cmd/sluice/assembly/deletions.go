@@ -38,7 +38,7 @@ func (b *Broker) finishDeletions() error {
 		case deleted[id.Topic]:
 			gone = append(gone, id)
 		default:
-			b.o.Logger.Warn("no topic in the metadata owns this log; it stays on disk and is not served",
+			b.o.Logger.Warn("no topic in the metadata owns this log; it stays on disk and is not served; see docs/operations.md",
 				"partition", l.TP().String(), "topic_id", id.Topic.String())
 		}
 	}
@@ -56,7 +56,8 @@ func (b *Broker) setAsideStrays(specs []engine.Spec) {
 	}
 	for i := range specs {
 		if err := b.Store.SetAsideStray(specs[i].ID, specs[i].TP); err != nil {
-			b.o.Logger.Error("failed to set aside the log of an earlier topic", "partition", specs[i].TP.String(), "error", err)
+			b.o.Logger.Error("failed to set aside the log of an earlier topic; the new replica cannot open; check the disk",
+				"partition", specs[i].TP.String(), "error", err)
 		}
 	}
 }

@@ -81,7 +81,8 @@ func (q *eligibleQueue) finish(batch []engine.EligibleChange, applied []bool) {
 	}
 	log := q.c.b.o.Logger
 	if claimed > 0 {
-		log.Warn("two-replica partitions continue on this broker alone; new records have one copy", "partitions", claimed)
+		log.Warn("two-replica partitions continue on this broker alone; new records have one copy; check the other broker",
+			"partitions", claimed)
 	}
 	if restored > 0 {
 		log.Info("two-replica partitions have both replicas in sync", "partitions", restored)

@@ -24,7 +24,7 @@ func (n *Node) httpAccess(h config.HTTP) (admin.Access, error) {
 		MaxConns: int(n.config.Layers().BrokerNumber("sluice.http.max.connections")),
 	}
 	if authn.Required(static) && h.AllowAnonymous {
-		n.o.Logger.Warn("sluice.http.allow.anonymous=true: HTTP callers need no credentials, although Kafka clients do")
+		n.o.Logger.Warn("sluice.http.allow.anonymous=true: HTTP callers need no credentials, although Kafka clients do; unset it to require a login")
 	}
 	for _, addr := range h.Listeners {
 		if a.SASL && !strings.HasPrefix(addr, "https://") && !config.Local(addr) {

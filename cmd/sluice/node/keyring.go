@@ -104,7 +104,8 @@ func (k *keyring) refresh(l listenerKeys, force bool) {
 	settings := l.settings(k.config.Layers())
 	switch reloaded, err := l.Refresh(settings, force); {
 	case err != nil:
-		k.log.Error("failed to reload TLS key material; the previous keys and CAs stay in use", "listener", l.name, "error", err)
+		k.log.Error("failed to reload TLS key material; the previous keys and CAs stay in use; fix the files or settings",
+			"listener", l.name, "error", err)
 	case reloaded:
 		k.logLoaded(l)
 		for _, w := range settings.Warnings() {

@@ -58,7 +58,8 @@ func (n *Node) connLimitsOf(cfg *config.Broker) map[netip.Addr]int {
 		all := []string{host}
 		if _, err := netip.ParseAddr(host); err != nil {
 			if all, err = net.LookupHost(host); err != nil {
-				n.o.Logger.Warn("failed to resolve a host in max.connections.per.ip.overrides; its override is ignored", "host", host, "error", err)
+				n.o.Logger.Warn("failed to resolve a host in max.connections.per.ip.overrides; its override is ignored; fix the name or use an IP address",
+					"host", host, "error", err)
 			}
 		}
 		for _, a := range all {

@@ -86,7 +86,7 @@ func (k *keySet) load(ctx context.Context, previous *keySetState) {
 	if err != nil {
 		next.keys, next.failed = previous.keys, true
 		next.backoff = min(max(2*previous.backoff, k.minBackoff), k.maxBackoff)
-		k.logger.Warn("failed to load the OAuth signing keys; only tokens of the cached keys are accepted",
+		k.logger.Warn("failed to load the OAuth signing keys; only tokens of the cached keys are accepted until a retry succeeds",
 			"url", k.url.Redacted(), "cached", len(next.keys.PublicKeys), "error", err)
 	}
 	k.state.Store(next)

@@ -76,7 +76,8 @@ func (r *request) frame(p *page) *frame {
 func render[T *frame | *recordList](r *request, status int, name string, data T) {
 	var body bytes.Buffer
 	if err := templates().ExecuteTemplate(&body, name, data); err != nil {
-		r.console.o.Logger.Error("failed to render a console page", "route", r.http.Pattern, "error", err)
+		r.console.o.Logger.Error("failed to render a console page; the browser receives status 500; report this as a bug",
+			"route", r.http.Pattern, "error", err)
 		r.response = &response{http.StatusInternalServerError, []byte("The page could not be rendered. See the broker's log.\n")}
 		return
 	}

@@ -192,7 +192,7 @@ func isStop(err error) bool { return errors.As(err, new(*stopError)) }
 // failLocked takes a task from its fetcher. The next fetcher starts with a new cursor (M2).
 func (c *copier) failLocked(t *task, err error) {
 	if isStop(err) && (t.err == nil || t.err.Error() != err.Error()) {
-		c.r.log.Warn("a mirrored partition stopped copying", "partition", t.p.TP().String(), "error", err)
+		c.r.log.Warn("a mirrored partition stopped copying; see sluice mirror status", "partition", t.p.TP().String(), "error", err)
 	}
 	t.route, t.cursor, t.veto, t.verified, t.err = nil, nil, nil, false, err
 }

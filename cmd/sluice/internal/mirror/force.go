@@ -77,7 +77,7 @@ func (p *promotion) force(ctx context.Context, req *mirrors.Request) error {
 		return err
 	}
 	for _, n := range p.found { // the response may be lost
-		p.r.log.Warn("forced promotion", "note", n.String())
+		p.r.log.Warn("forced promotion; the topics may differ from the source; review the note", "note", n.String())
 	}
 	if _, err := p.survey(ctx, stepEnd); err != nil {
 		return err
