@@ -101,7 +101,8 @@ func (h *Home) create() {
 		err = fmt.Errorf("%s is not in the metadata after its creation", h.o.Topic)
 	}
 	if err != nil {
-		h.o.Logger.Warn("failed to create an internal topic; its coordinator is unavailable", "topic", h.o.Topic, "error", err)
+		h.o.Logger.Warn("failed to create an internal topic; its coordinator is unavailable; the next request tries again",
+			"topic", h.o.Topic, "error", err)
 		err = kafkaproto.Faultf(kerr.CoordinatorNotAvailable, "%s cannot be created: %v", h.o.Topic, err)
 	}
 	h.mu.Lock()

@@ -90,8 +90,8 @@ func (s *shard[In, Out]) loadSlice() {
 
 func (s *shard[In, Out]) loadFailed(err error) {
 	if s.loud() {
-		s.r.log.Error("failed to load a coordinator partition; its coordinator is unavailable", "partition", s.n, "offset", int64(s.load.pos),
-			"in_a_row", s.failures+1, "error", err)
+		s.r.log.Error("failed to load a coordinator partition; its coordinator is unavailable until a retry succeeds",
+			"partition", s.n, "offset", int64(s.load.pos), "in_a_row", s.failures+1, "error", err)
 	}
 	s.drop(err)
 	s.backOff()

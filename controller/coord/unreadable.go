@@ -49,7 +49,7 @@ func SkipUnreadable(items []string, topic string, open func(int32) (Log, error))
 	}
 }
 
-const skippedBySetting = "skipping unreadable records listed in sluice.coordinator.skip.unreadable"
+const skippedBySetting = "skipping unreadable records listed in sluice.coordinator.skip.unreadable; their state is lost; see docs/transactions.md"
 
 type skippingLog struct {
 	Log
@@ -72,7 +72,7 @@ func (s *shard[In, Out]) apply(offset kafkaproto.Offset, r *Record) {
 			delete(s.load.unreadable, string(r.Key))
 		}
 	case s.foreign(r):
-		s.skip("ignoring records that are not coordinator state", offset, err)
+		s.skip("ignoring records that are not coordinator state; no action is needed", offset, err)
 	case s.givenUp(offset):
 		s.skip(skippedBySetting, offset, err)
 	default:

@@ -72,7 +72,7 @@ func (s *snapshotState) arm(c *Controller, d time.Duration) {
 func (c *Controller) beginSnapshot(img *meta.Image) {
 	s := &c.snap
 	if err := c.cut.Roll(); err != nil {
-		c.logger.Warn("failed to roll the metadata log; its active segment keeps growing", "error", err)
+		c.logger.Warn("failed to roll the metadata log; its active segment keeps growing; retrying at the next snapshot", "error", err)
 	}
 	s.bytes, s.since, s.version = 0, time.Time{}, img.Version()
 	s.writing = make(chan written, 1)

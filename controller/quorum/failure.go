@@ -38,7 +38,7 @@ func (c *Controller) fail(cause error) {
 	}
 	c.failed = fmt.Errorf("%w: %w", ErrMetadataFailed, cause)
 	close(c.hasFailed)
-	c.logger.Error("cannot apply the cluster metadata; this broker must stop", "error", cause)
+	c.logger.Error("cannot apply the cluster metadata; this broker must stop; see docs/upgrades.md", "error", cause)
 	if c.o.OnFailed != nil {
 		c.o.OnFailed(c.failed)
 	}

@@ -110,7 +110,7 @@ func (c *Controller) append(r *round, requests []request) []request {
 	if builder.Len() > 0 {
 		a, err := c.appendBatch(builder, nowMs, img)
 		if err != nil {
-			c.logger.Error("cannot append to the metadata log", "error", err)
+			c.logger.Error("cannot append to the metadata log; metadata changes may fail; check the disk if this persists", "error", err)
 			for i := range batched {
 				batched[i].result, batched[i].err = nil, err
 			}

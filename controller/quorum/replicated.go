@@ -279,7 +279,7 @@ func (r *replicated) append(f *flight) {
 	}
 	a, err := r.p.Append(f.batch, engine.AppendOptions{Controller: true, NowMs: f.nowMs, Epoch: f.epoch})
 	if err != nil {
-		r.c.logger.Warn("cannot append to the metadata log", "error", err)
+		r.c.logger.Warn("cannot append to the metadata log; metadata changes may fail; check the disk if this persists", "error", err)
 		r.post(func() { r.core.appendFailed(f, err) })
 		return
 	}

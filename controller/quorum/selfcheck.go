@@ -169,7 +169,8 @@ func (s *selfCheck) finishRegistration(done func(error)) {
 			err = next.write(c.o.FS, c.o.Dir)
 		}
 		if err == nil {
-			c.logger.Warn("completed an unclean recovery", "partitions", len(s.file.Recovery.Survivors))
+			c.logger.Warn("completed an unclean recovery; acknowledged records may be lost; see docs/recovery.md",
+				"partitions", len(s.file.Recovery.Survivors))
 			s.file = next
 		}
 		done(err)

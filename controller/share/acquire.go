@@ -99,7 +99,7 @@ func (p *partition) lockRecords(member string, d *source.Demand) (a acquisition,
 
 func (p *partition) scan(now coord.Now, want int) {
 	if err := p.reader.Scan(p.window, p.limit(), now.Wall, want); err != nil && !errors.Is(err, kerr.OffsetOutOfRange) {
-		p.warn("failed to read the log; the share group receives no later records", "error", err)
+		p.warn("failed to read the log; the share group receives no later records until a retry succeeds", "error", err)
 		p.stall.scanErr, p.stall.scanUntil = err, now.Steady+scanRetryMs
 	}
 }
