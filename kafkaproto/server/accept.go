@@ -112,7 +112,7 @@ func (s *Server) admit(l *Listener, nc net.Conn) {
 	}
 	if why != refusedClosing {
 		s.observer.Refused(l, why)
-		s.strays.log(slog.LevelWarn, ip, "too many connections: new connection closed",
+		s.strays.log(slog.LevelWarn, ip, "too many connections: new connection closed; raise the limit or look for a connection leak",
 			"listener", l.Name, "peer", nc.RemoteAddr().String(), "limit", string(why))
 	}
 	_ = nc.Close()

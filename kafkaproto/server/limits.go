@@ -66,7 +66,7 @@ func (c *Conn) withinAddressRate() bool {
 	pause(delay, c.quit)
 	if !ok {
 		c.srv.observer.Refused(c.listener, RefusedRate)
-		c.stray(slog.LevelWarn, "closed a connection because its address exceeds the connection_creation_rate quota")
+		c.stray(slog.LevelWarn, "closed a connection because its address exceeds the connection_creation_rate quota; reuse connections or raise the quota")
 	}
 	return ok
 }
