@@ -122,7 +122,7 @@ func (j *Journal) extend() {
 	n, err := writeZeros(cur.f, cur.size, j.o.ExtendBytes)
 	cur.size += n
 	if err != nil {
-		j.tellFull("failed to preallocate journal space; check free disk space", err)
+		j.tellFull("failed to preallocate journal space; journal writes may fail; check free disk space", err)
 		return
 	}
 	j.mu.full = false
@@ -140,7 +140,8 @@ func (j *Journal) tellFull(what string, err error) {
 func (j *Journal) remove(w walFile) {
 	err := errors.Join(w.f.Close(), j.fs.Remove(path.Join(j.dir, walName(w.seq))))
 	if err != nil {
-		j.o.Logger.Warn("failed to remove an old journal file", "file", walName(w.seq), "error", err)
+		j.o.Logger.Warn("failed to remove an old journal file; it only takes disk space; the next start tries again",
+			"file", walName(w.seq), "error", err)
 	}
 }
 
@@ -171,7 +172,7 @@ func (j *Journal) makeReserve() {
 	j.mu.reserve, j.mu.reserveAt = size, 0
 	if err != nil {
 		j.mu.reserveAt = j.mu.pos + Pos(j.o.ExtendBytes/8)
-		j.tellFull("failed to create the journal's reserve file; check free disk space", err)
+		j.tellFull("failed to create the journal's reserve file; a full disk may block journal writes; check free disk space", err)
 	}
 }
 
@@ -194,7 +195,7 @@ func (j *Journal) adoptReserve() {
 		return
 	}
 	if err := j.fs.Remove(name); err != nil {
-		j.o.Logger.Warn("failed to remove an invalid journal reserve file", "error", err)
+		j.o.Logger.Warn("failed to remove an invalid journal reserve file; it is not used; check the disk", "error", err)
 	}
 }
 

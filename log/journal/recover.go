@@ -169,7 +169,8 @@ func (j *Journal) start(rec *recovery) error {
 	}
 	for _, seq := range rec.stale {
 		if err := j.fs.Remove(path.Join(j.dir, walName(seq))); err != nil {
-			j.o.Logger.Warn("failed to remove an old journal file", "file", walName(seq), "error", err)
+			j.o.Logger.Warn("failed to remove an old journal file; it only takes disk space; the next start tries again",
+				"file", walName(seq), "error", err)
 		}
 	}
 	j.extend()

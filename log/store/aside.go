@@ -71,7 +71,8 @@ func (s *Store) makeRoom() {
 		return
 	}
 	for _, dir := range s.aside.take(kafkaproto.PartitionID{}, true) {
-		s.log.Warn("removing a corrupt replica's data before the replica is rebuilt: the disk is nearly full", "directory", dir)
+		s.log.Warn("removing a corrupt replica's data before the replica is rebuilt: the disk is nearly full; free some disk space",
+			"directory", dir)
 		s.janitor.removeDirLater(dir, 0)
 	}
 }

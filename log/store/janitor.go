@@ -293,7 +293,8 @@ func (j *janitor) removeDirs(now time.Time) {
 	j.mu.Unlock()
 	for _, dir := range due {
 		if err := j.s.fs.RemoveAll(dir); err != nil {
-			j.s.log.Warn("failed to remove the directory of a deleted log; its disk space is not freed", "dir", dir, "error", err)
+			j.s.log.Warn("failed to remove the directory of a deleted log; its disk space is not freed; the next start tries again",
+				"dir", dir, "error", err)
 		}
 	}
 }
@@ -302,7 +303,8 @@ func (j *janitor) removeDirs(now time.Time) {
 func (j *janitor) checkpoints() {
 	for _, l := range j.s.Logs() {
 		if err := l.checkpoint(); err != nil {
-			j.s.log.Warn("failed to checkpoint a log; recovery after a crash may take longer", "partition", l.tp.String(), "error", err)
+			j.s.log.Warn("failed to checkpoint a log; recovery after a crash may take longer; check the disk",
+				"partition", l.tp.String(), "error", err)
 		}
 	}
 }

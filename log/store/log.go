@@ -220,7 +220,8 @@ func (l *Log) goOffline(err error) {
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		level = slog.LevelDebug
 	}
-	l.store.log.Log(context.Background(), level, "log is offline", "partition", l.tp.String(), "error", err)
+	l.store.log.Log(context.Background(), level, "log is offline; this replica rejects reads and writes; see docs/recovery.md",
+		"partition", l.tp.String(), "error", err)
 	l.tell(Event{Kind: Failed, Offset: l.EndOffset(), Err: err})
 }
 
@@ -291,7 +292,8 @@ func (l *Log) startSoloLocked() []journal.Record {
 	}
 	term := max(g.HardState.Term, g.LastTerm(), uint64(max(l.term.Load(), 0))) + 1
 	if term > math.MaxInt32 {
-		l.store.log.Error("leader epochs are exhausted; the partition cannot start a new term", "partition", l.tp.String())
+		l.store.log.Error("leader epochs are exhausted; the partition cannot start a new term; copy its records to a new topic",
+			"partition", l.tp.String())
 		return nil
 	}
 	hard := journal.HardState{Term: term, Vote: g.HardState.Vote, Commit: max(g.HardState.Commit,
@@ -336,7 +338,8 @@ func (l *Log) shut(err error) {
 	}
 	for _, s := range segs {
 		if err := s.Close(); err != nil {
-			l.store.log.Warn("failed to close a segment", "partition", l.tp.String(), "error", err)
+			l.store.log.Warn("failed to close a segment; synced records are unaffected; check the disk if this recurs",
+				"partition", l.tp.String(), "error", err)
 		}
 	}
 }

@@ -67,7 +67,8 @@ func (l *Log) writeSidecar(sc sidecar) {
 		fsys = l.store.fs
 	}
 	if err := l.putSidecar(fsys, sc); err != nil {
-		l.store.log.Warn("failed to write producer state; recovery will replay more of the log", "partition", l.tp.String(), "error", err)
+		l.store.log.Warn("failed to write producer state; recovery will replay more of the log; check the disk",
+			"partition", l.tp.String(), "error", err)
 	}
 }
 
@@ -164,7 +165,8 @@ func (l *Log) trimSidecars(ext string) {
 func (l *Log) removeSidecar(end kafkaproto.Offset, ext string) {
 	err := l.store.fs.Remove(path.Join(l.dir, sidecarName(end, ext)))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		l.store.log.Warn("failed to remove old producer state", "partition", l.tp.String(), "error", err)
+		l.store.log.Warn("failed to remove old producer state; the file stays on disk; check the disk",
+			"partition", l.tp.String(), "error", err)
 	}
 }
 
@@ -263,7 +265,8 @@ func (l *Log) importProducers(state *producer.State, start,
 func (l *Log) writeEpochs() {
 	l.epochsQueued.Store(false) // a change from here on is written again
 	if err := segment.WriteEpochs(l.store.fs, l.dir, l.keptEpochs()); err != nil {
-		l.store.log.Warn("failed to write the leader epoch checkpoint; check the disk", "partition", l.tp.String(), "error", err)
+		l.store.log.Warn("failed to write the leader epoch checkpoint; the file is stale until its next write; check the disk",
+			"partition", l.tp.String(), "error", err)
 	}
 }
 

@@ -60,7 +60,7 @@ func (s *space) refresh(st *Store, now time.Time) {
 	}
 	free, err := st.fs.Free(st.o.Dir)
 	if err != nil {
-		st.log.Warn("failed to read free disk space; a nearly full disk may go undetected", "error", err)
+		st.log.Warn("failed to read free disk space; a nearly full disk may go undetected until a retry succeeds", "error", err)
 		return
 	}
 	s.written.Store(0)

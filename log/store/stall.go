@@ -126,7 +126,7 @@ func (w *stalls) look() {
 		}
 	case was != nil:
 		w.now.Store(nil)
-		w.s.log.Warn("the disk is responding again", "after_ms", now-was.sinceMs)
+		w.s.log.Warn("the disk is responding again; writes continue", "after_ms", now-was.sinceMs)
 	}
 }
 

@@ -253,7 +253,8 @@ func (c *scrubber) scrub() error {
 			case kafkaproto.IsCorrupt(err):
 				_ = l.readFailed(err)
 			default:
-				c.s.log.Warn("failed to scrub a segment; check the disk", "partition", l.tp.String(), "error", err)
+				c.s.log.Warn("failed to scrub a segment; corruption in it may go undetected; check the disk",
+					"partition", l.tp.String(), "error", err)
 			}
 		}
 	}

@@ -142,7 +142,8 @@ func (s *Set) saveAll() {
 	}
 	if alive != nil {
 		if err := s.sweep(alive); err != nil {
-			s.o.Logger.Warn("failed to remove the files of deleted views", "error", err)
+			s.o.Logger.Warn("failed to remove the files of deleted views; they only take disk space; check the disk if this recurs",
+				"error", err)
 		}
 	}
 }

@@ -173,7 +173,8 @@ func (c *Cleaner) failed(l Log, err error) bool {
 		_ = l.ReadFailed(err)
 		return true
 	}
-	c.env.Logger.Warn("failed to compact a log; obsolete records remain", "partition", l.TP().String(), "error", err)
+	c.env.Logger.Warn("failed to compact a log; obsolete records remain; free disk space, or fix the cause and restart the broker",
+		"partition", l.TP().String(), "error", err)
 	if vfs.IsNoSpace(err) && !errors.Is(err, ErrSwapped) {
 		return false
 	}

@@ -151,6 +151,7 @@ func (k *Indexer) abandon(l *Log) {
 		return
 	}
 	if err := b.w.Abort(); err != nil {
-		k.env.Logger.Warn("failed to discard an incomplete key index", "partition", b.l.TP().String(), "error", err)
+		k.env.Logger.Warn("failed to discard an incomplete key index; the file is unused and the next start removes it",
+			"partition", b.l.TP().String(), "error", err)
 	}
 }

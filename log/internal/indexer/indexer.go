@@ -178,7 +178,8 @@ func (k *Indexer) clear(l *Log) {
 	l.HasFiles.Store(false)
 	for _, seg := range l.SegmentList() {
 		if err := seg.ForgetKeys(); err != nil {
-			k.env.Logger.Warn("failed to remove an unused key index", "partition", l.TP().String(), "error", err)
+			k.env.Logger.Warn("failed to remove an unused key index; it only takes disk space; the next start tries again",
+				"partition", l.TP().String(), "error", err)
 		}
 	}
 }
@@ -320,7 +321,8 @@ func (k *Indexer) makeRoom(logs []*Log) {
 	}
 	table.rolled = true
 	if err := oldest.Roll(); err != nil {
-		k.env.Logger.Warn("failed to roll a segment to free key index memory", "partition", oldest.TP().String(), "error", err)
+		k.env.Logger.Warn("failed to roll a segment to free key index memory; the memory stays in use until the next roll; check the disk",
+			"partition", oldest.TP().String(), "error", err)
 	}
 }
 

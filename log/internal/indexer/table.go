@@ -193,7 +193,8 @@ func (l *Log) keysDamaged(seg *segment.Segment, err error) {
 	l.indexer.env.Logger.Warn("key index is unusable; lookups scan the segment until the index is rebuilt", "partition",
 		l.TP().String(), "segment", int64(seg.BaseOffset()), "error", err)
 	if err := seg.ForgetKeys(); err != nil {
-		l.indexer.env.Logger.Warn("failed to remove a corrupt key index", "partition", l.TP().String(), "error", err)
+		l.indexer.env.Logger.Warn("failed to remove a corrupt key index; it is unused and the rebuilt index replaces it",
+			"partition", l.TP().String(), "error", err)
 	}
 	l.indexer.Look(l)
 }
