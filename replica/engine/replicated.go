@@ -325,7 +325,8 @@ func (r *replicated) stepAll(after *after) {
 			continue
 		}
 		if err := r.g.Step(&s.msgs[i]); err != nil {
-			r.e.log.Warn("rejected a Raft message", "partition", r.p.tp.String(), "replica", s.msgs[i].Raft.From, "error", err)
+			r.e.log.Warn("rejected a Raft message; Raft treats it as lost and retries; check the sender if this persists",
+				"partition", r.p.tp.String(), "replica", s.msgs[i].Raft.From, "error", err)
 		}
 	}
 	for _, f := range s.calls {

@@ -170,7 +170,8 @@ func (r *replicated) fetch(m pb.Message) {
 			}
 			m.Snapshot = snap
 			if err := g.StepSnapshot(m, staged); err != nil {
-				r.e.log.Warn("rejected a Raft snapshot", "partition", r.p.tp.String(), "error", err)
+				r.e.log.Warn("rejected a Raft snapshot; the replica lags until the leader retries",
+					"partition", r.p.tp.String(), "error", err)
 			}
 		})
 	})

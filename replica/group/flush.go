@@ -68,7 +68,8 @@ func (g *Group) Flush() Output {
 	}
 	if g.staged != nil && len(g.blocked) == 0 {
 		if err := g.staged.Discard(); err != nil {
-			g.logger.Warn("failed to discard a staged snapshot", "partition", g.log.TP().String(), "error", err)
+			g.logger.Warn("failed to discard a staged snapshot; its files only take disk space; check the disk",
+				"partition", g.log.TP().String(), "error", err)
 		}
 		g.staged = nil
 	}
@@ -354,7 +355,7 @@ func (g *Group) saveConf() {
 	t, err := g.log.SaveConf(g.confIndex, g.conf)
 	if err != nil {
 		t = notSaved
-		g.logger.Warn("failed to save the Raft configuration; check the disk", "partition", g.log.TP().String(), "error", err)
+		g.logger.Warn("failed to save the Raft configuration; retrying; check the disk", "partition", g.log.TP().String(), "error", err)
 	}
 	g.confAt = t
 }

@@ -137,7 +137,8 @@ func (m *Member) handOn(out *liveness.Output) {
 			m.log.Info("broker is up", "node", p.Node)
 			m.engine.BrokerUp(p.Node)
 		} else {
-			m.log.Warn("broker is down", "node", p.Node, "reason", p.Reason.String())
+			m.log.Warn("broker is down; its replicas are unavailable; if this is unplanned, check the broker and the network",
+				"node", p.Node, "reason", p.Reason.String())
 			m.engine.BrokerDown(p.Node)
 		}
 	}
@@ -257,7 +258,8 @@ func (m *Member) Unreachable(to kafkaproto.NodeID, id kafkaproto.PartitionID) {
 func (m *Member) Liveness(from kafkaproto.NodeID, b []byte) {
 	m.with(func(l *liveness.Machine) {
 		if err := l.Receive(m.o.Clock.Now(), from, b); err != nil {
-			m.log.Warn("rejected an invalid heartbeat", "from", from, "error", err)
+			m.log.Warn("rejected an invalid heartbeat; the sender may be reported as down; check that it runs a compatible release",
+				"from", from, "error", err)
 		}
 	})
 }

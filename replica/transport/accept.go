@@ -121,7 +121,7 @@ func (in *inbound) run() {
 	if err != nil && t.ctx.Err() == nil && !errors.Is(err, io.EOF) && t.strays.first(in.raw.RemoteAddr()) {
 		var why refusal
 		errors.As(err, &why)
-		t.opt.Logger.Log(t.ctx, why.level(slog.LevelWarn), "a connection to the controller listener was rejected",
+		t.opt.Logger.Log(t.ctx, why.level(slog.LevelWarn), "a connection to the controller listener was rejected; check the caller's port, cluster and security settings",
 			"remote", in.raw.RemoteAddr().String(), "error", err)
 	}
 }
