@@ -32,7 +32,8 @@ func (t *Transactions) reconcile() {
 	<-done
 	log := t.o.Logger.With("component", "transactions")
 	if unread != nil {
-		log.Error("failed to read the whole transaction log; completed transactions may stay open", "error", unread)
+		log.Error("failed to read the whole transaction log; completed transactions may stay open; see docs/transactions.md",
+			"error", unread)
 	}
 	for i, o := range open {
 		if fates[i] == coordinator.Live || fates[i] == coordinator.Unheard && unread != nil {

@@ -69,7 +69,8 @@ func (w *Writer) writeForClient(ctx context.Context, tp kafkaproto.TopicPartitio
 		}
 		switch {
 		case err != nil:
-			w.log.Warn("rejected a client's transaction marker", "partition", tp.String(), "producer_id", int64(m.Producer.ID), "error", err)
+			w.log.Warn("rejected a client's transaction marker; the transaction may still be open; see sluice txn list",
+				"partition", tp.String(), "producer_id", int64(m.Producer.ID), "error", err)
 			return err
 		case verdict == coordinator.MarkerAborts:
 			return w.awaitEnd(ctx, p, cuts, state)
