@@ -43,11 +43,13 @@ func (r *reading) checkKeys() {
 				continue
 			}
 			if variableLine.MatchString(name + " " + layer.Values[name]) {
+				r.explain(slices.Collect(maps.Keys(layer.Values))...)
 				r.rejectf("%s holds KAFKA_ variables instead of properties: put them in the broker's environment", layer.Name)
 				break
 			}
 			for _, key := range criticalKeys {
 				if skeleton(key) == skeleton(name) && r.get(key) == "" {
+					r.explain(name)
 					r.rejectf("%s: unknown key %+q would leave %s at its default: write it as %[3]s", layer.Name, name, key)
 				}
 			}
@@ -72,10 +74,12 @@ func (r *reading) checkValues(s *config.Static) {
 		}
 	}
 	if dir := s.Get("metadata.log.dir"); dir != "" && dir != s.Get("log.dirs") {
+		r.explain("metadata.log.dir")
 		r.warnf("metadata.log.dir", "metadata.log.dir is not used: the metadata log is stored in the data directory")
 	}
 	for _, key := range []string{"create.topic.policy.class.name", "alter.config.policy.class.name"} {
 		if s.Get(key) != "" {
+			r.explain(key)
 			r.warnf(key, "%s is NOT ENFORCED because Java classes cannot be loaded: restrict these requests with ACLs", key)
 		}
 	}
@@ -111,7 +115,9 @@ func (r *reading) checkReplication(s *config.Static) {
 			wanted = append(wanted, key+"="+value)
 		}
 	}
-	switch key, reason := r.unusedClusterSetting(s); {
+	key, reason := r.unusedClusterSetting(s)
+	r.explain(key)
+	switch {
 	case key != "" && len(wanted) > 0:
 		r.rejectf("%s %s, so this broker would run as a single node with one replica despite %s: %s; for a single node, remove %[1]s",
 			key, reason, strings.Join(wanted, ", "), fix)

@@ -55,6 +55,7 @@ func (r *reading) translateImages() {
 			"partitions, replicas and cleanup policy: run sluice topic create")
 	}
 	if r.in.Getenv("KAFKA_CLIENT_USERS") != "" {
+		r.explain("client.users", "client.passwords")
 		r.warnf("", "KAFKA_CLIENT_USERS creates no users here: use --add-scram, or sasl.jaas.config for PLAIN")
 	}
 }
@@ -105,8 +106,9 @@ func (r *reading) translateSecrets(env config.Layer) {
 	}
 }
 
+// variable is the inverse of config.FromEnv.
 func variable(key string) string {
-	return "KAFKA_" + strings.ToUpper(strings.ReplaceAll(key, ".", "_"))
+	return "KAFKA_" + strings.ToUpper(strings.NewReplacer(".", "_", "_", "__", "-", "___").Replace(key))
 }
 
 // checkImageDefaults rejects an environment that relies on an image's default where Sluice has another.

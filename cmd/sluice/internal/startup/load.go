@@ -53,7 +53,7 @@ func Load(in Input) (Result, error) {
 		r.checkReplication(result.Static)
 		r.checkImageDefaults(result.Static)
 	}
-	result.Warnings = slices.Concat(result.Warnings, r.warnings, linkedPartitions(result.Dir))
+	result.Warnings = slices.Concat(r.refine(result.Warnings), r.warnings, linkedPartitions(result.Dir))
 	if !exists(result.Dir, MarkerFile) {
 		if literal, ok := r.literal(configuredDir); ok {
 			literal.Warnings = append(literal.Warnings, linkedPartitions(literal.Dir)...)
@@ -95,7 +95,7 @@ func (r *reading) literal(configuredDir string) (Result, bool) {
 	untranslated := newReading(r.in)
 	untranslated.checkValues(result.Static)
 	untranslated.checkReplication(result.Static)
-	result.Warnings = append(result.Warnings, untranslated.warnings...)
+	result.Warnings = append(untranslated.refine(result.Warnings), untranslated.warnings...)
 	for _, problem := range untranslated.problems {
 		if !slices.Contains(differences, problem.Error()) {
 			differences = append(differences, problem.Error())
@@ -139,6 +139,7 @@ type reading struct {
 	layers     []config.Layer
 	bitnami    bool
 	translated []string // keys whose value differs from the literal reading
+	explained  []string // unknown or inert keys that have a specific warning or error
 	problems   []error
 	warnings   []config.Warning
 }
