@@ -1,10 +1,19 @@
 // Package kafkaproto is the wire: the names, numbers and errors of Kafka's protocol that every
 // layer above shares. It imports nothing of ours.
 //
-//	kafkaproto         ids, error classes
-//	kafkaproto/clock   time as an interface
-//	kafkaproto/batch   record batch v2: view, check, patch, build, compress
-//	kafkaproto/server  listeners and connections
+//	kafkaproto           ids, error classes
+//	kafkaproto/ask       FindRecords and its client: lookup by key, id or offset
+//	kafkaproto/batch     record batch v2: view, check, patch, build, compress
+//	kafkaproto/clock     time as an interface
+//	kafkaproto/feature   the feature level, which gates disk and peer formats
+//	kafkaproto/memory    the memory budget for decoding and decompression
+//	kafkaproto/mirrors   the Mirrors API and its client
+//	kafkaproto/phases    protocol additions for two-phase commit (KIP-939)
+//	kafkaproto/ports     free ports for tests
+//	kafkaproto/seen      partition reassignments conditional on the observed replicas
+//	kafkaproto/server    listeners and connections
+//	kafkaproto/testcert  CAs and certificates for tests
+//	kafkaproto/tier      iteration counts of randomized tests
 //
 // Invariants:
 //

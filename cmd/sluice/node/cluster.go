@@ -27,7 +27,7 @@ import (
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
-// cluster is what a broker with peers has beside the rest (N4):
+// cluster is what a broker with peers has beside the rest:
 //
 //	listener for peers ► founding (which cluster?) ► store ► member, engine ► metadata's group ► enrolled
 type cluster struct {
