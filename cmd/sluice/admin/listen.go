@@ -46,7 +46,7 @@ func (s *Server) listen(addr, setting string) (net.Listener, error) {
 	switch l, err := net.Listen("tcp", addr); {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return nil, inUseError{fmt.Errorf("HTTP address %s is in use by another process: give "+
-			"%s a free address, or nothing to do without metrics and health", addr, setting)}
+			"%s a free address, or an empty value to disable metrics and health", addr, setting)}
 	case err != nil:
 		return nil, fmt.Errorf("HTTP address %s (%s) cannot be bound: %w", addr, setting, err)
 	case encrypted:

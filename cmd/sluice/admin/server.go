@@ -131,15 +131,15 @@ const index = `sluice: a log broker that speaks Kafka's protocol
 
 /                  the web console, in a browser
 /metrics           Prometheus metrics
-/livez             200 while the process answers
+/livez             200 while the process responds
 /readyz            200 while clients are served
 /readyz?verbose    the same, with each check
 /api/v1/openapi.yaml      all routes, including /api/v1/topics, /api/v1/groups and /api/v1/cluster
-/api/v1/safe-to-restart   200 while this broker can be stopped (?node=N: another), else 409 and why
+/api/v1/safe-to-restart   200 while this broker can be stopped (?node=N: another), else 409 with the reason
 /api/v1/transactions      transactional ids (?state=prepared: those that wait for their second phase)
 /api/v1/transactions/ID   one of them; POST .../prepare and .../complete are the two phases
 /api/v1/topics/TOPIC/keys/KEY                  the newest record with a key (?mode=all: every version)
-/api/v1/topics/TOPIC/keys?key=KEY              the same, for keys that cannot stand in a path
+/api/v1/topics/TOPIC/keys?key=KEY              the same, for keys that are not valid in a path
 /api/v1/topics/TOPIC/partitions/P/records/OFFSET  the record at an offset
 /api/v1/messages/ID                            the record with an id
 /debug/pprof/      Go profiles, for loopback peers

@@ -128,7 +128,7 @@ func TestAddressInUse(t *testing.T) {
 	s := testServer([]string{"127.0.0.1:0", addr}, nil)
 	err = s.Start()
 	want := "HTTP address " + addr + " is in use by another process: give sluice.http.listeners a free " +
-		"address, or nothing to do without metrics and health"
+		"address, or an empty value to disable metrics and health"
 	if err == nil || err.Error() != want {
 		t.Errorf("%v; want %s", err, want)
 	}

@@ -309,7 +309,7 @@ func TestHTTPPortInUse(t *testing.T) {
 	}
 	sentence := func(addr string) string {
 		return "HTTP address " + addr + " is in use by another process: give sluice.http.listeners a free " +
-			"address, or nothing to do without metrics and health"
+			"address, or an empty value to disable metrics and health"
 	}
 	var log output
 	n, err := start(t, t.TempDir(), &log, nil)
