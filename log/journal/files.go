@@ -36,7 +36,7 @@ func (j *Journal) begin(seq uint64) error {
 		if w.size > 0 { // only zeros stand in it: where it stays, recovery takes it away
 			_ = j.fs.Remove(name)
 		}
-		return fmt.Errorf("make %s: %w", walName(seq), err)
+		return fmt.Errorf("create %s: %w", walName(seq), err)
 	}
 	w.f = f
 	if err := j.writeCheckpoint(&w); err != nil {
