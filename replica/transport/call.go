@@ -180,7 +180,7 @@ func (in *inbound) call(b []byte) error {
 	in.mu.Unlock()
 	if twice {
 		cancel()
-		return in.fail("call %d was made twice", id)
+		return in.fail("duplicate call id %d", id)
 	}
 	in.jobs.Add(1)
 	go func() {
