@@ -175,12 +175,13 @@ func (m *Member) advance() {
 
 // SetPeers says who the other brokers are.
 func (m *Member) SetPeers(peers map[kafkaproto.NodeID]transport.Peer) {
-	m.o.Transport.SetPeers(peers)
 	nodes := make([]kafkaproto.NodeID, 0, len(peers))
 	for n := range peers {
 		nodes = append(nodes, n)
 	}
 	m.with(func(l *liveness.Machine) { l.SetPeers(m.o.Clock.Now(), nodes) })
+	// The transport comes second. It reports each connection once, and the machine ignores unknown peers.
+	m.o.Transport.SetPeers(peers)
 }
 
 // Leadership takes the engine's news of a partition (engine.Options.OnLeadership).
