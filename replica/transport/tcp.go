@@ -38,8 +38,9 @@ type TCP struct {
 		cluster string
 		node    kafkaproto.NodeID
 		peers   map[kafkaproto.NodeID]*peer
-		waiting map[*inbound]struct{} // in their handshake, at most maxWaiting
-		order   []*inbound            // of waiting, the oldest first
+		closing map[kafkaproto.NodeID]*peer // removed, and may still report PeerDown
+		waiting map[*inbound]struct{}       // in their handshake, at most maxWaiting
+		order   []*inbound                  // of waiting, the oldest first
 		inbound map[inboundKey]*inbound
 		latest  map[kafkaproto.NodeID]uint64 // incarnation
 		level   feature.Level                // finalized; 0 if unknown
@@ -71,6 +72,7 @@ func NewTCP(opt Options) (*TCP, error) {
 	t.locator.seeds = map[string]seedState{}
 	t.mu.cluster, t.mu.node = opt.ClusterID, opt.Node
 	t.mu.peers = map[kafkaproto.NodeID]*peer{}
+	t.mu.closing = map[kafkaproto.NodeID]*peer{}
 	t.mu.waiting = map[*inbound]struct{}{}
 	t.mu.inbound = map[inboundKey]*inbound{}
 	t.mu.latest = map[kafkaproto.NodeID]uint64{}
@@ -123,17 +125,17 @@ func (t *TCP) SetPeers(peers map[kafkaproto.NodeID]Peer) {
 		return
 	}
 	t.raiseLevelLocked(peers)
-	gone := map[kafkaproto.NodeID]*peer{}
+	maps.DeleteFunc(t.mu.closing, func(_ kafkaproto.NodeID, p *peer) bool { return p.running.Load() == 0 })
 	for id, p := range t.mu.peers {
 		if want, ok := peers[id]; !ok || want.Addr != p.Addr || id == t.mu.node {
 			p.cancel()
-			gone[id] = p
+			t.mu.closing[id] = p
 			delete(t.mu.peers, id)
 		}
 	}
 	for id, want := range peers {
 		if id != t.mu.node && t.mu.peers[id] == nil {
-			t.mu.peers[id] = t.newPeer(id, want, gone[id])
+			t.mu.peers[id] = t.newPeer(id, want, t.mu.closing[id])
 		}
 	}
 	var unsure []*inbound
