@@ -85,6 +85,7 @@ func (t *target) Prepare(p *commit.Plan) bool {
 		return false
 	}
 	t.mark = l.markLocked()
+	p.Bytes, m.tail.awaited = p.Bytes+m.tail.awaited, 0
 	p.Journal = p.Journal || record
 	p.Segments = append(p.Segments, m.unsynced...)
 	if m.dirDirty {

@@ -19,6 +19,8 @@ const (
 	// maxTailBytes is the most that one log puts into the write-ahead log in one round. Above it, writing the bytes
 	// twice costs more than syncing the segment.
 	maxTailBytes = 96 << 10
+	// maxSaturatedTailBytes replaces maxTailBytes while the disk has no bandwidth to spare.
+	maxSaturatedTailBytes = 4 << 10
 	// maxBufferedBytes limits the tails of all logs together.
 	maxBufferedBytes = 8 << 20
 )
@@ -33,11 +35,12 @@ type writeAhead struct {
 
 // walTail is a copy of what was appended to a log since the last commit round. The log's mu guards it.
 type walTail struct {
-	buf    *bytebufferpool.ByteBuffer // nil if empty
-	file   *walSegment
-	pos    int64             // of buf in the segment
-	from   kafkaproto.Offset // the log end before buf
-	bypass bool              // an append was not copied, so the next round syncs the segment
+	buf     *bytebufferpool.ByteBuffer // nil if empty
+	file    *walSegment
+	pos     int64             // of buf in the segment
+	from    kafkaproto.Offset // the log end before buf
+	awaited int64             // bytes that wait for the next round, copied or not
+	bypass  bool              // an append was not copied, so the next round syncs the segment
 }
 
 func newWriteAhead(s *Store) *writeAhead {
@@ -58,6 +61,10 @@ func (s *Store) enableWAL(format feature.Level) {
 // not awaited is left to the background sync. The caller holds mu.
 func (l *Log) copyToTailLocked(b []byte, pos int64, awaited bool) {
 	w, t := l.store.wal, &l.mu.tail
+	size := int64(len(b))
+	if awaited {
+		t.awaited += size
+	}
 	if t.bypass || !w.enabled.Load() {
 		return
 	}
@@ -67,8 +74,11 @@ func (l *Log) copyToTailLocked(b []byte, pos int64, awaited bool) {
 			t.file = &walSegment{l.store, l.mu.active}
 		}
 	}
-	size := int64(len(b))
-	if !awaited || t.file.seg != l.mu.active || pos+size-t.pos > maxTailBytes || w.buffered.Load()+size > maxBufferedBytes {
+	limit := int64(maxTailBytes)
+	if l.store.committer.Saturated() {
+		limit = maxSaturatedTailBytes
+	}
+	if !awaited || t.file.seg != l.mu.active || pos+size-t.pos > limit || w.buffered.Load()+size > maxBufferedBytes {
 		l.dropTailLocked()
 		t.bypass = true
 		return

@@ -61,6 +61,7 @@ type Committer struct {
 	o          Options
 	wake, done chan struct{}
 	stopping   atomic.Bool
+	saturated  atomic.Bool
 	syncer     syncer
 	points     recoveryPoints
 
@@ -73,6 +74,7 @@ type Committer struct {
 	// Only Round uses the following fields.
 	spare []*Member
 	plan  Plan
+	load  saturation
 	timer clock.Timer
 	armed atomic.Bool // the timer clears it
 }
@@ -227,6 +229,7 @@ func (c *Committer) commit(members []*Member) error {
 	if err := c.syncer.sync(&c.plan); err != nil {
 		return c.o.Fail(fmt.Errorf("sync: %w", err))
 	}
+	c.saturated.Store(c.load.observe(c.o.Clock.Steady(), c.plan.Bytes))
 	if c.plan.Journal {
 		c.points.unsyncedSince = time.Time{}
 	}
@@ -249,6 +252,9 @@ func (c *Committer) armTimer() {
 		c.Wake()
 	})
 }
+
+// Saturated reports whether disk bandwidth limited the recent rounds.
+func (c *Committer) Saturated() bool { return c.saturated.Load() }
 
 // Syncs returns the number of rounds that synced anything, and their total time.
 func (c *Committer) Syncs() (rounds int64, took time.Duration) {

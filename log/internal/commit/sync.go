@@ -33,6 +33,8 @@ type Plan struct {
 	Journal  bool
 	// Logged is the number of entries that were added to the write-ahead log.
 	Logged int
+	// Bytes is the size of the appends that clients or leaders wait for.
+	Bytes int64
 }
 
 func (p *Plan) reset() {
