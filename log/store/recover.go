@@ -176,7 +176,7 @@ func (s *Store) openJournal(hasLogs bool) (*opening, error) {
 		if aside != nil {
 			return nil, fmt.Errorf("set corrupt journal aside: %w", aside)
 		}
-		s.log.Error("the journal is corrupt; leader epochs are rebuilt from the logs", "error",
+		s.log.Error("the journal is corrupt; leader epochs are rebuilt from the logs; check the disk and see docs/recovery.md", "error",
 			err, "kept", names)
 		if j, _, err = journal.Open(s.fs, dir, s.journalOptions()); err != nil {
 			return nil, fmt.Errorf("begin new journal: %w", err)
@@ -186,7 +186,7 @@ func (s *Store) openJournal(hasLogs bool) (*opening, error) {
 		}
 		o.lost = true
 	} else if state.Fresh && hasLogs {
-		s.log.Error("the journal is missing; leader epochs are rebuilt from the logs")
+		s.log.Error("the journal is missing; leader epochs are rebuilt from the logs; see docs/recovery.md")
 		o.lost = true
 	}
 	s.journal = j

@@ -165,7 +165,7 @@ func (s *Store) replayWAL(logs []logDir, clean bool) error {
 			return err
 		}
 		if n := len(report.Corrupt); n > 0 {
-			s.log.Error("the write-ahead log is corrupt; partitions that lack records below their recovery point go offline",
+			s.log.Error("the write-ahead log is corrupt; partitions that lack records below their recovery point go offline; see docs/recovery.md",
 				"error", report.Corrupt[0], "ranges", n)
 		}
 		if report.Entries > 0 {

@@ -39,7 +39,7 @@ func (r *recoveryPoints) write(p *Plan) {
 	if len(r.queue) > 0 && now.Sub(r.written) >= PointInterval {
 		r.written = now
 		if wrote, err := r.appendQueued(); err != nil {
-			r.o.Logger.Warn("failed to write recovery points; the next start will scan more", "error", err)
+			r.o.Logger.Warn("failed to write recovery points; the next start will scan more; check the disk", "error", err)
 		} else if wrote && r.unsyncedSince.IsZero() {
 			r.unsyncedSince = now
 		}

@@ -194,7 +194,7 @@ func (l *Log) commitLocked() error {
 	_, err := f.WriteAt(frame, f.end)
 	f.end += size
 	if err != nil { // a copy-on-write file system needs free space even to overwrite
-		l.o.Logger.Warn("failed to write to the write-ahead log; syncing segments directly", "error", err)
+		l.o.Logger.Warn("failed to write to the write-ahead log; syncing segments directly; check the disk", "error", err)
 		f.broken = true
 		l.kick()
 		return l.failLocked(l.syncAtOnce(m.pending))
