@@ -120,7 +120,7 @@ func (c *Conn) readSize() (int, error) {
 		}
 	}
 	if limit := int(c.maxFrame.Load()); size < 0 || size > limit {
-		return 0, &refusedError{RefusedSize, "request size out of bounds: connection closed",
+		return 0, &refusedError{RefusedSize, "request size out of bounds: connection closed; check the client and socket.request.max.bytes",
 			[]any{"bytes", size, "limit", limit, "first", strconv.Quote(string(first[:]))}}
 	}
 	f.r += 4
@@ -328,7 +328,7 @@ func (c *Conn) outOfPatience() error {
 	case f.within && f.gained >= stallBytes:
 		f.since, f.gained = now, 0
 	case f.within:
-		return &refusedError{RefusedStalled, "request stalled: connection closed",
+		return &refusedError{RefusedStalled, "request stalled: connection closed; check the client and the network",
 			[]any{"timeout", d}}
 	case open > 0:
 		f.since = now
@@ -385,7 +385,7 @@ func (c *Conn) handshakeFailed(err error) {
 	if report := c.srv.opt.OnHandshakeFailure; report != nil {
 		report(c, why)
 	}
-	c.stray(slog.LevelWarn, "TLS handshake failed: connection closed", "error", why)
+	c.stray(slog.LevelWarn, "TLS handshake failed: connection closed; check the client's TLS settings", "error", why)
 }
 
 // remoteIP is the address that limits and log lines count by.

@@ -173,7 +173,7 @@ func (r *Request) finish(state requestState, p Payload, reason string) {
 	c.mu.Lock()
 	if r.state != stateOpen {
 		c.mu.Unlock()
-		panic(fmt.Sprintf("server: a request of connection %d is answered twice", c.id))
+		panic(fmt.Sprintf("server: a request of connection %d has two responses", c.id))
 	}
 	r.state, r.payload = state, p
 	cut := c.mu.cut

@@ -142,10 +142,11 @@ func (c *Conn) writeFailed(err error) {
 	var short *shortFileError
 	switch {
 	case errors.As(err, &short):
-		c.srv.logger.Error("failed to read a file range for a response: connection closed", "peer", c.RemoteAddr().String(), "error", err)
+		c.srv.logger.Error("failed to read a file range for a response: connection closed; check the disk",
+			"peer", c.RemoteAddr().String(), "error", err)
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		c.srv.observer.Refused(c.listener, RefusedStuck)
-		c.stray(slog.LevelWarn, "client is not reading its responses: connection closed",
+		c.stray(slog.LevelWarn, "client is not reading its responses: connection closed; check the client and the network",
 			"timeout", c.srv.opt.WriteTimeout)
 		if t, ok := c.raw.(*net.TCPConn); ok {
 			_ = t.SetLinger(0) // else the kernel keeps what is unsent for minutes
