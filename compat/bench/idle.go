@@ -36,6 +36,10 @@ func (c idleCase) size() int   { return c.brokers }
 
 func (c idleCase) run(t *table, systems []*system, s settings) error {
 	sys := systems[0]
+	// Internal topics of earlier loads would count towards the partition limit that ulimit -n sets.
+	if err := sys.recreate(); err != nil {
+		return err
+	}
 	heap, cpu, back := [][]float64{nil}, [][]float64{nil}, [][]float64{nil}
 	before, err := sys.heap()
 	if err != nil {

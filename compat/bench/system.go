@@ -22,9 +22,10 @@ import (
 
 // system is what a load goes to: one broker, or several that are a cluster.
 type system struct {
-	name    string
-	brokers []*broker
-	login   login
+	name     string
+	brokers  []*broker
+	login    login
+	dataDirs []string // of Sluice's brokers
 }
 
 // newSluice prepares brokers of the binary at path, each with its data in one of the directories. with
@@ -43,8 +44,9 @@ func newSluice(path, dir string, data []string, with string) (*system, error) {
 	for i, d := range data {
 		b := &broker{name: fmt.Sprint("sluice ", i+1), address: at(i, 0), http: at(i, 2), argv: []string{path, "serve"},
 			output: filepath.Join(dir, fmt.Sprintf("sluice-%d.log", i+1))}
+		s.dataDirs = append(s.dataDirs, filepath.Join(d, "sluice"))
 		overrides := []string{
-			fmt.Sprint("node.id=", i+1), "listeners=PLAINTEXT://" + b.address, "log.dirs=" + filepath.Join(d, "sluice"),
+			fmt.Sprint("node.id=", i+1), "listeners=PLAINTEXT://" + b.address, "log.dirs=" + s.dataDirs[i],
 			"sluice.http.listeners=" + b.http, "log.segment.delete.delay.ms=1000",
 		}
 		if len(data) > 1 {
@@ -218,6 +220,18 @@ func (s *system) stop() {
 	for _, b := range s.brokers {
 		b.reap()
 	}
+}
+
+// recreate replaces a Sluice cluster with an empty one.
+func (s *system) recreate() error {
+	s.stop()
+	for _, dir := range s.dataDirs {
+		if err := os.RemoveAll(dir); err != nil {
+			return err
+		}
+	}
+	_, err := s.start()
+	return err
 }
 
 // withTopic makes a topic for the time of f. Its files are gone when it returns, so that every run begins
