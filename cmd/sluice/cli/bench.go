@@ -109,7 +109,8 @@ func (b *benchRun) prepare(e *env) ([]kgo.Opt, error) {
 	case o.Clients < 1 || o.Clients > maxBenchClients:
 		return nil, usagef("invalid --clients %d: must be 1 to %d", o.Clients, maxBenchClients)
 	case b.size < 0 || b.size > maxBenchValueSize || b.size >= int(b.producer.maxBytes):
-		return nil, usagef("invalid --record-size %d: must be 0 to %d, and less than --batch-size", b.size, maxBenchValueSize)
+		return nil, usagef("invalid --record-size %d: must be 0 to %d, and less than --batch-size (%d)",
+			b.size, maxBenchValueSize, b.producer.maxBytes)
 	case o.Records == 0 && o.Duration == 0:
 		o.Duration = defaultBenchTime
 	}

@@ -42,6 +42,9 @@ func TestBenchReportsFailures(t *testing.T) {
 		"e2e small --record-size 15":          "at least 16 bytes",
 		"produce small --clients 0":           "--clients",
 		"produce small --record-size 2000000": "--batch-size",
+		"produce small -X acks=banana":        "banana",
+		"e2e small -X compression.type=foo":   "foo",
+		"e2e small -X max.request.size=1000":  "--batch-size (1000)",
 		"consume small --records -1":          "negative",
 	} {
 		if r := f.run("", strings.Fields("bench "+args)...); r.code == 0 || !strings.Contains(r.errOut, want) {

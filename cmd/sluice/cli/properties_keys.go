@@ -115,15 +115,20 @@ func (p properties) setFlagDefaults(cmd *cobra.Command) error {
 	if isolation != "read_committed" && isolation != "read_uncommitted" {
 		return usagef("%s: invalid isolation.level %q: use read_committed or read_uncommitted", p.name, isolation)
 	}
+	command := strings.TrimPrefix(cmd.CommandPath(), "sluice ")
+	sizeFlag := "max-message-bytes"
+	if command == "bench produce" || command == "bench e2e" {
+		command, sizeFlag = "produce", "batch-size"
+	}
 	for _, d := range []struct{ command, flag, key, value string }{
 		{"consume", "read-committed", "isolation.level", strconv.FormatBool(isolation == "read_committed")},
 		{"produce", "acks", "acks", strings.ToLower(p.get("acks", ""))},
 		{"produce", "compression", "compression.type", p.get("compression.type", "")},
 		{"produce", "linger", "linger.ms", p.get("linger.ms", "") + "ms"},
-		{"produce", "max-message-bytes", "max.request.size", p.get("max.request.size", "")},
+		{"produce", sizeFlag, "max.request.size", p.get("max.request.size", "")},
 	} {
 		flags := cmd.Flags()
-		if cmd.CommandPath() != "sluice "+d.command || flags.Changed(d.flag) || p.get(d.key, "") == "" {
+		if command != d.command || flags.Changed(d.flag) || p.get(d.key, "") == "" {
 			continue
 		}
 		if err := flags.Set(d.flag, d.value); err != nil {
