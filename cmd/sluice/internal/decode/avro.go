@@ -1,6 +1,7 @@
 package decode
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -20,16 +21,20 @@ type avroCodec struct {
 // compileAvro accepts the references in any order.
 func compileAvro(text string, references []string) (codec, error) {
 	var cache avro.SchemaCache
+	named := map[string]*avro.SchemaNode{}
+	conversions := avroConversions(func(record string) []avro.SchemaField {
+		return cmp.Or(named[record], named["."+record]).Fields
+	})
 	for {
-		schema, err := cache.Parse(text)
+		schema, err := cache.Parse(text, conversions...)
 		if err == nil {
 			c := &avroCodec{schema: schema, root: schema.Root(), targets: map[*avro.SchemaNode]*avro.SchemaNode{}}
-			c.link(c.root, "", map[string]*avro.SchemaNode{})
+			c.link(c.root, "", named)
 			return c, nil
 		}
 		before := len(references)
 		references = slices.DeleteFunc(references, func(text string) bool {
-			_, err := cache.Parse(text)
+			_, err := cache.Parse(text, conversions...)
 			return err == nil
 		})
 		if len(references) == before {
@@ -81,7 +86,7 @@ func (c *avroCodec) toJSON(payload []byte) ([]byte, error) {
 	if _, err := c.schema.Decode(payload, &v); err != nil {
 		return nil, err
 	}
-	return c.schema.EncodeJSON(v)
+	return avroJSON(v)
 }
 
 var errAvroMismatch = errors.New("the value does not match the schema")
@@ -114,9 +119,9 @@ func (m *avroMeter) value(n *avro.SchemaNode, depth int) {
 	case "double":
 		m.skip(8)
 	case "string", "bytes":
-		m.skip(m.long())
+		m.bytes(n, m.long())
 	case "fixed":
-		m.skip(int64(n.Size))
+		m.bytes(n, int64(n.Size))
 	case "enum":
 		if i := m.index(len(n.Symbols)); m.err == nil {
 			m.size += len(n.Symbols[i])
@@ -138,6 +143,18 @@ func (m *avroMeter) value(n *avro.SchemaNode, depth int) {
 		} else {
 			m.err = fmt.Errorf("type %q is used before it is defined", n.Type)
 		}
+	}
+}
+
+// maxDecimalBytes is the longest decimal that avro.RatFromBytes converts. It returns zero for a longer one.
+const maxDecimalBytes = 32 << 10
+
+func (m *avroMeter) bytes(n *avro.SchemaNode, length int64) {
+	if m.skip(length); n.LogicalType != "decimal" {
+		return
+	}
+	if m.size += n.Scale; length > maxDecimalBytes {
+		m.err = errTooLarge
 	}
 }
 
