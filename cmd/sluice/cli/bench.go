@@ -10,15 +10,20 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/load"
 )
 
 const (
-	maxBenchClients   = 10_000
-	defaultBenchTime  = 10 * time.Second
-	maxBenchValueSize = 100 << 20
+	maxBenchClients  = 10_000
+	defaultBenchTime = 10 * time.Second
+	minEndToEndValue = 16
+	// The client library accepts no batch size or linger outside these bounds.
+	minBenchBatchSize = 512
+	maxBenchBatchSize = 100 << 20
+	maxBenchLinger    = time.Minute
 )
 
 // benchRun is a bench command and its flags.
@@ -27,6 +32,7 @@ type benchRun struct {
 	options  load.Options
 	producer *produceFlags // nil for a load that only consumes
 	size     int
+	minSize  int
 	form     string
 }
 
@@ -44,7 +50,7 @@ func (e *env) benchCommand() *cobra.Command {
 	}
 	produce := benchRun{run: load.Produce, producer: &produceFlags{linger: 5 * time.Millisecond, partition: -1}}
 	consume := benchRun{run: load.Consume}
-	e2e := benchRun{run: load.EndToEnd, producer: &produceFlags{partition: -1}, options: load.Options{Rate: 1000}}
+	e2e := benchRun{run: load.EndToEnd, producer: &produceFlags{partition: -1}, options: load.Options{Rate: 1000}, minSize: minEndToEndValue}
 	cmd.AddCommand(produce.command(e, &cobra.Command{
 		Use:   "produce TOPIC",
 		Short: "Write random records and measure their acknowledgements",
@@ -108,9 +114,13 @@ func (b *benchRun) prepare(e *env) ([]kgo.Opt, error) {
 		return nil, nil
 	case o.Clients < 1 || o.Clients > maxBenchClients:
 		return nil, usagef("invalid --clients %d: must be 1 to %d", o.Clients, maxBenchClients)
-	case b.size < 0 || b.size > maxBenchValueSize || b.size >= int(b.producer.maxBytes):
-		return nil, usagef("invalid --record-size %d: must be 0 to %d, and less than --batch-size (%d)",
-			b.size, maxBenchValueSize, b.producer.maxBytes)
+	case b.producer.linger < 0 || b.producer.linger > maxBenchLinger:
+		return nil, usagef("invalid --linger %v: must be 0s to %v", b.producer.linger, maxBenchLinger)
+	case b.producer.maxBytes < minBenchBatchSize || b.producer.maxBytes > maxBenchBatchSize:
+		return nil, usagef("invalid --batch-size %d: must be %d to %d", b.producer.maxBytes, minBenchBatchSize, maxBenchBatchSize)
+	case b.size < b.minSize || b.size >= int(b.producer.maxBytes):
+		return nil, usagef("invalid --record-size %d: must be at least %d bytes, and less than --batch-size (%d)",
+			b.size, b.minSize, b.producer.maxBytes)
 	case o.Records == 0 && o.Duration == 0:
 		o.Duration = defaultBenchTime
 	}
@@ -140,6 +150,10 @@ func (e *env) bench(b *benchRun) error {
 		result, err := b.run(e.ctx, o)
 		if throttle.until.Load() != nil {
 			e.say("a broker throttled this run, so the result reflects a quota; see: sluice quota list")
+		}
+		if errors.Is(err, kerr.MessageTooLarge) {
+			return fmt.Errorf("%w; a batch must hold one record and its headers, and fit the topic's max.message.bytes: "+
+				"adjust --record-size or --batch-size", err)
 		}
 		if err != nil && e.ctx.Err() == nil { // An interrupted run still prints its result.
 			return err

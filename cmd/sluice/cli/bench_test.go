@@ -51,6 +51,11 @@ func TestBenchReportsFailures(t *testing.T) {
 			t.Errorf("%s: %+v, want a failure that mentions %q", args, r, want)
 		}
 	}
+	f.expectExit(exitUsage, "invalid --linger 2h", "", "bench produce small --linger 2h")
+	f.expectExit(exitUsage, "invalid --linger -1s", "", "bench produce small --linger -1s")
+	f.expectExit(exitUsage, "invalid --batch-size 100", "", "bench produce small --batch-size 100 --record-size 10")
+	f.expectExit(exitUsage, "invalid --record-size 1:", "", "bench e2e small --record-size 1")
+	f.expectExit(exitFailed, "adjust --record-size or --batch-size", "", "bench produce small --record-size 1000000")
 	f.ok("", "topic", "create", "limited")
 	f.ok("", "quota", "set", "default-user", "producer_byte_rate=1000")
 	r := f.run("", "bench", "produce", "limited", "-n", "2", "--sync", "--record-size", "12000")
