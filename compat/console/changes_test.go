@@ -3,6 +3,7 @@ package console
 import (
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/sluicetest"
@@ -37,6 +38,14 @@ func TestConfirmationAppliesWhatWasShown(t *testing.T) {
 	s.post("/topics-new", "name=t").want(200)
 	stale.submit("typed=t").want(409)
 	purge.submit("typed=t").want(409)
+}
+
+func TestDeletingInternalTopicWarnsOfItsState(t *testing.T) {
+	t.Parallel()
+	c := sluicetest.New(t)
+	_, err := kadm.NewClient(c.Client()).FetchOffsets(t.Context(), "g")
+	check(t, err)
+	newSite(t, c.URL(1)).get("/topics/__consumer_offsets/delete").want(200, "all groups lose their committed offsets")
 }
 
 func TestSettingsAndQuotas(t *testing.T) {

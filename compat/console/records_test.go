@@ -132,6 +132,7 @@ func TestCompactedTopic(t *testing.T) {
 	c := sluicetest.New(t, sluicetest.Setting("log.cleaner.backoff.ms", "50"))
 	s, client := newSite(t, c.URL(1)), c.Client()
 	s.post("/topics-new", "name=t", "policy=compact", "settings=segment.ms=50\nmin.cleanable.dirty.ratio=0").want(200)
+	s.get("/topics/t").want(200, "Delete").lacks("Purge")
 	all := []*kgo.Record{{Topic: "t", Key: []byte("first"), Value: []byte("v")}}
 	for range 5000 {
 		all = append(all, &kgo.Record{Topic: "t", Key: []byte("k"), Value: []byte("v")})

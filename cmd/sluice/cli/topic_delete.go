@@ -66,6 +66,9 @@ func topicLosses(ctx context.Context, c *client, names []string) ([]string, erro
 		for _, view := range l.Views {
 			text += ", the view " + view.Name + activeText(" with ", view.ActiveGroups)
 		}
+		if l.Warning != "" {
+			text += "; this is an INTERNAL topic: " + l.Warning
+		}
 		out = append(out, text)
 	}
 	return out, err

@@ -138,6 +138,9 @@ func deleteTopic(r *request) (*dialog, error) {
 			effect:  []block{t}, typed: loss.Name, done: "Deleted topic " + loss.Name + ".", next: "/topics",
 			apply: func() error { return topics.Delete(r.ctx, r.client, loss.Name) },
 		}
+		if loss.Warning != "" {
+			c.warning = "This is an internal topic. If you delete it, " + loss.Warning + "."
+		}
 		return c, unchanged(r, c, "topic", state)
 	}}, nil
 }

@@ -139,7 +139,10 @@ func topicPage(r *request) (*page, *topics.Detail, error) {
 		p.Subtitle = "Records of " + d.ViewOf + " where " + topicSetting(d, config.ViewFilter)
 		p.Actions = append([]link{to("Source topic", topicURL(d.ViewOf))}, r.changes(remove)...)
 	case !d.Internal:
-		p.Actions = r.changes(to("Purge", base+"/purge"), remove)
+		if topicSetting(d, "cleanup.policy") != "compact" { // DeleteRecords requires the delete policy.
+			p.Actions = r.changes(to("Purge", base+"/purge"))
+		}
+		p.Actions = append(p.Actions, r.changes(remove)...)
 		if !r.console.o.NoRecords {
 			p.Actions = append(p.Actions, r.changes(to("Produce record", base+"/produce").as(primary))...)
 		}

@@ -512,7 +512,7 @@ components:
         config: {type: object, additionalProperties: {type: string}}
     TopicDetail:
       type: object
-      description: records counts offsets, and is null for a view or an unavailable partition. Only a deletion has active_groups and views.
+      description: records counts offsets, and is null for a view or an unavailable partition. Only a deletion has active_groups, views and warning.
       required: [name, id, partitions, replicas, internal, records, partition_list, config]
       properties:
         name: {type: string}
@@ -527,6 +527,7 @@ components:
         config: {type: array, items: {$ref: '#/components/schemas/TopicSetting'}}
         active_groups: {type: array, items: {type: string}}
         views: {type: array, items: {$ref: '#/components/schemas/View'}}
+        warning: {type: string, description: The cluster state that is lost with an internal topic.}
     View:
       type: object
       required: [name]

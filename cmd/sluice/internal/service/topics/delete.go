@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/controller/meta"
 )
 
 // Loss is the effect of deleting a topic.
@@ -16,6 +17,14 @@ type Loss struct {
 	Detail
 	ActiveGroups []string `json:"active_groups,omitempty"`
 	Views        []View   `json:"views,omitempty"`
+	// Warning names the cluster state that an internal topic holds.
+	Warning string `json:"warning,omitempty"`
+}
+
+var internalState = map[string]string{
+	meta.ConsumerOffsets:  "all groups lose their committed offsets",
+	meta.TransactionState: "open and prepared transactions are lost, and can block read_committed consumers",
+	meta.ShareGroupState:  "all share groups lose their acknowledgements",
 }
 
 // View is a view that is deleted with its source.
@@ -37,7 +46,7 @@ func PlanDelete(ctx context.Context, c *service.Client, names []string) ([]Loss,
 	views, err := Views(ctx, c)
 	var losses []Loss
 	for _, d := range details {
-		loss := Loss{Detail: d, ActiveGroups: active[d.Name]}
+		loss := Loss{Detail: d, ActiveGroups: active[d.Name], Warning: internalState[d.Name]}
 		for _, view := range views[d.Name] {
 			loss.Views = append(loss.Views, View{view, active[view]})
 		}
