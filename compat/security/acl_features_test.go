@@ -144,6 +144,7 @@ func (c aclCluster) testCommands() {
 		c.sluice("billing", 5, "AUTHORIZATION_FAILED", line)
 	}
 	c.sluice("stranger", 5, "AUTHORIZATION_FAILED", "consume orders -n 1")
+	c.sluice("billing", 5, "topic payroll: the Describe permission is missing", "consume orders payroll -e")
 
 	const explain = "acl explain --principal billing --topic orders --operation "
 	c.sluice("admin", 0, `allowed Allow "User:billing" from "*" to Read on Prefixed Topic "ord"`, explain+"describe")
@@ -156,6 +157,8 @@ func (c aclCluster) testCommands() {
 		"--topic t --producer --host localhost", "--topic t --producer --host 10.0.0.0/40", "--topic t --operation reed"} {
 		c.sluice("admin", 2, "", "acl create --principal stranger "+flags)
 	}
+	c.sluice("admin", 2, `write "User:billing"`, "acl create --principal user:billing --deny --operation read --topic orders")
+	c.sluice("admin", 2, `write "User:CN=a:b"`, "acl explain --principal CN=a:b --operation read --topic orders")
 	c.sluice("admin", 3, "no ACL matches", "acl delete --principal stranger --yes")
 	c.sluice("admin", 2, "give --principal", "acl delete --yes")
 	c.sluice("admin", 2, "pass --yes", "acl delete --principal shop")
@@ -178,6 +181,8 @@ func TestAuditLog(t *testing.T) {
 	}
 	admin.call(c.ids.request(kmsg.CreatePartitions, 3, values{"ValidateOnly": true}))
 	admin.call(c.alteration(kmsg.ConfigResourceTypeBroker, "", "ssl.key.password="+loginPassword, "pasword="+loginPassword))
+	admin.call(c.alteration(kmsg.ConfigResourceTypeBrokerLogger, "1", "controller=DEBUG", "pasword="+loginPassword))
+	admin.call(c.alteration(kmsg.ConfigResourceTypeClientMetrics, "all", "interval.ms=1000"))
 	admin.succeed(upsertUsers(t, "carol"))
 	c.revoke("shop", acl.Topic("t"))
 	failOn(t, b.Stop())
@@ -187,13 +192,13 @@ func TestAuditLog(t *testing.T) {
 	var got []string
 	for line := range bytes.Lines(text) {
 		var e struct {
-			Event, Principal, Address, Request, Resource, Detail string
-			Count                                                int
+			Event, Principal, Address, Request, Resource, Detail, Error string
+			Count                                                       int
 		}
 		if failOn(t, json.Unmarshal(line, &e)); e.Address != "127.0.0.1" || bytes.Contains(line, []byte(loginPassword)) {
 			t.Errorf("event %s", line)
 		}
-		got = append(got, fmt.Sprintln(e.Count, e.Event, e.Principal, e.Request, e.Resource, e.Detail))
+		got = append(got, fmt.Sprintln(e.Count, e.Event, e.Principal, e.Request, e.Resource, e.Detail, e.Error))
 	}
 	want := []string{
 		"1 authentication_failure User:nobody",
@@ -203,7 +208,10 @@ func TestAuditLog(t *testing.T) {
 		`1 change User:shop CreateTopics Topic:t SET retention.ms="5"`,
 		"1 denial User:shop Produce Topic:t no ACL of the resource allows the operation",
 		`1 change User:admin IncrementalAlterConfigs Cluster:kafka-cluster BROKER "": SET ssl.key.password=[hidden]`,
-		`1 change User:admin IncrementalAlterConfigs Cluster:kafka-cluster BROKER "": SET pasword=[hidden]`,
+		`1 change User:admin IncrementalAlterConfigs Cluster:kafka-cluster BROKER "": SET pasword=[hidden] INVALID_REQUEST` + "\n",
+		`1 change User:admin IncrementalAlterConfigs Cluster:kafka-cluster BROKER_LOGGER "1": SET controller="DEBUG"`,
+		`1 change User:admin IncrementalAlterConfigs Cluster:kafka-cluster BROKER_LOGGER "1": SET pasword=[hidden]`,
+		`1 change User:admin IncrementalAlterConfigs Cluster:kafka-cluster CLIENT_METRICS "all": SET interval.ms="1000"`,
 		"1 change User:admin AlterUserScramCredentials User:carol SET SCRAM-SHA-256",
 		`1 change User:admin DeleteAcls Topic:t Allow "User:shop"`,
 		"2 denial User:shop Produce Topic:t",

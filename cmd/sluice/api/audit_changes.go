@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/loggers"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -78,9 +80,14 @@ func (r *Request) audited() bool {
 
 // changed records a change. It takes an error code, because an error message may quote a secret.
 func (r *Request) changed(resource acl.Resource, code int16, format string, args ...any) {
-	if r.audited() {
-		r.broker.Audit.Changed(r.actor(), resource.String(), fmt.Sprintf(format, args...), kerr.ErrorForCode(code))
+	if !r.audited() {
+		return
 	}
+	var failure error
+	if known := kerr.TypedErrorForCode(code); known != nil {
+		failure = errors.New(known.Message) // The library's description of a code may not fit the request.
+	}
+	r.broker.Audit.Changed(r.actor(), resource.String(), fmt.Sprintf(format, args...), failure)
 }
 
 // auditAutoCreation records the topics that the broker has created for a request.
@@ -94,11 +101,14 @@ func (r *Request) auditAutoCreation(res meta.Result) {
 }
 
 // auditedSetting returns name=value. It hides passwords, and values of unknown keys, which may be misspelled ones.
-func auditedSetting(name string, value *string) string {
+func auditedSetting(kind kmsg.ConfigResourceType, name string, value *string) string {
 	if value == nil {
 		return name
 	}
-	for _, find := range []func(string) (*config.Key, bool){config.BrokerKey, config.TopicKey, config.GroupKey} {
+	if _, isLevel := loggers.ParseLevel(*value); isLevel && kind == kmsg.ConfigResourceTypeBrokerLogger {
+		return fmt.Sprintf("%s=%q", name, *value)
+	}
+	for _, find := range []func(string) (*config.Key, bool){config.BrokerKey, config.TopicKey, config.GroupKey, config.ClientMetrics{}.Key} {
 		if key, ok := find(name); ok && !key.Sensitive() {
 			return fmt.Sprintf("%s=%.300q", name, *value)
 		}
@@ -110,7 +120,7 @@ func auditCreateTopics(r *Request, req *kmsg.CreateTopicsRequest, resp *kmsg.Cre
 	settings := make(map[string][]string)
 	for _, t := range req.Topics {
 		for _, c := range t.Configs {
-			settings[t.Topic] = append(settings[t.Topic], auditedSetting(c.Name, c.Value))
+			settings[t.Topic] = append(settings[t.Topic], auditedSetting(kmsg.ConfigResourceTypeTopic, c.Name, c.Value))
 		}
 	}
 	for _, t := range resp.Topics {
@@ -165,7 +175,7 @@ func auditAlterConfigs(r *Request, req *kmsg.AlterConfigsRequest, resp *kmsg.Alt
 		of := describedResource{row.ResourceType, row.ResourceName}
 		r.changedConfig(of, codes[of], "replace all settings")
 		for _, c := range row.Configs {
-			r.changedConfig(of, codes[of], "SET "+auditedSetting(c.Name, c.Value))
+			r.changedConfig(of, codes[of], "SET "+auditedSetting(of.kind, c.Name, c.Value))
 		}
 	}
 }
@@ -178,7 +188,7 @@ func auditIncrementalAlterConfigs(r *Request, req *kmsg.IncrementalAlterConfigsR
 	for _, row := range req.Resources {
 		of := describedResource{row.ResourceType, row.ResourceName}
 		for _, c := range row.Configs {
-			r.changedConfig(of, codes[of], c.Op.String()+" "+auditedSetting(c.Name, c.Value))
+			r.changedConfig(of, codes[of], c.Op.String()+" "+auditedSetting(of.kind, c.Name, c.Value))
 		}
 	}
 }

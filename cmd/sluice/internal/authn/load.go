@@ -157,8 +157,8 @@ func (l *loader) listener(settings scope, listener config.Listener) (*Listener, 
 	}
 	for _, name := range names {
 		if loginModules[name] == "" {
-			return nil, fmt.Errorf("SASL mechanism %s is not supported: set sasl.enabled.mechanisms to %s, %s, %s or %s",
-				name, ScramSHA256, ScramSHA512, Plain, OAuthBearer)
+			return nil, fmt.Errorf("SASL mechanism %s is not supported: set sasl.enabled.mechanisms (Kafka's default is GSSAPI) "+
+				"to %s, %s, %s or %s", name, ScramSHA256, ScramSHA512, Plain, OAuthBearer)
 		}
 		settings.mechanism = name
 		m := Mechanism{Name: name, MaxBytes: loaded.MaxBytes, MaxSession: settings.millis("connections.max.reauth.ms")}

@@ -2,6 +2,7 @@ package authn
 
 import (
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -128,6 +129,22 @@ func TestVerifyPassword(t *testing.T) {
 			t.Errorf("%s: got %+v, %v", login, identity, err)
 		}
 	}
+}
+
+func TestPasswordFailureHasReasonOnlyForTheAuditLog(t *testing.T) {
+	s := newService(t, plainJAAS+PlainModule+` required user_pat="p";`, `sluice.bootstrap.scram=SCRAM-SHA-256=[name=admin,password=a]`)
+	expect := func(err error, reason string) {
+		t.Helper()
+		if public, _ := errors.AsType[ClientError](err); public != errPassword || !strings.Contains(err.Error(), reason) {
+			t.Errorf("got %v, want %q for the client and the reason %q", err, errPassword, reason)
+		}
+	}
+	for user, reason := range map[string]string{"pat": "wrong password", "admin": "wrong password", "nobody": "unknown user"} {
+		_, err := s.VerifyPassword(user, "x")
+		expect(err, reason)
+	}
+	expect(s.plain[0].step(t.Context(), []byte("\x00pat\x00x")).Err, "wrong password")
+	expect(s.plain[0].step(t.Context(), []byte("\x00nobody\x00x")).Err, "unknown user")
 }
 
 func TestScramHidesUnknownUsers(t *testing.T) {

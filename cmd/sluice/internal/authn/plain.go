@@ -31,6 +31,14 @@ func (u plainUsers) verify(user, password string) bool {
 	return subtle.ConstantTimeCompare(got[:], want[:]) == 1 && known
 }
 
+// passwordError adds the reason for the audit log. The client gets only errPassword.
+func passwordError(knownUser bool) error {
+	if knownUser {
+		return fmt.Errorf("%w (wrong password)", errPassword)
+	}
+	return fmt.Errorf("%w (unknown user)", errPassword)
+}
+
 // step verifies the only message of PLAIN (RFC 4616).
 func (u plainUsers) step(_ context.Context, message []byte) Step {
 	fields := strings.SplitN(string(message), "\x00", 4)
@@ -45,7 +53,8 @@ func (u plainUsers) step(_ context.Context, message []byte) Step {
 	case password == "":
 		step.Err = ClientError("Authentication failed: password not specified")
 	case !u.verify(user, password):
-		step.Err = errPassword
+		_, known := u[user]
+		step.Err = passwordError(known)
 	case authorizationID != "" && authorizationID != user:
 		step.Err = errAuthorizationID
 	default:

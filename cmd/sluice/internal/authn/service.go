@@ -126,17 +126,20 @@ func (s *Service) VerifyPassword(user, password string) (Identity, error) {
 	if s = s.current(); s == nil || password == "" {
 		return Identity{}, errPassword
 	}
+	known := len(s.image().ScramCredentials(user)) > 0
 	for _, users := range s.plain {
 		if users.verify(user, password) {
 			return Identity{Principal: userPrefix + user, Mechanism: Plain}, nil
 		}
+		_, listed := users[user]
+		known = known || listed
 	}
 	for _, mechanism := range s.scram {
 		if s.verifyScramPassword(mechanism, user, password) {
 			return Identity{Principal: userPrefix + user, Mechanism: scramVariants[mechanism].name}, nil
 		}
 	}
-	return Identity{}, errPassword
+	return Identity{}, passwordError(known)
 }
 
 // VerifyBearer accepts the OAuth tokens that are valid on any listener.

@@ -89,7 +89,7 @@ func (c *Client) Topics(ctx context.Context, names ...string) ([]kadm.TopicDetai
 	return Get(ctx, c, func(c *Client) ([]kadm.TopicDetail, error) {
 		details, err := c.Admin.ListTopicsWithInternal(ctx, names...)
 		if err != nil {
-			return nil, err
+			return nil, c.nameDeniedTopic(ctx, err, names)
 		}
 		sorted := details.Sorted()
 		for _, t := range sorted {
@@ -102,6 +102,20 @@ func (c *Client) Topics(ctx context.Context, names ...string) ([]kadm.TopicDetai
 		}
 		return sorted, nil
 	})
+}
+
+// nameDeniedTopic adds the topic to TOPIC_AUTHORIZATION_FAILED, which kadm reports without it. It returns any other
+// error unchanged.
+func (c *Client) nameDeniedTopic(ctx context.Context, err error, names []string) error {
+	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return err
+	}
+	for _, name := range names {
+		if _, err := c.Admin.ListTopicsWithInternal(ctx, name); errors.Is(err, kerr.TopicAuthorizationFailed) {
+			return Explain("topic "+name, err, "the Describe permission is missing")
+		}
+	}
+	return err
 }
 
 // MissingTopic returns the error for a topic that does not exist.

@@ -135,6 +135,9 @@ func Explain(ctx context.Context, c *service.Client, principal, host string, op 
 	req.Operation, req.PermissionType = kmsg.ACLOperation(op), kmsg.ACLPermissionTypeAny
 	req.UnknownTags.Set(authz.ExplainTag, nil)
 	if principal != "" {
+		if err := checkPrincipal(principal); err != nil {
+			return x, err
+		}
 		req.Principal = &principal
 	}
 	if host != "" {

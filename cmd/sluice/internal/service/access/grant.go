@@ -51,6 +51,11 @@ func (g Grant) validate() error {
 	if len(g.Principals) == 0 || len(g.Resources) == 0 {
 		return service.Errorf(service.Invalid, "an ACL needs a principal and a resource")
 	}
+	for _, principal := range g.Principals {
+		if err := checkPrincipal(principal); err != nil {
+			return err
+		}
+	}
 	for _, host := range g.Hosts {
 		if _, err := netip.ParseAddr(host); err != nil && host != acl.Wildcard && !strings.Contains(host, "/") {
 			return service.Errorf(service.Invalid, "%s %q is not an IP address or CIDR block", g.term("--host", "host"), host)
@@ -63,6 +68,19 @@ func (g Grant) validate() error {
 		}
 	}
 	return nil
+}
+
+// checkPrincipal rejects a principal type that no login produces. A deny ACL for it would have no effect.
+func checkPrincipal(principal string) error {
+	kind, name, _ := strings.Cut(principal, ":")
+	if kind == "User" {
+		return nil
+	}
+	if !strings.EqualFold(kind, "User") {
+		name = principal
+	}
+	return service.Errorf(service.Invalid, "principal %q would match no client, because every login has the type User: write %q",
+		principal, "User:"+name)
 }
 
 // Bindings validates the grant and returns one ACL for each principal, host, resource and operation.
