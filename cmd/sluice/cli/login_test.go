@@ -111,6 +111,18 @@ func TestLintChecksAuthentication(t *testing.T) {
 	offline(t).expectExit(0, "PLAIN without TLS", "", "config lint "+file+" --override sasl.enabled.mechanisms=PLAIN")
 }
 
+func TestLintReportsPeerCertificateWithoutRights(t *testing.T) {
+	ca := testcert.NewCA(t)
+	file := secretFile(t, `listeners=CLIENT://127.0.0.1:0,CONTROLLER://127.0.0.1:9093
+controller.listener.names=CONTROLLER
+listener.security.protocol.map=CLIENT:SSL,CONTROLLER:SSL
+sluice.seeds=127.0.0.1:9093,127.0.0.1:9193
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+ssl.keystore.location=`+ca.Issue(t, "broker").File+"\nssl.truststore.location="+ca.File)
+	offline(t).expectExit(0, "cannot bootstrap a cluster", "", "config lint "+file+" --override super.users=User:admin")
+	offline(t).expectExit(0, "0 warnings", "", "config lint "+file+" --override super.users=User:CN=broker")
+}
+
 func TestSecuritySummary(t *testing.T) {
 	sasl, open := config.Listener{Name: "A", Protocol: "SASL_SSL"}, config.Listener{Name: "B", Protocol: "PLAINTEXT"}
 	for want, listeners := range map[string][]config.Listener{

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,10 +18,11 @@ import (
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
-// Check returns what Start would reject in the settings and in the files that they name. It opens no socket and
+// Check returns what Start would reject or warn of in the settings and in the files that they name. It opens no socket and
 // writes no file. An empty dir is not checked.
 func Check(static *config.Static, dir string) ([]config.Warning, error) {
-	n := &Node{o: Options{Static: static, Logger: slog.New(slog.DiscardHandler)}, config: config.NewResolver(static)}
+	logged := &warningCollector{}
+	n := &Node{o: Options{Static: static, Logger: slog.New(logged)}, config: config.NewResolver(static)}
 	n.keys = newKeyring(n.config, n.o.Logger)
 	defer n.keys.close()
 	warnings, authnErr := authn.Check(static)
@@ -43,7 +45,26 @@ func Check(static *config.Static, dir string) ([]config.Warning, error) {
 	if dir != "" {
 		errs = append(errs, checkDataDir(static, dir))
 	}
-	return warnings, errors.Join(errs...)
+	return append(warnings, logged.warnings...), errors.Join(errs...)
+}
+
+// warningCollector is a slog.Handler that keeps the warnings that Start would log. It is not safe for concurrent use.
+type warningCollector struct{ warnings []config.Warning }
+
+func (*warningCollector) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= slog.LevelWarn
+}
+func (c *warningCollector) WithAttrs([]slog.Attr) slog.Handler { return c }
+func (c *warningCollector) WithGroup(string) slog.Handler      { return c }
+
+func (c *warningCollector) Handle(_ context.Context, r slog.Record) error {
+	text := r.Message
+	r.Attrs(func(a slog.Attr) bool {
+		text += fmt.Sprintf(" (%s: %v)", a.Key, a.Value)
+		return true
+	})
+	c.warnings = append(c.warnings, config.Warning{Text: text})
+	return nil
 }
 
 func (n *Node) checkPeerListener(p config.Peer, seeds []string) error {
