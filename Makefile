@@ -116,7 +116,7 @@ soak: ## the randomized tests at full length (SOAK="-only kill")
 
 compat: ## third-party clients and tools against the built broker (installs them under compat/.cache)
 	compat/run
-	@command -v java >/dev/null && test -e "$(KAFKA)" || { echo "!! OF README WAS NOT RUN: no JVM, or no Kafka's tools at $(KAFKA)"; exit 0; }; \
+	@command -v java >/dev/null && test -e "$(KAFKA)" || { echo "!! SKIPPED tutorial: no JVM, or no Kafka's tools at $(KAFKA)"; exit 0; }; \
 	SLUICE_README="$(KAFKA)" $(GO) test -count=1 -run Readme ./compat/docs
 
 dist: ## archives, deb, rpm, images and the Helm chart, in dist/ (PLATFORMS=linux/amd64,darwin/arm64)

@@ -33,7 +33,7 @@ func startPostgres(t *testing.T) *postgres {
 	t.Helper()
 	p := &postgres{t: t, bin: postgresBin()}
 	if p.bin == "" {
-		t.Skip("!! OF xa WAS NOT RUN: no Postgres, install Debian's package postgresql") // .ci/run looks for it
+		t.Skip("!! SKIPPED xa: no Postgres, install Debian's package postgresql") // .ci/run looks for it
 	}
 	var err error
 	// Not t.TempDir: it lies in a folder that nobody else may enter.
