@@ -159,8 +159,8 @@ var netKeys = []Key{
 	},
 	{
 		Name: "replica.selector.class", Type: String, Null: true, Valid: Valid{check: knownSelector},
-		Doc: "Which replica a consumer is sent to. Unset: the leader. '" + rackSelector + "': one in its own rack " +
-			"(client.rack), where there is one in sync.",
+		Doc: "The replica that a consumer fetches from. Unset: the leader. '" + rackSelector + "': an in-sync replica " +
+			"in the consumer's rack (client.rack), if there is one.",
 	},
 	{
 		Name: "request.timeout.ms", Type: Int, Default: "30000", Inert: true,

@@ -128,7 +128,7 @@ func checkAdvertised(set listenerSet, l Listener) (errs []error) {
 	switch {
 	case l.Host == "":
 		errs = append(errs, fmt.Errorf("advertised.listeners: %s has no host that a client could "+
-			"connect to; leave the key out to have it chosen for each connection", l.Name))
+			"connect to; remove the setting to derive the address from each connection", l.Name))
 	case l.Host == "0.0.0.0" || l.Host == "::":
 		errs = append(errs, fmt.Errorf("advertised.listeners cannot use the nonroutable "+
 			"meta-address %s. Use a routable IP address, or leave the key out", l.Host))

@@ -26,7 +26,7 @@ func TestPeer(t *testing.T) {
 		{"TLS", controller + tls + "listener.security.protocol.map=CONTROLLER:SSL,PLAINTEXT:PLAINTEXT",
 			"CONTROLLER SSL :9093 [1@a:9093 2@b:9093] tls CONTROLLER", ""},
 		{"TLS without files", controller + "listener.security.protocol.map=CONTROLLER:SSL,PLAINTEXT:PLAINTEXT",
-			"listener CONTROLLER speaks SSL but has no certificate", ""},
+			"listener CONTROLLER uses TLS but has no certificate", ""},
 		{"TLS by a name", "sluice.seeds=x:1\nsluice.peer.listener=SSL://y:2\n" + tls, "SSL SSL y:2 [x:1] tls SSL", ""},
 		{"replication over TLS", controller + tls + "inter.broker.listener.name=SAFE\n" +
 			"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SAFE:SSL",

@@ -77,7 +77,7 @@ func NewStatic(layers ...Layer) (*Static, []Warning, error) {
 	}
 	if len(inert) > 0 {
 		warnings = append(warnings, Warning{
-			Text: "known to Kafka, without effect here: " + strings.Join(inert, ", "),
+			Text: "ignoring Kafka settings that have no effect in Sluice: " + strings.Join(inert, ", "),
 		})
 	}
 	if len(errs) > 0 {
@@ -93,9 +93,9 @@ func (s *Static) unknownText(name string) string {
 	}
 	if _, ok := TopicKey(name); ok {
 		k, _ := TopicKey(name)
-		text = fmt.Sprintf("%s: %s is a topic key and does nothing here", s.origin[name], name)
+		text = fmt.Sprintf("%s: %s is a topic setting and is ignored in the broker configuration", s.origin[name], name)
 		if len(k.Aliases) > 0 {
-			text += ", the broker's key is " + k.Aliases[0].Name
+			text += "; the broker setting is " + k.Aliases[0].Name
 		}
 	}
 	return text

@@ -91,10 +91,10 @@ func TestStaticWarns(t *testing.T) {
 	want := []string{
 		"server.properties: unknown key num.partitons, did you mean num.partitions?",
 		"server.properties: unknown key num_partitions, did you mean num.partitions?",
-		"server.properties: retention.ms is a topic key and does nothing here, the broker's key is log.retention.ms",
+		"server.properties: retention.ms is a topic setting and is ignored in the broker configuration; the broker setting is log.retention.ms",
 		"server.properties: unknown key xyzzy",
 		"default.replication.factor=2: while one replica is down, a partition has one copy or, without failover, is offline; use 3",
-		"known to Kafka, without effect here: confluent.metrics.enable, " +
+		"ignoring Kafka settings that have no effect in Sluice: confluent.metrics.enable, " +
 			"inter.broker.protocol.version, num.network.threads, zookeeper.connect",
 	}
 	if !reflect.DeepEqual(got, want) {

@@ -137,7 +137,7 @@ func (t TLS) check() error {
 	}
 	switch {
 	case t.KeystoreFile == "" && (t.Key == "" || t.Chain == ""):
-		return fmt.Errorf("listener %s speaks SSL but has no certificate: set ssl.keystore.location to a JKS, PKCS12 "+
+		return fmt.Errorf("listener %s uses TLS but has no certificate: set ssl.keystore.location to a JKS, PKCS12 "+
 			"or PEM file, or set ssl.keystore.key and ssl.keystore.certificate.chain", t.Listener)
 	case t.ClientAuth != "none" && !t.hasTruststore():
 		return fmt.Errorf("listener %s: ssl.client.auth=%s needs ssl.truststore.location or "+

@@ -45,7 +45,11 @@ func (m Measure) amount(x float64) string {
 	case Rate:
 		return size(x) + "/s"
 	}
-	return strings.TrimSuffix(fmt.Sprintf("%.1f", x), ".0") + " " + m.String()
+	number := strings.TrimSuffix(fmt.Sprintf("%.1f", x), ".0")
+	if number == "1" {
+		return "1 " + strings.TrimSuffix(m.String(), "s")
+	}
+	return number + " " + m.String()
 }
 
 // size spells bytes.

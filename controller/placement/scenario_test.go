@@ -62,7 +62,7 @@ func TestPlans(t *testing.T) {
 		{
 			"a join", Cluster{brokersIn("", ""), parts(2048, ids{1}, ids{1}, ids{1}, ids{1})}, limits(nil),
 			"t-0: [1] -> [2], copies 2.0 KiB: broker 2 has 0 replicas, the mean is 2 replicas\n" +
-				"t-1: [1] -> [2], copies 2.0 KiB: broker 2 has 1 replicas, the mean is 2 replicas",
+				"t-1: [1] -> [2], copies 2.0 KiB: broker 2 has 1 replica, the mean is 2 replicas",
 		},
 		{
 			"one at a time", Cluster{brokersIn("", ""), parts(2048, ids{1}, ids{1}, ids{1}, ids{1})},
@@ -88,7 +88,7 @@ func TestPlans(t *testing.T) {
 			"a drain; the leader's place goes to one that stays",
 			Cluster{with(brokersIn("", "", ""), func(b []Broker) { b[0].Draining = true }), parts(5, ids{1, 2}, ids{2, 3})}, limits(nil),
 			"t-0: [1 2] -> [2 3], copies 5 B: broker 1 is draining\n" +
-				"t-1: [2 3] -> [3 2], copies nothing: broker 3 has 0 leaders, the mean is 1 leaders",
+				"t-1: [2 3] -> [3 2], copies nothing: broker 3 has 0 leaders, the mean is 1 leader",
 		},
 		{
 			"a drain with nowhere to go: the leaders go", Cluster{with(brokersIn("", ""), func(b []Broker) { b[0].Draining = true }), parts(5, ids{1, 2})}, limits(nil),
@@ -164,7 +164,7 @@ func TestPlans(t *testing.T) {
 		{
 			"leaders", Cluster{brokersIn("", ""), parts(5, ids{1, 2}, ids{1, 2}, ids{1, 2}, ids{1, 2})}, limits(nil),
 			"t-0: [1 2] -> [2 1], copies nothing: broker 2 has 0 leaders, the mean is 2 leaders\n" +
-				"t-1: [1 2] -> [2 1], copies nothing: broker 2 has 1 leaders, the mean is 2 leaders",
+				"t-1: [1 2] -> [2 1], copies nothing: broker 2 has 1 leader, the mean is 2 leaders",
 		},
 	} {
 		if got := tell(Next(c.cluster, c.limits)); got != c.want {

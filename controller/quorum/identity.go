@@ -107,7 +107,7 @@ func (id Identity) bytes() []byte {
 		"directory.id": id.Directory,
 	}
 	var b strings.Builder
-	b.WriteString("# Whose data directory this is. Not to be edited.\n")
+	b.WriteString("# Identity of this data directory. Do not edit.\n")
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		fmt.Fprintf(&b, "%s=%s\n", key, values[key])
 	}

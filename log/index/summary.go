@@ -26,7 +26,7 @@ type NewerError struct {
 }
 
 func (e *NewerError) Error() string {
-	return fmt.Sprintf("%s has format version %d; this sluice reads up to %d: use the newer "+
+	return fmt.Sprintf("%s has format version %d; this release reads up to %d: use the newer "+
 		"release, or remove the file to rebuild it", e.File, e.Version, e.Known)
 }
 

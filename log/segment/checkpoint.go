@@ -167,7 +167,7 @@ func ParseMetadata(b []byte) (kafkaproto.TopicID, error) {
 
 // newer refuses a version that is not known. It is not corruption.
 func newer(version int64) error {
-	return fmt.Errorf("format version %d: this sluice reads version 0", version)
+	return fmt.Errorf("format version %d: this release reads version 0", version)
 }
 
 // WriteMetadata replaces partition.metadata in dir, durably.

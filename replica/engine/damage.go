@@ -194,6 +194,6 @@ func (r *replicated) rescue(after *after) {
 		return
 	}
 	if v := recover(); v != nil {
-		r.die(errOffline(r.p.tp, errors.Join(cause, fmt.Errorf("group stopped: %v", v))), after)
+		r.die(errOffline(r.p.tp, errors.Join(cause, fmt.Errorf("the Raft group stopped: %v", v))), after)
 	}
 }

@@ -132,7 +132,7 @@ func New(c Config) (*Group, error) {
 	st := c.Log.RaftStorage()
 	hs, conf, err := st.InitialState()
 	if err != nil {
-		return nil, fmt.Errorf("group of %s: %w", c.Log.TP(), err)
+		return nil, fmt.Errorf("create the Raft group of %s: %w", c.Log.TP(), err)
 	}
 	g := &Group{
 		log: c.Log, id: c.Log.ID(), self: c.Self, logger: c.Logger, hard: hs, conf: conf,
@@ -142,7 +142,7 @@ func New(c Config) (*Group, error) {
 	}
 	g.out = &Output{Truncated: -1}
 	if g.tail, err = st.LastIndex(); err != nil {
-		return nil, fmt.Errorf("group of %s: %w", c.Log.TP(), err)
+		return nil, fmt.Errorf("create the Raft group of %s: %w", c.Log.TP(), err)
 	}
 	g.rn, err = raft.NewRawNode(&raft.Config{
 		ID: c.Self, ElectionTick: orElse(c.ElectionTicks, 10), HeartbeatTick: orElse(c.HeartbeatTicks, 3),
@@ -152,7 +152,7 @@ func New(c Config) (*Group, error) {
 		Logger: logger{c.Logger, c.Log.TP(), c.Self}, DisableProposalForwarding: true, StepDownOnRemoval: true,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("group of %s: %w", c.Log.TP(), err)
+		return nil, fmt.Errorf("create the Raft group of %s: %w", c.Log.TP(), err)
 	}
 	return g, nil
 }

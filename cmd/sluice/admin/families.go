@@ -171,7 +171,7 @@ var Families = []Family{
 	{"sluice_share_dead_letters_pending", Gauge, "Records whose dead letters are not written yet.", bySharePartition},
 	{"sluice_share_dead_letters_uncopied_total", Counter, "Dead letters without the requested copy of their record.", bySharePartition},
 	{"sluice_share_malformed_delays_total", Counter, "Delay headers that could not be parsed; their records are not delayed.", bySharePartition},
-	{"sluice_share_saturated", Gauge, "1 while too many records wait for a delay, a key or a dead letter for later ones to be read.", bySharePartition},
+	{"sluice_share_saturated", Gauge, "1 while reading is paused because too many records wait for a delay, a key or a dead letter.", bySharePartition},
 }
 
 // descriptions makes Prometheus descriptions of all families, by name.

@@ -178,7 +178,7 @@ func (h *healer) handle(_ context.Context, from kafkaproto.NodeID, body []byte) 
 			log.Debug("failed to replace a corrupt replica", "error", err)
 			return
 		}
-		log.Warn("re-replicating a corrupt replica; check that broker's disk if this recurs")
+		log.Warn("re-replicating a corrupt or outdated replica; unless it was restored or recovered, check that broker's disk")
 	}
 	p.WhenSpare(u.Replica, func(err error) {
 		if err != nil {

@@ -130,6 +130,8 @@ func (e *env) drain(ctx context.Context, c *client, o *moveFlags, brokers []int3
 			if err := e.follow(ctx, c, p); err != nil {
 				return err
 			}
+		case said != len(left) && !stuck && o.wait:
+			e.say("waiting: %s left on broker %s", count(int64(len(left)), "partition"), ids(brokers))
 		case said != len(left) && !stuck:
 			e.say("%s left on broker %s; reassignment continues in the background", count(int64(len(left)), "partition"), ids(brokers))
 		}

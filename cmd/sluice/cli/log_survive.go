@@ -24,7 +24,8 @@ func (e *env) logSurviveCommand() *cobra.Command {
 (unclean recovery) by making this replica the only voter. Acknowledged records that the replica lacks are lost;
 the command prints the first offset that may be affected.
 Use it only if the other replicas can never return with their data. Stop the broker that has the longest log, run
-the command there, restart the broker, then drain the failed brokers.`,
+the command there, restart the broker, then drain the failed brokers.
+From feature level 5, use "sluice recover", which recovers all partitions at once.`,
 		Example: `  sluice log survive /var/lib/sluice/orders-3
   sluice log survive /var/lib/sluice/orders-3 --yes && sluice serve --data /var/lib/sluice
   sluice log survive /var/lib/sluice/* --yes`,

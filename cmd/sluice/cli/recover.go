@@ -148,7 +148,11 @@ func (r *recovery) apply(plan *unclean.Plan) error {
 				return fmt.Errorf("recover broker %d: %w; run the command again before starting any broker", d.Survey.Broker, err)
 			}
 		}
-		r.say("done; start the brokers once the command has run on the data directory of each named broker")
+		if len(r.surveys) > len(r.dirs) {
+			r.say("done; start the brokers once the command has run on the data directory of each named broker")
+		} else {
+			r.say("done; start the brokers")
+		}
 	}
 	if skipped > 0 {
 		return failf(exitFailed, "skipped %s; the list gives the next step", count(skipped, "partition"))

@@ -60,7 +60,7 @@ func TestServe(t *testing.T) {
 			t.Fatalf("exit %d\n%s", code, r.errOut.String())
 		}
 		said := r.errOut.String()
-		if n := strings.Count(said, "without effect here: num.network.threads"); n != 1 {
+		if n := strings.Count(said, "no effect in Sluice: num.network.threads"); n != 1 {
 			t.Errorf("the inert keys are named %d times, want one line", n)
 		}
 		if !strings.Contains(said, `"clean":true`) {

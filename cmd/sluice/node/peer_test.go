@@ -162,7 +162,7 @@ func TestPeerSettings(t *testing.T) {
 		{"sluice.seeds=localhost:1\nsluice.peer.listener=0.0.0.0:0", "this broker is configured to listen for peers on 0.0.0.0:0 (sluice.peer.listener)"},
 		{"sluice.seeds=localhost:1\nsluice.peer.secret.file=" + short, "a secret needs at least 16"},
 		{"sluice.seeds=localhost:1\nsluice.peer.secret.file=/nowhere/x", "sluice.peer.secret.file: open /nowhere/x"},
-		{"sluice.seeds=localhost:1\nsluice.peer.listener=SSL://127.0.0.1:0", "listener SSL speaks SSL but has no certificate"},
+		{"sluice.seeds=localhost:1\nsluice.peer.listener=SSL://127.0.0.1:0", "listener SSL uses TLS but has no certificate"},
 		{"sluice.seeds=localhost:1\nsluice.peer.listener=SSL://127.0.0.1:0\nssl.keystore.location=/k.pem", "needs ssl.truststore.location"},
 	} {
 		_, err := fromFile(t.Context(), t, t.TempDir(), "listeners=PLAINTEXT://127.0.0.1:0\n"+c.file, &output{})

@@ -47,7 +47,7 @@ func TestAccepted(t *testing.T) {
 	for _, c := range []struct{ file, env, settings, warning string }{
 		{file: "host.name=127.0.0.1\nport=7000", settings: "listeners=PLAINTEXT://127.0.0.1:7000"},
 		{file: "host.name=::1\nadvertised.port=80", settings: "listeners=PLAINTEXT://[::1]:9092 advertised.listeners=PLAINTEXT://[::1]:80"},
-		{file: "port=1\nlisteners=PLAINTEXT://a:2", settings: "listeners=PLAINTEXT://a:2", warning: "without effect here: port"},
+		{file: "port=1\nlisteners=PLAINTEXT://a:2", settings: "listeners=PLAINTEXT://a:2", warning: "no effect in Sluice: port"},
 		{file: "advertised.listeners=PLAINTEXT://:9092", settings: "advertised.listeners=PLAINTEXT://self:9092"},
 		{file: "listeners=PLAINTEXT://a:1\nadvertised.listeners=PLAINTEXT://:2", settings: "advertised.listeners=PLAINTEXT://a:2"},
 		{file: "# caf\xe9\n" + envProvider + "broker.rack=${env:ZONE}", settings: "broker.rack=west"},

@@ -8,7 +8,7 @@ import (
 )
 
 // inertPrefix starts the warning in which config.NewStatic lists the keys without effect.
-const inertPrefix = "known to Kafka, without effect here: "
+const inertPrefix = "ignoring Kafka settings that have no effect in Sluice: "
 
 // explain records that a specific warning or error covers the keys.
 func (r *reading) explain(keys ...string) { r.explained = append(r.explained, keys...) }

@@ -188,6 +188,8 @@ func (v *View) works() string {
 		return "there are no partitions yet"
 	case readable == 0:
 		return "nothing: no partition has a reachable leader"
+	case writable == all && all == 1:
+		return "the only partition can be read and written"
 	case writable == all:
 		return fmt.Sprintf("all %s can be read and written", count(all, "partition"))
 	}

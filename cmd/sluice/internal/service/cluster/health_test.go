@@ -20,7 +20,7 @@ func TestHealth(t *testing.T) {
 		name, kinds, want, not string
 		change                 func(*View, *Partition)
 	}{
-		{"healthy", "", "all 1 partition can be", "tolerate", func(*View, *Partition) {}},
+		{"healthy", "", "the only partition can be", "tolerate", func(*View, *Partition) {}},
 		{"in the ISR but lagging", "catching_up", "wait until the replicas have caught up", "restart", func(v *View, _ *Partition) {
 			v.Broker(1).replicas = map[Name]replicatag.State{name: {CaughtUp: []int32{1, 2}}}
 		}},
