@@ -52,6 +52,7 @@ func (e *env) logImport(dir, form string, yes, dryRun bool) error {
 		return err
 	}
 	verifying := e.startProgress("verifying", "partition", false)
+	e.warnOfOwner(dir)
 	plan, err := kraft.Prepare(store.Options{FS: vfs.OS(), Dir: dir, Clock: clock.System}, func(done, total int) {
 		verifying.done.Store(int64(done))
 		verifying.total.Store(int64(total))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/store"
@@ -53,6 +54,13 @@ func holdsPartition(dir string) bool {
 	return err == nil && !strings.HasSuffix(filepath.Clean(dir), "-delete") && !strings.HasSuffix(filepath.Clean(dir), "-damaged")
 }
 
+// warnOfOwner only warns, because scripts may run the command as root and correct the owner afterwards.
+func (e *env) warnOfOwner(dir string) {
+	if err := datadir.CheckOwner(dir); err != nil {
+		e.say("warning: %v, or run chown -R on the directory afterwards", err)
+	}
+}
+
 func (e *env) logSurvive(dir string, yes bool) error {
 	if err := present(dir); err != nil {
 		return err
@@ -70,8 +78,10 @@ func (e *env) logSurvive(dir string, yes bool) error {
 	if err := lock.Close(); err != nil { // the store takes it itself
 		return err
 	}
+	data = filepath.Clean(data)
+	e.warnOfOwner(data)
 	log := slog.New(slog.NewTextHandler(e.stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	s, err := store.Open(store.Options{Dir: filepath.Clean(data), Logger: log, Manual: true})
+	s, err := store.Open(store.Options{FS: datadir.FS(data), Dir: data, Logger: log, Manual: true})
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -39,7 +40,7 @@ func (n *Node) listenForPeers(c *cluster) error {
 	if o.Authorize != nil {
 		n.keys.periodically(c.tcp.Reauthorize)
 	}
-	if worldReadable(p.SecretFile) {
+	if datadir.WorldReadable(p.SecretFile) {
 		n.o.Logger.Warn("sluice.peer.secret.file is readable by all local users, who could join as a broker; run chmod o-r on it",
 			"file", p.SecretFile)
 	}
