@@ -41,6 +41,9 @@ func (v *View) brokerAdvice() []string {
 		case b.State == Up && len(v.Where(b.failed)) > 0:
 			out = append(out, fmt.Sprintf("fix the error that /readyz?verbose shows on broker %d, and restart the broker "+
 				"if its replicas stay offline", b.ID))
+		case b.State == Up && len(v.Where(b.missesLeader)) > 0:
+			out = append(out, fmt.Sprintf("check the network connection of broker %d to the other brokers, and restart it "+
+				"if it still does not know the leaders", b.ID))
 		case b.State == Up:
 		case b.State == Fenced && b.Problem == "":
 			out = append(out, fmt.Sprintf("check the log of broker %d and its network connection to the other brokers", b.ID))
@@ -104,7 +107,7 @@ func (v *View) needsRecovery(p *Partition) bool {
 	if p.state.Failover {
 		return len(without(p.state.Eligible, corrupt)) == 0
 	}
-	return len(without(p.Target(), corrupt)) < v.quorum(p)
+	return len(without(p.Target(), slices.Concat(corrupt, p.state.Lost))) < v.quorum(p)
 }
 
 // warnings lists what a single broker failure would stop. A single-node broker gets none, because that is obvious there.

@@ -28,8 +28,9 @@ type HealthReport struct {
 
 // Symptom is one problem or risk.
 type Symptom struct {
-	// Kind is broker_fenced, broker_unreachable, broker_missing, disk_full, replica_unusable, leaderless, under_min_isr,
-	// no_quorum, under_replicated, catching_up, retention_blocked or retention_unknown. A warning is no_fault_tolerance.
+	// Kind is broker_fenced, broker_unreachable, broker_missing, disk_full, replica_unusable, leader_unknown, leaderless,
+	// under_min_isr, no_quorum, under_replicated, catching_up, retention_blocked or retention_unknown. A warning is
+	// no_fault_tolerance.
 	Kind string `json:"kind"`
 	Text string `json:"text"`
 	// Brokers are those that are down, or whose replicas have not caught up.
@@ -134,6 +135,10 @@ func (v *View) brokerSymptoms(b *Broker) []Symptom {
 		add(kind, fmt.Sprintf("broker %d is down; it has replicas of %s", b.ID, hosted))
 	case b.diskFull():
 		add("disk_full", b.diskProblem())
+	}
+	if missed := v.Where(b.missesLeader); len(missed) > 0 {
+		add("leader_unknown", fmt.Sprintf("broker %d does not know the leader of %s, so its clients cannot use: %s",
+			b.ID, count(len(missed), "partition"), wording.SomeOf(names(missed))), missed...)
 	}
 	offline := func(cause string, cond func(*Partition) bool) {
 		if bad := v.Where(cond); len(bad) > 0 {

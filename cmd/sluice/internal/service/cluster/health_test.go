@@ -39,6 +39,13 @@ func TestHealth(t *testing.T) {
 			v.Sluice, p.InSync = false, []int32{1}
 		}},
 		{"fenced", "broker_fenced", "check the log of broker 3", "restart", func(v *View, _ *Partition) { v.Broker(3).State = Fenced }},
+		{"a broker misses the leader", "leader_unknown", "network connection of broker 2", "wait", func(v *View, _ *Partition) {
+			v.Broker(2).leaderless = map[Name]bool{name: true}
+		}},
+		{"one replica corrupt and one lost", "replica_unusable broker_fenced leaderless", "may lose data", "wait", func(v *View, p *Partition) {
+			v.Broker(1).offline, v.Broker(3).State = map[Name]bool{name: true}, Fenced
+			p.InSync, p.state.Lost = nil, []int32{3}
+		}},
 		{"not opened", "replica_unusable replica_unusable", "fix the error", "lose data", func(v *View, _ *Partition) { offline(v, true) }},
 		{"corrupt", "replica_unusable replica_unusable", "may lose data", "wait", func(v *View, _ *Partition) { offline(v, false) }},
 	} {

@@ -158,12 +158,15 @@ func (b *Broker) probeReplicas(ctx context.Context, at *kgo.Broker) error {
 	if err != nil {
 		return err
 	}
-	b.offline, b.replicas = make(map[Name]bool), make(map[Name]replicatag.State)
+	b.offline, b.leaderless, b.replicas = make(map[Name]bool), make(map[Name]bool), make(map[Name]replicatag.State)
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			name := Name{text(t.Topic), p.Partition}
 			if slices.Contains(p.OfflineReplicas, b.ID) {
 				b.offline[name] = true
+			}
+			if p.Leader < 0 {
+				b.leaderless[name] = true
 			}
 			if state, ok := replicatag.Get(&p.UnknownTags); ok {
 				b.replicas[name] = state
@@ -246,6 +249,6 @@ func inspectSettled(ctx context.Context, c *service.Client) (*View, error) {
 func (v *View) transientProblems() int {
 	return len(v.brokerIDs(func(b *Broker) bool { return b.State == Unreachable })) + len(v.Where(func(p *Partition) bool {
 		kind := v.classify(p)
-		return kind != "" && kind != underReplicated
+		return kind != "" && kind != underReplicated || slices.ContainsFunc(v.Brokers, func(b Broker) bool { return b.missesLeader(p) })
 	}))
 }

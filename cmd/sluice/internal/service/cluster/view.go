@@ -50,6 +50,7 @@ type Broker struct {
 	denied        bool  // the user may not describe its settings
 	free, reserve int64 // bytes of disk space; zero if unknown
 	offline       map[Name]bool
+	leaderless    map[Name]bool // according to this broker
 	replicas      map[Name]replicatag.State
 }
 
@@ -62,6 +63,11 @@ func (b *Broker) corrupt(p *Partition) bool {
 
 // failed reports whether the broker's replica is offline for a reason that an operator can remove.
 func (b *Broker) failed(p *Partition) bool { return b.offline[p.Name] && b.replicas[p.Name].Intact }
+
+// missesLeader reports whether the broker tells its clients that a partition has no leader, although it has one.
+func (b *Broker) missesLeader(p *Partition) bool {
+	return b.State == Up && b.leaderless[p.Name] && !p.Leaderless()
+}
 
 // Name identifies a partition.
 type Name struct {
