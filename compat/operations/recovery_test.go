@@ -94,6 +94,49 @@ func TestRecoveryRestoresOneBroker(t *testing.T) {
 	s.holds("single", 0, 5)
 }
 
+func TestRecoveryRestoresOneBackupTwice(t *testing.T) {
+	s := newSite(t, 3)
+	s.placeTopic("single", "3")
+	s.stop(3)
+	restore := s.backUp(s.path(3))
+	for range 2 {
+		restore()
+		s.recover("single-0 3 0-99", s.path(3), "--restored")
+		for range 3 { // each start raises the term that the other brokers remember
+			s.start(3)
+			s.healthy()
+			s.stop(3)
+		}
+	}
+	s.start(3)
+	s.holds("single", 0, 100)
+}
+
+func TestRecoveryRebuildsCorruptMinority(t *testing.T) {
+	s := newSite(t, 3)
+	s.servedBy(1, 0, 100)
+	s.stop(1, 2, 3)
+	s.corrupt(s.path(1, "t-0", "*.log"), 100)
+	s.recoverFails("t-0 on broker 1 from its intact replicas", s.path(1), s.path(2), s.path(3))
+	s.recover("", s.path(1), s.path(2), s.path(3))
+	s.start(1, 2, 3)
+	s.logs(1, "the batch at position 0 is corrupt")
+	s.healthy()
+	s.stop(1)
+	_, err := s.run("", "log", "verify", s.path(1))
+	s.must(err)
+}
+
+func TestRecoveryRejectsRootInDirectoryOfAnotherUser(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	s := newSite(t, 1)
+	s.stop(1)
+	s.must(os.Chown(s.path(1, "LOCK"), 54321, 54321))
+	s.recoverFails("sudo -u '#54321'", s.path(1), "--yes")
+}
+
 func TestRecoveryAfterQuorumLoss(t *testing.T) {
 	s := newSite(t, 3)
 	s.placeTopic("single", "2")

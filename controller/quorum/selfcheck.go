@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -166,6 +167,9 @@ func (s *selfCheck) finishRegistration(done func(error)) {
 		next := s.file
 		next.Recovery = nil
 		if err == nil {
+			err = s.raiseTerms(s.file.Recovery.Survivors)
+		}
+		if err == nil {
 			err = next.write(c.o.FS, c.o.Dir)
 		}
 		if err == nil {
@@ -175,6 +179,23 @@ func (s *selfCheck) finishRegistration(done func(error)) {
 		}
 		done(err)
 	})
+}
+
+// raiseTerms bases the terms of recovered partitions on the current metadata. The recovery saw only a backup, which
+// yields the same terms each time it is restored.
+func (s *selfCheck) raiseTerms(survivors []meta.Survivor) error {
+	c := s.r.c
+	terms := make(map[kafkaproto.PartitionID]uint64, len(survivors))
+	for _, survivor := range survivors {
+		id, err := kafkaproto.ParseTopicID(survivor.TopicID)
+		if err != nil {
+			return err
+		}
+		if t := c.Image().TopicByID(id); t != nil && int(survivor.Partition) < len(t.Partitions) {
+			terms[kafkaproto.PartitionID{Topic: id, Partition: survivor.Partition}] = salvage.MinTerm(t.Partitions[survivor.Partition].Version)
+		}
+	}
+	return c.o.Store.RaiseTerms(terms)
 }
 
 // rejected handles a peer's evidence against the data directory, unless the controller has accepted the directory since.

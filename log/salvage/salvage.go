@@ -2,6 +2,15 @@ package salvage
 
 import "github.com/sluicelog/sluice/kafkaproto"
 
+// TermGap is how far a recovery raises the term. Clients and running brokers ignore a leader whose epoch is below one
+// that they have seen, and the lost replicas may have held later elections.
+const TermGap = 10_000
+
+// MinTerm returns the lowest term of a recovered partition at a partition epoch. Every recovery raises that epoch, so the
+// result exceeds the terms of earlier recoveries even if no copy of them is left. The cap leaves half of the 32-bit
+// leader epochs for later elections.
+func MinTerm(partitionEpoch int64) uint64 { return min(uint64(partitionEpoch)*TermGap, 1<<30) }
+
 // Copy describes what a data directory holds of a partition.
 type Copy struct {
 	Replica uint64 `json:"replica,omitempty"`

@@ -53,6 +53,25 @@ func (s *Store) Survive(tp kafkaproto.TopicPartition, do bool) (Survivor, error)
 	return out, nil
 }
 
+// RaiseTerms durably raises the Raft terms of recovered logs to at least the given ones. It must precede StartReplica.
+func (s *Store) RaiseTerms(terms map[kafkaproto.PartitionID]uint64) error {
+	var raised []*Log
+	var records []journal.Record
+	for _, l := range s.Logs() {
+		if g, ok := s.journal.Group(l.id); ok && g.HardState.Term < terms[l.id] {
+			raised = append(raised, l)
+			records = append(records, journal.Record{Group: l.id, Body: journal.HardState{Term: terms[l.id], Commit: g.HardState.Commit}})
+		}
+	}
+	if err := s.journalCommit(records); err != nil {
+		return fmt.Errorf("raise the terms of recovered partitions: %w", err)
+	}
+	for _, l := range raised {
+		l.refreshView()
+	}
+	return nil
+}
+
 // forceQuorumLocked makes the whole log a snapshot whose only voter is id. No entry records that change, so a new
 // replica that replayed the log would still count the lost voters. The caller holds dirMu and mu.
 func (l *Log) forceQuorumLocked(g *journal.GroupState, id uint64) error {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/unclean"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -95,8 +96,11 @@ func (r *recovery) load(name string) error {
 		return err
 	}
 	if info, err := os.Stat(name); err == nil && info.IsDir() {
+		if err := datadir.CheckOwner(name); err != nil {
+			return failf(exitFailed, "%w", err)
+		}
 		r.say("verifying %s", name)
-		d, err := unclean.Open(vfs.OS(), name)
+		d, err := unclean.Open(datadir.FS(name), name)
 		if errors.Is(err, vfs.ErrLocked) {
 			return failf(exitConflict, "%s is in use by a broker, or is named twice; stop the broker first", name)
 		}
@@ -132,6 +136,9 @@ func (r *recovery) apply(plan *unclean.Plan) error {
 	}
 	for _, id := range plan.Rejoin {
 		what = append(what, fmt.Sprintf("broker %d as a new incarnation, which copies what it lacks from the others", id))
+	}
+	for _, c := range plan.Corrupt {
+		what = append(what, fmt.Sprintf("%s on broker %d from its intact replicas (%.300q)", c.Partition, c.Broker, c.Problem))
 	}
 	switch {
 	case len(what) == 0 && skipped == 0:

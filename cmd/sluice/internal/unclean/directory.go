@@ -95,13 +95,20 @@ func (d *Directory) Apply(p *Plan) error {
 
 // withdraw keeps the local replicas that the plan replaces from voting again.
 func (d *Directory) withdraw(p *Plan) error {
-	replaced := make(map[kafkaproto.PartitionID]bool)
+	replaced := make(map[kafkaproto.PartitionID]string) // the reasons
 	for _, s := range p.Steps {
-		replaced[s.target.ID] = s.Broker >= 0 && s.Broker != d.Survey.Broker && !s.isMetadata()
+		if s.Broker >= 0 && s.Broker != d.Survey.Broker && !s.isMetadata() {
+			replaced[s.target.ID] = "sluice recover chose another replica"
+		}
+	}
+	for _, c := range p.Corrupt {
+		if c.Broker == d.Survey.Broker {
+			replaced[c.id] = c.Problem
+		}
 	}
 	for _, l := range d.store.Logs() {
-		if replaced[l.ID()] {
-			l.MarkCorrupt(errors.New("sluice recover chose another replica"))
+		if reason := replaced[l.ID()]; reason != "" {
+			l.MarkCorrupt(errors.New(reason))
 			if err := l.Condemn(); err != nil {
 				return err
 			}

@@ -13,10 +13,6 @@ import (
 	"github.com/sluicelog/sluice/log/salvage"
 )
 
-// termGap is added to the highest known term. Clients and running brokers ignore a leader whose epoch is below one that
-// they have seen, and the lost replicas may have held later elections.
-const termGap = 10_000
-
 // Facts is what only the operator can know. A broker that is neither surveyed nor lost counts as intact.
 type Facts struct {
 	// Lost are the brokers whose data is permanently gone.
@@ -50,12 +46,23 @@ func (s Step) isMetadata() bool {
 	return s.target.ID == id
 }
 
+// CorruptReplica is a replica that failed verification.
+type CorruptReplica struct {
+	Partition string
+	Broker    kafkaproto.NodeID
+	Problem   string
+
+	id kafkaproto.PartitionID
+}
+
 // Plan is an unclean recovery.
 type Plan struct {
 	// Steps begins with the metadata, if that needs recovery.
 	Steps []Step
 	// Rejoin lists the brokers that become new incarnations.
 	Rejoin []kafkaproto.NodeID
+	// Corrupt lists the defective replicas of partitions that have an intact majority. They are re-replicated.
+	Corrupt []CorruptReplica
 
 	facts   Facts
 	surveys map[kafkaproto.NodeID]*Survey
@@ -83,9 +90,24 @@ func NewPlan(surveys []*Survey, facts Facts) (*Plan, error) {
 	for _, a := range p.newest.Assignments {
 		if !p.hasMajority(a) {
 			p.Steps = append(p.Steps, p.step(a))
+		} else {
+			p.addCorrupt(a)
 		}
 	}
 	return p, nil
+}
+
+// addCorrupt lists the defective replicas of a partition, except those that are replaced anyway.
+func (p *Plan) addCorrupt(a assignment) {
+	for _, r := range a.State.Replicas {
+		s := p.surveys[r.Node]
+		if s == nil || r.Lost || p.stale(s) {
+			continue
+		}
+		if problem := s.Copies[a.ID.String()].Problem; problem != "" {
+			p.Corrupt = append(p.Corrupt, CorruptReplica{a.name().String(), r.Node, problem, a.ID})
+		}
+	}
 }
 
 // add checks that the surveys and the facts agree.
@@ -190,7 +212,7 @@ func (p *Plan) step(a assignment) Step {
 	s := Step{Partition: a.name().String(), Broker: -1, nextReplica: a.State.NextReplica, target: salvage.Target{ID: a.ID, TP: a.name()}}
 	var unseen []kafkaproto.NodeID
 	var best salvage.Copy
-	term := uint64(a.State.Version) * termGap // exceeds the term of an earlier recovery even if no copy is left
+	term := salvage.MinTerm(a.State.Version)
 	for _, r := range a.State.Replicas {
 		survey := p.surveys[r.Node]
 		if survey == nil {
@@ -223,7 +245,7 @@ func (p *Plan) step(a assignment) Step {
 		best.Start, best.End = s.KnownEnd, s.KnownEnd
 	}
 	s.Start, s.End, s.Note = best.Start, best.End, best.Problem
-	s.target.Term, s.target.End = term+termGap, best.End
+	s.target.Term, s.target.End = term+salvage.TermGap, best.End
 	if !p.newest.Member {
 		s.target.Replica = 0
 	}
