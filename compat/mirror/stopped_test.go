@@ -63,6 +63,37 @@ func TestSourceChangesStopPartitions(t *testing.T) {
 	siteAt(t, s.servers).equals(old, false, "truncated", "rewritten", "recreated", "expired", "healthy")
 }
 
+func TestEmptyCopyDoesNotSkipDeletedOffsets(t *testing.T) {
+	t.Parallel()
+	old, s := startSite(t, 1), startSite(t, 1)
+	old.run("topic create -p 1 empty")
+	s.run("mirror create m --from " + old.servers)
+	s.awaitCopy(old, "empty")
+	s.run("mirror pause m")
+	for range 3 {
+		old.write(old.kafka, "empty", 0, 10)
+	}
+	old.deleteBefore("empty", 20)
+	s.run("mirror resume m")
+	s.await(`empty +0 +0 .* stopped: .*deleted offsets 0 to 19`, "mirror status m")
+}
+
+func TestLocalChangesCannotRemoveMirroredRecords(t *testing.T) {
+	t.Parallel()
+	old, s := startSite(t, 1), startSite(t, 1)
+	old.run("topic create -p 1 t -c segment.ms=600000")
+	old.write(old.kafka, "t", 0, 10)
+	s.run("mirror create m --from " + old.servers)
+	s.awaitCopy(old, "t")
+	for _, change := range []string{"-c cleanup.policy=compact", "-c delete.retention.ms=1", "-c segment.ms=1000", "--unset segment.ms"} {
+		s.expect(5, "is mirrored: change", "topic alter t "+change)
+	}
+	s.expect(5, "is mirrored", "topic trim t --to 1 --yes")
+	s.run("topic alter t -c index.keys=key -c retention.ms=-1")
+	s.run("mirror promote m --yes")
+	s.run("topic alter t -c cleanup.policy=compact")
+}
+
 func TestInvalidMirrors(t *testing.T) {
 	t.Parallel()
 	old, s := startSite(t, 1), startSite(t, 1)

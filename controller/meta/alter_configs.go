@@ -29,7 +29,10 @@ func (e *execution) alterConfigs(c AlterConfigs) Result {
 		var record Record
 		if copies[resource{r.Type, r.Name}] > 1 {
 			row.Err = kafkaproto.Faultf(kerr.InvalidRequest, "Each resource must appear at most once.")
-		} else if record, row.Err = e.alter(r, c.Replace); record != nil && !c.ValidateOnly {
+		} else if record, row.Err = e.alter(r, c.Replace); row.Err == nil {
+			row.Err = e.checkMirroredSettings(r, record)
+		}
+		if row.Err == nil && record != nil && !c.ValidateOnly {
 			e.emit(record)
 		}
 		res.Resources = append(res.Resources, row)

@@ -150,6 +150,25 @@ func (e *execution) createMirrored(c SyncMirror) error {
 	return res.(CreateTopicsResult).Topics[0].Err
 }
 
+// compactionSettings decide which records the cleaner removes. It runs on a mirrored topic too, unlike retention.
+var compactionSettings = []string{"cleanup.policy", "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms"}
+
+// checkMirroredSettings rejects a client's change that the mirror would revert, or that would remove records which the
+// source still has.
+func (e *execution) checkMirroredSettings(r AlterResource, record Record) error {
+	change, isTopic := record.(topicConfigRecord)
+	link := e.image.Mirrored(r.Name)
+	if !isTopic || link == nil {
+		return nil
+	}
+	for _, name := range slices.Concat(compactionSettings, link.Copied) {
+		if _, set := change.Set[name]; set || slices.Contains(change.Delete, name) {
+			return kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s is mirrored: change %s on its source, or after the promotion.", r.Name, name)
+		}
+	}
+	return nil
+}
+
 // updateMirrored adds partitions if the topic has too few, and otherwise changes its settings.
 func (e *execution) updateMirrored(c SyncMirror, t *Topic, link MirroredTopic) error {
 	if !t.IsView() && int(c.Partitions) > len(t.Partitions) {

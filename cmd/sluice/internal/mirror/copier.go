@@ -49,6 +49,8 @@ type task struct {
 	route   *route
 	veto    error // why the copier wants the fetcher to give the task up
 	horizon horizon
+	// begun means that the copy has been at or above the source's log start, so it must not skip to a later one.
+	begun bool
 	progress
 }
 
@@ -100,7 +102,7 @@ func (c *copier) scan(img *meta.Image, m *meta.Mirror) (tasks []*task, added boo
 		if old, epoch := t, p.LeaderEpoch(); t == nil || t.epoch != epoch || t.mirror.Version != m.Version {
 			t, added = &task{p: p, epoch: epoch, mirror: m}, true
 			if old != nil {
-				t.source, t.seenMs = old.source, old.seenMs
+				t.source, t.seenMs, t.begun = old.source, old.seenMs, old.begun
 				t.horizon = horizon{reached: old.horizon.reached, pending: slices.Clone(old.horizon.pending)}
 			}
 			if old != nil && old.mirror.Throttle != m.Throttle {

@@ -162,12 +162,16 @@ func (c *cursor) compare(b batch.Batch) error {
 // checkGap accepts a gap up to an offset, unless the source has deleted records in it.
 func (c *cursor) checkGap(to kafkaproto.Offset, source bounds) error {
 	if deleted := min(to, source.start); deleted > c.end && !c.fresh {
-		return divergedf("the source deleted offsets %d to %d before they were copied", c.end, source.start-1)
+		return c.missed(source)
 	}
 	if to-c.end > maxGap {
 		return stopf("the source skips from offset %d to %d, more than the limit of %d offsets", c.end, to, maxGap)
 	}
 	return nil
+}
+
+func (c *cursor) missed(source bounds) error {
+	return divergedf("the source deleted offsets %d to %d before they were copied", c.end, source.start-1)
 }
 
 // place adds b to out (M1). If the gap before b is too large for one response, it only fills a part of that.

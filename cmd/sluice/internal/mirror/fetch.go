@@ -191,6 +191,9 @@ func (c *copier) take(ctx context.Context, t *task, part *kmsg.FetchResponseTopi
 	}
 	t.settle = t.cursor.end
 	fresh := t.cursor.fresh
+	if err := c.checkBeginning(t, source); err != nil {
+		return err
+	}
 	batches, err := t.cursor.accept(part.RecordBatches, source)
 	if err != nil || !t.cursor.verified() {
 		return err
@@ -206,6 +209,18 @@ func (c *copier) take(ctx context.Context, t *task, part *kmsg.FetchResponseTopi
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t.progress = progress{verified: true, source: source, seenMs: clock.Millis(c.r.o.Clock.Now())}
+	return nil
+}
+
+// checkBeginning lets an empty copy skip to the source's log start only if it has not followed that log yet.
+func (c *copier) checkBeginning(t *task, source bounds) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if source.start <= t.cursor.end {
+		t.begun = true
+	} else if t.begun && t.cursor.fresh {
+		return t.cursor.missed(source)
+	}
 	return nil
 }
 

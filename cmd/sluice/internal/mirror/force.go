@@ -144,6 +144,8 @@ func losses(m *meta.Mirror, settled report) (found notes) {
 			found.warnf(row.Topic, "", "partition %d had stopped at offset %d: %s", row.Partition, row.End, row.Reason)
 		case row.Lag < 0:
 			found.warnf(row.Topic, "", "partition %d: offsets from %d may be missing; the source's end is unknown", row.Partition, row.End)
+		case row.Lag == 1:
+			found.warnf(row.Topic, "", "partition %d: offset %d is missing, and any written after %s", row.Partition, row.End, seen)
 		case row.Lag > 0:
 			found.warnf(row.Topic, "", "partition %d: offsets %d to %d are missing, and any written after %s", row.Partition, row.End, row.SourceEnd-1, seen)
 		default:

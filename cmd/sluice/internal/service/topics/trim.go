@@ -3,6 +3,7 @@ package topics
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -62,7 +63,11 @@ func ApplyTrim(ctx context.Context, c *service.Client, plan []Trim) error {
 	return c.Do(ctx, func(c *service.Client) error {
 		got, err := c.Admin.DeleteRecords(ctx, starts)
 		for _, r := range got.Sorted() {
-			err = cmp.Or(err, service.Explain(fmt.Sprintf("trim %s/%d", r.Topic, r.Partition), r.Err, ""))
+			reason := "" // DeleteRecords has no error message.
+			if errors.Is(r.Err, kerr.PolicyViolation) {
+				reason = "the topic is mirrored or a view, or its cleanup.policy lacks delete"
+			}
+			err = cmp.Or(err, service.Explain(fmt.Sprintf("trim %s/%d", r.Topic, r.Partition), r.Err, reason))
 		}
 		return err
 	})
