@@ -32,6 +32,13 @@ func (m Move) Reason() string {
 	return uneven(m.Broker, m.Measure, m.Value, m.Mean)
 }
 
+func counted(n int, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, many)
+}
+
 // uneven compares a broker with the mean.
 func uneven(b kafkaproto.NodeID, m Measure, value, mean float64) string {
 	return fmt.Sprintf("broker %d has %s, the mean is %s", b, m.amount(value), m.amount(mean))
@@ -71,19 +78,19 @@ func (h Held) String() string {
 	case WhyBalanced:
 		return "replicas, bytes and leaders are balanced"
 	case WhyLimit:
-		return fmt.Sprintf("%d reassignments are in progress: further ones wait for them", h.Partitions)
+		return fmt.Sprintf("%s in progress: further ones wait", counted(h.Partitions, "reassignment is", "reassignments are"))
 	case WhyAway:
 		if h.Left > 0 {
-			return fmt.Sprintf("broker %d is down with %d replicas: waiting another %s for it to return", h.Broker,
-				h.Partitions, h.Left.Round(time.Second))
+			return fmt.Sprintf("broker %d is down with %s: waiting another %s for it to return", h.Broker,
+				counted(h.Partitions, "replica", "replicas"), h.Left.Round(time.Second))
 		}
 		return fmt.Sprintf("broker %d is shutting down: waiting for it to return", h.Broker)
 	case WhyLeaderless:
-		return fmt.Sprintf("%d partitions that need reassignment have no leader: restore a majority of "+
-			"their replicas", h.Partitions)
+		return fmt.Sprintf("%s no leader and cannot be reassigned: restore a majority of the replicas",
+			counted(h.Partitions, "partition has", "partitions have"))
 	case WhyNoBroker:
-		return fmt.Sprintf("%d partitions need reassignment, but every eligible broker already has a replica "+
-			"of them: add a broker", h.Partitions)
+		return fmt.Sprintf("%s reassignment, but every eligible broker already has a replica: add a broker",
+			counted(h.Partitions, "partition needs", "partitions need"))
 	case WhyNoMove:
 		return uneven(h.Broker, h.Measure, h.Value, h.Mean) + ", but no reassignment helps: " + h.Refused.String()
 	}

@@ -68,21 +68,21 @@ func TestPlans(t *testing.T) {
 			"one at a time", Cluster{brokersIn("", ""), parts(2048, ids{1}, ids{1}, ids{1}, ids{1})},
 			limits(func(l *Limits) { l.Moves = 1 }),
 			"t-0: [1] -> [2], copies 2.0 KiB: broker 2 has 0 replicas, the mean is 2 replicas\n" +
-				"held: 1 reassignments are in progress: further ones wait for them",
+				"held: 1 reassignment is in progress: further ones wait",
 		},
 		{
 			"larger than what may be copied at once", Cluster{brokersIn("", ""), parts(3<<30, ids{1}, ids{1}, ids{1}, ids{1})},
 			limits(func(l *Limits) { l.Bytes = 1 }),
 			"t-0: [1] -> [2], copies 3.0 GiB: broker 2 has 0 replicas, the mean is 2 replicas\n" +
-				"held: 1 reassignments are in progress: further ones wait for them",
+				"held: 1 reassignment is in progress: further ones wait",
 		},
 		{
 			"moves under way count", Cluster{brokersIn("", ""), with2(parts(5, ids{1}, ids{1}, ids{1}, ids{2}, ids{1}, ids{1}), func(p []Partition) { p[3].Moving, p[3].Adding = true, ids{2} })},
-			limits(func(l *Limits) { l.Moves = 1 }), "held: 1 reassignments are in progress: further ones wait for them",
+			limits(func(l *Limits) { l.Moves = 1 }), "held: 1 reassignment is in progress: further ones wait",
 		},
 		{
 			"no moves at all", Cluster{brokersIn("", ""), parts(5, ids{1}, ids{1}, ids{1}, ids{1})},
-			limits(func(l *Limits) { l.Moves = 0 }), "held: 0 reassignments are in progress: further ones wait for them",
+			limits(func(l *Limits) { l.Moves = 0 }), "held: 0 reassignments are in progress: further ones wait",
 		},
 		{
 			"a drain; the leader's place goes to one that stays",
@@ -97,7 +97,7 @@ func TestPlans(t *testing.T) {
 		{
 			"a drain with nowhere to go",
 			Cluster{with(brokersIn("", ""), func(b []Broker) { b[0].Draining = true }), parts(5, ids{2, 1})}, limits(nil),
-			"held: 1 partitions need reassignment, but every eligible broker already has a replica of them: add a broker",
+			"held: 1 partition needs reassignment, but every eligible broker already has a replica: add a broker",
 		},
 		{
 			"lost before drained, the fewest replicas first",
@@ -106,7 +106,7 @@ func TestPlans(t *testing.T) {
 				parts(5, ids{2, 3}, ids{3, 1, 4}, ids{3, 1}),
 			}, limits(func(l *Limits) { l.Moves = 2 }),
 			"t-2: [3 1] -> [3 5], copies 5 B: broker 1 is lost\nt-1: [3 1 4] -> [3 5 4], copies 5 B: broker 1 is lost\n" +
-				"held: 2 reassignments are in progress: further ones wait for them",
+				"held: 2 reassignments are in progress: further ones wait",
 		},
 		{
 			"unregistered is lost", Cluster{brokersIn("", "", ""), parts(5, ids{3, 9}, ids{1, 2})}, limits(nil),
@@ -114,7 +114,7 @@ func TestPlans(t *testing.T) {
 		},
 		{
 			"away, not lost", Cluster{with(brokersIn("", "", ""), func(b []Broker) { b[2].Fenced, b[2].Away = true, 20*time.Second }), parts(5, ids{1}, ids{1}, ids{3})}, limits(nil),
-			"held: broker 3 is down with 1 replicas: waiting another 40s for it to return",
+			"held: broker 3 is down with 1 replica: waiting another 40s for it to return",
 		},
 		{
 			"stopped, and lost", Cluster{with(brokersIn("", "", ""), func(b []Broker) { b[2].Stopping, b[2].Fenced, b[2].Away = true, true, time.Hour }), parts(5, ids{1}, ids{1}, ids{1})}, limits(nil),
@@ -131,7 +131,7 @@ func TestPlans(t *testing.T) {
 				with(brokersIn("", "", "", "", ""), func(b []Broker) { b[3].Fenced, b[1].Draining = true, true }),
 				with2(parts(5, ids{1, 4}, ids{2}), func(p []Partition) { p[0].Moving, p[0].Adding = true, ids{4} }),
 			}, limits(func(l *Limits) { l.Moves = 1 }),
-			"t-1: [2] -> [3], copies 5 B: broker 2 is draining\nheld: broker 4 is down with 1 replicas: waiting another 1m0s for it to return",
+			"t-1: [2] -> [3], copies 5 B: broker 2 is draining\nheld: broker 4 is down with 1 replica: waiting another 1m0s for it to return",
 		},
 		{
 			"stopping", Cluster{with(brokersIn("", "", ""), func(b []Broker) { b[2].Stopping = true }), parts(5, ids{1}, ids{1}, ids{3})}, limits(nil),
@@ -139,7 +139,7 @@ func TestPlans(t *testing.T) {
 		},
 		{
 			"without a leader", Cluster{with(brokersIn("", "", ""), func(b []Broker) { b[0].Draining = true }), with2(parts(5, ids{1}), func(p []Partition) { p[0].Leader = -1 })}, limits(nil),
-			"held: 1 partitions that need reassignment have no leader: restore a majority of their replicas",
+			"held: 1 partition has no leader and cannot be reassigned: restore a majority of the replicas",
 		},
 		{
 			"racks", Cluster{brokersIn("a", "a", "b"), parts(5, ids{1, 2})}, limits(nil),

@@ -15,7 +15,7 @@ import (
 func (e *env) clusterRemoveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove BROKER",
-		Short: "Permanently unregister a broker that is drained and stopped",
+		Short: "Unregister a broker that is drained and stopped",
 		Example: `  sluice cluster drain 4 --wait                   # reassign its replicas
   systemctl stop sluice                           # on broker 4
   sluice cluster remove 4`,

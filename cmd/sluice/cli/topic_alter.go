@@ -3,6 +3,8 @@ package cli
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -69,6 +71,9 @@ func (e *env) topicAlterCommand() *cobra.Command {
 		ValidArgsFunction: e.completeTopics,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
+			if i := slices.IndexFunc(args, func(arg string) bool { return strings.Contains(arg, "=") }); i >= 0 {
+				return usagef("%q is not a topic name; to change a setting, write --config %s", args[i], shellArg(args[i]))
+			}
 			changes, err := a.changes(knownTopicKey)
 			if err != nil {
 				return err
