@@ -346,7 +346,8 @@ func (c *Conn) handshake() error {
 	if !c.listener.UsesTLS() {
 		return nil
 	}
-	session := tls.Server(c.raw, c.listener.TLS)
+	c.out.cork = &corkedConn{Conn: c.raw}
+	session := tls.Server(c.out.cork, c.listener.TLS)
 	end := now.Add(c.srv.opt.HandshakeTimeout)
 	c.setReadDeadline(end)
 	_ = c.raw.SetWriteDeadline(end)

@@ -37,6 +37,7 @@ type answerWriter struct {
 	until  time.Time   // the armed write deadline
 	wrote  time.Time   // when the last piece was written
 	sock   rawSocket
+	cork   *corkedConn // below the TLS session, if there is one
 }
 
 // writeLoop is the writer goroutine.
@@ -251,6 +252,8 @@ func (c *Conn) flushPieces(more bool) error {
 	var n int64
 	var err error
 	switch {
+	case w.cork != nil && w.size > tlsRecordBytes:
+		n, err = c.writeCorked(w.iov)
 	case c.tcp == nil:
 		n, err = c.writeSlabs(w.iov)
 	case more:
@@ -296,6 +299,13 @@ func (c *Conn) writeSlabs(iov [][]byte) (written int64, err error) {
 	fill := 0
 	for i, b := range iov {
 		for len(b) > 0 {
+			if fill == 0 && len(b) >= len(slab.b) { // nothing to join it with
+				m, err := c.nc.Write(b)
+				if written += int64(m); err != nil {
+					return written, err
+				}
+				break
+			}
 			n := copy(slab.b[fill:], b)
 			fill += n
 			b = b[n:]
