@@ -100,6 +100,14 @@ func (k *keyring) all() []listenerKeys {
 	return slices.Clone(k.listeners)
 }
 
+// certifies reports whether a listener has a certificate for a host name or an IP address.
+func (k *keyring) certifies(listener, host string) bool {
+	valid := func(pair tls.Certificate) bool { return keystore.VerifyHost(pair.Leaf, host) == nil }
+	return slices.ContainsFunc(k.all(), func(l listenerKeys) bool {
+		return l.name == listener && slices.ContainsFunc(l.Material().Pairs, valid)
+	})
+}
+
 func (k *keyring) refresh(l listenerKeys, force bool) {
 	settings := l.settings(k.config.Layers())
 	switch reloaded, err := l.Refresh(settings, force); {

@@ -88,10 +88,15 @@ type advertiser struct {
 	explicit map[string]config.Listener
 	ports    map[string]int32
 	gateway  net.IP
+	hosts    map[string]string // that the listeners are bound to
+	keys     *keyring
 }
 
-func newAdvertiser(cfg *config.Broker) *advertiser {
-	a := &advertiser{explicit: make(map[string]config.Listener), gateway: defaultGateway()}
+func newAdvertiser(cfg *config.Broker, keys *keyring) *advertiser {
+	a := &advertiser{explicit: make(map[string]config.Listener), gateway: defaultGateway(), hosts: make(map[string]string), keys: keys}
+	for _, l := range cfg.Listeners {
+		a.hosts[l.Name] = l.Host
+	}
 	for _, l := range cfg.Advertised {
 		a.explicit[l.Name] = l
 	}
@@ -124,8 +129,13 @@ func (a *advertiser) address(c *server.Conn) (string, int32) {
 	if peer == nil || local == nil {
 		return "localhost", a.localPort(c)
 	}
-	if state := c.TLS(); state != nil && state.ServerName != "" {
-		return state.ServerName, int32(local.Port)
+	if state := c.TLS(); state != nil {
+		if state.ServerName != "" {
+			return state.ServerName, int32(local.Port)
+		}
+		if host := a.certifiedName(name, local.IP); host != "" {
+			return host, int32(local.Port)
+		}
 	}
 	if peer.IP.IsLoopback() || a.gateway != nil && a.gateway.Equal(peer.IP) {
 		// The loopback address itself, not the name: "localhost" may resolve to ::1 where the
@@ -136,6 +146,19 @@ func (a *advertiser) address(c *server.Conn) (string, int32) {
 		return "localhost", int32(local.Port)
 	}
 	return local.IP.String(), int32(local.Port)
+}
+
+// certifiedName returns the listener's host name if its certificate is valid for that name but not for the local address.
+// Java sends no server name for a host without a dot, such as localhost.
+func (a *advertiser) certifiedName(listener string, local net.IP) string {
+	host := a.hosts[listener]
+	if host == "" && local.IsLoopback() {
+		host = "localhost"
+	}
+	if host == "" || !a.keys.certifies(listener, host) || a.keys.certifies(listener, local.String()) {
+		return ""
+	}
+	return host
 }
 
 func (a *advertiser) localPort(c *server.Conn) int32 {
