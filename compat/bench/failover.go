@@ -109,7 +109,15 @@ func (c faultCase) sample(s *system, topic string) (float64, error) {
 		all = append(all, p)
 		running.Go(func() { p.run(stop) })
 	}
-	time.Sleep(time.Second)
+	// A gap starts at an acknowledgement, so every probe needs a recent one before the fault.
+	began := time.Now()
+	for time.Sleep(time.Second); !written(all, time.Now().Add(-probeTimeout/4)); time.Sleep(50 * time.Millisecond) {
+		if time.Since(began) > givenUp {
+			close(stop)
+			running.Wait()
+			return 0, errors.New("no write succeeded before the fault")
+		}
+	}
 	struck := time.Now()
 	err = c.strike(victim)
 	if err == nil && c.atOnce {

@@ -116,13 +116,14 @@ func experiments() []experiment {
 	for _, c := range cases() {
 		all = append(all, c)
 	}
+	all = append(all, mirrorCase{1_000_000}) // before the faults, from which Kafka recovers slowly
 	for _, c := range faultCases() {
 		all = append(all, c)
 	}
 	for _, c := range indexCases() {
 		all = append(all, c)
 	}
-	return append(all, floorCase{}, modelCase{}, newDelayCase(), mirrorCase{1_000_000}, idleCase{3, 9_990}, quotaCase{}, securedCase{})
+	return append(all, floorCase{}, modelCase{}, newDelayCase(), idleCase{3, 9_990}, quotaCase{}, securedCase{})
 }
 
 // runOn runs experiments on systems of n brokers each.
