@@ -188,9 +188,9 @@ func decodeState(b []byte) (*state, error) {
 	v.UnknownTags.Each(func(tag uint32, b []byte) {
 		switch {
 		case tag == tagLastEpoch && len(b) == 2:
-			s.lastEpoch = kafkaproto.ProducerEpoch(binary.BigEndian.Uint16(b))
+			s.lastEpoch = max(kafkaproto.ProducerEpoch(binary.BigEndian.Uint16(b)), -1) // Any negative value means unset.
 		case tag == tagPrepared && len(b) == 8:
-			s.prepared = int64(binary.BigEndian.Uint64(b))
+			s.prepared = max(int64(binary.BigEndian.Uint64(b)), 0)
 		case tag == tagOutcomes && len(b)%outcomeBytes == 0:
 			for ; len(b) > 0; b = b[outcomeBytes:] {
 				s.outcomes = append(s.outcomes, Outcome{Commit: b[10] == 1, Token: coord.Producer{
