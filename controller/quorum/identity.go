@@ -107,7 +107,8 @@ func (id Identity) bytes() []byte {
 		"directory.id": id.Directory,
 	}
 	var b strings.Builder
-	b.WriteString("# Identity of this data directory. Do not edit.\n")
+	// This line is part of format 1: the first release rewrites a file that differs in any byte.
+	b.WriteString("# Whose data directory this is. Not to be edited.\n")
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		fmt.Fprintf(&b, "%s=%s\n", key, values[key])
 	}
