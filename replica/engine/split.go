@@ -6,6 +6,11 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
+// maxEarlyRetries is how often a replica campaigns ahead of Raft's election timeout until it next sees a leader. Early
+// retries are deterministic, so two candidates that disagree on their order could split every vote. Raft's randomized
+// timeout breaks that tie.
+const maxEarlyRetries = 3
+
 // election is what came of the votes that this replica has asked for. Two that stand at once may both be refused:
 // raft has them wait for one to two seconds then, in case of votes that are still under way. As brokers know who of
 // them lives, they know that none is, and whose turn is next.
@@ -13,6 +18,7 @@ type election struct {
 	term    uint64
 	refused []uint64 // replicas that have voted for another
 	lostAt  int      // the tick at which it was seen to be lost; 0: it may still be won
+	retries int      // early retries since this replica last saw a leader
 }
 
 // hearRefusal takes note of a vote that went to another. The caller holds mu.
@@ -21,7 +27,7 @@ func (r *replicated) hearRefusal(m *pb.Message) {
 		return
 	}
 	if x := &r.election; x.term != m.Term {
-		*x = election{term: m.Term}
+		*x = election{term: m.Term, retries: x.retries}
 	}
 	if !slices.Contains(r.election.refused, m.From) {
 		r.election.refused = append(r.election.refused, m.From)
@@ -33,7 +39,10 @@ func (r *replicated) hearRefusal(m *pb.Message) {
 // caller holds mu.
 func (r *replicated) standAgain() {
 	x := &r.election
-	if !r.g.Standing() || x.term != r.g.Role().Term {
+	if r.g.Role().Leader != 0 {
+		x.retries = 0
+	}
+	if !r.g.Standing() || x.term != r.g.Role().Term || x.retries >= maxEarlyRetries {
 		return
 	}
 	voters := r.g.Conf().Voters
@@ -55,12 +64,14 @@ func (r *replicated) standAgain() {
 		if n == r.e.self {
 			break
 		}
-		if r.e.lives(n) {
+		// A replica that rejected the vote is alive, even if its broker's heartbeats do not arrive.
+		if r.e.lives(n) || slices.ContainsFunc(x.refused, func(id uint64) bool { return r.nodes[id] == n }) {
 			before++
 		}
 	}
 	if r.ticks-x.lostAt >= 2*before {
 		x.lostAt = 0
+		x.retries++
 		_ = r.g.Campaign() // refused when this replica is no voter
 	}
 }
