@@ -1,7 +1,10 @@
 package mirror
 
 import (
+	"fmt"
 	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/sluicelog/sluice/compat/cluster"
@@ -76,6 +79,42 @@ func TestEmptyCopyDoesNotSkipDeletedOffsets(t *testing.T) {
 	old.deleteBefore("empty", 20)
 	s.run("mirror resume m")
 	s.await(`empty +0 +0 .* stopped: .*deleted offsets 0 to 19`, "mirror status m")
+}
+
+func TestEmptyCopyDoesNotSkipAfterRestart(t *testing.T) {
+	t.Parallel()
+	old, s := startSite(t, 1), startSite(t, 3)
+	old.run("topic create -p 1 empty")
+	s.run("mirror create m --from " + old.servers)
+	s.awaitCopy(old, "empty")
+	for _, b := range s.brokers {
+		s.eventually(func() error { return metadataHas(b.DataDir(), `"begun":[0]`) })
+	}
+	s.run("mirror pause m")
+	for _, b := range s.brokers {
+		b.Kill()
+	}
+	for range 3 {
+		old.write(old.kafka, "empty", 0, 10)
+	}
+	old.deleteBefore("empty", 20)
+	cluster.StartAll(t, s.brokers)
+	s.run("mirror resume m")
+	s.await(`empty +0 +0 .* stopped: .*deleted offsets 0 to 19`, "mirror status m")
+
+	s.run("topic delete empty --yes")
+	s.await(`empty +0 +30 +30 +0 +copying`, "mirror status m")
+}
+
+// metadataHas checks that a broker's metadata log contains a text.
+func metadataHas(dataDir, text string) error {
+	segments, _ := filepath.Glob(filepath.Join(dataDir, "__cluster_metadata-0", "*.log"))
+	for _, segment := range segments {
+		if data, _ := os.ReadFile(segment); strings.Contains(string(data), text) {
+			return nil
+		}
+	}
+	return fmt.Errorf("the metadata log in %s lacks %s", dataDir, text)
 }
 
 func TestLocalChangesCannotRemoveMirroredRecords(t *testing.T) {

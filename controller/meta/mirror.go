@@ -52,6 +52,8 @@ type MirroredTopic struct {
 	Stopped map[string]string `json:"stopped,omitempty"`
 	// Checkpoints has the last stored checkpoint of each partition of a compacted topic, by its number in decimal.
 	Checkpoints map[string]MirrorCheckpoint `json:"checkpoints,omitempty"`
+	// Begun has the sorted numbers of the partitions that followed the source while they were empty.
+	Begun []int32 `json:"begun,omitempty"`
 }
 
 // MirrorCheckpoint states that a copy that has reached Offset lacked no tombstone or transaction marker at TimeMs.

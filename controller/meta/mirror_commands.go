@@ -23,8 +23,8 @@ type ChangeMirror struct {
 }
 
 // SyncMirror applies what a broker has read from the source, unless the mirror is no longer at Version. It replaces the
-// facts if Facts is set, stops partitions of Topic if Stop is set, stores Checkpoints if that is set, and otherwise
-// creates or updates Topic.
+// facts if Facts is set, stops partitions of Topic if Stop is set, stores Checkpoints or Begun if either is set, and
+// otherwise creates or updates Topic.
 type SyncMirror struct {
 	Mirror  string
 	Version int64
@@ -36,6 +36,7 @@ type SyncMirror struct {
 	LocalVersion int64
 	Stop         map[string]string
 	Checkpoints  map[string]MirrorCheckpoint
+	Begun        []int32
 	SourceID     kafkaproto.TopicID
 	Partitions   int32
 	Config       map[string]string
@@ -111,7 +112,8 @@ func (e *execution) syncMirror(c SyncMirror) (Result, error) {
 		e.emit(mirrorRecord{next})
 	case t == nil && c.LocalID.IsZero():
 		err = e.createMirrored(c)
-	case t == nil || t.ID != c.LocalID || link == nil || link.Mirror != m.Name || c.Stop == nil && c.Checkpoints == nil && t.Version != c.LocalVersion:
+	case t == nil || t.ID != c.LocalID || link == nil || link.Mirror != m.Name ||
+		c.Stop == nil && c.Checkpoints == nil && c.Begun == nil && t.Version != c.LocalVersion:
 		err = kafkaproto.Faultf(kerr.InvalidUpdateVersion, "another request changed topic %s", c.Topic)
 	case c.Stop != nil:
 		next := *link
@@ -122,6 +124,10 @@ func (e *execution) syncMirror(c SyncMirror) (Result, error) {
 		next.Checkpoints = make(map[string]MirrorCheckpoint)
 		maps.Copy(next.Checkpoints, link.Checkpoints)
 		maps.Copy(next.Checkpoints, c.Checkpoints)
+		e.emit(mirroredTopicRecord{next})
+	case c.Begun != nil:
+		next := *link
+		next.Begun = slices.Compact(slices.Sorted(slices.Values(slices.Concat(link.Begun, c.Begun))))
 		e.emit(mirroredTopicRecord{next})
 	default:
 		err = e.updateMirrored(c, t, *link)

@@ -118,6 +118,7 @@ func (c *copier) scan(img *meta.Image, m *meta.Mirror) (tasks []*task, added boo
 // refresh routes the tasks that have no fetcher, and reads the source's end offsets.
 func (c *copier) refresh(ctx context.Context, img *meta.Image, m *meta.Mirror, tasks []*task) {
 	c.checkpoint(ctx, img, m, tasks) // first, so that a new copy has a checkpoint before it has records
+	c.syncBegun(ctx, img, m, tasks)
 	bounded, cancel := context.WithTimeout(ctx, 3*sourceTimeout)
 	defer cancel()
 	var names []string

@@ -212,18 +212,6 @@ func (c *copier) take(ctx context.Context, t *task, part *kmsg.FetchResponseTopi
 	return nil
 }
 
-// checkBeginning lets an empty copy skip to the source's log start only if it has not followed that log yet.
-func (c *copier) checkBeginning(t *task, source bounds) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if source.start <= t.cursor.end {
-		t.begun = true
-	} else if t.begun && t.cursor.fresh {
-		return t.cursor.missed(source)
-	}
-	return nil
-}
-
 // write appends batches and follows the source's log start, unless the mirror has changed (M5).
 func (c *copier) write(t *task, batches []batch.Batch, start kafkaproto.Offset) error {
 	c.r.appending.RLock()
