@@ -34,6 +34,12 @@ func TestPermissionsAndSessions(t *testing.T) {
 	} {
 		reader.get(path).want(403, "Access denied")
 	}
+	for path, missing := range map[string]string{
+		"/topics/public/settings": "DescribeConfigs permission on the topic", "/brokers/settings?name=1": "DescribeConfigs permission on the cluster",
+		"/security": "Describe permission on the cluster", "/security/quotas": "DescribeConfigs permission on the cluster",
+	} {
+		reader.get(path).want(403, missing)
+	}
 	const skipped = "not checked without the DescribeConfigs permission on 1 topic: public"
 	reader.await("/", "Healthy.", skipped)
 	reader.await("/brokers", "3 of 3", skipped).want(200).lacks("payroll")
@@ -51,6 +57,7 @@ func TestPermissionsAndSessions(t *testing.T) {
 	reader.await("/topics/public", "Access denied")
 
 	admin.post("/security/password?user=reader", "password=two", "repeated=two").want(200)
+	reader.await("/topics", "Use the credentials").lacks("OAuth")
 	reader.await("/topics", "Use the credentials").submit("user=reader", "password=two").want(200, "User:reader")
 	admin.get("/security/delete-user?user=reader").submit().want(200, "Deleted user")
 	reader.await("/topics", "Use the credentials")

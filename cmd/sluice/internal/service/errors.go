@@ -129,6 +129,14 @@ func Explain(subject string, err error, message string) error {
 	return &brokerError{code, fmt.Sprintf("%s: %s (%s)", subject, message, code.Message)}
 }
 
+// Missing returns the message for Explain if err is a denial, which does not name the permission. Otherwise it returns "".
+func Missing(err error, operation, resource string) string {
+	if !errors.Is(err, kerr.ClusterAuthorizationFailed) && !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return ""
+	}
+	return fmt.Sprintf("the %s permission on the %s is missing", operation, resource)
+}
+
 // brokerError is an explained error code. The code decides the kind and whether to retry.
 type brokerError struct {
 	code *kerr.Error

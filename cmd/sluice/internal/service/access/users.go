@@ -60,7 +60,7 @@ func describeUsers(ctx context.Context, c *service.Client, names ...string) ([]U
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if err != nil {
-		return nil, service.Explain("describe users", err, "")
+		return nil, service.Explain("describe users", err, service.Missing(err, "Describe", "cluster"))
 	}
 	var users []User
 	for _, result := range resp.Results {

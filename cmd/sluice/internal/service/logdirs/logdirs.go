@@ -53,7 +53,7 @@ func List(ctx context.Context, c *service.Client, topics ...string) ([]Dir, erro
 				all[b.NodeID] = found
 			}
 		}
-		return service.Explain("describe log directories", err, "")
+		return service.Explain("describe log directories", err, service.Missing(err, "Describe", "cluster"))
 	})
 	dirs := []Dir{}
 	for _, d := range all.Sorted() {

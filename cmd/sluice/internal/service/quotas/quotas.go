@@ -58,7 +58,7 @@ func List(ctx context.Context, c *service.Client) (Rules, error) {
 			err = cmp.Or(err, rules[i].Limits.Set(rules[i].Entity, v.Key, new(Format(v.Value))))
 		}
 	}
-	return rules, service.Explain(action, err, "")
+	return rules, service.Explain(action, err, service.Missing(err, "DescribeConfigs", "cluster"))
 }
 
 // Alter changes the quotas of an entity atomically.
@@ -80,5 +80,5 @@ func Alter(ctx context.Context, c *service.Client, entity quota.Entity, ops []Op
 		message = *cmp.Or(results[0].ErrorMessage, new(""))
 		return kerr.ErrorForCode(results[0].ErrorCode)
 	})
-	return service.Explain("alter the quotas of "+entity.String(), err, message)
+	return service.Explain("alter the quotas of "+entity.String(), err, cmp.Or(service.Missing(err, "AlterConfigs", "cluster"), message))
 }

@@ -117,6 +117,13 @@ func findBroker(ctx context.Context, c *service.Client, id int32) (int32, error)
 }
 
 func (r Resource) only(found kadm.ResourceConfigs, err error) ([]kadm.Config, error) {
+	resource := "cluster"
+	if r.kind == kmsg.ConfigResourceTypeTopic {
+		resource = "topic"
+	}
+	if missing := service.Missing(err, "DescribeConfigs", resource); missing != "" { // kadm returns a denial instead of the results
+		return nil, service.Explain(r.String(), err, missing)
+	}
 	if err != nil {
 		return nil, err
 	}
