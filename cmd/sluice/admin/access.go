@@ -65,7 +65,10 @@ func anonymous(remoteAddr, route string) audit.Actor {
 func (s *Server) admit(w http.ResponseWriter, r *http.Request, in scope) *caller {
 	reject := func(status int, code *kerr.Error, format string, args ...any) *caller {
 		if status == http.StatusUnauthorized {
-			w.Header()["Www-Authenticate"] = []string{`Basic realm="sluice", charset="UTF-8"`, `Bearer realm="sluice"`}
+			w.Header().Set("WWW-Authenticate", `Basic realm="sluice", charset="UTF-8"`)
+			if s.acceptsBearer() {
+				w.Header().Add("WWW-Authenticate", `Bearer realm="sluice"`)
+			}
 		}
 		sayProblem(w, status, code, fmt.Sprintf(format, args...))
 		return nil
@@ -103,6 +106,11 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request, in scope) *caller
 	}
 	w.Header().Set("Cache-Control", "no-store")
 	return c
+}
+
+func (s *Server) acceptsBearer() bool {
+	src := s.source.Load()
+	return src != nil && src.Broker.Authn.AcceptsBearer()
 }
 
 // authenticate returns an empty mechanism for an anonymous caller. The Authorization header takes precedence over a

@@ -103,6 +103,9 @@ func (h consoleHost) LogIn(r *http.Request, c console.Credentials) (console.User
 	return console.User{Principal: id.Principal, Revoked: func() bool { return users.PasswordStamp(name) != stamp }}, nil
 }
 
+// AcceptsTokens implements console.Host.
+func (h consoleHost) AcceptsTokens() bool { return h.s.acceptsBearer() }
+
 func rejectLogin(r *http.Request, b *api.Broker, mechanism string, cause error) error {
 	b.Logins.Add("HTTP", mechanism, authn.Failed)
 	b.Audit.AuthenticationFailed(anonymous(r.RemoteAddr, r.Pattern), mechanism, cause.Error())

@@ -142,6 +142,12 @@ func (s *Service) VerifyPassword(user, password string) (Identity, error) {
 	return Identity{}, passwordError(known)
 }
 
+// AcceptsBearer reports whether any listener has OAUTHBEARER enabled.
+func (s *Service) AcceptsBearer() bool {
+	s = s.current()
+	return s != nil && len(s.oauth) > 0
+}
+
 // VerifyBearer accepts the OAuth tokens that are valid on any listener.
 func (s *Service) VerifyBearer(ctx context.Context, token string) (Identity, error) {
 	if s = s.current(); s == nil || len(s.oauth) == 0 {

@@ -45,6 +45,8 @@ type Host interface {
 	Identify(r *http.Request) (User, error)
 	// LogIn verifies credentials. It audits and delays a failure.
 	LogIn(r *http.Request, c Credentials) (User, error)
+	// AcceptsTokens reports whether LogIn can verify OAuth tokens.
+	AcceptsTokens() bool
 	// Connect returns a client that acts as the user.
 	Connect(r *http.Request, u User) (*service.Client, error)
 	// MayDescribe reports whether the user has the Describe permission.

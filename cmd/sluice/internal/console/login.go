@@ -21,15 +21,19 @@ func logIn(r *request) (*page, error) {
 	if err := r.parseForm(maxLoginBytes); err != nil {
 		return nil, err
 	}
-	p := &page{Title: "Log in", Subtitle: "Use the credentials of a Kafka client.", Tabs: []link{
-		{Text: "Password", URL: r.with("oauth", ""), Current: !r.has("oauth")},
-		{Text: "OAuth token", URL: r.with("oauth", "on"), Current: r.has("oauth")},
-	}}
+	p := &page{Title: "Log in", Subtitle: "Use the credentials of a Kafka client."}
+	tokens := r.console.o.Host.AcceptsTokens()
+	if tokens {
+		p.Tabs = []link{
+			{Text: "Password", URL: r.with("oauth", ""), Current: !r.has("oauth")},
+			{Text: "OAuth token", URL: r.with("oauth", "on"), Current: r.has("oauth")},
+		}
+	}
 	fields := []field{
 		{Name: "user", Label: "User name", Required: true, Autocomplete: "username"},
 		{Name: "password", Label: "Password", Type: password, Required: true, Autocomplete: "current-password"},
 	}
-	if r.has("oauth") {
+	if tokens && r.has("oauth") {
 		fields = []field{{Name: "token", Label: "Access token", Type: password, Required: true}}
 	}
 	p.add(&form{URL: r.with(), Fields: r.fill(fields), Submit: "Log in", Style: primary})
