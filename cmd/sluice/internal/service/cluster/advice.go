@@ -24,8 +24,11 @@ func (v *View) advice() []string {
 		return !p.Leaderless() && v.classify(p) != "" && !v.needsRecovery(p) && len(p.state.CaughtUp) <= v.required(p)
 	})
 	if len(atRisk) > 0 {
-		out = append(out, fmt.Sprintf("do not stop another broker until then: %s cannot tolerate another replica failure",
-			count(len(atRisk), "partition")))
+		warning := "do not stop another broker until then"
+		if v.Sluice && len(v.Where(v.needsRecovery)) > 0 {
+			warning = "stopping brokers for the recovery can interrupt other partitions"
+		}
+		out = append(out, fmt.Sprintf("%s: %s cannot tolerate another replica failure", warning, count(len(atRisk), "partition")))
 	}
 	return out
 }

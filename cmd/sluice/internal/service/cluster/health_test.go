@@ -47,6 +47,11 @@ func TestHealth(t *testing.T) {
 			p.InSync, p.state.Lost = nil, []int32{3}
 		}},
 		{"not opened", "replica_unusable replica_unusable", "fix the error", "lose data", func(v *View, _ *Partition) { offline(v, true) }},
+		{"corrupt beside a partition at risk", "replica_unusable replica_unusable under_replicated", "can interrupt other partitions", "do not stop",
+			func(v *View, _ *Partition) {
+				offline(v, false)
+				v.Partitions = append(v.Partitions, Partition{Name: Name{"u", 0}, Leader: 1, Replicas: []int32{1, 2, 3}, InSync: []int32{1, 2}, minISR: 1})
+			}},
 		{"corrupt", "replica_unusable replica_unusable", "may lose data", "wait", func(v *View, _ *Partition) { offline(v, false) }},
 	} {
 		v := &View{
