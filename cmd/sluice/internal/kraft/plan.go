@@ -26,7 +26,7 @@ type Report struct {
 	// Repair reports that an earlier release converted the logs without registering the topics.
 	Repair bool
 	Logs   []store.Imported
-	// Topics, ACLs, Credentials and Quotas count what is imported.
+	// Topics, ACLs, Credentials and Quotas count what is imported. Topics omits internal topics, as "topic list" does.
 	Topics, ACLs, Credentials, Quotas int
 	// Warnings name what is not imported, and what the operator must do.
 	Warnings []string

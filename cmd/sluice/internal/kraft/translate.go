@@ -40,7 +40,9 @@ func (p *Plan) translate(img *meta.Image, report *Report) (*quorum.Draft, error)
 		if err := t.addTopic(topic); err != nil {
 			return nil, fmt.Errorf("topic %s: %w", topic.name, err)
 		}
-		t.Topics++
+		if !meta.IsInternal(topic.name) {
+			t.Topics++
+		}
 	}
 	t.addQuotas()
 	if err := cmp.Or(t.addACLs(), t.addCredentials()); err != nil {
