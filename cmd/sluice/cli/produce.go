@@ -140,7 +140,8 @@ func (e *env) produce(o produceFlags, args []string) error {
 	}
 	ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
 	defer cancel()
-	c, err := e.connect(ctx, opts...)
+	waiting := newUnbatched()
+	c, err := e.connect(ctx, append(opts, kgo.WithHooks(waiting))...)
 	if err != nil {
 		return err
 	}
@@ -148,7 +149,7 @@ func (e *env) produce(o produceFlags, args []string) error {
 	if isTerminal(e.stdin) {
 		e.say("reading records from the terminal; press Ctrl-D to finish")
 	}
-	p := &producing{e: e, form: o.form, failed: make(chan struct{}), progress: &progress{}}
+	p := &producing{e: e, form: o.form, failed: make(chan struct{}), progress: &progress{}, unbatched: waiting}
 	if !isTerminal(e.stdin) {
 		p.progress = e.startProgress("producing", "record", o.form == formLines)
 	}
@@ -177,10 +178,11 @@ func (e *env) untaken(c *client, topic string, err error) error {
 
 // producing counts what the broker said of the records sent so far.
 type producing struct {
-	e        *env
-	form     string
-	failed   chan struct{} // closed at the first error
-	progress *progress
+	e         *env
+	form      string
+	failed    chan struct{} // closed at the first error
+	progress  *progress
+	unbatched *unbatched
 
 	mu struct {
 		sync.Mutex
@@ -231,6 +233,7 @@ func (p *producing) run(c *client, next func() (*kgo.Record, error)) error {
 			case got.err != nil:
 				return failf(exitFailed, "read the input: %w", got.err)
 			}
+			p.unbatched.count.Add(1)
 			c.Produce(p.e.ctx, got.r, p.acked)
 		case <-p.failed:
 			return nil
@@ -270,6 +273,7 @@ func (p *producing) acked(r *kgo.Record, err error) {
 func (p *producing) finish(c *client) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(p.e.ctx), p.e.timeout)
 	defer cancel()
+	p.unbatched.wait(ctx, p.failed)
 	flushed := c.Flush(ctx)
 	p.mu.Lock()
 	defer p.mu.Unlock()
