@@ -94,7 +94,7 @@ func TestHTTPUsesKafkaUsersAndACLs(t *testing.T) {
 	records := []string{byKey, byKey + "?format=ndjson", "/api/v1/topics/orders/partitions/0/records/0",
 		"/api/v1/messages/" + jsonString(admin.await(byKey, 200, "an order"), "id")}
 	for _, request := range append(records, "/api/v1/topics/missing/keys/k", txn, txn+"/prepare {}", txn+"/complete {}", "/debug/pprof/") {
-		anonymous.expect(request, 401, "sluice.http.allow.anonymous")
+		anonymous.expect(request, 401, "send Basic credentials, or set sluice.http.allow.anonymous")
 		alice.expect(request, 403, "AUTHORIZATION_FAILED")
 		monitor.basic("admin:admin-pass").expect(request, 404, "page not found")
 	}

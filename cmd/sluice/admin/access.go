@@ -98,14 +98,25 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request, in scope) *caller
 		c.actor.Principal, c.expires = id.Principal, id.Expires
 	case access.LoginRequired:
 		c.broker.Audit.AuthenticationFailed(c.actor, "none", "no credentials")
-		return reject(http.StatusUnauthorized, kerr.SaslAuthenticationFailed, "authentication is required: send Basic or Bearer "+
-			"credentials or a client certificate, or set sluice.http.allow.anonymous=true on the broker")
+		return reject(http.StatusUnauthorized, kerr.SaslAuthenticationFailed, "authentication is required: send %s, "+
+			"or set sluice.http.allow.anonymous=true on the broker", s.loginMethods())
 	case in.value != RecordsAll && !access.isLocal(r):
 		return reject(http.StatusForbidden, in.denied, "anonymous callers must connect to localhost: log in, or set %s=all "+
 			"on the broker", in.setting)
 	}
 	w.Header().Set("Cache-Control", "no-store")
 	return c
+}
+
+// loginMethods names the credentials that a caller without any should send.
+func (s *Server) loginMethods() string {
+	switch {
+	case !s.o.Access.SASL:
+		return "a client certificate over HTTPS"
+	case s.acceptsBearer():
+		return "Basic or Bearer credentials"
+	}
+	return "Basic credentials"
 }
 
 func (s *Server) acceptsBearer() bool {
