@@ -80,6 +80,7 @@ func TestCutOver(t *testing.T) {
 	old.run("topic create later -p 1 -r 3 -c max.message.bytes=20000000")
 	_, err := old.UpdatePartitions(t.Context(), 3, "orders")
 	old.check(err)
+	old.awaitPartitions("orders", 3)
 	old.write(old.client(), "orders", 2, 10)
 	large := &kgo.Record{Topic: "later", Value: []byte(strings.Repeat("x", 8<<20))} // more than one fetch requests
 	old.check(old.client(kgo.ProducerBatchMaxBytes(16<<20), kgo.ProducerBatchCompression(kgo.NoCompression())).ProduceSync(t.Context(), large).FirstErr())

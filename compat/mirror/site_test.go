@@ -2,7 +2,10 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
+	"net"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -12,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
@@ -119,6 +123,22 @@ func (s *site) write(c *kgo.Client, topic string, partition int32, n int) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
 	defer cancel()
 	s.check(c.ProduceSync(ctx, sampleRecords(topic, partition, n)...).FirstErr())
+}
+
+// awaitPartitions waits until every broker knows that a topic has n partitions. As in Kafka, only the broker that
+// responded to CreatePartitions knows it at once.
+func (s *site) awaitPartitions(topic string, n int) {
+	s.t.Helper()
+	for _, b := range s.brokers {
+		direct := s.client(kgo.SeedBrokers(b.Address())).SeedBrokers()[0]
+		s.eventually(func() error {
+			resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}).RequestWith(s.t.Context(), direct)
+			if err == nil && len(resp.Topics[0].Partitions) != n {
+				err = fmt.Errorf("%s lists %d partitions of %s, want %d", b.Address(), len(resp.Topics[0].Partitions), topic, n)
+			}
+			return err
+		})
+	}
 }
 
 func sampleRecords(topic string, partition int32, n int) (records []*kgo.Record) {
@@ -244,12 +264,27 @@ func (s *site) commit(group, topic string, offset int64) {
 	s.t.Helper()
 	var offsets kadm.Offsets
 	offsets.Add(kadm.Offset{Topic: topic, At: offset, LeaderEpoch: 77, Metadata: "checkpoint"})
-	s.check(s.CommitAllOffsets(s.t.Context(), group, offsets))
+	s.check(reconnecting(func() error { return s.CommitAllOffsets(s.t.Context(), group, offsets) }))
+}
+
+// reconnecting repeats a request that failed on a connection from before a broker's restart. franz-go does not retry
+// a coordinator lookup in that case.
+func reconnecting(request func() error) (err error) {
+	for range 4 { // three brokers can each have one such connection
+		if err = request(); !errors.Is(err, io.EOF) && !errors.As(err, new(*net.OpError)) {
+			break
+		}
+	}
+	return err
 }
 
 // hasOffset checks a group's offset for partition 0.
 func (s *site) hasOffset(group, topic string, offset int64, epoch int32) error {
-	all, err := s.FetchOffsets(s.t.Context(), group)
+	var all kadm.OffsetResponses
+	err := reconnecting(func() (err error) {
+		all, err = s.FetchOffsets(s.t.Context(), group)
+		return err
+	})
 	if got, _ := all.Lookup(topic, 0); err == nil && (got.At != offset || got.LeaderEpoch != epoch || got.Metadata != "checkpoint") {
 		err = fmt.Errorf("group %s has %+v, want offset %d and epoch %d", group, got, offset, epoch)
 	}
