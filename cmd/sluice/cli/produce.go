@@ -155,12 +155,12 @@ func (e *env) produce(o produceFlags, args []string) error {
 	}
 	err = p.run(c, e.warnOfSpreadsheet(&o, next))
 	p.progress.stop()
-	return errors.Join(e.untaken(c, topic, c.explain(p.finish(c))), err)
+	return errors.Join(e.untaken(c, topic, o.partition, c.explain(p.finish(c))), err)
 }
 
 // untaken looks for the reason when a topic's records were not acknowledged in time: the client asks again and again,
 // and then tells of its patience alone.
-func (e *env) untaken(c *client, topic string, err error) error {
+func (e *env) untaken(c *client, topic string, partition int32, err error) error {
 	if err == nil || codeOf(err) != exitUnreachable {
 		return err
 	}
@@ -170,7 +170,7 @@ func (e *env) untaken(c *client, topic string, err error) error {
 	if lost != nil || !v.Reachable() {
 		return err // it says why none can be reached
 	}
-	if reason := v.Obstacle(topic); reason != "" {
+	if reason := v.Obstacle(topic, partition); reason != "" {
 		return failf(exitUnreachable, "timed out waiting for acknowledgement: %s; see \"sluice cluster health\"", reason)
 	}
 	return err
@@ -338,6 +338,10 @@ func produceError(r *kgo.Record, err error) error {
 	case errors.Is(err, kerr.InvalidRecord):
 		return kafkaf(subject, err, "the broker rejected the record; a compacted topic requires a key, and a topic with "+
 			"order.strict=true requires an idempotent producer (--acks all)")
+	case errors.Is(err, kerr.MessageTooLarge) && strings.Contains(err.Error(), " compressed_bytes="):
+		// The client adds that size only if the broker rejected a batch. r is the batch's first record, not its largest.
+		return failf(exitFailed, "%s: a batch is too large for the topic's max.message.bytes; increase that setting, "+
+			"or lower --max-message-bytes to send smaller batches", subject)
 	case errors.Is(err, kerr.MessageTooLarge):
 		return failf(exitFailed, "%s: a record of %s is too large; "+
 			"increase --max-message-bytes and the topic's max.message.bytes", subject, bytesText(int64(len(r.Key)+len(r.Value))))

@@ -174,9 +174,12 @@ func (v *View) obstacle(p *Partition) string {
 	return ""
 }
 
-// Obstacle returns a reason why a topic, or any topic if it is empty, rejects writes. It returns "" if none is known.
-func (v *View) Obstacle(topic string) string {
-	for _, p := range v.Where(func(p *Partition) bool { return topic == "" || p.Topic == topic }) {
+// Obstacle returns a reason why a topic, or any topic if it is empty, rejects writes. A negative partition selects all.
+// It returns "" if no reason is known.
+func (v *View) Obstacle(topic string, partition int32) string {
+	for _, p := range v.Where(func(p *Partition) bool {
+		return (topic == "" || p.Topic == topic) && (partition < 0 || p.Number == partition)
+	}) {
 		if reason := v.obstacle(p); reason != "" {
 			return reason
 		}
