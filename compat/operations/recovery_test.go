@@ -2,6 +2,7 @@ package operations
 
 import (
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -110,6 +111,24 @@ func TestRecoveryRestoresOneBackupTwice(t *testing.T) {
 	}
 	s.start(3)
 	s.holds("single", 0, 100)
+	s.responds(s.brokers[2].HTTP(), "/api/v1/safe-to-restart", http.StatusOK, "1 partition (single-0)")
+}
+
+func TestHealthWaitsForTheRecoveredCopy(t *testing.T) {
+	s := newSite(t, 3)
+	s.servedBy(3, 0, 100)
+	s.stop(1, 2, 3)
+	for n := 1; n <= 2; n++ {
+		s.must(os.RemoveAll(s.path(n, "t-0")))
+	}
+	s.recover("t-0 3 0-99", s.path(1), s.path(2), s.path(3))
+	s.start(1, 2)
+	if report := s.reports("broker 3 may have the only intact copy of t/0: start it"); strings.Contains(report, "may lose data") {
+		t.Errorf("health advises another recovery:\n%s", report)
+	}
+	s.start(3)
+	s.healthy()
+	s.servedBy(1, 0, 100)
 }
 
 func TestRecoveryRebuildsCorruptMinority(t *testing.T) {

@@ -125,6 +125,7 @@ func (n *Node) lead(without kafkaproto.NodeID) standing {
 			s.Behind.add(name)
 		}
 		switch {
+		case ok && w.Always && hasOneReplica(img, p): // unled counts it
 		case ok && w.Always:
 			s.Always.add(name)
 		case ok && w.Stops:
@@ -132,6 +133,11 @@ func (n *Node) lead(without kafkaproto.NodeID) standing {
 		}
 	}
 	return s
+}
+
+func hasOneReplica(img *meta.Image, p *engine.Partition) bool {
+	t, number := img.TopicByID(p.ID().Topic), int(p.ID().Partition)
+	return t != nil && number < len(t.Partitions) && len(t.Partitions[number].Replicas) == 1
 }
 
 // lags reports whether this broker leads a partition whose replica on a broker has not caught up. That includes a

@@ -25,7 +25,7 @@ func (v *View) advice() []string {
 	})
 	if len(atRisk) > 0 {
 		warning := "do not stop another broker until then"
-		if v.Sluice && len(v.Where(v.needsRecovery)) > 0 {
+		if v.Sluice && len(v.Where(func(p *Partition) bool { return v.needsRecovery(p) && len(v.awaited(p)) == 0 })) > 0 {
 			warning = "stopping brokers for the recovery can interrupt other partitions"
 		}
 		out = append(out, fmt.Sprintf("%s: %s cannot tolerate another replica failure", warning, count(len(atRisk), "partition")))
@@ -36,6 +36,7 @@ func (v *View) advice() []string {
 func (v *View) brokerAdvice() []string {
 	var out []string
 	var down, replaced []int32
+	verb := "start or decommission"
 	for _, b := range v.Brokers {
 		switch {
 		case b.State == Up && b.diskFull():
@@ -52,6 +53,9 @@ func (v *View) brokerAdvice() []string {
 			out = append(out, fmt.Sprintf("check the log of broker %d and its network connection to the other brokers", b.ID))
 		case len(v.Where(b.replaced)) > 0:
 			replaced = append(replaced, b.ID)
+			if len(v.Where(func(p *Partition) bool { return slices.Contains(v.awaited(p), b.ID) })) > 0 {
+				verb = "start"
+			}
 		case b.State == Unreachable:
 			out = append(out, fmt.Sprintf("check that broker %d is running and that %s is reachable from this host", b.ID, b.Address))
 		default:
@@ -59,7 +63,7 @@ func (v *View) brokerAdvice() []string {
 		}
 	}
 	if len(replaced) > 0 { // The metadata does not distinguish a lost broker from one that stopped during a rebuild.
-		out = append(out, "start or decommission broker "+joinIDs(replaced)+`; a broker named in "sluice recover --lost" must `+
+		out = append(out, verb+" broker "+joinIDs(replaced)+`; a broker named in "sluice recover --lost" must `+
 			"start with an empty data directory, or it could form a second cluster; any other broker keeps its directory")
 	}
 	if len(down) == 1 {
@@ -82,6 +86,9 @@ func (b *Broker) replaced(p *Partition) bool {
 func (v *View) partitionAdvice(p *Partition) string {
 	switch corrupt := v.corruptReplicas(p); {
 	case !v.Sluice:
+	case len(v.awaited(p)) > 0:
+		return "broker " + joinIDs(v.awaited(p)) + ` may have the only intact copy of %s: start it and check again; ` +
+			`only if it is permanently lost, see "Quorum loss" in docs/recovery.md`
 	case v.needsRecovery(p):
 		return "too few replicas of %s are intact: stop broker " + joinIDs(slices.Sorted(slices.Values(p.Replicas))) +
 			`, run "sluice recover DIR..." on the data directories (may lose data) and restart; see docs/recovery.md`
@@ -99,6 +106,15 @@ func (v *View) partitionAdvice(p *Partition) string {
 
 func (v *View) corruptReplicas(p *Partition) []int32 {
 	return v.brokerIDs(func(b *Broker) bool { return b.corrupt(p) })
+}
+
+// awaited returns the brokers that are down and may hold the copy that "sluice recover" chose for a partition. The other
+// replicas of such a partition appear corrupt until that copy leads.
+func (v *View) awaited(p *Partition) []int32 {
+	if !v.Sluice || !v.needsRecovery(p) {
+		return nil
+	}
+	return v.brokerIDs(func(b *Broker) bool { return b.State != Up && slices.Contains(p.Replicas, b.ID) && !b.replaced(p) })
 }
 
 // needsRecovery reports whether a partition would stay offline even if all brokers were up.

@@ -46,6 +46,11 @@ func TestHealth(t *testing.T) {
 			v.Broker(1).offline, v.Broker(3).State = map[Name]bool{name: true}, Fenced
 			p.InSync, p.state.Lost = nil, []int32{3}
 		}},
+		{"the recovered copy is not started", "broker_fenced replica_unusable replica_unusable leaderless", "broker 1 may have the only intact copy",
+			"lose data", func(v *View, p *Partition) {
+				offline(v, false)
+				v.Broker(1).State, v.Broker(1).Problem, p.InSync = Fenced, "connection refused", nil
+			}},
 		{"not opened", "replica_unusable replica_unusable", "fix the error", "lose data", func(v *View, _ *Partition) { offline(v, true) }},
 		{"corrupt beside a partition at risk", "replica_unusable replica_unusable under_replicated", "can interrupt other partitions", "do not stop",
 			func(v *View, _ *Partition) {
@@ -68,6 +73,18 @@ func TestHealth(t *testing.T) {
 		if all := fmt.Sprint(report); strings.Join(kinds, " ") != c.kinds || report.Healthy != (c.kinds == "") ||
 			!strings.Contains(all, c.want) || strings.Contains(all, c.not) {
 			t.Errorf("%s: got %+v, want kinds %q, with %q and without %q", c.name, report, c.kinds, c.want, c.not)
+		}
+	}
+}
+
+func TestObstacleNamesTheSelectedPartition(t *testing.T) {
+	v := &View{Sluice: true, Brokers: []Broker{{ID: 1, State: Fenced}}}
+	for number := range int32(3) {
+		v.Partitions = append(v.Partitions, Partition{Name: Name{"t", number}, Leader: -1, Replicas: []int32{1}})
+	}
+	for partition, want := range map[int32]string{-1: "t/0", 2: "t/2"} {
+		if got := v.Obstacle("t", partition); !strings.Contains(got, want) {
+			t.Errorf("partition %d: got %q, want %s", partition, got, want)
 		}
 	}
 }
