@@ -25,8 +25,9 @@ func TestCampaignOfAnEarlierTerm(t *testing.T) {
 		mustCommit(t, second, "two")
 		f.same(2, 3)
 		time.Sleep(3 * time.Second) // 1 finds out that it has no majority
-		f.isolate(1, false)
+		// Broker 1 must not hear from broker 2 again: it would keep that lease, because only broker 3 learns of the failure.
 		f.isolate(2, true)
+		f.isolate(1, false)
 		f.brokers[2].engine.BrokerDown(2)
 		f.brokers[2].engine.Campaign(partitionID(1), first)
 		if synctest.Wait(); f.at(3).Leadership().Leading {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -40,6 +41,7 @@ type rig struct {
 	gate   chan struct{} // each sync of records takes one, unless open
 	open   atomic.Bool
 	onSync func() // called when one waits
+	unhold func() // releases the syncs of the last hold
 }
 
 func newRig(t testing.TB) *rig {
@@ -64,13 +66,18 @@ func newRig(t testing.TB) *rig {
 // hold makes the committer wait for release before each sync of records.
 func (r *rig) hold() {
 	r.open.Store(false)
+	released := make(chan struct{})
+	r.unhold = sync.OnceFunc(func() { close(released) })
 	r.fs.Hook(func(op vfs.Op, name string) error {
 		if op == vfs.OpSync && strings.HasSuffix(name, ".log") || op == vfs.OpSyncFS {
 			if !r.open.Load() {
 				if r.onSync != nil {
 					r.onSync()
 				}
-				<-r.gate
+				select {
+				case <-r.gate:
+				case <-released:
+				}
 			}
 		}
 		return nil
@@ -80,9 +87,8 @@ func (r *rig) hold() {
 // letGo ends hold; a sync that waits now goes on.
 func (r *rig) letGo() {
 	r.open.Store(true)
-	select {
-	case r.gate <- struct{}{}:
-	default:
+	if r.unhold != nil {
+		r.unhold()
 	}
 }
 

@@ -157,8 +157,15 @@ func TestPlacedIsDurable(t *testing.T) {
 		p := f.leader()
 		wantPlaced(t, f, 1, on(1, 2, 3))
 		free := make(chan struct{})
+		// A sync can begin during the round that applies the change, before Members shows it. The lock waits for that round.
+		applied := func() bool {
+			r := p.rep.Load()
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			return len(r.g.Conf().Voters) == 2
+		}
 		disk.Hook(func(op vfs.Op, _ string) error {
-			if op&(vfs.OpSync|vfs.OpSyncFS) != 0 && len(p.Members().Voters) == 2 {
+			if op&(vfs.OpSync|vfs.OpSyncFS) != 0 && applied() {
 				<-free
 			}
 			return nil
@@ -170,7 +177,7 @@ func TestPlacedIsDurable(t *testing.T) {
 		}
 		f.mu.Lock()
 		if n := len(f.brokers[0].placed); n != 1 {
-			t.Errorf("placed was told %d times", n)
+			t.Errorf("placed was told %d times: %v", n, f.brokers[0].placed)
 		}
 		f.mu.Unlock()
 		close(free)
