@@ -2,6 +2,7 @@ package api
 
 import (
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -82,7 +83,7 @@ func (w *writer) stable() int64 {
 // eventually asks until the markers of the transaction before are written.
 func eventually(t *testing.T, what string, ask func() int16) {
 	t.Helper()
-	for range 1000 {
+	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); {
 		switch code := ask(); code {
 		case 0:
 			return
@@ -100,8 +101,19 @@ func eventually(t *testing.T, what string, ask func() int16) {
 func TestTransactionStateDeleted(t *testing.T) {
 	r := newRig(t, rigOptions{})
 	w := newWriter(t, r)
-	wantCode(t, "produce", w.produce(12).ErrorCode, nil)
-	wantCode(t, "end", w.end(5, true).ErrorCode, nil)
+	commit := func(what string) {
+		t.Helper()
+		wantCode(t, what+" produce", w.produce(12).ErrorCode, nil)
+		end := w.stable()
+		wantCode(t, what+" end", w.end(5, true).ErrorCode, nil)
+		eventually(t, what+" marker", func() int16 {
+			if w.stable() == end {
+				return kerr.ConcurrentTransactions.Code
+			}
+			return 0
+		})
+	}
+	commit("first") // The marker follows the response. Deleting the topic before it would leave the transaction open.
 	r.delete(coordinator.StateTopic)
 	list := ask[*kmsg.ListTransactionsResponse](w.c, kmsg.NewPtrListTransactionsRequest(), 0)
 	wantCode(t, "list", list.ErrorCode, nil)
@@ -113,15 +125,7 @@ func TestTransactionStateDeleted(t *testing.T) {
 		t.Errorf("%v goes on as %v", before, w.Producer)
 	}
 	w.seq = 0
-	wantCode(t, "produce again", w.produce(12).ErrorCode, nil)
-	end := w.stable()
-	wantCode(t, "end again", w.end(5, true).ErrorCode, nil)
-	eventually(t, "marker", func() int16 {
-		if w.stable() == end {
-			return kerr.ConcurrentTransactions.Code
-		}
-		return 0
-	})
+	commit("second")
 }
 
 // silent are peers that nobody hears of.
