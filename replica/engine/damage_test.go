@@ -181,6 +181,7 @@ func TestSpare(t *testing.T) {
 		lose(func(to kafkaproto.NodeID, m *transport.Message) bool { return to == 3 && len(m.Raft.Entries) > 0 })
 		mustCommit(t, p, "on one and two")
 		f.isolate(2, true) // it is damaged now
+		synctest.Wait()    // a message in flight would show the replica as usable again
 		if err := spare(20); !errors.Is(err, kerr.NotEnoughReplicas) {
 			t.Fatalf("the only other copy is spared: %v", err)
 		}
@@ -193,6 +194,7 @@ func TestSpare(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.isolate(3, true)
+		synctest.Wait()
 		for _, replica := range []uint64{20, 30} {
 			if err := spare(replica); !errors.Is(err, kerr.NotEnoughReplicas) {
 				t.Errorf("two of three are damaged, and %d is spared: %v", replica, err)
