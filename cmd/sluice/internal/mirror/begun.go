@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/sluicelog/sluice/controller/meta"
@@ -33,14 +32,5 @@ func (c *copier) syncBegun(ctx context.Context, img *meta.Image, m *meta.Mirror,
 		}
 	}
 	c.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
-	defer cancel()
-	for topics := range slices.Chunk(slices.Sorted(maps.Keys(due)), perRequest) {
-		inParallel(topics, func(topic string, _ *notes) {
-			// The next refresh retries a failure.
-			_, _ = c.r.submit(ctx, meta.SyncMirror{
-				Mirror: m.Name, Version: m.Version, Topic: topic, LocalID: img.Topic(topic).ID, Begun: due[topic],
-			})
-		})
-	}
+	storeProgress(ctx, c.r, img, m, due, func(cmd *meta.SyncMirror, partitions []int32) { cmd.Begun = partitions })
 }

@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strconv"
 	"sync"
@@ -150,6 +151,19 @@ func (c *copier) refresh(ctx context.Context, img *meta.Image, m *meta.Mirror, t
 			t.source.end, t.seenMs = end, clock.Millis(c.r.o.Clock.Now())
 			t.horizon.observe(meta.MirrorCheckpoint{Offset: int64(end), TimeMs: askedMs, RetentionMs: compactionOf(t.p).retentionMs}, t.p.HighWatermark())
 		}
+	}
+}
+
+// storeProgress submits one command for each topic in due, which set completes. The next refresh retries a failure.
+func storeProgress[T any](ctx context.Context, r *runner, img *meta.Image, m *meta.Mirror, due map[string]T, set func(*meta.SyncMirror, T)) {
+	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
+	defer cancel()
+	for topics := range slices.Chunk(slices.Sorted(maps.Keys(due)), perRequest) {
+		inParallel(topics, func(topic string, _ *notes) {
+			cmd := meta.SyncMirror{Mirror: m.Name, Version: m.Version, Topic: topic, LocalID: img.Topic(topic).ID}
+			set(&cmd, due[topic])
+			_, _ = r.submit(ctx, cmd)
+		})
 	}
 }
 

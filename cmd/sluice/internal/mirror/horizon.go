@@ -3,7 +3,6 @@ package mirror
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -156,14 +155,5 @@ func (c *copier) checkpoint(ctx context.Context, img *meta.Image, m *meta.Mirror
 		}
 	}
 	c.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
-	defer cancel()
-	for topics := range slices.Chunk(slices.Sorted(maps.Keys(due)), perRequest) {
-		inParallel(topics, func(topic string, _ *notes) {
-			// The next refresh retries a failure.
-			_, _ = c.r.submit(ctx, meta.SyncMirror{
-				Mirror: m.Name, Version: m.Version, Topic: topic, LocalID: img.Topic(topic).ID, Checkpoints: due[topic],
-			})
-		})
-	}
+	storeProgress(ctx, c.r, img, m, due, func(cmd *meta.SyncMirror, all map[string]meta.MirrorCheckpoint) { cmd.Checkpoints = all })
 }
