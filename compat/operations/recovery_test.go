@@ -123,7 +123,7 @@ func TestHealthWaitsForTheRecoveredCopy(t *testing.T) {
 	}
 	s.recover("t-0 3 0-99", s.path(1), s.path(2), s.path(3))
 	s.start(1, 2)
-	if report := s.reports("broker 3 may have the only intact copy of t/0: start it"); strings.Contains(report, "may lose data") {
+	if report := s.reports("broker 3 may have the only intact copy of t/0: bring it online"); strings.Contains(report, "may lose data") {
 		t.Errorf("health advises another recovery:\n%s", report)
 	}
 	s.start(3)

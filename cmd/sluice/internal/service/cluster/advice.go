@@ -87,7 +87,7 @@ func (v *View) partitionAdvice(p *Partition) string {
 	switch corrupt := v.corruptReplicas(p); {
 	case !v.Sluice:
 	case len(v.awaited(p)) > 0:
-		return "broker " + joinIDs(v.awaited(p)) + ` may have the only intact copy of %s: start it and check again; ` +
+		return "broker " + joinIDs(v.awaited(p)) + ` may have the only intact copy of %s: bring it online and check again; ` +
 			`only if it is permanently lost, see "Quorum loss" in docs/recovery.md`
 	case v.needsRecovery(p):
 		return "too few replicas of %s are intact: stop broker " + joinIDs(slices.Sorted(slices.Values(p.Replicas))) +
