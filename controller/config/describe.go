@@ -155,7 +155,7 @@ func (l *Layers) DescribeBroker() []Entry {
 
 func (l *Layers) brokerEntry(k *Key, name string) Entry {
 	e := Entry{
-		Name: name, Type: k.Type, Doc: k.Doc, ReadOnly: k.ReadOnly(),
+		Name: name, Type: k.Type, Doc: k.Doc, ReadOnly: k.ReadOnly() || name == maxLockKey,
 		Sensitive: k.Sensitive() || k.Type == Unknown,
 	}
 	names := []string{name}

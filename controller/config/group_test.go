@@ -59,3 +59,18 @@ func FuzzOffsetReset(f *testing.F) {
 		}
 	})
 }
+
+func TestLockBoundIsDynamic(t *testing.T) {
+	r, overrides := newResolver(t, nil), map[string]string{"share.record.lock.duration.ms": "600000"}
+	if r.Layers().ValidateGroup(overrides) == nil {
+		t.Error("accepted a lock above the default bound")
+	}
+	raised, err := CanonicalBroker(map[string]string{maxLockKey: "600000"}, true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.SetDynamic(raised, nil)
+	if err := r.Layers().ValidateGroup(overrides); err != nil || r.Layers().Group(overrides).Share.LockDuration != 10*time.Minute {
+		t.Errorf("after raising the bound: %v, %+v", err, r.Layers().Group(overrides).Share)
+	}
+}

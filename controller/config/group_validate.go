@@ -11,6 +11,9 @@ import (
 // DeadLetterTopicKey is the group key that names the dead-letter topic.
 const DeadLetterTopicKey = "errors.deadletterqueue.topic.name"
 
+// maxLockKey is dynamic, although DescribeConfigs calls it read-only as Kafka does.
+const maxLockKey = "group.share.max.record.lock.duration.ms"
+
 var groupProtocolNames = []string{"consumer", "share", "streams"}
 
 // groupBound names the broker keys that bound a group key. An empty name means no bound.
@@ -23,7 +26,7 @@ var groupBounds = []groupBound{
 	{"consumer.assignment.interval.ms", "group.consumer.min.assignment.interval.ms", "group.consumer.max.assignment.interval.ms"},
 	{"share.heartbeat.interval.ms", "group.share.min.heartbeat.interval.ms", "group.share.max.heartbeat.interval.ms"},
 	{"share.session.timeout.ms", "group.share.min.session.timeout.ms", "group.share.max.session.timeout.ms"},
-	{"share.record.lock.duration.ms", "group.share.min.record.lock.duration.ms", "group.share.max.record.lock.duration.ms"},
+	{"share.record.lock.duration.ms", "group.share.min.record.lock.duration.ms", maxLockKey},
 	{"share.delivery.count.limit", "group.share.min.delivery.count.limit", "group.share.max.delivery.count.limit"},
 	{"share.partition.max.record.locks", "group.share.min.partition.max.record.locks", "group.share.max.partition.max.record.locks"},
 	{"share.assignment.interval.ms", "group.share.min.assignment.interval.ms", "group.share.max.assignment.interval.ms"},

@@ -41,7 +41,7 @@ var shareKeys = []Key{
 		Doc:   "The highest share.partition.max.record.locks that a group may set.",
 	},
 	{
-		Name: "group.share.max.record.lock.duration.ms", Type: Int, Default: "60000",
+		Name: maxLockKey, Type: Int, Default: "60000", Update: Anywhere, FeatureLevel: 6,
 		Valid: between(30000, 3600000),
 		Doc:   "The highest share.record.lock.duration.ms that a group may set.",
 	},

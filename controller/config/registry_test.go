@@ -75,7 +75,7 @@ func TestRegistryIsKafkas(t *testing.T) {
 		if _, listed := defaultDifferences[name]; mine != def && !listed {
 			t.Errorf("%s: default %s, Kafka has %s", name, mine, def)
 		}
-		if scope == "broker" && row[6] != "-" && k.ReadOnly() != (row[6] == "true") && !readOnlyHere(name) {
+		if scope == "broker" && row[6] != "-" && k.ReadOnly() != (row[6] == "true") && !readOnlyHere(name) && name != maxLockKey {
 			t.Errorf("%s: read-only %v, Kafka has %s", name, k.ReadOnly(), row[6])
 		}
 	}
