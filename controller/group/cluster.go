@@ -3,6 +3,7 @@ package group
 import (
 	"fmt"
 	"iter"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -40,6 +41,13 @@ var defaultSettings = sync.OnceValue(func() *config.Resolver {
 })
 
 func (c cluster) topics() shard.Topics { return imageTopics{c.o.Image()} }
+
+// awaits reports whether the acked retention of a topic lists a group. Without its offsets the group would block deletion,
+// and repeat the records that other groups still hold.
+func (c cluster) awaits(topic, group string) bool {
+	t := c.o.Image().Topic(topic)
+	return t != nil && slices.Contains(t.Settings(c.o.Settings).AckedGroups, group)
+}
 
 func (c cluster) maxMessageBytes() int { return c.o.MaxMessageBytes() }
 

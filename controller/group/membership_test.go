@@ -227,3 +227,22 @@ func TestFailoverAtEveryRecordOfAJoin(t *testing.T) {
 		}
 	}
 }
+
+func TestOffsetsThatAckedRetentionAwaitsDoNotExpire(t *testing.T) {
+	r, c := newShardRig(t, feature.Level3, nil), memberOf(shard.Consumer, "a")
+	for topic, listed := range map[string]string{"listed": "other,g", "unlisted": "other"} {
+		r.execute(meta.CreateTopics{Topics: []meta.NewTopic{{Name: topic, Partitions: 1, Replication: 1, Config: []meta.ConfigValue{
+			{Name: "retention.policy", Value: new("acked")}, {Name: "retention.acked.groups", Value: &listed},
+		}}}})
+	}
+	c.poll(r)
+	r.submit(&commitInput{
+		version: 9, group: "g", member: c.id, generation: c.epoch, retention: -1,
+		partitions: []shard.CommitPartition{{Topic: "listed"}, {Topic: "unlisted"}},
+	})
+	c.leave(r)
+	r.advance(r.machine.cfg.OffsetRetentionMs + r.machine.cfg.RetentionCheckMs)
+	if kept := r.machine.offsets.Keys("g", ""); len(kept) != 1 || kept[0].Topic != "listed" {
+		t.Fatalf("offsets after the retention time: %v", kept)
+	}
+}

@@ -254,7 +254,7 @@ func (m *Machine) cleanUp() {
 	for _, id := range m.sortedGroups() {
 		g := m.find(id)
 		for _, k := range m.offsets.Keys(id, "") {
-			if !m.offsets.IsPending(k) && m.isExpired(g, k.Topic, m.offsets.Committed(k)) {
+			if !m.offsets.IsPending(k) && m.isExpired(g, k.Topic, m.offsets.Committed(k)) && !m.cluster.awaits(k.Topic, id) {
 				m.offsets.Write(k, nil, nil)
 			}
 		}
