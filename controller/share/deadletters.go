@@ -34,6 +34,7 @@ type deadLetters struct {
 	busy              bool
 	retryAt, warnAt   int64 // monotonic
 	written, uncopied int64
+	failure           letterFailure
 }
 
 // advanceLetters returns the monotonic time at which it must run again.
@@ -73,8 +74,8 @@ func (p *partition) sendLetters(n int) error {
 	}
 	author := image.DeadLetterAuthor(p.key.Group)
 	if settings.DeadLetterCopy && author != nil && p.s.o.MayCopy != nil && !p.s.o.MayCopy(*author, p.topic) {
-		return fmt.Errorf("%q configured record copies but lacks Read permission on topic %s; grant it, or set %s again as "+
-			"a principal that has it", author.Principal, p.topic, config.DeadLetterTopicKey)
+		return fmt.Errorf("%q configured record copies but %w on topic %s; grant it, or set %s again as "+
+			"a principal that has it", author.Principal, errCopyDenied, p.topic, config.DeadLetterTopicKey)
 	}
 	letters, err := p.reader.Letters(p.window.Dead(n), source.Envelope{
 		Group: p.key.Group, Topic: p.topic, TopicID: p.key.ID.Topic, Copy: settings.DeadLetterCopy, Timestamp: p.s.now().Wall,
@@ -98,6 +99,7 @@ func (p *partition) endRound(letters source.Letters, err error) {
 			p.warn(message, args...)
 		}
 	}
+	l.failure.record(err, now)
 	if l.busy = false; err != nil {
 		l.retryAt = now + letterRetryMs
 		warn("failed to write dead letters; their records stay unarchived until a retry succeeds", "error", err)

@@ -1,6 +1,12 @@
 package api
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/queuetag"
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/share"
+)
 
 // describeShareGroupOffsets handles key 90, versions 0 and 1. Version 1 adds the lag (KIP-1226).
 func (b *Broker) describeShareGroupOffsets(r *Request) {
@@ -13,5 +19,28 @@ func (b *Broker) describeShareGroupOffsets(r *Request) {
 			g.Topics[j].Partitions = withoutRepeats(g.Topics[j].Partitions, func(n *int32) int32 { return *n })
 		}
 	}
-	b.Shares.DescribeOffsets(req, func(resp *kmsg.DescribeShareGroupOffsetsResponse) { r.Respond(resp) })
+	var tags kmsg.Tags
+	if queuetag.Has(&req.UnknownTags) {
+		queuetag.Put(&tags, r.visibleStuck(b.Shares.Stuck()))
+	}
+	b.Shares.DescribeOffsets(req, func(resp *kmsg.DescribeShareGroupOffsetsResponse) {
+		resp.UnknownTags = tags
+		r.Respond(resp)
+	})
+}
+
+// visibleStuck omits the groups and topics that the client may not describe, and details that reveal settings.
+func (r *Request) visibleStuck(all []share.Stuck) (visible []queuetag.Stuck) {
+	for _, s := range all {
+		if !r.permits(acl.Describe, acl.Group(s.Group)) || r.hides(s.Topic) {
+			continue
+		}
+		if s.Cause == share.DeadLettersFail &&
+			(!r.permits(acl.DescribeConfigs, acl.Group(s.Group)) || !r.permits(acl.DescribeConfigs, acl.Topic(s.DeadLetterTopic)) ||
+				r.hides(s.DeadLetterTopic)) {
+			s.Detail = ""
+		}
+		visible = append(visible, queuetag.Stuck{Group: s.Group, Topic: s.Topic, Partition: s.Partition, Cause: s.Cause, Detail: s.Detail})
+	}
+	return visible
 }

@@ -1,0 +1,79 @@
+package share
+
+import (
+	"errors"
+	"fmt"
+)
+
+// stuckAfterMs keeps a leader election of the dead-letter partition from counting as a fault.
+const stuckAfterMs = 3000
+
+// Cause is a reason why a share partition makes no progress.
+type Cause string
+
+// The causes of a stuck share partition.
+const (
+	DeadLettersFail Cause = "dead_letters_stuck"
+	Saturated       Cause = "queue_saturated"
+	Unreadable      Cause = "queue_unreadable"
+)
+
+// Stuck describes a share partition that cannot finish its records, or cannot deliver later ones.
+type Stuck struct {
+	Group, Topic string
+	Partition    int32
+	Cause        Cause
+	// Detail can name the dead-letter topic and its settings, but no principal.
+	Detail          string
+	DeadLetterTopic string
+}
+
+// errCopyDenied marks a failure whose text names a principal, which only the broker's log may show.
+var errCopyDenied = errors.New("lacks Read permission")
+
+// letterFailure is the outcome of the latest attempts to write dead letters.
+type letterFailure struct {
+	err   error
+	since int64 // monotonic
+}
+
+func (f *letterFailure) record(err error, now int64) {
+	if f.err == nil {
+		f.since = now
+	}
+	if f.err = err; errors.Is(err, errCopyDenied) {
+		f.err = fmt.Errorf("the principal that configured record copies %w on the topic", errCopyDenied)
+	}
+}
+
+// Stuck returns the stuck share partitions that this broker leads. A partition can appear with several causes.
+func (s *Service) Stuck() (all []Stuck) {
+	for _, p := range s.partitions.all() {
+		p.whileOpen(func() {
+			if p.window != nil {
+				all = append(all, p.stuck()...)
+			}
+		})
+	}
+	return all
+}
+
+func (p *partition) stuck() (all []Stuck) {
+	add := func(cause Cause, detail string) {
+		all = append(all, Stuck{p.key.Group, p.topic, p.key.ID.Partition, cause, detail, p.s.settings(p.key.Group).DeadLetterTopic})
+	}
+	now := p.s.now().Steady
+	if f := p.letters.failure; f.err != nil && now-f.since >= stuckAfterMs && p.window.Stats().Dead > 0 {
+		add(DeadLettersFail, f.err.Error())
+	}
+	if p.window.NextScan() >= p.limit() {
+		return all
+	}
+	if p.saturated() {
+		add(Saturated, "")
+	}
+	if p.stall.scanErr != nil && now < p.stall.scanUntil+scanRetryMs { // the next fetch renews the error
+		add(Unreadable, p.stall.scanErr.Error())
+	}
+	return all
+}
