@@ -40,6 +40,9 @@ type ShareSettings struct {
 	Backoff     time.Duration // 0 redelivers immediately
 	MaxBackoff  time.Duration // at least Backoff
 	DelayHeader string        // "" disables delayed delivery
+
+	RejectMalformed bool // a record with a malformed delay header becomes a dead letter
+	ResetIsSet      bool // Reset is the group's own choice, not the default
 }
 
 // StreamsSettings is the settings of a streams group.
@@ -122,6 +125,8 @@ func (l *Layers) readGroup(overrides map[string]string) *GroupSettings {
 			Backoff:         r.millis("share.release.backoff.ms"),
 			MaxBackoff:      r.millis("share.release.backoff.max.ms"),
 			DelayHeader:     r.str("share.delay.header"),
+			RejectMalformed: r.str("share.delay.malformed") == "dead-letter",
+			ResetIsSet:      overrides["share.auto.offset.reset"] != "",
 		},
 		Streams: StreamsSettings{
 			Membership:            membership("streams", "group.streams.max.size"),

@@ -113,6 +113,9 @@ func (l *Layers) ValidateGroup(overrides map[string]string) error {
 			return invalidConfigf("%s must be greater than %s", session, heartbeat)
 		}
 	}
+	if overrides["share.delay.malformed"] == "dead-letter" && overrides[DeadLetterTopicKey] == "" {
+		return invalidConfigf("share.delay.malformed=dead-letter requires %s. Set or delete both together.", DeadLetterTopicKey)
+	}
 	if strings.HasPrefix(overrides[DeadLetterTopicKey], "__") {
 		return invalidConfigf("%s: DLQ topic name must not start with '__'", DeadLetterTopicKey)
 	}

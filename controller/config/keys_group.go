@@ -22,6 +22,11 @@ var queueGroupKeys = []Key{
 		Doc: "The record header that holds the earliest delivery time, as epoch milliseconds or RFC 3339.",
 	},
 	{
+		Name: "share.delay.malformed", Type: String, Default: "deliver", Valid: oneOf("deliver", "dead-letter"), Ours: true, FeatureLevel: 6,
+		Doc: "Whether a record with a malformed delay header is delivered immediately or becomes a dead letter. " +
+			"'dead-letter' needs a dead-letter topic.",
+	},
+	{
 		Name: "share.filter", Type: String, Default: "", Valid: orEmpty(filters()), Ours: true,
 		Doc: "The filter that selects the records to deliver, such as header('region') = 'eu'. The broker archives " +
 			"other records. See docs/filters.md.",
