@@ -88,6 +88,11 @@ func errNotTaken() error {
 // settleHandovers tells what became of those that were asked to lead. The caller holds mu.
 func (r *replicated) settleHandovers(after *after) {
 	role := r.g.Role()
+	if len(r.handovers) > 0 && r.g.Electing() { // a slow disk delays the transfer
+		for i := range r.handovers {
+			r.handovers[i].until = r.ticks + quietAfter
+		}
+	}
 	r.handovers = slices.DeleteFunc(r.handovers, func(h handover) bool {
 		switch {
 		case h.err != nil:

@@ -43,6 +43,9 @@ type Options struct {
 	OnPlaced func(*Partition, []Replica)
 	// OnUnusable is told of a replica here that is out of use while there are others. It must not block.
 	OnUnusable func(*Partition)
+	// OnStranded is called when a partition has lost its leadership while the disk is stalled or blocks a write. Earlier
+	// appends and waits may not finish until the disk responds. It must not block.
+	OnStranded func()
 	// MayVoteWith reports whether a managed group may exchange votes with a broker. It must not block; nil allows all.
 	MayVoteWith func(kafkaproto.NodeID) bool
 	// OnEligible passes a request of a two-replica partition to the controller. It must not block.
@@ -79,6 +82,8 @@ type Engine struct {
 	onPlaced     func(*Partition, []Replica)
 	onUnusable   func(*Partition)
 	onEligible   func(EligibleChange)
+	onStranded   func()
+	disk         diskHealth
 	stopping     atomic.Pointer[[]kafkaproto.NodeID]
 	managed      managedPeers
 	sched        schedule
@@ -100,7 +105,7 @@ type Engine struct {
 func New(o Options) *Engine {
 	e := &Engine{store: o.Store, clock: o.Clock, log: o.Logger.With("component", "replica"),
 		self: o.Self, transport: o.Transport, files: o.Files, onLeadership: o.OnLeadership, onPlaced: o.OnPlaced,
-		onUnusable: o.OnUnusable, onEligible: o.OnEligible}
+		onUnusable: o.OnUnusable, onEligible: o.OnEligible, onStranded: o.OnStranded}
 	e.managed.mayVoteWith = o.MayVoteWith
 	e.lagTicks = int(cmp.Or(o.LagMax, 30*time.Second) / tickEvery)
 	e.mu.byTP = make(map[kafkaproto.TopicPartition]*Partition)

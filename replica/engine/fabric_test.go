@@ -48,6 +48,8 @@ type testBroker struct {
 	placed  [][]Replica
 	sent    atomic.Int64
 	streams atomic.Int64
+	// stranded counts the calls of OnStranded.
+	stranded atomic.Int64
 }
 
 func (b *testBroker) Send(to kafkaproto.NodeID, m transport.Message) {
@@ -122,6 +124,7 @@ func (b *testBroker) start() {
 		b.f.t.Fatal(err)
 	}
 	b.engine = New(Options{Store: b.store, Clock: clock.System, Logger: slog.New(slog.DiscardHandler), Self: b.node, Transport: b, Files: b, LagMax: 10 * time.Second,
+		OnStranded: func() { b.stranded.Add(1) },
 		OnPlaced: func(_ *Partition, on []Replica) {
 			b.f.mu.Lock()
 			defer b.f.mu.Unlock()

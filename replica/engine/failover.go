@@ -135,7 +135,7 @@ func (r *replicated) stepFailover(after *after) {
 func (r *replicated) peerFailed(peer uint64) bool {
 	f, role := &r.failover, r.g.Role()
 	node, known := r.nodes[peer]
-	waiting, limit := role.Leader == 0, leaderlessTicks
+	waiting, limit := role.Leader == 0 && !r.g.Electing(), leaderlessTicks
 	if role.Leading {
 		p := r.progressOf(peer)
 		waiting, limit = p.Match < p.LastIndexHere && p.Match == f.peerMatch, stalledTicks

@@ -36,10 +36,35 @@ func (r *replicated) put(m transport.Message) {
 	r.in.Unlock()
 }
 
-// tick tells that time has passed.
-func (r *replicated) tick() {
+// tick delivers a tick, and returns the number of earlier ones that the group has missed in a row.
+func (r *replicated) tick() (missed int) {
 	r.in.Lock()
-	r.in.tick = true
+	if r.in.tick {
+		missed = r.in.missed + 1
+	}
+	r.in.tick, r.in.missed = true, missed
 	r.in.Unlock()
 	r.e.enqueue(r)
+	return missed
+}
+
+// take empties the inbox into spare.
+func (r *replicated) take() bool {
+	r.in.Lock()
+	defer r.in.Unlock()
+	in := &r.in
+	if len(in.msgs)+len(in.proposals)+len(in.calls)+len(in.questions) == 0 && !in.tick && in.synced == 0 {
+		return false
+	}
+	if r.spare == nil {
+		r.spare = new(inbox)
+	}
+	s := r.spare
+	s.msgs, in.msgs = in.msgs, s.msgs[:0]
+	s.proposals, in.proposals = in.proposals, s.proposals[:0]
+	s.calls, in.calls = in.calls, s.calls[:0]
+	s.questions, in.questions = in.questions, s.questions[:0]
+	s.synced, in.synced = in.synced, 0
+	s.tick, in.tick = in.tick, false
+	return true
 }

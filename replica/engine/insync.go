@@ -11,7 +11,11 @@ import (
 )
 
 func (r *replicated) setLeadership(lead Leadership, after *after) {
-	r.lead.Store(&lead)
+	r.leadMu.Lock()
+	defer r.leadMu.Unlock()
+	if was := r.lead.Swap(&lead); was.Leading && !lead.Leading && r.e.disk.stalled.Load() {
+		after.add(r.e.stranded)
+	}
 	if r.e.onLeadership != nil {
 		r.p.news.note(lead)
 		after.add(func() { r.e.tellNews(r.p) })
@@ -36,6 +40,13 @@ func (r *replicated) setVoters() {
 		}
 	}
 	r.voters.Store(&voters)
+	var peers []Replica
+	for _, id := range ids {
+		if node, ok := r.nodes[id]; ok && id != r.self {
+			peers = append(peers, Replica{ID: id, Node: node})
+		}
+	}
+	r.peers.Store(&peers)
 	r.seats.Store(int32(max(len(voters), len(conf.Voters), len(conf.VotersOutgoing))))
 	r.quorum.Store(int32(max(len(conf.Voters), len(conf.VotersOutgoing))/2 + 1))
 	if r.g.Excluded() != 0 {

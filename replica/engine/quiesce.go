@@ -286,7 +286,7 @@ func (r *replicated) hearVote(m *transport.Message) {
 	case lead.Leading:
 	case lead.Leader != noNode && r.e.isOver(r.p.id, lead.Leader, lead.Epoch):
 		_ = r.g.ForgetLeader()
-	case lead.Leader == noNode && m.Raft.Type == pb.MsgPreVote && !r.g.Standing() && r.g.Ahead(&m.Raft):
+	case lead.Leader == noNode && m.Raft.Type == pb.MsgPreVote && !r.g.Standing() && !r.g.Electing() && r.g.Ahead(&m.Raft):
 		_ = r.g.Campaign() // refused when this replica is no voter
 	}
 }

@@ -50,6 +50,8 @@ type replicated struct {
 	quorum  atomic.Int32                        // how many of them are needed at least to commit anything
 	seats   atomic.Int32                        // how many there are, with one whose broker is not known any more
 	members atomic.Pointer[Members]
+	peers   atomic.Pointer[[]Replica] // the other voters
+	leadMu  sync.Mutex                // orders the changes of lead and their news
 	managed bool
 	seen    followers // of a leader
 
@@ -61,9 +63,10 @@ type replicated struct {
 		questions []question
 		synced    store.Ticket
 		tick      bool
+		missed    int // ticks since the one that is waiting
 	}
 
-	mu        sync.Mutex
+	mu        groupLock
 	g         *group.Group
 	nodes     map[uint64]kafkaproto.NodeID // of all replicas, the leaving ones too
 	target    []Replica                    // whom the partition is to be on
@@ -119,7 +122,7 @@ type proposal struct {
 func (e *Engine) newReplicated(p *Partition, s *Spec) (*replicated, error) {
 	r := &replicated{p: p, e: e, managed: s.Managed, nodes: make(map[uint64]kafkaproto.NodeID),
 		shipped: make(map[uint64]int)}
-	r.self = s.replicaOn(e.self)
+	r.mu.r, r.self = r, s.replicaOn(e.self)
 	if r.self == 0 {
 		return nil, fmt.Errorf("open %s: broker %d has no replica of it", p.tp, e.self)
 	}
@@ -198,9 +201,8 @@ func (r *replicated) observe(ev store.Event) {
 	}
 }
 
-// run is the engine's worker: one round.
+// run does one round, and waits for the lock if necessary.
 func (r *replicated) run() {
-	r.queued.Store(false)
 	r.mu.Lock()
 	var after after
 	r.round(&after)
@@ -210,8 +212,7 @@ func (r *replicated) run() {
 
 // runNow does a round on the caller's goroutine, unless another one is at it.
 func (r *replicated) runNow() {
-	if !r.mu.TryLock() {
-		r.e.enqueue(r)
+	if !r.mu.lockOrSkip() {
 		return
 	}
 	var after after
@@ -230,27 +231,6 @@ func (a *after) run() {
 	for _, f := range *a {
 		f()
 	}
-}
-
-// take empties the inbox into spare.
-func (r *replicated) take() bool {
-	r.in.Lock()
-	defer r.in.Unlock()
-	in := &r.in
-	if len(in.msgs)+len(in.proposals)+len(in.calls)+len(in.questions) == 0 && !in.tick && in.synced == 0 {
-		return false
-	}
-	if r.spare == nil {
-		r.spare = new(inbox)
-	}
-	s := r.spare
-	s.msgs, in.msgs = in.msgs, s.msgs[:0]
-	s.proposals, in.proposals = in.proposals, s.proposals[:0]
-	s.calls, in.calls = in.calls, s.calls[:0]
-	s.questions, in.questions = in.questions, s.questions[:0]
-	s.synced, in.synced = in.synced, 0
-	s.tick, in.tick = in.tick, false
-	return true
 }
 
 // round does everything in the inbox. The caller holds mu.
@@ -442,7 +422,7 @@ func (r *replicated) ticked(after *after) {
 	// The preferred leader does not wait for the election timeout: the others may have opened the
 	// partition after it asked them first. Once it has asked for votes it waits for them as others do: to ask
 	// anew would void those that a slow disk holds up.
-	if r.g.Role().Leader == 0 && !r.g.Standing() && r.idle%2 == 0 && r.first() {
+	if r.g.Role().Leader == 0 && !r.g.Standing() && r.idle%2 == 0 && r.first() && !r.g.Electing() {
 		_ = r.g.Campaign()
 	}
 	r.standAgain()

@@ -78,8 +78,15 @@ func (e *Engine) Tick() {
 	if e.sched.manual {
 		slices.SortFunc(active, func(a, b *replicated) int { return byName(a.p.tp, b.p.tp) })
 	}
+	blocked := e.disk.stalled.Load()
 	for _, r := range active {
-		r.tick()
+		if missed := r.tick(); missed >= blockedTicks {
+			blocked = true
+			r.heartbeatWhileBlocked(missed)
+		}
+	}
+	if blocked {
+		e.resignReplaced()
 	}
 }
 
@@ -117,7 +124,8 @@ func (e *Engine) next(wait bool) *replicated {
 
 func (e *Engine) work() {
 	for r := e.next(true); r != nil; r = e.next(true) {
-		r.run()
+		r.queued.Store(false)
+		r.runNow()
 	}
 }
 
@@ -125,6 +133,7 @@ func (e *Engine) work() {
 // an engine that was made with Options.Manual.
 func (e *Engine) Run() {
 	for r := e.next(false); r != nil; r = e.next(false) {
+		r.queued.Store(false)
 		r.run()
 	}
 }

@@ -42,7 +42,7 @@ func (r *replicated) standAgain() {
 	if r.g.Role().Leader != 0 {
 		x.retries = 0
 	}
-	if !r.g.Standing() || x.term != r.g.Role().Term || x.retries >= maxEarlyRetries {
+	if !r.g.Standing() || x.term != r.g.Role().Term || x.retries >= maxEarlyRetries || r.g.AwaitsVote() {
 		return
 	}
 	voters := r.g.Conf().Voters

@@ -29,6 +29,7 @@
 //	P7  A leader's heartbeats say where its log is to begin. A replica whose writes are blocked deletes what is
 //	    below, as far as it is committed: the entry that says so stands behind those that find no room, and is
 //	    not even committed where no disk has any.
+//	P8  The election timeout does not run while a vote is known to be waiting for a disk (election.go).
 //
 // # Raft's storage contract
 //

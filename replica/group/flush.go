@@ -39,6 +39,9 @@ func (g *Group) Flush() Output {
 		if rd.SoftState != nil {
 			g.role.Leader, g.role.Leading = rd.SoftState.Lead, rd.SoftState.RaftState == raft.StateLeader
 			g.roleMoved()
+			if g.role.Leader != raft.None {
+				g.election.noticed, g.election.promised = 0, 0
+			}
 		}
 		if !raft.IsEmptyHardState(rd.HardState) && rd.HardState.Term != g.role.Term {
 			g.role.Term = rd.HardState.Term
@@ -87,6 +90,8 @@ func (g *Group) Flush() Output {
 // could then win the same term a second time with a different log.
 func (g *Group) requestVoteLater(m pb.Message) {
 	if g.hard.Term == m.Term {
+		g.election.enter(m.Term)
+		g.election.request = m
 		g.waiting = append(g.waiting, waiting{ticket: g.last, responses: []pb.Message{m}})
 	}
 }
@@ -216,7 +221,7 @@ func (g *Group) saveTerm(m *pb.Message) error {
 		if err != nil {
 			return err
 		}
-		g.hard, g.last = hs, t
+		g.hard, g.last, g.election.savedAt = hs, t, t
 	}
 	return nil
 }

@@ -77,6 +77,7 @@ type Group struct {
 	confAt    store.Ticket // of the write of conf
 	confIndex uint64       // of the entry that made it
 	exclusion exclusion
+	election  election
 	role      Role
 	hw        kafkaproto.Offset
 	wanted    kafkaproto.Offset // of a leader: the log start that was proposed last
@@ -257,6 +258,9 @@ func (g *Group) Step(m *transport.Message) error {
 	if m.Raft.To != g.self || raft.IsLocalMsg(m.Raft.Type) || m.Raft.From == g.self || g.Excluded() != 0 {
 		return nil // for an earlier replica on this broker, or ignored during an exclusion
 	}
+	if m.Raft.Type == pb.MsgPreVote && g.AwaitsVote() {
+		return nil
+	}
 	if m.Raft.Type == pb.MsgSnap {
 		return fmt.Errorf("snapshot for %s without its files", g.log.TP())
 	}
@@ -269,6 +273,7 @@ func (g *Group) Step(m *transport.Message) error {
 		!errors.Is(err, raft.ErrProposalDropped) {
 		return fmt.Errorf("message %v for %s: %w", m.Raft.Type, g.log.TP(), err)
 	}
+	g.observeElection(&m.Raft)
 	if refusesVote(&m.Raft) {
 		g.learnCommit(&m.Raft)
 	}
@@ -391,16 +396,8 @@ func (g *Group) Tick() {
 	}
 	g.calm++
 	g.sendLate()
-	g.rn.Tick()
+	g.tickRaft()
 }
-
-// Campaign begins an election now. A leader that is known is forgotten first: its lease would make the
-// others refuse.
-func (g *Group) Campaign() error { return g.rn.Campaign() }
-
-// Standing tells whether this replica has asked for votes and has no majority yet: each has to be on disk
-// before it is given.
-func (g *Group) Standing() bool { return g.rn.BasicStatus().RaftState == raft.StateCandidate }
 
 // Ahead tells whether the log here has what the sender of a vote's request lacks, which is refused for that.
 func (g *Group) Ahead(m *pb.Message) bool {

@@ -159,8 +159,10 @@ func (m *Member) handOn(out *liveness.Output) {
 	}
 	switch out.Disk {
 	case liveness.DiskStalled:
+		m.engine.DiskStalled(true)
 		m.log.Error("the disk is stalled; leadership moves to brokers with healthy disks; check the device", "directory", m.o.Dir)
 	case liveness.DiskBack:
+		m.engine.DiskStalled(false)
 		m.log.Info("the disk is responding again", "directory", m.o.Dir)
 	}
 }

@@ -64,13 +64,19 @@ func (p *probe) run(m *Member) {
 			return
 		case <-p.wake:
 		}
+		began := m.o.Clock.Now()
 		// A full disk is no disk that hangs: the sync of what is there is what counts.
 		if err := touch(m.o.FS, path.Join(m.o.Dir, ProbeFile)); err == nil || vfs.IsNoSpace(err) {
+			m.engine.DiskSynced(m.o.Clock.Now().Sub(began))
 			m.with(func(l *liveness.Machine) { l.DiskCycle(m.o.Clock.Now()) })
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			m.log.Error("disk probe failed; the disk counts as stalled if this persists; check the device", "error", err)
 		}
-		p.timer.Reset(clock.UntilTick(m.o.Clock.Now(), probeEvery))
+		if now := m.o.Clock.Now(); now.Sub(began) < probeEvery {
+			p.timer.Reset(clock.UntilTick(now, probeEvery))
+		} else {
+			p.timer.Reset(0) // a pause would add to the age of a slow disk's last sync, and make it count as stalled
+		}
 	}
 }
 

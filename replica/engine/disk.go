@@ -1,0 +1,128 @@
+package engine
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/sluicelog/sluice/replica/transport"
+)
+
+// A Raft group is blocked while a write holds its lock. Some writes include a sync: a truncation, and a batch that follows
+// a non-data entry. The ticker acts for a blocked leader without taking that lock:
+//
+//	the disk is known to be slow ──► it sends the leader's heartbeats, for as long as such a write may take
+//	another leader is elected    ──► it publishes the loss of leadership, and calls OnStranded
+
+const (
+	// blockedTicks is the number of missed ticks from which a group counts as blocked.
+	blockedTicks = 3
+	// syncsPerWrite is the number of syncs that a write may wait for, including one that is already running.
+	syncsPerWrite = 3
+)
+
+// diskHealth is what the broker's disk probe has reported.
+type diskHealth struct {
+	syncTime atomic.Int64 // a time.Duration: the maximum of the recent syncs
+	stalled  atomic.Bool
+}
+
+// DiskSynced reports how long a sync of the disk probe took. Calls must not overlap.
+func (e *Engine) DiskSynced(took time.Duration) {
+	e.disk.syncTime.Store(max(int64(took), e.disk.syncTime.Load()/2))
+}
+
+// DiskStalled reports whether the disk has stopped completing syncs, so that other brokers take over its partitions.
+func (e *Engine) DiskStalled(stalled bool) {
+	e.disk.stalled.Store(stalled)
+	if stalled && slices.ContainsFunc(e.All(), (*Partition).deposedWithWaits) {
+		e.stranded()
+	}
+}
+
+// deposedWithWaits reports whether a former leader has yet to learn the outcome of an append.
+func (p *Partition) deposedWithWaits() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.mu.waits) > 0 && !p.Leadership().Leading
+}
+
+// groupLock is the lock of a Raft group. Workers do not wait for it, or one blocked group would occupy all of them.
+type groupLock struct {
+	sync.Mutex
+	r       *replicated
+	skipped atomic.Bool // a worker found the lock held
+}
+
+// lockOrSkip takes the lock if it is free. Otherwise Unlock schedules the group again.
+func (l *groupLock) lockOrSkip() bool {
+	l.skipped.Store(true)
+	if !l.TryLock() {
+		return false
+	}
+	l.skipped.Store(false) // the caller empties the inbox
+	return true
+}
+
+// Unlock releases the lock.
+func (l *groupLock) Unlock() {
+	l.Mutex.Unlock()
+	if l.skipped.Swap(false) {
+		l.r.wake()
+	}
+}
+
+// heartbeatWhileBlocked keeps the followers of a leader on a slow disk from starting an election, which the next leader
+// on such a disk would not survive either. A write that hangs on a fast disk is not covered.
+func (r *replicated) heartbeatWhileBlocked(missed int) {
+	lead, limit := r.lead.Load(), syncsPerWrite*time.Duration(r.e.disk.syncTime.Load())
+	if !lead.Leading || missed%blockedTicks != 0 || time.Duration(missed)*tickEvery > limit || r.e.disk.stalled.Load() {
+		return
+	}
+	for _, m := range *r.peers.Load() {
+		r.e.transport.Send(m.Node, transport.Message{Group: r.p.id,
+			Raft: pb.Message{Type: pb.MsgHeartbeat, From: r.self, To: m.ID, Term: uint64(lead.Epoch)}})
+	}
+}
+
+// resignReplaced publishes the loss of every leadership that another broker has taken over. It includes quiescent
+// groups, because blocked groups may occupy all workers. Raft steps down once the group runs again.
+func (e *Engine) resignReplaced() {
+	for _, p := range e.All() {
+		r := p.rep.Load()
+		if r == nil {
+			continue
+		}
+		if lead := r.lead.Load(); lead.Leading && e.isReplaced(p.id, lead.Epoch) && r.resign(lead) {
+			e.spawn(func(context.Context) { // an observer may be waiting for the disk
+				e.stranded()
+				p.wake()
+				e.tellNews(p)
+			})
+		}
+	}
+}
+
+// resign ends the published leadership, unless the group has changed it meanwhile.
+func (r *replicated) resign(lead *Leadership) bool {
+	r.leadMu.Lock()
+	defer r.leadMu.Unlock()
+	next := Leadership{Leader: noNode, Epoch: lead.Epoch}
+	if !r.lead.CompareAndSwap(lead, &next) {
+		return false
+	}
+	if r.e.onLeadership != nil {
+		r.p.news.note(next)
+	}
+	return true
+}
+
+func (e *Engine) stranded() {
+	if e.onStranded != nil {
+		e.onStranded()
+	}
+}
