@@ -48,6 +48,8 @@ type Options struct {
 	Config *config.Resolver
 	Clock  clock.Clock
 	Logger *slog.Logger
+	// Manual runs the balancer in the callbacks of Clock, without goroutines. It is for simulations.
+	Manual bool
 }
 
 // Balancer looks after the cluster while this broker is the active controller, and tells the one that is
@@ -70,10 +72,24 @@ type Balancer struct {
 func Start(o Options) *Balancer {
 	b := &Balancer{o: o, log: o.Logger.With("component", "balancer")}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
-	b.loops.Go(func() { b.every(b.step) })
+	b.loop(b.step)
 	t := teller{to: -1}
-	b.loops.Go(func() { b.every(func() { b.tell(&t) }) })
+	b.loop(func() { b.tell(&t) })
 	return b
+}
+
+// loop starts calling f periodically.
+func (b *Balancer) loop(f func()) {
+	if !b.o.Manual {
+		b.loops.Go(func() { b.every(f) })
+		return
+	}
+	b.o.Clock.AfterFunc(clock.UntilTick(b.o.Clock.Now(), lookEvery), func() {
+		if b.ctx.Err() == nil {
+			f()
+			b.loop(f)
+		}
+	})
 }
 
 // Close waits for the goroutines.

@@ -21,3 +21,10 @@ func (s *Store) StepSync() {
 	}
 	s.committer.Round()
 }
+
+// StepSlowSync ends the commit round that the previous call began, and begins the next one. The time between two calls
+// is the duration of a sync. Any other round ends the open one first. It requires Options.Manual.
+func (s *Store) StepSlowSync() { s.committer.SlowRound() }
+
+// StepCleaner compacts one log if one is due, and reports whether it did. It requires Options.Manual.
+func (s *Store) StepCleaner() bool { return s.cleaner.CleanFilthiest() }

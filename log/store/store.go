@@ -166,7 +166,9 @@ func Open(o Options) (*Store, error) {
 	s.stalls.start()
 	s.space.refresh(s, s.clock.Now()) // a disk that is full already takes no first records
 	s.janitor.start()
-	s.cleaner.Start()
+	if !o.Manual {
+		s.cleaner.Start()
+	}
 	s.scrubber.start()
 	s.pages.start()
 	if !o.knobs.manual && !o.knobs.keysByHand {

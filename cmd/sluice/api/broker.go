@@ -59,6 +59,8 @@ type Broker struct {
 	Quotas  *throttle.Meter // nil if quotas are not enforced
 	Loggers *loggers.Levels // may be nil
 
+	Scheduler Scheduler // nil except in a simulation
+
 	Stats  Stats
 	Logins authn.Counts
 
@@ -137,7 +139,29 @@ func (b *Broker) Drain() {
 func (b *Broker) Close() { b.running.close() }
 
 // spawn runs f on a goroutine that Close waits for, after it not at all.
-func (b *Broker) spawn(f func()) { b.running.spawn(f) }
+func (b *Broker) spawn(f func()) {
+	if b.Scheduler != nil {
+		b.Scheduler.Go(f)
+		return
+	}
+	b.running.spawn(f)
+}
+
+// Scheduler lets a simulation decide when handlers run.
+type Scheduler interface {
+	// Go runs f later, in place of a goroutine.
+	Go(f func())
+	// Wait suspends the calling handler until ready returns true.
+	Wait(ready func() bool)
+}
+
+// receive blocks a handler until a buffered channel has a value.
+func (b *Broker) receive(c <-chan error) error {
+	if b.Scheduler != nil {
+		b.Scheduler.Wait(func() bool { return len(c) > 0 })
+	}
+	return <-c
+}
 
 // tasks are goroutines that end together.
 type tasks struct {

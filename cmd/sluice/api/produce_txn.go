@@ -65,7 +65,7 @@ func (op *produceOp) enlist(req *kmsg.ProduceRequest, now int64) (out enlisted) 
 	for len(q.Partitions) > 0 {
 		answered := make(chan error, 1)
 		op.b.Txns.Enlister.Enlist(q.Request, func(err error) { answered <- err })
-		err := <-answered
+		err := op.b.receive(answered)
 		again := op.question(req, now)
 		if err == nil && !maps.Equal(q.guards, again.guards) { // a marker came in between
 			if op.b.Clock.Now().Before(until) {

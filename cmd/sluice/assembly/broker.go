@@ -94,7 +94,7 @@ func (b *Broker) OpenMetadata() error {
 // Start opens the partitions and the coordinators; API can then serve requests. Call it only after Controller.Enrolled
 // is closed: until then the metadata may be that of the previous run.
 func (b *Broker) Start() error {
-	if b.peers != nil && b.o.Simulation == nil {
+	if b.peers != nil {
 		b.peers.startBalancer()
 	}
 	if err := b.finishDeletions(); err != nil {
@@ -106,6 +106,9 @@ func (b *Broker) Start() error {
 		Clock: b.o.Clock, Log: b.o.Logger.With("component", "api"),
 		NodeID: self, ClusterID: b.Controller.ClusterID(), Advertise: b.o.Advertise,
 		Views: view.NewSet(view.Options{FS: b.o.FS, Dir: b.o.Dir, Clock: b.o.Clock, Logger: b.o.Logger}),
+	}
+	if b.o.Simulation != nil {
+		b.API.Scheduler = b.o.Simulation.Scheduler
 	}
 	b.API.Quotas = b.newQuotaMeter()
 	acls := func() *acl.Set { return b.Controller.Image().ACLs() }

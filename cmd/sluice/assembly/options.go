@@ -4,6 +4,7 @@ import (
 	"io"
 	"log/slog"
 
+	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -79,12 +80,14 @@ type Cluster struct {
 }
 
 // Simulation makes a broker run on the caller's goroutine. The caller steps the store, the engine and the controller.
-// The balancer and the disk probe do not run.
+// The disk probe does not run.
 type Simulation struct {
 	// Ask replaces Transport.Call for methods whose handler waits for a commit. It calls done once.
 	Ask func(to kafkaproto.NodeID, method uint16, body []byte, done func([]byte, error))
 	// TuneLog overrides log settings with values that users cannot set, such as very small segments.
 	TuneLog func(*store.Config)
+	// Scheduler runs the request handlers. If it is nil, they use goroutines.
+	Scheduler api.Scheduler
 }
 
 func (o *Options) tuneLog(c *store.Config) {

@@ -108,7 +108,7 @@ func (c *peers) startBalancer() {
 	b := c.b
 	c.balancer.Store(balancer.Start(balancer.Options{
 		Self: c.self(), Controller: b.Controller, Peers: controllerPeers{c.Transport, c}, Led: c.ledUsage,
-		Config: b.o.Config, Clock: b.o.Clock, Logger: b.o.Logger,
+		Config: b.o.Config, Clock: b.o.Clock, Logger: b.o.Logger, Manual: b.o.Simulation != nil,
 	}))
 }
 

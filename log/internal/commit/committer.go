@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -77,6 +78,8 @@ type Committer struct {
 	load  saturation
 	timer clock.Timer
 	armed atomic.Bool // the timer clears it
+
+	unfinished []*Member // synced by SlowRound
 }
 
 // New returns a committer that queues logs until Start.
@@ -197,7 +200,18 @@ func (c *Committer) Flush(m *Member) error {
 }
 
 // Round syncs the queued logs. Only a simulation calls it directly.
-func (c *Committer) Round() {
+func (c *Committer) Round() { c.round(c.finish) }
+
+// SlowRound is a Round whose logs learn of the sync only when the next round begins. It is for simulations.
+func (c *Committer) SlowRound() {
+	c.round(func(synced []*Member) { c.unfinished = slices.Clone(synced) })
+}
+
+func (c *Committer) round(finish func(synced []*Member)) {
+	if synced := c.unfinished; len(synced) > 0 {
+		c.unfinished = nil
+		c.finish(synced)
+	}
 	c.mu.Lock()
 	members, waiters := c.mu.queue, c.mu.waiters
 	c.mu.queue, c.mu.waiters = c.spare[:0], nil
@@ -205,7 +219,7 @@ func (c *Committer) Round() {
 	err := c.o.Err()
 	if err == nil {
 		c.o.Busy(true)
-		err = c.commit(members)
+		err = c.commit(members, finish)
 		c.o.Busy(false)
 	}
 	clear(members)
@@ -215,7 +229,7 @@ func (c *Committer) Round() {
 	}
 }
 
-func (c *Committer) commit(members []*Member) error {
+func (c *Committer) commit(members []*Member, finish func(synced []*Member)) error {
 	defer c.plan.reset()
 	prepared := members[:0]
 	for _, m := range members {
@@ -233,13 +247,17 @@ func (c *Committer) commit(members []*Member) error {
 	if c.plan.Journal {
 		c.points.unsyncedSince = time.Time{}
 	}
-	for _, m := range prepared {
+	finish(prepared)
+	return nil
+}
+
+func (c *Committer) finish(synced []*Member) {
+	for _, m := range synced {
 		if m.Log.Finish() {
 			c.points.queue = append(c.points.queue, m)
 		}
 	}
 	c.armTimer()
-	return nil
 }
 
 // armTimer schedules a round for pending recovery points, in case no append causes one.
