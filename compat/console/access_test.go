@@ -5,13 +5,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/compat/sluicetest"
 )
 
 func TestPermissionsAndSessions(t *testing.T) {
 	t.Parallel()
 	brokers, _ := startSecured(t, 3)
-	admin, reader := newSite(t, "http://"+brokers[0].HTTP()), newSite(t, "http://"+brokers[1].HTTP())
+	admin, reader := newVisitor(t, "http://"+brokers[0].HTTP()), newVisitor(t, "http://"+brokers[1].HTTP())
 	admin.logIn("admin", "secret")
 	admin.await("/", "Healthy.", "3 of 3")
 	admin.post("/security/password", "name=reader", "password=one", "repeated=one").settles("SCRAM-SHA-256")
@@ -63,7 +64,7 @@ func TestPermissionsAndSessions(t *testing.T) {
 	reader.await("/topics", "Use the credentials")
 
 	root, err := url.Parse(admin.base)
-	check(t, err)
+	site.Must(t, err)
 	cookies := admin.client.Jar.Cookies(root)
 	admin.post("/logout")
 	admin.client.Jar.SetCookies(root, cookies)
@@ -74,11 +75,11 @@ func TestGuards(t *testing.T) {
 	t.Parallel()
 	base := sluicetest.New(t).URL(1)
 	for name, value := range map[string]string{"Sec-Fetch-Site": "same-site", "Origin": "http://other.test", "Host": "other.test"} {
-		s := newSite(t, base)
+		s := newVisitor(t, base)
 		s.header.Set(name, value)
 		s.post("/topics-new", "name=forged").want(403)
 	}
-	s := newSite(t, base)
+	s := newVisitor(t, base)
 	s.get("/topics-new?name=forged&confirmed=").want(200)
 	if policy := s.get("/topics").want(200, "No topics yet").received.Get("Content-Security-Policy"); !strings.Contains(policy, "default-src 'none'") {
 		t.Errorf("the policy is %q", policy)
@@ -86,15 +87,15 @@ func TestGuards(t *testing.T) {
 	s.header.Del("Accept")
 	s.get("/").want(200, "/metrics")
 
-	proxied := newSite(t, sluicetest.New(t, sluicetest.Setting("sluice.http.allowed.hosts", "*"), sluicetest.Setting("sluice.http.records", "all")).URL(1))
+	proxied := newVisitor(t, sluicetest.New(t, sluicetest.Setting("sluice.http.allowed.hosts", "*"), sluicetest.Setting("sluice.http.records", "all")).URL(1))
 	proxied.header.Set("Host", "other.test")
 	proxied.get("/topics").want(403, "only on localhost")
 }
 
 func TestRestrictingSettings(t *testing.T) {
 	t.Parallel()
-	with := func(name, value string) *site {
-		return newSite(t, sluicetest.New(t, sluicetest.Topic("t", 1), sluicetest.Setting(name, value)).URL(1))
+	with := func(name, value string) *visitor {
+		return newVisitor(t, sluicetest.New(t, sluicetest.Topic("t", 1), sluicetest.Setting(name, value)).URL(1))
 	}
 	s := with("sluice.http.read.only", "true")
 	crawl(s, func(d document) { d.want(200, "Read-only").lacks(`method="post"`) })

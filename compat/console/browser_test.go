@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 // browser drives one tab of Chromium. A script error or a violation of the content security policy fails the test.
@@ -26,9 +28,9 @@ func newBrowser(t *testing.T, base string) *browser {
 	if err != nil && os.Getenv("CI") == "" {
 		t.Skipf("install Chromium or set SLUICE_CHROMIUM: %v", err)
 	}
-	check(t, err)
+	site.Must(t, err)
 	opts := []chromedp.ExecAllocatorOption{
-		chromedp.ExecPath(path), chromedp.StartTimeout(patience), chromedp.Flag("no-sandbox", os.Geteuid() == 0),
+		chromedp.ExecPath(path), chromedp.StartTimeout(site.Patience), chromedp.Flag("no-sandbox", os.Geteuid() == 0),
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"),
 	}
 	for _, flag := range strings.Fields(`headless hide-scrollbars disable-gpu disable-quic no-first-run disable-background-networking
@@ -43,7 +45,7 @@ func newBrowser(t *testing.T, base string) *browser {
 		stop()
 		listening.Wait()
 	})
-	check(t, chromedp.Do(ctx, chromedp.EmulateViewport(1280, 800)))
+	site.Must(t, chromedp.Do(ctx, chromedp.EmulateViewport(1280, 800)))
 	messages := chromedp.Console(ctx)
 	listening.Go(func() {
 		for m, err := range messages {
@@ -57,10 +59,10 @@ func newBrowser(t *testing.T, base string) *browser {
 
 func run[T any](b *browser, action chromedp.Action[T]) T {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, patience)
+	ctx, cancel := context.WithTimeout(b.ctx, site.Patience)
 	defer cancel()
 	result, err := chromedp.Run(ctx, action)
-	check(b.t, err)
+	site.Must(b.t, err)
 	return result
 }
 
@@ -83,10 +85,10 @@ func (b *browser) click(selector string) {
 
 func (b *browser) navigates(action chromedp.Action[chromedp.Void]) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, patience)
+	ctx, cancel := context.WithTimeout(b.ctx, site.Patience)
 	defer cancel()
 	_, err := chromedp.RunResponse(ctx, action)
-	check(b.t, err)
+	site.Must(b.t, err)
 }
 
 // press activates the first visible link or button with the text, and waits for the next page.
@@ -132,7 +134,7 @@ func (b *browser) inspect(name string) {
 		if dir := os.Getenv("SLUICE_SCREENSHOTS"); dir != "" {
 			for _, theme := range []string{"dark", "light"} {
 				b.eval(fmt.Sprintf("document.documentElement.dataset.theme = %q", theme))
-				check(b.t, os.WriteFile(filepath.Join(dir, fmt.Sprintf("%s-%d-%s.png", name, width, theme)), run(b, chromedp.CaptureScreenshot()), 0o644))
+				site.Must(b.t, os.WriteFile(filepath.Join(dir, fmt.Sprintf("%s-%d-%s.png", name, width, theme)), run(b, chromedp.CaptureScreenshot()), 0o644))
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/compat/sluicetest"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
@@ -44,8 +45,8 @@ func TestDeletingInternalTopicWarnsOfItsState(t *testing.T) {
 	t.Parallel()
 	c := sluicetest.New(t)
 	_, err := kadm.NewClient(c.Client()).FetchOffsets(t.Context(), "g")
-	check(t, err)
-	newSite(t, c.URL(1)).get("/topics/__consumer_offsets/delete").want(200, "all groups lose their committed offsets")
+	site.Must(t, err)
+	newVisitor(t, c.URL(1)).get("/topics/__consumer_offsets/delete").want(200, "all groups lose their committed offsets")
 }
 
 func TestSettingsAndQuotas(t *testing.T) {
@@ -67,11 +68,11 @@ func TestSettingsAndQuotas(t *testing.T) {
 func TestMirrorProgress(t *testing.T) {
 	t.Parallel()
 	source, target := sluicetest.New(t, sluicetest.Topic("t", 1)), sluicetest.New(t)
-	newSite(t, source.URL(1)).post("/topics/t/produce", "value=copied").want(200)
+	newVisitor(t, source.URL(1)).post("/topics/t/produce", "value=copied").want(200)
 	_, err := mirrors.Do(t.Context(), target.Client(kgo.MaxVersions(ask.Versions())), &mirrors.Request{
 		Action: mirrors.Create, Name: "old", Source: &mirrors.Source{Brokers: source.Bootstrap()}, Topics: new("t"),
 	})
-	check(t, err)
-	s := newSite(t, target.URL(1))
+	site.Must(t, err)
+	s := newVisitor(t, target.URL(1))
 	s.await(s.get("/mirrors").link("old"), "t 0 copying 1 1 0").follow("t").want(200, "copied")
 }

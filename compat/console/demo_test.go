@@ -15,10 +15,11 @@ import (
 	"testing"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 // crawl visits one page of each route that links lead to.
-func crawl(s *site, visit func(document)) {
+func crawl(s *visitor, visit func(document)) {
 	seen := map[string]bool{"/": true}
 	for queue := []string{"/"}; len(queue) > 0; queue = queue[1:] {
 		d := s.get(queue[0])
@@ -35,14 +36,14 @@ var topicAndQuery = regexp.MustCompile(`^(/topic)s/[^/?]+|\?.*`)
 
 func routeOf(path string) string { return topicAndQuery.ReplaceAllString(path, "$1") }
 
-func startDemo(t *testing.T) (s *site, bootstrap string) {
+func startDemo(t *testing.T) (s *visitor, bootstrap string) {
 	file := filepath.Join(t.TempDir(), "ready.json")
 	cmd := exec.Command(cluster.Binary(t), "dev", "--demo", "--port", "0", "--ready-file", file)
 	var output bytes.Buffer
 	cmd.Stderr = &output
-	check(t, cmd.Start())
+	site.Must(t, cmd.Start())
 	t.Cleanup(func() {
-		check(t, cmd.Process.Signal(os.Interrupt))
+		site.Must(t, cmd.Process.Signal(os.Interrupt))
 		if err := cmd.Wait(); err != nil || !strings.Contains(output.String(), "Web console: http://") {
 			t.Errorf("sluice dev: %v\n%s", err, &output)
 		}
@@ -55,7 +56,7 @@ func startDemo(t *testing.T) (s *site, bootstrap string) {
 		text, err := os.ReadFile(file)
 		return fmt.Sprint(cmp.Or(err, json.Unmarshal(text, &ready)))
 	}, "<nil>")
-	return newSite(t, ready.HTTP[0]), ready.Bootstrap
+	return newVisitor(t, ready.HTTP[0]), ready.Bootstrap
 }
 
 func TestDemo(t *testing.T) {

@@ -16,14 +16,15 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 // startSecured starts brokers with SCRAM, ACLs and the super user admin.
 func startSecured(t *testing.T, n int) ([]*cluster.Broker, func(...kgo.Opt) *kgo.Client) {
 	secret := filepath.Join(t.TempDir(), "secret")
-	check(t, os.WriteFile(secret, []byte(strings.Repeat("0123456789abcdef", 4)), 0o600))
-	brokers := cluster.StartSeveral(t, n, cluster.Options{
-		ReadyWithin: patience, Args: []string{"--add-scram", "SCRAM-SHA-256=[name=admin,password=secret]"},
+	site.Must(t, os.WriteFile(secret, []byte(strings.Repeat("0123456789abcdef", 4)), 0o600))
+	s := site.New(t, n, cluster.Options{
+		Args: []string{"--add-scram", "SCRAM-SHA-256=[name=admin,password=secret]"},
 		Overrides: []string{
 			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:admin",
 			"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "sasl.enabled.mechanisms=SCRAM-SHA-256",
@@ -31,19 +32,15 @@ func startSecured(t *testing.T, n int) ([]*cluster.Broker, func(...kgo.Opt) *kgo
 			"share.coordinator.state.topic.num.partitions=1",
 		},
 	})
-	return brokers, func(opts ...kgo.Opt) *kgo.Client {
-		client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(brokers[0].Address()), kgo.MetadataMinAge(100*time.Millisecond),
-			kgo.SASL(scram.Auth{User: "admin", Pass: "secret"}.AsSha256Mechanism()))...)
-		check(t, err)
-		t.Cleanup(client.Close)
-		return client
-	}
+	s.ClientOpts = []kgo.Opt{kgo.SASL(scram.Auth{User: "admin", Pass: "secret"}.AsSha256Mechanism())}
+	s.Start()
+	return s.Brokers, s.Connect
 }
 
 // journey is an operator's session on three brokers.
 type journey struct {
 	*browser
-	admin   *site
+	admin   *visitor
 	client  *kgo.Client
 	connect func(...kgo.Opt) *kgo.Client
 }
@@ -52,7 +49,7 @@ func TestJourney(t *testing.T) {
 	t.Parallel()
 	brokers, connect := startSecured(t, 3)
 	base := "http://" + brokers[0].HTTP()
-	j := journey{newBrowser(t, base), newSite(t, base), connect(kgo.ClientID(markup), kgo.RecordPartitioner(kgo.ManualPartitioner())), connect}
+	j := journey{newBrowser(t, base), newVisitor(t, base), connect(kgo.ClientID(markup), kgo.RecordPartitioner(kgo.ManualPartitioner())), connect}
 	j.admin.logIn("admin", "secret")
 
 	j.admin.await("/", "Healthy.", "3 of 3")
@@ -86,7 +83,7 @@ func TestJourney(t *testing.T) {
 
 func (j journey) produceToAll(value string) {
 	for p := range int32(3) {
-		check(j.t, j.client.ProduceSync(j.ctx, &kgo.Record{Topic: "orders", Partition: p, Key: []byte("k"), Value: []byte(value)}).FirstErr())
+		site.Must(j.t, j.client.ProduceSync(j.ctx, &kgo.Record{Topic: "orders", Partition: p, Key: []byte("k"), Value: []byte(value)}).FirstErr())
 	}
 }
 
@@ -173,7 +170,7 @@ func (j journey) redrive() {
 	j.admin.post("/topics/jobs/produce", "value=resize").want(200)
 	worker := j.connect(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(200*time.Millisecond))
 	defer worker.Close()
-	ctx, cancel := context.WithTimeout(j.ctx, 2*patience)
+	ctx, cancel := context.WithTimeout(j.ctx, 2*site.Patience)
 	defer cancel()
 	receive := func(offset int64) *kgo.Record {
 		got := worker.PollRecords(ctx, 1)
@@ -185,7 +182,7 @@ func (j journey) redrive() {
 	job := receive(0)
 	j.admin.await("/queues/detail?name=workers", "In flight 1")
 	job.Ack(kgo.AckReject)
-	check(j.t, worker.FlushAcks(ctx))
+	site.Must(j.t, worker.FlushAcks(ctx))
 	j.admin.await("/queues/detail?name=workers", "jobs/0@0")
 	j.press("Queues")
 	j.press("workers")

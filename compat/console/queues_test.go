@@ -8,13 +8,15 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 func TestInFlightRecords(t *testing.T) {
 	t.Parallel()
 	const page, jobs = "/queues/detail?name=workers", 600
 	brokers, connect := startSecured(t, 3)
-	admin, reader := newSite(t, "http://"+brokers[0].HTTP()), newSite(t, "http://"+brokers[1].HTTP())
+	admin, reader := newVisitor(t, "http://"+brokers[0].HTTP()), newVisitor(t, "http://"+brokers[1].HTTP())
 	admin.logIn("admin", "secret")
 	admin.await("/", "Healthy.", "3 of 3")
 	admin.post("/topics-new", "name=payroll", "partitions=1").want(200)
@@ -24,13 +26,13 @@ func TestInFlightRecords(t *testing.T) {
 	for name, value := range map[string]string{"share.auto.offset.reset": "earliest", "share.record.lock.duration.ms": "60000"} {
 		admin.post("/groups/settings/edit?name=workers&setting="+name, "value="+value).submit().want(200, "Changed")
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*site.Patience)
 	defer cancel()
 	producer := connect(kgo.DefaultProduceTopic("payroll"), kgo.ManualFlushing()) // One batch is acquired as a whole.
 	for i := range jobs {
 		producer.Produce(ctx, kgo.StringRecord(fmt.Sprint("job-", i)), nil)
 	}
-	check(t, producer.Flush(ctx))
+	site.Must(t, producer.Flush(ctx))
 	worker := connect(kgo.ShareGroup("workers"), kgo.ConsumeTopics("payroll"), kgo.ClientID(markup), kgo.FetchMaxWait(200*time.Millisecond))
 	held := worker.PollFetches(ctx).Records()
 	if len(held) != jobs {
@@ -39,7 +41,7 @@ func TestInFlightRecords(t *testing.T) {
 
 	row := regexp.MustCompile(`payroll 0 7 1 </pre>.*? \S{22,} (\d+ s|1 min) payroll 0 8 1`)
 	for _, b := range brokers { // Two of them do not lead the partition.
-		s := newSite(t, "http://"+b.HTTP())
+		s := newVisitor(t, "http://"+b.HTTP())
 		s.logIn("admin", "secret")
 		d := s.await(page, "1–50 of 500 whose locks expire first; 600 are in flight")
 		if !row.MatchString(d.text()) {
@@ -56,6 +58,6 @@ func TestInFlightRecords(t *testing.T) {
 		record.Ack(kgo.AckAccept)
 	}
 	held[0].Ack(kgo.AckRelease)
-	check(t, worker.FlushAcks(ctx))
+	site.Must(t, worker.FlushAcks(ctx))
 	admin.await(page, "In flight 1 ", "payroll 0 0 2 </pre>").lacks("offset=7")
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/compat/sluicetest"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
@@ -21,7 +22,7 @@ func exported(d document) (all []ask.Record) {
 	for ; ; d = d.follow("Next page") {
 		for line := range strings.Lines(d.follow("Export").body) {
 			var r ask.Record
-			check(d.t, json.Unmarshal([]byte(line), &r))
+			site.Must(d.t, json.Unmarshal([]byte(line), &r))
 			all = append(all, r)
 		}
 		if d.link("Next page") == "" {
@@ -38,17 +39,17 @@ func TestPaging(t *testing.T) {
 	producer := c.Client(kgo.TransactionalID("writer"), kgo.TransactionTimeout(10*time.Minute), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	want := map[string]*[5][]int64{"t?": {}, "t?uncommitted=on": {}, "t?filter=key='0'": {}, "view?": {}}
 	for txn := range 13 {
-		check(t, producer.BeginTransaction())
+		site.Must(t, producer.BeginTransaction())
 		var batch []*kgo.Record
 		for range 25 {
 			batch = append(batch, &kgo.Record{
 				Topic: "t", Partition: rng.Int32N(4), Key: fmt.Append(nil, rng.IntN(8)), Timestamp: time.Now().Add(-time.Duration(rng.Int64N(1e12))),
 			})
 		}
-		check(t, producer.ProduceSync(t.Context(), batch...).FirstErr())
+		site.Must(t, producer.ProduceSync(t.Context(), batch...).FirstErr())
 		commit := txn%3 != 0
 		if txn < 12 { // The last one stays open.
-			check(t, producer.EndTransaction(t.Context(), kgo.TransactionEndTry(commit)))
+			site.Must(t, producer.EndTransaction(t.Context(), kgo.TransactionEndTry(commit)))
 		}
 		for _, r := range batch {
 			for query, byPartition := range want {
@@ -86,14 +87,14 @@ func TestPaging(t *testing.T) {
 func TestLargeAndManyRecords(t *testing.T) {
 	t.Parallel()
 	c := sluicetest.New(t, sluicetest.Topic("large", 1), sluicetest.Topic("many", 1))
-	s, value := newSite(t, c.URL(1)), bytes.Repeat([]byte("x"), 900_000)
+	s, value := newVisitor(t, c.URL(1)), bytes.Repeat([]byte("x"), 900_000)
 	var all []*kgo.Record
 	for i := range 50_000 {
 		if all = append(all, &kgo.Record{Topic: "many", Value: fmt.Append(nil, "v", i)}); i < 12 {
 			all = append(all, &kgo.Record{Topic: "large", Value: value})
 		}
 	}
-	check(t, c.Client().ProduceSync(t.Context(), all...).FirstErr())
+	site.Must(t, c.Client().ProduceSync(t.Context(), all...).FirstErr())
 	first := s.get("/topics/large").want(200, " 9 records", "truncated")
 	if n := len(exported(first)); n != 12 || len(first.body) > 200_000 || first.follow("Download value").body != string(value) {
 		t.Errorf("%d records, a page of %d bytes, or a wrong download", n, len(first.body))
@@ -130,14 +131,14 @@ func TestOfflinePartition(t *testing.T) {
 func TestCompactedTopic(t *testing.T) {
 	t.Parallel()
 	c := sluicetest.New(t, sluicetest.Setting("log.cleaner.backoff.ms", "50"))
-	s, client := newSite(t, c.URL(1)), c.Client()
+	s, client := newVisitor(t, c.URL(1)), c.Client()
 	s.post("/topics-new", "name=t", "policy=compact", "settings=segment.ms=50\nmin.cleanable.dirty.ratio=0").want(200)
 	s.get("/topics/t").want(200, "Delete").lacks("Purge")
 	all := []*kgo.Record{{Topic: "t", Key: []byte("first"), Value: []byte("v")}}
 	for range 5000 {
 		all = append(all, &kgo.Record{Topic: "t", Key: []byte("k"), Value: []byte("v")})
 	}
-	check(t, client.ProduceSync(t.Context(), all...).FirstErr())
+	site.Must(t, client.ProduceSync(t.Context(), all...).FirstErr())
 	eventually(t, func() string {
 		s.post("/topics/t/produce", "key=roll", "tombstone=on").want(200, "roll tombstone")
 		return s.get("/topics/t/record?offset=4999").text()

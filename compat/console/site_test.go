@@ -12,87 +12,75 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/compat/sluicetest"
 )
 
-const (
-	patience = 90 * time.Second
-	markup   = `</pre></textarea>"'><img src=x onerror=alert(1)><script>alert(2)</script><b hx-post=/logout hx-trigger=load>`
-)
+const markup = `</pre></textarea>"'><img src=x onerror=alert(1)><script>alert(2)</script><b hx-post=/logout hx-trigger=load>`
 
 func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }
-
-func check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // eventually polls until the text contains all the wanted parts.
 func eventually(t testing.TB, text func() string, want ...string) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+	site.Eventually(t, func() error {
 		got := strings.Join(strings.Fields(text()), " ")
-		if !slices.ContainsFunc(want, func(s string) bool { return !strings.Contains(got, s) }) {
-			return
+		if slices.ContainsFunc(want, func(s string) bool { return !strings.Contains(got, s) }) {
+			return fmt.Errorf("want %q in: %.3000s", want, got)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("want %q in: %.3000s", want, got)
-		}
-	}
+		return nil
+	})
 }
 
-// site uses the console like a browser without JavaScript.
-type site struct {
+// visitor uses the console like a browser without JavaScript.
+type visitor struct {
 	t      testing.TB
 	base   string
 	client http.Client
 	header http.Header
 }
 
-func newSite(t testing.TB, base string) *site {
+func newVisitor(t testing.TB, base string) *visitor {
 	jar, err := cookiejar.New(nil)
-	check(t, err)
-	return &site{t, strings.TrimSuffix(base, "/"), http.Client{Jar: jar}, http.Header{"Accept": {"text/html"}}}
+	site.Must(t, err)
+	return &visitor{t, strings.TrimSuffix(base, "/"), http.Client{Jar: jar}, http.Header{"Accept": {"text/html"}}}
 }
 
 type document struct {
-	*site
+	*visitor
 	path, body string
 	status     int
 	received   http.Header
 }
 
-func (s *site) get(path string) document { return s.send(http.MethodGet, path, nil) }
+func (s *visitor) get(path string) document { return s.send(http.MethodGet, path, nil) }
 
 // post sends fields that are given as name=value.
-func (s *site) post(path string, fields ...string) document {
+func (s *visitor) post(path string, fields ...string) document {
 	return s.send(http.MethodPost, path, fields)
 }
 
-func (s *site) send(method, path string, fields []string) document {
+func (s *visitor) send(method, path string, fields []string) document {
 	form := url.Values{}
 	for _, f := range fields {
 		name, value, _ := strings.Cut(f, "=")
 		form.Set(name, value)
 	}
 	req, err := http.NewRequest(method, s.base+path, strings.NewReader(form.Encode()))
-	check(s.t, err)
+	site.Must(s.t, err)
 	req.Header, req.Host = s.header.Clone(), s.header.Get("Host")
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	resp, err := s.client.Do(req)
-	check(s.t, err)
+	site.Must(s.t, err)
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
-	check(s.t, err)
+	site.Must(s.t, err)
 	return document{s, resp.Request.URL.RequestURI(), string(body), resp.StatusCode, resp.Header}
 }
 
-func (s *site) await(path string, want ...string) (d document) {
+func (s *visitor) await(path string, want ...string) (d document) {
 	s.t.Helper()
 	eventually(s.t, func() string { d = s.get(path); return d.text() }, want...)
 	return d
@@ -153,15 +141,15 @@ func (d document) settles(want ...string) document {
 	return d.want(200).await(d.path, want...)
 }
 
-func (s *site) logIn(user, password string) {
+func (s *visitor) logIn(user, password string) {
 	s.t.Helper()
 	eventually(s.t, func() string { return s.post("/login", "user="+user, "password="+password).text() }, "User:"+user, "Busiest topics")
 }
 
 // threeBrokers returns a cluster with the topic t, which all brokers know, and the console of one of them.
-func threeBrokers(t *testing.T, partitions int) (*sluicetest.Cluster, *site) {
+func threeBrokers(t *testing.T, partitions int) (*sluicetest.Cluster, *visitor) {
 	c := sluicetest.New(t, sluicetest.Nodes(3))
-	s := newSite(t, c.URL(2))
+	s := newVisitor(t, c.URL(2))
 	s.post("/topics-new", "name=t", fmt.Sprint("partitions=", partitions)).want(200)
 	return c, s
 }

@@ -14,37 +14,38 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 func TestTokenLogin(t *testing.T) {
 	t.Parallel()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	check(t, err)
+	site.Must(t, err)
 	keys, err := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: key.Public()}}})
-	check(t, err)
+	site.Must(t, err)
 	file := filepath.Join(t.TempDir(), "jwks.json")
-	check(t, os.WriteFile(file, keys, 0o600))
+	site.Must(t, os.WriteFile(file, keys, 0o600))
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: key}, nil)
-	check(t, err)
+	site.Must(t, err)
 	token := func(validFor time.Duration) string {
 		text, err := jwt.Signed(signer).Claims(jwt.Claims{
 			Subject: "operator", Issuer: "issuer", Audience: jwt.Audience{"sluice"},
 			IssuedAt: jwt.NewNumericDate(time.Now().Add(-2 * time.Hour)), Expiry: jwt.NewNumericDate(time.Now().Add(validFor)),
 		}).Serialize()
-		check(t, err)
+		site.Must(t, err)
 		return text
 	}
 	address := cluster.FreeAddress(t)
-	cluster.Start(t, cluster.Options{ReadyWithin: patience, Overrides: []string{
+	cluster.Start(t, cluster.Options{ReadyWithin: site.Patience, Overrides: []string{
 		"sluice.http.listeners=" + address, "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT", "sasl.enabled.mechanisms=OAUTHBEARER",
 		"sasl.oauthbearer.expected.issuer=issuer", "sasl.oauthbearer.expected.audience=sluice", "sasl.oauthbearer.jwks.endpoint.url=file://" + file,
 	}})
-	s := newSite(t, "http://"+address)
+	s := newVisitor(t, "http://"+address)
 	form := s.await("/topics", "OAuth token").follow("OAuth token")
 	form.submit("token="+token(-time.Hour)).want(403, "not valid")
 	form.submit("token="+token(time.Hour)).want(200, "User:operator", "No topics yet")
 
-	proxied := newSite(t, s.base)
+	proxied := newVisitor(t, s.base)
 	proxied.header.Set("Authorization", "Bearer "+token(time.Hour))
 	proxied.get("/topics").want(200, "User:operator")
 }

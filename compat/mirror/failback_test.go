@@ -10,15 +10,15 @@ import (
 func TestLocalTransactionEndsAfterFailBack(t *testing.T) {
 	t.Parallel()
 	source, target := startSite(t, 1), startSite(t, 1)
-	source.run("topic create orders")
-	source.write(source.client(), "orders", 0, 3)
-	target.run("topic create orders")
+	source.Sluice("topic create orders")
+	source.write(source.Connect(), "orders", 0, 3)
+	target.Sluice("topic create orders")
 	open := target.begin("left-open", "orders", 0)
-	target.run("topic delete orders --yes")
-	target.run("mirror create m --from " + source.servers)
+	target.Sluice("topic delete orders --yes")
+	target.Sluice("mirror create m --from " + source.Bootstrap)
 	target.awaitCopy(source, "orders")
 
-	target.check(open.EndTransaction(t.Context(), kgo.TryAbort))
-	target.await("CompleteAbort", "txn describe left-open -o json")
+	target.Must(open.EndTransaction(t.Context(), kgo.TryAbort))
+	target.Await("CompleteAbort", "txn describe left-open -o json")
 	target.equals(source, false, "orders")
 }

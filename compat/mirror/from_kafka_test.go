@@ -18,12 +18,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/ports"
 )
 
 // kafkaCommand prepares a run of compat/kafka/kafka.
-func kafkaCommand(t *testing.T, args ...string) *exec.Cmd {
-	ctx, cancel := context.WithTimeout(context.Background(), 4*patience) // the test's context ends before its cleanups
+func kafkaCommand(t testing.TB, args ...string) *exec.Cmd {
+	ctx, cancel := context.WithTimeout(context.Background(), 4*site.Patience) // the test's context ends before its cleanups
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, filepath.Join(cluster.Root(), "compat/kafka/kafka"), args...)
 	cmd.Env, cmd.Stderr = append(os.Environ(), "KAFKA_HEAP=-Xmx512M -XX:TieredStopAtLevel=1"), os.Stderr
@@ -31,10 +32,10 @@ func kafkaCommand(t *testing.T, args ...string) *exec.Cmd {
 }
 
 // runTotals starts the Streams application with an empty state directory.
-func (s *site) runTotals() (stop func()) {
-	app := kafkaCommand(s.t, "class", filepath.Join(cluster.Root(), "compat/clients/exactly-once/Totals.java"), s.servers, s.t.TempDir(),
+func (s *side) runTotals() (stop func()) {
+	app := kafkaCommand(s.T, "class", filepath.Join(cluster.Root(), "compat/clients/exactly-once/Totals.java"), s.Bootstrap, s.T.TempDir(),
 		"producer.transaction.timeout.ms=120000", "repartition.purge.interval.ms=3600000")
-	s.check(app.Start())
+	s.Must(app.Start())
 	return func() {
 		_ = app.Process.Signal(syscall.SIGTERM)
 		_ = app.Wait() // the signal makes it fail
@@ -42,23 +43,23 @@ func (s *site) runTotals() (stop func()) {
 }
 
 // consumeWithJava reads n committed values of "words" as a member of the group "reader".
-func (s *site) consumeWithJava(n int) []string {
-	out, err := kafkaCommand(s.t, "console-consumer", "--bootstrap-server", s.servers, "--topic", "words", "--group", "reader",
+func (s *side) consumeWithJava(n int) []string {
+	out, err := kafkaCommand(s.T, "console-consumer", "--bootstrap-server", s.Bootstrap, "--topic", "words", "--group", "reader",
 		"--from-beginning", "--isolation-level", "read_committed", "--max-messages", strconv.Itoa(n), "--timeout-ms", "60000").Output()
-	s.check(err)
+	s.Must(err)
 	return slices.DeleteFunc(strings.Split(string(out), "\n"), func(line string) bool { return !strings.HasPrefix(line, "0000") })
 }
 
 // transact writes one transaction to "words" and "state", and aborts every third. It tolerates a broker failure.
-func (s *site) transact(c *kgo.Client, n int) {
-	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+func (s *side) transact(c *kgo.Client, n int) {
+	ctx, cancel := context.WithTimeout(s.T.Context(), site.Patience)
 	defer cancel()
 	err := c.BeginTransaction()
 	if err == nil {
 		err = c.ProduceSync(ctx, slices.Concat(sampleRecords("words", 0, 3), sampleRecords("words", 1, 3), sampleRecords("state", 0, 5))...).FirstErr()
 	}
 	if err = c.EndTransaction(ctx, err == nil && n%3 != 0); err != nil {
-		s.t.Log("transaction failed:", err, c.EndTransaction(ctx, kgo.TryAbort))
+		s.T.Log("transaction failed:", err, c.EndTransaction(ctx, kgo.TryAbort))
 	}
 }
 
@@ -69,65 +70,65 @@ func TestFromKafka(t *testing.T) {
 	}
 	dir, port := t.TempDir(), strconv.Itoa(free[0])
 	s, kafka := startSite(t, 3, "default.replication.factor=3", "log.cleaner.backoff.ms=3600000"), siteAt(t, "127.0.0.1:"+port)
-	defer func() { s.check(kafkaCommand(t, "stop", dir, "-9").Run()) }()
-	s.check(kafkaCommand(t, append([]string{
+	defer func() { s.Must(kafkaCommand(t, "stop", dir, "-9").Run()) }()
+	s.Must(kafkaCommand(t, append([]string{
 		"start", dir, port, "log.cleaner.backoff.ms=200", "log.cleaner.dedupe.buffer.size=4000000", "log.initial.task.delay.ms=0",
 		"log.flush.start.offset.checkpoint.interval.ms=200", // or kill -9 undoes DeleteRecords
 	}, fewShards...)...).Run())
 	for _, topic := range []string{"words", "totals", "trimmed"} {
-		kafka.run("topic create -p 2 " + topic)
+		kafka.Sluice("topic create -p 2 " + topic)
 	}
 	// This partition gets a log start far above 2^31. A mirror that already followed it would stop at the jump.
 	empty := filepath.Join(dir, "data", "trimmed-1")
-	s.eventually(func() error { _, err := os.Stat(filepath.Join(empty, "00000000000000000000.log")); return err })
-	s.check(kafkaCommand(t, "stop", dir).Run())
-	s.check(os.Rename(filepath.Join(empty, "00000000000000000000.log"), filepath.Join(empty, "00000000050000000000.log")))
-	s.check(kafkaCommand(t, "restart", dir).Run())
-	kafka = siteAt(t, kafka.servers)
+	s.Eventually(func() error { _, err := os.Stat(filepath.Join(empty, "00000000000000000000.log")); return err })
+	s.Must(kafkaCommand(t, "stop", dir).Run())
+	s.Must(os.Rename(filepath.Join(empty, "00000000000000000000.log"), filepath.Join(empty, "00000000050000000000.log")))
+	s.Must(kafkaCommand(t, "restart", dir).Run())
+	kafka = siteAt(t, kafka.Bootstrap)
 	stopTotals := kafka.runTotals()
 	defer stopTotals()
 	kafka.write(kafka.kafka, "trimmed", 0, 100)
 	kafka.deleteBefore("trimmed", 42)
 	kafka.compacted("state")
-	writer := kafka.client(kgo.TransactionalID("load"), kgo.ProducerBatchCompression(kgo.Lz4Compression()), kgo.TransactionTimeout(5*time.Minute))
+	writer := kafka.Connect(kgo.TransactionalID("load"), kgo.ProducerBatchCompression(kgo.Lz4Compression()), kgo.TransactionTimeout(5*time.Minute))
 	stopLoad := keepDoing(t, func(n int) { kafka.transact(writer, n) })
 	defer stopLoad()
 	consumed := kafka.consumeWithJava(50)
-	kafka.await(`\d`, "consume totals -n 1 --read-committed")
+	kafka.Await(`\d`, "consume totals -n 1 --read-committed")
 
-	s.run("mirror create m --from " + kafka.servers)
+	s.Sluice("mirror create m --from " + kafka.Bootstrap)
 	for _, topic := range []string{"state", "words"} {
 		s.awaitCopy(kafka, topic)
-		victim := s.leaderOf(topic)
+		victim := s.Leader(topic)
 		victim.Kill()
 		if topic == "words" {
-			s.check(kafkaCommand(t, "stop", dir, "-9").Run())
-			s.check(kafkaCommand(t, "restart", dir).Run())
-			kafka.write(kafka.client(), "trimmed", 1, 10)
-			s.await(`trimmed +1 +50000000010 `, "mirror status m")
+			s.Must(kafkaCommand(t, "stop", dir, "-9").Run())
+			s.Must(kafkaCommand(t, "restart", dir).Run())
+			kafka.write(kafka.Connect(), "trimmed", 1, 10)
+			s.Await(`trimmed +1 +50000000010 `, "mirror status m")
 		}
 		s.awaitCopy(kafka, topic)
 		victim.Restart()
 	}
-	s.eventually(func() error { _, err := s.try(4, "still takes writes", "mirror promote m --yes"); return err })
+	s.Eventually(func() error { _, err := s.Match(4, "still takes writes", "mirror promote m --yes"); return err })
 	stopTotals()
 	stopLoad()
-	kafka.check(kafka.begin("load", "words", 0, 1).EndTransaction(t.Context(), kgo.TryCommit)) // a backlog for the application
-	s.await("is promoted", "mirror promote m --yes")
+	kafka.Must(kafka.begin("load", "words", 0, 1).EndTransaction(t.Context(), kgo.TryCommit)) // a backlog for the application
+	s.Await("is promoted", "mirror promote m --yes")
 	s.equals(kafka, false, "words", "totals", "trimmed", "totals-counts-repartition", "totals-counts-changelog")
 	s.equals(kafka, true, "state")
-	s.check(kafkaCommand(t, "stop", dir, "-9").Run())
+	s.Must(kafkaCommand(t, "stop", dir, "-9").Run())
 	s.continueApplications(consumed)
 	s.compactAndVerify("state")
 }
 
 // continueApplications checks that the consumer group and the Streams application see each record exactly once.
-func (s *site) continueApplications(consumed []string) {
+func (s *side) continueApplications(consumed []string) {
 	stopTotals := s.runTotals()
 	defer stopTotals()
-	s.check(s.begin("load", "words", 0, 1).EndTransaction(s.t.Context(), kgo.TryCommit))
+	s.Must(s.begin("load", "words", 0, 1).EndTransaction(s.T.Context(), kgo.TryCommit))
 	var words []string
-	s.eventually(func() error { // the markers follow the response to the commit
+	s.Eventually(func() error { // the markers follow the response to the commit
 		if stable, ends := s.listed(s.ListCommittedOffsets, "words"), s.listed(s.ListEndOffsets, "words"); fmt.Sprint(stable) != fmt.Sprint(ends) {
 			return fmt.Errorf("words is stable up to %v of %v", stable, ends)
 		}
@@ -141,13 +142,13 @@ func (s *site) continueApplications(consumed []string) {
 	consumed = append(consumed, s.consumeWithJava(len(words)-len(consumed))...)
 	slices.Sort(words)
 	if slices.Sort(consumed); !slices.Equal(consumed, words) {
-		s.t.Errorf("the group consumed %d records, %d of them distinct, and the topic has %d", len(consumed), len(slices.Compact(consumed)), len(words))
+		s.T.Errorf("the group consumed %d records, %d of them distinct, and the topic has %d", len(consumed), len(slices.Compact(consumed)), len(words))
 	}
-	s.eventually(func() error {
+	s.Eventually(func() error {
 		totals := map[string]int{}
 		for _, r := range s.committedRecords("totals") {
 			if totals[string(r.Key)]++; string(r.Value) != strconv.Itoa(totals[string(r.Key)]) {
-				s.t.Fatalf("count %d of key %s is %s", totals[string(r.Key)], r.Key, r.Value)
+				s.T.Fatalf("count %d of key %s is %s", totals[string(r.Key)], r.Key, r.Value)
 			}
 		}
 		if fmt.Sprint(totals) != fmt.Sprint(counts) {
@@ -155,5 +156,5 @@ func (s *site) continueApplications(consumed []string) {
 		}
 		return nil
 	})
-	s.t.Logf("%d committed records were consumed and counted once", len(words))
+	s.T.Logf("%d committed records were consumed and counted once", len(words))
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/ports"
 )
 
@@ -31,21 +32,21 @@ func TestLeaveAndImport(t *testing.T) {
 	}
 	dir, port := t.TempDir(), strconv.Itoa(pair[0])
 	kafka, data := siteAt(t, "127.0.0.1:"+port), filepath.Join(dir, "data")
-	defer func() { kafka.check(kafkaCommand(t, "stop", dir, "-9").Run()) }()
-	kafka.check(kafkaCommand(t, append(append([]string{
+	defer func() { kafka.Must(kafkaCommand(t, "stop", dir, "-9").Run()) }()
+	kafka.Must(kafkaCommand(t, append(append([]string{
 		"start", dir, port, "log.cleaner.backoff.ms=200", "log.cleaner.dedupe.buffer.size=4000000",
 		"metadata.log.max.record.bytes.between.snapshots=4096",
 	}, withAuthorizer...), fewShards...)...).Run())
 	open := kafka.fillForImport()
-	t.Run("MirrorMaker", func(t *testing.T) { testMirrorMaker(t, kafka.servers) })
-	kafka.run("topic delete doomed --yes")
+	t.Run("MirrorMaker", func(t *testing.T) { testMirrorMaker(t, kafka.Bootstrap) })
+	kafka.Sluice("topic delete doomed --yes")
 	want := kafka.importedState()
 	runImport(t, cluster.Binary(t), data, 4, "Kafka is running")
-	kafka.check(kafkaCommand(t, "stop", dir).Run())
+	kafka.Must(kafkaCommand(t, "stop", dir).Run())
 	if found, _ := filepath.Glob(data + "/__cluster_metadata-0/*1.checkpoint"); len(found) == 0 {
 		t.Error("Kafka wrote no metadata snapshot")
 	}
-	t.Run("import", func(t *testing.T) { testImport(t, dir, kafka.servers, want, open) })
+	t.Run("import", func(t *testing.T) { testImport(t, dir, kafka.Bootstrap, want, open) })
 	t.Run("repair", func(t *testing.T) { testRepair(t, data, want) })
 }
 
@@ -58,46 +59,46 @@ func runImport(t *testing.T, binary, dir string, status int, pattern string) {
 }
 
 // fillForImport writes each kind of state, and returns a producer with an open transaction.
-func (s *site) fillForImport() *kgo.Client {
-	ctx := s.t.Context()
+func (s *side) fillForImport() *kgo.Client {
+	ctx := s.T.Context()
 	for _, topic := range []string{"ledger", "trimmed", "pending", "doomed"} {
-		s.run("topic create -p 2 -c retention.ms=-1 " + topic)
+		s.Sluice("topic create -p 2 -c retention.ms=-1 " + topic)
 	}
 	s.compacted("state")
-	s.run("topic alter state -c min.compaction.lag.ms=3600000") // it keeps its present records
+	s.Sluice("topic alter state -c min.compaction.lag.ms=3600000") // it keeps its present records
 	s.write(s.kafka, "trimmed", 0, 100)
 	s.deleteBefore("trimmed", 42)
 	for n := range 3 {
-		s.check(s.begin("writer", "ledger", 0, 1).EndTransaction(ctx, n != 1))
+		s.Must(s.begin("writer", "ledger", 0, 1).EndTransaction(ctx, n != 1))
 	}
-	s.run("consume trimmed -g classic -n 8")
-	member := s.client(kgo.ConsumerGroup("modern"), kgo.ConsumeTopics("trimmed"), kgo.DisableAutoCommit(), kgo.ServerSideBalancer())
-	polling, cancel := context.WithTimeout(ctx, patience)
+	s.Sluice("consume trimmed -g classic -n 8")
+	member := s.Connect(kgo.ConsumerGroup("modern"), kgo.ConsumeTopics("trimmed"), kgo.DisableAutoCommit(), kgo.ServerSideBalancer())
+	polling, cancel := context.WithTimeout(ctx, site.Patience)
 	defer cancel()
-	s.check(member.CommitRecords(ctx, member.PollRecords(polling, 8).Records()...))
+	s.Must(member.CommitRecords(ctx, member.PollRecords(polling, 8).Records()...))
 	member.Close()
-	s.expect(0, `modern .*consumer +consumer`, "group list")
-	s.run("config set group queue share.auto.offset.reset=earliest")
-	s.run("consume trimmed --share -g queue -n 1")
-	s.run("config set broker log.retention.ms=9876543210")
-	s.run("acl create --principal alice --operation read --topic ledger")
-	s.run("quota set user=alice producer_byte_rate=10MiB")
+	s.Expect(0, `modern .*consumer +consumer`, "group list")
+	s.Sluice("config set group queue share.auto.offset.reset=earliest")
+	s.Sluice("consume trimmed --share -g queue -n 1")
+	s.Sluice("config set broker log.retention.ms=9876543210")
+	s.Sluice("acl create --principal alice --operation read --topic ledger")
+	s.Sluice("quota set user=alice producer_byte_rate=10MiB")
 	_, err := s.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: "alice", Mechanism: kadm.ScramSha512, Iterations: 4096, Password: "secret"}})
-	s.check(err)
+	s.Must(err)
 	return s.begin("open", "pending", 0)
 }
 
 // importedState describes what an import must preserve.
-func (s *site) importedState() (lines []string) {
-	all, err := s.Metadata(s.t.Context())
-	s.check(err)
+func (s *side) importedState() (lines []string) {
+	all, err := s.Metadata(s.T.Context())
+	s.Must(err)
 	lines = append(lines, fmt.Sprint(all.Cluster, all.Topics.Has("doomed")))
 	for _, topic := range []string{"ledger", "trimmed", "state"} {
 		lines = append(lines, fmt.Sprint(all.Topics[topic].ID, s.listed(s.ListStartOffsets, topic), s.listed(s.ListEndOffsets, topic)))
 		lines = append(lines, recordLines(s.read(topic, kgo.ReadUncommitted()))...)
 		lines = append(lines, recordLines(s.committedRecords(topic))...)
-		configs, err := s.DescribeTopicConfigs(s.t.Context(), topic)
-		s.check(err)
+		configs, err := s.DescribeTopicConfigs(s.T.Context(), topic)
+		s.Must(err)
 		values := map[string]string{}
 		for _, c := range configs[0].Configs {
 			values[c.Key] = c.MaybeValue()
@@ -105,34 +106,34 @@ func (s *site) importedState() (lines []string) {
 		lines = append(lines, values["cleanup.policy"], values["retention.ms"], values["segment.ms"])
 	}
 	for _, command := range []string{"group offsets classic", "group offsets modern", "acl list", "quota list", "user list"} {
-		lines = append(lines, s.expect(0, "trimmed|alice", command))
+		lines = append(lines, s.Expect(0, "trimmed|alice", command))
 	}
 	return lines
 }
 
-func (s *site) checkImport(want []string) {
+func (s *side) checkImport(want []string) {
 	got := s.importedState()
 	for i := range want {
 		if got[i] != want[i] {
-			s.t.Fatalf("Sluice has %s\nKafka had  %s", got[i], want[i])
+			s.T.Fatalf("Sluice has %s\nKafka had  %s", got[i], want[i])
 		}
 	}
 	for _, group := range []string{"classic", "modern"} {
-		s.expect(0, "^50$", "consume trimmed -q -n 1 -f %o -g "+group)
+		s.Expect(0, "^50$", "consume trimmed -q -n 1 -f %o -g "+group)
 	}
-	if id, _, err := s.client().ProducerID(s.t.Context()); err != nil || id < 1000 {
-		s.t.Errorf("producer id %d is in Kafka's first block: %v", id, err)
+	if id, _, err := s.Connect().ProducerID(s.T.Context()); err != nil || id < 1000 {
+		s.T.Errorf("producer id %d is in Kafka's first block: %v", id, err)
 	}
-	s.check(s.begin("writer", "ledger", 0).EndTransaction(s.t.Context(), kgo.TryCommit))
-	s.await(`^(\d+\n){25}$`, "consume ledger -q -e --read-committed")
+	s.Must(s.begin("writer", "ledger", 0).EndTransaction(s.T.Context(), kgo.TryCommit))
+	s.Await(`^(\d+\n){25}$`, "consume ledger -q -e --read-committed")
 }
 
 func testImport(t *testing.T, kafkaDir, address string, want []string, open *kgo.Client) {
 	dir, secured, s := t.TempDir(), cluster.FreeAddress(t), siteAt(t, address)
-	s.check(guideSteps(t, "import.md", dir, "KAFKA_DATA="+kafkaDir+"/data")[0].Run())
+	s.Must(guideSteps(t, "import.md", dir, "KAFKA_DATA="+kafkaDir+"/data")[0].Run())
 	listeners := "listeners=PLAINTEXT://" + address + ",SASL_PLAINTEXT://" + secured
 	b := cluster.Start(t, cluster.Options{
-		Dir: dir, Address: address, ReadyWithin: patience, Args: []string{filepath.Join(kafkaDir, "server.properties")},
+		Dir: dir, Address: address, ReadyWithin: site.Patience, Args: []string{filepath.Join(kafkaDir, "server.properties")},
 		Overrides: []string{listeners + ",CONTROLLER://" + cluster.FreeAddress(t), "advertised." + listeners, "sasl.enabled.mechanisms=SCRAM-SHA-512",
 			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT"},
 	})
@@ -141,12 +142,12 @@ func testImport(t *testing.T, kafkaDir, address string, want []string, open *kgo
 	s.checkImport(want)
 	runImport(t, cluster.Binary(t), b.DataDir(), 4, "in use by a broker")
 
-	s.expect(0, "^$", "consume pending -q -e --read-committed")
+	s.Expect(0, "^$", "consume pending -q -e --read-committed")
 	s.write(open, "pending", 0, 1) // the producer outlived Kafka
-	s.check(open.EndTransaction(t.Context(), kgo.TryCommit))
-	s.await(`^(\d+\n){6}$`, "consume pending -q -e --read-committed")
-	s.run("group seek queue --topic trimmed:0 --to 60")
-	s.expect(0, "^60$", "consume trimmed --share -g queue -q -n 1 -f %o")
+	s.Must(open.EndTransaction(t.Context(), kgo.TryCommit))
+	s.Await(`^(\d+\n){6}$`, "consume pending -q -e --read-committed")
+	s.Sluice("group seek queue --topic trimmed:0 --to 60")
+	s.Expect(0, "^60$", "consume trimmed --share -g queue -q -n 1 -f %o")
 
 	alice := siteAt(t, secured, kgo.SASL(scram.Auth{User: "alice", Pass: "secret"}.AsSha512Mechanism()))
 	if visible, err := alice.ListTopics(t.Context()); err != nil || strings.Join(visible.Names(), ",") != "ledger" {
@@ -156,33 +157,33 @@ func testImport(t *testing.T, kafkaDir, address string, want []string, open *kgo
 
 func testRepair(t *testing.T, data string, want []string) {
 	released, current := cluster.ReleasedBinary(t), cluster.Binary(t)
-	o := cluster.Options{Binary: released, Dir: t.TempDir(), ReadyWithin: patience, Overrides: []string{"group.initial.rebalance.delay.ms=0"}}
+	o := cluster.Options{Binary: released, Dir: t.TempDir(), ReadyWithin: site.Patience, Overrides: []string{"group.initial.rebalance.delay.ms=0"}}
 	b := cluster.New(t, o)
 	s := siteAt(t, b.Address())
-	s.check(os.CopyFS(b.DataDir(), os.DirFS(data)))
+	s.Must(os.CopyFS(b.DataDir(), os.DirFS(data)))
 	runImport(t, released, b.DataDir(), 0, "imported")
 	b.Restart()
 	created, err := s.CreateTopics(t.Context(), 3, 1, nil, "later", "ledger", "trimmed", "__consumer_offsets")
-	s.check(err)
-	s.check(created.Error())
+	s.Must(err)
+	s.Must(created.Error())
 	s.write(s.kafka, "later", 0, 7)
 	s.write(s.kafka, "ledger", 2, 1) // only the partition that Kafka did not have can open
 	b.Kill()
 	runImport(t, current, b.DataDir(), 4, "ledger-2 has records")
 	b.Restart()
 	_, err = s.DeleteTopic(t.Context(), "ledger")
-	s.check(err)
-	s.check(b.Stop())
+	s.Must(err)
+	s.Must(b.Stop())
 	runImport(t, current, b.DataDir(), 1, "ACL.*sluice cluster upgrade")
 
 	o.Binary, o.Overrides = current, append(o.Overrides, withAuthorizer...)
 	b = cluster.Start(t, o)
 	s = siteAt(t, b.Address())
-	s.run("cluster upgrade")
-	s.check(b.Stop())
+	s.Sluice("cluster upgrade")
+	s.Must(b.Stop())
 	runImport(t, current, b.DataDir(), 0, "(?s)trimmed was created again.*1 ACL, 1 SCRAM credential and 1 quota")
 	runImport(t, current, b.DataDir(), 1, "needs no repair")
 	b.Restart()
 	s.checkImport(want)
-	s.expect(0, `^(\d+\n){7}$`, "consume later -q -e")
+	s.Expect(0, `^(\d+\n){7}$`, "consume later -q -e")
 }

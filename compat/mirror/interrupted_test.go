@@ -25,7 +25,7 @@ type gatedWriter struct {
 func (w gatedWriter) Write(p []byte) (int, error) { w.gate(); return w.Writer.Write(p) }
 
 // startGatedSite starts a broker behind a proxy that calls gate before it forwards a request.
-func startGatedSite(t *testing.T, gate func()) *site {
+func startGatedSite(t *testing.T, gate func()) *side {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -35,7 +35,7 @@ func startGatedSite(t *testing.T, gate func()) *site {
 	s := startSite(t, 1, "advertised.listeners=PLAINTEXT://"+l.Addr().String())
 	wg.Go(func() {
 		for in, err := l.Accept(); err == nil; in, err = l.Accept() {
-			out, err := net.Dial("tcp", s.servers)
+			out, err := net.Dial("tcp", s.Bootstrap)
 			if err != nil {
 				_ = in.Close()
 				continue
@@ -48,25 +48,25 @@ func startGatedSite(t *testing.T, gate func()) *site {
 }
 
 // interruptPromotion starts a promotion and kills the CLI, or the broker that runs it, once the mirror is paused.
-func (s *site) interruptPromotion(killBroker, force bool) {
+func (s *side) interruptPromotion(killBroker, force bool) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	if killBroker {
 		wg.Go(func() { // the CLI would choose any broker
 			for req := (&mirrors.Request{Action: mirrors.Promote, Name: "m", Force: force}); ; {
-				if status, err := mirrors.Do(s.t.Context(), s.kafka.Broker(1), req); err != nil || status.State == mirrors.Promoted {
-					s.t.Logf("the first promotion ended: %v", err)
+				if status, err := mirrors.Do(s.T.Context(), s.kafka.Broker(1), req); err != nil || status.State == mirrors.Promoted {
+					s.T.Logf("the first promotion ended: %v", err)
 					return
 				}
 			}
 		})
-		defer s.brokers[0].Kill()
+		defer s.Brokers[0].Kill()
 	} else {
-		cli := exec.Command(cluster.Binary(s.t), "mirror", "promote", "m", "--yes", "-b", s.servers)
-		s.check(cli.Start())
-		defer func() { s.check(cli.Process.Kill()); _ = cli.Wait() }()
+		cli := exec.Command(cluster.Binary(s.T), "mirror", "promote", "m", "--yes", "-b", s.Bootstrap)
+		s.Must(cli.Start())
+		defer func() { s.Must(cli.Process.Kill()); _ = cli.Wait() }()
 	}
-	s.await("a promotion paused the mirror", "mirror status m")
+	s.Await("a promotion paused the mirror", "mirror status m")
 }
 
 func TestKilledPromotionIsRepeated(t *testing.T) {
@@ -76,7 +76,7 @@ func TestKilledPromotionIsRepeated(t *testing.T) {
 			t.Parallel()
 			s := startSite(t, 3, "default.replication.factor=3")
 			var hold atomic.Bool // the source does not respond to a paused mirror, so the promotion cannot finish
-			watcher := s.client()
+			watcher := s.Connect()
 			old := startGatedSite(t, func() {
 				for ; hold.Load() && t.Context().Err() == nil; time.Sleep(50 * time.Millisecond) {
 					if status, _ := mirrors.Get(t.Context(), watcher.Broker(1), "m"); status.State == mirrors.Active {
@@ -84,24 +84,24 @@ func TestKilledPromotionIsRepeated(t *testing.T) {
 					}
 				}
 			})
-			old.run("topic create orders -p 3")
-			old.check(old.begin("a", "orders", 0, 1, 2).EndTransaction(t.Context(), kgo.TryAbort))
-			old.check(old.begin("b", "orders", 0, 1, 2).EndTransaction(t.Context(), kgo.TryCommit))
+			old.Sluice("topic create orders -p 3")
+			old.Must(old.begin("a", "orders", 0, 1, 2).EndTransaction(t.Context(), kgo.TryAbort))
+			old.Must(old.begin("b", "orders", 0, 1, 2).EndTransaction(t.Context(), kgo.TryCommit))
 			old.commit("billing", "orders", 7)
-			s.run("mirror create m --from " + old.servers)
-			s.run("mirror pause m")
-			s.expect(4, "resume it first", "mirror promote m --yes")
-			s.run("mirror resume m")
+			s.Sluice("mirror create m --from " + old.Bootstrap)
+			s.Sluice("mirror pause m")
+			s.Expect(4, "resume it first", "mirror promote m --yes")
+			s.Sluice("mirror resume m")
 			s.awaitCopy(old, "orders")
 
-			s.eventually(func() error { return s.hasOffset("billing", "orders", 7, -1) })
+			s.Eventually(func() error { return s.hasOffset("billing", "orders", 7, -1) })
 			hold.Store(true)
 			s.interruptPromotion(c.killBroker, c.force)
 			hold.Store(false)
 			offset, again := int64(7), "mirror promote m --yes"
 			if c.force {
 				again += " --force"
-				s.eventually(func() error { // --force does not wait for elections
+				s.Eventually(func() error { // --force does not wait for elections
 					status, err := mirrors.Get(t.Context(), watcher, "m")
 					for _, p := range status.Partitions {
 						if p.Leader < 0 {
@@ -115,11 +115,11 @@ func TestKilledPromotionIsRepeated(t *testing.T) {
 				old.write(old.kafka, "orders", 0, 10)
 				old.commit("billing", "orders", offset)
 			}
-			s.expect(0, "is promoted", again)
+			s.Expect(0, "is promoted", again)
 			s.equals(old, false, "orders")
-			s.check(s.hasOffset("billing", "orders", offset, -1))
-			s.brokers[0].Restart()
-			s.await("is promoted", again)
+			s.Must(s.hasOffset("billing", "orders", offset, -1))
+			s.Brokers[0].Restart()
+			s.Await("is promoted", again)
 			for p := range int32(3) {
 				s.write(s.kafka, "orders", p, 1)
 			}

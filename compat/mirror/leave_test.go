@@ -54,45 +54,45 @@ other.bootstrap.servers = `
 
 func testMirrorMaker(t *testing.T, target string) {
 	source, other, kafka, dir := startSite(t, 3), startSite(t, 1), siteAt(t, target), t.TempDir()
-	source.run("config set broker sluice.durability=strict")
-	source.run("topic create orders -p 1 -c cleanup.policy=compact -c retention.ms=-1 -c index.keys=key -c sluice.durability=relaxed")
-	source.run("topic create seventh -c view.source=orders -c view.filter=header('n')='7'")
-	source.run("topic create jobs -p 1 -c retention.policy=acked -c retention.acked.groups=workers -c order.strict=true")
-	source.check(source.begin("aborted", "jobs", 0).EndTransaction(t.Context(), kgo.TryAbort))
+	source.Sluice("config set broker sluice.durability=strict")
+	source.Sluice("topic create orders -p 1 -c cleanup.policy=compact -c retention.ms=-1 -c index.keys=key -c sluice.durability=relaxed")
+	source.Sluice("topic create seventh -c view.source=orders -c view.filter=header('n')='7'")
+	source.Sluice("topic create jobs -p 1 -c retention.policy=acked -c retention.acked.groups=workers -c order.strict=true")
+	source.Must(source.begin("aborted", "jobs", 0).EndTransaction(t.Context(), kgo.TryAbort))
 	source.write(source.kafka, "jobs", 0, 3)
 	source.write(source.kafka, "orders", 0, 8)
 	source.commit("billing", "orders", 8)
 
-	steps := guideSteps(t, "migration.md", dir, "SLUICE="+source.servers, "TARGET="+target,
+	steps := guideSteps(t, "migration.md", dir, "SLUICE="+source.Bootstrap, "TARGET="+target,
 		"KAFKA_TOOL_FLAGS=-Xmx512M -XX:TieredStopAtLevel=1 -XX:+UseSerialGC")
-	source.check(steps[0].Run())
+	source.Must(steps[0].Run())
 	file := filepath.Join(dir, "mm2.properties")
 	properties, err := os.ReadFile(file)
-	source.check(err)
-	source.check(os.WriteFile(file, fmt.Append(properties, smallMirrorMaker, other.servers), 0o600))
-	source.check(steps[1].Start())
+	source.Must(err)
+	source.Must(os.WriteFile(file, fmt.Append(properties, smallMirrorMaker, other.Bootstrap), 0o600))
+	source.Must(steps[1].Start())
 	t.Cleanup(func() { _ = steps[1].Wait() }) // the test's context kills it
 
-	targets := map[string]*site{"": kafka, "sluice.": other}
+	targets := map[string]*side{"": kafka, "sluice.": other}
 	for prefix, s := range targets {
 		for topic, n := range map[string]int{"orders": 8, "seventh": 1, "jobs": 3} {
-			s.await(`retention\.ms\W+-1`, "topic describe "+prefix+topic)
-			s.await(fmt.Sprintf(`^(\d{100}\n){%d}$`, n), "consume -e -q "+prefix+topic)
-			out := s.expect(0, "", "topic describe "+prefix+topic)
+			s.Await(`retention\.ms\W+-1`, "topic describe "+prefix+topic)
+			s.Await(fmt.Sprintf(`^(\d{100}\n){%d}$`, n), "consume -e -q "+prefix+topic)
+			out := s.Expect(0, "", "topic describe "+prefix+topic)
 			if strings.Contains(out, "compact") == (topic == "jobs") || regexp.MustCompile(`view\.|index\.keys|acked`).MatchString(out) {
 				t.Errorf("wrong settings:\n%s", out)
 			}
 		}
 	}
-	kafka.await(`orders +0 +8\b`, "group offsets billing")
+	kafka.Await(`orders +0 +8\b`, "group offsets billing")
 	if out, err := steps[2].Output(); err != nil || !regexp.MustCompile(`(?s)^\d{100}\n.*orders +0 +8\b`).Match(out) {
 		t.Errorf("the guide's check: %v\n%s", err, out)
 	}
-	source.run("topic alter orders -c delete.retention.ms=123456 -c sluice.durability=strict")
-	source.expect(0, `(?s)index\.keys\W+key.*sluice\.durability\W+strict`, "topic describe orders")
+	source.Sluice("topic alter orders -c delete.retention.ms=123456 -c sluice.durability=strict")
+	source.Expect(0, `(?s)index\.keys\W+key.*sluice\.durability\W+strict`, "topic describe orders")
 	source.write(source.kafka, "orders", 0, 8)
 	for prefix, s := range targets {
-		s.await("123456", "topic describe "+prefix+"orders")
-		s.await(`^(\d{100}\n){2}$`, "consume -e -q "+prefix+"seventh")
+		s.Await("123456", "topic describe "+prefix+"orders")
+		s.Await(`^(\d{100}\n){2}$`, "consume -e -q "+prefix+"seventh")
 	}
 }

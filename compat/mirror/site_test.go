@@ -6,10 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os/exec"
-	"regexp"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -17,21 +14,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
 
-const patience = 90 * time.Second
-
-// site is a cluster with a client.
-type site struct {
+// side is a source or a target, with a client.
+type side struct {
+	*site.Site
 	*kadm.Client
-	t       *testing.T
-	brokers []*cluster.Broker
-	servers string
-	kafka   *kgo.Client
-	login   []kgo.Opt
+	kafka *kgo.Client
 }
 
 var fewShards = []string{
@@ -39,100 +31,39 @@ var fewShards = []string{
 	"group.initial.rebalance.delay.ms=0",
 }
 
-func startSite(t *testing.T, nodes int, settings ...string) *site {
-	o := cluster.Options{Overrides: slices.Concat(fewShards, settings), ReadyWithin: patience}
-	var brokers []*cluster.Broker
-	if nodes == 1 {
-		brokers = append(brokers, cluster.Start(t, o))
-	} else {
-		brokers = cluster.StartSeveral(t, nodes, o)
-	}
-	var addresses []string
-	for _, b := range brokers {
-		addresses = append(addresses, b.Address())
-	}
-	s := siteAt(t, strings.Join(addresses, ","))
-	s.brokers = brokers
+func startSite(t testing.TB, nodes int, settings ...string) *side {
+	started := site.Start(t, nodes, slices.Concat(fewShards, settings)...)
+	s := siteAt(t, started.Servers())
+	s.Brokers = started.Brokers
 	return s
 }
 
-func siteAt(t *testing.T, servers string, login ...kgo.Opt) *site {
-	s := &site{t: t, servers: servers, login: login}
-	s.kafka = s.client()
+func siteAt(t testing.TB, servers string, login ...kgo.Opt) *side {
+	s := &side{Site: &site.Site{T: t, Bootstrap: servers, ClientOpts: append([]kgo.Opt{
+		kgo.MaxVersions(ask.Versions()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
+		kgo.UnknownTopicRetries(50), kgo.FetchMaxWait(100 * time.Millisecond),
+	}, login...)}}
+	s.kafka = s.Connect()
 	s.Client = kadm.NewClient(s.kafka)
 	return s
 }
 
-func (s *site) client(opts ...kgo.Opt) *kgo.Client {
-	c, err := kgo.NewClient(slices.Concat([]kgo.Opt{
-		kgo.SeedBrokers(strings.Split(s.servers, ",")...), kgo.MaxVersions(ask.Versions()), kgo.MetadataMinAge(50 * time.Millisecond),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.UnknownTopicRetries(50), kgo.FetchMaxWait(100 * time.Millisecond),
-	}, s.login, opts)...)
-	s.check(err)
-	s.t.Cleanup(c.Close)
-	return c
-}
-
-func (s *site) check(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-}
-
-func (s *site) eventually(try func() error) {
-	s.t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(150 * time.Millisecond) {
-		if err := try(); err == nil || time.Now().After(deadline) {
-			s.check(err)
-			return
-		}
-	}
-}
-
-// try runs a sluice command and checks its exit status and that its output matches a pattern.
-func (s *site) try(status int, pattern, command string) (string, error) {
-	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, cluster.Binary(s.t), append(strings.Fields(command), "-b", s.servers)...)
-	out, _ := cmd.CombinedOutput()
-	if got := cmd.ProcessState.ExitCode(); got != status || !regexp.MustCompile(pattern).Match(out) {
-		return "", fmt.Errorf("sluice %s: status %d, want %d and %q:\n%s", command, got, status, pattern, out)
-	}
-	return string(out), nil
-}
-
-func (s *site) expect(status int, pattern, command string) string {
-	s.t.Helper()
-	out, err := s.try(status, pattern, command)
-	s.check(err)
-	return out
-}
-
-func (s *site) run(command string) { s.t.Helper(); s.expect(0, "", command) }
-
-// await repeats a command until it succeeds with matching output.
-func (s *site) await(pattern, command string) {
-	s.t.Helper()
-	s.eventually(func() error { _, err := s.try(0, pattern, command); return err })
-}
-
 // write produces n records to a partition. They have ten different keys.
-func (s *site) write(c *kgo.Client, topic string, partition int32, n int) {
-	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+func (s *side) write(c *kgo.Client, topic string, partition int32, n int) {
+	s.T.Helper()
+	ctx, cancel := context.WithTimeout(s.T.Context(), site.Patience)
 	defer cancel()
-	s.check(c.ProduceSync(ctx, sampleRecords(topic, partition, n)...).FirstErr())
+	s.Must(c.ProduceSync(ctx, sampleRecords(topic, partition, n)...).FirstErr())
 }
 
 // awaitPartitions waits until every broker knows that a topic has n partitions. As in Kafka, only the broker that
 // responded to CreatePartitions knows it at once.
-func (s *site) awaitPartitions(topic string, n int) {
-	s.t.Helper()
-	for _, b := range s.brokers {
-		direct := s.client(kgo.SeedBrokers(b.Address())).SeedBrokers()[0]
-		s.eventually(func() error {
-			resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}).RequestWith(s.t.Context(), direct)
+func (s *side) awaitPartitions(topic string, n int) {
+	s.T.Helper()
+	for _, b := range s.Brokers {
+		direct := s.Connect(kgo.SeedBrokers(b.Address())).SeedBrokers()[0]
+		s.Eventually(func() error {
+			resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}).RequestWith(s.T.Context(), direct)
 			if err == nil && len(resp.Topics[0].Partitions) != n {
 				err = fmt.Errorf("%s lists %d partitions of %s, want %d", b.Address(), len(resp.Topics[0].Partitions), topic, n)
 			}
@@ -152,9 +83,9 @@ func sampleRecords(topic string, partition int32, n int) (records []*kgo.Record)
 }
 
 // begin leaves a transaction open with five records in each of some partitions.
-func (s *site) begin(id, topic string, partitions ...int32) *kgo.Client {
-	c := s.client(kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute))
-	s.check(c.BeginTransaction())
+func (s *side) begin(id, topic string, partitions ...int32) *kgo.Client {
+	c := s.Connect(kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute))
+	s.Must(c.BeginTransaction())
 	for _, p := range partitions {
 		s.write(c, topic, p, 5)
 	}
@@ -162,11 +93,11 @@ func (s *site) begin(id, topic string, partitions ...int32) *kgo.Client {
 }
 
 // listed returns the result of ListStartOffsets or ListEndOffsets by partition.
-func (s *site) listed(list func(context.Context, ...string) (kadm.ListedOffsets, error), topic string) map[int32]int64 {
-	s.t.Helper()
+func (s *side) listed(list func(context.Context, ...string) (kadm.ListedOffsets, error), topic string) map[int32]int64 {
+	s.T.Helper()
 	found := map[int32]int64{}
-	s.eventually(func() error {
-		all, err := list(s.t.Context(), topic)
+	s.Eventually(func() error {
+		all, err := list(s.T.Context(), topic)
 		if err != nil {
 			return err
 		}
@@ -178,22 +109,22 @@ func (s *site) listed(list func(context.Context, ...string) (kadm.ListedOffsets,
 }
 
 // read returns all records and markers of a topic that has no open transaction.
-func (s *site) read(topic string, level kgo.IsolationLevel) (all []*kgo.Record) {
-	s.t.Helper()
+func (s *side) read(topic string, level kgo.IsolationLevel) (all []*kgo.Record) {
+	s.T.Helper()
 	left := s.listed(s.ListEndOffsets, topic)
 	for p, start := range s.listed(s.ListStartOffsets, topic) {
 		if start == left[p] {
 			delete(left, p)
 		}
 	}
-	c := s.client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(level), kgo.KeepControlRecords())
+	c := s.Connect(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(level), kgo.KeepControlRecords())
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.T.Context(), site.Patience)
 	defer cancel()
 	for len(left) > 0 {
 		fetches := c.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
-			s.t.Fatalf("read %s up to %v: %v", topic, left, err)
+			s.T.Fatalf("read %s up to %v: %v", topic, left, err)
 		}
 		for _, r := range fetches.Records() {
 			if all = append(all, r); r.Offset+1 >= left[r.Partition] {
@@ -204,8 +135,8 @@ func (s *site) read(topic string, level kgo.IsolationLevel) (all []*kgo.Record) 
 	return all
 }
 
-func (s *site) committedRecords(topic string) []*kgo.Record {
-	s.t.Helper()
+func (s *side) committedRecords(topic string) []*kgo.Record {
+	s.T.Helper()
 	return slices.DeleteFunc(s.read(topic, kgo.ReadCommitted()), func(r *kgo.Record) bool { return r.Attrs.IsControl() })
 }
 
@@ -219,23 +150,23 @@ func recordLines(records []*kgo.Record) (lines []string) {
 }
 
 // equals compares topics with their source at both isolation levels. With superset, the source may have compacted more.
-func (s *site) equals(source *site, superset bool, topics ...string) {
-	s.t.Helper()
+func (s *side) equals(source *side, superset bool, topics ...string) {
+	s.T.Helper()
 	for _, topic := range topics {
-		bounds := func(s *site) string {
+		bounds := func(s *side) string {
 			return fmt.Sprint(s.listed(s.ListStartOffsets, topic), s.listed(s.ListEndOffsets, topic))
 		}
 		if got, want := bounds(s), bounds(source); got != want {
-			s.t.Errorf("%s has the start and end offsets %s, want %s", topic, got, want)
+			s.T.Errorf("%s has the start and end offsets %s, want %s", topic, got, want)
 		}
 		for _, level := range []kgo.IsolationLevel{kgo.ReadUncommitted(), kgo.ReadCommitted()} {
 			got, want := recordLines(s.read(topic, level)), recordLines(source.read(topic, level))
 			if len(want) == 0 || !superset && len(got) != len(want) {
-				s.t.Errorf("%s at level %v has %d records and its source %d", topic, level, len(got), len(want))
+				s.T.Errorf("%s at level %v has %d records and its source %d", topic, level, len(got), len(want))
 			}
 			for _, line := range want {
 				if _, found := slices.BinarySearch(got, line); !found {
-					s.t.Fatalf("%s at level %v lacks %.300s", topic, level, line)
+					s.T.Fatalf("%s at level %v lacks %.300s", topic, level, line)
 				}
 			}
 		}
@@ -243,11 +174,11 @@ func (s *site) equals(source *site, superset bool, topics ...string) {
 }
 
 // awaitCopy waits until the mirror "m" has everything that a topic of the source has now.
-func (s *site) awaitCopy(source *site, topic string) {
-	s.t.Helper()
+func (s *side) awaitCopy(source *side, topic string) {
+	s.T.Helper()
 	left := source.listed(source.ListEndOffsets, topic)
-	s.eventually(func() error {
-		status, err := mirrors.Get(s.t.Context(), s.kafka, "m")
+	s.Eventually(func() error {
+		status, err := mirrors.Get(s.T.Context(), s.kafka, "m")
 		for _, p := range status.Partitions {
 			if p.Topic == topic && p.State == mirrors.Copying && p.End >= left[p.Partition] {
 				delete(left, p.Partition)
@@ -260,11 +191,11 @@ func (s *site) awaitCopy(source *site, topic string) {
 	})
 }
 
-func (s *site) commit(group, topic string, offset int64) {
-	s.t.Helper()
+func (s *side) commit(group, topic string, offset int64) {
+	s.T.Helper()
 	var offsets kadm.Offsets
 	offsets.Add(kadm.Offset{Topic: topic, At: offset, LeaderEpoch: 77, Metadata: "checkpoint"})
-	s.check(reconnecting(func() error { return s.CommitAllOffsets(s.t.Context(), group, offsets) }))
+	s.Must(reconnecting(func() error { return s.CommitAllOffsets(s.T.Context(), group, offsets) }))
 }
 
 // reconnecting repeats a request that failed on a connection from before a broker's restart. franz-go does not retry
@@ -279,10 +210,10 @@ func reconnecting(request func() error) (err error) {
 }
 
 // hasOffset checks a group's offset for partition 0.
-func (s *site) hasOffset(group, topic string, offset int64, epoch int32) error {
+func (s *side) hasOffset(group, topic string, offset int64, epoch int32) error {
 	var all kadm.OffsetResponses
 	err := reconnecting(func() (err error) {
-		all, err = s.FetchOffsets(s.t.Context(), group)
+		all, err = s.FetchOffsets(s.T.Context(), group)
 		return err
 	})
 	if got, _ := all.Lookup(topic, 0); err == nil && (got.At != offset || got.LeaderEpoch != epoch || got.Metadata != "checkpoint") {
@@ -291,40 +222,26 @@ func (s *site) hasOffset(group, topic string, offset int64, epoch int32) error {
 	return err
 }
 
-func (s *site) deleteBefore(topic string, offset int64) {
-	s.t.Helper()
+func (s *side) deleteBefore(topic string, offset int64) {
+	s.T.Helper()
 	var offsets kadm.Offsets
 	offsets.Add(kadm.Offset{Topic: topic, At: offset})
-	deleted, err := s.DeleteRecords(s.t.Context(), offsets)
-	s.check(err)
-	s.check(deleted.Error())
+	deleted, err := s.DeleteRecords(s.T.Context(), offsets)
+	s.Must(err)
+	s.Must(deleted.Error())
 }
 
 // compacted creates a topic and writes to it until compaction has left gaps between and within its batches.
-func (s *site) compacted(topic string) {
-	s.run("topic create " + topic + " -p 1 -c cleanup.policy=compact -c segment.ms=100 -c min.cleanable.dirty.ratio=0.01")
-	c := s.client(kgo.ProducerBatchCompression(kgo.ZstdCompression()))
-	s.eventually(func() error {
+func (s *side) compacted(topic string) {
+	s.Sluice("topic create " + topic + " -p 1 -c cleanup.policy=compact -c segment.ms=100 -c min.cleanable.dirty.ratio=0.01")
+	c := s.Connect(kgo.ProducerBatchCompression(kgo.ZstdCompression()))
+	s.Eventually(func() error {
 		unique := &kgo.Record{Topic: topic, Key: fmt.Append(nil, time.Now().UnixNano()), Value: []byte("kept")}
 		s.write(c, topic, 0, 30)
-		s.check(c.ProduceSync(s.t.Context(), append(sampleRecords(topic, 0, 20), unique)...).FirstErr())
+		s.Must(c.ProduceSync(s.T.Context(), append(sampleRecords(topic, 0, 20), unique)...).FirstErr())
 		if all := s.read(topic, kgo.ReadUncommitted()); all[len(all)-1].Offset < int64(len(all))+150 {
 			return fmt.Errorf("%s is not compacted", topic)
 		}
 		return nil
 	})
-}
-
-// leaderOf returns the broker that leads partition 0.
-func (s *site) leaderOf(topic string) (leader *cluster.Broker) {
-	s.eventually(func() error {
-		all, err := s.ListTopics(s.t.Context(), topic)
-		if id := all[topic].Partitions[0].Leader; id > 0 {
-			leader = s.brokers[id-1]
-		} else if err == nil {
-			err = fmt.Errorf("%s has no leader", topic)
-		}
-		return err
-	})
-	return leader
 }

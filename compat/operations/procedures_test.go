@@ -15,23 +15,24 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 // addBroker starts a broker with an empty directory and the first broker as its seed.
-func (s *site) addBroker() {
-	s.t.Helper()
-	s.brokers = append(s.brokers, cluster.Start(s.t, cluster.Options{
-		ReadyWithin: time.Minute, Args: []string{"--seeds", s.brokers[0].Peer()}, Overrides: []string{
-			fmt.Sprint("node.id=", len(s.brokers)+1), "sluice.peer.listener=" + cluster.FreeAddress(s.t), "sluice.http.listeners=",
+func (s *rig) addBroker() {
+	s.T.Helper()
+	s.Brokers = append(s.Brokers, cluster.Start(s.T, cluster.Options{
+		ReadyWithin: time.Minute, Args: []string{"--seeds", s.Brokers[0].Peer()}, Overrides: []string{
+			fmt.Sprint("node.id=", len(s.Brokers)+1), "sluice.peer.listener=" + cluster.FreeAddress(s.T), "sluice.http.listeners=",
 		},
 	}))
-	s.command(fmt.Sprint("cluster wait --nodes ", len(s.running())))
+	s.Sluice(fmt.Sprint("cluster wait --nodes ", len(s.Seeds())))
 }
 
-func (s *site) countsRecords(topic string, want int) {
-	s.t.Helper()
-	if got := strings.Count(s.command("consume -e "+topic), "\n"); got != want {
-		s.t.Fatalf("%s has %d records, want %d", topic, got, want)
+func (s *rig) countsRecords(topic string, want int) {
+	s.T.Helper()
+	if got := strings.Count(s.Sluice("consume -e "+topic), "\n"); got != want {
+		s.T.Fatalf("%s has %d records, want %d", topic, got, want)
 	}
 }
 
@@ -40,32 +41,32 @@ func TestManualMembership(t *testing.T) {
 	s.documented("config set broker sluice.balancer.enable=false")
 	s.documented("topic create orders -p 6 -r 3")
 	for p := range 6 {
-		s.client(numberedLines(0, 10), "produce", "orders", "-p", fmt.Sprint(p))
+		s.Sluice(fmt.Sprint("produce orders -p ", p), site.Numbers(0, 10)...)
 	}
 	s.addBroker()
 	if plan := s.documented("cluster rebalance --dry-run"); !strings.Contains(plan, "would reassign") {
 		t.Errorf("the new broker gets no replicas:\n%s", plan)
 	}
-	s.command("topic set-replicas orders 2 --wait")
+	s.Sluice("topic set-replicas orders 2 --wait")
 	s.documented("topic set-replicas orders 3 --wait")
 	s.documented("partition move orders/3 --to 4,2,1")
 	s.reports("all replicas in sync")
 	s.documented("partition leader orders/3 2")
-	s.poll("broker 2 to lead", func() bool {
-		return strings.Contains(s.command("topic replicas orders -o jsonl"), `"partition":3,"leader":2`)
+	s.Poll("broker 2 to lead", func() bool {
+		return strings.Contains(s.Sluice("topic replicas orders -o jsonl"), `"partition":3,"leader":2`)
 	})
 	s.documented("config set broker --unset sluice.balancer.enable")
 	s.documented("cluster drain 4 --wait")
-	s.stop(4)
+	s.Stop(4)
 	s.documented("cluster remove 4")
 
 	s.addBroker()
-	s.command("topic set-replicas orders 2 --wait")
-	s.command("cluster wait --healthy")
-	s.command("config set broker sluice.balancer.enable=false")
+	s.Sluice("topic set-replicas orders 2 --wait")
+	s.Sluice("cluster wait --healthy")
+	s.Sluice("config set broker sluice.balancer.enable=false")
 	s.reports("all replicas in sync")
-	s.brokers[2].Kill()
-	s.command("config set broker --unset sluice.balancer.enable")
+	s.Brokers[2].Kill()
+	s.Sluice("config set broker --unset sluice.balancer.enable")
 	s.documented("cluster drain 3 --wait")
 	s.documented("cluster remove 3")
 	s.reports("healthy: 3 brokers up")
@@ -83,89 +84,89 @@ func TestManualRollingRestart(t *testing.T) {
 ssh() { eval "${2//localhost:8080/${!1}}" >/dev/null; }
 systemctl() { echo "$host" >&3; read -r; }
 exec 3>&1
-`, s.brokers[0].HTTP(), s.brokers[1].HTTP(), s.brokers[2].HTTP()) + s.excerpt("(?s)### Rolling restart\n\n```sh\n(.*?)```")
+`, s.Brokers[0].HTTP(), s.Brokers[1].HTTP(), s.Brokers[2].HTTP()) + s.excerpt("(?s)### Rolling restart\n\n```sh\n(.*?)```")
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "bash", "-c", script)
 	cmd.Env = append(os.Environ(), "no_proxy=*")
 	done, err := cmd.StdinPipe()
-	s.must(err)
+	s.Must(err)
 	hosts, err := cmd.StdoutPipe()
-	s.must(err)
-	s.must(cmd.Start())
+	s.Must(err)
+	s.Must(cmd.Start())
 	for lines := bufio.NewScanner(hosts); lines.Scan(); {
 		n := int(lines.Text()[0]-'a') + 1
-		s.stop(n)
-		s.produce("t", 100*n, 100*n+100)
-		s.produce("pair", 100*n, 100*n+100)
-		s.start(n)
+		s.Stop(n)
+		s.Produce("t", 100*n, 100*n+100)
+		s.Produce("pair", 100*n, 100*n+100)
+		s.Start(n)
 		_, err = fmt.Fprintln(done)
-		s.must(err)
+		s.Must(err)
 	}
-	s.must(cmd.Wait())
-	s.holds("t", 0, 400)
-	s.holds("pair", 0, 400)
+	s.Must(cmd.Wait())
+	s.Holds("t", 0, 400)
+	s.Holds("pair", 0, 400)
 }
 
 // TestManualSystemdUnit runs the unit's ExecStart and plays systemd's part of Type=notify.
 func TestManualSystemdUnit(t *testing.T) {
 	t.Parallel()
-	s, dir, address, web := &site{t: t}, t.TempDir(), cluster.FreeAddress(t), cluster.FreeAddress(t)
-	s.must(os.WriteFile(filepath.Join(dir, "server.properties"),
+	s, dir, address, web := &rig{site.Of(t)}, t.TempDir(), cluster.FreeAddress(t), cluster.FreeAddress(t)
+	s.Must(os.WriteFile(filepath.Join(dir, "server.properties"),
 		fmt.Appendf(nil, "listeners=PLAINTEXT://%s\nsluice.http.listeners=%s\n", address, web), 0o600))
 	notify, err := net.ListenPacket("unixgram", filepath.Join(dir, "notify"))
-	s.must(err)
-	defer func() { s.must(notify.Close()) }()
+	s.Must(err)
+	defer func() { s.Must(notify.Close()) }()
 	paths := strings.NewReplacer("/var/lib/sluice", filepath.Join(dir, "data"), "/etc/sluice", dir)
 	args := strings.Fields(paths.Replace(s.excerpt("ExecStart=/usr/local/bin/sluice (.*)")))
 	cmd := exec.CommandContext(t.Context(), cluster.Binary(t), args...)
 	cmd.Env = append(os.Environ(), "NOTIFY_SOCKET="+notify.LocalAddr().String())
-	s.must(cmd.Start())
-	s.must(notify.SetDeadline(time.Now().Add(time.Minute)))
+	s.Must(cmd.Start())
+	s.Must(notify.SetDeadline(time.Now().Add(time.Minute)))
 	for message := make([]byte, 256); !strings.Contains(string(message), "READY=1"); {
 		_, _, err = notify.ReadFrom(message)
-		s.must(err)
+		s.Must(err)
 	}
 	conn, err := net.Dial("tcp", address)
-	s.must(err)
-	s.must(conn.Close())
+	s.Must(err)
+	s.Must(conn.Close())
 	for _, path := range []string{"/livez", "/readyz?verbose", "/api/v1/safe-to-restart", "/api/v1/transactions", "/metrics", "/debug/pprof/"} {
-		s.responds(web, s.excerpt("`("+strings.ReplaceAll(path, "?", `\?`)+")`"), http.StatusOK, "")
+		s.Responds(web, s.excerpt("`("+strings.ReplaceAll(path, "?", `\?`)+")`"), http.StatusOK, "")
 	}
-	s.must(cmd.Process.Signal(syscall.SIGTERM))
-	s.must(cmd.Wait())
+	s.Must(cmd.Process.Signal(syscall.SIGTERM))
+	s.Must(cmd.Wait())
 }
 
 func TestManualKafkaConfiguration(t *testing.T) {
 	t.Parallel()
-	s, secret := &site{t: t}, filepath.Join(t.TempDir(), "secret")
-	s.must(os.WriteFile(secret, []byte("a secret that all three brokers share"), 0o600))
+	s, secret := &rig{site.Of(t)}, filepath.Join(t.TempDir(), "secret")
+	s.Must(os.WriteFile(secret, []byte("a secret that all three brokers share"), 0o600))
 	peers := []string{cluster.FreeAddress(t), cluster.FreeAddress(t), cluster.FreeAddress(t)}
 	for i, peer := range peers {
 		file, address := filepath.Join(t.TempDir(), "server.properties"), cluster.FreeAddress(t)
-		s.must(os.WriteFile(file, fmt.Appendf(nil, "process.roles=broker,controller\ncontroller.listener.names=CONTROLLER\n"+
+		s.Must(os.WriteFile(file, fmt.Appendf(nil, "process.roles=broker,controller\ncontroller.listener.names=CONTROLLER\n"+
 			"controller.quorum.voters=1@%s,2@%s,3@%s\nsluice.peer.secret.file=%s\n", peers[0], peers[1], peers[2], secret), 0o600))
-		s.brokers = append(s.brokers, cluster.New(t, cluster.Options{Address: address, ReadyWithin: time.Minute, Args: []string{file},
+		s.Brokers = append(s.Brokers, cluster.New(t, cluster.Options{Address: address, ReadyWithin: time.Minute, Args: []string{file},
 			Overrides: []string{
 				fmt.Sprint("node.id=", i+1), fmt.Sprintf("listeners=PLAINTEXT://%s,CONTROLLER://%s", address, peer), "sluice.http.listeners=",
 			}}))
 	}
-	s.start(1, 2, 3)
+	s.Start(1, 2, 3)
 	s.placeTopic("t", "1,2,3")
 	s.servedBy(3, 0, 100)
 }
 
 func TestManualRestoresPartitionMetadata(t *testing.T) {
 	s := newSite(t, 1)
-	s.stop(1)
-	name := s.path(1, "t-0", "partition.metadata")
+	s.Stop(1)
+	name := s.Path(1, "t-0", "partition.metadata")
 	content, err := os.ReadFile(name)
-	s.must(err)
-	s.must(os.Remove(name))
-	s.start(1)
-	s.logs(1, s.excerpt(`\| (directory has records[^|]*) \|`))
-	s.stop(1)
-	s.must(os.WriteFile(name, content, 0o600))
-	s.start(1)
-	s.holds("t", 0, 100)
+	s.Must(err)
+	s.Must(os.Remove(name))
+	s.Start(1)
+	s.Logs(1, s.excerpt(`\| (directory has records[^|]*) \|`))
+	s.Stop(1)
+	s.Must(os.WriteFile(name, content, 0o600))
+	s.Start(1)
+	s.Holds("t", 0, 100)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/txn/twophase"
 )
 
@@ -27,41 +28,38 @@ var settings = []string{
 // clients uses the topic "t", whose partition n has its only replica on broker n+1.
 type clients struct {
 	*testing.T
-	ctx     context.Context
-	brokers []*cluster.Broker
-	seeds   kgo.Opt
-	kafka   *kgo.Client
-	admin   *kadm.Client
-	phases  *twophase.Client
+	*site.Site
+	ctx    context.Context
+	kafka  *kgo.Client
+	admin  *kadm.Client
+	phases *twophase.Client
 }
 
 func connect(t *testing.T, brokers ...*cluster.Broker) *clients {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
 	topic := kmsg.CreateTopicsRequestTopic{Topic: "t", NumPartitions: -1, ReplicationFactor: -1}
-	var addresses []string
-	for i, b := range brokers {
-		addresses = append(addresses, b.Address())
+	for i := range brokers {
 		topic.ReplicaAssignment = append(topic.ReplicaAssignment,
 			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: []int32{int32(i + 1)}})
 	}
-	c := &clients{T: t, ctx: ctx, brokers: brokers, seeds: kgo.SeedBrokers(addresses...)}
-	c.kafka = c.client()
+	c := &clients{T: t, Site: site.Of(t, brokers...), ctx: ctx}
+	c.Bootstrap = c.Servers()
+	c.ClientOpts = []kgo.Opt{
+		kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(20 * time.Millisecond),
+		kgo.UnknownTopicRetries(-1),
+	}
+	c.kafka = c.Connect()
 	c.admin = kadm.NewClient(c.kafka)
 	var err error
-	c.phases, err = twophase.New(c.seeds)
-	c.must(err)
+	c.phases, err = twophase.New(kgo.SeedBrokers(c.Seeds()...))
+	c.Must(err)
 	t.Cleanup(c.phases.Close)
-	c.eventually("create the topic", func() bool {
+	c.Poll("create the topic", func() bool {
 		resp, err := (&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}, TimeoutMillis: 10_000}).RequestWith(ctx, c.kafka)
 		return err == nil && (resp.Topics[0].ErrorCode == 0 || resp.Topics[0].ErrorCode == kerr.TopicAlreadyExists.Code)
 	})
 	return c
-}
-
-func (c *clients) must(err error) {
-	c.Helper()
-	c.want(err, nil)
 }
 
 func (c *clients) want(err, want error) {
@@ -71,45 +69,28 @@ func (c *clients) want(err, want error) {
 	}
 }
 
-func (c *clients) eventually(what string, done func() bool) {
-	c.Helper()
-	for !done() {
-		if time.Sleep(10 * time.Millisecond); c.ctx.Err() != nil {
-			c.Fatalf("timed out: %s", what)
-		}
-	}
-}
-
-func (c *clients) client(opts ...kgo.Opt) *kgo.Client {
-	cl, err := kgo.NewClient(append(opts, c.seeds, kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.MetadataMinAge(20*time.Millisecond), kgo.UnknownTopicRetries(-1))...)
-	c.must(err)
-	c.Cleanup(cl.Close)
-	return cl
-}
-
 func (c *clients) write(cl *kgo.Client, value string) {
 	c.Helper()
-	for n := range c.brokers {
-		c.must(cl.ProduceSync(c.ctx, &kgo.Record{Partition: int32(n), Value: []byte(value)}).FirstErr())
+	for n := range c.Brokers {
+		c.Must(cl.ProduceSync(c.ctx, &kgo.Record{Partition: int32(n), Value: []byte(value)}).FirstErr())
 	}
 }
 
 // begin leaves a transaction open that has written its id to every partition.
 func (c *clients) begin(id string, opts ...kgo.Opt) twophase.Token {
 	c.Helper()
-	cl := c.client(append([]kgo.Opt{kgo.TransactionalID(id), kgo.TransactionTimeout(10 * time.Minute)}, opts...)...)
-	c.must(cl.BeginTransaction())
+	cl := c.Connect(append([]kgo.Opt{kgo.TransactionalID(id), kgo.TransactionTimeout(10 * time.Minute)}, opts...)...)
+	c.Must(cl.BeginTransaction())
 	c.write(cl, id)
 	producer, epoch, err := cl.ProducerID(c.ctx)
-	c.must(err)
+	c.Must(err)
 	return twophase.Token{ProducerID: producer, Epoch: epoch}
 }
 
 func (c *clients) prepare(id string) twophase.Token {
 	c.Helper()
 	token := c.begin(id)
-	c.must(c.phases.PrepareToken(c.ctx, id, token))
+	c.Must(c.phases.PrepareToken(c.ctx, id, token))
 	return token
 }
 
@@ -119,7 +100,7 @@ func (c *clients) mark(token twophase.Token, partition int, commit bool) (err er
 		ProducerID: token.ProducerID, ProducerEpoch: token.Epoch, Committed: commit, CoordinatorEpoch: 1000,
 		Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: []int32{int32(partition)}}},
 	}}}
-	c.eventually("write a marker", func() bool {
+	c.Poll("write a marker", func() bool {
 		resp, failed := req.RequestWith(c.ctx, c.kafka.Broker(partition+1))
 		if failed == nil {
 			err = kerr.ErrorForCode(resp.Markers[0].Topics[0].Partitions[0].ErrorCode)
@@ -133,9 +114,9 @@ func (c *clients) mark(token twophase.Token, partition int, commit bool) (err er
 func (c *clients) wantCommitted(values ...string) {
 	c.Helper()
 	c.write(c.kafka, "")
-	reader := c.client(kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond))
-	got := make([][]string, len(c.brokers))
-	for left := len(got); left > 0; c.must(c.ctx.Err()) {
+	reader := c.Connect(kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond))
+	got := make([][]string, len(c.Brokers))
+	for left := len(got); left > 0; c.Must(c.ctx.Err()) {
 		for _, r := range reader.PollFetches(c.ctx).Records() {
 			if len(r.Value) == 0 {
 				left--

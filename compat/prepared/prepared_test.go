@@ -2,7 +2,6 @@ package prepared
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/txn/twophase"
 )
@@ -20,7 +20,7 @@ import (
 func (c *clients) hang() twophase.Token {
 	token := c.begin("hanging")
 	_, err := c.admin.DeleteTopic(c.ctx, meta.TransactionState)
-	c.must(err)
+	c.Must(err)
 	return token
 }
 
@@ -33,11 +33,11 @@ func (c *clients) raceMarkers(partitions ...int) (committed []string) {
 		time.Sleep(time.Duration(i) * 100 * time.Microsecond)
 		marked := c.mark(token, partitions[i%len(partitions)], false)
 		if <-prepared != nil {
-			c.must(marked)
+			c.Must(marked)
 			continue
 		}
 		c.want(marked, kerr.InvalidTxnState)
-		c.must(c.phases.Complete(c.ctx, id, token, true))
+		c.Must(c.phases.Complete(c.ctx, id, token, true))
 		committed = append(committed, id)
 	}
 	return committed
@@ -48,37 +48,32 @@ func TestClientMarkers(t *testing.T) {
 	c := connect(t, cluster.StartSeveral(t, 3, cluster.Options{Overrides: settings})...)
 	hanging := c.hang()
 	prepared, forever := c.prepare("prepared"), c.begin("forever", kgo.TransactionTimeout(twophase.Forever))
-	for n := range c.brokers {
+	for n := range c.Brokers {
 		c.want(c.mark(prepared, n, false), kerr.InvalidTxnState)
 		c.want(c.mark(prepared, n, true), kerr.InvalidTxnState)
 		c.want(c.mark(twophase.Token{ProducerID: prepared.ProducerID, Epoch: 99}, n, false), kerr.InvalidTxnState)
 		c.want(c.mark(forever, n, false), kerr.InvalidTxnState)
 		c.want(c.mark(twophase.Token{ProducerID: -1}, n, false), kerr.InvalidRequest)
-		c.must(c.mark(hanging, n, false))
+		c.Must(c.mark(hanging, n, false))
 
 		running := c.begin("running")
 		c.want(c.mark(running, n, true), kerr.InvalidTxnState)
-		c.must(c.mark(running, n, false))
+		c.Must(c.mark(running, n, false))
 		c.want(c.phases.PrepareToken(c.ctx, "running", running), kerr.ProducerFenced)
 		// This marker ends nothing. Its coordinator epoch must not block the producer's next transaction.
 		running.Epoch++
-		c.must(c.mark(running, n, false))
+		c.Must(c.mark(running, n, false))
 	}
-	c.must(c.phases.Complete(c.ctx, "prepared", prepared, true))
-	c.must(c.phases.Complete(c.ctx, "forever", forever, true))
+	c.Must(c.phases.Complete(c.ctx, "prepared", prepared, true))
+	c.Must(c.phases.Complete(c.ctx, "forever", forever, true))
 	c.wantCommitted(append([]string{"prepared", "forever"}, c.raceMarkers(0, 1, 2)...)...)
 }
 
 func (c *clients) http(method, url, body string) (int, string) {
 	c.Helper()
-	req, err := http.NewRequestWithContext(c.ctx, method, "http://"+url, strings.NewReader(body))
-	c.must(err)
-	resp, err := http.DefaultClient.Do(req)
-	c.must(err)
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	c.must(err)
-	return resp.StatusCode, string(text)
+	status, text, err := site.Request(method, url, body)
+	c.Must(err)
+	return status, text
 }
 
 func TestCompleteWithSettingOff(t *testing.T) { completeWithSettingOff(t, cluster.Binary(t)) }
@@ -89,7 +84,7 @@ func completeWithSettingOff(t *testing.T, preparedBy string) {
 	token := c.prepare("by-token")
 	c.prepare("recovered")
 	c.begin("kip-939", kgo.TransactionTimeout(twophase.Forever))
-	c.brokers[0].Kill()
+	c.Brokers[0].Kill()
 
 	c, address := single(t, cluster.Binary(t), dir, "transaction.two.phase.commit.enable=false")
 	half := c.begin("half")
@@ -101,18 +96,18 @@ func completeWithSettingOff(t *testing.T, preparedBy string) {
 	c.want(c.phases.PrepareToken(c.ctx, "half", half), kerr.TransactionalIDAuthorizationFailed)
 	_, err := c.phases.Recover(c.ctx, "half") // this error shows that InitProducerId v6 is offered
 	c.want(err, kerr.TransactionalIDAuthorizationFailed)
-	c.must(c.phases.Complete(c.ctx, "half", half, false))
+	c.Must(c.phases.Complete(c.ctx, "half", half, false))
 
-	c.must(c.phases.PrepareToken(c.ctx, "by-token", token))
-	c.must(c.phases.Complete(c.ctx, "by-token", token, true))
+	c.Must(c.phases.PrepareToken(c.ctx, "by-token", token))
+	c.Must(c.phases.Complete(c.ctx, "by-token", token, true))
 	for _, id := range []string{"recovered", "kip-939"} {
 		open, err := c.phases.Recover(c.ctx, id)
-		c.must(err)
+		c.Must(err)
 		if open.Prepared != (id == "recovered") {
 			t.Errorf("%s: Prepared is %v", id, open.Prepared)
 		}
 		c.want(c.phases.PrepareToken(c.ctx, id, open.Token), kerr.TransactionalIDAuthorizationFailed) // it has a new owner
-		c.must(open.End(c.ctx, true))
+		c.Must(open.End(c.ctx, true))
 	}
 	c.wantCommitted("by-token", "recovered", "kip-939")
 }
@@ -124,13 +119,13 @@ var newerRecords = map[string][2]string{
 }
 
 func (c *clients) produceInternal(topic, key, value string) error {
-	c.must(c.admin.FindGroupCoordinators(c.ctx, "a").Error())
-	return c.client(kgo.ClientID("__admin_client")).
+	c.Must(c.admin.FindGroupCoordinators(c.ctx, "a").Error())
+	return c.Connect(kgo.ClientID("__admin_client")).
 		ProduceSync(c.ctx, &kgo.Record{Topic: topic, Key: []byte(key), Value: []byte(value)}).FirstErr()
 }
 
 func (c *clients) wantGroupCoordinator() {
-	c.eventually("fetch offsets", func() bool {
+	c.Poll("fetch offsets", func() bool {
 		_, err := c.admin.FetchOffsets(c.ctx, "a")
 		return err == nil
 	})
@@ -143,11 +138,11 @@ func TestClientCannotDisableCoordinator(t *testing.T) {
 		c.want(c.produceInternal(topic, r[0], r[1]), kerr.InvalidRecord)
 		c.want(c.produceInternal(topic, r[0], "junk"), kerr.InvalidRecord)
 		c.want(c.produceInternal(topic, "\x00\x63newer", r[1]), kerr.InvalidRecord)
-		c.must(c.produceInternal(topic, "junk", r[1]))
+		c.Must(c.produceInternal(topic, "junk", r[1]))
 	}
-	c.brokers[0].Kill()
-	c.brokers[0].Restart()
-	c.must(c.phases.Complete(c.ctx, "a", token, true))
+	c.Brokers[0].Kill()
+	c.Brokers[0].Restart()
+	c.Must(c.phases.Complete(c.ctx, "a", token, true))
 	c.wantCommitted("a")
 	c.wantGroupCoordinator()
 }

@@ -25,16 +25,16 @@ func TestClientMarkersInMixedCluster(t *testing.T) {
 	prepared := c.prepare("prepared")
 	coordinator := int(c.admin.FindTxnCoordinators(c.ctx, "prepared")["prepared"].NodeID) - 1
 	var upgraded []int
-	for n, b := range c.brokers {
+	for n, b := range c.Brokers {
 		if n != coordinator {
 			b.SetBinary(cluster.Binary(t))
 			b.Restart()
 			c.want(c.mark(prepared, n, false), kerr.InvalidTxnState)
 			upgraded = append(upgraded, n)
 		}
-		c.must(c.mark(hanging, n, false))
+		c.Must(c.mark(hanging, n, false))
 	}
-	c.must(c.phases.Complete(c.ctx, "prepared", prepared, true))
+	c.Must(c.phases.Complete(c.ctx, "prepared", prepared, true))
 	c.wantCommitted(append([]string{"prepared"}, c.raceMarkers(upgraded...)...)...)
 }
 
@@ -46,19 +46,19 @@ func TestRecordsAcceptedByReleaseLoad(t *testing.T) {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.TransactionalID, req.TransactionTimeoutMillis = kmsg.StringPtr(strings.Repeat("a", length)), 1000
 		resp, err := req.RequestWith(c.ctx, c.kafka.Broker(1))
-		c.must(err)
-		c.must(kerr.ErrorForCode(resp.ErrorCode))
+		c.Must(err)
+		c.Must(kerr.ErrorForCode(resp.ErrorCode))
 	}
 	for topic, r := range newerRecords {
-		c.must(c.produceInternal(topic, "junk", "junk"))
-		c.must(c.produceInternal(topic, r[0], "junk"))
+		c.Must(c.produceInternal(topic, "junk", "junk"))
+		c.Must(c.produceInternal(topic, r[0], "junk"))
 	}
-	c.brokers[0].Kill()
+	c.Brokers[0].Kill()
 	c, _ = single(t, cluster.Binary(t), dir)
 	if all, err := c.phases.List(c.ctx); err != nil || len(all) != 1 {
 		t.Errorf("listed %d ids, want 1: %v", len(all), err)
 	}
-	c.must(c.phases.Complete(c.ctx, "a", token, true))
+	c.Must(c.phases.Complete(c.ctx, "a", token, true))
 	c.wantCommitted("a")
 	c.wantGroupCoordinator()
 }
@@ -69,26 +69,26 @@ func TestUnreadableRecordAndWayOut(t *testing.T) {
 	c, _ := single(t, cluster.ReleasedBinary(t), dir)
 	token := c.prepare("a")
 	for topic, r := range newerRecords {
-		c.must(c.produceInternal(topic, r[0], r[1]))
+		c.Must(c.produceInternal(topic, r[0], r[1]))
 	}
-	c.brokers[0].Kill()
+	c.Brokers[0].Kill()
 	c, address := single(t, cluster.Binary(t), dir)
 	var items []string
-	c.eventually("/readyz names both partitions", func() bool {
+	c.Poll("/readyz names both partitions", func() bool {
 		status, text := c.http("GET", address+"/readyz", "")
 		items = regexp.MustCompile(`__\w+-0:\d+`).FindAllString(text, -1)
 		return status == http.StatusServiceUnavailable && len(items) == 2
 	})
-	if !strings.Contains(c.brokers[0].Output(), "unknown version 2") {
+	if !strings.Contains(c.Brokers[0].Output(), "unknown version 2") {
 		t.Error("the log does not give the cause")
 	}
-	c.brokers[0].Kill()
+	c.Brokers[0].Kill()
 	c, address = single(t, cluster.Binary(t), dir, "sluice.coordinator.skip.unreadable="+strings.Join(items, ","))
-	c.eventually("ready", func() bool {
+	c.Poll("ready", func() bool {
 		status, _ := c.http("GET", address+"/readyz", "")
 		return status == http.StatusOK
 	})
-	c.must(c.phases.Complete(c.ctx, "a", token, true))
+	c.Must(c.phases.Complete(c.ctx, "a", token, true))
 	c.wantCommitted("a")
 	c.wantGroupCoordinator()
 }

@@ -2,11 +2,8 @@ package queues
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -47,7 +44,7 @@ func (g *migratingGroup) start(name string, opts ...kgo.Opt) (stop func()) {
 			g.owners[p] = name
 		}
 	}
-	cl := g.client(append([]kgo.Opt{
+	cl := g.Connect(append([]kgo.Opt{
 		kgo.ConsumerGroup("g"), kgo.ConsumeTopics("orders"), kgo.HeartbeatInterval(100 * time.Millisecond),
 		kgo.FetchMaxWait(100 * time.Millisecond), kgo.AutoCommitInterval(100 * time.Millisecond),
 		kgo.OnPartitionsAssigned(acquire), kgo.OnPartitionsRevoked(release), kgo.OnPartitionsLost(release),
@@ -68,7 +65,7 @@ func (g *migratingGroup) start(name string, opts ...kgo.Opt) (stop func()) {
 // expect waits for a stable, balanced group of a type, and then for it to read and commit new records exactly once.
 func (g *migratingGroup) expect(groupType string, members int) {
 	g.Helper()
-	g.await(fmt.Sprintf("a stable %s group of %d", groupType, members), func() bool {
+	g.Poll(fmt.Sprintf("a stable %s group of %d", groupType, members), func() bool {
 		g.mu.Lock()
 		owners := slices.Sorted(maps.Values(g.owners))
 		g.mu.Unlock()
@@ -77,9 +74,9 @@ func (g *migratingGroup) expect(groupType string, members int) {
 	})
 	for p := range int32(migrationPartitions) {
 		g.produced++
-		g.must(g.producer.ProduceSync(g.Context(), &kgo.Record{Topic: "orders", Partition: p, Value: fmt.Append(nil, g.produced)}).FirstErr())
+		g.Must(g.producer.ProduceSync(g.Context(), &kgo.Record{Topic: "orders", Partition: p, Value: fmt.Append(nil, g.produced)}).FirstErr())
 	}
-	g.await("committed offsets", func() bool {
+	g.Poll("committed offsets", func() bool {
 		committed, _ := kadm.NewClient(g.producer).FetchOffsets(g.Context(), "g")
 		sum := 0
 		committed.Each(func(o kadm.OffsetResponse) { sum += int(o.At) })
@@ -93,19 +90,7 @@ func (g *migratingGroup) expect(groupType string, members int) {
 }
 
 func (g *migratingGroup) exports(series string) bool {
-	for _, b := range g.brokers {
-		if !b.Running() {
-			continue
-		}
-		resp, err := http.Get("http://" + b.HTTP() + "/metrics")
-		g.must(err)
-		body, err := io.ReadAll(resp.Body)
-		g.must(errors.Join(err, resp.Body.Close()))
-		if strings.Contains(string(body), series) {
-			return true
-		}
-	}
-	return false
+	return strings.Contains(g.GetAll("/metrics"), series)
 }
 
 // TestConsumerGroupMigration moves a running group to the consumer protocol and back, and kills its coordinator.
@@ -113,9 +98,9 @@ func TestConsumerGroupMigration(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t, 3, "offsets.topic.num.partitions=1", "group.consumer.assignment.interval.ms=100",
 		"group.consumer.min.heartbeat.interval.ms=100", "group.consumer.heartbeat.interval.ms=100")
-	o.ok(fmt.Sprint("topic create orders --partitions ", migrationPartitions))
+	o.Sluice(fmt.Sprint("topic create orders --partitions ", migrationPartitions))
 	g := &migratingGroup{
-		operator: o, producer: o.client(kgo.RecordPartitioner(kgo.ManualPartitioner())),
+		operator: o, producer: o.Connect(kgo.RecordPartitioner(kgo.ManualPartitioner())),
 		owners: map[int32]string{}, reads: map[string]int{},
 	}
 	stopClassic := g.start("classic")

@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 type groupOutput struct {
@@ -27,14 +29,14 @@ func (o operator) joinAs(kind, topic string) (leave func()) {
 		"consumer": {kgo.ConsumerGroup(kind), kgo.ServerSideBalancer()},
 		"share":    {kgo.ShareGroup(kind), kgo.ShareMaxRecordsStrict()},
 	}[kind]
-	return o.client(append(opts, kgo.ConsumeTopics(topic), kgo.FetchMaxWait(100*time.Millisecond))...).Close
+	return o.Connect(append(opts, kgo.ConsumeTopics(topic), kgo.FetchMaxWait(100*time.Millisecond))...).Close
 }
 
 func (o operator) joinStreams(topic string) (leave func()) {
-	cl := o.client()
+	cl := o.Connect()
 	send := func(req *kmsg.StreamsGroupHeartbeatRequest) {
 		req.Group, req.MemberID = "streams", "member"
-		o.await("a streams heartbeat", func() bool {
+		o.Poll("a streams heartbeat", func() bool {
 			coordinator := kadm.NewClient(cl).FindGroupCoordinators(o.Context(), req.Group)[req.Group]
 			resp, err := req.RequestWith(o.Context(), cl.Broker(int(coordinator.NodeID)))
 			return err == nil && resp.ErrorCode == 0
@@ -61,48 +63,48 @@ func TestGroupCommands(t *testing.T) {
 	o.fails("group describe nobody", 3, "does not exist")
 	for _, kind := range []string{"classic", "consumer", "share", "streams"} {
 		o.step(kind, func(o operator) {
-			o.ok("topic create " + kind)
-			o.ok("produce "+kind, jobNames(0, 10)...)
+			o.Sluice("topic create " + kind)
+			o.Sluice("produce "+kind, jobNames(0, 10)...)
 			leave := o.joinAs(kind, kind)
-			o.await("the group", func() bool { return o.ok("group list -o name --type "+kind) == kind+"\n" })
-			o.await("the assignment", func() bool {
-				g := outputOf[groupOutput](o, "group describe "+kind)
+			o.Poll("the group", func() bool { return o.Sluice("group list -o name --type "+kind) == kind+"\n" })
+			o.Poll("the assignment", func() bool {
+				g := site.JSON[groupOutput](o.Site, "group describe "+kind)
 				return g.Type == kind && len(g.Members) == 1 && g.Members[0].Partitions == 1
 			})
 			o.fails("group seek --to end "+kind, 4, "1 active member")
 			o.fails("group delete --yes "+kind, 4, "1 active member")
 			o.fails("topic delete "+kind, 2, "1 active group")
 			leave()
-			o.ok("group seek --to 6 --topic " + kind + " " + kind)
-			o.ok("group seek --by -2 " + kind)
+			o.Sluice("group seek --to 6 --topic " + kind + " " + kind)
+			o.Sluice("group seek --by -2 " + kind)
 			o.prints("group offsets -o name "+kind, kind+"/0/4")
-			if got := outputOf[[]groupOutput](o, "group list"); len(got) != 1 || got[0].Type != kind || got[0].Lag != 6 {
+			if got := site.JSON[[]groupOutput](o.Site, "group list"); len(got) != 1 || got[0].Type != kind || got[0].Lag != 6 {
 				o.Errorf("group list: %+v, want a lag of 6", got)
 			}
-			o.ok("topic alter " + kind + ackedBy + kind)
+			o.Sluice("topic alter " + kind + ackedBy + kind)
 			o.awaitStart(kind, 4)
-			o.ok("group delete-offsets --yes --topic " + kind + " " + kind)
+			o.Sluice("group delete-offsets --yes --topic " + kind + " " + kind)
 			o.prints("group offsets -o name " + kind)
-			o.ok("group delete --yes " + kind)
+			o.Sluice("group delete --yes " + kind)
 			o.fails("group describe "+kind, 3, "does not exist")
 		})
 	}
 	o.step("consume --share", func(o operator) {
-		o.ok("topic create jobs")
-		o.ok("produce jobs", "a")
+		o.Sluice("topic create jobs")
+		o.Sluice("produce jobs", "a")
 		o.prints("consume jobs --share -g late -e")
-		o.ok("group seek workers --share --to start --topic jobs")
+		o.Sluice("group seek workers --share --to start --topic jobs")
 		o.fails("consume jobs -g workers", 4, "add --share")
 		o.prints("consume jobs --share -g workers -n 1 --ack release", "a")
-		unwritable := o.command("consume jobs --share -g workers -n 1")
+		unwritable := o.Command("consume jobs --share -g workers -n 1")
 		readOnly, err := os.Open(os.DevNull)
-		o.must(err)
+		o.Must(err)
 		unwritable.Stdout = readOnly
 		if unwritable.Run() == nil {
 			o.Error("consume succeeded although it could not print")
 		}
-		o.must(readOnly.Close())
-		if got := o.ok("consume jobs --share -g workers -e -J"); !strings.Contains(got, `"delivery_count":3`) {
+		o.Must(readOnly.Close())
+		if got := o.Sluice("consume jobs --share -g workers -e -J"); !strings.Contains(got, `"delivery_count":3`) {
 			o.Errorf("after a release and a failed print: %s", got)
 		}
 		o.prints("consume jobs --share -g workers -e")
@@ -113,20 +115,20 @@ func TestGroupCommands(t *testing.T) {
 func TestGroupCommandAfterCoordinatorCrash(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t, 3, "offsets.topic.num.partitions=1")
-	o.ok("topic create jobs")
-	o.ok("config set group workers share.auto.offset.reset=earliest share.delay.header=at")
-	o.ok("produce jobs -H at=2100-01-01T00:00:00Z", "delayed")
-	o.ok("produce jobs", "due")
-	command := o.command("consume jobs --share -g workers -e") // polls the coordinator while the first job waits
+	o.Sluice("topic create jobs")
+	o.Sluice("config set group workers share.auto.offset.reset=earliest share.delay.header=at")
+	o.Sluice("produce jobs -H at=2100-01-01T00:00:00Z", "delayed")
+	o.Sluice("produce jobs", "due")
+	command := o.Command("consume jobs --share -g workers -e") // polls the coordinator while the first job waits
 	var stderr strings.Builder
 	command.Stderr = &stderr
-	o.must(command.Start())
-	o.await("the due job to be accepted", func() bool {
-		groups := outputOf[[]groupOutput](o, "group list")
+	o.Must(command.Start())
+	o.Poll("the due job to be accepted", func() bool {
+		groups := site.JSON[[]groupOutput](o.Site, "group list")
 		return len(groups) == 1 && groups[0].Lag == 1
 	})
 	o.killLeader("__consumer_offsets")
-	o.ok("config set group workers --unset share.delay.header")
+	o.Sluice("config set group workers --unset share.delay.header")
 	if err := command.Wait(); err != nil {
 		t.Fatalf("%v: %s", err, &stderr)
 	}

@@ -1,9 +1,6 @@
 package queues
 
 import (
-	"errors"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,10 +17,10 @@ const ackedBy = " -c retention.policy=acked -c retention.acked.groups="
 
 // awaitRounds returns after a single broker has run a complete retention round.
 func (o operator) awaitRounds(probe string) {
-	o.ok("topic create " + probe + ackedBy + probe)
+	o.Sluice("topic create " + probe + ackedBy + probe)
 	for i := range int64(2) {
-		o.ok("produce "+probe, "x")
-		o.ok("group seek " + probe + " --to end --topic " + probe)
+		o.Sluice("produce "+probe, "x")
+		o.Sluice("group seek " + probe + " --to end --topic " + probe)
 		o.awaitStart(probe, i+1)
 	}
 }
@@ -34,20 +31,20 @@ func (o operator) awaitRounds(probe string) {
 func TestAckedRetentionWithFailover(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t, 3)
-	o.ok("topic create jobs")
-	o.ok("produce jobs", jobNames(0, 100)...)
-	o.ok("topic alter jobs" + ackedBy + "audit,workers,typo")
+	o.Sluice("topic create jobs")
+	o.Sluice("produce jobs", jobNames(0, 100)...)
+	o.Sluice("topic alter jobs" + ackedBy + "audit,workers,typo")
 	o.prints("consume jobs -g audit -n 60", jobNames(0, 60)...)
-	o.ok("config set group workers share.auto.offset.reset=earliest")
+	o.Sluice("config set group workers share.auto.offset.reset=earliest")
 	o.prints("consume jobs --share -g workers -n 30", jobNames(0, 30)...)
 
 	o.fails("cluster health", 1, `group "typo" does not exist or has expired, which blocks acked retention of jobs/0`)
-	o.await("/readyz to name only the unknown group", func() bool {
-		notes := o.readiness()
+	o.Poll("/readyz to name only the unknown group", func() bool {
+		notes := o.GetAll("/readyz")
 		return strings.Contains(notes, `group "typo" blocks deletion from topic jobs`) && strings.Count(notes, "blocks") == 1
 	})
 	o.awaitStart("jobs", 0)
-	o.ok("topic alter jobs --subtract retention.acked.groups=typo")
+	o.Sluice("topic alter jobs --subtract retention.acked.groups=typo")
 	o.awaitStart("jobs", 30)
 
 	killed := o.killLeader("jobs")
@@ -56,12 +53,12 @@ func TestAckedRetentionWithFailover(t *testing.T) {
 	o.prints("consume jobs -g audit -e", jobNames(60, 100)...)
 	o.awaitStart("jobs", 100)
 	killed.Restart()
-	o.await("every replica to free its active segment", func() bool { return o.segmentBytes("jobs") == 0 })
+	o.Poll("every replica to free its active segment", func() bool { return o.segmentBytes("jobs") == 0 })
 
-	o.ok("group delete workers --yes")
-	o.ok("produce jobs", "late")
+	o.Sluice("group delete workers --yes")
+	o.Sluice("produce jobs", "late")
 	o.prints("consume jobs -g audit -e", "late")
-	o.await("the deleted group to block", func() bool { return strings.Contains(o.readiness(), `group "workers" blocks`) })
+	o.Poll("the deleted group to block", func() bool { return strings.Contains(o.GetAll("/readyz"), `group "workers" blocks`) })
 	o.awaitStart("jobs", 100)
 }
 
@@ -72,43 +69,43 @@ func TestQueueTopicsOnOneBroker(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t, 1, "log.retention.ms=1")
 	o.step("transactional offsets count once committed", func(o operator) {
-		o.ok("topic create in" + ackedBy + "eos")
-		o.ok("produce in", jobNames(0, 5)...)
-		o.ok("group seek eos --to 1 --topic in")
+		o.Sluice("topic create in" + ackedBy + "eos")
+		o.Sluice("produce in", jobNames(0, 5)...)
+		o.Sluice("group seek eos --to 1 --topic in")
 		o.awaitStart("in", 1)
-		cl := o.client(kgo.TransactionalID("eos"))
-		o.must(cl.BeginTransaction())
-		o.must(cl.ProduceSync(o.Context(), &kgo.Record{Topic: "in"}).FirstErr())
+		cl := o.Connect(kgo.TransactionalID("eos"))
+		o.Must(cl.BeginTransaction())
+		o.Must(cl.ProduceSync(o.Context(), &kgo.Record{Topic: "in"}).FirstErr())
 		o.commitInTransaction(cl, "eos", "in", 4)
 		o.awaitRounds("probe")
 		o.awaitStart("in", 1)
-		o.must(cl.EndTransaction(o.Context(), kgo.TryCommit))
+		o.Must(cl.EndTransaction(o.Context(), kgo.TryCommit))
 		o.awaitStart("in", 4)
-		o.ok("topic alter in -c retention.ms=1")
+		o.Sluice("topic alter in -c retention.ms=1")
 		o.awaitStart("in", 7)
 	})
 	o.step("a queue that is never empty frees its disk", func(o operator) {
-		o.ok("topic create busy" + ackedBy + "near")
-		cl := o.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+		o.Sluice("topic create busy" + ackedBy + "near")
+		cl := o.Connect(kgo.ProducerBatchCompression(kgo.NoCompression()))
 		for value := range slices.Chunk(make([]byte, 20<<20), 512<<10) {
-			o.must(cl.ProduceSync(o.Context(), &kgo.Record{Topic: "busy", Value: value}).FirstErr())
+			o.Must(cl.ProduceSync(o.Context(), &kgo.Record{Topic: "busy", Value: value}).FirstErr())
 		}
 		if size := o.segmentBytes("busy"); size < 20<<20 {
 			o.Fatalf("%d bytes on disk before consumption", size)
 		}
-		o.await("the large segment to be removed", func() bool {
-			o.must(cl.ProduceSync(o.Context(), &kgo.Record{Topic: "busy"}).FirstErr())
-			o.ok("group seek near --to -1 --topic busy")
+		o.Poll("the large segment to be removed", func() bool {
+			o.Must(cl.ProduceSync(o.Context(), &kgo.Record{Topic: "busy"}).FirstErr())
+			o.Sluice("group seek near --to -1 --topic busy")
 			return o.segmentBytes("busy") < 1<<20
 		})
 	})
 	o.step("strict order", func(o operator) {
-		o.ok("topic create ledger -c retention.ms=-1")
-		o.ok("produce ledger --acks 1", "before")
-		o.ok("topic alter ledger -c order.strict=true")
+		o.Sluice("topic create ledger -c retention.ms=-1")
+		o.Sluice("produce ledger --acks 1", "before")
+		o.Sluice("topic alter ledger -c order.strict=true")
 		o.fails("produce ledger --acks 1", 1, "idempotent")
 		o.fails("topic add-partitions ledger --total 2", 5, "order.strict=true")
-		o.ok("produce ledger", "after")
+		o.Sluice("produce ledger", "after")
 		o.prints("consume ledger -e", "before", "after")
 		o.fails("topic alter __consumer_offsets -c order.strict=true", 1, "Internal topic")
 	})
@@ -117,35 +114,23 @@ func TestQueueTopicsOnOneBroker(t *testing.T) {
 // commitInTransaction adds an offset of partition 0 to the open transaction, whose id is the group's.
 func (o operator) commitInTransaction(cl *kgo.Client, group, topic string, offset int64) {
 	id, epoch, err := cl.ProducerID(o.Context())
-	o.must(err)
+	o.Must(err)
 	topics, err := kadm.NewClient(cl).ListTopics(o.Context(), topic)
-	o.must(err)
+	o.Must(err)
 	resp, err := (&kmsg.TxnOffsetCommitRequest{
 		TransactionalID: group, Group: group, ProducerID: id, ProducerEpoch: epoch, Generation: -1,
 		Topics: []kmsg.TxnOffsetCommitRequestTopic{{
 			TopicID: topics[topic].ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset}},
 		}},
 	}).RequestWith(o.Context(), cl)
-	o.must(err)
-	o.must(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
-}
-
-// readiness returns the /readyz responses of all brokers.
-func (o operator) readiness() string {
-	var all strings.Builder
-	for _, b := range o.brokers {
-		resp, err := http.Get("http://" + b.HTTP() + "/readyz")
-		o.must(err)
-		_, err = io.Copy(&all, resp.Body)
-		o.must(errors.Join(err, resp.Body.Close()))
-	}
-	return all.String()
+	o.Must(err)
+	o.Must(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
 }
 
 func (o operator) segmentBytes(topic string) (total int64) {
-	for _, b := range o.brokers {
+	for _, b := range o.Brokers {
 		segments, err := filepath.Glob(filepath.Join(b.DataDir(), topic+"-0", "*.log"))
-		o.must(err)
+		o.Must(err)
 		for _, segment := range segments {
 			if info, err := os.Stat(segment); err == nil {
 				total += info.Size()

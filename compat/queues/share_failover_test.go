@@ -3,8 +3,6 @@ package queues
 import (
 	"context"
 	"fmt"
-	"io"
-	"net/http"
 	"strconv"
 	"strings"
 	"sync"
@@ -16,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 const (
@@ -62,7 +61,7 @@ func (w *workLog) work() (stop func()) {
 	ctx, cancel := context.WithCancel(w.Context())
 	var members sync.WaitGroup
 	for range 2 {
-		cl := w.client(kgo.ShareGroup(w.group), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(50*time.Millisecond),
+		cl := w.Connect(kgo.ShareGroup(w.group), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(50*time.Millisecond),
 			kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }))
 		members.Go(func() {
 			for ctx.Err() == nil {
@@ -86,15 +85,15 @@ func (w *workLog) configure(settings ...string) {
 		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value})
 	}
 	req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}
-	resp, err := req.RequestWith(w.Context(), w.client())
-	w.must(err)
-	w.must(kerr.ErrorForCode(resp.Resources[0].ErrorCode))
+	resp, err := req.RequestWith(w.Context(), w.Connect())
+	w.Must(err)
+	w.Must(kerr.ErrorForCode(resp.Resources[0].ErrorCode))
 }
 
 // awaitFinished waits until the durable start offsets add up to total.
 func (w *workLog) awaitFinished(total int) {
-	cl := w.client()
-	w.await(fmt.Sprintf("group %s to finish %d records", w.group, total), func() bool {
+	cl := w.Connect()
+	w.Poll(fmt.Sprintf("group %s to finish %d records", w.group, total), func() bool {
 		req := kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: w.group}}}
 		resp, err := req.RequestWith(w.Context(), cl)
 		if err != nil || len(resp.Groups[0].Topics) == 0 {
@@ -110,17 +109,10 @@ func (w *workLog) awaitFinished(total int) {
 
 // backlog adds up the group's metric over all brokers.
 func (w *workLog) backlog() (total int) {
-	for _, b := range w.brokers {
-		resp, err := http.Get("http://" + b.HTTP() + "/metrics")
-		w.must(err)
-		text, err := io.ReadAll(resp.Body)
-		w.must(err)
-		w.must(resp.Body.Close())
-		for line := range strings.Lines(string(text)) {
-			if strings.HasPrefix(line, `sluice_share_backlog_records{group="`+w.group) {
-				n, _ := strconv.Atoi(strings.Fields(line)[1])
-				total += n
-			}
+	for line := range strings.Lines(w.GetAll("/metrics")) {
+		if strings.HasPrefix(line, `sluice_share_backlog_records{group="`+w.group) {
+			n, _ := strconv.Atoi(strings.Fields(line)[1])
+			total += n
 		}
 	}
 	return total
@@ -134,7 +126,7 @@ func (o operator) produceNumbers(from, to int) {
 			Headers: []kgo.RecordHeader{{Key: "at", Value: fmt.Append(nil, time.Now().UnixMilli()+int64(n%5*200))}},
 		})
 	}
-	o.must(o.client(kgo.ProducerBatchMaxBytes(4096)).ProduceSync(o.Context(), records...).FirstErr())
+	o.Must(o.Connect(kgo.ProducerBatchMaxBytes(4096)).ProduceSync(o.Context(), records...).FirstErr())
 }
 
 func TestShareGroupsSurviveKills(t *testing.T) {
@@ -146,35 +138,35 @@ func TestShareGroupsSurviveKills(t *testing.T) {
 	plain.configure()
 	keyed.configure("share.order=key", "share.delay.header=at", "share.release.backoff.ms=20",
 		"errors.deadletterqueue.topic.name=dlq.jobs", "errors.deadletterqueue.copy.record.enable=true")
-	o.ok("topic create jobs")
+	o.Sluice("topic create jobs")
 	stops, total := []func(){plain.work(), keyed.work()}, 0
-	for _, b := range o.brokers {
+	for _, b := range o.Brokers {
 		o.produceNumbers(total, total+failoverRound)
-		o.await("records before the kill", func() bool { return keyed.count() > total })
+		o.Poll("records before the kill", func() bool { return keyed.count() > total })
 		b.Kill()
 		total += failoverRound
-		o.await("all records with one broker down", func() bool { return plain.count() == total && keyed.count() == total })
+		o.Poll("all records with one broker down", func() bool { return plain.count() == total && keyed.count() == total })
 		b.Restart()
 	}
 	for i, w := range []*workLog{plain, keyed} {
 		w.awaitFinished(total)
 		stops[i]()
 	}
-	for _, b := range o.brokers {
+	for _, b := range o.Brokers {
 		b.Kill()
 	}
-	cluster.StartAll(t, o.brokers)
+	cluster.StartAll(t, o.Brokers)
 	o.produceNumbers(total, total+failoverKeys)
-	o.await("the backlog metric without consumers", func() bool { return plain.backlog() == failoverKeys })
+	o.Poll("the backlog metric without consumers", func() bool { return plain.backlog() == failoverKeys })
 	clear(plain.seen)
 	plain.work()
 	if plain.awaitFinished(total + failoverKeys); plain.count() != failoverKeys {
 		t.Errorf("got %d records after the restart, want only the %d new ones", plain.count(), failoverKeys)
 	}
-	letters, reader := map[int]bool{}, o.client(kgo.ConsumeTopics("dlq.jobs"))
-	ctx, cancel := context.WithTimeout(t.Context(), operatorPatience)
+	letters, reader := map[int]bool{}, o.Connect(kgo.ConsumeTopics("dlq.jobs"))
+	ctx, cancel := context.WithTimeout(t.Context(), site.Patience)
 	defer cancel()
-	for ; len(letters) <= total/failoverPoison; o.must(ctx.Err()) {
+	for ; len(letters) <= total/failoverPoison; o.Must(ctx.Err()) {
 		for _, r := range reader.PollFetches(ctx).Records() {
 			n, err := strconv.Atoi(string(r.Value))
 			if letters[n] = true; err != nil || n%failoverPoison != 0 {

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
 
@@ -58,18 +59,18 @@ func loadTopics(c *client, n int) {
 	for part := range slices.Chunk(names, 500) {
 		c.createTopics(1, part...)
 	}
-	check(c.t, c.ProduceSync(c.ctx, records...).FirstErr())
+	site.Must(c.t, c.ProduceSync(c.ctx, records...).FirstErr())
 }
 
 func loadRecords(c *client, size int) {
 	for i := range 5 {
-		check(c.t, c.ProduceSync(c.ctx, &kgo.Record{Topic: topic, Key: key(i), Value: randomBytes(byte(i), size)}).FirstErr())
+		site.Must(c.t, c.ProduceSync(c.ctx, &kgo.Record{Topic: topic, Key: key(i), Value: randomBytes(byte(i), size)}).FirstErr())
 	}
 }
 
 func (w workload) run(b *testing.B, size int) {
 	address := cluster.FreeAddress(b)
-	broker := cluster.Start(b, cluster.Options{ReadyWithin: patience, Overrides: []string{
+	broker := cluster.Start(b, cluster.Options{ReadyWithin: site.Patience, Overrides: []string{
 		"sluice.http.listeners=" + address,
 		"sluice.metrics.partitions=100000", // both sizes export the same series per partition
 	}})
@@ -80,18 +81,18 @@ func (w workload) run(b *testing.B, size int) {
 
 	// The kill comes first: a clean stop writes snapshots that would spare it the replay.
 	b.Run("start-after-kill", func(b *testing.B) { measureStart(b, broker, address, broker.Kill) })
-	b.Run("start-after-stop", func(b *testing.B) { measureStart(b, broker, address, func() { check(b, broker.Stop()) }) })
+	b.Run("start-after-stop", func(b *testing.B) { measureStart(b, broker, address, func() { site.Must(b, broker.Stop()) }) })
 	b.Run("lookup", func(b *testing.B) {
 		finder := ask.New(connect(b, []*cluster.Broker{broker}))
 		measureRequest(b, broker, func() {
 			_, err := finder.Latest(b.Context(), topic, key(0))
-			check(b, err)
+			site.Must(b, err)
 		})
 	})
 	b.Run("metrics", func(b *testing.B) {
 		measureRequest(b, broker, func() {
-			text, err := httpGet(address, "/metrics")
-			check(b, err)
+			text, err := site.Get(address, "/metrics")
+			site.Must(b, err)
 			if n := strings.Count(text, "\n"+w.series); w.series != "" && n < size {
 				b.Fatalf("%d series of %s, want %d", n, w.series, size)
 			}
@@ -106,9 +107,9 @@ func measureStart(b *testing.B, broker *cluster.Broker, address string, stop fun
 		b.StopTimer()
 		stop()
 		b.StartTimer()
-		check(b, broker.TryRestart())
-		eventually(b, func() error {
-			_, err := httpGet(address, "/readyz")
+		site.Must(b, broker.TryRestart())
+		site.Eventually(b, func() error {
+			_, err := site.Get(address, "/readyz")
 			return err
 		})
 		cpu += cpuTime(b, broker)
@@ -119,7 +120,7 @@ func measureStart(b *testing.B, broker *cluster.Broker, address string, stop fun
 // measureRequest measures a request after one warm-up call, once the broker's background work has ended.
 func measureRequest(b *testing.B, broker *cluster.Broker, request func()) {
 	request()
-	eventually(b, func() error {
+	site.Eventually(b, func() error {
 		before := cpuTime(b, broker)
 		time.Sleep(200 * time.Millisecond)
 		if used := cpuTime(b, broker) - before; used > 5*time.Millisecond {
@@ -138,18 +139,18 @@ func measureRequest(b *testing.B, broker *cluster.Broker, request func()) {
 func cpuTime(b *testing.B, broker *cluster.Broker) time.Duration {
 	id := ^int32(broker.PID())<<3 | 2 // the clock id that clock_getcpuclockid(3) returns on Linux
 	var used unix.Timespec
-	check(b, unix.ClockGettime(id, &used))
+	site.Must(b, unix.ClockGettime(id, &used))
 	return time.Duration(used.Nano())
 }
 
 // report adds the broker's CPU time per operation and its peak resident memory since it last started.
 func report(b *testing.B, broker *cluster.Broker, cpu time.Duration) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", broker.PID()))
-	check(b, err)
+	site.Must(b, err)
 	_, peak, _ := strings.Cut(string(status), "VmHWM:")
 	var kib float64
 	_, err = fmt.Sscan(peak, &kib)
-	check(b, err)
+	site.Must(b, err)
 	b.ReportMetric(1000*cpu.Seconds()/float64(b.N), "cpu-ms/op")
 	b.ReportMetric(kib/1024, "peak-MiB")
 }

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"net/http"
 	"os"
 	"sync"
 	"testing"
@@ -18,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
@@ -25,10 +24,7 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }
 
-const (
-	topic    = "events"
-	patience = 2 * time.Minute
-)
+const topic = "events"
 
 // client is a franz-go client that accepts large records.
 type client struct {
@@ -40,39 +36,14 @@ type client struct {
 
 func connect(t testing.TB, brokers []*cluster.Broker, opts ...kgo.Opt) *client {
 	t.Helper()
-	var seeds []string
-	for _, b := range brokers {
-		seeds = append(seeds, b.Address())
-	}
-	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(seeds...), kgo.MaxVersions(ask.Versions()),
+	c := site.Of(t, brokers...).Connect(append(opts, kgo.MaxVersions(ask.Versions()),
 		kgo.ProducerBatchMaxBytes(32<<20), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.MetadataMinAge(50*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }))...)
-	check(t, err)
-	t.Cleanup(c.Close)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }))...)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*site.Patience)
 	t.Cleanup(cancel)
 	admin := kadm.NewClient(c)
-	admin.SetTimeoutMillis(int32(patience.Milliseconds()))
+	admin.SetTimeoutMillis(int32(site.Patience.Milliseconds()))
 	return &client{c, admin, t, ctx}
-}
-
-func check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// eventually retries until try succeeds.
-func eventually(t testing.TB, try func() error) {
-	t.Helper()
-	deadline := time.Now().Add(patience)
-	for err := try(); err != nil; err = try() {
-		if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
 }
 
 // inParallel calls do for each number below n, with enough concurrency for requests to share disk syncs.
@@ -88,7 +59,7 @@ func inParallel(t testing.TB, n int, do func(i int) error) {
 		})
 	}
 	workers.Wait()
-	check(t, errors.Join(errs...))
+	site.Must(t, errors.Join(errs...))
 }
 
 func key(i int) []byte { return fmt.Appendf(nil, "key-%d", i) }
@@ -99,25 +70,12 @@ func randomBytes(seed byte, size int) []byte {
 	return b
 }
 
-func httpGet(address, path string) (string, error) {
-	resp, err := http.Get("http://" + address + path)
-	if err != nil {
-		return "", err
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
-	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("GET %s: %s: %s", path, resp.Status, body)
-	}
-	return string(body), err
-}
-
 // createTopics creates topics with one partition and a key index.
 func (c *client) createTopics(replicas int16, names ...string) {
 	c.t.Helper()
 	settings := map[string]*string{"index.keys": kadm.StringPtr("key"), "max.message.bytes": kadm.StringPtr("25000000")}
 	created, err := c.admin.CreateTopics(c.ctx, 1, replicas, settings, names...)
-	check(c.t, errors.Join(err, created.Error()))
+	site.Must(c.t, errors.Join(err, created.Error()))
 }
 
 // route is the destination of requests for partition 0 of a topic.
@@ -128,7 +86,7 @@ type route struct {
 
 func (c *client) route(name string) (r route) {
 	c.t.Helper()
-	eventually(c.t, func() error {
+	site.Eventually(c.t, func() error {
 		topics, err := c.admin.ListTopicsWithInternal(c.ctx, name)
 		p, ok := topics[name].Partitions[0]
 		if !ok || p.Leader < 0 {
@@ -177,7 +135,7 @@ func loadGroups(c *client, n int) {
 	for i := range n {
 		records = append(records, &kgo.Record{Topic: topic, Key: key(i), Value: key(i)})
 		if len(records) == batchRecords || i == n-1 {
-			check(c.t, c.ProduceSync(c.ctx, records...).FirstErr())
+			site.Must(c.t, c.ProduceSync(c.ctx, records...).FirstErr())
 			records = nil
 		}
 	}
@@ -194,6 +152,6 @@ func loadGroups(c *client, n int) {
 		}
 		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 	}
-	eventually(c.t, func() error { return commit(0) })
+	site.Eventually(c.t, func() error { return commit(0) })
 	inParallel(c.t, n, commit)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
 
@@ -23,10 +24,9 @@ const offsetsTopic = "__consumer_offsets"
 func startCluster(t *testing.T, overrides ...string) ([]*cluster.Broker, *client) {
 	t.Helper()
 	t.Parallel()
-	brokers := cluster.StartSeveral(t, 3, cluster.Options{ReadyWithin: patience, Overrides: append(overrides,
-		"offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0")})
+	brokers := site.Start(t, 3, append(overrides, "offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0")...).Brokers
 	c := connect(t, brokers)
-	eventually(t, func() error {
+	site.Eventually(t, func() error {
 		listed, err := c.admin.ListBrokers(c.ctx)
 		if len(listed) != len(brokers) {
 			return errors.Join(fmt.Errorf("%d brokers are registered", len(listed)), err)
@@ -40,7 +40,7 @@ func startCluster(t *testing.T, overrides ...string) ([]*cluster.Broker, *client
 func expectError(t *testing.T, want *kerr.Error, try func() error) {
 	t.Helper()
 	var err error
-	eventually(t, func() error {
+	site.Eventually(t, func() error {
 		if err = try(); kerr.IsRetriable(err) || kgo.IsRetryableBrokerErr(err) {
 			return err
 		}
@@ -53,7 +53,7 @@ func expectError(t *testing.T, want *kerr.Error, try func() error) {
 
 func (c *client) setClusterDefault(name, value string) {
 	c.t.Helper()
-	eventually(c.t, func() error {
+	site.Eventually(c.t, func() error {
 		resp, err := c.admin.AlterBrokerConfigs(c.ctx, []kadm.AlterConfig{{Name: name, Value: &value}})
 		if err != nil {
 			return err
@@ -68,7 +68,7 @@ func TestLargeRecordsSurviveFailover(t *testing.T) {
 	var values [][]byte
 	produce := func() {
 		record := &kgo.Record{Topic: topic, Key: key(len(values)), Value: randomBytes(byte(len(values)), 20_000_000)}
-		check(t, c.ProduceSync(c.ctx, record).FirstErr())
+		site.Must(t, c.ProduceSync(c.ctx, record).FirstErr())
 		values = append(values, record.Value)
 	}
 	produce()
@@ -84,13 +84,13 @@ func TestLargeRecordsSurviveFailover(t *testing.T) {
 	var got [][]byte
 	for len(got) < len(values) {
 		consumer.PollFetches(c.ctx).EachRecord(func(r *kgo.Record) { got = append(got, r.Value) })
-		check(t, c.ctx.Err())
+		site.Must(t, c.ctx.Err())
 	}
 	if !slices.EqualFunc(got, values, bytes.Equal) {
 		t.Errorf("the %d consumed records differ from the %d produced", len(got), len(values))
 	}
 	for _, i := range []int{first, (first + 2) % 3} { // one of them forwards the lookup to the leader
-		eventually(t, func() error {
+		site.Eventually(t, func() error {
 			found, err := ask.New(c.Broker(i+1)).Latest(c.ctx, topic, key(1))
 			if err == nil && !bytes.Equal(found.Value, values[1]) {
 				t.Errorf("lookup on broker %d returned a different value", i+1)
@@ -132,12 +132,12 @@ func TestLargeGroupSurvivesFailover(t *testing.T) {
 		t.Error("no broker logged which setting to raise")
 	}
 	c.setClusterDefault("message.max.bytes", "11000000")
-	eventually(t, func() error { return c.formGroup(payload) })
+	site.Eventually(t, func() error { return c.formGroup(payload) })
 
 	c.setClusterDefault("message.max.bytes", "1000000") // replay must accept the record regardless
 	brokers[c.route(offsetsTopic).leader-1].Kill()
 	var group kmsg.DescribeGroupsResponseGroup
-	eventually(t, func() error {
+	site.Eventually(t, func() error {
 		// For this request franz-go keeps its cached coordinator after a failed dial.
 		fresh := connect(t, brokers)
 		defer fresh.Close()
@@ -162,14 +162,14 @@ func TestProducerLimitKeepsIdempotenceThroughFailover(t *testing.T) {
 	c.createTopics(3, topic)
 	ids := make([]int64, limit+1)
 	for i := range ids {
-		eventually(t, func() (err error) {
+		site.Eventually(t, func() (err error) {
 			ids[i], err = c.newProducerID()
 			return err
 		})
 	}
 	produceFirstBatches := func(producers int) {
 		for i, id := range ids[:producers] {
-			eventually(t, func() error {
+			site.Eventually(t, func() error {
 				offset, err := c.produceAs(c.route(topic), id, key(i))
 				if err == nil && offset != int64(i) {
 					t.Fatalf("the batch of producer %d is at offset %d", i, offset)
@@ -198,11 +198,11 @@ func TestLagOfManyGroupsOnAnotherBroker(t *testing.T) {
 		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{int32(c.route(offsetsTopic).leader%3 + 1)}}},
 	}}
 	_, err := create.RequestWith(c.ctx, c)
-	check(t, err)
+	site.Must(t, err)
 	loadGroups(c, groups)
-	eventually(t, func() error {
-		text, err := httpGet(brokers[c.route(offsetsTopic).leader-1].HTTP(), "/metrics")
-		check(t, err)
+	site.Eventually(t, func() error {
+		text, err := site.Get(brokers[c.route(offsetsTopic).leader-1].HTTP(), "/metrics")
+		site.Must(t, err)
 		if n := strings.Count(text, "\nkafka_consumergroup_lag{"); n != groups {
 			return fmt.Errorf("%d of %d groups have a lag", n, groups)
 		}
@@ -229,7 +229,7 @@ func TestOffsetFetchBoundsRepeatedPartitions(t *testing.T) {
 	req.Groups = append(slices.Repeat([]kmsg.OffsetFetchRequestGroup{{Group: "group-0", MemberEpoch: -1, Topics: topics}}, 20),
 		kmsg.OffsetFetchRequestGroup{Group: "group-1", MemberEpoch: -1, Topics: topics})
 	resp, err := req.RequestWith(c.ctx, c.Broker(1))
-	check(t, err)
+	site.Must(t, err)
 	byOffset := make(map[int64]int)
 	for _, g := range resp.Groups {
 		for _, entry := range g.Topics {

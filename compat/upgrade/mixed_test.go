@@ -10,11 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 // joiner creates a broker with an empty directory that joins through seed.
 func joiner(t *testing.T, id int, binary string, seed *cluster.Broker) *cluster.Broker {
-	return cluster.New(t, cluster.Options{Binary: binary, ReadyWithin: patience, Overrides: []string{
+	return cluster.New(t, cluster.Options{Binary: binary, ReadyWithin: site.Patience, Overrides: []string{
 		fmt.Sprint("node.id=", id), "sluice.peer.listener=" + cluster.FreeAddress(t), "sluice.seeds=" + seed.Peer(),
 		"sluice.http.listeners=",
 	}})
@@ -26,7 +27,7 @@ func TestNewClusterRejectsPreviousRelease(t *testing.T) {
 	current := cluster.Binary(t)
 	f := startFleet(t, current, current, current)
 	f.wantLevel(newest)
-	b := joiner(t, 4, cluster.ReleasedBinary(t), f.brokers[1])
+	b := joiner(t, 4, cluster.ReleasedBinary(t), f.Brokers[1])
 	wantExit(t, b, fmt.Sprintf("does not support finalized version %d of sluice.version", newest))
 	b.SetBinary(current)
 	b.Restart()
@@ -40,11 +41,11 @@ func TestMixedBootstrap(t *testing.T) {
 	previous, current := cluster.ReleasedBinary(t), cluster.Binary(t)
 	f := startFleet(t, current, current, previous)
 	f.wantBlocked("broker 3 runs an older release")
-	joiner(t, 4, current, f.brokers[2]).Restart()
-	late := joiner(t, 5, previous, f.brokers[0])
+	joiner(t, 4, current, f.Brokers[2]).Restart()
+	late := joiner(t, 5, previous, f.Brokers[0])
 	late.Restart()
-	f.replace(f.brokers[2], current, false)
-	must(t, late.Stop())
+	f.replace(f.Brokers[2], current, false)
+	site.Must(t, late.Stop())
 	f.wantBlocked("broker 5 runs an older release and is offline")
 	late.SetBinary(current)
 	late.Restart()
@@ -57,16 +58,16 @@ func TestPreviousReleaseMissedFinalization(t *testing.T) {
 	t.Parallel()
 	current := cluster.Binary(t)
 	f := startFleet(t, current, current, current)
-	b := f.brokers[2]
-	must(t, b.Stop())
-	must(t, os.WriteFile(filepath.Join(b.DataDir(), "sluice.format"), []byte("version: 1\n"), 0o600))
+	b := f.Brokers[2]
+	site.Must(t, b.Stop())
+	site.Must(t, os.WriteFile(filepath.Join(b.DataDir(), "sluice.format"), []byte("version: 1\n"), 0o600))
 	b.SetBinary(cluster.ReleasedBinary(t))
-	must(t, b.Launch())
-	awaitOutput(t, b, "the versions of the peer protocol have nothing in common")
-	if httpOK(b, "/readyz") == nil {
+	site.Must(t, b.Launch())
+	site.AwaitOutput(t, b, "the versions of the peer protocol have nothing in common")
+	if _, err := site.Get(b.HTTP(), "/readyz"); err == nil {
 		t.Fatal("the previous release is ready in a finalized cluster")
 	}
-	must(t, f.createTopic("unaffected", 1))
+	site.Must(t, f.createTopic("unaffected", 1))
 	b.Kill()
 	b.SetBinary(current)
 	b.Restart()
@@ -82,9 +83,9 @@ func TestMarkerInMetadataLog(t *testing.T) {
 	previous := cluster.ReleasedBinary(t)
 	f := startFleet(t, previous, previous, previous)
 	w := startWorkload(f)
-	cl := f.client()
-	eventually(t, func() error {
-		for id := 1; id <= len(f.brokers); id++ { // only the active controller accepts it
+	cl := f.Connect()
+	site.Eventually(t, func() error {
+		for id := 1; id <= len(f.Brokers); id++ { // only the active controller accepts it
 			req := kmsg.NewPtrWriteTxnMarkersRequest()
 			req.Markers = []kmsg.WriteTxnMarkersRequestMarker{{ProducerID: 77, Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{
 				{Topic: "__cluster_metadata", Partitions: []int32{0}},
@@ -94,21 +95,21 @@ func TestMarkerInMetadataLog(t *testing.T) {
 				return err
 			}
 		}
-		return fmt.Errorf("none of %d brokers accepted the marker", len(f.brokers))
+		return fmt.Errorf("none of %d brokers accepted the marker", len(f.Brokers))
 	})
-	for _, b := range f.brokers {
-		awaitOutput(t, b, "metadata log cannot be applied")
+	for _, b := range f.Brokers {
+		site.AwaitOutput(t, b, "metadata log cannot be applied")
 	}
 	for _, topic := range []string{"after-recovery", "after-restart"} {
-		for _, b := range f.brokers {
+		for _, b := range f.Brokers {
 			b.Kill()
 			b.SetBinary(cluster.Binary(t))
 		}
 		f.startAll()
-		must(t, f.createTopic(topic, 1))
+		site.Must(t, f.createTopic(topic, 1))
 		w.checkpoint()
 	}
-	topics, err := kadm.NewClient(f.client()).ListTopics(t.Context())
+	topics, err := kadm.NewClient(f.Connect()).ListTopics(t.Context())
 	if err != nil || !topics.Has("after-recovery") {
 		t.Fatalf("topics %v: %v", topics.Names(), err)
 	}

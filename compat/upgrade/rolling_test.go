@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 // TestRollingUpgrade upgrades three brokers under load, rolls them back, upgrades again and finalizes. One
@@ -21,12 +22,12 @@ func TestRollingUpgrade(t *testing.T) {
 	w := startWorkload(f)
 	f.wantBlocked("no online broker supports a feature level above 1")
 	for round, binary := range []string{current, previous, current} {
-		for i, b := range f.brokers {
+		for i, b := range f.Brokers {
 			t.Logf("round %d: restarting broker %d", round+1, i+1)
 			f.replace(b, binary, i == round)
 			w.checkpoint()
-			must(t, f.createTopic(fmt.Sprintf("round-%d-%d", round, i), 1))
-			switch last := i == len(f.brokers)-1; {
+			site.Must(t, f.createTopic(fmt.Sprintf("round-%d-%d", round, i), 1))
+			switch last := i == len(f.Brokers)-1; {
 			case last && binary == current:
 				f.wantLevel(1)
 			case binary == current:
@@ -36,30 +37,30 @@ func TestRollingUpgrade(t *testing.T) {
 			}
 		}
 	}
-	must(t, f.brokers[1].Stop())
+	site.Must(t, f.Brokers[1].Stop())
 	f.wantBlocked("broker 2 is offline")
-	f.brokers[1].Restart()
-	f.awaitHTTP(f.brokers[1], "/readyz")
+	f.Brokers[1].Restart()
+	f.awaitHTTP(f.Brokers[1], "/readyz")
 	f.wantQueuesRejected()
 	f.finalize()
 	f.wantQueuesWorking()
 	w.checkpoint()
-	f.wantRollbackRejected(f.brokers[0])
+	f.wantRollbackRejected(f.Brokers[0])
 	w.checkpoint()
-	f.replaceDisk(f.brokers[1])
+	f.replaceDisk(f.Brokers[1])
 	w.checkpoint()
 	w.finish()
 }
 
 // replaceDisk checks that a broker whose last start preceded the finalization can rejoin with an empty directory.
 func (f *fleet) replaceDisk(b *cluster.Broker) {
-	f.t.Helper()
+	f.T.Helper()
 	f.awaitHTTP(b, "/api/v1/safe-to-restart")
 	b.Kill()
-	must(f.t, os.RemoveAll(b.DataDir()))
+	f.Must(os.RemoveAll(b.DataDir()))
 	b.Restart()
 	f.awaitHTTP(b, "/readyz")
-	f.awaitHTTP(f.brokers[0], "/api/v1/safe-to-restart")
+	f.awaitHTTP(f.Brokers[0], "/api/v1/safe-to-restart")
 }
 
 // TestSingleBroker takes one data directory through the same steps, with a clean stop and a crash in each
@@ -70,13 +71,13 @@ func TestSingleBroker(t *testing.T) {
 	f := startFleet(t, previous)
 	w := startWorkload(f)
 	for i, binary := range []string{current, previous, current, previous, current} {
-		f.replace(f.brokers[0], binary, i == 2 || i == 3)
+		f.replace(f.Brokers[0], binary, i == 2 || i == 3)
 		w.checkpoint()
 	}
 	f.wantQueuesRejected()
 	f.finalize()
 	f.wantQueuesWorking()
-	f.wantRollbackRejected(f.brokers[0])
+	f.wantRollbackRejected(f.Brokers[0])
 	w.checkpoint()
 	w.finish()
 }
@@ -84,25 +85,25 @@ func TestSingleBroker(t *testing.T) {
 // wantRollbackRejected checks that the previous release exits on a finalized data directory and changes
 // no file. It then starts the current release again.
 func (f *fleet) wantRollbackRejected(b *cluster.Broker) {
-	f.t.Helper()
+	f.T.Helper()
 	f.awaitHTTP(b, "/api/v1/safe-to-restart")
-	must(f.t, b.Stop())
-	before := digests(f.t, b.DataDir())
-	b.SetBinary(cluster.ReleasedBinary(f.t))
-	wantExit(f.t, b, "written by a newer release")
-	if after := digests(f.t, b.DataDir()); !maps.Equal(before, after) {
-		f.t.Fatalf("the previous release changed the data directory:\n%v\n%v", before, after)
+	f.Must(b.Stop())
+	before := digests(f.T, b.DataDir())
+	b.SetBinary(cluster.ReleasedBinary(f.T))
+	wantExit(f.T, b, "written by a newer release")
+	if after := digests(f.T, b.DataDir()); !maps.Equal(before, after) {
+		f.T.Fatalf("the previous release changed the data directory:\n%v\n%v", before, after)
 	}
-	b.SetBinary(cluster.Binary(f.t))
+	b.SetBinary(cluster.Binary(f.T))
 	b.Restart()
 	f.awaitHTTP(b, "/readyz")
 	f.wantLevel(newest)
 }
 
-func digests(t *testing.T, dir string) map[string]string {
+func digests(t testing.TB, dir string) map[string]string {
 	t.Helper()
 	sums := map[string]string{}
-	must(t, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+	site.Must(t, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() || entry.Name() == "LOCK" {
 			return err
 		}

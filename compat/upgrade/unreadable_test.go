@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 // binaryWithoutViews builds the current source without the record type for views. It stands for a release
@@ -21,12 +22,12 @@ func binaryWithoutViews(t *testing.T) string {
 	t.Helper()
 	dir, original := t.TempDir(), filepath.Join(cluster.Root(), "controller", "meta", "record.go")
 	source, err := os.ReadFile(original)
-	must(t, err)
+	site.Must(t, err)
 	patched, overlay, binary := filepath.Join(dir, "record.go"), filepath.Join(dir, "overlay.json"), filepath.Join(dir, "sluice")
-	must(t, os.WriteFile(patched, bytes.ReplaceAll(source, []byte(`"VIEW_RECORD"`), []byte(`"OTHER_RECORD"`)), 0o600))
+	site.Must(t, os.WriteFile(patched, bytes.ReplaceAll(source, []byte(`"VIEW_RECORD"`), []byte(`"OTHER_RECORD"`)), 0o600))
 	replacements, err := json.Marshal(map[string]map[string]string{"Replace": {original: patched}})
-	must(t, err)
-	must(t, os.WriteFile(overlay, replacements, 0o600))
+	site.Must(t, err)
+	site.Must(t, os.WriteFile(overlay, replacements, 0o600))
 	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-overlay", overlay, "-o", binary, "./cmd/sluice")
 	build.Dir, build.Env = cluster.Root(), append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
@@ -42,16 +43,16 @@ func TestUnreadableMetadata(t *testing.T) {
 	const reason = `"VIEW_RECORD": written by a newer release`
 	limited, current := binaryWithoutViews(t), cluster.Binary(t)
 	f := startFleet(t, current, current, current)
-	b := joiner(t, 4, limited, f.brokers[0])
+	b := joiner(t, 4, limited, f.Brokers[0])
 	b.Restart()
-	must(t, f.createTopic("source", 4))
-	must(t, f.createTopic("view", -1, "view.source=source", "view.filter=key = 'a'"))
-	awaitOutput(t, b, reason)
+	site.Must(t, f.createTopic("source", 4))
+	site.Must(t, f.createTopic("view", -1, "view.source=source", "view.filter=key = 'a'"))
+	site.AwaitOutput(t, b, reason)
 	if err := b.Wait(); err == nil {
 		t.Fatal("the broker exited with status 0")
 	}
-	cl := f.client()
-	eventually(t, func() error {
+	cl := f.Connect()
+	site.Eventually(t, func() error {
 		req := kmsg.NewPtrDescribeClusterRequest()
 		req.IncludeFencedBrokers = true
 		resp, err := req.RequestWith(t.Context(), cl.Broker(1))
@@ -61,7 +62,7 @@ func TestUnreadableMetadata(t *testing.T) {
 		}
 		return err
 	})
-	must(t, f.createTopic("later", 1))
+	site.Must(t, f.createTopic("later", 1))
 	wantExit(t, b, reason)
 	b.SetBinary(current)
 	b.Restart()
