@@ -88,22 +88,3 @@ func TestRulesAtEveryByte(t *testing.T) {
 	}
 	run.Report(t, "%d power cuts, one at each byte of what was not synced", cuts)
 }
-
-// TestRulesNeededAtBytes counts at how many bytes a rule is needed. Those that are not here rest on
-// what two crashes do, which TestRulesNeeded has.
-func TestRulesNeededAtBytes(t *testing.T) {
-	if !soaking() {
-		t.Skip("counted by make soak")
-	}
-	for _, c := range offRules {
-		t.Run(c.name, func(t *testing.T) {
-			run := tier.Of(t, 2, 0)
-			cuts, failed := 0, 0
-			for seed := range run.Seeds() {
-				n, errs := byteRun(seed, c.off, t)
-				cuts, failed = cuts+n, failed+len(errs)
-			}
-			run.Report(t, "without %s %d of %d power cuts fail", c.name, failed, cuts)
-		})
-	}
-}
