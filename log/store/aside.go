@@ -48,10 +48,19 @@ func (a *aside) take(id kafkaproto.PartitionID, all bool) []string {
 
 // setAside keeps the directory of a log that was deleted; false when that fails.
 func (s *Store) setAside(d deletion) bool {
-	dir := strings.TrimSuffix(d.gone, deleteSuffix) + damagedSuffix
+	suffix := damagedSuffix
+	if s.hasDiverged(d.gone) {
+		suffix = lostSuffix
+	}
+	dir := strings.TrimSuffix(d.gone, deleteSuffix) + suffix
 	if err := s.fs.Rename(d.gone, dir); err != nil {
 		s.log.Warn("failed to set a corrupt replica's data aside; deleting it instead", "partition", d.log.tp.String(), "error", err)
 		return false
+	}
+	if suffix == lostSuffix {
+		s.log.Warn("kept a replica with committed records that its leader lacks; delete the directory if you do not need it",
+			"partition", d.log.tp.String(), "directory", dir)
+		return true
 	}
 	s.log.Info("keeping a corrupt replica's data until the replica is rebuilt", "partition", d.log.tp.String(), "directory", dir)
 	s.aside.add(d.log.id, dir)

@@ -294,7 +294,7 @@ func (r *replicated) stepAll(after *after) {
 	}
 	for i := range s.msgs {
 		r.noteResponse(&s.msgs[i].Raft)
-		if r.stopIfRolledBack(&s.msgs[i].Raft, after) {
+		if r.stopIfRolledBack(&s.msgs[i].Raft, after) || r.stopIfDiverged(&s.msgs[i].Raft, after) {
 			return
 		}
 		r.hearOf(s.msgs[i].Raft.From)
