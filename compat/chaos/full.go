@@ -8,13 +8,16 @@ import (
 	"time"
 )
 
+// fillerFile takes up the free space of a full disk.
+const fillerFile = "filler"
+
 // fullDisk is F15: a file takes all the room that a broker's disk has, and goes again.
 func (w *world) fullDisk() fault {
 	if !w.disks {
 		return w.kill()
 	}
 	one := w.some(1)[0]
-	name := filepath.Join(w.brokers[one].DataDir(), "ballast")
+	name := filepath.Join(w.brokers[one].DataDir(), fillerFile)
 	if err := fill(name); err != nil {
 		w.t.Errorf("fill the disk of %d: %v", one, err)
 	}

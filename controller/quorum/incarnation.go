@@ -110,6 +110,15 @@ func (in *incarnation) write(fsys vfs.FS, dir string) error {
 	return vfs.WriteFileAtomic(fsys, path.Join(dir, incarnationFile), append(data, '\n'))
 }
 
+// save is write for a running broker, which may use the store's ballast on a full disk.
+func (in *incarnation) save(o Options) error {
+	write := func() error { return in.write(o.FS, o.Dir) }
+	if o.Store == nil {
+		return write()
+	}
+	return o.Store.WithBallast(write)
+}
+
 // retire chooses the next directory id. It does not write the file.
 func (in *incarnation) retire(random io.Reader, reason string, metadataOnly bool) error {
 	id, err := kafkaproto.NewTopicID(random)
@@ -133,7 +142,7 @@ func (in *incarnation) stateLost(o Options, cause error, metadataOnly bool) erro
 		err = in.retire(o.Random, cause.Error(), metadataOnly)
 	}
 	if err == nil {
-		err = in.write(o.FS, o.Dir)
+		err = in.save(o)
 	}
 	if err != nil {
 		return errors.Join(cause, err)
@@ -157,7 +166,7 @@ func PrepareReplica(o Options, m Membership) error {
 			return err
 		}
 		in.Retired, in.History = nil, runHistory{}
-		return in.write(o.FS, o.Dir)
+		return in.save(o)
 	}
 	l, err := o.Store.OpenLog(id, tp, logConfig(o.Config.Broker().Metadata))
 	if err != nil {

@@ -53,7 +53,7 @@ func MetadataPartition() (kafkaproto.PartitionID, kafkaproto.TopicPartition) {
 func logConfig(m config.Metadata) store.Config {
 	return store.Config{
 		SegmentBytes: m.SegmentBytes, SegmentAge: m.SegmentAge, RetentionBytes: -1, RetentionAge: -1,
-		Delete: true, Strict: true, Internal: true, MaxMessageBytes: maxBatch,
+		Delete: true, Strict: true, Internal: true, Essential: true, MaxMessageBytes: maxBatch,
 	}
 }
 

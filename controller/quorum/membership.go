@@ -141,9 +141,17 @@ func (f membershipForm) write(fsys vfs.FS, dir string) error {
 	f.Version = 1
 	data, err := json.MarshalIndent(f, "", " ")
 	if err == nil {
-		err = vfs.WriteFileAtomic(fsys, path.Join(dir, membershipFile), append(data, '\n'))
+		err = writeIfChanged(fsys, path.Join(dir, membershipFile), append(data, '\n'))
 	}
 	return err
+}
+
+// writeIfChanged durably replaces a file unless it has this content, so that a start needs no free space for it.
+func writeIfChanged(fsys vfs.FS, name string, data []byte) error {
+	if old, err := vfs.ReadFile(fsys, name, int64(len(data))); err == nil && bytes.Equal(old, data) {
+		return fsys.SyncDir(path.Dir(name)) // an earlier start may have ended before this sync
+	}
+	return vfs.WriteFileAtomic(fsys, name, data)
 }
 
 func (f membershipForm) membership() Membership {
@@ -160,7 +168,7 @@ func (m Membership) settle(fsys vfs.FS, dir string) error {
 	if err := f.write(fsys, dir); err != nil {
 		return err
 	}
-	return vfs.WriteFileAtomic(fsys, path.Join(dir, propertiesFile), m.Identity.bytes())
+	return writeIfChanged(fsys, path.Join(dir, propertiesFile), m.Identity.bytes())
 }
 
 // Member reports whether a data directory belongs to a broker that has peers: it is not to be opened

@@ -49,7 +49,7 @@ func (s *selfCheck) open(r *replicated, snapshot *meta.Image) (err error) {
 	}
 	s.atStart = s.file.History.with(r.g.Incarnation)
 	s.file.History = s.atStart
-	return s.file.write(o.FS, o.Dir)
+	return s.file.save(o)
 }
 
 // MayVoteWith reports whether this broker may exchange votes for the metadata log with a peer. Until the broker has
@@ -147,7 +147,7 @@ func (s *selfCheck) recordEpoch() {
 		return
 	}
 	s.file.History = runHistory{Directory: run.Directory, Epoch: run.Epoch, Runs: s.file.History.Runs}.with(s.r.g.Incarnation)
-	if err := s.file.write(c.o.FS, c.o.Dir); err != nil {
+	if err := s.file.save(c.o); err != nil {
 		c.logger.Warn("failed to record the broker epoch in the data directory; the next start tries again", "error", err)
 	}
 }
@@ -170,7 +170,7 @@ func (s *selfCheck) finishRegistration(done func(error)) {
 			err = s.raiseTerms(s.file.Recovery.Survivors)
 		}
 		if err == nil {
-			err = next.write(c.o.FS, c.o.Dir)
+			err = next.save(c.o)
 		}
 		if err == nil {
 			c.logger.Warn("completed an unclean recovery; acknowledged records may be lost; see docs/recovery.md",

@@ -119,7 +119,7 @@ func (l *Log) appendLocked(b batch.Batch, o *AppendOptions) (a Appended, rolled 
 	b.SetBaseOffset(end)
 	b.SetLeaderEpoch(l.Term())
 	pos := m.active.Size()
-	if err := m.active.Append(b, m.lastIndex+1); err != nil {
+	if err := l.writeLocked(b, m.lastIndex+1); err != nil {
 		return a, rolled, err
 	}
 	l.keys.Appended(m.active, b, pos)

@@ -81,7 +81,7 @@ func (l *Log) Remember(others bool) error {
 		return nil
 	}
 	if others {
-		l.goOffline(kafkaproto.Corruptf("the journal of %s was lost: this replica's Raft term and vote are unknown", l.tp))
+		l.goOffline(kafkaproto.Corruptf("the journal or the write-ahead log was lost or corrupt: this replica of %s may lack what it has acknowledged", l.tp))
 		return nil
 	}
 	l.dirMu.Lock()

@@ -42,6 +42,9 @@ type Config struct {
 
 	ProducerExpiry time.Duration // producer.id.expiration.ms; 1 day
 	MaxProducers   int           // sluice.partition.max.producers; 1,000,000
+	// Essential marks the metadata log. It may use the ballast file, and with one replica it bypasses the write-ahead
+	// log, whose corruption could otherwise undo an allocation of producer ids unnoticed.
+	Essential bool
 	// Internal logs may use the reserve of free space.
 	Internal        bool
 	MaxMessageBytes int // max.message.bytes: bounds what a lookup inside a batch may expand to

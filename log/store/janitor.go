@@ -196,6 +196,7 @@ func (j *janitor) pass() {
 	j.sealReady()
 	j.s.space.refresh(j.s, now)
 	j.s.makeRoom()
+	j.s.ballast.fill(j.s.fs, j.s.o.Dir, j.s.o.Reserve)
 	if now.Sub(j.lastSync) >= backgroundSync {
 		j.lastSync = now
 		j.s.committer.background()

@@ -116,11 +116,19 @@ func (s *Store) RaiseFormat(level feature.Level) error {
 		return err
 	}
 	err = vfs.WriteFileAtomic(s.fs, path.Join(s.o.Dir, formatFile), fmt.Appendf(nil, "version: %d\n", level))
-	if err == nil {
-		s.enableWAL(level)
+	if err != nil {
+		return err
 	}
-	return err
+	s.format.Store(int32(level))
+	for _, l := range s.Logs() {
+		if l.StartOffset() > 0 {
+			s.janitor.epochs(l) // writes the start marker
+		}
+	}
+	return nil
 }
+
+func (s *Store) formatLevel() feature.Level { return feature.Level(s.format.Load()) }
 
 func writeFormat(fsys vfs.FS, dir string) error {
 	return vfs.WriteFileAtomic(fsys, path.Join(dir, formatFile), fmt.Appendf(nil, "version: %d\n",

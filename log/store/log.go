@@ -78,6 +78,7 @@ type Log struct {
 
 	epochsQueued atomic.Bool           // leader-epoch-checkpoint is not up to date
 	epochsSynced *[]segment.EpochStart // what of it is durable; dirMu guards it
+	startMarker  startMarker
 
 	readAt, readMs atomic.Int64 // offset and time of a reader behind the others; see pages
 

@@ -39,6 +39,10 @@ func (r *logRecovery) finish() error {
 	if start > r.end {
 		return kafkaproto.Corruptf("the log starts at %d and ends at %d", start, r.end)
 	}
+	start, err := r.markedStart(start, replicated(after.Conf.State))
+	if err != nil {
+		return err
+	}
 	if r.o.lost {
 		if err := r.renew(start); err != nil {
 			return err

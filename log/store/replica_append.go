@@ -212,7 +212,7 @@ func (l *Log) appendDataLocked(e *Entry, nowMs int64) (rolled bool, err error) {
 		return false, err
 	}
 	pos := m.active.Size()
-	if err := m.active.Append(b, e.Index); err != nil {
+	if err := l.writeLocked(b, e.Index); err != nil {
 		return rolled, err
 	}
 	l.keys.Appended(m.active, b, pos)

@@ -284,6 +284,9 @@ func (l *Log) DeleteRecords(to kafkaproto.Offset) error {
 		return fmt.Errorf("delete records of %s up to %d: %w", l.tp, to, err)
 	}
 	if moved {
+		l.dirMu.Lock()
+		l.markStart(true)
+		l.dirMu.Unlock()
 		l.tell(Event{Kind: StartMoved, Offset: to})
 		l.retainSoon()
 	}

@@ -261,9 +261,10 @@ func (l *Log) importProducers(state *producer.State, start,
 	return state, start, nil
 }
 
-// writeEpochs writes leader-epoch-checkpoint, for Kafka's tools. The caller holds dirMu.
+// writeEpochs writes leader-epoch-checkpoint, for Kafka's tools, and the start marker. The caller holds dirMu.
 func (l *Log) writeEpochs() {
 	l.epochsQueued.Store(false) // a change from here on is written again
+	l.markStart(false)
 	if err := segment.WriteEpochs(l.store.fs, l.dir, l.keptEpochs()); err != nil {
 		l.store.log.Warn("failed to write the leader epoch checkpoint; the file is stale until its next write; check the disk",
 			"partition", l.tp.String(), "error", err)

@@ -104,6 +104,8 @@ type Store struct {
 	pages     *pages
 	stalls    *stalls
 	space     space
+	ballast   ballast
+	format    atomic.Int32 // the durable feature level of the directory
 	aside     aside
 	outage    bool
 	failed    atomic.Pointer[error]

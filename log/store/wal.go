@@ -28,7 +28,6 @@ const (
 // writeAhead connects the logs of a store to its write-ahead log.
 type writeAhead struct {
 	*wal.Log
-	enabled  atomic.Bool
 	buffered atomic.Int64
 	buffers  bytebufferpool.Pool
 }
@@ -50,11 +49,10 @@ func newWriteAhead(s *Store) *writeAhead {
 	})}
 }
 
-// enableWAL starts to use the write-ahead log if the directory's durable format allows it.
-func (s *Store) enableWAL(format feature.Level) {
-	if format >= feature.Level5 && s.o.WALBytes >= 0 {
-		s.wal.enabled.Store(true)
-	}
+// usesWAL reports whether the log's small appends may go to the write-ahead log.
+func (l *Log) usesWAL() bool {
+	s := l.store
+	return s.formatLevel() >= feature.Level5 && s.o.WALBytes >= 0 && (l.raft.on.Load() || !l.config.Load().Essential)
 }
 
 // copyToTailLocked notes that b was written at pos of the active segment, before the log end moves. An append that is
@@ -65,7 +63,7 @@ func (l *Log) copyToTailLocked(b []byte, pos int64, awaited bool) {
 	if awaited {
 		t.awaited += size
 	}
-	if t.bypass || !w.enabled.Load() {
+	if t.bypass || !l.usesWAL() {
 		return
 	}
 	if t.buf == nil {
@@ -153,45 +151,6 @@ func (w *walSegment) Sync() error {
 		err = s.fs.SyncDir(s.o.Dir)
 	}
 	return err
-}
-
-// replayWAL restores the segment bytes that were durable only in the write-ahead log, and removes that log. If it is
-// missing or corrupt, the recovery points reveal which partitions lost records.
-func (s *Store) replayWAL(logs []logDir, clean bool) error {
-	dir := path.Join(s.o.Dir, wal.DirName)
-	if !clean {
-		report, err := wal.Replay(s.fs, dir, segmentLocator(s.o.Dir, logs))
-		if err != nil {
-			return err
-		}
-		if n := len(report.Corrupt); n > 0 {
-			s.log.Error("the write-ahead log is corrupt; partitions that lack records below their recovery point go offline; see docs/recovery.md",
-				"error", report.Corrupt[0], "ranges", n)
-		}
-		if report.Entries > 0 {
-			if err := s.syncFound(logs); err != nil {
-				return err
-			}
-			s.log.Info("replayed the write-ahead log", "entries", report.Entries, "bytes", report.Bytes)
-		}
-	}
-	format, err := readFormat(s.fs, s.o.Dir)
-	if err != nil {
-		return err
-	}
-	s.enableWAL(format)
-	return wal.Remove(s.fs, dir)
-}
-
-func segmentLocator(dataDir string, logs []logDir) wal.Locator {
-	names := make(map[kafkaproto.PartitionID]kafkaproto.TopicPartition, len(logs))
-	for _, d := range logs {
-		names[d.id] = d.tp
-	}
-	return func(id wal.SegmentID) (string, bool) {
-		tp, ok := names[id.Partition]
-		return path.Join(dataDir, tp.String(), segmentName(id.Base)+".log"), ok
-	}
 }
 
 // WALStats returns the counters of the write-ahead log.

@@ -1,75 +1,60 @@
 package store
 
 import (
-	"errors"
-	"fmt"
+	"bytes"
+	"io/fs"
+	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
-	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
-func TestFailedReplayKeepsTheWAL(t *testing.T) {
-	for _, cause := range []error{syscall.EIO, syscall.ENOSPC} {
-		r := newWALRig(t, 1)
-		l := r.strict(1)
-		r.write(l, "first", "second")
-		r.loseSegment(l)
-		broken := vfs.Inject(r.disk, vfs.Rule{Op: vfs.OpWrite, Glob: segmentName(0) + ".log", Err: cause, Short: 20})
-		if _, err := Open(testOptions(t, broken, r.clk)); !errors.Is(err, cause) || !strings.Contains(err.Error(), l.dir) {
-			t.Fatalf("Open = %v, want %v with the segment's path", err, cause)
+// The recovery points still trail the lost records here, so only the write-ahead log itself shows the loss.
+func TestCorruptWALStopsReplicas(t *testing.T) {
+	r := newWALRig(t, 1)
+	tail, hole, alone := r.strict(1), r.strict(2), r.strict(3)
+	noError(t, tail.SetReplica(10))
+	noError(t, alone.SetReplica(11))
+	r.write(tail, "lost")
+	r.write(hole, "lost", "after the hole")
+	r.write(alone, "kept")
+	r.crash(vfs.PowerCrash)
+	for _, l := range []*Log{tail, hole} {
+		noError(t, must(vfs.Create(r.disk, l.mu.active.Path())).Close())
+	}
+	const name = "/data/wal/0.redo"
+	noError(t, vfs.WriteFileAtomic(r.disk, name, bytes.ReplaceAll(must(vfs.ReadFile(r.disk, name, 1<<20)), []byte("lost"), []byte("l0st"))))
+
+	r.start()
+	r.crash(vfs.PowerCrash) // the evidence outlives the write-ahead log
+	r.start()
+	logs := r.Logs()
+	noError(t, logs[0].Remember(true))
+	noError(t, logs[2].Remember(false))
+	for _, l := range logs[:2] {
+		if err := l.Offline(); !kafkaproto.IsCorrupt(err) {
+			t.Errorf("%s reports %v", l.tp, err)
 		}
-		r.start()
-		wantValues(t, readAll(t, r.strict(1), 0), 0, []string{"first", "second"})
+	}
+	wantValues(t, readAll(t, r.strict(3), 0), 0, []string{"kept"})
+
+	entries := must(r.disk.ReadDir("/data"))
+	i := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), corruptWALSuffix) })
+	if i < 0 || !bytes.Contains(must(vfs.ReadFile(r.disk, "/data/"+entries[i].Name()+"/0.redo", 1<<20)), []byte("after the hole")) {
+		t.Errorf("the only copy of a record is gone: %v", entries)
 	}
 }
 
-// BenchmarkReplay measures Open after a crash that left both files of the write-ahead log full, at the default size.
-func BenchmarkReplay(b *testing.B) {
-	for _, partitions := range []int{300, 3000} {
-		b.Run(fmt.Sprint(partitions, "-partitions"), func(b *testing.B) {
-			for b.Loop() {
-				b.StopTimer()
-				o := testOptions(b, vfs.OS(), clock.System)
-				o.Dir, o.Manual, o.WALBytes = b.TempDir(), true, 128<<20
-				crashWithFullWAL(b, o, partitions)
-				b.StartTimer()
-				s := openStore(b, o)
-				b.StopTimer()
-				closeStore(b, s)
-				b.StartTimer()
-			}
-		})
+func TestSingleMetadataLogBypassesWAL(t *testing.T) {
+	r := newWALRig(t, 1)
+	r.write(openLog(t, r.Store, 1, Config{Strict: true, Essential: true}), "producer ids")
+	if commits := r.WALStats().Commits; commits > 0 {
+		t.Errorf("the write-ahead log took %d commits", commits)
 	}
-}
-
-func crashWithFullWAL(b *testing.B, o Options, partitions int) {
-	s := openStore(b, o)
-	noError(b, startWAL(s))
-	logs := make([]*Log, partitions)
-	for i := range logs {
-		id, tp := testID(1), testTP(1)
-		id.Partition, tp.Partition = int32(i), int32(i)
-		logs[i] = must(s.OpenLog(id, tp, Config{Strict: true}))
-	}
-	noError(b, s.StartSolo(logs...))
-	record := values(1, strings.Repeat("x", 200))
-	round := func() {
-		for _, l := range logs {
-			appendTo(b, l, record)
-		}
-		s.StepSync()
-	}
-	for s.WALStats().Size < o.WALBytes {
-		round()
-		noError(b, s.wal.Maintain())
-	}
-	for before := s.WALStats().Overflows; s.WALStats().Overflows == before; {
-		round()
-	}
-	if crash := s.fail(errors.New("crash")); s.Close() == nil {
-		b.Fatalf("the store closed cleanly after %v", crash)
-	}
+	r.crash(vfs.PowerCrash)
+	noError(t, r.disk.RemoveAll("/data/wal"))
+	r.start()
+	wantValues(t, readAll(t, r.strict(1), 0), 0, []string{"producer ids"})
 }

@@ -33,7 +33,7 @@ func (p patch) add(e Entry) patch {
 }
 
 // fit returns the entries that apply to the named file, and its size with them. It stops before an entry that would
-// leave a hole: the file then stays short, and recovery sees that records are missing.
+// leave a hole: the file then stays short, and recovery sees that records are missing. Without the file it returns nil.
 func (p patch) fit(fsys vfs.FS, name string) (patch, int64, error) {
 	info, err := fsys.Stat(name)
 	if err != nil || info.IsDir() {
@@ -50,32 +50,39 @@ func (p patch) fit(fsys vfs.FS, name string) (patch, int64, error) {
 }
 
 // apply writes even bytes that appear to be there. After a failed sync they may exist in the page cache alone.
-func (p patch) apply(fsys vfs.FS, name string) error {
-	p, _, err := p.fit(fsys, name)
-	if len(p) == 0 {
-		return err
+// It reports whether it stopped at a hole.
+func (p patch) apply(fsys vfs.FS, name string) (hole bool, err error) {
+	fitting, _, err := p.fit(fsys, name)
+	hole = fitting != nil && len(fitting) < len(p)
+	if len(fitting) == 0 {
+		return hole, err
 	}
 	f, err := fsys.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
-		return err
+		return hole, err
 	}
-	for _, e := range p {
+	for _, e := range fitting {
 		if _, err = f.WriteAt(e.Data, e.Position); err != nil {
 			break
 		}
 	}
-	return errors.Join(err, f.Close())
+	return hole, errors.Join(err, f.Close())
 }
 
 // Replay writes the entries in dir to the segment files that still exist. The caller then syncs those files and
 // calls Remove, before it changes any of them.
 func Replay(fsys vfs.FS, dir string, locate Locator) (Report, error) {
 	patches, buffered := make(map[SegmentID]patch), 0
+	var incomplete []SegmentID
 	flush := func() error {
 		for _, id := range slices.SortedFunc(maps.Keys(patches), compareIDs) {
 			if name, ok := locate(id); ok {
-				if err := patches[id].apply(fsys, name); err != nil {
+				hole, err := patches[id].apply(fsys, name)
+				if err != nil {
 					return err
+				}
+				if hole {
+					incomplete = append(incomplete, id)
 				}
 			}
 		}
@@ -90,10 +97,11 @@ func Replay(fsys vfs.FS, dir string, locate Locator) (Report, error) {
 		}
 		return flush()
 	})
-	if err != nil {
-		return report, err
+	if err == nil {
+		err = flush()
 	}
-	return report, flush()
+	report.Incomplete = incomplete
+	return report, err
 }
 
 // Overlay returns a view of fsys for reading, in which segment files look as they would after Replay. It holds the

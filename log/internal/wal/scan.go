@@ -17,6 +17,8 @@ type Report struct {
 	Entries, Bytes int64
 	// Corrupt describes the parts that were skipped and cannot be a torn write.
 	Corrupt []string
+	// Incomplete lists the segments that Replay could not restore, because bytes before an intact entry are missing.
+	Incomplete []SegmentID
 }
 
 // scan calls visit for every intact live entry in dir, oldest first. The entry's data is valid during the call.

@@ -1,0 +1,88 @@
+package store
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"strconv"
+	"strings"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// startExt ends the name of an empty file that repeats the log start offset, so that deleted records do not return if
+// the journal is lost. The offset is in the name because a rename is atomic and needs no free space.
+const startExt = ".start"
+
+// startMarker is the offset in the name of a log's marker, or 0 if there is none. The log's dirMu guards it.
+type startMarker kafkaproto.Offset
+
+// findStartMarker returns the highest marker among the names of a directory's files.
+func findStartMarker(names []string) (m startMarker) {
+	for _, name := range names {
+		digits, ok := strings.CutSuffix(name, startExt)
+		if n, err := strconv.ParseInt(digits, 10, 64); ok && err == nil && digits == segmentName(kafkaproto.Offset(n)) {
+			m = max(m, startMarker(n))
+		}
+	}
+	return m
+}
+
+func (m startMarker) path(dir string) string {
+	return path.Join(dir, segmentName(kafkaproto.Offset(m))+startExt)
+}
+
+// move renames or creates the marker. It does not sync the directory.
+func (m *startMarker) move(fsys vfs.FS, dir string, start kafkaproto.Offset) error {
+	to := startMarker(start)
+	err := fsys.Rename(m.path(dir), to.path(dir))
+	if errors.Is(err, fs.ErrNotExist) {
+		var f vfs.File
+		if f, err = vfs.Create(fsys, to.path(dir)); err == nil {
+			err = f.Close()
+		}
+	}
+	if err == nil {
+		*m = to
+	}
+	return err
+}
+
+// markStart raises the marker to the log start. A failure must not fail a deletion, which may be what frees the disk.
+// The caller holds dirMu.
+func (l *Log) markStart(sync bool) {
+	s, start := l.store, l.StartOffset()
+	if s.formatLevel() < feature.Level6 || start <= kafkaproto.Offset(l.startMarker) || l.Offline() != nil {
+		return
+	}
+	err := l.startMarker.move(s.fs, l.dir, start)
+	if err == nil && sync {
+		err = s.fs.SyncDir(l.dir)
+	}
+	if err != nil {
+		s.log.Warn("failed to store the second copy of the log start offset; deleted records would return if the journal were lost; check the disk",
+			"partition", l.tp.String(), "error", err)
+	}
+}
+
+// markedStart returns the log start, given the one that the journal and the segments show. The marker of a replica with
+// an intact journal can be ahead of the recovered commit index, and Raft then repeats the deletion.
+func (r *logRecovery) markedStart(start kafkaproto.Offset, inGroup bool) (kafkaproto.Offset, error) {
+	l := r.l
+	l.startMarker = findStartMarker(r.others)
+	if kafkaproto.Offset(l.startMarker) > r.end { // new records will reuse these offsets
+		r.changed = true
+		if err := l.startMarker.move(l.store.fs, l.dir, r.end); err != nil {
+			return 0, err
+		}
+	}
+	switch marked := kafkaproto.Offset(l.startMarker); {
+	case marked < start:
+		l.store.janitor.epochs(l)
+	case r.o.lost || !inGroup:
+		start = marked
+	}
+	return start, nil
+}

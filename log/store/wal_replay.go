@@ -1,0 +1,89 @@
+package store
+
+import (
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/internal/wal"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// replayWAL restores the segment bytes that were durable only in the write-ahead log, and removes that log. If it is
+// missing, the recovery points reveal which partitions lost records.
+func (s *Store) replayWAL(logs []logDir, clean bool) error {
+	format, err := readFormat(s.fs, s.o.Dir)
+	if err != nil {
+		return err
+	}
+	s.format.Store(int32(format))
+	dir := path.Join(s.o.Dir, wal.DirName)
+	if clean {
+		return wal.Remove(s.fs, dir)
+	}
+	report, err := wal.Replay(s.fs, dir, segmentLocator(s.o.Dir, logs))
+	if err != nil {
+		return err
+	}
+	if report.Entries > 0 {
+		if err := s.syncFound(logs); err != nil {
+			return err
+		}
+		s.log.Info("replayed the write-ahead log", "entries", report.Entries, "bytes", report.Bytes)
+	}
+	if len(report.Corrupt) == 0 {
+		return wal.Remove(s.fs, dir)
+	}
+	if err := s.markAfterCorruptWAL(logs, report); err != nil {
+		return fmt.Errorf("mark the partitions that may have lost records: %w", err)
+	}
+	kept, err := deletedDir(s.o.Random, s.o.Dir, kafkaproto.TopicPartition{Topic: wal.DirName})
+	if err != nil {
+		return err
+	}
+	kept = strings.TrimSuffix(kept, deleteSuffix) + corruptWALSuffix
+	if err := s.fs.Rename(dir, kept); err != nil {
+		return err
+	}
+	s.log.Error("the write-ahead log is corrupt, so acknowledged records may be missing; replicated partitions are rebuilt from "+
+		"other brokers, and other partitions go offline if they are known to lack records; see docs/recovery.md",
+		"error", report.Corrupt[0], "ranges", len(report.Corrupt), "kept", kept)
+	return s.fs.SyncDir(s.o.Dir)
+}
+
+// corruptWALSuffix ends the name under which a corrupt write-ahead log stays until the operator removes it.
+const corruptWALSuffix = "-corrupt"
+
+// markAfterCorruptWAL durably records the effect of lost entries. They may have belonged to any log, so no replica may
+// vote again, as after a lost journal. A log that lacks bytes before an intact entry is known to be corrupt.
+func (s *Store) markAfterCorruptWAL(logs []logDir, report wal.Report) error {
+	incomplete := make(map[kafkaproto.PartitionID]bool)
+	for _, id := range report.Incomplete {
+		incomplete[id.Partition] = true
+	}
+	for _, d := range logs {
+		dir := path.Join(s.o.Dir, d.tp.String())
+		name, content := forgetfulFile, ""
+		if incomplete[d.id] {
+			name, content = damagedFile, "acknowledged records were lost with a corrupt write-ahead log\n"
+		} else if _, err := s.fs.Stat(path.Join(dir, replicaFile)); err != nil {
+			continue
+		}
+		if err := vfs.WriteFileAtomic(unsynced{s.fs}, path.Join(dir, name), []byte(content)); err != nil {
+			return err
+		}
+	}
+	return s.syncFound(logs)
+}
+
+func segmentLocator(dataDir string, logs []logDir) wal.Locator {
+	names := make(map[kafkaproto.PartitionID]kafkaproto.TopicPartition, len(logs))
+	for _, d := range logs {
+		names[d.id] = d.tp
+	}
+	return func(id wal.SegmentID) (string, bool) {
+		tp, ok := names[id.Partition]
+		return path.Join(dataDir, tp.String(), segmentName(id.Base)+".log"), ok
+	}
+}
