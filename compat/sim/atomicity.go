@@ -1,12 +1,13 @@
 package sim
 
 import (
+	"fmt"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
-	"github.com/sluicelog/sluice/log/store"
-	"github.com/sluicelog/sluice/replica/engine"
 )
 
 // recordKind is the role of a record in transactions.
@@ -89,20 +90,27 @@ func (c *checker) atomic() {
 func (c *checker) readCommitted(b *Broker, p *Part, committed []kafkaproto.Offset) {
 	ep := b.engine.ByID(p.id)
 	for off := ep.LogStart(); off < ep.HighWatermark(); {
-		r, err := ep.Read(off, 1<<20, engine.ReadCommitted, true)
-		if err != nil || r.Range.Len == 0 {
-			c.w.fail("atomic", "%s on %d: read_committed stops at offset %d: %v", p.tp, b.node, off, err)
-		}
-		next := r.Range.Next
-		r.Range.Release()
-		for ; off < next; off++ {
-			s := c.truth[p.id][off]
-			hidden := slices.ContainsFunc(r.Aborted, func(a store.AbortedTxn) bool {
-				return a.ProducerID == s.producer && a.FirstOffset == off // a transaction has one record in a partition
-			})
-			if _, want := slices.BinarySearch(committed, off); s.kind == txnRecord && hidden == want {
-				c.w.fail("atomic", "%s on %d: offset %d is committed: %t, but the aborted list is %v", p.tp, b.node, off, want, r.Aborted)
+		from := off
+		b.fetch(p.tp.Topic, fetchOptions{offset: off, epoch: kafkaproto.NoEpoch, readCommitted: true}, func(got *fetched, err error) {
+			if err == nil {
+				_, err = batch.Scan(got.RecordBatches, func(_ int, one batch.Batch) (bool, error) {
+					at := one.BaseOffset() // a transaction has one record in a partition
+					hidden := slices.ContainsFunc(got.AbortedTransactions, func(a kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
+						return a.ProducerID == int64(one.ProducerID()) && a.FirstOffset == int64(at)
+					})
+					if _, want := slices.BinarySearch(committed, at); kindOf(one) == txnRecord && hidden == want {
+						return false, fmt.Errorf("offset %d is committed: %t, but the aborted list is %v", at, want, got.AbortedTransactions)
+					}
+					off = one.NextOffset()
+					return true, nil
+				})
 			}
+			if err != nil {
+				c.w.fail("atomic", "%s on %d: %v", p.tp, b.node, err)
+			}
+		})
+		if off == from {
+			c.w.fail("atomic", "%s on %d: read_committed stops at offset %d", p.tp, b.node, off)
 		}
 	}
 }

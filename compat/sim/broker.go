@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/server"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -38,8 +39,10 @@ type Broker struct {
 	rejoin rejoiner
 
 	up       bool
-	full     bool // its disk
-	stalled  bool // its disk hangs
+	full     bool          // its disk
+	stalled  bool          // its disk hangs
+	syncTime time.Duration // of each sync while its disk is slow; otherwise 0
+	syncEnds time.Time
 	frozen   bool // its Raft groups get no ticks
 	inject   *vfs.ErrFS
 	crashIn  int // operations until it crashes in the middle of one; 0: not planned
@@ -51,6 +54,7 @@ type Broker struct {
 	engine *engine.Engine
 	member *member.Member
 	api    *api.Broker // nil until the broker is registered
+	front  *frontend
 	// What it has of the metadata, and until when it gets no more of them.
 	controller *quorum.Controller
 	image      *meta.Image
@@ -145,6 +149,7 @@ func (b *Broker) start() {
 	b.shown = map[kafkaproto.PartitionID]kafkaproto.Offset{}
 	b.matched = map[kafkaproto.PartitionID]uint64{}
 	b.holds = map[kafkaproto.PartitionID]*engine.Partition{}
+	b.front, b.syncTime = &frontend{b: b, boot: b.boot}, 0
 	b.inject = vfs.Inject(b.disk)
 	b.inject.Hook(b.operation)
 	b.parts = assembly.New(b.options())
@@ -163,14 +168,20 @@ func (b *Broker) start() {
 // options gives the assembly the simulated disk, clock, randomness and network.
 func (b *Broker) options() assembly.Options {
 	w, m := b.w, b.membership()
+	endpoint := meta.Endpoint{Listener: listenerName, Protocol: server.Plaintext, Host: fmt.Sprint("b", b.node), Port: 9092}
 	return assembly.Options{
-		Config: config.NewResolver(staticSettings()), FS: b.inject, Dir: "/data", Clock: b.clock, Logger: w.logger(b.node),
+		Config: config.NewResolver(w.staticSettings()), FS: b.inject, Dir: "/data", Clock: b.clock, Logger: w.logger(b.node),
 		Random: rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, w.seed, b.node, b.boot))),
 		Cluster: &assembly.Cluster{
 			Membership: m, Transport: late{b}, Peer: m.Founders[b.node-1].Peer, Incarnation: uint64(b.boot),
 			Attach: func(m *member.Member) { b.member, b.net = m, w.net.Join(b.node, uint64(b.boot), m) },
 		},
-		Simulation: &assembly.Simulation{Ask: b.ask, TuneLog: func(c *store.Config) { c.SegmentBytes = segmentBytes }},
+		Endpoints: []meta.Endpoint{endpoint}, Advertise: func(*server.Conn) (string, int32) { return endpoint.Host, endpoint.Port },
+		Simulation: &assembly.Simulation{Ask: b.ask, Scheduler: b.front, TuneLog: func(c *store.Config) {
+			if c.SegmentBytes = segmentBytes; c.Compact {
+				c.SegmentBytes /= 2
+			}
+		}},
 		TuneStore: func(o *store.Options) {
 			o.BootID, o.Journal = fmt.Sprint(b.node, ".", b.runs), journal.Options{FileBytes: 32 << 10, ExtendBytes: 4 << 10}
 			o.WALBytes = 64 << 10 << (b.runs % 3) // small files fill up and are reused
@@ -198,7 +209,7 @@ func (b *Broker) ticks(boot int) {
 			if !b.frozen {
 				b.engine.Tick()
 			}
-			if !b.stalled {
+			if !b.stalled && b.syncTime == 0 {
 				b.member.DiskAnswered()
 			}
 			b.ticks(boot)
@@ -240,8 +251,9 @@ func (b *Broker) crash(kind vfs.CrashKind) {
 		left = b.disk.Crash(kind)
 	}
 	b.crashed, b.crashIn = left, 0 // what Close still tries finds no disk
-	_ = late{b}.Close()            // first: what the others do at their end nobody hears
-	_ = b.parts.Close()            // its disk is gone
+	b.front.close()
+	_ = late{b}.Close() // first: what the others do at their end nobody hears
+	_ = b.parts.Close() // its disk is gone
 	b.disk = left
 	b.w.forget(b)
 }
@@ -249,8 +261,9 @@ func (b *Broker) crash(kind vfs.CrashKind) {
 // run does what the broker's groups have to do.
 func (b *Broker) run() {
 	for n := 0; b.up; n++ {
+		b.front.poll()
 		b.engine.Run()
-		if !b.step() {
+		if responded := b.front.poll(); !b.step() && !responded {
 			break
 		}
 		if n > 1000 {

@@ -24,6 +24,9 @@ type checker struct {
 	epoch map[kafkaproto.PartitionID]kafkaproto.LeaderEpoch // the highest that was led in
 	log   map[kafkaproto.PartitionID]map[uint64]entry       // committed on any broker, by index
 
+	end      map[kafkaproto.PartitionID]kafkaproto.Offset // the highest end offset that a response has implied
+	rejected map[string]error                             // values whose only Produce request got an error that implies no append
+
 	images map[int64]uint64 // digests of the metadata, by version
 	looks  int
 }
@@ -38,6 +41,7 @@ type seen struct {
 	epoch kafkaproto.LeaderEpoch
 	crc   uint32 // of the batch
 
+	key      string
 	kind     recordKind
 	producer kafkaproto.ProducerID
 }
@@ -50,6 +54,7 @@ func (c *checker) init(w *World) {
 	c.high = map[kafkaproto.PartitionID]kafkaproto.Offset{}
 	c.epoch = map[kafkaproto.PartitionID]kafkaproto.LeaderEpoch{}
 	c.log = map[kafkaproto.PartitionID]map[uint64]entry{}
+	c.end, c.rejected = map[kafkaproto.PartitionID]kafkaproto.Offset{}, map[string]error{}
 	c.images = map[int64]uint64{}
 }
 
@@ -75,7 +80,7 @@ func (c *checker) acked(p *Part, at kafkaproto.Offset, value string) {
 	if old, ok := m[at]; ok && old != value {
 		c.w.fail("acknowledged", "offset %d of %s is told to be %q and %q", at, p.tp, old, value)
 	}
-	m[at] = value
+	m[at], c.end[p.id] = value, max(c.end[p.id], at+1)
 	c.onEligible(p, at, value)
 	if s, ok := c.truth[p.id][at]; ok && s.value != value {
 		c.w.fail("acknowledged", "offset %d of %s is told to be %q and is %q", at, p.tp, value, s.value)
@@ -124,7 +129,7 @@ func (c *checker) read(b *Broker, p *Part, off kafkaproto.Offset) kafkaproto.Off
 	if c.truth[p.id] == nil {
 		c.truth[p.id] = map[kafkaproto.Offset]seen{}
 	}
-	next := kafkaproto.Offset(-1) // offsets are dense: nothing is compacted
+	next := kafkaproto.Offset(-1)
 	for {
 		r, err := b.engine.ByID(p.id).Read(off, 1<<20, engine.ReadUncommitted, true)
 		var buf []byte
@@ -161,8 +166,11 @@ func (c *checker) holds(p *Part, bb batch.Batch, next kafkaproto.Offset) (kafkap
 	}
 	truth := c.truth[p.id]
 	return bb.NextOffset(), bb.Each(1<<20, func(rec *batch.Record) (bool, error) {
-		got := seen{string(rec.Value), bb.LeaderEpoch(), bb.CRC(), kindOf(bb), bb.ProducerID()}
-		if next >= 0 && rec.Offset != next {
+		got := seen{string(rec.Value), bb.LeaderEpoch(), bb.CRC(), string(rec.Key), kindOf(bb), bb.ProducerID()}
+		if p.compacted {
+			got.crc = 0 // the cleaner rewrites batches
+		}
+		if next >= 0 && rec.Offset != next && (!p.compacted || rec.Offset < next) {
 			return false, fmt.Errorf("offset %d follows %d", rec.Offset, next-1)
 		}
 		next = rec.Offset + 1
@@ -224,13 +232,19 @@ func (b *Broker) keeps(p *Part, at kafkaproto.Offset, value string) bool {
 		return false
 	}
 	got, err := content(ep.Log(), at, at+1)
-	return err != nil || bytes.Contains(got, []byte(value))
+	return err != nil || bytes.Contains(got, []byte(value)) || b.w.check.removable(p)[at]
 }
 
 // bytes is asked when all is healed: the replicas hold the same bytes.
 func (c *checker) bytes() {
 	for _, p := range c.w.all() {
 		nodes, _ := c.w.on(p)
+		if p.compacted { // each replica compacts on its own schedule
+			for _, n := range nodes {
+				c.compacted(c.w.broker(n), p)
+			}
+			continue
+		}
 		var from kafkaproto.Offset
 		for _, n := range nodes {
 			from = max(from, c.w.broker(n).engine.ByID(p.id).LogStart())
@@ -296,7 +310,10 @@ func (c *checker) final() {
 		last := -1
 		for off := kafkaproto.Offset(0); off < c.high[p.id]; off++ {
 			s, ok := truth[off]
-			if !ok || s.kind != plainRecord || strings.HasPrefix(s.value, ofStranger) {
+			if err := c.rejected[s.value]; err != nil {
+				c.w.fail("rejected", "%s has %q at offset %d, but its producer received %v", p.tp, s.value, off, err)
+			}
+			if !ok || s.kind != plainRecord || s.value == tombstone || strings.HasPrefix(s.value, ofStranger) {
 				continue // nobody looked before it was deleted, or it has no order
 			}
 			n, err := strconv.Atoi(s.value[strings.IndexByte(s.value, ':')+1:])

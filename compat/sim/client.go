@@ -19,7 +19,6 @@ type Client struct {
 	w     *World
 	p     *Part
 	pid   kafkaproto.ProducerID  // 0: it writes nothing, the partition is the coordinators'
-	all   bool                   // acks=all; else it waits for the commit alone, as a group's coordinator does
 	next  int32                  // sequence of the next new batch
 	epoch kafkaproto.LeaderEpoch // the highest of the leaders written to: clients do not go back
 	open  []*write
@@ -34,12 +33,12 @@ type write struct {
 	broker   *Broker // where it was sent last; nil: to be sent
 	boot     int
 	since    int // steps since
-	base     kafkaproto.Offset
+	attempt  int // responses to earlier attempts are ignored
 	done     bool
 }
 
 func newClient(w *World, p *Part, pid kafkaproto.ProducerID) *Client {
-	return &Client{w: w, p: p, pid: pid, all: pid%2 == 0}
+	return &Client{w: w, p: p, pid: pid}
 }
 
 // leader is a broker that says it leads, in no earlier epoch than the leader before. One that was deposed may
@@ -76,10 +75,9 @@ func (w *World) stranger(p *Part) {
 		if ep == nil {
 			continue
 		}
-		w.strangers++
-		value := fmt.Sprint(ofStranger, w.strangers)
-		bb := w.oneRecord(batch.BuilderOptions{}, value)
-		a, err := ep.Append(bb, engine.AppendOptions{NowMs: 1_700_000_000_000, All: w.rng.IntN(2) == 0})
+		value := w.newValue(p)
+		bb := w.oneRecord(p, batch.BuilderOptions{}, value)
+		a, err := ep.Append(bb, engine.AppendOptions{NowMs: b.clock.Now().UnixMilli(), All: w.rng.IntN(2) == 0})
 		if err != nil {
 			return
 		}
@@ -97,6 +95,15 @@ func (w *World) stranger(p *Part) {
 		})
 		return
 	}
+}
+
+// newValue returns the value of a record that is written once.
+func (w *World) newValue(p *Part) string {
+	if p.compacted && w.chance(300) {
+		return tombstone
+	}
+	w.strangers++
+	return fmt.Sprint(ofStranger, w.strangers)
 }
 
 // ofStranger begins the values that belong to no client.
@@ -141,7 +148,8 @@ func (c *Client) step() {
 			return
 		}
 	}
-	if len(c.open) < 5 && (!c.w.healing || c.next == 0 || c.more > 0) {
+	// The first batch goes alone: a broker that rejects it would accept the second as the producer's first.
+	if len(c.open) < 5 && (c.acked > 0 || c.next == 0) && (!c.w.healing || c.next == 0 || c.more > 0) {
 		c.more = max(0, c.more-1)
 		x := &write{sequence: c.next, value: fmt.Sprintf("%d:%d", c.pid, c.next)}
 		c.next++
@@ -150,51 +158,43 @@ func (c *Client) step() {
 	}
 }
 
-// send hands a batch to a broker; false when it was refused.
+// send produces a batch with acks=all. It returns false if the broker rejects it at once.
 func (c *Client) send(b *Broker, x *write) bool {
-	bb := c.w.oneRecord(batch.BuilderOptions{Producer: &batch.Producer{ID: c.pid, BaseSequence: x.sequence}}, x.value)
-	p := b.engine.Get(c.p.tp.Topic, 0)
-	if p == nil {
+	ep := b.engine.Get(c.p.tp.Topic, 0)
+	if ep == nil {
 		return false
 	}
-	a, err := p.Append(bb, engine.AppendOptions{NowMs: 1_700_000_000_000, All: c.all})
-	if err != nil {
-		if Verbose && c.w.healing {
-			c.w.note("client of %s: sequence %d to %d: %v", c.p.tp, x.sequence, b.node, err)
+	x.attempt++
+	x.broker, x.boot, x.since = b, b.boot, 0
+	attempt, minInSync, end, inOrder := x.attempt, b.minInSync(c.p), ep.LogEnd(), !c.lower(x)
+	records := c.w.oneRecord(c.p, batch.BuilderOptions{Producer: &batch.Producer{ID: c.pid, BaseSequence: x.sequence}}, x.value)
+	b.produce(c.p, records, produceOptions{acks: -1}, func(at kafkaproto.Offset, err error) {
+		if err == nil { // this holds even if the client has retried elsewhere
+			c.w.check.acked(c.p, at, x.value)
+			c.w.check.spread(b, c.p, at, x.value, min(minInSync, b.minInSync(c.p)))
 		}
-		if errors.Is(err, kerr.OutOfOrderSequenceNumber) || errors.Is(err, kerr.UnknownServerError) || errors.Is(err, kerr.InvalidProducerEpoch) {
-			if c.lower(x) {
-				return false // an earlier one is not there yet: it goes first
-			}
+		switch {
+		case x.done || x.attempt != attempt:
+		case err == nil:
+			x.done = true
+			c.acked++
+			c.w.Stats.Acked++
+			fmt.Fprint(c.w.digest, x.value, at)
+		case retriable(err) || errors.Is(err, kerr.OutOfOrderSequenceNumber) && !inOrder:
+			x.broker = nil
+		default:
 			c.w.fail("acknowledged", "%s sequence %d to %d: %v\n%s", c.p.tp, x.sequence, b.node, err, c.w.state())
 		}
-		return false
-	}
-	if c.all {
-		c.w.check.accepted(b, p, c.p)
-	}
-	x.broker, x.boot, x.since, x.base = b, b.boot, 0, a.BaseOffset
-	boot, minInSync := b.boot, b.minInSync(c.p)
-	p.WhenAppended(a, func(err error) {
-		if err == nil && b.up && b.boot == boot && b.crashed == nil { // it is true also for who has gone elsewhere
-			c.w.check.acked(c.p, a.BaseOffset, x.value)
-			if c.all {
-				c.w.check.spread(b, c.p, a.BaseOffset, x.value, min(minInSync, b.minInSync(c.p)))
-			}
-		}
-		if x.done || x.broker != b || x.boot != boot {
-			return // an answer that came too late
-		}
-		if err != nil {
-			x.broker = nil
-			return
-		}
-		x.done = true
-		c.acked++
-		c.w.Stats.Acked++
-		fmt.Fprint(c.w.digest, x.value, a.BaseOffset)
 	})
-	return true
+	if ep.LogEnd() > end {
+		c.w.check.accepted(b, ep, c.p)
+	}
+	return x.broker != nil
+}
+
+// retriable reports whether a Kafka client would repeat the request.
+func retriable(err error) bool {
+	return errors.Is(err, errDisconnected) || kerr.IsRetriable(kerr.ErrorForCode(kafkaproto.Code(err)))
 }
 
 // lower tells whether a batch before x has no answer.
@@ -211,10 +211,12 @@ func (c *Client) lower(x *write) bool {
 }
 
 // oneRecord builds a batch with a single record.
-func (w *World) oneRecord(o batch.BuilderOptions, value string) batch.Batch {
+func (w *World) oneRecord(p *Part, o batch.BuilderOptions, value string) batch.Batch {
 	builder := batch.NewBuilder(o)
 	rec := batch.Record{Timestamp: 1_700_000_000_000, Value: []byte(value)}
-	if w.queue != nil {
+	if p.compacted {
+		w.keyed(&rec)
+	} else if w.queue != nil {
 		w.queue.decorate(&rec)
 	}
 	builder.Add(rec)

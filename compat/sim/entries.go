@@ -98,5 +98,8 @@ func (w *World) rebuilt() {
 			w.fail("rebuilt", "%s on %d has offsets up to %d and entries up to %d, and had %d and %d before the power went", was.p.tp,
 				was.b.node, shown, matched, was.end, was.last)
 		}
+		if was.p.compacted {
+			w.check.compacted(was.b, was.p)
+		}
 	}
 }

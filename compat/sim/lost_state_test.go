@@ -17,7 +17,7 @@ import (
 // TestLostState runs worlds in which two losses of state follow each other. All the usual invariants must hold.
 func TestLostState(t *testing.T) {
 	kinds := uint64(len(stateLosses))
-	run := tier.Of(t, 2*kinds, uint64(time.Now().Unix()))
+	run := tier.Of(t, 2*kinds, firstSeed)
 	Verbose = run.Amount == 1
 	var sum Stats
 	for n := range run.Seeds() {

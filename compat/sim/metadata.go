@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"hash/fnv"
+	"strings"
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/assembly"
@@ -57,7 +58,11 @@ func (b *Broker) step() bool {
 			if err := b.parts.Start(); err != nil {
 				b.failedToStart(err)
 			}
-			b.api = b.parts.API
+			if b.api = b.parts.API; b.api != nil {
+				if err := b.front.listen(b.api); err != nil {
+					b.w.fail("heals", "%s cannot serve clients: %v", b, err)
+				}
+			}
 		}
 	default:
 	}
@@ -125,6 +130,7 @@ func (b *Broker) imageChanged(old, img *meta.Image) {
 func (c *checker) image(b *Broker, img *meta.Image) {
 	if img.Version() > c.w.newest.Version() {
 		c.w.newest = img
+		c.w.noteAssignments()
 	}
 	if img.Version()%4 > 0 {
 		return // a difference stays: it takes long to look
@@ -166,10 +172,13 @@ func (w *World) found() {
 	}
 	var topics []meta.NewTopic
 	for _, p := range w.parts {
-		topics = append(topics, p.newTopic())
+		topics, p.assignments = append(topics, p.newTopic()), []string{assignment(p.first)}
 	}
 	w.create(topics, func(i int, id kafkaproto.TopicID) { w.parts[i].id.Topic = id })
 	w.settle(5 * time.Millisecond)
+	for _, p := range w.parts {
+		p.compacted = strings.Contains(w.newest.Topic(p.tp.Topic).Config["cleanup.policy"], "compact")
+	}
 	created := false
 	w.create([]meta.NewTopic{newViewTopic(w.viewers[0].source)}, func(int, kafkaproto.TopicID) { created = true })
 	if !w.await(func() bool { return created }) {
@@ -229,7 +238,7 @@ func (w *World) move() {
 func (w *World) reassign(b *Broker, p *Part, to []kafkaproto.NodeID) {
 	w.command(b, meta.AlterPartitionReassignments{Partitions: []meta.ReassignPartition{{Topic: p.tp.Topic, Replicas: to}}},
 		fmt.Sprintf("move %s to %v", p.tp, to))
-	p.reassigned = true
+	p.reassigned, p.assignments = true, append(p.assignments, assignment(to))
 	w.Stats.Moves++
 }
 

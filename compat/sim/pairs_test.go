@@ -3,14 +3,13 @@ package sim
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/tier"
 )
 
 // TestTwoReplicas runs worlds in which most partitions have two replicas. TestWorlds repeats a failing world's seed.
 func TestTwoReplicas(t *testing.T) {
-	run := tier.Of(t, 2*uint64(len(Moods)), uint64(time.Now().Unix()))
+	run := tier.Of(t, 2*uint64(len(Moods)), firstSeed)
 	var sum Stats
 	for n := range run.Seeds() {
 		seed := pairSeeds + n%pairSeeds

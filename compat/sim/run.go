@@ -20,7 +20,7 @@ func (w *World) Run(steps int) {
 	if w.scripted() {
 		w.crashDuringReassignment(w.parts[0])
 	}
-	if w.hasPairs() && w.chance(500) {
+	if w.hasPairs() && !w.balancing {
 		w.failPairs()
 	}
 	if q := w.queue; q != nil && w.chance(500) {
@@ -29,6 +29,8 @@ func (w *World) Run(steps int) {
 	}
 	w.steps(steps)
 	w.Heal()
+	w.stopBalancing()
+	w.available()
 	w.check.final()
 	w.check.atomic()
 	for _, c := range w.viewers {
@@ -58,6 +60,14 @@ func (w *World) Step() {
 		}
 		if p.client.pid > 0 && w.chance(50) {
 			w.stranger(p)
+		}
+		if b := w.brokers[w.rng.IntN(len(w.brokers))]; p.client.pid > 0 && b.serving() && w.chance(50) {
+			w.visit(b, p, int16(w.rng.IntN(3)-1), func(error) {})
+		}
+	}
+	for _, r := range w.readers {
+		if w.chance(100) {
+			r.step()
 		}
 	}
 	if w.groups != nil && w.chance(m.Produce) {
@@ -159,6 +169,10 @@ func (w *World) diskFaults(b *Broker) {
 		w.note("a sync of %d will fail", b.node)
 		w.Stats.Broken++
 		b.disk.FailSync(1)
+	case b.syncTime > 0 && w.chance(20):
+		w.slowDisk(b, 0)
+	case b.syncTime == 0 && w.chance(m.SlowSync):
+		w.slowDisk(b, slowestSync>>w.rng.IntN(7))
 	case b.full && w.chance(50):
 		w.makeRoom(b)
 	case !b.full && w.chance(m.Full):
@@ -168,6 +182,15 @@ func (w *World) diskFaults(b *Broker) {
 		b.full = true
 		b.inject.SetBudget(n)
 	}
+}
+
+// slowestSync is just below the time after which a disk counts as stalled.
+const slowestSync = 4500 * time.Millisecond
+
+// slowDisk makes each commit round of a broker take d. A write waits for the running round and then for its own.
+func (w *World) slowDisk(b *Broker, d time.Duration) {
+	w.note("the syncs of %d take %v", b.node, d)
+	b.syncTime, b.syncEnds = d, time.Time{}
 }
 
 // makeRoom ends a disk's being full.
@@ -195,8 +218,17 @@ func (w *World) disks() {
 			continue
 		}
 		switch {
+		case b.syncTime > 0:
+			if now := b.clock.Now(); !now.Before(b.syncEnds) {
+				b.syncEnds = now.Add(b.syncTime)
+				b.store.StepSlowSync()
+				b.member.DiskAnswered()
+				w.Stats.SlowSyncs++
+			}
 		case w.healing || w.chance(w.mood.Upkeep):
 			b.store.Step()
+		case w.chance(100): // writes and truncations arrive during this round
+			b.store.StepSlowSync()
 		case w.chance(w.mood.Sync):
 			b.store.StepSync()
 		}
@@ -230,7 +262,7 @@ func (w *World) Heal() {
 	w.healing = true
 	for _, b := range w.brokers {
 		b.run() // one may be about to crash
-		b.crashIn, b.stalled, b.deaf = 0, false, time.Time{}
+		b.crashIn, b.stalled, b.syncTime, b.deaf = 0, false, 0, time.Time{}
 		if !b.up {
 			b.start()
 		}
@@ -277,6 +309,9 @@ func (w *World) unwell() string {
 	for _, b := range w.brokers {
 		if !b.up || b.image.Version() != w.newest.Version() {
 			return fmt.Sprint(b, " lacks metadata")
+		}
+		if n := w.newest.Node(b.node); n != nil && n.Fenced {
+			return fmt.Sprint(b, " is fenced")
 		}
 	}
 	for _, p := range w.all() {
@@ -332,7 +367,7 @@ func (w *World) state() string {
 		}
 		if p.client != nil {
 			for _, x := range p.client.open {
-				fmt.Fprintf(&b, "  write %s at %d, sent to %s %d steps ago, answered %t\n", x.value, x.base, x.broker, x.since, x.done)
+				fmt.Fprintf(&b, "  write %s, sent to %s %d steps ago, answered %t\n", x.value, x.broker, x.since, x.done)
 			}
 		}
 		for _, br := range w.brokers {

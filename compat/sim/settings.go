@@ -13,15 +13,30 @@ import (
 const minInSyncKey = "min.insync.replicas"
 
 // staticSettings are the settings of every broker. Metadata snapshots and retention checks are frequent, so that a short
-// run sees many. The cleaner and the scrubber are off because they have their own goroutines.
-var staticSettings = sync.OnceValue(func() *config.Static {
-	s, _, err := config.NewStatic(config.Layer{Name: "sim", Values: map[string]string{
+// run sees many. The scrubber is off because it has its own goroutine.
+func (w *World) staticSettings() *config.Static {
+	if w.balancing {
+		return balancingSettings()
+	}
+	return fixedSettings()
+}
+
+var (
+	fixedSettings     = sync.OnceValue(func() *config.Static { return newSettings(map[string]string{balancerKey: "false"}) })
+	balancingSettings = sync.OnceValue(func() *config.Static {
+		return newSettings(map[string]string{"broker.session.timeout.ms": "2000", "sluice.balancer.lost.after.ms": "1000"})
+	})
+)
+
+func newSettings(extra map[string]string) *config.Static {
+	s, _, err := config.NewStatic(config.Layer{Name: "world", Values: extra}, config.Layer{Name: "sim", Values: map[string]string{
 		"metadata.log.max.record.bytes.between.snapshots": "1200",
 		"log.retention.check.interval.ms":                 "1000",
 		"log.segment.delete.delay.ms":                     "0",
 		"replica.lag.time.max.ms":                         "10000",
 		"transaction.two.phase.commit.enable":             "true",
-		"log.cleaner.enable":                              "false",
+		"log.cleaner.min.cleanable.ratio":                 "0.1",
+		"log.cleaner.delete.retention.ms":                 "500",
 		"sluice.scrub.interval.ms":                        "0",
 		"sluice.disk.reserve.bytes":                       "0",
 		"group.share.min.record.lock.duration.ms":         fmt.Sprint(lockDuration.Milliseconds()),
@@ -36,7 +51,7 @@ var staticSettings = sync.OnceValue(func() *config.Static {
 		panic(err)
 	}
 	return s
-})
+}
 
 // newTopic is the request that creates a partition's topic.
 func (p *Part) newTopic() meta.NewTopic {

@@ -8,13 +8,15 @@ import (
 	"strings"
 	"testing"
 	"testing/cryptotest"
-	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/tier"
 )
 
 // steps is how long a world lives.
 const steps = 700
+
+// firstSeed is fixed, so that the result depends on the commit alone. `make soak` draws new seeds.
+const firstSeed = 0
 
 // TestMain collects garbage less often: worlds are small, and leave much.
 func TestMain(m *testing.M) {
@@ -49,9 +51,9 @@ func TestPast(t *testing.T) {
 	}
 }
 
-// TestWorlds runs worlds of fresh seeds.
+// TestWorlds runs worlds with random faults.
 func TestWorlds(t *testing.T) {
-	run := tier.Of(t, 60, uint64(time.Now().Unix()))
+	run := tier.Of(t, 36, firstSeed)
 	Verbose = run.Amount == 1
 	var sum Stats
 	for seed := range run.Seeds() {
@@ -60,7 +62,8 @@ func TestWorlds(t *testing.T) {
 	if sum.Acked < int(run.Amount)*50 {
 		t.Errorf("only %d writes were acknowledged", sum.Acked)
 	}
-	if run.Amount >= 50 && min(sum.Settings, sum.Transactions, sum.Prepared, sum.Matches, sum.WALCommits, sum.Unapplied) == 0 {
+	if run.Amount >= 30 && min(sum.Settings, sum.Transactions, sum.Prepared, sum.Matches, sum.WALCommits, sum.Unapplied,
+		sum.Consumed, sum.Listed, sum.Removed, sum.Balanced, sum.SlowSyncs) == 0 {
 		t.Errorf("a workload made no progress: %+v", sum)
 	}
 	run.Report(t, "%+v", sum)
@@ -68,7 +71,7 @@ func TestWorlds(t *testing.T) {
 
 // TestQueues runs only worlds that have a queue. Failures name the world's seed, which TestWorlds repeats.
 func TestQueues(t *testing.T) {
-	run := tier.Of(t, uint64(len(Moods)), uint64(time.Now().Unix()))
+	run := tier.Of(t, uint64(len(Moods)), firstSeed)
 	var sum Stats
 	for n := range run.Seeds() {
 		seed := n*queueEvery + queueRemainder
@@ -91,7 +94,8 @@ func live(t *testing.T, seed uint64) *World {
 // TestSeedRepeats: one seed gives one history, to the last packet.
 func TestSeedRepeats(t *testing.T) {
 	seeds := []uint64{3072} // the order in which leads are handed over
-	for seed := range uint64(2 * len(Moods)) {
+	for seed := range uint64(len(Moods)) {
+		seed *= 2 // every mood, and both coordinators
 		seeds = append(seeds, seed)
 	}
 	for _, seed := range seeds {

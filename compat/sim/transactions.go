@@ -10,11 +10,7 @@ import (
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
-	"github.com/sluicelog/sluice/kafkaproto/clock"
-	"github.com/sluicelog/sluice/log/producer"
-	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/txn/coordinator"
-	"github.com/sluicelog/sluice/txn/enlist"
 )
 
 // txnTimeout is short, so that faults and idle producers make transactions time out.
@@ -96,7 +92,7 @@ func (t *txnProducer) send(p *Part) (*Broker, func(error) bool) {
 		}
 		_, _ = fmt.Fprint(t.w.digest, t.id, request, kafkaproto.Code(err))
 		t.resumeAt = time.Time{}
-		if err == nil || errors.Is(err, kerr.ConcurrentTransactions) || kerr.IsRetriable(kerr.ErrorForCode(kafkaproto.Code(err))) {
+		if err == nil || errors.Is(err, kerr.ConcurrentTransactions) || retriable(err) {
 			return err == nil
 		}
 		if t.current != nil && t.current.prepared {
@@ -143,51 +139,19 @@ func (t *txnProducer) begin() {
 	t.current, t.history = x, append(t.history, x)
 }
 
-// write does what the Produce handler does, without blocking: the leader adds its partition to the transaction and then
-// appends. It does so even if the producer has given up on the request by then.
+// write produces one record. The leader adds its partition to the transaction and then appends, even if the producer has
+// given up on the request by then.
 func (t *txnProducer) write(x *transaction, p *Part) {
 	b, ok := t.send(p)
 	if b == nil {
 		return
 	}
-	ep, boot, id, now := b.engine.ByID(p.id), b.boot, t.producer, clock.Millis(b.clock.Now())
-	records := t.w.oneRecord(batch.BuilderOptions{Transactional: true, Producer: &batch.Producer{ID: id.ID, Epoch: id.Epoch}}, x.value)
-	verify := func() producer.Guard {
-		return ep.BeginVerification(producer.Batch{Producer: id.ID, Epoch: id.Epoch, Transactional: true}, true, now)
-	}
-	guard := verify()
-	enlisted := func(err error) {
-		if err == nil && guard != verify() { // a marker arrived in between
-			err = kerr.ConcurrentTransactions
+	o := batch.BuilderOptions{Transactional: true, Producer: &batch.Producer{ID: t.producer.ID, Epoch: t.producer.Epoch}}
+	b.produce(p, t.w.oneRecord(p, o, x.value), produceOptions{acks: -1, transactional: &t.id}, func(at kafkaproto.Offset, err error) {
+		if ok(err) {
+			t.w.check.acked(p, at, x.value)
+			x.written++
 		}
-		var res engine.AppendResult
-		if err == nil {
-			res, err = ep.Append(records, engine.AppendOptions{
-				NowMs: now, All: true, Producer: producer.CheckOptions{Verify: true, Guard: guard},
-			})
-		}
-		if err != nil {
-			ok(err)
-			return
-		}
-		ep.WhenAppended(res, func(err error) {
-			if ok(err) {
-				t.w.check.acked(p, res.BaseOffset, x.value)
-				x.written++
-			}
-		})
-	}
-	if guard == 0 {
-		enlisted(nil)
-		return
-	}
-	req := enlist.Request{ID: t.id, Producer: id, Partitions: []kafkaproto.TopicPartition{p.tp}, Version: txnVersion}
-	b.api.Txns.Enlister.Enlist(req, func(err error) {
-		b.clock.AfterFunc(0, func() { // the handler continues on its own goroutine
-			if b.running(boot) {
-				enlisted(err)
-			}
-		})
 	})
 }
 

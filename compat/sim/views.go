@@ -12,7 +12,6 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
-	"github.com/sluicelog/sluice/log/view"
 )
 
 // The view's matches are sparse, so that the log start often passes a consumer without passing a match.
@@ -59,39 +58,42 @@ func (c *viewConsumer) step() {
 	if b == nil {
 		return
 	}
-	ep, topic := b.engine.ByID(c.source.id), b.api.Topics()[viewTopic]
-	if topic == nil || !ep.Leadership().Ready || ep.Offline() != nil {
-		return
-	}
-	// The broker has opened the view already, so Open only looks it up and needs no filter.
-	v := b.api.Views.Open(kafkaproto.PartitionID{Topic: topic.ID}, nil, ep.Log(), &topic.Stats.View)
-	src := view.Source{HighWatermark: ep.HighWatermark(), LastStable: min(ep.HighWatermark(), ep.LastStable())}
-	budget := b.api.Views.Budget()
-	defer budget.Done()
+	ep := b.engine.ByID(c.source.id)
 	f := viewFetch{node: b.node, offset: c.position, logStart: ep.LogStart()}
-	a, err := v.Fetch(view.Query{Offset: c.position, Committed: c.readCommitted, MaxBytes: 1 << 20, MinOne: true}, src, budget)
-	if err == nil {
-		_, err = batch.Scan(a.Records, func(_ int, one batch.Batch) (bool, error) {
-			f.got, c.position = append(f.got, one.BaseOffset()), one.NextOffset() // each batch has one record
-			return true, one.VerifyCRC()
-		})
-	}
-	switch {
-	case errors.Is(err, kerr.OffsetOutOfRange):
-		f.outOfRange, c.position = true, v.Start()
-	case err != nil && c.w.broken(b, err):
-		return
-	case err != nil:
-		c.w.fail("view", "fetch at offset %d from %d: %v", f.offset, b.node, err)
-	case len(f.got) > 0 || a.Unfinished:
-		f.covered = c.position
-	case c.readCommitted:
-		f.covered = src.LastStable
-	default:
-		f.covered = src.HighWatermark
-	}
-	_, _ = fmt.Fprint(c.w.digest, f)
-	c.fetches = append(c.fetches, f)
+	o := fetchOptions{offset: c.position, epoch: kafkaproto.NoEpoch, readCommitted: c.readCommitted}
+	b.fetch(viewTopic, o, func(got *fetched, err error) {
+		if err == nil {
+			_, err = batch.Scan(got.RecordBatches, func(_ int, one batch.Batch) (bool, error) {
+				f.got, c.position = append(f.got, one.BaseOffset()), one.NextOffset() // each batch has one record
+				return true, one.VerifyCRC()
+			})
+		}
+		switch {
+		case errors.Is(err, kerr.OffsetOutOfRange):
+			f.outOfRange = true
+			c.reset(b)
+		case err != nil && (!ep.Leadership().Ready || ep.Offline() != nil || b.full || b.api.Topics()[viewTopic] == nil):
+			return
+		case err != nil:
+			c.w.fail("view", "fetch at offset %d from %d: %v", f.offset, b.node, err)
+		case len(f.got) > 0:
+			f.covered = c.position
+		case c.readCommitted:
+			f.covered = kafkaproto.Offset(got.LastStableOffset)
+		default:
+			f.covered = kafkaproto.Offset(got.HighWatermark)
+		}
+		_, _ = fmt.Fprint(c.w.digest, f)
+		c.fetches = append(c.fetches, f)
+	})
+}
+
+func (c *viewConsumer) reset(b *Broker) {
+	b.listOffset(viewTopic, earliest, func(start kafkaproto.Offset, err error) {
+		if err == nil {
+			c.position = max(c.position, start)
+		}
+	})
 }
 
 // check verifies that no fetch skipped a retained match, and that the consumer was reset only if it had missed one.

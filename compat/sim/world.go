@@ -47,6 +47,8 @@ type World struct {
 	admins    *admins
 	producers []*txnProducer
 	viewers   []*viewConsumer
+	readers   []*reader
+	balancing bool                        // the balancer reassigns partitions
 	drop      func(transport.Packet) bool // selects Raft messages to lose; may be nil
 	strangers int                         // records of others than the clients
 	digest    hash.Hash64                 // of all that happened
@@ -66,6 +68,12 @@ type Stats struct {
 	DeadLetters  int
 	WALCommits   int // to the write-ahead logs of brokers that later crashed
 	SingleCopy   int // records acknowledged by the only eligible replica of two
+	Consumed     int // records that Fetch returned to readers
+	Listed       int // end offsets that ListOffsets returned
+	Cleaned      int // passes of the cleaner
+	Removed      int // offsets found compacted, summed over all checks
+	Balanced     int // reassignments by the balancer
+	SlowSyncs    int
 }
 
 // Add adds what happened in another world.
@@ -94,6 +102,12 @@ func (s *Stats) Add(o Stats) {
 	s.SingleCopy += o.SingleCopy
 	s.Deliveries += o.Deliveries
 	s.DeadLetters += o.DeadLetters
+	s.Consumed += o.Consumed
+	s.Listed += o.Listed
+	s.Cleaned += o.Cleaned
+	s.Removed += o.Removed
+	s.Balanced += o.Balanced
+	s.SlowSyncs += o.SlowSyncs
 }
 
 // Part is a partition.
@@ -106,7 +120,9 @@ type Part struct {
 	relaxed   bool               // sluice.durability
 	settings  []meta.ConfigValue // other topic settings
 
-	reassigned bool // a reassignment has been submitted
+	compacted   bool
+	reassigned  bool     // a reassignment has been submitted
+	assignments []string // all that were requested or seen
 }
 
 // segmentBytes is small: a short life is to see many segments.
@@ -118,7 +134,7 @@ type Mood struct {
 	Produce, Sync, Upkeep                               int
 	Kill, Power, MidWrite, Restart                      int
 	Cut, Heal, Lose, Repeat, Delay, Stall, Move, Delete int
-	Full, SyncError, Slow, HandOver, Isolate            int
+	Full, SyncError, SlowSync, Slow, HandOver, Isolate  int
 	Again                                               int // setting changes, beyond the base rate
 	Deaf                                                int // to metadata
 	AtWord                                              int // per such word, not per step
@@ -137,14 +153,14 @@ var Moods = []Mood{
 	{Name: "moves", Deaf: 20, Produce: 500, Sync: 700, Upkeep: 100, Kill: 2, Power: 2, MidWrite: 1, Restart: 30, Lose: 5, Delay: 50,
 		Move: 30, Delete: 10, Again: 30},
 	{Name: "disks", Deaf: 3, Produce: 600, Sync: 500, Upkeep: 100, Kill: 2, Power: 4, MidWrite: 5, Restart: 40, Stall: 10, Full: 8,
-		SyncError: 4, Move: 3, Delete: 5, Again: 5},
+		SyncError: 4, SlowSync: 6, Move: 3, Delete: 5, Again: 5},
 	{Name: "idle", Deaf: 3, Produce: 20, Sync: 700, Upkeep: 50, Kill: 2, Power: 2, Restart: 20, Cut: 2, Isolate: 2, Heal: 10, Lose: 100,
 		Delay: 50, Move: 3, Delete: 3, HandOver: 2},
 	{Name: "terms", Deaf: 2, Produce: 700, Sync: 300, Upkeep: 30, Power: 15, MidWrite: 15, Restart: 150, AtWord: 300, Isolate: 10, Heal: 20,
 		Lose: 20, Delay: 100, HandOver: 10},
 	{Name: "all", Deaf: 6, Produce: 500, Sync: 600, Upkeep: 80, Kill: 3, Power: 4, MidWrite: 4, Restart: 40, Cut: 6, Isolate: 4, Heal: 15,
 		Lose: 20, Repeat: 20, Delay: 80, Stall: 3, Move: 10, Delete: 8, Full: 3, SyncError: 1, Slow: 3, HandOver: 4,
-		Again: 10, AtWord: 50, Skew: 200},
+		Again: 10, SlowSync: 2, AtWord: 50, Skew: 200},
 }
 
 // New makes a world of 3 to 5 brokers with a few partitions.
@@ -175,7 +191,16 @@ func New(t testing.TB, seed uint64) *World {
 		p.client = newClient(w, p, kafkaproto.ProducerID(firstClientID+i))
 		w.parts = append(w.parts, p)
 	}
-	source := w.parts[w.rng.IntN(len(w.parts))]
+	for _, p := range w.parts {
+		w.readers = append(w.readers, &reader{w: w, p: p})
+	}
+	at := w.rng.IntN(len(w.parts))
+	source := w.parts[at]
+	if last := len(w.parts) - 1; at != last {
+		w.parts[last].compacted = true
+		w.parts[last].settings = []meta.ConfigValue{{Name: "cleanup.policy", Value: new("compact,delete")}}
+	}
+	w.balancing = !w.scripted() && w.chance(500)
 	w.viewers = []*viewConsumer{{w: w, source: source}, {w: w, source: source, readCommitted: true}}
 	if seed/uint64(len(Moods))%2 == 0 {
 		w.groups = newGroups(w, w.addInternal(group.OffsetsTopic))
@@ -331,6 +356,7 @@ func (w *World) pass(d time.Duration) {
 		b.run()
 	}
 	w.check.look()
+	w.clean()
 }
 
 // led hears of a leader.
