@@ -150,6 +150,12 @@ var topicKeys = []Key{
 			"replication factor. acks=all always waits for a majority of the voting replicas too.",
 	},
 	{
+		Name: "mirror.source.topic.ids", Type: List, Null: true, Hidden: true, Ours: true, FeatureLevel: 6,
+		Valid: Valid{check: checkValueSize},
+		Doc: "The ids that the topic had in the clusters from which it was mirrored. A promotion sets it, and redrive " +
+			"uses it to find the record of a dead letter.",
+	},
+	{
 		Name: "order.strict", Type: Bool, Default: "false", Ours: true, FeatureLevel: 3,
 		Doc: "If true, the topic accepts records only from idempotent producers, and its partition count cannot " +
 			"change.",

@@ -21,6 +21,7 @@ type commitInput struct {
 	producer         *coord.Producer
 	asked            uint64 // of a transaction: when its coordinator was asked whether it is open (Service.Moment)
 	partitions       []shard.CommitPartition
+	mirrored         bool
 }
 
 func (*commitInput) isInput() {}
@@ -52,7 +53,7 @@ func (m *Machine) commit(to coord.Ticket, in *commitInput) {
 		}
 		m.offsets.Write(offsets.Key{Group: in.group, Topic: p.Topic, Partition: p.Partition}, &offsets.Value{
 			Offset: p.Offset, Epoch: p.LeaderEpoch, Metadata: p.Metadata,
-			Committed: m.env.Now.Wall, Expires: expires, TopicID: p.TopicID,
+			Committed: m.env.Now.Wall, Expires: expires, TopicID: p.TopicID, Mirrored: in.mirrored,
 		}, in.producer)
 	}
 	m.env.Out.Reply(to, codes)
@@ -132,6 +133,7 @@ type fetchedOffset struct {
 	epoch     kafkaproto.LeaderEpoch
 	metadata  string
 	code      int16
+	mirrored  bool
 }
 
 func (m *Machine) fetch(to coord.Ticket, in *fetchInput) {
@@ -184,7 +186,7 @@ func (m *Machine) fetchOne(in *fetchInput, t *fetchTopic, p int32) fetchedOffset
 	if o == nil || !o.BelongsTo(t.topicID) {
 		return none
 	}
-	return fetchedOffset{partition: p, offset: o.Offset, epoch: o.Epoch, metadata: o.Metadata}
+	return fetchedOffset{partition: p, offset: o.Offset, epoch: o.Epoch, metadata: o.Metadata, mirrored: o.Mirrored}
 }
 
 // deleteOffsetsInput is an OffsetDelete of partitions that exist. The answer is a []int16 with one

@@ -133,6 +133,8 @@ type AlterResource struct {
 	IfVersion int64
 	// DeadLetterAuthor is the requester, if ACLs are enforced and Ops change a group's dead-letter settings.
 	DeadLetterAuthor *Author `level:"5"`
+	// Mirrored means that a mirror copies these settings of a group from its source.
+	Mirrored bool `level:"6"`
 }
 
 // AlterOp changes one key; with AlterConfigs.Replace the Op is ignored.

@@ -35,6 +35,7 @@ type groupConfig struct {
 	cached atomic.Pointer[resolvedGroup]
 
 	deadLetterAuthor *Author
+	mirrored         []string
 }
 
 // Author identifies the client that changed a setting, as ACLs see it.
@@ -106,7 +107,8 @@ type groupConfigRecord struct {
 	Group  string            `json:"groupId"`
 	Config map[string]string `json:"config,omitempty"`
 
-	DeadLetterAuthor *Author `json:"deadLetterAuthor,omitempty" level:"5"`
+	DeadLetterAuthor *Author  `json:"deadLetterAuthor,omitempty" level:"5"`
+	Mirrored         []string `json:"mirrored,omitempty" level:"6"`
 }
 
 func (groupConfigRecord) form() (string, int) { return "GROUP_CONFIG_RECORD", 0 }
@@ -119,7 +121,7 @@ func (r groupConfigRecord) apply(i *Image) error {
 	if len(r.Config) == 0 {
 		i.groups.byID = i.groups.byID.Delete(r.Group)
 	} else {
-		i.groups.byID = i.groups.byID.Set(r.Group, &groupConfig{id: r.Group, values: r.Config, deadLetterAuthor: r.DeadLetterAuthor})
+		i.groups.byID = i.groups.byID.Set(r.Group, &groupConfig{id: r.Group, values: r.Config, deadLetterAuthor: r.DeadLetterAuthor, mirrored: r.Mirrored})
 	}
 	return nil
 }
@@ -154,6 +156,7 @@ func (e *execution) alterGroup(r AlterResource, replace bool) (Record, error) {
 		return nil, kafkaproto.Faultf(kerr.InvalidConfig, "%s: %.260q is not a valid topic name.", config.DeadLetterTopicKey, topic)
 	}
 	record := groupConfigRecord{Group: r.Name, Config: next, DeadLetterAuthor: cmp.Or(r.DeadLetterAuthor, e.image.DeadLetterAuthor(r.Name))}
+	record.Mirrored = e.mirroredAfter(r, next)
 	growth := record.growth(e.image)
 	if growth > 0 && e.image.groups.bytes+e.groupConfigGrowth+growth > maxGroupConfigBytes {
 		return nil, kafkaproto.Faultf(kerr.PolicyViolation, "The settings of all groups would exceed %d MiB. Delete the "+

@@ -23,6 +23,8 @@ type Mirror struct {
 	Pattern       string         `json:"topics"`
 	Throttle      int64          `json:"throttle,omitempty"`
 	ACLs          bool           `json:"acls,omitempty"`
+	// NoGroups is true if the mirror copies neither positions nor settings of groups.
+	NoGroups bool `json:"noGroups,omitempty" level:"6"`
 	// Owner and OwnerHost are the identity whose permissions apply to everything that the mirror copies.
 	Owner     string `json:"owner"`
 	OwnerHost string `json:"ownerHost,omitempty"`
@@ -54,6 +56,8 @@ type MirroredTopic struct {
 	Checkpoints map[string]MirrorCheckpoint `json:"checkpoints,omitempty"`
 	// Begun has the sorted numbers of the partitions that followed the source while they were empty.
 	Begun []int32 `json:"begun,omitempty"`
+	// MayMissTombstones is true if an operator has accepted that the copy may lack tombstones and transaction markers.
+	MayMissTombstones bool `json:"mayMissTombstones,omitempty" level:"6"`
 }
 
 // MirrorCheckpoint states that a copy that has reached Offset lacked no tombstone or transaction marker at TimeMs.

@@ -20,6 +20,10 @@ type ChangeMirror struct {
 	Delete bool
 	// Restart clears the stopped partitions.
 	Restart bool
+	// MayMissTombstones names the topics for which a restart sets MirroredTopic.MayMissTombstones.
+	MayMissTombstones []string `level:"6"`
+	// Ends has, for a forced promotion, the offset of each topic's partitions from which records may be missing.
+	Ends map[string][]int64 `level:"6"`
 }
 
 // SyncMirror applies what a broker has read from the source, unless the mirror is no longer at Version. It replaces the
@@ -87,12 +91,17 @@ func (e *execution) changeMirror(c ChangeMirror) (Result, error) {
 		return MirrorChanged{}, nil
 	}
 	for _, link := range links {
-		if restarted := *link; c.Restart && len(link.Stopped) > 0 {
-			restarted.Stopped = nil
+		accepted := slices.Contains(c.MayMissTombstones, link.Name)
+		if restarted := *link; c.Restart && (len(link.Stopped) > 0 || accepted) {
+			restarted.Stopped, restarted.MayMissTombstones = nil, link.MayMissTombstones || accepted
 			e.emit(mirroredTopicRecord{restarted})
 		}
 	}
+	if err := e.avoidSourceProducerIDs(); err != nil {
+		return nil, err
+	}
 	if m.Version = e.image.version + 1; m.State == mirrors.Promoted {
+		e.recordSourceIDs(links, c.Ends)
 		m.Source, m.Facts = mirrors.Source{Brokers: m.Source.Brokers}, MirrorFacts{}
 	}
 	e.emit(mirrorRecord{m})
@@ -110,6 +119,7 @@ func (e *execution) syncMirror(c SyncMirror) (Result, error) {
 		next := *m
 		next.Facts = *c.Facts
 		e.emit(mirrorRecord{next})
+		err = e.avoidSourceProducerIDs()
 	case t == nil && c.LocalID.IsZero():
 		err = e.createMirrored(c)
 	case t == nil || t.ID != c.LocalID || link == nil || link.Mirror != m.Name ||

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
@@ -43,4 +44,41 @@ func TestMirrorLifecycle(t *testing.T) {
 	topic.Topic = "late"
 	rejects(topic, kerr.InvalidUpdateVersion)
 	rejects(ChangeMirror{Mirror: *before.Mirror("m")}, kerr.InvalidUpdateVersion)
+}
+
+func TestPromotionKeepsIdentities(t *testing.T) {
+	source, ranges := kafkaproto.TopicID{1}, make(map[kafkaproto.ProducerID]bool)
+	for level, want := range map[feature.Level]string{feature.Level5: "", feature.Level6: source.String()} {
+		m := aclMachine(t, level)
+		m.env.Random = nil
+		m.do(t, RegisterBroker{ID: 1, Directory: "one", Features: featureRanges(level)})
+		version := m.do(t, ChangeMirror{Mirror: Mirror{Name: "m", State: mirrors.Active}}).(MirrorChanged).Version
+		next := m.image.NextProducerID()
+		if next < MirrorProducerIDs || next >= 1<<61 || ranges[next] {
+			t.Errorf("level %d: the next producer id is %d", level, next)
+		}
+		ranges[next] = true
+		m.do(t, SyncMirror{Mirror: "m", Version: version, Topic: "t", Partitions: 1, SourceID: source})
+		promote := ChangeMirror{Mirror: *m.image.Mirror("m")}
+		promote.Mirror.State = mirrors.Promoted
+		m.do(t, promote)
+		if got := m.image.Topic("t").Config[mirrors.SourceIDsKey]; got != want || m.image.NextProducerID() != next {
+			t.Errorf("level %d: the source ids are %q, and the next producer id is %d", level, got, m.image.NextProducerID())
+		}
+	}
+}
+
+func TestMirroredGroupSettingsEndWithALocalChange(t *testing.T) {
+	m := aclMachine(t, feature.Level6)
+	order, header := AlterOp{Name: "share.order", Value: new("key")}, AlterOp{Name: "share.delay.header", Value: new("at")}
+	m.do(t, AlterConfigs{Resources: []AlterResource{{Type: ResourceGroup, Name: "g", Ops: []AlterOp{order, header}, Mirrored: true}}})
+	header.Value = new("due")
+	m.do(t, AlterConfigs{Resources: []AlterResource{{Type: ResourceGroup, Name: "g", Ops: []AlterOp{header}}}})
+	loaded, err := Load(m.image.Snapshot())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := strings.Join(loaded.MirroredGroupSettings("g"), ","); got != order.Name {
+		t.Errorf("the mirrored settings are %q", got)
+	}
 }

@@ -40,7 +40,7 @@ type deadLetters struct {
 // advanceLetters returns the monotonic time at which it must run again.
 func (p *partition) advanceLetters(now coord.Now) int64 {
 	switch {
-	case p.letters.busy || p.window.Stats().Dead == 0:
+	case p.letters.busy || p.window.Stats().Dead == 0 || p.onStandby():
 		return window.Never
 	case now.Steady < p.letters.retryAt:
 		return p.letters.retryAt

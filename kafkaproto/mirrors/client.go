@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -20,19 +21,17 @@ func Get(ctx context.Context, client kmsg.Requestor, name string) (Status, error
 	return Do(ctx, client, &Request{Action: Describe, Name: name})
 }
 
-// Do sends a request for one mirror and returns the mirror's status.
+// Do sends a request for one mirror and returns the mirror's status. If gaps prevent a promotion, it returns the
+// status together with the error.
 func Do(ctx context.Context, client kmsg.Requestor, req *Request) (Status, error) {
 	if req.Name == "" {
 		return Status{}, kafkaproto.Faultf(kerr.InvalidRequest, "the mirror name is empty")
 	}
 	all, err := send(ctx, client, req)
-	if err != nil {
-		return Status{}, err
-	}
 	if len(all) != 1 {
-		return Status{}, fmt.Errorf("the broker returned %d mirrors named %q", len(all), req.Name)
+		return Status{}, cmp.Or(err, fmt.Errorf("the broker returned %d mirrors named %q", len(all), req.Name))
 	}
-	return all[0], nil
+	return all[0], err
 }
 
 func send(ctx context.Context, client kmsg.Requestor, req *Request) ([]Status, error) {
@@ -42,7 +41,7 @@ func send(ctx context.Context, client kmsg.Requestor, req *Request) ([]Status, e
 	}
 	resp := raw.(*Response)
 	if resp.ErrorCode != 0 && resp.ErrorMessage != nil {
-		return nil, kafkaproto.Faultf(kerr.TypedErrorForCode(resp.ErrorCode), "%s", *resp.ErrorMessage)
+		return resp.Mirrors, kafkaproto.Faultf(kerr.TypedErrorForCode(resp.ErrorCode), "%s", *resp.ErrorMessage)
 	}
 	return resp.Mirrors, kerr.ErrorForCode(resp.ErrorCode)
 }

@@ -25,6 +25,8 @@ const (
 	Resume   Action = "resume"
 	Promote  Action = "promote"
 	Delete   Action = "delete"
+	// Check runs the checks of Promote and returns the status. It promotes nothing.
+	Check Action = "check"
 )
 
 // Request is Mirrors, version 0.
@@ -39,11 +41,15 @@ type Request struct {
 	Topics   *string `json:"topics,omitempty"`   // a regular expression that matches whole names
 	Throttle *int64  `json:"throttle,omitempty"` // bytes per second for each broker; 0 is unlimited
 	ACLs     *bool   `json:"acls,omitempty"`
+	Groups   *bool   `json:"groups,omitempty"` // false copies neither positions nor settings of groups
 
 	// These are for Promote. Commit and Abort name open transactions by transactional id or producer id.
 	Force  bool     `json:"force,omitempty"`
 	Commit []string `json:"commit,omitempty"`
 	Abort  []string `json:"abort,omitempty"`
+
+	// Accept names the gaps that Promote or Check waives. For Resume it takes "tombstones:TOPIC".
+	Accept []string `json:"accept,omitempty"`
 }
 
 // Source describes how to connect to a source cluster. It holds values, never paths.
@@ -77,7 +83,7 @@ type Response struct {
 	ErrorCode    int16   `json:"error_code,omitempty"`
 	ErrorMessage *string `json:"error_message,omitempty"`
 	// Mirrors has the affected mirrors. If Promote returns one that is still Active, the mirror is catching up and the
-	// client repeats the request.
+	// client repeats the request. A Promote or Check that fails because of gaps returns the mirror too.
 	Mirrors []Status `json:"mirrors,omitempty"`
 }
 

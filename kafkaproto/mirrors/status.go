@@ -31,6 +31,7 @@ type Status struct {
 	Pattern  string   `json:"topics"`
 	Throttle int64    `json:"throttle"`
 	ACLs     bool     `json:"acls"`
+	NoGroups bool     `json:"no_groups"`
 	Owner    string   `json:"owner"`
 
 	PartitionCount int `json:"partition_count"`
@@ -41,6 +42,10 @@ type Status struct {
 
 	Partitions []Partition `json:"partitions,omitempty"`
 	Notes      []Note      `json:"notes,omitempty"`
+	// Gaps is everything that stands between the mirror and a complete promotion. It includes the blocking notes.
+	Gaps []Gap `json:"gaps,omitempty"`
+	// Repeats names the groups that receive records again after a promotion.
+	Repeats []Note `json:"repeats,omitempty"`
 }
 
 // Partition is the progress of one partition. An unknown number is -1.

@@ -28,6 +28,7 @@ type Allocator struct {
 	mu struct {
 		sync.Mutex
 		next, end kafkaproto.ProducerID // what is left of the block in use
+		floor     kafkaproto.ProducerID // blocks below it are discarded
 		spare     *meta.ProducerIDBlock // the block after it
 		asked     bool                  // a block is under way
 		waiting   []func(kafkaproto.ProducerID, error)
@@ -72,8 +73,21 @@ func (a *Allocator) Draw(reply func(kafkaproto.ProducerID, error)) {
 	}
 }
 
+// SkipBelow discards the blocks below floor, including one that is under way. The controller must have passed floor.
+func (a *Allocator) SkipBelow(floor kafkaproto.ProducerID) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.mu.floor = floor
+}
+
 func (a *Allocator) takeLocked() (id kafkaproto.ProducerID, ok bool) {
 	m := &a.mu
+	if m.next < m.floor {
+		m.next = m.end
+	}
+	if m.spare != nil && m.spare.First < m.floor {
+		m.spare = nil
+	}
 	if m.next == m.end && m.spare != nil {
 		m.next = m.spare.First
 		m.end = m.next + kafkaproto.ProducerID(m.spare.Count)

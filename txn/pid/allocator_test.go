@@ -206,3 +206,17 @@ func TestNeverTwice(t *testing.T) {
 		}
 	})
 }
+
+func TestSkipBelowDiscardsBlocks(t *testing.T) {
+	const floor = 1 << 40
+	for _, underWay := range []bool{false, true} {
+		c := &fakeController{hold: underWay}
+		a := New(c, 7)
+		a.SkipBelow(floor)
+		c.release()
+		c.hold, c.next = false, floor
+		if id, err := a.Next(); id != floor || err != nil {
+			t.Errorf("with a block under way: %t: got %d, %v", underWay, id, err)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,6 +20,8 @@ func (b *Broker) manageMirrors(r *Request) {
 			m := &all[i]
 			m.Partitions = slices.DeleteFunc(m.Partitions, func(p mirrors.Partition) bool { return r.hidesMirrored(p.Topic, "") })
 			m.Notes = slices.DeleteFunc(m.Notes, func(n mirrors.Note) bool { return r.hidesMirrored(n.Topic, n.Group) })
+			m.Repeats = slices.DeleteFunc(m.Repeats, func(n mirrors.Note) bool { return r.hidesMirrored(n.Topic, n.Group) })
+			m.Gaps = slices.DeleteFunc(m.Gaps, func(g mirrors.Gap) bool { return r.hidesMirrored(g.Topic, g.Group) })
 		}
 		r.Respond(&mirrors.Response{ErrorCode: kafkaproto.Code(err), ErrorMessage: kafkaproto.Message(err), Mirrors: all})
 	})
@@ -33,8 +36,12 @@ func (b *Broker) mirrorAction(r *Request, req *mirrors.Request) ([]mirrors.Statu
 		return nil, err
 	}
 	all, err := b.Mirrors.Handle(r.actor(), req)
-	if op == acl.Alter {
-		r.changed(acl.Cluster(), kafkaproto.Code(err), "%.20q mirror %.260q, force=%t", req.Action, req.Name, req.Force)
+	if op == acl.Alter && req.Action != mirrors.Check {
+		accepted := ""
+		if len(req.Accept) > 0 {
+			accepted = fmt.Sprintf(", accept=%q", req.Accept)
+		}
+		r.changed(acl.Cluster(), kafkaproto.Code(err), "%.20q mirror %.260q, force=%t%.1000s", req.Action, req.Name, req.Force, accepted)
 	}
 	return all, err
 }

@@ -9,6 +9,9 @@ import (
 
 // actor identifies the request to the authorizer and the audit log.
 func (r *Request) actor() audit.Actor {
+	if r.owner != nil {
+		return *r.owner
+	}
 	a := audit.Actor{Principal: r.Principal(), Listener: r.Conn.Listener().Name, ClientID: r.ClientID}
 	if tcp, ok := r.Conn.RemoteAddr().(*net.TCPAddr); ok {
 		a.Addr = tcp.AddrPort().Addr()
@@ -21,6 +24,9 @@ func (r *Request) actor() audit.Actor {
 
 // allow reports whether the client may perform an operation, and audits a denial.
 func (r *Request) allow(op acl.Operation, resource acl.Resource) bool {
+	if r.owner != nil {
+		return r.permits(op, resource)
+	}
 	return r.broker.Authorizer == nil || r.broker.Authorizer.Allow(r.actor(), op, resource)
 }
 

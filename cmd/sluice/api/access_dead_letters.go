@@ -21,7 +21,8 @@ func (r *Request) recordDeadLetterAuthor(resources []meta.AlterResource) {
 		if res.Type == meta.ResourceGroup && slices.ContainsFunc(res.Ops, func(op meta.AlterOp) bool {
 			return op.Name == config.DeadLetterTopicKey || op.Name == deadLetterCopyKey
 		}) {
-			resources[i].DeadLetterAuthor = &meta.Author{Principal: r.Principal(), Host: r.Conn.RemoteIP().String()}
+			actor := r.actor()
+			resources[i].DeadLetterAuthor = &meta.Author{Principal: actor.Principal, Host: actor.Addr.Unmap().WithZone("").String()}
 		}
 	}
 }

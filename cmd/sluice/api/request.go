@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/valyala/bytebufferpool"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
 	"github.com/sluicelog/sluice/kafkaproto/server"
 )
 
@@ -27,6 +28,7 @@ type Request struct {
 	row      *Row
 	hooks    *responseHooks // nil without hooks; a pointer keeps Request comparable
 	metering *metering      // nil without quotas
+	owner    *audit.Actor   // set, without a connection, for a change that a mirror makes
 	flexible bool
 	size     int
 }

@@ -13,7 +13,7 @@ func (b *Broker) startMirrors() {
 	o := mirror.Options{
 		Clock: b.o.Clock, Logger: b.o.Logger.With("component", "mirror"), Config: b.o.Config, Engine: b.Engine,
 		Controller: b.Controller, Groups: b.API.Groups, Shares: b.API.Shares, Authorizer: b.API.Authorizer,
-		EnsureTopic: b.EnsureInternalTopic,
+		EnsureTopic: b.EnsureInternalTopic, ProducerIDs: b.API.PIDs, AuthorizeGroupChange: b.API.AuthorizeGroupChange,
 	}
 	if b.peers != nil {
 		o.Up, o.Stream = b.peers.member.Up, b.peers.Transport.OpenStream

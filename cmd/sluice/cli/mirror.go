@@ -154,7 +154,7 @@ func (e *env) mirrorStatusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "status NAME",
 		Aliases: []string{"describe"},
-		Short:   "Show the lag of each partition and what is not copied",
+		Short:   "Show the lag of each partition and the gaps that prevent a promotion",
 		Example: `  sluice mirror status old
   sluice mirror status old -o wide
   sluice mirror status old -o json`,
@@ -184,7 +184,7 @@ func (e *env) mirrorStatusText(w io.Writer, wide bool, one []mirrors.Status) {
 		writeTo(w, "\n")
 		writeTable(w, []string{"TOPIC", "PARTITION", "END", "SOURCE-END", "LAG", "STATE"}, rows, e.colorful(w))
 	}
-	if len(one[0].Notes) > 0 {
+	if len(one[0].Notes)+len(one[0].Repeats)+len(one[0].Gaps) > 0 {
 		writeTo(w, "\n")
 	}
 	writeMirrorNotes(w, one[0])
@@ -192,11 +192,28 @@ func (e *env) mirrorStatusText(w io.Writer, wide bool, one []mirrors.Status) {
 
 func writeMirrorNotes(w io.Writer, m mirrors.Status) {
 	for _, n := range m.Notes {
-		kind := "note"
-		if n.Blocking {
-			kind = "problem"
+		if !n.Blocking {
+			writeTo(w, "note: %s\n", n.String())
+		} else if len(m.Gaps) == 0 { // an older broker lists no gaps
+			writeTo(w, "problem: %s\n", n.String())
 		}
-		writeTo(w, "%s: %s\n", kind, n.String())
+	}
+	for _, n := range m.Repeats {
+		writeTo(w, "repeats: %s\n", n.String())
+	}
+	for _, g := range m.Gaps {
+		switch {
+		case g.Accepted:
+			writeTo(w, "accepted: %s (gap %s)\n", g.String(), g.Name)
+		case m.State == mirrors.Promoted:
+			writeTo(w, "forced: %s (gap %s)\n", mirrors.Note{Topic: g.Topic, Group: g.Group, Text: g.Text}.String(), g.Name)
+		case g.Waiting:
+			writeTo(w, "waiting: %s (gap %s)\n", g.String(), g.Name)
+		case g.Acceptable:
+			writeTo(w, "problem: %s (or promote with --accept %s)\n", g.String(), g.Name)
+		default:
+			writeTo(w, "problem: %s (gap %s)\n", g.String(), g.Name)
+		}
 	}
 }
 
@@ -208,8 +225,12 @@ func (e *env) mirrorSwitchCommand(action mirrors.Action, short string) *cobra.Co
   sluice mirror status old
   sluice mirror resume old`,
 	}
+	var accept []string
+	if action == mirrors.Resume {
+		cmd.Flags().StringArrayVar(&accept, "accept", nil, "tombstones:TOPIC copies a compacted topic that may have missed deletions")
+	}
 	return e.onMirror(cmd, func(c *client, name string) error {
-		status, err := e.mirrorRequest(c, &mirrors.Request{Action: action, Name: name})
+		status, err := e.mirrorRequest(c, &mirrors.Request{Action: action, Name: name, Accept: accept})
 		if err == nil {
 			e.say("mirror %s is %s", name, status.State)
 		}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -43,6 +44,7 @@ func (e *env) withMirrorSettings(action mirrors.Action, cmd *cobra.Command) *cob
 	topics := f.String("topics", "", "regular expression that matches whole topic names; all topics by default")
 	throttle := f.Int64("throttle", 0, "bytes per second that each broker may fetch; 0 is unlimited")
 	acls := f.Bool("acls", false, "also copy the ACLs of the topics, groups and transactional ids")
+	groups := f.Bool("groups", true, "copy the positions and settings of groups")
 	cmd.PreRunE = func(*cobra.Command, []string) (err error) {
 		if f.Changed("topics") {
 			req.Topics = topics
@@ -53,10 +55,13 @@ func (e *env) withMirrorSettings(action mirrors.Action, cmd *cobra.Command) *cob
 		if f.Changed("acls") {
 			req.ACLs = acls
 		}
+		if f.Changed("groups") {
+			req.Groups = groups
+		}
 		if action == mirrors.Create || f.Changed("from") || f.Changed("source-config") {
 			req.Source, err = resolveMirrorSource(*from, *file)
-		} else if req.Topics == nil && req.Throttle == nil && req.ACLs == nil {
-			err = usagef("nothing to change: set --throttle, --topics, --acls, --from or --source-config")
+		} else if req.Topics == nil && req.Throttle == nil && req.ACLs == nil && req.Groups == nil {
+			err = usagef("nothing to change: set --throttle, --topics, --acls, --groups, --from or --source-config")
 		}
 		return err
 	}
@@ -65,7 +70,11 @@ func (e *env) withMirrorSettings(action mirrors.Action, cmd *cobra.Command) *cob
 		status, err := e.mirrorRequest(c, req)
 		if err == nil {
 			e.say("mirror %s is %s with %s", name, status.State, count(int64(status.PartitionCount), "partition"))
+			status.Gaps = slices.DeleteFunc(status.Gaps, func(g mirrors.Gap) bool { return g.Waiting })
 			writeMirrorNotes(e.stderr, status)
+			if !*groups && !status.NoGroups {
+				return failf(exitFailed, "the broker runs an older release, which ignored --groups=false")
+			}
 		}
 		return err
 	})

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 
@@ -16,36 +17,62 @@ func (e *env) mirrorPromoteCommand() *cobra.Command {
 		Use:   "promote NAME",
 		Short: "Finish copying and make the topics writable",
 		Long: `Stop the producers and consumers of the source first. The command waits for zero lag and copies settings and group
-offsets a last time. It fails while the source takes writes or has open transactions.
+positions a last time. If anything that clients depend on has not arrived, it changes nothing, lists each gap with its
+remedy and exits with status 4. --accept waives a gap, and still waits for zero lag.
 
 --force promotes what has been copied so far, aborts open transactions and lists what may be missing. If the source
 uses two-phase commit, each open transaction may be prepared and needs --commit or --abort.`,
-		Example: `  sluice mirror promote old
+		Example: `  sluice mirror promote old --dry-run
+  sluice mirror promote old --accept positions:reports
   sluice mirror promote primary --force --yes                           # the source is lost
   sluice mirror promote primary --force --commit transfers --abort '*'`,
 	}
 	f := cmd.Flags()
 	yes := f.BoolP("yes", "y", false, "skip the confirmation prompt")
+	dryRun := f.Bool("dry-run", false, "list the gaps and the groups that will repeat records, and promote nothing")
+	f.StringArrayVar(&req.Accept, "accept", nil, "waive the gap KIND:SUBJECT, or all gaps of a KIND")
 	f.BoolVar(&req.Force, "force", false, "do not wait for the source (may lose data)")
 	f.StringArrayVar(&req.Commit, "commit", nil, "commit the open transaction of this transactional id or producer id")
 	f.StringArrayVar(&req.Abort, "abort", nil, "abort the open transaction of this id; '*' for all others")
 	outputFlag(cmd, &form, formTable)
-	return e.onMirror(cmd, func(c *client, name string) error {
-		req.Name = name
-		status, err := e.confirmMirrorEnd(c, "promote mirror", req, *yes)
-		for err == nil && status.State != mirrors.Promoted {
-			if status, err = e.mirrorRequest(c, req); err == nil && status.State != mirrors.Promoted {
-				e.say("waiting for the mirror: lag %s, %s not copying", knownNumber(status.Lag), count(int64(status.NotCopying), "partition"))
+	return e.onMirror(cmd, func(c *client, name string) (err error) {
+		var status mirrors.Status
+		switch req.Name = name; {
+		case !*dryRun:
+			status, err = e.promoteMirror(c, req, *yes)
+		case req.Force || len(req.Commit)+len(req.Abort) > 0:
+			return usagef("--dry-run checks a planned promotion; sluice mirror status shows what --force would miss")
+		default:
+			req.Action = mirrors.Check
+			if status, err = e.mirrorRequest(c, req); err == nil {
+				e.say("mirror %s is %s; no gap prevents its promotion", name, status.State)
 			}
 		}
-		if err != nil {
+		if err != nil && len(status.Gaps) == 0 {
 			return err
 		}
-		e.say("mirror %s is promoted; its topics are writable", name)
 		l := mirrorListing()
 		l.single, l.text = true, func(w io.Writer, _ bool, one []mirrors.Status) { writeMirrorNotes(w, one[0]) }
-		return show(e, form, l, []mirrors.Status{status})
+		return cmp.Or(err, show(e, form, l, []mirrors.Status{status}))
 	})
+}
+
+// promoteMirror repeats a promotion while the mirror is catching up. If gaps prevent it, the status has them.
+func (e *env) promoteMirror(c *client, req *mirrors.Request, yes bool) (mirrors.Status, error) {
+	status, err := e.confirmMirrorEnd(c, "promote mirror", req, yes)
+	if err != nil {
+		return mirrors.Status{}, err
+	}
+	for status.State != mirrors.Promoted {
+		if status, err = e.mirrorRequest(c, req); err != nil {
+			return status, err
+		}
+		if status.State != mirrors.Promoted {
+			e.say("waiting for the mirror: lag %s, %s not copying", knownNumber(status.Lag), count(int64(status.NotCopying), "partition"))
+		}
+	}
+	e.say("mirror %s is promoted; its topics are writable", req.Name)
+	return status, nil
 }
 
 // confirmMirrorEnd returns the status of a mirror, once the user has agreed to its promotion if it needs one.

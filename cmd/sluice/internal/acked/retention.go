@@ -142,7 +142,7 @@ func (r *Retention) begin() {
 				continue
 			}
 			rolls[p.ID()] = r.roll(p)
-			if leads(p) && p.LogStart() < p.LastStable() {
+			if leads(p) && p.LogStart() < p.LastStable() && !p.Log().Config().Mirrored { // a copy follows its source's log start
 				current.add(p, groups)
 			}
 		}

@@ -40,6 +40,29 @@ func mirrorList(r *request) (*page, error) {
 	return p.add(t), nil
 }
 
+// mirrorNotes lists the gaps first. The table of partitions shows the lag.
+func mirrorNotes(m *mirrors.Status) (all []cell) {
+	add := func(text string, badges ...badge) {
+		c := long(text)
+		c.Badges = badges
+		all = append(all, c)
+	}
+	for _, g := range m.Gaps {
+		if !g.Waiting {
+			add(g.String()+" (gap "+g.Name+")", badge{"blocks promotion", warn})
+		}
+	}
+	for _, n := range m.Repeats {
+		add(n.String(), badge{"repeats records", neutral})
+	}
+	for _, n := range m.Notes {
+		if !n.Blocking {
+			add(n.String())
+		}
+	}
+	return all
+}
+
 func mirrorDetail(r *request) (*page, error) {
 	m, err := mirrors.Get(r.ctx, r.client, r.get("name"))
 	if err != nil {
@@ -54,13 +77,9 @@ func mirrorDetail(r *request) (*page, error) {
 		{Label: "State", Value: state.Text, Tone: state.Tone}, {Label: "Lag", Value: mirrorLag(m.Lag), Note: "offsets behind the source"},
 		{Label: "Partitions", Value: count(m.PartitionCount)}, {Label: "Throttle", Value: throttle, Note: "per broker"},
 	})
-	if len(m.Notes) > 0 {
+	if all := mirrorNotes(&m); len(all) > 0 {
 		notes := newTable("Notes", "Note")
-		for _, n := range paginate(r, notes, m.Notes) {
-			c := long(n.String())
-			if n.Blocking {
-				c.Badges = []badge{{"blocks promotion", warn}}
-			}
+		for _, c := range paginate(r, notes, all) {
 			notes.add(c)
 		}
 		p.add(notes)

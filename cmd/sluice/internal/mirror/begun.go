@@ -13,7 +13,7 @@ func (c *copier) checkBeginning(t *task, source bounds) error {
 	defer c.mu.Unlock()
 	if source.start <= t.cursor.end {
 		t.begun = true
-	} else if t.begun && t.cursor.fresh {
+	} else if t.begun && t.cursor.fresh && t.cursor.skip == nil {
 		return t.cursor.missed(source)
 	}
 	return nil

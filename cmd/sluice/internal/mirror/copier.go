@@ -52,6 +52,8 @@ type task struct {
 	horizon horizon
 	// begun means that the copy has been at or above the source's log start, so it must not skip to a later one.
 	begun bool
+	// skipped is the last offsets that the source's acked retention deleted before they were copied.
+	skipped bounds
 	progress
 }
 
@@ -103,7 +105,7 @@ func (c *copier) scan(img *meta.Image, m *meta.Mirror) (tasks []*task, added boo
 		if old, epoch := t, p.LeaderEpoch(); t == nil || t.epoch != epoch || t.mirror.Version != m.Version {
 			t, added = &task{p: p, epoch: epoch, mirror: m}, true
 			if old != nil {
-				t.source, t.seenMs, t.begun = old.source, old.seenMs, old.begun
+				t.source, t.seenMs, t.begun, t.skipped = old.source, old.seenMs, old.begun, old.skipped
 				t.horizon = horizon{reached: old.horizon.reached, pending: slices.Clone(old.horizon.pending)}
 			}
 			if old != nil && old.mirror.Throttle != m.Throttle {

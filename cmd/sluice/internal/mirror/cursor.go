@@ -60,6 +60,8 @@ type cursor struct {
 	last fingerprint       // the last local record when the cursor was opened
 	// fresh is true until the log has reached the source's log start for the first time.
 	fresh bool
+	// skip is nil unless the next response may pass offsets that the source has deleted.
+	skip *skipping
 }
 
 // openCursor continues at the end of a log.
@@ -136,7 +138,7 @@ func (c *cursor) accept(records []byte, source bounds) (out []batch.Batch, err e
 		if err := c.checkGap(c.next, source); err != nil {
 			return nil, err
 		}
-		out = c.fill(out, c.next)
+		out = c.fill(c.abortOpen(out, c.next), c.next)
 	}
 	return out, nil
 }
@@ -162,7 +164,9 @@ func (c *cursor) compare(b batch.Batch) error {
 // checkGap accepts a gap up to an offset, unless the source has deleted records in it.
 func (c *cursor) checkGap(to kafkaproto.Offset, source bounds) error {
 	if deleted := min(to, source.start); deleted > c.end && !c.fresh {
-		return c.missed(source)
+		if c.skip == nil || int64(len(c.skip.aborts)) > int64(deleted-c.end) { // each marker takes an offset
+			return c.missed(source)
+		}
 	}
 	if to-c.end > maxGap {
 		return stopf("the source skips from offset %d to %d, more than the limit of %d offsets", c.end, to, maxGap)
@@ -179,7 +183,8 @@ func (c *cursor) place(out []batch.Batch, b batch.Batch, source bounds) ([]batch
 	if err := c.checkGap(b.BaseOffset(), source); err != nil {
 		return nil, err
 	}
-	if out = c.fill(out, min(b.BaseOffset(), source.start)); c.end < b.BaseOffset() {
+	deleted := min(b.BaseOffset(), source.start)
+	if out = c.fill(c.abortOpen(out, deleted), deleted); c.end < b.BaseOffset() {
 		// Some clients fail on a batch without records, so above the log start a filler is the last resort.
 		if extended, err := b.ExtendedTo(c.end); err == nil {
 			b = extended
@@ -196,6 +201,19 @@ func (c *cursor) place(out []batch.Batch, b batch.Batch, source bounds) ([]batch
 	}
 	c.end, c.fresh = b.NextOffset(), false
 	return append(out, b), nil
+}
+
+// abortOpen begins a skip up to an offset with the markers for the open transactions.
+func (c *cursor) abortOpen(out []batch.Batch, to kafkaproto.Offset) []batch.Batch {
+	if c.skip == nil || to <= c.end {
+		return out
+	}
+	for _, marker := range c.skip.aborts {
+		marker.SetBaseOffset(c.end)
+		out, c.end = append(out, marker), c.end+1
+	}
+	c.skip.aborts = nil
+	return out
 }
 
 // fill advances the log end towards an offset with batches that have no records.

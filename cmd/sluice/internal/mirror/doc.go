@@ -1,9 +1,9 @@
 // Package mirror copies topics from another Kafka-protocol cluster and keeps their offsets (docs/migration.md).
 //
-//	partition leader   records                      copier.go, fetch.go, cursor.go, begun.go, horizon.go
-//	group coordinator  group offsets                groups.go
+//	partition leader   records                      copier.go, fetch.go, cursor.go, begun.go, skip.go, horizon.go
+//	group coordinator  group positions and settings groups*.go, positions.go, group_settings.go
 //	active controller  topics, settings and ACLs    topics.go, settings.go, facts.go
-//	any broker         requests and promotion       manage.go, promote.go, force.go, survey.go
+//	any broker         requests and promotion       manage.go, gaps.go, promote.go, force.go, survey.go
 //
 // The metadata holds the mirrors and their topics. A partition's position is its log end. A compacted partition
 // also has a checkpoint in the metadata (M7), and an empty one has a mark there once it follows the source (M8).
@@ -17,7 +17,9 @@
 //	M5  Once a broker has responded to a survey at a version, it appends no record for an earlier version.
 //	M6  A topic becomes writable only when none of its partitions has an open transaction.
 //	M7  A leader copies no gap in which the source may have removed a tombstone or marker for a copied record.
-//	M8  A copy skips to the source's log start only when it begins. Later, deleted offsets stop it.
+//	M8  A copy skips to the source's log start only when it begins. Later, deleted offsets stop it, unless the source
+//	    has acked retention.
+//	M9  Without force, a mirror is promoted only if gapsOf finds no gap but those that the request accepts.
 //
 // A broker runs three goroutines for each mirror that is not promoted, and one for each source broker that it fetches
 // from. Service.Close waits for them. They block on the network, so the simulator runs no mirrors.

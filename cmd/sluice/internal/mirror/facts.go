@@ -27,22 +27,22 @@ const (
 	maxACLs = 10_000
 )
 
-// syncFacts copies the ACLs, and records what a forced promotion must know when the source is gone.
-func (r *runner) syncFacts(ctx context.Context, m *meta.Mirror, matched []string) error {
+// syncFacts copies the ACLs, and records what a forced promotion must know when the source is gone. Saving the facts
+// also moves the producer ids of a cluster whose mirror an older release created.
+func (r *runner) syncFacts(ctx context.Context, m *meta.Mirror, matched []string) (found notes) {
 	facts, err := r.source.transactionFacts(ctx, m.Facts)
-	if err != nil {
-		return err
+	found.fail(gapSource, "", "", err)
+	changed := facts.TwoPhase != m.Facts.TwoPhase || !maps.Equal(facts.Producers, m.Facts.Producers)
+	if err == nil && (changed || r.image.Load().NextProducerID() < meta.MirrorProducerIDs) {
+		found.fail(gapCluster, "", "", r.saveFacts(ctx, m, facts))
 	}
-	if facts.TwoPhase != m.Facts.TwoPhase || !maps.Equal(facts.Producers, m.Facts.Producers) {
-		err = r.saveFacts(ctx, m, facts)
-	}
-	if err != nil || !m.ACLs {
-		return err
+	if len(found) > 0 || !m.ACLs {
+		return found
 	}
 	if err := r.syncACLs(ctx, m, facts, matched); err != nil {
-		return fmt.Errorf("ACLs are not copied: %s", textOf(err))
+		found.fail(gapACLs, "", "", fmt.Errorf("ACLs are not copied: %s", textOf(err)))
 	}
-	return nil
+	return found
 }
 
 func (r *runner) saveFacts(ctx context.Context, m *meta.Mirror, facts meta.MirrorFacts) error {
@@ -52,15 +52,11 @@ func (r *runner) saveFacts(ctx context.Context, m *meta.Mirror, facts meta.Mirro
 
 // transactionFacts returns facts with the source's current support for two-phase commit and its transactional ids.
 func (s source) transactionFacts(ctx context.Context, facts meta.MirrorFacts) (meta.MirrorFacts, error) {
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "sluice-mirror", "1"
-	versions, err := req.RequestWith(ctx, s)
+	offered, err := s.apis(ctx)
 	if err != nil {
-		return facts, explain(err)
+		return facts, err
 	}
-	for _, api := range versions.ApiKeys {
-		facts.TwoPhase = facts.TwoPhase || api.ApiKey == int16(kmsg.InitProducerID) && api.MaxVersion >= phases.InitVersion
-	}
+	facts.TwoPhase = facts.TwoPhase || offered[kmsg.InitProducerID] >= phases.InitVersion
 	if !facts.TwoPhase {
 		return facts, nil
 	}

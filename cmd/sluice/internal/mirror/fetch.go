@@ -110,7 +110,14 @@ type fetchKey struct {
 	partition int32
 }
 
-func fetchRequest(tasks []*task, budget int32) *kmsg.FetchRequest {
+// fetchByName is a Fetch for a source without topic ids. Kafka with ZooKeeper and inter.broker.protocol.version below
+// 2.8 offers fetchByID although it has none.
+type fetchByName struct{ *kmsg.FetchRequest }
+
+// MaxVersion implements kmsg.Request.
+func (fetchByName) MaxVersion() int16 { return fetchByID - 1 }
+
+func fetchRequest(tasks []*task, budget int32) kmsg.Request {
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.SessionEpoch, req.MinBytes, req.MaxBytes, req.MaxWaitMillis = -1, -1, 1, budget, fetchWaitMillis
 	for _, t := range tasks {
@@ -123,12 +130,16 @@ func fetchRequest(tasks []*task, budget int32) *kmsg.FetchRequest {
 		p.PartitionMaxBytes = max(partitionBytes, budget/int32(len(tasks)))
 		topic.Partitions = append(topic.Partitions, p)
 	}
+	if slices.ContainsFunc(req.Topics, func(t kmsg.FetchRequestTopic) bool { return t.TopicID == [16]byte{} }) {
+		return fetchByName{req}
+	}
 	return req
 }
 
 // fetch copies one response.
 func (c *copier) fetch(ctx context.Context, broker int32, tasks []*task, budget int32) {
-	resp, err := fetchRequest(tasks, budget).RequestWith(ctx, c.r.source.Broker(int(broker)))
+	raw, err := c.r.source.Broker(int(broker)).Request(ctx, fetchRequest(tasks, budget))
+	resp, _ := raw.(*kmsg.FetchResponse)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
@@ -191,6 +202,7 @@ func (c *copier) take(ctx context.Context, t *task, part *kmsg.FetchResponseTopi
 	}
 	t.settle = t.cursor.end
 	fresh := t.cursor.fresh
+	c.allowSkip(t, source)
 	if err := c.checkBeginning(t, source); err != nil {
 		return err
 	}
@@ -208,6 +220,9 @@ func (c *copier) take(ctx context.Context, t *task, part *kmsg.FetchResponseTopi
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if to := min(source.start, t.cursor.end); t.cursor.skip != nil && to > t.settle && (t.begun || !fresh) {
+		t.skipped = bounds{t.settle, to}
+	}
 	t.progress = progress{verified: true, source: source, seenMs: clock.Millis(c.r.o.Clock.Now())}
 	return nil
 }
@@ -217,7 +232,7 @@ func (c *copier) write(t *task, batches []batch.Batch, start kafkaproto.Offset) 
 	c.r.appending.RLock()
 	defer c.r.appending.RUnlock()
 	if !c.r.isCurrent(t.mirror) {
-		return errors.New("the mirror has changed")
+		return errChanged
 	}
 	for chunk := range slices.Chunk(batches, batchesPerAppend) {
 		if err := t.p.AppendMirrored(chunk, t.epoch); err != nil {

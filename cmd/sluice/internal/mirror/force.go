@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -12,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 	"github.com/sluicelog/sluice/replica/engine"
 )
@@ -83,6 +85,13 @@ func (p *promotion) force(ctx context.Context, req *mirrors.Request) error {
 		return err
 	}
 	p.rows = settled.Partitions
+	if p.r.image.Load().FeatureLevel() >= feature.Level6 {
+		p.ends = make(map[string][]int64)
+		for _, row := range p.rows {
+			p.ends[row.Topic] = append(p.ends[row.Topic], row.End)
+		}
+	}
+	_, _ = p.judge(nil, nil) // a forced promotion only lists the gaps
 	return p.finish(ctx)
 }
 
@@ -92,11 +101,17 @@ func (p *promotion) copyIfReachable(ctx context.Context) {
 	defer cancel()
 	p.found = p.r.survey(ctx, surveyRequest{Mirror: p.m.Name}).Notes
 	if _, err := p.r.source.catalog(ctx, p.m, []string{}); err != nil {
-		p.found = slices.DeleteFunc(p.found, func(n mirrors.Note) bool { return n.Topic == "" && n.Group == "" })
-		p.found.warnf("", "", "the source is unavailable: its latest topics, settings and group offsets may be missing, so consumers may repeat records")
+		p.found = slices.DeleteFunc(p.found, func(n mirrors.Note) bool {
+			k, _ := classify(n)
+			return n.Topic == "" && n.Group == "" && (k == "" || k == gapSource)
+		})
+		p.found.fail(gapSource, "", "", errors.New("the source is unavailable: its latest topics, settings and group offsets may be missing, "+
+			"so consumers may repeat records; compare the clusters if it returns"))
 		return
 	}
-	p.found = append(p.found, p.r.survey(ctx, surveyRequest{Mirror: p.m.Name, Step: stepGroups}).Notes...)
+	p.found = slices.DeleteFunc(p.found, func(n mirrors.Note) bool { return n.Group != "" })
+	p.found = append(p.found, p.r.checkGroupsVisible(ctx, p.m)...)
+	p.copyGroups(ctx, stepGroups)
 }
 
 // decide returns the producers whose open transactions are committed. Only the source's coordinator knows whether a

@@ -17,17 +17,13 @@ import (
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
 
-// offsetsByName is a version of OffsetCommit and OffsetFetch that has topic names and a list of groups.
-const offsetsByName = 8
+const shareType = "share"
 
-// committed is a group's offset for one partition.
-type committed = kmsg.OffsetFetchResponseGroupTopicPartition
-
-// copiedOffset is a group offset in the source, and the local offset that the mirror gave it.
-type copiedOffset struct{ source, local int64 }
+var errChanged = errors.New("the mirror has changed")
 
 // groupSync is the state of copying the offsets of the groups that this broker coordinates.
 type groupSync struct {
@@ -64,51 +60,75 @@ func (s *Service) ledShards() (shards []int32) {
 	return shards
 }
 
-// groupCopy is one copy of the group offsets.
+// protocol reads and writes the positions of one family of groups.
+type protocol interface {
+	// readSource returns a group's positions in the copied partitions, and whether it has any in any topic.
+	readSource(ctx context.Context, id string, found *notes) (mirrored positions, started bool, err error)
+	readLocal(ctx context.Context, id string) (positions, error)
+	write(ctx context.Context, id string, changes positions) error
+}
+
+// sourceGroup is a group of the source, or only a name that its settings or those of a topic use.
+type sourceGroup struct {
+	id         string
+	listed     bool
+	kind       string // in lower case; empty if it is unknown
+	hasMembers bool
+	configured bool // the source lists it as having settings
+	acked      bool // a mirrored topic retains records for it
+	settings   *kmsg.DescribeConfigsResponseResource
+}
+
+// groupCopy is one copy of the groups' positions and settings.
 type groupCopy struct {
 	r     *runner
 	m     *meta.Mirror
 	final bool // a promotion follows, so pending transactional offsets are an error
+	marks bool // the feature level can record what a mirror wrote
 	ends  offsets
-	// listed has the groups of the source that belong to this broker's shards.
-	listed map[string]kmsg.ListGroupsResponseGroup
+	// groups has the groups of the source that belong to this broker's shards.
+	groups map[string]*sourceGroup
+	// hasSettings is true if the source has group settings, and listsSettings if it lists the groups that use them.
+	hasSettings, listsSettings bool
 }
 
-// syncGroups copies the offsets of the groups that belong to some shards.
+// syncGroups copies the settings and positions of the groups that belong to some shards.
 func (r *runner) syncGroups(ctx context.Context, m *meta.Mirror, shards []int32, final bool) (found notes) {
+	if m.NoGroups || len(shards) == 0 {
+		return nil
+	}
 	r.groups.running.Lock()
 	defer r.groups.running.Unlock()
-	c := groupCopy{r: r, m: m, final: final}
+	c := groupCopy{r: r, m: m, final: final, marks: r.image.Load().FeatureLevel() >= feature.Level6}
 	err := c.list(ctx, shards)
-	if err == nil && len(c.listed) > 0 {
+	if err == nil && len(c.groups) > 0 {
 		err = c.readEnds(ctx)
 	}
-	if err != nil {
-		found.fail("", "", errors.New("group offsets are not copied: "+textOf(err)))
+	if err != nil { // the last findings are what a forced promotion must report
+		found = slices.DeleteFunc(r.groupNotes.get(), func(n mirrors.Note) bool { return n.Group == "" })
+		found.fail(gapSource, "", "", errors.New("group offsets are not copied: "+textOf(err)))
 		return found
 	}
 	r.groups.mu.Lock()
-	kept := make(map[string]map[kafkaproto.TopicPartition]copiedOffset, len(c.listed))
-	for id := range c.listed {
+	kept := make(map[string]map[kafkaproto.TopicPartition]copiedOffset, len(c.groups))
+	for id := range c.groups {
 		kept[id] = r.groups.copied[id]
 	}
 	r.groups.copied = kept
 	r.groups.mu.Unlock()
-	for ids := range slices.Chunk(slices.Sorted(maps.Keys(c.listed)), perRequest) {
+	for ids := range slices.Chunk(slices.Sorted(maps.Keys(c.groups)), perRequest) {
+		found.fail(gapSource, "", "", c.describeSettings(ctx, ids))
 		found = append(found, inParallel(ids, func(id string, found *notes) {
-			if strings.EqualFold(c.listed[id].GroupType, "share") {
-				found.fail("", id, c.copyShareGroup(ctx, id, found))
-			} else {
-				found.fail("", id, c.copyGroup(ctx, id, found))
-			}
+			found.fail(gapPositions, "", id, c.copyGroup(ctx, c.groups[id], found))
 		})...)
 	}
 	return found
 }
 
 func (c *groupCopy) list(ctx context.Context, shards []int32) error {
-	home := c.r.image.Load().Topic(group.OffsetsTopic)
-	if len(shards) == 0 || home == nil {
+	img := c.r.image.Load()
+	home := img.Topic(group.OffsetsTopic)
+	if home == nil {
 		return nil
 	}
 	resp, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, c.r.source)
@@ -118,13 +138,35 @@ func (c *groupCopy) list(ctx context.Context, shards []int32) error {
 	if err != nil {
 		return explain(err)
 	}
-	c.listed = make(map[string]kmsg.ListGroupsResponseGroup)
-	for _, g := range resp.Groups {
-		if slices.Contains(shards, coord.PartitionOf(g.Group, int32(len(home.Partitions)))) {
-			c.listed[g.Group] = g
+	offered, err := c.r.source.apis(ctx)
+	if err != nil {
+		return err
+	}
+	configured, listsSettings, err := c.r.source.configuredGroups(ctx, offered)
+	c.hasSettings, c.listsSettings, c.groups = offered.hasGroupSettings(), listsSettings, make(map[string]*sourceGroup)
+	entry := func(id string) *sourceGroup {
+		g := cmp.Or(c.groups[id], &sourceGroup{id: id})
+		if slices.Contains(shards, coord.PartitionOf(id, int32(len(home.Partitions)))) {
+			c.groups[id] = g
+		}
+		return g
+	}
+	for _, listed := range resp.Groups {
+		g := entry(listed.Group)
+		g.listed, g.kind = true, strings.ToLower(listed.GroupType)
+		g.hasMembers = !slices.Contains([]string{"", "Empty", "Dead"}, listed.GroupState)
+	}
+	for _, id := range configured {
+		entry(id).configured = true
+	}
+	for _, t := range topicsOf(img, c.m.Name) {
+		if ackedAtSource(img, t.Name) {
+			for _, id := range t.Settings(c.r.o.Config).AckedGroups {
+				entry(id).acked = true
+			}
 		}
 	}
-	return nil
+	return err
 }
 
 // readEnds finds the local high watermark of each partition for which the source's group offsets are valid.
@@ -159,119 +201,67 @@ func (c *groupCopy) readEnds(ctx context.Context) error {
 	return err
 }
 
-// offsetsIn returns the offsets of mirrored partitions in an OffsetFetch response for one group.
-func (c *groupCopy) offsetsIn(resp *kmsg.OffsetFetchResponse, err error) (map[kafkaproto.TopicPartition]committed, error) {
-	if err != nil {
-		return nil, err
+// copyGroup copies the settings first, so that no consumer finds the positions without them.
+func (c *groupCopy) copyGroup(ctx context.Context, g *sourceGroup, found *notes) (err error) {
+	var p protocol = committedOffsets{c}
+	if g.kind == shareType {
+		p = startOffsets{c}
 	}
-	all := make(map[kafkaproto.TopicPartition]committed)
-	for _, g := range resp.Groups {
-		if g.ErrorCode != kerr.GroupIDNotFound.Code {
-			err = cmp.Or(err, kerr.ErrorForCode(g.ErrorCode))
-		}
-		for _, t := range g.Topics {
-			for _, p := range t.Partitions {
-				tp := kafkaproto.TopicPartition{Topic: t.Topic, Partition: p.Partition}
-				if _, mirrored := c.ends[tp]; mirrored && (p.Offset >= 0 || p.ErrorCode != 0) {
-					all[tp], err = p, cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
-				}
-			}
+	var remote positions
+	var started bool
+	if g.listed {
+		if remote, started, err = p.readSource(ctx, g.id, found); err != nil {
+			return err
 		}
 	}
-	return all, err
-}
-
-func offsetFetch(id string, stable bool) *kmsg.OffsetFetchRequest {
-	req, g := kmsg.NewPtrOffsetFetchRequest(), kmsg.NewOffsetFetchRequestGroup()
-	g.Group = id
-	req.Version, req.RequireStable, req.Groups = offsetsByName, stable, []kmsg.OffsetFetchRequestGroup{g}
-	return req
-}
-
-func (c *groupCopy) copyGroup(ctx context.Context, id string, found *notes) error {
-	remote, err := c.offsetsIn(offsetFetch(id, c.final).RequestWith(ctx, c.r.source))
-	if err != nil {
-		return explain(err)
+	if related := len(remote) > 0 || g.acked; related || !started {
+		found.fail(gapGroupSettings, "", g.id, c.copySettings(ctx, g, related, found))
 	}
 	if len(remote) == 0 {
 		return nil
 	}
-	local, err := c.offsetsIn(await(ctx, func(reply func(*kmsg.OffsetFetchResponse)) {
-		c.r.o.Groups.OffsetFetch(offsetFetch(id, false), reply)
-	}))
-	if err != nil {
-		return err
+	if g.hasMembers {
+		found.repeatf("", g.id, "it still has members on the source; what they finish after the last copy is delivered again")
 	}
-	return c.apply(id, remote, local, found, func(changes map[kafkaproto.TopicPartition]committed) error {
-		return c.commit(ctx, id, changes)
-	})
+	for tp := range remote {
+		if err := cmp.Or(c.r.require(c.m, acl.Read, acl.Group(g.id)), c.r.require(c.m, acl.Read, acl.Topic(tp.Topic))); err != nil {
+			return err
+		}
+	}
+	return c.copyPositions(ctx, p, g.id, remote, found)
 }
 
-// apply writes the offsets of a group that differ from the source's (M4).
-func (c *groupCopy) apply(id string, remote, local map[kafkaproto.TopicPartition]committed, found *notes,
-	write func(map[kafkaproto.TopicPartition]committed) error,
-) error {
-	if state := c.listed[id].GroupState; c.final && !slices.Contains([]string{"", "Empty", "Dead"}, state) {
-		found.warnf("", id, "it still has members on the source; their later commits are not copied")
+// copyPositions writes the positions of a group that differ from the source's.
+func (c *groupCopy) copyPositions(ctx context.Context, p protocol, id string, remote positions, found *notes) error {
+	local, err := p.readLocal(ctx, id)
+	if err != nil {
+		return err
 	}
 	state := &c.r.groups
 	state.mu.Lock()
-	copied := maps.Collect(maps.All(state.copied[id]))
+	plan := planPositions(remote, local, c.ends, state.copied[id])
 	state.mu.Unlock()
-	changes, ahead := make(map[kafkaproto.TopicPartition]committed), false
-	for tp, want := range remote {
-		if err := cmp.Or(c.r.require(c.m, acl.Read, acl.Group(id)), c.r.require(c.m, acl.Read, acl.Topic(tp.Topic))); err != nil {
-			return err
-		}
-		have, exists := local[tp]
-		last, known := copied[tp]
-		next := copiedOffset{source: want.Offset, local: min(want.Offset, int64(c.ends[tp]))}
-		// A local consumer committed the offset if it has a leader epoch, or is not the one that was copied last.
-		if exists && have.Offset > next.local && (have.LeaderEpoch >= 0 || known && have.Offset != last.local) {
-			ahead = true
-			continue
-		}
-		if want.Offset = next.local; !exists || have.Offset != want.Offset || metadataOf(have) != metadataOf(want) {
-			changes[tp] = want
-		}
-		copied[tp] = next
-	}
-	if ahead {
+	if plan.ahead {
 		found.warnf("", id, "it has read further here than on the source and keeps those offsets")
 	}
-	if !c.r.isCurrent(c.m) {
-		return errors.New("the mirror has changed")
+	if plan.doubtful {
+		found.fail(gapPositions, "", id, errors.New("it is further here than on the source, and below feature level 6 the mirror cannot tell "+
+			"whether it read here or was reset there; use sluice group seek to follow the source"))
 	}
-	if len(changes) > 0 {
-		if err := write(changes); errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup) {
-			found.warnf("", id, "its offsets are not copied, because it has members on this cluster")
-			return nil
-		} else if err != nil {
-			return err
-		}
+	if !c.r.isCurrent(c.m) {
+		return errChanged
+	}
+	if len(plan.changes) > 0 {
+		err = p.write(ctx, id, plan.changes)
+	}
+	switch hasMembers := errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup); {
+	case hasMembers && plan.moves:
+		return errors.New("its offsets are not copied, because it has members on this cluster; stop them, and wait until their sessions have expired")
+	case err != nil && !hasMembers:
+		return err
 	}
 	state.mu.Lock()
 	defer state.mu.Unlock()
-	state.copied[id] = copied
+	state.copied[id] = plan.copied
 	return nil
-}
-
-func metadataOf(c committed) string { return *cmp.Or(c.Metadata, new("")) }
-
-func (c *groupCopy) commit(ctx context.Context, id string, changes map[kafkaproto.TopicPartition]committed) error {
-	req := kmsg.NewPtrOffsetCommitRequest()
-	req.Version, req.Group, req.Generation = offsetsByName, id, -1
-	for tp, o := range changes {
-		req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: tp.Topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{
-			{Partition: tp.Partition, Offset: o.Offset, LeaderEpoch: -1, Metadata: o.Metadata},
-		}})
-	}
-	resp, err := await(ctx, func(reply func(*kmsg.OffsetCommitResponse)) { c.r.o.Groups.OffsetCommit(req, reply) })
-	if err != nil {
-		return err
-	}
-	for _, t := range resp.Topics {
-		err = cmp.Or(err, kerr.ErrorForCode(t.Partitions[0].ErrorCode))
-	}
-	return err
 }

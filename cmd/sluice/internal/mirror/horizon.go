@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -128,11 +130,28 @@ func (c *copier) checkHorizon(ctx context.Context, t *task) (err error) {
 	compacted := local.enabled || t.described.enabled || link != nil && len(link.Checkpoints) > 0
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if t.horizon.limit(local.retentionMs); !compacted || !t.horizon.expired(nowMs) {
+	if t.horizon.limit(local.retentionMs); !compacted || !t.horizon.expired(nowMs) || link != nil && link.MayMissTombstones {
 		return nil
 	}
-	return divergedf("the source may have removed tombstones or transaction markers from offset %d on: "+
-		"it was compacted while the copy was too far behind for its delete.retention.ms", t.p.LogEnd())
+	return &stopError{latched: true, reason: fmt.Sprintf("the source may have removed tombstones or transaction markers from offset %d on: "+
+		"it was compacted while the copy was too far behind for its delete.retention.ms of %d; raise delete.retention.ms on the source "+
+		"and then delete the local topic, or accept the risk with sluice mirror resume %s --accept %s%s",
+		t.p.LogEnd(), local.retentionMs, t.mirror.Name, acceptTombstones, tp.Topic)}
+}
+
+// acceptTombstones and a topic's name make a resumed mirror copy that topic's gaps without checkHorizon.
+const acceptTombstones = "tombstones:"
+
+// acceptedTopics returns the topics of a mirror that the names in accept select.
+func acceptedTopics(img *meta.Image, m *meta.Mirror, accept []string) (topics []string, err error) {
+	for _, name := range accept {
+		topic, ok := strings.CutPrefix(name, acceptTombstones)
+		if link := img.Mirrored(topic); !ok || link == nil || link.Mirror != m.Name {
+			return nil, invalidf("resuming cannot accept %.300q: use %sTOPIC with a topic of this mirror", name, acceptTombstones)
+		}
+		topics, err = append(topics, topic), img.FeatureLevel().Require(feature.Level6, "Accepting missed tombstones")
+	}
+	return topics, err
 }
 
 // checkpoint loads the stored checkpoints into the tasks, and stores those that are due.

@@ -50,6 +50,8 @@ func (s *Service) Handle(actor audit.Actor, req *mirrors.Request) ([]mirrors.Sta
 	switch {
 	case err == nil:
 		return []mirrors.Status{status}, nil
+	case len(status.Gaps) > 0:
+		return []mirrors.Status{status}, err
 	case errors.As(err, new(*kafkaproto.Fault)):
 		return nil, err
 	case isStop(err):
@@ -67,9 +69,11 @@ func (s *Service) handleOne(ctx context.Context, actor audit.Actor, req *mirrors
 		return s.configure(ctx, actor, req, meta.Mirror{Name: req.Name, State: mirrors.Active, Pattern: ".*"})
 	case m == nil:
 		return none, kafkaproto.Faultf(kerr.ResourceNotFound, "mirror %.260q does not exist", req.Name)
-	case req.Action == mirrors.Describe, req.Action == mirrors.Promote && m.State == mirrors.Promoted:
+	case req.Action == mirrors.Describe, (req.Action == mirrors.Promote || req.Action == mirrors.Check) && m.State == mirrors.Promoted:
 	case req.Action == mirrors.Promote:
 		return s.promote(ctx, m, req)
+	case req.Action == mirrors.Check:
+		return s.check(ctx, m, req)
 	case req.Action == mirrors.Delete:
 		_, err = s.submit(ctx, meta.ChangeMirror{Mirror: *m, Delete: true})
 	case m.State == mirrors.Promoting || m.State == mirrors.Promoted:
@@ -81,7 +85,9 @@ func (s *Service) handleOne(ctx context.Context, actor audit.Actor, req *mirrors
 	case req.Action == mirrors.Resume:
 		cmd := meta.ChangeMirror{Mirror: *m, Restart: true}
 		cmd.Mirror.State, cmd.Mirror.PausedByPromotion = mirrors.Active, false
-		m, err = s.change(ctx, cmd)
+		if cmd.MayMissTombstones, err = acceptedTopics(s.image.Load(), m, req.Accept); err == nil {
+			m, err = s.change(ctx, cmd)
+		}
 	default:
 		err = invalidf("unknown action %.40q", req.Action)
 	}
@@ -114,7 +120,8 @@ func (s *Service) enter(ctx context.Context, m *meta.Mirror, state mirrors.State
 func (s *Service) configure(ctx context.Context, actor audit.Actor, req *mirrors.Request, next meta.Mirror) (none mirrors.Status, err error) {
 	next.Source, next.Pattern = *cmp.Or(req.Source, &next.Source), *cmp.Or(req.Topics, &next.Pattern)
 	next.Throttle, next.ACLs = *cmp.Or(req.Throttle, &next.Throttle), *cmp.Or(req.ACLs, &next.ACLs)
-	if req.Source != nil || req.Topics != nil || req.ACLs != nil { // the caller must not borrow the owner's permissions
+	next.NoGroups = !*cmp.Or(req.Groups, new(!next.NoGroups))
+	if req.Source != nil || req.Topics != nil || req.ACLs != nil || req.Groups != nil { // the caller must not borrow the owner's permissions
 		next.Owner, next.OwnerHost = actor.Principal, ""
 		if actor.Addr.IsValid() {
 			next.OwnerHost = actor.Addr.String()
@@ -153,6 +160,9 @@ func (s *Service) validate(m *meta.Mirror) error {
 	if _, err := compilePattern(m.Pattern); err != nil {
 		return invalidf("invalid topic pattern: %s", textOf(err))
 	}
+	if m.NoGroups {
+		return s.image.Load().FeatureLevel().Require(feature.Level6, "A mirror without groups")
+	}
 	return s.image.Load().FeatureLevel().Require(feature.Level5, "Mirroring")
 }
 
@@ -177,10 +187,15 @@ func (s *Service) probe(ctx context.Context, m *meta.Mirror) error {
 // status surveys a mirror. That also waits until all brokers have applied its last change.
 func (s *Service) status(ctx context.Context, m *meta.Mirror, found notes) mirrors.Status {
 	all := s.survey(ctx, surveyRequest{Mirror: m.Name})
-	return statusOf(m, all.Partitions, append(found, all.Notes...))
+	o := s.observe(m, all.Partitions, append(found, all.Notes...))
+	if m.State == mirrors.Promoted {
+		return statusOf(m, o, nil)
+	}
+	return statusOf(m, o, gapsOf(o, nil))
 }
 
-func statusOf(m *meta.Mirror, partitions []mirrors.Partition, found notes) mirrors.Status {
+func statusOf(m *meta.Mirror, o *observed, gaps []mirrors.Gap) mirrors.Status {
+	found := slices.Clone(o.found)
 	if m.PausedByPromotion {
 		found.warnf("", "", "a promotion paused the mirror; if it was interrupted, repeat it or resume the mirror")
 	}
@@ -188,10 +203,18 @@ func statusOf(m *meta.Mirror, partitions []mirrors.Partition, found notes) mirro
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Text, b.Text))
 	})
 	status := mirrors.Status{
-		Name: m.Name, State: m.State, From: m.Source.Brokers, Pattern: m.Pattern, Throttle: m.Throttle, ACLs: m.ACLs, Owner: m.Owner,
-		PartitionCount: len(partitions), Partitions: partitions, Notes: slices.Compact(found),
+		Name: m.Name, State: m.State, From: m.Source.Brokers, Pattern: m.Pattern, Throttle: m.Throttle, ACLs: m.ACLs, NoGroups: m.NoGroups,
+		Owner: m.Owner, PartitionCount: len(o.rows), Partitions: o.rows, Gaps: gaps,
 	}
-	for _, p := range partitions {
+	for _, n := range slices.Compact(found) {
+		var k kind
+		if k, n.Text = classify(n); k == repeats {
+			status.Repeats = append(status.Repeats, n)
+		} else {
+			status.Notes = append(status.Notes, n)
+		}
+	}
+	for _, p := range o.rows {
 		if p.State != mirrors.Copying {
 			status.NotCopying++
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -14,13 +15,17 @@ import (
 // maxNotes limits the notes that a broker keeps about a mirror's topics, and about its groups.
 const maxNotes = 1000
 
-// notes collects the findings of one step.
+// repeats marks a note about a group that receives records again. It is no gap.
+const repeats kind = "repeats"
+
+// notes collects the findings of one step. The text of a finding that has a kind begins with "KIND: ", so that the
+// kind reaches other brokers at every feature level.
 type notes []mirrors.Note
 
 // fail adds a blocking note unless err is nil.
-func (n *notes) fail(topic, group string, err error) {
+func (n *notes) fail(k kind, topic, group string, err error) {
 	if err != nil {
-		*n = append(*n, mirrors.Note{Topic: topic, Group: group, Text: textOf(err), Blocking: true})
+		*n = append(*n, mirrors.Note{Topic: topic, Group: group, Text: string(k) + ": " + textOf(err), Blocking: true})
 	}
 }
 
@@ -28,12 +33,32 @@ func (n *notes) warnf(topic, group, format string, args ...any) {
 	*n = append(*n, mirrors.Note{Topic: topic, Group: group, Text: fmt.Sprintf(format, args...)})
 }
 
-// blocker returns the first blocking note as an error.
-func (n *notes) blocker() error {
-	if i := slices.IndexFunc(*n, func(note mirrors.Note) bool { return note.Blocking }); i >= 0 {
-		return rejectf("%s", (*n)[i])
+func (n *notes) repeatf(topic, group, format string, args ...any) {
+	n.warnf(topic, group, "%s: %s", repeats, fmt.Sprintf(format, args...))
+}
+
+// has reports whether there is a finding of a kind.
+func (n *notes) has(k kind) bool {
+	return slices.ContainsFunc(*n, func(note mirrors.Note) bool {
+		other, _ := classify(note)
+		return other == k
+	})
+}
+
+// classify splits the text of a note. A blocking note without a kind comes from an older release.
+func classify(n mirrors.Note) (k kind, text string) {
+	prefix, text, _ := strings.Cut(n.Text, ": ")
+	switch _, known := kinds[kind(prefix)]; {
+	case known && n.Blocking, kind(prefix) == repeats && !n.Blocking:
+		return kind(prefix), text
+	case !n.Blocking:
+		return "", n.Text
+	case n.Group != "":
+		return gapPositions, n.Text
+	case n.Topic != "":
+		return gapTopics, n.Text
 	}
-	return nil
+	return gapSource, n.Text
 }
 
 // textOf returns the message of an error, shortened because a source can choose it.
@@ -54,7 +79,9 @@ type noteBoard struct {
 // replace stores the notes and logs the first one that is new and blocking.
 func (b *noteBoard) replace(found notes, log *slog.Logger) {
 	if more := len(found) - maxNotes; more > 0 {
-		found = slices.Clone(found[:maxNotes])
+		blocking := slices.DeleteFunc(slices.Clone(found), func(n mirrors.Note) bool { return !n.Blocking })
+		others := slices.DeleteFunc(slices.Clone(found), func(n mirrors.Note) bool { return n.Blocking })
+		found = slices.Clone(append(blocking, others...)[:maxNotes])
 		found.warnf("", "", "%d more notes are not shown", more)
 	}
 	b.mu.Lock()
@@ -71,5 +98,5 @@ func (b *noteBoard) replace(found notes, log *slog.Logger) {
 func (b *noteBoard) get() notes {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.notes
+	return slices.Clone(b.notes)
 }

@@ -24,15 +24,22 @@ const takeOverWait = 5 * time.Second
 
 // promotion is one attempt to promote a mirror. It pauses the mirror for its last checks, and resumes it if they fail.
 type promotion struct {
-	r     *runner
-	m     *meta.Mirror
-	rows  []mirrors.Partition
-	found notes
+	r      *runner
+	m      *meta.Mirror
+	accept []string
+	rows   []mirrors.Partition
+	found  notes
+	// ends is set by a forced promotion; see meta.ChangeMirror.
+	ends map[string][]int64
+	// seen and gaps are the result of the last call of judge.
+	seen *observed
+	gaps []mirrors.Gap
 }
 
-func (s *Service) promote(ctx context.Context, m *meta.Mirror, req *mirrors.Request) (none mirrors.Status, err error) {
-	p := promotion{m: m}
-	switch p.r, err = s.runner(m.Name); {
+func (s *Service) promote(ctx context.Context, m *meta.Mirror, req *mirrors.Request) (status mirrors.Status, err error) {
+	p := promotion{m: m, accept: req.Accept}
+	p.r, err = s.runner(m.Name)
+	switch err = cmp.Or(checkAccept(req.Accept), err); {
 	case err != nil:
 	case req.Force:
 		err = p.force(ctx, req)
@@ -47,24 +54,51 @@ func (s *Service) promote(ctx context.Context, m *meta.Mirror, req *mirrors.Requ
 	default:
 		err = p.planned(ctx)
 	}
-	if err == nil {
-		return statusOf(p.m, p.rows, p.found), nil
+	if err == nil && p.m.State != mirrors.Paused {
+		return statusOf(p.m, p.seen, p.gaps), nil
 	}
 	// Another request has changed the mirror, such as a promotion whose client was killed. The client repeats this one
 	// unless the mirror is promoted.
 	if now := s.image.Load().Mirror(m.Name); now != nil && (now.Version != p.m.Version || errors.Is(err, kerr.InvalidUpdateVersion)) {
 		return s.status(ctx, now, nil), nil
 	}
-	if m.State == mirrors.Active && p.m.State == mirrors.Paused && p.enter(s.ctx, mirrors.Active) != nil {
-		err = rejectf("%s; the mirror may still be paused", textOf(err))
+	if m.State == mirrors.Active && p.m.State == mirrors.Paused {
+		if failure := p.enter(s.ctx, mirrors.Active); failure != nil {
+			err = rejectf("%s; the mirror may still be paused", textOf(cmp.Or(err, failure)))
+		}
 	}
-	return none, err
+	if p.seen != nil && !req.Force && (err == nil || errors.Is(err, kerr.PolicyViolation)) {
+		status = statusOf(p.m, p.seen, p.gaps)
+	}
+	return status, err
+}
+
+// check runs the checks of a planned promotion that need no pause. It copies only what the mirror copies anyway.
+func (s *Service) check(ctx context.Context, m *meta.Mirror, req *mirrors.Request) (none mirrors.Status, err error) {
+	p := promotion{m: m, accept: req.Accept}
+	p.r, err = s.runner(m.Name)
+	switch err = cmp.Or(checkAccept(req.Accept), err); {
+	case err != nil:
+		return none, err
+	case m.State != mirrors.Active:
+		return none, rejectf("mirror %s is %s; sluice mirror status shows its last known gaps", m.Name, m.State)
+	}
+	_, err = p.inspect(ctx, true)
+	return statusOf(m, p.seen, p.gaps), err
+}
+
+// judge lists the gaps. It returns an error if they prevent the promotion, and otherwise whether that must wait.
+func (p *promotion) judge(source *sourceEnds, open []transaction) (wait bool, err error) {
+	p.seen = p.r.observe(p.m, p.rows, p.found)
+	p.seen.source, p.seen.open = source, open
+	p.gaps = gapsOf(p.seen, p.accept)
+	return verdict(p.gaps)
 }
 
 func (p *promotion) enter(ctx context.Context, state mirrors.State) error {
 	next := *p.m
 	next.State, next.PausedByPromotion = state, state == mirrors.Paused
-	m, err := p.r.change(ctx, meta.ChangeMirror{Mirror: next})
+	m, err := p.r.change(ctx, meta.ChangeMirror{Mirror: next, Ends: p.ends})
 	if err == nil {
 		p.m = m
 	}
@@ -81,6 +115,7 @@ func (p *promotion) takeOver(ctx context.Context) error {
 		return err
 	}
 	_, _ = p.survey(ctx, "") // only for the status
+	_, _ = p.judge(nil, nil)
 	return nil
 }
 
@@ -91,9 +126,9 @@ func (p *promotion) survey(ctx context.Context, s step, producers ...int64) (rep
 	return all, all.complete()
 }
 
-// planned promotes without loss. It leaves the mirror active, without an error, if it is still catching up.
+// planned promotes without loss (M9). It returns without an error and without promoting if the mirror is catching up.
 func (p *promotion) planned(ctx context.Context) error {
-	if ready, err := p.awaitQuiet(ctx); !ready || err != nil {
+	if wait, err := p.inspect(ctx, false); wait || err != nil {
 		return err
 	}
 	if err := p.enter(ctx, mirrors.Paused); err != nil {
@@ -101,86 +136,76 @@ func (p *promotion) planned(ctx context.Context) error {
 	}
 	p.found = p.r.syncMetadata(ctx, p.m)
 	settled, err := p.survey(ctx, stepSettle)
-	if err = cmp.Or(p.found.blocker(), err); err != nil {
-		return err
-	}
-	if len(settled.Transactions) > 0 {
-		t := settled.Transactions[0]
-		return rejectf("producer %d has an open transaction in the copy of %s; use --force if the source has ended it", t.Producer, t.partition())
-	}
-	groups, err := p.survey(ctx, stepFinalGroups)
-	if p.found = append(p.found, groups.Notes...); err != nil {
-		return err
-	}
-	slices.Sort(groups.Shards)
-	if home := p.r.image.Load().Topic(group.OffsetsTopic); home == nil || len(slices.Compact(groups.Shards)) < len(home.Partitions) {
-		return rejectf("a group coordinator of this cluster is unavailable; try again")
-	}
+	p.found.fail(gapCluster, "", "", err)
+	p.copyGroups(ctx, stepFinalGroups)
 	copied := make(offsets)
 	for _, row := range p.rows {
 		copied[partitionOf(row)] = kafkaproto.Offset(row.End)
 	}
-	if err := cmp.Or(p.found.blocker(), p.checkSource(ctx, copied)); err != nil {
+	if wait, err := p.judge(p.readSource(ctx, copied), settled.Transactions); wait || err != nil {
 		return err
 	}
 	return p.finish(ctx)
 }
 
-// awaitQuiet watches the source for quietPeriod and reports whether everything has been copied.
-func (p *promotion) awaitQuiet(ctx context.Context) (bool, error) {
+// inspect watches the source of an active mirror for quietPeriod. Unless the result is needed, it leaves the groups of a
+// mirror that is otherwise ready to the last checks.
+func (p *promotion) inspect(ctx context.Context, needed bool) (wait bool, err error) {
 	p.found = p.r.syncMetadata(ctx, p.m)
-	if err := p.found.blocker(); err != nil {
-		return false, err
-	}
 	_, _ = p.survey(ctx, "") // a partition without a leader counts as catching up
-	for _, row := range p.rows {
-		if row.State == mirrors.Stopped {
-			return false, rejectf("%s is stopped: %s", partitionOf(row), row.Reason)
-		}
+	if p.found.has(gapSource) {
+		return p.judge(nil, nil)
 	}
-	ends, err := p.r.source.offsets(ctx, highWatermark, p.partitions()...)
-	if err != nil {
-		return false, err
+	before, err := p.r.source.offsets(ctx, highWatermark, p.partitions()...)
+	if p.found.fail(gapSource, "", "", err); err != nil {
+		return p.judge(nil, nil)
 	}
 	p.r.sleep(ctx, quietPeriod)
-	if err := p.checkSource(ctx, ends); err != nil {
-		return false, err
-	}
+	source := p.readSource(ctx, before)
 	_, _ = p.survey(ctx, "")
-	return !slices.ContainsFunc(p.rows, func(row mirrors.Partition) bool {
-		return row.State != mirrors.Copying || kafkaproto.Offset(row.End) != ends[partitionOf(row)]
-	}), nil
+	if wait, err := p.judge(source, nil); !wait && err == nil && !needed {
+		return false, nil
+	}
+	rows := p.rows
+	p.copyGroups(ctx, stepGroups)
+	p.rows = rows
+	return p.judge(source, nil)
 }
 
+// copyGroups has every coordinator copy its groups.
+func (p *promotion) copyGroups(ctx context.Context, s step) {
+	groups, err := p.survey(ctx, s)
+	if p.found = append(p.found, groups.Notes...); s != stepFinalGroups {
+		return
+	}
+	slices.Sort(groups.Shards)
+	if home := p.r.image.Load().Topic(group.OffsetsTopic); home == nil || len(slices.Compact(groups.Shards)) < len(home.Partitions) {
+		err = cmp.Or(err, errors.New("a group coordinator of this cluster is unavailable"))
+	}
+	p.found.fail(gapCluster, "", "", err)
+}
+
+// partitions returns those that the source is expected to have.
 func (p *promotion) partitions() (all []kafkaproto.TopicPartition) {
 	for _, row := range p.rows {
-		all = append(all, partitionOf(row))
+		if row.State != mirrors.Stopped {
+			all = append(all, partitionOf(row))
+		}
 	}
 	return all
 }
 
-// checkSource fails unless the source ends at the given offsets and has no open transaction.
-func (p *promotion) checkSource(ctx context.Context, want offsets) error {
-	partitions := p.partitions()
-	stable, err := p.r.source.offsets(ctx, lastStable, partitions...)
-	if err != nil {
-		return err
+// readSource completes an earlier reading of the source's ends. It returns nil, and adds a finding, if that fails.
+func (p *promotion) readSource(ctx context.Context, before offsets) *sourceEnds {
+	ends := &sourceEnds{before: before}
+	var err error
+	if ends.stable, err = p.r.source.offsets(ctx, lastStable, p.partitions()...); err == nil {
+		ends.after, err = p.r.source.offsets(ctx, highWatermark, p.partitions()...)
 	}
-	ends, err := p.r.source.offsets(ctx, highWatermark, partitions...)
-	if err != nil {
-		return err
+	if p.found.fail(gapSource, "", "", err); err != nil {
+		return nil
 	}
-	for _, tp := range partitions {
-		if ends[tp] != want[tp] {
-			return rejectf("the source still takes writes: %s moved from offset %d to %d; stop its producers", tp, want[tp], ends[tp])
-		}
-	}
-	for _, tp := range partitions {
-		if stable[tp] < ends[tp] {
-			return rejectf("the source has an open transaction in %s at offset %d; commit or abort it there", tp, stable[tp])
-		}
-	}
-	return nil
+	return ends
 }
 
 // finish makes the topics writable, and waits until all brokers that are alive have applied that.

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"log/slog"
@@ -24,6 +25,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 	"github.com/sluicelog/sluice/replica/engine"
+	"github.com/sluicelog/sluice/txn/pid"
 )
 
 const (
@@ -47,6 +49,9 @@ type Options struct {
 	Groups     *group.Service
 	Shares     *share.Service
 	Authorizer *authz.Authorizer // nil if ACLs are not enforced
+	// AuthorizeGroupChange checks a change of a group's settings as if the owner had requested it.
+	AuthorizeGroupChange func(owner audit.Actor, change meta.AlterResource) (meta.AlterResource, error)
+	ProducerIDs          *pid.Allocator
 	// EnsureTopic creates an internal topic unless it exists.
 	EnsureTopic func(name string) error
 	// Up and Stream reach the other brokers. They are nil on a single-node broker.
@@ -101,6 +106,9 @@ func (s *Service) Close() {
 func (s *Service) imageChanged(_, img *meta.Image) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if img.NextProducerID() >= meta.MirrorProducerIDs {
+		s.o.ProducerIDs.SkipBelow(meta.MirrorProducerIDs)
+	}
 	s.image.Store(img)
 	for name, r := range s.runners {
 		if m := img.Mirror(name); m == nil || m.State == mirrors.Promoted || !reflect.DeepEqual(m.Source, r.settings) {
@@ -194,25 +202,29 @@ func await[T any](ctx context.Context, start func(reply func(T))) (result T, err
 	return result, err
 }
 
-// submit runs a metadata command and returns once this broker has applied it.
-func (s *Service) submit(ctx context.Context, cmd meta.Command) (meta.Result, error) {
+// awaitResult is await for a call that can fail.
+func awaitResult[T any](ctx context.Context, start func(done func(T, error))) (T, error) {
 	type outcome struct {
-		result meta.Result
+		result T
 		err    error
 	}
-	o, err := await(ctx, func(reply func(outcome)) {
-		s.o.Controller.Submit(cmd, func(result meta.Result, err error) { reply(outcome{result, err}) })
-	})
-	if err != nil {
-		return nil, err
-	}
-	return o.result, o.err
+	o, err := await(ctx, func(reply func(outcome)) { start(func(result T, err error) { reply(outcome{result, err}) }) })
+	return o.result, cmp.Or(err, o.err)
+}
+
+// submit runs a metadata command and returns once this broker has applied it.
+func (s *Service) submit(ctx context.Context, cmd meta.Command) (meta.Result, error) {
+	return awaitResult(ctx, func(done func(meta.Result, error)) { s.o.Controller.Submit(cmd, done) })
+}
+
+func ownerOf(m *meta.Mirror) audit.Actor {
+	host, _ := netip.ParseAddr(m.OwnerHost) // a connection without an address matches only wildcard hosts
+	return audit.Actor{Principal: m.Owner, Addr: host}
 }
 
 // require checks a permission of the mirror's owner.
 func (s *Service) require(m *meta.Mirror, op acl.Operation, resource acl.Resource) error {
-	host, _ := netip.ParseAddr(m.OwnerHost) // a connection without an address matches only wildcard hosts
-	if s.o.Authorizer == nil || s.o.Authorizer.Permits(audit.Actor{Principal: m.Owner, Addr: host}, op, resource) {
+	if s.o.Authorizer == nil || s.o.Authorizer.Permits(ownerOf(m), op, resource) {
 		return nil
 	}
 	return stopf("the mirror's owner %s needs %s permission on %s", m.Owner, op, resource)

@@ -152,10 +152,13 @@ func (s *Service) respond(ctx context.Context, req surveyRequest) (one report, e
 	s.appending.Unlock()
 	switch req.Step {
 	case "":
-		one.Notes = slices.Concat(r.topicNotes.get(), r.groupNotes.get())
+		one.Notes = slices.Concat(r.topicNotes.get(), r.groupNotes.get(), r.copier.skipped(led))
 	case stepGroups, stepFinalGroups:
 		one.Shards = s.ledShards()
 		one.Notes = r.syncGroups(ctx, m, one.Shards, req.Step == stepFinalGroups)
+		if ctx.Err() == nil {
+			r.groupNotes.replace(one.Notes, r.log)
+		}
 	case stepSettle:
 		one.Notes = r.groups.clamped()
 		one.Transactions, err = r.settle(ctx, m, led, req.Producers)

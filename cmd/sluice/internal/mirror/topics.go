@@ -44,12 +44,12 @@ func inParallel[T any](items []T, step func(T, *notes)) notes {
 // syncMetadata copies topics, partition counts, settings and ACLs.
 func (r *runner) syncMetadata(ctx context.Context, m *meta.Mirror) (found notes) {
 	if r.image.Load().Topic(group.OffsetsTopic) == nil {
-		found.fail("", "", r.o.EnsureTopic(group.OffsetsTopic))
+		found.fail(gapCluster, "", "", r.o.EnsureTopic(group.OffsetsTopic))
 	}
 	pattern, invalid := compilePattern(m.Pattern)
 	all, err := r.source.catalog(ctx, m, nil)
 	if err = cmp.Or(invalid, err); err != nil {
-		found.fail("", "", err)
+		found.fail(gapSource, "", "", err)
 		return found
 	}
 	var names []string
@@ -63,9 +63,15 @@ func (r *runner) syncMetadata(ctx context.Context, m *meta.Mirror) (found notes)
 		found.warnf("", "", "the source shows no topic that matches %q", m.Pattern)
 	}
 	// A topic's ACLs come first. Otherwise a wildcard Allow would expose its records until its Deny arrives.
-	err = r.syncFacts(ctx, m, names)
-	if found.fail("", "", err); err != nil && m.ACLs {
-		names = slices.DeleteFunc(names, func(name string) bool { return r.image.Load().Topic(name) == nil })
+	failures := r.syncFacts(ctx, m, names)
+	if found = slices.Concat(found, failures, r.checkGroupsVisible(ctx, m)); len(failures) > 0 && m.ACLs {
+		names = slices.DeleteFunc(names, func(name string) bool {
+			missing := r.image.Load().Topic(name) == nil
+			if missing {
+				found.fail(gapTopics, name, "", errors.New("not copied before its ACLs"))
+			}
+			return missing
+		})
 	}
 	// A further pass handles a view whose source is new, a topic with both new partitions and new settings, and a
 	// race with another broker.
@@ -101,7 +107,7 @@ func (s *topicSync) sync(ctx context.Context, names []string) (found notes) {
 	}
 	resp, err := req.RequestWith(ctx, s.r.source)
 	if err != nil {
-		found.fail("", "", explain(err))
+		found.fail(gapSource, "", "", explain(err))
 		return found
 	}
 	return inParallel(names, func(name string, found *notes) {
@@ -112,10 +118,10 @@ func (s *topicSync) sync(ctx context.Context, names []string) (found notes) {
 			}
 		}
 		if err := kerr.ErrorForCode(cmp.Or(s.source.topics[name].ErrorCode, described.ErrorCode)); err != nil {
-			found.fail(name, "", explain(err))
+			found.fail(gapTopics, name, "", explain(err))
 			return
 		}
-		overrides, unsupported := overridesFor(described.Configs, s.defaults)
+		overrides, unsupported := overridesFor(described.Configs, s.defaults, img.FeatureLevel())
 		cmd, err := s.plan(img, name, overrides)
 		if cmd != nil && err == nil {
 			if _, err = s.r.submit(ctx, *cmd); !s.last {
@@ -125,8 +131,8 @@ func (s *topicSync) sync(ctx context.Context, names []string) (found notes) {
 				return
 			}
 		}
-		if found.fail(name, "", err); len(unsupported) > 0 {
-			found.warnf(name, "", "unsupported settings are not copied: %.500s", strings.Join(unsupported, ", "))
+		if found.fail(gapTopics, name, "", err); len(unsupported) > 0 {
+			found.fail(gapTopicSettings, name, "", errors.New("unsupported settings are not copied: "+strings.Join(unsupported, ", ")))
 		}
 	})
 }
@@ -171,7 +177,7 @@ func (s *topicSync) authorizeSettings(cmd *meta.SyncMirror) error {
 		}
 		return s.r.require(s.m, acl.Read, acl.Topic(viewed))
 	}
-	if cmd.Config["retention.acked.groups"] != "" || cmd.Config["retention.policy"] == "acked" {
+	if cmd.Config["retention.acked.groups"] != "" || cmd.Config[retentionPolicy] == acked {
 		return s.r.require(s.m, acl.Delete, acl.Topic(cmd.Topic))
 	}
 	return nil

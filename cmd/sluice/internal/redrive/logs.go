@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
 
 const (
@@ -82,6 +83,7 @@ func (l *logs) topic(ctx context.Context, name string) (topic, error) {
 // topicLimits is the settings that restrict writes to a topic.
 type topicLimits struct {
 	viewSource    string
+	sourceIDs     string // the value of mirrors.SourceIDsKey
 	maxBatchBytes int
 }
 
@@ -101,6 +103,8 @@ func (l *logs) writable(ctx context.Context, name string) (target string, maxBat
 				switch setting.Key {
 				case config.ViewSource:
 					limits.viewSource = setting.MaybeValue()
+				case mirrors.SourceIDsKey:
+					limits.sourceIDs = setting.MaybeValue()
 				case "max.message.bytes":
 					limits.maxBatchBytes, _ = strconv.Atoi(setting.MaybeValue()) // the broker has validated it
 				}
@@ -161,8 +165,17 @@ func (l *logs) original(ctx context.Context, o origin) (*kgo.Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, ok := t.leaders[o.partition]; !ok || o.topicID != "" && o.topicID != t.id.String() {
-		return nil, fmt.Errorf("%w: the dead letter has no copy, and topic %s was deleted and created again", ErrUnrecoverable, o.topic)
+	same := o.topicID == "" || o.topicID == t.id.String()
+	if !same { // a mirror keeps offsets, but not topic ids
+		stored, _, err := l.writable(ctx, o.topic)
+		if err != nil {
+			return nil, err
+		}
+		same = mirrors.HasSourceRecord(l.limits[stored].sourceIDs, o.topicID, o.partition, o.offset)
+	}
+	if _, ok := t.leaders[o.partition]; !ok || !same {
+		return nil, fmt.Errorf("%w: the dead letter has no copy, and topic %s was deleted and created again; if it was mirrored, "+
+			"redrive needs DescribeConfigs on it and a promotion that copied the record", ErrUnrecoverable, o.topic)
 	}
 	i := slices.IndexFunc(l.windows, func(w window) bool {
 		return w.topic == o.topic && w.partition == o.partition && w.from <= o.offset && o.offset < w.next

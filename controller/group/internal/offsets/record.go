@@ -29,6 +29,9 @@ const (
 // topicIDHeader is the key of the record header that holds the 16 bytes of a topic id.
 const topicIDHeader = "topic.id"
 
+// mirroredHeader is the key of the empty record header of an offset that a mirror copied (feature level 6).
+const mirroredHeader = "mirrored"
+
 // Key names a committed offset.
 type Key struct {
 	Group     string
@@ -44,6 +47,7 @@ type Value struct {
 	Committed int64 // milliseconds since 1970
 	Expires   int64 // milliseconds since 1970; -1: by the group's state
 	TopicID   kafkaproto.TopicID
+	Mirrored  bool // a mirror copied it
 }
 
 // AppendKey encodes a key.

@@ -47,6 +47,7 @@ func (s *Store) Apply(r *coord.Record) error {
 	if id, ok := headerTopicID(r.Headers); ok {
 		v.TopicID = id
 	}
+	v.Mirrored = slices.ContainsFunc(r.Headers, func(h batch.RecordHeader) bool { return h.Key == mirroredHeader })
 	s.applyOffset(k, &v, r.Producer)
 	return nil
 }
@@ -215,6 +216,9 @@ func (s *Store) Write(k Key, v *Value, p *coord.Producer) {
 		r.Value = AppendValue(make([]byte, 0, 32+len(v.Metadata)), v)
 		if !v.TopicID.IsZero() {
 			r.Headers = []batch.RecordHeader{{Key: topicIDHeader, Value: slices.Clone(v.TopicID[:])}}
+		}
+		if v.Mirrored {
+			r.Headers = append(r.Headers, batch.RecordHeader{Key: mirroredHeader})
 		}
 	}
 	s.applyOffset(k, v, p)

@@ -1,0 +1,89 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/controller/group"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// offsetsByName is a version of OffsetCommit and OffsetFetch that has topic names and a list of groups.
+const offsetsByName = 8
+
+// committedOffsets is the protocol of classic, consumer and streams groups.
+type committedOffsets struct{ *groupCopy }
+
+func (c committedOffsets) readSource(ctx context.Context, id string, _ *notes) (mirrored positions, started bool, err error) {
+	req, asked := kmsg.NewPtrOffsetFetchRequest(), kmsg.NewOffsetFetchRequestGroup()
+	asked.Group = id
+	req.Version, req.RequireStable, req.Groups = offsetsByName, c.final, []kmsg.OffsetFetchRequestGroup{asked}
+	resp, err := req.RequestWith(ctx, c.r.source)
+	if err != nil {
+		return nil, false, explain(err)
+	}
+	mirrored = make(positions)
+	for _, g := range resp.Groups {
+		err, started = cmp.Or(err, unlessMissing(kerr.ErrorForCode(g.ErrorCode))), started || len(g.Topics) > 0
+		for _, t := range g.Topics {
+			for _, p := range t.Partitions {
+				tp := kafkaproto.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+				if _, ok := c.ends[tp]; ok && (p.Offset >= 0 || p.ErrorCode != 0) {
+					mirrored[tp] = groupPosition{offset: p.Offset, metadata: *cmp.Or(p.Metadata, new(""))}
+					err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+				}
+			}
+		}
+	}
+	if err != nil {
+		return nil, false, explain(err)
+	}
+	return mirrored, started, nil
+}
+
+func (c committedOffsets) readLocal(ctx context.Context, id string) (positions, error) {
+	stored, err := awaitResult(ctx, func(done func(map[kafkaproto.TopicPartition]group.Position, error)) { c.r.o.Groups.Positions(id, done) })
+	all := make(positions, len(stored))
+	for tp, p := range stored {
+		local := groupPosition{offset: int64(p.Offset), metadata: p.Metadata}
+		switch {
+		case p.Mirrored:
+			local.writer = byMirror
+		case p.Epoch >= 0:
+			local.writer = byConsumer
+		case c.marks:
+			local.writer = byUnmarked
+		}
+		all[tp] = local
+	}
+	return all, unlessMissing(err)
+}
+
+// unlessMissing treats a group that does not exist as empty.
+func unlessMissing(err error) error {
+	if errors.Is(err, kerr.GroupIDNotFound) {
+		return nil
+	}
+	return err
+}
+
+func (c committedOffsets) write(ctx context.Context, id string, changes positions) error {
+	req := &kmsg.OffsetCommitRequest{Version: offsetsByName, Group: id}
+	for tp, p := range changes {
+		req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: tp.Topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{
+			{Partition: tp.Partition, Offset: p.offset, LeaderEpoch: -1, Metadata: &p.metadata},
+		}})
+	}
+	resp, err := await(ctx, func(reply func(*kmsg.OffsetCommitResponse)) { c.r.o.Groups.CommitMirrored(req, c.marks, reply) })
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		err = cmp.Or(err, kerr.ErrorForCode(t.Partitions[0].ErrorCode))
+	}
+	return err
+}

@@ -1,0 +1,66 @@
+package mirror
+
+import (
+	"testing"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+func TestPlanPositions(t *testing.T) {
+	const forgotten, unchanged = -1, -1
+	tp := kafkaproto.TopicPartition{Topic: "t"}
+	for name, c := range map[string]struct {
+		source, local int64
+		writer        writer
+		remembered    int64
+		written       int64
+		moves, ahead  bool
+		doubtful      bool
+	}{
+		"behind":                {50, 10, byConsumer, forgotten, 50, true, false, false},
+		"clamped":               {500, 10, byMirror, 10, 100, true, false, false},
+		"equal":                 {50, 50, byMirror, forgotten, unchanged, false, false, false},
+		"equal, gets the mark":  {50, 50, byUnmarked, forgotten, 50, false, false, false},
+		"reset there":           {10, 50, byMirror, forgotten, 10, true, false, false},
+		"reset there, level 5":  {10, 50, byUnknown, 50, 10, true, false, false},
+		"share reset there":     {10, 50, bySeekOrCopy, forgotten, 10, true, false, false},
+		"read here":             {10, 50, byConsumer, forgotten, unchanged, false, true, false},
+		"read here, no epoch":   {10, 50, byUnmarked, forgotten, unchanged, false, true, false},
+		"read here, level 5":    {10, 50, byUnknown, 10, unchanged, false, true, false},
+		"share seek here":       {10, 50, bySeekOrCopy, 10, unchanged, false, true, false},
+		"level 5 and a restart": {10, 50, byUnknown, forgotten, unchanged, false, false, true},
+	} {
+		last := map[kafkaproto.TopicPartition]copiedOffset{}
+		if c.remembered != forgotten {
+			last[tp] = copiedOffset{c.remembered, c.remembered}
+		}
+		plan := planPositions(positions{tp: {offset: c.source}}, positions{tp: {offset: c.local, writer: c.writer}}, offsets{tp: 100}, last)
+		written := int64(unchanged)
+		if p, ok := plan.changes[tp]; ok {
+			written = p.offset
+		}
+		if written != c.written || plan.moves != c.moves || plan.ahead != c.ahead || plan.doubtful != c.doubtful {
+			t.Errorf("%s: got %+v, want %+v", name, plan, c)
+		}
+	}
+}
+
+func TestSharePartitionResumesWithoutSkipping(t *testing.T) {
+	const logStart, end = 5, 400
+	for name, c := range map[string]struct {
+		source           sharePartition
+		offset, finished int64
+	}{
+		"no start offset":      {sharePartition{-1, -1}, logStart, 0},
+		"no start, lag 0":      {sharePartition{-1, 0}, logStart, 0},
+		"drained":              {sharePartition{10, 0}, end, 0},
+		"drained, copy behind": {sharePartition{500, 0}, 500, 0},
+		"in order":             {sharePartition{100, 300}, 100, 0},
+		"one delayed record":   {sharePartition{100, 1}, 100, 299},
+		"unknown lag":          {sharePartition{100, -1}, 100, 300},
+	} {
+		if offset, finished, _ := c.source.resumeAt(logStart, end); offset != c.offset || finished != c.finished {
+			t.Errorf("%s: offset %d with %d finished, want %d with %d", name, offset, finished, c.offset, c.finished)
+		}
+	}
+}

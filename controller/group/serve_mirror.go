@@ -1,0 +1,39 @@
+package group
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// Position is a committed offset.
+type Position struct {
+	Offset   kafkaproto.Offset
+	Epoch    kafkaproto.LeaderEpoch
+	Metadata string
+	// Mirrored is true if CommitMirrored marked it.
+	Mirrored bool
+}
+
+// CommitMirrored commits offsets that a mirror has copied. With mark, which needs feature level 6, the records say so.
+func (s *Service) CommitMirrored(req *kmsg.OffsetCommitRequest, mark bool, reply func(*kmsg.OffsetCommitResponse)) {
+	s.commitOffsets(req, &commitInput{version: req.Version, group: req.Group, generation: -1, retention: -1, mirrored: mark}, reply)
+}
+
+// Positions returns all committed offsets of a group that this broker coordinates.
+func (s *Service) Positions(group string, done func(map[kafkaproto.TopicPartition]Position, error)) {
+	s.ask(group, &fetchInput{group: group, all: s.o.Topics(), epoch: -1}, func(out any, err error) {
+		if e, ok := out.(*kerr.Error); ok && err == nil {
+			err = e
+		}
+		topics, _ := out.([]fetchedTopic)
+		all := make(map[kafkaproto.TopicPartition]Position)
+		for _, t := range topics {
+			for _, p := range t.partitions {
+				all[kafkaproto.TopicPartition{Topic: t.topic, Partition: p.partition}] = Position{p.offset, p.epoch, p.metadata, p.mirrored}
+			}
+		}
+		done(all, err)
+	})
+}
