@@ -6,8 +6,8 @@ BIN := bin/sluice
 # (or one that git refuses to read) builds as "devel".
 VCS := $(shell git -C $(CURDIR) status --porcelain >/dev/null 2>&1 && echo true || echo false)
 
-# The last release. Its API and data must keep working. Targets that use it need the git history.
-RELEASED := 2d8f9d3
+# Releases 0.1 and 0.2. Their API and data must keep working. Targets that use them need the git history.
+RELEASED := 2d8f9d3 1348085
 
 # Pinned tools, built on first use.
 TOOLS := $(abspath compat/.cache/tools)
@@ -83,13 +83,13 @@ $(APIDIFF):
 lint: $(LINT) ## golangci-lint on the whole module
 	$(LINT) run ./...
 
-lint-new: $(LINT) ## golangci-lint on the files added since the last release
-	compat/lint.sh $(LINT) $(RELEASED)
+lint-new: $(LINT) ## golangci-lint on the files added since the first release
+	compat/lint.sh $(LINT) $(firstword $(RELEASED))
 
-apidiff: $(APIDIFF) ## check that the exported Go API is compatible with the last release
+apidiff: $(APIDIFF) ## check that the exported Go API is compatible with each release
 	GO="$(GO)" compat/apidiff.sh $(APIDIFF) $(RELEASED)
 
-upgrade: build ## rolling upgrade from the last release and rollback, under load
+upgrade: build ## rolling upgrade from each release and rollback, under load
 	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -timeout 15m ./compat/upgrade
 	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -count=1 -tags upgrade ./compat/prepared
 

@@ -88,8 +88,10 @@ func Main(m *testing.M) int {
 	if built.dir != "" {
 		os.RemoveAll(built.dir)
 	}
-	if released.dir != "" {
-		os.RemoveAll(released.dir)
+	for _, dir := range []string{release01.dir, release02.dir} {
+		if dir != "" {
+			os.RemoveAll(dir)
+		}
 	}
 	return code
 }

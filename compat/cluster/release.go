@@ -9,41 +9,54 @@ import (
 	"testing"
 )
 
-const (
-	// releasedCommit is the release at feature level 1.
-	releasedCommit = "2d8f9d3"
-	// releasedBinaryVar names the environment variable that points to a prebuilt binary of that commit.
-	releasedBinaryVar = "SLUICE_RELEASED_BIN"
-)
+// release is a released commit, and the build of it that the tests of one process share. Main removes its directory.
+type release struct {
+	commit string
+	// variable names the environment variable that points to a prebuilt binary.
+	variable string
 
-// released is the build that the tests of one process share. Main removes its directory.
-var released struct {
 	once      sync.Once
 	dir, path string
 	err       error
 }
 
-// ReleasedBinary returns the path of the previous release's binary. It builds the binary from git history
-// on first use, unless SLUICE_RELEASED_BIN is set.
+var (
+	release01 = release{commit: "2d8f9d3", variable: "SLUICE_RELEASED_BIN"}
+	release02 = release{commit: "1348085", variable: "SLUICE_RELEASE_02_BIN"}
+)
+
+// ReleasedBinary returns the path of the binary of release 0.1, which has feature level 1. It builds the binary from git
+// history on first use, unless SLUICE_RELEASED_BIN is set.
 func ReleasedBinary(t testing.TB) string {
 	t.Helper()
-	released.once.Do(func() {
-		if path := os.Getenv(releasedBinaryVar); path != "" {
-			released.path, released.err = filepath.Abs(path)
-		} else if released.dir, released.err = os.MkdirTemp("", "sluice-released-"); released.err == nil {
-			released.path, released.err = buildReleased(released.dir)
-		}
-	})
-	if released.err != nil {
-		t.Fatalf("failed to build release %s (a shallow clone needs `git fetch --unshallow`): %v", releasedCommit, released.err)
-	}
-	return released.path
+	return release01.binary(t)
 }
 
-func buildReleased(dir string) (string, error) {
+// Release02Binary is ReleasedBinary for release 0.2, which has feature level 5. Its variable is SLUICE_RELEASE_02_BIN.
+func Release02Binary(t testing.TB) string {
+	t.Helper()
+	return release02.binary(t)
+}
+
+func (r *release) binary(t testing.TB) string {
+	t.Helper()
+	r.once.Do(func() {
+		if path := os.Getenv(r.variable); path != "" {
+			r.path, r.err = filepath.Abs(path)
+		} else if r.dir, r.err = os.MkdirTemp("", "sluice-released-"); r.err == nil {
+			r.path, r.err = buildReleased(r.dir, r.commit)
+		}
+	})
+	if r.err != nil {
+		t.Fatalf("failed to build release %s (a shallow clone needs `git fetch --unshallow`): %v", r.commit, r.err)
+	}
+	return r.path
+}
+
+func buildReleased(dir, commit string) (string, error) {
 	archive, binary := filepath.Join(dir, "source.tar"), filepath.Join(dir, "sluice")
 	for _, line := range [][]string{
-		{"git", "-C", Root(), "archive", "-o", archive, releasedCommit},
+		{"git", "-C", Root(), "archive", "-o", archive, commit},
 		{"tar", "-xf", archive},
 		// With -trimpath the build cache is independent of the temporary directory.
 		{"go", "build", "-trimpath", "-buildvcs=false", "-o", binary, "./cmd/sluice"},

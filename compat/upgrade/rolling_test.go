@@ -45,7 +45,7 @@ func TestRollingUpgrade(t *testing.T) {
 	f.finalize()
 	f.wantQueuesWorking()
 	w.checkpoint()
-	f.wantRollbackRejected(f.Brokers[0])
+	f.wantRollbackRejected(f.Brokers[0], previous)
 	w.checkpoint()
 	f.replaceDisk(f.Brokers[1])
 	w.checkpoint()
@@ -77,19 +77,19 @@ func TestSingleBroker(t *testing.T) {
 	f.wantQueuesRejected()
 	f.finalize()
 	f.wantQueuesWorking()
-	f.wantRollbackRejected(f.Brokers[0])
+	f.wantRollbackRejected(f.Brokers[0], previous)
 	w.checkpoint()
 	w.finish()
 }
 
 // wantRollbackRejected checks that the previous release exits on a finalized data directory and changes
 // no file. It then starts the current release again.
-func (f *fleet) wantRollbackRejected(b *cluster.Broker) {
+func (f *fleet) wantRollbackRejected(b *cluster.Broker, previous string) {
 	f.T.Helper()
 	f.awaitHTTP(b, "/api/v1/safe-to-restart")
 	f.Must(b.Stop())
 	before := digests(f.T, b.DataDir())
-	b.SetBinary(cluster.ReleasedBinary(f.T))
+	b.SetBinary(previous)
 	wantExit(f.T, b, "written by a newer release")
 	if after := digests(f.T, b.DataDir()); !maps.Equal(before, after) {
 		f.T.Fatalf("the previous release changed the data directory:\n%v\n%v", before, after)
