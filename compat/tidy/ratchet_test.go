@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write testdata/ratchet.txt from the tree")
+var update = flag.Bool("update", false, "lower the entries of testdata/ratchet.txt to the sizes in the tree")
 
 const ratchetFile = "testdata/ratchet.txt"
 
@@ -64,7 +64,7 @@ func (r *ratchet) load() error {
 
 func (r *ratchet) save() error {
 	var b strings.Builder
-	b.WriteString("# What breaks a soft rule and may shrink but not grow: rule, subject, size. Written by make generate.\n")
+	b.WriteString("# What breaks a soft rule and may shrink but not grow: rule, subject, size. make generate only lowers entries.\n")
 	var keys []string
 	for k := range r.found {
 		keys = append(keys, k)
@@ -76,7 +76,8 @@ func (r *ratchet) save() error {
 	return os.WriteFile(ratchetFile, []byte(b.String()), 0o644)
 }
 
-// over reports a subject that breaks a soft rule, unless the list allows that size.
+// over reports a subject that breaks a soft rule, unless the list allows that size. With -update too, so only an
+// edit by hand adds or raises an entry.
 func (r *ratchet) over(t *testing.T, rule, subject string, size int, why string) {
 	t.Helper()
 	r.Lock()
@@ -84,7 +85,6 @@ func (r *ratchet) over(t *testing.T, rule, subject string, size int, why string)
 	key := rule + " " + subject
 	r.found[key] = size
 	switch allowed, ok := r.allowed[key]; {
-	case *update:
 	case !ok:
 		t.Errorf("%s: %s", subject, why)
 	case size > allowed:

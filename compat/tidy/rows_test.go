@@ -7,12 +7,6 @@ import (
 	"testing"
 )
 
-// rowsWaiting are the behaviours that are not served yet, with what they wait for.
-var rowsWaiting = map[int]string{
-	58: "KIP-848 groups",
-	64: "ACLs and delegation tokens",
-}
-
 const lastRow = 70
 
 var (
@@ -39,7 +33,7 @@ func TestRows(t *testing.T) {
 		}
 	}
 	for row := 1; row <= lastRow; row++ {
-		if rowsWaiting[row] == "" && !tested[row] {
+		if !tested[row] {
 			t.Errorf("row %d has no test named after it", row)
 		}
 	}

@@ -26,3 +26,17 @@ func TestCreateTokenWithTooManyRenewers(t *testing.T) {
 	req := &kmsg.CreateDelegationTokenRequest{Renewers: make([]kmsg.CreateDelegationTokenRequestRenewer, maxRenewers+1)}
 	wantCode(t, "create", ask[*kmsg.CreateDelegationTokenResponse](c, req, 3).ErrorCode, kerr.InvalidRequest)
 }
+
+func TestRow64WithoutAuthorizerOrLogin(t *testing.T) {
+	c := newRig(t, rigOptions{}).dial()
+	acls := &kmsg.DescribeACLsRequest{ResourceType: 1, ResourcePatternType: 1, Operation: 1, PermissionType: 1}
+	wantCode(t, "DescribeACLs", ask[*kmsg.DescribeACLsResponse](c, acls, 3).ErrorCode, kerr.SecurityDisabled)
+	for name, code := range map[string]int16{
+		"create":   c.createToken("", "").ErrorCode,
+		"renew":    ask[*kmsg.RenewDelegationTokenResponse](c, &kmsg.RenewDelegationTokenRequest{}, 2).ErrorCode,
+		"expire":   ask[*kmsg.ExpireDelegationTokenResponse](c, &kmsg.ExpireDelegationTokenRequest{}, 2).ErrorCode,
+		"describe": ask[*kmsg.DescribeDelegationTokenResponse](c, &kmsg.DescribeDelegationTokenRequest{}, 3).ErrorCode,
+	} {
+		wantCode(t, name, code, kerr.DelegationTokenRequestNotAllowed)
+	}
+}

@@ -3,6 +3,7 @@ package api
 import (
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -31,5 +32,32 @@ func TestGroupAssignmentInterval(t *testing.T) {
 				t.Errorf("%s=%s: epoch %d after %d", key, interval, epoch, first)
 			}
 		}
+	}
+}
+
+func TestRow58ConsumerGroupHeartbeat(t *testing.T) {
+	c := newStreamsRig(t).dial()
+	c.joinStreams("streams", "a") // waits for the coordinator
+	send := func(member string, change func(*kmsg.ConsumerGroupHeartbeatRequest)) *kmsg.ConsumerGroupHeartbeatResponse {
+		req := &kmsg.ConsumerGroupHeartbeatRequest{
+			Group: "g", MemberID: member, RebalanceTimeoutMillis: 60_000, SubscribedTopicNames: []string{"in"},
+			Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+		}
+		change(req)
+		return ask[*kmsg.ConsumerGroupHeartbeatResponse](c, req, 1)
+	}
+	type request = kmsg.ConsumerGroupHeartbeatRequest
+	static := func(r *request) { r.InstanceID = new("instance") }
+	joined := send("a", static)
+	if wantCode(t, "join", joined.ErrorCode, nil); joined.MemberEpoch < 1 {
+		t.Fatalf("joined with epoch %d", joined.MemberEpoch)
+	}
+	wantCode(t, "instance in use", send("b", static).ErrorCode, kerr.UnreleasedInstanceID)
+	wantCode(t, "no subscription", send("b", func(r *request) { r.SubscribedTopicNames = nil }).ErrorCode, kerr.InvalidRequest)
+	wantCode(t, "bad regex", send("b", func(r *request) { r.SubscribedTopicRegex = new("(") }).ErrorCode, kerr.InvalidRegularExpression)
+	wantCode(t, "unknown assignor", send("b", func(r *request) { r.ServerAssignor = new("none") }).ErrorCode, kerr.UnsupportedAssignor)
+	wantCode(t, "wrong epoch", send("a", func(r *request) { r.MemberEpoch = joined.MemberEpoch + 5 }).ErrorCode, kerr.FencedMemberEpoch)
+	if left := send("a", func(r *request) { static(r); r.MemberEpoch = -2 }); left.ErrorCode != 0 || left.MemberEpoch != -2 {
+		t.Errorf("static leave: %+v", left)
 	}
 }
