@@ -1,6 +1,9 @@
 package chaos
 
 import (
+	"os"
+	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
@@ -20,11 +23,12 @@ func run(t *testing.T, brokers int, amount tier.Run) {
 	w.churn = w.startChurn(amount.Seed)
 	lasts := time.Duration(amount.Amount) * time.Second
 	queue := startQueue(t, w.seeds, amount.Seed, lasts)
-	faults, longest := w.live(lasts)
-	found := w.finish()
-	report(t, found)
-	amount.Report(t, "%d faults, %d records acknowledged, %d topics came and went, %d violations, %s; queue: %s",
-		faults, w.load.Acked(), w.churn.lives, len(found), longest, queue.finish())
+	w.live(lasts, w.round, func(faults int, longest silence) {
+		found := w.finish()
+		report(t, found)
+		amount.Report(t, "%d faults, %d records acknowledged, %d topics came and went, %d violations, %s; queue: %s",
+			faults, w.load.Acked(), w.churn.lives, len(found), longest, queue.finish())
+	})
 }
 
 func report(t *testing.T, found []history.Violation) {
@@ -34,15 +38,44 @@ func report(t *testing.T, found []history.Violation) {
 	}
 }
 
-// live has one fault after the other happen, and gives their number and the longest silence.
-func (w *world) live(lasts time.Duration) (faults int, longest silence) {
+// live runs one round of faults after another, and then calls check with their number and the longest silence. It calls
+// check after a fatal timeout too, because a lost record matters more than the timeout.
+func (w *world) live(lasts time.Duration, round func() silence, check func(faults int, longest silence)) {
+	var faults int
+	var longest silence
+	defer func() {
+		if w.t.Failed() {
+			w.revive()
+		}
+		check(faults, longest)
+	}()
 	w.serve("the start", w.load.Moment())
 	w.healed = time.Now()
 	for time.Since(w.began) < lasts && !w.t.Failed() {
-		longest = longest.orLonger(w.round())
+		longest = longest.orLonger(round())
 		faults++
 	}
-	return faults, longest
+}
+
+// revive ends the fault that a failure interrupted, and starts the brokers that are down.
+func (w *world) revive() {
+	var down []int
+	for _, i := range w.all() {
+		for _, other := range append(w.all(), clients) {
+			if other != i {
+				w.net.heal(i, other)
+				w.net.heal(other, i)
+			}
+		}
+		_ = os.Remove(filepath.Join(w.brokers[i].DataDir(), fillerFile))
+		if w.brokers[i].Running() {
+			w.signal(syscall.SIGCONT, i)
+		} else {
+			down = append(down, i)
+		}
+	}
+	w.start(down...)
+	w.healed = time.Now()
 }
 
 // within is how soon each partition must take writes again after a fault that leaves a majority, and after

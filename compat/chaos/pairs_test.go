@@ -15,13 +15,13 @@ func TestTwoReplicas(t *testing.T) {
 	w := newWorld(t, 3, amount.Seed, history.Options{Writers: 4, Members: 2, Readers: 1, Rate: 100})
 	w.sluice("topic", "alter", "lasting", "-c", "min.insync.replicas=1")
 	w.sluice("topic", "set-replicas", "lasting", "2", "--wait")
-	var longest silence
-	faults := 0
-	for ; time.Since(w.began) < time.Duration(amount.Amount)*time.Second && !t.Failed(); faults++ {
+	round := func() silence {
 		w.sluice("cluster", "wait", "--healthy") // until then, the next fault would be a second failure
-		longest = longest.orLonger(w.round())
+		return w.round()
 	}
-	found := w.finish()
-	report(t, found)
-	amount.Report(t, "%d faults, %d records acknowledged, %d violations, %s", faults, w.load.Acked(), len(found), longest)
+	w.live(time.Duration(amount.Amount)*time.Second, round, func(faults int, longest silence) {
+		found := w.finish()
+		report(t, found)
+		amount.Report(t, "%d faults, %d records acknowledged, %d violations, %s", faults, w.load.Acked(), len(found), longest)
+	})
 }

@@ -47,7 +47,9 @@ func checkTransactions(t *testing.T, l *transactions.Load, seconds uint64, heale
 		t.Errorf("%d transactions committed in %s of faults: too few to prove anything, or the brokers hold them up", n, ran)
 	}
 	if err != nil {
-		t.Error(err)
+		t.Errorf("%v; if the final read failed too, the violations below include records that were not read", err)
+	}
+	if h == nil {
 		return nil
 	}
 	found := transactions.Check(h)
@@ -60,12 +62,13 @@ func TestTransactions(t *testing.T) {
 	amount := tier.Of(t, 40, uint64(time.Now().Unix()))
 	w := newWorld(t, 3, amount.Seed, history.Options{Writers: 1, Members: 1, Rate: 50})
 	l := startTransactions(t, w.seeds, 3, amount.Seed)
-	faults, longest := w.live(time.Duration(amount.Amount) * time.Second)
-	found := checkTransactions(t, l, amount.Amount, w.healed)
-	plain := w.finish()
-	report(t, plain)
-	amount.Report(t, "%d faults, %d transactions committed, %d aborted, %d violations, %s",
-		faults, l.Committed(), l.Aborted(), len(found)+len(plain), longest)
+	w.live(time.Duration(amount.Amount)*time.Second, w.round, func(faults int, longest silence) {
+		found := checkTransactions(t, l, amount.Amount, w.healed)
+		plain := w.finish()
+		report(t, plain)
+		amount.Report(t, "%d faults, %d transactions committed, %d aborted, %d violations, %s",
+			faults, l.Committed(), l.Aborted(), len(found)+len(plain), longest)
+	})
 }
 
 // TestTransactionsAlone kills, pauses and stops the only broker.

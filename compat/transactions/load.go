@@ -165,7 +165,10 @@ func (l *Load) Finish(healed time.Time) (*History, error) {
 	go func() { copied <- l.freed(admin, l.o.Out, healed) }() // its copiers still write to it
 	ends, err := l.settled(admin, l.o.In, healed, ended(&l.writers))
 	l.writers.Wait()
-	err = errors.Join(err, <-copied)
+	late := errors.Join(err, <-copied)
+	if late != nil { // the history of a run that missed the deadline must still be checked
+		ends, err = l.settled(admin, l.o.In, time.Now(), nil)
+	}
 	if err == nil {
 		err = l.drain(l.o.In, ends)
 	}
@@ -181,7 +184,7 @@ func (l *Load) Finish(healed time.Time) (*History, error) {
 	}
 	l.stop[2]()
 	l.readers.Wait()
-	return &l.r.history, errors.Join(append(l.errs, err)...)
+	return &l.r.history, errors.Join(append(l.errs, late, err)...)
 }
 
 // drain reads what is committed on a topic, from its beginning to its ends.
