@@ -90,6 +90,9 @@ func (e *env) groupPageText(w io.Writer, wide bool, pages []groups.Detail) {
 					count(int64(m.Partitions), "partition"))
 			}
 		}
+		for _, problem := range p.Problems {
+			writeTo(w, "problem: %s\n  to do: %s\n", problem.Text, problem.Remedy)
+		}
 		if len(p.Partitions) == 0 {
 			continue
 		}

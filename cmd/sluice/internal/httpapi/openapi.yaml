@@ -610,6 +610,17 @@ components:
         members: {type: array, items: {$ref: '#/components/schemas/Member'}}
         lag: {type: integer, format: int64}
         partitions: {type: array, items: {$ref: '#/components/schemas/Lag'}}
+        problems: {type: array, items: {$ref: '#/components/schemas/GroupProblem'}}
+    GroupProblem:
+      type: object
+      description: A reason why a queue makes no progress, or why acked retention keeps its records.
+      required: [kind, group, partitions, text, remedy]
+      properties:
+        kind: {type: string}
+        group: {type: string}
+        partitions: {type: array, items: {type: string}}
+        text: {type: string}
+        remedy: {type: string}
     Member:
       type: object
       required: [id, client_id, host, partitions]

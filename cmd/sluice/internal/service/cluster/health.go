@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 )
 
@@ -29,14 +29,14 @@ type HealthReport struct {
 // Symptom is one problem or risk.
 type Symptom struct {
 	// Kind is broker_fenced, broker_unreachable, broker_missing, disk_full, replica_unusable, leader_unknown, leaderless,
-	// under_min_isr, no_quorum, under_replicated, catching_up, retention_blocked or retention_unknown. A warning is
-	// no_fault_tolerance.
+	// under_min_isr, no_quorum, under_replicated, catching_up, retention_unknown, or the kind of a groups.Problem. A
+	// warning is no_fault_tolerance.
 	Kind string `json:"kind"`
 	Text string `json:"text"`
 	// Brokers are those that are down, or whose replicas have not caught up.
 	Brokers    []int32  `json:"brokers"`
 	Partitions []string `json:"partitions"`
-	// Group is the group that blocks acked retention.
+	// Group is the group that is stuck or blocks acked retention.
 	Group string `json:"group,omitempty"`
 }
 
@@ -49,7 +49,7 @@ const (
 	catchingUp      = "catching_up"
 )
 
-// Health inspects a cluster, including the groups that block acked retention.
+// Health inspects a cluster, including stuck queues and the groups that block acked retention.
 func Health(ctx context.Context, c *service.Client) (HealthReport, error) {
 	_, report, err := Overview(ctx, c)
 	return report, err
@@ -64,6 +64,9 @@ func Overview(ctx context.Context, c *service.Client) (StatusReport, HealthRepor
 	report := v.Health()
 	if len(v.ackedGroups) > 0 {
 		report.addBlockers(ctx, c, v.ackedGroups)
+	}
+	if v.Sluice {
+		report.addProblems(groups.Stuck(ctx, c, v.brokerIDs(func(b *Broker) bool { return b.State == Up })))
 	}
 	return v.status(), report, nil
 }
@@ -214,19 +217,13 @@ func (r *HealthReport) addBlockers(ctx context.Context, c *service.Client, group
 		})
 		r.Todo = append(r.Todo, "check that sluice group describe works for every group in "+ackedGroupsKey)
 	}
-	for _, b := range blockers {
-		s := Symptom{Kind: "retention_blocked", Group: b.Group.Name, Brokers: []int32{}}
-		for _, n := range b.Partitions {
-			s.Partitions = append(s.Partitions, Name{b.Topic, n}.String())
-		}
-		reason := "has no valid position"
-		if b.Group.Type == groupadmin.Missing {
-			reason = "does not exist or has expired"
-		}
-		s.Text = fmt.Sprintf("group %q %s, which blocks acked retention of %s", s.Group, reason, wording.SomeOf(s.Partitions))
-		r.Degraded = append(r.Degraded, s)
-		r.Todo = append(r.Todo, fmt.Sprintf("consume topic %s with group %q, or remove the group from the topic's %s",
-			b.Topic, s.Group, ackedGroupsKey))
+	r.addProblems(groups.RetentionProblems(blockers))
+}
+
+func (r *HealthReport) addProblems(problems []groups.Problem) {
+	for _, p := range problems {
+		r.Degraded = append(r.Degraded, Symptom{Kind: p.Kind, Text: p.Text, Brokers: []int32{}, Partitions: p.Partitions, Group: p.Group})
+		r.Todo = append(r.Todo, p.Remedy)
 	}
 	r.Healthy = len(r.Degraded) == 0
 }

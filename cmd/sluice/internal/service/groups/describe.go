@@ -14,15 +14,16 @@ import (
 
 // Detail describes a group.
 type Detail struct {
-	Name         string   `json:"name"`
-	State        string   `json:"state"`
-	Type         string   `json:"type"`
-	ProtocolType string   `json:"protocol_type"`
-	Protocol     string   `json:"protocol"`
-	Coordinator  int32    `json:"coordinator"`
-	Members      []Member `json:"members"`
-	Lag          int64    `json:"lag"`
-	Partitions   []Lag    `json:"partitions"`
+	Name         string    `json:"name"`
+	State        string    `json:"state"`
+	Type         string    `json:"type"`
+	ProtocolType string    `json:"protocol_type"`
+	Protocol     string    `json:"protocol"`
+	Coordinator  int32     `json:"coordinator"`
+	Members      []Member  `json:"members"`
+	Lag          int64     `json:"lag"`
+	Partitions   []Lag     `json:"partitions"`
+	Problems     []Problem `json:"problems,omitempty"`
 }
 
 // Member is a member of a group.
@@ -53,7 +54,7 @@ type Lag struct {
 func Describe(ctx context.Context, c *service.Client, names []string, now time.Time) ([]Detail, error) {
 	found, err := existing(ctx, c, names)
 	if err != nil {
-		return nil, err
+		return nil, explainMissing(ctx, c, found, err)
 	}
 	lags, err := c.Groups().Lag(ctx, found)
 	if err != nil {
@@ -76,6 +77,7 @@ func Describe(ctx context.Context, c *service.Client, names []string, now time.T
 		}
 		details = append(details, d)
 	}
+	addProblems(ctx, c, details)
 	return details, nil
 }
 

@@ -21,12 +21,12 @@ func noGroup(ctx context.Context, c *service.Client, name string) error {
 		cmp.Or(wording.Suggest(name, all.Groups()), c.Style.Advice(service.NoGroup, name)))
 }
 
-// existing describes groups. A missing group is an error.
+// existing describes groups. A missing group is an error, and then the only result.
 func existing(ctx context.Context, c *service.Client, names []string) ([]groupadmin.Group, error) {
 	groups, err := c.Groups().Describe(ctx, names...)
 	for _, g := range groups {
 		if g.Type == groupadmin.Missing {
-			return nil, noGroup(ctx, c, g.Name)
+			return []groupadmin.Group{g}, noGroup(ctx, c, g.Name)
 		}
 	}
 	return groups, err

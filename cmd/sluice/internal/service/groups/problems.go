@@ -1,0 +1,185 @@
+package groups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/queuetag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/controller/share"
+)
+
+const ackedGroupsKey = "retention.acked.groups"
+
+// Problem is a reason why a queue makes no progress, or why acked retention keeps its records.
+type Problem struct {
+	// Kind is dead_letters_stuck, queue_saturated, queue_unreadable or retention_blocked.
+	Kind string `json:"kind"`
+	// Group is the group at fault, which for retention_blocked can differ from the described one.
+	Group      string   `json:"group"`
+	Partitions []string `json:"partitions"`
+	Text       string   `json:"text"`
+	Remedy     string   `json:"remedy"`
+}
+
+// ProblemsOf returns the problems that one group causes.
+func ProblemsOf(group string, all []Problem) []Problem {
+	return slices.DeleteFunc(slices.Clone(all), func(p Problem) bool { return p.Group != group })
+}
+
+// Stuck asks brokers, or all if the list is nil, for the stuck queues that the client may describe. It omits the
+// partitions of a broker that does not respond, whose leadership is about to move.
+func Stuck(ctx context.Context, c *service.Client, brokers []int32) []Problem {
+	ctx, cancel := service.Optional(ctx)
+	defer cancel()
+	if brokers == nil {
+		listed, _ := c.Admin.ListBrokers(ctx) // Without the list there is nobody to ask.
+		brokers = listed.NodeIDs()
+	}
+	found := make([][]queuetag.Stuck, len(brokers))
+	var requests sync.WaitGroup
+	for i, id := range brokers {
+		requests.Go(func() {
+			req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+			queuetag.Put(&req.UnknownTags, nil)
+			if resp, err := req.RequestWith(ctx, c.Broker(int(id))); err == nil {
+				found[i], _ = queuetag.Get(&resp.UnknownTags) // A malformed list counts as no response.
+			}
+		})
+	}
+	requests.Wait()
+	return stuckProblems(slices.Concat(found...))
+}
+
+// stuckProblems returns one problem for the partitions of a group that have the same cause.
+func stuckProblems(all []queuetag.Stuck) (problems []Problem) {
+	byCause := func(a, b queuetag.Stuck) int {
+		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Cause, b.Cause), cmp.Compare(a.Detail, b.Detail))
+	}
+	slices.SortFunc(all, func(a, b queuetag.Stuck) int {
+		return cmp.Or(byCause(a, b), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	for len(all) > 0 {
+		first := all[0]
+		p := Problem{Kind: string(first.Cause), Group: first.Group}
+		for ; len(all) > 0 && byCause(first, all[0]) == 0; all = all[1:] {
+			p.Partitions = append(p.Partitions, fmt.Sprintf("%s/%d", all[0].Topic, all[0].Partition))
+		}
+		switch where := wording.SomeOf(p.Partitions); first.Cause {
+		case share.DeadLettersFail:
+			p.Text = fmt.Sprintf("group %q cannot write the dead letters of %s, so their records stay unfinished: %s", p.Group, where,
+				cmp.Or(first.Detail, "the cause needs the DescribeConfigs permission on the group and its dead-letter topic"))
+			p.Remedy = fmt.Sprintf("correct the dead-letter topic or the errors.deadletterqueue settings of group %q; the broker retries", p.Group)
+		case share.Saturated:
+			p.Text = fmt.Sprintf("group %q is saturated in %s: too many records wait, so later ones are not delivered", p.Group, where)
+			p.Remedy = fmt.Sprintf("finish the waiting records of group %q, or raise the memory limit of the brokers", p.Group)
+		default:
+			p.Text = fmt.Sprintf("group %q receives no later records of %s: %s", p.Group, where, cmp.Or(first.Detail, p.Kind))
+			p.Remedy = fmt.Sprintf("check the log of the leader; to skip an undecodable batch, seek group %q past it", p.Group)
+		}
+		problems = append(problems, p)
+	}
+	return problems
+}
+
+// RetentionProblems describes the groups that block acked retention.
+func RetentionProblems(blockers []groupadmin.Blocker) (problems []Problem) {
+	for _, b := range blockers {
+		p := Problem{Kind: "retention_blocked", Group: b.Group.Name}
+		for _, n := range b.Partitions {
+			p.Partitions = append(p.Partitions, fmt.Sprintf("%s/%d", b.Topic, n))
+		}
+		reason := "has no valid position"
+		if b.Group.Type == groupadmin.Missing {
+			reason = "does not exist or has expired"
+		}
+		p.Text = fmt.Sprintf("group %q %s, which blocks acked retention of %s", p.Group, reason, wording.SomeOf(p.Partitions))
+		p.Remedy = fmt.Sprintf("consume topic %s with group %q, or remove the group from the topic's %s", b.Topic, p.Group, ackedGroupsKey)
+		problems = append(problems, p)
+	}
+	return problems
+}
+
+// listedGroups returns the retention.acked.groups of the topics whose settings the client may read.
+func listedGroups(ctx context.Context, c *service.Client, topics []string) map[string][]string {
+	var resources []settings.Resource
+	for _, topic := range slices.Compact(slices.Sorted(slices.Values(topics))) {
+		resources = append(resources, settings.Topic(topic))
+	}
+	values, _ := settings.Values(ctx, c, resources, ackedGroupsKey) // Without the settings no problem is reported.
+	listed := make(map[string][]string)
+	for topic, value := range values {
+		listed[topic] = strings.Split(value, ",")
+	}
+	return listed
+}
+
+// visibleBlockers omits the groups that the client may not describe.
+func visibleBlockers(ctx context.Context, c *service.Client, listed map[string][]string) []groupadmin.Blocker {
+	if len(listed) == 0 {
+		return nil
+	}
+	blockers, err := c.Groups().Blockers(ctx, listed)
+	if !errors.Is(err, kerr.GroupAuthorizationFailed) {
+		return blockers
+	}
+	for _, topic := range slices.Sorted(maps.Keys(listed)) {
+		for _, group := range listed[topic] {
+			found, _ := c.Groups().Blockers(ctx, map[string][]string{topic: {group}}) // denied, or reported by cluster health
+			blockers = append(blockers, found...)
+		}
+	}
+	return blockers
+}
+
+// addProblems adds the stuck partitions of each group, and the groups that block the acked retention of its topics.
+func addProblems(ctx context.Context, c *service.Client, details []Detail) {
+	var stuck []Problem
+	if slices.ContainsFunc(details, func(d Detail) bool { return d.Type == string(groupadmin.Share) }) {
+		stuck = Stuck(ctx, c, nil)
+	}
+	var topics []string
+	for _, d := range details {
+		for _, p := range d.Partitions {
+			topics = append(topics, p.Topic)
+		}
+	}
+	ctx, cancel := service.Optional(ctx)
+	defer cancel()
+	blockers := visibleBlockers(ctx, c, listedGroups(ctx, c, topics))
+	for i, d := range details {
+		own := slices.DeleteFunc(slices.Clone(blockers), func(b groupadmin.Blocker) bool {
+			return !slices.ContainsFunc(d.Partitions, func(p Lag) bool { return p.Topic == b.Topic })
+		})
+		details[i].Problems = append(ProblemsOf(d.Name, stuck), RetentionProblems(own)...)
+	}
+}
+
+// explainMissing adds to the error of existing that topics wait for the missing group.
+func explainMissing(ctx context.Context, c *service.Client, found []groupadmin.Group, err error) error {
+	if len(found) != 1 || found[0].Type != groupadmin.Missing || service.KindOf(err) != service.NotFound {
+		return err
+	}
+	ctx, cancel := service.Optional(ctx)
+	defer cancel()
+	all, _ := c.Admin.ListTopics(ctx) // Without the list the error stays as it is.
+	listed := listedGroups(ctx, c, all.Names())
+	maps.DeleteFunc(listed, func(_ string, groups []string) bool { return !slices.Contains(groups, found[0].Name) })
+	if len(listed) == 0 {
+		return err
+	}
+	return service.Codef(service.NotFound, kerr.GroupIDNotFound, "group %q does not exist%s, but blocks acked retention of %s; "+
+		"start the group, or remove it from %s", found[0].Name, c.Style.Location, wording.SomeOf(slices.Sorted(maps.Keys(listed))), ackedGroupsKey)
+}

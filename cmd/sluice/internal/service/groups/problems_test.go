@@ -1,0 +1,27 @@
+package groups
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/queuetag"
+	"github.com/sluicelog/sluice/controller/share"
+)
+
+func TestStuckPartitionsAreGroupedByCause(t *testing.T) {
+	got := stuckProblems([]queuetag.Stuck{
+		{Group: "b", Topic: "t", Partition: 2, Cause: share.Saturated},
+		{Group: "b", Topic: "t", Partition: 1, Cause: share.Unreadable, Detail: "seek to 7"},
+		{Group: "a", Topic: "t", Partition: 0, Cause: share.Saturated},
+		{Group: "b", Topic: "t", Partition: 0, Cause: share.Saturated},
+	})
+	want := []string{`"a" is saturated in t/0:`, `"b" is saturated in t/0, t/2:`, `"b" receives no later records of t/1: seek to 7`}
+	if len(got) != len(want) {
+		t.Fatalf("got %+v", got)
+	}
+	for i, p := range got {
+		if !strings.Contains(p.Text, want[i]) {
+			t.Errorf("got %q, want %q", p.Text, want[i])
+		}
+	}
+}
