@@ -22,11 +22,11 @@ func apiVersions(ctx context.Context, broker kmsg.Requestor) (*kmsg.ApiVersionsR
 	return resp, kerr.ErrorForCode(resp.ErrorCode)
 }
 
-// CheckShareSupport explains why the cluster does not accept share consumers, or returns nil.
-func (a Admin) CheckShareSupport(ctx context.Context) error {
+// finalized returns the finalized features. It fails if the cluster is a Sluice cluster below a level.
+func (a Admin) finalized(ctx context.Context, level feature.Level, subject string) (map[string]int16, error) {
 	resp, err := retry.Value(ctx, func() (*kmsg.ApiVersionsResponse, error) { return apiVersions(ctx, a.cl) })
 	if err != nil {
-		return err
+		return nil, err
 	}
 	finalized := make(map[string]int16)
 	for _, f := range resp.FinalizedFeatures {
@@ -35,12 +35,22 @@ func (a Admin) CheckShareSupport(ctx context.Context) error {
 	if slices.ContainsFunc(resp.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool {
 		return f.Name == feature.Name
 	}) {
-		if err := feature.Level(finalized[feature.Name]).Require(feature.Level3, "A share group"); err != nil {
-			return err
-		}
+		err = feature.Level(finalized[feature.Name]).Require(level, subject)
 	}
-	if finalized["share.version"] < 1 {
+	return finalized, err
+}
+
+// RequireLevel fails if the cluster is a Sluice cluster that has not finalized a level.
+func (a Admin) RequireLevel(ctx context.Context, level feature.Level, subject string) error {
+	_, err := a.finalized(ctx, level, subject)
+	return err
+}
+
+// CheckShareSupport explains why the cluster does not accept share consumers, or returns nil.
+func (a Admin) CheckShareSupport(ctx context.Context) error {
+	finalized, err := a.finalized(ctx, feature.Level3, "A share group")
+	if err == nil && finalized["share.version"] < 1 {
 		return errors.New("the cluster does not support share groups: the feature share.version is not enabled")
 	}
-	return nil
+	return err
 }

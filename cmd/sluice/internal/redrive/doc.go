@@ -1,9 +1,12 @@
-// Package redrive sends the records behind dead letters (KIP-1191) back to their topics. It is a Kafka client
-// and prints nothing.
+// Package redrive sends the records behind dead letters (KIP-1191) back to their topics, or discards
+// them. It is a Kafka client and prints nothing.
 //
-// Each batch is one transaction that holds the new records and the offset reached in the dead-letter topic. A run
+// Each batch is one transaction that holds the new records and the progress in the dead-letter topic. A run
 // can therefore stop at any point, and the next run continues there. The transactional id is fixed, so a new run
 // also fences one that is still alive.
+//
+// The progress is a committed offset, which is that of the first pending dead letter. The offset's metadata lists the
+// later dead letters that are finished (Ranges.encode, feature level 6).
 //
 // Goroutines: none beyond those of the Kafka client.
 package redrive

@@ -8,10 +8,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 )
@@ -26,6 +23,8 @@ type Options struct {
 	To      string // replaces the original topics, if set
 	Limit   int64  // the maximum number of records; 0 means all
 	DryRun  bool
+	Discard bool // finishes the dead letters without sending their records
+	Selection
 	Timeout time.Duration // of each read and each transaction
 	// OnSkip receives each ErrUnrecoverable that the run has passed. If it is nil, the first one ends the run.
 	OnSkip func(error)
@@ -35,9 +34,11 @@ type Options struct {
 
 // Result counts the committed work of a run.
 type Result struct {
-	Records  map[string]int64 // by destination topic
-	Skipped  int64
-	Repeated int64 // dead letters of a record that the run had already sent
+	Records   map[string]int64 // by destination topic
+	Skipped   int64
+	Repeated  int64 // dead letters of a record that the run had already sent
+	Discarded int64
+	Ends      []int64 // of the dead-letter partitions at the start
 }
 
 type run struct {
@@ -47,91 +48,66 @@ type run struct {
 	left   int64 // records until Limit
 	sent   map[origin]bool
 	result Result
+	ender  *kgo.Client // see endWithoutRecords
 }
 
-// Run redrives the dead letters that exist when it starts, so a record that fails again waits for the next run.
+// Run redrives the selected dead letters that exist when it starts, so a record that fails again waits for the next run.
 // The client needs ClientOptions. The result is valid after an error too.
 func Run(ctx context.Context, cl retry.Client, o Options) (Result, error) {
 	r := &run{
 		Options: o, cl: cl, logs: newLogs(cl.Client), left: cmp.Or(o.Limit, math.MaxInt64),
 		sent: make(map[origin]bool), result: Result{Records: make(map[string]int64)},
 	}
-	start, cancel := context.WithTimeout(ctx, o.Timeout)
-	defer cancel()
-	var pending []offsetRange
-	err := cl.Do(start, func(reader *kgo.Client) (err error) {
-		pending, err = r.pending(start, reader)
-		return err
-	})
-	for partition := 0; err == nil && partition < len(pending); partition++ {
-		err = r.drain(ctx, int32(partition), pending[partition])
+	progress, err := r.start(ctx)
+	if err != nil {
+		return r.result, err
+	}
+	defer r.close(ctx)
+	sets, err := o.offsets(o.Topic, progress)
+	for partition := 0; err == nil && partition < len(sets); partition++ {
+		err = r.drain(ctx, int32(partition), progress[partition], sets[partition])
 	}
 	return r.result, err
 }
 
-type offsetRange struct{ from, to int64 }
-
-// pending fences earlier runs and returns the remaining dead letters of each partition.
-func (r *run) pending(ctx context.Context, reader *kgo.Client) ([]offsetRange, error) {
-	adm := kadm.NewClient(reader)
+// start fences earlier runs and returns the progress of each partition.
+func (r *run) start(ctx context.Context) ([]Progress, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
 	if !r.DryRun {
-		if _, _, err := r.cl.ProducerID(ctx); err != nil {
+		if err := retry.Do(ctx, func() error { _, _, err := r.cl.ProducerID(ctx); return err }); err != nil {
 			return nil, fmt.Errorf("transactional id %q: %w", r.Group, err)
 		}
 	}
-	starts, startErr := adm.ListStartOffsets(ctx, r.Topic)
-	ends, endErr := adm.ListEndOffsets(ctx, r.Topic)
-	if err := cmp.Or(startErr, endErr, starts.Error(), ends.Error()); err != nil {
-		return nil, fmt.Errorf("offsets of topic %s: %w", r.Topic, err)
+	progress, err := readProgress(ctx, r.cl, r.logs, r.Options, !r.DryRun)
+	for _, p := range progress {
+		r.result.Ends = append(r.result.Ends, p.End)
 	}
-	var ranges []offsetRange
-	for n := range int32(len(ends[r.Topic])) {
-		ranges = append(ranges, offsetRange{starts[r.Topic][n].Offset, ends[r.Topic][n].Offset})
-	}
-	if err := r.skipCommitted(ctx, reader, ranges); err != nil {
-		return nil, fmt.Errorf("offsets of group %q: %w", r.Group, err)
-	}
-	return ranges, nil
+	return progress, err
 }
 
-// skipCommitted advances the ranges to the committed offsets. It names each partition, because a request for
-// all offsets omits a partition whose first offset is still part of a transaction.
-func (r *run) skipCommitted(ctx context.Context, reader *kgo.Client, ranges []offsetRange) error {
-	t, err := r.logs.topic(ctx, r.Topic)
-	if err != nil {
-		return err
+// close waits briefly for the markers of the last transaction, so that the user's next request sees the progress.
+func (r *run) close(ctx context.Context) {
+	if r.ender != nil {
+		r.ender.Close()
 	}
-	group := kmsg.NewOffsetFetchRequestGroup()
-	group.Group, group.Topics = r.Group, []kmsg.OffsetFetchRequestGroupTopic{{Topic: r.Topic, TopicID: t.id}}
-	for n := range int32(len(ranges)) {
-		group.Topics[0].Partitions = append(group.Topics[0].Partitions, n)
+	if !r.DryRun {
+		ctx, cancel := context.WithTimeout(ctx, abortTimeout)
+		defer cancel()
+		_, _ = readProgress(ctx, r.cl, r.logs, r.Options, true) // The progress is committed either way.
 	}
-	req := &kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{group}, RequireStable: !r.DryRun}
-	resp, err := req.RequestWith(ctx, reader)
-	if err != nil {
-		return err
-	}
-	for _, g := range resp.Groups {
-		err = cmp.Or(err, kerr.ErrorForCode(g.ErrorCode))
-		for _, t := range g.Topics {
-			for _, p := range t.Partitions {
-				err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
-				if p.Partition >= 0 && int(p.Partition) < len(ranges) {
-					ranges[p.Partition].from = max(ranges[p.Partition].from, p.Offset)
-				}
-			}
-		}
-	}
-	return err
 }
 
-func (r *run) drain(ctx context.Context, partition int32, pending offsetRange) error {
-	for pending.from < pending.to && r.left > 0 {
-		b := &batch{partition: partition, next: pending.from}
-		stopped := r.fill(ctx, b, pending.to)
-		if b.next > pending.from && !r.DryRun {
+// drain finishes the selected dead letters among a set of offsets.
+func (r *run) drain(ctx context.Context, partition int32, progress Progress, set Ranges) error {
+	for len(set) > 0 && r.left > 0 {
+		b := &batch{partition: partition, next: set[0].From}
+		stopped := r.fill(ctx, b, set)
+		if finished := set.within(below(b.next)).without(RangesOf(b.unselected...)); len(finished) > 0 && !r.DryRun {
+			progress = progress.finish(finished)
+			b.progress = progress
 			if err := r.commit(ctx, b); err != nil {
-				return fmt.Errorf("dead letters from %s/%d@%d: %w", r.Topic, partition, pending.from, err)
+				return fmt.Errorf("dead letters from %s/%d@%d: %w", r.Topic, partition, finished[0].From, err)
 			}
 		}
 		for _, record := range b.records {
@@ -141,32 +117,36 @@ func (r *run) drain(ctx context.Context, partition int32, pending offsetRange) e
 			r.OnSkip(err)
 		}
 		if r.OnBatch != nil {
-			r.OnBatch(len(b.records))
+			r.OnBatch(len(b.records) + b.discarded)
 		}
 		r.result.Skipped += int64(len(b.skipped))
 		r.result.Repeated += b.repeated
+		r.result.Discarded += int64(b.discarded)
 		if err := cmp.Or(ctx.Err(), stopped); err != nil {
 			return err
 		}
-		pending.from = b.next
+		set = set.without(below(b.next))
 	}
 	return nil
 }
 
-// fill adds dead letters before end to a batch. After an error the batch holds those that precede the failed one.
-func (r *run) fill(ctx context.Context, b *batch, end int64) error {
-	read, cancel := context.WithTimeout(ctx, r.Timeout)
-	defer cancel()
-	letters, err := r.logs.fetch(read, r.Topic, b.partition, b.next)
-	if err == nil && letters.next <= b.next {
-		err = kerr.OffsetNotAvailable
-	}
+// fill adds the first dead letters of a set to a batch. After an error the batch holds those that precede the failed one.
+func (r *run) fill(ctx context.Context, b *batch, set Ranges) error {
+	letters, next, err := r.logs.letters(ctx, r.Options, b.partition, set)
 	if err != nil {
-		return fmt.Errorf("read %s/%d@%d: %w", r.Topic, b.partition, b.next, err)
+		return err
 	}
-	for _, letter := range letters.records {
-		if b.next = min(letter.Offset, end); b.next == end || r.left == 0 {
+	for _, letter := range letters {
+		switch b.next = letter.Offset; {
+		case r.left == 0:
 			return nil
+		case !r.matches(letter):
+			b.unselected = append(b.unselected, Range{letter.Offset, letter.Offset + 1})
+			continue
+		case r.Discard:
+			b.discarded++
+			r.left--
+			continue
 		}
 		full, err := r.take(ctx, b, letter)
 		if err != nil {
@@ -178,7 +158,7 @@ func (r *run) fill(ctx context.Context, b *batch, end int64) error {
 			return err
 		}
 	}
-	b.next = min(letters.next, end)
+	b.next = next
 	return nil
 }
 

@@ -4,14 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 )
 
@@ -36,13 +36,16 @@ func ClientOptions(group string) []kgo.Opt {
 
 // batch is the work of one transaction.
 type batch struct {
-	partition int32 // of the dead-letter topic
-	next      int64 // the offset after its last dead letter
-	records   []*kgo.Record
-	bytes     int
-	limit     int // the lowest max.message.bytes of its topics
-	skipped   []error
-	repeated  int64
+	partition  int32 // of the dead-letter topic
+	next       int64 // the offset after its last dead letter
+	records    []*kgo.Record
+	bytes      int
+	limit      int // the lowest max.message.bytes of its topics
+	skipped    []error
+	repeated   int64
+	discarded  int
+	unselected []Range  // stay pending
+	progress   Progress // after the commit
 }
 
 // add appends a record unless the batch could then exceed a topic's max.message.bytes. The first always fits.
@@ -61,26 +64,46 @@ func (b *batch) add(r *kgo.Record, topicLimit int) bool {
 func (r *run) commit(ctx context.Context, b *batch) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.Timeout)
 	defer cancel()
-	if len(b.records) == 0 { // the client does not end a transaction without records
-		offsets := kadm.Offsets{}
-		offsets.AddOffset(r.Topic, b.partition, b.next, -1)
-		return groupadmin.New(r.cl).Reset(ctx, groupadmin.Group{Name: r.Group}, offsets)
-	}
-	if err := r.cl.BeginTransaction(); err != nil {
-		return err
+	if len(b.records) > 0 {
+		if err := r.cl.BeginTransaction(); err != nil {
+			return err
+		}
 	}
 	// The offset goes first, so that a failure to store it leaves no aborted records.
 	err := retry.Do(ctx, func() error { return r.addOffset(ctx, b) })
-	if err == nil {
-		err = r.produce(ctx, b.records)
+	end := r.endWithoutRecords
+	if err == nil && len(b.records) > 0 {
+		end, err = r.cl.EndTransaction, r.produce(ctx, b.records)
 	}
 	if err == nil {
-		return r.cl.EndTransaction(ctx, kgo.TryCommit)
+		return end(ctx, kgo.TryCommit)
 	}
 	abort, cancelAbort := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 	defer cancelAbort()
-	_ = r.cl.EndTransaction(abort, kgo.TryAbort) // otherwise the next run or the transaction timeout aborts it
+	_ = end(abort, kgo.TryAbort) // otherwise the next run or the transaction timeout aborts it
 	return err
+}
+
+// endWithoutRecords ends a transaction that the client considers empty. It uses EndTxn version 4, because later versions
+// assign a new producer epoch, which the client would not learn.
+func (r *run) endWithoutRecords(ctx context.Context, commit kgo.TransactionEndTry) error {
+	id, epoch, err := r.cl.ProducerID(ctx)
+	if err == nil && r.ender == nil {
+		versions := kversion.Stable()
+		versions.SetMaxKeyVersion(int16(kmsg.EndTxn), 4)
+		r.ender, err = kgo.NewClient(append(slices.Clone(r.cl.ConnectOptions), kgo.MaxVersions(versions))...)
+	}
+	if err != nil {
+		return err
+	}
+	return retry.Do(ctx, func() error {
+		req := &kmsg.EndTxnRequest{TransactionalID: r.Group, ProducerID: id, ProducerEpoch: epoch, Commit: bool(commit)}
+		resp, err := req.RequestWith(ctx, r.ender)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(resp.ErrorCode)
+	})
 }
 
 // produce does not use ProduceSync, which waits past its context for records that are in flight.
@@ -125,7 +148,9 @@ func (r *run) addOffset(ctx context.Context, b *batch) error {
 		TransactionalID: r.Group, Group: r.Group, ProducerID: id, ProducerEpoch: epoch, Generation: -1,
 		Topics: []kmsg.TxnOffsetCommitRequestTopic{{
 			Topic: r.Topic, TopicID: t.id,
-			Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: b.partition, Offset: b.next, LeaderEpoch: -1}},
+			Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{
+				{Partition: b.partition, Offset: b.progress.offset(), LeaderEpoch: -1, Metadata: &b.progress.metadata},
+			},
 		}},
 	}
 	resp, err := req.RequestWith(ctx, r.cl)
