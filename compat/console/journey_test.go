@@ -186,11 +186,52 @@ func (j journey) redrive() {
 	j.admin.await("/queues/detail?name=workers", "jobs/0@0")
 	j.press("Queues")
 	j.press("workers")
+	j.sees("Pending dead letters 1")
 	j.press("Redrive")
 	j.sees("This produces 1 record from dlq.jobs")
 	j.press("Redrive dead letters")
 	j.sees("Redrove 1 record")
 	receive(1)
+	j.chooseLetters()
+}
+
+func (j journey) chooseLetters() {
+	var letters []*kgo.Record
+	for i := range 60 {
+		letter := &kgo.Record{Topic: "dlq.jobs", Key: fmt.Append(nil, "key", i%3), Value: []byte(markup)}
+		for name, value := range map[string]string{"topic": "orders-again", "partition": "0", "offset": fmt.Sprint(i), "group": markup} {
+			letter.Headers = append(letter.Headers, kgo.RecordHeader{Key: "__dlq.errors." + name, Value: []byte(value)})
+		}
+		letters = append(letters, letter)
+	}
+	j.admin.post("/topics-new", "name=orders-again", "replicas=3").want(200)
+	site.Must(j.t, j.client.ProduceSync(j.ctx, letters...).FirstErr())
+	j.press("Choose pending")
+	j.sees("50 shown; 60 pending in all")
+	j.press("Next")
+	j.sees("10 shown", "orders-again/0@59")
+	j.press("Discard") // the first row, at offset 51
+	j.sees("This discards 1 dead letter of dlq.jobs")
+	j.press("Discard dead letters")
+	j.sees("Discarded 1 dead letter", "Pending dead letters 59", "51 Finished", "52 Pending")
+	j.inspect("queue-letters")
+	j.press("Choose pending")
+	j.fill("filter=key = 'key2'", "offsets=1:55")
+	j.press("Choose")
+	j.sees("17 shown; 59 pending in all")
+	j.inspect("pending-letters")
+	j.press("Redrive chosen")
+	j.sees("This produces 17 records from dlq.jobs")
+	j.inspect("redrive-preview")
+	j.press("Redrive dead letters")
+	j.sees("Redrove 17 records", "Pending dead letters 42")
+	j.admin.get("/topics/orders-again").want(200, "key2").lacks("key1")
+
+	preview := j.admin.get("/queues/discard?name=workers").want(200, "This discards 42 dead letters")
+	site.Must(j.t, j.client.ProduceSync(j.ctx, &kgo.Record{Topic: "dlq.jobs", Value: []byte("late")}).FirstErr())
+	preview.submit().want(200, "Discarded 42 dead letters")
+	preview.submit().want(200, "Discarded 0 dead letters")
+	j.admin.get("/queues/letters?name=workers").want(200, "1 shown", "late")
 }
 
 func (j journey) denial() {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -12,39 +13,93 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
 )
 
+// redriveFlags is what the flags of redrive say.
+type redriveFlags struct {
+	redrive.Options
+	choice          queues.Choice
+	partition       int32
+	offsets         []string
+	form            string
+	skip, list, yes bool
+}
+
 func (e *env) redriveCommand() *cobra.Command {
-	var o redrive.Options
-	var skip bool
+	var o redriveFlags
 	cmd := &cobra.Command{
 		Use:   "redrive DEAD-LETTER-TOPIC",
 		Short: "Send the records of a dead-letter topic back to their topics",
 		Long: `Appends each record to its original partition, where every group receives it again. A dead letter without a copy
-is restored from the original topic. Progress is committed with the records, so it is safe to interrupt and repeat.`,
-		Example: `  sluice redrive dlq.jobs --dry-run
+is restored from the original topic. Progress is committed with the records, so it is safe to interrupt and repeat.
+
+A dead letter is pending until it is redriven or discarded. --partition, --offset and --filter choose among the pending
+ones, and the others stay pending. The offsets are those in the dead-letter topic, as --list shows them.`,
+		Example: `  sluice redrive dlq.jobs --list
   sluice redrive dlq.jobs
+  sluice redrive dlq.jobs --offset 3,7,10:20 --dry-run
+  sluice redrive dlq.jobs --filter "key = 'test'" --discard
   sluice redrive dlq.jobs -n 10 --to jobs.retry`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: e.completeTopics,
 		Annotations:       map[string]string{clientVerb: "yes"},
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Topic, o.Timeout = args[0], e.timeout
-			if o.Limit < 0 {
-				return usagef("invalid -n %d: must not be negative", o.Limit)
+			if err := o.check(cmd.Flags().Changed); err != nil {
+				return err
 			}
-			if o.To != "" && o.To == o.Topic {
-				return usagef("--to must differ from the dead-letter topic")
-			}
-			return e.adminFor(0, func(ctx context.Context, c *client) error { return e.redrive(ctx, c, o, skip) })
+			return e.adminFor(0, func(ctx context.Context, c *client) error { return e.runRedrive(ctx, c, o) })
 		},
 	}
+	outputFlag(cmd, &o.form, formTable)
 	f := cmd.Flags()
+	f.BoolVar(&o.list, "list", false, "list the pending dead letters instead; the first 100 without -n")
+	f.BoolVar(&o.Discard, "discard", false, "finish the dead letters without sending their records")
+	f.Int32VarP(&o.partition, "partition", "p", 0, "choose a partition of the dead-letter topic")
+	f.StringArrayVar(&o.offsets, "offset", nil, "choose offsets, such as 3,7,10:20; the end of a range is exclusive")
+	f.StringVar(&o.choice.Filter, "filter", "", "choose the dead letters that match a filter")
 	f.StringVar(&o.To, "to", "", "send the records to this topic instead")
 	f.Int64VarP(&o.Limit, "num", "n", 0, "stop after this many records")
 	f.StringVar(&o.Group, "progress-group", "", "group that stores the progress (default sluice-redrive-TOPIC)")
-	f.BoolVar(&skip, "skip-missing", false, "skip dead letters whose record cannot be restored")
+	f.BoolVar(&o.skip, "skip-missing", false, "skip dead letters whose record cannot be restored")
 	f.BoolVar(&o.DryRun, "dry-run", false, "count the records without changing anything")
+	f.BoolVarP(&o.yes, "yes", "y", false, "skip the confirmation prompt of --discard")
 	_ = cmd.RegisterFlagCompletionFunc("to", e.completeTopics)
 	return cmd
+}
+
+// check rejects an empty --offset or --filter, which would choose every dead letter if a script's variable were unset.
+func (o *redriveFlags) check(given func(flag string) bool) error {
+	if o.choice.Offsets = strings.Join(o.offsets, ","); given("partition") {
+		o.choice.Partition = &o.partition
+	}
+	switch {
+	case o.Limit < 0:
+		return usagef("invalid -n %d: must not be negative", o.Limit)
+	case o.To != "" && o.To == o.Topic:
+		return usagef("--to must differ from the dead-letter topic")
+	case given("offset") && o.choice.Offsets == "", given("filter") && o.choice.Filter == "":
+		return usagef("--offset and --filter must not be empty")
+	case o.list && o.Discard, (o.list || o.Discard) && (o.To != "" || o.skip):
+		return usagef("--list and --discard cannot be combined with each other, --to or --skip-missing")
+	case given("output") && !o.list:
+		return usagef("--output needs --list")
+	}
+	return nil
+}
+
+func (e *env) runRedrive(ctx context.Context, c *client, o redriveFlags) error {
+	err := e.timed(func(ctx context.Context) (err error) {
+		o.Selection, err = o.choice.Selection(ctx, c.service(), o.Topic)
+		return err
+	})
+	switch {
+	case err != nil:
+		return err
+	case o.list:
+		return e.listLetters(ctx, c, o.Options, o.form)
+	case o.Discard:
+		return e.discardLetters(ctx, c, o.Options, o.yes)
+	}
+	return e.redrive(ctx, c, o.Options, o.skip)
 }
 
 func (e *env) redrive(ctx context.Context, c *client, o redrive.Options, skip bool) error {
@@ -71,7 +126,7 @@ func (e *env) redrive(ctx context.Context, c *client, o redrive.Options, skip bo
 	case err != nil:
 		return err
 	case len(result.Records) == 0 && result.Skipped == 0:
-		e.say("%s has no new dead letters", o.Topic)
+		e.sayNoLetters(o)
 	}
 	return nil
 }

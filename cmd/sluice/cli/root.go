@@ -130,7 +130,7 @@ func (e *env) root() *cobra.Command {
 	root.AddCommand(e.serveCommand(), e.devCommand(), e.topicCommand(), e.produceCommand(),
 		e.consumeCommand(), e.getCommand(), e.messageCommand(), e.groupCommand(), e.configCommand(), e.logCommand(),
 		e.benchCommand(), e.partitionCommand(), e.txnCommand(), e.viewCommand(), e.localCommand(), e.contextCommand(), e.clusterCommand(), e.mirrorCommand(),
-		e.userCommand(), e.redriveCommand(), e.aclCommand(), e.quotaCommand(), e.healthcheckCommand(), e.completionCommand(), e.versionCommand())
+		e.userCommand(), e.queueCommand(), e.redriveCommand(), e.aclCommand(), e.quotaCommand(), e.healthcheckCommand(), e.completionCommand(), e.versionCommand())
 	root.AddCommand(e.recoverCommand())
 	usageErrors(root)
 	return root

@@ -27,6 +27,8 @@ func remedy(p service.Problem, name string) string {
 		service.NoTransactionalID:  `see "sluice txn list"`,
 		service.NoTransaction:      "to list recent outcomes, run: sluice txn describe " + shellArg(name),
 		service.UserExists:         `change the password with "sluice user password"`,
+		service.LockTooLong:        "to raise the upper bound, run: sluice config set broker group.share.max.record.lock.duration.ms=" + name,
+		service.QueueInUse:         "to delete it anyway, add --force",
 	}[p]
 }
 

@@ -123,7 +123,7 @@ func groupDetail(r *request) (*page, error) {
 		t.add(unreadCell(l), number(digits(l.Partition)), knownOffset(l.Committed), knownOffset(l.End), lagCell(l, largest),
 			number(optional(l.LagMs, duration)), long(cmp.Or(l.Member, absent)))
 	}
-	return p.add(stats{
+	return p.add(problemNotices(g)...).add(stats{
 		{Label: "State", Value: g.State, Tone: groupState(g.State).Tone, Note: "coordinated by broker " + digits(g.Coordinator)},
 		{Label: "Members", Value: count(len(g.Members)), Note: g.Protocol}, lag,
 		{Label: "Time lag", Value: optional(oldest, duration), Note: "age of the oldest unread record"},

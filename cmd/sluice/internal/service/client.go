@@ -92,6 +92,9 @@ func (c *Client) Topics(ctx context.Context, names ...string) ([]kadm.TopicDetai
 			return nil, c.nameDeniedTopic(ctx, err, names)
 		}
 		sorted := details.Sorted()
+		if len(names) == 0 { // The client's cache includes the missing topics that earlier requests named.
+			sorted = slices.DeleteFunc(sorted, func(t kadm.TopicDetail) bool { return errors.Is(t.Err, kerr.UnknownTopicOrPartition) })
+		}
 		for _, t := range sorted {
 			if errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
 				return nil, c.MissingTopic(ctx, t.Topic)

@@ -14,6 +14,8 @@ const (
 	NoTransactionalID
 	NoTransaction
 	UserExists
+	LockTooLong
+	QueueInUse
 )
 
 // Style adapts error messages to a front end. The zero value gives messages that name no command or flag.

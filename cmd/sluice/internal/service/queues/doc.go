@@ -1,3 +1,3 @@
-// Package queues lists share groups and redrives their dead letters.
-// It follows the rules of package service and starts no goroutine.
+// Package queues creates, describes and deletes queues, and redrives or discards their dead letters.
+// It follows the rules of package service and starts goroutines only in AddState, which waits for them.
 package queues

@@ -1,25 +1,29 @@
 package queues
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
+	"github.com/sluicelog/sluice/controller/config"
 )
+
+// parallelism is the number of dead-letter topics that AddState reads at a time.
+const parallelism = 8
 
 // Queue is a share group.
 type Queue struct {
 	groups.Group
 	DeadLetterTopic string `json:"dead_letter_topic,omitempty"`
+	// PendingDeadLetters is null if it is unknown. It includes the dead letters of other groups that use the topic.
+	PendingDeadLetters *int64           `json:"pending_dead_letters"`
+	Problems           []groups.Problem `json:"problems,omitempty"`
 }
 
 // List returns the share groups with their backlog, sorted by name.
@@ -33,55 +37,70 @@ func List(ctx context.Context, c *service.Client) ([]Queue, error) {
 	for _, g := range all {
 		resources = append(resources, settings.Group(g.Name))
 	}
-	deadLetters, err := settings.Values(ctx, c, resources, "errors.deadletterqueue.topic.name")
+	deadLetters, err := settings.Values(ctx, c, resources, config.DeadLetterTopicKey)
 	if err != nil {
 		return nil, err
 	}
 	_ = groups.AddLag(ctx, c, all) // The backlog stays unknown.
 	found := make([]Queue, len(all))
 	for i, g := range all {
-		found[i] = Queue{g, deadLetters[g.Name]}
+		found[i] = Queue{Group: g, DeadLetterTopic: deadLetters[g.Name]}
 	}
 	return found, nil
 }
 
-// Redrive sends dead letters back to their topics. The result is valid after an error too.
-func Redrive(ctx context.Context, c *service.Client, o redrive.Options) (redrive.Result, error) {
-	o.Group, o.Timeout = cmp.Or(o.Group, "sluice-redrive-"+o.Topic), cmp.Or(o.Timeout, 10*time.Second)
-	if err := checkRedrive(ctx, c, o); err != nil {
-		return redrive.Result{}, err
+// AddState sets the pending dead letters and the stuck partitions of queues, as far as the client may read them.
+func AddState(ctx context.Context, c *service.Client, all []Queue) {
+	if len(all) == 0 {
+		return
 	}
-	writer, err := c.With(redrive.ClientOptions(o.Group)...)
-	if err != nil {
-		return redrive.Result{}, err
+	problems := groups.Stuck(ctx, c, nil)
+	var readers sync.WaitGroup
+	for first := range parallelism {
+		readers.Go(func() {
+			for i := first; i < len(all); i += parallelism {
+				q := &all[i]
+				q.Problems, q.PendingDeadLetters = groups.ProblemsOf(q.Name, problems), countPending(ctx, c, q.DeadLetterTopic)
+			}
+		})
 	}
-	defer writer.Close()
-	result, err := redrive.Run(ctx, writer.Retrying(), o)
-	switch {
-	case errors.Is(err, redrive.ErrUnrecoverable):
-		err = service.Errorf(service.NotFound, "%w", err)
-	case err != nil:
-		err = fmt.Errorf("redrive stopped, and can be repeated: %w", err)
-	}
-	return result, err
+	readers.Wait()
 }
 
-func checkRedrive(ctx context.Context, c *service.Client, o redrive.Options) error {
-	if o.Limit < 0 || o.To == o.Topic {
-		return service.Errorf(service.Invalid, "the limit must not be negative, and the target must differ from the dead-letter topic")
-	}
-	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
-	defer cancel()
-	if _, err := c.Topics(ctx, slices.Compact([]string{o.Topic, cmp.Or(o.To, o.Topic)})...); err != nil {
-		return err
-	}
-	g, err := groups.Lookup(ctx, c, o.Group, false)
+// Detail describes a queue.
+type Detail struct {
+	groups.Detail
+	DeadLetterTopic string `json:"dead_letter_topic,omitempty"`
+	// PendingDeadLetters is null if it is unknown.
+	PendingDeadLetters *int64 `json:"pending_dead_letters"`
+	// Settings are the effective delivery settings. They are empty if the client may not read them.
+	Settings map[string]string `json:"settings"`
+}
+
+// Describe returns a share group with its settings, dead letters and problems.
+func Describe(ctx context.Context, c *service.Client, name string, now time.Time) (Detail, error) {
+	found, err := groups.Describe(ctx, c, []string{name}, now)
 	if err != nil {
-		return err
+		return Detail{}, err
 	}
-	if g.Type == groupadmin.Share {
-		return service.Errorf(service.Conflict, "share group %q cannot store the progress%s", o.Group,
-			c.Style.Advice(service.ShareProgressGroup, o.Group))
+	d := Detail{Detail: found[0], Settings: make(map[string]string)}
+	if d.Type != string(groupadmin.Share) {
+		return d, errNotShare(name, d.Type)
 	}
-	return groups.RequireEmpty(c, g, "store the progress in")
+	all, err := settings.Describe(ctx, c, settings.Group(name))
+	if err != nil && service.KindOf(err) != service.Denied {
+		return d, err
+	}
+	for _, s := range all {
+		if s.Value != nil && *s.Value != "" && (slices.Contains(managedKeys, s.Name) || s.Source == "group") {
+			d.Settings[s.Name] = *s.Value
+		}
+	}
+	d.DeadLetterTopic = d.Settings[config.DeadLetterTopicKey]
+	d.PendingDeadLetters = countPending(ctx, c, d.DeadLetterTopic)
+	return d, nil
+}
+
+func errNotShare(name, groupType string) error {
+	return service.Errorf(service.Conflict, "group %q is a %s group, not a queue", name, groupType)
 }

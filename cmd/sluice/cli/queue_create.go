@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
+)
+
+func (e *env) queueCreateCommand() *cobra.Command {
+	var spec queues.Spec
+	var form string
+	var settings []string
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:   "create QUEUE",
+		Short: "Create a topic, its share group and a dead-letter topic",
+		Long: `The topic and the share group have the name of the queue. The group starts at the earliest record and reads only
+committed records. The topic keeps a record until the group has finished it. A record that fails is copied to the
+dead-letter topic dlq.QUEUE, which keeps it until "sluice redrive" sends it back or discards it.
+
+It is safe to repeat the command. It refuses a name that another topic or group uses.`,
+		Example: `  sluice queue create jobs -p 3
+  sluice queue create payments --key-order --backoff 1s
+  sluice queue create reminders --delay-header deliver-at --lock 1m`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		Annotations:       map[string]string{clientVerb: "yes"},
+		RunE: func(_ *cobra.Command, args []string) error {
+			pairs, err := keyValues("--config", settings)
+			if err != nil {
+				return err
+			}
+			spec.Topic.Name, spec.Topic.Config = args[0], make(map[string]string)
+			for _, p := range pairs {
+				if err := knownTopicKey(p[0]); err != nil {
+					return err
+				}
+				spec.Topic.Config[p[0]] = p[1]
+			}
+			return e.admin(func(ctx context.Context, c *client) error { return e.queueCreate(ctx, c, spec, form, dryRun) })
+		},
+	}
+	outputFlag(cmd, &form, "")
+	f := cmd.Flags()
+	f.Int32VarP(&spec.Topic.Partitions, "partitions", "p", -1, "number of partitions (default: the broker's num.partitions)")
+	f.Int16VarP(&spec.Topic.Replicas, "replicas", "r", -1, "replication factor (default: the broker's default.replication.factor)")
+	f.StringArrayVarP(&settings, "config", "c", nil, "setting of the queue's topic, as key=value; may be repeated")
+	f.BoolVar(&spec.KeyOrder, "key-order", false, "deliver the records of a key one at a time, in order")
+	f.StringVar(&spec.DelayHeader, "delay-header", "", "header that holds a record's earliest delivery time")
+	f.DurationVar(&spec.Backoff, "backoff", 0, "delay before the first redelivery, which doubles with each delivery")
+	f.DurationVar(&spec.MaxBackoff, "max-backoff", 0, "longest delay before a redelivery (default 15m)")
+	f.DurationVar(&spec.Lock, "lock", 0, "time that a consumer has for a record (default: the broker's, 30s)")
+	f.IntVar(&spec.MaxDeliveries, "max-deliveries", 0, "deliveries before a record becomes a dead letter (default: the broker's, 5)")
+	f.BoolVar(&dryRun, "dry-run", false, "validate the request without creating anything")
+	_ = cmd.RegisterFlagCompletionFunc("config", completeTopicKeys)
+	return cmd
+}
+
+func (e *env) queueCreate(ctx context.Context, c *client, spec queues.Spec, form string, dryRun bool) error {
+	q, err := queues.Create(ctx, c.service(), spec, dryRun)
+	if err != nil {
+		return err
+	}
+	verb := "created"
+	if q.Existed {
+		verb = "found the existing"
+	} else if dryRun {
+		verb = "would create"
+	}
+	e.say("%s queue %s: %s, %s, share group %s, dead-letter topic %s", verb, q.Name, count(int64(q.Partitions), "partition"),
+		count(int64(q.Replicas), "replica"), q.Name, q.DeadLetterTopic)
+	return show(e, form, listing[queues.Created]{
+		name: func(q queues.Created) string { return q.Name }, single: true,
+		columns: []column[queues.Created]{
+			{head: "NAME", cell: func(q queues.Created) string { return q.Name }},
+			{head: "DEAD-LETTER-TOPIC", cell: func(q queues.Created) string { return q.DeadLetterTopic }},
+		},
+	}, []queues.Created{q})
+}

@@ -1,0 +1,100 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
+)
+
+// defaultLetters is the length of a list without -n.
+const defaultLetters = 100
+
+type letterRow struct {
+	redrive.Letter
+	Key           *string `json:"key"`
+	KeyEncoding   string  `json:"key_encoding,omitempty"`
+	Value         *string `json:"value"`
+	ValueEncoding string  `json:"value_encoding,omitempty"`
+}
+
+var letterListing = listing[letterRow]{
+	name: func(l letterRow) string { return fmt.Sprintf("%d@%d", l.Partition, l.Offset) },
+	columns: []column[letterRow]{
+		{head: "PARTITION", cell: func(l letterRow) string { return strconv.Itoa(int(l.Partition)) }},
+		{head: "OFFSET", cell: func(l letterRow) string { return strconv.FormatInt(l.Offset, 10) }},
+		{head: "TIME", cell: func(l letterRow) string { return l.Time.Format(time.RFC3339) }, wide: true},
+		{head: "ORIGIN", cell: func(l letterRow) string { return l.Origin }},
+		{head: "GROUP", cell: func(l letterRow) string { return l.Group }, wide: true},
+		{head: "DELIVERIES", cell: func(l letterRow) string { return l.Deliveries }},
+		{head: "REASON", cell: func(l letterRow) string { return l.Reason }, wide: true},
+		{head: "KEY", cell: func(l letterRow) string { return textOrDash(l.Key) }},
+		{head: "VALUE", cell: func(l letterRow) string { return textOrDash(l.Value) }},
+	},
+}
+
+func textOrDash(s *string) string {
+	if s == nil {
+		return "-"
+	}
+	return *s
+}
+
+func (e *env) listLetters(ctx context.Context, c *client, o redrive.Options, form string) error {
+	limit, more := o.Limit, false
+	if limit == 0 {
+		limit = defaultLetters
+	}
+	var rows []letterRow
+	err := queues.Letters(ctx, c.service(), o, 0, 0, func(l redrive.Letter) bool {
+		if more = int64(len(rows)) == limit; more {
+			return false
+		}
+		var row letterRow
+		row.Key, row.KeyEncoding = jsonText(l.Key)
+		row.Value, row.ValueEncoding = jsonText(l.Value)
+		l.Key, l.Value = nil, nil
+		row.Letter = l
+		rows = append(rows, row)
+		return true
+	})
+	if err != nil {
+		return err
+	}
+	if err = show(e, form, letterListing, rows); more {
+		e.say("more dead letters are pending; raise -n to list them")
+	}
+	return err
+}
+
+// discardLetters discards only what it has counted for the confirmation.
+func (e *env) discardLetters(ctx context.Context, c *client, o redrive.Options, yes bool) error {
+	preview := o
+	preview.DryRun = true
+	planned, err := queues.Redrive(ctx, c.service(), preview)
+	if err != nil {
+		return err
+	}
+	if planned.Discarded == 0 {
+		e.sayNoLetters(o)
+		return nil
+	}
+	if ok, err := e.confirm("discard", []string{count(planned.Discarded, "dead letter") + " of " + o.Topic}, yes, o.DryRun); !ok {
+		return err
+	}
+	o.Ends, o.Limit = planned.Ends, planned.Discarded
+	result, err := queues.Redrive(ctx, c.service(), o)
+	e.say("discarded %s", count(result.Discarded, "dead letter"))
+	return err
+}
+
+func (e *env) sayNoLetters(o redrive.Options) {
+	if o.Match != nil || o.Offsets != nil {
+		e.say("no pending dead letter of %s is selected", o.Topic)
+	} else {
+		e.say("%s has no new dead letters", o.Topic)
+	}
+}

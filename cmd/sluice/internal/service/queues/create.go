@@ -1,0 +1,270 @@
+package queues
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+// letterHeadroom is the space for the headers that a dead letter adds to its copy.
+const letterHeadroom = 64 << 10
+
+// Spec describes a new queue. Its topic and its share group have the same name. A zero field selects the broker's default.
+type Spec struct {
+	Topic               topics.Spec
+	KeyOrder            bool
+	DelayHeader         string
+	Backoff, MaxBackoff time.Duration
+	Lock                time.Duration
+	MaxDeliveries       int
+}
+
+func (s Spec) groupSettings(letters string) (map[string]string, error) {
+	all := map[string]string{config.DeadLetterTopicKey: letters, copyKey: "true", resetKey: "earliest", isolationKey: "read_committed"}
+	if s.KeyOrder {
+		all[orderKey] = "key"
+	}
+	if s.DelayHeader != "" {
+		all[delayKey] = s.DelayHeader
+	}
+	if s.MaxDeliveries != 0 {
+		all[deliveriesKey] = strconv.Itoa(s.MaxDeliveries)
+	}
+	for key, d := range map[string]time.Duration{backoffKey: s.Backoff, maxBackoffKey: s.MaxBackoff, lockKey: s.Lock} {
+		if d < 0 || d%time.Millisecond != 0 {
+			return nil, service.Errorf(service.Invalid, "invalid duration %s: must be a positive number of milliseconds", d)
+		}
+		if d > 0 {
+			all[key] = strconv.FormatInt(d.Milliseconds(), 10)
+		}
+	}
+	return all, nil
+}
+
+// Created is the outcome of Create.
+type Created struct {
+	Name            string `json:"name"`
+	Partitions      int    `json:"partitions"`
+	Replicas        int    `json:"replicas"`
+	DeadLetterTopic string `json:"dead_letter_topic"`
+	// Existed means that an earlier call had created the topic.
+	Existed bool `json:"existed"`
+}
+
+// creation is a validated Spec.
+type creation struct {
+	parts
+	wanted                 map[string]string
+	topicSpec, lettersSpec topics.Spec
+	result                 Created
+}
+
+// Create creates the parts of a queue that are missing, so it can be repeated after a failure. It refuses a name under
+// which anything else exists.
+func Create(ctx context.Context, c *service.Client, spec Spec, dryRun bool) (Created, error) {
+	plan, err := planCreate(ctx, c, spec)
+	if err != nil || dryRun {
+		return plan.result, err
+	}
+	if err := plan.apply(ctx, c); err != nil {
+		return plan.result, fmt.Errorf("queue %s is incomplete; create it again to finish it, or delete it: %w", plan.name, err)
+	}
+	return plan.result, nil
+}
+
+func planCreate(ctx context.Context, c *service.Client, spec Spec) (cr creation, err error) {
+	for _, key := range []string{policyKey, groupsKey, config.ViewSource} {
+		if _, set := spec.Topic.Config[key]; set {
+			return cr, service.Errorf(service.Invalid, "a new queue cannot set %s", key)
+		}
+	}
+	if err := c.Groups().CheckShareSupport(ctx); err != nil {
+		return cr, err
+	}
+	if cr.parts, err = inspect(ctx, c, spec.Topic.Name); err != nil {
+		return cr, err
+	}
+	if cr.wanted, err = spec.groupSettings(cr.lettersName); err != nil {
+		return cr, err
+	}
+	cr.topicSpec = spec.Topic
+	cr.topicSpec.Config = map[string]string{policyKey: "acked", groupsKey: cr.name}
+	maps.Copy(cr.topicSpec.Config, spec.Topic.Config)
+	cr.lettersSpec = topics.Spec{Name: cr.lettersName, Partitions: 1, Replicas: spec.Topic.Replicas, Config: map[string]string{
+		enableKey: "true", policyKey: "acked", groupsKey: progressGroup(cr.lettersName),
+	}}
+	if err := cr.conflict(); err != nil {
+		return cr, service.Errorf(service.Conflict, "cannot create queue %s: %w", cr.name, err)
+	}
+	return cr, cr.validate(ctx, c)
+}
+
+// conflict returns the reason why the existing parts are not those of this queue.
+func (cr *creation) conflict() error {
+	switch {
+	case cr.topic != nil && (!cr.ownsTopic() || !cr.ownsSettings()):
+		return fmt.Errorf("topic %s already exists, and was not created as a queue", cr.name)
+	case cr.letters != nil && !cr.ownsLetters():
+		return fmt.Errorf("topic %s already exists, and was not created for this queue", cr.lettersName)
+	case cr.topic != nil:
+		return cr.difference()
+	case cr.group.Type != groupadmin.Missing:
+		return fmt.Errorf("share group %q already exists", cr.name)
+	case cr.letters != nil && (cr.letters.Records == nil || *cr.letters.Records > 0):
+		return fmt.Errorf("topic %s has %s from an earlier queue; redrive them, or delete the queue", cr.lettersName, cr.letters.Contents())
+	}
+	for _, key := range slices.Sorted(maps.Keys(cr.settings)) {
+		if !cr.ownsSettings() || !slices.Contains(managedKeys, key) {
+			return fmt.Errorf("group %q already has the setting %s; remove it first", cr.name, key)
+		}
+	}
+	return nil
+}
+
+// difference compares the queue that exists with the requested one.
+func (cr *creation) difference() error {
+	var all []string
+	compare := func(what, is, wanted string) {
+		if is != wanted {
+			all = append(all, fmt.Sprintf("%s is %s, not %s", what, cmp.Or(is, "unset"), cmp.Or(wanted, "unset")))
+		}
+	}
+	if n := cr.topicSpec.Partitions; n != -1 {
+		compare("the number of partitions", strconv.Itoa(cr.topic.Partitions), strconv.Itoa(int(n)))
+	}
+	if n := cr.topicSpec.Replicas; n != -1 {
+		compare("the replication factor", strconv.Itoa(cr.topic.Replicas), strconv.Itoa(int(n)))
+	}
+	for _, key := range slices.Sorted(maps.Keys(cr.topicSpec.Config)) {
+		if key != groupsKey {
+			compare(key, settingOf(cr.topic, key), cr.topicSpec.Config[key])
+		}
+	}
+	for _, key := range managedKeys {
+		compare(key, cr.settings[key], cr.wanted[key])
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	return fmt.Errorf("it already exists with other settings: %s", strings.Join(all, "; "))
+}
+
+func (cr *creation) changes() (all []kadm.AlterConfig) {
+	for _, key := range managedKeys {
+		if value, ok := cr.wanted[key]; ok {
+			all = append(all, kadm.AlterConfig{Op: kadm.SetConfig, Name: key, Value: &value})
+		} else if _, set := cr.settings[key]; set {
+			all = append(all, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: key})
+		}
+	}
+	return all
+}
+
+// validate lets the broker check each step, so that bad input leaves nothing behind.
+func (cr *creation) validate(ctx context.Context, c *service.Client) error {
+	cr.result = Created{Name: cr.name, DeadLetterTopic: cr.lettersName, Existed: cr.topic != nil}
+	maxBytes := cr.topicSpec.Config[maxBytesKey]
+	if cr.topic != nil {
+		cr.result.Partitions, cr.result.Replicas, maxBytes = cr.topic.Partitions, cr.topic.Replicas, settingOf(cr.topic, maxBytesKey)
+	} else {
+		planned, err := topics.Create(ctx, c, cr.topicSpec, true)
+		if err != nil {
+			return err
+		}
+		cr.result.Partitions, cr.result.Replicas = planned.Partitions, planned.Replicas
+		effective := planned.Response.Configs[maxBytesKey]
+		maxBytes = cmp.Or(effective.MaybeValue(), maxBytes)
+		if err := settings.Alter(ctx, c, settings.Group(cr.name), cr.changes(), true); err != nil {
+			if errors.Is(err, kerr.InvalidConfig) && strings.Contains(err.Error(), lockKey+" must be in the range") {
+				return fmt.Errorf("%w%s", err, c.Style.Advice(service.LockTooLong, cr.wanted[lockKey]))
+			}
+			return err
+		}
+	}
+	if n, err := strconv.ParseInt(maxBytes, 10, 64); err == nil {
+		cr.lettersSpec.Config[maxBytesKey] = strconv.FormatInt(min(n+letterHeadroom, math.MaxInt32), 10)
+	}
+	if cr.letters != nil {
+		return nil
+	}
+	_, err := topics.Create(ctx, c, cr.lettersSpec, true)
+	return err
+}
+
+// apply creates the topic after everything that protects its records.
+func (cr *creation) apply(ctx context.Context, c *service.Client) error {
+	if cr.topic == nil {
+		if err := settings.Alter(ctx, c, settings.Group(cr.name), cr.changes(), false); err != nil {
+			return err
+		}
+	}
+	if err := cr.createLetters(ctx, c); err != nil {
+		return err
+	}
+	if cr.topic == nil {
+		if _, err := topics.Create(ctx, c, cr.topicSpec, false); err != nil {
+			return err
+		}
+	}
+	return startGroup(ctx, c, cr.name, groupadmin.Share, cr.name, cr.result.Partitions)
+}
+
+func (cr *creation) createLetters(ctx context.Context, c *service.Client) (err error) {
+	partitions := 1
+	switch maxBytes, known := cr.lettersSpec.Config[maxBytesKey]; {
+	case cr.letters == nil:
+		_, err = topics.Create(ctx, c, cr.lettersSpec, false)
+	case cr.topic == nil && known && maxBytes != settingOf(cr.letters, maxBytesKey):
+		err = settings.Alter(ctx, c, settings.Topic(cr.lettersName), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: maxBytesKey, Value: &maxBytes}}, false)
+	}
+	if err != nil {
+		return err
+	}
+	if cr.letters != nil {
+		partitions = cr.letters.Partitions
+	}
+	return startGroup(ctx, c, progressGroup(cr.lettersName), groupadmin.Classic, cr.lettersName, partitions)
+}
+
+// startGroup gives a group the position 0 in the partitions where it has none. Without a position, the group would block
+// acked retention. A group with members finds its positions itself.
+func startGroup(ctx context.Context, c *service.Client, name string, groupType groupadmin.Type, topic string, partitions int) error {
+	g, err := groups.Lookup(ctx, c, name, false)
+	if err != nil || len(g.Members) > 0 {
+		return err
+	}
+	positions, err := c.Groups().Positions(ctx, g)
+	if err != nil {
+		return err
+	}
+	missing := kadm.Offsets{}
+	for n := range int32(partitions) {
+		if _, ok := positions[service.Partition{Topic: topic, Number: n}]; !ok {
+			missing.AddOffset(topic, n, 0, -1)
+		}
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	if err = c.Groups().Reset(ctx, groupadmin.Group{Name: name, Type: groupType}, missing); errors.Is(err, kerr.NonEmptyGroup) {
+		return nil
+	}
+	return err
+}

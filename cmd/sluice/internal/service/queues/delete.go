@@ -1,0 +1,183 @@
+package queues
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+// Loss is the effect of deleting a queue.
+type Loss struct {
+	Name string `json:"name"`
+	// Topics are deleted with the share group and its settings. Kept are topics that the queue does not own alone.
+	Topics []string `json:"topics"`
+	Kept   []string `json:"kept_topics,omitempty"`
+	// Work names the unfinished records, pending dead letters and other readers, which only a forced deletion passes.
+	Work []string `json:"work,omitempty"`
+
+	parts parts
+}
+
+// PlanDelete returns the effect of deleting a queue, or the remains of one. Without force, any Work is an error.
+func PlanDelete(ctx context.Context, c *service.Client, name string, force bool) (Loss, error) {
+	p, err := inspect(ctx, c, name)
+	l := Loss{Name: name, Topics: []string{}, parts: p}
+	if err != nil {
+		return l, err
+	}
+	positions, err := c.Groups().Positions(ctx, p.group)
+	if err != nil {
+		return l, err
+	}
+	others := slices.DeleteFunc(positions.Topics(), func(topic string) bool { return topic == name && p.ownsTopic() })
+	switch {
+	case len(others) > 0:
+		return l, service.Errorf(service.Conflict, "share group %q consumes %s, which is not the topic of a queue with its name; "+
+			"delete the group and its topics separately", name, wording.SomeOf(others))
+	case !p.ownsTopic() && !p.ownsSettings():
+		return l, service.Errorf(service.NotFound, "queue %q does not exist%s", name, c.Style.Location)
+	}
+	if err := groups.RequireEmpty(c, p.group, "delete"); err != nil {
+		return l, err
+	}
+	// Records come first, because a record that finishes meanwhile can become a dead letter.
+	if err := l.addTopic(ctx, c, positions); err != nil {
+		return l, err
+	}
+	if err := l.addLetters(ctx, c); err != nil {
+		return l, err
+	}
+	if len(l.Work) > 0 && !force {
+		return l, service.Errorf(service.Conflict, "queue %s has %s%s", name, strings.Join(l.Work, ", "), c.Style.Advice(service.QueueInUse, name))
+	}
+	return l, nil
+}
+
+func (l *Loss) addTopic(ctx context.Context, c *service.Client, positions groupadmin.Positions) error {
+	if !l.parts.ownsTopic() {
+		if l.parts.topic != nil {
+			l.Kept = append(l.Kept, l.Name)
+		}
+		return nil
+	}
+	loss, err := l.addReaders(ctx, c, l.Name, l.Name)
+	if err != nil {
+		return err
+	}
+	var unfinished int64
+	for _, p := range loss.PartitionList {
+		if p.Start < 0 || p.End < 0 {
+			l.Work = append(l.Work, "an unknown number of unfinished records")
+			return nil
+		}
+		at, known := positions[service.Partition{Topic: l.Name, Number: p.Partition}]
+		if n := max(p.End-max(at.Offset, p.Start), 0); known && at.Lag > 0 {
+			unfinished += min(n, at.Lag)
+		} else {
+			unfinished += n
+		}
+	}
+	if unfinished > 0 {
+		l.Work = append(l.Work, wording.Count(unfinished, "unfinished record"))
+	}
+	return nil
+}
+
+// addReaders adds a topic, and the groups and views that depend on it besides its own group.
+func (l *Loss) addReaders(ctx context.Context, c *service.Client, topic, own string) (topics.Loss, error) {
+	losses, err := topics.PlanDelete(ctx, c, []string{topic})
+	if err != nil {
+		return topics.Loss{}, err
+	}
+	loss := losses[0]
+	l.Topics = append(l.Topics, topic)
+	for _, group := range slices.Compact(slices.Sorted(slices.Values(append(ackedGroups(&loss.Detail), loss.ActiveGroups...)))) {
+		if group != own {
+			l.Work = append(l.Work, fmt.Sprintf("the group %q on topic %s", group, topic))
+		}
+	}
+	for _, view := range loss.Views {
+		l.Work = append(l.Work, "the view "+view.Name)
+	}
+	return loss, nil
+}
+
+func (l *Loss) addLetters(ctx context.Context, c *service.Client) error {
+	p := &l.parts
+	topic := p.settings[config.DeadLetterTopicKey]
+	if topic == "" {
+		return nil
+	}
+	progress, err := Progress(ctx, c, topic)
+	if service.KindOf(err) == service.NotFound {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if n := Pending(progress); n > 0 {
+		l.Work = append(l.Work, wording.Count(n, "pending dead letter"))
+	}
+	all, err := List(ctx, c)
+	if err != nil {
+		return err
+	}
+	if !p.ownsLetters() || slices.ContainsFunc(all, func(q Queue) bool { return q.Name != l.Name && q.DeadLetterTopic == topic }) {
+		l.Kept = append(l.Kept, topic)
+		return nil
+	}
+	_, err = l.addReaders(ctx, c, topic, progressGroup(topic))
+	return err
+}
+
+// Delete checks a queue again, because records may have arrived since PlanDelete, and deletes it. It can be repeated
+// after a failure.
+func Delete(ctx context.Context, c *service.Client, name string, force bool) error {
+	l, err := PlanDelete(ctx, c, name, force)
+	if err != nil {
+		return err
+	}
+	if err := l.apply(ctx, c); err != nil {
+		return fmt.Errorf("the deletion of queue %s stopped, and can be repeated: %w", name, err)
+	}
+	return nil
+}
+
+func (l *Loss) apply(ctx context.Context, c *service.Client) error {
+	for _, topic := range l.Topics {
+		if err := topics.Delete(ctx, c, topic); err != nil {
+			return err
+		}
+	}
+	names := []string{l.Name}
+	if l.parts.ownsSettings() && !slices.Contains(l.Kept, l.parts.lettersName) {
+		names = append(names, progressGroup(l.parts.lettersName))
+	}
+	for _, group := range names {
+		if err := groups.Delete(ctx, c, group); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+			return err
+		}
+	}
+	var changes []kadm.AlterConfig
+	for _, key := range slices.Sorted(maps.Keys(l.parts.settings)) {
+		changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: key})
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	return settings.Alter(ctx, c, settings.Group(l.Name), changes, false)
+}

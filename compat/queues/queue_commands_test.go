@@ -1,0 +1,118 @@
+package queues
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicelog/sluice/compat/internal/site"
+)
+
+func (o operator) awaitPending(queue string, want int) {
+	o.Helper()
+	o.Poll(fmt.Sprint(want, " pending dead letters"), func() bool {
+		pending := site.JSON[struct {
+			Count *int `json:"pending_dead_letters"`
+		}](o.Site, "queue describe "+queue).Count
+		return pending != nil && *pending == want
+	})
+}
+
+// rejectedQueue creates a queue in which every job has become a dead letter.
+func (o operator) rejectedQueue(name string, jobs []string) {
+	o.Helper()
+	o.Sluice("queue create " + name + " -p 2")
+	o.Sluice("produce "+name, jobs...)
+	o.prints("consume "+name+" --share -e --ack reject -g "+name, jobs...)
+	o.awaitPending(name, len(jobs))
+}
+
+func (o operator) awaitOutput(args, text string) {
+	o.Helper()
+	o.Poll(fmt.Sprintf("%q from %s", text, args), func() bool {
+		out, _ := o.Command(args).CombinedOutput() // The status depends on the state that is awaited.
+		return strings.Contains(string(out), text)
+	})
+}
+
+// endsIn returns a filter for a suffix of the job in a JSON value. It has no spaces, which separate arguments.
+func endsIn(suffix string) string { return "json('$')LIKE'%" + suffix + "'" }
+
+func TestQueueCommands(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, 3, "offset.metadata.max.bytes=600")
+	o.step("long locks", func(o operator) {
+		o.fails("queue create slow --lock 10m", 1, "config set broker group.share.max.record.lock.duration.ms=600000")
+		o.Sluice("config set broker group.share.max.record.lock.duration.ms=600000")
+		o.Sluice("queue create slow --lock 10m")
+		o.awaitOutput("queue describe slow -o json", `"share.record.lock.duration.ms": "600000"`)
+		o.Sluice("queue delete slow --yes")
+	})
+	o.step("stuck", func(o operator) {
+		const cause = `cannot write the dead letters of stuck/0, so their records stay unfinished: topic "dlq.stuck" needs`
+		o.Sluice("queue create stuck")
+		o.Sluice("topic alter dlq.stuck -c errors.deadletterqueue.group.enable=false")
+		o.Sluice("topic alter stuck -c retention.acked.groups=stuck,typo")
+		o.Sluice("produce stuck", "bad")
+		o.prints("consume stuck --share -g stuck -n 1 --ack reject", "bad")
+		for _, command := range []string{"cluster health", "group describe stuck", "queue describe stuck"} {
+			o.awaitOutput(command, cause)
+			o.awaitOutput(command, `group "typo" does not exist`)
+		}
+		o.fails("cluster health", 1, "degraded")
+		o.awaitOutput("queue list", "Stuck")
+		o.Sluice("topic alter dlq.stuck -c errors.deadletterqueue.group.enable=true")
+		o.Sluice("topic alter stuck -c retention.acked.groups=stuck")
+		o.awaitStart("stuck", 1)
+		o.awaitOutput("cluster health", "healthy:")
+		o.fails("queue delete stuck --yes", 4, "1 pending dead letter")
+	})
+	o.step("too scattered", func(o operator) {
+		random, jobs := rand.New(rand.NewPCG(1, 2)), jobNames(0, 6000)
+		for i := range jobs {
+			jobs[i] = strconv.Quote(jobs[i] + string("ab"[random.IntN(2)]))
+		}
+		o.rejectedQueue("scattered", jobs)
+		o.fails("redrive dlq.scattered --filter "+endsIn("a"), 4, "exceeds offset.metadata.max.bytes")
+		o.Sluice("redrive dlq.scattered")
+		o.prints("consume scattered --share -g scattered -e", jobs...)
+	})
+	o.step("chosen through failures", func(o operator) {
+		var jobs, chosen, rest []string
+		for i, job := range jobNames(0, 9000) {
+			jobs = append(jobs, strconv.Quote(job+string("abc"[i%3])))
+			if i%3 == 1 {
+				chosen = append(chosen, jobs[i])
+			} else if i%3 == 2 {
+				rest = append(rest, jobs[i])
+			}
+		}
+		o.rejectedQueue("jobs", jobs)
+		o.Sluice("redrive dlq.jobs --discard --yes --filter " + endsIn("a"))
+		adm := kadm.NewClient(o.Connect())
+		written := func() int64 {
+			ends, _ := adm.ListEndOffsets(o.Context(), "jobs")
+			return ends["jobs"][0].Offset + ends["jobs"][1].Offset
+		}
+		redrive := "redrive dlq.jobs --filter " + endsIn("b")
+		before, command := written(), o.Command(redrive)
+		o.Must(command.Start())
+		o.Poll("the first records", func() bool { return written() > before })
+		o.Must(command.Process.Signal(syscall.SIGKILL))
+		o.Logf("killed after %d offsets: %v", written()-before, command.Wait())
+		o.killLeader("dlq.jobs")
+		o.Sluice(redrive)
+		o.Sluice(redrive)
+		o.awaitPending("jobs", len(rest))
+		o.prints("consume jobs --share -g jobs -e", chosen...)
+		o.Sluice("redrive dlq.jobs")
+		o.prints("consume jobs --share -g jobs -e", rest...)
+		o.awaitStart("dlq.jobs", int64(len(jobs)))
+		o.Sluice("queue delete jobs --yes")
+	})
+}
