@@ -45,7 +45,7 @@ build: ## the static binary, bin/sluice
 	$(GO) build -buildvcs=$(VCS) -o $(BIN) ./cmd/sluice
 
 run: build ## a broker on localhost:9092 that keeps its data
-	$(BIN) serve
+	$(BIN) serve --override listeners=PLAINTEXT://localhost:9092
 
 # With -vet=off, as verify has vetted all.
 test: build ## the tests that need only Go
