@@ -8,6 +8,9 @@
 //	balancer   has the active controller look after the cluster
 //	coord      one shard = one pure machine over one partition of an internal topic
 //	group      consumer groups on coord
+//	share      queues: share partitions, and their state on coord
+//	acl        ACLs and their evaluation
+//	quota      client quotas and their precedence
 //
 // Imports go left only: config, placement <- meta <- quorum <- balancer, coord <- group.
 //

@@ -1,6 +1,6 @@
 // Package docs keeps the documentation true: parts of it are made from the code, the rest is run.
 //
-//	api.Supported, GAPS.md, differences.txt -> docs/compatibility.md
+//	api.Supported, GAPS.md                  -> docs/compatibility.md
 //	controller/config                   -> docs/configuration.md
 //	admin.Families                      -> docs/metrics.md
 //	sh blocks of docs/tutorial.md       -> run against a broker of this build

@@ -20,7 +20,6 @@ var parts = []struct {
 }{
 	{"docs/compatibility.md", "apis", apiTable},
 	{"docs/compatibility.md", "gaps", gapsTable},
-	{"docs/compatibility.md", "differences", differencesTables},
 	{"docs/configuration.md", "topic keys", topicKeys},
 	{"docs/configuration.md", "group keys", groupKeys},
 	{"docs/configuration.md", "own keys", ownKeys},
