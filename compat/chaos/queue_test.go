@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/internal/queuecheck"
+	"github.com/sluicelog/sluice/compat/internal/shareconsumer"
 )
 
 const (
@@ -65,7 +66,7 @@ func startQueue(t *testing.T, seeds []string, seed uint64, lasts time.Duration) 
 	for i := range uint64(4) {
 		clients.Go(func() {
 			for rng := rand.New(rand.NewPCG(seed, i+1)); running.Err() == nil; {
-				newShareConsumer(q, q.history.Groups[i%2].Name).run(running, rng)
+				q.consume(running, q.history.Groups[i%2].Name, rng)
 			}
 		})
 	}
@@ -132,6 +133,27 @@ func (q *queueLoad) produce(ctx context.Context, rng *rand.Rand) {
 		if n%10 == 0 {
 			time.Sleep(200 * time.Millisecond)
 		}
+	}
+}
+
+// consume runs a consumer until the context ends, or kills it at a random moment at which it holds records.
+func (q *queueLoad) consume(ctx context.Context, group string, rng *rand.Rand) {
+	c := shareconsumer.New(group, queueTopic, q.newClient)
+	defer c.Kill()
+	diesAt := time.Now().Add(time.Duration(rng.Int64N(int64(20 * time.Second))))
+	for dies := false; !dies && ctx.Err() == nil; {
+		doomed := time.Now().After(diesAt) && q.producing.Err() == nil
+		held := c.Step(ctx, func(offset int64) queuecheck.Ack {
+			if dies = doomed; dies {
+				return 0
+			}
+			return queuecheck.ChooseAck(rng, offset)
+		})
+		q.mu.Lock()
+		if q.history.Deliveries = append(q.history.Deliveries, held...); dies {
+			q.kills++
+		}
+		q.mu.Unlock()
 	}
 }
 

@@ -1,9 +1,8 @@
-package chaos
+package shareconsumer
 
 import (
 	"cmp"
 	"context"
-	"math/rand/v2"
 	"net"
 	"sync"
 	"time"
@@ -14,10 +13,8 @@ import (
 	"github.com/sluicelog/sluice/compat/internal/queuecheck"
 )
 
-// shareConsumer is one franz-go share consumer. It ends as a killed process does: its connections close, and it neither
-// releases its records nor leaves the group.
-type shareConsumer struct {
-	q       *queueLoad
+// Consumer is one member of a share group.
+type Consumer struct {
 	group   string
 	client  *kgo.Client
 	created time.Time
@@ -33,17 +30,18 @@ type shareConsumer struct {
 	failed    map[int32]bool // by partition, for those with an acknowledgement result since the poll began
 }
 
-func newShareConsumer(q *queueLoad, group string) *shareConsumer {
-	c := &shareConsumer{
-		q: q, group: group, created: time.Now(),
+// New joins a group. The function connect creates the client from the options that it is given.
+func New(group, topic string, connect func(...kgo.Opt) *kgo.Client) *Consumer {
+	c := &Consumer{
+		group: group, created: time.Now(),
 		lastFetch: map[int32]time.Time{}, lastEnd: map[int32]time.Time{}, failed: map[int32]bool{},
 	}
-	c.client = q.newClient(kgo.ShareGroup(group), kgo.ConsumeTopics(queueTopic), kgo.ShareMaxRecords(100),
+	c.client = connect(kgo.ShareGroup(group), kgo.ConsumeTopics(topic), kgo.ShareMaxRecords(100),
 		kgo.FetchMaxWait(50*time.Millisecond), kgo.ShareAckCallback(c.acknowledged), kgo.WithHooks(c), kgo.Dialer(c.dial))
 	return c
 }
 
-func (c *shareConsumer) dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (c *Consumer) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
@@ -58,7 +56,12 @@ func (c *shareConsumer) dial(ctx context.Context, network, address string) (net.
 	return conn, nil
 }
 
-func (c *shareConsumer) kill() {
+// Close releases the records that the client has fetched ahead, and leaves the group.
+func (c *Consumer) Close() { c.client.Close() }
+
+// Kill ends the consumer as a killed process ends: its connections close, and it neither releases its records nor
+// leaves the group.
+func (c *Consumer) Kill() {
 	c.mu.Lock()
 	c.killed = true
 	for _, conn := range c.conns {
@@ -69,7 +72,7 @@ func (c *shareConsumer) kill() {
 }
 
 // OnBrokerE2E implements kgo.HookBrokerE2E.
-func (c *shareConsumer) OnBrokerE2E(broker kgo.BrokerMetadata, key int16, e2e kgo.BrokerE2E) {
+func (c *Consumer) OnBrokerE2E(broker kgo.BrokerMetadata, key int16, e2e kgo.BrokerE2E) {
 	if key != kmsg.ShareFetch.Int16() {
 		return
 	}
@@ -86,7 +89,7 @@ func (c *shareConsumer) OnBrokerE2E(broker kgo.BrokerMetadata, key int16, e2e kg
 	}
 }
 
-func (c *shareConsumer) acknowledged(_ *kgo.Client, results kgo.ShareAckResults) {
+func (c *Consumer) acknowledged(_ *kgo.Client, results kgo.ShareAckResults) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, r := range results {
@@ -95,7 +98,7 @@ func (c *shareConsumer) acknowledged(_ *kgo.Client, results kgo.ShareAckResults)
 }
 
 // poll returns records, and a time before which none of them was requested.
-func (c *shareConsumer) poll(ctx context.Context) ([]*kgo.Record, time.Time) {
+func (c *Consumer) poll(ctx context.Context) ([]*kgo.Record, time.Time) {
 	c.mu.Lock()
 	clear(c.failed)
 	c.requested = time.Now()
@@ -113,37 +116,31 @@ func (c *shareConsumer) poll(ctx context.Context) ([]*kgo.Record, time.Time) {
 	return records, c.requested
 }
 
-// run consumes until the context ends, or until a random moment at which the consumer holds records.
-func (c *shareConsumer) run(ctx context.Context, rng *rand.Rand) {
-	defer c.kill()
-	q, diesAt := c.q, time.Now().Add(time.Duration(rng.Int64N(int64(20*time.Second))))
-	for dies := false; !dies && ctx.Err() == nil; {
-		records, requested := c.poll(ctx)
-		now := time.Now()
-		dies = len(records) > 0 && now.After(diesAt) && q.producing.Err() == nil
-		held := make([]*queuecheck.Delivery, len(records))
-		for i, rec := range records {
-			held[i] = &queuecheck.Delivery{
-				Position: queuecheck.Position{Partition: rec.Partition, Offset: rec.Offset}, Group: c.group, Value: string(rec.Value),
-				Requested: requested, Received: now, BrokerTime: now,
-			}
-			if !dies {
-				held[i].Ack, held[i].AckSent = queuecheck.ChooseAck(rng, rec.Offset), time.Now()
-				rec.Ack(kgo.AckStatus(held[i].Ack))
-			}
+// Step polls once, acknowledges each record as choose says, and waits for the responses. If choose returns zero, the
+// record gets no acknowledgement, and the caller must Kill the consumer: the client accepts such records at the next poll.
+func (c *Consumer) Step(ctx context.Context, choose func(offset int64) queuecheck.Ack) []*queuecheck.Delivery {
+	records, requested := c.poll(ctx)
+	now, complete := time.Now(), true
+	held := make([]*queuecheck.Delivery, len(records))
+	for i, rec := range records {
+		held[i] = &queuecheck.Delivery{
+			Position: queuecheck.Position{Partition: rec.Partition, Offset: rec.Offset}, Group: c.group, Value: string(rec.Value),
+			Requested: requested, Received: now, BrokerTime: now, Ack: choose(rec.Offset),
 		}
-		if !dies && c.client.FlushAcks(ctx) == nil {
-			c.confirm(held)
+		if held[i].Ack == 0 {
+			complete = false
+			continue
 		}
-		q.mu.Lock()
-		if q.history.Deliveries = append(q.history.Deliveries, held...); dies {
-			q.kills++
-		}
-		q.mu.Unlock()
+		held[i].AckSent = time.Now()
+		rec.Ack(kgo.AckStatus(held[i].Ack))
 	}
+	if complete && c.client.FlushAcks(ctx) == nil {
+		c.confirm(held)
+	}
+	return held
 }
 
-func (c *shareConsumer) confirm(held []*queuecheck.Delivery) {
+func (c *Consumer) confirm(held []*queuecheck.Delivery) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, d := range held {

@@ -1,0 +1,113 @@
+package combination
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// action is something that an operator does, or that happens to a cluster. It leaves all brokers running.
+type action struct {
+	name string
+	run  func(*world)
+}
+
+// onlineActions run while clients work.
+var onlineActions = []action{
+	{"move", (*world).move},
+	{"drain", (*world).drain},
+	{"trim", (*world).trim},
+	{"restart", (*world).restart},
+	{"kill a broker", (*world).kill},
+	{"kill all brokers", (*world).killAll},
+	{"kill a consumer", (*world).killAConsumer},
+}
+
+// offlineActions each end a round, when the clients have stopped and the queues have a backlog.
+var offlineActions = []action{
+	{"damage logs and recover", (*world).damageLogs},
+	{"lose two disks and recover", (*world).loseDisks},
+}
+
+// brokers returns the numbers of all brokers in a random order.
+func (w *world) brokers() []int {
+	numbers := w.rng.Perm(len(w.Brokers))
+	for i := range numbers {
+		numbers[i]++
+	}
+	return numbers
+}
+
+func commas(numbers []int) string {
+	return strings.Join(strings.Fields(strings.Trim(fmt.Sprint(numbers), "[]")), ",")
+}
+
+// somePartition draws a partition of a topic.
+func (w *world) somePartition(t topic) partition {
+	return partition{t.name, w.rng.Int32N(partitionCount)}
+}
+
+// move reassigns a partition of each topic. The next action may meet the reassignments in progress.
+func (w *world) move() {
+	for _, t := range w.topics {
+		w.do(fmt.Sprintf("partition move %s/%d --to %s", t.name, w.somePartition(t).number, commas(w.brokers()[:t.replicas])))
+	}
+}
+
+func (w *world) drain() {
+	broker := w.brokers()[0]
+	w.do("config set broker sluice.balancer.enable=true")
+	w.do(fmt.Sprint("cluster drain --wait ", broker))
+	w.do("config set broker sluice.balancer.enable=false")
+	w.do(fmt.Sprint("cluster undrain ", broker))
+}
+
+// trim deletes records of a partition of each topic. The offset may lie inside a batch or a transaction.
+func (w *world) trim() {
+	for _, t := range w.topics {
+		if t.settings["cleanup.policy"] == "compact" { // As in Kafka, such a topic rejects DeleteRecords.
+			continue
+		}
+		p, before := w.somePartition(t), int64(0)
+		w.locked(func() {
+			writes := slices.DeleteFunc(slices.Clone(w.ledger.writes[p]), func(each *write) bool { return each.lost || each.outcome == unknown })
+			if len(writes) > 0 {
+				before = writes[len(writes)/2].offset
+			}
+		})
+		if w.standby != nil { // A mirror stops if its source deletes what it has not copied.
+			w.Poll("the mirror to copy "+p.String(), func() bool { return w.offsets(w.standby, (*kadm.Client).ListEndOffsets)[p] >= before })
+		}
+		w.do(fmt.Sprintf("topic trim %s -p %d --to %d --yes", p.topic, p.number, before))
+		w.locked(func() { w.ledger.trim(p, before) })
+	}
+}
+
+func (w *world) restart() {
+	broker := w.brokers()[0]
+	w.log("restarting broker %d", broker)
+	w.Start(broker)
+}
+
+// kill keeps a broker down until another has taken over what it can.
+func (w *world) kill() {
+	broker := w.brokers()[0]
+	w.log("killing broker %d", broker)
+	w.Brokers[broker-1].Kill()
+	w.Sluice("consume -e " + letterTopic)
+	w.Start(broker)
+}
+
+func (w *world) killAll() {
+	for _, b := range w.Brokers {
+		b.Kill()
+	}
+	w.Start()
+}
+
+func (w *world) killAConsumer() {
+	w.killConsumer.Store(true)
+	w.Poll("a consumer to receive a record", func() bool { return !w.killConsumer.Load() })
+}

@@ -1,0 +1,76 @@
+package combination
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/kafkaproto/tier"
+)
+
+func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }
+
+func TestCombinations(t *testing.T) {
+	t.Parallel()
+	run, records := tier.Of(t, 1, 1), int64(0)
+	for seed := range run.Seeds() {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			w := newWorld(t, seed, 4)
+			w.play()
+			records += w.lastID.Load()
+		})
+	}
+	run.Report(t, "%d records", records)
+}
+
+// play spreads the online actions over one round for each offline action, and a last round that ends with a promotion.
+func (w *world) play() {
+	online, offline := shuffled(w.rng, onlineActions), shuffled(w.rng, offlineActions)
+	rounds := len(offline) + 1
+	share := func(round int) []action { return online[round*len(online)/rounds : (round+1)*len(online)/rounds] }
+	for i, last := range offline {
+		w.round(share(i), last)
+	}
+	w.awaitRemovals(byAge, byCompaction)
+	w.startMirror(1)
+	w.round(share(rounds-1), action{"promote the mirror", (*world).promote})
+	w.underLoad(func() { w.awaitWrites(5) })
+	w.require(w.drainQueues())
+	w.require(w.audit())
+	if removed := w.ledger.removals(); removed[byAcks] == 0 || !slices.ContainsFunc(w.groups, func(g group) bool { return len(w.seen[g.name].letters) > 0 }) {
+		w.T.Errorf("the queues were not tested: removed %v", removed)
+	}
+}
+
+func (w *world) round(online []action, offline action) {
+	w.underLoad(func() {
+		w.awaitWrites(20)
+		for _, a := range online {
+			w.log("action: %s", a.name)
+			a.run(w)
+			w.awaitWrites(10)
+			w.logStarts()
+		}
+	})
+	w.Healthy()
+	w.require(w.audit())
+	w.log("action: %s", offline.name)
+	offline.run(w)
+	w.Healthy()
+	w.require(w.audit())
+}
+
+// awaitRemovals shows that the rules which the ledger allows for have been at work.
+func (w *world) awaitRemovals(reasons ...reason) {
+	for _, r := range reasons {
+		w.Poll("a removal by "+string(r), func() bool {
+			if w.ledger.removals()[r] == 0 {
+				w.underLoad(func() { w.awaitWrites(20) })
+				w.require(w.audit())
+			}
+			return w.ledger.removals()[r] > 0
+		})
+	}
+}

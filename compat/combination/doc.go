@@ -1,0 +1,26 @@
+// Package combination runs features together, because most faults lie where two of them meet. A seed draws the
+// settings of several topics and share groups, and the order of the operator's actions. Four brokers of the built binary
+// then serve franz-go producers and share consumers through those actions.
+//
+//	round:  load and online actions ─▶ audit ─▶ one offline action ─▶ audit
+//	last:   the same with a mirror, whose promotion is the offline action
+//	end:    on the former standby, load ─▶ the queues drain ─▶ audit
+//
+// An audit reads every topic and view with the sluice command, and compares it with the ledger. The ledger is a pure
+// checker (ledger.go and queues.go) with one rule: an acknowledged record is readable, or a rule that the user set
+// removed it, or sluice recover listed it as lost. Aborted and trimmed records must not appear. Under acked retention a
+// record may go only when every group has finished it, which compat/internal/queuecheck decides.
+//
+// To add a setting, add a row to topicSettings or groupSettings in plan_test.go. TestEverySettingIsDrawn fails until it is
+// there or in exempt. If the setting lets a broker remove records, also give it a case in partitionCheck.excuse and
+// in TestLedger.
+//
+// To add an action, add a row to onlineActions or offlineActions in actions_test.go. Every seed runs every action. An
+// action that removes records must report them to the ledger, as trim and recover do.
+//
+// A seed fixes the settings and the actions, but not their timing. To repeat one:
+//
+//	SLUICE_SOAK_SEED=7 SLUICE_SOAK_AMOUNT=1 go test -v -run TestCombinations ./compat/combination
+//
+// Goroutines: each producer and consumer has one, and its round waits for it.
+package combination

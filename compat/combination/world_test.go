@@ -1,0 +1,133 @@
+package combination
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/sluicelog/sluice/compat/internal/site"
+)
+
+// brokerSettings make retention, compaction and rebalances happen within seconds.
+var brokerSettings = []string{
+	"offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2", "share.coordinator.state.topic.num.partitions=2",
+	"log.retention.check.interval.ms=300", "log.cleaner.backoff.ms=300", "sluice.balancer.enable=false",
+	"group.share.min.heartbeat.interval.ms=300", "group.share.min.session.timeout.ms=3000", "group.share.min.record.lock.duration.ms=1000",
+}
+
+// world is one run: a cluster, its plan and its ledger. The test's goroutine is the operator.
+type world struct {
+	*site.Site // the standby, after a promotion
+	plan
+	standby *site.Site // nil unless a mirror runs
+	rng     *rand.Rand
+	log     func(format string, args ...any)
+
+	lastID       atomic.Int64
+	killConsumer atomic.Bool
+
+	mu     sync.Mutex
+	ledger *ledger
+	seen   map[string]*queueHistory // by group
+}
+
+// newWorld starts brokers and creates what the seed draws.
+func newWorld(t *testing.T, seed uint64, brokers int) *world {
+	began := time.Now()
+	w := &world{
+		Site: site.Start(t, brokers, brokerSettings...), rng: rand.New(rand.NewPCG(seed, 0)),
+		ledger: newLedger(), seen: map[string]*queueHistory{},
+		log: func(format string, args ...any) {
+			t.Logf("%s %5.1fs %s", time.Now().UTC().Format("15:04:05.000"), time.Since(began).Seconds(), fmt.Sprintf(format, args...))
+		},
+	}
+	w.Timeout, w.plan = site.Patience, drawPlan(w.rng)
+	w.Healthy()
+	w.do(fmt.Sprintf("topic create %s -p 1 -r %d%s", letterTopic, min(3, brokers), w.letters.words("-c ")))
+	for _, g := range w.groups {
+		w.do("config set group " + g.name + g.settings.words(""))
+		w.seen[g.name] = &queueHistory{}
+	}
+	for _, each := range w.topics {
+		w.do(fmt.Sprintf("topic create %s -p %d -r %d%s", each.name, partitionCount, min(each.replicas, brokers), each.settings.words("-c ")))
+		if w.ledger.rules[each.name] = each.rules(); each.view != nil {
+			w.do("topic create " + each.viewName() + each.view.words("-c "))
+		}
+		if each.transactional {
+			w.log("%s is written in transactions", each.name)
+		}
+	}
+	w.Healthy()
+	return w
+}
+
+// do logs and runs a command that must succeed.
+func (w *world) do(line string) string {
+	w.T.Helper()
+	w.log("sluice %s", line)
+	return w.Sluice(line)
+}
+
+func (w *world) locked(f func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f()
+}
+
+// awaitWrites waits until every topic has taken n more records, which also shows that its producer makes progress.
+func (w *world) awaitWrites(n int) {
+	w.T.Helper()
+	count := func(t topic) (total int) {
+		w.locked(func() {
+			for p := range int32(partitionCount) {
+				for _, each := range w.ledger.writes[partition{t.name, p}] {
+					if each.outcome == acknowledged {
+						total++
+					}
+				}
+			}
+		})
+		return total
+	}
+	goals := make([]int, len(w.topics))
+	for i, t := range w.topics {
+		goals[i] = count(t) + n
+	}
+	for i, t := range w.topics {
+		w.Poll("writes to "+t.name, func() bool { return count(t) >= goals[i] })
+	}
+}
+
+// underLoad runs a function while producers and consumers work. The consumers stop first, so the queues keep a backlog.
+func (w *world) underLoad(f func()) {
+	producers := w.startProducers()
+	w.awaitWrites(1) // the first records wait for their group's first member
+	consumers := w.startConsumers()
+	f()
+	consumers.stop()
+	w.awaitWrites(1)
+	stopped := make(chan struct{})
+	go func() { producers.stop(); close(stopped) }()
+	select {
+	case <-stopped:
+	case <-time.After(site.Patience):
+		w.T.Fatal("a producer cannot finish its last batch")
+	}
+}
+
+// require fails the test on violations.
+func (w *world) require(found []violation) {
+	w.T.Helper()
+	if len(found) == 0 {
+		return
+	}
+	var lines strings.Builder
+	for _, v := range found[:min(len(found), 30)] {
+		fmt.Fprintf(&lines, "\n%s: %s", v.fault, v.detail)
+	}
+	w.T.Fatalf("%d violations:%s", len(found), &lines)
+}
