@@ -55,6 +55,13 @@ func (e *Engine) Elect(ctx context.Context, all []Election) []error {
 	return errs
 }
 
+// Transfer starts a leadership transfer and does not wait for it. It does nothing if the target is shutting down.
+func (e *Engine) Transfer(id kafkaproto.PartitionID, to kafkaproto.NodeID) {
+	if r := e.group(id); r != nil && !e.isStopping(to) {
+		r.handTo(to, func(error) {})
+	}
+}
+
 // handTo has the replica on a broker lead instead of this one. fn is called without locks once that is
 // settled, unless the partition goes out of service.
 func (r *replicated) handTo(n kafkaproto.NodeID, fn func(error)) {

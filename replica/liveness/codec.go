@@ -12,32 +12,38 @@ import (
 // A frame's body, version 1, numbers big-endian:
 //
 //	 0  u8   version
-//	 1  u8   kind: 1 beat, 2 digest part
+//	 1  u8   kind: 1 beat, 2 digest part, 3 relayed frame
 //	 2  u16  header length H: where the items begin. A later sender may lengthen the header; what is
 //	         beyond the fields below is skipped
 //	 4  u64  incarnation of the sender
 //	12  u32  number of items
 //	16  beat:    u32 age of the last ended sync, ms | u8 flags: 1 = send a digest, 2 = its disk is
-//	         full | u64 from | u64 to
+//	         full, 4 = it does not hear the receiver, 8 = it has a failed link | u64 from | u64 to
 //	    digest:  u32 digest id | u32 part | u8 flags: 1 = last part | u64 seq
-//	 H  items
+//	    relayed: i32 origin | i32 target
+//	 H  items; in a relayed frame, the origin's beat or digest part
 //
 //	item: u8 flags: 1 = topic of the item before, 2 = resigned | [16]byte topic, without flag 1 |
 //	      uvarint partition | uvarint term | uvarint change number | uvarint n | n times uvarint node
 //
-// Versions are raised only by what an older reader would get wrong.
+// Versions are raised only by what an older reader would get wrong. Relayed frames and the flags 4 and 8 are sent from
+// feature level 6.
 const (
 	version      = 1
 	commonHeader = 16
 	beatHeader   = commonHeader + 4 + 1 + 8 + 8
 	digestHeader = commonHeader + 4 + 4 + 1 + 8
+	relayHeader  = commonHeader + 4 + 4
 
 	kindBeat   = 1
 	kindDigest = 2
+	kindRelay  = 3
 
-	flagWants = 1 // of a beat
-	flagFull  = 2 // of a beat
-	flagLast  = 1 // of a digest part
+	flagWants   = 1 // of a beat
+	flagFull    = 2 // of a beat
+	flagUnheard = 4 // of a beat
+	flagDetours = 8 // of a beat
+	flagLast    = 1 // of a digest part
 
 	itemSameTopic = 1
 	itemResigned  = 2
@@ -69,12 +75,45 @@ type frame struct {
 	diskAge  uint32 // ms
 	wants    bool
 	full     bool
+	unheard  bool
+	detours  bool
 	from, to uint64
 
 	digest, part uint32
 	last         bool
 
 	items []byte
+	relay *envelope // nil unless the frame was relayed
+}
+
+// envelope is the outer part of a relayed frame.
+type envelope struct {
+	incarnation uint64 // of the broker that sent this hop
+	from, to    kafkaproto.NodeID
+	body        []byte
+}
+
+// wrap encodes one hop of a relayed frame.
+func wrap(incarnation uint64, from, to kafkaproto.NodeID, body []byte) []byte {
+	b := make([]byte, relayHeader, relayHeader+len(body))
+	b[0], b[1] = version, kindRelay
+	binary.BigEndian.PutUint16(b[2:], relayHeader)
+	binary.BigEndian.PutUint64(b[4:], incarnation)
+	binary.BigEndian.PutUint32(b[commonHeader:], uint32(from))
+	binary.BigEndian.PutUint32(b[commonHeader+4:], uint32(to))
+	return append(b, body...)
+}
+
+func unwrap(b []byte) (*envelope, error) {
+	h := int(binary.BigEndian.Uint16(b[2:]))
+	if h < relayHeader || h >= len(b) || b[h] != version {
+		return nil, malformed("relay header of %d bytes in %d", h, len(b))
+	}
+	return &envelope{
+		incarnation: binary.BigEndian.Uint64(b[4:]), body: b[h:],
+		from: kafkaproto.NodeID(binary.BigEndian.Uint32(b[commonHeader:])),
+		to:   kafkaproto.NodeID(binary.BigEndian.Uint32(b[commonHeader+4:])),
+	}, nil
 }
 
 // item is one group in a frame. inSync is valid until the next item is read.
@@ -102,6 +141,13 @@ func decode(b []byte, scratch []kafkaproto.NodeID) (frame, []kafkaproto.NodeID, 
 	}
 	if b[0] != version {
 		return f, scratch, fmt.Errorf("%w: %d, expected %d", ErrVersion, b[0], version)
+	}
+	if len(b) >= commonHeader && b[1] == kindRelay {
+		var err error
+		if f.relay, err = unwrap(b); err != nil {
+			return f, scratch, err
+		}
+		b = f.relay.body
 	}
 	if err := f.header(b); err != nil {
 		return f, scratch, err
@@ -154,6 +200,7 @@ func (f *frame) header(b []byte) error {
 	}
 	f.diskAge = binary.BigEndian.Uint32(rest)
 	f.wants, f.full = rest[4]&flagWants != 0, rest[4]&flagFull != 0
+	f.unheard, f.detours = rest[4]&flagUnheard != 0, rest[4]&flagDetours != 0
 	f.from, f.to = binary.BigEndian.Uint64(rest[5:]), binary.BigEndian.Uint64(rest[13:])
 	if f.from > f.to {
 		return malformed("changes from %d to %d", f.from, f.to)

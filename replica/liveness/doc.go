@@ -21,6 +21,15 @@
 // disk has ended no sync for 5 s, while those of a majority answer; when it comes back as another incarnation;
 // when it is no member.
 //
+// # Failed links
+//
+// From feature level 6, a broker that has not heard a peer for 500 ms reports that in its beats to the peer. Both ends
+// then also send their frames through up to two other brokers. A link that fails in one direction is down at both ends.
+//
+//	A ──╳── B     at A, B is not up: the Raft groups count it as failed
+//	 ╲     ╱      at A, B is alive: clients and coordinators still use the partitions that it leads
+//	    C         A and B transfer the controller to C, which reaches both and fences neither
+//
 // Time in which this broker itself stood still proves nothing about others. A round that is more than
 // 500 ms late declares nobody dead and is taken out of all silences, and out of the age of the own disk.
 // A broker that is late each time judges from the second such round on by the little time that is left.
@@ -43,7 +52,8 @@
 //	V2  Within a term and incarnation the higher change number wins, and what is not above the number up
 //	    to which all is known is late: frames may come twice, in any order or not at all, and a whole
 //	    digest puts everything right.
-//	V3  Frames count only on a connection, and only with its incarnation. A restarted broker's old
+//	V3  Frames count only on a connection, and only with its incarnation; a relayed frame may name another
+//	    incarnation of its origin while that is not heard directly. A restarted broker's old
 //	    leaderships are not live, whatever arrives late; their terms stay known.
 //	V4  A leader's death removes no entry: it is leaderless but known, and live again if the same
 //	    incarnation is heard again before anyone took over.
@@ -52,7 +62,8 @@
 //	V6  Clients are admitted once each member has either sent a whole digest or was found down
 //	    (ruling 24), and this is never taken back.
 //	V7  Campaigns and wakes leave at a bounded rate, and what has become pointless meanwhile does not
-//	    leave at all. Urgent groups (the controller's) do not wait behind others.
+//	    leave at all. Urgent groups (the controller's) do not wait behind others, and neither does
+//	    the wake for a relayed election.
 //	V8  A frame is checked to its last byte before any of it counts. It causes no allocation that its
 //	    own length does not pay for.
 //	V9  A round costs O(peers + changes), however many groups there are. A digest costs O(led groups).

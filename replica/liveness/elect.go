@@ -156,14 +156,18 @@ func (m *Machine) lookForLag(p *peer) {
 	}
 }
 
-// lookForQuorum finds led groups that have lost the majority of their voters' brokers.
-func (m *Machine) lookForQuorum() {
+// lookForQuorum finds led groups that have lost the majority of their voters' brokers. It also wakes urgent groups that
+// have not: the lost peer campaigns if it is alive, and a quiescent leader would neither defend its term nor notice defeat.
+func (m *Machine) lookForQuorum(lost *peer) {
 	for _, e := range m.self.led {
 		if e.noQuorum {
 			continue
 		}
 		voters, urgent := m.cfg.Replicas.Voters(e.group)
 		if len(voters) == 0 || m.majority(voters) {
+			if urgent && slices.Contains(voters, lost.node) {
+				m.out.Wakes = append(m.out.Wakes, Wake{Group: e.group, Node: lost.node, Why: LinkWake})
+			}
 			continue
 		}
 		e.noQuorum = true

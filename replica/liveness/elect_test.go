@@ -213,8 +213,8 @@ func TestWakes(t *testing.T) {
 	}
 
 	kill(m, now, 3)
-	if w := m.Take().Wakes; len(w) != 0 {
-		t.Errorf("%d wakes with a quorum", len(w))
+	if w := m.Take().Wakes; len(w) != 1 || w[0] != (Wake{urgent, 3, LinkWake}) {
+		t.Errorf("%d wakes with a quorum, want only the urgent group's", len(w))
 	}
 	kill(m, now, 2)
 	if first := m.Take().Wakes; len(first) != 2001 || first[0] != (Wake{Group: urgent, Why: QuorumWake}) {

@@ -6,8 +6,14 @@ import (
 	"time"
 )
 
-func (m *Machine) send(p *peer, body []byte) {
-	m.out.Send = append(m.out.Send, Frame{To: p.node, Body: body})
+// send passes a frame to a peer. Only heartbeats probe the relays for a peer that may be dead.
+func (m *Machine) send(now time.Time, p *peer, body []byte) {
+	if p.connected {
+		m.out.Send = append(m.out.Send, Frame{To: p.node, Body: body})
+	}
+	if p.relayed || body[1] == kindBeat {
+		m.sendAround(now, p, body)
+	}
 }
 
 // disk is what a broker tells of its disk: how long ago a sync ended, in ms, and whether there is no room
@@ -21,24 +27,21 @@ func (m *Machine) disk(now time.Time) disk {
 	return disk{uint32(min(max(now.Sub(m.diskEnded).Milliseconds(), 0), math.MaxUint32)), m.full}
 }
 
-// beatAll tells all connected peers that this broker lives, and its changes since the last time, in as
-// many beats as they need. Peers share the bytes.
+// beatAll tells all peers that this broker lives, and its changes since the last time, in as
+// many beats as they need. Peers without flags of their own share the bytes.
 func (m *Machine) beatAll(now time.Time) {
 	frames := m.changes(now)
-	asking := frames[0] // with the flag that asks for a digest
-	if slices.ContainsFunc(m.members, func(p *peer) bool { return p.connected && p.wants }) {
-		asking = slices.Clone(asking)
-		asking[flagsAt] |= flagWants
-	}
 	for _, p := range m.members {
-		if !p.connected {
-			continue
-		}
 		for i, body := range frames {
+			flags := m.linkFlags(now, p)
 			if p.wants && i == 0 {
-				body = asking
+				flags |= flagWants
 			}
-			m.send(p, body)
+			if flags != 0 {
+				body = slices.Clone(body)
+				body[flagsAt] |= flags
+			}
+			m.send(now, p, body)
 		}
 	}
 }
@@ -93,13 +96,13 @@ func (m *Machine) sendDigest(now time.Time, p *peer) {
 	w := newWriter(kindDigest, m.cfg.Incarnation, m.sizeHint(len(led)))
 	for i, e := range led {
 		if it := e.item(); !w.add(it, m.cfg.MaxFrame) {
-			m.send(p, w.digest(m.digests, part, false, m.seq))
+			m.send(now, p, w.digest(m.digests, part, false, m.seq))
 			part++
 			w = newWriter(kindDigest, m.cfg.Incarnation, m.sizeHint(len(led)-i))
 			w.add(it, m.cfg.MaxFrame)
 		}
 	}
-	m.send(p, w.digest(m.digests, part, true, m.seq))
+	m.send(now, p, w.digest(m.digests, part, true, m.seq))
 }
 
 // digestPart takes a part of a peer's digest. Parts count for absence only when all came in order.

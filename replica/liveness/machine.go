@@ -48,6 +48,8 @@ type Machine struct {
 	exited    bool
 	full      bool // there is no room for records
 
+	detour detour
+
 	scratch  []kafkaproto.NodeID
 	counters Counters
 }
@@ -63,6 +65,7 @@ type peer struct {
 	stalled     bool // its disk has ended no sync for StallAfter, as it says
 	settled     bool // sent a whole digest or was found down: clients need not wait for it
 	heard       time.Time
+	link
 
 	led []*entry // entries that name it as leader and were not resigned
 
@@ -110,6 +113,7 @@ func (m *Machine) SetPeers(now time.Time, nodes []kafkaproto.NodeID) {
 			continue
 		}
 		m.members = slices.DeleteFunc(m.members, func(q *peer) bool { return q == p })
+		m.setRelayed(p, false)
 		if p.up {
 			m.down(now, p, Removed)
 		}
@@ -194,11 +198,11 @@ func (m *Machine) Up(node kafkaproto.NodeID) bool {
 	return p != nil && p.up
 }
 
-// Doubted reports whether a broker that is up was not heard of for a while, though another was: it may be down soon.
+// Doubted reports whether a broker that is alive was not heard of for a while, though another was: it may be down soon.
 // Clients that are sent there meanwhile would wait in vain.
 func (m *Machine) Doubted(now time.Time, node kafkaproto.NodeID) bool {
 	p := m.peers[node]
-	if p == nil || p == m.self || !p.up || now.Sub(p.heard) < m.cfg.DoubtAfter {
+	if p == nil || p == m.self || !p.alive() || now.Sub(later(p.heard, p.relayedAt)) < m.cfg.DoubtAfter {
 		return false
 	}
 	return slices.ContainsFunc(m.members, func(q *peer) bool { return q.up && now.Sub(q.heard) < m.cfg.DoubtAfter })
@@ -225,9 +229,10 @@ func (m *Machine) round(now time.Time) {
 	}
 	m.judgeDisk(now)
 	m.forgetTombs(now)
+	m.leaveDetour(now)
 	m.beatAll(now)
 	for _, p := range m.members {
-		if p.connected && !now.Before(p.nextDigest) {
+		if (p.connected || p.relayed) && !now.Before(p.nextDigest) {
 			m.sendDigest(now, p)
 		}
 	}
@@ -244,12 +249,21 @@ func (m *Machine) excuse(now time.Time, late time.Duration) {
 	m.counters.LateRounds++
 	for _, p := range m.members {
 		p.heard = earlier(now, p.heard.Add(late))
+		if p.relayed {
+			p.relayedAt = earlier(now, p.relayedAt.Add(late))
+		}
+		if !p.unheardAt.IsZero() {
+			p.unheardAt = earlier(now, p.unheardAt.Add(late))
+		}
 	}
 	m.diskEnded = earlier(now, m.diskEnded.Add(late))
 }
 
 func (m *Machine) judgeSilence(now time.Time) {
 	for _, p := range m.members {
+		if now.Sub(p.relayedAt) >= m.cfg.SilentAfter {
+			m.setRelayed(p, false)
+		}
 		if now.Sub(p.heard) < m.cfg.SilentAfter {
 			continue
 		}

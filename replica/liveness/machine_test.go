@@ -47,7 +47,8 @@ type brokers struct {
 	m   map[kafkaproto.NodeID]*Machine
 	out map[kafkaproto.NodeID]*Output // gathered since last asked
 	ids []kafkaproto.NodeID
-	off map[kafkaproto.NodeID]bool // stands still: gets no clock, sends nothing
+	off map[kafkaproto.NodeID]bool    // stands still: gets no clock, sends nothing
+	cut map[[2]kafkaproto.NodeID]bool // from, to
 }
 
 func newBrokers(t *testing.T, n int) *brokers {
@@ -85,7 +86,7 @@ func (b *brokers) settle() {
 			b.gather(id, o)
 			for _, f := range o.Send {
 				again = true
-				if b.off[f.To] {
+				if b.off[f.To] || b.cut[[2]kafkaproto.NodeID{id, f.To}] {
 					continue
 				}
 				if err := b.m[f.To].Receive(b.now, id, f.Body); err != nil {
@@ -102,6 +103,8 @@ func (b *brokers) gather(id kafkaproto.NodeID, o Output) {
 	all.Changed = append(all.Changed, o.Changed...)
 	all.Campaigns = append(all.Campaigns, o.Campaigns...)
 	all.Wakes = append(all.Wakes, o.Wakes...)
+	all.Relayed = append(all.Relayed, o.Relayed...)
+	all.Transfers = append(all.Transfers, o.Transfers...)
 	all.Admitted = all.Admitted || o.Admitted
 	all.Exit = all.Exit || o.Exit
 	if o.Quorum != QuorumSame {

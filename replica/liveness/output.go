@@ -6,10 +6,12 @@ import "github.com/sluicelog/sluice/kafkaproto"
 type Output struct {
 	Send      []Frame
 	Peers     []PeerChange
+	Relayed   []RelayChange
 	Full      []FullChange
 	Changed   []Change
 	Campaigns []Campaign
 	Wakes     []Wake
+	Transfers []Transfer
 
 	Quorum   QuorumChange
 	Admitted bool // set once: clients may be served
@@ -31,6 +33,18 @@ type PeerChange struct {
 	Reason      Reason // of a peer that is down
 }
 
+// RelayChange reports that a peer that is not up is heard through a relay, or no longer is.
+type RelayChange struct {
+	Node  kafkaproto.NodeID
+	Alive bool
+}
+
+// Transfer asks this broker to transfer the leadership of a group.
+type Transfer struct {
+	Group kafkaproto.PartitionID
+	To    kafkaproto.NodeID
+}
+
 // FullChange says that a peer's disk has no room for records any more, or has again.
 type FullChange struct {
 	Node kafkaproto.NodeID
@@ -48,6 +62,7 @@ const (
 	DiskStall        // it says that its disk has ended no sync for StallAfter
 	Restarted        // it connected as another incarnation
 	Removed          // it is not a member any more
+	Deaf             // it has reported for SilentAfter that it does not hear this broker
 )
 
 // String gives the reason in words.
@@ -63,6 +78,8 @@ func (r Reason) String() string {
 		return "restarted"
 	case Removed:
 		return "removed"
+	case Deaf:
+		return "it does not receive from this broker"
 	}
 	return "none"
 }
@@ -90,7 +107,7 @@ type Campaign struct {
 	Term  kafkaproto.LeaderEpoch // of the leader that is gone
 }
 
-// Wake tells to let a quiescent group that this broker leads tick again.
+// Wake tells to let a quiescent group tick again.
 type Wake struct {
 	Group kafkaproto.PartitionID
 	Node  kafkaproto.NodeID // the peer that is back, of LagWake
@@ -104,6 +121,7 @@ type WakeReason uint8
 const (
 	LagWake    WakeReason = iota // a replica on a peer that is back may lag
 	QuorumWake                   // most voters' brokers are down: raft's CheckQuorum must see it
+	LinkWake                     // an election may take place, or has taken place, behind a failed link
 )
 
 // QuorumChange tells that this broker and the peers that are up have become or are no longer a majority

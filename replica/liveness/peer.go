@@ -13,20 +13,27 @@ func (m *Machine) Connected(now time.Time, node kafkaproto.NodeID, incarnation u
 	if p == nil || !p.member {
 		return
 	}
-	if p.incarnation != incarnation {
-		if p.up {
-			m.down(now, p, Restarted)
-		}
-		p.incarnation = incarnation
-		p.have, p.digest, p.part, p.broken, p.through = 0, 0, 0, false, false
-	}
-	p.connected = true
+	m.adopt(now, p, incarnation)
+	p.connected, p.dialled, p.unheardAt = true, incarnation, time.Time{}
 	p.heard = later(p.heard, now)
 	p.whole, p.wants, p.granted = false, false, false
 	m.sendDigest(now, p)
 	w := newWriter(kindBeat, m.cfg.Incarnation, 0)
-	m.send(p, w.beat(m.disk(now), m.seq, m.seq))
+	m.send(now, p, w.beat(m.disk(now), m.seq, m.seq))
 	m.after(now)
+}
+
+// adopt makes an incarnation the peer's current one, and forgets what the previous one has reported.
+func (m *Machine) adopt(now time.Time, p *peer, incarnation uint64) {
+	if p.incarnation == incarnation {
+		return
+	}
+	m.setRelayed(p, false)
+	if p.up {
+		m.down(now, p, Restarted)
+	}
+	p.incarnation = incarnation
+	p.have, p.digest, p.part, p.broken, p.through, p.whole, p.granted = 0, 0, 0, false, false, false, false
 }
 
 // Disconnected tells that the connection to a peer is gone. The peer stays what it was until it is
@@ -66,14 +73,22 @@ func (m *Machine) Receive(now time.Time, from kafkaproto.NodeID, body []byte) er
 		m.counters.Malformed++
 		return err
 	}
-	if f.incarnation != p.incarnation {
+	sender := f.incarnation
+	if f.relay != nil {
+		sender = f.relay.incarnation
+	}
+	if sender != p.dialled {
 		m.counters.Stray++
 		return nil
 	}
+	m.adopt(now, p, sender) // a late relayed frame may have named another one
 	p.heard = later(p.heard, now)
-	if f.kind == kindBeat {
+	switch {
+	case f.relay != nil:
+		m.receiveRelayed(now, p, &f)
+	case f.kind == kindBeat:
 		m.beat(now, p, &f)
-	} else {
+	default:
 		m.digestPart(now, p, &f)
 	}
 	m.after(now)
@@ -82,21 +97,39 @@ func (m *Machine) Receive(now time.Time, from kafkaproto.NodeID, body []byte) er
 
 // beat takes a beat: the peer's health and its changes.
 func (m *Machine) beat(now time.Time, p *peer, f *frame) {
-	p.stalled = time.Duration(f.diskAge)*time.Millisecond > m.cfg.StallAfter
-	down := p.stalled && m.stallsCount()
+	p.stalled = m.diskStalled(f)
+	m.noteLink(now, p, f)
+	why := NoReason
+	if m.stalls(f) {
+		why = DiskStall
+	} else if m.deaf(now, p) {
+		why = Deaf
+	}
 	switch {
-	case !down && !p.up:
+	case why == NoReason && !p.up:
 		m.up(p)
-	case down:
+	case why != NoReason:
 		p.settled = true
 		if p.up {
-			m.down(now, p, DiskStall)
+			m.down(now, p, why)
 		}
 	}
 	if f.full != p.full {
 		p.full = f.full
 		m.out.Full = append(m.out.Full, FullChange{Node: p.node, Full: p.full})
 	}
+	m.beatChanges(now, p, f)
+}
+
+func (m *Machine) diskStalled(f *frame) bool {
+	return time.Duration(f.diskAge)*time.Millisecond > m.cfg.StallAfter
+}
+
+// stalls reports whether the sender of a beat is to be replaced because of its disk.
+func (m *Machine) stalls(f *frame) bool { return m.diskStalled(f) && m.stallsCount() }
+
+// beatChanges takes the part of a beat that concerns the leader table.
+func (m *Machine) beatChanges(now time.Time, p *peer, f *frame) {
 	m.applyAll(now, p, f)
 	switch {
 	case f.from > p.have || !p.whole: // a whole digest comes first where frames keep their order
@@ -122,13 +155,16 @@ func (m *Machine) up(p *peer) {
 func (m *Machine) down(now time.Time, p *peer, why Reason) {
 	p.up, p.settled, p.lagging = false, true, nil
 	m.out.Peers = append(m.out.Peers, PeerChange{Node: p.node, Incarnation: p.incarnation, Reason: why})
+	if p.relayed {
+		m.out.Relayed = append(m.out.Relayed, RelayChange{Node: p.node, Alive: true})
+	}
 	m.countQuorum()
 	for _, e := range p.led {
 		if e.incarnation == p.incarnation {
 			m.plan(now, e, 0)
 		}
 	}
-	m.lookForQuorum()
+	m.lookForQuorum(p)
 }
 
 func later(a, b time.Time) time.Time {

@@ -123,9 +123,10 @@ func (m *Machine) view(e *entry) Leader {
 	return Leader{Term: e.term, Node: e.leader.node, Live: m.live(e), InSync: e.inSync}
 }
 
-func (m *Machine) live(e *entry) bool {
-	return e.at >= 0 && e.leader.up && e.incarnation == e.leader.incarnation
-}
+func (m *Machine) live(e *entry) bool { return e.current() && e.leader.up }
+
+// current reports whether the leader has neither resigned nor restarted.
+func (e *entry) current() bool { return e.at >= 0 && e.incarnation == e.leader.incarnation }
 
 // applyAll takes the items of a frame that was checked.
 func (m *Machine) applyAll(now time.Time, p *peer, f *frame) {
@@ -175,6 +176,9 @@ func (m *Machine) apply(now time.Time, p *peer, it item, floor uint64) *entry {
 	if e.leader == m.self && e.at >= 0 { // deposed: peers that do not hear p must know, too
 		m.seq++
 		m.tell(now, change{e: e, seq: m.seq, term: e.term, resigned: true})
+	}
+	if p.relayed && e.leader != nil && it.term > e.term { // a local replica may have missed the election
+		m.out.Wakes = append(m.out.Wakes, Wake{Group: e.group, Node: p.node, Why: LinkWake})
 	}
 	m.set(e, p, it)
 	if it.resigned {

@@ -6,8 +6,8 @@
 //	                 ▼   │                          ▼
 //	          liveness.Machine ◄──────────── led partitions, probe of the disk
 //	                 │
-//	                 ├─► beats to peers             Leader, InSync, Up, Admitted: what Metadata shows
-//	                 └─► engine: BrokerUp, BrokerDown, Campaign, Wake
+//	                 ├─► beats to peers             Leader, InSync, Alive, Admitted: what Metadata shows
+//	                 └─► engine: BrokerUp, BrokerDown, Campaign, Wake, Transfer
 //
 // Invariants:
 //
@@ -15,6 +15,8 @@
 //	    of things in the order in which they happened. Nothing that is called under it calls back.
 //	B2  A disk that hangs is found out by a probe of its own: a small file that is written and synced.
 //	    Its goroutine may hang with the disk; the beats go on and say so.
+//	B3  Every broker that is Alive can be called: CallPeer and OpenPeerStream pass through one other broker
+//	    while the direct link is down. Raft messages and snapshots never do.
 //
 // Goroutines: the probe; its timers are the clock's. Close stops both.
 package member

@@ -46,7 +46,7 @@ func (m *Member) elect(leader kafkaproto.NodeID, part []engine.Election) []error
 	if leader == m.o.Self {
 		return m.engine.Elect(ctx, part)
 	}
-	out, err := m.o.Transport.Call(ctx, leader, MethodElect, encodeElections(part))
+	out, err := m.CallPeer(ctx, leader, MethodElect, encodeElections(part))
 	if err == nil {
 		var errs []error
 		if errs, err = decodeFates(out, len(part)); err == nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/replica/liveness"
@@ -119,7 +120,7 @@ func (m *Member) with(f func(*liveness.Machine)) {
 		m.mu.timer.Reset(max(0, m.mu.machine.Deadline().Sub(m.o.Clock.Now())))
 	}
 	m.mu.Unlock()
-	if m.o.OnChange != nil && len(out.Changed)+len(out.Peers) > 0 {
+	if m.o.OnChange != nil && len(out.Changed)+len(out.Peers)+len(out.Relayed) > 0 {
 		m.o.OnChange()
 	}
 	if out.Exit && m.o.OnExit != nil {
@@ -142,6 +143,11 @@ func (m *Member) handOn(out *liveness.Output) {
 			m.engine.BrokerDown(p.Node)
 		}
 	}
+	for _, p := range out.Relayed {
+		if p.Alive {
+			m.log.Warn("broker is reachable only through other brokers; it cannot replicate with this one; check the link", "node", p.Node)
+		}
+	}
 	for _, p := range out.Full {
 		m.engine.BrokerFull(p.Node, p.Full)
 	}
@@ -150,6 +156,10 @@ func (m *Member) handOn(out *liveness.Output) {
 	}
 	for _, w := range out.Wakes {
 		m.engine.Wake(w.Group)
+	}
+	for _, t := range out.Transfers {
+		m.log.Info("transferring the controller to a broker without a failed link", "node", t.To)
+		m.engine.Transfer(t.Group, t.To)
 	}
 	switch out.Quorum {
 	case liveness.QuorumLost:
@@ -178,10 +188,16 @@ func (m *Member) advance() {
 // SetPeers says who the other brokers are.
 func (m *Member) SetPeers(peers map[kafkaproto.NodeID]transport.Peer) {
 	nodes := make([]kafkaproto.NodeID, 0, len(peers))
-	for n := range peers {
-		nodes = append(nodes, n)
+	var level feature.Level
+	for n, p := range peers {
+		nodes, level = append(nodes, n), max(level, p.Level)
 	}
-	m.with(func(l *liveness.Machine) { l.SetPeers(m.o.Clock.Now(), nodes) })
+	m.with(func(l *liveness.Machine) {
+		if level >= feature.Level6 {
+			l.EnableRelay()
+		}
+		l.SetPeers(m.o.Clock.Now(), nodes)
+	})
 	// The transport comes second. It reports each connection once, and the machine ignores unknown peers.
 	m.o.Transport.SetPeers(peers)
 }
@@ -205,11 +221,11 @@ func (m *Member) DropTopic(id kafkaproto.TopicID) {
 	m.with(func(l *liveness.Machine) { l.DropTopic(m.o.Clock.Now(), id) })
 }
 
-// Leader is who leads a partition, and its epoch; false when nobody is known to.
+// Leader is who leads a partition, and its epoch; false when nobody is known to. The leader is Alive, but may not be Up.
 func (m *Member) Leader(id kafkaproto.PartitionID) (liveness.Leader, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	lead, ok := m.mu.machine.Leader(id)
+	lead, ok := m.mu.machine.AliveLeader(id)
 	return lead, ok && lead.Live
 }
 
@@ -221,11 +237,40 @@ func (m *Member) LeaderOf(id kafkaproto.PartitionID) (n kafkaproto.NodeID, epoch
 	return lead.Node, lead.Term, lead.Live, known
 }
 
-// Up tells whether a broker lives.
+// Up reports whether a broker is alive and the link to it works.
 func (m *Member) Up(n kafkaproto.NodeID) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.mu.machine.Up(n)
+}
+
+// Alive reports whether a broker is up, or reachable through another broker.
+func (m *Member) Alive(n kafkaproto.NodeID) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.mu.machine.Alive(n)
+}
+
+// Direct reports whether the link to a peer has just worked in both directions.
+func (m *Member) Direct(n kafkaproto.NodeID) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.mu.machine.Direct(m.o.Clock.Now(), n)
+}
+
+// Leads reports whether a broker is alive and known to lead a partition.
+func (m *Member) Leads(n kafkaproto.NodeID) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for id := range m.mu.machine.Led(n) {
+		if _, urgent := m.engine.Voters(id); urgent {
+			continue // a broker can lead the metadata log before it serves clients
+		}
+		if lead, _ := m.mu.machine.AliveLeader(id); lead.Live {
+			return true
+		}
+	}
+	return false
 }
 
 // Doubted tells whether a broker that lives, as far as is known, was not heard of for a while.
@@ -285,8 +330,11 @@ func (m *Member) PeerDown(n kafkaproto.NodeID, err error) {
 
 // Call implements transport.Handler.
 func (m *Member) Call(ctx context.Context, from kafkaproto.NodeID, method uint16, body []byte) ([]byte, error) {
-	if method == MethodElect {
+	switch method {
+	case MethodElect:
 		return m.answerElect(ctx, body)
+	case methodRelay:
+		return serveRelayed(ctx, m.o.Self, from, body, m.Call, m.o.Transport.Call)
 	}
 	call := m.o.Calls[method]
 	if call == nil {
@@ -297,8 +345,11 @@ func (m *Member) Call(ctx context.Context, from kafkaproto.NodeID, method uint16
 
 // Stream implements transport.Handler.
 func (m *Member) Stream(ctx context.Context, from kafkaproto.NodeID, method uint16, body []byte) (io.ReadCloser, error) {
-	if method == engine.StreamSnapshot {
+	switch method {
+	case engine.StreamSnapshot:
 		return m.engine.Stream(ctx, from, body)
+	case methodRelay:
+		return serveRelayed(ctx, m.o.Self, from, body, m.Stream, m.o.Transport.OpenStream)
 	}
 	stream := m.o.Streams[method]
 	if stream == nil {

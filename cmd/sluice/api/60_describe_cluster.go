@@ -39,11 +39,11 @@ func (b *Broker) describeCluster(r *Request) {
 		resp.ClusterAuthorizedOperations = clusterOperations
 	}
 	for _, n := range nodes {
-		if n.fenced && !req.IncludeFencedBrokers {
+		if !n.listed && !req.IncludeFencedBrokers {
 			continue
 		}
 		cb := kmsg.NewDescribeClusterResponseBroker()
-		cb.NodeID, cb.Host, cb.Port, cb.Rack, cb.IsFenced = n.id, n.host, n.port, n.rack, n.fenced
+		cb.NodeID, cb.Host, cb.Port, cb.Rack, cb.IsFenced = n.id, n.host, n.port, n.rack, n.fenced && req.IncludeFencedBrokers
 		resp.Brokers = append(resp.Brokers, cb)
 	}
 	r.Respond(resp)

@@ -39,6 +39,8 @@ type Broker struct {
 	Mirrors    *mirror.Service
 	Views      *view.Set
 	Peers      Peers // nil on a broker that is alone
+	// Leads reports whether another broker is alive and leads a partition. It may be nil.
+	Leads func(kafkaproto.NodeID) bool
 	// Stream has another broker answer at length (MethodFind); nil on one that is alone.
 	Stream    func(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) (io.ReadCloser, error)
 	Clock     clock.Clock

@@ -82,21 +82,27 @@ type brokerAddress struct {
 	host string
 	port int32
 	rack *string
-	// fenced: it is registered and away; clients are not sent there.
+	// fenced is true if the broker is down, or the controller does not reach it.
 	fenced bool
+	// listed is true if clients are sent to the broker. A fenced broker is listed while it leads a partition, because
+	// leadership does not depend on the controller.
+	listed bool
 }
 
 // nodes lists the brokers that live, for Metadata and DescribeCluster: every leader id is among them.
 func (b *Broker) nodes(c *server.Conn) []brokerAddress {
-	return slices.DeleteFunc(b.registered(c), func(a brokerAddress) bool { return a.fenced })
+	return slices.DeleteFunc(b.registered(c), func(a brokerAddress) bool { return !a.listed })
 }
 
 // controller is the broker that is shown as the controller: the active one, if clients reach it. Any
-// broker takes what is meant for it.
+// broker takes what is meant for it. It is -1 if this broker has lost the controller.
 func (b *Broker) controller(nodes []brokerAddress) int32 {
-	lead := int32(b.Controller.Leadership().Leader)
-	if slices.ContainsFunc(nodes, func(a brokerAddress) bool { return a.id == lead && !a.fenced }) {
-		return lead
+	lead := b.Controller.Leadership().Leader
+	switch {
+	case slices.ContainsFunc(nodes, func(a brokerAddress) bool { return a.id == int32(lead) && a.listed }):
+		return int32(lead)
+	case lead < 0 || !b.up(lead):
+		return -1
 	}
 	return int32(b.NodeID)
 }
@@ -105,7 +111,7 @@ func (b *Broker) controller(nodes []brokerAddress) int32 {
 // of the listener that it came by.
 func (b *Broker) registered(c *server.Conn) []brokerAddress {
 	host, port := b.ownAddress(c)
-	self := brokerAddress{id: int32(b.NodeID), host: host, port: port}
+	self := brokerAddress{id: int32(b.NodeID), host: host, port: port, listed: true}
 	if rack := b.Config.Broker().Rack; rack != "" {
 		self.rack = &rack
 	}
@@ -121,8 +127,8 @@ func (b *Broker) registered(c *server.Conn) []brokerAddress {
 		if !ok {
 			continue // it cannot be reached from there
 		}
-		a := brokerAddress{id: int32(n.ID), host: at.Host, port: at.Port,
-			fenced: n.Fenced || !b.Peers.Up(n.ID)}
+		a := brokerAddress{id: int32(n.ID), host: at.Host, port: at.Port, fenced: n.Fenced || !b.Peers.Up(n.ID)}
+		a.listed = !a.fenced || b.Leads != nil && b.Leads(n.ID)
 		if n.Rack != "" {
 			a.rack = &n.Rack
 		}

@@ -94,3 +94,25 @@ func TestFencedBrokers(t *testing.T) {
 		}
 	}
 }
+
+// TestFencedLeaderIsListed: clients cannot use a partition whose leader is not among the brokers.
+func TestFencedLeaderIsListed(t *testing.T) {
+	r := newRig(t, rigOptions{})
+	r.withOthers()
+	r.broker.Leads = func(n kafkaproto.NodeID) bool { return n == 8 }
+	for id := kafkaproto.NodeID(8); id <= 9; id++ {
+		if _, err := r.broker.Controller.Do(meta.ChangeBroker{ID: id, Change: meta.FenceBroker}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c := r.dial()
+	for fenced, want := range map[bool]string{false: "[7 false 8 false]", true: "[7 false 8 true 9 true]"} {
+		var got []string
+		for _, b := range describeCluster(c, 2, fenced).Brokers {
+			got = append(got, fmt.Sprint(b.NodeID, b.IsFenced))
+		}
+		if fmt.Sprint(got) != want {
+			t.Errorf("with fenced brokers %t: %v", fenced, got)
+		}
+	}
+}

@@ -33,7 +33,7 @@ func (b *Broker) startAckedRetention() {
 		},
 	}
 	if b.peers != nil {
-		o.Call = b.peers.Transport.Call
+		o.Call = b.peers.member.CallPeer
 	}
 	if b.o.Simulation != nil {
 		o.Ask = b.o.Simulation.Ask

@@ -1,6 +1,7 @@
 package assembly
 
 import (
+	"context"
 	"maps"
 
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -31,9 +32,11 @@ func (p controllerPeers) Leader(id kafkaproto.PartitionID) (liveness.Leader, boo
 }
 
 // txnPeers is the cluster as the transaction coordinator sees it.
-type txnPeers struct {
-	Transport
-	m *member.Member
+type txnPeers struct{ m *member.Member }
+
+// Call implements marker.Peers.
+func (p txnPeers) Call(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) ([]byte, error) {
+	return p.m.CallPeer(ctx, to, method, body)
 }
 
 // Leader implements marker.Peers.
@@ -47,7 +50,7 @@ type clientPeers struct{ *member.Member }
 
 // Up reports whether clients are sent to a broker. A broker that reaches no majority cannot tell which peers are alive,
 // so it lists all of them. Otherwise its clients would never try the majority that continues without it.
-func (p clientPeers) Up(n kafkaproto.NodeID) bool { return p.Member.Up(n) || !p.Quorum() }
+func (p clientPeers) Up(n kafkaproto.NodeID) bool { return p.Alive(n) || !p.Quorum() }
 
 // Leader omits a leader that is about to be declared down, because a client sent there would wait for its timeout.
 func (p clientPeers) Leader(id kafkaproto.PartitionID) (liveness.Leader, bool) {

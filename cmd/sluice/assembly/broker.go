@@ -117,7 +117,8 @@ func (b *Broker) Start() error {
 		b.o.Logger.Warn("the cluster has ACLs, but this broker allows every request; set authorizer.class.name", "acls", acls().Len())
 	}
 	if b.peers != nil {
-		b.API.Peers, b.API.Stream = clientPeers{b.peers.member}, b.peers.Transport.OpenStream
+		b.API.Peers, b.API.Stream = clientPeers{b.peers.member}, b.peers.member.OpenPeerStream
+		b.API.Leads = b.peers.member.Leads
 	}
 	b.Controller.Subscribe(b.partitions.imageChanged)
 	b.coordinators.open(b)

@@ -141,7 +141,7 @@ func (h *healer) report(id kafkaproto.PartitionID, replica uint64, corrupt bool)
 	body, err := binary.Append(nil, binary.BigEndian, unusableReplica{id.Topic, id.Partition, replica, corrupt})
 	if err == nil {
 		ctx, cancel := context.WithTimeout(h.ctx, reportTimeout)
-		_, err = c.Transport.Call(ctx, lead.Node, methodUnusable, body)
+		_, err = c.member.CallPeer(ctx, lead.Node, methodUnusable, body)
 		cancel()
 	}
 	if err != nil {

@@ -16,7 +16,7 @@ func (b *Broker) startMirrors() {
 		EnsureTopic: b.EnsureInternalTopic, ProducerIDs: b.API.PIDs, AuthorizeGroupChange: b.API.AuthorizeGroupChange,
 	}
 	if b.peers != nil {
-		o.Up, o.Stream = b.peers.member.Up, b.peers.Transport.OpenStream
+		o.Up, o.Stream = b.peers.member.Alive, b.peers.member.OpenPeerStream
 	}
 	b.API.Mirrors = mirror.Start(o)
 }

@@ -13,7 +13,7 @@ func openShares(b *Broker) shardedService {
 		EnsureTopic: func() error { return b.EnsureInternalTopic(meta.ShareGroupState) },
 	}
 	if b.peers != nil {
-		o.Peers = txnPeers{b.peers.Transport, b.peers.member}
+		o.Peers = txnPeers{b.peers.member}
 	}
 	if b.o.Simulation != nil {
 		o.Ask = b.o.Simulation.Ask

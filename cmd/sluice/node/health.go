@@ -66,7 +66,7 @@ func (n *Node) running() {
 		Connect: n.openGateway().Connect,
 	}
 	if n.cluster != nil {
-		src.Peers, src.Call = n.cluster.tcp.Stats, n.cluster.tcp.Call
+		src.Peers, src.Call = n.cluster.tcp.Stats, n.cluster.member.Load().CallPeer
 	}
 	n.served = clock.System.Now()
 	n.admin.Serve(src)

@@ -175,18 +175,18 @@ func (n *Node) without(ctx context.Context, node kafkaproto.NodeID) standing {
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	for _, o := range img.Nodes() {
-		if o.ID == n.controller.NodeID() || !m.Up(o.ID) {
+		if o.ID == n.controller.NodeID() || !m.Alive(o.ID) {
 			continue
 		}
 		all.Go(func() {
 			var s standing
-			out, err := n.cluster.tcp.Call(ctx, o.ID, methodWithout, strconv.AppendInt(nil, int64(node), 10))
+			out, err := m.CallPeer(ctx, o.ID, methodWithout, strconv.AppendInt(nil, int64(node), 10))
 			if err == nil {
 				err = json.Unmarshal(out, &s)
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			if err != nil && m.Up(o.ID) {
+			if err != nil && m.Alive(o.ID) {
 				sum.silent = append(sum.silent, int(o.ID))
 				return
 			}

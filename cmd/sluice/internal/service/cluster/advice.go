@@ -71,6 +71,9 @@ func (v *View) brokerAdvice() []string {
 	} else if len(down) > 1 {
 		out = append(out, fmt.Sprintf("restart brokers %s with their data directories; they catch up automatically", joinIDs(down)))
 	}
+	if v.Controller < 0 && len(out) == 0 {
+		out = append(out, "check the network connections between the brokers; the controller needs a majority of its voters")
+	}
 	if v.Sluice && 2*v.UpCount() <= len(v.Brokers) && len(v.Where((*Partition).Leaderless)) > 0 {
 		out = append(out, `if a majority of the brokers is permanently lost, see "Quorum loss" in docs/recovery.md`)
 	}

@@ -29,8 +29,8 @@ type HealthReport struct {
 // Symptom is one problem or risk.
 type Symptom struct {
 	// Kind is broker_fenced, broker_unreachable, broker_missing, disk_full, replica_unusable, leader_unknown, leaderless,
-	// under_min_isr, no_quorum, under_replicated, catching_up, retention_unknown, or the kind of a groups.Problem. A
-	// warning is no_fault_tolerance.
+	// under_min_isr, no_quorum, under_replicated, catching_up, no_controller, retention_unknown, or the kind of a
+	// groups.Problem. A warning is no_fault_tolerance.
 	Kind string `json:"kind"`
 	Text string `json:"text"`
 	// Brokers are those that are down, or whose replicas have not caught up.
@@ -96,6 +96,11 @@ func (v *View) Health() HealthReport {
 	}
 	for i := range v.Brokers {
 		r.Degraded = append(r.Degraded, v.brokerSymptoms(&v.Brokers[i])...)
+	}
+	if v.Controller < 0 {
+		r.Degraded = append(r.Degraded, Symptom{
+			Kind: "no_controller", Text: "no controller is reachable (metadata changes fail)", Brokers: []int32{}, Partitions: []string{},
+		})
 	}
 	for _, problem := range [...]struct{ kind, text string }{
 		{leaderless, "offline (no reachable leader)"},

@@ -39,6 +39,7 @@ func TestHealth(t *testing.T) {
 			v.Sluice, p.InSync = false, []int32{1}
 		}},
 		{"fenced", "broker_fenced", "check the log of broker 3", "restart", func(v *View, _ *Partition) { v.Broker(3).State = Fenced }},
+		{"no controller", "no_controller", "majority of its voters", "restart", func(v *View, _ *Partition) { v.Controller = -1 }},
 		{"a broker misses the leader", "leader_unknown", "network connection of broker 2", "wait", func(v *View, _ *Partition) {
 			v.Broker(2).leaderless = map[Name]bool{name: true}
 		}},

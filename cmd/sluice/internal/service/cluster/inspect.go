@@ -247,7 +247,11 @@ func inspectSettled(ctx context.Context, c *service.Client) (*View, error) {
 }
 
 func (v *View) transientProblems() int {
-	return len(v.brokerIDs(func(b *Broker) bool { return b.State == Unreachable })) + len(v.Where(func(p *Partition) bool {
+	n := len(v.brokerIDs(func(b *Broker) bool { return b.State == Unreachable }))
+	if v.Controller < 0 {
+		n++
+	}
+	return n + len(v.Where(func(p *Partition) bool {
 		kind := v.classify(p)
 		return kind != "" && kind != underReplicated || slices.ContainsFunc(v.Brokers, func(b Broker) bool { return b.missesLeader(p) })
 	}))

@@ -201,7 +201,8 @@ func (v *View) merge() {
 		p.state.CaughtUp = p.InSync
 		if leader := v.Broker(p.Leader); leader != nil {
 			// During an election Sluice names the likely winner, with an empty ISR.
-			p.leaderDown = leader.State != Up || len(p.InSync) == 0
+			running := leader.State == Up || leader.State == Fenced && leader.Problem == ""
+			p.leaderDown = !running || len(p.InSync) == 0
 			if state, ok := leader.replicas[p.Name]; ok {
 				p.state = state
 			}
