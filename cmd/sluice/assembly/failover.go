@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/replica/engine"
 )
@@ -22,10 +23,6 @@ type eligibleQueue struct {
 }
 
 func (q *eligibleQueue) add(change engine.EligibleChange) {
-	if !q.hearsController() {
-		change.Done(false)
-		return
-	}
 	q.mu.Lock()
 	q.queue = append(q.queue, change)
 	idle := !q.inFlight
@@ -36,11 +33,21 @@ func (q *eligibleQueue) add(change engine.EligibleChange) {
 	}
 }
 
-// hearsController reports whether a response is likely to arrive. A broker that can send but not receive must not claim:
-// it would never use the grant, and its healthy peer could no longer get one.
-func (q *eligibleQueue) hearsController() bool {
-	leader := q.c.controller.Load().Leadership().Leader
-	return leader == q.c.self() || leader >= 0 && q.c.member.Up(leader) && !q.c.member.Doubted(leader)
+// confirmController reports whether this broker still receives from the controller quorum. A broker that can send but
+// not receive must not claim: it would never use the grant, and its healthy peer could no longer get one.
+//
+// The evidence must be newer than the failure that caused the claim. A peer is down after a longer silence than Direct
+// allows. The controller itself leads for a while after it has lost its quorum, so it asks the quorum.
+func (q *eligibleQueue) confirmController(done func(confirmed bool)) {
+	id, _ := quorum.MetadataPartition()
+	log := q.c.b.Engine.ByID(id)
+	if log == nil { // the engine is closing
+		done(false)
+	} else if lead := log.Leadership(); lead.Leading {
+		log.Confirm(lead.Epoch, func(err error) { done(err == nil) })
+	} else {
+		done(q.c.member.Direct(lead.Leader))
+	}
 }
 
 func (q *eligibleQueue) submit() {
@@ -52,6 +59,18 @@ func (q *eligibleQueue) submit() {
 	if n == 0 {
 		return
 	}
+	q.confirmController(func(confirmed bool) {
+		if confirmed {
+			q.send(batch)
+			return
+		}
+		q.finish(batch, make([]bool, n))
+		q.submit()
+	})
+}
+
+func (q *eligibleQueue) send(batch []engine.EligibleChange) {
+	n := len(batch)
 	var cmd meta.SetEligible
 	for _, c := range batch {
 		cmd.Changes = append(cmd.Changes, meta.EligibleChange{
