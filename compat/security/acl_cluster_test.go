@@ -123,6 +123,7 @@ func TestACLsOnThreeBrokers(t *testing.T) {
 		"join revocation":  aclCluster.testJoinRevocation,
 		"view":             aclCluster.testView,
 		"queue settings":   aclCluster.testQueueSettings,
+		"queue skips":      aclCluster.testQueueSkips,
 		"commands":         aclCluster.testCommands,
 		"share revocation": aclCluster.testShareRevocation,
 		"shared view":      aclCluster.testSharedView,

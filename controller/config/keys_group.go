@@ -19,7 +19,7 @@ func GroupKey(name string) (*Key, bool) { return find(groupKeys, name) }
 var queueGroupKeys = []Key{
 	{
 		Name: "share.delay.header", Type: String, Default: "", Ours: true,
-		Doc: "The record header that holds the earliest delivery time, as epoch milliseconds or RFC 3339.",
+		Doc: "The record header that holds the earliest delivery time, as epoch milliseconds or a date and time with a zone.",
 	},
 	{
 		Name: "share.delay.malformed", Type: String, Default: "deliver", Valid: oneOf("deliver", "dead-letter"), Ours: true, FeatureLevel: 6,
@@ -87,7 +87,8 @@ var kafkaGroupKeys = []Key{
 	},
 	{
 		Name: "share.auto.offset.reset", Type: String, Default: "latest", Valid: offsetResets(),
-		Doc: "Where a share group starts in a partition for which it has no state.",
+		Doc: "Where a share group starts in a partition for which it has no state. If it is not set, a group in the " +
+			"topic's retention.acked.groups starts at the earliest record.",
 	},
 	{
 		Name: "share.delivery.count.limit", Type: Int, Default: "5", Valid: atLeast(2),

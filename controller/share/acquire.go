@@ -2,8 +2,10 @@ package share
 
 import (
 	"errors"
+	"math"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -16,8 +18,11 @@ import (
 )
 
 const (
-	// maxBlocked is the number of records waiting for their keys at which a partition stops reading ahead.
-	maxBlocked = 100_000
+	// maxBlocked is the number of records waiting for their keys at which a partition stops reading ahead. It bounds
+	// the stored state; window.MaxLinked bounds the memory.
+	maxBlocked = 20_000_000
+	// lookAheadBytes is the size up to which a window grows in search of the most overdue record.
+	lookAheadBytes = 16 << 20
 	// guaranteedBytes is the size up to which a window may grow even if the broker's budget is used up.
 	guaranteedBytes = 16 << 10
 
@@ -75,9 +80,14 @@ func (p *partition) lockRecords(member string, d *source.Demand) (a acquisition,
 	if want == 0 || now.Steady < p.stall.memoryUntil {
 		return a, nil
 	}
+	if p.canRelink(now) {
+		p.noteRead(now, p.reader.Relink(p.window, now.Wall))
+	}
 	if p.canScan(now) {
-		if offer := p.window.Offer(now.Wall, 0, want); offer.Count < want && !offer.Throttled {
-			p.scan(now, want-offer.Count)
+		if p.looksAhead() {
+			p.scan(now, p.limit(), math.MaxInt/2)
+		} else if offer := p.window.Offer(now.Wall, 0, want); offer.Count < want && !offer.Throttled {
+			p.scan(now, p.limit(), want-offer.Count)
 		}
 	}
 	var taken []window.Range
@@ -97,8 +107,17 @@ func (p *partition) lockRecords(member string, d *source.Demand) (a acquisition,
 	return a, err
 }
 
-func (p *partition) scan(now coord.Now, want int) {
-	if err := p.reader.Scan(p.window, p.limit(), now.Wall, want); err != nil && !errors.Is(err, kerr.OffsetOutOfRange) {
+// looksAhead reports whether the partition reads on although it has enough records to deliver.
+func (p *partition) looksAhead() bool {
+	return p.rules.DelayHeader != "" && p.bytes < lookAheadBytes && p.s.partitions.bytes.Load() < int64(memory.MaxDecoded()/2)
+}
+
+func (p *partition) scan(now coord.Now, limit kafkaproto.Offset, want int) {
+	p.noteRead(now, p.reader.Scan(p.window, limit, now.Wall, want))
+}
+
+func (p *partition) noteRead(now coord.Now, err error) {
+	if err != nil && !errors.Is(err, kerr.OffsetOutOfRange) {
 		p.warn("failed to read the log; the share group receives no later records until a retry succeeds", "error", err)
 		p.stall.scanErr, p.stall.scanUntil = err, now.Steady+scanRetryMs
 	}
@@ -115,10 +134,16 @@ func (p *partition) canScan(now coord.Now) bool {
 	return p.window.NextScan() < p.limit() && now.Steady >= p.stall.scanUntil && !p.saturated()
 }
 
+func (p *partition) canRelink(now coord.Now) bool {
+	_, starved := p.window.Starved()
+	return starved && now.Steady >= p.stall.scanUntil
+}
+
 // saturated reports whether a limit keeps the window from tracking more records.
 func (p *partition) saturated() bool {
 	overBudget := p.bytes > guaranteedBytes && p.s.partitions.bytes.Load() > int64(memory.MaxDecoded())
-	return p.window.Stats().Blocked >= maxBlocked || overBudget && !p.window.Rescanning()
+	w := p.window.Stats()
+	return w.Linked >= window.MaxLinked || w.Blocked >= maxBlocked || overBudget && !p.window.Rescanning()
 }
 
 // readyAt returns the monotonic time from which a fetch can make progress, or window.Never.
@@ -127,7 +152,7 @@ func (p *partition) readyAt(now coord.Now) int64 {
 		return window.Never
 	}
 	wait := int64(0)
-	if !p.canScan(now) {
+	if !p.canScan(now) && !p.canRelink(now) {
 		due := p.window.NextDue()
 		if due == window.Never {
 			return due
@@ -197,10 +222,41 @@ func (p *partition) pendingBytes(enough int) int {
 		return 0
 	}
 	from := p.window.NextScan()
+	if hot, starved := p.window.Starved(); starved {
+		from = min(from, hot)
+	}
 	if offer := p.window.Offer(p.s.now().Wall, 0, 1); offer.Count > 0 {
-		from = offer.Ranges[0].First
+		from = min(from, offer.Ranges[0].First)
 	}
 	return p.reader.BytesFrom(from, p.limit(), enough)
+}
+
+// patience shortens the wait of a fetch whose member holds locks that may block it. A client that fetches ahead
+// sends its acknowledgements only after that fetch returns. The wait grows with the age of the locks, so that it adds
+// little to the processing time and a slow consumer sends few empty fetches.
+func (p *partition) patience(member string, wait time.Duration) time.Duration {
+	const shortest, fraction = 100 * time.Microsecond, 8
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.window == nil || !p.rules.KeyOrder && p.window.FreeLocks() > 0 {
+		return wait
+	}
+	if since, holds := p.window.HeldSince(member); holds {
+		return min(wait, max(shortest, time.Duration(p.s.now().Steady-since)*time.Millisecond/fraction))
+	}
+	return wait
+}
+
+// storeLocks calls done, without locks, once a checkpoint holds the current acquisitions (Q4).
+func (p *partition) storeLocks(done func(error)) {
+	open := false
+	p.whileOpen(func() {
+		open = true
+		p.whenDurable(done)
+	})
+	if !open {
+		done(errReopen)
+	}
 }
 
 // commit reports whether an acquisition may be sent: it is confirmed and still locked. Otherwise it cancels the locks.

@@ -8,6 +8,7 @@ import (
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/share/internal/state"
+	"github.com/sluicelog/sluice/kafkaproto"
 )
 
 // loadsPerSweep bounds the Load requests of one shard, so that a failover does not flood the new leaders.
@@ -97,7 +98,7 @@ func (c *coordinator) sweep() {
 				if _, id, err := c.s.logOf(key.ID); err != nil {
 					key.ID.Partition = 0
 					orphaned = append(orphaned, key)
-				} else if _, epoch, known := c.s.leaderOf(id); known && epoch > head.LeaderEpoch {
+				} else if c.needsOpening(key, id, head.LeaderEpoch) {
 					unopened = append(unopened, key)
 				}
 			}
@@ -111,6 +112,13 @@ func (c *coordinator) sweep() {
 			}
 		})
 	}
+}
+
+// needsOpening reports whether the leader of a log has not opened a share partition. An idle single-replica log keeps
+// its epoch across a restart.
+func (c *coordinator) needsOpening(key state.Key, log kafkaproto.PartitionID, openedIn kafkaproto.LeaderEpoch) bool {
+	leader, epoch, known := c.s.leaderOf(log)
+	return known && (epoch > openedIn || leader.Local && c.s.partitions.get(key) == nil)
 }
 
 // deleteOrphans first rules out that the topics are newer than this broker's image. The next sweep repeats a failure.

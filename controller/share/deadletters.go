@@ -14,13 +14,14 @@ import (
 	"github.com/sluicelog/sluice/controller/share/internal/window"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
 const (
 	lettersPerRound = 2000
-	maxLetterBytes  = transport.MaxCall - 2<<10
+	maxCallLetters  = transport.MaxCall - 2<<10
 	letterRetryMs   = 500
 	letterWarningMs = 60_000
 	enableKey       = "errors.deadletterqueue.group.enable"
@@ -34,19 +35,53 @@ type deadLetters struct {
 	busy              bool
 	retryAt, warnAt   int64 // monotonic
 	written, uncopied int64
+	rounds            int64
 	failure           letterFailure
+	parkedUnder       copyTerms
+}
+
+// copyTerms is everything that decides whether a record can be copied. Parked records wait for a change.
+type copyTerms struct {
+	topic        string
+	copies, keep bool
+	maxBytes     int
+	logStart     kafkaproto.Offset
+}
+
+func (p *partition) copyTerms(image *meta.Image) copyTerms {
+	settings := &image.GroupSettings(p.key.Group, p.s.o.Config.Layers()).Share
+	terms := copyTerms{
+		topic: settings.DeadLetterTopic, copies: settings.DeadLetterCopy, keep: p.s.keepsUncopied(p.key), logStart: p.log.LogStart(),
+	}
+	if t := image.Topic(terms.topic); t != nil {
+		terms.maxBytes = t.Settings(p.s.o.Config).MaxMessageBytes
+	}
+	if p.s.o.Peers != nil && image.FeatureLevel() < feature.Level6 { // no state.AppendPart
+		terms.maxBytes = min(terms.maxBytes, maxCallLetters)
+	}
+	return terms
+}
+
+// problem explains why records are parked.
+func (t copyTerms) problem(parked int) string {
+	return fmt.Sprintf("%d record(s) cannot be copied, because they are undecodable or exceed %d bytes; raise max.message.bytes of "+
+		"topic %q (above 1 MiB a cluster needs feature level 6), or disable copies", parked, t.maxBytes, t.topic)
 }
 
 // advanceLetters returns the monotonic time at which it must run again.
 func (p *partition) advanceLetters(now coord.Now) int64 {
+	if p.window.Stats().Parked > 0 && p.copyTerms(p.s.o.Image()) != p.letters.parkedUnder {
+		p.window.Unpark()
+	}
+	w := p.window.Stats()
 	switch {
-	case p.letters.busy || p.window.Stats().Dead == 0 || p.onStandby():
+	case p.letters.busy || w.Dead == w.Parked || p.onStandby():
 		return window.Never
 	case now.Steady < p.letters.retryAt:
 		return p.letters.retryAt
 	}
 	p.letters.busy = true
-	n := min(p.window.Stats().Dead, lettersPerRound)
+	n := min(w.Dead-w.Parked, lettersPerRound)
 	p.whenDurable(func(err error) {
 		p.whileOpen(func() {
 			if err == nil {
@@ -77,17 +112,32 @@ func (p *partition) sendLetters(n int) error {
 		return fmt.Errorf("%q configured record copies but %w on topic %s; grant it, or set %s again as "+
 			"a principal that has it", author.Principal, errCopyDenied, p.topic, config.DeadLetterTopicKey)
 	}
+	terms := p.copyTerms(image)
 	letters, err := p.reader.Letters(p.window.Dead(n), source.Envelope{
-		Group: p.key.Group, Topic: p.topic, TopicID: p.key.ID.Topic, Copy: settings.DeadLetterCopy, Timestamp: p.s.now().Wall,
-		MaxBytes: min(topic.Settings(p.s.o.Config).MaxMessageBytes, maxLetterBytes),
+		Group: p.key.Group, Topic: p.topic, TopicID: p.key.ID.Topic, Copy: terms.copies, Keep: terms.keep, Timestamp: p.s.now().Wall,
+		MaxBytes: terms.maxBytes, BatchBytes: min(terms.maxBytes, maxCallLetters),
 	})
-	if err != nil || letters.Batch == nil {
+	end := func(err error) {
+		if err == nil && letters.Withheld {
+			if p.letters.parkedUnder != terms {
+				p.window.Unpark()
+			}
+			p.letters.parkedUnder = terms
+		}
 		p.endRound(letters, err)
+	}
+	if err != nil || letters.Batch == nil {
+		letters.Release()
+		end(err)
 		return nil
 	}
+	p.letters.rounds++
 	to := kafkaproto.PartitionID{Topic: topic.ID, Partition: p.key.ID.Partition % int32(len(topic.Partitions))}
-	p.s.router.Send(state.Request{Op: state.Append, Key: state.Key{ID: to}, Batch: letters.Batch}, p.s.writeTimeout(),
-		func(resp state.Response) { p.whileOpen(func() { p.endRound(letters, resp.Err) }) })
+	id := transferID{state.Key{Group: p.key.Group, ID: to}, p.writes.stateEpoch, p.letters.rounds}
+	p.s.sendBatch(id, letters.Batch, 0, func(err error) {
+		letters.Release()
+		p.whileOpen(func() { end(err) })
+	})
 	return nil
 }
 
@@ -105,7 +155,10 @@ func (p *partition) endRound(letters source.Letters, err error) {
 		warn("failed to write dead letters; their records stay unarchived until a retry succeeds", "error", err)
 		return
 	}
-	p.window.Archive(letters.Covered)
+	if p.window.Archive(letters.Covered); letters.Withheld {
+		p.window.Park()
+		warn("failed to write dead letters", "error", l.parkedUnder.problem(p.window.Stats().Parked))
+	}
 	if letters.Batch != nil {
 		l.written += int64(letters.Batch.Count())
 	}

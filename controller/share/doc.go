@@ -18,7 +18,9 @@
 //	    no other leader has opened the share partition. A confirmed accept is therefore final.
 //	Q3  A dead letter is written after the rejection is durable and before the record is archived. It can be
 //	    written more than once.
-//	Q4  Acquisition locks are not stored. They end with the session, the leadership or a change of source.Rules.
+//	Q4  Acquisition locks end with the session, the leadership or a change of source.Rules. Under key order, records
+//	    are sent only after a checkpoint holds the end of their lock, and the next leader withholds them until then.
+//	Q5  A group that acked retention lists passes a record only as skips.go allows.
 //
 // Lock order: exchange.mu, partition.mu, then sessions.mu or partitions.mu.
 //

@@ -159,6 +159,11 @@ func (x *exchange) fetch(slots []*slot, wait time.Duration) {
 		x.endFetch()
 		return
 	}
+	for _, sl := range slots {
+		if sl.partition != nil {
+			wait = sl.partition.patience(x.member, wait)
+		}
+	}
 	x.pending.Add(1)
 	x.timer = x.s.tasks.After(wait, func() { x.attempt(true) })
 }
@@ -232,20 +237,27 @@ func (x *exchange) endFetch() {
 		case p == nil:
 		case sl.offsets == nil:
 			p.leave(x)
+		case p.rules.KeyOrder:
+			p.storeLocks(x.awaitConfirmation(sl))
 		case sl.fencedBy == p && x.timer == nil:
 			sl.confirmation = &sl.ackErr
 		case p.log.Alone():
 			sl.confirmation = new(error)
 		default:
-			sl.confirmation = new(error)
-			x.pending.Add(1)
-			p.confirm(func(err error) {
-				*sl.confirmation = err
-				x.finishStep()
-			})
+			p.confirm(x.awaitConfirmation(sl))
 		}
 	}
 	x.fetching = nil
+}
+
+// awaitConfirmation adds a step, which the returned function finishes.
+func (x *exchange) awaitConfirmation(sl *slot) func(error) {
+	sl.confirmation = new(error)
+	x.pending.Add(1)
+	return func(err error) {
+		*sl.confirmation = err
+		x.finishStep()
+	}
 }
 
 // finishStep responds if nothing else is pending. The last caller must hold no lock.

@@ -16,7 +16,7 @@ import (
 )
 
 // open returns a share partition, which may still be loading. With create, a group that has no state for the
-// partition starts at its share.auto.offset.reset.
+// partition gets a start offset.
 func (s *Service) open(key state.Key, create bool) (*partition, error) {
 	if p := s.partitions.get(key); p != nil {
 		return p, nil
@@ -26,7 +26,7 @@ func (s *Service) open(key state.Key, create bool) (*partition, error) {
 		return nil, err
 	}
 	p := &partition{s: s, key: key, topic: topic.Name, log: log, epoch: log.LeaderEpoch(), rules: rulesOf(topic, s.settings(key.Group))}
-	if p.reader, err = source.NewReader(log.Log(), p.rules); err != nil {
+	if p.reader, err = source.NewReader(log.Log(), p.rules, &s.partitions.cached); err != nil {
 		return nil, err
 	}
 	p.waiting.watcher = engine.NewWatcher(p.wake)
@@ -84,7 +84,7 @@ func isFenced(err error) bool {
 
 func (p *partition) create(latest kafkaproto.Offset) {
 	head := state.Head{LeaderEpoch: p.epoch, Progress: state.Progress{Start: latest}, Partitions: p.s.partitionCount(p.key.ID.Topic)}
-	switch settings := p.s.settings(p.key.Group); settings.Reset {
+	switch settings := p.s.settings(p.key.Group); p.s.startOf(p.key, settings) {
 	case config.ResetEarliest:
 		head.Start = p.log.LogStart()
 	case config.ResetByDuration:
@@ -132,8 +132,11 @@ func (p *partition) restore(head state.Head, pages []state.Page) {
 		p.drop(kafkaproto.Faultf(kerr.KafkaStorageError, "the stored share state is unreadable; reset the group's offset: %v", err))
 		return
 	}
-	p.window = w
+	if p.window = w; head.Sequence == 0 { // a start offset below the log start is no loss
+		w.Trim(p.log.LogStart())
+	}
 	p.writes = checkpoints{stateEpoch: head.StateEpoch, started: head.Sequence, stored: head.Sequence}
+	p.refresh()
 	p.wake()
 }
 

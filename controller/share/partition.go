@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/controller/share/internal/window"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -37,6 +38,7 @@ type partition struct {
 	writes  checkpoints
 	waiting waitingFetches
 	letters deadLetters
+	expiry  expiry
 	stall   stall
 	bytes   int // counted in partitions.bytes
 	timer   clock.Timer
@@ -47,6 +49,7 @@ func rulesOf(t *meta.Topic, settings *config.ShareSettings) source.Rules {
 	return source.Rules{
 		ViewFilter: t.Config[config.ViewFilter], GroupFilter: settings.Filter,
 		DelayHeader: settings.DelayHeader, KeyOrder: settings.KeyOrder, ReadCommitted: settings.ReadCommitted,
+		RejectMalformed: settings.RejectMalformed && settings.DelayHeader != "",
 	}
 }
 
@@ -61,7 +64,12 @@ func (p *partition) whileOpen(f func()) {
 }
 
 // maintain applies the passage of time, retention and new settings.
-func (p *partition) maintain() { p.whileOpen(func() {}) }
+func (p *partition) maintain() {
+	p.whileOpen(func() {
+		p.reader.Forget()
+		p.planExpiry()
+	})
+}
 
 // refresh brings the window up to date with the leadership, the settings, the log start offset and the clock.
 func (p *partition) refresh() {
@@ -79,9 +87,10 @@ func (p *partition) refresh() {
 			LockDuration: settings.LockDuration.Milliseconds(), MaxLocks: settings.MaxRecordLocks,
 			Backoff: settings.Backoff.Milliseconds(), MaxBackoff: settings.MaxBackoff.Milliseconds(),
 			DeliveryLimit: int16(settings.DeliveryLimit), DeadLetters: settings.DeadLetterTopic != "",
+			HoldKeys: p.rules.KeyOrder, StoreCauses: p.s.o.Image().FeatureLevel() >= feature.Level6,
 		}
 		p.window.Expire(p.s.now())
-		p.window.Trim(log.LogStart())
+		p.followRetention()
 	}
 }
 
@@ -92,7 +101,7 @@ func (p *partition) advance() {
 	}
 	p.account(p.window.Stats().Bytes)
 	now := p.s.now()
-	at := min(p.window.NextExpiry(), p.advanceLetters(now), p.advanceWrites(now), p.advanceFetches(now))
+	at := min(p.window.NextExpiry(), p.advanceExpiry(now), p.advanceLetters(now), p.advanceWrites(now), p.advanceFetches(now))
 	if at == window.Never || p.timerAt != 0 && p.timerAt <= at {
 		return
 	}
@@ -121,6 +130,8 @@ func (p *partition) drop(err error) {
 	}
 	p.dropped, p.window = err, nil
 	p.account(0)
+	p.reader.Forget()
+	p.releaseExpiry()
 	p.log.Unwatch(p.waiting.watcher)
 	if p.timer != nil {
 		p.timer.Stop()

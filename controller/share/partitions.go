@@ -19,7 +19,8 @@ var errStopping = kafkaproto.Faultf(kerr.NotLeaderForPartition, "this broker is 
 
 // partitions is the share partitions that are open on this broker.
 type partitions struct {
-	bytes atomic.Int64 // of all windows
+	bytes  atomic.Int64 // of all windows
+	cached atomic.Int64 // bytes that all readers keep
 
 	mu      sync.RWMutex
 	byGroup map[string]map[kafkaproto.PartitionID]*partition

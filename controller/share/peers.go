@@ -86,6 +86,8 @@ func (s *Service) serve(r state.Request, done func(state.Response)) {
 		}
 	case state.Append:
 		s.appendLetters(r.ID, r.Batch, finish)
+	case state.AppendPart:
+		s.appendPart(&r, finish)
 	default:
 		s.coordinator.serve(r, done)
 	}
@@ -111,7 +113,7 @@ func (s *Service) targetOf(r *state.Request) (kafkaproto.PartitionID, error) {
 	topic := meta.ShareGroupState
 	var missing error = kerr.CoordinatorNotAvailable
 	switch r.Op {
-	case state.LogBounds, state.Load, state.Append:
+	case state.LogBounds, state.Load, state.Append, state.AppendPart:
 		_, id, err := s.logOf(r.ID)
 		return id, err
 	case state.CheckGroup:

@@ -127,6 +127,14 @@ func (s *Service) describePartition(entries []state.Entry, id kafkaproto.Partiti
 
 // AlterOffsets handles an AlterShareGroupOffsets request.
 func (s *Service) AlterOffsets(req *kmsg.AlterShareGroupOffsetsRequest, done func(*kmsg.AlterShareGroupOffsetsResponse)) {
+	s.AlterOffsetsChecked(req, nil, done)
+}
+
+// AlterOffsetsChecked is like AlterOffsets. If denySkip is not nil, it is asked before a partition of a topic with
+// acked retention moves past unfinished records, and its error becomes that of the partition.
+func (s *Service) AlterOffsetsChecked(
+	req *kmsg.AlterShareGroupOffsetsRequest, denySkip func(topic string) error, done func(*kmsg.AlterShareGroupOffsetsResponse),
+) {
 	s.checkGroup(req.GroupID, true, func(err error) {
 		if err != nil {
 			done(&kmsg.AlterShareGroupOffsetsResponse{ErrorCode: kafkaproto.Code(err), ErrorMessage: kafkaproto.Message(err)})
@@ -136,7 +144,7 @@ func (s *Service) AlterOffsets(req *kmsg.AlterShareGroupOffsetsRequest, done fun
 			id := s.topicID(t.Topic)
 			route.Gather(t.Partitions, func(p kmsg.AlterShareGroupOffsetsRequestTopicPartition, altered func(alteredPartition)) {
 				key := state.Key{Group: req.GroupID, ID: kafkaproto.PartitionID{Topic: id, Partition: p.Partition}}
-				s.alterPartition(key, kafkaproto.Offset(p.StartOffset), func(err error) {
+				s.alterPartition(key, kafkaproto.Offset(p.StartOffset), denySkip, func(err error) {
 					altered(alteredPartition{Partition: p.Partition, ErrorCode: kafkaproto.Code(err), ErrorMessage: kafkaproto.Message(err)})
 				})
 			}, func(all []alteredPartition) { altered(alteredTopic{Topic: t.Topic, TopicID: id, Partitions: all}) })
@@ -144,14 +152,20 @@ func (s *Service) AlterOffsets(req *kmsg.AlterShareGroupOffsetsRequest, done fun
 	})
 }
 
-func (s *Service) alterPartition(key state.Key, start kafkaproto.Offset, done func(error)) {
+func (s *Service) alterPartition(key state.Key, start kafkaproto.Offset, denySkip func(string) error, done func(error)) {
 	switch _, _, err := s.logOf(key.ID); {
 	case err != nil:
 		done(kafkaproto.Faultf(kerr.UnknownTopicOrPartition, "the topic or partition does not exist"))
 	case start < 0 || start > state.MaxOffset:
 		done(kafkaproto.Faultf(kerr.InvalidRequest, "start offset %d is not between 0 and %d", start, state.MaxOffset))
 	default:
-		s.reset(key, start, done)
+		s.checkSeek(key, start, denySkip, func(err error) {
+			if err != nil {
+				done(err)
+			} else {
+				s.reset(key, start, done)
+			}
+		})
 	}
 }
 

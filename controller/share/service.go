@@ -3,6 +3,7 @@ package share
 import (
 	"context"
 	"log/slog"
+	"math"
 	"time"
 
 	"github.com/sluicelog/sluice/controller/config"
@@ -73,6 +74,7 @@ type Service struct {
 	coordinator *coordinator
 	partitions  partitions
 	sessions    sessions
+	transfers   transfers
 }
 
 // New starts a Service.
@@ -95,6 +97,7 @@ func (s *Service) scheduleSweep(n int) {
 			}
 		}
 		s.coordinator.sweep()
+		s.transfers.forget(s.now().Steady - transferIdleMs)
 		s.scheduleSweep(n + 1)
 	})
 }
@@ -113,6 +116,7 @@ func (s *Service) Close() {
 	s.router.Close()
 	s.coordinator.home.Close()
 	s.tasks.Close()
+	s.transfers.forget(math.MaxInt64)
 	s.coordinator.shards.Close()
 	s.coordinator.home.Wait()
 }

@@ -25,6 +25,8 @@ type PartitionStats struct {
 	DeadLetters         int64
 	UncopiedDeadLetters int64
 	MalformedDelays     int64
+	// Expired counts the offsets that a time or size limit, or DeleteRecords, removed before the group finished them.
+	Expired int64
 }
 
 // Stats returns the share partitions in the order of group, topic id and partition.
@@ -46,7 +48,7 @@ func (p *partition) stats() PartitionStats {
 		Backlog:  lag(state.Progress{End: w.End, Unfinished: int64(w.Unfinished)}, p.log.LogStart(), p.log.HighWatermark()),
 		InFlight: int64(w.Acquired), PendingDeadLetters: int64(w.Dead), Saturated: p.saturated(),
 		Redeliveries: w.Redelivered, DeadLetters: p.letters.written, UncopiedDeadLetters: p.letters.uncopied,
-		MalformedDelays: p.reader.MalformedDelays,
+		MalformedDelays: p.reader.MalformedDelays, Expired: p.expiry.total,
 	}
 	if stats.Backlog > 0 {
 		if at := p.reader.TimestampAt(max(p.window.Start(), p.log.LogStart())); at >= 0 {

@@ -65,6 +65,8 @@ func (p *partition) stuck() (all []Stuck) {
 	now := p.s.now().Steady
 	if f := p.letters.failure; f.err != nil && now-f.since >= stuckAfterMs && p.window.Stats().Dead > 0 {
 		add(DeadLettersFail, f.err.Error())
+	} else if n := p.window.Stats().Parked; n > 0 {
+		add(DeadLettersFail, p.letters.parkedUnder.problem(n))
 	}
 	if p.window.NextScan() >= p.limit() {
 		return all

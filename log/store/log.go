@@ -118,6 +118,7 @@ type Log struct {
 	staging atomic.Bool  // a snapshot is being staged
 
 	deletionGuard atomic.Pointer[func(upTo kafkaproto.Offset) kafkaproto.Offset] // see GuardDeletion
+	holds         expiryHolds
 
 	keys  *indexer.Log  // indexes of keys in memory
 	clean cleaner.State // the cleaner's

@@ -29,7 +29,7 @@ func (l *Log) retain(nowMs int64) error {
 	}
 	l.expireProducers(nowMs)
 	if l.raft.on.Load() {
-		if due := l.startDue(nowMs); due > l.StartOffset() {
+		if due := min(l.startDue(nowMs), l.mayExpire()); due > l.StartOffset() {
 			l.tell(Event{Kind: StartDue, Offset: due}) // the leader's engine proposes it (ruling 15)
 		}
 	}
@@ -71,7 +71,7 @@ func (l *Log) deletable(nowMs int64) int {
 		old := c.Delete && c.RetentionAge > 0 &&
 			nowMs-l.segmentTime(seg) > c.RetentionAge.Milliseconds()
 		much := c.Delete && c.RetentionBytes > 0 && excess >= seg.Size()
-		if !below && (leaders || !old && !much) {
+		if !below && (leaders || !old && !much || seg.NextOffset() > l.mayExpire()) {
 			break
 		}
 		excess -= seg.Size()

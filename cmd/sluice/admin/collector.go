@@ -36,6 +36,8 @@ type Source struct {
 	Call func(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) ([]byte, error)
 	// Connect returns a client that acts as an authenticated caller on every broker.
 	Connect func(delegate.Caller) (*service.Client, error)
+	// UnfinishedDeleted counts, by topic, the records that a limit removed under acked retention. It may be nil.
+	UnfinishedDeleted func() map[string]int64
 }
 
 // scraped is what the registry knows: which families a scrape gives follows from the broker's state

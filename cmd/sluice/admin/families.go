@@ -170,7 +170,9 @@ var Families = []Family{
 	{"sluice_share_dead_letters_total", Counter, "Records written to the dead-letter topic.", bySharePartition},
 	{"sluice_share_dead_letters_pending", Gauge, "Records whose dead letters are not written yet.", bySharePartition},
 	{"sluice_share_dead_letters_uncopied_total", Counter, "Dead letters without the requested copy of their record.", bySharePartition},
-	{"sluice_share_malformed_delays_total", Counter, "Delay headers that could not be parsed; their records are not delayed.", bySharePartition},
+	{"sluice_share_malformed_delays_total", Counter, "Delay headers that could not be parsed.", bySharePartition},
+	{"sluice_share_expired_records_total", Counter, "Offsets that a time or size limit or DeleteRecords removed before the share group finished them.", bySharePartition},
+	{"sluice_acked_retention_unfinished_deleted_total", Counter, "Offsets that a time or size limit or DeleteRecords removed before every group in retention.acked.groups finished them.", []string{"topic"}},
 	{"sluice_share_saturated", Gauge, "1 while reading is paused because too many records wait for a delay, a key or a dead letter.", bySharePartition},
 }
 

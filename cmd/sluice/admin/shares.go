@@ -9,6 +9,11 @@ import (
 var bySharePartition = []string{"group", "topic", "partition"}
 
 func (c *collector) collectShares(s *sink) {
+	if c.UnfinishedDeleted != nil {
+		for topic, n := range c.UnfinishedDeleted() {
+			s.set("sluice_acked_retention_unfinished_deleted_total", float64(n), topic)
+		}
+	}
 	if c.Broker.Shares == nil {
 		return
 	}
@@ -28,6 +33,7 @@ func (c *collector) collectShares(s *sink) {
 		s.set("sluice_share_dead_letters_pending", float64(p.PendingDeadLetters), labels...)
 		s.set("sluice_share_dead_letters_uncopied_total", float64(p.UncopiedDeadLetters), labels...)
 		s.set("sluice_share_malformed_delays_total", float64(p.MalformedDelays), labels...)
+		s.set("sluice_share_expired_records_total", float64(p.Expired), labels...)
 		s.flag("sluice_share_saturated", p.Saturated, labels...)
 	}
 }

@@ -11,5 +11,9 @@ func (b *Broker) alterShareGroupOffsets(r *Request) {
 		t := &req.Topics[i]
 		t.Partitions = withoutRepeats(t.Partitions, func(p *kmsg.AlterShareGroupOffsetsRequestTopicPartition) int32 { return p.Partition })
 	}
-	b.Shares.AlterOffsets(req, func(resp *kmsg.AlterShareGroupOffsetsResponse) { r.Respond(resp) })
+	var denySkip func(string) error
+	if b.Authorizer != nil {
+		denySkip = func(topic string) error { return r.checkSkip(topic) }
+	}
+	b.Shares.AlterOffsetsChecked(req, denySkip, func(resp *kmsg.AlterShareGroupOffsetsResponse) { r.Respond(resp) })
 }

@@ -47,6 +47,9 @@ func alterConfigsRule(r *Request, req *kmsg.AlterConfigsRequest) kmsg.Response {
 		for i := 0; err == nil && i < len(c.Configs); i++ {
 			err = r.checkSetting(target, c.Configs[i].Name, c.Configs[i].Value)
 		}
+		if err == nil && target.Type == acl.TypeGroup {
+			err = r.checkGroupReplacement(c)
+		}
 		return err
 	}
 	return withhold(r, &req.Resources, check, func(resp *kmsg.AlterConfigsResponse, c resource, err error) {
@@ -65,6 +68,9 @@ func incrementalAlterConfigsRule(r *Request, req *kmsg.IncrementalAlterConfigsRe
 			if err == nil && change.Op != kmsg.IncrementalAlterConfigOpDelete {
 				err = r.checkSetting(target, change.Name, change.Value)
 			}
+		}
+		if err == nil && target.Type == acl.TypeGroup {
+			err = r.checkGroupIncrement(c)
 		}
 		return err
 	}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -73,9 +74,17 @@ func listGroupsRule(r *Request) kmsg.Response {
 }
 
 func deleteGroupsRule(r *Request, req *kmsg.DeleteGroupsRequest) kmsg.Response {
-	return withhold(r, &req.Groups, r.groupCheck(acl.Delete), func(resp *kmsg.DeleteGroupsResponse, id string, err error) {
+	check := func(id string) error {
+		if err := r.check(acl.Delete, acl.Group(id)); err != nil {
+			return err
+		}
+		return r.checkRestart(id)
+	}
+	return withhold(r, &req.Groups, check, func(resp *kmsg.DeleteGroupsResponse, id string, err error) {
 		g := appendNew(&resp.Groups)
-		g.Group, g.ErrorCode = id, kafkaproto.Code(err)
+		if g.Group, g.ErrorCode = id, kafkaproto.Code(err); errors.Is(err, kerr.TopicAuthorizationFailed) {
+			g.ErrorMessage = kafkaproto.Message(err)
+		}
 	})
 }
 

@@ -164,7 +164,12 @@ func deleteShareOffsetsRule(r *Request, req *kmsg.DeleteShareGroupOffsetsRequest
 		return r.rejection(err)
 	}
 	type topic = kmsg.DeleteShareGroupOffsetsRequestTopic
-	check := func(t topic) error { return r.check(acl.Read, acl.Topic(t.Topic)) }
+	check := func(t topic) error {
+		if err := r.check(acl.Read, acl.Topic(t.Topic)); err != nil {
+			return err
+		}
+		return r.checkRestart(req.GroupID, t.Topic)
+	}
 	return withhold(r, &req.Topics, check, func(resp *kmsg.DeleteShareGroupOffsetsResponse, t topic, err error) {
 		rt := appendNew(&resp.Topics)
 		rt.Topic, rt.ErrorCode, rt.ErrorMessage = t.Topic, kafkaproto.Code(err), kafkaproto.Message(err)

@@ -71,6 +71,15 @@ func (b *Broker) RetentionNote() string {
 	return ""
 }
 
+// UnfinishedDeleted returns, for each topic with acked retention, the offsets that a limit removed from the
+// partitions led here before all listed groups had finished them.
+func (b *Broker) UnfinishedDeleted() map[string]int64 {
+	if a := b.acked.Load(); a != nil {
+		return a.retention.Lost()
+	}
+	return nil
+}
+
 // ServeGroupOffsets handles MethodGroupOffsets without blocking, as a simulation requires.
 func (b *Broker) ServeGroupOffsets(body []byte, reply func([]byte, error)) {
 	if a := b.acked.Load(); a != nil {

@@ -255,6 +255,7 @@ func TestShareDeliversEveryRecordOnce(t *testing.T) {
 				}
 			}
 			q.restart()
+			time.Sleep(time.Minute) // under key order, locks outlast a restart
 			got = append(got, q.drain()...)
 			want = slices.DeleteFunc(want, func(v string) bool { return seed%3 == 2 && v[0] == 'a' })
 			if slices.Sort(want); setting != "share.order=key" {

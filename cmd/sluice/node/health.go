@@ -63,7 +63,7 @@ func (n *Node) running() {
 	src := &admin.Source{
 		Broker: n.broker, Groups: n.groups, Server: n.server, Connections: &n.connections,
 		Store: n.store, Metadata: metadataLog(n.store), Address: n.address(), Replication: &n.replication,
-		Connect: n.openGateway().Connect,
+		Connect: n.openGateway().Connect, UnfinishedDeleted: n.parts.UnfinishedDeleted,
 	}
 	if n.cluster != nil {
 		src.Peers, src.Call = n.cluster.tcp.Stats, n.cluster.member.Load().CallPeer

@@ -39,7 +39,9 @@ type Options struct {
 // time, and none while no topic has acked retention.
 type Retention struct {
 	o     Options
-	rolls map[kafkaproto.PartitionID]lastRoll // used only by the current step
+	rolls map[kafkaproto.PartitionID]lastRoll  // used only by the current step
+	marks map[kafkaproto.PartitionID]startMark // likewise
+	lost  losses
 	note  atomic.Pointer[string]
 	steps sync.WaitGroup
 
@@ -97,7 +99,7 @@ func (r *Retention) groupsOf(t *meta.Topic) []string {
 
 func (r *Retention) scheduleRoundLocked() {
 	if r.topics == 0 {
-		r.timer = nil
+		r.timer, r.marks = nil, nil
 		r.note.Store(nil)
 		return
 	}
@@ -130,6 +132,7 @@ func (r *Retention) continueWith(step func()) {
 
 // begin rolls the local replicas that are due and reads the positions for the led ones that have records.
 func (r *Retention) begin() {
+	r.countLosses()
 	current, rolls := newRound(), make(map[kafkaproto.PartitionID]lastRoll, len(r.rolls))
 	for t := range r.o.Image().Topics() {
 		groups := r.groupsOf(t)
@@ -237,6 +240,9 @@ func (r *Retention) publish(blocked []string) {
 // finish moves the log starts and schedules the next round, which repeats any move that fails.
 func (r *Retention) finish(due []deletion) {
 	for _, d := range due {
+		if mark, seen := r.marks[d.partition.ID()]; seen {
+			r.marks[d.partition.ID()] = startMark{mark.epoch, max(mark.start, d.before)}
+		}
 		if !d.partition.Alone() {
 			d.partition.MoveLogStart(d.before)
 		} else if _, err := d.partition.DeleteRecords(d.before); err != nil {

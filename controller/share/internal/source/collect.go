@@ -3,6 +3,7 @@ package source
 import (
 	"cmp"
 	"errors"
+	"math"
 	"slices"
 	"sort"
 
@@ -71,6 +72,7 @@ type collection struct {
 	wall   int64
 	demand *Demand
 	extend bool
+	spare  int // records that may be added from the batches that are decoded anyway
 
 	wanted, taken []window.Range
 	out           Records
@@ -82,13 +84,8 @@ type collection struct {
 // Collect reads deliverable records and returns their ascending offsets, for the caller to acquire. It discards
 // offsets that compaction has removed. The results are valid even with an error.
 func (r *Reader) Collect(w *window.Window, wall int64, d *Demand) (out Records, taken []window.Range, err error) {
-	// When delayed records fall due all over the log, starting at the lowest each time would starve the others.
-	limit := min(d.Records, w.FreeLocks())
-	offer := w.Offer(wall, r.resume, limit)
-	if offer.Count == 0 && r.resume > 0 {
-		offer = w.Offer(wall, 0, limit)
-	}
-	c := collection{Reader: r, w: w, wall: wall, demand: d, wanted: offer.Ranges, extend: d.WholeBatches && !offer.Throttled}
+	c := collection{Reader: r, w: w, wall: wall, demand: d}
+	offered := c.choose(min(d.Records, w.FreeLocks()))
 	for r.resume = 0; len(c.wanted) > 0 && !c.full && err == nil; err = c.next() {
 		if c.work += workPerBatch; c.work > workPerCall {
 			r.resume = c.wanted[0].First
@@ -98,7 +95,38 @@ func (r *Reader) Collect(w *window.Window, wall int64, d *Demand) (out Records, 
 	for _, t := range c.taken {
 		d.Records -= t.Len()
 	}
+	// The chosen records are read by offset. If they do not all fit, the most overdue one may be left out every time.
+	if len(c.taken) > 0 && (len(c.wanted) > 0 || c.full) {
+		r.reach = max(1, offered/2)
+	} else if offered == r.reach {
+		r.reach *= 2
+	}
 	return c.out, c.taken, err
+}
+
+// choose sets wanted to at most limit records and returns their number.
+func (c *collection) choose(limit int) int {
+	var offer window.Offer
+	if c.rules.DelayHeader != "" {
+		if offer = c.w.MostOverdue(c.wall, window.Range{Last: math.MaxInt64}, min(limit, c.reach)); offer.Count == c.reach && !offer.Throttled {
+			c.spare = limit - offer.Count
+		}
+	} else {
+		// When backoffs end all over the log, starting at the lowest offset each time would starve the others.
+		if offer = c.w.Offer(c.wall, c.resume, limit); offer.Count == 0 && c.resume > 0 {
+			offer = c.w.Offer(c.wall, 0, limit)
+		}
+		c.extend = c.demand.WholeBatches && !offer.Throttled
+	}
+	c.wanted = offer.Ranges
+	return offer.Count
+}
+
+func countOf(ranges []window.Range) (n int) {
+	for _, r := range ranges {
+		n += r.Len()
+	}
+	return n
 }
 
 // cut splits ascending ranges at an offset.
@@ -143,6 +171,12 @@ func (c *collection) claim(batches store.Range) (within []window.Range) {
 			within = append(within, extra...)
 		}
 	}
+	if n := countOf(within); c.spare > 0 && n > 0 {
+		span := window.Range{First: batches.First, Last: batches.Next - 1}
+		if more := c.w.MostOverdue(c.wall, span, n+c.spare/(len(c.wanted)+1)); !more.Throttled {
+			within, c.spare = more.Ranges, c.spare-(more.Count-n)
+		}
+	}
 	return within
 }
 
@@ -151,11 +185,8 @@ func (c *collection) next() error {
 	if err != nil {
 		return err
 	}
-	within, count := c.claim(batches), 0
-	for _, r := range within {
-		count += r.Len()
-	}
-	switch {
+	within := c.claim(batches)
+	switch count := countOf(within); {
 	case count == 0:
 	case c.rules.ViewFilter != "" || c.rules.decodes() && count < int(batches.Next-batches.First):
 		err = c.rebuild(batches, within, count)
@@ -182,7 +213,8 @@ func (c *collection) rebuild(one store.Range, wanted []window.Range, count int) 
 	var found []window.Range
 	var denied error
 	c.builder.Reset(batch.BuilderOptions{})
-	work, err := c.walk(one, func(b batch.Batch, rec *batch.Record) bool {
+	span := window.Range{First: wanted[0].First, Last: wanted[len(wanted)-1].Last}
+	work, err := c.walkPart(one, span, func(b batch.Batch, rec *batch.Record) bool {
 		i := sort.Search(len(wanted), func(i int) bool { return wanted[i].Last >= rec.Offset })
 		if i == len(wanted) || wanted[i].First > rec.Offset || !c.matches(rec) {
 			return true
@@ -191,10 +223,7 @@ func (c *collection) rebuild(one store.Range, wanted []window.Range, count int) 
 			return false
 		}
 		if found == nil {
-			c.builder.Reset(batch.BuilderOptions{
-				BaseOffset: b.BaseOffset(), LeaderEpoch: b.LeaderEpoch(), KeepOffsets: true,
-				TimestampType: b.TimestampType(), AppendTime: b.MaxTimestamp(),
-			})
+			c.builder.Reset(sameBatch(b))
 		}
 		c.builder.Add(*rec)
 		if n := len(found); n > 0 && found[n-1].Last+1 == rec.Offset {

@@ -1,10 +1,11 @@
 // Package source reads a partition's log for a share partition.
 //
 //	Scan     log ──► window.Admit        which offsets hold something to deliver, and when
+//	Relink   log ──► window.Relink       the next records of hot keys
 //	Collect  window.Offer ──► Records    the bytes of a ShareFetch response
 //	Letters  window.Dead ──► batch       dead letters
 //
-// Without a filter, key order or delay header, Scan reads only batch headers and Collect returns file ranges.
+// Without a filter, key order or delay header, Scan decodes only batches with gaps and Collect returns file ranges.
 // Otherwise batches are decoded within the budget of package memory, and a response holds only the acquired records.
 //
 // Invariants:

@@ -3,7 +3,9 @@ package source
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/valyala/bytebufferpool"
@@ -25,6 +27,7 @@ const (
 type Rules struct {
 	ViewFilter, GroupFilter string
 	DelayHeader             string
+	RejectMalformed         bool // only with DelayHeader
 	KeyOrder                bool
 	ReadCommitted           bool
 }
@@ -40,11 +43,16 @@ type Reader struct {
 	rules    Rules
 	matchers []*selector.Matcher
 	resume   kafkaproto.Offset // where the last Collect ran out of work
+	// reach is the number of most overdue records that the next Collect selects.
+	reach int
+	// undelayed is the due time of the latest record without a delay. It keeps such records in offset order.
+	undelayed int64
+	excerpt   excerpt
 }
 
-// NewReader fails if a filter does not compile.
-func NewReader(log *store.Log, rules Rules) (*Reader, error) {
-	r := &Reader{log: log, rules: rules}
+// NewReader fails if a filter does not compile. The readers of a broker share cached, the size of their excerpts.
+func NewReader(log *store.Log, rules Rules, cached *atomic.Int64) (*Reader, error) {
+	r := &Reader{log: log, rules: rules, reach: math.MaxInt32, excerpt: excerpt{total: cached, lastBatch: -1}}
 	for _, text := range []string{rules.ViewFilter, rules.GroupFilter} {
 		if text == "" {
 			continue

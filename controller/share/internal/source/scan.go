@@ -4,10 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-	"strconv"
-	"time"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/controller/share/internal/window"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -20,6 +19,8 @@ const (
 	headerReadAhead = 8 << 10
 	// offsetsPerPass bounds the records admitted from one decoding of a batch.
 	offsetsPerPass = 1 << 16
+	// workPerRecord makes a full pass the last one of its call.
+	workPerRecord = workPerCall / offsetsPerPass
 )
 
 // scan is one call of Scan.
@@ -32,9 +33,9 @@ type scan struct {
 }
 
 type admission struct {
-	offset kafkaproto.Offset
-	due    int64
-	key    window.Key
+	window.Keyed
+	due       int64
+	malformed bool
 }
 
 // Scan admits records below limit to the window, until about want of them are deliverable at the wall time.
@@ -85,7 +86,7 @@ func (s *scan) batches(rest store.Range) (err error) {
 		}
 		size = min(h.Size(), rest.Len)
 		one := store.Range{File: rest.File, Pos: rest.Pos, Len: size, First: h.BaseOffset, Next: h.NextOffset()}
-		if err := s.batch(one, aborts.covers(h) || h.IsControl() || h.Count == 0); err != nil {
+		if err := s.batch(one, int(h.Count), aborts.covers(h) || h.IsControl() || h.Count == 0); err != nil {
 			return err
 		}
 		rest.Pos, rest.Len, ahead = rest.Pos+int64(size), rest.Len-size, ahead[min(size, len(ahead)):]
@@ -93,48 +94,137 @@ func (s *scan) batches(rest store.Range) (err error) {
 	return nil
 }
 
-func (s *scan) batch(one store.Range, hidden bool) error {
+func (s *scan) batch(one store.Range, count int, hidden bool) error {
 	s.work += workPerBatch
 	offsets := window.Range{First: max(one.First, s.w.NextScan()), Last: one.Next - 1}
 	switch {
 	case hidden || offsets.Len() <= 0:
 		s.w.SkipTo(one.Next)
+		return nil
 	case s.rules.decodes():
-		return s.records(one, offsets)
-	default:
-		s.w.Admit(offsets, 0)
-		s.want -= offsets.Len()
+		return s.records(one, offsets.First)
+	case count < int(one.Next-one.First): // a consumer would have to acknowledge every offset without a record
+		if err := s.records(one, offsets.First); !errors.Is(err, kerr.InvalidRecord) {
+			return err
+		}
+	}
+	s.w.Admit(offsets, 0)
+	s.want -= offsets.Len()
+	return nil
+}
+
+// decode sets found to the matching records of a batch from one offset up to the returned one, exclusive. They
+// ascend, with one record for each offset.
+func (s *scan) decode(one store.Range, from kafkaproto.Offset) (end kafkaproto.Offset, err error) {
+	passEnd := min(from+offsetsPerPass, one.Next)
+	s.found, end = s.found[:0], one.Next
+	work, err := s.walk(one, func(b batch.Batch, rec *batch.Record) bool {
+		if rec.Offset >= passEnd {
+			end = min(end, rec.Offset)
+		} else if rec.Offset >= from && s.matches(rec) {
+			s.found = append(s.found, s.admissionOf(b, rec))
+		}
+		if len(s.found) == offsetsPerPass {
+			end = passEnd
+		}
+		return len(s.found) < offsetsPerPass
+	})
+	s.work += max(work, len(s.found)*workPerRecord)
+	// A producer may number the records of an uncompressed batch in any order.
+	slices.SortStableFunc(s.found, func(a, b admission) int { return cmp.Compare(a.Offset, b.Offset) })
+	s.found = slices.CompactFunc(s.found, func(a, b admission) bool { return a.Offset == b.Offset })
+	return end, err
+}
+
+func (s *scan) records(one store.Range, from kafkaproto.Offset) error {
+	end, err := s.decode(one, from)
+	if err != nil {
+		return err
+	}
+	blocked := s.w.Stats().Blocked
+	for _, a := range s.found {
+		if a.malformed {
+			if s.MalformedDelays++; s.rules.RejectMalformed {
+				s.w.AdmitMalformed(a.Offset)
+				continue
+			}
+		}
+		if a.due <= s.wall {
+			s.want--
+		}
+		s.w.AdmitKeyed(a.Offset, a.due, a.Key)
+	}
+	s.want += s.w.Stats().Blocked - blocked
+	s.w.SkipTo(end)
+	return nil
+}
+
+// Relink reads the next records of the hot keys that have none left in the window.
+func (r *Reader) Relink(w *window.Window, wall int64) error {
+	s := scan{Reader: r, w: w, wall: wall}
+	for from, starved := w.Starved(); starved && s.work < workPerCall; from, starved = w.Starved() {
+		if err := s.relink(window.Range{First: from, Last: w.NextScan() - 1}); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-func (s *scan) records(one store.Range, offsets window.Range) error {
-	if offsets.Len() > offsetsPerPass {
-		offsets.Last, s.work = offsets.First+offsetsPerPass-1, workPerCall
+// relink covers the start of a range, up to the end of the first batch with a blocked record.
+func (s *scan) relink(rest window.Range) error {
+	s.work += workPerBatch
+	first, found := s.w.FirstBlocked(rest)
+	if !found {
+		s.w.Relink(rest, nil)
+		return nil
 	}
-	s.found = s.found[:0]
-	work, err := s.walk(one, func(_ batch.Batch, rec *batch.Record) bool {
-		if rec.Offset >= offsets.First && rec.Offset <= offsets.Last && s.matches(rec) {
-			s.found = append(s.found, admission{rec.Offset, s.due(rec), s.key(rec)})
-		}
-		return len(s.found) < offsetsPerPass
-	})
-	if s.work += work; err != nil {
+	one, err := s.batchAt(first)
+	if err != nil {
 		return err
 	}
-	// A producer may number the records of an uncompressed batch in any order.
-	slices.SortStableFunc(s.found, func(a, b admission) int { return cmp.Compare(a.offset, b.offset) })
-	blocked := s.w.Stats().Blocked
-	for _, a := range s.found {
-		if a.due <= s.wall {
-			a.due = 0 // equal values merge into one run
-			s.want--
+	defer one.Release()
+	if one.Len == 0 || one.First > first { // compaction removed the records
+		if one.Len > 0 {
+			rest.Last = min(rest.Last, one.First-1)
 		}
-		s.w.AdmitKeyed(a.offset, a.due, a.key)
+		s.w.Discard(window.Range{First: first, Last: rest.Last})
+		return nil
 	}
-	s.want += s.w.Stats().Blocked - blocked
-	s.w.SkipTo(offsets.Last + 1)
+	from := max(one.First, first-offsetsPerPass/2) // other hot keys may be a little behind
+	end, err := s.decode(one, from)
+	if err != nil {
+		return err
+	}
+	records, next := make([]window.Keyed, 0, len(s.found)), from
+	for _, a := range s.found {
+		s.w.Discard(window.Range{First: next, Last: min(a.Offset-1, rest.Last)})
+		records, next = append(records, a.Keyed), a.Offset+1
+	}
+	s.w.Discard(window.Range{First: next, Last: min(end-1, rest.Last)})
+	s.w.Relink(window.Range{First: min(from, rest.First), Last: end - 1}, records)
 	return nil
+}
+
+// admissionOf reads a record's key and its last delay header. Among delayed records, one without a valid header ranks
+// as due since it was written.
+func (s *scan) admissionOf(b batch.Batch, rec *batch.Record) admission {
+	a := admission{Keyed: window.Keyed{Offset: rec.Offset, Key: s.key(rec)}}
+	if s.rules.DelayHeader == "" {
+		return a
+	}
+	var last []byte
+	for value := range rec.HeaderValues(s.rules.DelayHeader) {
+		last = value
+	}
+	if last != nil {
+		var ok bool
+		if a.due, ok = parseTime(last); ok {
+			return a
+		}
+	}
+	s.undelayed = min(max(s.undelayed, b.MaxTimestamp()), s.wall)
+	a.due, a.malformed = s.undelayed, last != nil
+	return a
 }
 
 func (r *Reader) key(rec *batch.Record) window.Key {
@@ -142,41 +232,6 @@ func (r *Reader) key(rec *batch.Record) window.Key {
 		return window.NoKey
 	}
 	return window.Key(max(xxhash.Sum64(rec.Key), 1))
-}
-
-// due returns the time in the record's last delay header, or 0 if that is missing, null or malformed.
-func (r *Reader) due(rec *batch.Record) int64 {
-	if r.rules.DelayHeader == "" {
-		return 0
-	}
-	var last []byte
-	for value := range rec.HeaderValues(r.rules.DelayHeader) {
-		last = value
-	}
-	if last == nil {
-		return 0
-	}
-	due, ok := parseTime(last)
-	if !ok {
-		r.MalformedDelays++
-	}
-	return due
-}
-
-// parseTime parses decimal epoch milliseconds or an RFC 3339 time, which it rounds up.
-func parseTime(value []byte) (millis int64, ok bool) {
-	const maxLength = 64
-	if len(value) > maxLength {
-		return 0, false
-	}
-	if n, err := strconv.ParseInt(string(value), 10, 64); err == nil || errors.Is(err, strconv.ErrRange) {
-		return n, true
-	}
-	t, err := time.Parse(time.RFC3339, string(value))
-	if err != nil {
-		return 0, false
-	}
-	return t.Add(time.Millisecond - 1).UnixMilli(), true
 }
 
 // abortedTxns follows the aborted transactions through consecutive batches.

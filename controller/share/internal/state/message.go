@@ -42,6 +42,9 @@ const (
 	Load
 	// Append makes the leader of Key.ID append Batch, which holds dead letters.
 	Append
+	// AppendPart is like Append for the bytes from position Head.Start of a batch of Head.End bytes. Key.Group,
+	// Head.StateEpoch and Head.Sequence identify the batch. It needs feature level 6.
+	AppendPart
 )
 
 // ErrNoState is the error of Open and Delete when nothing is stored.

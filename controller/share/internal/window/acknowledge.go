@@ -72,14 +72,14 @@ func (w *Window) Acknowledge(now coord.Now, member string, acks []Ack) error {
 			return err
 		}
 	}
-	renewed := w.leases.add(member, now.Steady+w.Policy.LockDuration)
+	renewed := w.leases.add(member, now, w.Policy.LockDuration)
 	for _, a := range acks {
 		for within, kind := range a.byType() {
 			w.runs.update(within, func(r run) run {
 				w.leases.find(LeaseID(r.value)).held -= r.Len()
 				switch kind {
 				case Renew:
-					return renewed.lock(r)
+					return w.lock(renewed, r)
 				case Release:
 					return w.release(r, w.retryAt(now.Wall, r.deliveries))
 				case Reject:
@@ -141,7 +141,7 @@ func (w *Window) settle(r run, outcome status) run {
 	r.status, r.value = finished, 0
 	if outcome != finished && w.Policy.DeadLetters {
 		r.status = outcome
-		w.dead = append(w.dead, Dead{r.Range, r.deliveries, outcome == rejected})
+		w.dead.add(r)
 	}
 	return r
 }

@@ -14,7 +14,9 @@ type LeaseID int64
 type lease struct {
 	id       LeaseID
 	member   string
+	since    int64   // monotonic
 	deadline int64   // monotonic
+	until    int64   // the deadline as a wall time
 	ranges   []Range // as acquired; some may have been acknowledged since
 	held     int     // offsets that it still locks
 }
@@ -25,9 +27,9 @@ type leases struct {
 	last LeaseID
 }
 
-func (ls *leases) add(member string, deadline int64) *lease {
+func (ls *leases) add(member string, now coord.Now, duration int64) *lease {
 	ls.last++
-	l := &lease{id: ls.last, member: member, deadline: deadline}
+	l := &lease{id: ls.last, member: member, since: now.Steady, deadline: now.Steady + duration, until: min(now.Wall+duration+1, maxValue)}
 	ls.all = append(ls.all, l)
 	return l
 }
@@ -43,7 +45,10 @@ func (ls *leases) prune() {
 	ls.all = slices.DeleteFunc(ls.all, func(l *lease) bool { return l.held == 0 })
 }
 
-func (l *lease) lock(r run) run {
+func (w *Window) lock(l *lease, r run) run {
+	if w.Policy.HoldKeys {
+		w.unsaved.touch(r.Range)
+	}
 	r.status, r.value = acquired, int64(l.id)
 	l.ranges, l.held = append(l.ranges, r.Range), l.held+r.Len()
 	return r
@@ -55,43 +60,6 @@ func (w *Window) FreeLocks() int { return max(0, w.Policy.MaxLocks-w.runs.offset
 // NextDue returns the earliest wall time at which an admitted record can be acquired, or Never.
 func (w *Window) NextDue() int64 { return w.runs.earliestDue(w.scanned) }
 
-// Offer is records that can be acquired.
-type Offer struct {
-	Ranges []Range // ascending, not adjacent
-	Count  int
-	// Throttled means that no record may be added, because of records that failed repeatedly.
-	Throttled bool
-}
-
-// Offer selects at most limit deliverable records at or after an offset.
-//
-// One record that crashes its consumer also uses up the deliveries of the records fetched with it. As in Kafka,
-// records past half of the delivery limit are therefore offered in ever smaller sets, and alone on the last attempt.
-func (w *Window) Offer(wall int64, from kafkaproto.Offset, limit int) Offer {
-	var o Offer
-	suspect := max(2, (w.Policy.DeliveryLimit+1)/2)
-	asked := limit
-	for r := range w.runs.dueBy(Range{from, w.scanned - 1}, wall) {
-		if r.deliveries >= suspect {
-			o.Throttled, limit = true, min(limit, max(1, asked>>(r.deliveries-suspect+1)))
-			if r.deliveries >= w.Policy.DeliveryLimit-1 {
-				limit = min(limit, 1)
-			}
-		}
-		if o.Count >= limit {
-			break
-		}
-		r.Last = r.First + kafkaproto.Offset(min(r.Len(), limit-o.Count)-1)
-		o.Count += r.Len()
-		if n := len(o.Ranges); n > 0 && o.Ranges[n-1].Last+1 == r.First {
-			o.Ranges[n-1].Last = r.Last
-		} else {
-			o.Ranges = append(o.Ranges, r.Range)
-		}
-	}
-	return o
-}
-
 // Acquired is records that were locked for a member.
 type Acquired struct {
 	Range
@@ -101,7 +69,7 @@ type Acquired struct {
 // Acquire locks the deliverable records within the ascending ranges for a member.
 func (w *Window) Acquire(now coord.Now, member string, ranges []Range) (LeaseID, []Acquired) {
 	var out []Acquired
-	l := w.leases.add(member, now.Steady+w.Policy.LockDuration)
+	l := w.leases.add(member, now, w.Policy.LockDuration)
 	for _, within := range ranges {
 		w.runs.update(within.clip(Range{0, w.scanned - 1}), func(r run) run {
 			if r.status != available || r.value > now.Wall {
@@ -116,7 +84,7 @@ func (w *Window) Acquire(now coord.Now, member string, ranges []Range) (LeaseID,
 			} else {
 				out = append(out, Acquired{r.Range, r.deliveries})
 			}
-			return l.lock(r)
+			return w.lock(l, r)
 		})
 	}
 	w.leases.prune()
@@ -131,9 +99,22 @@ func (w *Window) Held(id LeaseID) int {
 	return 0
 }
 
+// HeldSince returns the monotonic time of the latest acquisition that a member still holds.
+func (w *Window) HeldSince(member string) (since int64, holds bool) {
+	for _, l := range slices.Backward(w.leases.all) {
+		if l.member == member {
+			return l.since, true
+		}
+	}
+	return 0, false
+}
+
 // Cancel undoes an acquisition whose records were not sent. It does not count as a delivery.
 func (w *Window) Cancel(id LeaseID) {
 	w.endLeases(func(l *lease) bool { return l.id == id }, func(r run) run {
+		if w.Policy.HoldKeys {
+			w.unsaved.touch(r.Range)
+		}
 		return run{Range: r.Range, deliveries: r.deliveries - 1}
 	})
 }
@@ -145,6 +126,9 @@ func (w *Window) ReleaseMember(member string) {
 
 // Expire releases the records whose locks have timed out.
 func (w *Window) Expire(now coord.Now) {
+	if w.holds.last <= now.Wall {
+		w.holds = inheritedHolds{}
+	}
 	w.endLeases(func(l *lease) bool { return l.deadline <= now.Steady }, func(r run) run {
 		return w.release(r, w.retryAt(now.Wall, r.deliveries))
 	})

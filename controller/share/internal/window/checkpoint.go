@@ -84,15 +84,22 @@ func (w *Window) spill() {
 }
 
 // durable returns the state in which the next leader finds a run.
-func (r run) durable() run {
-	if r.status == acquired {
-		return run{Range: r.Range, deliveries: r.deliveries - 1}
-	}
-	if r.status == blocked {
-		r.status = available
-	}
-	if r.deliveries == 0 {
-		r.value = 0
+func (w *Window) durable(r run) run {
+	switch r.status {
+	case acquired:
+		stored := run{Range: r.Range, deliveries: r.deliveries - 1}
+		if w.Policy.HoldKeys {
+			stored.value = w.leases.find(LeaseID(r.value)).until
+		}
+		return stored
+	case rejected, exhausted:
+		if !w.Policy.StoreCauses {
+			r.value = 0
+		}
+	default:
+		if r.status = available; r.deliveries == 0 && !w.holds.covers(r) {
+			r.value = 0
+		}
 	}
 	return r
 }
@@ -100,7 +107,7 @@ func (r run) durable() run {
 func (w *Window) encode(within Range) []byte {
 	merged := w.runs.scratch[:0]
 	for r := range w.runs.all(within) {
-		merged = appendRun(merged, r.durable())
+		merged = appendRun(merged, w.durable(r))
 	}
 	w.runs.scratch = merged
 	var out []byte
@@ -141,7 +148,9 @@ func (w *Window) decode(data []byte, within Range) error {
 		}
 		w.runs.push(r)
 		if r.status != available {
-			w.dead = append(w.dead, Dead{r.Range, r.deliveries, r.status == rejected})
+			w.dead.add(r)
+		} else if r.deliveries == 0 && r.value > 0 {
+			w.holds.add(r.value)
 		}
 	}
 	return nil

@@ -17,6 +17,8 @@
 //	W3  Under key order a record stays blocked until the outcome of its predecessor is durable.
 //	W4  A rejected acknowledgement changes nothing.
 //	W5  Storing any prefix of a checkpoint's pages, without its head, loses no unfinished offset.
+//	W6  With Policy.HoldKeys, a keyed record that is locked in a checkpoint is not acquired from the restored window
+//	    before that lock ends.
 //
 // Goroutines: none. A Window is not safe for concurrent use.
 package window

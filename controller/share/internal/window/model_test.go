@@ -79,6 +79,27 @@ func (m *model) scan() {
 	m.w.SkipTo(offset(m.scanned))
 }
 
+// relink serves the hot keys, a few offsets at a time.
+func (m *model) relink() {
+	for from, starved := m.w.Starved(); starved; from, starved = m.w.Starved() {
+		covered := Range{max(0, from-offset(m.random.IntN(20))), min(from+offset(m.random.IntN(400)), offset(m.scanned-1))}
+		var records []Keyed
+		for off := covered.First; off <= covered.Last; off++ {
+			records = append(records, Keyed{off, m.records[off].key})
+		}
+		m.w.Relink(covered, records)
+	}
+}
+
+// durable returns the outcome that a checkpoint stores. Only a record without a key or failures is freed early.
+func (m *model) durable(r *modelRecord) outcome {
+	stored := r.outcome
+	if m.policy.HoldKeys && r.owner != "" && (r.key != NoKey || r.failures > 0) {
+		stored.retryAt = r.deadline + 1
+	}
+	return stored
+}
+
 func (m *model) deliverable() (all []offset) {
 	busy := make([]bool, m.keys+1)
 	for i, r := range m.records[:m.scanned] {
@@ -212,7 +233,7 @@ func (m *model) checkpoint() {
 		m.w.Stored(c)
 	}
 	for i := range m.records {
-		m.records[i].stored = m.records[i].outcome
+		m.records[i].stored = m.durable(&m.records[i])
 	}
 }
 
@@ -225,7 +246,7 @@ func (m *model) failover() {
 	for i := range m.records {
 		r := &m.records[i]
 		if offset(i) < m.head.Paged && slices.ContainsFunc(pages, func(p state.Page) bool { return p.Base == pageOf(offset(i)) }) {
-			r.stored = r.outcome
+			r.stored = m.durable(r)
 		}
 		r.outcome, r.owner = r.stored, ""
 	}
@@ -268,10 +289,11 @@ func TestWindowMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := &model{
 			T: t, random: rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0)), now: 1000, coordinator: state.NewMachine(),
-			keys: rapid.SampledFrom([]int{0, 3, 300}).Draw(t, "keys"),
+			keys: rapid.SampledFrom([]int{0, 1, 3, 300}).Draw(t, "keys"),
 			policy: Policy{
 				LockDuration: 80, MaxBackoff: 50, Backoff: rapid.SampledFrom([]int64{0, 20}).Draw(t, "backoff"),
 				DeliveryLimit: rapid.Int16Range(2, 5).Draw(t, "limit"), DeadLetters: rapid.Bool().Draw(t, "dead letters"),
+				HoldKeys: rapid.Bool().Draw(t, "hold keys"),
 			},
 		}
 		m.open()
@@ -281,6 +303,7 @@ func TestWindowMatchesModel(t *testing.T) {
 		}
 		for range 100 {
 			steps[m.random.IntN(len(steps))]()
+			m.relink()
 			m.check()
 		}
 	})

@@ -39,7 +39,8 @@ type run struct {
 	Range
 	status     status
 	deliveries int16
-	// value is the LeaseID of an acquired run, and otherwise the wall time before which it must not be delivered.
+	// value is the LeaseID of an acquired run, the Cause of an exhausted one, and otherwise the wall time before which
+	// it must not be delivered.
 	value int64
 }
 

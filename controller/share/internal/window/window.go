@@ -11,6 +11,10 @@ type Policy struct {
 	MaxLocks            int
 	Backoff, MaxBackoff int64
 	DeadLetters         bool
+	// HoldKeys makes checkpoints store the end of each lock, so that the next leader waits for it (W6).
+	HoldKeys bool
+	// StoreCauses lets checkpoints store the causes Expired and Malformed, which need feature level 6.
+	StoreCauses bool
 }
 
 // Window is the delivery state of one share partition. Create it with Restore.
@@ -22,7 +26,8 @@ type Window struct {
 	scanned kafkaproto.Offset // offsets from here on were not admitted since Restore
 	leases  leases
 	keys    keyQueues
-	dead    []Dead
+	holds   inheritedHolds
+	dead    deadList
 	unsaved unsaved
 
 	redelivered int64
@@ -60,6 +65,9 @@ func (w *Window) admit(records Range, due int64, key Key) {
 	w.SkipTo(records.First)
 	prepare := func(r run) run {
 		if r.status == available {
+			if key == NoKey && w.holds.covers(r) {
+				r.value = 0
+			}
 			r.value = max(r.value, min(due, maxValue))
 			if key != NoKey && w.keys.push(key, r.First) {
 				r.status = blocked
@@ -104,49 +112,23 @@ func (w *Window) Discard(gone Range) {
 	})
 }
 
-// Trim discards everything below the log start offset.
-func (w *Window) Trim(logStart kafkaproto.Offset) {
-	if w.Start() < logStart {
-		w.Discard(Range{0, logStart - 1})
-		w.SkipTo(logStart)
+// Trim discards everything below the log start offset, and returns the number of unfinished offsets among them.
+func (w *Window) Trim(logStart kafkaproto.Offset) int64 {
+	if w.Start() >= logStart {
+		return 0
 	}
-}
-
-// Dead is records that await their dead letters.
-type Dead struct {
-	Range
-	Deliveries int16
-	Rejected   bool // by a consumer; otherwise they reached the delivery limit
-}
-
-// Dead returns the first records that await their dead letters, at most limit of them.
-func (w *Window) Dead(limit int) []Dead {
-	var out []Dead
-	for _, d := range w.dead {
-		if limit == 0 {
-			break
-		}
-		d.Last = min(d.Last, d.First+kafkaproto.Offset(limit-1))
-		out, limit = append(out, d), limit-d.Len()
-	}
-	return out
-}
-
-// Archive finishes the first n records that Dead returned.
-func (w *Window) Archive(n int) {
-	for _, d := range w.Dead(n) {
-		w.runs.update(d.Range, func(r run) run { return run{Range: r.Range, status: finished} })
-		w.unsaved.touch(d.Range)
-		if w.dead[0].First = d.Last + 1; w.dead[0].Len() == 0 {
-			w.dead = w.dead[1:]
-		}
-	}
+	before := w.Stats()
+	w.Discard(Range{0, logStart - 1})
+	w.SkipTo(logStart)
+	return int64(before.Unfinished-w.Stats().Unfinished) + int64(w.end-before.End)
 }
 
 // Stats describes a window.
 type Stats struct {
 	End                                 kafkaproto.Offset
 	Unfinished, Acquired, Blocked, Dead int // offsets below End
+	Linked                              int // blocked records that are tracked one by one
+	Parked                              int // dead records that Park has set aside
 	Redelivered                         int64
 	Bytes                               int // estimated memory
 }
@@ -159,6 +141,7 @@ func (w *Window) Stats() Stats {
 	return Stats{
 		End: w.end, Unfinished: n[available] + n[blocked] + n[acquired] + dead,
 		Acquired: n[acquired], Blocked: n[blocked], Dead: dead, Redelivered: w.redelivered,
-		Bytes: w.runs.size*runBytes + len(w.keys.links)*keyBytes + len(w.dead)*deadBytes,
+		Linked: len(w.keys.links) - len(w.keys.queues), Parked: len(w.dead.parked),
+		Bytes: w.runs.size*runBytes + (len(w.keys.links)+len(w.keys.hot))*keyBytes + (len(w.dead.queue)+len(w.dead.parked))*deadBytes,
 	}
 }

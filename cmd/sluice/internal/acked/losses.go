@@ -1,0 +1,67 @@
+package acked
+
+import (
+	"maps"
+	"sync"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/replica/engine"
+)
+
+// startMark is the log start that acked retention accounts for, during one leader epoch. A higher one means that a
+// time or size limit, or DeleteRecords, removed records that some listed group had not finished in the last round.
+type startMark struct {
+	epoch kafkaproto.LeaderEpoch
+	start kafkaproto.Offset
+}
+
+// losses counts such offsets by topic.
+type losses struct {
+	mu      sync.Mutex
+	byTopic map[string]int64
+}
+
+// Lost returns, for each topic with acked retention, the offsets that were removed before all listed groups had
+// finished them, while this broker led their partitions.
+func (r *Retention) Lost() map[string]int64 {
+	r.lost.mu.Lock()
+	defer r.lost.mu.Unlock()
+	return maps.Clone(r.lost.byTopic)
+}
+
+// mark returns the new mark of a led partition, and the offsets that it lost since the last one.
+func (r *Retention) mark(p *engine.Partition) (startMark, int64) {
+	now := startMark{p.LeaderEpoch(), p.LogStart()}
+	switch last, seen := r.marks[p.ID()]; {
+	case !seen || last.epoch != now.epoch:
+		return now, 0
+	case now.start <= last.start:
+		return last, 0
+	default:
+		r.o.Logger.Warn("retention.ms, retention.bytes or DeleteRecords removed records that a listed group had not finished",
+			"partition", p.TP().String(), "from", int64(last.start), "to", int64(now.start-1))
+		return now, int64(now.start - last.start)
+	}
+}
+
+// countLosses updates the marks and the counters. The log start of a mirrored topic follows its source.
+func (r *Retention) countLosses() {
+	img, totals := r.o.Image(), r.Lost()
+	marks, byTopic := make(map[kafkaproto.PartitionID]startMark, len(r.marks)), make(map[string]int64, len(totals))
+	for t := range img.Topics() {
+		if len(r.groupsOf(t)) == 0 || img.Mirrored(t.Name) != nil {
+			continue
+		}
+		byTopic[t.Name] = totals[t.Name]
+		for n := range t.Partitions {
+			if p := r.o.Engine.ByID(kafkaproto.PartitionID{Topic: t.ID, Partition: int32(n)}); p != nil && leads(p) {
+				mark, lost := r.mark(p)
+				marks[p.ID()], byTopic[t.Name] = mark, byTopic[t.Name]+lost
+			}
+		}
+	}
+	r.marks = marks
+	r.lost.mu.Lock()
+	defer r.lost.mu.Unlock()
+	r.lost.byTopic = byTopic
+}
