@@ -72,7 +72,7 @@ func (b *Broker) step() bool {
 // lostAfter is when a broker gives up a connection that brings no answer.
 const lostAfter = 2 * time.Second
 
-// ask carries a request to another broker, and the response back.
+// ask carries a request to another broker, and the response back. Like Member.CallPeer, it passes a failed link.
 func (b *Broker) ask(to kafkaproto.NodeID, method uint16, body []byte, answered func([]byte, error)) {
 	boot, told := b.boot, false
 	var late clock.Timer
@@ -85,12 +85,20 @@ func (b *Broker) ask(to kafkaproto.NodeID, method uint16, body []byte, answered 
 			late.Stop()
 		}
 	}
-	err := b.net.Carry(to, func() {
+	via, relayed := b.member.Relay(to)
+	relayed = relayed && method != quorum.MethodCommand
+	carry := func(from *Broker, to kafkaproto.NodeID, do func()) error {
+		if !relayed {
+			return from.net.Carry(to, do)
+		}
+		return from.net.Carry(via, func() { _ = b.w.broker(via).net.Carry(to, do) }) // a lost request times out
+	}
+	err := carry(b, to, func() {
 		other := b.w.broker(to)
 		theirs := other.boot
 		other.serve(method, body, func(out []byte, err error) {
 			if other.running(theirs) {
-				_ = other.net.Carry(b.node, func() { tell(out, err) }) // else the connection is given up
+				_ = carry(other, b.node, func() { tell(out, err) }) // else the connection is given up
 			}
 		})
 	})
