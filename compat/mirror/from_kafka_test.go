@@ -63,18 +63,22 @@ func (s *side) transact(c *kgo.Client, n int) {
 	}
 }
 
-func TestFromKafka(t *testing.T) {
+// startKafka starts one broker of Apache Kafka, and returns its directory too.
+func startKafka(t *testing.T, settings ...string) (kafka *side, dir string) {
 	free := ports.Free(t, 2)
 	for free[1] != free[0]+1 { // Kafka's controller takes the next port
 		free = ports.Free(t, 2)
 	}
 	dir, port := t.TempDir(), strconv.Itoa(free[0])
-	s, kafka := startSite(t, 3, "default.replication.factor=3", "log.cleaner.backoff.ms=3600000"), siteAt(t, "127.0.0.1:"+port)
-	defer func() { s.Must(kafkaCommand(t, "stop", dir, "-9").Run()) }()
-	s.Must(kafkaCommand(t, append([]string{
-		"start", dir, port, "log.cleaner.backoff.ms=200", "log.cleaner.dedupe.buffer.size=4000000", "log.initial.task.delay.ms=0",
-		"log.flush.start.offset.checkpoint.interval.ms=200", // or kill -9 undoes DeleteRecords
-	}, fewShards...)...).Run())
+	t.Cleanup(func() { site.Must(t, kafkaCommand(t, "stop", dir, "-9").Run()) })
+	site.Must(t, kafkaCommand(t, slices.Concat([]string{"start", dir, port}, settings, fewShards)...).Run())
+	return siteAt(t, "127.0.0.1:"+port), dir
+}
+
+func TestFromKafka(t *testing.T) {
+	s := startSite(t, 3, "default.replication.factor=3", "log.cleaner.backoff.ms=3600000")
+	kafka, dir := startKafka(t, "log.cleaner.backoff.ms=200", "log.cleaner.dedupe.buffer.size=4000000", "log.initial.task.delay.ms=0",
+		"log.flush.start.offset.checkpoint.interval.ms=200") // or kill -9 undoes DeleteRecords
 	for _, topic := range []string{"words", "totals", "trimmed"} {
 		kafka.Sluice("topic create -p 2 " + topic)
 	}

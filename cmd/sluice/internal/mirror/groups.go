@@ -224,11 +224,21 @@ func (c *groupCopy) copyGroup(ctx context.Context, g *sourceGroup, found *notes)
 		found.repeatf("", g.id, "it still has members on the source; what they finish after the last copy is delivered again")
 	}
 	for tp := range remote {
-		if err := cmp.Or(c.r.require(c.m, acl.Read, acl.Group(g.id)), c.r.require(c.m, acl.Read, acl.Topic(tp.Topic))); err != nil {
+		if err := c.authorizePosition(g, tp.Topic); err != nil {
 			return err
 		}
 	}
 	return c.copyPositions(ctx, p, g.id, remote, found)
+}
+
+// authorizePosition checks that the owner may set a group's position. A share group can skip records that way, which
+// acked retention deletes after the promotion.
+func (c *groupCopy) authorizePosition(g *sourceGroup, topic string) error {
+	err := cmp.Or(c.r.require(c.m, acl.Read, acl.Group(g.id)), c.r.require(c.m, acl.Read, acl.Topic(topic)))
+	if t := c.r.image.Load().Topic(topic); t != nil && g.kind == shareType && slices.Contains(t.Settings(c.r.o.Config).AckedGroups, g.id) {
+		err = cmp.Or(err, c.r.require(c.m, acl.Delete, acl.Topic(topic)))
+	}
+	return err
 }
 
 // copyPositions writes the positions of a group that differ from the source's.
