@@ -61,3 +61,26 @@ func TestInFlightRecords(t *testing.T) {
 	site.Must(t, worker.FlushAcks(ctx))
 	admin.await(page, "In flight 1 ", "payroll 0 0 2 </pre>").lacks("offset=7")
 }
+
+func TestStuckQueue(t *testing.T) {
+	t.Parallel()
+	brokers, connect := startSecured(t, 1)
+	admin := newVisitor(t, "http://"+brokers[0].HTTP())
+	admin.logIn("admin", "secret")
+	admin.post("/topics-new", "name=jobs", "partitions=1").want(200)
+	for name, value := range map[string]string{"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": "dlq.typo"} {
+		admin.post("/groups/settings/edit?name=workers&setting="+name, "value="+value).submit().want(200, "Changed")
+	}
+	admin.post("/topics/jobs/produce", "value=resize").want(200)
+	ctx, cancel := context.WithTimeout(t.Context(), site.Patience)
+	defer cancel()
+	worker := connect(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(200*time.Millisecond))
+	worker.PollRecords(ctx, 1).EachRecord(func(job *kgo.Record) { job.Ack(kgo.AckReject) })
+	site.Must(t, worker.FlushAcks(ctx))
+	for _, page := range []string{"/", "/groups/detail?name=workers", "/queues/detail?name=workers"} {
+		admin.await(page, "cannot write the dead letters of jobs/0", `topic "dlq.typo" does not exist`)
+	}
+	admin.await("/queues", "Stuck")
+	admin.post("/topics-new", "name=dlq.typo", "settings=errors.deadletterqueue.group.enable=true").want(200)
+	admin.await("/queues/detail?name=workers", "Pending dead letters 1", "jobs/0@0").lacks("cannot write")
+}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
@@ -71,6 +72,21 @@ func TestQueueCommands(t *testing.T) {
 		o.awaitStart("stuck", 1)
 		o.awaitOutput("cluster health", "healthy:")
 		o.fails("queue delete stuck --yes", 4, "1 pending dead letter")
+	})
+	o.step("saturated", func(o operator) {
+		var jobs []string
+		for _, key := range jobNames(0, 110_000) {
+			jobs = append(jobs, key+":first", key+":second")
+		}
+		o.Sluice("queue create later --key-order --delay-header at")
+		o.Sluice("produce later -K: -H at=2200-01-01T00:00:00Z", jobs...)
+		worker := o.Connect(kgo.ShareGroup("later"), kgo.ConsumeTopics("later"))
+		for _, command := range []string{"cluster health", "group describe later", "queue describe later"} {
+			o.awaitOutput(command, `group "later" is saturated in later/0`)
+		}
+		o.fails("queue delete later --force --yes", 4, "1 active member")
+		worker.Close()
+		o.awaitOutput("queue delete later --force --yes", "deleted queue later")
 	})
 	o.step("too scattered", func(o operator) {
 		random, jobs := rand.New(rand.NewPCG(1, 2)), jobNames(0, 6000)
