@@ -68,13 +68,10 @@ func (p *partition) stuck() (all []Stuck) {
 	} else if n := p.window.Stats().Parked; n > 0 {
 		add(DeadLettersFail, p.letters.parkedUnder.problem(n))
 	}
-	if p.window.NextScan() >= p.limit() {
-		return all
-	}
 	if p.saturated() {
 		add(Saturated, "")
 	}
-	if p.stall.scanErr != nil && now < p.stall.scanUntil+scanRetryMs { // the next fetch renews the error
+	if p.stall.scanErr != nil && now < p.stall.scanUntil+scanRetryMs && p.window.NextScan() < p.limit() { // the next fetch renews the error
 		add(Unreadable, p.stall.scanErr.Error())
 	}
 	return all
