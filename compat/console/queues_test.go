@@ -64,9 +64,10 @@ func TestInFlightRecords(t *testing.T) {
 
 func TestStuckQueue(t *testing.T) {
 	t.Parallel()
-	brokers, connect := startSecured(t, 1)
+	brokers, connect := startSecured(t, 3)
 	admin := newVisitor(t, "http://"+brokers[0].HTTP())
 	admin.logIn("admin", "secret")
+	admin.await("/", "Healthy.", "3 of 3")
 	admin.post("/topics-new", "name=jobs", "partitions=1").want(200)
 	for name, value := range map[string]string{"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": "dlq.typo"} {
 		admin.post("/groups/settings/edit?name=workers&setting="+name, "value="+value).submit().want(200, "Changed")

@@ -62,7 +62,7 @@ func (s letterState) of(l redrive.Letter) (b badge, pending bool) {
 }
 
 func letterTable(title string) *table {
-	return newTable(title, "Offset and time (UTC)", "Key", "Value", "Origin", "")
+	return newTable(title, "Offset and time (UTC)", "Key", "Value", "Origin and group", "")
 }
 
 // addLetter links to the dialogs if the dead letter is pending.
@@ -77,7 +77,7 @@ func addLetter(r *request, t *table, s letterState, l redrive.Letter, state badg
 		only := []string{"name", r.get("name"), "partition", partition, "offsets", offset}
 		actions = r.changes(to("Redrive", address("/queues/redrive", only...)), to("Discard", address("/queues/discard", only...)).as(danger))
 	}
-	about := fmt.Sprintf("Group %.100s, delivery %.10s. %.200s", l.Group, l.Deliveries, l.Reason)
+	about := fmt.Sprintf("%.100s, delivery %.10s. %.200s", l.Group, l.Deliveries, l.Reason)
 	t.add(position, code(r.payload(l.Key, "keys", inList).Preview), code(r.payload(l.Value, "values", inList).Preview),
 		long(shorten(l.Origin, previewBytes)).noting(about), actionCell(actions))
 }
