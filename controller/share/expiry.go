@@ -54,8 +54,8 @@ func (p *partition) countExpired(n int64) {
 		return
 	}
 	if now := p.s.now().Steady; now >= e.warnAt {
-		p.warn("retention.ms, retention.bytes or DeleteRecords removes records that the share group has not finished; "+
-			"raise the limit or use acked retention", "count", e.unreported)
+		p.warn("retention or DeleteRecords removes records that the share group has not finished; "+
+			"raise the topic's limits, or list the group in retention.acked.groups", "count", e.unreported)
 		e.unreported, e.warnAt = 0, now+expiryWarningMs
 	}
 }

@@ -1,0 +1,33 @@
+package queues
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func TestDelayedRecordGetsALetterAtTheRetentionLimit(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, 3, "sluice.balancer.enable=false")
+	o.Sluice("topic create jobs -p 1 -c retention.policy=acked -c retention.acked.groups=workers,absent")
+	o.Sluice("topic create dlq.jobs -p 1 -c errors.deadletterqueue.group.enable=true")
+	o.Sluice("config set group workers share.delay.header=at errors.deadletterqueue.topic.name=dlq.jobs " +
+		"errors.deadletterqueue.copy.record.enable=true")
+	o.Healthy()
+	o.Sluice("produce jobs", "now")
+	o.prints("consume jobs --share -g workers -n 1", "now")
+
+	o.Sluice("produce jobs -H at=2099-01-01T09:00Z", "reminder")
+	o.Sluice("topic alter jobs -c retention.ms=1")
+	o.awaitStart("jobs", 2)
+	if letter := nextRecords(o.Site, o.Connect(kgo.ConsumeTopics("dlq.jobs")))[0]; string(letter.Value) != "reminder" {
+		t.Errorf("the dead letter holds %q", letter.Value)
+	}
+	for _, series := range []string{
+		`sluice_share_expired_records_total{group="workers",partition="0",topic="jobs"} 1`,
+		`sluice_acked_retention_unfinished_deleted_total{topic="jobs"} 2`,
+	} {
+		o.Poll(series, func() bool { return strings.Contains(o.GetAll("/metrics"), series+"\n") })
+	}
+}
