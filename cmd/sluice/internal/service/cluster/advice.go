@@ -129,7 +129,13 @@ func (v *View) needsRecovery(p *Partition) bool {
 	if p.state.Failover {
 		return len(without(p.state.Eligible, corrupt)) == 0
 	}
-	return len(without(p.Target(), slices.Concat(corrupt, p.state.Lost))) < v.quorum(p)
+	// A replica that is still copying is a learner. One that is being rebuilt leaves the lost replica's seat in the quorum.
+	voters := without(p.Replicas, without(p.adding, p.state.CaughtUp))
+	intact := without(voters, slices.Concat(corrupt, p.state.Lost, without(p.state.Rebuilding, p.state.CaughtUp)))
+	if !v.Sluice || p.recovering() {
+		return len(intact) == 0
+	}
+	return 2*len(intact) <= len(voters)
 }
 
 // warnings lists what a single broker failure would stop. A single-node broker gets none, because that is obvious there.

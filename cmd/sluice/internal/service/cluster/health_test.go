@@ -47,6 +47,10 @@ func TestHealth(t *testing.T) {
 			v.Broker(1).offline, v.Broker(3).State = map[Name]bool{name: true}, Fenced
 			p.InSync, p.state.Lost = nil, []int32{3}
 		}},
+		{"a second disk is lost during a rebuild", "replica_unusable leaderless", "sluice recover", "wait", func(v *View, p *Partition) {
+			v.Broker(2).offline = map[Name]bool{name: true}
+			p.InSync, p.state.Lost, p.state.Rebuilding = nil, []int32{2}, []int32{3}
+		}},
 		{"the recovered copy is not started", "broker_fenced replica_unusable replica_unusable leaderless", "broker 1 may have the only intact copy",
 			"lose data", func(v *View, p *Partition) {
 				offline(v, false)
