@@ -240,7 +240,8 @@ func TestRecoveryOfRemovedDirectories(t *testing.T) {
 	s.Stop(1, 2, 3)
 	removeAll()
 	restore()
-	s.recover("t-0 2 0-99 100-109", s.Path(1), s.Path(2), s.Path(3))
+	s.recover("--rewind t-0 brings them back", s.Path(1), s.Path(2), s.Path(3), "--dry-run")
+	s.recover("t-0 2 0-99 100-109", s.Path(1), s.Path(2), s.Path(3), "--rewind", "t-0")
 	s.Start(1, 2, 3)
 	s.servedBy(1, 0, 100)
 }

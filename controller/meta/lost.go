@@ -107,6 +107,10 @@ func (e *execution) completeRecovery(c CompleteRecovery) (Result, error) {
 		s, chosen := survivors[id]
 		own, here := p.ReplicaOn(c.Broker)
 		switch {
+		case chosen && !here && s.Replica == p.NextReplica && e.image.FeatureLevel() >= feature.Level6:
+			// The survivor is outside the assignment. It leaves once the assigned brokers have caught up.
+			own = Replica{ID: s.Replica, Node: c.Broker, State: ReplicaRemoving}
+			p.Replicas, p.NextReplica = append(p.Replicas, own), p.NextReplica+1
 		case !chosen || !here:
 			return p
 		case own.ID != s.Replica || slices.ContainsFunc(p.Replicas, s.overlooked):

@@ -56,6 +56,21 @@ func TestReplaceBroker(t *testing.T) {
 	m.hasReplicas(t, one, two, Replica{ID: 4, Node: 3, State: ReplicaHealing})
 }
 
+func TestRecoveryFromOutsideTheAssignment(t *testing.T) {
+	m := lossMachine(t, feature.Level6)
+	m.do(t, CreateTopics{Topics: []NewTopic{{Name: "u", Partitions: -1, Replication: -1, Assignment: assign(ids{1, 2})}}})
+	c := CompleteRecovery{Broker: 3, Survivors: []Survivor{{TopicID: m.image.Topic("u").ID.String(), Replica: 3, NextReplica: 4}}}
+	for _, first := range []uint64{4, 6} { // the command may be repeated
+		m.do(t, c)
+		want := []Replica{{ID: first, Node: 1, State: ReplicaHealing}, {ID: first + 1, Node: 2, State: ReplicaHealing},
+			{ID: 3, Node: 3, State: ReplicaRemoving}}
+		if got := m.image.Topic("u").Partitions[0].Replicas; !slices.Equal(got, want) {
+			t.Fatalf("replicas are %+v, want %+v", got, want)
+		}
+	}
+	checkReplay(t, m)
+}
+
 func TestCompleteRecovery(t *testing.T) {
 	m := lossMachine(t, feature.Level5)
 	topic, lost := m.image.Topic("t").ID, m.image.Node(3).Directory

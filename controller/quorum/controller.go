@@ -51,6 +51,8 @@ type Controller struct {
 	rep      *replicated // on one broker of several
 	logger   *slog.Logger
 	identity Identity
+	// minProducerID is set if the metadata of a single node may have lost an allocation unnoticed.
+	minProducerID kafkaproto.ProducerID
 
 	image  atomic.Pointer[meta.Image] // what Image gives
 	stored atomic.Pointer[map[kafkaproto.NodeID]int64]
@@ -119,6 +121,9 @@ func open(o Options, l metadataLog, lead func() error) (*Controller, error) {
 	}
 	if c.identity, err = settleIdentity(o, wantedBy(o.Config.Static()), img); err != nil {
 		return nil, err
+	}
+	if o.Store != nil && o.Store.JournalLost() {
+		c.minProducerID = img.UnusedProducerID(clock.Millis(o.Clock.Now()))
 	}
 	if err := lead(); err != nil {
 		return nil, err

@@ -53,14 +53,18 @@ func ReadImage(fsys vfs.FS, dir string) (*meta.Image, error) {
 // NewDraft starts from an image. If the broker is not registered yet, the draft bootstraps the cluster.
 func NewDraft(img *meta.Image, id Identity, static *config.Static, nowMs int64) (*Draft, error) {
 	d := &Draft{Image: img, static: static, id: id, base: img.Version(), changes: batch.NewBuilder(batch.BuilderOptions{}), nowMs: nowMs}
-	if img.Node(id.NodeID) != nil {
-		return d, nil
+	return d, d.bootstrap(feature.Newest())
+}
+
+func (d *Draft) bootstrap(level feature.Level) error {
+	if d.Image.Node(d.id.NodeID) != nil {
+		return nil
 	}
-	_, err := d.Execute(meta.InitCluster{ClusterID: id.ClusterID}, meta.Env{BootstrapLevel: feature.Newest()})
+	_, err := d.Execute(meta.InitCluster{ClusterID: d.id.ClusterID}, meta.Env{BootstrapLevel: level})
 	if err == nil {
-		_, err = d.Execute(withOwnFeatures(meta.RegisterBroker{ID: id.NodeID, Directory: id.Directory}), meta.Env{})
+		_, err = d.Execute(withOwnFeatures(meta.RegisterBroker{ID: d.id.NodeID, Directory: d.id.Directory}), meta.Env{})
 	}
-	return d, err
+	return err
 }
 
 // Execute adds the records of a command. It sets Static and Node of env.
@@ -70,18 +74,29 @@ func (d *Draft) Execute(cmd meta.Command, env meta.Env) (meta.Result, error) {
 	if err != nil || len(records) == 0 {
 		return result, err
 	}
+	if err := d.Add(records...); err != nil {
+		return nil, err
+	}
+	return result, nil
+}
+
+// Add adds records that were made for the draft's image.
+func (d *Draft) Add(records ...meta.Record) error {
 	next, err := d.Image.Apply(records...)
 	if err == nil {
 		err = addCommandRecords(d.changes, records, d.nowMs)
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if d.Image = next; d.changes.Size() > maxCommandBytes {
-		return nil, fmt.Errorf("the metadata exceeds %d bytes", maxCommandBytes)
+		return fmt.Errorf("the metadata exceeds %d bytes", maxCommandBytes)
 	}
-	return result, nil
+	return nil
 }
+
+// Batch returns the changes as one batch.
+func (d *Draft) Batch() (batch.Batch, error) { return d.changes.Build() }
 
 // Commit durably appends the changes as one batch and writes meta.properties. fsys and dir are those of the store.
 func (d *Draft) Commit(s *store.Store, fsys vfs.FS, dir string) error {

@@ -128,6 +128,7 @@ func (c *Controller) execute(
 ) (*meta.Image, meta.Result, error) {
 	env := meta.Env{
 		Static: c.o.Config.Static(), Node: c.identity.NodeID, Random: c.o.Random, BootstrapLevel: c.bootstrapLevel(),
+		MinProducerID: c.minProducerID,
 	}
 	if stored := c.stored.Load(); stored != nil {
 		env.Bytes = *stored

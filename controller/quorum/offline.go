@@ -6,9 +6,11 @@ import (
 	"path"
 	"slices"
 
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -46,6 +48,7 @@ func OpenStopped(fsys vfs.FS, dir string) (*Stopped, error) {
 func (d *Stopped) Retired() *StateLostError { return d.file.Retired }
 
 // Metadata returns the newest image that the directory can produce, including uncommitted records. The copy ends there.
+// The image also has tombstones for the deletions in readable records after a corruption.
 func (d *Stopped) Metadata(s *store.Store) (*meta.Image, salvage.Copy, error) {
 	id, tp := MetadataPartition()
 	img, snapshot, err := loadSnapshot(d.fs, path.Join(d.dir, tp.String()), func(string, error) {})
@@ -57,19 +60,22 @@ func (d *Stopped) Metadata(s *store.Store) (*meta.Image, salvage.Copy, error) {
 		term = snapshot.epoch
 	}
 	var stopped error
-	c, err := s.Inspect(id, func(b batch.Batch) {
-		if stopped != nil {
-			return
+	c, err := s.InspectFrom(id, kafkaproto.Offset(img.Version()), func(b batch.Batch) {
+		if stopped == nil {
+			var next *meta.Image
+			if next, stopped = applyBatches(img, b); stopped == nil {
+				img, term = next, max(term, b.LeaderEpoch())
+				return
+			}
 		}
-		var next *meta.Image
-		if next, stopped = applyBatches(img, b); stopped == nil {
-			img, term = next, max(term, b.LeaderEpoch())
+		if records, err := decodeBatch(b); err == nil {
+			img = img.WithTombstones(records...)
 		}
 	})
 	if err != nil || errors.Is(stopped, meta.ErrNewerRelease) {
 		return nil, c, errors.Join(err, stopped)
 	}
-	if end := kafkaproto.Offset(img.Version()); end != c.End {
+	if end := kafkaproto.Offset(img.Version()); end != c.End || c.Problem != "" {
 		if c.Problem == "" && !d.Member { // a member gets snapshots from its peers
 			c.Problem = fmt.Sprintf("the metadata log ends at offset %d, but its usable state is at offset %d", c.End, end)
 		}
@@ -77,6 +83,18 @@ func (d *Stopped) Metadata(s *store.Store) (*meta.Image, salvage.Copy, error) {
 	}
 	c.Start, c.KnownStart = 0, 0 // the image covers all earlier records
 	return img, c, nil
+}
+
+// Draft starts changes to an image that Metadata has returned, for salvage.Target.Append. If the image is empty, the draft
+// bootstraps the cluster at the given level.
+func (d *Stopped) Draft(img *meta.Image, c salvage.Copy, level feature.Level, nowMs int64) (*Draft, error) {
+	static, _, err := config.NewStatic()
+	if err != nil {
+		return nil, err
+	}
+	changes := batch.NewBuilder(batch.BuilderOptions{BaseOffset: c.End, LeaderEpoch: kafkaproto.LeaderEpoch(c.LastTerm)})
+	draft := &Draft{Image: img, static: static, id: d.Identity, base: img.Version(), changes: changes, nowMs: nowMs}
+	return draft, draft.bootstrap(level)
 }
 
 // Retire makes the broker rejoin as a new incarnation at its next start.

@@ -6,17 +6,53 @@ import "github.com/sluicelog/sluice/kafkaproto"
 // that they have seen, and the lost replicas may have held later elections.
 const TermGap = 10_000
 
+// Separates reports whether a recovery lies between an earlier and a later term of a partition.
+func Separates(earlier, later uint64) bool { return later >= earlier+TermGap/2 }
+
 // MinTerm returns the lowest term of a recovered partition at a partition epoch. Every recovery raises that epoch, so the
 // result exceeds the terms of earlier recoveries even if no copy of them is left. The cap leaves half of the 32-bit
 // leader epochs for later elections.
 func MinTerm(partitionEpoch int64) uint64 { return min(uint64(partitionEpoch)*TermGap, 1<<30) }
 
-// Copy describes what a data directory holds of a partition.
+// Range is the offsets from Start up to, but not including, End.
+type Range struct {
+	Start kafkaproto.Offset `json:"start_offset"`
+	End   kafkaproto.Offset `json:"end_offset"`
+}
+
+// Len returns the number of offsets.
+func (r Range) Len() int64 { return max(int64(r.End-r.Start), 0) }
+
+// Within returns the part of the range that lies between two offsets.
+func (r Range) Within(start, end kafkaproto.Offset) Range {
+	return Range{max(r.Start, start), min(r.End, end)}
+}
+
+// TermRange states that a term wrote a range of offsets. An empty range states only that the term had begun there.
+type TermRange struct {
+	Range
+	Term uint64 `json:"term"`
+}
+
+// Copy describes what a directory holds of a partition.
 type Copy struct {
+	// ID has no topic id if the directory's partition.metadata is unreadable.
+	ID kafkaproto.PartitionID `json:"id,omitzero"`
+	// Directory is a name in the data directory, and Topic is the topic in that name. Both are empty if the directory is missing.
+	Directory string `json:"directory,omitempty"`
+	Topic     string `json:"topic,omitempty"`
+	// Interrupted means that a recovery had begun to continue from this directory.
+	Interrupted bool `json:"interrupted,omitempty"`
+	// Runs are the ranges that can be read without a gap, in order. They include deleted records that are still on disk.
+	Runs []Range `json:"runs,omitempty"`
+	// Terms come from the readable batches, and JournalTerms from the journal. Both are in order.
+	Terms        []TermRange `json:"terms,omitempty"`
+	JournalTerms []TermRange `json:"journal_terms,omitempty"`
+
 	Replica uint64 `json:"replica,omitempty"`
 	// Problem is empty if the log is intact.
 	Problem string `json:"problem,omitempty"`
-	// Start and End bound the records before the first corruption.
+	// Start and End bound the longest run, without deleted records.
 	Start kafkaproto.Offset `json:"start"`
 	End   kafkaproto.Offset `json:"end"`
 	// KnownStart and KnownEnd bound the records that the log is known to have held.
@@ -38,6 +74,14 @@ type Target struct {
 	Replica uint64
 	// Term is the lowest term to continue in.
 	Term uint64
-	// End is the next offset. If it differs from Copy.End, the log continues empty.
+	// End is the next offset. If no run of the copy reaches it, the log continues empty.
 	End kafkaproto.Offset
+	// Source is the Copy.Directory to continue from, and Start is the lowest offset to keep of it. Without Source, the
+	// partition continues from its own directory and keeps its log start.
+	Source string
+	Start  kafkaproto.Offset
+	// Rest names the directory that receives the other records of the source. If it is empty, the store draws a name.
+	Rest string
+	// Append is a batch to add at End, in the same atomic step.
+	Append []byte
 }

@@ -2,10 +2,13 @@ package store
 
 import (
 	"path"
+	"slices"
 	"strings"
 	"sync"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/salvage"
+	"github.com/sluicelog/sluice/log/segment"
 )
 
 // What a damaged replica has is kept while another one is made in its place: should the other replicas be lost
@@ -18,6 +21,8 @@ const damagedSuffix = "-damaged"
 type aside struct {
 	sync.Mutex
 	dirs map[kafkaproto.PartitionID][]string
+	// blocked are the partitions whose leader has sent records while the disk was nearly full.
+	blocked []kafkaproto.PartitionID
 }
 
 func (a *aside) add(id kafkaproto.PartitionID, dir string) {
@@ -29,19 +34,11 @@ func (a *aside) add(id kafkaproto.PartitionID, dir string) {
 	a.dirs[id] = append(a.dirs[id], dir)
 }
 
-// take gives those of a partition, or of all, which are none any more.
-func (a *aside) take(id kafkaproto.PartitionID, all bool) []string {
+// take removes the directories of a partition from the list and returns them.
+func (a *aside) take(id kafkaproto.PartitionID) []string {
 	a.Lock()
 	defer a.Unlock()
-	var dirs []string
-	if all {
-		for _, some := range a.dirs {
-			dirs = append(dirs, some...)
-		}
-		a.dirs = nil
-		return dirs
-	}
-	dirs = a.dirs[id]
+	dirs := a.dirs[id]
 	delete(a.dirs, id)
 	return dirs
 }
@@ -67,23 +64,111 @@ func (s *Store) setAside(d deletion) bool {
 	return true
 }
 
-// ForgetDamaged removes what ReplaceLog has kept of a partition.
+// ForgetDamaged removes what ReplaceLog has kept of a partition, unless the partition's log is unusable too.
 func (s *Store) ForgetDamaged(id kafkaproto.PartitionID) {
-	for _, dir := range s.aside.take(id, false) {
-		s.janitor.removeDirLater(dir, 0)
+	s.mu.Lock()
+	l := s.mu.logs[id]
+	s.mu.Unlock()
+	if l != nil && l.Offline() == nil && !l.forgetful.Load() {
+		s.releaseAside(id)
 	}
 }
 
-// makeRoom removes all that was kept, when only the reserve is left on the disk.
-func (s *Store) makeRoom() {
-	if !s.space.low.Load() {
+// releaseAside removes the directories of a partition's earlier replicas. One with records that an unclean recovery has
+// given up is renamed instead, because no other replica has them.
+func (s *Store) releaseAside(id kafkaproto.PartitionID) {
+	dirs := s.aside.take(id)
+	if len(dirs) == 0 {
 		return
 	}
-	for _, dir := range s.aside.take(kafkaproto.PartitionID{}, true) {
-		s.log.Warn("removing a corrupt replica's data before the replica is rebuilt: the disk is nearly full; free some disk space",
-			"directory", dir)
-		s.janitor.removeDirLater(dir, 0)
+	s.mu.Lock()
+	l := s.mu.logs[id]
+	s.mu.Unlock()
+	term := s.RaftTerm(id)
+	for _, dir := range dirs {
+		if l == nil || term < salvage.TermGap { // no recovery has taken place
+			s.janitor.removeDirLater(dir, 0)
+			continue
+		}
+		s.janitor.post(func() {
+			unique, err := l.lacksRecordsOf(dir, term)
+			if err == nil && !unique {
+				s.janitor.removeDirLater(dir, 0)
+				return
+			}
+			kept := strings.TrimSuffix(dir, damagedSuffix) + lostSuffix
+			if err := s.fs.Rename(dir, kept); err != nil {
+				kept = dir // the next start tries again
+			}
+			s.warnKept(l.tp, kept)
+		})
 	}
+}
+
+func (s *Store) warnKept(tp kafkaproto.TopicPartition, dir string) {
+	s.log.Warn("kept a replica that may have the only copy of some records; delete the directory if you do not need it",
+		"partition", tp.String(), "directory", dir)
+}
+
+// lacksRecordsOf reports whether a directory predates a recovery of the log and has records that the log lacks. Two Raft
+// logs that agree on an entry agree on all earlier ones, so it reads only the last segment that has a readable batch.
+func (l *Log) lacksRecordsOf(dir string, term uint64) (bool, error) {
+	files, err := segment.List(l.store.fs, dir)
+	if err != nil {
+		return false, err
+	}
+	for _, base := range slices.Backward(files.Segments) {
+		scan := copyScan{must: unjournaled(l.store.fs, dir), bases: []kafkaproto.Offset{base}}
+		if err := scan.run(); err != nil {
+			return false, err
+		}
+		if len(scan.terms) == 0 {
+			continue
+		}
+		last := scan.terms[len(scan.terms)-1]
+		if !salvage.Separates(last.Term, term) {
+			return false, nil
+		}
+		first := max(files.Segments[0], storedStart(l.store.fs, dir, files))
+		return first < min(l.StartOffset(), last.End) || last.End > l.EndOffset() ||
+			last.End > l.StartOffset() && uint64(max(l.EpochOf(last.End-1), 0)) != last.Term, nil
+	}
+	return false, nil
+}
+
+// checkSpaceToReplicate is space.check for records from the leader.
+func (l *Log) checkSpaceToReplicate(n int) error {
+	s := l.store
+	if s.space.low.Load() {
+		s.aside.Lock()
+		if len(s.aside.dirs[l.id]) > 0 && !slices.Contains(s.aside.blocked, l.id) {
+			s.aside.blocked = append(s.aside.blocked, l.id)
+		}
+		s.aside.Unlock()
+	}
+	return s.space.check(l.config.Load().Internal, n)
+}
+
+// makeRoom removes the directories that keep their own replacement from being copied. Without a leader that sends
+// records, such a directory may be the last copy, and stays.
+func (s *Store) makeRoom() {
+	s.aside.Lock()
+	blocked := s.aside.blocked
+	s.aside.blocked = nil
+	s.aside.Unlock()
+	for _, id := range blocked {
+		s.log.Warn("removing a corrupt replica's data before the replica is rebuilt: the disk is nearly full; free some disk space",
+			"id", id.String())
+		s.releaseAside(id)
+	}
+}
+
+// RaftTerm returns the highest term that the journal has recorded for a partition.
+func (s *Store) RaftTerm(id kafkaproto.PartitionID) uint64 {
+	if g, ok := s.journal.Group(id); ok {
+		return max(g.HardState.Term, g.LastTerm())
+	}
+	return 0
 }
 
 // findAside takes note of what an earlier run has kept.

@@ -66,7 +66,15 @@ func TestReplaceDamaged(t *testing.T) {
 				t.Error(err)
 			}
 		},
-		"disk full": func(s *Store) { s.space.low.Store(true) },
+		"disk full": func(s *Store) {
+			s.space.low.Store(true)
+			if s.janitor.pass(); len(s.aside.dirs) == 0 {
+				t.Error("the directory was removed although no leader has sent records")
+			}
+			if err := s.Logs()[0].checkSpaceToReplicate(1); err == nil {
+				t.Error("a full disk accepts records")
+			}
+		},
 	} {
 		t.Run(end, func(t *testing.T) {
 			fsys, clk, s, l := damagedLog(t)

@@ -21,12 +21,12 @@ type deletion struct {
 // many there are, they share one sync of the directory and one of the journal. Where one fails the others go all the same.
 func (s *Store) DeleteLogs(ids ...kafkaproto.PartitionID) error {
 	for _, id := range ids {
-		s.ForgetDamaged(id)
+		s.releaseAside(id)
 	}
 	return s.deleteLogs(false, ids...)
 }
 
-// ReplaceLog is DeleteLogs for a log in whose place another replica's comes. What a damaged one has is kept until
+// ReplaceLog is DeleteLogs for a log in whose place another replica's comes. Its records are kept until
 // ForgetDamaged.
 func (s *Store) ReplaceLog(id kafkaproto.PartitionID) error { return s.deleteLogs(true, id) }
 
@@ -58,7 +58,8 @@ func (s *Store) deleteLogs(keepDamaged bool, ids ...kafkaproto.PartitionID) erro
 		return errors.Join(append(errs, fmt.Errorf("delete %d logs: %w", len(moved), err))...)
 	}
 	for _, d := range moved {
-		if keep := keepDamaged && kafkaproto.IsCorrupt(d.log.Offline()); d.gone != "" && !(keep && s.setAside(d)) {
+		keep := keepDamaged && (kafkaproto.IsCorrupt(d.log.Offline()) || d.log.EndOffset() > d.log.StartOffset())
+		if d.gone != "" && !(keep && s.setAside(d)) {
 			s.janitor.removeDirLater(d.gone, d.log.Config().FileDeleteDelay)
 		}
 	}

@@ -73,7 +73,9 @@ func (s *Store) recover() error {
 		}
 	}
 	recs = append(recs, s.noteAbsent(o.state, dirs)...)
-	recs = append(recs, journal.Record{Body: journal.Opened{BootID: s.o.BootID}})
+	s.lostJournal = o.lost
+	s.unhandled.Store(s.o.KeepOutage && s.outage && len(dirs.logs) > 0)
+	recs = append(recs, s.openedRecord())
 	if err := s.journalCommit(recs); err != nil {
 		return err
 	}

@@ -1,10 +1,11 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
+	"math"
 	"os"
 	"path"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/log/segment"
@@ -20,133 +22,28 @@ import (
 
 // This file serves unclean recovery. Its functions require a store that no broker is using.
 
-// intactPrefix is a Copy with the position at which its usable records end.
-type intactPrefix struct {
-	salvage.Copy
-	segments []kafkaproto.Offset
-	lastSize int64 // of the usable part of the last segment
+// interruptedReason is the content of damagedFile while Salvage works on a directory.
+const interruptedReason = "sluice recover was interrupted\n"
+
+// keptRun is the part of a directory from which a log continues.
+type keptRun struct {
+	salvage.Range
+	from, to filePosition // of the bytes to keep; equal if there are none
 }
 
-// Partitions lists the partitions that have a log or whose directory is missing, in no particular order.
-func (s *Store) Partitions() []kafkaproto.PartitionID {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.AppendSeq(slices.Collect(maps.Keys(s.mu.logs)), maps.Keys(s.mu.absent))
-}
-
-// Inspect verifies a whole log. It passes each batch before the first corruption to visit, which may be nil.
-func (s *Store) Inspect(id kafkaproto.PartitionID, visit func(batch.Batch)) (salvage.Copy, error) {
-	p, err := s.inspect(id, visit)
-	return p.Copy, err
-}
-
-func (s *Store) inspect(id kafkaproto.PartitionID, visit func(batch.Batch)) (intactPrefix, error) {
-	s.mu.Lock()
-	l, missing := s.mu.logs[id], s.mu.absent[id]
-	s.mu.Unlock()
-	g, journaled := s.journal.Group(id)
-	if !journaled {
-		g = &journal.GroupState{}
-	}
-	p := intactPrefix{Copy: salvage.Copy{
-		KnownStart: g.LogStart(), KnownEnd: max(g.Synced.Offset, g.Window.FirstOffset), Term: max(g.HardState.Term, g.LastTerm()),
-		Voters: g.Conf.State.Voters, Outgoing: g.Conf.State.VotersOutgoing,
-	}}
-	if missing != nil {
-		p.Problem = missing.Error()
-	}
-	if l == nil || missing != nil {
-		return p, nil
-	}
-	problem := p.scan(inventory{fs: s.fs, dir: l.dir, g: g, lost: !journaled}, l.Offline() != nil, visit)
-	if problem == nil {
-		p.Replica, problem = l.Replica()
-	}
-	if problem == nil {
-		problem = l.Offline()
-	}
-	switch {
-	case problem != nil && !kafkaproto.IsCorrupt(problem):
-		return p, fmt.Errorf("read %s: %w", l.tp, problem)
-	case problem != nil:
-		p.Problem = problem.Error()
-	case l.forgetful.Load():
-		p.Problem = "the journal has lost the Raft state of this replica"
-	default:
-		p.End, p.LastTerm = l.EndOffset(), max(p.LastTerm, g.LastTerm())
-	}
-	if p.KnownStart < p.End || p.Problem == "" { // a backup that ends before the log start was restored for its records
-		p.Start = min(max(p.Start, p.KnownStart), p.End)
-	}
-	p.KnownEnd, p.Term = max(p.KnownEnd, p.End), max(p.Term, p.LastTerm)
-	return p, nil
-}
-
-// scan reads up to the first corruption and returns it. Later records are unusable even if they are readable, because the
-// gap may have held transaction markers.
-func (p *intactPrefix) scan(must inventory, offline bool, visit func(batch.Batch)) error {
-	files, err := segment.List(must.fs, must.dir)
-	if err == nil {
-		err = must.take(files.Orphans)
-	}
-	if err != nil {
-		return err
-	}
-	for i, base := range files.Segments {
-		if i == 0 {
-			p.Start = base
-		} else if err := p.checkGap(&must, base, offline); err != nil {
-			return err
-		}
-		p.segments, p.lastSize, p.End = append(p.segments, base), 0, base
-		name := path.Join(must.dir, segmentName(base)+".log")
-		err := segment.ScanFile(must.fs, name, func(b batch.Batch, pos int64) error {
-			term := uint64(max(b.LeaderEpoch(), 0))
-			if b.VerifyCRC() != nil || b.BaseOffset() < p.End || term < p.LastTerm {
-				return kafkaproto.Corruptf("%s: the batch at position %d is corrupt", name, pos)
-			}
-			p.End, p.LastTerm, p.lastSize = b.NextOffset(), term, pos+int64(len(b))
-			if visit != nil {
-				visit(b)
-			}
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// checkGap checks that the segment at base continues the prefix. Log recovery has done that unless the log is offline.
-func (p *intactPrefix) checkGap(must *inventory, base kafkaproto.Offset, offline bool) error {
-	if base < p.End {
-		return kafkaproto.Corruptf("segment %d overlaps the previous segment, which ends at %d", base, p.End)
-	}
-	if base == p.End || !offline {
-		return nil
-	}
-	previous := p.segments[len(p.segments)-1]
-	sum, err := segment.ReadSummary(must.fs, must.dir, previous)
-	if err != nil {
-		return err
-	}
-	compacted := (sum == nil || sum.BaseIndex == 0) && base <= must.g.Window.FirstOffset
-	return errors.Join(must.size(previous, p.lastSize, false), must.hole(p.End, base, compacted))
-}
-
-// Salvage makes the usable records of a log its committed content. Other records move to a directory whose name ends
-// in "-lost". It can be repeated after a crash. The store must be reopened before the log is used.
+// Salvage makes one run of records the committed content of a log. The other records of its directory move to one whose
+// name ends in "-lost". It can be repeated after a crash. The store must be reopened before the log is used.
 func (s *Store) Salvage(to salvage.Target) error {
-	p, err := s.inspect(to.ID, nil)
+	if err := s.SetAsideStray(to.ID, to.TP); err != nil {
+		return err
+	}
+	l := s.logOf(to.ID)
+	keep, intact, err := s.findRun(l, to)
 	if err != nil {
 		return err
 	}
-	s.mu.Lock()
-	l := s.mu.logs[to.ID]
-	s.mu.Unlock()
-	if l == nil || p.Problem != "" || p.End != to.End {
-		if l, err = s.rebuild(to, p); err != nil {
+	if !intact {
+		if l, err = s.rebuild(to, keep); err != nil {
 			return fmt.Errorf("rebuild %s: %w", to.TP, err)
 		}
 	}
@@ -168,32 +65,58 @@ func (s *Store) Salvage(to salvage.Target) error {
 	return l.forceQuorumLocked(g, to.Replica)
 }
 
-// rebuild reduces a log to its intact prefix and recovers it as if the journal had been lost.
-func (s *Store) rebuild(to salvage.Target, p intactPrefix) (*Log, error) {
-	l := newLog(s, to.ID, to.TP)
-	s.mu.Lock()
-	old := s.mu.names[to.TP]
-	if old != nil {
-		delete(s.mu.logs, old.id)
-	}
-	s.mu.sorted = nil
-	s.mu.Unlock()
-	if old != nil {
-		old.shut(ErrClosed)
-	}
-	if len(p.segments) == 0 {
-		if err := s.ensureDirectory(l); err != nil {
-			return nil, err
+// findRun locates the records that a target keeps. intact means that they are exactly what the open log serves.
+func (s *Store) findRun(l *Log, to salvage.Target) (keep keptRun, intact bool, err error) {
+	note := func(b batch.Batch, at filePosition) {
+		if b.NextOffset() <= to.End {
+			keep.to = filePosition{at.segment, at.pos + int64(len(b)), b.NextOffset()}
 		}
 	}
-	if p.End != to.End || len(p.segments) == 0 {
-		p = intactPrefix{Copy: salvage.Copy{Start: to.End, End: to.End}}
+	var c inspected
+	own := to.Source == "" || l != nil && to.Source == l.tp.String()
+	if own {
+		c, err = s.inspect(to.ID, 0, note)
+	} else {
+		c, err = s.inspectDirectory(to.Source, note)
 	}
-	if err := s.keepPrefix(l, p); err != nil {
+	if err != nil {
+		return keep, false, err
+	}
+	keep.Start, keep.End = to.Start, to.End
+	if to.Source == "" {
+		keep.Start = max(keep.Start, c.KnownStart)
+	}
+	at := slices.IndexFunc(c.Runs, func(r salvage.Range) bool { return r.Start < to.End && to.End <= r.End })
+	if at < 0 || keep.Start >= to.End {
+		keep = keptRun{Range: salvage.Range{Start: to.End, End: to.End}}
+	} else {
+		keep.Start, keep.from = max(keep.Start, c.Runs[at].Start), c.runStarts[at]
+		if keep.to.offset <= keep.from.offset { // compaction has left no batch in the run
+			keep.to = keep.from
+		}
+	}
+	intact = own && l != nil && l.tp == to.TP && c.Problem == "" && l.StartOffset() == keep.Start && c.End == keep.End && to.Append == nil
+	return keep, intact, nil
+}
+
+// rebuild reduces the source to one run and recovers it as if the journal had been lost.
+func (s *Store) rebuild(to salvage.Target, keep keptRun) (*Log, error) {
+	l, old := newLog(s, to.ID, to.TP), s.detach(to.ID)
+	var err error
+	switch source := path.Join(s.o.Dir, to.Source); {
+	case to.Source == "":
+		err = s.ensureDirectory(l)
+	case old == nil || old.dir != l.dir || source != l.dir:
+		err = s.moveIntoPlace(l, source)
+	}
+	if err == nil {
+		err = s.keepRun(l, to, keep)
+	}
+	if err != nil {
 		return nil, err
 	}
 	r := &logRecovery{l: l, o: &opening{state: &journal.State{}, lost: true},
-		g: &journal.GroupState{HardState: journal.HardState{Term: to.Term}, Window: journal.Window{LogStart: p.Start}}}
+		g: &journal.GroupState{HardState: journal.HardState{Term: to.Term}, Window: journal.Window{LogStart: keep.Start}}}
 	if err := r.run(); err != nil {
 		return nil, err
 	}
@@ -210,6 +133,86 @@ func (s *Store) rebuild(to salvage.Target, p intactPrefix) (*Log, error) {
 	return l, errors.Join(removeIfThere(s.fs, path.Join(l.dir, damagedFile)), s.fs.SyncDir(l.dir))
 }
 
+// detach closes a partition's log, if it has one, and leaves its files and its journal state as they are.
+func (s *Store) detach(id kafkaproto.PartitionID) *Log {
+	s.mu.Lock()
+	l := s.mu.logs[id]
+	if l != nil {
+		delete(s.mu.logs, id)
+		delete(s.mu.names, l.tp)
+		s.mu.sorted = nil
+	}
+	s.mu.Unlock()
+	if l != nil {
+		l.shut(ErrClosed)
+	}
+	return l
+}
+
+// moveIntoPlace makes another directory that of a log. The journal forgets the log first: it describes other files, and
+// log recovery would truncate these to match it.
+func (s *Store) moveIntoPlace(l *Log, source string) error {
+	if err := vfs.WriteFileAtomic(s.fs, path.Join(source, damagedFile), []byte(interruptedReason)); err != nil {
+		return err
+	}
+	if _, err := s.fs.Stat(l.dir); err == nil && source != l.dir {
+		name, err := deletedDir(s.o.Random, s.o.Dir, l.tp)
+		if err != nil {
+			return err
+		}
+		if err := s.renameDirectory(l.dir, strings.TrimSuffix(name, deleteSuffix)+damagedSuffix); err != nil {
+			return err
+		}
+	}
+	if err := s.journalCommit([]journal.Record{{Group: l.id, Body: journal.Drop{}}}); err != nil {
+		return err
+	}
+	if source != l.dir {
+		if err := s.renameDirectory(source, l.dir); err != nil {
+			return err
+		}
+	}
+	return segment.WriteMetadata(s.fs, l.dir, l.id.Topic)
+}
+
+func (s *Store) renameDirectory(from, to string) error {
+	if err := s.fs.Rename(from, to); err != nil {
+		return err
+	}
+	return s.fs.SyncDir(s.o.Dir)
+}
+
+// KeepCopy durably renames the directory of a copy. If a log used that directory, Withdraw or Salvage must follow.
+func (s *Store) KeepCopy(c salvage.Copy, name string) error {
+	if l := s.logOf(c.ID); l != nil && l.tp.String() == c.Directory {
+		s.detach(c.ID)
+	}
+	return s.renameDirectory(path.Join(s.o.Dir, c.Directory), path.Join(s.o.Dir, name))
+}
+
+// Withdraw keeps the local replica of a partition offline until the metadata replaces it. It creates the directory if that
+// is missing, because an empty log would vote. Unless replica is 0, it becomes the directory's replica id.
+func (s *Store) Withdraw(id kafkaproto.PartitionID, tp kafkaproto.TopicPartition, replica uint64, reason string) error {
+	if err := s.SetAsideStray(id, tp); err != nil {
+		return err
+	}
+	s.detach(id)
+	l := newLog(s, id, tp)
+	if err := errors.Join(s.ensureDirectory(l), s.fs.SyncDir(s.o.Dir)); err != nil {
+		return err
+	}
+	mark := path.Join(l.dir, damagedFile)
+	if _, err := s.fs.Stat(mark); err != nil {
+		if err := vfs.WriteFileAtomic(s.fs, mark, fmt.Appendf(nil, "%.1000s\n", reason)); err != nil {
+			return err
+		}
+	}
+	if replica == 0 {
+		return nil
+	}
+	return l.SetReplica(replica)
+}
+
 // ensureDirectory creates the directory of a log unless it exists and names the log's topic.
 func (s *Store) ensureDirectory(l *Log) error {
 	if topic, err := segment.ReadMetadata(s.fs, l.dir); err == nil && topic == l.id.Topic {
@@ -224,43 +227,85 @@ func (s *Store) ensureDirectory(l *Log) error {
 	return segment.WriteMetadata(s.fs, l.dir, l.id.Topic)
 }
 
-// keepPrefix removes everything after the prefix from a log's directory, and all files that derive from the segments.
-// It works backwards, so that a repetition finds the same prefix, and it leaves the log marked as corrupt.
-func (s *Store) keepPrefix(l *Log, p intactPrefix) error {
-	aside, err := deletedDir(s.o.Random, s.o.Dir, l.tp)
+// keepRun moves all other records out of a log's directory, and removes the files that derive from the segments. The run
+// stays whole at every step, so that a repetition finds it again. The log is left marked as corrupt.
+func (s *Store) keepRun(l *Log, to salvage.Target, keep keptRun) error {
+	drawn, err := deletedDir(s.o.Random, s.o.Dir, l.tp)
 	if err != nil {
 		return err
 	}
-	aside = strings.TrimSuffix(aside, deleteSuffix) + lostSuffix
-	if err := vfs.WriteFileAtomic(s.fs, path.Join(l.dir, damagedFile), []byte("sluice recover was interrupted\n")); err != nil {
+	rest := path.Join(s.o.Dir, cmp.Or(to.Rest, strings.TrimSuffix(path.Base(drawn), deleteSuffix)+lostSuffix))
+	if err := vfs.WriteFileAtomic(s.fs, path.Join(l.dir, damagedFile), []byte(interruptedReason)); err != nil {
 		return err
 	}
-	files, err := segment.List(s.fs, l.dir)
+	if err := s.moveOutside(l.dir, rest, keep); err != nil {
+		return err
+	}
+	if _, err := s.fs.Stat(rest); err == nil { // a later recovery can weigh the rest only if it names its topic
+		if err := segment.WriteMetadata(s.fs, rest, l.id.Topic); err != nil {
+			return err
+		}
+	}
+	if err := s.removeDerived(l.dir, keep.Start); err != nil {
+		return err
+	}
+	return vfs.WriteFileAtomic(s.fs, path.Join(l.dir, segmentName(keep.End)+".log"), to.Append)
+}
+
+// removeDerived removes the files that describe the segments or the earlier replica, and stores a new log start.
+func (s *Store) removeDerived(dir string, start kafkaproto.Offset) error {
+	var marker startMarker
+	if start > 0 && s.formatLevel() >= feature.Level6 { // the old marker goes afterwards, so that a crash leaves one
+		if err := errors.Join(marker.move(s.fs, dir, start), s.fs.SyncDir(dir)); err != nil {
+			return err
+		}
+	}
+	entries, err := s.fs.ReadDir(dir)
+	for _, e := range entries {
+		name := path.Join(dir, e.Name())
+		derived := ownFile(e.Name()) && path.Ext(name) != ".log" && path.Ext(name) != ".cut" && name != marker.path(dir)
+		if derived || slices.Contains([]string{forgetfulFile, divergedFile, replicaFile}, e.Name()) {
+			err = errors.Join(err, s.fs.RemoveAll(name))
+		}
+	}
+	return err
+}
+
+// moveOutside moves the bytes before and after a run to the directory rest.
+func (s *Store) moveOutside(dir, rest string, keep keptRun) error {
+	files, err := segment.List(s.fs, dir)
 	if err != nil {
 		return err
 	}
-	for i, base := range slices.Backward(files.Segments) {
-		name := path.Join(l.dir, segmentName(base)+".log")
+	for _, base := range slices.Backward(files.Segments) {
+		name := path.Join(dir, segmentName(base)+".log")
+		st, err := s.fs.Stat(name)
+		if err != nil {
+			return err
+		}
+		inside := keep.from != keep.to && keep.from.segment <= base && base <= keep.to.segment
+		end := st.Size()
+		if base == keep.to.segment {
+			end = keep.to.pos
+		}
 		switch {
-		case i >= len(p.segments):
-			err = s.moveTo(aside, name)
-		case i == len(p.segments)-1:
-			err = s.moveTailTo(aside, name, p.lastSize)
+		case !inside && st.Size() == 0:
+			err = s.fs.Remove(name)
+		case !inside:
+			err = s.moveTo(rest, name)
+		case base == keep.from.segment && keep.from.offset > base: // the run gets a segment of its own
+			err = s.copyBytes(name, keep.from.pos, end, path.Join(dir, segmentName(keep.from.offset)+".log"))
+			if err == nil {
+				err = s.moveTo(rest, name)
+			}
+		case end < st.Size():
+			err = s.moveTailTo(rest, name, end, keep.End)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	entries, err := s.fs.ReadDir(l.dir)
-	for _, e := range entries {
-		if name := e.Name(); name == forgetfulFile || ownFile(name) && !strings.HasSuffix(name, ".log") {
-			err = errors.Join(err, s.fs.RemoveAll(path.Join(l.dir, name)))
-		}
-	}
-	if err == nil && len(p.segments) == 0 {
-		err = vfs.WriteFileAtomic(s.fs, path.Join(l.dir, segmentName(p.End)+".log"), nil)
-	}
-	return err
+	return nil
 }
 
 // moveTo durably moves a file into a directory of the data directory.
@@ -271,28 +316,42 @@ func (s *Store) moveTo(dir, name string) error {
 	return errors.Join(s.fs.Rename(name, path.Join(dir, path.Base(name))), s.fs.SyncDir(dir), s.fs.SyncDir(path.Dir(name)))
 }
 
-// moveTailTo truncates a file to size, after saving the rest in dir.
-func (s *Store) moveTailTo(dir, name string, size int64) (err error) {
+// moveTailTo truncates a segment to size, after saving the rest in dir as the segment at next.
+func (s *Store) moveTailTo(dir, name string, size int64, next kafkaproto.Offset) error {
+	if err := errors.Join(s.fs.MkdirAll(dir, 0o755), s.fs.SyncDir(s.o.Dir)); err != nil {
+		return err
+	}
+	saved := path.Join(dir, segmentName(next)+".log")
+	if _, err := s.fs.Stat(saved); err == nil {
+		saved = path.Join(dir, fmt.Sprintf("%s.%d.cut", strings.TrimSuffix(path.Base(name), ".log"), size))
+	}
+	if err := s.copyBytes(name, size, math.MaxInt64, saved); err != nil {
+		return err
+	}
 	f, err := s.fs.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	end, err := f.Size()
-	if err != nil || end == size {
-		return err
-	}
-	saved := fmt.Sprintf("%s.%d.cut", strings.TrimSuffix(name, ".log"), size)
-	tail, err := s.fs.OpenFile(saved, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	return errors.Join(f.Truncate(size), f.Sync(), f.Close())
+}
+
+// copyBytes atomically and durably creates a file from a part of another.
+func (s *Store) copyBytes(from string, start, end int64, to string) (err error) {
+	in, err := vfs.Open(s.fs, from)
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(io.NewOffsetWriter(tail, 0), io.NewSectionReader(f, size, end-size))
-	if err := errors.Join(err, tail.Sync(), tail.Close()); err != nil {
+	defer func() { err = errors.Join(err, in.Close()) }()
+	out, err := vfs.Create(s.fs, to+".tmp")
+	if err != nil {
 		return err
 	}
-	if err := s.moveTo(dir, saved); err != nil {
+	_, err = io.Copy(io.NewOffsetWriter(out, 0), io.NewSectionReader(in, start, end-start))
+	if err := errors.Join(err, out.Sync(), out.Close()); err != nil {
 		return err
 	}
-	return errors.Join(f.Truncate(size), f.Sync())
+	if err := s.fs.Rename(to+".tmp", to); err != nil {
+		return err
+	}
+	return s.fs.SyncDir(path.Dir(to))
 }

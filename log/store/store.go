@@ -55,6 +55,8 @@ type Options struct {
 	Journal journal.Options
 	// WALBytes limits the disk space of the write-ahead log. 0 means 128 MiB, and a negative value disables the log.
 	WALBytes int64
+	// KeepOutage makes later opens report an Outage too, until ClearOutage is called.
+	KeepOutage bool
 	// OnFailed is told once that the whole directory has stopped (a sync failed, ruling 6).
 	OnFailed func(error)
 
@@ -109,6 +111,9 @@ type Store struct {
 	aside     aside
 	outage    bool
 	failed    atomic.Pointer[error]
+
+	lostJournal bool
+	unhandled   atomic.Bool // the outage awaits ClearOutage
 
 	mu struct {
 		sync.Mutex
@@ -196,6 +201,25 @@ func (s *Store) open() error {
 // Outage tells whether the machine may have stopped since the directory was written to last: what was not synced
 // then may be gone.
 func (s *Store) Outage() bool { return s.outage }
+
+// JournalLost reports whether Open had to rebuild the journal, and so could not tell whether the logs have lost their ends.
+func (s *Store) JournalLost() bool { return s.lostJournal }
+
+// ClearOutage durably records that the effects of an outage have been dealt with (Options.KeepOutage).
+func (s *Store) ClearOutage() error {
+	if !s.unhandled.Swap(false) {
+		return nil
+	}
+	return s.journalCommit([]journal.Record{s.openedRecord()})
+}
+
+// openedRecord names no boot while an outage is unhandled, so that the next open cannot rule one out.
+func (s *Store) openedRecord() journal.Record {
+	if s.unhandled.Load() {
+		return journal.Record{Body: journal.Opened{}}
+	}
+	return journal.Record{Body: journal.Opened{BootID: s.o.BootID}}
+}
 
 // Logs lists the open logs, by name. The list is not to be changed: it is kept, as several look at it every few seconds.
 func (s *Store) Logs() []*Log {
@@ -428,7 +452,9 @@ func (s *Store) closeClean() error {
 			recs = append(recs, r)
 		}
 	}
-	recs = append(recs, journal.Record{Body: journal.Clean{BootID: s.o.BootID}})
+	if !s.unhandled.Load() {
+		recs = append(recs, journal.Record{Body: journal.Clean{BootID: s.o.BootID}})
+	}
 	return s.journalCommit(recs)
 }
 

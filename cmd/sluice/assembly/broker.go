@@ -26,6 +26,7 @@ type Broker struct {
 
 	o            Options
 	peers        *peers // nil on a single-node broker
+	metadataTerm uint64 // before this start
 	partitions   *partitionSet
 	coordinators coordinators
 	acked        atomic.Pointer[ackedRetention]
@@ -48,7 +49,7 @@ func (b *Broker) Recover() error {
 	cfg := b.o.Config.Broker()
 	o := store.Options{
 		FS: b.o.FS, Dir: b.o.Dir, Clock: b.o.Clock, Logger: b.o.Logger, Random: b.o.Random,
-		Manual: b.o.Simulation != nil, OnFailed: b.o.OnFailed,
+		Manual: b.o.Simulation != nil, OnFailed: b.o.OnFailed, KeepOutage: true,
 		Reserve: cfg.DiskReserve, RetentionInterval: cfg.RetentionInterval,
 		Cleaner: cleanerOptions(cfg),
 		Keys:    store.KeyOptions{BytesPerSec: cfg.KeyIndexRate, Memory: cfg.KeyIndexMemory},
@@ -64,7 +65,8 @@ func (b *Broker) Recover() error {
 	if err != nil {
 		return fmt.Errorf("open the data directory: %w", err)
 	}
-	b.Store = s
+	metadata, _ := quorum.MetadataPartition()
+	b.Store, b.metadataTerm = s, s.RaftTerm(metadata)
 	return nil
 }
 
@@ -122,6 +124,9 @@ func (b *Broker) Start() error {
 	}
 	b.Controller.Subscribe(b.partitions.imageChanged)
 	b.coordinators.open(b)
+	if err := b.Store.ClearOutage(); err != nil { // the transactions are reconciled
+		b.o.Logger.Warn("failed to record the recovery from a power loss; the next start aborts open transactions again", "error", err)
+	}
 	b.startAckedRetention()
 	b.startMirrors()
 	b.API.Start()

@@ -1,11 +1,14 @@
 package assembly
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/salvage"
+	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -22,7 +25,13 @@ func (b *Broker) finishDeletions() error {
 			continue
 		}
 		if t := img.TopicByID(id.Topic); t != nil {
-			if b.reassigned(t, id.Partition) {
+			switch {
+			case !b.reassigned(t, id.Partition):
+			case b.mayBeLastCopy(l, t.Partitions[id.Partition]):
+				if err := b.Store.KeepLog(l); err != nil {
+					b.o.Logger.Error("failed to set aside a reassigned replica; the next start tries again", "error", err)
+				}
+			default:
 				b.o.Logger.Info("removing a replica that was reassigned to another broker", "partition", l.TP().String())
 				gone = append(gone, id)
 			}
@@ -49,11 +58,8 @@ func (b *Broker) finishDeletions() error {
 }
 
 // setAsideStrays frees the directory names of replicas that are about to be opened. A name can be held by an earlier topic
-// whose deletion the metadata no longer records. Without that proof the files are kept (N2).
+// whose creation or deletion the metadata no longer records. Without proof of a deletion the files are kept (N2).
 func (b *Broker) setAsideStrays(specs []engine.Spec) {
-	if b.peers == nil { // a single node misses no deletion
-		return
-	}
 	for i := range specs {
 		if err := b.Store.SetAsideStray(specs[i].ID, specs[i].TP); err != nil {
 			b.o.Logger.Error("failed to set aside the log of an earlier topic; the new replica cannot open; check the disk",
@@ -69,4 +75,15 @@ func (b *Broker) reassigned(t *meta.Topic, partition int32) bool {
 	}
 	_, here := t.Partitions[partition].ReplicaOn(b.Controller.NodeID())
 	return !here
+}
+
+// mayBeLastCopy reports whether a log that is no longer assigned to this broker may hold records that its partition lacks.
+// That is so if the partition is short of replicas, or if an unclean recovery may have undone or skipped the reassignment.
+func (b *Broker) mayBeLastCopy(l *store.Log, p meta.Partition) bool {
+	if l.Offline() == nil && l.StartOffset() == l.EndOffset() {
+		return false
+	}
+	metadata, _ := quorum.MetadataPartition()
+	return salvage.Separates(b.metadataTerm, b.Store.RaftTerm(metadata)) || b.Store.RaftTerm(l.ID()) >= salvage.TermGap ||
+		slices.ContainsFunc(p.Replicas, func(r meta.Replica) bool { return r.Lost || r.State == meta.ReplicaHealing })
 }

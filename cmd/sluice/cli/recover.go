@@ -1,17 +1,20 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/unclean"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -20,6 +23,7 @@ type recovery struct {
 	*env
 	lost                          []int32
 	restored, survey, yes, dryRun bool
+	adopt, rewind                 []string
 	form                          string
 
 	dirs    []*unclean.Directory
@@ -32,11 +36,13 @@ func (e *env) recoverCommand() *cobra.Command {
 		Use:   "recover DIR|SURVEY...",
 		Short: "Recover stopped brokers after quorum loss or a restore (may lose data)",
 		Long: `Finds every partition that has no intact majority, including the metadata, continues it from its most complete
-replica and lists the offsets that are lost. A broker that is neither named nor in --lost counts as intact.
+copy and lists the offsets that are lost. Copies with other records are set aside, never deleted.
+A broker that is neither named nor in --lost counts as intact.
 Each DIR is the data directory of a stopped broker. For brokers on several machines, first write a --survey of each,
 then run the command on each machine with the surveys of the others. See docs/recovery.md.`,
 		Example: `  sluice recover /var/lib/sluice --dry-run
   sluice recover /var/lib/sluice --lost 2,3
+  sluice recover /var/lib/sluice --adopt orders
   sluice recover /var/lib/sluice --survey > broker1.json
   sluice recover /var/lib/sluice broker2.json broker3.json --restored`,
 		Args: e.minArgs(1, "a data directory"),
@@ -52,6 +58,8 @@ then run the command on each machine with the surveys of the others. See docs/re
 	}
 	cmd.Flags().Int32SliceVar(&r.lost, "lost", nil, "ids of the brokers whose data is permanently gone")
 	cmd.Flags().BoolVar(&r.restored, "restored", false, "the named brokers were restored from backups")
+	cmd.Flags().StringSliceVar(&r.adopt, "adopt", nil, "forgotten topics to restore from their logs: TOPIC, TOPIC=NEWNAME or '*'")
+	cmd.Flags().StringSliceVar(&r.rewind, "rewind", nil, "partitions to continue from their longest copy, even if deleted records return")
 	cmd.Flags().BoolVar(&r.survey, "survey", false, "only print a description of DIR for use on another machine")
 	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "only list what would be lost")
 	cmd.Flags().BoolVarP(&r.yes, "yes", "y", false, "skip the confirmation prompt")
@@ -60,8 +68,8 @@ then run the command on each machine with the surveys of the others. See docs/re
 }
 
 func (r *recovery) run(args []string) error {
-	if r.survey && (len(args) > 1 || r.restored || len(r.lost) > 0) {
-		return usagef("--survey takes one data directory, and neither --lost nor --restored")
+	if r.survey && (len(args) > 1 || r.restored || len(r.lost)+len(r.adopt)+len(r.rewind) > 0) {
+		return usagef("--survey takes one data directory, and none of --lost, --restored, --adopt and --rewind")
 	}
 	for _, name := range args {
 		if err := r.load(filepath.Clean(name)); err != nil {
@@ -74,7 +82,7 @@ func (r *recovery) run(args []string) error {
 	if r.survey {
 		return writeJSON(r.stdout, r.surveys[0], "")
 	}
-	facts := unclean.Facts{Restored: r.restored}
+	facts := unclean.Facts{Restored: r.restored, Adopt: r.adopt, Rewind: r.rewind}
 	for _, id := range r.lost {
 		facts.Lost = append(facts.Lost, kafkaproto.NodeID(id))
 	}
@@ -150,10 +158,8 @@ func (r *recovery) apply(plan *unclean.Plan) error {
 		if ok, err := r.confirm("recover", what, r.yes, false); !ok {
 			return err
 		}
-		for _, d := range r.dirs {
-			if err := d.Apply(plan); err != nil {
-				return fmt.Errorf("recover broker %d: %w; run the command again before starting any broker", d.Survey.Broker, err)
-			}
+		if err := plan.Apply(r.dirs, time.Now()); err != nil {
+			return fmt.Errorf("%w; run the command again before starting any broker", err)
 		}
 		if len(r.surveys) > len(r.dirs) {
 			r.say("done; start the brokers once the command has run on the data directory of each named broker")
@@ -182,7 +188,7 @@ func recoveryListing() listing[unclean.Step] {
 		{head: "BROKER", cell: unlessSkipped(func(s unclean.Step) string { return fmt.Sprint(s.Broker) })},
 		{head: "KEPT", cell: unlessSkipped(func(s unclean.Step) string { return offsetSpan(s.Start, s.End) })},
 		{head: "LOST", cell: unlessSkipped(lostOffsets)},
-		{head: "NOTE", cell: func(s unclean.Step) string { return s.Note }},
+		{head: "NOTE", cell: recoveryNote},
 	}}
 }
 
@@ -193,13 +199,29 @@ func offsetSpan(start, end kafkaproto.Offset) string {
 	return fmt.Sprintf("%d-%d", start, end-1)
 }
 
-func lostOffsets(s unclean.Step) string {
+func offsetSpans(ranges []salvage.Range) []string {
 	var spans []string
-	if s.KnownStart < s.Start {
-		spans = append(spans, offsetSpan(s.KnownStart, s.Start))
+	for _, r := range ranges {
+		spans = append(spans, offsetSpan(r.Start, r.End))
 	}
-	if s.End < s.KnownEnd {
-		spans = append(spans, offsetSpan(s.End, s.KnownEnd))
+	return spans
+}
+
+func lostOffsets(s unclean.Step) string {
+	return strings.Join(append(offsetSpans(s.Lost), fmt.Sprintf("any from %d", s.KnownEnd)), ", ")
+}
+
+func recoveryNote(s unclean.Step) string {
+	var notes []string
+	if s.Note != "" {
+		notes = append(notes, s.Note)
 	}
-	return strings.Join(append(spans, fmt.Sprintf("any from %d", s.KnownEnd)), ", ")
+	if s.Directory != "" && s.Directory != s.Partition {
+		notes = append(notes, "continues from "+s.Directory)
+	}
+	for _, kept := range s.SetAside {
+		held := cmp.Or(strings.Join(offsetSpans(kept.Offsets), ", "), "files")
+		notes = append(notes, fmt.Sprintf("broker %d keeps %s in %s", kept.Broker, held, kept.Directory))
+	}
+	return strings.Join(notes, "; ")
 }

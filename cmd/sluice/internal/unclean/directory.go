@@ -3,48 +3,91 @@ package unclean
 import (
 	"errors"
 	"fmt"
-	"slices"
+	"io"
+	"io/fs"
+	"path"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/overlay"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
-	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
+const lockFile = "LOCK"
+
 // Directory is the locked data directory of a stopped broker.
 type Directory struct {
 	Survey *Survey
 
-	store      *store.Store
+	fs         vfs.FS
+	dir        string
+	lock       io.Closer // nil while the directory has no lock file, as a backup may not
 	controller *quorum.Stopped
+	image      *meta.Image
 }
 
-// Open runs the log recovery of a normal start, and then verifies every batch.
+// Open runs the log recovery of a normal start in memory, and then verifies every batch. It changes no file.
 func Open(fsys vfs.FS, dir string) (*Directory, error) {
-	controller, err := quorum.OpenStopped(fsys, dir)
-	if err != nil {
-		return nil, err
+	d := &Directory{fs: fsys, dir: dir}
+	var err error
+	if _, missing := fsys.Stat(path.Join(dir, lockFile)); !errors.Is(missing, fs.ErrNotExist) {
+		err = d.takeLock()
 	}
-	s, err := store.Open(store.Options{FS: fsys, Dir: dir, Manual: true})
-	if err != nil {
-		return nil, err
+	if err == nil {
+		d.controller, err = quorum.OpenStopped(fsys, dir)
 	}
-	d := &Directory{store: s, controller: controller}
-	if err := d.survey(); err != nil {
-		return nil, errors.Join(fmt.Errorf("%s: %w", dir, err), s.Close())
+	if err == nil {
+		err = d.withStore(overlay.New(fsys, dir), d.survey)
+	}
+	if err != nil {
+		return nil, errors.Join(err, d.Close())
 	}
 	return d, nil
 }
 
 // Close releases the directory.
-func (d *Directory) Close() error { return d.store.Close() }
+func (d *Directory) Close() error {
+	if d.lock == nil {
+		return nil
+	}
+	return d.lock.Close()
+}
 
-func (d *Directory) survey() error {
+func (d *Directory) takeLock() error {
+	if d.lock != nil {
+		return nil
+	}
+	lock, err := d.fs.Lock(path.Join(d.dir, lockFile))
+	if err == nil {
+		d.lock = lock
+	}
+	return err
+}
+
+// lockedFS is a file system whose lock the caller holds already.
+type lockedFS struct{ vfs.FS }
+
+// Lock implements vfs.FS.
+func (lockedFS) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
+
+// withStore runs a function on the recovered logs. The next start still learns of a power loss before this one.
+func (d *Directory) withStore(fsys vfs.FS, use func(*store.Store) error) error {
+	s, err := store.Open(store.Options{FS: lockedFS{fsys}, Dir: d.dir, Manual: true, KeepOutage: true})
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(use(s), s.Close()); err != nil {
+		return fmt.Errorf("%s: %w", d.dir, err)
+	}
+	return nil
+}
+
+func (d *Directory) survey(s *store.Store) error {
 	c := d.controller
-	level, err := d.store.RecordedLevel()
+	level, err := s.RecordedLevel()
 	if err != nil {
 		return err
 	}
@@ -52,87 +95,30 @@ func (d *Directory) survey() error {
 		return fmt.Errorf("the directory is at feature level %d, and recovering a cluster needs level 5; use `sluice log survive` "+
 			"(docs/recovery.md)", level)
 	}
-	img, log, err := c.Metadata(d.store)
-	if err != nil {
+	var log salvage.Copy
+	if d.image, log, err = c.Metadata(s); err != nil {
 		return err
 	}
 	metadata, _ := quorum.MetadataPartition()
 	d.Survey = &Survey{
 		Version: surveyVersion, Cluster: c.Identity.ClusterID, Broker: c.Identity.NodeID, Directory: c.Identity.Directory,
-		Member: c.Member, Retired: c.Retired(), Copies: map[string]salvage.Copy{metadata.String(): log},
+		Member: c.Member, Retired: c.Retired(), Level: level, JournalLost: s.JournalLost(),
+		Copies: map[string]salvage.Copy{metadata.String(): log},
 	}
-	d.Survey.setImage(img)
-	for _, id := range d.store.Partitions() {
+	d.Survey.setImage(d.image)
+	return d.surveyPartitions(s)
+}
+
+func (d *Directory) surveyPartitions(s *store.Store) (err error) {
+	metadata, _ := quorum.MetadataPartition()
+	for _, id := range s.Partitions() {
 		if id == metadata {
 			continue
 		}
-		if d.Survey.Copies[id.String()], err = d.store.Inspect(id, nil); err != nil {
+		if d.Survey.Copies[id.String()], err = s.Inspect(id, nil); err != nil {
 			return err
 		}
 	}
-	return nil
-}
-
-// Apply carries out this broker's part of a plan. It forces quorums last, so that after a crash a new plan still finds
-// every unfinished partition without a majority.
-func (d *Directory) Apply(p *Plan) error {
-	if err := d.withdraw(p); err != nil {
-		return err
-	}
-	own := slices.DeleteFunc(slices.Clone(p.Steps), func(s Step) bool { return s.Broker != d.Survey.Broker })
-	if d.Survey.Member && len(own) > 0 {
-		if err := d.controller.RecordRecovery(d.command(p, own)); err != nil {
-			return err
-		}
-	}
-	for _, s := range slices.Backward(own) { // the metadata is the first step
-		if err := d.store.Salvage(s.target); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// withdraw keeps the local replicas that the plan replaces from voting again.
-func (d *Directory) withdraw(p *Plan) error {
-	replaced := make(map[kafkaproto.PartitionID]string) // the reasons
-	for _, s := range p.Steps {
-		if s.Broker >= 0 && s.Broker != d.Survey.Broker && !s.isMetadata() {
-			replaced[s.target.ID] = "sluice recover chose another replica"
-		}
-	}
-	for _, c := range p.Corrupt {
-		if c.Broker == d.Survey.Broker {
-			replaced[c.id] = c.Problem
-		}
-	}
-	for _, l := range d.store.Logs() {
-		if reason := replaced[l.ID()]; reason != "" {
-			l.MarkCorrupt(errors.New(reason))
-			if err := l.Condemn(); err != nil {
-				return err
-			}
-		}
-	}
-	if !slices.Contains(p.Rejoin, d.Survey.Broker) {
-		return nil
-	}
-	return d.controller.Retire("sluice recover was run on the data directory", !p.stale(d.Survey))
-}
-
-func (d *Directory) command(p *Plan, own []Step) meta.CompleteRecovery {
-	c := meta.CompleteRecovery{Broker: d.Survey.Broker}
-	for _, s := range own {
-		if !s.isMetadata() {
-			c.Survivors = append(c.Survivors, meta.Survivor{
-				TopicID: s.target.ID.Topic.String(), Partition: s.target.ID.Partition, Replica: s.target.Replica, NextReplica: s.nextReplica,
-			})
-			continue
-		}
-		c.Metadata, c.Restored = true, p.stale(d.Survey)
-		for _, id := range p.facts.Lost {
-			c.LostDirectories = append(c.LostDirectories, p.newest.Brokers[id])
-		}
-	}
-	return c
+	d.Survey.Others, err = s.InspectOthers()
+	return err
 }

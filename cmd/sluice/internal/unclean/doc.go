@@ -3,6 +3,8 @@
 //
 //	Open ► Survey of each broker ► NewPlan ► Directory.Apply on each broker ► meta.CompleteRecovery at the next start
 //
+// Open changes nothing: it runs log recovery on an overlay. No step deletes a record that the chosen copy lacks.
+//
 // NewPlan is a pure function of the surveys and does not depend on their order. Brokers on different machines therefore
 // reach the same plan by exchanging surveys as files. The package starts no goroutines.
 package unclean

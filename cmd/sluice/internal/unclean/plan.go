@@ -19,6 +19,10 @@ type Facts struct {
 	Lost []kafkaproto.NodeID
 	// Restored means that the surveyed directories are backups.
 	Restored bool
+	// Adopt names forgotten topics to restore from their logs, each as TOPIC or TOPIC=NEWNAME. TOPIC may be a topic id.
+	Adopt []string
+	// Rewind names partitions that continue from their longest copy, even if its records were deleted or replaced since.
+	Rewind []string
 }
 
 // Step is the decision about one partition that has no intact majority.
@@ -34,11 +38,30 @@ type Step struct {
 	KnownEnd   kafkaproto.Offset `json:"known_end_offset"`
 	// Note is the reason for skipping the partition, or the defect of the chosen replica.
 	Note string `json:"note"`
-	// Deferred means that the partition is skipped because two-replica failover can repair it, if that is enabled.
+	// Deferred means that skipping the partition is no error: two-replica failover may repair it, or it is Forgotten.
 	Deferred bool `json:"deferred,omitempty"`
+	// Forgotten means that the metadata does not know the partition. It is adopted unless Broker is -1.
+	Forgotten bool `json:"forgotten,omitempty"`
+	// Directory is the chosen copy in the data directory of Broker.
+	Directory string `json:"directory,omitempty"`
+	// Lost are the known offsets whose records the partition no longer has. Any from KnownEnd on are lost too.
+	Lost []salvage.Range `json:"lost,omitempty"`
+	// SetAside lists the directories that keep records which the partition lacks. No broker removes them.
+	SetAside []SetAside `json:"set_aside,omitempty"`
 
 	target      salvage.Target
 	nextReplica uint64
+	replicas    []meta.Replica
+}
+
+// SetAside is a directory that stays until the operator removes it.
+type SetAside struct {
+	Broker    kafkaproto.NodeID `json:"broker"`
+	Directory string            `json:"directory"`
+	// Offsets are those that only such directories hold.
+	Offsets []salvage.Range `json:"offsets,omitempty"`
+
+	from *salvage.Copy // the directory to rename, if any
 }
 
 func (s Step) isMetadata() bool {
@@ -52,7 +75,7 @@ type CorruptReplica struct {
 	Broker    kafkaproto.NodeID
 	Problem   string
 
-	id kafkaproto.PartitionID
+	of assignment
 }
 
 // Plan is an unclean recovery.
@@ -67,9 +90,12 @@ type Plan struct {
 	facts   Facts
 	surveys map[kafkaproto.NodeID]*Survey
 	newest  *Survey // has the most complete metadata
+	others  otherCopies
+	deleted map[kafkaproto.TopicID]bool
+	adopted []adoption
 }
 
-// NewPlan chooses the most complete replica of every partition that has no intact majority. It needs at least one survey.
+// NewPlan chooses the most complete copy of every partition that has no intact majority. It needs at least one survey.
 func NewPlan(surveys []*Survey, facts Facts) (*Plan, error) {
 	p := &Plan{facts: facts, surveys: make(map[kafkaproto.NodeID]*Survey)}
 	p.newest = slices.MaxFunc(surveys, func(a, b *Survey) int {
@@ -78,7 +104,12 @@ func NewPlan(surveys []*Survey, facts Facts) (*Plan, error) {
 	if err := p.add(surveys); err != nil {
 		return nil, err
 	}
-	if err := p.planMetadata(); err != nil {
+	p.others, p.deleted = indexOthers(surveys), p.deletedTopics()
+	forgotten, err := p.forgottenTopics()
+	if err == nil {
+		err = p.planMetadata(slices.ContainsFunc(forgotten, func(t *forgottenTopic) bool { return t.wanted }))
+	}
+	if err != nil {
 		return nil, err
 	}
 	forced := len(p.Steps) > 0
@@ -88,13 +119,25 @@ func NewPlan(surveys []*Survey, facts Facts) (*Plan, error) {
 		}
 	}
 	for _, a := range p.newest.Assignments {
-		if !p.hasMajority(a) {
+		switch {
+		case forced && p.deleted[a.ID.Topic]: // the step for the metadata deletes it again
+		case !p.hasMajority(a) || p.rewinds(a):
 			p.Steps = append(p.Steps, p.step(a))
-		} else {
+		default:
 			p.addCorrupt(a)
 		}
 	}
+	p.planForgotten(forgotten, forced)
+	for _, name := range facts.Rewind {
+		if !slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Partition == name && !s.isMetadata() }) {
+			return nil, fmt.Errorf("--rewind: no partition is called %.300q; write it as TOPIC-NUMBER", name)
+		}
+	}
 	return p, nil
+}
+
+func (p *Plan) rewinds(a assignment) bool {
+	return len(p.facts.Rewind) > 0 && slices.Contains(p.facts.Rewind, a.name().String())
 }
 
 // addCorrupt lists the defective replicas of a partition, except those that are replaced anyway.
@@ -104,8 +147,8 @@ func (p *Plan) addCorrupt(a assignment) {
 		if s == nil || r.Lost || p.stale(s) {
 			continue
 		}
-		if problem := s.Copies[a.ID.String()].Problem; problem != "" {
-			p.Corrupt = append(p.Corrupt, CorruptReplica{a.name().String(), r.Node, problem, a.ID})
+		if problem := p.problemOf(a, s); problem != "" {
+			p.Corrupt = append(p.Corrupt, CorruptReplica{a.name().String(), r.Node, problem, a})
 		}
 	}
 }
@@ -123,8 +166,16 @@ func (p *Plan) add(surveys []*Survey) error {
 		}
 		p.surveys[s.Broker] = s
 	}
-	if len(p.newest.Brokers) == 0 {
+	switch only := *p.newest; {
+	case len(only.Brokers) > 0:
+	case only.Member:
 		return errors.New("no usable metadata was found; name another broker too, or restore __cluster_metadata-0 from a backup")
+	case len(p.facts.Adopt) == 0:
+		return errors.New("no usable metadata was found; restore __cluster_metadata-0 from a backup, or pass --adopt '*' to " +
+			"keep the topics without settings, users and ACLs")
+	default:
+		only.Brokers = map[kafkaproto.NodeID]string{only.Broker: only.Directory}
+		p.newest = &only
 	}
 	for _, id := range p.facts.Lost {
 		if p.newest.Brokers[id] == "" {
@@ -134,7 +185,8 @@ func (p *Plan) add(surveys []*Survey) error {
 	return nil
 }
 
-func (p *Plan) planMetadata() error {
+// planMetadata adds the step for the metadata if it has no intact majority, or must be changed while the brokers are stopped.
+func (p *Plan) planMetadata(adopts bool) error {
 	id, tp := quorum.MetadataPartition()
 	a := assignment{ID: id, Topic: tp.Topic}
 	for _, n := range slices.Sorted(maps.Keys(p.newest.Brokers)) {
@@ -143,18 +195,53 @@ func (p *Plan) planMetadata() error {
 			ID: quorum.ReplicaID(p.newest.Brokers[n]), Node: n, Lost: s != nil && s.Member && (s.Retired != nil || s.metadata().Term == 0),
 		})
 	}
-	if p.hasMajority(a) {
+	// A single node cannot tell how much its metadata has lost, and must skip producer ids.
+	unsure := !p.newest.Member && (p.facts.Restored || p.newest.JournalLost || p.newest.metadata().End == 0)
+	majority := p.hasMajority(a) && !unsure
+	switch unseen := p.unseen(a); {
+	case majority && !adopts:
 		return nil
-	}
-	step := p.step(a)
-	switch {
-	case step.Broker < 0:
-		return fmt.Errorf("the metadata has no intact majority: %s", step.Note)
+	case len(unseen) > 0 && majority:
+		return fmt.Errorf("--adopt needs every broker stopped: %s", unseenNote(unseen))
+	case len(unseen) > 0:
+		return fmt.Errorf("the metadata has no intact majority: %s", unseenNote(unseen))
 	case p.newest.Brokers[p.newest.Broker] != p.newest.Directory:
 		return fmt.Errorf("broker %d has the newest metadata but had not finished joining; add it to --lost", p.newest.Broker)
 	}
-	p.Steps = append(p.Steps, step)
+	p.Steps = append(p.Steps, p.metadataStep(a))
 	return nil
+}
+
+// metadataStep continues the metadata from the newest image. Unlike a partition, it cannot do without its first records.
+func (p *Plan) metadataStep(a assignment) Step {
+	best := p.newest.metadata()
+	s := Step{Partition: a.name().String(), Broker: p.newest.Broker, End: best.End, Note: best.Problem, Directory: best.Directory}
+	s.target = salvage.Target{ID: a.ID, TP: a.name(), Source: best.Directory, End: best.End}
+	for _, survey := range p.surveys {
+		c := survey.metadata()
+		s.KnownEnd, s.target.Term = max(s.KnownEnd, c.KnownEnd), max(s.target.Term, c.Term+salvage.TermGap)
+	}
+	if p.newest.Member {
+		s.target.Replica = quorum.ReplicaID(p.newest.Directory)
+	}
+	s.Lost = nonEmpty(salvage.Range{Start: s.End, End: s.KnownEnd})
+	return s
+}
+
+// problemOf returns why a broker's replica cannot be used, or "".
+func (p *Plan) problemOf(a assignment, s *Survey) string {
+	c := s.Copies[a.ID.String()]
+	if c.Problem != "" || c.Directory != "" {
+		return c.Problem
+	}
+	for _, other := range p.others.of(a, s.Broker) {
+		if other.Interrupted {
+			return "sluice recover was interrupted"
+		} else if other.ID.Topic.IsZero() {
+			return "the partition.metadata of its directory is unreadable"
+		}
+	}
+	return ""
 }
 
 // stale reports whether any partition of a surveyed broker may lack entries that it has acknowledged.
@@ -172,7 +259,7 @@ func (p *Plan) intact(a assignment, r meta.Replica) bool {
 		return true
 	}
 	c := s.Copies[a.ID.String()]
-	return !p.stale(s) && c.Problem == "" && (c.Replica == 0 || c.Replica == r.ID)
+	return !p.stale(s) && p.problemOf(a, s) == "" && (c.Replica == 0 || c.Replica == r.ID)
 }
 
 // hasMajority uses the Raft configuration of the most complete intact copy, and otherwise the assignment.
@@ -196,8 +283,9 @@ func (p *Plan) hasMajority(a assignment) bool {
 	majority := func(ids []uint64) bool {
 		return 2*len(slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return !intact[id] })) > len(ids)
 	}
-	if len(best.Voters) == 0 {
-		return majority(voters)
+	if len(best.Voters) == 0 { // replicas that are being rebuilt need a voter to copy from
+		return majority(voters) &&
+			slices.ContainsFunc(a.State.Replicas, func(r meta.Replica) bool { return intact[r.ID] && r.State != meta.ReplicaHealing })
 	}
 	return majority(best.Voters) && (len(best.Outgoing) == 0 || majority(best.Outgoing))
 }
@@ -206,48 +294,4 @@ func (p *Plan) hasMajority(a assignment) bool {
 func compareCopies(a, b salvage.Copy) int {
 	return cmp.Or(cmp.Compare(a.LastTerm, b.LastTerm), cmp.Compare(a.End, b.End),
 		cmp.Compare(min(len(b.Problem), 1), min(len(a.Problem), 1)))
-}
-
-func (p *Plan) step(a assignment) Step {
-	s := Step{Partition: a.name().String(), Broker: -1, nextReplica: a.State.NextReplica, target: salvage.Target{ID: a.ID, TP: a.name()}}
-	var unseen []kafkaproto.NodeID
-	var best salvage.Copy
-	term := salvage.MinTerm(a.State.Version)
-	for _, r := range a.State.Replicas {
-		survey := p.surveys[r.Node]
-		if survey == nil {
-			if p.intact(a, r) {
-				unseen = append(unseen, r.Node)
-			}
-			continue
-		}
-		c := survey.Copies[a.ID.String()]
-		term, s.KnownStart, s.KnownEnd = max(term, c.Term), max(s.KnownStart, c.KnownStart), max(s.KnownEnd, c.KnownEnd)
-		if s.Broker < 0 || compareCopies(c, best) > 0 {
-			best, s.Broker, s.target.Replica = c, r.Node, r.ID
-		}
-	}
-	switch {
-	case p.facts.Restored && len(unseen) == 1 && len(a.State.Replicas) == 2 && !s.isMetadata():
-		// A backup cannot tell whether failover is enabled now, or which replica is eligible.
-		s.Broker, s.Deferred = -1, true
-		s.Note = fmt.Sprintf("rebuilt from broker %d if it can fail over; otherwise `sluice cluster health` gives the next step", unseen[0])
-		return s
-	case len(unseen) > 0:
-		s.Broker, s.Note = -1, fmt.Sprintf("brokers %v may have a better copy; name their data directories or surveys too "+
-			"(--lost is only for brokers whose data is permanently gone)", unseen)
-		return s
-	case s.Broker < 0:
-		s.Note = fmt.Sprintf("its replicas were on brokers %v; once one of them has rejoined, stop it and recover its data directory",
-			a.State.Nodes())
-		return s
-	case best.Start == best.End: // no record is left, so offsets need not be reused
-		best.Start, best.End = s.KnownEnd, s.KnownEnd
-	}
-	s.Start, s.End, s.Note = best.Start, best.End, best.Problem
-	s.target.Term, s.target.End = term+salvage.TermGap, best.End
-	if !p.newest.Member {
-		s.target.Replica = 0
-	}
-	return s
 }

@@ -51,6 +51,7 @@ func TestPlan(t *testing.T) {
 			term, end := rapid.Uint64Range(1, 3).Draw(t, "term"), kafkaproto.Offset(rapid.IntRange(1, 3).Draw(t, "end"))
 			copies[n] = salvage.Copy{Problem: state, LastTerm: term, Term: term, End: end, KnownEnd: end}
 			surveys = append(surveys, surveyOf(n, copies[n]))
+			surveys[len(surveys)-1].addRuns()
 		}
 		p, err := NewPlan(surveys, facts)
 		if err != nil || (len(p.Steps) == 0) != (intact+unseen >= 2) || len(p.Rejoin) > 0 {

@@ -4,15 +4,20 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/salvage"
 )
 
 const (
-	surveyVersion  = 1
+	// surveyVersion 1 has no runs, terms or other directories. Its readers would compute another plan, so they reject version 2.
+	surveyVersion  = 2
 	maxSurveyBytes = 256 << 20
 )
 
@@ -27,6 +32,14 @@ type Survey struct {
 	Retired *quorum.StateLostError `json:"retired,omitempty"`
 	// Copies is keyed by kafkaproto.PartitionID.String.
 	Copies map[string]salvage.Copy `json:"copies"`
+	// Others are the partition directories that no log uses, such as those that were set aside.
+	Others []salvage.Copy `json:"other_copies,omitempty"`
+	// JournalLost means that the logs may have lost their ends unnoticed.
+	JournalLost bool `json:"journal_lost,omitempty"`
+	// Level is the feature level of the data directory.
+	Level feature.Level `json:"feature_level,omitempty"`
+	// Deleted are the topics whose deletion the local metadata records.
+	Deleted []kafkaproto.TopicID `json:"deleted_topics,omitempty"`
 	// Brokers maps the registered brokers to their directory ids. Like Assignments, it comes from the local metadata.
 	Brokers     map[kafkaproto.NodeID]string `json:"brokers"`
 	Assignments []assignment                 `json:"assignments"`
@@ -49,7 +62,7 @@ func ReadSurvey(r io.Reader) (*Survey, error) {
 	if err := json.NewDecoder(io.LimitReader(r, maxSurveyBytes)).Decode(&s); err != nil {
 		return nil, fmt.Errorf("not the output of `sluice recover --survey`: %w", err)
 	}
-	if s.Version != surveyVersion {
+	if s.Version < 1 || s.Version > surveyVersion {
 		return nil, fmt.Errorf("not the output of `sluice recover --survey`: survey_version is %d, not %d", s.Version, surveyVersion)
 	}
 	for _, a := range s.Assignments {
@@ -57,7 +70,24 @@ func ReadSurvey(r io.Reader) (*Survey, error) {
 			return nil, fmt.Errorf("the survey has the invalid partition %.300q", a.name().String())
 		}
 	}
+	for _, c := range slices.AppendSeq(slices.Clone(s.Others), maps.Values(s.Copies)) {
+		if c.ID.Partition < 0 || strings.Contains(c.Directory, "/") || c.Topic != "" && meta.CheckTopicName(c.Topic) != nil {
+			return nil, fmt.Errorf("the survey has the invalid directory %.300q", c.Directory)
+		}
+	}
+	if s.Version == 1 {
+		s.addRuns()
+	}
 	return &s, nil
+}
+
+// addRuns describes each copy of a version 1 survey as one run of its last term.
+func (s *Survey) addRuns() {
+	for id, c := range s.Copies {
+		run := salvage.Range{Start: c.Start, End: c.End}
+		c.Runs, c.Terms = []salvage.Range{run}, []salvage.TermRange{{Range: run, Term: c.LastTerm}}
+		s.Copies[id] = c
+	}
 }
 
 func (s *Survey) metadata() salvage.Copy {
@@ -66,7 +96,7 @@ func (s *Survey) metadata() salvage.Copy {
 }
 
 func (s *Survey) setImage(img *meta.Image) {
-	s.Brokers = make(map[kafkaproto.NodeID]string)
+	s.Brokers, s.Deleted = make(map[kafkaproto.NodeID]string), img.Tombstones()
 	for _, n := range img.Nodes() {
 		s.Brokers[n.ID] = n.Directory
 	}

@@ -1,0 +1,175 @@
+package unclean
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/quorum"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/salvage"
+)
+
+// forgottenTopic has logs of partitions that the metadata does not know.
+type forgottenTopic struct {
+	id   kafkaproto.TopicID
+	name string
+	// known is the number of partitions that the metadata knows, and count the number that the logs show.
+	known, count int32
+	copies       map[int32][]*candidate
+	// wanted means that the operator has asked to adopt the topic, as adoptAs.
+	wanted  bool
+	adoptAs string
+}
+
+// adoption is a change of the metadata that adds partitions.
+type adoption struct {
+	id      kafkaproto.TopicID
+	name    string
+	brokers [][]kafkaproto.NodeID
+}
+
+func (p *Plan) adopts(topic kafkaproto.TopicID) bool {
+	return slices.ContainsFunc(p.adopted, func(a adoption) bool { return a.id == topic })
+}
+
+// deletedTopics collects the deletions that the surveys record. It ignores a metadata log that a later leader has replaced.
+func (p *Plan) deletedTopics() map[kafkaproto.TopicID]bool {
+	var logs []*candidate
+	for _, broker := range slices.Sorted(maps.Keys(p.surveys)) {
+		logs = append(logs, &candidate{Copy: p.surveys[broker].metadata(), broker: broker})
+	}
+	rank(logs)
+	deleted := make(map[kafkaproto.TopicID]bool)
+	for _, c := range logs {
+		if c.valid == noLimit || c.broker == p.newest.Broker {
+			for _, id := range p.surveys[c.broker].Deleted {
+				deleted[id] = true
+			}
+		}
+	}
+	return deleted
+}
+
+// forgottenTopics finds the logs of unknown partitions, sorted by topic, and marks the topics that the operator has named.
+func (p *Plan) forgottenTopics() ([]*forgottenTopic, error) {
+	known, taken := make(map[kafkaproto.TopicID]int32), make(map[string]bool)
+	for _, a := range p.newest.Assignments {
+		known[a.ID.Topic]++
+		taken[a.Topic] = !p.deleted[a.ID.Topic]
+	}
+	metadata, _ := quorum.MetadataPartition()
+	found := make(map[kafkaproto.TopicID]*forgottenTopic)
+	for _, broker := range slices.Sorted(maps.Keys(p.surveys)) {
+		s := p.surveys[broker]
+		for _, c := range slices.Concat(slices.Collect(maps.Values(s.Copies)), s.Others) {
+			id := c.ID.Topic
+			if id.IsZero() || c.ID == metadata || c.Directory == "" || strings.HasSuffix(c.Directory, lostSuffix) && !c.Interrupted ||
+				c.ID.Partition < known[id] || c.ID.Partition >= known[id]+meta.MaxPartitionsPerCommand || p.deleted[id] {
+				continue
+			}
+			t := cmp.Or(found[id], &forgottenTopic{id: id, known: known[id], copies: make(map[int32][]*candidate)})
+			t.name = max(t.name, c.Topic) // the name of a directory that is set aside may be shortened
+			found[id], t.count = t, max(t.count, c.ID.Partition+1)
+			t.copies[c.ID.Partition] = append(t.copies[c.ID.Partition], &candidate{Copy: c, broker: broker})
+		}
+	}
+	for _, a := range p.newest.Assignments {
+		if t := found[a.ID.Topic]; t != nil {
+			t.name = a.Topic
+		}
+	}
+	topics := slices.SortedFunc(maps.Values(found), func(a, b *forgottenTopic) int {
+		return cmp.Or(strings.Compare(a.name, b.name), strings.Compare(a.id.String(), b.id.String()))
+	})
+	return topics, markWanted(topics, p.facts.Adopt, taken)
+}
+
+// markWanted interprets Facts.Adopt. taken holds the names of the known topics.
+func markWanted(topics []*forgottenTopic, requests []string, taken map[string]bool) error {
+	for _, request := range requests {
+		key, newName, _ := strings.Cut(request, "=")
+		matched := request == "*" || taken[cmp.Or(newName, key)] // an interrupted run may have adopted it
+		for _, t := range topics {
+			if request == "*" || key == t.name || key == t.id.String() {
+				t.wanted, t.adoptAs, matched = true, cmp.Or(newName, t.adoptAs, t.name), true
+			}
+		}
+		if !matched {
+			return fmt.Errorf("--adopt: no forgotten topic %.300q has logs here; --dry-run without --adopt lists them", key)
+		}
+	}
+	for _, t := range topics {
+		if !t.wanted || t.known > 0 {
+			continue
+		}
+		if err := meta.CheckTopicName(t.adoptAs); err != nil || t.adoptAs == meta.ClusterMetadata {
+			return fmt.Errorf("--adopt: %.300q is not a valid topic name", t.adoptAs)
+		}
+		for name, used := range taken {
+			if used && strings.ReplaceAll(name, ".", "_") == strings.ReplaceAll(t.adoptAs, ".", "_") {
+				return fmt.Errorf("--adopt: another topic is called %s; give this one a new name with --adopt %s=NEWNAME", name, t.id)
+			}
+		}
+		taken[t.adoptAs] = true
+	}
+	return nil
+}
+
+// planForgotten adds a step for each forgotten partition. If the metadata is recovered, the partitions of a known topic are
+// adopted without a request, because their settings are known.
+func (p *Plan) planForgotten(topics []*forgottenTopic, forced bool) {
+	for _, t := range topics {
+		if !t.wanted && (!forced || t.known == 0) {
+			p.listForgotten(t)
+			continue
+		}
+		added := adoption{id: t.id, name: t.adoptAs}
+		if t.known > 0 {
+			added.name = t.name
+		}
+		for n := t.known; n < t.count; n++ {
+			var brokers []kafkaproto.NodeID
+			for _, c := range t.copies[n] {
+				if p.newest.Brokers[c.broker] != "" {
+					brokers = append(brokers, c.broker)
+				}
+			}
+			if brokers = slices.Compact(brokers); len(brokers) == 0 {
+				brokers = append(brokers, p.newest.Broker)
+			}
+			added.brokers = append(added.brokers, brokers)
+		}
+		p.adopted = append(p.adopted, added)
+		for i, brokers := range added.brokers {
+			a := assignment{ID: kafkaproto.PartitionID{Topic: t.id, Partition: t.known + int32(i)}, Topic: added.name}
+			a.State = meta.Partition{NextReplica: uint64(len(brokers)) + 1, Version: 1}
+			for n, broker := range brokers {
+				a.State.Replicas = append(a.State.Replicas, meta.Replica{ID: uint64(n) + 1, Node: broker})
+			}
+			s := p.step(a)
+			s.Forgotten, s.Note = true, strings.TrimSuffix("adopted; "+s.Note, "; ")
+			p.Steps = append(p.Steps, s)
+		}
+	}
+}
+
+func (p *Plan) listForgotten(t *forgottenTopic) {
+	for _, n := range slices.Sorted(maps.Keys(t.copies)) {
+		s := Step{
+			Partition: kafkaproto.TopicPartition{Topic: t.name, Partition: n}.String(), Broker: -1, Deferred: true, Forgotten: true,
+			Note: fmt.Sprintf("not in the metadata (topic id %s); --adopt %s restores it", t.id, t.name),
+		}
+		for _, c := range t.copies[n] {
+			var offsets []salvage.Range
+			for _, r := range c.Runs {
+				offsets = append(offsets, nonEmpty(r.Within(c.KnownStart, noLimit))...)
+			}
+			s.SetAside = append(s.SetAside, SetAside{Broker: c.broker, Directory: c.Directory, Offsets: offsets})
+		}
+		p.Steps = append(p.Steps, s)
+	}
+}

@@ -1,0 +1,155 @@
+package unclean
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/log/store"
+)
+
+// Apply carries out the plan on the given directories. The metadata changes last, so that after a crash a new plan still
+// finds every unfinished partition without a majority.
+func (p *Plan) Apply(dirs []*Directory, now time.Time) error {
+	for _, last := range []bool{false, true} {
+		for _, d := range dirs {
+			if last != (d.Survey.Broker == p.newest.Broker) {
+				continue
+			}
+			if err := d.apply(p, now); err != nil {
+				return fmt.Errorf("recover broker %d: %w", d.Survey.Broker, err)
+			}
+		}
+	}
+	return nil
+}
+
+// action is one durable change of a data directory.
+type action func(*store.Store) error
+
+// apply carries out this broker's part of a plan. It leaves the logs unopened if no step concerns them.
+func (d *Directory) apply(p *Plan, now time.Time) error {
+	self := d.Survey.Broker
+	own := slices.DeleteFunc(slices.Clone(p.Steps), func(s Step) bool { return s.Broker != self })
+	actions := d.keepCopies(p)
+	if d.Survey.Member && len(own) > 0 {
+		actions = append(actions, func(*store.Store) error { return d.controller.RecordRecovery(d.command(p, own)) })
+	}
+	for _, step := range slices.Backward(own) { // an adopted log may occupy the name of an earlier step's partition
+		if !step.isMetadata() {
+			actions = append(actions, func(s *store.Store) error { return s.Salvage(step.target) })
+		}
+	}
+	actions = append(actions, d.withdrawReplicas(p)...)
+	if len(own) > 0 && own[0].isMetadata() {
+		target := own[0].target
+		var err error
+		if target.Append, err = d.metadataChanges(p, now); err != nil {
+			return err
+		}
+		actions = append(actions, func(s *store.Store) error { return s.Salvage(target) })
+	}
+	if err := d.takeLock(); err != nil {
+		return err
+	}
+	if slices.Contains(p.Rejoin, self) {
+		if err := d.controller.Retire("sluice recover was run on the data directory", !p.stale(d.Survey)); err != nil {
+			return err
+		}
+	}
+	if len(actions) == 0 {
+		return nil
+	}
+	return d.withStore(d.fs, func(s *store.Store) error {
+		for _, act := range actions {
+			if err := act(s); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// keepCopies gives the local copies that have records of their own a name under which no broker removes them.
+func (d *Directory) keepCopies(p *Plan) []action {
+	var actions []action
+	for _, step := range p.Steps {
+		for _, kept := range step.SetAside {
+			if kept.Broker == d.Survey.Broker && kept.from != nil {
+				actions = append(actions, func(s *store.Store) error { return s.KeepCopy(*kept.from, kept.Directory) })
+			}
+		}
+	}
+	return actions
+}
+
+// withdrawReplicas keeps the local replicas that the plan replaces from voting again.
+func (d *Directory) withdrawReplicas(p *Plan) []action {
+	self := d.Survey.Broker
+	var actions []action
+	for _, step := range p.Steps {
+		if step.Broker < 0 || step.Broker == self || step.isMetadata() {
+			continue
+		}
+		r, assigned := meta.Partition{Replicas: step.replicas}.ReplicaOn(self)
+		if _, known := d.Survey.Copies[step.target.ID.String()]; known || assigned {
+			actions = append(actions, func(s *store.Store) error {
+				return s.Withdraw(step.target.ID, step.target.TP, r.ID, "sluice recover chose another replica")
+			})
+		}
+	}
+	for _, c := range p.Corrupt {
+		if c.Broker == self {
+			actions = append(actions, func(s *store.Store) error { return s.Withdraw(c.of.ID, c.of.name(), 0, c.Problem) })
+		}
+	}
+	return actions
+}
+
+// metadataChanges returns the batch that follows the recovered metadata. It repeats lost deletions, adds the adopted
+// partitions and skips every producer id that may be in use.
+func (d *Directory) metadataChanges(p *Plan, now time.Time) ([]byte, error) {
+	draft, err := d.controller.Draft(d.image, d.Survey.metadata(), d.Survey.Level, now.UnixMilli())
+	if err != nil {
+		return nil, err
+	}
+	for t := range d.image.Topics() {
+		if p.deleted[t.ID] {
+			if err := draft.Add(draft.Image.RemovalRecords(t.ID)...); err != nil {
+				return nil, err
+			}
+		}
+	}
+	for _, a := range p.adopted {
+		record, err := draft.Image.AdoptionRecord(a.name, a.id, a.brokers)
+		if err == nil {
+			err = draft.Add(record)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	env := meta.Env{MinProducerID: draft.Image.UnusedProducerID(now.UnixMilli())}
+	if _, err := draft.Execute(meta.AllocateProducerIDs{Node: d.Survey.Broker}, env); err != nil {
+		return nil, err
+	}
+	return draft.Batch()
+}
+
+func (d *Directory) command(p *Plan, own []Step) meta.CompleteRecovery {
+	c := meta.CompleteRecovery{Broker: d.Survey.Broker}
+	for _, s := range own {
+		if !s.isMetadata() {
+			c.Survivors = append(c.Survivors, meta.Survivor{
+				TopicID: s.target.ID.Topic.String(), Partition: s.target.ID.Partition, Replica: s.target.Replica, NextReplica: s.nextReplica,
+			})
+			continue
+		}
+		c.Metadata, c.Restored = true, p.stale(d.Survey)
+		for _, id := range p.facts.Lost {
+			c.LostDirectories = append(c.LostDirectories, p.newest.Brokers[id])
+		}
+	}
+	return c
+}

@@ -1,0 +1,335 @@
+package unclean
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/overlay"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/tier"
+	"github.com/sluicelog/sluice/log/journal"
+	"github.com/sluicelog/sluice/log/salvage"
+	"github.com/sluicelog/sluice/log/segment"
+	"github.com/sluicelog/sluice/log/store"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+const dataDir = "/data"
+
+var (
+	testID = kafkaproto.PartitionID{Topic: kafkaproto.TopicID{1}}
+	testTP = kafkaproto.TopicPartition{Topic: "t"}
+)
+
+// files maps the names in a data directory to their content.
+type files map[string][]byte
+
+// version is a data directory at one time.
+type version struct {
+	files
+	start, end kafkaproto.Offset // of its committed records
+}
+
+// world is a partition's past, and the damaged disks of its brokers.
+type world struct {
+	*testing.T
+	rand      *rand.Rand
+	versions  []version
+	committed []batch.Batch
+	disks     map[kafkaproto.NodeID]*vfs.PowerFS
+	undamaged []version // that a broker still has
+	facts     Facts
+}
+
+func (w *world) must(err error) {
+	w.Helper()
+	if err != nil {
+		w.Fatal(err)
+	}
+}
+
+func (w *world) read(fsys vfs.FS, dir string) files {
+	entries, err := fsys.ReadDir(path.Join(dataDir, dir))
+	w.must(err)
+	all := make(files)
+	for _, e := range entries {
+		if name := path.Join(dir, e.Name()); e.IsDir() {
+			maps.Copy(all, w.read(fsys, name))
+		} else if name != "journal/reserve" { // it is large and holds nothing
+			all[name], err = vfs.ReadFile(fsys, path.Join(dataDir, name), 1<<24)
+			w.must(err)
+		}
+	}
+	return all
+}
+
+func (w *world) disk(from files) *vfs.PowerFS {
+	disk := vfs.PowerLoss(w.rand.Uint64())
+	w.must(disk.MkdirAll(dataDir, 0o755))
+	for _, name := range slices.Sorted(maps.Keys(from)) {
+		w.must(disk.MkdirAll(path.Dir(path.Join(dataDir, name)), 0o755))
+		w.must(vfs.WriteFileAtomic(disk, path.Join(dataDir, name), from[name]))
+	}
+	w.must(disk.SyncFS(dataDir))
+	return disk
+}
+
+// withLog opens the partition as a broker does.
+func (w *world) withLog(fsys vfs.FS, use func(*store.Log)) {
+	s, err := store.Open(store.Options{FS: fsys, Dir: dataDir, Manual: true, Journal: journal.Options{ExtendBytes: 512}})
+	w.must(err)
+	w.must(s.RaiseFormat(feature.Newest()))
+	l, err := s.OpenLog(testID, testTP, store.Config{SegmentBytes: 400, RetentionAge: -1, RetentionBytes: -1})
+	w.must(err)
+	w.must(s.StartSolo(l))
+	use(l)
+	w.must(s.Close())
+}
+
+func (w *world) append(l *store.Log) {
+	builder := batch.NewBuilder(batch.BuilderOptions{})
+	for range 1 + w.rand.IntN(3) {
+		builder.Add(batch.Record{Value: fmt.Append(nil, w.rand.Uint64())})
+	}
+	b, err := builder.Build()
+	w.must(err)
+	_, err = l.Append(b, store.AppendOptions{})
+	w.must(err)
+	w.must(l.Flush())
+	l.Commit(l.EndOffset())
+}
+
+// live writes a few terms. The leader of each also keeps a version with records that no other replica has.
+func (w *world) live() {
+	var last version
+	for range 1 + w.rand.IntN(4) {
+		disk := w.disk(last.files)
+		var stale files
+		w.withLog(disk, func(l *store.Log) {
+			for range 1 + w.rand.IntN(8) {
+				w.append(l)
+			}
+			if w.rand.IntN(3) == 0 {
+				w.must(l.DeleteRecords(kafkaproto.Offset(w.rand.Int64N(int64(l.EndOffset()) + 1))))
+			}
+			last = version{w.read(disk, ""), l.StartOffset(), l.EndOffset()}
+			for range w.rand.IntN(4) {
+				w.append(l)
+			}
+		})
+		stale = w.read(disk, "")
+		disk = w.disk(last.files)
+		w.withLog(disk, func(*store.Log) {}) // the next term begins
+		last.files = w.read(disk, "")
+		w.versions = append(w.versions, version{stale, last.start, last.end}, last)
+	}
+	w.must(segment.ScanBatches(w.disk(last.files), path.Join(dataDir, "t-0"), func(b batch.Batch) error {
+		w.committed = append(w.committed, slices.Clone(b))
+		return nil
+	}))
+}
+
+func (w *world) someVersion() version {
+	return w.versions[max(w.rand.IntN(len(w.versions)), w.rand.IntN(len(w.versions)))]
+}
+
+// damage applies one fault to a data directory.
+func (w *world) damage(f files) {
+	prefix := []string{"t-0/", "t-0/", "t-0/", "journal/"}[w.rand.IntN(4)]
+	suffix := []string{"", ".log"}[w.rand.IntN(2)]
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(f)), func(n string) bool {
+		return !strings.HasPrefix(n, prefix) || !strings.HasSuffix(n, suffix) || len(f[n]) == 0
+	})
+	if len(names) == 0 {
+		return
+	}
+	name := names[w.rand.IntN(len(names))]
+	remove := func(prefix string) {
+		maps.DeleteFunc(f, func(n string, _ []byte) bool { return strings.HasPrefix(n, prefix) })
+	}
+	put := func(dir string) {
+		for n, data := range w.someVersion().files {
+			if rest, ok := strings.CutPrefix(n, "t-0/"); ok {
+				f[dir+"/"+rest] = data
+			}
+		}
+	}
+	fault := w.rand.IntN(9)
+	w.Logf("fault %d on %s", fault, name)
+	switch fault {
+	case 0, 1, 2:
+		f[name] = slices.Clone(f[name])
+		f[name][w.rand.IntN(len(f[name]))] ^= 0xff
+	case 3:
+		f[name] = f[name][:w.rand.IntN(len(f[name]))]
+	case 4:
+		delete(f, name)
+	case 5:
+		remove(strings.TrimSuffix(name, path.Ext(name))) // a segment with its indexes
+	case 6:
+		remove(prefix)
+	case 7:
+		remove("t-0/")
+		put("t-0")
+	case 8:
+		put(fmt.Sprintf("t-0.%032x-damaged", w.rand.Uint64()))
+	}
+}
+
+// plan surveys the brokers. Broker 4 is outside the assignment, and the metadata has marked the other replicas as lost.
+func (w *world) plan(disks map[kafkaproto.NodeID]vfs.FS) (*Plan, []*Directory) {
+	var dirs []*Directory
+	var surveys []*Survey
+	for _, broker := range slices.Sorted(maps.Keys(disks)) {
+		d := &Directory{Survey: surveyOf(broker, salvage.Copy{}), fs: disks[broker], dir: dataDir}
+		delete(d.Survey.Copies, testID.String())
+		d.Survey.Member, d.Survey.Level = false, feature.Newest()
+		for i := range 3 {
+			d.Survey.Assignments[0].State.Replicas[i].Lost = true
+		}
+		before := w.read(d.fs, "")
+		w.must(d.withStore(overlay.New(d.fs, dataDir), d.surveyPartitions))
+		if !maps.EqualFunc(before, w.read(d.fs, ""), bytes.Equal) {
+			w.Fatal("a survey has changed the directory")
+		}
+		dirs, surveys = append(dirs, d), append(surveys, d.Survey)
+	}
+	p, err := NewPlan(surveys, w.facts)
+	w.must(err)
+	return p, dirs
+}
+
+// recover applies a plan. If operations is positive, the power fails at that disk operation.
+func (w *world) recover(operations int) Step {
+	disks, crashed := make(map[kafkaproto.NodeID]vfs.FS), false
+	for broker, disk := range w.disks {
+		disks[broker] = vfs.Inject(disk)
+	}
+	p, dirs := w.plan(disks)
+	for _, fsys := range disks {
+		fsys.(*vfs.ErrFS).Hook(func(vfs.Op, string) error {
+			if operations--; operations == 0 {
+				crashed = true
+				for broker, disk := range w.disks {
+					w.disks[broker] = disk.Crash(vfs.PowerCrash)
+				}
+			}
+			return nil
+		})
+	}
+	w.Logf("%+v", p.Steps)
+	if err := p.Apply(dirs, time.Time{}); crashed {
+		again := w.recover(0)
+		again.Lost = append(again.Lost, p.Steps[0].Lost...) // the operator has seen both lists
+		return again
+	} else if err != nil {
+		w.Fatal(err)
+	}
+	for _, d := range dirs {
+		w.must(d.Close())
+	}
+	return p.Steps[0]
+}
+
+// holds reports whether a segment in one of the selected directories has a batch.
+func holds(f files, b batch.Batch, selected func(dir string) bool) bool {
+	for name, data := range f {
+		if strings.HasSuffix(name, ".log") && selected(path.Dir(name)) && bytes.Contains(data, b) {
+			return true
+		}
+	}
+	return false
+}
+
+// served returns the batches that the recovered log serves, by base offset.
+func (w *world) served(s Step) map[kafkaproto.Offset]batch.Batch {
+	batches := make(map[kafkaproto.Offset]batch.Batch)
+	w.withLog(w.disks[s.Broker], func(l *store.Log) {
+		if l.Offline() != nil || l.StartOffset() != s.Start || l.EndOffset() != s.End {
+			w.Fatalf("the log has the offsets %d to %d: %v", l.StartOffset(), l.EndOffset(), l.Offline())
+		}
+		for at := s.Start; at < s.End; {
+			r, err := l.Read(at, 1, s.End, true)
+			w.must(err)
+			b := make(batch.Batch, r.Len)
+			_, err = r.File.ReadAt(b, r.Pos)
+			r.Release()
+			w.must(err)
+			w.must(b.VerifyCRC())
+			batches[b.BaseOffset()], at = b, b.NextOffset()
+		}
+	})
+	return batches
+}
+
+func (w *world) check(s Step, readable []batch.Batch) {
+	served, deleted := w.served(s), w.versions[len(w.versions)-1].start
+	for _, v := range w.undamaged {
+		if s.Start < v.start {
+			w.Errorf("the deleted records from %d to %d have returned", s.Start, v.start)
+		}
+		if whole := (salvage.Range{Start: max(v.start, s.KnownStart), End: v.end}); int64(s.End-s.Start) < whole.Len() {
+			w.Errorf("a broker had all of %v", whole)
+		}
+	}
+	for _, b := range readable {
+		if b.NextOffset() <= deleted || served[b.BaseOffset()] != nil && bytes.Equal(served[b.BaseOffset()][16:], b[16:]) {
+			continue
+		}
+		last := b.NextOffset() - 1
+		if last < s.KnownEnd && !slices.ContainsFunc(s.Lost, func(r salvage.Range) bool { return r.Start <= last && last < r.End }) {
+			w.Errorf("offset %d is neither served nor listed as lost", last)
+		}
+		kept := false
+		for _, disk := range w.disks {
+			kept = kept || holds(w.read(disk, ""), b, func(dir string) bool { return strings.HasSuffix(dir, lostSuffix) })
+		}
+		if !kept {
+			w.Errorf("offset %d was readable, and is neither served nor set aside", last)
+		}
+	}
+	for _, kept := range s.SetAside {
+		_, err := w.disks[kept.Broker].Stat(path.Join(dataDir, kept.Directory))
+		w.must(err)
+	}
+}
+
+// TestDamagedCopies damages, removes and ages the files of a partition's replicas, recovers it, in half of the runs across
+// a power loss, and compares the result with the committed records that were readable before.
+func TestDamagedCopies(t *testing.T) {
+	run := tier.Of(t, 60, 0)
+	for seed := range run.Seeds() {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			w := &world{T: t, rand: rand.New(rand.NewPCG(seed, 0)), disks: make(map[kafkaproto.NodeID]*vfs.PowerFS)}
+			w.live()
+			var readable []batch.Batch
+			for _, broker := range []kafkaproto.NodeID{1, 2, 3, 4}[:1+w.rand.IntN(4)] {
+				v, faults := w.someVersion(), w.rand.IntN(4)
+				f := maps.Clone(v.files)
+				t.Logf("broker %d has %d to %d", broker, v.start, v.end)
+				for range faults {
+					w.damage(f)
+				}
+				if w.disks[broker] = w.disk(f); faults == 0 {
+					w.undamaged = append(w.undamaged, v)
+				}
+				for _, b := range w.committed {
+					if holds(f, b, func(string) bool { return true }) {
+						readable = append(readable, b)
+					}
+				}
+			}
+			w.check(w.recover(w.rand.IntN(2)*w.rand.IntN(300)), readable)
+		})
+	}
+	run.Report(t, "recoveries of a partition from damaged copies")
+}

@@ -1,0 +1,211 @@
+package unclean
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/log/salvage"
+)
+
+// The ends of the names of directories that are set aside (log/FORMAT.md).
+const (
+	damagedSuffix = "-damaged" // a broker removes it once the replica is rebuilt
+	lostSuffix    = "-lost"    // only the operator removes it
+)
+
+// otherCopies indexes Survey.Others. A directory without a topic id counts only under a partition's exact name.
+type otherCopies map[otherKey][]salvage.Copy
+
+type otherKey struct {
+	broker kafkaproto.NodeID
+	id     kafkaproto.PartitionID
+	name   string
+}
+
+func indexOthers(surveys []*Survey) otherCopies {
+	index := make(otherCopies)
+	for _, s := range surveys {
+		for _, c := range s.Others {
+			key := otherKey{broker: s.Broker, id: c.ID}
+			if c.ID.Topic.IsZero() {
+				key = otherKey{broker: s.Broker, name: c.Directory}
+			}
+			index[key] = append(index[key], c)
+		}
+	}
+	return index
+}
+
+func (o otherCopies) of(a assignment, broker kafkaproto.NodeID) []salvage.Copy {
+	return slices.Concat(o[otherKey{broker: broker, id: a.ID}], o[otherKey{broker: broker, name: a.name().String()}])
+}
+
+// candidates returns every copy of a partition, ranked. An assigned broker without a copy has an empty one.
+func (p *Plan) candidates(a assignment) []*candidate {
+	var copies []*candidate
+	for _, broker := range slices.Sorted(maps.Keys(p.surveys)) {
+		c, known := p.surveys[broker].Copies[a.ID.String()]
+		if _, assigned := a.State.ReplicaOn(broker); known || assigned {
+			copies = append(copies, &candidate{Copy: c, broker: broker, inUse: true})
+		}
+		for _, c := range p.others.of(a, broker) {
+			copies = append(copies, &candidate{Copy: c, broker: broker})
+		}
+	}
+	rank(copies)
+	return copies
+}
+
+// unseen lists the brokers that may have an intact replica and are not surveyed.
+func (p *Plan) unseen(a assignment) []kafkaproto.NodeID {
+	var brokers []kafkaproto.NodeID
+	for _, r := range a.State.Replicas {
+		if p.surveys[r.Node] == nil && p.intact(a, r) {
+			brokers = append(brokers, r.Node)
+		}
+	}
+	return brokers
+}
+
+func unseenNote(brokers []kafkaproto.NodeID) string {
+	return fmt.Sprintf("brokers %v may have a better copy; name their data directories or surveys too "+
+		"(--lost is only for brokers whose data is permanently gone)", brokers)
+}
+
+// eligible reports whether a partition can continue from a copy.
+func (p *Plan) eligible(a assignment, c *candidate) bool {
+	s := p.surveys[c.broker]
+	if _, assigned := a.State.ReplicaOn(c.broker); !assigned {
+		return s.Level >= feature.Level6 && p.newest.Brokers[c.broker] != ""
+	}
+	// A broker that has neither the log nor a trace of it has deleted the topic, even if the metadata has lost that.
+	_, known := s.Copies[a.ID.String()]
+	return known || c.Interrupted || !strings.HasSuffix(c.Directory, lostSuffix) || p.rewinds(a) || p.adopts(a.ID.Topic)
+}
+
+// choose returns the copy with the longest run of records from start on that no later leader has replaced.
+func (p *Plan) choose(a assignment, copies []*candidate, start kafkaproto.Offset) (chosen *candidate, kept salvage.Range) {
+	merit := func(c *candidate) (n int) {
+		_, assigned := a.State.ReplicaOn(c.broker)
+		for _, good := range []bool{assigned, c.inUse, c.Problem == "", c.Directory != ""} {
+			if n *= 2; good {
+				n++
+			}
+		}
+		return n
+	}
+	for _, c := range copies {
+		if !p.eligible(a, c) {
+			continue
+		}
+		if _, assigned := a.State.ReplicaOn(c.broker); assigned && c.inUse && kept.Len() == 0 && (chosen == nil || merit(c) > merit(chosen)) {
+			chosen = c
+		}
+		for _, r := range c.Runs {
+			if r = r.Within(start, c.valid); p.rewinds(a) {
+				r = longest(c.Runs)
+			}
+			if r.Len() > 0 && (r.Len() > kept.Len() || r.Len() == kept.Len() && cmp.Or(cmp.Compare(r.End, kept.End), merit(c)-merit(chosen)) > 0) {
+				chosen, kept = c, r
+			}
+		}
+	}
+	return chosen, kept
+}
+
+func longest(runs []salvage.Range) salvage.Range {
+	return slices.MaxFunc(runs, func(a, b salvage.Range) int { return cmp.Or(cmp.Compare(a.Len(), b.Len()), cmp.Compare(a.End, b.End)) })
+}
+
+// step decides how a partition continues.
+func (p *Plan) step(a assignment) Step {
+	s := Step{Partition: a.name().String(), Broker: -1, nextReplica: a.State.NextReplica, replicas: a.State.Replicas}
+	copies := p.candidates(a)
+	term := salvage.MinTerm(a.State.Version)
+	for _, c := range copies {
+		term = max(term, c.Term)
+		if c.KnownStart <= c.valid {
+			s.KnownStart = max(s.KnownStart, c.KnownStart)
+		}
+		if c.inUse || c.valid == noLimit {
+			s.KnownEnd = max(s.KnownEnd, c.KnownEnd)
+		}
+	}
+	s.KnownEnd = max(s.KnownEnd, s.KnownStart)
+	chosen, kept := p.choose(a, copies, s.KnownStart)
+	switch unseen := p.unseen(a); {
+	case p.facts.Restored && len(unseen) == 1 && len(a.State.Replicas) == 2:
+		// A backup cannot tell whether failover is enabled now, or which replica is eligible.
+		s.Deferred = true
+		s.Note = fmt.Sprintf("rebuilt from broker %d if it can fail over; otherwise `sluice cluster health` gives the next step", unseen[0])
+		return s
+	case len(unseen) > 0:
+		s.Note = unseenNote(unseen)
+		return s
+	case chosen == nil:
+		s.Note = fmt.Sprintf("its replicas were on brokers %v; once one of them has rejoined, stop it and recover its data directory",
+			a.State.Nodes())
+		return s
+	case kept.Len() == 0: // no record is left, so offsets need not be reused
+		kept = salvage.Range{Start: s.KnownEnd, End: s.KnownEnd}
+		s.Lost = nonEmpty(salvage.Range{Start: s.KnownStart, End: s.KnownEnd})
+	default:
+		s.KnownEnd = max(s.KnownEnd, kept.End)
+		current := max(min(kept.End, chosen.valid), kept.Start, s.KnownStart) // where the records of the current history end
+		s.Lost = nonEmpty(salvage.Range{Start: s.KnownStart, End: kept.Start}, salvage.Range{Start: current, End: s.KnownEnd})
+	}
+	s.Broker, s.Directory, s.Start, s.End, s.Note = chosen.broker, chosen.Directory, kept.Start, kept.End, chosen.Problem
+	s.target = salvage.Target{ID: a.ID, TP: a.name(), Term: term + salvage.TermGap, Source: chosen.Directory, Start: kept.Start, End: kept.End}
+	if r, assigned := a.State.ReplicaOn(s.Broker); !assigned {
+		s.target.Replica, s.nextReplica = s.nextReplica, s.nextReplica+1
+	} else if p.newest.Member {
+		s.target.Replica = r.ID
+	}
+	p.setAside(&s, copies, chosen)
+	return s
+}
+
+// setAside lists the copies that hold records which the step does not keep.
+func (p *Plan) setAside(s *Step, copies []*candidate, chosen *candidate) {
+	kept, start := salvage.Range{Start: s.Start, End: s.End}, s.KnownStart
+	if kept.Len() == 0 && len(s.Lost) > 0 { // records below the log start may be a backup that the operator has put in place
+		start = 0
+	}
+	for _, c := range copies {
+		out := SetAside{Broker: c.broker, Directory: c.Directory, Offsets: c.beyond(chosen, kept, start)}
+		if kept.Len() == 0 && len(out.Offsets) > 0 && out.Offsets[0].Start < s.KnownStart {
+			s.Note = fmt.Sprintf("the records below %d were deleted; --rewind %s brings them back", s.KnownStart, s.Partition)
+		}
+		// Such a directory would keep the next replica from opening.
+		inTheWay := c.Directory != "" && (c.inUse && c.Directory != s.Partition || !c.inUse && c.Directory == s.Partition)
+		listed := inTheWay
+		switch {
+		case c == chosen:
+			out.Directory = lostName(s, c, len(copies))
+			s.target.Rest, listed = out.Directory, c.Problem != "" && len(nonEmpty(c.Runs...)) > 1 // even if the other runs were deleted
+		case c.Directory == "": // a version 1 survey, or no copy
+			continue
+		case strings.HasSuffix(c.Directory, damagedSuffix):
+			out.Directory, out.from = strings.TrimSuffix(c.Directory, damagedSuffix)+lostSuffix, &c.Copy
+		case c.inUse || inTheWay:
+			out.Directory, out.from = lostName(s, c, len(copies)), &c.Copy
+		}
+		if len(out.Offsets) > 0 || listed {
+			s.SetAside = append(s.SetAside, out)
+		}
+	}
+}
+
+// lostName derives a directory name, so that the plan can list it. The number of copies makes it differ from earlier ones.
+func lostName(s *Step, c *candidate, copies int) string {
+	const maxNameBytes = 255
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %s %d %d %v", s.target.ID, c.broker, c.Directory, s.target.Term, copies, c.Runs))
+	tail := fmt.Sprintf("-%d.%x%s", s.target.TP.Partition, sum[:16], lostSuffix)
+	return s.target.TP.Topic[:min(len(s.target.TP.Topic), maxNameBytes-len(tail))] + tail
+}
