@@ -20,6 +20,9 @@ func (c *Controller) Replicas(s *engine.Spec, part *meta.Partition) bool {
 		case meta.ReplicaRemoving, meta.ReplicaCancelled:
 			s.Removing = append(s.Removing, m)
 		}
+		if r.State == meta.ReplicaHealing {
+			s.Healing = append(s.Healing, m)
+		}
 		if r.Lost {
 			s.Lost = append(s.Lost, r.ID)
 		}

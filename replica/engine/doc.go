@@ -1,51 +1,52 @@
-// Package engine holds a broker's partitions. One with a single voter runs in "solo" form: what is
-// locally durable is committed, so the states reached are those that raft would reach, on the
-// same disk format, without a RawNode. One with several is a group (package group), run here.
+// Package engine holds a broker's open partitions. A replicated partition runs a Raft group (package group). A
+// single-replica partition runs without one: whatever is durable locally is committed, which gives the states that Raft
+// would reach, in the same files.
 //
-//	solo:       Append ──► store.Log (checks, offset, write) ──► committer (group sync)
-//	                                                                  │ Synced
-//	            WhenCommitted ◄── commit waits ◄── high watermark ◄───┤
-//	            Watch         ◄── watchers     ◄──┘                   │ commit
-//	                                                                  │
-//	replicated: Append ──► inbox ──► group: propose, write, send ─────┘
-//	            Raft (from peers), ticks, Synced ──► inbox ──► run queue ──► workers
+//	single-replica: Append ──► store.Log (checks, offset, write) ──► committer (shared sync)
+//	                                                                      │ Synced
+//	                WhenCommitted ◄── commit waits ◄── high watermark ◄───┤
+//	                Watch         ◄── watchers     ◄──┘                   │ commit
+//	                                                                      │
+//	replicated:     Append ──► inbox ──► group: propose, write, send ─────┘
+//	                Raft messages, ticks, Synced ──► inbox ──► run queue ──► workers
 //
 // Invariants:
 //
-//	E1  The high watermark never goes back and never passes what the durability mode allows:
-//	    the synced offset (strict) or the written offset (relaxed), ruling 2; of a group, its commit. In a
-//	    relaxed partition a batch that is to last (AppendOptions.Synced) holds it back until it is synced.
-//	E2  Nothing at or above the high watermark is read by anybody.
-//	E3  Every function given to WhenCommitted is called exactly once, without locks held: with
-//	    nil when the offset is committed, or with an error when it never will be here. A leader that
-//	    was deposed does not guess: it waits until what it wrote is committed or cut off. An offset alone
-//	    does not name what was written there: who asks late says when it was appended (Cuts).
-//	    The function may run on the store's committer, so it must not block or append (but see type postponed).
-//	E4  A watcher is told of every move it could miss: it registers first and reads after.
-//	E5  Who holds a group's lock does all that is in its inbox: no group has a goroutine, none waits for
-//	    a sync or a socket under the lock, and callers that come together are done together.
-//	E6  A partition changes its form when its log is synced to its end and all of it is committed, with
-//	    appends held back meanwhile.
-//	E7  A replica behind raft's window gets files (ship.go), and raft hears of them when they are staged
-//	    and synced.
+//	E1  The high watermark never decreases. In a Raft group it never passes the commit index. With a single replica it
+//	    never passes the synced offset (strict) or the written offset (relaxed), and a batch with AppendOptions.Synced
+//	    holds it back until that batch is synced.
+//	E2  No reader sees a record at or above the high watermark.
+//	E3  A callback of WhenCommitted runs exactly once, with no lock held: with nil when the offset commits, or with an
+//	    error when it never will on this broker. A deposed leader waits until its records are committed or truncated.
+//	    Truncation reuses offsets, so a caller that waits later passes the truncation count of its append (Cuts).
+//	    The callback may run on the store's committer, so it must not block or append (but see type postponed).
+//	E4  A watcher misses no change, because it registers before it reads.
+//	E5  The holder of a group's lock processes the whole inbox, so concurrent appends share one round. A group has no
+//	    goroutine, and never waits for a socket or a commit round under its lock. Workers skip a group whose lock is held.
+//	E6  A partition switches between single-replica and replicated mode only when its whole log is synced and
+//	    committed. Appends wait meanwhile.
+//	E7  A replica that needs entries before the retained Raft log receives a snapshot of the segment files (ship.go).
+//	    Raft sees the snapshot once the files are staged and synced.
+//	E8  A follower is quiescent only while the leader table shows its leader as live in the current term. A vote request
+//	    ends the lease of a leader that is known to be down or to have resigned.
+//	E9  A reassignment is reported as complete only once a restart of the leader would find it complete.
+//	E10 An acks=all append is rejected if too few replicas are in sync, and succeeds once min.insync.replicas replicas
+//	    have synced it. Consumers see it as soon as a majority has.
+//	E11 Entries for learners and all snapshots are throttled (throttle.go). A replica that restores redundancy is
+//	    throttled only in its backlog, so it gains on the leader at any write rate (restore.go).
+//	E12 A group gets one tick for any period in which it could not run. A leader does not step down because of late
+//	    responses from brokers that are alive.
+//	E13 OnLeadership receives the changes of one partition in order, one at a time (news.go).
+//	E14 Only a few leadership transfers run at once (turns.go).
+//	E15 An offline replica does not vote, lead or respond. A corrupt one never does again: it is replaced once a
+//	    majority without it holds every committed entry (damage.go).
+//	E16 A leader that is blocked in a write keeps its leadership while its disk is merely slow. Once another broker has
+//	    taken over, the partition stops reporting itself as the leader even if its group cannot run (disk.go).
 //
-//	E8  A follower goes without ticks only while its leader is known, by the leader table, to lead in its
-//	    term; and a leader that is known to be dead or to have resigned is forgotten when a vote is asked for.
-//	E9  A move is told as done when a restart of the leader finds it done.
-//	E10 An append for all is refused when too few replicas are in sync, and told to be done when as many as
-//	    min.insync.replicas asks for have it on disk. What a majority has is visible before that (ruling 14).
-//	E11 What is sent to replicas that are being added is throttled (throttle.go); what voters get is not.
-//	E12 Time in which a group did not run proves nothing about others: it gets one tick for it. A leader does
-//	    not step down for answers that are late while the brokers live that owe them.
-//	E13 OnLeadership is told of a partition's changes in their order, one after the other (news.go).
-//	E14 Leaderships are handed over a few at a time (turns.go).
-//	E15 A replica whose log cannot be used neither votes nor leads nor answers, and one that is damaged never
-//	    again: another one gets its place, once a majority has everything without it (damage.go).
+// Lock order: Partition.form, replicated.mu, Partition.mu, the inbox, the log's locks. The leader table's lock and
+// replicated.leadMu may be taken under replicated.mu. Only a group's lock is held during disk I/O, and no lock during a
+// callback.
 //
-// Lock order: Partition.form, replicated.mu, Partition.mu, the inbox, then the log's own; the leader table's
-// under replicated.mu. No lock but a
-// group's is held over disk, none over a callback.
-//
-// Goroutines: the workers that run groups and the ticker, when there is a transport, and one for each
-// replica that fetches files; Close waits for all of them. All else runs on the callers' goroutines and on the store's committer.
+// Goroutines: with a transport, the workers and the ticker. Tasks such as receiving a snapshot have one each. Close waits
+// for all of them. Everything else runs on the callers' goroutines and on the store's committer.
 package engine

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -55,6 +56,8 @@ type replicated struct {
 	managed bool
 	seen    followers // of a leader
 
+	reassignment atomic.Pointer[reassignment] // nil in a managed group
+
 	in struct {
 		sync.Mutex
 		msgs      []transport.Message
@@ -97,6 +100,7 @@ type replicated struct {
 	askedID    uint64                 // of the last round of them
 	handovers  []handover
 	held       map[uint64][]transport.Message // for replicas that are being added, until they may be sent
+	transfers  map[uint64]*transfer           // to the learners of the current configuration
 }
 
 // inbox is what one round takes.
@@ -361,6 +365,7 @@ func (r *replicated) publish(out *group.Output, after *after) {
 	if out.Conf != nil {
 		r.reported = false
 		r.setMembers()
+		maps.DeleteFunc(r.transfers, func(id uint64, _ *transfer) bool { return !r.throttles(id) })
 		after.add(r.p.wake)
 	}
 	if out.RoleChanged {

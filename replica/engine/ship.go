@@ -49,6 +49,9 @@ func (r *replicated) ship(m pb.Message) {
 		r.g.ReportSnapshot(m.To, false)
 		return
 	}
+	if r.throttles(m.To) {
+		r.transferTo(m.To) // the entries after the snapshot count from now
+	}
 	r.shipped[m.To] = max(r.shipped[m.To], r.ticks+announceTicks)
 	r.e.transport.Send(node, transport.Message{Group: r.p.id, Raft: m})
 }
@@ -86,7 +89,8 @@ func (e *Engine) Stream(ctx context.Context, _ kafkaproto.NodeID, body []byte) (
 	head := binary.BigEndian.AppendUint32(nil, uint32(len(snap)))
 	head = append(head, snap...)
 	head = binary.BigEndian.AppendUint32(head, uint32(len(list)))
-	return &shipment{ctx: ctx, r: r, to: binary.BigEndian.Uint64(body[21:]), x: x, head: append(head, list...)}, nil
+	to := binary.BigEndian.Uint64(body[21:])
+	return &shipment{ctx: ctx, r: r, to: to, rate: r.newTransfer(to), x: x, head: append(head, list...)}, nil
 }
 
 // shipment is the leader's end of a stream of files.
@@ -94,6 +98,7 @@ type shipment struct {
 	ctx  context.Context // of who reads
 	r    *replicated
 	to   uint64
+	rate *transfer
 	x    *store.Export
 	head []byte // what is left of it
 	at   int    // segment
@@ -114,7 +119,8 @@ func (s *shipment) Read(b []byte) (int, error) {
 			s.at, s.pos = s.at+1, 0
 			continue
 		}
-		if err := s.r.e.await(s.ctx, &s.r.e.catchUp, len(b), s.alive); err != nil {
+		size := min(int64(len(b)), s.x.Manifest.Segments[s.at].Size-s.pos)
+		if err := s.r.e.await(s.ctx, func() bool { return s.rate.pass(size) }, s.alive); err != nil {
 			return 0, err
 		}
 		n, err := s.x.ReadAt(s.at, b, s.pos)
@@ -207,7 +213,7 @@ func (r *replicated) receive(ctx context.Context, node kafkaproto.NodeID) (*stor
 	if err != nil {
 		return nil, nil, err
 	}
-	err = r.e.writeSegments(ctx, staged, list, stream)
+	err = r.writeSegments(ctx, staged, list, stream)
 	if err == nil {
 		err = staged.Finish()
 	}
@@ -217,13 +223,14 @@ func (r *replicated) receive(ctx context.Context, node kafkaproto.NodeID) (*stor
 	return staged, &snap, nil
 }
 
-func (e *Engine) writeSegments(ctx context.Context, staged *store.Staging, list *store.Manifest, stream io.Reader) error {
+func (r *replicated) writeSegments(ctx context.Context, staged *store.Staging, list *store.Manifest, stream io.Reader) error {
 	buf := make([]byte, shipChunk)
 	for i, s := range list.Segments {
 		for left := s.Size; left > 0; {
 			n, err := io.ReadFull(stream, buf[:min(left, shipChunk)])
 			if err == nil {
-				err = e.await(ctx, &e.fetched, n, func() {})
+				// Only the leader knows the write rate, so only it limits a replica that restores redundancy.
+				err = r.e.await(ctx, func() bool { return r.restores(r.self) || r.e.fetched.pass(r.e.clock.Now(), int64(n)) }, func() {})
 			}
 			if err != nil {
 				return err

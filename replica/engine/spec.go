@@ -15,6 +15,8 @@ type Spec struct {
 	Replicas []Replica
 	// Adding are not voters yet, Removing are to be none (KIP-455).
 	Adding, Removing []Replica
+	// Healing are those of Adding that replace a lost or corrupt replica.
+	Healing []Replica
 	// Lost are the ids of the replicas whose brokers have lost state. They stay offline and receive no messages.
 	Lost []uint64
 	// Managed: a group whatever the number of its replicas, that stays where it is until Place is called.

@@ -14,7 +14,8 @@ import (
 )
 
 // throttle bounds what this broker sends to replicas that are being added, in bytes per second over all
-// partitions (KIP-73). What replicas need that count, voters, is never held back.
+// partitions (KIP-73). What replicas need that count, voters, is never held back, except in a snapshot. A replica that
+// restores redundancy is limited only in its backlog (restore.go).
 type throttle struct {
 	bound atomic.Bool // there is one
 
@@ -39,7 +40,13 @@ func (t *throttle) set(rate int64) {
 }
 
 // pass tells whether something may be sent now, and takes its size.
-func (t *throttle) pass(now time.Time, size int64) bool {
+func (t *throttle) pass(now time.Time, size int64) bool { return t.take(now, size, false) }
+
+// passFirst is pass for a replica that restores redundancy. It may borrow one second's bytes, so reassignments get only
+// what it leaves. A rate of 0 pauses reassignments alone.
+func (t *throttle) passFirst(now time.Time, size int64) bool { return t.take(now, size, true) }
+
+func (t *throttle) take(now time.Time, size int64, first bool) bool {
 	if !t.bound.Load() {
 		return true
 	}
@@ -47,7 +54,10 @@ func (t *throttle) pass(now time.Time, size int64) bool {
 	defer t.mu.Unlock()
 	t.left = min(t.rate, t.left+min(now.Sub(t.at), time.Second).Seconds()*t.rate)
 	t.at = now
-	if t.left <= 0 {
+	if first && t.rate == 0 {
+		return true
+	}
+	if t.left <= 0 && (!first || t.left <= -t.rate) {
 		return false
 	}
 	t.left -= float64(size)
@@ -95,7 +105,7 @@ func (r *replicated) throttles(to uint64) bool {
 // sendHeld sends a replica what may be sent by now. The caller holds mu.
 func (r *replicated) sendHeld(to uint64) {
 	held, bound := r.held[to], r.throttles(to)
-	for len(held) > 0 && (!bound || r.e.catchUp.pass(r.e.clock.Now(), sizeOf(&held[0]))) {
+	for len(held) > 0 && (!bound || r.transferTo(to).pass(sizeOf(&held[0]))) {
 		r.e.transport.Send(r.nodes[to], held[0])
 		held = held[1:]
 	}
@@ -130,9 +140,9 @@ func sizeOf(m *transport.Message) int64 {
 	return m.Payload.Size()
 }
 
-// await waits until bytes of files may pass; alive is called meanwhile, again and again.
-func (e *Engine) await(ctx context.Context, t *throttle, n int, alive func()) error {
-	for !t.pass(e.clock.Now(), int64(n)) {
+// await waits until pass returns true; alive is called meanwhile, again and again.
+func (e *Engine) await(ctx context.Context, pass func() bool, alive func()) error {
+	for !pass() {
 		alive()
 		over := make(chan struct{})
 		timer := e.clock.AfterFunc(tickEvery, func() { close(over) })

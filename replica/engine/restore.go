@@ -1,0 +1,78 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// gainFactor is how many bytes a replica that restores redundancy receives outside the throttle for each byte appended.
+// One keeps up with the producers. The other shrinks the backlog even if the throttle passes nothing.
+const gainFactor = 2
+
+// reassignment separates the replicas that a reassignment adds from those that the partition should have already.
+type reassignment struct {
+	adding   []uint64
+	existing []kafkaproto.NodeID
+}
+
+// reassignmentOf returns no added replicas if one of the others is lost or being rebuilt.
+func reassignmentOf(s *Spec) *reassignment {
+	var a reassignment
+	if len(s.Lost)+len(s.Healing) > 0 {
+		return &a
+	}
+	for _, m := range s.Replicas {
+		if m.isIn(s.Adding) {
+			a.adding = append(a.adding, m.ID)
+		} else {
+			a.existing = append(a.existing, m.Node)
+		}
+	}
+	return &a
+}
+
+// restores reports whether the partition has too few copies until a replica catches up. That is true of every replica
+// except one that is added while all others are available.
+func (r *replicated) restores(id uint64) bool {
+	a := r.reassignment.Load()
+	return a == nil || !slices.Contains(a.adding, id) || slices.ContainsFunc(a.existing, r.e.isDead)
+}
+
+// transfer applies the leader's throttle to the data for one replica. It is not safe for concurrent use.
+type transfer struct {
+	r       *replicated
+	to      uint64
+	written int64 // the partition's appended bytes when credit was last updated
+	credit  int64 // bytes that may bypass the throttle; negative after a large message
+}
+
+func (r *replicated) newTransfer(to uint64) *transfer {
+	return &transfer{r: r, to: to, written: r.p.written.Load()}
+}
+
+// pass reports whether size bytes may be sent now, and accounts for them.
+func (t *transfer) pass(size int64) bool {
+	e, written := t.r.e, t.r.p.written.Load()
+	earned := gainFactor * (written - t.written)
+	t.written = written
+	if !t.r.restores(t.to) {
+		return e.catchUp.pass(e.clock.Now(), size)
+	}
+	if t.credit += earned; t.credit > 0 {
+		t.credit -= size
+		return true
+	}
+	return e.catchUp.passFirst(e.clock.Now(), size)
+}
+
+// transferTo returns the transfer of entries to a learner. The caller holds mu.
+func (r *replicated) transferTo(id uint64) *transfer {
+	if r.transfers[id] == nil {
+		if r.transfers == nil {
+			r.transfers = make(map[uint64]*transfer)
+		}
+		r.transfers[id] = r.newTransfer(id)
+	}
+	return r.transfers[id]
+}
