@@ -21,6 +21,7 @@ type broker struct {
 	id                 int
 	address, http, dir string
 	static             *config.Static
+	wrap               func(id int, under vfs.FS) vfs.FS // may be nil
 	log                logTail
 	killed             atomic.Bool
 	node               *node.Node // nil while the broker is down
@@ -31,7 +32,7 @@ func (b *broker) start(ctx context.Context, t testing.TB) (err error) {
 	b.node, err = node.Start(ctx, node.Options{
 		Static: b.static, Dir: b.dir, Logger: slog.New(slog.NewTextHandler(&b.log, nil)), Version: "sluicetest", WrapFS: b.wrapFS,
 		OnFailed: func(err error) {
-			if !b.killed.Load() {
+			if !b.killed.Load() && b.wrap == nil {
 				t.Errorf("sluicetest: broker %d failed: %v", b.id, err)
 			}
 		},
@@ -41,7 +42,10 @@ func (b *broker) start(ctx context.Context, t testing.TB) (err error) {
 
 // wrapFS returns a file system that rejects all changes once the broker is killed.
 func (b *broker) wrapFS(under vfs.FS) vfs.FS {
-	fsys := vfs.Inject(unsyncedFS{under})
+	if under = (unsyncedFS{under}); b.wrap != nil {
+		under = b.wrap(b.id, under)
+	}
+	fsys := vfs.Inject(under)
 	fsys.Hook(func(op vfs.Op, _ string) error {
 		if b.killed.Load() && op&(vfs.OpOpen|vfs.OpRead|vfs.OpReadDir) == 0 {
 			return errKilled

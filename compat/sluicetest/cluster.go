@@ -56,7 +56,7 @@ func (c *Cluster) configure(o options) {
 		"group.initial.rebalance.delay.ms": "0", "default.replication.factor": strconv.Itoa(min(3, o.nodes)),
 	}}
 	for i, peer := range peers {
-		b := &broker{id: i + 1, address: freeAddress(), http: freeAddress(), dir: c.t.TempDir()}
+		b := &broker{id: i + 1, address: freeAddress(), http: freeAddress(), dir: c.t.TempDir(), wrap: o.wrapFS}
 		own := map[string]string{"node.id": strconv.Itoa(b.id), "listeners": "PLAINTEXT://" + b.address, "sluice.http.listeners": b.http}
 		if o.nodes > 1 {
 			own["sluice.peer.listener"], own["sluice.seeds"] = peer, strings.Join(peers, ",")

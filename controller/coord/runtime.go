@@ -1,6 +1,7 @@
 package coord
 
 import (
+	"errors"
 	"log/slog"
 	"maps"
 	"slices"
@@ -132,6 +133,12 @@ func (r *Runtime[In, Out]) Submit(partition int32, in In, done func(Out, error))
 		done(none, r.closing())
 		return
 	}
+	if s.unloading.Load() > 0 { // its worker may be blocked in an append, so the input could wait indefinitely
+		if _, err := r.o.Open(partition); errors.Is(err, kerr.NotCoordinator) {
+			done(none, err)
+			return
+		}
+	}
 	if err := s.submit(in, done); err != nil {
 		done(none, err)
 	}
@@ -148,7 +155,9 @@ func (r *Runtime[In, Out]) Load(partition int32) {
 // replays the log again.
 func (r *Runtime[In, Out]) Unload(partition int32, err error) {
 	if s := r.shard(partition); s != nil {
+		s.unloading.Add(1)
 		s.control(func() {
+			s.unloading.Add(-1)
 			s.wanted = false
 			r.unreadable.set(partition, nil)
 			s.drop(err)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -71,6 +72,8 @@ type shard[In, Out any] struct {
 	retryAt  int64 // steady time before which no load is tried
 	timer    clock.Timer
 	armed    int64 // steady time of the timer, Never for none
+
+	unloading atomic.Int32 // calls of Unload that the shard has yet to process; any goroutine may use it
 
 	mu struct {
 		sync.Mutex

@@ -56,6 +56,7 @@ type Conn struct {
 		queued     int64     // bytes of memory in finished, unwritten answers
 		serving    *Request  // the request in Handler.Serve
 		writing    bool      // a flusher owns out
+		writingFor time.Time // when the first request of the flusher's batch was received
 		writer     bool      // the writer goroutine runs
 		stop       bool      // read no more; quit is closed
 		cut        bool      // write no more; answers are dropped

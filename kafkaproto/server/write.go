@@ -65,7 +65,7 @@ func (c *Conn) flushOwed() {
 func (c *Conn) flush() {
 	c.mu.Lock()
 	for !c.mu.writing && !c.mu.cut && c.takeLocked() {
-		c.mu.writing = true
+		c.mu.writing, c.mu.writingFor = true, c.out.batch[0].Received
 		c.mu.Unlock()
 		queued, failed, err := c.writeBatch()
 		c.mu.Lock()

@@ -3,8 +3,10 @@ package assembly
 import (
 	"context"
 	"maps"
+	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/replica/liveness"
 	"github.com/sluicelog/sluice/replica/member"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -32,10 +34,30 @@ func (p controllerPeers) Leader(id kafkaproto.PartitionID) (liveness.Leader, boo
 }
 
 // txnPeers is the cluster as the transaction coordinator sees it.
-type txnPeers struct{ m *member.Member }
+type txnPeers struct {
+	m     *member.Member
+	clock clock.Clock
+}
 
-// Call implements marker.Peers.
+// callCheck is the interval at which a call in progress checks that its broker is still alive.
+const callCheck = 250 * time.Millisecond
+
+// Call gives up once the broker is down. A broker whose disk hangs keeps its connections, so the call would otherwise
+// wait for its timeout although another broker has taken over.
 func (p txnPeers) Call(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) ([]byte, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var check func()
+	check = func() {
+		switch {
+		case ctx.Err() != nil:
+		case p.m.Alive(to):
+			p.clock.AfterFunc(callCheck, check)
+		default:
+			cancel()
+		}
+	}
+	defer p.clock.AfterFunc(callCheck, check).Stop()
 	return p.m.CallPeer(ctx, to, method, body)
 }
 

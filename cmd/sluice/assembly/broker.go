@@ -74,7 +74,7 @@ func (b *Broker) Recover() error {
 func (b *Broker) OpenMetadata() error {
 	eo := engine.Options{
 		Store: b.Store, Clock: b.o.Clock, Logger: b.o.Logger, LagMax: b.o.Config.Broker().ReplicaLagMax,
-		Manual: b.o.Simulation != nil, OnLeadership: b.leadershipChanged,
+		Manual: b.o.Simulation != nil, OnLeadership: b.leadershipChanged, OnStranded: b.o.OnStranded,
 	}
 	qo := quorum.Options{
 		Store: b.Store, FS: b.o.FS, Dir: b.o.Dir, Config: b.o.Config, Clock: b.o.Clock, Logger: b.o.Logger,

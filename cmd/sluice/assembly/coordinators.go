@@ -76,7 +76,7 @@ func openTransactions(b *Broker) shardedService {
 		EnsureTopic: func() error { return b.EnsureInternalTopic(coordinator.StateTopic) },
 	}
 	if b.peers != nil {
-		o.Peers = txnPeers{b.peers.member}
+		o.Peers = txnPeers{b.peers.member, b.o.Clock}
 	}
 	if b.o.Simulation != nil {
 		o.Ask = b.o.Simulation.Ask

@@ -48,6 +48,8 @@ type Options struct {
 	OnFailed func(error)
 	// OnLeadership is called after each leadership change of a local replica. It must not block.
 	OnLeadership func(*engine.Partition, engine.Leadership)
+	// OnStranded is called when leadership has moved away while requests may be waiting for a hung disk. It must not block.
+	OnStranded func()
 	// OnSettings is called during Start and after each change of the dynamic broker settings.
 	OnSettings func()
 }

@@ -13,7 +13,7 @@ func openShares(b *Broker) shardedService {
 		EnsureTopic: func() error { return b.EnsureInternalTopic(meta.ShareGroupState) },
 	}
 	if b.peers != nil {
-		o.Peers = txnPeers{b.peers.member}
+		o.Peers = txnPeers{b.peers.member, b.o.Clock}
 	}
 	if b.o.Simulation != nil {
 		o.Ask = b.o.Simulation.Ask

@@ -36,6 +36,7 @@ func (n *Node) serve() error {
 	if err := n.listeners.start(s); err != nil {
 		return errors.Join(err, s.Close())
 	}
+	n.stranded.server.Store(s)
 	n.serving = true
 	n.listened = s.Addrs()
 	n.advertise.bound(n.listened)

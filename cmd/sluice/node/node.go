@@ -66,6 +66,7 @@ type Node struct {
 	prepared  *preparedWatch
 	serverMu  sync.Mutex // orders the creation of server with changes of its limits
 	server    *server.Server
+	stranded  strandedClients
 	advertise *advertiser
 	gateway   atomic.Pointer[delegate.Gateway] // nil until clients are served
 	keys      *keyring
@@ -162,6 +163,7 @@ func (n *Node) assemble(ctx context.Context) error {
 	}
 	if n.cluster != nil {
 		o.Cluster, o.Endpoints = n.clusterOptions(), n.endpoints()
+		o.OnStranded = n.stranded.leadershipLost
 		o.OnLeadership = func(p *engine.Partition, _ engine.Leadership) { n.replication.LeaderChanged(p) }
 	}
 	n.parts = assembly.New(o)
