@@ -9,6 +9,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -42,6 +43,28 @@ func (e *Engine) DiskStalled(stalled bool) {
 	if stalled && slices.ContainsFunc(e.All(), (*Partition).deposedWithWaits) {
 		e.stranded()
 	}
+}
+
+// BrokerStalled reports that another broker is down because of its disk. Its leaders are ignored until BrokerUp.
+func (e *Engine) BrokerStalled(n kafkaproto.NodeID) {
+	e.quiet.mu.Lock()
+	defer e.quiet.mu.Unlock()
+	if e.quiet.stalled == nil {
+		e.quiet.stalled = make(map[kafkaproto.NodeID]bool)
+	}
+	e.quiet.stalled[n] = true
+}
+
+func (e *Engine) isStalled(n kafkaproto.NodeID) bool {
+	e.quiet.mu.Lock()
+	defer e.quiet.mu.Unlock()
+	return e.quiet.stalled[n]
+}
+
+// Stalled reports whether this replica cannot follow a leader because of its disk.
+func (p *Partition) Stalled() bool {
+	r := p.rep.Load()
+	return r != nil && (r.resigned.Load() || r.e.disk.stalled.Load())
 }
 
 // deposedWithWaits reports whether a former leader has yet to learn the outcome of an append.
@@ -115,6 +138,7 @@ func (r *replicated) resign(lead *Leadership) bool {
 	if !r.lead.CompareAndSwap(lead, &next) {
 		return false
 	}
+	r.resigned.Store(true)
 	if r.e.onLeadership != nil {
 		r.p.news.note(next)
 	}

@@ -13,6 +13,7 @@ import (
 func (r *replicated) setLeadership(lead Leadership, after *after) {
 	r.leadMu.Lock()
 	defer r.leadMu.Unlock()
+	r.resigned.Store(false)
 	if was := r.lead.Swap(&lead); was.Leading && !lead.Leading && r.e.disk.stalled.Load() {
 		after.add(r.e.stranded)
 	}

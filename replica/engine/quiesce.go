@@ -30,6 +30,7 @@ type quiet struct {
 	table  LeaderTable
 
 	sessions map[kafkaproto.NodeID]uint64
+	stalled  map[kafkaproto.NodeID]bool // down because of their disks
 }
 
 // LeaderTable is what brokers have told each other of who leads (replica/liveness).
@@ -206,6 +207,7 @@ func (e *Engine) setUp(n kafkaproto.NodeID, up bool) {
 	}
 	if up {
 		e.quiet.sessions[n]++
+		delete(e.quiet.stalled, n)
 	}
 	e.quiet.up[n] = up
 }

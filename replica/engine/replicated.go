@@ -57,6 +57,7 @@ type replicated struct {
 	seen    followers // of a leader
 
 	reassignment atomic.Pointer[reassignment] // nil in a managed group
+	resigned     atomic.Bool                  // lead was changed while the group was blocked
 
 	in struct {
 		sync.Mutex

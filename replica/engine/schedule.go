@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	pb "go.etcd.io/raft/v3/raftpb"
+
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -180,7 +182,13 @@ func (e *Engine) stopWorkers() {
 // has read them: they are in its processor's caches still, and a disk that is slow holds up who sends more.
 func (e *Engine) Raft(from kafkaproto.NodeID, msgs []transport.Message) {
 	var last *replicated
+	stalled := e.isStalled(from)
 	for i := range msgs {
+		// A broker whose disk is stalled counts as down and still sends. Its leaders would end every campaign against them.
+		if t := msgs[i].Raft.Type; stalled && (t == pb.MsgApp || t == pb.MsgHeartbeat) {
+			msgs[i].Release()
+			continue
+		}
 		p := e.ByID(msgs[i].Group)
 		if p == nil || p.rep.Load() == nil || p.managed && !e.managed.admit(p, from, &msgs[i].Raft) {
 			msgs[i].Release() // not here yet, or no longer: raft sends again

@@ -191,14 +191,33 @@ func TestBlockedLeaderResigns(t *testing.T) {
 		r.mu.Lock()
 		next := f.leader(1)
 		time.Sleep(time.Second)
-		if e.Get(p.tp.Topic, p.tp.Partition) != nil || !woken.Load() || f.brokers[0].stranded.Load() != 1 {
+		if e.Get(p.tp.Topic, p.tp.Partition) != nil || !p.Stalled() || !woken.Load() || f.brokers[0].stranded.Load() != 1 {
 			t.Errorf("leadership %+v, watcher woken: %t, %d calls of OnStranded", p.Leadership(), woken.Load(), f.brokers[0].stranded.Load())
 		}
 		r.mu.Unlock()
 		mustCommit(t, next, "two")
 		f.same(1, 2, 3)
-		if lead := p.Leadership(); lead.Leader != next.Leadership().Leader {
+		if lead := p.Leadership(); lead.Leader != next.Leadership().Leader || p.Stalled() {
 			t.Errorf("after the write the old leader has %+v", lead)
+		}
+	})
+}
+
+// TestStalledLeaderIsReplaced checks that followers elect a successor although the leader, which counts as down, keeps
+// sending them entries.
+func TestStalledLeaderIsReplaced(t *testing.T) {
+	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
+		f.allUp()
+		for _, b := range f.brokers[1:] {
+			b.engine.BrokerStalled(1)
+			b.engine.BrokerDown(1)
+		}
+		for range 60 {
+			_, _ = p.Append(oneRecord("x"), AppendOptions{NowMs: testNow}) // rejected once it is deposed
+			time.Sleep(tickEvery)
+		}
+		if !f.at(2).Leadership().Ready && !f.at(3).Leadership().Ready {
+			t.Errorf("broker 2 has %+v", f.at(2).Leadership())
 		}
 	})
 }

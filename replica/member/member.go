@@ -140,6 +140,9 @@ func (m *Member) handOn(out *liveness.Output) {
 		} else {
 			m.log.Warn("broker is down; its replicas are unavailable; if this is unplanned, check the broker and the network",
 				"node", p.Node, "reason", p.Reason.String())
+			if p.Reason == liveness.DiskStall {
+				m.engine.BrokerStalled(p.Node)
+			}
 			m.engine.BrokerDown(p.Node)
 		}
 	}

@@ -123,9 +123,9 @@ func (t *Topic) led(n int32) (*engine.Partition, error) {
 }
 
 // readable finds a partition that a consumer may fetch from here: from Fetch 11 on a follower serves it as
-// well, whatever selects replicas (KIP-392).
+// well, whatever selects replicas (KIP-392). A stalled follower does not, or its consumers would never leave it.
 func (t *Topic) readable(n int32, version int16) (*engine.Partition, error) {
-	if version >= 11 && t.views == nil && n >= 0 && int(n) < len(t.Partitions) && t.Partitions[n] != nil {
+	if version >= 11 && t.views == nil && n >= 0 && int(n) < len(t.Partitions) && t.Partitions[n] != nil && !t.Partitions[n].Stalled() {
 		return t.Partitions[n], nil
 	}
 	return t.led(n)
