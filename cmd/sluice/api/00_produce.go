@@ -123,6 +123,8 @@ func (op *produceOp) write(t *Topic, n int32, records []byte, now int64, inTxn b
 	if w.p, w.err = op.admissible(t, n); w.err != nil {
 		return w
 	}
+	var header [batch.HeaderSize]byte // Admit and Append patch it in place
+	copy(header[:], records)
 	adm, perRecord, err := batch.Admit(records, t.check(now, op.r.Version, inTxn))
 	if err != nil {
 		if !errors.Is(err, kerr.CorruptMessage) && !errors.Is(err, kerr.UnsupportedCompressionType) {
@@ -148,7 +150,7 @@ func (op *produceOp) write(t *Topic, n int32, records []byte, now int64, inTxn b
 		o.Producer = producer.CheckOptions{Verify: true, Guard: guard}
 	}
 	if w.res, w.err = w.p.Append(adm.Batch, o); w.err != nil {
-		adm.Batch.SetBaseOffset(0) // as it came: it may be tried again
+		copy(records, header[:]) // as it came: it may be tried again
 		return w
 	}
 	op.b.Stats.produced(t, len(records), int(adm.Batch.Count()))

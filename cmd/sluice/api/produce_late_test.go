@@ -76,10 +76,18 @@ func (r *rig) replicated(name string) (*Topic, kafkaproto.PartitionID, *voters) 
 
 // TestProduceDuringElection: who writes to the broker that is about to lead is served by it, in the order of arrival;
 // who writes to one that hands over is told so.
-func TestProduceDuringElection(t *testing.T) {
+func TestProduceDuringElection(t *testing.T) { produceDuringElection(t, batch.CreateTime) }
+
+// The first attempt marks the batch as LogAppendTime, which a producer may not do. The second must not see that mark.
+func TestProduceDuringElectionWithLogAppendTime(t *testing.T) {
+	produceDuringElection(t, batch.LogAppendTime)
+}
+
+func produceDuringElection(t *testing.T, timestamps batch.TimestampType) {
 	r := newRig(t, rigOptions{})
 	o := r.withOthers()
 	topic, id, v := r.replicated("t")
+	topic.Check.TimestampType = timestamps
 	answers := make([]chan kmsg.ProduceResponseTopicPartition, 3)
 	for i := range answers {
 		answers[i] = make(chan kmsg.ProduceResponseTopicPartition, 1)
