@@ -49,7 +49,7 @@ var topicSettings = []setting{
 	{"min.compaction.lag.ms", []string{"2000", unset}, compacts},
 	{"max.compaction.lag.ms", []string{"3000", unset}, compacts},
 	{"min.cleanable.dirty.ratio", []string{"0.01", "0.2"}, compacts},
-	{"segment.ms", []string{"1000", "2000"}, nil},
+	{"segment.ms", []string{"2000", "4000"}, nil},
 	{"segment.jitter.ms", []string{"500", unset}, nil},
 	{"segment.bytes", []string{"1048576", unset}, nil},
 	{"segment.index.bytes", []string{"128", unset}, nil},
@@ -63,7 +63,7 @@ var topicSettings = []setting{
 	{"sluice.compression.validate", []string{"false", unset}, nil},
 	{"message.timestamp.type", []string{"LogAppendTime", "CreateTime", unset}, nil},
 	{"message.timestamp.before.max.ms", []string{"3600000", unset}, nil},
-	{"message.timestamp.after.max.ms", []string{"1000", unset}, nil},
+	{"message.timestamp.after.max.ms", []string{"60000", unset}, nil},
 	{"max.message.bytes", []string{"4096", unset}, nil},
 	{"max.decompressed.message.bytes", []string{"4096", unset}, nil},
 	{"min.insync.replicas", []string{"2", "1", unset}, nil},
@@ -75,12 +75,12 @@ var topicSettings = []setting{
 }
 
 var groupSettings = []setting{
-	{"share.auto.offset.reset", []string{"earliest"}, nil},
+	{"share.auto.offset.reset", []string{"earliest", unset}, nil},
 	{"share.isolation.level", []string{"read_committed", "read_committed", "read_uncommitted", unset}, nil},
 	{"share.filter", []string{filter, unset, unset}, nil},
 	{"share.order", []string{"key", "key", "none", unset}, nil},
 	{"share.delay.header", []string{queuecheck.DelayHeader, queuecheck.DelayHeader, queuecheck.DelayHeader, unset}, nil},
-	{"share.delay.malformed", []string{"deliver", unset}, is("share.delay.header", queuecheck.DelayHeader)},
+	{"share.delay.malformed", []string{"dead-letter", "deliver", unset}, is("share.delay.header", queuecheck.DelayHeader)},
 	{"share.delivery.count.limit", []string{"2", "3", "5"}, nil},
 	{"share.release.backoff.ms", []string{"50", unset}, nil},
 	{"share.release.backoff.max.ms", []string{"100", unset}, is("share.release.backoff.ms", "50")},

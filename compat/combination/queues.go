@@ -60,7 +60,7 @@ func (l *ledger) checkQueue(g groupRules, seen queueHistory) (found []violation)
 				waived[at] = true
 			case w.malformed && g.rejectMalformed:
 				if waived[at] = true; !lettered[at] || slices.ContainsFunc(seen.deliveries, func(d *queuecheck.Delivery) bool { return d.Position == at }) {
-					found = append(found, violation{queued, fmt.Sprintf("group %s, %+v: a malformed time needs a dead letter and no delivery", g.Name, at)})
+					found = append(found, violation{queued, fmt.Sprintf("malformed-time: group %s, %+v: it needs a dead letter and no delivery", g.Name, at)})
 				}
 			default:
 				values[at] = w.value

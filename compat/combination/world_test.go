@@ -126,8 +126,13 @@ func (w *world) require(found []violation) {
 		return
 	}
 	var lines strings.Builder
-	for _, v := range found[:min(len(found), 30)] {
-		fmt.Fprintf(&lines, "\n%s: %s", v.fault, v.detail)
+	counts := map[string]int{}
+	for _, v := range found {
+		line := fmt.Sprintf("%s: %.300s", v.fault, v.detail)
+		kind := strings.Join(strings.Fields(line)[:4], " ") // the fault and its partition, or the rule and its group
+		if counts[kind]++; counts[kind] <= 4 {
+			lines.WriteString("\n" + line)
+		}
 	}
 	w.T.Fatalf("%d violations:%s", len(found), &lines)
 }
