@@ -32,6 +32,9 @@ func (w *World) membership(self kafkaproto.NodeID) quorum.Membership {
 	if w.hasPairs() {
 		level = max(level, feature.Level5)
 	}
+	if w.hasOutage() {
+		level = feature.Newest()
+	}
 	m := quorum.Membership{Identity: quorum.Identity{ClusterID: kafkaproto.TopicID{9, 6: 0x40, 8: 0x80}.String(), NodeID: self}}
 	for _, b := range w.brokers {
 		dir := kafkaproto.TopicID{8, byte(b.node), 6: 0x40, 8: 0x80}.String()

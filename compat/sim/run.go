@@ -23,7 +23,10 @@ func (w *World) Run(steps int) {
 	if w.hasPairs() && !w.balancing {
 		w.failPairs()
 	}
-	if q := w.queue; q != nil && w.chance(500) {
+	if w.hasOutage() {
+		w.endure()
+		steps = 0
+	} else if q := w.queue; q != nil && w.chance(500) {
 		w.staleLeader([]*Part{q.source, q.source, q.letters, q.state}[w.rng.IntN(4)])
 		steps -= staleLeaderSteps
 	}
@@ -88,7 +91,9 @@ func (w *World) Step() {
 	}
 	w.admins.step()
 	b := w.brokers[w.rng.IntN(len(w.brokers))]
-	w.faults(b)
+	if !w.hasOutage() {
+		w.faults(b)
+	}
 	if w.chance(m.Move) {
 		w.move()
 	}
@@ -146,11 +151,7 @@ func (w *World) faults(b *Broker) {
 		if to != b {
 			w.Stats.Cuts++
 			w.note("cut %d to %d", b.node, to.node)
-			if w.rng.IntN(2) == 0 {
-				w.net.Break(b.node, to.node)
-			} else {
-				w.net.Cut(b.node, to.node)
-			}
+			w.cut(b.node, to.node)
 			if w.rng.IntN(2) == 0 {
 				w.net.Cut(to.node, b.node)
 			}
@@ -176,12 +177,16 @@ func (w *World) diskFaults(b *Broker) {
 	case b.full && w.chance(50):
 		w.makeRoom(b)
 	case !b.full && w.chance(m.Full):
-		n := w.rng.Int64N(8 << 10)
-		w.note("the disk of %d has %d bytes left", b.node, n)
-		w.Stats.Full++
-		b.full = true
-		b.inject.SetBudget(n)
+		w.fill(b, w.rng.Int64N(8<<10))
 	}
+}
+
+// fill leaves n bytes free on a broker's disk.
+func (w *World) fill(b *Broker, n int64) {
+	w.note("the disk of %d has %d bytes left", b.node, n)
+	w.Stats.Full++
+	b.full = true
+	b.inject.SetBudget(n)
 }
 
 // slowestSync is just below the time after which a disk counts as stalled.

@@ -74,6 +74,7 @@ type Stats struct {
 	Removed      int // offsets found compacted, summed over all checks
 	Balanced     int // reassignments by the balancer
 	SlowSyncs    int
+	Tolerated    int // partitions that had to take writes during an outage
 }
 
 // Add adds what happened in another world.
@@ -108,6 +109,7 @@ func (s *Stats) Add(o Stats) {
 	s.Removed += o.Removed
 	s.Balanced += o.Balanced
 	s.SlowSyncs += o.SlowSyncs
+	s.Tolerated += o.Tolerated
 }
 
 // Part is a partition.
@@ -166,6 +168,9 @@ var Moods = []Mood{
 // New makes a world of 3 to 5 brokers with a few partitions.
 func New(t testing.TB, seed uint64) *World {
 	w := &World{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 1)), mood: Moods[seed%uint64(len(Moods))]}
+	if w.hasOutage() {
+		w.mood = calm
+	}
 	w.clock = clock.NewManual(time.UnixMilli(1_700_000_000_000))
 	w.began = w.clock.Now()
 	w.net = transport.NewNetwork(w.clock)
@@ -181,7 +186,11 @@ func New(t testing.TB, seed uint64) *World {
 		w.brokers = append(w.brokers, &Broker{w: w, node: kafkaproto.NodeID(i + 1), disk: vfs.PowerLoss(seed*31 + uint64(i)),
 			clock: skewed{w, 1 + float64(w.rng.IntN(2*w.mood.Skew+1)-w.mood.Skew)/1000}})
 	}
-	for i := range 1 + w.rng.IntN(4) {
+	topics := 1 + w.rng.IntN(4)
+	if w.hasOutage() {
+		topics = 4
+	}
+	for i := range topics {
 		p := &Part{tp: kafkaproto.TopicPartition{Topic: fmt.Sprint("topic", i)}, first: w.pick(w.factor(3))}
 		p.minInSync = int32(max(0, w.rng.IntN(6)-2))
 		// Its topic asks for as little durability as there is. That holds for a replica that is alone, and so it never is.
@@ -200,7 +209,7 @@ func New(t testing.TB, seed uint64) *World {
 		w.parts[last].compacted = true
 		w.parts[last].settings = []meta.ConfigValue{{Name: "cleanup.policy", Value: new("compact,delete")}}
 	}
-	w.balancing = !w.scripted() && w.chance(500)
+	w.balancing = !w.scripted() && !w.hasOutage() && w.chance(500)
 	w.viewers = []*viewConsumer{{w: w, source: source}, {w: w, source: source, readCommitted: true}}
 	if seed/uint64(len(Moods))%2 == 0 {
 		w.groups = newGroups(w, w.addInternal(group.OffsetsTopic))
@@ -224,7 +233,7 @@ func New(t testing.TB, seed uint64) *World {
 const firstClientID = 1_000_000
 
 // scripted reports whether the run begins with crashDuringReassignment.
-func (w *World) scripted() bool { return w.seed%10 == 3 && !w.hasPairs() }
+func (w *World) scripted() bool { return w.seed%10 == 3 && w.seed < pairSeeds }
 
 // addInternal adds a partition that only brokers write to. Its client only finds the leader.
 func (w *World) addInternal(topic string) *Part {
@@ -244,7 +253,7 @@ func (w *World) all() []*Part { return append(w.parts[:len(w.parts):len(w.parts)
 
 // factor draws how many replicas a partition has: mostly usual, else 1, 3 or 5, as far as there are brokers.
 func (w *World) factor(usual int) int {
-	if w.hasPairs() && w.chance(700) {
+	if w.hasPairs() && w.chance(700) || w.hasOutage() && w.chance(300) {
 		return 2
 	}
 	if w.rng.IntN(2) == 0 {
