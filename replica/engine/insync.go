@@ -55,6 +55,12 @@ func (r *replicated) setVoters() {
 	}
 }
 
+// logEnd is the leader's last index at a tick. A follower that reaches the index lags by no more than the time since.
+type logEnd struct {
+	index uint64
+	tick  int
+}
+
 // lookAtLag notes which replicas have everything that there was a tick ago, and tells when the set of
 // those in sync has changed. The caller holds mu and leads.
 func (r *replicated) lookAtLag(after *after) {
@@ -66,6 +72,13 @@ func (r *replicated) lookAtLag(after *after) {
 		node, known := r.nodes[id]
 		if id == r.self || !r.unfit[id] && p.Match >= r.lastAt && r.lastAt > 0 { // what an unfit one once had does not count
 			r.caughtAt[id] = r.ticks
+		}
+		// Under steady load, a follower whose syncs take longer than a tick never passes the test above.
+		if goal := r.goals[id]; !r.unfit[id] && p.Match >= goal.index {
+			if goal.index > 0 {
+				r.caughtAt[id] = max(r.caughtAt[id], goal.tick)
+			}
+			r.goals[id] = logEnd{index: last, tick: r.ticks}
 		}
 		if id == r.self || p.Active {
 			r.heardAt[id] = r.ticks

@@ -83,6 +83,7 @@ type replicated struct {
 	caughtAt  map[uint64]int               // of a leader: when each replica was seen to have everything
 	heardAt   map[uint64]int               // and when it was last heard of, to an election timeout
 	unfit     map[uint64]bool              // of a leader: replicas that are out of use
+	goals     map[uint64]logEnd            // of a leader: the log end that each replica is to reach next
 	lastAt    uint64                       // the last index at the tick before
 	committed uint64                       // of a leader: the commit index at the tick before
 	changeAt  uint64                       // of a leader: up to which entry a change of the configuration may be under way
@@ -379,7 +380,7 @@ func (r *replicated) publish(out *group.Output, after *after) {
 			r.caughtAt, r.lastAt, r.ledSince = make(map[uint64]int), 0, r.ticks
 			r.committed, r.widening, r.unsettled = r.g.Tail(), widening{}, unsettled{}
 			r.changeAt = 0
-			r.heardAt = make(map[uint64]int)
+			r.heardAt, r.goals = make(map[uint64]int), make(map[uint64]logEnd)
 			lead.InSync = r.fit(*r.voters.Load()) // each gets the time of lagTicks to prove it
 			r.g.Progress(func(id uint64, _ group.Progress) { r.caughtAt[id], r.heardAt[id] = r.ticks, r.ticks })
 			r.evidence = make(map[uint64]*evidence)
