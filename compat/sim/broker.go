@@ -144,7 +144,7 @@ func (b *Broker) start() {
 	b.boot++
 	w := b.w
 	w.note("start %d", b.node)
-	b.up, b.stalled, b.full, b.crashIn, b.crashed = true, false, false, 0, nil
+	b.up, b.stalled, b.crashIn, b.crashed = true, false, 0, nil
 	b.net, b.api, b.image, b.deaf = nil, nil, meta.Empty(), time.Time{}
 	b.shown = map[kafkaproto.PartitionID]kafkaproto.Offset{}
 	b.matched = map[kafkaproto.PartitionID]uint64{}
@@ -152,6 +152,9 @@ func (b *Broker) start() {
 	b.front, b.syncTime = &frontend{b: b, boot: b.boot}, 0
 	b.inject = vfs.Inject(b.disk)
 	b.inject.Hook(b.operation)
+	if b.full = b.full && w.hasOutage(); b.full { // only these worlds have a reserve, and with it a ballast file
+		b.inject.SetBudget(0)
+	}
 	b.parts = assembly.New(b.options())
 	err := b.parts.Recover()
 	if b.store = b.parts.Store; err == nil {

@@ -1,9 +1,12 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -35,7 +38,7 @@ type outage struct {
 // outages start a fault at the given broker. The seed selects one.
 var outages = []func(*World, *Broker) outage{
 	(*World).brokerDown, (*World).brokerIsolated, (*World).brokerDeaf, (*World).diskStalled, (*World).diskFull,
-	(*World).disksSlow, (*World).linkDown, (*World).linkDownOneWay,
+	(*World).disksSlow, (*World).linkDown, (*World).linkDownOneWay, (*World).restartOnFullDisk,
 }
 
 // endure starts an outage, and requires progress of every partition that the guarantees say can tolerate it.
@@ -100,6 +103,28 @@ func (w *World) diskFull(b *Broker) outage {
 	w.fill(b, 0)
 	w.steps(100) // preallocated files still have room
 	return outage{what: fmt.Sprint("the disk of ", b, " is full"), lost: []*Broker{b}, within: stallLimit + failoverTime}
+}
+
+// restartOnFullDisk also requires that the broker serves what it has (G19).
+func (w *World) restartOnFullDisk(b *Broker) outage {
+	o := w.diskFull(b)
+	b.crash([]vfs.CrashKind{vfs.KillCrash, vfs.PowerCrash}[w.rng.IntN(2)])
+	b.start()
+	if !w.await(b.serving) {
+		w.fail("progress", "%s does not start on a full disk\n%s", b, w.state())
+	}
+	for _, p := range w.userParts() {
+		if !slices.Contains(p.first, b.node) || len(p.first) == 2 { // the other replica of two may have continued alone
+			continue
+		}
+		b.fetch(p.tp.Topic, fetchOptions{offset: b.shown[p.id], epoch: kafkaproto.NoEpoch}, func(_ *fetched, err error) {
+			if err != nil && !errors.Is(err, kerr.OffsetOutOfRange) {
+				w.fail("progress", "%s does not serve %s from a full disk: %v\n%s", b, p.tp, err, w.state())
+			}
+		})
+	}
+	o.what += " and it has restarted"
+	return o
 }
 
 // disksSlow forces elections while every sync takes up to the stall limit.

@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"strconv"
 	"sync"
 
@@ -18,18 +19,26 @@ func (w *World) staticSettings() *config.Static {
 	if w.balancing {
 		return balancingSettings()
 	}
+	if w.hasOutage() {
+		return outageSettings()
+	}
 	return fixedSettings()
 }
 
 var (
-	fixedSettings     = sync.OnceValue(func() *config.Static { return newSettings(map[string]string{balancerKey: "false"}) })
+	fixedSettings  = sync.OnceValue(func() *config.Static { return newSettings(map[string]string{balancerKey: "false"}) })
+	outageSettings = sync.OnceValue(func() *config.Static {
+		return newSettings(map[string]string{
+			balancerKey: "false", "sluice.disk.reserve.bytes": fmt.Sprint(4 << 20), "replica.lag.time.max.ms": "30000",
+		})
+	})
 	balancingSettings = sync.OnceValue(func() *config.Static {
 		return newSettings(map[string]string{"broker.session.timeout.ms": "2000", "sluice.balancer.lost.after.ms": "1000"})
 	})
 )
 
-func newSettings(extra map[string]string) *config.Static {
-	s, _, err := config.NewStatic(config.Layer{Name: "world", Values: extra}, config.Layer{Name: "sim", Values: map[string]string{
+func newSettings(overrides map[string]string) *config.Static {
+	values := map[string]string{
 		"metadata.log.max.record.bytes.between.snapshots": "1200",
 		"log.retention.check.interval.ms":                 "1000",
 		"log.segment.delete.delay.ms":                     "0",
@@ -46,7 +55,9 @@ func newSettings(extra map[string]string) *config.Static {
 		"group.share.min.session.timeout.ms":              "2000",
 		"group.share.session.timeout.ms":                  "2000",
 		"group.share.assignment.interval.ms":              "100",
-	}})
+	}
+	maps.Copy(values, overrides)
+	s, _, err := config.NewStatic(config.Layer{Name: "sim", Values: values})
 	if err != nil {
 		panic(err)
 	}
