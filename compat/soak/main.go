@@ -4,6 +4,7 @@
 //
 // A run counts as ok only if the test passed and reported the requested number of iterations. The output of a failed
 // run is kept in a temporary directory, and the exit status is 1. A + after the commit marks uncommitted changes.
+// The last step runs the planted bugs of compat/sim/mutants.
 package main
 
 import (
@@ -93,9 +94,28 @@ func main() {
 			}
 		}
 	}
+	if chosen.MatchString(plantedBugs) && *list {
+		fmt.Printf("%s\tall\t./compat/sim/mutants\n", plantedBugs)
+	} else if chosen.MatchString(plantedBugs) && !runMutants() {
+		failed = true
+	}
 	if failed {
 		os.Exit(1)
 	}
+}
+
+// plantedBugs is the name by which -only selects runMutants.
+const plantedBugs = "planted bugs"
+
+// runMutants prints a row for each planted bug, and reports whether all were found.
+func runMutants() bool {
+	command := exec.Command("go", "run", "./compat/sim/mutants")
+	command.Dir, command.Stdout, command.Stderr = cluster.Root(), os.Stdout, os.Stderr
+	err := command.Run()
+	if err != nil {
+		fmt.Fprintf(os.Stderr, "%s failed: %v\n", plantedBugs, err)
+	}
+	return err == nil
 }
 
 // run runs the proof once and returns its line of the ledger.

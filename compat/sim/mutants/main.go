@@ -1,26 +1,14 @@
-// Command mutants plants bugs, one at a time, and tells after how many seeds compat/sim finds each.
-//
-//	table.go ──► copy of one file with the bug ──► go test -c -overlay ──► seeds from 0 until one fails
-//	                                                                          └─► a line of the table
-//
-// Invariants:
-//
-//	M1  The tree is never written to: the bug lies in a file beside it.
-//	M2  A bug that does not compile, or whose place is gone, is an error and not a success.
-//
-// `-seeds` is how many are tried, `-only` picks bugs by a regular expression. The exit status is 1 when
-// a bug could not be planted. Goroutines: none.
 package main
 
 import (
-	"encoding/json"
-	"errors"
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,112 +18,141 @@ import (
 )
 
 func main() {
-	seeds := flag.Int("seeds", 400, "seeds to try for each bug")
-	only := flag.String("only", "", "plant the bugs whose name matches this regular expression")
+	seeds := flag.Uint64("seeds", 1000, "simulator seeds to try for each bug")
+	only := flag.String("only", "", "run the bugs whose name matches this regular expression")
 	flag.Parse()
-	chosen, err := regexp.Compile(*only)
-	if err != nil {
+	if err := run(*only, *seeds); err != nil {
 		fmt.Fprintln(os.Stderr, "mutants:", err)
-		os.Exit(2)
-	}
-	fmt.Print("| bug | seeds until found | found by |\n|---|---|---|\n")
-	failed := false
-	for _, m := range mutants {
-		if !chosen.MatchString(m.name) {
-			continue
-		}
-		line, err := m.try(*seeds)
-		if err != nil {
-			fmt.Fprintf(os.Stderr, "mutants: %s: %v\n", m.name, err)
-			failed = true
-			continue
-		}
-		fmt.Println(line)
-	}
-	if failed {
 		os.Exit(1)
 	}
 }
 
-// planted is the file with the bug.
-func (m mutant) planted() (string, error) {
-	text, err := os.ReadFile(filepath.Join(cluster.Root(), m.file))
+func run(only string, seeds uint64) error {
+	pattern, err := regexp.Compile(only)
 	if err != nil {
-		return "", err
+		return err
 	}
-	if n := strings.Count(string(text), m.old); n != 1 {
-		return "", fmt.Errorf("%s has the place %d times", m.file, n)
+	chosen := slices.DeleteFunc(slices.Clone(mutants), func(m mutant) bool { return !pattern.MatchString(m.name) })
+	if len(chosen) == 0 {
+		return fmt.Errorf("no bug matches %q", only)
 	}
-	return strings.Replace(string(text), m.old, m.new, 1), nil
-}
-
-// try plants the bug and runs the simulation until it fails.
-func (m mutant) try(seeds int) (line string, err error) {
-	text, err := m.planted()
+	files, err := plant(mutants) // all of them, so that every run uses the same cached build
 	if err != nil {
-		return "", err
+		return err
 	}
-	dir, err := os.MkdirTemp("", "mutant")
+	dir, err := os.MkdirTemp("", "mutants")
 	if err != nil {
-		return "", err
+		return err
 	}
 	defer os.RemoveAll(dir)
-	name, overlay, binary := filepath.Join(dir, "bug.go"), filepath.Join(dir, "overlay.json"), filepath.Join(dir, "sim.test")
-	list, err := json.Marshal(map[string]map[string]string{"Replace": {filepath.Join(cluster.Root(), m.file): name}})
-	if err != nil {
-		return "", err
+	r := runner{dir: dir, seeds: seeds, binaries: map[string]string{}}
+	if r.overlay, err = writeOverlay(dir, files); err != nil {
+		return err
 	}
-	if err := errors.Join(os.WriteFile(name, []byte(text), 0o644), os.WriteFile(overlay, list, 0o644)); err != nil {
-		return "", err
+	fmt.Print("| bug | result | took |\n|---|---|---|\n")
+	missed := 0
+	for _, m := range chosen {
+		if err := r.build(m.by.pkg); err != nil {
+			return err
+		}
+		began := time.Now()
+		result, found := r.try(m)
+		if !found {
+			missed++
+			result = "MISSED: " + result
+		}
+		fmt.Printf("| %s | %s | %s |\n", m.name, result, time.Since(began).Round(100*time.Millisecond))
 	}
-	build := exec.Command("go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", binary, "./compat/sim")
+	if missed > 0 {
+		return fmt.Errorf("%d of %d bugs were not found; extend the simulator, or assign a direct test in table.go", missed, len(chosen))
+	}
+	return nil
+}
+
+// runner builds and runs test binaries that contain the bugs.
+type runner struct {
+	dir, overlay string
+	seeds        uint64
+	binaries     map[string]string // by package
+}
+
+func (r *runner) build(pkg string) error {
+	if r.binaries[pkg] != "" {
+		return nil
+	}
+	binary := filepath.Join(r.dir, fmt.Sprint(len(r.binaries), ".test"))
+	build := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-w", "-overlay", r.overlay, "-o", binary, "./"+pkg)
 	build.Dir = cluster.Root()
 	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("%w\n%s", err, out)
+		return fmt.Errorf("build %s: %w\n%s", pkg, err, out)
 	}
-	run := exec.Command(binary, "-test.run=^TestWorlds$", "-test.failfast", "-test.v", "-test.timeout=30m")
-	run.Dir = filepath.Join(cluster.Root(), "compat", "sim")
-	run.Env = append(os.Environ(), fmt.Sprintf("%s=%d", tier.AmountVar, seeds), tier.SeedVar+"=0")
-	began := time.Now()
-	out, err := run.CombinedOutput()
-	found, how := caught(string(out), err)
-	if found < 0 {
-		return fmt.Sprintf("| %s | not in %d | %s |", m.name, seeds, how), nil
+	r.binaries[pkg] = binary
+	return nil
+}
+
+// test runs a test with the named bug, or with none. A count of 0 runs the test as `make test` does.
+func (r *runner) test(by detector, bug string, first, count uint64) (out string, passed bool) {
+	run := exec.Command(r.binaries[by.pkg], "-test.run=^"+by.test+"$", "-test.failfast", "-test.v", "-test.timeout=30m")
+	run.Dir = filepath.Join(cluster.Root(), by.pkg)
+	run.Env = append(os.Environ(), bugVar+"="+bug, tier.AmountVar+"=", tier.SeedVar+"=", "RAPID_NOFAILFILE=true")
+	if count > 0 {
+		run.Env = append(run.Env, fmt.Sprint(tier.AmountVar, "=", count), fmt.Sprint(tier.SeedVar, "=", first))
 	}
-	return fmt.Sprintf("| %s | %d (%s) | %s |", m.name, found+1, time.Since(began).Round(100*time.Millisecond), how), nil
+	data, err := run.CombinedOutput()
+	return string(data), err == nil
+}
+
+// try runs the bug's test. The simulator starts with the seed that found the bug last.
+func (r *runner) try(m mutant) (result string, found bool) {
+	first, count, where := m.by.seed, uint64(0), m.by.test
+	if m.by.pkg == simulator {
+		count = r.seeds
+	}
+	out, passed := r.test(m.by, m.name, first, count)
+	if passed {
+		return where + " passes", false
+	}
+	cause := failure(out)
+	if cause == "" {
+		return where + " ended without a failure: " + short(out), false
+	}
+	if count > 0 {
+		first, count = first+max(1, uint64(strings.Count(out, "=== RUN   "+m.by.test+"/")))-1, 1
+		where += ", seed " + strconv.FormatUint(first, 10)
+	}
+	if out, passed := r.test(m.by, "", first, count); !passed {
+		return where + " also fails without the bug: " + failure(out), false
+	}
+	return where + ": " + cause, true
 }
 
 var (
-	brokenLine = regexp.MustCompile(`seed (\d+) \((\w+)\)(?:, ([\w-]+))?: (.*)`)
-	begunLine  = regexp.MustCompile(`=== RUN +TestWorlds/(\d+)`)
+	invariantLine = regexp.MustCompile(`seed \d+ \(\w+\), ([\w-]+): `)
+	failureLine   = regexp.MustCompile(`(?m)^(?:panic|fatal error): .*|^--- FAIL`)
 )
 
-// caught finds in a run's output which seed failed, -1 for none, and by what.
-func caught(out string, err error) (seed int, how string) {
-	if err == nil {
-		return -1, ""
+// failure returns the cause of a test's failure, or "" if the output shows none. A timeout is none, because a slow
+// machine causes it too.
+func failure(out string) string {
+	if strings.Contains(out, "panic: test timed out") {
+		return ""
 	}
-	if m := brokenLine.FindStringSubmatch(out); m != nil {
-		seed, _ = strconv.Atoi(m[1])
-		if m[3] != "" {
-			return seed, m[3]
-		}
-		return seed, "panic: " + short(m[4])
+	if m := invariantLine.FindStringSubmatch(out); m != nil {
+		return m[1]
 	}
-	all := begunLine.FindAllStringSubmatch(out, -1)
-	if at := strings.Index(out, "\npanic: "); at >= 0 && len(all) > 0 {
-		seed, _ = strconv.Atoi(all[len(all)-1][1])
-		return seed, short(out[at+1:])
+	all := failureLine.FindAllString(out, -1)
+	if len(all) == 0 {
+		return ""
 	}
-	return -1, fmt.Sprintf("%v: %s", err, short(out)) // somebody has ended it: it proves nothing
+	return cmp.Or(short(strings.TrimPrefix(all[len(all)-1], "--- FAIL")), "fails")
 }
 
-// short is the beginning of a message, without what differs from run to run.
+// short is the beginning of a message, fit for a table cell.
 func short(s string) string {
 	s, _, _ = strings.Cut(s, "\n")
 	s = strings.ReplaceAll(s, "|", "/")
-	if len(s) > 60 {
-		s = s[:60] + "…"
+	if len(s) > 80 {
+		s = s[:80] + "…"
 	}
 	return s
 }

@@ -1,47 +1,63 @@
 package main
 
 import (
-	"errors"
 	"go/parser"
 	"go/token"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
+
+	"github.com/sluicelog/sluice/compat/cluster"
 )
 
-// TestPlaces: every bug has its place still, and is Go.
+// TestPlaces checks that every bug still applies to the source.
 func TestPlaces(t *testing.T) {
 	names := map[string]bool{}
 	for _, m := range mutants {
 		if names[m.name] {
-			t.Errorf("%s stands twice", m.name)
+			t.Errorf("%s is listed twice", m.name)
 		}
 		names[m.name] = true
-		text, err := m.planted()
-		if err != nil {
-			t.Errorf("%s: %v", m.name, err)
-			continue
-		}
-		if _, err := parser.ParseFile(token.NewFileSet(), m.file, text, 0); err != nil {
-			t.Errorf("%s: %v", m.name, err)
+	}
+	files, err := plant(mutants)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for path, source := range files {
+		if _, err := parser.ParseFile(token.NewFileSet(), path, source, parser.SkipObjectResolution); err != nil {
+			t.Error(err)
 		}
 	}
 }
 
-func TestCaught(t *testing.T) {
-	failed := errors.New("exit status 1")
-	for _, c := range []struct {
-		out  string
-		err  error
-		seed int
-		how  string
-	}{
-		{"ok", nil, -1, ""},
-		{"   run.go:1: seed 17 (all), heals: x is not led\n", failed, 17, "heals"},
-		{"panic: seed 4 (fair): store: entry 3 is gone\nmore", failed, 4, "panic: store: entry 3 is gone"},
-		{"=== RUN   TestWorlds/0\n=== RUN   TestWorlds/1\npanic: test timed out", failed, 1, "panic: test timed out"},
-		{"=== RUN   TestWorlds/0", failed, -1, "exit status 1: === RUN   TestWorlds/0"},
+// TestAssignments checks that every bug is assigned a test that exists.
+func TestAssignments(t *testing.T) {
+	for _, m := range mutants {
+		files, err := filepath.Glob(filepath.Join(cluster.Root(), m.by.pkg, "*_test.go"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !slices.ContainsFunc(files, func(name string) bool {
+			source, err := os.ReadFile(name)
+			return err == nil && strings.Contains(string(source), "func "+m.by.test+"(t *testing.T)")
+		}) {
+			t.Errorf("%s: package %q has no test %q", m.name, m.by.pkg, m.by.test)
+		}
+	}
+}
+
+func TestFailure(t *testing.T) {
+	for out, want := range map[string]string{
+		"=== RUN   TestWorlds/0":                                        "", // the process was killed
+		"=== RUN   TestWorlds/0\npanic: test timed out after 30m":       "",
+		"   run.go:1: seed 17 (all), heals: x is not led\n--- FAIL: T":  "heals",
+		"--- FAIL: T\npanic: seed 4 (fair): entry 3 is gone\ngoroutine": "panic: seed 4 (fair): entry 3 is gone",
+		"    x_test.go:3: got 1\n--- FAIL: TestX (0.00s)\nFAIL":         "fails",
 	} {
-		if seed, how := caught(c.out, c.err); seed != c.seed || how != c.how {
-			t.Errorf("%q: %d %q", c.out, seed, how)
+		if got := failure(out); got != want {
+			t.Errorf("failure(%q) = %q, want %q", out, got, want)
 		}
 	}
 }
