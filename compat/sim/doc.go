@@ -1,63 +1,72 @@
-// Package sim runs whole brokers in one goroutine, in virtual time, on simulated disks and a simulated
-// network, with everything that happens drawn from one seed: a seed that fails fails again.
+// Package sim runs a cluster of brokers in virtual time, on simulated disks and a simulated network. One seed
+// determines the cluster, the workload and the faults, so a seed that fails fails again on the same commit.
 //
-//	seed ──► World: clock.Manual, transport.Network, per broker vfs.PowerFS
-//	            │  each step: some time, packets, syncs, a client's word, or a fault
-//	            ├─ Broker: the assembly that the binary runs, stepped by the world
-//	            ├─ Client: an idempotent producer per partition that retries what it does not know
-//	            ├─ groups: consumers, and the real coordinator of groups on each broker
-//	            ├─ txnProducer: transactions, some with two-phase commit
-//	            ├─ viewConsumer: follows a view at each isolation level
-//	            ├─ queue: share consumers that pause and are killed, in every fifth world
-//	            ├─ admins: who change and read a topic's settings, by any broker
-//	            └─ Checker: what must hold after every step, and after all is healed
+//	seed ──► World: clock, network, and a disk for each broker
+//	           │  each step: clients act, faults start or end, disks sync, packets arrive, invariants are checked
+//	           ├─ Broker        package assembly, with the request handlers, the cleaner and the balancer
+//	           ├─ Client        an idempotent producer for each partition
+//	           ├─ reader        a consumer of leaders and followers; viewConsumer reads a view
+//	           ├─ txnProducer   transactions, some with two-phase commit
+//	           ├─ groups, queue offset commits and share consumers
+//	           └─ admins        conditional setting changes
 //
-// Everything that package assembly wires together is real, except the cleaner, scrubber and balancer, which do not run.
-// Time, disks and the network are simulated. Clients call the engine and the coordinators directly, without sockets or
-// request handlers. The brokers start as a bootstrapped cluster, at a feature level chosen by the seed.
+// # What is real
 //
-// Besides the clients strangers write, each record once, also to leaders that were deposed, and ask late what has
-// become of it.
+// Produce, Fetch, ListOffsets and Metadata are encoded and pass through the handlers (requests.go). Requests to
+// coordinators and the controller are direct calls. One writer also appends to the engine directly and asks for the
+// outcome seconds later, as a paused handler would. Sockets, authentication, quotas, mirrors, the scrubber, the disk
+// probe and cluster bootstrap are not simulated. Clients reach every running broker. A cleaner pass, a snapshot
+// transfer and a sync that its caller waits for take no time.
 //
-// Faults: kill -9 (the page cache stays), power loss (any subset of unsynced sectors, renames), both also
-// in the middle of a write; a disk that hangs, is full, or fails a sync; packets lost, repeated, late and out
-// of order; a broker that all packets to and from are slow with; cuts in one direction or both; clocks that
-// run at different rates; a broker that hears of no metadata for up to 3 s, and does nothing as a controller either;
-// partitions of one, three and five replicas that are moved, also while they are, grow from the solo form and return
-// to it; voters on the metadata that change; log starts that move, so that who is behind gets files; leads that are
-// handed over; setting changes; crashes between writing and applying membership changes (membership.go);
-// leaders that are deposed without noticing (stale_leader.go); lost disks, journals and directories, and older copies
-// (lost_state.go).
+// # Faults
 //
-// Invariants, by name in a failure:
+// Most worlds have many short faults, at the rates of their Mood:
+//
+//	process   kill -9 or power loss, also during a write; clock skew; delayed metadata
+//	disk      slow syncs up to the stall limit, a stall, no free space, a failed sync
+//	network   lost, repeated and reordered packets; isolated brokers; links that fail in one or both directions
+//	operator  reassignments, leadership transfers, changes of settings and voters, DeleteRecords
+//
+// Scripts add schedules that random faults rarely produce: membership.go, stale_leader.go, pairs.go and lost_state.go.
+// The worlds of outage.go instead have one lasting fault that a guarantee tolerates.
+//
+// # Invariants
+//
+// A failure names one of these:
 //
 //	one-leader    a term has one leader
-//	committed     what is below a high watermark anywhere never changes, on any broker, to the byte; offsets
-//	              there are dense; a Fetch is given all of it, and nothing above
-//	matching      committed entries of the same index are the same on all brokers, those without bytes too, and
-//	              whether the map of indexes grew with them or was made by recovery
-//	watermark     a broker's high watermark never goes back while it runs
-//	acknowledged  a record whose producer was told so is there, once, in its producer's order
-//	in-sync       a write for all replicas is taken with min.insync.replicas of them in sync, and acknowledged
-//	              when so many have it on disk
-//	eligible      an acknowledged record is on the disk of each eligible replica of a two-replica partition
-//	failover      such a partition commits without either replica, and then returns to two (pairs.go)
-//	metadata      a version of the metadata is the same on all brokers, and none goes back while it runs
-//	commands      what admins are answered: linearizable, as one register that is changed by who knows its version
-//	busy          a controller that has done what can be done waits for something to happen
-//	offsets       what a group has committed is what is fetched, whoever is asked: linearizable
+//	committed     records below a high watermark are the same on all brokers and never change; reads stop there
+//	matching      committed Raft entries with the same index are the same on all brokers
+//	watermark     a running broker's high watermark never decreases
+//	acknowledged  an acknowledged record is in the log once, in its producer's order
+//	rejected      a record is not in the log if its error implies no append
+//	in-sync       acks=all needs min.insync.replicas in the ISR, and as many synced copies
+//	eligible      each eligible replica of a two-replica partition has synced every acknowledged record
+//	failover      such a partition continues on either replica, and then returns to two
+//	consumed      Fetch returns committed records in order, and skips only what compaction may remove
+//	end-offset    ListOffsets never returns an end below one that was listed or acknowledged before
+//	compacted     the newest record of each key stays, and no record outlives its tombstone or marker
+//	protocol      every response can be decoded
+//	metadata      a metadata version is the same on all brokers, and a running broker's never decreases
+//	commands      setting changes are linearizable
+//	busy          an idle controller waits
+//	offsets       offset commits and fetches are linearizable
 //	atomic        a transaction is committed once in all its partitions or in none, as reported to its producer
 //	prepared      a prepared transaction can always be completed
 //	view          a view's consumer receives every retained match, and is reset only if it missed one
 //	queue         the rules of package queuecheck hold, and after healing acked retention empties the topic
 //	amnesia       a replica that has lost state never votes, and an intact broker never reports lost state
-//	heals         without faults all partitions are led, and their replicas equal, within 30 s
-//	quiet         without writes no group gets ticks, and a write wakes it
-//	rebuilt       then the power goes everywhere at once, and each broker finds what it had
+//	progress      during an outage and after healing, a new client finds a listed leader in Metadata and writes to it
+//	heals         within 30 s of the last fault, no broker is fenced, and all partitions have leaders and equal replicas
+//	quiet         Raft groups without writes become quiescent, and a write wakes them
+//	rebuilt       after a final power loss of all brokers, each recovers all that it had
 //
-// A seed repeats itself to the last packet (TestSeedRepeats). What it takes: raft's own random numbers come
-// from testing/cryptotest, everything else from World.rng; engine and store run on the world's goroutine
-// (Options.Manual). Package mutants plants bugs and tells how soon they are found.
+// # Repeating a run
 //
-// Goroutines: those of the stores (janitor, page cache), which have nothing to do here but to end.
+//	SLUICE_SOAK_SEED=17 SLUICE_SOAK_AMOUNT=1 go test ./compat/sim -run TestWorlds -v
+//
+// Raft's random numbers come from testing/cryptotest, and all others from the seed. TestSeedRepeats checks that.
+// Package mutants plants bugs to show that the invariants detect them.
+//
+// Goroutines: a store's committer runs only while the world waits for it, and a handler that blocks is a coroutine.
 package sim
