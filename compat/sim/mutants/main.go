@@ -45,7 +45,7 @@ func run(only string, seeds uint64) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	r := runner{dir: dir, seeds: seeds, binaries: map[string]string{}}
+	r := runner{dir: dir, seeds: seeds, binaries: map[string]string{}, passes: map[detector]bool{}}
 	if r.overlay, err = writeOverlay(dir, files); err != nil {
 		return err
 	}
@@ -74,6 +74,7 @@ type runner struct {
 	dir, overlay string
 	seeds        uint64
 	binaries     map[string]string // by package
+	passes       map[detector]bool // without a bug
 }
 
 func (r *runner) build(pkg string) error {
@@ -120,8 +121,10 @@ func (r *runner) try(m mutant) (result string, found bool) {
 		first, count = first+max(1, uint64(strings.Count(out, "=== RUN   "+m.by.test+"/")))-1, 1
 		where += ", seed " + strconv.FormatUint(first, 10)
 	}
-	if out, passed := r.test(m.by, "", first, count); !passed {
-		return where + " also fails without the bug: " + failure(out), false
+	if clean := (detector{m.by.pkg, m.by.test, first}); !r.passes[clean] {
+		if out, r.passes[clean] = r.test(m.by, "", first, count); !r.passes[clean] {
+			return where + " also fails without the bug: " + failure(out), false
+		}
 	}
 	return where + ": " + cause, true
 }
