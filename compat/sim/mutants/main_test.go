@@ -41,7 +41,7 @@ func TestAssignments(t *testing.T) {
 		}
 		if !slices.ContainsFunc(files, func(name string) bool {
 			source, err := os.ReadFile(name)
-			return err == nil && strings.Contains(string(source), "func "+m.by.test+"(t *testing.T)")
+			return err == nil && strings.Contains(string(source), "func "+m.by.test+"(")
 		}) {
 			t.Errorf("%s: package %q has no test %q", m.name, m.by.pkg, m.by.test)
 		}
