@@ -116,7 +116,7 @@ func TestGroupSettingsNeedTheOwnersPermissions(t *testing.T) {
 	s.Sluice("topic alter acked -c retention.policy=acked -c retention.acked.groups=audit")
 	old.Sluice("config set group audit share.filter=key='none'")
 	old.Sluice("group seek audit --share --topic acked --to 0")
-	s.Await("group audit: .*needs Delete permission", "mirror status m")
+	s.Await("(?s)group audit: share.filter not copied: .*Delete permission.*group audit: .*needs Delete permission", "mirror status m")
 }
 
 // Kafka with ZooKeeper and inter.broker.protocol.version below 2.8 offers Fetch by topic id, and reports zero ids.
