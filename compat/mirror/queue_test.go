@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/compat/cluster"
 )
 
 func inAYear() time.Time { return time.Now().AddDate(1, 0, 0) }
@@ -67,7 +69,10 @@ func TestStandbyOfAQueueSurvivesAnOutage(t *testing.T) {
 	primary.Poll("acked retention", func() bool { return primary.listed(primary.ListStartOffsets, "jobs")[0] == 16 })
 	primary.Sluice("produce jobs", "unfinished")
 	s.Start()
-	s.Await(`(?s)jobs +0 +17 +17 +0 +copying.*skipped offsets 5 to 15`, "mirror status m")
+	s.Await(`jobs +0 +17 +17 +0 +copying`, "mirror status m")
+	s.Poll("a log line about the skipped offsets", func() bool {
+		return slices.ContainsFunc(s.Brokers, func(b *cluster.Broker) bool { return strings.Contains(b.Output(), `"5 to 15"`) })
+	})
 	s.Await("is promoted", "mirror promote m --yes")
 	s.Expect(0, "^unfinished\n", "consume jobs --read-committed -n 1")
 	if got := s.work("workers", 1, ""); got != "unfinished" {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -222,6 +223,8 @@ func (c *copier) take(ctx context.Context, t *task, part *kmsg.FetchResponseTopi
 	defer c.mu.Unlock()
 	if to := min(source.start, t.cursor.end); t.cursor.skip != nil && to > t.settle && (t.begun || !fresh) {
 		t.skipped = bounds{t.settle, to}
+		c.r.log.Info("skipped offsets that the source's acked retention had deleted", "partition", t.p.TP().String(),
+			"offsets", fmt.Sprintf("%d to %d", t.settle, to-1))
 	}
 	t.progress = progress{verified: true, source: source, seenMs: clock.Millis(c.r.o.Clock.Now())}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,7 +22,11 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
 
-const shareType = "share"
+const (
+	shareType = "share"
+	// coordinatorWait is how long one copy waits for coordinators that are being created, elected or loaded.
+	coordinatorWait = 15 * time.Second
+)
 
 var errChanged = errors.New("the mirror has changed")
 
@@ -86,6 +91,8 @@ type groupCopy struct {
 	final bool // a promotion follows, so pending transactional offsets are an error
 	marks bool // the feature level can record what a mirror wrote
 	ends  offsets
+	// retryUntil ends the wait for local coordinators, by the monotonic clock.
+	retryUntil time.Duration
 	// groups has the groups of the source that belong to this broker's shards.
 	groups map[string]*sourceGroup
 	// hasSettings is true if the source has group settings, and listsSettings if it lists the groups that use them.
@@ -109,6 +116,7 @@ func (r *runner) syncGroups(ctx context.Context, m *meta.Mirror, shards []int32,
 		found.fail(gapSource, "", "", errors.New("group offsets are not copied: "+textOf(err)))
 		return found
 	}
+	c.retryUntil = r.o.Clock.Steady() + coordinatorWait
 	r.groups.mu.Lock()
 	kept := make(map[string]map[kafkaproto.TopicPartition]copiedOffset, len(c.groups))
 	for id := range c.groups {
@@ -228,7 +236,12 @@ func (c *groupCopy) copyGroup(ctx context.Context, g *sourceGroup, found *notes)
 			return err
 		}
 	}
-	return c.copyPositions(ctx, p, g.id, remote, found)
+	for {
+		err := c.copyPositions(ctx, p, g.id, remote, found)
+		if !kerr.IsRetriable(err) || c.r.o.Clock.Steady() >= c.retryUntil || !c.r.sleep(ctx, scanInterval) {
+			return err
+		}
+	}
 }
 
 // authorizePosition checks that the owner may set a group's position. A share group can skip records that way, which
