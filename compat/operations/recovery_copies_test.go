@@ -233,3 +233,22 @@ func TestRecoveryAdoptsInCluster(t *testing.T) {
 		t.Errorf("the topic holds %v", got)
 	}
 }
+
+// TestRecoveryAfterForgottenReassignment starts a broker with the only copy of a partition that the metadata places elsewhere.
+func TestRecoveryAfterForgottenReassignment(t *testing.T) {
+	s := newSite(t, 3)
+	s.placeTopic("single", "2")
+	s.Stop(1)
+	s.Sluice("partition move single/0 --to 3 --wait")
+	s.Produce("single", 100, 110)
+	s.Stop(2, 3)
+	s.Must(os.RemoveAll(s.Path(2)))
+	s.recoverFails("skipped 1 partition", s.Path(1), "--lost", "2,3", "--yes")
+	s.Start()
+	s.Logs(3, "kept a replica that may have the only copy")
+	s.Stop()
+	s.recover("single-0 3 0-109", s.Path(1), s.Path(2), s.Path(3))
+	s.Start()
+	s.Healthy()
+	s.Holds("single", 0, 110)
+}

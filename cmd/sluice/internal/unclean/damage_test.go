@@ -47,7 +47,6 @@ type world struct {
 	committed []batch.Batch
 	disks     map[kafkaproto.NodeID]*vfs.PowerFS
 	undamaged []version // that a broker still has
-	facts     Facts
 }
 
 func (w *world) must(err error) {
@@ -113,7 +112,6 @@ func (w *world) live() {
 	var last version
 	for range 1 + w.rand.IntN(4) {
 		disk := w.disk(last.files)
-		var stale files
 		w.withLog(disk, func(l *store.Log) {
 			for range 1 + w.rand.IntN(8) {
 				w.append(l)
@@ -126,7 +124,7 @@ func (w *world) live() {
 				w.append(l)
 			}
 		})
-		stale = w.read(disk, "")
+		stale := w.read(disk, "")
 		disk = w.disk(last.files)
 		w.withLog(disk, func(*store.Log) {}) // the next term begins
 		last.files = w.read(disk, "")
@@ -203,7 +201,7 @@ func (w *world) plan(disks map[kafkaproto.NodeID]vfs.FS) (*Plan, []*Directory) {
 		}
 		dirs, surveys = append(dirs, d), append(surveys, d.Survey)
 	}
-	p, err := NewPlan(surveys, w.facts)
+	p, err := NewPlan(surveys, Facts{})
 	w.must(err)
 	return p, dirs
 }
@@ -332,4 +330,23 @@ func TestDamagedCopies(t *testing.T) {
 		})
 	}
 	run.Report(t, "recoveries of a partition from damaged copies")
+}
+
+// TestRecoveryKeepsOutage checks that the start after a recovery still aborts what a power loss has left open.
+func TestRecoveryKeepsOutage(t *testing.T) {
+	w := &world{T: t, rand: rand.New(rand.NewPCG(1, 0))}
+	var unclosed files
+	disk := w.disk(nil)
+	w.withLog(disk, func(l *store.Log) {
+		w.append(l)
+		unclosed = w.read(disk, "")
+	})
+	w.disks = map[kafkaproto.NodeID]*vfs.PowerFS{1: w.disk(unclosed)}
+	w.recover(0)
+	s, err := store.Open(store.Options{FS: w.disks[1], Dir: dataDir, Manual: true, BootID: "next"})
+	w.must(err)
+	if !s.Outage() {
+		t.Error("the recovery has recorded a clean stop")
+	}
+	w.must(s.Close())
 }
