@@ -1,10 +1,12 @@
 package docs
 
 import (
+	"cmp"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -80,4 +82,31 @@ func allTests(t *testing.T) map[string]bool {
 		t.Fatal(err)
 	}
 	return out
+}
+
+// TestLinksToHeadings checks the fragment of each link between documents.
+func TestLinksToHeadings(t *testing.T) {
+	fragment := regexp.MustCompile(`\]\(([^)#:]*\.md)?#([^)]+)\)`)
+	heading := regexp.MustCompile(`(?m)^#+ (.*)$`)
+	punctuation := regexp.MustCompile(`[^\w -]`)
+	top, _ := filepath.Glob(filepath.Join(root, "*.md"))
+	pages, _ := filepath.Glob(filepath.Join(root, "docs", "*.md"))
+	read := func(name string) string {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	for _, page := range append(top, pages...) {
+		for _, m := range fragment.FindAllStringSubmatch(read(page), -1) {
+			target := filepath.Join(filepath.Dir(page), cmp.Or(m[1], filepath.Base(page)))
+			matches := func(h []string) bool {
+				return strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(h[1]), ""), " ", "-") == m[2]
+			}
+			if !slices.ContainsFunc(heading.FindAllStringSubmatch(read(target), -1), matches) {
+				t.Errorf("%s: %s has no heading #%s", page, target, m[2])
+			}
+		}
+	}
 }
