@@ -17,6 +17,9 @@ import (
 // maxRebuilt bounds the rebuilt batches of a response. Only a single larger record exceeds it, with a reservation.
 const maxRebuilt = 512 << 10
 
+// overdueWork is the work per call beyond which a backlog is no longer served in the exact order of its due times.
+const overdueWork = 2 << 20
+
 // ErrNoMemory means that the next record does not fit in the memory budget now.
 var ErrNoMemory = errors.New("the memory budget for responses is used up")
 
@@ -85,23 +88,31 @@ type collection struct {
 // offsets that compaction has removed. The results are valid even with an error.
 func (r *Reader) Collect(w *window.Window, wall int64, d *Demand) (out Records, taken []window.Range, err error) {
 	c := collection{Reader: r, w: w, wall: wall, demand: d}
-	offered := c.choose(min(d.Records, w.FreeLocks()))
+	limit := min(d.Records, w.FreeLocks())
+	offered := c.choose(limit)
 	for r.resume = 0; len(c.wanted) > 0 && !c.full && err == nil; err = c.next() {
 		if c.work += workPerBatch; c.work > workPerCall {
 			r.resume = c.wanted[0].First
 			break
 		}
 	}
-	for _, t := range c.taken {
-		d.Records -= t.Len()
-	}
-	// The chosen records are read by offset. If they do not all fit, the most overdue one may be left out every time.
-	if len(c.taken) > 0 && (len(c.wanted) > 0 || c.full) {
-		r.reach = max(1, offered/2)
-	} else if offered == r.reach {
-		r.reach *= 2
-	}
+	d.Records -= countOf(c.taken)
+	c.adjustReach(limit, offered)
 	return c.out, c.taken, err
+}
+
+// adjustReach sets how many of the most overdue records the next call selects from the whole window. It fills up with
+// the most overdue ones of the same batches, so that a backlog does not cost a batch for each record.
+func (c *collection) adjustReach(limit, offered int) {
+	switch taken := countOf(c.taken); {
+	case taken == 0:
+	case len(c.wanted) > 0 || c.full: // records are read by offset, so the most overdue one could be left out every time
+		c.reach = max(1, offered/2)
+	case taken == limit && c.work > overdueWork:
+		c.reach = max(1, offered*overdueWork/c.work)
+	case offered == c.reach && (taken < limit || c.work < overdueWork/2):
+		c.reach *= 2
+	}
 }
 
 // choose sets wanted to at most limit records and returns their number.
