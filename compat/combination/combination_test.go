@@ -39,8 +39,9 @@ func (w *world) play() {
 	w.underLoad(func() { w.awaitWrites(5) })
 	w.require(w.drainQueues())
 	w.require(w.audit())
-	if removed := w.ledger.removals(); removed[byAcks] == 0 || !slices.ContainsFunc(w.groups, func(g group) bool { return len(w.seen[g.name].letters) > 0 }) {
-		w.T.Errorf("the queues were not tested: removed %v", removed)
+	removed, hasLetters := w.ledger.removals(), func(g group) bool { return len(w.seen[g.name].letters) > 0 }
+	if removed[byAcks] == 0 || removed[byTrim] == 0 || !slices.ContainsFunc(w.groups, hasLetters) {
+		w.T.Errorf("the run lacks acked retention, a trim or dead letters: removed %v", removed)
 	}
 }
 

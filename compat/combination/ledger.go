@@ -194,9 +194,11 @@ func (c *partitionCheck) checkPresent() {
 }
 
 // checkDeletedKey requires that a tombstone took the older values of its key with it. Kafka promises that only to a
-// reader that is faster than delete.retention.ms. A view can filter the tombstone out.
+// reader that is faster than delete.retention.ms. A view can filter the tombstone out. A newer record replaces the
+// tombstone at any time, also after a reader or a mirror has passed the older values.
 func (c *partitionCheck) checkDeletedKey(tombstone int) {
-	if c.view || c.ended.Sub(c.began) >= c.rules.tombstoneLife {
+	replaces := func(w *write) bool { return w.key == c.writes[tombstone].key && c.present[w.id] }
+	if c.view || c.ended.Sub(c.began) >= c.rules.tombstoneLife || slices.ContainsFunc(c.writes[tombstone+1:], replaces) {
 		return
 	}
 	for _, w := range c.writes[:tombstone] {

@@ -79,6 +79,9 @@ func TestLedger(t *testing.T) {
 		"view":                      {read: []int{0, 2}, change: view},
 		"view skips a match":        {read: []int{0}, change: view, want: []fault{missing}},
 		"view shows another record": {read: []int{0, 1, 2}, change: view, want: []fault{phantom}},
+		"tombstone replaced during the reading": {rules: compact, read: []int{1, 2, 5}, change: func(l *ledger, r *reading) {
+			l.writes[sample][5].key, r.records[2].key = "b", "b"
+		}},
 		"replaced by an aborted value": {
 			rules: compact, change: func(l *ledger, _ *reading) { l.writes[sample][4].key = "a" }, want: []fault{missing},
 		},

@@ -49,7 +49,7 @@ func (w *world) connector() func(...kgo.Opt) *kgo.Client {
 func (w *world) startProducers() *crew {
 	c, connect := w.newCrew(), w.connector()
 	for _, t := range w.topics {
-		p := &producer{world: w, topic: t, rng: rand.New(rand.NewPCG(w.rng.Uint64(), 0)), ctx: w.T.Context()}
+		p := &producer{world: w, topic: t, rng: rand.New(rand.NewPCG(w.clientSeeds.Uint64(), 0)), ctx: w.T.Context()}
 		c.Go(func() {
 			// After an error, the next client's first transaction ends the open one. The last batch therefore succeeds.
 			for p.run(c.running, connect) != nil && p.ctx.Err() == nil {
@@ -184,7 +184,7 @@ func (w *world) startConsumers() *crew {
 			members++
 		}
 		for range members {
-			rng := rand.New(rand.NewPCG(w.rng.Uint64(), 0))
+			rng := rand.New(rand.NewPCG(w.clientSeeds.Uint64(), 0))
 			c.Go(func() {
 				for c.running.Err() == nil {
 					w.consume(c.running, shareconsumer.New(g.name, g.topic, patient), g.name, rng)

@@ -2,6 +2,7 @@ package combination
 
 import (
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -102,14 +103,19 @@ var exempt = map[string]string{
 	"streams.":                "assigns the tasks of a Kafka Streams application, which needs a JVM; see compat/clients",
 }
 
+// stream returns the random numbers of one purpose, so that a new setting changes none of a seed's other draws.
+func stream(seed uint64, purpose string) *rand.Rand {
+	return rand.New(rand.NewPCG(seed, uint64(crc32.ChecksumIEEE([]byte(purpose)))))
+}
+
 // deal draws the settings of n topics or groups.
-func deal(rng *rand.Rand, table []setting, n int) []settings {
+func deal(seed uint64, table []setting, n int) []settings {
 	all := make([]settings, n)
 	for i := range all {
 		all[i] = settings{}
 	}
 	for _, row := range table {
-		deck, dealt := shuffled(rng, row.values), 0
+		deck, dealt := shuffled(stream(seed, row.name), row.values), 0
 		for _, s := range all {
 			if row.applies != nil && !row.applies(s) {
 				continue
@@ -195,13 +201,14 @@ type plan struct {
 	letters settings
 }
 
-func drawPlan(rng *rand.Rand) plan {
+func drawPlan(seed uint64) plan {
+	rng := stream(seed, "topics")
 	p := plan{letters: settings{"errors.deadletterqueue.group.enable": "true"}}
 	// A queue has several replicas, because a group cannot continue on a log that recovery has rewound without a seek.
 	replicas := map[bool][]int{false: shuffled(rng, []int{1, 2, 3, 3, 3}), true: shuffled(rng, []int{2, 3})}
 	transactional := map[bool][]bool{false: shuffled(rng, []bool{true, true, false, false, false}), true: shuffled(rng, []bool{true, false})}
-	views, groups := shuffled(rng, []bool{true, true, true, true, false, false, false}), deal(rng, groupSettings, 4)
-	for i, s := range deal(rng, topicSettings, topicCount) {
+	views, groups := shuffled(rng, []bool{true, true, true, true, false, false, false}), deal(seed, groupSettings, 4)
+	for i, s := range deal(seed, topicSettings, topicCount) {
 		queue := isQueue(s)
 		t := topic{name: fmt.Sprint("t", i), settings: s, replicas: replicas[queue][0], transactional: transactional[queue][0]}
 		replicas[queue], transactional[queue] = replicas[queue][1:], transactional[queue][1:]
@@ -222,7 +229,7 @@ func drawPlan(rng *rand.Rand) plan {
 func TestEverySettingIsDrawn(t *testing.T) {
 	drawn := settings{}
 	for seed := range uint64(50) {
-		p := drawPlan(rand.New(rand.NewPCG(seed, 0)))
+		p := drawPlan(seed)
 		maps.Copy(drawn, p.letters)
 		for _, each := range p.topics {
 			maps.Copy(drawn, each.settings)

@@ -2,7 +2,6 @@ package combination
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -15,7 +14,7 @@ func TestPlantedFaults(t *testing.T) {
 	// No rule excuses a record of a topic without limits, and no transaction can hang in it.
 	plain := func(t topic) bool { return t.rules() == topic{}.rules() && !t.transactional }
 	seed := uint64(1)
-	for !slices.ContainsFunc(drawPlan(rand.New(rand.NewPCG(seed, 0))).topics, plain) {
+	for !slices.ContainsFunc(drawPlan(seed).topics, plain) {
 		seed++
 	}
 	w := newWorld(t, seed, 1)

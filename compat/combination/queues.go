@@ -90,6 +90,9 @@ func (h queueHistory) withoutRepeats() queueHistory {
 	for _, d := range h.deliveries {
 		repeated[d.Position] = repeated[d.Position] || d.Received.After(h.promoted)
 	}
+	for _, d := range h.letters {
+		repeated[d.Position] = repeated[d.Position] || d.written.After(h.promoted)
+	}
 	h.deliveries = slices.DeleteFunc(slices.Clone(h.deliveries), func(d *queuecheck.Delivery) bool {
 		return repeated[d.Position] && d.Received.Before(h.promoted)
 	})

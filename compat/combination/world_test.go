@@ -23,9 +23,10 @@ var brokerSettings = []string{
 type world struct {
 	*site.Site // the standby, after a promotion
 	plan
-	standby *site.Site // nil unless a mirror runs
-	rng     *rand.Rand
-	log     func(format string, args ...any)
+	standby     *site.Site // nil unless a mirror runs
+	rng         *rand.Rand
+	clientSeeds *rand.Rand
+	log         func(format string, args ...any)
 
 	lastID       atomic.Int64
 	killConsumer atomic.Bool
@@ -39,13 +40,13 @@ type world struct {
 func newWorld(t *testing.T, seed uint64, brokers int) *world {
 	began := time.Now()
 	w := &world{
-		Site: site.Start(t, brokers, brokerSettings...), rng: rand.New(rand.NewPCG(seed, 0)),
+		Site: site.Start(t, brokers, brokerSettings...), rng: stream(seed, "actions"), clientSeeds: stream(seed, "clients"),
 		ledger: newLedger(), seen: map[string]*queueHistory{},
 		log: func(format string, args ...any) {
 			t.Logf("%s %5.1fs %s", time.Now().UTC().Format("15:04:05.000"), time.Since(began).Seconds(), fmt.Sprintf(format, args...))
 		},
 	}
-	w.Timeout, w.plan = site.Patience, drawPlan(w.rng)
+	w.Timeout, w.plan = site.Patience, drawPlan(seed)
 	w.Healthy()
 	w.do(fmt.Sprintf("topic create %s -p 1 -r %d%s", letterTopic, min(3, brokers), w.letters.words("-c ")))
 	for _, g := range w.groups {
