@@ -22,6 +22,9 @@ const maxEpochFile = 64 << 20
 // finish puts the recovered log in place, and notes what the journal must be told.
 func (r *logRecovery) finish() error {
 	l := r.l
+	if first, base := r.g.Window.FirstOffset, r.segs[0].BaseOffset(); !r.o.lost && base > first && r.index < r.g.Synced.Index {
+		return kafkaproto.Corruptf("the Raft log starts at offset %d: %s", first, r.must.gone(first, base)) // deleted, but still counted
+	}
 	after := r.g.Clone() // as it will be behind the RESET
 	if l.store.o.knobs.off.prefix {
 		r.index = max(r.index, lastSide(after))

@@ -27,9 +27,6 @@ func (r *logRecovery) checkMark() error {
 	if err := r.must.first(r.bases[0]); err != nil {
 		return err
 	}
-	if first := r.g.Window.FirstOffset; !r.o.lost && r.bases[0] > first { // Raft indexes are counted from there
-		return kafkaproto.Corruptf("the Raft log starts at offset %d: %s", first, r.must.gone(first, r.bases[0]))
-	}
 	mark := r.g.Synced
 	if mark == (journal.Synced{}) || mark.Offset <= r.bases[0] {
 		return nil

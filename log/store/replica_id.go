@@ -49,8 +49,9 @@ func (l *Log) readReplica() (uint64, error) {
 	version, rest, _ := strings.Cut(string(data), "\n")
 	text, found := strings.CutPrefix(rest, "replica_id: ")
 	id, err := strconv.ParseUint(strings.TrimSuffix(text, "\n"), 10, 64)
+	number, _ := strconv.Atoi(strings.TrimPrefix(version, "version: ")) // anything but a number is corruption
 	switch {
-	case strings.HasPrefix(version, "version: ") && version != "version: 0":
+	case strings.HasPrefix(version, "version: ") && number > 0:
 		return 0, fmt.Errorf("%s of %s has %s, this release supports version 0", replicaFile, l.tp, version)
 	case version != "version: 0" || !found || err != nil || id == 0:
 		return 0, kafkaproto.Corruptf("%s of %s says %.40q", replicaFile, l.tp, data)

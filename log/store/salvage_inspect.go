@@ -75,7 +75,7 @@ func (s *Store) inspect(id kafkaproto.PartitionID, needed kafkaproto.Offset, vis
 		return c, nil
 	}
 	c.Directory, c.Topic = l.tp.String(), l.tp.Topic
-	if l.forgetful.Load() { // the journal's log start is merely that of the first segment that is left
+	if s.lostJournal || l.forgetful.Load() { // the journal's log start is merely that of the first segment that is left
 		c.KnownStart = 0
 	}
 	scan := &copyScan{must: inventory{fs: s.fs, dir: l.dir, g: g, lost: !journaled}, visit: visit}

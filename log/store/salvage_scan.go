@@ -173,8 +173,11 @@ func (c *copyScan) plausible(i int, h batch.Header, pos int64) bool {
 	next, ok := c.headerAt(i, pos+int64(h.Size()))
 	if !ok {
 		known := max(c.must.g.HardState.Term, c.must.g.LastTerm())
-		return !(c.inRun && h.BaseOffset > c.end && i == len(c.bases)-1) && // the last segment is never compacted
-			(c.must.lost || termOf(h) <= known || c.lastTerm() > known)
+		sum, _ := segment.ReadSummary(c.must.fs, c.must.dir, c.bases[i]) // without one, the segment may be compacted
+		if dense := i == len(c.bases)-1 || sum != nil && sum.BaseIndex != 0; dense && c.inRun && h.BaseOffset > c.end {
+			return false
+		}
+		return c.must.lost || termOf(h) <= known || c.lastTerm() > known
 	}
 	offsetJumps := c.end < next.BaseOffset && next.BaseOffset < h.NextOffset() && h.BaseOffset > c.end
 	termJumps := c.lastTerm() <= termOf(next) && termOf(next) < termOf(h)

@@ -89,6 +89,7 @@ func (w *world) withLog(fsys vfs.FS, use func(*store.Log)) {
 	w.must(s.RaiseFormat(feature.Newest()))
 	l, err := s.OpenLog(testID, testTP, store.Config{SegmentBytes: 400, RetentionAge: -1, RetentionBytes: -1})
 	w.must(err)
+	w.must(l.SetReplica(1))
 	w.must(s.StartSolo(l))
 	use(l)
 	w.must(s.Close())
@@ -165,8 +166,13 @@ func (w *world) damage(f files) {
 	w.Logf("fault %d on %s", fault, name)
 	switch fault {
 	case 0, 1, 2:
+		at := w.rand.IntN(len(f[name]))
+		// The command rejects what looks like the version of a newer release, so these bytes stay.
+		if prefix == "journal/" && at < 32 {
+			return
+		}
 		f[name] = slices.Clone(f[name])
-		f[name][w.rand.IntN(len(f[name]))] ^= 0xff
+		f[name][at] ^= 0xff
 	case 3:
 		f[name] = f[name][:w.rand.IntN(len(f[name]))]
 	case 4:
