@@ -2,6 +2,7 @@ package store
 
 import (
 	"path"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -229,5 +230,16 @@ func TestStopReplicaNeedsAppliedConfiguration(t *testing.T) {
 	l.CommitEntries(2, 0)
 	if l.StopReplica() == nil {
 		t.Error("the log became single-replica although a committed change may have added voters")
+	}
+}
+
+func TestStopReplicaNeedsCommittedEntries(t *testing.T) {
+	s := openStore(t, steppedOptions(t, vfs.Memory()))
+	defer closeStore(t, s)
+	l := openLog(t, s, 1, Config{})
+	noError(t, l.StartReplica(pb.ConfState{Voters: []uint64{1}}))
+	appendEntries(t, l, entriesFrom(l, 1, 1, 0, 1))
+	if err := l.StopReplica(); err == nil || !strings.Contains(err.Error(), "committed") {
+		t.Errorf("StopReplica with uncommitted entries returned %v", err)
 	}
 }
