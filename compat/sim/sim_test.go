@@ -59,7 +59,7 @@ func TestWorlds(t *testing.T) {
 	for seed := range run.Seeds() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { sum.Add(live(t, seed).Stats) })
 	}
-	if sum.Acked < int(run.Amount)*50 {
+	if run.Amount >= uint64(len(Moods)) && sum.Acked < int(run.Amount)*50 { // an idle world alone has fewer
 		t.Errorf("only %d writes were acknowledged", sum.Acked)
 	}
 	if run.Amount >= 30 && min(sum.Settings, sum.Transactions, sum.Prepared, sum.Matches, sum.WALCommits, sum.Unapplied,
