@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
@@ -64,6 +66,34 @@ func TestKeyWaitsForItsLockAfterALeaderChange(t *testing.T) {
 			}
 		})
 	}
+}
+
+// lastFetch is the time of a client's latest ShareFetch response, in epoch milliseconds.
+type lastFetch struct{ atomic.Int64 }
+
+func (f *lastFetch) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key == int16(kmsg.ShareFetch) {
+		f.Store(time.Now().UnixMilli())
+	}
+}
+
+func TestLongLockOutlivesAnIdleConnection(t *testing.T) {
+	t.Parallel()
+	const idle = 11 * time.Second
+	o := newOperator(t, 1, "group.share.max.record.lock.duration.ms=600000")
+	o.Sluice("queue create videos --key-order --lock 10m")
+	o.Sluice("produce videos -k a", "first", "second")
+	var fetches lastFetch
+	worker := o.Connect(kgo.ShareGroup("videos"), kgo.ConsumeTopics("videos"), kgo.ConnIdleTimeout(idle), kgo.WithHooks(&fetches))
+	first := nextRecords(o.Site, worker)[0]
+	o.Sluice("produce videos -k b", "prefetched") // The client stops fetching once it has buffered a record.
+	o.Poll("the client to close its idle connection", func() bool { return time.Since(time.UnixMilli(fetches.Load())) > 2*idle+time.Second })
+
+	o.Sluice("produce videos -k c", "other")
+	o.prints("consume videos --share -g videos -n 1", "other")
+	first.Ack(kgo.AckAccept)
+	o.Must(worker.FlushAcks(o.Context()))
+	o.prints("consume videos --share -g videos -n 1", "second")
 }
 
 // BenchmarkKeyOrder compares franz-go's defaults, which fetch ahead, with its strict mode. One consumer works on ten

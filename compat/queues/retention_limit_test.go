@@ -1,8 +1,10 @@
 package queues
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -29,5 +31,20 @@ func TestDelayedRecordGetsALetterAtTheRetentionLimit(t *testing.T) {
 		`sluice_acked_retention_unfinished_deleted_total{topic="jobs"} 2`,
 	} {
 		o.Poll(series, func() bool { return strings.Contains(o.GetAll("/metrics"), series+"\n") })
+	}
+}
+
+func TestDelayedRecordGetsALetterAfterARestart(t *testing.T) {
+	t.Parallel()
+	const retention = 3 * time.Second
+	o := newOperator(t, 1)
+	o.Sluice(fmt.Sprint("queue create jobs --delay-header at -c retention.ms=", retention.Milliseconds()))
+	o.Sluice("produce jobs -H at=2099-01-01T09:00Z", "reminder")
+	due := time.Now().Add(retention)
+	o.Stop(1)
+	o.Poll("the retention limit", func() bool { return time.Now().After(due) })
+	o.Site.Start(1)
+	if letter := nextRecords(o.Site, o.Connect(kgo.ConsumeTopics("dlq.jobs")))[0]; string(letter.Value) != "reminder" {
+		t.Errorf("the dead letter holds %q", letter.Value)
 	}
 }

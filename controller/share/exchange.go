@@ -91,7 +91,7 @@ func (sl *slot) addAck(first, last int64, types []int8) {
 
 // begin advances the session and applies the acknowledgements. Unless it fails, the caller calls finishStep once.
 func (x *exchange) begin(r sessionRequest, mayRenew bool) (sessionStep, error) {
-	r.sessionKey = x.sessionKey
+	r.sessionKey, r.now = x.sessionKey, x.s.now().Steady
 	r.exists = func(id kafkaproto.PartitionID) bool {
 		_, _, err := x.s.logOf(id)
 		return err == nil

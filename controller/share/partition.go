@@ -126,6 +126,9 @@ func (p *partition) drop(err error) {
 	}
 	p.s.partitions.remove(p.key)
 	if p.window != nil && errors.Is(err, errReopen) {
+		if p.expiry.holder != "" {
+			p.s.opening.hold(p.log, p.s.now().Steady)
+		}
 		p.s.router.Send(state.Request{Op: state.Load, Key: p.key}, 0, func(state.Response) {})
 	}
 	p.dropped, p.window = err, nil

@@ -75,6 +75,7 @@ type Service struct {
 	partitions  partitions
 	sessions    sessions
 	transfers   transfers
+	opening     openingHolds
 }
 
 // New starts a Service.
@@ -97,6 +98,8 @@ func (s *Service) scheduleSweep(n int) {
 			}
 		}
 		s.coordinator.sweep()
+		s.sessions.sweep(s.holdsLocks)
+		s.opening.release(s.now().Steady)
 		s.transfers.forget(s.now().Steady - transferIdleMs)
 		s.scheduleSweep(n + 1)
 	})

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -20,11 +21,20 @@ const (
 // maxUnknownPartitions bounds the partitions of a session that do not exist.
 const maxUnknownPartitions = 1000
 
+// Clients close a connection that is idle while the application works, franz-go after 30 s. A session with longer locks
+// therefore outlives a connection that ends after a quiet period, until its member holds no locks.
+const (
+	clientIdleTimeout = 30 * time.Second
+	quietMs           = 10_000
+)
+
 type sessionKey struct{ group, member string }
 
 type session struct {
 	sessionKey
 	conn       uint64
+	detached   bool  // conn has ended
+	heard      int64 // monotonic time of the latest request
 	nextEpoch  int32
 	fetches    int
 	partitions []kafkaproto.PartitionID // sorted; replaced, never modified
@@ -43,6 +53,7 @@ type sessions struct {
 type sessionRequest struct {
 	sessionKey
 	conn             uint64
+	now              int64 // monotonic
 	epoch            int32
 	fetch            *exchange // nil for ShareAcknowledge
 	added, forgotten []kafkaproto.PartitionID
@@ -89,8 +100,13 @@ func (ss *sessions) step(r sessionRequest, limit int) (sessionStep, error) {
 			step.reconnected = s.conn != r.conn
 			ss.remove(s)
 		}
-		s = ss.add(r.sessionKey, r.conn)
+		s = &session{sessionKey: r.sessionKey}
+		ss.add(s, r.conn)
+	} else if s.conn != r.conn && s.quiet(r.now) { // the end of the old connection may not have arrived yet
+		ss.remove(s)
+		ss.add(s, r.conn)
 	}
+	s.heard = r.now
 	if s.nextEpoch = max(1, r.epoch+1); r.fetch != nil {
 		step.fetches = s.fetches
 		s.partitions, s.fetch, s.fetches = step.after, r.fetch, s.fetches+1
@@ -119,13 +135,14 @@ func (r *sessionRequest) apply(before []kafkaproto.PartitionID) ([]kafkaproto.Pa
 	return slices.Clone(after), nil
 }
 
-func (ss *sessions) add(key sessionKey, conn uint64) *session {
+func (s *session) quiet(now int64) bool { return now-s.heard >= quietMs }
+
+func (ss *sessions) add(s *session, conn uint64) {
 	if ss.byKey == nil {
 		ss.byKey, ss.byConn = make(map[sessionKey]*session), make(map[uint64][]*session)
 	}
-	s := &session{sessionKey: key, conn: conn}
-	ss.byKey[key], ss.byConn[conn] = s, append(ss.byConn[conn], s)
-	return s
+	s.conn, s.detached = conn, false
+	ss.byKey[s.sessionKey], ss.byConn[conn] = s, append(ss.byConn[conn], s)
 }
 
 func (ss *sessions) remove(s *session) {
@@ -135,15 +152,37 @@ func (ss *sessions) remove(s *session) {
 	}
 }
 
-// disconnect removes and returns the sessions that a connection opened.
-func (ss *sessions) disconnect(conn uint64) []*session {
+// disconnect removes or detaches the sessions of a connection, and returns copies of them.
+func (ss *sessions) disconnect(conn uint64, now int64, longLocks func(group string) bool) (all []session) {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
-	all := slices.Clone(ss.byConn[conn])
-	for _, s := range all {
-		ss.remove(s)
+	for _, s := range slices.Clone(ss.byConn[conn]) {
+		if s.detached = s.quiet(now) && longLocks(s.group); !s.detached {
+			ss.remove(s)
+		}
+		all = append(all, *s)
 	}
 	return all
+}
+
+// sweep removes the detached sessions whose members hold no locks. It calls holdsLocks without the mutex.
+func (ss *sessions) sweep(holdsLocks func(sessionKey) bool) {
+	var detached []*session
+	ss.mu.Lock()
+	for _, s := range ss.byKey {
+		if s.detached {
+			detached = append(detached, s)
+		}
+	}
+	ss.mu.Unlock()
+	detached = slices.DeleteFunc(detached, func(s *session) bool { return holdsLocks(s.sessionKey) })
+	ss.mu.Lock()
+	defer ss.mu.Unlock()
+	for _, s := range detached {
+		if s.detached && ss.byKey[s.sessionKey] == s {
+			ss.remove(s)
+		}
+	}
 }
 
 // close rejects further requests and returns the fetches that may still wait.
@@ -159,12 +198,26 @@ func (ss *sessions) close() (fetches []*exchange) {
 	return fetches
 }
 
-// Disconnected ends the sessions that a connection opened and releases their records.
+// Disconnected ends the sessions of a connection and releases their records. A session with long locks can continue on
+// another connection if its client has closed this one as idle.
 func (s *Service) Disconnected(conn uint64) {
-	for _, ended := range s.sessions.disconnect(conn) {
-		ended.fetch.stop()
-		s.release(ended.sessionKey)
+	longLocks := func(group string) bool { return s.settings(group).LockDuration > clientIdleTimeout }
+	for _, ended := range s.sessions.disconnect(conn, s.now().Steady, longLocks) {
+		if ended.fetch.stop(); !ended.detached {
+			s.release(ended.sessionKey)
+		}
 	}
+}
+
+func (s *Service) holdsLocks(key sessionKey) bool {
+	return slices.ContainsFunc(s.partitions.ofGroup(key.group), func(p *partition) (holds bool) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.window != nil {
+			_, holds = p.window.HeldSince(key.member)
+		}
+		return holds
+	})
 }
 
 func (s *Service) release(key sessionKey) {

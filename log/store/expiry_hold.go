@@ -45,6 +45,9 @@ func (l *Log) ReleaseExpiry(owner string) {
 // mayExpire returns the offset below which all holds allow deletion.
 func (l *Log) mayExpire() kafkaproto.Offset {
 	below := kafkaproto.Offset(math.MaxInt64)
+	if pending := l.store.o.HoldsPending; pending != nil && pending() {
+		below = 0
+	}
 	l.holds.mu.Lock()
 	for _, allowed := range l.holds.allowed {
 		below = min(below, allowed)

@@ -43,9 +43,11 @@ type Options struct {
 	PageCache int64
 	// RetentionInterval is log.retention.check.interval.ms; 0 means 5 minutes.
 	RetentionInterval time.Duration
-	Cleaner           CleanerOptions
-	Scrub             ScrubOptions
-	Keys              KeyOptions
+	// HoldsPending, if set, reports that the owners of expiry holds have not started. It then acts as a hold on every log.
+	HoldsPending func() bool
+	Cleaner      CleanerOptions
+	Scrub        ScrubOptions
+	Keys         KeyOptions
 	// Random is the source of directory names; nil means crypto/rand.
 	Random io.Reader
 	// Manual: nothing becomes durable, is sealed or removed by itself, only by Step and by calls that

@@ -50,7 +50,7 @@ func (b *Broker) Recover() error {
 	o := store.Options{
 		FS: b.o.FS, Dir: b.o.Dir, Clock: b.o.Clock, Logger: b.o.Logger, Random: b.o.Random,
 		Manual: b.o.Simulation != nil, OnFailed: b.o.OnFailed, KeepOutage: true,
-		Reserve: cfg.DiskReserve, RetentionInterval: cfg.RetentionInterval,
+		Reserve: cfg.DiskReserve, RetentionInterval: cfg.RetentionInterval, HoldsPending: b.coordinators.starting,
 		Cleaner: cleanerOptions(cfg),
 		Keys:    store.KeyOptions{BytesPerSec: cfg.KeyIndexRate, Memory: cfg.KeyIndexMemory},
 		Scrub:   store.ScrubOptions{Interval: cfg.ScrubInterval, BytesPerSec: cfg.ScrubRate},

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -94,7 +95,10 @@ type runningCoordinator struct {
 type coordinators struct {
 	mu      sync.Mutex
 	running []runningCoordinator
+	started atomic.Bool
 }
+
+func (c *coordinators) starting() bool { return !c.started.Load() }
 
 func (c *coordinators) open(b *Broker) {
 	for _, row := range coordinatorTable {
@@ -106,6 +110,7 @@ func (c *coordinators) open(b *Broker) {
 	for _, p := range b.Engine.All() { // leadership gained before the coordinators started
 		c.leadershipChanged(p, p.Leadership())
 	}
+	c.started.Store(true)
 }
 
 // take removes all coordinators, for the caller to close.
@@ -130,6 +135,9 @@ func (c *coordinators) of(topic string) shardedService {
 }
 
 func (c *coordinators) leadershipChanged(p *engine.Partition, lead engine.Leadership) {
+	if shares, ok := c.of(meta.ShareGroupState).(*share.Service); ok && lead.Leading {
+		shares.Leading(p)
+	}
 	switch s := c.of(p.TP().Topic); {
 	case s == nil:
 	case lead.Leading && lead.Ready:
