@@ -42,6 +42,12 @@ func originOf(letter *kgo.Record) (origin, error) {
 	return origin{values["topic"], values["topic.id"], int32(partition), int64(offset)}, nil
 }
 
+// hasCopy reports whether a dead letter holds its record, which may consist of headers alone.
+func hasCopy(letter *kgo.Record) bool {
+	return letter.Key != nil || letter.Value != nil ||
+		slices.ContainsFunc(letter.Headers, func(h kgo.RecordHeader) bool { return !strings.HasPrefix(h.Key, headerPrefix) })
+}
+
 // contentOf returns a new record with the key, the value and the application's headers of r.
 func contentOf(r *kgo.Record) *kgo.Record {
 	content := &kgo.Record{Key: slices.Clone(r.Key), Value: slices.Clone(r.Value)}

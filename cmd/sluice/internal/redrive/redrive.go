@@ -174,7 +174,7 @@ func (r *run) take(ctx context.Context, b *batch, letter *kgo.Record) (full bool
 		b.repeated++
 		return false, nil
 	}
-	if letter.Key == nil && letter.Value == nil { // no copy
+	if !hasCopy(letter) {
 		if letter, err = r.logs.original(ctx, from); err != nil {
 			return false, err
 		}

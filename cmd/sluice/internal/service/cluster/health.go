@@ -66,7 +66,7 @@ func Overview(ctx context.Context, c *service.Client) (StatusReport, HealthRepor
 		report.addBlockers(ctx, c, v.ackedGroups)
 	}
 	if v.Sluice {
-		report.addProblems(groups.Stuck(ctx, c, v.brokerIDs(func(b *Broker) bool { return b.State == Up })))
+		report.addStuck(ctx, c, v.brokerIDs(func(b *Broker) bool { return b.State == Up }))
 	}
 	return v.status(), report, nil
 }
@@ -223,6 +223,20 @@ func (r *HealthReport) addBlockers(ctx context.Context, c *service.Client, group
 		r.Todo = append(r.Todo, "check that sluice group describe works for every group in "+ackedGroupsKey)
 	}
 	r.addProblems(groups.RetentionProblems(blockers))
+}
+
+// addStuck adds the stuck queues of brokers that have just responded to a probe.
+func (r *HealthReport) addStuck(ctx context.Context, c *service.Client, brokers []int32) {
+	if len(brokers) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*probeTimeout)
+	defer cancel()
+	problems, err := groups.Stuck(ctx, c, brokers)
+	if err != nil {
+		problems = append(problems, groups.Unchecked(err))
+	}
+	r.addProblems(problems)
 }
 
 func (r *HealthReport) addProblems(problems []groups.Problem) {

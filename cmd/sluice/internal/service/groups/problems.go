@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/queuetag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
@@ -25,7 +26,7 @@ const ackedGroupsKey = "retention.acked.groups"
 
 // Problem is a reason why a queue makes no progress, or why acked retention keeps its records.
 type Problem struct {
-	// Kind is dead_letters_stuck, queue_saturated, queue_unreadable or retention_blocked.
+	// Kind is dead_letters_stuck, queue_saturated, queue_unreadable, retention_blocked or queues_unknown.
 	Kind string `json:"kind"`
 	// Group is the group at fault, which for retention_blocked can differ from the described one.
 	Group      string   `json:"group"`
@@ -39,28 +40,47 @@ func ProblemsOf(group string, all []Problem) []Problem {
 	return slices.DeleteFunc(slices.Clone(all), func(p Problem) bool { return p.Group != group })
 }
 
-// Stuck asks brokers, or all if the list is nil, for the stuck queues that the client may describe. It omits the
-// partitions of a broker that does not respond, whose leadership is about to move.
-func Stuck(ctx context.Context, c *service.Client, brokers []int32) []Problem {
-	ctx, cancel := service.Optional(ctx)
-	defer cancel()
+// Stuck asks brokers, or all if the list is nil, for the stuck queues that the client may describe. With an error it
+// returns those of the brokers that responded.
+func Stuck(ctx context.Context, c *service.Client, brokers []int32) ([]Problem, error) {
 	if brokers == nil {
-		listed, _ := c.Admin.ListBrokers(ctx) // Without the list there is nobody to ask.
+		listed, err := c.Admin.ListBrokers(ctx)
+		if err != nil {
+			return nil, err
+		}
 		brokers = listed.NodeIDs()
 	}
-	found := make([][]queuetag.Stuck, len(brokers))
+	found, errs := make([][]queuetag.Stuck, len(brokers)), make([]error, len(brokers))
 	var requests sync.WaitGroup
 	for i, id := range brokers {
-		requests.Go(func() {
-			req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
-			queuetag.Put(&req.UnknownTags, nil)
-			if resp, err := req.RequestWith(ctx, c.Broker(int(id))); err == nil {
-				found[i], _ = queuetag.Get(&resp.UnknownTags) // A malformed list counts as no response.
-			}
-		})
+		requests.Go(func() { found[i], errs[i] = stuckOn(ctx, c, id) })
 	}
 	requests.Wait()
-	return stuckProblems(slices.Concat(found...))
+	return stuckProblems(slices.Concat(found...)), cmp.Or(errs...)
+}
+
+func stuckOn(ctx context.Context, c *service.Client, broker int32) ([]queuetag.Stuck, error) {
+	found, err := retry.Value(ctx, func() ([]queuetag.Stuck, error) {
+		req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+		queuetag.Put(&req.UnknownTags, nil)
+		resp, err := req.RequestWith(ctx, c.Broker(int(broker)))
+		if err != nil {
+			return nil, err
+		}
+		return queuetag.Get(&resp.UnknownTags)
+	})
+	if err == nil || c.Groups().CheckShareSupport(ctx) != nil && ctx.Err() == nil { // a cluster without queues
+		return found, nil
+	}
+	return nil, fmt.Errorf("broker %d: %w", broker, err)
+}
+
+// Unchecked describes an error of Stuck.
+func Unchecked(err error) Problem {
+	return Problem{
+		Kind: "queues_unknown", Partitions: []string{}, Text: fmt.Sprintf("cannot check for stuck queues: %v", err),
+		Remedy: "repeat the command; if the broker still does not respond, check its log",
+	}
 }
 
 // stuckProblems returns one problem for the partitions of a group that have the same cause.
@@ -147,8 +167,11 @@ func visibleBlockers(ctx context.Context, c *service.Client, listed map[string][
 // addProblems adds the stuck partitions of each group, and the groups that block the acked retention of its topics.
 func addProblems(ctx context.Context, c *service.Client, details []Detail) {
 	var stuck []Problem
+	var stuckErr error
 	if slices.ContainsFunc(details, func(d Detail) bool { return d.Type == string(groupadmin.Share) }) {
-		stuck = Stuck(ctx, c, nil)
+		asking, cancel := service.Optional(ctx)
+		stuck, stuckErr = Stuck(asking, c, nil)
+		cancel()
 	}
 	var topics []string
 	for _, d := range details {
@@ -164,6 +187,9 @@ func addProblems(ctx context.Context, c *service.Client, details []Detail) {
 			return !slices.ContainsFunc(d.Partitions, func(p Lag) bool { return p.Topic == b.Topic })
 		})
 		details[i].Problems = append(ProblemsOf(d.Name, stuck), RetentionProblems(own)...)
+		if stuckErr != nil && d.Type == string(groupadmin.Share) {
+			details[i].Problems = append(details[i].Problems, Unchecked(stuckErr))
+		}
 	}
 }
 

@@ -123,6 +123,8 @@ func (cr *creation) conflict() error {
 		return fmt.Errorf("topic %s already exists, and was not created as a queue", cr.name)
 	case cr.letters != nil && !cr.ownsLetters():
 		return fmt.Errorf("topic %s already exists, and was not created for this queue", cr.lettersName)
+	case cr.topic != nil && settingOf(cr.topic, maxBytesKey) == closedMaxBytes:
+		return fmt.Errorf("an interrupted deletion has closed topic %s; delete the queue, or change its %s", cr.name, maxBytesKey)
 	case cr.topic != nil:
 		return cr.difference()
 	case cr.group.Type != groupadmin.Missing:

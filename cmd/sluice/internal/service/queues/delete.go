@@ -29,7 +29,8 @@ type Loss struct {
 	// Work names the unfinished records, pending dead letters and other readers, which only a forced deletion passes.
 	Work []string `json:"work,omitempty"`
 
-	parts parts
+	parts      parts
+	partitions []topics.Partition // of the queue's topic, as they were counted
 }
 
 // PlanDelete returns the effect of deleting a queue, or the remains of one. Without force, any Work is an error.
@@ -78,6 +79,7 @@ func (l *Loss) addTopic(ctx context.Context, c *service.Client, positions groupa
 	if err != nil {
 		return err
 	}
+	l.partitions = loss.PartitionList
 	var unfinished int64
 	for _, p := range loss.PartitionList {
 		if p.Start < 0 || p.End < 0 {
@@ -119,6 +121,9 @@ func (l *Loss) addReaders(ctx context.Context, c *service.Client, topic, own str
 func (l *Loss) addLetters(ctx context.Context, c *service.Client) error {
 	p := &l.parts
 	topic := p.settings[config.DeadLetterTopicKey]
+	if p.letters != nil && topic != p.lettersName { // the group has changed its dead-letter topic
+		l.Kept = append(l.Kept, p.lettersName)
+	}
 	if topic == "" {
 		return nil
 	}
@@ -144,12 +149,22 @@ func (l *Loss) addLetters(ctx context.Context, c *service.Client) error {
 	return err
 }
 
-// Delete checks a queue again, because records may have arrived since PlanDelete, and deletes it. It can be repeated
-// after a failure.
-func Delete(ctx context.Context, c *service.Client, name string, force bool) error {
+// Delete deletes a queue. Without force it closes the topic to producers and checks the queue again, so that it deletes
+// no record that a producer has had acknowledged. It can be repeated after a failure.
+func Delete(ctx context.Context, c *service.Client, name string, force bool) (err error) {
 	l, err := PlanDelete(ctx, c, name, force)
 	if err != nil {
 		return err
+	}
+	if topic := l.parts.topic; !force && l.parts.ownsTopic() {
+		defer func() {
+			if err != nil {
+				err = reopen(ctx, c, topic, err)
+			}
+		}()
+		if l, err = planClosed(ctx, c, name); err != nil {
+			return err
+		}
 	}
 	if err := l.apply(ctx, c); err != nil {
 		return fmt.Errorf("the deletion of queue %s stopped, and can be repeated: %w", name, err)

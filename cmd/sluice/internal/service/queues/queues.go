@@ -54,7 +54,9 @@ func AddState(ctx context.Context, c *service.Client, all []Queue) {
 	if len(all) == 0 {
 		return
 	}
-	problems := groups.Stuck(ctx, c, nil)
+	asking, cancel := service.Optional(ctx)
+	defer cancel()
+	problems, _ := groups.Stuck(asking, c, nil) // Describe and cluster health report a broker that does not respond.
 	var readers sync.WaitGroup
 	for first := range parallelism {
 		readers.Go(func() {
