@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
@@ -66,7 +68,7 @@ func Overview(ctx context.Context, c *service.Client) (StatusReport, HealthRepor
 		report.addBlockers(ctx, c, v.ackedGroups)
 	}
 	if v.Sluice {
-		report.addStuck(ctx, c, v.brokerIDs(func(b *Broker) bool { return b.State == Up }))
+		report.addStuck(ctx, c, v)
 	}
 	return v.status(), report, nil
 }
@@ -225,14 +227,27 @@ func (r *HealthReport) addBlockers(ctx context.Context, c *service.Client, group
 	r.addProblems(groups.RetentionProblems(blockers))
 }
 
-// addStuck adds the stuck queues of brokers that have just responded to a probe.
-func (r *HealthReport) addStuck(ctx context.Context, c *service.Client, brokers []int32) {
+// addStuck adds the stuck queues of brokers that have just responded to a probe. It uses only them as seeds, because
+// others may hang.
+func (r *HealthReport) addStuck(ctx context.Context, c *service.Client, v *View) {
+	var brokers []int32
+	var seeds []string
+	for _, b := range v.Brokers {
+		if b.State == Up {
+			brokers, seeds = append(brokers, b.ID), append(seeds, b.Address)
+		}
+	}
 	if len(brokers) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*probeTimeout)
 	defer cancel()
-	problems, err := groups.Stuck(ctx, c, brokers)
+	var problems []groups.Problem
+	direct, err := c.With(kgo.SeedBrokers(seeds...))
+	if err == nil {
+		defer direct.Close()
+		problems, err = groups.Stuck(ctx, direct, brokers)
+	}
 	if err != nil {
 		problems = append(problems, groups.Unchecked(err))
 	}
