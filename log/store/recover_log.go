@@ -317,11 +317,12 @@ func (r *logRecovery) epochAt(off kafkaproto.Offset) kafkaproto.LeaderEpoch {
 func (r *logRecovery) check(seg *segment.Segment) func(h batch.Header, pos int64) error {
 	next := seg.BaseOffset()
 	old := r.o.lost || seg.BaseOffset() < r.g.Window.FirstOffset
+	mayHaveGaps := old && !(r.o.lost && r.wasDense(seg))
 	first := true
 	return func(h batch.Header, pos int64) error {
 		dense := h.BaseOffset == next || first && pos > 0
 		switch epoch := r.epochAt(h.BaseOffset); {
-		case !old && !dense:
+		case !mayHaveGaps && !dense:
 			return kafkaproto.Corruptf("batch at %d has offset %d, expected %d", pos, h.BaseOffset,
 				next)
 		case !old && h.LeaderEpoch != epoch && !r.l.store.o.knobs.off.epoch:

@@ -83,6 +83,13 @@ func (r *logRecovery) enter(i int) (stop bool, err error) {
 		r.must.gone(r.end, base))
 }
 
+// wasDense reports whether a segment's summary shows that it was never compacted. Without a journal, nothing else tells
+// a corrupt base offset, which no batch CRC covers, from a gap that compaction left.
+func (r *logRecovery) wasDense(seg *segment.Segment) bool {
+	sum, _ := segment.ReadSummary(r.l.store.fs, r.l.dir, seg.BaseOffset()) // an unreadable summary shows nothing
+	return sum != nil && sum.BaseIndex != 0 && !sum.Gaps && !slices.Contains(r.swapped, seg.BaseOffset())
+}
+
 // setDirsAside renames directories that stand where an index or a file of ours belongs: those are made
 // again. One in the place of a .log is damage.
 func (r *logRecovery) setDirsAside() error {
