@@ -15,7 +15,8 @@ const (
 	// counts from 0 does not reach it.
 	MirrorProducerIDs kafkaproto.ProducerID = 1 << 40
 	// mirrorProducerSpread is the range above it in which the next id is drawn, because the source may have had a mirror too.
-	mirrorProducerSpread = 1 << 58
+	// It ends below the ids that UnusedProducerID derives from the time.
+	mirrorProducerSpread = 1 << 49
 )
 
 // avoidSourceProducerIDs moves the next producer id out of the source's range. A producer of the source may follow its

@@ -58,6 +58,10 @@ func TestPromotionKeepsIdentities(t *testing.T) {
 			t.Errorf("level %d: the next producer id is %d", level, next)
 		}
 		ranges[next] = true
+		const restoredMs = 1_700_000_000_000
+		if m.image.UnusedProducerID(restoredMs+1000) <= m.image.UnusedProducerID(restoredMs) {
+			t.Errorf("level %d: a backup that is restored twice allocates the same producer ids twice", level)
+		}
 		m.do(t, SyncMirror{Mirror: "m", Version: version, Topic: "t", Partitions: 1, SourceID: source})
 		promote := ChangeMirror{Mirror: *m.image.Mirror("m")}
 		promote.Mirror.State = mirrors.Promoted
