@@ -12,12 +12,23 @@ import (
 const SourceIDsKey = "mirror.source.topic.ids"
 
 // AddSourceID returns a value of SourceIDsKey with another entry. It drops the oldest entries that do not fit.
+// ends limits the older entries too, because their records came through the same copy.
 func AddSourceID(list, id string, ends []int64) string {
-	entry := []byte(id)
-	for _, end := range ends {
-		entry = strconv.AppendInt(append(entry, ':'), end, 10)
+	entries := strings.Split(strings.TrimPrefix(list+","+id, ","), ",")
+	for i, entry := range entries {
+		fields := strings.Split(entry, ":")
+		unlimited := len(fields) == 1
+		for n, end := range ends {
+			if unlimited {
+				fields = append(fields, strconv.FormatInt(end, 10))
+			} else if n+1 < len(fields) {
+				earlier, _ := strconv.ParseInt(fields[n+1], 10, 64) // a malformed end matches no offset
+				fields[n+1] = strconv.FormatInt(min(earlier, end), 10)
+			}
+		}
+		entries[i] = strings.Join(fields, ":")
 	}
-	list = strings.TrimPrefix(list+","+string(entry), ",")
+	list = strings.Join(entries, ",")
 	for len(list) > math.MaxInt16 {
 		_, list, _ = strings.Cut(list, ",")
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 func TestSourceIDs(t *testing.T) {
-	list := AddSourceID(AddSourceID("", "planned", nil), "forced", []int64{10, 0})
+	list := AddSourceID(AddSourceID("", "forced", []int64{10, 0}), "planned", nil)
 	for _, c := range []struct {
 		id        string
 		partition int32
@@ -23,5 +23,11 @@ func TestSourceIDs(t *testing.T) {
 	}
 	if full := AddSourceID(strings.Repeat("x", math.MaxInt16-8)+",old", "newer", nil); full != "old,newer" {
 		t.Errorf("a full list became %.40q", full)
+	}
+}
+
+func TestForcedPromotionLimitsOlderSourceIDs(t *testing.T) {
+	if got, want := AddSourceID("a,b:3:9", "c", []int64{5, 6, 7}), "a:5:6:7,b:3:6,c:5:6:7"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
