@@ -1,6 +1,6 @@
 // Package mirror copies topics from another Kafka-protocol cluster and keeps their offsets (docs/migration.md).
 //
-//	partition leader   records                      copier.go, fetch.go, cursor.go, begun.go, skip.go, horizon.go
+//	partition leader   records                      copier.go, fetch.go, cursor.go, begun.go, skip.go, horizon.go, producers.go
 //	group coordinator  group positions and settings groups*.go, positions.go, group_settings.go
 //	active controller  topics, settings and ACLs    topics.go, settings.go, facts.go
 //	any broker         requests and promotion       manage.go, gaps.go, promote.go, force.go, survey.go

@@ -53,6 +53,18 @@ func (g *groupSync) clamped() (found notes) {
 	return found
 }
 
+// keepShards forgets the groups of other shards. Another broker copies those now, and what it writes would pass for
+// local progress when a shard returns.
+func (g *groupSync) keepShards(home *meta.Topic, shards []int32) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for id := range g.copied {
+		if home == nil || !slices.Contains(shards, coord.PartitionOf(id, int32(len(home.Partitions)))) {
+			delete(g.copied, id)
+		}
+	}
+}
+
 // ledShards returns the partitions of the offsets topic that this broker leads.
 func (s *Service) ledShards() (shards []int32) {
 	if t := s.image.Load().Topic(group.OffsetsTopic); t != nil {
@@ -101,13 +113,20 @@ type groupCopy struct {
 
 // syncGroups copies the settings and positions of the groups that belong to some shards.
 func (r *runner) syncGroups(ctx context.Context, m *meta.Mirror, shards []int32, final bool) (found notes) {
+	r.groups.running.Lock()
+	defer r.groups.running.Unlock()
+	r.groups.keepShards(r.image.Load().Topic(group.OffsetsTopic), shards)
 	if m.NoGroups || len(shards) == 0 {
 		return nil
 	}
-	r.groups.running.Lock()
-	defer r.groups.running.Unlock()
 	c := groupCopy{r: r, m: m, final: final, marks: r.image.Load().FeatureLevel() >= feature.Level6}
-	err := c.list(ctx, shards)
+	before, err := r.source.coordinators(ctx, m)
+	if err == nil {
+		err = c.list(ctx, shards)
+	}
+	if err == nil {
+		found.fail(gapSource, "", "", r.source.checkCoordinators(ctx, m, before))
+	}
 	if err == nil && len(c.groups) > 0 {
 		err = c.readEnds(ctx)
 	}
@@ -280,11 +299,15 @@ func (c *groupCopy) copyPositions(ctx context.Context, p protocol, id string, re
 	switch hasMembers := errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup); {
 	case hasMembers && plan.moves:
 		return errors.New("its offsets are not copied, because it has members on this cluster; stop them, and wait until their sessions have expired")
-	case err != nil && !hasMembers:
-		return err
+	case hasMembers:
+		err = nil
+	case err != nil: // the write may have taken effect, and must not pass for local progress
+		for tp := range plan.changes {
+			delete(plan.copied, tp)
+		}
 	}
 	state.mu.Lock()
 	defer state.mu.Unlock()
 	state.copied[id] = plan.copied
-	return nil
+	return err
 }

@@ -3,10 +3,14 @@ package mirror
 import (
 	"context"
 	"errors"
+	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
 )
 
@@ -74,6 +78,33 @@ func (s source) mayDescribeCluster(ctx context.Context, offered apis) (bool, err
 		return false, explain(err)
 	}
 	return resp.ErrorCode != kerr.ClusterAuthorizationFailed.Code, nil
+}
+
+// coordinator is the leader of a partition of the source's offsets topic.
+type coordinator struct{ broker, epoch int32 }
+
+// coordinators returns none if the source has no offsets topic, or hides it.
+func (s source) coordinators(ctx context.Context, m *meta.Mirror) (map[int32]coordinator, error) {
+	all := make(map[int32]coordinator)
+	remote, err := s.catalog(ctx, m, []string{group.OffsetsTopic})
+	if t := remote.topics[group.OffsetsTopic]; t != nil {
+		for _, p := range t.Partitions {
+			all[p.Partition] = coordinator{p.Leader, p.LeaderEpoch}
+		}
+	}
+	return all, err
+}
+
+// checkCoordinators fails unless every group has had one coordinator since an earlier reading. ListGroups silently omits
+// the other groups.
+func (s source) checkCoordinators(ctx context.Context, m *meta.Mirror, before map[int32]coordinator) error {
+	after, err := s.coordinators(ctx, m)
+	for _, n := range slices.Sorted(maps.Keys(after)) {
+		if earlier, existed := before[n]; after[n].broker < 0 || existed && earlier != after[n] {
+			return fmt.Errorf("the source omits the groups of %s-%d, which has no stable leader; restore its brokers, or use --force", group.OffsetsTopic, n)
+		}
+	}
+	return err
 }
 
 // checkGroupsVisible reports a gap if the source can have groups that the mirror's login does not see.

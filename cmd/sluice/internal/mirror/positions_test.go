@@ -3,6 +3,7 @@ package mirror
 import (
 	"testing"
 
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -62,5 +63,16 @@ func TestSharePartitionResumesWithoutSkipping(t *testing.T) {
 		if offset, finished, _ := c.source.resumeAt(logStart, end); offset != c.offset || finished != c.finished {
 			t.Errorf("%s: offset %d with %d finished, want %d with %d", name, offset, finished, c.offset, c.finished)
 		}
+	}
+}
+
+func TestCopiesOfALostShardAreForgotten(t *testing.T) {
+	home := &meta.Topic{Partitions: make([]meta.Partition, 1)}
+	g := groupSync{copied: map[string]map[kafkaproto.TopicPartition]copiedOffset{"workers": {{Topic: "t"}: {50, 50}}}}
+	if g.keepShards(home, []int32{0}); len(g.copied) != 1 {
+		t.Error("a led shard was forgotten")
+	}
+	if g.keepShards(home, nil); len(g.copied) != 0 {
+		t.Error("a lost shard is remembered")
 	}
 }

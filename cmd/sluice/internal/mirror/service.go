@@ -146,7 +146,7 @@ func (s *Service) startLocked(m *meta.Mirror) {
 	})
 	s.wg.Go(func() {
 		r.repeat(ctx, &r.groupNotes, func(ctx context.Context, m *meta.Mirror) notes {
-			return r.syncGroups(ctx, m, r.ledShards(), false)
+			return append(r.syncGroups(ctx, m, r.ledShards(), false), r.checkProducerIDs(ctx, m)...)
 		})
 	})
 }

@@ -155,7 +155,7 @@ func (s *Service) respond(ctx context.Context, req surveyRequest) (one report, e
 		one.Notes = slices.Concat(r.topicNotes.get(), r.groupNotes.get(), r.copier.skipped(led))
 	case stepGroups, stepFinalGroups:
 		one.Shards = s.ledShards()
-		one.Notes = r.syncGroups(ctx, m, one.Shards, req.Step == stepFinalGroups)
+		one.Notes = append(r.syncGroups(ctx, m, one.Shards, req.Step == stepFinalGroups), r.checkProducerIDs(ctx, m)...)
 		if ctx.Err() == nil {
 			r.groupNotes.replace(one.Notes, r.log)
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -60,8 +61,9 @@ func (r *runner) syncMetadata(ctx context.Context, m *meta.Mirror) (found notes)
 		}
 	}
 	if slices.Sort(names); len(names) == 0 {
-		found.warnf("", "", "the source shows no topic that matches %q", m.Pattern)
+		found.fail(gapTopics, "", "", fmt.Errorf("the source shows no topic that matches %.200q; correct --topics, or the ACLs of the mirror's login", m.Pattern))
 	}
+	found = append(found, r.hiddenTopics(ctx, m, all)...)
 	// A topic's ACLs come first. Otherwise a wildcard Allow would expose its records until its Deny arrives.
 	failures := r.syncFacts(ctx, m, names)
 	if found = slices.Concat(found, failures, r.checkGroupsVisible(ctx, m)); len(failures) > 0 && m.ACLs {
@@ -85,6 +87,34 @@ func (r *runner) syncMetadata(ctx context.Context, m *meta.Mirror) (found notes)
 		names = s.again
 	}
 	return found
+}
+
+// hiddenTopics reports the topics that the pattern spells out and that the mirror's login may not describe. A listing
+// omits them silently.
+func (r *runner) hiddenTopics(ctx context.Context, m *meta.Mirror, listed catalog) (found notes) {
+	names := slices.DeleteFunc(spelledOut(m.Pattern), func(name string) bool { return listed.topics[name] != nil })
+	if len(names) == 0 {
+		return nil
+	}
+	asked, err := r.source.catalog(ctx, m, names)
+	found.fail(gapSource, "", "", err)
+	for _, name := range names {
+		if t := asked.topics[name]; t != nil && t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+			found.fail(gapTopics, name, "", explain(kerr.TopicAuthorizationFailed))
+		}
+	}
+	return found
+}
+
+// spelledOut returns the alternatives of a pattern that are topic names which it matches.
+func spelledOut(pattern string) (names []string) {
+	whole, err := compilePattern(pattern)
+	for name := range strings.SplitSeq(strings.NewReplacer(`\.`, ".", "(", "", ")", "").Replace(pattern), "|") {
+		if err == nil && meta.CheckTopicName(name) == nil && !meta.IsInternal(name) && whole.MatchString(name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // topicSync is one copy of the source's topic metadata.
