@@ -96,6 +96,6 @@ func (s *level5State) finish() {
 	s.Holds("pair", 0, s.produced)
 	s.Expect(0, "alice", "user list")
 	s.Expect(0, "alice", "quota list")
-	s.Sluice("mirror promote old --yes")
+	s.Sluice("mirror promote old --yes --accept producer-ids") // both clusters counted their ids from 0
 	s.Holds("mirrored", 0, s.produced)
 }
