@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/replica/group"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -45,7 +46,7 @@ func (e *Engine) DiskStalled(stalled bool) {
 	}
 }
 
-// BrokerStalled reports that another broker is down because of its disk. Its leaders are ignored until BrokerUp.
+// BrokerStalled reports that another broker is down because of its disk. Its leaders and notices are ignored until BrokerUp.
 func (e *Engine) BrokerStalled(n kafkaproto.NodeID) {
 	e.quiet.mu.Lock()
 	defer e.quiet.mu.Unlock()
@@ -59,6 +60,13 @@ func (e *Engine) isStalled(n kafkaproto.NodeID) bool {
 	e.quiet.mu.Lock()
 	defer e.quiet.mu.Unlock()
 	return e.quiet.stalled[n]
+}
+
+// delaysElection reports whether a message keeps its receiver waiting for the sender. A broker whose disk is stalled
+// still sends these: its leaders would end every campaign against them, and its notices would prolong elections and
+// leadership transfers.
+func delaysElection(m *pb.Message) bool {
+	return m.Type == pb.MsgApp || m.Type == pb.MsgHeartbeat || group.IsNotice(m)
 }
 
 // Stalled reports whether this replica cannot follow a leader because of its disk.

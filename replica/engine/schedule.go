@@ -10,8 +10,6 @@ import (
 	"sync"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -184,8 +182,7 @@ func (e *Engine) Raft(from kafkaproto.NodeID, msgs []transport.Message) {
 	var last *replicated
 	stalled := e.isStalled(from)
 	for i := range msgs {
-		// A broker whose disk is stalled counts as down and still sends. Its leaders would end every campaign against them.
-		if t := msgs[i].Raft.Type; stalled && (t == pb.MsgApp || t == pb.MsgHeartbeat) {
+		if stalled && delaysElection(&msgs[i].Raft) {
 			msgs[i].Release()
 			continue
 		}

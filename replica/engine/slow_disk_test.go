@@ -221,3 +221,27 @@ func TestStalledLeaderIsReplaced(t *testing.T) {
 		}
 	})
 }
+
+// TestTransferToStalledDisk checks that a leader gives up a transfer once its successor's disk counts as stalled.
+func TestTransferToStalledDisk(t *testing.T) {
+	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
+		f.allUp()
+		f.same(1, 2, 3)
+		hung := make(chan struct{})
+		defer close(hung)
+		f.brokers[1].fs.(*vfs.ErrFS).Hook(func(op vfs.Op, _ string) error {
+			if op&(vfs.OpSync|vfs.OpSyncFS) != 0 {
+				<-hung
+			}
+			return nil
+		})
+		f.brokers[0].engine.Transfer(partitionID(1), 2)
+		time.Sleep(5 * time.Second)
+		for _, n := range []int{0, 2} {
+			f.brokers[n].engine.BrokerStalled(2)
+			f.brokers[n].engine.BrokerDown(2)
+		}
+		time.Sleep(2 * time.Second)
+		mustCommit(t, p, "two")
+	})
+}

@@ -69,9 +69,12 @@ func (g *Group) AwaitsVote() bool {
 	return st.Lead == raft.None && (e.savedAt > g.durable && e.waited >= noticeEvery || e.term == st.Term && e.noticed > 0)
 }
 
+// IsNotice reports whether a message says that its sender's vote waits for a disk.
+func IsNotice(m *pb.Message) bool { return m.Type == pb.MsgHeartbeatResp && m.Reject }
+
 // observeElection records a message that Raft has just processed.
 func (g *Group) observeElection(m *pb.Message) {
-	notice := m.Type == pb.MsgHeartbeatResp && m.Reject
+	notice := IsNotice(m)
 	if !notice && m.Type != pb.MsgVote && m.Type != pb.MsgVoteResp && m.Type != pb.MsgTimeoutNow {
 		return
 	}
