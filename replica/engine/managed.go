@@ -32,6 +32,12 @@ func (r *replicated) setMembers() {
 	r.setVoters()
 }
 
+// Managed reports whether a partition is a managed group with a replica on this broker.
+func (e *Engine) Managed(id kafkaproto.PartitionID) bool {
+	r := e.group(id)
+	return r != nil && r.managed
+}
+
 // Know tells a managed group on which brokers its replicas are.
 func (p *Partition) Know(replicas []Replica) {
 	p.place(0, slices.Clone(replicas))

@@ -155,8 +155,9 @@ func (m *Machine) setRelayed(p *peer, relayed bool) {
 	p.relayed = relayed
 }
 
-// leaveDetour transfers the urgent groups away from a broker with a failed link. The controller must reach every live
-// broker, or that broker would get no metadata and be fenced. The target reports no failed link, so it keeps the groups.
+// leaveDetour offers a new leader for each urgent group of a broker with a failed link, and the driver transfers the
+// controller's. The controller must reach every live broker, or that broker would get no metadata and be fenced. The
+// target reports no failed link, so it keeps the group.
 func (m *Machine) leaveDetour(now time.Time) {
 	d := &m.detour
 	failed := false

@@ -161,6 +161,9 @@ func (m *Member) handOn(out *liveness.Output) {
 		m.engine.Wake(w.Group)
 	}
 	for _, t := range out.Transfers {
+		if !m.engine.Managed(t.Group) {
+			continue // a coordinator works through a relay, and would return to its preferred leader
+		}
 		m.log.Info("transferring the controller to a broker without a failed link", "node", t.To)
 		m.engine.Transfer(t.Group, t.To)
 	}
@@ -265,8 +268,11 @@ func (m *Member) Direct(n kafkaproto.NodeID) bool {
 func (m *Member) Leads(n kafkaproto.NodeID) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if !m.mu.machine.Alive(n) {
+		return false // every Metadata request asks, and a dead broker may be the last leader of thousands of partitions
+	}
 	for id := range m.mu.machine.Led(n) {
-		if _, urgent := m.engine.Voters(id); urgent {
+		if m.engine.Managed(id) {
 			continue // a broker can lead the metadata log before it serves clients
 		}
 		if lead, _ := m.mu.machine.AliveLeader(id); lead.Live {

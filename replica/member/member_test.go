@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/engine"
+	"github.com/sluicelog/sluice/replica/liveness"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -110,6 +111,55 @@ func commit(t *testing.T, p *engine.Partition, value string) {
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
+}
+
+// TestOnlyControllerLeavesFailedLink checks that coordinators stay where they are. Their logs are urgent groups like the
+// metadata log, but would return to the preferred leader after each transfer.
+func TestOnlyControllerLeavesFailedLink(t *testing.T) {
+	brokers := []*broker{startBroker(t, 1), startBroker(t, 2)}
+	replicas := []engine.Replica{{ID: 1, Node: 1}, {ID: 2, Node: 2}}
+	coordinator, metadata := theID, kafkaproto.PartitionID{Topic: theID.Topic, Partition: 1}
+	for i, b := range brokers {
+		other := brokers[1-i]
+		b.member.SetPeers(map[kafkaproto.NodeID]transport.Peer{other.node: {Addr: other.tcp.Addr().String()}})
+		b.engine.SetLeaderRebalance(false)
+	}
+	// open returns the broker that leads the new group and the one that follows.
+	open := func(id kafkaproto.PartitionID) (leader, follower *broker) {
+		for _, b := range brokers {
+			if err := b.engine.Open(engine.Spec{ID: id, TP: kafkaproto.TopicPartition{Topic: "internal", Partition: id.Partition},
+				Config: store.Config{Strict: true, Internal: true}, Replicas: replicas, Managed: id == metadata}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		eventually(t, "both know the leader", func() bool {
+			leader, follower = brokers[0], brokers[1]
+			if !leader.engine.ByID(id).Leadership().Ready {
+				leader, follower = follower, leader
+			}
+			lead, ok := follower.member.Leader(id)
+			return ok && lead.Node == leader.node
+		})
+		return leader, follower
+	}
+	transfer := func(id kafkaproto.PartitionID, from, to *broker) {
+		from.member.mu.Lock()
+		defer from.member.mu.Unlock()
+		from.member.handOn(&liveness.Output{Transfers: []liveness.Transfer{{Group: id, To: to.node}}})
+	}
+
+	from, to := open(metadata)
+	if to.member.Leads(from.node) {
+		t.Error("the metadata log counts as a partition that clients need")
+	}
+	leader, follower := open(coordinator)
+	eventually(t, "clients need the coordinator's broker", func() bool { return follower.member.Leads(leader.node) })
+	transfer(coordinator, leader, follower)
+	commit(t, leader.engine.ByID(coordinator), "a leader in a transfer would reject this")
+	eventually(t, "the controller has moved", func() bool {
+		transfer(metadata, from, to)
+		return to.engine.ByID(metadata).Leadership().Leading
+	})
 }
 
 // TestThreeBrokers: a partition on three brokers over real connections. All know who leads; when that
