@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -60,6 +61,15 @@ func TestOneLinkDown(t *testing.T) {
 		m, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, ask(a))
 		if err == nil && m.ControllerID != -1 {
 			err = fmt.Errorf("broker %d names %d", a, m.ControllerID)
+		}
+		return err
+	})
+	w.await("without a quorum to describe", func(ctx context.Context, ask func(int) *kgo.Broker) error {
+		req := kmsg.NewPtrDescribeQuorumRequest()
+		req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
+		q, err := req.RequestWith(ctx, ask(a))
+		if err == nil && q.ErrorCode != kerr.NotController.Code {
+			err = fmt.Errorf("broker %d responds with %+v", a, q)
 		}
 		return err
 	})
