@@ -63,6 +63,9 @@ func (g *Group) Electing() bool {
 	return st.Lead == raft.None && e.savedAt > g.durable || e.term == st.Term && e.noticed+e.promised > 0
 }
 
+// Transferring reports whether this leader rejects proposals because it is transferring its leadership.
+func (g *Group) Transferring() bool { return g.rn.BasicStatus().LeadTransferee != raft.None }
+
 // AwaitsVote reports whether a slow disk delays a vote of the current term, here or on another replica.
 func (g *Group) AwaitsVote() bool {
 	e, st := &g.election, g.rn.BasicStatus()
