@@ -125,6 +125,19 @@ func TestFailoverOnSlowDisks(t *testing.T) {
 	})
 }
 
+// TestFirstTransactionOnSlowDisks commits a cluster's first transaction, which waits for the first elections of the
+// transaction log.
+func TestFirstTransactionOnSlowDisks(t *testing.T) {
+	d := newFaultyDisks(t)
+	defer d.inject(diskFault{ops: syncOps, delay: 1100 * time.Millisecond})()
+	producer := d.patientClient(kgo.TransactionalID("first"), kgo.TransactionTimeout(3*time.Minute),
+		kgo.RequestRetries(1000), kgo.RetryTimeout(3*time.Minute))
+	d.must(producer.BeginTransaction())
+	d.must(toEachPartition(d.ctx, producer, "plain", 1))
+	d.must(producer.EndTransaction(d.ctx, kgo.TryCommit))
+	d.holdsEachOnce(1)
+}
+
 // workload runs clients of every kind. Each reports the highest number that it has completed on all partitions.
 type workload struct {
 	*faultyDisks
