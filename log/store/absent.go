@@ -3,6 +3,7 @@ package store
 import (
 	"fmt"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -18,7 +19,7 @@ import (
 // noteAbsent gives the records that end the deletions, and notes the groups that stay.
 func (s *Store) noteAbsent(state *journal.State, dirs dirList) (recs []journal.Record) {
 	deleted := make(map[kafkaproto.PartitionID]bool)
-	for _, name := range dirs.gone {
+	for _, name := range slices.Concat(dirs.gone, dirs.aside) {
 		if id, ok := s.deletedID(name); ok {
 			deleted[id] = true
 		}

@@ -43,25 +43,45 @@ func (a *aside) take(id kafkaproto.PartitionID) []string {
 	return dirs
 }
 
-// setAside keeps the directory of a log that was deleted; false when that fails.
-func (s *Store) setAside(d deletion) bool {
+// asideSuffix names a replaced replica's directory until the journal has dropped its log. A start completes that, as for
+// deleteSuffix, but keeps the files.
+const asideSuffix = "-aside"
+
+// replacedSuffix ends the first name that a replaced replica's directory gets.
+func (s *Store) replacedSuffix(l *Log) string {
+	if kafkaproto.IsCorrupt(l.Offline()) || l.EndOffset() > l.StartOffset() {
+		return asideSuffix
+	}
+	return deleteSuffix
+}
+
+// setAside gives a directory that ends in asideSuffix its lasting name.
+func (s *Store) setAside(id kafkaproto.PartitionID, from string) {
 	suffix := damagedSuffix
-	if s.hasDiverged(d.gone) {
+	if s.hasDiverged(from) {
 		suffix = lostSuffix
 	}
-	dir := strings.TrimSuffix(d.gone, deleteSuffix) + suffix
-	if err := s.fs.Rename(d.gone, dir); err != nil {
-		s.log.Warn("failed to set a corrupt replica's data aside; deleting it instead", "partition", d.log.tp.String(), "error", err)
-		return false
-	}
-	if suffix == lostSuffix {
+	name, dir := path.Base(from), strings.TrimSuffix(from, asideSuffix)+suffix
+	partition := name[:strings.LastIndexByte(name, '.')]
+	switch err := s.fs.Rename(from, dir); {
+	case err != nil:
+		s.log.Warn("failed to rename a replaced replica's directory; the next start tries again", "directory", from, "error", err)
+	case suffix == lostSuffix:
 		s.log.Warn("kept a replica with committed records that its leader lacks; delete the directory if you do not need it",
-			"partition", d.log.tp.String(), "directory", dir)
-		return true
+			"partition", partition, "directory", dir)
+	default:
+		s.log.Info("keeping a corrupt replica's data until the replica is rebuilt", "partition", partition, "directory", dir)
+		s.aside.add(id, dir)
 	}
-	s.log.Info("keeping a corrupt replica's data until the replica is rebuilt", "partition", d.log.tp.String(), "directory", dir)
-	s.aside.add(d.log.id, dir)
-	return true
+}
+
+// MayHoldRecords reports whether DeleteLogs could remove records: those of the log, or of a replica that it has replaced.
+func (l *Log) MayHoldRecords() bool {
+	a := &l.store.aside
+	a.Lock()
+	replaced := len(a.dirs[l.id]) > 0
+	a.Unlock()
+	return replaced || l.Offline() != nil || l.EndOffset() > l.StartOffset()
 }
 
 // ForgetDamaged removes what ReplaceLog has kept of a partition, unless the partition's log is unusable too.

@@ -120,3 +120,34 @@ func TestReplaceDamaged(t *testing.T) {
 		})
 	}
 }
+
+// TestReplacedReplicaSurvivesCrash crashes at each disk operation of a replacement.
+func TestReplacedReplicaSurvivesCrash(t *testing.T) {
+	for _, kind := range []vfs.CrashKind{vfs.KillCrash, vfs.PowerCrash} {
+		for at, crashed := 1, true; crashed; at++ {
+			r := newWALRig(t, uint64(at))
+			r.write(r.strict(1), "the last copy")
+			closeStore(t, r.Store)
+			r.start()
+			left, disk := at, r.disk
+			crashed = false
+			r.faults.Hook(func(vfs.Op, string) error {
+				if left--; left == 0 {
+					crashed, r.disk = true, disk.Crash(kind)
+				}
+				return nil
+			})
+			err := r.ReplaceLog(testID(1))
+			if left = -1; !crashed {
+				noError(t, err)
+				r.disk = disk.Crash(kind)
+			}
+			_ = r.Close()
+			r.start()
+			r.Step()
+			if len(r.Logs())+len(must(r.InspectOthers())) != 1 {
+				t.Fatalf("a crash at operation %d has lost the replica", at)
+			}
+		}
+	}
+}

@@ -23,19 +23,19 @@ func (s *Store) DeleteLogs(ids ...kafkaproto.PartitionID) error {
 	for _, id := range ids {
 		s.releaseAside(id)
 	}
-	return s.deleteLogs(false, ids...)
+	return s.deleteLogs(func(*Log) string { return deleteSuffix }, ids...)
 }
 
 // ReplaceLog is DeleteLogs for a log in whose place another replica's comes. Its records are kept until
 // ForgetDamaged.
-func (s *Store) ReplaceLog(id kafkaproto.PartitionID) error { return s.deleteLogs(true, id) }
+func (s *Store) ReplaceLog(id kafkaproto.PartitionID) error { return s.ReplaceLogs(id) }
 
-func (s *Store) deleteLogs(keepDamaged bool, ids ...kafkaproto.PartitionID) error {
+func (s *Store) deleteLogs(suffix func(*Log) string, ids ...kafkaproto.PartitionID) error {
 	var errs []error
 	var moved []deletion
 	var drops []journal.Record
 	for _, id := range ids {
-		d, err := s.moveAway(id, deleteSuffix)
+		d, err := s.moveAway(id, suffix)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("delete log %w", err))
 			continue
@@ -58,16 +58,17 @@ func (s *Store) deleteLogs(keepDamaged bool, ids ...kafkaproto.PartitionID) erro
 		return errors.Join(append(errs, fmt.Errorf("delete %d logs: %w", len(moved), err))...)
 	}
 	for _, d := range moved {
-		keep := keepDamaged && (kafkaproto.IsCorrupt(d.log.Offline()) || d.log.EndOffset() > d.log.StartOffset())
-		if d.gone != "" && !(keep && s.setAside(d)) {
+		if strings.HasSuffix(d.gone, deleteSuffix) {
 			s.janitor.removeDirLater(d.gone, d.log.Config().FileDeleteDelay)
+		} else if d.gone != "" {
+			s.setAside(d.log.id, d.gone)
 		}
 	}
 	return errors.Join(errs...)
 }
 
 // moveAway ends a log and renames its directory. Nothing of it is synced.
-func (s *Store) moveAway(id kafkaproto.PartitionID, suffix string) (deletion, error) {
+func (s *Store) moveAway(id kafkaproto.PartitionID, suffix func(*Log) string) (deletion, error) {
 	s.mu.Lock()
 	l := s.mu.logs[id]
 	if l == nil {
@@ -88,8 +89,8 @@ func (s *Store) moveAway(id kafkaproto.PartitionID, suffix string) (deletion, er
 	}
 	gone, err := deletedDir(s.o.Random, s.o.Dir, l.tp)
 	if err == nil {
-		gone = strings.TrimSuffix(gone, deleteSuffix) + suffix
 		l.dirMu.Lock()
+		gone = strings.TrimSuffix(gone, deleteSuffix) + suffix(l)
 		err = s.fs.Rename(l.dir, gone)
 		l.dirMu.Unlock()
 	}

@@ -17,7 +17,9 @@ func (l *Log) MarkCorrupt(cause error) { l.goOffline(kafkaproto.MarkCorrupt(caus
 func (s *Store) RecordedLevel() (feature.Level, error) { return readFormat(s.fs, s.o.Dir) }
 
 // ReplaceLogs is ReplaceLog for many logs, which share the syncs.
-func (s *Store) ReplaceLogs(ids ...kafkaproto.PartitionID) error { return s.deleteLogs(true, ids...) }
+func (s *Store) ReplaceLogs(ids ...kafkaproto.PartitionID) error {
+	return s.deleteLogs(s.replacedSuffix, ids...)
+}
 
 // SetAside removes a log from the store, in whatever state it is, and keeps its files until ForgetDamaged.
 func (s *Store) SetAside(id kafkaproto.PartitionID, tp kafkaproto.TopicPartition) error {

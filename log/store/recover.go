@@ -80,6 +80,10 @@ func (s *Store) recover() error {
 		return err
 	}
 	s.findAside(dirs.kept)
+	for _, name := range dirs.aside {
+		id, _ := s.deletedID(name) // without a topic id, the directory stays
+		s.setAside(id, path.Join(s.o.Dir, name))
+	}
 	for _, name := range dirs.gone {
 		s.janitor.removeDirLater(path.Join(s.o.Dir, name), 0)
 	}
@@ -94,6 +98,8 @@ type dirList struct {
 	half []string // paths of directories whose making was interrupted
 	// unreadable: a partition's directory does not say whose it is.
 	unreadable bool
+	// aside are the directories whose replacement was interrupted.
+	aside []string
 }
 
 type logDir struct {
@@ -120,6 +126,8 @@ func (s *Store) listDirs() (dirList, error) {
 		switch {
 		case e.IsDir() && isMovedAway(e.Name(), damagedSuffix):
 			d.kept = append(d.kept, e.Name())
+		case e.IsDir() && isMovedAway(e.Name(), asideSuffix):
+			d.aside = append(d.aside, e.Name())
 		case !ok || !e.IsDir():
 		case gone:
 			d.gone = append(d.gone, e.Name())

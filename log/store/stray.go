@@ -34,12 +34,14 @@ func (s *Store) KeepLog(l *Log) error {
 	if err != nil {
 		return fmt.Errorf("set %s aside: %w", l.tp, err)
 	}
-	s.warnKept(l.tp, dir)
+	if dir != "" { // the directory was not missing
+		s.warnKept(l.tp, dir)
+	}
 	return nil
 }
 
 func (s *Store) dropButKeep(id kafkaproto.PartitionID, suffix string) (dir string, err error) {
-	d, err := s.moveAway(id, suffix)
+	d, err := s.moveAway(id, func(*Log) string { return suffix })
 	if err == nil {
 		err = s.fs.SyncDir(s.o.Dir) // the rename must be durable before the journal forgets the log
 	}

@@ -234,7 +234,7 @@ func TestWALCheckpointDuringDeletion(t *testing.T) {
 	for seed := range uint64(12) {
 		r := newWALRig(t, seed)
 		r.write(r.strict(1), "a")
-		must(r.moveAway(testID(1), deleteSuffix))
+		must(r.moveAway(testID(1), func(*Log) string { return deleteSuffix }))
 		r.clk.Advance(time.Minute)
 		noError(t, r.wal.Maintain())
 		r.crash(vfs.PowerCrash)
