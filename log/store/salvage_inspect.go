@@ -231,11 +231,12 @@ func (s *Store) inspectDirectory(name string, visit func(batch.Batch, filePositi
 
 // storedStart returns the log start that the files of a directory record, or 0. It may lag.
 func storedStart(fsys vfs.FS, dir string, files segment.Files) (start kafkaproto.Offset) {
-	if start = kafkaproto.Offset(findStartMarker(files.Other)); start == 0 { // as below feature level 6
-		data, _ := vfs.ReadFile(fsys, path.Join(dir, segment.EpochFile), maxEpochFile) // a missing file records nothing
-		if epochs, err := segment.ParseEpochs(data); err == nil && len(epochs) > 0 {
-			start = epochs[0].Start
-		}
+	if marker := findStartMarker(files.Other); marker > 0 { // there is none below feature level 6
+		return kafkaproto.Offset(marker)
+	}
+	data, _ := vfs.ReadFile(fsys, path.Join(dir, segment.EpochFile), maxEpochFile) // a missing file records nothing
+	if epochs, err := segment.ParseEpochs(data); err == nil && len(epochs) > 0 {
+		start = epochs[0].Start
 	}
 	if slices.Contains(files.Other, forgetfulFile) && len(files.Segments) > 0 && start == files.Segments[0] {
 		return 0 // a start without a journal takes lost segments for deleted ones

@@ -51,10 +51,10 @@ func (m *startMarker) move(fsys vfs.FS, dir string, start kafkaproto.Offset) err
 }
 
 // markStart raises the marker to the log start. A failure must not fail a deletion, which may be what frees the disk.
-// The caller holds dirMu.
+// The log start of a forgetful replica is no proof of a deletion: its first segments may be lost. The caller holds dirMu.
 func (l *Log) markStart(sync bool) {
 	s, start := l.store, l.StartOffset()
-	if s.formatLevel() < feature.Level6 || start <= kafkaproto.Offset(l.startMarker) || l.Offline() != nil {
+	if s.formatLevel() < feature.Level6 || start <= kafkaproto.Offset(l.startMarker) || l.Offline() != nil || l.forgetful.Load() {
 		return
 	}
 	err := l.startMarker.move(s.fs, l.dir, start)

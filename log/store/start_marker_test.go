@@ -5,6 +5,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -76,4 +77,28 @@ func TestStartMarkerPastTheEnd(t *testing.T) {
 	r.loseJournal(vfs.PowerCrash)
 	l = r.strict(1)
 	wantValues(t, readAll(t, l, l.StartOffset()), 1, []string{"new"})
+}
+
+// Without a journal, only the marker tells deleted segments from lost ones.
+func TestStartMarkerOfForgetfulReplica(t *testing.T) {
+	for _, deleted := range []bool{false, true} {
+		r := newWALRig(t, 1)
+		noError(t, r.RaiseFormat(feature.Level6))
+		l := openLog(t, r.Store, 1, Config{Strict: true, SegmentBytes: 100})
+		noError(t, l.SetReplica(1))
+		r.write(l, "a", "b", "c")
+		second, want := (*l.segs.Load())[1].BaseOffset(), kafkaproto.Offset(0)
+		if deleted {
+			noError(t, l.DeleteRecords(second))
+			want = second
+		}
+		closeStore(t, r.Store)
+		noError(t, segment.RemoveFiles(r.disk, l.dir, 0, ""))
+		noError(t, r.disk.RemoveAll("/data/journal"))
+		r.start()
+		r.Step()
+		if got := must(r.Inspect(testID(1), nil)).KnownStart; got != want {
+			t.Errorf("the records below %d count as deleted, want %d", got, want)
+		}
+	}
 }
