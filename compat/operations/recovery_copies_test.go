@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -167,6 +168,7 @@ func TestRecoverySkipsProducerIDs(t *testing.T) {
 		func() { older(); s.recover("__cluster_metadata-0 1", s.Path(1)) },
 		func() { older(); s.recover("__cluster_metadata-0 1", s.Path(1)) }, // the first skip is lost too
 		func() { older(); s.Must(os.RemoveAll(s.Path(1, "journal"))) },
+		func() { older(); s.Must(os.RemoveAll(s.Path(1, "journal"))); s.Start(1); s.Stop(1) }, // no producer asks in that run
 	} {
 		s.Stop(1)
 		lose()
@@ -177,7 +179,7 @@ func TestRecoverySkipsProducerIDs(t *testing.T) {
 		}
 		last = next
 	}
-	s.Expect(0, `\n99\n(100\n){4}$`, "consume -e t")
+	s.Expect(0, `\n99\n(100\n){5}$`, "consume -e t")
 }
 
 func TestRecoveryAdoptsOnSingleNode(t *testing.T) {
@@ -251,4 +253,64 @@ func TestRecoveryAfterForgottenReassignment(t *testing.T) {
 	s.Start()
 	s.Healthy()
 	s.Holds("single", 0, 110)
+}
+
+// TestRecoveryAfterLostReassignment loses the record of a move, so that the metadata names a broker that has no copy left.
+func TestRecoveryAfterLostReassignment(t *testing.T) {
+	s := newSite(t, 3)
+	s.placeTopic("single", "1")
+	s.Sluice("topic create first-lost -p 1")
+	s.Sluice("partition move single/0 --to 2 --wait")
+	s.Poll("the removal of the old replica", func() bool { return len(s.Files(1, "single-0")) == 0 })
+	s.Healthy()
+	s.Stop()
+	for n := 1; n <= 3; n++ {
+		s.corruptText(s.Path(n, metadataLog), "first-lost")
+	}
+	s.recover("single-0 2 0-99 any from 100", s.Path(1), s.Path(2), s.Path(3))
+	s.Start()
+	s.Healthy()
+	s.Holds("single", 0, 100)
+}
+
+// TestBrokerReturnsAfterRecoveryAndMove has the only copy of some records on a broker that was replaced while it was away.
+func TestBrokerReturnsAfterRecoveryAndMove(t *testing.T) {
+	for _, how := range []string{"stopped", "paused"} {
+		t.Run(how, func(t *testing.T) {
+			s := newSite(t, 3)
+			s.placeTopic("pair", "1,3")
+			s.Healthy()
+			leave, comeBack := func() { s.Stop(3) }, func() { s.Start(3) }
+			if how == "paused" {
+				leave = func() { s.Brokers[2].Signal(syscall.SIGSTOP) }
+				comeBack = func() { s.Brokers[2].Signal(syscall.SIGCONT) }
+			}
+			s.Stop(1)
+			leave()
+			s.Must(os.RemoveAll(s.Path(1, "pair-0")))
+			s.recover("pair-0 1 none", s.Path(1), "--lost", "3")
+			s.Start(1)
+			s.Poll("the move", func() bool { return s.Try("partition move pair/0 --to 1,2 --wait").Err() == nil })
+			comeBack()
+			s.Poll("the removal of the old replica", func() bool { return len(s.Files(3, "pair-0")) == 0 })
+			if len(s.Files(3, "pair-0.*-lost"))+len(s.Files(3, "pair-0.*-damaged")) == 0 {
+				t.Errorf("broker 3 keeps only %v", s.Files(3, "pair-0*"))
+			}
+		})
+	}
+}
+
+// TestInterruptedRecoveryRemembersLostJournal fails a recovery after it has made a new journal.
+func TestInterruptedRecoveryRemembersLostJournal(t *testing.T) {
+	s := newSite(t, 1)
+	s.Produce("t", 100, 300)
+	s.Stop(1)
+	s.Must(os.RemoveAll(s.Path(1, "journal")))
+	s.Corrupt(s.Path(1, "t-0", "00000000000000000000.log"), 62)
+	s.Must(os.Mkdir(s.Path(1, "t-0", "damaged.tmp"), 0o755))
+	s.recoverFails("run the command again", s.Path(1), "--yes")
+	s.Must(os.RemoveAll(s.Path(1, "t-0", "damaged.tmp")))
+	s.recover("__cluster_metadata-0 1", s.Path(1))
+	s.Start(1)
+	s.Holds("t", 100, 300)
 }

@@ -148,7 +148,7 @@ func (e *execution) changePartitions(change func(kafkaproto.PartitionID, Partiti
 	for t := range e.image.Topics() {
 		for n, p := range t.Partitions {
 			next := change(kafkaproto.PartitionID{Topic: t.ID, Partition: int32(n)}, p)
-			if !slices.Equal(next.Replicas, p.Replicas) || next.Eligible != p.Eligible {
+			if !slices.Equal(next.Replicas, p.Replicas) || next.Eligible != p.Eligible || next.NextReplica != p.NextReplica {
 				next.Version = p.Version + 1
 				changes.add(t, int32(n), next)
 			}
@@ -180,5 +180,13 @@ func (p Partition) recoveredFrom(survivor Replica) Partition {
 			next.NextReplica++
 		}
 	}
+	next.NextReplica = max(next.NextReplica, recoveredReplicaID)
 	return next
 }
+
+// recoveredReplicaID is the id up to which an unclean recovery skips. That records the recovery at every feature level.
+const recoveredReplicaID = 1_000_000
+
+// WasRecovered reports whether the partition has had an unclean recovery. An earlier replica may then hold records that
+// the partition lacks.
+func (p Partition) WasRecovered() bool { return p.NextReplica >= recoveredReplicaID }

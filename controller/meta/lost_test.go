@@ -60,7 +60,7 @@ func TestRecoveryFromOutsideTheAssignment(t *testing.T) {
 	m := lossMachine(t, feature.Level6)
 	m.do(t, CreateTopics{Topics: []NewTopic{{Name: "u", Partitions: -1, Replication: -1, Assignment: assign(ids{1, 2})}}})
 	c := CompleteRecovery{Broker: 3, Survivors: []Survivor{{TopicID: m.image.Topic("u").ID.String(), Replica: 3, NextReplica: 4}}}
-	for _, first := range []uint64{4, 6} { // the command may be repeated
+	for _, first := range []uint64{4, recoveredReplicaID} { // the command may be repeated
 		m.do(t, c)
 		want := []Replica{{ID: first, Node: 1, State: ReplicaHealing}, {ID: first + 1, Node: 2, State: ReplicaHealing},
 			{ID: 3, Node: 3, State: ReplicaRemoving}}

@@ -9,13 +9,14 @@ import (
 	"slices"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
 const (
 	// damagedFile stands in the directory of a replica that was found damaged while it ran, and says of what kind. A
 	// start reads the end of the log alone, and would have the replica vote again for what it may have lost (G18).
-	damagedFile = "damaged"
+	damagedFile = salvage.DamagedFile
 	// forgetfulFile stands in the directory of a replica whose part of the journal was lost: nobody knows whom it has
 	// voted for, nor whose votes it needs.
 	forgetfulFile = "forgetful"

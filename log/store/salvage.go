@@ -23,7 +23,7 @@ import (
 // This file serves unclean recovery. Its functions require a store that no broker is using.
 
 // interruptedReason is the content of damagedFile while Salvage works on a directory.
-const interruptedReason = "sluice recover was interrupted\n"
+const interruptedReason = salvage.InterruptedReason
 
 // keptRun is the part of a directory from which a log continues.
 type keptRun struct {

@@ -34,6 +34,16 @@ func (e *Engine) replaceCorrupt(specs []Spec) error {
 	return e.store.ReplaceLogs(e.withdraw(ids...)...)
 }
 
+// Keep is Delete for a replica whose files stay until the operator removes them.
+func (e *Engine) Keep(id kafkaproto.PartitionID) error {
+	p := e.ByID(id)
+	if p == nil {
+		return nil
+	}
+	e.withdraw(id)
+	return e.store.KeepLog(p.log)
+}
+
 // withholdLost takes the log offline if the metadata marks the local replica as lost. The files stay as they are.
 func (s *Spec) withholdLost(l *store.Log, self uint64) bool {
 	lost := slices.Contains(s.Lost, self)

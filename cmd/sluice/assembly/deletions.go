@@ -80,10 +80,24 @@ func (b *Broker) reassigned(t *meta.Topic, partition int32) bool {
 // mayBeLastCopy reports whether a log that is no longer assigned to this broker may hold records that its partition lacks.
 // That is so if the partition is short of replicas, or if an unclean recovery may have undone or skipped the reassignment.
 func (b *Broker) mayBeLastCopy(l *store.Log, p meta.Partition) bool {
-	if l.Offline() == nil && l.StartOffset() == l.EndOffset() {
+	if !l.MayHoldRecords() {
 		return false
 	}
 	metadata, _ := quorum.MetadataPartition()
 	return salvage.Separates(b.metadataTerm, b.Store.RaftTerm(metadata)) || b.Store.RaftTerm(l.ID()) >= salvage.TermGap ||
-		slices.ContainsFunc(p.Replicas, func(r meta.Replica) bool { return r.Lost || r.State == meta.ReplicaHealing })
+		p.WasRecovered() || slices.ContainsFunc(p.Replicas, func(r meta.Replica) bool { return r.Lost || r.State == meta.ReplicaHealing })
+}
+
+// keepUnrecovered sets aside the reassigned replicas that have missed an unclean recovery, and returns the others.
+func (b *Broker) keepUnrecovered(t *meta.Topic, moved []kafkaproto.PartitionID) []kafkaproto.PartitionID {
+	return slices.DeleteFunc(moved, func(id kafkaproto.PartitionID) bool {
+		l := b.Engine.ByID(id).Log()
+		if !t.Partitions[id.Partition].WasRecovered() || !l.MayHoldRecords() || l.Offline() == nil && b.Store.RaftTerm(id) >= salvage.TermGap {
+			return false
+		}
+		if err := b.Engine.Keep(id); err != nil {
+			b.o.Logger.Error("failed to set aside a reassigned replica; the next start tries again", "error", err)
+		}
+		return true
+	})
 }

@@ -44,7 +44,7 @@ func (s *partitionSet) imageChanged(old, img *meta.Image) {
 	for _, c := range meta.TopicChanges(old, img) {
 		if c.New != nil {
 			local, moved := s.configure(c.New)
-			specs, gone = append(specs, local...), append(gone, moved...)
+			specs, gone = append(specs, local...), append(gone, b.keepUnrecovered(c.New, moved)...)
 			continue
 		}
 		deleted = append(deleted, c.Old.ID)

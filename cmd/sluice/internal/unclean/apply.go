@@ -2,10 +2,12 @@ package unclean
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/log/store"
 )
 
@@ -60,6 +62,12 @@ func (d *Directory) apply(p *Plan, now time.Time) error {
 	}
 	if len(actions) == 0 {
 		return nil
+	}
+	if !d.Survey.Member && len(own) > 0 && own[0].isMetadata() {
+		// Opening the store replaces a lost journal, which may be the only sign that producer ids must be skipped.
+		if err := salvage.MarkInterrupted(d.fs, path.Join(d.dir, own[0].Partition)); err != nil {
+			return err
+		}
 	}
 	return d.withStore(d.fs, func(s *store.Store) error {
 		for _, act := range actions {

@@ -121,7 +121,7 @@ func NewPlan(surveys []*Survey, facts Facts) (*Plan, error) {
 	for _, a := range p.newest.Assignments {
 		switch {
 		case forced && p.deleted[a.ID.Topic]: // the step for the metadata deletes it again
-		case !p.hasMajority(a) || p.rewinds(a):
+		case !p.hasMajority(a) || p.rewinds(a) || forced && p.reassignmentLost(a):
 			p.Steps = append(p.Steps, p.step(a))
 		default:
 			p.addCorrupt(a)
@@ -138,6 +138,17 @@ func NewPlan(surveys []*Survey, facts Facts) (*Plan, error) {
 
 func (p *Plan) rewinds(a assignment) bool {
 	return len(p.facts.Rewind) > 0 && slices.Contains(p.facts.Rewind, a.name().String())
+}
+
+// reassignmentLost reports whether a broker has a replica that is newer than the metadata. The assigned brokers may then
+// have removed their copies, and would serve an empty log.
+func (p *Plan) reassignmentLost(a assignment) bool {
+	for _, s := range p.surveys {
+		if s.Copies[a.ID.String()].Replica >= a.State.NextReplica {
+			return true
+		}
+	}
+	return false
 }
 
 // addCorrupt lists the defective replicas of a partition, except those that are replaced anyway.
