@@ -72,7 +72,9 @@ func TestOverlay(t *testing.T) {
 				onFile(func(f vfs.File) error { return f.Truncate(at) }),
 				func(fsys vfs.FS) error { return vfs.WriteFileAtomic(fsys, name, []byte(other)) },
 				func(fsys vfs.FS) error { return fsys.Rename(name, other) },
-				func(fsys vfs.FS) error { return errors.Join(fsys.RemoveAll("/data/b"), fsys.Rename("/data/a", "/data/b")) },
+				func(fsys vfs.FS) error {
+					return errors.Join(fsys.RemoveAll("/data/b"), fsys.Rename("/data/a", "/data/b"))
+				},
 				func(fsys vfs.FS) error { return fsys.Remove(name) },
 				func(fsys vfs.FS) error { return fsys.Remove(dir) },
 				func(fsys vfs.FS) error { return fsys.MkdirAll(dir, 0o755) },
