@@ -102,7 +102,8 @@ func (ss *sessions) step(r sessionRequest, limit int) (sessionStep, error) {
 		}
 		s = &session{sessionKey: r.sessionKey}
 		ss.add(s, r.conn)
-	} else if s.conn != r.conn && s.quiet(r.now) { // the end of the old connection may not have arrived yet
+	} else if r.fetch != nil && s.conn != r.conn && (s.detached || s.quiet(r.now)) {
+		// Only a fetch names its connection. The end of the old connection may not have arrived yet.
 		ss.remove(s)
 		ss.add(s, r.conn)
 	}

@@ -15,12 +15,12 @@ func TestSessionAfterItsConnectionEnds(t *testing.T) {
 	} {
 		var ss sessions
 		long := func(string) bool { return c.longLocks }
-		if _, err := ss.step(sessionRequest{conn: 1, now: start}, 1); err != nil {
+		if _, err := ss.step(sessionRequest{fetch: &exchange{}, conn: 1, now: start}, 1); err != nil {
 			t.Fatal(err)
 		}
 		ss.disconnect(1, start+c.after, long)
 		ss.sweep(func(sessionKey) bool { return c.holds })
-		if _, err := ss.step(sessionRequest{conn: 2, epoch: 1, now: start + c.after}, 1); (err == nil) != c.continues {
+		if _, err := ss.step(sessionRequest{fetch: &exchange{}, conn: 2, epoch: 1, now: start + c.after}, 1); (err == nil) != c.continues {
 			t.Errorf("%s: the next request got %v", name, err)
 		}
 		if ss.disconnect(2, start+c.after, long); len(ss.byKey)+len(ss.byConn) > 0 {
@@ -32,11 +32,24 @@ func TestSessionAfterItsConnectionEnds(t *testing.T) {
 func TestIdleSessionMovesBeforeItsConnectionEnds(t *testing.T) {
 	var ss sessions
 	for i := range 2 {
-		if _, err := ss.step(sessionRequest{conn: uint64(i), epoch: int32(i), now: int64(i) * quietMs}, 1); err != nil {
+		if _, err := ss.step(sessionRequest{fetch: &exchange{}, conn: uint64(i), epoch: int32(i), now: int64(i) * quietMs}, 1); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if ended := ss.disconnect(0, quietMs, func(string) bool { return true }); len(ended) > 0 {
 		t.Error("the old connection ended the session")
+	}
+}
+
+// ShareAcknowledge names no connection, so it must not take the session away from the one that fetches.
+func TestLateAcknowledgementKeepsTheConnection(t *testing.T) {
+	var ss sessions
+	for _, r := range []sessionRequest{{fetch: &exchange{}, conn: 1}, {epoch: 1, now: quietMs}} {
+		if _, err := ss.step(r, 1); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if ended := ss.disconnect(1, quietMs, func(string) bool { return true }); len(ended) != 1 || ended[0].detached {
+		t.Errorf("the end of the connection ended the sessions %+v", ended)
 	}
 }
