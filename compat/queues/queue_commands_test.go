@@ -105,9 +105,10 @@ func TestQueueCommands(t *testing.T) {
 		var jobs, chosen, rest []string
 		for i, job := range jobNames(0, 9000) {
 			jobs = append(jobs, strconv.Quote(job+string("abc"[i%3])))
-			if i%3 == 1 {
+			switch i % 3 {
+			case 1:
 				chosen = append(chosen, jobs[i])
-			} else if i%3 == 2 {
+			case 2:
 				rest = append(rest, jobs[i])
 			}
 		}
