@@ -23,6 +23,7 @@ func (s *side) work(group string, n int, flags string) string {
 	return strings.Join(values, " ")
 }
 
+// Dynamic settings: mirror.source.topic.ids.
 func TestQueueKeepsItsRulesAndDeadLetters(t *testing.T) {
 	t.Parallel()
 	old, s := startSite(t, 1), startSite(t, 3)

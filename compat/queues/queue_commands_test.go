@@ -44,6 +44,7 @@ func (o operator) awaitOutput(args, text string) {
 // endsIn returns a filter for a suffix of the job in a JSON value. It has no spaces, which separate arguments.
 func endsIn(suffix string) string { return "json('$')LIKE'%" + suffix + "'" }
 
+// Dynamic settings: group.share.max.record.lock.duration.ms.
 func TestQueueCommands(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t, 3, "offset.metadata.max.bytes=600")
