@@ -23,7 +23,7 @@ const (
 	Level4 Level = 4
 	// Level5 adds quotas, automatic recovery, the write-ahead log and mirrors.
 	Level5 Level = 5
-	// Level6 adds the formats of release 0.3.
+	// Level6 adds the formats of release 0.3, for recovery, failover, queues and mirrors.
 	Level6 Level = 6
 )
 
@@ -34,7 +34,7 @@ var summaries = [...]string{
 	Level3: "consumer, share and streams groups; group settings; acked retention; strict order",
 	Level4: "SCRAM credentials, delegation tokens, ACLs and dynamic TLS settings",
 	Level5: "quotas; recovery of lost brokers; two-replica failover; write-ahead log; mirrors",
-	Level6: "additions to recovery, failover, queues and mirrors",
+	Level6: "relaying around failed links; log start markers; large and chosen dead letters; complete promotions",
 }
 
 // Newest returns the highest level that this release supports.
