@@ -63,6 +63,7 @@ type peer struct {
 	up          bool
 	full        bool // its disk has no room for records, as it says
 	stalled     bool // its disk has ended no sync for StallAfter, as it says
+	stallKnown  bool // its stall was reported since it was last up
 	settled     bool // sent a whole digest or was found down: clients need not wait for it
 	heard       time.Time
 	link

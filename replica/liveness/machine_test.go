@@ -100,6 +100,7 @@ func (b *brokers) settle() {
 func (b *brokers) gather(id kafkaproto.NodeID, o Output) {
 	all := b.out[id]
 	all.Peers = append(all.Peers, o.Peers...)
+	all.Stalled = append(all.Stalled, o.Stalled...)
 	all.Changed = append(all.Changed, o.Changed...)
 	all.Campaigns = append(all.Campaigns, o.Campaigns...)
 	all.Wakes = append(all.Wakes, o.Wakes...)

@@ -6,6 +6,7 @@ import "github.com/sluicelog/sluice/kafkaproto"
 type Output struct {
 	Send      []Frame
 	Peers     []PeerChange
+	Stalled   []kafkaproto.NodeID // peers that were already down when their disks stalled
 	Relayed   []RelayChange
 	Full      []FullChange
 	Changed   []Change

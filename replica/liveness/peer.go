@@ -112,7 +112,10 @@ func (m *Machine) beat(now time.Time, p *peer, f *frame) {
 		p.settled = true
 		if p.up {
 			m.down(now, p, why)
+		} else if why == DiskStall && !p.stallKnown {
+			m.out.Stalled = append(m.out.Stalled, p.node)
 		}
+		p.stallKnown = p.stallKnown || why == DiskStall
 	}
 	if f.full != p.full {
 		p.full = f.full
@@ -146,7 +149,7 @@ func (m *Machine) beatChanges(now time.Time, p *peer, f *frame) {
 }
 
 func (m *Machine) up(p *peer) {
-	p.up = true
+	p.up, p.stallKnown = true, false
 	m.out.Peers = append(m.out.Peers, PeerChange{Node: p.node, Incarnation: p.incarnation, Up: true})
 	m.countQuorum()
 	m.lookForLag(p)

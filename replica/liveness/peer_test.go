@@ -480,3 +480,28 @@ func TestDropTopic(t *testing.T) {
 		t.Errorf("%d things are kept for good", n)
 	}
 }
+
+// TestDiskStallsWhileDown checks that the stall of a broker that already counts as down is reported, and only once.
+func TestDiskStallsWhileDown(t *testing.T) {
+	b := newBrokers(t, 3)
+	for range 2 {
+		b.run(time.Second)
+		b.took(1)
+		for step := range 80 {
+			b.now = b.now.Add(100 * ms)
+			b.off[3] = step < 60
+			b.m[1].DiskCycle(b.now)
+			b.m[2].DiskCycle(b.now)
+			for _, id := range b.ids {
+				b.m[id].Advance(b.now)
+			}
+			if b.off[3] {
+				b.m[3].Take() // its beats are lost
+			}
+			b.settle()
+		}
+		if out := b.took(1); len(out.Peers) != 1 || out.Peers[0].Reason != Silent || len(out.Stalled) != 1 || out.Stalled[0] != 3 {
+			t.Fatalf("peers %+v, stalled %v", out.Peers, out.Stalled)
+		}
+	}
+}

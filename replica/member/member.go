@@ -146,6 +146,10 @@ func (m *Member) handOn(out *liveness.Output) {
 			m.engine.BrokerDown(p.Node)
 		}
 	}
+	for _, n := range out.Stalled {
+		m.log.Warn("broker stays down because its disk is stalled; check its device", "node", n)
+		m.engine.BrokerStalled(n)
+	}
 	for _, p := range out.Relayed {
 		if p.Alive {
 			m.log.Warn("broker is reachable only through other brokers; it cannot replicate with this one; check the link", "node", p.Node)
