@@ -18,7 +18,7 @@ import (
 // a non-data entry. The ticker acts for a blocked leader without taking that lock:
 //
 //	the disk is known to be slow ──► it sends the leader's heartbeats, for as long as such a write may take
-//	another leader is elected    ──► it publishes the loss of leadership, and calls OnStranded
+//	another leader is elected    ──► it publishes the loss of leadership, and calls OnStranded once the disk is stalled
 
 const (
 	// blockedTicks is the number of missed ticks from which a group counts as blocked.
@@ -31,6 +31,7 @@ const (
 type diskHealth struct {
 	syncTime atomic.Int64 // a time.Duration: the maximum of the recent syncs
 	stalled  atomic.Bool
+	suspect  atomic.Bool // a group has resigned while nothing showed that the disk was the cause
 }
 
 // DiskSynced reports how long a sync of the disk probe took. Calls must not overlap.
@@ -123,14 +124,23 @@ func (r *replicated) heartbeatWhileBlocked(missed int) {
 // resignReplaced publishes the loss of every leadership that another broker has taken over. It includes quiescent
 // groups, because blocked groups may occupy all workers. Raft steps down once the group runs again.
 func (e *Engine) resignReplaced() {
+	hung := e.disk.stalled.Load() || e.store.Stalled() != "" // an overloaded CPU also makes groups miss ticks
 	for _, p := range e.All() {
 		r := p.rep.Load()
 		if r == nil {
 			continue
 		}
+		if hung && r.resigned.Load() && e.disk.suspect.Swap(false) {
+			e.stranded()
+		}
 		if lead := r.lead.Load(); lead.Leading && e.isReplaced(p.id, lead.Epoch) && r.resign(lead) {
+			if !hung {
+				e.disk.suspect.Store(true)
+			}
 			e.spawn(func(context.Context) { // an observer may be waiting for the disk
-				e.stranded()
+				if hung {
+					e.stranded()
+				}
 				p.wake()
 				e.tellNews(p)
 			})

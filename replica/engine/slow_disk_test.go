@@ -178,6 +178,7 @@ func (l fabricLeaders) LeaderOf(id kafkaproto.PartitionID) (node kafkaproto.Node
 }
 
 // TestBlockedLeaderResigns checks that a broker stops serving a partition whose group cannot hear of its successor.
+// It gives up on waiting clients only when the disk is the cause.
 func TestBlockedLeaderResigns(t *testing.T) {
 	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
 		f.same(1, 2, 3)
@@ -191,9 +192,15 @@ func TestBlockedLeaderResigns(t *testing.T) {
 		r.mu.Lock()
 		next := f.leader(1)
 		time.Sleep(time.Second)
-		if e.Get(p.tp.Topic, p.tp.Partition) != nil || !p.Stalled() || !woken.Load() || f.brokers[0].stranded.Load() != 1 {
+		if e.Get(p.tp.Topic, p.tp.Partition) != nil || !p.Stalled() || !woken.Load() || f.brokers[0].stranded.Load() != 0 {
 			t.Errorf("leadership %+v, watcher woken: %t, %d calls of OnStranded", p.Leadership(), woken.Load(), f.brokers[0].stranded.Load())
 		}
+		e.DiskStalled(true)
+		time.Sleep(time.Second)
+		if n := f.brokers[0].stranded.Load(); n != 1 {
+			t.Errorf("%d calls of OnStranded after the disk stalled", n)
+		}
+		e.DiskStalled(false)
 		r.mu.Unlock()
 		mustCommit(t, next, "two")
 		f.same(1, 2, 3)
