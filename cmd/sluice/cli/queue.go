@@ -49,7 +49,10 @@ func (e *env) queueListCommand() *cobra.Command {
 					return err
 				}
 				if form != formName {
-					queues.AddState(ctx, c.service(), all)
+					if err := queues.AddState(ctx, c.service(), all); err != nil {
+						unchecked := groups.Unchecked(err)
+						e.say("warning: %s; %s", unchecked.Text, unchecked.Remedy)
+					}
 				}
 				return show(e, form, queueListing, all)
 			})
@@ -64,7 +67,7 @@ var queueListing = listing[queues.Queue]{
 	columns: []column[queues.Queue]{
 		{head: "NAME", cell: func(q queues.Queue) string { return q.Name }},
 		{head: "STATE", cell: func(q queues.Queue) string {
-			if len(q.Problems) > 0 {
+			if q.Stuck() {
 				return "Stuck"
 			}
 			return q.State

@@ -76,3 +76,13 @@ func TestRedriveRecordOfHeadersAlone(t *testing.T) {
 	f.ok("", "redrive", "dlq.jobs")
 	f.failsWith("consume jobs -e -o json", 0, `"job"`)
 }
+
+func TestQueueListNamesABrokerWithUncheckedQueues(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	all := []queues.Queue{{}}
+	err := queues.AddState(t.Context(), f.intercepting(kmsg.DescribeShareGroupOffsets, func() bool { return false }), all)
+	if q := all[0]; err == nil || q.Stuck() || len(q.Problems) != 1 || q.Problems[0].Kind != "queues_unknown" {
+		t.Errorf("got %+v, %v", q, err)
+	}
+}

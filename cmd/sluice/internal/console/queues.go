@@ -40,14 +40,16 @@ func queueList(r *request) (*page, error) {
 		query.Groups = append(query.Groups, q.Name)
 	}
 	report := r.activity(query)
-	queues.AddState(r.ctx, r.client, shown)
+	if err := queues.AddState(r.ctx, r.client, shown); err != nil {
+		p.add(notice{warn, "Stuck queues may not be marked.", sentence(err.Error())})
+	}
 	for _, q := range shown {
 		total, letters := queueTotal(report, q.Name), text(absent)
 		if q.DeadLetterTopic != "" {
 			letters = linked(q.DeadLetterTopic, topicURL(q.DeadLetterTopic))
 		}
 		state := badged(groupState(q.State))
-		if len(q.Problems) > 0 {
+		if q.Stuck() {
 			state.Badges = append(state.Badges, badge{"Stuck", bad})
 		}
 		t.add(linked(q.Name, queueURL(q.Name)), state, letters, number(count(total.InFlight)),

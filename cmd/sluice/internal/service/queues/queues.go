@@ -24,7 +24,12 @@ type Queue struct {
 	// PendingDeadLetters is null if it is unknown. It includes the dead letters of other groups that use the topic.
 	PendingDeadLetters *int64           `json:"pending_dead_letters"`
 	Problems           []groups.Problem `json:"problems,omitempty"`
+
+	stuck bool
 }
+
+// Stuck reports whether AddState has found a stuck partition.
+func (q Queue) Stuck() bool { return q.stuck }
 
 // List returns the share groups with their backlog, sorted by name.
 func List(ctx context.Context, c *service.Client) ([]Queue, error) {
@@ -49,24 +54,29 @@ func List(ctx context.Context, c *service.Client) ([]Queue, error) {
 	return found, nil
 }
 
-// AddState sets the pending dead letters and the stuck partitions of queues, as far as the client may read them.
-func AddState(ctx context.Context, c *service.Client, all []Queue) {
+// AddState sets the pending dead letters and the stuck partitions of queues, as far as the client may read them. If a
+// broker does not report its stuck partitions, it returns the reason and adds it to the problems of each queue.
+func AddState(ctx context.Context, c *service.Client, all []Queue) error {
 	if len(all) == 0 {
-		return
+		return nil
 	}
 	asking, cancel := service.Optional(ctx)
 	defer cancel()
-	problems, _ := groups.Stuck(asking, c, nil) // Describe and cluster health report a broker that does not respond.
+	problems, err := groups.Stuck(asking, c, nil)
 	var readers sync.WaitGroup
 	for first := range parallelism {
 		readers.Go(func() {
 			for i := first; i < len(all); i += parallelism {
 				q := &all[i]
 				q.Problems, q.PendingDeadLetters = groups.ProblemsOf(q.Name, problems), countPending(ctx, c, q.DeadLetterTopic)
+				if q.stuck = len(q.Problems) > 0; err != nil {
+					q.Problems = append(q.Problems, groups.Unchecked(err))
+				}
 			}
 		})
 	}
 	readers.Wait()
+	return err
 }
 
 // Detail describes a queue.
