@@ -76,8 +76,11 @@ func (s *Service) deleteState(group string, topic kafkaproto.TopicID, entries []
 
 // reset sets a start offset and notifies the leader. A leader that misses this is fenced at its next checkpoint, and
 // notified by the coordinator's next sweep.
-func (s *Service) reset(key state.Key, start kafkaproto.Offset, done func(error)) {
+func (s *Service) reset(key state.Key, start kafkaproto.Offset, mark int64, done func(error)) {
 	head := state.Head{LeaderEpoch: kafkaproto.NoEpoch, Progress: state.Progress{Start: start}, Partitions: s.partitionCount(key.ID.Topic)}
+	if s.marksResets(key.ID.Topic) {
+		head.Sequence = mark
+	}
 	s.send(state.Request{Op: state.Reset, Key: key, Head: head}, func(resp state.Response) {
 		if resp.Err != nil {
 			done(coordinatorError(resp.Err))

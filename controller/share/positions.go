@@ -1,8 +1,11 @@
 package share
 
 import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/sluicelog/sluice/controller/share/internal/state"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // Position is the stored start offset of a share partition.
@@ -10,6 +13,9 @@ type Position struct {
 	Start kafkaproto.Offset
 	// Advanced is true if a leader has stored progress since the offset was last set.
 	Advanced bool
+	// Copied or Sought is true if AlterMirrored or a client set the offset on a mirrored topic, at feature level 6, and
+	// it has not advanced.
+	Copied, Sought bool
 }
 
 // Positions returns the position of every partition for which a group has state. Any broker can serve the call.
@@ -17,8 +23,20 @@ func (s *Service) Positions(group string, done func(map[kafkaproto.PartitionID]P
 	s.list(group, nil, func(entries []state.Entry, err error) {
 		all := make(map[kafkaproto.PartitionID]Position, len(entries))
 		for _, e := range entries {
-			all[e.ID] = Position{Start: e.Start, Advanced: e.Sequence > 0}
+			all[e.ID] = Position{Start: e.Start, Advanced: e.Sequence > 0, Copied: e.Sequence == state.Copied, Sought: e.Sequence == state.Sought}
 		}
 		done(all, err)
 	})
+}
+
+// AlterMirrored is like AlterOffsets, for start offsets that a mirror has copied.
+func (s *Service) AlterMirrored(req *kmsg.AlterShareGroupOffsetsRequest, done func(*kmsg.AlterShareGroupOffsetsResponse)) {
+	s.alterOffsets(req, state.Copied, nil, done)
+}
+
+// marksResets reports whether the state of a topic's partitions records who reset it.
+func (s *Service) marksResets(topic kafkaproto.TopicID) bool {
+	img := s.o.Image()
+	t := img.TopicByID(topic)
+	return t != nil && img.Mirrored(t.Name) != nil && img.FeatureLevel() >= feature.Level6
 }

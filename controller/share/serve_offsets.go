@@ -135,6 +135,12 @@ func (s *Service) AlterOffsets(req *kmsg.AlterShareGroupOffsetsRequest, done fun
 func (s *Service) AlterOffsetsChecked(
 	req *kmsg.AlterShareGroupOffsetsRequest, denySkip func(topic string) error, done func(*kmsg.AlterShareGroupOffsetsResponse),
 ) {
+	s.alterOffsets(req, state.Sought, denySkip, done)
+}
+
+func (s *Service) alterOffsets(
+	req *kmsg.AlterShareGroupOffsetsRequest, mark int64, denySkip func(topic string) error, done func(*kmsg.AlterShareGroupOffsetsResponse),
+) {
 	s.checkGroup(req.GroupID, true, func(err error) {
 		if err != nil {
 			done(&kmsg.AlterShareGroupOffsetsResponse{ErrorCode: kafkaproto.Code(err), ErrorMessage: kafkaproto.Message(err)})
@@ -144,7 +150,7 @@ func (s *Service) AlterOffsetsChecked(
 			id := s.topicID(t.Topic)
 			route.Gather(t.Partitions, func(p kmsg.AlterShareGroupOffsetsRequestTopicPartition, altered func(alteredPartition)) {
 				key := state.Key{Group: req.GroupID, ID: kafkaproto.PartitionID{Topic: id, Partition: p.Partition}}
-				s.alterPartition(key, kafkaproto.Offset(p.StartOffset), denySkip, func(err error) {
+				s.alterPartition(key, kafkaproto.Offset(p.StartOffset), mark, denySkip, func(err error) {
 					altered(alteredPartition{Partition: p.Partition, ErrorCode: kafkaproto.Code(err), ErrorMessage: kafkaproto.Message(err)})
 				})
 			}, func(all []alteredPartition) { altered(alteredTopic{Topic: t.Topic, TopicID: id, Partitions: all}) })
@@ -152,7 +158,7 @@ func (s *Service) AlterOffsetsChecked(
 	})
 }
 
-func (s *Service) alterPartition(key state.Key, start kafkaproto.Offset, denySkip func(string) error, done func(error)) {
+func (s *Service) alterPartition(key state.Key, start kafkaproto.Offset, mark int64, denySkip func(string) error, done func(error)) {
 	switch _, _, err := s.logOf(key.ID); {
 	case err != nil:
 		done(kafkaproto.Faultf(kerr.UnknownTopicOrPartition, "the topic or partition does not exist"))
@@ -163,7 +169,7 @@ func (s *Service) alterPartition(key state.Key, start kafkaproto.Offset, denySki
 			if err != nil {
 				done(err)
 			} else {
-				s.reset(key, start, done)
+				s.reset(key, start, mark, done)
 			}
 		})
 	}

@@ -93,8 +93,9 @@ func (m *Machine) beginEpoch(now coord.Now, r *Request, e *effects) (Head, error
 	}
 	// The clock keeps epochs unique after compaction has removed a deleted state.
 	head.StateEpoch, head.LeaderEpoch = max(m.lastEpoch+1, now.Wall), r.Head.LeaderEpoch
-	e.Write(m.putHead(r.Key, &head))
+	e.Write(m.putHead(r.Key, new(head)))
 	m.deletePages(r.Key, head.Paged, e)
+	head.Sequence = max(head.Sequence, 0)
 	return head, nil
 }
 
@@ -102,6 +103,7 @@ func (m *Machine) beginEpoch(now coord.Now, r *Request, e *effects) (Head, error
 // consumes starts at offset 0, so that the group misses none of its records.
 func (m *Machine) initialHead(r *Request) Head {
 	head := Head{Progress: Progress{Start: r.Head.Start, End: r.Head.Start}, Partitions: r.Head.Partitions}
+	head.Sequence = min(r.Head.Sequence, 0)
 	for id, sibling := range m.groups[r.Group] {
 		if id.Topic == r.ID.Topic && sibling.head != nil { // all siblings have the same count
 			if head.Partitions = sibling.head.Partitions; r.Op == Create && r.ID.Partition >= head.Partitions {
@@ -140,7 +142,7 @@ func (s stored) pagesFrom(from kafkaproto.Offset) []kafkaproto.Offset {
 }
 
 func (m *Machine) write(r *Request, e *effects) error {
-	if err := m.checkEpoch(r); err != nil || r.Head.Sequence <= m.get(r.Key).head.Sequence {
+	if err := m.checkEpoch(r); err != nil || r.Head.Sequence <= max(m.get(r.Key).head.Sequence, 0) {
 		return err
 	}
 	for _, p := range r.Pages {

@@ -142,3 +142,25 @@ func TestLevel3Encodings(t *testing.T) {
 		t.Errorf("decoded %+v: %v", decoded, err)
 	}
 }
+
+func TestMarkOfAResetLastsUntilTheFirstCheckpoint(t *testing.T) {
+	for _, mark := range []int64{Copied, Sought} {
+		s := shard{Machine: NewMachine()}
+		expect := func(sequence int64, start kafkaproto.Offset) {
+			t.Helper()
+			d := newDecoder(s.get(jobs).head.appendTo(nil))
+			if got := d.head(); d.finish() != nil || got.Sequence != sequence || got.Start != start {
+				t.Fatalf("stored %+v, want sequence %d and start %d", got, sequence, start)
+			}
+		}
+		s.do(Request{Op: Reset, Key: jobs, Head: Head{Sequence: mark, Progress: Progress{Start: 7}}})
+		opened := s.do(Request{Op: Open, Key: jobs}).Head
+		if opened.Sequence != 0 {
+			t.Errorf("a leader sees the sequence %d", opened.Sequence)
+		}
+		s.do(Request{Op: Write, Key: jobs, Head: Head{StateEpoch: opened.StateEpoch}}) // only checks the epoch
+		expect(mark, 7)
+		s.do(Request{Op: Write, Key: jobs, Head: Head{StateEpoch: opened.StateEpoch, Sequence: 1, Progress: Progress{Start: 8}}})
+		expect(1, 8)
+	}
+}

@@ -43,11 +43,18 @@ type Progress struct {
 type Head struct {
 	StateEpoch  int64
 	LeaderEpoch kafkaproto.LeaderEpoch // NoEpoch until a leader opens the state
-	Sequence    int64                  // of the last checkpoint; 0 after a reset
+	Sequence    int64                  // of the last checkpoint; 0, Copied or Sought after a reset
 	Progress
 	// Partitions is the partition count of the topic when the group first got state for it.
 	Partitions int32
 }
+
+// Values of Head.Sequence that say who reset a partition of a mirrored topic. They need feature level 6, and last until
+// the first checkpoint. A leader that opens the state sees 0 instead.
+const (
+	Copied = -1 // by the mirror
+	Sought = -2 // by a client
+)
 
 // Page holds the unfinished offsets of a fixed range. Writing a page without runs deletes it.
 type Page struct {
