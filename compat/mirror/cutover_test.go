@@ -93,7 +93,7 @@ func TestCutOver(t *testing.T) {
 	old.commit("moved", "orders", 50)
 	s.commit("moved", "orders", 90)
 	old.Sluice("topic alter orders -c max.message.bytes=777777 --unset segment.ms")
-	s.Await("group moved: it has read further", "mirror promote m --yes")
+	s.Await("(?s)is promoted.*group moved: .*at offset 90 here, and at 50 on the source", "mirror promote m --yes --accept ahead:moved")
 	s.Must(s.hasOffset("billing", "orders", 60, -1))
 	s.Must(s.hasOffset("moved", "orders", 90, 77))
 	if out := s.Expect(0, `(?s)index.keys\W+key.*777777.*retention.ms\W+-1`, "topic describe orders"); strings.Contains(out, "segment.ms") {

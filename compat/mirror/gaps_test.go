@@ -117,6 +117,11 @@ func TestGroupSettingsNeedTheOwnersPermissions(t *testing.T) {
 	old.Sluice("config set group audit share.filter=key='none'")
 	old.Sluice("group seek audit --share --topic acked --to 0")
 	s.Await("(?s)group audit: share.filter not copied: .*Delete permission.*group audit: .*needs Delete permission", "mirror status m")
+	old.Sluice("config set group audit --unset share.filter share.auto.offset.reset=latest")
+	s.Await("group audit: share.auto.offset.reset not copied: .*Delete permission", "mirror status m")
+	s.Sluice("topic alter acked -c retention.acked.groups=workers")
+	old.Sluice("config set group workers --unset errors.deadletterqueue.topic.name")
+	s.Await("group workers: errors.deadletterqueue.topic.name not copied: .*Delete permission", "mirror status m")
 }
 
 // Kafka with ZooKeeper and inter.broker.protocol.version below 2.8 offers Fetch by topic id, and reports zero ids.

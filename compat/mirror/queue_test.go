@@ -101,7 +101,8 @@ func TestStandbyNeitherDeletesNorWritesDeadLetters(t *testing.T) {
 	if start, letters := s.listed(s.ListStartOffsets, "jobs")[0], s.listed(s.ListEndOffsets, "dlq.jobs")[0]; start != 0 || letters != 0 {
 		t.Errorf("the standby deleted %d records and wrote %d dead letters", start, letters)
 	}
-	s.Sluice("mirror promote m --yes")
+	s.Expect(4, "group workers: .*has no position on the source", "mirror promote m --yes")
+	s.Sluice("mirror promote m --yes --accept ahead:workers")
 	s.Poll("deletion after the promotion", func() bool { return s.listed(s.ListStartOffsets, "jobs")[0] == 2 })
 	s.Await("", "consume dlq.jobs -n 1")
 }
@@ -111,7 +112,7 @@ func TestLocalProgressSurvivesARestart(t *testing.T) {
 	old, s := startSite(t, 1), startSite(t, 1)
 	old.Sluice("topic create jobs -p 1")
 	old.Produce("jobs", 0, 30)
-	for _, group := range []string{"workers", "reset-workers"} {
+	for _, group := range []string{"workers", "reset-workers", "sought-workers"} {
 		old.Sluice("group seek " + group + " --share --topic jobs --to 10")
 	}
 	old.commit("reader", "jobs", 10)
@@ -120,6 +121,7 @@ func TestLocalProgressSurvivesARestart(t *testing.T) {
 	s.awaitCopy(old, "jobs")
 	s.Sluice("mirror promote m --dry-run")
 	s.work("workers", 20, "")
+	s.Sluice("group seek sought-workers --topic jobs --to 20")
 	var further kadm.Offsets
 	further.Add(kadm.Offset{Topic: "jobs", At: 30, LeaderEpoch: -1, Metadata: "checkpoint"})
 	s.Must(s.CommitAllOffsets(t.Context(), "reader", further))
@@ -129,7 +131,11 @@ func TestLocalProgressSurvivesARestart(t *testing.T) {
 	old.commit("reset-reader", "jobs", 5)
 	old.Sluice("produce jobs", "new")
 	s.Start()
-	s.Await("(?s)group reader: it has read further.*group workers: it has read further", "mirror promote m --yes")
+	s.Await("(?s)is promoted.*gap ahead:reader.*gap ahead:sought-workers.*gap ahead:workers",
+		"mirror promote m --yes --accept ahead:reader --accept ahead:sought-workers --accept ahead:workers")
+	if got := s.work("sought-workers", 1, ""); got != "20" {
+		t.Errorf("a group that was moved here continues with %q", got)
+	}
 	s.Must(s.hasOffset("reader", "jobs", 30, -1))
 	s.Must(s.hasOffset("reset-reader", "jobs", 5, -1))
 	if got, reset := s.work("workers", 1, ""), s.work("reset-workers", 1, ""); got != "new" || reset != "5" {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/keystore"
+	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
 
@@ -43,6 +44,7 @@ func connect(name string, s mirrors.Source) (source, error) {
 		}
 	}
 	opts := []kgo.Opt{
+		kgo.MaxVersions(ask.Versions()),
 		kgo.SeedBrokers(s.Brokers...), kgo.ClientID("sluice-mirror-" + name), kgo.DisableClientMetrics(),
 		kgo.DialTimeout(sourceTimeout), kgo.RetryTimeout(sourceTimeout), kgo.RequestRetries(3),
 		kgo.MetadataMinAge(100 * time.Millisecond), kgo.BrokerMaxReadBytes(maxResponseBytes),

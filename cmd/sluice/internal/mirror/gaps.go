@@ -26,6 +26,8 @@ const (
 	gapGroups        kind = "groups"
 	gapGroupSettings kind = "group-settings"
 	gapPositions     kind = "positions"
+	gapAhead         kind = "ahead"
+	gapStale         kind = "stale"
 	gapProducerIDs   kind = "producer-ids"
 	gapTopicIDs      kind = "topic-ids"
 	gapOldBrokers    kind = "old-brokers"
@@ -35,17 +37,20 @@ const (
 var kinds = map[kind]struct {
 	remedy   string
 	required bool // only a forced promotion passes it
+	routine  bool // it matters only to a promotion: nothing fails to copy
 }{
-	gapSource:        {"restore the connection, or use --force if the source is lost", true},
-	gapCluster:       {"check sluice cluster health and try again", true},
-	gapRecords:       {"correct the cause, or use --force", true},
+	gapSource:        {remedy: "restore the connection, or use --force if the source is lost", required: true},
+	gapCluster:       {remedy: "check sluice cluster health and try again", required: true},
+	gapRecords:       {remedy: "correct the cause, or use --force", required: true},
 	gapTopics:        {remedy: "correct the cause"},
 	gapTopicSettings: {remedy: "remove them on the source"},
 	gapACLs:          {remedy: "correct the cause, or run sluice mirror alter --acls=false"},
 	gapGroups:        {remedy: "check the ACLs of the mirror's login on the source"},
 	gapGroupSettings: {remedy: "correct the cause, or set them with sluice config set group"},
 	gapPositions:     {remedy: "correct the cause, or set them with sluice group seek"},
-	gapProducerIDs:   {remedy: "check that the mirror is active and every broker is upgraded"},
+	gapAhead:         {remedy: "unless it has processed the records before that, stop it and run sluice group delete-offsets here", routine: true},
+	gapStale:         {remedy: "run sluice group delete-offsets or sluice group delete here", routine: true},
+	gapProducerIDs:   {remedy: "check that the mirror is active and every broker is upgraded", routine: true},
 	gapTopicIDs:      {remedy: "run sluice cluster upgrade"},
 	gapOldBrokers:    {remedy: "upgrade it"},
 }

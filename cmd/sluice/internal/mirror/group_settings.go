@@ -88,12 +88,29 @@ func dropInvalid(next map[string]string, local localGroup) (differences []string
 	return differences
 }
 
+// expectedKind returns the type of a group, or the one that its settings suggest if it has not started.
+func (g *sourceGroup) expectedKind() string {
+	if g.listed {
+		return g.kind
+	}
+	for _, c := range g.settings.Configs {
+		if c.Source != kmsg.ConfigSourceGroupConfig {
+			continue
+		}
+		switch prefix, _, _ := strings.Cut(c.Name, "."); prefix {
+		case shareType, "streams", "consumer":
+			return prefix
+		}
+	}
+	return shareType // it has only dead-letter settings, or acked retention waits for it
+}
+
 // describeSettings reads the settings of those groups that may have any.
 func (c *groupCopy) describeSettings(ctx context.Context, ids []string) error {
 	img, req := c.r.image.Load(), kmsg.NewPtrDescribeConfigsRequest()
 	for _, id := range ids {
 		g := c.groups[id]
-		inherits := g.kind == shareType || g.kind == "streams"
+		inherits := g.kind == shareType || g.kind == "streams" || g.acked && !g.listed
 		if c.hasSettings && (g.configured || inherits || !c.listsSettings && g.kind != "classic" || len(img.GroupConfig(id)) > 0) {
 			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: id})
 		}
@@ -125,7 +142,7 @@ func (c *groupCopy) copySettings(ctx context.Context, g *sourceGroup, related bo
 		return explain(err)
 	}
 	img := c.r.image.Load()
-	ops, differences := planGroupSettings(g.kind, g.settings.Configs, localGroup{
+	ops, differences := planGroupSettings(g.expectedKind(), g.settings.Configs, localGroup{
 		img.GroupConfig(g.id), img.MirroredGroupSettings(g.id), c.r.o.Config.Layers(), img.FeatureLevel(),
 	})
 	if len(ops)+len(differences) > 0 {

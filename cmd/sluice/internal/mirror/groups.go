@@ -94,6 +94,8 @@ type sourceGroup struct {
 	configured bool // the source lists it as having settings
 	acked      bool // a mirrored topic retains records for it
 	settings   *kmsg.DescribeConfigsResponseResource
+	positions  positions // in the copied partitions
+	unread     bool      // its positions are unknown
 }
 
 // groupCopy is one copy of the groups' positions and settings.
@@ -127,7 +129,10 @@ func (r *runner) syncGroups(ctx context.Context, m *meta.Mirror, shards []int32,
 	if err == nil {
 		found.fail(gapSource, "", "", r.source.checkCoordinators(ctx, m, before))
 	}
-	if err == nil && len(c.groups) > 0 {
+	complete := len(found) == 0
+	c.retryUntil = r.o.Clock.Steady() + coordinatorWait
+	local, localErr := c.listLocal(ctx, shards)
+	if err == nil && len(c.groups)+len(local) > 0 {
 		err = c.readEnds(ctx)
 	}
 	if err != nil { // the last findings are what a forced promotion must report
@@ -135,7 +140,6 @@ func (r *runner) syncGroups(ctx context.Context, m *meta.Mirror, shards []int32,
 		found.fail(gapSource, "", "", errors.New("group offsets are not copied: "+textOf(err)))
 		return found
 	}
-	c.retryUntil = r.o.Clock.Steady() + coordinatorWait
 	r.groups.mu.Lock()
 	kept := make(map[string]map[kafkaproto.TopicPartition]copiedOffset, len(c.groups))
 	for id := range c.groups {
@@ -148,6 +152,9 @@ func (r *runner) syncGroups(ctx context.Context, m *meta.Mirror, shards []int32,
 		found = append(found, inParallel(ids, func(id string, found *notes) {
 			found.fail(gapPositions, "", id, c.copyGroup(ctx, c.groups[id], found))
 		})...)
+	}
+	if found.fail(gapCluster, "", "", localErr); complete {
+		found = append(found, c.checkUnmatched(ctx, local)...)
 	}
 	return found
 }
@@ -238,9 +245,11 @@ func (c *groupCopy) copyGroup(ctx context.Context, g *sourceGroup, found *notes)
 	var started bool
 	if g.listed {
 		if remote, started, err = p.readSource(ctx, g.id, found); err != nil {
+			g.unread = true
 			return err
 		}
 	}
+	g.positions = remote
 	if related := len(remote) > 0 || g.acked; related || !started {
 		found.fail(gapGroupSettings, "", g.id, c.copySettings(ctx, g, related, found))
 	}
@@ -255,8 +264,13 @@ func (c *groupCopy) copyGroup(ctx context.Context, g *sourceGroup, found *notes)
 			return err
 		}
 	}
+	return c.retry(ctx, func() error { return c.copyPositions(ctx, p, g.id, remote, found) })
+}
+
+// retry repeats a step while a local coordinator is unavailable.
+func (c *groupCopy) retry(ctx context.Context, step func() error) error {
 	for {
-		err := c.copyPositions(ctx, p, g.id, remote, found)
+		err := step()
 		if !kerr.IsRetriable(err) || c.r.o.Clock.Steady() >= c.retryUntil || !c.r.sleep(ctx, scanInterval) {
 			return err
 		}
@@ -283,9 +297,7 @@ func (c *groupCopy) copyPositions(ctx context.Context, p protocol, id string, re
 	state.mu.Lock()
 	plan := planPositions(remote, local, c.ends, state.copied[id])
 	state.mu.Unlock()
-	if plan.ahead {
-		found.warnf("", id, "it has read further here than on the source and keeps those offsets")
-	}
+	c.reportSkips(ctx, gapAhead, id, plan.ahead, remote, found)
 	if plan.doubtful {
 		found.fail(gapPositions, "", id, errors.New("it is further here than on the source, and below feature level 6 the mirror cannot tell "+
 			"whether it read here or was reset there; use sluice group seek to follow the source"))

@@ -101,8 +101,15 @@ func (c startOffsets) readLocal(ctx context.Context, id string) (positions, erro
 	all := make(positions, len(stored))
 	for partition, p := range stored {
 		local := groupPosition{offset: int64(p.Start), writer: bySeekOrCopy}
-		if p.Advanced {
+		switch {
+		case p.Advanced:
 			local.writer = byConsumer
+		case p.Copied:
+			local.writer = byMirror
+		case p.Sought:
+			local.writer = byUnmarked
+		case c.marks:
+			local.writer = byStartOrCopy
 		}
 		if t := c.r.image.Load().TopicByID(partition.Topic); t != nil {
 			all[kafkaproto.TopicPartition{Topic: t.Name, Partition: partition.Partition}] = local
@@ -120,7 +127,7 @@ func (c startOffsets) write(ctx context.Context, id string, changes positions) e
 	for topic, partitions := range byTopic {
 		req.Topics = append(req.Topics, kmsg.AlterShareGroupOffsetsRequestTopic{Topic: topic, Partitions: partitions})
 	}
-	resp, err := await(ctx, func(reply func(*kmsg.AlterShareGroupOffsetsResponse)) { c.r.o.Shares.AlterOffsets(req, reply) })
+	resp, err := await(ctx, func(reply func(*kmsg.AlterShareGroupOffsetsResponse)) { c.r.o.Shares.AlterMirrored(req, reply) })
 	if err != nil {
 		return err
 	}

@@ -61,6 +61,12 @@ func classify(n mirrors.Note) (k kind, text string) {
 	return gapSource, n.Text
 }
 
+// isFailure reports whether a note is about something that fails to copy.
+func isFailure(n mirrors.Note) bool {
+	k, _ := classify(n)
+	return n.Blocking && !kinds[k].routine
+}
+
 // textOf returns the message of an error, shortened because a source can choose it.
 func textOf(err error) string {
 	text := err.Error()
@@ -76,7 +82,7 @@ type noteBoard struct {
 	notes notes
 }
 
-// replace stores the notes and logs the first one that is new and blocking.
+// replace stores the notes and logs the first new failure.
 func (b *noteBoard) replace(found notes, log *slog.Logger) {
 	if more := len(found) - maxNotes; more > 0 {
 		blocking := slices.DeleteFunc(slices.Clone(found), func(n mirrors.Note) bool { return !n.Blocking })
@@ -87,7 +93,7 @@ func (b *noteBoard) replace(found notes, log *slog.Logger) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, n := range found {
-		if n.Blocking && !slices.Contains(b.notes, n) {
+		if isFailure(n) && !slices.Contains(b.notes, n) {
 			log.Warn("failed to copy from the source; the mirror retries, see sluice mirror status", "error", n.String())
 			break
 		}

@@ -3,6 +3,8 @@ package mirror
 import (
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -29,6 +31,9 @@ func TestPlanPositions(t *testing.T) {
 		"read here, no epoch":   {10, 50, byUnmarked, forgotten, unchanged, false, true, false},
 		"read here, level 5":    {10, 50, byUnknown, 10, unchanged, false, true, false},
 		"share seek here":       {10, 50, bySeekOrCopy, 10, unchanged, false, true, false},
+		"started late here":     {10, 50, byStartOrCopy, forgotten, 10, true, false, false},
+		"start gets the mark":   {50, 50, byStartOrCopy, forgotten, 50, false, false, false},
+		"past a stale end":      {120, 110, byConsumer, forgotten, unchanged, false, false, false},
 		"level 5 and a restart": {10, 50, byUnknown, forgotten, unchanged, false, false, true},
 	} {
 		last := map[kafkaproto.TopicPartition]copiedOffset{}
@@ -40,7 +45,7 @@ func TestPlanPositions(t *testing.T) {
 		if p, ok := plan.changes[tp]; ok {
 			written = p.offset
 		}
-		if written != c.written || plan.moves != c.moves || plan.ahead != c.ahead || plan.doubtful != c.doubtful {
+		if written != c.written || plan.moves != c.moves || len(plan.ahead) > 0 != c.ahead || plan.doubtful != c.doubtful {
 			t.Errorf("%s: got %+v, want %+v", name, plan, c)
 		}
 	}
@@ -74,5 +79,53 @@ func TestCopiesOfALostShardAreForgotten(t *testing.T) {
 	}
 	if g.keepShards(home, nil); len(g.copied) != 0 {
 		t.Error("a lost shard is remembered")
+	}
+}
+
+func TestUnmatchedPositions(t *testing.T) {
+	tp := kafkaproto.TopicPartition{Topic: "t"}
+	for name, c := range map[string]struct {
+		writer                 writer
+		matched, copied, known bool
+		stale, ahead           int
+	}{
+		"group deleted there":  {byMirror, false, true, false, 1, 0},
+		"offset deleted there": {byMirror, false, true, true, 1, 0},
+		"not started there":    {byConsumer, false, true, true, 0, 1},
+		"local group":          {byConsumer, false, true, false, 0, 0},
+		"other topic":          {byMirror, false, false, true, 0, 0},
+		"the source has one":   {byMirror, true, true, true, 0, 0},
+	} {
+		remote, ends := positions{}, offsets{}
+		if c.matched {
+			remote[tp] = groupPosition{}
+		}
+		if c.copied {
+			ends[tp] = 100
+		}
+		if stale, ahead := unmatched(remote, positions{tp: {offset: 50, writer: c.writer}}, ends, c.known); len(stale) != c.stale || len(ahead) != c.ahead {
+			t.Errorf("%s: stale %v and ahead %v", name, stale, ahead)
+		}
+	}
+}
+
+func TestEveryShardNeedsACoordinator(t *testing.T) {
+	home := &meta.Topic{Partitions: make([]meta.Partition, 3)}
+	if checkShards(home, []int32{2, 0, 1}) != nil || checkShards(home, []int32{0, 2, 0}) == nil || checkShards(nil, nil) == nil {
+		t.Error("only a complete list of shards must pass")
+	}
+}
+
+func TestKindOfAGroupThatHasNotStarted(t *testing.T) {
+	for setting, want := range map[string]string{
+		"share.auto.offset.reset": shareType, "errors.deadletterqueue.topic.name": shareType,
+		"streams.session.timeout.ms": "streams", "consumer.session.timeout.ms": "consumer",
+	} {
+		g := sourceGroup{settings: &kmsg.DescribeConfigsResponseResource{Configs: []kmsg.DescribeConfigsResponseResourceConfig{
+			{Name: "consumer.heartbeat.interval.ms", Source: kmsg.ConfigSourceDefaultConfig}, {Name: setting, Source: kmsg.ConfigSourceGroupConfig},
+		}}}
+		if got := g.expectedKind(); got != want {
+			t.Errorf("%s: %q, want %q", setting, got, want)
+		}
 	}
 }

@@ -167,22 +167,28 @@ func (p *promotion) inspect(ctx context.Context, needed bool) (wait bool, err er
 		return false, nil
 	}
 	rows := p.rows
-	p.copyGroups(ctx, stepGroups)
+	if shards := p.copyGroups(ctx, stepGroups); needed {
+		p.found.fail(gapCluster, "", "", checkShards(p.r.image.Load().Topic(group.OffsetsTopic), shards))
+	}
 	p.rows = rows
 	return p.judge(source, nil)
 }
 
-// copyGroups has every coordinator copy its groups.
-func (p *promotion) copyGroups(ctx context.Context, s step) {
+// copyGroups has every coordinator copy its groups, and returns the shards whose coordinators did.
+func (p *promotion) copyGroups(ctx context.Context, s step) (shards []int32) {
 	groups, err := p.survey(ctx, s)
-	if p.found = append(p.found, groups.Notes...); s != stepFinalGroups {
-		return
+	if p.found = append(p.found, groups.Notes...); s == stepFinalGroups {
+		p.found.fail(gapCluster, "", "", cmp.Or(err, checkShards(p.r.image.Load().Topic(group.OffsetsTopic), groups.Shards)))
 	}
-	slices.Sort(groups.Shards)
-	if home := p.r.image.Load().Topic(group.OffsetsTopic); home == nil || len(slices.Compact(groups.Shards)) < len(home.Partitions) {
-		err = cmp.Or(err, errors.New("a group coordinator of this cluster is unavailable"))
+	return groups.Shards
+}
+
+// checkShards fails unless shards has every partition of the offsets topic.
+func checkShards(home *meta.Topic, shards []int32) error {
+	if home == nil || len(slices.Compact(slices.Sorted(slices.Values(shards)))) < len(home.Partitions) {
+		return errors.New("a group coordinator of this cluster is unavailable")
 	}
-	p.found.fail(gapCluster, "", "", err)
+	return nil
 }
 
 // partitions returns those that the source is expected to have.

@@ -203,7 +203,7 @@ func (s *Service) Stats() (all []Stats) {
 		stats := Stats{Name: m.Name, Bytes: r.copier.bytes}
 		r.copier.mu.Unlock()
 		for _, n := range slices.Concat(r.topicNotes.get(), r.groupNotes.get()) {
-			if k, _ := classify(n); n.Blocking && k != gapProducerIDs { // a shared id matters only to a promotion
+			if isFailure(n) {
 				stats.Problems++
 			}
 		}

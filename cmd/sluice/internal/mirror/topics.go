@@ -86,7 +86,7 @@ func (r *runner) syncMetadata(ctx context.Context, m *meta.Mirror) (found notes)
 		}
 		names = s.again
 	}
-	return found
+	return append(found, r.checkChain(ctx, m)...)
 }
 
 // hiddenTopics reports the topics that the pattern spells out and that the mirror's login may not describe. A listing
