@@ -78,3 +78,17 @@ func TestRedriveAfterAForcedPromotion(t *testing.T) {
 		promoted.Expect(0, "^rejected", "consume jobs -o 1 -n 1")
 	}
 }
+
+func TestDryRunNeedsEveryLocalCoordinator(t *testing.T) {
+	t.Parallel()
+	old, s := startSite(t, 1), startSite(t, 3, "offsets.topic.replication.factor=1", "default.replication.factor=3")
+	old.Sluice("topic create orders -p 1")
+	s.Sluice("mirror create m --from " + old.Bootstrap)
+	s.Await("no gap prevents", "mirror promote m --dry-run")
+	s.Brokers[2].Kill()
+	survivor := siteAt(t, s.Brokers[0].Address())
+	survivor.Eventually(func() error {
+		_, err := survivor.Match(4, "a group coordinator of this cluster is unavailable", "mirror promote m --dry-run")
+		return err
+	})
+}
