@@ -142,7 +142,22 @@ func open(o Options, l metadataLog, lead func() error) (*Controller, error) {
 	if err := c.bootstrap(); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
+	c.settleJournalLoss()
 	return c, nil
+}
+
+// settleJournalLoss writes minProducerID to the metadata, after which the store may forget that its journal was lost.
+func (c *Controller) settleJournalLoss() {
+	if c.minProducerID == 0 || !c.o.Store.JournalLossPending() {
+		return
+	}
+	_, err := c.Do(meta.AllocateProducerIDs{Node: c.identity.NodeID})
+	if err == nil {
+		err = c.o.Store.ClearJournalLoss()
+	}
+	if err != nil {
+		c.logger.Warn("failed to record the skipped producer ids; the next start skips them again", "error", err)
+	}
 }
 
 // pin makes the number that this broker got the one that its settings show.

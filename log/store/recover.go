@@ -176,11 +176,19 @@ func (s *Store) holdsNothing(dir string) (bool, error) {
 // highest term in them (ruling 7).
 func (s *Store) openJournal(hasLogs bool) (*opening, error) {
 	dir := path.Join(s.o.Dir, journalDir)
+	if hasLogs {
+		if err := s.noteMissingJournal(dir); err != nil {
+			return nil, fmt.Errorf("check for a missing journal: %w", err)
+		}
+	}
 	j, state, err := journal.Open(s.fs, dir, s.journalOptions())
 	o := &opening{state: state}
 	if err != nil {
 		if !kafkaproto.IsCorrupt(err) || errors.Is(err, journal.ErrNewerFormat) {
 			return nil, fmt.Errorf("open journal: %w", err)
+		}
+		if err := s.noteJournalLoss(); err != nil {
+			return nil, fmt.Errorf("record the loss of the journal: %w", err)
 		}
 		names, aside := journal.SetAside(s.fs, dir)
 		if aside != nil {
@@ -197,6 +205,9 @@ func (s *Store) openJournal(hasLogs bool) (*opening, error) {
 		o.lost = true
 	} else if state.Fresh && hasLogs {
 		s.log.Error("the journal is missing; leader epochs are rebuilt from the logs; see docs/recovery.md")
+		if err := s.noteJournalLoss(); err != nil {
+			return nil, errors.Join(fmt.Errorf("record the loss of the journal: %w", err), j.Close())
+		}
 		o.lost = true
 	}
 	s.journal = j

@@ -59,6 +59,8 @@ type Options struct {
 	WALBytes int64
 	// KeepOutage makes later opens report an Outage too, until ClearOutage is called.
 	KeepOutage bool
+	// KeepJournalLoss makes later opens report JournalLost too, until ClearJournalLoss is called. It needs feature level 6.
+	KeepJournalLoss bool
 	// OnFailed is told once that the whole directory has stopped (a sync failed, ruling 6).
 	OnFailed func(error)
 
@@ -205,7 +207,8 @@ func (s *Store) open() error {
 func (s *Store) Outage() bool { return s.outage }
 
 // JournalLost reports whether Open had to rebuild the journal, and so could not tell whether the logs have lost their ends.
-func (s *Store) JournalLost() bool { return s.lostJournal }
+// It is also true while an earlier loss is pending.
+func (s *Store) JournalLost() bool { return s.lostJournal || s.JournalLossPending() }
 
 // ClearOutage durably records that the effects of an outage have been dealt with (Options.KeepOutage).
 func (s *Store) ClearOutage() error {

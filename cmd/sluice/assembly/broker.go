@@ -49,7 +49,7 @@ func (b *Broker) Recover() error {
 	cfg := b.o.Config.Broker()
 	o := store.Options{
 		FS: b.o.FS, Dir: b.o.Dir, Clock: b.o.Clock, Logger: b.o.Logger, Random: b.o.Random,
-		Manual: b.o.Simulation != nil, OnFailed: b.o.OnFailed, KeepOutage: true,
+		Manual: b.o.Simulation != nil, OnFailed: b.o.OnFailed, KeepOutage: true, KeepJournalLoss: b.peers == nil,
 		Reserve: cfg.DiskReserve, RetentionInterval: cfg.RetentionInterval, HoldsPending: b.coordinators.starting,
 		Cleaner: cleanerOptions(cfg),
 		Keys:    store.KeyOptions{BytesPerSec: cfg.KeyIndexRate, Memory: cfg.KeyIndexMemory},
