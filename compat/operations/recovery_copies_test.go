@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/internal/site"
+	"github.com/sluicelog/sluice/log/store"
+	"github.com/sluicelog/sluice/log/vfs"
 )
 
 // These tests check which copy sluice recover chooses, and that the others stay.
@@ -197,6 +199,8 @@ func TestRecoveryAdoptsOnSingleNode(t *testing.T) {
 	s.Stop(1)
 	s.recoverFails("another topic is called orders", s.Path(1), "--adopt", "orders")
 	s.recoverFails(`no forgotten topic "other"`, s.Path(1), "--adopt", "other")
+	s.recoverFails(`no forgotten topic "typo"`, s.Path(1), "--adopt", "typo=t")
+	s.recoverFails(`no forgotten topic "t"`, s.Path(1), "--adopt", "t")
 	s.recover("old-0 1 0-49", s.Path(1), "--adopt", "orders=old")
 	s.Start(1)
 	s.Holds("old", 0, 50)
@@ -313,4 +317,49 @@ func TestInterruptedRecoveryRemembersLostJournal(t *testing.T) {
 	s.recover("__cluster_metadata-0 1", s.Path(1))
 	s.Start(1)
 	s.Holds("t", 100, 300)
+}
+
+// TestRecoveryFromMetadataThatWasSetAside loses the other brokers when a new incarnation has copied no metadata yet.
+func TestRecoveryFromMetadataThatWasSetAside(t *testing.T) {
+	s := newSite(t, 3)
+	s.servedBy(1, 0, 100)
+	s.Stop(1)
+	earlier := s.BackUp(s.Path(1, "__cluster_metadata-0"))
+	s.Must(os.RemoveAll(s.Path(1, "__cluster_metadata-0")))
+	s.Start(1)
+	s.servedBy(1, 0, 100)
+	s.Stop()
+	earlier()
+	aside := "__cluster_metadata-0." + strings.Repeat("0", 32) + "-damaged"
+	s.Must(os.Rename(s.Path(1, "__cluster_metadata-0"), s.Path(1, aside)))
+	s.Must(os.RemoveAll(s.Path(2)))
+	s.Must(os.RemoveAll(s.Path(3)))
+	s.recover("continues from "+aside, s.Path(1), "--lost", "2,3")
+	s.Start(1)
+	s.Holds("t", 0, 100)
+	s.Start(2, 3)
+	s.Produce("t", 100, 110)
+	s.servedBy(2, 0, 110)
+}
+
+// TestFailedStartRemembersLostJournal opens only the store, as a start does that dies before the controller runs.
+func TestFailedStartRemembersLostJournal(t *testing.T) {
+	s := newSite(t, 1)
+	s.Stop(1)
+	older := s.BackUp(s.Path(1, "__cluster_metadata-0"))
+	s.Start(1)
+	last := s.newProducerID()
+	s.Stop(1)
+	older()
+	s.Must(os.RemoveAll(s.Path(1, "journal")))
+	opened, err := store.Open(store.Options{FS: vfs.OS(), Dir: s.Path(1), Manual: true, KeepJournalLoss: true})
+	s.Must(err)
+	s.Must(opened.Close())
+	s.Start(1)
+	if next := s.newProducerID(); next <= last {
+		t.Errorf("producer id %d follows %d", next, last)
+	}
+	if left := s.Files(1, "journal-lost"); len(left) > 0 {
+		t.Errorf("the broker has left %v", left)
+	}
 }

@@ -20,6 +20,13 @@ func (i *Image) UnusedProducerID(nowMs int64) kafkaproto.ProducerID {
 	return max(i.nextProducer+producerIDGap, kafkaproto.ProducerID(nowMs)*producerIDsPerMs)
 }
 
+// DirectoryRecord returns the record that registers another directory id for a broker and leaves its replicas as they are.
+func (n *Node) DirectoryRecord(directory string) Record {
+	next := *n
+	next.Directory, next.Version = directory, n.Version+1
+	return nodeRecord{next}
+}
+
 // WithTombstones returns an image that remembers the topic deletions among records that cannot be applied.
 func (i *Image) WithTombstones(records ...Record) *Image {
 	next := *i

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path"
@@ -51,7 +52,25 @@ func (d *Stopped) Retired() *StateLostError { return d.file.Retired }
 // The image also has tombstones for the deletions in readable records after a corruption.
 func (d *Stopped) Metadata(s *store.Store) (*meta.Image, salvage.Copy, error) {
 	id, tp := MetadataPartition()
-	img, snapshot, err := loadSnapshot(d.fs, path.Join(d.dir, tp.String()), func(string, error) {})
+	return d.replay(tp.String(), func(from kafkaproto.Offset, visit func(batch.Batch)) (salvage.Copy, error) {
+		return s.InspectFrom(id, from, visit)
+	})
+}
+
+// MetadataIn is Metadata for a copy of the log that was set aside under a name.
+func (d *Stopped) MetadataIn(s *store.Store, name string) (*meta.Image, salvage.Copy, error) {
+	return d.replay(name, func(_ kafkaproto.Offset, visit func(batch.Batch)) (salvage.Copy, error) {
+		c, err := s.InspectOther(name, visit)
+		c.Problem = cmp.Or(c.Problem, "the broker had not caught up with the metadata log that it set aside")
+		return c, err
+	})
+}
+
+// replay applies the batches that inspect finds to the newest snapshot in the directory of that name.
+func (d *Stopped) replay(
+	name string, inspect func(from kafkaproto.Offset, visit func(batch.Batch)) (salvage.Copy, error),
+) (*meta.Image, salvage.Copy, error) {
+	img, snapshot, err := loadSnapshot(d.fs, path.Join(d.dir, name), func(string, error) {})
 	if err != nil {
 		return nil, salvage.Copy{}, err
 	}
@@ -60,7 +79,7 @@ func (d *Stopped) Metadata(s *store.Store) (*meta.Image, salvage.Copy, error) {
 		term = snapshot.epoch
 	}
 	var stopped error
-	c, err := s.InspectFrom(id, kafkaproto.Offset(img.Version()), func(b batch.Batch) {
+	c, err := inspect(kafkaproto.Offset(img.Version()), func(b batch.Batch) {
 		if stopped == nil {
 			var next *meta.Image
 			if next, stopped = applyBatches(img, b); stopped == nil {

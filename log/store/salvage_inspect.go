@@ -204,6 +204,12 @@ func (s *Store) InspectOthers() ([]salvage.Copy, error) {
 	return copies, nil
 }
 
+// InspectOther describes one of the directories of InspectOthers, and passes every readable batch to visit.
+func (s *Store) InspectOther(name string, visit func(batch.Batch)) (salvage.Copy, error) {
+	c, err := s.inspectDirectory(name, func(b batch.Batch, _ filePosition) { visit(b) })
+	return c.Copy, err
+}
+
 // copyName returns the partition in the name of a directory that is in use or set aside.
 func copyName(name string) (kafkaproto.TopicPartition, bool) {
 	if isMovedAway(name, damagedSuffix) || isMovedAway(name, lostSuffix) || isMovedAway(name, straySuffix) {

@@ -85,18 +85,23 @@ func (p *Plan) forgottenTopics() ([]*forgottenTopic, error) {
 	topics := slices.SortedFunc(maps.Values(found), func(a, b *forgottenTopic) int {
 		return cmp.Or(strings.Compare(a.name, b.name), strings.Compare(a.id.String(), b.id.String()))
 	})
-	return topics, markWanted(topics, p.facts.Adopt, taken)
+	return topics, p.markWanted(topics, taken)
 }
 
 // markWanted interprets Facts.Adopt. taken holds the names of the known topics.
-func markWanted(topics []*forgottenTopic, requests []string, taken map[string]bool) error {
-	for _, request := range requests {
+func (p *Plan) markWanted(topics []*forgottenTopic, taken map[string]bool) error {
+	for _, request := range p.facts.Adopt {
 		key, newName, _ := strings.Cut(request, "=")
-		matched := request == "*" || taken[cmp.Or(newName, key)] // an interrupted run may have adopted it
+		exists := taken[cmp.Or(newName, key)]
+		matched := request == "*" || exists && p.newest.metadata().Interrupted // that run may have adopted it
 		for _, t := range topics {
 			if request == "*" || key == t.name || key == t.id.String() {
 				t.wanted, t.adoptAs, matched = true, cmp.Or(newName, t.adoptAs, t.name), true
 			}
+		}
+		if !matched && exists {
+			return fmt.Errorf("--adopt: no forgotten topic %.300q has logs here, and the topic %s exists; if an earlier run has "+
+				"adopted it, repeat the command without it", key, cmp.Or(newName, key))
 		}
 		if !matched {
 			return fmt.Errorf("--adopt: no forgotten topic %.300q has logs here; --dry-run without --adopt lists them", key)

@@ -122,6 +122,11 @@ func (d *Directory) metadataChanges(p *Plan, now time.Time) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if n := d.image.Node(d.Survey.Broker); d.Survey.Member && n != nil && n.Directory != d.Survey.Directory {
+		if err := draft.Add(n.DirectoryRecord(d.Survey.Directory)); err != nil {
+			return nil, err
+		}
+	}
 	for t := range d.image.Topics() {
 		if p.deleted[t.ID] {
 			if err := draft.Add(draft.Image.RemovalRecords(t.ID)...); err != nil {

@@ -105,8 +105,32 @@ func (d *Directory) survey(s *store.Store) error {
 		Member: c.Member, Retired: c.Retired(), Level: level, JournalLost: s.JournalLost(),
 		Copies: map[string]salvage.Copy{metadata.String(): log},
 	}
+	if err := d.surveyPartitions(s); err != nil {
+		return err
+	}
+	err = d.weighEarlierMetadata(s)
 	d.Survey.setImage(d.image)
-	return d.surveyPartitions(s)
+	return err
+}
+
+// weighEarlierMetadata lets a metadata log that was set aside stand for the broker if it is more complete than the one in use.
+// That is so while a rejoining broker catches up.
+func (d *Directory) weighEarlierMetadata(s *store.Store) error {
+	id, _ := quorum.MetadataPartition()
+	for _, other := range d.Survey.Others {
+		if !d.Survey.Member || other.ID != id {
+			continue
+		}
+		img, c, err := d.controller.MetadataIn(s, other.Directory)
+		if err != nil {
+			return err
+		}
+		if best := d.Survey.metadata(); img.ClusterID() == d.Survey.Cluster && compareCopies(c, best) > 0 && c.End > best.End {
+			c.Term, c.KnownEnd = max(c.Term, best.Term), max(c.KnownEnd, best.KnownEnd)
+			d.image, d.Survey.Copies[id.String()] = img, c
+		}
+	}
+	return nil
 }
 
 func (d *Directory) surveyPartitions(s *store.Store) (err error) {

@@ -98,9 +98,7 @@ type Plan struct {
 // NewPlan chooses the most complete copy of every partition that has no intact majority. It needs at least one survey.
 func NewPlan(surveys []*Survey, facts Facts) (*Plan, error) {
 	p := &Plan{facts: facts, surveys: make(map[kafkaproto.NodeID]*Survey)}
-	p.newest = slices.MaxFunc(surveys, func(a, b *Survey) int {
-		return cmp.Or(compareCopies(a.metadata(), b.metadata()), cmp.Compare(b.Broker, a.Broker))
-	})
+	p.newest = newestOf(surveys)
 	if err := p.add(surveys); err != nil {
 		return nil, err
 	}
@@ -134,6 +132,24 @@ func NewPlan(surveys []*Survey, facts Facts) (*Plan, error) {
 		}
 	}
 	return p, nil
+}
+
+// newestOf returns the survey with the most complete metadata. The choice of an interrupted run stands unless that copy
+// lacks records, because the brokers on other machines may have deferred to it already.
+func newestOf(surveys []*Survey) *Survey {
+	order := func(a, b *Survey) int {
+		return cmp.Or(compareCopies(a.metadata(), b.metadata()), cmp.Compare(b.Broker, a.Broker))
+	}
+	newest := slices.MaxFunc(surveys, order)
+	best := newest.metadata()
+	begun := slices.DeleteFunc(slices.Clone(surveys), func(s *Survey) bool {
+		c := s.metadata() // its LastTerm no longer counts the terms that have no records
+		return !c.Interrupted || c.End < best.End || c.LastTerm < min(best.LastTerm, lastTerm(best.Terms))
+	})
+	if len(begun) > 0 {
+		return slices.MaxFunc(begun, order)
+	}
+	return newest
 }
 
 func (p *Plan) rewinds(a assignment) bool {
@@ -216,7 +232,7 @@ func (p *Plan) planMetadata(adopts bool) error {
 		return fmt.Errorf("--adopt needs every broker stopped: %s", unseenNote(unseen))
 	case len(unseen) > 0:
 		return fmt.Errorf("the metadata has no intact majority: %s", unseenNote(unseen))
-	case p.newest.Brokers[p.newest.Broker] != p.newest.Directory:
+	case p.newest.Brokers[p.newest.Broker] != p.newest.Directory && !p.newest.usesEarlierMetadata():
 		return fmt.Errorf("broker %d has the newest metadata but had not finished joining; add it to --lost", p.newest.Broker)
 	}
 	p.Steps = append(p.Steps, p.metadataStep(a))

@@ -76,6 +76,28 @@ func TestPlan(t *testing.T) {
 	})
 }
 
+// TestRepeatedPlanKeepsItsChoice repeats a run on broker 1 with the survey that broker 2 wrote before it deferred to broker 1.
+func TestRepeatedPlanKeepsItsChoice(t *testing.T) {
+	metadata, _ := quorum.MetadataPartition()
+	run := salvage.Range{End: 9}
+	before := salvage.Copy{
+		Directory: "t-0", End: 9, KnownEnd: 9, Term: 2, LastTerm: 2, Runs: []salvage.Range{run},
+		Terms:        []salvage.TermRange{{Range: run, Term: 1}},
+		JournalTerms: []salvage.TermRange{{Range: salvage.Range{Start: 9, End: 9}, Term: 2}},
+	}
+	interrupted, rebuilt := before, before
+	interrupted.Interrupted, interrupted.Problem, interrupted.LastTerm, interrupted.JournalTerms = true, "interrupted", 1, nil
+	rebuilt.Term, rebuilt.JournalTerms = 2+salvage.TermGap, nil
+	for name, own := range map[string]salvage.Copy{"first run": before, "interrupted": interrupted, "rebuilt": rebuilt} {
+		surveys := []*Survey{surveyOf(1, own), surveyOf(2, before)}
+		surveys[0].Copies[metadata.String()], surveys[1].Copies[metadata.String()] = own, before
+		p, err := NewPlan(surveys, Facts{Restored: true, Lost: []kafkaproto.NodeID{3, 4, 5}})
+		if err != nil || len(p.Steps) != 2 || p.Steps[0].Broker != 1 || p.Steps[1].Broker != 1 {
+			t.Errorf("%s: plan %+v: %v", name, p, err)
+		}
+	}
+}
+
 func TestReadSurvey(t *testing.T) {
 	want := surveyOf(1, salvage.Copy{End: 3, Voters: []uint64{1}})
 	data, err := json.Marshal(want)

@@ -93,25 +93,29 @@ func (p *Plan) eligible(a assignment, c *candidate) bool {
 func (p *Plan) choose(a assignment, copies []*candidate, start kafkaproto.Offset) (chosen *candidate, kept salvage.Range) {
 	merit := func(c *candidate) (n int) {
 		_, assigned := a.State.ReplicaOn(c.broker)
-		for _, good := range []bool{assigned, c.inUse, c.Problem == "", c.Directory != ""} {
+		for _, good := range []bool{c.Interrupted, assigned, c.inUse, c.Problem == "", c.Directory != ""} {
 			if n *= 2; good {
 				n++
 			}
 		}
 		return n
 	}
+	// A tie goes to the copy that an earlier run has chosen, because brokers on other machines may have deferred to it.
+	winsTie := func(c *candidate) bool {
+		return merit(c) > merit(chosen) || merit(c) == merit(chosen) && salvage.Separates(chosen.Term, c.Term)
+	}
 	for _, c := range copies {
 		if !p.eligible(a, c) {
 			continue
 		}
-		if _, assigned := a.State.ReplicaOn(c.broker); assigned && c.inUse && kept.Len() == 0 && (chosen == nil || merit(c) > merit(chosen)) {
+		if _, assigned := a.State.ReplicaOn(c.broker); assigned && c.inUse && kept.Len() == 0 && (chosen == nil || winsTie(c)) {
 			chosen = c
 		}
 		for _, r := range c.Runs {
 			if r = r.Within(start, c.valid); p.rewinds(a) {
 				r = longest(c.Runs)
 			}
-			if r.Len() > 0 && (r.Len() > kept.Len() || r.Len() == kept.Len() && cmp.Or(cmp.Compare(r.End, kept.End), merit(c)-merit(chosen)) > 0) {
+			if r.Len() > 0 && (r.Len() > kept.Len() || r.Len() == kept.Len() && (r.End > kept.End || r.End == kept.End && winsTie(c))) {
 				chosen, kept = c, r
 			}
 		}

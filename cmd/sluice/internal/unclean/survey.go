@@ -95,6 +95,14 @@ func (s *Survey) metadata() salvage.Copy {
 	return s.Copies[id.String()]
 }
 
+// usesEarlierMetadata reports whether the metadata may come from a previous incarnation of the broker: it was set aside, or
+// an interrupted run has moved it back.
+func (s *Survey) usesEarlierMetadata() bool {
+	_, tp := quorum.MetadataPartition()
+	c := s.metadata()
+	return s.Brokers[s.Broker] != "" && (c.Interrupted || c.Directory != "" && c.Directory != tp.String())
+}
+
 func (s *Survey) setImage(img *meta.Image) {
 	s.Brokers, s.Deleted = make(map[kafkaproto.NodeID]string), img.Tombstones()
 	for _, n := range img.Nodes() {
