@@ -2,6 +2,7 @@ package queues
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -47,4 +48,32 @@ func TestDelayedRecordGetsALetterAfterARestart(t *testing.T) {
 	if letter := nextRecords(o.Site, o.Connect(kgo.ConsumeTopics("dlq.jobs")))[0]; string(letter.Value) != "reminder" {
 		t.Errorf("the dead letter holds %q", letter.Value)
 	}
+}
+
+// TestDelayedRecordGetsALetterAfterALeaderChange keeps the share coordinator down for longer than a new leader's
+// minimum pause of the limits.
+func TestDelayedRecordGetsALetterAfterALeaderChange(t *testing.T) {
+	t.Parallel()
+	const outage = 40 * time.Second
+	o := newOperator(t, 3, "sluice.balancer.enable=false", "share.coordinator.state.topic.num.partitions=1",
+		"share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1",
+		"replica.lag.time.max.ms=300000") // a change of the ISR would renew the pause
+	o.Sluice("queue create jobs -p 1 --delay-header at")
+	o.Healthy()
+	o.Sluice("produce jobs -H at=2099-01-01T09:00Z", "reminder")
+	coordinator, leader := o.Leader("__share_group_state"), o.Leader("jobs")
+	coordinator.Kill()
+	if leader != coordinator {
+		leader.Kill()
+		o.Site.Start(1 + slices.Index(o.Brokers, leader))
+	}
+	o.Leader("jobs")
+	back := time.Now().Add(outage)
+	o.Sluice("topic alter jobs -c retention.ms=1")
+	<-time.After(time.Until(back))
+	o.Site.Start(1 + slices.Index(o.Brokers, coordinator))
+	if letter := nextRecords(o.Site, o.Connect(kgo.ConsumeTopics("dlq.jobs")))[0]; string(letter.Value) != "reminder" {
+		t.Errorf("the dead letter holds %q", letter.Value)
+	}
+	o.awaitStart("jobs", 1)
 }

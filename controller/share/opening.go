@@ -1,48 +1,112 @@
 package share
 
 import (
+	"cmp"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/share/internal/route"
+	"github.com/sluicelog/sluice/controller/share/internal/state"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
 const (
 	openingHolder = "opening share partitions"
-	// openingMs covers the election of a coordinator and several of its sweeps.
+	// openingMs is the minimum duration of a hold. It covers the election of a coordinator and several of its sweeps.
 	openingMs = 30_000
 )
 
 // openingHolds keep the time and size limits off the logs whose share partitions may not be open yet. An open
 // partition has its own hold (see expiry).
 type openingHolds struct {
-	mu    sync.Mutex
-	until map[*engine.Partition]int64 // monotonic
+	mu       sync.Mutex
+	until    map[*engine.Partition]int64 // monotonic
+	checking bool                        // between startCheck and finishCheck
+	warnAt   int64                       // monotonic; guarded by checking
 
 	image  *meta.Image
-	needed bool // in image
+	groups []string // in image
 }
 
 // Leading reports that this broker has become the leader of a log. It does not block.
 func (s *Service) Leading(log *engine.Partition) {
-	if log.Log().StartOffset() < log.Log().EndOffset() && s.opening.neededIn(s.o.Image(), s.o.Config.Layers()) {
+	if log.Log().StartOffset() < log.Log().EndOffset() && len(s.opening.groupsIn(s.o.Image(), s.o.Config.Layers())) > 0 {
 		s.opening.hold(log, s.now().Steady)
 	}
 }
 
-// neededIn reports whether any group writes dead letters for delayed records. Only its coordinator knows its topics.
-func (h *openingHolds) neededIn(image *meta.Image, layers *config.Layers) bool {
+// releaseOpened ends the holds that are due, unless a group that needs them may still have to load its state.
+func (s *Service) releaseOpened() {
+	now := s.now().Steady
+	due := s.opening.startCheck(now)
+	if due == nil {
+		return
+	}
+	groups := s.opening.groupsIn(s.o.Image(), s.o.Config.Layers())
+	type listing struct {
+		entries []state.Entry
+		err     error
+	}
+	route.Gather(groups, func(group string, done func(listing)) {
+		s.list(group, nil, func(entries []state.Entry, err error) { done(listing{entries, err}) })
+	}, func(all []listing) {
+		var failure error
+		for i, l := range all {
+			failure = cmp.Or(failure, l.err)
+			for _, e := range l.entries {
+				s.keepUnlessOpen(state.Key{Group: groups[i], ID: e.ID}, due)
+			}
+		}
+		if failure != nil {
+			maps.DeleteFunc(due, func(log *engine.Partition, _ int64) bool { return log.Leadership().Leading })
+			if now >= s.opening.warnAt {
+				s.opening.warnAt = now + expiryWarningMs
+				s.log.Warn("retention limits are paused until the share groups with delays have loaded; check the leaders of "+
+					meta.ShareGroupState, "error", failure)
+			}
+		}
+		s.opening.finishCheck(due)
+	})
+}
+
+// keepUnlessOpen starts to open a share partition whose log is in due, and removes the log from due while it loads.
+func (s *Service) keepUnlessOpen(key state.Key, due map[*engine.Partition]int64) {
+	_, id, err := s.logOf(key.ID)
+	if err != nil {
+		return
+	}
+	log := s.o.Engine.ByID(id)
+	if _, held := due[log]; !held || !log.Leadership().Leading {
+		return
+	}
+	if p, err := s.open(key, false); route.Unavailable(err) || err == nil && !p.loaded() {
+		delete(due, log)
+	}
+}
+
+func (p *partition) loaded() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.window != nil
+}
+
+// groupsIn returns the groups that write dead letters for delayed records. Only their coordinators know their topics.
+func (h *openingHolds) groupsIn(image *meta.Image, layers *config.Layers) []string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.image != image {
-		h.image, h.needed = image, false
+		h.image, h.groups = image, nil
 		for group := range image.ConfiguredGroups() {
-			settings := &image.GroupSettings(group, layers).Share
-			h.needed = h.needed || settings.DelayHeader != "" && settings.DeadLetterTopic != ""
+			if settings := &image.GroupSettings(group, layers).Share; settings.DelayHeader != "" && settings.DeadLetterTopic != "" {
+				h.groups = append(h.groups, group)
+			}
 		}
+		slices.Sort(h.groups)
 	}
-	return h.needed
+	return h.groups
 }
 
 func (h *openingHolds) hold(log *engine.Partition, now int64) {
@@ -55,12 +119,25 @@ func (h *openingHolds) hold(log *engine.Partition, now int64) {
 	log.Log().HoldExpiry(openingHolder, 0)
 }
 
-// release ends the holds that are due.
-func (h *openingHolds) release(now int64) {
+// startCheck returns the holds that are due, or nil if there are none or a check is in progress.
+func (h *openingHolds) startCheck(now int64) map[*engine.Partition]int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for log, until := range h.until {
-		if until <= now {
+	due := maps.Clone(h.until)
+	if maps.DeleteFunc(due, func(_ *engine.Partition, until int64) bool { return until > now }); h.checking || len(due) == 0 {
+		return nil
+	}
+	h.checking = true
+	return due
+}
+
+// finishCheck ends the given holds, except those that were renewed since startCheck.
+func (h *openingHolds) finishCheck(ended map[*engine.Partition]int64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.checking = false
+	for log, until := range ended {
+		if h.until[log] == until {
 			log.Log().ReleaseExpiry(openingHolder)
 			delete(h.until, log)
 		}

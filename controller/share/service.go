@@ -99,7 +99,7 @@ func (s *Service) scheduleSweep(n int) {
 		}
 		s.coordinator.sweep()
 		s.sessions.sweep(s.holdsLocks)
-		s.opening.release(s.now().Steady)
+		s.releaseOpened()
 		s.transfers.forget(s.now().Steady - transferIdleMs)
 		s.scheduleSweep(n + 1)
 	})
