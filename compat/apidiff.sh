@@ -11,7 +11,7 @@ for base in "${@:2}"; do
   git archive --prefix="$base/" "$base" | tar -x -C "$work"
   (cd "$work/$base" && "$apidiff" -m -w "$work/released" "$module")
   # apidiff exits with 0 whatever it finds.
-  changes=$("$apidiff" -m -incompatible "$work/released" "$work/current")
+  changes=$("$apidiff" -m -incompatible "$work/released" "$work/current" 2> >(grep -v "^Ignoring internal package" >&2))
   if [ -n "$changes" ]; then
     printf 'incompatible API changes since %s:\n%s\n' "$base" "$changes"
     status=1

@@ -82,6 +82,6 @@ type Target struct {
 	Start  kafkaproto.Offset
 	// Rest names the directory that receives the other records of the source. If it is empty, the store draws a name.
 	Rest string
-	// Append is a batch to add at End, in the same atomic step.
-	Append []byte
+	// Append is the bytes of a batch to add at End, in the same atomic step. A string keeps Target comparable.
+	Append string
 }

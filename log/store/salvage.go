@@ -95,7 +95,7 @@ func (s *Store) findRun(l *Log, to salvage.Target) (keep keptRun, intact bool, e
 			keep.to = keep.from
 		}
 	}
-	intact = own && l != nil && l.tp == to.TP && c.Problem == "" && l.StartOffset() == keep.Start && c.End == keep.End && to.Append == nil
+	intact = own && l != nil && l.tp == to.TP && c.Problem == "" && l.StartOffset() == keep.Start && c.End == keep.End && to.Append == ""
 	return keep, intact, nil
 }
 
@@ -249,7 +249,7 @@ func (s *Store) keepRun(l *Log, to salvage.Target, keep keptRun) error {
 	if err := s.removeDerived(l.dir, keep.Start); err != nil {
 		return err
 	}
-	return vfs.WriteFileAtomic(s.fs, path.Join(l.dir, segmentName(keep.End)+".log"), to.Append)
+	return vfs.WriteFileAtomic(s.fs, path.Join(l.dir, segmentName(keep.End)+".log"), []byte(to.Append))
 }
 
 // removeDerived removes the files that describe the segments or the earlier replica, and stores a new log start.

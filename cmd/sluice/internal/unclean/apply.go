@@ -46,10 +46,11 @@ func (d *Directory) apply(p *Plan, now time.Time) error {
 	actions = append(actions, d.withdrawReplicas(p)...)
 	if len(own) > 0 && own[0].isMetadata() {
 		target := own[0].target
-		var err error
-		if target.Append, err = d.metadataChanges(p, now); err != nil {
+		changes, err := d.metadataChanges(p, now)
+		if err != nil {
 			return err
 		}
+		target.Append = string(changes)
 		actions = append(actions, func(s *store.Store) error { return s.Salvage(target) })
 	}
 	if err := d.takeLock(); err != nil {
