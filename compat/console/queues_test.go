@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -83,5 +84,7 @@ func TestStuckQueue(t *testing.T) {
 	}
 	admin.await("/queues", "Stuck")
 	admin.post("/topics-new", "name=dlq.typo", "settings=errors.deadletterqueue.group.enable=true").want(200)
-	admin.await("/queues/detail?name=workers", "Pending dead letters 1", "jobs/0@0").lacks("cannot write")
+	site.Poll(t, "the report to end", func() bool { // a letter is readable before its writer has seen the acknowledgement
+		return !strings.Contains(admin.await("/queues/detail?name=workers", "Pending dead letters 1", "jobs/0@0").text(), "cannot write")
+	})
 }

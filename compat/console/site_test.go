@@ -43,6 +43,9 @@ type visitor struct {
 }
 
 func newVisitor(t testing.TB, base string) *visitor {
+	if base == "http://" { // the first element of a path would become the host
+		t.Fatal("the broker has no HTTP address")
+	}
 	jar, err := cookiejar.New(nil)
 	site.Must(t, err)
 	return &visitor{t, strings.TrimSuffix(base, "/"), http.Client{Jar: jar}, http.Header{"Accept": {"text/html"}}}
