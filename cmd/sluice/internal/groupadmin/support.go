@@ -46,11 +46,19 @@ func (a Admin) RequireLevel(ctx context.Context, level feature.Level, subject st
 	return err
 }
 
+var errSharesDisabled = errors.New("the cluster does not support share groups: the feature share.version is not enabled")
+
+// LacksShareGroups reports whether the cluster is known not to support share groups. A failed request proves nothing.
+func (a Admin) LacksShareGroups(ctx context.Context) bool {
+	err := a.CheckShareSupport(ctx)
+	return errors.Is(err, errSharesDisabled) || errors.Is(err, kerr.UnsupportedVersion)
+}
+
 // CheckShareSupport explains why the cluster does not accept share consumers, or returns nil.
 func (a Admin) CheckShareSupport(ctx context.Context) error {
 	finalized, err := a.finalized(ctx, feature.Level3, "A share group")
 	if err == nil && finalized["share.version"] < 1 {
-		return errors.New("the cluster does not support share groups: the feature share.version is not enabled")
+		return errSharesDisabled
 	}
 	return err
 }

@@ -69,7 +69,7 @@ func stuckOn(ctx context.Context, c *service.Client, broker int32) ([]queuetag.S
 		}
 		return queuetag.Get(&resp.UnknownTags)
 	})
-	if err == nil || c.Groups().CheckShareSupport(ctx) != nil && ctx.Err() == nil { // a cluster without queues
+	if err == nil || c.Groups().LacksShareGroups(ctx) {
 		return found, nil
 	}
 	return nil, fmt.Errorf("broker %d: %w", broker, err)
