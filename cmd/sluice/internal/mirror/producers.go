@@ -29,7 +29,8 @@ func (r *runner) checkProducerIDs(ctx context.Context, m *meta.Mirror) (found no
 		}
 	}
 	if err != nil {
-		found.fail(gapProducerIDs, "", "", fmt.Errorf("the source does not list its producers, which may share ids with local ones (%.200s); %s", err, remedy))
+		found.fail(gapProducerIDs, "", "", fmt.Errorf("the source does not list its producers, which may share ids with local ones (%.200s); %s",
+			err.Error(), remedy))
 	}
 	return found
 }
