@@ -61,6 +61,13 @@ func New(o store.Options) (*Conversion, error) {
 	return c, nil
 }
 
+// AwaitsRepair reports whether a data directory has imported logs whose topics are not registered yet.
+func AwaitsRepair(fsys vfs.FS, dir string) bool {
+	_, aside := fsys.Stat(path.Join(dir, kafkaMetadataAside))
+	_, done := fsys.Stat(path.Join(dir, kafkaMetadataDone))
+	return aside == nil && errors.Is(done, fs.ErrNotExist)
+}
+
 func (c *Conversion) path(name string) string { return path.Join(c.o.Dir, name) }
 
 func (c *Conversion) inspect() error {

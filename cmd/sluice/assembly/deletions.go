@@ -7,6 +7,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/convert"
 	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -60,6 +61,9 @@ func (b *Broker) finishDeletions() error {
 // setAsideStrays frees the directory names of replicas that are about to be opened. A name can be held by an earlier topic
 // whose creation or deletion the metadata no longer records. Without proof of a deletion the files are kept (N2).
 func (b *Broker) setAsideStrays(specs []engine.Spec) {
+	if b.peers == nil && convert.AwaitsRepair(b.o.FS, b.o.Dir) {
+		return // the repair of the import needs Kafka's logs under their names
+	}
 	for i := range specs {
 		if err := b.Store.SetAsideStray(specs[i].ID, specs[i].TP); err != nil {
 			b.o.Logger.Error("failed to set aside the log of an earlier topic; the new replica cannot open; check the disk",
