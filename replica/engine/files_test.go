@@ -39,6 +39,7 @@ func TestNewReplicasGetFiles(t *testing.T) {
 				}
 				f.open(Spec{Replicas: before})
 				fill(t, f.leader(), filesFrom>>20+4)
+				synctest.Wait() // a commit needs only a majority, and the Raft log is not retained for a voter that leaves
 				s := Spec{Replicas: append(before, after[len(after)-1]), Adding: after[len(after)-1:], First: []uint64{10}}
 				if !alone {
 					s.First, s.Removing = []uint64{10, 20, 30}, on(3)
