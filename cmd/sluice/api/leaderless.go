@@ -101,7 +101,10 @@ func (b *Broker) nameLikely(resp *kmsg.MetadataResponse, all bool) {
 			}
 			living := slices.DeleteFunc(slices.Clone(p.Replicas), func(n int32) bool { return slices.Contains(p.OfflineReplicas, n) })
 			next := slices.IndexFunc(living, func(n int32) bool { return n != int32(last.Node) })
-			if len(living) > 0 { // an older epoch than the client has seen would not count
+			// A minority elects nobody, and a broker that is cut off would attract clients to its outdated replica. One
+			// of two replicas can continue alone.
+			if len(living) > 0 && 2*len(living) >= len(p.Replicas) {
+				// An older epoch than the client has seen would not count.
 				p.ErrorCode, p.Leader, p.LeaderEpoch = 0, living[max(0, next)], int32(last.Term)
 			}
 		}

@@ -113,3 +113,25 @@ func TestElectionsInARow(t *testing.T) {
 		}
 	}
 }
+
+// A broker that is cut off may hold a topic that has been deleted and created again, so it must not attract clients.
+func TestCutOffBrokerNamesNoLeader(t *testing.T) {
+	r := newRig(t, rigOptions{})
+	o := r.withOthers()
+	o.setDown(8, true)
+	o.setDown(9, true)
+	r.place("three", []kafkaproto.NodeID{7, 8, 9})
+	r.place("two", []kafkaproto.NodeID{7, 8})
+	for name, want := range map[string]int32{"three": -1, "two": 7} {
+		resp := &kmsg.MetadataResponse{Topics: []kmsg.MetadataResponseTopic{{
+			TopicID: r.broker.Controller.Image().Topic(name).ID,
+			Partitions: []kmsg.MetadataResponseTopicPartition{{
+				ErrorCode: kerr.LeaderNotAvailable.Code, Leader: -1, OfflineReplicas: []int32{8, 9},
+				Replicas: map[string][]int32{"three": {7, 8, 9}, "two": {7, 8}}[name],
+			}},
+		}}}
+		if r.broker.nameLikely(resp, true); resp.Topics[0].Partitions[0].Leader != want {
+			t.Errorf("%s: named the leader %d, want %d", name, resp.Topics[0].Partitions[0].Leader, want)
+		}
+	}
+}
