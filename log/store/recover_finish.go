@@ -208,6 +208,9 @@ func (r *logRecovery) oldEpochs(start, bound kafkaproto.Offset, term uint64) ([]
 			return nil, err
 		}
 		for len(before) > 0 && before[len(before)-1].Epoch >= epochs[0].Epoch {
+			if last := before[len(before)-1]; last.Epoch == epochs[0].Epoch {
+				epochs[0].Start = last.Start // the file had clipped this epoch to the higher log start
+			}
 			before = before[:len(before)-1]
 		}
 		epochs = append(before, epochs...)

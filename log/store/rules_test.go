@@ -520,6 +520,11 @@ func TestRules(t *testing.T) {
 	run.Report(t, "recovery rules: %+v", seen)
 }
 
+// In this run a crash lowers the log start into the first epoch of the epoch file.
+func TestEpochBelowAnUncommittedLogStart(t *testing.T) {
+	noError(t, newRulesRun(1798268730, rules{}, t).run(80))
+}
+
 // offRules are the rules switched off, each and one pair.
 var offRules = []struct {
 	name string
