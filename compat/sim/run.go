@@ -395,6 +395,10 @@ func (w *World) quiet() {
 		w.pass(100 * time.Millisecond)
 	}
 	for _, b := range w.brokers {
+		for i := 0; w.queue != nil && i < 3 && b.engine.Active() > 0; i++ { // a queue wakes a leader briefly every 5 s
+			w.disks()
+			w.pass(100 * time.Millisecond)
+		}
 		if n := b.engine.Active(); n > 0 {
 			w.fail("quiet", "%d groups get ticks on %d\n%s", n, b.node, w.state())
 		}
