@@ -67,7 +67,7 @@ type rules struct {
 	tombstoneLife  time.Duration
 }
 
-// ledger holds everything that was written, and every removal that the user asked for or was told of.
+// ledger holds everything that was written, and every removal that the user requested or a command reported.
 type ledger struct {
 	rules  map[string]rules
 	writes map[partition][]*write
