@@ -291,7 +291,7 @@ func bytesOf(r store.Range) ([]byte, error) {
 	}
 	defer r.Release()
 	buf := make([]byte, r.Len)
-	_, err := r.File.ReadAt(buf, r.Pos)
+	_, err := r.ReadAt(buf, 0)
 	return buf, err
 }
 

@@ -105,7 +105,7 @@ func readRange(l rangeReader, at, end kafkaproto.Offset) ([]byte, error) {
 		return nil, err
 	}
 	buf := make([]byte, r.Len)
-	n, err := r.File.ReadAt(buf, r.Pos)
+	n, err := r.ReadAt(buf, 0)
 	r.Release()
 	if n < len(buf) {
 		if err == nil || errors.Is(err, io.EOF) {

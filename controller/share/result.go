@@ -9,7 +9,6 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/server"
-	"github.com/sluicelog/sluice/log/vfs"
 )
 
 // FetchResult is a ShareFetch response whose records are still in their segment files. The receiver must call either
@@ -93,10 +92,13 @@ func (f *FetchResult) Payload(header []byte) (payload server.Payload, size int) 
 				payload.Chunks = append(payload.Chunks, server.Chunk{Buf: b})
 				size, b = size+len(b)+records.Size, b[len(b):]
 			}
-			for _, piece := range records.Pieces {
-				chunk := server.Chunk{Buf: piece.Bytes}
-				if in := piece.File; in.Len > 0 {
-					chunk = server.Chunk{File: vfs.OSFile(in.File), At: in.File, Off: in.Pos, Len: int64(in.Len)}
+			for j := range records.Pieces {
+				chunk := server.Chunk{Buf: records.Pieces[j].Bytes}
+				if in := &records.Pieces[j].File; in.Len > 0 {
+					chunk = server.Chunk{At: in, Len: int64(in.Len)}
+					if file, pos := in.Sendfile(); file != nil {
+						chunk.File, chunk.At, chunk.Off = file, file, pos
+					}
 				}
 				payload.Chunks = append(payload.Chunks, chunk)
 			}

@@ -10,31 +10,6 @@ import (
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
-// Range is whole batches of one segment. Release must be called exactly once; of an empty range it
-// need not be.
-type Range struct {
-	File vfs.File
-	Pos  int64
-	Len  int
-	// First is the base offset of the first batch. Next is where to read on: behind the last batch.
-	First, Next kafkaproto.Offset
-
-	s *Segment
-}
-
-// Release lets the segment and its file handle go.
-func (r *Range) Release() {
-	if r.s != nil {
-		r.s.files.release(&r.s.log)
-		r.s.Release()
-		r.s, r.File = nil, nil
-	}
-}
-
-// AtEnd reports whether the range ends where the segment does now: what follows is in another one,
-// or not written yet.
-func (r *Range) AtEnd() bool { return r.s != nil && r.Next >= r.s.NextOffset() }
-
 // hints remember where ranges ended, since a consumer reads on there. Each is the next offset,
 // relative to the base, and the position, in one word; 0 is empty. Truncate replaces the whole, so a
 // reader that was on its way puts its hint where nobody looks.

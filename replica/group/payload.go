@@ -148,7 +148,7 @@ func (p *filePayload) read(into *[]byte) error {
 			return p.gone(i)
 		}
 		buf = buf[:at+r.Len]
-		_, err = r.File.ReadAt(buf[at:], r.Pos)
+		_, err = r.ReadAt(buf[at:], 0)
 		r.Release()
 		if err != nil {
 			return fmt.Errorf("read entries of %s: %w", p.log.TP(), err)

@@ -113,7 +113,7 @@ func (s *scan) look(
 	}
 	defer r.Range.Release()
 	var header [batch.HeaderSize]byte
-	if _, err := r.Range.File.ReadAt(header[:], r.Range.Pos); err != nil {
+	if _, err := r.Range.ReadAt(header[:], 0); err != nil {
 		return 0, false, 0, err
 	}
 	s.bytes -= len(header)
@@ -140,7 +140,7 @@ func (s *scan) search(
 ) (ts int64, found bool, next kafkaproto.Offset, err error) {
 	buf := make([]byte, r.Len)
 	s.bytes -= len(buf)
-	if _, err := r.File.ReadAt(buf, r.Pos); err != nil {
+	if _, err := r.ReadAt(buf, 0); err != nil {
 		return 0, false, 0, err
 	}
 	b, err := batch.First(buf)

@@ -8,7 +8,6 @@ import (
 	"github.com/valyala/bytebufferpool"
 
 	"github.com/sluicelog/sluice/kafkaproto/server"
-	"github.com/sluicelog/sluice/log/vfs"
 )
 
 const (
@@ -233,7 +232,7 @@ func (e *fetchEncoder) records(op *fetchOp, r *fetchResult, codeAt int) {
 	}
 	at := len(e.buf)
 	e.buf = slices.Grow(e.buf, n)[:at+n]
-	_, err := r.records.File.ReadAt(e.buf[at:], r.records.Pos)
+	_, err := r.records.ReadAt(e.buf[at:], 0)
 	r.records.Release()
 	if err != nil {
 		op.b.Log.Error("failed to read records for a fetch; the consumer receives KAFKA_STORAGE_ERROR; check the disk",
@@ -291,11 +290,12 @@ func (e *fetchEncoder) chunks() []server.Chunk {
 	from := 0
 	for _, c := range e.cuts {
 		r := &c.res.records
-		part := server.Chunk{File: vfs.OSFile(r.File), Off: r.Pos, Len: int64(r.Len)}
+		part := server.Chunk{Len: int64(r.Len)}
+		part.File, part.Off = r.Sendfile()
 		if len(c.res.filtered) > 0 {
 			part = server.Chunk{Buf: c.res.filtered}
 		} else if part.File == nil {
-			part.At = r.File
+			part.At = r
 		}
 		chunks = append(chunks, server.Chunk{Buf: e.buf[from:c.at]}, part)
 		from = c.at

@@ -59,9 +59,8 @@ func (r *Records) Release() {
 func (r *Records) add(p Piece) {
 	r.Size += p.File.Len + len(p.Bytes)
 	if n := len(r.Pieces); n > 0 {
-		if last := &r.Pieces[n-1]; last.File.File == p.File.File && last.File.Pos+int64(last.File.Len) == p.File.Pos {
-			last.File.Len, last.Bytes = last.File.Len+p.File.Len, append(last.Bytes, p.Bytes...)
-			p.File.Release()
+		if last := &r.Pieces[n-1]; last.File.Join(&p.File) {
+			last.Bytes = append(last.Bytes, p.Bytes...)
 			return
 		}
 	}

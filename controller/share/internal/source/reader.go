@@ -81,7 +81,7 @@ func (r *Reader) batchAt(off kafkaproto.Offset) (store.Range, error) {
 }
 
 func (r *Reader) readAt(in store.Range, buf []byte) error {
-	if n, err := in.File.ReadAt(buf, in.Pos); n < len(buf) {
+	if n, err := in.ReadAt(buf, 0); n < len(buf) {
 		return fmt.Errorf("read %s after offset %d: %w", r.log.TP(), in.First, err)
 	}
 	return nil

@@ -85,11 +85,12 @@ func (s *scan) batches(rest store.Range) (err error) {
 			return err
 		}
 		size = min(h.Size(), rest.Len)
-		one := store.Range{File: rest.File, Pos: rest.Pos, Len: size, First: h.BaseOffset, Next: h.NextOffset()}
+		one := rest.Slice(0, size)
+		one.First, one.Next = h.BaseOffset, h.NextOffset()
 		if err := s.batch(one, int(h.Count), aborts.covers(h) || h.IsControl() || h.Count == 0); err != nil {
 			return err
 		}
-		rest.Pos, rest.Len, ahead = rest.Pos+int64(size), rest.Len-size, ahead[min(size, len(ahead)):]
+		rest, ahead = rest.Slice(size, rest.Len-size), ahead[min(size, len(ahead)):]
 	}
 	return nil
 }
