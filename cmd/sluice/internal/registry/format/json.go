@@ -1,0 +1,236 @@
+package format
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"regexp"
+	"regexp/syntax"
+	"strconv"
+	"strings"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+)
+
+const (
+	// jsonBase is the base URL of a schema without $id.
+	jsonBase = "registry:///"
+	jsonRoot = jsonBase + "schema"
+	// maxSubschemas limits the objects and booleans of a schema with its references. Compiling takes quadratic time.
+	maxSubschemas = 10_000
+	// maxPatternSize limits the instructions of all regular expressions of a schema.
+	maxPatternSize = 200_000
+)
+
+type jsonSchema struct {
+	document *document
+	root     *jsonschema.Schema
+	// anchored holds the schemas that a $dynamicRef or $recursiveRef can select.
+	anchored []*jsonschema.Schema
+}
+
+// jsonLoader replaces the library's loader, which reads files. It serves only the references.
+type jsonLoader struct {
+	names      []string
+	documents  []*document
+	subschemas int
+	anchors    []string // the locations of dynamic and recursive anchors
+	patterns   map[string]*jsonPattern
+	size       int // of the patterns
+}
+
+func (s *Schema) parseJSON(text string, references []Reference) error {
+	const jsonLevels = 2 * MaxDepth // A property takes two levels of JSON.
+	d, err := parseDocument([]byte(text), jsonLevels)
+	if err != nil {
+		return err
+	}
+	l := &jsonLoader{patterns: map[string]*jsonPattern{}}
+	for _, r := range references {
+		referenced, err := parseDocument([]byte(r.Text), jsonLevels)
+		if err != nil {
+			return fmt.Errorf("reference %.100q: %w", r.Name, err)
+		}
+		l.names, l.documents = append(l.names, strings.TrimSuffix(r.Name, "#")), append(l.documents, referenced)
+	}
+	if s.json, err = l.compile(d); err != nil {
+		return errors.New(clip(strings.NewReplacer(jsonRoot+"#", "#", jsonBase, "", "\n", " ").Replace(err.Error()), 1000))
+	}
+	s.canonical = string(d.append(nil, jsonStyle{}))
+	s.recordName, _ = d.string("title")
+	s.identify(s.canonical)
+	return nil
+}
+
+// clip shortens a text in the middle, because a reason usually comes last.
+func clip(s string, limit int) string {
+	if len(s) <= limit {
+		return s
+	}
+	return strings.ToValidUTF8(s[:limit/2]+"..."+s[len(s)-limit/2:], "")
+}
+
+func (l *jsonLoader) compile(d *document) (*jsonSchema, error) {
+	c := jsonschema.NewCompiler()
+	c.DefaultDraft(jsonschema.Draft7)
+	c.UseLoader(l)
+	c.UseRegexpEngine(l.pattern)
+	resource, err := l.admit(jsonRoot, d)
+	if err == nil {
+		err = c.AddResource(jsonRoot, resource)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s := &jsonSchema{document: d}
+	if s.root, err = c.Compile(jsonRoot); err != nil {
+		return nil, err
+	}
+	for i := 0; i < len(l.anchors); i++ { // Compiling can load another reference and extend the list.
+		if anchored, err := c.Compile(l.anchors[i]); err == nil { // An anchor in a default or an example is no schema.
+			s.anchored = append(s.anchored, anchored)
+		}
+	}
+	return s, nil
+}
+
+// Load returns the reference whose name is the URL, or else the one with the longest name that the URL ends with. A
+// name is usually the text of a $ref, which the library has resolved against the $id around it.
+func (l *jsonLoader) Load(location string) (any, error) {
+	target, err := url.Parse(location)
+	if err != nil {
+		return nil, err
+	}
+	best, bestLength := -1, 0
+	for i, name := range l.names {
+		u, err := url.Parse(name)
+		if err != nil {
+			continue
+		}
+		tail := new(url.URL{Path: "/"}).ResolveReference(u)
+		matches := name == location || tail.String() == location || !u.IsAbs() && strings.HasSuffix(target.Path, tail.Path)
+		if matches && len(tail.String()) > bestLength {
+			best, bestLength = i, len(tail.String())
+		}
+	}
+	if best < 0 {
+		return nil, errors.New("files and URLs are never opened: register the schema, and add a reference with this name")
+	}
+	return l.admit(location, l.documents[best])
+}
+
+func (l *jsonLoader) admit(location string, d *document) (any, error) {
+	if err := l.scan(d, location+"#"); err != nil {
+		return nil, err
+	}
+	return d.generic(), nil
+}
+
+func (l *jsonLoader) scan(d *document, location string) error {
+	const maxLocationBytes, maxAnchors = 4096, 100
+	if d.kind == jsonObject || d.kind == jsonBoolean {
+		l.subschemas++
+	}
+	if d.get("$dynamicAnchor") != nil || d.get("$recursiveAnchor") != nil {
+		l.anchors = append(l.anchors, location)
+	}
+	switch {
+	case l.subschemas > maxSubschemas:
+		return fmt.Errorf("the schema has more than %d objects and booleans with its references", maxSubschemas)
+	case len(location) > maxLocationBytes:
+		return fmt.Errorf("a path in the schema is longer than %d bytes", maxLocationBytes)
+	case len(l.anchors) > maxAnchors:
+		return fmt.Errorf("the schema has more than %d dynamic anchors", maxAnchors)
+	}
+	for i, item := range d.items {
+		if err := l.scan(item, location+"/"+strconv.Itoa(i)); err != nil {
+			return err
+		}
+	}
+	for _, m := range d.members {
+		token := strings.ReplaceAll(strings.ReplaceAll(m.name, "~", "~0"), "/", "~1")
+		if err := l.scan(m.value, location+"/"+url.PathEscape(token)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// jsonPattern is a regular expression of a schema. A schema may use lookaround or backreferences, which RE2 lacks.
+// It can then be registered and compared, but a value that reaches the pattern cannot be validated.
+type jsonPattern struct {
+	source string
+	re     *regexp.Regexp // nil if RE2 lacks a feature
+	size   int
+}
+
+// String returns the pattern as the schema has it.
+func (p *jsonPattern) String() string { return p.source }
+
+// MatchString reports whether s contains a match.
+func (p *jsonPattern) MatchString(s string) bool { return p.re != nil && p.re.MatchString(s) }
+
+func (l *jsonLoader) pattern(source string) (jsonschema.Regexp, error) {
+	const maxPatternBytes = 16 << 10
+	if p := l.patterns[source]; p != nil {
+		return p, nil
+	}
+	if len(source) > maxPatternBytes {
+		return nil, errors.New("a pattern is longer than 16 KiB")
+	}
+	p, translated := &jsonPattern{source: source}, translatePattern(source)
+	tree, err := syntax.Parse(translated, syntax.Perl)
+	if err == nil {
+		var runes int
+		p.size, runes = patternSize(tree)
+		if l.size += p.size + runes/16; l.size > maxPatternSize {
+			return nil, errors.New("the patterns of the schema are too large: use maxLength in place of large repeat counts")
+		}
+		p.re, err = regexp.Compile(translated)
+	}
+	if e, ok := errors.AsType[*syntax.Error](err); ok {
+		switch e.Code {
+		case syntax.ErrInvalidPerlOp, syntax.ErrInvalidNamedCapture, syntax.ErrInvalidEscape, syntax.ErrInvalidRepeatSize, syntax.ErrInvalidCharRange:
+			err = nil
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	l.patterns[source] = p
+	return p, nil
+}
+
+// translatePattern rewrites ECMAScript's \uXXXX as RE2's \x{XXXX}.
+func translatePattern(source string) string {
+	var out strings.Builder
+	for {
+		before, rest, found := strings.Cut(source, `\`)
+		if !found || rest == "" {
+			return out.String() + source
+		}
+		if len(rest) >= 5 && rest[0] == 'u' && strings.Trim(rest[1:5], "0123456789abcdefABCDEF") == "" {
+			out.WriteString(before + `\x{` + rest[1:5] + "}")
+			source = rest[5:]
+		} else {
+			out.WriteString(before + `\` + rest[:1])
+			source = rest[1:]
+		}
+	}
+}
+
+// patternSize estimates the instructions of the compiled expression, and counts the runes in its classes.
+func patternSize(re *syntax.Regexp) (size, runes int) {
+	size, runes = 1, len(re.Rune)
+	if re.Op == syntax.OpLiteral {
+		size = len(re.Rune)
+	}
+	for _, sub := range re.Sub {
+		s, r := patternSize(sub)
+		size, runes = size+s, runes+r
+	}
+	if re.Op == syntax.OpRepeat {
+		size *= max(re.Min, re.Max, 1)
+	}
+	return size, runes
+}
