@@ -29,6 +29,7 @@
 //	M8  A broker's number belongs to one data directory, and to no other while a replica stands on it.
 //	M9  Execute returns no record type, version, field or setting above the finalized feature level,
 //	    and no string that is not UTF-8 (level.go). The feature level never decreases.
+//	M10 A schema id is bound to one definition in its context, and is never issued again (schemas.go).
 //
 // Who leads a partition, and who votes in the metadata's own raft group, is not in here.
 //

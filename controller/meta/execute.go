@@ -75,6 +75,8 @@ func (i *Image) Execute(c Command, env Env) ([]Record, Result, error) {
 		res, err = e.changeMirror(c)
 	case SyncMirror:
 		res, err = e.syncMirror(c)
+	case ChangeSchemas:
+		res, err = e.changeSchemas(c)
 	case InitCluster:
 		res, err = e.initCluster(c)
 	case UpdateFeatures:

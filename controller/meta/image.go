@@ -35,6 +35,7 @@ type Image struct {
 	mirrors       mirrorSet
 	quotas        quotaRules
 	clientMetrics tree[string, clientMetricsRecord]
+	schemas       *Schemas // nil: none
 }
 
 // brokerConfig is the dynamic settings of one broker, or of the cluster. It never changes.

@@ -189,6 +189,8 @@ var recordTypes = map[string]recordType{
 
 	"CLIENT_QUOTA_RECORD":   declare[quotaRecord](feature.Level5),
 	"CLIENT_METRICS_RECORD": declare[clientMetricsRecord](feature.Level5),
+
+	"SCHEMA_REGISTRY_RECORD": declare[schemasRecord](feature.Level6),
 }
 
 func declare[R Record](levels ...feature.Level) recordType {

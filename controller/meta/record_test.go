@@ -40,6 +40,7 @@ var goldenRecords = []string{
 	`{"type":"MIRROR_RECORD","version":0,"data":{"name":"m","mirrorVersion":2,"state":"promoted","source":{"brokers":["h:1"]},"topics":".*","owner":"User:a"}}`,
 	`{"type":"REMOVE_MIRROR_RECORD","version":0,"data":{"name":"m"}}`,
 	`{"type":"GROUP_CONFIG_RECORD","version":0,"data":{"groupId":"g","config":{"share.order":"key"}}}`,
+	`{"type":"SCHEMA_REGISTRY_RECORD","version":0,"data":{"schemas":[{"id":1,"guid":"00000000-0000-0000-0000-000000000001","type":"AVRO","text":"\"int\""}],"versions":[{"subject":"s","version":1,"id":1}],"settings":[{"subject":"","mode":"IMPORT"}],"counters":{"epoch":1}}}`,
 	`{"type":"IMAGE_RECORD","version":1,"data":{"version":13,"featuresEpoch":1,"nextBrokerId":2}}`,
 }
 

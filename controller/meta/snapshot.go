@@ -50,6 +50,7 @@ func (i *Image) Snapshot() []Record {
 		records = append(records, viewRecord{Name: t.Name, ID: id(t.ID), Version: t.Version, Source: id(t.ViewOf), Config: t.Config})
 	}
 	records = i.mirrors.appendSnapshot(records)
+	records = i.Schemas().appendSnapshot(records)
 	records = i.credentials.appendSnapshot(records)
 	if i.nextProducer > 0 {
 		records = append(records, producerIDsRecord{Broker: -1, Next: i.nextProducer})
@@ -67,5 +68,5 @@ func Load(records []Record) (*Image, error) {
 	if _, ok := records[len(records)-1].(imageRecord); !ok {
 		return nil, kafkaproto.Corruptf("a metadata snapshot without its last record")
 	}
-	return Empty().Apply(records...)
+	return loadImage(records)
 }

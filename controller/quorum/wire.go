@@ -49,6 +49,8 @@ var (
 		meta.SetEligible{},
 		meta.AlterQuotas{},
 		meta.ChangeMirror{}, meta.SyncMirror{},
+	}, feature.Level6: {
+		meta.ChangeSchemas{},
 	}})
 	results = byName(map[feature.Level][]meta.Result{feature.Base: {
 		meta.CreateTopicsResult{}, meta.DeleteTopicsResult{}, meta.CreatePartitionsResult{},
@@ -62,6 +64,8 @@ var (
 		meta.EligibleSet{},
 		meta.QuotasAltered{},
 		meta.MirrorChanged{},
+	}, feature.Level6: {
+		meta.SchemasChanged{},
 	}})
 )
 

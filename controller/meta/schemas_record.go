@@ -1,0 +1,142 @@
+package meta
+
+import (
+	"fmt"
+	"slices"
+)
+
+// schemasRecord changes the schema registry. Its fields apply in order.
+type schemasRecord struct {
+	// Schemas binds ids. It may also purge a definition, or restore a purged one.
+	Schemas  []Schema          `json:"schemas,omitempty"`
+	Removed  []SubjectVersion  `json:"removed,omitempty"`
+	Versions []SubjectVersion  `json:"versions,omitempty"`
+	Settings []SubjectSettings `json:"settings,omitempty"`
+	Counters schemaCounters    `json:"counters,omitzero"`
+}
+
+func (schemasRecord) form() (string, int) { return "SCHEMA_REGISTRY_RECORD", 0 }
+
+func (r schemasRecord) apply(i *Image) error {
+	s := *i.Schemas()
+	for n := range r.Schemas {
+		if err := s.putSchema(r.Schemas[n]); err != nil {
+			return err
+		}
+	}
+	for _, v := range r.Removed {
+		s.removeVersion(v.key())
+	}
+	for _, v := range r.Versions {
+		if err := s.putVersion(v); err != nil {
+			return err
+		}
+	}
+	for _, settings := range r.Settings {
+		s.bytes += settings.size() - s.Settings(settings.Subject).size()
+		if s.settings = s.settings.Delete(settings.Subject); settings.size() > 0 {
+			s.settings = s.settings.Set(settings.Subject, settings)
+		}
+	}
+	if r.Counters != (schemaCounters{}) {
+		s.counters = r.Counters
+	}
+	i.schemas = &s
+	return nil
+}
+
+func (s *Schemas) putSchema(d Schema) error {
+	old, _ := s.byID.Get(d.key())
+	switch {
+	case d.ID < 1:
+		return fmt.Errorf("invalid schema id %d", d.ID)
+	case old != nil && !old.SameDefinition(&d):
+		return fmt.Errorf("schema id %d is bound to another definition", d.ID)
+	case d.Purged && !s.Hidden(&d):
+		return fmt.Errorf("schema id %d is purged, but a version has it", d.ID)
+	case old != nil:
+		s.unindex(old)
+	}
+	s.bytes += d.size()
+	s.byID.put(d.key(), &d, s.loading)
+	if d.Purged {
+		return nil
+	}
+	s.byGUID.put(guidKey{d.GUID, &d}, guidKey{d.GUID, &d}, s.loading)
+	if d.NormalGUID != (SchemaGUID{}) {
+		s.byGUID.put(guidKey{d.NormalGUID, &d}, guidKey{d.NormalGUID, &d}, s.loading)
+	}
+	for _, r := range d.References {
+		key := referrerKey{d.Target(r).key(), d.key()}
+		s.referrers.put(key, key, s.loading)
+	}
+	if d.Invalid != "" {
+		s.invalid.put(d.key(), &d, s.loading)
+	}
+	return nil
+}
+
+func (s *Schemas) unindex(d *Schema) {
+	s.bytes -= d.size()
+	s.byGUID = s.byGUID.Delete(guidKey{d.GUID, d}).Delete(guidKey{d.NormalGUID, d})
+	s.invalid = s.invalid.Delete(d.key())
+	for _, r := range d.References {
+		s.referrers = s.referrers.Delete(referrerKey{d.Target(r).key(), d.key()})
+	}
+}
+
+func (s *Schemas) putVersion(v SubjectVersion) error {
+	if v.Version < 1 || v.Subject == "" || s.ByID(v.Context(), v.ID) == nil {
+		return fmt.Errorf("version %d of subject %.260q with schema id %d is invalid", v.Version, v.Subject, v.ID)
+	}
+	s.removeVersion(v.key())
+	s.bytes += v.size()
+	s.versions.put(v.key(), &v, s.loading)
+	s.uses.put(v.use(), &v, s.loading)
+	return nil
+}
+
+func (s *Schemas) removeVersion(key versionKey) {
+	if old, ok := s.versions.Get(key); ok {
+		s.bytes -= old.size()
+		s.versions, s.uses = s.versions.Delete(key), s.uses.Delete(old.use())
+	}
+}
+
+// A snapshot packs many entries into one record, because decoding has a cost per record.
+const (
+	schemaRecordBytes    = 128 << 10
+	schemaRecordVersions = 1024
+)
+
+func (s *Schemas) appendSnapshot(records []Record) []Record {
+	var next schemasRecord
+	size := int64(0)
+	for d := range s.byID.All() {
+		next.Schemas = append(next.Schemas, *d)
+		if size += d.size(); size >= schemaRecordBytes {
+			records, next, size = append(records, next), schemasRecord{}, 0
+		}
+	}
+	for v := range s.versions.All() {
+		if next.Versions = append(next.Versions, *v); len(next.Versions) == schemaRecordVersions {
+			records, next = append(records, next), schemasRecord{}
+		}
+	}
+	if next.Settings = slices.Collect(s.settings.All()); s.bytes > 0 || s.counters != (schemaCounters{}) {
+		next.Counters = s.counters
+		records = append(records, next)
+	}
+	return records
+}
+
+// loadImage applies the records of a snapshot to an empty image, and builds the registry's trees in place.
+func loadImage(records []Record) (*Image, error) {
+	empty, private := Empty(), *noSchemas
+	private.loading, empty.schemas = true, &private
+	img, err := empty.Apply(records...)
+	if err == nil {
+		img.schemas.loading = false
+	}
+	return img, err
+}

@@ -1,0 +1,187 @@
+package meta
+
+import (
+	"crypto/md5"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+)
+
+func registryMachine(t *testing.T) *machine {
+	m := newMachine(t, nil)
+	var err error
+	if m.image, err = m.image.Apply(featureRecord{Feature{Name: feature.Name, Level: int16(feature.Level6)}}); err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
+func definition(context, text string) Schema {
+	return Schema{Context: context, Type: "AVRO", Text: text, GUID: md5.Sum([]byte(text))}
+}
+
+func (m *machine) addVersion(subject, text string, references ...SchemaReference) ChangeSchemas {
+	v := SubjectVersion{Subject: subject, Version: 1}
+	for last := range m.image.Schemas().Versions(subject) {
+		v.Version = last.Version + 1
+		break
+	}
+	d := definition(v.Context(), text)
+	d.References = references
+	return ChangeSchemas{Epoch: m.image.Schemas().Epoch(), Schemas: []Schema{d}, Added: []SubjectVersion{v}}
+}
+
+func (m *machine) removeSubject(subject string) ChangeSchemas {
+	return ChangeSchemas{Epoch: m.image.Schemas().Epoch(), Removed: slices.Collect(m.image.Schemas().Versions(subject))}
+}
+
+// TestSchemasModel registers, deletes and reloads at random, and compares the indexes with maps.
+func TestSchemasModel(t *testing.T) {
+	subjects := []string{"a", "ab", "b", ":.x:a", ":.x:b"}
+	for seed := range uint64(8) {
+		rng, m := rand.New(rand.NewPCG(seed, 0)), registryMachine(t)
+		bound, versions := map[schemaKey]string{}, map[versionKey]SubjectVersion{}
+		for range 100 {
+			subject, text := subjects[rng.IntN(len(subjects))], fmt.Sprint(rng.IntN(6))
+			switch latest, live := m.image.Schemas().Latest(subject); {
+			case rng.IntN(2) == 0:
+				c := m.addVersion(subject, text)
+				v := c.Added[0]
+				v.ID = m.do(t, c).(SchemasChanged).ID
+				if old, ok := bound[v.use().schema]; ok && old != text {
+					t.Fatalf("seed %d: id %d was %s and is now %s", seed, v.ID, old, text)
+				}
+				bound[v.use().schema], versions[v.key()] = text, v
+				m.fails(t, c, "INVALID_UPDATE_VERSION")
+			case live && rng.IntN(2) == 0:
+				latest.Deleted = true
+				m.do(t, ChangeSchemas{Epoch: m.image.Schemas().Epoch(), Updated: []SubjectVersion{latest}})
+				versions[latest.key()] = latest
+			case rng.IntN(2) == 0:
+				m.do(t, m.removeSubject(subject))
+				maps.DeleteFunc(versions, func(k versionKey, _ SubjectVersion) bool { return k.subject == subject })
+			default:
+				loaded, err := Load(m.image.Snapshot())
+				if err != nil || !same(loaded, m.image) || loaded.Schemas().bytes != m.image.Schemas().bytes {
+					t.Fatalf("seed %d: the snapshot differs: %v", seed, err)
+				}
+				m.image = loaded
+			}
+			s := m.image.Schemas()
+			for key, text := range bound {
+				d, used, live := s.ByID(key.context, key.id), 0, false
+				for _, v := range versions {
+					if v.use().schema == key {
+						used, live = used+1, live || v.Subject == subject && !v.Deleted
+					}
+				}
+				sameContext := key.context == SubjectVersion{Subject: subject}.Context()
+				if d.Text != text || s.ByGUID(d.GUID).Text != text || s.Hidden(d) != (used == 0) ||
+					len(slices.Collect(s.Uses(d))) != used || sameContext && s.Live(subject, key.id) != live {
+					t.Fatalf("seed %d: %+v: want text %s, %d uses, live %t", seed, d, text, used, live)
+				}
+			}
+			count := 0
+			for subject := range s.Subjects("") {
+				count += len(slices.Collect(s.Versions(subject)))
+			}
+			if _, n, _ := s.Size(); count != len(versions) || n != count {
+				t.Fatalf("seed %d: %d versions listed, %d counted, want %d", seed, count, n, len(versions))
+			}
+		}
+	}
+}
+
+func TestSchemaConflicts(t *testing.T) {
+	newMachine(t, nil).fails(t, ChangeSchemas{}, "UNSUPPORTED_VERSION")
+	m := registryMachine(t)
+	m.do(t, m.addVersion("base", "1"))
+	remove, late := m.removeSubject("base"), m.addVersion("late", "3")
+	m.do(t, m.addVersion("user", "2", SchemaReference{Name: "b", Subject: "base", Version: 1, ID: 1}))
+	m.fails(t, remove, "INVALID_UPDATE_VERSION")
+	m.do(t, m.removeSubject("user"))
+	m.fails(t, late, "INVALID_UPDATE_VERSION")
+	m.do(t, m.removeSubject("base"))
+	if id := m.do(t, m.addVersion("base", "other")).(SchemasChanged).ID; id != 3 {
+		t.Errorf("got id %d after two hidden ids", id)
+	}
+	s := m.image.Schemas()
+	if user := s.ByID("", 2); s.Referenced(user, user.References[0]).Text != "1" {
+		t.Error("the reference of a hidden definition follows a reused version number")
+	}
+	rebind := m.addVersion("import", "4")
+	rebind.Schemas[0].ID = 2
+	m.fails(t, rebind, "DUPLICATE_RESOURCE")
+}
+
+func TestRecoverySkipsSchemaIDs(t *testing.T) {
+	m := registryMachine(t)
+	m.do(t, m.addVersion("a", "1"))
+	m.do(t, RegisterBroker{ID: 1, Directory: "d", Features: featureRanges(feature.Level6)})
+	m.do(t, CompleteRecovery{Broker: 1, Metadata: true})
+	for _, subject := range []string{"a", ":.lost:a"} {
+		if id := m.do(t, m.addVersion(subject, "2")).(SchemasChanged).ID; id <= schemaIDGap {
+			t.Errorf("subject %s got id %d", subject, id)
+		}
+	}
+}
+
+func TestFullRegistryPurgesHiddenDefinitions(t *testing.T) {
+	m := registryMachine(t)
+	m.do(t, m.addVersion("old", strings.Repeat("x", 2000)))
+	m.do(t, m.removeSubject("old"))
+	m.image.schemas.bytes = MaxSchemaBytes // stands for other definitions
+	plain := m.image
+	m.image, _ = plain.Apply(groupConfigRecord{Group: "g", Config: map[string]string{"share.filter": "FIELD('$.a') = 1"}})
+	m.fails(t, m.addVersion("new", "1"), "POLICY_VIOLATION")
+	m.image = plain
+	m.fails(t, m.addVersion("new", strings.Repeat("y", 3000)), "POLICY_VIOLATION")
+	if id := m.do(t, m.addVersion("new", "1")).(SchemasChanged).ID; id != 2 || m.image.Schemas().ByID("", 1) != nil {
+		t.Errorf("id %d, hidden definition %v", id, m.image.Schemas().ByID("", 1))
+	}
+	rebind := m.addVersion("import", "2")
+	rebind.Schemas[0].ID = 1
+	m.fails(t, rebind, "DUPLICATE_RESOURCE")
+}
+
+// BenchmarkLoadSchemas decodes and applies a snapshot, as a start does. Every version has its own schema of 300 bytes.
+func BenchmarkLoadSchemas(b *testing.B) {
+	const text = `{"type":"record","name":"Order%d","namespace":"com.example.shop","fields":[{"name":"id","type":"long"},` +
+		`{"name":"customer","type":"string"},{"name":"amount","type":"double"},{"name":"currency","type":"string","default":"EUR"},` +
+		`{"name":"note","type":["null","string"],"default":null}]}`
+	for _, versions := range []int{10_000, 100_000} {
+		b.Run(fmt.Sprint(versions), func(b *testing.B) {
+			var r schemasRecord
+			for n := range int32(versions) {
+				d := definition("", fmt.Sprintf(text, n))
+				d.ID = n + 1
+				r.Schemas = append(r.Schemas, d)
+				r.Versions = append(r.Versions, SubjectVersion{Subject: fmt.Sprintf("orders-%d-value", n%5000), Version: n/5000 + 1, ID: d.ID})
+			}
+			img, err := loadImage([]Record{r})
+			if err != nil {
+				b.Fatal(err)
+			}
+			var stored [][]byte
+			for _, line := range normal(img) {
+				stored = append(stored, []byte(line))
+			}
+			for b.Loop() {
+				records := make([]Record, len(stored))
+				for n, data := range stored {
+					if records[n], err = DecodeRecord(data); err != nil {
+						b.Fatal(err)
+					}
+				}
+				if _, err := Load(records); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}
