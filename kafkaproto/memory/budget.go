@@ -7,7 +7,7 @@ import (
 
 // The shares of the budget, in reservation order.
 var (
-	// Requests covers decoded requests and their responses. A request may be parked for a long
+	// Requests covers decoded requests until they have a response. A request may be parked for a long
 	// time, so a reservation that fits does not queue after one that does not.
 	Requests = &Share{capacity: requestBytes(DefaultLimit), overtake: true}
 	// Reads covers large stored batches that the broker reads into memory to decode them.
@@ -16,6 +16,18 @@ var (
 	SmallBatches = &Share{capacity: smallBatchBytes(DefaultLimit)}
 	// LargeBatches covers the decompression of large batches, so that they do not delay small ones.
 	LargeBatches = &Share{capacity: largeBatchBytes(DefaultLimit)}
+)
+
+// The pools whose holders wait for clients.
+var (
+	// HTTP covers the bodies, work and responses of HTTP requests.
+	HTTP = newPool(DefaultLimit / 8)
+	// Lookups covers the record lookups of Kafka clients, from the read until the response is written.
+	Lookups = newPool(DefaultLimit / 8)
+	// PeerLookups covers the lookups that run for other brokers. With one pool, two brokers could wait for each other.
+	PeerLookups = newPool(DefaultLimit / 16)
+	// Responses covers the other Kafka responses until they are written.
+	Responses = newPool(DefaultLimit / 16)
 )
 
 // DefaultLimit is the memory limit in bytes until SetLimit is called.
@@ -36,6 +48,10 @@ func SetLimit(n int64) {
 	Reads.resize(readBytes(n))
 	SmallBatches.resize(smallBatchBytes(n))
 	LargeBatches.resize(largeBatchBytes(n))
+	HTTP.resize(n / 8)
+	Lookups.resize(n / 8)
+	PeerLookups.resize(n / 16)
+	Responses.resize(n / 16)
 }
 
 // MaxDecoded returns the largest size in bytes of one decoded request or decompressed batch.

@@ -1,17 +1,19 @@
-// Package memory is the process-wide budget for decoding and decompression. SetLimit divides the
-// budget into shares, and code reserves from a share before it allocates. docs/memory.md describes
-// the limits that result.
+// Package memory is the process-wide memory budget. SetLimit divides the budget into pools, and code
+// takes from a pool before it allocates. docs/memory.md describes the limits that result.
 //
-// The budget cannot deadlock because reservations are ordered:
+// There are two types of pool. A Share is for work whose size is known in advance. A Pool is for
+// requests whose size shows as they run, and whose memory then waits for a client.
 //
-//	Requests -> Reads -> SmallBatches or LargeBatches
+// The budget cannot deadlock because the pools are ordered:
 //
-// A goroutine that holds a reservation may wait only for a later share. A reservation never grows:
-// a holder that needs more releases it and reserves again. A reservation larger than its whole
-// share is granted when the share is otherwise unused, so every size can make progress.
+//	HTTP -> Requests -> Lookups -> PeerLookups -> Reads -> SmallBatches or LargeBatches
 //
-// Requests is the only share whose holders wait for clients. Its callers therefore use
-// ReserveContext with a deadline.
+// A goroutine that holds memory may wait only for a later pool. Nothing waits for Responses. A
+// Reservation never grows: a holder that needs more releases it and reserves again. A Hold grows
+// without waiting, and Hold.Run starts its work again if that fails. A size larger than its whole
+// pool is granted when no other large size is, so every size can make progress.
+//
+// A parked request keeps its part of Requests. Callers therefore use ReserveContext with a deadline.
 //
 // The package starts no goroutines.
 package memory
