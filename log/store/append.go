@@ -185,10 +185,8 @@ func (l *Log) rollLocked(nowMs int64) error {
 	if err != nil {
 		return err
 	}
-	segs := *l.segs.Load()
-	l.setSegs(append(segs[:len(segs):len(segs)], seg))
+	l.list.Roll(seg, m.appendedMs)
 	m.unsynced = append(m.unsynced, old)
-	m.rolledMs[old] = m.appendedMs
 	m.active, m.dirDirty, m.checkpoint = seg, true, 0
 	m.createdMs, m.appendedMs = nowMs, nowMs
 	var snap sidecar
@@ -299,7 +297,7 @@ func (l *Log) publishTxnLocked() {
 
 // addAborted puts a transaction on the list of the segment that holds its marker.
 func (l *Log) addAborted(c producer.Completed) {
-	seg := findSegment(*l.segs.Load(), c.LastOffset)
+	seg := findSegment(l.list.Local(), c.LastOffset)
 	if seg == nil {
 		return
 	}

@@ -19,7 +19,7 @@ func (l *Log) Behind(index uint64) (offsets, bytes int64, err error) {
 	case err != nil:
 		return 0, 0, err
 	}
-	segs := *l.segs.Load()
+	segs := l.list.Local()
 	for i := len(segs) - 1; i >= 0; i-- {
 		if segs[i].BaseOffset() < from {
 			pos, err := segs[i].Lookup(from)

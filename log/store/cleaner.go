@@ -31,7 +31,7 @@ func (l cleanerLog) StableEnd() kafkaproto.Offset { return l.LastStable(l.HighWa
 func (l cleanerLog) Policy() cleaner.Policy {
 	c := l.config.Load()
 	return cleaner.Policy{
-		Compact: c.Compact, Pinned: l.pins.Load() > 0, MinCleanableRatio: c.MinCleanableRatio,
+		Compact: c.Compact, Pinned: l.list.Pinned(), MinCleanableRatio: c.MinCleanableRatio,
 		MinCompactionLag: c.MinCompactionLag, MaxCompactionLag: c.MaxCompactionLag, DeleteRetention: c.DeleteRetention,
 		SegmentBytes: c.SegmentBytes, IndexBytes: c.IndexBytes, Keys: c.Keys, Output: l.segmentOptions(segment.Cleaned),
 	}

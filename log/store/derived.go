@@ -8,16 +8,16 @@ import "github.com/sluicelog/sluice/kafkaproto"
 // still: the log start has not passed it, and neither compaction nor a snapshot has replaced its segment. The
 // function keeps no file open.
 func (l *Log) TrackRemovals() (retained func(off kafkaproto.Offset) bool) {
-	then := *l.segs.Load()
+	then := l.list.View()
 	return func(off kafkaproto.Offset) bool {
-		return off >= l.StartOffset() && findSegment(then, off) == findSegment(*l.segs.Load(), off)
+		return off >= l.StartOffset() && then.Holding(off) == l.list.View().Holding(off)
 	}
 }
 
 // FirstStored is the first offset that ReadEntries can read. It is below the log start while a segment with
 // deleted records is still on disk.
 func (l *Log) FirstStored() kafkaproto.Offset {
-	if segs := *l.segs.Load(); len(segs) > 0 {
+	if segs := l.list.Local(); len(segs) > 0 {
 		return segs[0].BaseOffset()
 	}
 	return l.StartOffset()
@@ -42,18 +42,8 @@ func (l *Log) EverReplicated() bool {
 // below which they may be deleted now, and must not block. A guard that holds segments back calls RetryDeletion when
 // it is done with them. The guard is ignored while the disk is low on space; nil removes it.
 func (l *Log) GuardDeletion(guard func(upTo kafkaproto.Offset) kafkaproto.Offset) {
-	l.deletionGuard.Store(&guard)
+	l.list.GuardDeletion(guard)
 }
 
 // RetryDeletion schedules a retention pass over the log.
 func (l *Log) RetryDeletion() { l.retainSoon() }
-
-// released returns how many of the first n segments the deletion guard allows to be deleted.
-func (l *Log) released(n int) int {
-	guard, segs := l.deletionGuard.Load(), *l.segs.Load()
-	n = min(n, len(segs)-1)
-	if n <= 0 || guard == nil || *guard == nil || l.store.LowOnSpace() {
-		return n
-	}
-	return min(n, segmentAt(segs, (*guard)(segs[n].BaseOffset())))
-}

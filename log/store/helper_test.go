@@ -185,7 +185,7 @@ func checkIndexes(t testing.TB, l *Log) {
 			term, next, sides = sides[0].Term, next+1, sides[1:]
 		}
 	}
-	for _, seg := range *l.segs.Load() {
+	for _, seg := range l.list.Local() {
 		if seg.BaseOffset() < g.Window.FirstOffset {
 			continue
 		}

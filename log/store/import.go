@@ -105,7 +105,7 @@ func importLogs(o Options) ([]Imported, error) {
 	var errs []error
 	for _, l := range s.Logs() {
 		err := l.Offline()
-		for _, seg := range *l.segs.Load() {
+		for _, seg := range l.list.Local() {
 			if err == nil {
 				err = seg.Verify(func(int) error { return nil })
 			}

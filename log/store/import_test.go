@@ -198,7 +198,7 @@ func TestScrub(t *testing.T) {
 	if err := s.scrubber.scrub(); err != nil || l.Offline() != nil {
 		t.Fatal(err, l.Offline())
 	}
-	f, err := fsys.OpenFile((*l.segs.Load())[0].Path(), os.O_RDWR, 0)
+	f, err := fsys.OpenFile(l.list.Local()[0].Path(), os.O_RDWR, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

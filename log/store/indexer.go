@@ -3,6 +3,7 @@ package store
 import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/internal/indexer"
+	"github.com/sluicelog/sluice/log/internal/segments"
 	"github.com/sluicelog/sluice/log/keyindex"
 	"github.com/sluicelog/sluice/log/segment"
 )
@@ -31,7 +32,7 @@ func (s *Store) KeyIndexes() (memory, missing int64) { return s.keyer.Usage() }
 // segmentReader has the methods that the cleaner and the indexer share and that Log does not export.
 type segmentReader struct{ *Log }
 
-func (l segmentReader) SegmentList() []*segment.Segment { return *l.segs.Load() }
+func (l segmentReader) SegmentList() []*segment.Segment { return l.list.Local() }
 func (l segmentReader) ReadFailed(err error) error      { return l.readFailed(err) }
 
 // indexerLog implements indexer.Source.
@@ -46,5 +47,5 @@ func (l indexerLog) Active() (*segment.Segment, int64) {
 }
 
 func (l indexerLog) Position(seg *segment.Segment, off kafkaproto.Offset) (int64, error) {
-	return recordsIn{seg, l.Log}.Seek(off)
+	return segments.Position(seg, off)
 }

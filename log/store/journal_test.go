@@ -107,7 +107,7 @@ func TestCorruptBelowMark(t *testing.T) {
 		appendTo(t, l, values(1, fmt.Sprint(i)))
 		appendTo(t, other, values(1, fmt.Sprint(i)))
 	}
-	name := (*l.segs.Load())[0].Path()
+	name := l.list.Local()[0].Path()
 	size := l.Size()
 	commitAll(t, l)
 	closeStore(t, s)

@@ -51,7 +51,7 @@ func keyedLog(b *testing.B, keys int) *Log {
 
 // allKeyed reports whether all but the active segment have their indexes.
 func (l *Log) allKeyed() bool {
-	segs := *l.segs.Load()
+	segs := l.list.Local()
 	return !slices.ContainsFunc(segs[:len(segs)-1], func(seg *segment.Segment) bool {
 		k, err := seg.KeyIndex()
 		return err != nil || k == nil
@@ -67,7 +67,7 @@ func BenchmarkLookup(b *testing.B) {
 	}
 	l := keyedLog(b, keys)
 	size := int64(0)
-	for _, seg := range *l.segs.Load() {
+	for _, seg := range l.list.Local() {
 		if st, err := os.Stat(seg.Path()[:len(seg.Path())-len(".log")] + ".keyindex"); err == nil {
 			size += st.Size()
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/log/internal/cleaner"
 	"github.com/sluicelog/sluice/log/internal/commit"
 	"github.com/sluicelog/sluice/log/internal/indexer"
+	"github.com/sluicelog/sluice/log/internal/segments"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/log/segment"
@@ -63,13 +64,12 @@ type Log struct {
 
 	forgetful atomic.Bool // its part of the journal was lost; see Remember
 
-	// What readers look at. segs is replaced as a whole, never changed in place.
-	segs                   atomic.Pointer[[]*segment.Segment]
+	// What readers look at. The list's local segments change under mu.
+	list                   segments.List
 	epochs                 atomic.Pointer[[]segment.EpochStart]
 	start, end, synced, hw atomic.Int64
 	firm                   atomic.Int64 // end of the last batch that is to be synced whatever the mode
 	term                   atomic.Int32
-	sealedSize             atomic.Int64 // of all segments but the active one
 	openTxn                atomic.Int64 // first offset of the first open transaction, or MaxInt64
 	sidecarAt              atomic.Int64 // log end of the newest producer sidecar, or -1
 	lastAborted            atomic.Int64 // highest marker offset of an aborted transaction, or -1
@@ -91,18 +91,17 @@ type Log struct {
 		fresh      bool  // made by this process, directory not yet synced
 		started    bool  // StartSolo has been called
 		active     *segment.Segment
-		createdMs  int64                      // age of the active segment, by Store.steady
-		appendedMs int64                      // when it was last appended to
-		rolledMs   map[*segment.Segment]int64 // appendedMs of the segments rolled by this process
-		unsynced   []*segment.Segment         // rolled, and not covered by a sync yet
-		dirDirty   bool                       // a file was made since the last sync
-		lastIndex  uint64                     // raft index of the last entry
-		lastNoop   uint64                     // raft index of the last no-op, 0 for none
-		checkpoint int64                      // size of the active segment at its last flush
-		mark       journal.Synced             // what the newest sync has covered
-		markQueued bool                       // the committer will write it
-		tail       walTail                    // for the write-ahead log
-		noted      pageRange                  // of the active segment, not yet told to pages
+		createdMs  int64              // age of the active segment, by Store.steady
+		appendedMs int64              // when it was last appended to
+		unsynced   []*segment.Segment // rolled, and not covered by a sync yet
+		dirDirty   bool               // a file was made since the last sync
+		lastIndex  uint64             // raft index of the last entry
+		lastNoop   uint64             // raft index of the last no-op, 0 for none
+		checkpoint int64              // size of the active segment at its last flush
+		mark       journal.Synced     // what the newest sync has covered
+		markQueued bool               // the committer will write it
+		tail       walTail            // for the write-ahead log
+		noted      pageRange          // of the active segment, not yet told to pages
 	}
 
 	// prod guards the producer state.
@@ -114,11 +113,9 @@ type Log struct {
 	// dirMu is held while segments are renamed or replaced, and while the directory moves away.
 	dirMu sync.Mutex
 
-	pins    atomic.Int64 // exports that read the segments: none may be taken away
-	staging atomic.Bool  // a snapshot is being staged
+	staging atomic.Bool // a snapshot is being staged
 
-	deletionGuard atomic.Pointer[func(upTo kafkaproto.Offset) kafkaproto.Offset] // see GuardDeletion
-	holds         expiryHolds
+	holds expiryHolds
 
 	keys  *indexer.Log  // indexes of keys in memory
 	clean cleaner.State // the cleaner's
@@ -130,14 +127,13 @@ func newLog(s *Store, id kafkaproto.PartitionID, tp kafkaproto.TopicPartition) *
 	l.keys = s.keyer.NewLog(indexerLog{segmentReader{l}})
 	l.rounds.Log = &target{log: l}
 	l.prod.state = producer.New(producer.Options{})
-	l.segs.Store(new([]*segment.Segment))
+	l.list.Init(l.keys)
 	l.SetConfig(Config{})
 	l.epochs.Store(new([]segment.EpochStart))
 	l.openTxn.Store(math.MaxInt64)
 	l.lastAborted.Store(-1)
 	l.sidecarAt.Store(-1)
 	l.readMs.Store(neverRead)
-	l.mu.rolledMs = make(map[*segment.Segment]int64)
 	return l
 }
 
@@ -159,7 +155,7 @@ func (l *Log) createFirst(base kafkaproto.Offset, index uint64) error {
 	l.mu.active, l.mu.fresh, l.mu.lastIndex = seg, true, index-1
 	l.mu.createdMs = l.store.steady.Millis()
 	l.mu.appendedMs = l.mu.createdMs
-	l.segs.Store(&[]*segment.Segment{seg})
+	l.list.Reset(seg)
 	l.start.Store(int64(base))
 	l.end.Store(int64(base))
 	l.synced.Store(int64(base))
@@ -253,26 +249,13 @@ func (l *Log) HighWatermarkBound() kafkaproto.Offset {
 }
 
 // Size is the bytes of all segments' batches.
-func (l *Log) Size() int64 {
-	segs := *l.segs.Load()
-	if len(segs) == 0 {
-		return 0
-	}
-	return l.sealedSize.Load() + segs[len(segs)-1].Size()
-}
+func (l *Log) Size() int64 { return l.list.View().LocalSize() }
 
 // Segments is the number of segments.
-func (l *Log) Segments() int { return len(*l.segs.Load()) }
+func (l *Log) Segments() int { return len(l.list.Local()) }
 
-// setSegs publishes a new list. The caller holds mu.
-func (l *Log) setSegs(segs []*segment.Segment) {
-	var size int64
-	for _, s := range segs[:len(segs)-1] {
-		size += s.Size()
-	}
-	l.segs.Store(&segs)
-	l.sealedSize.Store(size)
-}
+// Sources is the list of segments, for the packages under log that add remote ones to it.
+func (l *Log) Sources() *segments.List { return &l.list }
 
 // startSoloLocked gives the records that begin the log's next term, or nil when the term that is in
 // force can go on: nothing was written since its no-op (ruling 7). The caller holds mu.
@@ -331,7 +314,7 @@ func (l *Log) shut(err error) {
 	l.mu.shut = err
 	l.voidMarksLocked()
 	l.dropTailLocked()
-	segs := *l.segs.Load()
+	segs := l.list.Local()
 	l.mu.Unlock()
 	if !errors.Is(err, ErrClosed) {
 		l.goOffline(err)

@@ -350,7 +350,7 @@ func (m *askedLog) clean(t *rapid.T) {
 	if !m.s.cleaner.CleanFilthiest() {
 		return
 	}
-	for _, seg := range *m.l.segs.Load() {
+	for _, seg := range m.l.list.Local() {
 		if seg.NextOffset() > m.s.cleaner.FirstDirty(m.l.tp) || seg.Size() == 0 || len(m.cfg.Keys) == 0 {
 			continue
 		}

@@ -371,7 +371,7 @@ func TestCompactTransactions(t *testing.T) {
 	mark(t, l, batch.Abort, 1)
 	fill()
 	count := func() (records, markers int) {
-		for _, seg := range *l.segs.Load() {
+		for _, seg := range l.list.Local() {
 			_, err := seg.ScanHeaders(0, func(h batch.Header, _ int64) error {
 				if h.IsControl() {
 					markers++
@@ -452,7 +452,7 @@ func TestSealBesideCommit(t *testing.T) {
 	commitAll(t, l)
 	s.janitor.sealReady()
 	got, err := l.Aborted(0, l.EndOffset())
-	if err != nil || len(got) != 1 || !(*l.segs.Load())[0].Sealed() {
+	if err != nil || len(got) != 1 || !l.list.Local()[0].Sealed() {
 		t.Fatalf("aborted: %v, %v", got, err)
 	}
 }
@@ -464,7 +464,7 @@ func TestSealWaitsForNobody(t *testing.T) {
 	l := openLog(t, s, 1, Config{})
 	appendTo(t, l, values(1, "a"))
 	l.prod.Lock()
-	s.janitor.seal(l, (*l.segs.Load())[0], sidecar{})
+	s.janitor.seal(l, l.list.Local()[0], sidecar{})
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -478,7 +478,7 @@ func TestSealWaitsForNobody(t *testing.T) {
 		}
 	}
 	if free {
-		s.janitor.forgetSeals(*l.segs.Load()) // it is the active one
+		s.janitor.forgetSeals(l.list.Local()) // it is the active one
 	}
 	l.prod.Unlock()
 	<-done

@@ -199,8 +199,8 @@ func skipSides(sides []journal.Side, prev uint64, off kafkaproto.Offset) uint64 
 // scanEntries visits the entries of [lo, hi) in order, counting batches from the closest entry of
 // .raftindex on and merging the side entries in. visit ends it with false. lo is in the window.
 func (l *Log) scanEntries(g *journal.GroupState, lo, hi uint64, visit func(uint64, slot) bool) error {
-	list := l.segs.Load()
-	segs := *list
+	list := l.list.View()
+	segs := list.Local()
 	at := sort.Search(len(segs), func(i int) bool {
 		return segs[i].BaseIndex() > lo
 	}) - 1
@@ -229,7 +229,7 @@ func (l *Log) scanEntries(g *journal.GroupState, lo, hi uint64, visit func(uint6
 		_, err := seg.ScanHeaders(pos, func(h batch.Header, _ int64) error {
 			// Headers are not verified here, and what raft is told of is taken for committed.
 			end := h.BaseOffset + kafkaproto.Offset(h.LastOffsetDelta) + 1
-			if (h.BaseOffset < from || at+1 < len(segs) && end > segs[at+1].BaseOffset()) && l.segs.Load() == list {
+			if (h.BaseOffset < from || at+1 < len(segs) && end > segs[at+1].BaseOffset()) && l.list.View() == list {
 				return kafkaproto.Corruptf("a batch at offsets %d to %d follows offset %d in %s", h.BaseOffset, end-1, from, seg.Path())
 			}
 			from = end

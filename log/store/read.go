@@ -1,18 +1,16 @@
 package store
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 	"sort"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
-	"github.com/sluicelog/sluice/kafkaproto/batch"
-	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/log/internal/pace"
+	"github.com/sluicelog/sluice/log/internal/reader"
+	"github.com/sluicelog/sluice/log/internal/segments"
 	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/log/segment"
 )
@@ -35,7 +33,7 @@ type TimedOffset struct {
 	Found     bool
 }
 
-// findSegment is the segment that holds off, or would: the last one that begins at or before it.
+// findSegment is the local segment that holds off, or would: the last one that begins at or before it.
 func findSegment(segs []*segment.Segment, off kafkaproto.Offset) *segment.Segment {
 	if i := segmentAt(segs, off); i >= 0 {
 		return segs[i]
@@ -44,16 +42,43 @@ func findSegment(segs []*segment.Segment, off kafkaproto.Offset) *segment.Segmen
 }
 
 func segmentAt(segs []*segment.Segment, off kafkaproto.Offset) int {
-	n := len(segs)
-	if n > 0 && segs[n-1].BaseOffset() <= off { // most readers are at the tail
-		return n - 1
+	return sort.Search(len(segs), func(i int) bool { return segs[i].BaseOffset() > off }) - 1
+}
+
+func (l *Log) reader() reader.Reader {
+	return reader.Reader{List: &l.list, Start: &l.start, LastAborted: &l.lastAborted}
+}
+
+// retryRead calls read until it succeeds or fails for a reason that the log cannot remove.
+func retryRead[T any](l *Log, read func() (T, error)) (T, error) {
+	var none T
+	for rebuilt := (*segment.Segment)(nil); ; {
+		result, err := read()
+		if err == nil {
+			return result, nil
+		}
+		if corrupt, ok := errors.AsType[*segments.AbortedListError](err); ok && corrupt.Segment != rebuilt {
+			rebuilt = corrupt.Segment
+			if err = l.rebuildAborted(rebuilt); err == nil {
+				continue
+			}
+		}
+		if !errors.Is(err, segment.ErrGone) {
+			return none, l.readFailed(err)
+		}
+		// The segment was replaced or deleted, so the list has changed or soon will. That of a closed log stays.
+		if err := l.Offline(); err != nil {
+			return none, err
+		}
 	}
-	return sort.Search(n, func(i int) bool { return segs[i].BaseOffset() > off }) - 1
 }
 
 // Read finds the bytes of whole batches from off on, at most maxBytes and never at or above limit,
 // all in one segment. With minOne the first batch is given whole even when it is larger. The range
 // may be empty. Range.Next is where to read on: it may lie behind a hole that compaction left.
+//
+// Like every read for a client, it can fail with a segment.PendingError or segment.ErrUnavailable if the records are
+// not on this disk.
 func (l *Log) Read(off kafkaproto.Offset, maxBytes int, limit kafkaproto.Offset,
 	minOne bool) (Range, error) {
 	if err := l.unreadable(); err != nil {
@@ -65,7 +90,7 @@ func (l *Log) Read(off kafkaproto.Offset, maxBytes int, limit kafkaproto.Offset,
 			"offset %d of %s is outside of [%d, %d]", off, l.tp, start, end)
 	}
 	l.noteRead(off)
-	return l.readFrom(off, maxBytes, min(limit, end), minOne)
+	return retryRead(l, func() (Range, error) { return reader.Read(l.list.View(), off, min(limit, end), maxBytes, minOne) })
 }
 
 // ReadEntries is Read for peers: it finds the bytes of raft's entries from the batch at off on, which may
@@ -75,33 +100,8 @@ func (l *Log) ReadEntries(off kafkaproto.Offset, maxBytes int, limit kafkaproto.
 	if err := l.unreadable(); err != nil {
 		return Range{}, err
 	}
-	return l.readFrom(off, maxBytes, min(limit, l.EndOffset()), true)
-}
-
-// readFrom is Read without a look at the log start; limit is not above the log's end.
-func (l *Log) readFrom(off kafkaproto.Offset, maxBytes int, limit kafkaproto.Offset, minOne bool) (Range, error) {
-	for off < limit {
-		segs := *l.segs.Load()
-		i := segmentAt(segs, off)
-		if i < 0 { // deleted meanwhile
-			return Range{}, kafkaproto.Faultf(kerr.OffsetOutOfRange,
-				"offset %d of %s is below the log start %d", off, l.tp, l.StartOffset())
-		}
-		r, err := segs[i].ReadRange(off, maxBytes, limit, minOne)
-		switch {
-		case errors.Is(err, segment.ErrGone):
-			if err := l.Offline(); err != nil { // of a broken log that was closed the list stays as it is
-				return Range{}, err
-			}
-			continue // replaced or deleted: the list has changed, or soon will have
-		case err != nil:
-			return Range{}, l.readFailed(err)
-		case r.Len > 0 || i == len(segs)-1 || segs[i].NextOffset() > off:
-			return r, nil
-		}
-		off = segs[i+1].BaseOffset() // the rest of this segment was compacted away
-	}
-	return Range{}, nil
+	limit = min(limit, l.EndOffset())
+	return retryRead(l, func() (Range, error) { return reader.Read(l.list.View().OnlyLocal(), off, limit, maxBytes, true) })
 }
 
 // unreadable is why nothing can be read. A log that failed to write still gives what it has.
@@ -132,112 +132,22 @@ func (l *Log) LastStable(hw kafkaproto.Offset) kafkaproto.Offset {
 // that ends at or behind from and begins before to, by where they begin. Some clients walk the list beside the
 // records, so that it must not be in the order of the markers.
 func (l *Log) Aborted(from, to kafkaproto.Offset) ([]AbortedTxn, error) {
-	if kafkaproto.Offset(l.lastAborted.Load()) < from {
-		return nil, nil
+	list, err := retryRead(l, func() ([]segment.AbortedTxn, error) { return l.reader().Aborted(from, to) })
+	if len(list) == 0 {
+		return nil, err
 	}
-	out, err := l.abortedByMarker(from, to)
-	slices.SortFunc(out, func(a, b AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
-	return out, err
-}
-
-func (l *Log) abortedByMarker(from, to kafkaproto.Offset) ([]AbortedTxn, error) {
-	segs := *l.segs.Load()
-	var out []AbortedTxn
-	for i := max(segmentAt(segs, from), 0); i < len(segs); i++ {
-		list, err := l.abortedIn(segs[i])
-		if errors.Is(err, segment.ErrGone) {
-			if err := l.Offline(); err != nil {
-				return nil, err
-			}
-			return l.abortedByMarker(max(from, l.StartOffset()), to)
-		}
-		if err != nil {
-			return nil, l.readFailed(err)
-		}
-		for _, a := range list {
-			if a.LastOffset >= from && a.FirstOffset < to {
-				out = append(out, AbortedTxn{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset})
-			}
-			if a.LastStable >= to { // every later one begins behind it
-				return out, nil
-			}
-		}
+	out := make([]AbortedTxn, len(list))
+	for i, a := range list {
+		out[i] = AbortedTxn{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset}
 	}
 	return out, nil
 }
 
-// maxExpanded bounds what a lookup inside a compressed batch may expand to.
-func (l *Log) maxExpanded() int { return batch.ReadLimit() }
-
 // OffsetForTime finds the first record below limit with a timestamp of at least ts, exact to the
 // record (row 37).
 func (l *Log) OffsetForTime(ts int64, limit kafkaproto.Offset) (TimedOffset, error) {
-	for _, seg := range *l.segs.Load() {
-		if seg.BaseOffset() >= limit {
-			break
-		}
-		if largest, _ := seg.LargestTimestamp(); largest < ts {
-			continue
-		}
-		t, err := l.timeInSegment(seg, ts, limit)
-		if errors.Is(err, segment.ErrGone) {
-			if err := l.Offline(); err != nil {
-				return TimedOffset{}, err
-			}
-			return l.OffsetForTime(ts, limit)
-		}
-		if err != nil {
-			return TimedOffset{}, l.readFailed(err)
-		}
-		if t.Found {
-			return t, nil
-		}
-	}
-	return TimedOffset{}, nil
-}
-
-func (l *Log) timeInSegment(seg *segment.Segment, ts int64, limit kafkaproto.Offset) (TimedOffset,
-	error) {
-	start := l.StartOffset()
-	for from := start; ; {
-		h, pos, found, err := seg.FindTime(ts, from)
-		if err != nil || !found || h.BaseOffset >= limit {
-			return TimedOffset{}, err
-		}
-		t, err := l.timeInBatch(seg, h, pos, func(r *batch.Record) bool {
-			return r.Timestamp >= ts && r.Offset >= start && r.Offset < limit
-		})
-		if err != nil || t.Found {
-			return t, err
-		}
-		from = h.NextOffset()
-	}
-}
-
-// timeInBatch gives the first record of the batch at pos that fits. A batch whose records cannot be
-// read although its bytes are what a client sent counts as one record.
-func (l *Log) timeInBatch(seg *segment.Segment, h batch.Header, pos int64,
-	fits func(*batch.Record) bool) (TimedOffset, error) {
-	reserved := memory.Reads.Reserve(h.Size())
-	defer reserved.Release()
-	b, err := seg.ReadBatch(pos, nil)
-	if err != nil {
-		return TimedOffset{}, err
-	}
-	var t TimedOffset
-	_, err = b.Walk(l.maxExpanded(), func(r *batch.Record) (bool, error) {
-		if !fits(r) {
-			return true, nil
-		}
-		t = TimedOffset{Offset: r.Offset, Timestamp: r.Timestamp, Epoch: h.LeaderEpoch, Found: true}
-		return false, nil
-	})
-	if err != nil && !kafkaproto.IsCorrupt(err) {
-		whole := batch.Record{Offset: h.BaseOffset, Timestamp: h.MaxTimestamp}
-		return TimedOffset{Offset: whole.Offset, Timestamp: whole.Timestamp, Epoch: h.LeaderEpoch,
-			Found: fits(&whole)}, nil
-	}
-	return t, err
+	t, err := retryRead(l, func() (reader.TimedOffset, error) { return l.reader().OffsetForTime(ts, limit) })
+	return TimedOffset(t), err
 }
 
 // errStop ends a scan early.
@@ -245,79 +155,8 @@ var errStop = pace.ErrStop
 
 // MaxTimestamp finds the first record below limit with the largest timestamp (row 36, -3).
 func (l *Log) MaxTimestamp(limit kafkaproto.Offset) (TimedOffset, error) {
-	start := l.StartOffset()
-	var best struct {
-		seg *segment.Segment
-		off kafkaproto.Offset
-		ts  int64
-	}
-	best.ts = -1
-	for _, seg := range *l.segs.Load() {
-		if seg.BaseOffset() >= limit {
-			break
-		}
-		ts, off := seg.LargestTimestamp()
-		if ts <= best.ts {
-			continue
-		}
-		if off >= limit || off < start { // the largest may be hidden: look at what is not
-			var err error
-			if ts, off, err = l.largestBetween(seg, start, limit); err != nil {
-				return TimedOffset{}, l.readFailed(err)
-			}
-		}
-		if ts > best.ts {
-			best.seg, best.ts, best.off = seg, ts, off
-		}
-	}
-	if best.seg == nil {
-		return TimedOffset{}, nil
-	}
-	pos, err := best.seg.Lookup(best.off)
-	if err != nil {
-		return TimedOffset{}, l.readFailed(err)
-	}
-	b, err := best.seg.ReadBatch(pos, nil)
-	if err != nil {
-		return TimedOffset{}, l.readFailed(err)
-	}
-	t, err := l.timeInBatch(best.seg, b.Header(), pos, func(r *batch.Record) bool {
-		return r.Timestamp == best.ts && r.Offset >= start && r.Offset < limit
-	})
-	if err != nil {
-		return TimedOffset{}, l.readFailed(err)
-	}
-	return t, nil
-}
-
-// largestBetween finds the largest timestamp in [start, limit) of a segment of which a part is
-// hidden. It walks headers, and looks into the batches that the bounds cut.
-func (l *Log) largestBetween(seg *segment.Segment, start, limit kafkaproto.Offset) (ts int64,
-	off kafkaproto.Offset, err error) {
-	ts = -1
-	_, err = seg.ScanHeaders(0, func(h batch.Header, pos int64) error {
-		if h.BaseOffset >= limit {
-			return errStop
-		}
-		if h.LastOffset() < start || h.MaxTimestamp <= ts {
-			return nil
-		}
-		if h.BaseOffset >= start && h.LastOffset() < limit {
-			ts, off = h.MaxTimestamp, h.LastOffset()
-			return nil
-		}
-		_, err := l.timeInBatch(seg, h, pos, func(r *batch.Record) bool {
-			if r.Offset >= start && r.Offset < limit && r.Timestamp > ts {
-				ts, off = r.Timestamp, r.Offset
-			}
-			return false
-		})
-		return err
-	})
-	if errors.Is(err, errStop) {
-		err = nil
-	}
-	return ts, off, err
+	t, err := retryRead(l, func() (reader.TimedOffset, error) { return l.reader().MaxTimestamp(limit) })
+	return TimedOffset(t), err
 }
 
 // Producers lists the producers known, as DescribeProducers shows them.

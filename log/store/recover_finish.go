@@ -56,7 +56,7 @@ func (r *logRecovery) finish() error {
 	l.start.Store(int64(start))
 	l.end.Store(int64(r.end))
 	l.synced.Store(int64(r.end))
-	l.setSegs(r.segs)
+	l.list.Reset(r.segs...)
 	r.setWriter(after)
 	if err := r.setCommitted(after, commit); err != nil {
 		return err
@@ -393,7 +393,7 @@ func abortedEntry(c producer.Completed) segment.AbortedTxn {
 
 // restoreAborted puts an entry that replay found on the list of its segment, if it is not there.
 func (l *Log) restoreAborted(a segment.AbortedTxn) error {
-	seg := findSegment(*l.segs.Load(), a.LastOffset)
+	seg := findSegment(l.list.Local(), a.LastOffset)
 	if seg == nil {
 		return nil
 	}
@@ -429,7 +429,7 @@ func (l *Log) rebuildAborted(segs ...*segment.Segment) error {
 	defer l.prod.Unlock()
 	l.store.log.Warn("aborted transaction indexes are corrupt; rebuilding them from the log",
 		"partition", l.tp.String(), "segments", len(segs))
-	done, err := completedTxns(*l.segs.Load(), l.HighWatermark(), l.store.nowMs())
+	done, err := completedTxns(l.list.Local(), l.HighWatermark(), l.store.nowMs())
 	if err != nil {
 		return err
 	}

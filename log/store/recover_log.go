@@ -46,7 +46,7 @@ func (r *logRecovery) run() error {
 		for _, seg := range r.segs {
 			seg.Release() // Close would write indexes
 		}
-		r.l.segs.Store(new([]*segment.Segment))
+		r.l.list.Reset()
 		r.l.mu.active = nil
 	}
 	return err
@@ -155,7 +155,7 @@ func (r *logRecovery) runEmpty() error {
 		return err
 	}
 	r.changed = true
-	r.segs = *r.l.segs.Load()
+	r.segs = r.l.list.Local()
 	return r.finish()
 }
 

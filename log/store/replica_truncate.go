@@ -36,7 +36,7 @@ func (l *Log) truncateFrom(index uint64) error {
 	if err != nil {
 		return l.readFailed(fmt.Errorf("truncate at %d: %w", index, err))
 	}
-	segs := *l.segs.Load()
+	segs := l.list.Local()
 	at := segmentAt(segs, off)
 	pos := segs[at].Size()
 	if off < segs[at].NextOffset() {
@@ -122,7 +122,9 @@ func (l *Log) cutFilesLocked(segs []*segment.Segment, at int, pos int64) error {
 	if seg.Size() == pos && len(gone) == 0 {
 		return nil // only side entries went
 	}
-	l.setSegs(segs[: at+1 : at+1])
+	if ms := l.list.Truncate(at + 1); ms >= 0 {
+		m.appendedMs, m.createdMs = ms, ms
+	}
 	m.active, m.checkpoint = seg, min(m.checkpoint, pos)
 	keep := m.unsynced[:0:0]
 	for _, s := range m.unsynced {
@@ -131,15 +133,9 @@ func (l *Log) cutFilesLocked(segs []*segment.Segment, at int, pos int64) error {
 		}
 	}
 	m.unsynced = keep
-	if ms, ok := m.rolledMs[seg]; ok {
-		m.appendedMs, m.createdMs = ms, ms
-	}
 	var errs []error
 	for i := len(gone) - 1; i >= 0; i-- {
 		errs = append(errs, gone[i].Delete(), gone[i].Remove())
-	}
-	for _, s := range segs[at:] {
-		delete(m.rolledMs, s)
 	}
 	if err := errors.Join(append(errs, seg.Truncate(pos), l.store.fds.retry(l.cutSidecarsLocked))...); err != nil {
 		return err

@@ -3,10 +3,12 @@ package store
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/internal/retention"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -34,10 +36,10 @@ func (l *Log) retain(nowMs int64) error {
 		}
 	}
 	n := l.deletable(nowMs)
-	if l.pins.Load() > 0 {
+	if l.list.Pinned() {
 		return nil // a snapshot of it is being shipped
 	}
-	if n > 0 && n == len(*l.segs.Load()) {
+	if n > 0 && n == len(l.list.Local()) {
 		if err := l.Roll(); err != nil && !vfs.IsNoSpace(err) { // the others go all the same
 			return err
 		}
@@ -54,29 +56,34 @@ func (l *Log) retain(nowMs int64) error {
 	return l.deleteSegments(nowMs)
 }
 
-// deletable counts the segments at the front that may go, the active one included.
-func (l *Log) deletable(nowMs int64) int {
-	c, segs := l.config.Load(), *l.segs.Load()
-	hw := l.HighWatermark()
-	start := max(l.StartOffset(), min(kafkaproto.Offset(l.raft.obsolete.Load()), hw))
-	excess := l.Size() - c.RetentionBytes
-	n := 0
-	leaders := l.raft.on.Load() // then what is too old or too much is the leader's to say
-	for i, seg := range segs {
-		last := i == len(segs)-1
-		if seg.NextOffset() > hw || last && seg.Size() == 0 {
-			break
-		}
-		below := !last && segs[i+1].BaseOffset() <= start || last && seg.NextOffset() <= start
-		old := c.Delete && c.RetentionAge > 0 &&
-			nowMs-l.segmentTime(seg) > c.RetentionAge.Milliseconds()
-		much := c.Delete && c.RetentionBytes > 0 && excess >= seg.Size()
-		if !below && (leaders || !old && !much || seg.NextOffset() > l.mayExpire()) {
-			break
-		}
-		excess -= seg.Size()
-		n++
+// expired applies the retention rule to the local segments, or to all. It returns how many may go, the active one
+// included, and the offset after them.
+func (l *Log) expired(onlyLocal bool, p retention.Policy, nowMs int64) (n int, next kafkaproto.Offset) {
+	if c := l.config.Load(); c.Delete && c.RetentionAge > 0 {
+		p.AgeMs, p.Bytes = max(c.RetentionAge.Milliseconds(), 1), c.RetentionBytes
+	} else if c.Delete {
+		p.Bytes = c.RetentionBytes
 	}
+	l.mu.Lock()
+	view, appendedMs := l.list.View(), l.mu.appendedMs
+	l.mu.Unlock()
+	if onlyLocal {
+		view = view.OnlyLocal()
+	}
+	infos := view.Infos(l.store.fs, appendedMs)
+	if n = retention.Expired(infos, p, l.HighWatermark(), nowMs); n > 0 {
+		next = infos[n-1].Next
+	}
+	return n, next
+}
+
+// deletable counts the local segments at the front that may go, the active one included.
+func (l *Log) deletable(nowMs int64) int {
+	p := retention.Policy{Start: max(l.StartOffset(), min(kafkaproto.Offset(l.raft.obsolete.Load()), l.HighWatermark())), HeldFrom: -1}
+	if !l.raft.on.Load() { // otherwise the leader applies the limits, by moving the log start
+		p.HeldFrom = l.mayExpire()
+	}
+	n, _ := l.expired(true, p, nowMs)
 	return n
 }
 
@@ -102,55 +109,22 @@ func (l *Log) retainSoon() {
 // startDue is where the log of a replicated partition would begin if what is too old or too much were
 // gone.
 func (l *Log) startDue(nowMs int64) kafkaproto.Offset {
-	c, due, hw := l.config.Load(), l.StartOffset(), l.HighWatermark()
-	excess := l.Size() - c.RetentionBytes
-	for _, seg := range *l.segs.Load() {
-		old := c.RetentionAge > 0 && nowMs-l.segmentTime(seg) > c.RetentionAge.Milliseconds()
-		much := c.RetentionBytes > 0 && excess >= seg.Size()
-		if !c.Delete || seg.NextOffset() > hw || seg.Size() == 0 || !old && !much {
-			break
-		}
-		excess -= seg.Size()
-		due = max(due, seg.NextOffset())
-	}
-	return due
-}
-
-// segmentTime is the age by which a segment is kept: its largest timestamp, or when it was last written to by the
-// broker's clock where that is earlier: clients' clocks may lie ahead (ruling 15). Of what an earlier run has written
-// the file system knows that.
-func (l *Log) segmentTime(seg *segment.Segment) int64 {
-	written := int64(-1)
-	l.mu.Lock()
-	if ms, ok := l.mu.rolledMs[seg]; ok {
-		written = ms
-	} else if seg == l.mu.active {
-		written = l.mu.appendedMs
-	}
-	l.mu.Unlock()
-	if written < 0 {
-		if st, err := l.store.fs.Stat(seg.Path()); err == nil && !st.ModTime().IsZero() {
-			written = st.ModTime().UnixMilli()
-		}
-	}
-	largest, _ := seg.LargestTimestamp()
-	switch {
-	case largest < 0 && written < 0:
-		return l.store.nowMs()
-	case largest < 0 || written >= 0 && written < largest:
-		return written
-	}
-	return largest
+	start := l.StartOffset()
+	_, due := l.expired(false, retention.Policy{Start: start, HeldFrom: math.MaxInt64}, nowMs)
+	return max(start, due)
 }
 
 // deleteSegments removes the segments at the front that may go. The window and the log start are
 // durable before the first file goes (ruling 15). The caller holds dirMu.
 func (l *Log) deleteSegments(nowMs int64) error {
-	n := l.released(l.deletable(nowMs))
+	n := l.deletable(nowMs)
+	if !l.store.LowOnSpace() {
+		n = l.list.Released(n)
+	}
 	l.mu.Lock()
-	segs := *l.segs.Load()
+	segs := l.list.Local()
 	n = min(n, len(segs)-1)
-	if n <= 0 || l.mu.shut != nil || l.pins.Load() > 0 {
+	if n <= 0 || l.mu.shut != nil || l.list.Pinned() {
 		l.mu.Unlock()
 		return nil
 	}
@@ -170,12 +144,7 @@ func (l *Log) deleteSegments(nowMs int64) error {
 	}
 	moved := l.raiseStart(start)
 	l.mu.Lock()
-	segs = *l.segs.Load()
-	gone := segs[:n:n]
-	l.setSegs(append([]*segment.Segment(nil), segs[n:]...))
-	for _, seg := range gone {
-		delete(l.mu.rolledMs, seg)
-	}
+	gone := l.list.DeleteFirst(n)
 	l.mu.Unlock()
 	if moved {
 		l.tell(Event{Kind: StartMoved, Offset: start})

@@ -465,7 +465,7 @@ func (r *rulesRun) checkState(st *RaftStorage, last *entryNode) {
 	if last != nil && uint64(r.l.Term()) != last.e.Term {
 		brokenf("term %d, the last entry has %d", r.l.Term(), last.e.Term)
 	}
-	for _, seg := range *r.l.segs.Load() { // counted indexes and those of the entries agree; epochs too
+	for _, seg := range r.l.list.Local() { // counted indexes and those of the entries agree; epochs too
 		first := true
 		at, err := seg.ScanHeaders(0, func(h batch.Header, _ int64) error {
 			if first && seg.BaseIndex() != 0 && r.log[seg.BaseIndex()-1].at != h.BaseOffset {

@@ -121,7 +121,7 @@ func (l *Log) putSidecar(fsys vfs.FS, sc sidecar) error {
 // flushLists writes the lists of aborted transactions that may still grow, those of all segments that
 // are not sealed. Replay from a sidecar does not find again what was committed before it was taken.
 func (l *Log) flushLists() error {
-	for _, seg := range *l.segs.Load() {
+	for _, seg := range l.list.Local() {
 		if seg.Sealed() {
 			continue
 		}

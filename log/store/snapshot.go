@@ -138,8 +138,9 @@ type Export struct {
 	Snapshot pb.Snapshot
 	Manifest Manifest
 
-	l    *Log
-	segs []*segment.Segment
+	l     *Log
+	segs  []*segment.Segment
+	unpin func()
 }
 
 // Export gives everything that is committed, as files. raft.ErrSnapshotTemporarilyUnavailable: a
@@ -194,7 +195,7 @@ func (l *Log) export() (*Export, error) {
 	}
 	// The segment with the log start goes along even if nothing is left in it: its name is where reading
 	// begins.
-	segs := *l.segs.Load()
+	segs := l.list.Local()
 	for i, seg := range segs[max(segmentAt(segs, ref.LogStart), 0):] {
 		s := SnapshotSegment{Base: seg.BaseOffset(), Next: seg.NextOffset(), Size: seg.Size()}
 		if s.Base >= ref.Next || s.Size == 0 && i > 0 {
@@ -211,7 +212,7 @@ func (l *Log) export() (*Export, error) {
 		}
 		e.Manifest.Segments, e.segs = append(e.Manifest.Segments, s), append(e.segs, seg)
 	}
-	l.pins.Add(1)
+	e.unpin = l.list.Pin()
 	return e, nil
 }
 
@@ -257,7 +258,7 @@ func (e *Export) ReadAt(i int, p []byte, pos int64) (int, error) {
 // Close lets retention and compaction go on. It may be called again.
 func (e *Export) Close() {
 	if e.l != nil {
-		e.l.pins.Add(-1)
+		e.unpin()
 		e.l = nil
 	}
 }

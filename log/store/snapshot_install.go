@@ -73,7 +73,7 @@ func (l *Log) installLocked(meta pb.SnapshotMetadata, s *Staging) (Ticket, []*se
 	if err := l.releaseWALLocked(); err != nil {
 		return 0, nil, err
 	}
-	old := *l.segs.Load()
+	old := l.list.Local()
 	l.voidMarksLocked()
 	if err := l.store.journalCommit(l.snapshotRecords(meta, s, old)); err != nil {
 		return 0, nil, err
@@ -122,8 +122,7 @@ func (l *Log) takeSnapshotFiles(s *Staging, old []*segment.Segment) {
 	m, r := &l.mu, &l.raft
 	l.refreshView()
 	l.store.janitor.forgetSeals(old)
-	l.setSegs(s.segs)
-	clear(m.rolledMs)
+	l.list.Reset(s.segs...)
 	m.active, m.unsynced, m.dirDirty, m.checkpoint = s.segs[len(s.segs)-1], nil, false, 0
 	m.createdMs = l.store.steady.Millis()
 	m.appendedMs = m.createdMs

@@ -495,7 +495,7 @@ func TestAbortedAcrossLogStart(t *testing.T) {
 	if got, err := l.Aborted(2, end); err != nil || !slices.Equal(got, want) {
 		t.Fatalf("behind a snapshot %v are aborted, %v; want %v", got, err, want)
 	}
-	if err := from.rebuildAborted(*from.segs.Load()...); err != nil {
+	if err := from.rebuildAborted(from.list.Local()...); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := from.Aborted(2, end); err != nil || !slices.Equal(got, want) {

@@ -87,7 +87,7 @@ func TestStartMarkerOfForgetfulReplica(t *testing.T) {
 		l := openLog(t, r.Store, 1, Config{Strict: true, SegmentBytes: 100})
 		noError(t, l.SetReplica(1))
 		r.write(l, "a", "b", "c")
-		second, want := (*l.segs.Load())[1].BaseOffset(), kafkaproto.Offset(0)
+		second, want := l.list.Local()[1].BaseOffset(), kafkaproto.Offset(0)
 		if deleted {
 			noError(t, l.DeleteRecords(second))
 			want = second

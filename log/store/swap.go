@@ -103,10 +103,10 @@ func (l *Log) swapRecords(group []*segment.Segment, out *segment.Segment) (journ
 	if l.mu.shut != nil {
 		return intent, nil, l.mu.shut
 	}
-	if l.pins.Load() > 0 {
+	if l.list.Pinned() {
 		return intent, nil, errStop
 	}
-	segs := *l.segs.Load()
+	segs := l.list.Local()
 	at := slices.Index(segs, group[0])
 	if at < 0 || len(segs) < at+len(group)+1 || !slices.Equal(segs[at:at+len(group)], group) {
 		return intent, nil, errStop // retention was here
@@ -141,16 +141,7 @@ func (l *Log) replace(group []*segment.Segment, out *segment.Segment) error {
 	if l.mu.shut != nil {
 		return l.mu.shut
 	}
-	segs := *l.segs.Load()
-	at := slices.Index(segs, group[0])
-	list := append(append(slices.Clone(segs[:at]), out), segs[at+len(group):]...)
-	l.setSegs(list)
-	for _, seg := range group {
-		if ms, ok := l.mu.rolledMs[seg]; ok {
-			l.mu.rolledMs[out] = max(l.mu.rolledMs[out], ms)
-			delete(l.mu.rolledMs, seg)
-		}
-	}
+	l.list.Replace(group, out)
 	return nil
 }
 

@@ -68,7 +68,7 @@ func (s *Store) syncLogDir(dir string) error {
 // offset, and it does not rely on a commit round that is in progress.
 func (l *Log) syncSegments() error {
 	synced := l.SyncedOffset()
-	for _, seg := range *l.segs.Load() {
+	for _, seg := range l.list.Local() {
 		if seg.NextOffset() <= synced {
 			continue
 		}

@@ -238,7 +238,7 @@ func (c *scrubber) run(timer clock.Timer) {
 // scrub reads all sealed segments once. The error says that the scrubber is stopping.
 func (c *scrubber) scrub() error {
 	for _, l := range c.s.Logs() {
-		for _, seg := range *l.segs.Load() {
+		for _, seg := range l.list.Local() {
 			if l.Offline() != nil || c.s.Err() != nil {
 				break
 			}

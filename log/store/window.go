@@ -30,7 +30,7 @@ func (l *Log) trimWindow(to uint64, most int64) (left int64, err error) {
 		l.mu.Unlock()
 		return 0, l.mu.shut
 	}
-	segs, at := *l.segs.Load(), 0
+	segs, at := l.list.Local(), 0
 	for i, seg := range segs {
 		first := seg.BaseIndex()
 		if seg.Size() == 0 {
@@ -50,7 +50,7 @@ func (l *Log) trimWindow(to uint64, most int64) (left int64, err error) {
 	}
 	have := inWindow(0)
 	// Who is being sent files needs what follows them.
-	if have <= most || l.pins.Load() > 0 || segs[at].BaseOffset() <= l.raft.view.Load().Window.FirstOffset {
+	if have <= most || l.list.Pinned() || segs[at].BaseOffset() <= l.raft.view.Load().Window.FirstOffset {
 		l.mu.Unlock()
 		return have, nil
 	}

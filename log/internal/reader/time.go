@@ -1,0 +1,142 @@
+package reader
+
+import (
+	"errors"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
+	"github.com/sluicelog/sluice/log/internal/pace"
+	"github.com/sluicelog/sluice/log/internal/segments"
+)
+
+// TimedOffset is the result of a lookup by time.
+type TimedOffset struct {
+	Offset    kafkaproto.Offset
+	Timestamp int64
+	Epoch     kafkaproto.LeaderEpoch
+	Found     bool
+}
+
+// visible is the offsets that a lookup may return.
+type visible struct{ start, limit kafkaproto.Offset }
+
+func (s visible) has(off kafkaproto.Offset) bool { return s.start <= off && off < s.limit }
+
+func (s visible) overlaps(info segments.Info) bool { return info.Next > s.start && info.Base < s.limit }
+
+// OffsetForTime finds the first record below limit with a timestamp of at least ts.
+func (r Reader) OffsetForTime(ts int64, limit kafkaproto.Offset) (TimedOffset, error) {
+	v := r.List.View()
+	for i := range v.Len() {
+		span := visible{r.start(), limit}
+		if info := v.At(i).Info(); !span.overlaps(info) || info.MaxTimestamp < ts {
+			continue
+		}
+		if t, err := span.firstSince(v.At(i), ts); err != nil || t.Found {
+			return t, err
+		}
+	}
+	return TimedOffset{}, nil
+}
+
+func (s visible) firstSince(src segments.Source, ts int64) (TimedOffset, error) {
+	for from := s.start; ; {
+		h, pos, found, err := src.FindTime(ts, from)
+		if err != nil || !found || h.BaseOffset >= s.limit {
+			return TimedOffset{}, err
+		}
+		t, err := firstInBatch(src, h, pos, func(r *batch.Record) bool { return r.Timestamp >= ts && s.has(r.Offset) })
+		if err != nil || t.Found {
+			return t, err
+		}
+		from = h.NextOffset()
+	}
+}
+
+// firstInBatch returns the first record of the batch at pos that fits. An intact batch that cannot be decoded counts as
+// one record.
+func firstInBatch(src segments.Source, h batch.Header, pos int64, fits func(*batch.Record) bool) (TimedOffset, error) {
+	reserved := memory.Reads.Reserve(h.Size())
+	defer reserved.Release()
+	b, err := src.Records().Batch(pos, nil)
+	if err != nil {
+		return TimedOffset{}, err
+	}
+	var t TimedOffset
+	_, err = b.Walk(batch.ReadLimit(), func(r *batch.Record) (bool, error) {
+		if !fits(r) {
+			return true, nil
+		}
+		t = TimedOffset{Offset: r.Offset, Timestamp: r.Timestamp, Epoch: h.LeaderEpoch, Found: true}
+		return false, nil
+	})
+	if err != nil && !kafkaproto.IsCorrupt(err) {
+		whole := batch.Record{Offset: h.BaseOffset, Timestamp: h.MaxTimestamp}
+		return TimedOffset{Offset: whole.Offset, Timestamp: whole.Timestamp, Epoch: h.LeaderEpoch, Found: fits(&whole)}, nil
+	}
+	return t, err
+}
+
+// MaxTimestamp finds the first record below limit with the largest timestamp.
+func (r Reader) MaxTimestamp(limit kafkaproto.Offset) (TimedOffset, error) {
+	span, v := visible{r.start(), limit}, r.List.View()
+	var best segments.Source
+	bestTime, bestAt := int64(-1), kafkaproto.Offset(0)
+	for i := range v.Len() {
+		info := v.At(i).Info()
+		ts, at := info.MaxTimestamp, info.MaxTimestampAt
+		if !span.overlaps(info) || ts <= bestTime {
+			continue
+		}
+		if !span.has(at) {
+			var err error
+			if ts, at, err = span.largest(v.At(i)); err != nil {
+				return TimedOffset{}, err
+			}
+		}
+		if ts > bestTime {
+			best, bestTime, bestAt = v.At(i), ts, at
+		}
+	}
+	if best == nil {
+		return TimedOffset{}, nil
+	}
+	pos, err := best.Records().Seek(bestAt)
+	if err != nil {
+		return TimedOffset{}, err
+	}
+	b, err := best.Records().Batch(pos, nil)
+	if err != nil {
+		return TimedOffset{}, err
+	}
+	return firstInBatch(best, b.Header(), pos, func(r *batch.Record) bool { return r.Timestamp == bestTime && span.has(r.Offset) })
+}
+
+// largest finds the largest visible timestamp of a source that is partly hidden. It walks the headers, and decodes
+// only the batches that cross a bound.
+func (s visible) largest(src segments.Source) (ts int64, at kafkaproto.Offset, err error) {
+	ts = -1
+	err = src.ScanHeaders(func(h batch.Header, pos int64) error {
+		switch {
+		case h.BaseOffset >= s.limit:
+			return pace.ErrStop
+		case h.LastOffset() < s.start || h.MaxTimestamp <= ts:
+			return nil
+		case s.has(h.BaseOffset) && s.has(h.LastOffset()):
+			ts, at = h.MaxTimestamp, h.LastOffset()
+			return nil
+		}
+		_, err := firstInBatch(src, h, pos, func(r *batch.Record) bool {
+			if s.has(r.Offset) && r.Timestamp > ts {
+				ts, at = r.Timestamp, r.Offset
+			}
+			return false
+		})
+		return err
+	})
+	if errors.Is(err, pace.ErrStop) {
+		err = nil
+	}
+	return ts, at, err
+}

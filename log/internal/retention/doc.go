@@ -1,0 +1,2 @@
+// Package retention decides which of a partition's oldest segments may be deleted. It is pure.
+package retention

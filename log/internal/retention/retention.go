@@ -1,0 +1,51 @@
+package retention
+
+import (
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/internal/segments"
+)
+
+// Policy is what a log keeps.
+type Policy struct {
+	// Start is the log start. The records below it are deleted already, so no limit or hold keeps their segments.
+	Start kafkaproto.Offset
+	// AgeMs and Bytes are retention.ms and retention.bytes. A value below 1 is no limit.
+	AgeMs, Bytes int64
+	// HeldFrom keeps the limits from deleting this offset and later ones.
+	HeldFrom kafkaproto.Offset
+}
+
+// Expired returns how many segments at the front may be deleted. The last segment is the active one, and counts unless
+// it is empty. Nothing at or above the high watermark expires.
+func Expired(segs []segments.Info, p Policy, hw kafkaproto.Offset, nowMs int64) int {
+	excess := -p.Bytes
+	for _, s := range segs {
+		excess += s.Size
+	}
+	for i, s := range segs {
+		end, active := s.Next, i == len(segs)-1
+		if !active {
+			end = segs[i+1].Base
+		}
+		tooOld := p.AgeMs > 0 && ageMs(s, nowMs) > p.AgeMs
+		tooLarge := p.Bytes > 0 && excess >= s.Size
+		expired := end <= p.Start || (tooOld || tooLarge) && s.Next <= p.HeldFrom
+		if !expired || s.Next > hw || active && s.Size == 0 {
+			return i
+		}
+		excess -= s.Size
+	}
+	return len(segs)
+}
+
+// ageMs counts from the largest timestamp, or from the last write if that is earlier, because clients' clocks may be
+// ahead. A segment with neither has no age.
+func ageMs(s segments.Info, nowMs int64) int64 {
+	switch {
+	case s.MaxTimestamp < 0 && s.WrittenMs < 0:
+		return 0
+	case s.MaxTimestamp < 0 || s.WrittenMs >= 0 && s.WrittenMs < s.MaxTimestamp:
+		return nowMs - s.WrittenMs
+	}
+	return nowMs - s.MaxTimestamp
+}

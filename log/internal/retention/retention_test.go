@@ -1,0 +1,52 @@
+package retention
+
+import (
+	"math"
+	"testing"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/internal/segments"
+)
+
+func TestExpired(t *testing.T) {
+	const now, free = 1000, math.MaxInt64
+	// Three segments of 100 bytes and ten offsets each, aged 900, 800 and 700 ms.
+	log := func(change func([]segments.Info)) []segments.Info {
+		segs := make([]segments.Info, 3)
+		for i := range segs {
+			base := kafkaproto.Offset(10 * i)
+			segs[i] = segments.Info{Base: base, Next: base + 10, Size: 100, MaxTimestamp: int64(100 * (i + 1)), WrittenMs: now}
+		}
+		if change != nil {
+			change(segs)
+		}
+		return segs
+	}
+	for _, c := range []struct {
+		name   string
+		change func([]segments.Info)
+		policy Policy
+		hw     kafkaproto.Offset
+		want   int
+	}{
+		{"no limit", nil, Policy{HeldFrom: free}, 30, 0},
+		{"age at the limit stays", nil, Policy{AgeMs: 800, HeldFrom: free}, 30, 1},
+		{"the active segment expires", nil, Policy{AgeMs: 1, HeldFrom: free}, 30, 3},
+		{"unless it is empty", func(s []segments.Info) { s[2].Size, s[2].Next = 0, 20 }, Policy{AgeMs: 1, HeldFrom: free}, 30, 2},
+		{"size stays at or above the limit", nil, Policy{Bytes: 101, HeldFrom: free}, 30, 1},
+		{"size at the limit", nil, Policy{Bytes: 100, HeldFrom: free}, 30, 2},
+		{"high watermark", nil, Policy{AgeMs: 1, Start: 30, HeldFrom: free}, 19, 1},
+		{"hold", nil, Policy{AgeMs: 1, HeldFrom: 19}, 30, 1},
+		{"the log start overrides a hold", nil, Policy{Start: 25}, 30, 2},
+		{"the log start in a compacted gap", func(s []segments.Info) { s[0].Next = 5 }, Policy{Start: 7}, 30, 0},
+		{"a young segment shields old ones", func(s []segments.Info) { s[0].MaxTimestamp = now }, Policy{AgeMs: 1, HeldFrom: free}, 30, 0},
+		{"unless it is deleted", func(s []segments.Info) { s[0].MaxTimestamp = now }, Policy{AgeMs: 750, Start: 10, HeldFrom: free}, 30, 2},
+		{"a future timestamp", func(s []segments.Info) { s[0].MaxTimestamp, s[0].WrittenMs = 9999, 0 }, Policy{AgeMs: 950, HeldFrom: free}, 30, 1},
+		{"no timestamp", func(s []segments.Info) { s[0].MaxTimestamp = -1 }, Policy{AgeMs: 1, HeldFrom: free}, 30, 0},
+		{"no time at all", func(s []segments.Info) { s[0].MaxTimestamp, s[0].WrittenMs = -1, -1 }, Policy{AgeMs: 1, HeldFrom: free}, 30, 0},
+	} {
+		if got := Expired(log(c.change), c.policy, c.hw, now); got != c.want {
+			t.Errorf("%s: %d segments expire, want %d", c.name, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,14 @@
+// Package segments owns the list of a partition's segments: every change to it, its size, the times at which its
+// segments were written, and what keeps them from being deleted.
+//
+// A List publishes immutable Views, so readers take no lock. A View shows the log in two ways:
+//
+//	View.Len, At, Find   Sources, for clients' reads: remote ones first, then the local segments that reach further
+//	View.Local           all segments on this disk, for Raft, recovery, the cleaner, the indexer and snapshots
+//
+// A remote Source never waits for a network. It returns a segment.PendingError instead, and the list turns each of its
+// failures into segment.ErrUnavailable. A fault of remote storage therefore cannot pass for local corruption, for a
+// deleted segment or for an offset that is out of range. contract_test.go holds the rules for every Source.
+//
+// The package starts no goroutine, and creates or removes no file. The list's lock is taken last.
+package segments
