@@ -72,18 +72,29 @@ func (s *Static) httpsParent() (name string, identifiesClients bool) {
 	return name, false
 }
 
-// HTTPS returns the current TLS settings of the HTTP listeners. By default a client certificate is optional, because
-// probes have none, and it is accepted only if a Kafka listener also accepts it as a login.
+// HTTPS returns the current TLS settings of the HTTP listeners. By default the handshake needs no client certificate,
+// because probes have none. It asks for one if a Kafka listener accepts it as a login, or requires it with a password.
 func (l *Layers) HTTPS() TLS {
 	parent, identifiesClients := l.static.httpsParent()
 	t := l.tlsWithPrefixes(listenerPrefix(httpsListener), listenerPrefix(parent), "")
 	t.Listener = httpsListener
-	if _, own := l.own(listenerPrefix(httpsListener) + "ssl.client.auth"); !own {
-		t.ClientAuth = "none"
-		if identifiesClients {
-			t.ClientAuth = "requested"
+	if _, own := l.own(listenerPrefix(httpsListener) + "ssl.client.auth"); own {
+		return t
+	}
+	if t.ClientAuth = "requested"; identifiesClients {
+		return t
+	}
+	t.CertificateIsNoLogin = true
+	set, _ := l.static.listeners()
+	for _, listener := range set.client {
+		if listener.Protocol == "SASL_SSL" && l.TLS(listener.Name).ClientAuth == "required" {
+			strict := l.tlsWithPrefixes(listenerPrefix(httpsListener), listenerPrefix(listener.Name), "")
+			t.TruststoreFile, t.Trust, t.TruststorePassword = strict.TruststoreFile, strict.Trust, strict.TruststorePassword
+			t.truststoreType = strict.truststoreType
+			return t
 		}
 	}
+	t.ClientAuth = "none"
 	return t
 }
 

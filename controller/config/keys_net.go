@@ -205,7 +205,8 @@ var netKeys = []Key{
 	},
 	{
 		Name: "sluice.http.max.connections", Type: Int, Default: "1024", Valid: atLeast(1), Ours: true,
-		Doc: "How many connections each HTTP address keeps open. At the limit a new connection replaces an idle one, or is closed.",
+		Doc: "How many connections each HTTP address keeps open. At the limit a new connection replaces an idle one, " +
+			"or one of the client address that has the most.",
 	},
 	{
 		Name: "sluice.http.records", Type: String, Default: "local", Valid: oneOf("local", "all", "none"), Ours: true,

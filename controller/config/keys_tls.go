@@ -18,6 +18,23 @@ var tlsKeys = []Key{
 			"listener requires authentication. They act as User:ANONYMOUS.",
 	},
 	{
+		Name: "sluice.http.allow.missing.certificate", Type: Bool, Default: "false", Ours: true,
+		Doc: "Whether HTTP accepts a password or token without a client certificate although its SASL listener requires one.",
+	},
+	{
+		Name: "sluice.http.max.failed.logins", Type: Int, Default: "30", Valid: atLeast(0), Ours: true,
+		Doc: "How many HTTP logins of one IP address may fail at once, and then per minute. 0 means no limit.",
+	},
+	{
+		Name: "sluice.http.metrics", Type: String, Default: "all", Valid: oneOf("all", "authorized", "none"), Ours: true,
+		Doc: "Who may use /metrics and /api/v1/safe-to-restart on sluice.http.listeners: 'all', callers with Describe on the " +
+			"cluster ('authorized'), or 'none'. The monitoring listeners stay open.",
+	},
+	{
+		Name: "sluice.http.write.timeout.ms", Type: Int, Default: "30000", Valid: atLeast(0), Ours: true,
+		Doc: "How long an HTTP response waits for a client that has stopped reading. 0 means no limit.",
+	},
+	{
 		Name: "sluice.http.allowed.hosts", Type: List, Default: "", Ours: true,
 		Doc: "The names accepted in the HTTP Host header, besides IP addresses and the broker's own names: host, *.domain " +
 			"or *. If empty, HTTPS, health and metrics accept any name.",

@@ -22,6 +22,8 @@ type TLS struct {
 	KeyPassword, KeystorePassword, TruststorePassword string
 	// SkipHostname disables the comparison of a server's host name with its certificate.
 	SkipHostname bool
+	// CertificateIsNoLogin is set for HTTPS if a client certificate only accompanies a password or a token.
+	CertificateIsNoLogin bool
 
 	keystoreType, truststoreType, engineClass string
 }

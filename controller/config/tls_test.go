@@ -51,12 +51,12 @@ func TestHTTPSInheritsFromKafkaListener(t *testing.T) {
 	const base = "listeners=A://:1\nsasl.enabled.mechanisms=SCRAM-SHA-256\nsluice.http.listeners=https://:2\n" +
 		"listener.name.a.ssl.keystore.location=/a\nlistener.name.a.ssl.client.auth=required\nssl.truststore.location=/t\n"
 	// A certificate alone is no login on a SASL_SSL listener, so it must not be one over HTTP.
-	for protocol, want := range map[string]string{"SSL": "requested", "SASL_SSL": "none"} {
+	for protocol, noLogin := range map[string]bool{"SSL": false, "SASL_SSL": true} {
 		s, messages := loadFile(t, base+"listener.security.protocol.map=A:"+protocol)
 		if s == nil {
 			t.Fatal(messages)
 		}
-		if got := NewLayers(s, nil, nil).HTTPS(); got.KeystoreFile != "/a" || got.ClientAuth != want {
+		if got := NewLayers(s, nil, nil).HTTPS(); got.KeystoreFile != "/a" || got.ClientAuth != "requested" || got.CertificateIsNoLogin != noLogin {
 			t.Errorf("%s: %+v", protocol, got)
 		}
 	}

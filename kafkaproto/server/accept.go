@@ -142,14 +142,8 @@ func (s *Server) register(c *Conn) Refusal {
 	case s.mu.maxConns > 0 && len(s.mu.conns) >= s.mu.maxConns, listener.open >= listener.maxOpen:
 		return RefusedTotal
 	}
-	if c.peer.IsValid() {
-		limit, own := s.mu.maxOf[c.peer]
-		if !own {
-			limit = s.mu.maxPerIP
-		}
-		if (own || limit > 0) && s.mu.perIP[c.peer] >= limit {
-			return RefusedPerIP
-		}
+	if limit, limited := s.connLimit(c.peer); c.peer.IsValid() && limited && s.mu.perIP[c.peer] >= limit {
+		return RefusedPerIP
 	}
 	listener.open++
 	s.mu.lastID++

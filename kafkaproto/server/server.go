@@ -140,6 +140,20 @@ func (s *Server) SetConnLimits(total, perIP int, of map[netip.Addr]int) {
 	s.mu.maxConns, s.mu.maxPerIP, s.mu.maxOf = total, perIP, of
 }
 
+// ConnLimit returns the limit on the connections of an address, if it has one.
+func (s *Server) ConnLimit(addr netip.Addr) (limit int, limited bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.connLimit(addr)
+}
+
+func (s *Server) connLimit(addr netip.Addr) (limit int, limited bool) {
+	if limit, own := s.mu.maxOf[addr]; own {
+		return limit, true
+	}
+	return s.mu.maxPerIP, s.mu.maxPerIP > 0
+}
+
 // Conns is the number of open connections.
 func (s *Server) Conns() int {
 	s.mu.Lock()

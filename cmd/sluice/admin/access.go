@@ -4,11 +4,8 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
-	"fmt"
 	"net/http"
 	"net/netip"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,7 +22,7 @@ import (
 type Access struct {
 	// TLS is used by the addresses that start with https://.
 	TLS *tls.Config
-	// Principal maps a verified client certificate to a principal.
+	// Principal maps a verified client certificate to a principal. An empty principal leaves the caller anonymous.
 	Principal func(*x509.Certificate) (string, error)
 	// SASL enables the Authorization header. Without SASL users the header is ignored, because a proxy may have set it.
 	SASL bool
@@ -41,6 +38,13 @@ type Access struct {
 	AllowedHosts, OwnHosts []string
 	// MaxConns bounds the connections of each port; 0 means no limit.
 	MaxConns int
+	// WriteTimeout is sluice.http.write.timeout.ms, and MaxFailedLogins is sluice.http.max.failed.logins; 0 means no limit.
+	WriteTimeout    time.Duration
+	MaxFailedLogins int
+	// AllowMissingCertificate is sluice.http.allow.missing.certificate.
+	AllowMissingCertificate bool
+	// Metrics is sluice.http.metrics; empty means all.
+	Metrics string
 }
 
 // scope is a group of routes with the setting that exposes it.
@@ -63,49 +67,41 @@ func anonymous(remoteAddr, route string) audit.Actor {
 
 // admit authenticates a request and checks that its caller may use the scope. Otherwise it responds and returns nil.
 func (s *Server) admit(w http.ResponseWriter, r *http.Request, in scope) *caller {
-	reject := func(status int, code *kerr.Error, format string, args ...any) *caller {
-		if status == http.StatusUnauthorized {
-			w.Header().Set("WWW-Authenticate", `Basic realm="sluice", charset="UTF-8"`)
-			if s.acceptsBearer() {
-				w.Header().Add("WWW-Authenticate", `Bearer realm="sluice"`)
-			}
-		}
-		sayProblem(w, status, code, fmt.Sprintf(format, args...))
+	c, rejected := s.identify(r, in, s.o.Access.allowsHost(r))
+	if rejected != nil {
+		s.setHeaders(w, rejected)
+		sayProblem(w, rejected.status, rejected.code, rejected.message)
 		return nil
-	}
-	access, src := &s.o.Access, s.source.Load()
-	switch {
-	case !access.allowsHost(r):
-		return reject(http.StatusForbidden, in.denied, hostDenied, hostOf(r))
-	case in.value == RecordsNone:
-		return reject(http.StatusForbidden, in.denied, "this route is disabled by %s=none", in.setting)
-	case src == nil:
-		return reject(http.StatusServiceUnavailable, kerr.BrokerNotAvailable, "this broker is not serving: try another broker")
-	}
-	c := &caller{broker: src.Broker, actor: anonymous(r.RemoteAddr, r.Pattern)}
-	mechanism, id, err := access.authenticate(r, c.broker.Authn)
-	switch {
-	case err != nil:
-		c.broker.Logins.Add(c.actor.Listener, mechanism, authn.Failed)
-		c.broker.Audit.AuthenticationFailed(c.actor, mechanism, err.Error())
-		select {
-		case <-time.After(c.broker.Authn.FailureDelay()):
-		case <-r.Context().Done():
-		}
-		return reject(http.StatusUnauthorized, kerr.SaslAuthenticationFailed, "authentication failed: invalid credentials")
-	case mechanism != "":
-		c.broker.Logins.Add(c.actor.Listener, mechanism, authn.Succeeded)
-		c.actor.Principal, c.expires = id.Principal, id.Expires
-	case access.LoginRequired:
-		c.broker.Audit.AuthenticationFailed(c.actor, "none", "no credentials")
-		return reject(http.StatusUnauthorized, kerr.SaslAuthenticationFailed, "authentication is required: send %s, "+
-			"or set sluice.http.allow.anonymous=true on the broker", s.loginMethods())
-	case in.value != RecordsAll && !access.isLocal(r):
-		return reject(http.StatusForbidden, in.denied, "anonymous callers must connect to localhost: log in, or set %s=all "+
-			"on the broker", in.setting)
 	}
 	w.Header().Set("Cache-Control", "no-store")
 	return c
+}
+
+// identify is admit without the response.
+func (s *Server) identify(r *http.Request, in scope, knownHost bool) (*caller, *rejection) {
+	access, src := &s.o.Access, s.source.Load()
+	switch {
+	case !knownHost:
+		return nil, rejectf(http.StatusForbidden, in.denied, hostDenied, hostOf(r))
+	case in.value == RecordsNone:
+		return nil, rejectf(http.StatusForbidden, in.denied, "this route is disabled by %s=none", in.setting)
+	case src == nil:
+		return nil, rejectf(http.StatusServiceUnavailable, kerr.BrokerNotAvailable, "this broker is not serving: try another broker")
+	}
+	c := &caller{broker: src.Broker, actor: anonymous(r.RemoteAddr, r.Pattern)}
+	switch id, rejected := s.authenticate(r, c.broker); {
+	case rejected != nil:
+		return nil, rejected
+	case id.Principal != "":
+		c.actor.Principal, c.expires = id.Principal, id.Expires
+	case access.LoginRequired:
+		c.broker.Audit.AuthenticationFailed(c.actor, "none", "no credentials")
+		return nil, unauthorized("authentication is required: send %s, or set sluice.http.allow.anonymous=true on the broker", s.loginMethods())
+	case in.value != RecordsAll && !access.isLocal(r):
+		return nil, rejectf(http.StatusForbidden, in.denied, "anonymous callers must connect to localhost: log in, or set %s=all "+
+			"on the broker", in.setting)
+	}
+	return c, nil
 }
 
 // loginMethods names the credentials that a caller without any should send.
@@ -122,29 +118,6 @@ func (s *Server) loginMethods() string {
 func (s *Server) acceptsBearer() bool {
 	src := s.source.Load()
 	return src != nil && src.Broker.Authn.AcceptsBearer()
-}
-
-// authenticate returns an empty mechanism for an anonymous caller. The Authorization header takes precedence over a
-// client certificate, as SASL does on a SASL_SSL listener.
-func (a *Access) authenticate(r *http.Request, users *authn.Service) (mechanism string, id authn.Identity, err error) {
-	if header := r.Header.Get("Authorization"); header != "" && a.SASL {
-		if user, password, ok := r.BasicAuth(); ok {
-			if id, err = users.VerifyPassword(user, password); err != nil {
-				err = fmt.Errorf("user %.80q: %w", user, err)
-			}
-			return "Basic", id, err
-		}
-		if scheme, token, _ := strings.Cut(header, " "); strings.EqualFold(scheme, "Bearer") {
-			id, err = users.VerifyBearer(r.Context(), strings.TrimSpace(token))
-			return "Bearer", id, err
-		}
-		return "unknown", id, errors.New("the Authorization header is neither valid Basic nor Bearer")
-	}
-	if r.TLS == nil || len(r.TLS.VerifiedChains) == 0 || a.Principal == nil {
-		return "", id, nil
-	}
-	id.Principal, err = a.Principal(r.TLS.VerifiedChains[0][0])
-	return "SSL", id, err
 }
 
 // require returns the error code denied unless the caller may perform all the operations.
@@ -186,12 +159,16 @@ func (s *Server) forOperators(next http.Handler) http.Handler {
 	if !s.o.Access.LoginRequired && !s.o.Access.ACLs {
 		return next
 	}
+	return s.requireOnCluster(scope{value: RecordsAll, denied: kerr.ClusterAuthorizationFailed}, acl.Alter, next)
+}
+
+func (s *Server) requireOnCluster(in scope, op acl.Operation, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		c := s.admit(w, r, scope{value: RecordsAll, denied: kerr.ClusterAuthorizationFailed})
+		c := s.admit(w, r, in)
 		if c == nil {
 			return
 		}
-		if err := c.require(kerr.ClusterAuthorizationFailed, acl.Cluster(), acl.Alter); err != nil {
+		if err := c.require(kerr.ClusterAuthorizationFailed, acl.Cluster(), op); err != nil {
 			sayProblem(w, http.StatusForbidden, kerr.ClusterAuthorizationFailed, *kafkaproto.Message(err))
 			return
 		}

@@ -55,7 +55,7 @@ func (c scraped) Collect(out chan<- prometheus.Metric) {
 	c.s.collectKeyMaterial(s)
 	if running := c.s.source.Load(); running != nil {
 		running.collect(s)
-		s.set("sluice_http_connections_dropped_total", float64(c.s.conns.closed.Load()))
+		s.set("sluice_http_connections_dropped_total", float64(c.s.http.Dropped()))
 	}
 }
 

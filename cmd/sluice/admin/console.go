@@ -1,11 +1,9 @@
 package admin
 
 import (
-	"fmt"
 	"net/http"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/console"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/decode"
@@ -61,11 +59,10 @@ func (h consoleHost) Identify(r *http.Request) (console.User, error) {
 	if src == nil {
 		return console.User{}, errNotServing
 	}
-	switch mechanism, id, err := a.authenticate(r, src.Broker.Authn); {
-	case err != nil:
-		return console.User{}, rejectLogin(r, src.Broker, mechanism, err)
-	case mechanism != "":
-		src.Broker.Logins.Add("HTTP", mechanism, authn.Succeeded)
+	switch id, rejected := h.s.authenticate(r, src.Broker); {
+	case rejected != nil:
+		return console.User{}, rejected.forConsole()
+	case id.Principal != "":
 		return console.User{Principal: id.Principal, Expires: id.Expires}, nil
 	case !a.LoginRequired && a.isLocal(r):
 		return console.User{Principal: authn.Anonymous}, nil
@@ -84,33 +81,28 @@ func (h consoleHost) LogIn(r *http.Request, c console.Credentials) (console.User
 	if src == nil {
 		return console.User{}, errNotServing
 	}
-	users := src.Broker.Authn
 	if c.Token != "" {
-		id, err := users.VerifyBearer(r.Context(), c.Token)
-		if err != nil {
-			return console.User{}, rejectLogin(r, src.Broker, "Bearer", err)
-		}
-		src.Broker.Logins.Add("HTTP", "Bearer", authn.Succeeded)
-		return console.User{Principal: id.Principal, Expires: id.Expires}, nil
+		id, rejected := h.s.logIn(r, src.Broker, credentials{mechanism: bearer, secret: c.Token})
+		return console.User{Principal: id.Principal, Expires: id.Expires}, rejected.forConsole()
 	}
-	name := strings.Clone(c.User) // The session must not retain the form, which holds the password.
+	users, name := src.Broker.Authn, strings.Clone(c.User) // The session must not retain the form, which holds the password.
 	stamp := users.PasswordStamp(name)
-	id, err := users.VerifyPassword(name, c.Password)
-	if err != nil {
-		return console.User{}, rejectLogin(r, src.Broker, "Form", fmt.Errorf("user %.80q: %w", name, err))
-	}
-	src.Broker.Logins.Add("HTTP", "Form", authn.Succeeded)
-	return console.User{Principal: id.Principal, Revoked: func() bool { return users.PasswordStamp(name) != stamp }}, nil
+	id, rejected := h.s.logIn(r, src.Broker, credentials{"Form", name, c.Password})
+	return console.User{Principal: id.Principal, Revoked: func() bool { return users.PasswordStamp(name) != stamp }}, rejected.forConsole()
 }
 
 // AcceptsTokens implements console.Host.
 func (h consoleHost) AcceptsTokens() bool { return h.s.acceptsBearer() }
 
-func rejectLogin(r *http.Request, b *api.Broker, mechanism string, cause error) error {
-	b.Logins.Add("HTTP", mechanism, authn.Failed)
-	b.Audit.AuthenticationFailed(anonymous(r.RemoteAddr, r.Pattern), mechanism, cause.Error())
-	authn.Sleep(b.Clock, b.Authn.FailureDelay(), r.Context().Done())
-	return service.Errorf(service.Denied, "the credentials are not valid")
+// forConsole returns the error that the console shows, or nil for no rejection.
+func (r *rejection) forConsole() error {
+	switch {
+	case r == nil:
+		return nil
+	case r.status == http.StatusTooManyRequests:
+		return service.Codef(service.Unavailable, r.code, "%s", r.message)
+	}
+	return service.Errorf(service.Denied, "%s", strings.Replace(r.message, invalidCredentials, "the credentials are not valid", 1))
 }
 
 // Connect implements console.Host.
@@ -118,6 +110,9 @@ func (h consoleHost) Connect(r *http.Request, u console.User) (*service.Client, 
 	src := h.s.source.Load()
 	if src == nil || src.Connect == nil {
 		return nil, errNotServing
+	}
+	if u.Principal != authn.Anonymous && h.s.lacksCertificate(r, src.Broker) { // A session does not replace the certificate.
+		return nil, service.Errorf(service.Denied, certificateRequired)
 	}
 	return src.Connect(delegate.Caller{Principal: u.Principal, Addr: anonymous(r.RemoteAddr, r.Pattern).Addr, Expires: u.Expires})
 }

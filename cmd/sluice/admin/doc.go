@@ -16,7 +16,8 @@
 //	other brokers ◄──MethodUnread──► Server.Unread    lags of partitions without a replica here
 //
 // Health and metrics need no login. Every other route calls Server.admit, which checks the host name and
-// authenticates the caller, and then asks the broker's authorizer (access.go, hosts.go).
+// authenticates the caller, and then asks the broker's authorizer (access.go, hosts.go, login.go). Package httpserver
+// limits the connections of all addresses. Server.Listen serves another API behind the same checks.
 //
 // Metric names are those that dashboards and alerts for Kafka ask for, where there is one; our own
 // begin with sluice_ and count in seconds and bytes. Families is the one list of them: the

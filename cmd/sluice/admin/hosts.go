@@ -40,12 +40,21 @@ func (a *Access) isLocal(r *http.Request) bool {
 	return loopback(r.RemoteAddr) && (loopback(hostOf(r)) || matchesHost(a.AllowedHosts, hostOf(r)))
 }
 
-// forMonitors guards health and metrics. Scrapers and probes use names that the broker cannot know, so without a list
-// of allowed hosts the check applies only to callers that identify as browsers.
+// allowsHostOfProgram is allowsHost for scrapers, probes and serializers. They use names that the broker cannot know, so
+// without a list of allowed hosts the check applies only to browsers. A web page can change the value of Accept-Language
+// and the User-Agent, but a browser adds Accept-Language if the page leaves it out.
+func (a *Access) allowsHostOfProgram(r *http.Request) bool {
+	_, browser := r.Header["Accept-Language"]
+	browser = browser || strings.HasPrefix(r.UserAgent(), "Mozilla/") && !isHealthCheck(r.URL.Path) // Uptime monitors use that name.
+	return !browser && len(a.AllowedHosts) == 0 || a.allowsHost(r)
+}
+
+func isHealthCheck(path string) bool { return path == "/livez" || path == "/readyz" }
+
+// forMonitors guards health and metrics.
 func (a *Access) forMonitors(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		browser := strings.HasPrefix(r.UserAgent(), "Mozilla/") && r.Header.Get("Accept-Language") != ""
-		if (browser || len(a.AllowedHosts) > 0) && !a.allowsHost(r) {
+		if !a.allowsHostOfProgram(r) {
 			say(w, http.StatusForbidden, fmt.Sprintf(hostDenied+"\n", hostOf(r)))
 			return
 		}

@@ -48,12 +48,15 @@ func TestHostOfScrapers(t *testing.T) {
 		allowed string
 		header  http.Header
 		want    int
-	}{{"", nil, 200}, {"", browser, 403}, {"b.example", nil, 403}, {"a.example", browser, 200}} {
+	}{
+		{"", nil, 200}, {"", browser, 403}, {"b.example", nil, 403}, {"a.example", browser, 200},
+		{"", http.Header{"Accept-Language": {""}}, 403}, {"", http.Header{"User-Agent": {"Mozilla/5.0"}}, 403},
+	} {
 		s := testServer(nil, func() State { return State{} })
 		s.o.Access.AllowedHosts = strings.Fields(c.allowed)
 		r, w := httptest.NewRequest(http.MethodGet, "http://a.example/metrics", nil), httptest.NewRecorder()
 		r.Header = c.header
-		if s.http.Handler.ServeHTTP(w, r); w.Code != c.want {
+		if s.http.Handler(s.main).ServeHTTP(w, r); w.Code != c.want {
 			t.Errorf("%+v: status %d", c, w.Code)
 		}
 	}

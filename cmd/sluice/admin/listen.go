@@ -2,89 +2,107 @@ package admin
 
 import (
 	"context"
-	"crypto/tls"
-	"errors"
-	"fmt"
-	"log/slog"
 	"net"
 	"net/http"
-	"strings"
-	"syscall"
+	"net/netip"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/httpserver"
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// monitoringListener marks a listener that serves only health and metrics.
-type monitoringListener struct{ net.Listener }
-
-// monitoringOnly is the context key that marks the requests of a monitoringListener.
-type monitoringOnly struct{}
-
-// Start binds the addresses. An error is one sentence that names the address and the setting.
-func (s *Server) Start() error {
-	for _, addr := range s.o.Addrs {
-		l, err := s.listen(addr, "sluice.http.listeners")
-		if err != nil {
-			return err
-		}
-		s.bound = append(s.bound, l.Addr())
-		s.accept(l)
-	}
-	for _, addr := range s.o.MonitoringAddrs {
-		l, err := s.listen(addr, "sluice.http.monitoring.listeners")
-		if err != nil {
-			return err
-		}
-		s.accept(monitoringListener{l})
-	}
-	return nil
-}
-
-func (s *Server) listen(addr, setting string) (net.Listener, error) {
-	addr, encrypted := strings.CutPrefix(addr, "https://")
-	if encrypted && s.o.Access.TLS == nil {
-		return nil, fmt.Errorf("HTTPS address %s (%s) has no certificate", addr, setting)
-	}
-	switch l, err := net.Listen("tcp", addr); {
-	case errors.Is(err, syscall.EADDRINUSE):
-		return nil, inUseError{fmt.Errorf("HTTP address %s is in use by another process: give "+
-			"%s a free address, or an empty value to disable metrics and health", addr, setting)}
-	case err != nil:
-		return nil, fmt.Errorf("HTTP address %s (%s) cannot be bound: %w", addr, setting, err)
-	case encrypted:
-		return tls.NewListener(l, s.o.Access.TLS), nil
-	default:
-		return l, nil
-	}
-}
-
-func (s *Server) accept(l net.Listener) {
-	s.running.Go(func() {
-		if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-			s.o.Logger.Error("HTTP listener failed; restart the broker to serve this address again", "addr", l.Addr().String(), "error", err)
-		}
+// newHTTP returns the server of all addresses. It follows the limits of the broker that is serving.
+func (s *Server) newHTTP() *httpserver.Server {
+	a := &s.o.Access
+	return httpserver.New(httpserver.Options{
+		Logger: s.o.Logger, TLS: a.TLS, MaxConns: a.MaxConns, WriteTimeout: a.WriteTimeout,
+		AddressLimit: func(addr netip.Addr) (int, bool) {
+			if src := s.source.Load(); src != nil && src.Server != nil {
+				return src.Server.ConnLimit(addr)
+			}
+			return 0, false
+		},
+		ThrottleAddress: func(addr netip.Addr) (time.Duration, bool) {
+			if src := s.source.Load(); src != nil {
+				return src.Broker.ThrottleAddress(addr)
+			}
+			return 0, true
+		},
+		HandshakeFailed: func(remote, reason string) {
+			if src := s.source.Load(); src != nil {
+				src.Broker.Audit.AuthenticationFailed(anonymous(remote, ""), "SSL", reason)
+			}
+		},
 	})
 }
 
-// handshakeAuditor moves the TLS handshake errors of net/http to the audit log, which is rate-limited. Otherwise any
-// client, and every TCP probe, could fill the broker's log.
-type handshakeAuditor struct {
-	slog.Handler
-	s *Server
+// Start binds the addresses. An error is one sentence that names the address and the setting.
+func (s *Server) Start() (err error) {
+	if s.bound, err = s.listen(s.o.Addrs, "sluice.http.listeners", s.main); err == nil {
+		_, err = s.listen(s.o.MonitoringAddrs, "sluice.http.monitoring.listeners", s.monitoring)
+	}
+	return err
 }
 
-// Handle implements slog.Handler.
-func (h handshakeAuditor) Handle(ctx context.Context, r slog.Record) error {
-	rest, ok := strings.CutPrefix(r.Message, "http: TLS handshake error from ")
-	if !ok {
-		return h.Handler.Handle(ctx, r)
+func (s *Server) listen(addrs []string, setting string, site httpserver.Site) (bound []net.Addr, err error) {
+	for _, addr := range addrs {
+		l, err := s.http.Listen(addr, setting, site)
+		if err != nil {
+			return bound, err
+		}
+		bound = append(bound, l)
 	}
-	remote, reason, _ := strings.Cut(rest, ": ")
-	if src := h.s.source.Load(); src != nil && reason != "EOF" {
-		src.Broker.Audit.AuthenticationFailed(anonymous(remote, ""), "SSL", reason)
-	}
-	return nil
+	return bound, nil
 }
 
-// inUseError is an explained EADDRINUSE.
-type inUseError struct{ error }
+// Listen serves another API until Stop, with the limits, logins and quotas of /api/v1. It returns the addresses that it
+// has bound, also with an error. The error wraps syscall.EADDRINUSE if an address is in use.
+func (s *Server) Listen(service httpserver.Service) ([]net.Addr, error) {
+	return s.listen(service.Addrs, service.Setting, s.siteOf(service))
+}
 
-func (inUseError) Unwrap() error { return syscall.EADDRINUSE }
+func (s *Server) siteOf(service httpserver.Service) httpserver.Site {
+	var origins http.CrossOriginProtection
+	return httpserver.Site{Reject: service.Reject, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if origins.Check(r) != nil {
+			service.Reject(w, http.StatusForbidden, "the request came from another web site")
+			return
+		}
+		c, rejected := s.identify(r, scope{value: RecordsAll}, s.o.Access.allowsHostOfProgram(r))
+		if rejected != nil {
+			s.setHeaders(w, rejected)
+			service.Reject(w, rejected.status, rejected.message)
+			return
+		}
+		err := c.withinQuota(r.Context(), func() { service.Serve(w, r, httpserver.Caller{Actor: c.actor, Expires: c.expires}) })
+		if err != nil {
+			w.Header().Set("Retry-After", "1")
+			service.Reject(w, http.StatusTooManyRequests, *kafkaproto.Message(err))
+		}
+	})}
+}
+
+// quotaTimeout bounds the wait of a request for its caller's request_percentage.
+const quotaTimeout = 10 * time.Second
+
+// withinQuota calls work when the caller is within its request_percentage, and charges the time.
+func (c *caller) withinQuota(ctx context.Context, work func()) error {
+	ctx, cancel := context.WithTimeout(ctx, quotaTimeout)
+	defer cancel()
+	return c.broker.WithinQuota(ctx, c.actor.Principal, work)
+}
+
+func rejectAsProblem(w http.ResponseWriter, status int, message string) {
+	sayProblem(w, status, kerr.ThrottlingQuotaExceeded, message)
+}
+
+// guardMetrics applies sluice.http.metrics to a route of the main addresses that names topics, groups or users.
+func (s *Server) guardMetrics(next http.Handler) http.Handler {
+	if s.o.Access.Metrics == "" || s.o.Access.Metrics == RecordsAll {
+		return next
+	}
+	return s.requireOnCluster(scope{"sluice.http.metrics", s.o.Access.Metrics, kerr.ClusterAuthorizationFailed}, acl.Describe, next)
+}

@@ -2,13 +2,12 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/http/pprof"
-	"sync"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -16,11 +15,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/httpserver"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
 const (
-	// scrapesAtOnce bounds the scrapes that run side by side; further ones are told 503.
+	// scrapesAtOnce bounds the scrapes that run in parallel; further ones wait.
 	scrapesAtOnce = 4
 	// stopWithin bounds the wait for answers under way when the server stops: a profile may run for
 	// minutes, and nobody's data hangs on it.
@@ -52,11 +52,12 @@ type Options struct {
 type Server struct {
 	o        Options
 	registry *prometheus.Registry
-	http     http.Server
+	http     *httpserver.Server
+	logins   *httpserver.Logins
 	bound    []net.Addr
-	running  sync.WaitGroup // accept loops and connections
 	source   atomic.Pointer[collector]
-	conns    connLimit
+
+	main, monitoring httpserver.Site
 }
 
 // New makes the server; Start binds it.
@@ -67,19 +68,8 @@ func New(o Options) *Server {
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		scraped{s},
 	)
-	s.http = http.Server{
-		Handler:           s.routes(),
-		ReadHeaderTimeout: 10 * time.Second,
-		ReadTimeout:       30 * time.Second,
-		BaseContext: func(l net.Listener) context.Context {
-			_, only := l.(monitoringListener)
-			return context.WithValue(context.Background(), monitoringOnly{}, only)
-		},
-		ConnState:      s.connState,
-		IdleTimeout:    2 * time.Minute,
-		MaxHeaderBytes: 16 << 10,
-		ErrorLog:       slog.NewLogLogger(handshakeAuditor{o.Logger.Handler(), s}, slog.LevelWarn),
-	}
+	s.http, s.logins = s.newHTTP(), httpserver.NewLogins(o.Access.MaxFailedLogins)
+	s.main, s.monitoring = s.routes()
 	return s
 }
 
@@ -103,28 +93,12 @@ func (s *Server) Addrs() []net.Addr { return s.bound }
 func (s *Server) Stop(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, stopWithin)
 	defer cancel()
-	err := s.http.Shutdown(ctx)
-	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
-		err = s.http.Close()
-	}
-	s.running.Wait()
+	err := s.http.Stop(ctx)
 	s.Serve(nil)
 	if s.o.Console != nil {
 		s.o.Console.Decoder.Close()
 	}
 	return err
-}
-
-// connState lets Stop wait for connections: the first state is told by an accept loop, the last one
-// when the connection's goroutine ends.
-func (s *Server) connState(c net.Conn, state http.ConnState) {
-	s.conns.track(c, state, s.o.Access.MaxConns)
-	switch state {
-	case http.StateNew:
-		s.running.Add(1)
-	case http.StateClosed, http.StateHijacked:
-		s.running.Done()
-	}
 }
 
 const index = `sluice: a log broker that speaks Kafka's protocol
@@ -145,18 +119,25 @@ const index = `sluice: a log broker that speaks Kafka's protocol
 /debug/pprof/      Go profiles, for loopback peers
 `
 
-func (s *Server) routes() http.Handler {
-	mux, monitoring := http.NewServeMux(), http.NewServeMux()
+func (s *Server) routes() (main, monitoring httpserver.Site) {
+	mux := http.NewServeMux()
+	main = httpserver.Site{Probes: http.NewServeMux(), Handler: mux, Reject: rejectAsProblem}
+	monitoring = httpserver.Site{Probes: http.NewServeMux(), Reject: rejectAsProblem}
+	monitoring.Handler = monitoring.Probes
 	metrics := promhttp.HandlerFor(s.registry, promhttp.HandlerOpts{
 		ErrorLog: promErrors{s.o.Logger}, ErrorHandling: promhttp.ContinueOnError,
-		MaxRequestsInFlight: scrapesAtOnce,
 	})
 	for pattern, h := range map[string]http.HandlerFunc{
-		"GET /metrics": metrics.ServeHTTP, "GET /readyz": s.readyz, "GET /api/v1/safe-to-restart": s.safeToRestart,
+		"GET /metrics": httpserver.Slots(scrapesAtOnce, metrics).ServeHTTP, "GET /readyz": s.readyz, "GET /api/v1/safe-to-restart": s.safeToRestart,
 		"GET /livez": func(w http.ResponseWriter, _ *http.Request) { say(w, http.StatusOK, "ok\n") },
 	} {
-		mux.Handle(pattern, s.o.Access.forMonitors(h))
-		monitoring.Handle(pattern, s.o.Access.forMonitors(h))
+		open := s.o.Access.forMonitors(h)
+		monitoring.Probes.Handle(pattern, open)
+		if !isHealthCheck(strings.TrimPrefix(pattern, "GET ")) {
+			open = s.guardMetrics(open)
+		}
+		main.Probes.Handle(pattern, open)
+		mux.Handle(pattern, open) // for the status 405
 	}
 	s.transactionRoutes(mux)
 	s.recordRoutes(mux)
@@ -168,14 +149,7 @@ func (s *Server) routes() http.Handler {
 	} {
 		mux.Handle(path, loopbackOnly(s.forOperators(h)))
 	}
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("X-Content-Type-Options", "nosniff")
-		if only, _ := r.Context().Value(monitoringOnly{}).(bool); only {
-			monitoring.ServeHTTP(w, r)
-		} else {
-			mux.ServeHTTP(w, r)
-		}
-	})
+	return main, monitoring
 }
 
 func say(w http.ResponseWriter, code int, text string) {

@@ -26,7 +26,7 @@ func get(s *Server, url, peer string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(http.MethodGet, url, nil)
 	r.RemoteAddr = peer
 	w := httptest.NewRecorder()
-	s.http.Handler.ServeHTTP(w, r)
+	s.http.Handler(s.main).ServeHTTP(w, r)
 	return w
 }
 
@@ -145,7 +145,7 @@ func TestAddressInUse(t *testing.T) {
 func TestStop(t *testing.T) {
 	s := testServer([]string{"127.0.0.1:0"}, func() State { return State{} })
 	began, ended := make(chan struct{}), make(chan struct{})
-	s.http.Handler = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	s.main.Handler = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		close(began)
 		<-r.Context().Done()
 		close(ended)

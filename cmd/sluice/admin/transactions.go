@@ -57,7 +57,11 @@ func (s *Server) relay(w http.ResponseWriter, r *http.Request, h relayed) {
 	defer cancel()
 	r = r.WithContext(ctx)
 	r.Body = http.MaxBytesReader(w, r.Body, bodyMost)
-	answer, err := h(r, c)
+	var answer any
+	var err error
+	if overQuota := c.withinQuota(ctx, func() { answer, err = h(r, c) }); overQuota != nil {
+		err = overQuota
+	}
 	if err != nil {
 		var k *kerr.Error
 		if !errors.As(err, &k) {
@@ -92,6 +96,8 @@ func statusOf(k *kerr.Error) int {
 		return http.StatusBadRequest
 	case k == kerr.TransactionalIDAuthorizationFailed:
 		return http.StatusForbidden
+	case k == kerr.ThrottlingQuotaExceeded:
+		return http.StatusTooManyRequests
 	case k.Retriable:
 		return http.StatusServiceUnavailable
 	case k == kerr.UnknownServerError:

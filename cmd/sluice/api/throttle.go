@@ -1,17 +1,19 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/throttle"
 	"github.com/sluicelog/sluice/controller/quota"
+	"github.com/sluicelog/sluice/kafkaproto"
 	records "github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/phases"
 )
@@ -128,24 +130,38 @@ func foundBytes(answer *records.Answer) (size int) {
 }
 
 // FindWithinQuota is Find for a caller without a Kafka connection. It waits while the principal exceeds a quota.
-func (b *Broker) FindWithinQuota(ctx context.Context, principal string, q records.Query) (*records.Answer, error) {
+func (b *Broker) FindWithinQuota(ctx context.Context, principal string, q records.Query) (answer *records.Answer, err error) {
+	overQuota := b.withinQuota(ctx, principal, []quota.Kind{quota.Fetch, quota.RequestTime}, func() int {
+		answer, err = b.Find(ctx, q, 0)
+		return foundBytes(answer)
+	})
+	return answer, cmp.Or(overQuota, err)
+}
+
+// WithinQuota calls work for a caller without a Kafka connection, and charges its duration to request_percentage. It
+// waits while the principal exceeds that quota, and fails with THROTTLING_QUOTA_EXCEEDED if ctx ends meanwhile.
+func (b *Broker) WithinQuota(ctx context.Context, principal string, work func()) error {
+	return b.withinQuota(ctx, principal, []quota.Kind{quota.RequestTime}, func() int {
+		work()
+		return 0
+	})
+}
+
+func (b *Broker) withinQuota(ctx context.Context, principal string, kinds []quota.Kind, work func() (fetched int)) error {
 	if !b.hasQuotas() {
-		return b.Find(ctx, q, 0)
+		work()
+		return nil
 	}
 	account, _ := b.Quotas.Account(clientOf(principal, ""))
-	for _, kind := range [...]quota.Kind{quota.Fetch, quota.RequestTime} {
-		delay := account.Delay(kind)
-		account.Throttled(kind, delay)
-		authn.Sleep(b.Clock, delay, ctx.Done())
+	done, err := account.Await(ctx, kinds...)
+	if err != nil {
+		return kafkaproto.Faultf(kerr.ThrottlingQuotaExceeded, "%s exceeds a quota: try again later, or raise it with sluice quota set", principal)
 	}
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
+	defer done()
 	started := b.Clock.Steady()
-	answer, err := b.Find(ctx, q, 0)
+	account.Charge(quota.Fetch, float64(work()))
 	account.Charge(quota.RequestTime, (b.Clock.Steady() - started).Seconds())
-	account.Charge(quota.Fetch, float64(foundBytes(answer)))
-	return answer, err
+	return nil
 }
 
 // ThrottleAddress enforces connection_creation_rate (KIP-612); see server.Options.

@@ -1,11 +1,13 @@
 package node
 
 import (
+	"crypto/x509"
 	"fmt"
 	"net"
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/admin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
@@ -21,7 +23,12 @@ func (n *Node) httpAccess(h config.HTTP) (admin.Access, error) {
 		ReadOnly:      static.Get("sluice.http.read.only") == "true",
 		ACLs:          static.Authorization().Enabled,
 		Transactions:  h.Transactions, AllowedHosts: h.AllowedHosts, OwnHosts: ownHosts(cfg, h),
-		MaxConns: int(n.config.Layers().BrokerNumber("sluice.http.max.connections")),
+		MaxConns:        int(n.config.Layers().BrokerNumber("sluice.http.max.connections")),
+		MaxFailedLogins: int(n.config.Layers().BrokerNumber("sluice.http.max.failed.logins")),
+		WriteTimeout:    time.Duration(n.config.Layers().BrokerNumber("sluice.http.write.timeout.ms")) * time.Millisecond,
+		Metrics:         static.Get("sluice.http.metrics"),
+
+		AllowMissingCertificate: static.Get("sluice.http.allow.missing.certificate") == "true",
 	}
 	if authn.Required(static) && h.AllowAnonymous {
 		n.o.Logger.Warn("sluice.http.allow.anonymous=true: HTTP callers need no credentials, although Kafka clients do; unset it to require a login")
@@ -40,7 +47,13 @@ func (n *Node) httpAccess(h config.HTTP) (admin.Access, error) {
 		return a, fmt.Errorf("HTTPS: %w", err)
 	}
 	rules, err := authn.RulesFor(static, h.MappingListener)
-	a.TLS, a.Principal = source.ServerConfig(), rules.Principal
+	a.TLS = source.ServerConfig()
+	a.Principal = func(certificate *x509.Certificate) (string, error) {
+		if n.config.Layers().HTTPS().CertificateIsNoLogin {
+			return "", nil
+		}
+		return rules.Principal(certificate)
+	}
 	return a, err
 }
 

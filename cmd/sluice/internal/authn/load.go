@@ -104,15 +104,36 @@ func (l *loader) load(o Options) error {
 		return fmt.Errorf("sluice.bootstrap.scram (--add-scram): %w", err)
 	}
 	l.service = s
-	for _, listener := range config.NewResolver(o.Static).Broker().Listeners {
+	broker := config.NewResolver(o.Static).Broker()
+	for _, listener := range broker.Listeners {
+		plain, oauth := len(s.plain), len(s.oauth)
 		settings := global
 		settings.listener = listener.Name
 		if s.listeners[listener.Name], err = l.listener(settings, listener); err != nil {
 			return fmt.Errorf("listener %s: %w", listener.Name, err)
 		}
+		if listener.UsesSASL() && broker.TLS[listener.Name].ClientAuth == "required" {
+			s.someRequireCertificate = true
+		} else if listener.UsesSASL() {
+			s.acceptUncertified(s.listeners[listener.Name], s.plain[plain:], s.oauth[oauth:])
+		}
 	}
 	l.reportUnread(global)
 	return nil
+}
+
+// acceptUncertified adds the users of a listener that requires no certificate.
+func (s *Service) acceptUncertified(listener *Listener, plain []plainUsers, oauth []*oauthVerifier) {
+	if s.uncertified == nil {
+		s.uncertified = &Service{clock: s.clock, image: s.image, hashing: s.hashing}
+	}
+	u := s.uncertified
+	u.plain, u.oauth = append(u.plain, plain...), append(u.oauth, oauth...)
+	for _, m := range listener.Mechanisms {
+		if mechanism, ok := ScramMechanism(m.Name); ok && !slices.Contains(u.scram, mechanism) {
+			u.scram = append(u.scram, mechanism)
+		}
+	}
 }
 
 func (l *loader) reportUnread(settings scope) {

@@ -41,7 +41,7 @@ func (s *Service) current() *Service {
 func (s *Service) Reload(dynamic map[string]string) error {
 	r := &s.reloading
 	dynamic = maps.Clone(dynamic)
-	maps.DeleteFunc(dynamic, func(name, _ string) bool { return !IsDynamic(name) })
+	maps.DeleteFunc(dynamic, func(name, _ string) bool { return !IsDynamic(name) && !strings.HasSuffix(name, ".ssl.client.auth") })
 	if maps.Equal(dynamic, r.dynamic) {
 		return nil
 	}
@@ -63,7 +63,9 @@ func (s *Service) Reload(dynamic map[string]string) error {
 			}
 		}
 	}
-	l.service.hashing = s.hashing
+	if l.service.hashing = s.hashing; l.service.uncertified != nil {
+		l.service.uncertified.hashing = s.hashing
+	}
 	r.dynamic, r.keySets = dynamic, l.keySets
 	r.latest.Store(l.service)
 	return nil

@@ -92,6 +92,9 @@ type Service struct {
 	plain []plainUsers
 	scram []meta.ScramMechanism
 	oauth []*oauthVerifier
+	// uncertified has only what the listeners accept that require no certificate. It is nil if they accept nothing.
+	uncertified            *Service
+	someRequireCertificate bool
 }
 
 // Listener returns the settings of a listener. An unknown listener has no mechanisms.
@@ -120,6 +123,15 @@ func (s *Service) Tokens() *Tokens {
 
 // BootstrapCredentials returns the credentials of sluice.bootstrap.scram.
 func (s *Service) BootstrapCredentials() []meta.ScramCredential { return s.bootstrap }
+
+// WithoutCertificate returns a service that verifies the credentials of a client without a certificate, or nil if there are
+// none. Restricted reports whether a SASL listener requires a certificate, so that its users may be missing.
+func (s *Service) WithoutCertificate() (users *Service, restricted bool) {
+	if s = s.current(); s == nil || !s.someRequireCertificate {
+		return s, false
+	}
+	return s.uncertified, true
+}
 
 // VerifyPassword accepts the PLAIN and SCRAM users that can log in on any listener.
 func (s *Service) VerifyPassword(user, password string) (Identity, error) {

@@ -40,6 +40,8 @@ func (k Kind) Status() int {
 // StatusOf returns the HTTP status for an error. A request that a broker rejects permanently is a bad request.
 func StatusOf(err error) int {
 	switch kind, code := KindOf(err), CodeOf(err); {
+	case kind == Unavailable && code == kerr.ThrottlingQuotaExceeded:
+		return http.StatusTooManyRequests
 	case kind != Failed:
 		return kind.Status()
 	case retry.Retriable(err):

@@ -41,6 +41,7 @@ type Meter struct {
 	mu      sync.Mutex
 	buckets map[key]*bucket // by tenant
 	usage   map[key]*Usage  // by rule, so that clients cannot add metric series
+	turns   map[turnsKey]*turns
 	swept   time.Duration
 }
 
@@ -60,7 +61,7 @@ type Usage struct {
 
 // New returns a meter without buckets.
 func New(o Options) *Meter {
-	return &Meter{o: o, buckets: map[key]*bucket{}, usage: map[key]*Usage{}}
+	return &Meter{o: o, buckets: map[key]*bucket{}, usage: map[key]*Usage{}, turns: map[turnsKey]*turns{}}
 }
 
 // Usage returns the totals of the existing quotas that clients have used, in no particular order.
