@@ -33,7 +33,7 @@ func TestGroupsWithoutACoordinatorAreAGap(t *testing.T) {
 	old.Brokers[2].Kill()
 	survivor := siteAt(t, old.Brokers[0].Address())
 	survivor.Poll("the source to drop the broker", func() bool {
-		m, err := survivor.BrokerMetadata(t.Context())
+		m, err := site.Metadata(t.Context(), survivor.kafka)
 		return err == nil && len(m.Brokers) == 2
 	})
 	s.Sluice("mirror create m --from " + survivor.Bootstrap)

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/compat/sluicetest"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -94,9 +95,9 @@ func (d *faultyDisks) patientClient(opts ...kgo.Opt) *kgo.Client {
 }
 
 func (d *faultyDisks) controller() int {
-	m, err := d.admin.BrokerMetadata(d.ctx)
+	m, err := site.Metadata(d.ctx, d.Client())
 	d.must(err)
-	return int(m.Controller)
+	return int(m.ControllerID)
 }
 
 // toEachPartition writes a number to all partitions.

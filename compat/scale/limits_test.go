@@ -27,9 +27,12 @@ func startCluster(t *testing.T, overrides ...string) ([]*cluster.Broker, *client
 	brokers := site.Start(t, 3, append(overrides, "offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0")...).Brokers
 	c := connect(t, brokers)
 	site.Eventually(t, func() error {
-		listed, err := c.admin.ListBrokers(c.ctx)
-		if len(listed) != len(brokers) {
-			return errors.Join(fmt.Errorf("%d brokers are registered", len(listed)), err)
+		m, err := site.Metadata(c.ctx, c.Client)
+		if err != nil {
+			return err
+		}
+		if len(m.Brokers) != len(brokers) {
+			return fmt.Errorf("%d brokers are registered", len(m.Brokers))
 		}
 		return c.admin.FindGroupCoordinators(c.ctx, "any").Error()
 	})

@@ -1,6 +1,7 @@
 package site
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
 )
@@ -127,6 +129,14 @@ func (s *Site) Leader(topic string) (leader *cluster.Broker) {
 		return err
 	})
 	return leader
+}
+
+// Metadata requests the current brokers and controller. The methods of kadm are no substitute in a polling loop,
+// because they return the client's cached list.
+func Metadata(ctx context.Context, c *kgo.Client) (*kmsg.MetadataResponse, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{}
+	return req.RequestWith(ctx, c)
 }
 
 // Healthy waits until all brokers are up and all replicas are in sync.
