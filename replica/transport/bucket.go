@@ -1,55 +1,35 @@
 package transport
 
 import (
-	"sync"
 	"time"
+
+	"golang.org/x/time/rate"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
 
 // bucket lets bytes through at a rate, with a burst of a fifth of a second.
 type bucket struct {
-	clock clock.Clock
-
-	mu struct {
-		sync.Mutex
-		rate   int64 // bytes/s; 0: no limit
-		free   float64
-		filled time.Time
-	}
+	clock   clock.Clock
+	limiter rate.Limiter // a limit of 0 means no limit
 }
 
 // set changes the rate, at any time.
-func (b *bucket) set(rate int64) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.fillLocked()
-	b.mu.rate = max(0, rate)
-	b.mu.free = min(b.mu.free, b.burstLocked())
-}
-
-func (b *bucket) burstLocked() float64 { return max(float64(b.mu.rate)/5, chunkSize) }
-
-func (b *bucket) fillLocked() {
+func (b *bucket) set(bytesPerSec int64) {
 	now := b.clock.Now()
-	if !b.mu.filled.IsZero() {
-		b.mu.free = min(b.burstLocked(), b.mu.free+now.Sub(b.mu.filled).Seconds()*float64(b.mu.rate))
-	}
-	b.mu.filled = now
+	b.limiter.SetBurstAt(now, int(max(bytesPerSec/5, chunkSize)))
+	b.limiter.SetLimitAt(now, rate.Limit(max(0, bytesPerSec)))
 }
 
-// take takes n bytes at once and tells how long to wait before they may go. Who comes later waits
-// longer, so that the order is kept.
-func (b *bucket) take(n int) time.Duration {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.mu.rate == 0 {
-		return 0
+// take reserves n bytes and returns the wait before they may be sent. Later callers wait longer.
+func (b *bucket) take(n int) (wait time.Duration) {
+	now := b.clock.Now()
+	for ; n > 0 && b.limiter.Limit() > 0; n -= chunkSize { // a reservation cannot exceed the burst
+		r := b.limiter.ReserveN(now, min(n, chunkSize))
+		if wait = r.DelayFrom(now); wait == rate.InfDuration { // the limit was just removed
+			r.CancelAt(now)
+			return 0
+		}
 	}
-	b.fillLocked()
-	b.mu.free -= float64(n)
-	if b.mu.free >= 0 {
-		return 0
-	}
-	return time.Duration(-b.mu.free / float64(b.mu.rate) * float64(time.Second))
+	return wait
 }

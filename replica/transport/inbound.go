@@ -131,8 +131,8 @@ func (in *inbound) raft(f *frameReader, fr frame) error {
 
 // payload reads the payload of the last message, once the budget has room for it.
 func (in *inbound) payload(f *frameReader, n int) error {
-	b := &in.t.budget
-	got := b.try(int64(n))
+	b, claim := in.t.budget, min(int64(n), in.t.opt.ReceiveBytes) // a larger payload is received alone
+	got := b.TryAcquire(claim)
 	if !got || f.r.Buffered() < n {
 		// There is a wait: what came before goes first, as it may hold what is waited for.
 		last := in.msgs[len(in.msgs)-1]
@@ -140,15 +140,15 @@ func (in *inbound) payload(f *frameReader, n int) error {
 		in.deliver()
 		in.msgs = append(in.msgs, last)
 	}
-	if !got && !b.take(int64(n), in.ctx.Done()) {
+	if !got && b.Acquire(in.ctx, claim) != nil {
 		return context.Canceled
 	}
 	s, err := in.fill(f, n)
 	if err != nil {
-		b.release(int64(n))
+		b.Release(claim)
 		return err
 	}
-	s.held, s.budget = int64(n), b
+	s.held, s.budget = claim, b
 	m := &in.msgs[len(in.msgs)-1]
 	m.Payload, m.lease = Bytes(s.b), s.lease()
 	in.bytes += n

@@ -4,6 +4,8 @@ import (
 	"math/bits"
 	"sync"
 	"sync/atomic"
+
+	"golang.org/x/sync/semaphore"
 )
 
 const (
@@ -24,7 +26,7 @@ type slab struct {
 	gen atomic.Uint64
 	// held is what the budget is owed, nil budget: nothing.
 	held   int64
-	budget *budget
+	budget *semaphore.Weighted
 }
 
 // lease is the right to a slab's bytes until end.
@@ -39,7 +41,7 @@ func (l lease) end() {
 	}
 	s := l.s
 	if s.budget != nil {
-		s.budget.release(s.held)
+		s.budget.Release(s.held)
 		s.budget, s.held = nil, 0
 	}
 	s.owner.put(s)

@@ -8,6 +8,8 @@ import (
 	"net"
 	"sync"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
@@ -25,7 +27,7 @@ type TCP struct {
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
 	slabs    slabs
-	budget   budget
+	budget   *semaphore.Weighted // payload bytes that were received and not yet released
 	sendRate bucket
 	recvRate bucket
 	dropped  drops
@@ -64,7 +66,7 @@ func NewTCP(opt Options) (*TCP, error) {
 		t.listener = ln
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	t.budget.limit = opt.ReceiveBytes
+	t.budget = semaphore.NewWeighted(opt.ReceiveBytes)
 	t.sendRate.clock, t.recvRate.clock = opt.Clock, opt.Clock
 	t.SetStreamRate(opt.StreamRate)
 	t.dropped.wake = make(chan struct{}, 1)

@@ -85,8 +85,8 @@ func TestPieces(t *testing.T) {
 		if !sliced {
 			<-released
 		}
-		if n := two.budget.inUse(); n != 0 {
-			t.Errorf("%d bytes are still held", n)
+		if !two.budgetIsFree() {
+			t.Error("payload bytes are still held")
 		}
 	}
 }

@@ -14,6 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -160,8 +162,8 @@ func TestStall(t *testing.T) {
 			if wait := !strings.HasSuffix(name, "cut"); open(c) != wait {
 				t.Errorf("%s: open is %v after its time", name, !wait)
 			}
-			if n.budget.inUse() != 0 {
-				t.Errorf("%s: %d bytes are held", name, n.budget.inUse())
+			if !n.budgetIsFree() {
+				t.Errorf("%s: payload bytes are held", name)
 			}
 			_ = c.Close()
 		})
@@ -188,15 +190,15 @@ func TestBudgetDelivers(t *testing.T) {
 		r := &recorder{}
 		n, ln := pipeNode(t, r)
 		defer func() { _ = n.Close() }()
-		n.budget.limit = 1000
+		n.opt.ReceiveBytes, n.budget = 1000, semaphore.NewWeighted(1000)
 		c := member(t, ln, roleData0, 1)
-		both := append(encoded(appendMessage(group(1), 1, 800)), encoded(appendMessage(group(1), 2, 800))...)
+		both := append(encoded(appendMessage(group(1), 1, 800)), encoded(appendMessage(group(1), 2, 1800))...) // larger than the budget
 		if _, err := c.Write(both); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if got := len(r.received()); got != 2 || n.budget.inUse() != 0 {
-			t.Errorf("%d messages arrived, %d bytes are held", got, n.budget.inUse())
+		if got := len(r.received()); got != 2 || !n.budgetIsFree() {
+			t.Errorf("%d messages arrived, want 2; the budget is free: %t", got, n.budgetIsFree())
 		}
 		_ = c.Close()
 	})
@@ -336,43 +338,11 @@ func TestCallsBound(t *testing.T) {
 	})
 }
 
-// TestBudget: in line, in order, an oversized one alone, and who gives up leaves the line.
-func TestBudget(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := &budget{limit: 100}
-		var order []int64
-		var mu sync.Mutex
-		quit := make(chan struct{})
-		wait := func(n int64, quit chan struct{}) {
-			go func() {
-				if b.take(n, quit) {
-					mu.Lock()
-					order = append(order, n)
-					mu.Unlock()
-				}
-			}()
-			synctest.Wait()
-		}
-		if !b.try(90) || b.try(20) {
-			t.Error("90 of 100 don't fit, or 110 do")
-		}
-		wait(500, nil)
-		wait(30, quit)
-		wait(5, nil)
-		if b.try(1) {
-			t.Error("somebody passed the line")
-		}
-		b.release(90)
-		synctest.Wait()
-		if len(order) != 1 || order[0] != 500 || b.inUse() != 500 {
-			t.Fatalf("granted %v, %d in use", order, b.inUse())
-		}
-		close(quit)
-		synctest.Wait()
-		b.release(500)
-		synctest.Wait()
-		if len(order) != 2 || order[1] != 5 || b.inUse() != 5 {
-			t.Errorf("granted %v, %d in use", order, b.inUse())
-		}
-	})
+// budgetIsFree reports whether all received payloads were released.
+func (t *TCP) budgetIsFree() bool {
+	if !t.budget.TryAcquire(t.opt.ReceiveBytes) {
+		return false
+	}
+	t.budget.Release(t.opt.ReceiveBytes)
+	return true
 }
