@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
 
@@ -16,7 +18,8 @@ type Pacer struct {
 	Clock clock.Clock
 	Rate  atomic.Int64 // bytes per second; 0 means no limit
 	Stop  <-chan struct{}
-	free  time.Time // when all that was taken is paid for
+
+	limiter *rate.Limiter
 }
 
 // Take waits until n more bytes are within the rate. It returns ErrStop once Stop is closed.
@@ -26,24 +29,23 @@ func (p *Pacer) Take(n int) error {
 		return ErrStop
 	default:
 	}
-	rate := p.Rate.Load()
-	if rate <= 0 {
+	limit := p.Rate.Load()
+	if limit <= 0 {
 		return nil
 	}
-	now := p.Clock.Now()
-	if p.free.Before(now) {
-		p.free = now
+	if p.limiter == nil || p.limiter.Limit() != rate.Limit(limit) {
+		p.limiter = rate.NewLimiter(rate.Limit(limit), 0)
 	}
-	p.free = p.free.Add(time.Duration(float64(n) / float64(rate) * float64(time.Second)))
-	wait := p.free.Sub(now)
+	// The burst is 0 between calls, so that idle time earns no credit.
+	now := p.Clock.Now()
+	p.limiter.SetBurstAt(now, n)
+	r := p.limiter.ReserveN(now, n)
+	p.limiter.SetBurstAt(now, 0)
+	wait := r.DelayFrom(now)
 	if wait < 20*time.Millisecond { // not worth a sleep
 		return nil
 	}
-	for ; wait > 0; wait = min(wait-time.Second, p.free.Sub(p.Clock.Now())) {
-		if p.Rate.Load() != rate { // the remaining wait belongs to the old rate
-			p.free = time.Time{}
-			return nil
-		}
+	for ; wait > 0 && p.Rate.Load() == limit; wait = min(wait-time.Second, r.DelayFrom(p.Clock.Now())) {
 		if err := p.sleep(min(wait, time.Second)); err != nil {
 			return err
 		}
