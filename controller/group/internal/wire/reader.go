@@ -1,29 +1,29 @@
 package wire
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
+
+	"github.com/twmb/franz-go/pkg/kbin"
 )
 
 // errShort is what the decoders give for bytes that end early or announce more than there is.
 var errShort = errors.New("unexpected end of data")
 
-// Reader decodes the primitive types of Kafka's records: big endian, strings and bytes with a
-// length before them, which is an unsigned varint of length+1 in a flexible version (KIP-482). The
-// first error sticks, and then everything reads as zero.
+// Reader decodes the primitive types of Kafka's records. It adds the choice of the flexible encoding (KIP-482) to
+// kbin, and rejects the null and negative lengths that kbin tolerates. After an error everything reads as zero.
 type Reader struct {
-	b        []byte
+	kbin.Reader
 	Flexible bool
 	err      error
 }
 
 // NewReader returns a reader of a non-flexible encoding.
-func NewReader(b []byte) *Reader { return &Reader{b: b} }
+func NewReader(b []byte) *Reader { return &Reader{Reader: kbin.Reader{Src: b}} }
 
 // NewFlexibleReader returns a reader of a flexible encoding, such as the value of a tagged field.
-func NewFlexibleReader(b []byte) *Reader { return &Reader{b: b, Flexible: true} }
+func NewFlexibleReader(b []byte) *Reader { return &Reader{Reader: kbin.Reader{Src: b}, Flexible: true} }
 
 // ReadValue returns a reader positioned after the version of a flexible record value. Any version but 0 is an error.
 func ReadValue(b []byte) *Reader {
@@ -46,62 +46,27 @@ func (u UnknownVersionError) Error() string {
 }
 
 // Err returns the first error.
-func (r *Reader) Err() error { return r.err }
+func (r *Reader) Err() error {
+	if r.err == nil && !r.Ok() {
+		return errShort
+	}
+	return r.err
+}
 
-// Fail records err unless an error is already recorded.
+// Fail records err, unless it is nil or an error is already recorded.
 func (r *Reader) Fail(err error) {
-	if r.err == nil {
-		r.err = err
+	if err != nil && r.Err() == nil {
+		r.err, r.Src = err, nil
 	}
-}
-
-func (r *Reader) take(n int) []byte {
-	if r.err != nil || n < 0 || n > len(r.b) {
-		if r.err == nil {
-			r.err = errShort
-		}
-		return nil
-	}
-	out := r.b[:n:n]
-	r.b = r.b[n:]
-	return out
-}
-
-// Int16 reads an int16.
-func (r *Reader) Int16() int16 {
-	if b := r.take(2); b != nil {
-		return int16(binary.BigEndian.Uint16(b))
-	}
-	return 0
-}
-
-// Int32 reads an int32.
-func (r *Reader) Int32() int32 {
-	if b := r.take(4); b != nil {
-		return int32(binary.BigEndian.Uint32(b))
-	}
-	return 0
-}
-
-// Int64 reads an int64.
-func (r *Reader) Int64() int64 {
-	if b := r.take(8); b != nil {
-		return int64(binary.BigEndian.Uint64(b))
-	}
-	return 0
 }
 
 // Uvarint reads an unsigned varint of at most 31 bits.
 func (r *Reader) Uvarint() int {
-	if r.err != nil {
+	v := r.Reader.Uvarint()
+	if v > math.MaxInt32 {
+		r.Fail(errShort)
 		return 0
 	}
-	v, n := binary.Uvarint(r.b)
-	if n <= 0 || v > math.MaxInt32 {
-		r.err = errShort
-		return 0
-	}
-	r.b = r.b[n:]
 	return int(v)
 }
 
@@ -123,14 +88,14 @@ func (r *Reader) NullableString() (s string, ok bool) {
 	if n == -1 {
 		return "", false
 	}
-	return string(r.take(n)), true
+	return string(r.Span(n)), true
 }
 
 // String reads a string; null is an error, as it is to Kafka.
 func (r *Reader) String() string {
 	s, ok := r.NullableString()
-	if !ok && r.err == nil {
-		r.err = errors.New("a string that may not be null is null")
+	if !ok {
+		r.Fail(errors.New("a string that may not be null is null"))
 	}
 	return s
 }
@@ -141,22 +106,18 @@ func (r *Reader) Bytes() []byte {
 	if n <= 0 {
 		return nil
 	}
-	b := r.take(n)
-	if b == nil {
-		return nil
-	}
-	return append([]byte(nil), b...)
+	return append([]byte(nil), r.Span(n)...)
 }
 
 // Array reads the length of an array whose elements take at least minSize bytes each, so that
 // nothing is allocated that the bytes do not prove.
 func (r *Reader) Array(minSize int) int {
 	n := r.length(true)
-	if r.err != nil || n <= 0 {
+	if n <= 0 {
 		return 0
 	}
-	if n > len(r.b)/minSize {
-		r.err = errShort
+	if n > len(r.Src)/minSize {
+		r.Fail(errShort)
 		return 0
 	}
 	return n
@@ -167,10 +128,10 @@ func (r *Reader) Tags(fn func(tag int, value []byte)) {
 	if !r.Flexible {
 		return
 	}
-	for n := r.Uvarint(); n > 0 && r.err == nil; n-- {
+	for n := r.Uvarint(); n > 0 && r.Err() == nil; n-- {
 		tag := r.Uvarint()
-		value := r.take(r.Uvarint())
-		if r.err == nil && fn != nil {
+		value := r.Span(r.Uvarint())
+		if r.Err() == nil && fn != nil {
 			fn(tag, value)
 		}
 	}
@@ -178,28 +139,17 @@ func (r *Reader) Tags(fn func(tag int, value []byte)) {
 
 // End gives the error of the reading, or one for bytes left over.
 func (r *Reader) End(what string) error {
-	if r.err == nil && len(r.b) > 0 {
-		r.err = fmt.Errorf("%d bytes after the end", len(r.b))
+	if len(r.Src) > 0 {
+		r.Fail(fmt.Errorf("%d bytes after the end", len(r.Src)))
 	}
-	if r.err != nil {
-		return fmt.Errorf("%s: %w", what, r.err)
+	if err := r.Err(); err != nil {
+		return fmt.Errorf("%s: %w", what, err)
 	}
 	return nil
 }
 
-// Int8 reads an int8.
-func (r *Reader) Int8() int8 {
-	if b := r.take(1); b != nil {
-		return int8(b[0])
-	}
-	return 0
-}
-
 // UUID reads a UUID.
-func (r *Reader) UUID() (id [16]byte) {
-	copy(id[:], r.take(len(id)))
-	return id
-}
+func (r *Reader) UUID() [16]byte { return r.Uuid() }
 
 // OptionalString reads a nullable string. Null reads as empty.
 func (r *Reader) OptionalString() string {
@@ -216,11 +166,11 @@ func (r *Reader) Int32s() []int32 { return ReadArray(r, r.Int32) }
 // ReadArray calls element for each element of an array. It returns nil for a null or empty array.
 func ReadArray[T any](r *Reader, element func() T) []T {
 	var all []T
-	for n := r.Array(1); n > 0 && r.err == nil; n-- {
+	for n := r.Array(1); n > 0 && r.Err() == nil; n-- {
 		all = append(all, element())
 	}
 	return all
 }
 
 // Len returns the number of unread bytes.
-func (r *Reader) Len() int { return len(r.b) }
+func (r *Reader) Len() int { return len(r.Src) }

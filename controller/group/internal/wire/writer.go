@@ -1,9 +1,10 @@
 package wire
 
 import (
-	"encoding/binary"
 	"fmt"
 	"math"
+
+	"github.com/twmb/franz-go/pkg/kbin"
 )
 
 // MaxString is the longest string of Kafka's records, in bytes.
@@ -32,16 +33,16 @@ func NewValue() *Writer { return &Writer{B: make([]byte, 2, 64), Flexible: true}
 func (w *Writer) Int8(v int8) { w.B = append(w.B, byte(v)) }
 
 // Int16 writes an int16.
-func (w *Writer) Int16(v int16) { w.B = binary.BigEndian.AppendUint16(w.B, uint16(v)) }
+func (w *Writer) Int16(v int16) { w.B = kbin.AppendInt16(w.B, v) }
 
 // Int32 writes an int32.
-func (w *Writer) Int32(v int32) { w.B = binary.BigEndian.AppendUint32(w.B, uint32(v)) }
+func (w *Writer) Int32(v int32) { w.B = kbin.AppendInt32(w.B, v) }
 
 // Int64 writes an int64.
-func (w *Writer) Int64(v int64) { w.B = binary.BigEndian.AppendUint64(w.B, uint64(v)) }
+func (w *Writer) Int64(v int64) { w.B = kbin.AppendInt64(w.B, v) }
 
 // Uvarint writes an unsigned varint.
-func (w *Writer) Uvarint(v int) { w.B = binary.AppendUvarint(w.B, uint64(v)) }
+func (w *Writer) Uvarint(v int) { w.B = kbin.AppendUvarint(w.B, uint32(v)) }
 
 // UUID writes a UUID.
 func (w *Writer) UUID(id [16]byte) { w.B = append(w.B, id[:]...) }
