@@ -1,17 +1,23 @@
 package api
 
-import "testing"
+import (
+	"testing"
 
-// TestFetchCountedOncePerTopic: however a fetch's partitions are ordered, it is one fetch of each
-// topic.
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
 func TestFetchCountedOncePerTopic(t *testing.T) {
-	a, b, c := &Topic{Stats: &TopicStats{}}, &Topic{Stats: &TopicStats{}}, &Topic{Stats: &TopicStats{}}
+	a, b := &Topic{Stats: &TopicStats{}}, &Topic{Stats: &TopicStats{}}
 	var s Stats
-	s.fetchAnswered([]fetchResult{{topic: a}, {topic: a}})
-	s.fetchAnswered([]fetchResult{{topic: a}, {topic: b}, {}, {topic: a}, {topic: c}, {topic: b}})
-	for i, want := range []int64{2, 1, 1} {
-		if got := []*Topic{a, b, c}[i].Stats.FetchRequests.Load(); got != want {
-			t.Errorf("topic %d has %d fetches, want %d", i, got, want)
-		}
+	s.fetched([]fetchResult{{topic: a}, {topic: a}})
+	s.fetched([]fetchResult{
+		{topic: a}, {code: kerr.UnknownTopicOrPartition.Code}, {topic: b, code: kerr.OffsetOutOfRange.Code}, {topic: b},
+	})
+	got := [...]int64{
+		a.Stats.FetchRequests.Load(), b.Stats.FetchRequests.Load(),
+		a.Stats.FailedFetches.Load(), b.Stats.FailedFetches.Load(), s.All.FailedFetches.Load(),
+	}
+	if want := [...]int64{2, 1, 0, 1, 2}; got != want {
+		t.Errorf("fetches of two topics, their failures and all failures: %v, want %v", got, want)
 	}
 }
