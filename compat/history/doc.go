@@ -11,6 +11,8 @@
 // partition, in small batches; one of them takes a new producer id every few hundred records. The
 // members of one group read everything and commit what they read.
 //
+// The key of a record is "writer/number", and each writer numbers its records from 0 in each partition.
+//
 // Invariants (the rules of Check, guarantees G1, G5 to G9 and G13):
 //
 //	K1  What was acknowledged lies at the offset that was acknowledged.

@@ -203,7 +203,8 @@ func (w *writer) live() error {
 		w.next[p]++
 		noted := w.l.r.sending(p, id)
 		cl.Produce(context.Background(), &kgo.Record{
-			Topic: p.Topic, Partition: p.Partition, Value: encode(p, id, 20+w.rng.IntN(380)),
+			Topic: p.Topic, Partition: p.Partition,
+			Key: fmt.Appendf(nil, "%d/%d", id.Writer, id.Seq), Value: encode(p, id, 20+w.rng.IntN(380)),
 		}, func(r *kgo.Record, err error) {
 			w.l.r.sent(noted, r.Offset, err)
 			if err != nil {
