@@ -66,21 +66,33 @@ type check struct {
 	backward       bool   // the reader is the new schema
 	messages       []string
 	steps          int
+	muted          int // the number of open calls of silently
 }
 
 func (c *check) run(reader, writer *Schema, policy Policy) []string {
-	switch reader.typ {
-	case Avro:
-		checkAvro(c, reader.avro.root, writer.avro.root)
-	case Protobuf:
-		checkProtobuf(c, reader.protobuf.file, writer.protobuf.file)
-	default:
-		checkJSONSchema(c, reader.json, writer.json, policy)
-	}
-	if c.steps > maxCheckSteps {
+	compatible, err := c.compare(reader, writer, policy)
+	switch {
+	case err != nil:
+		return []string{err.Error()}
+	case c.steps > maxCheckSteps:
 		return []string{"the schemas are too complex to compare: simplify their unions and nesting, or set the compatibility level to NONE"}
+	case compatible:
+		return nil
+	case len(c.messages) == 0:
+		return []string{"$: a schema refers to itself without entering a property or an item; remove the cycle"}
 	}
 	return c.messages
+}
+
+func (c *check) compare(reader, writer *Schema, policy Policy) (compatible bool, err error) {
+	defer recoverTo(&err)
+	switch reader.typ {
+	case Avro:
+		return checkAvro(c, reader.avro.root, writer.avro.root), nil
+	case Protobuf:
+		return checkProtobuf(c, reader.protobuf.file, writer.protobuf.file), nil
+	}
+	return checkJSONSchema(c, reader.json, writer.json, policy), nil
 }
 
 // spend counts work, and reports whether the check may continue.
@@ -99,13 +111,23 @@ func (c *check) either(backward, forward string) string {
 	return forward
 }
 
-func (c *check) report(where, problem, remedy string) {
-	if len(c.messages) == maxMessages {
-		return
+// fail records an incompatibility and returns false.
+func (c *check) fail(where fmt.Stringer, remedy, problem string, args ...any) bool {
+	if c.muted > 0 || len(c.messages) == maxMessages {
+		return false
 	}
-	if m := clip(where, 300) + ": " + clip(problem, 500) + "; " + clip(remedy, 500); !slices.Contains(c.messages, m) {
+	m := clip(where.String(), 400) + ": " + clip(fmt.Sprintf(problem, args...), 600) + "; " + clip(remedy, 300)
+	if !slices.Contains(c.messages, m) {
 		c.messages = append(c.messages, m)
 	}
+	return false
+}
+
+// silently tries an alternative without recording why it fails.
+func (c *check) silently(try func() bool) bool {
+	c.muted++
+	defer func() { c.muted-- }()
+	return try()
 }
 
 // fieldPath is a path in a value, linked to its parent so that a step costs the same at any depth. Nil is the root.

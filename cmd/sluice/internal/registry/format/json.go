@@ -91,6 +91,7 @@ func (l *jsonLoader) compile(d *document) (*jsonSchema, error) {
 			s.anchored = append(s.anchored, anchored)
 		}
 	}
+	*l = jsonLoader{} // The compiled schema retains l.pattern.
 	return s, nil
 }
 
@@ -170,6 +171,8 @@ func (p *jsonPattern) String() string { return p.source }
 // MatchString reports whether s contains a match.
 func (p *jsonPattern) MatchString(s string) bool { return p.re != nil && p.re.MatchString(s) }
 
+// pattern compiles a regular expression. After the schema is compiled, the library calls it for values with the
+// format "regex"; it then only checks the syntax, and changes nothing.
 func (l *jsonLoader) pattern(source string) (jsonschema.Regexp, error) {
 	const maxPatternBytes = 16 << 10
 	if p := l.patterns[source]; p != nil {
@@ -180,7 +183,7 @@ func (l *jsonLoader) pattern(source string) (jsonschema.Regexp, error) {
 	}
 	p, translated := &jsonPattern{source: source}, translatePattern(source)
 	tree, err := syntax.Parse(translated, syntax.Perl)
-	if err == nil {
+	if err == nil && l.patterns != nil {
 		var runes int
 		p.size, runes = patternSize(tree)
 		if l.size += p.size + runes/16; l.size > maxPatternSize {
@@ -197,7 +200,9 @@ func (l *jsonLoader) pattern(source string) (jsonschema.Regexp, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.patterns[source] = p
+	if l.patterns != nil {
+		l.patterns[source] = p
+	}
 	return p, nil
 }
 

@@ -3,6 +3,7 @@ package format
 import (
 	"context"
 	"encoding/base64"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -266,18 +267,17 @@ func (s *Schema) Message(indexes Indexes) (protoreflect.MessageDescriptor, error
 
 // MessageAt is Schema.Message for a file that the caller has compiled.
 func MessageAt(file protoreflect.FileDescriptor, indexes Indexes) (protoreflect.MessageDescriptor, error) {
-	var m protoreflect.MessageDescriptor
-	messages := file.Messages()
-	for i := range indexes.All() {
-		if m = nestedMessage(messages, i); m == nil {
-			break
+	for messages, rest := file.Messages(), indexes; ; {
+		i, n := binary.Varint(rest)
+		m := nestedMessage(messages, int(i))
+		if m == nil {
+			return nil, fmt.Errorf("the schema has no message at index %v", slices.Collect(slices.Clone(indexes).All()))
 		}
-		messages = m.Messages()
+		if n <= 0 || n == len(rest) {
+			return m, nil
+		}
+		messages, rest = m.Messages(), rest[n:]
 	}
-	if m == nil {
-		return nil, fmt.Errorf("the schema has no message at index %v", slices.Collect(slices.Clone(indexes).All()))
-	}
-	return m, nil
 }
 
 // nestedMessage counts map entries, as descriptors do. A record is never a map entry, so an index that selects one

@@ -187,7 +187,7 @@ func (s *Schema) ValidateFrame(f Frame) error {
 	if err != nil {
 		return err
 	}
-	return s.protobuf.validate(m, payload)
+	return validateProtobuf(m, payload)
 }
 
 // Encode converts JSON text to the bytes that follow the schema ID. For Protobuf they start with the message indexes,
