@@ -34,7 +34,8 @@ func newView(remotes []*remote, locals []*local) *View {
 	if len(remotes) == 0 || len(locals) == 0 {
 		return v
 	}
-	first := max(v.Find(remotes[len(remotes)-1].Info().Next), 0)
+	end := remotes[len(remotes)-1].Info().Next
+	first := sort.Search(len(locals)-1, func(i int) bool { return v.local[i].NextOffset() > end })
 	all := &View{local: v.local, sealedSize: v.sealedSize, onlyLocal: v}
 	for _, r := range remotes {
 		if base := r.Info().Base; base < v.bases[first] {
