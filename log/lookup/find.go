@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/log/keyindex"
+	"github.com/sluicelog/sluice/log/segment"
 )
 
 // Question is what is asked of a partition.
@@ -25,6 +26,9 @@ type Question struct {
 	Limit, MaxBytes int
 	// Stop is asked after each batch whether it is enough for now.
 	Stop func() bool
+	// Wait is called when records are still being loaded. It returns true once they are there, or false to end the
+	// search for now. Without it, Find returns the error.
+	Wait func(*segment.PendingError) bool
 }
 
 const (
@@ -127,7 +131,7 @@ func (s *search) down() error {
 			s.cover(&s.out.Indexed, from) // by the indexes of offsets and timestamps
 			continue
 		}
-		if err := s.segment(seg, from); err != nil {
+		if err := s.await(seg, from); err != nil {
 			return err
 		}
 	}
@@ -141,6 +145,25 @@ func (s *search) down() error {
 func (s *search) cover(list *[]ask.Range, from kafkaproto.Offset) {
 	*list = ask.AddRange(*list, ask.Range{From: from, To: s.hi})
 	s.hi = min(s.hi, from)
+}
+
+// await is segment for one that may be remote. After a wait it continues at hi, instead of starting over.
+func (s *search) await(seg Segment, from kafkaproto.Offset) error {
+	for s.hi > from {
+		err := s.segment(seg, from)
+		pending := segment.AsPending(err)
+		switch {
+		case errors.Is(err, segment.ErrUnavailable):
+			s.out.Skipped, s.hi = append(s.out.Skipped, unread(ask.Range{From: from, To: s.hi}, err)), from
+			s.pause()
+		case pending == nil || s.q.Wait == nil:
+			return err
+		case !s.q.Wait(pending):
+			s.done, s.out.Unfinished = true, true
+			return nil
+		}
+	}
+	return nil
 }
 
 // segment looks at the part of [lo, hi) that begins with from and lies in one segment.
@@ -189,7 +212,7 @@ func (s *search) indexed(seg Segment, idx Index, floor, top int64, from kafkapro
 	for {
 		var err error
 		if found, err = idx.Find(found[:0], s.hash, limit, page); err != nil {
-			if errors.Is(err, ErrMoved) {
+			if errors.Is(err, ErrMoved) || segment.AsPending(err) != nil {
 				return false, err
 			}
 			return false, nil

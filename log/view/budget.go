@@ -5,6 +5,8 @@ import (
 	"math"
 	"runtime"
 	"time"
+
+	"github.com/sluicelog/sluice/log/segment"
 )
 
 // The work of one turn. Bytes are counted after decompression.
@@ -123,6 +125,22 @@ func (b *Budget) await() error {
 	case <-b.late:
 		return errBudget
 	}
+}
+
+// awaitLoad returns errBudget, joined with pending, unless a patient budget lasts until the load has ended. It gives
+// up its place among the scans while it waits.
+func (b *Budget) awaitLoad(pending *segment.PendingError) error {
+	if b.late != nil {
+		b.leave()
+		ready := make(chan struct{})
+		pending.Notify(func() { close(ready) })
+		select {
+		case <-ready:
+			return nil
+		case <-b.late:
+		}
+	}
+	return errors.Join(errBudget, pending)
 }
 
 // places is how many scans run at a time.

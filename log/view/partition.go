@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/selector"
 	"github.com/sluicelog/sluice/log/store"
 )
@@ -67,6 +68,8 @@ type Answer struct {
 	// Unfinished: nothing was found within the budget, and not everything was looked through. The next call
 	// goes on from there.
 	Unfinished bool
+	// Pending is set with Unfinished if the next call needs records that are still being loaded.
+	Pending *segment.PendingError
 	// More: the budget ended behind these records, and others may follow at once.
 	More bool
 }
@@ -101,6 +104,9 @@ func (p *Partition) Fetch(q Query, src Source, b *Budget) (Answer, error) {
 		return a, err
 	}
 	a.Unfinished, a.More = cut && len(a.Records) == 0, cut && len(a.Records) > 0
+	if a.Unfinished {
+		a.Pending = segment.AsPending(err)
+	}
 	if a.LastStable, err = p.upTo(true, src, b); err == nil {
 		a.HighWatermark, err = p.upTo(false, src, b)
 	}
@@ -126,6 +132,8 @@ func (p *Partition) read(q Query, src Source, b *Budget, out *output) error {
 		}
 		_, err := s.over(q.Offset, s.limit)
 		switch {
+		case errors.Is(err, segment.ErrUnavailable) && len(out.buf) > 0: // the next call reports it
+			return errBudget
 		case !errors.Is(err, errOvertaken):
 			return err
 		case len(out.buf) > 0:
@@ -156,7 +164,7 @@ func (p *Partition) checkOffset(off, logStart kafkaproto.Offset, b *Budget) erro
 // end who is not.
 func (p *Partition) upTo(readCommitted bool, src Source, b *Budget) (kafkaproto.Offset, error) {
 	end, err := p.endAt(readCommitted, src, b)
-	if errors.Is(err, errBudget) {
+	if errors.Is(err, errBudget) || errors.Is(err, segment.ErrUnavailable) {
 		return src.limit(readCommitted), nil
 	}
 	return end, err

@@ -9,6 +9,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
+	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/selector"
 	"github.com/sluicelog/sluice/log/store"
 )
@@ -84,6 +85,9 @@ func (s *scan) over(from, to kafkaproto.Offset) (at kafkaproto.Offset, err error
 			size = pieceKnown
 		}
 		at, more, err = s.piece(next, until, size, !known)
+		if pending := segment.AsPending(err); pending != nil {
+			more, err = true, s.budget.awaitLoad(pending)
+		}
 		size = min(2*size, pieceUnknown)
 	}
 	return at, err
