@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/controller/share/internal/window"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
+	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -42,6 +43,25 @@ type stall struct {
 	scanErr     error
 	scanUntil   int64
 	memoryUntil int64
+	// scanLoading and collectLoading are set while that step waits for records that are being loaded.
+	scanLoading, collectLoading bool
+}
+
+func (s *stall) mayScan(now coord.Now) bool { return now.Steady >= s.scanUntil && !s.scanLoading }
+
+// awaitLoad reports whether err means that records are being loaded. If so, *loading stays set until the load ends.
+func (p *partition) awaitLoad(err error, loading *bool) bool {
+	pending := segment.AsPending(err)
+	if pending != nil && !*loading {
+		*loading = true
+		p.afterLoad(pending, func() { *loading = false })
+	}
+	return pending != nil
+}
+
+// afterLoad passes f to whileOpen when a load has ended.
+func (p *partition) afterLoad(pending *segment.PendingError, f func()) {
+	pending.Notify(func() { p.s.tasks.Go(func() { p.whileOpen(f) }) })
 }
 
 // acquisition is the records that one fetch locked in one partition.
@@ -97,6 +117,8 @@ func (p *partition) lockRecords(member string, d *source.Demand) (a acquisition,
 	}
 	a.records.Release()
 	switch {
+	case p.awaitLoad(err, &p.stall.collectLoading):
+		err = nil
 	case errors.Is(err, source.ErrNoMemory):
 		p.stall.memoryUntil, err = now.Steady+memoryRetryMs, nil
 	case errors.Is(err, kerr.OffsetOutOfRange): // retention ran; the next refresh follows it
@@ -117,7 +139,7 @@ func (p *partition) scan(now coord.Now, limit kafkaproto.Offset, want int) {
 }
 
 func (p *partition) noteRead(now coord.Now, err error) {
-	if err != nil && !errors.Is(err, kerr.OffsetOutOfRange) {
+	if err != nil && !p.awaitLoad(err, &p.stall.scanLoading) && !errors.Is(err, kerr.OffsetOutOfRange) {
 		p.warn("failed to read the log; the share group receives no later records until a retry succeeds", "error", err)
 		p.stall.scanErr, p.stall.scanUntil = err, now.Steady+scanRetryMs
 	}
@@ -131,12 +153,12 @@ func (p *partition) limit() kafkaproto.Offset {
 }
 
 func (p *partition) canScan(now coord.Now) bool {
-	return p.window.NextScan() < p.limit() && now.Steady >= p.stall.scanUntil && !p.saturated()
+	return p.window.NextScan() < p.limit() && p.stall.mayScan(now) && !p.saturated()
 }
 
 func (p *partition) canRelink(now coord.Now) bool {
 	_, starved := p.window.Starved()
-	return starved && now.Steady >= p.stall.scanUntil
+	return starved && p.stall.mayScan(now)
 }
 
 // saturated reports whether a limit keeps the window from tracking more records.
@@ -148,7 +170,7 @@ func (p *partition) saturated() bool {
 
 // readyAt returns the monotonic time from which a fetch can make progress, or window.Never.
 func (p *partition) readyAt(now coord.Now) int64 {
-	if p.window.FreeLocks() == 0 {
+	if p.window.FreeLocks() == 0 || p.stall.collectLoading {
 		return window.Never
 	}
 	wait := int64(0)

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -95,7 +96,7 @@ func (p *partition) advanceLetters(now coord.Now) int64 {
 	return window.Never
 }
 
-// sendLetters writes letters for at most n records. Unless it fails, endRound follows.
+// sendLetters writes letters for at most n records. Unless it fails, it ends the round later.
 func (p *partition) sendLetters(n int) error {
 	image := p.s.o.Image() // The settings and their author must come from the same image.
 	settings := &image.GroupSettings(p.key.Group, p.s.o.Config.Layers()).Share
@@ -117,6 +118,10 @@ func (p *partition) sendLetters(n int) error {
 		Group: p.key.Group, Topic: p.topic, TopicID: p.key.ID.Topic, Copy: terms.copies, Keep: terms.keep, Timestamp: p.s.now().Wall,
 		MaxBytes: terms.maxBytes, BatchBytes: min(terms.maxBytes, maxCallLetters),
 	})
+	if pending := segment.AsPending(err); pending != nil {
+		p.afterLoad(pending, func() { p.letters.busy = false })
+		return nil
+	}
 	end := func(err error) {
 		if err == nil && letters.Withheld {
 			if p.letters.parkedUnder != terms {

@@ -78,6 +78,9 @@ func (p *partition) advanceExpiry(now coord.Now) int64 {
 				return now.Steady + 1
 			}
 		}
+		if p.stall.scanLoading && p.window.NextScan() < e.target {
+			return window.Never
+		}
 		p.countExpired(p.window.Evict(e.target, now.Wall))
 		e.evicted = true
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/controller/share/internal/state"
 	"github.com/sluicelog/sluice/controller/share/internal/window"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -89,6 +90,10 @@ func (p *partition) create(latest kafkaproto.Offset) {
 		head.Start = p.log.LogStart()
 	case config.ResetByDuration:
 		at, err := p.log.OffsetForTime(max(0, p.s.now().Wall-settings.ResetDuration.Milliseconds()), engine.ReadUncommitted)
+		if pending := segment.AsPending(err); pending != nil {
+			p.afterLoad(pending, func() { p.create(latest) })
+			return
+		}
 		if err != nil {
 			p.drop(err)
 			return

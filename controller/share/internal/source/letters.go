@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
+	"github.com/sluicelog/sluice/log/segment"
 )
 
 // The header prefix and the first two messages are Kafka's (KIP-1191).
@@ -75,6 +76,9 @@ func (r *Reader) Letters(dead []window.Dead, e Envelope) (Letters, error) {
 	lw.missingBelow(r.log.StartOffset(), true)
 	for total := 0; lw.continues() && total < workPerCall; {
 		work, err := lw.nextBatch()
+		if lw.out.Covered > 0 && (segment.AsPending(err) != nil || errors.Is(err, segment.ErrUnavailable)) {
+			break // the next call begins with that record
+		}
 		if total += work + workPerBatch; err != nil || lw.denied != nil {
 			lw.out.Release()
 			return Letters{}, cmp.Or(err, lw.denied)
