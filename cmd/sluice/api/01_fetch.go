@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
+	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/engine"
 )
@@ -101,6 +102,7 @@ type fetchOp struct {
 	results  []fetchResult // of the evaluation that runs; its memory serves the next one
 	electing bool          // a partition is about to be led by another broker
 	scanning scanning      // of views
+	loads    fetchLoads
 	watch    *engine.Watcher
 	watched  []*engine.Partition
 	timer    clock.Timer
@@ -202,7 +204,7 @@ func (op *fetchOp) readAll() (enough bool) {
 	if op.results == nil {
 		op.results = make([]fetchResult, 0, len(op.fc.parts))
 	}
-	op.results, op.electing = op.results[:0], false
+	op.results, op.electing, op.loads.pending = op.results[:0], false, false
 	op.scanning.unfinished, op.scanning.pause, op.scanning.bytes = false, 0, 0
 	defer op.scanning.done()
 	left, total, unknown := op.maxBytes, 0, 0
@@ -224,7 +226,7 @@ func (op *fetchOp) readAll() (enough bool) {
 	}
 	// Another evaluation would spend its scan budget on the same records again.
 	enough = enough || total > 0 && op.scanning.unfinished
-	return enough || total >= op.minBytes || unknown == len(op.results)
+	return enough || total >= op.minBytes && (total > 0 || !op.loads.pending) || unknown == len(op.results)
 }
 
 // unknown reports whether the partition is not known here, or hidden from the client.
@@ -295,7 +297,10 @@ func (op *fetchOp) readPartition(res *fetchResult, t *Topic, left int, first boo
 		return op.readView(res, t, p, left, first)
 	}
 	rd, err := p.Read(part.offset, max(min(left, int(part.maxBytes)), 0), op.iso, first)
-	if err != nil {
+	if pending := segment.AsPending(err); pending != nil {
+		op.awaitLoad(part, pending)
+		rd.More = false // set if only the aborted transactions were missing
+	} else if err != nil {
 		return err
 	}
 	res.records, res.hw, res.lso, res.logStart = rd.Range, rd.HighWatermark, rd.LastStable, rd.LogStart

@@ -1,12 +1,15 @@
 package api
 
 import (
+	"context"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/view"
 	"github.com/sluicelog/sluice/replica/engine"
 )
@@ -48,6 +51,7 @@ func (b *Broker) listOffsets(r *Request) {
 func (b *Broker) listAll(r *Request, req *kmsg.ListOffsetsRequest, budget *view.Budget) {
 	resp := kmsg.NewPtrListOffsetsResponse()
 	var ends []listedEnd
+	var loading []listedLater
 	asked := make(map[kafkaproto.TopicPartition]int)
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
@@ -75,6 +79,9 @@ func (b *Broker) listAll(r *Request, req *kmsg.ListOffsetsRequest, budget *view.
 				end, err = b.listOne(&rp, topic, p, engine.Isolation(req.IsolationLevel), r.Version, budget)
 			}
 			rp.ErrorCode = kafkaproto.Code(err)
+			if segment.AsPending(err) != nil {
+				loading = append(loading, listedLater{topic, p, len(resp.Topics), len(rt.Partitions)})
+			}
 			if end.p != nil {
 				end.topic, end.partition = len(resp.Topics), len(rt.Partitions)
 				ends = append(ends, end)
@@ -85,7 +92,44 @@ func (b *Broker) listAll(r *Request, req *kmsg.ListOffsetsRequest, budget *view.
 			resp.Topics = append(resp.Topics, rt)
 		}
 	}
+	if loading != nil {
+		b.listLater(r, req, resp, ends, loading)
+		return
+	}
 	confirmEnds(ends, resp, func() { r.Respond(resp) })
+}
+
+// listLoadWait is how long ListOffsets waits for records that are being loaded, if the request has no timeout. It is
+// the default of Kafka's remote.list.offsets.request.timeout.ms.
+const listLoadWait = 30 * time.Second
+
+// listedLater is a partition whose records are being loaded, and its place in the response.
+type listedLater struct {
+	t                *Topic
+	ask              kmsg.ListOffsetsRequestTopicPartition
+	topic, partition int
+}
+
+// listLater completes a response off the connection's reader. All loads have started, so it waits for them in turn.
+func (b *Broker) listLater(r *Request, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse, ends []listedEnd, loading []listedLater) {
+	wait := listLoadWait
+	if r.Version >= 10 && req.TimeoutMillis > 0 {
+		wait = millis(req.TimeoutMillis)
+	}
+	deadline := b.Clock.Now().Add(wait)
+	b.spawn(func() {
+		for _, l := range loading {
+			rp := &resp.Topics[l.topic].Partitions[l.partition]
+			end, err := whenLoaded(context.Background(), b, deadline, func() (listedEnd, error) {
+				return b.listOne(rp, l.t, l.ask, engine.Isolation(req.IsolationLevel), r.Version, nil)
+			})
+			if rp.ErrorCode = kafkaproto.Code(err); end.p != nil {
+				end.topic, end.partition = l.topic, l.partition
+				ends = append(ends, end)
+			}
+		}
+		confirmEnds(ends, resp, func() { r.Respond(resp) })
+	})
 }
 
 // listedEnd is an answer that the end of a partition's log has decided, in a term of its leader, and where

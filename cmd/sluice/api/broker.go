@@ -71,7 +71,8 @@ type Broker struct {
 	topics     atomic.Pointer[topicTable]
 	sessions   sessionCache
 	leaderless leaderless
-	lines      lines    // producers that wait for a leader
+	lines      lines // producers that wait for a leader
+	loads      loadWaits
 	running    tasks    // woken fetches
 	conns      sync.Map // of *ClientInfo
 	draining   atomic.Bool
@@ -130,6 +131,7 @@ func (b *Broker) Coordinated(since time.Time) (silent int, last time.Time) {
 // server can then be shut down without delay.
 func (b *Broker) Drain() {
 	b.draining.Store(true)
+	b.loads.end()
 	for info := range b.conns.Range {
 		for _, op := range info.(*ClientInfo).waiting() {
 			op.evaluate(true)
@@ -138,7 +140,10 @@ func (b *Broker) Drain() {
 }
 
 // Close waits for what the handlers started. The server is shut down before.
-func (b *Broker) Close() { b.running.close() }
+func (b *Broker) Close() {
+	b.loads.end()
+	b.running.close()
+}
 
 // spawn runs f on a goroutine that Close waits for, after it not at all.
 func (b *Broker) spawn(f func()) {

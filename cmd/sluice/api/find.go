@@ -16,6 +16,7 @@ import (
 	records "github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/log/keyindex"
 	search "github.com/sluicelog/sluice/log/lookup"
+	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -226,26 +227,40 @@ func (f *finding) find(ctx context.Context, p *engine.Partition) (records.Found,
 		return records.Found{}, err
 	}
 	if f.q.At != nil {
-		return p.Log().RecordAt(p.HighWatermark(), f.q.At.Offset, f.q.Uncommitted, f.q.NoValues)
+		return whenLoaded(ctx, f.b, f.until, func() (records.Found, error) {
+			return p.Log().RecordAt(p.HighWatermark(), f.q.At.Offset, f.q.Uncommitted, f.q.NoValues)
+		})
 	}
 	if found, ok := f.postpone(p); ok {
 		return found, nil
 	}
-	select {
-	case f.b.finds <- struct{}{}:
-		defer func() { <-f.b.finds }()
-	case <-ctx.Done():
-	}
+	leave := f.b.enterFind(ctx)
+	defer func() { leave() }()
 	f.searched = true
 	q := search.Question{
 		Field: f.field, Value: f.q.Value, Window: f.q.Window, Below: f.below[p.ID().Partition],
 		Uncommitted: f.q.Uncommitted, NoValues: f.q.NoValues, Limit: f.limit, MaxBytes: findBytes,
 		Stop: func() bool { return f.late(ctx) },
+		Wait: func(pending *segment.PendingError) bool {
+			leave()
+			defer func() { leave = f.b.enterFind(ctx) }()
+			return f.b.awaitLoad(ctx, pending, f.until) == nil
+		},
 	}
 	f.mu.Lock()
 	q.FromMs = f.fromMs
 	f.mu.Unlock()
 	return p.Log().FindRecords(p.HighWatermark(), q)
+}
+
+// enterFind waits for a place among the searches that run, or for the end of the context.
+func (b *Broker) enterFind(ctx context.Context) (leave func()) {
+	select {
+	case b.finds <- struct{}{}:
+		return func() { <-b.finds }
+	case <-ctx.Done():
+		return func() {}
+	}
 }
 
 // postpone leaves a partition to the next request when this one is well past its deadline. A first search of a

@@ -141,6 +141,8 @@ func (op *fetchOp) readView(res *fetchResult, t *Topic, p *engine.Partition, lef
 	}
 	res.hw, res.lso, res.logStart = a.HighWatermark, a.LastStable, a.Start
 	switch s := &op.scanning; {
+	case a.Pending != nil:
+		op.awaitLoad(res.part, a.Pending)
 	case a.Unfinished && s.budget.Crowded():
 		s.retryAfter(crowdedPause)
 	case a.Unfinished:
