@@ -1,121 +1,75 @@
-// Package store keeps all logs of one data directory: it opens and recovers them, appends and
-// reads, makes them durable in groups, deletes what is too old and compacts.
+// Package store keeps all logs of one data directory. It owns appends, Raft's storage, recovery and the order of
+// syncs. The packages under log/internal own the rest:
 //
-//	Append --> segment file --> end offset            (under the log's lock)
-//	               |
-//	           committer: one sync for every log that was written to meanwhile
-//	               |
-//	           synced offset --> Event{Synced} --> the engine's high watermark
-//	                                                   |
-//	           producer state, aborted lists  <-- Commit
+//	segments    a log's list of segments, with its size, write times, pins and deletion guard
+//	reader      reads by offset, time and key, and aborted transactions; read.go and lookup.go forward to it
+//	retention   which segments have expired; retention.go deletes them
+//	commit      commit rounds: one sync for all logs written since the last round (committer.go)
+//	wal         the write-ahead log (wal.go)
+//	cleaner     compaction (cleaner.go, swap.go)
+//	indexer     key indexes (indexer.go)
 //
-//	data dir   LOCK                       held while the broker runs
-//	           sluice.format              "version: 1": the layout of the directory
-//	           journal/                   log/journal
-//	           wal/                       log/internal/wal
-//	           cleaner-offset-checkpoint  Kafka's: how far logs are cleaned
-//	           orders-0/                  log/FORMAT.md, and of ours:
-//	             <end>.producers          producer state at log end <end>; <end>.snapshot is Kafka's
-//	             <base>.<pos>.cut         bytes that a recovery has cut off, for a human to look at
-//	             leader-epoch-checkpoint.window  the epochs below raft's window, only replaced durably
-//	             *.swap                   a snapshot that is being staged
-//	             damaged, forgetful       a replica that others are to replace (condemn.go, aside.go)
+// An append moves the end offset. A commit round moves the synced offset and reports Event{Synced}. The engine then
+// advances the high watermark and calls Commit, which completes transactions.
 //
-// Commit rounds, the write-ahead log, compaction and key indexing are packages under log/internal. Their adapters are
-// committer.go, wal.go, cleaner.go and indexer.go.
+// Reads for clients may use remote segments, and then fail with a segment.PendingError or segment.ErrUnavailable.
+// Neither takes the log offline. Everything else, ReadEntries included, uses local segments only.
 //
-// Invariants:
+// # Files
 //
-//	S1  Offsets of a log are dense at append: a batch begins where the one before it ended.
-//	S2  A failed write leaves nothing: file, indexes, producer state and offsets are as before.
-//	S3  The synced offset never passes bytes that a sync has not covered, in the segment or in the write-ahead log.
-//	S4  Bytes below the synced mark are never cut. Damage there takes the log offline, and only it;
-//	    so do files, or a directory, that are missing (missing.go, absent.go).
-//	S5  The log start only moves up, and is durable before it is seen.
-//	S6  What the journal says of a log (no-op, window, swap) is durable before the bytes that
-//	    depend on it are written, renamed or removed.
-//	S7  Reading never takes the lock of the writer.
-//	S8  A sync that failed is never tried again: the whole directory stops (rulings 5, 6).
-//	S9  Each batch has one raft index, counted from the journal's window over side entries and
-//	    batches; below the window, where compaction has been, there are none.
-//	S10 From every offset in [start, end) a reader can advance to the end: compaction keeps the
-//	    last record in front of what it may not touch, and no empty batches.
-//	S11 A key index is only believed when it proves to be made of its segment. No append waits for one.
+//	LOCK                         held while the broker runs
+//	sluice.format                "version: N", the directory's format
+//	journal/, wal/               see log/journal and log/internal/wal
+//	cleaner-offset-checkpoint    Kafka's: how far each log is compacted
+//	orders-0/                    the files of log/FORMAT.md, and:
+//	  <end>.producers                 producer state at that log end; <end>.snapshot is Kafka's
+//	  <base>.<pos>.cut                bytes that recovery truncated, kept for the operator
+//	  leader-epoch-checkpoint.window  the epochs before the retained Raft log
+//	  *.swap                          a snapshot that is being staged
+//	  damaged, forgetful              mark a corrupt replica, or one that lost its journal
+//
+// # Invariants
+//
+//	S1  Offsets are dense at append.
+//	S2  A failed write leaves files, indexes, producer state and offsets unchanged.
+//	S3  The synced offset covers only bytes that are synced, in the segment or in the write-ahead log.
+//	S4  Recovery truncates nothing below the recovery point. Corruption or a missing file there takes that log offline.
+//	S5  The log start only rises, and is durable before it is visible.
+//	S6  A journal record is durable before the bytes that depend on it are written, renamed or removed.
+//	S7  Reads do not take the writer's lock.
+//	S8  A failed sync is never retried: the whole directory stops.
+//	S9  Each batch in the retained Raft log has one index, counted over batches and non-data entries.
+//	S10 A reader can advance from every offset to the log end, also after compaction.
+//	S11 A key index is used only if it matches its segment. No append waits for one.
 //	S12 Existing bytes of a segment change only after releaseWAL.
 //
-// Lock order: Store.mu, janitor.sealing, Log.dirMu, Log.keys.mu, Log.mu, Log.prod, the segments' own.
-// The locks of packages commit and wal come after Log.mu. Observers are called with
-// none of them. StartSolo alone holds the mu of several logs, in the order of their names.
+// Lock order: Store.mu, janitor.sealing, Log.dirMu, Log.keys.mu, Log.mu, Log.prod, the segments' own. The locks of
+// packages commit, wal and segments come after Log.mu. Observers are called without locks. Only StartSolo holds the
+// mu of several logs, in the order of their names.
 //
-// Goroutines, each started by Open and ended by Close: the committer (syncs, events), checkpoints, the janitor
-// (sealing, retention, removal, background syncs, free space), pages (what stays in the page cache),
-// the keyer (indexes of keys), stalls (a disk that hangs), the cleaner and the scrubber when they are enabled. Timers are the clock's, and only wake these.
+// Open starts and Close ends all goroutines: the committer, checkpoints, the janitor (sealing, retention, removal, free
+// space), page cache eviction, the indexer, stall detection, the cleaner and the scrubber.
 //
-// # For the engine
+// # Raft
 //
-// A log is in its solo form (one voter, StartSolo, Append, DeleteRecords) or in its replicated form, where
-// raft says what is written. The form is not on disk but for the configuration: a log that has one starts
-// no term by itself. All calls of one log come from whoever holds the group's lock; events come from the
-// committer, without it. The test of RawNode (rawnode_test.go) is an engine in 400 lines.
+// A log is either single-replica (StartSolo, Append, DeleteRecords) or replicated (StartReplica, until StopReplica).
+// The caller holds the Raft group's lock for all writes. rawnode_test.go is a small, complete driver.
 //
-// To begin, on every replica:
+//	start             OpenLog, Observe, StartReplica; RaftStorage with AsyncStorageWrites and no proposal forwarding
+//	propose           Reserve, then Step with DescribeBatch; Unreserve if Raft drops the proposal
+//	MsgStorageAppend  SaveHardState, InstallSnapshot, AppendEntries; the responses wait for the last ticket, in order
+//	MsgStorageApply   SaveConf for each configuration change, then CommitEntries
+//	MsgApp            ReadEntries; drop the message if the batches differ from their descriptors
+//	send a snapshot   Export, ReadAt, Close; nothing is deleted or compacted in between
+//	receive one       Stage, Write, Finish, Step(MsgSnap); then InstallSnapshot at its MsgStorageAppend, or Discard
 //
-//	OpenLog, Observe             before anything else
-//	StartReplica(conf)           conf is what the group had before its first entry; one on disk wins.
-//	                             From the solo form: it syncs, and all of the log is committed.
-//	raft.NewRawNode              Storage: RaftStorage().ForRawNode(), Applied: RaftStorage().Applied(),
-//	                             AsyncStorageWrites and DisableProposalForwarding set
-//	Campaign                     a single voter wins at once; its no-op is the first entry of the new term
-//
-// The leader, for each batch:
-//
-//	Reserve(term, batch)         producer state asked, offset and epoch patched; nothing is written
-//	Step(MsgProp, descriptor)    DescribeBatch(b).Append(nil); dropped: Unreserve(base)
-//	                             (a log start: LogStartProposal(start), with start <= high watermark)
-//
-// Everybody, for each Ready, in the order of its messages:
-//
-//	MsgStorageAppend             1 Term or Vote changed: SaveHardState, with the commit index of InitialState
-//	                             2 Snapshot: InstallSnapshot(snapshot, staging)
-//	                             3 Entries: EntryOf each, add the payload, AppendEntries
-//	                             Responses wait for the ticket of the last of these calls, in order, also
-//	                             when this message wrote nothing.
-//	Event{Synced, Ticket}        what waits for tickets up to it may go: to peers, or back into Step
-//	MsgStorageApply              configuration changes: ApplyConfChange, SaveConf(index, conf);
-//	                             then CommitEntries(last index, high watermark), then the responses
-//	MsgApp to a peer             behind the write: the payload by ReadEntries(d.Base, ..., d.Next()), held
-//	                             against the descriptor (base, size, epoch); not the same: drop the message
-//
-// Read refuses what lies below the log start, ReadEntries does not: raft's window may reach below it.
-//
-// A peer behind the window, where raft makes a MsgSnap:
-//
-//	leader    x := Export()                  replaces the message's snapshot with x.Snapshot, and ships
-//	          x.Manifest, x.ReadAt           x.Manifest.Append and the bytes of its segments
-//	          x.Close, ReportSnapshot        nothing of the log is deleted or cleaned before Close
-//	follower  s := Stage(ParseManifest(..))  beside the log, which goes on
-//	          s.Write(i, bytes), s.Finish    every batch is checked; all is synced
-//	          Step(MsgSnap)                  only now; raft may have no use for it: s.Discard
-//	          InstallSnapshot                at its MsgStorageAppend, never before Step: raft takes a log
-//	                                         that has the entry for one that needs no snapshot
-//
-// Back to the solo form: StopReplica, once this replica is the only one, and then StartSolo.
-//
-// What raft may surprise with: an empty entry in the middle of a term, in the place of a configuration
-// change that it refused (it is written as a log start of 0); a commit index that falls back on restart,
-// by as much as was not hinted (a configuration proves its own index); Snapshot being unavailable while a
-// committed configuration change waits for SaveConf. Errors of AppendEntries leave the entries in front of
-// the one that failed written, and the call may be repeated as it is. A panic that names a committed entry
-// means that two replicas disagree: the process must stop.
-//
-// # Raft's storage contract
-//
-// RaftStorage behaves like raft.MemoryStorage (raft_storage_test.go). Across crashes it keeps these rules
-// (contract_test.go, rules_test.go, snapshot_test.go):
+// A failed AppendEntries keeps the entries before the failure and may be repeated. RaftStorage behaves like
+// raft.MemoryStorage, and keeps these rules across crashes (contract_test.go, rules_test.go, snapshot_test.go):
 //
 //   - Recovery finds a prefix of the log that includes every entry whose ticket was reported as synced.
-//   - FirstIndex-1 <= Applied <= commit index <= LastIndex. The stored configuration includes exactly the changes up
-//     to Applied. The term is at least the last entry's, and a vote counts only in the term it was cast in.
+//   - FirstIndex-1 <= Applied <= commit index <= LastIndex. The commit index may fall back at a restart. The stored
+//     configuration includes exactly the changes up to Applied. The term is at least the last entry's, and a vote
+//     counts only in the term it was cast in.
 //   - FirstIndex moves only past entries that are committed, applied and durable on this replica.
 //   - A truncation is durable before the entries that replace it are written. No recovery point from before it
 //     reaches the journal after it.
@@ -123,7 +77,4 @@
 //   - Installing a snapshot leaves the whole old log or the whole new one.
 //   - A power loss can keep any prefix of the records of one journal append, so each prefix is a valid state.
 //   - A configuration that no entry produced (Survive) reaches new replicas by snapshot.
-//
-// Not here: when something is committed (replica/engine), what a config key means
-// (controller/config), the bytes of a segment or of the journal (their packages).
 package store
