@@ -20,6 +20,8 @@ type avroDefinition struct {
 // avroBuilder first collects the definitions of all texts, so that the order of references does not matter.
 type avroBuilder struct {
 	definitions map[string]*avroDefinition
+	aliasBytes  int
+	records     []*AvroNode
 }
 
 // maxAvroNameBytes bounds the memory of full names, each of which repeats its namespace.
@@ -45,7 +47,30 @@ func buildAvro(text string, references []Reference) (*AvroNode, error) {
 		}
 	}
 	n, failure := b.node(root, "", 0)
-	return n, failure.orNil()
+	if failure != nil {
+		return nil, failure
+	}
+	return n, b.checkDefaults()
+}
+
+// checkDefaults encodes all defaults within one budget, before the library does. The default of a record includes
+// the defaults of its fields, so a short schema can have a default of exponential size.
+func (b *avroBuilder) checkDefaults() error {
+	const budget = 500_000
+	e := avroEncoder{inDefault: true, steps: maxEncodeSteps - budget}
+	for _, record := range b.records {
+		for _, f := range record.Fields {
+			if f.defaultValue == nil {
+				continue
+			}
+			if err := e.value(f.Type, f.defaultValue, 0); e.exhausted() {
+				return errors.New("the defaults of the schema are too large")
+			} else if err != nil {
+				return fmt.Errorf("field %s of record %s has an invalid default: %w", clip(f.Name, 100), record.Name, err)
+			}
+		}
+	}
+	return nil
 }
 
 func qualifyAvro(name, namespace string) string {
@@ -196,6 +221,9 @@ func (b *avroBuilder) named(name string, depth int) (*AvroNode, *FieldError) {
 	namespace, _ := splitAvroName(name)
 	aliases, err := stringList(d, "aliases")
 	for _, alias := range aliases {
+		if b.aliasBytes += len(namespace) + len(alias); b.aliasBytes > MaxTotalBytes {
+			return nil, fieldErrorf("the full names of the aliases exceed 4 MiB")
+		}
 		n.aliases = append(n.aliases, qualifyAvro(alias, namespace))
 	}
 	if err != nil {
@@ -215,6 +243,7 @@ func (b *avroBuilder) named(name string, depth int) (*AvroNode, *FieldError) {
 		n.setLogical(d)
 	default:
 		n.Kind, n.isError = AvroRecord, kind == "error"
+		b.records = append(b.records, n)
 		return n, b.fields(n, d, depth)
 	}
 	return n, nil

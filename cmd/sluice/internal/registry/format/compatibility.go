@@ -113,7 +113,7 @@ func (c *check) either(backward, forward string) string {
 
 // fail records an incompatibility and returns false.
 func (c *check) fail(where fmt.Stringer, remedy, problem string, args ...any) bool {
-	if c.muted > 0 || len(c.messages) == maxMessages {
+	if c.muted > 0 || len(c.messages) == maxMessages || !c.spend(16, 0) {
 		return false
 	}
 	m := clip(where.String(), 400) + ": " + clip(fmt.Sprintf(problem, args...), 600) + "; " + clip(remedy, 300)

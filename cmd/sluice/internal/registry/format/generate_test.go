@@ -34,8 +34,9 @@ func (g *generator) pick(place string, choices ...string) string {
 	return choices[g.number(place, len(choices))]
 }
 
+// avroProperties has no integer beyond 64 bits, on which Java fails.
 func (g *generator) avroProperties(place string) string {
-	return g.pick(place+"/properties", "", "", `,"z":1.50,"a":{"y":[1e7,null,0.0001,-0.0],"x":12345678901234567890}`, `,"text":"é<\u001f\n\/\u2028😀"`)
+	return g.pick(place+"/properties", "", "", `,"z":1.50,"a":{"y":[1e7,true,0.0001,-0.0],"x":1234567890123456789}`, `,"text":"é<\u001f\n\/\u2028😀"`)
 }
 
 func (g *generator) avroName(place string, namespace *string) string {
@@ -72,7 +73,10 @@ func (g *generator) avro(place, namespace string, inUnion bool) (text, value str
 			return `"boolean"`, "true"
 		}
 		if len(g.named) > 0 && g.number(place+"/reuse", 3) == 0 {
-			return fmt.Sprintf(`["null",%q]`, g.named[g.number(place+"/reused", len(g.named))]), "null"
+			// Java cannot refer to a type without a namespace from within a namespace.
+			if name := g.named[g.number(place+"/reused", len(g.named))]; qualifyAvro(name, namespace) == name {
+				return fmt.Sprintf(`["null",%q]`, name), "null"
+			}
 		}
 		branch, _ := g.avro(place+"b", namespace, true)
 		return `["null",` + branch + g.pick(place+"/third", "", `,{"type":"fixed","name":"X`+place+`","size":9}`) + "]", "null"

@@ -26,7 +26,8 @@ type jsonSchema struct {
 	document *document
 	root     *jsonschema.Schema
 	// anchored holds the schemas that a $dynamicRef or $recursiveRef can select.
-	anchored []*jsonschema.Schema
+	anchored    []*jsonschema.Schema
+	patternSize int
 }
 
 // jsonLoader replaces the library's loader, which reads files. It serves only the references.
@@ -91,6 +92,7 @@ func (l *jsonLoader) compile(d *document) (*jsonSchema, error) {
 			s.anchored = append(s.anchored, anchored)
 		}
 	}
+	s.patternSize = l.size
 	*l = jsonLoader{} // The compiled schema retains l.pattern.
 	return s, nil
 }

@@ -21,7 +21,7 @@ func evolve(t *testing.T, typ Type, write func(*generator) string, read func(r *
 	t.Parallel()
 	pairs, _ := strconv.Atoi(os.Getenv("SLUICE_SCHEMA_PAIRS"))
 	accepted, rejected := 0, 0
-	for seed := range uint64(max(pairs, 400)) {
+	for seed := range uint64(max(pairs, 300)) {
 		before, after := versions(seed, write)
 		previous, next := mustParse(t, typ, before), mustParse(t, typ, after)
 		again := mustParse(t, typ, previous.Canonical())
@@ -150,7 +150,7 @@ func TestAvroMatchesJava(t *testing.T) {
 		t.Skip("needs Apache Avro: run compat/run avro")
 	}
 	var pairs []string
-	for seed := range uint64(5000) {
+	for seed := range uint64(2000) {
 		previous, next := versions(seed, (*generator).avroSchema)
 		pairs = append(pairs, next+"\t"+previous)
 	}

@@ -164,7 +164,16 @@ func (s *Schema) RecordNameAt(indexes Indexes) (string, error) {
 }
 
 // MemoryBytes estimates the memory that the parsed schema retains, for a cache.
-func (s *Schema) MemoryBytes() int { return 4<<10 + 32*s.textBytes }
+func (s *Schema) MemoryBytes() int {
+	size := 4<<10 + 32*s.textBytes
+	switch s.typ {
+	case Protobuf:
+		size += s.protobuf.files.NumFiles() * 16 << 10 // Built-in imports have no text.
+	case JSON:
+		size += 64 * s.json.patternSize
+	}
+	return size
+}
 
 // Validate checks the bytes that follow the schema ID, as Frame.Body holds them. For Protobuf they start with the
 // message indexes; use ValidateFrame if these can be in a header.

@@ -206,6 +206,8 @@ func TestParseRejects(t *testing.T) {
 		{Avro, avroRecordOf(`{"name":"a","type":"int","default":"x"}`), "default"},
 		{Avro, avroRecordOf(`{"name":"a","type":"int"},{"name":"a","type":"int"}`), "duplicate"},
 		{Avro, avroRecordOf(`{"name":"a","type":` + avroRecordOf("") + `}`), "defined twice"},
+		{Avro, `[{"type":"record","name":"R1","fields":[]},` + repeatf(60, `{"type":"record","name":"R<next>","fields":[
+			{"name":"a","type":"R<i>","default":{}},{"name":"b","type":"R<i>","default":{}}]}`, ",") + "]", "defaults of the schema are too large"},
 		{Avro, `["int","int"]`, "duplicate"},
 		{Avro, nested(`{"type":"array","items":`, `"int"`, "}", MaxDepth), ""},
 		{Avro, nested(`{"type":"array","items":`, `"int"`, "}", MaxDepth+1), "levels of nesting"},
