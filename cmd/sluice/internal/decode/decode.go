@@ -3,12 +3,13 @@ package decode
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/format"
 )
 
 // Format names a representation of bytes.
@@ -26,7 +27,6 @@ const (
 )
 
 const (
-	headerBytes     = 5
 	maxPayloadBytes = 1 << 20
 	maxDecodedBytes = 16 << 20
 	maxDepth        = 100
@@ -74,19 +74,17 @@ func isText(b []byte) bool {
 
 // SchemaID returns the ID in a Schema Registry header, or zero. Registries assign only positive IDs.
 func SchemaID(b []byte) int {
-	if len(b) < headerBytes || b[0] != 0 {
-		return 0
-	}
-	return int(max(int32(binary.BigEndian.Uint32(b[1:])), 0))
+	frame, _ := format.ParseFrame(b, nil) // The frame is zero after an error.
+	return int(frame.ID)
 }
 
 // Decode converts bytes. With Auto it uses the schema that their header names.
 func (d *Decoder) Decode(ctx context.Context, b []byte, as Format) Value {
-	id := SchemaID(b)
+	frame, _ := format.ParseFrame(b, nil) // The frame is zero after an error.
+	id, payload := int(frame.ID), frame.Body
 	if as != Auto || id == 0 {
 		return Plain(b, as)
 	}
-	payload := b[headerBytes:]
 	c, err := d.codec(ctx, id)
 	if err != nil && isDocument(payload) {
 		c, err = jsonCodec{}, nil

@@ -10,11 +10,12 @@ import (
 
 	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/linker"
-	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/format"
 )
 
 type protobufCodec struct{ file linker.File }
@@ -36,18 +37,13 @@ func compileProtobuf(ctx context.Context, name string, read func(name string) (s
 func (protobufCodec) format() Format { return Protobuf }
 
 func (c protobufCodec) toJSON(payload []byte) ([]byte, error) {
-	indexes, payload, err := new(sr.ConfluentHeader).DecodeIndex(payload, maxDepth)
+	indexes, payload, err := format.ParseIndexes(payload)
 	if err != nil {
-		return nil, fmt.Errorf("message index: %w", err)
+		return nil, err
 	}
-	var descriptor protoreflect.MessageDescriptor
-	messages := c.file.Messages()
-	for _, i := range indexes {
-		if i < 0 || i >= messages.Len() {
-			return nil, fmt.Errorf("the schema has no message at index %v", indexes)
-		}
-		descriptor = messages.Get(i)
-		messages = descriptor.Messages()
+	descriptor, err := format.MessageAt(c.file, indexes)
+	if err != nil {
+		return nil, err
 	}
 	message, types := dynamicpb.NewMessage(descriptor), linker.ResolverFromFile(c.file)
 	if err := (proto.UnmarshalOptions{Resolver: types, RecursionLimit: maxDepth}).Unmarshal(payload, message); err != nil {
