@@ -23,6 +23,10 @@ var authenticationKeys = []Key{
 		Doc: "The secret that signs delegation tokens, the same on all brokers. Tokens are disabled without it.",
 	},
 	{
+		Name: "sluice.oauthbearer.lenient", Type: Bool, Default: "false", Ours: true,
+		Doc: "Whether to accept OAuth tokens that Kafka rejects for their signing key, an iat in the future or the form of a claim.",
+	},
+	{
 		Name: "principal.builder.class", Type: Class, Update: PerBroker, FeatureLevel: 5,
 		Default: "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
 		Doc:     "Only the default is supported. Use ssl.principal.mapping.rules to map certificates.",

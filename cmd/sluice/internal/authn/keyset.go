@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coreos/go-oidc/v3/oidc"
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -26,8 +25,7 @@ const (
 	minReloadInterval = time.Second
 )
 
-// keySet caches a provider's signing keys. It replaces oidc.RemoteKeySet, which sends a request for every forged
-// token, reads a response of any size, and trusts a retired key until it meets a new one.
+// keySet caches a provider's signing keys.
 type keySet struct {
 	url                    *url.URL
 	client                 *http.Client
@@ -42,24 +40,24 @@ type keySet struct {
 
 // keySetState is the outcome of the last attempt to load the keys. A failed attempt keeps the previous keys.
 type keySetState struct {
-	keys    oidc.StaticKeySet
+	keys    signingKeys
 	at      time.Time
 	failed  bool
 	backoff time.Duration
 }
 
-// VerifySignature implements oidc.KeySet.
-func (k *keySet) VerifySignature(ctx context.Context, jwt string) ([]byte, error) {
+// verify checks the signature of a token, and reloads the keys if they are too old or none verifies it.
+func (k *keySet) verify(ctx context.Context, token *jose.JSONWebSignature) (signed, error) {
 	state := k.state.Load()
 	age := k.clock.Now().Sub(state.at)
 	// While the provider is down, only the login that retries waits for it.
 	if state.failed && len(k.loading) == 0 && age >= max(state.backoff, minReloadInterval) ||
 		!state.failed && age >= max(k.maxAge, minReloadInterval) {
-		return k.reload(ctx, state).keys.VerifySignature(ctx, jwt)
+		return k.reload(ctx, state).keys.verify(token)
 	}
-	payload, err := state.keys.VerifySignature(ctx, jwt)
+	payload, err := state.keys.verify(token)
 	if err != nil && !state.failed { // the provider may have a new key
-		return k.reload(ctx, state).keys.VerifySignature(ctx, jwt)
+		return k.reload(ctx, state).keys.verify(token)
 	}
 	return payload, err
 }
@@ -87,12 +85,12 @@ func (k *keySet) load(ctx context.Context, previous *keySetState) {
 		next.keys, next.failed = previous.keys, true
 		next.backoff = min(max(2*previous.backoff, k.minBackoff), k.maxBackoff)
 		k.logger.Warn("failed to load the OAuth signing keys; only tokens of the cached keys are accepted until a retry succeeds",
-			"url", k.url.Redacted(), "cached", len(next.keys.PublicKeys), "error", err)
+			"url", k.url.Redacted(), "cached", len(next.keys), "error", err)
 	}
 	k.state.Store(next)
 }
 
-func (k *keySet) read(ctx context.Context) (keys oidc.StaticKeySet, err error) {
+func (k *keySet) read(ctx context.Context) (keys signingKeys, err error) {
 	body, err := k.open(ctx)
 	if err != nil {
 		return keys, err
@@ -108,10 +106,8 @@ func (k *keySet) read(ctx context.Context) (keys oidc.StaticKeySet, err error) {
 		return keys, errors.New(`not a key set: it has no "keys"`)
 	}
 	for _, raw := range set.Keys {
-		// RFC 7517 asks readers to skip the keys that they do not understand.
-		var key jose.JSONWebKey
-		if key.UnmarshalJSON(raw) == nil && key.IsPublic() && key.Use != "enc" {
-			keys.PublicKeys = append(keys.PublicKeys, key.Key)
+		if key, ok := parseSigningKey(raw); ok {
+			keys = append(keys, key)
 		}
 	}
 	return keys, nil

@@ -9,27 +9,30 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coreos/go-oidc/v3/oidc"
+	"github.com/go-jose/go-jose/v4"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
 
 // signingAlgorithms are asymmetric: with "none" or HMAC, anyone who can read the key set could create tokens.
-var signingAlgorithms = []string{
-	oidc.RS256, oidc.RS384, oidc.RS512, oidc.PS256, oidc.PS384, oidc.PS512, oidc.ES256, oidc.ES384, oidc.ES512, oidc.EdDSA,
+var signingAlgorithms = []jose.SignatureAlgorithm{
+	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
 }
 
-// oauthVerifier verifies the JWTs of one listener. The library checks the signature and the issuer. The audience
-// and the times are checked here, because it knows one audience only and has a fixed clock skew.
+const lenientKey = "sluice.oauthbearer.lenient"
+
+// oauthVerifier verifies the JWTs of one listener.
 type oauthVerifier struct {
-	jwt       *oidc.IDTokenVerifier
+	keys      *keySet
+	issuer    string // empty accepts any
+	lenient   bool
 	clock     clock.Clock
 	audiences []string // empty accepts any
 	nameClaim string
 	skew      time.Duration
 }
 
-func newOAuthVerifier(settings scope, keys oidc.KeySet, c clock.Clock) (*oauthVerifier, error) {
+func newOAuthVerifier(settings scope, keys *keySet, c clock.Clock) (*oauthVerifier, error) {
 	for _, keys := range [][2]string{
 		{"sasl.oauthbearer.expected.issuer", "sasl.oauthbearer.allow.unverified.issuer"},
 		{"sasl.oauthbearer.expected.audience", "sasl.oauthbearer.allow.unverified.audience"},
@@ -38,11 +41,10 @@ func newOAuthVerifier(settings scope, keys oidc.KeySet, c clock.Clock) (*oauthVe
 			return nil, fmt.Errorf("set %s, or accept any value with %s=true", keys[0], keys[1])
 		}
 	}
-	issuer := settings.get("sasl.oauthbearer.expected.issuer")
 	return &oauthVerifier{
-		jwt: oidc.NewVerifier(issuer, keys, &oidc.Config{
-			SupportedSigningAlgs: signingAlgorithms, SkipIssuerCheck: issuer == "", SkipClientIDCheck: true, SkipExpiryCheck: true,
-		}),
+		keys:      keys,
+		issuer:    settings.get("sasl.oauthbearer.expected.issuer"),
+		lenient:   settings.static.Get(lenientKey) == "true",
 		clock:     c,
 		audiences: settings.list("sasl.oauthbearer.expected.audience"),
 		nameClaim: settings.get("sasl.oauthbearer.sub.claim.name"),
@@ -51,32 +53,52 @@ func newOAuthVerifier(settings scope, keys oidc.KeySet, c clock.Clock) (*oauthVe
 }
 
 func (v *oauthVerifier) verify(ctx context.Context, raw string) (Identity, error) {
-	token, err := v.jwt.Verify(ctx, raw)
+	parsed, err := jose.ParseSignedCompact(raw, signingAlgorithms)
+	if err != nil {
+		return Identity{}, fmt.Errorf("malformed token: %w", err)
+	}
+	token, err := v.keys.verify(ctx, parsed)
 	if err != nil {
 		return Identity{}, err
 	}
-	var claims map[string]json.RawMessage
-	if err := token.Claims(&claims); err != nil {
-		return Identity{}, err
+	identity, err := v.identify(token, v.lenient)
+	if err != nil && !v.lenient {
+		if _, stillInvalid := v.identify(token, true); stillInvalid == nil {
+			err = fmt.Errorf("%w; %s=true accepts such a token", err, lenientKey)
+		}
 	}
+	return identity, err
+}
+
+func (v *oauthVerifier) identify(token signed, lenient bool) (Identity, error) {
+	c, err := parseClaims(token.payload, lenient)
 	var name string
-	var notBefore float64
 	now := v.clock.Now()
 	switch {
-	case len(v.audiences) > 0 && !slices.ContainsFunc(token.Audience, func(a string) bool { return slices.Contains(v.audiences, a) }):
-		return Identity{}, fmt.Errorf("the token's audience is %q, expected one of %q", token.Audience, v.audiences)
-	case token.Expiry.IsZero() || token.IssuedAt.IsZero():
+	case token.unfit != nil && !lenient:
+		return Identity{}, token.unfit
+	case err != nil:
+		return Identity{}, err
+	case v.issuer != "" && c.issuer != v.issuer:
+		return Identity{}, fmt.Errorf("the token's issuer is %q, expected %q", c.issuer, v.issuer)
+	case len(v.audiences) > 0 && !slices.ContainsFunc(v.audiences, c.audience.Contains):
+		return Identity{}, fmt.Errorf("the token's audience is %q, expected one of %q", c.audience, v.audiences)
+	case c.expiry.IsZero() || c.issuedAt.IsZero():
 		return Identity{}, errors.New("the token lacks an exp or iat claim")
-	case !now.Before(token.Expiry.Add(v.skew)):
-		return Identity{}, fmt.Errorf("the token expired at %s", token.Expiry.UTC().Format(time.RFC3339))
-	case claims["nbf"] != nil && json.Unmarshal(claims["nbf"], &notBefore) != nil, notBefore > float64(now.Add(v.skew).Unix()):
+	case !now.Before(c.expiry.Add(v.skew)):
+		return Identity{}, fmt.Errorf("the token expired at %s", c.expiry.UTC().Format(time.RFC3339))
+	case c.notBefore.After(now.Add(v.skew)):
 		return Identity{}, errors.New("the token is not valid yet")
-	case json.Unmarshal(claims[v.nameClaim], &name) != nil || strings.TrimSpace(name) == "":
+	case c.issuedAt.After(now.Add(v.skew)) && !lenient:
+		return Identity{}, errors.New("the token's iat is in the future: check the clocks")
+	case (c.expiry.Before(c.issuedAt) || c.expiry.Before(c.notBefore)) && !lenient:
+		return Identity{}, errors.New("the token's exp is before its iat or nbf")
+	case json.Unmarshal(c.all[v.nameClaim], &name) != nil || strings.TrimSpace(name) == "":
 		return Identity{}, fmt.Errorf("the token has no user name in its %s claim", v.nameClaim)
 	}
-	identity := Identity{Principal: userPrefix + name, Mechanism: OAuthBearer, Expires: token.Expiry}
-	if !now.Before(token.Expiry) {
-		identity.Expires = token.Expiry.Add(v.skew)
+	identity := Identity{Principal: userPrefix + name, Mechanism: OAuthBearer, Expires: c.expiry}
+	if !now.Before(c.expiry) {
+		identity.Expires = c.expiry.Add(v.skew)
 	}
 	return identity, nil
 }

@@ -5,7 +5,6 @@ import (
 	"crypto/hmac"
 	"crypto/pbkdf2"
 	"crypto/rand"
-	"encoding/base32"
 	"encoding/base64"
 	"errors"
 	"hash"
@@ -35,12 +34,6 @@ func ScramMechanism(name string) (meta.ScramMechanism, bool) {
 	}
 	return 0, false
 }
-
-// saltLength is the length of the salts that Kafka's tools generate, which are lower-case text too.
-const saltLength = 26
-
-// NewSalt returns a random salt that looks like the salt of an unknown user.
-func NewSalt() []byte { return []byte(strings.ToLower(rand.Text()[:saltLength])) }
 
 // SaltPassword hashes a password with the mechanism, salt and iterations of c. Like Kafka it does not apply SASLprep.
 func SaltPassword(c meta.ScramCredential, password string) ([]byte, error) {
@@ -75,10 +68,9 @@ func (s *Service) withPassword(c meta.ScramCredential, password string) (meta.Sc
 
 // decoy returns a credential without keys, which no password matches. Its salt is the same on all brokers.
 func (s *Service) decoy(mechanism meta.ScramMechanism, name string) meta.ScramCredential {
-	salt := base32.StdEncoding.EncodeToString(sign(scramVariants[mechanism].hash, s.image().ScramSeed(), name))
-	return meta.ScramCredential{
-		Mechanism: mechanism, Iterations: meta.MinScramIterations, Salt: []byte(strings.ToLower(salt[:saltLength])),
-	}
+	image := s.image()
+	salt := s.decoySalt(image, sign(scramVariants[mechanism].hash, image.ScramSeed(), name))
+	return meta.ScramCredential{Mechanism: mechanism, Iterations: meta.MinScramIterations, Salt: salt}
 }
 
 // credential returns the stored credential of a user, or a decoy.

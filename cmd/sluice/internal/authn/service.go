@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicelog/sluice/controller/meta"
@@ -87,6 +88,7 @@ type Service struct {
 	bootstrap    []meta.ScramCredential
 	hashing      chan struct{} // a semaphore for password hashing
 	reloading    reloading
+	salts        atomic.Pointer[saltSurvey]
 
 	// What any listener accepts, for HTTP.
 	plain []plainUsers
