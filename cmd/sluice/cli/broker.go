@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/startup"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/cmd/sluice/node"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -44,7 +45,7 @@ func (e *env) logger(calm bool) *slog.Logger {
 		return slog.New(slog.NewTextHandler(e.stderr, o))
 	}
 	o.ReplaceAttr = withErrAlias
-	return slog.New(slog.NewJSONHandler(e.stderr, o))
+	return slog.New(slog.NewJSONHandler(wording.JSONWriter{W: e.stderr}, o))
 }
 
 // serve runs a broker until a signal comes or the data directory fails.

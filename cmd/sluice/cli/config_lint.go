@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/startup"
 	"github.com/sluicelog/sluice/cmd/sluice/node"
 	"github.com/sluicelog/sluice/controller/config"
 )
@@ -32,7 +33,7 @@ func (e *env) configLintCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			loaded, err := e.brokerConfig(layers, data)
+			loaded, err := e.loadConfig(startup.Input{Layers: layers, Dir: data, Lint: true})
 			warnings := loaded.Warnings
 			if err == nil {
 				var more []config.Warning

@@ -1,24 +1,22 @@
 package cli
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"strconv"
 	"strings"
-	"unicode"
 	"unicode/utf8"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 )
 
 // maxCellWidth is the number of characters after which a table cell is truncated. The longest topic name fits.
 const maxCellWidth = 256
 
 // isControl reports whether r can command a terminal, end a line or reorder text.
-func isControl(r rune) bool {
-	return unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp)
-}
+func isControl(r rune) bool { return wording.IsControl(r) }
 
 // isControlInText is isControl for multi-line text, in which newlines and tabs are legitimate.
 func isControlInText(r rune) bool { return r != '\n' && r != '\t' && isControl(r) }
@@ -119,20 +117,6 @@ func errorText(err error) string {
 		}
 	}
 	return escape(text, isUnprintable)
-}
-
-// escapeJSON escapes the control characters that encoding/json leaves in strings. The decoded values do not change.
-func escapeJSON(text []byte) []byte {
-	var out []byte
-	for {
-		at := bytes.IndexFunc(text, isControlInText)
-		if at < 0 {
-			return append(out, text...)
-		}
-		r, size := utf8.DecodeRune(text[at:])
-		out = fmt.Appendf(out, `%s\u%04x`, text[:at], r)
-		text = text[at+size:]
-	}
 }
 
 // logLineWriter escapes the output of a logger that writes one line per call.

@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 )
 
 // The forms of output.
@@ -151,7 +153,7 @@ func writeJSON(w io.Writer, v any, indent string) error {
 	if err := enc.Encode(v); err != nil {
 		return err
 	}
-	_, err := w.Write(escapeJSON(b.Bytes()))
+	_, err := w.Write(wording.EscapeJSON(b.Bytes()))
 	return err
 }
 

@@ -77,7 +77,11 @@ func (e *env) layers(files, overrides []string) ([]config.Layer, error) {
 
 // brokerConfig translates and checks the layers. dir is the value of --data.
 func (e *env) brokerConfig(layers []config.Layer, dir string) (startup.Result, error) {
-	in := startup.Input{Layers: layers, Getenv: e.getenv, Dir: dir}
+	return e.loadConfig(startup.Input{Layers: layers, Dir: dir})
+}
+
+func (e *env) loadConfig(in startup.Input) (startup.Result, error) {
+	in.Getenv = e.getenv
 	in.DefaultDir, _ = e.dataDir("") // Only serve needs a directory, and it reports the error.
 	in.Hostname, _ = os.Hostname()   // An empty advertised host is rejected.
 	return startup.Load(in)

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
 
@@ -56,7 +57,7 @@ func Open(o Options) (*Log, error) {
 		if err := l.file.open(); err != nil {
 			return nil, fmt.Errorf("open the audit log: %w", err)
 		}
-		l.out = slog.NewJSONHandler(l.file, nil)
+		l.out = slog.NewJSONHandler(wording.JSONWriter{W: l.file}, nil)
 	}
 	return l, nil
 }

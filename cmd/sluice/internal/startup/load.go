@@ -30,6 +30,8 @@ type Input struct {
 	Hostname        string
 	// Root is prepended to the fixed paths of container images.
 	Root string
+	// Lint rejects a misspelt restriction even if the data directory has data.
+	Lint bool
 }
 
 // Result is the configuration to start with. Warnings is also set when Load fails.
@@ -42,6 +44,23 @@ type Result struct {
 
 // Load reads the configuration. It writes no file.
 func Load(in Input) (Result, error) {
+	result, err := translate(in)
+	if err != nil {
+		return result, err
+	}
+	var errs []error
+	for _, misspelt := range result.Static.MisspeltRestrictions() {
+		if in.Lint || !hasData(result.Dir) {
+			errs = append(errs, errors.New(misspelt.Text))
+		} else { // The broker has run without the restriction, and its clients may depend on that.
+			misspelt.Text = "ACTION REQUIRED: " + misspelt.Text
+			result.Warnings = append(result.Warnings, misspelt)
+		}
+	}
+	return result, errors.Join(errs...)
+}
+
+func translate(in Input) (Result, error) {
 	r := newReading(in)
 	configuredDir := cmp.Or(in.Dir, r.get("log.dirs"), r.get("log.dir"))
 	r.translateImages()

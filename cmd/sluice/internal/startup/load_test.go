@@ -129,6 +129,51 @@ func TestDataOfAnEarlierReleaseKeepsStarting(t *testing.T) {
 	}
 }
 
+func TestMisspeltRestrictions(t *testing.T) {
+	const base = "listeners=OUTSIDE://a:1\nlistener.security.protocol.map=OUTSIDE:SASL_SSL,LATER:SSL\n" +
+		"ssl.keystore.location=a.pem\nssl.truststore.location=ca.pem\n"
+	for setting, rejected := range map[string]bool{
+		"listener.name.OUTSIDE.ssl.client.auth=required":                       true,
+		"listener.name.outsied.ssl.client.auth=required":                       true,
+		"listener.name.outside.ssl.client.auht=required":                       true,
+		"listeners.name.outside.ssl.client.auth=required":                      true,
+		"listener.name.outside.plain.ssl.client.auth=required":                 true,
+		"listener.name.outside.oauth.sasl.oauthbearer.expected.audience=kafka": true,
+		"listener.name.outside.sluice.http.read.only=true":                     true,
+		"ssl.client.authentication=required":                                   true,
+		"authoriser.class.name=kafka.security.authorizer.AclAuthorizer":        true,
+		"sluice.http.readonly=true":                                            true,
+		"KAFKA_SSL_CLIENT_AUHT=required":                                       true,
+		"listener.name.outside.ssl.client.auth=required":                       false,
+		"listener.name.OUTSIDE.ssl.client.auth=none":                           false,
+		"listener.name.later.ssl.client.auth=required":                         false,
+		"listener.name.outside.plain.connections.max.reauth.ms=1000":           false,
+		"confluent.metrics.reporter.ssl.truststore.location=ca.pem":            false,
+		"log.retention.huors=1":                                                false,
+	} {
+		t.Chdir(t.TempDir())
+		file, env := base+setting, ""
+		if strings.HasPrefix(setting, "KAFKA_") {
+			file, env = base, setting
+		}
+		if _, err := load(t, file, env); (err != nil) != rejected || rejected && !strings.Contains(err.Error(), "would restrict access") {
+			t.Errorf("%s on a new directory: got %v", setting, err)
+		}
+		write(t, "default/"+MarkerFile, "")
+		write(t, "default/sluice.format", "")
+		if got, err := load(t, file, env); err != nil || strings.Contains(fmt.Sprint(got.Warnings), "ACTION REQUIRED") != rejected {
+			t.Errorf("%s on a directory with data: got %v, %v", setting, got.Warnings, err)
+		}
+	}
+	lint := Input{
+		Layers: []config.Layer{{Name: "file", Values: map[string]string{"sluice.http.readonly": "true"}}},
+		Getenv: func(string) string { return "" }, Dir: "default", Lint: true,
+	}
+	if _, err := Load(lint); err == nil {
+		t.Error("lint accepts a misspelt restriction on a directory with data")
+	}
+}
+
 func TestNewDirectoryNeverFallsBackToPlaintext(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if err := Mark("default", false); err != nil {

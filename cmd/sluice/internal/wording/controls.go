@@ -1,0 +1,39 @@
+package wording
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"unicode"
+	"unicode/utf8"
+)
+
+// IsControl reports whether r can command a terminal, end a line or reorder text.
+func IsControl(r rune) bool {
+	return unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp)
+}
+
+// EscapeJSON escapes the control characters that encoding/json and slog leave in strings. The decoded values do not change.
+func EscapeJSON(text []byte) []byte {
+	var out []byte
+	for {
+		at := bytes.IndexFunc(text, func(r rune) bool { return r != '\n' && r != '\t' && IsControl(r) })
+		if at < 0 {
+			return append(out, text...)
+		}
+		r, size := utf8.DecodeRune(text[at:])
+		out = fmt.Appendf(out, `%s\u%04x`, text[:at], r)
+		text = text[at+size:]
+	}
+}
+
+// JSONWriter applies EscapeJSON to the output of a logger that writes one line per call.
+type JSONWriter struct{ W io.Writer }
+
+// Write implements io.Writer.
+func (j JSONWriter) Write(line []byte) (int, error) {
+	if _, err := j.W.Write(EscapeJSON(line)); err != nil {
+		return 0, err
+	}
+	return len(line), nil
+}
