@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Authorization holds the settings of the authorizer and the audit log.
@@ -14,6 +15,8 @@ type Authorization struct {
 	AllowIfNoACL  bool
 	AuditFile     string
 	AuditMaxBytes int64
+	// MaxStaleness is sluice.security.max.staleness.ms; zero means no bound.
+	MaxStaleness time.Duration
 }
 
 // Authorization returns the settings of the authorizer and the audit log.
@@ -24,6 +27,8 @@ func (s *Static) Authorization() Authorization {
 		AuditFile:    s.Get("sluice.audit.log.file"),
 	}
 	a.AuditMaxBytes, _ = strconv.ParseInt(s.Get("sluice.audit.log.max.bytes"), 10, 64) // validated by NewStatic
+	staleness, _ := strconv.ParseInt(s.Get("sluice.security.max.staleness.ms"), 10, 32)
+	a.MaxStaleness = time.Duration(staleness) * time.Millisecond
 	for user := range strings.SplitSeq(s.Get("super.users"), ";") {
 		if user = strings.TrimSpace(user); user != "" {
 			a.SuperUsers = append(a.SuperUsers, user)
@@ -35,9 +40,12 @@ func (s *Static) Authorization() Authorization {
 // checkAuthorizer rejects an authorizer that cannot be enforced, and warns of settings that have no effect.
 func (s *Static) checkAuthorizer() (warnings []Warning, err error) {
 	a := s.Authorization()
+	if a.MaxStaleness > 0 && a.MaxStaleness < time.Second {
+		return nil, invalid("sluice.security.max.staleness.ms", s.Get("sluice.security.max.staleness.ms"), "must be 0 or at least 1000")
+	}
 	if !a.Enabled {
 		for _, name := range []string{"super.users", "allow.everyone.if.no.acl.found"} {
-			if s.values[name] != "" {
+			if s.values[name] != "" && (name != "super.users" || a.MaxStaleness == 0) {
 				warnings = append(warnings, Warning{Key: name,
 					Text: name + " has no effect without authorizer.class.name: every client may do everything"})
 			}

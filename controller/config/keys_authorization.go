@@ -23,6 +23,11 @@ var authorizationKeys = []Key{
 		Doc: "If true, every principal may use a resource that has no ACL. If false, only super users may.",
 	},
 	{
+		Name: "sluice.security.max.staleness.ms", Type: Int, Default: "0", Valid: atLeast(0), Ours: true,
+		Doc: "How long a broker that cannot reach the controller trusts its users and ACLs. After that it serves only " +
+			"super users. 0 means no limit; other values must be at least 1000.",
+	},
+	{
 		Name: "sluice.audit.log.file", Type: String, Default: "", Ours: true, Hidden: true,
 		Doc: "The file that receives audit events as JSON lines. If empty, they go to the broker's log.",
 	},

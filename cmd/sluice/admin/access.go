@@ -101,6 +101,9 @@ func (s *Server) identify(r *http.Request, in scope, knownHost bool) (*caller, *
 		return nil, rejectf(http.StatusForbidden, in.denied, "anonymous callers must connect to localhost: log in, or set %s=all "+
 			"on the broker", in.setting)
 	}
+	if err := c.broker.Lease.Check(c.actor.Principal); err != nil {
+		return nil, rejectf(http.StatusServiceUnavailable, kerr.BrokerNotAvailable, "%v", err)
+	}
 	return c, nil
 }
 

@@ -114,6 +114,9 @@ func (h consoleHost) Connect(r *http.Request, u console.User) (*service.Client, 
 	if u.Principal != authn.Anonymous && h.s.lacksCertificate(r, src.Broker) { // A session does not replace the certificate.
 		return nil, service.Errorf(service.Denied, certificateRequired)
 	}
+	if err := src.Broker.Lease.Check(u.Principal); err != nil {
+		return nil, service.Errorf(service.Unavailable, "%w", err)
+	}
 	return src.Connect(delegate.Caller{Principal: u.Principal, Addr: anonymous(r.RemoteAddr, r.Pattern).Addr, Expires: u.Expires})
 }
 

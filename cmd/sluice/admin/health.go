@@ -3,6 +3,7 @@ package admin
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 )
 
@@ -64,11 +65,27 @@ func (s State) text(verbose bool) string {
 	return b.String()
 }
 
-func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
+func (s *Server) readyz(w http.ResponseWriter, r *http.Request) { s.o.State().respond(w, r) }
+
+// readyzWithoutNames leaves out the texts of the checks, which can name topics and groups.
+func (s *Server) readyzWithoutNames(w http.ResponseWriter, r *http.Request) {
+	const hidden = "see sluice.http.monitoring.listeners for the details"
 	state := s.o.State()
+	state.Checks = slices.Clone(state.Checks)
+	for i, c := range state.Checks {
+		if c.Problem != "" {
+			state.Checks[i].Problem = hidden
+		} else if c.Note != "" {
+			state.Checks[i].Note = hidden
+		}
+	}
+	state.respond(w, r)
+}
+
+func (s State) respond(w http.ResponseWriter, r *http.Request) {
 	code := http.StatusOK
-	if !state.Ready() {
+	if !s.Ready() {
 		code = http.StatusServiceUnavailable
 	}
-	say(w, code, state.text(r.URL.Query().Has("verbose")))
+	say(w, code, s.text(r.URL.Query().Has("verbose")))
 }

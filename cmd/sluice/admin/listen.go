@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/httpserver"
-	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -97,12 +96,4 @@ func (c *caller) withinQuota(ctx context.Context, work func()) error {
 
 func rejectAsProblem(w http.ResponseWriter, status int, message string) {
 	sayProblem(w, status, kerr.ThrottlingQuotaExceeded, message)
-}
-
-// guardMetrics applies sluice.http.metrics to a route of the main addresses that names topics, groups or users.
-func (s *Server) guardMetrics(next http.Handler) http.Handler {
-	if s.o.Access.Metrics == "" || s.o.Access.Metrics == RecordsAll {
-		return next
-	}
-	return s.requireOnCluster(scope{"sluice.http.metrics", s.o.Access.Metrics, kerr.ClusterAuthorizationFailed}, acl.Describe, next)
 }

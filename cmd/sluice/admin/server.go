@@ -7,15 +7,16 @@ import (
 	"net"
 	"net/http"
 	"net/http/pprof"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/httpserver"
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -133,8 +134,12 @@ func (s *Server) routes() (main, monitoring httpserver.Site) {
 	} {
 		open := s.o.Access.forMonitors(h)
 		monitoring.Probes.Handle(pattern, open)
-		if !isHealthCheck(strings.TrimPrefix(pattern, "GET ")) {
-			open = s.guardMetrics(open)
+		switch metrics := s.o.Access.Metrics; {
+		case metrics == "" || metrics == RecordsAll || pattern == "GET /livez":
+		case pattern == "GET /readyz":
+			open = s.o.Access.forMonitors(http.HandlerFunc(s.readyzWithoutNames))
+		default:
+			open = s.requireOnCluster(scope{"sluice.http.metrics", metrics, kerr.ClusterAuthorizationFailed}, acl.Describe, h)
 		}
 		main.Probes.Handle(pattern, open)
 		mux.Handle(pattern, open) // for the status 405

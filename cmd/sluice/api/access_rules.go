@@ -106,6 +106,9 @@ var accessRules = map[kmsg.Key]accessRule{
 
 // authorize applies the rule of a request and reports whether the handler may run.
 func (b *Broker) authorize(r *Request) bool {
+	if b.Lease.Expired() && b.rejectStale(r) {
+		return false
+	}
 	if b.Authorizer == nil {
 		return true
 	}
@@ -120,6 +123,18 @@ func (b *Broker) authorize(r *Request) bool {
 		r.Respond(resp)
 	}
 	return resp == nil
+}
+
+// rejectStale closes the connection of a client that an expired lease excludes. Clients then try other brokers, whereas
+// an authorization error would stop them.
+func (b *Broker) rejectStale(r *Request) bool {
+	err := b.Lease.Check(r.Principal())
+	if err == nil || r.Info().login.state != loggedIn || r.Key == int16(kmsg.SASLHandshake) {
+		return false
+	}
+	b.Audit.Denied(r.actor(), "", "", err.Error())
+	r.Close(err.Error())
+	return true
 }
 
 // unrestricted is the rule of the APIs that every client may use.

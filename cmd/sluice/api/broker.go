@@ -51,6 +51,7 @@ type Broker struct {
 	Advertise func(c *server.Conn) (host string, port int32)
 
 	Authorizer *authz.Authorizer // nil if ACLs are not enforced
+	Lease      *authz.Lease      // nil unless sluice.security.max.staleness.ms is set in a cluster
 	Audit      *audit.Log        // may be nil
 
 	// Authn verifies credentials. If it is nil, SASL listeners reject every login.

@@ -47,7 +47,9 @@ func (b *Broker) handleMetered(r *Request) {
 	case *kmsg.ProduceRequest:
 		// Mute now: while the response waits for its commit, the reader would accept further pipelined requests.
 		m.kind = quota.Produce
-		if delay := m.Charge(quota.Produce, float64(r.size)); delay > 0 {
+		if delay, ok := r.chargeBytes(quota.Produce, r.size); !ok {
+			return
+		} else if delay > 0 {
 			r.Conn.Mute(delay)
 		}
 	case *kmsg.FetchRequest:
@@ -57,6 +59,9 @@ func (b *Broker) handleMetered(r *Request) {
 		req.MinBytes = min(req.MinBytes, m.FetchBytes())
 	case *records.Request:
 		m.kind = quota.Fetch
+		if _, ok := r.chargeBytes(quota.Fetch, 0); !ok {
+			return
+		}
 	}
 	started := b.Clock.Steady()
 	m.onReader.Store(true)

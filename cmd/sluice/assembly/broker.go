@@ -113,10 +113,19 @@ func (b *Broker) Start() error {
 		b.API.Scheduler = b.o.Simulation.Scheduler
 	}
 	b.API.Quotas = b.newQuotaMeter()
-	acls := func() *acl.Set { return b.Controller.Image().ACLs() }
+	if b.peers != nil {
+		b.API.Lease = authz.NewLease(b.o.Config.Static().Authorization(), b.o.Clock, b.o.Logger, b.refresh)
+	}
+	acls := func() *acl.Set {
+		if b.API.Lease.Expired() {
+			return nil
+		}
+		return b.Controller.Image().ACLs()
+	}
 	b.API.Authorizer, b.API.Audit = authz.New(b.o.Config.Static().Authorization(), acls, b.o.Audit), b.o.Audit
-	if b.API.Authorizer == nil && acls().Len() > 0 {
-		b.o.Logger.Warn("the cluster has ACLs, but this broker allows every request; set authorizer.class.name", "acls", acls().Len())
+	if b.API.Authorizer == nil && b.Controller.Image().ACLs().Len() > 0 {
+		b.o.Logger.Warn("the cluster has ACLs, but this broker allows every request; set authorizer.class.name", "acls",
+			b.Controller.Image().ACLs().Len())
 	}
 	if b.peers != nil {
 		b.API.Peers, b.API.Stream = clientPeers{b.peers.member}, b.peers.member.OpenPeerStream
@@ -189,6 +198,9 @@ func (b *Broker) StopCoordinators() {
 // Close stops all parts that were opened. The server must have stopped before. Call it once.
 func (b *Broker) Close() error {
 	b.StopCoordinators()
+	if b.API != nil {
+		b.API.Lease.Close()
+	}
 	defer b.closing.Store(nil)
 	var errs []error
 	closePart := func(name string, stop func() error) {

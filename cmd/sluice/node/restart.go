@@ -253,7 +253,7 @@ func (n *Node) membershipChecks() []admin.Check {
 	if lead := n.controller.Leadership(); !lead.Ready && (lead.Leader < 0 || !m.Up(lead.Leader)) {
 		metadata = "no active controller can be reached"
 	}
-	metadata = cmp.Or(problem(n.controller.Err()), metadata)
+	metadata = cmp.Or(problem(n.controller.Err()), problem(n.broker.Lease.Check("")), metadata)
 	replicas := admin.Check{Name: "replicas"}
 	if !n.caughtUp.Load() {
 		if behind := n.behind(); behind == "" {

@@ -2,5 +2,7 @@
 // settings and the current ACLs, and writes denials to the audit log. It caches nothing, so a change of the ACLs
 // applies to the next check.
 //
+// A Lease bounds how long the users and ACLs may be outdated. It renews itself on a timer.
+//
 // This package starts no goroutine.
 package authz

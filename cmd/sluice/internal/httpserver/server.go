@@ -123,6 +123,9 @@ func (s *Server) Handler(site Site) http.Handler {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		if site.Probes != nil {
 			if _, pattern := site.Probes.Handler(r); pattern != "" {
+				if r.ContentLength != 0 { // Otherwise net/http would wait for the body while a scrape holds its slot.
+					w.Header().Set("Connection", "close")
+				}
 				site.Probes.ServeHTTP(w, r)
 				return
 			}
