@@ -9,9 +9,10 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/selector"
 )
 
-// Field is what of a record is indexed: "key", or "header:<name>".
+// Field is what of a record is indexed: "key", "header:<name>", "field:<path>" or "key_field:<path>".
 type Field string
 
 // Key is the record's key.
@@ -27,9 +28,15 @@ const (
 
 // ParseField reads one field.
 func ParseField(s string) (Field, error) {
+	if f := Field(s); f.NeedsSchema() {
+		if _, err := f.path(); err != nil {
+			return "", err
+		}
+		return f, nil
+	}
 	name, isHeader := strings.CutPrefix(s, header)
 	if Field(s) != Key && (!isHeader || name == "" || strings.ContainsAny(name, ",\x00")) {
-		return "", fmt.Errorf("%q is neither %q nor %q followed by a header name", s, Key, header)
+		return "", fmt.Errorf("%q is neither %q nor %q followed by a header name, nor %q followed by a path", s, Key, header, valuePath)
 	}
 	return Field(s), nil
 }
@@ -65,10 +72,13 @@ func joined(fields []Field) string {
 	return strings.Join(names, ",")
 }
 
-// Has reports whether the record has the value in the field.
+// Has reports whether the record has the value in the field. A field that needs a schema requires Test.
 func (f Field) Has(r *batch.Record, value []byte) bool {
 	if f == Key {
 		return r.Key != nil && bytes.Equal(r.Key, value)
+	}
+	if f.NeedsSchema() {
+		return false
 	}
 	for v := range r.HeaderValues(string(f[len(header):])) {
 		if v != nil && bytes.Equal(v, value) {
@@ -79,7 +89,12 @@ func (f Field) Has(r *batch.Record, value []byte) bool {
 }
 
 // Hash is under what a value of the field is found.
-func (f Field) Hash(value []byte) uint32 { return hash(xxhash.Sum64String(string(f)), value) }
+func (f Field) Hash(value []byte) uint32 {
+	if f.NeedsSchema() {
+		return hashPath(xxhash.Sum64String(string(f)), value)
+	}
+	return hash(xxhash.Sum64String(string(f)), value)
+}
 
 // hash keeps the same value of two fields apart by the field's own hash.
 func hash(field uint64, value []byte) uint32 {
@@ -91,6 +106,7 @@ type Hasher struct {
 	key     bool
 	keySeed uint64
 	headers []headerHash
+	paths   []pathHash
 }
 
 type headerHash struct {
@@ -99,12 +115,19 @@ type headerHash struct {
 }
 
 // NewHasher makes one for fields.
-func NewHasher(fields []Field) *Hasher {
+func NewHasher(fields []Field) *Hasher { return NewSchemaHasher(fields, nil) }
+
+// NewSchemaHasher is like NewHasher, and reads schema fields with the given schemas.
+func NewSchemaHasher(fields []Field, schemas selector.Schemas) *Hasher {
 	h := new(Hasher)
 	for _, f := range fields {
 		seed := xxhash.Sum64String(string(f))
 		if f == Key {
 			h.key, h.keySeed = true, seed
+			continue
+		}
+		if f.NeedsSchema() {
+			h.paths = append(h.paths, pathHash{f.reader(schemas), seed})
 			continue
 		}
 		h.headers = append(h.headers, headerHash{string(f[len(header):]), seed})
@@ -113,12 +136,12 @@ func NewHasher(fields []Field) *Hasher {
 }
 
 // OnlyKeys reports whether the record's key is all that is indexed: then Key gives its hash.
-func (h *Hasher) OnlyKeys() bool { return h.key && len(h.headers) == 0 }
+func (h *Hasher) OnlyKeys() bool { return h.key && len(h.headers)+len(h.paths) == 0 }
 
 // Key is the hash of a record's key.
 func (h *Hasher) Key(key []byte) uint32 { return hash(h.keySeed, key) }
 
-// Append appends the hashes of a record's fields. A null has none.
+// Append appends the hashes of a record's key and headers. A null has none.
 func (h *Hasher) Append(dst []uint32, r *batch.Record) []uint32 {
 	if h.key && r.Key != nil {
 		dst = append(dst, h.Key(r.Key))

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/log/keyindex"
 	"github.com/sluicelog/sluice/log/segment"
+	"github.com/sluicelog/sluice/log/selector"
 )
 
 // Question is what is asked of a partition.
@@ -29,6 +30,8 @@ type Question struct {
 	// Wait is called when records are still being loaded. It returns true once they are there, or false to end the
 	// search for now. Without it, Find returns the error.
 	Wait func(*segment.PendingError) bool
+	// Schemas reads a Field that needs a schema. A batch with an unknown schema is reported as skipped.
+	Schemas selector.Schemas
 }
 
 const (
@@ -45,7 +48,7 @@ const (
 // Find looks for the records that q asks for, newest first.
 func Find(l Log, q Question) (ask.Found, error) {
 	for n := 1; ; n++ {
-		s := search{log: l, q: &q, hash: q.Field.Hash(q.Value)}
+		s := search{log: l, q: &q, hash: q.Field.Hash(q.Value), has: q.Field.Test(q.Value, q.Schemas)}
 		err := s.run()
 		if err == nil {
 			return s.out, nil
@@ -61,6 +64,7 @@ type search struct {
 	log    Log
 	q      *Question
 	hash   uint32
+	has    func(*batch.Record) (bool, error)
 	lo, hi kafkaproto.Offset
 	out    ask.Found
 	bytes  int
@@ -94,7 +98,7 @@ func (s *search) run() error {
 func (s *search) lookAhead(stable kafkaproto.Offset) error {
 	q := *s.q
 	q.From, q.NoValues, q.Limit = max(q.From, stable), true, 1
-	ahead := search{log: s.log, q: &q, hash: s.hash, hi: s.out.HighWatermark}
+	ahead := search{log: s.log, q: &q, hash: s.hash, has: s.has, hi: s.out.HighWatermark}
 	ahead.out.LogStart = s.out.LogStart
 	err := ahead.down()
 	switch {

@@ -43,7 +43,13 @@ func (s *search) collect(seg Segment, pos int64, b batch.Batch) (found []ask.Rec
 		room = int(b.Count()) + 1
 	}
 	_, err = b.Walk(s.log.MaxExpanded(), func(r *batch.Record) (_ bool, err error) {
-		if r.Offset >= s.lo && r.Offset < s.hi && s.inTime(r.Timestamp) && s.q.Field.Has(r, s.q.Value) {
+		wanted := r.Offset >= s.lo && r.Offset < s.hi && s.inTime(r.Timestamp)
+		if wanted {
+			if wanted, err = s.has(r); err != nil {
+				return false, err
+			}
+		}
+		if wanted {
 			if hits = append(hits, hit{*r, index}); len(hits)/2 > max(room, page) {
 				hits = newestHits(hits, room)
 				slices.Reverse(hits) // ascending input sorts in linear time

@@ -192,7 +192,7 @@ func (e *in) compile() test {
 	texts := make(map[string]struct{}, len(e.list))
 	var others []operand
 	for _, item := range e.list {
-		if t, ok := item.(*quotedText); ok {
+		if t, ok := item.(*quotedText); ok && !t.isTime {
 			texts[string(t.b)] = struct{}{}
 		} else {
 			others = append(others, item)

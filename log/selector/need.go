@@ -4,6 +4,8 @@ package selector
 type Need struct {
 	Header string // "": the key
 	Values [][]byte
+	// Field, such as "field:$.id", replaces Header. A number then stands for all its spellings (IndexNumber).
+	Field string
 }
 
 // Needs gives what an index can look up: comparisons of the key or a header with texts that no match can do
@@ -37,6 +39,9 @@ func (f *Filter) Needs() []Need {
 }
 
 func need(field operand, values []operand) (n Need, ok bool) {
+	if f, inSchema := field.(*schemaField); inSchema {
+		return fieldNeed(f, values)
+	}
 	if h, header := field.(*headerField); header && h.name != "" {
 		n.Header = h.name
 	} else if field != operand(keyField) {
@@ -50,4 +55,15 @@ func need(field operand, values []operand) (n Need, ok bool) {
 		n.Values = append(n.Values, t.b)
 	}
 	return n, true
+}
+
+// IndexKey returns the entry of index.keys that serves the need.
+func (n Need) IndexKey() string {
+	switch {
+	case n.Field != "":
+		return n.Field
+	case n.Header != "":
+		return "header:" + n.Header
+	}
+	return "key"
 }

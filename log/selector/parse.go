@@ -20,12 +20,12 @@ type parser struct {
 	depth int
 
 	headers, paths slots
+	schemaFields   []*schemaField
 }
 
-func parse(src string, headers, paths slots) (expression, error) {
-	p := &parser{lexer: lexer{src: src}, headers: headers, paths: paths}
-	if len(src) > MaxText {
-		return nil, &Error{Column: 1, Expected: fmt.Sprintf("at most %d bytes", MaxText), Found: fmt.Sprint(len(src))}
+func (p *parser) parse() (expression, error) {
+	if len(p.src) > MaxText {
+		return nil, &Error{Column: 1, Expected: fmt.Sprintf("at most %d bytes", MaxText), Found: fmt.Sprint(len(p.src))}
 	}
 	if err := p.advance(); err != nil {
 		return nil, err
@@ -235,6 +235,8 @@ func (p *parser) against(left operand) (operand, error) {
 	if err != nil {
 		return nil, err
 	}
+	allowTime(left, right)
+	allowTime(right, left)
 	quoted, isText := right.(*quotedText)
 	if f, ok := left.(plainField); ok && f == timestampField && isText {
 		return p.time(at, quoted)
@@ -257,21 +259,21 @@ func (p *parser) operand(what string) (operand, error) {
 	t := p.tok
 	switch {
 	case t.kind == text:
-		return &quotedText{[]byte(t.s)}, p.advance()
+		return &quotedText{b: []byte(t.s)}, p.advance()
 	case t.kind == number || p.is("-") || p.is("+"):
 		return p.signed()
 	case p.is("true") || p.is("false"):
-		return &quotedText{[]byte(t.s)}, p.advance()
+		return &quotedText{b: []byte(t.s)}, p.advance()
 	case p.is("null"):
 		return nil, p.fail(t.at, what+"; use IS NULL to test for a missing value", "NULL")
-	case p.is("header") || p.is("json") || p.is(schemaJSON):
+	case p.is("header") || p.is("json") || p.is(schemaJSON) || p.is(fieldFunction) || p.is(keyFieldFunction):
 		return p.argument(t.s)
 	case t.kind == word:
 		if f, ok := fields[t.s]; ok {
 			return f, p.advance()
 		}
-		return nil, p.fail(t.at, what+"; the fields are key, value, header('name'), json('$.path'), timestamp, "+
-			"partition and offset, and strings need single quotes", p.src[t.at:t.at+len(t.s)])
+		return nil, p.fail(t.at, what+"; the fields are key, value, header('name'), json('$.path'), field('$.path'), "+
+			"timestamp, partition and offset, and strings need single quotes", p.src[t.at:t.at+len(t.s)])
 	}
 	return nil, p.expected(what)
 }
@@ -315,7 +317,12 @@ func (p *parser) argument(function string) (operand, error) {
 		if expected != "" {
 			return nil, p.fail(t.at, fmt.Sprintf("%s at character %d of the path", expected, utf8.RuneCountInString(t.s[:at])+1), t.String())
 		}
-		o = &jsonField{t.s, steps, p.paths.of(function + t.s), function}
+		slot := p.paths.of(function + t.s)
+		o = &jsonField{t.s, steps, slot, function}
+		if function == fieldFunction || function == keyFieldFunction {
+			field := &schemaField{newFieldPath(t.s, steps, function == keyFieldFunction), slot}
+			o, p.schemaFields = field, append(p.schemaFields, field)
+		}
 	}
 	if err := p.advance(); err != nil {
 		return nil, err

@@ -20,6 +20,9 @@ func withoutSchemaHeader(value []byte) []byte {
 
 // FeatureLevel returns the lowest level at which every broker can compile the filter.
 func (f *Filter) FeatureLevel() feature.Level {
+	if len(f.schemaFields) > 0 {
+		return feature.Level6
+	}
 	for name := range f.paths {
 		if strings.HasPrefix(name, schemaJSON) {
 			return feature.Level5

@@ -13,16 +13,17 @@ type Filter struct {
 	test   test
 
 	headers, paths slots
+	schemaFields   []*schemaField
 }
 
 // Compile reads a filter. The error is an *Error: it names the column and what was expected there.
 func Compile(source string) (*Filter, error) {
-	headers, paths := slots{}, slots{}
-	tree, err := parse(source, headers, paths)
+	p := &parser{lexer: lexer{src: source}, headers: slots{}, paths: slots{}}
+	tree, err := p.parse()
 	if err != nil {
 		return nil, err
 	}
-	return &Filter{source: source, tree: tree, test: tree.compile(), headers: headers, paths: paths}, nil
+	return &Filter{source: source, tree: tree, test: tree.compile(), headers: p.headers, paths: p.paths, schemaFields: p.schemaFields}, nil
 }
 
 // String is the text that was compiled.
@@ -57,7 +58,8 @@ func explain(b *strings.Builder, e expression, depth int) {
 
 // Matcher applies a filter to the records of one partition. It is for one goroutine at a time.
 type Matcher struct {
-	// Errors counts the records of which a part could not be evaluated: a value that is no JSON.
+	// Errors counts the records of which a part could not be evaluated: a value that is no JSON, or
+	// does not follow its schema.
 	Errors int64
 
 	filter    *Filter
@@ -65,23 +67,35 @@ type Matcher struct {
 	partition int32
 	record    *batch.Record
 	bad       bool
+
+	readers    []FieldReader // by slot
+	unresolved error         // of the current record
 }
 
 // Matcher makes one for a partition.
-func (f *Filter) Matcher(partition int32) *Matcher {
-	fields := extracted{headers: make([][]byte, len(f.headers)), paths: make([]pathValue, len(f.paths))}
-	return &Matcher{filter: f, fields: fields, partition: partition}
-}
+func (f *Filter) Matcher(partition int32) *Matcher { return f.SchemaMatcher(partition, nil) }
 
 // Match reports whether the filter is true for a record: neither false nor unknown. It keeps nothing
-// of it.
+// of it. A record that Decide cannot decide counts in Errors.
 func (m *Matcher) Match(r *batch.Record) bool {
-	m.record, m.bad = r, false
+	matches, err := m.Decide(r)
+	if err != nil {
+		m.Errors++
+	}
+	return matches
+}
+
+// Decide is like Match, but fails with ErrUnknownSchema if the result depends on a schema that is not available (F5).
+func (m *Matcher) Decide(r *batch.Record) (bool, error) {
+	m.record, m.bad, m.unresolved = r, false, nil
 	t := m.filter.test(m)
 	m.fields.reset()
 	m.record = nil
+	if t == unknown && m.unresolved != nil {
+		return false, m.unresolved
+	}
 	if m.bad {
 		m.Errors++
 	}
-	return t == yes
+	return t == yes, nil
 }

@@ -3,7 +3,6 @@ package selector
 import (
 	"bytes"
 	"strings"
-	"time"
 )
 
 // form is what a value is.
@@ -11,6 +10,7 @@ type form int8
 
 const (
 	absent form = iota // null, or not there
+	opaque             // there, but without a value to compare
 	failed             // it could not be found out
 	loose              // bytes of the record: a number when they read as one
 	exact              // between quotes: text, whatever it looks like
@@ -20,8 +20,10 @@ const (
 // value is an operand's value for one record.
 type value struct {
 	form form
-	b    []byte
-	n    decimal
+	// isTime marks a point in time, or a text that can stand for one. n is its milliseconds.
+	isTime bool
+	b      []byte
+	n      decimal
 }
 
 // operand is one side of a comparison.
@@ -121,14 +123,21 @@ func (f *jsonField) extract(m *Matcher) value {
 	return bytesOf(b)
 }
 
-type quotedText struct{ b []byte }
+type quotedText struct {
+	b []byte
+	// isTime is set if the text is compared with a schema field and reads as a time.
+	isTime bool
+	millis int64
+}
 
 // String spells the text.
 func (t *quotedText) String() string { return quote(string(t.b)) }
 
 func (*quotedText) numeric() bool { return false }
 
-func (t *quotedText) load(*Matcher) value { return value{form: exact, b: t.b} }
+func (t *quotedText) load(*Matcher) value {
+	return value{form: exact, b: t.b, isTime: t.isTime, n: whole(t.millis)}
+}
 
 type numberValue struct {
 	text string
@@ -146,10 +155,8 @@ func quote(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'
 
 // time reads the text that a timestamp is compared with.
 func (p *parser) time(at token, t *quotedText) (operand, error) {
-	for _, layout := range [...]string{time.RFC3339Nano, time.DateOnly} {
-		if x, err := time.Parse(layout, string(t.b)); err == nil {
-			return &timeValue{numberValue{n: whole(x.UnixMilli())}, t.String()}, nil
-		}
+	if millis, ok := parseTime(t.b); ok {
+		return &timeValue{numberValue{n: whole(millis)}, t.String()}, nil
 	}
 	return nil, p.fail(at.at, "milliseconds since 1970, or a time such as '2026-01-31' or '2026-01-31T13:00:00Z'", at.String())
 }
@@ -168,6 +175,9 @@ func (v *timeValue) String() string { return v.spelled }
 func order(a, b value) (c int, known, differ bool) {
 	if a.form <= failed || b.form <= failed {
 		return 0, false, false
+	}
+	if a.isTime && b.isTime {
+		return a.n.compare(b.n), true, false
 	}
 	if a.form == exact || b.form == exact {
 		return bytes.Compare(a.b, b.b), true, false

@@ -7,11 +7,21 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/log/keyindex"
 	"github.com/sluicelog/sluice/log/lookup"
+	"github.com/sluicelog/sluice/log/selector"
 )
 
 // FindRecords looks for records below the high watermark hw, newest first.
 func (l *Log) FindRecords(hw kafkaproto.Offset, q lookup.Question) (ask.Found, error) {
+	q.Schemas = l.Schemas()
 	return l.lookup(func(r lookup.Log) (ask.Found, error) { return lookup.Find(r, q) }, hw)
+}
+
+// Schemas returns the schemas with which the fields of the log's records are read, or nil if there are none.
+func (l *Log) Schemas() selector.Schemas {
+	if l.store.o.Schemas == nil {
+		return nil
+	}
+	return l.store.o.Schemas(l.TP().Topic)
 }
 
 // RecordAt looks for the record at an offset below the high watermark hw.

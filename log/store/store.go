@@ -21,6 +21,7 @@ import (
 	"github.com/sluicelog/sluice/log/internal/indexer"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
+	"github.com/sluicelog/sluice/log/selector"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -48,6 +49,8 @@ type Options struct {
 	Cleaner      CleanerOptions
 	Scrub        ScrubOptions
 	Keys         KeyOptions
+	// Schemas, if set, returns the schemas with which filters, lookups and indexes read the fields of a topic.
+	Schemas func(topic string) selector.Schemas
 	// Random is the source of directory names; nil means crypto/rand.
 	Random io.Reader
 	// Manual: nothing becomes durable, is sealed or removed by itself, only by Step and by calls that

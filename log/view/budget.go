@@ -38,6 +38,8 @@ type Budget struct {
 	holds bool
 
 	crowded bool
+	// awaitsSchema is set once a scan has stopped at an unknown schema.
+	awaitsSchema bool
 	// late is closed when a patient scan must end; nil: there is one turn, and nothing is waited for.
 	late chan struct{}
 	stop func() bool
@@ -67,6 +69,9 @@ func (b *Budget) Done() {
 
 // Crowded tells that the budget ended since others had all places.
 func (b *Budget) Crowded() bool { return b.crowded }
+
+// AwaitsSchema reports that a scan stopped at an unknown schema. Repeating it at once would stop there again.
+func (b *Budget) AwaitsSchema() bool { return b.awaitsSchema }
 
 func (b *Budget) leave() {
 	if b.holds {

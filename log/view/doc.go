@@ -27,6 +27,7 @@
 //	V6  A call stops at the first batch boundary after its Budget is spent, and repeated calls finish.
 //	V7  The cache of a partition is bounded, whatever the source holds.
 //	V8  A batch that cannot be decoded counts as a match, and fetching it is an error.
+//	V9  A call that needs a batch with an unknown schema ends unfinished, and caches nothing about that batch.
 //
 // This package starts no goroutine. Timers of the Set's clock save state and scan segments that are due for
 // deletion; Set.Close waits for them.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/selector"
 )
 
 // matches summarizes the matching records of one batch.
@@ -33,6 +34,9 @@ func (s *scan) match(b batch.Batch, hidden bool) (all, visible matches, err erro
 		if err == nil {
 			return all, visible, nil
 		}
+		if errors.Is(err, selector.ErrUnknownSchema) {
+			return s.undecided(b, hidden)
+		}
 		if !errors.Is(err, batch.ErrMalformed) && !errors.Is(err, batch.ErrTooLarge) {
 			return all, visible, fmt.Errorf("read %s: %w", s.p.log.TP(), err)
 		}
@@ -47,12 +51,22 @@ func (s *scan) match(b batch.Batch, hidden bool) (all, visible matches, err erro
 	return all, visible, nil
 }
 
+// undecided ends the scan before a batch with an unknown schema, as if the budget were spent (V9). A hidden batch is
+// passed, and stays a candidate for other scans.
+func (s *scan) undecided(b batch.Batch, hidden bool) (all, visible matches, err error) {
+	if hidden {
+		return matches{run: run{b.BaseOffset(), b.LastOffset()}, count: 1}, matches{}, nil
+	}
+	s.budget.awaitsSchema = true
+	return all, visible, errBudget
+}
+
 func (s *scan) decode(b batch.Batch, hidden bool) (all, visible matches, err error) {
 	seen, before, last := int64(0), s.matcher.Errors, b.LastOffset()
 	decoded, err := b.Walk(batch.ReadLimit(), func(r *batch.Record) (bool, error) {
 		seen++
-		if !s.matcher.Match(r) {
-			return true, nil
+		if ok, err := s.matcher.Decide(r); !ok {
+			return true, err
 		}
 		if r.Offset > last { // a consumer would skip the batches in between
 			return false, fmt.Errorf("%w: record offset %d is after the last offset of its batch", batch.ErrMalformed, r.Offset)
@@ -74,8 +88,8 @@ func (s *scan) decode(b batch.Batch, hidden bool) (all, visible matches, err err
 // again passes the visible matches of a batch that match has accepted to add.
 func (s *scan) again(b batch.Batch, add func(*batch.Record) error) error {
 	decoded, err := b.Walk(batch.ReadLimit(), func(r *batch.Record) (bool, error) {
-		if r.Offset < s.floor || !s.matcher.Match(r) {
-			return true, nil
+		if ok, err := s.matcher.Decide(r); !ok || r.Offset < s.floor {
+			return true, err
 		}
 		return true, add(r)
 	})

@@ -15,11 +15,7 @@ type need struct {
 func needsOf(f *selector.Filter) []need {
 	var all []need
 	for _, n := range f.Needs() {
-		name := string(keyindex.Key)
-		if n.Header != "" {
-			name = "header:" + n.Header
-		}
-		if field, err := keyindex.ParseField(name); err == nil {
+		if field, err := keyindex.ParseField(n.IndexKey()); err == nil {
 			all = append(all, need{field, n.Values})
 		}
 	}

@@ -16,6 +16,8 @@ const (
 	maxHold = time.Minute
 	// turnPause separates two turns of the background scan.
 	turnPause = time.Millisecond
+	// schemaPause replaces it while every scan waits for a schema.
+	schemaPause = 250 * time.Millisecond
 )
 
 // retention delays the deletion of a source's segments until its views have found and saved their last match in them.
@@ -43,6 +45,8 @@ type deletion struct {
 	upTo     kafkaproto.Offset
 	deadline time.Time
 	waiting  []*Partition // views without a saved checkpoint at upTo
+
+	awaitsSchema bool // in its last turn
 }
 
 func (r *retention) add(p *Partition) {
@@ -114,7 +118,11 @@ func (r *retention) turn() {
 		r.queue = append(r.queue, d)
 	}
 	if len(r.queue) > 0 {
-		r.timer = r.set.o.Clock.AfterFunc(turnPause, r.turn)
+		pause := turnPause
+		if !slices.ContainsFunc(r.queue, func(d *deletion) bool { return !d.awaitsSchema }) {
+			pause = schemaPause
+		}
+		r.timer = r.set.o.Clock.AfterFunc(pause, r.turn)
 	}
 	r.mu.Unlock()
 	if finished {
@@ -133,6 +141,7 @@ func (r *retention) prepare(d *deletion) bool {
 	p.begin(b)
 	_, err := p.startAt(d.upTo, b)
 	b.Done()
+	d.awaitsSchema = b.AwaitsSchema()
 	switch {
 	case err == nil:
 		p.save()

@@ -43,6 +43,7 @@ type world struct {
 	inTxn   map[kafkaproto.ProducerID][]kafkaproto.Offset
 	hw      kafkaproto.Offset
 	fault   string
+	schemas lateSchemas
 }
 
 // Handle implements slog.Handler: it waits for the cleaner's report.
@@ -82,6 +83,7 @@ func (w *world) start() {
 	w.store, err = store.Open(store.Options{
 		FS: w.fs, Dir: "/data", Clock: w.clk, BootID: "boot", Logger: slog.New(w),
 		Cleaner: store.CleanerOptions{Enabled: true, Backoff: backoff, DedupeBytes: 1 << 20},
+		Schemas: func(string) selector.Schemas { return &w.schemas },
 	})
 	if err == nil {
 		w.log, err = w.store.OpenLog(kafkaproto.PartitionID{Topic: kafkaproto.TopicID{1}}, kafkaproto.TopicPartition{Topic: "orders"}, w.config)

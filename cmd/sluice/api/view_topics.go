@@ -102,6 +102,7 @@ const (
 	scanPause    = time.Millisecond
 	crowdedPause = 10 * time.Millisecond
 	memoryPause  = 100 * time.Millisecond // when the records found did not fit in the memory budget
+	schemaPause  = 250 * time.Millisecond // when a record names an unknown schema
 )
 
 // scanOn has a fetch that waits look on where it has stopped. The caller holds the op's lock.
@@ -143,6 +144,8 @@ func (op *fetchOp) readView(res *fetchResult, t *Topic, p *engine.Partition, lef
 	switch s := &op.scanning; {
 	case a.Pending != nil:
 		op.awaitLoad(res.part, a.Pending)
+	case a.Unfinished && s.budget.AwaitsSchema():
+		s.retryAfter(schemaPause)
 	case a.Unfinished && s.budget.Crowded():
 		s.retryAfter(crowdedPause)
 	case a.Unfinished:

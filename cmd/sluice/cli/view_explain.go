@@ -13,7 +13,8 @@ func (e *env) viewExplainCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "explain FILTER",
 		Short: "Show how a filter is parsed",
-		Long: `Fields: key  value  header('name')  json('$.path')  schema_json('$.path')  timestamp  partition  offset
+		Long: `Fields: key  value  header('name')  json('$.path')  schema_json('$.path')  field('$.path')  key_field('$.path')
+        timestamp  partition  offset
 Operators: = <> < <= > >=  BETWEEN  IN  LIKE  IS NULL  AND  OR  NOT
 The output is a tree, with operands indented below their operator.`,
 		Example: `  sluice view explain "header('region') = 'eu' AND json('$.total') > 100"
@@ -27,11 +28,7 @@ The output is a tree, with operands indented below their operator.`,
 			}
 			var fields []string
 			for _, n := range f.Needs() {
-				if n.Header == "" {
-					fields = append(fields, "key")
-				} else {
-					fields = append(fields, "header:"+n.Header)
-				}
+				fields = append(fields, n.IndexKey())
 			}
 			if len(fields) > 0 {
 				e.say("if the source topic has %s in index.keys, the view reads only batches that may match", strings.Join(fields, " or "))

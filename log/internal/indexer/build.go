@@ -44,7 +44,7 @@ func (k *Indexer) step(logs []*Log) time.Duration {
 			err = w.Commit()
 		}
 		if err == nil {
-			k.build = nil
+			k.build, k.awaited[b.seg] = nil, b.keys.unknown
 		}
 	}
 	if err != nil {
@@ -77,6 +77,7 @@ func (k *Indexer) next(logs []*Log) bool {
 		}
 	}
 	k.missing.Store(missing)
+	k.awaited.prune()
 	maps.DeleteFunc(k.failed, func(_ *segment.Segment, at time.Time) bool { return now.Sub(at) > keysAgain })
 	return k.build != nil
 }
@@ -93,7 +94,7 @@ func (l *Log) lacksKeys(seg *segment.Segment, fields []keyindex.Field) bool {
 	if err != nil {
 		l.keysDamaged(seg, err)
 	}
-	return file == nil || !file.Has(fields...)
+	return file == nil || !file.Has(fields...) || l.indexer.awaited.outdated(seg, file.File)
 }
 
 func (k *Indexer) begin(l *Log, seg *segment.Segment, fields []keyindex.Field) {
@@ -102,7 +103,7 @@ func (k *Indexer) begin(l *Log, seg *segment.Segment, fields []keyindex.Field) {
 		k.fail(l, seg, err)
 		return
 	}
-	k.build = &keyBuild{l: l, seg: seg, keys: newKeysOf(fields), w: w}
+	k.build = &keyBuild{l: l, seg: seg, keys: newKeysOf(fields, k.env.Schemas(l.TP().Topic)), w: w}
 }
 
 func (l *Log) growingTable(seg *segment.Segment) bool {

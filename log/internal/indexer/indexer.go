@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/log/segment"
+	"github.com/sluicelog/sluice/log/selector"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -41,10 +42,11 @@ type Indexer struct {
 	}
 
 	// What follows is the goroutine's.
-	timer  clock.Timer
-	build  *keyBuild // the file that is being made
-	freeAt time.Time // when what was read is paid for
-	failed map[*segment.Segment]time.Time
+	timer   clock.Timer
+	build   *keyBuild // the file that is being made
+	freeAt  time.Time // when what was read is paid for
+	failed  map[*segment.Segment]time.Time
+	awaited awaitedSchemas
 
 	memory, missing atomic.Int64 // see Usage
 	noted           atomic.Int64 // bytes that appends have left for the indexer
@@ -53,7 +55,10 @@ type Indexer struct {
 // New returns an indexer that is not running.
 func New(env Env, o Options) *Indexer {
 	k := &Indexer{env: env, o: o, wake: make(chan struct{}, 1), stop: make(chan struct{}),
-		failed: make(map[*segment.Segment]time.Time)}
+		failed: make(map[*segment.Segment]time.Time), awaited: make(awaitedSchemas)}
+	if env.Schemas == nil {
+		k.env.Schemas = func(string) selector.Schemas { return nil }
+	}
 	if k.o.BytesPerSec == 0 {
 		k.o.BytesPerSec = 50 << 20
 	}
@@ -231,7 +236,7 @@ func (l *Log) growingKeys() []*growingKeys {
 	}
 	for _, seg := range segs[first:] {
 		if l.growingOf(seg) == nil {
-			g := &growingKeys{seg: seg, keys: newKeysOf(fields), next: seg.BaseOffset()}
+			g := &growingKeys{seg: seg, keys: newKeysOf(fields, l.indexer.env.Schemas(l.TP().Topic)), next: seg.BaseOffset()}
 			l.growing, out = append(l.growing, g), append([]*growingKeys{g}, out...)
 		}
 	}

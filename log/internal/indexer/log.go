@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/keyindex"
 	"github.com/sluicelog/sluice/log/segment"
+	"github.com/sluicelog/sluice/log/selector"
 )
 
 // Source is a partition as the indexer sees it.
@@ -36,6 +37,8 @@ type Env struct {
 	Logger *slog.Logger
 	// Err returns the reason if the directory has stopped.
 	Err func() error
+	// Schemas, if set, returns the schemas for the records of a topic.
+	Schemas func(topic string) selector.Schemas
 }
 
 // Options limit the cost of indexes, as documented by store.KeyOptions.

@@ -50,7 +50,7 @@ var keyPages = sync.Pool{New: func() any { return new(keyPage) }}
 
 func (p *keyPage) begin(seg *segment.Segment, fields []keyindex.Field, cuts uint64) {
 	hashes := p.keys.hashes[:0]
-	*p = keyPage{seg: seg, keys: newKeysOf(fields), batches: p.batches[:0], cuts: cuts}
+	*p = keyPage{seg: seg, keys: newKeysOf(fields, nil), batches: p.batches[:0], cuts: cuts}
 	p.keys.hashes = hashes
 }
 
@@ -60,6 +60,9 @@ func (p *keyPage) bytes() int64 { return int64(len(p.keys.hashes)*4 + len(p.batc
 func (l *Log) Appended(active *segment.Segment, b batch.Batch, pos int64) {
 	fields, k, indexer := l.Fields(), &l.noted, l.indexer
 	if len(fields) == 0 || b.Codec() != batch.None || indexer.noted.Load() > indexer.o.Memory/notedShare {
+		return
+	}
+	if slices.ContainsFunc(fields, keyindex.Field.NeedsSchema) { // an append must not wait for a schema to compile (I2)
 		return
 	}
 	k.mu.Lock()

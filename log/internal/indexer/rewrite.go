@@ -18,7 +18,7 @@ type Rewrite struct {
 	keys     keysOf
 	table    keyindex.Table
 	w        *segment.KeyWriter
-	overflow bool // the current batch has too many hashes
+	overflow bool // the current batch has too many hashes, or an unknown schema
 	complete bool // keys has all hashes of the current batch
 }
 
@@ -27,7 +27,7 @@ func (k *Indexer) Rewrite(tp kafkaproto.TopicPartition, seg *segment.Segment, fi
 	if len(fields) == 0 {
 		return nil
 	}
-	return &Rewrite{indexer: k, tp: tp, seg: seg, keys: newKeysOf(fields)}
+	return &Rewrite{indexer: k, tp: tp, seg: seg, keys: newKeysOf(fields, k.env.Schemas(tp.Topic))}
 }
 
 func (r *Rewrite) active() bool { return r != nil && r.seg != nil }

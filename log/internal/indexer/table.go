@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/log/keyindex"
 	"github.com/sluicelog/sluice/log/lookup"
 	"github.com/sluicelog/sluice/log/segment"
+	"github.com/sluicelog/sluice/log/selector"
 )
 
 // growingKeys is the index of a segment that is not sealed, or was a moment ago.
@@ -31,6 +32,8 @@ type keysOf struct {
 	// work measures all batches read so far, in bytes. A step ends by this measure, because a few
 	// stored bytes can decompress to millions of keys.
 	work int64
+	// unknown is the first schema that was not available.
+	unknown *selector.UnknownSchemaError
 }
 
 const (
@@ -45,7 +48,7 @@ var errStop = errors.New("stop scanning")
 var errTooManyHashes = errors.New("batch has too many keys and headers to index")
 
 // hash appends the hashes of a record. Those of its batch start at index from.
-func (k *keysOf) hash(r *batch.Record, from int) error {
+func (k *keysOf) hash(r *batch.Record, from int) (err error) {
 	n := len(k.hashes) - from
 	if !k.hasher.OnlyKeys() {
 		n += r.HeaderCount()
@@ -53,12 +56,12 @@ func (k *keysOf) hash(r *batch.Record, from int) error {
 	if n >= maxBatchHashes {
 		return errTooManyHashes
 	}
-	k.hashes = k.hasher.Append(k.hashes, r)
-	return nil
+	k.hashes, err = k.hasher.AppendAll(k.hashes, r)
+	return err
 }
 
-func newKeysOf(fields []keyindex.Field) keysOf {
-	return keysOf{fields: fields, hasher: keyindex.NewHasher(fields)}
+func newKeysOf(fields []keyindex.Field, schemas selector.Schemas) keysOf {
+	return keysOf{fields: fields, hasher: keyindex.NewSchemaHasher(fields, schemas)}
 }
 
 // add puts a batch that was read at pos into a table. An error is damage.
@@ -67,6 +70,9 @@ func (k *keysOf) add(t *keyindex.Table, b batch.Batch, pos int64, maxExpanded in
 	err := k.read(b, maxExpanded)
 	if kafkaproto.IsCorrupt(err) {
 		return err
+	}
+	if k.unknown == nil {
+		k.unknown, _ = errors.AsType[*selector.UnknownSchemaError](err)
 	}
 	k.put(t, pos, err)
 	return nil

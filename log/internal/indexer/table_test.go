@@ -11,11 +11,11 @@ import (
 
 func TestKeyIndexBoundsWorkPerBatch(t *testing.T) {
 	b := batchtest.ManyHeaders(maxBatchHashes)
-	byKey := newKeysOf([]keyindex.Field{keyindex.Key})
+	byKey := newKeysOf([]keyindex.Field{keyindex.Key}, nil)
 	if err := byKey.read(b, batch.ReadLimit()); err != nil || len(byKey.hashes) != 1 || byKey.work < 2*maxBatchHashes/usualRatio {
 		t.Errorf("by key: %d hashes, work %d, error %v", len(byKey.hashes), byKey.work, err)
 	}
-	byHeader := newKeysOf([]keyindex.Field{"header:h"})
+	byHeader := newKeysOf([]keyindex.Field{"header:h"}, nil)
 	if err := byHeader.read(b, batch.ReadLimit()); !errors.Is(err, errTooManyHashes) {
 		t.Errorf("by header: %v", err)
 	}

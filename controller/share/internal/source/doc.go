@@ -12,6 +12,7 @@
 //
 //	R1  No record that fails a view's filter leaves this package.
 //	R2  Scan and Collect stop after a bounded amount of work, and repeated calls make progress.
+//	R3  At a record with an unknown schema a call fails with selector.ErrUnknownSchema, and leaves its batch untouched.
 //
 // Goroutines: none. A Reader is not safe for concurrent use.
 package source

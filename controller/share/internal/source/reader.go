@@ -39,10 +39,15 @@ type Reader struct {
 	// MalformedDelays counts the delay headers that could not be parsed.
 	MalformedDelays int64
 
+	// FieldsInKey and FieldsInValue report that the group's filter reads that part of a record with its schema.
+	FieldsInKey, FieldsInValue bool
+
 	log      *store.Log
 	rules    Rules
 	matchers []*selector.Matcher
-	resume   kafkaproto.Offset // where the last Collect ran out of work
+	// undecided is set when a filter meets an unknown schema. It ends the walk (R3).
+	undecided error
+	resume    kafkaproto.Offset // where the last Collect ran out of work
 	// reach is the number of most overdue records that the next Collect selects.
 	reach int
 	// undelayed is the due time of the latest record without a delay. It keeps such records in offset order.
@@ -61,18 +66,31 @@ func NewReader(log *store.Log, rules Rules, cached *atomic.Int64) (*Reader, erro
 		if err != nil {
 			return nil, kafkaproto.Faultf(kerr.InvalidConfig, "invalid filter: %v", err)
 		}
-		r.matchers = append(r.matchers, f.Matcher(log.TP().Partition))
+		if text == rules.GroupFilter {
+			r.FieldsInKey, r.FieldsInValue = f.SchemaFields()
+		}
+		r.matchers = append(r.matchers, f.SchemaMatcher(log.TP().Partition, log.Schemas()))
 	}
 	return r, nil
 }
 
 func (r *Reader) matches(rec *batch.Record) bool {
 	for _, m := range r.matchers {
-		if !m.Match(rec) {
+		if ok, err := m.Decide(rec); !ok {
+			r.undecided = err
 			return false
 		}
 	}
 	return true
+}
+
+// step calls visit, and fails if that asked the filters about a record that they cannot decide.
+func (r *Reader) step(b batch.Batch, rec *batch.Record, visit func(batch.Batch, *batch.Record) bool) (bool, error) {
+	r.undecided = nil
+	if more := visit(b, rec); r.undecided == nil {
+		return more, nil
+	}
+	return false, fmt.Errorf("filter offset %d of %s: %w", rec.Offset, r.log.TP(), r.undecided)
 }
 
 // batchAt returns the batch that holds an offset, or the next one. The range is empty if there is none.
@@ -110,7 +128,10 @@ func (r *Reader) walk(one store.Range, visit func(batch.Batch, *batch.Record) bo
 	}
 	last := b.LastOffset()
 	decoded, err := b.Walk(batch.ReadLimit(), func(rec *batch.Record) (bool, error) {
-		return rec.Offset > last || visit(b, rec), nil // an offset outside the batch belongs to another record
+		if rec.Offset > last { // an offset outside the batch belongs to another record
+			return true, nil
+		}
+		return r.step(b, rec, visit)
 	})
 	if errors.Is(err, batch.ErrMalformed) || errors.Is(err, batch.ErrTooLarge) {
 		err = kafkaproto.Faultf(kerr.InvalidRecord, "cannot decode offsets %d to %d of %s: %v; move the group to offset %d to skip them",
