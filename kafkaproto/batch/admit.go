@@ -42,6 +42,8 @@ type Check struct {
 	// TrustCompressed skips decompression unless another rule needs the records. The codec's
 	// framing is still checked.
 	TrustCompressed bool
+	// Validator, if set, checks every record.
+	Validator Validator
 }
 
 // Admitted is a batch that may be appended. Base offset and leader epoch are still the client's:
@@ -228,7 +230,7 @@ func (c *Check) records(a *Admitted) (int64, []RecordError, error) {
 		defer out.free()
 		payload = out.b
 	}
-	w, ok := walk(payload, b.Count(), b.BaseTimestamp())
+	w, ok := walkWith(payload, b.Count(), b.BaseTimestamp(), c.shortcut(b, payload))
 	if !ok {
 		return 0, nil, c.malformed(b, payload)
 	}
@@ -245,6 +247,11 @@ func (c *Check) records(a *Admitted) (int64, []RecordError, error) {
 	if c.Compacted && w.nullKeys > 0 || !c.timely(b, w.min, w.max) {
 		failed, err := c.blame(b, payload)
 		return 0, failed, err
+	}
+	if c.Validator != nil && !w.covered {
+		if failed, err := c.validate(b, payload); err != nil {
+			return 0, failed, err
+		}
 	}
 	if target == b.Codec() {
 		return w.max, nil, nil
@@ -273,7 +280,7 @@ func (c *Check) recordSizes(b Batch, payload []byte) error {
 // codec, a bound on old timestamps that the header can not prove, or a largest timestamp that some
 // clients do not fill in.
 func (c *Check) mustExpand(b Batch, target Codec) bool {
-	if c.Compacted || target != b.Codec() {
+	if c.Compacted || c.Validator != nil || target != b.Codec() {
 		return true
 	}
 	if c.TimestampType == LogAppendTime || b.TimestampType() == LogAppendTime {

@@ -49,6 +49,7 @@ type walked struct {
 	min      int64 // smallest timestamp that is not NoTimestamp; MaxInt64 for none
 	nullKeys int
 	gaps     bool // offset deltas are not 0, 1, 2 ...
+	covered  bool // a shortcut describes every record
 }
 
 // walk checks that p holds exactly count whole records and nothing else. It allocates nothing, and
@@ -58,13 +59,19 @@ type walked struct {
 //
 // The quick way through a record takes numbers of one and two bytes and no headers, which is nearly
 // all there are; any other record goes through outline.read.
-func walk(p []byte, count int32, base int64) (walked, bool) {
+func walk(p []byte, count int32, base int64) (walked, bool) { return walkWith(p, count, base, nil) }
+
+// walkWith is walk that also compares the records with a shortcut, unless that is nil.
+func walkWith(p []byte, count int32, base int64, s *Shortcut) (walked, bool) {
 	w := walked{max: NoTimestamp, min: math.MaxInt64}
 	var o outline
 	var order, sign int32
 	for i := range count {
 		if !o.quick(p, o.end) && !o.read(p, o.end) {
 			return w, false
+		}
+		if s != nil && (o.headers != 0 || !s.Key.begins(p, o.keyAt, o.key) || !s.Value.begins(p, o.valueAt, o.value)) {
+			s = nil
 		}
 		order |= o.delta ^ i
 		sign |= o.delta
@@ -75,7 +82,7 @@ func walk(p []byte, count int32, base int64) (walked, bool) {
 			w.min = ts
 		}
 	}
-	w.gaps = order != 0
+	w.gaps, w.covered = order != 0, s != nil
 	return w, sign >= 0 && o.end == len(p)
 }
 
@@ -109,6 +116,9 @@ type outline struct {
 	key   int32 // length, negative for null
 	keyAt int
 	end   int // position of the next record
+
+	value, headers int32 // a length like key, and a count
+	valueAt        int
 }
 
 // quick outlines a record whose numbers have one or two bytes each, and that has no headers. It reports whether
@@ -126,11 +136,13 @@ func (o *outline) quick(p []byte, at int) bool {
 	keyAt := q + 1 + n1 + n2 + n3
 	q = keyAt + int(max(key, 0))
 	value, n4 := short(p, q)
-	q += n4 + int(max(value, 0))
+	valueAt := q + n4
+	q = valueAt + int(max(value, 0))
 	if n1 == 0 || n2 == 0 || n3 == 0 || n4 == 0 || q != end-1 || end > len(p) || p[q] != 0 {
 		return false
 	}
 	o.ts, o.delta, o.key, o.keyAt, o.end = int64(ts), delta, key, keyAt, end
+	o.value, o.valueAt, o.headers = value, valueAt, 0
 	return true
 }
 
@@ -149,8 +161,9 @@ func (o *outline) read(p []byte, at int) bool {
 	o.key, q = varint(p, q)
 	o.keyAt = q
 	value, q := varint(p, q+int(max(o.key, 0)))
+	o.value, o.valueAt = value, q
 	headers, q := varint(p, q+int(max(value, 0)))
-	if headers != 0 {
+	if o.headers = headers; headers != 0 {
 		q = walkHeaders(p, q, end, headers)
 	}
 	return q == end
