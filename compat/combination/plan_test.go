@@ -98,6 +98,8 @@ var groupSettings = []setting{
 // exempt gives the reason why a setting, or each setting with a prefix that ends in a dot, is not drawn.
 // Settings without effect need no entry.
 var exempt = map[string]string{
+	"confluent.":              "rejects records before they are written; see compat/schemas",
+	"schema.":                 "rejects records before they are written; see compat/schemas",
 	"consumer.":               "times the membership of a consumer group, and decides nothing about records; see compat/queues",
 	"mirror.source.topic.ids": "a promotion sets it, and every run ends with one",
 	"streams.":                "assigns the tasks of a Kafka Streams application, which needs a JVM; see compat/clients",

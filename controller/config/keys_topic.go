@@ -40,6 +40,24 @@ var topicKeys = []Key{
 		Doc:     "The level used when compression.type is 'zstd'.",
 	},
 	{
+		Name: KeyValidationKey, Type: Bool, Default: "false", Ours: true, FeatureLevel: 6,
+		Doc: "If true, a produced key must be null or name a schema that is registered under its subject. See docs/schemas.md.",
+	},
+	{
+		Name: "confluent.key.subject.name.strategy", Type: String, Default: string(TopicName), Valid: subjectStrategies(),
+		Ours: true, FeatureLevel: 6,
+		Doc: "The subject for key validation: TOPIC-key, the record's full name, or TOPIC-NAME.",
+	},
+	{
+		Name: ValueValidationKey, Type: Bool, Default: "false", Ours: true, FeatureLevel: 6,
+		Doc: "If true, a produced value must be null or name a schema that is registered under its subject. See docs/schemas.md.",
+	},
+	{
+		Name: "confluent.value.subject.name.strategy", Type: String, Default: string(TopicName), Valid: subjectStrategies(),
+		Ours: true, FeatureLevel: 6,
+		Doc: "The subject for value validation: TOPIC-value, the record's full name, or TOPIC-NAME.",
+	},
+	{
 		Name: "delete.retention.ms", Type: Long, Default: "86400000", Valid: atLeast(0),
 		Aliases: []Alias{{Name: "log.cleaner.delete.retention.ms"}},
 		Doc: "How long a compacted topic retains tombstones after compaction. A consumer that starts at the " +
@@ -79,7 +97,8 @@ var topicKeys = []Key{
 	},
 	{
 		Name: "index.keys", Type: List, Default: "", Valid: keyFields(), Ours: true,
-		Doc: "The fields to index for lookup: 'key', and 'header:<name>' for a header's values. Existing records " +
+		Doc: "The fields to index for lookup: 'key', 'header:<name>' for a header's values, and 'field:<path>' or " +
+			"'key_field:<path>' for a part of a record with a schema. Existing records " +
 			"are indexed from newest to oldest, at sluice.index.build.bytes.per.second.",
 	},
 	{
@@ -210,6 +229,10 @@ var topicKeys = []Key{
 		Doc: "'limits' deletes records by age and size. 'acked' deletes them once all retention.acked.groups have " +
 			"finished with them; retention.ms and retention.bytes then apply only if set on the topic. See " +
 			"docs/queues.md.",
+	},
+	{
+		Name: "schema.validation.payload", Type: Bool, Default: "false", Ours: true, FeatureLevel: 6,
+		Doc: "If true, a key or value whose schema id is validated must also follow that schema.",
 	},
 	{
 		Name: "segment.bytes", Type: Int, Default: "1073741824", Valid: atLeast(1 << 20),

@@ -69,6 +69,8 @@ type Topic struct {
 	StrictOrder bool
 	// DeadLetters is errors.deadletterqueue.group.enable.
 	DeadLetters bool
+	// Validation is the schema validation of produced records.
+	Validation Validation
 
 	ProducerExpiry time.Duration // producer.id.expiration.ms, a setting of the broker
 	MaxProducers   int           // sluice.partition.max.producers, a broker setting
@@ -129,6 +131,7 @@ func (l *Layers) Topic(overrides map[string]string) *Topic {
 		t.Delete = t.Delete || policy == "delete"
 	}
 	t.Keys, _ = keyindex.ParseFields(r.str("index.keys")) // it was checked (C1)
+	t.Validation = readValidation(r)
 	t.setDurability(r)
 	t.setQueue(r, overrides)
 	return t

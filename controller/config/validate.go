@@ -46,6 +46,9 @@ func (l *Layers) ValidateTopic(overrides map[string]string) error {
 		return kafkaproto.Faultf(kerr.InvalidConfig, "conflict topic config setting "+
 			"min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)", low, high)
 	}
+	if err := validateSchemaTopic(r); err != nil {
+		return err
+	}
 	return validateQueueTopic(r)
 }
 

@@ -224,7 +224,7 @@ func eachOf(words ...string) Valid {
 
 // keyFields takes what can be looked up by an index.
 func keyFields() Valid {
-	return Valid{Text: "[key, header:<name>]", check: func(name, value string) error {
+	return Valid{Text: "[key, header:<name>, field:<path>, key_field:<path>]", check: func(name, value string) error {
 		if _, err := keyindex.ParseFields(value); err != nil {
 			return invalid(name, value, err.Error())
 		}

@@ -126,10 +126,13 @@ func (e *execution) alterTopic(r AlterResource, replace bool) (Record, error) {
 // validateTopic checks the canonical overrides of a topic as a whole.
 func (e *execution) validateTopic(name string, overrides map[string]string) error {
 	if IsInternal(name) {
-		if s := e.layers.Topic(overrides); s.StrictOrder || s.DeadLetters || len(s.AckedGroups) > 0 {
+		if s := e.layers.Topic(overrides); s.StrictOrder || s.DeadLetters || len(s.AckedGroups) > 0 || s.Validation != (config.Validation{}) {
 			return kafkaproto.Faultf(kerr.InvalidConfig,
-				"Internal topic %s cannot have strict order, acked retention or dead letters.", name)
+				"Internal topic %s cannot have strict order, acked retention, dead letters or schema validation.", name)
 		}
+	}
+	if err := e.checkFieldReaders(name, overrides); err != nil {
+		return err
 	}
 	return e.layers.ValidateTopic(overrides)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/log/segment"
+	"github.com/sluicelog/sluice/log/selector"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -42,7 +43,7 @@ type waitingFetches struct {
 type stall struct {
 	scanErr     error
 	scanUntil   int64
-	memoryUntil int64
+	memoryUntil int64 // also while a deliverable record awaits its schema
 	// scanLoading and collectLoading are set while that step waits for records that are being loaded.
 	scanLoading, collectLoading bool
 }
@@ -116,6 +117,7 @@ func (p *partition) lockRecords(member string, d *source.Demand) (a acquisition,
 		return a, nil
 	}
 	a.records.Release()
+	collectErr := err
 	switch {
 	case p.awaitLoad(err, &p.stall.collectLoading):
 		err = nil
@@ -126,6 +128,15 @@ func (p *partition) lockRecords(member string, d *source.Demand) (a acquisition,
 	case err == nil && now.Steady < p.stall.scanUntil:
 		err = p.stall.scanErr
 	}
+	if errors.Is(err, selector.ErrUnknownSchema) { // clients treat most errors as fatal, so the fetch waits
+		if now.Steady >= p.stall.scanUntil {
+			p.noteRead(now, err)
+		}
+		if collectErr != nil {
+			p.stall.memoryUntil = p.stall.scanUntil
+		}
+		err = nil
+	}
 	return a, err
 }
 
@@ -135,7 +146,25 @@ func (p *partition) looksAhead() bool {
 }
 
 func (p *partition) scan(now coord.Now, limit kafkaproto.Offset, want int) {
-	p.noteRead(now, p.reader.Scan(p.window, limit, now.Wall, want))
+	err := p.checkFilterFields()
+	if err == nil {
+		err = p.reader.Scan(p.window, limit, now.Wall, want)
+	}
+	p.noteRead(now, err)
+}
+
+// checkFilterFields fails if share.filter reads fields of a topic that does not validate schema ids. The controller
+// cannot check that, because a group's settings name no topic.
+func (p *partition) checkFilterFields() error {
+	if !p.reader.FieldsInKey && !p.reader.FieldsInValue {
+		return nil
+	}
+	image := p.s.o.Image()
+	t := image.TopicByID(p.key.ID.Topic)
+	if t == nil {
+		return nil // the next refresh drops the partition
+	}
+	return image.CheckFieldReader(t, "share.filter of group "+p.key.Group, p.reader.FieldsInKey, p.reader.FieldsInValue)
 }
 
 func (p *partition) noteRead(now coord.Now, err error) {
