@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/log/selector"
 )
@@ -32,6 +33,8 @@ type Query struct {
 	Resume      Cursor
 	NewestFirst bool
 	Filter      *selector.Filter
+	// Schemas reads the filter's field() and key_field(). It must be safe for concurrent use.
+	Schemas selector.Schemas
 	// Uncommitted includes open and aborted transactions, and transaction markers.
 	Uncommitted bool
 	Limit       int
@@ -51,6 +54,8 @@ func (r *Record) size() int { return r.Bytes() + 48*len(r.Headers) }
 type Page struct {
 	Records []Record
 	Scanned int64
+	// Undecided counts the records that are left out because their schema is unknown.
+	Undecided records.Undecided
 	// Next continues the query, and Remaining counts the offsets that it has left.
 	Next      Cursor
 	Remaining int64
@@ -154,6 +159,7 @@ func (q *Query) run(ctx context.Context, scans []*scan, page *Page) (failure err
 	wg.Wait()
 	for _, s := range scans {
 		page.Scanned += s.scanned
+		page.Undecided.Add(s.undecided)
 		page.Unfinished = page.Unfinished || s.unfinished
 		if s.low < s.high {
 			page.Next[s.partition] = s.position()

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/log/selector"
 )
@@ -24,6 +25,7 @@ type scan struct {
 	low, high  int64
 	deadline   time.Time
 	scanned    int64
+	undecided  records.Undecided
 	unfinished bool
 }
 
@@ -49,7 +51,7 @@ func (s *scan) putBack(r *Record) {
 
 func (s *scan) matches(r *batch.Record, marker string) bool {
 	s.scanned++
-	return s.matcher == nil || marker == "" && s.matcher.Match(r)
+	return s.matcher == nil || marker == "" && s.undecided.Match(s.matcher, r)
 }
 
 // matchList is a list of records with its size.
@@ -64,7 +66,7 @@ func (m *matchList) full(limit int) bool { return len(m.records) >= limit || m.b
 
 func (s *scan) run(ctx context.Context) (_ []Record, err error) {
 	if s.query.Filter != nil {
-		s.matcher = s.query.Filter.Matcher(s.partition)
+		s.matcher = s.query.Filter.SchemaMatcher(s.partition, s.query.Schemas)
 	}
 	var found matchList
 	for width, start := int64(s.query.Limit), s.position(); err == nil && s.low < s.high && !found.full(s.query.Limit); {

@@ -1,6 +1,8 @@
 package records
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
@@ -13,7 +15,38 @@ import (
 type Filter struct {
 	*selector.Filter
 	Seen, Matched int64
-	matchers      map[int32]*selector.Matcher
+	// Schemas reads field() and key_field(). It must be set before the first Match.
+	Schemas   selector.Schemas
+	Undecided Undecided
+	matchers  map[int32]*selector.Matcher
+}
+
+// Undecided counts the records that a filter could not decide, because their schema was not available.
+type Undecided struct {
+	Records int64
+	First   error
+}
+
+// Match applies a matcher, and counts the record if that cannot decide it.
+func (u *Undecided) Match(m *selector.Matcher, r *batch.Record) bool {
+	matches, err := m.Decide(r)
+	if err != nil {
+		u.Add(Undecided{1, err})
+	}
+	return matches
+}
+
+// Add adds another count.
+func (u *Undecided) Add(other Undecided) {
+	u.Records, u.First = u.Records+other.Records, cmp.Or(u.First, other.First)
+}
+
+// Err returns nil if the filter has decided every record.
+func (u Undecided) Err() error {
+	if u.Records == 0 {
+		return nil
+	}
+	return service.Errorf(service.Unavailable, "the filter could not read %d record(s), which may match: %w", u.Records, u.First)
 }
 
 // NewFilter compiles a filter.
@@ -29,7 +62,7 @@ func NewFilter(text string) (*Filter, error) {
 func (f *Filter) Match(r *kgo.Record) bool {
 	m := f.matchers[r.Partition]
 	if m == nil {
-		m = f.Matcher(r.Partition)
+		m = f.SchemaMatcher(r.Partition, f.Schemas)
 		f.matchers[r.Partition] = m
 	}
 	rec := batch.Record{Offset: kafkaproto.Offset(r.Offset), Timestamp: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value}
@@ -37,14 +70,14 @@ func (f *Filter) Match(r *kgo.Record) bool {
 		rec.Headers = append(rec.Headers, batch.RecordHeader{Key: h.Key, Value: h.Value})
 	}
 	f.Seen++
-	if !m.Match(&rec) {
+	if !f.Undecided.Match(m, &rec) {
 		return false
 	}
 	f.Matched++
 	return true
 }
 
-// Errors returns the number of records whose value was needed and is not valid JSON.
+// Errors returns the number of records whose value was needed and is not valid JSON, or does not follow its schema.
 func (f *Filter) Errors() (n int64) {
 	for _, m := range f.matchers {
 		n += m.Errors
