@@ -16,6 +16,8 @@ var (
 	SmallBatches = &Share{capacity: smallBatchBytes(DefaultLimit)}
 	// LargeBatches covers the decompression of large batches, so that they do not delay small ones.
 	LargeBatches = &Share{capacity: largeBatchBytes(DefaultLimit)}
+	// Documents covers the JSON documents that are parsed to validate produced records.
+	Documents = &Share{capacity: documentBytes(DefaultLimit)}
 )
 
 // The pools whose holders wait for clients.
@@ -39,6 +41,7 @@ func requestBytes(limit int64) int64    { return limit / 8 }
 func readBytes(limit int64) int64       { return min(limit/16, 256<<20) }
 func smallBatchBytes(limit int64) int64 { return min(limit/16, 1<<30) }
 func largeBatchBytes(limit int64) int64 { return min(limit/4, 512<<20) }
+func documentBytes(limit int64) int64   { return min(limit/32, 256<<20) }
 
 // SetLimit sizes the shares for a process that may use n bytes. Existing reservations stay valid.
 // The shares stop growing where more concurrent work would only wait for processors.
@@ -52,6 +55,7 @@ func SetLimit(n int64) {
 	Lookups.resize(n / 8)
 	PeerLookups.resize(n / 16)
 	Responses.resize(n / 16)
+	Documents.resize(documentBytes(n))
 }
 
 // MaxDecoded returns the largest size in bytes of one decoded request or decompressed batch.

@@ -6,7 +6,7 @@
 //
 // The budget cannot deadlock because the pools are ordered:
 //
-//	HTTP -> Requests -> Lookups -> PeerLookups -> Reads -> SmallBatches or LargeBatches
+//	HTTP -> Requests -> Lookups -> PeerLookups -> Reads -> SmallBatches or LargeBatches -> Documents
 //
 // A goroutine that holds memory may wait only for a later pool. Nothing waits for Responses. A
 // Reservation never grows: a holder that needs more releases it and reserves again. A Hold grows

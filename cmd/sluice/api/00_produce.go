@@ -81,6 +81,8 @@ type produceOp struct {
 	resp *kmsg.ProduceResponse
 	txn  enlisted
 
+	refresh schemaRefresh
+
 	pending atomic.Int32
 	failed  atomic.Bool // any partition has an error: acks=0 closes
 	timer   clock.Timer
@@ -125,7 +127,7 @@ func (op *produceOp) write(t *Topic, n int32, records []byte, now int64, inTxn b
 	}
 	var header [batch.HeaderSize]byte // Admit and Append patch it in place
 	copy(header[:], records)
-	adm, perRecord, err := batch.Admit(records, t.check(now, op.r.Version, inTxn))
+	adm, perRecord, err := op.admit(t, n, records, t.check(now, op.r.Version, inTxn))
 	if err != nil {
 		if !errors.Is(err, kerr.CorruptMessage) && !errors.Is(err, kerr.UnsupportedCompressionType) {
 			w.logStart = w.p.LogStart() // the log was looked at, as Kafka tells

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/loggers"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/mirror"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/catalog"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/throttle"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
@@ -38,6 +39,7 @@ type Broker struct {
 	Txns       *txn.Transactions
 	Mirrors    *mirror.Service
 	Views      *view.Set
+	Schemas    *catalog.Catalog
 	Peers      Peers // nil on a broker that is alone
 	// Leads reports whether another broker is alive and leads a partition. It may be nil.
 	Leads func(kafkaproto.NodeID) bool

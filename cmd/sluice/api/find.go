@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	records "github.com/sluicelog/sluice/kafkaproto/ask"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/keyindex"
 	search "github.com/sluicelog/sluice/log/lookup"
 	"github.com/sluicelog/sluice/log/segment"
@@ -116,6 +117,11 @@ func (b *Broker) findWhat(q *records.Query, within time.Duration) (*finding, []i
 		q.Partitions, q.Next = []int32{q.At.Partition}, ""
 	} else if f.field, err = keyindex.ParseField(q.Field); err != nil {
 		return nil, nil, kafkaproto.Faultf(kerr.InvalidRequest, "%v", err)
+	}
+	if f.field.NeedsSchema() {
+		if err := b.Controller.Image().FeatureLevel().Require(feature.Level6, "A lookup by field"); err != nil {
+			return nil, nil, kafkaproto.Faultf(kerr.InvalidRequest, "%s", *kafkaproto.Message(err))
+		}
 	}
 	if f.limit <= 0 || f.limit > findMost {
 		f.limit = findMost

@@ -39,8 +39,9 @@ type ClientInfo struct {
 	SoftwareName    string
 	SoftwareVersion string
 
-	login    login
-	activity activity
+	login     login
+	activity  activity
+	postponed postponedBatches
 
 	coordinated atomic.Int64 // when it last took this broker for a coordinator, in ms since 1970; 0: never
 

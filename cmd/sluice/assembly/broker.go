@@ -8,6 +8,8 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/catalog"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/field"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/quorum"
@@ -31,13 +33,15 @@ type Broker struct {
 	coordinators coordinators
 	acked        atomic.Pointer[ackedRetention]
 	closing      atomic.Pointer[string]
+	schemas      atomic.Pointer[catalog.Catalog] // set by Start
+	fields       *field.Resolver
 }
 
 // New returns a broker with nothing open. Call Recover, OpenMetadata and Start in that order, and Close at any point
 // afterwards, even if one of them failed.
 func New(o Options) *Broker {
 	b := &Broker{o: o}
-	b.partitions = newPartitionSet(b)
+	b.partitions, b.fields = newPartitionSet(b), field.NewResolver(b.schemaOf, o.Clock)
 	if o.Cluster != nil {
 		b.peers = newPeers(b)
 	}
@@ -51,9 +55,9 @@ func (b *Broker) Recover() error {
 		FS: b.o.FS, Dir: b.o.Dir, Clock: b.o.Clock, Logger: b.o.Logger, Random: b.o.Random,
 		Manual: b.o.Simulation != nil, OnFailed: b.o.OnFailed, KeepOutage: true, KeepJournalLoss: b.peers == nil,
 		Reserve: cfg.DiskReserve, RetentionInterval: cfg.RetentionInterval, HoldsPending: b.coordinators.starting,
-		Cleaner: cleanerOptions(cfg),
-		Keys:    store.KeyOptions{BytesPerSec: cfg.KeyIndexRate, Memory: cfg.KeyIndexMemory},
-		Scrub:   store.ScrubOptions{Interval: cfg.ScrubInterval, BytesPerSec: cfg.ScrubRate},
+		Cleaner: cleanerOptions(cfg), Schemas: b.fields.For,
+		Keys:  store.KeyOptions{BytesPerSec: cfg.KeyIndexRate, Memory: cfg.KeyIndexMemory},
+		Scrub: store.ScrubOptions{Interval: cfg.ScrubInterval, BytesPerSec: cfg.ScrubRate},
 	}
 	if o.WALBytes = cfg.WALBytes; o.WALBytes == 0 {
 		o.WALBytes = -1 // disabled
@@ -112,6 +116,8 @@ func (b *Broker) Start() error {
 	if b.o.Simulation != nil {
 		b.API.Scheduler = b.o.Simulation.Scheduler
 	}
+	b.API.Schemas = catalog.New(b.Controller.Image, b.refresh)
+	b.schemas.Store(b.API.Schemas)
 	b.API.Quotas = b.newQuotaMeter()
 	if b.peers != nil {
 		b.API.Lease = authz.NewLease(b.o.Config.Static().Authorization(), b.o.Clock, b.o.Logger, b.refresh)

@@ -38,6 +38,7 @@ Bounds (--from, --to):  1200 (an offset)  -1h  2026-01-01  2026-01-01T12:00:00Z 
   sluice get orders u1 --history --limit 5 -f '%d{rfc3339} %p/%o %v\n'
   sluice get orders 4711 --key-format int64             # a key written by Java's LongSerializer
   sluice get orders A-17 --by header:order-id
+  sluice get orders c42 --by 'field:$.customer.id' --history
   sluice get orders u1 -o json                          # include the id, disk location and searched ranges`,
 		Args:              e.exactArgs(2, "a topic name and a key"),
 		ValidArgsFunction: e.completeOneTopic,
@@ -52,7 +53,7 @@ Bounds (--from, --to):  1200 (an offset)  -1h  2026-01-01  2026-01-01T12:00:00Z 
 	f.StringVar(&o.from, "from", "", "only versions at or after this offset or time")
 	f.StringVar(&o.to, "to", "", "only versions before this offset or time")
 	f.IntVarP(&o.limit, "limit", "n", 0, "maximum number of versions")
-	f.StringVar(&o.by, "by", ask.FieldKey, "field to match KEY against: key or header:NAME")
+	f.StringVar(&o.by, "by", ask.FieldKey, "field to match KEY against: key, header:NAME, field:PATH or key_field:PATH")
 	f.StringVar(&o.keyFormat, "key-format", "text", "encoding of KEY: text, hex, base64, int32 or int64")
 	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "search only these partitions")
 	f.BoolVar(&o.uncommitted, "read-uncommitted", false, "include records of open and aborted transactions")

@@ -114,13 +114,21 @@ func (n *Node) health() admin.State {
 			Note: n.offsetsNote()},
 		{Name: "transactions", Problem: problem(n.broker.Txns.Unreadable()), Note: n.prepared.note()},
 		{Name: "data directory", Problem: problem(n.store.Err()), Note: n.diskNote()},
-	}, n.retentionChecks())}
+	}, n.retentionChecks(), n.fieldChecks())}
 }
 
 // retentionChecks names the groups that block acked retention. They do not affect readiness.
 func (n *Node) retentionChecks() []admin.Check {
 	if note := n.parts.RetentionNote(); note != "" {
 		return []admin.Check{{Name: "acked retention", Note: note}}
+	}
+	return nil
+}
+
+// fieldChecks names the schemas that readers of fields are waiting for. They do not affect readiness.
+func (n *Node) fieldChecks() []admin.Check {
+	if note := n.parts.AwaitedSchemas(); note != "" {
+		return []admin.Check{{Name: "schema fields", Note: note}}
 	}
 	return nil
 }

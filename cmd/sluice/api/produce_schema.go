@@ -1,0 +1,110 @@
+package api
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/validation"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
+)
+
+// admit is batch.Admit with the topic's schema validation. A producer may have registered its schema through another
+// broker a moment ago, so a schema counts as unregistered only after a refresh of the metadata. The connection's reader
+// waits for that, so that later requests do not overtake this one.
+func (op *produceOp) admit(t *Topic, n int32, records []byte, check batch.Check) (batch.Admitted, []batch.RecordError, error) {
+	if t.Config.Validation == (config.Validation{}) {
+		return batch.Admit(records, check)
+	}
+	id, postponed := t.PartitionID(n), &op.r.Info().postponed
+	if postponed.precedes(id, records, check.NowMs) {
+		return batch.Admitted{}, nil, kafkaproto.Faultf(kerr.NotEnoughReplicas, "an earlier batch of this producer must be sent again first")
+	}
+	for final := op.refresh.done.Load(); ; final = true {
+		v := &validation.Batch{Topic: t.Name, Rules: t.Config.Validation, Schemas: op.b.Schemas.Schemas(), Compile: op.b.Schemas.Compile}
+		check.Validator = v
+		admitted, perRecord, err := batch.Admit(records, check)
+		if !v.Unregistered {
+			return admitted, perRecord, err
+		}
+		if failure := op.refresh.await(op.b); failure != nil {
+			postponed.add(id, records, op.b.nowMs())
+			return batch.Admitted{}, nil, kafkaproto.Faultf(kerr.NotEnoughReplicas,
+				"a record names a schema that this broker does not know, and the metadata cannot be refreshed: %v", failure)
+		}
+		if final {
+			return admitted, perRecord, err
+		}
+	}
+}
+
+// schemaRefreshWait bounds the wait for a refresh, well below the request timeout of clients.
+const schemaRefreshWait = 5 * time.Second
+
+// schemaRefresh is the one refresh of a produce request.
+type schemaRefresh struct {
+	once sync.Once
+	done atomic.Bool
+	err  error
+}
+
+func (r *schemaRefresh) await(b *Broker) error {
+	r.once.Do(func() {
+		b.Engine.Push() // the request's earlier batches need not wait
+		result := make(chan error, 2)
+		defer b.Clock.AfterFunc(schemaRefreshWait, func() { result <- kerr.RequestTimedOut }).Stop()
+		b.Schemas.Refresh(func(err error) { result <- err })
+		r.err = b.receive(result)
+		r.done.Store(true)
+	})
+	return r.err
+}
+
+// postponedMs is how long a batch holds back its successors. Its producer may send it again on another connection.
+const postponedMs = 10_000
+
+// postponedBatches has the idempotent batches of a connection that must be sent again, because a refresh failed. A
+// partition accepts any sequence number from a producer that it does not know, so the next batch could overtake one.
+type postponedBatches struct {
+	mu sync.Mutex
+	of map[kafkaproto.PartitionID]postponedBatch
+}
+
+type postponedBatch struct {
+	batch.Header
+	untilMs int64
+}
+
+func (p *postponedBatches) add(id kafkaproto.PartitionID, records []byte, nowMs int64) {
+	h, err := batch.PeekHeader(records)
+	if err != nil || !h.HasProducer() {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.of == nil {
+		p.of = make(map[kafkaproto.PartitionID]postponedBatch)
+	}
+	p.of[id] = postponedBatch{h, nowMs + postponedMs}
+}
+
+// precedes reports whether a postponed batch must be written before records.
+func (p *postponedBatches) precedes(id kafkaproto.PartitionID, records []byte, nowMs int64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	first, ok := p.of[id]
+	if !ok {
+		return false
+	}
+	h, err := batch.PeekHeader(records)
+	if err == nil && nowMs < first.untilMs && h.ProducerID == first.ProducerID && h.ProducerEpoch == first.ProducerEpoch &&
+		h.BaseSequence > first.BaseSequence {
+		return true
+	}
+	delete(p.of, id)
+	return false
+}
