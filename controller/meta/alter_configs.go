@@ -114,13 +114,14 @@ func (e *execution) alterTopic(r AlterResource, replace bool) (Record, error) {
 		return nil, err
 	}
 	set, remove := difference(t.Config, next)
-	if len(set)+len(remove) == 0 {
+	author := newAuthor(t, next, r.Author)
+	if len(set)+len(remove) == 0 && author == nil {
 		return nil, nil
 	}
 	if err := e.checkSettings(set, config.TopicKey); err != nil {
 		return nil, err
 	}
-	return topicConfigRecord{ID: id(t.ID), Version: t.Version + 1, Set: set, Delete: remove}, nil
+	return topicConfigRecord{ID: id(t.ID), Version: t.Version + 1, Set: set, Delete: remove, Author: author}, nil
 }
 
 // validateTopic checks the canonical overrides of a topic as a whole.

@@ -67,7 +67,7 @@ func (r topicRecord) apply(i *Image) error {
 	}
 	i.addTopic(&Topic{
 		Name: r.Name, ID: tid, Version: r.Version, Config: r.Config,
-		Internal: IsInternal(r.Name), Partitions: r.Partitions, autoFailover: r.AutoFailover,
+		Internal: IsInternal(r.Name), Partitions: r.Partitions, autoFailover: r.AutoFailover, author: r.Author,
 	})
 	return nil
 }
@@ -141,7 +141,7 @@ func (r topicConfigRecord) apply(i *Image) error {
 	}
 	i.putTopic(t, &Topic{
 		Name: t.Name, ID: t.ID, Version: r.Version, Internal: t.Internal, Partitions: t.Partitions, ViewOf: t.ViewOf,
-		Config: changed(t.Config, r.Set, r.Delete),
+		Config: changed(t.Config, r.Set, r.Delete), author: r.Author,
 	})
 	return nil
 }

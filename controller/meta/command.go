@@ -26,6 +26,8 @@ type NewTopic struct {
 	Replication int16 // -1: default.replication.factor, or given by Assignment
 	Assignment  []Assignment
 	Config      []ConfigValue
+	// Author is the requester, if ACLs are enforced. Only a view or a topic with acked retention records it.
+	Author *Author `level:"6"`
 }
 
 // Assignment places one partition by hand.
@@ -133,6 +135,8 @@ type AlterResource struct {
 	IfVersion int64
 	// DeadLetterAuthor is the requester, if ACLs are enforced and Ops change a group's dead-letter settings.
 	DeadLetterAuthor *Author `level:"5"`
+	// Author is the requester, if ACLs are enforced and Ops set a view's source or a topic's acked retention.
+	Author *Author `level:"6"`
 	// Mirrored means that a mirror copies these settings of a group from its source.
 	Mirrored bool `level:"6"`
 }

@@ -94,6 +94,7 @@ func (e *execution) newTopic(t NewTopic, internal bool) (topicRecord, error) {
 	if r.Config, err = e.newConfig(t.Name, t.Config); err != nil {
 		return r, err
 	}
+	r.Author = authorFor(r.Config, t.Author)
 	if isView(r.Config) {
 		r.Partitions, err = e.viewed(t, r.Config)
 		return r, err

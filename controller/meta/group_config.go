@@ -38,12 +38,6 @@ type groupConfig struct {
 	mirrored         []string
 }
 
-// Author identifies the client that changed a setting, as ACLs see it.
-type Author struct {
-	Principal string `json:"principal"`
-	Host      string `json:"host"`
-}
-
 // DeadLetterAuthor returns the client that last set a group's dead-letter settings, or nil if none was recorded.
 func (i *Image) DeadLetterAuthor(group string) *Author {
 	if g, ok := i.groups.byID.Get(group); ok {

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 	"iter"
 	"maps"
 
@@ -101,6 +102,7 @@ func (i *Image) NextProducerID() kafkaproto.ProducerID { return i.nextProducer }
 func (i *Image) putTopic(old, t *Topic) {
 	if old != nil {
 		t.autoFailover = old.autoFailover
+		t.author = authorFor(t.Config, cmp.Or(t.author, old.author))
 	}
 	i.byName = i.byName.Set(t.Name, t)
 	i.byID = i.byID.Set(t.ID, t)

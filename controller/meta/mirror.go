@@ -28,6 +28,8 @@ type Mirror struct {
 	// Owner and OwnerHost are the identity whose permissions apply to everything that the mirror copies.
 	Owner     string `json:"owner"`
 	OwnerHost string `json:"ownerHost,omitempty"`
+	// OwnerScram is Author.Scram of the owner.
+	OwnerScram bool `json:"ownerScram,omitempty" level:"6"`
 	// Commit has the source's producer ids whose open transactions a forced promotion commits.
 	Commit []int64     `json:"commit,omitempty"`
 	Facts  MirrorFacts `json:"facts,omitzero"`

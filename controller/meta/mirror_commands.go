@@ -46,6 +46,8 @@ type SyncMirror struct {
 	Config       map[string]string
 	// Replication is the source's replication factor. A new topic gets at least that, if there are enough brokers.
 	Replication int16
+	// Author is the mirror's owner, if ACLs are enforced.
+	Author *Author `level:"6"`
 }
 
 // MirrorChanged is the result of ChangeMirror and SyncMirror.
@@ -154,7 +156,7 @@ func (e *execution) createMirrored(c SyncMirror) error {
 	if IsInternal(c.Topic) {
 		return kafkaproto.Faultf(kerr.InvalidTopicException, "topic %s is internal", c.Topic)
 	}
-	t, names := NewTopic{Name: c.Topic, Partitions: c.Partitions, Replication: -1}, slices.Sorted(maps.Keys(c.Config))
+	t, names := NewTopic{Name: c.Topic, Partitions: c.Partitions, Replication: -1, Author: c.Author}, slices.Sorted(maps.Keys(c.Config))
 	for _, name := range names {
 		t.Config = append(t.Config, ConfigValue{name, new(c.Config[name])})
 	}
@@ -197,7 +199,7 @@ func (e *execution) updateMirrored(c SyncMirror, t *Topic, link MirroredTopic) e
 		e.emit(record)
 		return err
 	}
-	change := AlterResource{Type: ResourceTopic, Name: t.Name}
+	change := AlterResource{Type: ResourceTopic, Name: t.Name, Author: c.Author}
 	for _, name := range link.Copied {
 		if _, kept := c.Config[name]; !kept {
 			change.Ops = append(change.Ops, AlterOp{Name: name, Op: OpDelete})

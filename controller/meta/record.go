@@ -80,7 +80,8 @@ type (
 		Partitions partitions        `json:"partitions"`
 		Config     map[string]string `json:"config,omitempty"`
 		// AutoFailover is the meaning of sluice.two.replica.failover=auto for this topic.
-		AutoFailover bool `json:"autoFailover,omitempty" level:"5"`
+		AutoFailover bool    `json:"autoFailover,omitempty" level:"5"`
+		Author       *Author `json:"author,omitempty" level:"6"`
 	}
 	// viewRecord makes a topic that shows records of another one.
 	viewRecord struct {
@@ -89,6 +90,7 @@ type (
 		Version int64             `json:"topicVersion"`
 		Source  id                `json:"sourceId"`
 		Config  map[string]string `json:"config"`
+		Author  *Author           `json:"author,omitempty" level:"6"`
 	}
 	// partitionsRecord adds partitions to a topic that has First.
 	partitionsRecord struct {
@@ -108,6 +110,8 @@ type (
 		Version int64             `json:"topicVersion"`
 		Set     map[string]string `json:"set,omitempty"`
 		Delete  []string          `json:"delete,omitempty"`
+		// Author, if set, replaces the topic's author.
+		Author *Author `json:"author,omitempty" level:"6"`
 	}
 	// removeTopicRecord deletes a topic.
 	removeTopicRecord struct {

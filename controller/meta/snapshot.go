@@ -42,12 +42,12 @@ func (i *Image) Snapshot() []Record {
 		}
 		records = append(records, topicRecord{
 			Name: t.Name, ID: id(t.ID), Version: t.Version, Partitions: t.Partitions, Config: t.Config,
-			AutoFailover: t.autoFailover,
+			AutoFailover: t.autoFailover, Author: t.author,
 		})
 	}
 	for _, v := range i.views {
 		t := i.TopicByID(v)
-		records = append(records, viewRecord{Name: t.Name, ID: id(t.ID), Version: t.Version, Source: id(t.ViewOf), Config: t.Config})
+		records = append(records, viewRecord{Name: t.Name, ID: id(t.ID), Version: t.Version, Source: id(t.ViewOf), Config: t.Config, Author: t.author})
 	}
 	records = i.mirrors.appendSnapshot(records)
 	records = i.Schemas().appendSnapshot(records)

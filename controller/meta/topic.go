@@ -18,6 +18,7 @@ type Topic struct {
 	ViewOf     kafkaproto.TopicID // the source of a view; zero of a topic with records
 
 	autoFailover bool // the topic was created at feature level 5 or later
+	author       *Author
 
 	settings atomic.Pointer[settings] // what Settings remembers
 }

@@ -1,0 +1,59 @@
+package meta
+
+import (
+	"net/netip"
+	"strings"
+
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+)
+
+// Author identifies the client that changed a setting, as ACLs see it.
+type Author struct {
+	Principal string `json:"principal"`
+	Host      string `json:"host"`
+	// Scram is true if the principal was a SCRAM user at the time. Deleting that user then revokes the author.
+	Scram bool `json:"scram,omitempty" level:"6"`
+}
+
+// NewAuthor returns the author that a client's change records at the current feature level.
+func (i *Image) NewAuthor(principal string, addr netip.Addr) *Author {
+	a := &Author{Principal: principal}
+	if addr.IsValid() {
+		a.Host = addr.Unmap().WithZone("").String()
+	}
+	a.Scram = i.FeatureLevel() >= feature.Level6 && len(i.ScramCredentials(a.User())) > 0
+	return a
+}
+
+// User returns the user name of the principal.
+func (a *Author) User() string { return strings.TrimPrefix(a.Principal, "User:") }
+
+// Author returns the author of a view or of a topic's acked retention, or nil if none was recorded.
+func (t *Topic) Author() *Author { return t.author }
+
+// HasAckedRetention reports whether the topic has retention.policy=acked.
+func (t *Topic) HasAckedRetention() bool { return isAcked(t.Config) }
+
+// Author returns the mirror's owner.
+func (m *Mirror) Author() *Author {
+	return &Author{Principal: m.Owner, Host: m.OwnerHost, Scram: m.OwnerScram}
+}
+
+func isAcked(settings map[string]string) bool { return settings[config.RetentionPolicyKey] == "acked" }
+
+// authorFor returns the author if a topic with these settings has one, and otherwise nil.
+func authorFor(settings map[string]string, a *Author) *Author {
+	if isView(settings) || isAcked(settings) {
+		return a
+	}
+	return nil
+}
+
+// newAuthor returns the author that a change of a topic's settings must record, or nil if the author stays.
+func newAuthor(t *Topic, next map[string]string, a *Author) *Author {
+	if a != nil && t.author != nil && *a == *t.author {
+		return nil
+	}
+	return authorFor(next, a)
+}
