@@ -31,7 +31,7 @@ func TestPermissionsAndSessions(t *testing.T) {
 	for _, path := range []string{
 		"/topics/payroll", "/topics/payroll/lookup?key=k", "/topics/payroll/record?download=on", "/topics/public/settings",
 		"/groups/detail?name=payroll-readers", "/clients",
-		"/security", "/security/acls", "/security/quotas", "/brokers/settings?name=1", "/mirrors",
+		"/security", "/security/acls", "/security/authors", "/security/quotas", "/brokers/settings?name=1", "/mirrors",
 	} {
 		reader.get(path).want(403, "Access denied")
 	}
@@ -57,10 +57,19 @@ func TestPermissionsAndSessions(t *testing.T) {
 	admin.get("/security/acls?q=public").follow("Delete").submit().want(200, "Deleted the ACL")
 	reader.await("/topics/public", "Access denied")
 
+	admin.post("/security/acls/create", "principal=reader", "role=custom", "operation=All", "type=Topic", "resource=pub", "prefixed=on").submit().want(200)
+	reader.await("/topics/public", "in-public")
+	reader.post("/topics-new", "name=pub-all", "settings=view.source=public\nview.filter=offset >= 0").want(200)
+	admin.await("/security/authors", "view pub-all of topic public", "User:reader", "Running")
+	admin.get("/security/acls?q=pub").follow("Delete").want(200, "This stops view pub-all")
+
 	admin.post("/security/password?user=reader", "password=two", "repeated=two").want(200)
 	reader.await("/topics", "Use the credentials").lacks("OAuth")
 	reader.await("/topics", "Use the credentials").submit("user=reader", "password=two").want(200, "User:reader")
-	admin.get("/security/delete-user?user=reader").submit().want(200, "Deleted user")
+	admin.get("/security/delete-user?user=reader").want(200, "This stops view pub-all").submit().want(200, "Deleted user")
+	admin.await("/topics/pub-all", "Access denied").lacks("in-public")
+	admin.await("/security/authors", "Stopped").follow("Take over").submit().want(200, "Took over view pub-all")
+	admin.await("/topics/pub-all", "in-public")
 	reader.await("/topics", "Use the credentials")
 
 	root, err := url.Parse(admin.base)

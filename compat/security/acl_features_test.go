@@ -108,6 +108,12 @@ func (c aclCluster) testQueueSettings() {
 // sluice runs a command as a user and checks its exit status and a part of its output, with white space collapsed.
 func (c aclCluster) sluice(user string, status int, want, line string) {
 	c.t.Helper()
+	if err := c.trySluice(user, status, want, line); err != nil {
+		c.t.Error(err)
+	}
+}
+
+func (c aclCluster) trySluice(user string, status int, want, line string) error {
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, cluster.Binary(c.t), append(list(line), "-b", c.brokers[0].Address(), "--user", user,
@@ -115,8 +121,9 @@ func (c aclCluster) sluice(user string, status int, want, line string) {
 	cmd.Env, cmd.Stdin = []string{"SLUICE_PASSWORD=" + loginPassword}, strings.NewReader("k:first order\n")
 	out, _ := cmd.CombinedOutput() // the exit status is checked below
 	if got := strings.Join(strings.Fields(string(out)), " "); cmd.ProcessState.ExitCode() != status || !strings.Contains(got, want) {
-		c.t.Errorf("sluice %s: %v, want status %d and %q in:\n%.2000s", line, cmd.ProcessState, status, want, out)
+		return fmt.Errorf("sluice %s: %v, want status %d and %q in:\n%.2000s", line, cmd.ProcessState, status, want, out)
 	}
+	return nil
 }
 
 func (c aclCluster) testCommands() {

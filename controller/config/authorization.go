@@ -8,6 +8,19 @@ import (
 	"time"
 )
 
+// The settings that make brokers work for their author, besides ViewSource and DeadLetterTopicKey.
+const (
+	RetentionPolicyKey = "retention.policy"
+	AckedGroupsKey     = "retention.acked.groups"
+	DeadLetterCopyKey  = "errors.deadletterqueue.copy.record.enable"
+)
+
+// The settings that relax the checks of such work.
+const (
+	CheckAuthorsKey   = "sluice.authorizer.check.authors"
+	MirrorWideACLsKey = "sluice.mirror.wide.acls"
+)
+
 // Authorization holds the settings of the authorizer and the audit log.
 type Authorization struct {
 	Enabled       bool
@@ -17,6 +30,8 @@ type Authorization struct {
 	AuditMaxBytes int64
 	// MaxStaleness is sluice.security.max.staleness.ms; zero means no bound.
 	MaxStaleness time.Duration
+	// IgnoreAuthors is true if CheckAuthorsKey is false.
+	IgnoreAuthors bool
 }
 
 // Authorization returns the settings of the authorizer and the audit log.
@@ -26,6 +41,7 @@ func (s *Static) Authorization() Authorization {
 		AllowIfNoACL: s.Get("allow.everyone.if.no.acl.found") == "true",
 		AuditFile:    s.Get("sluice.audit.log.file"),
 	}
+	a.IgnoreAuthors = s.Get(CheckAuthorsKey) == "false"
 	a.AuditMaxBytes, _ = strconv.ParseInt(s.Get("sluice.audit.log.max.bytes"), 10, 64) // validated by NewStatic
 	staleness, _ := strconv.ParseInt(s.Get("sluice.security.max.staleness.ms"), 10, 32)
 	a.MaxStaleness = time.Duration(staleness) * time.Millisecond

@@ -28,6 +28,16 @@ var authorizationKeys = []Key{
 			"super users. 0 means no limit; other values must be at least 1000.",
 	},
 	{
+		Name: CheckAuthorsKey, Type: Bool, Default: "true", Ours: true, Hidden: true,
+		Doc: "If true, views, acked retention, dead letters and mirrors stop when their author loses a permission or is deleted. " +
+			"If false, only the permissions for record copies and mirrors are checked.",
+	},
+	{
+		Name: MirrorWideACLsKey, Type: Bool, Default: "false", Ours: true, Hidden: true,
+		Doc: "If true, mirrors copy an Allow for '*' or a prefix unchanged, so it also opens local resources. If false, they " +
+			"copy it for each mirrored topic, and for each group and transactional id of the source.",
+	},
+	{
 		Name: "sluice.audit.log.file", Type: String, Default: "", Ours: true, Hidden: true,
 		Doc: "The file that receives audit events as JSON lines. If empty, they go to the broker's log.",
 	},

@@ -104,14 +104,12 @@ func (p *partition) sendLetters(n int) error {
 		p.endRound(source.Letters{Covered: n}, nil)
 		return nil
 	}
+	if err := p.checkAuthor(image, settings.DeadLetterCopy); err != nil {
+		return err
+	}
 	topic, err := p.letterTopic(settings.DeadLetterTopic)
 	if err != nil {
 		return err
-	}
-	author := image.DeadLetterAuthor(p.key.Group)
-	if settings.DeadLetterCopy && author != nil && p.s.o.MayCopy != nil && !p.s.o.MayCopy(*author, p.topic) {
-		return fmt.Errorf("%q configured record copies but %w on topic %s; grant it, or set %s again as "+
-			"a principal that has it", author.Principal, errCopyDenied, p.topic, config.DeadLetterTopicKey)
 	}
 	terms := p.copyTerms(image)
 	letters, err := p.reader.Letters(p.window.Dead(n), source.Envelope{
@@ -221,6 +219,9 @@ func (s *Service) appendLetters(id kafkaproto.PartitionID, letters batch.Batch, 
 	var appended engine.AppendResult
 	admitted, _, err := batch.Admit(letters.Clone(), check) // the append changes the batch, which may be sent again
 	if err == nil {
+		if s.o.Image().FeatureLevel() >= feature.Level6 {
+			admitted.Batch.MarkFromBroker()
+		}
 		appended, err = log.Append(admitted.Batch, engine.AppendOptions{NowMs: check.NowMs, All: true, Synced: true})
 	}
 	if err != nil {

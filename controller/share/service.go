@@ -43,7 +43,9 @@ type Options struct {
 	Engine *engine.Engine
 	Groups Groups
 	Image  func() *meta.Image
-	// MayCopy reports whether the author of a group's dead-letter settings may copy the records of a topic. Nil allows all.
+	// CheckDeadLetters fails if the author of a group's dead-letter settings may not write the letters of a topic.
+	CheckDeadLetters func(image *meta.Image, group, topic string) error
+	// MayCopy reports whether that author may copy the records of a topic. It applies if CheckDeadLetters is nil. Nil allows all.
 	MayCopy func(author meta.Author, topic string) bool
 	// Submit sends a command to the controller.
 	Submit func(meta.Command, func(meta.Result, error))

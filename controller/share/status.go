@@ -2,7 +2,6 @@ package share
 
 import (
 	"errors"
-	"fmt"
 )
 
 // stuckAfterMs keeps a leader election of the dead-letter partition from counting as a fault.
@@ -28,9 +27,6 @@ type Stuck struct {
 	DeadLetterTopic string
 }
 
-// errCopyDenied marks a failure whose text names a principal, which only the broker's log may show.
-var errCopyDenied = errors.New("lacks Read permission")
-
 // letterFailure is the outcome of the latest attempts to write dead letters.
 type letterFailure struct {
 	err   error
@@ -41,8 +37,8 @@ func (f *letterFailure) record(err error, now int64) {
 	if f.err == nil {
 		f.since = now
 	}
-	if f.err = err; errors.Is(err, errCopyDenied) {
-		f.err = fmt.Errorf("the principal that configured record copies %w on the topic", errCopyDenied)
+	if f.err = err; errors.Is(err, errAuthorDenied) {
+		f.err = errAuthorDenied
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // createTopics answers key 19, versions 2 to 7: makes topics, all of them durable and open when
@@ -15,8 +16,10 @@ import (
 func (b *Broker) createTopics(r *Request) {
 	req := r.Body.(*kmsg.CreateTopicsRequest)
 	cmd := meta.CreateTopics{ValidateOnly: req.ValidateOnly}
+	author := r.author(feature.Level6)
 	for i := range req.Topics {
 		cmd.Topics = append(cmd.Topics, newTopic(&req.Topics[i]))
+		cmd.Topics[i].Author = author
 	}
 	b.Controller.Submit(cmd, func(res meta.Result, err error) {
 		resp := kmsg.NewPtrCreateTopicsResponse()

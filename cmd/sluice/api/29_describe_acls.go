@@ -1,7 +1,6 @@
 package api
 
 import (
-	"encoding/json"
 	"net/netip"
 	"slices"
 
@@ -17,7 +16,7 @@ import (
 var errNoAuthorizer = kafkaproto.Faultf(kerr.SecurityDisabled, "No Authorizer is configured on the broker: set authorizer.class.name.")
 
 // describeACLs handles key 29, versions 1 to 3. It returns the ACLs that match a filter, grouped by resource
-// pattern, or explains a decision if the request has authz.ExplainTag. ACL: Describe Cluster.
+// pattern, or serves authz.ExplainTag or authz.JobsTag if the request has one. ACL: Describe Cluster.
 func (b *Broker) describeACLs(r *Request) {
 	req := r.Body.(*kmsg.DescribeACLsRequest)
 	filter := acl.Filter{
@@ -25,13 +24,16 @@ func (b *Broker) describeACLs(r *Request) {
 		Principal: req.Principal, Host: req.Host, Operation: acl.Operation(req.Operation), Permission: acl.Permission(req.PermissionType),
 	}
 	_, explain := phases.Tag(&req.UnknownTags, authz.ExplainTag)
+	query, jobs := phases.Tag(&req.UnknownTags, authz.JobsTag)
 	switch err := filter.Validate(); {
 	case b.Authorizer == nil:
 		r.Respond(r.rejection(errNoAuthorizer))
 	case err != nil:
 		r.Respond(r.rejection(err))
 	case explain:
-		r.Respond(b.explainDecision(r, filter))
+		b.explainDecision(r, filter)
+	case jobs:
+		b.reportJobs(r, query)
 	default:
 		r.Respond(describedACLs(b.Controller.Image().ACLs().Find(filter)))
 	}
@@ -54,9 +56,10 @@ func describedACLs(bindings []acl.Binding) kmsg.Response {
 	return resp
 }
 
-func (b *Broker) explainDecision(r *Request, f acl.Filter) kmsg.Response {
+func (b *Broker) explainDecision(r *Request, f acl.Filter) {
 	if f.Name == nil || !slices.Contains(f.Type.Operations(), f.Operation) {
-		return r.rejection(kafkaproto.Faultf(kerr.InvalidRequest, "Name one resource and one of its operations: %v.", f.Type.Operations()))
+		r.Respond(r.rejection(kafkaproto.Faultf(kerr.InvalidRequest, "Name one resource and one of its operations: %v.", f.Type.Operations())))
+		return
 	}
 	actor, resource := r.actor(), acl.Resource{Type: f.Type, Name: *f.Name}
 	if f.Principal != nil {
@@ -65,15 +68,22 @@ func (b *Broker) explainDecision(r *Request, f acl.Filter) kmsg.Response {
 	if f.Host != nil {
 		var err error
 		if actor.Addr, err = netip.ParseAddr(*f.Host); err != nil {
-			return r.rejection(kafkaproto.Faultf(kerr.InvalidRequest, "Host %.80q is not an IP address.", *f.Host))
+			r.Respond(r.rejection(kafkaproto.Faultf(kerr.InvalidRequest, "Host %.80q is not an IP address.", *f.Host)))
+			return
 		}
 	}
 	d := b.Authorizer.Decide(actor, f.Operation, resource)
-	encoded, _ := json.Marshal(authz.Explanation{ // strings and booleans always encode
+	x := authz.Explanation{
 		Allowed: d.Allowed, Principal: actor.Principal, Host: actor.Addr.Unmap().String(),
 		Operation: f.Operation.String(), Resource: resource.String(), Reason: d.Reason, Rule: d.Rule(),
+	}
+	if img := b.Controller.Image(); d.Allowed && f.Operation == acl.Read && f.Type == acl.TypeTopic {
+		if stop := b.viewStop(img, img.Topic(resource.Name)); stop != nil {
+			x.Allowed, x.Reason, x.Rule = false, authz.StoppedView, "the view is stopped: "+stop.Error()
+		}
+	}
+	b.surveyJobs(r, authz.JobQuery{MetadataOnly: f.Operation != acl.Read}, func(s *authz.Survey, _ error) { // the decision stands without the copies
+		x.Jobs = s.Using(f.Operation, resource)
+		r.Respond(taggedACLsResponse(authz.ExplainTag, x))
 	})
-	resp := kmsg.NewPtrDescribeACLsResponse()
-	resp.UnknownTags.Set(authz.ExplainTag, encoded)
-	return resp
 }

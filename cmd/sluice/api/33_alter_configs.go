@@ -20,7 +20,7 @@ func (b *Broker) alterConfigs(r *Request) {
 		}
 		cmd.Resources = append(cmd.Resources, res)
 	}
-	r.recordDeadLetterAuthor(cmd.Resources)
+	r.recordAuthors(cmd.Resources)
 	b.alter(cmd, func(altered []meta.AlteredResource) {
 		resp := kmsg.NewPtrAlterConfigsResponse()
 		for _, a := range altered {

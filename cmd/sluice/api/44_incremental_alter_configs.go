@@ -20,7 +20,7 @@ func (b *Broker) incrementalAlterConfigs(r *Request) {
 		}
 		cmd.Resources = append(cmd.Resources, res)
 	}
-	r.recordDeadLetterAuthor(cmd.Resources)
+	r.recordAuthors(cmd.Resources)
 	b.alter(cmd, func(altered []meta.AlteredResource) {
 		resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 		for _, a := range altered {

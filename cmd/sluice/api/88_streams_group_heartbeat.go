@@ -8,7 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // missingInternalTopics is the status code MISSING_INTERNAL_TOPICS of a streams group.
@@ -39,14 +41,20 @@ func (b *Broker) createStreamsTopics(r *Request, topics []kmsg.TopicInfo, done f
 	var failure error
 	var partitions int32
 	for _, info := range topics {
-		if err := r.checkCreate(info.Topic); err != nil {
+		err := r.checkCreate(info.Topic)
+		for i := 0; err == nil && i < len(info.Configs); i++ {
+			err = r.checkSetting(acl.Topic(info.Topic), info.Configs[i].Key, &info.Configs[i].Value)
+		}
+		if err != nil {
 			failure = cmp.Or(failure, fmt.Errorf("%s: %w", info.Topic, err))
 			continue
 		}
 		if partitions += info.NumPartitions; partitions > meta.MaxPartitionsPerCommand && len(cmd.Topics) > 0 {
 			break
 		}
-		cmd.Topics = append(cmd.Topics, streamsTopic(info))
+		topic := streamsTopic(info)
+		topic.Author = r.author(feature.Level6)
+		cmd.Topics = append(cmd.Topics, topic)
 	}
 	if len(cmd.Topics) == 0 {
 		done(failure)

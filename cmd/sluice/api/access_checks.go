@@ -54,7 +54,13 @@ func (r *Request) authorizedTopic(op acl.Operation, name string, id kafkaproto.T
 			return nil, err
 		}
 	}
-	return r.broker.topic(name, id, byID)
+	t, err := r.broker.topic(name, id, byID)
+	if err == nil && op == acl.Read && t.views != nil {
+		if err := r.checkView(op, t.ID); err != nil {
+			return nil, err
+		}
+	}
+	return t, err
 }
 
 // checkCreate authorizes the creation of a topic.

@@ -11,8 +11,6 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-const deadLetterCopyKey = "errors.deadletterqueue.copy.record.enable"
-
 // configResource returns the resource whose ACLs protect a configuration.
 func configResource(kind kmsg.ConfigResourceType, name string) acl.Resource {
 	switch kind {
@@ -96,17 +94,16 @@ func (r *Request) checkAlterConfigs(target acl.Resource) error {
 func (r *Request) checkSetting(target acl.Resource, name string, given *string) error {
 	value := strings.TrimSpace(unnull(given)) // as the controller stores it
 	switch {
-	case value == "":
-	case target.Type == acl.TypeTopic && name == config.ViewSource:
+	case !startsJob(target.Type, name, given):
+		return nil
+	case name == config.ViewSource:
 		return r.requireOnTopic(acl.Read, value, "Creating a view needs Read permission on its source.")
-	case target.Type == acl.TypeTopic && (name == "retention.acked.groups" || name == "retention.policy" && value == "acked"):
+	case target.Type == acl.TypeTopic:
 		return r.requireOnTopic(acl.Delete, target.Name, "Acked retention needs Delete permission on the topic.")
-	case target.Type == acl.TypeGroup && name == config.DeadLetterTopicKey:
-		return r.checkDeadLetters(value, r.broker.Controller.Image().GroupConfig(target.Name)[deadLetterCopyKey] == "true")
-	case target.Type == acl.TypeGroup && name == deadLetterCopyKey && strings.EqualFold(value, "true"):
-		return r.checkDeadLetters(r.broker.Controller.Image().GroupConfig(target.Name)[config.DeadLetterTopicKey], true)
+	case name == config.DeadLetterTopicKey:
+		return r.checkDeadLetters(value, r.broker.Controller.Image().GroupConfig(target.Name)[config.DeadLetterCopyKey] == "true")
 	}
-	return nil
+	return r.checkDeadLetters(r.broker.Controller.Image().GroupConfig(target.Name)[config.DeadLetterTopicKey], true)
 }
 
 // checkDeadLetters authorizes a group's dead-letter topic, which is empty if it is not set yet.

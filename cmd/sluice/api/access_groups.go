@@ -117,7 +117,8 @@ func (r *Request) shareCheck(group *string) func(kafkaproto.TopicID) error {
 		if !r.allow(acl.Read, acl.Group(unnull(group))) {
 			return kerr.TopicAuthorizationFailed // clients accept no group error for a partition
 		}
-		return r.checkTopic(acl.Read, "", topic, true)
+		_, err := r.authorizedTopic(acl.Read, "", topic, true)
+		return err
 	}
 }
 

@@ -28,6 +28,6 @@ func (b *Broker) AuthorizeGroupChange(owner audit.Actor, change meta.AlterResour
 		return change, kafkaproto.Faultf(kerr.TypedErrorForCode(row.ErrorCode), "%s", unnull(row.ErrorMessage))
 	}
 	changes := []meta.AlterResource{change}
-	r.recordDeadLetterAuthor(changes)
+	r.recordAuthors(changes)
 	return changes[0], nil
 }

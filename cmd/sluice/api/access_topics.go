@@ -12,7 +12,12 @@ import (
 )
 
 func listOffsetsRule(r *Request, req *kmsg.ListOffsetsRequest) kmsg.Response {
-	check := func(t kmsg.ListOffsetsRequestTopic) error { return r.check(acl.Describe, acl.Topic(t.Topic)) }
+	check := func(t kmsg.ListOffsetsRequestTopic) error {
+		if err := r.check(acl.Describe, acl.Topic(t.Topic)); err != nil {
+			return err
+		}
+		return r.checkViewOffsets(t.Topic)
+	}
 	return withhold(r, &req.Topics, check, func(resp *kmsg.ListOffsetsResponse, t kmsg.ListOffsetsRequestTopic, err error) {
 		rt := appendNew(&resp.Topics)
 		rt.Topic = t.Topic

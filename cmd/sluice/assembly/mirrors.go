@@ -12,7 +12,7 @@ import (
 func (b *Broker) startMirrors() {
 	o := mirror.Options{
 		Clock: b.o.Clock, Logger: b.o.Logger.With("component", "mirror"), Config: b.o.Config, Engine: b.Engine,
-		Controller: b.Controller, Groups: b.API.Groups, Shares: b.API.Shares, Authorizer: b.API.Authorizer,
+		Controller: b.Controller, Groups: b.API.Groups, Shares: b.API.Shares, Authorizer: b.API.Authorizer, Audit: b.API.Audit,
 		EnsureTopic: b.EnsureInternalTopic, ProducerIDs: b.API.PIDs, AuthorizeGroupChange: b.API.AuthorizeGroupChange,
 	}
 	if b.peers != nil {

@@ -8,7 +8,7 @@ import (
 func openShares(b *Broker) shardedService {
 	o := share.Options{
 		Clock: b.o.Clock, Logger: b.o.Logger, Config: b.o.Config, Engine: b.Engine, Groups: b.API.Groups,
-		Image: b.Controller.Image, Submit: b.Controller.Submit, Refresh: b.refresh, MayCopy: b.API.MayCopyRecords,
+		Image: b.Controller.Image, Submit: b.Controller.Submit, Refresh: b.refresh, CheckDeadLetters: b.API.Authorizer.CheckDeadLetters,
 		Open: b.shardLogs(meta.ShareGroupState), Workers: b.o.workers(),
 		EnsureTopic: func() error { return b.EnsureInternalTopic(meta.ShareGroupState) },
 	}

@@ -21,7 +21,9 @@ func (e *env) aclCommand() *cobra.Command {
 		Args:    cobra.ArbitraryArgs,
 		RunE:    e.noun,
 	}
-	for _, verb := range []*cobra.Command{e.aclCreateCommand(), e.aclListCommand(), e.aclDeleteCommand(), e.aclExplainCommand()} {
+	for _, verb := range []*cobra.Command{
+		e.aclCreateCommand(), e.aclListCommand(), e.aclDeleteCommand(), e.aclExplainCommand(), e.aclAuthorsCommand(), e.aclTakeOverCommand(),
+	} {
 		verb.Args, verb.ValidArgsFunction, verb.Annotations = cobra.NoArgs, cobra.NoFileCompletions, map[string]string{clientVerb: "yes"}
 		cmd.AddCommand(verb)
 	}

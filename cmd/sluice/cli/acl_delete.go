@@ -37,6 +37,7 @@ func (e *env) aclDeleteCommand() *cobra.Command {
 				for _, b := range found {
 					what = append(what, "ACL: "+b.String())
 				}
+				e.warnOfStops(ctx, c, found, nil)
 				if ok, err := e.confirm("delete", what, yes, dryRun); !ok {
 					return err
 				}

@@ -20,6 +20,7 @@ func (e *env) aclExplainCommand() *cobra.Command {
 		Short: "Show whether an operation is allowed, and the rule that decides",
 		Long: `Asks a broker's authorizer to decide, so the result includes super.users and allow.everyone.if.no.acl.found.
 The default is your own principal and address, and every operation of the resource.
+It also names the views, queues and mirrors that use the resource with the permissions of their authors.
 The exit status is 5 if an operation given with --operation is denied.`,
 		Example: `  sluice acl explain --principal alice --topic orders
   sluice acl explain --principal alice --operation read --topic orders --group billing --host 10.0.0.7
@@ -56,6 +57,15 @@ func (e *env) explainACLs(ctx context.Context, c *client, f *aclFlags, form stri
 		}
 	}
 	e.say("principal %s from %s", rows[0].Principal, rows[0].Host)
+	said := make(map[authz.Job]bool)
+	for _, x := range rows {
+		for _, j := range x.Jobs {
+			if !said[j] {
+				said[j] = true
+				e.say("%s", j.State())
+			}
+		}
+	}
 	decision := func(x row) string { return map[bool]string{true: "allowed", false: "denied"}[x.Allowed] }
 	return cmp.Or(show(e, form, listing[row]{
 		name: decision, untruncated: true,

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 )
 
 // rejoinWindow exceeds the client's longest backoff. Errors that are further apart belong to different outages.
@@ -43,7 +44,7 @@ func (f *pollFailures) check(got kgo.Fetches) error {
 		f.last = now
 		rejoins := errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration)
 		if !rejoins && !retry.Retriable(err) || now.Sub(f.first) >= f.timeout {
-			return kafkaf("read "+cmp.Or(failure.Topic, "as a group member"), groupadmin.ExplainDenial(err, "Read", f.group), "")
+			return kafkaf("read "+cmp.Or(failure.Topic, "as a group member"), groupadmin.ExplainDenial(err, "Read", f.group), service.Unreadable(err))
 		}
 	}
 	return nil

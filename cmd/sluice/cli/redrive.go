@@ -32,11 +32,15 @@ func (e *env) redriveCommand() *cobra.Command {
 is restored from the original topic. Progress is committed with the records, so it is safe to interrupt and repeat.
 
 A dead letter is pending until it is redriven or discarded. --partition, --offset and --filter choose among the pending
-ones, and the others stay pending. The offsets are those in the dead-letter topic, as --list shows them.`,
+ones, and the others stay pending. The offsets are those in the dead-letter topic, as --list shows them.
+
+Clients can write to a dead-letter topic too. If ACLs are enforced, a dead letter that no broker of this cluster marked,
+such as an older or mirrored one, is therefore redriven only if --origin names its topic.`,
 		Example: `  sluice redrive dlq.jobs --list
   sluice redrive dlq.jobs
   sluice redrive dlq.jobs --offset 3,7,10:20 --dry-run
   sluice redrive dlq.jobs --filter "key = 'test'" --discard
+  sluice redrive dlq.jobs --origin jobs
   sluice redrive dlq.jobs -n 10 --to jobs.retry`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: e.completeTopics,
@@ -57,6 +61,7 @@ ones, and the others stay pending. The offsets are those in the dead-letter topi
 	f.StringArrayVar(&o.offsets, "offset", nil, "choose offsets, such as 3,7,10:20; the end of a range is exclusive")
 	f.StringVar(&o.choice.Filter, "filter", "", "choose the dead letters that match a filter")
 	f.StringVar(&o.To, "to", "", "send the records to this topic instead")
+	f.StringSliceVar(&o.Origins, "origin", nil, "also trust the unmarked dead letters that name these `topics`, or '*' for any")
 	f.Int64VarP(&o.Limit, "num", "n", 0, "stop after this many records")
 	f.StringVar(&o.Group, "progress-group", "", "group that stores the progress (default sluice-redrive-TOPIC)")
 	f.BoolVar(&o.skip, "skip-missing", false, "skip dead letters whose record cannot be restored")
@@ -120,7 +125,10 @@ func (e *env) redrive(ctx context.Context, c *client, o redrive.Options, skip bo
 	if result.Repeated > 0 {
 		e.say("ignored %s", count(result.Repeated, "duplicate dead letter"))
 	}
+	var untrusted *redrive.UntrustedError
 	switch {
+	case errors.As(err, &untrusted):
+		return failf(exitConflict, "%w; check it with --list, then add --origin %.260q or discard it", err, untrusted.Topic)
 	case errors.Is(err, redrive.ErrUnrecoverable):
 		return failf(exitNotFound, "%w; to continue without it, add --skip-missing", err)
 	case err != nil:

@@ -15,7 +15,8 @@ func (e *env) userDeleteCommand() *cobra.Command {
 		Use:     "delete USER...",
 		Aliases: []string{"rm"},
 		Short:   "Delete SCRAM users",
-		Long:    "Open connections last until they must re-authenticate. The users' ACLs and delegation tokens remain.",
+		Long: `Open connections last until they must re-authenticate. The users' ACLs and delegation tokens remain.
+The views, acked retention, dead letters and mirrors that run as these users stop; the command lists them first.`,
 		Example: `  sluice user delete alice                # prompts for confirmation
   sluice user delete alice bob --yes
   sluice user delete alice --dry-run      # preview only`,
@@ -36,6 +37,7 @@ func (e *env) userDeleteCommand() *cobra.Command {
 					}
 					what = append(what, quoteText(name)+": "+users[i].Mechanisms())
 				}
+				e.warnOfStops(ctx, c, nil, names)
 				if ok, err := e.confirm("delete user", what, yes, dryRun); !ok {
 					return err
 				}

@@ -12,6 +12,7 @@
 //	K1  The log start never passes the position that a listed group had during the round, nor the last stable offset.
 //	K2  A group without a position blocks the partition. So does a position that is unreadable or past the log's end.
 //	K3  The list of groups is newer than the positions, so a broker with stale metadata cannot ignore an added group.
+//	K4  Nothing is deleted unless that metadata lets the author of the topic's acked retention delete from it.
 //
 // Goroutines: timers of the clock, and one for each call to another broker. The Close methods wait for them.
 package acked

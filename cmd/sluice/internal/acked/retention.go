@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -23,7 +24,7 @@ const (
 	maxNamed = 5
 )
 
-// Options are the surroundings of a Retention. All are required.
+// Options are the surroundings of a Retention. All but Authorizer are required.
 type Options struct {
 	Clock  clock.Clock
 	Logger *slog.Logger
@@ -31,8 +32,9 @@ type Options struct {
 	Engine *engine.Engine
 	Image  func() *meta.Image
 	// Refresh calls done once Image contains everything that was committed before the call.
-	Refresh func(done func(error))
-	Read    ReadFunc
+	Refresh    func(done func(error))
+	Read       ReadFunc
+	Authorizer *authz.Authorizer
 }
 
 // Retention deletes finished records from the partitions that this broker leads. It runs one round at a
@@ -202,24 +204,31 @@ type deletion struct {
 func (r *Retention) deletions(current *round) []deletion {
 	var due []deletion
 	var blocked []string
+	note := func(format string, args ...any) {
+		if len(blocked) > maxNamed {
+			return
+		}
+		if text := fmt.Sprintf(format, args...); !slices.Contains(blocked, text) {
+			blocked = append(blocked, text)
+		}
+	}
 	img := r.o.Image()
 	for _, p := range current.partitions {
 		if !leads(p) {
 			continue
 		}
+		t := img.TopicByID(p.ID().Topic)
+		if r.o.Authorizer.TopicStop(img, t) != nil { // K4. The note is public, so it does not name the author.
+			note("the author of the acked retention of topic %s may not delete from it (%s)", t.Name, authz.Remedy)
+			continue
+		}
 		log := logBounds{start: p.LogStart(), lastStable: p.LastStable(), highWatermark: p.HighWatermark()}
-		target, blockers := plan(p.ID(), log, r.groupsOf(img.TopicByID(p.ID().Topic)), current.readings)
+		target, blockers := plan(p.ID(), log, r.groupsOf(t), current.readings)
 		if target > log.start {
 			due = append(due, deletion{p, target})
 		}
 		for _, b := range blockers {
-			if len(blocked) > maxNamed {
-				break
-			}
-			text := fmt.Sprintf("group %.200q blocks deletion from topic %s: %s", b.group, p.TP().Topic, b.reason)
-			if !slices.Contains(blocked, text) {
-				blocked = append(blocked, text)
-			}
+			note("group %.200q blocks deletion from topic %s: %s", b.group, p.TP().Topic, b.reason)
 		}
 	}
 	r.publish(blocked)
@@ -232,7 +241,7 @@ func (r *Retention) publish(blocked []string) {
 	}
 	note := strings.Join(blocked, "; ")
 	if note != "" && note != r.Note() {
-		r.o.Logger.Warn("acked retention is blocked; start the group or remove it from retention.acked.groups", "cause", note)
+		r.o.Logger.Warn("acked retention is blocked; start a blocking group or remove it from retention.acked.groups", "cause", note)
 	}
 	r.note.Store(&note)
 }

@@ -11,6 +11,8 @@ type Authorizer struct {
 	policy acl.Policy
 	acls   func() *acl.Set
 	audit  *audit.Log
+
+	ignoreAuthors bool
 }
 
 // New returns an authorizer, or nil if the settings enable none. While acls returns nil, because the metadata is
@@ -19,7 +21,7 @@ func New(settings config.Authorization, acls func() *acl.Set, log *audit.Log) *A
 	if !settings.Enabled {
 		return nil
 	}
-	return &Authorizer{acl.Policy{SuperUsers: settings.SuperUsers, AllowIfNoACL: settings.AllowIfNoACL}, acls, log}
+	return &Authorizer{acl.Policy{SuperUsers: settings.SuperUsers, AllowIfNoACL: settings.AllowIfNoACL}, acls, log, settings.IgnoreAuthors}
 }
 
 var noACLs acl.Set

@@ -19,6 +19,8 @@ type Explanation struct {
 	Resource  string     `json:"resource"`
 	Reason    acl.Reason `json:"reason"`
 	Rule      string     `json:"rule"`
+	// Jobs perform the operation on the resource for their authors, such as the views of a topic.
+	Jobs []Job `json:"jobs,omitempty"`
 }
 
 // BindingOf converts an entry of a CreateAcls request.

@@ -154,7 +154,8 @@ func deleteACL(r *request) (*dialog, error) {
 			return nil, cmp.Or(err, service.Errorf(service.NotFound, "the ACL no longer exists"))
 		}
 		return &change{
-			warning: "This ACL stops applying immediately, also to open connections.", effect: []block{aclTable(found...)}, done: "Deleted the ACL.",
+			warning: "This ACL stops applying immediately, also to open connections.", done: "Deleted the ACL.",
+			effect: append([]block{aclTable(found...)}, stoppedWork(r, found)...),
 			apply: func() error {
 				_, err := access.DeleteACLs(r.ctx, r.client, found)
 				return err
@@ -187,5 +188,12 @@ func explainAccess(r *request) (*page, error) {
 	if x.Allowed {
 		verdict.Tone, verdict.Title = good, "Allowed."
 	}
-	return p.add(verdict), nil
+	if p.add(verdict); len(x.Jobs) > 0 {
+		t := newTable("Work that uses this resource for its author", "State")
+		for _, j := range x.Jobs {
+			t.add(long(sentence(j.State())))
+		}
+		p.add(t)
+	}
+	return p, nil
 }

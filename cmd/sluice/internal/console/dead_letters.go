@@ -74,7 +74,7 @@ func addLetter(r *request, t *table, s letterState, l redrive.Letter, state badg
 	}
 	var actions []link
 	if pending {
-		only := []string{"name", r.get("name"), "partition", partition, "offsets", offset}
+		only := []string{"name", r.get("name"), "partition", partition, "offsets", offset, "origins", r.get("origins")}
 		actions = r.changes(to("Redrive", address("/queues/redrive", only...)), to("Discard", address("/queues/discard", only...)).as(danger))
 	}
 	about := fmt.Sprintf("%.100s, delivery %.10s. %.200s", l.Group, l.Deliveries, l.Reason)
@@ -114,7 +114,7 @@ func requireDeadLetterTopic(r *request) (string, error) {
 
 // chosenLetters returns the options for the dead letters that the request selects.
 func chosenLetters(r *request, topic string) (redrive.Options, error) {
-	o := redrive.Options{Topic: topic}
+	o := redrive.Options{Topic: topic, Origins: strings.FieldsFunc(r.get("origins"), func(c rune) bool { return c == ',' || c == ' ' })}
 	choice := queues.Choice{Offsets: strings.TrimSpace(r.get("offsets")), Filter: strings.TrimSpace(r.get("filter"))}
 	partition, err := r.integer("partition", -1, 0, math.MaxInt32)
 	if err != nil {
@@ -136,6 +136,7 @@ func pendingLetters(r *request) (*page, error) {
 	p.Toolbar = r.toolbar("Choose", []field{
 		{Name: "name", Type: hidden}, {Name: "filter", Label: "Filter", Example: "header('region') = 'eu'", Mono: true, Wide: true},
 		{Name: "partition", Label: "Partition", Type: numeric}, {Name: "offsets", Label: "Offsets", Example: "3,7,10:20"},
+		{Name: "origins", Label: "Trusted origins", Example: "Topics of older dead letters"},
 	})
 	o, err := chosenLetters(r, topic)
 	partition, partitionErr := r.integer("from-partition", 0, 0, math.MaxInt32)
@@ -166,7 +167,10 @@ func pendingLetters(r *request) (*page, error) {
 	}
 	t.Footer = count(len(shown)) + " shown; " + s.stat().Value + " pending in all"
 	if len(shown) > 0 {
-		chosen := []string{"name", r.get("name"), "filter", r.get("filter"), "partition", r.get("partition"), "offsets", r.get("offsets")}
+		var chosen []string
+		for _, name := range []string{"name", "filter", "partition", "offsets", "origins"} {
+			chosen = append(chosen, name, r.get(name))
+		}
 		p.Actions = r.changes(to("Discard chosen", address("/queues/discard", chosen...)).as(danger),
 			to("Redrive chosen", address("/queues/redrive", chosen...)).as(primary))
 	}
@@ -192,7 +196,7 @@ func letterDialog(r *request, title string, discard bool) (*dialog, error) {
 	}
 	o.Discard = discard
 	var about []string
-	for _, name := range []string{"partition", "offsets", "filter"} {
+	for _, name := range []string{"partition", "offsets", "filter", "origins"} {
 		if r.has(name) {
 			about = append(about, name+" "+shorten(r.get(name), previewBytes))
 		}
@@ -211,6 +215,8 @@ func planLetters(r *request, o redrive.Options) (_ *change, err error) {
 		preview.Limit, preview.DryRun = maxRedrive, true
 		if planned, err = queues.Redrive(r.ctx, r.client, preview); errors.Is(err, redrive.ErrUnrecoverable) {
 			err = fmt.Errorf("%w; discard it, or choose other dead letters", err)
+		} else if errors.As(err, new(*redrive.UntrustedError)) {
+			err = fmt.Errorf("%w; under Choose pending, check it, then enter that topic in Trusted origins or discard it", err)
 		}
 		if err != nil {
 			return nil, err

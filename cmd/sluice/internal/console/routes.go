@@ -49,6 +49,7 @@ func (c *Console) Register(mux *http.ServeMux) {
 		"/security":                  userList,
 		"/security/acls":             aclList,
 		"/security/explain":          explainAccess,
+		"/security/authors":          authorList,
 		"/security/quotas":           quotaList,
 	} {
 		mux.Handle("GET "+path, c.private(h))
@@ -73,6 +74,7 @@ func (c *Console) Register(mux *http.ServeMux) {
 		"/security/delete-user":          serveDialog(deleteUser),
 		"/security/acls/create":          serveDialog(createACLs),
 		"/security/acls/delete":          serveDialog(deleteACL),
+		"/security/take-over":            serveDialog(takeOver),
 		"/security/quotas/edit":          serveDialog(setQuota),
 	} {
 		mux.Handle("GET "+path, c.private(h))

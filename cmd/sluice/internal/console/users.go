@@ -10,7 +10,8 @@ import (
 
 func securityPage(r *request, actions ...link) *page {
 	return &page{Title: "Security", Actions: r.changes(actions...), Tabs: r.tabs(
-		to("Users", "/security"), to("ACLs", "/security/acls"), to("Check access", "/security/explain"), to("Quotas", "/security/quotas"),
+		to("Users", "/security"), to("ACLs", "/security/acls"), to("Check access", "/security/explain"),
+		to("Authors", "/security/authors"), to("Quotas", "/security/quotas"),
 	)}
 }
 
@@ -69,7 +70,8 @@ func deleteUser(r *request) (*dialog, error) {
 		}
 		c := &change{
 			warning: "User " + name + " will no longer be able to log in. The user's ACLs remain.", done: "Deleted user " + name + ".",
-			apply: func() error { return access.DeleteUser(r.ctx, r.client, found[0]) },
+			effect: stoppedWork(r, nil, name),
+			apply:  func() error { return access.DeleteUser(r.ctx, r.client, found[0]) },
 		}
 		if r.user.Principal == "User:"+name {
 			c.warning += " You are logged in as this user."

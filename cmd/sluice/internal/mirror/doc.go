@@ -2,7 +2,7 @@
 //
 //	partition leader   records                      copier.go, fetch.go, cursor.go, begun.go, skip.go, horizon.go, producers.go
 //	group coordinator  group positions and settings groups*.go, positions.go, group_settings.go
-//	active controller  topics, settings and ACLs    topics.go, settings.go, facts.go, chain.go
+//	active controller  topics, settings and ACLs    topics.go, settings.go, facts.go, acls.go, chain.go
 //	any broker         requests and promotion       manage.go, gaps.go, promote.go, force.go, survey.go
 //
 // The metadata holds the mirrors and their topics. A partition's position is its log end. A compacted partition
@@ -20,6 +20,7 @@
 //	M8  A copy skips to the source's log start only when it begins. Later, deleted offsets stop it, unless the source
 //	    has acked retention.
 //	M9  Without force, a mirror is promoted only if gapsOf finds no gap but those that the request accepts.
+//	M10 A copied Allow names one mirrored topic, one group or one transactional id, unless sluice.mirror.wide.acls is set.
 //
 // A broker runs three goroutines for each mirror that is not promoted, and one for each source broker that it fetches
 // from. Service.Close waits for them. They block on the network, so the simulator runs no mirrors.

@@ -8,10 +8,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"unicode/utf8"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/acl"
@@ -39,7 +37,7 @@ func (r *runner) syncFacts(ctx context.Context, m *meta.Mirror, matched []string
 	if len(found) > 0 || !m.ACLs {
 		return found
 	}
-	if err := r.syncACLs(ctx, m, facts, matched); err != nil {
+	if err := r.syncACLs(ctx, m, facts, matched, &found); err != nil {
 		found.fail(gapACLs, "", "", fmt.Errorf("ACLs are not copied: %s", textOf(err)))
 	}
 	return found
@@ -79,62 +77,26 @@ func hashOf(b acl.Binding) string {
 	return base64.RawStdEncoding.EncodeToString(sum[:12])
 }
 
-// acls returns the source's ACLs for groups, for transactional ids and for the given topics, by hash.
-func (s source) acls(ctx context.Context, topics []string) (map[string]acl.Binding, error) {
-	req := kmsg.NewPtrDescribeACLsRequest()
-	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
-	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	resp, err := req.RequestWith(ctx, s)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
-	if err != nil {
-		return nil, explain(err)
-	}
-	all := make(map[string]acl.Binding)
-	for _, resource := range resp.Resources {
-		b := acl.Binding{Type: acl.ResourceType(resource.ResourceType), Name: resource.ResourceName, Pattern: acl.Pattern(resource.ResourcePatternType)}
-		covers := func(topic string) bool {
-			return b.Name == topic || b.Name == acl.Wildcard || b.Pattern == acl.Prefixed && strings.HasPrefix(topic, b.Name)
-		}
-		if b.Type == acl.TypeGroup || b.Type == acl.TypeTransactionalID || b.Type == acl.TypeTopic && slices.ContainsFunc(topics, covers) {
-			for _, entry := range resource.ACLs {
-				b.Principal, b.Host, b.Operation, b.Permission = entry.Principal, entry.Host, acl.Operation(entry.Operation), acl.Permission(entry.PermissionType)
-				if err := b.Validate(); err != nil { // copying the others could drop a Deny
-					return nil, err
-				}
-				all[hashOf(b)] = b
-			}
-		}
-	}
-	if len(all) > maxACLs {
-		return nil, fmt.Errorf("the source has %d and the limit is %d", len(all), maxACLs)
-	}
-	return all, nil
-}
-
 // syncACLs creates the source's ACLs, and deletes those that the mirror created and the source no longer has.
 // It covers the mirrored topics, and the matched ones that are yet to be created.
-func (r *runner) syncACLs(ctx context.Context, m *meta.Mirror, facts meta.MirrorFacts, matched []string) error {
+func (r *runner) syncACLs(ctx context.Context, m *meta.Mirror, facts meta.MirrorFacts, matched []string, found *notes) error {
 	img := r.image.Load()
 	topics := slices.DeleteFunc(slices.Clone(matched), func(name string) bool { return img.Topic(name) != nil })
 	for _, t := range img.MirroredBy(m.Name) {
 		topics = append(topics, t.Name)
 	}
-	missing, err := r.source.acls(ctx, topics)
+	missing, unlisted, err := r.wantedACLs(ctx, topics, found)
 	if err = cmp.Or(r.require(m, acl.Alter, acl.Cluster()), err); err != nil {
 		return err
 	}
 	var owned []string
-	var revoke meta.DeleteACLs
+	var revoke []acl.Binding
 	for _, b := range img.ACLs().All() {
 		hash := hashOf(b)
 		if _, ours := slices.BinarySearch(facts.ACLs, hash); ours {
 			owned = append(owned, hash)
-			if _, wanted := missing[hash]; !wanted {
-				revoke.Filters = append(revoke.Filters, acl.Filter{
-					Type: b.Type, Name: &b.Name, Pattern: b.Pattern, Principal: &b.Principal, Host: &b.Host, Operation: b.Operation, Permission: b.Permission,
-				})
+			if _, wanted := missing[hash]; !wanted && (unlisted == nil || b.Type == acl.TypeTopic) {
+				revoke = append(revoke, b)
 			}
 		}
 		delete(missing, hash)
@@ -147,20 +109,11 @@ func (r *runner) syncACLs(ctx context.Context, m *meta.Mirror, facts meta.Mirror
 			return err
 		}
 	}
-	if len(missing) > 0 {
-		created, err := r.submit(ctx, meta.CreateACLs{Bindings: slices.Collect(maps.Values(missing))})
-		if err == nil {
-			err = cmp.Or(created.(meta.CreateACLsResult).Errs...)
-		}
-		if err != nil {
-			return err
-		}
+	if err := r.createACLs(ctx, m, slices.Collect(maps.Values(missing))); err != nil {
+		return err
 	}
-	if len(revoke.Filters) > 0 {
-		_, err = r.submit(ctx, revoke)
+	if err = r.deleteACLs(ctx, m, revoke); err == nil && len(missing)+len(revoke) > 0 {
+		r.log.Info("copied ACL changes from the source", "created", len(missing), "deleted", len(revoke), "owner", m.Owner)
 	}
-	if err == nil && len(missing)+len(revoke.Filters) > 0 {
-		r.log.Info("copied ACL changes from the source", "created", len(missing), "deleted", len(revoke.Filters), "owner", m.Owner)
-	}
-	return err
+	return cmp.Or(err, unlisted)
 }

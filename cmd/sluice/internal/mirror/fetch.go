@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
@@ -200,6 +201,9 @@ func (c *copier) take(ctx context.Context, t *task, part *kmsg.FetchResponseTopi
 		return explain(kerr.OffsetNotAvailable)
 	case err != nil:
 		return explain(err)
+	}
+	if err := c.r.require(t.mirror, acl.Write, acl.Topic(t.p.TP().Topic)); err != nil {
+		return err
 	}
 	t.settle = t.cursor.end
 	fresh := t.cursor.fresh

@@ -203,6 +203,9 @@ func (c *groupCopy) alterSettings(ctx context.Context, id string, ops []meta.Alt
 	if len(ops) == 0 {
 		return nil
 	}
+	if c.r.o.Authorizer.Revoked(c.r.o.Controller.Image(), c.m.Author()) {
+		return ownerDeleted(c.m)
+	}
 	change, err := c.r.o.AuthorizeGroupChange(ownerOf(c.m), meta.AlterResource{Type: meta.ResourceGroup, Name: id, Ops: ops, Mirrored: c.marks})
 	if err != nil {
 		return fmt.Errorf("the mirror's owner %s may not make this change: %s", c.m.Owner, textOf(err))

@@ -122,10 +122,8 @@ func (s *Service) configure(ctx context.Context, actor audit.Actor, req *mirrors
 	next.Throttle, next.ACLs = *cmp.Or(req.Throttle, &next.Throttle), *cmp.Or(req.ACLs, &next.ACLs)
 	next.NoGroups = !*cmp.Or(req.Groups, new(!next.NoGroups))
 	if req.Source != nil || req.Topics != nil || req.ACLs != nil || req.Groups != nil { // the caller must not borrow the owner's permissions
-		next.Owner, next.OwnerHost = actor.Principal, ""
-		if actor.Addr.IsValid() {
-			next.OwnerHost = actor.Addr.String()
-		}
+		owner := s.o.Controller.Image().NewAuthor(actor.Principal, actor.Addr)
+		next.Owner, next.OwnerHost, next.OwnerScram = owner.Principal, owner.Host, owner.Scram
 	}
 	if err = s.validate(&next); err == nil && (req.Source != nil || req.Action == mirrors.Create) {
 		err = s.probe(ctx, &next)

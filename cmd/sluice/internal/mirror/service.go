@@ -5,7 +5,6 @@ import (
 	"context"
 	"io"
 	"log/slog"
-	"net/netip"
 	"reflect"
 	"sync"
 	"sync/atomic"
@@ -49,6 +48,7 @@ type Options struct {
 	Groups     *group.Service
 	Shares     *share.Service
 	Authorizer *authz.Authorizer // nil if ACLs are not enforced
+	Audit      *audit.Log
 	// AuthorizeGroupChange checks a change of a group's settings as if the owner had requested it.
 	AuthorizeGroupChange func(owner audit.Actor, change meta.AlterResource) (meta.AlterResource, error)
 	ProducerIDs          *pid.Allocator
@@ -217,17 +217,22 @@ func (s *Service) submit(ctx context.Context, cmd meta.Command) (meta.Result, er
 	return awaitResult(ctx, func(done func(meta.Result, error)) { s.o.Controller.Submit(cmd, done) })
 }
 
-func ownerOf(m *meta.Mirror) audit.Actor {
-	host, _ := netip.ParseAddr(m.OwnerHost) // a connection without an address matches only wildcard hosts
-	return audit.Actor{Principal: m.Owner, Addr: host}
-}
+// ownerOf returns the actor of everything that a mirror does.
+func ownerOf(m *meta.Mirror) audit.Actor { return authz.ActorOf(m.Author()) }
 
 // require checks a permission of the mirror's owner.
 func (s *Service) require(m *meta.Mirror, op acl.Operation, resource acl.Resource) error {
-	if s.o.Authorizer == nil || s.o.Authorizer.Permits(ownerOf(m), op, resource) {
+	switch stop := s.o.Authorizer.AuthorStop(s.o.Controller.Image(), m.Author(), op, resource); {
+	case stop == nil:
 		return nil
+	case stop.Deleted:
+		return ownerDeleted(m)
 	}
 	return stopf("the mirror's owner %s needs %s permission on %s", m.Owner, op, resource)
+}
+
+func ownerDeleted(m *meta.Mirror) error {
+	return stopf("the mirror's owner %s is a deleted user; %s", m.Owner, authz.Remedy)
 }
 
 // led returns a partition if this broker is its ready leader.

@@ -18,6 +18,7 @@ import (
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // perRequest is how many topics or groups are read from the source at once, and then applied in parallel.
@@ -66,7 +67,7 @@ func (r *runner) syncMetadata(ctx context.Context, m *meta.Mirror) (found notes)
 	found = append(found, r.hiddenTopics(ctx, m, all)...)
 	// A topic's ACLs come first. Otherwise a wildcard Allow would expose its records until its Deny arrives.
 	failures := r.syncFacts(ctx, m, names)
-	if found = slices.Concat(found, failures, r.checkGroupsVisible(ctx, m)); len(failures) > 0 && m.ACLs {
+	if found = slices.Concat(found, failures, r.checkGroupsVisible(ctx, m)); slices.ContainsFunc(failures, isFailure) && m.ACLs {
 		names = slices.DeleteFunc(names, func(name string) bool {
 			missing := r.image.Load().Topic(name) == nil
 			if missing {
@@ -173,6 +174,9 @@ func (s *topicSync) plan(img *meta.Image, name string, overrides map[string]stri
 	cmd := &meta.SyncMirror{
 		Mirror: s.m.Name, Version: s.m.Version, Topic: name,
 		SourceID: kafkaproto.TopicID(remote.TopicID), Partitions: int32(len(remote.Partitions)), Config: overrides,
+	}
+	if s.r.o.Authorizer != nil && img.FeatureLevel() >= feature.Level6 {
+		cmd.Author = s.m.Author()
 	}
 	if local == nil {
 		if len(remote.Partitions) > 0 {

@@ -8,5 +8,8 @@
 // The progress is a committed offset, which is that of the first pending dead letter. The offset's metadata lists the
 // later dead letters that are finished (Ranges.encode, feature level 6).
 //
+// The run has the operator's permissions. Where ACLs are enforced, a dead letter therefore chooses a topic only if a broker
+// marked it or the operator named that topic (trust.go).
+//
 // Goroutines: none beyond those of the Kafka client.
 package redrive

@@ -8,6 +8,9 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	batches "github.com/sluicelog/sluice/kafkaproto/batch"
 )
 
 const headerPrefix = "__dlq.errors."
@@ -21,6 +24,7 @@ type origin struct {
 	topicID   string // "" if the dead letter does not carry it
 	partition int32
 	offset    int64
+	marked    bool // a broker of this cluster wrote the dead letter
 }
 
 func (o origin) String() string { return fmt.Sprintf("%s/%d@%d", o.topic, o.partition, o.offset) }
@@ -39,7 +43,11 @@ func originOf(letter *kgo.Record) (origin, error) {
 		return origin{}, fmt.Errorf("%w: the headers %stopic, partition and offset are missing or malformed",
 			ErrUnrecoverable, headerPrefix)
 	}
-	return origin{values["topic"], values["topic.id"], int32(partition), int64(offset)}, nil
+	return origin{values["topic"], values["topic.id"], int32(partition), int64(offset), fromBroker(letter)}, nil
+}
+
+func fromBroker(letter *kgo.Record) bool {
+	return batches.FromBroker(kafkaproto.ProducerID(letter.ProducerID), kafkaproto.ProducerEpoch(letter.ProducerEpoch))
 }
 
 // hasCopy reports whether a dead letter holds its record, which may consist of headers alone.

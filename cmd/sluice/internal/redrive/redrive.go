@@ -18,10 +18,12 @@ const maxRemembered = 100_000
 
 // Options describe a run.
 type Options struct {
-	Topic   string // the dead-letter topic
-	Group   string // stores the progress, and is the transactional id
-	To      string // replaces the original topics, if set
-	Limit   int64  // the maximum number of records; 0 means all
+	Topic string // the dead-letter topic
+	Group string // stores the progress, and is the transactional id
+	To    string // replaces the original topics, if set
+	// Origins names the topics that a dead letter may refer to although no broker of this cluster marked it.
+	Origins []string
+	Limit   int64 // the maximum number of records; 0 means all
 	DryRun  bool
 	Discard bool // finishes the dead letters without sending their records
 	Selection
@@ -43,12 +45,13 @@ type Result struct {
 
 type run struct {
 	Options
-	cl     retry.Client
-	logs   *logs
-	left   int64 // records until Limit
-	sent   map[origin]bool
-	result Result
-	ender  *kgo.Client // see endWithoutRecords
+	cl       retry.Client
+	logs     *logs
+	left     int64 // records until Limit
+	sent     map[origin]bool
+	result   Result
+	ender    *kgo.Client // see endWithoutRecords
+	enforced *bool       // see enforcesACLs
 }
 
 // Run redrives the selected dead letters that exist when it starts, so a record that fails again waits for the next run.
@@ -173,6 +176,11 @@ func (r *run) take(ctx context.Context, b *batch, letter *kgo.Record) (full bool
 	if r.sent[from] {
 		b.repeated++
 		return false, nil
+	}
+	if r.To == "" || !hasCopy(letter) {
+		if err := r.checkOrigin(ctx, from); err != nil {
+			return false, err
+		}
 	}
 	if !hasCopy(letter) {
 		if letter, err = r.logs.original(ctx, from); err != nil {

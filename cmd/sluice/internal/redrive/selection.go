@@ -78,8 +78,10 @@ type Letter struct {
 	Group      string    `json:"group"`
 	Deliveries string    `json:"deliveries"`
 	Reason     string    `json:"reason"`
-	Key        []byte    `json:"-"`
-	Value      []byte    `json:"-"`
+	// FromBroker is true if a broker of this cluster marked the dead letter. Otherwise its headers may be forged.
+	FromBroker bool   `json:"from_broker"`
+	Key        []byte `json:"-"`
+	Value      []byte `json:"-"`
 }
 
 // LetterOf describes a record of a dead-letter topic. The last of repeated headers counts.
@@ -93,7 +95,7 @@ func LetterOf(r *kgo.Record) Letter {
 	return Letter{
 		Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UTC(), Group: about["group"],
 		Origin:     about["topic"] + "/" + about["partition"] + "@" + about["offset"],
-		Deliveries: about["delivery.count"], Reason: about["message"], Key: r.Key, Value: r.Value,
+		Deliveries: about["delivery.count"], Reason: about["message"], Key: r.Key, Value: r.Value, FromBroker: fromBroker(r),
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+	"github.com/sluicelog/sluice/controller/config"
 )
 
 // Kind classifies an error. It determines the exit code of a command and the status of an HTTP response.
@@ -137,6 +138,18 @@ func Missing(err error, operation, resource string) string {
 		return ""
 	}
 	return fmt.Sprintf("the %s permission on the %s is missing", operation, resource)
+}
+
+// Unreadable returns the message for Explain if Fetch or ListOffsets, which have no message, reject a topic. Otherwise it returns "".
+func Unreadable(err error) string {
+	const stopped = "it is a view whose author has lost access; see sluice acl explain, or " + config.CheckAuthorsKey
+	switch {
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		return "a permission on the topic is missing, or " + stopped
+	case errors.Is(err, kerr.PolicyViolation):
+		return stopped
+	}
+	return ""
 }
 
 // brokerError is an explained error code. The code decides the kind and whether to retry.

@@ -31,8 +31,8 @@ type HealthReport struct {
 // Symptom is one problem or risk.
 type Symptom struct {
 	// Kind is broker_fenced, broker_unreachable, broker_missing, disk_full, replica_unusable, leader_unknown, leaderless,
-	// under_min_isr, no_quorum, under_replicated, catching_up, no_controller, retention_unknown, or the kind of a
-	// groups.Problem. A warning is no_fault_tolerance.
+	// under_min_isr, no_quorum, under_replicated, catching_up, no_controller, retention_unknown, author_denied, or the
+	// kind of a groups.Problem. A warning is no_fault_tolerance or no_author.
 	Kind string `json:"kind"`
 	Text string `json:"text"`
 	// Brokers are those that are down, or whose replicas have not caught up.
@@ -227,7 +227,7 @@ func (r *HealthReport) addBlockers(ctx context.Context, c *service.Client, group
 	r.addProblems(groups.RetentionProblems(blockers))
 }
 
-// addStuck adds the stuck queues of brokers that have just responded to a probe. It uses only them as seeds, because
+// addStuck adds the stopped jobs and stuck queues of brokers that have just responded to a probe. It uses only them as seeds, because
 // others may hang.
 func (r *HealthReport) addStuck(ctx context.Context, c *service.Client, v *View) {
 	var brokers []int32
@@ -247,6 +247,7 @@ func (r *HealthReport) addStuck(ctx context.Context, c *service.Client, v *View)
 	if err == nil {
 		defer direct.Close()
 		problems, err = groups.Stuck(ctx, direct, brokers)
+		r.addAuthors(ctx, direct.Broker(int(brokers[0])))
 	}
 	if err != nil {
 		problems = append(problems, groups.Unchecked(err))

@@ -121,7 +121,7 @@ func (r resolver) list(ctx context.Context, list Lister, set func(*Span, kadm.Li
 	}
 	found.Each(func(o kadm.ListedOffset) {
 		if p := (service.Partition{Topic: o.Topic, Number: o.Partition}); r.selects(p.Number) {
-			err = cmp.Or(err, service.Explain("offsets of "+p.Topic, o.Err, ""))
+			err = cmp.Or(err, service.Explain("offsets of "+p.Topic, o.Err, service.Unreadable(o.Err)))
 			s := r.spans[p]
 			set(&s, o)
 			r.spans[p] = s

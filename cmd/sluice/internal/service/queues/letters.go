@@ -145,6 +145,8 @@ func Redrive(ctx context.Context, c *service.Client, o redrive.Options) (redrive
 	switch {
 	case errors.Is(err, redrive.ErrUnrecoverable), errors.Is(err, redrive.ErrNoLetter):
 		err = service.Errorf(service.NotFound, "%w", err)
+	case errors.As(err, new(*redrive.UntrustedError)):
+		err = service.Errorf(service.Conflict, "%w", err)
 	case errors.Is(err, kerr.OffsetMetadataTooLarge):
 		err = service.Errorf(service.Conflict, "the list of finished dead letters after the oldest pending one exceeds "+
 			"offset.metadata.max.bytes; redrive or discard the oldest ones first, then repeat: %w", err)

@@ -1,0 +1,95 @@
+package api
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+)
+
+// author returns the requester, or nil if ACLs are not enforced or the cluster is below the level that can store it.
+func (r *Request) author(needed feature.Level) *meta.Author {
+	img := r.broker.Controller.Image()
+	if r.broker.Authorizer == nil || img.FeatureLevel() < needed {
+		return nil
+	}
+	actor := r.actor()
+	return img.NewAuthor(actor.Principal, actor.Addr)
+}
+
+// startsJob reports whether a setting makes the broker read, write or delete records on the client's behalf.
+// checkSetting authorizes exactly these, and the client becomes their author.
+func startsJob(target acl.ResourceType, name string, given *string) bool {
+	value := strings.TrimSpace(unnull(given)) // as the controller stores it
+	switch name {
+	case config.ViewSource, config.AckedGroupsKey:
+		return target == acl.TypeTopic && value != ""
+	case config.RetentionPolicyKey:
+		return target == acl.TypeTopic && value == "acked"
+	case config.DeadLetterTopicKey:
+		return target == acl.TypeGroup && value != ""
+	case config.DeadLetterCopyKey:
+		return target == acl.TypeGroup && strings.EqualFold(value, "true")
+	}
+	return false
+}
+
+// recordAuthors names the requester in each change that sets up a job, even if the value stays the same.
+func (r *Request) recordAuthors(resources []meta.AlterResource) {
+	for i, res := range resources {
+		starts := func(target acl.ResourceType) bool {
+			return slices.ContainsFunc(res.Ops, func(op meta.AlterOp) bool { return op.Op != meta.OpDelete && startsJob(target, op.Name, op.Value) })
+		}
+		switch {
+		case res.Type == meta.ResourceGroup && starts(acl.TypeGroup):
+			resources[i].DeadLetterAuthor = r.author(feature.Level5)
+		case res.Type == meta.ResourceTopic && starts(acl.TypeTopic):
+			resources[i].Author = r.author(feature.Level6)
+		}
+	}
+}
+
+// viewStop returns the reason why a topic is a stopped view, or nil.
+func (b *Broker) viewStop(img *meta.Image, t *meta.Topic) *authz.StopError {
+	if t == nil || !t.IsView() {
+		return nil
+	}
+	return b.Authorizer.TopicStop(img, t)
+}
+
+// checkView fails for a stopped view. The error names neither the author nor the source, but the audit event does.
+func (r *Request) checkView(op acl.Operation, id kafkaproto.TopicID) error {
+	img := r.broker.Controller.Image()
+	t := img.TopicByID(id)
+	stop := r.broker.viewStop(img, t)
+	if stop == nil {
+		return nil
+	}
+	r.broker.Audit.Denied(r.actor(), op.String(), acl.Topic(t.Name).String(), "the view is stopped: "+stop.Error())
+	return errViewStopped
+}
+
+var errViewStopped = kafkaproto.Faultf(kerr.TopicAuthorizationFailed, "The view is stopped, because its author may not read its source: %s.", authz.Remedy)
+
+// checkViewOffsets keeps the offsets of a stopped view, which reveal its matches, from clients that cannot read the source.
+// The error is not a denial, on which some admin clients discard the offsets of all other topics.
+func (r *Request) checkViewOffsets(name string) error {
+	img := r.broker.Controller.Image()
+	t := img.Topic(name)
+	if t != nil && t.IsView() && !r.permits(acl.Read, acl.Topic(img.Source(t).Name)) && r.checkView(acl.Describe, t.ID) != nil {
+		return kerr.PolicyViolation
+	}
+	return nil
+}
+
+// MayCopyRecords reports whether an author can read a topic, or can create the ACL that allows it.
+func (b *Broker) MayCopyRecords(author meta.Author, topic string) bool {
+	return b.Authorizer.MayCopy(b.Controller.Image(), author, topic)
+}

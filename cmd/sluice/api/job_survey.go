@@ -1,0 +1,55 @@
+package api
+
+import (
+	"encoding/json"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+)
+
+// reportJobs responds to a DescribeAcls request that has authz.JobsTag.
+func (b *Broker) reportJobs(r *Request, encoded []byte) {
+	var q authz.JobQuery
+	if len(encoded) > authz.MaxJobQueryBytes || json.Unmarshal(encoded, &q) != nil {
+		r.Respond(r.rejection(kafkaproto.Faultf(kerr.InvalidRequest, "The query for jobs must be JSON of at most %d bytes.", authz.MaxJobQueryBytes)))
+		return
+	}
+	b.surveyJobs(r, q, func(s *authz.Survey, err error) {
+		report := authz.JobReport{Jobs: s.Jobs()}
+		if err != nil {
+			report.Incomplete = "record copies of dead letters were not checked: " + err.Error()
+		}
+		r.Respond(taggedACLsResponse(authz.JobsTag, report))
+	})
+}
+
+// surveyJobs reads the topics of the groups that copy records, one group at a time. The survey is usable after an error too.
+func (b *Broker) surveyJobs(r *Request, q authz.JobQuery, done func(*authz.Survey, error)) {
+	s := b.Authorizer.Survey(b.Controller.Image(), q, r.author(feature.Base))
+	var next func(groups []string)
+	next = func(groups []string) {
+		if len(groups) == 0 || b.Shares == nil {
+			done(s, nil)
+			return
+		}
+		b.Shares.Topics(groups[0], func(topics []string, err error) {
+			if s.Consumed[groups[0]] = topics; err != nil {
+				done(s, err)
+				return
+			}
+			next(groups[1:])
+		})
+	}
+	next(s.CopyingGroups())
+}
+
+func taggedACLsResponse[T authz.JobReport | authz.Explanation](tag uint32, value T) kmsg.Response {
+	encoded, _ := json.Marshal(value) // strings and booleans always encode
+	resp := kmsg.NewPtrDescribeACLsResponse()
+	resp.UnknownTags.Set(tag, encoded)
+	return resp
+}

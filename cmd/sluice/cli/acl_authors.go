@@ -1,0 +1,154 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
+	"github.com/sluicelog/sluice/controller/acl"
+)
+
+// jobSelection is the flags that choose jobs. A job must match one of the names, if any is given, and one of the authors.
+type jobSelection struct {
+	topics, groups, mirrors, principals []string
+	noAuthor                            bool
+}
+
+func (s *jobSelection) register(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringArrayVar(&s.topics, "topic", nil, "a view, or a topic with acked retention")
+	f.StringArrayVar(&s.groups, "group", nil, "a group with a dead-letter topic")
+	f.StringArrayVar(&s.mirrors, "mirror", nil, "a mirror")
+	f.StringArrayVar(&s.principals, "principal", nil, "only the work of this author")
+	f.BoolVar(&s.noAuthor, "no-author", false, "only work without a recorded author")
+}
+
+func (s *jobSelection) byName() bool   { return len(s.topics)+len(s.groups)+len(s.mirrors) > 0 }
+func (s *jobSelection) byAuthor() bool { return len(s.principals) > 0 || s.noAuthor }
+
+func (s *jobSelection) matches(j authz.Job) bool {
+	names := map[authz.JobKind][]string{authz.View: s.topics, authz.AckedRetention: s.topics, authz.DeadLetters: s.groups, authz.Mirror: s.mirrors}
+	author := j.Author == "" && s.noAuthor || slices.ContainsFunc(s.principals, func(p string) bool { return typedPrincipal(p) == j.Author })
+	return (!s.byName() || slices.Contains(names[j.Kind], j.Name)) && (!s.byAuthor() || author)
+}
+
+func (e *env) findJobs(ctx context.Context, c *client, s *jobSelection, q authz.JobQuery) ([]authz.Job, error) {
+	report, err := access.Jobs(ctx, c.service(), q)
+	if report.Incomplete != "" {
+		writeTo(e.stderr, "warning: %s\n", report.Incomplete)
+	}
+	return slices.DeleteFunc(report.Jobs, func(j authz.Job) bool { return !s.matches(j) }), err
+}
+
+var jobListing = listing[authz.Job]{
+	name: func(j authz.Job) string { return j.Name }, untruncated: true,
+	columns: []column[authz.Job]{
+		{head: "KIND", cell: func(j authz.Job) string { return string(j.Kind) }},
+		{head: "NAME", cell: func(j authz.Job) string { return j.Name }},
+		{head: "AUTHOR", cell: func(j authz.Job) string { return cmp.Or(j.Author, "-") }},
+		{head: "HOST", cell: func(j authz.Job) string { return cmp.Or(j.Host, "-") }, wide: true},
+		{head: "STATE", cell: func(j authz.Job) string {
+			if j.Stopped == "" {
+				return "running"
+			}
+			return "stopped: " + j.Stopped
+		}},
+	},
+}
+
+func (e *env) aclAuthorsCommand() *cobra.Command {
+	var s jobSelection
+	var form string
+	cmd := &cobra.Command{
+		Use:   "authors",
+		Short: "List views, acked retention, dead letters and mirrors with the users they run as",
+		Long:  "Brokers do this work with the permissions of its author, and stop when the author loses them or is deleted.",
+		Example: `  sluice acl authors
+  sluice acl authors --no-author
+  sluice acl authors --principal alice -o json`,
+		RunE: func(*cobra.Command, []string) error {
+			return e.admin(func(ctx context.Context, c *client) error {
+				jobs, err := e.findJobs(ctx, c, &s, authz.JobQuery{})
+				if err != nil {
+					return err
+				}
+				return show(e, form, jobListing, jobs)
+			})
+		},
+	}
+	s.register(cmd)
+	outputFlag(cmd, &form, formTable)
+	return cmd
+}
+
+func (e *env) aclTakeOverCommand() *cobra.Command {
+	var s jobSelection
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:   "take-over",
+		Short: "Become the author of views, acked retention, dead letters or mirrors",
+		Long: `The work then runs with your permissions, so check what it does first: a view shows its records to everyone who
+may read the view. You need the permissions to set it up. If it would not run as you, nothing is changed.`,
+		Example: `  sluice acl take-over --topic orders.eu
+  sluice acl take-over --principal alice --dry-run
+  sluice acl take-over --no-author`,
+		RunE: func(*cobra.Command, []string) error {
+			if !s.byName() && !s.byAuthor() {
+				return usagef("give --topic, --group, --mirror, --principal or --no-author")
+			}
+			return e.admin(func(ctx context.Context, c *client) error {
+				jobs, err := e.findJobs(ctx, c, &s, authz.JobQuery{AsCaller: true})
+				if err != nil {
+					return err
+				}
+				return e.takeOver(c, &s, jobs, dryRun)
+			})
+		},
+	}
+	s.register(cmd)
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the effect without changing anything")
+	return cmd
+}
+
+func (e *env) takeOver(c *client, s *jobSelection, jobs []authz.Job, dryRun bool) error {
+	for _, name := range slices.Concat(s.topics, s.groups, s.mirrors) {
+		if !slices.ContainsFunc(jobs, func(j authz.Job) bool { return j.Name == name }) {
+			return failf(exitNotFound, `nothing named %q matches; see "sluice acl authors"`, name)
+		}
+	}
+	if len(jobs) == 0 {
+		return failf(exitNotFound, `nothing matches; see "sluice acl authors"`)
+	}
+	for _, j := range jobs {
+		if j.Stopped != "" {
+			return failf(exitDenied, "nothing was changed, because %s would not run as you: %s", j, j.Stopped)
+		}
+	}
+	for _, j := range jobs {
+		if dryRun {
+			writeTo(e.stdout, "would take over %s\n", j.String())
+			continue
+		}
+		if err := e.timed(func(ctx context.Context) error { return access.TakeOver(ctx, c.service(), j) }); err != nil {
+			return fmt.Errorf("take over %s: %w", j, err)
+		}
+		e.say("took over %s", j.String())
+	}
+	return nil
+}
+
+// warnOfStops writes to standard error, also with --yes and -q, so that the output for scripts stays the same.
+func (e *env) warnOfStops(ctx context.Context, c *client, bindings []acl.Binding, users []string) {
+	lines := access.WouldStop(ctx, c.service(), bindings, users)
+	for _, line := range lines {
+		writeTo(e.stderr, "warning: %s\n", line)
+	}
+	if len(lines) > 0 {
+		writeTo(e.stderr, "another user can keep such work running with \"sluice acl take-over\"\n")
+	}
+}

@@ -1,0 +1,205 @@
+package authz
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
+)
+
+// need is a permission that the author of a job must have.
+type need struct {
+	op       acl.Operation
+	resource acl.Resource
+	// orCluster, if set, is an operation on the cluster that suffices too.
+	orCluster acl.Operation
+	// always means that config.CheckAuthorsKey does not disable the check.
+	always bool
+}
+
+// job is work that brokers do for an author, who is nil if none was recorded.
+type job struct {
+	Job
+	author *meta.Author
+	needs  []need
+}
+
+// topicJob returns the job of a view, or of a topic with acked retention.
+func topicJob(img *meta.Image, t *meta.Topic) (j job, ok bool) {
+	switch {
+	case t == nil:
+	case t.IsView():
+		source := img.Source(t).Name
+		return job{Job{Kind: View, Name: t.Name, Target: source}, t.Author(), []need{{op: acl.Read, resource: acl.Topic(source)}}}, true
+	case t.HasAckedRetention():
+		return job{Job{Kind: AckedRetention, Name: t.Name}, t.Author(), []need{{op: acl.Delete, resource: acl.Topic(t.Name)}}}, true
+	}
+	return j, false
+}
+
+func copiesRecords(img *meta.Image, group string) bool {
+	settings := img.GroupConfig(group)
+	return settings[config.DeadLetterTopicKey] != "" && settings[config.DeadLetterCopyKey] == "true"
+}
+
+// copyNeed is the permission to copy the records of a topic. An author who can create ACLs has it.
+func copyNeed(topic string) need {
+	return need{op: acl.Read, resource: acl.Topic(topic), orCluster: acl.Alter, always: true}
+}
+
+// lettersJob returns the job of a group that has a dead-letter topic and consumes the given topics.
+func lettersJob(img *meta.Image, group string, consumed []string) (j job, ok bool) {
+	letters := img.GroupConfig(group)[config.DeadLetterTopicKey]
+	if letters == "" {
+		return j, false
+	}
+	j = job{Job{Kind: DeadLetters, Name: group, Target: letters}, img.DeadLetterAuthor(group), []need{{op: acl.Write, resource: acl.Topic(letters)}}}
+	if img.Topic(letters) == nil {
+		j.needs = append(j.needs, need{op: acl.Create, resource: acl.Topic(letters), orCluster: acl.Create})
+	}
+	if copiesRecords(img, group) {
+		for _, topic := range consumed {
+			j.needs = append(j.needs, copyNeed(topic))
+		}
+	}
+	return j, true
+}
+
+// mirrorJob lists what a mirror needs continuously. Its status reports the permissions that single changes need.
+func mirrorJob(img *meta.Image, m *meta.Mirror) job {
+	j := job{Job: Job{Kind: Mirror, Name: m.Name, Target: m.Pattern}, author: m.Author()}
+	for _, t := range img.MirroredBy(m.Name) {
+		j.needs = append(j.needs, need{op: acl.Write, resource: acl.Topic(t.Name), always: true})
+	}
+	if m.ACLs {
+		j.needs = append(j.needs, need{op: acl.Alter, resource: acl.Cluster(), always: true})
+	}
+	return j
+}
+
+// StopError is the reason why a job must not run. Its text names the author.
+type StopError struct {
+	Principal string
+	// Deleted is true if the author's user was deleted. Otherwise the author lacks Operation on Resource.
+	Deleted   bool
+	Operation acl.Operation
+	Resource  acl.Resource
+	// View is set if the author is that of a view which the job reads.
+	View string
+}
+
+func (e *StopError) Error() string {
+	author := fmt.Sprintf("its author %q", e.Principal)
+	if e.View != "" {
+		author = fmt.Sprintf("the author %q of view %s", e.Principal, e.View)
+	}
+	if e.Deleted {
+		return author + " is a deleted user"
+	}
+	return fmt.Sprintf("%s lacks %s permission on %s %s", author, e.Operation, strings.ToLower(e.Resource.Type.String()), e.Resource.Name)
+}
+
+// ActorOf returns an author as the authorizer and the audit log see it.
+func ActorOf(author *meta.Author) audit.Actor {
+	addr, _ := netip.ParseAddr(author.Host) // An invalid address matches only ACLs for all hosts.
+	return audit.Actor{Principal: author.Principal, Addr: addr}
+}
+
+// judge decides whether jobs may run, under the current ACLs and users or after deleting some.
+type judge struct {
+	img          *meta.Image
+	policy       acl.Policy
+	acls         *acl.Set
+	deletedUsers []string
+	lenient      bool // config.CheckAuthorsKey is false
+}
+
+func (a *Authorizer) judge(img *meta.Image) judge {
+	policy, acls := a.current()
+	return judge{img: img, policy: policy, acls: acls, lenient: a == nil || a.ignoreAuthors}
+}
+
+// check returns nil if there is no author, or if the author has every permission.
+func (j judge) check(author *meta.Author, needs ...need) *StopError {
+	if author == nil {
+		return nil
+	}
+	if user := author.User(); author.Scram && !j.lenient && (len(j.img.ScramCredentials(user)) == 0 || slices.Contains(j.deletedUsers, user)) {
+		return &StopError{Principal: author.Principal, Deleted: true}
+	}
+	addr := ActorOf(author).Addr
+	allows := func(op acl.Operation, resource acl.Resource) bool {
+		return j.policy.Decide(j.acls, acl.Request{Principal: author.Principal, Addr: addr, Operation: op, Resource: resource}).Allowed
+	}
+	for _, n := range needs {
+		if (n.always || !j.lenient) && !allows(n.op, n.resource) && (n.orCluster == 0 || !allows(n.orCluster, acl.Cluster())) {
+			return &StopError{Principal: author.Principal, Operation: n.op, Resource: n.resource}
+		}
+	}
+	return nil
+}
+
+// stop returns the reason why a job must not run, or nil. A job that reads a view stops with that view.
+func (j judge) stop(work job) *StopError {
+	if stop := j.check(work.author, work.needs...); stop != nil || work.Kind == View {
+		return stop
+	}
+	for _, n := range work.needs {
+		if view, _ := topicJob(j.img, j.img.Topic(n.resource.Name)); n.op == acl.Read && view.Kind == View {
+			if stop := j.stop(view); stop != nil {
+				stop.View = view.Name
+				return stop
+			}
+		}
+	}
+	return nil
+}
+
+// TopicStop returns the reason why a view must not be read, or why acked retention must not delete from a topic. It
+// returns nil if the job may run, and for any other topic.
+func (a *Authorizer) TopicStop(img *meta.Image, t *meta.Topic) *StopError {
+	work, ok := topicJob(img, t)
+	if a == nil || !ok {
+		return nil
+	}
+	return a.judge(img).stop(work)
+}
+
+// CheckDeadLetters returns a *StopError if a group must not write dead letters for a topic, and audits that.
+func (a *Authorizer) CheckDeadLetters(img *meta.Image, group, topic string) error {
+	work, ok := lettersJob(img, group, []string{topic})
+	if a == nil || !ok {
+		return nil
+	}
+	stop := a.judge(img).stop(work)
+	if stop == nil {
+		return nil
+	}
+	if work.author != nil {
+		actor, denied := ActorOf(work.author), work.needs[0]
+		actor.Request = "dead-letter copy"
+		a.audit.Denied(actor, cmp.Or(stop.Operation, denied.op).String(), cmp.Or(stop.Resource, denied.resource).String(), stop.Error())
+	}
+	return stop
+}
+
+// MayCopy reports whether an author may copy the records of a topic into dead letters.
+func (a *Authorizer) MayCopy(img *meta.Image, author meta.Author, topic string) bool {
+	return a.judge(img).check(&author, copyNeed(topic)) == nil
+}
+
+// Revoked reports whether the user of an author was deleted.
+func (a *Authorizer) Revoked(img *meta.Image, author *meta.Author) bool {
+	return a.judge(img).check(author) != nil
+}
+
+// AuthorStop returns the reason why an author may not perform an operation, or nil.
+func (a *Authorizer) AuthorStop(img *meta.Image, author *meta.Author, op acl.Operation, resource acl.Resource) *StopError {
+	return a.judge(img).check(author, need{op: op, resource: resource, always: true})
+}

@@ -1,0 +1,102 @@
+package authz
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+// JobsTag is a tagged field of DescribeAcls. It holds a JobQuery in the request and a JobReport in the response, as JSON.
+const JobsTag uint32 = 0x51F9
+
+// MaxJobQueryBytes bounds an encoded JobQuery. All ACLs of a cluster fit.
+const MaxJobQueryBytes = 2 << 20
+
+// StoppedView is the reason of an Explanation if the ACLs allow reading a view, but the view is stopped.
+const StoppedView acl.Reason = "stopped_view"
+
+// Remedy says how a stopped job runs again.
+const Remedy = "restore the author's access or run sluice acl take-over; " + config.CheckAuthorsKey + "=false relaxes the check"
+
+// JobKind is a feature that works for a user after the user's request has ended.
+type JobKind string
+
+// The kinds of jobs.
+const (
+	View           JobKind = "view"
+	AckedRetention JobKind = "acked_retention"
+	DeadLetters    JobKind = "dead_letters"
+	Mirror         JobKind = "mirror"
+)
+
+// Job is work that brokers do with the permissions of its author.
+type Job struct {
+	Kind JobKind `json:"kind"`
+	// Name is that of the view, the topic, the group or the mirror.
+	Name string `json:"name"`
+	// Target is the source of a view, the dead-letter topic of a group, or the topic pattern of a mirror.
+	Target string `json:"target,omitempty"`
+	// Author is empty if none was recorded. Such a job is not checked.
+	Author string `json:"author"`
+	Host   string `json:"host,omitempty"`
+	// Stopped is the reason why the job does not run, or empty.
+	Stopped string `json:"stopped,omitempty"`
+}
+
+// String names the job.
+func (j Job) String() string {
+	switch j.Kind {
+	case View:
+		return fmt.Sprintf("view %s of topic %s", j.Name, j.Target)
+	case AckedRetention:
+		return "acked retention of topic " + j.Name
+	case DeadLetters:
+		return fmt.Sprintf("dead-lettering of group %q", j.Name)
+	}
+	return fmt.Sprintf("%s %s", j.Kind, j.Name)
+}
+
+// State names the job with its author, or with the reason why it is stopped.
+func (j Job) State() string {
+	switch {
+	case j.Stopped != "":
+		return fmt.Sprintf("%s is stopped: %s", j, j.Stopped)
+	case j.Author == "":
+		return fmt.Sprintf("%s has no recorded author", j)
+	}
+	return fmt.Sprintf("%s runs as %q", j, j.Author)
+}
+
+// JobQuery asks for all jobs. With deleted ACLs or users, it asks for the running jobs that their deletion would stop.
+type JobQuery struct {
+	// DeletedACLs is the result of Digests.
+	DeletedACLs  []byte   `json:"deleted_acls,omitempty"`
+	DeletedUsers []string `json:"deleted_users,omitempty"`
+	// AsCaller computes Job.Stopped as if the caller were the author.
+	AsCaller bool `json:"as_caller,omitempty"`
+	// MetadataOnly omits the check of record copies, which needs the share coordinators.
+	MetadataOnly bool `json:"metadata_only,omitempty"`
+}
+
+// JobReport is the response to a JobQuery.
+type JobReport struct {
+	Jobs []Job `json:"jobs"`
+	// Incomplete is the reason why record copies were not checked, or empty.
+	Incomplete string `json:"incomplete,omitempty"`
+}
+
+const digestBytes = 8
+
+func digestOf(b acl.Binding) uint64 { return xxhash.Sum64String(b.String()) }
+
+// Digests identifies ACLs in a JobQuery.
+func Digests(bindings []acl.Binding) (digests []byte) {
+	for _, b := range bindings {
+		digests = binary.BigEndian.AppendUint64(digests, digestOf(b))
+	}
+	return digests
+}

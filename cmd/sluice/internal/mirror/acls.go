@@ -1,0 +1,193 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
+)
+
+// aclScope decides which ACLs of the source are copied, and in what form.
+type aclScope struct {
+	// names has the mirrored topics, and the source's groups and transactional ids.
+	names map[acl.ResourceType][]string
+	// wide copies an Allow for a wildcard or a prefix unchanged.
+	wide bool
+}
+
+// isWideAllow reports whether an ACL can open resources that it does not name.
+func isWideAllow(b acl.Binding) bool {
+	return b.Permission == acl.Allow && (b.Pattern == acl.Prefixed || b.Name == acl.Wildcard)
+}
+
+func covers(b acl.Binding, name string) bool {
+	if b.Pattern == acl.Prefixed {
+		return strings.HasPrefix(name, b.Name)
+	}
+	return b.Name == name || b.Name == acl.Wildcard
+}
+
+// translate returns the local ACLs for those of the source, by hash, and the number of wide Allows that it narrowed (M10).
+func (s aclScope) translate(source []acl.Binding) (local map[string]acl.Binding, narrowed int, err error) {
+	local = make(map[string]acl.Binding)
+	for _, b := range source {
+		covered := func(name string) bool { return covers(b, name) }
+		if b.Type != acl.TypeGroup && b.Type != acl.TypeTransactionalID && !slices.ContainsFunc(s.names[b.Type], covered) {
+			continue
+		}
+		if err := b.Validate(); err != nil { // copying the others could drop a Deny
+			return nil, 0, err
+		}
+		if s.wide || !isWideAllow(b) {
+			local[hashOf(b)] = b
+		} else {
+			narrowed++
+			for _, name := range s.names[b.Type] {
+				one := b
+				// A client of the source can call its group "*", or give it a name that no ACL can hold.
+				if one.Name, one.Pattern = name, acl.Literal; covered(name) && name != acl.Wildcard && one.Validate() == nil {
+					local[hashOf(one)] = one
+				}
+			}
+		}
+		if len(local) > maxACLs && narrowed > 0 {
+			return nil, 0, fmt.Errorf("they exceed the limit of %d with one for each name that a wildcard or prefix allows; "+
+				"%s=true copies those unchanged", maxACLs, config.MirrorWideACLsKey)
+		} else if len(local) > maxACLs {
+			return nil, 0, fmt.Errorf("the source has more than the limit of %d", maxACLs)
+		}
+	}
+	return local, narrowed, nil
+}
+
+// acls returns all ACLs of the source.
+func (s source) acls(ctx context.Context) (all []acl.Binding, err error) {
+	req := kmsg.NewPtrDescribeACLsRequest()
+	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
+	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	resp, err := req.RequestWith(ctx, s)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		return nil, explain(err)
+	}
+	for _, resource := range resp.Resources {
+		for _, entry := range resource.ACLs {
+			all = append(all, acl.Binding{
+				Type: acl.ResourceType(resource.ResourceType), Name: resource.ResourceName, Pattern: acl.Pattern(resource.ResourcePatternType),
+				Principal: entry.Principal, Host: entry.Host, Operation: acl.Operation(entry.Operation), Permission: acl.Permission(entry.PermissionType),
+			})
+		}
+	}
+	return all, nil
+}
+
+// groupIDs returns the groups that the mirror's login sees.
+func (s source) groupIDs(ctx context.Context) (ids []string, err error) {
+	resp, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range resp.Groups {
+		ids = append(ids, g.Group)
+	}
+	return ids, kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// transactionalIDs returns the ids that the mirror's login sees. Kafka before 3.0 cannot list them.
+func (s source) transactionalIDs(ctx context.Context) (ids []string, err error) {
+	offered, err := s.apis(ctx)
+	if _, lists := offered[kmsg.ListTransactions]; !lists {
+		return nil, err
+	}
+	resp, err := kmsg.NewPtrListTransactionsRequest().RequestWith(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range resp.TransactionStates {
+		ids = append(ids, t.TransactionalID)
+	}
+	return ids, kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// wantedACLs returns the local ACLs that a mirror of the given topics must have, by hash. If the source cannot list its
+// groups or transactional ids, unlisted has the reason, and the result lacks the ACLs that are narrowed to those.
+func (r *runner) wantedACLs(ctx context.Context, topics []string, found *notes) (local map[string]acl.Binding, unlisted, err error) {
+	all, err := r.source.acls(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	scope := aclScope{map[acl.ResourceType][]string{acl.TypeTopic: topics}, r.o.Config.Static().Get(config.MirrorWideACLsKey) == "true"}
+	for t, list := range map[acl.ResourceType]func(context.Context) ([]string, error){
+		acl.TypeGroup: r.source.groupIDs, acl.TypeTransactionalID: r.source.transactionalIDs,
+	} {
+		if !scope.wide && slices.ContainsFunc(all, func(b acl.Binding) bool { return b.Type == t && isWideAllow(b) }) {
+			if scope.names[t], err = list(ctx); err != nil {
+				unlisted = explain(err)
+			}
+		}
+	}
+	local, narrowed, err := scope.translate(all)
+	if narrowed > 0 {
+		found.warnf("", "", "%d ACL(s) for '*' or a prefix are copied only for the mirrored topics and the source's current groups and "+
+			"transactional ids; create them here if later names need them, or set %s=true", narrowed, config.MirrorWideACLsKey)
+	}
+	return local, unlisted, err
+}
+
+// createACLs creates copied ACLs, with an audit event for each.
+func (r *runner) createACLs(ctx context.Context, m *meta.Mirror, bindings []acl.Binding) (err error) {
+	if len(bindings) == 0 {
+		return nil
+	}
+	result, err := r.submit(ctx, meta.CreateACLs{Bindings: bindings})
+	created, _ := result.(meta.CreateACLsResult)
+	for i, b := range bindings {
+		failure := err // After a timeout the ACL may exist, and no later round would report it.
+		if err == nil {
+			failure = created.Errs[i]
+		}
+		r.auditACL(m, "CreateAcls", b, failure)
+	}
+	return cmp.Or(err, cmp.Or(created.Errs...))
+}
+
+// deleteACLs deletes copied ACLs, with an audit event for each.
+func (r *runner) deleteACLs(ctx context.Context, m *meta.Mirror, bindings []acl.Binding) (failures error) {
+	for some := range slices.Chunk(bindings, maxACLs) {
+		var cmd meta.DeleteACLs
+		for _, b := range some {
+			cmd.Filters = append(cmd.Filters, acl.Filter{
+				Type: b.Type, Name: &b.Name, Pattern: b.Pattern, Principal: &b.Principal, Host: &b.Host, Operation: b.Operation, Permission: b.Permission,
+			})
+		}
+		result, err := r.submit(ctx, cmd)
+		for i, b := range some {
+			failure := err
+			if err == nil {
+				failure = result.(meta.DeleteACLsResult).Filters[i].Err
+			}
+			r.auditACL(m, "DeleteAcls", b, failure)
+			failures = cmp.Or(failures, failure)
+		}
+	}
+	return failures
+}
+
+func (r *runner) auditACL(m *meta.Mirror, request string, b acl.Binding, failure error) {
+	actor := ownerOf(m)
+	if actor.Request, actor.ClientID = request, "mirror "+m.Name; failure != nil {
+		failure = errors.New(textOf(failure))
+	}
+	r.o.Audit.Changed(actor, acl.Resource{Type: b.Type, Name: b.Name}.String(), b.String(), failure)
+}

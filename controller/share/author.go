@@ -1,0 +1,46 @@
+package share
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/share/internal/state"
+)
+
+// errAuthorDenied marks a failure whose text names a principal, which only the broker's log may show.
+var errAuthorDenied = errors.New("the author of the dead-letter settings has lost access; see sluice acl authors, or " + config.CheckAuthorsKey)
+
+// checkAuthor fails if the author of the group's dead-letter settings may not write the letters of this partition.
+func (p *partition) checkAuthor(image *meta.Image, copies bool) (err error) {
+	o, author := &p.s.o, image.DeadLetterAuthor(p.key.Group)
+	if o.CheckDeadLetters != nil {
+		err = o.CheckDeadLetters(image, p.key.Group, p.topic)
+	} else if o.MayCopy != nil && copies && author != nil && !o.MayCopy(*author, p.topic) {
+		err = fmt.Errorf("%q lacks Read permission on topic %s", author.Principal, p.topic)
+	}
+	if err != nil {
+		return fmt.Errorf("%w (%w)", err, errAuthorDenied)
+	}
+	return nil
+}
+
+// Topics returns the sorted names of the topics in which a group has a position. Any broker can call it.
+func (s *Service) Topics(group string, done func([]string, error)) {
+	if s.o.Image().Topic(meta.ShareGroupState) == nil {
+		done(nil, nil)
+		return
+	}
+	s.list(group, nil, func(entries []state.Entry, err error) {
+		var names []string
+		for _, e := range entries {
+			if t := s.o.Image().TopicByID(e.ID.Topic); t != nil {
+				names = append(names, t.Name)
+			}
+		}
+		slices.Sort(names)
+		done(slices.Compact(names), err)
+	})
+}
