@@ -56,6 +56,14 @@ func (l line) atMost(goal float64) line  { l.goal = goal; return l }
 func (l line) atLeast(goal float64) line { l.goal = goal; return l }
 func (l line) bound(goal float64) line   { l.goal, l.alone = goal, true; return l }
 
+func (l line) ofEach(results []loadResult) []float64 {
+	figures := make([]float64, len(results))
+	for i, r := range results {
+		figures[i] = l.of(r)
+	}
+	return figures
+}
+
 // cases are all loads, with the goals that a first version owes.
 func cases() []benchCase {
 	var all []benchCase
@@ -92,6 +100,8 @@ func cases() []benchCase {
 	}
 	all = append(all, everyday(1)...)
 	all = append(all, everyday(3)...)
+	all = append(all, encoded(1)...)
+	all = append(all, encoded(3)...)
 	all = append(all, compressed()...)
 	all = append(all, transactional()...)
 	all = append(all, shareCases()...)
@@ -206,7 +216,7 @@ func warmUp(b *system, d time.Duration, chosen []experiment) error {
 		loads = append(loads, loadOptions{Kind: "txn", Partitions: 6, Size: 1024, PerCommit: 10, Spell: d})
 	}
 	for _, e := range chosen {
-		if c, ok := e.(benchCase); ok && (c.load.Codec != "" || c.load.ByKey) { // each has its own code to compile
+		if c, ok := e.(benchCase); ok && (c.load.Codec != "" || c.load.ByKey || c.load.PerBatch > 0) { // each has its own code to compile
 			if c.load.Spell = d / 6; !slices.Contains(loads, c.load) {
 				loads = append(loads, c.load)
 			}

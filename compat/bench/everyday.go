@@ -25,7 +25,7 @@ var (
 		Kind: "produce", Partitions: 300, Size: 1024, ByKey: true, BatchBytes: 16 << 10, Linger: 5 * time.Millisecond,
 		Warm: 3 * time.Second, Spell: 8 * time.Second,
 	}
-	cpuPerRecord = line{what: "broker CPU µs/record", format: "%.1f", less: true,
+	cpuPerRecord = line{what: "broker CPU µs/record", format: "%.2f", less: true,
 		of: func(r loadResult) float64 { return r.CPU * 1e6 / float64(r.Records) }}
 )
 

@@ -29,6 +29,7 @@ type loadOptions struct {
 	Linger      time.Duration
 	Codec       string        // if set, values are JSON and batches are compressed with this codec
 	BatchBytes  int           // the largest batch before compression; 0 is the client's default
+	PerBatch    int           // records of a request, encoded
 	Keys        bool          // each record has a key of its own, produce
 	ByKey       bool          // partition by key instead of round robin
 	Waiting     int           // producers that each wait for every acknowledgement; 0 is one that does not
@@ -52,6 +53,8 @@ type loadResult struct {
 	P999    float64
 	HeapMB  float64 // growth of the broker's live heap
 	Device  deviceWrites
+
+	Batches, SentBatches int64 // of an encoded load: in the spell, and in all
 }
 
 func (r loadResult) rate() float64     { return float64(r.Records) / r.Seconds }
@@ -64,7 +67,8 @@ func runLoad(in io.Reader, out io.Writer) error {
 		return err
 	}
 	run := map[string]func(loadOptions) (loadResult, error){"produce": produce, "consume": consume, "e2e": endToEnd, "fill": fill,
-		"txn": transactions, "share": consumeShared, "settle": settle, "delay": consumeDelayed, "perf-test": perfTest}[o.Kind]
+		"txn": transactions, "share": consumeShared, "settle": settle, "delay": consumeDelayed, "perf-test": perfTest,
+		"encoded": produceEncoded}[o.Kind]
 	if run == nil {
 		return fmt.Errorf("no kind of load %q", o.Kind)
 	}

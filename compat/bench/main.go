@@ -11,7 +11,7 @@
 //	M1  Both systems get the same load from the same binary, one at a time, on the same file systems;
 //	    the other one idles meanwhile. With -apart each of several brokers has one of its own (disks).
 //	M2  Every line names both modes: what was synced before an acknowledgement decides the rest.
-//	M3  A figure is the median over the pairs, and its ratio that of the medians; the spread is shown.
+//	M3  A figure is the median over the pairs, and so is its ratio; the spread of each is shown.
 //	M4  A topic's files are gone before the next run begins.
 //
 // CPU seconds per GB hold on a noisy machine; rates and latencies are only worth their ratio. The
@@ -50,7 +50,7 @@ type settings struct {
 	dir, only, profiles, out string
 	with                     string
 	pairs, samples           int
-	warm                     time.Duration
+	warm, spell              time.Duration
 	kafka, apart             bool
 }
 
@@ -65,6 +65,7 @@ func parse(args []string) (settings, error) {
 	f.IntVar(&s.pairs, "pairs", 3, "runs on each broker")
 	f.IntVar(&s.samples, "samples", 20, "faults of each kind on each system")
 	f.DurationVar(&s.warm, "warm", time.Minute, "Kafka's warm-up")
+	f.DurationVar(&s.spell, "spell", 0, "longest measured time of one run; 0 is each case's own")
 	f.BoolVar(&s.kafka, "kafka", true, "run Kafka too")
 	f.BoolVar(&s.apart, "apart", false, "give each of several brokers a file system of its own, if the user may make one")
 	return s, f.Parse(args)
@@ -123,7 +124,8 @@ func experiments() []experiment {
 	for _, c := range indexCases() {
 		all = append(all, c)
 	}
-	return append(all, floorCase{}, modelCase{}, newDelayCase(), idleCase{3, 9_990}, quotaCase{}, securedCase{})
+	all = append(all, modelCases()...)
+	return append(all, floorCase{}, newDelayCase(), idleCase{3, 9_990}, quotaCase{}, securedCase{})
 }
 
 // runOn runs experiments on systems of n brokers each.
@@ -186,8 +188,17 @@ func progress(format string, args ...any) {
 func (c benchCase) key() string { return fmt.Sprintf("%s %s %s", c.name, c.ours.name, c.their.name) }
 func (c benchCase) size() int   { return c.brokers }
 
+// shorten applies -spell.
+func (s settings) shorten(o loadOptions) loadOptions {
+	if s.spell > 0 {
+		o.Spell = min(o.Spell, s.spell)
+	}
+	return o
+}
+
 // run measures the case in turn on each broker and adds its lines.
 func (c benchCase) run(t *table, systems []*system, s settings) error {
+	c.load = s.shorten(c.load)
 	results := make([][]loadResult, len(systems))
 	for pair := range s.pairs {
 		for i, b := range systems {
@@ -195,7 +206,7 @@ func (c benchCase) run(t *table, systems []*system, s settings) error {
 			var during func()
 			if i == 0 && s.profiles != "" && pair == 0 {
 				name := filepath.Join(s.profiles, fileName(c.name+" "+m.name))
-				during = func() { b.profile(name, c.load.Warm+time.Second, c.load.Spell-2*time.Second) }
+				during = func() { b.profile(name, c.load.Warm+time.Second/2, c.load.Spell-time.Second) }
 			}
 			r, err := c.measure(b, m, during)
 			if err != nil {
@@ -209,11 +220,7 @@ func (c benchCase) run(t *table, systems []*system, s settings) error {
 	for _, l := range c.lines {
 		var figures [][]float64
 		for _, rs := range results {
-			var f []float64
-			for _, r := range rs {
-				f = append(f, l.of(r))
-			}
-			figures = append(figures, f)
+			figures = append(figures, l.ofEach(rs))
 		}
 		t.add(c.name, c.ours.name, c.their.name, l, figures)
 		if l.what == rate.what && c.load.Kind != "consume" {

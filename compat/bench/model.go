@@ -5,8 +5,11 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
+	"os"
 	"path/filepath"
+	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -23,10 +26,21 @@ const (
 )
 
 // modelCase runs a broker in the driver's process on a model of a cloud volume. Kafka cannot run on it.
-type modelCase struct{}
+type modelCase struct {
+	name string
+	load loadOptions
+}
 
-func (modelCase) key() string { return "everyday, MODEL of 3000 IOPS and 1 ms syncs" }
-func (modelCase) size() int   { return 1 }
+func modelCases() []experiment {
+	all := []experiment{modelCase{"everyday, 100 waiting clients", manyWaiting}, modelCase{"everyday, 16 KiB batches", smallBatches}}
+	for _, c := range encodedLoads() {
+		all = append(all, modelCase{c.name, c.load})
+	}
+	return all
+}
+
+func (c modelCase) key() string { return "MODEL of 3000 IOPS and 1 ms syncs: " + c.name }
+func (modelCase) size() int     { return 1 }
 
 func (c modelCase) run(t *table, _ []*system, s settings) (err error) {
 	static, _, err := config.NewStatic(config.Layer{Name: "model", Values: map[string]string{
@@ -35,27 +49,43 @@ func (c modelCase) run(t *table, _ []*system, s settings) (err error) {
 	if err != nil {
 		return err
 	}
+	model := &modelFS{dirty: map[string]int{}}
 	n, err := node.Start(context.Background(), node.Options{
 		Static: static, Dir: filepath.Join(s.dir, "model"), Logger: slog.New(slog.DiscardHandler),
-		WrapFS: func(under vfs.FS) vfs.FS { return &modelFS{FS: under, dirty: map[string]int{}} },
+		WrapFS: func(under vfs.FS) vfs.FS { model.FS = under; return model },
 	})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, n.Stop(context.Background())) }()
 	sys := &system{name: "model", brokers: []*broker{{address: n.Addrs()["PLAINTEXT"].String()}}}
-	for _, each := range []benchCase{{name: "100 waiting clients", load: manyWaiting}, {name: "16 KiB batches", load: smallBatches}} {
-		err = errors.Join(err, sys.withTopic(each.load.Partitions, strict.config, func(topic string) error {
-			each.load.Address, each.load.Topic = sys.addresses(), topic
-			r, err := generate(each.load)
-			for _, l := range []line{rate, tail} {
-				t.add(c.key()+": "+each.name, strict.name, "", l, [][]float64{{l.of(r)}})
-			}
+	var results []loadResult
+	for range s.pairs {
+		if err := sys.withTopic(c.load.Partitions, strict.config, func(topic string) error {
+			o := s.shorten(c.load)
+			o.Address, o.Topic, o.PIDs = sys.addresses(), topic, strconv.Itoa(os.Getpid())
+			before := model.requests.Load()
+			r, err := generate(o)
+			r.Device.Requests = model.requests.Load() - before
+			results = append(results, r)
 			return err
-		}))
+		}); err != nil {
+			return err
+		}
 	}
-	return err
+	lines := []line{rate, cpuPerRecord, tail}
+	if c.load.PerBatch > 0 {
+		lines[2] = writesPerSentBatch
+	}
+	for _, l := range lines {
+		t.add(c.key(), strict.name, "", l, [][]float64{l.ofEach(results)})
+	}
+	return nil
 }
+
+// writesPerSentBatch includes the warm-up, because the driver counts the model's requests around the whole load.
+var writesPerSentBatch = line{what: writesPerBatch.what, format: writesPerBatch.format, less: true,
+	of: func(r loadResult) float64 { return float64(r.Device.Requests) / float64(r.SentBatches) }}
 
 // modelFS replaces syncs with the time that they would take on a volume with one queue and limited IOPS. Flushing a
 // file costs one request per modelRequestBytes. The model omits bandwidth limits and the file system's own journal.
@@ -64,6 +94,8 @@ type modelFS struct {
 	mu    sync.Mutex
 	dirty map[string]int // unflushed bytes by file name
 	idle  time.Time      // when the queue will be empty
+
+	requests atomic.Int64
 }
 
 // flush queues the writes of a file, or of all files if name is empty, and returns the time until they complete.
@@ -75,6 +107,7 @@ func (m *modelFS) flush(name string) time.Duration {
 	}
 	queue := func(name string) {
 		requests := (m.dirty[name] + modelRequestBytes - 1) / modelRequestBytes
+		m.requests.Add(int64(requests))
 		m.idle = m.idle.Add(time.Duration(requests) * time.Second / modelIOPS)
 		delete(m.dirty, name)
 	}
@@ -126,6 +159,8 @@ func (f modelFile) WriteAt(p []byte, off int64) (int, error) {
 	f.model.markDirty(f.Name(), len(p))
 	return f.File.WriteAt(p, off)
 }
+
+func (f modelFile) Reserve(off, n int64) error { return vfs.Reserve(f.File, off, n) }
 
 func (f modelFile) Sync() error { return f.model.sync(f.Name()) }
 

@@ -26,20 +26,23 @@ func newTable(s settings) *table { return &table{s: s} }
 
 // add puts one line in.
 func (t *table) add(name, ours, their string, l line, figures [][]float64) {
-	show := func(f []float64) string {
-		s := fmt.Sprintf(l.format, middle(f))
+	show := func(format string, f []float64) string {
+		s := fmt.Sprintf(format, middle(f))
 		if len(f) > 1 {
-			s += fmt.Sprintf(" ("+l.format+"–"+l.format+")", slices.Min(f), slices.Max(f))
+			s += fmt.Sprintf(" ("+format+"–"+format+")", slices.Min(f), slices.Max(f))
 		}
 		return s
 	}
 	kafka, ratio, goal, met := "", "", "", ""
-	us := middle(figures[0])
-	judged := us
+	judged := middle(figures[0])
 	if len(figures) > 1 {
-		kafka, ratio = show(figures[1]), fmt.Sprintf("%.2f", us/middle(figures[1]))
+		ratios := make([]float64, min(len(figures[0]), len(figures[1])))
+		for pair := range ratios {
+			ratios[pair] = figures[0][pair] / figures[1][pair]
+		}
+		kafka, ratio = show(l.format, figures[1]), show("%.2f", ratios)
 		if !l.alone {
-			judged = us / middle(figures[1])
+			judged = middle(ratios)
 		}
 	}
 	if l.goal != 0 && (l.alone || len(figures) > 1) {
@@ -54,7 +57,7 @@ func (t *table) add(name, ours, their string, l line, figures [][]float64) {
 		met = map[bool]string{true: "yes", false: "no"}[ok]
 	}
 	t.rows = append(t.rows, fmt.Sprintf("| %s | %s | %s | %s | %s | %s | %s | %s | %s | |",
-		name, l.what, ours, their, show(figures[0]), kafka, ratio, goal, met))
+		name, l.what, ours, their, show(l.format, figures[0]), kafka, ratio, goal, met))
 	progress("%s", t.rows[len(t.rows)-1])
 }
 
@@ -86,6 +89,10 @@ func (t *table) print(file string) error {
 	fmt.Fprintf(&b, "%s, commit %s, %d cores, %s, %s. Median of %d runs each, in turn (least–most); Kafka 4.4.0 warmed up for %s.\n",
 		time.Now().UTC().Format("2006-01-02 15:04 UTC"), head(), runtime.NumCPU(), kernel(), runtime.Version(), t.s.pairs, t.s.warm)
 	fmt.Fprintf(&b, "Load: franz-go in a process of its own, no compression, acks=all, idempotent, round robin unless keyed, linger 5 ms (end to end and waiting clients: 0).\n")
+	fmt.Fprintf(&b, "Pre-encoded loads: 100 connections, one acks=all request in flight on each, 300 partitions, not idempotent.\n")
+	if t.s.spell > 0 {
+		fmt.Fprintf(&b, "Each run was measured for at most %s.\n", t.s.spell)
+	}
 	if t.s.with != "" {
 		fmt.Fprintf(&b, "Sluice with %s.\n", t.s.with)
 	}

@@ -1,0 +1,161 @@
+package main
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/kafkaproto/batch"
+)
+
+// encodedVersion is the newest version of Produce whose responses have fields at fixed positions.
+const encodedVersion = 8
+
+// encodedLoads have a generator that is not the bottleneck: each connection sends ready-made requests, one at a time.
+func encodedLoads() []benchCase {
+	load := loadOptions{Kind: "encoded", Partitions: 300, Waiting: 100, Warm: 2 * time.Second, Spell: 6 * time.Second}
+	large, small := load, load
+	large.Size, large.PerBatch = 1024, 16
+	small.Size, small.PerBatch = 200, 1
+	return []benchCase{{name: "pre-encoded 16 x 1 KiB", load: large}, {name: "pre-encoded 1 x 200 B", load: small}}
+}
+
+var writesPerBatch = line{what: "device writes/batch", format: "%.3f", less: true,
+	of: func(r loadResult) float64 { return float64(r.Device.Requests) / float64(r.Batches) }}
+
+// encoded returns the pre-encoded loads for a number of brokers. Their targets apply to a single broker.
+func encoded(brokers int) []benchCase {
+	all := encodedLoads()
+	goals := [][]line{
+		{rate.atLeast(1), cpuPerRecord.atMost(0.6), writesPerBatch.bound(0.3), writeAmplification},
+		{rate.atLeast(1.5), cpuPerRecord.atMost(0.5), writesPerBatch, writeAmplification},
+	}
+	for i := range all {
+		c := &all[i]
+		c.name, c.brokers, c.ours, c.their, c.lines = fmt.Sprintf("RF %d: %s", brokers, c.name), brokers, strict, unsynced, goals[i]
+		for j := 0; brokers > 1 && j < len(c.lines); j++ {
+			c.lines[j].goal = 0
+		}
+	}
+	return all
+}
+
+// produceEncoded runs o.Waiting connections. Each sends acks=all requests of one batch to random partitions of one broker.
+func produceEncoded(o loadOptions) (loadResult, error) {
+	requests, err := o.encodeRequests()
+	if err != nil {
+		return loadResult{}, err
+	}
+	var records atomic.Int64
+	var stop atomic.Bool
+	var senders sync.WaitGroup
+	brokers, errs := strings.Split(o.Address, ","), make([]error, o.Waiting)
+	for i := range errs {
+		if address := brokers[i%len(brokers)]; len(requests[address]) > 0 {
+			senders.Go(func() { errs[i] = o.sendEncoded(address, requests[address], &records, &stop) })
+		}
+	}
+	time.Sleep(o.Warm)
+	s, beginErr := o.begin(&records)
+	time.Sleep(o.Spell)
+	r, endErr := s.end()
+	stop.Store(true)
+	senders.Wait()
+	r.Batches, r.SentBatches = r.Records/int64(o.PerBatch), records.Load()/int64(o.PerBatch)
+	return r, errors.Join(beginErr, endErr, errors.Join(errs...))
+}
+
+// encodedRequest is a request frame in two parts. The batch is shared, so that it stays in the processor's cache.
+type encodedRequest struct{ head, batch []byte }
+
+// encodeRequests returns one request for each partition, by the address of its leader.
+func (o loadOptions) encodeRequests() (map[string][]encodedRequest, error) {
+	b, values := batch.NewBuilder(batch.BuilderOptions{}), o.values()
+	for i := range o.PerBatch {
+		b.Add(batch.Record{Timestamp: time.Now().UnixMilli(), Value: values[i%len(values)]})
+	}
+	records, err := b.Build()
+	if err != nil {
+		return nil, err
+	}
+	at, err := o.awaitLeaders()
+	requests := make(map[string][]encodedRequest)
+	for partition, address := range at {
+		req := kmsg.NewPtrProduceRequest()
+		req.Version, req.Acks, req.TimeoutMillis = encodedVersion, -1, int32(givenUp.Milliseconds())
+		req.Topics = []kmsg.ProduceRequestTopic{{Topic: o.Topic,
+			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: records}}}}
+		frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID("bench")).AppendRequest(nil, req, 1)
+		requests[address] = append(requests[address], encodedRequest{frame[:len(frame)-len(records)], records})
+	}
+	return requests, err
+}
+
+// awaitLeaders returns the leaders' addresses once every partition has one.
+func (o loadOptions) awaitLeaders() (map[int32]string, error) {
+	conn, err := dialWire(strings.Split(o.Address, ",")[0])
+	if err != nil {
+		return nil, err
+	}
+	defer conn.close()
+	for began := time.Now(); ; time.Sleep(probeBackoff) {
+		at, err := leaders(conn, o.Topic)
+		if len(at) == o.Partitions {
+			return at, nil
+		}
+		if time.Since(began) > givenUp {
+			return nil, errors.Join(err, fmt.Errorf("%d of %d partitions have a leader", len(at), o.Partitions))
+		}
+	}
+}
+
+// sendEncoded counts acknowledged records until stop is set. It skips a partition whose leader is not ready or has moved.
+func (o loadOptions) sendEncoded(address string, requests []encodedRequest, records *atomic.Int64, stop *atomic.Bool) error {
+	conn, err := net.DialTimeout("tcp", address, givenUp)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	if err := conn.SetDeadline(time.Now().Add(o.Warm + o.Spell + givenUp)); err != nil {
+		return err
+	}
+	// The error code follows the size, the correlation id, the topic with its array length, and the partition with its own.
+	codeAt := 4 + 4 + 4 + 2 + len(o.Topic) + 4 + 4
+	in, response := bufio.NewReader(conn), make([]byte, codeAt+2)
+	var parts [2][]byte
+	var frame net.Buffers
+	for !stop.Load() {
+		req := requests[rand.IntN(len(requests))]
+		parts[0], parts[1] = req.head, req.batch
+		frame = parts[:]
+		if _, err := frame.WriteTo(conn); err != nil {
+			return err
+		}
+		if _, err := io.ReadFull(in, response); err != nil {
+			return err
+		}
+		if _, err := in.Discard(4 + int(binary.BigEndian.Uint32(response)) - len(response)); err != nil {
+			return err
+		}
+		switch err := kerr.ErrorForCode(int16(binary.BigEndian.Uint16(response[codeAt:]))); {
+		case err == nil:
+			records.Add(int64(o.PerBatch))
+		case errors.Is(err, kerr.NotLeaderForPartition), errors.Is(err, kerr.UnknownTopicOrPartition):
+			time.Sleep(probeBackoff)
+		default:
+			return err
+		}
+	}
+	return nil
+}
