@@ -295,6 +295,31 @@ func (e *ErrFS) Capacity(dir string) (int64, error) { return e.under.Capacity(di
 type errFile struct {
 	e *ErrFS
 	f File
+
+	reserved int64 // the end of the reserved space; ErrFS.grow guards it
+}
+
+// Reserve charges the budget in advance.
+func (f *errFile) Reserve(off, n int64) error {
+	f.e.grow.Lock()
+	defer f.e.grow.Unlock()
+	size, err := f.f.Size()
+	if err != nil {
+		return err
+	}
+	growth := max(off+n-max(size, f.reserved), 0)
+	f.e.mu.Lock()
+	fits := !f.e.mu.full || growth <= f.e.mu.budget
+	f.e.mu.Unlock()
+	if !fits {
+		return pathError("reserve", f.f.Name(), syscall.ENOSPC)
+	}
+	if err := Reserve(f.f, off, n); err != nil {
+		return err
+	}
+	f.e.take(growth)
+	f.reserved = max(f.reserved, off+n)
+	return nil
 }
 
 func (f *errFile) ReadAt(p []byte, off int64) (int, error) {
@@ -326,7 +351,7 @@ func (f *errFile) write(p []byte, off int64) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	growth := max(off+int64(len(p))-size, 0)
+	growth := max(off+int64(len(p))-max(size, f.reserved), 0)
 	missing := growth - f.e.take(growth)
 	if missing == 0 {
 		return f.f.WriteAt(p, off)
@@ -352,7 +377,8 @@ func (f *errFile) Truncate(n int64) error {
 	if err := f.f.Truncate(n); err != nil {
 		return err
 	}
-	f.e.giveBack(max(size-n, 0))
+	f.e.giveBack(max(max(size, f.reserved)-n, 0))
+	f.reserved = 0
 	return nil
 }
 
