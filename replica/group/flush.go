@@ -50,22 +50,21 @@ func (g *Group) Flush() Output {
 		for i := range rd.ReadStates {
 			g.out.Reads = append(g.out.Reads, rd.ReadStates[i].RequestCtx)
 		}
-		var send []pb.Message
 		for i := range rd.Messages {
 			switch m := &rd.Messages[i]; m.To {
 			case raft.LocalAppendThread:
 				g.storageAppend(m)
 			case raft.LocalApplyThread:
 				g.apply(m)
-			default:
-				send = append(send, *m)
 			}
 		}
-		for i := range send { // behind the write: the payload comes from the file
-			if send[i].Type == pb.MsgVote {
-				g.requestVoteLater(send[i])
-			} else if !g.canWait(&send[i]) {
-				g.send(send[i])
+		for i := range rd.Messages { // behind the write: the payload comes from the file
+			switch m := &rd.Messages[i]; {
+			case raft.IsLocalMsgTarget(m.To):
+			case m.Type == pb.MsgVote:
+				g.requestVoteLater(*m)
+			case !g.canWait(m):
+				g.send(*m)
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"runtime"
 	"sync"
 	"time"
 
@@ -312,9 +313,13 @@ func (l *link) write(conn net.Conn, dead <-chan struct{}) error {
 	defer w.stall.disarm()
 	defer w.drop()
 	var batch []item
-	for {
+	for busy := false; ; {
+		if busy { // other groups are about to send, and can share the write
+			runtime.Gosched()
+		}
 		batch = l.take(batch)
 		if len(batch) > 0 {
+			busy = len(batch) > 1
 			if err := l.writeBatch(w, batch); err != nil {
 				return err
 			}
