@@ -58,5 +58,8 @@ func SetLimit(n int64) {
 	Documents.resize(documentBytes(n))
 }
 
+// WriteBufferBytes returns the memory for appended records that are not yet in their segment files.
+func WriteBufferBytes() int64 { return min(cmp.Or(limit.Load(), DefaultLimit)/32, 128<<20) }
+
 // MaxDecoded returns the largest size in bytes of one decoded request or decompressed batch.
 func MaxDecoded() int { return int(min(cmp.Or(limit.Load(), DefaultLimit)/8, 1<<30)) }

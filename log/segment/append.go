@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/internal/tail"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -16,6 +17,10 @@ import (
 // nothing has changed (ruling 6): what was written is cut off again. ErrFull: roll and append to the
 // next segment. An error that vfs.IsNoSpace knows may pass; after any other the segment is broken.
 func (s *Segment) Append(b []byte, raftIndex uint64) error {
+	return s.append(b, raftIndex, (*tail.File).WriteAt)
+}
+
+func (s *Segment) append(b []byte, raftIndex uint64, write func(*tail.File, []byte, int64) (int, error)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.writable(); err != nil {
@@ -25,7 +30,7 @@ func (s *Segment) Append(b []byte, raftIndex uint64) error {
 	if err != nil || len(b) == 0 {
 		return err
 	}
-	if n, err := s.log.file.WriteAt(b, s.w.size); err != nil || n < len(b) {
+	if n, err := write(s.tail, b, s.w.size); err != nil || n < len(b) {
 		if err == nil {
 			err = io.ErrShortWrite
 		}

@@ -3,7 +3,7 @@
 // directory. ../FORMAT.md draws them all, and numbers the steps of a recovery.
 //
 //	Append --> write(2) --> lists in memory --> end published --> readers
-//	                             |
+//	  (or log/internal/tail)     |
 //	                  FlushIndexes, Seal, Close
 //	                             v
 //	     .index .timeindex .txnindex .sum, and .raftindex, whose summary vouches for them

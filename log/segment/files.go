@@ -143,6 +143,9 @@ func (s *Segment) Remove() error {
 
 // SyncAll makes all files of the segment durable, without their directory entries.
 func (s *Segment) SyncAll() error {
+	if err := s.WriteBuffered(); err != nil {
+		return err
+	}
 	s.flush.Lock()
 	defer s.flush.Unlock()
 	for _, ext := range extensions {

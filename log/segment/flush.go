@@ -91,6 +91,9 @@ func (s *Segment) Seal() error {
 	s.w.endBlock()
 	snap := s.snapshotLocked()
 	s.mu.Unlock()
+	if err := s.tail.Trim(snap.sum.LogSize); err != nil {
+		return s.errorf("seal: %w", err)
+	}
 	if err := s.sealWith(&snap); err != nil {
 		return s.errorf("seal: %w", err)
 	}
@@ -120,7 +123,10 @@ func (s *Segment) letGoLocked() { s.w.mem, s.txns = nil, nil }
 // write brings the index files up to the snapshot and fills in its counts. .raftindex goes last: its
 // summary is what vouches for the others. The caller holds flush.
 func (s *Segment) write(snap *snapshot) error {
-	var err error
+	err := s.WriteBuffered() // an index that covers more than the file is evidence of lost data
+	if err != nil {
+		return err
+	}
 	sum, done := &snap.sum, s.flushed
 	if sum.Offsets, err = writeEntries(s, extOffset, nil, snap.offsets, done.offsets, index.Offset.Encode); err != nil {
 		return err

@@ -26,7 +26,7 @@ func Create(fsys vfs.FS, dir string, base kafkaproto.Offset, baseIndex uint64, o
 	if err != nil {
 		return nil, s.errorf("create: %w", err)
 	}
-	s.files.pin(&s.log, f)
+	s.pinLog(f, o.Tails)
 	s.w = s.builder(baseIndex)
 	s.mem.Store(s.w.mem)
 	s.publish()
@@ -47,7 +47,7 @@ func Open(fsys vfs.FS, dir string, base kafkaproto.Offset, o Options, sealed boo
 	if sealed {
 		err = s.openSealed()
 	} else {
-		err = s.openActive()
+		err = s.openActive(o)
 	}
 	if err != nil {
 		s.Release()
@@ -90,12 +90,12 @@ func (s *Segment) serve(sum *index.Summary) {
 	s.ready.Store(true)
 }
 
-func (s *Segment) openActive() error {
+func (s *Segment) openActive(o Options) error {
 	f, err := s.fs.OpenFile(s.path(extLog), os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
-	s.files.pin(&s.log, f)
+	s.pinLog(f, o.Tails)
 	size, err := f.Size()
 	if err != nil {
 		return err

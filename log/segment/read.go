@@ -52,6 +52,7 @@ func (s *Segment) ReadRange(off kafkaproto.Offset, maxBytes int, limit kafkaprot
 		r.Release()
 		return Range{}, err
 	}
+	r.File = fileUpTo(f, r.Pos+int64(r.Len))
 	return r, nil
 }
 
@@ -429,8 +430,13 @@ func (s *Segment) ScanHeaders(pos int64, fn func(h batch.Header, pos int64) erro
 	return pos, nil
 }
 
-// Sync makes the .log file's bytes durable.
-func (s *Segment) Sync() error { return s.withLog(vfs.File.Sync) }
+// Sync makes the .log file's bytes durable. If it returns ErrGone, the file has them all, and can be synced by name.
+func (s *Segment) Sync() error {
+	if err := s.WriteBuffered(); err != nil {
+		return err
+	}
+	return s.withLog(vfs.File.Sync)
+}
 
 // DropCache drops the clean pages from pos on from the page cache, so that what is read next comes
 // from the disk (ruling 5). Before Recover too.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/index"
+	"github.com/sluicelog/sluice/log/internal/tail"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -63,6 +64,7 @@ type Options struct {
 	IndexBytes    int        // segment.index.bytes; 0 means 10 MiB
 	Files         *FileCache // handles of sealed segments; nil means one of its own
 	Suffix        string     // behind every file name: "", Cleaned, Swap or Deleted
+	Tails         *tail.Pool // memory for AppendBuffered; nil means none
 
 	block int64 // for tests: blockSize
 }
@@ -97,6 +99,7 @@ type Segment struct {
 	suffix              atomic.Pointer[string]
 	log, offsets, times handle
 	keys                keyFiles
+	tail                *tail.File // the file of log, if the segment was opened as active
 
 	// Lock order: repair, flush, mu, keys, names.
 	repair sync.Mutex   // one rebuild of a sealed segment's index at a time
@@ -313,8 +316,8 @@ func (s *Segment) Close() error {
 	if s.closed.Swap(true) {
 		return s.errorf("%w", ErrGone)
 	}
-	var err error
-	if s.ready.Load() && !s.sealed.Load() && !s.broken.Load() {
+	err := s.WriteBuffered()
+	if err == nil && s.ready.Load() && !s.sealed.Load() && !s.broken.Load() {
 		err = s.flushIndexes()
 	}
 	s.Release()

@@ -27,6 +27,8 @@ type AppendOptions struct {
 	// Synced: the batch is on disk before it is committed, and with it what was written before it, also where
 	// the log is relaxed.
 	Synced bool
+	// Early is for Reserve: the caller acknowledges the batch before it is committed, so it is not buffered in memory.
+	Early bool
 }
 
 // Appended says where a batch went.
@@ -118,12 +120,11 @@ func (l *Log) appendLocked(b batch.Batch, o *AppendOptions) (a Appended, rolled 
 	a.BaseOffset = end
 	b.SetBaseOffset(end)
 	b.SetLeaderEpoch(l.Term())
-	pos := m.active.Size()
-	if err := l.writeLocked(b, m.lastIndex+1); err != nil {
+	buffered, err := l.writeLocked(b, m.lastIndex+1, o.Synced || l.config.Load().Strict, steadyMs)
+	if err != nil {
 		return a, rolled, err
 	}
-	l.keys.Appended(m.active, b, pos)
-	l.copyToTailLocked(b, pos, o.Synced || l.config.Load().Strict)
+	o.Synced = o.Synced || buffered // a change to relaxed must not expose a batch that is only in memory
 	m.lastIndex++
 	if m.appendedMs = steadyMs; end == m.active.BaseOffset() {
 		m.createdMs = steadyMs // an empty segment has no age
@@ -181,6 +182,9 @@ func (l *Log) rollLocked(nowMs int64) error {
 	m := &l.mu
 	end := l.EndOffset()
 	old := m.active
+	if err := old.WriteBuffered(); err != nil { // or a kill would leave a gap before the new segment
+		return err
+	}
 	seg, err := segment.Create(l.store.fs, l.dir, end, m.lastIndex+1, l.segmentOptions(""))
 	if err != nil {
 		return err

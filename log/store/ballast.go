@@ -76,11 +76,3 @@ func (b *ballast) fill(fsys vfs.FS, dir string, reserve int64) {
 	}
 	b.full.Store(err == nil)
 }
-
-// writeLocked appends to the active segment. The caller holds mu.
-func (l *Log) writeLocked(b []byte, index uint64) error {
-	if l.config.Load().Essential {
-		return l.store.WithBallast(func() error { return l.mu.active.Append(b, index) })
-	}
-	return l.mu.active.Append(b, index)
-}

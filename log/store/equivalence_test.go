@@ -139,6 +139,7 @@ func (f *raftForm) logs() (out []*Log) {
 // segmentFiles are the names and bytes of a log's segments.
 func segmentFiles(t *testing.T, l *Log) map[string]string {
 	t.Helper()
+	noError(t, l.store.tails.Flush())
 	files, err := segment.List(l.store.fs, l.dir)
 	if err != nil {
 		t.Fatal(err)

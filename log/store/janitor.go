@@ -45,6 +45,7 @@ type janitor struct {
 
 	timer         clock.Timer
 	lastSync      time.Time
+	lastTails     time.Time
 	lastRetention time.Time
 }
 
@@ -194,6 +195,10 @@ func (j *janitor) pass() {
 	}
 	j.writeEpochs()
 	j.sealReady()
+	if now.Sub(j.lastTails).Abs() >= tickEvery/2 {
+		j.lastTails = now
+		j.s.writeTails()
+	}
 	j.s.space.refresh(j.s, now)
 	j.s.makeRoom()
 	j.s.ballast.fill(j.s.fs, j.s.o.Dir, j.s.o.Reserve)

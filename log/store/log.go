@@ -142,7 +142,7 @@ func (l *Log) segmentOptions(suffix string) segment.Options {
 	c := l.config.Load()
 	return segment.Options{
 		IndexInterval: c.IndexInterval, IndexBytes: c.IndexBytes, Files: l.store.files,
-		Suffix: suffix,
+		Suffix: suffix, Tails: l.store.tails,
 	}
 }
 

@@ -383,6 +383,11 @@ func (l *Log) Reserve(term uint64, b batch.Batch, o AppendOptions) (Appended, er
 	if o.NowMs == 0 {
 		o.NowMs = l.store.nowMs()
 	}
+	if o.Early {
+		if err := l.writeThroughLocked(b); err != nil {
+			return Appended{}, err
+		}
+	}
 	var p producer.Batch
 	if b.HasProducer() {
 		var err error

@@ -211,12 +211,9 @@ func (l *Log) appendDataLocked(e *Entry, nowMs int64) (rolled bool, err error) {
 	if rolled, err = l.rollIfDueLocked(b, b.LastOffset(), nowMs); err != nil {
 		return false, err
 	}
-	pos := m.active.Size()
-	if err := l.writeLocked(b, e.Index); err != nil {
+	if _, err := l.writeLocked(b, e.Index, true, nowMs); err != nil {
 		return rolled, err
 	}
-	l.keys.Appended(m.active, b, pos)
-	l.copyToTailLocked(b, pos, true)
 	if m.appendedMs = nowMs; end == m.active.BaseOffset() {
 		m.createdMs = nowMs
 	}

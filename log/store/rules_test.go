@@ -26,7 +26,7 @@ import (
 // step may be the last one before a crash, within recovery too. After each start:
 //
 //	the log is a path of the tree: a prefix of a log that some leader had;
-//	it holds every entry that was reported as durable, and after a kill every one written,
+//	it holds every entry that was reported as durable, and after a kill every one written to a file,
 //	but for those that a conflict was about to take away.
 type rulesRun struct {
 	rng  *rand.Rand
@@ -232,9 +232,19 @@ func (r *rulesRun) crash() {
 	r.start()
 }
 
+// unbuffered is the number of entries before the first batch that is only in memory.
+func (r *rulesRun) unbuffered() int {
+	n, active := len(r.log), r.l.mu.active
+	for missing := active.Size() - must(r.fs.Stat(active.Path())).Size(); missing > 0; {
+		n--
+		missing -= int64(len(r.log[n].e.Batch))
+	}
+	return n
+}
+
 // do runs one step, which may die.
 func (r *rulesRun) do(what string, step func() error) bool {
-	r.kept = len(r.log)
+	r.kept = r.unbuffered()
 	if r.rng.IntN(6) == 0 {
 		r.trip = r.rng.IntN(8)
 	}
@@ -279,7 +289,7 @@ func (r *rulesRun) step() {
 			r.start()
 		}
 	default:
-		r.kept = len(r.log)
+		r.kept = r.unbuffered()
 		r.crash()
 	}
 }

@@ -17,8 +17,10 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/log/internal/cleaner"
 	"github.com/sluicelog/sluice/log/internal/indexer"
+	"github.com/sluicelog/sluice/log/internal/tail"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/selector"
@@ -103,6 +105,7 @@ type Store struct {
 	journal *journal.Journal
 	files   *segment.FileCache
 	fds     *descriptorWait
+	tails   *tail.Pool
 
 	wal       *writeAhead
 	committer *committer
@@ -163,8 +166,9 @@ func (o Options) withDefaults() Options {
 // (retention, sealing, deletion) and the cleaner.
 func Open(o Options) (*Store, error) {
 	o = o.withDefaults()
-	fds := newDescriptorWait(&o)
-	s := &Store{o: o, fs: fds, fds: fds, clock: o.Clock, steady: clock.NewAnchor(o.Clock), log: o.Logger,
+	tails, fds := tail.NewPool(memory.WriteBufferBytes()), newDescriptorWait(&o)
+	fds.FS = tails.FS(fds.FS)
+	s := &Store{o: o, fs: fds, fds: fds, tails: tails, clock: o.Clock, steady: clock.NewAnchor(o.Clock), log: o.Logger,
 		files: segment.NewFileCache(o.MaxOpenFiles - o.MaxOpenFiles/backlogShare)}
 	s.mu.logs = make(map[kafkaproto.PartitionID]*Log)
 	s.mu.names = make(map[kafkaproto.TopicPartition]*Log)

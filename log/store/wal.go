@@ -2,6 +2,7 @@ package store
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"math"
 	"path"
@@ -10,6 +11,7 @@ import (
 	"github.com/valyala/bytebufferpool"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/internal/wal"
 	"github.com/sluicelog/sluice/log/segment"
@@ -19,10 +21,12 @@ const (
 	// maxTailBytes is the most that one log puts into the write-ahead log in one round. Above it, writing the bytes
 	// twice costs more than syncing the segment.
 	maxTailBytes = 96 << 10
-	// maxSaturatedTailBytes replaces maxTailBytes while the disk has no bandwidth to spare.
-	maxSaturatedTailBytes = 4 << 10
+	// maxDirectTailBytes replaces maxTailBytes while syncing the segments is measured to be cheaper.
+	maxDirectTailBytes = 4 << 10
 	// maxBufferedBytes limits the tails of all logs together.
 	maxBufferedBytes = 8 << 20
+	// busyAppends is how many appends in a row, at most tickEvery apart, make a log busy enough to buffer them.
+	busyAppends = 16
 )
 
 // writeAhead connects the logs of a store to its write-ahead log.
@@ -40,6 +44,8 @@ type walTail struct {
 	from    kafkaproto.Offset // the log end before buf
 	awaited int64             // bytes that wait for the next round, copied or not
 	bypass  bool              // an append was not copied, so the next round syncs the segment
+	streak  uint8             // appends towards busyAppends
+	early   kafkaproto.Offset // the end of the last batch with AppendOptions.Early
 }
 
 func newWriteAhead(s *Store) *writeAhead {
@@ -55,37 +61,73 @@ func (l *Log) usesWAL() bool {
 	return s.formatLevel() >= feature.Level5 && s.o.WALBytes >= 0 && (l.raft.on.Load() || !l.config.Load().Essential)
 }
 
-// copyToTailLocked notes that b was written at pos of the active segment, before the log end moves. An append that is
-// not awaited is left to the background sync. The caller holds mu.
-func (l *Log) copyToTailLocked(b []byte, pos int64, awaited bool) {
-	w, t := l.store.wal, &l.mu.tail
-	size := int64(len(b))
+// writeLocked appends b to the active segment, before the log end moves. awaited means that nobody is told of b before
+// the next round has synced it. Other appends are left to the background sync. The caller holds mu.
+func (l *Log) writeLocked(b batch.Batch, index uint64, awaited bool, nowMs int64) (buffered bool, err error) {
+	active, t := l.mu.active, &l.mu.tail
+	pos, size := active.Size(), int64(len(b))
+	logged := awaited && l.fitsTailLocked(size)
+	if nowMs-l.mu.appendedMs > tickEvery.Milliseconds() {
+		t.streak = 0
+	}
+	t.streak = min(t.streak+1, busyAppends)
+	switch busy := t.streak == busyAppends || l.store.o.knobs.manual; {
+	case l.config.Load().Essential:
+		err = l.store.WithBallast(func() error { return active.Append(b, index) })
+	case logged && busy && b.BaseOffset() >= t.early:
+		buffered, err = true, active.AppendBuffered(b, index)
+	default:
+		err = active.Append(b, index)
+	}
+	if err != nil {
+		return false, err
+	}
+	l.keys.Appended(active, b, pos)
 	if awaited {
 		t.awaited += size
 	}
-	if t.bypass || !l.usesWAL() {
-		return
+	if logged {
+		l.copyToTailLocked(b, pos)
+	} else if l.usesWAL() {
+		l.dropTailLocked()
+		t.bypass = true
 	}
+	return buffered, nil
+}
+
+// writeThroughLocked keeps b, which is about to be reserved, out of the buffer. If b is a duplicate, its first copy may
+// be there already.
+func (l *Log) writeThroughLocked(b batch.Batch) error {
+	l.mu.tail.early = l.raft.reserved + kafkaproto.Offset(b.LastOffsetDelta()) + 1
+	return l.mu.active.WriteBuffered()
+}
+
+// fitsTailLocked reports whether the next append can go to the write-ahead log.
+func (l *Log) fitsTailLocked(size int64) bool {
+	t, limit := &l.mu.tail, int64(maxTailBytes)
+	if t.bypass || !l.usesWAL() || t.buf != nil && t.file.seg != l.mu.active {
+		return false
+	}
+	if l.store.committer.PrefersSegments() {
+		limit = maxDirectTailBytes
+	}
+	if t.buf != nil {
+		limit -= int64(t.buf.Len())
+	}
+	return size <= limit && l.store.wal.buffered.Load()+size <= maxBufferedBytes
+}
+
+// copyToTailLocked notes that b was appended at pos of the active segment.
+func (l *Log) copyToTailLocked(b []byte, pos int64) {
+	w, t := l.store.wal, &l.mu.tail
 	if t.buf == nil {
-		t.pos, t.from = pos, l.EndOffset()
+		t.buf, t.pos, t.from = w.buffers.Get(), pos, l.EndOffset()
 		if t.file == nil || t.file.seg != l.mu.active {
 			t.file = &walSegment{l.store, l.mu.active}
 		}
 	}
-	limit := int64(maxTailBytes)
-	if l.store.committer.Saturated() {
-		limit = maxSaturatedTailBytes
-	}
-	if !awaited || t.file.seg != l.mu.active || pos+size-t.pos > limit || w.buffered.Load()+size > maxBufferedBytes {
-		l.dropTailLocked()
-		t.bypass = true
-		return
-	}
-	if t.buf == nil {
-		t.buf = w.buffers.Get()
-	}
 	t.buf.B = append(t.buf.B, b...)
-	w.buffered.Add(size)
+	w.buffered.Add(int64(len(b)))
 }
 
 func (l *Log) dropTailLocked() {
@@ -151,6 +193,14 @@ func (w *walSegment) Sync() error {
 		err = s.fs.SyncDir(s.o.Dir)
 	}
 	return err
+}
+
+// writeTails writes the appends that are buffered in memory. Clients may already have their acknowledgements, so a
+// failure counts as a failed sync. The write-ahead log then stays on disk for the next start.
+func (s *Store) writeTails() {
+	if err := s.tails.Flush(); err != nil {
+		_ = s.fail(fmt.Errorf("write buffered batches: %w", err)) // Err returns it
+	}
 }
 
 // WALStats returns the counters of the write-ahead log.

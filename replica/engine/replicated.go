@@ -344,7 +344,7 @@ func (r *replicated) propose(w *proposal) (store.Appended, error) {
 		return store.Appended{}, err
 	}
 	w.at.cuts = r.p.cuts.Load()
-	return r.g.Propose(w.b, w.o.Memory, store.AppendOptions{NowMs: w.o.NowMs, Producer: w.o.Producer})
+	return r.g.Propose(w.b, w.o.Memory, store.AppendOptions{NowMs: w.o.NowMs, Producer: w.o.Producer, Early: !w.o.All})
 }
 
 // isNews tells whether a message says more than that its sender lives.

@@ -15,8 +15,12 @@ import (
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
-// maxYields bounds how long gather delays a round.
-const maxYields = 4
+const (
+	// maxYields bounds how long gather delays a round.
+	maxYields = 4
+	// fullRoundBytes is the backlog from which a round takes time for its bytes, so that a larger one saves little.
+	fullRoundBytes = 256 << 10
+)
 
 // Log is a partition's part in a round.
 type Log interface {
@@ -48,6 +52,8 @@ type Options struct {
 	Manual bool
 	// SyncFile runs a step that may have to open a file to sync it.
 	SyncFile func(step func() error) error
+	// Backlog returns how many bytes wait for the write-ahead log.
+	Backlog func() int64
 	// Busy is called at the start and at the end of each round.
 	Busy func(bool)
 	// Fail stops the data directory, and Err returns the cause from then on.
@@ -62,7 +68,7 @@ type Committer struct {
 	o          Options
 	wake, done chan struct{}
 	stopping   atomic.Bool
-	saturated  atomic.Bool
+	direct     atomic.Bool
 	syncer     syncer
 	points     recoveryPoints
 
@@ -75,7 +81,7 @@ type Committer struct {
 	// Only Round uses the following fields.
 	spare []*Member
 	plan  Plan
-	load  saturation
+	route choice
 	timer clock.Timer
 	armed atomic.Bool // the timer clears it
 
@@ -108,11 +114,15 @@ func (c *Committer) Start(o Options) {
 
 // gather yields the processor while that brings more logs into the round. On a busy broker, requests that have
 // already arrived then share this sync. On an idle one nothing else is runnable, so no latency is added.
+// A full round starts at once, and the next one fills while it syncs.
 func (c *Committer) gather() {
 	if len(c.spare) <= 1 { // the last round served a single writer
 		return
 	}
 	for range maxYields {
+		if c.o.Backlog() >= fullRoundBytes {
+			return
+		}
 		before := c.queueLength()
 		if runtime.Gosched(); c.queueLength() == before {
 			return
@@ -240,10 +250,12 @@ func (c *Committer) commit(members []*Member, finish func(synced []*Member)) err
 		}
 	}
 	c.points.write(&c.plan)
+	begun := c.o.Clock.Steady()
 	if err := c.syncer.sync(&c.plan); err != nil {
 		return c.o.Fail(fmt.Errorf("sync: %w", err))
 	}
-	c.saturated.Store(c.load.observe(c.o.Clock.Steady(), c.plan.Bytes))
+	now := c.o.Clock.Steady()
+	c.direct.Store(c.route.observe(now, c.plan.Bytes, now-begun) == viaSegments)
 	if c.plan.Journal {
 		c.points.unsyncedSince = time.Time{}
 	}
@@ -271,8 +283,8 @@ func (c *Committer) armTimer() {
 	})
 }
 
-// Saturated reports whether disk bandwidth limited the recent rounds.
-func (c *Committer) Saturated() bool { return c.saturated.Load() }
+// PrefersSegments reports whether medium appends should bypass the write-ahead log for now.
+func (c *Committer) PrefersSegments() bool { return c.direct.Load() }
 
 // Syncs returns the number of rounds that synced anything, and their total time.
 func (c *Committer) Syncs() (rounds int64, took time.Duration) {

@@ -124,7 +124,7 @@ func (s *syncer) syncFiles(p *Plan, n int) error {
 	for _, seg := range p.Segments {
 		var lost error
 		if n > maxSerialFiles { // start all writes before waiting for the first
-			lost = lostPages(seg.StartWriteback(0, 0))
+			lost = errors.Join(seg.WriteBuffered(), lostPages(seg.StartWriteback(0, 0)))
 		}
 		jobs = append(jobs, func() error { return errors.Join(lost, UnlessGone(s.o.SyncFile(seg.Sync))) })
 	}

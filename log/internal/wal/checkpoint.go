@@ -114,7 +114,8 @@ func (l *Log) checkpointIf(due func(active *file) bool) error {
 // retire syncs the segments that f covers and prepares f for reuse. It deletes a file that cannot be written.
 func (l *Log) retire(f *file) error {
 	segments := f.sortedSegments()
-	for len(segments) > 0 && !l.hurried() {
+	busy := f.full && l.o.Clock.Now().Sub(f.since) < maintainEvery // the other file will fill up as fast
+	for len(segments) > 0 && !busy && !l.hurried() {
 		if err := segments[0].Sync(); err != nil {
 			return err
 		}

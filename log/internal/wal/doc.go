@@ -1,15 +1,15 @@
 // Package wal is the write-ahead log of a data directory. It makes small appends to any number of segments durable
 // with one sequential write and one fdatasync. log/FORMAT.md describes the files.
 //
-// An entry is a copy of bytes that were already written to a segment file, with their position. The log knows nothing
-// of offsets or Raft. Two files take turns:
+// An entry is a copy of bytes that were appended to a segment, with their position. They may still be buffered in
+// memory, until Segment.Sync. The log knows nothing of offsets or Raft. Two files take turns:
 //
 //	standby ──► active ──► retiring ──► standby
 //	            Add, Commit    checkpoint: sync the segments, then replace the header
 //
 // Invariants:
 //
-//	W1  Every live entry matches its segment file, if that file exists. The owner calls Release before it truncates or
+//	W1  Every live entry matches its segment, if that segment exists. The owner calls Release before it truncates or
 //	    replaces a segment or reuses its name. Replay is therefore idempotent and cannot restore removed records.
 //	W2  A file's entries stay live until their segments are synced. Files retire in the order in which they were used.
 //	W3  A commit writes whole blocks that are already allocated and hold no live frame. It changes no file size, and

@@ -1,0 +1,87 @@
+package commit
+
+import "time"
+
+const (
+	// costWindow is the period over which rounds are averaged.
+	costWindow = 250 * time.Millisecond
+	// heavyRoundBytes is the average round from which a second copy can cost more than a sync of each segment.
+	heavyRoundBytes = 512 << 10
+	// Trials are this many windows apart.
+	minPatience, maxPatience = 4, 240
+	// A trial wins if it costs at most this fraction of the path in use.
+	winningRatio = 0.9
+	// patiencePerLoss spaces out trials that lose by much, so that they add about 1 % to the cost.
+	patiencePerLoss = 200
+)
+
+// route is how a round makes medium appends durable.
+type route uint8
+
+const (
+	viaWAL route = iota
+	viaSegments
+)
+
+// choice selects the cheaper route by measurement. The cost is the time that the average byte waits for its sync.
+// With clients that wait, a lower cost is also a higher rate.
+//
+// Light loads always use the write-ahead log. Under a heavy load the other route gets a trial of two windows now and
+// then. The first window after a change does not count, because it pays for what the previous route left behind.
+type choice struct {
+	start         time.Duration // of the current window, on the monotonic clock
+	bytes, rounds int64
+	byteSeconds   float64
+
+	chosen   route
+	cost     float64 // moving average of the chosen route; 0 if unknown
+	trial    bool
+	settling bool
+	windows  int    // since the last trial
+	patience [2]int // windows between trials, by chosen route
+}
+
+// observe counts a round that ended at now, and returns the route for the next one.
+func (c *choice) observe(now time.Duration, bytes int64, took time.Duration) route {
+	c.bytes += bytes
+	c.rounds++
+	c.byteSeconds += float64(bytes) * took.Seconds()
+	if now-c.start >= costWindow {
+		c.endWindow()
+		c.start, c.bytes, c.rounds, c.byteSeconds = now, 0, 0, 0
+	}
+	if c.trial {
+		return 1 - c.chosen
+	}
+	return c.chosen
+}
+
+func (c *choice) endWindow() {
+	switch cost := c.byteSeconds / float64(max(c.bytes, 1)); {
+	case c.bytes < heavyRoundBytes*c.rounds:
+		*c = choice{patience: [2]int{viaWAL: max(c.patience[viaWAL]-1, 0), viaSegments: max(c.patience[viaSegments]-1, 0)}}
+	case c.settling:
+		c.settling = false
+	case c.trial:
+		c.endTrial(cost)
+	default:
+		if c.cost == 0 {
+			c.cost = cost
+		}
+		c.cost += (cost - c.cost) / 4
+		c.windows++
+		c.trial = c.cost > 0 && c.windows >= max(c.patience[c.chosen], minPatience)
+		c.settling = c.trial
+	}
+}
+
+// endTrial trusts a win of the write-ahead log only briefly, because a trial may end before its first checkpoint.
+// For the same reason, the trials from the other route grow rarer whether they win or not.
+func (c *choice) endTrial(cost float64) {
+	ratio, patience := cost/c.cost, &c.patience[c.chosen]
+	*patience = int(min(max(2*float64(max(*patience, minPatience)), patiencePerLoss*(ratio-1)), maxPatience))
+	c.trial, c.windows = false, 0
+	if c.settling = ratio > winningRatio; !c.settling {
+		c.chosen, c.cost, c.patience[viaWAL] = 1-c.chosen, cost, 0
+	}
+}

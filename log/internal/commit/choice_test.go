@@ -1,0 +1,69 @@
+package commit
+
+import (
+	"testing"
+	"time"
+)
+
+// disk gives the duration of a round on a route that has been in use for some time.
+type disk func(r route, since time.Duration) time.Duration
+
+func steady(wal, segments time.Duration) disk {
+	return func(r route, _ time.Duration) time.Duration { return [2]time.Duration{wal, segments}[r] }
+}
+
+// segmentShare runs rounds back to back for five minutes, and returns the share of the time that bypassed the write-ahead log.
+func segmentShare(c *choice, d disk, bytes int64) float64 {
+	const total = 5 * time.Minute
+	var since, bypassed time.Duration
+	r := c.chosen
+	for now, end := c.start, c.start+total; now < end; {
+		took := d(r, since)
+		now, since = now+took, since+took
+		if r == viaSegments {
+			bypassed += took
+		}
+		if next := c.observe(now, bytes, took); next != r {
+			r, since = next, 0
+		}
+	}
+	return float64(bypassed) / float64(total)
+}
+
+func TestChoiceFindsTheCheaperRoute(t *testing.T) {
+	const ms = time.Millisecond
+	for _, c := range []struct {
+		name        string
+		disk        disk
+		bytes       int64
+		least, most float64
+	}{
+		{"a light load", steady(2*ms, ms), 200 << 10, 0, 0},
+		{"a fast disk", steady(2*ms, 8*ms), 1 << 20, 0, 0.02},
+		{"few IOPS", steady(3*ms, 35*ms), 1 << 20, 0, 0.02},
+		{"equal costs", steady(5*ms, 5*ms), 1 << 20, 0, 0.04},
+		{"little bandwidth", steady(16*ms, 8*ms), 1 << 20, 0.97, 1},
+		{"little bandwidth, which shows at the first checkpoint", func(r route, since time.Duration) time.Duration {
+			if r == viaWAL && since < 600*ms {
+				return 8 * ms
+			}
+			return steady(20*ms, 10*ms)(r, since)
+		}, 1 << 20, 0.9, 1},
+	} {
+		if got := segmentShare(&choice{}, c.disk, c.bytes); got < c.least || got > c.most {
+			t.Errorf("%s: %.3f of the time bypassed the write-ahead log, want %v to %v", c.name, got, c.least, c.most)
+		}
+	}
+}
+
+func TestChoiceFollowsTheDiskAndTheLoad(t *testing.T) {
+	var c choice
+	fast, narrow := steady(2*time.Millisecond, 8*time.Millisecond), steady(16*time.Millisecond, 8*time.Millisecond)
+	segmentShare(&c, fast, 1<<20)
+	if got := segmentShare(&c, narrow, 1<<20); got < 0.75 {
+		t.Errorf("%.3f of the time bypassed the write-ahead log after the disk slowed down", got)
+	}
+	if got := segmentShare(&c, narrow, 200); got > 0.002 {
+		t.Errorf("%.3f of the time bypassed the write-ahead log after the load ended", got)
+	}
+}

@@ -1,0 +1,224 @@
+package tail
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// maxReserve is the most disk space that a file reserves beyond its end.
+const maxReserve = 1 << 20
+
+// File is a vfs.File whose newest bytes may be in memory. One goroutine at a time appends, writes or truncates.
+type File struct {
+	vfs.File
+	pool *Pool
+	slot int // Pool.mu guards it
+
+	// writing is held while the buffer changes or is written.
+	writing   sync.Mutex
+	reserved  int64 // the position up to which disk space is reserved
+	next      int   // the size of the next buffer
+	noReserve bool  // the file system cannot reserve space
+	lost      error
+
+	view  sync.RWMutex // held while readers copy from buf, and to replace it
+	buf   *[]byte      // nil if nothing is buffered
+	start int64        // the position of buf in the file
+	n     atomic.Int64 // the bytes in buf, or those that were lost
+}
+
+// Wrap takes over f. With a nil pool, nothing is buffered.
+func (p *Pool) Wrap(f vfs.File) *File { return &File{File: f, pool: p} }
+
+// Append is WriteAt for the end of the file, but may only buffer b.
+func (f *File) Append(b []byte, end int64) (int, error) {
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	if f.buf != nil && int(f.n.Load())+len(b) > len(*f.buf) {
+		next := 2 * len(*f.buf)
+		if err := f.flushLocked(); err != nil {
+			return 0, err
+		}
+		f.next = next
+	}
+	if !f.reserveLocked(end, int64(len(b))) || f.buf == nil && !f.beginLocked(end, len(b)) {
+		return f.writeLocked(b, end)
+	}
+	n := f.n.Load()
+	if end != f.start+n {
+		panic(fmt.Sprintf("tail: append at %d to %s, which ends at %d", end, f.Name(), f.start+n))
+	}
+	f.n.Store(n + int64(copy((*f.buf)[n:], b)))
+	return len(b), nil
+}
+
+// reserveLocked reports whether disk space is reserved for n bytes at end. A reservation grows with the file.
+func (f *File) reserveLocked(end, n int64) bool {
+	if f.pool == nil || f.noReserve || n == 0 || 2*n > maxBuffer {
+		return false
+	}
+	if end+n <= f.reserved {
+		return true
+	}
+	size := min(max(end/2, 4*n), maxReserve)
+	err := vfs.Reserve(f.File, end, size)
+	if f.noReserve = errors.Is(err, vfs.ErrUnsupported); err == nil {
+		f.reserved = end + size
+	}
+	return err == nil
+}
+
+// beginLocked takes a buffer for at least two appends of n bytes, if the pool has one.
+func (f *File) beginLocked(end int64, n int) bool {
+	b := f.pool.take(f, 2*n, min(max(f.next, 8*n, minBuffer), maxBuffer))
+	if b == nil {
+		return false
+	}
+	f.view.Lock()
+	defer f.view.Unlock()
+	f.buf, f.start = b, end
+	return true
+}
+
+// Flush writes the buffered bytes to the file, and frees the buffer.
+func (f *File) Flush() error {
+	if f.n.Load() == 0 {
+		return nil
+	}
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	return f.flushLocked()
+}
+
+func (f *File) flushLocked() error {
+	if f.buf == nil {
+		return f.lost
+	}
+	b := (*f.buf)[:f.n.Load()]
+	if n, err := f.File.WriteAt(b, f.start); err != nil {
+		return err
+	} else if n < len(b) {
+		return io.ErrShortWrite
+	}
+	if f.next = len(*f.buf); 4*len(b) < f.next {
+		f.next /= 2
+	}
+	f.dropLocked()
+	return nil
+}
+
+func (f *File) dropLocked() {
+	f.view.Lock()
+	b := f.buf
+	f.buf = nil
+	if f.lost == nil {
+		f.n.Store(0)
+	}
+	f.view.Unlock()
+	if b != nil {
+		f.pool.give(f, b, f.lost)
+	}
+}
+
+// WriteAt implements vfs.File. It writes the buffered bytes first.
+func (f *File) WriteAt(b []byte, pos int64) (int, error) {
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	return f.writeLocked(b, pos)
+}
+
+func (f *File) writeLocked(b []byte, pos int64) (int, error) {
+	if err := f.flushLocked(); err != nil {
+		return 0, err
+	}
+	return f.File.WriteAt(b, pos)
+}
+
+// ReadAt implements vfs.File.
+func (f *File) ReadAt(b []byte, pos int64) (int, error) {
+	f.view.RLock()
+	if f.buf == nil || pos < 0 || pos+int64(len(b)) <= f.start {
+		f.view.RUnlock()
+		return f.File.ReadAt(b, pos)
+	}
+	written, buffered := int(max(f.start-pos, 0)), (*f.buf)[:f.n.Load()]
+	n := written + copy(b[written:], buffered[min(max(pos-f.start, 0), int64(len(buffered))):])
+	f.view.RUnlock()
+	if written > 0 {
+		if got, err := f.File.ReadAt(b[:written], pos); got < written {
+			return got, err
+		}
+	}
+	if n < len(b) {
+		return n, io.EOF
+	}
+	return n, nil
+}
+
+// Below returns the underlying file if it has all bytes before end, and f otherwise. Only the former suits sendfile.
+func (f *File) Below(end int64) vfs.File {
+	f.view.RLock()
+	defer f.view.RUnlock()
+	if f.buf != nil && end > f.start {
+		return f
+	}
+	return f.File
+}
+
+// Size implements vfs.File.
+func (f *File) Size() (int64, error) {
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	if f.buf != nil {
+		return f.start + f.n.Load(), nil
+	}
+	return f.File.Size()
+}
+
+// Truncate implements vfs.File.
+func (f *File) Truncate(size int64) error {
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	if f.buf != nil && size == f.start+f.n.Load() {
+		return nil // the buffered bytes keep their reservation
+	}
+	if err := f.flushLocked(); err != nil {
+		return err
+	}
+	f.reserved = 0
+	return f.File.Truncate(size)
+}
+
+// Trim writes the buffered bytes and frees the disk space that is reserved after them. size is the end of the file.
+func (f *File) Trim(size int64) error {
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	if err := f.flushLocked(); err != nil || f.reserved <= size {
+		return err
+	}
+	f.reserved = 0
+	return f.File.Truncate(size)
+}
+
+// Sync implements vfs.File.
+func (f *File) Sync() error {
+	if err := f.Flush(); err != nil {
+		return err
+	}
+	return f.File.Sync()
+}
+
+// Close implements vfs.File.
+func (f *File) Close() error {
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	if f.lost = f.flushLocked(); f.lost != nil {
+		f.dropLocked()
+	}
+	return errors.Join(f.lost, f.File.Close())
+}
