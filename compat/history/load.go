@@ -348,6 +348,9 @@ func (l *Load) auditCommitted() {
 		if err != nil {
 			return err
 		}
+		if _, unnamed := offsets[""]; unnamed { // the client's lookup of a topic id failed
+			return offsets.Error()
+		}
 		for _, p := range l.o.Places {
 			at := int64(-1)
 			if o, ok := offsets.Lookup(p.Topic, p.Partition); ok {
