@@ -37,6 +37,8 @@ type Options struct {
 	Reach string
 	// Within is a command that runs the broker's as its arguments, by exec: in a network namespace, say.
 	Within []string
+	// Registry enables the schema registry on a free port.
+	Registry bool
 	// ReadyWithin bounds the wait for the client port, 20 s when zero.
 	ReadyWithin time.Duration
 }
@@ -50,6 +52,8 @@ type Broker struct {
 	pid     atomic.Int64 // the child's
 	http    string
 	peer    string
+	// registry is the address of the schema registry, or "".
+	registry string
 }
 
 // child is one execution of the binary. done is closed once the process is gone and err is set.
@@ -75,6 +79,10 @@ func New(t testing.TB, o Options) *Broker {
 		o.Binary = Binary(t)
 	}
 	b := &Broker{t: t, options: o.withDefaults(t), binary: o.Binary}
+	if o.Registry {
+		b.registry = FreeAddress(t)
+		b.options.Overrides = append([]string{"sluice.schema.registry.listeners=" + b.registry}, o.Overrides...)
+	}
 	t.Cleanup(b.cleanup)
 	return b
 }
@@ -109,6 +117,9 @@ func (b *Broker) Address() string { return b.options.Reach }
 
 // HTTP is the host and port of the HTTP listener, of a broker of several.
 func (b *Broker) HTTP() string { return b.http }
+
+// RegistryURL is the URL of the schema registry, if Options.Registry is set.
+func (b *Broker) RegistryURL() string { return "http://" + b.registry }
 
 // Peer is the host and port of the peer listener of a broker in a cluster.
 func (b *Broker) Peer() string { return b.peer }

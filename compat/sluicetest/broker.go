@@ -20,6 +20,7 @@ var errKilled = errors.New("the test killed this broker")
 type broker struct {
 	id                 int
 	address, http, dir string
+	registry           string // host:port
 	static             *config.Static
 	wrap               func(id int, under vfs.FS) vfs.FS // may be nil
 	log                logTail

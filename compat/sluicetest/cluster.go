@@ -56,7 +56,7 @@ func (c *Cluster) configure(o options) {
 		"group.initial.rebalance.delay.ms": "0", "default.replication.factor": strconv.Itoa(min(3, o.nodes)),
 	}}
 	for i, peer := range peers {
-		b := &broker{id: i + 1, address: freeAddress(), http: freeAddress(), dir: c.t.TempDir(), wrap: o.wrapFS}
+		b := &broker{id: i + 1, address: freeAddress(), http: freeAddress(), registry: freeAddress(), dir: c.t.TempDir(), wrap: o.wrapFS}
 		own := map[string]string{"node.id": strconv.Itoa(b.id), "listeners": "PLAINTEXT://" + b.address, "sluice.http.listeners": b.http}
 		if o.nodes > 1 {
 			own["sluice.peer.listener"], own["sluice.seeds"] = peer, strings.Join(peers, ",")
@@ -66,7 +66,8 @@ func (c *Cluster) configure(o options) {
 				c.t.Fatalf("sluicetest: %s cannot be set, because the cluster chooses it", key)
 			}
 		}
-		static, warnings, err := config.NewStatic(defaults, config.Layer{Name: "sluicetest.Setting", Values: o.settings},
+		registry := config.Layer{Name: "sluicetest", Values: map[string]string{config.RegistryListenersKey: b.registry, config.RegistryFallbackKey: "true"}}
+		static, warnings, err := config.NewStatic(defaults, registry, config.Layer{Name: "sluicetest.Setting", Values: o.settings},
 			config.Layer{Name: "sluicetest", Values: own})
 		c.check("configure the brokers", err)
 		for _, w := range warnings {
@@ -90,6 +91,16 @@ func (c *Cluster) Bootstrap() []string {
 func (c *Cluster) URL(id int) string {
 	c.t.Helper()
 	return "http://" + c.broker(id).http
+}
+
+// RegistryURL returns the URL of a broker's schema registry. Every broker serves the same schemas.
+func (c *Cluster) RegistryURL(id int) string {
+	c.t.Helper()
+	b := c.broker(id)
+	if b.node != nil && len(b.node.RegistryURLs()) > 0 {
+		return b.node.RegistryURLs()[0]
+	}
+	return "http://" + b.registry
 }
 
 // Client returns a franz-go client of the cluster, which is closed when the test ends.

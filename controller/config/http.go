@@ -15,6 +15,8 @@ type HTTP struct {
 	Listeners []string
 	// MonitoringListeners serve only health and metrics.
 	MonitoringListeners []string
+	// RegistryListeners serve the schema registry.
+	RegistryListeners []string
 	// Transactions is local, all or none.
 	Transactions   string
 	AllowedHosts   []string
@@ -28,6 +30,7 @@ func (s *Static) HTTP() HTTP {
 	h := HTTP{
 		Listeners:           s.httpAddrs("sluice.http.listeners"),
 		MonitoringListeners: s.httpAddrs("sluice.http.monitoring.listeners"),
+		RegistryListeners:   s.httpAddrs(RegistryListenersKey),
 		Transactions:        s.Get("sluice.http.transactions"),
 		AllowedHosts:        splitList(s.Get("sluice.http.allowed.hosts")),
 		AllowAnonymous:      s.Get("sluice.http.allow.anonymous") == "true",
@@ -51,7 +54,7 @@ func httpAddr(item string) string { return strings.TrimPrefix(item, "http://") }
 
 // UsesTLS reports whether any address uses TLS.
 func (h HTTP) UsesTLS() bool {
-	return slices.ContainsFunc(slices.Concat(h.Listeners, h.MonitoringListeners), func(addr string) bool {
+	return slices.ContainsFunc(slices.Concat(h.Listeners, h.MonitoringListeners, h.RegistryListeners), func(addr string) bool {
 		return strings.HasPrefix(addr, "https://")
 	})
 }
@@ -99,7 +102,7 @@ func (l *Layers) HTTPS() TLS {
 }
 
 func (s *Static) checkHTTP() error {
-	for _, key := range []string{"sluice.http.listeners", "sluice.http.monitoring.listeners"} {
+	for _, key := range []string{"sluice.http.listeners", "sluice.http.monitoring.listeners", RegistryListenersKey} {
 		for _, addr := range s.httpAddrs(key) {
 			_, port, err := net.SplitHostPort(strings.TrimPrefix(addr, "https://"))
 			if err == nil {

@@ -109,6 +109,7 @@ func (e *execution) changeMirror(c ChangeMirror) (Result, error) {
 	}
 	if m.Version = e.image.version + 1; m.State == mirrors.Promoted {
 		e.recordSourceIDs(links, c.Ends)
+		e.promoteSchemas(links, c.Ends != nil)
 		m.Source, m.Facts = mirrors.Source{Brokers: m.Source.Brokers}, MirrorFacts{}
 	}
 	e.emit(mirrorRecord{m})

@@ -33,9 +33,10 @@ type Schemas struct {
 type schemaCounters struct {
 	Epoch int64 `json:"epoch,omitempty"`
 	// IDFloor is the id above which every context allocates.
-	IDFloor        int32 `json:"idFloor,omitempty"`
-	FollowedTopic  id    `json:"followedTopicId,omitzero"`
-	FollowedOffset int64 `json:"followedOffset,omitempty"`
+	IDFloor        int32  `json:"idFloor,omitempty"`
+	FollowedTopic  id     `json:"followedTopicId,omitzero"`
+	FollowedOffset int64  `json:"followedOffset,omitempty"`
+	FollowProblem  string `json:"followProblem,omitempty"`
 }
 
 type (

@@ -35,6 +35,8 @@ type ChangeSchemas struct {
 	// FollowedTopic is set if the change replays that topic up to FollowedOffset. References are then not checked.
 	FollowedTopic  kafkaproto.TopicID
 	FollowedOffset int64
+	// FollowProblem describes the first record that the replay skipped.
+	FollowProblem string
 }
 
 // SchemasChanged is the result of ChangeSchemas. ID is the id of Schemas[0].
@@ -74,7 +76,7 @@ func (e *execution) changeSchemas(c ChangeSchemas) (Result, error) {
 	if following || len(c.Updated)+len(c.Removed)+len(c.Settings) > 0 {
 		r.Counters = s.counters
 		if r.Counters.Epoch++; following {
-			r.Counters.FollowedTopic, r.Counters.FollowedOffset = id(c.FollowedTopic), c.FollowedOffset
+			r.Counters = r.Counters.follow(c.FollowedTopic, c.FollowedOffset, c.FollowProblem)
 		}
 	}
 	after := *e.image
@@ -222,12 +224,16 @@ func (e *execution) skipSchemaIDs() {
 	if e.image.FeatureLevel() < feature.Level6 {
 		return
 	}
-	s := e.image.Schemas()
-	counters, highest := s.counters, s.counters.IDFloor
+	counters := e.image.Schemas().counters
+	counters.IDFloor = e.image.Schemas().skippedID()
+	counters.Epoch++
+	e.emit(schemasRecord{Counters: counters})
+}
+
+func (s *Schemas) skippedID() int32 {
+	highest := s.counters.IDFloor
 	for d := range s.byID.All() {
 		highest = max(highest, d.ID)
 	}
-	counters.IDFloor = int32(min(int64(highest)+schemaIDGap, math.MaxInt32))
-	counters.Epoch++
-	e.emit(schemasRecord{Counters: counters})
+	return int32(min(int64(highest)+schemaIDGap, math.MaxInt32))
 }

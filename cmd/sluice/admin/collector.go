@@ -86,6 +86,7 @@ func (c *collector) collect(s *sink) {
 	c.collectRequests(s)
 	c.collectShares(s)
 	c.collectMirrors(s)
+	c.collectSchemas(s)
 	c.collectQuotas(s)
 	c.collectLogins(s)
 	ctx, cancel := context.WithTimeout(context.Background(), groupsWithin)

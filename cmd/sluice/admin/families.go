@@ -156,6 +156,14 @@ var Families = []Family{
 	{"sluice_peer_lag_bytes", Gauge, "The peer's lag in bytes, over the partitions that this broker leads.", byNode},
 	{"sluice_peer_lag_seconds", Gauge, "Time since the peer was last caught up on every partition that this broker leads.", byNode},
 
+	// The schema registry. Every broker has all of it.
+	{"sluice_schema_registry_ids", Gauge, "Schema ids that are bound, including those of permanently deleted schemas.", nil},
+	{"sluice_schema_registry_versions", Gauge, "Live and soft-deleted versions of all subjects.", nil},
+	{"sluice_schema_registry_bytes", Gauge, "Size of the registry, which is limited to 64 MiB.", nil},
+	{"sluice_schema_registry_invalid_schemas", Gauge, "Imported schemas that cannot be parsed.", nil},
+	{"sluice_schema_registry_follow_lag_records", Gauge, "Offsets of the followed topic that are not replayed yet; 0 except on its leader.", nil},
+	{"sluice_schema_registry_responses_total", Counter, "Responses of the registry's API to admitted requests, by class of status.", []string{"status"}},
+
 	// Mirrors. The leader of a partition reports it.
 	{"sluice_mirror_lag_records", Gauge, "Offsets between the local high watermark and the source's, as last seen.", byMirrorPartition},
 	{"sluice_mirror_partition_failing", Gauge, "1 while the partition is stopped or cannot reach its source; its lag is then out of date.", byMirrorPartition},

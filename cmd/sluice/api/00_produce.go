@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -198,6 +199,8 @@ func (op *produceOp) admissible(t *Topic, n int32) (*engine.Partition, error) {
 	case op.acks < -1 || op.acks > 1:
 		return nil, kafkaproto.Faultf(kerr.InvalidRequiredAcks,
 			"acks is %d, and must be -1, 0 or 1", op.acks)
+	case t.Name == meta.SchemasTopic:
+		return nil, kafkaproto.Faultf(kerr.InvalidTopicException, "only the schema registry writes to topic %s", t.Name)
 	case forbidden:
 		return nil, kafkaproto.Faultf(kerr.InvalidTopicException,
 			"topic %s is internal", t.Name)

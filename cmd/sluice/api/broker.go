@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"net/url"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/loggers"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/mirror"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/registry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/catalog"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/throttle"
 	"github.com/sluicelog/sluice/controller/config"
@@ -63,6 +65,10 @@ type Broker struct {
 
 	Quotas  *throttle.Meter // nil if quotas are not enforced
 	Loggers *loggers.Levels // may be nil
+
+	// Registry is the schema registry's API, and RegistryURLs are its listeners. An empty host means all interfaces.
+	Registry     *registry.Registry
+	RegistryURLs []url.URL
 
 	Scheduler Scheduler // nil except in a simulation
 

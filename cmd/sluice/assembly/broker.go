@@ -9,6 +9,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/catalog"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/changelog"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/field"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
@@ -32,6 +33,7 @@ type Broker struct {
 	partitions   *partitionSet
 	coordinators coordinators
 	acked        atomic.Pointer[ackedRetention]
+	schemaLog    atomic.Pointer[changelog.Service]
 	closing      atomic.Pointer[string]
 	schemas      atomic.Pointer[catalog.Catalog] // set by Start
 	fields       *field.Resolver
@@ -143,6 +145,7 @@ func (b *Broker) Start() error {
 		b.o.Logger.Warn("failed to record the recovery from a power loss; the next start aborts open transactions again", "error", err)
 	}
 	b.startAckedRetention()
+	b.startRegistry()
 	b.startMirrors()
 	b.API.Start()
 	if b.peers != nil {
@@ -194,6 +197,7 @@ func (b *Broker) StopCoordinators() {
 		b.peers.healer.close()
 	}
 	b.stopMirrors()
+	b.stopRegistry()
 	b.stopAckedRetention()
 	for _, c := range slices.Backward(b.coordinators.take()) {
 		b.closing.Store(&c.name)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -33,7 +34,8 @@ func (e *env) devCommand() *cobra.Command {
 		Long: `Data is stored in a temporary directory with relaxed durability and is deleted on exit.
 Like Kafka, it listens on all interfaces without authentication; --override listeners=... restricts that.
 For test scripts, --ready-file writes a JSON file as soon as clients can connect:
-{"bootstrap":"localhost:41234","http":["http://127.0.0.1:41235/"],"cluster_id":"...","pid":4711}`,
+{"bootstrap":"localhost:41234","http":["http://127.0.0.1:41235/"],"schema_registry":["http://localhost:41236"],
+"cluster_id":"...","pid":4711}`,
 		Example: `  sluice dev
   sluice dev --demo                                 # sample traffic for the web console
   sluice dev --port 19092
@@ -105,6 +107,7 @@ func (o *devFlags) layers(given []config.Layer) ([]config.Layer, error) {
 	dev := config.Layer{Name: "sluice dev", Values: map[string]string{
 		"sluice.durability": "relaxed", "group.initial.rebalance.delay.ms": "0",
 	}}
+	maps.Copy(dev.Values, o.registry(given))
 	if !o.portSet {
 		return append([]config.Layer{dev}, given...), nil
 	}
@@ -120,6 +123,24 @@ func (o *devFlags) layers(given []config.Layer) ([]config.Layer, error) {
 	}
 	layers := append([]config.Layer{dev}, given[:len(given)-1]...)
 	return append(layers, port, overrides), nil
+}
+
+// registry returns the settings of the schema registry, which listens on the same host as the first Kafka listener.
+func (o *devFlags) registry(given []config.Layer) map[string]string {
+	host, port := "", "8081"
+	for _, layer := range given {
+		if _, set := layer.Values[config.RegistryListenersKey]; set {
+			return nil
+		}
+		first, _, _ := strings.Cut(layer.Values["listeners"], ",")
+		if _, addr, ok := strings.Cut(strings.TrimSpace(first), "://"); ok && !o.portSet {
+			host, _, _ = net.SplitHostPort(addr) // The broker reports an invalid listener.
+		}
+	}
+	if o.portSet && o.port == 0 {
+		port = "0"
+	}
+	return map[string]string{config.RegistryListenersKey: net.JoinHostPort(host, port), config.RegistryFallbackKey: "true"}
 }
 
 // devScreen prints the broker's addresses and what to try first.
@@ -153,6 +174,7 @@ func (e *env) recipes(addr string) {
 type readyFile struct {
 	Bootstrap string        `json:"bootstrap"`
 	HTTP      []string      `json:"http"`
+	Registry  []string      `json:"schema_registry"`
 	ClusterID string        `json:"cluster_id"`
 	PID       int           `json:"pid"`
 	Listeners []listenerRow `json:"listeners"`
@@ -166,7 +188,7 @@ func (o *devFlags) writeReady(s *screen) error {
 	var b bytes.Buffer
 	err := writeJSON(&b, readyFile{
 		Bootstrap: s.bootstrap(), HTTP: append([]string{}, s.http...), ClusterID: s.cluster,
-		PID: os.Getpid(), Listeners: s.listeners,
+		PID: os.Getpid(), Listeners: s.listeners, Registry: append([]string{}, s.registry...),
 	}, "")
 	if err != nil {
 		return err

@@ -23,6 +23,7 @@ type screen struct {
 	nodeID     int32
 	listeners  []listenerRow
 	http       []string // links
+	registry   []string // URLs
 	dir        string
 	durability string
 	security   string
@@ -47,7 +48,7 @@ func newScreen(n *node.Node, static *config.Static, b broker, took time.Duration
 	cfg := config.NewResolver(n.StartSettings()).Broker()
 	s := &screen{
 		version: version(), took: took, cluster: n.ClusterID(), nodeID: int32(n.Broker().NodeID),
-		dir: b.dir, durability: static.Get("sluice.durability"), log: b.log,
+		dir: b.dir, durability: static.Get("sluice.durability"), log: b.log, registry: n.RegistryURLs(),
 	}
 	if abs, err := filepath.Abs(b.dir); err == nil {
 		s.dir = abs
@@ -143,6 +144,9 @@ func (s *screen) text(w io.Writer) {
 	for _, h := range s.http {
 		writeTo(w, "  http      %s\n", h)
 	}
+	for _, url := range s.registry {
+		writeTo(w, "  schemas   %s\n", url)
+	}
 	writeTo(w, "  data      %s (%s)\n", s.dir, durabilityText(s.durability))
 	writeTo(w, "  security  %s\n", s.security)
 }
@@ -163,7 +167,7 @@ func (e *env) firstScreen(s *screen) error {
 		return nil
 	}
 	s.log.Info("ready", "version", s.version, "took_ms", s.took.Milliseconds(), "cluster_id", s.cluster,
-		"node", s.nodeID, "listeners", s.listeners, "http", s.http, "data", s.dir,
+		"node", s.nodeID, "listeners", s.listeners, "http", s.http, "schema_registry", s.registry, "data", s.dir,
 		"durability", s.durability, "security", s.security)
 	return nil
 }

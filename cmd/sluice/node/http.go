@@ -33,7 +33,7 @@ func (n *Node) httpAccess(h config.HTTP) (admin.Access, error) {
 	if authn.Required(static) && h.AllowAnonymous {
 		n.o.Logger.Warn("sluice.http.allow.anonymous=true: HTTP callers need no credentials, although Kafka clients do; unset it to require a login")
 	}
-	for _, addr := range h.Listeners {
+	for _, addr := range slices.Concat(h.Listeners, h.RegistryListeners) {
 		if a.SASL && !strings.HasPrefix(addr, "https://") && !config.Local(addr) {
 			n.o.Logger.Warn("HTTP passwords and tokens are sent unencrypted; use https:// in sluice.http.listeners, or move "+
 				"the address to sluice.http.monitoring.listeners", "addr", addr)
@@ -66,7 +66,7 @@ func ownHosts(cfg *config.Broker, h config.HTTP) []string {
 	for _, l := range slices.Concat(cfg.Listeners, cfg.Advertised) {
 		hosts = append(hosts, l.Host)
 	}
-	for _, addr := range slices.Concat(h.Listeners, h.MonitoringListeners) {
+	for _, addr := range slices.Concat(h.Listeners, h.MonitoringListeners, h.RegistryListeners) {
 		if host, _, err := net.SplitHostPort(strings.TrimPrefix(addr, "https://")); err == nil {
 			hosts = append(hosts, host)
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/url"
 	"os"
 	"strings"
 	"sync"
@@ -55,6 +56,7 @@ type Node struct {
 	levels *loggers.Levels
 	parts  *assembly.Broker
 	authn  *authn.Service
+
 	// Shortcuts into parts.
 	store      *store.Store
 	engine     *engine.Engine
@@ -72,10 +74,11 @@ type Node struct {
 	keys      *keyring
 	listeners *clientListeners
 
-	admin       *admin.Server
-	connections admin.Connections
-	replication admin.Replication
-	phase       atomic.Pointer[phase] // nil while clients are served
+	admin        *admin.Server
+	registryURLs []url.URL
+	connections  admin.Connections
+	replication  admin.Replication
+	phase        atomic.Pointer[phase] // nil while clients are served
 	// offsetsLoaded is set once the partitions with the groups were loaded.
 	offsetsLoaded atomic.Bool
 	// caughtUp is set once the replicas here had what they missed, or too long a time is over.
@@ -116,6 +119,9 @@ func (n *Node) start(ctx context.Context) error {
 	}
 	n.listeners = newClientListeners(n)
 	if err := n.startAdmin(); err != nil {
+		return err
+	}
+	if err := n.listenRegistry(); err != nil {
 		return err
 	}
 	fsys := n.o.fs
@@ -186,7 +192,7 @@ func (n *Node) assemble(ctx context.Context) error {
 		return err
 	}
 	n.broker, n.groups = n.parts.API, n.parts.API.Groups
-	n.broker.Authn = n.authn
+	n.broker.Authn, n.broker.RegistryURLs = n.authn, n.registryURLs
 	n.broker.ValidateTLS, n.broker.Loggers = n.listeners.validate, n.levels
 	n.prepared = &preparedWatch{clock: clock.System, log: n.o.Logger.With("component", "transactions"), ask: n.broker.Txns.Prepared}
 	n.prepared.start()

@@ -52,6 +52,24 @@ func Start(t testing.TB, n int, overrides ...string) *Site {
 	return s
 }
 
+// StartWithRegistry is Start for brokers that serve the schema registry.
+func StartWithRegistry(t testing.TB, n int, overrides ...string) *Site {
+	t.Helper()
+	s := New(t, n, cluster.Options{Overrides: overrides, Registry: true})
+	s.Start()
+	return s
+}
+
+// RegistryURLs returns the URLs of the schema registry on the running brokers.
+func (s *Site) RegistryURLs() (urls []string) {
+	for _, b := range s.Brokers {
+		if b.Running() {
+			urls = append(urls, b.RegistryURL())
+		}
+	}
+	return urls
+}
+
 // For returns the same cluster for use in a subtest.
 func (s *Site) For(t testing.TB) *Site {
 	sub := *s

@@ -30,6 +30,7 @@ const (
 	gapStale         kind = "stale"
 	gapProducerIDs   kind = "producer-ids"
 	gapTopicIDs      kind = "topic-ids"
+	gapSchemas       kind = "schemas"
 	gapOldBrokers    kind = "old-brokers"
 )
 
@@ -52,6 +53,7 @@ var kinds = map[kind]struct {
 	gapStale:         {remedy: "run sluice group delete-offsets or sluice group delete here", routine: true},
 	gapProducerIDs:   {remedy: "check that the mirror is active and every broker is upgraded", routine: true},
 	gapTopicIDs:      {remedy: "run sluice cluster upgrade"},
+	gapSchemas:       {remedy: "compare the two registries", routine: true},
 	gapOldBrokers:    {remedy: "upgrade it"},
 }
 
@@ -69,6 +71,7 @@ type observed struct {
 	level        feature.Level
 	oldBrokers   []kafkaproto.NodeID
 	nextProducer kafkaproto.ProducerID
+	schemas      replay
 	letterTopics []string // the mirrored topics that accept dead letters
 }
 
@@ -76,7 +79,7 @@ type observed struct {
 type sourceEnds struct{ before, stable, after offsets }
 
 // checks produce the gaps. Something that is copied reports its failures as notes; anything else needs a check.
-var checks = []func(*observed) []mirrors.Gap{recordGaps, noteGaps, identityGaps}
+var checks = []func(*observed) []mirrors.Gap{recordGaps, noteGaps, schemaGaps, identityGaps}
 
 // gapsOf lists everything that has not arrived, and marks the gaps that accept names (M9).
 func gapsOf(o *observed, accept []string) (all []mirrors.Gap) {
@@ -208,7 +211,7 @@ func (s *Service) observe(m *meta.Mirror, rows []mirrors.Partition, found notes)
 	img := s.image.Load()
 	o := &observed{
 		paused: m.State == mirrors.Paused && !m.PausedByPromotion, rows: rows, found: found,
-		level: img.FeatureLevel(), nextProducer: img.NextProducerID(),
+		level: img.FeatureLevel(), nextProducer: img.NextProducerID(), schemas: s.replayOf(img),
 	}
 	for _, n := range img.Nodes() {
 		if n.FeatureLevel() < feature.Level6 {

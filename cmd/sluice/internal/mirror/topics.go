@@ -87,7 +87,7 @@ func (r *runner) syncMetadata(ctx context.Context, m *meta.Mirror) (found notes)
 		}
 		names = s.again
 	}
-	return append(found, r.checkChain(ctx, m)...)
+	return slices.Concat(found, r.checkChain(ctx, m), r.checkSchemas(m, all))
 }
 
 // hiddenTopics reports the topics that the pattern spells out and that the mirror's login may not describe. A listing

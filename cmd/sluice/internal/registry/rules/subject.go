@@ -1,0 +1,80 @@
+package rules
+
+import (
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/sluicelog/sluice/controller/meta"
+)
+
+// maxSubjectBytes limits a subject with its context.
+const maxSubjectBytes = 1024
+
+// Split returns the context of a subject, which is "" for the default context, and its unqualified name.
+func Split(subject string) (context, name string) {
+	if !strings.HasPrefix(subject, ":.") {
+		return "", subject
+	}
+	context, name, _ = strings.Cut(subject[1:], ":")
+	if context == "." {
+		context = ""
+	}
+	return context, name
+}
+
+// Qualify returns the stored form of a subject. An unqualified subject is placed in context.
+func Qualify(context, subject string) string {
+	if strings.HasPrefix(subject, ":.") {
+		context, subject = Split(subject)
+	}
+	if context == "" {
+		return subject
+	}
+	return ":" + context + ":" + subject
+}
+
+// CheckSubject rejects a name that cannot be stored. It accepts the names of the registry and of a context.
+func CheckSubject(subject string) error {
+	_, name := Split(subject)
+	switch {
+	case len(subject) > maxSubjectBytes:
+		return Errorf(InvalidSubject, "The subject has %d bytes, and the limit is %d.", len(subject), maxSubjectBytes)
+	case !utf8.ValidString(subject) || strings.ContainsFunc(subject, unicode.IsControl):
+		return Errorf(InvalidSubject, "Subject %q has a control character or is not UTF-8.", subject)
+	case strings.HasPrefix(name, ":.") || strings.HasPrefix(name, ":*:") || strings.HasPrefix(subject, ":.:"):
+		return Errorf(InvalidSubject, "Subject %q is invalid: a subject in a context has the form :.context:name.", subject)
+	}
+	return nil
+}
+
+// Topic returns the topic resource whose ACLs apply to a subject. It is "" for the registry and for a context.
+func Topic(subject string) string {
+	_, name := Split(subject)
+	for _, suffix := range []string{"-value", "-key"} {
+		if topic, ok := strings.CutSuffix(name, suffix); ok && topic != "" {
+			return topic
+		}
+	}
+	return name
+}
+
+// Latest is the version number that stands for the newest version.
+const Latest int32 = -1
+
+// Version returns a version of a subject. A soft-deleted one counts only if deleted is true.
+func (s State) Version(subject string, version int32, deleted bool) (meta.SubjectVersion, error) {
+	if v, ok := s.Schemas.Version(subject, version); ok && (deleted || !v.Deleted) {
+		return v, nil
+	}
+	for v := range s.Schemas.Versions(subject) {
+		switch {
+		case v.Deleted && !deleted:
+		case version == Latest:
+			return v, nil
+		default:
+			return v, Errorf(NoVersion, "Version %d not found.", version)
+		}
+	}
+	return meta.SubjectVersion{}, errNoSubject(subject)
+}

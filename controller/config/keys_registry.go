@@ -1,0 +1,24 @@
+package config
+
+// registryKeys are the settings of the schema registry.
+var registryKeys = []Key{
+	{
+		Name: RegistryListenersKey, Type: List, Default: "", Ours: true,
+		Doc: "The addresses of the schema registry's REST API, as host:port or https://host:port. An empty list disables the API. " +
+			"See docs/schemas.md.",
+	},
+	{
+		Name: RegistryFallbackKey, Type: Bool, Default: "false", Ours: true,
+		Doc: "Whether the schema registry takes a free port if its own is in use. Otherwise the broker does not start.",
+	},
+	{
+		Name: RegistryURLKey, Type: String, Default: "", Ours: true,
+		Doc: "The URL at which the sluice command reaches this broker's schema registry. If it is empty, DescribeConfigs reports " +
+			"the URL of the first listener.",
+	},
+	{
+		Name: RegistryFollowKey, Type: String, Default: "", Ours: true, Update: Anywhere, FeatureLevel: 6,
+		Doc: "The topic of another schema registry, usually _schemas, whose schemas this registry copies with equal ids. The " +
+			"registry is read-only while this is set.",
+	},
+}
