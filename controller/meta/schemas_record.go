@@ -7,6 +7,8 @@ import (
 
 // schemasRecord changes the schema registry. Its fields apply in order.
 type schemasRecord struct {
+	// Packed is the form that definitions and versions have in a snapshot.
+	Packed []byte `json:"packed,omitempty"`
 	// Schemas binds ids. It may also purge a definition, or restore a purged one.
 	Schemas  []Schema          `json:"schemas,omitempty"`
 	Removed  []SubjectVersion  `json:"removed,omitempty"`
@@ -19,6 +21,11 @@ func (schemasRecord) form() (string, int) { return "SCHEMA_REGISTRY_RECORD", 0 }
 
 func (r schemasRecord) apply(i *Image) error {
 	s := *i.Schemas()
+	if len(r.Packed) > 0 {
+		if err := s.unpack(r.Packed); err != nil {
+			return err
+		}
+	}
 	for n := range r.Schemas {
 		if err := s.putSchema(r.Schemas[n]); err != nil {
 			return err
@@ -103,29 +110,32 @@ func (s *Schemas) removeVersion(key versionKey) {
 	}
 }
 
-// A snapshot packs many entries into one record, because decoding has a cost per record.
-const (
-	schemaRecordBytes    = 128 << 10
-	schemaRecordVersions = 1024
-)
+// packedBytes is the size from which a snapshot begins a new record.
+const packedBytes = 512 << 10
 
 func (s *Schemas) appendSnapshot(records []Record) []Record {
-	var next schemasRecord
+	var schemas []*Schema
+	var versions []*SubjectVersion
 	size := int64(0)
-	for d := range s.byID.All() {
-		next.Schemas = append(next.Schemas, *d)
-		if size += d.size(); size >= schemaRecordBytes {
-			records, next, size = append(records, next), schemasRecord{}, 0
+	flushFrom := func(limit int64) {
+		if size >= limit {
+			records, schemas, versions, size = append(records, packSchemas(schemas, versions)), schemas[:0], versions[:0], 0
 		}
+	}
+	for d := range s.byID.All() {
+		schemas, size = append(schemas, d), size+d.size()
+		flushFrom(packedBytes)
 	}
 	for v := range s.versions.All() {
-		if next.Versions = append(next.Versions, *v); len(next.Versions) == schemaRecordVersions {
-			records, next = append(records, next), schemasRecord{}
-		}
+		versions, size = append(versions, v), size+v.size()
+		flushFrom(packedBytes)
 	}
-	if next.Settings = slices.Collect(s.settings.All()); s.bytes > 0 || s.counters != (schemaCounters{}) {
-		next.Counters = s.counters
-		records = append(records, next)
+	flushFrom(1)
+	for settings := range slices.Chunk(slices.Collect(s.settings.All()), 64) {
+		records = append(records, schemasRecord{Settings: settings})
+	}
+	if s.counters != (schemaCounters{}) {
+		records = append(records, schemasRecord{Counters: s.counters})
 	}
 	return records
 }

@@ -5,10 +5,14 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/klauspost/compress/s2"
+
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
@@ -97,6 +101,28 @@ func TestSchemasModel(t *testing.T) {
 	}
 }
 
+// TestPackedSchemas pins the packed form, with every field set.
+func TestPackedSchemas(t *testing.T) {
+	const golden = "02032e63000000020100000000000000000000000000000002000000000000000000000000000000" +
+		"054a534f4e037b7d02026e02730000000300000004026d027202690002063a2e633a73000000050000000201"
+	d := Schema{".c", 2, SchemaGUID{1}, SchemaGUID{2}, "JSON", "{}", []SchemaReference{{"n", "s", 3, 4}}, "m", "r", "i", false}
+	v := SubjectVersion{":.c:s", 5, 2, true}
+	record := packSchemas([]*Schema{&d}, []*SubjectVersion{&v})
+	plain, _ := s2.Decode(nil, record.Packed)
+	img, err := Empty().Apply(record)
+	if err != nil || fmt.Sprintf("%x", plain) != golden {
+		t.Fatalf("%x, %v", plain, err)
+	}
+	if got := img.Schemas().Since(noSchemas); !reflect.DeepEqual(got, ChangeSchemas{Schemas: []Schema{d}, Updated: []SubjectVersion{v}}) {
+		t.Errorf("%+v", got)
+	}
+	for n := range plain {
+		if _, err := Empty().Apply(schemasRecord{Packed: s2.Encode(nil, plain[:n])}); !kafkaproto.IsCorrupt(err) {
+			t.Errorf("%d of %d bytes: %v", n, len(plain), err)
+		}
+	}
+}
+
 func TestSchemaConflicts(t *testing.T) {
 	newMachine(t, nil).fails(t, ChangeSchemas{}, "UNSUPPORTED_VERSION")
 	m := registryMachine(t)
@@ -149,39 +175,48 @@ func TestFullRegistryPurgesHiddenDefinitions(t *testing.T) {
 	m.fails(t, rebind, "DUPLICATE_RESOURCE")
 }
 
-// BenchmarkLoadSchemas decodes and applies a snapshot, as a start does. Every version has its own schema of 300 bytes.
+// BenchmarkLoadSchemas decodes and applies versions as a start does: from a snapshot, or one by one from the log. Every
+// version has its own schema of 300 bytes.
 func BenchmarkLoadSchemas(b *testing.B) {
 	const text = `{"type":"record","name":"Order%d","namespace":"com.example.shop","fields":[{"name":"id","type":"long"},` +
 		`{"name":"customer","type":"string"},{"name":"amount","type":"double"},{"name":"currency","type":"string","default":"EUR"},` +
 		`{"name":"note","type":["null","string"],"default":null}]}`
-	for _, versions := range []int{10_000, 100_000} {
-		b.Run(fmt.Sprint(versions), func(b *testing.B) {
-			var r schemasRecord
-			for n := range int32(versions) {
-				d := definition("", fmt.Sprintf(text, n))
-				d.ID = n + 1
-				r.Schemas = append(r.Schemas, d)
-				r.Versions = append(r.Versions, SubjectVersion{Subject: fmt.Sprintf("orders-%d-value", n%5000), Version: n/5000 + 1, ID: d.ID})
-			}
-			img, err := loadImage([]Record{r})
-			if err != nil {
+	for _, versions := range []int32{10_000, 100_000} {
+		var log []Record
+		for n := range versions {
+			d := definition("", fmt.Sprintf(text, n))
+			d.ID = n + 1
+			v := SubjectVersion{Subject: fmt.Sprintf("orders-%d-value", n%5000), Version: n/5000 + 1, ID: d.ID}
+			log = append(log, schemasRecord{Schemas: []Schema{d}, Versions: []SubjectVersion{v}})
+		}
+		img, err := loadImage(log)
+		if err != nil {
+			b.Fatal(err)
+		}
+		b.Run(fmt.Sprint("snapshot/", versions), func(b *testing.B) { benchmarkStart(b, img.Snapshot(), Load) })
+		b.Run(fmt.Sprint("log/", versions), func(b *testing.B) {
+			benchmarkStart(b, log, func(records []Record) (*Image, error) { return Empty().Apply(records...) })
+		})
+	}
+}
+
+func benchmarkStart(b *testing.B, records []Record, apply func([]Record) (*Image, error)) {
+	stored := make([][]byte, len(records))
+	var err error
+	for n, r := range records {
+		if stored[n], err = EncodeRecord(r); err != nil {
+			b.Fatal(err)
+		}
+	}
+	for b.Loop() {
+		decoded := make([]Record, len(stored))
+		for n, data := range stored {
+			if decoded[n], err = DecodeRecord(data); err != nil {
 				b.Fatal(err)
 			}
-			var stored [][]byte
-			for _, line := range normal(img) {
-				stored = append(stored, []byte(line))
-			}
-			for b.Loop() {
-				records := make([]Record, len(stored))
-				for n, data := range stored {
-					if records[n], err = DecodeRecord(data); err != nil {
-						b.Fatal(err)
-					}
-				}
-				if _, err := Load(records); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
+		}
+		if _, err := apply(decoded); err != nil {
+			b.Fatal(err)
+		}
 	}
 }

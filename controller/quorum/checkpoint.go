@@ -33,6 +33,9 @@ func (s *snapshotState) wait() {
 	}
 }
 
+// maxReplayedSchemas bounds the registrations that a start replays, because a snapshot loads them several times faster.
+const maxReplayedSchemas = 4000
+
 // maybeSnapshot writes a snapshot when enough bytes or time have passed since the last.
 func (c *Controller) maybeSnapshot() {
 	s := &c.snap
@@ -54,7 +57,9 @@ func (c *Controller) maybeSnapshot() {
 		}
 	}
 	old := m.SnapshotInterval > 0 && now.Sub(s.since) >= m.SnapshotInterval
-	if old || s.bytes >= m.SnapshotBytes {
+	_, schemaVersions, _ := c.current.Schemas().Size()
+	slowReplay := schemaVersions >= maxReplayedSchemas && c.current.Version()-s.version >= maxReplayedSchemas
+	if old || slowReplay || s.bytes >= m.SnapshotBytes {
 		c.beginSnapshot(c.current)
 	}
 }
