@@ -49,8 +49,9 @@ func TestFollowAnotherRegistry(t *testing.T) {
 	s.Must(s.Connect().ProduceSync(ctx, stored("other", 1, 100, `"long"`), stored("late", 1, 9000, `{ "type": "int" }`)).FirstErr())
 	awaitID(s, 9000)
 	s.Poll("the findings", func() bool {
-		notes := s.GetAll("/readyz?verbose")
-		return strings.Contains(notes, "1 imported schemas cannot be parsed") && strings.Contains(notes, "has id 100, which is bound to another schema")
+		health := s.Try("cluster health")
+		return strings.Contains(s.GetAll("/readyz?verbose"), "1 imported schemas cannot be parsed") &&
+			strings.Contains(fmt.Sprint(health), "has id 100, which is bound to another schema")
 	})
 	s.Sluice("config set broker --unset sluice.schema.registry.follow.topic")
 	c := registryOf(s)

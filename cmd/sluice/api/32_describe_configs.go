@@ -28,7 +28,7 @@ func (b *Broker) describeConfigs(r *Request) {
 		rr := kmsg.NewDescribeConfigsResponseResource()
 		rr.ResourceType, rr.ResourceName = ask.ResourceType, ask.ResourceName
 		entries, err := b.described(ask)
-		b.reportRegistry(entries, r.Conn)
+		entries = b.withRegistry(entries, ask.ConfigNames, r.Conn)
 		rr.ErrorCode, rr.ErrorMessage = kafkaproto.Code(err), kafkaproto.Message(err)
 		if err == nil {
 			rr.ErrorMessage = kmsg.StringPtr("") // as Kafka answers, not null

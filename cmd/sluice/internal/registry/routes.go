@@ -70,14 +70,6 @@ var routes = []route{
 // apiVersion is the release of the API whose responses the registry follows.
 const apiVersion = "8.0.0"
 
-// Routes returns the method and path of every route.
-func Routes() (patterns []string) {
-	for _, r := range routes {
-		patterns = append(patterns, r.pattern)
-	}
-	return patterns
-}
-
 func constant(body any) func(*call) (outcome, error) {
 	return func(*call) (outcome, error) { return outcome{body: body}, nil }
 }

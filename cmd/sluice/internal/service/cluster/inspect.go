@@ -116,7 +116,7 @@ func (b *Broker) probe(ctx context.Context, c *service.Client, withReplicas bool
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(b.ID)),
-		ConfigNames: []string{drainKey, cordonKey, balancerKey, reserveKey},
+		ConfigNames: []string{drainKey, cordonKey, balancerKey, reserveKey, registryFindingsKey},
 	}}
 	resp, err := req.RequestWith(ctx, at)
 	if err != nil {
