@@ -143,7 +143,8 @@ def avro_registered_first(topic):
 
 def avro_guid_in_header(topic):
     conf = {"schema.id.serializer": header_schema_id_serializer, "subject.name.strategy": record_subject_name_strategy}
-    round_trip(topic, AvroSerializer(registry(0), record("Event", ID), conf=conf), {"id": 3}, AvroDeserializer)
+    value = {"id": 1 << 50}  # The deserializer rejects fewer than six bytes, even if the id is in a header.
+    round_trip(topic, AvroSerializer(registry(0), record("Event", ID), conf=conf), value, AvroDeserializer)
     assert "shop.Event" in registry(1).get_subjects()
 
 

@@ -152,7 +152,10 @@ func protobufSource(path, text string) (protocompile.SearchResult, error) {
 			return none, fmt.Errorf("the schema is neither Protobuf source text nor a FileDescriptorProto in base64: %w", err)
 		}
 		file.Name = &path
-		return protocompile.SearchResult{Proto: file}, checkDescriptorSize(file)
+		if err := checkDescriptorSize(file); err != nil {
+			return none, err
+		}
+		return protocompile.SearchResult{Proto: file}, addJSONNames(file)
 	}
 	if err := checkSourceDepth(text); err != nil {
 		return none, err
