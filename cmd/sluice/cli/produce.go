@@ -337,7 +337,7 @@ func produceError(r *kgo.Record, err error) error {
 			"to create it, run: sluice topic create %s", subject, shellArg(r.Topic))
 	case errors.Is(err, kerr.InvalidRecord):
 		return kafkaf(subject, err, "the broker rejected the record; a compacted topic requires a key, and a topic with "+
-			"order.strict=true requires an idempotent producer (--acks all)")
+			"order.strict=true requires an idempotent producer (--acks all); a topic with schema validation requires a registered schema")
 	case errors.Is(err, kerr.MessageTooLarge) && strings.Contains(err.Error(), " compressed_bytes="):
 		// The client adds that size only if the broker rejected a batch. r is the batch's first record, not its largest.
 		return failf(exitFailed, "%s: a batch is too large for the topic's max.message.bytes; increase that setting, "+

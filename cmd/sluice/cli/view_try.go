@@ -26,7 +26,7 @@ func (e *env) viewTestCommand() *cobra.Command {
 		Args:              e.withFilter(2, "a topic and a filter"),
 		ValidArgsFunction: e.completeTopics,
 		Annotations:       map[string]string{clientVerb: "yes"},
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			f, err := records.NewFilter(args[1])
 			if err != nil {
 				return err
@@ -38,6 +38,12 @@ func (e *env) viewTestCommand() *cobra.Command {
 			if !o.offsets.Bounded {
 				o.offsets.Bounded, o.offsets.To = true, offsets.Position{Whence: offsets.FromEnd}
 			}
+			decoder, err := o.decode.open(e)
+			if err != nil {
+				return err
+			}
+			defer decoder.close()
+			f.Schemas = decoder.schemas.Schemas(cmd.Context())
 			framed := false
 			o.keep = func(r *kgo.Record) bool {
 				framed = framed || len(r.Value) > 5 && r.Value[0] == 0 && json.Valid(r.Value[5:])
@@ -48,17 +54,22 @@ func (e *env) viewTestCommand() *cobra.Command {
 			}
 			e.say("%d of %s match", f.Matched, count(f.Seen, "record"))
 			if n := f.Errors(); n > 0 {
-				e.say("%s could not be evaluated: the value is not valid JSON", count(n, "record"))
+				reason := "the value is not valid JSON"
+				if inKey, inValue := f.SchemaFields(); inKey || inValue {
+					reason = "the key or value names no schema, or is malformed"
+				}
+				e.say("%s could not be evaluated: %s", count(n, "record"), reason)
 				if framed && !strings.Contains(strings.ToLower(args[1]), "schema_json") {
 					e.say("some values start with a Schema Registry header; use schema_json() instead of json()")
 				}
 			}
-			return nil
+			return f.Undecided.Err()
 		},
 	}
 	fl := cmd.Flags()
 	fl.StringVarP(&where, "offset", "o", lastTried, "offset range to test, as in \"sluice consume\"")
 	fl.StringVar(&o.form, "output", "", "print records as json or jsonl instead of using -f")
 	fl.StringVarP(&o.format, "format", "f", `%v\n`, "format string for each record, as in \"sluice consume\"")
+	o.decode.register(cmd)
 	return cmd
 }

@@ -79,7 +79,7 @@ func (r *request) browseQuery() (browse.Query, error) {
 		if err != nil {
 			return q, err
 		}
-		q.Filter = f.Filter
+		q.Filter, q.Schemas = f.Filter, r.console.o.Decoder.Schemas(r.ctx)
 	}
 	return q, cmp.Or(fromErr, limitErr, partitionErr, resumeErr)
 }
@@ -102,6 +102,9 @@ func topicRecords(r *request) (*page, error) {
 		return p, err
 	}
 	if r.has("download") {
+		if err := found.Undecided.Err(); err != nil {
+			return p, err
+		}
 		return export(r, found.Records)
 	}
 	list := browsedList(r, &q, found)
@@ -110,6 +113,9 @@ func topicRecords(r *request) (*page, error) {
 	}
 	if len(found.Offline) > 0 {
 		p.add(notice{warn, "Some records are missing.", "Partitions without a leader: " + idList(found.Offline) + "."})
+	}
+	if err := found.Undecided.Err(); err != nil {
+		p.add(notice{warn, "Some records were not searched.", err.Error()})
 	}
 	if found.Unfinished {
 		p.add(notice{info, "The search is not finished.", plural(found.Remaining, "offset") + " remain. The next page continues it."})
@@ -132,7 +138,7 @@ func browsedList(r *request, q *browse.Query, found *browse.Page) *recordList {
 	if q.Filter != nil {
 		list.Status += " of " + count(found.Scanned) + " scanned"
 		list.Empty = empty{"No matches", "Text goes in single quotes. For JSON with a Schema Registry header, use schema_json('$.path'). " +
-			"Filters do not decode Avro or Protobuf."}
+			"For Avro or Protobuf, use field('$.path')."}
 	}
 	if q.Resume != nil {
 		list.Pages = append(list.Pages, to("First page", r.with("cursor", "")))

@@ -47,6 +47,9 @@ func (ch Choice) Selection(ctx context.Context, c *service.Client, topic string)
 		if err != nil {
 			return s, err
 		}
+		if inKey, inValue := filter.SchemaFields(); inKey || inValue { // an unknown schema would silently exclude a dead letter
+			return s, service.Errorf(service.Invalid, "dead letters cannot be chosen with field() or key_field(); choose them by offset")
+		}
 		s.Match = filter.Match
 	}
 	if ch.Partition == nil && len(ranges) > 0 {
