@@ -23,6 +23,7 @@ var onlineActions = []action{
 	{"kill a broker", (*world).kill},
 	{"kill all brokers", (*world).killAll},
 	{"kill a consumer", (*world).killAConsumer},
+	{"produce invalid records", (*world).produceInvalid},
 }
 
 // offlineActions each end a round, when the clients have stopped and the queues have a backlog.

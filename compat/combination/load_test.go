@@ -103,6 +103,9 @@ func (p *producer) writeBatch(client *kgo.Client) (err error) {
 	for i := range writes {
 		writes[i] = p.draw()
 		records = append(records, writes[i].encode())
+		if validates(p.topic.settings) {
+			records[i].Headers = append(records[i].Headers, p.world.schemaHeader())
+		}
 	}
 	failed := map[*kgo.Record]bool{}
 	results := client.ProduceSync(p.ctx, records...)
@@ -149,6 +152,9 @@ func (p *producer) draw() *write {
 		w.notBefore = w.sent.Add(time.Duration(p.rng.IntN(2000)) * time.Millisecond)
 	case n == 6:
 		w.malformed = true
+	}
+	if validates(p.topic.settings) {
+		w.value = jobValue(w)
 	}
 	return w
 }

@@ -73,6 +73,10 @@ var topicSettings = []setting{
 	{"flush.messages", []string{"1", "10", unset}, is("sluice.durability", "relaxed")},
 	{"flush.ms", []string{"200", unset}, is("sluice.durability", "relaxed")},
 	{"order.strict", []string{"true", unset}, nil},
+	{validation, []string{"true", "true", unset}, nil},
+	{"confluent.value.subject.name.strategy", []string{strategies + "RecordNameStrategy", strategies + "TopicRecordNameStrategy", unset}, validates},
+	{"schema.validation.payload", []string{"true", unset}, validates},
+	{"index.keys", []string{"key,field:$.region", unset}, validates},
 }
 
 var groupSettings = []setting{
@@ -98,11 +102,11 @@ var groupSettings = []setting{
 // exempt gives the reason why a setting, or each setting with a prefix that ends in a dot, is not drawn.
 // Settings without effect need no entry.
 var exempt = map[string]string{
-	"confluent.":              "rejects records before they are written; see compat/schemas",
-	"schema.":                 "rejects records before they are written; see compat/schemas",
-	"consumer.":               "times the membership of a consumer group, and decides nothing about records; see compat/queues",
-	"mirror.source.topic.ids": "a promotion sets it, and every run ends with one",
-	"streams.":                "assigns the tasks of a Kafka Streams application, which needs a JVM; see compat/clients",
+	"confluent.key.schema.validation":     "runs the same code as the setting for values, which is drawn",
+	"confluent.key.subject.name.strategy": "runs the same code as the setting for values, which is drawn",
+	"consumer.":                           "times the membership of a consumer group, and decides nothing about records; see compat/queues",
+	"mirror.source.topic.ids":             "a promotion sets it, and every run ends with one",
+	"streams.":                            "assigns the tasks of a Kafka Streams application, which needs a JVM; see compat/clients",
 }
 
 // stream returns the random numbers of one purpose, so that a new setting changes none of a seed's other draws.
@@ -215,12 +219,16 @@ func drawPlan(seed uint64) plan {
 		t := topic{name: fmt.Sprint("t", i), settings: s, replicas: replicas[queue][0], transactional: transactional[queue][0]}
 		replicas[queue], transactional[queue] = replicas[queue][1:], transactional[queue][1:]
 		if views[i] {
-			t.view = settings{"view.source": t.name, "view.filter": filter}
+			t.view = settings{"view.source": t.name, "view.filter": t.filter()}
 		}
 		if queue {
 			s["retention.acked.groups"] = t.name + "-a," + t.name + "-b"
 			for name := range strings.SplitSeq(s["retention.acked.groups"], ",") {
-				p.groups = append(p.groups, group{name, t.name, groups[len(p.groups)]})
+				g := group{name, t.name, groups[len(p.groups)]}
+				if g.settings["share.filter"] != unset {
+					g.settings["share.filter"] = t.filter()
+				}
+				p.groups = append(p.groups, g)
 			}
 		}
 		p.topics = append(p.topics, t)

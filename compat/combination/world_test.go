@@ -28,6 +28,7 @@ type world struct {
 	clientSeeds *rand.Rand
 	log         func(format string, args ...any)
 
+	schemaID     int
 	lastID       atomic.Int64
 	killConsumer atomic.Bool
 
@@ -40,7 +41,7 @@ type world struct {
 func newWorld(t *testing.T, seed uint64, brokers int) *world {
 	began := time.Now()
 	w := &world{
-		Site: site.Start(t, brokers, brokerSettings...), rng: stream(seed, "actions"), clientSeeds: stream(seed, "clients"),
+		Site: site.StartWithRegistry(t, brokers, brokerSettings...), rng: stream(seed, "actions"), clientSeeds: stream(seed, "clients"),
 		ledger: newLedger(), seen: map[string]*queueHistory{},
 		log: func(format string, args ...any) {
 			t.Logf("%s %5.1fs %s", time.Now().UTC().Format("15:04:05.000"), time.Since(began).Seconds(), fmt.Sprintf(format, args...))
@@ -49,6 +50,7 @@ func newWorld(t *testing.T, seed uint64, brokers int) *world {
 	w.Timeout, w.plan = site.Patience, drawPlan(seed)
 	w.Healthy()
 	w.do(fmt.Sprintf("topic create %s -p 1 -r %d%s", letterTopic, min(3, brokers), w.letters.words("-c ")))
+	w.registerSchemas()
 	for _, g := range w.groups {
 		w.do("config set group " + g.name + g.settings.words(""))
 		w.seen[g.name] = &queueHistory{}

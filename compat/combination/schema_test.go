@@ -1,0 +1,78 @@
+package combination
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr"
+)
+
+// A topic that validates holds JSON Schema records. Their schema id is in a header, so that the values remain text.
+const (
+	validation  = "confluent.value.schema.validation"
+	fieldFilter = "field('$.region')='eu'"
+	jobSchema   = `{"title":"Job","type":"object","properties":{"job":{"type":"string"}},"required":["job"]}`
+	strategies  = "io.confluent.kafka.serializers.subject."
+)
+
+var validates = is(validation, "true")
+
+// filter returns the filter that selects the topic's matching records.
+func (t topic) filter() string {
+	if validates(t.settings) {
+		return fieldFilter
+	}
+	return filter
+}
+
+// registerSchemas registers the one schema under the subject of each strategy.
+func (w *world) registerSchemas() {
+	registry, err := sr.NewClient(sr.URLs(w.RegistryURLs()...))
+	w.Must(err)
+	for _, t := range w.topics {
+		if !validates(t.settings) {
+			continue
+		}
+		subject := t.name + "-value"
+		switch strings.TrimPrefix(t.settings["confluent.value.subject.name.strategy"], strategies) {
+		case "RecordNameStrategy":
+			subject = "Job"
+		case "TopicRecordNameStrategy":
+			subject = t.name + "-Job"
+		}
+		w.Eventually(func() error {
+			created, err := registry.CreateSchema(w.T.Context(), subject, sr.Schema{Type: sr.TypeJSON, Schema: jobSchema})
+			w.schemaID = created.ID
+			return err
+		})
+	}
+}
+
+// jobValue returns the value of a write as JSON. A tombstone stays one.
+func jobValue(w *write) string {
+	switch {
+	case w.value == "":
+		return ""
+	case w.matches:
+		return fmt.Sprintf(`{"job":%q,"region":"eu"}`, w.value)
+	}
+	return fmt.Sprintf(`{"job":%q}`, w.value)
+}
+
+func (w *world) schemaHeader() kgo.RecordHeader {
+	id, err := new(sr.ConfluentHeader).AppendEncode(nil, w.schemaID, nil)
+	if err != nil {
+		panic(err) // only an index can be invalid
+	}
+	return kgo.RecordHeader{Key: "__value_schema_id", Value: id}
+}
+
+// produceInvalid sends each topic that validates a record without a schema. The next audit would find it.
+func (w *world) produceInvalid() {
+	for _, t := range w.topics {
+		if validates(t.settings) {
+			w.Eventually(func() error { _, err := w.Match(1, "INVALID_RECORD", "produce -k invalid "+t.name); return err })
+		}
+	}
+}
