@@ -38,6 +38,7 @@ type Conn struct {
 	user     atomic.Pointer[any]
 	maxFrame atomic.Int64
 	muted    atomic.Int64 // until then (nanoseconds since Server.started) no request is served
+	progress atomic.Int64 // when the socket last took bytes, likewise
 
 	quit chan struct{} // closed when no more requests are read
 	gone chan struct{} // closed when the socket is

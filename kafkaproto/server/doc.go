@@ -26,7 +26,8 @@
 //	N5  The reader holds back no finished answer while it waits: it flushes before each wait.
 //	N6  A peer that neither sends nor takes bytes is closed: idle, stalled frame, stuck write.
 //	N7  A stranger costs at most one log line per peer and minute, and long values are truncated.
-//	N8  Memory taken by Request.Reserve is released when the response is written or dropped.
+//	N8  Memory taken by Request.Reserve is released with the reply. A response then holds a part of
+//	    memory.Responses until it is written or dropped.
 //
 // Goroutines: Server owns one accept loop per listener. Each connection has a reader, started by
 // the accept loop, and a writer, started by the first answer that does not come from the reader;

@@ -27,7 +27,9 @@ type Request struct {
 	mute  time.Duration
 	one   [1]Chunk
 
-	reserved memory.Reservation // see Reserve
+	reserved memory.Reservation            // see Reserve
+	unsent   *memory.Hold                  // covers the response
+	slots    atomic.Pointer[chan struct{}] // see TakeSlot
 
 	// Guarded by Conn.mu until a flusher has taken the request off the queue; then the flusher's.
 	state   requestState
@@ -168,7 +170,7 @@ func (r *Request) giveBack() {
 // finish is the one way out of a request.
 func (r *Request) finish(state requestState, p Payload, reason string) {
 	_, buffered := p.sizes()
-	r.reserved.Shrink(buffered)
+	r.chargeResponse(buffered)
 	c := r.Conn
 	c.mu.Lock()
 	if r.state != stateOpen {

@@ -8,7 +8,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
-// Reserve takes n bytes of the process's memory budget for the decoded request and its response.
+// Reserve takes n bytes of the process's memory budget for the decoded request and for building its response.
 // A handler calls it at most once, from Serve, before it decodes the frame.
 //
 // Reserve fails immediately if n exceeds the limit for one request. Otherwise it waits for at most
@@ -22,7 +22,7 @@ func (r *Request) Reserve(n int64) error {
 		return nil
 	}
 	c := r.Conn
-	c.flushOwed() // earlier responses of this connection may hold the memory
+	c.flushOwed()
 	ctx, cancel := context.WithTimeout(context.Background(), c.srv.opt.StallTimeout)
 	defer cancel()
 	c.srv.wg.Go(func() {
@@ -43,5 +43,5 @@ func (r *Request) Reserve(n int64) error {
 // releaseResponse frees what the request holds once its response is written or dropped.
 func (r *Request) releaseResponse() {
 	r.payload.release()
-	r.reserved.Release()
+	r.unsent.Release()
 }

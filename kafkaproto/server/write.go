@@ -340,6 +340,7 @@ func (c *Conn) wrote(n int64) {
 func (c *Conn) armWrite() {
 	now := time.Now()
 	c.out.wrote = now
+	c.progress.Store(int64(now.Sub(c.srv.started)))
 	if c.out.until.Sub(now) < c.srv.opt.WriteTimeout/2 {
 		c.out.until = now.Add(c.srv.opt.WriteTimeout)
 		_ = c.raw.SetWriteDeadline(c.out.until)

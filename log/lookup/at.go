@@ -11,6 +11,11 @@ import (
 
 // At gives the record at an offset. When there is none the answer's Note says why.
 func At(l Log, off kafkaproto.Offset, uncommitted, noValue bool) (ask.Found, error) {
+	return findOffset(l, Question{At: &off, Uncommitted: uncommitted, NoValues: noValue})
+}
+
+func findOffset(l Log, q Question) (ask.Found, error) {
+	off, uncommitted := *q.At, q.Uncommitted
 	for n := 1; ; n++ {
 		var f ask.Found
 		limit := bounds(l, uncommitted, &f.Partition)
@@ -23,7 +28,7 @@ func At(l Log, off kafkaproto.Offset, uncommitted, noValue bool) (ask.Found, err
 		case off >= limit:
 			f.Note = fmt.Sprintf("offset %d is not yet stable: a transaction that began at %d is open", off, limit)
 		default:
-			err = at(l, off, uncommitted, noValue, &f)
+			err = at(l, &q, &f)
 		}
 		if err == nil {
 			f.Indexed = ask.AddRange(f.Indexed, ask.Range{From: off, To: off + 1})
@@ -35,7 +40,8 @@ func At(l Log, off kafkaproto.Offset, uncommitted, noValue bool) (ask.Found, err
 	}
 }
 
-func at(l Log, off kafkaproto.Offset, uncommitted, noValue bool, f *ask.Found) error {
+func at(l Log, q *Question, f *ask.Found) error {
+	off, uncommitted, noValue := *q.At, q.Uncommitted, q.NoValues
 	segs := l.Segments()
 	i := len(segs) - 1
 	for i > 0 && segs[i].Base() > off {
@@ -46,6 +52,9 @@ func at(l Log, off kafkaproto.Offset, uncommitted, noValue bool, f *ask.Found) e
 		return nil
 	}
 	pos, err := segs[i].Seek(off)
+	if err == nil {
+		err = q.needForBatch(segs[i], pos, 0)
+	}
 	if err != nil {
 		return err
 	}
@@ -71,6 +80,9 @@ func at(l Log, off kafkaproto.Offset, uncommitted, noValue bool, f *ask.Found) e
 	_, err = b.Walk(l.MaxExpanded(), func(r *batch.Record) (bool, error) {
 		if r.Offset == off && len(f.Records) == 0 {
 			if err := checkHeaders(r); err != nil {
+				return false, err
+			}
+			if err := q.need(len(b) + copyBytes(r, noValue)); err != nil {
 				return false, err
 			}
 			f.Note = ""

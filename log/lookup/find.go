@@ -32,6 +32,10 @@ type Question struct {
 	Wait func(*segment.PendingError) bool
 	// Schemas reads a Field that needs a schema. A batch with an unknown schema is reported as skipped.
 	Schemas selector.Schemas
+	// At, if set, selects the record at an offset instead of a value.
+	At *kafkaproto.Offset
+	// Need, if set, is called with the search's total memory before that grows. An error ends the search with a skip.
+	Need func(bytes int) error
 }
 
 const (
@@ -47,6 +51,21 @@ const (
 
 // Find looks for the records that q asks for, newest first.
 func Find(l Log, q Question) (ask.Found, error) {
+	find := findValue
+	if q.At != nil {
+		find = findOffset
+	}
+	found, err := find(l, q)
+	if errors.Is(err, errNoMemory) { // The log is intact, so its owner must not see an error.
+		found = ask.Found{}
+		bounds(l, q.Uncommitted, &found.Partition)
+		found.Skipped = append(found.Skipped, unread(ask.Range{From: found.LogStart, To: found.HighWatermark}, err))
+		return found, nil
+	}
+	return found, err
+}
+
+func findValue(l Log, q Question) (ask.Found, error) {
 	for n := 1; ; n++ {
 		s := search{log: l, q: &q, hash: q.Field.Hash(q.Value), has: q.Field.Test(q.Value, q.Schemas)}
 		err := s.run()
@@ -270,9 +289,15 @@ type placed struct {
 // readPiece buffers the batches that begin in [begin, top) without decoding them. They are then examined newest
 // first, so that the search can stop after any of them.
 func (s *search) readPiece(seg Segment, begin, top int64) error {
+	if err := s.needForScan(int(top - begin)); err != nil {
+		return err
+	}
 	s.buf, s.placed = slices.Grow(s.buf[:0], int(top-begin)), s.placed[:0]
 	return seg.Scan(begin, top, func(b batch.Batch, pos int64) error {
 		if b.NextOffset() > s.lo && b.BaseOffset() < s.hi {
+			if err := s.needForScan(len(s.buf) + len(b)); err != nil {
+				return err
+			}
 			s.placed = append(s.placed, placed{pos, len(s.buf), len(s.buf) + len(b)})
 			s.buf = append(s.buf, b...)
 		}
@@ -282,6 +307,9 @@ func (s *search) readPiece(seg Segment, begin, top int64) error {
 
 // look takes the records that are asked for out of the batch at pos.
 func (s *search) look(seg Segment, pos int64, covers *[]ask.Range) error {
+	if err := s.q.needForBatch(seg, pos, s.bytes); err != nil {
+		return err
+	}
 	b, err := seg.Batch(pos, s.buf)
 	if err != nil {
 		return err
@@ -296,7 +324,7 @@ func (s *search) look(seg Segment, pos int64, covers *[]ask.Range) error {
 // examine adds the requested records of a batch to the response, or reports the batch as skipped.
 func (s *search) examine(seg Segment, pos int64, b batch.Batch, covers *[]ask.Range) error {
 	found, full, unreadable := s.collect(seg, pos, b)
-	if kafkaproto.IsCorrupt(unreadable) {
+	if kafkaproto.IsCorrupt(unreadable) || errors.Is(unreadable, errNoMemory) {
 		return unreadable
 	}
 	if len(found) > 0 || full || unreadable != nil {

@@ -70,10 +70,13 @@ func (s *search) copyHits(seg Segment, pos int64, b batch.Batch, hits []hit) (fo
 		if err := checkHeaders(&hits[i].Record); err != nil {
 			return nil, err
 		}
-		r := record(b, &hits[i].Record, s.q.NoValues)
-		if bytes += r.Bytes(); bytes > s.q.MaxBytes && len(s.out.Records)+len(found) > 0 {
+		if bytes += copyBytes(&hits[i].Record, s.q.NoValues); bytes > s.q.MaxBytes && len(s.out.Records)+len(found) > 0 {
 			break
 		}
+		if err := s.q.need(cap(s.buf) + bytes); err != nil {
+			return nil, err
+		}
+		r := record(b, &hits[i].Record, s.q.NoValues)
 		r.Location = locate(seg, pos, b, hits[i].index)
 		found = append(found, r)
 	}

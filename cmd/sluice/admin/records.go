@@ -1,8 +1,9 @@
 package admin
 
 import (
+	"bufio"
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 // Who may read records over HTTP, as sluice.http.records says.
@@ -190,20 +192,26 @@ func (s *Server) answerRecords(w http.ResponseWriter, r *http.Request, c *caller
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		return c.find(ctx, q)
+		a, err := c.find(ctx, q)
+		return a, c.broker.ExplainLookup(c.actor, err)
 	}
 	if p.lines || strings.Contains(r.Header.Get("Accept"), "ndjson") {
-		answerLines(w, p, ask.Pages(r.Context(), q, step)) // as long as the client reads
+		answerLines(w, p, ask.Pages(r.Context(), q, onePageAtATime(step))) // as long as the client reads
 		return
 	}
-	if !q.Latest && q.Limit == 0 {
-		q.Limit = recordsUsual
+	if !q.Latest {
+		q.Limit = min(cmp.Or(q.Limit, recordsUsual), maxRecords)
 	}
-	a, err := ask.Collect(q, ask.Pages(ctx, q, step))
+	pages := ask.Pages(ctx, q, step)
+	if !q.Latest {
+		pages = oneResponse(pages)
+	}
+	a, err := ask.Collect(q, pages)
 	if err != nil && (a == nil || ctx.Err() == nil) {
 		sayNotFound(w, err, nil)
 		return
 	}
+	memory.HoldFrom(ctx).Set(a.Bytes())
 	a.EncodeAs(p.keyAs, p.valueAs)
 	_, err = a.One()
 	switch {
@@ -214,15 +222,14 @@ func (s *Server) answerRecords(w http.ResponseWriter, r *http.Request, c *caller
 	case q.Latest && err != nil:
 		sayNotFound(w, err, a)
 	default:
-		sayJSON(w, http.StatusOK, "application/json", a)
+		sayAnswer(w, a)
 	}
 }
 
 // answerLines gives a record a line. Whether they are all stands in the trailers.
 func answerLines(w http.ResponseWriter, p *recordParams, pages func(func(*ask.Answer, error) bool)) {
 	begun := false
-	enc := json.NewEncoder(w)
-	enc.SetEscapeHTML(false)
+	out := bufio.NewWriterSize(w, 16<<10)
 	complete, next := true, ""
 	for a, err := range pages {
 		if err != nil {
@@ -240,9 +247,12 @@ func answerLines(w http.ResponseWriter, p *recordParams, pages func(func(*ask.An
 		}
 		a.EncodeAs(p.keyAs, p.valueAs)
 		for i := range a.Records {
-			if enc.Encode(&a.Records[i]) != nil {
+			if a.Records[i].WriteJSON(out) != nil || out.WriteByte('\n') != nil {
 				return // the client is gone
 			}
+		}
+		if out.Flush() != nil {
+			return
 		}
 		complete, next = complete && a.Skipped() == nil, a.Next
 		_ = http.NewResponseController(w).Flush() // what cannot be flushed comes later
@@ -279,5 +289,5 @@ func sayNotFound(w http.ResponseWriter, err error, a *ask.Answer) {
 		p.Status = statusOf(k)
 	}
 	p.Title, p.Code = http.StatusText(p.Status), k.Message
-	sayJSON(w, p.Status, "application/problem+json", p)
+	sayFoundProblem(w, p)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 // describeConfigs answers key 32, versions 1 to 4: the settings of topics, groups and this broker, with
@@ -23,12 +24,16 @@ func (b *Broker) describeConfigs(r *Request) {
 	req.Resources = withoutRepeats(req.Resources, func(ask *kmsg.DescribeConfigsRequestResource) describedResource {
 		return describedResource{ask.ResourceType, ask.ResourceName}
 	})
+	room := memory.MaxDecoded()
 	for i := range req.Resources {
 		ask := &req.Resources[i]
 		rr := kmsg.NewDescribeConfigsResponseResource()
 		rr.ResourceType, rr.ResourceName = ask.ResourceType, ask.ResourceName
-		entries, err := b.described(ask)
-		entries = b.withRegistry(entries, ask.ConfigNames, r.Conn)
+		entries, err := []config.Entry(nil), errTooManyResources
+		if room > 0 {
+			entries, err = b.described(ask)
+			entries = b.withRegistry(entries, ask.ConfigNames, r.Conn)
+		}
 		rr.ErrorCode, rr.ErrorMessage = kafkaproto.Code(err), kafkaproto.Message(err)
 		if err == nil {
 			rr.ErrorMessage = kmsg.StringPtr("") // as Kafka answers, not null
@@ -37,11 +42,28 @@ func (b *Broker) describeConfigs(r *Request) {
 		for _, e := range entries {
 			if len(ask.ConfigNames) == 0 || slices.Contains(ask.ConfigNames, e.Name) {
 				rr.Configs = append(rr.Configs, describedEntry(e, req))
+				room -= describedBytes(&rr.Configs[len(rr.Configs)-1])
 			}
 		}
 		resp.Resources = append(resp.Resources, rr)
 	}
 	r.Respond(resp)
+}
+
+var errTooManyResources = kafkaproto.Faultf(kerr.PolicyViolation,
+	"the response is too large for sluice.memory.limit.bytes: describe fewer resources per request")
+
+// describedBytes estimates the memory of an entry and its encoded form.
+func describedBytes(c *kmsg.DescribeConfigsResponseResourceConfig) int {
+	const overhead = 192
+	n := overhead
+	if c.Value != nil {
+		n += 2 * len(*c.Value)
+	}
+	if n *= 1 + len(c.ConfigSynonyms); c.Documentation != nil {
+		n += 2 * len(*c.Documentation)
+	}
+	return n
 }
 
 type describedResource struct {

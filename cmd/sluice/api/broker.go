@@ -86,6 +86,7 @@ type Broker struct {
 	conns      sync.Map // of *ClientInfo
 	draining   atomic.Bool
 	finds      chan struct{} // searches for records that run
+	listings   listings
 
 	failedMs, failedSkipped atomic.Int64 // of appendFailed
 }
@@ -94,6 +95,7 @@ type Broker struct {
 func (b *Broker) Start() {
 	b.rows = served(b.Config.Broker().Txn.TwoPhase)
 	b.finds = make(chan struct{}, findsAtOnce)
+	b.listings = newListings()
 }
 
 // Opened is called for each new connection.

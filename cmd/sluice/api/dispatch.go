@@ -130,7 +130,7 @@ func (b *Broker) handle(r *Request) {
 	}
 	r.auditChanges()
 	if r.admitMutations() {
-		r.row.serve(b, r)
+		b.serveWithinBudget(r)
 	}
 }
 
@@ -165,7 +165,7 @@ func (r *Request) decode(body []byte) error {
 	if cost <= unreservedCost {
 		return r.readBody(body)
 	}
-	if err := r.Reserve(cost); err != nil {
+	if err := r.Reserve(weighted(r.Key, cost)); err != nil {
 		return err
 	}
 	err = r.readBody(body)

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/valyala/bytebufferpool"
 
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/kafkaproto/server"
 )
 
@@ -220,7 +221,7 @@ func (e *fetchEncoder) records(op *fetchOp, r *fetchResult, codeAt int) {
 	}
 	before := len(e.buf)
 	e.bytesLen(n)
-	if n >= sendfileFrom || e.inline+n > maxInlined {
+	if n >= sendfileFrom || e.inline+n > maxInlined || e.inline+n > sendfileFrom && memory.Responses.Full() {
 		e.cuts = append(e.cuts, fileCut{at: len(e.buf), res: r})
 		e.fileSize += n
 		return

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"sync"
 	"time"
@@ -12,9 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 	records "github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/log/keyindex"
 	search "github.com/sluicelog/sluice/log/lookup"
 	"github.com/sluicelog/sluice/log/segment"
@@ -41,33 +43,40 @@ const (
 
 // finding is the work on one question.
 type finding struct {
-	b      *Broker
-	q      *records.Query
-	topic  *Topic
-	field  keyindex.Field
-	below  records.Cursor // nil: all partitions from their ends on
-	until  time.Time
-	limit  int
-	parts  []records.Found
-	mu     sync.Mutex // guards parts while other brokers answer
-	fromMs int64      // of the latest record's search: older ones are of no interest
-	held   int        // bytes of the records in parts, about
+	b        *Broker
+	q        *records.Query
+	topic    *Topic
+	field    keyindex.Field
+	below    records.Cursor // nil: all partitions from their ends on
+	until    time.Time
+	limit    int
+	parts    []records.Found
+	mu       sync.Mutex // guards parts while other brokers answer
+	fromMs   int64      // of the latest record's search: older ones are of no interest
+	held     int        // bytes of the records in parts, about
+	covered  int        // see need
+	peerFull bool       // another broker had no memory for its search
 
 	searched bool // a local partition has made progress
 }
 
 // Find answers a question about records: from the partitions that this broker leads, and by asking the
-// leaders of the others. An answer for which within was too short says where to go on.
+// leaders of the others. An answer for which within was too short says where to go on. The answer
+// stays charged to the memory.Hold of ctx.
 func (b *Broker) Find(ctx context.Context, q records.Query, within time.Duration) (*records.Answer, error) {
 	if b.draining.Load() {
 		return nil, kafkaproto.Faultf(kerr.BrokerNotAvailable, "this broker is stopping: try another broker")
 	}
+	return findWithinBudget(ctx, func(ctx context.Context) (*records.Answer, error) { return b.findAnywhere(ctx, q, within) })
+}
+
+func (b *Broker) findAnywhere(ctx context.Context, q records.Query, within time.Duration) (*records.Answer, error) {
 	f, partitions, err := b.findWhat(&q, within)
 	if err != nil {
 		return nil, err
 	}
 	for tries := 1; ; tries++ {
-		if partitions = f.round(ctx, partitions); len(partitions) == 0 || f.late(ctx) {
+		if partitions = f.round(ctx, partitions); len(partitions) == 0 || f.peerFull || f.late(ctx) {
 			break
 		}
 		soon := tries < findTries
@@ -79,19 +88,42 @@ func (b *Broker) Find(ctx context.Context, q records.Query, within time.Duration
 		}
 		b.pause(electionLook)
 	}
+	if f.peerFull {
+		return nil, errLookupMemory
+	}
 	for _, n := range partitions {
 		f.follow(ctx, n)
 	}
 	return f.answer(), nil
 }
 
+func findTime(asked time.Duration) time.Duration {
+	if asked <= 0 {
+		return findWithin
+	}
+	return min(asked, findWithin)
+}
+
+// viewLookupError rejects a lookup in a view. Its text does not name the source.
+type viewLookupError struct {
+	error
+	source string
+}
+
+func (e viewLookupError) Unwrap() error { return e.error }
+
+// ExplainLookup adds the source of a view to an error of Find, if the actor may describe the source.
+func (b *Broker) ExplainLookup(actor audit.Actor, err error) error {
+	if e, ok := errors.AsType[viewLookupError](err); ok && b.Authorizer.Permits(actor, acl.Describe, acl.Topic(e.source)) {
+		return kafkaproto.Faultf(kerr.InvalidRequest, "%s, %s", *kafkaproto.Message(err), e.source)
+	}
+	return err
+}
+
 // findWhat checks a question and says which partitions it is about.
 func (b *Broker) findWhat(q *records.Query, within time.Duration) (*finding, []int32, error) {
 	f := &finding{b: b, q: q, fromMs: q.FromMs, limit: q.Limit}
-	if within <= 0 || within > findWithin {
-		within = findWithin
-	}
-	f.until = b.Clock.Now().Add(within)
+	f.until = b.Clock.Now().Add(findTime(within))
 	var id kafkaproto.TopicID
 	var err error
 	if q.Topic == "" {
@@ -107,8 +139,9 @@ func (b *Broker) findWhat(q *records.Query, within time.Duration) (*finding, []i
 		return nil, nil, kafkaproto.Faultf(kerr.UnknownTopicOrPartition, "topic %s does not exist", what)
 	}
 	if f.topic.views != nil {
-		return nil, nil, kafkaproto.Faultf(kerr.InvalidRequest, "topic %s is a view: look up records in its source, %s",
-			f.topic.Name, f.topic.Config.ViewSource)
+		return nil, nil, viewLookupError{
+			kafkaproto.Faultf(kerr.InvalidRequest, "topic %s is a view: look up records in its source", f.topic.Name), f.topic.Config.ViewSource,
+		}
 	}
 	if q.Field == "" && q.At == nil {
 		q.Field = records.FieldKey
@@ -232,9 +265,15 @@ func (f *finding) find(ctx context.Context, p *engine.Partition) (records.Found,
 	if err := p.Offline(); err != nil {
 		return records.Found{}, err
 	}
+	if err := ctx.Err(); errors.Is(err, context.Canceled) {
+		return records.Found{}, err
+	}
+	need := func(n int) error { return f.need(ctx, n) }
 	if f.q.At != nil {
 		return whenLoaded(ctx, f.b, f.until, func() (records.Found, error) {
-			return p.Log().RecordAt(p.HighWatermark(), f.q.At.Offset, f.q.Uncommitted, f.q.NoValues)
+			return p.Log().FindRecords(p.HighWatermark(), search.Question{
+				At: &f.q.At.Offset, Uncommitted: f.q.Uncommitted, NoValues: f.q.NoValues, Need: need,
+			})
 		})
 	}
 	if found, ok := f.postpone(p); ok {
@@ -242,11 +281,14 @@ func (f *finding) find(ctx context.Context, p *engine.Partition) (records.Found,
 	}
 	leave := f.b.enterFind(ctx)
 	defer func() { leave() }()
+	if err := ctx.Err(); errors.Is(err, context.Canceled) {
+		return records.Found{}, err
+	}
 	f.searched = true
 	q := search.Question{
 		Field: f.field, Value: f.q.Value, Window: f.q.Window, Below: f.below[p.ID().Partition],
 		Uncommitted: f.q.Uncommitted, NoValues: f.q.NoValues, Limit: f.limit, MaxBytes: findBytes,
-		Stop: func() bool { return f.late(ctx) },
+		Stop: func() bool { return f.late(ctx) }, Need: need,
 		Wait: func(pending *segment.PendingError) bool {
 			leave()
 			defer func() { leave = f.b.enterFind(ctx) }()
@@ -375,13 +417,14 @@ func (f *finding) askOne(ctx context.Context, node kafkaproto.NodeID, partitions
 		return nil, err
 	}
 	defer r.Close()
-	raw, err := io.ReadAll(io.LimitReader(r, 1<<30))
+	resp, err := readPeerResponse(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	var resp records.Response
-	if err := resp.ReadFrom(raw); err != nil {
-		return nil, err
+	if resp.ErrorMessage != nil && *resp.ErrorMessage == memory.ErrFull.Error() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.peerFull = true
 	}
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil || resp.Answer == nil {
 		return nil, fmt.Errorf("remote lookup failed: %w", errors.Join(err, errNoAnswer))
@@ -391,26 +434,20 @@ func (f *finding) askOne(ctx context.Context, node kafkaproto.NodeID, partitions
 
 var errNoAnswer = errors.New("no response")
 
-// FindHere answers MethodFind: from the partitions that this broker leads, and from no other.
-func (b *Broker) FindHere(ctx context.Context, body []byte) ([]byte, error) {
-	var req records.Request
-	if err := req.ReadFrom(body); err != nil {
-		return nil, kafkaproto.Corruptf("record lookup request: %w", err)
+// findLed searches the partitions that this broker leads, and no others.
+func (b *Broker) findLed(ctx context.Context, q records.Query, within time.Duration) (*records.Answer, error) {
+	f, partitions, err := b.findWhat(&q, within)
+	if err != nil {
+		return nil, err
 	}
-	resp := new(records.Response)
-	f, partitions, err := b.findWhat(&req.Query, millis(req.TimeoutMillis))
-	if err == nil {
-		for _, n := range partitions {
-			if p := f.topic.Partitions[n]; p != nil && p.Leadership().Leading && p.Leadership().Ready {
-				f.search(ctx, n)
-				continue
-			}
-			found := unsearched(kerr.NotLeaderForPartition)
-			found.Partition.Partition = n
-			f.add(found)
+	for _, n := range partitions {
+		if p := f.topic.Partitions[n]; p != nil && p.Leadership().Leading && p.Leadership().Ready {
+			f.search(ctx, n)
+			continue
 		}
-		resp.Answer = f.answer()
+		found := unsearched(kerr.NotLeaderForPartition)
+		found.Partition.Partition = n
+		f.add(found)
 	}
-	resp.ErrorCode, resp.ErrorMessage = kafkaproto.Code(err), kafkaproto.Message(err)
-	return resp.AppendTo(nil), nil
+	return f.answer(), nil
 }

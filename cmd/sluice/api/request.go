@@ -43,6 +43,8 @@ type ClientInfo struct {
 	activity  activity
 	postponed postponedBatches
 
+	lastLookup chan struct{} // closed when all earlier lookups have responded; the reader alone uses it
+
 	coordinated atomic.Int64 // when it last took this broker for a coordinator, in ms since 1970; 0: never
 
 	mu     sync.Mutex
@@ -107,6 +109,9 @@ func (r *Request) Respond(resp kmsg.Response) {
 	buf.B = resp.AppendTo(buf.B)
 	if len(buf.B) > math.MaxInt32 {
 		r.Close("the response exceeds the maximum frame size")
+		return
+	}
+	if r.dropIfOverdrawn(len(buf.B)) {
 		return
 	}
 	r.send(server.Payload{

@@ -1,7 +1,6 @@
 package assembly
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -174,8 +173,7 @@ func (c *peers) streams() map[uint16]member.Stream {
 			if b == nil {
 				return nil, errNotRunning
 			}
-			out, err := b.FindHere(ctx, body)
-			return io.NopCloser(bytes.NewReader(out)), err
+			return b.StreamFound(ctx, body)
 		},
 	}
 }

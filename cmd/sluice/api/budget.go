@@ -1,0 +1,78 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/kafkaproto/memory"
+)
+
+// listings bounds the handlers whose response grows with the stored state. Its size is unknown until it is built, so
+// their number is bounded instead. Handlers that wait for a coordinator have slots of their own, so that a failover
+// does not delay Metadata.
+type listings struct{ immediate, waiting chan struct{} }
+
+func newListings() listings {
+	n := min(max(memory.MaxDecoded()/(16<<20), 4), 64)
+	return listings{make(chan struct{}, n), make(chan struct{}, n)}
+}
+
+// slotsFor returns the slots that a request needs, or nil if its own size bounds its response.
+func (l *listings) slotsFor(body kmsg.Request) chan struct{} {
+	switch req := body.(type) {
+	case *kmsg.MetadataRequest, *kmsg.DescribeTopicPartitionsRequest, *kmsg.DescribeConfigsRequest, *kmsg.ListConfigResourcesRequest,
+		*kmsg.DescribeLogDirsRequest, *kmsg.ListPartitionReassignmentsRequest, *kmsg.DescribeACLsRequest,
+		*kmsg.DescribeClientQuotasRequest, *kmsg.DescribeUserSCRAMCredentialsRequest, *kmsg.DescribeDelegationTokenRequest:
+		return l.immediate
+	case *kmsg.ListGroupsRequest, *kmsg.DescribeGroupsRequest, *kmsg.ConsumerGroupDescribeRequest, *kmsg.ShareGroupDescribeRequest,
+		*kmsg.StreamsGroupDescribeRequest, *kmsg.DescribeShareGroupOffsetsRequest, *kmsg.ListTransactionsRequest,
+		*kmsg.DescribeTransactionsRequest, *kmsg.DescribeProducersRequest:
+		return l.waiting
+	case *kmsg.OffsetFetchRequest:
+		if asksForAllOffsets(req) {
+			return l.waiting
+		}
+	}
+	return nil
+}
+
+func asksForAllOffsets(req *kmsg.OffsetFetchRequest) bool {
+	for i := range req.Groups {
+		if req.Groups[i].Topics == nil {
+			return true
+		}
+	}
+	return len(req.Groups) == 0 && req.Topics == nil
+}
+
+// serveWithinBudget calls the handler of an authorized request.
+func (b *Broker) serveWithinBudget(r *Request) {
+	slots := b.listings.slotsFor(r.Body)
+	if slots != nil && b.Scheduler == nil { // A simulation has one goroutine, which must not wait.
+		if err := r.TakeSlot(slots); err != nil {
+			b.refuse(r, err.Error())
+			return
+		}
+		if slots == b.listings.immediate {
+			defer r.LeaveSlot()
+		}
+	}
+	r.row.serve(b, r)
+}
+
+// weighted raises the estimate of a request whose elements each have a long response.
+func weighted(key int16, cost int64) int64 {
+	const settingsPerResource = 32
+	if (key == int16(kmsg.DescribeConfigs) || key == int16(kmsg.CreateTopics)) && cost > unreservedCost {
+		return max(cost, min(cost*settingsPerResource, int64(memory.MaxDecoded()/2+1)))
+	}
+	return cost
+}
+
+// dropIfOverdrawn closes the connection instead of adding a large response to too many unread ones.
+func (r *Request) dropIfOverdrawn(size int) bool {
+	if size <= unreservedCost || !memory.Responses.Overdrawn() {
+		return false
+	}
+	r.broker.refuse(r, memory.ErrFull.Error())
+	return true
+}

@@ -1,0 +1,85 @@
+package server
+
+import (
+	"errors"
+	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto/memory"
+)
+
+const (
+	// freeResponse is the size up to which a response is not charged. MaxPipelined bounds their sum per connection.
+	freeResponse = 8 << 10
+	// recentWrite is how long a write shows that the client is reading.
+	recentWrite = time.Second
+)
+
+// Adopt makes h cover the response, in place of a charge to memory.Responses. It must be called before the reply.
+// The server releases h when the response is written or dropped.
+func (r *Request) Adopt(h *memory.Hold) { r.unsent = h }
+
+// chargeResponse moves the request's memory to a pool that can disconnect a client that does not read.
+func (r *Request) chargeResponse(buffered int64) {
+	if r.unsent == nil && buffered > freeResponse {
+		r.unsent = memory.Responses.NewHold()
+		r.unsent.Set(int(buffered))
+	}
+	if r.unsent != nil {
+		r.Conn.watchUnsent(r.unsent)
+	}
+	r.reserved.Release()
+	r.LeaveSlot()
+}
+
+func (c *Conn) watchUnsent(h *memory.Hold) {
+	h.AwaitClient(func() {
+		if time.Since(c.srv.started)-time.Duration(c.progress.Load()) < recentWrite {
+			c.watchUnsent(h)
+			return
+		}
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.mu.dead {
+			return
+		}
+		// The caller may hold locks that the release of a payload needs. The reader is running, so the group is not at zero.
+		c.srv.wg.Go(func() {
+			c.srv.observer.Refused(c.listener, RefusedStuck)
+			c.Warn("memory", "client is not reading its responses and the memory budget is full: connection closed; "+
+				"check the client, or raise sluice.memory.limit.bytes")
+			c.kill()
+		})
+	})
+}
+
+var errNoSlot = errors.New("too many requests that list state are in progress; try again")
+
+// TakeSlot waits for room in a semaphore, for at most Options.StallTimeout. A handler calls it at most once, from
+// Serve. The slot is returned with the reply, or by LeaveSlot.
+func (r *Request) TakeSlot(slots chan struct{}) error {
+	select {
+	case slots <- struct{}{}:
+	default:
+		c := r.Conn
+		c.flushOwed()
+		timeout := time.NewTimer(c.srv.opt.StallTimeout)
+		defer timeout.Stop()
+		select {
+		case slots <- struct{}{}:
+			c.in.since = time.Now() // the wait does not count as the client's idle time
+		case <-timeout.C:
+			return errNoSlot
+		case <-c.gone:
+			return errStopped
+		}
+	}
+	r.slots.Store(&slots)
+	return nil
+}
+
+// LeaveSlot returns the slot of TakeSlot, if the request still has it.
+func (r *Request) LeaveSlot() {
+	if slots := r.slots.Swap(nil); slots != nil {
+		<-*slots
+	}
+}
