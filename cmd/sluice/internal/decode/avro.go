@@ -74,14 +74,15 @@ func (c *avroCodec) link(n *avro.SchemaNode, namespace string, named map[string]
 
 func (*avroCodec) format() Format { return Avro }
 
+func (c *avroCodec) measure(payload []byte, limit int) (int, error) {
+	m := avroMeter{codec: c, rest: payload, limit: limit}
+	if m.value(c.root, 0); m.err == nil && len(m.rest) > 0 {
+		m.err = fmt.Errorf("%d bytes follow the end of the value", len(m.rest))
+	}
+	return m.size + len(payload), m.err
+}
+
 func (c *avroCodec) toJSON(payload []byte) ([]byte, error) {
-	m := avroMeter{codec: c, rest: payload}
-	if m.value(c.root, 0); m.err != nil {
-		return nil, m.err
-	}
-	if len(m.rest) > 0 {
-		return nil, fmt.Errorf("%d bytes follow the end of the value", len(m.rest))
-	}
 	var v any
 	if _, err := c.schema.Decode(payload, &v); err != nil {
 		return nil, err
@@ -97,12 +98,13 @@ type avroMeter struct {
 	codec *avroCodec
 	rest  []byte
 	size  int
+	limit int
 	err   error
 }
 
 func (m *avroMeter) value(n *avro.SchemaNode, depth int) {
 	const overhead = 32
-	if m.size += overhead; m.size > maxDecodedBytes || depth > maxDepth {
+	if m.size += overhead; m.size > m.limit || depth > maxDepth {
 		m.err = errTooLarge
 	}
 	if m.err != nil {

@@ -36,7 +36,7 @@ func TestAvroLogicalTypes(t *testing.T) {
 			t.Errorf("%s: %v", c.schema, err)
 			continue
 		}
-		if got, err := codec.toJSON([]byte(c.payload)); string(got) != c.want || err != nil {
+		if got, err := new(Decoder).convert(t.Context(), codec, []byte(c.payload)); string(got) != c.want || err != nil {
 			t.Errorf("%s: got %s (%v), want %s", c.schema, got, err, c.want)
 		}
 	}
@@ -47,10 +47,10 @@ func TestAvroDecimalsCountTowardsTheSizeLimit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := codec.toJSON([]byte("\xd0\x0f" + strings.Repeat("\x02\x01", 1000) + "\x00")); err == nil || !strings.Contains(err.Error(), "16 MiB") {
+	if _, err := new(Decoder).convert(t.Context(), codec, []byte("\xd0\x0f"+strings.Repeat("\x02\x01", 1000)+"\x00")); err == nil || !strings.Contains(err.Error(), "16 MiB") {
 		t.Errorf("1,000 decimals of 60,000 digits: got %v, want the size limit", err)
 	}
-	if _, err := codec.toJSON([]byte("\x02\x82\x80\x04" + strings.Repeat("\x01", 32<<10+1) + "\x00")); err == nil {
+	if _, err := new(Decoder).convert(t.Context(), codec, []byte("\x02\x82\x80\x04"+strings.Repeat("\x01", 32<<10+1)+"\x00")); err == nil {
 		t.Error("a decimal that the library would read as zero was accepted")
 	}
 }

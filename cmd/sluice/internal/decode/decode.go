@@ -30,8 +30,6 @@ const (
 	maxPayloadBytes = 1 << 20
 	maxDecodedBytes = 16 << 20
 	maxDepth        = 100
-	// largePayloadBytes is the size above which payloads are decoded one at a time.
-	largePayloadBytes = 32 << 10
 )
 
 var errTooLarge = errors.New("the decoded value exceeds 16 MiB or 100 levels of nesting")
@@ -91,7 +89,7 @@ func (d *Decoder) Decode(ctx context.Context, b []byte, as Format) Value {
 	}
 	var text []byte
 	if err == nil {
-		text, err = d.convert(c, payload)
+		text, err = d.convert(ctx, c, payload)
 	}
 	if err != nil {
 		v := Plain(b, Hex)
@@ -101,18 +99,24 @@ func (d *Decoder) Decode(ctx context.Context, b []byte, as Format) Value {
 	return Value{Format: c.format(), Text: string(text), SchemaID: id}
 }
 
-func (d *Decoder) convert(c codec, payload []byte) ([]byte, error) {
+func (*Decoder) convert(ctx context.Context, c codec, payload []byte) ([]byte, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
 	if len(payload) > maxPayloadBytes && c.format() != JSON {
 		return nil, errors.New("the value exceeds 1 MiB")
 	}
-	if len(payload) > largePayloadBytes {
-		d.large.Lock()
-		defer d.large.Unlock()
+	if m, ok := c.(metered); ok {
+		reserved, err := reserve(ctx, m, payload)
+		if err != nil {
+			return nil, err
+		}
+		defer reserved.Release()
 	}
 	return c.toJSON(payload)
 }
 
-// codec is a compiled schema.
+// codec is a compiled schema. If it is metered, toJSON takes only a payload that measure has accepted.
 type codec interface {
 	format() Format
 	toJSON(payload []byte) ([]byte, error)

@@ -36,7 +36,6 @@ type Options struct {
 type Decoder struct {
 	dir      string
 	registry *registry
-	large    sync.Mutex
 	loading  chan struct{} // held during a lookup
 
 	mu       sync.Mutex

@@ -9,6 +9,7 @@
 //	D1  A value that cannot be decoded is shown as hex with the reason. No bytes are dropped silently.
 //	D2  Producers choose the IDs and payloads, so the cache, the rate of failed lookups and the size of a decoded
 //	    value are bounded.
+//	D3  A value is measured on its encoded bytes, and holds a part of the memory budget while it is decoded.
 //
 // A Decoder is safe for concurrent use. Its only goroutines are those of HTTP connections, which Close ends.
 package decode

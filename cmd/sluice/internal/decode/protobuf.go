@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
 	"io"
 	"strings"
 
@@ -36,12 +35,18 @@ func compileProtobuf(ctx context.Context, name string, read func(name string) (s
 
 func (protobufCodec) format() Format { return Protobuf }
 
-func (c protobufCodec) toJSON(payload []byte) ([]byte, error) {
+// message returns the type that a payload names, and the encoded message.
+func (c protobufCodec) message(payload []byte) (protoreflect.MessageDescriptor, []byte, error) {
 	indexes, payload, err := format.ParseIndexes(payload)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	descriptor, err := format.MessageAt(c.file, indexes)
+	return descriptor, payload, err
+}
+
+func (c protobufCodec) toJSON(payload []byte) ([]byte, error) {
+	descriptor, payload, err := c.message(payload)
 	if err != nil {
 		return nil, err
 	}
@@ -49,72 +54,11 @@ func (c protobufCodec) toJSON(payload []byte) ([]byte, error) {
 	if err := (proto.UnmarshalOptions{Resolver: types, RecursionLimit: maxDepth}).Unmarshal(payload, message); err != nil {
 		return nil, err
 	}
-	budget := protobufBudget(maxDecodedBytes)
-	if err := budget.message(message); err != nil {
-		return nil, err
-	}
-	limited := &anyResolver{types, maxDecodedBytes / (len(payload) + 1)}
-	text, err := protojson.MarshalOptions{Resolver: limited, UseProtoNames: true}.Marshal(message)
+	text, err := protojson.MarshalOptions{Resolver: types, UseProtoNames: true}.Marshal(message)
 	if err != nil {
 		return nil, err
 	}
 	var compact bytes.Buffer // protojson varies its white space between builds.
 	err = json.Compact(&compact, text)
 	return compact.Bytes(), err
-}
-
-// protobufBudget is the remaining space for the names that JSON adds to a payload.
-type protobufBudget int
-
-// message also rejects unknown fields, which JSON would omit.
-func (b *protobufBudget) message(m protoreflect.Message) (err error) {
-	if len(m.GetUnknown()) > 0 {
-		return fmt.Errorf("the value has fields that %s does not define", m.Descriptor().FullName())
-	}
-	m.Range(func(field protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		*b -= protobufBudget(len(field.Name()))
-		switch {
-		case field.IsMap():
-			v.Map().Range(func(_ protoreflect.MapKey, v protoreflect.Value) bool {
-				err = b.value(field.MapValue(), v)
-				return err == nil
-			})
-		case field.IsList():
-			for i := 0; i < v.List().Len() && err == nil; i++ {
-				err = b.value(field, v.List().Get(i))
-			}
-		default:
-			err = b.value(field, v)
-		}
-		return err == nil
-	})
-	return err
-}
-
-func (b *protobufBudget) value(field protoreflect.FieldDescriptor, v protoreflect.Value) error {
-	switch {
-	case *b < 0:
-		return errTooLarge
-	case field.Message() != nil:
-		return b.message(v.Message())
-	case field.Enum() != nil:
-		if symbol := field.Enum().Values().ByNumber(v.Enum()); symbol != nil {
-			*b -= protobufBudget(len(symbol.Name()))
-		}
-	}
-	return nil
-}
-
-// anyResolver limits the Any messages of a value. protojson copies the payload of each, however deeply they nest.
-type anyResolver struct {
-	linker.Resolver
-	left int
-}
-
-// FindMessageByURL is called once for each Any.
-func (r *anyResolver) FindMessageByURL(url string) (protoreflect.MessageType, error) {
-	if r.left--; r.left < 0 {
-		return nil, errTooLarge
-	}
-	return r.Resolver.FindMessageByURL(url)
 }
