@@ -42,14 +42,17 @@ type Source struct {
 
 // scraped is what the registry knows: which families a scrape gives follows from the broker's state
 // and its topics.
-type scraped struct{ s *Server }
+type scraped struct {
+	s     *Server
+	table *seriesTable
+}
 
 // Describe says nothing, which makes the collector an unchecked one.
 func (scraped) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (c scraped) Collect(out chan<- prometheus.Metric) {
-	s := &sink{out: out, all: descriptions()}
+	s := &sink{out: out, table: c.table, all: descriptions()}
 	s.set("sluice_build_info", 1, c.s.o.Version)
 	s.set("kafka_server_kafkaserver_brokerstate", float64(c.s.o.State().Broker))
 	c.s.collectKeyMaterial(s)

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/delegate"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 // Console configures the web console.
@@ -117,7 +118,9 @@ func (h consoleHost) Connect(r *http.Request, u console.User) (*service.Client, 
 	if err := src.Broker.Lease.Check(u.Principal); err != nil {
 		return nil, service.Errorf(service.Unavailable, "%w", err)
 	}
-	return src.Connect(delegate.Caller{Principal: u.Principal, Addr: anonymous(r.RemoteAddr, r.Pattern).Addr, Expires: u.Expires})
+	return src.Connect(delegate.Caller{
+		Principal: u.Principal, Addr: anonymous(r.RemoteAddr, r.Pattern).Addr, Expires: u.Expires, Memory: memory.HoldFrom(r.Context()),
+	})
 }
 
 // MayDescribe implements console.Host.

@@ -1,6 +1,10 @@
 package admin
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"fmt"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
 
 // Kind is what a metric's value is.
 type Kind string
@@ -187,36 +191,37 @@ var Families = []Family{
 // descriptions makes Prometheus descriptions of all families, by name.
 func descriptions() map[string]description {
 	all := make(map[string]description, len(Families))
-	for _, f := range Families {
+	for i, f := range Families {
 		all[f.Name] = description{
-			kind: f.Kind, desc: prometheus.NewDesc(f.Name, f.Help, f.Labels, nil),
+			family: &Families[i], desc: prometheus.NewDesc(f.Name, f.Help, f.Labels, nil),
 		}
 	}
 	return all
 }
 
 type description struct {
-	kind Kind
-	desc *prometheus.Desc
+	family *Family
+	desc   *prometheus.Desc
 }
 
 // sink turns values into metrics by the name of their family.
 type sink struct {
-	out chan<- prometheus.Metric
-	all map[string]description
+	out   chan<- prometheus.Metric
+	all   map[string]description
+	table *seriesTable // takes the gauges and counters
 }
 
 // set gives a gauge or a counter its value.
 func (s *sink) set(name string, v float64, labels ...string) {
 	d := s.all[name]
-	kind := prometheus.GaugeValue
-	if d.kind == Counter {
-		kind = prometheus.CounterValue
+	if d.family == nil || len(labels) != len(d.family.Labels) {
+		s.send(nil, fmt.Errorf("no metric %s with %d labels", name, len(labels)))
+		return
 	}
 	for i, label := range labels {
 		labels[i] = escapeLabel(label)
 	}
-	s.send(prometheus.NewConstMetric(d.desc, kind, v, labels...))
+	s.table.add(d.family, v, labels)
 }
 
 // send emits a series. The registry logs an invalid one and keeps the rest of the scrape.

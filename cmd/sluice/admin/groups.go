@@ -16,7 +16,7 @@ var groupStates = map[string]string{
 }
 
 func (c *collector) collectGroups(s *sink, groups []group.GroupStats) {
-	// The registry sorts every family by its labels, which takes linear time for sorted input.
+	// A scrape sorts every family by its labels, which takes linear time for sorted input.
 	slices.SortFunc(groups, func(a, b group.GroupStats) int { return strings.Compare(a.Group, b.Group) })
 	states, byType := make(map[string]int), make(map[[2]string]int)
 	scan, elsewhere := c.unread.begin(), c.askLeaders(groups)

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"time"
@@ -11,7 +12,9 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/delegate"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/httpapi"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/httpbudget"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 const (
@@ -59,10 +62,10 @@ func (s *Server) manage(w http.ResponseWriter, r *http.Request, route httpapi.Ro
 		sayProblem(w, http.StatusForbidden, kerr.ClusterAuthorizationFailed, "anonymous callers must connect to localhost")
 		return
 	}
-	r.Body = http.MaxBytesReader(w, r.Body, bodyMost)
+	httpbudget.LimitBody(w, r, bodyMost)
 	request, err := route.Parse(r)
 	if err == nil {
-		err = s.actAs(r.Context(), c, slots, request.Run)
+		err = s.actAs(r, c, slots, request.Run)
 	}
 	if err != nil {
 		sayProblem(w, service.StatusOf(err), service.CodeOf(err), err.Error())
@@ -71,9 +74,9 @@ func (s *Server) manage(w http.ResponseWriter, r *http.Request, route httpapi.Ro
 	sayJSON(w, request.Status, "application/json", request.Result)
 }
 
-// actAs runs an operation with a client that has the caller's identity.
-func (s *Server) actAs(ctx context.Context, c *caller, slots chan struct{}, run func(context.Context, *service.Client) error) error {
-	ctx, cancel := context.WithTimeout(ctx, manageTimeout)
+// actAs runs an operation with a client that has the caller's identity. A GET starts again if it has to wait for memory.
+func (s *Server) actAs(r *http.Request, c *caller, slots chan struct{}, run func(context.Context, *service.Client) error) error {
+	ctx, cancel := context.WithTimeout(r.Context(), manageTimeout)
 	defer cancel()
 	select {
 	case slots <- struct{}{}:
@@ -85,10 +88,21 @@ func (s *Server) actAs(ctx context.Context, c *caller, slots chan struct{}, run 
 	if src == nil || src.Connect == nil {
 		return service.Errorf(service.Unavailable, "this broker is not serving; use another")
 	}
-	client, err := src.Connect(delegate.Caller{Principal: c.actor.Principal, Addr: c.actor.Addr, Expires: c.expires})
-	if err != nil {
-		return err
+	hold := memory.HoldFrom(ctx)
+	attempt := func(ctx context.Context) error {
+		client, err := src.Connect(delegate.Caller{Principal: c.actor.Principal, Addr: c.actor.Addr, Expires: c.expires, Memory: hold})
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		return run(ctx, client)
 	}
-	defer client.Close()
-	return run(ctx, client)
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		return attempt(ctx)
+	}
+	err := hold.Run(ctx, attempt)
+	if errors.Is(err, memory.ErrFull) {
+		return service.Errorf(service.Unavailable, "%v", err)
+	}
+	return err
 }

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/httpserver"
@@ -51,23 +49,23 @@ type Options struct {
 
 // Server is the HTTP listener.
 type Server struct {
-	o        Options
-	registry *prometheus.Registry
-	http     *httpserver.Server
-	logins   *httpserver.Logins
-	bound    []net.Addr
-	source   atomic.Pointer[collector]
+	o          Options
+	registry   *prometheus.Registry
+	collecting chan struct{} // full while a scrape collects
+	http       *httpserver.Server
+	logins     *httpserver.Logins
+	bound      []net.Addr
+	source     atomic.Pointer[collector]
 
 	main, monitoring httpserver.Site
 }
 
 // New makes the server; Start binds it.
 func New(o Options) *Server {
-	s := &Server{o: o, registry: prometheus.NewRegistry()}
+	s := &Server{o: o, registry: prometheus.NewRegistry(), collecting: make(chan struct{}, 1)}
 	s.registry.MustRegister(
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		scraped{s},
 	)
 	s.http, s.logins = s.newHTTP(), httpserver.NewLogins(o.Access.MaxFailedLogins)
 	s.main, s.monitoring = s.routes()
@@ -125,9 +123,7 @@ func (s *Server) routes() (main, monitoring httpserver.Site) {
 	main = httpserver.Site{Probes: http.NewServeMux(), Handler: mux, Reject: rejectAsProblem}
 	monitoring = httpserver.Site{Probes: http.NewServeMux(), Reject: rejectAsProblem}
 	monitoring.Handler = monitoring.Probes
-	metrics := promhttp.HandlerFor(s.registry, promhttp.HandlerOpts{
-		ErrorLog: promErrors{s.o.Logger}, ErrorHandling: promhttp.ContinueOnError,
-	})
+	metrics := http.HandlerFunc(s.scrape)
 	for pattern, h := range map[string]http.HandlerFunc{
 		"GET /metrics": httpserver.Slots(scrapesAtOnce, metrics).ServeHTTP, "GET /readyz": s.readyz, "GET /api/v1/safe-to-restart": s.safeToRestart,
 		"GET /livez": func(w http.ResponseWriter, _ *http.Request) { say(w, http.StatusOK, "ok\n") },
@@ -183,12 +179,4 @@ func loopback(addr string) bool {
 	}
 	ip := net.ParseIP(host)
 	return host == "localhost" || ip != nil && ip.IsLoopback()
-}
-
-// promErrors logs what a scrape could not give.
-type promErrors struct{ log *slog.Logger }
-
-// Println implements promhttp.Logger.
-func (p promErrors) Println(v ...any) {
-	p.log.Warn("metrics scrape failed; some metrics are missing until a later scrape succeeds", "error", fmt.Sprint(v...))
 }

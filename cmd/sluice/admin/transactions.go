@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/httpbudget"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -56,7 +57,7 @@ func (s *Server) relay(w http.ResponseWriter, r *http.Request, h relayed) {
 	ctx, cancel := context.WithTimeout(r.Context(), relayWithin)
 	defer cancel()
 	r = r.WithContext(ctx)
-	r.Body = http.MaxBytesReader(w, r.Body, bodyMost)
+	httpbudget.LimitBody(w, r, bodyMost)
 	var answer any
 	var err error
 	if overQuota := c.withinQuota(ctx, func() { answer, err = h(r, c) }); overQuota != nil {

@@ -14,10 +14,11 @@ import (
 )
 
 const (
-	maxRequests    = 8
-	maxFormBytes   = 4 << 20
-	maxLoginBytes  = 64 << 10
-	requestTimeout = 15 * time.Second
+	maxRequests       = 8
+	maxFormBytes      = 256 << 10
+	maxLargeFormBytes = 4 << 20
+	maxLoginBytes     = 64 << 10
+	requestTimeout    = 15 * time.Second
 
 	contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 		"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
@@ -110,7 +111,7 @@ func (c *Console) public(h handler) http.Handler {
 
 // private serves a handler with a user and a client.
 func (c *Console) private(h handler) http.Handler {
-	return c.public(func(r *request) (p *page, err error) {
+	return c.public(func(r *request) (_ *page, err error) {
 		if r.user, r.loggedIn = c.sessions.find(r.cookie(sessionCookie), r.now); !r.loggedIn {
 			if r.user, err = c.o.Host.Identify(r.http); errors.Is(err, ErrLoginRequired) {
 				return r.askForLogin()
@@ -118,7 +119,7 @@ func (c *Console) private(h handler) http.Handler {
 				return nil, err
 			}
 		}
-		if err := r.parseForm(maxFormBytes); err != nil {
+		if err := r.parseForm(r.formLimit()); err != nil {
 			return nil, err
 		}
 		select {
@@ -127,10 +128,6 @@ func (c *Console) private(h handler) http.Handler {
 		case <-r.ctx.Done():
 			return nil, service.Errorf(service.Unavailable, "the console is busy with %d other requests; try again", maxRequests)
 		}
-		if r.client, err = c.o.Host.Connect(r.http, r.user); err != nil {
-			return nil, err
-		}
-		defer r.client.Close()
-		return h(r)
+		return nil, r.withinBudget(h)
 	})
 }

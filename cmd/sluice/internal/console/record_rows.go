@@ -2,7 +2,9 @@ package console
 
 import (
 	"bytes"
+	"context"
 	"encoding/hex"
+	"errors"
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/decode"
@@ -72,6 +74,9 @@ func (r *request) payload(b []byte, formatField string, limit detail) payload {
 func (r *request) recordRows(all []browse.Record, limit detail) []recordRow {
 	rows := make([]recordRow, len(all))
 	for i := range all {
+		if errors.Is(r.ctx.Err(), context.Canceled) {
+			break
+		}
 		rec := &all[i]
 		row := recordRow{
 			Time: timestamp(rec.Timestamp), Partition: digits(rec.ID.Partition), Offset: digits(rec.ID.Offset),

@@ -1,9 +1,8 @@
 package console
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
+	"io"
 	"math"
 	"net/http"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
 
 const (
@@ -185,22 +185,26 @@ func tail(r *request) (*page, error) {
 
 // export sends JSON Lines that preserve every byte, in the form of "sluice get -o jsonl". It leaves out markers.
 func export(r *request, all []browse.Record) (*page, error) {
-	var body bytes.Buffer
-	for _, rec := range all {
-		if rec.Marker != "" {
-			continue
-		}
-		var fields map[string]json.RawMessage
-		text, err := rec.MarshalJSON()
-		if err = cmp.Or(err, json.Unmarshal(text, &fields)); err != nil {
-			return nil, err
-		}
-		delete(fields, "location") // A Fetch response does not have it.
-		if err := json.NewEncoder(&body).Encode(fields); err != nil {
-			return nil, err
-		}
+	var file response
+	for i := range all {
+		file.retained += all[i].Bytes()
 	}
-	return r.download(r.topic()+".jsonl", body.Bytes())
+	file.stream = func(w io.Writer) error {
+		for _, rec := range all {
+			if rec.Marker != "" {
+				continue
+			}
+			rec.Location = ask.Location{} // A Fetch response does not have it.
+			if err := rec.WriteJSON(w); err != nil {
+				return err
+			}
+			if _, err := io.WriteString(w, "\n"); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	return r.download(r.topic()+".jsonl", file)
 }
 
 // recordAt reads the record that the parameter "offset" and a partition parameter select.
@@ -236,7 +240,7 @@ func oneRecord(r *request) (*page, error) {
 	}
 	partition, offset := digits(rec.ID.Partition), digits(rec.ID.Offset)
 	if r.has("download") {
-		return r.download(rec.Topic+"-"+partition+"-"+offset+".bin", rec.Value)
+		return r.download(rec.Topic+"-"+partition+"-"+offset+".bin", response{body: rec.Value})
 	}
 	p.Title = "Partition " + partition + ", offset " + offset
 	p.Toolbar = r.toolbar("Apply", append(formatFields(), field{Name: "partition", Type: hidden}, field{Name: "offset", Type: hidden}))

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"html/template"
+	"io"
 	"mime"
 	"net/http"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 const flashCookie = "sluice_flash"
@@ -40,9 +42,13 @@ type frame struct {
 type response struct {
 	status int
 	body   []byte
+	// stream, if set, writes the body. It keeps about retained bytes in memory.
+	stream   func(io.Writer) error
+	retained int
 }
 
-func (r *request) respond(p *page, err error) {
+// renderPage sets the response, unless the handler has.
+func (r *request) renderPage(p *page, err error) {
 	if r.response == nil {
 		status := http.StatusOK
 		if err != nil {
@@ -50,9 +56,19 @@ func (r *request) respond(p *page, err error) {
 		}
 		render(r, status, "page", r.frame(p))
 	}
+}
+
+func (r *request) respond(p *page, err error) {
+	r.renderPage(p, err)
+	r.http.Form, r.http.PostForm, r.client = nil, nil, nil
+	memory.HoldFrom(r.ctx).Set(cap(r.response.body) + r.response.retained)
 	// The server has no write timeout. An error means that the browser is gone.
 	_ = http.NewResponseController(r.w).SetWriteDeadline(time.Now().Add(time.Minute))
 	r.w.WriteHeader(r.response.status)
+	if r.response.stream != nil {
+		_ = r.response.stream(r.w)
+		return
+	}
 	_, _ = r.w.Write(r.response.body)
 }
 
@@ -74,15 +90,18 @@ func (r *request) frame(p *page) *frame {
 }
 
 func render[T *frame | *recordList](r *request, status int, name string, data T) {
-	var body bytes.Buffer
-	if err := templates().ExecuteTemplate(&body, name, data); err != nil {
+	body := pageBuffer{hold: memory.HoldFrom(r.ctx)}
+	if err := templates().ExecuteTemplate(&body, name, data); errors.Is(err, memory.ErrFull) {
+		r.response = &response{status: http.StatusServiceUnavailable, body: []byte(err.Error())}
+		return
+	} else if err != nil {
 		r.console.o.Logger.Error("failed to render a console page; the browser receives status 500; report this as a bug",
 			"route", r.http.Pattern, "error", err)
-		r.response = &response{http.StatusInternalServerError, []byte("The page could not be rendered. See the broker's log.\n")}
+		r.response = &response{status: http.StatusInternalServerError, body: []byte("The page could not be rendered. See the broker's log.\n")}
 		return
 	}
 	r.w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	r.response = &response{status, body.Bytes()}
+	r.response = &response{status: status, body: body.buf.Bytes()}
 }
 
 func errorTitle(err error) string {
@@ -119,10 +138,10 @@ func (r *request) redirect(url string) (*page, error) {
 }
 
 // download sends a file that the browser saves and never displays.
-func (r *request) download(name string, body []byte) (*page, error) {
+func (r *request) download(name string, file response) (*page, error) {
 	r.w.Header().Set("Content-Type", "application/octet-stream")
 	r.w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
-	r.response = &response{http.StatusOK, body}
+	file.status, r.response = http.StatusOK, &file
 	return nil, nil
 }
 

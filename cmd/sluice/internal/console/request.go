@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/httpbudget"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/controller/acl"
 )
@@ -34,7 +35,7 @@ func invalid(format string, args ...any) error {
 }
 
 func (r *request) parseForm(limit int64) error {
-	r.http.Body = http.MaxBytesReader(r.w, r.http.Body, limit)
+	httpbudget.LimitBody(r.w, r.http, limit)
 	if err := r.http.ParseForm(); err != nil {
 		return invalid("cannot read the form (limit %s): %v", size(limit), err)
 	}

@@ -7,6 +7,8 @@ import (
 	"io"
 	"net"
 	"sync"
+
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 // clientConn is the client's end of a pipe. It reports a closed pipe as a network error, which franz-go retries.
@@ -15,15 +17,30 @@ type clientConn struct {
 	ctx     context.Context // its cause is the reason for the end of the connection
 	cancel  context.CancelCauseFunc
 	serving sync.WaitGroup
+	hold    *memory.Hold
+	largest int // of the reads so far
 }
 
-func newClientConn(pipe net.Conn) *clientConn {
-	c := &clientConn{Conn: pipe}
+func newClientConn(pipe net.Conn, hold *memory.Hold) *clientConn {
+	c := &clientConn{Conn: pipe, hold: hold, largest: freeResponse}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	return c
 }
 
+const (
+	freeResponse = 16 << 10
+	// responseCopies allows for the decoded form of a response, and for responses that are used in parallel.
+	responseCopies = 8
+)
+
+// Read charges the largest response. franz-go reads each into one buffer of its size.
 func (c *clientConn) Read(b []byte) (int, error) {
+	if len(b) > c.largest {
+		if err := c.hold.Grow(responseCopies * (len(b) - c.largest)); err != nil {
+			return 0, err
+		}
+		c.largest = len(b)
+	}
 	n, err := c.Conn.Read(b)
 	return n, c.explain("read", err)
 }

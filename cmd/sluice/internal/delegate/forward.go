@@ -32,7 +32,7 @@ type lane struct {
 
 func (g *Gateway) dialPeer(caller Caller, node kafkaproto.NodeID) net.Conn {
 	near, far := net.Pipe()
-	c := newClientConn(near)
+	c := newClientConn(near, caller.Memory)
 	c.serving.Go(func() {
 		var err error
 		for err == nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/kafkaproto/server"
 )
 
@@ -27,6 +28,8 @@ type Caller struct {
 	Principal string
 	Addr      netip.Addr
 	Expires   time.Time // of the credentials; zero means never
+	// Memory, if set, is charged for the responses that the client reads.
+	Memory *memory.Hold
 }
 
 // Gateway connects callers to the brokers. Its fields must not change after the first use.
@@ -59,7 +62,7 @@ func (g *Gateway) dial(caller Caller, address string) (net.Conn, error) {
 		switch {
 		case hostPort(e) != address:
 		case node == g.Broker.NodeID:
-			return newClientConn(g.open(caller)), nil
+			return newClientConn(g.open(caller), caller.Memory), nil
 		case g.Broker.Peers.Up(node):
 			return g.dialPeer(caller, node), nil
 		}

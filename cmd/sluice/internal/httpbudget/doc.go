@@ -1,4 +1,4 @@
-// Package httpbudget charges HTTP requests to the memory budget. Every HTTP listener passes its root handler through
+// Package httpbudget charges HTTP requests to the memory budget. Package httpserver passes every handler through
 // Wrap, so a new route is covered without code of its own:
 //
 //   - A body is charged at the handler's first read, so a caller that fails to log in holds nothing. If the pool has no

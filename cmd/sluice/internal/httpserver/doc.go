@@ -6,6 +6,8 @@
 //	       ──► Site.Probes, which no limit per address rejects                   (server.go)
 //	       └─► max.connections.per.ip, connection_creation_rate ──► Site.Handler (addresses.go)
 //
+// Package httpbudget charges the bodies and responses of both to the memory budget.
+//
 // Slots shares a scarce handler among addresses, and Logins limits failed logins. Package admin adds authentication and
 // quotas. An API on addresses of its own is a Service, which admin.Server.Listen serves.
 //

@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/httpbudget"
 )
 
 const (
@@ -112,6 +114,10 @@ func (s *Server) serve(l net.Listener, encrypted bool, site Site) {
 
 // Handler returns the handler that Listen uses for a site.
 func (s *Server) Handler(site Site) http.Handler {
+	reject := func(w http.ResponseWriter, _ *http.Request, reason error) {
+		site.Reject(w, http.StatusServiceUnavailable, reason.Error())
+	}
+	probes, handler := httpbudget.Wrap(site.Probes, reject), httpbudget.Wrap(site.Handler, reject)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := connOf(r)
 		c.enter(working)
@@ -126,7 +132,7 @@ func (s *Server) Handler(site Site) http.Handler {
 				if r.ContentLength != 0 { // Otherwise net/http would wait for the body while a scrape holds its slot.
 					w.Header().Set("Connection", "close")
 				}
-				site.Probes.ServeHTTP(w, r)
+				probes.ServeHTTP(w, r)
 				return
 			}
 		}
@@ -137,7 +143,7 @@ func (s *Server) Handler(site Site) http.Handler {
 			return
 		}
 		defer s.addresses.leave(AddrOf(r))
-		site.Handler.ServeHTTP(w, r)
+		handler.ServeHTTP(w, r)
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/log/selector"
 )
 
@@ -15,6 +16,12 @@ import (
 const (
 	cheapWindowBytes = 4 << 20
 	maxWindowBytes   = 64 << 20
+)
+
+// The estimated sizes of a copied record and header, without their bytes.
+const (
+	recordBytes = 256
+	headerBytes = 80
 )
 
 // scan searches one partition. The offsets from low to high, exclusive, are still to be returned.
@@ -27,6 +34,8 @@ type scan struct {
 	scanned    int64
 	undecided  records.Undecided
 	unfinished bool
+
+	largest, charged int // see charge
 }
 
 func (s *scan) position() int64 {
@@ -54,6 +63,19 @@ func (s *scan) matches(r *batch.Record, marker string) bool {
 	return s.matcher == nil || marker == "" && s.undecided.Match(s.matcher, r)
 }
 
+// charge covers the copy of a record. A scan keeps at most a page and a window, each with one more record. If the memory
+// budget has no room, ctx ends and the caller discards the page.
+func (s *scan) charge(ctx context.Context, r *batch.Record) bool {
+	size := recordBytes + len(r.Key) + len(r.Value)
+	for key, value := range r.AllHeaders() {
+		size += headerBytes + len(key) + len(value)
+	}
+	s.largest = max(s.largest, size)
+	more := min(size, 2*(maxPageBytes+s.largest)-s.charged)
+	s.charged += more
+	return memory.HoldFrom(ctx).Grow(more) == nil
+}
+
 // matchList is a list of records with its size.
 type matchList struct {
 	records []Record
@@ -78,7 +100,7 @@ func (s *scan) run(ctx context.Context) (_ []Record, err error) {
 			continue
 		}
 		s.low, err = s.fetch(ctx, s.low, s.high, func(r *batch.Record, marker string) bool {
-			if s.matches(r, marker) {
+			if s.matches(r, marker) && s.charge(ctx, r) {
 				found.add(s.clone(r, marker))
 			}
 			return !found.full(s.query.Limit)
@@ -96,7 +118,7 @@ func (s *scan) backward(ctx context.Context, found *matchList, width int64) (nex
 			return max(width/8, 1), nil
 		}
 		at, err = s.fetch(ctx, at, s.high, func(r *batch.Record, marker string) bool {
-			if s.matches(r, marker) {
+			if s.matches(r, marker) && s.charge(ctx, r) {
 				window.add(s.clone(r, marker))
 			}
 			for len(window.records) > 1 && window.full(s.query.Limit-len(found.records)+1) {

@@ -1,0 +1,31 @@
+package admin
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/common/expfmt"
+)
+
+func TestSeriesTableWritesWhatTheLibraryWould(t *testing.T) {
+	for _, kind := range []Kind{Gauge, Counter} {
+		family := &Family{"m", kind, "Help.", []string{"topic", "partition"}}
+		table, registry := newSeriesTable(), prometheus.NewRegistry()
+		gauges := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "m", Help: "Help."}, family.Labels)
+		registry.MustRegister(gauges)
+		for i := range 3 * seriesPerPiece {
+			labels := []string{fmt.Sprint("a\"\n\\", i%100), fmt.Sprint(i % 7)} // the last 68 are repeats
+			table.add(family, float64(i%700)*1e6, labels)
+			gauges.WithLabelValues(labels...).Set(float64(i%700) * 1e6)
+		}
+		var got, want bytes.Buffer
+		gathered, _ := registry.Gather()
+		expfmt.MetricFamilyToText(&want, gathered[0])
+		err := table.write(&got, table.families["m"])
+		if err != nil || !bytes.Equal(got.Bytes(), bytes.Replace(want.Bytes(), []byte("gauge"), []byte(kind), 1)) {
+			t.Errorf("got %v:\n%.400s\nwant:\n%.400s", err, got.Bytes(), want.Bytes())
+		}
+	}
+}
