@@ -1,0 +1,125 @@
+package memory
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
+	"github.com/sluicelog/sluice/compat/memory/largest"
+	"github.com/sluicelog/sluice/kafkaproto/ask"
+)
+
+const (
+	largeBytes = 20_000_000
+	manyGroups = 20_000
+)
+
+// filled is a broker with the state that package largest describes.
+type filled struct {
+	broker
+	listeners map[string]string // HTTP addresses by setting
+}
+
+func startFilled(t *testing.T) filled {
+	o := capped(largestLimitMiB, "")
+	o.Within = []string{"sh", "-c", `ulimit -v 4000000 && ulimit -t 300 && exec "$@"`, "sh"}
+	o.Overrides = append(o.Overrides, "offsets.topic.num.partitions=4", "super.users=User:ANONYMOUS",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+	listeners := make(map[string]string)
+	for _, route := range largest.Routes {
+		if route.Listener != "" && listeners[route.Listener] == "" {
+			listeners[route.Listener] = cluster.FreeAddress(t)
+			o.Overrides = append(o.Overrides, route.Listener+"="+listeners[route.Listener])
+		}
+	}
+	b := filled{broker{cluster.Start(t, o), t, largestLimitMiB}, listeners}
+	listeners["sluice.http.listeners"] = b.HTTP()
+
+	b.store(largest.Large, 1, kgo.NoCompression(), largeValue(), 1)
+	b.store(largest.Packed, 1, kgo.ZstdCompression(), bytes.Repeat([]byte(`xxxxxxx"`), 30<<20/8), 1)
+	b.store(largest.History, 1, kgo.ZstdCompression(), bytes.Repeat([]byte("<"), 900_000), 100)
+	b.commit(manyGroups, 1)
+
+	admin := kadm.NewClient(b.client())
+	var offsets kadm.Offsets
+	for p := range int32(100) {
+		offsets.Add(kadm.Offset{Topic: largest.Wide, Partition: p, LeaderEpoch: -1, Metadata: strings.Repeat("m", 4000)})
+	}
+	site.Must(t, admin.CommitAllOffsets(t.Context(), largest.Group, offsets))
+	acls := kadm.NewACLs().Allow("User:reader").AllowHosts().Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)
+	var names []string
+	for i := range 2000 {
+		names = append(names, fmt.Sprintf("%0200d", i))
+	}
+	_, err := admin.CreateACLs(t.Context(), acls.Topics(names...))
+	site.Must(t, err)
+	return b
+}
+
+func largeValue() []byte {
+	value := make([]byte, largeBytes)
+	rand.NewChaCha8([32]byte{}).Read(value)
+	return value
+}
+
+// store creates a topic with copies of one record.
+func (b broker) store(topic string, replicas int16, codec kgo.CompressionCodec, value []byte, copies int) {
+	b.create(topic, replicas, "max.message.bytes=21000000")
+	producer := b.client(kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(int32(len(value)+1000)))
+	var records []*kgo.Record
+	for range copies {
+		records = append(records, &kgo.Record{Topic: topic, Key: []byte(largest.Key), Value: value})
+	}
+	site.Must(b.t, producer.ProduceSync(b.t.Context(), records...).FirstErr())
+}
+
+// commit creates the topic largest.Wide, and groups with offsets in its first partitions.
+func (b broker) commit(groups int, partitions int32) {
+	client := b.client()
+	created, err := kadm.NewClient(client).CreateTopic(b.t.Context(), 100, 1, nil, largest.Wide)
+	site.Must(b.t, err)
+	topic := kmsg.OffsetCommitRequestTopic{Topic: largest.Wide, TopicID: created.ID}
+	for p := range partitions {
+		topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p, LeaderEpoch: -1})
+	}
+	var next atomic.Int64
+	_, err = kadm.NewClient(client).FetchOffsets(b.t.Context(), largest.Group) // waits for the coordinator
+	site.Must(b.t, err)
+	inParallel(64, func() {
+		for i := next.Add(1); i <= int64(groups) && !b.t.Failed(); i = next.Add(1) {
+			req := &kmsg.OffsetCommitRequest{Group: fmt.Sprint("group-", i), Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{topic}}
+			for range 100 { // A coordinator's partition may still be loading.
+				if resp, err := req.RequestWith(b.t.Context(), client.Broker(1)); err == nil && resp.Topics[0].Partitions[0].ErrorCode == 0 {
+					req = nil
+					break
+				}
+				time.Sleep(100 * time.Millisecond)
+			}
+			if req != nil {
+				b.t.Errorf("failed to commit for %s", req.Group)
+			}
+		}
+	})
+}
+
+// awaitLookup checks that the broker has memory for a large lookup, once the earlier requests have ended.
+func (b broker) awaitLookup() {
+	finder, want := ask.New(b.client()), largeValue()
+	site.Eventually(b.t, func() error {
+		record, err := finder.Latest(b.t.Context(), largest.Large, []byte(largest.Key))
+		if err == nil && !bytes.Equal(record.Value, want) {
+			b.t.Error("the lookup returned another value")
+		}
+		return err
+	})
+}

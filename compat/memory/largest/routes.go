@@ -1,0 +1,73 @@
+package largest
+
+// Route is the entry of an HTTP route.
+type Route struct {
+	// Listener is the setting with the route's address. The default is sluice.http.listeners.
+	Listener string
+	// Outputs are GET targets with large responses. The default is the pattern with Wide, Group or 1 for its wildcards.
+	Outputs []string
+	// Body, if not zero, is the size of the largest body. The route then also receives a body of that size, by the
+	// pattern's method or else by POST. The body is invalid at its end, so that it changes nothing.
+	Body int
+	// Skip is the reason why the route receives no request.
+	Skip string
+}
+
+const (
+	jsonBytes      = 64 << 10
+	formBytes      = 256 << 10
+	largeFormBytes = 4 << 20
+	ofGroup        = "?name=" + Group
+)
+
+var (
+	takesJSON      = Route{Body: jsonBytes}
+	takesForm      = Route{Body: formBytes}
+	takesLargeForm = Route{Body: largeFormBytes}
+	runsForSeconds = Route{Skip: "it profiles the process for as long as the operator asks"}
+)
+
+func gets(targets ...string) Route { return Route{Outputs: targets} }
+
+// Routes has an entry for each pattern that cmd/sluice registers, spelled as in the source.
+var Routes = map[string]Route{
+	"GET /{$}": {}, "GET /metrics": {}, "GET /readyz": {}, "GET /livez": {}, "GET /api/v1/safe-to-restart": {}, "GET /api/v1/openapi.yaml": {},
+	"/debug/pprof/": {}, "/debug/pprof/symbol": {}, "/debug/pprof/profile": runsForSeconds, "/debug/pprof/trace": runsForSeconds,
+
+	"/api/v1/topics/{topic}/keys/{key}": gets(
+		"/api/v1/topics/large/keys/k", "/api/v1/topics/history/keys/k?limit=1000", "/api/v1/topics/history/keys/k?mode=all&format=ndjson",
+	),
+	"/api/v1/topics/{topic}/keys/{$}": {}, "/api/v1/messages/{id}": {},
+	"/api/v1/topics/{topic}/keys":                                    gets("/api/v1/topics/large/keys?key=k&value_encoding=hex"),
+	"/api/v1/topics/{topic}/partitions/{partition}/records/{offset}": gets("/api/v1/topics/packed/partitions/0/records/0"),
+
+	"GET /api/v1/transactions": {}, "GET /api/v1/transactions/{id}": {},
+	"POST /api/v1/transactions/{id}/prepare": takesJSON, "POST /api/v1/transactions/{id}/complete": takesJSON,
+
+	"GET /api/v1/topics": {}, "POST /api/v1/topics": takesJSON, "GET /api/v1/topics/{topic}": {}, "DELETE /api/v1/topics/{topic}": takesJSON,
+	"POST /api/v1/topics/{topic}/partitions": takesJSON, "POST /api/v1/topics/{topic}/trim": takesJSON,
+	"GET /api/v1/topics/{topic}/config": {}, "PATCH /api/v1/topics/{topic}/config": takesJSON,
+	"GET /api/v1/groups": {}, "GET /api/v1/groups/{group}": {}, "DELETE /api/v1/groups/{group}": takesJSON,
+	"GET /api/v1/groups/{group}/offsets": {}, "DELETE /api/v1/groups/{group}/offsets/{topic}": takesJSON,
+	"POST /api/v1/groups/{group}/seek":  takesJSON,
+	"GET /api/v1/groups/{group}/config": {}, "PATCH /api/v1/groups/{group}/config": takesJSON,
+	"GET /api/v1/cluster": {}, "GET /api/v1/cluster/health": {}, "GET /api/v1/cluster/log-dirs": {},
+	"GET /api/v1/cluster/brokers/{broker}/config": {}, "PATCH /api/v1/cluster/brokers/{broker}/config": takesJSON,
+
+	"GET /assets/{file}": gets("/assets/console.js"), "GET /login": {}, "POST /login": takesJSON, "POST /logout": takesJSON,
+	"/topics": {}, "/topics/{topic}/partitions": {}, "/topics/{topic}/groups": {}, "/topics/{topic}/settings": {},
+	"/topics/{topic}":        gets("/topics/history?limit=500", "/topics/packed?download=on"),
+	"/topics/{topic}/lookup": gets("/topics/large/lookup?key=k"),
+	"/topics/{topic}/record": gets("/topics/large/record?download=on", "/topics/packed/record?values=hex"),
+	"/groups":                {}, "/groups/detail": gets("/groups/detail" + ofGroup), "/groups/settings": gets("/groups/settings" + ofGroup),
+	"/queues": {}, "/queues/detail": {}, "/queues/letters": {}, "/transactions": {}, "/mirrors": {}, "/mirrors/detail": {},
+	"/brokers": {}, "/brokers/settings": gets("/brokers/settings?name=1"), "/clients": {},
+	"/security": {}, "/security/acls": {}, "/security/explain": {}, "/security/quotas": {},
+
+	"/topics/{topic}/produce": takesLargeForm, "POST /topics/{topic}/tail": takesLargeForm, "/topics/{topic}/purge": takesLargeForm,
+	"/groups/seek": takesLargeForm, "/groups/delete-offsets": takesLargeForm, "/queues/redrive": takesLargeForm, "/queues/discard": takesLargeForm,
+	"/topics-new": takesForm, "/topics/{topic}/view": takesForm, "/topics/{topic}/add-partitions": takesForm, "/topics/{topic}/delete": takesForm,
+	"/topics/{topic}/settings/edit": takesForm, "/groups/delete": takesForm, "/groups/settings/edit": takesForm, "/transactions/end": takesForm,
+	"/brokers/settings/edit": takesForm, "/security/password": takesForm, "/security/delete-user": takesForm,
+	"/security/acls/create": takesForm, "/security/acls/delete": takesForm, "/security/quotas/edit": takesForm,
+}
