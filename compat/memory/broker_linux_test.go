@@ -45,6 +45,14 @@ func start(t *testing.T, limitMiB int, dir string) broker {
 	return broker{cluster.Start(t, capped(limitMiB, dir)), t, limitMiB}
 }
 
+// startWithHTTP is start with an HTTP listener, whose address it returns.
+func startWithHTTP(t *testing.T, limitMiB int, overrides ...string) (broker, string) {
+	o, address := capped(limitMiB, ""), cluster.FreeAddress(t)
+	o.Within = []string{"sh", "-c", `ulimit -v 4000000 && ulimit -t 300 && exec "$@"`, "sh"}
+	o.Overrides = append(append(o.Overrides, "sluice.http.listeners="+address, "offsets.topic.num.partitions=4"), overrides...)
+	return broker{cluster.Start(t, o), t, limitMiB}, address
+}
+
 // checkPeak fails the test if the process has died or ever exceeded its limit.
 func (b broker) checkPeak() {
 	b.t.Helper()

@@ -31,19 +31,16 @@ type filled struct {
 }
 
 func startFilled(t *testing.T) filled {
-	o := capped(largestLimitMiB, "")
-	o.Within = []string{"sh", "-c", `ulimit -v 4000000 && ulimit -t 300 && exec "$@"`, "sh"}
-	o.Overrides = append(o.Overrides, "offsets.topic.num.partitions=4", "super.users=User:ANONYMOUS",
-		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+	overrides := []string{"super.users=User:ANONYMOUS", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
 	listeners := make(map[string]string)
 	for _, route := range largest.Routes {
 		if route.Listener != "" && listeners[route.Listener] == "" {
 			listeners[route.Listener] = cluster.FreeAddress(t)
-			o.Overrides = append(o.Overrides, route.Listener+"="+listeners[route.Listener])
+			overrides = append(overrides, route.Listener+"="+listeners[route.Listener])
 		}
 	}
-	b := filled{broker{cluster.Start(t, o), t, largestLimitMiB}, listeners}
-	listeners["sluice.http.listeners"] = b.HTTP()
+	b := filled{listeners: listeners}
+	b.broker, listeners["sluice.http.listeners"] = startWithHTTP(t, largestLimitMiB, overrides...)
 
 	b.store(largest.Large, 1, kgo.NoCompression(), largeValue(), 1)
 	b.store(largest.Packed, 1, kgo.ZstdCompression(), bytes.Repeat([]byte(`xxxxxxx"`), 30<<20/8), 1)

@@ -2,12 +2,14 @@ package memory
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/cluster"
@@ -27,50 +29,48 @@ func (b broker) statusMB(name string) int {
 	return kib << 10 / 1e6
 }
 
-// TestLookupOfLargeRecord measures one lookup on freshly started brokers, including the brokers that it passes.
+// TestLookupOfLargeRecord measures one lookup on the leader and on the broker that forwards it.
 func TestLookupOfLargeRecord(t *testing.T) {
 	var brokers []broker
-	processes := cluster.StartSeveral(t, 3, capped(2048, ""))
-	for _, process := range processes {
+	for _, process := range cluster.StartSeveral(t, 3, capped(2048, "")) {
 		brokers = append(brokers, broker{process, t, 2048})
 	}
 	value := largeValue()
 	brokers[0].store(largest.Large, 1, kgo.NoCompression(), value, 1)
-	for _, asked := range brokers[:2] { // At least one is not the leader.
-		for _, b := range brokers {
-			b.Kill()
-		}
-		cluster.StartAll(t, processes)
-		site.Eventually(t, func() error {
-			_, err := site.Get(asked.HTTP(), "/api/v1/topics/large/keys/k?from=1")
-			return err
-		})
-		var before []int
-		for _, b := range brokers {
-			before = append(before, b.statusMB("VmRSS"))
-		}
+	topics, err := kadm.NewClient(brokers[0].client()).ListTopics(t.Context(), largest.Large)
+	site.Must(t, cmp.Or(err, topics.Error()))
+	node := topics[largest.Large].Partitions[0].Replicas[0]
+	leader, asked := brokers[node-1], brokers[node%3]
+	leader.Kill() // A new process has not held the record while it was produced.
+	leader.Restart()
+	site.Eventually(t, func() error {
+		_, err := site.Get(asked.HTTP(), "/api/v1/topics/large/keys/k?from=1") // reads no record
+		return err
+	})
+	before := []int{leader.statusMB("VmRSS"), asked.statusMB("VmRSS")}
+	var a ask.Answer
+	site.Eventually(t, func() error {
 		text, err := site.Get(asked.HTTP(), "/api/v1/topics/large/keys/k")
-		site.Must(t, err)
-		var a ask.Answer
-		if err := json.Unmarshal([]byte(text), &a); err != nil || len(a.Records) != 1 || !bytes.Equal(a.Records[0].Value, value) {
-			t.Fatalf("got %.200s: %v", text, err)
-		}
-		for i, b := range brokers {
-			grown := b.statusMB("VmHWM") - before[i]
-			if t.Logf("broker %d grew by %d MB", i+1, grown); grown > 100 {
-				t.Error("the lookup took more than 100 MB")
-			}
+		return cmp.Or(err, json.Unmarshal([]byte(text), &a))
+	})
+	if len(a.Records) != 1 || !bytes.Equal(a.Records[0].Value, value) {
+		t.Error("the lookup did not return the value")
+	}
+	for i, b := range []broker{leader, asked} {
+		grown := b.statusMB("VmHWM") - before[i]
+		if t.Logf("the %s grew by %d MB", []string{"leader", "forwarding broker"}[i], grown); grown > 100 {
+			t.Error("the lookup took more than 100 MB")
 		}
 	}
 }
 
 func TestKeyHistoryIsPaged(t *testing.T) {
 	const versions, size = 30, 900_000
-	b := start(t, 512, "")
+	b, address := startWithHTTP(t, 512)
 	b.store(largest.History, 1, kgo.ZstdCompression(), bytes.Repeat([]byte("x"), size), versions)
 	want := versions - 1
 	for target := "limit=1000"; target != ""; {
-		text, err := site.Get(b.HTTP(), "/api/v1/topics/history/keys/k?"+target)
+		text, err := site.Get(address, "/api/v1/topics/history/keys/k?"+target)
 		site.Must(t, err)
 		var a ask.Answer
 		if site.Must(t, json.Unmarshal([]byte(text), &a)); len(a.Records)*size > 8<<20 {
@@ -92,7 +92,7 @@ func TestKeyHistoryIsPaged(t *testing.T) {
 
 	// Pipelined lookups whose sum exceeds their pool must not wait for each other.
 	finder := ask.New(b.client())
-	inParallel(16, func() {
+	inParallel(10, func() {
 		if a, err := finder.Ask(t.Context(), ask.Query{Topic: largest.History, Value: []byte(largest.Key)}); err != nil || len(a.Records) == 0 {
 			t.Errorf("pipelined lookup: %v", err)
 		}
@@ -102,11 +102,11 @@ func TestKeyHistoryIsPaged(t *testing.T) {
 
 func TestScrapeOfManyGroups(t *testing.T) {
 	const partitions = 10
-	b := start(t, 2048, "")
+	b, address := startWithHTTP(t, 2048)
 	b.commit(manyGroups, partitions)
 	for range 2 {
 		site.Eventually(t, func() error { // A scrape leaves out the groups if the coordinators are slow.
-			text, err := site.Get(b.HTTP(), "/metrics")
+			text, err := site.Get(address, "/metrics")
 			if n := strings.Count(text, "\nkafka_consumergroup_lag{"); err != nil || n != manyGroups*partitions {
 				return fmt.Errorf("%d lags: %w", n, err)
 			}

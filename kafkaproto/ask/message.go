@@ -133,7 +133,7 @@ func (r *Response) ReadFrom(b []byte) error {
 	if r.Answer = nil; err != nil || answer == nil {
 		return err
 	}
-	var wire *wireAnswer
+	var wire *receivedAnswer
 	if err := json.Unmarshal(answer, &wire); err != nil || wire == nil {
 		return err
 	}

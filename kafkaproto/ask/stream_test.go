@@ -15,7 +15,7 @@ func drawField(t *rapid.T) []byte {
 		return nil
 	}
 	unit := rapid.SampledFrom([]string{"a", "abcd", "x€", "\x80", "\x00<", "😀.", `"key":"`, `"records":[`}).Draw(t, "unit")
-	return []byte(strings.Repeat(unit, rapid.SampledFrom([]int{0, 1, 2, 4, streamPiece + 1}).Draw(t, "times")))
+	return []byte(strings.Repeat(unit, rapid.SampledFrom([]int{0, 1, 2, 4, streamPiece + 1, largeField/4 + 1}).Draw(t, "times")))
 }
 
 func TestStreamedAnswerEqualsMarshalled(t *testing.T) {
@@ -43,6 +43,15 @@ func TestStreamedAnswerEqualsMarshalled(t *testing.T) {
 		wire, err := io.ReadAll(body)
 		if err != nil || size != int64(len(wire)) || !bytes.Equal(wire, response.AppendTo(nil)) {
 			t.Fatalf("the stream of %d bytes (%v) differs from AppendTo: %.500s", size, err, wire)
+		}
+		var decoded Response
+		if err := decoded.ReadFrom(wire); err != nil {
+			t.Fatal(err)
+		}
+		for i, r := range a.Records {
+			if got := decoded.Answer.Records[i].Value; !bytes.Equal(got, r.Value) || (got == nil) != (r.Value == nil) {
+				t.Fatalf("value %d arrived as %.100q, want %.100q", i, got, r.Value)
+			}
 		}
 		_, abandoned := response.Stream()
 		io.CopyN(io.Discard, abandoned, 20)

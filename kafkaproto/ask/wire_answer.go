@@ -1,5 +1,10 @@
 package ask
 
+import (
+	"encoding/base64"
+	"encoding/json"
+)
+
 // largeField is the size above which FindRecords sends a key or value as base64, even if it is UTF-8.
 const largeField = 64 << 10
 
@@ -22,14 +27,50 @@ func toWire(a *Answer) *wireAnswer {
 	return w
 }
 
-func (w *wireAnswer) answer() (*Answer, error) {
+// receivedAnswer is wireAnswer for decoding.
+type receivedAnswer struct {
+	Answer
+	Records []struct {
+		recordJSON
+		Value receivedValue `json:"value"`
+	} `json:"records"`
+}
+
+// receivedValue decodes a large value straight from the message, without a copy as a string. Its encoding is not known
+// yet, but canonical base64 can be turned back into its text.
+type receivedValue struct {
+	text    *string
+	decoded []byte
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (v *receivedValue) UnmarshalJSON(b []byte) error {
+	if len(b) > largeField && b[0] == '"' {
+		if decoded, err := base64.StdEncoding.Strict().AppendDecode(nil, b[1:len(b)-1]); err == nil {
+			*v = receivedValue{decoded: decoded}
+			return nil
+		}
+	}
+	*v = receivedValue{}
+	return json.Unmarshal(b, &v.text)
+}
+
+func (w *receivedAnswer) answer() (*Answer, error) {
 	a := w.Answer
 	if w.Records != nil {
 		a.Records = make([]Record, len(w.Records))
 	}
 	for i := range w.Records {
-		if err := a.Records[i].fromJSON(&w.Records[i]); err != nil {
+		j, v := &w.Records[i].recordJSON, w.Records[i].Value
+		if v.decoded != nil && j.ValueEncoding != Base64 {
+			v = receivedValue{text: new(base64.StdEncoding.EncodeToString(v.decoded))}
+		}
+		j.Value = v.text
+		if err := a.Records[i].fromJSON(j); err != nil {
 			return nil, err
+		}
+		if v.decoded != nil {
+			a.Records[i].Value = v.decoded
 		}
 	}
 	return &a, nil

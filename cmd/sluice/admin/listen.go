@@ -95,5 +95,9 @@ func (c *caller) withinQuota(ctx context.Context, work func()) error {
 }
 
 func rejectAsProblem(w http.ResponseWriter, status int, message string) {
-	sayProblem(w, status, kerr.ThrottlingQuotaExceeded, message)
+	code := kerr.ThrottlingQuotaExceeded
+	if status == http.StatusServiceUnavailable {
+		code = kerr.BrokerNotAvailable
+	}
+	sayProblem(w, status, code, message)
 }
