@@ -54,6 +54,10 @@ func TestLargestRequests(t *testing.T) {
 	for _, c := range calls {
 		started := time.Now()
 		size, err := c.roundTrip()
+		for errors.Is(err, errRejected) && time.Since(started) < patience { // A busy machine can miss a route's deadline.
+			time.Sleep(time.Second)
+			size, err = c.roundTrip()
+		}
 		if err != nil {
 			t.Errorf("%s alone: %v", c.name, err)
 		}

@@ -162,8 +162,13 @@ func fill(v reflect.Value, i int) (cost int) {
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		return elementCost + fill(v.Index(0), i)
 	case v.Kind() == reflect.Struct:
-		for _, field := range v.Fields() {
-			cost += fill(field, i)
+		if defaulted, ok := v.Addr().Interface().(interface{ Default() }); ok {
+			defaulted.Default()
+		}
+		for about, field := range v.Fields() {
+			if about.Name != "ReplicaDirectoryID" { // It is a tagged field, which costs more.
+				cost += fill(field, i)
+			}
 		}
 	}
 	return cost
