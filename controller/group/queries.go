@@ -52,9 +52,10 @@ func (*listInput) isInput() {}
 
 func (m *Machine) list(to coord.Ticket, in *listInput) {
 	var out []kmsg.ListGroupsResponseGroup
+	hasState, hasType := listedOnce(in.states), listedOnce(in.types)
 	for _, id := range m.sortedGroups() {
 		g := m.find(id).Summary()
-		if !listed(in.states, g.State) || !listed(in.types, string(g.Type)) {
+		if !hasState(g.State) || !hasType(string(g.Type)) {
 			continue
 		}
 		e := kmsg.NewListGroupsResponseGroup()
@@ -63,6 +64,19 @@ func (m *Machine) list(to coord.Ticket, in *listInput) {
 		out = append(out, e)
 	}
 	m.env.Out.Reply(to, out)
+}
+
+// listedOnce is listed with one search for each distinct value. A long filter would otherwise block the coordinator.
+func listedOnce(filter []string) func(value string) bool {
+	known := make(map[string]bool)
+	return func(value string) bool {
+		result, ok := known[value]
+		if !ok {
+			result = listed(filter, value)
+			known[value] = result
+		}
+		return result
+	}
 }
 
 // listed reports whether a filter lets a value through; case does not count.

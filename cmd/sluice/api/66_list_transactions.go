@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 
@@ -31,14 +32,15 @@ func (b *Broker) listTransactions(r *Request) {
 			resp.UnknownStateFilters = append(resp.UnknownStateFilters, s)
 		}
 	}
+	slices.Sort(req.StateFilters)
+	slices.Sort(req.ProducerIDFilters)
 	now := b.nowMs()
 	match := func(d *coordinator.Description) bool {
 		if len(d.ID) > coordinator.MaxIDBytes { // Java clients could not decode the response
 			return false
 		}
 		open := d.Status == coordinator.Ongoing || d.Status == coordinator.PrepareCommit || d.Status == coordinator.PrepareAbort
-		return (len(req.StateFilters) == 0 || slices.Contains(req.StateFilters, d.Status.String())) &&
-			(len(req.ProducerIDFilters) == 0 || slices.Contains(req.ProducerIDFilters, int64(d.Producer.ID))) &&
+		return passes(req.StateFilters, d.Status.String()) && passes(req.ProducerIDFilters, int64(d.Producer.ID)) &&
 			(r.Version < 1 || req.DurationFilterMillis < 0 || open && now-d.StartedMs > req.DurationFilterMillis) &&
 			(pattern == nil || pattern.MatchString(d.ID))
 	}
@@ -52,6 +54,12 @@ func (b *Broker) listTransactions(r *Request) {
 		}
 		r.Respond(resp)
 	})
+}
+
+// passes reports whether a sorted filter is empty or has a value. A linear search would block the coordinator.
+func passes[T cmp.Ordered](filter []T, value T) bool {
+	_, found := slices.BinarySearch(filter, value)
+	return found || len(filter) == 0
 }
 
 // txnStates are Kafka's names; the last two are never seen from outside.
