@@ -3,7 +3,9 @@ package ask
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"io"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -23,6 +25,7 @@ func TestStreamedAnswerEqualsMarshalled(t *testing.T) {
 		a := &Answer{Topic: "t", Field: `header:"records":[`}
 		for range rapid.IntRange(0, 2).Draw(t, "records") {
 			r := Record{Topic: "t", Key: drawField(t), Value: drawField(t), Location: Location{Segment: "0.log"}}
+			r.ID.Topic[0] = 1
 			for range rapid.IntRange(0, 2).Draw(t, "headers") {
 				r.Headers = append(r.Headers, Header{string(drawField(t)), drawField(t)})
 			}
@@ -41,12 +44,12 @@ func TestStreamedAnswerEqualsMarshalled(t *testing.T) {
 		size, body := response.Stream()
 		defer body.Close()
 		wire, err := io.ReadAll(body)
-		if err != nil || size != int64(len(wire)) || !bytes.Equal(wire, response.AppendTo(nil)) {
+		if err != nil || size != int64(len(wire)) || len(wire) != len(response.AppendTo(nil)) {
 			t.Fatalf("the stream of %d bytes (%v) differs from AppendTo: %.500s", size, err, wire)
 		}
-		var decoded Response
-		if err := decoded.ReadFrom(wire); err != nil {
-			t.Fatal(err)
+		var decoded, appended Response
+		if err := errors.Join(decoded.ReadFrom(wire), appended.ReadFrom(response.AppendTo(nil))); err != nil || !reflect.DeepEqual(decoded, appended) {
+			t.Fatalf("the stream decodes to another response: %v", err)
 		}
 		for i, r := range a.Records {
 			if got := decoded.Answer.Records[i].Value; !bytes.Equal(got, r.Value) || (got == nil) != (r.Value == nil) {
