@@ -35,7 +35,7 @@ var Routes = map[string]Route{
 	"/debug/pprof/": {}, "/debug/pprof/symbol": {}, "/debug/pprof/profile": runsForSeconds, "/debug/pprof/trace": runsForSeconds,
 
 	"/api/v1/topics/{topic}/keys/{key}": gets(
-		"/api/v1/topics/large/keys/k", "/api/v1/topics/history/keys/k?limit=1000", "/api/v1/topics/history/keys/k?mode=all&format=ndjson",
+		"/api/v1/topics/large/keys/k", "/api/v1/topics/history/keys/k?limit=1000", "/api/v1/topics/history/keys/k?limit=20&format=ndjson",
 	),
 	"/api/v1/topics/{topic}/keys/{$}": {}, "/api/v1/messages/{id}": {},
 	"/api/v1/topics/{topic}/keys":                                    gets("/api/v1/topics/large/keys?key=k&value_encoding=hex"),
