@@ -62,7 +62,7 @@ var Routes = map[string]Route{
 	"/groups":                {}, "/groups/detail": gets("/groups/detail" + ofGroup), "/groups/settings": gets("/groups/settings" + ofGroup),
 	"/queues": {}, "/queues/detail": {}, "/queues/letters": {}, "/transactions": {}, "/mirrors": {}, "/mirrors/detail": {},
 	"/brokers": {}, "/brokers/settings": gets("/brokers/settings?name=1"), "/clients": {},
-	"/security": {}, "/security/acls": {}, "/security/explain": {}, "/security/quotas": {},
+	"/security": {}, "/security/acls": {}, "/security/explain": {}, "/security/quotas": {}, "/security/authors": {},
 
 	"/topics/{topic}/produce": takesLargeForm, "POST /topics/{topic}/tail": takesLargeForm, "/topics/{topic}/purge": takesLargeForm,
 	"/groups/seek": takesLargeForm, "/groups/delete-offsets": takesLargeForm, "/queues/redrive": takesLargeForm, "/queues/discard": takesLargeForm,
@@ -70,4 +70,5 @@ var Routes = map[string]Route{
 	"/topics/{topic}/settings/edit": takesForm, "/groups/delete": takesForm, "/groups/settings/edit": takesForm, "/transactions/end": takesForm,
 	"/brokers/settings/edit": takesForm, "/security/password": takesForm, "/security/delete-user": takesForm,
 	"/security/acls/create": takesForm, "/security/acls/delete": takesForm, "/security/quotas/edit": takesForm,
+	"/security/take-over": takesForm,
 }
