@@ -144,7 +144,7 @@ func disconnected(err error) bool {
 }
 
 func (b filled) kafkaCalls() (calls []*call) {
-	const pipelined = 8
+	const pipelined = 3
 	for _, row := range api.Supported {
 		entry := largest.APIs[row.Name]
 		version := row.Max

@@ -19,6 +19,8 @@ import (
 const (
 	earlySearchBytes = 4 << 20
 	earlyAnswerBytes = 128 << 10
+	// maxEarlyFinds bounds such lookups per broker, because those that exceed the limits are repeated.
+	maxEarlyFinds = 16
 )
 
 // findRecords answers key 15000, version 0, which is ours: records by their key, by a header, by id or offset
@@ -32,24 +34,37 @@ func (b *Broker) findRecords(r *Request) {
 		hold := memory.Lookups.NewHold()
 		ctx := memory.WithHold(connContext{context.Background(), r.Conn}, hold)
 		if previous != nil && b.Scheduler == nil {
-			select {
-			case <-previous:
-			default:
-				hold.SetCeiling(earlySearchBytes)
-				resp, err := b.lookUp(ctx, r)
-				if !errors.Is(err, kerr.BrokerNotAvailable) && resp.Answer.Bytes() <= earlyAnswerBytes {
-					r.respondWithRecords(resp, hold)
-					<-previous
-					return
-				}
-				hold.Set(0)
-				hold.SetCeiling(0)
-				<-previous
+			responded := b.lookUpEarly(ctx, r, previous)
+			if <-previous; responded {
+				return
 			}
 		}
 		resp, _ := b.lookUp(ctx, r) // The response carries the error.
 		r.respondWithRecords(resp, hold)
 	})
+}
+
+// lookUpEarly tries a lookup while an earlier one of its connection is running, and reports whether it has responded.
+func (b *Broker) lookUpEarly(ctx context.Context, r *Request, previous <-chan struct{}) bool {
+	select {
+	case <-previous:
+		return false
+	default:
+	}
+	defer b.earlyFinds.Add(-1)
+	if b.earlyFinds.Add(1) > maxEarlyFinds {
+		return false
+	}
+	hold := memory.HoldFrom(ctx)
+	hold.SetCeiling(earlySearchBytes)
+	resp, err := b.lookUp(ctx, r)
+	if errors.Is(err, kerr.BrokerNotAvailable) || resp.Answer.Bytes() > earlyAnswerBytes {
+		hold.Set(0)
+		hold.SetCeiling(0)
+		return false
+	}
+	r.respondWithRecords(resp, hold)
+	return true
 }
 
 func (b *Broker) lookUp(ctx context.Context, r *Request) (*records.Response, error) {

@@ -87,6 +87,7 @@ type Broker struct {
 	draining   atomic.Bool
 	finds      chan struct{} // searches for records that run
 	listings   listings
+	earlyFinds atomic.Int32 // see lookUpEarly
 
 	failedMs, failedSkipped atomic.Int64 // of appendFailed
 }
