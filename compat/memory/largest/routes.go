@@ -17,14 +17,18 @@ const (
 	jsonBytes      = 64 << 10
 	formBytes      = 256 << 10
 	largeFormBytes = 4 << 20
+	registry       = "sluice.schema.registry.listeners"
 	ofGroup        = "?name=" + Group
 )
 
 var (
-	takesJSON      = Route{Body: jsonBytes}
-	takesForm      = Route{Body: formBytes}
-	takesLargeForm = Route{Body: largeFormBytes}
-	runsForSeconds = Route{Skip: "it profiles the process for as long as the operator asks"}
+	takesJSON         = Route{Body: jsonBytes}
+	takesForm         = Route{Body: formBytes}
+	takesLargeForm    = Route{Body: largeFormBytes}
+	inRegistry        = Route{Listener: registry}
+	toRegistry        = Route{Listener: registry, Body: largeFormBytes}
+	deletesInRegistry = Route{Listener: registry, Body: jsonBytes}
+	runsForSeconds    = Route{Skip: "it profiles the process for as long as the operator asks"}
 )
 
 func gets(targets ...string) Route { return Route{Outputs: targets} }
@@ -71,4 +75,22 @@ var Routes = map[string]Route{
 	"/brokers/settings/edit": takesForm, "/security/password": takesForm, "/security/delete-user": takesForm,
 	"/security/acls/create": takesForm, "/security/acls/delete": takesForm, "/security/quotas/edit": takesForm,
 	"/security/take-over": takesForm,
+
+	"GET /": inRegistry, "POST /": toRegistry, "GET /v1/metadata/id": inRegistry, "GET /v1/metadata/version": inRegistry,
+	"GET /schemas/types": inRegistry, "GET /schemas": inRegistry, "GET /schemas/ids/{id}": inRegistry,
+	"GET /schemas/ids/{id}/schema": inRegistry, "GET /schemas/ids/{id}/subjects": inRegistry,
+	"GET /schemas/ids/{id}/versions": inRegistry, "GET /schemas/guids/{guid}": inRegistry,
+	"GET /schemas/guids/{guid}/ids": inRegistry, "GET /contexts": inRegistry, "DELETE /contexts/{context}": deletesInRegistry,
+	"GET /subjects": inRegistry, "POST /subjects/{subject}": toRegistry, "DELETE /subjects/{subject}": deletesInRegistry,
+	"GET /subjects/{subject}/metadata": inRegistry, "GET /subjects/{subject}/versions": inRegistry,
+	"POST /subjects/{subject}/versions": toRegistry, "GET /subjects/{subject}/versions/{version}": inRegistry,
+	"DELETE /subjects/{subject}/versions/{version}":             deletesInRegistry,
+	"GET /subjects/{subject}/versions/{version}/schema":         inRegistry,
+	"GET /subjects/{subject}/versions/{version}/referencedby":   inRegistry,
+	"POST /compatibility/subjects/{subject}/versions":           toRegistry,
+	"POST /compatibility/subjects/{subject}/versions/{version}": toRegistry, "GET /config": inRegistry,
+	"PUT /config": toRegistry, "DELETE /config": deletesInRegistry, "GET /config/{subject}": inRegistry,
+	"PUT /config/{subject}": toRegistry, "DELETE /config/{subject}": deletesInRegistry, "GET /mode": inRegistry,
+	"PUT /mode": toRegistry, "DELETE /mode": deletesInRegistry, "GET /mode/{subject}": inRegistry,
+	"PUT /mode/{subject}": toRegistry, "DELETE /mode/{subject}": deletesInRegistry,
 }
