@@ -67,7 +67,7 @@ func (e *env) seeds(props properties) []string {
 		}
 		if scheme, addr, ok := strings.Cut(s, "://"); ok { // Kafka's clients ignore the listener name too.
 			if strings.HasSuffix(strings.ToUpper(scheme), "SSL") && !props.usesTLS() && e.login.ca == "" {
-				e.say("warning: %s:// does not enable TLS; set --tls-ca or security.protocol", scheme)
+				e.warn("%s:// does not enable TLS; set --tls-ca or security.protocol", scheme)
 			}
 			s = addr
 		}

@@ -46,6 +46,19 @@ func TestProduceTextFromOtherSystems(t *testing.T) {
 	f.expectExit(exitUsage, "one record per line", "", "produce bom --normalize -D ;")
 }
 
+func TestProduceLastLineWithoutNewline(t *testing.T) {
+	f := start(t)
+	f.ok("", "topic", "create", "t")
+	f.ok("a\t1\nb\t2", "produce", "t", "-f", `%k\t%v\n`)
+	f.ok("c\t3\r\nd\t4", "produce", "t", "-f", `%k\t%v\r\n`)
+	f.ok("e\n5", "produce", "t", "-f", `%k\n%v\n`)
+	f.expectExit(exitFailed, "unexpected EOF", "only a key", `produce t -f %k\t%v\n`)
+	f.expectExit(0, "has no -K delimiter", "6", "produce t -q -K:")
+	if got, want := f.ok("", "consume", "t", "-e", "-f", `%k%v `), "a1 b2 c3 d4 e5 6 "; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestTextInputIgnoresReadBoundaries(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		input := rapid.StringMatching(`\x{feff}?([aé]{0,3}(\n|\r|\r\n))*`).Draw(t, "input")

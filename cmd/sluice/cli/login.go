@@ -141,7 +141,7 @@ func (e *env) passwordLogin(props properties, jaas map[string]string) (auth scra
 	case auth.Pass == "":
 		err = usagef("no password for user %q: set SLUICE_PASSWORD or --password-file", auth.User)
 	case strings.TrimSpace(auth.Pass) != auth.Pass:
-		e.say("warning: the password starts or ends with white space, which is sent as part of it")
+		e.warn("the password starts or ends with white space, which is sent as part of it")
 	}
 	return auth, err
 }

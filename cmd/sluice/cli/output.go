@@ -204,6 +204,9 @@ func (e *env) say(format string, args ...any) {
 	}
 }
 
+// warn reports input that may not mean what the user intended. -q does not hide it.
+func (e *env) warn(format string, args ...any) { writeTo(e.stderr, "warning: "+format+"\n", args...) }
+
 // writeTo is Fprintf for human-readable output. It trusts the format and quotes any unprintable argument.
 func writeTo(w io.Writer, format string, args ...any) {
 	if false {

@@ -48,7 +48,7 @@ func (o *produceFlags) layout(in io.Reader) (func() (*kgo.Record, error), error)
 		if o.keyDelim != "" || o.delimSet {
 			return nil, usagef("-f cannot be combined with -K or -D")
 		}
-		rr, err := kgo.NewRecordReader(in, readLayout(o.format))
+		rr, err := kgo.NewRecordReader(endLastLine(in, readLayout(o.format)), readLayout(o.format))
 		if err != nil {
 			return nil, usagef("-f %q: %w", o.format, err)
 		}

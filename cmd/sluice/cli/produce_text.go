@@ -35,9 +35,41 @@ func (e *env) textInput(o *produceFlags) (io.Reader, error) {
 		in: bufio.NewReaderSize(e.stdin, 64<<10), normalize: o.normalize, line: 1, previous: '\n',
 		blankIsValue: o.keyDelim == "" && strings.Count(layout, "%") <= 1,
 		warn: func(line int, finding string) {
-			e.say("warning: line %d of the input %s; it is sent unchanged unless you add --normalize", line, finding)
+			e.warn("line %d of the input %s; it is sent unchanged unless you add --normalize", line, finding)
 		},
 	}, nil
+}
+
+// endLastLine supplies the line end that a text format requires, if the input's last line has none.
+func endLastLine(in io.Reader, layout string) io.Reader {
+	text := strings.NewReplacer(`\n`, "\n", `\r`, "\r").Replace(layout)
+	if !strings.HasSuffix(text, "\n") || binaryVerb.MatchString(layout) {
+		return in
+	}
+	r := &lastLineReader{in: in, end: "\n"}
+	if strings.HasSuffix(text, "\r\n") {
+		r.end = "\r\n"
+	}
+	return r
+}
+
+type lastLineReader struct {
+	in   io.Reader
+	end  string
+	open bool // the last line has begun and not ended
+}
+
+// Read implements io.Reader.
+func (r *lastLineReader) Read(p []byte) (int, error) {
+	n, err := r.in.Read(p)
+	if n > 0 {
+		r.open = p[n-1] != '\n'
+	}
+	if errors.Is(err, io.EOF) && r.open {
+		r.in, r.open = strings.NewReader(r.end), false
+		return n, nil
+	}
+	return n, err
 }
 
 // textReader passes its input through unchanged and warns once of each kind of editor artifact. With normalize it
@@ -134,7 +166,7 @@ func (e *env) warnOfSpreadsheet(o *produceFlags, next func() (*kgo.Record, error
 	warnIf := func(found bool, finding string) {
 		if found && !warned[finding] {
 			warned[finding] = true
-			e.say("warning: record %d %s", number, finding)
+			e.warn("record %d %s", number, finding)
 		}
 	}
 	return func() (*kgo.Record, error) {

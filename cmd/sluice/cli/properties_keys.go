@@ -102,10 +102,10 @@ func (e *env) warnOfIgnored(p properties) {
 		}
 	}
 	if len(unsupported) > 0 {
-		e.say("warning: %s: ignoring %s", p.name, strings.Join(slices.Compact(unsupported), ", "))
+		e.warn("%s: ignoring %s", p.name, strings.Join(slices.Compact(unsupported), ", "))
 	}
 	if len(disabled) > 0 {
-		e.say("warning: %s: ignoring %s because security.protocol is %s", p.name, strings.Join(disabled, ", "), p.protocol())
+		e.warn("%s: ignoring %s because security.protocol is %s", p.name, strings.Join(disabled, ", "), p.protocol())
 	}
 }
 
