@@ -35,6 +35,7 @@ func (b *Broker) describeCluster(r *Request) {
 	}
 	nodes := b.registered(r.Conn)
 	resp.ClusterID, resp.ControllerID = b.ClusterID, b.controller(nodes)
+	b.tagRegistry(&req.UnknownTags, &resp.UnknownTags, r.Conn)
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = clusterOperations
 	}

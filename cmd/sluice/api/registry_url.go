@@ -5,13 +5,36 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/changelog"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/registrytag"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/server"
 )
 
 // registryFindingsKey is not a setting. It is described only to a client that names it.
 const registryFindingsKey = "sluice.schema.registry.findings"
+
+// registryURL returns the advertised URL of the schema registry, or that of its first listener as a client reaches it.
+func (b *Broker) registryURL(c *server.Conn) string {
+	if set := b.Config.Static().Get(config.RegistryURLKey); set != "" || len(b.RegistryURLs) == 0 || c == nil {
+		return set
+	}
+	u := b.RegistryURLs[0]
+	if u.Hostname() == "" {
+		host, _ := b.Advertise(c)
+		u.Host = net.JoinHostPort(host, u.Port())
+	}
+	return u.String()
+}
+
+// tagRegistry adds the registry's URL to a DescribeCluster response, if the request asks for it.
+func (b *Broker) tagRegistry(request, response *kmsg.Tags, c *server.Conn) {
+	if _, asked := registrytag.Get(request); asked && b.registryURL(c) != "" {
+		registrytag.Put(response, b.registryURL(c))
+	}
+}
 
 // withRegistry completes a broker's settings with the URL of its schema registry, unless the operator has set one, and
 // with the registry's problems.
@@ -20,13 +43,8 @@ func (b *Broker) withRegistry(entries []config.Entry, asked []string, c *server.
 	if at < 0 {
 		return entries
 	}
-	if b.Config.Static().Get(config.RegistryURLKey) == "" && len(b.RegistryURLs) > 0 && c != nil {
-		u := b.RegistryURLs[0]
-		if u.Hostname() == "" {
-			host, _ := b.Advertise(c)
-			u.Host = net.JoinHostPort(host, u.Port())
-		}
-		entries[at].Value = new(u.String())
+	if url := b.registryURL(c); url != "" {
+		entries[at].Value = &url
 	}
 	if slices.Contains(asked, registryFindingsKey) {
 		findings := strings.Join(changelog.Findings(b.Controller.Image(), b.Config), "\n")

@@ -1,0 +1,161 @@
+package cli
+
+import (
+	"bytes"
+	"cmp"
+	"io"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/sr"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+)
+
+// maxSchemaFile only stops a wrong file from filling the memory. The registry has its own, lower limit.
+const maxSchemaFile = 16 << 20
+
+// schemaFileFlags describe the schema file of register and check.
+type schemaFileFlags struct {
+	format     string
+	references []string
+	normalize  bool
+}
+
+func (o *schemaFileFlags) register(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&o.format, "type", "", "avro, protobuf or json (default: by the extension .avsc, .proto or .json)")
+	f.StringArrayVar(&o.references, "reference", nil, "a schema that this one uses, as NAME=SUBJECT[@VERSION]; may be repeated")
+	f.BoolVar(&o.normalize, "normalize", false, "ignore the order of properties and the form of names")
+}
+
+var schemaFormats = map[string]string{
+	"avro": schemas.Avro, "protobuf": schemas.Protobuf, "json": schemas.JSON,
+	".avsc": schemas.Avro, ".proto": schemas.Protobuf, ".json": schemas.JSON,
+}
+
+func (o *schemaFileFlags) read(e *env, file string) (s schemas.Schema, err error) {
+	if s.Type = schemaFormats[strings.ToLower(cmp.Or(o.format, filepath.Ext(file)))]; s.Type == "" {
+		return s, usagef("the format of %q is unknown: set --type to avro, protobuf or json", file)
+	}
+	for _, text := range o.references {
+		name, subject, _ := strings.Cut(text, "=")
+		ref := sr.SchemaReference{Name: name, Subject: subject, Version: schemas.Latest}
+		if at := strings.LastIndexByte(subject, '@'); at >= 0 {
+			if ref.Version, err = versionNumber(subject[at+1:]); err != nil {
+				return s, err
+			}
+			ref.Subject = subject[:at]
+		}
+		if ref.Name == "" || ref.Subject == "" {
+			return s, usagef("invalid --reference %q: must be NAME=SUBJECT[@VERSION]", text)
+		}
+		s.References = append(s.References, ref)
+	}
+	s.Text, err = e.readSchemaFile(file)
+	return s, err
+}
+
+// readSchemaFile reads UTF-8, or UTF-16 with a byte order mark. The name "-" is standard input.
+func (e *env) readSchemaFile(file string) (string, error) {
+	in := e.stdin
+	if file != "-" {
+		f, err := os.Open(file)
+		if err != nil {
+			return "", usagef("%w", err)
+		}
+		defer f.Close()
+		in = f
+	}
+	text, err := io.ReadAll(io.LimitReader(transform.NewReader(in, unicode.BOMOverride(transform.Nop)), maxSchemaFile+1))
+	switch {
+	case err != nil:
+		return "", usagef("%w", err)
+	case len(text) > maxSchemaFile:
+		return "", usagef("%s is larger than %s", file, bytesText(maxSchemaFile))
+	case !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0:
+		return "", usagef("%s is not UTF-8 text: save it as UTF-8", file)
+	}
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), nil
+}
+
+func (e *env) schemaRegisterCommand(url *string) *cobra.Command {
+	var o schemaFileFlags
+	var form, level string
+	cmd := &cobra.Command{
+		Use:   "register SUBJECT FILE",
+		Short: "Register a schema as the next version of a subject",
+		Long:  "The schema must be compatible with the subject's earlier versions. Registering it again changes nothing.",
+		Example: `  sluice schema register orders-value order.avsc
+  sluice schema register orders-value order.proto --reference money.proto=money@1
+  sluice schema register orders-value - --type json --compatibility FULL < order.json`,
+		Args: subjectArgs(1, 1),
+		RunE: func(_ *cobra.Command, args []string) error {
+			s, err := o.read(e, args[1])
+			if err != nil {
+				return err
+			}
+			return e.withRegistry(*url, func(r *schemas.Registry) error {
+				if level = strings.ToUpper(level); level != "" {
+					if err := r.SetCompatibility(e.ctx, args[0], level); err != nil {
+						return err
+					}
+					e.say("set the compatibility of %s to %s", args[0], level)
+				}
+				v, err := r.Register(e.ctx, args[0], s, o.normalize)
+				if err != nil {
+					return err
+				}
+				e.say("registered %s with id %d", v.Label(), v.ID)
+				l := versionListing()
+				l.single, l.name = true, func(v schemas.Version) string { return strconv.Itoa(v.ID) }
+				return show(e, form, l, []schemas.Version{v})
+			})
+		},
+	}
+	o.register(cmd)
+	outputFlag(cmd, &form, "")
+	cmd.Flags().StringVar(&level, "compatibility", "", "first set the subject's `level`: NONE, or BACKWARD, FORWARD or FULL[_TRANSITIVE]")
+	return cmd
+}
+
+func (e *env) schemaCheckCommand(url *string) *cobra.Command {
+	var o schemaFileFlags
+	cmd := &cobra.Command{
+		Use:   "check SUBJECT FILE",
+		Short: "Check that a schema is compatible with a subject",
+		Long:  "Nothing is registered. If the schema is incompatible, the reasons are printed and the exit status is 4.",
+		Example: `  sluice schema check orders-value order.avsc
+  sluice schema check orders-value order.proto --reference money.proto=money@1
+  sluice schema check orders-value - --type json < order.json`,
+		Args: subjectArgs(1, 1),
+		RunE: func(_ *cobra.Command, args []string) error {
+			s, err := o.read(e, args[1])
+			if err != nil {
+				return err
+			}
+			return e.withRegistry(*url, func(r *schemas.Registry) error {
+				reasons, err := r.Check(e.ctx, args[0], s, o.normalize)
+				if err != nil {
+					return err
+				}
+				for _, reason := range reasons {
+					writeTo(e.stdout, "%s\n", reason)
+				}
+				if len(reasons) > 0 {
+					return failf(exitConflict, "the schema is incompatible with subject %q", args[0])
+				}
+				e.say("the schema is compatible with %s", args[0])
+				return nil
+			})
+		},
+	}
+	o.register(cmd)
+	return cmd
+}

@@ -1,0 +1,106 @@
+package cli
+
+import (
+	"context"
+	"net"
+	"net/http"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+)
+
+// registryFlags select a schema registry. Without a URL it is the cluster's.
+type registryFlags struct {
+	url, ca  string
+	loginVar string // the variable that holds user:password
+}
+
+// withRegistry calls fn with the registry at a URL, or with the cluster's if the URL is empty.
+func (e *env) withRegistry(url string, fn func(*schemas.Registry) error) error {
+	r, err := e.openRegistry(registryFlags{url: url, ca: e.login.ca, loginVar: registryUserInfoVar})
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	return fn(r)
+}
+
+// openRegistry sends the cluster's credentials to the cluster's own registry only.
+func (e *env) openRegistry(o registryFlags) (_ *schemas.Registry, err error) {
+	endpoint, clusterID := schemas.Endpoint{URLs: []string{o.url}}, ""
+	if o.url == "" {
+		endpoint, clusterID, err = e.clusterRegistry()
+	} else {
+		endpoint.TLS, err = properties{}.tls(o.ca)
+	}
+	if userInfo := e.getenv(o.loginVar); userInfo != "" && err == nil {
+		endpoint.Login, err = schemas.BasicLogin(userInfo)
+	}
+	if err != nil {
+		return nil, err
+	}
+	endpoint.Timeout = e.timeout
+	r, err := schemas.Open(endpoint)
+	if err != nil || clusterID == "" {
+		return r, err
+	}
+	if err := r.CheckCluster(e.ctx, clusterID); err != nil {
+		r.Close()
+		return nil, err
+	}
+	return r, nil
+}
+
+func (e *env) clusterRegistry() (endpoint schemas.Endpoint, clusterID string, err error) {
+	err = e.admin(func(ctx context.Context, c *client) (err error) {
+		endpoint.TLS = c.dialer.tls
+		endpoint.URLs, clusterID, err = schemas.Discover(ctx, c.service())
+		return err
+	})
+	if err != nil {
+		return endpoint, "", err
+	}
+	props, err := e.clientProperties()
+	if err != nil {
+		return endpoint, "", err
+	}
+	authorize, err := e.httpLogin(props)
+	if authorize != nil {
+		endpoint.Login = func(req *http.Request) error {
+			if host := req.URL.Hostname(); req.URL.Scheme == "http" && host != "localhost" && !net.ParseIP(host).IsLoopback() {
+				return usagef("the registry does not use TLS, so the login is not sent; to send a password in clear text, set %s",
+					registryUserInfoVar)
+			}
+			return authorize(req)
+		}
+	}
+	return endpoint, clusterID, err
+}
+
+// httpLogin returns the function that adds the credentials of the Kafka login to a request, or nil without a login.
+func (e *env) httpLogin(props properties) (func(*http.Request) error, error) {
+	mechanisms, err := e.mechanisms(props, true)
+	if err != nil || len(mechanisms) == 0 {
+		return nil, err
+	}
+	if !props.usesSASL() {
+		props = properties{}
+	}
+	jaas, err := e.clientJAAS(props)
+	if err != nil {
+		return nil, err
+	}
+	if mechanisms[0].Name() == authn.OAuthBearer {
+		source, err := e.tokenSource(props, jaas.Options)
+		return func(req *http.Request) error {
+			token, err := source()
+			req.Header.Set("Authorization", "Bearer "+token)
+			return err
+		}, err
+	}
+	auth, err := e.passwordLogin(props, jaas.Options)
+	return func(req *http.Request) error {
+		req.SetBasicAuth(auth.User, auth.Pass)
+		return nil
+	}, err
+}
