@@ -63,7 +63,7 @@ func TestDemo(t *testing.T) {
 	t.Parallel()
 	s, bootstrap := startDemo(t)
 	s.get("/topics/payments").want(200, "avro ·", `"method":"`)
-	s.get("/topics/payments?values=hex").want(200, "00 00 00 00 01")
+	s.get("/topics/payments?values=hex").want(200, "00 00 00 00 04")
 	s.get("/topics/shipments").want(200, "protobuf ·", `"warehouse":"`)
 	s.get("/topics/orders/lookup?key=order-1000").want(200, "3 versions", `latest {"status":"shipped"`)
 	s.get("/topics/ledger").want(200, "An open transaction hides").lacks("refund")
@@ -76,6 +76,7 @@ func TestDemo(t *testing.T) {
 	s.await("/queues/detail?name=mailer", "@1 mailer")
 
 	b := newBrowser(t, s.base)
+	checkSchemas(s, b)
 	crawl(s, func(d document) {
 		if d.status != http.StatusConflict { // A group with members cannot be deleted.
 			d.want(200)
@@ -95,12 +96,13 @@ func checkCommandsDecode(t *testing.T, bootstrap string) {
 	}{
 		{args: "consume payments -n 1", dir: schemas, want: `,"cents":`},
 		{args: "consume shipments -n 1 -J", dir: schemas, want: `\"weight_grams\":`},
+		{args: "consume payments -n 1", want: `,"currency":"EUR"}`},
 		{args: "consume orders -n 1", dir: schemas, want: `{"status":`},
 		{args: "get payments order-1000", dir: schemas, want: `{"order":"order-1000",`},
 		{args: "get shipments order-1000 --history", dir: schemas, want: `{"order":"order-1000",`},
 		{args: "get shipments order-1000 -o json", dir: schemas, want: `\"warehouse\"`},
-		{args: "consume payments -n 1", dir: t.TempDir(), want: "cannot decode with schema 1", fails: true},
-		{args: "consume payments -n 1 --keep-undecodable", dir: t.TempDir(), want: "\x00\x00\x00\x00\x01"},
+		{args: "consume payments -n 1", dir: t.TempDir(), want: "cannot decode with schema 4", fails: true},
+		{args: "consume payments -n 1 --keep-undecodable", dir: t.TempDir(), want: "\x00\x00\x00\x00\x04"},
 	} {
 		out, err := exec.Command(cluster.Binary(t), append(strings.Fields(c.args), "-b", bootstrap, "--schema-dir", c.dir)...).CombinedOutput()
 		if (err != nil) != c.fails || !strings.Contains(string(out), c.want) {

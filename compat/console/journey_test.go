@@ -24,7 +24,8 @@ func startSecured(t *testing.T, n int) ([]*cluster.Broker, func(...kgo.Opt) *kgo
 	secret := filepath.Join(t.TempDir(), "secret")
 	site.Must(t, os.WriteFile(secret, []byte(strings.Repeat("0123456789abcdef", 4)), 0o600))
 	s := site.New(t, n, cluster.Options{
-		Args: []string{"--add-scram", "SCRAM-SHA-256=[name=admin,password=secret]"},
+		Registry: true,
+		Args:     []string{"--add-scram", "SCRAM-SHA-256=[name=admin,password=secret]"},
 		Overrides: []string{
 			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:admin",
 			"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "sasl.enabled.mechanisms=SCRAM-SHA-256",

@@ -26,6 +26,7 @@ func TestHTTPAPI(t *testing.T) {
 		c.expect("GET "+path, 200, "")
 	}
 	c.expect("GET cluster/log-dirs", 200, `"broker":1.*"broker":2.*"broker":3`)
+	c.produceRecords()
 	c.createTopics()
 	c.blockAndCommit(brokers[0].Address())
 	c.rejectBadInput()
@@ -45,6 +46,15 @@ func TestHTTPAPI(t *testing.T) {
 	c.expect("DELETE topics/orders", 200, `"records":6`)
 	c.expect("GET topics", 200, `^\[\]$`)
 	c.checkComplete()
+}
+
+func (c *apiClient) produceRecords() {
+	const body = ` {"value_encoding":"json","idempotent":true,"records":[{"key":"k","value":{"a":1},"headers":[{"key":"h","value":null}]}]}`
+	c.expect(`POST topics {"name":"events","partitions":1,"replicas":1}`, 201, `"partitions":1`)
+	c.expect("POST topics/events/records?dry_run=true"+body, 200, `^\[\]$`)
+	c.expect("POST topics/events/records"+body, 201, `"partition":0,"offset":0`)
+	c.expect("GET topics/events/keys/k", 200, `"value":"{\\"a\\":1}"`)
+	c.expect("DELETE topics/events", 200, `"records":1`)
 }
 
 func (c *apiClient) createTopics() {

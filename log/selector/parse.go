@@ -21,6 +21,7 @@ type parser struct {
 
 	headers, paths slots
 	schemaFields   []*schemaField
+	reads          Reads
 }
 
 func (p *parser) parse() (expression, error) {
@@ -257,6 +258,9 @@ var fields = map[string]plainField{
 
 func (p *parser) operand(what string) (operand, error) {
 	t := p.tok
+	if t.kind == word {
+		p.reads.note(t.s)
+	}
 	switch {
 	case t.kind == text:
 		return &quotedText{b: []byte(t.s)}, p.advance()

@@ -14,6 +14,7 @@ type Filter struct {
 
 	headers, paths slots
 	schemaFields   []*schemaField
+	reads          Reads
 }
 
 // Compile reads a filter. The error is an *Error: it names the column and what was expected there.
@@ -23,7 +24,9 @@ func Compile(source string) (*Filter, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Filter{source: source, tree: tree, test: tree.compile(), headers: p.headers, paths: p.paths, schemaFields: p.schemaFields}, nil
+	return &Filter{
+		source: source, tree: tree, test: tree.compile(), headers: p.headers, paths: p.paths, schemaFields: p.schemaFields, reads: p.reads,
+	}, nil
 }
 
 // String is the text that was compiled.

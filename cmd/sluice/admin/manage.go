@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/httpapi"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/httpbudget"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
@@ -54,7 +55,11 @@ func (s *Server) manage(w http.ResponseWriter, r *http.Request, route httpapi.Ro
 	if !s.allowsMethod(w, r) {
 		return
 	}
-	c := s.admit(w, r, scope{value: RecordsAll, denied: kerr.ClusterAuthorizationFailed})
+	in, limit := scope{value: RecordsAll, denied: kerr.ClusterAuthorizationFailed}, int64(bodyMost)
+	if route.Produces() {
+		in, limit = scope{"sluice.http.records", s.o.Records, kerr.TopicAuthorizationFailed}, httpapi.MaxRecordsBytes
+	}
+	c := s.admit(w, r, in)
 	if c == nil {
 		return
 	}
@@ -62,8 +67,11 @@ func (s *Server) manage(w http.ResponseWriter, r *http.Request, route httpapi.Ro
 		sayProblem(w, http.StatusForbidden, kerr.ClusterAuthorizationFailed, "anonymous callers must connect to localhost")
 		return
 	}
-	httpbudget.LimitBody(w, r, bodyMost)
+	httpbudget.LimitBody(w, r, limit)
 	request, err := route.Parse(r)
+	if err == nil && route.Produces() {
+		request.Registry, err = schemas.InProcess(c.broker.Registry.Transport(c.actor))
+	}
 	if err == nil {
 		err = s.actAs(r, c, slots, request.Run)
 	}

@@ -20,7 +20,7 @@ type printer struct {
 }
 
 func newPrinter(e *env, o *consumeFlags) (*printer, error) {
-	decoder, err := o.decode.open(e)
+	decoder, err := o.decode.open(e, o.format)
 	if err != nil {
 		return nil, err
 	}

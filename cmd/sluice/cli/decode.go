@@ -1,21 +1,33 @@
 package cli
 
 import (
-	"cmp"
+	"regexp"
+	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/decode"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
+	"github.com/sluicelog/sluice/log/selector"
 )
 
-const registryUserInfoVar = "SLUICE_SCHEMA_REGISTRY_USER_INFO"
+const (
+	registryUserInfoVar = "SLUICE_SCHEMA_REGISTRY_USER_INFO"
+	// rediscoverAfter separates two attempts to find the cluster's registry.
+	rediscoverAfter = time.Minute
+)
+
+// exactBytes matches a format that prints the length or an encoding of a key or value, as a copy of binary records does.
+var exactBytes = regexp.MustCompile(`%[KVS]|%[kvs]\{(hex|base64|unpack)`)
 
 // decodeFlags select the schemas with which a command decodes records.
 type decodeFlags struct {
 	registry, dir string
-	keep          bool
+	keep, raw     bool
 }
 
 func (o *decodeFlags) register(cmd *cobra.Command) {
@@ -23,21 +35,28 @@ func (o *decodeFlags) register(cmd *cobra.Command) {
 	f.StringVar(&o.registry, "schema-registry", "", "decode with the registry at `URL` (login: "+registryUserInfoVar+")")
 	f.StringVar(&o.dir, "schema-dir", "", "decode records with the files ID.avsc and ID.proto in this `directory`")
 	f.BoolVar(&o.keep, "keep-undecodable", false, "print a value that cannot be decoded unchanged, instead of failing")
+	f.BoolVar(&o.raw, "raw", false, "print the stored bytes; do not decode with the cluster's schemas")
 }
 
 // recordDecoder replaces keys and values in Schema Registry framing with JSON. The zero value changes nothing.
 type recordDecoder struct {
-	e            *env
-	schemas      *decode.Decoder
-	keep, warned bool
+	e       *env
+	schemas *decode.Decoder
+	// automatic means that the user has named no source. The decoder then uses the cluster's registry, and never fails.
+	automatic          bool
+	keep, warned, told bool
+	// discoverAt is the earliest time to look for the cluster's registry again, after undiscovered.
+	discoverAt   time.Time
+	undiscovered error
 }
 
-func (o *decodeFlags) open(e *env) (recordDecoder, error) {
+// open does not contact the cluster. layout is the command's format string.
+func (o *decodeFlags) open(e *env, layout string) (recordDecoder, error) {
 	if o.registry == "" && o.dir == "" {
-		if o.keep {
-			return recordDecoder{}, usagef("--keep-undecodable requires --schema-registry or --schema-dir")
-		}
-		return recordDecoder{}, nil
+		return recordDecoder{e: e, automatic: !o.raw && !exactBytes.MatchString(layout), keep: true}, nil
+	}
+	if o.raw {
+		return recordDecoder{}, usagef("--raw cannot be combined with --schema-registry or --schema-dir")
 	}
 	schemas, err := decode.New(decode.Options{Dir: o.dir, RegistryURL: o.registry, UserInfo: e.getenv(registryUserInfoVar)})
 	if err != nil {
@@ -52,42 +71,89 @@ func (d *recordDecoder) close() {
 	}
 }
 
-// decode never fails for a key, because a binary number can look like a Schema Registry header.
-func (d *recordDecoder) decode(r *kgo.Record) (err error) {
+// clusterDecoder returns a decoder for the cluster's registry, which the caller must close.
+func (e *env) clusterDecoder() (*decode.Decoder, error) {
+	r, err := e.openRegistry(registryFlags{loginVar: registryUserInfoVar})
+	if err != nil {
+		return nil, err
+	}
+	d, err := decode.New(decode.Options{})
+	return d.Or(r), err
+}
+
+// fields returns the schemas for a filter, or nil if it reads no fields.
+func (d *recordDecoder) fields(f *selector.Filter) (_ selector.Schemas, err error) {
+	if inKey, inValue := f.SchemaFields(); !inKey && !inValue {
+		return nil, nil
+	}
 	if d.schemas == nil {
+		if d.schemas, err = d.e.clusterDecoder(); err != nil {
+			return nil, err
+		}
+	}
+	return d.schemas.Fields(d.e.ctx), nil
+}
+
+// decode fails only for a value that starts with a schema ID, because a binary key can look like one.
+func (d *recordDecoder) decode(r *kgo.Record) error {
+	if d.schemas == nil && !d.automatic {
 		return nil
 	}
-	var keyErr error
-	r.Key, keyErr = d.toJSON(r.Key)
-	if r.Value, err = d.toJSON(r.Value); err != nil && !d.keep {
-		return failf(exitFailed, "%s/%d@%d: %v; --keep-undecodable prints such values unchanged", r.Topic, r.Partition, r.Offset, err)
-	}
-	if err = cmp.Or(err, keyErr); err != nil && !d.warned {
-		d.warned = true
-		d.e.say("undecodable keys or values are printed unchanged, first at %s/%d@%d: %v", r.Topic, r.Partition, r.Offset, err)
+	for _, part := range []schemas.Part{schemas.Key, schemas.Value} {
+		in := decode.Input{Part: part, Data: *part.Of(r)}
+		for _, h := range r.Headers {
+			if h.Key == part.Header() {
+				in.Header = h.Value
+			}
+		}
+		if !in.Framed() {
+			continue
+		}
+		switch text, err := d.toJSON(in); {
+		case err == nil:
+			*part.Of(r) = text
+		case !d.keep && part == schemas.Value && in.Header == nil && decode.SchemaID(in.Data) != 0:
+			return failf(exitFailed, "%s/%d@%d: %v; --keep-undecodable prints such values unchanged", r.Topic, r.Partition, r.Offset, err)
+		case !d.warned && (!d.automatic || service.KindOf(err) != service.NotFound) && d.e.ctx.Err() == nil:
+			d.warned = true
+			d.e.say("undecodable keys or values are printed unchanged, first at %s/%d@%d: %v", r.Topic, r.Partition, r.Offset, err)
+		}
 	}
 	return nil
 }
 
-func (d *recordDecoder) toJSON(b []byte) ([]byte, error) {
-	if decode.SchemaID(b) == 0 {
-		return b, nil
+func (d *recordDecoder) toJSON(in decode.Input) ([]byte, error) {
+	if d.schemas == nil && !d.e.now().Before(d.discoverAt) {
+		d.schemas, d.undiscovered = d.e.clusterDecoder()
+		d.discoverAt = d.e.now().Add(rediscoverAfter)
 	}
-	v := d.schemas.Decode(d.e.ctx, b, decode.Auto)
-	if v.Err != nil {
-		return b, v.Err
+	if d.schemas == nil {
+		return nil, d.undiscovered
+	}
+	v := d.schemas.DecodePart(d.e.ctx, in, decode.Auto)
+	switch {
+	case v.Err != nil:
+		return nil, v.Err
+	case v.Schema == "" || d.automatic && v.Guessed:
+		return in.Data, nil
+	case d.automatic && !d.told && !isTerminal(d.e.stdout):
+		d.told = true
+		d.e.say("records with a schema are printed as JSON; --raw prints the stored bytes")
 	}
 	return []byte(v.Text), nil
 }
 
-// decodeFound decodes records in place. A record that is already decoded has no header and stays as it is.
-func (d *recordDecoder) decodeFound(found []ask.Record) error {
-	for i := 0; d.schemas != nil && i < len(found); i++ {
-		r := kgoRecord(&found[i])
+// decodeFound returns a copy of an answer with decoded records.
+func (d *recordDecoder) decodeFound(a *ask.Answer) (*ask.Answer, error) {
+	decoded := *a
+	decoded.Records = slices.Clone(a.Records)
+	for i := range decoded.Records {
+		found := &decoded.Records[i]
+		r := kgoRecord(found)
 		if err := d.decode(r); err != nil {
-			return err
+			return nil, err
 		}
-		found[i].Key, found[i].Value = r.Key, r.Value
+		found.Key, found.Value = r.Key, r.Value
 	}
-	return nil
+	return &decoded, nil
 }

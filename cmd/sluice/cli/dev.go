@@ -79,18 +79,14 @@ func (e *env) dev(o devFlags) (err error) {
 	}
 	var shop *demo.Shop
 	if o.demo {
-		values, err := demo.Settings(dir)
-		if err != nil {
-			return fmt.Errorf("--demo: %w", err)
-		}
-		maps.Copy(layers[0].Values, values)
+		maps.Copy(layers[0].Values, demo.Settings())
 		defer func() { shop.Close() }()
 	}
 	return e.serve(broker{
 		layers: layers, dir: dir, log: e.logger(true), otherPort: "--port 19092, or --port 0 for a free port",
 		ready: func(s *screen) (err error) {
 			if o.demo {
-				if shop, err = demo.Start(e.ctx, s.bootstrap()); err != nil {
+				if shop, err = demo.Start(e.ctx, s.bootstrap(), s.registry); err != nil {
 					return fmt.Errorf("--demo: %w", err)
 				}
 			}

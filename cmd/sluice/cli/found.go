@@ -39,7 +39,7 @@ const (
 )
 
 func (o *foundForm) open(e *env, history bool) (*foundPrinter, error) {
-	decoder, err := o.decode.open(e)
+	decoder, err := o.decode.open(e, o.format)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +62,11 @@ func (o *foundForm) open(e *env, history bool) (*foundPrinter, error) {
 
 // page prints the records of one answer where they are lines of their own.
 func (p *foundPrinter) page(a *ask.Answer) error {
-	if err := p.decoder.decodeFound(a.Records); err != nil {
+	if p.form != formLines && p.form != formName && p.layout == nil {
+		return nil
+	}
+	a, err := p.decoder.decodeFound(a)
+	if err != nil {
 		return err
 	}
 	for i := range a.Records {
@@ -78,21 +82,23 @@ func (p *foundPrinter) page(a *ask.Answer) error {
 			p.out.Write(p.layout.append(nil, &kgo.FetchPartition{Partition: r.ID.Partition}, kgoRecord(r)))
 		}
 	}
-	_, err := p.e.stdout.Write(p.out.Bytes())
+	_, err = p.e.stdout.Write(p.out.Bytes())
 	p.out.Reset()
 	return err
 }
 
 // end prints what is shown as a whole. Of the latest record nothing was printed before.
 func (p *foundPrinter) end(a *ask.Answer, latest bool) error {
-	if err := p.decoder.decodeFound(a.Records); err != nil {
-		return err
-	}
 	switch p.form {
-	case formJSON, formYAML:
-		return show(p.e, p.form, listing[*ask.Answer]{single: true}, []*ask.Answer{a})
-	case formTable, formWide:
-		return show(p.e, p.form, foundListing(), a.Records)
+	case formJSON, formYAML, formTable, formWide:
+		decoded, err := p.decoder.decodeFound(a)
+		if err != nil {
+			return err
+		}
+		if p.form == formJSON || p.form == formYAML {
+			return show(p.e, p.form, listing[*ask.Answer]{single: true}, []*ask.Answer{decoded})
+		}
+		return show(p.e, p.form, foundListing(), decoded.Records)
 	}
 	if !latest {
 		return nil

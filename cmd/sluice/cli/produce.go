@@ -30,6 +30,7 @@ type produceFlags struct {
 	partition        int32
 	linger           time.Duration
 	maxBytes         int32
+	encode           encodeFlags
 }
 
 func (e *env) produceCommand() *cobra.Command {
@@ -45,6 +46,7 @@ A missing topic is created if auto.create.topics.enable is true on the broker.`,
   printf 'u1:{"total":10}\nu2:{"total":7}\n' | sluice produce orders -K:
   printf 'u1\t10\n' | sluice produce orders -f '%k\t%v\n' -H source=shell -z zstd
   echo 'u1:' | sluice produce orders -K: -Z         # a tombstone
+  sluice produce orders --value-schema latest < orders.jsonl
   sluice produce orders -o jsonl < lines            # print each record's partition and offset`,
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: e.completeTopics,
@@ -52,10 +54,14 @@ A missing topic is created if auto.create.topics.enable is true on the broker.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.keySet = cmd.Flags().Changed("key")
 			o.delimSet = cmd.Flags().Changed("delimiter")
+			if err := o.encode.check(cmd.Flags().Changed); err != nil {
+				return err
+			}
 			return e.produce(o, args)
 		},
 	}
 	outputFlag(cmd, &o.form, "")
+	o.encode.register(cmd)
 	f := cmd.Flags()
 	f.StringVarP(&o.format, "format", "f", "", "input format string, such as '%k:%v\\n'")
 	f.StringVarP(&o.keyDelim, "key-delimiter", "K", "", "delimiter between key and value")
@@ -138,6 +144,16 @@ func (e *env) produce(o produceFlags, args []string) error {
 	if err != nil {
 		return err
 	}
+	if next = e.warnOfSpreadsheet(&o, next); o.encode.wanted() {
+		registry, err := e.openRegistry(registryFlags{url: o.encode.registry, ca: e.login.ca, loginVar: registryUserInfoVar})
+		if err != nil {
+			return err
+		}
+		defer registry.Close()
+		if next, err = o.encode.encoding(e, registry, topic, next); err != nil {
+			return err
+		}
+	}
 	ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
 	defer cancel()
 	waiting := newUnbatched()
@@ -153,7 +169,7 @@ func (e *env) produce(o produceFlags, args []string) error {
 	if !isTerminal(e.stdin) {
 		p.progress = e.startProgress("producing", "record", o.form == formLines)
 	}
-	err = p.run(c, e.warnOfSpreadsheet(&o, next))
+	err = p.run(c, next)
 	p.progress.stop()
 	return errors.Join(e.untaken(c, topic, o.partition, c.explain(p.finish(c))), err)
 }
@@ -336,8 +352,7 @@ func produceError(r *kgo.Record, err error) error {
 		return failf(exitNotFound, "%s: the topic does not exist and was not created automatically; "+
 			"to create it, run: sluice topic create %s", subject, shellArg(r.Topic))
 	case errors.Is(err, kerr.InvalidRecord):
-		return kafkaf(subject, err, "the broker rejected the record; a compacted topic requires a key, and a topic with "+
-			"order.strict=true requires an idempotent producer (--acks all); a topic with schema validation requires a registered schema")
+		return kafkaf(subject, err, records.InvalidRecordCauses+" (--acks all)")
 	case errors.Is(err, kerr.MessageTooLarge) && strings.Contains(err.Error(), " compressed_bytes="):
 		// The client adds that size only if the broker rejected a batch. r is the batch's first record, not its largest.
 		return failf(exitFailed, "%s: a batch is too large for the topic's max.message.bytes; increase that setting, "+

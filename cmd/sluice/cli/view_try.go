@@ -26,7 +26,7 @@ func (e *env) viewTestCommand() *cobra.Command {
 		Args:              e.withFilter(2, "a topic and a filter"),
 		ValidArgsFunction: e.completeTopics,
 		Annotations:       map[string]string{clientVerb: "yes"},
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: func(_ *cobra.Command, args []string) error {
 			f, err := records.NewFilter(args[1])
 			if err != nil {
 				return err
@@ -38,12 +38,14 @@ func (e *env) viewTestCommand() *cobra.Command {
 			if !o.offsets.Bounded {
 				o.offsets.Bounded, o.offsets.To = true, offsets.Position{Whence: offsets.FromEnd}
 			}
-			decoder, err := o.decode.open(e)
+			decoder, err := o.decode.open(e, "")
 			if err != nil {
 				return err
 			}
 			defer decoder.close()
-			f.Schemas = decoder.schemas.Schemas(cmd.Context())
+			if f.Schemas, err = decoder.fields(f.Filter); err != nil {
+				return err
+			}
 			framed := false
 			o.keep = func(r *kgo.Record) bool {
 				framed = framed || len(r.Value) > 5 && r.Value[0] == 0 && json.Valid(r.Value[5:])

@@ -51,7 +51,8 @@ var Routes = map[string]Route{
 	"GET /api/v1/topics": {}, "POST /api/v1/topics": takesJSON, "GET /api/v1/topics/{topic}": {}, "DELETE /api/v1/topics/{topic}": takesJSON,
 	"POST /api/v1/topics/{topic}/partitions": takesJSON, "POST /api/v1/topics/{topic}/trim": takesJSON,
 	"GET /api/v1/topics/{topic}/config": {}, "PATCH /api/v1/topics/{topic}/config": takesJSON,
-	"GET /api/v1/groups": {}, "GET /api/v1/groups/{group}": {}, "DELETE /api/v1/groups/{group}": takesJSON,
+	"POST /api/v1/topics/{topic}/records": {Body: 1 << 20},
+	"GET /api/v1/groups":                  {}, "GET /api/v1/groups/{group}": {}, "DELETE /api/v1/groups/{group}": takesJSON,
 	"GET /api/v1/groups/{group}/offsets": {}, "DELETE /api/v1/groups/{group}/offsets/{topic}": takesJSON,
 	"POST /api/v1/groups/{group}/seek":  takesJSON,
 	"GET /api/v1/groups/{group}/config": {}, "PATCH /api/v1/groups/{group}/config": takesJSON,
@@ -65,6 +66,7 @@ var Routes = map[string]Route{
 	"/topics/{topic}/record": gets("/topics/large/record?download=on", "/topics/packed/record?values=hex"),
 	"/groups":                {}, "/groups/detail": gets("/groups/detail" + ofGroup), "/groups/settings": gets("/groups/settings" + ofGroup),
 	"/queues": {}, "/queues/detail": {}, "/queues/letters": {}, "/transactions": {}, "/mirrors": {}, "/mirrors/detail": {},
+	"/schemas": {}, "/schemas/subject": {}, "/topics/{topic}/schemas": {},
 	"/brokers": {}, "/brokers/settings": gets("/brokers/settings?name=1"), "/clients": {},
 	"/security": {}, "/security/acls": {}, "/security/explain": {}, "/security/quotas": {}, "/security/authors": {},
 

@@ -33,6 +33,10 @@ func (r *request) withinBudget(h handler) error {
 			return err
 		}
 		defer r.client.Close()
+		if r.registry, err = r.console.o.Host.Registry(r.http, r.user); err != nil {
+			return err
+		}
+		r.decoder = r.console.o.Decoder.Or(r.registry)
 		p, err := h(r)
 		if errors.Is(ctx.Err(), context.Canceled) { // The browser has gone, or the attempt is discarded.
 			r.response = nil

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/decode"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
@@ -50,6 +51,8 @@ type Host interface {
 	AcceptsTokens() bool
 	// Connect returns a client that acts as the user.
 	Connect(r *http.Request, u User) (*service.Client, error)
+	// Registry returns the cluster's schema registry, which acts as the user.
+	Registry(r *http.Request, u User) (*schemas.Registry, error)
 	// MayDescribe reports whether the user has the Describe permission.
 	MayDescribe(r *http.Request, u User, resource acl.Resource) bool
 	// Activity queries all brokers.

@@ -17,6 +17,8 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/browse"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
 
 // maxRedrive keeps a redrive within the time of one request.
@@ -78,7 +80,8 @@ func addLetter(r *request, t *table, s letterState, l redrive.Letter, state badg
 		actions = r.changes(to("Redrive", address("/queues/redrive", only...)), to("Discard", address("/queues/discard", only...)).as(danger))
 	}
 	about := fmt.Sprintf("%.100s, delivery %.10s. %.200s", l.Group, l.Deliveries, l.Reason)
-	t.add(position, code(r.payload(l.Key, "keys", inList).Preview), code(r.payload(l.Value, "values", inList).Preview),
+	rec := &ask.Record{Key: l.Key, Value: l.Value}
+	t.add(position, code(r.payload(rec, schemas.Key, inList).Preview), code(r.payload(rec, schemas.Value, inList).Preview),
 		long(shorten(l.Origin, previewBytes)).noting(about), actionCell(actions))
 }
 

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
 
@@ -54,13 +56,17 @@ func produce(r *request) (*dialog, error) {
 	key, value, headers := encodingField("key-encoding", "Encoding", d.keyEncoding),
 		encodingField("value-encoding", "Encoding", d.valueEncoding), encodingField("header-encoding", "Encoding", d.headerEncoding)
 	key.Beside, value.Beside, headers.Beside = true, true, true
-	fields := []field{
-		{Name: "key", Label: "Key", Value: d.key, Mono: true, Example: "null"}, key,
-		{Name: "value", Label: "Value", Value: d.value, Type: textarea}, value,
+	keyText := field{Name: "key", Label: "Key", Value: d.key, Mono: true, Example: "null"}
+	valueText := field{Name: "value", Label: "Value", Value: d.value, Type: textarea}
+	if _, err := r.client.Topics(r.ctx, r.topic()); err != nil { // Another registry does not know the user's permissions.
+		return nil, err
+	}
+	messages := slices.Concat(offerSchemas(r, d, schemas.Key, &keyText, &key), offerSchemas(r, d, schemas.Value, &valueText, &value))
+	fields := slices.Concat([]field{keyText, key, valueText, value}, messages, []field{
 		{Name: "headers", Label: "Headers", Value: d.headers, Type: textarea, Help: "One name=value per line."}, headers,
 		{Name: "partition", Label: "Partition", Value: r.get("source"), Type: numeric, Example: "Chosen by key"},
 		{Name: "tombstone", Label: "Tombstone", Value: tombstone, Type: checkbox, Help: "A null value deletes the key from a compacted topic."},
-	}
+	})
 	return &dialog{title: "Produce record", back: r.topicLink(), fields: fields, plan: func() (*change, error) {
 		rec, err := d.record(r)
 		c := &change{}
@@ -79,17 +85,24 @@ func (d *draft) record(r *request) (*kgo.Record, error) {
 	rec := &kgo.Record{Topic: r.topic(), Partition: int32(partition)}
 	var keyErr, valueErr, headersErr error
 	if r.has("key") {
-		rec.Key, keyErr = r.encoded("key", r.get("key"), "key-encoding")
+		rec.Key, keyErr = r.partBytes(schemas.Key, r.get("key"))
 	} else if d.key == "" {
 		rec.Key = d.source.Key
 	}
 	if !r.has("tombstone") {
-		rec.Value, valueErr = r.encoded("value", r.multiline("value"), "value-encoding")
+		rec.Value, valueErr = r.partBytes(schemas.Value, r.multiline("value"))
 	} else if r.has("value") {
 		valueErr = invalid("a tombstone cannot have a value")
 	}
 	rec.Headers, headersErr = d.recordHeaders(r)
-	return rec, cmp.Or(keyErr, valueErr, headersErr, partitionErr)
+	if err := cmp.Or(keyErr, valueErr, headersErr, partitionErr); err != nil {
+		return nil, err
+	}
+	encoders, err := r.decoder.Registry().Encoders(r.ctx, rec.Topic, r.schemaChoice(schemas.Key), r.schemaChoice(schemas.Value))
+	if err != nil {
+		return nil, err
+	}
+	return rec, encoders.Encode(r.ctx, rec)
 }
 
 func (d *draft) recordHeaders(r *request) (headers []kgo.RecordHeader, err error) {

@@ -2,13 +2,16 @@ package console
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/decode"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/browse"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
 
@@ -43,7 +46,10 @@ type recordRow struct {
 type payload struct {
 	Text, Preview, About, Problem string
 	Null, JSON                    bool
+	format                        badge // if the bytes name a schema
 }
+
+var schemaFormats = map[decode.Format]string{decode.Avro: "Avro", decode.Protobuf: "Protobuf", decode.JSON: "JSON Schema"}
 
 // formatFields choose the decoder of each column.
 func formatFields() []field {
@@ -51,19 +57,29 @@ func formatFields() []field {
 	return []field{{Name: "keys", Label: "Show keys as", Choices: formats}, {Name: "values", Label: "Show values as", Choices: formats}}
 }
 
-func (r *request) payload(b []byte, formatField string, limit detail) payload {
+// shownAs returns the choice of formatFields for a part.
+func (r *request) shownAs(part schemas.Part) decode.Format {
+	return decode.Format(r.get(string(part) + "s"))
+}
+
+func (r *request) payload(rec *ask.Record, part schemas.Part, limit detail) payload {
+	in := inputOf(rec, part)
+	b := in.Data
 	if b == nil {
 		return payload{Null: true, About: "null"}
 	}
-	v := r.console.o.Decoder.Decode(r.ctx, b[:min(len(b), 2*inFull.bytes)], decode.Format(r.get(formatField)))
+	in.Data = b[:min(len(b), 2*inFull.bytes)]
+	v := r.decoder.DecodePart(r.ctx, in, r.shownAs(part))
 	p := payload{
 		Text: shorten(v.Text, limit.bytes), Preview: shorten(v.Text, previewBytes), About: string(v.Format) + " · " + size(int64(len(b))),
 		JSON: v.IsJSON() && len(v.Text) <= limit.bytes,
 	}
 	if v.Err != nil {
 		p.Problem = sentence(shorten(v.Err.Error(), 500))
-	} else if v.SchemaID != 0 {
-		p.About += " · schema " + digits(v.SchemaID)
+		p.format = badge{"undecodable", warn}
+	} else if v.Schema != "" {
+		p.About += " · schema " + v.Schema
+		p.format = badge{schemaFormats[v.Format], info}
 	}
 	if len(v.Text) > limit.bytes {
 		p.About += " · truncated; open or download the record for more"
@@ -80,8 +96,8 @@ func (r *request) recordRows(all []browse.Record, limit detail) []recordRow {
 		rec := &all[i]
 		row := recordRow{
 			Time: timestamp(rec.Timestamp), Partition: digits(rec.ID.Partition), Offset: digits(rec.ID.Offset),
-			Key: r.payload(rec.Key, "keys", limit), Value: r.payload(rec.Value, "values", limit), Actions: r.recordActions(rec),
-			HeaderCount: count(len(rec.Headers)),
+			Key: r.payload(&rec.Record, schemas.Key, limit), Value: r.payload(&rec.Record, schemas.Value, limit),
+			Actions: r.recordActions(rec), HeaderCount: count(len(rec.Headers)),
 		}
 		if len(rec.Headers) > limit.headers {
 			row.HeaderCount = "first " + count(limit.headers) + " of " + row.HeaderCount
@@ -101,7 +117,20 @@ func (r *request) recordRows(all []browse.Record, limit detail) []recordRow {
 		}
 		rows[i] = row
 	}
+	markFormats(rows)
 	return rows
+}
+
+// markFormats names the format of each value, if any of them has a schema.
+func markFormats(rows []recordRow) {
+	if !slices.ContainsFunc(rows, func(row recordRow) bool { return row.Value.format != badge{} }) {
+		return
+	}
+	for i, row := range rows {
+		if len(row.Badges) == 0 {
+			rows[i].Badges = []badge{cmp.Or(row.Value.format, badge{"no schema", warn})}
+		}
+	}
 }
 
 func (r *request) recordActions(rec *browse.Record) []link {

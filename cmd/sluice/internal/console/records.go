@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"errors"
 	"io"
 	"math"
 	"net/http"
@@ -12,9 +13,9 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/browse"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
+	"github.com/sluicelog/sluice/log/selector"
 )
 
 const (
@@ -38,7 +39,7 @@ func recordToolbar(r *request, partitions int) *toolbar {
 		{Name: "offset", Label: "Offset", When: "from=offset", Example: "100, or -10 for the last 10"},
 		{Name: "time", Label: "Time", When: "from=time", Example: "-1h, 2026-01-31T13:00:00Z"},
 		{Name: "partition", Label: "Partition", Choices: numbers},
-		{Name: "filter", Label: "Filter", Wide: true, Mono: true, Example: "json('$.total') > 100 AND header('region') = 'eu' OR value LIKE '%x%'"},
+		{Name: "filter", Label: "Text or filter", Wide: true, Mono: true, Example: "customer-113, or json('$.total') > 100 AND header('region') = 'eu'"},
 	}, append(formatFields(),
 		field{Name: "limit", Label: "Page size", Choices: append([]choice{{"", "50"}}, choices("10", "200", "500")...)},
 		uncommittedField("Include open and aborted transactions, and markers"),
@@ -60,7 +61,7 @@ func (r *request) position(choice string) (offsets.Position, error) {
 	return offsets.ParseOne("position", choice, r.now)
 }
 
-func (r *request) browseQuery() (browse.Query, error) {
+func (r *request) browseQuery() (browse.Query, *recordSearch, error) {
 	from, fromErr := r.position(cmp.Or(r.get("from"), "oldest"))
 	limit, limitErr := r.integer("limit", pageSize, 1, maxRecords)
 	partition, partitionErr := r.integer("partition", -1, 0, math.MaxInt32)
@@ -74,14 +75,11 @@ func (r *request) browseQuery() (browse.Query, error) {
 	if partition >= 0 {
 		q.Partitions = []int32{int32(partition)}
 	}
-	if strings.TrimSpace(r.get("filter")) != "" {
-		f, err := records.NewFilter(r.get("filter"))
-		if err != nil {
-			return q, err
-		}
-		q.Filter, q.Schemas = f.Filter, r.console.o.Decoder.Schemas(r.ctx)
+	search, searchErr := r.recordSearch()
+	if search != nil {
+		q.Matcher = search.matcher
 	}
-	return q, cmp.Or(fromErr, limitErr, partitionErr, resumeErr)
+	return q, search, cmp.Or(searchErr, fromErr, limitErr, partitionErr, resumeErr)
 }
 
 func topicRecords(r *request) (*page, error) {
@@ -93,7 +91,7 @@ func topicRecords(r *request) (*page, error) {
 		return nil, err
 	}
 	p.Toolbar = recordToolbar(r, d.Partitions)
-	q, err := r.browseQuery()
+	q, search, err := r.browseQuery()
 	if err != nil {
 		return p, err
 	}
@@ -102,20 +100,17 @@ func topicRecords(r *request) (*page, error) {
 		return p, err
 	}
 	if r.has("download") {
-		if err := found.Undecided.Err(); err != nil {
+		if err := found.Undecided.Err(); errors.Is(err, selector.ErrUnknownSchema) {
 			return p, err
 		}
 		return export(r, found.Records)
 	}
 	list := browsedList(r, &q, found)
-	if q.Filter != nil && d.ViewOf == "" {
-		list.Actions = append(list.Actions, r.changes(to("Save as view", address(topicURL(d.Name)+"/view", "filter", q.Filter.String())))...)
+	if search != nil {
+		search.describe(p, list, found, d.ViewOf == "")
 	}
 	if len(found.Offline) > 0 {
 		p.add(notice{warn, "Some records are missing.", "Partitions without a leader: " + idList(found.Offline) + "."})
-	}
-	if err := found.Undecided.Err(); err != nil {
-		p.add(notice{warn, "Some records were not searched.", err.Error()})
 	}
 	if found.Unfinished {
 		p.add(notice{info, "The search is not finished.", plural(found.Remaining, "offset") + " remain. The next page continues it."})
@@ -134,11 +129,6 @@ func browsedList(r *request, q *browse.Query, found *browse.Page) *recordList {
 		Rows: r.recordRows(found.Records, inList), Status: plural(len(found.Records), "record"),
 		Actions: []link{to("Export", r.with("download", "on"))},
 		Empty:   empty{"No records", "Produce a record, or start the live tail to watch records arrive."},
-	}
-	if q.Filter != nil {
-		list.Status += " of " + count(found.Scanned) + " scanned"
-		list.Empty = empty{"No matches", "Text goes in single quotes. For JSON with a Schema Registry header, use schema_json('$.path'). " +
-			"For Avro or Protobuf, use field('$.path')."}
 	}
 	if q.Resume != nil {
 		list.Pages = append(list.Pages, to("First page", r.with("cursor", "")))
@@ -163,7 +153,7 @@ func (l *recordList) linkNext(r *request, cursor string) {
 
 // tail returns the rows that have arrived since the position that the browser sends.
 func tail(r *request) (*page, error) {
-	q, err := r.browseQuery()
+	q, _, err := r.browseQuery()
 	if err != nil {
 		return nil, err
 	}
@@ -178,6 +168,8 @@ func tail(r *request) (*page, error) {
 	list := &recordList{Rows: r.recordRows(found.Records, inList), After: found.Ends.String()}
 	if found.Remaining > 0 {
 		list.Footer = "Skipped " + plural(found.Remaining, "offset") + " to keep up."
+	} else if n := found.Undecided.Records; n > 0 {
+		list.Footer = plural(n, "record") + " could not be decoded, and may match."
 	}
 	render(r, http.StatusOK, "tail", list)
 	return nil, nil

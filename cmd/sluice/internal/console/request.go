@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/decode"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/httpbudget"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
@@ -26,6 +28,9 @@ type request struct {
 	user     User
 	loggedIn bool // the user has a session
 	client   *service.Client
+	// registry is the cluster's. decoder uses it too, unless the operator has named another.
+	registry *schemas.Registry
+	decoder  *decode.Decoder
 	// response replaces the page, if it is set.
 	response *response
 }

@@ -12,6 +12,7 @@ type section struct{ Text, URL, Icon string }
 var sections = []section{
 	{"Overview", "/", "M3 13h4l3-8 4 14 3-6h4"},
 	{"Topics", "/topics", "M3 8l9-4 9 4-9 4zM3 12.5l9 4 9-4M3 17l9 4 9-4"},
+	{"Schemas", "/schemas", "M9 4C4 4 9 12 4 12c5 0 0 8 5 8M15 4c5 0 0 8 5 8-5 0 0 8-5 8"},
 	{"Groups", "/groups", "M6 8a3 3 0 1 0 6 0 3 3 0 0 0-6 0M3 20c0-7 12-7 12 0M16 5c3 1 3 5 0 6M18 15c2 1 3 2 3 5"},
 	{"Queues", "/queues", "M3 6v12M7 6v12M11 6v12M15 12h6M18 9l3 3-3 3"},
 	{"Transactions", "/transactions", "M4 8h16l-4-4M20 16H4l4 4"},
@@ -34,6 +35,9 @@ func (c *Console) Register(mux *http.ServeMux) {
 		"/topics/{topic}/partitions": topicPartitions,
 		"/topics/{topic}/groups":     topicGroups,
 		"/topics/{topic}/settings":   topicSettings.list,
+		"/topics/{topic}/schemas":    topicSchemas,
+		"/schemas":                   subjectList,
+		"/schemas/subject":           subjectDetail,
 		"/groups":                    groupList,
 		"/groups/detail":             groupDetail,
 		"/groups/settings":           groupSettings.list,

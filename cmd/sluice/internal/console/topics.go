@@ -124,7 +124,7 @@ func topicPage(r *request) (*page, *topics.Detail, error) {
 	base := topicURL(d.Name)
 	p := &page{Title: d.Name, Crumbs: []link{to("Topics", "/topics")}, Badges: topicBadges(d), Tabs: r.tabs(
 		to("Records", base), to("Key lookup", base+"/lookup"), to("Partitions", base+"/partitions"),
-		to("Consumers", base+"/groups"), to("Settings", base+"/settings"),
+		to("Consumers", base+"/groups"), to("Schemas", base+"/schemas"), to("Settings", base+"/settings"),
 	)}
 	p.Subtitle = plural(d.Partitions, "partition") + " · " + plural(d.Replicas, "replica")
 	if d.Records != nil {

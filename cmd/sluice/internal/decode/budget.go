@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync/atomic"
+	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
@@ -17,6 +18,8 @@ const (
 	largeValueBytes = 1 << 20
 	// valueCopies allows for the decoded value, its JSON text and the garbage of both.
 	valueCopies = 4
+	// scanWait bounds the wait for memory within a scan.
+	scanWait = time.Second
 )
 
 var errPageFull = errors.New("other values on this page have used its 64 MiB for decoding; open the record to decode it")
@@ -26,6 +29,14 @@ type pageKey struct{}
 // WithPageLimit returns a context whose Decode calls share one limit.
 func WithPageLimit(ctx context.Context) context.Context {
 	return context.WithValue(ctx, pageKey{}, new(atomic.Int64))
+}
+
+type scanKey struct{}
+
+// WithinScan returns a context for decoding one value during a search. The value does not count toward the page's limit.
+// The caller holds memory for its batch, so the value waits only briefly for more.
+func WithinScan(ctx context.Context) context.Context {
+	return context.WithValue(WithPageLimit(ctx), scanKey{}, true)
 }
 
 // metered is a codec whose values can be much larger than their payloads.
@@ -43,6 +54,11 @@ func reserve(ctx context.Context, c metered, payload []byte) (memory.Reservation
 	limit := int(min(max(pageBytes-used.Load(), minValueBytes), maxDecodedBytes))
 	size, err := c.measure(payload, limit)
 	used.Add(int64(min(size, limit)))
+	if ctx.Value(scanKey{}) != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, scanWait)
+		defer cancel()
+	}
 	switch {
 	case size > limit && limit < maxDecodedBytes:
 		return memory.Reservation{}, errPageFull

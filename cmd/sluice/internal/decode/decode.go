@@ -6,10 +6,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
+	"strconv"
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/field"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/format"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 )
 
 // Format names a representation of bytes.
@@ -36,9 +41,12 @@ var errTooLarge = errors.New("the decoded value exceeds 16 MiB or 100 levels of 
 
 // Value is a decoded key or value. Text is not escaped for any output.
 type Value struct {
-	Format   Format
-	Text     string
-	SchemaID int // zero without framing
+	Format Format
+	Text   string
+	// Schema is the ID or GUID of a framed value.
+	Schema string
+	// Guessed reports that the schema is not available, but the payload is a JSON document.
+	Guessed bool
 	// Err is the reason why a framed value is shown as hex.
 	Err error
 }
@@ -76,27 +84,67 @@ func SchemaID(b []byte) int {
 	return int(frame.ID)
 }
 
-// Decode converts bytes. With Auto it uses the schema that their header names.
+// Input is a key or value.
+type Input struct {
+	Part schemas.Part
+	Data []byte
+	// Header is the value of the record's last schema ID header for the part, or nil.
+	Header []byte
+}
+
+// Framed reports whether the input seems to name a schema.
+func (in Input) Framed() bool {
+	_, err := format.ParseFrame(in.Data, in.Header)
+	return err == nil && in.Data != nil
+}
+
+// Decode is DecodePart for the value of a record without headers.
 func (d *Decoder) Decode(ctx context.Context, b []byte, as Format) Value {
-	frame, _ := format.ParseFrame(b, nil) // The frame is zero after an error.
-	id, payload := int(frame.ID), frame.Body
-	if as != Auto || id == 0 {
-		return Plain(b, as)
+	return d.DecodePart(ctx, Input{Part: schemas.Value, Data: b}, as)
+}
+
+// DecodePart converts a key or value. With Auto it uses the schema that the input names.
+func (d *Decoder) DecodePart(ctx context.Context, in Input, as Format) Value {
+	frame, err := format.ParseFrame(in.Data, in.Header)
+	if as != Auto || err != nil || in.Data == nil {
+		return Plain(in.Data, as)
 	}
-	c, err := d.codec(ctx, id)
-	if err != nil && isDocument(payload) {
-		c, err = jsonCodec{}, nil
+	failed, name := &d.values, strconv.Itoa(int(frame.ID))
+	if in.Part == schemas.Key {
+		failed = &d.keys
+	}
+	if frame.ID == 0 {
+		name = frame.GUID.String()
 	}
 	var text []byte
-	if err == nil {
-		text, err = d.convert(ctx, c, payload)
+	switch c, lookupErr := d.schema(ctx, field.RefOf(&frame), failed); {
+	case lookupErr == nil:
+		payload := frame.Body
+		if in.Header != nil && c.codec.format() == Protobuf {
+			payload, err = withIndexes(frame)
+		}
+		if err == nil {
+			text, err = d.convert(ctx, c.codec, payload)
+		}
+		if err == nil {
+			return Value{Format: c.codec.format(), Text: string(text), Schema: name}
+		}
+	case frame.ID == 0 && in.Header == nil && service.KindOf(lookupErr) == service.NotFound:
+		return Plain(in.Data, as) // One in 256 random values starts like a GUID.
+	case isDocument(frame.Body):
+		return Value{Format: JSON, Text: string(frame.Body), Schema: name, Guessed: true}
+	default:
+		err = lookupErr
 	}
-	if err != nil {
-		v := Plain(b, Hex)
-		v.SchemaID, v.Err = id, fmt.Errorf("cannot decode with schema %d: %w", id, err)
-		return v
-	}
-	return Value{Format: c.format(), Text: string(text), SchemaID: id}
+	v := Plain(in.Data, Hex)
+	v.Schema, v.Err = name, fmt.Errorf("cannot decode with schema %s: %w", name, err)
+	return v
+}
+
+// withIndexes moves the Protobuf message indexes from a header to the start of the payload.
+func withIndexes(frame format.Frame) ([]byte, error) {
+	indexes, payload, err := frame.Protobuf()
+	return append(format.AppendIndexes(nil, slices.Collect(indexes.All())), payload...), err
 }
 
 func (*Decoder) convert(ctx context.Context, c codec, payload []byte) ([]byte, error) {

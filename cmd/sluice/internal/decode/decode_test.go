@@ -14,9 +14,11 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 )
 
-var schemas = map[string]string{
+var texts = map[string]string{
 	"1-order.avsc": `{"type":"record","name":"Order","namespace":"shop","fields":[{"name":"id","type":"long"},
 		{"name":"price","type":"Money"},{"name":"tags","type":{"type":"map","values":"boolean"}},{"name":"next","type":["null","Order"]}]}`,
 	"money.avsc": `{"type":"record","name":"shop.Money","fields":[{"name":"cents","type":"int"},{"name":"unit","type":"Unit"}]}`,
@@ -66,7 +68,7 @@ func open(t testing.TB, o Options) *Decoder {
 
 func fromFiles(t testing.TB) *Decoder {
 	dir := t.TempDir()
-	for name, text := range schemas {
+	for name, text := range texts {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -79,13 +81,13 @@ func fromRegistry(t *testing.T, requests *atomic.Int32) *Decoder {
 		return []sr.SchemaReference{{Name: name, Subject: name, Version: 1}}
 	}
 	responses := map[string]sr.Schema{
-		"/schemas/ids/1":                   {Schema: schemas["1-order.avsc"], References: ref("shop.Money")},
-		"/subjects/shop.Money/versions/1":  {Schema: schemas["money.avsc"], References: ref("shop.Unit")},
-		"/subjects/shop.Unit/versions/1":   {Schema: schemas["unit.avsc"], References: ref("shop.Money")},
-		"/schemas/ids/2":                   {Schema: schemas["2.proto"], Type: sr.TypeProtobuf, References: ref("money.proto")},
-		"/subjects/money.proto/versions/1": {Schema: schemas["money.proto"], Type: sr.TypeProtobuf},
+		"/schemas/ids/1":                   {Schema: texts["1-order.avsc"], References: ref("shop.Money")},
+		"/subjects/shop.Money/versions/1":  {Schema: texts["money.avsc"], References: ref("shop.Unit")},
+		"/subjects/shop.Unit/versions/1":   {Schema: texts["unit.avsc"], References: ref("shop.Money")},
+		"/schemas/ids/2":                   {Schema: texts["2.proto"], Type: sr.TypeProtobuf, References: ref("money.proto")},
+		"/subjects/money.proto/versions/1": {Schema: texts["money.proto"], Type: sr.TypeProtobuf},
 		"/schemas/ids/3":                   {Schema: "{}", Type: sr.TypeJSON},
-		"/schemas/ids/4":                   {Schema: schemas["4.avsc"]},
+		"/schemas/ids/4":                   {Schema: texts["4.avsc"]},
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		requests.Add(1)
@@ -133,11 +135,12 @@ func TestUnknownIDsDoNotFloodTheRegistry(t *testing.T) {
 
 func TestMissingSchemaIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := fromFiles(t)
+		dir := t.TempDir()
+		d := open(t, Options{Dir: dir})
 		if v := d.Decode(t.Context(), framed(5, "\x02"), Auto); v.Err == nil {
 			t.Fatalf("decoded without a schema: %+v", v)
 		}
-		if err := os.WriteFile(filepath.Join(d.dir, "5.avsc"), []byte(`"int"`), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, "5.avsc"), []byte(`"int"`), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(retryAfter + time.Second)
@@ -157,4 +160,14 @@ func FuzzDecode(f *testing.F) {
 			t.Errorf("invalid JSON %q", v.Text)
 		}
 	})
+}
+
+func TestBinaryKeysDoNotStopLookupsForValues(t *testing.T) {
+	d := fromFiles(t)
+	for id := range uint32(2 * maxFailures) {
+		d.DecodePart(t.Context(), Input{Part: schemas.Key, Data: framed(100+id, "x")}, Auto)
+	}
+	if v := d.Decode(t.Context(), framed(2, "\x00\x0a\x02u1"), Auto); v.Err != nil {
+		t.Error(v.Err)
+	}
 }

@@ -4,74 +4,84 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"sync"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/field"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/format"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/selector"
 )
 
 const (
-	maxCached      = 256
-	maxFailures    = 32 // per retryAfter
-	maxReferences  = 100
-	maxSchemaBytes = 1 << 20
-	retryAfter     = 10 * time.Second
-	lookupTimeout  = 5 * time.Second
+	maxKnown      = 16 * maxCached
+	maxFailures   = 32 // per retryAfter, for keys and for values
+	retryAfter    = 10 * time.Second
+	lookupTimeout = 5 * time.Second
 )
-
-var (
-	errNoSource = errors.New("no schema registry or schema directory is configured")
-	errNoFile   = errors.New("the schema directory has no file with this ID")
-)
-
-// Options name the sources of schemas. All are optional.
-type Options struct {
-	Dir         string
-	RegistryURL string
-	UserInfo    string // user:password for the registry
-}
 
 // Decoder decodes values and caches their schemas.
 type Decoder struct {
-	dir      string
-	registry *registry
-	loading  chan struct{} // held during a lookup
+	source  source
+	cache   *cache
+	loading chan struct{} // held during a lookup
 
-	mu       sync.Mutex
-	codecs   map[int]codec
-	failures map[int]error // until retryAt
-	outage   error         // set until retryAt after a timeout, so that other IDs do not wait too
-	retryAt  time.Time
+	mu    sync.Mutex
+	known map[field.Ref]digest
+	// Binary keys can look like any number of IDs, which must not stop the lookups for values.
+	keys, values failures
+}
+
+// failures are the lookups that have failed recently.
+type failures struct {
+	all     map[field.Ref]error // until retryAt
+	last    error
+	retryAt time.Time
 }
 
 // New validates the options. It does not contact the registry.
 func New(o Options) (*Decoder, error) {
-	d := &Decoder{dir: o.Dir, loading: make(chan struct{}, 1), codecs: map[int]codec{}, failures: map[int]error{}}
-	if o.Dir != "" {
-		if _, err := os.ReadDir(o.Dir); err != nil {
-			return nil, fmt.Errorf("schema directory: %w", err)
-		}
-	}
-	var err error
-	if o.RegistryURL != "" {
-		d.registry, err = newRegistry(o)
-	}
-	return d, err
+	s, err := o.open()
+	return newDecoder(s, &cache{all: map[digest]*compiled{}}), err
 }
+
+func newDecoder(s source, c *cache) *Decoder {
+	return &Decoder{source: s, cache: c, loading: make(chan struct{}, 1), known: map[field.Ref]digest{}}
+}
+
+// Or returns d if it has a registry. Otherwise it returns a decoder that uses d's directory and the given registry. That
+// decoder reads every schema from the registry at least once, so the permissions of the registry's user apply.
+func (d *Decoder) Or(registry *schemas.Registry) *Decoder {
+	if d.source.registry != nil {
+		return d
+	}
+	return newDecoder(source{d.source.dir, registry}, d.cache)
+}
+
+// Registry returns the decoder's registry, or nil.
+func (d *Decoder) Registry() *schemas.Registry { return d.source.registry }
 
 // Close closes the connections to the registry.
 func (d *Decoder) Close() {
-	if d.registry != nil {
-		d.registry.transport.CloseIdleConnections()
+	if d.source.registry != nil {
+		d.source.registry.Close()
 	}
 }
 
-func (d *Decoder) codec(ctx context.Context, id int) (codec, error) {
-	if d.dir == "" && d.registry == nil {
-		return nil, errNoSource
-	}
-	if c, err := d.cached(id); c != nil || err != nil {
+// Fields returns the schemas for a filter's field() and key_field().
+func (d *Decoder) Fields(ctx context.Context) selector.Schemas {
+	return field.Source(func(ref field.Ref) (*format.Schema, error) {
+		c, err := d.schema(ctx, ref, &d.values)
+		if err != nil {
+			return nil, err
+		}
+		return c.parsed()
+	})
+}
+
+func (d *Decoder) schema(ctx context.Context, ref field.Ref, failed *failures) (*compiled, error) {
+	if c, err := d.cached(ref, failed); c != nil || err != nil {
 		return c, err
 	}
 	select {
@@ -80,63 +90,71 @@ func (d *Decoder) codec(ctx context.Context, id int) (codec, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if c, err := d.cached(id); c != nil || err != nil {
+	if c, err := d.cached(ref, failed); c != nil || err != nil {
 		return c, err
 	}
-	c, err := d.load(ctx, id)
-	if ctx.Err() == nil {
-		d.store(id, c, err)
+	c, key, err := d.load(ctx, ref)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	switch {
+	case err == nil:
+		if len(d.known) >= maxKnown {
+			clear(d.known)
+		}
+		d.known[ref] = key
+	case ctx.Err() == nil:
+		failed.add(ref, err)
 	}
 	return c, err
 }
 
 // cached returns nil and no error if the ID should be looked up.
-func (d *Decoder) cached(id int) (codec, error) {
+func (d *Decoder) cached(ref field.Ref, failed *failures) (*compiled, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	switch {
-	case d.codecs[id] != nil:
-		return d.codecs[id], nil
-	case clock.System.Now().After(d.retryAt):
-		clear(d.failures)
-		d.outage = nil
-	case d.failures[id] != nil:
-		return nil, d.failures[id]
-	case len(d.failures) >= maxFailures:
-		return nil, fmt.Errorf("%d schema lookups have failed; lookups resume within %v", maxFailures, retryAfter)
+	if c := d.cache.get(d.known[ref]); c != nil {
+		return c, nil
 	}
-	return nil, d.outage
+	return nil, failed.check(ref)
 }
 
-func (d *Decoder) store(id int, c codec, err error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if err != nil {
-		if errors.Is(err, context.DeadlineExceeded) {
-			d.outage = err
-		}
-		if len(d.failures) == 0 || d.outage != nil {
-			d.retryAt = clock.System.Now().Add(retryAfter)
-		}
-		d.failures[id] = err
-		return
-	}
-	for other := range d.codecs {
-		if len(d.codecs) < maxCached {
-			break
-		}
-		delete(d.codecs, other)
-	}
-	d.codecs[id] = c
-}
-
-func (d *Decoder) load(ctx context.Context, id int) (codec, error) {
+func (d *Decoder) load(ctx context.Context, ref field.Ref) (c *compiled, key digest, err error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	if d.dir != "" {
-		if c, err := loadFile(ctx, os.DirFS(d.dir), id); d.registry == nil || !errors.Is(err, errNoFile) {
-			return c, err
+	definition, err := d.source.load(ctx, ref)
+	if err != nil {
+		if ctx.Err() != nil { // A registry in this process reports the deadline as an error of its own.
+			err = fmt.Errorf("the schema registry did not respond within %v: %w", lookupTimeout, ctx.Err())
 		}
+		return nil, key, err
 	}
-	return d.registry.load(ctx, id)
+	key = digestOf(definition)
+	c, err = d.cache.compile(key, definition)
+	return c, key, err
+}
+
+// check returns the reason not to look an ID up. After a timeout, other IDs do not wait too.
+func (f *failures) check(ref field.Ref) error {
+	switch {
+	case len(f.all) == 0:
+	case clock.System.Now().After(f.retryAt):
+		*f = failures{}
+	case f.all[ref] != nil:
+		return f.all[ref]
+	case errors.Is(f.last, context.DeadlineExceeded):
+		return f.last
+	case len(f.all) >= maxFailures:
+		return fmt.Errorf("%d schema lookups have failed, and lookups resume within %v; the last error: %w", maxFailures, retryAfter, f.last)
+	}
+	return nil
+}
+
+func (f *failures) add(ref field.Ref, err error) {
+	if f.all == nil || errors.Is(err, context.DeadlineExceeded) {
+		f.retryAt = clock.System.Now().Add(retryAfter)
+	}
+	if f.all == nil {
+		f.all = map[field.Ref]error{}
+	}
+	f.all[ref], f.last = err, err
 }

@@ -2,12 +2,8 @@ package decode
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
-	"io"
-	"strings"
 
-	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/linker"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -19,18 +15,9 @@ import (
 
 type protobufCodec struct{ file linker.File }
 
-func compileProtobuf(ctx context.Context, name string, read func(name string) (string, error)) (codec, error) {
-	compiler := protocompile.Compiler{MaxParallelism: 1, Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{
-		Accessor: func(name string) (io.ReadCloser, error) {
-			text, err := read(name)
-			return io.NopCloser(strings.NewReader(text)), err
-		},
-	})}
-	files, err := compiler.Compile(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	return protobufCodec{files[0]}, nil
+func newProtobufCodec(s *format.Schema) (codec, error) {
+	file, err := linker.NewFileRecursive(s.File())
+	return protobufCodec{file}, err
 }
 
 func (protobufCodec) format() Format { return Protobuf }

@@ -1,28 +1,19 @@
 package demo
 
 import (
-	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"google.golang.org/protobuf/encoding/protowire"
-)
-
-// The IDs of the files in schemas.
-const (
-	paymentSchema  = 1
-	shipmentSchema = 2
 )
 
 const firstOrder = 1000
 
 var (
 	regions  = []string{"eu", "us", "apac"}
+	methods  = []string{"CARD", "INVOICE", "WALLET"}
 	products = []string{"kettle", "desk-lamp", "notebook", "backpack", "headphones"}
 )
-
-func header(schema uint32) []byte { return binary.BigEndian.AppendUint32([]byte{0}, schema) }
 
 // order is derived from its number, so that all of its events agree.
 type order struct {
@@ -48,20 +39,15 @@ func (o order) status(status string) *kgo.Record {
 		status, float64(o.cents)/100, o.customer, o.product, o.quantity))
 }
 
-// payment is Avro, whose lengths, numbers and enum indexes are zigzag varints.
 func (o order) payment() *kgo.Record {
-	b := append(binary.AppendVarint(header(paymentSchema), int64(len(o.id))), o.id...)
-	return o.record("payments", binary.AppendVarint(binary.AppendVarint(b, int64(o.cents)), int64(o.cents%3)))
+	return o.record("payments", fmt.Appendf(nil, `{"order":%q,"cents":%d,"method":%q}`, o.id, o.cents, methods[o.cents%len(methods)]))
 }
 
 func (o order) shipment() *kgo.Record {
-	b := append(header(shipmentSchema), 0) // the first message of the schema
-	b = protowire.AppendString(protowire.AppendTag(b, 1, protowire.BytesType), o.id)
-	b = protowire.AppendString(protowire.AppendTag(b, 2, protowire.BytesType), o.region+"-1")
-	return o.record("shipments", protowire.AppendVarint(protowire.AppendTag(b, 3, protowire.VarintType), uint64(450*o.quantity)))
+	return o.record("shipments", fmt.Appendf(nil, `{"order":%q,"warehouse":"%s-1","weight_grams":%d}`, o.id, o.region, 450*o.quantity))
 }
 
-// events returns the records of step n, which places one order and advances two earlier ones.
+// events returns the records of step n, which places one order and advances two earlier ones. Their values are JSON.
 func events(n int) []*kgo.Record {
 	placed := newOrder(n)
 	customer := &kgo.Record{Topic: "customers", Key: []byte(placed.customer)}

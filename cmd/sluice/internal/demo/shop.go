@@ -2,10 +2,8 @@ package demo
 
 import (
 	"context"
-	"embed"
+	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -16,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/txn/twophase"
 )
 
@@ -24,31 +23,33 @@ const (
 	setupTimeout  = time.Minute
 )
 
-//go:embed schemas
-var schemas embed.FS
-
-// Settings writes the shop's schemas below dir, and returns the broker settings that the shop needs.
-func Settings(dir string) (map[string]string, error) {
+// Settings returns the broker settings that the shop needs.
+func Settings() map[string]string {
 	return map[string]string{
-		"sluice.console.schema.dir": filepath.Join(dir, "schemas"), "transaction.two.phase.commit.enable": "true",
-		"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1",
-	}, os.CopyFS(dir, schemas)
+		"transaction.two.phase.commit.enable": "true",
+		"offsets.topic.num.partitions":        "3", "transaction.state.log.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1",
+	}
 }
 
 // Shop is a running demo.
 type Shop struct {
-	admin   *service.Client
-	cancel  context.CancelFunc
-	running sync.WaitGroup
+	admin    *service.Client
+	encoders encoders
+	cancel   context.CancelFunc
+	running  sync.WaitGroup
 }
 
 // Start creates the topics with some history, and starts the traffic.
-func Start(ctx context.Context, bootstrap string) (*Shop, error) {
+func Start(ctx context.Context, bootstrap string, registryURLs []string) (*Shop, error) {
+	encoders, err := registerSchemas(ctx, registryURLs)
+	if err != nil {
+		return nil, fmt.Errorf("register the schemas: %w", err)
+	}
 	admin, err := service.Open(kgo.SeedBrokers(bootstrap), kgo.ClientID("storefront"), kgo.MetadataMinAge(time.Second))
 	if err != nil {
 		return nil, err
 	}
-	s := &Shop{admin: admin}
+	s := &Shop{admin: admin, encoders: encoders}
 	ctx, s.cancel = context.WithCancel(ctx)
 	defer time.AfterFunc(setupTimeout, s.cancel).Stop()
 	for _, step := range []func(context.Context) error{s.createTopics, s.backfill, s.prepareTransaction, s.startClients} {
@@ -76,11 +77,12 @@ func (s *Shop) createTopics(ctx context.Context) error {
 		maps.Copy(bounded, values)
 		return topics.Spec{Name: name, Partitions: partitions, Replicas: -1, Config: bounded}
 	}
+	validated := map[string]string{config.ValueValidationKey: "true"}
 	for _, spec := range []topics.Spec{
 		topic("orders", 6, map[string]string{"index.keys": "key"}),
-		topic("customers", 3, map[string]string{"cleanup.policy": "compact"}),
+		topic("customers", 3, map[string]string{"cleanup.policy": "compact", config.ValueValidationKey: "true"}),
 		topic("dlq.emails", 1, map[string]string{"errors.deadletterqueue.group.enable": "true"}),
-		topic("payments", 3, nil), topic("shipments", 3, nil), topic("emails", 2, nil), topic("ledger", 1, nil),
+		topic("payments", 3, validated), topic("shipments", 3, validated), topic("emails", 2, nil), topic("ledger", 1, nil),
 		topics.ViewSpec("orders.eu", "orders", "header('region') = 'eu'"),
 	} {
 		if _, err := topics.Create(ctx, s.admin, spec, false); err != nil {
@@ -99,6 +101,9 @@ func (s *Shop) backfill(ctx context.Context) error {
 	var all []*kgo.Record
 	for n := range backfillSteps {
 		for _, r := range events(n) {
+			if err := s.encoders[r.Topic].Encode(ctx, r); err != nil {
+				return err
+			}
 			r.Timestamp = time.Now().Add(-time.Duration(backfillSteps-n) * time.Second)
 			all = append(all, r)
 		}

@@ -34,7 +34,7 @@ func (s *Shop) startClients(ctx context.Context) error {
 			kgo.ConsumerGroup(name), kgo.ConsumeTopics(from...), kgo.AutoCommitInterval(time.Second))
 	}
 	return errors.Join(
-		start("storefront", storefront(ctx)),
+		start("storefront", s.storefront(ctx)),
 		consume("billing", 500, "orders", "payments"),
 		consume("eu-tax", 500, "orders.eu"),
 		consume("analytics", 14, "orders"), // slower than the storefront at its peaks
@@ -43,13 +43,15 @@ func (s *Shop) startClients(ctx context.Context) error {
 }
 
 // storefront produces in waves. It ignores errors, because the user may delete any topic.
-func storefront(ctx context.Context) func(*kgo.Client) {
+func (s *Shop) storefront(ctx context.Context) func(*kgo.Client) {
 	n, began := backfillSteps, time.Now()
 	return func(c *kgo.Client) {
 		t := time.Since(began).Seconds()
 		for range int(4.5 + 2*math.Sin(t/19) + math.Sin(t/5)) {
 			for _, r := range events(n) {
-				c.TryProduce(ctx, r, nil)
+				if s.encoders[r.Topic].Encode(ctx, r) == nil {
+					c.TryProduce(ctx, r, nil)
+				}
 			}
 			n++
 		}

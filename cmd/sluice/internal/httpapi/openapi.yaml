@@ -88,6 +88,28 @@ paths:
           description: OK
           content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/OffsetChange'}}}}
         default: {$ref: '#/components/responses/Problem'}
+  /api/v1/topics/{topic}/records:
+    parameters:
+      - {name: topic, in: path, required: true, schema: {type: string}}
+    post:
+      operationId: produceRecords
+      summary: Write records, and encode JSON with the topic's schemas if asked
+      description: >-
+        All records are converted before any is sent. If a broker then fails or rejects some, the problem's detail lists
+        the indexes of those that were written, were not, and may have been.
+      parameters:
+        - $ref: '#/components/parameters/dry_run'
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: '#/components/schemas/NewRecords'}}}
+      responses:
+        '200':
+          description: A dry run has converted the records. The list is empty.
+          content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/ProducedRecord'}}}}
+        '201':
+          description: All records are written. The list has the order of the request.
+          content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/ProducedRecord'}}}}
+        default: {$ref: '#/components/responses/Problem'}
   /api/v1/topics/{topic}/config:
     parameters:
       - {name: topic, in: path, required: true, schema: {type: string}}
@@ -501,6 +523,40 @@ components:
         partitions: {type: integer, format: int32}
         replicas: {type: integer, format: int32}
         internal: {type: boolean}
+    NewRecords:
+      type: object
+      required: [records]
+      properties:
+        records: {type: array, minItems: 1, maxItems: 1000, items: {$ref: '#/components/schemas/NewRecord'}}
+        key_encoding: &encoding
+          type: string
+          enum: [text, json, base64, hex, int32, int64]
+          description: json takes any JSON value, and the others take a string. The default is text.
+        value_encoding: *encoding
+        header_encoding: *encoding
+        key_schema: {type: string, description: 'Encodes JSON with a version of TOPIC-key: latest, a number or id:N.'}
+        value_schema: {type: string, description: 'Encodes JSON with a version of TOPIC-value: latest, a number or id:N.'}
+        key_message: &message {type: string, description: The name of a Protobuf message. The default is the first.}
+        value_message: *message
+        idempotent: {type: boolean, description: "Prevents duplicates from the broker's own retries. Each request then adds a producer id."}
+    NewRecord:
+      type: object
+      required: [value]
+      properties:
+        key: {nullable: true}
+        value: {nullable: true, description: A null value is a tombstone.}
+        partition: {type: integer, format: int32, minimum: 0, description: The default is chosen by key.}
+        headers:
+          type: array
+          items: {type: object, required: [key], properties: {key: {type: string}, value: {nullable: true}}}
+    ProducedRecord:
+      type: object
+      required: [topic, partition, offset, timestamp_ms]
+      properties:
+        topic: {type: string}
+        partition: {type: integer, format: int32}
+        offset: {type: integer, format: int64}
+        timestamp_ms: {type: integer, format: int64}
     NewTopic:
       type: object
       description: Omitted fields take the broker's defaults.

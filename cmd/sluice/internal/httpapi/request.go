@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 )
 
 // maxNameBytes is the longest string that the Kafka protocol can carry.
@@ -22,6 +23,8 @@ const maxNameBytes = math.MaxInt16
 type Request struct {
 	Status int
 	Result any // to be encoded as JSON
+	// Registry acts as the caller. It must be set if the route produces.
+	Registry *schemas.Registry
 
 	handle               handler
 	topic, group, broker string
@@ -71,9 +74,6 @@ func (r *Request) flag(name string) (bool, error) {
 }
 
 func decode[T any](r *Request, into *T) error {
-	if !json.Valid(r.body) || !utf8.Valid(r.body) {
-		return invalid("the body must be one JSON object in UTF-8")
-	}
 	for tokens := json.NewDecoder(bytes.NewReader(r.body)); ; {
 		token, err := tokens.Token()
 		if err != nil {
@@ -83,7 +83,14 @@ func decode[T any](r *Request, into *T) error {
 			return invalid("a string in the body is longer than %d bytes", maxNameBytes)
 		}
 	}
-	d := json.NewDecoder(bytes.NewReader(r.body))
+	return decodeStrictly(r.body, into)
+}
+
+func decodeStrictly[T any](body []byte, into *T) error {
+	if !json.Valid(body) || !utf8.Valid(body) {
+		return invalid("the body must be one JSON object in UTF-8")
+	}
+	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
 		return invalid("invalid body: %v", err)

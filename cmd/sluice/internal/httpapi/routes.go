@@ -19,6 +19,11 @@ type Route struct {
 	handle     handler
 }
 
+const recordsPattern = "POST /api/v1/topics/{topic}/records"
+
+// Produces reports whether the route writes records. Its body may then have MaxRecordsBytes.
+func (route Route) Produces() bool { return route.Pattern == recordsPattern }
+
 type handler func(context.Context, *service.Client, *Request) error
 
 // Routes returns the operations.
@@ -31,6 +36,7 @@ func Routes() []Route {
 		{"DELETE /api/v1/topics/{topic}", change, returning(deleteTopic)},
 		{"POST /api/v1/topics/{topic}/partitions", change, returning(addPartitions)},
 		{"POST /api/v1/topics/{topic}/trim", change, returning(trimTopic)},
+		{recordsPattern, change, returning(produceRecords)},
 		{"GET /api/v1/topics/{topic}/config", nil, returning(describeSettings)},
 		{"PATCH /api/v1/topics/{topic}/config", change, returning(alterSettings)},
 		{"GET /api/v1/groups", nil, returning(listGroups)},

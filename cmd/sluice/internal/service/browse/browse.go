@@ -14,13 +14,16 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
-	"github.com/sluicelog/sluice/log/selector"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
 
 const (
 	maxPageBytes = 8 << 20
 	parallelism  = 4
 )
+
+// Matcher reports whether a record matches, or why that is unknown. It must not keep the record.
+type Matcher func(*batch.Record) (bool, error)
 
 // Query selects a page.
 type Query struct {
@@ -32,9 +35,8 @@ type Query struct {
 	// Resume is Page.Next of the previous page.
 	Resume      Cursor
 	NewestFirst bool
-	Filter      *selector.Filter
-	// Schemas reads the filter's field() and key_field(). It must be safe for concurrent use.
-	Schemas selector.Schemas
+	// Matcher, if set, returns the search for one partition. Partitions are searched in parallel.
+	Matcher func(partition int32) Matcher
 	// Uncommitted includes open and aborted transactions, and transaction markers.
 	Uncommitted bool
 	Limit       int
@@ -54,7 +56,7 @@ func (r *Record) size() int { return r.Bytes() + 48*len(r.Headers) }
 type Page struct {
 	Records []Record
 	Scanned int64
-	// Undecided counts the records that are left out because their schema is unknown.
+	// Undecided counts the records that are left out because the matcher has failed.
 	Undecided records.Undecided
 	// Next continues the query, and Remaining counts the offsets that it has left.
 	Next      Cursor

@@ -8,7 +8,6 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
-	"github.com/sluicelog/sluice/log/selector"
 )
 
 // A backward scan widens its window while one costs less than cheapWindowBytes, and abandons a window that exceeds
@@ -28,7 +27,7 @@ const (
 type scan struct {
 	fetcher
 	query      *Query
-	matcher    *selector.Matcher
+	matcher    Matcher
 	low, high  int64
 	deadline   time.Time
 	scanned    int64
@@ -60,7 +59,14 @@ func (s *scan) putBack(r *Record) {
 
 func (s *scan) matches(r *batch.Record, marker string) bool {
 	s.scanned++
-	return s.matcher == nil || marker == "" && s.undecided.Match(s.matcher, r)
+	if s.matcher == nil || marker != "" {
+		return s.matcher == nil
+	}
+	matches, err := s.matcher(r)
+	if err != nil {
+		s.undecided.Add(records.Undecided{Records: 1, First: err})
+	}
+	return matches
 }
 
 // charge covers the copy of a record. A scan keeps at most a page and a window, each with one more record. If the memory
@@ -87,8 +93,8 @@ func (m *matchList) add(r Record) { m.records, m.bytes = append(m.records, r), m
 func (m *matchList) full(limit int) bool { return len(m.records) >= limit || m.bytes > maxPageBytes }
 
 func (s *scan) run(ctx context.Context) (_ []Record, err error) {
-	if s.query.Filter != nil {
-		s.matcher = s.query.Filter.SchemaMatcher(s.partition, s.query.Schemas)
+	if s.query.Matcher != nil {
+		s.matcher = s.query.Matcher(s.partition)
 	}
 	var found matchList
 	for width, start := int64(s.query.Limit), s.position(); err == nil && s.low < s.high && !found.full(s.query.Limit); {

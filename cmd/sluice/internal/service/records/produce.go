@@ -2,7 +2,9 @@ package records
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,41 +15,138 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 )
 
-// Produce writes one record to an existing topic and sets its partition and offset. The partition -1 is chosen by key.
+// InvalidRecordCauses lists the reasons for INVALID_RECORD, because franz-go drops the broker's message.
+const InvalidRecordCauses = "the broker rejected the record; a compacted topic requires a key, a topic that validates schemas " +
+	"requires records encoded with a schema of its subject, and a topic with order.strict=true requires an idempotent producer"
+
+// Delivery selects how ProduceAll sends.
+type Delivery struct {
+	// Idempotent prevents duplicates after a retry. It adds a producer to the state of each partition.
+	Idempotent bool
+	// DryRun only checks that the topic and the partitions exist.
+	DryRun bool
+}
+
+// Produce writes one record with ProduceAll, idempotently.
 func Produce(ctx context.Context, c *service.Client, r *kgo.Record) error {
-	details, err := c.Topics(ctx, r.Topic)
+	return ProduceAll(ctx, c, []*kgo.Record{r}, Delivery{Idempotent: true})
+}
+
+// ProduceAll writes records to one existing topic and sets their partitions and offsets. The partition -1 is chosen by
+// key. The write is not atomic: an error lists the records that were written, and those that may have been.
+func ProduceAll(ctx context.Context, c *service.Client, all []*kgo.Record, d Delivery) error {
+	topic := all[0].Topic
+	details, err := c.Topics(ctx, topic)
 	if err != nil {
 		return err
 	}
-	opts := []kgo.Opt{kgo.ProducerLinger(0), kgo.MetadataMinAge(250 * time.Millisecond)}
-	if r.Partition != -1 {
-		if _, ok := details[0].Partitions[r.Partition]; !ok {
-			return offsets.MissingPartition(r.Topic, r.Partition)
+	for _, r := range all {
+		if _, ok := details[0].Partitions[r.Partition]; !ok && r.Partition != -1 {
+			return offsets.MissingPartition(topic, r.Partition)
 		}
-		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	}
+	if d.DryRun {
+		return nil
+	}
+	opts := []kgo.Opt{kgo.ProducerLinger(0), kgo.MetadataMinAge(250 * time.Millisecond), kgo.RecordPartitioner(partitioner{})}
+	if !d.Idempotent {
+		opts = append(opts, kgo.DisableIdempotentWrite())
 	}
 	producer, err := c.With(opts...)
 	if err != nil {
 		return err
 	}
 	defer producer.Close()
-	acknowledged := make(chan error, 1)
-	sent := *r // An idempotent producer keeps a record in flight after its context ends.
-	producer.Produce(ctx, &sent, func(_ *kgo.Record, err error) { acknowledged <- err })
-	select {
-	case err = <-acknowledged:
-		*r = sent
-	case <-ctx.Done():
-		return fmt.Errorf("produce to %s: the record was not acknowledged, but may have been written: %w", r.Topic, ctx.Err())
+	errs := send(ctx, producer.Client, all)
+	first := slices.IndexFunc(errs, func(err error) bool { return err != nil })
+	if first < 0 {
+		return nil
 	}
 	var reason string // franz-go drops the broker's message
-	switch service.CodeOf(err) {
+	switch service.CodeOf(errs[first]) {
 	case kerr.PolicyViolation:
-		reason = ViolatedPolicy(ctx, c, r.Topic)
+		reason = ViolatedPolicy(ctx, c, topic)
 	case kerr.InvalidRecord:
-		reason = "the broker rejected the record; a compacted topic requires a key"
+		reason = InvalidRecordCauses
 	}
-	return service.Explain("produce to "+r.Topic, err, reason)
+	err = service.Explain("produce to "+topic, errs[first], reason)
+	if len(all) == 1 && rejected(errs[0]) {
+		return err
+	}
+	return fmt.Errorf("%w; %s", err, outcomes(errs))
+}
+
+// send returns the error of each record.
+func send(ctx context.Context, producer *kgo.Client, all []*kgo.Record) []error {
+	type ack struct {
+		index int
+		sent  *kgo.Record
+		err   error
+	}
+	acks, errs, done := make(chan ack, len(all)), make([]error, len(all)), make([]bool, len(all))
+	for i, r := range all {
+		sent := *r // The producer keeps a record in flight after its context ends.
+		producer.Produce(ctx, &sent, func(_ *kgo.Record, err error) { acks <- ack{i, &sent, err} })
+	}
+	for range all {
+		select {
+		case a := <-acks:
+			*all[a.index], errs[a.index], done[a.index] = *a.sent, a.err, true
+		case <-ctx.Done():
+		}
+	}
+	for i := range errs {
+		if !done[i] {
+			errs[i] = ctx.Err()
+		}
+	}
+	return errs
+}
+
+// rejected reports whether an error means that the record was not written.
+func rejected(err error) bool {
+	code, ok := errors.AsType[*kerr.Error](err)
+	return ok && !code.Retriable && code != kerr.UnknownServerError
+}
+
+// outcomes lists the records by what has become of them.
+func outcomes(errs []error) string {
+	var written, unknown, notWritten []int
+	for i, err := range errs {
+		switch {
+		case err == nil:
+			written = append(written, i)
+		case rejected(err):
+			notWritten = append(notWritten, i)
+		default:
+			unknown = append(unknown, i)
+		}
+	}
+	if len(errs) == 1 {
+		return "the record was not acknowledged, but may have been written"
+	}
+	return fmt.Sprintf("records written: %v; not written: %v; not acknowledged, but may have been written: %v", written, notWritten, unknown)
+}
+
+// partitioner keeps the partition of a record that has one. It places the others as Kafka's clients do.
+type partitioner struct{ byKey kgo.TopicPartitioner }
+
+// ForTopic implements kgo.Partitioner.
+func (partitioner) ForTopic(topic string) kgo.TopicPartitioner {
+	return partitioner{kgo.StickyKeyPartitioner(nil).ForTopic(topic)}
+}
+
+// RequiresConsistency implements kgo.TopicPartitioner.
+func (p partitioner) RequiresConsistency(r *kgo.Record) bool {
+	return r.Partition != -1 || p.byKey.RequiresConsistency(r)
+}
+
+// Partition implements kgo.TopicPartitioner.
+func (p partitioner) Partition(r *kgo.Record, n int) int {
+	if r.Partition != -1 {
+		return int(r.Partition)
+	}
+	return p.byKey.Partition(r, n)
 }
 
 // ViolatedPolicy explains why a write to a topic failed with POLICY_VIOLATION. It gets the broker's message from a Produce

@@ -1,0 +1,18 @@
+package admin
+
+import (
+	"net/http"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/console"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+)
+
+// Registry implements console.Host.
+func (h consoleHost) Registry(r *http.Request, u console.User) (*schemas.Registry, error) {
+	actor, src := anonymous(r.RemoteAddr, r.Pattern), h.s.source.Load()
+	if src == nil {
+		return nil, errNotServing
+	}
+	actor.Principal = u.Principal
+	return schemas.InProcess(src.Broker.Registry.Transport(actor))
+}

@@ -1,0 +1,74 @@
+package decode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/field"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/format"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+)
+
+var (
+	errNoSource = service.Errorf(service.NotFound, "no schema registry or schema directory is configured")
+	errNoFile   = service.Errorf(service.NotFound, "the schema directory has no file with this ID")
+)
+
+// anyJSON stands for every JSON schema, because neither decoding nor reading a field depends on its text.
+var anyJSON = schemas.Definition{Type: format.JSON, Text: "{}"}
+
+// Options name the sources of schemas. All are optional.
+type Options struct {
+	Dir         string
+	RegistryURL string
+	UserInfo    string // user:password for the registry
+}
+
+// source finds schemas in a directory, and then in a registry. Either may be nil.
+type source struct {
+	dir      fs.FS
+	registry *schemas.Registry
+}
+
+func (o Options) open() (s source, err error) {
+	if o.Dir != "" {
+		if _, err := os.ReadDir(o.Dir); err != nil {
+			return s, fmt.Errorf("schema directory: %w", err)
+		}
+		s.dir = os.DirFS(o.Dir)
+	}
+	if o.RegistryURL == "" {
+		return s, nil
+	}
+	endpoint := schemas.Endpoint{URLs: []string{o.RegistryURL}, MaxResponse: schemas.MaxSchemaResponse}
+	if o.UserInfo != "" {
+		if endpoint.Login, err = schemas.BasicLogin(o.UserInfo); err != nil {
+			return s, err
+		}
+	}
+	s.registry, err = schemas.Open(endpoint)
+	return s, err
+}
+
+func (s source) load(ctx context.Context, ref field.Ref) (d schemas.Definition, err error) {
+	if err = errNoSource; s.dir != nil {
+		d, err = loadFile(s.dir, int(ref.ID))
+	}
+	if s.registry == nil || s.dir != nil && !errors.Is(err, errNoFile) {
+		return d, err
+	}
+	var v schemas.Version
+	if ref.ID == 0 {
+		v, err = s.registry.ByGUID(ctx, ref.GUID.String())
+	} else {
+		v, err = s.registry.ByID(ctx, int(ref.ID))
+	}
+	if err != nil || v.Format() == schemas.JSON {
+		return anyJSON, err
+	}
+	return s.registry.Resolve(ctx, v.Schema)
+}
