@@ -61,7 +61,7 @@ func parseClaims(payload []byte, lenient bool) (c claims, err error) {
 		if seconds == nil {
 			return time.Time{}
 		}
-		if *seconds < 0 && !lenient {
+		if *seconds < 0 && name != "nbf" && !lenient {
 			err = fmt.Errorf("the token's %s claim is negative", name)
 		}
 		return time.Unix(int64(min(max(*seconds, 0), maxNumericDate)), 0)

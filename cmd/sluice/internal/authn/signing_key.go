@@ -31,15 +31,16 @@ func parseSigningKey(raw []byte) (key signingKey, ok bool) {
 	return key, ok
 }
 
-// fits returns an error unless Kafka would select the key for a token with this header.
-func (k *signingKey) fits(header jose.Header) error {
+// fits returns an error unless Kafka would select the key for a token with this header. Kafka compares the alg only if
+// the kid is ambiguous.
+func (k *signingKey) fits(header jose.Header, ambiguous bool) error {
 	public, isRSA := k.Key.(*rsa.PublicKey)
 	switch {
 	case isRSA && public.N.BitLen() < minRSABits:
 		return fmt.Errorf("the signing key has %d bits, fewer than %d", public.N.BitLen(), minRSABits)
 	case k.Use != "" && k.Use != "sig", k.operations != nil && !slices.Contains(k.operations, "verify"):
 		return errors.New("the use or key_ops of the signing key does not allow verification")
-	case k.Algorithm != "" && k.Algorithm != header.Algorithm:
+	case ambiguous && k.Algorithm != "" && k.Algorithm != header.Algorithm:
 		return errors.New("the token's alg differs from that of its signing key")
 	case header.KeyID != "" && header.KeyID != k.KeyID:
 		return errors.New("the token's kid differs from that of its signing key")
@@ -57,9 +58,15 @@ type signed struct {
 
 func (keys signingKeys) verify(token *jose.JSONWebSignature) (signed, error) {
 	result, err := signed{}, errors.New("no key of the provider verifies the token's signature")
+	header, candidates := token.Signatures[0].Header, 0
+	for i := range keys {
+		if header.KeyID == "" || header.KeyID == keys[i].KeyID {
+			candidates++
+		}
+	}
 	for i := range keys {
 		if payload, mismatch := token.Verify(keys[i].Key); mismatch == nil {
-			if result, err = (signed{payload, keys[i].fits(token.Signatures[0].Header)}), nil; result.unfit == nil {
+			if result, err = (signed{payload, keys[i].fits(header, candidates > 1)}), nil; result.unfit == nil {
 				break
 			}
 		}

@@ -45,12 +45,14 @@ func TestTokensAreCheckedAsInKafka(t *testing.T) {
 		{names + `"iat":PAST,"exp":"LATER"`, `"kid":"1"`, onlyLenient, strong},
 		{valid, `"kid":"1"`, onlyLenient, weak},
 		{valid, `"kid":"1","key_ops":["encrypt"]`, onlyLenient, strong},
-		{valid, `"kid":"1","alg":"PS256"`, onlyLenient, strong},
+		{valid, `"kid":"1","alg":"PS256"`, accepted, strong},
+		{valid, `"kid":"1","alg":"PS256",PUBLIC,{"kid":"1","alg":"RS512"`, onlyLenient, strong},
+		{valid + `,"nbf":-1`, `"kid":"1"`, accepted, strong},
 		{valid, `"kid":"2"`, onlyLenient, strong},
 	} {
 		public, err := json.Marshal(jose.JSONWebKey{Key: &c.key.PublicKey})
 		check(t, err)
-		url := "file://" + writeFile(t, `{"keys":[{`+c.keyFields+`,`+string(public[1:])+`]}`)
+		url := "file://" + writeFile(t, strings.ReplaceAll(`{"keys":[{`+c.keyFields+`,PUBLIC]}`, "PUBLIC", string(public[1:])))
 		signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.RS256, Key: jose.JSONWebKey{Key: c.key, KeyID: "1"}}, nil)
 		check(t, err)
 		signature, err := signer.Sign([]byte(`{"sub":"olga",` + times.Replace(c.claims) + `}`))
