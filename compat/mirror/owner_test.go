@@ -22,6 +22,8 @@ func TestMirrorActsAsItsOwner(t *testing.T) {
 	s.grant(allow("copy", kadm.OpAlter).Clusters())
 	s.grant(allow("copy", kadm.OpCreate, kadm.OpWrite).Topics("orders"))
 	s.Sluice("topic create salaries")
+	old.Sluice("consume orders -g payroll -n 1") // The source takes the name of a local group.
+	s.grant(allow("clerk", kadm.OpRead).Groups("payroll"))
 
 	siteAt(t, s.secure).Expect(0, "sluice.mirror.wide.acls", "mirror create m --acls --groups=false --topics orders --from "+old.secure+
 		" --source-config "+old.properties+" --command-config "+s.properties)
@@ -30,6 +32,8 @@ func TestMirrorActsAsItsOwner(t *testing.T) {
 	s.Expect(0, "allowed", explain+"--topic orders --group billing")
 	s.Expect(5, "denied", explain+"--topic salaries")
 	s.Expect(5, "denied", explain+"--group local")
+	s.Expect(5, "denied", explain+"--group payroll")
+	s.Await("Group:payroll.* not copied", "mirror status m")
 	old.revoke(allow("app", kadm.OpRead).Topics("*"))
 	for _, request := range []string{"CreateAcls", "DeleteAcls"} {
 		event := regexp.MustCompile(`User:copy.*mirror m.*` + request + `.*Topic:orders.*User:app`)

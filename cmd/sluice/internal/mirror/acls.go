@@ -11,9 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
 
 // aclScope decides which ACLs of the source are copied, and in what form.
@@ -69,6 +71,56 @@ func (s aclScope) translate(source []acl.Binding) (local map[string]acl.Binding,
 	return local, narrowed, nil
 }
 
+// localClaims returns the ACLs by which this cluster's administrators gave groups and transactional ids to their own
+// clients. A wildcard claims no name, and the ACLs of a mirror's owner exist for the sake of the source's names.
+func localClaims(img *meta.Image) (claims []acl.Binding) {
+	uses := map[acl.ResourceType]acl.Operation{acl.TypeGroup: acl.Read, acl.TypeTransactionalID: acl.Write}
+	for _, b := range img.ACLs().All() {
+		op, claimable := uses[b.Type]
+		claimed := claimable && b.Permission == acl.Allow && b.Name != acl.Wildcard && (b.Operation == op || b.Operation == acl.All)
+		for m := range img.Mirrors() {
+			if claimed && m.State != mirrors.Promoted {
+				_, copied := slices.BinarySearch(m.Facts.ACLs, hashOf(b))
+				claimed = !copied && b.Principal != m.Owner
+			}
+		}
+		if claimed {
+			claims = append(claims, b)
+		}
+	}
+	return claims
+}
+
+// withholdClaimed removes the Allows that would open a claimed name from the ACLs to create (M10). It reports each
+// name, unless the claim already grants the same.
+func withholdClaimed(missing map[string]acl.Binding, claims []acl.Binding, found *notes) {
+	withheld := make(map[acl.Resource]bool)
+	for hash, b := range missing {
+		claimed, granted := false, false
+		for _, c := range claims {
+			if c.Type == b.Type && b.Permission == acl.Allow && covers(c, b.Name) {
+				claimed = true
+				granted = granted || c.Principal == b.Principal && (c.Host == acl.Wildcard || c.Host == b.Host) &&
+					slices.Contains([]acl.Operation{b.Operation, acl.All}, c.Operation)
+			}
+		}
+		if claimed {
+			delete(missing, hash)
+		}
+		if claimed && !granted {
+			withheld[acl.Resource{Type: b.Type, Name: b.Name}] = true
+		}
+	}
+	var names []string
+	for resource := range withheld {
+		names = append(names, fmt.Sprintf("%.200q", resource.String()))
+	}
+	if slices.Sort(names); len(names) > 0 {
+		found.warnf("", "", "the source's Allows for %s are not copied, because local ACLs give such a name to clients of this cluster; "+
+			"create them here if the name is shared, or set %s=true", wording.SomeOf(names), config.MirrorWideACLsKey)
+	}
+}
+
 // acls returns all ACLs of the source.
 func (s source) acls(ctx context.Context) (all []acl.Binding, err error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
@@ -120,6 +172,10 @@ func (s source) transactionalIDs(ctx context.Context) (ids []string, err error) 
 	return ids, kerr.ErrorForCode(resp.ErrorCode)
 }
 
+func (r *runner) copiesWideACLs() bool {
+	return r.o.Config.Static().Get(config.MirrorWideACLsKey) == "true"
+}
+
 // wantedACLs returns the local ACLs that a mirror of the given topics must have, by hash. If the source cannot list its
 // groups or transactional ids, unlisted has the reason, and the result lacks the ACLs that are narrowed to those.
 func (r *runner) wantedACLs(ctx context.Context, topics []string, found *notes) (local map[string]acl.Binding, unlisted, err error) {
@@ -127,7 +183,7 @@ func (r *runner) wantedACLs(ctx context.Context, topics []string, found *notes) 
 	if err != nil {
 		return nil, nil, err
 	}
-	scope := aclScope{map[acl.ResourceType][]string{acl.TypeTopic: topics}, r.o.Config.Static().Get(config.MirrorWideACLsKey) == "true"}
+	scope := aclScope{map[acl.ResourceType][]string{acl.TypeTopic: topics}, r.copiesWideACLs()}
 	for t, list := range map[acl.ResourceType]func(context.Context) ([]string, error){
 		acl.TypeGroup: r.source.groupIDs, acl.TypeTransactionalID: r.source.transactionalIDs,
 	} {

@@ -20,7 +20,8 @@
 //	M8  A copy skips to the source's log start only when it begins. Later, deleted offsets stop it, unless the source
 //	    has acked retention.
 //	M9  Without force, a mirror is promoted only if gapsOf finds no gap but those that the request accepts.
-//	M10 A copied Allow names one mirrored topic, one group or one transactional id, unless sluice.mirror.wide.acls is set.
+//	M10 A copied Allow names one mirrored topic, or one group or transactional id that no local ACL had claimed, unless
+//	    sluice.mirror.wide.acls is set.
 //
 // A broker runs three goroutines for each mirror that is not promoted, and one for each source broker that it fetches
 // from. Service.Close waits for them. They block on the network, so the simulator runs no mirrors.

@@ -101,6 +101,9 @@ func (r *runner) syncACLs(ctx context.Context, m *meta.Mirror, facts meta.Mirror
 		}
 		delete(missing, hash)
 	}
+	if len(missing) > 0 && !r.copiesWideACLs() {
+		withholdClaimed(missing, localClaims(img), found)
+	}
 	// Ownership is recorded first, so that a crash cannot leave an ACL that is never revoked.
 	owned = slices.AppendSeq(owned, maps.Keys(missing))
 	if slices.Sort(owned); !slices.Equal(owned, facts.ACLs) {
