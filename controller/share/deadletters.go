@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -222,7 +223,9 @@ func (s *Service) appendLetters(id kafkaproto.PartitionID, letters batch.Batch, 
 		if s.o.Image().FeatureLevel() >= feature.Level6 {
 			admitted.Batch.MarkFromBroker()
 		}
-		appended, err = log.Append(admitted.Batch, engine.AppendOptions{NowMs: check.NowMs, All: true, Synced: true})
+		appended, err = log.Append(admitted.Batch, engine.AppendOptions{
+			NowMs: check.NowMs, All: true, Synced: true, Producer: producer.CheckOptions{Origin: producer.Coordinator},
+		})
 	}
 	if err != nil {
 		done(err)

@@ -78,7 +78,6 @@ func Admit(records []byte, c Check) (Admitted, []RecordError, error) {
 	if err != nil {
 		return Admitted{}, nil, err
 	}
-	b.RemoveBrokerMark()
 	a := Admitted{Batch: b, AppendTime: NoTimestamp}
 	maxTimestamp, failed, err := c.records(&a)
 	if err != nil {

@@ -1,25 +1,22 @@
 package batch
 
-import "github.com/sluicelog/sluice/kafkaproto"
+import (
+	"math"
 
-// brokerEpoch is the producer epoch of a batch that a broker of this cluster wrote itself. The batch has no producer
-// id, so Kafka's clients and tools ignore its epoch.
-const brokerEpoch kafkaproto.ProducerEpoch = 0x51F6
+	"github.com/sluicelog/sluice/kafkaproto"
+)
 
-// MarkFromBroker marks a batch without a producer as written by a broker (feature level 6). Admit removes the mark
-// from a client's batch, and a mirror removes it from a copied one.
+// BrokerProducer is the producer id of a batch that MarkFromBroker marked. The id alone proves nothing.
+const BrokerProducer kafkaproto.ProducerID = 0x51F6 << 48
+
+// MarkFromBroker marks a batch as written by a broker of this cluster (feature level 6): it has a producer id, but no
+// sequence and no transaction. Admit rejects such a batch from a client, as Kafka and every earlier release do, and a
+// mirror removes its producer. The batch must be appended like a coordinator's. No later epoch can fence it.
 func (b Batch) MarkFromBroker() {
-	b.SetProducer(Producer{ID: kafkaproto.NoProducerID, Epoch: brokerEpoch, BaseSequence: NoSequence})
+	b.SetProducer(Producer{ID: BrokerProducer, Epoch: math.MaxInt16, BaseSequence: NoSequence})
 }
 
-// FromBroker reports whether the producer fields of a batch are those of MarkFromBroker.
-func FromBroker(id kafkaproto.ProducerID, epoch kafkaproto.ProducerEpoch) bool {
-	return epoch == brokerEpoch && id == kafkaproto.NoProducerID
-}
-
-// RemoveBrokerMark undoes MarkFromBroker, and leaves any other batch unchanged.
-func (b Batch) RemoveBrokerMark() {
-	if b.ProducerEpoch() == brokerEpoch && !b.HasProducer() {
-		b.SetProducer(Producer{ID: kafkaproto.NoProducerID, Epoch: -1, BaseSequence: NoSequence})
-	}
+// FromBroker reports whether the batch has the mark of MarkFromBroker.
+func (h Header) FromBroker() bool {
+	return h.ProducerID == BrokerProducer && h.BaseSequence == NoSequence && !h.IsTransactional()
 }

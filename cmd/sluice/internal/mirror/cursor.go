@@ -194,10 +194,9 @@ func (c *cursor) place(out []batch.Batch, b batch.Batch, source bounds) ([]batch
 	}
 	switch {
 	case !b.HasProducer():
-		b.RemoveBrokerMark() // the source does not decide which dead letters redrive trusts here
 	case b.IsTransactional():
 		b.SetProducer(batch.Producer{ID: b.ProducerID() | foreignProducer, Epoch: b.ProducerEpoch(), BaseSequence: b.BaseSequence()})
-	default: // the producer can never retry here, so its state would only take memory
+	default: // the producer can never retry here, so its state would only take memory; this also removes a broker's mark
 		b.SetProducer(batch.Producer{ID: kafkaproto.NoProducerID, Epoch: -1, BaseSequence: batch.NoSequence})
 	}
 	c.end, c.fresh = b.NextOffset(), false

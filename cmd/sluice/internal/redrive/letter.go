@@ -8,9 +8,6 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/sluicelog/sluice/kafkaproto"
-	batches "github.com/sluicelog/sluice/kafkaproto/batch"
 )
 
 const headerPrefix = "__dlq.errors."
@@ -44,10 +41,6 @@ func originOf(letter *kgo.Record) (origin, error) {
 			ErrUnrecoverable, headerPrefix)
 	}
 	return origin{values["topic"], values["topic.id"], int32(partition), int64(offset), fromBroker(letter)}, nil
-}
-
-func fromBroker(letter *kgo.Record) bool {
-	return batches.FromBroker(kafkaproto.ProducerID(letter.ProducerID), kafkaproto.ProducerEpoch(letter.ProducerEpoch))
 }
 
 // hasCopy reports whether a dead letter holds its record, which may consist of headers alone.

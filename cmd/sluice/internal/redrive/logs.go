@@ -155,6 +155,7 @@ func (l *logs) fetchOnce(ctx context.Context, name string, partition int32, offs
 	if got.Err == nil && next <= offset && offset < got.HighWatermark { // a view that is still being scanned
 		return w, kerr.OffsetNotAvailable
 	}
+	noteMarks(got.Records, resp.Topics[0].Partitions[0].RecordBatches)
 	w.records, w.next = got.Records, next
 	return w, got.Err
 }

@@ -7,9 +7,11 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+	batches "github.com/sluicelog/sluice/kafkaproto/batch"
 )
 
 // AnyOrigin in Options.Origins names every topic.
@@ -23,6 +25,31 @@ type UntrustedError struct {
 
 func (e *UntrustedError) Error() string {
 	return fmt.Sprintf("it refers to topic %.260q, but %s", e.Topic, e.cause)
+}
+
+// markKey is the key in the context of a record whose batch has a broker's mark.
+type markKey struct{}
+
+var markedContext = context.WithValue(context.Background(), markKey{}, true)
+
+// noteMarks prepares the records of a fetch for fromBroker. The mark includes the sequence, which a kgo.Record lacks.
+func noteMarks(records []*kgo.Record, fetched []byte) {
+	for len(records) > 0 {
+		h, err := batches.PeekHeader(fetched)
+		if err != nil || h.Size() > len(fetched) {
+			return
+		}
+		for ; len(records) > 0 && records[0].Offset <= int64(h.LastOffset()); records = records[1:] {
+			if h.FromBroker() {
+				records[0].Context = markedContext
+			}
+		}
+		fetched = fetched[h.Size():]
+	}
+}
+
+func fromBroker(letter *kgo.Record) bool {
+	return letter.Context != nil && letter.Context.Value(markKey{}) != nil
 }
 
 // checkOrigin fails unless the run may read the origin of a dead letter, and write to it if Options.To is empty. Any
