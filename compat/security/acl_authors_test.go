@@ -4,9 +4,12 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -18,11 +21,13 @@ import (
 // permission, an author who loses it, and a user who takes over. Package mirror has the rows of mirrors.
 func TestAuthors(t *testing.T) {
 	t.Parallel()
-	brokers := startACLCluster(t, "log.retention.check.interval.ms=200").brokers
+	brokers := startACLCluster(t, "log.retention.check.interval.ms=200", "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512").brokers
 	for name, test := range map[string]func(aclCluster){
 		"view":            aclCluster.testViewAuthor,
 		"deleted user":    aclCluster.testDeletedAuthor,
 		"acked retention": aclCluster.testRetentionAuthor,
+		"share filter":    aclCluster.testFilterAuthor,
+		"open session":    aclCluster.testSessionOfDeletedUser,
 		"dead letters":    aclCluster.testLettersAuthor,
 		"forged letters":  aclCluster.testForgedLetters,
 	} {
@@ -66,6 +71,9 @@ func (c aclCluster) testViewAuthor() {
 
 	worker := c.as("worker", leader)
 	worker.succeed(c.fetch("pay-all"))
+	const export = "/topics/pay-all?download=on"
+	console := httpOf(c.t, c.brokers[leader-1]).basic("worker:" + loginPassword)
+	console.await(export, http.StatusOK, "early")
 	parked := c.ids.request(kmsg.Fetch, 12, values{"topics": list("pay-all"), "FetchOffset": 1, "MinBytes": 1, "MaxWaitMillis": 600_000})
 	worker.send(parked)
 	const stopped = `its author "User:eu" lacks Read permission on topic pay`
@@ -81,6 +89,7 @@ func (c aclCluster) testViewAuthor() {
 	} {
 		worker.expect(req, denied)
 	}
+	console.await(export, http.StatusForbidden, "")
 	end := c.ids.request(kmsg.ListOffsets, 7, values{"topics": list("pay-all"), "Timestamp": -1})
 	worker.expect(end, kerr.PolicyViolation)
 	admin.succeed(end)
@@ -150,6 +159,64 @@ func (c aclCluster) testRetentionAuthor() {
 	pollUntil(c.t, "the deletion", func() bool { return start() == 2 })
 }
 
+func (c aclCluster) testFilterAuthor() {
+	leader := c.topic("fax", "retention.policy=acked", "retention.acked.groups=fax")
+	filter := c.alteration(kmsg.ConfigResourceTypeGroupConfig, "fax", "share.filter=offset < 0")
+	c.grant("streamer", acl.AlterConfigs, acl.Group("fax"))
+	c.grant("worker", acl.Read, acl.Topic("fax"), acl.Group("fax"))
+	c.as("streamer", 1).expect(filter, kerr.TopicAuthorizationFailed)
+	c.grant("streamer", acl.Delete, acl.Topic("fax"))
+	c.as("streamer", 1).succeed(filter)
+	c.settle()
+	const stopped = `filter of group "fax" is stopped: its author "User:streamer" lacks Delete permission on topic fax`
+	c.sluice("admin", 0, `this stops filter of group "fax"`, "acl delete --principal streamer --operation delete --yes")
+	c.settle()
+
+	admin, worker := c.as("admin", leader), c.as("worker", leader)
+	admin.succeed(c.production("fax", "kept"))
+	c.joinShareGroup("fax", "fax")
+	worker.expect(c.shareFetch("fax", "fax", 0, nil), kerr.TopicAuthorizationFailed)
+	c.awaitDegraded(stopped)
+	filter = c.alteration(kmsg.ConfigResourceTypeGroupConfig, "fax", "share.filter=offset >= 0")
+	c.grant("owner", acl.All, acl.Topic("fax"), acl.Group("fax"))
+	c.as("owner", 1).succeed(filter)
+	c.settle()
+	if delivered := worker.succeed(c.shareFetch("fax", "fax", 0, nil)); !holds(delivered, "kept") {
+		c.t.Errorf("the stopped filter skipped a record: %q", delivered.AppendTo(nil))
+	}
+
+	c.sluice("admin", 0, `took over filter of group "fax"`, "acl take-over --group fax")
+	c.settle()
+	c.as("streamer", 1).succeed(filter) // The same value needs no Delete, so it must not change the author.
+	c.settle()
+	c.sluice("admin", 0, "share_filter fax User:admin running", "acl authors --group fax")
+}
+
+// testSessionOfDeletedUser creates a view on a connection that has outlived its SCRAM user.
+func (c aclCluster) testSessionOfDeletedUser() {
+	leader := c.topic("keys")
+	c.sluice("admin", 0, "", "user create leaver")
+	c.grant("leaver", acl.All, acl.Topic("keys"), acl.Topic("keys-all"))
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.brokers[0].Address()), kgo.ConnIdleTimeout(15*time.Minute),
+		kgo.SASL(scram.Auth{User: "leaver", Pass: "k:first order"}.AsSha512Mechanism()))
+	failOn(c.t, err)
+	defer client.Close()
+	session, create := client.SeedBrokers()[0], kmsg.NewPtrCreateTopicsRequest()
+	_, err = create.RequestWith(c.t.Context(), session) // logs in
+	failOn(c.t, err)
+	c.sluice("admin", 0, "", "user delete leaver --yes")
+	c.settle()
+	create.Topics = []kmsg.CreateTopicsRequestTopic{{
+		Topic: "keys-all", NumPartitions: -1, ReplicationFactor: -1, Configs: topicConfigs([]string{"view.source=keys", "view.filter=offset >= 0"}),
+	}}
+	resp, err := create.RequestWith(c.t.Context(), session)
+	failOn(c.t, err)
+	failOn(c.t, kerr.ErrorForCode(resp.Topics[0].ErrorCode))
+	c.settle()
+	c.sluice("admin", 0, `its author "User:leaver" is a deleted user`, "acl authors --topic keys-all")
+	c.as("admin", leader).expect(c.fetch("keys-all"), kerr.TopicAuthorizationFailed)
+}
+
 // rejectFirst has a worker reject the first record of a topic, in the group of the same name.
 func (c aclCluster) rejectFirst(name string, leader int32) {
 	c.as("admin", leader).succeed(c.alteration(kmsg.ConfigResourceTypeGroupConfig, name, "share.auto.offset.reset=earliest"))
@@ -207,7 +274,7 @@ func (c aclCluster) testForgedLetters() {
 	c.sluice("admin", 0, "sent 1 record to calls", "redrive dlq.calls")
 
 	vaultID := kafkaproto.TopicID(c.ids["vault"]).String()
-	for _, value := range [][]byte{nil, []byte("value of forged")} {
+	for sequence, value := range [][]byte{nil, []byte("value of forged")} {
 		letter := batch.Record{Value: value}
 		for name, value := range map[string]string{"topic": "vault", "topic.id": vaultID, "partition": "0", "offset": "0"} {
 			letter.Headers = append(letter.Headers, batch.RecordHeader{Key: "__dlq.errors." + name, Value: []byte(value)})
@@ -216,8 +283,13 @@ func (c aclCluster) testForgedLetters() {
 		builder.Add(letter)
 		forged, err := builder.Build()
 		failOn(c.t, err)
+		produce := func() kmsg.Request {
+			return c.ids.request(kmsg.Produce, 13, values{"topics": list("dlq.calls"), "Acks": -1, "Records": []byte(forged)})
+		}
 		forged.MarkFromBroker()
-		forger.succeed(c.ids.request(kmsg.Produce, 13, values{"topics": list("dlq.calls"), "Acks": -1, "Records": []byte(forged)}))
+		forger.expect(produce(), kerr.InvalidRecord)
+		forged.SetProducer(batch.Producer{ID: forged.ProducerID(), Epoch: forged.ProducerEpoch(), BaseSequence: int32(sequence)})
+		forger.succeed(produce())
 	}
 	for _, flags := range []string{"--offset 1 --to calls-retry", "--offset 2", "--skip-missing", "--origin calls"} {
 		c.sluice("admin", 4, `add --origin "vault"`, "redrive dlq.calls "+flags)

@@ -12,6 +12,7 @@ import (
 const (
 	RetentionPolicyKey = "retention.policy"
 	AckedGroupsKey     = "retention.acked.groups"
+	ShareFilterKey     = "share.filter"
 	DeadLetterCopyKey  = "errors.deadletterqueue.copy.record.enable"
 )
 

@@ -16,13 +16,14 @@ type Author struct {
 	Scram bool `json:"scram,omitempty" level:"6"`
 }
 
-// NewAuthor returns the author that a client's change records at the current feature level.
-func (i *Image) NewAuthor(principal string, addr netip.Addr) *Author {
+// NewAuthor returns the author that a client's change records at the current feature level. If the client logged in as a
+// SCRAM user, scram is true: its session can outlive that user.
+func (i *Image) NewAuthor(principal string, addr netip.Addr, scram bool) *Author {
 	a := &Author{Principal: principal}
 	if addr.IsValid() {
 		a.Host = addr.Unmap().WithZone("").String()
 	}
-	a.Scram = i.FeatureLevel() >= feature.Level6 && len(i.ScramCredentials(a.User())) > 0
+	a.Scram = i.FeatureLevel() >= feature.Level6 && (scram || len(i.ScramCredentials(a.User())) > 0)
 	return a
 }
 
@@ -31,6 +32,25 @@ func (a *Author) User() string { return strings.TrimPrefix(a.Principal, "User:")
 
 // Author returns the author of a view or of a topic's acked retention, or nil if none was recorded.
 func (t *Topic) Author() *Author { return t.author }
+
+// FilterAuthor returns the client that last set a group's share.filter, or nil if none was recorded.
+func (i *Image) FilterAuthor(group string) *Author {
+	if g, ok := i.groups.byID.Get(group); ok {
+		return g.filterAuthor
+	}
+	return nil
+}
+
+// filterAuthorAfter returns the author of a group's filter after a change that results in the overrides next.
+func (i *Image) filterAuthorAfter(change AlterResource, next map[string]string) *Author {
+	switch filter := next[config.ShareFilterKey]; {
+	case filter == "":
+		return nil
+	case change.Author == nil && filter == i.GroupConfig(change.Name)[config.ShareFilterKey]:
+		return i.FilterAuthor(change.Name)
+	}
+	return change.Author
+}
 
 // HasAckedRetention reports whether the topic has retention.policy=acked.
 func (t *Topic) HasAckedRetention() bool { return isAcked(t.Config) }

@@ -54,3 +54,30 @@ func TestTopicAuthors(t *testing.T) {
 	alter("plain", nil, acked...)
 	want("plain", nil)
 }
+
+func TestFilterAuthor(t *testing.T) {
+	m := newMachine(t, nil)
+	m.do(t, RegisterBroker{ID: 1, Directory: "dir1", Features: featureRanges(feature.Newest())})
+	m.do(t, setLevel(6, FeatureUpgrade))
+	alice, bob := &Author{Principal: "User:alice"}, &Author{Principal: "User:bob"}
+	filter := AlterOp{Name: config.ShareFilterKey, Value: new("offset > 0")}
+	for i, step := range []struct {
+		op       AlterOp
+		by, want *Author
+	}{
+		{filter, alice, alice},
+		{AlterOp{Name: "share.order", Value: new("key")}, nil, alice},
+		{filter, nil, alice},
+		{filter, bob, bob},
+		{AlterOp{Name: config.ShareFilterKey, Op: OpDelete}, nil, nil},
+	} {
+		m.do(t, AlterConfigs{Resources: []AlterResource{{Type: ResourceGroup, Name: "g", Ops: []AlterOp{step.op}, Author: step.by}}})
+		loaded, err := Load(m.image.Snapshot())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := loaded.FilterAuthor("g"); !reflect.DeepEqual(got, step.want) {
+			t.Errorf("step %d: the author is %v, want %v", i, got, step.want)
+		}
+	}
+}

@@ -35,6 +35,7 @@ type groupConfig struct {
 	cached atomic.Pointer[resolvedGroup]
 
 	deadLetterAuthor *Author
+	filterAuthor     *Author
 	mirrored         []string
 }
 
@@ -102,6 +103,7 @@ type groupConfigRecord struct {
 	Config map[string]string `json:"config,omitempty"`
 
 	DeadLetterAuthor *Author  `json:"deadLetterAuthor,omitempty" level:"5"`
+	FilterAuthor     *Author  `json:"filterAuthor,omitempty" level:"6"`
 	Mirrored         []string `json:"mirrored,omitempty" level:"6"`
 }
 
@@ -115,7 +117,9 @@ func (r groupConfigRecord) apply(i *Image) error {
 	if len(r.Config) == 0 {
 		i.groups.byID = i.groups.byID.Delete(r.Group)
 	} else {
-		i.groups.byID = i.groups.byID.Set(r.Group, &groupConfig{id: r.Group, values: r.Config, deadLetterAuthor: r.DeadLetterAuthor, mirrored: r.Mirrored})
+		i.groups.byID = i.groups.byID.Set(r.Group, &groupConfig{
+			id: r.Group, values: r.Config, deadLetterAuthor: r.DeadLetterAuthor, filterAuthor: r.FilterAuthor, mirrored: r.Mirrored,
+		})
 	}
 	return nil
 }
@@ -137,7 +141,7 @@ func (e *execution) alterGroup(r AlterResource, replace bool) (Record, error) {
 		inForce:   func(name string) string { v, _ := e.layers.GroupText(name, old); return v },
 		canonical: config.CanonicalGroup,
 	})
-	if err != nil || maps.Equal(old, next) && r.DeadLetterAuthor == nil {
+	if err != nil || maps.Equal(old, next) && r.DeadLetterAuthor == nil && r.Author == nil {
 		return nil, err
 	}
 	if err := e.checkSettings(next, config.GroupKey); err != nil {
@@ -150,7 +154,7 @@ func (e *execution) alterGroup(r AlterResource, replace bool) (Record, error) {
 		return nil, kafkaproto.Faultf(kerr.InvalidConfig, "%s: %.260q is not a valid topic name.", config.DeadLetterTopicKey, topic)
 	}
 	record := groupConfigRecord{Group: r.Name, Config: next, DeadLetterAuthor: cmp.Or(r.DeadLetterAuthor, e.image.DeadLetterAuthor(r.Name))}
-	record.Mirrored = e.mirroredAfter(r, next)
+	record.Mirrored, record.FilterAuthor = e.mirroredAfter(r, next), e.image.filterAuthorAfter(r, next)
 	growth := record.growth(e.image)
 	if growth > 0 && e.image.groups.bytes+e.groupConfigGrowth+growth > maxGroupConfigBytes {
 		return nil, kafkaproto.Faultf(kerr.PolicyViolation, "The settings of all groups would exceed %d MiB. Delete the "+

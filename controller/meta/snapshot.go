@@ -28,7 +28,9 @@ func (i *Image) Snapshot() []Record {
 		records = append(records, brokerConfigRecord{Broker: name, Version: c.version, Set: c.values})
 	}
 	for g := range i.groups.byID.All() {
-		records = append(records, groupConfigRecord{Group: g.id, Config: g.values, DeadLetterAuthor: g.deadLetterAuthor, Mirrored: g.mirrored})
+		records = append(records, groupConfigRecord{
+			Group: g.id, Config: g.values, DeadLetterAuthor: g.deadLetterAuthor, FilterAuthor: g.filterAuthor, Mirrored: g.mirrored,
+		})
 	}
 	for rule := range i.Quotas() {
 		records = append(records, quotaRecord{Entity: rule.Entity, Values: rule.Limits.Values()})

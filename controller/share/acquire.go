@@ -1,6 +1,7 @@
 package share
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"slices"
@@ -146,7 +147,7 @@ func (p *partition) looksAhead() bool {
 }
 
 func (p *partition) scan(now coord.Now, limit kafkaproto.Offset, want int) {
-	err := p.checkFilterFields()
+	err := cmp.Or(p.checkFilterFields(), p.checkFilterAuthor())
 	if err == nil {
 		err = p.reader.Scan(p.window, limit, now.Wall, want)
 	}

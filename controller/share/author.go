@@ -5,9 +5,12 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/share/internal/state"
+	"github.com/sluicelog/sluice/kafkaproto"
 )
 
 // errAuthorDenied marks a failure whose text names a principal, which only the broker's log may show.
@@ -23,6 +26,17 @@ func (p *partition) checkAuthor(image *meta.Image, copies bool) (err error) {
 	}
 	if err != nil {
 		return fmt.Errorf("%w (%w)", err, errAuthorDenied)
+	}
+	return nil
+}
+
+var errFilterStopped = kafkaproto.Faultf(kerr.TopicAuthorizationFailed,
+	"The author of share.filter may not delete from this topic, which has acked retention; see sluice acl authors, or %s.", config.CheckAuthorsKey)
+
+// checkFilterAuthor fails while the group's filter may not skip records of this partition.
+func (p *partition) checkFilterAuthor() error {
+	if o := &p.s.o; p.rules.GroupFilter != "" && o.MayFilter != nil && !o.MayFilter(o.Image(), p.key.Group, p.topic) {
+		return errFilterStopped
 	}
 	return nil
 }

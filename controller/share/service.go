@@ -47,6 +47,8 @@ type Options struct {
 	CheckDeadLetters func(image *meta.Image, group, topic string) error
 	// MayCopy reports whether that author may copy the records of a topic. It applies if CheckDeadLetters is nil. Nil allows all.
 	MayCopy func(author meta.Author, topic string) bool
+	// MayFilter reports whether the author of a group's filter may skip the records of a topic. Nil allows all.
+	MayFilter func(image *meta.Image, group, topic string) bool
 	// Submit sends a command to the controller.
 	Submit func(meta.Command, func(meta.Result, error))
 	// Refresh calls done once Image includes everything that was committed before the call.

@@ -4,6 +4,7 @@ import (
 	"net"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
@@ -15,6 +16,9 @@ func (r *Request) actor() audit.Actor {
 	a := audit.Actor{Principal: r.Principal(), Listener: r.Conn.Listener().Name, ClientID: r.ClientID}
 	if tcp, ok := r.Conn.RemoteAddr().(*net.TCPAddr); ok {
 		a.Addr = tcp.AddrPort().Addr()
+	}
+	if identity := r.Info().login.identity.Load(); identity != nil {
+		a.Scram = identity.TokenID == "" && (identity.Mechanism == authn.ScramSHA256 || identity.Mechanism == authn.ScramSHA512)
 	}
 	if r.row != nil {
 		a.Request = r.row.Name

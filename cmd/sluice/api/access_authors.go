@@ -20,8 +20,7 @@ func (r *Request) author(needed feature.Level) *meta.Author {
 	if r.broker.Authorizer == nil || img.FeatureLevel() < needed {
 		return nil
 	}
-	actor := r.actor()
-	return img.NewAuthor(actor.Principal, actor.Addr)
+	return authz.AuthorOf(img, r.actor())
 }
 
 // startsJob reports whether a setting makes the broker read, write or delete records on the client's behalf.
@@ -47,6 +46,9 @@ func (r *Request) recordAuthors(resources []meta.AlterResource) {
 		starts := func(target acl.ResourceType) bool {
 			return slices.ContainsFunc(res.Ops, func(op meta.AlterOp) bool { return op.Op != meta.OpDelete && startsJob(target, op.Name, op.Value) })
 		}
+		if res.Type == meta.ResourceGroup && r.setsFilter(res) {
+			resources[i].Author = r.author(feature.Level6)
+		}
 		switch {
 		case res.Type == meta.ResourceGroup && starts(acl.TypeGroup):
 			resources[i].DeadLetterAuthor = r.author(feature.Level5)
@@ -54,6 +56,15 @@ func (r *Request) recordAuthors(resources []meta.AlterResource) {
 			resources[i].Author = r.author(feature.Level6)
 		}
 	}
+}
+
+// setsFilter reports whether the requester becomes the author of a group's filter. Repeating the current filter needs no
+// Delete permission, and a client without it must not stop the group that way.
+func (r *Request) setsFilter(group meta.AlterResource) bool {
+	return slices.ContainsFunc(group.Ops, func(op meta.AlterOp) bool { return op.Name == config.ShareFilterKey && op.Op != meta.OpDelete }) &&
+		!slices.ContainsFunc(authz.AckedTopics(r.broker.Controller.Image())[group.Name], func(topic string) bool {
+			return !r.permits(acl.Delete, acl.Topic(topic))
+		})
 }
 
 // viewStop returns the reason why a topic is a stopped view, or nil.

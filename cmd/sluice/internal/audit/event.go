@@ -14,6 +14,7 @@ type Actor struct {
 	Listener  string
 	ClientID  string
 	Request   string // the name of the Kafka API or HTTP route
+	Scram     bool   // it logged in with the password of a SCRAM user, who may have been deleted since
 }
 
 // Kind is the type of an event.

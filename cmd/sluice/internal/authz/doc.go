@@ -4,7 +4,8 @@
 //
 // A Lease bounds how long the users and ACLs may be outdated. It renews itself on a timer.
 //
-// A job is work that brokers do after the request that set it up: a view, acked retention, dead letters or a mirror.
+// A job is work that brokers do after the request that set it up: a view, acked retention, a share
+// filter under it, dead letters or a mirror.
 // The metadata records its author, and jobs.go lists the permissions that each kind needs. The code that does the work
 // asks before every step, and Survey reports from the same list.
 //

@@ -71,6 +71,33 @@ func lettersJob(img *meta.Image, group string, consumed []string) (j job, ok boo
 	return j, true
 }
 
+func ackedGroups(t *meta.Topic) []string {
+	if t == nil || !t.HasAckedRetention() {
+		return nil
+	}
+	return strings.Split(t.Config[config.AckedGroupsKey], ",")
+}
+
+// AckedTopics returns, by group, the topics that delete the records which the group has finished.
+func AckedTopics(img *meta.Image) map[string][]string {
+	topics := make(map[string][]string)
+	for t := range img.Topics() {
+		for _, group := range ackedGroups(t) {
+			topics[group] = append(topics[group], t.Name)
+		}
+	}
+	return topics
+}
+
+// filterJob returns the job of a group whose filter skips records of the given topics, which then delete them.
+func filterJob(img *meta.Image, group string, acked []string) (j job, ok bool) {
+	j = job{Job: Job{Kind: ShareFilter, Name: group, Target: img.GroupConfig(group)[config.ShareFilterKey]}, author: img.FilterAuthor(group)}
+	for _, topic := range acked {
+		j.needs = append(j.needs, need{op: acl.Delete, resource: acl.Topic(topic)})
+	}
+	return j, j.Target != "" && len(acked) > 0
+}
+
 // mirrorJob lists what a mirror needs continuously. Its status reports the permissions that single changes need.
 func mirrorJob(img *meta.Image, m *meta.Mirror) job {
 	j := job{Job: Job{Kind: Mirror, Name: m.Name, Target: m.Pattern}, author: m.Author()}
@@ -108,7 +135,12 @@ func (e *StopError) Error() string {
 // ActorOf returns an author as the authorizer and the audit log see it.
 func ActorOf(author *meta.Author) audit.Actor {
 	addr, _ := netip.ParseAddr(author.Host) // An invalid address matches only ACLs for all hosts.
-	return audit.Actor{Principal: author.Principal, Addr: addr}
+	return audit.Actor{Principal: author.Principal, Addr: addr, Scram: author.Scram}
+}
+
+// AuthorOf returns the author that a change by an actor records.
+func AuthorOf(img *meta.Image, actor audit.Actor) *meta.Author {
+	return img.NewAuthor(actor.Principal, actor.Addr, actor.Scram)
 }
 
 // judge decides whether jobs may run, under the current ACLs and users or after deleting some.
@@ -187,6 +219,15 @@ func (a *Authorizer) CheckDeadLetters(img *meta.Image, group, topic string) erro
 		a.audit.Denied(actor, cmp.Or(stop.Operation, denied.op).String(), cmp.Or(stop.Resource, denied.resource).String(), stop.Error())
 	}
 	return stop
+}
+
+// MayFilter reports whether a group's filter may skip the records of a topic.
+func (a *Authorizer) MayFilter(img *meta.Image, group, topic string) bool {
+	if a == nil || img.FilterAuthor(group) == nil || !slices.Contains(ackedGroups(img.Topic(topic)), group) {
+		return true
+	}
+	work, _ := filterJob(img, group, []string{topic})
+	return a.judge(img).stop(work) == nil
 }
 
 // MayCopy reports whether an author may copy the records of a topic into dead letters.

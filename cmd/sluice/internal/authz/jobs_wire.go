@@ -30,6 +30,7 @@ const (
 	View           JobKind = "view"
 	AckedRetention JobKind = "acked_retention"
 	DeadLetters    JobKind = "dead_letters"
+	ShareFilter    JobKind = "share_filter"
 	Mirror         JobKind = "mirror"
 )
 
@@ -38,7 +39,7 @@ type Job struct {
 	Kind JobKind `json:"kind"`
 	// Name is that of the view, the topic, the group or the mirror.
 	Name string `json:"name"`
-	// Target is the source of a view, the dead-letter topic of a group, or the topic pattern of a mirror.
+	// Target is the source of a view, the dead-letter topic or the filter of a group, or the topic pattern of a mirror.
 	Target string `json:"target,omitempty"`
 	// Author is empty if none was recorded. Such a job is not checked.
 	Author string `json:"author"`
@@ -54,6 +55,8 @@ func (j Job) String() string {
 		return fmt.Sprintf("view %s of topic %s", j.Name, j.Target)
 	case AckedRetention:
 		return "acked retention of topic " + j.Name
+	case ShareFilter:
+		return fmt.Sprintf("filter of group %q", j.Name)
 	case DeadLetters:
 		return fmt.Sprintf("dead-lettering of group %q", j.Name)
 	}

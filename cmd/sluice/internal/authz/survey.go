@@ -61,7 +61,11 @@ func (s *Survey) all() (all []job) {
 			all = append(all, j)
 		}
 	}
+	acked := AckedTopics(img)
 	for group := range img.ConfiguredGroups() {
+		if j, ok := filterJob(img, group, acked[group]); ok {
+			all = append(all, j)
+		}
 		if j, ok := lettersJob(img, group, s.Consumed[group]); ok {
 			all = append(all, j)
 		}
@@ -102,7 +106,7 @@ func (s *Survey) Jobs() []Job {
 // Using returns the jobs that perform an operation on a resource. For Read, that includes the job of a view or a group itself.
 func (s *Survey) Using(op acl.Operation, resource acl.Resource) (found []Job) {
 	for _, j := range s.all() {
-		own := j.Kind == View && resource == acl.Topic(j.Name) || j.Kind == DeadLetters && resource == acl.Group(j.Name)
+		own := j.Kind == View && resource == acl.Topic(j.Name) || (j.Kind == DeadLetters || j.Kind == ShareFilter) && resource == acl.Group(j.Name)
 		if own && op == acl.Read || slices.ContainsFunc(j.needs, func(n need) bool { return n.op == op && n.resource == resource }) {
 			found = append(found, s.describe(j))
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -122,7 +123,7 @@ func (s *Service) configure(ctx context.Context, actor audit.Actor, req *mirrors
 	next.Throttle, next.ACLs = *cmp.Or(req.Throttle, &next.Throttle), *cmp.Or(req.ACLs, &next.ACLs)
 	next.NoGroups = !*cmp.Or(req.Groups, new(!next.NoGroups))
 	if req.Source != nil || req.Topics != nil || req.ACLs != nil || req.Groups != nil { // the caller must not borrow the owner's permissions
-		owner := s.o.Controller.Image().NewAuthor(actor.Principal, actor.Addr)
+		owner := authz.AuthorOf(s.o.Controller.Image(), actor)
 		next.Owner, next.OwnerHost, next.OwnerScram = owner.Principal, owner.Host, owner.Scram
 	}
 	if err = s.validate(&next); err == nil && (req.Source != nil || req.Action == mirrors.Create) {

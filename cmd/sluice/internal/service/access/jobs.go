@@ -88,6 +88,8 @@ func TakeOver(ctx context.Context, c *service.Client, j authz.Job) error {
 		return set(feature.Level6, settings.Topic(j.Name), config.RetentionPolicyKey, "acked")
 	case authz.DeadLetters:
 		return set(feature.Level5, settings.Group(j.Name), config.DeadLetterTopicKey, j.Target)
+	case authz.ShareFilter:
+		return set(feature.Level6, settings.Group(j.Name), config.ShareFilterKey, j.Target)
 	case authz.Mirror:
 		return c.Do(ctx, func(c *service.Client) error {
 			_, err := mirrors.Do(ctx, c, &mirrors.Request{Action: mirrors.Alter, Name: j.Name, Topics: &j.Target})
