@@ -136,5 +136,5 @@ func (e *execution) allocateProducerIDs(c AllocateProducerIDs) (Result, error) {
 		return nil, kafkaproto.Faultf(kerr.UnknownServerError, "producer ids are exhausted")
 	}
 	e.emit(producerIDsRecord{Broker: c.Node, Next: first + ProducerIDBlockSize})
-	return ProducerIDBlock{First: first, Count: ProducerIDBlockSize}, nil
+	return ProducerIDBlock{First: first, Count: ProducerIDBlockSize}, e.skipWithProducerIDs(first)
 }

@@ -120,7 +120,6 @@ func (e *execution) completeRecovery(c CompleteRecovery) (Result, error) {
 	})
 	if c.Metadata {
 		e.emit(producerIDsRecord{Broker: c.Broker, Next: e.image.nextProducer + producerIDGap})
-		e.skipSchemaIDs()
 	}
 	return BrokerChanged{Version: self.Version}, nil
 }

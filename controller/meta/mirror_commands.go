@@ -109,7 +109,9 @@ func (e *execution) changeMirror(c ChangeMirror) (Result, error) {
 	}
 	if m.Version = e.image.version + 1; m.State == mirrors.Promoted {
 		e.recordSourceIDs(links, c.Ends)
-		e.promoteSchemas(links, c.Ends != nil)
+		if err := e.promoteSchemas(links, c.Ends != nil); err != nil {
+			return nil, err
+		}
 		m.Source, m.Facts = mirrors.Source{Brokers: m.Source.Brokers}, MirrorFacts{}
 	}
 	e.emit(mirrorRecord{m})

@@ -80,7 +80,7 @@ func (c schemaCounters) follow(topic kafkaproto.TopicID, offset int64, problem s
 
 // promoteSchemas lets the registry take changes once a mirror of its topic is promoted. After a forced promotion the
 // replay has yet to finish, and the source may have issued ids that did not arrive.
-func (e *execution) promoteSchemas(links []*MirroredTopic, forced bool) {
+func (e *execution) promoteSchemas(links []*MirroredTopic, forced bool) error {
 	counters := e.image.Schemas().counters
 	isFollowed := func(link *MirroredTopic) bool {
 		t := e.image.Topic(link.Name)
@@ -88,7 +88,7 @@ func (e *execution) promoteSchemas(links []*MirroredTopic, forced bool) {
 	}
 	at := slices.IndexFunc(links, isFollowed)
 	if at < 0 || e.image.FeatureLevel() < feature.Level6 {
-		return
+		return nil
 	}
 	t := e.image.Topic(links[at].Name)
 	switch own := t.Name == SchemasTopic; {
@@ -97,8 +97,10 @@ func (e *execution) promoteSchemas(links []*MirroredTopic, forced bool) {
 	case own && id(t.ID) != counters.FollowedTopic:
 		counters = counters.follow(t.ID, 0, "")
 	}
-	if counters.Epoch++; forced {
-		counters.IDFloor = e.image.Schemas().skippedID()
+	if forced {
+		return e.skipSchemaIDs(counters)
 	}
+	counters.Epoch++
 	e.emit(schemasRecord{Counters: counters})
+	return nil
 }

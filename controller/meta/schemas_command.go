@@ -10,12 +10,8 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
-const (
-	// MaxSchemaBytes limits the size of the schema registry, which every broker keeps in memory.
-	MaxSchemaBytes = 64 << 20
-	// schemaIDGap is how many schema ids are skipped after metadata was lost. It exceeds the ids that a registry can hold.
-	schemaIDGap = MaxSchemaBytes/schemaEntryBytes + 1
-)
+// MaxSchemaBytes limits the size of the schema registry, which every broker keeps in memory.
+const MaxSchemaBytes = 64 << 20
 
 // ChangeSchemas changes the schema registry. The sender has parsed the schemas and applied the registry's rules to an
 // image. INVALID_UPDATE_VERSION means that the state it checked has changed, so it must check again.
@@ -53,9 +49,12 @@ func (e *execution) changeSchemas(c ChangeSchemas) (Result, error) {
 	if err := e.image.FeatureLevel().Require(feature.Level6, "The schema registry"); err != nil {
 		return nil, err
 	}
-	s := e.image.Schemas()
-	if c.Epoch != s.Epoch() {
+	if c.Epoch != e.image.Schemas().Epoch() {
 		return nil, errSchemasChanged()
+	}
+	s, err := e.schemasAfterRecovery()
+	if err != nil {
+		return nil, err
 	}
 	r := schemasRecord{Removed: c.Removed, Settings: c.Settings}
 	first, err := s.bind(&r, c.Schemas)
@@ -217,23 +216,4 @@ func (i *Image) mayUseSchemaFields() bool {
 		found = found || mentions(b.values)
 	}
 	return found
-}
-
-// skipSchemaIDs makes every context skip the ids that lost metadata may have issued.
-func (e *execution) skipSchemaIDs() {
-	if e.image.FeatureLevel() < feature.Level6 {
-		return
-	}
-	counters := e.image.Schemas().counters
-	counters.IDFloor = e.image.Schemas().skippedID()
-	counters.Epoch++
-	e.emit(schemasRecord{Counters: counters})
-}
-
-func (s *Schemas) skippedID() int32 {
-	highest := s.counters.IDFloor
-	for d := range s.byID.All() {
-		highest = max(highest, d.ID)
-	}
-	return int32(min(int64(highest)+schemaIDGap, math.MaxInt32))
 }

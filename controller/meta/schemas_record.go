@@ -17,6 +17,12 @@ type schemasRecord struct {
 	Counters schemaCounters    `json:"counters,omitzero"`
 }
 
+// These limits keep every record of a snapshot loadable, whatever a followed topic holds. The registry's API has lower ones.
+const (
+	maxDefinitionBytes = 2 << 20
+	maxSettingsBytes   = 512 << 10 // also of a version
+)
+
 func (schemasRecord) form() (string, int) { return "SCHEMA_REGISTRY_RECORD", 0 }
 
 func (r schemasRecord) apply(i *Image) error {
@@ -40,6 +46,9 @@ func (r schemasRecord) apply(i *Image) error {
 		}
 	}
 	for _, settings := range r.Settings {
+		if settings.size() > maxSettingsBytes {
+			return fmt.Errorf("the settings of subject %.260q have %d bytes, and the limit is %d", settings.Subject, settings.size(), maxSettingsBytes)
+		}
 		s.bytes += settings.size() - s.Settings(settings.Subject).size()
 		if s.settings = s.settings.Delete(settings.Subject); settings.size() > 0 {
 			s.settings = s.settings.Set(settings.Subject, settings)
@@ -57,6 +66,8 @@ func (s *Schemas) putSchema(d Schema) error {
 	switch {
 	case d.ID < 1:
 		return fmt.Errorf("invalid schema id %d", d.ID)
+	case d.size() > maxDefinitionBytes:
+		return fmt.Errorf("the schema with id %d has %d bytes, and the limit is %d", d.ID, d.size(), maxDefinitionBytes)
 	case old != nil && !old.SameDefinition(&d):
 		return fmt.Errorf("schema id %d is bound to another definition", d.ID)
 	case d.Purged && !s.Hidden(&d):
@@ -93,7 +104,7 @@ func (s *Schemas) unindex(d *Schema) {
 }
 
 func (s *Schemas) putVersion(v SubjectVersion) error {
-	if v.Version < 1 || v.Subject == "" || s.ByID(v.Context(), v.ID) == nil {
+	if v.Version < 1 || v.Subject == "" || v.size() > maxSettingsBytes || s.ByID(v.Context(), v.ID) == nil {
 		return fmt.Errorf("version %d of subject %.260q with schema id %d is invalid", v.Version, v.Subject, v.ID)
 	}
 	s.removeVersion(v.key())
@@ -131,7 +142,7 @@ func (s *Schemas) appendSnapshot(records []Record) []Record {
 		flushFrom(packedBytes)
 	}
 	flushFrom(1)
-	for settings := range slices.Chunk(slices.Collect(s.settings.All()), 64) {
+	for settings := range slices.Chunk(slices.Collect(s.settings.All()), 8) {
 		records = append(records, schemasRecord{Settings: settings})
 	}
 	if s.counters != (schemaCounters{}) {

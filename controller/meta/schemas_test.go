@@ -145,16 +145,38 @@ func TestSchemaConflicts(t *testing.T) {
 	m.fails(t, rebind, "DUPLICATE_RESOURCE")
 }
 
+// TestRecoverySkipsSchemaIDs restores one backup three times, from level 6 and from level 5.
 func TestRecoverySkipsSchemaIDs(t *testing.T) {
-	m := registryMachine(t)
-	m.do(t, m.addVersion("a", "1"))
-	m.do(t, RegisterBroker{ID: 1, Directory: "d", Features: featureRanges(feature.Level6)})
-	m.do(t, CompleteRecovery{Broker: 1, Metadata: true})
-	for _, subject := range []string{"a", ":.lost:a"} {
-		if id := m.do(t, m.addVersion(subject, "2")).(SchemasChanged).ID; id <= schemaIDGap {
-			t.Errorf("subject %s got id %d", subject, id)
+	for _, level := range []feature.Level{feature.Level5, feature.Level6} {
+		m, issued := newMachine(t, nil), map[int32]bool{}
+		m.env.Random = rand.NewChaCha8([32]byte{})
+		backup, _ := Empty().Apply(featureRecord{Feature{Name: feature.Name, Level: int16(level)}})
+		for restore := range 4 {
+			m.image, m.env.MinProducerID = backup, 0
+			if restore > 0 {
+				m.env.MinProducerID = backup.UnusedProducerID(1_800_000_000_000)
+			}
+			m.do(t, AllocateProducerIDs{Node: 1})
+			if level < feature.Level6 && m.image.Schemas() != noSchemas {
+				t.Fatal("a record of level 6 was written below that level")
+			}
+			m.do(t, UpdateFeatures{Updates: []FeatureUpdate{{Name: feature.Name, Level: int16(feature.Level6), Type: FeatureUpgrade}}})
+			id := m.do(t, m.addVersion("a", "1")).(SchemasChanged).ID
+			m.do(t, AllocateProducerIDs{Node: 1})
+			other := m.do(t, m.addVersion(":.lost:a", "2")).(SchemasChanged).ID
+			if issued[id] || other != id || (id > schemaIDGap) != (restore > 0) {
+				t.Errorf("level %d, restore %d: got the ids %d and %d after %v", level, restore, id, other, issued)
+			}
+			issued[id] = true
 		}
 	}
+}
+
+func TestOversizedSchemaEntries(t *testing.T) {
+	m, huge := registryMachine(t), strings.Repeat("x", maxDefinitionBytes)
+	m.fails(t, m.addVersion("a", huge), "INVALID_REQUEST")
+	m.fails(t, m.addVersion(huge, "1"), "INVALID_REQUEST")
+	m.fails(t, ChangeSchemas{Settings: []SubjectSettings{{Config: huge}}}, "INVALID_REQUEST")
 }
 
 func TestFullRegistryPurgesHiddenDefinitions(t *testing.T) {
