@@ -12,6 +12,7 @@
 //	L2  A record that would rebind an id, or that cannot be read, is skipped and reported. It never stops the replay.
 //	L3  A new leader compares the whole topic with the image before it publishes, so no change is lost in a failover.
 //	L4  Hidden definitions are published too, so that a standby neither lacks them nor issues their ids again.
+//	L5  A schema that the metadata has lost stays in the topic, from which an operator can replay it.
 //
 // A broker runs one goroutine from the first image that has schemas or follows a topic. Service.Close waits for it.
 package changelog

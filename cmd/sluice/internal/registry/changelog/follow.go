@@ -36,11 +36,17 @@ func Lag(img *meta.Image, settings *config.Resolver, e *engine.Engine) int64 {
 	return 0
 }
 
+// followable reports whether partition 0 has all of a topic's schemas. A cluster publishes only to that partition, even if
+// a client has created its topic with more.
+func followable(t *meta.Topic) bool {
+	return t != nil && (len(t.Partitions) == 1 || t.Name == meta.SchemasTopic && !t.IsView())
+}
+
 // follow replays one step. The image that it produces wakes the service for the next.
 func (s *Service) follow(ctx context.Context, img *meta.Image) error {
 	t := img.Topic(Following(img, s.o.Config))
 	p := led(s.o.Engine, t)
-	if p == nil || len(t.Partitions) != 1 {
+	if p == nil || !followable(t) {
 		return nil
 	}
 	from := position(img, p)

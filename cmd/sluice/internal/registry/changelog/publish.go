@@ -1,6 +1,7 @@
 package changelog
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -18,10 +19,12 @@ import (
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
-// publisher is what the leader of meta.SchemasTopic has written. It holds only while the log ends where it left it.
+// publisher is what the leader of meta.SchemasTopic has written. It holds only while the log starts and ends where it
+// left it: a client may have created the topic with retention.
 type publisher struct {
 	partition *engine.Partition
 	epoch     kafkaproto.LeaderEpoch
+	start     kafkaproto.Offset
 	end       kafkaproto.Offset
 	state     *meta.Schemas
 }
@@ -34,11 +37,14 @@ func (s *Service) publish(ctx context.Context, img *meta.Image) error {
 	if t == nil {
 		return s.createTopic(ctx, img)
 	}
+	if t.IsView() {
+		return fmt.Errorf("%s is a view, so a standby gets no schemas: delete it", t.Name)
+	}
 	p, last := led(s.o.Engine, t), s.publisher
 	if s.publisher = (publisher{}); p == nil {
 		return nil
 	}
-	next := publisher{p, p.Leadership().Epoch, p.LogEnd(), img.Schemas()}
+	next := publisher{p, p.Leadership().Epoch, p.LogStart(), p.LogEnd(), img.Schemas()}
 	if next == last {
 		s.publisher = last
 		return nil
@@ -48,7 +54,7 @@ func (s *Service) publish(ctx context.Context, img *meta.Image) error {
 	switch {
 	case err != nil || p.HighWatermark() < next.end:
 		return nil // not the leader any more, or not yet
-	case last.partition == p && last.epoch == next.epoch && last.end == next.end:
+	case last.partition == p && last.epoch == next.epoch && last.start == next.start && last.end == next.end:
 		changes(last.state, next.state, w.add)
 	default:
 		// This broker's image may lag behind the one that the previous leader published.
@@ -121,9 +127,14 @@ func (w *writer) flush() {
 	}
 }
 
-// reconcile writes the records that make the topic equal to a state (L3).
+// reconcile writes the records that make the topic equal to a state (L3). It leaves the schemas that the state has
+// never had (L5).
 func (w *writer) reconcile(p *engine.Partition, state *meta.Schemas) {
-	stored := make(map[string][sha256.Size]byte)
+	type content struct {
+		sum  [sha256.Size]byte
+		lost bool
+	}
+	stored := make(map[string]content)
 	for at := p.LogStart(); at < w.end; {
 		records, next, err := read(p, at)
 		if w.err = errors.Join(err, w.ctx.Err()); w.err == nil && next == at {
@@ -133,19 +144,28 @@ func (w *writer) reconcile(p *engine.Partition, state *meta.Schemas) {
 			return
 		}
 		for _, r := range records {
-			if stored[string(r.key)] = sha256.Sum256(r.value); r.value == nil {
+			if stored[string(r.key)] = (content{sha256.Sum256(r.value), isLost(state, r)}); r.value == nil {
 				delete(stored, string(r.key))
 			}
 		}
 	}
 	changes(meta.Empty().Schemas(), state, func(r record) bool {
-		unchanged := stored[string(r.key)] == sha256.Sum256(r.value)
+		unchanged := stored[string(r.key)].sum == sha256.Sum256(r.value)
 		delete(stored, string(r.key))
 		return unchanged || w.add(r)
 	})
 	for _, key := range slices.Sorted(maps.Keys(stored)) {
-		if !w.add(record{key: []byte(key)}) {
+		if !stored[key].lost && !w.add(record{key: []byte(key)}) {
 			return
 		}
 	}
+}
+
+// isLost reports whether a record has a schema whose id is not bound. A deleted schema's id stays bound.
+func isLost(state *meta.Schemas, r record) bool {
+	var value struct {
+		meta.SubjectVersion
+		HiddenIn string `json:"context"`
+	}
+	return decode(r.value, &value) == nil && value.ID > 0 && state.Bound(cmp.Or(value.HiddenIn, value.Context()), value.ID) == nil
 }

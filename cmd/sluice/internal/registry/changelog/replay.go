@@ -25,13 +25,24 @@ func replay(from *meta.Schemas, records []record) meta.ChangeSchemas {
 		if err != nil {
 			// A semicolon would end the finding in a promotion's list of gaps.
 			problem = cmp.Or(problem, strings.ReplaceAll(strings.ToValidUTF8(fmt.Sprintf("offset %d: %.400s", r.offset, err), "?"), ";", ","))
-			continue
+			next = reserve(s, change.Schemas)
 		}
 		s = next
 	}
 	cmd := s.Since(from)
 	cmd.FollowProblem = problem
 	return cmd
+}
+
+// reserve binds the ids of a skipped record to its GUIDs where it can, because the other registry has issued them.
+func reserve(s *meta.Schemas, skipped []meta.Schema) *meta.Schemas {
+	for _, d := range skipped {
+		purged := meta.Schema{Context: d.Context, ID: d.ID, GUID: d.GUID, Type: d.Type, Purged: true}
+		if next, err := s.With(meta.ChangeSchemas{Schemas: []meta.Schema{purged}}); err == nil && s.Bound(d.Context, d.ID) == nil {
+			s = next
+		}
+	}
+	return s
 }
 
 func changeOf(s *meta.Schemas, r record) (c meta.ChangeSchemas, err error) {

@@ -69,6 +69,17 @@ func TestReplay(t *testing.T) {
 	}
 }
 
+// TestOversizedRecords replays records that would make a snapshot of the metadata too large to load.
+func TestOversizedRecords(t *testing.T) {
+	huge := strings.Repeat("x", 2<<20)
+	for _, line := range []string{version("a", 1, 9, huge), version(huge, 1, 9, `"int"`)} {
+		s, problem := replayed(t, meta.Empty().Schemas(), topic(line, version("b", 1, 5, `"long"`)))
+		if got := versions(s); got != "[{b 1 5 false}]" || problem == "" || s.HighestID("") != 9 {
+			t.Errorf("got %.100s, the problem %q and the highest id %d", got, problem, s.HighestID(""))
+		}
+	}
+}
+
 func TestReferenceAfterItsReferrer(t *testing.T) {
 	user := strings.Replace(version("a", 1, 2, `["null","F"]`), `"deleted"`, `"references":[{"name":"F","subject":"f","version":1}],"deleted"`, 1)
 	s, problem := replayed(t, meta.Empty().Schemas(), topic(user, version("f", 1, 1, `{"type":"fixed","name":"F","size":1}`), user))

@@ -188,7 +188,7 @@ func Findings(img *meta.Image, settings *config.Resolver) (all []string) {
 	id, _ := schemas.Followed()
 	switch topic := Following(img, settings); {
 	case topic == "":
-	case img.Topic(topic) == nil || len(img.Topic(topic).Partitions) != 1:
+	case !followable(img.Topic(topic)):
 		all = append(all, fmt.Sprintf("the followed topic %.250q does not exist with exactly one partition: correct %s", topic, config.RegistryFollowKey))
 	case img.Topic(topic).ID == id && schemas.FollowProblem() != "":
 		all = append(all, fmt.Sprintf("records of the followed topic %s were skipped, the first at %s", topic, schemas.FollowProblem()))
