@@ -8,7 +8,7 @@ var consoleKeys = []Key{
 	},
 	{
 		Name: "sluice.http.read.only", Type: Bool, Default: "false", Ours: true,
-		Doc: "Whether the web console and /api/v1 reject every change, regardless of the user's permissions.",
+		Doc: "Whether the web console, /api/v1 and the schema registry reject every change, regardless of the user's permissions.",
 	},
 	{
 		Name: "sluice.console.schema.dir", Type: String, Default: "", Ours: true,

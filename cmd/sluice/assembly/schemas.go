@@ -15,6 +15,7 @@ func (b *Broker) startRegistry() {
 	b.API.Registry = registry.New(registry.Options{
 		Image: b.Controller.Image, Submit: b.Controller.Submit, Catalog: b.API.Schemas, Authorizer: b.API.Authorizer, Audit: b.o.Audit,
 		Following: func(img *meta.Image) string { return changelog.Following(img, b.o.Config) },
+		ReadOnly:  b.o.Config.Static().Get("sluice.http.read.only") == "true",
 	})
 	b.schemaLog.Store(log)
 	b.Controller.Subscribe(log.ImageChanged)

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/format"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/rules"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -84,6 +85,9 @@ func (c *call) requireVersion(subject string, version int32) error {
 func (c *call) entry(subject string) (e rules.Entry, err error) {
 	if err := c.decode(&e); err != nil {
 		return e, err
+	}
+	if len(e.References) > format.MaxReferences {
+		return e, rules.Errorf(rules.InvalidSchema, "Invalid schema: it has %d references, and the limit is %d.", len(e.References), format.MaxReferences)
 	}
 	context, _ := rules.Split(subject)
 	for _, r := range e.References {

@@ -54,6 +54,7 @@ func (r *Registry) Handler(actor audit.Actor) http.Handler {
 			w.Header().Set("Content-Type", "application/json")
 		}
 		w.Header().Set("Cache-Control", "no-store")
+		w.Header().Set("X-Content-Type-Options", "nosniff")
 		body, err := c.serve(w)
 		status := http.StatusOK
 		if rejected := new(rules.Error); errors.As(err, &rejected) {
@@ -97,6 +98,9 @@ func (c *call) serve(w http.ResponseWriter) (body any, err error) {
 }
 
 func (c *call) decode(v any) error {
+	if countValues(c.body) > maxBodyValues {
+		return rules.Errorf(rules.TooLarge, "The request has more than %d JSON values outside its schema.", maxBodyValues)
+	}
 	if err := json.Unmarshal(c.body, v); err != nil {
 		return rules.Errorf(rules.BadRequest, "The request's body is not the expected JSON object: %.300v", err)
 	}

@@ -20,14 +20,12 @@ import (
 )
 
 const (
-	// requestTimeout bounds the time that a request waits for the active controller.
+	// requestTimeout bounds the time that a request parses, compares and waits for the active controller.
 	requestTimeout = 25 * time.Second
 	// freshWithin is how long a read waits for a refresh before it uses the local image (S2).
 	freshWithin = 2 * time.Second
 	// retryPause separates two attempts to reach the active controller.
 	retryPause = 50 * time.Millisecond
-	// largeBody is the size from which requests take turns, because parsing needs many times the memory of its text.
-	largeBody = 16 << 10
 )
 
 // Options are the parts of the broker that the registry uses.
@@ -39,6 +37,8 @@ type Options struct {
 	Following  func(*meta.Image) string
 	Authorizer *authz.Authorizer // nil allows everything
 	Audit      *audit.Log        // may be nil
+	// ReadOnly is sluice.http.read.only.
+	ReadOnly bool
 }
 
 // Registry is the REST API of one broker.
@@ -83,6 +83,8 @@ func (r *Registry) run(ctx context.Context, c *call) (any, error) {
 		out, err := r.attempt(ctx, c, fresh)
 		var rejected *rules.Error
 		switch {
+		case errors.Is(err, errOverworked):
+			return nil, err
 		case errors.As(err, &rejected) && fresh && uncertain != nil && rejected.Code.Status() == 404:
 			return uncertain.body, nil // the deletion was applied
 		case errors.As(err, &rejected) && fresh, err == nil:
@@ -119,6 +121,8 @@ func (r *Registry) attempt(ctx context.Context, c *call, fresh bool) (outcome, e
 		return out, errStale // a setting only seems to be in force
 	case out.change == nil:
 		return out, nil
+	case r.o.ReadOnly:
+		return outcome{}, rules.Errorf(rules.NotPermitted, "Changes are disabled on this broker by sluice.http.read.only=true.")
 	}
 	c.submitted = true
 	if err := c.image.FeatureLevel().Require(feature.Level6, "The schema registry"); err != nil {
@@ -132,15 +136,18 @@ func (r *Registry) attempt(ctx context.Context, c *call, fresh bool) (outcome, e
 }
 
 func (r *Registry) handle(ctx context.Context, c *call) (outcome, error) {
-	if len(c.body) >= largeBody {
-		if err := acquire(ctx, r.large); err != nil {
-			return outcome{}, err
-		}
-		defer func() { <-r.large }()
-	}
 	c.image = r.o.Image()
-	c.State = rules.State{Schemas: c.image.Schemas(), Compile: r.o.Catalog.Compile, Following: r.o.Following(c.image)}
-	return c.route.handle(c)
+	w := &work{ctx: ctx, slots: r.large, schemas: c.image.Schemas()}
+	defer w.end()
+	if err := w.admitBytes(len(c.body)); err != nil {
+		return outcome{}, err
+	}
+	c.State = rules.State{Schemas: w.schemas, Compile: r.o.Catalog.Compile, Admit: w.admit, Following: r.o.Following(c.image)}
+	out, err := c.route.handle(c)
+	if c.Admit = nil; w.err != nil { // The rules took a schema that was not admitted for one that cannot be parsed.
+		return outcome{}, w.err
+	}
+	return out, err
 }
 
 func acquire(ctx context.Context, slots chan struct{}) error {

@@ -22,7 +22,7 @@ func (c *call) text(d *meta.Schema) string {
 	if c.query.Get("format") != "serialized" || d.Type != string(format.Protobuf) {
 		return d.Text
 	}
-	if parsed, err := c.Compile(c.Schemas, d); err == nil {
+	if parsed, err := c.Parsed(d); err == nil {
 		if text, err := parsed.Serialized(); err == nil {
 			return text
 		}

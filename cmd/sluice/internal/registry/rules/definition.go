@@ -17,8 +17,32 @@ type State struct {
 	Schemas *meta.Schemas
 	// Compile returns the parsed form of a registered definition.
 	Compile func(*meta.Schemas, *meta.Schema) (*format.Schema, error)
+	// Admit, if set, is called before a definition is parsed or taken from the cache. Its error ends that work.
+	Admit func(*meta.Schema) error
 	// Following names the topic that the registry follows. It is then read-only.
 	Following string
+}
+
+func (s State) admit(d *meta.Schema) error {
+	if s.Admit == nil {
+		return nil
+	}
+	return s.Admit(d)
+}
+
+// Parsed returns the parsed form of a registered definition.
+func (s State) Parsed(d *meta.Schema) (*format.Schema, error) {
+	if err := s.admit(d); err != nil {
+		return nil, err
+	}
+	return s.Compile(s.Schemas, d)
+}
+
+func (s State) parseNew(d *meta.Schema) (*format.Schema, error) {
+	if err := s.admit(d); err != nil {
+		return nil, err
+	}
+	return catalog.Parse(s.Schemas, d)
 }
 
 // Entry is a schema as requests, responses and the records of a _schemas topic hold it.
@@ -126,7 +150,7 @@ func (s State) parse(context string, e *Entry, normalize bool) (*candidate, erro
 		return nil, err
 	}
 	var err error
-	switch c.parsed, err = catalog.Parse(s.Schemas, &c.Schema); {
+	switch c.parsed, err = s.parseNew(&c.Schema); {
 	case errors.Is(err, format.ErrTooLarge):
 		return nil, Errorf(TooLarge, "Invalid schema: %v", err)
 	case err != nil:
@@ -163,17 +187,24 @@ func (c *candidate) identify() {
 func (s State) Imported(context string, e *Entry) meta.Schema {
 	c := candidate{Schema: s.definitionOf(context, e)}
 	var err error
-	if c.parsed, err = catalog.Parse(s.Schemas, &c.Schema); err == nil {
+	if c.parsed, err = s.parseNew(&c.Schema); err == nil {
 		c.normalized = c.parsed.Normalized()
 	} else if !errors.Is(err, catalog.ErrMissingReference) { // In a compacted topic the reference may follow.
 		c.Invalid = strings.ToValidUTF8(fmt.Sprintf("%.300s", err), "?")
 	}
 	c.identify()
 	var guid meta.SchemaGUID
-	if c.ID = e.ID; guid.UnmarshalText([]byte(e.GUID)) == nil && guid != c.GUID {
+	if c.ID = e.ID; guid.UnmarshalText([]byte(e.GUID)) == nil && guid != c.GUID && s.mayAdopt(&c.Schema, guid) {
 		c.GUID, c.NormalGUID = guid, cmp.Or(c.NormalGUID, c.GUID)
 	}
 	return c.Schema
+}
+
+// mayAdopt reports whether a definition may take a GUID that is not its hash. Otherwise an import could rebind a GUID, or a
+// purged id, whose GUID is all that identifies its definition.
+func (s State) mayAdopt(d *meta.Schema, guid meta.SchemaGUID) bool {
+	bound, other := s.Schemas.Bound(d.Context, d.ID), s.Schemas.ByGUID(guid)
+	return (bound == nil || !bound.Purged) && (other == nil || other.SameDefinition(d))
 }
 
 // sameReferences compares ids too, because a permanently deleted version's number can be used again.
@@ -195,7 +226,7 @@ func (s State) sameForm(c *candidate, d *meta.Schema, normalize bool) bool {
 	if d.Text == c.Text {
 		return true
 	}
-	other, err := s.Compile(s.Schemas, d)
+	other, err := s.Parsed(d)
 	return err == nil && (other.Identity() == c.parsed.Identity() || normalize && other.Normalized() == c.normalized)
 }
 
@@ -271,6 +302,6 @@ func (s State) inlines(c *candidate, d *meta.Schema) bool {
 	if c.Type != string(format.Avro) || len(c.References) > 0 || len(d.References) == 0 {
 		return false
 	}
-	other, err := s.Compile(s.Schemas, d)
+	other, err := s.Parsed(d)
 	return err == nil && other.Identity() == c.parsed.Identity()
 }

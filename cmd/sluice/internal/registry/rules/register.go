@@ -16,6 +16,9 @@ func (s State) Register(subject string, e Entry, normalize bool) (meta.SubjectVe
 	if _, name := Split(subject); name == "" {
 		return v, nil, Errorf(InvalidSubject, "The subject has no name.")
 	}
+	if err := CheckSubject(subject); err != nil { // An alias may have named it.
+		return v, nil, err
+	}
 	if s.Mode(subject) == Import && e.ID > 0 {
 		return s.importVersion(subject, &e)
 	}
@@ -152,8 +155,9 @@ func (s State) predecessors(subject string, c *candidate, cfg Config) (found []m
 	group := func(d *meta.Schema) string {
 		return mergeMetadata(restored[Metadata](d.Metadata)).Properties[cfg.Group]
 	}
+	own := group(&c.Schema)
 	for v := range s.Schemas.Versions(subject) {
-		if v.Deleted || cfg.Group != "" && group(s.Definition(v)) != group(&c.Schema) {
+		if v.Deleted || cfg.Group != "" && group(s.Definition(v)) != own {
 			continue
 		}
 		if found = append(found, v); !strings.HasSuffix(cfg.Level, "_TRANSITIVE") {
@@ -173,7 +177,7 @@ func (s State) incompatibilities(c *candidate, cfg Config, versions []meta.Subje
 		if direction == 0 || len(messages) > 0 {
 			break
 		}
-		previous, err := s.Compile(s.Schemas, s.Definition(v))
+		previous, err := s.Parsed(s.Definition(v))
 		if err != nil {
 			return []string{fmt.Sprintf("version %d cannot be parsed: %v; delete it, or set the compatibility level to NONE", v.Version, err)}
 		}

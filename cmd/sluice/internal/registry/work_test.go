@@ -1,0 +1,65 @@
+package registry
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+)
+
+// TestLargeWorkTakesTurns sends small requests that need a large schema while other requests have all the turns.
+func TestLargeWorkTakesTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBroker(t)
+		b.run(step{"POST /subjects/money/versions", schema(strings.Replace(money, "{", `{"doc":"`+strings.Repeat("x", largeText)+`",`, 1)), "200"})
+		for range cap(b.large) {
+			b.large <- struct{}{}
+		}
+		late := failure(50002, "not parsed and compared")
+		b.run(
+			step{"POST /subjects/p/versions", schema(priced, usesMoney), late},
+			step{"POST /compatibility/subjects/money/versions", schema(money), late},
+			step{"POST /subjects/money", schema(money), late},
+			step{"POST /subjects/small/versions", schema(money), "200"},
+		)
+		<-b.large
+		b.run(step{"POST /subjects/p/versions", schema(priced, usesMoney), "200"}, step{"POST /subjects/money", schema(money), failure(40403)})
+	})
+}
+
+func TestBodyWithManyValues(t *testing.T) {
+	newBroker(t).run(
+		step{"POST /subjects/s/versions", schema(`"int"`, `"ruleSet":{"domainRules":[`+strings.Repeat("{},", maxBodyValues)+`{}]}`), failure(42209, "values")},
+		step{"POST /subjects/s/versions", schema(`{"type":"int","doc":"` + strings.Repeat(",", maxBodyValues) + `"}`), "200"},
+	)
+}
+
+func TestReadOnlyBroker(t *testing.T) {
+	c := newController(t, feature.Level6)
+	c.broker(t).run(step{"POST /subjects/s/versions", schema(`"int"`), "200"})
+	disabled := failure(42205, "sluice.http.read.only")
+	c.broker(t, func(o *Options) { o.ReadOnly = true }).run(
+		step{"POST /subjects/s/versions", schema(`"int"`), `200 …"id":1,`},
+		step{"POST /subjects/s/versions", schema(`"long"`), disabled},
+		step{"DELETE /subjects/s", "", disabled},
+		step{"PUT /config", `{"compatibility":"NONE"}`, disabled},
+		step{"PUT /mode/s", `{"mode":"READONLY"}`, disabled},
+	)
+}
+
+func TestImportCannotRebindByGUID(t *testing.T) {
+	c := newController(t, feature.Level6)
+	b := c.broker(t)
+	b.run(step{"POST /subjects/s/versions", schema(`"int"`), "200"}, step{"PUT /mode?force=true", `{"mode":"IMPORT"}`, "200"})
+	live, purged := c.image.Schemas().ByID("", 1).GUID, meta.SchemaGUID{1}
+	c.must(t, meta.ChangeSchemas{Epoch: c.image.Schemas().Epoch(), Schemas: []meta.Schema{{ID: 2, GUID: purged, Type: "AVRO", Purged: true}}})
+	b.run(
+		step{"POST /subjects/t/versions", schema(`"long"`, `"id":2,"guid":"`+purged.String()+`"`), failure(42205, "bound to another schema")},
+		step{"POST /subjects/t/versions", schema(`"long"`, `"id":3,"guid":"`+live.String()+`"`), "200"},
+	)
+	if c.image.Schemas().ByID("", 3).GUID == live {
+		t.Error("two schemas have one GUID")
+	}
+}
