@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -121,19 +122,32 @@ func (o *devFlags) layers(given []config.Layer) ([]config.Layer, error) {
 	return append(layers, port, overrides), nil
 }
 
-// registry returns the settings of the schema registry, which listens on the same host as the first Kafka listener.
+// registry returns the settings of the schema registry. It listens on the host of a Kafka listener: a loopback one if there
+// is any, and on all interfaces only if every listener does. It leaves port 8081 to a listener that is configured for it.
 func (o *devFlags) registry(given []config.Layer) map[string]string {
-	host, port := "", "8081"
+	const usual = "8081"
+	listeners, peer := "", ""
 	for _, layer := range given {
 		if _, set := layer.Values[config.RegistryListenersKey]; set {
 			return nil
 		}
-		first, _, _ := strings.Cut(layer.Values["listeners"], ",")
-		if _, addr, ok := strings.Cut(strings.TrimSpace(first), "://"); ok && !o.portSet {
-			host, _, _ = net.SplitHostPort(addr) // The broker reports an invalid listener.
+		listeners, peer = cmp.Or(layer.Values["listeners"], listeners), cmp.Or(layer.Values["sluice.peer.listener"], peer)
+	}
+	if o.portSet {
+		listeners = fmt.Sprint("PLAINTEXT://:", o.port)
+	}
+	host, port := "", usual
+	for listener := range strings.SplitSeq(listeners, ",") {
+		_, addr, _ := strings.Cut(strings.TrimSpace(listener), "://")
+		h, p, err := net.SplitHostPort(addr) // The broker reports an invalid listener.
+		if err == nil && (host == "" || net.ParseIP(host).IsUnspecified() || config.Local(addr)) {
+			host = h
+		}
+		if p == usual {
+			port = "0"
 		}
 	}
-	if o.portSet && o.port == 0 {
+	if o.portSet && o.port == 0 || strings.HasSuffix(peer, ":"+usual) {
 		port = "0"
 	}
 	return map[string]string{config.RegistryListenersKey: net.JoinHostPort(host, port), config.RegistryFallbackKey: "true"}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -174,6 +175,8 @@ type localRow struct {
 	HTTP    string `json:"http"`
 	Data    string `json:"data"`
 	Log     string `json:"log"`
+	// Registry is the URL of the schema registry. It is empty unless the broker is up.
+	Registry string `json:"schema_registry"`
 }
 
 func (l *local) page() localPage {
@@ -185,7 +188,7 @@ func (l *local) page() localPage {
 		if b.Process.alive() {
 			row.State, row.PID = "starting", b.Process.PID
 			if accepts(row.Address) {
-				row.State = "up"
+				row.State, row.Registry = "up", b.registryURL()
 			}
 		}
 		p.Brokers = append(p.Brokers, row)
@@ -209,6 +212,7 @@ func (e *env) localListing() listing[localPage] {
 					return strconv.Itoa(r.PID)
 				}},
 				{head: "HTTP", cell: func(r localRow) string { return r.HTTP }},
+				{head: "REGISTRY", cell: func(r localRow) string { return cmp.Or(r.Registry, "-") }},
 				{head: "PEER", cell: func(r localRow) string { return r.Peer }, wide: true},
 				{head: "LOG", cell: func(r localRow) string { return r.Log }, wide: true},
 				{head: "DATA", cell: func(r localRow) string { return r.Data }, wide: true},

@@ -124,7 +124,7 @@ func (l *local) arguments(b *localBroker) []string {
 	}
 	overrides := []string{
 		fmt.Sprint("default.replication.factor=", min(l.state.Founders, 3)),
-		"sluice.schema.registry.listeners=" + loopback(8080+b.Broker), "sluice.schema.registry.port.fallback=true",
+		"sluice.schema.registry.listeners=" + l.registryListener(b), "sluice.schema.registry.port.fallback=true",
 	}
 	overrides = append(overrides, l.state.Overrides...)
 	overrides = append(overrides, fmt.Sprint("node.id=", b.Broker), "listeners=PLAINTEXT://"+b.address(),
