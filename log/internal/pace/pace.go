@@ -31,6 +31,7 @@ func (p *Pacer) Take(n int) error {
 	}
 	limit := p.Rate.Load()
 	if limit <= 0 {
+		p.limiter = nil // its debt must not return with the old rate
 		return nil
 	}
 	if p.limiter == nil || p.limiter.Limit() != rate.Limit(limit) {
