@@ -64,6 +64,7 @@ func (l *Log) expired(onlyLocal bool, p retention.Policy, nowMs int64) (n int, n
 	} else if c.Delete {
 		p.Bytes = c.RetentionBytes
 	}
+	hw := l.HighWatermark() // before appendedMs, which must be the time of every record that may expire
 	l.mu.Lock()
 	view, appendedMs := l.list.View(), l.mu.appendedMs
 	l.mu.Unlock()
@@ -71,7 +72,7 @@ func (l *Log) expired(onlyLocal bool, p retention.Policy, nowMs int64) (n int, n
 		view = view.OnlyLocal()
 	}
 	infos := view.Infos(l.store.fs, appendedMs)
-	if n = retention.Expired(infos, p, l.HighWatermark(), nowMs); n > 0 {
+	if n = retention.Expired(infos, p, hw, nowMs); n > 0 {
 		next = infos[n-1].Next
 	}
 	return n, next
