@@ -91,7 +91,7 @@ func (s *Segment) Seal() error {
 	s.w.endBlock()
 	snap := s.snapshotLocked()
 	s.mu.Unlock()
-	if err := s.tail.Trim(snap.sum.LogSize); err != nil {
+	if err := s.tail.Trim(); err != nil {
 		return s.errorf("seal: %w", err)
 	}
 	if err := s.sealWith(&snap); err != nil {

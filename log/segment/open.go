@@ -96,6 +96,7 @@ func (s *Segment) openActive(o Options) error {
 		return err
 	}
 	s.pinLog(f, o.Tails)
+	s.tail.Reclaim()
 	size, err := f.Size()
 	if err != nil {
 		return err

@@ -65,6 +65,7 @@ func (s *space) refresh(st *Store, now time.Time) {
 	}
 	s.written.Store(0)
 	s.asked.Store(now.UnixNano())
+	st.tails.SetSpare(free - st.o.Reserve)
 	low := free < st.o.Reserve
 	if s.low.Swap(low) == low {
 		return

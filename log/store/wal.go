@@ -198,7 +198,7 @@ func (w *walSegment) Sync() error {
 // writeTails writes the appends that are buffered in memory. Clients may already have their acknowledgements, so a
 // failure counts as a failed sync. The write-ahead log then stays on disk for the next start.
 func (s *Store) writeTails() {
-	if err := s.tails.Flush(); err != nil {
+	if err := s.tails.Sweep(); err != nil {
 		_ = s.fail(fmt.Errorf("write buffered batches: %w", err)) // Err returns it
 	}
 }

@@ -50,7 +50,7 @@ var mutants = []mutant{
 	{"a read skips buffered appends", "log/internal/tail/file.go", "f.buf != nil && end > f.start", "f.buf != nil && end < 0", worlds(0)},
 	{"syncfs skips buffered appends", "log/internal/tail/pool.go", "err := f.pool.Flush(); err", "err := error(nil); err",
 		direct("log/store", "TestCheckpointWritesBufferedAppends")},
-	{"buffered appends have no disk space", "log/internal/tail/file.go", "	if end+n <= f.reserved {", "	if f.reserved >= 0 {",
+	{"buffered appends have no disk space", "log/internal/tail/space.go", "	if end+n <= f.reserved {", "	if f.reserved >= 0 {",
 		direct("log/store", "TestFullDiskKeepsBufferedAppends")},
 	{"a relaxed append is buffered", "log/store/wal.go", "logged := awaited && ", "logged := ",
 		direct("log/store", "TestKillKeepsUnsyncedAcknowledgements")},

@@ -15,8 +15,9 @@
 //	T3  Disk space is reserved for every buffered byte, so a full disk rejects the append and not the later write.
 //	T4  After a failed write the bytes stay buffered. If the file is closed with them, no later sync succeeds.
 //	T5  The buffers stay within the pool's limit, and a file holds none after a flush.
+//	T6  Reservations take a small share of the spare disk space. An idle or closed file holds none.
 //
-// Lock order: File.writing, File.view, Pool.mu. Readers wait for no I/O but their own.
+// Lock order: File.writing, File.view, Pool.mu or space.mu. Readers wait for no I/O but their own.
 //
 // The package starts no goroutines.
 package tail

@@ -10,14 +10,12 @@ import (
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
-// maxReserve is the most disk space that a file reserves beyond its end.
-const maxReserve = 1 << 20
-
 // File is a vfs.File whose newest bytes may be in memory. One goroutine at a time appends, writes or truncates.
 type File struct {
 	vfs.File
-	pool *Pool
-	slot int // Pool.mu guards it
+	pool  *Pool
+	slot  int // Pool.mu guards it
+	claim claim
 
 	// writing is held while the buffer changes or is written.
 	writing   sync.Mutex
@@ -55,22 +53,6 @@ func (f *File) Append(b []byte, end int64) (int, error) {
 	}
 	f.n.Store(n + int64(copy((*f.buf)[n:], b)))
 	return len(b), nil
-}
-
-// reserveLocked reports whether disk space is reserved for n bytes at end. A reservation grows with the file.
-func (f *File) reserveLocked(end, n int64) bool {
-	if f.pool == nil || f.noReserve || n == 0 || 2*n > maxBuffer {
-		return false
-	}
-	if end+n <= f.reserved {
-		return true
-	}
-	size := min(max(end/2, 4*n), maxReserve)
-	err := vfs.Reserve(f.File, end, size)
-	if f.noReserve = errors.Is(err, vfs.ErrUnsupported); err == nil {
-		f.reserved = end + size
-	}
-	return err == nil
 }
 
 // beginLocked takes a buffer for at least two appends of n bytes, if the pool has one.
@@ -190,18 +172,7 @@ func (f *File) Truncate(size int64) error {
 	if err := f.flushLocked(); err != nil {
 		return err
 	}
-	f.reserved = 0
-	return f.File.Truncate(size)
-}
-
-// Trim writes the buffered bytes and frees the disk space that is reserved after them. size is the end of the file.
-func (f *File) Trim(size int64) error {
-	f.writing.Lock()
-	defer f.writing.Unlock()
-	if err := f.flushLocked(); err != nil || f.reserved <= size {
-		return err
-	}
-	f.reserved = 0
+	f.forgetLocked()
 	return f.File.Truncate(size)
 }
 
@@ -220,5 +191,7 @@ func (f *File) Close() error {
 	if f.lost = f.flushLocked(); f.lost != nil {
 		f.dropLocked()
 	}
+	_ = f.trimLocked() // otherwise the next Reclaim frees the space
+	f.forgetLocked()
 	return errors.Join(f.lost, f.File.Close())
 }

@@ -18,9 +18,10 @@ const (
 // spareBuffers holds unused buffers, by the bit length of their size.
 var spareBuffers [20]sync.Pool
 
-// Pool limits the memory of a set of files, and knows which of them have unwritten bytes.
+// Pool limits the memory and the reserved disk space of a set of files, and knows which of them have unwritten bytes.
 type Pool struct {
 	limit int64
+	space space
 
 	mu struct {
 		sync.Mutex
@@ -31,7 +32,7 @@ type Pool struct {
 }
 
 // NewPool returns a pool whose buffers take at most limit bytes.
-func NewPool(limit int64) *Pool { return &Pool{limit: limit} }
+func NewPool(limit int64) *Pool { return &Pool{limit: limit, space: space{limit: maxSpace}} }
 
 // take returns an empty buffer for f, of want bytes or its fair share of the limit. It returns nil if that is less
 // than least.
