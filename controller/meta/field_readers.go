@@ -7,13 +7,13 @@ import (
 
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
-	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 	"github.com/sluicelog/sluice/log/keyindex"
 	"github.com/sluicelog/sluice/log/selector"
 )
 
 // A view stops at a record whose schema is unknown, so one bad producer could stop it. A topic whose fields are read
-// must therefore validate schema ids, unless only a mirror writes to it.
+// must therefore validate schema ids, unless only a mirror writes to it. A promotion may leave a topic without
+// validation; a change of settings is rejected only if it adds to what is read without it.
 
 // indexedFields reports whether a topic's index.keys reads keys and values with their schemas.
 func indexedFields(overrides map[string]string) (inKey, inValue bool) {
@@ -21,8 +21,8 @@ func indexedFields(overrides map[string]string) (inKey, inValue bool) {
 	return slices.ContainsFunc(fields, keyindex.Field.InKeySchema), slices.ContainsFunc(fields, keyindex.Field.InValueSchema)
 }
 
-func filteredFields(view map[string]string) (inKey, inValue bool) {
-	f, err := selector.Compile(view[config.ViewFilter])
+func filteredFields(filter string) (inKey, inValue bool) {
+	f, err := selector.Compile(filter)
 	if err != nil {
 		return false, false
 	}
@@ -52,45 +52,84 @@ func (i *Image) CheckFieldReader(t *Topic, reader string, inKey, inValue bool) e
 	return requireValidation(t.Name, t.Config, reader, inKey, inValue)
 }
 
-// checkOwnReaders fails if a topic with these overrides would lack the validation that its index or its views need.
-func (i *Image) checkOwnReaders(name string, overrides map[string]string) error {
+// fieldReader is an index or a view that reads a topic's keys or values with their schemas.
+type fieldReader struct {
+	name           string
+	inKey, inValue bool
+}
+
+// fieldReaders lists the readers that a topic has with these overrides.
+func (i *Image) fieldReaders(name string, overrides map[string]string) []fieldReader {
 	inKey, inValue := indexedFields(overrides)
-	if err := requireValidation(name, overrides, "index.keys", inKey, inValue); err != nil || i.Topic(name) == nil {
-		return err
-	}
-	for _, view := range i.Views(i.Topic(name).ID) {
-		inKey, inValue = filteredFields(view.Config)
-		if err := requireValidation(name, overrides, "view "+view.Name, inKey, inValue); err != nil {
-			return err
+	all := []fieldReader{{"index.keys", inKey, inValue}}
+	if t := i.Topic(name); t != nil {
+		for _, view := range i.Views(t.ID) {
+			inKey, inValue = filteredFields(view.Config[config.ViewFilter])
+			all = append(all, fieldReader{"view " + view.Name, inKey, inValue})
 		}
 	}
-	return nil
+	return all
+}
+
+// unvalidated reports the parts of an existing topic's records that are read with their schemas and not validated.
+func (i *Image) unvalidated(name string) (inKey, inValue bool) {
+	t := i.Topic(name)
+	if t == nil {
+		return false, false
+	}
+	for _, r := range i.fieldReaders(name, t.Config) {
+		inKey, inValue = inKey || r.inKey, inValue || r.inValue
+	}
+	return inKey && t.Config[config.KeyValidationKey] != "true", inValue && t.Config[config.ValueValidationKey] != "true"
+}
+
+// MissingValidation returns the settings that must be true before clients write to a mirrored topic, because its index
+// or its views read fields.
+func (i *Image) MissingValidation(topic string) (settings []string) {
+	inKey, inValue := i.unvalidated(topic)
+	if inKey {
+		settings = append(settings, config.KeyValidationKey)
+	}
+	if inValue {
+		settings = append(settings, config.ValueValidationKey)
+	}
+	return settings
+}
+
+// ReadsFields reports whether an index, a view or any group's filter may read a topic's keys and values with their schemas.
+func (i *Image) ReadsFields(topic string) (inKey, inValue bool) {
+	if t := i.Topic(topic); t != nil {
+		for _, r := range i.fieldReaders(topic, t.Config) {
+			inKey, inValue = inKey || r.inKey, inValue || r.inValue
+		}
+	}
+	for g := range i.groups.byID.All() {
+		if filter := g.values["share.filter"]; filter != "" {
+			key, value := filteredFields(filter)
+			inKey, inValue = inKey || key, inValue || value
+		}
+	}
+	return inKey, inValue
 }
 
 // checkFieldReaders checks the overrides of a new or changed topic or view.
 func (e *execution) checkFieldReaders(name string, overrides map[string]string) error {
 	if source := e.image.Topic(overrides[config.ViewSource]); source != nil {
-		inKey, inValue := filteredFields(overrides)
+		filter := overrides[config.ViewFilter]
+		if old := e.image.Topic(name); old != nil && old.Config[config.ViewFilter] == filter {
+			return nil
+		}
+		inKey, inValue := filteredFields(filter)
 		return e.image.CheckFieldReader(source, "view "+name, inKey, inValue)
 	}
 	becomesMirrored := func(r Record) bool { link, ok := r.(mirroredTopicRecord); return ok && link.Name == name }
 	if e.image.Mirrored(name) != nil || slices.ContainsFunc(e.records, becomesMirrored) {
 		return nil
 	}
-	return e.image.checkOwnReaders(name, overrides)
-}
-
-// CheckPromotedFields fails if the promotion of a mirror would let clients write to a topic whose fields are read, and
-// that does not validate schema ids.
-func (i *Image) CheckPromotedFields(mirror string) error {
-	if m := i.Mirror(mirror); m == nil || m.State == mirrors.Promoting {
-		return nil // a forced promotion that has begun must be able to end
-	}
-	for _, link := range i.MirroredBy(mirror) {
-		if t := i.Topic(link.Name); t != nil {
-			if err := i.checkOwnReaders(t.Name, t.Config); err != nil {
-				return err
-			}
+	keyExempt, valueExempt := e.image.unvalidated(name)
+	for _, r := range e.image.fieldReaders(name, overrides) {
+		if err := requireValidation(name, overrides, r.name, r.inKey && !keyExempt, r.inValue && !valueExempt); err != nil {
+			return err
 		}
 	}
 	return nil

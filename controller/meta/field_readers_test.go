@@ -54,19 +54,31 @@ func TestFieldReadersKeepValidationOn(t *testing.T) {
 	expect(set(config.ValueValidationKey, "false"), "")
 }
 
-func TestMirroredTopicNeedsValidationOnlyForPromotion(t *testing.T) {
+func TestPromotionNeedsNoValidation(t *testing.T) {
 	m, expect := fieldMachine(t, feature.Level6)
 	version := m.do(t, ChangeMirror{Mirror: Mirror{Name: "m", State: mirrors.Active}}).(MirrorChanged).Version
 	m.do(t, SyncMirror{Mirror: "m", Version: version, Topic: "t", Partitions: 1, Config: map[string]string{"index.keys": "field:$.a"}})
 	expect(m.createView(t, "v", "field('$.a') = 1"), "")
-	promote := func(state mirrors.State) error {
-		c := ChangeMirror{Mirror: *m.image.Mirror("m")}
-		c.Mirror.State = state
-		_, _, err := m.image.Execute(c, m.env)
-		return err
+	c := ChangeMirror{Mirror: *m.image.Mirror("m")}
+	c.Mirror.State = mirrors.Promoted
+	m.do(t, c)
+	if got := m.image.MissingValidation("t"); len(got) != 1 || got[0] != config.ValueValidationKey {
+		t.Errorf("the missing settings are %q", got)
 	}
-	expect(promote(mirrors.Promoting), config.ValueValidationKey)
-	expect(promote(mirrors.Promoted), config.ValueValidationKey)
-	expect(m.setOn(t, ResourceTopic, "t", config.ValueValidationKey, "true"), "")
-	expect(promote(mirrors.Promoted), "")
+	set := func(key, value string) error { return m.setOn(t, ResourceTopic, "t", key, value) }
+	expect(set("min.insync.replicas", "1"), "")
+	expect(set("index.keys", "key_field:$.a"), config.KeyValidationKey)
+	expect(m.createView(t, "w", "field('$.a') = 2"), config.ValueValidationKey)
+	expect(set(config.ValueValidationKey, "true"), "")
+	expect(set(config.ValueValidationKey, "false"), "index.keys")
+}
+
+func TestReadsFieldsCountsGroupFilters(t *testing.T) {
+	m, expect := fieldMachine(t, feature.Level6)
+	expect(m.createWith(t, "t"), "")
+	expect(m.setOn(t, ResourceGroup, "a", "share.filter", "header('field') = 1"), "")
+	expect(m.setOn(t, ResourceGroup, "b", "share.filter", "key_field('$') = 1"), "")
+	if inKey, inValue := m.image.ReadsFields("t"); !inKey || inValue {
+		t.Errorf("keys are read: %v, values are read: %v", inKey, inValue)
+	}
 }

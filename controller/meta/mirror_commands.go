@@ -92,11 +92,6 @@ func (e *execution) changeMirror(c ChangeMirror) (Result, error) {
 		e.emit(removeMirrorRecord{m.Name})
 		return MirrorChanged{}, nil
 	}
-	if m.State == mirrors.Promoting || m.State == mirrors.Promoted {
-		if err := e.image.CheckPromotedFields(m.Name); err != nil {
-			return nil, err
-		}
-	}
 	for _, link := range links {
 		accepted := slices.Contains(c.MayMissTombstones, link.Name)
 		if restarted := *link; c.Restart && (len(link.Stopped) > 0 || accepted) {

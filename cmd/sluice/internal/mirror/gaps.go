@@ -31,6 +31,7 @@ const (
 	gapProducerIDs   kind = "producer-ids"
 	gapTopicIDs      kind = "topic-ids"
 	gapSchemas       kind = "schemas"
+	gapValidation    kind = "validation"
 	gapOldBrokers    kind = "old-brokers"
 )
 
@@ -54,6 +55,7 @@ var kinds = map[kind]struct {
 	gapProducerIDs:   {remedy: "check that the mirror is active and every broker is upgraded", routine: true},
 	gapTopicIDs:      {remedy: "run sluice cluster upgrade"},
 	gapSchemas:       {remedy: "compare the two registries", routine: true},
+	gapValidation:    {remedy: "set it on the source, or accept this gap and set it here after the promotion", routine: true},
 	gapOldBrokers:    {remedy: "upgrade it"},
 }
 
@@ -73,13 +75,15 @@ type observed struct {
 	nextProducer kafkaproto.ProducerID
 	schemas      replay
 	letterTopics []string // the mirrored topics that accept dead letters
+	// unvalidated has, by topic, the validation settings that its readers of fields need and that are off.
+	unvalidated map[string][]string
 }
 
 // sourceEnds is two readings of the source's high watermarks, and its last stable offsets between them.
 type sourceEnds struct{ before, stable, after offsets }
 
 // checks produce the gaps. Something that is copied reports its failures as notes; anything else needs a check.
-var checks = []func(*observed) []mirrors.Gap{recordGaps, noteGaps, schemaGaps, identityGaps}
+var checks = []func(*observed) []mirrors.Gap{recordGaps, noteGaps, schemaGaps, validationGaps, identityGaps}
 
 // gapsOf lists everything that has not arrived, and marks the gaps that accept names (M9).
 func gapsOf(o *observed, accept []string) (all []mirrors.Gap) {
@@ -212,6 +216,7 @@ func (s *Service) observe(m *meta.Mirror, rows []mirrors.Partition, found notes)
 	o := &observed{
 		paused: m.State == mirrors.Paused && !m.PausedByPromotion, rows: rows, found: found,
 		level: img.FeatureLevel(), nextProducer: img.NextProducerID(), schemas: s.replayOf(img),
+		unvalidated: make(map[string][]string),
 	}
 	for _, n := range img.Nodes() {
 		if n.FeatureLevel() < feature.Level6 {
@@ -219,6 +224,9 @@ func (s *Service) observe(m *meta.Mirror, rows []mirrors.Partition, found notes)
 		}
 	}
 	for _, t := range topicsOf(img, m.Name) {
+		if settings := img.MissingValidation(t.Name); settings != nil {
+			o.unvalidated[t.Name] = settings
+		}
 		if t.Settings(s.o.Config).DeadLetters {
 			o.letterTopics = append(o.letterTopics, t.Name)
 		}

@@ -30,6 +30,7 @@ func TestGaps(t *testing.T) {
 		o.found.fail(gapPositions, "", "a", failure)
 		o.found.fail(gapPositions, "", "a:b", failure)
 	}
+	unvalidated := func(o *observed) { o.unvalidated = map[string][]string{"t": {"confluent.value.schema.validation"}} }
 	const promotes, waits, refuses = "promotes", "waits", "refuses"
 	for name, c := range map[string]struct {
 		change        func(*observed)
@@ -55,6 +56,8 @@ func TestGaps(t *testing.T) {
 		"producer ids":     {func(o *observed) { o.nextProducer = 1000 }, "", "producer-ids", refuses},
 		"level 5":          {func(o *observed) { o.level = feature.Level5 }, "", "topic-ids:t", refuses},
 		"no dead letters":  {func(o *observed) { o.level, o.letterTopics = feature.Level5, nil }, "", "", promotes},
+		"unvalidated":      {unvalidated, "", "validation:t", refuses},
+		"accepted as is":   {unvalidated, "validation", "validation:t", promotes},
 		"old broker":       {func(o *observed) { o.oldBrokers = []kafkaproto.NodeID{2} }, "", "old-brokers", refuses},
 		"its notes": {func(o *observed) {
 			o.found = notes{{Group: "g", Text: "x", Blocking: true}, {Topic: "t", Text: "y: z", Blocking: true}, {Text: "x", Blocking: true}}

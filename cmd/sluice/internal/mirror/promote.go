@@ -39,7 +39,7 @@ type promotion struct {
 func (s *Service) promote(ctx context.Context, m *meta.Mirror, req *mirrors.Request) (status mirrors.Status, err error) {
 	p := promotion{m: m, accept: req.Accept}
 	p.r, err = s.runner(m.Name)
-	switch err = cmp.Or(checkAccept(req.Accept), err, s.image.Load().CheckPromotedFields(m.Name)); {
+	switch err = cmp.Or(checkAccept(req.Accept), err); {
 	case err != nil:
 	case req.Force:
 		err = p.force(ctx, req)
@@ -77,7 +77,7 @@ func (s *Service) promote(ctx context.Context, m *meta.Mirror, req *mirrors.Requ
 func (s *Service) check(ctx context.Context, m *meta.Mirror, req *mirrors.Request) (none mirrors.Status, err error) {
 	p := promotion{m: m, accept: req.Accept}
 	p.r, err = s.runner(m.Name)
-	switch err = cmp.Or(checkAccept(req.Accept), err, s.image.Load().CheckPromotedFields(m.Name)); {
+	switch err = cmp.Or(checkAccept(req.Accept), err); {
 	case err != nil:
 		return none, err
 	case m.State != mirrors.Active:

@@ -69,3 +69,14 @@ func schemaGaps(o *observed) (all []mirrors.Gap) {
 	}
 	return all
 }
+
+// validationGaps names the topics that clients could write unknown schema ids to, although their fields are read.
+func validationGaps(o *observed) (all []mirrors.Gap) {
+	for topic, settings := range o.unvalidated {
+		for _, name := range settings {
+			all = append(all, newGap(gapValidation, topic, "", fmt.Sprintf(
+				"a view or an index reads fields, and without %s=true a record with an unknown schema can stop it", name)))
+		}
+	}
+	return all
+}
