@@ -25,7 +25,7 @@ func (op *produceOp) admit(t *Topic, n int32, records []byte, check batch.Check)
 		return batch.Admitted{}, nil, kafkaproto.Faultf(kerr.NotEnoughReplicas, "an earlier batch of this producer must be sent again first")
 	}
 	for final := op.refresh.done.Load(); ; final = true {
-		v := &validation.Batch{Topic: t.Name, Rules: t.Config.Validation, Schemas: op.b.Schemas.Schemas(), Compile: op.b.Schemas.Compile}
+		v := &validation.Batch{Topic: t.Name, Rules: t.Config.Validation, Image: op.b.Controller.Image(), Compile: op.b.Schemas.Compile}
 		check.Validator = v
 		admitted, perRecord, err := batch.Admit(records, check)
 		if !v.Unregistered {

@@ -161,3 +161,37 @@ func TestUnknownSchemaKeepsOrder(t *testing.T) {
 		t.Errorf("%d refreshes", n)
 	}
 }
+
+// An id that a reader of fields cannot use would stop it for good, because an id is never rebound.
+func TestUnparsableSchemaIsRejectedWhereFieldsAreRead(t *testing.T) {
+	r := newRig(t, rigOptions{})
+	c := r.dial()
+	plain, indexed := r.create("a", 1, config.ValueValidationKey, "true"), r.create("b", 1, config.ValueValidationKey, "true", "index.keys", "field:$.n")
+	if _, err := r.broker.Controller.Do(meta.ChangeSchemas{
+		Schemas: []meta.Schema{{ID: 1, GUID: meta.SchemaGUID{1}, Type: "XML", Text: "<a/>", Invalid: "unknown type"}},
+		Added:   []meta.SubjectVersion{{Subject: "a-value", Version: 1, ID: 1}, {Subject: "b-value", Version: 1, ID: 1}},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	wantCode(t, "no reader", c.produceOne(plain, -1, batchWith(batch.BuilderOptions{}, withSchema(1, "")), 12).ErrorCode, nil)
+	wantCode(t, "an index", c.produceOne(indexed, -1, batchWith(batch.BuilderOptions{}, withSchema(1, "")), 12).ErrorCode, kerr.InvalidRecord)
+}
+
+func TestSchemasOfOneBatchMustFitInTheCache(t *testing.T) {
+	r := newRig(t, rigOptions{})
+	c := r.dial()
+	plain, indexed := r.create("a", 1, config.ValueValidationKey, "true"), r.create("b", 1, config.ValueValidationKey, "true", "index.keys", "field:$.n")
+	var records []batch.Record
+	for id := int32(1); id <= 3; id++ {
+		text := fmt.Sprintf(`{"type":"fixed","name":"F","size":%d}%s`, id, strings.Repeat(" ", 600<<10))
+		r.register("a-value", id, format.Avro, text)
+		r.register("b-value", id, format.Avro, text)
+		records = append(records, withSchema(id, ""), withSchema(1, ""))
+	}
+	produce := func(topic *Topic, records []batch.Record) int16 {
+		return c.produceOne(topic, -1, batchWith(batch.BuilderOptions{}, records...), 12).ErrorCode
+	}
+	wantCode(t, "no reader", produce(plain, records), nil)
+	wantCode(t, "two schemas", produce(indexed, records[:4]), nil)
+	wantCode(t, "three schemas", produce(indexed, records), kerr.InvalidRecord)
+}

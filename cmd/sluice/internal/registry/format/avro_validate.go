@@ -3,6 +3,7 @@ package format
 import (
 	"encoding/binary"
 	"math"
+	"math/bits"
 	"unicode/utf8"
 )
 
@@ -19,15 +20,14 @@ type avroValidator struct {
 	values int // the remaining budget
 }
 
-func (s *avroSchema) validate(payload []byte) error {
-	v := avroValidator{data: payload, values: avroFreeValues + avroValuesPerByte*len(payload)}
-	if err := v.value(s.root, 0); err != nil {
-		return err
+func (s *avroSchema) validate(payload []byte) (work int, err error) {
+	budget := avroFreeValues + avroValuesPerByte*len(payload)
+	v := avroValidator{data: payload, values: budget}
+	failure := v.value(s.root, 0)
+	if failure == nil && v.at < len(payload) {
+		failure = fieldErrorf("%d bytes follow the end of the value", len(payload)-v.at)
 	}
-	if v.at < len(payload) {
-		return fieldErrorf("%d bytes follow the end of the value", len(payload)-v.at)
-	}
-	return nil
+	return budget - v.values, failure.orNil()
 }
 
 func truncated(what string) *FieldError {
@@ -74,14 +74,7 @@ func (v *avroValidator) value(n *AvroNode, depth int) *FieldError {
 		}
 		return v.value(n.Branches[i], depth)
 	case AvroRecord:
-		if depth >= MaxDepth {
-			return tooDeep()
-		}
-		for i := range n.Fields {
-			if err := v.value(n.Fields[i].Type, depth+1); err != nil {
-				return err.in(n.Fields[i].Name)
-			}
-		}
+		return v.record(n, depth)
 	case AvroArray, AvroMap:
 		return v.blocks(n, depth)
 	}
@@ -89,6 +82,56 @@ func (v *avroValidator) value(n *AvroNode, depth int) *FieldError {
 		return truncated(n.Kind.String())
 	}
 	return nil
+}
+
+// highBits has the bit of each byte that continues a varint, or that is clear in ASCII.
+const highBits = 0x8080808080808080
+
+// record passes over the commonest valid fields by reading a word at a time. It leaves all others to value.
+func (v *avroValidator) record(n *AvroNode, depth int) *FieldError {
+	if depth >= MaxDepth {
+		return tooDeep()
+	}
+	data, at, fields := v.data, v.at, n.Fields
+	for i := range fields {
+		t := fields[i].Type
+		if at+8 <= len(data) {
+			word := binary.LittleEndian.Uint64(data[at:])
+			switch t.Kind {
+			case AvroDouble:
+				at += 8
+				continue
+			case AvroInt, AvroLong:
+				if size := bits.TrailingZeros64(^word&highBits)/8 + 1; size <= 4 || size <= 8 && t.Kind == AvroLong {
+					at += size
+					continue
+				}
+			case AvroString: // A length below 64 is one even byte without the high bit.
+				if size := int(word&0x7f)/2 + 1; word&0x81 == 0 && isASCII(data, at, size) {
+					at += size
+					continue
+				}
+			}
+		}
+		v.at = at
+		if err := v.value(t, depth+1); err != nil {
+			return err.in(fields[i].Name)
+		}
+		at = v.at
+	}
+	v.at = at
+	return nil
+}
+
+// isASCII reports whether size bytes at a position are ASCII. It returns false if their last word exceeds data.
+func isASCII(data []byte, at, size int) bool {
+	for ; at+8 <= len(data); at, size = at+8, size-8 {
+		high := binary.LittleEndian.Uint64(data[at:]) & highBits
+		if size <= 8 || high != 0 {
+			return bits.TrailingZeros64(high)/8 >= size
+		}
+	}
+	return false
 }
 
 func (v *avroValidator) blocks(n *AvroNode, depth int) *FieldError {

@@ -19,19 +19,22 @@ const (
 	jsonFreeSteps    = 10_000
 	jsonStepsPerByte = 32
 	maxJSONSteps     = 2_000_000
+	// jsonStepWork is a step in the unit of ValidateFrame.
+	jsonStepWork = 16
 )
 
-func (s *jsonSchema) validate(payload []byte) error {
+func (s *jsonSchema) validate(payload []byte) (work int, err error) {
 	d, err := parseDocument(payload, MaxDepth)
 	if err != nil {
-		return fieldErrorf("%v", err)
+		return 0, fieldErrorf("%v", err)
 	}
-	value := d.generic()
-	m := jsonMeter{anchored: s.anchored, steps: min(jsonFreeSteps+jsonStepsPerByte*len(payload), maxJSONSteps)}
-	if err := m.apply(s.root, value, 0); err != nil {
-		return err
+	value, budget := d.generic(), min(jsonFreeSteps+jsonStepsPerByte*len(payload), maxJSONSteps)
+	m := jsonMeter{anchored: s.anchored, steps: budget}
+	failure := m.apply(s.root, value, 0)
+	if work = jsonStepWork * (budget - max(m.steps, 0)); failure != nil {
+		return work, failure
 	}
-	return validateJSON(s.root, value)
+	return work, validateJSON(s.root, value)
 }
 
 func validateJSON(s *jsonschema.Schema, value any) (err error) {

@@ -177,11 +177,14 @@ func (s *Schema) MemoryBytes() int {
 
 // Validate checks the bytes that follow the schema ID, as Frame.Body holds them. For Protobuf they start with the
 // message indexes; use ValidateFrame if these can be in a header.
-func (s *Schema) Validate(body []byte) error { return s.ValidateFrame(Frame{Body: body}) }
+func (s *Schema) Validate(body []byte) error {
+	_, err := s.ValidateFrame(&Frame{Body: body})
+	return err
+}
 
 // ValidateFrame checks the payload of a frame. An error in a field is a *FieldError. A valid Avro or Protobuf
-// payload is checked without allocating.
-func (s *Schema) ValidateFrame(f Frame) error {
+// payload is checked without allocating. work is the effort that the payload's size does not bound, in Avro values.
+func (s *Schema) ValidateFrame(f *Frame) (work int, err error) {
 	switch s.typ {
 	case Avro:
 		return s.avro.validate(f.Body)
@@ -190,13 +193,13 @@ func (s *Schema) ValidateFrame(f Frame) error {
 	}
 	indexes, payload, err := f.Protobuf()
 	if err != nil {
-		return err
+		return 0, err
 	}
 	m, err := s.Message(indexes)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	return validateProtobuf(m, payload)
+	return 0, validateProtobuf(m, payload)
 }
 
 // Encode converts JSON text to the bytes that follow the schema ID. For Protobuf they start with the message indexes,

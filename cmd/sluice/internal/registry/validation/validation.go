@@ -21,14 +21,16 @@ type Compile func(*meta.Schemas, *meta.Schema) (*format.Schema, error)
 type Batch struct {
 	Topic   string
 	Rules   config.Validation
-	Schemas *meta.Schemas
+	Image   *meta.Image
 	Compile Compile
 
 	// Unregistered is set when a record is rejected that a newer state of the registry might accept.
 	Unregistered bool
 
-	accepted []accepted
-	inline   [2]accepted
+	accepted     []accepted
+	inline       [2]accepted
+	keys, values usedSchemas
+	work         int
 }
 
 // accepted is a schema that an earlier record of the batch has used.
@@ -91,7 +93,11 @@ func (b *Batch) part(r *batch.Record, inKey bool) error {
 	if !b.Rules.Payload {
 		return nil
 	}
-	if err := validatePayload(a.schema, &frame); err != nil {
+	if b.work > maxWork {
+		return errTooMuchWork
+	}
+	work, err := validatePayload(a.schema, &frame)
+	if b.work += work; err != nil {
 		return fmt.Errorf("schema %v: %w", a.ref, err)
 	}
 	return nil
@@ -119,6 +125,10 @@ func (b *Batch) accept(frame *format.Frame, inKey bool) (_ *accepted, err error)
 	if inKey {
 		strategy, subject = b.Rules.Key, b.Topic+"-key"
 	}
+	definition := b.definition(a.ref)
+	if err := b.weigh(definition, inKey, strategy); err != nil {
+		return nil, err
+	}
 	if strategy != config.TopicName {
 		if subject, err = b.recordName(&a, frame); err != nil {
 			return nil, err
@@ -130,7 +140,8 @@ func (b *Batch) accept(frame *format.Frame, inKey bool) (_ *accepted, err error)
 	if !b.isLive(subject, a.ref) {
 		return nil, b.unregistered(a.ref, fmt.Sprintf(" under subject %.200q", subject))
 	}
-	if b.Rules.Payload && a.schema == nil {
+	// A reader of fields would wait at an unparsable schema forever.
+	if a.schema == nil && (b.Rules.Payload || definition != nil && definition.Invalid != "" && b.fieldsAreRead(inKey)) {
 		if a.schema, err = b.compile(a.ref); err != nil {
 			return nil, err
 		}
@@ -147,9 +158,9 @@ func (b *Batch) isLive(subject string, ref field.Ref) bool {
 	case strings.HasPrefix(subject, ":."): // the title of a JSON schema must not select another context
 		return false
 	case ref.ID == 0:
-		return b.Schemas.LiveGUID(subject, meta.SchemaGUID(ref.GUID))
+		return b.Image.Schemas().LiveGUID(subject, meta.SchemaGUID(ref.GUID))
 	}
-	return b.Schemas.Live(subject, ref.ID)
+	return b.Image.Schemas().Live(subject, ref.ID)
 }
 
 // recordName also sets what a holds of the schema.
@@ -171,15 +182,19 @@ func (b *Batch) recordName(a *accepted, frame *format.Frame) (name string, err e
 	return name, nil
 }
 
-func (b *Batch) compile(ref field.Ref) (*format.Schema, error) {
-	definition := b.Schemas.ByID("", ref.ID)
+func (b *Batch) definition(ref field.Ref) *meta.Schema {
 	if ref.ID == 0 {
-		definition = b.Schemas.ByGUID(meta.SchemaGUID(ref.GUID))
+		return b.Image.Schemas().ByGUID(meta.SchemaGUID(ref.GUID))
 	}
+	return b.Image.Schemas().ByID("", ref.ID)
+}
+
+func (b *Batch) compile(ref field.Ref) (*format.Schema, error) {
+	definition := b.definition(ref)
 	if definition == nil {
 		return nil, b.unregistered(ref, "")
 	}
-	schema, err := b.Compile(b.Schemas, definition)
+	schema, err := b.Compile(b.Image.Schemas(), definition)
 	if err != nil {
 		b.Unregistered = true // a reference may be missing
 		return nil, fmt.Errorf("schema %v cannot be parsed: %w", ref, err)
@@ -198,7 +213,7 @@ const (
 	jsonValueCost = 400
 )
 
-func validatePayload(schema *format.Schema, frame *format.Frame) error {
+func validatePayload(schema *format.Schema, frame *format.Frame) (work int, err error) {
 	if schema.Type() == format.JSON { // the other formats are checked in place
 		values := 1
 		for _, separator := range [...]string{",", "[", "{"} {
@@ -206,11 +221,11 @@ func validatePayload(schema *format.Schema, frame *format.Frame) error {
 		}
 		need := jsonByteCost*len(frame.Body) + jsonValueCost*values
 		if need > memory.MaxDecoded() {
-			return fmt.Errorf("validating this JSON document takes about %d MiB, and the limit is %d MiB; raise sluice.memory.limit.bytes",
+			return 0, fmt.Errorf("validating this JSON document takes about %d MiB, and the limit is %d MiB; raise sluice.memory.limit.bytes",
 				need>>20, memory.MaxDecoded()>>20)
 		}
 		reserved := memory.Documents.Reserve(need)
 		defer reserved.Release()
 	}
-	return schema.ValidateFrame(*frame)
+	return schema.ValidateFrame(frame)
 }
