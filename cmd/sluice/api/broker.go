@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/mirror"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/catalog"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/field"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/throttle"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
@@ -42,7 +43,8 @@ type Broker struct {
 	Mirrors    *mirror.Service
 	Views      *view.Set
 	Schemas    *catalog.Catalog
-	Peers      Peers // nil on a broker that is alone
+	Fields     *field.Resolver // may be nil
+	Peers      Peers           // nil on a broker that is alone
 	// Leads reports whether another broker is alive and leads a partition. It may be nil.
 	Leads func(kafkaproto.NodeID) bool
 	// Stream has another broker answer at length (MethodFind); nil on one that is alone.

@@ -48,6 +48,9 @@ func (b *Broker) withRegistry(entries []config.Entry, asked []string, c *server.
 	}
 	if slices.Contains(asked, registryFindingsKey) {
 		findings := strings.Join(changelog.Findings(b.Controller.Image(), b.Config), "\n")
+		if b.Fields != nil {
+			findings = strings.TrimSpace(findings + "\n" + b.Fields.Note())
+		}
 		entries = append(entries, config.Entry{Name: registryFindingsKey, Value: &findings, ReadOnly: true, Source: entries[at].Source, Type: entries[at].Type})
 	}
 	return entries

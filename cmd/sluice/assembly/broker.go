@@ -118,7 +118,7 @@ func (b *Broker) Start() error {
 	if b.o.Simulation != nil {
 		b.API.Scheduler = b.o.Simulation.Scheduler
 	}
-	b.API.Schemas = catalog.New(b.Controller.Image, b.refresh)
+	b.API.Schemas, b.API.Fields = catalog.New(b.Controller.Image, b.refresh), b.fields
 	b.schemas.Store(b.API.Schemas)
 	b.API.Quotas = b.newQuotaMeter()
 	if b.peers != nil {

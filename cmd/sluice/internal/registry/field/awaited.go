@@ -79,5 +79,6 @@ func (r *Resolver) Note() string {
 	if notes == nil {
 		return ""
 	}
-	return strings.Join(notes, "; ") + "; field filters wait at these records and lookups report them as skipped; import the schema with its id"
+	return strings.Join(notes, "; ") + "; field filters wait at these records and lookups report them as skipped; " +
+		"import the schema with its id, or move the readers past the records"
 }
