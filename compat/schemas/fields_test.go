@@ -136,8 +136,13 @@ func TestValidationAndFields(t *testing.T) {
 	rejects("Protobuf", truncated(1), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
 	rejects("JSON in a transaction", truncated(2), kgo.TransactionalID("sales"))
 	rejects("an unknown id", sale("sales", saleSchemas[0], 999, 99, "c1"))
-	if r := s.Try("produce sales", "plain text"); r.Status == 0 || !strings.Contains(r.Stderr, "INVALID_RECORD") {
-		t.Errorf("sluice produce: status %d: %s", r.Status, r.Stderr)
+	for input, want := range map[string]string{
+		"plain text": "does not start with a schema ID",
+		string(binary.BigEndian.AppendUint32([]byte{0}, uint32(ids[2]))) + `{"total":"1"}`: "field $.total",
+	} {
+		if r := s.Try("produce sales", input); r.Status == 0 || !strings.Contains(r.Stderr, "INVALID_RECORD") || !strings.Contains(r.Stderr, want) {
+			t.Errorf("sluice produce: status %d, want an error with %q: %s", r.Status, want, r.Stderr)
+		}
 	}
 
 	check := func(large, ofCustomer string) {
@@ -202,6 +207,7 @@ func TestFieldsWaitForUnknownSchema(t *testing.T) {
 	s.Poll("a note in the health checks", func() bool {
 		return strings.Contains(s.GetAll("/readyz?verbose"), "topic sales has records with schema id 77")
 	})
+	s.Await("topic sales has records with schema id 77", "cluster health")
 
 	importAs(77, saleSchemas[1])
 	view.await("10 11 12")

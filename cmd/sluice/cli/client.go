@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/keystore"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
 
@@ -41,6 +42,8 @@ type dialer struct {
 	tls   *tls.Config
 	seeds []string
 	login loginDetector
+	// rejections has the reasons for which brokers have rejected records.
+	rejections records.Rejections
 	// lost is told of connections that fail, when it is set.
 	lost func(addr string, err error)
 
@@ -101,7 +104,7 @@ func (e *env) connect(ctx context.Context, opts ...kgo.Opt) (*client, error) {
 		return nil, err
 	}
 	base := []kgo.Opt{
-		kgo.SeedBrokers(d.seeds...), kgo.Dialer(d.dial), kgo.ClientID(props.get("client.id", "sluice")),
+		kgo.SeedBrokers(d.seeds...), d.rejections.Dialer(d.dial), kgo.ClientID(props.get("client.id", "sluice")),
 		kgo.RetryTimeout(e.timeout), kgo.SoftwareNameAndVersion("sluice", softwareVersion(version())),
 		kgo.MaxVersions(ask.Versions()), kgo.WithHooks(&d.login),
 	}

@@ -165,7 +165,7 @@ func (e *env) produce(o produceFlags, args []string) error {
 	if isTerminal(e.stdin) {
 		e.say("reading records from the terminal; press Ctrl-D to finish")
 	}
-	p := &producing{e: e, form: o.form, failed: make(chan struct{}), progress: &progress{}, unbatched: waiting}
+	p := &producing{e: e, form: o.form, failed: make(chan struct{}), progress: &progress{}, unbatched: waiting, rejections: &c.dialer.rejections}
 	if !isTerminal(e.stdin) {
 		p.progress = e.startProgress("producing", "record", o.form == formLines)
 	}
@@ -199,6 +199,8 @@ type producing struct {
 	failed    chan struct{} // closed at the first error
 	progress  *progress
 	unbatched *unbatched
+
+	rejections *records.Rejections
 
 	mu struct {
 		sync.Mutex
@@ -266,6 +268,9 @@ func (p *producing) acked(r *kgo.Record, err error) {
 	if err != nil {
 		if p.mu.err == nil {
 			p.mu.err = produceError(r, err)
+			if reason := p.rejections.Reason(r, err); reason != "" {
+				p.mu.err = kafkaf("produce to "+r.Topic, err, reason)
+			}
 			close(p.failed)
 		}
 		return
