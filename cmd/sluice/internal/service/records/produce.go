@@ -1,6 +1,7 @@
 package records
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,7 +16,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 )
 
-// InvalidRecordCauses lists the reasons for INVALID_RECORD, because franz-go drops the broker's message.
+// InvalidRecordCauses lists the reasons for INVALID_RECORD, for when the broker's message is not known.
 const InvalidRecordCauses = "the broker rejected the record; a compacted topic requires a key, a topic that validates schemas " +
 	"requires records encoded with a schema of its subject, and a topic with order.strict=true requires an idempotent producer"
 
@@ -52,6 +53,10 @@ func ProduceAll(ctx context.Context, c *service.Client, all []*kgo.Record, d Del
 	if !d.Idempotent {
 		opts = append(opts, kgo.DisableIdempotentWrite())
 	}
+	var rejections Rejections
+	if dial, ok := c.OptValue(kgo.Dialer).(Dial); ok {
+		opts = append(opts, rejections.Dialer(dial))
+	}
 	producer, err := c.With(opts...)
 	if err != nil {
 		return err
@@ -67,7 +72,7 @@ func ProduceAll(ctx context.Context, c *service.Client, all []*kgo.Record, d Del
 	case kerr.PolicyViolation:
 		reason = ViolatedPolicy(ctx, c, topic)
 	case kerr.InvalidRecord:
-		reason = InvalidRecordCauses
+		reason = cmp.Or(rejections.Reason(all[first], errs[first]), InvalidRecordCauses)
 	}
 	err = service.Explain("produce to "+topic, errs[first], reason)
 	if len(all) == 1 && rejected(errs[0]) {
