@@ -38,7 +38,7 @@ func checkSchemas(s *visitor, b *browser) {
 
 	s.get("/topics/payments?from=oldest").follow("Produce again").want(200, `{"order":"order-`)
 	s.post("/topics/payments/produce", "value={}", "value-encoding=schema:id:4").want(400, "does not match schema 4", "$.order")
-	s.post("/topics/payments/produce", "value={}").want(400, "validates schemas")
+	s.post("/topics/payments/produce", "value={}").want(400, "does not start with a schema ID")
 	b.open("/topics/shipments/produce")
 	b.fill("key=by-hand", `value={"order":"by-hand"}`)
 	b.inspect("schemas-produce")

@@ -117,7 +117,7 @@ func TestProduceOverHTTP(t *testing.T) {
 		{`{"records":[{"value":"x","vaule":1}]}`, `^400 .*vaule`},
 		{
 			`{"value_encoding":"hex","records":[{"value":"` + framed + `","partition":1},{"value":"78","partition":0}]}`,
-			`^400 .*validates schemas.*written: \[0\]; not written: \[1\]`,
+			`^400 .*failed schema validation.*written: \[0\]; not written: \[1\]`,
 		},
 	} {
 		if got := post("", c.body); !regexp.MustCompile(c.want).MatchString(got) {

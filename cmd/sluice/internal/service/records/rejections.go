@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Rejections keeps the broker's message for each partition that has answered INVALID_RECORD. franz-go passes that
+// Rejections keeps the broker's message for each partition that has named invalid records. franz-go passes that
 // message to no error, hook or logger, so it is read from the connection. The zero value is ready for use.
 type Rejections struct {
 	mu    sync.Mutex
@@ -79,7 +79,7 @@ func (r *Rejections) read(frame []byte, version int16) {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			key := rejectedPartition{t.Topic, t.TopicID, p.Partition}
-			if p.ErrorCode == kerr.InvalidRecord.Code && p.ErrorMessage != nil && r.first[key] == "" {
+			if p.ErrorCode == kerr.InvalidRecord.Code && len(p.ErrorRecords) > 0 && p.ErrorMessage != nil && r.first[key] == "" {
 				r.first[key] = *p.ErrorMessage
 			}
 		}
