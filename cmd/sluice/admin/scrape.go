@@ -4,7 +4,10 @@ import (
 	"bufio"
 	"bytes"
 	"compress/gzip"
+	"encoding/binary"
+	"fmt"
 	"io"
+	"iter"
 	"maps"
 	"net/http"
 	"slices"
@@ -13,7 +16,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
-	"github.com/prometheus/common/model"
+	"google.golang.org/protobuf/encoding/prototext"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
@@ -60,8 +64,9 @@ func (t *seriesTable) add(f *Family, value float64, labels []string) {
 	}
 }
 
-// write writes a family as the library's registry would: sorted, and without repeated series.
-func (t *seriesTable) write(w io.Writer, list *seriesList) error {
+// pieces returns a family as the library's registry would: sorted, and without repeated series. Each piece has only
+// series, and is valid until the next.
+func (t *seriesTable) pieces(list *seriesList) iter.Seq[*dto.MetricFamily] {
 	width := len(list.Labels)
 	columns := make([]int, width)
 	for i, name := range slices.Sorted(slices.Values(list.Labels)) {
@@ -83,29 +88,88 @@ func (t *seriesTable) write(w io.Writer, list *seriesList) error {
 	slices.SortFunc(order, compare)
 	order = slices.CompactFunc(order, func(a, b uint32) bool { return compare(a, b) == 0 })
 
-	piece := &dto.MetricFamily{Name: &list.Name, Help: &list.Help, Type: dto.MetricType_GAUGE.Enum()}
-	if list.Kind == Counter {
-		piece.Type = dto.MetricType_COUNTER.Enum()
-	}
 	metrics := list.emptyMetrics(min(len(order), seriesPerPiece), columns)
-	var text bytes.Buffer
-	for part := range slices.Chunk(order, seriesPerPiece) {
-		piece.Metric = metrics[:len(part)]
-		for i, series := range part {
-			m := metrics[i]
-			m.Gauge.Value, m.Counter.Value = &list.values[series], &list.values[series]
-			for j, column := range columns {
-				m.Label[j].Value = label(series, column)
+	return func(yield func(*dto.MetricFamily) bool) {
+		for part := range slices.Chunk(order, seriesPerPiece) {
+			for i, series := range part {
+				m := metrics[i]
+				if m.Counter != nil {
+					m.Counter.Value = &list.values[series]
+				} else {
+					m.Gauge.Value = &list.values[series]
+				}
+				for j, column := range columns {
+					m.Label[j].Value = label(series, column)
+				}
+			}
+			if !yield(&dto.MetricFamily{Metric: metrics[:len(part)]}) {
+				return
 			}
 		}
-		text.Reset()
-		if _, err := expfmt.MetricFamilyToText(&text, piece); err != nil {
+	}
+}
+
+// write writes a family piece by piece. Concatenated Protobuf messages are one message with the series of all.
+func (t *seriesTable) write(w io.Writer, list *seriesList, format expfmt.Format) error {
+	head := &dto.MetricFamily{Name: &list.Name, Help: &list.Help, Type: dto.MetricType_GAUGE.Enum()}
+	if list.Kind == Counter {
+		head.Type = dto.MetricType_COUNTER.Enum()
+	}
+	pieces := t.pieces(list)
+	switch format.FormatType() {
+	case expfmt.TypeTextPlain:
+		return writeText(w, head, pieces)
+	case expfmt.TypeProtoDelim:
+		size := proto.Size(head)
+		for piece := range pieces {
+			size += proto.Size(piece)
+		}
+		return writeProtobuf(w, binary.AppendUvarint(nil, uint64(size)), head, pieces, proto.MarshalOptions{}.MarshalAppend)
+	case expfmt.TypeProtoCompact:
+		err := writeProtobuf(w, nil, head, pieces, func(b []byte, m proto.Message) ([]byte, error) { return fmt.Append(b, m, " "), nil })
+		return endLine(w, err)
+	}
+	return endLine(w, writeProtobuf(w, nil, head, pieces, prototext.MarshalOptions{Multiline: true}.MarshalAppend))
+}
+
+func endLine(w io.Writer, err error) error {
+	if err == nil {
+		_, err = io.WriteString(w, "\n")
+	}
+	return err
+}
+
+func writeProtobuf(
+	w io.Writer, buf []byte, head *dto.MetricFamily, pieces iter.Seq[*dto.MetricFamily], add func([]byte, proto.Message) ([]byte, error),
+) error {
+	buf, err := add(buf, head)
+	if err != nil {
+		return err
+	}
+	for piece := range pieces {
+		if buf, err = add(buf, piece); err != nil {
 			return err
 		}
-		if piece.Help == nil {
+		if _, err := w.Write(buf); err != nil {
+			return err
+		}
+		buf = buf[:0]
+	}
+	return nil
+}
+
+func writeText(w io.Writer, head *dto.MetricFamily, pieces iter.Seq[*dto.MetricFamily]) error {
+	var text bytes.Buffer
+	for piece := range pieces {
+		head.Metric = piece.Metric
+		text.Reset()
+		if _, err := expfmt.MetricFamilyToText(&text, head); err != nil {
+			return err
+		}
+		if head.Help == nil {
 			_, _ = text.ReadBytes('\n') // Only the first piece keeps its TYPE line.
 		}
-		piece.Help = nil
+		head.Help = nil
 		if _, err := text.WriteTo(w); err != nil {
 			return err
 		}
@@ -116,7 +180,10 @@ func (t *seriesTable) write(w io.Writer, list *seriesList) error {
 func (l *seriesList) emptyMetrics(n int, columns []int) []*dto.Metric {
 	metrics := make([]*dto.Metric, n)
 	for i := range metrics {
-		metrics[i] = &dto.Metric{Gauge: new(dto.Gauge), Counter: new(dto.Counter)}
+		metrics[i] = &dto.Metric{Gauge: new(dto.Gauge)}
+		if l.Kind == Counter {
+			metrics[i] = &dto.Metric{Counter: new(dto.Counter)}
+		}
 		for _, column := range columns {
 			metrics[i].Label = append(metrics[i].Label, &dto.LabelPair{Name: &l.Labels[column]})
 		}
@@ -124,7 +191,7 @@ func (l *seriesList) emptyMetrics(n int, columns []int) []*dto.Metric {
 	return metrics
 }
 
-// scrape serves /metrics in the text format. It replaces promhttp, which holds every series in the library's types.
+// scrape serves /metrics with the formats and the name[] filter of promhttp, which holds every series in the library's types.
 func (s *Server) scrape(w http.ResponseWriter, r *http.Request) {
 	select { // A collection copies the offsets of all groups, so one runs at a time.
 	case s.collecting <- struct{}{}:
@@ -135,7 +202,8 @@ func (s *Server) scrape(w http.ResponseWriter, r *http.Request) {
 	// A scrape is charged but never rejected, so that other clients cannot starve it.
 	memory.HoldFrom(r.Context()).Set(table.bytes)
 
-	w.Header().Set("Content-Type", string(expfmt.NewFormat(expfmt.TypeTextPlain).WithEscapingScheme(model.UnderscoreEscaping)))
+	format := expfmt.NegotiateAccept(r.Header, expfmt.DefaultAcceptedFormats()...)
+	w.Header().Set("Content-Type", string(format))
 	w.Header().Add("Vary", "Accept-Encoding")
 	var to io.Writer = w
 	if acceptsGzip(r) {
@@ -146,13 +214,16 @@ func (s *Server) scrape(w http.ResponseWriter, r *http.Request) {
 	}
 	out := bufio.NewWriterSize(to, 16<<10)
 	names := slices.AppendSeq(slices.Collect(maps.Keys(others)), maps.Keys(table.families))
+	if asked := r.URL.Query()["name[]"]; len(asked) > 0 {
+		names = slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(asked, name) })
+	}
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		var err error
 		if list := table.families[name]; list != nil {
-			err = table.write(out, list)
+			err = table.write(out, list, format)
 		} else {
-			_, err = expfmt.MetricFamilyToText(out, others[name])
+			err = expfmt.NewEncoder(out, format).Encode(others[name])
 		}
 		if err != nil {
 			return // The client is gone.
