@@ -25,27 +25,45 @@ type PartitionLag struct {
 
 // Lag returns, by group name, every partition of the topics that the group consumes or has positions in.
 func (a Admin) Lag(ctx context.Context, groups []Group) (map[string][]PartitionLag, error) {
-	positions, err := a.positions(ctx, groups)
-	if err != nil {
-		return nil, err
-	}
-	topicsOf, all := make(map[string]map[string]bool), make(map[string]bool)
-	for _, g := range groups {
-		topicsOf[g.Name] = g.Topics()
-		for p := range positions[g.Name] {
-			topicsOf[g.Name][p.Topic] = true
-		}
-		maps.Copy(all, topicsOf[g.Name])
-	}
-	logs, err := a.logs(ctx, slices.Collect(maps.Keys(all)))
+	positions, logs, err := a.positionsAndLogs(ctx, groups)
 	if err != nil {
 		return nil, err
 	}
 	lags := make(map[string][]PartitionLag, len(groups))
 	for _, g := range groups {
-		lags[g.Name] = lagOf(g, topicsOf[g.Name], positions[g.Name], logs)
+		lags[g.Name] = lagOf(g, topicsOf(g, positions[g.Name]), positions[g.Name], logs)
 	}
 	return lags, nil
+}
+
+func (a Admin) positionsAndLogs(ctx context.Context, groups []Group) (map[string]Positions, logOffsets, error) {
+	positions, err := a.positions(ctx, groups)
+	if err != nil {
+		return nil, logOffsets{}, err
+	}
+	all := make(map[string]bool)
+	for _, g := range groups {
+		maps.Copy(all, topicsOf(g, positions[g.Name]))
+	}
+	logs, err := a.logs(ctx, slices.Collect(maps.Keys(all)))
+	return positions, logs, err
+}
+
+func topicsOf(g Group, positions Positions) map[string]bool {
+	topics := g.Topics()
+	for p := range positions {
+		topics[p.Topic] = true
+	}
+	return topics
+}
+
+// lag returns the number of records from the position to the end of a log.
+func (at Position) lag(end int64) int64 {
+	lag := max(end-at.Offset, 0)
+	if at.Lag >= 0 {
+		return min(lag, at.Lag)
+	}
+	return lag
 }
 
 func lagOf(g Group, topics map[string]bool, positions Positions, logs logOffsets) []PartitionLag {
@@ -72,10 +90,7 @@ func lagOf(g Group, topics map[string]bool, positions Positions, logs logOffsets
 		row.Start, row.End = logs.bounds(p)
 		row.Lag = row.End - row.Start
 		if at, ok := positions[p]; ok {
-			row.Position, row.Lag = at.Offset, max(row.End-at.Offset, 0)
-			if at.Lag >= 0 {
-				row.Lag = min(row.Lag, at.Lag)
-			}
+			row.Position, row.Lag = at.Offset, at.lag(row.End)
 		}
 		rows = append(rows, row)
 	}

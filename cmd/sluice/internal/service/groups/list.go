@@ -36,18 +36,12 @@ func AddLag(ctx context.Context, c *service.Client, rows []Group) error {
 	if err != nil {
 		return err
 	}
-	lags, err := c.Groups().Lag(ctx, groups)
+	totals, err := c.Groups().TotalLag(ctx, groups, "")
 	if err != nil {
 		return err
 	}
 	for i, r := range rows {
-		total, known := int64(0), true
-		for _, p := range lags[r.Name] {
-			total, known = total+p.Lag, known && p.End >= 0
-		}
-		if known {
-			rows[i].Lag = &total
-		}
+		rows[i].Lag = totals[r.Name].Known()
 	}
 	return nil
 }

@@ -2,9 +2,7 @@ package groups
 
 import (
 	"context"
-	"slices"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 )
 
@@ -22,20 +20,12 @@ func OfTopic(ctx context.Context, c *service.Client, topic string) (found []Grou
 	if err != nil {
 		return nil, err
 	}
-	lags, err := c.Groups().Lag(ctx, described)
+	totals, err := c.Groups().TotalLag(ctx, described, topic)
 	for _, g := range all {
-		partitions := slices.DeleteFunc(lags[g.Name], func(p groupadmin.PartitionLag) bool { return p.Topic != topic })
-		if len(partitions) == 0 {
-			continue
+		if total := totals[g.Name]; total.Any {
+			g.Lag = total.Known()
+			found = append(found, g)
 		}
-		g.Lag = new(int64)
-		for _, p := range partitions {
-			if *g.Lag += p.Lag; p.End < 0 {
-				g.Lag = nil
-				break
-			}
-		}
-		found = append(found, g)
 	}
 	return found, err
 }

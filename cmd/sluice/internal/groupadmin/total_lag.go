@@ -1,0 +1,66 @@
+package groupadmin
+
+import "context"
+
+// Total is the sum of a group's rows in the result of Admin.Lag.
+type Total struct {
+	Lag int64
+	// Any reports that the group has a row, and Unknown that the partition of a row is unavailable.
+	Any, Unknown bool
+}
+
+// TotalLag sums the lag of each group in one topic, or in all if topic is empty. Unlike Lag, it needs neither time nor
+// memory for the partitions in which a group has no position.
+func (a Admin) TotalLag(ctx context.Context, groups []Group, topic string) (map[string]Total, error) {
+	positions, logs, err := a.positionsAndLogs(ctx, groups)
+	if err != nil {
+		return nil, err
+	}
+	return totalsOf(groups, topic, positions, logs), nil
+}
+
+func totalsOf(groups []Group, only string, positions map[string]Positions, logs logOffsets) map[string]Total {
+	counts := func(topic string) bool { return only == "" || topic == only }
+	unread := make(map[string]Total) // by topic, for a group without positions
+	for topic := range logs.ends {
+		var t Total
+		for _, p := range logs.partitions(topic) {
+			start, end := logs.bounds(p)
+			t.add(Total{end - start, true, end < 0})
+		}
+		unread[topic] = t
+	}
+	totals := make(map[string]Total, len(groups))
+	for _, g := range groups {
+		var t Total
+		for topic := range topicsOf(g, positions[g.Name]) {
+			if counts(topic) {
+				t.add(unread[topic])
+			}
+		}
+		for p, at := range positions[g.Name] {
+			if start, end := logs.bounds(p); counts(p.Topic) {
+				t.add(Total{at.lag(end) - (end - start), true, end < 0})
+			}
+		}
+		for _, m := range g.Members {
+			for _, p := range m.Assigned {
+				if _, end := logs.bounds(p); counts(p.Topic) && g.Type != Streams {
+					t.add(Total{0, true, end < 0})
+				}
+			}
+		}
+		totals[g.Name] = t
+	}
+	return totals
+}
+
+func (t *Total) add(o Total) { *t = Total{t.Lag + o.Lag, t.Any || o.Any, t.Unknown || o.Unknown} }
+
+// Known returns the lag, or nil if it is unknown.
+func (t Total) Known() *int64 {
+	if t.Unknown {
+		return nil
+	}
+	return &t.Lag
+}
