@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"context"
 	"math/bits"
 	"sync"
 
@@ -48,16 +49,21 @@ func classSize(class int) int { return 1 << (minClassBits + classStep*class) }
 // reserveBuffer waits until the memory budget covers a buffer of n bytes and a decoder's state,
 // and then returns the buffer. A large buffer counts twice, because compaction, views and
 // compression.type copy the records that they read from it.
-func reserveBuffer(n, state int) *buffer {
-	var reserved memory.Reservation
+// The wait has no limit if request is nil.
+func reserveBuffer(request context.Context, n, state int) (_ *buffer, err error) {
+	share, size := memory.LargeBatches, 2*n+state
 	if class := classOf(n); class < classes {
-		reserved = memory.SmallBatches.Reserve(classSize(class) + state)
-	} else {
-		reserved = memory.LargeBatches.Reserve(2*n + state)
+		share, size = memory.SmallBatches, classSize(class)+state
+	}
+	var reserved memory.Reservation
+	if request == nil {
+		reserved = share.Reserve(size)
+	} else if reserved, err = share.ReserveFor(request, size); err != nil {
+		return nil, err
 	}
 	f := newBuffer(n)
 	f.reserved = reserved
-	return f
+	return f, nil
 }
 
 func (f *buffer) free() {

@@ -2,6 +2,7 @@ package batch
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -31,10 +32,12 @@ type expansion struct {
 	limit  int  // of the decompressed size
 	strict bool // accept only what Kafka's clients can read
 	wasted int  // bytes of output allowed to attempts that failed
+
+	request context.Context // if set, bounds the wait for memory
 }
 
 // run decompresses the payload into a buffer, which the caller frees. It returns ErrTooLarge past
-// the limit. Any other error means that the payload is invalid.
+// the limit, and memory.ErrFull if its request stops waiting. Any other error means that the payload is invalid.
 //
 // If the buffer is too small, run frees it and starts again with a larger one. Growing it would
 // mean waiting for the budget while holding a part of it, which can deadlock.
@@ -81,7 +84,9 @@ func (x *expansion) attempt(size int, e extent) (out *buffer, err error) {
 	if x.codec == Zstd {
 		slack = maxZstdBlock
 	}
-	out = reserveBuffer(size+slack, e.state)
+	if out, err = reserveBuffer(x.request, size+slack, e.state); err != nil {
+		return nil, err
+	}
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("%v decoder: %v", x.codec, r)

@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -311,7 +312,7 @@ func (d *decoder) free() {
 // A decompressed payload holds a part of the process's memory budget, for which Each may wait.
 // For that reason fn must not decode another compressed batch or wait for a goroutine that does.
 func (b Batch) Each(maxBytes int, fn func(r *Record) (bool, error)) error {
-	_, err := b.decode(maxBytes, true, fn)
+	_, err := b.decode(expansion{limit: maxBytes}, true, fn)
 	return err
 }
 
@@ -321,19 +322,27 @@ func (b Batch) Each(maxBytes int, fn func(r *Record) (bool, error)) error {
 //
 // A shallow copy of a record stays valid until the last call of fn returns.
 func (b Batch) Walk(maxBytes int, fn func(r *Record) (bool, error)) (decoded int, err error) {
-	return b.decode(maxBytes, false, fn)
+	return b.decode(expansion{limit: maxBytes}, false, fn)
+}
+
+// WalkFor is Walk for the work of a request. It returns memory.ErrFull if the request ends while the decompression
+// waits for memory, or if that takes too long. With a nil request it is Walk.
+func (b Batch) WalkFor(request context.Context, maxBytes int, fn func(r *Record) (bool, error)) (decoded int, err error) {
+	return b.decode(expansion{limit: maxBytes, request: request}, false, fn)
 }
 
 // ReadLimit returns the maxBytes with which to decode stored batches. It depends only on the memory
 // limit, so a change of topic settings never makes a stored batch unreadable.
 func ReadLimit() int { return memory.MaxDecoded() }
 
-func (b Batch) decode(maxBytes int, copyHeaders bool, fn func(r *Record) (bool, error)) (int, error) {
+func (b Batch) decode(x expansion, copyHeaders bool, fn func(r *Record) (bool, error)) (int, error) {
 	payload := b.Payload()
 	if c := b.Codec(); c != None && len(payload) > 0 {
-		x := expansion{codec: c, src: payload, limit: max(maxBytes, 0)}
+		x.codec, x.src, x.limit = c, payload, max(x.limit, 0)
 		out, err := x.run()
-		if err != nil {
+		if errors.Is(err, memory.ErrFull) {
+			return 0, err
+		} else if err != nil {
 			return x.wasted, b.blame(err)
 		}
 		defer out.free()

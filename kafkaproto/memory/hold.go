@@ -2,6 +2,7 @@ package memory
 
 import (
 	"context"
+	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
@@ -17,12 +18,16 @@ type Hold struct {
 	ceiling int64 // see SetCeiling
 	attempt *attempt
 	ended   bool
+	owner   Owner
+	waited  time.Duration // for the client, since the hold was last empty
+	evicted bool
 }
 
 // attempt is one call of the function that Run repeats.
 type attempt struct {
 	cancel context.CancelFunc
 	wanted int64 // the size that the pool denied, or 0
+	failed bool  // a Share had no room in time
 }
 
 // NewHold returns an empty hold. The caller must call Release.
@@ -74,6 +79,9 @@ func (h *Hold) Set(n int) {
 	if h.ended {
 		n = 0
 	}
+	if n == 0 {
+		h.waited = 0
+	}
 	p.used -= h.charged
 	h.bytes, h.charged = int64(n), 0
 	p.coverLocked(h, h.bytes)
@@ -124,7 +132,7 @@ func (h *Hold) Run(ctx context.Context, work func(context.Context) error) error 
 	base, patience := h.Bytes(), maxWait
 	for {
 		wanted, final, err := h.try(ctx, work)
-		if wanted == 0 {
+		if wanted == 0 && !final {
 			return err
 		}
 		h.Set(base)
@@ -150,7 +158,20 @@ func (h *Hold) try(ctx context.Context, work func(context.Context) error) (wante
 	h.pool.mu.Lock()
 	defer h.pool.mu.Unlock()
 	h.attempt = nil
-	return a.wanted, h.exceedsCeilingLocked(a.wanted), err
+	return a.wanted, a.failed || h.exceedsCeilingLocked(a.wanted), err
+}
+
+// fail makes a Run in progress return ErrFull.
+func (h *Hold) fail() {
+	if h == nil {
+		return
+	}
+	h.pool.mu.Lock()
+	defer h.pool.mu.Unlock()
+	if a := h.attempt; a != nil {
+		a.failed = true
+		a.cancel()
+	}
 }
 
 // AwaitClient marks the hold as waiting for its client. The holder calls it again whenever the client makes progress,
@@ -160,10 +181,14 @@ func (h *Hold) AwaitClient(disconnect func()) {
 	p := h.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	now := clock.System.Now()
+	if e, ok := p.exposed[h]; ok {
+		h.waited += now.Sub(e.since)
+	}
 	if disconnect == nil || h.ended {
 		delete(p.exposed, h)
 	} else {
-		p.exposed[h] = exposure{clock.System.Now(), disconnect}
+		p.exposed[h] = exposure{now, disconnect}
 	}
 }
 

@@ -38,6 +38,7 @@ type Pool struct {
 type claim struct {
 	hold    *Hold
 	total   int64
+	since   time.Time
 	granted chan struct{}
 }
 
@@ -53,9 +54,6 @@ func newPool(capacity int64) *Pool {
 
 // Full reports whether the pool has no room. Callers then avoid optional copies.
 func (p *Pool) Full() bool { return p.exceeds(1) }
-
-// Overdrawn reports whether Hold.Set has filled the pool twice. Callers then drop large responses.
-func (p *Pool) Overdrawn() bool { return p.exceeds(2) }
 
 func (p *Pool) exceeds(times int64) bool {
 	p.sweep()
@@ -111,7 +109,7 @@ func (p *Pool) grantLocked() {
 
 // await waits until a hold covers total bytes, or returns ErrFull at the deadline.
 func (p *Pool) await(ctx context.Context, h *Hold, total int64, deadline time.Time) error {
-	c := &claim{h, total, make(chan struct{})}
+	c := &claim{h, total, clock.System.Now(), make(chan struct{})}
 	p.mu.Lock()
 	p.line = append(p.line, c)
 	p.grantLocked()
@@ -141,19 +139,23 @@ func (p *Pool) await(ctx context.Context, h *Hold, total int64, deadline time.Ti
 	return ErrFull
 }
 
-// sweep disconnects the stalled clients if the pool lacks room.
+// sweep disconnects the stalled and evicted clients if the pool lacks room.
 func (p *Pool) sweep() {
 	var stalled []func()
 	p.mu.Lock()
 	if p.used >= p.capacity || len(p.line) > 0 {
 		if now := clock.System.Now(); now.Sub(p.swept).Abs() >= sweepEvery {
 			p.swept = now
+			var freed int64
 			for h, e := range p.exposed {
 				if h.charged > 0 && now.Sub(e.since) >= maxStall {
 					stalled = append(stalled, e.disconnect)
+					freed += h.charged
+					h.waited += now.Sub(e.since)
 					delete(p.exposed, h)
 				}
 			}
+			stalled = append(stalled, p.evictLocked(now, freed)...)
 		}
 	}
 	p.mu.Unlock()

@@ -2,6 +2,7 @@ package memory
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 )
@@ -69,6 +70,24 @@ func (s *Share) ReserveContext(ctx context.Context, n int) (Reservation, error) 
 	s.waiters = slices.Delete(s.waiters, i, i+1)
 	s.grantLocked()
 	return Reservation{}, ctx.Err()
+}
+
+// ReserveFor is Reserve for the work of a request. It returns ErrFull if the request ends first, or if the share has no
+// room in time. In the latter case the request's Hold.Run returns ErrFull too.
+func (s *Share) ReserveFor(request context.Context, n int) (Reservation, error) {
+	if r, ok := s.TryReserve(n); ok {
+		return r, nil
+	}
+	ctx, cancel := context.WithTimeout(request, maxWait)
+	defer cancel()
+	r, err := s.ReserveContext(ctx, n)
+	if err == nil {
+		return r, nil
+	}
+	if !errors.Is(request.Err(), context.Canceled) { // A canceled attempt may be repeated.
+		HoldFrom(request).fail()
+	}
+	return r, ErrFull
 }
 
 // Used returns the number of reserved bytes.

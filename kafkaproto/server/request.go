@@ -29,6 +29,7 @@ type Request struct {
 
 	reserved memory.Reservation            // see Reserve
 	unsent   *memory.Hold                  // covers the response
+	payer    memory.Owner                  // see ChargeTo
 	slots    atomic.Pointer[chan struct{}] // see TakeSlot
 
 	// Guarded by Conn.mu until a flusher has taken the request off the queue; then the flusher's.

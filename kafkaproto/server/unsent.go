@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// freeResponse is the size up to which a response is not charged. MaxPipelined bounds their sum per connection.
-	freeResponse = 8 << 10
+	// FreeResponse is the size up to which a response is not charged. MaxPipelined bounds their sum per connection.
+	FreeResponse = 8 << 10
 	// recentWrite is how long a write shows that the client is reading.
 	recentWrite = time.Second
 )
@@ -18,10 +18,14 @@ const (
 // The server releases h when the response is written or dropped.
 func (r *Request) Adopt(h *memory.Hold) { r.unsent = h }
 
+// ChargeTo names the owner of the response in memory.Responses. It must be called before the reply.
+func (r *Request) ChargeTo(o memory.Owner) { r.payer = o }
+
 // chargeResponse moves the request's memory to a pool that can disconnect a client that does not read.
 func (r *Request) chargeResponse(buffered int64) {
-	if r.unsent == nil && buffered > freeResponse {
+	if r.unsent == nil && buffered > FreeResponse {
 		r.unsent = memory.Responses.NewHold()
+		r.unsent.SetOwner(r.payer)
 		r.unsent.Set(int(buffered))
 	}
 	if r.unsent != nil {
@@ -33,7 +37,7 @@ func (r *Request) chargeResponse(buffered int64) {
 
 func (c *Conn) watchUnsent(h *memory.Hold) {
 	h.AwaitClient(func() {
-		if time.Since(c.srv.started)-time.Duration(c.progress.Load()) < recentWrite {
+		if time.Since(c.srv.started)-time.Duration(c.progress.Load()) < recentWrite && !h.Evicted() {
 			c.watchUnsent(h)
 			return
 		}
@@ -45,7 +49,7 @@ func (c *Conn) watchUnsent(h *memory.Hold) {
 		// The caller may hold locks that the release of a payload needs. The reader is running, so the group is not at zero.
 		c.srv.wg.Go(func() {
 			c.srv.observer.Refused(c.listener, RefusedStuck)
-			c.Warn("memory", "client is not reading its responses and the memory budget is full: connection closed; "+
+			c.Warn("memory", "client is not reading its responses, or too slowly, and the memory budget is full: connection closed; "+
 				"check the client, or raise sluice.memory.limit.bytes")
 			c.kill()
 		})

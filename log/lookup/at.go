@@ -77,7 +77,7 @@ func at(l Log, q *Question, f *ask.Found) error {
 		}
 	}
 	index := 0
-	_, err = b.Walk(l.MaxExpanded(), func(r *batch.Record) (bool, error) {
+	_, err = q.walk(b, l, func(r *batch.Record) (bool, error) {
 		if r.Offset == off && len(f.Records) == 0 {
 			if err := checkHeaders(r); err != nil {
 				return false, err

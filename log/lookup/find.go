@@ -1,6 +1,7 @@
 package lookup
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -36,6 +37,8 @@ type Question struct {
 	At *kafkaproto.Offset
 	// Need, if set, is called with the search's total memory before that grows. An error ends the search with a skip.
 	Need func(bytes int) error
+	// Request, if set, bounds the waits for decompression memory. A wait that fails ends the search with a skip.
+	Request context.Context
 }
 
 const (

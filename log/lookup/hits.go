@@ -42,7 +42,7 @@ func (s *search) collect(seg Segment, pos int64, b batch.Batch) (found []ask.Rec
 	if s.q.Limit < 1 {
 		room = int(b.Count()) + 1
 	}
-	_, err = b.Walk(s.log.MaxExpanded(), func(r *batch.Record) (_ bool, err error) {
+	_, err = s.q.walk(b, s.log, func(r *batch.Record) (_ bool, err error) {
 		wanted := r.Offset >= s.lo && r.Offset < s.hi && s.inTime(r.Timestamp)
 		if wanted {
 			if wanted, err = s.has(r); err != nil {

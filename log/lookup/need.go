@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 var errNoMemory = errors.New("no memory for the search")
@@ -18,6 +19,15 @@ func (q *Question) need(bytes int) error {
 		return fmt.Errorf("%w: %w", errNoMemory, err)
 	}
 	return nil
+}
+
+// walk visits the records of a batch.
+func (q *Question) walk(b batch.Batch, l Log, fn func(*batch.Record) (bool, error)) (int, error) {
+	n, err := b.WalkFor(q.Request, l.MaxExpanded(), fn)
+	if errors.Is(err, memory.ErrFull) && !errors.Is(err, errNoMemory) {
+		err = fmt.Errorf("%w: %w", errNoMemory, err)
+	}
+	return n, err
 }
 
 // needForBatch covers the batch at pos, besides the given bytes.

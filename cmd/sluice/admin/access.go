@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 // Access configures who may use records, transactions and profiles. The zero value admits only loopback callers.
@@ -104,6 +105,7 @@ func (s *Server) identify(r *http.Request, in scope, knownHost bool) (*caller, *
 	if err := c.broker.Lease.Check(c.actor.Principal); err != nil {
 		return nil, rejectf(http.StatusServiceUnavailable, kerr.BrokerNotAvailable, "%v", err)
 	}
+	memory.HoldFrom(r.Context()).SetOwner(memory.OwnerOf(c.actor.Principal, c.actor.Addr))
 	return c, nil
 }
 

@@ -118,9 +118,9 @@ func (h consoleHost) Connect(r *http.Request, u console.User) (*service.Client, 
 	if err := src.Broker.Lease.Check(u.Principal); err != nil {
 		return nil, service.Errorf(service.Unavailable, "%w", err)
 	}
-	return src.Connect(delegate.Caller{
-		Principal: u.Principal, Addr: anonymous(r.RemoteAddr, r.Pattern).Addr, Expires: u.Expires, Memory: memory.HoldFrom(r.Context()),
-	})
+	addr, hold := anonymous(r.RemoteAddr, r.Pattern).Addr, memory.HoldFrom(r.Context())
+	hold.SetOwner(memory.OwnerOf(u.Principal, addr))
+	return src.Connect(delegate.Caller{Principal: u.Principal, Addr: addr, Expires: u.Expires, Memory: hold})
 }
 
 // MayDescribe implements console.Host.

@@ -32,6 +32,7 @@ func (b *Broker) findRecords(r *Request) {
 	b.spawn(func() {
 		defer close(done)
 		hold := memory.Lookups.NewHold()
+		hold.SetOwner(r.memoryOwner())
 		ctx := memory.WithHold(connContext{context.Background(), r.Conn}, hold)
 		if previous != nil && b.Scheduler == nil {
 			responded := b.lookUpEarly(ctx, r, previous)

@@ -7,8 +7,8 @@ import (
 )
 
 // listings bounds the handlers whose response grows with the stored state. Its size is unknown until it is built, so
-// their number is bounded instead. Handlers that wait for a coordinator have slots of their own, so that a failover
-// does not delay Metadata.
+// their number is bounded instead. Handlers that wait for a coordinator or the disk have slots of their own, so that
+// a failover does not delay Metadata.
 type listings struct{ immediate, waiting chan struct{} }
 
 func newListings() listings {
@@ -20,12 +20,12 @@ func newListings() listings {
 func (l *listings) slotsFor(body kmsg.Request) chan struct{} {
 	switch req := body.(type) {
 	case *kmsg.MetadataRequest, *kmsg.DescribeTopicPartitionsRequest, *kmsg.DescribeConfigsRequest, *kmsg.ListConfigResourcesRequest,
-		*kmsg.DescribeLogDirsRequest, *kmsg.ListPartitionReassignmentsRequest, *kmsg.DescribeACLsRequest,
+		*kmsg.ListPartitionReassignmentsRequest, *kmsg.DescribeACLsRequest,
 		*kmsg.DescribeClientQuotasRequest, *kmsg.DescribeUserSCRAMCredentialsRequest, *kmsg.DescribeDelegationTokenRequest:
 		return l.immediate
 	case *kmsg.ListGroupsRequest, *kmsg.DescribeGroupsRequest, *kmsg.ConsumerGroupDescribeRequest, *kmsg.ShareGroupDescribeRequest,
 		*kmsg.StreamsGroupDescribeRequest, *kmsg.DescribeShareGroupOffsetsRequest, *kmsg.ListTransactionsRequest,
-		*kmsg.DescribeTransactionsRequest, *kmsg.DescribeProducersRequest:
+		*kmsg.DescribeTransactionsRequest, *kmsg.DescribeProducersRequest, *kmsg.DescribeLogDirsRequest:
 		return l.waiting
 	case *kmsg.OffsetFetchRequest:
 		if asksForAllOffsets(req) {
@@ -68,9 +68,14 @@ func weighted(key int16, cost int64) int64 {
 	return cost
 }
 
+func (r *Request) memoryOwner() memory.Owner {
+	a := r.actor()
+	return memory.OwnerOf(a.Principal, a.Addr)
+}
+
 // dropIfOverdrawn closes the connection instead of adding a large response to too many unread ones.
 func (r *Request) dropIfOverdrawn(size int) bool {
-	if size <= unreservedCost || !memory.Responses.Overdrawn() {
+	if size <= unreservedCost || !memory.Responses.Overdrawn(r.memoryOwner()) {
 		return false
 	}
 	r.broker.refuse(r, memory.ErrFull.Error())

@@ -272,7 +272,7 @@ func (f *finding) find(ctx context.Context, p *engine.Partition) (records.Found,
 	if f.q.At != nil {
 		return whenLoaded(ctx, f.b, f.until, func() (records.Found, error) {
 			return p.Log().FindRecords(p.HighWatermark(), search.Question{
-				At: &f.q.At.Offset, Uncommitted: f.q.Uncommitted, NoValues: f.q.NoValues, Need: need,
+				At: &f.q.At.Offset, Uncommitted: f.q.Uncommitted, NoValues: f.q.NoValues, Need: need, Request: ctx,
 			})
 		})
 	}
@@ -288,7 +288,7 @@ func (f *finding) find(ctx context.Context, p *engine.Partition) (records.Found,
 	q := search.Question{
 		Field: f.field, Value: f.q.Value, Window: f.q.Window, Below: f.below[p.ID().Partition],
 		Uncommitted: f.q.Uncommitted, NoValues: f.q.NoValues, Limit: f.limit, MaxBytes: findBytes,
-		Stop: func() bool { return f.late(ctx) }, Need: need,
+		Stop: func() bool { return f.late(ctx) }, Need: need, Request: ctx,
 		Wait: func(pending *segment.PendingError) bool {
 			leave()
 			defer func() { leave = f.b.enterFind(ctx) }()

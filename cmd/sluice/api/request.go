@@ -122,6 +122,9 @@ func (r *Request) Respond(resp kmsg.Response) {
 
 func (r *Request) send(p server.Payload, size int) {
 	r.broker.Stats.answered(r, size)
+	if size > server.FreeResponse {
+		r.ChargeTo(r.memoryOwner())
+	}
 	r.Request.Reply(p)
 }
 

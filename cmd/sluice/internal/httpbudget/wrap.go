@@ -108,7 +108,7 @@ func (x *exchange) begin() {
 func (x *exchange) Write(p []byte) (written int, err error) {
 	if held := x.hold.Bytes(); len(p) > max(held, freeBytes) {
 		// The result of a change is never dropped, because the client could not ask for it again.
-		if !x.begun && len(p) > pieceBytes && x.request.Method == http.MethodGet && memory.HTTP.Overdrawn() {
+		if !x.begun && len(p) > pieceBytes && x.request.Method == http.MethodGet && memory.HTTP.Overdrawn(x.hold.Owner()) {
 			x.rejected = true
 		} else {
 			x.hold.Set(len(p))

@@ -53,7 +53,7 @@ func (f *fetcher) fetch(ctx context.Context, from, to int64, visit visitor) (int
 			break
 		}
 		if err == nil && (f.uncommitted || !aborted.hides(b)) {
-			to, err = f.walk(b, from, to, visit)
+			to, err = f.walk(ctx, b, from, to, visit)
 		}
 		if err != nil {
 			return from, fmt.Errorf("cannot read the batch at %s/%d@%d: %s", f.topic, f.partition, from, err.Error())
@@ -88,14 +88,14 @@ func (f *fetcher) request(ctx context.Context, from int64) (*kmsg.FetchResponseT
 }
 
 // walk returns to, or the offset after the record at which the visitor has stopped.
-func (f *fetcher) walk(b batch.Batch, from, to int64, visit visitor) (int64, error) {
+func (f *fetcher) walk(ctx context.Context, b batch.Batch, from, to int64, visit visitor) (int64, error) {
 	f.current = b.Header()
 	marker := ""
 	if b.IsControl() {
 		m, _ := b.Marker() // A batch without a valid marker has no record to visit.
 		marker = m.Kind.String()
 	}
-	decoded, err := b.Walk(batch.ReadLimit(), func(r *batch.Record) (bool, error) {
+	decoded, err := b.WalkFor(ctx, batch.ReadLimit(), func(r *batch.Record) (bool, error) {
 		switch at := int64(r.Offset); {
 		case at < from || at >= to:
 			return at < to, nil
