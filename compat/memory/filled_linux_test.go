@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -32,6 +34,7 @@ type filled struct {
 
 func startFilled(t *testing.T) filled {
 	overrides := []string{"super.users=User:ANONYMOUS", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
+	overrides = append(overrides, "group.initial.rebalance.delay.ms=0", "transaction.state.log.num.partitions=1")
 	listeners := make(map[string]string)
 	for _, route := range largest.Routes {
 		if route.Listener != "" && listeners[route.Listener] == "" {
@@ -60,7 +63,58 @@ func startFilled(t *testing.T) filled {
 	}
 	_, err := admin.CreateACLs(t.Context(), acls.Topics(names...))
 	site.Must(t, err)
+	b.join()
+	b.storeTransactions()
+	b.storeSchemas()
 	return b
+}
+
+func (b filled) join() {
+	client, large := b.client(), make([]byte, 400_000)
+	join := &kmsg.JoinGroupRequest{
+		Group: largest.Joined, InstanceID: new("member"), SessionTimeoutMillis: 1_800_000, RebalanceTimeoutMillis: 1_800_000,
+		ProtocolType: "other", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "p", Metadata: large}},
+	}
+	joined, err := join.RequestWith(b.t.Context(), client)
+	site.Must(b.t, err)
+	site.Must(b.t, kerr.ErrorForCode(joined.ErrorCode))
+	synced, err := (&kmsg.SyncGroupRequest{
+		Group: join.Group, InstanceID: join.InstanceID, MemberID: joined.MemberID, Generation: joined.Generation,
+		ProtocolType: joined.ProtocolType, Protocol: joined.Protocol,
+		GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberID: joined.MemberID, MemberAssignment: large}},
+	}).RequestWith(b.t.Context(), client)
+	site.Must(b.t, err)
+	site.Must(b.t, kerr.ErrorForCode(synced.ErrorCode))
+}
+
+func (b filled) storeTransactions() {
+	client := b.client()
+	for i := range 100 {
+		req := kmsg.NewPtrInitProducerIDRequest()
+		req.TransactionalID, req.TransactionTimeoutMillis = new(fmt.Sprintf("%010000d", i)), 60_000
+		site.Eventually(b.t, func() error { // The coordinator may still be loading.
+			resp, err := req.RequestWith(b.t.Context(), client)
+			if err != nil {
+				return err
+			}
+			return kerr.ErrorForCode(resp.ErrorCode)
+		})
+	}
+}
+
+func (b filled) storeSchemas() {
+	versions := b.listeners[largest.Routes["GET /subjects"].Listener] + "/subjects/" + largest.Subject + "/versions"
+	for i := range 8 {
+		schema := fmt.Sprintf(`{"type":"record","name":"R","doc":"%s","fields":[{"name":"f%d","type":"int","default":0}]}`,
+			strings.Repeat("x", 900_000), i)
+		site.Eventually(b.t, func() error { // The registry may still be starting.
+			status, text, err := site.Request("POST", versions, fmt.Sprintf(`{"schema":%q}`, schema))
+			if err == nil && status != http.StatusOK {
+				err = fmt.Errorf("status %d: %.500s", status, text)
+			}
+			return err
+		})
+	}
 }
 
 func largeValue() []byte {

@@ -29,8 +29,8 @@ const (
 	// A burst has so many clients that their requests and responses take burstBytes, within these bounds.
 	burstBytes             = 2 * largestLimitMiB << 20
 	minClients, maxClients = 4, 48
-	// bursts is how many entries run at once.
-	bursts = 4
+	// bursts is how many entries run at once in a lane.
+	bursts = 6
 )
 
 // call is one request of an entry.
@@ -41,12 +41,14 @@ type call struct {
 	read func(*bufio.Reader) (int64, error)
 	// pipelined is how often a client that does not read sends the request.
 	pipelined, clients int
+	// fillsPool marks the largest input of a Kafka API.
+	fillsPool bool
 }
 
 var errRejected = errors.New("rejected")
 
 // TestLargestRequests sends each request of package largest alone, when it must succeed. It then sends each from many
-// clients at once, of which only one reads its response. Each client must be served or rejected in time.
+// clients at once, of which at most one reads its response. Each client must be served or rejected in time.
 func TestLargestRequests(t *testing.T) {
 	b := startFilled(t)
 	calls := slices.Concat(b.kafkaCalls(), b.httpCalls())
@@ -62,14 +64,27 @@ func TestLargestRequests(t *testing.T) {
 			t.Errorf("%s alone: %v", c.name, err)
 		}
 		c.clients = min(max(int(min(size+int64(len(c.request)), burstBytes)/(16<<10)), minClients), maxClients, 1+burstBytes/(1+int(size)))
-		if c.pipelined == 0 { // Such requests run one at a time, so more clients would only wait.
-			c.clients, c.pipelined = 2, 1
+		if c.fillsPool { // Such requests run one at a time, and compete with those of the other APIs.
+			c.clients = 1
 		}
 		if took := time.Since(started); took > time.Second {
 			t.Logf("%s alone: %d bytes in %v", c.name, size, took)
 		}
 	}
 	b.checkPeak()
+	// The Kafka inputs need the processors, while the other bursts mostly wait for the broker to give up on clients.
+	var lanes sync.WaitGroup
+	for _, inputs := range []bool{true, false} {
+		lanes.Go(func() {
+			runBursts(t, slices.DeleteFunc(slices.Clone(calls), func(c *call) bool { return c.fillsPool != inputs }))
+		})
+	}
+	lanes.Wait()
+	b.checkPeak()
+	b.awaitLookup()
+}
+
+func runBursts(t *testing.T, calls []*call) {
 	var wg sync.WaitGroup
 	running := make(chan struct{}, bursts)
 	for _, c := range calls {
@@ -86,8 +101,6 @@ func TestLargestRequests(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	b.checkPeak()
-	b.awaitLookup()
 }
 
 func (c *call) send(times int) (net.Conn, error) {
@@ -115,7 +128,8 @@ func (c *call) roundTrip() (int64, error) {
 func (c *call) burst() error {
 	errs, conns := make([]error, c.clients), make([]net.Conn, c.clients)
 	var wg sync.WaitGroup
-	for i := range c.clients - 1 {
+	deaf := max(c.clients-1, 1)
+	for i := range deaf {
 		wg.Go(func() {
 			if conns[i], errs[i] = c.send(c.pipelined); errs[i] == nil {
 				if _, err := conns[i].Read(make([]byte, 1)); errors.Is(err, os.ErrDeadlineExceeded) {
@@ -124,8 +138,10 @@ func (c *call) burst() error {
 			}
 		})
 	}
-	if _, err := c.roundTrip(); !errors.Is(err, errRejected) && !disconnected(err) {
-		errs[c.clients-1] = err
+	if deaf < c.clients {
+		if _, err := c.roundTrip(); !errors.Is(err, errRejected) && !disconnected(err) {
+			errs[deaf] = err
+		}
 	}
 	wg.Wait()
 	for _, conn := range conns {
@@ -155,7 +171,9 @@ func (b filled) kafkaCalls() (calls []*call) {
 		if entry.Harmless != nil {
 			entry.Harmless(input)
 		}
-		calls = append(calls, &call{name: row.Name + " input", address: b.Address(), request: encode(input), read: readFrame})
+		calls = append(calls, &call{
+			name: row.Name + " input", address: b.Address(), request: encode(input), read: readFrame, pipelined: 1, fillsPool: true,
+		})
 		for i, req := range entry.Outputs {
 			calls = append(calls, &call{
 				name: fmt.Sprint(row.Name, " output ", i), address: b.Address(), request: encode(req), read: readFrame, pipelined: pipelined,
@@ -185,6 +203,9 @@ func (b filled) httpCalls() (calls []*call) {
 		method, path, hasMethod := strings.Cut(pattern, " ")
 		if !hasMethod {
 			method, path = "", pattern
+		}
+		if method == "GET" { // The other methods must not delete it.
+			path = strings.Replace(path, "{subject}", largest.Subject, 1)
 		}
 		path = wildcard.ReplaceAllString(strings.NewReplacer("{topic}", largest.Wide, "{group}", largest.Group, "{$}", "").Replace(path), "1")
 		address := b.listeners[cmp.Or(route.Listener, "sluice.http.listeners")]

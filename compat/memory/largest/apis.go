@@ -23,7 +23,11 @@ const (
 	Wide = "wide"
 	// Group has an offset with 4 kB of metadata in every partition of Wide. There are 20,000 other groups.
 	Group = "group"
-	Key   = "k"
+	// Joined is a group whose member has 400 kB of metadata and as large an assignment.
+	Joined = "joined"
+	// Subject has 8 versions of 900 kB, with the ids from 1 on. There are also 100 transactional ids of 10 kB.
+	Subject = "subject"
+	Key     = "k"
 )
 
 // API is the entry of a Kafka API. Every API also receives the request of Fill.
@@ -44,7 +48,7 @@ var APIs = map[string]API{
 	"ListOffsets": {}, "OffsetCommit": {}, "FindCoordinator": {}, "JoinGroup": {}, "Heartbeat": {}, "LeaveGroup": {}, "SyncGroup": {},
 	"Metadata":       outputs(&kmsg.MetadataRequest{Version: 12}),
 	"OffsetFetch":    outputs(&kmsg.OffsetFetchRequest{Version: 7, Group: Group}),
-	"DescribeGroups": outputs(&kmsg.DescribeGroupsRequest{Version: 5, Groups: []string{Group}}),
+	"DescribeGroups": outputs(&kmsg.DescribeGroupsRequest{Version: 5, Groups: []string{Group, Joined}}),
 	"ListGroups":     outputs(&kmsg.ListGroupsRequest{Version: 5}),
 	"SaslHandshake":  {}, "SaslAuthenticate": {}, "ApiVersions": {},
 	"CreateTopics": {Harmless: func(r kmsg.Request) { r.(*kmsg.CreateTopicsRequest).ValidateOnly = true }},

@@ -4,7 +4,7 @@ package largest
 type Route struct {
 	// Listener is the setting with the route's address. The default is sluice.http.listeners.
 	Listener string
-	// Outputs are GET targets with large responses. The default is the pattern with Wide, Group or 1 for its wildcards.
+	// Outputs are GET targets with large responses. The default is the pattern with Wide, Group, Subject or 1 for its wildcards.
 	Outputs []string
 	// Body, if not zero, is the size of the largest body. The route then also receives a body of that size, by the
 	// pattern's method or else by POST. The body is invalid at its end, so that it changes nothing.
@@ -64,7 +64,7 @@ var Routes = map[string]Route{
 	"/topics/{topic}":        gets("/topics/history?limit=500", "/topics/packed?download=on"),
 	"/topics/{topic}/lookup": gets("/topics/large/lookup?key=k"),
 	"/topics/{topic}/record": gets("/topics/large/record?download=on", "/topics/packed/record?values=hex"),
-	"/groups":                {}, "/groups/detail": gets("/groups/detail" + ofGroup), "/groups/settings": gets("/groups/settings" + ofGroup),
+	"/groups":                {}, "/groups/detail": gets("/groups/detail"+ofGroup, "/groups/detail?name="+Joined), "/groups/settings": gets("/groups/settings" + ofGroup),
 	"/queues": {}, "/queues/detail": {}, "/queues/letters": {}, "/transactions": {}, "/mirrors": {}, "/mirrors/detail": {},
 	"/schemas": {}, "/schemas/subject": {}, "/topics/{topic}/schemas": {},
 	"/brokers": {}, "/brokers/settings": gets("/brokers/settings?name=1"), "/clients": {},
