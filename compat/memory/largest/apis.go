@@ -3,6 +3,7 @@ package largest
 import (
 	"fmt"
 	"reflect"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -155,7 +156,7 @@ func fill(v reflect.Value, i int) (cost int) {
 	switch {
 	case !v.CanSet():
 	case v.Kind() == reflect.String:
-		v.SetString(fmt.Sprintf("n%07d", i))
+		v.SetString("n" + strconv.Itoa(1e7 + i)[1:])
 		return stringCost * v.Len()
 	case v.Kind() == reflect.Pointer && v.Type().Elem().Kind() == reflect.String:
 		v.Set(reflect.New(v.Type().Elem()))
@@ -169,8 +170,9 @@ func fill(v reflect.Value, i int) (cost int) {
 		if defaulted, ok := v.Addr().Interface().(interface{ Default() }); ok {
 			defaulted.Default()
 		}
-		for about, field := range v.Fields() {
-			if about.Name != "ReplicaDirectoryID" { // It is a tagged field, which costs more.
+		for n := range v.NumField() { // Value.Fields would describe each field of each of a million elements.
+			field := v.Field(n)
+			if field.Kind() != reflect.Array || v.Type().Field(n).Name != "ReplicaDirectoryID" { // A tagged field costs more.
 				cost += fill(field, i)
 			}
 		}
