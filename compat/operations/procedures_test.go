@@ -60,10 +60,10 @@ func TestManualMembership(t *testing.T) {
 	s.Stop(4)
 	s.documented("cluster remove 4")
 
+	s.Sluice("config set broker sluice.balancer.enable=false") // It would change the assignment that set-replicas waits for.
 	s.addBroker()
 	s.Sluice("topic set-replicas orders 2 --wait")
 	s.Sluice("cluster wait --healthy")
-	s.Sluice("config set broker sluice.balancer.enable=false")
 	s.reports("all replicas in sync")
 	s.Brokers[2].Kill()
 	s.Sluice("config set broker --unset sluice.balancer.enable")
