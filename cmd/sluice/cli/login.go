@@ -28,6 +28,8 @@ import (
 // a command line.
 type loginFlags struct {
 	user, passwordFile, tokenFile, mechanism, ca string
+	// password is the content of passwordFile, which may be a pipe that can be read only once.
+	password string
 }
 
 // loginFlag is the annotation of the flags in loginFlags.
@@ -132,7 +134,10 @@ func (e *env) passwordLogin(props properties, jaas map[string]string) (auth scra
 	}
 	auth.Pass = cmp.Or(e.getenv("SLUICE_PASSWORD"), auth.Pass)
 	if e.login.passwordFile != "" {
-		auth.Pass, err = readSecret(e.login.passwordFile)
+		if e.login.password == "" {
+			e.login.password, err = readSecret(e.login.passwordFile)
+		}
+		auth.Pass = e.login.password
 	}
 	switch {
 	case err != nil:
