@@ -90,6 +90,9 @@ func (e *env) dev(o devFlags) (err error) {
 				if shop, err = demo.Start(e.ctx, s.bootstrap(), s.registry); err != nil {
 					return fmt.Errorf("--demo: %w", err)
 				}
+				if !shop.HasSchemas() {
+					e.say("the demo writes plain JSON, because the schema registry is disabled or read-only")
+				}
 			}
 			if !e.quiet {
 				e.devScreen(s, layers, o.demo)

@@ -3,8 +3,8 @@ package demo
 import (
 	"context"
 	"embed"
-	"errors"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 )
 
@@ -14,10 +14,11 @@ var files embed.FS
 // encoders has an entry for each topic with a schema.
 type encoders map[string]schemas.Encoders
 
-// registerSchemas registers the files in the order of their names, which start with their ids.
+// registerSchemas registers the files in the order of their names, which start with their ids. It returns nil if the
+// registry is disabled or read-only.
 func registerSchemas(ctx context.Context, urls []string) (encoders, error) {
 	if len(urls) == 0 {
-		return nil, errors.New("the broker serves no registry; set sluice.schema.registry.listeners")
+		return nil, nil
 	}
 	registry, err := schemas.Open(schemas.Endpoint{URLs: urls, Timeout: setupTimeout})
 	if err != nil {
@@ -33,7 +34,11 @@ func registerSchemas(ctx context.Context, urls []string) (encoders, error) {
 		if err != nil {
 			return nil, err
 		}
-		if _, err := registry.Register(ctx, schemas.Value.Subject(s.topic), schemas.Schema{Type: s.format, Text: string(text)}, false); err != nil {
+		_, err = registry.Register(ctx, schemas.Value.Subject(s.topic), schemas.Schema{Type: s.format, Text: string(text)}, false)
+		if service.KindOf(err) == service.Conflict {
+			return nil, nil
+		}
+		if err != nil {
 			return nil, err
 		}
 		if all[s.topic], err = registry.Encoders(ctx, s.topic, schemas.Choice{Part: schemas.Value, Schema: "latest"}); err != nil {
@@ -42,3 +47,6 @@ func registerSchemas(ctx context.Context, urls []string) (encoders, error) {
 	}
 	return all, nil
 }
+
+// HasSchemas reports whether the shop encodes its records with schemas. Otherwise they are plain JSON.
+func (s *Shop) HasSchemas() bool { return s.encoders != nil }

@@ -77,10 +77,11 @@ func (s *Shop) createTopics(ctx context.Context) error {
 		maps.Copy(bounded, values)
 		return topics.Spec{Name: name, Partitions: partitions, Replicas: -1, Config: bounded}
 	}
-	validated := map[string]string{config.ValueValidationKey: "true"}
+	validate := fmt.Sprint(s.HasSchemas())
+	validated := map[string]string{config.ValueValidationKey: validate}
 	for _, spec := range []topics.Spec{
 		topic("orders", 6, map[string]string{"index.keys": "key"}),
-		topic("customers", 3, map[string]string{"cleanup.policy": "compact", config.ValueValidationKey: "true"}),
+		topic("customers", 3, map[string]string{"cleanup.policy": "compact", config.ValueValidationKey: validate}),
 		topic("dlq.emails", 1, map[string]string{"errors.deadletterqueue.group.enable": "true"}),
 		topic("payments", 3, validated), topic("shipments", 3, validated), topic("emails", 2, nil), topic("ledger", 1, nil),
 		topics.ViewSpec("orders.eu", "orders", "header('region') = 'eu'"),
