@@ -222,7 +222,8 @@ type pullReader struct {
 }
 
 func (r *pullReader) Read(b []byte) (int, error) {
-	for more := true; len(r.piece) == 0; {
+	for len(r.piece) == 0 {
+		var more bool
 		if r.piece, more = r.next(); !more {
 			return 0, io.EOF
 		}

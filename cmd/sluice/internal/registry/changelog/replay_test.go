@@ -102,7 +102,7 @@ func TestPublishedBytes(t *testing.T) {
 		return true
 	})
 	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got %s", got)
+		t.Errorf("got %+v", got)
 	}
 }
 

@@ -142,12 +142,12 @@ func (p *fieldPath) member(name string) *fieldPath { return &fieldPath{parent: p
 func (p *fieldPath) each() *fieldPath { return &fieldPath{parent: p, items: true} }
 
 func (p *fieldPath) String() string {
-	e := FieldError{Path: "$"}
+	e := &FieldError{Path: "$"}
 	for ; p != nil; p = p.parent {
 		if p.items {
-			e.under("[*]")
+			e = e.under("[*]")
 		} else {
-			e.in(p.name)
+			e = e.in(p.name)
 		}
 	}
 	return e.Path

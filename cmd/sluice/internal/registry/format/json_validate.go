@@ -91,7 +91,7 @@ func explainJSON(e *jsonschema.ValidationError, value any) *FieldError {
 		}
 	}
 	for _, step := range slices.Backward(steps) {
-		failure.under(step)
+		failure = failure.under(step)
 	}
 	return failure
 }

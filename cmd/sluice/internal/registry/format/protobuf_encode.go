@@ -78,14 +78,14 @@ func locate(d *json.Decoder, offset int64, failure *FieldError) (found bool) {
 	for i := 0; d.More(); i++ {
 		if open == json.Delim('[') {
 			if locate(d, offset, failure) {
-				failure.at(i)
+				_ = failure.at(i) // It changes failure in place.
 				return true
 			}
 			continue
 		}
 		token, _ := d.Token() // The next call reports an error.
 		if name, _ := token.(string); locate(d, offset, failure) {
-			failure.in(name)
+			_ = failure.in(name) // It changes failure in place.
 			return true
 		}
 	}
