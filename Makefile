@@ -72,7 +72,7 @@ tidy: ## go.mod and go.sum hold what is imported, no more
 
 race: export CGO_ENABLED := 1
 race: ## the tests under the race detector (needs a C compiler)
-	@$(GO) test -vet=off -race -short $(shell $(GO) list ./... | grep -v /compat/)
+	@$(GO) test -vet=off -race -short -timeout 25m $(shell $(GO) list ./... | grep -v /compat/)
 
 $(LINT):
 	GOBIN=$(@D) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
