@@ -42,7 +42,7 @@
 //	S10 A reader can advance from every offset to the log end, also after compaction.
 //	S11 A key index is used only if it matches its segment. No append waits for one.
 //	S12 Existing bytes of a segment change only after releaseWAL.
-//	S13 A batch is buffered in memory (log/internal/tail) only if nobody is told of it before a sync.
+//	S13 A batch is buffered in memory (log/internal/tail) only if it is not acknowledged before a sync.
 //
 // Lock order: Store.mu, janitor.sealing, Log.dirMu, Log.keys.mu, Log.mu, Log.prod, the segments' own. The locks of
 // packages commit, wal and segments come after Log.mu. Observers are called without locks. Only StartSolo holds the

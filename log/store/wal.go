@@ -61,7 +61,7 @@ func (l *Log) usesWAL() bool {
 	return s.formatLevel() >= feature.Level5 && s.o.WALBytes >= 0 && (l.raft.on.Load() || !l.config.Load().Essential)
 }
 
-// writeLocked appends b to the active segment, before the log end moves. awaited means that nobody is told of b before
+// writeLocked appends b to the active segment, before the log end moves. awaited means that b is not acknowledged before
 // the next round has synced it. Other appends are left to the background sync. The caller holds mu.
 func (l *Log) writeLocked(b batch.Batch, index uint64, awaited bool, nowMs int64) (buffered bool, err error) {
 	active, t := l.mu.active, &l.mu.tail

@@ -162,7 +162,7 @@ func TestUnknownSchemaKeepsOrder(t *testing.T) {
 	}
 }
 
-// An id that a reader of fields cannot use would stop it for good, because an id is never rebound.
+// An id that a reader of fields cannot use would stop it permanently, because an id is never rebound.
 func TestUnparsableSchemaIsRejectedWhereFieldsAreRead(t *testing.T) {
 	r := newRig(t, rigOptions{})
 	c := r.dial()
