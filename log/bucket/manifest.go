@@ -1,0 +1,56 @@
+package bucket
+
+import "github.com/sluicelog/sluice/kafkaproto"
+
+// Manifest lists the objects of a partition. It has what a restore needs to continue the log without reading them.
+type Manifest struct {
+	Partition Partition
+	Name      Name
+	State     State
+	WrittenMs int64
+	// LogStart may lie inside the first object. End is the offset after the last one, also if all have expired.
+	LogStart, End kafkaproto.Offset
+	// Objects ascend without gaps.
+	Objects []Object
+	// Epochs ascend, and cover the offsets from LogStart to End.
+	Epochs []Epoch
+	// Crossing are the transactions that have records before End and their marker at or after it.
+	Crossing []Crossing
+}
+
+// Object describes a data object.
+type Object struct {
+	Name Name
+	// The object covers the offsets from Base to before Next. Compaction may have left some without a record.
+	Base, Next kafkaproto.Offset
+	// The batches take the first Bytes bytes. The tables take the TableBytes after them, and the key indexes the rest.
+	Bytes, TableBytes, Size int64
+	// MaxTimestamp is -1 if no record has a timestamp. MaxTimestampAt is an offset in the first batch that has it.
+	MaxTimestamp   int64
+	MaxTimestampAt kafkaproto.Offset
+	// FirstWrittenMs and WrittenMs are the broker's times of the first and the last upload of these records.
+	FirstWrittenMs, WrittenMs int64
+}
+
+// Epoch is the first offset of a leader epoch.
+type Epoch struct {
+	Epoch kafkaproto.LeaderEpoch
+	Start kafkaproto.Offset
+}
+
+// Crossing is a decided transaction whose marker is not uploaded yet.
+type Crossing struct {
+	Producer  kafkaproto.ProducerID
+	Epoch     kafkaproto.ProducerEpoch
+	First     kafkaproto.Offset
+	Committed bool
+}
+
+// Pointer returns the pointer to m, whose encoding has the given CRC.
+func (m *Manifest) Pointer(crc uint32) Pointer {
+	p := Pointer{State: m.State, Manifest: m.Name, CRC: crc, Start: m.End, End: m.End, MaxTimestamp: -1}
+	for _, o := range m.Objects {
+		p.Start, p.Bytes, p.MaxTimestamp = min(p.Start, o.Base), p.Bytes+o.Bytes, max(p.MaxTimestamp, o.MaxTimestamp)
+	}
+	return p
+}

@@ -1,0 +1,43 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+)
+
+var (
+	// ErrNotFound means that the bucket exists and has no object with the key.
+	ErrNotFound = errors.New("object not found")
+	// ErrNotOwner means that a write or deletion was not sent, because this cluster is not known to own the prefix.
+	ErrNotOwner = errors.New("this cluster does not own the object storage prefix")
+)
+
+// Store is a prefix in an object store. Keys are relative to it and use slashes. It is safe for concurrent use.
+// Each call makes one attempt and ends with its context. A write or deletion that failed may still take effect later.
+type Store interface {
+	// Put writes a whole object, atomically.
+	Put(ctx context.Context, key string, body Body) error
+	// Get reads length bytes from offset, or all from offset if length is negative. The caller closes the result.
+	// It ends early if the object does.
+	Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error)
+	// List visits the objects whose keys begin with prefix in the order of their keys, until visit returns an error.
+	List(ctx context.Context, prefix string, visit func(Item) error) error
+	// Delete removes an object. It succeeds if there is none.
+	Delete(ctx context.Context, key string) error
+}
+
+// Body is the content of an object. The store rejects it unless it has this size and digest.
+type Body struct {
+	Reader io.Reader
+	Size   int64
+	MD5    [16]byte
+}
+
+// Item is an entry of a listing.
+type Item struct {
+	Key      string
+	Size     int64
+	Modified time.Time
+}
