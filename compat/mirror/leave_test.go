@@ -16,15 +16,17 @@ import (
 	"github.com/sluicelog/sluice/compat/cluster"
 )
 
-// guideSteps prepares the bash blocks of a page, which are the commands that need Kafka.
-func guideSteps(t *testing.T, page, dir string, env ...string) (steps []*exec.Cmd) {
-	text, err := os.ReadFile(filepath.Join(cluster.Root(), "docs", page))
+// guideSteps prepares the bash blocks of a section of the migration guide, which are the commands that need Kafka.
+func guideSteps(t *testing.T, section, dir string, env ...string) (steps []*exec.Cmd) {
+	text, err := os.ReadFile(filepath.Join(cluster.Root(), "docs/migration.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
+	_, rest, _ := strings.Cut(string(text), "\n## "+section+"\n")
+	rest, _, _ = strings.Cut(rest, "\n## ")
 	prelude := fmt.Sprintf("sluice() { %q \"$@\"; }\nconnect-mirror-maker.sh() { exec %q connect-mirror-maker \"$@\"; }",
 		cluster.Binary(t), filepath.Join(cluster.Root(), "compat/kafka/kafka"))
-	for _, block := range regexp.MustCompile("(?s)```bash(\n.*?)```").FindAllStringSubmatch(string(text), -1) {
+	for _, block := range regexp.MustCompile("(?s)```bash(\n.*?)```").FindAllStringSubmatch(rest, -1) {
 		step := exec.CommandContext(t.Context(), "bash", "-ec", prelude+strings.ReplaceAll(block[1], "\n   ", "\n"))
 		step.Dir, step.Env, step.Stderr = dir, append(os.Environ(), env...), t.Output()
 		steps = append(steps, step)
@@ -63,7 +65,7 @@ func testMirrorMaker(t *testing.T, target string) {
 	source.write(source.kafka, "orders", 0, 8)
 	source.commit("billing", "orders", 8)
 
-	steps := guideSteps(t, "migration.md", dir, "SLUICE="+source.Bootstrap, "TARGET="+target,
+	steps := guideSteps(t, "Leave Sluice", dir, "SLUICE="+source.Bootstrap, "TARGET="+target,
 		"KAFKA_TOOL_FLAGS=-Xmx512M -XX:TieredStopAtLevel=1 -XX:+UseSerialGC")
 	source.Must(steps[0].Run())
 	file := filepath.Join(dir, "mm2.properties")

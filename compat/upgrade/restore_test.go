@@ -62,7 +62,7 @@ func TestDowngradeFromBackup(t *testing.T) {
 	f.wantRestored("old", "backed up")
 }
 
-// TestQuorumLossBeforeFinalization follows "Below feature level 5" in docs/recovery.md.
+// TestQuorumLossBeforeFinalization follows "Recovery below level 5" in docs/upgrades.md.
 func TestQuorumLossBeforeFinalization(t *testing.T) {
 	t.Parallel()
 	f := startUnfinalized(t)
