@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/server"
+	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -31,6 +32,8 @@ type Options struct {
 	// Random is the source of ids and jitter; nil means crypto/rand. It must be safe for concurrent use, except in a
 	// simulation.
 	Random io.Reader
+	// Bucket is the object store, or nil if sluice.remote.url is not set.
+	Bucket bucket.Store
 	// Cluster is nil on a single-node broker.
 	Cluster *Cluster
 	// Simulation is nil unless the caller steps the broker. It requires Cluster.
@@ -90,6 +93,8 @@ type Simulation struct {
 	TuneLog func(*store.Config)
 	// Scheduler runs the request handlers. If it is nil, they use goroutines.
 	Scheduler api.Scheduler
+	// Tasks runs the background work that waits for the object store. Each task may call Tasks.Wait.
+	Tasks api.Scheduler
 }
 
 func (o *Options) tuneLog(c *store.Config) {

@@ -1,0 +1,26 @@
+// Package tiering copies the partitions that this broker leads to the object store, and deletes the objects that they
+// no longer need. Package bucket gives the layout and the invariants B1 to B8.
+//
+//	Service   one timer polls the led partitions, and queues those with a due step for a bounded pool
+//	machine   the pure state of one partition in one term: chooses the next step, and builds each manifest
+//	job       performs steps: store requests with deadlines, reads of the local log, commits of the pointer
+//
+// A leader makes one change at a time: it puts objects, puts a manifest, and commits the pointer. Appends, merges,
+// expiry, repair, renewals and disabling differ only in the manifest.
+//
+// Invariants:
+//
+//	T1  Every attempt has a new name, above all names that the term has used or listed (B1).
+//	T2  A term continues from the newest manifest in the bucket, or from the committed one (B2).
+//	T3  A sweep needs a manifest that was committed in its own term. It deletes only names that sort before that
+//	    manifest and are not in it. Every later leader lists that manifest or a successor, so by B2 it never needs
+//	    such a name, however late the deletion arrives (B5).
+//	T4  A commit with an unknown outcome is repeated before any other step.
+//	T5  A backup's first manifest comes from one pin of one leader's log. It reaches the high watermark at which that
+//	    leader saw cleaning stopped, because any replica may have cleaned up to there (B8).
+//	T6  An idle partition holds no manifest, goroutine or timer, and proposes nothing.
+//
+// Service.mu is never held during a request, a disk read or a commit (B6).
+//
+// Goroutines: a timer, and at most storeWorkers+markWorkers jobs. Close cancels them.
+package tiering
