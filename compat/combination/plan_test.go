@@ -105,6 +105,8 @@ var exempt = map[string]string{
 	"confluent.key.schema.validation":     "runs the same code as the setting for values, which is drawn",
 	"confluent.key.subject.name.strategy": "runs the same code as the setting for values, which is drawn",
 	"consumer.":                           "times the membership of a consumer group, and decides nothing about records; see compat/queues",
+	"local.":                              "needs object storage; see compat/tiering",
+	"remote.":                             "needs object storage; see compat/tiering",
 	"mirror.source.topic.ids":             "a promotion sets it, and every run ends with one",
 	"streams.":                            "assigns the tasks of a Kafka Streams application, which needs a JVM; see compat/clients",
 }

@@ -64,6 +64,7 @@ type Broker struct {
 
 	GroupProtocols GroupProtocols
 	Share          Share
+	Remote         Remote
 
 	// SkipUnreadable is sluice.coordinator.skip.unreadable, as TOPIC-PARTITION:OFFSET items.
 	SkipUnreadable []string
@@ -185,6 +186,7 @@ func newBroker(l *Layers) *Broker {
 
 		GroupProtocols: newGroupProtocols(r),
 		Share:          newShare(r),
+		Remote:         newRemote(r),
 
 		SkipUnreadable: splitList(r.str("sluice.coordinator.skip.unreadable")),
 	}

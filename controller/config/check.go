@@ -46,6 +46,7 @@ func (s *Static) crossCheck() ([]Warning, error) {
 	if err != nil {
 		errs = append(errs, err)
 	}
+	warnings = append(warnings, s.checkRemote(add)...)
 	if s.Get(CordonKey) != "" {
 		warnings = append(warnings, Warning{Key: CordonKey, Text: CordonKey + " has no effect in the static configuration; " +
 			"set it on the running broker with kafka-configs.sh"})

@@ -1,20 +1,8 @@
 package config
 
-// The rows of this file are known, typed and described, and without effect: tiered storage.
+// The rows of this file are known, typed and described, and without effect: Kafka's tiered storage plugins and threads.
 
-var tieredKeys = inert("Tiered storage is not supported", []Key{
-	{
-		Name: "follower.fetch.last.tiered.offset.enable", Type: Bool, Default: "false",
-		Update: Anywhere,
-	},
-	{
-		Name: "log.local.retention.bytes", Type: Long, Default: "-2", Valid: atLeast(-2),
-		Update: Anywhere,
-	},
-	{
-		Name: "log.local.retention.ms", Type: Long, Default: "-2", Valid: atLeast(-2),
-		Update: Anywhere,
-	},
+var tieredKeys = inert("Object storage is built in and does not use this setting", []Key{
 	{
 		Name: "log.remote.copy.lag.bytes", Type: Long, Default: "-1", Valid: atLeast(-1),
 		Update: Anywhere,
@@ -28,23 +16,11 @@ var tieredKeys = inert("Tiered storage is not supported", []Key{
 		Update: Anywhere,
 	},
 	{
-		Name: "remote.list.offsets.request.timeout.ms", Type: Long, Default: "30000",
-		Valid: atLeast(1), Update: Anywhere,
-	},
-	{
-		Name: "remote.log.index.file.cache.total.size.bytes", Type: Long, Default: "1073741824",
-		Valid: atLeast(1), Update: Anywhere,
-	},
-	{
 		Name: "remote.log.index.file.cache.ttl.ms", Type: Long, Default: "900000",
 		Valid: atLeast(-1), Hidden: true,
 	},
 	{
 		Name: "remote.log.manager.copier.thread.pool.size", Type: Int, Default: "10",
-		Valid: atLeast(1), Update: Anywhere,
-	},
-	{
-		Name: "remote.log.manager.copy.max.bytes.per.second", Type: Long, Default: maxLong,
 		Valid: atLeast(1), Update: Anywhere,
 	},
 	{Name: "remote.log.manager.copy.quota.window.num", Type: Int, Default: "11", Valid: atLeast(1)},
@@ -54,10 +30,6 @@ var tieredKeys = inert("Tiered storage is not supported", []Key{
 	},
 	{
 		Name: "remote.log.manager.expiration.thread.pool.size", Type: Int, Default: "10",
-		Valid: atLeast(1), Update: Anywhere,
-	},
-	{
-		Name: "remote.log.manager.fetch.max.bytes.per.second", Type: Long, Default: maxLong,
 		Valid: atLeast(1), Update: Anywhere,
 	},
 	{
@@ -105,5 +77,4 @@ var tieredKeys = inert("Tiered storage is not supported", []Key{
 	{Name: "remote.log.storage.manager.class.name", Type: String, Null: true},
 	{Name: "remote.log.storage.manager.class.path", Type: String, Null: true},
 	{Name: "remote.log.storage.manager.impl.prefix", Type: String, Default: "rsm.config."},
-	{Name: "remote.log.storage.system.enable", Type: Bool, Default: "false"},
 })

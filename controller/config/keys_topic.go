@@ -3,7 +3,7 @@ package config
 const maxLong = "9223372036854775807"
 
 const (
-	docTiered = "Tiered storage is not supported: accepted, without effect."
+	docTiered = "Uploads follow sluice.remote.upload.interval.ms: accepted, without effect."
 
 	docValidate = "If true, the broker decompresses each produced batch and validates its records. If false, it " +
 		"checks only the batch header and the codec's framing, so one faulty producer can stop all consumers of a partition."
@@ -111,12 +111,12 @@ var topicKeys = []Key{
 		Doc:   "Replication throttles apply to every replica that is being added: accepted, without effect.",
 	},
 	{
-		Name: "local.retention.bytes", Type: Long, Default: "-2", Valid: atLeast(-2), Inert: true,
-		Aliases: []Alias{{Name: "log.local.retention.bytes"}}, Doc: docTiered,
+		Name: "local.retention.bytes", Type: Long, Default: "-2", Valid: atLeast(-2),
+		Aliases: []Alias{{Name: "log.local.retention.bytes"}}, Doc: docLocalBytes,
 	},
 	{
-		Name: "local.retention.ms", Type: Long, Default: "-2", Valid: atLeast(-2), Inert: true,
-		Aliases: []Alias{{Name: "log.local.retention.ms"}}, Doc: docTiered,
+		Name: "local.retention.ms", Type: Long, Default: "-2", Valid: atLeast(-2),
+		Aliases: []Alias{{Name: "log.local.retention.ms"}}, Doc: docLocalAge,
 	},
 	{
 		Name: "max.compaction.lag.ms", Type: Long, Default: maxLong, Valid: atLeast(1),
@@ -193,16 +193,16 @@ var topicKeys = []Key{
 		Aliases: []Alias{{Name: "log.remote.copy.lag.ms"}}, Doc: docTiered,
 	},
 	{
-		Name: "remote.log.copy.disable", Type: Bool, Default: "false", Inert: true, Doc: docTiered,
+		Name: "remote.log.copy.disable", Type: Bool, Default: "false",
+		Doc: "If true, uploads of a tiered topic pause. Its objects stay readable, and expire by retention.",
 	},
 	{
-		Name: "remote.log.delete.on.disable", Type: Bool, Default: "false", Inert: true,
-		Doc: docTiered,
+		Name: "remote.log.delete.on.disable", Type: Bool, Default: "false",
+		Doc: "Must be true to turn remote.storage.enable off, which deletes the records that are only in object storage.",
 	},
 	{
-		Name: "remote.storage.enable", Type: Bool, Default: "false", Inert: true,
-		Valid: Valid{check: noTieredStorage},
-		Doc:   "Tiered storage is not supported: only 'false' is accepted.",
+		Name: RemoteEnableKey, Type: Bool, Default: "false",
+		Doc: "If true, the topic is uploaded to sluice.remote.url. See docs/object-storage.md.",
 	},
 	{
 		Name: "retention.acked.groups", Type: List, Default: "", Valid: ackedGroups(), Ours: true, FeatureLevel: 3,

@@ -40,6 +40,8 @@ var defaultDifferences = map[string]string{
 	"node.id":                   "required by Kafka, drawn once here",
 	"process.roles":             "required by Kafka",
 	"controller.listener.names": "required by Kafka",
+
+	"follower.fetch.last.tiered.offset.enable": "a new replica copies only what is not uploaded",
 }
 
 // readOnlyHere are keys that Kafka alters at run time and that are read at start here.
@@ -250,7 +252,7 @@ func TestTopicValueTexts(t *testing.T) {
 		{"retention.bytes", "-2", "-2", ""},
 		{"min.insync.replicas", "0", "", inv + "0 for configuration min.insync.replicas: Value must be at least 1"},
 		{"min.insync.replicas", "5", "5", ""},
-		{"remote.storage.enable", "true", "", "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage."},
+		{"remote.storage.enable", "true", "true", ""},
 		{"remote.log.copy.disable", "true", "true", ""},
 		{"message.format.version", "3.0", "", "Unknown topic config name: message.format.version"},
 		{"nope.key", "1", "", "Unknown topic config name: nope.key"},

@@ -71,6 +71,8 @@ type Topic struct {
 	DeadLetters bool
 	// Validation is the schema validation of produced records.
 	Validation Validation
+	// Tiering is the topic's use of object storage.
+	Tiering Tiering
 
 	ProducerExpiry time.Duration // producer.id.expiration.ms, a setting of the broker
 	MaxProducers   int           // sluice.partition.max.producers, a broker setting
@@ -134,6 +136,7 @@ func (l *Layers) Topic(overrides map[string]string) *Topic {
 	t.Validation = readValidation(r)
 	t.setDurability(r)
 	t.setQueue(r, overrides)
+	t.setTiering(r, l.brokerReader())
 	return t
 }
 

@@ -301,12 +301,3 @@ func filters() Valid {
 		return nil
 	}}
 }
-
-// noTieredStorage refuses to switch on what is not there.
-func noTieredStorage(name, value string) error {
-	if value == "true" {
-		return sentence("Tiered Storage functionality is disabled in the broker. " +
-			"Topic cannot be configured with remote log storage.")
-	}
-	return nil
-}

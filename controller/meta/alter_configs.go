@@ -107,6 +107,9 @@ func (e *execution) alterTopic(r AlterResource, replace bool) (Record, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := e.checkTiering(t.Name, t.Config, next); err != nil {
+		return nil, err
+	}
 	if err := e.validateTopic(t.Name, next); err != nil {
 		return nil, err
 	}

@@ -94,6 +94,9 @@ func (e *execution) newTopic(t NewTopic, internal bool) (topicRecord, error) {
 	if r.Config, err = e.newConfig(t.Name, t.Config); err != nil {
 		return r, err
 	}
+	if r.Config, err = e.newTiering(t.Name, r.Config); err != nil {
+		return r, err
+	}
 	r.Author = authorFor(r.Config, t.Author)
 	if isView(r.Config) {
 		r.Partitions, err = e.viewed(t, r.Config)

@@ -64,6 +64,7 @@ func (e *execution) remove(t *Topic) {
 	}
 	e.removed[t.ID] = true
 	e.emit(removeTopicRecord{ID: id(t.ID), Version: t.Version + 1})
+	e.schedulePurge(t)
 }
 
 // namedTwice finds the topics that are referred to by name and, separately, by id.

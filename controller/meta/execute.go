@@ -51,6 +51,8 @@ func (i *Image) Execute(c Command, env Env) ([]Record, Result, error) {
 		res = e.createPartitions(c)
 	case AlterConfigs:
 		res = e.alterConfigs(c)
+	case ChangeRemote:
+		res, err = e.changeRemote(c)
 	case AlterQuotas:
 		res, err = e.alterQuotas(c)
 	case CreateACLs:

@@ -34,6 +34,7 @@ type Image struct {
 	nextProducer  kafkaproto.ProducerID
 	credentials   credentials
 	mirrors       mirrorSet
+	remote        remoteState
 	quotas        quotaRules
 	clientMetrics tree[string, clientMetricsRecord]
 	schemas       *Schemas // nil: none
@@ -57,6 +58,7 @@ func Empty() *Image {
 		featuresEpoch: -1,
 		credentials:   newCredentials(),
 		mirrors:       newMirrorSet(),
+		remote:        newRemoteState(),
 		quotas:        quotaRules{compare: quota.Entity.Compare},
 		clientMetrics: newTree[string, clientMetricsRecord](),
 	}

@@ -50,7 +50,7 @@ var (
 		meta.AlterQuotas{},
 		meta.ChangeMirror{}, meta.SyncMirror{},
 	}, feature.Level6: {
-		meta.ChangeSchemas{},
+		meta.ChangeSchemas{}, meta.ChangeRemote{},
 	}})
 	results = byName(map[feature.Level][]meta.Result{feature.Base: {
 		meta.CreateTopicsResult{}, meta.DeleteTopicsResult{}, meta.CreatePartitionsResult{},
@@ -65,7 +65,7 @@ var (
 		meta.QuotasAltered{},
 		meta.MirrorChanged{},
 	}, feature.Level6: {
-		meta.SchemasChanged{},
+		meta.SchemasChanged{}, meta.RemoteChanged{},
 	}})
 )
 

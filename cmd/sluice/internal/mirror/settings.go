@@ -91,7 +91,7 @@ func overridesFor(described []kmsg.DescribeConfigsResponseResourceConfig, defaul
 	for name, c := range all {
 		key, known := config.TopicKey(name)
 		explicit := c.Source == kmsg.ConfigSourceDynamicTopicConfig
-		if known && key.Inert || !explicit && !all.follows(name, defaults[name]) {
+		if known && (key.Inert || config.IsTieringKey(name)) || !explicit && !all.follows(name, defaults[name]) {
 			continue
 		}
 		switch value, err := config.CanonicalTopic(name, *c.Value); {
