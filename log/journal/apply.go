@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"sort"
+
+	"github.com/sluicelog/sluice/log/bucket"
 )
 
 // maxTerm is where terms end: they are Kafka's leader epochs, an int32.
@@ -29,6 +31,8 @@ func (g *GroupState) Apply(b Body) error {
 		return g.applyWindow(v)
 	case Snap:
 		return g.applySnap(v)
+	case Remote:
+		return g.applyRemote(v)
 	case CommitHint:
 		g.HardState.Commit = max(g.HardState.Commit, v.Index)
 	case Synced:
@@ -84,11 +88,16 @@ func (g *GroupState) applySide(v Side) error {
 		return fmt.Errorf("no-op %d of term %d, not above %d", v.Index, v.Term, term)
 	case v.Kind != SideNoop && v.Term != term:
 		return fmt.Errorf("%v entry %d has term %d, but the current term is %d", v.Kind, v.Index, v.Term, term)
-	case v.Kind < SideNoop || v.Kind > SideConfV2:
+	case v.Kind < SideNoop || v.Kind > SideRemote:
 		return fmt.Errorf("non-data entry %d of unknown kind %d", v.Index, v.Kind)
 	}
 	if v.Kind == SideLogStart {
 		if _, err := ParseLogStart(v.Data); err != nil {
+			return err
+		}
+	}
+	if v.Kind == SideRemote {
+		if _, err := bucket.ParsePointer(v.Data); err != nil {
 			return err
 		}
 	}
@@ -155,10 +164,10 @@ func (g *GroupState) applyWindow(v Window) error {
 				v, s.Kind, s.Index, s.Term, s.AtOffset)
 		}
 	}
-	v.LogStart = max(v.LogStart, g.Window.LogStart)
+	remote, start := g.RemoteAt(v.FirstIndex - 1)
+	g.Remote, v.LogStart = remote, max(v.LogStart, start)
 	keep := make([]Side, 0, len(g.Sides)-out+1)
 	for _, s := range g.Sides[:out] {
-		v.LogStart = max(v.LogStart, logStartOf(s))
 		if s.Kind == SideNoop {
 			keep = append(keep[:0], s)
 		}
@@ -178,13 +187,16 @@ func (g *GroupState) applyWindow(v Window) error {
 func (g *GroupState) applySnap(v Snap) error {
 	if v.Index+1 < g.FirstIndex() || v.Index == math.MaxUint64 ||
 		v.Term > maxTerm || v.Term < g.Window.Term ||
-		v.NextOffset < 0 || v.LogStart < 0 || v.LogStart > v.NextOffset {
+		v.NextOffset < 0 || v.LogStart < 0 || v.LogStart > v.NextOffset || v.LocalStart < 0 || v.LocalStart > v.NextOffset {
 		return fmt.Errorf("snapshot %+v conflicts with retained Raft log start %+v", v, g.Window)
 	}
 	g.Sides = nil
 	g.Window = Window{FirstIndex: v.Index + 1, Term: v.Term, FirstOffset: v.NextOffset,
 		LogStart: v.LogStart}
 	g.Conf = Conf{Index: v.Index, State: v.Conf}
+	if g.Remote = (Remote{}); v.kind() == KindTieredSnap {
+		g.Remote = Remote{Index: v.Index, LocalStart: v.LocalStart, Pointer: v.Remote}
+	}
 	g.HardState.Commit = max(g.HardState.Commit, v.Index)
 	g.Trunc, g.ResetLast, g.Synced = Trunc{}, 0, Synced{}
 	return nil
@@ -212,6 +224,9 @@ func (g *GroupState) bodies(visit func(Body)) {
 	}
 	if g.Window != (Window{}) {
 		visit(g.Window)
+	}
+	if g.Remote != (Remote{}) {
+		visit(g.Remote)
 	}
 	if g.Trunc.Index > 0 {
 		visit(g.Trunc)

@@ -39,10 +39,14 @@ func (w Window) appendTo(b []byte) []byte {
 	return appendU64s(b, w.FirstIndex, w.Term, uint64(w.FirstOffset), uint64(w.LogStart))
 }
 
-// Snap body: index u64 | term u64 | next offset i64 | log start i64 | conf state.
+// Snap body: index u64 | term u64 | next offset i64 | log start i64 | conf state. A tiered one continues:
+// local start i64 | pointer.
 func (s Snap) appendTo(b []byte) []byte {
 	b = appendU64s(b, s.Index, s.Term, uint64(s.NextOffset), uint64(s.LogStart))
-	return s.Conf.appendTo(b)
+	if b = s.Conf.appendTo(b); s.kind() == KindSnap {
+		return b
+	}
+	return s.Remote.Append(appendU64s(b, uint64(s.LocalStart)))
 }
 
 // CommitHint body: index u64.
@@ -252,6 +256,12 @@ func decodeBody(k Kind, b []byte) (Body, error) {
 	case KindSnap:
 		out = Snap{Index: d.u64(), Term: d.u64(), NextOffset: d.offset(), LogStart: d.offset(),
 			Conf: d.confState()}
+	case KindTieredSnap:
+		out = Snap{Index: d.u64(), Term: d.u64(), NextOffset: d.offset(), LogStart: d.offset(),
+			Conf: d.confState(), LocalStart: d.offset(), Remote: d.pointer()}
+		d.bad = d.bad || out.kind() != k
+	case KindRemote:
+		out = Remote{Index: d.u64(), LocalStart: d.offset(), Pointer: d.pointer()}
 	case KindCommitHint:
 		out = CommitHint{Index: d.u64()}
 	case KindDrop:
@@ -292,7 +302,7 @@ func (k Kind) String() string {
 		KindHardState: "hardstate", KindSide: "side", KindTrunc: "trunc", KindReset: "reset",
 		KindConf: "conf", KindWindow: "window", KindSnap: "snap", KindCommitHint: "commit-hint",
 		KindDrop: "drop", KindSynced: "synced", KindSwapIntent: "swap-intent",
-		KindSwapDone: "swap-done", KindOpened: "opened", KindClean: "clean",
+		KindSwapDone: "swap-done", KindOpened: "opened", KindClean: "clean", KindRemote: "remote", KindTieredSnap: "tiered-snap",
 		kindMark: "mark", kindBegin: "checkpoint", kindGroup: "group", kindEnd: "checkpoint-end",
 	}
 	if int(k) < len(names) && names[k] != "" {
@@ -312,6 +322,8 @@ func (k SideKind) String() string {
 		return "log-start"
 	case SideConfV2:
 		return "conf-v2"
+	case SideRemote:
+		return "remote"
 	}
 	return fmt.Sprintf("side(%d)", uint8(k))
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"path"
 
+	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -103,6 +104,12 @@ func dumpBody(out *bufio.Writer, k Kind, raw []byte) {
 		if start, err := ParseLogStart(s.Data); err == nil {
 			fmt.Fprintf(out, " {Index:%d Term:%d Kind:%v AtOffset:%d LogStart:%d}\n", s.Index, s.Term,
 				s.Kind, s.AtOffset, start)
+			return
+		}
+	}
+	if s, ok := body.(Side); ok && s.Kind == SideRemote {
+		if p, err := bucket.ParsePointer(s.Data); err == nil {
+			fmt.Fprintf(out, " {Index:%d Term:%d Kind:%v AtOffset:%d Pointer:%+v}\n", s.Index, s.Term, s.Kind, s.AtOffset, p)
 			return
 		}
 	}

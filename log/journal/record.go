@@ -2,6 +2,7 @@ package journal
 
 import (
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/bucket"
 )
 
 // Group names one replica's log on this disk; its 20 bytes stand in every record.
@@ -26,6 +27,8 @@ const (
 	KindSwapDone   Kind = 12
 	KindOpened     Kind = 13
 	KindClean      Kind = 14
+	KindRemote     Kind = 15
+	KindTieredSnap Kind = 16
 
 	kindMark  Kind = 32 // the journal's own synced mark
 	kindBegin Kind = 33 // a checkpoint begins
@@ -42,7 +45,7 @@ type Record struct {
 }
 
 // Body is one of HardState, Side, Trunc, Reset, Conf, Window, Snap, CommitHint, Drop, Synced,
-// SwapIntent, SwapDone, Opened and Clean, all by value.
+// SwapIntent, SwapDone, Remote, Opened and Clean, all by value.
 type Body interface {
 	kind() Kind
 	appendTo(b []byte) []byte
@@ -65,6 +68,7 @@ const (
 	SideConf     SideKind = 2 // a raft EntryConfChange; data as raft gave it
 	SideLogStart SideKind = 3 // the log start moved; data by LogStartData
 	SideConfV2   SideKind = 4 // a raft EntryConfChangeV2; data as raft gave it
+	SideRemote   SideKind = 5 // the pointer to the objects changed; data by bucket.Pointer.Append
 )
 
 // Side is a raft entry that takes an index but no Kafka offset and no byte of a segment.
@@ -125,6 +129,9 @@ type Snap struct {
 	NextOffset kafkaproto.Offset
 	LogStart   kafkaproto.Offset
 	Conf       ConfState
+	// Remote is the pointer at Index. LocalStart is where the files begin if that is after LogStart, and else 0.
+	Remote     bucket.Pointer
+	LocalStart kafkaproto.Offset
 }
 
 // CommitHint raises the commit index. It needs no sync: losing it costs time at restart, no more.
@@ -193,7 +200,12 @@ func (Conf) kind() Kind { return KindConf }
 
 func (Window) kind() Kind { return KindWindow }
 
-func (Snap) kind() Kind { return KindSnap }
+func (s Snap) kind() Kind {
+	if s.Remote != (bucket.Pointer{}) || s.LocalStart != 0 {
+		return KindTieredSnap
+	}
+	return KindSnap
+}
 
 func (CommitHint) kind() Kind { return KindCommitHint }
 

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"sort"
 
@@ -19,6 +20,7 @@ type GroupState struct {
 	ResetLast uint64       // Last of the last Reset that still counts; 0 when none
 	Synced    Synced       // zero when nothing is known to be synced
 	Swaps     []SwapIntent // begun and neither finished nor undone
+	Remote    Remote       // the newest pointer that was absorbed or allowed a deletion; zero if none
 }
 
 // State is what the journal knows of a data directory.
@@ -123,10 +125,7 @@ func (g *GroupState) LastTerm() uint64 {
 
 // LogStart is the highest log start that the window or a side entry gave.
 func (g *GroupState) LogStart() kafkaproto.Offset {
-	start := g.Window.LogStart
-	for _, s := range g.Sides {
-		start = max(start, logStartOf(s))
-	}
+	_, start := g.RemoteAt(math.MaxUint64)
 	return start
 }
 

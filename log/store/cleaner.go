@@ -25,8 +25,10 @@ func (s *Store) SetCleaner(o CleanerOptions) { s.cleaner.Configure(cleaner.Optio
 // cleanerLog implements cleaner.Log.
 type cleanerLog struct{ segmentReader }
 
-func (l cleanerLog) State() *cleaner.State        { return &l.clean }
-func (l cleanerLog) StableEnd() kafkaproto.Offset { return l.LastStable(l.HighWatermark()) }
+func (l cleanerLog) State() *cleaner.State { return &l.clean }
+func (l cleanerLog) StableEnd() kafkaproto.Offset {
+	return min(l.LastStable(l.HighWatermark()), l.compactionBound())
+}
 
 func (l cleanerLog) Policy() cleaner.Policy {
 	c := l.config.Load()

@@ -37,6 +37,8 @@ type Config struct {
 	// Mirrored means that only a mirror may append (producer.Mirror).
 	Mirrored bool
 
+	Tiering Tiering
+
 	// Keys is index.keys: what of the records can be looked up by an index; none: nothing.
 	Keys []keyindex.Field
 

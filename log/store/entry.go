@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/journal"
 )
 
@@ -23,6 +24,7 @@ const (
 	EntryConf                          // raft's EntryConfChange
 	EntryConfV2                        // raft's EntryConfChangeV2
 	EntryLogStart                      // the log start moves up once it is committed
+	EntryRemote                        // the pointer to the objects changes once it is committed
 )
 
 // Entry is one raft entry with its payload, as AppendEntries takes it.
@@ -45,6 +47,7 @@ type Descriptor struct {
 const (
 	dataDescriptor = 1 // base offset i64 | span u32 | size u32
 	dataLogStart   = 2 // journal.LogStartData
+	dataRemote     = 3 // bucket.Pointer
 
 	descriptorSize = 1 + 8 + 4 + 4
 )
@@ -102,6 +105,9 @@ func EntryOf(e pb.Entry) (out Entry, d Descriptor, err error) {
 	case e.Data[0] == dataLogStart:
 		out.Kind, out.Data = EntryLogStart, e.Data[1:]
 		_, err = journal.ParseLogStart(out.Data)
+	case e.Data[0] == dataRemote:
+		out.Kind, out.Data = EntryRemote, e.Data[1:]
+		_, err = bucket.ParsePointer(out.Data)
 	default:
 		out.Kind, out.Data = EntryData, nil
 		d, err = ParseDescriptor(e.Data)
@@ -123,6 +129,8 @@ func raftEntry(s journal.Side) pb.Entry {
 		e.Type, e.Data = pb.EntryConfChangeV2, s.Data
 	case journal.SideLogStart:
 		e.Data = append([]byte{dataLogStart}, s.Data...)
+	case journal.SideRemote:
+		e.Data = append([]byte{dataRemote}, s.Data...)
 	default:
 		panic(fmt.Sprintf("store: non-data entry %d has kind %d", s.Index, s.Kind))
 	}
@@ -136,7 +144,7 @@ func (e *Entry) side(at kafkaproto.Offset) journal.Side {
 
 var sideKinds = map[EntryKind]journal.SideKind{
 	EntryNoop: journal.SideNoop, EntryConf: journal.SideConf, EntryConfV2: journal.SideConfV2,
-	EntryLogStart: journal.SideLogStart,
+	EntryLogStart: journal.SideLogStart, EntryRemote: journal.SideRemote,
 }
 
 const (

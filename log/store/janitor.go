@@ -201,6 +201,9 @@ func (j *janitor) pass() {
 	}
 	j.s.space.refresh(j.s, now)
 	j.s.makeRoom()
+	if j.s.space.tight.Load() {
+		j.s.evictAll()
+	}
 	j.s.ballast.fill(j.s.fs, j.s.o.Dir, j.s.o.Reserve)
 	if now.Sub(j.lastSync) >= backgroundSync {
 		j.lastSync = now

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/internal/cleaner"
 	"github.com/sluicelog/sluice/log/internal/commit"
 	"github.com/sluicelog/sluice/log/internal/indexer"
@@ -115,7 +116,8 @@ type Log struct {
 
 	staging atomic.Bool // a snapshot is being staged
 
-	holds expiryHolds
+	holds  expiryHolds
+	remote remoteState
 
 	keys  *indexer.Log  // indexes of keys in memory
 	clean cleaner.State // the cleaner's
@@ -178,7 +180,9 @@ func (l *Log) Config() Config { return *l.config.Load() }
 // SetConfig changes the configuration. Index sizes hold from the next segment on.
 func (l *Log) SetConfig(c Config) {
 	c = c.withDefaults()
-	l.config.Store(&c)
+	if old := l.config.Swap(&c); old != nil && old.Tiering != c.Tiering && l.Remote().State == bucket.Tiered {
+		defer l.retainSoon()
+	}
 	l.prod.Lock()
 	l.prod.state.SetOptions(c.producerOptions())
 	l.prod.Unlock()
@@ -271,7 +275,8 @@ func (l *Log) startSoloLocked() []journal.Record {
 	if replicated(g.Conf.State) {
 		return nil // its terms are raft's
 	}
-	if m.lastNoop != 0 && m.lastNoop == m.lastIndex {
+	tiered := l.config.Load().Tiering.Enabled || l.remote.committed.Load() != nil // object names must not repeat
+	if m.lastNoop != 0 && m.lastNoop == m.lastIndex && (m.started || !tiered) {
 		m.started = true
 		return nil
 	}
@@ -321,6 +326,7 @@ func (l *Log) shut(err error) {
 	} else {
 		l.offline.CompareAndSwap(nil, &err)
 	}
+	l.announceRemote(false)
 	for _, s := range segs {
 		if err := s.Close(); err != nil {
 			l.store.log.Warn("failed to close a segment; synced records are unaffected; check the disk if this recurs",

@@ -49,7 +49,7 @@ func (v *inventory) take(names []string) error {
 // first checks that the log begins where its start lies, or before: segments go only once a higher start
 // is durable (S5).
 func (v *inventory) first(base kafkaproto.Offset) error {
-	start := v.g.LogStart()
+	start := v.g.FirstLocal()
 	if v.lost || base <= start {
 		return nil
 	}
@@ -59,7 +59,7 @@ func (v *inventory) first(base kafkaproto.Offset) error {
 
 // none checks a directory without segments: a log that was never started, or starts where it ends.
 func (v *inventory) none() error {
-	start, end := v.g.LogStart(), max(v.g.Synced.Offset, v.g.Window.FirstOffset)
+	start, end := v.g.FirstLocal(), max(v.g.Synced.Offset, v.g.Window.FirstOffset)
 	if end <= start {
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/internal/cleaner"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/producer"
@@ -38,7 +39,8 @@ func (r *logRecovery) finish() error {
 	if err := r.removeOrphans(); err != nil {
 		return err
 	}
-	start := max(logStartAt(after, commit), r.segs[0].BaseOffset())
+	remote, start := after.RemoteAt(commit)
+	start = startOf(start, r.segs[0].BaseOffset(), remote.Pointer)
 	if start > r.end {
 		return kafkaproto.Corruptf("the log starts at %d and ends at %d", start, r.end)
 	}
@@ -47,7 +49,7 @@ func (r *logRecovery) finish() error {
 		return err
 	}
 	if r.o.lost {
-		if err := r.renew(start); err != nil {
+		if err := r.renew(start, remote.Pointer); err != nil {
 			return err
 		}
 	} else {
@@ -56,6 +58,7 @@ func (r *logRecovery) finish() error {
 	l.start.Store(int64(start))
 	l.end.Store(int64(r.end))
 	l.synced.Store(int64(r.end))
+	l.setRemote(remote.Pointer)
 	l.list.Reset(r.segs...)
 	r.setWriter(after)
 	if err := r.setCommitted(after, commit); err != nil {
@@ -92,7 +95,7 @@ func (r *logRecovery) record(after *journal.GroupState) {
 }
 
 // renew begins a new raft log behind records whose journal is lost: they become its snapshot.
-func (r *logRecovery) renew(start kafkaproto.Offset) error {
+func (r *logRecovery) renew(start kafkaproto.Offset, remote bucket.Pointer) error {
 	l := r.l
 	epochs, batches, err := scanEpochs(r.segs, start, math.MaxInt64)
 	if err != nil {
@@ -108,7 +111,10 @@ func (r *logRecovery) renew(start kafkaproto.Offset) error {
 		r.index = max(r.index, r.g.Sides[n-1].Index)
 		term = max(term, r.g.Sides[n-1].Term)
 	}
-	term = max(term, last)
+	if start < r.segs[0].BaseOffset() && len(epochs) == 0 {
+		last = remote.Manifest.Term // every batch is in the bucket
+	}
+	term = max(term, last, remote.Manifest.Term)
 	active := r.segs[len(r.segs)-1]
 	if active.Size() > 0 {
 		seg, err := segment.Create(l.store.fs, l.dir, r.end, r.index+1, l.segmentOptions(""))
@@ -120,7 +126,7 @@ func (r *logRecovery) renew(start kafkaproto.Offset) error {
 	}
 	r.recs = append(r.recs,
 		journal.Record{Group: l.id, Body: journal.Snap{Index: r.index, Term: last,
-			NextOffset: r.end, LogStart: start}},
+			NextOffset: r.end, LogStart: start, Remote: remote, LocalStart: evictedTo(start, r.segs[0].BaseOffset())}},
 		journal.Record{Group: l.id, Body: journal.HardState{Term: term, Commit: r.index}},
 		journal.Record{Group: l.id, Body: journal.Synced{Offset: r.end, Index: r.index,
 			Segment: r.end}})
@@ -199,8 +205,11 @@ func (r *logRecovery) oldEpochs(start, bound kafkaproto.Offset, term uint64) ([]
 		epochs, err = segment.ParseEpochs(b)
 	}
 	if err != nil || r.o.lost || len(epochs) == 0 {
-		epochs, _, err = scanEpochs(r.segs, start, bound)
-		return epochs, err
+		scanned, _, err := scanEpochs(r.segs, start, bound)
+		if base := r.segs[0].BaseOffset(); start < base {
+			scanned = withEvictedEpochs(epochs, scanned, base)
+		}
+		return scanned, err
 	}
 	if epochs[0].Start > start { // it was written when the log start was higher, which is not known to be committed
 		before, _, err := scanEpochs(r.segs, start, min(epochs[0].Start, bound))

@@ -137,6 +137,9 @@ func (r *logRecovery) list() error {
 	}
 	r.l.keys.HasFiles.Store(files.Keys)
 	r.bases, r.orphans, r.others = files.Segments, files.Orphans, files.Other
+	if err := r.dropEvicted(); err != nil {
+		return err
+	}
 	r.must = inventory{fs: fsys, dir: r.l.dir, g: r.g, lost: r.o.lost}
 	return r.must.take(r.orphans)
 }
@@ -144,7 +147,7 @@ func (r *logRecovery) list() error {
 // runEmpty is for a directory without segments: a log that was never started, or lost everything.
 func (r *logRecovery) runEmpty() error {
 	g := r.g
-	base := max(g.LogStart(), g.Window.FirstOffset)
+	base := max(g.FirstLocal(), g.Window.FirstOffset)
 	if err := r.must.none(); err != nil {
 		return err
 	}

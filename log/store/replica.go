@@ -65,6 +65,7 @@ func (l *Log) StartReplica(conf pb.ConfState) error {
 	end := l.SyncedOffset()
 	l.mu.Unlock()
 	l.dirMu.Unlock()
+	l.announceRemote(false)
 	if moved {
 		l.tell(Event{Kind: Synced, Offset: end})
 	}
@@ -184,6 +185,9 @@ func (l *Log) startReplicaLocked(conf pb.ConfState) (moved bool, err error) {
 		return moved, err
 	}
 	l.raft.commit.Store(commit)
+	if remote, start := g.RemoteAt(commit); l.setRemote(remote.Pointer) { // Raft does not apply these entries again
+		l.raiseStart(start)
+	}
 	l.raft.pos, l.raft.reserved, l.raft.reservedTerm = l.store.journal.SyncedPos(), l.EndOffset(), 0
 	m.started = true
 	l.raft.on.Store(true)
@@ -319,7 +323,7 @@ func (l *Log) SaveConf(index uint64, conf pb.ConfState) (Ticket, error) {
 }
 
 // CommitEntries tells that the entries up to index are committed and written here; hw is the offset
-// behind the last batch among them. Log starts among them come into force.
+// behind the last batch among them. Log starts and pointers among them come into force.
 func (l *Log) CommitEntries(index uint64, hw kafkaproto.Offset) {
 	old := l.raft.commit.Load()
 	if index <= old {
@@ -331,27 +335,19 @@ func (l *Log) CommitEntries(index uint64, hw kafkaproto.Offset) {
 	}
 	l.raft.commit.Store(index)
 	l.Commit(hw)
-	start := logStartAt(l.raft.view.Load(), index)
+	remote, start := l.raft.view.Load().RemoteAt(index)
 	if l.raiseStart(start) {
 		l.tell(Event{Kind: StartMoved, Offset: start})
 		l.retainSoon()
+	}
+	if l.setRemote(remote.Pointer) {
+		l.remoteChanged()
 	}
 }
 
 // logStartAt is the log start that the window and the side entries up to index give.
 func logStartAt(g *journal.GroupState, index uint64) kafkaproto.Offset {
-	start := g.Window.LogStart
-	for _, side := range g.Sides {
-		if side.Index > index {
-			break
-		}
-		if side.Kind != journal.SideLogStart {
-			continue
-		}
-		if at, err := journal.ParseLogStart(side.Data); err == nil {
-			start = max(start, at)
-		}
-	}
+	_, start := g.RemoteAt(index)
 	return start
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/log/segment"
@@ -163,6 +164,10 @@ func (l *Log) checkEntries(ents []Entry) ([]journal.Record, error) {
 			continue
 		case sideKinds[e.Kind] == 0:
 			return nil, fmt.Errorf("entry %d has kind %d", index, e.Kind)
+		case e.Kind == EntryRemote:
+			if _, err := bucket.ParsePointer(e.Data); err != nil {
+				return nil, err
+			}
 		case e.Kind == EntryLogStart:
 			if _, err := journal.ParseLogStart(e.Data); err != nil {
 				return nil, err

@@ -26,6 +26,10 @@ func (s *Store) retain() {
 // retain deletes the log's old segments, and forgets producers that are long gone. The active
 // segment is rolled first when it is to go as well (ruling 15).
 func (l *Log) retain(nowMs int64) error {
+	return errors.Join(l.expire(nowMs), l.evict(nowMs))
+}
+
+func (l *Log) expire(nowMs int64) error {
 	if l.Offline() != nil {
 		return nil
 	}
@@ -33,7 +37,11 @@ func (l *Log) retain(nowMs int64) error {
 	if l.raft.on.Load() {
 		if due := min(l.startDue(nowMs), l.mayExpire()); due > l.StartOffset() {
 			l.tell(Event{Kind: StartDue, Offset: due}) // the leader's engine proposes it (ruling 15)
+		} else if start := l.unsharedStart(); start > 0 {
+			l.tell(Event{Kind: StartDue, Offset: start})
 		}
+	} else if err := l.expireEvicted(nowMs); err != nil {
+		return err
 	}
 	n := l.deletable(nowMs)
 	if l.list.Pinned() {
@@ -72,6 +80,9 @@ func (l *Log) expired(onlyLocal bool, p retention.Policy, nowMs int64) (n int, n
 		view = view.OnlyLocal()
 	}
 	infos := view.Infos(l.store.fs, appendedMs)
+	if l.countOnce(view, infos) != nil {
+		return 0, 0 // a segment has just gone, or the next read reports the fault
+	}
 	if n = retention.Expired(infos, p, hw, nowMs); n > 0 {
 		next = infos[n-1].Next
 	}
@@ -81,7 +92,7 @@ func (l *Log) expired(onlyLocal bool, p retention.Policy, nowMs int64) (n int, n
 // deletable counts the local segments at the front that may go, the active one included.
 func (l *Log) deletable(nowMs int64) int {
 	p := retention.Policy{Start: max(l.StartOffset(), min(kafkaproto.Offset(l.raft.obsolete.Load()), l.HighWatermark())), HeldFrom: -1}
-	if !l.raft.on.Load() { // otherwise the leader applies the limits, by moving the log start
+	if !l.raft.on.Load() && !l.evicted() { // otherwise the leader applies the limits, by moving the log start
 		p.HeldFrom = l.mayExpire()
 	}
 	n, _ := l.expired(true, p, nowMs)
@@ -143,6 +154,13 @@ func (l *Log) deleteSegments(nowMs int64) error {
 	if err := l.commitWindow(recs); err != nil {
 		return err
 	}
+	l.store.log.Info("deleted segments", "partition", l.tp.String(), "segments", n, "start",
+		int64(start))
+	return l.removeFirst(n, start)
+}
+
+// removeFirst raises the log start and removes the first n segments, once the journal allows both. The caller holds dirMu.
+func (l *Log) removeFirst(n int, start kafkaproto.Offset) error {
 	moved := l.raiseStart(start)
 	l.mu.Lock()
 	gone := l.list.DeleteFirst(n)
@@ -154,8 +172,6 @@ func (l *Log) deleteSegments(nowMs int64) error {
 	for _, seg := range gone {
 		errs = append(errs, seg.Delete(), seg.Remove())
 	}
-	l.store.log.Info("deleted segments", "partition", l.tp.String(), "segments", n, "start",
-		int64(start))
 	return errors.Join(errs...)
 }
 
@@ -266,24 +282,32 @@ func (l *Log) DeleteRecords(to kafkaproto.Offset) error {
 func (l *Log) logStartEntry(to kafkaproto.Offset) (moved bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch {
-	case l.mu.shut != nil:
-		return false, l.mu.shut
-	case l.raft.on.Load():
-		return false, ErrReplicated
-	case !l.mu.started:
-		return false, errors.New("no term has begun: call StartSolo first")
-	}
-	if err := l.syncBelow(l.EndOffset()); err != nil { // recovery drops an entry that follows a lost batch
+	if err := l.soloEntryLocked(journal.SideLogStart, journal.LogStartData(to)); err != nil {
 		return false, err
 	}
+	return l.raiseStart(to), nil
+}
+
+// soloEntryLocked durably appends a non-data entry to a single-replica log. The caller holds mu.
+func (l *Log) soloEntryLocked(kind journal.SideKind, data []byte) error {
+	switch {
+	case l.mu.shut != nil:
+		return l.mu.shut
+	case l.raft.on.Load():
+		return ErrReplicated
+	case !l.mu.started:
+		return errors.New("no term has begun: call StartSolo first")
+	}
+	if err := l.syncBelow(l.EndOffset()); err != nil { // recovery drops an entry that follows a lost batch
+		return err
+	}
 	side := journal.Side{
-		Index: l.mu.lastIndex + 1, Term: uint64(l.Term()), Kind: journal.SideLogStart,
-		AtOffset: l.EndOffset(), Data: journal.LogStartData(to),
+		Index: l.mu.lastIndex + 1, Term: uint64(l.Term()), Kind: kind,
+		AtOffset: l.EndOffset(), Data: data,
 	}
 	if err := l.store.journalCommit([]journal.Record{{Group: l.id, Body: side}}); err != nil {
-		return false, err // not in the journal, or the whole directory has stopped
+		return err // not in the journal, or the whole directory has stopped
 	}
 	l.mu.lastIndex++
-	return l.raiseStart(to), nil
+	return nil
 }

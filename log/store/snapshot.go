@@ -9,6 +9,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/log/segment"
 )
@@ -22,6 +23,8 @@ type Manifest struct {
 	Segments       []SnapshotSegment    // ascending; none when there is no record
 	Epochs         []segment.EpochStart // leader epochs up to Term
 	Producers      []byte               // producer state at Next, as the sidecar has it
+	// Remote is the pointer at Index. If it is Tiered, Segments may begin after LogStart, at or before its end.
+	Remote bucket.Pointer
 }
 
 // SnapshotSegment is one segment of a snapshot: Size bytes of whole batches in [Base, Next). The first may
@@ -33,6 +36,7 @@ type SnapshotSegment struct {
 
 const (
 	manifestVersion = 1
+	tieredManifest  = 2 // the version of a manifest with a pointer
 	manifestHead    = 1 + 4*8
 )
 
@@ -42,12 +46,21 @@ const (
 //	segments u32 | (base i64 | next i64 | size i64)*
 //	epochs u32 | (epoch i32 | start i64)*
 //	length u32 | producer state
+//
+// Version 2 has the pointer after the log start.
 func (m *Manifest) Append(dst []byte) []byte {
 	be := binary.BigEndian
-	dst = be.AppendUint64(append(dst, manifestVersion), m.Index)
+	version := byte(manifestVersion)
+	if m.Remote != (bucket.Pointer{}) {
+		version = tieredManifest
+	}
+	dst = be.AppendUint64(append(dst, version), m.Index)
 	dst = be.AppendUint64(dst, m.Term)
 	dst = be.AppendUint64(dst, uint64(m.Next))
 	dst = be.AppendUint64(dst, uint64(m.LogStart))
+	if version == tieredManifest {
+		dst = m.Remote.Append(dst)
+	}
 	dst = be.AppendUint32(dst, uint32(len(m.Segments)))
 	for _, s := range m.Segments {
 		dst = be.AppendUint64(dst, uint64(s.Base))
@@ -66,14 +79,21 @@ func (m *Manifest) Append(dst []byte) []byte {
 // ParseManifest reads what Append wrote; Producers aliases b. Anything else is marked as corrupt.
 func ParseManifest(b []byte) (*Manifest, error) {
 	be := binary.BigEndian
-	if len(b) < manifestHead || b[0] != manifestVersion {
+	if len(b) < manifestHead || b[0] != manifestVersion && b[0] != tieredManifest {
 		return nil, kafkaproto.Corruptf("%d bytes are not a valid snapshot manifest", len(b))
 	}
 	m := &Manifest{
 		Index: be.Uint64(b[1:]), Term: be.Uint64(b[9:]),
 		Next: kafkaproto.Offset(be.Uint64(b[17:])), LogStart: kafkaproto.Offset(be.Uint64(b[25:])),
 	}
-	b = b[manifestHead:]
+	version := b[0]
+	if b = b[manifestHead:]; version == tieredManifest {
+		var err error
+		if m.Remote, err = bucket.ParsePointer(b[:min(len(b), bucket.PointerSize)]); err != nil || m.Remote == (bucket.Pointer{}) {
+			return nil, kafkaproto.Corruptf("snapshot manifest has no valid pointer")
+		}
+		b = b[bucket.PointerSize:]
+	}
 	// list takes the count of a list whose elements have size bytes: it proves that they are there.
 	list := func(size int) (n int, ok bool) {
 		if len(b) < 4 {
@@ -105,12 +125,31 @@ func ParseManifest(b []byte) (*Manifest, error) {
 	return m, m.check()
 }
 
+// firstBase is the base offset of the first segment of the log that the snapshot creates.
+func (m *Manifest) firstBase() kafkaproto.Offset {
+	if len(m.Segments) == 0 {
+		return m.Next
+	}
+	return m.Segments[0].Base
+}
+
+// localStart is where the segments begin if the records before them are in the bucket, and else 0.
+func (m *Manifest) localStart() kafkaproto.Offset {
+	if m.Remote.State != bucket.Tiered {
+		return 0
+	}
+	return evictedTo(m.LogStart, m.firstBase())
+}
+
 // check refuses what no log gives.
 func (m *Manifest) check() error {
 	if m.Index == 0 || m.Index == math.MaxUint64 || m.Term > math.MaxInt32 || m.LogStart < 0 ||
 		m.LogStart > m.Next {
 		return kafkaproto.Corruptf("snapshot of entry %d, term %d, offsets %d to %d", m.Index, m.Term,
 			m.LogStart, m.Next)
+	}
+	if first := m.firstBase(); m.Remote.End > m.Next || m.Remote.State == bucket.Tiered && first > max(m.LogStart, m.Remote.End) {
+		return kafkaproto.Corruptf("snapshot of offsets %d to %d has segments from %d and objects up to %d", m.LogStart, m.Next, first, m.Remote.End)
 	}
 	at := kafkaproto.Offset(0)
 	for _, s := range m.Segments {
@@ -140,6 +179,7 @@ type Export struct {
 
 	l     *Log
 	segs  []*segment.Segment
+	skip  int64 // the uploaded bytes at the start of the first segment
 	unpin func()
 }
 
@@ -188,6 +228,9 @@ func (l *Log) export() (*Export, error) {
 		Index: snap.Metadata.Index, Term: snap.Metadata.Term, Next: ref.Next, LogStart: ref.LogStart,
 		Producers: producers,
 	}}
+	remote, _ := l.raft.view.Load().RemoteAt(e.Manifest.Index)
+	e.Manifest.Remote = remote.Pointer
+	from := max(ref.LogStart, l.shipFrom(remote.Pointer))
 	for _, ep := range l.keptEpochs() {
 		if uint64(ep.Epoch) <= e.Manifest.Term && ep.Start <= ref.Next {
 			e.Manifest.Epochs = append(e.Manifest.Epochs, ep)
@@ -196,7 +239,7 @@ func (l *Log) export() (*Export, error) {
 	// The segment with the log start goes along even if nothing is left in it: its name is where reading
 	// begins.
 	segs := l.list.Local()
-	for i, seg := range segs[max(segmentAt(segs, ref.LogStart), 0):] {
+	for i, seg := range segs[max(segmentAt(segs, from), 0):] {
 		s := SnapshotSegment{Base: seg.BaseOffset(), Next: seg.NextOffset(), Size: seg.Size()}
 		if s.Base >= ref.Next || s.Size == 0 && i > 0 {
 			continue
@@ -209,6 +252,15 @@ func (l *Log) export() (*Export, error) {
 			if s.Size, err = seg.Lookup(ref.Next); err != nil {
 				return nil, l.readFailed(fmt.Errorf("export: %w", err))
 			}
+		}
+		if from > ref.LogStart && from > s.Base {
+			if from >= s.Next {
+				continue
+			}
+			if e.skip, err = seg.Lookup(from); err != nil {
+				return nil, l.readFailed(fmt.Errorf("export: %w", err))
+			}
+			s.Base, s.Size = from, s.Size-e.skip
 		}
 		e.Manifest.Segments, e.segs = append(e.Manifest.Segments, s), append(e.segs, seg)
 	}
@@ -247,6 +299,9 @@ func (e *Export) ReadAt(i int, p []byte, pos int64) (int, error) {
 	n := int(min(int64(len(p)), s.Size-pos))
 	if n == 0 {
 		return 0, nil
+	}
+	if i == 0 {
+		pos += e.skip
 	}
 	n, err := e.segs[i].ReadVerified(p[:n], pos)
 	if kafkaproto.IsCorrupt(err) {

@@ -49,6 +49,7 @@ func (l *Log) InstallSnapshot(snap pb.Snapshot, s *Staging) (Ticket, error) {
 		return 0, fmt.Errorf("install snapshot in %s: %w", l.tp, err)
 	}
 	l.store.cleaner.Forget(l.tp)
+	l.announceRemote(true)
 	l.tell(Event{Kind: Truncated, Offset: same})
 	l.tell(Event{Kind: StartMoved, Offset: l.StartOffset()})
 	l.tell(Event{Kind: Synced, Offset: l.SyncedOffset(), Ticket: t})
@@ -104,7 +105,7 @@ func (l *Log) snapshotRecords(meta pb.SnapshotMetadata, s *Staging, old []*segme
 		bodies = append(bodies, journal.SwapDone{ID: open.ID})
 	}
 	bodies = append(bodies, intent, journal.Snap{Index: meta.Index, Term: meta.Term, NextOffset: s.m.Next,
-		LogStart: s.m.LogStart, Conf: confFromRaft(meta.ConfState)}, s.mark())
+		LogStart: s.m.LogStart, Conf: confFromRaft(meta.ConfState), Remote: s.m.Remote, LocalStart: s.m.localStart()}, s.mark())
 	recs := make([]journal.Record, len(bodies))
 	for i, b := range bodies {
 		recs[i] = journal.Record{Group: l.id, Body: b}
@@ -122,6 +123,7 @@ func (l *Log) takeSnapshotFiles(s *Staging, old []*segment.Segment) {
 	m, r := &l.mu, &l.raft
 	l.refreshView()
 	l.store.janitor.forgetSeals(old)
+	l.setRemote(s.m.Remote)
 	l.list.Reset(s.segs...)
 	m.active, m.unsynced, m.dirDirty, m.checkpoint = s.segs[len(s.segs)-1], nil, false, 0
 	m.createdMs = l.store.steady.Millis()
@@ -155,7 +157,7 @@ func (l *Log) takeSnapshotFiles(s *Staging, old []*segment.Segment) {
 	l.epochsSynced = &epochs
 	l.store.janitor.epochs(l)
 	l.term.Store(int32(s.m.Term))
-	l.start.Store(max(l.start.Load(), int64(s.m.LogStart), int64(s.segs[0].BaseOffset())))
+	l.start.Store(max(l.start.Load(), int64(startOf(s.m.LogStart, s.segs[0].BaseOffset(), s.m.Remote))))
 	l.end.Store(int64(s.m.Next))
 	l.synced.Store(int64(s.m.Next))
 	l.hw.Store(int64(s.m.Next))
@@ -172,6 +174,7 @@ func (l *Log) placeSnapshot(s *Staging, old []*segment.Segment) error {
 		errs = append(errs, seg.Rename(""))
 	}
 	errs = append(errs, l.store.fds.retry(func() error { return l.placeBeside(s.m.Next) }))
+	errs = append(errs, l.store.fds.retry(func() error { return l.markRemote(l.remoteRecord(), false) }))
 	err := errors.Join(errs...)
 	if err == nil {
 		err = l.store.fs.SyncDir(l.dir)

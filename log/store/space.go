@@ -16,6 +16,7 @@ const spaceCheckBytes = 16 << 20
 // the end of the disk a little earlier than the broker's own records do.
 type space struct {
 	low     atomic.Bool
+	tight   atomic.Bool  // less than twice the reserve is free, so uploaded segments are deleted
 	written atomic.Int64 // since free space was last asked for
 	asked   atomic.Int64 // when that was, in Unix nanoseconds
 }
@@ -54,7 +55,7 @@ func (s *space) exhausted() { s.written.Add(spaceCheckBytes) }
 
 // refresh asks for the free space when enough was written, or when it was short before.
 func (s *space) refresh(st *Store, now time.Time) {
-	if st.o.Reserve <= 0 || !s.low.Load() && s.written.Load() < spaceCheckBytes &&
+	if st.o.Reserve <= 0 || !s.tight.Load() && s.written.Load() < spaceCheckBytes &&
 		now.UnixNano()-s.asked.Load() < int64(10*time.Second) {
 		return
 	}
@@ -66,6 +67,7 @@ func (s *space) refresh(st *Store, now time.Time) {
 	s.written.Store(0)
 	s.asked.Store(now.UnixNano())
 	st.tails.SetSpare(free - st.o.Reserve)
+	s.tight.Store(free/2 < st.o.Reserve)
 	low := free < st.o.Reserve
 	if s.low.Swap(low) == low {
 		return

@@ -18,6 +18,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
+	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/internal/cleaner"
 	"github.com/sluicelog/sluice/log/internal/indexer"
 	"github.com/sluicelog/sluice/log/internal/tail"
@@ -68,6 +69,13 @@ type Options struct {
 	KeepJournalLoss bool
 	// OnFailed is told once that the whole directory has stopped (a sync failed, ruling 6).
 	OnFailed func(error)
+	// OnRemote receives a log's committed pointer: from OpenLog, after each change and after a snapshot, which removes the
+	// remote sources. It receives the zero pointer when tiering ends or the log is closed. The calls for one log are
+	// serial, and each returns before a segment is deleted because of its pointer. It must not block.
+	OnRemote func(l *Log, p bucket.Pointer)
+	// MayEvict reports whether the bucket can be relied on now. Unless it does, or if it is nil, uploaded segments stay on
+	// the disk and in snapshots. It must not block.
+	MayEvict func() bool
 
 	knobs knobs
 }
@@ -256,6 +264,14 @@ func compareTP(a, b kafkaproto.TopicPartition) int {
 // StartSolo.
 func (s *Store) OpenLog(id kafkaproto.PartitionID, tp kafkaproto.TopicPartition, c Config) (*Log,
 	error) {
+	l, err := s.openLog(id, tp, c)
+	if err == nil {
+		l.announceRemote(false)
+	}
+	return l, err
+}
+
+func (s *Store) openLog(id kafkaproto.PartitionID, tp kafkaproto.TopicPartition, c Config) (*Log, error) {
 	if err := s.Err(); err != nil {
 		return nil, err
 	}

@@ -89,10 +89,13 @@ func (l *Log) forceQuorumLocked(g *journal.GroupState, id uint64) error {
 	// A replica that never received an entry still needs a snapshot with a nonzero index and term.
 	mark, term := l.mu.mark, max(g.LastTerm(), 1)
 	mark.Index = max(mark.Index, 1)
+	remote, start := g.RemoteAt(l.mu.lastIndex)
+	start = max(start, l.StartOffset(), g.LogStart())
 	err := l.store.journalCommit([]journal.Record{
 		{Group: l.id, Body: journal.HardState{Term: max(g.HardState.Term, term) + 1, Commit: g.HardState.Commit}},
 		{Group: l.id, Body: journal.Snap{Index: mark.Index, Term: term, NextOffset: mark.Offset,
-			LogStart: max(l.StartOffset(), g.LogStart()), Conf: journal.ConfState{Voters: []uint64{id}}}},
+			LogStart: start, Conf: journal.ConfState{Voters: []uint64{id}},
+			Remote: remote.Pointer, LocalStart: evictedTo(start, l.FirstStored())}},
 		{Group: l.id, Body: mark},
 	})
 	if err != nil {

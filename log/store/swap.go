@@ -106,6 +106,9 @@ func (l *Log) swapRecords(group []*segment.Segment, out *segment.Segment) (journ
 	if l.list.Pinned() {
 		return intent, nil, errStop
 	}
+	if l.clean.PassEnd > l.compactionBound() { // the pointer has changed during the pass
+		return intent, nil, errStop
+	}
 	segs := l.list.Local()
 	at := slices.Index(segs, group[0])
 	if at < 0 || len(segs) < at+len(group)+1 || !slices.Equal(segs[at:at+len(group)], group) {

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/replica/group"
 )
 
@@ -27,10 +28,15 @@ func (p *Partition) Confirm(epoch kafkaproto.LeaderEpoch, fn func(error)) {
 		fn(nil) // alone
 		return
 	}
+	r.submit(question{epoch: epoch, fn: fn})
+}
+
+// submit queues a question. It gets a response also from a group that has ended.
+func (r *replicated) submit(q question) {
 	r.in.Lock()
-	r.in.questions = append(r.in.questions, question{epoch: epoch, fn: fn})
+	r.in.questions = append(r.in.questions, q)
 	r.in.Unlock()
-	if p.gone.Load() != nil {
+	if r.p.gone.Load() != nil {
 		r.run() // there may be no workers any more
 		return
 	}
@@ -42,6 +48,8 @@ type question struct {
 	epoch kafkaproto.LeaderEpoch
 	fn    func(error)
 	id    uint64 // of the round in which the others were asked
+	// pointer, if set, is proposed instead, and id is the index that commits it.
+	pointer *bucket.Pointer
 }
 
 // ask puts the questions that came in to the others. The caller holds mu.
@@ -50,6 +58,10 @@ func (r *replicated) ask(after *after) {
 	for _, q := range r.takeQuestions() {
 		if !role.Ready || role.Term != uint64(q.epoch) {
 			r.refuse(q, after)
+			continue
+		}
+		if q.pointer != nil {
+			r.proposeRemote(q, after)
 			continue
 		}
 		if !asked {
@@ -74,6 +86,7 @@ func (r *replicated) takeQuestions() []question {
 
 // answer hands on what a flush came to. Who leads no more gets no answers: all are refused.
 func (r *replicated) answer(out *group.Output, after *after) {
+	r.settleRemote(after)
 	for _, ctx := range out.Reads {
 		if len(ctx) != 8 {
 			continue
@@ -97,6 +110,7 @@ func (r *replicated) refuseAsked(after *after) {
 		r.refuse(q, after)
 	}
 	r.asked = nil
+	r.refuseRemote(after)
 }
 
 func (r *replicated) refuse(q question, after *after) {

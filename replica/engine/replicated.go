@@ -100,6 +100,7 @@ type replicated struct {
 	placeEpoch kafkaproto.LeaderEpoch // of a managed group: the term that target is for
 	asked      []question             // of Confirm, by id
 	askedID    uint64                 // of the last round of them
+	pointer    *question              // of CommitRemote
 	handovers  []handover
 	held       map[uint64][]transport.Message // for replicas that are being added, until they may be sent
 	transfers  map[uint64]*transfer           // to the learners of the current configuration

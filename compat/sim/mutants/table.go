@@ -119,7 +119,7 @@ var mutants = []mutant{
 		direct("replica/group", "TestPayloadWasCut")},
 	{"learners vote before they have caught up", "replica/engine/reconcile.go", "	if !r.caughtUp(promote) ||", "	if len(promote) > 1<<10 ||",
 		direct("replica/engine", "TestLearnerOutOfReach")},
-	{"log starts are taken before they are committed", "log/store/replica.go", "		if side.Index > index {", "		if side.Index > index+1<<10 {",
+	{"log starts are taken before they are committed", "log/journal/remote.go", "		if s.Index > index {", "		if s.Index > index+1<<10 {",
 		direct("replica/group", "TestLogStartIsCommitted")},
 	{"clients are given what is above the high watermark", "replica/engine/read.go", "	limit := hw\n", "	limit := p.log.EndOffset()\n", worlds(0)},
 	{"entries of an earlier term are kept", "log/store/replica_append.go", "ok && term != ents[i].Term {", "ok && term > ents[i].Term {",

@@ -227,6 +227,7 @@ func (c *Cleaner) Look(l Log) (Job, bool) {
 // clean runs one pass and gives the first offset that it left dirty.
 func (c *Cleaner) clean(j Job) (kafkaproto.Offset, error) {
 	begun := c.env.Clock.Now()
+	j.log.State().PassEnd = j.to
 	p, err := newPass(c, j)
 	if err != nil {
 		return 0, err

@@ -28,7 +28,7 @@ type Log interface {
 
 	StartOffset() kafkaproto.Offset
 	EndOffset() kafkaproto.Offset
-	// StableEnd is the last stable offset.
+	// StableEnd is the last stable offset, or a lower bound that object storage sets.
 	StableEnd() kafkaproto.Offset
 	// SegmentList ends with the active segment.
 	SegmentList() []*segment.Segment
@@ -57,6 +57,7 @@ type Policy struct {
 // State is what the cleaner remembers about one log. Only its goroutine uses it.
 type State struct {
 	Failed   bool              // a pass failed, so the log is skipped until the next start
+	PassEnd  kafkaproto.Offset // the current pass reads the records below it
 	unreadTo kafkaproto.Offset // malformed batches below it were reported
 }
 

@@ -19,6 +19,7 @@ type List struct {
 	mu      sync.Mutex // orders changes
 	locals  []*local
 	remotes []*remote
+	start   *atomic.Int64 // the log start, once Require was called
 }
 
 // Init prepares an empty list.
@@ -33,7 +34,18 @@ func (l *List) View() *View { return l.view.Load() }
 // Local is short for View().Local().
 func (l *List) Local() []*segment.Segment { return l.View().local }
 
-func (l *List) publish() { l.view.Store(newView(l.remotes, l.locals)) }
+func (l *List) publish() { l.view.Store(newView(l.remotes, l.locals, l.start)) }
+
+// Require makes the list that of a tiered log, whose log start may lie before its first local segment. From now on
+// clients read from remote sources only there, and an offset that none covers fails with segment.ErrUnavailable.
+func (l *List) Require(start *atomic.Int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.start == nil {
+		l.start = start
+		l.publish()
+	}
+}
 
 // Reset replaces all segments, the remote ones included, after recovery or a snapshot.
 func (l *List) Reset(segs ...*segment.Segment) {
@@ -87,8 +99,8 @@ func (l *List) Replace(old []*segment.Segment, with *segment.Segment) {
 	l.publish()
 }
 
-// SetRemote replaces the remote sources, which ascend. Clients read from them in place of every sealed local segment
-// that they cover entirely. They must leave no gap between the log start and the first local segment.
+// SetRemote replaces the remote sources, which ascend. Unless Require was called, clients read from them in place
+// of every sealed local segment that they cover entirely, and they must leave no gap after the log start.
 func (l *List) SetRemote(sources []Source) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -2,6 +2,7 @@ package segments
 
 import (
 	"sort"
+	"sync/atomic"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/segment"
@@ -20,7 +21,7 @@ type View struct {
 	onlyLocal  *View // nil without remote sources
 }
 
-func newView(remotes []*remote, locals []*local) *View {
+func newView(remotes []*remote, locals []*local, start *atomic.Int64) *View {
 	v := &View{
 		sources: make([]Source, len(locals)), bases: make([]kafkaproto.Offset, len(locals)),
 		local: make([]*segment.Segment, len(locals)),
@@ -31,11 +32,14 @@ func newView(remotes []*remote, locals []*local) *View {
 			v.sealedSize += s.seg.Size()
 		}
 	}
+	if start != nil && len(locals) > 0 {
+		remotes = covering(remotes, kafkaproto.Offset(start.Load()), v.bases[0])
+	}
 	if len(remotes) == 0 || len(locals) == 0 {
 		return v
 	}
 	end := remotes[len(remotes)-1].Info().Next
-	first := sort.Search(len(locals)-1, func(i int) bool { return v.local[i].NextOffset() > end })
+	first := sort.Search(len(locals)-1, func(i int) bool { return start != nil || v.local[i].NextOffset() > end })
 	all := &View{local: v.local, sealedSize: v.sealedSize, onlyLocal: v}
 	for _, r := range remotes {
 		if base := r.Info().Base; base < v.bases[first] {

@@ -1,0 +1,174 @@
+package store
+
+import (
+	"math"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/internal/retention"
+	"github.com/sluicelog/sluice/log/internal/segments"
+	"github.com/sluicelog/sluice/log/journal"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// locallyExpired applies local retention to the segments below an offset. It returns how many may go, the active one
+// included, and the offset after them.
+func (l *Log) locallyExpired(below kafkaproto.Offset, nowMs int64) (n int, next kafkaproto.Offset) {
+	t := l.config.Load().Tiering
+	p := retention.Policy{Start: l.StartOffset(), Bytes: t.LocalBytes, HeldFrom: math.MaxInt64}
+	if t.LocalAge > 0 {
+		p.AgeMs = max(t.LocalAge.Milliseconds(), 1)
+	}
+	if l.store.space.tight.Load() {
+		p.Start = max(p.Start, below)
+	}
+	l.mu.Lock()
+	view, appendedMs := l.list.View().OnlyLocal(), l.mu.appendedMs
+	l.mu.Unlock()
+	infos := view.Infos(l.store.fs, appendedMs)
+	if n = retention.Expired(infos, p, below, nowMs); n > 0 {
+		next = infos[n-1].Next
+	}
+	return n, next
+}
+
+// evictable counts the local segments at the front that are uploaded and may go, the active one included.
+func (l *Log) evictable(nowMs int64) int {
+	end := l.uploadedEnd(l.Remote())
+	if end <= l.FirstStored() {
+		return 0
+	}
+	n, _ := l.locallyExpired(min(end, l.HighWatermark()), nowMs)
+	return n
+}
+
+// evict deletes the uploaded segments that local retention or a low disk gives up. The log start does not move.
+func (l *Log) evict(nowMs int64) error {
+	if l.Offline() != nil {
+		return nil
+	}
+	l.dirMu.Lock()
+	err := l.markRemote(l.remoteRecord(), false)
+	l.dirMu.Unlock()
+	n := l.evictable(nowMs)
+	if n == 0 || l.list.Pinned() {
+		return err
+	}
+	if n == len(l.list.Local()) {
+		if err := l.Roll(); err != nil && !vfs.IsNoSpace(err) {
+			return err
+		}
+	}
+	if err := l.Flush(); err != nil { // the recovery point must not lie in a deleted segment
+		return err
+	}
+	announced := l.announceRemote(false)
+	l.dirMu.Lock()
+	defer l.dirMu.Unlock()
+	return l.evictSegments(announced, nowMs)
+}
+
+// evictSegments makes the pointer and the local start durable, and then removes the files. It does nothing unless
+// readers have the committed pointer. The caller holds dirMu.
+func (l *Log) evictSegments(announced bucket.Pointer, nowMs int64) error {
+	n := l.evictable(nowMs)
+	if !l.store.LowOnSpace() {
+		n = l.list.Released(n)
+	}
+	l.mu.Lock()
+	segs := l.list.Local()
+	if n = min(n, len(segs)-1); n <= 0 || l.mu.shut != nil || l.list.Pinned() {
+		l.mu.Unlock()
+		return nil
+	}
+	recs := l.windowLocked(segs[n], l.StartOffset())
+	g, commit := l.committedLocked() // after windowLocked, so that it covers every entry that the window absorbs
+	l.mu.Unlock()
+	remote, start := g.RemoteAt(commit)
+	remote.LocalStart = segs[n].BaseOffset()
+	if recs == nil || remote.Pointer != announced || announced.State != bucket.Tiered || remote.LocalStart > announced.End {
+		return nil
+	}
+	if w, ok := recs[0].Body.(journal.Window); ok { // the record below hides the pointers before it from RemoteAt
+		w.LogStart = max(w.LogStart, start)
+		recs[0].Body = w
+	}
+	if err := l.syncSidecar(l.snapshotNow()); err != nil && !vfs.IsNoSpace(err) {
+		return unlessStopped(err)
+	}
+	if err := l.syncBelow(announced.End); err != nil {
+		return err
+	}
+	l.markStart(false)
+	if err := l.markRemote(remote, true); err != nil {
+		return err
+	}
+	if err := l.commitWindow(append(recs, journal.Record{Group: l.id, Body: remote})); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	g, commit = l.committedLocked()
+	l.mu.Unlock()
+	l.store.log.Info("deleted uploaded segments", "partition", l.tp.String(), "segments", n, "local_start", int64(remote.LocalStart))
+	return l.removeFirst(n, logStartAt(g, commit)) // tiering may have ended meanwhile
+}
+
+// evictAll frees the space of every uploaded segment.
+func (s *Store) evictAll() {
+	for _, l := range s.Logs() {
+		if l.Remote().State != bucket.Tiered {
+			continue
+		}
+		if err := l.evict(s.nowMs()); err != nil {
+			s.log.Warn("failed to delete uploaded segments; retrying", "partition", l.tp.String(), "error", err)
+		}
+	}
+}
+
+// countOnce prepares the descriptions of a view's sources for retention. It ends the last remote source where the
+// local segments begin, and bounds the timestamp of offsets whose manifest is unavailable.
+func (l *Log) countOnce(view *segments.View, infos []segments.Info) error {
+	p := l.Remote() // after the view was taken, so it covers every source that has not expired
+	if p.State != bucket.Tiered {
+		return nil
+	}
+	for i := 0; view.IsRemote(i); i++ {
+		info := &infos[i]
+		info.MaxTimestamp = min(info.MaxTimestamp, p.MaxTimestamp)
+		if local := infos[i+1]; local.Local && info.Next > local.Base {
+			twice, err := bytesBetween(view.Local(), local.Base, info.Next)
+			if err != nil {
+				return err
+			}
+			info.Next, info.Size = local.Base, max(info.Size-twice, 0)
+		}
+	}
+	return nil
+}
+
+// expireEvicted applies retention to a single-replica log whose first records are only in the bucket. As in a
+// replicated log, the log start moves first and the segments follow.
+func (l *Log) expireEvicted(nowMs int64) error {
+	l.mu.Lock()
+	started := l.mu.started
+	l.mu.Unlock()
+	if !started || !l.evicted() {
+		return nil
+	}
+	return l.DeleteRecords(min(l.startDue(nowMs), l.mayExpire()))
+}
+
+// unsharedStart returns this replica's log start if the end of tiering has raised it and the other replicas may not
+// know, and 0 otherwise.
+func (l *Log) unsharedStart() kafkaproto.Offset {
+	g, start := l.raft.view.Load(), l.StartOffset()
+	if g.Remote.LocalStart != start || l.Remote().State == bucket.Tiered {
+		return 0
+	}
+	for _, side := range g.Sides {
+		if at, err := journal.ParseLogStart(side.Data); side.Kind == journal.SideLogStart && err == nil && at >= start {
+			return 0
+		}
+	}
+	return start
+}
