@@ -35,6 +35,9 @@ type Env struct {
 // nothing is to change. The error is for the command as a whole; what is wrong with one topic or
 // resource stands in its row of the result. The image is not changed: Apply does that.
 func (i *Image) Execute(c Command, env Env) ([]Record, Result, error) {
+	if err := i.checkRestoring(c); err != nil {
+		return nil, nil, err
+	}
 	e := execution{
 		image:  i,
 		env:    env,
@@ -73,6 +76,10 @@ func (i *Image) Execute(c Command, env Env) ([]Record, Result, error) {
 		res = e.growInternalTopics(c)
 	case AlterScramCredentials, BootstrapScramCredentials, CreateDelegationToken, SetDelegationTokenExpiry:
 		res, err = e.credentialCommand(c)
+	case RecordBackup:
+		res, err = e.recordBackup(c)
+	case ChangeRestore:
+		res, err = e.changeRestore(c)
 	case ChangeMirror:
 		res, err = e.changeMirror(c)
 	case SyncMirror:

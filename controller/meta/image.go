@@ -35,6 +35,7 @@ type Image struct {
 	credentials   credentials
 	mirrors       mirrorSet
 	remote        remoteState
+	backups       backupState
 	quotas        quotaRules
 	clientMetrics tree[string, clientMetricsRecord]
 	schemas       *Schemas // nil: none
@@ -59,6 +60,7 @@ func Empty() *Image {
 		credentials:   newCredentials(),
 		mirrors:       newMirrorSet(),
 		remote:        newRemoteState(),
+		backups:       backupState{topics: newTree[string, *RestoredTopic]()},
 		quotas:        quotaRules{compare: quota.Entity.Compare},
 		clientMetrics: newTree[string, clientMetricsRecord](),
 	}

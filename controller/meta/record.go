@@ -191,8 +191,11 @@ var recordTypes = map[string]recordType{
 	"DELEGATION_TOKEN_RECORD":             declare[tokenRecord](feature.Level4),
 	"REMOVE_DELEGATION_TOKEN_RECORD":      declare[removeTokenRecord](feature.Level4),
 
-	"REMOTE_OWNER_RECORD": declare[remoteOwnerRecord](feature.Level6),
-	"REMOTE_PURGE_RECORD": declare[purgeRecord](feature.Level6),
+	"REMOTE_OWNER_RECORD":   declare[remoteOwnerRecord](feature.Level6),
+	"REMOTE_PURGE_RECORD":   declare[purgeRecord](feature.Level6),
+	"BACKUP_RECORD":         declare[backupRecord](feature.Level6),
+	"RESTORE_RECORD":        declare[restoreRecord](feature.Level6),
+	"RESTORED_TOPIC_RECORD": declare[restoredTopicRecord](feature.Level6),
 
 	"CLIENT_QUOTA_RECORD":   declare[quotaRecord](feature.Level5),
 	"CLIENT_METRICS_RECORD": declare[clientMetricsRecord](feature.Level5),

@@ -52,6 +52,7 @@ func (i *Image) Snapshot() []Record {
 		records = append(records, viewRecord{Name: t.Name, ID: id(t.ID), Version: t.Version, Source: id(t.ViewOf), Config: t.Config, Author: t.author})
 	}
 	records = i.remote.appendSnapshot(records)
+	records = i.backups.appendSnapshot(records)
 	records = i.mirrors.appendSnapshot(records)
 	records = i.Schemas().appendSnapshot(records)
 	records = i.credentials.appendSnapshot(records)

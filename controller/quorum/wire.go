@@ -51,6 +51,8 @@ var (
 		meta.ChangeMirror{}, meta.SyncMirror{},
 	}, feature.Level6: {
 		meta.ChangeSchemas{}, meta.ChangeRemote{},
+		meta.RecordBackup{}, meta.ChangeRestore{},
+		meta.ChangeSchemas{},
 	}})
 	results = byName(map[feature.Level][]meta.Result{feature.Base: {
 		meta.CreateTopicsResult{}, meta.DeleteTopicsResult{}, meta.CreatePartitionsResult{},
@@ -66,6 +68,8 @@ var (
 		meta.MirrorChanged{},
 	}, feature.Level6: {
 		meta.SchemasChanged{}, meta.RemoteChanged{},
+		meta.BackupChanged{},
+		meta.SchemasChanged{},
 	}})
 )
 

@@ -9,17 +9,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
 // Key is the API key of FindRecords. Kafka's own keys are small; vendors' begin at 10000.
 const Key int16 = 15000
 
-// Versions returns the stable Kafka API versions plus Key and mirrors.Key. To send those two, pass the result to
+// Versions returns the stable Kafka API versions plus Key and Sluice's other APIs. To send those, pass the result to
 // kgo.MaxVersions.
 func Versions() *kversion.Versions {
 	v := kversion.Stable()
 	v.SetMaxKeyVersion(Key, 0)
 	v.SetMaxKeyVersion(mirrors.Key, 0)
+	v.SetMaxKeyVersion(restore.Key, 0)
 	return v
 }
 

@@ -1,0 +1,7 @@
+// Package restore defines RestoreCluster (API key 15003), which restores a cluster from object storage
+// (docs/object-storage.md).
+//
+// Any broker accepts the request. The body of the request and of the response is one JSON object.
+//
+// This package starts no goroutine.
+package restore

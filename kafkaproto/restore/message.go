@@ -1,0 +1,95 @@
+package restore
+
+import (
+	"encoding/json"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Key is the API key of RestoreCluster.
+const Key int16 = 15003
+
+// TimeoutMillis is how long a broker works on one request.
+const TimeoutMillis = 300_000
+
+// Action selects what a request does.
+type Action string
+
+// The actions. Once a restore has started, all of them return its status.
+const (
+	// Plan reads the bucket, checks the client's permissions and changes nothing.
+	Plan Action = "plan"
+	// Start begins the restore, which then continues without the client.
+	Start Action = "start"
+	// Describe returns the status of a restore that has started.
+	Describe Action = "describe"
+)
+
+// Request is RestoreCluster, version 0.
+type Request struct {
+	version0
+	Action Action `json:"action"`
+	// Backup is the sequence number of a backup, or 0 for the newest.
+	Backup int64 `json:"backup,omitempty"`
+	// Exclude names the topics to leave out.
+	Exclude []string `json:"exclude,omitempty"`
+}
+
+// Response is the response to RestoreCluster, version 0.
+type Response struct {
+	version0
+	ErrorCode    int16   `json:"error_code,omitempty"`
+	ErrorMessage *string `json:"error_message,omitempty"`
+	Report
+}
+
+// Report is a plan or the status of a restore. Only a plan and a finished restore have partitions.
+type Report struct {
+	Status
+	Partitions []Partition `json:"partitions"`
+	// Leaderless counts the partitions of a finished restore that have no leader yet.
+	Leaderless int `json:"leaderless"`
+}
+
+// version0 implements the methods that kmsg.Request and kmsg.Response share.
+type version0 struct{}
+
+func (version0) Key() int16        { return Key }
+func (version0) MaxVersion() int16 { return 0 }
+func (version0) SetVersion(int16)  {}
+func (version0) GetVersion() int16 { return 0 }
+func (version0) IsFlexible() bool  { return false }
+
+// Timeout implements kmsg.TimeoutRequest.
+func (r *Request) Timeout() int32 {
+	if r.Action == Describe {
+		return 0
+	}
+	return TimeoutMillis
+}
+
+// SetTimeout has no effect, because the timeout is fixed.
+func (*Request) SetTimeout(int32) {}
+
+// ResponseKind implements kmsg.Request.
+func (*Request) ResponseKind() kmsg.Response { return new(Response) }
+
+// AppendTo implements kmsg.Request.
+func (r *Request) AppendTo(b []byte) []byte { return appendJSON(b, r) }
+
+// ReadFrom implements kmsg.Request.
+func (r *Request) ReadFrom(b []byte) error { return json.Unmarshal(b, r) }
+
+// RequestKind implements kmsg.Response.
+func (*Response) RequestKind() kmsg.Request { return new(Request) }
+
+// AppendTo implements kmsg.Response.
+func (r *Response) AppendTo(b []byte) []byte { return appendJSON(b, r) }
+
+// ReadFrom implements kmsg.Response.
+func (r *Response) ReadFrom(b []byte) error { return json.Unmarshal(b, r) }
+
+func appendJSON[M Request | Response](b []byte, m *M) []byte {
+	text, _ := json.Marshal(m) // neither type has a field that can fail
+	return append(b, text...)
+}
