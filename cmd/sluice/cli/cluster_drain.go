@@ -4,17 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
-	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
 )
 
 func (e *env) clusterDrainCommand() *cobra.Command {
@@ -67,7 +62,7 @@ func (e *env) clusterUndrainCommand() *cobra.Command {
 				if err := v.has(brokers); err != nil {
 					return err
 				}
-				if err := v.mark(ctx, c, brokers, false); err != nil {
+				if err := reassign.SetDrained(ctx, c.service(), v.View, brokers, false); err != nil {
 					return err
 				}
 				if v.Sluice {
@@ -104,8 +99,9 @@ func (e *env) drain(ctx context.Context, c *client, o *moveFlags, brokers []int3
 		if err := v.has(brokers); err != nil {
 			return err
 		}
-		p := v.plan(c.sizes(ctx), brokers)
-		p.only(brokers)
+		sizes := c.sizes(ctx)
+		next := reassign.PlanDrain(v.View, sizes, brokers)
+		p := pageOf(next.Plan, sizes)
 		if o.dryRun {
 			if o.form == "" {
 				o.form = formTable
@@ -113,15 +109,11 @@ func (e *env) drain(ctx context.Context, c *client, o *moveFlags, brokers []int3
 			return show(e, o.form, planListing, []planPage{p})
 		}
 		if said == 0 {
-			if err := v.mark(ctx, c, brokers, true); err != nil {
+			if err := reassign.SetDrained(ctx, c.service(), v.View, brokers, true); err != nil {
 				return err
 			}
 		}
-		left := v.Where(func(p *cluster.Partition) bool {
-			return slices.ContainsFunc(p.Replicas, func(id int32) bool { return slices.Contains(brokers, id) })
-		})
-		stuck := !slices.ContainsFunc(left, (*cluster.Partition).Moving) &&
-			!slices.ContainsFunc(p.Moves, func(m moveRow) bool { return len(m.added()) > 0 })
+		left, stuck := next.Left, next.Stuck()
 		switch {
 		case len(left) == 0:
 			e.say("broker %s is empty", ids(brokers))
@@ -136,7 +128,7 @@ func (e *env) drain(ctx context.Context, c *client, o *moveFlags, brokers []int3
 			e.say("%s left on broker %s; reassignment continues in the background", count(int64(len(left)), "partition"), ids(brokers))
 		}
 		if stuck {
-			return v.keptBack(brokers, p)
+			return v.keptBack(brokers, next.Obstacles())
 		}
 		said = len(left)
 		if !o.wait {
@@ -153,11 +145,8 @@ func (e *env) drain(ctx context.Context, c *client, o *moveFlags, brokers []int3
 }
 
 // keptBack is the error about brokers that cannot be emptied. Their leaders go all the same.
-func (v *clusterView) keptBack(brokers []int32, p planPage) error {
-	why, hint := strings.Join(p.Held, "; "), ""
-	if why == "" { // only the order of the replicas changes
-		why = "every other eligible broker already hosts these partitions: add a broker"
-	}
+func (v *clusterView) keptBack(brokers []int32, obstacles []string) error {
+	why, hint := strings.Join(obstacles, "; "), ""
 	if v.Sluice {
 		hint = fmt.Sprintf("; until then the broker keeps its replicas but gives up leadership; "+
 			"run \"sluice cluster undrain %s\" to cancel",
@@ -171,57 +160,6 @@ func (v *clusterView) has(brokers []int32) error {
 	for _, id := range brokers {
 		if !slices.ContainsFunc(v.Brokers, func(b cluster.Broker) bool { return b.ID == id }) {
 			return failf(exitNotFound, "broker %d does not exist; see \"sluice cluster status\"", id)
-		}
-	}
-	return nil
-}
-
-// only leaves out what a plan does for other reasons than to empty brokers.
-func (p *planPage) only(brokers []int32) {
-	p.Leaders = []leaderRow{}
-	p.Moves = slices.DeleteFunc(p.Moves, func(m moveRow) bool {
-		return !slices.ContainsFunc(m.From, func(id int32) bool { return slices.Contains(brokers, id) })
-	})
-}
-
-// mark tells the cluster that brokers are to be emptied, or are not, if it keeps that in mind. Kafka would take
-// the setting without a word.
-func (v *clusterView) mark(ctx context.Context, c *client, brokers []int32, drain bool) error {
-	if !v.Sluice {
-		return nil
-	}
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	for _, id := range brokers {
-		r := kmsg.NewIncrementalAlterConfigsRequestResource()
-		r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(id))
-		s := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		s.Name, s.Op = config.DrainKey, kmsg.IncrementalAlterConfigOpDelete
-		if drain {
-			s.Op, s.Value = kmsg.IncrementalAlterConfigOpSet, kmsg.StringPtr("true")
-		}
-		r.Configs = append(r.Configs, s)
-		req.Resources = append(req.Resources, r)
-	}
-	// The client would route the request to the named brokers, which may be down.
-	targets, attempt := append([]*kgo.Broker{v.Source}, c.SeedBrokers()...), -1
-	return retry.Do(ctx, func() error {
-		attempt++
-		return sendMarks(ctx, targets[attempt%len(targets)], req)
-	})
-}
-
-func sendMarks(ctx context.Context, to *kgo.Broker, req *kmsg.IncrementalAlterConfigsRequest) error {
-	resp, err := req.RequestWith(ctx, to)
-	if err != nil {
-		return err
-	}
-	for _, r := range resp.Resources {
-		said := ""
-		if r.ErrorMessage != nil {
-			said = *r.ErrorMessage
-		}
-		if err := kafkaf("broker "+r.ResourceName, kerr.ErrorForCode(r.ErrorCode), said); err != nil {
-			return err
 		}
 	}
 	return nil

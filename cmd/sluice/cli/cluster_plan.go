@@ -7,8 +7,8 @@ import (
 	"strconv"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
 	"github.com/sluicelog/sluice/controller/placement"
-	"github.com/sluicelog/sluice/kafkaproto"
 )
 
 // planPage is what is to be done next to spread a cluster's data, and why no more.
@@ -44,70 +44,17 @@ type spread struct {
 	Even  bool    `json:"even"` // within tolerance
 }
 
-// placement is the cluster as the balancer sees it. How long a broker has been away is not known here, so
-// that none counts as lost.
-func (v *clusterView) placement(sizes map[tp]int64, draining []int32) placement.Cluster {
-	var out placement.Cluster
-	for _, b := range v.Brokers {
-		out.Brokers = append(out.Brokers, placement.Broker{
-			ID: kafkaproto.NodeID(b.ID), Rack: b.Rack, Fenced: b.State != cluster.Up,
-			Draining: b.Draining || slices.Contains(draining, b.ID), Cordoned: b.Cordoned,
-		})
-	}
-	for i := range v.Partitions {
-		p := &v.Partitions[i]
-		leader := p.Leader
-		if p.Leaderless() {
-			leader = -1
-		}
-		out.Partitions = append(out.Partitions, placement.Partition{
-			ID:    kafkaproto.PartitionID{Topic: p.TopicID, Partition: p.Number},
-			Topic: p.Topic, Replicas: nodes(p.Target()), Moving: p.Moving(), Bytes: sizes[tp{p.Topic, p.Number}],
-			Leader: kafkaproto.NodeID(leader), InSync: nodes(p.InSync),
-		})
-	}
-	return out
-}
-
-func nodes(list []int32) []kafkaproto.NodeID {
-	out := make([]kafkaproto.NodeID, len(list))
-	for i, id := range list {
-		out[i] = kafkaproto.NodeID(id)
-	}
-	return out
-}
-
-func numbers(list []kafkaproto.NodeID) []int32 {
-	out := make([]int32, len(list))
-	for i, id := range list {
-		out[i] = int32(id)
-	}
-	return out
-}
-
 // plan asks the balancer what it would do: the same that Sluice's controller runs by itself.
-func (v *clusterView) plan(sizes map[tp]int64, draining []int32) planPage {
-	next := placement.Next(v.placement(sizes, draining), placement.DefaultLimits())
-	p := planPage{Moves: []moveRow{}, Leaders: v.toPreferred(draining), Held: []string{}}
-	for _, m := range next.Moves {
-		row := moveRow{
-			Topic: m.Topic, Partition: m.Partition.Partition, From: numbers(m.From), To: numbers(m.To),
-			CopyBytes: m.Copy, Why: m.Reason(),
-		}
-		if _, ok := sizes[row.id()]; !ok && len(row.added()) > 0 {
-			row.CopyBytes = -1
-		}
-		p.Moves = append(p.Moves, row)
-		p.Leaders = slices.DeleteFunc(p.Leaders, func(l leaderRow) bool { return l.id() == row.id() })
-	}
-	for _, h := range next.Held {
-		text := h.String()
-		if h.Why == placement.WhyAway {
-			text = fmt.Sprintf("waiting for broker %d, which is down and hosts %s; "+
-				"if it has failed permanently, run \"sluice cluster drain %d\" to re-replicate its partitions", h.Broker, count(int64(h.Partitions), "replica"), h.Broker)
-		}
-		p.Held = append(p.Held, text)
-	}
+func (v *clusterView) plan(sizes reassign.Sizes) planPage {
+	p := pageOf(reassign.Next(v.View, sizes, nil), sizes)
+	p.Leaders = slices.DeleteFunc(v.toPreferred(), func(l leaderRow) bool {
+		return slices.ContainsFunc(p.Moves, func(m moveRow) bool { return l.id() == tp{m.Topic, m.Partition} })
+	})
+	return p
+}
+
+func pageOf(next reassign.Plan, sizes reassign.Sizes) planPage {
+	p := planPage{Moves: next.Moves, Leaders: []leaderRow{}, Held: next.Held}
 	for i, now := range next.Before {
 		then := next.After[i]
 		if now.Measure == placement.Bytes && len(sizes) == 0 {
@@ -122,13 +69,12 @@ func (v *clusterView) plan(sizes map[tp]int64, draining []int32) planPage {
 }
 
 // toPreferred finds the partitions that are led by another than their preferred leader, though that could.
-func (v *clusterView) toPreferred(draining []int32) []leaderRow {
+func (v *clusterView) toPreferred() []leaderRow {
 	out := []leaderRow{}
 	for i := range v.Partitions {
 		p := &v.Partitions[i]
 		to := p.Replicas[0]
-		if p.Leaderless() || p.Moving() || p.Leader == to || !slices.Contains(p.InSync, to) ||
-			slices.Contains(draining, to) {
+		if p.Leaderless() || p.Moving() || p.Leader == to || !slices.Contains(p.InSync, to) {
 			continue
 		}
 		if slices.ContainsFunc(v.Brokers, func(b cluster.Broker) bool { return b.ID == to && b.State == cluster.Up && !b.Draining }) {
@@ -143,7 +89,7 @@ var planListing = listing[planPage]{
 	names: func(p planPage) []string {
 		var names []string
 		for _, m := range p.Moves {
-			names = append(names, m.id().String())
+			names = append(names, m.Name().String())
 		}
 		return names
 	},

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
 )
 
 func (e *env) clusterRebalanceCommand() *cobra.Command {
@@ -42,7 +43,7 @@ func (e *env) rebalance(ctx context.Context, c *client, o *moveFlags) error {
 		if err != nil {
 			return err
 		}
-		p := v.plan(c.sizes(ctx), nil)
+		p := v.plan(c.sizes(ctx))
 		if o.dryRun {
 			if o.form == "" {
 				o.form = formTable
@@ -107,10 +108,10 @@ func (e *env) follow(ctx context.Context, c *client, p planPage) error {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.AllowReplicationFactorChange = false
 	moves := slices.Clone(p.Moves)
-	err := c.sendMoves(ctx, req, p.Moves, func(id tp, err error, said string) error {
+	err := reassign.Send(ctx, c.service(), req, p.Moves, func(id cluster.Name, err error, said string) error {
 		if errors.Is(err, kerr.InvalidUpdateVersion) { // the balancer, most likely: the next plan goes on from there
 			e.say("%s: %s", id, said)
-			moves = slices.DeleteFunc(moves, func(m moveRow) bool { return m.id() == id })
+			moves = slices.DeleteFunc(moves, func(m moveRow) bool { return m.Name() == id })
 			return nil
 		}
 		return kafkaf("reassign "+id.String(), err, said)
@@ -121,8 +122,8 @@ func (e *env) follow(ctx context.Context, c *client, p planPage) error {
 	e.sayMoves(moves)
 	var elect []tp
 	for _, m := range moves {
-		if len(m.added()) == 0 { // only the order is new
-			elect = append(elect, m.id())
+		if len(m.Added()) == 0 { // only the order is new
+			elect = append(elect, tp{m.Topic, m.Partition})
 		}
 	}
 	for _, l := range p.Leaders {

@@ -4,9 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
 )
 
 const (
@@ -20,9 +19,6 @@ const (
 type clusterView struct{ *cluster.View }
 
 func viewCluster(ctx context.Context, c *client) (*clusterView, error) {
-	v, err := cluster.Inspect(ctx, c.service())
-	if err == nil && len(v.DeniedTopics) > 0 { // A plan depends on min.insync.replicas and must leave out views.
-		err = kafkaf("settings of "+v.DeniedTopics[0], kerr.TopicAuthorizationFailed, "")
-	}
+	v, err := reassign.Inspect(ctx, c.service())
 	return &clusterView{v}, err
 }

@@ -2,60 +2,28 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
-	"github.com/sluicelog/sluice/kafkaproto/seen"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
 )
 
 // moveRow is one partition's new replicas.
-type moveRow struct {
-	Topic     string  `json:"topic"`
-	Partition int32   `json:"partition"`
-	From      []int32 `json:"from"` // the preferred leader first
-	To        []int32 `json:"to"`
-	// CopyBytes is what has to be copied; -1: the cluster does not tell.
-	CopyBytes int64  `json:"copy_bytes"`
-	Why       string `json:"why"`
-}
-
-func (m *moveRow) id() tp { return tp{m.Topic, m.Partition} }
-
-// added are the brokers that get a replica.
-func (m *moveRow) added() []int32 {
-	return slices.DeleteFunc(slices.Clone(m.To), func(id int32) bool { return slices.Contains(m.From, id) })
-}
-
-// String says the move in one line.
-func (m moveRow) String() string {
-	what := fmt.Sprintf("%s: %s -> %s", m.id(), ids(m.From), ids(m.To))
-	switch {
-	case len(m.added()) == 0, m.CopyBytes == 0:
-		what += ", copies nothing"
-	case m.CopyBytes > 0:
-		what += ", copies " + bytesText(m.CopyBytes)
-	}
-	if m.Why != "" {
-		what += ": " + m.Why
-	}
-	return what
-}
+type moveRow = reassign.Move
 
 // moveListing shows moves; their reasons only when there are some.
 func moveListing(moves []moveRow) listing[moveRow] {
 	l := listing[moveRow]{
-		name: func(m moveRow) string { return m.id().String() },
+		name: func(m moveRow) string { return m.Name().String() },
 		columns: []column[moveRow]{
-			{head: "PARTITION", cell: func(m moveRow) string { return m.id().String() }},
+			{head: "PARTITION", cell: func(m moveRow) string { return m.Name().String() }},
 			{head: "FROM", cell: func(m moveRow) string { return orDash(ids(m.From)) }},
 			{head: "TO", cell: func(m moveRow) string { return ids(m.To) }},
 			{head: "COPIES", cell: func(m moveRow) string {
@@ -98,7 +66,7 @@ func (e *env) carryOut(ctx context.Context, c *client, o *moveFlags, moves []mov
 	moves = slices.DeleteFunc(moves, func(m moveRow) bool {
 		there := slices.Equal(m.From, m.To)
 		if there {
-			e.say("%s is already assigned to %s", m.id(), ids(m.To))
+			e.say("%s is already assigned to %s", m.Name(), ids(m.To))
 		}
 		return there
 	})
@@ -108,7 +76,7 @@ func (e *env) carryOut(ctx context.Context, c *client, o *moveFlags, moves []mov
 		}
 		return show(e, o.form, moveListing(moves), moves)
 	}
-	if err := c.reassign(ctx, moves); err != nil {
+	if err := reassign.Start(ctx, c.service(), moves); err != nil {
 		return err
 	}
 	e.sayMoves(moves)
@@ -131,62 +99,6 @@ func (e *env) sayMoves(moves []moveRow) {
 	if more := len(moves) - few; more > 0 {
 		e.say("and %s more", count(int64(more), "partition"))
 	}
-}
-
-// reassign tells the cluster where partitions are to be, unless somebody has changed them since they were looked at
-// (moveRow.From). What it refuses does not keep it from the others.
-func (c *client) reassign(ctx context.Context, moves []moveRow) error {
-	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	return c.sendMoves(ctx, req, moves, func(id tp, err error, said string) error {
-		return kafkaf("reassign "+id.String(), err, said)
-	})
-}
-
-// sendMoves completes the request and sends it; refused judges what is refused.
-func (c *client) sendMoves(
-	ctx context.Context, req *kmsg.AlterPartitionAssignmentsRequest, moves []moveRow, refused func(tp, error, string) error,
-) error {
-	if len(moves) == 0 {
-		return nil
-	}
-	topics := make(map[string]int)
-	for _, m := range moves {
-		at, ok := topics[m.Topic]
-		if !ok {
-			at = len(req.Topics)
-			topics[m.Topic] = at
-			t := kmsg.NewAlterPartitionAssignmentsRequestTopic()
-			t.Topic = m.Topic
-			req.Topics = append(req.Topics, t)
-		}
-		p := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
-		p.Partition, p.Replicas = m.Partition, m.To
-		seen.Put(&p.UnknownTags, m.From)
-		req.Topics[at].Partitions = append(req.Topics[at].Partitions, p)
-	}
-	resp, err := retry.Value(ctx, func() (*kmsg.AlterPartitionAssignmentsResponse, error) {
-		resp, err := req.RequestWith(ctx, c.Client)
-		if err != nil {
-			return nil, err
-		}
-		return resp, kerr.ErrorForCode(resp.ErrorCode)
-	})
-	if err != nil {
-		return kafkaf("reassign partitions", err, "")
-	}
-	var errs []error
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			said := ""
-			if p.ErrorMessage != nil {
-				said = *p.ErrorMessage
-			}
-			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-				errs = append(errs, refused(tp{t.Topic, p.Partition}, err, said))
-			}
-		}
-	}
-	return errors.Join(errs...)
 }
 
 // The waits between two looks at what moves: the first is short, since little data is there at once.
@@ -246,11 +158,11 @@ func (c *client) underway(ctx context.Context, moves []moveRow) (left int, elsew
 		}
 		n := 0
 		for _, m := range moves {
-			p := now[m.id()]
-			if _, ok := under[cluster.Name{Topic: m.Topic, Number: m.Partition}]; ok {
+			p := now[tp{m.Topic, m.Partition}]
+			if _, ok := under[m.Name()]; ok {
 				n++
 			} else if !slices.Equal(p.Replicas, m.To) {
-				elsewhere = fmt.Sprintf("%s is on broker %s, not on %s", m.id(), orDash(ids(p.Replicas)), ids(m.To))
+				elsewhere = fmt.Sprintf("%s is on broker %s, not on %s", m.Name(), orDash(ids(p.Replicas)), ids(m.To))
 			} else if len(p.ISR) < len(m.To) {
 				n++
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
 )
 
 func (e *env) partitionLeaderCommand() *cobra.Command {
@@ -79,7 +80,7 @@ func (e *env) lead(ctx context.Context, c *client, p kadm.PartitionDetail, to in
 	case at > 0:
 		next := append([]int32{to}, slices.Delete(slices.Clone(p.Replicas), at, at+1)...)
 		m := []moveRow{{Topic: p.Topic, Partition: p.Partition, From: p.Replicas, To: next}}
-		if err := c.reassign(ctx, m); err != nil {
+		if err := reassign.Start(ctx, c.service(), m); err != nil {
 			return p, err
 		}
 		if err := e.arrived(ctx, c, m); err != nil {

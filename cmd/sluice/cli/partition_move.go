@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/logdirs"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
 )
 
 func (e *env) partitionMoveCommand() *cobra.Command {
@@ -39,12 +41,10 @@ after the command exits. Listing more or fewer brokers changes the replication f
 					return e.cancelMoves(ctx, c, details)
 				}
 				var moves []moveRow
+				sizes := c.sizes(ctx)
 				for _, p := range details {
-					moves = append(moves, moveRow{
-						Topic: p.Topic, Partition: p.Partition, From: some(p.Replicas), To: to, CopyBytes: -1,
-					})
+					moves = append(moves, moveRow{Topic: p.Topic, Partition: p.Partition, From: some(p.Replicas), To: to}.Weighed(sizes))
 				}
-				c.weigh(ctx, moves)
 				return e.carryOut(ctx, c, &o, moves)
 			})
 		},
@@ -82,33 +82,5 @@ func (e *env) cancelMoves(ctx context.Context, c *client, partitions []kadm.Part
 	return errors.Join(errs...)
 }
 
-// weigh finds out how much moves copy, where the cluster tells.
-func (c *client) weigh(ctx context.Context, moves []moveRow) {
-	sizes := c.sizes(ctx)
-	for i := range moves {
-		m := &moves[i]
-		if size, ok := sizes[m.id()]; ok || len(m.added()) == 0 {
-			m.CopyBytes = size * int64(len(m.added()))
-		}
-	}
-}
-
 // sizes asks how much data partitions have; those of which no broker tells are missing.
-func (c *client) sizes(ctx context.Context) map[tp]int64 {
-	ctx, cancel := context.WithTimeout(ctx, answerBound)
-	defer cancel()
-	out := make(map[tp]int64)
-	all, err := c.adm.DescribeAllLogDirs(ctx, nil)
-	if err != nil && len(all) == 0 {
-		return out
-	}
-	all.Each(func(d kadm.DescribedLogDir) {
-		d.Topics.Each(func(p kadm.DescribedLogDirPartition) {
-			if !p.IsFuture {
-				id := tp{p.Topic, p.Partition}
-				out[id] = max(out[id], p.Size)
-			}
-		})
-	})
-	return out
-}
+func (c *client) sizes(ctx context.Context) reassign.Sizes { return logdirs.Sizes(ctx, c.service()) }

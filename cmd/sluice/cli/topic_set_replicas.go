@@ -2,13 +2,11 @@ package cli
 
 import (
 	"context"
-	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
-	"github.com/sluicelog/sluice/controller/placement"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
 )
 
 func (e *env) topicSetReplicasCommand() *cobra.Command {
@@ -44,9 +42,12 @@ and the reassignment continues after the command exits.`,
 				}
 				var moves []moveRow
 				for _, t := range topics {
-					add, err := e.resized(v, sizes, t, int(n))
+					add, err := reassign.Resize(v.View, sizes, t, int(n))
 					if err != nil {
 						return err
+					}
+					if len(add) == 0 {
+						e.say("%s already has %s", t, count(n, "replica"))
 					}
 					moves = append(moves, add...)
 				}
@@ -56,54 +57,4 @@ and the reassignment continues after the command exits.`,
 	}
 	o.bind(cmd, "the replicas are in sync")
 	return cmd
-}
-
-// resized gives the partitions of a topic that are to have other replicas when each is to have n.
-func (e *env) resized(v *clusterView, sizes map[tp]int64, topic string, n int) ([]moveRow, error) {
-	brokers := v.loads(sizes)
-	if up := v.UpCount(); n > up {
-		return nil, failf(exitConflict, "%s cannot have %s with only %s up: each replica needs its own broker", topic,
-			count(int64(n), "replica"), count(int64(up), "broker"))
-	}
-	r := placement.Request{Topic: topic, Replication: n}
-	partitions := v.Where(func(p *cluster.Partition) bool { return p.Topic == topic })
-	for _, p := range partitions {
-		r.Have = append(r.Have, nodes(p.Target()))
-	}
-	var moves []moveRow
-	for i, p := range partitions {
-		to := placement.Shrink(brokers, r.Have[i], nodes(p.InSync), r)
-		to = placement.Extend(brokers, to, r)
-		if slices.Equal(to, r.Have[i]) {
-			continue
-		}
-		r.Have[i] = to
-		m := moveRow{Topic: topic, Partition: p.Number, From: p.Target(), To: numbers(to), CopyBytes: -1}
-		if size, ok := sizes[tp{p.Topic, p.Number}]; ok {
-			m.CopyBytes = size * int64(len(m.added()))
-		}
-		moves = append(moves, m)
-	}
-	if len(moves) == 0 {
-		e.say("%s already has %s", topic, count(int64(n), "replica"))
-	}
-	return moves, nil
-}
-
-// loads are the brokers with what each has.
-func (v *clusterView) loads(sizes map[tp]int64) []placement.Broker {
-	out := v.placement(sizes, nil).Brokers
-	for i := range out {
-		b := &out[i]
-		for _, p := range v.Partitions {
-			if at := slices.Index(p.Target(), int32(b.ID)); at >= 0 {
-				b.Replicas++
-				b.Bytes += sizes[tp{p.Topic, p.Number}]
-				if at == 0 {
-					b.Leaders++
-				}
-			}
-		}
-	}
-	return out
 }

@@ -96,6 +96,9 @@ type Partition struct {
 // Target returns the replicas after any reassignment, with the preferred leader first.
 func (p *Partition) Target() []int32 { return without(p.Replicas, p.removing) }
 
+// Original returns the replicas before any reassignment.
+func (p *Partition) Original() []int32 { return without(p.Replicas, p.adding) }
+
 // Moving reports whether a reassignment is in progress.
 func (p *Partition) Moving() bool { return len(p.adding)+len(p.removing) > 0 }
 

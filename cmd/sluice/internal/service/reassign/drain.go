@@ -1,0 +1,77 @@
+package reassign
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+// Drain is the next step of a drain.
+type Drain struct {
+	Plan
+	// Left are the partitions that have a replica on one of the brokers.
+	Left []*cluster.Partition
+}
+
+// PlanDrain is Next without the moves that do not concern the drained brokers.
+func PlanDrain(v *cluster.View, sizes Sizes, brokers []int32) Drain {
+	onDrained := func(replicas []int32) bool {
+		return slices.ContainsFunc(replicas, func(id int32) bool { return slices.Contains(brokers, id) })
+	}
+	d := Drain{Next(v, sizes, brokers), v.Where(func(p *cluster.Partition) bool { return onDrained(p.Replicas) })}
+	d.Moves = slices.DeleteFunc(d.Moves, func(m Move) bool { return !onDrained(m.From) })
+	return d
+}
+
+// Stuck reports whether replicas are left, and none of them is moving or can move.
+func (d *Drain) Stuck() bool {
+	return len(d.Left) > 0 && !slices.ContainsFunc(d.Left, (*cluster.Partition).Moving) &&
+		!slices.ContainsFunc(d.Moves, func(m Move) bool { return len(m.Added()) > 0 })
+}
+
+// Obstacles returns the reasons why a drain is stuck.
+func (d *Drain) Obstacles() []string {
+	if len(d.Held) == 0 { // only the order of the replicas changes
+		return []string{"every other eligible broker already hosts these partitions: add a broker"}
+	}
+	return d.Held
+}
+
+// SetDrained marks brokers as drained, or removes the mark. It does nothing on Kafka, which would ignore the setting.
+func SetDrained(ctx context.Context, c *service.Client, v *cluster.View, brokers []int32, drained bool) error {
+	if !v.Sluice {
+		return nil
+	}
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	for _, id := range brokers {
+		r := kmsg.NewIncrementalAlterConfigsRequestResource()
+		r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(id))
+		s := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
+		s.Name, s.Op = config.DrainKey, kmsg.IncrementalAlterConfigOpDelete
+		if drained {
+			s.Op, s.Value = kmsg.IncrementalAlterConfigOpSet, kmsg.StringPtr("true")
+		}
+		r.Configs = append(r.Configs, s)
+		req.Resources = append(req.Resources, r)
+	}
+	// The client would route the request to the named brokers, which may be down.
+	targets, attempt := append([]*kgo.Broker{v.Source}, c.SeedBrokers()...), -1
+	return retry.Do(ctx, func() error {
+		attempt++
+		resp, err := req.RequestWith(ctx, targets[attempt%len(targets)])
+		for i := 0; err == nil && i < len(resp.Resources); i++ {
+			r := resp.Resources[i]
+			err = service.Explain("broker "+r.ResourceName, kerr.ErrorForCode(r.ErrorCode), textOf(r.ErrorMessage))
+		}
+		return err
+	})
+}

@@ -1,0 +1,127 @@
+package reassign
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/controller/placement"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// Inspect returns a view that is complete enough for a plan, which depends on min.insync.replicas and must omit views.
+func Inspect(ctx context.Context, c *service.Client) (*cluster.View, error) {
+	v, err := cluster.Inspect(ctx, c)
+	if err == nil && len(v.DeniedTopics) > 0 {
+		err = service.Explain("settings of "+v.DeniedTopics[0], kerr.TopicAuthorizationFailed, "")
+	}
+	return v, err
+}
+
+// Plan is the balancer's next step.
+type Plan struct {
+	Moves []Move
+	// Held gives the reasons why nothing else moves.
+	Held          []string
+	Before, After []placement.Evenness
+}
+
+// Next returns what the balancer would do if the given brokers were drained too. A view does not show how long a broker
+// has been down, so none counts as lost.
+func Next(v *cluster.View, sizes Sizes, draining []int32) Plan {
+	next := placement.Next(placementOf(v, sizes, draining), placement.DefaultLimits())
+	p := Plan{Moves: []Move{}, Held: []string{}, Before: next.Before, After: next.After}
+	for _, m := range next.Moves {
+		move := Move{Topic: m.Topic, Partition: m.Partition.Partition, From: convert[int32](m.From), To: convert[int32](m.To), Why: m.Reason()}
+		p.Moves = append(p.Moves, move.Weighed(sizes))
+	}
+	for _, h := range next.Held {
+		text := h.String()
+		if h.Why == placement.WhyAway {
+			text = fmt.Sprintf("waiting for broker %d, which is down and hosts %s; if it has failed permanently, "+
+				"run \"sluice cluster drain %d\" to re-replicate its partitions", h.Broker, wording.Count(int64(h.Partitions), "replica"), h.Broker)
+		}
+		p.Held = append(p.Held, text)
+	}
+	return p
+}
+
+// Resize returns the moves that give each partition of a topic n replicas. It moves no other replica.
+func Resize(v *cluster.View, sizes Sizes, topic string, n int) ([]Move, error) {
+	if up := v.UpCount(); n > up {
+		return nil, service.Errorf(service.Conflict, "%s cannot have %s with only %s up: each replica needs its own broker", topic,
+			wording.Count(int64(n), "replica"), wording.Count(int64(up), "broker"))
+	}
+	brokers, r := loads(v, sizes), placement.Request{Topic: topic, Replication: n}
+	partitions := v.Where(func(p *cluster.Partition) bool { return p.Topic == topic })
+	for _, p := range partitions {
+		r.Have = append(r.Have, convert[kafkaproto.NodeID](p.Target()))
+	}
+	var all []Move
+	for i, p := range partitions {
+		to := placement.Extend(brokers, placement.Shrink(brokers, r.Have[i], convert[kafkaproto.NodeID](p.InSync), r), r)
+		if len(to) != n {
+			return nil, service.Errorf(service.Conflict, "%s cannot have %s: too few brokers accept new replicas", p.Name,
+				wording.Count(int64(n), "replica"))
+		}
+		if !slices.Equal(to, r.Have[i]) {
+			r.Have[i] = to
+			all = append(all, Move{Topic: topic, Partition: p.Number, From: p.Target(), To: convert[int32](to)}.Weighed(sizes))
+		}
+	}
+	return all, nil
+}
+
+func placementOf(v *cluster.View, sizes Sizes, draining []int32) placement.Cluster {
+	var out placement.Cluster
+	for _, b := range v.Brokers {
+		out.Brokers = append(out.Brokers, placement.Broker{
+			ID: kafkaproto.NodeID(b.ID), Rack: b.Rack, Fenced: b.State != cluster.Up,
+			Draining: b.Draining || slices.Contains(draining, b.ID), Cordoned: b.Cordoned,
+		})
+	}
+	for i := range v.Partitions {
+		p := &v.Partitions[i]
+		leader := p.Leader
+		if p.Leaderless() {
+			leader = -1
+		}
+		out.Partitions = append(out.Partitions, placement.Partition{
+			ID:    kafkaproto.PartitionID{Topic: p.TopicID, Partition: p.Number},
+			Topic: p.Topic, Replicas: convert[kafkaproto.NodeID](p.Target()), Moving: p.Moving(), Bytes: sizes[service.Partition(p.Name)],
+			Leader: kafkaproto.NodeID(leader), InSync: convert[kafkaproto.NodeID](p.InSync),
+		})
+	}
+	return out
+}
+
+// loads returns the brokers with the replicas, bytes and preferred leaderships of each.
+func loads(v *cluster.View, sizes Sizes) []placement.Broker {
+	out := placementOf(v, sizes, nil).Brokers
+	for i := range out {
+		b := &out[i]
+		for _, p := range v.Partitions {
+			if at := slices.Index(p.Target(), int32(b.ID)); at >= 0 {
+				b.Replicas++
+				b.Bytes += sizes[service.Partition(p.Name)]
+				if at == 0 {
+					b.Leaders++
+				}
+			}
+		}
+	}
+	return out
+}
+
+func convert[To, From ~int32](ids []From) []To {
+	out := make([]To, len(ids))
+	for i, id := range ids {
+		out[i] = To(id)
+	}
+	return out
+}
