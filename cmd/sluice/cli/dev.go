@@ -81,6 +81,7 @@ func (e *env) dev(o devFlags) (err error) {
 	var shop *demo.Shop
 	if o.demo {
 		maps.Copy(layers[0].Values, demo.Settings())
+		freeDemoPorts(layers)
 		defer func() { shop.Close() }()
 	}
 	return e.serve(broker{

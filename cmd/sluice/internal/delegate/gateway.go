@@ -77,6 +77,9 @@ func hostPort(e meta.Endpoint) string { return net.JoinHostPort(e.Host, strconv.
 func (g *Gateway) endpoints() map[kafkaproto.NodeID]meta.Endpoint {
 	if g.Broker.Peers == nil {
 		host, port, _ := net.SplitHostPort(g.Address)
+		if net.ParseIP(host).IsUnspecified() { // no client can connect to [::]
+			host = ""
+		}
 		number, _ := strconv.ParseInt(port, 10, 32)
 		return map[kafkaproto.NodeID]meta.Endpoint{g.Broker.NodeID: {Host: cmp.Or(host, "localhost"), Port: int32(number)}}
 	}

@@ -11,9 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/txn/twophase"
 )
@@ -27,7 +29,9 @@ const (
 func Settings() map[string]string {
 	return map[string]string{
 		"transaction.two.phase.commit.enable": "true",
-		"offsets.topic.num.partitions":        "3", "transaction.state.log.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1",
+		// The shop and its visitors are anonymous, so ACLs can be tried without stopping either.
+		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
+		"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1",
 	}
 }
 
@@ -52,7 +56,7 @@ func Start(ctx context.Context, bootstrap string, registryURLs []string) (*Shop,
 	s := &Shop{admin: admin, encoders: encoders}
 	ctx, s.cancel = context.WithCancel(ctx)
 	defer time.AfterFunc(setupTimeout, s.cancel).Stop()
-	for _, step := range []func(context.Context) error{s.createTopics, s.backfill, s.prepareTransaction, s.startClients} {
+	for _, step := range []func(context.Context) error{s.createTopics, s.createACLs, s.backfill, s.prepareTransaction, s.startClients} {
 		if err := step(ctx); err != nil {
 			s.Close()
 			return nil, err
@@ -95,6 +99,16 @@ func (s *Shop) createTopics(ctx context.Context) error {
 		{Name: "errors.deadletterqueue.topic.name", Value: new("dlq.emails")},
 		{Name: "errors.deadletterqueue.copy.record.enable", Value: new("true")},
 	}, false)
+}
+
+func (s *Shop) createACLs(ctx context.Context) error {
+	bindings, err := access.Grant{
+		Principals: []string{"User:eu-tax"}, Resources: []acl.Resource{acl.Topic("orders.eu"), acl.Group("eu-tax")}, Consumer: true,
+	}.Bindings()
+	if err == nil {
+		_, err = access.CreateACLs(ctx, s.admin, bindings)
+	}
+	return err
 }
 
 // backfill also leaves a stopped group, whose offsets can be reset.
