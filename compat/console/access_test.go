@@ -47,6 +47,9 @@ func TestPermissionsAndSessions(t *testing.T) {
 	admin.get("/brokers").want(200).lacks("not checked")
 	reader.post("/topics/payroll/tail").want(403)
 	reader.post("/topics-new", "name=mine").want(403)
+	reader.post("/topics/public/replicas", "replicas=1").want(403)
+	reader.post("/brokers/drain?name=1", "confirmed=").want(403)
+	reader.post("/mirrors/create", "name=m", "from="+brokers[0].Address()).submit().want(403)
 	reader.get("/topics/public/delete").submit("typed=public").want(403)
 	reader.get("/topics/public/purge").submit("typed=public").want(403)
 

@@ -21,9 +21,9 @@ func TestConfirmationAppliesWhatWasShown(t *testing.T) {
 	s.post("/topics/t/produce", "value=late").want(200)
 	s.post("/topics/t/purge", "typed=t").want(200, "deletes 2 records")
 	purge.submit("typed=x").want(400, "Type t to confirm").submit("typed=t").want(200, "Deleted 1 record", "late").lacks("early")
-	seek.submit().want(200, "Lag 1 records")
+	seek.submit().want(200, "Lag 1 record Time")
 
-	s.post("/groups/seek?name=copy", "to=group", "group=..").submit().want(200, "Lag 1 records")
+	s.post("/groups/seek?name=copy", "to=group", "group=..").submit().want(200, "Lag 1 record Time")
 	s.post("/groups/seek?name=copy", "to=shift", "shift=1").want(200, "skip 1").submit().want(200, "Lag 0 records")
 	s.post("/groups/seek?name=slow", "to=start", "topic=t").submit().want(200)
 	s.get("/groups?sort=lag&q=o").want(200, "Lag slow Empty")

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"html"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -36,9 +37,11 @@ var topicAndQuery = regexp.MustCompile(`^(/topic)s/[^/?]+|\?.*`)
 
 func routeOf(path string) string { return topicAndQuery.ReplaceAllString(path, "$1") }
 
-func startDemo(t *testing.T) (s *visitor, bootstrap string) {
+var measuredRates = regexp.MustCompile(`Consumed [1-9][\d.]*/s over .* Produced [1-9][\d.]*/s over`)
+
+func startDemo(t *testing.T, args ...string) (s *visitor, bootstrap string) {
 	file := filepath.Join(t.TempDir(), "ready.json")
-	cmd := exec.Command(cluster.Binary(t), "dev", "--demo", "--port", "0", "--ready-file", file)
+	cmd := exec.Command(cluster.Binary(t), append([]string{"dev", "--demo", "--ready-file", file}, args...)...)
 	var output bytes.Buffer
 	cmd.Stderr = &output
 	site.Must(t, cmd.Start())
@@ -61,7 +64,7 @@ func startDemo(t *testing.T) (s *visitor, bootstrap string) {
 
 func TestDemo(t *testing.T) {
 	t.Parallel()
-	s, bootstrap := startDemo(t)
+	s, bootstrap := startDemo(t, "--port", "0")
 	s.get("/topics/payments").want(200, "avro ·", `"method":"`)
 	s.get("/topics/payments?values=hex").want(200, "00 00 00 00 04")
 	s.get("/topics/shipments").want(200, "protobuf ·", `"warehouse":"`)
@@ -75,6 +78,13 @@ func TestDemo(t *testing.T) {
 	s.await("/topics/payments/groups", "billing", "nightly-report").lacks("analytics")
 	s.await("/queues/detail?name=mailer", "@1 mailer")
 
+	s.await("/topics/orders/groups", "orders.eu header('region') = 'eu' eu-tax")
+	s.await("/groups/detail?name=nightly-report", "Stopped. The group has no members", "Last commit", " ago")
+	s.await("/topics/__consumer_offsets?filter=nightly-report", `{"type":"offset commit","group":"nightly-report","topic":"payments"`, `{"offset":10,`)
+	s.get("/brokers").want(200, "localhost:").lacks("[::]")
+	s.get("/security/acls").want(200, "User:eu-tax Allow Read")
+	s.post("/security/acls/create", "principal=ada", "role=producer", "resource=ordres").want(200, `did you mean "orders"`, `No SCRAM user is named "ada"`)
+
 	b := newBrowser(t, s.base)
 	checkSchemas(s, b)
 	crawl(s, func(d document) {
@@ -84,8 +94,27 @@ func TestDemo(t *testing.T) {
 		b.open(d.path)
 		b.inspect("demo" + strings.ReplaceAll(routeOf(d.path), "/", "-"))
 	})
+	site.Eventually(t, func() error {
+		if page := s.get("/groups/detail?name=billing").text(); !measuredRates.MatchString(page) {
+			return fmt.Errorf("no rates in: %.3000s", page)
+		}
+		return nil
+	})
 	s.get("/transactions").want(200, "ledger-writer Prepared").follow("Commit").submit().want(200, "Committed")
 	s.await("/topics/ledger", "refund")
+}
+
+func TestDemoAvoidsPortsInUse(t *testing.T) {
+	for _, address := range []string{"127.0.0.1:9092", "127.0.0.1:8080"} {
+		if l, err := net.Listen("tcp", address); err == nil { // otherwise it is in use already
+			t.Cleanup(func() { site.Must(t, l.Close()) })
+		}
+	}
+	s, bootstrap := startDemo(t)
+	if strings.HasSuffix(bootstrap, ":9092") || strings.HasSuffix(s.base, ":8080") {
+		t.Fatalf("the demo claims %s and %s", bootstrap, s.base)
+	}
+	s.await("/topics", "orders")
 }
 
 func checkCommandsDecode(t *testing.T, bootstrap string) {

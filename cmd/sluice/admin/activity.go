@@ -87,6 +87,9 @@ func (c *collector) activity(q activity.Query) activity.Report {
 	if q.Connections {
 		r.Connections = c.clientConnections()
 	}
+	if q.Progress && len(q.Groups) > 0 {
+		r.Commits = c.sampler.commits.commits(q.Groups[0])
+	}
 	r.Truncated = r.Truncated || max(len(r.Queues), len(r.Connections)) > activity.MaxRows
 	r.Queues, r.Connections = r.Queues[:min(len(r.Queues), activity.MaxRows)], r.Connections[:min(len(r.Connections), activity.MaxRows)]
 	return r

@@ -15,6 +15,7 @@ import (
 // requests to other brokers, so it is sampled only for the length of a chart after the last query.
 type sampler struct {
 	history activity.History
+	commits commitSampler
 	queried atomic.Int64 // an activity.Slot
 	stop    func()
 
@@ -53,7 +54,7 @@ func (s *sampler) start(c *collector) {
 			}
 			s.history.Record(slot, s.rates(c.Broker, time.Now()))
 			if slot-activity.Slot(s.queried.Load()) <= activity.Slots {
-				s.history.Record(slot, c.lags(ctx))
+				s.history.Record(slot, c.lags(ctx, slot))
 			}
 		}
 	})
@@ -86,7 +87,7 @@ func (s *sampler) rates(b *api.Broker, now time.Time) map[activity.Key]float32 {
 }
 
 // lags returns the lag of the groups that this broker coordinates, and the backlog of the share partitions that it leads.
-func (c *collector) lags(ctx context.Context) map[activity.Key]float32 {
+func (c *collector) lags(ctx context.Context, slot activity.Slot) map[activity.Key]float32 {
 	ctx, cancel := context.WithTimeout(ctx, groupsWithin)
 	defer cancel()
 	reply := make(chan []group.GroupStats, 1)
@@ -106,6 +107,7 @@ func (c *collector) lags(ctx context.Context) map[activity.Key]float32 {
 			}
 		}
 	}
+	c.sampler.commits.sample(slot, all, samples)
 	if c.Broker.Shares != nil {
 		for _, p := range c.Broker.Shares.Stats() {
 			samples[activity.Key{Metric: activity.Lag, Topic: p.Topic, Group: p.Group}] += float32(p.Backlog)

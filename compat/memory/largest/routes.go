@@ -76,7 +76,9 @@ var Routes = map[string]Route{
 	"/topics/{topic}/settings/edit": takesForm, "/groups/delete": takesForm, "/groups/settings/edit": takesForm, "/transactions/end": takesForm,
 	"/brokers/settings/edit": takesForm, "/security/password": takesForm, "/security/delete-user": takesForm,
 	"/security/acls/create": takesForm, "/security/acls/delete": takesForm, "/security/quotas/edit": takesForm,
-	"/security/take-over": takesForm,
+	"/security/take-over": takesForm, "/brokers/reassignments": {}, "/brokers/drain": takesForm, "/mirrors/create": takesForm,
+	"/mirrors/promote": takesForm, "/topics/{topic}/reassign": takesForm, "/topics/{topic}/cancel-reassignment": takesForm,
+	"/topics/{topic}/replicas": takesLargeForm,
 
 	"GET /": inRegistry, "POST /": toRegistry, "GET /v1/metadata/id": inRegistry, "GET /v1/metadata/version": inRegistry,
 	"GET /schemas/types": inRegistry, "GET /schemas": inRegistry, "GET /schemas/ids/{id}": inRegistry,

@@ -73,6 +73,9 @@ func (h *History) Report(q Query) Report {
 }
 
 func (q *Query) selects(k Key) bool {
+	if k.Metric == Consumed {
+		return q.Progress && slices.Contains(q.Groups, k.Group)
+	}
 	if k.Metric == Lag {
 		return q.All || slices.Contains(q.Groups, k.Group)
 	}

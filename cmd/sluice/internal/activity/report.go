@@ -1,6 +1,9 @@
 package activity
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Method is the peer call that returns a Report for a Query.
 const Method uint16 = 0x540
@@ -36,6 +39,7 @@ const (
 	BytesOut  Metric = "bytes_out"
 	RecordsIn Metric = "records_in"
 	Lag       Metric = "lag"
+	Consumed  Metric = "consumed" // how fast a group's committed offsets advance
 )
 
 // Key identifies a series. A rate without a topic is the total of all topics.
@@ -61,6 +65,8 @@ type Query struct {
 	Connections bool     `json:"connections,omitempty"`
 	// InFlightTopics selects the in-flight records of the first of Groups.
 	InFlightTopics []string `json:"in_flight_topics,omitempty"`
+	// Progress selects the consumed rates of Groups, and the commits of the first.
+	Progress bool `json:"progress,omitempty"`
 }
 
 // Report is the response of one broker, or of several after Add.
@@ -73,6 +79,15 @@ type Report struct {
 	Truncated bool `json:"truncated,omitempty"`
 	// Missing lists the brokers that did not respond.
 	Missing []int32 `json:"-"`
+	// Commits are those that Query.Progress selects.
+	Commits []Commit `json:"commits,omitempty"`
+}
+
+// Commit is the time of a group's last offset commit in a topic.
+type Commit struct {
+	Group string `json:"group"`
+	Topic string `json:"topic"`
+	AtMs  int64  `json:"at_ms"`
 }
 
 // QueuePartition is the state of a share partition on its leader.
@@ -115,6 +130,7 @@ func (r *Report) Add(other Report) {
 	r.Queues = append(r.Queues, other.Queues...)
 	r.Connections = append(r.Connections, other.Connections...)
 	r.InFlight = append(r.InFlight, other.InFlight...)
+	r.Commits = append(r.Commits, other.Commits...)
 	r.Missing = append(r.Missing, other.Missing...)
 	r.Truncated = r.Truncated || other.Truncated
 }
@@ -134,6 +150,26 @@ func (r *Report) Rate(metric Metric, topic string) []float32 {
 // GroupLag returns the lag of a group over all of its topics.
 func (r *Report) GroupLag(group string) []float32 {
 	return r.sum(func(k Key) bool { return k.Metric == Lag && k.Group == group })
+}
+
+// GroupConsumed returns the rate of a group over all of its topics. In a slot without a sample it has not advanced.
+func (r *Report) GroupConsumed(group string) []float32 {
+	return r.sum(func(k Key) bool { return k.Metric == Consumed && k.Group == group })
+}
+
+// Produced returns the records per second of some topics. In a slot without a sample they had no traffic.
+func (r *Report) Produced(topics []string) []float32 {
+	return r.sum(func(k Key) bool { return k.Metric == RecordsIn && slices.Contains(topics, k.Topic) })
+}
+
+// LastCommit returns the time of a group's last commit, or zero.
+func (r *Report) LastCommit(group string) (ms int64) {
+	for _, c := range r.Commits {
+		if c.Group == group {
+			ms = max(ms, c.AtMs)
+		}
+	}
+	return ms
 }
 
 func (r *Report) sum(match func(Key) bool) (sum []float32) {

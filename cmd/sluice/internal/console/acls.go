@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
@@ -138,13 +139,35 @@ func createACLs(r *request) (*dialog, error) {
 		bindings, err := grant.Bindings()
 		return &change{
 			warning: "These ACLs apply immediately, also to open connections. A Deny overrides every Allow.",
-			effect:  []block{aclTable(bindings...)}, done: "Created " + plural(len(bindings), "ACL") + ".",
+			effect:  append(unknownNames(r, &grant), aclTable(bindings...)), done: "Created " + plural(len(bindings), "ACL") + ".",
 			apply: func() error {
 				_, err := access.CreateACLs(r.ctx, r.client, bindings)
 				return err
 			},
 		}, err
 	}}, nil
+}
+
+// unknownNames warns of a topic or user that may be misspelt. It skips the lists that the caller may not read.
+func unknownNames(r *request, g *access.Grant) (notices []block) {
+	ctx, cancel := service.Optional(r.ctx)
+	defer cancel()
+	if res := g.Resources[0]; res.Type == acl.TypeTopic && res.Name != "*" && !g.Prefixed {
+		if _, err := r.client.Topics(ctx, res.Name); service.KindOf(err) == service.NotFound {
+			notices = append(notices, notice{info, "Unknown topic.", sentence(err.Error())})
+		}
+	}
+	name, isUser := strings.CutPrefix(g.Principals[0], "User:")
+	users, err := access.Users(ctx, r.client)
+	var names []string
+	for _, u := range users {
+		names = append(names, u.Name)
+	}
+	if isUser && err == nil && !slices.Contains(append(names, "*", "ANONYMOUS"), name) {
+		notices = append(notices, notice{info, "Unknown user.", "Only a PLAIN, OAuth or certificate login can have this name. " +
+			sentence(fmt.Sprintf("no SCRAM user is named %q%s", name, wording.Suggest(name, names)))})
+	}
+	return notices
 }
 
 func deleteACL(r *request) (*dialog, error) {

@@ -29,13 +29,13 @@ func diskUsage(r *request) map[int32]logdirs.Dir {
 }
 
 func brokerList(r *request) (*page, error) {
-	p := &page{Title: "Brokers", Live: true}
+	p := &page{Title: "Brokers", Tabs: brokerTabs(r), Live: true}
 	status, err := cluster.Status(r.ctx, r.client)
 	if err != nil {
 		return p, err
 	}
 	dirs := diskUsage(r)
-	t := newTable("", "Broker", "State", "Address", "Rack", "Leaders", "Replicas in sync")
+	t := newTable("", "Broker", "State", "Address", "Rack", "Leaders", "Replicas in sync", "")
 	storage := newTable("Storage", "Broker", "Directory", "Logs", "Free", "Disk used")
 	storage.Empty = empty{"Disk usage is not available", "It needs the Describe permission on the cluster."}
 	for _, b := range status.Brokers {
@@ -43,11 +43,14 @@ func brokerList(r *request) (*page, error) {
 		if b.Controller {
 			state.Badges = append(state.Badges, badge{"controller", info})
 		}
+		drain := to("Drain", address("/brokers/drain", "name", digits(b.ID)))
 		if b.Draining {
+			drain = to("Undrain", drain.URL+"&undo=on")
 			state.Badges = append(state.Badges, badge{"draining", warn})
 		}
 		t.add(brokerCell(b.ID), state, code(cmp.Or(b.Address, absent)), text(cmp.Or(b.Rack, absent)),
-			gauge(count(b.Leads), int64(b.Leads), int64(status.Partitions.All)), number(count(b.InSync)+" of "+count(b.Replicas)))
+			gauge(count(b.Leads), int64(b.Leads), int64(status.Partitions.All)), number(count(b.InSync)+" of "+count(b.Replicas)),
+			actionCell(r.clusterChanges(len(status.Brokers), drain)))
 		if d, ok := dirs[b.ID]; ok {
 			free, used := number(absent), number(absent)
 			if n := d.TotalBytes - d.FreeBytes; d.TotalBytes > 0 {

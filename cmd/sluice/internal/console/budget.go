@@ -14,7 +14,7 @@ import (
 // formLimit allows a large form only where it carries a record, or a position for every partition.
 func (r *request) formLimit() int64 {
 	switch path.Base(r.http.Pattern) {
-	case "produce", "tail", "purge", "seek", "delete-offsets", "redrive", "discard":
+	case "produce", "tail", "purge", "seek", "delete-offsets", "redrive", "discard", "replicas":
 		return maxLargeFormBytes
 	}
 	return maxFormBytes

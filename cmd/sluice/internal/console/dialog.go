@@ -24,6 +24,8 @@ type change struct {
 	effect  []block
 	// typed is a name that the user must type to confirm.
 	typed string
+	// secrets are asked for with the confirmation, so that no page has to carry them.
+	secrets []field
 	// pinned is set by pin.
 	pinned []byte
 
@@ -108,6 +110,7 @@ func (d *dialog) preview(r *request, c *change) []block {
 	for _, sent := range d.fields {
 		f.Fields = append(f.Fields, field{Name: sent.Name, Type: hidden, Value: sent.Value})
 	}
+	f.Fields = append(f.Fields, c.secrets...)
 	if c.typed != "" {
 		f.Fields = append(f.Fields, field{Name: typedField, Label: "Type " + c.typed + " to confirm", Required: true})
 	}

@@ -84,6 +84,11 @@ func sortField(orders ...string) field {
 // multiline returns the text of a textarea, in which browsers send every line break as CRLF.
 func (r *request) multiline(name string) string { return strings.ReplaceAll(r.get(name), "\r\n", "\n") }
 
+// lines returns the lines of a textarea that are not empty.
+func (r *request) lines(name string) []string {
+	return strings.FieldsFunc(r.multiline(name), func(c rune) bool { return c == '\n' })
+}
+
 type pair struct{ Name, Value string }
 
 // pairs parses a textarea that has one name=value on each line.

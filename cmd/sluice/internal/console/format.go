@@ -28,11 +28,13 @@ func count[T integer](n T) string {
 	return s
 }
 
-func plural[T integer](n T, noun string) string {
+func plural[T integer](n T, singular string) string { return count(n) + " " + noun(n, singular) }
+
+func noun[T integer](n T, singular string) string {
 	if n != 1 {
-		noun += "s"
+		return singular + "s"
 	}
-	return count(n) + " " + noun
+	return singular
 }
 
 func idList(ids []int32) string {

@@ -10,6 +10,8 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/controller/config"
 )
 
 func groupURL(name string) string { return address("/groups/detail", "name", name) }
@@ -45,11 +47,29 @@ func topicGroups(r *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, err := groups.OfTopic(r.ctx, r.client, d.Name)
+	views, viewsErr := topics.Views(r.ctx, r.client)
+	t := newTable("Views", "View", "Filter", "Groups")
+	shown := paginate(r, t, views[d.Name])
+	readers, err := groups.OfTopics(r.ctx, r.client, append([]string{d.Name}, shown...))
 	if p.Live = true; err != nil {
 		return p, err
 	}
-	return p.add(groupTable(r, all)), nil
+	p.add(groupTable(r, readers[d.Name]))
+	if viewsErr != nil {
+		p.add(notice{warn, "Views may be missing.", errorText(viewsErr)})
+	}
+	if len(shown) == 0 {
+		return p, nil
+	}
+	details, err := topics.Describe(r.ctx, r.client, shown, topics.Include{})
+	for _, view := range details {
+		names := cell{Class: "wrap", Text: "none"}
+		for _, g := range readers[view.Name] {
+			names.Text, names.Links = "", append(names.Links, to(visible(g.Name), groupURL(g.Name)))
+		}
+		t.add(linked(view.Name, topicURL(view.Name)), code(topicSetting(&view, config.ViewFilter)), names)
+	}
+	return p.add(t), err
 }
 
 // groupTable charts the lag in the request's topic, or in all topics.
@@ -86,12 +106,9 @@ func describeGroup(r *request) (*groups.Detail, *activity.Report, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	g, q := &details[0], activity.Query{Groups: names, Slots: activity.Slots}
+	g, q := &details[0], activity.Query{Groups: names, Slots: activity.Slots, Progress: true}
 	if g.Type == string(groupadmin.Share) {
-		for _, p := range g.Partitions {
-			q.InFlightTopics = append(q.InFlightTopics, p.Topic)
-		}
-		q.InFlightTopics = slices.Compact(q.InFlightTopics)
+		q.Topics, q.InFlightTopics = topicsOf(g), topicsOf(g)
 	}
 	return g, r.activity(q), nil
 }
@@ -108,7 +125,7 @@ func groupDetail(r *request) (*page, error) {
 	}
 	var largest int64
 	var oldest *int64
-	lag := stat{Label: "Lag", Value: count(g.Lag), Note: "records"}
+	lag := stat{Label: "Lag", Value: count(g.Lag), Note: noun(g.Lag, "record")}
 	for _, l := range g.Partitions {
 		if largest = max(largest, l.Lag); l.LagMs != nil && (l.Lag > 0 || g.Lag == 0) {
 			oldest = new(max(orZero(oldest), *l.LagMs))
@@ -123,11 +140,15 @@ func groupDetail(r *request) (*page, error) {
 		t.add(unreadCell(l), number(digits(l.Partition)), knownOffset(l.Committed), knownOffset(l.End), lagCell(l, largest),
 			number(optional(l.LagMs, duration)), long(cmp.Or(l.Member, absent)))
 	}
-	return p.add(problemNotices(g)...).add(stats{
+	pace := paceOf(g, report)
+	return p.add(lagCause(g, &pace)...).add(problemNotices(g)...).add(stats{
 		{Label: "State", Value: g.State, Tone: groupState(g.State).Tone, Note: "coordinated by broker " + digits(g.Coordinator)},
 		{Label: "Members", Value: count(len(g.Members)), Note: g.Protocol}, lag,
 		{Label: "Time lag", Value: optional(oldest, duration), Note: "age of the oldest unread record"},
-	}, newChart("Lag", r.slot(), compact, series{"Records", report.GroupLag(g.Name)}), t, memberTable(r, g)), nil
+	}, paceStats(r, g, &pace, report), columns{
+		newChart("Lag", r.slot(), compact, series{"Records", report.GroupLag(g.Name)}),
+		newChart("Rates", r.slot(), recordRate, series{"Produced", pace.produced}, series{"Consumed", pace.consumed}),
+	}, t, memberTable(r, g)), nil
 }
 
 func lagCell(l groups.Lag, largest int64) cell {

@@ -26,15 +26,15 @@ func mirrorLag(lag int64) string {
 }
 
 func mirrorList(r *request) (*page, error) {
-	p := &page{Title: "Mirrors", Live: true}
+	p := &page{Title: "Mirrors", Live: true, Actions: r.changes(to("Create mirror", "/mirrors/create").as(primary))}
 	all, err := mirrors.List(r.ctx, r.client)
 	if err != nil {
 		return p, err
 	}
 	t := newTable("", "Name", "State", "Source", "Topics", "Partitions", "Lag")
-	t.Empty = empty{"No mirrors", "A mirror copies topics from another Kafka cluster and keeps their offsets. Start one with sluice mirror create."}
+	t.Empty = empty{"No mirrors", "A mirror copies topics from another Kafka cluster and keeps their offsets."}
 	for _, m := range paginate(r, t, all) {
-		t.add(linked(m.Name, address("/mirrors/detail", "name", m.Name)), badged(mirrorState(&m)), long(wording.SomeOf(m.From)),
+		t.add(linked(m.Name, mirrorURL(m.Name)), badged(mirrorState(&m)), long(wording.SomeOf(m.From)),
 			code(m.Pattern), number(count(m.PartitionCount)), number(mirrorLag(m.Lag)))
 	}
 	return p.add(t), nil
@@ -48,7 +48,9 @@ func mirrorNotes(m *mirrors.Status) (all []cell) {
 		all = append(all, c)
 	}
 	for _, g := range m.Gaps {
-		if !g.Waiting {
+		if g.Accepted {
+			add(g.String()+" (gap "+g.Name+")", badge{"accepted", neutral})
+		} else if !g.Waiting {
 			add(g.String()+" (gap "+g.Name+")", badge{"blocks promotion", warn})
 		}
 	}
@@ -63,25 +65,40 @@ func mirrorNotes(m *mirrors.Status) (all []cell) {
 	return all
 }
 
+func mirrorNoteTable(r *request, m *mirrors.Status) *table {
+	all := mirrorNotes(m)
+	if len(all) == 0 {
+		return nil
+	}
+	t := newTable("Notes", "Note")
+	for _, c := range paginate(r, t, all) {
+		t.add(c)
+	}
+	return t
+}
+
+func mirrorStats(m *mirrors.Status) stats {
+	state, throttle := mirrorState(m), "none"
+	if m.Throttle > 0 {
+		throttle = byteRate(float64(m.Throttle))
+	}
+	return stats{
+		{Label: "State", Value: state.Text, Tone: state.Tone}, {Label: "Lag", Value: mirrorLag(m.Lag), Note: "offsets behind the source"},
+		{Label: "Partitions", Value: count(m.PartitionCount)}, {Label: "Throttle", Value: throttle, Note: "per broker"},
+	}
+}
+
 func mirrorDetail(r *request) (*page, error) {
 	m, err := mirrors.Get(r.ctx, r.client, r.get("name"))
 	if err != nil {
 		return nil, err
 	}
 	p := &page{Title: m.Name, Subtitle: "From " + wording.SomeOf(m.From), Crumbs: []link{to("Mirrors", "/mirrors")}, Live: true}
-	state, throttle := mirrorState(&m), "none"
-	if m.Throttle > 0 {
-		throttle = byteRate(float64(m.Throttle))
+	if m.State != mirrors.Promoted {
+		p.Actions = r.changes(to("Promote", address("/mirrors/promote", "name", m.Name)).as(primary))
 	}
-	p.add(stats{
-		{Label: "State", Value: state.Text, Tone: state.Tone}, {Label: "Lag", Value: mirrorLag(m.Lag), Note: "offsets behind the source"},
-		{Label: "Partitions", Value: count(m.PartitionCount)}, {Label: "Throttle", Value: throttle, Note: "per broker"},
-	})
-	if all := mirrorNotes(&m); len(all) > 0 {
-		notes := newTable("Notes", "Note")
-		for _, c := range paginate(r, notes, all) {
-			notes.add(c)
-		}
+	p.add(mirrorStats(&m))
+	if notes := mirrorNoteTable(r, &m); notes != nil {
 		p.add(notes)
 	}
 	t := newTable("Partitions", "Topic", "Partition", "State", "Copied to", "Source end", "Lag", "Last contact")

@@ -93,7 +93,7 @@ func queueDetail(r *request) (*page, error) {
 	letters := readLetterState(r, topic)
 	p.warnIfPartial(report)
 	p.add(problemNotices(g)...).add(stats{
-		{Label: "Backlog", Value: count(g.Lag), Note: "unfinished records"},
+		{Label: "Backlog", Value: count(g.Lag), Note: noun(g.Lag, "unfinished record")},
 		{Label: "In flight", Value: count(total.InFlight), Note: "with " + plural(len(g.Members), "consumer")},
 		{Label: "Oldest unacknowledged", Value: duration(total.OldestMs)},
 		letters.stat(),

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/decode"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/browse"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
 
@@ -62,6 +63,14 @@ func (r *request) shownAs(part schemas.Part) decode.Format {
 	return decode.Format(r.get(string(part) + "s"))
 }
 
+// groupRecord decodes a part of a record, if the request shows __consumer_offsets.
+func (r *request) groupRecord(key, value []byte, part schemas.Part) (decode.Value, bool) {
+	if r.topic() != meta.ConsumerOffsets || r.shownAs(part) != decode.Auto {
+		return decode.Value{}, false
+	}
+	return decode.GroupRecord(key, value, part)
+}
+
 func (r *request) payload(rec *ask.Record, part schemas.Part, limit detail) payload {
 	in := inputOf(rec, part)
 	b := in.Data
@@ -69,7 +78,10 @@ func (r *request) payload(rec *ask.Record, part schemas.Part, limit detail) payl
 		return payload{Null: true, About: "null"}
 	}
 	in.Data = b[:min(len(b), 2*inFull.bytes)]
-	v := r.decoder.DecodePart(r.ctx, in, r.shownAs(part))
+	v, internal := r.groupRecord(rec.Key, rec.Value, part)
+	if !internal {
+		v = r.decoder.DecodePart(r.ctx, in, r.shownAs(part))
+	}
 	p := payload{
 		Text: shorten(v.Text, limit.bytes), Preview: shorten(v.Text, previewBytes), About: string(v.Format) + " · " + size(int64(len(b))),
 		JSON: v.IsJSON() && len(v.Text) <= limit.bytes,

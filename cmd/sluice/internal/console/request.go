@@ -94,6 +94,14 @@ func (r *request) changes(links ...link) []link {
 	return links
 }
 
+// clusterChanges is changes for dialogs that need more than one broker.
+func (r *request) clusterChanges(brokers int, links ...link) []link {
+	if brokers < 2 {
+		return nil
+	}
+	return r.changes(links...)
+}
+
 // tabs marks the link to the current path.
 func (r *request) tabs(links ...link) []link {
 	for i := range links {
@@ -143,7 +151,8 @@ func (r *request) activity(q activity.Query) *activity.Report {
 	})
 	report := r.console.o.Host.Activity(r.ctx, q)
 	report.Series = slices.DeleteFunc(report.Series, func(s activity.Series) bool {
-		return s.Topic != "" && !r.mayDescribe(acl.Topic(s.Topic)) || s.Metric == activity.Lag && !r.mayDescribe(acl.Group(s.Group))
+		return s.Topic != "" && !r.mayDescribe(acl.Topic(s.Topic)) || (s.Metric == activity.Lag || s.Metric == activity.Consumed) &&
+			!r.mayDescribe(acl.Group(s.Group))
 	})
 	for _, s := range report.Series {
 		for i := 0; s.Topic == "" && !cluster && i < len(s.Values); i++ {
@@ -152,6 +161,9 @@ func (r *request) activity(q activity.Query) *activity.Report {
 	}
 	report.Queues = slices.DeleteFunc(report.Queues, func(p activity.QueuePartition) bool {
 		return !r.mayDescribe(acl.Topic(p.Topic)) || !r.mayDescribe(acl.Group(p.Group))
+	})
+	report.Commits = slices.DeleteFunc(report.Commits, func(c activity.Commit) bool {
+		return !r.mayDescribe(acl.Topic(c.Topic)) || !r.mayDescribe(acl.Group(c.Group))
 	})
 	return &report
 }

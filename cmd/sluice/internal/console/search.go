@@ -50,6 +50,9 @@ func (r *request) recordSearch() (*recordSearch, error) {
 // shown returns the JSON of a part that the page decodes, and otherwise its bytes. The error is that of a value only,
 // because a binary key can look like a schema id.
 func (s *recordSearch) shown(rec *batch.Record, part schemas.Part) (_ []byte, as decode.Format, err error) {
+	if v, ok := s.r.groupRecord(rec.Key, rec.Value, part); ok {
+		return []byte(v.Text), v.Format, nil
+	}
 	in := decode.Input{Part: part, Data: rec.Value}
 	if part == schemas.Key {
 		in.Data = rec.Key

@@ -47,8 +47,8 @@ func createTopic(r *request) (*dialog, error) {
 	return d, nil
 }
 
-func creation(r *request, noun string, spec topics.Spec) *change {
-	return &change{done: "Created " + noun + " " + spec.Name + ".", next: topicURL(spec.Name), apply: func() error {
+func creation(r *request, kind string, spec topics.Spec) *change {
+	return &change{done: "Created " + kind + " " + spec.Name + ".", next: topicURL(spec.Name), apply: func() error {
 		_, err := topics.Create(r.ctx, r.client, spec, false)
 		return err
 	}}

@@ -124,7 +124,7 @@ func topicPage(r *request) (*page, *topics.Detail, error) {
 	base := topicURL(d.Name)
 	p := &page{Title: d.Name, Crumbs: []link{to("Topics", "/topics")}, Badges: topicBadges(d), Tabs: r.tabs(
 		to("Records", base), to("Key lookup", base+"/lookup"), to("Partitions", base+"/partitions"),
-		to("Consumers", base+"/groups"), to("Schemas", base+"/schemas"), to("Settings", base+"/settings"),
+		to("Consumers and views", base+"/groups"), to("Schemas", base+"/schemas"), to("Settings", base+"/settings"),
 	)}
 	p.Subtitle = plural(d.Partitions, "partition") + " · " + plural(d.Replicas, "replica")
 	if d.Records != nil {
@@ -165,10 +165,15 @@ func topicPartitions(r *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := newTable("Partitions", "Partition", "State", "Leader", "Replicas", "In sync", "Start", "Last stable", "High watermark", "Size")
+	t := newTable("Partitions", "Partition", "State", "Leader", "Replicas", "In sync", "Start", "Last stable", "High watermark", "Size", "")
+	brokers := 0
+	if d.ViewOf == "" {
+		brokers = len(r.client.DiscoveredBrokers())
+	}
 	if d.ViewOf == "" && !d.Internal {
 		t.Actions = r.changes(to("Add partitions", topicURL(d.Name)+"/add-partitions"))
 	}
+	t.Actions = append(t.Actions, r.clusterChanges(brokers, to("Change replication factor", topicURL(d.Name)+"/replicas"))...)
 	var largest int64
 	for _, part := range d.PartitionList {
 		largest = max(largest, orZero(part.SizeBytes))
@@ -177,7 +182,8 @@ func topicPartitions(r *request) (*page, error) {
 		n := digits(part.Partition)
 		t.add(cell{Text: n, URL: address(topicURL(d.Name), "partition", n)}, badged(partitionState(part)),
 			knownOffset(int64(part.Leader)), text(idList(part.Replicas)), text(idList(part.InSync)), knownOffset(part.Start),
-			number(optional(part.Stable, digits)), knownOffset(part.End), gauge(optional(part.SizeBytes, size), orZero(part.SizeBytes), largest))
+			number(optional(part.Stable, digits)), knownOffset(part.End), gauge(optional(part.SizeBytes, size), orZero(part.SizeBytes), largest),
+			actionCell(r.clusterChanges(brokers, to("Reassign", address(topicURL(d.Name)+"/reassign", "partition", n)))))
 	}
 	report := r.activity(activity.Query{Topics: []string{d.Name}, Slots: activity.Slots})
 	p.Live = true

@@ -65,6 +65,11 @@ document.addEventListener("toggle", showTrees, true);
 showTrees();
 showDependentFields();
 setUpTail();
-for (const current of document.querySelectorAll("nav [aria-current]")) {
-  current.parentElement.scrollLeft = current.offsetLeft - innerWidth / 3;
+
+function showCurrentTabs() {
+  for (const current of document.querySelectorAll("nav [aria-current]")) {
+    current.parentElement.scrollLeft = current.offsetLeft - innerWidth / 3;
+  }
 }
+showCurrentTabs();
+matchMedia("(max-width: 600px)").addEventListener("change", showCurrentTabs);

@@ -6,8 +6,8 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 )
 
-// OfTopic returns the groups that have offsets or assignments in a topic, with their lag in that topic.
-func OfTopic(ctx context.Context, c *service.Client, topic string) (found []Group, err error) {
+// OfTopics returns, for each topic, the groups that have offsets or assignments in it, with their lag in that topic.
+func OfTopics(ctx context.Context, c *service.Client, topics []string) (map[string][]Group, error) {
 	all, err := List(ctx, c)
 	if err != nil || len(all) == 0 {
 		return nil, err
@@ -20,12 +20,18 @@ func OfTopic(ctx context.Context, c *service.Client, topic string) (found []Grou
 	if err != nil {
 		return nil, err
 	}
-	totals, err := c.Groups().TotalLag(ctx, described, topic)
-	for _, g := range all {
-		if total := totals[g.Name]; total.Any {
-			g.Lag = total.Known()
-			found = append(found, g)
+	found := make(map[string][]Group)
+	for _, topic := range topics {
+		totals, err := c.Groups().TotalLag(ctx, described, topic)
+		if err != nil {
+			return nil, err
+		}
+		for _, g := range all {
+			if total := totals[g.Name]; total.Any {
+				g.Lag = total.Known()
+				found[topic] = append(found[topic], g)
+			}
 		}
 	}
-	return found, err
+	return found, nil
 }

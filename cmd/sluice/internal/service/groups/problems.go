@@ -209,3 +209,8 @@ func explainMissing(ctx context.Context, c *service.Client, found []groupadmin.G
 	return service.Codef(service.NotFound, kerr.GroupIDNotFound, "group %q does not exist%s, but blocks acked retention of %s; "+
 		"start the group, or remove it from %s", found[0].Name, c.Style.Location, wording.SomeOf(slices.Sorted(maps.Keys(listed))), ackedGroupsKey)
 }
+
+// Stops reports whether the problem keeps a group from consuming.
+func (p Problem) Stops(group string) bool {
+	return p.Group == group && p.Kind != "retention_blocked" && p.Kind != "queues_unknown"
+}

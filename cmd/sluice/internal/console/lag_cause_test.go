@@ -1,0 +1,57 @@
+package console
+
+import (
+	"testing"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
+)
+
+func TestLagCause(t *testing.T) {
+	for _, c := range []struct {
+		want, state, kind  string
+		members, slots     int
+		consumed, produced float32
+		lag                int64
+		blocker            *groups.Blocker
+	}{
+		{want: "Stopped.", lag: 5},
+		{want: "Stopped.", members: 1, slots: 20, produced: 10, lag: 5000},
+		{want: "Measuring.", members: 1, slots: 4, produced: 10, lag: 5000},
+		{want: "Slow.", members: 1, slots: 20, consumed: 4, produced: 10, lag: 5000},
+		{want: "Slow.", slots: 20, consumed: 4, produced: 10, lag: 5000},
+		{want: "Slow.", kind: "share", members: 1, slots: 20, consumed: 4, produced: 10, lag: 5000},
+		{want: "Catching up.", members: 1, slots: 20, consumed: 30, produced: 10, lag: 5000},
+		{want: "", members: 1, slots: 20, consumed: 10, produced: 10, lag: 50},
+		{want: "", state: "PreparingRebalance"},
+		{want: "Rebalancing.", state: "Reconciling", members: 2, lag: 5},
+		{want: "Blocked.", members: 1, lag: 5, blocker: &groups.Blocker{Offset: 7}},
+		{want: "Stopped.", lag: 5, blocker: &groups.Blocker{Offset: 9}},
+	} {
+		g := &groups.Detail{
+			Name: "g", State: c.state, Type: c.kind, Members: make([]groups.Member, c.members), Lag: c.lag,
+			Partitions: []groups.Lag{{Topic: "t", Committed: 7, End: 7 + c.lag, BlockedBy: c.blocker}},
+		}
+		series := func(k activity.Key, value func(slotsAgo float32) float32) activity.Series {
+			s := activity.Series{Key: k}
+			for i := range c.slots {
+				s.Values = append(s.Values, value(float32(c.slots-1-i)))
+			}
+			return s
+		}
+		p := paceOf(g, &activity.Report{Series: []activity.Series{
+			series(activity.Key{Metric: activity.Lag, Topic: "t", Group: "g"}, func(ago float32) float32 {
+				return float32(c.lag) - 5*ago*(c.produced-c.consumed)
+			}),
+			series(activity.Key{Metric: activity.Consumed, Topic: "t", Group: "g"}, func(float32) float32 { return c.consumed }),
+			series(activity.Key{Metric: activity.RecordsIn, Topic: "t"}, func(float32) float32 { return c.produced }),
+		}})
+		got := ""
+		if found := lagCause(g, &p); len(found) > 0 {
+			got = found[0].(notice).Title
+		}
+		if got != c.want || p.meanConsumed != float64(c.consumed) || p.meanProduced != float64(c.produced) {
+			t.Errorf("%+v: %q with %v consumed and %v produced", c, got, p.meanConsumed, p.meanProduced)
+		}
+	}
+}

@@ -1,0 +1,214 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/logdirs"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
+)
+
+const reassignmentsURL = "/brokers/reassignments"
+
+func brokerTabs(r *request) []link {
+	return r.tabs(to("Brokers", "/brokers"), to("Reassignments", reassignmentsURL))
+}
+
+func reassignmentList(r *request) (*page, error) {
+	p := &page{Title: "Brokers", Tabs: brokerTabs(r), Live: true}
+	v, err := reassign.Inspect(r.ctx, r.client)
+	if err != nil {
+		return p, err
+	}
+	for _, b := range v.Brokers {
+		if b.Draining {
+			p.add(drainNotice(v, b.ID))
+		}
+	}
+	t := newTable("", "Partition", "From", "To", "Copied", "")
+	t.Empty = empty{"No reassignment is running", "Start one on a topic's Partitions tab, or drain a broker."}
+	for _, m := range paginate(r, t, reassign.Running(v, slices.Collect(maps.Values(diskUsage(r))))) {
+		copied := gauge(absent, 0, 1)
+		if m.CopyBytes >= 0 {
+			copied = gauge(size(m.CopiedBytes)+" of "+size(m.CopyBytes), m.CopiedBytes, m.CopyBytes)
+		}
+		t.add(linked(m.Name().String(), topicURL(m.Topic)+"/partitions"), text(idList(m.From)), text(idList(m.To)), copied,
+			actionCell(r.changes(to("Cancel", address(topicURL(m.Topic)+"/cancel-reassignment", "partition", digits(m.Partition))))))
+	}
+	return p.add(t), nil
+}
+
+func drainNotice(v *cluster.View, id int32) notice {
+	broker := "Broker " + digits(id)
+	switch d := reassign.PlanDrain(v, nil, []int32{id}); {
+	case len(d.Left) == 0:
+		return notice{good, broker + " is drained.", "It has no replicas. Stop it, and run sluice cluster remove " + digits(id) + "."}
+	case d.Stuck():
+		return notice{bad, broker + " cannot be drained.", sentence(strings.Join(d.Obstacles(), "; "))}
+	case !v.Balances:
+		return notice{bad, broker + " is not being drained.", "The balancer is disabled. Run sluice cluster drain " + digits(id) + " --wait."}
+	default:
+		return notice{info, broker + " is being drained.", "It has " + plural(len(d.Left), "replica") + " left."}
+	}
+}
+
+func moveTable(title string, all []reassign.Move) *table {
+	t := newTable(title, "Partition", "From", "To", "To copy")
+	for _, m := range all[:min(len(all), pageSize)] {
+		copies := absent
+		if m.CopyBytes >= 0 {
+			copies = size(m.CopyBytes)
+		}
+		t.add(long(m.Name().String()), text(idList(m.From)), text(idList(m.To)), number(copies))
+	}
+	if len(all) > pageSize {
+		t.Footer = "The first " + count(pageSize) + " of " + count(len(all))
+	}
+	return t
+}
+
+// reassignment applies the moves of the preview, even if the brokers' loads have changed since. The controller rejects
+// a move whose partition has been reassigned meanwhile.
+func reassignment(r *request, planned []reassign.Move) (*change, error) {
+	type plan struct {
+		TopicID string
+		Moves   []reassign.Move
+	}
+	topic, err := describeTopic(r)
+	if err != nil {
+		return nil, err
+	}
+	c := &change{warning: "The partitions stay available. Old replicas are deleted once the new ones are in sync.", next: reassignmentsURL}
+	shown, err := pin(r, c, plan{topic.ID, planned})
+	if shown.TopicID != topic.ID {
+		return nil, cmp.Or(err, errChanged("topic"))
+	}
+	if slices.ContainsFunc(shown.Moves, func(m reassign.Move) bool { return len(m.To) < 3 }) {
+		c.warning += " With fewer than three replicas, a broker failure can take a partition offline or lose its records."
+	}
+	c.effect, c.done = []block{moveTable("", shown.Moves)}, "Started the reassignment of "+plural(len(shown.Moves), "partition")+"."
+	c.apply = func() error { return reassign.Start(r.ctx, r.client, shown.Moves) }
+	return c, err
+}
+
+// partitionOf returns the request's partition in a view of the cluster.
+func partitionOf(r *request) (*cluster.View, *cluster.Partition, error) {
+	n, invalidNumber := r.integer("partition", 0, 0, math.MaxInt32)
+	v, err := reassign.Inspect(r.ctx, r.client)
+	if err = cmp.Or(invalidNumber, err); err != nil {
+		return nil, nil, err
+	}
+	name := cluster.Name{Topic: r.topic(), Number: int32(n)}
+	if found := v.Where(func(p *cluster.Partition) bool { return p.Name == name }); len(found) > 0 {
+		return v, found[0], nil
+	}
+	return nil, nil, service.Errorf(service.NotFound, "partition %s does not exist", name)
+}
+
+func reassignPartition(r *request) (*dialog, error) {
+	v, p, err := partitionOf(r)
+	if err != nil {
+		return nil, err
+	}
+	d := &dialog{title: "Reassign " + p.String(), back: r.topicLink(), submit: "Preview", fields: []field{{
+		Name: "brokers", Label: "Brokers", Value: idList(p.Target()), Required: true, Help: "The first is the preferred leader.",
+	}}}
+	d.plan = func() (*change, error) {
+		m := reassign.Move{Topic: p.Topic, Partition: p.Number, From: p.Replicas}
+		for _, word := range strings.Fields(strings.ReplaceAll(r.get("brokers"), ",", " ")) {
+			id, err := strconv.ParseInt(word, 10, 32)
+			if err != nil || v.Broker(int32(id)) == nil || slices.Contains(m.To, int32(id)) {
+				return nil, invalid("%.40q is not a broker of this cluster, or is listed twice", word)
+			}
+			m.To = append(m.To, int32(id))
+		}
+		if len(m.To) == 0 || slices.Equal(m.From, m.To) {
+			return nil, invalid("list the brokers of the new replicas, which must differ from %s", idList(m.From))
+		}
+		return reassignment(r, []reassign.Move{m.Weighed(logdirs.Sizes(r.ctx, r.client, p.Topic))})
+	}
+	return d, nil
+}
+
+func cancelReassignment(r *request) (*dialog, error) {
+	return &dialog{title: "Cancel reassignment", back: to("Reassignments", reassignmentsURL), plan: func() (*change, error) {
+		_, p, err := partitionOf(r)
+		if err != nil {
+			return nil, err
+		}
+		if !p.Moving() {
+			return nil, service.Errorf(service.Conflict, "%s has no reassignment in progress", p.Name)
+		}
+		c := &change{
+			warning: "The partition keeps its original replicas. A drain or the balancer may start the reassignment again.",
+			effect:  []block{moveTable("", []reassign.Move{{Topic: p.Topic, Partition: p.Number, From: p.Target(), To: p.Original()}})},
+			done:    "Canceled the reassignment of " + p.String() + ".", apply: func() error { return reassign.Cancel(r.ctx, r.client, p.Name) },
+		}
+		return c, unchanged(r, c, "reassignment", fmt.Sprint(p.TopicID, p.Original(), p.Target()))
+	}}, nil
+}
+
+func changeReplication(r *request) (*dialog, error) {
+	topic, err := describeTopic(r)
+	if err != nil {
+		return nil, err
+	}
+	d := &dialog{title: "Change replication factor", back: r.topicLink(), submit: "Preview", fields: []field{{
+		Name: "replicas", Label: "Replication factor", Type: numeric, Required: true,
+		Help: "The topic has " + plural(topic.Replicas, "replica") + ". Brokers are chosen by rack and load.",
+	}}}
+	d.plan = func() (*change, error) {
+		n, invalidNumber := r.integer("replicas", 0, 1, math.MaxInt16)
+		v, err := reassign.Inspect(r.ctx, r.client)
+		if err = cmp.Or(invalidNumber, err); err != nil || n == 0 {
+			return nil, cmp.Or(err, invalid("the replication factor is missing"))
+		}
+		planned, err := reassign.Resize(v, logdirs.Sizes(r.ctx, r.client, topic.Name), topic.Name, int(n))
+		if len(planned) == 0 {
+			return nil, cmp.Or(err, service.Errorf(service.Conflict, "%s needs no change for %s", topic.Name, plural(n, "replica")))
+		}
+		return reassignment(r, planned)
+	}
+	return d, nil
+}
+
+// drainBroker starts a drain, or ends one if the request has the parameter undo.
+func drainBroker(r *request) (*dialog, error) {
+	n, invalidID := r.integer("name", -1, 0, math.MaxInt32)
+	v, err := reassign.Inspect(r.ctx, r.client)
+	if err = cmp.Or(invalidID, err); err != nil {
+		return nil, err
+	}
+	ids, broker := []int32{int32(n)}, "broker "+digits(n)
+	if v.Broker(ids[0]) == nil {
+		return nil, service.Errorf(service.NotFound, "%s does not exist", broker)
+	}
+	c := &change{apply: func() error { return reassign.SetDrained(r.ctx, r.client, v, ids, !r.has("undo")) }}
+	d := &dialog{title: "Drain " + broker, back: to("Brokers", "/brokers"), plan: func() (*change, error) { return c, nil }}
+	if r.has("undo") {
+		d.title, c.warning, c.done = "Undrain "+broker, "The broker can receive replicas and leaderships again.", "Undrained "+broker+"."
+		return d, nil
+	}
+	sizes := logdirs.Sizes(r.ctx, r.client)
+	next, bytes := reassign.PlanDrain(v, sizes, ids), int64(0)
+	if next.Stuck() {
+		return nil, service.Errorf(service.Conflict, "cannot drain %s: %s", broker, strings.Join(next.Obstacles(), "; "))
+	}
+	for _, p := range next.Left {
+		bytes += sizes[service.Partition(p.Name)]
+	}
+	c.warning = "The controller moves all replicas off this broker, and assigns it no new ones until you undrain it. Partitions stay available."
+	c.effect = []block{stats{{Label: "Replicas", Value: count(len(next.Left))}, {Label: "To copy", Value: size(bytes)}}}
+	if len(next.Moves) > 0 {
+		c.effect = append(c.effect, moveTable("First reassignments", next.Moves))
+	}
+	c.done, c.next = "Started to drain "+broker+".", reassignmentsURL
+	return d, nil
+}
