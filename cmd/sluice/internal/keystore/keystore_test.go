@@ -178,6 +178,30 @@ func TestRefresh(t *testing.T) {
 	wantError(t, handshake(t, server, client), "certificate")
 }
 
+func TestSecretDirectory(t *testing.T) {
+	ca, settings := testcert.NewCA(t), config.TLS{KeystoreFile: t.TempDir(), ClientAuth: "none"}
+	issue := func(name string, files ...string) {
+		pem, err := os.ReadFile(ca.Issue(t, name).File)
+		wantError(t, err, "")
+		for _, file := range files {
+			wantError(t, os.WriteFile(filepath.Join(settings.KeystoreFile, "new"), pem, 0o600), "")
+			wantError(t, os.Rename(filepath.Join(settings.KeystoreFile, "new"), filepath.Join(settings.KeystoreFile, file)), "")
+		}
+	}
+	issue("first", "tls.key", "tls.crt")
+	source, err := NewSource(settings)
+	wantError(t, err, "")
+	issue("half", "tls.crt")
+	_, err = source.Refresh(settings, false)
+	wantError(t, err, "no certificate matches")
+	issue("renewed", "tls.key", "tls.crt")
+	_, err = source.Refresh(settings, false)
+	wantError(t, err, "")
+	if name := source.Material().Pairs[0].Leaf.Subject.CommonName; name != "renewed" {
+		t.Errorf("the certificate is for %s", name)
+	}
+}
+
 func FuzzPEM(f *testing.F) {
 	for _, name := range []string{"pkcs8-aes.pem", "pkcs8-3des.pem", "traditional.pem"} {
 		text := []byte(fixture(f, name))

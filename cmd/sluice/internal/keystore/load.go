@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/sluicelog/sluice/controller/config"
@@ -65,7 +66,8 @@ func loadPairs(t config.TLS) ([]tls.Certificate, error) {
 	if t.Key == "" && t.Chain == "" && t.KeystoreFile == "" {
 		return nil, nil
 	}
-	key, err := textOrFile(t.Key, t.KeystoreFile)
+	keyFile, chainFile := keystoreFiles(t.KeystoreFile)
+	key, err := textOrFile(t.Key, keyFile)
 	if err != nil {
 		return nil, err
 	}
@@ -76,11 +78,20 @@ func loadPairs(t config.TLS) ([]tls.Certificate, error) {
 	case isDER(key):
 		return pkcs12Pairs(key, cmp.Or(t.KeystorePassword, t.KeyPassword))
 	}
-	chain, err := textOrFile(t.Chain, t.KeystoreFile)
+	chain, err := textOrFile(t.Chain, chainFile)
 	if err != nil {
 		return nil, err
 	}
 	return pemPairs(key, chain, keyPassword)
+}
+
+// keystoreFiles returns the files with the key and the chain. They differ for a mounted TLS Secret of Kubernetes.
+func keystoreFiles(location string) (key, chain string) {
+	key = filepath.Join(location, "tls.key")
+	if _, err := os.Lstat(key); location == "" || err != nil {
+		return location, location
+	}
+	return key, filepath.Join(location, "tls.crt")
 }
 
 func loadTrusted(t config.TLS) ([]*x509.Certificate, error) {

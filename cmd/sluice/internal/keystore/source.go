@@ -40,8 +40,9 @@ func NewSource(t config.TLS) (*Source, error) {
 func (s *Source) Refresh(t config.TLS, force bool) (reloaded bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	files := make([]os.FileInfo, 2)
-	for i, name := range []string{t.KeystoreFile, t.TruststoreFile} {
+	key, chain := keystoreFiles(t.KeystoreFile)
+	files := make([]os.FileInfo, 3)
+	for i, name := range []string{key, chain, t.TruststoreFile} {
 		files[i], _ = os.Stat(name) // Load reports the error.
 	}
 	if !force && reflect.DeepEqual(t, s.settings) && slices.EqualFunc(files, s.files, unchanged) {
