@@ -102,6 +102,14 @@ func TestGuards(t *testing.T) {
 	proxied := newVisitor(t, sluicetest.New(t, sluicetest.Setting("sluice.http.allowed.hosts", "*"), sluicetest.Setting("sluice.http.records", "all")).URL(1))
 	proxied.header.Set("Host", "other.test")
 	proxied.get("/topics").want(403, "only on localhost")
+
+	open := newVisitor(t, sluicetest.New(t, sluicetest.Setting("sluice.console.allow.remote", "true")).URL(1))
+	open.header.Set("Host", "192.0.2.1:8080")
+	open.get("/topics").want(200, "No topics yet")
+	open.header.Set("Origin", "http://other.test")
+	open.post("/topics-new", "name=forged").want(403)
+	open.header.Set("Host", "other.test")
+	open.get("/topics").want(403, "sluice.http.allowed.hosts")
 }
 
 func TestRestrictingSettings(t *testing.T) {

@@ -7,6 +7,11 @@ var consoleKeys = []Key{
 		Doc: "Whether sluice.http.listeners serve the web console. See docs/console.md.",
 	},
 	{
+		Name: "sluice.console.allow.remote", Type: Bool, Default: "false", Ours: true,
+		Doc: "Whether a broker that requires no login opens the console to other machines and published ports. Everyone who " +
+			"reaches it can then read records and make changes as User:ANONYMOUS.",
+	},
+	{
 		Name: "sluice.http.read.only", Type: Bool, Default: "false", Ours: true,
 		Doc: "Whether the web console, /api/v1 and the schema registry reject every change, regardless of the user's permissions.",
 	},

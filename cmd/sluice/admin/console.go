@@ -17,6 +17,8 @@ import (
 type Console struct {
 	// Decoder converts records for display. Server.Stop closes it.
 	Decoder *decode.Decoder
+	// AllowRemote is sluice.console.allow.remote.
+	AllowRemote bool
 }
 
 // consoleRoutes adds the console, and a root page that is its overview for browsers and a list of routes for other clients.
@@ -65,7 +67,7 @@ func (h consoleHost) Identify(r *http.Request) (console.User, error) {
 		return console.User{}, rejected.forConsole()
 	case id.Principal != "":
 		return console.User{Principal: id.Principal, Expires: id.Expires}, nil
-	case !a.LoginRequired && a.isLocal(r):
+	case !a.LoginRequired && (a.isLocal(r) || h.s.o.Console.AllowRemote):
 		return console.User{Principal: authn.Anonymous}, nil
 	case a.SASL:
 		return console.User{}, console.ErrLoginRequired
@@ -73,7 +75,8 @@ func (h consoleHost) Identify(r *http.Request) (console.User, error) {
 		return console.User{}, service.Errorf(service.Denied, "the console requires a client certificate on an https:// listener")
 	}
 	return console.User{}, service.Errorf(service.Denied,
-		"without authentication the console is available only on localhost; use an SSH tunnel, or add a SASL listener and log in")
+		"without authentication the console is available only on localhost; use an SSH tunnel, add a SASL listener and log in, "+
+			"or set sluice.console.allow.remote=true")
 }
 
 // LogIn implements console.Host.

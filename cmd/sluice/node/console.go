@@ -20,5 +20,5 @@ func consoleOptions(static *config.Static) (*admin.Console, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sluice.console.schema.*: %w", err)
 	}
-	return &admin.Console{Decoder: decoder}, nil
+	return &admin.Console{Decoder: decoder, AllowRemote: static.Get("sluice.console.allow.remote") == "true"}, nil
 }

@@ -4,6 +4,7 @@
 #   docker compose -f cmd/sluice/packaging/compose.yaml up --wait
 #
 # Clients on the host connect to localhost:19092, and other containers to broker1:9092.
+# The console is at http://localhost:18080/.
 name: sluice
 
 x-broker: &broker
@@ -23,6 +24,8 @@ x-environment: &environment
   KAFKA_CONTROLLER_QUORUM_VOTERS: 1@broker1:9093,2@broker2:9093,3@broker3:9093
   KAFKA_DEFAULT_REPLICATION_FACTOR: "3"
   KAFKA_SLUICE_PEER_SECRET_FILE: /run/secrets/peer
+  # The ports are published on the host's loopback only.
+  KAFKA_SLUICE_CONSOLE_ALLOW_REMOTE: "true"
 
 services:
   broker1:

@@ -122,6 +122,12 @@ func TestCompose(t *testing.T) {
 	for _, h := range brokers {
 		awaitReplica(h, dataDir)
 	}
+	status := func(args ...string) string {
+		return n.run(append([]string{"curl", "-sSo", "/dev/null", "-w", "%{http_code}", "http://" + brokers[0].address + ":8080/topics"}, args...)...)
+	}
+	if got := status("-HHost: localhost:18080") + status("-HHost: other.test:18080"); got != "200403" {
+		t.Errorf("the console's statuses through a published port and under another name are %s", got)
+	}
 }
 
 // awaitReplica waits until a broker's own log has the last record of roundTrip.
