@@ -7,7 +7,7 @@ import (
 
 // notKeys are KAFKA_ variables that steer Kafka's start scripts, not the broker.
 var notKeys = []string{
-	"KAFKA_CREATE_TOPICS", "KAFKA_DEBUG", "KAFKA_ENABLE_KRAFT", "KAFKA_GC_LOG_OPTS", "KAFKA_HEAP_OPTS", "KAFKA_HOME",
+	"KAFKA_DEBUG", "KAFKA_ENABLE_KRAFT", "KAFKA_GC_LOG_OPTS", "KAFKA_HEAP_OPTS", "KAFKA_HOME",
 	"KAFKA_JMX_HOSTNAME", "KAFKA_JMX_OPTS", "KAFKA_JMX_PORT", "KAFKA_JVM_PERFORMANCE_OPTS",
 	"KAFKA_LOG4J_LOGGERS", "KAFKA_LOG4J_OPTS", "KAFKA_LOG4J_ROOT_LOGLEVEL", "KAFKA_OPTS",
 	"KAFKA_TOOLS_LOG4J_LOGLEVEL", "KAFKA_VERSION",
@@ -15,7 +15,7 @@ var notKeys = []string{
 
 // FromEnv gives the keys that variables of the form NAME=value set, by the rule of Kafka's image:
 // KAFKA_ is cut off, then "___" is '-', "__" is '_' and "_" is '.'. CLUSTER_ID sets
-// sluice.cluster.id, and the JAAS file in KAFKA_OPTS sets sluice.sasl.jaas.file.
+// sluice.cluster.id, KAFKA_CREATE_TOPICS sets sluice.create.topics, and the JAAS file in KAFKA_OPTS sets sluice.sasl.jaas.file.
 // Other variables for the Java machine, and those that Kubernetes makes for a service
 // called kafka, are passed over.
 func FromEnv(environ []string) map[string]string {
@@ -28,6 +28,9 @@ func FromEnv(environ []string) map[string]string {
 		if name == "CLUSTER_ID" && value != "" {
 			values["sluice.cluster.id"] = value
 			continue
+		}
+		if name == "KAFKA_CREATE_TOPICS" || name == "KAFKA_CREATE_TOPICS_SEPARATOR" {
+			name = "KAFKA_SLUICE_" + strings.TrimPrefix(name, "KAFKA_")
 		}
 		if name == "KAFKA_OPTS" && values[jaasFileKey] == "" && jaasFileOption(value) != "" {
 			values[jaasFileKey] = jaasFileOption(value)

@@ -160,7 +160,7 @@ func find(keys []Key, name string) (*Key, bool) {
 var brokerKeys = sorted(authorizationKeys, netKeys, logKeys, coordinatorKeys, tlsKeys,
 	controllerKeys, quotaKeys, replicaKeys, threadKeys, otherKeys,
 	consumerKeys, streamsKeys, shareKeys, groupPluginKeys, shareTuningKeys,
-	authenticationKeys, saslKeys, tokenKeys, javaKeys, consoleKeys, registryKeys, remoteKeys, tieredKeys)
+	authenticationKeys, saslKeys, tokenKeys, javaKeys, consoleKeys, applyKeys, registryKeys, remoteKeys, tieredKeys)
 
 func sorted(tables ...[]Key) []Key {
 	all := slices.Concat(tables...)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"net"
 	"net/netip"
@@ -13,7 +14,7 @@ import (
 )
 
 // serve binds the listeners and lets clients in.
-func (n *Node) serve() error {
+func (n *Node) serve(ctx context.Context) error {
 	cfg := n.config.Broker()
 	o := server.Options{
 		MaxRequestBytes: cfg.MaxRequestBytes, IdleTimeout: cfg.IdleTimeout,
@@ -32,6 +33,9 @@ func (n *Node) serve() error {
 	n.serverMu.Unlock()
 	if n.config.Broker() != cfg { // changed while the server was being created
 		n.applyConnLimits()
+	}
+	if err := n.applyDeclared(ctx); err != nil {
+		return errors.Join(err, s.Close())
 	}
 	if err := n.listeners.start(s); err != nil {
 		return errors.Join(err, s.Close())

@@ -73,6 +73,7 @@ type Node struct {
 	gateway   atomic.Pointer[delegate.Gateway] // nil until clients are served
 	keys      *keyring
 	listeners *clientListeners
+	declared  declarations
 
 	admin        *admin.Server
 	registryURLs []url.URL
@@ -111,6 +112,9 @@ func startOnce(ctx context.Context, o Options) (*Node, error) {
 }
 
 func (n *Node) start(ctx context.Context) error {
+	if err := n.declared.load(n.o.Static, n.o.Logger); err != nil {
+		return err
+	}
 	if err := n.openAudit(); err != nil {
 		return err
 	}
@@ -152,7 +156,7 @@ func (n *Node) start(ctx context.Context) error {
 	if err := n.awaitLeaders(ctx); err != nil {
 		return err
 	}
-	if err := n.serve(); err != nil {
+	if err := n.serve(ctx); err != nil {
 		return err
 	}
 	n.running()

@@ -63,6 +63,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 	var errs []error
 	step := func(what string) { n.closing.Store(&what) }
 	step("other brokers")
+	n.declared.close()
 	n.enter(admin.Stopping, "broker", "stopping")
 	if n.admin != nil {
 		n.admin.Serve(nil) // what is closing has no numbers to be alarmed by

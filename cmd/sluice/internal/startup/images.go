@@ -50,10 +50,6 @@ func (r *reading) translateImages() {
 			r.rejectf("%s is not supported because the broker runs no shell commands: remove it and set %s", hook[0], hook[1])
 		}
 	}
-	if r.in.Getenv("KAFKA_CREATE_TOPICS") != "" {
-		r.warnf("", "KAFKA_CREATE_TOPICS creates no topics here, and automatically created topics get the default "+
-			"partitions, replicas and cleanup policy: run sluice topic create")
-	}
 	if r.in.Getenv("KAFKA_CLIENT_USERS") != "" {
 		r.explain("client.users", "client.passwords")
 		r.warnf("", "KAFKA_CLIENT_USERS creates no users here: use --add-scram, or sasl.jaas.config for PLAIN")

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manifest"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -57,7 +58,11 @@ func Load(in Input) (Result, error) {
 			result.Warnings = append(result.Warnings, misspelt)
 		}
 	}
-	return result, errors.Join(errs...)
+	_, topicList, err := manifest.FromSettings(result.Static)
+	if topicList != nil && !in.Lint && hasData(result.Dir) { // Earlier releases ignored the list.
+		result.Warnings, topicList = append(result.Warnings, config.Warning{Key: manifest.TopicsKey, Text: "no topic is created: " + topicList.Error()}), nil
+	}
+	return result, errors.Join(append(errs, topicList, err)...)
 }
 
 func translate(in Input) (Result, error) {

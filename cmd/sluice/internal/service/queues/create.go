@@ -34,6 +34,8 @@ type Spec struct {
 	Backoff, MaxBackoff time.Duration
 	Lock                time.Duration
 	MaxDeliveries       int
+	// Group overrides the group settings that the other fields determine. Other keys are ignored.
+	Group map[string]string
 }
 
 func (s Spec) groupSettings(letters string) (map[string]string, error) {
@@ -55,6 +57,7 @@ func (s Spec) groupSettings(letters string) (map[string]string, error) {
 			all[key] = strconv.FormatInt(d.Milliseconds(), 10)
 		}
 	}
+	maps.Copy(all, s.Group)
 	return all, nil
 }
 
@@ -107,9 +110,7 @@ func planCreate(ctx context.Context, c *service.Client, spec Spec) (cr creation,
 	cr.topicSpec = spec.Topic
 	cr.topicSpec.Config = map[string]string{policyKey: "acked", groupsKey: cr.name}
 	maps.Copy(cr.topicSpec.Config, spec.Topic.Config)
-	cr.lettersSpec = topics.Spec{Name: cr.lettersName, Partitions: 1, Replicas: spec.Topic.Replicas, Config: map[string]string{
-		enableKey: "true", policyKey: "acked", groupsKey: progressGroup(cr.lettersName),
-	}}
+	cr.lettersSpec = lettersSpec(cr.lettersName, spec.Topic.Replicas)
 	if err := cr.conflict(); err != nil {
 		return cr, service.Errorf(service.Conflict, "cannot create queue %s: %w", cr.name, err)
 	}

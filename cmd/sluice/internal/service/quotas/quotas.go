@@ -63,13 +63,22 @@ func List(ctx context.Context, c *service.Client) (Rules, error) {
 
 // Alter changes the quotas of an entity atomically.
 func Alter(ctx context.Context, c *service.Client, entity quota.Entity, ops []Op) error {
+	return alter(ctx, c, entity, ops, false)
+}
+
+// Validate returns the error that Alter would return, and changes nothing.
+func Validate(ctx context.Context, c *service.Client, entity quota.Entity, ops []Op) error {
+	return alter(ctx, c, entity, ops, true)
+}
+
+func alter(ctx context.Context, c *service.Client, entity quota.Entity, ops []Op, dryRun bool) error {
 	entry := kmsg.AlterClientQuotasRequestEntry{Ops: ops}
 	for entityType, name := range entity.Parts() {
 		entry.Entity = append(entry.Entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: entityType, Name: name})
 	}
 	var message string
 	err := c.Do(ctx, func(c *service.Client) error {
-		resp, err := askController(ctx, c, &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{entry}})
+		resp, err := askController(ctx, c, &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{entry}, ValidateOnly: dryRun})
 		if err != nil {
 			return err
 		}

@@ -1,0 +1,140 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manifest"
+)
+
+func (e *env) applyCommand() *cobra.Command {
+	var paths []string
+	var form string
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:   "apply -f FILE",
+		Short: "Create or update topics, queues, views, ACLs and quotas from a YAML file",
+		Long: `Validates the whole file, prints the difference and then applies it. It never deletes a resource or a setting, and
+it is safe to repeat. "sluice export" writes such a file:
+
+  topics:
+    - {name: orders, partitions: 6, config: {retention.ms: 86400000}}
+  queues:
+    - {name: jobs, group_config: {share.order: key}}
+  views:
+    - {name: orders.eu, source: orders, filter: "header('region') = 'eu'"}
+  acls:
+    - {principal: "User:shop", topic: orders, operations: [Write]}
+  quotas:
+    - {user: shop, producer_byte_rate: 10MiB}`,
+		Example: `  sluice apply -f cluster.yaml --dry-run
+  sluice apply -f cluster.yaml
+  sluice export -b old:9092 | sluice apply -f -`,
+		Args:        cobra.NoArgs,
+		Annotations: map[string]string{clientVerb: "yes"},
+		RunE: func(*cobra.Command, []string) error {
+			if len(paths) != 1 {
+				return usagef("give one file with -f, or -f - for standard input")
+			}
+			f, err := e.readManifest(paths[0])
+			if err != nil {
+				return err
+			}
+			return e.adminFor(0, func(ctx context.Context, c *client) error { return e.apply(ctx, c, f, form, dryRun) })
+		},
+	}
+	cmd.Flags().StringArrayVarP(&paths, "file", "f", nil, "YAML `file`, or - for standard input")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "validate the file and print the difference without changing anything")
+	outputFlag(cmd, &form, formTable)
+	return cmd
+}
+
+func (e *env) readManifest(path string) (*manifest.File, error) {
+	if path == "-" {
+		return manifest.Parse("standard input", e.stdin)
+	}
+	return manifest.Load(path)
+}
+
+func (e *env) apply(ctx context.Context, c *client, f *manifest.File, form string, dryRun bool) error {
+	plan, err := f.Compare(ctx, manifest.Cluster{Client: c.service(), Timeout: e.timeout})
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	if len(plan.Changes) == 0 && (form == formTable || form == formWide) {
+		form = ""
+	}
+	if err := show(e, form, changeListing(), plan.Changes); err != nil {
+		return err
+	}
+	switch changes := count(int64(len(plan.Changes)), "change"); {
+	case len(plan.Changes) == 0:
+		e.say("no changes")
+	case dryRun:
+		e.say("would apply %s", changes)
+	default:
+		if err := plan.Apply(ctx); err != nil {
+			return err
+		}
+		e.say("applied %s", changes)
+	}
+	return nil
+}
+
+func changeListing() listing[manifest.Change] {
+	return listing[manifest.Change]{
+		name: func(c manifest.Change) string { return c.Kind + "/" + c.Name }, untruncated: true,
+		columns: []column[manifest.Change]{
+			{head: "ACTION", cell: func(c manifest.Change) string { return c.Action }},
+			{head: "KIND", cell: func(c manifest.Change) string { return c.Kind }},
+			{head: "NAME", cell: func(c manifest.Change) string { return c.Name }},
+			{head: "FIELD", cell: func(c manifest.Change) string { return c.Field }},
+			{head: "FROM", cell: func(c manifest.Change) string { return *cmp.Or(c.From, new("-")) }},
+			{head: "TO", cell: func(c manifest.Change) string { return c.To }},
+		},
+	}
+}
+
+func (e *env) exportCommand() *cobra.Command {
+	var sections []string
+	all := strings.Join(manifest.Sections, ", ")
+	cmd := &cobra.Command{
+		Use:   "export",
+		Short: "Print topics, queues, views, ACLs and quotas as a file for \"sluice apply\"",
+		Long: `Includes the topics that you may describe, except internal ones. Records, offsets, users, schemas, mirrors and broker
+settings are not exported. If anything else cannot be read, the command fails and prints nothing.`,
+		Example: `  sluice export > cluster.yaml
+  sluice export --only topics,views
+  sluice export | diff cluster.yaml -`,
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		Annotations:       map[string]string{clientVerb: "yes"},
+		RunE: func(*cobra.Command, []string) error {
+			for _, s := range sections {
+				if !slices.Contains(manifest.Sections, s) {
+					return usagef("unknown section %q in --only; the sections are %s", s, all)
+				}
+			}
+			if len(sections) == 0 {
+				sections = manifest.Sections
+			}
+			return e.adminFor(0, func(ctx context.Context, c *client) error {
+				data, err := manifest.Export(ctx, manifest.Cluster{Client: c.service(), Timeout: e.timeout}, sections)
+				if codeOf(err) == exitDenied {
+					return fmt.Errorf("%w; to leave out a section, use --only", err)
+				} else if err != nil {
+					return err
+				}
+				_, err = e.stdout.Write(data)
+				return err
+			})
+		},
+	}
+	cmd.Flags().StringSliceVar(&sections, "only", nil, "sections to export: "+all+" (default: all)")
+	return cmd
+}

@@ -1,0 +1,111 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const declared = `topics:
+  - {name: orders, partitions: 2, config: {retention.ms: 1000000}}
+queues:
+  - name: jobs
+    config: {retention.acked.groups: [jobs, audit]}
+    group_config: {share.order: key, share.filter: "key = 'a'"}
+    dead_letter_config: {segment.ms: 9000000}
+views:
+  - {name: orders.eu, source: orders, filter: "header('region') = 'eu'"}
+acls:
+  - {principal: shop, topic: shop., prefixed: true, operations: [Write, Describe]}
+quotas:
+  - {user: shop, producer_byte_rate: 1MiB}
+`
+
+func (f *fixture) applies(file string, code int, parts ...string) {
+	f.t.Helper()
+	r := f.run(file, "apply", "-f", "-")
+	text := strings.Join(strings.Fields(r.out+r.errOut), " ")
+	for _, part := range parts {
+		if r.code != code || !strings.Contains(text, part) {
+			f.t.Fatalf("exit %d: %s%s\nwant exit %d and %q", r.code, r.out, r.errOut, code, part)
+		}
+	}
+}
+
+func TestApplyAndExport(t *testing.T) {
+	f := startWithACLs(t)
+	f.ok("", words("acl create --principal ANONYMOUS --operation AlterConfigs --cluster")...)
+	empty := f.ok("", "export")
+	if out := f.ok(declared, "apply", "-f", "-", "--dry-run"); !strings.Contains(out, "orders.eu") || f.ok("", "export") != empty {
+		t.Fatalf("a dry run must print the difference and change nothing:\n%s", out)
+	}
+	f.applies(declared, 0, "create topic orders partitions - 2", "create acl User:shop Topic:shop. (prefixed) - Allow Write", "applied 14 changes")
+	f.applies(declared, 0, "no changes")
+	f.applies("topics: [{name: orders, partitions: 3, config: {segment.ms: 7000000}}]\nqueues: [{name: jobs, partitions: 2}]\n"+
+		"quotas: [{user: shop, consumer_byte_rate: 5}]", 0, "update topic orders partitions 2 3", "applied 4 changes")
+	export := f.ok("", "export")
+	for _, kept := range []string{"retention.ms", "producer_byte_rate", "share.filter", "jobs,audit", "9000000"} {
+		if !strings.Contains(export, kept) || strings.Contains(export, "dlq.jobs") {
+			t.Errorf("the export must have %s, and no dead-letter topic:\n%s", kept, export)
+		}
+	}
+	f.applies(export, 0, "no changes")
+
+	other := startWithACLs(t)
+	other.ok("", words("acl create --principal ANONYMOUS --operation AlterConfigs --cluster")...)
+	if other.applies(export, 0, "applied"); other.ok("", "export") != export {
+		t.Errorf("the copy differs:\n%s\nfrom:\n%s", other.ok("", "export"), export)
+	}
+
+	const first = "topics:\n  - name: first\n"
+	f.applies(first+"  - {name: orders, partitions: 1}", exitConflict, "line 3: topic orders has 3 partitions")
+	f.applies(first+"  - {name: big, replicas: 3}", exitFailed, "line 3: create topic big", "nothing was changed")
+	f.applies(first+"views: [{name: orders.eu, source: orders, filter: key = 'a'}]", exitConflict, "line 3: view orders.eu")
+	f.applies(first+"views: [{name: v, source: nowhere, filter: key = 'a'}]", exitFailed, "line 3: ", "does not exist")
+	f.applies(first+"queues: [{name: orders}]", exitConflict, "line 3: cannot create queue orders")
+	f.applies(first+"queues: [{name: q, group_config: {share.record.lock.duration.ms: 99999999}}]", exitFailed, "line 3: ")
+	f.applies(first+"acls: [{principal: 'Group:x', topic: t, operations: Read}]", exitUsage, "line 3: principal")
+	f.denied("AlterConfigs", "--cluster", func() {
+		f.applies(first+"quotas: [{user: a, producer_byte_rate: 1}]", exitDenied, "line 3: alter the quotas")
+	})
+	f.denied("DescribeConfigs", "--topic orders", func() { f.failsWith("export", exitDenied, "settings of topic orders") })
+	if f.ok("", "export") != export {
+		t.Errorf("a rejected file has changed the cluster:\n%s", f.ok("", "export"))
+	}
+
+	f.denied("Read", "--group late", func() { f.applies(first+"queues: [{name: late}]", exitDenied, "stopped after 2 of 4 changes") })
+	f.applies(first+"queues: [{name: late}]", 0, "update queue late state - complete")
+	f.applies(first+"queues: [{name: late}]", 0, "no changes")
+
+	f.ok("", words("acl create --deny --principal ANONYMOUS --operation Alter --cluster")...)
+	f.applies("topics: [{name: second}]\nacls: [{principal: a, topic: t, operations: Read}]", exitDenied, "line 2: create ACLs", "nothing was changed")
+}
+
+func TestApplyAtStart(t *testing.T) {
+	data, file := t.TempDir(), filepath.Join(t.TempDir(), "cluster.yaml")
+	if err := os.WriteFile(file, []byte(declared), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f := startIn(t, data, "sluice.apply.file="+file, "sluice.create.topics=state:3:1:compact", "super.users=User:root;User:ANONYMOUS",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+	f.applies(declared+"---\ntopics: [{name: state, partitions: 3, config: {cleanup.policy: compact}}]", 0, "no changes")
+	f.stop()
+
+	f = startIn(t, data, "sluice.create.topics=state:1:1,more:2:1")
+	f.applies("topics: [{name: state, partitions: 3}, {name: more, partitions: 2}]", 0, "no changes")
+	f.stop()
+
+	serve := "serve --data " + data + " --override listeners=PLAINTEXT://127.0.0.1:0 --override sluice.http.listeners= --override sluice.apply.file=" + file
+	for _, c := range []struct {
+		text string
+		code int
+	}{{"topics:\n  - nam: a\n", exitUsage}, {"topics:\n  - {name: more, partitions: 1}\n", exitConflict}} {
+		if err := os.WriteFile(file, []byte(c.text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		f.failsWith(serve, c.code, "cluster.yaml: line 2: ")
+	}
+	f.env = append(f.env, "KAFKA_CREATE_TOPICS=a:one:1")
+	f.failsWith("serve --override listeners=PLAINTEXT://127.0.0.1:0 --override sluice.http.listeners=", exitUsage, `KAFKA_CREATE_TOPICS: "a:one:1" is not`)
+}

@@ -1,0 +1,192 @@
+package manifest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"go.yaml.in/yaml/v4"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/quotas"
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+// localSettings refer to the brokers or topic ids of one cluster, so they are not exported.
+var localSettings = []string{"leader.replication.throttled.replicas", "follower.replication.throttled.replicas", "mirror.source.topic.ids"}
+
+// Export returns the named sections of a cluster's manifest. It includes the topics that the client may describe.
+func Export(ctx context.Context, c Cluster, sections []string) ([]byte, error) {
+	f := &File{}
+	if slices.ContainsFunc(sections, func(s string) bool { return s == "topics" || s == "queues" || s == "views" }) {
+		if err := f.exportTopics(ctx, c); err != nil {
+			return nil, err
+		}
+	}
+	for _, s := range []struct {
+		name   string
+		export step
+	}{{"acls", f.exportACLs}, {"quotas", f.exportQuotas}} {
+		if !slices.Contains(sections, s.name) {
+			continue
+		}
+		if err := c.run(ctx, s.export); err != nil {
+			return nil, err
+		}
+	}
+	return f.encode(sections)
+}
+
+func portable(values map[string]string) map[string]string {
+	maps.DeleteFunc(values, func(key, _ string) bool { return slices.Contains(localSettings, key) })
+	return values
+}
+
+func (f *File) exportTopics(ctx context.Context, c Cluster) error {
+	all, err := c.topics(ctx)
+	if err != nil {
+		return err
+	}
+	names := slices.Sorted(maps.Keys(all))
+	if err := c.loadSettings(ctx, all, slices.Clone(names)); err != nil {
+		return err
+	}
+	deadLetters := make(map[string]bool)
+	for _, name := range names {
+		t := *all[name]
+		var state queues.State
+		if slices.Contains(strings.Split(t.Config[config.AckedGroupsKey], ","), name) {
+			err := c.run(ctx, func(ctx context.Context, c *service.Client) (err error) {
+				state, err = queues.Inspect(ctx, c, name)
+				return err
+			})
+			if err != nil && service.KindOf(err) != service.Conflict { // A group of another type has the topic's name.
+				return err
+			}
+		}
+		switch t.Config = portable(t.Config); {
+		case state.Exists:
+			q := state.WithoutDefaults(name)
+			t.Config, deadLetters[q.DeadLetterTopic] = portable(q.Topic), true
+			f.queues = append(f.queues, queue{t, q.Group, portable(q.DeadLetters)})
+		case t.Config[config.ViewSource] != "":
+			f.views = append(f.views, view{Name: name, Source: t.Config[config.ViewSource], Filter: t.Config[config.ViewFilter]})
+		default:
+			f.topics = append(f.topics, t)
+		}
+	}
+	f.topics = slices.DeleteFunc(f.topics, func(t topic) bool { return deadLetters[t.Name] })
+	return nil
+}
+
+func (f *File) exportACLs(ctx context.Context, c *service.Client) error {
+	all, err := access.ACLs(ctx, c, access.Filter{})
+	if errors.Is(err, kerr.SecurityDisabled) {
+		return nil
+	}
+	for _, b := range all {
+		f.acls = append(f.acls, grant{Binding: b})
+	}
+	return err
+}
+
+func (f *File) exportQuotas(ctx context.Context, c *service.Client) error {
+	all, err := quotas.List(ctx, c)
+	for _, rule := range all {
+		if rule.Entity.User.Text == defaultEntity || rule.Entity.ClientID.Text == defaultEntity {
+			return service.Errorf(service.Conflict, "cannot export the quotas of %s, because %s in a file means the default", rule.Entity, defaultEntity)
+		}
+		f.quotas = append(f.quotas, limit{Rule: rule})
+	}
+	slices.SortFunc(f.quotas, func(a, b limit) int { return a.Entity.Compare(b.Entity) })
+	return err
+}
+
+// aclEntry is the file's form of the ACLs that differ only in their operation.
+type aclEntry struct {
+	Principal       string   `yaml:"principal"`
+	Topic           string   `yaml:"topic,omitempty"`
+	Group           string   `yaml:"group,omitempty"`
+	Cluster         bool     `yaml:"cluster,omitempty"`
+	TransactionalID string   `yaml:"transactional_id,omitempty"`
+	DelegationToken string   `yaml:"delegation_token,omitempty"`
+	User            string   `yaml:"user,omitempty"`
+	Prefixed        bool     `yaml:"prefixed,omitempty"`
+	Host            string   `yaml:"host,omitempty"`
+	Deny            bool     `yaml:"deny,omitempty"`
+	Operations      []string `yaml:"operations,flow"`
+}
+
+func (f *File) aclEntries() (all []*aclEntry) {
+	entries := make(map[acl.Binding]*aclEntry)
+	for _, g := range f.acls {
+		key := g.Binding
+		if key.Operation = 0; entries[key] == nil {
+			name := map[acl.ResourceType]string{g.Type: g.Name}
+			e := &aclEntry{
+				Principal: g.Principal, Topic: name[acl.TypeTopic], Group: name[acl.TypeGroup], Cluster: g.Type == acl.TypeCluster,
+				TransactionalID: name[acl.TypeTransactionalID], DelegationToken: name[acl.TypeDelegationToken], User: name[acl.TypeUser],
+				Prefixed: g.Pattern == acl.Prefixed, Deny: g.Permission == acl.Deny,
+			}
+			if g.Host != acl.Wildcard {
+				e.Host = g.Host
+			}
+			entries[key], all = e, append(all, e)
+		}
+		entries[key].Operations = append(entries[key].Operations, g.Operation.String())
+	}
+	return all
+}
+
+type quotaEntry struct {
+	User     string            `yaml:"user,omitempty"`
+	ClientID string            `yaml:"client_id,omitempty"`
+	IP       string            `yaml:"ip,omitempty"`
+	Limits   map[string]string `yaml:",inline"`
+}
+
+func (f *File) quotaEntries() (all []quotaEntry) {
+	for _, l := range f.quotas {
+		names := make(map[string]string)
+		for entityType, name := range l.Entity.Parts() {
+			if names[entityType] = defaultEntity; name != nil {
+				names[entityType] = *name
+			}
+		}
+		all = append(all, quotaEntry{names[entityKeys["user"]], names[entityKeys["client_id"]], names[entityKeys["ip"]], l.Limits.Values()})
+	}
+	return all
+}
+
+// encode writes the named sections, also empty ones, because Parse rejects an empty file.
+func (f *File) encode(sections []string) ([]byte, error) {
+	document := struct {
+		Topics *[]topic      `yaml:"topics,omitempty"`
+		Queues *[]queue      `yaml:"queues,omitempty"`
+		Views  *[]view       `yaml:"views,omitempty"`
+		ACLs   *[]*aclEntry  `yaml:"acls,omitempty"`
+		Quotas *[]quotaEntry `yaml:"quotas,omitempty"`
+	}{
+		section(sections, "topics", f.topics), section(sections, "queues", f.queues), section(sections, "views", f.views),
+		section(sections, "acls", f.aclEntries()), section(sections, "quotas", f.quotaEntries()),
+	}
+	var out bytes.Buffer
+	encoder := yaml.NewEncoder(&out)
+	encoder.SetIndent(2)
+	err := errors.Join(encoder.Encode(document), encoder.Close())
+	return out.Bytes(), err
+}
+
+func section[T any](selected []string, name string, entries []T) *[]T {
+	if !slices.Contains(selected, name) {
+		return nil
+	}
+	return &entries
+}

@@ -1,0 +1,245 @@
+package manifest
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"os"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/quotas"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/quota"
+)
+
+const maxFileBytes = 32 << 20
+
+// Load parses the file at a path.
+func Load(path string) (*File, error) {
+	in, err := os.Open(path)
+	if err != nil {
+		return nil, service.Errorf(service.NotFound, "%w", err)
+	}
+	defer in.Close()
+	return Parse(path, in)
+}
+
+// Parse reads all YAML documents of a stream. Its errors start with name and the line.
+func Parse(name string, in io.Reader) (*File, error) {
+	whole := place{file: name}
+	data, err := io.ReadAll(io.LimitReader(in, maxFileBytes+1))
+	if err != nil {
+		return nil, whole.wrap(err)
+	}
+	if len(data) > maxFileBytes {
+		return nil, whole.invalid("the file is larger than %s; split it", wording.Bytes(maxFileBytes))
+	}
+	f, r, sections := &File{}, &reader{file: name}, 0
+	for decoder := yaml.NewDecoder(bytes.NewReader(data)); !r.stopped(); {
+		var document yaml.Node
+		if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return nil, syntaxError(name, data, err)
+		}
+		for _, root := range document.Content {
+			sections += r.document(f, root)
+		}
+	}
+	if len(r.errs) > 0 {
+		return nil, errors.Join(r.errs...)
+	}
+	if sections == 0 {
+		return nil, whole.invalid("the file is empty; expected some of %s", strings.Join(Sections, ", "))
+	}
+	return f, f.checkNames()
+}
+
+func syntaxError(name string, data []byte, err error) error {
+	e, ok := errors.AsType[*yaml.LoadError](err)
+	switch {
+	case !ok:
+		return place{file: name}.invalid("invalid YAML: %v", err)
+	case e.Stage == yaml.ReaderStage:
+		return place{name, lineAt(data, e.Mark.Index)}.invalid("invalid text: %s; save the file as UTF-8", e.Message)
+	case e.Mark.Index < len(data) && data[max(e.Mark.Index, 0)] == '\t':
+		return place{name, e.Mark.Line}.invalid("invalid YAML: %s; indent with spaces, not tabs", e.Message)
+	case e.ContextMark.Line > 0 && e.ContextMark.Line != e.Mark.Line:
+		return place{name, e.Mark.Line}.invalid("invalid YAML: %s %s that starts in line %d", e.Message, e.ContextMsg, e.ContextMark.Line)
+	}
+	return place{name, e.Mark.Line}.invalid("invalid YAML: %s", e.Message)
+}
+
+// document returns the number of sections that it has read.
+func (r *reader) document(f *File, root *yaml.Node) int {
+	sections := r.mapping(root, "the file", Sections...)
+	for _, n := range r.items(sections["topics"]) {
+		f.topics = append(f.topics, r.topic(n, r.mapping(n, "a topic", topicKeys...)))
+	}
+	for _, n := range r.items(sections["queues"]) {
+		f.queues = append(f.queues, r.queue(n))
+	}
+	for _, n := range r.items(sections["views"]) {
+		f.views = append(f.views, r.view(n))
+	}
+	for _, n := range r.items(sections["acls"]) {
+		f.acls = append(f.acls, r.grants(n)...)
+	}
+	for _, n := range r.items(sections["quotas"]) {
+		l := r.limit(n)
+		if i := slices.IndexFunc(f.quotas, func(other limit) bool { return other.Entity == l.Entity }); i >= 0 {
+			r.failf(n, "the quotas of %s are also declared in line %d", l.Entity, f.quotas[i].at.line)
+		}
+		if !r.stopped() {
+			f.quotas = append(f.quotas, l)
+		}
+	}
+	return len(sections)
+}
+
+var topicKeys = []string{"name", "partitions", "replicas", "config"}
+
+func topicSetting(key, value string) (string, error) {
+	if key == config.ViewSource || key == config.ViewFilter {
+		return "", fmt.Errorf("%s is not allowed here; declare the view under views", key)
+	}
+	return config.CanonicalTopic(key, value)
+}
+
+func groupSetting(key, value string) (string, error) {
+	if key == config.DeadLetterTopicKey {
+		return "", fmt.Errorf("%s is not allowed here, because a queue has its own dead-letter topic", key)
+	}
+	return config.CanonicalGroup(key, value)
+}
+
+func (r *reader) topic(n *yaml.Node, fields map[string]field) topic {
+	return topic{
+		Name: r.required(n, fields, "name"), Partitions: int32(r.count(fields["partitions"], math.MaxInt32)),
+		Replicas: int16(r.count(fields["replicas"], math.MaxInt16)), Config: r.settings(fields["config"], topicSetting), at: r.at(n),
+	}
+}
+
+func (r *reader) queue(n *yaml.Node) queue {
+	fields := r.mapping(n, "a queue", slices.Concat(topicKeys, []string{"group_config", "dead_letter_config"})...)
+	return queue{r.topic(n, fields), r.settings(fields["group_config"], groupSetting), r.settings(fields["dead_letter_config"], topicSetting)}
+}
+
+func (r *reader) view(n *yaml.Node) view {
+	fields := r.mapping(n, "a view", "name", "source", "filter")
+	v := view{r.required(n, fields, "name"), r.required(n, fields, "source"), r.required(n, fields, "filter"), r.at(n)}
+	if v.Filter != "" {
+		var err error
+		if v.Filter, err = config.CanonicalTopic(config.ViewFilter, v.Filter); err != nil {
+			r.failf(fields["filter"].key, "%.1000s", reason(err))
+		}
+	}
+	return v
+}
+
+// grants returns one ACL for each operation.
+func (r *reader) grants(n *yaml.Node) (all []grant) {
+	before, resources := len(r.errs), slices.Sorted(maps.Keys(aclResources))
+	fields := r.mapping(n, "an ACL", slices.Concat([]string{"principal", "operations", "host", "prefixed", "deny"}, resources)...)
+	b := acl.Binding{Principal: r.required(n, fields, "principal"), Host: acl.Wildcard, Pattern: acl.Literal, Permission: acl.Allow}
+	if !strings.Contains(b.Principal, ":") {
+		b.Principal = "User:" + b.Principal
+	}
+	if fields["host"].value != nil {
+		b.Host = r.text(fields["host"])
+	}
+	if r.flag(fields["prefixed"]) {
+		b.Pattern = acl.Prefixed
+	}
+	if r.flag(fields["deny"]) {
+		b.Permission = acl.Deny
+	}
+	given := slices.DeleteFunc(slices.Clone(resources), func(key string) bool { return fields[key].value == nil })
+	switch {
+	case len(given) != 1:
+		r.failf(n, "an ACL needs exactly one of %s", strings.Join(resources, ", "))
+	case given[0] != "cluster":
+		b.Type, b.Name = aclResources[given[0]], r.text(fields[given[0]])
+	case r.flag(fields["cluster"]):
+		b.Type, b.Name = acl.TypeCluster, acl.Cluster().Name
+	default:
+		r.failf(n, "cluster must be true")
+	}
+	names := r.texts(fields["operations"])
+	if len(names) == 0 {
+		r.failf(n, "operations is missing")
+	}
+	for _, name := range names {
+		if b.Operation = operationNamed(name); b.Operation == 0 {
+			r.failf(fields["operations"].key, "unknown operation %.40q; write a list such as [Read, Describe]", name)
+		} else if err := b.Validate(); err != nil && len(r.errs) == before {
+			r.failf(n, "%s", reason(err))
+		}
+		if g := (grant{b, r.at(n)}); !slices.Contains(all, g) {
+			all = append(all, g)
+		}
+	}
+	return all
+}
+
+// operationNamed accepts DescribeConfigs, DESCRIBE_CONFIGS and describe-configs. It returns 0 for an unknown name.
+func operationNamed(name string) acl.Operation {
+	name = strings.ReplaceAll(strings.ReplaceAll(name, "_", ""), "-", "")
+	for op := acl.All; op <= acl.TwoPhaseCommit; op++ {
+		if strings.EqualFold(name, op.String()) {
+			return op
+		}
+	}
+	return 0
+}
+
+// entityKeys maps the keys of a quota to entity types.
+var entityKeys = map[string]string{"user": quota.TypeUser, "client_id": quota.TypeClientID, "ip": quota.TypeIP}
+
+func (r *reader) limit(n *yaml.Node) limit {
+	parts := slices.Sorted(maps.Keys(entityKeys))
+	var kinds []string
+	for kind := range quota.Kind(len(quota.Limits{})) {
+		kinds = append(kinds, kind.String())
+	}
+	l, before := limit{at: r.at(n)}, len(r.errs)
+	fields := r.mapping(n, "a quota", slices.Concat(parts, kinds)...)
+	for _, key := range parts {
+		if fields[key].value == nil {
+			continue
+		}
+		name := new(r.text(fields[key]))
+		if *name == defaultEntity {
+			name = nil
+		}
+		if err := l.Entity.Add(entityKeys[key], name); err != nil {
+			r.failf(fields[key].key, "%s", reason(err))
+		}
+	}
+	if len(r.errs) == before && l.Entity.Check() != nil {
+		r.failf(n, "a quota needs user, client_id, both, or ip")
+	}
+	for kind, key := range kinds {
+		if fields[key].value == nil || len(r.errs) > before {
+			continue
+		}
+		if ops, err := quotas.ParseSettings(l.Entity, []string{key + "=" + r.text(fields[key])}); err != nil {
+			r.failf(fields[key].key, "%.300s", err.Error())
+		} else {
+			l.Limits[kind] = ops[0].Value
+		}
+	}
+	if len(r.errs) == before && l.Limits == (quota.Limits{}) {
+		r.failf(n, "a quota needs some of %s", strings.Join(kinds, ", "))
+	}
+	return l
+}

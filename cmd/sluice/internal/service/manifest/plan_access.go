@@ -1,0 +1,130 @@
+package manifest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/quotas"
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/quota"
+)
+
+func (p *planner) quotas(ctx context.Context) {
+	if len(p.file.quotas) == 0 {
+		return
+	}
+	var current quotas.Rules
+	loaded := false
+	p.check(ctx, func(ctx context.Context, c *service.Client) (err error) {
+		current, err = quotas.List(ctx, c)
+		loaded = err == nil
+		return p.file.quotas[0].at.wrap(err)
+	})
+	for _, l := range p.file.quotas {
+		if loaded {
+			p.check(ctx, func(ctx context.Context, c *service.Client) error { return p.quota(ctx, c, l, current.Quota(l.Entity)) })
+		}
+	}
+}
+
+func (p *planner) quota(ctx context.Context, c *service.Client, l limit, current *quota.Rule) error {
+	base := Change{Action: update, Kind: "quota", Name: l.Entity.String()}
+	if current == nil {
+		if strings.HasPrefix(l.Entity.User.Text, "User:") {
+			return l.at.invalid("give the user name without the prefix \"User:\"")
+		}
+		base.Action, current = create, &quota.Rule{}
+	}
+	var ops []quotas.Op
+	for kind, value := range l.Limits {
+		if value != 0 && value != current.Limits[kind] {
+			ops = append(ops, quotas.Op{Key: quota.Kind(kind).String(), Value: value})
+		}
+	}
+	if len(ops) == 0 {
+		return nil
+	}
+	changes, _ := base.differences("", current.Limits.Values(), l.Limits.Values())
+	p.add(l.at, changes, func(ctx context.Context, c *service.Client) error { return quotas.Alter(ctx, c, l.Entity, ops) })
+	return l.at.wrap(quotas.Validate(ctx, c, l.Entity, ops))
+}
+
+// acls adds one step for all ACLs, so that the first ones cannot prevent the others.
+func (p *planner) acls(ctx context.Context, c *service.Client) error {
+	if len(p.file.acls) == 0 {
+		return nil
+	}
+	at := p.file.acls[0].at
+	current, err := access.ACLs(ctx, c, access.Filter{})
+	if err != nil {
+		return at.wrap(err)
+	}
+	exists := make(map[acl.Binding]bool)
+	for _, b := range current {
+		exists[b] = true
+	}
+	var missing []acl.Binding
+	var changes []Change
+	var errs []error
+	for _, g := range p.file.acls {
+		if exists[g.Binding] {
+			continue
+		}
+		if err := g.check(); err != nil && len(errs) < maxErrors {
+			errs = append(errs, g.at.wrap(err))
+		}
+		exists[g.Binding], missing, changes = true, append(missing, g.Binding), append(changes, g.change())
+	}
+	if len(missing) == 0 || len(errs) > 0 {
+		return errors.Join(errs...)
+	}
+	p.add(at, changes, func(ctx context.Context, c *service.Client) error {
+		_, err := access.CreateACLs(ctx, c, missing)
+		return err
+	})
+	return at.wrap(mayCreateACLs(ctx, c))
+}
+
+// check rejects an ACL that can never match. Parse accepts it, so that a cluster's own export is always valid.
+func (g grant) check() error {
+	_, err := access.Grant{
+		Principals: []string{g.Principal}, Hosts: []string{g.Host}, Resources: []acl.Resource{{Type: g.Type, Name: g.Name}},
+		Operations: []acl.Operation{g.Operation}, Prefixed: g.Pattern == acl.Prefixed,
+	}.Bindings()
+	return err
+}
+
+func (g grant) change() Change {
+	c := Change{Action: create, Kind: "acl", Name: g.Principal}.to(acl.Resource{Type: g.Type, Name: g.Name}.String(),
+		fmt.Sprint(g.Permission, " ", g.Operation))
+	if g.Pattern == acl.Prefixed {
+		c.Field += " (prefixed)"
+	}
+	if g.Host != acl.Wildcard {
+		c.To += " from " + g.Host
+	}
+	return c
+}
+
+// mayCreateACLs checks the caller's permission, because CreateAcls has no dry run.
+func mayCreateACLs(ctx context.Context, c *service.Client) error {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeClusterAuthorizedOperations = true
+	return c.Do(ctx, func(c *service.Client) error {
+		resp, err := req.RequestWith(ctx, c)
+		if err == nil {
+			err = kerr.ErrorForCode(resp.ErrorCode)
+		}
+		if err == nil && resp.ClusterAuthorizedOperations&(1<<acl.Alter) == 0 {
+			err = kerr.ClusterAuthorizationFailed
+		}
+		return service.Explain("create ACLs", err, service.Missing(err, "Alter", "cluster"))
+	})
+}

@@ -1,0 +1,213 @@
+package manifest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+func (t topic) spec() topics.Spec {
+	return topics.Spec{Name: t.Name, Partitions: cmp.Or(t.Partitions, -1), Replicas: cmp.Or(t.Replicas, -1), Config: maps.Clone(t.Config)}
+}
+
+// to returns a copy of c for one field.
+func (c Change) to(field string, value any) Change {
+	c.Field, c.To = field, fmt.Sprint(value)
+	return c
+}
+
+// differences returns a change for each wanted value that current lacks, and the request that sets them.
+func (c Change) differences(prefix string, current, wanted map[string]string) (changes []Change, ops []kadm.AlterConfig) {
+	for _, key := range slices.Sorted(maps.Keys(wanted)) {
+		change := c.to(prefix+key, wanted[key])
+		if value, set := current[key]; set && value == change.To {
+			continue
+		} else if set {
+			change.From = &value
+		}
+		changes, ops = append(changes, change), append(ops, kadm.AlterConfig{Op: kadm.SetConfig, Name: key, Value: new(change.To)})
+	}
+	return changes, ops
+}
+
+func (t topic) creation(kind string, partitions, replicas int) []Change {
+	c := Change{Action: create, Kind: kind, Name: t.Name}
+	changes, _ := c.differences("", nil, t.Config)
+	return append([]Change{c.to("partitions", partitions), c.to("replicas", replicas)}, changes...)
+}
+
+func (p *planner) topic(ctx context.Context, c *service.Client, t topic) error {
+	switch current := p.existing[t.Name]; {
+	case current != nil && t.keepExisting:
+		return nil
+	case current != nil && current.Config[config.ViewSource] != "":
+		return t.at.conflict("%s exists and is a view", t.Name)
+	case current != nil:
+		return p.updateTopic(ctx, c, "topic", *current, t)
+	}
+	planned, err := topics.Create(ctx, c, t.spec(), true)
+	if t.keepExisting && errors.Is(err, kerr.TopicAlreadyExists) {
+		return nil
+	} else if err != nil {
+		return t.at.wrap(err)
+	}
+	p.pending[t.Name] = true
+	p.add(t.at, t.creation("topic", planned.Partitions, planned.Replicas), func(ctx context.Context, c *service.Client) error {
+		_, err := topics.Create(ctx, c, t.spec(), false)
+		return err
+	})
+	return nil
+}
+
+func (p *planner) updateTopic(ctx context.Context, c *service.Client, kind string, current, t topic) error {
+	base := Change{Action: update, Kind: kind, Name: t.Name}
+	switch {
+	case t.Replicas != 0 && t.Replicas != current.Replicas:
+		return t.at.conflict("%s %s has replication factor %d, not %d; correct the file, or run: sluice topic set-replicas %s %d",
+			kind, t.Name, current.Replicas, t.Replicas, t.Name, t.Replicas)
+	case t.Partitions != 0 && t.Partitions < current.Partitions:
+		return t.at.conflict("%s %s has %d partitions, which cannot be reduced to %d", kind, t.Name, current.Partitions, t.Partitions)
+	case t.Partitions > current.Partitions:
+		if err := topics.SetPartitions(ctx, c, t.Name, int(t.Partitions), true); err != nil {
+			return t.at.wrap(err)
+		}
+		change := base.to("partitions", t.Partitions)
+		change.From = new(fmt.Sprint(current.Partitions))
+		p.add(t.at, []Change{change}, func(ctx context.Context, c *service.Client) error {
+			err := topics.SetPartitions(ctx, c, t.Name, int(t.Partitions), false)
+			if err != nil || kind != "queue" {
+				return err
+			}
+			return runFresh(ctx, c, finishQueue(t.Name))
+		})
+	}
+	changes, ops := base.differences("", current.Config, t.Config)
+	p.pending[t.Name] = len(changes) > 0
+	return p.alter(ctx, c, t.at, settings.Topic(t.Name), changes, ops)
+}
+
+// alter validates a change of settings and adds its step.
+func (p *planner) alter(ctx context.Context, c *service.Client, at place, r settings.Resource, changes []Change, ops []kadm.AlterConfig) error {
+	if len(ops) == 0 {
+		return nil
+	}
+	p.add(at, changes, func(ctx context.Context, c *service.Client) error { return settings.Alter(ctx, c, r, ops, false) })
+	return at.wrap(settings.Alter(ctx, c, r, ops, true))
+}
+
+// alterNew adds a step that changes the settings of a topic that an earlier step creates.
+func (p *planner) alterNew(at place, name string, changes []Change, ops []kadm.AlterConfig) {
+	p.add(at, changes, func(ctx context.Context, c *service.Client) error {
+		return runFresh(ctx, c, func(ctx context.Context, c *service.Client) error {
+			return settings.Alter(ctx, c, settings.Topic(name), ops, false)
+		})
+	})
+}
+
+func finishQueue(name string) step {
+	return func(ctx context.Context, c *service.Client) error { return queues.Finish(ctx, c, name) }
+}
+
+func (p *planner) queue(ctx context.Context, c *service.Client, q queue) error {
+	t := q.Topic
+	state, err := queues.Inspect(ctx, c, t.Name)
+	switch {
+	case err != nil:
+		return t.at.wrap(err)
+	case p.file.declares(state.DeadLetterTopic):
+		return t.at.invalid("%s is the dead-letter topic of this queue and cannot be declared; use dead_letter_config", state.DeadLetterTopic)
+	case !state.Exists || p.existing[t.Name] == nil:
+		return p.createQueue(ctx, c, q, state)
+	}
+	base, current := Change{Action: update, Kind: "queue", Name: t.Name}, *p.existing[t.Name]
+	if current.Config = state.Topic; state.Incomplete {
+		p.pending[state.DeadLetterTopic] = true
+		p.add(t.at, []Change{base.to("state", "complete")}, finishQueue(t.Name))
+	}
+	if err := p.updateTopic(ctx, c, "queue", current, t); err != nil {
+		return err
+	}
+	changes, ops := base.differences("group_config.", state.Group, q.GroupConfig)
+	if err := p.alter(ctx, c, t.at, settings.Group(t.Name), changes, ops); err != nil {
+		return err
+	}
+	changes, ops = base.differences("dead_letter_config.", state.DeadLetters, q.DeadLetterConfig)
+	if state.Incomplete {
+		p.alterNew(t.at, state.DeadLetterTopic, changes, ops)
+		return nil
+	}
+	return p.alter(ctx, c, t.at, settings.Topic(state.DeadLetterTopic), changes, ops)
+}
+
+func (p *planner) createQueue(ctx context.Context, c *service.Client, q queue, state queues.State) error {
+	t, later := q.Topic, make(map[string]string)
+	t.Config = maps.Clone(t.Config)
+	for _, key := range []string{config.RetentionPolicyKey, config.AckedGroupsKey} { // The creation of a queue sets these.
+		if value, ok := t.Config[key]; ok {
+			later[key] = value
+			delete(t.Config, key)
+		}
+	}
+	spec := queues.Spec{Topic: t.spec(), Group: q.GroupConfig}
+	planned, err := queues.Create(ctx, c, spec, true)
+	if err == nil && len(q.DeadLetterConfig) > 0 && p.existing[state.DeadLetterTopic] == nil {
+		_, err = topics.Create(ctx, c, state.DeadLetterSpec(q.DeadLetterConfig, spec.Topic.Replicas), true)
+	}
+	if err != nil {
+		return t.at.wrap(err)
+	}
+	p.pending[t.Name], p.pending[state.DeadLetterTopic] = true, true
+	base := Change{Action: create, Kind: "queue", Name: t.Name}
+	p.add(t.at, t.creation("queue", planned.Partitions, planned.Replicas), func(ctx context.Context, c *service.Client) error {
+		_, err := queues.Create(ctx, c, spec, false)
+		return err
+	})
+	changes, ops := base.differences("", nil, later)
+	p.alterNew(t.at, t.Name, changes, ops)
+	changes, ops = base.differences("dead_letter_config.", nil, q.DeadLetterConfig)
+	p.alterNew(t.at, state.DeadLetterTopic, changes, ops)
+	changes, ops = base.differences("group_config.", nil, q.GroupConfig)
+	return p.alter(ctx, c, t.at, settings.Group(t.Name), changes, ops)
+}
+
+func (p *planner) view(ctx context.Context, c *service.Client, v view) error {
+	if current := p.existing[v.Name]; current != nil {
+		source, filter := current.Config[config.ViewSource], current.Config[config.ViewFilter]
+		if source == "" {
+			return v.at.conflict("%s exists and is not a view", v.Name)
+		}
+		if source != v.Source || filter != v.Filter {
+			return v.at.conflict("view %s has the source %s and the filter %q; a view cannot be changed, so choose a new name", v.Name, source, filter)
+		}
+		return nil
+	}
+	if slices.ContainsFunc(p.file.views, func(other view) bool { return other.Name == v.Source }) {
+		return v.at.invalid("the source %s is a view itself; combine both filters in one view", v.Source)
+	}
+	spec := topics.ViewSpec(v.Name, v.Source, v.Filter)
+	trial := spec
+	if p.pending[v.Source] { // The broker cannot validate the view yet, but it can check the name and the permission.
+		trial = topics.Spec{Name: v.Name, Partitions: 1, Replicas: 1}
+	}
+	if _, err := topics.Create(ctx, c, trial, true); err != nil {
+		return v.at.wrap(err)
+	}
+	base := Change{Action: create, Kind: "view", Name: v.Name}
+	p.add(v.at, []Change{base.to("source", v.Source), base.to("filter", v.Filter)}, func(ctx context.Context, c *service.Client) error {
+		_, err := topics.Create(ctx, c, spec, false)
+		return err
+	})
+	return nil
+}

@@ -1,0 +1,103 @@
+package manifest
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+)
+
+// Cluster is the target of Compare and the source of Export.
+type Cluster struct {
+	Client *service.Client
+	// Timeout bounds each step, because the number of steps depends on the file.
+	Timeout time.Duration
+}
+
+type step func(context.Context, *service.Client) error
+
+func (c Cluster) run(ctx context.Context, s step) error {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	return s(ctx, c.Client)
+}
+
+// runFresh runs a step with a new client, whose metadata cache cannot predate the earlier steps.
+func runFresh(ctx context.Context, c *service.Client, s step) error {
+	fresh, err := c.With()
+	if err != nil {
+		return err
+	}
+	defer fresh.Close()
+	return s(ctx, fresh)
+}
+
+// topics returns the topics and views that the client may describe, without their settings.
+func (c Cluster) topics(ctx context.Context) (map[string]*topic, error) {
+	all := make(map[string]*topic)
+	return all, c.run(ctx, func(ctx context.Context, c *service.Client) error {
+		details, err := c.Topics(ctx)
+		for _, d := range details {
+			t := &topic{Name: d.Topic, Partitions: int32(len(d.Partitions))}
+			for _, p := range d.Partitions { // A partition lists more replicas while it is reassigned.
+				if n := int16(len(p.Replicas)); t.Replicas == 0 || n < t.Replicas {
+					t.Replicas = n
+				}
+			}
+			if !d.IsInternal {
+				all[t.Name] = t
+			}
+		}
+		return err
+	})
+}
+
+// loadSettings reads the overrides of those of the named topics that exist. An unreadable topic is an error.
+func (c Cluster) loadSettings(ctx context.Context, all map[string]*topic, names []string) error {
+	const batch = 500
+	names = slices.DeleteFunc(names, func(name string) bool { return all[name] == nil })
+	for some := range slices.Chunk(names, batch) {
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		for _, name := range some {
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
+		}
+		err := c.run(ctx, func(ctx context.Context, c *service.Client) error {
+			return c.Do(ctx, func(c *service.Client) error {
+				resp, err := req.RequestWith(ctx, c)
+				if err != nil {
+					return err
+				}
+				return storeSettings(all, resp)
+			})
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func storeSettings(all map[string]*topic, resp *kmsg.DescribeConfigsResponse) error {
+	var errs []error
+	for _, r := range resp.Resources {
+		t := all[r.ResourceName]
+		if err := kerr.ErrorForCode(r.ErrorCode); err != nil && len(errs) < maxErrors {
+			errs = append(errs, service.Explain("settings of topic "+r.ResourceName, err, service.Missing(err, "DescribeConfigs", "topic")))
+		}
+		if t == nil {
+			continue
+		}
+		t.Config = make(map[string]string)
+		for _, s := range r.Configs {
+			if s.Source == kmsg.ConfigSourceDynamicTopicConfig && s.Value != nil {
+				t.Config[s.Name] = *s.Value
+			}
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,89 @@
+package queues
+
+import (
+	"context"
+	"maps"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
+)
+
+// State holds the settings that the parts of a queue override.
+type State struct {
+	// Exists means that the topic was created as a queue. Incomplete means that Finish has work to do.
+	Exists, Incomplete        bool
+	DeadLetterTopic           string
+	Topic, Group, DeadLetters map[string]string
+}
+
+// Inspect returns the state of a queue, which need not exist.
+func Inspect(ctx context.Context, c *service.Client, name string) (State, error) {
+	p, err := inspect(ctx, c, name)
+	if err != nil {
+		return State{}, err
+	}
+	return State{
+		Exists: p.isQueue(), Incomplete: p.letters == nil || p.group.Type == groupadmin.Missing, DeadLetterTopic: p.lettersName,
+		Topic: overrides(p.topic), Group: p.settings, DeadLetters: overrides(p.letters),
+	}, nil
+}
+
+// isQueue accepts a queue whose retention has been changed, as long as it keeps its dead-letter topic.
+func (p *parts) isQueue() bool {
+	return p.topic != nil && p.ownsSettings() && (p.ownsLetters() || p.letters == nil && p.ownsTopic())
+}
+
+func overrides(t *topics.Detail) map[string]string {
+	values := make(map[string]string)
+	if t != nil {
+		for _, s := range t.Config {
+			if s.Source == "topic" {
+				values[s.Name] = s.Value
+			}
+		}
+	}
+	return values
+}
+
+// DeadLetterSpec describes the dead-letter topic with additional settings.
+func (s State) DeadLetterSpec(extra map[string]string, replicas int16) topics.Spec {
+	spec := lettersSpec(s.DeadLetterTopic, replicas)
+	maps.Copy(spec.Config, extra)
+	return spec
+}
+
+// WithoutDefaults leaves out the settings that every queue is created with.
+func (s State) WithoutDefaults(name string) State {
+	without := func(values, defaults map[string]string) map[string]string {
+		values = maps.Clone(values)
+		maps.DeleteFunc(values, func(key, value string) bool { return value != "" && defaults[key] == value })
+		return values
+	}
+	group, _ := Spec{}.groupSettings(s.DeadLetterTopic) // The zero Spec is valid.
+	s.Topic = without(s.Topic, map[string]string{policyKey: "acked", groupsKey: name})
+	s.Group, s.DeadLetters = without(s.Group, group), without(s.DeadLetters, lettersSpec(s.DeadLetterTopic, -1).Config)
+	return s
+}
+
+func lettersSpec(name string, replicas int16) topics.Spec {
+	return topics.Spec{Name: name, Partitions: 1, Replicas: replicas, Config: map[string]string{
+		enableKey: "true", policyKey: "acked", groupsKey: progressGroup(name),
+	}}
+}
+
+// Finish creates what an existing queue lacks: its dead-letter topic, and its groups' positions in all partitions.
+func Finish(ctx context.Context, c *service.Client, name string) error {
+	p, err := inspect(ctx, c, name)
+	if err != nil {
+		return err
+	}
+	if !p.isQueue() {
+		return service.Errorf(service.Conflict, "%s is not a queue", name)
+	}
+	cr := creation{parts: p, lettersSpec: lettersSpec(p.lettersName, int16(p.topic.Replicas))}
+	if err := cr.validate(ctx, c); err != nil {
+		return err
+	}
+	return cr.apply(ctx, c)
+}
