@@ -15,12 +15,13 @@ LINT_VERSION := v2.15.0
 LINT := $(TOOLS)/$(LINT_VERSION)/golangci-lint
 APIDIFF_VERSION := v0.0.0-20261121134650-e1094eeca1b5
 APIDIFF := $(TOOLS)/$(APIDIFF_VERSION)/apidiff
+SLUICE_WEED ?= $(TOOLS)/seaweedfs/bin/weed
 
 GO_DIRS := kafkaproto log replica controller txn cmd compat
 
 # What drives clients of others, or runs for long, has targets of its own.
 FOREIGN := /compat/(clients|bench|chaos|upgrade)(/|$$)
-E2E := $(addprefix ./compat/,combination operations queues security mirror console internaltopics memory prepared rolling scale schemas transactions views)
+E2E := $(addprefix ./compat/,combination operations queues security mirror console internaltopics memory prepared rolling scale schemas tiering transactions views) ./cmd/sluice/internal/s3
 PACKAGES = $(filter-out $(shell $(GO) list $(E2E)),$(shell $(GO) list ./... | grep -vE '$(FOREIGN)'))
 
 # Kafka's own tools: a script that runs each by its name, or a folder of kafka-*.sh.
@@ -51,8 +52,8 @@ run: build ## a broker on localhost:9092 that keeps its data
 test: build ## the tests that need only Go
 	@SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off $(PACKAGES)
 
-e2e: build ## features end to end, on clusters of the built binary (needs Chromium and curl)
-	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -parallel 4 -timeout 20m $(E2E)
+e2e: build ## features end to end, on clusters of the built binary (needs Chromium, curl and SeaweedFS)
+	SLUICE_WEED=$(SLUICE_WEED) SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -parallel 4 -timeout 20m $(E2E)
 
 verify: ## formatting, vet, repository rules, generated docs
 	@out=$$(find $(GO_DIRS) -name '.?*' -prune -o -name '*.go' -print0 | xargs -0 gofmt -l); test -z "$$out" || { echo "not formatted by gofmt:"; echo "$$out"; exit 1; }

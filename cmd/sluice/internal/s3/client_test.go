@@ -1,0 +1,146 @@
+package s3
+
+import (
+	"context"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/sluicelog/sluice/log/bucket"
+)
+
+func staticAt(endpoint string, more ...string) []string {
+	return append([]string{
+		"sluice.remote.url=s3://bucket/p", "sluice.remote.endpoint=" + endpoint,
+		"sluice.remote.access.key.id=HIDDEN1", "sluice.remote.secret.access.key=HIDDEN2",
+	}, more...)
+}
+
+// TestErrorsNameTheSetting has the responses that SeaweedFS does not give.
+func TestErrorsNameTheSetting(t *testing.T) {
+	for _, c := range []struct {
+		status     int
+		body, want string
+	}{
+		{400, "<Error><Code>AuthorizationHeaderMalformed</Code><Region>eu-west-1</Region></Error>",
+			`sluice.remote.region is us-east-1, but the bucket is in "eu-west-1"`},
+		{301, "<Error><Code>PermanentRedirect</Code></Error>", "rejects sluice.remote.region"},
+		{403, "<Error><Code>InvalidAccessKeyId</Code><Message>no key HIDDEN1</Message></Error>", "rejects sluice.remote.access.key.id"},
+		{403, "<Error><Code>AccessDenied</Code></Error>", "has no permission"},
+		{503, "\x1b[2J<html>HIDDEN1", "status 503 from sluice.remote.endpoint"},
+		{200, "the whole object", "ignored the requested range"},
+	} {
+		var requests atomic.Int32
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			requests.Add(1)
+			w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
+			w.WriteHeader(c.status)
+			io.WriteString(w, c.body)
+		}))
+		s := open(t, staticAt(server.URL)...)
+		_, err := s.Get(t.Context(), "k", 4, 5)
+		if text := fmt.Sprint(err); !strings.Contains(text, c.want) || strings.Contains(text, "HIDDEN") || strings.Contains(text, "\x1b") ||
+			requests.Load() != 1 {
+			t.Errorf("after %d requests: got %v, want %q", requests.Load(), err, c.want)
+		}
+		server.Close()
+	}
+}
+
+func TestHungServerEndsWithTheContext(t *testing.T) {
+	release := make(chan struct{})
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-release }))
+	defer server.Close()
+	defer close(release)
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	err := open(t, staticAt(server.URL)...).Put(ctx, "k", bucket.BodyOf(make([]byte, 32<<20)))
+	if !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestCAFile(t *testing.T) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }))
+	defer server.Close()
+	if err := open(t, staticAt(server.URL)...).Delete(t.Context(), "k"); !strings.Contains(fmt.Sprint(err), "sluice.remote.endpoint") {
+		t.Errorf("with an unknown CA: %v", err)
+	}
+	file := filepath.Join(t.TempDir(), "ca.pem")
+	must(t, os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
+	must(t, open(t, staticAt(server.URL, "sluice.remote.ca.file="+file)...).Delete(t.Context(), "k"))
+}
+
+func TestCredentialsFileIsReadAgain(t *testing.T) {
+	var signed atomic.Value
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		signed.Store(r.Header.Get("Authorization"))
+		w.WriteHeader(http.StatusNoContent)
+	}))
+	defer server.Close()
+	file := filepath.Join(t.TempDir(), "credentials")
+	s := open(t, "sluice.remote.url=s3://bucket", "sluice.remote.endpoint="+server.URL, "sluice.remote.credentials=file",
+		"sluice.remote.credentials.file="+file)
+	profile := func(id string) string {
+		return "[default]\naws_access_key_id=" + id + "\naws_secret_access_key=HIDDEN\n"
+	}
+	for _, step := range []struct{ content, want string }{
+		{"[default]\nHIDDEN\n", "no valid [default] profile"},
+		{profile("first"), "Credential=first/"},
+		{"[default]\nHIDDEN\n", "Credential=first/"},
+		{"[default]\n", "Credential=first/"},
+		{profile("second"), "Credential=second/"},
+	} {
+		must(t, os.WriteFile(file, []byte(step.content), 0o600))
+		cache := s.(*client).keys
+		cache.refreshing = make(chan struct{})
+		cache.refresh()
+		cache.next = time.Now().Add(time.Hour)
+		signed.Store("")
+		err := s.Delete(t.Context(), "k")
+		if got := fmt.Sprint(err, signed.Load()); !strings.Contains(got, step.want) || strings.Contains(got, "HIDDEN") {
+			t.Errorf("%q: got %s, want %s", step.content, got, step.want)
+		}
+	}
+}
+
+// TestFailedRefreshDoesNotStopRequests: requests use the old keys without waiting, and resume after an outage that
+// outlasts those keys.
+func TestFailedRefreshDoesNotStopRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var hung atomic.Bool
+		cache := &keyCache{fetch: func(ctx context.Context) (keys, error) {
+			if hung.Load() {
+				<-ctx.Done()
+				return keys{}, ctx.Err()
+			}
+			return keys{id: "id", secret: "secret", expires: time.Now().Add(time.Hour)}, nil
+		}}
+		must(t, cache.await(t.Context()))
+		hung.Store(true)
+		for range 59 {
+			time.Sleep(time.Minute)
+			before := time.Now()
+			if err := cache.await(t.Context()); err != nil || time.Since(before) > 0 {
+				t.Fatalf("with valid keys: %v after %v", err, time.Since(before))
+			}
+		}
+		time.Sleep(2 * time.Minute)
+		if cache.await(t.Context()) == nil {
+			t.Error("expired keys are used")
+		}
+		hung.Store(false)
+		time.Sleep(retryEvery)
+		must(t, cache.await(t.Context()))
+	})
+}

@@ -1,0 +1,108 @@
+package s3
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	refreshTimeout = 15 * time.Second
+	// refreshEvery applies to keys without an expiry. Other keys are refreshed after half of their remaining time.
+	refreshEvery = 10 * time.Second
+	// retryEvery is the time between attempts while there are no valid keys.
+	retryEvery = time.Second
+)
+
+// keys are S3 credentials.
+type keys struct {
+	id, secret, token string
+	expires           time.Time // zero: never
+}
+
+func (k keys) valid(now time.Time) bool {
+	return k.id != "" && k.secret != "" && (k.expires.IsZero() || now.Before(k.expires))
+}
+
+// redact removes the keys from a text, as a server may repeat them in an error.
+func (k keys) redact(text string) string {
+	for _, value := range []string{k.token, k.secret, k.id} {
+		if value != "" {
+			text = strings.ReplaceAll(text, value, "[hidden]")
+		}
+	}
+	return text
+}
+
+// keyCache refreshes credentials in the background. A refresh that fails or hangs leaves the old keys in use until
+// they expire, and is repeated. minio-go's own cache would hold its lock during the refresh, and drop them.
+type keyCache struct {
+	fetch func(context.Context) (keys, error)
+
+	mu         sync.Mutex
+	keys       keys
+	err        error // of the last refresh
+	next       time.Time
+	refreshing chan struct{} // nil if no refresh runs
+}
+
+func (c *keyCache) current() keys {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.keys
+}
+
+// await returns once there are valid keys, or a refresh has failed.
+func (c *keyCache) await(ctx context.Context) error {
+	c.mu.Lock()
+	if c.refreshing == nil && !time.Now().Before(c.next) {
+		c.refreshing = make(chan struct{})
+		go c.refresh()
+	}
+	refreshing, valid := c.refreshing, c.keys.valid(time.Now())
+	c.mu.Unlock()
+	if valid {
+		return nil
+	}
+	if refreshing != nil {
+		select {
+		case <-refreshing:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.keys.valid(time.Now()):
+		return nil
+	case c.err != nil:
+		return c.err
+	}
+	return errNoKeys
+}
+
+var errNoKeys = errors.New("the access key or its secret is missing or has expired")
+
+func (c *keyCache) refresh() {
+	ctx, cancel := context.WithTimeout(context.Background(), refreshTimeout)
+	defer cancel()
+	fresh, err := c.fetch(ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now, wait := time.Now(), retryEvery
+	if c.err = err; err == nil && fresh.valid(now) {
+		c.keys = fresh
+	}
+	if c.keys.valid(now) {
+		wait = refreshEvery
+	}
+	if !c.keys.expires.IsZero() {
+		wait = max(c.keys.expires.Sub(now)/2, retryEvery)
+	}
+	c.next = now.Add(wait)
+	close(c.refreshing)
+	c.refreshing = nil
+}

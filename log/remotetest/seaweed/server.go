@@ -1,0 +1,105 @@
+package seaweed
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto/ports"
+)
+
+// The server's only bucket and keys.
+const (
+	Bucket = "sluice"
+	KeyID  = "testkey"
+	Secret = "testsecret"
+)
+
+// Server is a running SeaweedFS.
+type Server struct {
+	// Endpoint is the URL of its S3 API.
+	Endpoint string
+	process  *os.Process
+}
+
+// Start runs the program that SLUICE_WEED names until the test ends. `make e2e` sets that variable, and then a missing
+// program fails the test. Without it the test is skipped.
+func Start(t testing.TB) *Server {
+	t.Helper()
+	binary := os.Getenv("SLUICE_WEED")
+	if binary == "" {
+		t.Skip("SLUICE_WEED does not name SeaweedFS's weed program")
+	}
+	dir, free := t.TempDir(), ports.Free(t, 8)
+	args := []string{
+		"-logtostderr=true", "server", "-dir=" + dir, "-ip=127.0.0.1", "-master.telemetry=false", "-master.volumeSizeLimitMB=1024",
+		"-volume.max=100", "-volume.minFreeSpace=0", "-s3", "-s3.port.iceberg=0",
+		"-filer.localSocket=filer.sock", "-s3.localSocket=s3.sock",
+	}
+	for i, part := range []string{"s3", "filer", "master", "volume"} {
+		args = append(args, fmt.Sprintf("-%s.port=%d", part, free[i]), fmt.Sprintf("-%s.port.grpc=%d", part, free[4+i]))
+	}
+	output, err := os.Create(filepath.Join(t.TempDir(), "output"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer output.Close()
+	cmd := exec.Command(binary, args...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, output, output
+	cmd.Env = []string{"HOME=" + dir, "AWS_ACCESS_KEY_ID=" + KeyID, "AWS_SECRET_ACCESS_KEY=" + Secret}
+	if err := cmd.Start(); err != nil {
+		t.Fatalf("start SeaweedFS, which .ci/run installs: %v", err)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
+	defer cancel()
+	ended := make(chan error, 1)
+	go func() { ended <- cmd.Wait(); cancel() }()
+	t.Cleanup(func() { _ = cmd.Process.Kill(); <-ended })
+
+	s := &Server{Endpoint: fmt.Sprint("http://127.0.0.1:", free[0]), process: cmd.Process}
+	// A file written through the filer creates the bucket, and shows that the volume server takes writes.
+	file := fmt.Sprintf("http://127.0.0.1:%d/buckets/%s/ready", free[1], Bucket)
+	if !await(ctx, http.MethodPut, file, http.StatusCreated) || !await(ctx, http.MethodGet, s.Endpoint, http.StatusForbidden) {
+		text, _ := os.ReadFile(output.Name())
+		t.Fatalf("SeaweedFS did not start:\n%s", text)
+	}
+	return s
+}
+
+// await repeats a request until it has the status, or the context ends.
+func await(ctx context.Context, method, url string, status int) bool {
+	for ctx.Err() == nil {
+		req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader("ready"))
+		if err != nil {
+			return false
+		}
+		if resp, err := http.DefaultClient.Do(req); err == nil {
+			if resp.Body.Close(); resp.StatusCode == status {
+				return true
+			}
+		}
+		time.Sleep(50 * time.Millisecond) //nolint:forbidigo // a real process starts in real time
+	}
+	return false
+}
+
+// Settings returns the broker settings for a prefix in the bucket, as key=value.
+func (s *Server) Settings(prefix string) []string {
+	return []string{
+		"sluice.remote.url=s3://" + Bucket + "/" + prefix, "sluice.remote.endpoint=" + s.Endpoint,
+		"sluice.remote.access.key.id=" + KeyID, "sluice.remote.secret.access.key=" + Secret,
+	}
+}
+
+// Pause makes every request hang, until the returned function is called.
+func (s *Server) Pause() (resume func()) {
+	_ = s.process.Signal(syscall.SIGSTOP)
+	return func() { _ = s.process.Signal(syscall.SIGCONT) }
+}
