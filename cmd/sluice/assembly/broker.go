@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ownership"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/catalog"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/changelog"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/field"
@@ -37,6 +38,8 @@ type Broker struct {
 	closing      atomic.Pointer[string]
 	schemas      atomic.Pointer[catalog.Catalog] // set by Start
 	fields       *field.Resolver
+	guard        *ownership.Guard // nil without object storage
+	ownership    atomic.Pointer[ownership.Service]
 }
 
 // New returns a broker with nothing open. Call Recover, OpenMetadata and Start in that order, and Close at any point
@@ -44,6 +47,9 @@ type Broker struct {
 func New(o Options) *Broker {
 	b := &Broker{o: o}
 	b.partitions, b.fields = newPartitionSet(b), field.NewResolver(b.schemaOf, o.Clock)
+	if o.Bucket != nil {
+		b.guard = ownership.NewGuard(o.Bucket, o.Clock)
+	}
 	if o.Cluster != nil {
 		b.peers = newPeers(b)
 	}
@@ -108,6 +114,7 @@ func (b *Broker) Start() error {
 	if err := b.finishDeletions(); err != nil {
 		return fmt.Errorf("finish deletions: %w", err)
 	}
+	b.startOwnership()
 	self := b.Controller.NodeID()
 	b.API = &api.Broker{
 		Engine: b.Engine, Controller: b.Controller, Config: b.o.Config, PIDs: pid.New(b.Controller, self),
@@ -199,6 +206,7 @@ func (b *Broker) StopCoordinators() {
 	b.stopMirrors()
 	b.stopRegistry()
 	b.stopAckedRetention()
+	b.stopOwnership()
 	for _, c := range slices.Backward(b.coordinators.take()) {
 		b.closing.Store(&c.name)
 		c.Close()

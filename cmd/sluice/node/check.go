@@ -27,7 +27,7 @@ func Check(static *config.Static, dir string) ([]config.Warning, error) {
 	defer n.keys.close()
 	warnings, authnErr := authn.Check(static)
 	_, httpErr := n.httpAccess(static.HTTP())
-	errs := []error{authnErr, httpErr}
+	errs := []error{authnErr, httpErr, n.openBucket()}
 	cfg := n.config.Broker()
 	for _, l := range slices.DeleteFunc(slices.Clone(cfg.Listeners), func(l config.Listener) bool { return !l.UsesTLS() }) {
 		if _, err := n.keys.openClient(l.Name); err != nil {

@@ -56,6 +56,7 @@ type Node struct {
 	levels *loggers.Levels
 	parts  *assembly.Broker
 	authn  *authn.Service
+	bucket objectStore
 
 	// Shortcuts into parts.
 	store      *store.Store
@@ -121,6 +122,9 @@ func (n *Node) start(ctx context.Context) error {
 	if err := n.loadAuthentication(ctx); err != nil {
 		return err
 	}
+	if err := n.openBucket(); err != nil {
+		return err
+	}
 	n.listeners = newClientListeners(n)
 	if err := n.startAdmin(); err != nil {
 		return err
@@ -169,7 +173,7 @@ func (n *Node) assemble(ctx context.Context) error {
 	o := assembly.Options{
 		Config: n.config, FS: n.o.fs, Dir: n.o.Dir, Clock: clock.System, Logger: n.o.Logger, Audit: n.audit,
 		Endpoints: endpoints(n.config.Broker()), Advertise: n.advertise.address, TuneStore: n.tuneStore,
-		OnFailed: n.o.OnFailed, OnSettings: n.applySettings,
+		OnFailed: n.o.OnFailed, OnSettings: n.applySettings, Bucket: n.bucket.store,
 	}
 	if n.cluster != nil {
 		o.Cluster, o.Endpoints = n.clusterOptions(), n.endpoints()

@@ -95,6 +95,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 		errs = append(errs, n.cluster.tcp.Close())
 	}
 	n.keys.close()
+	n.bucket.close()
 	step("the HTTP listener")
 	if n.admin != nil {
 		if err := n.admin.Stop(ctx); err != nil {

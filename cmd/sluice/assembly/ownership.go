@@ -1,0 +1,36 @@
+package assembly
+
+import (
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ownership"
+)
+
+// startOwnership needs current metadata.
+func (b *Broker) startOwnership() {
+	if b.guard == nil {
+		return
+	}
+	o := ownership.Options{
+		Settings: b.o.Config.Broker().Remote, Clock: b.o.Clock, Logger: b.o.Logger.With("component", "ownership"), Random: b.o.Random,
+		Image: b.Controller.Image, Submit: b.Controller.Submit, BackedUp: b.backedUp,
+		Active: func() bool { return b.Controller.Leadership().Ready },
+	}
+	if b.o.Simulation != nil {
+		o.Tasks = b.o.Simulation.Tasks
+	}
+	b.ownership.Store(ownership.Start(b.guard, o))
+}
+
+func (b *Broker) backedUp(version int64) bool {
+	img := b.Controller.Image()
+	return !img.Restoring() && img.LastBackup().Version > version
+}
+
+func (b *Broker) stopOwnership() {
+	if s := b.ownership.Load(); s != nil {
+		b.closing.Store(new("the ownership of object storage"))
+		s.Close()
+	}
+}
+
+// Ownership returns nil without object storage, and before Start.
+func (b *Broker) Ownership() *ownership.Service { return b.ownership.Load() }

@@ -1,0 +1,22 @@
+// Package ownership keeps two clusters from writing one object storage prefix, and purges the objects of deleted
+// topics. A copied data directory has the same cluster id, so ownership rests on tokens that never repeat.
+//
+//	Guard    the bucket.Store for all other packages: rejects writes and deletions outside the lease
+//	machine  the pure state of one process: decides when the controller writes a token, and which
+//	Service  reads the owner object on every node, and writes it on the active controller
+//	purger   on the active controller
+//
+// Invariants:
+//
+//	O1  A token is committed to the metadata before it is written, and only over a known token, into an empty prefix
+//	    that the cluster has never owned, or by Claim.
+//	O2  A write or deletion starts within one lease of the start of a read that returned a known token.
+//	O3  That token was committed after this process started. The controller replaces an older token only after two
+//	    intervals, in which a running original would have replaced it. So a copy of a running cluster never writes.
+//	O4  A claim carries a fence, and a token with a fence grants no lease. The controller lifts the fence one lease
+//	    after it first read it, when every lease of the previous owner has ended.
+//	O5  A topic's objects are deleted only after its deletion has committed, a backup without the topic was written,
+//	    and the delete delay has passed.
+//
+// Goroutines: two timers, which run one task each. Close cancels them and waits.
+package ownership

@@ -1,0 +1,71 @@
+package ownership
+
+import (
+	"context"
+	"io"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/bucket"
+)
+
+// Guard is a bucket.Store whose writes and deletions fail with bucket.ErrNotOwner outside the lease. It has no lease
+// until a Service runs.
+type Guard struct {
+	store bucket.Store
+	clock clock.Clock
+	lease atomic.Pointer[lease]
+}
+
+// lease is a token that was read. It is compared with the metadata at each use, because the image may lag the store.
+type lease struct {
+	token string
+	ends  time.Duration // by the monotonic clock
+	image func() *meta.Image
+}
+
+// NewGuard guards a store.
+func NewGuard(store bucket.Store, c clock.Clock) *Guard { return &Guard{store: store, clock: c} }
+
+// Owned reports whether this broker may write objects, and delete objects or the local segments that they replace.
+// It does not block, and is false for a nil Guard.
+func (g *Guard) Owned() bool {
+	if g == nil {
+		return false
+	}
+	l := g.lease.Load()
+	if l == nil || g.clock.Steady() >= l.ends {
+		return false
+	}
+	owner := l.image().RemoteOwner()
+	return owner.Established && slices.Contains(owner.Tokens, l.token)
+}
+
+// Put implements bucket.Store.
+func (g *Guard) Put(ctx context.Context, key string, body bucket.Body) error {
+	if !g.Owned() {
+		return bucket.ErrNotOwner
+	}
+	return g.store.Put(ctx, key, body)
+}
+
+// Delete implements bucket.Store.
+func (g *Guard) Delete(ctx context.Context, key string) error {
+	if !g.Owned() {
+		return bucket.ErrNotOwner
+	}
+	return g.store.Delete(ctx, key)
+}
+
+// Get implements bucket.Store. It needs no lease.
+func (g *Guard) Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error) {
+	return g.store.Get(ctx, key, offset, length)
+}
+
+// List implements bucket.Store. It needs no lease.
+func (g *Guard) List(ctx context.Context, prefix string, visit func(bucket.Item) error) error {
+	return g.store.List(ctx, prefix, visit)
+}

@@ -1,0 +1,49 @@
+package ownership
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+
+	"github.com/sluicelog/sluice/log/bucket"
+)
+
+const (
+	ownerKey      = "owner"
+	ownerFormat   = 1
+	maxOwnerBytes = 64 << 10
+)
+
+// owner is the JSON object under ownerKey. Readers ignore unknown fields.
+type owner struct {
+	Format    int    `json:"format"`
+	Cluster   string `json:"clusterId"` // for people only
+	Token     string `json:"token"`
+	WrittenMs int64  `json:"writtenMs"`
+	// Fence is the first token of a claim, until the leases of the previous owner have ended (O4).
+	Fence string `json:"fence,omitempty"`
+}
+
+// reading is what a prefix holds. An owner object that cannot be decoded has no token, and so is foreign.
+type reading struct {
+	owner
+	missing bool // there is no owner object
+	empty   bool // nor any other object
+}
+
+var errEnough = errors.New("end of the listing")
+
+func read(ctx context.Context, store bucket.Store) (r reading, err error) {
+	data, err := bucket.ReadAll(ctx, store, ownerKey, maxOwnerBytes)
+	if err == nil && (json.Unmarshal(data, &r.owner) != nil || r.Format != ownerFormat) {
+		return reading{}, nil
+	}
+	if !errors.Is(err, bucket.ErrNotFound) {
+		return r, err
+	}
+	err = store.List(ctx, "", func(bucket.Item) error { return errEnough })
+	if errors.Is(err, errEnough) {
+		return reading{missing: true}, nil
+	}
+	return reading{missing: true, empty: true}, err
+}

@@ -1,0 +1,218 @@
+package ownership
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/log/bucket"
+)
+
+const (
+	// retryEvery is the longest time between readings without a lease.
+	retryEvery = 2 * time.Second
+	// readBackAfter follows a write that may grant the first lease.
+	readBackAfter = 20 * time.Millisecond
+)
+
+// Options are the surroundings of a Service. Only Random and Tasks may be nil.
+type Options struct {
+	Settings config.Remote
+	Clock    clock.Clock
+	Logger   *slog.Logger
+	Random   io.Reader
+	Tasks    Tasks
+	// Image must be current when Start is called.
+	Image  func() *meta.Image
+	Submit func(meta.Command, func(meta.Result, error))
+	// Active reports whether this node is the active controller.
+	Active func() bool
+	// BackedUp reports whether a restore would use a backup that is newer than a version of the metadata.
+	BackedUp func(version int64) bool
+}
+
+// Service keeps the lease of a Guard, and purges deleted topics.
+type Service struct {
+	o      Options
+	guard  *Guard
+	cancel context.CancelFunc
+	loops  []*loop
+	last   atomic.Pointer[outcome]
+
+	// Only the task of the first loop uses these.
+	machine          machine
+	previous, logged Status
+}
+
+// Start returns at once, whether or not the store responds.
+func Start(g *Guard, o Options) *Service {
+	if o.Random == nil {
+		o.Random = rand.Reader
+	}
+	now := o.Clock.Steady()
+	s := &Service{o: o, guard: g, machine: machine{
+		interval: o.Settings.OwnerInterval, lease: o.Settings.Lease(), started: now, inherited: o.Image().RemoteOwner().Tokens,
+	}}
+	ctx, cancel := context.WithCancel(context.Background())
+	s.cancel = cancel
+	p := &purger{o: &s.o, guard: g}
+	s.loops = []*loop{{o: &s.o, ctx: ctx, task: s.round}, {o: &s.o, ctx: ctx, task: p.round}}
+	s.last.Store(&outcome{ownedAt: now})
+	for _, l := range s.loops {
+		l.schedule(0)
+	}
+	return s
+}
+
+// Close ends the lease.
+func (s *Service) Close() {
+	s.cancel()
+	for _, l := range s.loops {
+		l.stop()
+	}
+	s.guard.lease.Store(nil)
+}
+
+// round reads the owner object and, on the active controller, renews it.
+func (s *Service) round(running context.Context) time.Duration {
+	ctx, done := s.o.withTimeout(running)
+	defer done()
+	began, next := s.o.Clock.Steady(), outcome{done: true, ownedAt: s.last.Load().ownedAt}
+	wrote := false
+	if next.reading, next.readErr = read(ctx, s.guard.store); next.readErr == nil {
+		var l *lease
+		if s.machine.observe(next.reading, s.o.Clock.Steady()) {
+			l = &lease{token: next.Token, ends: began + s.o.Settings.Lease(), image: s.o.Image}
+		}
+		s.guard.lease.Store(l)
+		wrote, next.writeErr = s.renew(ctx, next.reading)
+	}
+	owned := s.guard.Owned()
+	if owned || next.Fence != "" {
+		next.ownedAt = s.o.Clock.Steady()
+	}
+	if running.Err() == nil {
+		s.last.Store(&next)
+		s.log(s.Status())
+	}
+	switch {
+	case owned && next.readErr == nil && next.writeErr == nil:
+		return s.o.Settings.OwnerInterval
+	case wrote:
+		return readBackAfter
+	}
+	return min(s.o.Settings.OwnerInterval, retryEvery)
+}
+
+func (s *Service) renew(ctx context.Context, r reading) (wrote bool, err error) {
+	image, now := s.o.Image(), s.o.Clock.Steady()
+	if !s.o.Active() || image.FeatureLevel() < feature.Level6 {
+		return false, nil
+	}
+	due, fence := s.machine.renewal(r, image.RemoteOwner(), now, s.o.Clock.Now().UnixMilli())
+	if !due {
+		return false, s.last.Load().writeErr
+	}
+	s.machine.wrote(now)
+	token, err := s.commitToken(ctx, r.Token)
+	if err != nil { // the next controller renews
+		s.o.Logger.Debug("failed to commit an ownership token", "error", err)
+		return false, nil
+	}
+	err = s.write(ctx, token, fence)
+	return err == nil, err
+}
+
+func (s *Service) commitToken(ctx context.Context, seen string) (string, error) {
+	var random [16]byte
+	if _, err := io.ReadFull(s.o.Random, random[:]); err != nil {
+		return "", err
+	}
+	token := hex.EncodeToString(random[:])
+	return token, s.o.commit(ctx, meta.ChangeRemote{Token: token, Seen: seen})
+}
+
+func (s *Service) write(ctx context.Context, token, fence string) error {
+	data, err := json.Marshal(owner{
+		Format: ownerFormat, Cluster: s.o.Image().ClusterID(), Token: token, WrittenMs: s.o.Clock.Now().UnixMilli(), Fence: fence,
+	})
+	if err != nil {
+		return err
+	}
+	return s.guard.store.Put(ctx, ownerKey, bucket.BodyOf(append(data, '\n')))
+}
+
+func (o *Options) commit(ctx context.Context, c meta.ChangeRemote) error {
+	result := make(chan error, 1)
+	o.Submit(c, func(_ meta.Result, err error) { result <- err })
+	if o.Tasks != nil {
+		o.Tasks.Wait(func() bool { return len(result) > 0 || ctx.Err() != nil })
+	}
+	if len(result) > 0 {
+		return <-result
+	}
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// Claim takes the prefix over, and does nothing if it holds one of this cluster's tokens. It works on any node. The
+// guards get their leases one lease later (O4). Active reports whether the previous owner renewed its token within
+// the last two leases, by its own clock.
+func (s *Service) Claim(ctx context.Context) (active bool, err error) {
+	if err := s.o.Image().FeatureLevel().Require(feature.Level6, "Object storage"); err != nil {
+		return false, err
+	}
+	ctx, done := s.o.withTimeout(ctx)
+	defer done()
+	r, err := read(ctx, s.guard.store)
+	if err != nil {
+		return false, fmt.Errorf("read the owner of the prefix: %w", err)
+	}
+	if slices.Contains(s.o.Image().RemoteOwner().Tokens, r.Token) {
+		return r.Fence != "", nil
+	}
+	token, err := s.commitToken(ctx, "")
+	if err != nil {
+		return false, fmt.Errorf("commit an ownership token: %w", err)
+	}
+	fence := token
+	if r.empty {
+		fence = ""
+	}
+	if err := s.write(ctx, token, fence); err != nil {
+		return false, fmt.Errorf("write the owner of the prefix: %w", err)
+	}
+	s.o.Logger.Warn("claimed the object storage prefix", "url", s.o.Settings.URL, "previous", fmt.Sprintf("%.40s", r.Cluster))
+	idle := s.o.Clock.Now().Sub(time.UnixMilli(r.WrittenMs))
+	return !r.empty && (r.Token == "" || idle < 2*s.o.Settings.Lease()), nil
+}
+
+// log reports each change. A token looks foreign while the image lags, so that state must be seen twice.
+func (s *Service) log(now Status) {
+	confirmed := now.State != Foreign && now.State != Missing || now.State == s.previous.State
+	s.previous = now
+	if !confirmed || now.State == s.logged.State && (now.Problem == "") == (s.logged.Problem == "") {
+		return
+	}
+	s.logged = now
+	if now.Problem != "" {
+		s.o.Logger.Error("object storage is not usable", "url", s.o.Settings.URL, "state", now.State, "error", now.Problem)
+	} else {
+		s.o.Logger.Info("the ownership of object storage changed", "url", s.o.Settings.URL, "state", now.State)
+	}
+}

@@ -1,0 +1,79 @@
+package ownership
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+)
+
+// State is a node's view of the ownership.
+type State string
+
+// The states. Foreign and Missing need an operator.
+const (
+	Owned       State = "owned"
+	Confirming  State = "confirming" // after a start, or while the controller claims an empty prefix
+	Fencing     State = "fencing"    // after a claim
+	Foreign     State = "foreign"
+	Missing     State = "missing"
+	Unreachable State = "unreachable"
+	BelowLevel  State = "needs-upgrade"
+)
+
+// Status is a State with its explanation.
+type Status struct {
+	State State
+	// Problem says what is wrong and what to do. It is "" for a state that ends by itself.
+	Problem string
+}
+
+const stopped = "uploads, backups and the deletion of uploaded local segments are stopped"
+
+// outcome is the result of the last round.
+type outcome struct {
+	reading
+	done              bool // false before the first round
+	readErr, writeErr error
+	// ownedAt is when this node last had a lease or saw a fence, or else when it started.
+	ownedAt time.Duration
+}
+
+// Status returns this node's view, without a request.
+func (s *Service) Status() Status {
+	last, image := s.last.Load(), s.o.Image()
+	claim := image.RemoteOwner()
+	known := slices.Contains(claim.Tokens, last.Token)
+	switch {
+	case !last.done:
+		return Status{State: Confirming}
+	case last.readErr != nil:
+		return Status{Unreachable, "failed to read from object storage: " + last.readErr.Error()}
+	case last.writeErr != nil:
+		return Status{Unreachable, "failed to renew the ownership of object storage: " + last.writeErr.Error()}
+	case image.FeatureLevel() < feature.Level6:
+		return Status{BelowLevel, "object storage needs feature level 6; run sluice cluster upgrade"}
+	case s.guard.Owned():
+		return Status{State: Owned}
+	case known && last.Fence != "":
+		return Status{State: Fencing}
+	case !known && !last.missing:
+		return Status{Foreign, fmt.Sprintf("another cluster, or a copy of this one, owns sluice.remote.url (cluster id %.40q, last active %s); "+
+			"%s. Correct the URL, or stop that cluster and run sluice remote claim", last.Cluster, lastActive(last.WrittenMs), stopped)}
+	case last.missing && (!last.empty || claim.Established):
+		return Status{Missing, "sluice.remote.url has no owner object; " + stopped +
+			". Correct the URL, or run sluice remote verify and then sluice remote claim"}
+	case s.o.Clock.Steady() > last.ownedAt+2*s.o.Settings.Lease():
+		return Status{Confirming, "no controller renews the ownership of sluice.remote.url; " + stopped +
+			". Check that the active controller has the same object storage settings"}
+	}
+	return Status{State: Confirming}
+}
+
+func lastActive(ms int64) string {
+	if ms <= 0 {
+		return "at an unknown time"
+	}
+	return time.UnixMilli(ms).UTC().Format(time.RFC3339)
+}

@@ -1,0 +1,34 @@
+package node
+
+import (
+	"github.com/sluicelog/sluice/cmd/sluice/admin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/s3"
+	"github.com/sluicelog/sluice/log/bucket"
+)
+
+// objectStore is the store of sluice.remote.url. Its zero value is none.
+type objectStore struct {
+	store     bucket.Store
+	closeIdle func()
+}
+
+// openBucket sends no request, so that the broker starts while the store is down. The ownership's first reading
+// reports a wrong setting.
+func (n *Node) openBucket() (err error) {
+	n.bucket.store, n.bucket.closeIdle, err = s3.Open(n.o.Static)
+	return err
+}
+
+func (s objectStore) close() {
+	if s.closeIdle != nil {
+		s.closeIdle()
+	}
+}
+
+// bucketChecks reports the problems of object storage. They do not affect readiness.
+func (n *Node) bucketChecks() []admin.Check {
+	if s := n.parts.Ownership(); s != nil {
+		return []admin.Check{{Name: "object storage", Note: s.Status().Problem}}
+	}
+	return nil
+}
