@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -24,6 +25,7 @@ type modelGroup struct {
 	reset  uint64
 	synced Synced
 	swaps  []SwapIntent
+	remote Remote
 }
 
 type model struct {
@@ -87,9 +89,14 @@ func (g *modelGroup) apply(body Body) {
 				newest = max(newest, i)
 			}
 		}
-		for i, s := range g.sides {
+		for _, s := range g.ordered() {
+			i := s.Index
 			if i >= b.FirstIndex {
 				continue
+			}
+			if p, err := bucket.ParsePointer(s.Data); s.Kind == SideRemote && err == nil && i > g.remote.Index {
+				g.remote.Index, g.remote.Pointer = i, p
+				b.LogStart = max(b.LogStart, g.startUnder(p))
 			}
 			if s.Kind == SideLogStart {
 				start, _ := ParseLogStart(s.Data)
@@ -111,6 +118,11 @@ func (g *modelGroup) apply(body Body) {
 			conf:   Conf{b.Index, b.Conf},
 			window: Window{b.Index + 1, b.Term, b.NextOffset, b.LogStart}}
 		g.hard.Commit = max(g.hard.Commit, b.Index)
+		if b.Remote != (bucket.Pointer{}) {
+			g.remote = Remote{b.Index, b.LocalStart, b.Remote}
+		}
+	case Remote:
+		g.remote = b
 	case Synced:
 		g.synced = b
 	case SwapIntent:
@@ -119,6 +131,14 @@ func (g *modelGroup) apply(body Body) {
 		g.swaps = slices.DeleteFunc(slices.Clone(g.swaps),
 			func(s SwapIntent) bool { return s.ID == b.ID })
 	}
+}
+
+// startUnder is the log start that a pointer implies.
+func (g *modelGroup) startUnder(p bucket.Pointer) kafkaproto.Offset {
+	if p.State == bucket.Tiered {
+		return p.Start
+	}
+	return g.remote.LocalStart
 }
 
 func (g *modelGroup) ordered() []Side {
@@ -131,7 +151,7 @@ func (g *modelGroup) ordered() []Side {
 
 func (g *modelGroup) state() *GroupState {
 	return &GroupState{HardState: g.hard, Sides: g.ordered(), Conf: g.conf, Window: g.window,
-		Trunc: g.trunc, ResetLast: g.reset, Synced: g.synced, Swaps: g.swaps}
+		Trunc: g.trunc, ResetLast: g.reset, Synced: g.synced, Swaps: g.swaps, Remote: g.remote}
 }
 
 func (m *model) text() string {
@@ -181,7 +201,19 @@ func (m *model) drawRecord(t *rapid.T) Record {
 		g = m.groups[id]
 	}
 	first, last, term, off := g.first(), g.last(), g.termAt(1<<62), g.offset()
+	pointer := func() bucket.Pointer {
+		return bucket.Pointer{State: bucket.State(n(0, 3, "state")), CRC: 7, Start: kafkaproto.Offset(n(0, 60, "start")), End: 60}
+	}
 	draw := map[string]func() Body{
+		"pointer": func() Body {
+			return Side{Index: last + n(1, 9, "gap"), Term: term, AtOffset: off, Kind: SideRemote, Data: pointer().Append(nil)}
+		},
+		"evict": func() Body {
+			return Remote{max(last, g.remote.Index), g.remote.LocalStart + kafkaproto.Offset(n(1, 30, "local start")), pointer()}
+		},
+		"tiered snap": func() Body {
+			return Snap{Index: last + 1, Term: term, NextOffset: off + 3, LogStart: off, Remote: pointer(), LocalStart: off + 1}
+		},
 		"hardstate": func() Body {
 			return HardState{Term: g.hard.Term + n(0, 2, "term"), Vote: n(0, 3, "vote"), Commit: n(0, 9,
 				"commit")}
@@ -284,7 +316,7 @@ func (m *model) load(s *State) {
 	m.groups, m.boot, m.clean = map[Group]*modelGroup{}, s.BootID, s.Clean
 	for id, g := range s.Groups {
 		mg := &modelGroup{hard: g.HardState, sides: map[uint64]Side{}, conf: g.Conf, window: g.Window,
-			trunc: g.Trunc, reset: g.ResetLast, synced: g.Synced, swaps: g.Swaps}
+			trunc: g.Trunc, reset: g.ResetLast, synced: g.Synced, swaps: g.Swaps, remote: g.Remote}
 		for _, s := range g.Sides {
 			mg.sides[s.Index] = s
 		}
@@ -408,6 +440,9 @@ func (x *machine) checkQueries(t *rapid.T) {
 			if s.Kind == SideLogStart {
 				at, _ := ParseLogStart(s.Data)
 				start = max(start, at)
+			}
+			if p, err := bucket.ParsePointer(s.Data); s.Kind == SideRemote && err == nil && s.Index > g.remote.Index {
+				start = max(start, g.startUnder(p))
 			}
 		}
 		if st.LogStart() != start {

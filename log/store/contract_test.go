@@ -39,11 +39,11 @@ func tearNextCommit(disk *vfs.PowerFS, fsys *vfs.ErrFS, step func()) (images []*
 
 // The follower's old log is shorter or longer than the snapshot, and conflicts with it.
 func TestInstallWithTornJournal(t *testing.T) {
-	source, from := snapshotSource(t)
-	defer closeStore(t, source)
-	x := mustExport(t, from)
-	defer x.Close()
-	for _, records := range []int{49, 5} {
+	for variant, records := range []int{49, 5, 20} {
+		source, from := uploadedSource(t, []kafkaproto.Offset{0, 0, 11}[variant])
+		defer closeStore(t, source)
+		x := mustExport(t, from)
+		defer x.Close()
 		disk, clk, cfg := vfs.PowerLoss(1), clock.NewManual(testStart), Config{SegmentBytes: 400}
 		fsys := vfs.Inject(disk)
 		s, l := replicaOf(t, fsys, clk, cfg)

@@ -25,6 +25,7 @@
 //	  <end>.producers                 producer state at that log end; <end>.snapshot is Kafka's
 //	  <base>.<pos>.cut                bytes that recovery truncated, kept for the operator
 //	  leader-epoch-checkpoint.window  the epochs before the retained Raft log
+//	  <local start>.<pointer>.remote  a second copy of the pointer to the objects (remote_marker.go)
 //	  *.swap                          a snapshot that is being staged
 //	  damaged, forgetful              mark a corrupt replica, or one that lost its journal
 //
@@ -43,8 +44,10 @@
 //	S11 A key index is used only if it matches its segment. No append waits for one.
 //	S12 Existing bytes of a segment change only after releaseWAL.
 //	S13 A batch is buffered in memory (log/internal/tail) only if it is not acknowledged before a sync.
+//	S14 A segment that has not expired is deleted only below the end of a committed Tiered pointer (evict.go). The
+//	    pointer and the new local start are durable first, and OnRemote has received the pointer.
 //
-// Lock order: Store.mu, janitor.sealing, Log.dirMu, Log.keys.mu, Log.mu, Log.prod, the segments' own. The locks of
+// Lock order: Log.remote.mu, Store.mu, janitor.sealing, Log.dirMu, Log.keys.mu, Log.mu, Log.prod, the segments' own. The locks of
 // packages commit, wal and segments come after Log.mu. Observers are called without locks. Only StartSolo holds the
 // mu of several logs, in the order of their names.
 //

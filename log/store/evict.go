@@ -99,6 +99,9 @@ func (l *Log) evictSegments(announced bucket.Pointer, nowMs int64) error {
 	if err := l.syncBelow(announced.End); err != nil {
 		return err
 	}
+	if err := l.syncEpochs(); err != nil { // without a journal, the marker alone deletes the segments
+		return err
+	}
 	l.markStart(false)
 	if err := l.markRemote(remote, true); err != nil {
 		return err

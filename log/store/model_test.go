@@ -11,28 +11,34 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
 // model is a log and what it must hold: batches in order, and the log start.
 type model struct {
-	t    *testing.T
-	fs   *vfs.PowerFS
-	clk  *clock.Manual
-	cfg  Config
-	s    *Store
-	l    *Log
-	vals []string // by offset
-	ends []int    // end offset of each batch
-	from int      // log start
-	term kafkaproto.LeaderEpoch
+	t      *testing.T
+	fs     *vfs.PowerFS
+	clk    *clock.Manual
+	cfg    Config
+	s      *Store
+	l      *Log
+	vals   []string // by offset
+	ends   []int    // end offset of each batch
+	from   int      // log start
+	term   kafkaproto.LeaderEpoch
+	remote bucket.Pointer
 	// terms is where each term begins.
 	terms map[kafkaproto.LeaderEpoch]int
 }
 
 func (m *model) open() {
 	m.s = openStore(m.t, testOptions(m.t, m.fs, m.clk))
+	noError(m.t, m.s.RaiseFormat(feature.Level6))
 	m.l = openLog(m.t, m.s, 1, m.cfg)
+	settle(m.s)
 	if m.l.Term() < m.term {
 		m.t.Fatalf("term %d after %d", m.l.Term(), m.term)
 	}
@@ -75,6 +81,9 @@ func (m *model) read(t *rapid.T) {
 		if !errors.Is(err, kerr.OffsetOutOfRange) {
 			t.Fatalf("read at %d of [%d, %d]: %v", off, m.from, end, err)
 		}
+		return
+	}
+	if errors.Is(err, segment.ErrUnavailable) && off < int(min(m.remote.End, m.l.LocalStart())) {
 		return
 	}
 	if err != nil {
@@ -146,7 +155,28 @@ func (m *model) deleteRecords(t *rapid.T) {
 	settle(m.s)
 }
 
+// upload commits a pointer, after which the janitor evicts, or ends tiering.
+func (m *model) upload(t *rapid.T) {
+	commitAll(m.t, m.l)
+	if rapid.IntRange(0, 5).Draw(t, "disable") == 0 {
+		m.l.SetConfig(Config{Tiering: Tiering{DeleteOnDisable: true}})
+		settle(m.s)
+		m.from, m.remote = int(m.l.LocalStart()), bucket.Pointer{}
+		defer m.l.SetConfig(m.cfg)
+	} else {
+		u := must(m.l.Uploadable(max(m.remote.End, m.l.StartOffset()), m.l.EndOffset(), rapid.Int64Range(1, 2000).Draw(t, "bytes"), nil))
+		m.remote = tieredTo(u.Next)
+	}
+	if err := m.l.CommitRemote(uint64(m.term), m.remote); err != nil {
+		t.Fatal(err)
+	}
+	settle(m.s)
+}
+
 func (m *model) check(t *rapid.T) {
+	if m.l.Remote() != m.remote || int(m.l.LocalStart()) > max(m.from, int(m.remote.End)) {
+		t.Fatalf("pointer %+v and local start %d, want %+v", m.l.Remote(), m.l.LocalStart(), m.remote)
+	}
 	if int(m.l.StartOffset()) != m.from || int(m.l.EndOffset()) != len(m.vals) {
 		t.Fatalf("[%d, %d), want [%d, %d)", m.l.StartOffset(), m.l.EndOffset(), m.from, len(m.vals))
 	}
@@ -174,6 +204,7 @@ func TestModel(t *testing.T) {
 				SegmentBytes:  rapid.IntRange(100, 1500).Draw(rt, "segment bytes"),
 				IndexInterval: rapid.IntRange(1, 500).Draw(rt, "index interval"),
 				Strict:        rapid.Bool().Draw(rt, "strict"),
+				Tiering:       evicting,
 			},
 		}
 		m.open()
@@ -186,6 +217,7 @@ func TestModel(t *testing.T) {
 			"read2":   m.read,
 			"reopen":  m.reopen,
 			"delete":  m.deleteRecords,
+			"upload":  m.upload,
 			"roll": func(t *rapid.T) {
 				if err := m.l.Roll(); err != nil {
 					t.Fatal(err)

@@ -24,9 +24,12 @@ import (
 
 // snapshotSource is a leader's log: a few segments with transactions in them, some open, a log start inside
 // of the first, and entries at the end that are not committed.
-func snapshotSource(t *testing.T) (*Store, *Log) {
+func snapshotSource(t *testing.T) (*Store, *Log) { return uploadedSource(t, 0) }
+
+// uploadedSource is snapshotSource with a pointer that ends at an offset, unless that is 0.
+func uploadedSource(t *testing.T, uploaded kafkaproto.Offset) (*Store, *Log) {
 	t.Helper()
-	s, l := replicaOf(t, vfs.Memory(), clock.NewManual(testStart), Config{SegmentBytes: 700, Strict: true})
+	s, l := replicaOf(t, vfs.Memory(), clock.NewManual(testStart), Config{SegmentBytes: 700, Strict: true, Tiering: Tiering{Enabled: true}})
 	index, term, end := uint64(1), uint64(3), kafkaproto.Offset(0)
 	put := func(e Entry) {
 		e.Index, e.Term = index, term
@@ -52,6 +55,9 @@ func snapshotSource(t *testing.T) (*Store, *Log) {
 			term = 5
 			put(Entry{Kind: EntryNoop})
 		}
+	}
+	if uploaded > 0 {
+		put(pointerEntry(0, 0, tieredTo(uploaded)))
 	}
 	put(Entry{Kind: EntryLogStart, Data: LogStartProposal(2)[1:]})
 	put(Entry{Kind: EntryData, Batch: produced(2, 30, true, "not committed")})
@@ -112,12 +118,19 @@ func sameAsSource(t *testing.T, l, from *Log, x *Export) {
 		t.Fatalf("log [%d, %d), committed %d, synced %d, want %+v", l.StartOffset(), l.EndOffset(), l.HighWatermark(),
 			l.SyncedOffset(), m)
 	}
-	if got, want := readAll(t, l, m.LogStart), readAll(t, from, m.LogStart); !slices.Equal(got, want[:len(got)]) ||
+	local := max(m.LogStart, from.Remote().End)
+	if l.Remote() != from.Remote() || l.LocalStart() != local {
+		t.Fatalf("pointer %+v and local start %d, want %+v", l.Remote(), l.LocalStart(), from.Remote())
+	}
+	if got, want := readAll(t, l, local), readAll(t, from, local); !slices.Equal(got, want[:len(got)]) ||
 		len(got) != len(want)-1 {
 		t.Fatalf("%d records, want %d", len(got), len(want)-1)
 	}
-	got, err := l.Aborted(m.LogStart, m.Next)
-	want, err2 := from.Aborted(m.LogStart, m.Next)
+	got, err := l.Aborted(local, m.Next)
+	want, err2 := from.Aborted(local, m.Next)
+	if len(want) > 0 && local > m.LogStart { // its earlier batches are in the bucket
+		want[0].FirstOffset = max(want[0].FirstOffset, local)
+	}
 	if err := errors.Join(err, err2); err != nil || len(want) == 0 || !slices.Equal(got, want) {
 		t.Fatalf("aborted %v, want %v, %v", got, want, err)
 	}
@@ -133,12 +146,12 @@ func sameAsSource(t *testing.T, l, from *Log, x *Export) {
 // TestInstallCrash stops the follower's machine at every call that changes its disk, from the staging to the
 // end of the install. What it finds then is the old log or the new one, whole, and nothing beside it.
 func TestInstallCrash(t *testing.T) {
-	s, from := snapshotSource(t)
-	defer closeStore(t, s)
-	x := mustExport(t, from)
-	defer x.Close()
 	run := tier.Of(t, 1, 0)
-	for _, kind := range []vfs.CrashKind{vfs.KillCrash, vfs.PowerCrash} {
+	for variant, kind := range []vfs.CrashKind{vfs.KillCrash, vfs.PowerCrash, vfs.PowerCrash} {
+		s, from := uploadedSource(t, []kafkaproto.Offset{0, 0, 11}[variant])
+		defer closeStore(t, s)
+		x := mustExport(t, from)
+		defer x.Close()
 		seeds, step, ops, installed := min(run.Amount, 10), 3, 0, 0
 		if seeds > 1 {
 			step = 1
@@ -418,7 +431,12 @@ func TestExportPins(t *testing.T) {
 
 // TestManifest: what was encoded is read again; cut short or changed it is refused or as good as another.
 func TestManifest(t *testing.T) {
-	s, l := snapshotSource(t)
+	testManifest(t, 0)
+	testManifest(t, 11)
+}
+
+func testManifest(t *testing.T, uploaded kafkaproto.Offset) {
+	s, l := uploadedSource(t, uploaded)
 	defer closeStore(t, s)
 	x := mustExport(t, l)
 	defer x.Close()

@@ -36,7 +36,7 @@ type remoteState struct {
 	marker    remoteMarker                   // guarded by the log's dirMu
 	pauses    atomic.Int32                   // of compaction
 
-	mu        sync.Mutex // orders the calls of OnRemote; no other lock of the store is held with it
+	mu        sync.Mutex // orders the calls of OnRemote
 	announced bucket.Pointer
 }
 

@@ -24,7 +24,8 @@ type Upload struct {
 	Base, Next kafkaproto.Offset
 	// Bytes is the size of the batches. It can be 0 for a range that compaction has emptied.
 	Bytes int64
-	// Aborted are the aborted transactions that overlap the range, in the order of their markers.
+	// Aborted are the aborted transactions that overlap the range, in the order of their markers. A list that was
+	// rebuilt after an eviction omits, or begins later, those whose earlier batches are only in the bucket.
 	Aborted []segment.AbortedTxn
 	// Crossing are the transactions with records before Next and their marker at or after it, by producer.
 	Crossing []bucket.Crossing

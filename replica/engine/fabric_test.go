@@ -119,7 +119,7 @@ func (f *fabric) line(from, to *testBroker) {
 func (b *testBroker) start() {
 	var err error
 	b.store, err = store.Open(store.Options{FS: b.fs, Dir: "/data", Logger: slog.New(slog.DiscardHandler), BootID: "boot",
-		Cleaner: store.CleanerOptions{Enabled: true}, Journal: journal.Options{ExtendBytes: 16 << 10}})
+		Cleaner: store.CleanerOptions{Enabled: true}, Journal: journal.Options{ExtendBytes: 16 << 10}, MayEvict: func() bool { return true }})
 	if err != nil {
 		b.f.t.Fatal(err)
 	}
