@@ -167,7 +167,7 @@ func (l *Log) mustRoll(b batch.Batch, last kafkaproto.Offset, nowMs int64) bool 
 		return last-active.BaseOffset() > math.MaxInt32
 	}
 	c := l.config.Load()
-	if size > int64(c.SegmentBytes)-int64(len(b)) || !active.Fits(last, len(b)) ||
+	if size > l.rollBytes(c)-int64(len(b)) || !active.Fits(last, len(b)) ||
 		active.IndexFull() {
 		return true
 	}

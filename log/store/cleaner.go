@@ -30,10 +30,12 @@ func (l cleanerLog) StableEnd() kafkaproto.Offset {
 	return min(l.LastStable(l.HighWatermark()), l.compactionBound())
 }
 
+func (l cleanerLog) RollIfAged() error { return l.rollIfAged() }
+
 func (l cleanerLog) Policy() cleaner.Policy {
 	c := l.config.Load()
 	return cleaner.Policy{
-		Compact: c.Compact, Pinned: l.list.Pinned(), MinCleanableRatio: c.MinCleanableRatio,
+		Compact: c.Compact, Pinned: l.list.Pinned(), Urgent: l.shortOfSpace(), MinCleanableRatio: c.MinCleanableRatio,
 		MinCompactionLag: c.MinCompactionLag, MaxCompactionLag: c.MaxCompactionLag, DeleteRetention: c.DeleteRetention,
 		SegmentBytes: c.SegmentBytes, IndexBytes: c.IndexBytes, Keys: c.Keys, Output: l.segmentOptions(segment.Cleaned),
 	}

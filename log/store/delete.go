@@ -13,8 +13,9 @@ import (
 
 // deletion is a log on its way out.
 type deletion struct {
-	log  *Log
-	gone string // the name that its directory gets; "": it has none
+	log   *Log
+	gone  string // the name that its directory gets; "": it has none
+	bytes int64
 }
 
 // DeleteLogs removes logs: their directories are renamed at once and their files go after file.delete.delay.ms. However
@@ -59,7 +60,7 @@ func (s *Store) deleteLogs(suffix func(*Log) string, ids ...kafkaproto.Partition
 	}
 	for _, d := range moved {
 		if strings.HasSuffix(d.gone, deleteSuffix) {
-			s.janitor.removeDirLater(d.gone, d.log.Config().FileDeleteDelay)
+			s.janitor.removeLogLater(d.gone, d.log.Config().FileDeleteDelay, d.bytes)
 		} else if d.gone != "" {
 			s.setAside(d.log.id, d.gone)
 		}
@@ -83,6 +84,10 @@ func (s *Store) moveAway(id kafkaproto.PartitionID, suffix func(*Log) string) (d
 	s.mu.Unlock()
 
 	s.cleaner.Forget(l.tp)
+	var bytes int64
+	if !absent && l.Offline() == nil {
+		bytes = l.Size()
+	}
 	l.shut(kafkaproto.Faultf(kerr.UnknownTopicOrPartition, "%s was deleted", l.tp))
 	if absent { // what may stand under its name is not known to be this log
 		return deletion{log: l}, nil
@@ -97,5 +102,5 @@ func (s *Store) moveAway(id kafkaproto.PartitionID, suffix func(*Log) string) (d
 	if err != nil {
 		return deletion{}, fmt.Errorf("%s: %w", l.tp, err)
 	}
-	return deletion{l, gone}, nil
+	return deletion{l, gone, bytes}, nil
 }

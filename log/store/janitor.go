@@ -58,8 +58,9 @@ type sealJob struct {
 
 // removeJob is a directory to remove when its time has come.
 type removeJob struct {
-	dir string
-	at  time.Time
+	bytes int64
+	dir   string
+	at    time.Time
 }
 
 func newJanitor(s *Store) *janitor {
@@ -155,9 +156,12 @@ func (j *janitor) forgetSeals(segs []*segment.Segment) {
 	})
 }
 
-func (j *janitor) removeDirLater(dir string, delay time.Duration) {
+func (j *janitor) removeDirLater(dir string, delay time.Duration) { j.removeLogLater(dir, delay, 0) }
+
+// removeLogLater is removeDirLater for a directory whose size is known.
+func (j *janitor) removeLogLater(dir string, delay time.Duration, bytes int64) {
 	j.mu.Lock()
-	j.mu.removes = append(j.mu.removes, removeJob{dir: dir, at: j.s.clock.Now().Add(delay)})
+	j.mu.removes = append(j.mu.removes, removeJob{dir: dir, at: j.s.clock.Now().Add(delay), bytes: bytes})
 	j.mu.Unlock()
 	j.kick()
 }
@@ -254,6 +258,7 @@ func (j *janitor) sealReady() {
 			continue
 		}
 		j.backlog.add(job.log, -1)
+		j.s.cleaner.Sealed(cleanerLog{segmentReader{job.log}})
 	}
 }
 

@@ -34,6 +34,9 @@ func (l *Log) expire(nowMs int64) error {
 		return nil
 	}
 	l.expireProducers(nowMs)
+	if err := l.rollIfAged(); err != nil {
+		return err
+	}
 	if l.raft.on.Load() {
 		if due := min(l.startDue(nowMs), l.mayExpire()); due > l.StartOffset() {
 			l.tell(Event{Kind: StartDue, Offset: due}) // the leader's engine proposes it (ruling 15)

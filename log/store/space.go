@@ -19,6 +19,8 @@ type space struct {
 	tight   atomic.Bool  // less than twice the reserve is free, so uploaded segments are deleted
 	written atomic.Int64 // since free space was last asked for
 	asked   atomic.Int64 // when that was, in Unix nanoseconds
+
+	internalSegment atomic.Int64 // see Log.rollBytes; 0 until the free space is known
 }
 
 // LowOnSpace reports whether appends are refused because only the reserve is left on the disk.
@@ -38,6 +40,16 @@ func (s *Store) Disk() (Disk, error) {
 		d.Free, err = s.fs.Free(d.Dir)
 	}
 	return d, err
+}
+
+// DeletedBytes returns the size of the deleted logs whose files wait for file.delete.delay.ms.
+func (s *Store) DeletedBytes() (n int64) {
+	s.janitor.mu.Lock()
+	defer s.janitor.mu.Unlock()
+	for _, r := range s.janitor.mu.removes {
+		n += r.bytes
+	}
+	return n
 }
 
 // check refuses an append while space is short.
@@ -66,6 +78,7 @@ func (s *space) refresh(st *Store, now time.Time) {
 	}
 	s.written.Store(0)
 	s.asked.Store(now.UnixNano())
+	s.internalSegment.Store(max(free/internalShare, minInternalSegment))
 	st.tails.SetSpare(free - st.o.Reserve)
 	s.tight.Store(free/2 < st.o.Reserve)
 	low := free < st.o.Reserve

@@ -80,16 +80,46 @@ func (c *Cleaner) set(o Options) {
 func (c *Cleaner) run() {
 	timer := c.env.Clock.AfterFunc(c.o.Load().Backoff, c.kick)
 	defer timer.Stop()
+	rolled := c.env.Clock.Now()
 	for {
 		select {
 		case <-c.wake:
 		case <-c.stop:
 			return
 		}
+		// Not in every round: each roll starts one, and old timestamps are overdue as soon as they are written.
+		if now := c.env.Clock.Now(); now.Sub(rolled).Abs() >= c.o.Load().Backoff {
+			rolled = now
+			c.rollAged()
+		}
 		for c.CleanFilthiest() {
 		}
 		timer.Reset(c.o.Load().Backoff)
 	}
+}
+
+// rollAged closes the active segments that max.compaction.lag.ms requires to be compacted.
+func (c *Cleaner) rollAged() {
+	for l := range c.env.Logs {
+		if !cleanable(l) || !l.Policy().HasDeadline() {
+			continue
+		}
+		if err := l.RollIfAged(); err != nil && l.Offline() == nil {
+			c.env.Logger.Warn("failed to roll a segment for compaction; retrying", "partition", l.TP().String(), "error", err)
+		}
+	}
+}
+
+// Sealed starts a round at once if a log that has a new sealed segment should not wait for the backoff.
+func (c *Cleaner) Sealed(l Log) {
+	if p := l.Policy(); p.Urgent || p.Compact && p.HasDeadline() {
+		c.kick()
+	}
+}
+
+func cleanable(l Log) bool {
+	cfg := l.Policy()
+	return cfg.Compact && l.Offline() == nil && !l.State().Failed && !cfg.Pinned
 }
 
 func (c *Cleaner) kick() {
@@ -105,6 +135,18 @@ type Job struct {
 	from, to kafkaproto.Offset // dirty, and may be cleaned
 	Ratio    float64           // dirty share of what may be cleaned
 	Overdue  bool              // max.compaction.lag.ms has passed
+	urgent   bool
+}
+
+// before orders jobs. Urgent ones are first, because a larger log may fail for lack of space in every round.
+func (j *Job) before(o *Job) bool {
+	switch {
+	case j.urgent != o.urgent:
+		return j.urgent
+	case j.Overdue != o.Overdue:
+		return j.Overdue
+	}
+	return j.Ratio > o.Ratio
 }
 
 // CleanFilthiest cleans the log with the largest dirty share, if one is due.
@@ -119,10 +161,12 @@ func (c *Cleaner) CleanFilthiest() bool {
 	var best *Job
 	for l := range c.env.Logs {
 		j, due := c.Look(l)
-		if due && (best == nil || j.Overdue && !best.Overdue || j.Overdue == best.Overdue &&
-			j.Ratio > best.Ratio) {
+		if due && (best == nil || j.before(best)) {
 			best = &j
 		}
+	}
+	if best == nil {
+		best = c.expiredJob()
 	}
 	if best == nil {
 		return false
@@ -135,6 +179,9 @@ func (c *Cleaner) CleanFilthiest() bool {
 	end, err := c.clean(*best)
 	if err != nil {
 		return c.failed(best.log, err)
+	}
+	if best.from == best.to {
+		return true
 	}
 	c.from[best.log.TP()] = end
 	c.writeCheckpoint()
@@ -186,11 +233,11 @@ func (c *Cleaner) failed(l Log, err error) bool {
 // max.compaction.lag.ms).
 func (c *Cleaner) Look(l Log) (Job, bool) {
 	cfg := l.Policy()
-	if !cfg.Compact || l.Offline() != nil || l.State().Failed || cfg.Pinned {
+	if !cleanable(l) {
 		return Job{}, false
 	}
 	now := c.env.NowMs()
-	j := Job{log: l, from: max(c.from[l.TP()], l.StartOffset())}
+	j := Job{log: l, from: max(c.from[l.TP()], l.StartOffset()), urgent: cfg.Urgent}
 	if j.from > l.EndOffset() {
 		j.from = l.StartOffset() // the checkpoint belongs to a log that is gone
 	}
@@ -211,8 +258,9 @@ func (c *Cleaner) Look(l Log) (Job, bool) {
 			continue
 		}
 		dirty += seg.Size()
-		if first, ok := seg.FirstTimestamp(); ok && cfg.MaxCompactionLag > 0 &&
-			first < now-cfg.MaxCompactionLag.Milliseconds() {
+		// A timestamp in the future hides the age of a record.
+		if first, ok := seg.FirstTimestamp(); ok && cfg.HasDeadline() &&
+			(first < now-cfg.MaxCompactionLag.Milliseconds() || first > now) {
 			j.Overdue = true
 		}
 		j.to = next
@@ -244,6 +292,7 @@ func (c *Cleaner) clean(j Job) (kafkaproto.Offset, error) {
 		}
 	}
 	p.warnUnread()
+	j.log.State().passedMs = p.nowMs
 	c.env.Logger.Info("cleaned log", "partition", j.log.TP().String(), "from", int64(j.from), "to",
 		int64(p.end),
 		"keys", p.keys.n, "before", p.before, "after", p.after, "took",

@@ -3,7 +3,8 @@
 //
 // Invariants:
 //
-//	L1  Offsets and batch boundaries do not change, and the last record of a pass stays.
+//	L1  Offsets and batch boundaries do not change, and the last record of a pass stays. With max.compaction.lag.ms
+//	    an expired tombstone goes even then, and its batch stays.
 //	L2  A pass covers only sealed segments below the last stable offset.
 //	L3  A corrupt batch is never copied. A malformed one is kept as it is.
 //

@@ -37,6 +37,8 @@ type Log interface {
 	// ReadFailed takes the log offline if the error is corruption.
 	ReadFailed(error) error
 
+	// RollIfAged closes the active segment if it has reached segment.ms or max.compaction.lag.ms.
+	RollIfAged() error
 	// PrepareSwaps makes durable the state that could not be rebuilt from compacted segments.
 	PrepareSwaps() error
 	// Swap durably replaces group with out. It returns pace.ErrStop if the log has changed meanwhile.
@@ -47,6 +49,7 @@ type Log interface {
 type Policy struct {
 	Compact                                             bool
 	Pinned                                              bool // a snapshot is reading the segments
+	Urgent                                              bool // an internal log on a disk with little free space
 	MinCleanableRatio                                   float64
 	MinCompactionLag, MaxCompactionLag, DeleteRetention time.Duration
 	SegmentBytes, IndexBytes                            int
@@ -56,9 +59,12 @@ type Policy struct {
 
 // State is what the cleaner remembers about one log. Only its goroutine uses it.
 type State struct {
-	Failed   bool              // a pass failed, so the log is skipped until the next start
-	PassEnd  kafkaproto.Offset // the current pass reads the records below it
-	unreadTo kafkaproto.Offset // malformed batches below it were reported
+	Failed   bool                       // a pass failed, so the log is skipped until the next start
+	PassEnd  kafkaproto.Offset          // the current pass reads the records below it
+	unreadTo kafkaproto.Offset          // malformed batches below it were reported
+	erases   bool                       // Policy.HasDeadline when horizons was filled
+	passedMs int64                      // when the last pass began
+	horizons map[*segment.Segment]int64 // the earliest delete horizon of each clean segment
 }
 
 // Env is the data directory that a cleaner works in.

@@ -29,6 +29,7 @@ type pass struct {
 	from   kafkaproto.Offset // first dirty offset
 	end    kafkaproto.Offset // behind the last offset that is in the map
 	last   kafkaproto.Offset // the record in front of the active segment; -1: not in this pass
+	erase  bool              // an expired tombstone goes even if it is the last record
 	keys   *offsetMap
 	txns   cleanTxns
 	nowMs  int64
@@ -52,7 +53,8 @@ type pass struct {
 func newPass(c *Cleaner, j Job) (*pass, error) {
 	p := &pass{
 		c: c, log: j.log, from: j.from, end: j.to, last: -1, nowMs: c.env.NowMs(),
-		keys: newOffsetMap(c.o.Load().DedupeBytes, int64(j.to-j.from)),
+		erase: j.log.Policy().HasDeadline(),
+		keys:  newOffsetMap(c.o.Load().DedupeBytes, int64(j.to-j.from)),
 	}
 	p.horizonMs = c.env.LateMs() + j.log.Policy().DeleteRetention.Milliseconds()
 	for _, seg := range j.log.SegmentList() {
@@ -280,6 +282,8 @@ func (p *pass) rewrite(b batch.Batch, horizon bool) error {
 	_, has := b.DeleteHorizon()
 	horizon = horizon || v.tombstones && !has
 	switch {
+	case v.kept == 0 && b.LastOffset() == p.last:
+		return p.keep(emptied(b))
 	case v.kept == 0:
 		return nil
 	case v.kept == v.all && !horizon:
@@ -303,7 +307,8 @@ func (p *pass) judge(b batch.Batch, keep func(r *batch.Record)) (verdict, error)
 		}
 		next = r.Offset + 1
 		v.all++
-		if !control && r.Offset != p.last && !p.stays(r, gone) {
+		last := r.Offset == p.last && !(p.erase && gone && r.Value == nil)
+		if !control && !last && !p.stays(r, gone) {
 			return true, nil
 		}
 		v.kept++

@@ -1,0 +1,124 @@
+package cleaner
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/segment"
+)
+
+// unbounded is a max.compaction.lag.ms from which on the setting counts as not set.
+const unbounded = 100 * 365 * 24 * time.Hour
+
+// scanBurst is how many bytes of a log are searched for delete horizons before a round that is due takes over.
+const scanBurst = 64 << 20
+
+// HasDeadline reports whether max.compaction.lag.ms is set.
+func (p Policy) HasDeadline() bool { return p.MaxCompactionLag > 0 && p.MaxCompactionLag < unbounded }
+
+// expiredJob finds a log that has a tombstone or marker past its delete horizon. The job covers no dirty segment, so it
+// gives no tombstone a new horizon, and each ordinary pass causes a bounded number of them.
+func (c *Cleaner) expiredJob() *Job {
+	for l := range c.env.Logs {
+		if !cleanable(l) {
+			continue
+		}
+		clean := c.cleanSegments(l)
+		switch horizon, err := c.earliestHorizon(l, clean); {
+		case err != nil:
+			c.failed(l, err)
+		case horizon <= c.env.NowMs():
+			end := clean[len(clean)-1].NextOffset()
+			return &Job{log: l, from: end, to: end}
+		}
+	}
+	return nil
+}
+
+// cleanSegments returns the sealed segments that have been compacted entirely.
+func (c *Cleaner) cleanSegments(l Log) []*segment.Segment {
+	from, segs := c.from[l.TP()], l.SegmentList()
+	if from > l.StableEnd() {
+		return nil
+	}
+	n := 0
+	for n < len(segs)-1 && segs[n+1].BaseOffset() <= from && segs[n].Sealed() {
+		n++
+	}
+	return segs[:n]
+}
+
+// earliestHorizon returns when a pass can next remove something from the clean segments. It reads each segment once.
+func (c *Cleaner) earliestHorizon(l Log, clean []*segment.Segment) (int64, error) {
+	s, earliest, scanned := l.State(), int64(math.MaxInt64), int64(0)
+	if erases := l.Policy().HasDeadline(); erases != s.erases {
+		s.erases, s.passedMs, s.horizons = erases, 0, nil
+	}
+	for i, seg := range clean {
+		horizon, known := s.horizons[seg]
+		if !known {
+			kept := kafkaproto.Offset(-1)
+			if i == len(clean)-1 {
+				kept = seg.NextOffset() - 1
+			}
+			var err error
+			if horizon, err = c.scanHorizons(l, seg, kept); err != nil {
+				return 0, err
+			}
+			if s.horizons == nil {
+				s.horizons = make(map[*segment.Segment]int64)
+			}
+			s.horizons[seg] = horizon
+			scanned += seg.Size()
+		}
+		earliest = min(earliest, horizon)
+		if scanned > scanBurst && len(c.wake) > 0 { // the next round continues here
+			break
+		}
+	}
+	if len(s.horizons) > len(clean) {
+		maps.DeleteFunc(s.horizons, func(seg *segment.Segment, _ int64) bool { return !slices.Contains(clean, seg) })
+	}
+	return earliest, nil
+}
+
+// scanHorizons returns the earliest delete horizon of a segment's tombstones and markers. It skips those that the last
+// pass kept although they had expired, and the one at offset last if every pass keeps it.
+func (c *Cleaner) scanHorizons(l Log, seg *segment.Segment, last kafkaproto.Offset) (int64, error) {
+	s, earliest := l.State(), int64(math.MaxInt64)
+	_, err := seg.ScanHeaders(0, func(h batch.Header, pos int64) error {
+		if horizon, ok := h.DeleteHorizon(); ok && horizon < earliest && horizon > s.passedMs {
+			b, err := seg.ReadBatch(pos, nil)
+			if err != nil {
+				return err
+			}
+			// A batch that cannot be read is kept, so its horizon is of no interest.
+			_, _ = b.Walk(batch.ReadLimit(), func(r *batch.Record) (bool, error) {
+				if b.IsControl() && r.Offset != last || !b.IsControl() && r.Value == nil && (r.Offset != last || s.erases) {
+					earliest = horizon
+				}
+				return earliest != horizon, nil
+			})
+		}
+		return c.pace.Take(int(h.Size()))
+	})
+	return earliest, err
+}
+
+// emptied returns the header of b without records or compression, as Kafka's cleaner writes it. A consumer advances past
+// it to the end of the log.
+func emptied(b batch.Batch) []byte {
+	const lengthAt, crcAt, attributesAt, countAt, codecMask = 8, 17, 21, 57, 7
+	out := slices.Clone(b[:batch.HeaderSize])
+	binary.BigEndian.PutUint32(out[lengthAt:], batch.HeaderSize-lengthAt-4)
+	out[attributesAt+1] &^= codecMask
+	binary.BigEndian.PutUint32(out[countAt:], 0)
+	binary.BigEndian.PutUint32(out[crcAt:], crc32.Checksum(out[attributesAt:], crc32.MakeTable(crc32.Castagnoli)))
+	return out
+}
