@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -44,7 +45,11 @@ type Options struct {
 	Controller Controller
 	Peers      Peers
 	// Led goes through the partitions that this broker leads.
-	Led    iter.Seq2[kafkaproto.PartitionID, Usage]
+	Led iter.Seq2[kafkaproto.PartitionID, Usage]
+	// Disk, if set, measures this broker's disk. SetDisks, if set, receives all disks on the active controller.
+	Disk     func() (placement.Disk, error)
+	SetDisks func(map[kafkaproto.NodeID]placement.Disk)
+
 	Config *config.Resolver
 	Clock  clock.Clock
 	Logger *slog.Logger
@@ -75,6 +80,10 @@ func Start(o Options) *Balancer {
 	b.loop(b.step)
 	t := teller{to: -1}
 	b.loop(func() { b.tell(&t) })
+	if o.Disk != nil {
+		d := diskTeller{to: -1}
+		b.loop(func() { b.tellDisk(&d) })
+	}
 	return b
 }
 
@@ -186,11 +195,15 @@ func (b *Balancer) ask(to kafkaproto.NodeID, body []byte) ([]byte, error) {
 	if to == b.o.Self {
 		return b.HandleCall(b.ctx, to, body)
 	}
+	return b.call(to, MethodLoad, body)
+}
+
+func (b *Balancer) call(to kafkaproto.NodeID, method uint16, body []byte) ([]byte, error) {
 	ctx, cancel := context.WithCancel(b.ctx)
 	defer cancel()
 	t := b.o.Clock.AfterFunc(tellWithin, cancel)
 	defer t.Stop()
-	return b.o.Peers.Call(ctx, to, MethodLoad, body)
+	return b.o.Peers.Call(ctx, to, method, body)
 }
 
 // HandleCall takes a broker's report (MethodLoad).

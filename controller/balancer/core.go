@@ -60,7 +60,7 @@ func (c *core) step(now time.Time, s sight) []decision {
 	c.last = now
 	c.watch(now, s.image.Nodes())
 	if !s.active {
-		c.heard, c.loads = nil, loads{}
+		c.heard, c.loads, c.space = nil, loads{}, space{}
 		return nil
 	}
 	if out := c.fence(now, s); len(out) > 0 {

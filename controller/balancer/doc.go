@@ -25,5 +25,5 @@
 // Pure parts: core with planner, loads, teller. Their driver, Balancer, runs on every broker, so that each
 // one that becomes the active controller knows since when others are away.
 //
-// Goroutines: one that looks and one that tells, both Balancer's; Close ends them and waits.
+// Goroutines: one that looks, one that reports loads and one that reports the disk, all Balancer's; Close ends them and waits.
 package balancer

@@ -25,6 +25,7 @@ type planner struct {
 	due    time.Time                   // of the next plan
 	held   []reason                    // what was said last of why nothing moves
 	stored map[kafkaproto.NodeID]int64 // bytes on each broker, when it was last looked at
+	space  space
 }
 
 // reason tells what holds moves up by more than its numbers.
@@ -77,9 +78,11 @@ func (p *planner) plan(now time.Time, s sight, l *loads) []decision {
 	limits.LostAfter = s.lostAfter
 	out := grow(s, limits.Moves-moving)
 	if len(out) == 0 {
-		out = p.move(placement.Next(c, limits))
+		plan := placement.Next(c, limits)
+		p.space.planned(plan.Moves, l)
+		out = p.move(plan)
 	}
-	if moving+len(out) > 0 {
+	if moving+len(out) > 0 || now.Before(p.space.hurryUntil) {
 		p.due = now.Add(busyEvery)
 	}
 	for _, since := range p.fenced { // who is waited for is not waited for longer than that
@@ -111,6 +114,7 @@ func (p *planner) cluster(now time.Time, s sight, l *loads) placement.Cluster {
 			p.stored[n] += v.Bytes
 		}
 	}
+	p.space.describe(&c)
 	if len(l.of) > 2*len(c.Partitions) {
 		l.forget(s.image)
 	}

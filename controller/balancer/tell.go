@@ -104,5 +104,5 @@ func (t *teller) report(now time.Time, to kafkaproto.NodeID, led iter.Seq2[kafka
 // difference to anybody.
 func (v Load) differs(was Load) bool {
 	far := func(a, b, least int64) bool { return max(a-b, b-a) > max(b/100, least) }
-	return far(v.Bytes, was.Bytes, 1<<20) || far(v.In, was.In, 64<<10) || far(v.Out, was.Out, 64<<10)
+	return far(v.Bytes, was.Bytes, 64<<10) || far(v.In, was.In, 64<<10) || far(v.Out, was.Out, 64<<10)
 }

@@ -208,7 +208,7 @@ func (e *execution) replication(t NewTopic, internal bool) (int, error) {
 func (e *execution) place(
 	topic string, have [][]kafkaproto.NodeID, count, replication int,
 ) (partitions, error) {
-	brokers := slices.DeleteFunc(e.image.candidates(e.env.Bytes), func(b placement.Broker) bool { return b.Cordoned })
+	brokers := slices.DeleteFunc(e.candidates(), func(b placement.Broker) bool { return b.Cordoned })
 	cordoned := len(e.image.nodes) - len(brokers)
 	fenced, active := 0, 0
 	for _, b := range brokers {

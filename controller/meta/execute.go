@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
@@ -21,6 +22,8 @@ type Env struct {
 	Node kafkaproto.NodeID
 	// Bytes is how much each broker stores, where it is known: new replicas go to the emptier one.
 	Bytes map[kafkaproto.NodeID]int64
+	// Disks are the brokers' disks, where known: a filling broker gets no new replicas.
+	Disks map[kafkaproto.NodeID]placement.Disk
 	// Random draws topic ids; nil means crypto/rand.
 	Random io.Reader
 	// BootstrapLevel is the sluice.version that InitCluster finalizes in a new cluster; 0 means level 1.

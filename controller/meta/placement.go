@@ -17,7 +17,7 @@ func (i *Image) Cluster() placement.Cluster {
 			c.Partitions = append(c.Partitions, placement.Partition{
 				ID:    kafkaproto.PartitionID{Topic: t.ID, Partition: int32(n)},
 				Topic: t.Name, Version: p.Version, Replicas: p.Target(), Moving: !p.Settled(), Adding: p.Adding(),
-				Leader: -1,
+				Removing: p.Removing(), Leader: -1,
 			})
 		}
 	}
@@ -38,6 +38,15 @@ func (i *Image) candidates(bytes map[kafkaproto.NodeID]int64) []placement.Broker
 	return all
 }
 
+// candidates are the image's, with what the brokers have reported.
+func (e *execution) candidates() []placement.Broker {
+	all := e.image.candidates(e.env.Bytes)
+	for i := range all {
+		all[i].Disk = e.env.Disks[all[i].ID]
+	}
+	return all
+}
+
 // cordoned reports whether a broker gets no new replicas. A broker has one data directory, so any entry cordons it.
 func (i *Image) cordoned(id kafkaproto.NodeID) bool {
 	return i.BrokerConfig(nodeName(id))[config.CordonKey] != ""
@@ -45,7 +54,7 @@ func (i *Image) cordoned(id kafkaproto.NodeID) bool {
 
 // usable are the brokers that are there and shall stay.
 func (e *execution) usable() []placement.Broker {
-	return slices.DeleteFunc(e.image.candidates(e.env.Bytes), func(b placement.Broker) bool {
+	return slices.DeleteFunc(e.candidates(), func(b placement.Broker) bool {
 		return b.Fenced || b.Draining || b.Stopping || b.Cordoned
 	})
 }

@@ -196,10 +196,13 @@ func (w *work) weigh(x exchange, r rule, best *exchange, refused *Refused) {
 		last = r.Measure
 	}
 	x.gain += rateWeight * w.gainOf(Rate, x.from, x.to, v)
+	floor := w.disks.floor(balanceAbove)
 	switch {
 	case best.p != nil && !x.better(best):
 	case !x.p.still() || x.q != nil && !x.q.still():
 		refused.Busy++
+	case !x.to.holds(x.p, floor) || x.q != nil && !x.from.holds(x.q, floor):
+		refused.Space++
 	case !lowers:
 		refused.TooBig++
 	case w.worsens(x.from, x.to, v, last):
@@ -240,10 +243,7 @@ func (w *work) reorder(s spot) bool {
 	}
 	value := s.n.load[Leaders]
 	for _, e := range way {
-		to := slices.Clone(e.p.Replicas)
-		at := slices.Index(to, e.to.ID)
-		to[0], to[at] = to[at], to[0]
-		w.put(e.p, to, Move{
+		w.put(e.p, ledBy(e.p.Replicas, e.to.ID), Move{
 			Cause: CauseUneven, Broker: s.n.ID, Measure: Leaders, Value: value, Mean: w.mean[Leaders],
 		})
 	}
@@ -328,7 +328,7 @@ func (w *work) edges(forward bool) map[*node][]edge {
 		}
 		for _, id := range p.Replicas[1:] {
 			to := w.byID[id]
-			if to == nil || !to.takes || !from.takes || seen[pair{from, to}] {
+			if to == nil || !to.takes || !from.takes || seen[pair{from, to}] || w.disks.pressure(to.Disk) > 0 || to.surplus > 0 && !w.disks.uniform {
 				continue
 			}
 			seen[pair{from, to}] = true

@@ -16,6 +16,7 @@
 //	drained               the same                                    DescribeConfigs: sluice.broker.drain
 //	leaders, in sync      the leader table (replica/member)           Metadata
 //	bytes                 leaders tell it (balancer.MethodLoad)       DescribeLogDirs
+//	disks                 brokers report them (balancer.MethodDisk)   DescribeLogDirs
 //	rates                 leaders tell it                             not known: they break ties only
 //	how long away         seen by this broker since it started        not known: nobody counts as lost
 //	limits                DefaultLimits, with its settings            DefaultLimits
@@ -32,6 +33,8 @@
 //	L3  Of a later measure it makes it more only where no other move helps.
 //	L4  Where all is within tolerance, nothing moves; where something is not and nothing moves, the
 //	    plan says why.
+//	L5  Replicas leave a disk below one watermark, and no optional move takes a disk below that watermark
+//	    while another is clearly emptier. So shedding ends, and balancing does not start it again.
 //
 // This package starts no goroutine.
 package placement

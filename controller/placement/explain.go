@@ -26,6 +26,8 @@ func (m Move) Reason() string {
 		return fmt.Sprintf("broker %d is lost", m.Broker)
 	case CauseDrain:
 		return fmt.Sprintf("broker %d is draining", m.Broker)
+	case CauseSpace:
+		return fmt.Sprintf("broker %d is low on disk space", m.Broker)
 	case CauseRack:
 		return fmt.Sprintf("the replica on broker %d shares its rack with another replica", m.Broker)
 	}
@@ -91,6 +93,13 @@ func (h Held) String() string {
 	case WhyNoBroker:
 		return fmt.Sprintf("%s reassignment, but every eligible broker already has a replica: add a broker",
 			counted(h.Partitions, "partition needs", "partitions need"))
+	case WhyNoSpace:
+		if h.Broker >= 0 {
+			return fmt.Sprintf("broker %d is low on disk space, and no other broker can take its replicas: "+
+				"add a broker or disk space, or lower the retention", h.Broker)
+		}
+		return fmt.Sprintf("%s reassignment, but no eligible broker has the disk space: add a broker or disk space",
+			counted(h.Partitions, "partition needs", "partitions need"))
 	case WhyNoMove:
 		return uneven(h.Broker, h.Measure, h.Value, h.Mean) + ", but no reassignment helps: " + h.Refused.String()
 	}
@@ -108,6 +117,7 @@ func (r Refused) String() string {
 	add(r.TooBig, "would not improve the balance")
 	add(r.Worsens, "would unbalance another measure")
 	add(r.Racks, "would put replicas in the same rack")
+	add(r.Space, "would leave too little disk space")
 	add(r.Busy, "are already being reassigned or have no leader")
 	if len(parts) == 0 {
 		return "there are no candidates"

@@ -22,15 +22,17 @@ type Broker struct {
 	Replicas int   // kept, or wanted to be kept
 	Leaders  int   // of them preferred leaders
 	Bytes    int64 // of all replicas
+
+	Disk Disk
 }
 
-// tier orders brokers by how willingly they are given a replica: lower first.
+// tier orders brokers by how willingly they are given a replica: lower first. newPlacer adds 2 and 3 for filling disks.
 func (b *Broker) tier() int {
 	switch {
 	case b.Fenced:
-		return 3
+		return 5
 	case b.Draining, b.Cordoned:
-		return 2
+		return 4
 	case b.Stopping:
 		return 1
 	}
@@ -54,7 +56,7 @@ type Request struct {
 }
 
 // Place chooses the replicas of new partitions, the preferred leader first. Each next replica goes
-// to the broker that is, in this order: the most available, in the rack with the fewest replicas of
+// to the broker that is, in this order: the most available and not filling, in the rack with the fewest replicas of
 // the partition, with the fewest replicas of the topic, with the fewest replicas at all, with the
 // fewest bytes. The one with the fewest leaders leads.
 func Place(brokers []Broker, r Request) [][]kafkaproto.NodeID {
@@ -94,8 +96,12 @@ type placer struct{ slots []slot }
 
 func newPlacer(brokers []Broker, r Request) *placer {
 	p := &placer{slots: make([]slot, len(brokers))}
+	all := compareDisks(brokers)
 	for n, b := range brokers {
 		p.slots[n] = slot{Broker: b, tierOf: b.tier(), rackOf: b.rack()}
+		if pressure := all.pressure(b.Disk); pressure > 0 {
+			p.slots[n].tierOf = max(b.tier(), 1+pressure)
+		}
 	}
 	slices.SortFunc(p.slots, func(a, b slot) int { return cmp.Compare(a.ID, b.ID) })
 	start := 0

@@ -21,6 +21,8 @@ type Partition struct {
 	// Moving: a reassignment is under way. Adding are those of Replicas that do not hold the data yet.
 	Moving bool
 	Adding []kafkaproto.NodeID
+	// Removing are the brokers that lose their replica when the reassignment finishes.
+	Removing []kafkaproto.NodeID
 
 	Bytes   int64   // of one replica
 	In, Out float64 // bytes per second written, and read by consumers
@@ -72,12 +74,13 @@ func (m Measure) String() string {
 // Cause is why a replica moves.
 type Cause int
 
-// The causes, the most urgent first.
+// The causes, the most urgent first, except that CauseSpace comes before CauseRack.
 const (
 	CauseLost   Cause = iota + 1 // its broker is gone, or away for longer than LostAfter
 	CauseDrain                   // its broker is to be emptied
 	CauseRack                    // a rack has more of the partition's replicas than it must
 	CauseUneven                  // a broker has more, or less, of a measure than the others
+	CauseSpace                   // its broker's disk is nearly full
 )
 
 // Move is one partition's new replicas.
@@ -105,6 +108,7 @@ const (
 	WhyLeaderless                // partitions without a leader cannot be moved
 	WhyNoBroker                  // no broker can take the replica
 	WhyNoMove                    // every move would make something worse, or nothing better
+	WhyNoSpace                   // no broker that could take a replica has the disk space
 )
 
 // Held says why something does not move.
@@ -128,6 +132,7 @@ type Refused struct {
 	Racks   int // two replicas would share a rack that need not
 	TooBig  int // the partition is larger than the difference, so that it would only change sides
 	Worsens int // another measure would leave its tolerance
+	Space   int // the destination would have too little free space
 }
 
 // Evenness is how a measure is spread over the brokers that keep data.
@@ -147,13 +152,14 @@ type Plan struct {
 	Before, After []Evenness // of Replicas, Bytes, Leaders; After: when the moves are done
 }
 
-// Next plans the next moves: it repairs what is lost, empties what is drained, spreads over racks,
-// and then evens out. A partition moves at most once in a plan.
+// Next plans the next moves: it repairs what is lost, empties what is drained, relieves nearly full disks,
+// spreads over racks, and then evens out. A partition moves at most once in a plan.
 func Next(c Cluster, l Limits) Plan {
 	w := newWork(c, l)
 	w.plan.Before = w.evenness()
 	if w.takers > 0 {
 		w.evacuate()
+		w.shed()
 		w.spread()
 		w.settle()
 		if !w.waiting() {

@@ -47,7 +47,7 @@ func (w *work) evacuate() {
 		case p.Leader < 0:
 			held[WhyLeaderless]++
 		case slices.Equal(to, p.Replicas):
-			held[WhyNoBroker]++
+			held[w.whyStuck(p)]++
 		case sameSet(to, p.Replicas) && !w.fitsReorders(1):
 			return
 		case !sameSet(to, p.Replicas) && !w.fits(1, w.added(p, to)*p.Bytes):
@@ -56,11 +56,19 @@ func (w *work) evacuate() {
 			w.put(p, to, Move{Cause: w.leaving(broker), Broker: broker})
 		}
 	}
-	for _, why := range []Why{WhyLeaderless, WhyNoBroker} {
+	for _, why := range []Why{WhyLeaderless, WhyNoBroker, WhyNoSpace} {
 		if held[why] > 0 {
 			w.hold(Held{Why: why, Broker: -1, Partitions: held[why]})
 		}
 	}
+}
+
+// whyStuck explains a partition for which no replacement was found.
+func (w *work) whyStuck(p *part) Why {
+	if slices.ContainsFunc(w.nodes, func(n *node) bool { return n.takes && !slices.Contains(p.Replicas, n.ID) }) {
+		return WhyNoSpace
+	}
+	return WhyNoBroker
 }
 
 func (w *work) added(p *part, to []kafkaproto.NodeID) (n int64) {
@@ -83,7 +91,7 @@ func (w *work) without(p *part) (to []kafkaproto.NodeID, broker kafkaproto.NodeI
 		if c == 0 {
 			continue
 		}
-		if best := w.replacement(p, to, at); best != nil {
+		if best := w.replacement(p, to, at, func(n *node) bool { return n.holds(p, 0) }); best != nil {
 			to[at] = best.ID
 			if worst == 0 || c < worst {
 				worst, broker = c, id
@@ -103,21 +111,22 @@ func (w *work) without(p *part) (to []kafkaproto.NodeID, broker kafkaproto.NodeI
 	return to, broker
 }
 
-// replacement finds the broker for one place among replicas: first by racks, then by load; nil when
-// there is none.
-func (w *work) replacement(p *part, replicas []kafkaproto.NodeID, at int) (best *node) {
-	var pairs int
+// replacement finds the broker for one place among replicas, of the eligible ones: first by racks, then one that is not
+// filling, then by load; nil when there is none.
+func (w *work) replacement(p *part, replicas []kafkaproto.NodeID, at int, eligible func(*node) bool) (best *node) {
+	var pairs, pressure int
 	var gain float64
 	next := slices.Clone(replicas)
 	empty := &node{}
 	for _, n := range w.nodes {
-		if !n.takes || slices.Contains(replicas, n.ID) {
+		if !n.takes || slices.Contains(replicas, n.ID) || !eligible(n) {
 			continue
 		}
 		next[at] = n.ID
 		s, g := w.shared(next), w.gain(empty, n, p.load(at == 0))
-		if best == nil || s < pairs || s == pairs && g > gain+least {
-			best, pairs, gain = n, s, g
+		after := w.disks.pressure(Disk{Total: n.Disk.Total, Free: n.Disk.Free - p.Bytes})
+		if order := cmp.Or(cmp.Compare(s, pairs), cmp.Compare(after, pressure)); best == nil || order < 0 || order == 0 && g > gain+least {
+			best, pairs, pressure, gain = n, s, after, g
 		}
 	}
 	return best
@@ -139,7 +148,7 @@ func (w *work) spread() {
 		var from *node
 		pairs := w.shared(p.Replicas)
 		for at := len(p.Replicas) - 1; at >= 0; at-- { // rather not the leader
-			n := w.replacement(p, p.Replicas, at)
+			n := w.replacement(p, p.Replicas, at, func(n *node) bool { return n.holds(p, w.disks.floor(fillingBelow)) })
 			if n == nil {
 				continue
 			}

@@ -20,11 +20,12 @@ const least = 1e-9
 // node is a broker while a plan is made.
 type node struct {
 	Broker
-	rackOf string
-	lost   bool
-	takes  bool // new replicas
-	load   load
-	on     []*part // with a replica here
+	rackOf  string
+	lost    bool
+	takes   bool // new replicas
+	load    load
+	on      []*part // with a replica here
+	surplus int64   // bytes to shed
 }
 
 // part is a partition while a plan is made; Replicas is a copy.
@@ -60,6 +61,7 @@ type work struct {
 	byID         map[kafkaproto.NodeID]*node
 	parts        []*part // by topic and number
 	takers       int
+	disks        disks
 	mean, hi, lo load
 	plan         Plan
 	moves        int // under way
@@ -69,7 +71,7 @@ type work struct {
 }
 
 func newWork(c Cluster, l Limits) *work {
-	w := &work{limits: l, byID: make(map[kafkaproto.NodeID]*node)}
+	w := &work{limits: l, disks: compareDisks(c.Brokers), byID: make(map[kafkaproto.NodeID]*node)}
 	for _, b := range c.Brokers {
 		n := &node{Broker: b, rackOf: b.rack(), lost: b.Fenced && b.Away >= l.LostAfter}
 		n.takes = !b.Fenced && !b.Draining && !b.Stopping && !b.Cordoned
@@ -105,6 +107,7 @@ func newWork(c Cluster, l Limits) *work {
 			}
 		}
 	}
+	w.accountMoves()
 	w.bounds()
 	return w
 }
@@ -249,6 +252,7 @@ func (w *work) put(p *part, to []kafkaproto.NodeID, m Move) {
 		n.shift(p.load(at == 0), 1)
 		if !slices.Contains(p.Replicas, id) {
 			n.on = append(n.on, p)
+			n.Disk.Free -= p.Bytes
 			m.Copy += p.Bytes
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/store"
@@ -56,6 +57,7 @@ type Controller struct {
 
 	image  atomic.Pointer[meta.Image] // what Image gives
 	stored atomic.Pointer[map[kafkaproto.NodeID]int64]
+	disks  atomic.Pointer[map[kafkaproto.NodeID]placement.Disk]
 
 	mu struct {
 		sync.Mutex
@@ -189,6 +191,9 @@ func (c *Controller) Image() *meta.Image { return c.image.Load() }
 // SetStored tells how many bytes each broker stores: new partitions go to the emptier ones. The map must not
 // be changed afterwards.
 func (c *Controller) SetStored(bytes map[kafkaproto.NodeID]int64) { c.stored.Store(&bytes) }
+
+// SetDisks tells how full the brokers' disks are. The map must not be changed afterwards.
+func (c *Controller) SetDisks(disks map[kafkaproto.NodeID]placement.Disk) { c.disks.Store(&disks) }
 
 // NodeID is this broker's number.
 func (c *Controller) NodeID() kafkaproto.NodeID { return c.identity.NodeID }

@@ -133,6 +133,9 @@ func (c *Controller) execute(
 	if stored := c.stored.Load(); stored != nil {
 		env.Bytes = *stored
 	}
+	if disks := c.disks.Load(); disks != nil {
+		env.Disks = *disks
+	}
 	records, res, err := img.Execute(cmd, env)
 	if err != nil {
 		return img, nil, err

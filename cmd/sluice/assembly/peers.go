@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/mirror"
 	"github.com/sluicelog/sluice/controller/balancer"
+	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -105,10 +106,26 @@ func (c *peers) newMember() error {
 
 func (c *peers) startBalancer() {
 	b := c.b
+	var disk func() (placement.Disk, error)
+	if b.o.Simulation == nil { // A simulated disk has no capacity.
+		disk = c.disk
+	}
 	c.balancer.Store(balancer.Start(balancer.Options{
+		Disk: disk, SetDisks: b.Controller.SetDisks,
 		Self: c.self(), Controller: b.Controller, Peers: controllerPeers{c.Transport, c}, Led: c.ledUsage,
 		Config: b.o.Config, Clock: b.o.Clock, Logger: b.o.Logger, Manual: b.o.Simulation != nil,
 	}))
+}
+
+// disk measures the space for records in the data directory.
+func (c *peers) disk() (placement.Disk, error) {
+	measured, err := c.b.Store.Disk()
+	if err != nil {
+		return placement.Disk{}, err
+	}
+	d := placement.DiskOf(measured.Total, measured.Free, c.b.o.Config.Broker().DiskReserve)
+	d.Freeing = c.b.Store.DeletedBytes()
+	return d, nil
 }
 
 // ledUsage yields the size and traffic of each partition that this broker leads.
@@ -136,6 +153,12 @@ func (c *peers) calls() map[uint16]member.Call {
 	calls := map[uint16]member.Call{
 		methodUnusable:     c.healer.handle,
 		MethodGroupOffsets: c.b.handleGroupOffsets,
+		balancer.MethodDisk: func(ctx context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
+			if b := c.balancer.Load(); b != nil {
+				return b.HandleDisk(ctx, from, body)
+			}
+			return nil, errNotRunning
+		},
 		balancer.MethodLoad: func(ctx context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
 			if b := c.balancer.Load(); b != nil {
 				return b.HandleCall(ctx, from, body)

@@ -77,7 +77,9 @@ func (v *clusterView) toPreferred() []leaderRow {
 		if p.Leaderless() || p.Moving() || p.Leader == to || !slices.Contains(p.InSync, to) {
 			continue
 		}
-		if slices.ContainsFunc(v.Brokers, func(b cluster.Broker) bool { return b.ID == to && b.State == cluster.Up && !b.Draining }) {
+		if slices.ContainsFunc(v.Brokers, func(b cluster.Broker) bool {
+			return b.ID == to && b.State == cluster.Up && !b.Draining && b.Disk().Free >= 0
+		}) {
 			out = append(out, leaderRow{p.Topic, p.Number, p.Leader, to})
 		}
 	}

@@ -138,17 +138,17 @@ func (b *Broker) probe(ctx context.Context, c *service.Client, withReplicas bool
 	return b.probeReplicas(ctx, at)
 }
 
-// probeDisk leaves the free space unknown if the broker keeps no reserve or does not report it.
+// probeDisk leaves the free space unknown if the broker does not report it or its reserve.
 func (b *Broker) probeDisk(ctx context.Context, at *kgo.Broker) {
 	reserve, err := strconv.ParseInt(b.settings[reserveKey], 10, 64)
-	if err != nil || reserve <= 0 {
+	if err != nil {
 		return
 	}
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // nil would mean all
 	resp, err := req.RequestWith(ctx, at)
 	if err == nil && len(resp.Dirs) == 1 && resp.Dirs[0].ErrorCode == 0 && resp.Dirs[0].UsableBytes >= 0 {
-		b.free, b.reserve = resp.Dirs[0].UsableBytes, reserve
+		b.capacity, b.free, b.reserve = resp.Dirs[0].TotalBytes, resp.Dirs[0].UsableBytes, reserve
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/replicatag"
+	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -49,12 +50,21 @@ type Broker struct {
 	settings      map[string]string
 	denied        bool  // the user may not describe its settings
 	free, reserve int64 // bytes of disk space; zero if unknown
+	capacity      int64 // likewise
 	offline       map[Name]bool
 	leaderless    map[Name]bool // according to this broker
 	replicas      map[Name]replicatag.State
 }
 
 func (b *Broker) diskFull() bool { return b.free < b.reserve }
+
+// Disk returns the broker's space for records, or the zero Disk if it is unknown.
+func (b *Broker) Disk() placement.Disk {
+	if b.capacity <= 0 {
+		return placement.Disk{}
+	}
+	return placement.DiskOf(b.capacity, b.free, b.reserve)
+}
 
 // corrupt reports whether the broker's replica is offline and has lost data.
 func (b *Broker) corrupt(p *Partition) bool {

@@ -82,7 +82,7 @@ func placementOf(v *cluster.View, sizes Sizes, draining []int32) placement.Clust
 	for _, b := range v.Brokers {
 		out.Brokers = append(out.Brokers, placement.Broker{
 			ID: kafkaproto.NodeID(b.ID), Rack: b.Rack, Fenced: b.State != cluster.Up,
-			Draining: b.Draining || slices.Contains(draining, b.ID), Cordoned: b.Cordoned,
+			Draining: b.Draining || slices.Contains(draining, b.ID), Cordoned: b.Cordoned, Disk: b.Disk(),
 		})
 	}
 	for i := range v.Partitions {
@@ -91,10 +91,12 @@ func placementOf(v *cluster.View, sizes Sizes, draining []int32) placement.Clust
 		if p.Leaderless() {
 			leader = -1
 		}
+		target := p.Target()
+		leaving := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(target, id) })
 		out.Partitions = append(out.Partitions, placement.Partition{
 			ID:    kafkaproto.PartitionID{Topic: p.TopicID, Partition: p.Number},
-			Topic: p.Topic, Replicas: convert[kafkaproto.NodeID](p.Target()), Moving: p.Moving(), Bytes: sizes[service.Partition(p.Name)],
-			Leader: kafkaproto.NodeID(leader), InSync: convert[kafkaproto.NodeID](p.InSync),
+			Topic: p.Topic, Replicas: convert[kafkaproto.NodeID](target), Moving: p.Moving(), Bytes: sizes[service.Partition(p.Name)],
+			Leader: kafkaproto.NodeID(leader), InSync: convert[kafkaproto.NodeID](p.InSync), Removing: convert[kafkaproto.NodeID](leaving),
 		})
 	}
 	return out
