@@ -34,6 +34,10 @@ func ParseProperties(r io.Reader) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	return parseDecoded(decoded)
+}
+
+func parseDecoded(decoded string) (map[string]string, error) {
 	values := make(map[string]string)
 	lines := logicalLines{rest: decoded}
 	for lines.next() {
@@ -61,11 +65,15 @@ func decodeText(text []byte) (string, error) {
 	if text = bytes.TrimPrefix(text, []byte("\ufeff")); utf8.Valid(text) {
 		return string(text), nil
 	}
-	var latin1 strings.Builder
+	return latin1(text), nil
+}
+
+func latin1(text []byte) string {
+	var decoded strings.Builder
 	for _, b := range text {
-		latin1.WriteRune(rune(b))
+		decoded.WriteRune(rune(b))
 	}
-	return latin1.String(), nil
+	return decoded.String()
 }
 
 // logicalLines joins continued lines and skips blank ones and comments.

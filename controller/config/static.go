@@ -16,6 +16,8 @@ import (
 type Layer struct {
 	Name   string
 	Values map[string]string
+
+	notLatin1 []string // see ReadLayer
 }
 
 // Warning is one thing about the static configuration that the operator should read.

@@ -57,11 +57,11 @@ func (e *env) layers(files, overrides []string) ([]config.Layer, error) {
 		if err != nil {
 			return nil, failf(exitNotFound, "read the configuration: %w", err)
 		}
-		values, err := config.ParseProperties(f)
+		layer, err := config.ReadLayer(filepath.Base(name), f)
 		if err = errors.Join(err, f.Close()); err != nil {
 			return nil, usagef("%s: %w", name, err)
 		}
-		layers = append(layers, config.Layer{Name: filepath.Base(name), Values: values})
+		layers = append(layers, layer)
 	}
 	layers = append(layers, config.Layer{Name: startup.Environment, Values: config.FromEnv(e.environ)})
 	pairs, err := keyValues("--override", overrides)

@@ -46,6 +46,9 @@ type Result struct {
 // Load reads the configuration. It writes no file.
 func Load(in Input) (Result, error) {
 	result, err := translate(in)
+	for _, layer := range in.Layers {
+		result.Warnings = append(result.Warnings, layer.EncodingWarnings()...)
+	}
 	if err != nil {
 		return result, err
 	}
