@@ -36,9 +36,9 @@ func peerSecretSetting(t *testing.T) string {
 	return "sluice.peer.secret.file=" + tlsFile(t, "the secret of this test's brokers\n") + "\n"
 }
 
-// TestKafkaConfigurationNeedsOnlyPeerSecret uses a Latin-1 file, config providers, and stores that keytool wrote. Their
+// TestKafkaConfigurationStartsUnchanged uses a Latin-1 file, config providers, and stores that keytool wrote. Their
 // certificate has no alternative names.
-func TestKafkaConfigurationNeedsOnlyPeerSecret(t *testing.T) {
+func TestKafkaConfigurationStartsUnchanged(t *testing.T) {
 	t.Parallel()
 	stores := strings.NewReplacer(
 		"STORES", filepath.Join(cluster.Root(), "cmd/sluice/internal/keystore/testdata"),
@@ -55,12 +55,12 @@ ssl.truststore.location=STORES/trust.p12
 ssl.truststore.password=${file:SECRETS:store}
 `)
 	file := saslEverywhere + stores
-	if n := tlsNodes(t, 3, file, file, file)[0]; n.TryRestart() == nil || !strings.Contains(n.Output(), "set sluice.peer.secret.file") {
-		t.Fatal("a broker without the secret must exit and name the setting")
+	oauth := file + "sasl.mechanism.controller.protocol=OAUTHBEARER\n"
+	if n := tlsNodes(t, 3, oauth, oauth, oauth)[0]; n.TryRestart() == nil || !strings.Contains(n.Output(), "set sluice.peer.secret.file") {
+		t.Fatal("a broker without a password or the secret must exit and name the setting")
 	}
 	tlsStart(t, tlsNodes(t, 1, file))
 
-	file += peerSecretSetting(t)
 	nodes := tlsNodes(t, 3, file, file, file)
 	tlsStart(t, nodes)
 	client := nodes[0].client(t, &tls.Config{InsecureSkipVerify: true}, plainAdmin) // Go requires alternative names.

@@ -61,8 +61,9 @@ func (s *Static) checkAuthorizer() (warnings []Warning, err error) {
 		return nil, invalid("sluice.security.max.staleness.ms", s.Get("sluice.security.max.staleness.ms"), "must be 0 or at least 1000")
 	}
 	if !a.Enabled {
+		peer, _ := s.Peer()
 		for _, name := range []string{"super.users", "allow.everyone.if.no.acl.found"} {
-			if s.values[name] != "" && (name != "super.users" || a.MaxStaleness == 0) {
+			if s.values[name] != "" && (name != "super.users" || a.MaxStaleness == 0 && peer.sasl().Mechanism != "PLAIN") {
 				warnings = append(warnings, Warning{Key: name,
 					Text: name + " has no effect without authorizer.class.name: every client may do everything"})
 			}

@@ -37,7 +37,18 @@ var authenticationKeys = []Key{
 	},
 	{
 		Name: "sasl.jaas.config", Type: Password, Null: true, Update: PerBroker, FeatureLevel: 5,
-		Doc: "The JAAS entry of one mechanism, with the prefix listener.name.LISTENER.MECHANISM. It holds the PLAIN users.",
+		Doc: "The JAAS entry of one mechanism, with the prefix listener.name.LISTENER.MECHANISM. It holds the PLAIN users, " +
+			"and the username and password with which brokers authenticate each other.",
+	},
+	{
+		Name: "sasl.mechanism.controller.protocol", Type: String, Default: "GSSAPI",
+		Doc: "PLAIN or a SCRAM mechanism: brokers authenticate each other with its JAAS entry on a SASL controller listener. " +
+			"sluice.peer.secret.file takes precedence.",
+	},
+	{
+		Name: "sasl.mechanism.inter.broker.protocol", Type: String, Default: "GSSAPI", Update: PerBroker, FeatureLevel: 5,
+		Doc: "Like sasl.mechanism.controller.protocol, for the inter-broker listener if the controller listener has no SASL. " +
+			"It cannot be changed at run time while brokers use it.",
 	},
 	{
 		Name: "sasl.oauthbearer.allow.unverified.audience", Type: Bool, Default: "false",

@@ -3,7 +3,7 @@ package config
 // The rows of this file are known, typed and described, and without effect: what is not served of
 // security, and Java's side of it.
 
-var saslKeys = inert("Brokers do not act as SASL clients, and use neither Kerberos nor OAuth scopes", []Key{
+var saslKeys = inert("Brokers use no login handler, Kerberos or OAuth client, and no OAuth scopes", []Key{
 	{Name: "sasl.client.callback.handler.class", Type: Class, Null: true},
 	{Name: "sasl.kerberos.kinit.cmd", Type: String, Default: "/usr/bin/kinit", Update: PerBroker, FeatureLevel: 5},
 	{Name: "sasl.kerberos.min.time.before.relogin", Type: Long, Default: "60000", Update: PerBroker, FeatureLevel: 5},
@@ -21,8 +21,6 @@ var saslKeys = inert("Brokers do not act as SASL clients, and use neither Kerber
 	{Name: "sasl.login.refresh.window.jitter", Type: Double, Default: "0.05", Update: PerBroker, FeatureLevel: 5},
 	{Name: "sasl.login.retry.backoff.max.ms", Type: Long, Default: "10000"},
 	{Name: "sasl.login.retry.backoff.ms", Type: Long, Default: "100"},
-	{Name: "sasl.mechanism.controller.protocol", Type: String, Default: "GSSAPI"},
-	{Name: "sasl.mechanism.inter.broker.protocol", Type: String, Default: "GSSAPI", Update: PerBroker, FeatureLevel: 5},
 	{
 		Name: "sasl.oauthbearer.assertion.algorithm", Type: String, Default: "RS256",
 		Valid: oneOfFold("ES256", "RS256"),

@@ -88,11 +88,12 @@ func (s *Static) checkPeerChange(next *Static, clustered bool) error {
 	if err != nil {
 		return err
 	}
-	if before.SecretFile == "" && before.TLS == nil && !s.requiresLogin() && next.requiresLogin() {
+	if before.SecretFile == "" && before.TLS == nil && before.SASL == nil && !s.requiresLogin() && next.requiresLogin() {
 		return errors.New("clients would have to authenticate, but brokers would not: set sluice.peer.secret.file")
 	}
-	if before.Listener.Protocol != after.Listener.Protocol || before.TLS != nil && (before.TLS.Listener != after.TLS.Listener ||
-		before.TLS.ClientAuth != after.TLS.ClientAuth || before.TLS.SkipHostname != after.TLS.SkipHostname) {
+	if before.Listener.Protocol != after.Listener.Protocol || before.sasl() != after.sasl() ||
+		before.TLS != nil && (before.TLS.Listener != after.TLS.Listener ||
+			before.TLS.ClientAuth != after.TLS.ClientAuth || before.TLS.SkipHostname != after.TLS.SkipHostname) {
 		return errors.New("the change affects how brokers authenticate each other, which they do before they read dynamic settings")
 	}
 	return nil

@@ -24,6 +24,8 @@ type Peer struct {
 	// TLS, if not nil, encrypts the connections between brokers. Unless its ClientAuth is "required", the secret is
 	// sufficient where the brokers' certificates are not valid for client authentication.
 	TLS *TLS
+	// SASL, if not nil, names the credentials that stand in for SecretFile.
+	SASL *PeerSASL
 }
 
 // Peer reads the keys. An error is a sentence that says what to set.
@@ -36,12 +38,13 @@ func (s *Static) Peer() (Peer, error) {
 	if err != nil {
 		return p, err
 	}
+	sasl := s.peerSASL(p.Listener.Name, protocol)
 	secured := p.Listener.Name // whose ssl.* settings count
 	if between, name := s.interBroker(); !strings.HasSuffix(protocol, "SSL") && strings.HasSuffix(between, "SSL") {
 		protocol, secured = between, name // what is encrypted in Kafka goes over this listener here
 	}
 	p.Listener.Protocol = protocol
-	err = s.securePeer(&p, secured)
+	err = s.securePeer(&p, secured, sasl)
 	return p, err
 }
 
@@ -168,7 +171,7 @@ func (s *Static) checkPeers() ([]Warning, error) {
 	add := func(key, format string, args ...any) {
 		warnings = append(warnings, Warning{Key: key, Text: fmt.Sprintf(format, args...)})
 	}
-	if strings.HasPrefix(p.Listener.Protocol, "SASL") {
+	if strings.HasPrefix(p.Listener.Protocol, "SASL") && p.SASL == nil {
 		by := "their certificates"
 		if p.SecretFile != "" {
 			by = "the secret of sluice.peer.secret.file"

@@ -150,3 +150,14 @@ func TestStats(t *testing.T) {
 		return x.Dropped > 0 && x.Sent >= 3<<20
 	})
 }
+
+// TestOtherSecrets: the accepting side takes each of its secrets, and proves the one that the caller used.
+func TestOtherSecrets(t *testing.T) {
+	other := []byte("the secret of a super user")
+	two := startNode(t, 2, &recorder{}, func(o *Options) { o.OtherSecrets = [][]byte{other} })
+	for secret, want := range map[string]error{string(testSecret): nil, string(other): nil, "the secret of another user": refusedSecret} {
+		if err := knock(t, two, party{cluster: "c", node: 1, incarnation: 1, secret: []byte(secret)}, roleJoin); !errors.Is(err, want) {
+			t.Errorf("%s: %v, want %v", secret, err, want)
+		}
+	}
+}

@@ -106,7 +106,7 @@ func (t *TCP) reportRejection(addr string, err error) {
 	op, _ := errors.AsType[*net.OpError](err)
 	alert := op != nil && op.Op == "remote error"
 	if (why == refusedSecret || why == refusedIdentity || untrusted || alert) && t.strays.firstOf(addr) {
-		t.opt.Logger.Warn("failed to authenticate with another broker; check the peer secret and the certificates",
+		t.opt.Logger.Warn("failed to authenticate with another broker; check the peer secret or SASL credentials, and the certificates",
 			"addr", addr, "error", err)
 	}
 }

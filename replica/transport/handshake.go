@@ -81,7 +81,7 @@ var refusalTexts = [refusals]string{
 	"the versions of the peer protocol have nothing in common: one release is older than the finalized feature level",
 	"the cluster ids differ",
 	"the address belongs to another node",
-	"the secrets differ, or only one side has one",
+	"the secrets differ, or only one side has one; with SASL, the user is neither the broker's nor a super user, or the password differs",
 	"a newer incarnation of the node is known: two processes run with one node id, or its incarnation decreased",
 	"the certificate does not belong to a node of this cluster",
 	"another running process has this node id",
@@ -214,7 +214,8 @@ type party struct {
 	node        kafkaproto.NodeID
 	incarnation uint64
 	secret      []byte
-	channel     []byte // of TLS
+	others      [][]byte // secrets that the accepting side takes as well
+	channel     []byte   // of TLS
 	random      io.Reader
 	level       feature.Level // finalized; 0 if unknown
 	// admit has the last word on a proven hello (accepting side only).
@@ -301,16 +302,18 @@ func (p *party) accept(c io.ReadWriter) (hello, error) {
 	if _, err := io.ReadFull(c, proof[:]); err != nil {
 		return h, fmt.Errorf("failed to read the handshake's authentication proof: %w", err)
 	}
-	want := prove(p.secret, labelDial, &hb, &wb, p.channel)
-	status := refusedNothing
-	if !hmac.Equal(proof[:], want[:]) {
-		status = refusedSecret
-	} else if p.admit != nil {
+	status, proven := refusedSecret, p.secret
+	for _, secret := range append([][]byte{p.secret}, p.others...) {
+		if want := prove(secret, labelDial, &hb, &wb, p.channel); hmac.Equal(proof[:], want[:]) {
+			status, proven = refusedNothing, secret
+		}
+	}
+	if status == refusedNothing && p.admit != nil {
 		status = p.admit(&h)
 	}
 	verdict := [verdictSize]byte{uint8(status)}
 	if status == refusedNothing {
-		mine := prove(p.secret, labelAccept, &hb, &wb, p.channel)
+		mine := prove(proven, labelAccept, &hb, &wb, p.channel)
 		copy(verdict[1:], mine[:])
 	}
 	if _, err := c.Write(verdict[:]); err != nil {

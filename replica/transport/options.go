@@ -32,6 +32,8 @@ type Options struct {
 
 	// Secret is what all nodes share, at least 16 bytes.
 	Secret []byte
+	// OtherSecrets are accepted from a dialling node in place of Secret. This node then proves the same one.
+	OtherSecrets [][]byte
 	// TLS makes all connections mutual TLS 1.3: a certificate and ClientCAs must be set; RootCAs are the
 	// same when nil. The host of a peer's address must be in its certificate. GetConfigForClient, if
 	// set, is asked for both directions, so that files can be read again; its argument may be empty.
@@ -112,6 +114,9 @@ func (o *Options) complete() error {
 	}
 	if n := len(o.Secret); n > 0 && n < MinSecret {
 		return fmt.Errorf("the secret of the peers has %d bytes; it must have at least %d", n, MinSecret)
+	}
+	if slices.ContainsFunc(o.OtherSecrets, func(s []byte) bool { return len(s) < MinSecret || len(o.Secret) == 0 }) {
+		return fmt.Errorf("other secrets of the peers need a secret, and at least %d bytes each", MinSecret)
 	}
 	if len(o.ClusterID) > clusterMax {
 		return fmt.Errorf("the cluster id %q is longer than %d bytes", o.ClusterID, clusterMax)

@@ -116,7 +116,7 @@ func (t *TCP) party() party {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return party{cluster: t.mu.cluster, node: t.mu.node, incarnation: t.opt.Incarnation, secret: t.opt.Secret,
-		random: t.opt.random, level: t.mu.level}
+		others: t.opt.OtherSecrets, random: t.opt.random, level: t.mu.level}
 }
 
 // SetPeers is Transport's. This node itself may be among the peers; it is left out.

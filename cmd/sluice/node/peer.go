@@ -52,7 +52,7 @@ func (n *Node) listenForPeers(c *cluster) error {
 		c.peer = certifiedAddress(c.peer, o.TLS.Certificates[0].Leaf, l.Host, n.config.Broker().Advertised)
 	}
 	n.o.Logger.Info("listening for other brokers", "addr", c.tcp.Addr().String(), "advertised", c.peer,
-		"secret", len(o.Secret) > 0, "tls", o.TLS != nil)
+		"secret", p.SecretFile != "", "sasl", p.SecretFile == "" && len(o.Secret) > 0, "tls", o.TLS != nil)
 	_, advertisedPort, _ := net.SplitHostPort(c.peer) // An invalid address is rejected at registration.
 	if p.Advertised == "" && !strings.HasSuffix(c.tcp.Addr().String(), ":"+advertisedPort) {
 		n.o.Logger.Warn("this broker's entry in controller.quorum.voters or sluice.seeds has a port on which it does not listen, "+
@@ -66,7 +66,7 @@ func (n *Node) listenForPeers(c *cluster) error {
 func (n *Node) peerOptions(p config.Peer, c *cluster) (o transport.Options, l config.Listener, err error) {
 	o = transport.Options{Node: transport.NoNode, Incarnation: c.incarnation, Clock: clock.System,
 		Logger: n.o.Logger.With("component", "transport"), Member: c.admits, Seeds: c.seeds}
-	if o.Secret, err = readSecret(p.SecretFile); err != nil {
+	if err = n.peerSecrets(&o, &p); err != nil {
 		return o, l, err
 	}
 	if p.TLS != nil {

@@ -84,8 +84,8 @@ func (n *Node) authorizePeers(o *transport.Options, p config.Peer, c *cluster, o
 		return fmt.Errorf("this broker's certificate has no principal (%w): %s", err, peerRemedy)
 	case slices.Contains(settings.SuperUsers, principal):
 	case p.Listener.Protocol == "SASL_SSL":
-		return fmt.Errorf("brokers do not use SASL with each other, and this broker's certificate principal %q is not a "+
-			"super user: %s. This is the one addition that a Kafka configuration needs", principal, peerRemedy)
+		return fmt.Errorf("brokers use neither PLAIN nor SCRAM with each other, and this broker's certificate principal %q is not a "+
+			"super user: %s", principal, peerRemedy)
 	default:
 		n.o.Logger.Warn("this broker's certificate is not a super user, so brokers that have not loaded its ClusterAction ACL "+
 			"reject it, and it cannot bootstrap a cluster: "+peerRemedy, "principal", principal)

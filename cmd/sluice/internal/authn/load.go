@@ -118,6 +118,7 @@ func (l *loader) load(o Options) error {
 			s.acceptUncertified(s.listeners[listener.Name], s.plain[plain:], s.oauth[oauth:])
 		}
 	}
+	markPeerSettings(global)
 	l.reportUnread(global)
 	return nil
 }

@@ -1,0 +1,77 @@
+package authn
+
+import (
+	"crypto/pbkdf2"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+// peerIterations slows down guessing a password from a recorded handshake. All brokers must use the same number.
+const peerIterations = 100_000
+
+// PeerLogin is a user name and password with which a broker authenticates to other brokers.
+type PeerLogin struct{ user, password string }
+
+// Secret derives the key that the broker proves in the peer handshake. The password itself is never sent.
+func (l PeerLogin) Secret() ([]byte, error) {
+	return pbkdf2.Key(sha256.New, l.password, []byte("sluice peer sasl 1\x00"+l.user), peerIterations, sha256.Size)
+}
+
+// PeerLogins returns the logins that make a peer, this broker's own first. The others are the PLAIN users of the same
+// listener that are super users or have this broker's name.
+//
+// Only the static configuration counts. Stored SCRAM credentials and dynamic settings are unknown before a quorum
+// exists, and without an authorizer every user can change them.
+func PeerLogins(static *config.Static, sasl config.PeerSASL) ([]PeerLogin, error) {
+	return peerLogins(scope{static: static}, sasl)
+}
+
+func peerLogins(settings scope, sasl config.PeerSASL) ([]PeerLogin, error) {
+	settings.listener, settings.mechanism = sasl.Listener, sasl.Mechanism
+	err := checkClasses(settings, "sasl.server.callback.handler.class", "sasl.login.class", "principal.builder.class")
+	if err != nil {
+		return nil, err
+	}
+	entries, err := serverEntries(settings)
+	if err != nil {
+		return nil, err
+	}
+	at := slices.IndexFunc(entries, func(e JAASEntry) bool { return e.Options["username"] != "" && e.Options["password"] != "" })
+	if at < 0 {
+		return nil, fmt.Errorf("brokers authenticate each other with %s on listener %s, but neither %s nor the JAAS file has a "+
+			"username and password for it: add them, or set sluice.peer.secret.file", sasl.Mechanism, sasl.Listener,
+			settings.name("sasl.jaas.config"))
+	}
+	logins := []PeerLogin{{entries[at].Options["username"], entries[at].Options["password"]}}
+	if sasl.Mechanism != Plain {
+		return logins, nil
+	}
+	superUsers, seen := settings.static.Authorization().SuperUsers, make(map[string]bool)
+	for _, entry := range entries {
+		for _, option := range slices.Sorted(maps.Keys(entry.Options)) {
+			user, isUser := strings.CutPrefix(option, "user_")
+			if !isUser || seen[user] {
+				continue
+			}
+			seen[user] = true // As for clients, the first entry that names a user wins.
+			login := PeerLogin{user, entry.Options[option]}
+			if login != logins[0] && login.password != "" && (user == logins[0].user || slices.Contains(superUsers, userPrefix+user)) {
+				logins = append(logins, login)
+			}
+		}
+	}
+	return logins, nil
+}
+
+// markPeerSettings notes the settings that brokers read to authenticate each other. The node reports their errors.
+func markPeerSettings(settings scope) {
+	settings.read["sasl.mechanism.controller.protocol"], settings.read["sasl.mechanism.inter.broker.protocol"] = true, true
+	if p, _ := settings.static.Peer(); p.SASL != nil {
+		_, _ = peerLogins(settings, *p.SASL)
+	}
+}

@@ -1,0 +1,89 @@
+package security
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"github.com/sluicelog/sluice/compat/internal/site"
+	"github.com/sluicelog/sluice/kafkaproto/testcert"
+)
+
+// saslPeer configures a broker without an authorizer. Its certificate is only for HTTPS.
+func saslPeer(id *testcert.Identity, controller string) string {
+	return "ssl.keystore.location=" + id.File + `
+sasl.enabled.mechanisms=PLAIN
+sasl.mechanism.inter.broker.protocol=PLAIN
+` + controller
+}
+
+const plainJAAS = "org.apache.kafka.common.security.plain.PlainLoginModule required "
+
+func (n tlsNode) saslClient(t *testing.T, user string) *kgo.Client {
+	t.Helper()
+	client, err := kgo.NewClient(kgo.SeedBrokers(n.Address()), kgo.MetadataMinAge(50*time.Millisecond), kgo.UnknownTopicRetries(-1),
+		kgo.SASL(plain.Auth{User: user, Pass: user + "-pass"}.AsMechanism()))
+	noError(t, err)
+	t.Cleanup(client.Close)
+	return client
+}
+
+// TestOnlyBrokersAndSuperUsersBecomePeers runs brokers with the credentials of the inter-broker listener and without an
+// authorizer. The fourth has only those of a user that may log in.
+//
+// Dynamic settings: sasl.mechanism.inter.broker.protocol.
+func TestOnlyBrokersAndSuperUsersBecomePeers(t *testing.T) {
+	t.Parallel()
+	id := testcert.NewCA(t).Issue(t, "https")
+	as := func(user string) string {
+		return saslPeer(id, "listener.security.protocol.map=CLIENT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT\n"+
+			"super.users=User:broker;User:third\nlistener.name.client.plain.sasl.jaas.config="+plainJAAS+
+			fmt.Sprintf(`username=%s password="%[1]s-pass" user_broker="broker-pass" user_third="third-pass" user_app="app-pass";`, user))
+	}
+	nodes := tlsNodes(t, 3, as("broker"), as("broker"), as("third"), as("app"))
+	noError(t, nodes[3].Launch())
+	noError(t, nodes[0].Launch())
+	nodes[3].awaitLog(t, "neither the broker's nor a super user") // before a quorum exists
+	nodes[0].Kill()
+	tlsStart(t, nodes[:3])
+	app := nodes[0].saslClient(t, "app")
+	createOrders(t, app)
+	nodes[1].awaitLog(t, "neither the broker's nor a super user")
+	brokers, err := site.Metadata(t.Context(), app)
+	noError(t, err)
+	if len(brokers.Brokers) > 3 {
+		t.Errorf("an ordinary user joined: %v", brokers.Brokers)
+	}
+
+	altered, err := kadm.NewClient(app).AlterBrokerConfigs(t.Context(),
+		[]kadm.AlterConfig{{Name: "sasl.mechanism.inter.broker.protocol", Value: new("SCRAM-SHA-512")}}, 1)
+	noError(t, err)
+	if r := altered[0]; r.Err == nil || !strings.Contains(r.ErrMessage, "authenticate each other") {
+		t.Errorf("changing the brokers' mechanism at run time: %v: %s", r.Err, r.ErrMessage)
+	}
+	for _, n := range nodes {
+		if strings.Contains(n.Output(), "-pass") {
+			t.Error("a broker logged a password")
+		}
+	}
+}
+
+// TestPeersWithScram bootstraps a cluster although no SCRAM credential is stored.
+func TestPeersWithScram(t *testing.T) {
+	t.Parallel()
+	file := saslPeer(testcert.NewCA(t).Issue(t, "https"), `listener.security.protocol.map=CLIENT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT
+sasl.mechanism.controller.protocol=SCRAM-SHA-512
+listener.name.controller.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required \
+  username="quorum" password="quorum-pass";
+listener.name.client.plain.sasl.jaas.config=`+plainJAAS+`user_app="app-pass";`)
+	nodes := tlsNodes(t, 3, file, file, file, strings.Replace(file, "quorum-pass", "guessed", 1))
+	tlsStart(t, nodes[:3])
+	createOrders(t, nodes[0].saslClient(t, "app"))
+	noError(t, nodes[3].Launch())
+	nodes[3].awaitLog(t, "the password differs")
+}
