@@ -223,6 +223,9 @@ func (m *Machine) deleteOffsets(to coord.Ticket, in *deleteOffsetsInput) {
 			}
 		}
 	}
+	if m.find(in.group) == nil { // It had only offsets. As in Kafka, it stays until cleanUp or DeleteGroups.
+		m.classic.KeepEmpty(in.group)
+	}
 	m.env.Out.Reply(to, codes)
 }
 

@@ -141,8 +141,9 @@ func (s *Service) AlterOffsetsChecked(
 func (s *Service) alterOffsets(
 	req *kmsg.AlterShareGroupOffsetsRequest, mark int64, denySkip func(topic string) error, done func(*kmsg.AlterShareGroupOffsetsResponse),
 ) {
-	s.checkGroup(req.GroupID, true, func(err error) {
-		if err != nil {
+	create := s.namesPartition(req)
+	s.checkGroup(req.GroupID, create, func(err error) {
+		if err != nil && (create || !errors.Is(err, kerr.GroupIDNotFound)) {
 			done(&kmsg.AlterShareGroupOffsetsResponse{ErrorCode: kafkaproto.Code(err), ErrorMessage: kafkaproto.Message(err)})
 			return
 		}
@@ -150,12 +151,28 @@ func (s *Service) alterOffsets(
 			id := s.topicID(t.Topic)
 			route.Gather(t.Partitions, func(p kmsg.AlterShareGroupOffsetsRequestTopicPartition, altered func(alteredPartition)) {
 				key := state.Key{Group: req.GroupID, ID: kafkaproto.PartitionID{Topic: id, Partition: p.Partition}}
+				if !create { // even if the topic has been created since
+					key.ID.Topic = kafkaproto.TopicID{}
+				}
 				s.alterPartition(key, kafkaproto.Offset(p.StartOffset), mark, denySkip, func(err error) {
 					altered(alteredPartition{Partition: p.Partition, ErrorCode: kafkaproto.Code(err), ErrorMessage: kafkaproto.Message(err)})
 				})
 			}, func(all []alteredPartition) { altered(alteredTopic{Topic: t.Topic, TopicID: id, Partitions: all}) })
 		}, func(topics []alteredTopic) { done(&kmsg.AlterShareGroupOffsetsResponse{Topics: topics}) })
 	})
+}
+
+// namesPartition reports whether a request names a partition that exists. Only such a request creates its group.
+func (s *Service) namesPartition(req *kmsg.AlterShareGroupOffsetsRequest) bool {
+	for _, t := range req.Topics {
+		id := s.topicID(t.Topic)
+		for _, p := range t.Partitions {
+			if _, _, err := s.logOf(kafkaproto.PartitionID{Topic: id, Partition: p.Partition}); err == nil {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (s *Service) alterPartition(key state.Key, start kafkaproto.Offset, mark int64, denySkip func(string) error, done func(error)) {

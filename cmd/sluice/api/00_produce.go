@@ -145,12 +145,10 @@ func (op *produceOp) write(t *Topic, n int32, records []byte, now int64, inTxn b
 	}
 	o := engine.AppendOptions{NowMs: now, All: op.acks == -1, More: true, Memory: op.r}
 	if adm.Batch.IsTransactional() {
-		guard, asked := op.txn.guards[w.p.TP()]
-		if asked && op.txn.err != nil {
-			w.err = op.txn.err
+		if w.err = op.txn.errs[w.p.TP()]; w.err != nil {
 			return w
 		}
-		o.Producer = producer.CheckOptions{Verify: true, Guard: guard}
+		o.Producer = producer.CheckOptions{Verify: true, Guard: op.txn.guards[w.p.TP()]}
 	}
 	if w.res, w.err = w.p.Append(adm.Batch, o); w.err != nil {
 		copy(records, header[:]) // as it came: it may be tried again

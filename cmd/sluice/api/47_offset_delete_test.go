@@ -35,6 +35,13 @@ func TestRow57OffsetDelete(t *testing.T) {
 	if got := fetchOne(c, "g"); got != -1 {
 		t.Errorf("fetched %d after the deletion", got)
 	}
+	described := ask[*kmsg.DescribeGroupsResponse](c, &kmsg.DescribeGroupsRequest{Groups: []string{"g"}}, 5)
+	if state := described.Groups[0].State; state != "Empty" {
+		t.Errorf("the group is %s after its last offset was deleted; Kafka keeps it Empty", state)
+	}
+	deleted := ask[*kmsg.DeleteGroupsResponse](c, &kmsg.DeleteGroupsRequest{Groups: []string{"g"}}, 2)
+	wantCode(t, "delete the group", deleted.Groups[0].ErrorCode, nil)
+	wantCode(t, "deleted group", del("g", "t", 0).ErrorCode, kerr.GroupIDNotFound)
 	id, generation := c.member("busy")
 	commit := commitRequest("busy", 5)
 	commit.MemberID, commit.Generation = id, generation

@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,8 +23,8 @@ const produceAbortable = 11
 // enlisted is what came of the question whether partitions are part of a transaction.
 type enlisted struct {
 	guards map[kafkaproto.TopicPartition]producer.Guard
-	err    error // of those with a guard
-	all    error // of the whole request
+	errs   map[kafkaproto.TopicPartition]error // of those with a guard
+	all    error                               // of the whole request
 }
 
 // ofOneProducer refuses a request with transactional batches of several producers, or of several epochs of one. Its
@@ -63,20 +64,40 @@ func (op *produceOp) enlist(req *kmsg.ProduceRequest, now int64) (out enlisted) 
 	until := op.b.Clock.Now().Add(enlist.Patience)
 	q := op.question(req, now)
 	for len(q.Partitions) > 0 {
-		answered := make(chan error, 1)
-		op.b.Txns.Enlister.Enlist(q.Request, func(err error) { answered <- err })
-		err := op.b.receive(answered)
+		errs := make(map[kafkaproto.TopicPartition]error)
+		op.verify(q.Request, errs)
 		again := op.question(req, now)
-		if err == nil && !maps.Equal(q.guards, again.guards) { // a marker came in between
+		if len(errs) < len(q.Partitions) && !maps.Equal(q.guards, again.guards) { // a marker came in between
 			if op.b.Clock.Now().Before(until) {
 				q = again
 				continue
 			}
-			err = kerr.ConcurrentTransactions
+			for _, tp := range q.Partitions {
+				errs[tp] = enlistFault(kerr.ConcurrentTransactions, op.r.Version)
+			}
 		}
-		return enlisted{guards: q.guards, err: enlistFault(err, op.r.Version)}
+		return enlisted{guards: q.guards, errs: errs}
 	}
 	return enlisted{}
+}
+
+// verify asks the coordinator and records the error of each partition. The coordinator responds for all partitions at
+// once, so a request with some that were not added to the transaction is split until those are found.
+func (op *produceOp) verify(r enlist.Request, errs map[kafkaproto.TopicPartition]error) {
+	answered := make(chan error, 1)
+	op.b.Txns.Enlister.Enlist(r, func(err error) { answered <- err })
+	switch err := op.b.receive(answered); {
+	case err == nil:
+	case errors.Is(err, kerr.InvalidTxnState) && r.Version < txnBumps && len(r.Partitions) > 1:
+		for half := range slices.Chunk(r.Partitions, (len(r.Partitions)+1)/2) {
+			r.Partitions = half
+			op.verify(r, errs)
+		}
+	default:
+		for _, tp := range r.Partitions {
+			errs[tp] = enlistFault(err, op.r.Version)
+		}
+	}
 }
 
 // question is what the coordinator is asked, with a guard for each partition.

@@ -139,3 +139,20 @@ func TestFirstTransaction(t *testing.T) {
 	wantCode(t, "produce", w.produce(9).ErrorCode, kerr.NotEnoughReplicas)
 	wantCode(t, "produce", w.produce(12).ErrorCode, kerr.NotEnoughReplicas)
 }
+
+// TestRow19VerifiesEachPartition writes to a partition that was added to the transaction, and to one that was not.
+func TestRow19VerifiesEachPartition(t *testing.T) {
+	for version, want := range map[int16]*kerr.Error{9: kerr.InvalidTxnState, 11: kerr.TransactionAbortable} {
+		w := newWriter(t, newRig(t, rigOptions{}))
+		wantCode(t, "add", w.add(3), nil)
+		records := func() batch.Batch {
+			return recordsOf(batch.BuilderOptions{Transactional: true, Producer: &batch.Producer{ID: w.ID, Epoch: w.Epoch}}, 10, 10)
+		}
+		req := produceRequest(w.topic, -1, records(), 0)
+		req.TransactionID = &w.id
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ProduceRequestTopicPartition{Partition: 1, Records: records()})
+		got := ask[*kmsg.ProduceResponse](w.c, req, version).Topics[0].Partitions
+		wantCode(t, "the added partition", got[0].ErrorCode, nil)
+		wantCode(t, "the other partition", got[1].ErrorCode, want)
+	}
+}

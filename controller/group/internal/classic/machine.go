@@ -45,6 +45,9 @@ func (m *Machine) Group(id string) shard.Group {
 // OffsetsOnly returns the empty group that represents an ID with committed offsets and no membership record.
 func (m *Machine) OffsetsOnly(id string) shard.Group { return &group{machine: m, id: id, since: -1} }
 
+// KeepEmpty writes the record of a group that has never had members.
+func (m *Machine) KeepEmpty(id string) { m.writeGroup(id, &GroupValue{Since: m.env.Now.Wall}) }
+
 // GroupIDs implements shard.Protocol.
 func (m *Machine) GroupIDs() iter.Seq[string] { return maps.Keys(m.groups) }
 
