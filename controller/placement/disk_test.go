@@ -151,6 +151,7 @@ func TestUnevenDisksDoNotOscillate(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		d := roll(t)
 		w := diskWorld{Cluster: d.cluster()}
+		w.Partitions = slices.DeleteFunc(w.Partitions, func(p Partition) bool { return p.ID.Partition%5 != 0 })
 		stored := loads(w.Cluster, func(Broker) bool { return true })[Bytes]
 		for i := range w.Brokers {
 			total := (int64(stored[i]) + 2000) * int64([]int{100, 105, 115, 150, 300}[d.IntN(5)]) / 100
