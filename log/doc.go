@@ -11,7 +11,9 @@
 //	store      all logs of a data directory: recovery, committer, retention, cleaner
 //	selector   the language of filters
 //	view       a partition that shows the records of another one which a filter matches
-//	remotetest remote segments in memory, for tests
+//	bucket     the object store, names, manifests and the pointer
+//	remote     writes data objects, and reads them through caches
+//	remotetest an object store in memory, for tests
 //
 // FORMAT.md draws every format on disk.
 package log

@@ -61,5 +61,11 @@ func SetLimit(n int64) {
 // WriteBufferBytes returns the memory for appended records that are not yet in their segment files.
 func WriteBufferBytes() int64 { return min(cmp.Or(limit.Load(), DefaultLimit)/32, 128<<20) }
 
+// RemoteCacheBytes returns the memory for records and indexes that were downloaded from object storage.
+func RemoteCacheBytes() int64 { return min(cmp.Or(limit.Load(), DefaultLimit)/8, 1<<30) }
+
+// UploadIndexBytes returns how much of an object's key index one upload may keep in memory.
+func UploadIndexBytes() int64 { return min(cmp.Or(limit.Load(), DefaultLimit)/256, 32<<20) }
+
 // MaxDecoded returns the largest size in bytes of one decoded request or decompressed batch.
 func MaxDecoded() int { return int(min(cmp.Or(limit.Load(), DefaultLimit)/8, 1<<30)) }

@@ -23,8 +23,11 @@ type Object struct {
 	Name Name
 	// The object covers the offsets from Base to before Next. Compaction may have left some without a record.
 	Base, Next kafkaproto.Offset
-	// The batches take the first Bytes bytes. The tables take the TableBytes after them, and the key indexes the rest.
-	Bytes, TableBytes, Size int64
+	// The batches take the first Bytes bytes, and the table the TableBytes after them. The rest is the key index: its
+	// postings, and its filters in the last FilterBytes.
+	Bytes, TableBytes, FilterBytes, Size int64
+	// The CRC-32C of each section after the batches. The table has those of the batches.
+	TableCRC, PostingsCRC, FilterCRC uint32
 	// MaxTimestamp is -1 if no record has a timestamp. MaxTimestampAt is an offset in the first batch that has it.
 	MaxTimestamp   int64
 	MaxTimestampAt kafkaproto.Offset

@@ -12,6 +12,7 @@ var ErrTooMany = errors.New("key index: too many keys")
 // Writer writes a file: one part for each table, and a foot that makes it whole.
 type Writer struct {
 	w      io.Writer
+	large  io.Writer // takes the postings of parts that have a filter
 	b      block
 	n      int // bytes of data in b
 	no     uint32
@@ -21,8 +22,11 @@ type Writer struct {
 }
 
 // NewWriter begins a file. w gets whole blocks, one at a time.
-func NewWriter(w io.Writer, fields []Field) *Writer {
-	out := &Writer{w: w}
+func NewWriter(w io.Writer, fields []Field) *Writer { return NewSplitWriter(w, w, fields) }
+
+// NewSplitWriter begins a file in the two sections that Split reads.
+func NewSplitWriter(filters, postings io.Writer, fields []Field) *Writer {
+	out := &Writer{w: filters, large: postings}
 	names := joined(fields)
 	out.put(be.AppendUint16(nil, Version), 0)
 	out.put(be.AppendUint16(nil, uint16(len(names))), 0)
@@ -72,7 +76,12 @@ func (w *Writer) Add(t *Table) error {
 	}
 	w.unread += t.unread
 	filter := filterOf(all, p.lines)
+	filters := w.w
+	if p.lines > 0 {
+		w.w = w.large
+	}
 	starts := w.postings(all, &p)
+	w.w = filters
 	if p.slots > 1 {
 		var b [4]byte
 		for _, s := range starts {

@@ -42,7 +42,10 @@ func findOffset(l Log, q Question) (ask.Found, error) {
 
 func at(l Log, q *Question, f *ask.Found) error {
 	off, uncommitted, noValue := *q.At, q.Uncommitted, q.NoValues
-	segs := l.Segments()
+	segs, _, err := segmentsAround(l, off)
+	if err != nil {
+		return err
+	}
 	i := len(segs) - 1
 	for i > 0 && segs[i].Base() > off {
 		i--

@@ -143,7 +143,23 @@ func (s *search) down() error {
 	if s.q.Below > 0 {
 		s.hi = min(s.hi, s.q.Below)
 	}
-	segs := s.log.Segments()
+	groups, segs := tiers(s.log)
+	floor := s.lo // what lies before the first segment is not there any more
+	if len(groups) > 0 {
+		floor = max(s.lo, groups[len(groups)-1].Next)
+	}
+	err := s.through(segs, floor)
+	for i := len(groups) - 1; i >= 0 && err == nil && !s.done; i-- {
+		err = s.group(groups[i])
+	}
+	if s.done && s.hi > s.lo {
+		s.out.Below = s.hi
+	}
+	return err
+}
+
+// through searches consecutive segments from the last one down to floor.
+func (s *search) through(segs []Segment, floor kafkaproto.Offset) error {
 	for i := len(segs) - 1; i >= 0 && s.hi > s.lo && !s.done; i-- {
 		seg := segs[i]
 		if seg.Base() >= s.hi {
@@ -151,18 +167,15 @@ func (s *search) down() error {
 		}
 		from := max(s.lo, seg.Base())
 		if i == 0 {
-			from = s.lo // what lies before the first segment is not there any more
+			from = floor
 		}
 		if from >= seg.Next() || s.q.FromMs > 0 && seg.NewestTimestamp() < s.q.FromMs {
 			s.cover(&s.out.Indexed, from) // by the indexes of offsets and timestamps
 			continue
 		}
-		if err := s.await(seg, from); err != nil {
+		if err := s.await(from, func() error { return s.segment(seg, from) }); err != nil {
 			return err
 		}
-	}
-	if s.done && s.hi > s.lo {
-		s.out.Below = s.hi
 	}
 	return nil
 }
@@ -173,30 +186,18 @@ func (s *search) cover(list *[]ask.Range, from kafkaproto.Offset) {
 	s.hi = min(s.hi, from)
 }
 
-// await is segment for one that may be remote. After a wait it continues at hi, instead of starting over.
-func (s *search) await(seg Segment, from kafkaproto.Offset) error {
-	for s.hi > from {
-		err := s.segment(seg, from)
-		pending := segment.AsPending(err)
-		switch {
-		case errors.Is(err, segment.ErrUnavailable):
-			s.out.Skipped, s.hi = append(s.out.Skipped, unread(ask.Range{From: from, To: s.hi}, err)), from
-			s.pause()
-		case pending == nil || s.q.Wait == nil:
-			return err
-		case !s.q.Wait(pending):
-			s.done, s.out.Unfinished = true, true
-			return nil
-		}
-	}
-	return nil
-}
-
 // segment looks at the part of [lo, hi) that begins with from and lies in one segment.
 func (s *search) segment(seg Segment, from kafkaproto.Offset) error {
 	// Batches that begin in [floor, top) may hold what is asked for.
 	top, floor := seg.Size(), int64(0)
-	var err error
+	absent, err := s.ruledOut(seg)
+	if absent {
+		s.cover(&s.out.Indexed, from)
+		s.pause()
+	}
+	if absent || err != nil {
+		return err
+	}
 	if s.hi < seg.Next() {
 		if top, err = seg.Seek(s.hi); err != nil {
 			return err

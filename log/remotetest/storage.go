@@ -1,40 +1,51 @@
 package remotetest
 
 import (
+	"context"
+	"io"
+	"slices"
 	"sync"
+	"time"
 
+	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/internal/segments"
+	"github.com/sluicelog/sluice/log/keyindex"
+	"github.com/sluicelog/sluice/log/remote"
 	"github.com/sluicelog/sluice/log/segment"
 )
 
-// Storage holds copies of segments. Each batch, list of aborted transactions and key index is loaded separately, and
-// a load lasts until Finish is called. The zero value is ready to use.
+// Storage moves a list's segments to objects, and reads them through a remote.Reader whose downloads last until Finish
+// is called. Each batch is a chunk. The zero value is ready to use.
 type Storage struct {
+	// Fields are indexed.
+	Fields []keyindex.Field
+
+	store  failing
+	clock  *clock.Manual
+	reader *remote.Reader
+
 	mu      sync.Mutex
-	loaded  map[part]bool
-	failed  map[part]error
-	loading map[part]*load
+	loading []func()
 }
 
-// part is the unit of a load: a batch by its number, or one of the following.
-type part struct {
-	source *source
-	n      int
+// failing is a bucket whose reads fail with err. Only Finish reads it.
+type failing struct {
+	Bucket
+	err error
 }
 
-const (
-	abortedPart = -1 - iota
-	indexPart
-)
-
-type load struct {
-	ended bool
-	ready []func()
+func (f *failing) Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error) {
+	if f.err != nil {
+		return nil, f.err
+	}
+	return f.Bucket.Get(ctx, key, offset, length)
 }
 
-// Offload makes the list's readers use copies of all its sealed segments. Their transactions must have ended.
+// Offload uploads each sealed segment as an object and takes it off the list. Their transactions must have ended.
 func (s *Storage) Offload(list *segments.List) error {
-	v := list.View().OnlyLocal()
+	v, m := list.View(), bucket.Manifest{State: bucket.Tiered, Name: bucket.Name{Term: 2}}
 	var aborted []segment.AbortedTxn
 	for i := range v.Len() {
 		more, err := v.At(i).Aborted()
@@ -43,75 +54,66 @@ func (s *Storage) Offload(list *segments.List) error {
 		}
 		aborted = append(aborted, more...)
 	}
-	var copies []segments.Source
 	for i := range v.Len() - 1 {
-		src, err := s.copyOf(v.At(i), aborted)
+		info, records := v.At(i).Info(), v.At(i).Records()
+		m.End = v.At(i + 1).Info().Base
+		o, err := remote.PutObject(context.Background(), &s.store, m.Partition, bucket.Name{Term: 1, Counter: uint64(i)}, remote.Input{
+			Base: info.Base, Next: m.End, Aborted: aborted, Fields: s.Fields, WrittenMs: info.WrittenMs, ChunkBytes: 1,
+			Scan: func(visit func(batch.Batch) error) error {
+				return records.Scan(0, info.Size, func(b batch.Batch, _ int64) error { return visit(b) })
+			},
+		})
 		if err != nil {
 			return err
 		}
-		copies = append(copies, src)
+		m.Objects = append(m.Objects, o)
 	}
-	list.SetRemote(copies)
+	pointer, err := remote.PutManifest(context.Background(), &s.store, &m)
+	if err != nil {
+		return err
+	}
+	s.clock = clock.NewManual(time.Unix(1<<30, 0))
+	s.reader = remote.NewReader(remote.Options{Store: &s.store, Clock: s.clock, Go: func(load func()) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.loading = append(s.loading, load)
+	}})
+	s.reader.Attach(list, m.Partition, pointer)
+	list.DeleteFirst(v.Len() - 1)
 	return nil
 }
 
-// Loading is the number of loads that have started and not ended.
+// Loading is the number of downloads that have started and not ended.
 func (s *Storage) Loading() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.loading)
 }
 
-// Finish ends the current loads. If err is not nil they fail, and reads of those parts return it until Evict.
+func (s *Storage) take() []func() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	loads := slices.Clone(s.loading)
+	s.loading = nil
+	return loads
+}
+
+// Finish ends the current downloads. If err is not nil they fail with all their retries, and reads of those parts
+// return it until Evict.
 func (s *Storage) Finish(err error) {
-	var ready []func()
-	s.mu.Lock()
-	for p, l := range s.loading {
-		s.loaded[p], s.failed[p] = err == nil, err
-		l.ended, ready = true, append(ready, l.ready...)
-	}
-	clear(s.loading)
-	s.mu.Unlock()
-	for _, f := range ready {
-		f()
-	}
-}
-
-// Evict forgets the outcome of all loads, so that every read waits again.
-func (s *Storage) Evict() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	clear(s.loaded)
-	clear(s.failed)
-}
-
-func (s *Storage) has(p part) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.loaded[p]
-}
-
-// need returns nil if a part is loaded. Otherwise it returns the failure of its load, or starts one.
-func (s *Storage) need(p part) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.loaded[p] || s.failed[p] != nil {
-		return s.failed[p]
-	}
-	if s.loading == nil {
-		s.loaded, s.failed, s.loading = map[part]bool{}, map[part]error{}, map[part]*load{}
-	}
-	if s.loading[p] == nil {
-		s.loading[p] = new(load)
-	}
-	l := s.loading[p]
-	return &segment.PendingError{Notify: func(ready func()) {
-		s.mu.Lock()
-		ended := l.ended
-		l.ready = append(l.ready, ready)
-		s.mu.Unlock()
-		if ended {
-			ready()
+	s.store.err = err
+	for loads := s.take(); len(loads) > 0; loads = s.take() {
+		for _, load := range loads {
+			load()
 		}
-	}}
+		if err == nil {
+			return
+		}
+		if s.Loading() < s.reader.Stats().Active { // some wait for a retry
+			s.clock.Advance(200 * time.Millisecond)
+		}
+	}
 }
+
+// Evict forgets the outcome of all downloads, so that every read waits again.
+func (s *Storage) Evict() { s.reader.DropCache() }

@@ -15,8 +15,8 @@ var ErrUnavailable = kafkaproto.Faultf(kerr.KafkaStorageError, "a remote segment
 // PendingError reports that a read needs data that is still being loaded. Nothing is wrong with the log: the
 // caller repeats the read when it is notified.
 type PendingError struct {
-	// Notify calls ready once, when the load has succeeded or failed. The call may come from any goroutine, also
-	// before Notify returns, so ready must not block or take a lock that the caller of Notify holds.
+	// Notify calls ready once, when the load has ended, or earlier if it takes long. The call may come from any
+	// goroutine, also before Notify returns, so ready must not block or take a lock that the caller of Notify holds.
 	Notify func(ready func())
 }
 

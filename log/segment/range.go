@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"bytes"
 	"io"
 	"os"
 
@@ -23,13 +24,18 @@ type Range struct {
 }
 
 type rangeBuffer struct {
-	data    []byte
+	data    io.ReaderAt
 	release func()
 }
 
 // BufferRange returns a range of batches in memory. They must not change until Release calls release, which may be nil.
 func BufferRange(batches []byte, first, next kafkaproto.Offset, release func()) Range {
-	return Range{Len: len(batches), First: first, Next: next, buffer: &rangeBuffer{data: batches, release: release}}
+	return CachedRange(bytes.NewReader(batches), len(batches), first, next, release)
+}
+
+// CachedRange is BufferRange for the first n bytes of a cache entry, whose reads fail if the cache takes it back.
+func CachedRange(batches io.ReaderAt, n int, first, next kafkaproto.Offset, release func()) Range {
+	return Range{Len: n, First: first, Next: next, buffer: &rangeBuffer{data: batches, release: release}}
 }
 
 // Release lets the segment and its file handle go.
@@ -63,7 +69,9 @@ func (r *Range) ReadAt(p []byte, off int64) (n int, err error) {
 	switch {
 	case len(within) == 0:
 	case r.buffer != nil:
-		n = copy(within, r.buffer.data[r.Pos+off:])
+		if n, err = r.buffer.data.ReadAt(within, r.Pos+off); n < len(within) {
+			return n, err
+		}
 	case r.File == nil:
 		return 0, os.ErrClosed
 	default:

@@ -10,7 +10,8 @@ import "github.com/sluicelog/sluice/kafkaproto"
 func (l *Log) TrackRemovals() (retained func(off kafkaproto.Offset) bool) {
 	then := l.list.View()
 	return func(off kafkaproto.Offset) bool {
-		return off >= l.StartOffset() && then.Holding(off) == l.list.View().Holding(off)
+		now := l.list.View() // Objects are never compacted, so it does not matter which one holds the record.
+		return off >= l.StartOffset() && then.Holding(off) == now.Holding(off) && then.IsRemote(off) == now.IsRemote(off)
 	}
 }
 

@@ -128,25 +128,30 @@ func (s *Store) evictAll() {
 	}
 }
 
-// countOnce prepares the descriptions of a view's sources for retention. It ends the last remote source where the
-// local segments begin, and bounds the timestamp of offsets whose manifest is unavailable.
-func (l *Log) countOnce(view *segments.View, infos []segments.Info) error {
-	p := l.Remote() // after the view was taken, so it covers every source that has not expired
-	if p.State != bucket.Tiered {
-		return nil
+// remoteInfos describes the offsets below a view's local segments for retention, which counts each offset once. While
+// the manifest is being loaded, all objects count as one, and retention runs again afterwards.
+func (l *Log) remoteInfos(view *segments.View) ([]segments.Info, error) {
+	if !view.IsRemote(l.StartOffset()) {
+		return nil, nil
 	}
-	for i := 0; view.IsRemote(i); i++ {
-		info := &infos[i]
-		info.MaxTimestamp = min(info.MaxTimestamp, p.MaxTimestamp)
-		if local := infos[i+1]; local.Local && info.Next > local.Base {
-			twice, err := bytesBetween(view.Local(), local.Base, info.Next)
-			if err != nil {
-				return err
-			}
-			info.Next, info.Size = local.Base, max(info.Size-twice, 0)
+	infos, pending := view.RemoteInfos()
+	if pending != nil {
+		pending.Notify(l.retainSoon)
+	}
+	p := l.Remote() // after the view was taken, so it covers every object that has not expired
+	for i := range infos {
+		if p.State == bucket.Tiered {
+			infos[i].MaxTimestamp = min(infos[i].MaxTimestamp, p.MaxTimestamp)
 		}
 	}
-	return nil
+	if last, local := &infos[len(infos)-1], view.Local()[0].BaseOffset(); last.Next > local {
+		twice, err := bytesBetween(view.Local(), local, last.Next)
+		if err != nil {
+			return nil, err
+		}
+		last.Next, last.Size = local, max(last.Size-twice, 0)
+	}
+	return infos, nil
 }
 
 // expireEvicted applies retention to a single-replica log whose first records are only in the bucket. As in a

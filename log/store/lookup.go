@@ -7,6 +7,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/log/keyindex"
 	"github.com/sluicelog/sluice/log/lookup"
+	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/selector"
 )
 
@@ -36,6 +37,14 @@ func (l *Log) Holding(f keyindex.Field, values [][]byte, from kafkaproto.Offset,
 ) {
 	hw := l.HighWatermark()
 	return lookup.Holding(l.reader().Records(hw, l.LastStable(hw)), f, values, from, most)
+}
+
+// Candidates is Holding for a log that may be remote; see lookup.Candidates.
+func (l *Log) Candidates(f keyindex.Field, values [][]byte, from kafkaproto.Offset, most int) (
+	batches []ask.Range, to kafkaproto.Offset, known bool, pending *segment.PendingError,
+) {
+	hw := l.HighWatermark()
+	return lookup.Candidates(l.reader().Records(hw, l.LastStable(hw)), f, values, from, most)
 }
 
 func (l *Log) lookup(find func(lookup.Log) (ask.Found, error), hw kafkaproto.Offset) (ask.Found, error) {

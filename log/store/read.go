@@ -150,6 +150,12 @@ func (l *Log) OffsetForTime(ts int64, limit kafkaproto.Offset) (TimedOffset, err
 	return TimedOffset(t), err
 }
 
+// RemoteTimestamp reports whether the record at off is only in object storage. If so, it returns a timestamp of that
+// record or a later one, as early as is known without a download, or -1. Metrics use it in place of a read.
+func (l *Log) RemoteTimestamp(off kafkaproto.Offset) (ts int64, remote bool) {
+	return reader.RemoteTimestamp(l.list.View(), off)
+}
+
 // errStop ends a scan early.
 var errStop = pace.ErrStop
 

@@ -79,12 +79,13 @@ func (l *Log) expired(onlyLocal bool, p retention.Policy, nowMs int64) (n int, n
 	l.mu.Lock()
 	view, appendedMs := l.list.View(), l.mu.appendedMs
 	l.mu.Unlock()
-	if onlyLocal {
-		view = view.OnlyLocal()
-	}
 	infos := view.Infos(l.store.fs, appendedMs)
-	if l.countOnce(view, infos) != nil {
-		return 0, 0 // a segment has just gone, or the next read reports the fault
+	if !onlyLocal && (p.AgeMs > 0 || p.Bytes > 0) {
+		remote, err := l.remoteInfos(view)
+		if err != nil {
+			return 0, 0 // a segment has just gone, or the next read reports the fault
+		}
+		infos = append(remote, infos...)
 	}
 	if n = retention.Expired(infos, p, hw, nowMs); n > 0 {
 		next = infos[n-1].Next

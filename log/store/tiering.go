@@ -60,7 +60,7 @@ func (l *Log) setRemote(p bucket.Pointer) bool {
 		return false
 	}
 	if p.State != bucket.Off {
-		l.list.Require(&l.start)
+		l.list.ExpectRemote()
 	}
 	l.remote.committed.Store(&p)
 	return true

@@ -3,6 +3,7 @@ package view
 import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/keyindex"
+	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/selector"
 )
 
@@ -29,19 +30,22 @@ const mostHolding = 4096
 const headerCost = 4 << 10
 
 // plan asks the key indexes about records that nobody has looked through yet, from off on. What no index names is
-// known to hold no match then. It reports whether there was something to ask.
-func (p *Partition) plan(off, until kafkaproto.Offset, budget *Budget) bool {
+// known to hold no match then. It reports whether there was something to ask, or the load of an index to wait for.
+func (p *Partition) plan(off, until kafkaproto.Offset, budget *Budget) (bool, *segment.PendingError) {
 	if until-off < p.set.planFrom {
-		return false
+		return false, nil
 	}
 	p.mu.Lock()
 	at, _, _ := p.mu.asked.next(off)
 	p.mu.Unlock()
 	if at > off {
-		return false
+		return false, nil
 	}
 	for _, n := range p.needs {
-		batches, to, known := p.log.Holding(n.field, n.values, off, mostHolding)
+		batches, to, known, pending := p.log.Candidates(n.field, n.values, off, mostHolding)
+		if pending != nil {
+			return false, pending
+		}
 		to = min(to, until)
 		if to <= off {
 			continue
@@ -63,8 +67,8 @@ func (p *Partition) plan(off, until kafkaproto.Offset, budget *Budget) bool {
 		p.mu.Unlock()
 		if known {
 			budget.spend(len(batches) * headerCost)
-			return true
+			return true, nil
 		}
 	}
-	return false
+	return false, nil
 }

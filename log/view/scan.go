@@ -76,8 +76,14 @@ func (s *scan) over(from, to kafkaproto.Offset) (at kafkaproto.Offset, err error
 		if err := s.budget.await(); err != nil {
 			return next, err
 		}
-		if !known && s.p.plan(next, min(until, to), s.budget) {
-			continue // an index has told where to look
+		if !known {
+			planned, pending := s.p.plan(next, min(until, to), s.budget)
+			if pending != nil {
+				at, err = next, s.budget.awaitLoad(pending)
+			}
+			if planned || pending != nil {
+				continue // an index has told where to look, or will
+			}
 		}
 		if until = min(until, to); !known && until-next >= s.p.set.planFrom {
 			size = pieceUnknown

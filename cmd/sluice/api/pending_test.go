@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	records "github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/keyindex"
 	"github.com/sluicelog/sluice/log/remotetest"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -37,7 +38,7 @@ const loadWaitMs = 8000
 func withRemoteRig(t *testing.T, test func(*testing.T, *remoteRig)) {
 	pollRig(t, map[string]string{"offsets.topic.num.partitions": "1"}, func(t *testing.T, base *rig) {
 		r := &remoteRig{rig: base, epochMs: base.broker.nowMs() - 10*60_000, producer: base.dial()}
-		r.in = r.create("in", 2, "index.keys", "key")
+		r.in, r.storage.Fields = r.create("in", 2, "index.keys", "key"), []keyindex.Field{keyindex.Key}
 		p := r.in.Partitions[0]
 		add := func(b batch.Batch) {
 			if _, err := p.Append(b, engine.AppendOptions{NowMs: r.broker.nowMs()}); err != nil {

@@ -26,6 +26,13 @@ func (r Reader) start() kafkaproto.Offset { return kafkaproto.Offset(r.Start.Loa
 // the log end. With minOne the first batch may be larger. It skips the gaps that compaction left, and ignores the log
 // start.
 func Read(v *segments.View, off, limit kafkaproto.Offset, maxBytes int, minOne bool) (segment.Range, error) {
+	if v.IsRemote(off) {
+		rg, ended, err := readRemote(v, off, limit, maxBytes, minOne)
+		if !ended {
+			return rg, err
+		}
+		off = v.At(0).Info().Base
+	}
 	for i := v.Find(off); off < limit; i++ {
 		if i < 0 {
 			return segment.Range{}, kafkaproto.Faultf(kerr.OffsetOutOfRange, "offset %d is below the first segment", off)
@@ -39,18 +46,43 @@ func Read(v *segments.View, off, limit kafkaproto.Offset, maxBytes int, minOne b
 	return segment.Range{}, nil
 }
 
+// readRemote is Read below the local segments. ended means that there is no batch from off on.
+func readRemote(v *segments.View, off, limit kafkaproto.Offset, maxBytes int, minOne bool) (rg segment.Range, ended bool, err error) {
+	ended, err = v.WalkRemote(off, limit, segments.AnyTime, func(src segments.Source) (more bool, err error) {
+		if rg, err = src.Read(off, limit, maxBytes, minOne); err != nil || rg.Len > 0 {
+			return false, err
+		}
+		// Either the next batch does not fit, or compaction before the upload left none in this object.
+		pos, err := src.Records().Seek(off)
+		return pos == src.Info().Size, err
+	})
+	return rg, ended, err
+}
+
 // Aborted lists the aborted transactions that end at or after from and begin before to, by first offset. Some clients
 // walk the list beside the records, so it must not be in the order of the markers.
 func (r Reader) Aborted(from, to kafkaproto.Offset) ([]segment.AbortedTxn, error) {
-	noLocal := kafkaproto.Offset(r.LastAborted.Load()) < from
 	v := r.List.View()
 	var out []segment.AbortedTxn
-	for i, complete := max(v.Find(from), 0), false; i < v.Len() && !complete && (!noLocal || v.IsRemote(i)); i++ {
+	complete := kafkaproto.Offset(r.LastAborted.Load()) < from
+	_, err := v.WalkRemote(max(from, r.start()), to, segments.AnyTime, func(src segments.Source) (bool, error) {
+		list, err := src.Aborted()
+		for _, a := range list {
+			if a.LastOffset >= from && a.FirstOffset < to {
+				out = append(out, a)
+			}
+		}
+		complete = complete || src.Info().Next >= to
+		return true, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for i := max(v.Find(from), 0); i < v.Len() && !complete; i++ {
 		list, err := v.At(i).Aborted()
 		if err != nil {
 			return nil, err
 		}
-		complete = v.IsRemote(i) && v.At(i).Info().Next >= to
 		for _, a := range list {
 			if a.LastOffset >= from && a.FirstOffset < to {
 				out = append(out, a)
@@ -62,5 +94,19 @@ func (r Reader) Aborted(from, to kafkaproto.Offset) ([]segment.AbortedTxn, error
 		}
 	}
 	slices.SortFunc(out, func(a, b segment.AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
-	return slices.Compact(out), nil // a transaction may overlap several remote sources
+	if v.IsRemote(from) {
+		out = distinct(out)
+	}
+	return out, nil
+}
+
+// distinct keeps the first entry of each transaction. A transaction may overlap several objects, and a replica that
+// began at the uploaded end lists it with a later first offset.
+func distinct(list []segment.AbortedTxn) []segment.AbortedTxn {
+	seen := make(map[segment.AbortedTxn]bool, len(list))
+	return slices.DeleteFunc(list, func(a segment.AbortedTxn) (listed bool) {
+		marker := segment.AbortedTxn{ProducerID: a.ProducerID, LastOffset: a.LastOffset}
+		listed, seen[marker] = seen[marker], true
+		return listed
+	})
 }

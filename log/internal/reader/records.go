@@ -25,12 +25,18 @@ func (r records) Bounds() (start, hw, stable kafkaproto.Offset) {
 func (records) MaxExpanded() int { return batch.ReadLimit() }
 
 func (r records) Segments() []lookup.Segment {
+	_, local := r.Tiers()
+	return local
+}
+
+// Tiers adds the records below the local segments to Segments.
+func (r records) Tiers() ([]lookup.Group, []lookup.Segment) {
 	v := r.reader.List.View()
 	out := make([]lookup.Segment, v.Len())
 	for i := range out {
 		out[i] = v.At(i).Records()
 	}
-	return out
+	return v.RemoteRecords(), out
 }
 
 func (r records) Aborted(b batch.Batch) (bool, error) {

@@ -28,6 +28,13 @@ func (s visible) overlaps(info segments.Info) bool { return info.Next > s.start 
 // OffsetForTime finds the first record below limit with a timestamp of at least ts.
 func (r Reader) OffsetForTime(ts int64, limit kafkaproto.Offset) (TimedOffset, error) {
 	v := r.List.View()
+	var found TimedOffset
+	if more, err := v.WalkRemote(r.start(), limit, ts, func(src segments.Source) (more bool, err error) {
+		found, err = visible{r.start(), limit}.firstSince(src, ts)
+		return !found.Found, err
+	}); !more {
+		return found, err
+	}
 	for i := range v.Len() {
 		span := visible{r.start(), limit}
 		if info := v.At(i).Info(); !span.overlaps(info) || info.MaxTimestamp < ts {
@@ -81,24 +88,22 @@ func firstInBatch(src segments.Source, h batch.Header, pos int64, fits func(*bat
 // MaxTimestamp finds the first record below limit with the largest timestamp.
 func (r Reader) MaxTimestamp(limit kafkaproto.Offset) (TimedOffset, error) {
 	span, v := visible{r.start(), limit}, r.List.View()
-	var best segments.Source
-	bestTime, bestAt := int64(-1), kafkaproto.Offset(0)
+	local, remote := newest{ts: -1}, newest{ts: -1}
 	for i := range v.Len() {
-		info := v.At(i).Info()
-		ts, at := info.MaxTimestamp, info.MaxTimestampAt
-		if !span.overlaps(info) || ts <= bestTime {
-			continue
-		}
-		if !span.has(at) {
-			var err error
-			if ts, at, err = span.largest(v.At(i)); err != nil {
-				return TimedOffset{}, err
-			}
-		}
-		if ts > bestTime {
-			best, bestTime, bestAt = v.At(i), ts, at
+		if err := local.consider(v.At(i), span); err != nil {
+			return TimedOffset{}, err
 		}
 	}
+	// Objects come first and win a tie, unless their first record with that timestamp is local too.
+	if _, err := v.WalkRemote(span.start, limit, max(local.ts, 0), func(src segments.Source) (bool, error) {
+		return true, remote.consider(src, span)
+	}); err != nil {
+		return TimedOffset{}, err
+	}
+	if remote.ts >= local.ts && v.IsRemote(remote.at) {
+		local = remote
+	}
+	best, bestTime, bestAt := local.src, local.ts, local.at
 	if best == nil {
 		return TimedOffset{}, nil
 	}
@@ -113,11 +118,51 @@ func (r Reader) MaxTimestamp(limit kafkaproto.Offset) (TimedOffset, error) {
 	return firstInBatch(best, b.Header(), pos, func(r *batch.Record) bool { return r.Timestamp == bestTime && span.has(r.Offset) })
 }
 
+// newest is the first source with the largest visible timestamp, and an offset in its first batch that has it.
+type newest struct {
+	src segments.Source
+	ts  int64
+	at  kafkaproto.Offset
+}
+
+func (n *newest) consider(src segments.Source, span visible) (err error) {
+	info := src.Info()
+	ts, at := info.MaxTimestamp, info.MaxTimestampAt
+	if !span.overlaps(info) || ts <= n.ts {
+		return nil
+	}
+	if !span.has(at) {
+		ts, at, err = span.largest(src)
+	}
+	if err == nil && ts > n.ts {
+		*n = newest{src, ts, at}
+	}
+	return err
+}
+
+// RemoteTimestamp implements store.Log.RemoteTimestamp.
+func RemoteTimestamp(v *segments.View, off kafkaproto.Offset) (ts int64, remote bool) {
+	if !v.IsRemote(off) {
+		return -1, false
+	}
+	ts = v.NewestAround(off)
+	if h, _, found, err := v.At(0).FindTime(0, off); err == nil && found && (ts < 0 || h.MaxTimestamp < ts) {
+		ts = h.MaxTimestamp
+	}
+	return ts, true
+}
+
 // largest finds the largest visible timestamp of a source that is partly hidden. It walks the headers, and decodes
 // only the batches that cross a bound.
 func (s visible) largest(src segments.Source) (ts int64, at kafkaproto.Offset, err error) {
 	ts = -1
-	err = src.ScanHeaders(func(h batch.Header, pos int64) error {
+	wanted := func(run segments.Info) bool {
+		if s.has(run.Base) && s.has(run.Next-1) && run.MaxTimestamp > ts {
+			ts, at = run.MaxTimestamp, run.MaxTimestampAt
+		}
+		return s.overlaps(run) && run.MaxTimestamp > ts
+	}
+	err = src.ScanHeaders(wanted, func(h batch.Header, pos int64) error {
 		switch {
 		case h.BaseOffset >= s.limit:
 			return pace.ErrStop

@@ -112,8 +112,18 @@ func TestSourceContract(t *testing.T) {
 				}
 			}
 			s.src = list.View().At(0)
+			s.settle(func() error {
+				_, err := list.View().WalkRemote(10, 29, segments.AnyTime, func(src segments.Source) (bool, error) {
+					s.src = src
+					return false, nil
+				})
+				return err
+			})
 			want := segments.Info{
 				Base: 10, Next: 29, Size: sealed.Size(), MaxTimestamp: 9, MaxTimestampAt: 28, WrittenMs: -1, Local: kind == "local",
+			}
+			if kind == "remote" {
+				want.Next = 30 // objects leave no gap
 			}
 			if got := s.src.Info(); got != want {
 				t.Errorf("info %+v, want %+v", got, want)
@@ -204,7 +214,7 @@ func (s subject) scan() {
 	var positions []int64
 	s.settle(func() error {
 		positions = nil
-		return s.src.ScanHeaders(func(h batch.Header, pos int64) error {
+		return s.src.ScanHeaders(func(segments.Info) bool { return true }, func(h batch.Header, pos int64) error {
 			if h != s.batches[len(positions)].Header() {
 				s.Errorf("header %d is %+v", len(positions), h)
 			}

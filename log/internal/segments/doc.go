@@ -3,9 +3,10 @@
 //
 // A List publishes immutable Views, so readers take no lock. A View shows the log in two ways:
 //
-//	View.Len, At, Find   Sources, for clients' reads: remote ones first, then the local segments that reach further
+//	View.WalkRemote, At  Sources, for clients' reads: the objects below the first local segment, then the local segments
 //	View.Local           all segments on this disk, for Raft, recovery, the cleaner, the indexer and snapshots
 //
+// A View holds only a Remote, which lists its objects on demand, so its size does not depend on their number.
 // A remote Source never waits for a network. It returns a segment.PendingError instead, and the list turns each of its
 // failures into segment.ErrUnavailable. A fault of remote storage therefore cannot pass for local corruption, for a
 // deleted segment or for an offset that is out of range. contract_test.go holds the rules for every Source.

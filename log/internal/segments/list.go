@@ -16,10 +16,11 @@ type List struct {
 	guard atomic.Pointer[func(upTo kafkaproto.Offset) kafkaproto.Offset]
 	keys  KeyIndexes
 
-	mu      sync.Mutex // orders changes
-	locals  []*local
-	remotes []*remote
-	start   *atomic.Int64 // the log start, once Require was called
+	mu     sync.Mutex // orders changes
+	locals []*local
+	remote Remote
+	// tiered is set if the offsets below the first local segment exist, with or without a Remote.
+	tiered bool
 }
 
 // Init prepares an empty list.
@@ -34,24 +35,13 @@ func (l *List) View() *View { return l.view.Load() }
 // Local is short for View().Local().
 func (l *List) Local() []*segment.Segment { return l.View().local }
 
-func (l *List) publish() { l.view.Store(newView(l.remotes, l.locals, l.start)) }
-
-// Require makes the list that of a tiered log, whose log start may lie before its first local segment. From now on
-// clients read from remote sources only there, and an offset that none covers fails with segment.ErrUnavailable.
-func (l *List) Require(start *atomic.Int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.start == nil {
-		l.start = start
-		l.publish()
-	}
-}
+func (l *List) publish() { l.view.Store(newView(l.remote, l.tiered, l.locals)) }
 
 // Reset replaces all segments, the remote ones included, after recovery or a snapshot.
 func (l *List) Reset(segs ...*segment.Segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.locals, l.remotes = make([]*local, len(segs)), nil
+	l.locals, l.remote = make([]*local, len(segs)), nil
 	for i, seg := range segs {
 		l.locals[i] = newLocal(seg, l.keys, -1)
 	}
@@ -99,22 +89,23 @@ func (l *List) Replace(old []*segment.Segment, with *segment.Segment) {
 	l.publish()
 }
 
-// SetRemote replaces the remote sources, which ascend. Unless Require was called, clients read from them in place
-// of every sealed local segment that they cover entirely, and they must leave no gap after the log start.
-func (l *List) SetRemote(sources []Source) {
+// SetRemote replaces the objects that clients read below the first local segment, or removes them with nil.
+func (l *List) SetRemote(r Remote) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	known := make(map[Source]*remote, len(l.remotes)) // a source that stays keeps its identity in views
-	for _, r := range l.remotes {
-		known[r.Source] = r
-	}
-	l.remotes = make([]*remote, len(sources))
-	for i, src := range sources {
-		if l.remotes[i] = known[src]; l.remotes[i] == nil {
-			l.remotes[i] = &remote{src}
-		}
-	}
+	l.remote = r
 	l.publish()
+}
+
+// ExpectRemote says that the log may begin below the first local segment. From now on, also after Reset, reads there
+// fail with segment.ErrUnavailable while no Remote covers them.
+func (l *List) ExpectRemote() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.tiered {
+		l.tiered = true
+		l.publish()
+	}
 }
 
 // Pin asks retention and compaction to leave the local segments in place until release is called, once or more.

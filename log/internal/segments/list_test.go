@@ -6,7 +6,6 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/internal/segments"
-	"github.com/sluicelog/sluice/log/remotetest"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -41,19 +40,12 @@ func TestListChanges(t *testing.T) {
 	list.Roll(at(4), 10)
 	list.Roll(at(6), 20)
 	before := list.View()
-	if err := new(remotetest.Storage).Offload(&list); err != nil {
-		t.Fatal(err)
-	}
-	want("SetRemote", "0r-1 2r10 4r20 6l99 ")
 	list.Roll(at(8), 30)
 	list.Roll(at(10), 40)
 	list.DeleteFirst(1)
-	want("DeleteFirst", "0r-1 2r10 4r20 6l30 8l40 10l99 ")
+	want("DeleteFirst", "2l10 4l20 6l30 8l40 10l99 ")
 	list.Replace(list.Local()[1:3], at(4, 6))
-	want("a compaction across the remote end", "0r-1 2r10 4l30 8l40 10l99 ")
-	if got := describe(list.View().OnlyLocal()); got != "2l10 4l30 8l40 10l99 " {
-		t.Errorf("local sources %q", got)
-	}
+	want("Replace", "2l10 4l30 8l40 10l99 ")
 
 	list.GuardDeletion(func(upTo kafkaproto.Offset) kafkaproto.Offset { return upTo - 1 })
 	guarded := list.Released(9)
@@ -71,7 +63,7 @@ func TestListChanges(t *testing.T) {
 	if ms := list.Truncate(3); ms != 40 {
 		t.Errorf("the new active segment was written at %d", ms)
 	}
-	want("Truncate", "0r-1 2r10 4l30 8l99 ")
+	want("Truncate", "2l10 4l30 8l99 ")
 	list.Reset(at(20))
 	want("Reset", "20l99 ")
 	if got := describe(before); got != "0l-1 2l10 4l20 6l99 " {

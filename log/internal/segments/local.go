@@ -72,7 +72,7 @@ func (s *local) FindTime(ts int64, from kafkaproto.Offset) (batch.Header, int64,
 	return s.seg.FindTime(ts, from)
 }
 
-func (s *local) ScanHeaders(visit func(batch.Header, int64) error) error {
+func (s *local) ScanHeaders(_ func(Info) bool, visit func(batch.Header, int64) error) error {
 	_, err := s.seg.ScanHeaders(0, visit)
 	return err
 }

@@ -19,10 +19,10 @@ type Info struct {
 	Local     bool
 }
 
-// Source is a readable segment. Implementations are pointers, and are safe for concurrent use.
+// Source is a readable segment. Implementations are comparable, and are safe for concurrent use.
 //
 // No method waits for a network. A method that lacks data, also one of Records, starts to load it and returns a
-// *segment.PendingError. After the notification the same call makes progress or returns the failure of the load.
+// *segment.PendingError. After the load the same call makes progress or returns the failure of the load.
 // A source verifies its batches before it returns them.
 type Source interface {
 	Info() Info
@@ -31,8 +31,9 @@ type Source interface {
 	Read(off, limit kafkaproto.Offset, maxBytes int, minOne bool) (segment.Range, error)
 	// FindTime returns the first batch that ends at or after from and has a timestamp of at least ts.
 	FindTime(ts int64, from kafkaproto.Offset) (h batch.Header, pos int64, found bool, err error)
-	// ScanHeaders visits the batches in order, until visit returns an error.
-	ScanHeaders(visit func(h batch.Header, pos int64) error) error
+	// ScanHeaders visits the batches in order, until visit returns an error. A source that can describe runs of batches
+	// without reading them asks wanted before each run, and skips those that it rejects.
+	ScanHeaders(wanted func(Info) bool, visit func(h batch.Header, pos int64) error) error
 	// Aborted lists aborted transactions in the order of their markers. A local segment lists those whose markers
 	// it holds. A remote one lists all that overlap it, so that reading it needs no later segment.
 	Aborted() ([]segment.AbortedTxn, error)

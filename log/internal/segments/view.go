@@ -2,7 +2,6 @@ package segments
 
 import (
 	"sort"
-	"sync/atomic"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/segment"
@@ -14,14 +13,16 @@ import (
 type View struct {
 	sources []Source
 	bases   []kafkaproto.Offset // of sources
-	remotes int                 // the number of remote sources, which come first
 
 	local      []*segment.Segment
 	sealedSize int64 // of all local segments but the last
-	onlyLocal  *View // nil without remote sources
+
+	// Unless the view has only local segments, remote stands for the offsets below them.
+	remote    *evicted
+	onlyLocal *View
 }
 
-func newView(remotes []*remote, locals []*local, start *atomic.Int64) *View {
+func newView(r Remote, tiered bool, locals []*local) *View {
 	v := &View{
 		sources: make([]Source, len(locals)), bases: make([]kafkaproto.Offset, len(locals)),
 		local: make([]*segment.Segment, len(locals)),
@@ -32,34 +33,24 @@ func newView(remotes []*remote, locals []*local, start *atomic.Int64) *View {
 			v.sealedSize += s.seg.Size()
 		}
 	}
-	if start != nil && len(locals) > 0 {
-		remotes = covering(remotes, kafkaproto.Offset(start.Load()), v.bases[0])
-	}
-	if len(remotes) == 0 || len(locals) == 0 {
+	if r == nil && !tiered || len(locals) == 0 || v.bases[0] == 0 {
 		return v
 	}
-	end := remotes[len(remotes)-1].Info().Next
-	first := sort.Search(len(locals)-1, func(i int) bool { return start != nil || v.local[i].NextOffset() > end })
-	all := &View{local: v.local, sealedSize: v.sealedSize, onlyLocal: v}
-	for _, r := range remotes {
-		if base := r.Info().Base; base < v.bases[first] {
-			all.sources, all.bases, all.remotes = append(all.sources, r), append(all.bases, base), all.remotes+1
-		}
-	}
-	all.sources, all.bases = append(all.sources, v.sources[first:]...), append(all.bases, v.bases[first:]...)
-	return all
+	all := *v
+	all.remote, all.onlyLocal = &evicted{remote: r, next: v.bases[0]}, v
+	return &all
 }
 
-// Len is the number of sources.
+// Len is the number of local sources.
 func (v *View) Len() int { return len(v.sources) }
 
-// At returns a source. Their base offsets ascend, and the last one is the active segment.
+// At returns a local source. Their base offsets ascend, and the last one is the active segment.
 func (v *View) At(i int) Source { return v.sources[i] }
 
-// IsRemote reports whether the source at an index is remote.
-func (v *View) IsRemote(i int) bool { return i < v.remotes }
+// IsRemote reports whether an offset is below the local segments of a log that continues in object storage.
+func (v *View) IsRemote(off kafkaproto.Offset) bool { return v.remote != nil && off < v.remote.next }
 
-// Find returns the index of the last source that begins at or before off, or -1.
+// Find returns the index of the last local source that begins at or before off, or -1.
 func (v *View) Find(off kafkaproto.Offset) int {
 	n := len(v.bases)
 	if n > 0 && v.bases[n-1] <= off { // most readers are at the tail
@@ -76,7 +67,7 @@ func (v *View) Holding(off kafkaproto.Offset) Source {
 	return nil
 }
 
-// OnlyLocal returns the view without its remote sources. Its indexes are those of Local.
+// OnlyLocal returns the view without the offsets below its local segments.
 func (v *View) OnlyLocal() *View {
 	if v.onlyLocal != nil {
 		return v.onlyLocal
@@ -95,7 +86,7 @@ func (v *View) LocalSize() int64 {
 	return v.sealedSize + v.local[len(v.local)-1].Size()
 }
 
-// Infos describes all sources, with their write times. The active segment was last written at appendedMs. For a
+// Infos describes the local sources, with their write times. The active segment was last written at appendedMs. For a
 // segment that an earlier process wrote, the file system is asked once.
 func (v *View) Infos(fsys vfs.FS, appendedMs int64) []Info {
 	infos := make([]Info, len(v.sources))

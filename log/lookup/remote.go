@@ -1,0 +1,109 @@
+package lookup
+
+import (
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/ask"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/segment"
+)
+
+// Group stands for consecutive segments in object storage, so that a search loads their list only if it reaches them.
+type Group struct {
+	Base, Next      kafkaproto.Offset
+	NewestTimestamp int64
+	// Segments ascend. The last one may reach beyond Next.
+	Segments func() ([]Segment, error)
+}
+
+// tiered is a Log whose first records may be in object storage.
+type tiered interface {
+	// Tiers returns the groups below the local segments and those segments, as of one moment.
+	Tiers() ([]Group, []Segment)
+}
+
+// Chunked is a Segment whose batches are downloaded in chunks.
+type Chunked interface {
+	Segment
+	// ChunkAt returns the offsets of the chunk that holds a position, without downloading it.
+	ChunkAt(pos int64) (ask.Range, error)
+	// Header returns the header of the batch at pos.
+	Header(pos int64) (batch.Header, error)
+}
+
+func tiers(l Log) ([]Group, []Segment) {
+	if t, ok := l.(tiered); ok {
+		return t.Tiers()
+	}
+	return nil, l.Segments()
+}
+
+// segmentsAround returns the segments of the tier that holds off, and where that tier ends.
+func segmentsAround(l Log, off kafkaproto.Offset) (segs []Segment, end kafkaproto.Offset, err error) {
+	groups, local := tiers(l)
+	if i := slices.IndexFunc(groups, func(g Group) bool { return off < g.Next }); i >= 0 {
+		segs, err = groups[i].Segments()
+		return segs, groups[i].Next, err
+	}
+	return local, math.MaxInt64, nil
+}
+
+// group searches the part of [lo, hi) that lies in a group.
+func (s *search) group(g Group) error {
+	from := max(s.lo, g.Base)
+	if from >= s.hi {
+		return nil
+	}
+	if s.q.FromMs > 0 && g.NewestTimestamp < s.q.FromMs {
+		s.cover(&s.out.Indexed, from)
+		return nil
+	}
+	return s.await(from, func() error {
+		segs, err := g.Segments()
+		if err != nil {
+			return err
+		}
+		return s.through(segs, from)
+	})
+}
+
+// await calls step, which searches down to from and may need remote records. After a wait the step continues at hi,
+// instead of starting over.
+func (s *search) await(from kafkaproto.Offset, step func() error) error {
+	for s.hi > from {
+		err := step()
+		pending := segment.AsPending(err)
+		switch {
+		case errors.Is(err, segment.ErrUnavailable):
+			s.out.Skipped, s.hi = append(s.out.Skipped, unread(ask.Range{From: from, To: s.hi}, err)), from
+			s.pause()
+		case pending == nil || s.q.Wait == nil:
+			return err
+		case !s.q.Wait(pending):
+			s.done, s.out.Unfinished = true, true
+			return nil
+		}
+	}
+	return nil
+}
+
+// ruledOut reports whether the index of a remote segment has no batch with the value. Asking that first saves the
+// downloads that find the bounds of the search.
+func (s *search) ruledOut(seg Segment) (bool, error) {
+	if _, remote := seg.(Chunked); !remote {
+		return false, nil
+	}
+	idx := seg.Index(s.q.Field)
+	if idx == nil {
+		return false, nil
+	}
+	found, err := idx.Find(nil, s.hash, math.MaxUint32, 1)
+	if segment.AsPending(err) != nil {
+		return false, err
+	}
+	pos, _ := idx.Reach()
+	return err == nil && len(found) == 0 && pos >= seg.Size(), nil
+}
