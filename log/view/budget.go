@@ -38,6 +38,7 @@ type Budget struct {
 	holds bool
 
 	crowded bool
+	local   bool // a scan ends at records that are only in object storage
 	// awaitsSchema is set once a scan has stopped at an unknown schema.
 	awaitsSchema bool
 	// late is closed when a patient scan must end; nil: there is one turn, and nothing is waited for.
@@ -48,6 +49,13 @@ type Budget struct {
 // Budget is for callers that cannot wait. Done must follow.
 func (s *Set) Budget() *Budget {
 	return &Budget{set: s, until: s.o.Clock.Now().Add(budgetTime), left: budgetBytes, free: freeBytes}
+}
+
+// LocalBudget is Budget for a caller that must start no download, such as a scrape of metrics.
+func (s *Set) LocalBudget() *Budget {
+	b := s.Budget()
+	b.local = true
+	return b
 }
 
 // Patient is a budget for callers that wait for an answer: all that can be looked through in d, with a

@@ -73,6 +73,9 @@ func (s *scan) over(from, to kafkaproto.Offset) (at kafkaproto.Offset, err error
 		if next >= to {
 			return to, nil
 		}
+		if s.budget.local && !s.deleted && next < s.p.log.LocalStart() {
+			return next, errBudget
+		}
 		if err := s.budget.await(); err != nil {
 			return next, err
 		}

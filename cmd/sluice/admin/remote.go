@@ -148,7 +148,7 @@ func (s *Server) Unread(from kafkaproto.NodeID, body []byte) ([]byte, error) {
 // unreadView tells where a view ends, and not how old its next record is. is: the topic is a view.
 func (s *scan) unreadView(b *api.Broker, id kafkaproto.TopicID, partition int32) (at told, is bool) {
 	if s.views == nil && b.Views != nil {
-		s.views = b.Views.Budget()
+		s.views = b.Views.LocalBudget()
 	}
 	end, known, is := b.ViewEnd(id, partition, s.views)
 	return told{Known: known, End: end, Time: -1, Late: true}, is

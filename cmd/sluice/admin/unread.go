@@ -72,6 +72,9 @@ func (s *scan) firstUnread(p *engine.Partition, off kafkaproto.Offset) (ts int64
 		s.used[at] = ts
 		return ts, true, true
 	}
+	if ts, remote := p.Log().RemoteTimestamp(at.off); remote { // a scrape starts no download
+		return ts, true, ts >= 0
+	}
 	limit := p.HighWatermark()
 	for next, step := at.off, 0; step < maxSteps; step++ {
 		if next >= limit {

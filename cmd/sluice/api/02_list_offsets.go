@@ -99,10 +99,6 @@ func (b *Broker) listAll(r *Request, req *kmsg.ListOffsetsRequest, budget *view.
 	confirmEnds(ends, resp, func() { r.Respond(resp) })
 }
 
-// listLoadWait is how long ListOffsets waits for records that are being loaded, if the request has no timeout. It is
-// the default of Kafka's remote.list.offsets.request.timeout.ms.
-const listLoadWait = 30 * time.Second
-
 // listedLater is a partition whose records are being loaded, and its place in the response.
 type listedLater struct {
 	t                *Topic
@@ -112,7 +108,7 @@ type listedLater struct {
 
 // listLater completes a response off the connection's reader. All loads have started, so it waits for them in turn.
 func (b *Broker) listLater(r *Request, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse, ends []listedEnd, loading []listedLater) {
-	wait := listLoadWait
+	wait := b.Config.Broker().Remote.ListOffsetsTimeout
 	if r.Version >= 10 && req.TimeoutMillis > 0 {
 		wait = millis(req.TimeoutMillis)
 	}
@@ -194,11 +190,13 @@ func (b *Broker) listOne(
 	case listLatest:
 		rp.Offset, rp.LeaderEpoch = int64(p.Limit(iso)), int32(lead.Epoch)
 		return atEnd, nil
-	case listEarliest, listEarliestLocal:
+	case listEarliest:
 		rp.Offset = int64(p.LogStart())
 		rp.LeaderEpoch = int32(p.Log().EpochOf(p.LogStart()))
-	case listLastTiered, listEarliestUpload:
-		// Nothing is tiered: both answer -1 (row 36).
+	case listEarliestLocal, listLastTiered, listEarliestUpload:
+		if off := tieredOffset(p, ask.Timestamp, iso); off >= 0 {
+			rp.Offset, rp.LeaderEpoch = int64(off), int32(p.Log().EpochOf(off))
+		}
 	case listMaxTimestamp:
 		found, err := p.MaxTimestamp(iso)
 		if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -95,12 +96,15 @@ func (c *copier) charge(bytes int, rate int64) {
 // prepare reports whether a task can take another response.
 func (c *copier) prepare(ctx context.Context, t *task) bool {
 	if t.cursor == nil {
-		var err error
-		if t.cursor, err = openCursor(t.p.Log()); err != nil {
+		opened, err := openCursor(t.p.Log())
+		if segment.AsPending(err) != nil { // the last batch is being downloaded
+			return false
+		}
+		if err != nil {
 			c.fail(ctx, t, err)
 			return false
 		}
-		t.settle, t.described = t.cursor.end, nil
+		t.cursor, t.settle, t.described = opened, opened.end, nil
 	}
 	return t.p.HighWatermark() >= t.settle
 }

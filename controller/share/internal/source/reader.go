@@ -140,8 +140,12 @@ func (r *Reader) walk(one store.Range, visit func(batch.Batch, *batch.Record) bo
 	return max(decoded, one.Len), err
 }
 
-// TimestampAt returns the largest timestamp of the batch at an offset, or batch.NoTimestamp if it cannot be read.
+// TimestampAt returns the largest timestamp of the batch at an offset, or batch.NoTimestamp if it cannot be read. For a
+// batch that is only in object storage it returns that of a later one, and starts no download.
 func (r *Reader) TimestampAt(off kafkaproto.Offset) int64 {
+	if ts, remote := r.log.RemoteTimestamp(off); remote {
+		return ts
+	}
 	one, err := r.batchAt(off)
 	defer one.Release()
 	header := make(batch.Batch, batch.HeaderSize)
