@@ -173,7 +173,7 @@ func (s *search) through(segs []Segment, floor kafkaproto.Offset) error {
 			s.cover(&s.out.Indexed, from) // by the indexes of offsets and timestamps
 			continue
 		}
-		if err := s.await(from, func() error { return s.segment(seg, from) }); err != nil {
+		if err := s.settle(from, s.segment(s.q.waitingFor(seg), from)); err != nil {
 			return err
 		}
 	}
@@ -239,7 +239,7 @@ func (s *search) indexed(seg Segment, idx Index, floor, top int64, from kafkapro
 	for {
 		var err error
 		if found, err = idx.Find(found[:0], s.hash, limit, page); err != nil {
-			if errors.Is(err, ErrMoved) || segment.AsPending(err) != nil {
+			if errors.Is(err, ErrMoved) || interrupted(err) {
 				return false, err
 			}
 			return false, nil
@@ -371,7 +371,7 @@ func (s *search) visible(b batch.Batch) (bool, error) {
 	if s.q.Uncommitted || !b.IsTransactional() {
 		return true, nil
 	}
-	aborted, err := s.log.Aborted(b)
+	aborted, err := loaded(s.q, func() (bool, error) { return s.log.Aborted(b) })
 	return !aborted, err
 }
 

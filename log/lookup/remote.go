@@ -61,31 +61,23 @@ func (s *search) group(g Group) error {
 		s.cover(&s.out.Indexed, from)
 		return nil
 	}
-	return s.await(from, func() error {
-		segs, err := g.Segments()
-		if err != nil {
-			return err
-		}
-		return s.through(segs, from)
-	})
+	segs, err := loaded(s.q, g.Segments)
+	if err != nil {
+		return s.settle(from, err)
+	}
+	return s.through(segs, from)
 }
 
-// await calls step, which searches down to from and may need remote records. After a wait the step continues at hi,
-// instead of starting over.
-func (s *search) await(from kafkaproto.Offset, step func() error) error {
-	for s.hi > from {
-		err := step()
-		pending := segment.AsPending(err)
-		switch {
-		case errors.Is(err, segment.ErrUnavailable):
-			s.out.Skipped, s.hi = append(s.out.Skipped, unread(ask.Range{From: from, To: s.hi}, err)), from
-			s.pause()
-		case pending == nil || s.q.Wait == nil:
-			return err
-		case !s.q.Wait(pending):
-			s.done, s.out.Unfinished = true, true
-			return nil
-		}
+// settle takes the result of searching down to from. It reports what is unavailable as skipped.
+func (s *search) settle(from kafkaproto.Offset, err error) error {
+	switch {
+	case errors.Is(err, segment.ErrUnavailable):
+		s.out.Skipped, s.hi = append(s.out.Skipped, unread(ask.Range{From: from, To: s.hi}, err)), from
+		s.pause()
+	case errors.Is(err, errNoTime):
+		s.done, s.out.Unfinished = true, true
+	default:
+		return err
 	}
 	return nil
 }
@@ -101,7 +93,7 @@ func (s *search) ruledOut(seg Segment) (bool, error) {
 		return false, nil
 	}
 	found, err := idx.Find(nil, s.hash, math.MaxUint32, 1)
-	if segment.AsPending(err) != nil {
+	if interrupted(err) {
 		return false, err
 	}
 	pos, _ := idx.Reach()

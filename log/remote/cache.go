@@ -13,7 +13,7 @@ const (
 	// keepUnread gives the reader that asked for an entry time to return for it.
 	keepUnread = 5 * time.Second
 	// keepUsed covers a reader that takes an entry in several steps, or needs several entries at once.
-	keepUsed = time.Second
+	keepUsed = 200 * time.Millisecond
 	// keepAhead protects read-ahead from other read-ahead. It gives way to any download that a reader waits for.
 	keepAhead = 30 * time.Second
 	// keepPinned is how long a response that its client does not read may block other readers. Clients time out by then.

@@ -46,10 +46,13 @@ func (x index) Find(dst []uint32, hash, limit uint32, most int) ([]uint32, error
 	if err != nil {
 		return dst, err
 	}
-	if files.has(k) {
-		o.loader().spent(k)
+	found, err := x.find(bytes.NewReader(c.data), &postings{o: o}, dst, hash, limit, most)
+	if segment.AsPending(err) != nil { // the caller returns when the postings are there
+		o.loader().keepFor(k, keepUnread)
+	} else if files.has(k) {
+		o.loader().keepFor(k, 0)
 	}
-	return x.find(bytes.NewReader(c.data), &postings{o: o}, dst, hash, limit, most)
+	return found, err
 }
 
 func (x index) find(filters io.ReaderAt, p *postings, dst []uint32, hash, limit uint32, most int) ([]uint32, error) {

@@ -35,6 +35,7 @@ type loader struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	running sync.WaitGroup
+	created time.Duration
 	stats   counters
 	// finished is called without the lock with the final result of each piece.
 	finished func(d *download, k key, err error)
@@ -49,6 +50,9 @@ type loader struct {
 	// after is work that unlock does without the lock.
 	after []func()
 }
+
+// now is the time since the loader was created.
+func (l *loader) now() time.Duration { return l.Clock.Steady() - l.created }
 
 func (l *loader) unlock() {
 	after := l.after
@@ -89,7 +93,7 @@ func (l *loader) use(k key, describe func() *download) (*content, error) {
 }
 
 func (l *loader) useLocked(k key, describe func() *download) (*entry, *content, error) {
-	now := l.Clock.Steady()
+	now := l.now()
 	e := l.cached(k, now)
 	if e == nil {
 		if l.ctx.Err() != nil {
@@ -118,7 +122,7 @@ func (l *loader) useLocked(k key, describe func() *download) (*entry, *content, 
 func (l *loader) notify(e *entry, ready func()) {
 	l.mu.Lock()
 	defer l.unlock()
-	now := l.Clock.Steady()
+	now := l.now()
 	if len(e.waiters) >= manyWaiters && now-e.since >= time.Second {
 		l.wake(e)
 	}
@@ -153,19 +157,19 @@ func (l *loader) unpin(e *entry, consumed bool) {
 	l.admit()
 }
 
-// spent ends the protection of an entry that its reader is done with.
-func (l *loader) spent(k key) {
+// keepFor replaces the protection of a cached entry. A reader that is done with the entry passes zero.
+func (l *loader) keepFor(k key, d time.Duration) {
 	l.mu.Lock()
 	defer l.unlock()
 	if e := l.cache.entries[k]; e != nil && e.content.Load() != nil {
-		e.keep = 0
+		e.keep = l.now() + d
 		l.admit()
 	}
 }
 
 // admit starts the queued downloads that have memory, in their order. The caller holds the lock.
 func (l *loader) admit() {
-	now, blocked := l.Clock.Steady(), false
+	now, blocked := l.now(), false
 	for _, p := range l.cache.pools() {
 		for len(p.queue) > 0 {
 			d := p.queue[0]
@@ -195,7 +199,7 @@ func (l *loader) admit() {
 
 // withinRate lets downloads start one recheck early, so that the timer's period does not lower the rate.
 func (l *loader) withinRate(e *entry, now time.Duration) bool {
-	return e.kind != chunkKind || l.rate == 0 || now+recheck >= l.paidAt
+	return e.kind != chunkKind || now+recheck >= l.paidAt
 }
 
 // start reserves the memory of a download and runs it. The caller holds the lock.
@@ -223,7 +227,7 @@ func (l *loader) spawn(d *download) {
 func (l *loader) absent(count int, keyAt func(int) key) (present, absent int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now := l.Clock.Steady()
+	now := l.now()
 	for present < count && l.cached(keyAt(present), now) != nil {
 		present++
 	}
@@ -237,7 +241,7 @@ func (l *loader) absent(count int, keyAt func(int) key) (present, absent int) {
 func (l *loader) readAhead(d *download) {
 	l.mu.Lock()
 	defer l.unlock()
-	now := l.Clock.Steady()
+	now := l.now()
 	first := l.cache.newEntry(d.pieces[0].key, d.pieces[0].cost)
 	p := first.pool
 	if l.ctx.Err() != nil || len(p.queue) > 0 || p == &l.cache.oversized || l.active >= maxDownloads/2 || !l.withinRate(first, now) {
@@ -279,7 +283,7 @@ func (l *loader) finish(d *download, e *entry, c *content, err error) {
 	}
 	e.err = err
 	e.content.Store(c)
-	now := l.Clock.Steady()
+	now := l.now()
 	l.cache.settle(e, cost, now+keep)
 	if e.pool.used > e.pool.capacity {
 		l.cache.reserve(e.pool, 0, now)

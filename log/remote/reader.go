@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"math"
 	"sync/atomic"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -66,10 +67,10 @@ func NewReader(o Options) *Reader {
 	}
 	r := &Reader{
 		filters: filterFiles{fs: o.FS, dir: o.Dir, logger: o.Logger, limit: 1 << 30},
-		health:  health{logger: o.Logger, clock: o.Clock, partitions: make(map[bucket.Partition]*attached)},
+		health:  health{logger: o.Logger, clock: o.Clock, quietUntil: math.MinInt64, partitions: make(map[bucket.Partition]*attached)},
 	}
 	l := &r.loader
-	l.Options, l.finished = o, r.health.note
+	l.Options, l.finished, l.created = o, r.health.note, o.Clock.Steady()
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.cache.init(cmp.Or(o.MemoryBytes, memory.RemoteCacheBytes()))
 	return r

@@ -116,8 +116,7 @@ func (r records) Scan(from, to int64, visit func(batch.Batch, int64) error) erro
 				return err
 			}
 		}
-		// The search may resume in this chunk, but has left the next one.
-		r.o.loader().spent(r.o.key(chunkKind, i+1))
+		r.o.loader().keepFor(r.o.key(chunkKind, i), 0) // a search has copied what it needs
 	}
 	return nil
 }
