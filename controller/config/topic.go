@@ -179,6 +179,7 @@ func (t *Topic) StoreConfig(id kafkaproto.PartitionID) store.Config {
 		MaxProducers:      t.MaxProducers,
 		Internal:          t.Internal,
 		MaxMessageBytes:   max(t.MaxMessageBytes, 1),
+		Tiering:           t.Tiering.storeConfig(),
 	}
 	if t.RetentionBytes == 0 {
 		c.RetentionBytes = 1 // 0 means "no bound" to a log, and "keep nothing" to Kafka

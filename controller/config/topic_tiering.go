@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/sluicelog/sluice/log/store"
 )
 
 // Tiering is a topic's use of object storage.
@@ -17,6 +19,17 @@ type Tiering struct {
 	DeleteOnDisable     bool
 	// ShipAllSegments is the inverse of follower.fetch.last.tiered.offset.enable.
 	ShipAllSegments bool
+}
+
+func (t *Tiering) storeConfig() store.Tiering {
+	c := store.Tiering{
+		Enabled: t.Enabled, LocalAge: leastOne(t.LocalRetentionAge), LocalBytes: t.LocalRetentionBytes,
+		CopyDisabled: t.CopyDisabled, DeleteOnDisable: t.DeleteOnDisable, ShipLocal: t.ShipAllSegments,
+	}
+	if c.LocalBytes == 0 {
+		c.LocalBytes = 1 // 0 means "no bound" to a log
+	}
+	return c
 }
 
 // IsTieringKey reports whether a topic setting is about object storage.

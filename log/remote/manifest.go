@@ -45,6 +45,11 @@ func GetManifest(ctx context.Context, store bucket.Store, p bucket.Partition, to
 	return m, err
 }
 
+// NamedManifest reads a manifest that need not be committed, and returns it with its CRC.
+func NamedManifest(ctx context.Context, store bucket.Store, p bucket.Partition, name bucket.Name) (*bucket.Manifest, uint32, error) {
+	return getManifest(ctx, store, p, name, func(data []byte) (*bucket.Manifest, uint32, error) { return decodeNamed(data, p, name) })
+}
+
 // NewestManifest reads the partition's manifest with the greatest name, committed or not. It fails with
 // bucket.ErrNotFound only if the listing has no manifest.
 func NewestManifest(ctx context.Context, store bucket.Store, p bucket.Partition) (*bucket.Manifest, bucket.Pointer, error) {
@@ -63,9 +68,7 @@ func NewestManifest(ctx context.Context, store bucket.Store, p bucket.Partition)
 	if newest == (bucket.Name{}) {
 		return nil, bucket.Pointer{}, fmt.Errorf("%s has no manifest: %w", p.Prefix(), bucket.ErrNotFound)
 	}
-	m, crc, err := getManifest(ctx, store, p, newest, func(data []byte) (*bucket.Manifest, uint32, error) {
-		return decodeNamed(data, p, newest)
-	})
+	m, crc, err := NamedManifest(ctx, store, p, newest)
 	if errors.Is(err, bucket.ErrNotFound) {
 		err = fmt.Errorf("manifest %s was deleted after the listing", p.ManifestKey(newest))
 	}

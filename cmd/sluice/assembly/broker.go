@@ -37,6 +37,7 @@ type Broker struct {
 	schemaLog    atomic.Pointer[changelog.Service]
 	closing      atomic.Pointer[string]
 	schemas      atomic.Pointer[catalog.Catalog] // set by Start
+	objects      objectStorage
 	fields       *field.Resolver
 	guard        *ownership.Guard // nil without object storage
 	ownership    atomic.Pointer[ownership.Service]
@@ -70,6 +71,7 @@ func (b *Broker) Recover() error {
 	if o.WALBytes = cfg.WALBytes; o.WALBytes == 0 {
 		o.WALBytes = -1 // disabled
 	}
+	b.attachBucket(&o)
 	if b.o.TuneStore != nil {
 		b.o.TuneStore(&o)
 	}
@@ -146,6 +148,7 @@ func (b *Broker) Start() error {
 		b.API.Peers, b.API.Stream = clientPeers{b.peers.member}, b.peers.member.OpenPeerStream
 		b.API.Leads = b.peers.member.Leads
 	}
+	b.startTiering()
 	b.Controller.Subscribe(b.partitions.imageChanged)
 	b.coordinators.open(b)
 	if err := b.Store.ClearOutage(); err != nil { // the transactions are reconciled
@@ -166,6 +169,7 @@ func (b *Broker) leadershipChanged(p *engine.Partition, lead engine.Leadership) 
 		b.peers.member.Leadership(p, lead)
 	}
 	b.coordinators.leadershipChanged(p, lead)
+	b.Tiering().Track(p)
 	if b.o.OnLeadership != nil {
 		b.o.OnLeadership(p, lead)
 	}
@@ -178,6 +182,7 @@ func (b *Broker) applySettings() {
 	b.Engine.SetFetchRate(cfg.FetchRate)
 	b.Engine.SetLeaderRebalance(cfg.LeaderRebalance)
 	b.Store.SetCleaner(cleanerOptions(cfg))
+	b.objects.applySettings(&cfg.Remote)
 	if b.o.OnSettings != nil {
 		b.o.OnSettings()
 	}
@@ -203,6 +208,8 @@ func (b *Broker) StopCoordinators() {
 	if b.peers != nil {
 		b.peers.healer.close()
 	}
+	b.closing.Store(new("uploads"))
+	b.Tiering().Close()
 	b.stopMirrors()
 	b.stopRegistry()
 	b.stopAckedRetention()
@@ -244,6 +251,8 @@ func (b *Broker) Close() error {
 	if b.Store != nil {
 		closePart("the data directory", b.Store.Close)
 	}
+	b.closing.Store(new("downloads"))
+	b.objects.closeReader()
 	return errors.Join(errs...)
 }
 

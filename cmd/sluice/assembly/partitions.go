@@ -97,6 +97,7 @@ func (s *partitionSet) configure(t *meta.Topic) (local []engine.Spec, moved []ka
 			p.SetConfig(spec.Config)
 			p.SetMinInSync(spec.MinInSync)
 			p.SetFailover(spec.Failover)
+			b.Tiering().Track(p)
 		}
 		if p == nil || b.peers != nil { // in a cluster the spec also updates the replicas of an open partition
 			local = append(local, spec)

@@ -16,8 +16,8 @@
 //	    manifest and are not in it. Every later leader lists that manifest or a successor, so by B2 it never needs
 //	    such a name, however late the deletion arrives (B5).
 //	T4  A commit with an unknown outcome is repeated before any other step.
-//	T5  A backup's first manifest comes from one pin of one leader's log. It reaches the high watermark at which that
-//	    leader saw cleaning stopped, because any replica may have cleaned up to there (B8).
+//	T5  A backup's first manifest comes from one leader's log, with its cleaner paused. It reaches the offset at which
+//	    that leader saw cleaning stopped, because any replica may have cleaned up to there (B8).
 //	T6  An idle partition holds no manifest, goroutine or timer, and proposes nothing.
 //
 // Service.mu is never held during a request, a disk read or a commit (B6).

@@ -1,9 +1,12 @@
 package tiering
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/bucket"
 )
 
@@ -37,4 +40,118 @@ type Counters struct {
 	CopyRequests, CopyBytes, CopyErrors int64 // puts of objects and manifests
 	DeleteRequests, DeleteErrors        int64
 	Merges, Renewals, Repairs           int64
+}
+
+// report is the part of a Status that the machine knows.
+type report struct {
+	writtenMs int64
+	emptyAt   time.Duration
+	stopped   string
+	failure   error
+	bad       []bucket.Name
+}
+
+func (m *machine) report() report {
+	r := report{writtenMs: m.head.writtenMs, emptyAt: m.emptyAt, stopped: m.stopped}
+	if len(m.retries) > 0 {
+		r.failure = m.retries[0].err
+	}
+	for _, o := range m.inventory.bad {
+		r.bad = append(r.bad, o.Name)
+	}
+	return r
+}
+
+// Statuses returns the tiered partitions that this broker leads, by topic and partition.
+func (s *Service) Statuses() []Status {
+	if s == nil {
+		return nil
+	}
+	s.mu.Lock()
+	all := slices.Clone(s.all)
+	s.mu.Unlock()
+	var statuses []Status
+	for _, p := range all {
+		if status, ok := p.status(); ok {
+			statuses = append(statuses, status)
+		}
+	}
+	slices.SortFunc(statuses, func(a, b Status) int {
+		return cmp.Or(cmp.Compare(a.TP.Topic, b.TP.Topic), cmp.Compare(a.TP.Partition, b.TP.Partition))
+	})
+	return statuses
+}
+
+// Status reports false unless the partition is tiered and led by this broker.
+func (s *Service) Status(id kafkaproto.PartitionID) (Status, bool) {
+	if s == nil {
+		return Status{}, false
+	}
+	s.mu.Lock()
+	p := s.byID[id]
+	s.mu.Unlock()
+	if p == nil {
+		return Status{}, false
+	}
+	return p.status()
+}
+
+func (p *partition) status() (Status, bool) {
+	l, lead, c := p.engine.Log(), p.engine.Leadership(), p.s.o.Clock
+	pointer, tiering := l.Remote(), l.Config().Tiering
+	if !lead.Leading || p.engine.Offline() != nil || !tiering.Enabled && pointer.State == bucket.Off {
+		return Status{}, false
+	}
+	r := report{emptyAt: never}
+	p.s.mu.Lock()
+	if p.jobTerm == uint64(lead.Epoch) {
+		r = p.report
+	}
+	p.s.mu.Unlock()
+	backlog, err := l.Backlog()
+	status := Status{
+		ID: p.engine.ID(), TP: p.engine.TP(), Pointer: pointer, LogStart: l.StartOffset(), LocalStart: l.LocalStart(), LocalBytes: l.Size(),
+		PendingBytes: backlog.Bytes, Paused: tiering.CopyDisabled, Stale: pointer.State == bucket.Stale, Stopped: r.stopped,
+	}
+	if backlog.Bytes > 0 {
+		status.PendingAge = pendingAge(c, backlog.FirstTimestamp, r.emptyAt)
+	}
+	if r.writtenMs > 0 {
+		status.LastUpload = time.UnixMilli(r.writtenMs)
+	}
+	if err = cmp.Or(r.failure, err); err != nil {
+		status.Failure = err.Error()
+	}
+	for _, name := range r.bad {
+		status.BadObjects = append(status.BadObjects, p.key().DataKey(name))
+	}
+	return status, true
+}
+
+// pendingAge bounds the age of a record by the time since nothing was pending, because producers set timestamps.
+func pendingAge(c clock.Clock, timestamp int64, emptyAt time.Duration) time.Duration {
+	age := c.Now().Sub(time.UnixMilli(timestamp))
+	plausible := timestamp > 0 && age >= 0
+	switch {
+	case emptyAt != never && plausible:
+		return min(age, c.Steady()-emptyAt)
+	case emptyAt != never:
+		return c.Steady() - emptyAt
+	case plausible:
+		return age
+	}
+	return 0
+}
+
+// Counters returns the totals since the broker started.
+func (s *Service) Counters() Counters {
+	if s == nil {
+		return Counters{}
+	}
+	r := s.requests
+	return Counters{
+		CopyRequests: r.puts.Load(), CopyBytes: r.putBytes.Load(), CopyErrors: r.putErrors.Load(),
+		DeleteRequests: r.deletes.Load(), DeleteErrors: r.deleteErrors.Load(),
+		Merges: s.merges.Load(), Renewals: s.renewals.Load(), Repairs: s.repairs.Load(),
+	}
 }

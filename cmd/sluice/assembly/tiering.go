@@ -1,0 +1,71 @@
+package assembly
+
+import (
+	"path"
+	"sync/atomic"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/tiering"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/remote"
+	"github.com/sluicelog/sluice/log/store"
+)
+
+// objectStorage is the parts that read and write the objects of partitions. Both are nil without a bucket.
+type objectStorage struct {
+	reader   *remote.Reader
+	uploader atomic.Pointer[tiering.Service] // set by Start
+}
+
+// attachBucket lets the logs of a store read their objects, and delete uploaded segments while the cluster owns the prefix.
+func (b *Broker) attachBucket(o *store.Options) {
+	if b.guard == nil {
+		return
+	}
+	ro := remote.Options{
+		Store: b.guard, Clock: b.o.Clock, Logger: b.o.Logger.With("component", "remote"),
+		FS: b.o.FS, Dir: path.Join(b.o.Dir, remote.CacheDir),
+	}
+	if b.o.Simulation != nil {
+		ro.Go = b.o.Simulation.Tasks.Go
+	}
+	reader := remote.NewReader(ro)
+	b.objects.reader, o.MayEvict = reader, b.guard.Owned
+	o.OnRemote = func(l *store.Log, to bucket.Pointer) {
+		reader.Attach(l.Sources(), bucket.Partition{Topic: l.ID().Topic, Index: l.ID().Partition}, to)
+	}
+}
+
+// startTiering precedes the first partition.
+func (b *Broker) startTiering() {
+	if b.guard == nil {
+		return
+	}
+	o := tiering.Options{
+		Clock: b.o.Clock, Logger: b.o.Logger.With("component", "tiering"), Random: b.o.Random,
+		Config: func() *config.Remote { return &b.o.Config.Broker().Remote },
+		Store:  b.guard, Owned: b.guard.Owned, Reader: b.objects.reader, Refresh: b.refresh,
+	}
+	if b.o.Simulation != nil {
+		o.Scheduler = b.o.Simulation.Tasks
+	}
+	b.objects.uploader.Store(tiering.New(o))
+}
+
+func (s *objectStorage) applySettings(cfg *config.Remote) {
+	if s.reader != nil {
+		s.reader.SetLimits(remote.Limits{FetchBytesPerSec: cfg.FetchRate, IndexCacheBytes: cfg.IndexCacheBytes})
+	}
+}
+
+func (s *objectStorage) closeReader() {
+	if s.reader != nil {
+		s.reader.Close()
+	}
+}
+
+// Tiering returns the uploader. It is nil, which is usable, without object storage and before Start.
+func (b *Broker) Tiering() *tiering.Service { return b.objects.uploader.Load() }
+
+// RemoteReader returns nil without object storage and before Recover.
+func (b *Broker) RemoteReader() *remote.Reader { return b.objects.reader }

@@ -1,0 +1,113 @@
+package tiering
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/remote"
+)
+
+func (p *partition) refresh(ctx context.Context) error { return p.s.await(ctx, p.s.o.Refresh) }
+
+func (p *partition) commit(ctx context.Context, to bucket.Pointer) error {
+	if !p.leads() {
+		return errDeposed
+	}
+	if err := p.engine.Log().CheckRemote(to); err != nil {
+		return fmt.Errorf("%w: %w", errRejected, err)
+	}
+	return p.s.await(ctx, func(done func(error)) { p.engine.CommitRemote(p.m.term, to, done) })
+}
+
+func (p *partition) list(ctx context.Context) (listing []entry, err error) {
+	key := p.key()
+	err = p.s.requests.List(ctx, key.Prefix(), func(item bucket.Item) error {
+		if e, ok := parseEntry(key, item); ok {
+			listing = append(listing, e)
+		}
+		return nil
+	})
+	return listing, err
+}
+
+func (p *partition) load(ctx context.Context, name bucket.Name) (*bucket.Manifest, uint32, error) {
+	m, crc, err := remote.NamedManifest(ctx, p.s.requests, p.key(), name)
+	if to := p.engine.Log().Remote(); err == nil && to.Manifest == name && to.CRC != crc {
+		err = fmt.Errorf("%s has CRC %08x, but the partition has committed %08x", p.key().ManifestKey(name), crc, to.CRC)
+	} else if !remote.IsBad(err) {
+		return m, crc, err
+	}
+	return nil, 0, &badObject{entry{name: name, manifest: true}, err}
+}
+
+func (p *partition) put(ctx context.Context, m *bucket.Manifest) (uint32, error) {
+	m.Partition = p.key()
+	to, err := remote.PutManifest(ctx, p.s.requests, m)
+	return to.CRC, err
+}
+
+func (p *partition) delete(ctx context.Context, e entry) error {
+	return p.s.requests.Delete(ctx, e.key(p.key()))
+}
+
+func (p *partition) copy(ctx context.Context, f *facts, s span, name func() bucket.Name) (upload, error) {
+	l := p.engine.Log()
+	if s.whole {
+		defer l.PauseCompaction()()
+	}
+	u := upload{end: s.from, crossing: s.crossing}
+	for u.end < s.to && (s.whole || len(u.objects) == 0) {
+		part, err := l.Uploadable(u.end, s.to, f.objectBytes, u.crossing)
+		switch {
+		case err != nil:
+			return u, err
+		case !p.leads(): // a follower's cleaner obeys the pointers of a later leader
+			return u, errDeposed
+		case part.Next <= u.end:
+			return u, fmt.Errorf("the log has no batch from offset %d to before %d", u.end, s.to)
+		}
+		o, err := p.putObject(ctx, name(), remote.Input{Base: part.Base, Next: part.Next, Scan: part.Scan, Aborted: part.Aborted})
+		if err != nil {
+			return u, err
+		}
+		u = upload{objects: append(u.objects, o), end: part.Next, epochs: part.Epochs, crossing: part.Crossing}
+	}
+	return u, nil
+}
+
+func (p *partition) putObject(ctx context.Context, name bucket.Name, in remote.Input) (bucket.Object, error) {
+	l := p.engine.Log()
+	in.Fields, in.Schemas, in.WrittenMs = l.Config().Keys, l.Schemas(), clock.Millis(p.s.o.Clock.Now())
+	if in.FirstWrittenMs == 0 {
+		in.FirstWrittenMs = in.WrittenMs
+	}
+	return remote.PutObject(ctx, p.s.requests, p.key(), name, in)
+}
+
+// merge reads the objects and not the log, which compaction may have changed since (B8).
+func (p *partition) merge(ctx context.Context, run []bucket.Object, name bucket.Name) (o bucket.Object, err error) {
+	source := &lastGet{Store: p.s.requests}
+	in, err := remote.MergeInput(ctx, source, p.key(), run)
+	if err == nil {
+		o, err = p.putObject(ctx, name, in)
+	}
+	if e, ok := parseEntry(p.key(), bucket.Item{Key: source.key}); ok && remote.IsBad(err) {
+		err = &badObject{e, err}
+	}
+	return o, err
+}
+
+// lastGet remembers which object a merge was reading.
+type lastGet struct {
+	bucket.Store
+	key string
+}
+
+// Get implements bucket.Store.
+func (s *lastGet) Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error) {
+	s.key = key
+	return s.Store.Get(ctx, key, offset, length)
+}

@@ -1,0 +1,224 @@
+package tiering
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/bucket"
+)
+
+// maxBad bounds the bad objects that a partition remembers.
+const maxBad = 64
+
+// inventory is what a leader has learned from listing its prefix.
+type inventory struct {
+	surveyed bool // the head is known
+	surveyAt time.Duration
+	rejected bucket.Name // an uncommitted manifest that the term must not continue from
+	// strays reports garbage that only a new manifest makes deletable.
+	strays bool
+	// sweep is a manifest that this term has committed (T3), or zero. Its garbage is deleted at sweepAt.
+	sweep   bucket.Name
+	sweepAt time.Duration
+	bad     []bucket.Object
+	// A listing does not show corruption. Merges have found the corrupt objects, and reads the reported ones.
+	corrupt, reported []bucket.Name
+}
+
+// entry is a listed data object or manifest.
+type entry struct {
+	name     bucket.Name
+	manifest bool
+	size     int64
+}
+
+// parseEntry rejects the keys that a leader does not write. They are never deleted.
+func parseEntry(p bucket.Partition, item bucket.Item) (entry, bool) {
+	rest := strings.TrimPrefix(item.Key, p.Prefix())
+	text, manifest := strings.CutSuffix(rest, bucket.ManifestSuffix)
+	if !manifest {
+		text = strings.TrimSuffix(rest, bucket.DataSuffix)
+	}
+	name, ok := bucket.ParseName(text)
+	return entry{name: name, manifest: manifest, size: item.Size}, ok && text != rest
+}
+
+func (e entry) key(p bucket.Partition) string {
+	if e.manifest {
+		return p.ManifestKey(e.name)
+	}
+	return p.DataKey(e.name)
+}
+
+// unreferenced returns the entries that are neither the manifest nor one of its objects.
+func unreferenced(listing []entry, m *bucket.Manifest) []entry {
+	used := map[entry]bool{{name: m.Name, manifest: true}: true}
+	for _, o := range m.Objects {
+		used[entry{name: o.Name}] = true
+	}
+	return slices.DeleteFunc(slices.Clone(listing), func(e entry) bool { return used[entry{name: e.name, manifest: e.manifest}] })
+}
+
+// garbage returns what a sweep deletes (T3).
+func garbage(listing []entry, m *bucket.Manifest) []entry {
+	return slices.DeleteFunc(unreferenced(listing, m), func(e entry) bool { return e.name.Compare(m.Name) >= 0 })
+}
+
+// scheduleSweep keeps an earlier sweep, so that constant changes do not put off deletion.
+func (v *inventory) scheduleSweep(manifest bucket.Name, at time.Duration) {
+	if v.sweep == (bucket.Name{}) {
+		v.sweep, v.sweepAt = manifest, at
+	}
+}
+
+// swept ends a sweep, and schedules the next if the term has committed a manifest since.
+func (m *machine) swept(f *facts) {
+	v := &m.inventory
+	done := v.sweep
+	if v.sweep = (bucket.Name{}); m.ownsHead(f) && m.head.Manifest != done {
+		v.scheduleSweep(m.head.Manifest, m.changedAt+f.deleteDelay)
+	}
+}
+
+// ownsHead reports whether the head is committed and was written in this term.
+func (m *machine) ownsHead(f *facts) bool {
+	return m.head.Manifest.Term == m.term && m.head.Manifest == f.committed.Manifest
+}
+
+// setReported takes the objects that reads currently fail on.
+func (m *machine) setReported(names []bucket.Name, f *facts) {
+	if v := &m.inventory; !slices.Equal(names, v.reported) {
+		v.reported, v.surveyAt = names, f.now
+	}
+}
+
+// suspect notes that a merge has found an object missing or corrupt.
+func (m *machine) suspect(name bucket.Name, f *facts) {
+	if v := &m.inventory; len(v.corrupt) < maxBad && !slices.Contains(v.corrupt, name) {
+		v.corrupt, v.surveyAt = append(v.corrupt, name), f.now
+	}
+}
+
+// listed returns the manifest to compare a listing with, which is zero if there is none (T2).
+func (m *machine) listed(f *facts, listing []entry) bucket.Name {
+	base := f.committed.Manifest
+	for _, e := range listing {
+		if e.name.Term == m.term {
+			m.counter = max(m.counter, e.name.Counter)
+		}
+		if e.manifest && e.name.Compare(base) > 0 {
+			base = e.name
+		}
+	}
+	switch {
+	case base.Term > m.term:
+		m.stopped = fmt.Sprintf("the bucket has a manifest of term %d, and the leader is in term %d", base.Term, m.term)
+	case m.head.unreadable:
+		return bucket.Name{}
+	case m.inventory.surveyed:
+		return m.head.Manifest
+	case base == m.inventory.rejected:
+		return f.committed.Manifest
+	}
+	return base
+}
+
+// surveyed takes a listing and the manifest that listed has named, or an empty one.
+func (m *machine) surveyed(f *facts, listing []entry, base *bucket.Manifest, crc uint32) {
+	v := &m.inventory
+	if !v.surveyed && !m.head.unreadable && !m.adopt(f, base, crc) {
+		return
+	}
+	v.surveyed, v.surveyAt = true, f.now+surveyInterval
+	if m.head.unreadable {
+		return
+	}
+	for _, e := range unreferenced(listing, base) {
+		switch {
+		case e.name.Term > m.term:
+		case m.ownsHead(f) && e.name.Compare(base.Name) < 0:
+			v.scheduleSweep(base.Name, f.now+f.deleteDelay)
+		default:
+			v.strays = true
+		}
+	}
+	sizes := make(map[bucket.Name]int64, len(listing))
+	for _, e := range listing {
+		if !e.manifest {
+			sizes[e.name] = e.size
+		}
+	}
+	v.bad = nil
+	for _, o := range base.Objects {
+		if len(v.bad) < maxBad && (sizes[o.Name] != o.Size || slices.Contains(v.corrupt, o.Name) || slices.Contains(v.reported, o.Name)) {
+			v.bad = append(v.bad, o)
+		}
+	}
+	if len(v.bad) > 0 { // an operator may put them back, and there may be more
+		v.surveyAt = f.now + f.deleteDelay
+	}
+	v.keep(base)
+	_, m.head.mergeAtMs = m.mergeable(f, base.Objects)
+}
+
+// keep forgets the bad objects that a manifest does not name.
+func (v *inventory) keep(m *bucket.Manifest) {
+	gone := func(n bucket.Name) bool {
+		return !slices.ContainsFunc(m.Objects, func(o bucket.Object) bool { return o.Name == n })
+	}
+	v.corrupt = slices.DeleteFunc(v.corrupt, gone)
+	v.bad = slices.DeleteFunc(v.bad, func(o bucket.Object) bool { return gone(o.Name) })
+}
+
+// adopt makes a manifest from the bucket the head, unless it contradicts the log.
+func (m *machine) adopt(f *facts, base *bucket.Manifest, crc uint32) bool {
+	uncommitted := base.Name != f.committed.Manifest
+	if uncommitted && base.State == bucket.Off && f.committed.State != bucket.Off && f.committed.Manifest != (bucket.Name{}) {
+		// Disabling did not commit, so replicas still rely on the objects.
+		m.inventory.rejected, m.inventory.surveyAt = base.Name, f.now
+		return false
+	}
+	last := base.End - 1
+	switch {
+	case base.End > f.logEnd:
+		m.stopped = fmt.Sprintf("the bucket has records up to offset %d, and the log ends at %d", base.End, f.logEnd)
+	case uncommitted && last >= max(f.localStart, f.logStart, base.LogStart) && differ(epochAt(base.Epochs, last), f.epochAt(last)):
+		m.stopped = fmt.Sprintf("offset %d has leader epoch %d in the bucket and %d in the log", last, epochAt(base.Epochs, last), f.epochAt(last))
+	case f.state() != bucket.Off && f.localStart > max(base.End, f.logStart):
+		m.stopped = fmt.Sprintf("offsets %d to %d are neither local nor in the bucket", max(base.End, f.logStart), f.localStart-1)
+	default:
+		m.setHead(f, base, crc)
+	}
+	return m.stopped == ""
+}
+
+func epochAt(epochs []bucket.Epoch, off kafkaproto.Offset) kafkaproto.LeaderEpoch {
+	for _, e := range slices.Backward(epochs) {
+		if e.Start <= off {
+			return e.Epoch
+		}
+	}
+	return kafkaproto.NoEpoch
+}
+
+func differ(a, b kafkaproto.LeaderEpoch) bool {
+	return a != b && a != kafkaproto.NoEpoch && b != kafkaproto.NoEpoch
+}
+
+// lost handles a manifest that stays missing or corrupt. Where nothing can replace it, the step keeps failing.
+func (m *machine) lost(f *facts, name bucket.Name) {
+	v := &m.inventory
+	switch {
+	case name == v.sweep && name != m.head.Manifest:
+		m.swept(f)
+	case !v.surveyed && name != f.committed.Manifest:
+		if f.committed.Manifest != (bucket.Name{}) {
+			v.rejected = name
+		}
+	case f.allLocal() || f.state() == bucket.Off:
+		m.head.unreadable, v.sweep = true, bucket.Name{}
+	}
+}

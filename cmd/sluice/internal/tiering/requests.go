@@ -1,0 +1,174 @@
+package tiering
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/bucket"
+)
+
+const (
+	// stallLimit ends a request that makes no progress. A fixed deadline would fail large objects on a slow link.
+	stallLimit = 30 * time.Second
+	// paceBytes is the most that an upload sends between two checks of the rate limit.
+	paceBytes = 64 << 10
+)
+
+var errStalled = fmt.Errorf("the object store made no progress for %v", stallLimit)
+
+// requests is the store as jobs use it. It ends stalled requests, limits the upload rate and counts.
+type requests struct {
+	store bucket.Store
+	clock clock.Clock
+	rate  func() int64 // bytes per second; 0: no limit
+	wait  func(ctx context.Context, done <-chan struct{}) error
+
+	puts, putBytes, putErrors, deletes, deleteErrors atomic.Int64
+
+	mu      sync.Mutex
+	limiter *rate.Limiter
+}
+
+// watchdog cancels a request unless it is paused or fed in time.
+type watchdog struct {
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	timer  clock.Timer
+}
+
+func (r *requests) watch(ctx context.Context) *watchdog {
+	w := new(watchdog)
+	w.ctx, w.cancel = context.WithCancelCause(ctx)
+	w.timer = r.clock.AfterFunc(stallLimit, func() { w.cancel(errStalled) })
+	return w
+}
+
+func (w *watchdog) pause() { w.timer.Stop() }
+func (w *watchdog) feed()  { w.timer.Reset(stallLimit) }
+
+func (w *watchdog) end() {
+	w.cancel(nil)
+	w.pause()
+}
+
+func (w *watchdog) explain(err error) error {
+	if err != nil && !errors.Is(err, io.EOF) && errors.Is(context.Cause(w.ctx), errStalled) {
+		return errStalled
+	}
+	return err
+}
+
+// Put implements bucket.Store.
+func (r *requests) Put(ctx context.Context, key string, body bucket.Body) error {
+	w := r.watch(ctx)
+	defer w.end()
+	body.Reader = pacedBody{body.Reader, r, w}
+	r.puts.Add(1)
+	err := r.store.Put(w.ctx, key, body)
+	if err == nil {
+		r.putBytes.Add(body.Size)
+	} else if ctx.Err() == nil {
+		r.putErrors.Add(1)
+	}
+	return w.explain(err)
+}
+
+// pacedBody does not count the wait for the disk or for the rate limit as a stall of the store.
+type pacedBody struct {
+	io.Reader
+	r *requests
+	w *watchdog
+}
+
+func (b pacedBody) Read(p []byte) (int, error) {
+	b.w.pause()
+	defer b.w.feed()
+	limit := b.r.rate()
+	if limit == 0 {
+		return b.Reader.Read(p)
+	}
+	n, err := b.Reader.Read(p[:min(len(p), paceBytes)])
+	if paceErr := b.r.pace(b.w.ctx, limit, n); paceErr != nil {
+		return n, paceErr
+	}
+	return n, err
+}
+
+// pace waits until n more bytes are within the limit, or the limit has changed.
+func (r *requests) pace(ctx context.Context, limit int64, n int) error {
+	r.mu.Lock()
+	if r.limiter == nil || r.limiter.Limit() != rate.Limit(limit) {
+		r.limiter = rate.NewLimiter(rate.Limit(limit), paceBytes)
+	}
+	now := r.clock.Now()
+	left := r.limiter.ReserveN(now, n).DelayFrom(now)
+	r.mu.Unlock()
+	for ; left > 0 && r.rate() == limit; left -= time.Second {
+		due := make(chan struct{})
+		timer := r.clock.AfterFunc(min(left, time.Second), func() { close(due) })
+		if err := r.wait(ctx, due); err != nil {
+			timer.Stop()
+			return err
+		}
+	}
+	return nil
+}
+
+// Get implements bucket.Store.
+func (r *requests) Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error) {
+	w := r.watch(ctx)
+	body, err := r.store.Get(w.ctx, key, offset, length)
+	if err != nil {
+		defer w.end()
+		return nil, w.explain(err)
+	}
+	w.pause()
+	return watchedBody{body, w}, nil
+}
+
+type watchedBody struct {
+	io.ReadCloser
+	w *watchdog
+}
+
+func (b watchedBody) Read(p []byte) (int, error) {
+	b.w.feed()
+	defer b.w.pause()
+	n, err := b.ReadCloser.Read(p)
+	return n, b.w.explain(err)
+}
+
+func (b watchedBody) Close() error {
+	defer b.w.end()
+	return b.ReadCloser.Close()
+}
+
+// List implements bucket.Store.
+func (r *requests) List(ctx context.Context, prefix string, visit func(bucket.Item) error) error {
+	w := r.watch(ctx)
+	defer w.end()
+	return w.explain(r.store.List(w.ctx, prefix, func(item bucket.Item) error {
+		w.feed()
+		return visit(item)
+	}))
+}
+
+// Delete implements bucket.Store.
+func (r *requests) Delete(ctx context.Context, key string) error {
+	w := r.watch(ctx)
+	defer w.end()
+	r.deletes.Add(1)
+	err := r.store.Delete(w.ctx, key)
+	if err != nil && ctx.Err() == nil {
+		r.deleteErrors.Add(1)
+	}
+	return w.explain(err)
+}
