@@ -91,6 +91,7 @@ func (c *checker) readCommitted(b *Broker, p *Part, committed []kafkaproto.Offse
 	ep := b.engine.ByID(p.id)
 	for off := ep.LogStart(); off < ep.HighWatermark(); {
 		from := off
+		c.w.awaitCached(b, p, off)
 		b.fetch(p.tp.Topic, fetchOptions{offset: off, epoch: kafkaproto.NoEpoch, readCommitted: true}, func(got *fetched, err error) {
 			if err == nil {
 				_, err = batch.Scan(got.RecordBatches, func(_ int, one batch.Batch) (bool, error) {

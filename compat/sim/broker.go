@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/server"
+	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -55,6 +56,7 @@ type Broker struct {
 	member *member.Member
 	api    *api.Broker // nil until the broker is registered
 	front  *frontend
+	tasks  *tasks
 	// What it has of the metadata, and until when it gets no more of them.
 	controller *quorum.Controller
 	image      *meta.Image
@@ -150,7 +152,7 @@ func (b *Broker) start() {
 	b.matched = map[kafkaproto.PartitionID]uint64{}
 	b.holds = map[kafkaproto.PartitionID]*engine.Partition{}
 	b.front, b.syncTime = &frontend{b: b, boot: b.boot}, 0
-	b.inject = vfs.Inject(b.disk)
+	b.tasks, b.inject = new(tasks), vfs.Inject(b.disk)
 	b.inject.Hook(b.operation)
 	if b.full = b.full && w.hasOutage(); b.full { // only these worlds have a reserve, and with it a ballast file
 		b.inject.SetBudget(0)
@@ -172,6 +174,10 @@ func (b *Broker) start() {
 func (b *Broker) options() assembly.Options {
 	w, m := b.w, b.membership()
 	endpoint := meta.Endpoint{Listener: listenerName, Protocol: server.Plaintext, Host: fmt.Sprint("b", b.node), Port: 9092}
+	var objects bucket.Store
+	if w.bucket != nil {
+		objects = storeClient{w.bucket, b.tasks}
+	}
 	return assembly.Options{
 		Config: config.NewResolver(w.staticSettings()), FS: b.inject, Dir: "/data", Clock: b.clock, Logger: w.logger(b.node),
 		Random: rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, w.seed, b.node, b.boot))),
@@ -180,7 +186,7 @@ func (b *Broker) options() assembly.Options {
 			Attach: func(m *member.Member) { b.member, b.net = m, w.net.Join(b.node, uint64(b.boot), m) },
 		},
 		Endpoints: []meta.Endpoint{endpoint}, Advertise: func(*server.Conn) (string, int32) { return endpoint.Host, endpoint.Port },
-		Simulation: &assembly.Simulation{Ask: b.ask, Scheduler: b.front, TuneLog: func(c *store.Config) {
+		Simulation: &assembly.Simulation{Ask: b.ask, Scheduler: b.front, Tasks: b.tasks, TuneLog: func(c *store.Config) {
 			if c.SegmentBytes = segmentBytes; c.Compact {
 				c.SegmentBytes /= 2
 			}
@@ -189,7 +195,7 @@ func (b *Broker) options() assembly.Options {
 			o.BootID, o.Journal = fmt.Sprint(b.node, ".", b.runs), journal.Options{FileBytes: 32 << 10, ExtendBytes: 4 << 10}
 			o.WALBytes = 64 << 10 << (b.runs % 3) // small files fill up and are reused
 		},
-		OnLeadership: b.leadership,
+		OnLeadership: b.leadership, Bucket: objects,
 	}
 }
 
@@ -255,6 +261,7 @@ func (b *Broker) crash(kind vfs.CrashKind) {
 	}
 	b.crashed, b.crashIn = left, 0 // what Close still tries finds no disk
 	b.front.close()
+	b.tasks.close()
 	_ = late{b}.Close() // first: what the others do at their end nobody hears
 	_ = b.parts.Close() // its disk is gone
 	b.disk = left
@@ -265,8 +272,9 @@ func (b *Broker) crash(kind vfs.CrashKind) {
 func (b *Broker) run() {
 	for n := 0; b.up; n++ {
 		b.front.poll()
+		worked := b.tasks.poll()
 		b.engine.Run()
-		if responded := b.front.poll(); !b.step() && !responded {
+		if responded := b.front.poll(); !b.step() && !responded && !worked {
 			break
 		}
 		if n > 1000 {

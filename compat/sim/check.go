@@ -109,12 +109,15 @@ func (c *checker) look() {
 			}
 			if hw > was || ep.LogEnd() > hw {
 				// After a restart the log start can be above the high watermark, which is stored lazily.
-				b.shown[p.id] = min(hw, c.read(b, p, max(was, ep.LogStart())))
+				b.shown[p.id] = min(hw, c.read(b, p, max(was, ep.Log().LocalStart())))
 			}
 			if hw > was || c.looks%8 == 0 { // those without bytes move no high watermark
 				c.entries(b, p, ep.Log())
 			}
 		}
+	}
+	if c.w.bucket != nil {
+		c.w.bucket.look()
 	}
 }
 
@@ -137,7 +140,7 @@ func (c *checker) read(b *Broker, p *Part, off kafkaproto.Offset) kafkaproto.Off
 			buf, err = bytesOf(r.Range)
 		}
 		switch {
-		case err != nil && b.crashed != nil:
+		case err != nil && (b.crashed != nil || off < b.engine.ByID(p.id).Log().LocalStart()): // or not downloaded yet
 			return off
 		case err == nil && len(buf) == 0 && off >= r.HighWatermark:
 			c.high[p.id] = max(c.high[p.id], off)
@@ -247,7 +250,7 @@ func (c *checker) bytes() {
 		}
 		var from kafkaproto.Offset
 		for _, n := range nodes {
-			from = max(from, c.w.broker(n).engine.ByID(p.id).LogStart())
+			from = max(from, c.w.broker(n).engine.ByID(p.id).Log().LocalStart())
 		}
 		var first []byte
 		for i, n := range nodes {

@@ -65,27 +65,32 @@ func (c *checker) compacted(b *Broker, p *Part) {
 	if ep == nil || ep.Offline() != nil {
 		return
 	}
-	present := map[kafkaproto.Offset]bool{}
 	data, err := content(ep.Log(), ep.LogStart(), ep.HighWatermark())
 	if err == nil {
-		_, err = batch.Scan(data, func(_ int, bb batch.Batch) (bool, error) {
-			if _, err := c.holds(p, bb, -1); err != nil {
-				return false, err
-			}
-			return true, bb.Each(1<<20, func(rec *batch.Record) (bool, error) {
-				present[rec.Offset] = true
-				return true, nil
-			})
-		})
+		err = c.compactedRange(p, data, ep.LogStart(), ep.HighWatermark())
 	}
-	if err != nil {
-		if b.crashed == nil {
-			c.w.fail("compacted", "%s on %d: %v", p.tp, b.node, err)
+	if err != nil && b.crashed == nil {
+		c.w.fail("compacted", "%s on %d: %v", p.tp, b.node, err)
+	}
+}
+
+// compactedRange is the check of compacted for the batches that stand for a range of offsets.
+func (c *checker) compactedRange(p *Part, data []byte, from, to kafkaproto.Offset) error {
+	present := map[kafkaproto.Offset]bool{}
+	_, err := batch.Scan(data, func(_ int, bb batch.Batch) (bool, error) {
+		if _, err := c.holds(p, bb, -1); err != nil {
+			return false, err
 		}
-		return
+		return true, bb.Each(1<<20, func(rec *batch.Record) (bool, error) {
+			present[rec.Offset] = true
+			return true, nil
+		})
+	})
+	if err != nil {
+		return err
 	}
 	removable, live, open := c.removable(p), map[string]bool{}, map[kafkaproto.ProducerID]bool{}
-	for off := ep.LogStart(); off < ep.HighWatermark(); off++ {
+	for off := from; off < to; off++ {
 		s := c.truth[p.id][off]
 		marker := s.kind == commitMarker || s.kind == abortMarker
 		switch {
@@ -96,13 +101,14 @@ func (c *checker) compacted(b *Broker, p *Part) {
 		case present[off]:
 			live[s.key] = s.value != tombstone
 		case !removable[off]:
-			c.w.fail("compacted", "%s on %d lacks offset %d, the newest record of key %q", p.tp, b.node, off, s.key)
+			return fmt.Errorf("it lacks offset %d, the newest record of key %q", off, s.key)
 		case marker && open[s.producer]:
-			c.w.fail("compacted", "%s on %d lacks the marker at offset %d, but has records of its transaction", p.tp, b.node, off)
+			return fmt.Errorf("it lacks the marker at offset %d, but has records of its transaction", off)
 		case s.kind == plainRecord && s.value == tombstone && live[s.key]:
-			c.w.fail("compacted", "%s on %d lacks the tombstone at offset %d, but has an older value of key %q", p.tp, b.node, off, s.key)
+			return fmt.Errorf("it lacks the tombstone at offset %d, but has an older value of key %q", off, s.key)
 		default:
 			c.w.Stats.Removed++
 		}
 	}
+	return nil
 }

@@ -25,6 +25,7 @@
 //	process   kill -9 or power loss, also during a write; clock skew; delayed metadata
 //	disk      slow syncs up to the stall limit, a stall, no free space, a failed sync
 //	network   lost, repeated and reordered packets; isolated brokers; links that fail in one or both directions
+//	bucket    in the worlds of tiering.go: slow, failed, late, hung and corrupt requests to the object store
 //	operator  reassignments, leadership transfers, changes of settings and voters, DeleteRecords
 //
 // Scripts add schedules that random faults rarely produce: membership.go, stale_leader.go, pairs.go and lost_state.go.
@@ -46,6 +47,8 @@
 //	consumed      Fetch returns committed records in order, and skips only what compaction may remove
 //	end-offset    ListOffsets never returns an end below one that was listed or acknowledged before
 //	compacted     the newest record of each key stays, and no record outlives its tombstone or marker
+//	bucket        no name is reused; the committed and the newest manifest have their objects, which hold committed
+//	              records and cover all that is not local; idle partitions upload everything and leave no orphan
 //	protocol      every response can be decoded
 //	metadata      a metadata version is the same on all brokers, and a running broker's never decreases
 //	commands      setting changes are linearizable
@@ -68,5 +71,5 @@
 // Raft's random numbers come from testing/cryptotest, and all others from the seed. TestSeedRepeats checks that.
 // Package mutants plants bugs to show that the invariants detect them.
 //
-// Goroutines: a store's committer runs only while the world waits for it, and a handler that blocks is a coroutine.
+// Goroutines: a store's committer runs only while the world waits for it, and a handler or task that blocks is a coroutine.
 package sim

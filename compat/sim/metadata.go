@@ -32,7 +32,7 @@ func (w *World) membership(self kafkaproto.NodeID) quorum.Membership {
 	if w.hasPairs() {
 		level = max(level, feature.Level5)
 	}
-	if w.hasOutage() {
+	if w.hasBucket() || w.hasOutage() {
 		level = feature.Newest()
 	}
 	m := quorum.Membership{Identity: quorum.Identity{ClusterID: kafkaproto.TopicID{9, 6: 0x40, 8: 0x80}.String(), NodeID: self}}

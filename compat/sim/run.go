@@ -33,6 +33,9 @@ func (w *World) Run(steps int) {
 	w.steps(steps)
 	w.Heal()
 	w.stopBalancing()
+	if w.bucket != nil {
+		w.bucket.drain()
+	}
 	w.available()
 	w.check.final()
 	w.check.atomic()
@@ -88,6 +91,9 @@ func (w *World) Step() {
 	}
 	if w.queue != nil {
 		w.queue.step()
+	}
+	if w.bucket != nil {
+		w.bucket.step()
 	}
 	w.admins.step()
 	b := w.brokers[w.rng.IntN(len(w.brokers))]
@@ -399,7 +405,7 @@ func (w *World) quiet() {
 			w.disks()
 			w.pass(100 * time.Millisecond)
 		}
-		if n := b.engine.Active(); n > 0 {
+		if n := b.engine.Active(); n > 1 || n > 0 && w.bucket == nil { // the owner's tokens keep the metadata log active
 			w.fail("quiet", "%d groups get ticks on %d\n%s", n, b.node, w.state())
 		}
 	}

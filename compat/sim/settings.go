@@ -19,6 +19,9 @@ func (w *World) staticSettings() *config.Static {
 	if w.balancing {
 		return balancingSettings()
 	}
+	if w.hasBucket() {
+		return tieredSettings()
+	}
 	if w.hasOutage() {
 		return outageSettings()
 	}

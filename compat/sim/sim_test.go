@@ -94,6 +94,7 @@ func live(t *testing.T, seed uint64) *World {
 // TestSeedRepeats: one seed gives one history, to the last packet.
 func TestSeedRepeats(t *testing.T) {
 	seeds := []uint64{3072} // the order in which leads are handed over
+	seeds = append(seeds, tieredSeeds+3)
 	for seed := range uint64(len(Moods)) {
 		seed *= 2 // every mood, and both coordinators
 		seeds = append(seeds, seed)

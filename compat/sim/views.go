@@ -72,6 +72,8 @@ func (c *viewConsumer) step() {
 		case errors.Is(err, kerr.OffsetOutOfRange):
 			f.outOfRange = true
 			c.reset(b)
+		case len(f.got) == 0 && ep.Log().LocalStart() > max(f.offset, f.logStart): // not downloaded yet
+			return
 		case err != nil && (!ep.Leadership().Ready || ep.Offline() != nil || b.full || b.api.Topics()[viewTopic] == nil):
 			return
 		case err != nil:

@@ -42,8 +42,9 @@ type World struct {
 	healing   bool
 	slow      kafkaproto.NodeID // whose packets take long; 0: nobody's
 	history   []string
-	groups    *groups // nil: none
-	queue     *queue  // nil: none
+	groups    *groups      // nil: none
+	queue     *queue       // nil: none
+	bucket    *objectStore // nil: none
 	admins    *admins
 	producers []*txnProducer
 	viewers   []*viewConsumer
@@ -75,6 +76,8 @@ type Stats struct {
 	Balanced     int // reassignments by the balancer
 	SlowSyncs    int
 	Tolerated    int // partitions that had to take writes during an outage
+
+	Manifests, StaleBackups, DeletedObjects, LateRequests, CorruptReads, ColdFetches int // of object storage
 }
 
 // Add adds what happened in another world.
@@ -110,6 +113,12 @@ func (s *Stats) Add(o Stats) {
 	s.Balanced += o.Balanced
 	s.SlowSyncs += o.SlowSyncs
 	s.Tolerated += o.Tolerated
+	s.Manifests += o.Manifests
+	s.StaleBackups += o.StaleBackups
+	s.DeletedObjects += o.DeletedObjects
+	s.LateRequests += o.LateRequests
+	s.CorruptReads += o.CorruptReads
+	s.ColdFetches += o.ColdFetches
 }
 
 // Part is a partition.
@@ -209,7 +218,7 @@ func New(t testing.TB, seed uint64) *World {
 		w.parts[last].compacted = true
 		w.parts[last].settings = []meta.ConfigValue{{Name: "cleanup.policy", Value: new("compact,delete")}}
 	}
-	w.balancing = !w.scripted() && !w.hasOutage() && w.chance(500)
+	w.balancing = !w.scripted() && !w.hasBucket() && !w.hasOutage() && w.chance(500)
 	w.viewers = []*viewConsumer{{w: w, source: source}, {w: w, source: source, readCommitted: true}}
 	if seed/uint64(len(Moods))%2 == 0 {
 		w.groups = newGroups(w, w.addInternal(group.OffsetsTopic))
@@ -219,7 +228,9 @@ func New(t testing.TB, seed uint64) *World {
 			w.producers = append(w.producers, &txnProducer{w: w, id: id, state: state, producer: coordinator.None})
 		}
 	}
-	if seed%queueEvery == queueRemainder {
+	if w.hasBucket() {
+		w.addBucket()
+	} else if seed%queueEvery == queueRemainder {
 		w.queue = newQueue(w)
 	}
 	w.meta = &Part{}

@@ -47,6 +47,8 @@ var proofs = []proof{
 	{"unclean recovery of three brokers", "./compat/operations", "TestRecoveryOfRandomDamage", 100, 1},
 	{"two-replica failover", "./compat/sim", "TestTwoReplicas", 2000, 1},
 	{"progress during lasting faults", "./compat/sim", "TestOutages", 2000, 1},
+	{"object storage with faults", "./compat/sim", "TestTiering", 500, 1},
+	{"uploads by deposed leaders", "./cmd/sluice/internal/tiering", "TestModel", 5000, 1},
 	{"power loss, log", "./log/store", "TestCrash", 1000, 1},
 	{"power loss, transactions in the log", "./log/store", "TestCrashTransactions", 1000, 1},
 	{"rules of recovery", "./log/store", "TestRules", 5000, 1},
