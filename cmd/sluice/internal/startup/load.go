@@ -47,7 +47,7 @@ type Result struct {
 func Load(in Input) (Result, error) {
 	result, err := translate(in)
 	for _, layer := range in.Layers {
-		result.Warnings = append(result.Warnings, layer.EncodingWarnings()...)
+		result.Warnings = append(result.Warnings, encodingWarnings(layer)...)
 	}
 	if err != nil {
 		return result, err
