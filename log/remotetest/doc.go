@@ -1,3 +1,3 @@
-// Package remotetest is for tests: remote segments and an object store that are kept in memory, and whose requests
-// are delayed and fail on demand. It starts no goroutine.
+// Package remotetest is for tests: an object store in memory, whose requests are delayed and fail on demand, and a
+// way to move a log's segments into it. It starts no goroutine.
 package remotetest

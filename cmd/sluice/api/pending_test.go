@@ -212,6 +212,9 @@ func (r *remoteRig) lookUp(q records.Query) func() (string, error) {
 		if skipped := a.Partitions[0].Skipped; !a.Complete && len(skipped) > 0 && strings.Contains(skipped[0].Reason, "unavailable") {
 			return "", kerr.KafkaStorageError
 		}
+		for i := range a.Records {
+			a.Records[i].Location.Segment = "" // the name of a file or of an object
+		}
 		return fmt.Sprint(a.Complete, a.Records, a.Partitions[0].Note), nil
 	}
 }
