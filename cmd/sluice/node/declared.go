@@ -39,6 +39,9 @@ type declarations struct {
 
 // load runs before the data directory is opened, so that an invalid file changes nothing.
 func (d *declarations) load(static *config.Static, log *slog.Logger) (err error) {
+	if static.Get("process.roles") == "controller" { // The brokers apply them.
+		return nil
+	}
 	d.required, d.log = static.Get(manifest.FileKey) != "", log.With("component", "apply")
 	d.caller = delegate.Caller{Principal: authn.Anonymous, Addr: netip.AddrFrom4([4]byte{127, 0, 0, 1})}
 	if a := static.Authorization(); a.Enabled && len(a.SuperUsers) > 0 {
