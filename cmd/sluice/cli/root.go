@@ -132,7 +132,7 @@ func (e *env) root() *cobra.Command {
 		e.benchCommand(), e.partitionCommand(), e.txnCommand(), e.viewCommand(), e.localCommand(), e.contextCommand(), e.clusterCommand(), e.mirrorCommand(),
 		e.userCommand(), e.queueCommand(), e.redriveCommand(), e.aclCommand(), e.quotaCommand(), e.healthcheckCommand(), e.completionCommand(), e.versionCommand())
 	root.AddCommand(e.recoverCommand(), e.schemaCommand())
-	root.AddCommand(e.applyCommand(), e.exportCommand())
+	root.AddCommand(e.applyCommand(), e.exportCommand(), e.kubernetesCommand())
 	usageErrors(root)
 	return root
 }

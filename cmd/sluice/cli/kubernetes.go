@@ -1,0 +1,156 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/kube"
+	"github.com/sluicelog/sluice/controller/meta"
+)
+
+// kubernetesCommand holds the steps that the Helm chart runs, because the image has no shell and no kubectl.
+func (e *env) kubernetesCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "kubernetes", Short: "Steps of the Helm chart", Hidden: true, Args: cobra.ArbitraryArgs, RunE: e.noun}
+	cmd.AddCommand(e.rackCommand(), e.checkScaleCommand(), e.rollCommand())
+	return cmd
+}
+
+func (e *env) rackCommand() *cobra.Command {
+	var rack string
+	cmd := &cobra.Command{
+		Use:     "rack NODE LABEL FILE",
+		Short:   "Write a node's label to a file",
+		Example: "  sluice kubernetes rack node-1 topology.kubernetes.io/zone /etc/sluice/rack/rack",
+		Args:    cobra.ExactArgs(3),
+		RunE: func(_ *cobra.Command, args []string) error {
+			if rack == "" {
+				api, err := kube.InCluster(e.getenv)
+				if err != nil {
+					return err
+				}
+				if rack, err = api.NodeLabel(e.ctx, args[0], args[1]); err != nil {
+					return err
+				}
+			}
+			e.say("the rack is %s", rack)
+			return os.WriteFile(args[2], []byte(rack), 0o644)
+		},
+	}
+	cmd.Flags().StringVar(&rack, "pod-label", "", "the pod's own value of the label, which applies unless it is empty")
+	return cmd
+}
+
+func (e *env) rollCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "roll RELEASE STATEFULSET...",
+		Short:   "Restart outdated pods one at a time, each when that is safe",
+		Example: "  sluice kubernetes roll sluice sluice",
+		Args:    cobra.MinimumNArgs(2),
+		RunE: func(_ *cobra.Command, args []string) error {
+			api, err := kube.InCluster(e.getenv)
+			if err != nil {
+				return err
+			}
+			for last := ""; ; {
+				step, err := kube.Release{Client: api, Name: args[0]}.Roll(e.ctx, args[1:])
+				switch {
+				case err != nil:
+					return err
+				case step == "":
+					e.say("all pods are current and ready")
+					return nil
+				case step != last:
+					last = step
+					e.say("%s", step)
+				}
+				if !pause(e.ctx, time.Second) {
+					return e.ctx.Err()
+				}
+			}
+		},
+	}
+}
+
+func (e *env) checkScaleCommand() *cobra.Command {
+	var brokers, controllers int
+	cmd := &cobra.Command{
+		Use:     "check-scale RELEASE BROKER_STATEFULSET CONTROLLER_STATEFULSET",
+		Short:   "Fail if a new size would remove a broker that is not drained, or change the controllers",
+		Example: "  sluice kubernetes check-scale sluice sluice sluice-controller --to 3",
+		Args:    cobra.ExactArgs(3),
+		RunE: func(_ *cobra.Command, args []string) error {
+			api, err := kube.InCluster(e.getenv)
+			if err != nil {
+				return err
+			}
+			release := kube.Release{Client: api, Name: args[0]}
+			hasBrokers, brokersErr := release.Size(e.ctx, args[1])
+			hasControllers, err := release.Size(e.ctx, args[2])
+			switch err = errors.Join(brokersErr, err); {
+			case err != nil:
+				return err
+			case hasBrokers+hasControllers > 0 && hasControllers != controllers:
+				return failf(exitConflict, "controllers.replicas cannot change from %d to %d", hasControllers, controllers)
+			case brokers >= hasBrokers:
+				return nil
+			}
+			return e.adminRetrying(func(ctx context.Context, c *client) error { return checkDrained(ctx, c, int32(brokers), int32(hasBrokers)) })
+		},
+	}
+	cmd.Flags().IntVar(&brokers, "to", 0, "new number of brokers")
+	cmd.Flags().IntVar(&controllers, "controllers", 0, "new number of dedicated controllers")
+	return cmd
+}
+
+// checkDrained returns an error if the cluster depends on a broker with an id in [from, to), or may do so later.
+func checkDrained(ctx context.Context, c *client, from, to int32) error {
+	v, err := viewCluster(ctx, c)
+	if err != nil {
+		return err
+	}
+	voters, err := metadataVoters(ctx, c)
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for id := from; id < to; id++ {
+		drain := fmt.Sprintf("run \"sluice cluster drain %d --wait\" before you lower replicas", id)
+		switch b, replicas := v.Broker(id), v.ReplicaCount(id); {
+		case replicas > 0:
+			errs = append(errs, failf(exitConflict, "broker %d has replicas of %s; %s", id, count(int64(replicas), "partition"), drain))
+		case b != nil && b.Problem == "" && !b.Draining:
+			errs = append(errs, failf(exitConflict, "broker %d can still get replicas; %s", id, drain))
+		case voters[id]:
+			errs = append(errs, failf(exitConflict, "broker %d is a voter of the metadata quorum; %s, and keep at least three brokers", id, drain))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func metadataVoters(ctx context.Context, c *client) (map[int32]bool, error) {
+	req := kmsg.NewPtrDescribeQuorumRequest()
+	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: meta.ClusterMetadata, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
+	resp, err := req.RequestWith(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	voters, code := make(map[int32]bool), resp.ErrorCode
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode != 0 {
+				code = p.ErrorCode
+			}
+			for _, voter := range p.CurrentVoters {
+				voters[voter.ReplicaID] = true
+			}
+		}
+	}
+	return voters, kafkaf("describe the metadata quorum", kerr.ErrorForCode(code), "")
+}

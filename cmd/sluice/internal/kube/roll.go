@@ -1,0 +1,149 @@
+package kube
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+)
+
+// verdict is what a broker says about its own restart.
+type verdict struct {
+	// idle means that it is starting or stopping, so no partition depends on it.
+	idle bool
+	// obstacle is the reason against a restart, or "".
+	obstacle string
+}
+
+// decision is the next step of a rolling restart. The zero value means that it is complete.
+type decision struct {
+	replace *pod
+	waitFor string
+}
+
+// decide chooses the pod to replace. An outdated pod that serves nothing is replaced at once, so that an upgrade can
+// repair a bad setting. Any other is replaced only while all other pods are ready and its broker agrees.
+func decide(sets []statefulSet, ask func(pod) verdict) decision {
+	var outdated, unready []pod
+	var missing, unsettled string
+	for _, s := range sets {
+		if s.Status.ObservedGeneration < s.Metadata.Generation {
+			return decision{waitFor: "Kubernetes has not processed StatefulSet " + s.Metadata.Name}
+		}
+		if len(s.pods) != s.Spec.Replicas {
+			missing = fmt.Sprintf("StatefulSet %s has %d of %d pods", s.Metadata.Name, len(s.pods), s.Spec.Replicas)
+		}
+		if s.Status.AvailableReplicas != s.Spec.Replicas {
+			unsettled = fmt.Sprintf("not all pods of %s have been ready for minReadySeconds", s.Metadata.Name)
+		}
+		for _, p := range s.pods {
+			if p.Metadata.DeletionTimestamp != "" {
+				missing = p.Metadata.Name + " is terminating"
+				continue
+			}
+			if p.Metadata.Labels["controller-revision-hash"] != s.Status.UpdateRevision {
+				outdated = append(outdated, p)
+			}
+			if !p.ready() {
+				unready = append(unready, p)
+			}
+		}
+	}
+	for _, p := range outdated {
+		if p.ready() {
+			continue
+		}
+		if !p.running() {
+			return decision{replace: &p}
+		}
+		if v := ask(p); v.idle || v.obstacle == "" && len(unready) == 1 && missing == "" {
+			return decision{replace: &p}
+		}
+	}
+	if len(unready) > 0 {
+		missing = unready[0].Metadata.Name + " is not ready"
+	}
+	if reason := cmp.Or(missing, unsettled); reason != "" || len(outdated) == 0 {
+		return decision{waitFor: reason}
+	}
+	next := outdated[0]
+	if v := ask(next); v.obstacle != "" {
+		return decision{waitFor: next.Metadata.Name + " cannot restart: " + v.obstacle}
+	}
+	return decision{replace: &next}
+}
+
+// Roll does one step of replacing the outdated pods of some StatefulSets, and describes it. The caller repeats it until
+// it returns "", which means that all pods are current and ready.
+func (r Release) Roll(ctx context.Context, names []string) (string, error) {
+	var sets []statefulSet
+	for _, name := range names {
+		s, err := r.load(ctx, name)
+		if err != nil {
+			return retryUnlessPermanent(err)
+		}
+		sets = append(sets, s)
+	}
+	d := decide(sets, func(p pod) verdict { return askBroker(ctx, p) })
+	switch {
+	case d.waitFor != "":
+		return "waiting: " + d.waitFor, nil
+	case d.replace == nil:
+		return "", nil
+	}
+	if err := r.replace(ctx, *d.replace); err != nil && !hasStatus(err, http.StatusNotFound) {
+		return retryUnlessPermanent(fmt.Errorf("restart %s: %w", d.replace.Metadata.Name, err))
+	}
+	return "restarting " + d.replace.Metadata.Name, nil
+}
+
+func retryUnlessPermanent(err error) (string, error) {
+	if hasStatus(err, http.StatusUnauthorized) || hasStatus(err, http.StatusForbidden) || hasStatus(err, http.StatusNotFound) {
+		return "", err
+	}
+	return "waiting: " + err.Error(), nil
+}
+
+// replace evicts a ready pod, so that the disruption budget orders it with node drains. The budget could block any other pod.
+func (r Release) replace(ctx context.Context, p pod) error {
+	path, options := r.podsPath()+"/"+p.Metadata.Name, fmt.Sprintf(`{"preconditions":{"uid":%q}}`, p.Metadata.UID)
+	if !p.ready() {
+		return r.call(ctx, http.MethodDelete, path, []byte(options), nil)
+	}
+	const eviction = `{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":%q},"deleteOptions":%s}`
+	return r.call(ctx, http.MethodPost, path+"/eviction", fmt.Appendf(nil, eviction, p.Metadata.Name, options), nil)
+}
+
+// brokerClient uses no proxy.
+var brokerClient = &http.Client{Timeout: requestTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
+
+// askBroker treats a broker that does not respond as one that may be serving.
+func askBroker(ctx context.Context, p pod) verdict {
+	address := p.monitoringAddress()
+	if address == "" {
+		return verdict{obstacle: "the pod has no monitoring address"}
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/api/v1/safe-to-restart", nil)
+	if err != nil {
+		return verdict{obstacle: err.Error()}
+	}
+	resp, err := brokerClient.Do(req)
+	if err != nil {
+		return verdict{obstacle: err.Error()}
+	}
+	defer resp.Body.Close()
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<20)) // The status decides.
+	var answer struct{ Reasons []string }
+	switch {
+	case resp.StatusCode == http.StatusOK:
+		return verdict{}
+	case resp.StatusCode == http.StatusServiceUnavailable && strings.HasPrefix(string(body), "this broker is not serving"):
+		return verdict{idle: true, obstacle: "it is starting or stopping"}
+	case json.Unmarshal(body, &answer) == nil && len(answer.Reasons) > 0:
+		return verdict{obstacle: strings.Join(answer.Reasons, "; ")}
+	}
+	return verdict{obstacle: "safe-to-restart responded with " + resp.Status}
+}

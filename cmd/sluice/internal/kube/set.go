@@ -1,0 +1,111 @@
+package kube
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// statefulSet has the fields of a StatefulSet that a restart depends on, and its pods.
+type statefulSet struct {
+	Metadata metadata
+	Spec     struct{ Replicas int }
+	Status   struct {
+		ObservedGeneration int64
+		AvailableReplicas  int
+		UpdateRevision     string
+	}
+
+	pods []pod // highest ordinal first
+}
+
+type pod struct {
+	Metadata metadata
+	Spec     struct {
+		Containers []struct {
+			Ports []struct {
+				Name          string
+				ContainerPort int
+			}
+		}
+	}
+	Status struct {
+		PodIP             string
+		Conditions        []condition
+		ContainerStatuses []containerStatus
+	}
+
+	ordinal int
+}
+
+type condition struct{ Type, Status string }
+
+type containerStatus struct {
+	Name  string
+	State struct{ Running *struct{} }
+}
+
+func (p pod) ready() bool { return slices.Contains(p.Status.Conditions, condition{"Ready", "True"}) }
+
+func (p pod) running() bool {
+	return slices.ContainsFunc(p.Status.ContainerStatuses, func(c containerStatus) bool { return c.Name == "sluice" && c.State.Running != nil })
+}
+
+// monitoringAddress returns "" if the pod has none.
+func (p pod) monitoringAddress() string {
+	for _, c := range p.Spec.Containers {
+		for _, port := range c.Ports {
+			if port.Name == "monitoring" && p.Status.PodIP != "" {
+				return net.JoinHostPort(p.Status.PodIP, strconv.Itoa(port.ContainerPort))
+			}
+		}
+	}
+	return ""
+}
+
+// Release is an installation of the chart.
+type Release struct {
+	*Client
+	// Name is the value of the label app.kubernetes.io/instance.
+	Name string
+}
+
+// load also returns the pods of a StatefulSet that does not exist, together with the error.
+func (r Release) load(ctx context.Context, name string) (s statefulSet, err error) {
+	setErr := r.call(ctx, http.MethodGet, "/apis/apps/v1/namespaces/"+r.namespace+"/statefulsets/"+url.PathEscape(name), nil, &s)
+	var list struct{ Items []pod }
+	query := url.Values{"labelSelector": {"app.kubernetes.io/instance=" + r.Name}}
+	if err := r.call(ctx, http.MethodGet, r.podsPath()+"?"+query.Encode(), nil, &list); err != nil {
+		return s, fmt.Errorf("list the pods: %w", err)
+	}
+	for _, p := range list.Items {
+		suffix, ok := strings.CutPrefix(p.Metadata.Name, name+"-")
+		if p.ordinal, err = strconv.Atoi(suffix); ok && err == nil {
+			s.pods = append(s.pods, p)
+		}
+	}
+	slices.SortFunc(s.pods, func(a, b pod) int { return b.ordinal - a.ordinal })
+	if setErr != nil {
+		return s, fmt.Errorf("read StatefulSet %s: %w", name, setErr)
+	}
+	return s, nil
+}
+
+func (r Release) podsPath() string { return "/api/v1/namespaces/" + r.namespace + "/pods" }
+
+// Size returns the number of pods of a StatefulSet. If it was deleted without its pods, they still count.
+func (r Release) Size(ctx context.Context, name string) (int, error) {
+	s, err := r.load(ctx, name)
+	switch {
+	case !hasStatus(err, http.StatusNotFound):
+		return s.Spec.Replicas, err
+	case len(s.pods) > 0:
+		return s.pods[0].ordinal + 1, nil
+	}
+	return 0, nil
+}
