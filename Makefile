@@ -124,7 +124,7 @@ dist: ## archives, deb, rpm, images and the Helm chart, in dist/ (PLATFORMS=linu
 	$(GO) -C cmd/sluice/packaging/release run . -platforms "$(PLATFORMS)"
 
 dist-test: ## install and run the host's packages, image and chart (as root; needs the tools in docs/testing.md)
-	PATH="$$PATH:$(TOOLS)/helm/bin:$(TOOLS)/prometheus/usr/bin" $(GO) -C cmd/sluice/packaging/release test -vet=off -count=1 -parallel 4 -timeout 20m .
+	PATH="$$PATH:$(TOOLS)/helm/bin:$(TOOLS)/kubernetes/bin:$(TOOLS)/prometheus/usr/bin" $(GO) -C cmd/sluice/packaging/release test -vet=off -count=1 -parallel 4 -timeout 20m .
 
 clean: ## remove build output
 	rm -rf bin dist

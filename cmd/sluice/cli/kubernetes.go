@@ -101,7 +101,9 @@ func (e *env) checkScaleCommand() *cobra.Command {
 			case brokers >= hasBrokers:
 				return nil
 			}
-			return e.adminRetrying(func(ctx context.Context, c *client) error { return checkDrained(ctx, c, int32(brokers), int32(hasBrokers)) })
+			return e.adminRetrying(func(ctx context.Context, c *client) error {
+				return checkDrained(ctx, c, int32(brokers), int32(hasBrokers))
+			})
 		},
 	}
 	cmd.Flags().IntVar(&brokers, "to", 0, "new number of brokers")

@@ -3,12 +3,22 @@ image:
   repository: ""
   # Defaults to the chart's appVersion.
   tag: ""
+  # Replaces the tag, as sha256:...
+  digest: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# The number of brokers: 1, or at least 3. Drain a broker before you lower it.
+# The number of brokers: 1, or at least 3. An upgrade that would remove a broker fails until that broker is drained.
 replicas: 3
 clusterDomain: cluster.local
+
+controllers:
+  # The number of dedicated controllers: 0, 1, 3 or 5. With 0 the brokers form the metadata quorum. It cannot change later.
+  replicas: 0
+  storageSize: 5Gi
+  resources:
+    requests: {cpu: 250m, memory: 512Mi}
+    limits: {memory: 512Mi}
 
 # Broker settings, such as "num.partitions: 6". They are stored in a ConfigMap, so pass passwords in extraEnv.
 config: {}
@@ -18,18 +28,32 @@ storage:
   # Defaults to the cluster's default storage class.
   className: ""
 
+objectStorage:
+  # Such as s3://bucket/prefix. If empty, the other values have no effect.
+  url: ""
+  # Empty values and 0 select the broker's defaults.
+  endpoint: ""
+  region: ""
+  pathStyle: ""
+  uploadIntervalMs: 0
+  # Whether new topics use the bucket.
+  enableByDefault: false
+  # static, environment (see extraEnv), file or iam (see serviceAccount.annotations).
+  credentials: static
+  # A Secret with the keys access-key-id and secret-access-key for static, or with the key credentials for file.
+  existingSecret: ""
+
 peer:
   # A Secret whose key "secret" holds at least 16 bytes. If empty, helm install generates one.
   # Set it if you deploy the output of helm template, which would generate a different secret each time.
   existingSecret: ""
 
 tls:
-  # Encrypts connections from clients and between brokers.
+  # Encrypts connections from clients and between brokers. It cannot change later.
   enabled: false
-  # A Secret with tls.crt, tls.key and ca.crt.
+  # A Secret with tls.crt, tls.key and ca.crt. Brokers reload it when it is renewed.
   existingSecret: ""
-  # A key of that Secret with the private key and chain in one PEM file, such as cert-manager's tls-combined.pem.
-  # If set, brokers reload a renewed certificate. Otherwise they need a restart.
+  # A key of that Secret with the private key and chain in one PEM file, which brokers then use instead.
   combinedKey: ""
   # Client certificates: none, requested or required.
   clientAuth: none
@@ -42,16 +66,61 @@ sasl:
   # A Secret whose key "password" holds that user's password, without double quotes or a trailing newline.
   existingSecret: ""
 
+# The Service to which clients inside the cluster connect.
+service:
+  annotations: {}
+
 external:
-  # Creates a LoadBalancer Service per broker.
+  # Creates a Service per broker.
   enabled: false
+  # LoadBalancer or NodePort.
+  type: LoadBalancer
   # The DNS name of each Service, such as broker-{id}.example.com. {id} is replaced here and in the annotations.
+  # With NodePort it may be one name for all brokers, or empty for the IPv4 address of each broker's node.
   host: ""
   port: 9094
+  # With NodePort, broker N has this port plus N.
+  firstNodePort: 31090
   annotations: {}
   sourceRanges: []
+  # One more Service for all brokers, as the clients' bootstrap server. It also gets the annotations above, with "bootstrap" as {id}.
+  bootstrap:
+    enabled: false
+    nodePort: 31089
+    annotations: {}
+  # A Secret with tls.crt and tls.key for the external names, for example from a public CA. Defaults to tls.existingSecret.
+  tlsSecret: ""
   # Permits external access without SASL or required client certificates.
   allowAnonymous: false
+
+console:
+  # Creates the Service NAME-console for the console and the HTTP API on port 8080, with HTTPS if tls.enabled.
+  enabled: false
+  # Permits that without SASL. Everyone who reaches the Service then has full access to the console.
+  allowAnonymous: false
+  # The host names under which it and the registry are reached, besides those of the Services and the Ingress.
+  hosts: []
+  service: {type: ClusterIP, annotations: {}}
+  ingress:
+    # If set, creates an Ingress. Add your controller's annotations for session affinity and, with tls.enabled, an HTTPS backend.
+    host: ""
+    className: ""
+    tlsSecret: ""
+    annotations: {}
+
+registry:
+  # Creates the Service NAME-registry for the schema registry on port 8081, with HTTPS if tls.enabled.
+  enabled: false
+  allowAnonymous: false
+  service: {type: ClusterIP, annotations: {}}
+
+networkPolicy:
+  # Closes the peer port to other pods. The external port stays open.
+  enabled: false
+  # NetworkPolicy peers that may use Kafka, the console and the registry. The default is all pods of the namespace.
+  clients: [{podSelector: {}}]
+  # Those that may read metrics. The default is all pods.
+  monitoring: [{namespaceSelector: {}}]
 
 monitoring:
   # These two need the Prometheus Operator. The alerts cover all clusters, so enable them in one release.
@@ -68,11 +137,26 @@ resources:
 
 # "required" puts each broker on its own node. "preferred" lets brokers share a node, and fail together.
 antiAffinity: required
-# A pod label whose value becomes broker.rack, such as topology.kubernetes.io/zone if your cluster sets it on pods.
+# Merged with that rule.
+affinity: {}
+# The chart adds a missing labelSelector.
+topologySpreadConstraints:
+  - {topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway}
+# The node label whose value becomes broker.rack, such as topology.kubernetes.io/zone. A pod label of that name overrides it.
+# A pod without a value does not start. The chart creates a ClusterRole to read nodes.
 rackLabel: ""
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
+# How long a pod must be ready before the next one restarts.
+minReadySeconds: 10
+terminationGracePeriodSeconds: 90
+serviceAccount:
+  create: true
+  # Defaults to the release's name.
+  name: ""
+  annotations: {}
+podLabels: {}
 podAnnotations: {}
 podSecurityContext:
   runAsNonRoot: true
@@ -81,7 +165,19 @@ podSecurityContext:
   fsGroup: 65532
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
+containerSecurityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
 
+# The Jobs that check an upgrade and restart the pods.
+hooks:
+  podAnnotations: {}
+  resources:
+    requests: {cpu: 50m, memory: 128Mi}
+    limits: {memory: 512Mi}
+
+extraInitContainers: []
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []

@@ -1,14 +1,21 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 )
 
 const (
-	withTLS        = "--set=tls.enabled=true,tls.existingSecret=tls"
-	withSASL       = "--set=sasl.enabled=true,sasl.existingSecret=admin"
-	withExternal   = `--set-json=external={"enabled":true,"host":"broker-{id}.external.test"}`
+	withTLS       = "--set=tls.enabled=true,tls.existingSecret=tls"
+	withSASL      = "--set=sasl.enabled=true,sasl.existingSecret=admin"
+	withExternal  = `--set-json=external={"enabled":true,"host":"broker-{id}.external.test"}`
+	withNodePorts = "--set=external.enabled=true,external.type=NodePort,external.bootstrap.enabled=true"
+	withHTTP      = "--set=console.enabled=true,console.ingress.host=console.test,registry.enabled=true,networkPolicy.enabled=true"
+	withPodValues = "--set=podLabels.team=a,serviceAccount.annotations.role=a,service.annotations.a=b,image.digest=" +
+		"sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef," +
+		"affinity.podAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].topologyKey=region"
 	withMonitoring = "--set=monitoring.podMonitor=true,monitoring.alerts=true,monitoring.dashboard=true"
 )
 
@@ -29,18 +36,44 @@ func TestChartValues(t *testing.T) {
 		t.Error("a changed setting must restart the pods, and scaling must not")
 	}
 	for arg, message := range map[string]string{
-		"--set=image.repository=":       "set image.repository",
-		"--set=replicas=2":              "1 or at least 3",
-		"--set=tls.enable=true":         "not allowed",
-		"--set=tls.enabled=true":        "needs tls.existingSecret",
-		"--set=tls.clientAuth=required": "needs tls.enabled",
-		"--set=sasl.enabled=true":       "needs sasl.existingSecret",
-		"--set=external.enabled=true":   "must contain {id}",
-		`--set=config.log\.dirs=/data`:  "remove log.dirs from config",
-		withExternal:                    "full access",
+		"--set=image.repository=":                            "set image.repository",
+		"--set=replicas=2":                                   "1 or at least 3",
+		"--set=tls.enable=true":                              "not allowed",
+		"--set=tls.enabled=true":                             "needs tls.existingSecret",
+		"--set=tls.clientAuth=required":                      "needs tls.enabled",
+		"--set=sasl.enabled=true":                            "needs sasl.existingSecret",
+		"--set=external.enabled=true":                        "must contain {id}",
+		`--set=config.log\.dirs=/data`:                       "remove log.dirs from config",
+		withExternal:                                         "full access",
+		"--set=console.enabled=true":                         "needs sasl.enabled",
+		"--set=controllers.replicas=2":                       "controllers/replicas",
+		"--set=objectStorage.url=s3://b":                     "needs objectStorage.existingSecret",
+		`--set=config.sluice\.remote\.secret\.access\.key=k`: "stored in a ConfigMap",
 	} {
 		_, err := output(helmTemplate(t, arg))
 		contains(t, fmt.Sprint(err), message)
+	}
+}
+
+// TestChartObjectStorage lets the broker check its settings. It contacts no object store.
+func TestChartObjectStorage(t *testing.T) {
+	t.Parallel()
+	m := render(t, "--set=objectStorage.url=s3://bucket/prefix,objectStorage.endpoint=http://127.0.0.1:9000,objectStorage.region=r",
+		"--set=objectStorage.pathStyle=true,objectStorage.uploadIntervalMs=10000000,objectStorage.enableByDefault=true,objectStorage.existingSecret=s3")
+	m["Secret/s3"] = object{Data: map[string]string{"access-key-id": "id", "secret-access-key": "key"}}
+	var template struct{ Spec podSpec }
+	check(t, json.Unmarshal(m["StatefulSet/sluice"].Spec.Template, &template))
+	h, _ := newNetwork(t).container()
+	p := &pod{host: h, spec: template.Spec.Containers[0]}
+	p.mountVolumes(m, template.Spec)
+	file := p.expand(m, map[string]string{"metadata.labels['apps.kubernetes.io/pod-index']": "0"})[1]
+	contains(t, strings.Join(strings.Fields(h.run("sluice", "config", "print", file)), " "), "sluice.remote.url s3://bucket/prefix",
+		"sluice.remote.endpoint http://127.0.0.1:9000", "sluice.remote.region r", "sluice.remote.path.style true",
+		"sluice.remote.upload.interval.ms 10000000", "sluice.remote.storage.enable.default true", "sluice.remote.access.key.id ",
+		"sluice.remote.secret.access.key ")
+	lint, _ := h.command("sluice", "config", "lint", file).CombinedOutput()
+	if strings.Contains(string(lint), "sluice.remote.") {
+		t.Errorf("the broker objects to the settings:\n%s", lint)
 	}
 }
 

@@ -45,6 +45,7 @@ type podSpec struct {
 type probe struct{ HTTPGet struct{ Path, Port string } }
 
 type containerSpec struct {
+	Name string
 	Args []string
 	Env  []struct {
 		Name, Value string
@@ -118,15 +119,23 @@ func (n *network) startPod(m manifests, ordinal int, previous *pod) *pod {
 	}
 	p.mountVolumes(m, template.Spec)
 	fields := map[string]string{"metadata.labels['apps.kubernetes.io/pod-index']": fmt.Sprint(ordinal)}
+	p.stop = h.start(append(config.Entrypoint, p.expand(m, fields)...)...)
+	return p
+}
+
+// expand adds the container's variables to the host's, and returns its arguments.
+func (p *pod) expand(m manifests, fields map[string]string) (args []string) {
 	var references []string
 	for _, e := range p.spec.Env {
 		value := strings.NewReplacer(references...).Replace(e.Value) + fields[e.ValueFrom.FieldRef.FieldPath] +
 			m["Secret/"+e.ValueFrom.SecretKeyRef.Name].Data[e.ValueFrom.SecretKeyRef.Key]
 		references = append(references, "$("+e.Name+")", value)
-		h.env = append(h.env, e.Name+"="+value)
+		p.env = append(p.env, e.Name+"="+value)
 	}
-	p.stop = h.start(append(config.Entrypoint, p.spec.Args...)...)
-	return p
+	for _, arg := range p.spec.Args {
+		args = append(args, strings.NewReplacer(references...).Replace(arg))
+	}
+	return args
 }
 
 // mountVolumes writes ConfigMaps and Secrets with the kubelet's owners, modes and symbolic links.
@@ -139,6 +148,9 @@ func (p *pod) mountVolumes(m manifests, spec podSpec) {
 		data, mode := m["ConfigMap/"+v.ConfigMap.Name].Data, os.FileMode(0o644)
 		if v.Secret.SecretName != "" {
 			data, mode = m["Secret/"+v.Secret.SecretName].Data, v.Secret.DefaultMode
+		}
+		if dirs[v.Name] == "" {
+			continue
 		}
 		for key, value := range data {
 			name := filepath.Join(p.root, dirs[v.Name], "..data", key)

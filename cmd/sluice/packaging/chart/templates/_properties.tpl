@@ -1,16 +1,22 @@
-{{/* The settings that must agree with the pod and the Services. */}}
-{{- define "sluice.managed" -}}
+{{/* The settings of brokers and controllers that must agree with the pods and the Services. */}}
+{{- define "sluice.shared" -}}
 {{- $protocol := include "sluice.protocol" . }}
-{{- /* The first three pods are the seeds, so scaling beyond three restarts no broker. */}}
-{{- $seeds := list }}
-{{- range until (min 3 .Values.replicas | int) }}
-{{- $seeds = append $seeds (printf "%s-%d.%s:9093" (include "sluice.name" $) . (include "sluice.domain" $)) }}
-{{- end }}
 log.dirs: /var/lib/sluice/data
-listeners: CLIENT://:9092,CONTROLLER://:9093{{ if .Values.external.enabled }},EXTERNAL://:9094{{ end }}
 listener.security.protocol.map: CLIENT:{{ $protocol }},EXTERNAL:{{ $protocol }},CONTROLLER:{{ trimPrefix "SASL_" $protocol }}
 controller.listener.names: CONTROLLER
-sluice.seeds: {{ join "," $seeds }}
+{{- $peers := list }}
+{{- if .Values.controllers.replicas }}
+{{- range until (int .Values.controllers.replicas) }}
+{{- $peers = append $peers (printf "100%d@%s-%d.%s:9093" . (include "sluice.controllerName" $) . (include "sluice.controllerDomain" $)) }}
+{{- end }}
+controller.quorum.voters: {{ join "," $peers }}
+{{- else }}
+{{- /* The first three pods are the seeds, so scaling beyond three restarts no broker. */}}
+{{- range until (min 3 .Values.replicas | int) }}
+{{- $peers = append $peers (printf "%s-%d.%s:9093" (include "sluice.name" $) . (include "sluice.domain" $)) }}
+{{- end }}
+sluice.seeds: {{ join "," $peers }}
+{{- end }}
 sluice.peer.secret.file: /etc/sluice/peer/secret
 sluice.http.monitoring.listeners: ":9404"
 config.providers: env,dir
@@ -18,22 +24,69 @@ config.providers.env.class: org.apache.kafka.common.config.provider.EnvVarConfig
 config.providers.dir.class: org.apache.kafka.common.config.provider.DirectoryConfigProvider
 {{- if .Values.tls.enabled }}
 ssl.keystore.type: PEM
-{{- if .Values.tls.combinedKey }}
-ssl.keystore.location: /etc/sluice/tls/{{ .Values.tls.combinedKey }}
-{{- else }}
-ssl.keystore.key: ${dir:/etc/sluice/tls:tls.key}
-ssl.keystore.certificate.chain: ${dir:/etc/sluice/tls:tls.crt}
-{{- end }}
+ssl.keystore.location: /etc/sluice/tls{{ with .Values.tls.combinedKey }}/{{ . }}{{ end }}
 ssl.truststore.type: PEM
 ssl.truststore.location: /etc/sluice/tls/ca.crt
+{{- end }}
+{{- with .Values.objectStorage }}
+{{- if .url }}
+sluice.remote.url: {{ quote .url }}
+sluice.remote.credentials: {{ .credentials }}
+sluice.remote.storage.enable.default: {{ .enableByDefault }}
+{{- range $key, $value := dict "endpoint" .endpoint "region" .region "path.style" (toString .pathStyle) "upload.interval.ms" (int64 .uploadIntervalMs) }}
+{{- if $value }}
+sluice.remote.{{ $key }}: {{ quote $value }}
+{{- end }}
+{{- end }}
+{{- if and .existingSecret (eq .credentials "file") }}
+sluice.remote.credentials.file: /etc/sluice/object-storage/credentials
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "sluice.controller" -}}
+{{ include "sluice.shared" . }}
+process.roles: controller
+listeners: CONTROLLER://:9093
+{{- end }}
+
+{{- define "sluice.broker" -}}
+{{ include "sluice.shared" . }}
+{{- if .Values.controllers.replicas }}
+process.roles: broker
+{{- end }}
+listeners: CLIENT://:9092,CONTROLLER://:9093{{ if .Values.external.enabled }},EXTERNAL://:9094{{ end }}
+{{- if .Values.tls.enabled }}
 listener.name.client.ssl.client.auth: {{ .Values.tls.clientAuth }}
 {{- if .Values.external.enabled }}
 listener.name.external.ssl.client.auth: {{ .Values.tls.clientAuth }}
+{{- if .Values.external.tlsSecret }}
+listener.name.external.ssl.keystore.location: /etc/sluice/external-tls
+{{- end }}
 {{- end }}
 {{- end }}
 {{- if .Values.sasl.enabled }}
 {{- $credential := printf "[name=%s,password=\"${env:SLUICE_PASSWORD}\"]" .Values.sasl.user }}
 sluice.bootstrap.scram: SCRAM-SHA-256={{ $credential }},SCRAM-SHA-512={{ $credential }}
+{{- end }}
+{{- $scheme := ternary "https://" "" .Values.tls.enabled }}
+{{- if .Values.console.enabled }}
+sluice.http.listeners: "{{ $scheme }}:8080"
+{{- $service := printf "%s-console" (include "sluice.name" .) }}
+{{- $hosts := list $service (printf "%s.%s" $service .Release.Namespace) (printf "*.%s.svc" .Release.Namespace) }}
+{{- $hosts = append $hosts (printf "*.%s.svc.%s" .Release.Namespace .Values.clusterDomain) }}
+{{- if .Values.registry.enabled }}
+{{- $service = printf "%s-registry" (include "sluice.name" .) }}
+{{- $hosts = concat $hosts (list $service (printf "%s.%s" $service .Release.Namespace)) }}
+{{- end }}
+sluice.http.allowed.hosts: {{ concat $hosts .Values.console.hosts (list .Values.console.ingress.host) | compact | join "," | quote }}
+{{- if not (include "sluice.login" .) }}
+sluice.console.allow.remote: true
+{{- end }}
+{{- end }}
+{{- if .Values.registry.enabled }}
+sluice.schema.registry.listeners: "{{ $scheme }}:8081"
 {{- end }}
 {{- end }}
 
@@ -47,18 +100,25 @@ super.users: User:{{ .Values.sasl.user }}
 {{- end }}
 {{- end }}
 
+{{/* Takes the root context and the role: broker or controller. */}}
 {{- define "sluice.properties" -}}
-{{- $managed := include "sluice.managed" . | fromYaml }}
+{{- $role := last . }}
+{{- with first . }}
+{{- $managed := include (print "sluice." $role) . | fromYaml }}
 {{- $settings := merge (include "sluice.defaults" . | fromYaml) $managed }}
-{{- $reserved := list "node.id" "broker.id" "advertised.listeners" "sluice.peer.listener" "sluice.peer.advertised" "ssl.client.auth" }}
+{{- $reserved := list "node.id" "broker.id" "advertised.listeners" "sluice.peer.listener" "sluice.peer.advertised" "ssl.client.auth" "sluice.seeds" }}
 {{- range $key, $value := .Values.config }}
 {{- if or (hasKey $managed $key) (has $key $reserved) }}
 {{- fail (printf "remove %s from config: the chart sets it from its other values" $key) }}
+{{- end }}
+{{- if and (has $key (list "sluice.remote.access.key.id" "sluice.remote.secret.access.key")) (not (hasPrefix "${" (toString $value))) }}
+{{- fail (printf "remove %s from config, which is stored in a ConfigMap: use objectStorage.existingSecret" $key) }}
 {{- end }}
 {{- $_ := set $settings $key $value }}
 {{- end }}
 {{- /* toJson prints large numbers without an exponent. */}}
 {{- range $key, $value := $settings }}
 {{ $key }}={{ ternary (toString $value) (toJson $value) (kindIs "string" $value) | replace "\\" "\\\\" | replace "\n" "\\n" | replace "\r" "\\r" }}
+{{- end }}
 {{- end }}
 {{- end }}

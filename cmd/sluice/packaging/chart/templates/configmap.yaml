@@ -5,7 +5,16 @@ metadata:
   {{- include "sluice.metadata" . | nindent 2 }}
 data:
   server.properties: |
-    {{- include "sluice.properties" . | trim | nindent 4 }}
+    {{- include "sluice.properties" (list . "broker") | trim | nindent 4 }}
+  {{- if .Values.controllers.replicas }}
+  controller.properties: |
+    {{- include "sluice.properties" (list . "controller") | trim | nindent 4 }}
+  {{- end }}
+  {{- if and .Values.external.enabled (eq .Values.external.type "NodePort") }}
+  {{- range until (int .Values.replicas) }}
+  node-port-{{ . }}: {{ add $.Values.external.firstNodePort . | quote }}
+  {{- end }}
+  {{- end }}
   client.properties: |
     security.protocol={{ include "sluice.protocol" . }}
     {{- if .Values.tls.enabled }}

@@ -8,8 +8,7 @@ metadata:
   {{- toYaml $metadata | nindent 2 }}
 spec:
   selector:
-    matchLabels:
-      {{- include "sluice.selector" . | nindent 6 }}
+    {{- include "sluice.servers" . | nindent 4 }}
   podMetricsEndpoints:
     - port: monitoring
       # A pod keeps its name across restarts, but not its address.

@@ -1,100 +1,139 @@
-{{- if eq (int .Values.replicas) 2 }}
-{{- fail "replicas must be 1 or at least 3: the metadata quorum needs three brokers to tolerate a failure" }}
+{{- range $role := compact (list "broker" (ternary "controller" "" (gt (int .Values.controllers.replicas) 0))) }}
+{{- with $ }}
+{{- $broker := eq $role "broker" }}
+{{- $name := include (ternary "sluice.name" "sluice.controllerName" $broker) . }}
+{{- $selector := include (ternary "sluice.selector" "sluice.controllerSelector" $broker) . | fromYaml }}
+{{- $pods := dict "matchLabels" $selector }}
+{{- $host := printf "%s-$(POD_INDEX).%s" $name (include (ternary "sluice.domain" "sluice.controllerDomain" $broker) .) }}
+{{- $size := ternary .Values.storage.size .Values.controllers.storageSize $broker }}
+{{- $resources := ternary .Values.resources .Values.controllers.resources $broker }}
+{{- $external := and $broker .Values.external.enabled }}
+{{- $nodePorts := and $external (eq .Values.external.type "NodePort") }}
+{{- $storageSecret := and .Values.objectStorage.url .Values.objectStorage.existingSecret }}
+{{- /* The Secrets to mount, by their directory in /etc/sluice. */}}
+{{- $secrets := dict "peer" (.Values.peer.existingSecret | default (printf "%s-peer" (include "sluice.name" .))) }}
+{{- if .Values.tls.enabled }}
+{{- $_ := set $secrets "tls" (required "tls.enabled needs tls.existingSecret" .Values.tls.existingSecret) }}
 {{- end }}
-{{- if and (not .Values.tls.enabled) (ne .Values.tls.clientAuth "none") }}
-{{- fail "tls.clientAuth needs tls.enabled" }}
+{{- if and $external .Values.external.tlsSecret }}
+{{- $_ := set $secrets "external-tls" .Values.external.tlsSecret }}
 {{- end }}
-{{- $name := include "sluice.name" . }}
-{{- $host := printf "%s-$(KAFKA_NODE_ID).%s" $name (include "sluice.domain" .) }}
-{{- $pods := dict "matchLabels" (include "sluice.selector" . | fromYaml) | toJson -}}
+{{- if and $storageSecret (eq .Values.objectStorage.credentials "file") }}
+{{- $_ := set $secrets "object-storage" $storageSecret }}
+{{- end }}
+{{- $apart := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $pods }}
+{{- $antiAffinity := dict "requiredDuringSchedulingIgnoredDuringExecution" (list $apart) }}
+{{- if eq .Values.antiAffinity "preferred" }}
+{{- $antiAffinity = dict "preferredDuringSchedulingIgnoredDuringExecution" (list (dict "weight" 100 "podAffinityTerm" $apart)) }}
+{{- end }}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
   {{- include "sluice.metadata" . | nindent 2 }}
+  annotations:
+    sluice/storage-size: {{ quote $size }}
 spec:
-  replicas: {{ .Values.replicas }}
-  serviceName: {{ $name }}-brokers
-  # No broker is ready without a majority. Updates still replace one pod at a time.
+  replicas: {{ ternary .Values.replicas .Values.controllers.replicas $broker }}
+  serviceName: {{ $name }}{{ if $broker }}-brokers{{ end }}
+  # No broker is ready without a majority.
   podManagementPolicy: Parallel
-  minReadySeconds: 10
-  selector: {{ $pods }}
+  # A RollingUpdate would restart a pod while another one is down, so the hook in hooks.yaml replaces the pods.
+  updateStrategy:
+    type: OnDelete
+    rollingUpdate: null
+  minReadySeconds: {{ .Values.minReadySeconds }}
+  selector: {{ toJson $pods }}
   template:
     metadata:
-      labels:
-        {{- include "sluice.selector" . | nindent 8 }}
+      labels: {{ merge (dict) $selector .Values.podLabels | toJson }}
       annotations:
-        checksum/config: {{ include "sluice.properties" . | sha256sum | quote }}
+        checksum/config: {{ print (include "sluice.properties" (list . $role)) (ternary .Values.external.firstNodePort "" $nodePorts) | sha256sum | quote }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
+      {{- include "sluice.pod" . | nindent 6 }}
+      serviceAccountName: {{ include "sluice.serviceAccount" . | quote }}
       automountServiceAccountToken: false
-      # A Service named kafka would otherwise inject KAFKA_* variables.
-      enableServiceLinks: false
-      terminationGracePeriodSeconds: 90
-      securityContext: {{ toJson .Values.podSecurityContext }}
-      imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
-      nodeSelector: {{ toJson .Values.nodeSelector }}
-      tolerations: {{ toJson .Values.tolerations }}
-      priorityClassName: {{ quote .Values.priorityClassName }}
-      affinity:
-        podAntiAffinity:
-          {{- if eq .Values.antiAffinity "required" }}
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector: {{ $pods }}
-          {{- else }}
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector: {{ $pods }}
-          {{- end }}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      affinity: {{ merge (deepCopy .Values.affinity) (dict "podAntiAffinity" $antiAffinity) | toJson }}
       topologySpreadConstraints:
-        - topologyKey: topology.kubernetes.io/zone
-          maxSkew: 1
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector: {{ $pods }}
+        {{- range .Values.topologySpreadConstraints }}
+        - {{ merge (deepCopy .) (dict "labelSelector" $pods) | toJson }}
+        {{- end }}
+      initContainers:
+        {{- if .Values.rackLabel }}
+        # A pod cannot see its node's labels, so this container asks the API server. Only it gets a token.
+        - name: rack
+          {{- include "sluice.container" . | nindent 10 }}
+          args: [kubernetes, rack, $(NODE_NAME), {{ quote .Values.rackLabel }}, /etc/sluice/rack/rack, --pod-label=$(POD_LABEL)]
+          env:
+            - name: NODE_NAME
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            - name: POD_LABEL
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['{{ .Values.rackLabel }}']"}}
+          resources: {{ toJson $resources }}
+          volumeMounts:
+            - {name: rack, mountPath: /etc/sluice/rack}
+            - {name: token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+        {{- end }}
+        {{- with .Values.extraInitContainers }}{{ toYaml . | nindent 8 }}{{ end }}
       containers:
         - name: sluice
-          image: "{{ required "set image.repository to where you pushed the image" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args: [serve, /etc/sluice/config/server.properties]
+          {{- include "sluice.container" . | nindent 10 }}
+          args: [serve, /etc/sluice/config/{{ ternary "server" "controller" $broker }}.properties]
           env:
             # The id and the peer address depend only on the ordinal, so a pod with an empty volume rejoins as itself.
+            - name: POD_INDEX
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
             - name: KAFKA_NODE_ID
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
-            - name: KAFKA_ADVERTISED_LISTENERS
-              value: CLIENT://{{ $host }}:9092,CONTROLLER://{{ $host }}:9093
-                {{- with .Values.external }}{{ if .enabled }},EXTERNAL://{{ replace "{id}" "$(KAFKA_NODE_ID)" .host }}:{{ .port }}{{ end }}{{ end }}
-            {{- with .Values.rackLabel }}
-            - name: KAFKA_BROKER_RACK
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.labels['{{ . }}']
+              value: {{ if not $broker }}100{{ end }}$(POD_INDEX)
+            {{- $advertised := list (printf "CONTROLLER://%s:9093" $host) }}
+            {{- if $broker }}
+            {{- $advertised = prepend $advertised (printf "CLIENT://%s:9092" $host) }}
             {{- end }}
+            {{- if $external }}
+            {{- if not .Values.external.host }}
+            - name: NODE_IP
+              valueFrom: {fieldRef: {fieldPath: status.hostIP}}
+            {{- end }}
+            {{- /* Kubernetes cannot add the ordinal to a port, so the ConfigMap lists the ports. */}}
+            {{- $port := ternary "${dir:/etc/sluice/config:node-port-$(POD_INDEX)}" .Values.external.port $nodePorts }}
+            {{- $advertised = append $advertised (print "EXTERNAL://" (replace "{id}" "$(POD_INDEX)" .Values.external.host | default "$(NODE_IP)") ":" $port) }}
+            {{- end }}
+            - name: KAFKA_ADVERTISED_LISTENERS
+              value: {{ join "," $advertised | quote }}
+            {{- if .Values.rackLabel }}
+            - name: KAFKA_BROKER_RACK
+              value: ${dir:/etc/sluice/rack:rack}
+            {{- end }}
+            {{- if and $storageSecret (eq .Values.objectStorage.credentials "static") }}
+            - name: KAFKA_SLUICE_REMOTE_ACCESS_KEY_ID
+              valueFrom: {secretKeyRef: {name: {{ quote $storageSecret }}, key: access-key-id}}
+            - name: KAFKA_SLUICE_REMOTE_SECRET_ACCESS_KEY
+              valueFrom: {secretKeyRef: {name: {{ quote $storageSecret }}, key: secret-access-key}}
+            {{- end }}
+            {{- if $broker }}
             # These configure the command line for kubectl exec.
             - name: SLUICE_BOOTSTRAP_SERVER
               value: {{ $host }}:9092
-            - name: SLUICE_COMMAND_CONFIG
-              value: /etc/sluice/config/client.properties
-            {{- if .Values.sasl.enabled }}
-            - name: SLUICE_USER
-              value: {{ quote .Values.sasl.user }}
-            - name: SLUICE_PASSWORD
-              valueFrom:
-                secretKeyRef:
-                  name: {{ required "sasl.enabled needs sasl.existingSecret" .Values.sasl.existingSecret | quote }}
-                  key: password
+            {{- include "sluice.clientEnv" . | nindent 12 }}
             {{- end }}
             {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
-            - {name: kafka, containerPort: 9092}
             - {name: peer, containerPort: 9093}
             - {name: monitoring, containerPort: 9404}
-            {{- if .Values.external.enabled }}
+            {{- if $broker }}
+            - {name: kafka, containerPort: 9092}
+            {{- if $external }}
             - {name: external, containerPort: 9094}
+            {{- end }}
+            {{- if .Values.console.enabled }}
+            - {name: console, containerPort: 8080}
+            {{- end }}
+            {{- if .Values.registry.enabled }}
+            - {name: registry, containerPort: 8081}
+            {{- end }}
             {{- end }}
           startupProbe:
             httpGet: {path: /livez, port: monitoring}
@@ -108,33 +147,33 @@ spec:
             httpGet: {path: /readyz, port: monitoring}
             periodSeconds: 5
             timeoutSeconds: 5
-          resources: {{ toJson .Values.resources }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          terminationMessagePolicy: FallbackToLogsOnError
+          resources: {{ toJson $resources }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/sluice}
-            - {name: config, mountPath: /etc/sluice/config, readOnly: true}
-            - {name: peer, mountPath: /etc/sluice/peer, readOnly: true}
-            {{- if .Values.tls.enabled }}
-            - {name: tls, mountPath: /etc/sluice/tls, readOnly: true}
+            {{- range concat (list "config") (keys $secrets | sortAlpha) (ternary (list) (list "rack") (empty .Values.rackLabel)) }}
+            - {name: {{ . }}, mountPath: /etc/sluice/{{ . }}, readOnly: true}
             {{- end }}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         - name: config
           configMap:
-            name: {{ $name }}
-        - name: peer
+            name: {{ include "sluice.name" . }}
+        {{- range $volume, $secret := $secrets }}
+        - name: {{ $volume }}
           secret:
-            secretName: {{ .Values.peer.existingSecret | default (printf "%s-peer" $name) | quote }}
+            secretName: {{ quote $secret }}
             defaultMode: 0440
-        {{- if .Values.tls.enabled }}
-        - name: tls
-          secret:
-            secretName: {{ required "tls.enabled needs tls.existingSecret" .Values.tls.existingSecret | quote }}
-            defaultMode: 0440
+        {{- end }}
+        {{- if .Values.rackLabel }}
+        - name: rack
+          emptyDir: {}
+        - name: token
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap: {name: kube-root-ca.crt}
+              - downwardAPI:
+                  items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]
         {{- end }}
         {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
@@ -147,4 +186,15 @@ spec:
         {{- end }}
         resources:
           requests:
-            storage: {{ .Values.storage.size }}
+            storage: {{ $size }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $name }}
+  {{- include "sluice.metadata" . | nindent 2 }}
+spec:
+  maxUnavailable: 1
+  selector: {{ toJson $pods }}
+{{- end }}
+{{- end }}

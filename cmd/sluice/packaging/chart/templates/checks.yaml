@@ -1,0 +1,61 @@
+{{- /* This template renders nothing. It rejects values that contradict each other or the running release. */}}
+{{- $login := include "sluice.login" . }}
+{{- if eq (int .Values.replicas) 2 }}
+{{- fail "replicas must be 1 or at least 3: the metadata quorum needs three brokers to tolerate a failure" }}
+{{- end }}
+{{- if and (not .Values.tls.enabled) (ne .Values.tls.clientAuth "none") }}
+{{- fail "tls.clientAuth needs tls.enabled" }}
+{{- end }}
+{{- with .Values.external }}
+{{- if .enabled }}
+{{- if and (eq .type "LoadBalancer") (not (contains "{id}" .host)) }}
+{{- fail "external.host must contain {id}, as in broker-{id}.example.com" }}
+{{- end }}
+{{- if not (or $login .allowAnonymous) }}
+{{- fail "external clients would have full access: set sasl.enabled, tls.clientAuth=required or external.allowAnonymous" }}
+{{- end }}
+{{- if and .tlsSecret (not $.Values.tls.enabled) }}
+{{- fail "external.tlsSecret needs tls.enabled" }}
+{{- end }}
+{{- if and (eq .type "NodePort") .sourceRanges }}
+{{- fail "external.sourceRanges has no effect on a NodePort: remove it, and restrict the ports in a firewall" }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- range $name := list "console" "registry" }}
+{{- with get $.Values $name }}
+{{- if and .enabled (not $.Values.sasl.enabled) (or $login (not .allowAnonymous)) }}
+{{- fail (printf "%s.enabled needs sasl.enabled, or %s.allowAnonymous if clients need no certificate" $name $name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if and .Values.console.ingress.host (not .Values.console.enabled) }}
+{{- fail "console.ingress needs console.enabled" }}
+{{- end }}
+{{- with .Values.objectStorage }}
+{{- if and (hasPrefix "s3" .url) (eq .credentials "static") (not .existingSecret) }}
+{{- fail "objectStorage.credentials=static needs objectStorage.existingSecret" }}
+{{- end }}
+{{- if and .existingSecret (not (has .credentials (list "static" "file"))) }}
+{{- fail "objectStorage.existingSecret needs objectStorage.credentials=static or file" }}
+{{- end }}
+{{- end }}
+{{- if and .Values.rackLabel (eq (include "sluice.serviceAccount" .) "default") }}
+{{- fail "rackLabel needs a service account other than default, which gets the permission to read nodes" }}
+{{- end }}
+
+{{- /* lookup finds nothing under helm template. */}}
+{{- $name := include "sluice.name" . }}
+{{- $controllers := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "sluice.controllerName" .) }}
+{{- $brokers := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- with lookup "v1" "ConfigMap" .Release.Namespace $name | dig "data" "server.properties" "" }}
+{{- if ne (contains "CONTROLLER:SSL" .) $.Values.tls.enabled }}
+{{- fail "tls.enabled cannot change: brokers with and without TLS cannot connect to each other; install a new release and mirror the topics" }}
+{{- end }}
+{{- end }}
+{{- range $set := list (list $brokers .Values.storage.size) (list $controllers .Values.controllers.storageSize) }}
+{{- $size := first $set | dig "metadata" "annotations" "sluice/storage-size" (last $set) }}
+{{- if ne $size (last $set) }}
+{{- fail (printf "the volumes of %[1]s have the size %[2]s. To grow them, set spec.resources.requests.storage of each claim data-%[1]s-N, run \"kubectl delete statefulset %[1]s --cascade=orphan\", which keeps the pods, and upgrade again" (first $set).metadata.name $size) }}
+{{- end }}
+{{- end }}
