@@ -52,7 +52,6 @@ var (
 	}, feature.Level6: {
 		meta.ChangeSchemas{}, meta.ChangeRemote{},
 		meta.RecordBackup{}, meta.ChangeRestore{},
-		meta.ChangeSchemas{},
 	}})
 	results = byName(map[feature.Level][]meta.Result{feature.Base: {
 		meta.CreateTopicsResult{}, meta.DeleteTopicsResult{}, meta.CreatePartitionsResult{},
@@ -69,7 +68,6 @@ var (
 	}, feature.Level6: {
 		meta.SchemasChanged{}, meta.RemoteChanged{},
 		meta.BackupChanged{},
-		meta.SchemasChanged{},
 	}})
 )
 
