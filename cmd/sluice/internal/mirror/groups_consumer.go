@@ -8,11 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/groupstore"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// offsetsByName is a version of OffsetCommit and OffsetFetch that has topic names and a list of groups.
+// offsetsByName is a version of OffsetFetch that has topic names and a list of groups.
 const offsetsByName = 8
 
 // committedOffsets is the protocol of classic, consumer and streams groups.
@@ -72,18 +73,12 @@ func unlessMissing(err error) error {
 }
 
 func (c committedOffsets) write(ctx context.Context, id string, changes positions) error {
-	req := &kmsg.OffsetCommitRequest{Version: offsetsByName, Group: id}
-	for tp, p := range changes {
-		req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: tp.Topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{
-			{Partition: tp.Partition, Offset: p.offset, LeaderEpoch: -1, Metadata: &p.metadata},
-		}})
+	return groupstore.Commit(ctx, c.r.o.Groups, id, changes.list(), c.marks)
+}
+
+func (p positions) list() (all []groupstore.Position) {
+	for tp, at := range p {
+		all = append(all, groupstore.Position{TopicPartition: tp, Offset: at.offset, Metadata: at.metadata})
 	}
-	resp, err := await(ctx, func(reply func(*kmsg.OffsetCommitResponse)) { c.r.o.Groups.CommitMirrored(req, c.marks, reply) })
-	if err != nil {
-		return err
-	}
-	for _, t := range resp.Topics {
-		err = cmp.Or(err, kerr.ErrorForCode(t.Partitions[0].ErrorCode))
-	}
-	return err
+	return all
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/groupstore"
 	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -119,23 +120,5 @@ func (c startOffsets) readLocal(ctx context.Context, id string) (positions, erro
 }
 
 func (c startOffsets) write(ctx context.Context, id string, changes positions) error {
-	byTopic := make(map[string][]kmsg.AlterShareGroupOffsetsRequestTopicPartition)
-	for tp, o := range changes {
-		byTopic[tp.Topic] = append(byTopic[tp.Topic], kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: tp.Partition, StartOffset: o.offset})
-	}
-	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: id}
-	for topic, partitions := range byTopic {
-		req.Topics = append(req.Topics, kmsg.AlterShareGroupOffsetsRequestTopic{Topic: topic, Partitions: partitions})
-	}
-	resp, err := await(ctx, func(reply func(*kmsg.AlterShareGroupOffsetsResponse)) { c.r.o.Shares.AlterMirrored(req, reply) })
-	if err != nil {
-		return err
-	}
-	code := resp.ErrorCode
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			code = cmp.Or(code, p.ErrorCode)
-		}
-	}
-	return kerr.ErrorForCode(code)
+	return groupstore.SetStarts(ctx, c.r.o.Shares, id, changes.list())
 }

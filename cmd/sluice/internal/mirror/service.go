@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
 	"io"
 	"log/slog"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/groupstore"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
@@ -192,24 +192,12 @@ func (s *Service) sleep(ctx context.Context, d time.Duration) bool {
 
 // await turns a call with a callback into a blocking one.
 func await[T any](ctx context.Context, start func(reply func(T))) (result T, err error) {
-	done := make(chan T, 1)
-	start(func(v T) { done <- v })
-	select {
-	case result = <-done:
-	case <-ctx.Done():
-		err = ctx.Err()
-	}
-	return result, err
+	return groupstore.Await(ctx, start)
 }
 
 // awaitResult is await for a call that can fail.
 func awaitResult[T any](ctx context.Context, start func(done func(T, error))) (T, error) {
-	type outcome struct {
-		result T
-		err    error
-	}
-	o, err := await(ctx, func(reply func(outcome)) { start(func(result T, err error) { reply(outcome{result, err}) }) })
-	return o.result, cmp.Or(err, o.err)
+	return groupstore.AwaitResult(ctx, start)
 }
 
 // submit runs a metadata command and returns once this broker has applied it.

@@ -1,0 +1,86 @@
+package groupstore
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/controller/group"
+	"github.com/sluicelog/sluice/controller/share"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// commitByName is a version of OffsetCommit that has topic names.
+const commitByName = 8
+
+// Position is a committed offset, or the start offset of a share group.
+type Position struct {
+	kafkaproto.TopicPartition
+	Offset   int64
+	Metadata string
+}
+
+// Commit stores the offsets of a group without members. With mirrored, the records say that a mirror copied them.
+func Commit(ctx context.Context, groups *group.Service, id string, all []Position, mirrored bool) error {
+	req := &kmsg.OffsetCommitRequest{Version: commitByName, Group: id}
+	for _, p := range all {
+		req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: p.Topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{
+			{Partition: p.Partition, Offset: p.Offset, LeaderEpoch: -1, Metadata: &p.Metadata},
+		}})
+	}
+	resp, err := Await(ctx, func(reply func(*kmsg.OffsetCommitResponse)) { groups.CommitMirrored(req, mirrored, reply) })
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		err = cmp.Or(err, kerr.ErrorForCode(t.Partitions[0].ErrorCode))
+	}
+	return err
+}
+
+// SetStarts stores the start offsets of a share group without members.
+func SetStarts(ctx context.Context, shares *share.Service, id string, all []Position) error {
+	byTopic := make(map[string][]kmsg.AlterShareGroupOffsetsRequestTopicPartition)
+	for _, p := range all {
+		byTopic[p.Topic] = append(byTopic[p.Topic], kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: p.Partition, StartOffset: p.Offset})
+	}
+	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: id}
+	for topic, partitions := range byTopic {
+		req.Topics = append(req.Topics, kmsg.AlterShareGroupOffsetsRequestTopic{Topic: topic, Partitions: partitions})
+	}
+	resp, err := Await(ctx, func(reply func(*kmsg.AlterShareGroupOffsetsResponse)) { shares.AlterMirrored(req, reply) })
+	if err != nil {
+		return err
+	}
+	code := resp.ErrorCode
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			code = cmp.Or(code, p.ErrorCode)
+		}
+	}
+	return kerr.ErrorForCode(code)
+}
+
+// Await starts a call and waits for its reply, or until ctx ends.
+func Await[T any](ctx context.Context, start func(reply func(T))) (result T, err error) {
+	done := make(chan T, 1)
+	start(func(v T) { done <- v })
+	select {
+	case result = <-done:
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	return result, err
+}
+
+// AwaitResult is Await for a call that can fail.
+func AwaitResult[T any](ctx context.Context, start func(done func(T, error))) (T, error) {
+	type outcome struct {
+		result T
+		err    error
+	}
+	o, err := Await(ctx, func(reply func(outcome)) { start(func(result T, err error) { reply(outcome{result, err}) }) })
+	return o.result, cmp.Or(err, o.err)
+}
