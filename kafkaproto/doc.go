@@ -11,6 +11,7 @@
 //	kafkaproto/phases    protocol additions for two-phase commit (KIP-939)
 //	kafkaproto/ports     free ports for tests
 //	kafkaproto/seen      partition reassignments conditional on the observed replicas
+//	kafkaproto/restore   the RestoreCluster API
 //	kafkaproto/server    listeners and connections
 //	kafkaproto/testcert  CAs and certificates for tests
 //	kafkaproto/tier      iteration counts of randomized tests

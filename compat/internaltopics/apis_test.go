@@ -161,6 +161,9 @@ func (p *prober) probe(row api.Row, want map[string]string) {
 	if strings.HasSuffix(row.Name, "Acls") {
 		return // an ACL names a pattern, and no topic is looked up
 	}
+	if row.Name == "RestoreCluster" {
+		return // a backup holds no internal topic
+	}
 	if row.Name == "Mirrors" {
 		return // a mirror names a pattern too; compat/mirror checks that it selects no internal topic
 	}

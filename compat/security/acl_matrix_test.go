@@ -20,6 +20,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 	"github.com/sluicelog/sluice/kafkaproto/ports"
+	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
 var recordACLs = flag.Bool("record-acls", false, "record the ACL matrix from Apache Kafka")
@@ -235,7 +236,7 @@ func (m *aclMatrix) each(t *testing.T, visit func(name, version string, row []st
 	probes := slices.Concat(topicProbes, groupProbes, transactionProbes, clusterProbes, configProbes(), deletionProbes)
 	apis := m.admin.call(kmsg.NewPtrApiVersionsRequest()).(*kmsg.ApiVersionsResponse).ApiKeys
 	// Kafka has no FindRecords or Mirrors, and supports telemetry only with a plug-in.
-	probed := []kmsg.Key{kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.Key(ask.Key), kmsg.Key(mirrors.Key), kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry}
+	probed := []kmsg.Key{kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.Key(ask.Key), kmsg.Key(mirrors.Key), kmsg.Key(restore.Key), kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry}
 	for _, p := range probes {
 		probed = append(probed, p.key)
 		for _, api := range apis {

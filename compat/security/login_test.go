@@ -23,6 +23,7 @@ import (
 	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
 const loginTokenKey = "canary-token-key"
@@ -60,6 +61,8 @@ func TestNoAPIBeforeAuthentication(t *testing.T) {
 			req = new(ask.Request)
 		case mirrors.Key:
 			req = new(mirrors.Request)
+		case restore.Key:
+			req = new(restore.Request)
 		}
 		for version := row.Min; version <= row.Max; version++ {
 			req.SetVersion(version)

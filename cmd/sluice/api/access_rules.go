@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	records "github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
 // accessRule authorizes a request before its handler runs. It returns a response to skip the handler, or nil to run
@@ -29,6 +30,7 @@ var accessRules = map[kmsg.Key]accessRule{
 	kmsg.Fetch:                   checkedByHandler,
 	kmsg.Key(records.Key):        checkedByHandler,
 	kmsg.Key(mirrors.Key):        checkedByHandler,
+	kmsg.Key(restore.Key):        checkedByHandler,
 	kmsg.CreateDelegationToken:   checkedByHandler,
 	kmsg.RenewDelegationToken:    checkedByHandler,
 	kmsg.ExpireDelegationToken:   checkedByHandler,

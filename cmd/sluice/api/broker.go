@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/backup"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/loggers"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/mirror"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registry"
@@ -41,6 +42,7 @@ type Broker struct {
 	PIDs       *pid.Allocator
 	Txns       *txn.Transactions
 	Mirrors    *mirror.Service
+	Backups    *backup.Service // nil without object storage
 	Views      *view.Set
 	Schemas    *catalog.Catalog
 	Fields     *field.Resolver // may be nil

@@ -9,6 +9,7 @@ import (
 	records "github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 	"github.com/sluicelog/sluice/kafkaproto/phases"
+	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
 // Row is one API: what of it is served, by whom, and what the caller must be allowed to do.
@@ -112,6 +113,7 @@ var Supported = []Row{
 	{Key: 94, Name: "UnregisterController", Min: 0, Max: 0, Shown: 0, ACL: "Alter Cluster", serve: (*Broker).unregisterController},
 	{Key: records.Key, Name: "FindRecords", Min: 0, Max: 0, Shown: 0, ACL: "Read Topic", MayBlock: true, serve: (*Broker).findRecords, body: func() kmsg.Request { return new(records.Request) }},
 	{Key: mirrors.Key, Name: "Mirrors", Min: 0, Max: 0, Shown: 0, ACL: "Describe or Alter Cluster", MayBlock: true, serve: (*Broker).manageMirrors, body: func() kmsg.Request { return new(mirrors.Request) }},
+	{Key: restore.Key, Name: "RestoreCluster", Min: 0, Max: 0, Shown: 0, ACL: "Alter and AlterConfigs Cluster, and all that it creates", MayBlock: true, serve: (*Broker).restoreCluster, body: func() kmsg.Request { return new(restore.Request) }},
 }
 
 // request makes an empty request in a version.

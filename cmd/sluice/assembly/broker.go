@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/backup"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ownership"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/catalog"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/changelog"
@@ -34,6 +35,7 @@ type Broker struct {
 	partitions   *partitionSet
 	coordinators coordinators
 	acked        atomic.Pointer[ackedRetention]
+	backups      atomic.Pointer[backup.Service]
 	schemaLog    atomic.Pointer[changelog.Service]
 	closing      atomic.Pointer[string]
 	schemas      atomic.Pointer[catalog.Catalog] // set by Start
@@ -157,6 +159,7 @@ func (b *Broker) Start() error {
 	b.startAckedRetention()
 	b.startRegistry()
 	b.startMirrors()
+	b.startBackups()
 	b.API.Start()
 	if b.peers != nil {
 		b.peers.handlers.Store(b.API)
@@ -210,6 +213,7 @@ func (b *Broker) StopCoordinators() {
 	}
 	b.closing.Store(new("uploads"))
 	b.Tiering().Close()
+	b.stopBackups()
 	b.stopMirrors()
 	b.stopRegistry()
 	b.stopAckedRetention()

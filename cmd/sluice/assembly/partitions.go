@@ -52,6 +52,10 @@ func (s *partitionSet) imageChanged(old, img *meta.Image) {
 			gone = append(gone, kafkaproto.PartitionID{Topic: c.Old.ID, Partition: int32(i)})
 		}
 	}
+	if old.Restoring() && !img.Restoring() {
+		b.stopSeeding()
+		specs = s.configureAll()
+	}
 	// Delete first: a new topic may have the name of a deleted one.
 	if err := b.Engine.Delete(gone...); err != nil {
 		b.o.Logger.Error("failed to delete partitions; the next start tries again", "error", err)
@@ -74,6 +78,9 @@ func (s *partitionSet) imageChanged(old, img *meta.Image) {
 // its open partitions. It returns the specs to pass to the engine, which carry the same settings, and the open
 // partitions whose replica has moved to another broker.
 func (s *partitionSet) configure(t *meta.Topic) (local []engine.Spec, moved []kafkaproto.PartitionID) {
+	if s.img.Restoring() && !t.Internal { // package backup is seeding its logs
+		return nil, nil
+	}
 	b := s.b
 	settings := t.Settings(b.o.Config)
 	for i := range t.Partitions {

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/backup"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/mirror"
 	"github.com/sluicelog/sluice/controller/balancer"
 	"github.com/sluicelog/sluice/controller/placement"
@@ -185,6 +186,7 @@ func (c *peers) calls() map[uint16]member.Call {
 func (c *peers) streams() map[uint16]member.Stream {
 	return map[uint16]member.Stream{
 		mirror.Method: c.serveMirrors,
+		backup.Method: c.serveBackups,
 		quorum.MethodImage: func(ctx context.Context, from kafkaproto.NodeID, body []byte) (io.ReadCloser, error) {
 			if ctl := c.controller.Load(); ctl != nil {
 				return ctl.HandleStream(ctx, from, quorum.MethodImage, body)

@@ -114,7 +114,7 @@ func (n *Node) health() admin.State {
 			Note: n.offsetsNote()},
 		{Name: "transactions", Problem: problem(n.broker.Txns.Unreadable()), Note: n.prepared.note()},
 		{Name: "data directory", Problem: problem(n.store.Err()), Note: n.diskNote()},
-	}, n.retentionChecks(), n.fieldChecks(), n.registryChecks(), n.bucketChecks(), n.declared.checks())}
+	}, n.retentionChecks(), n.fieldChecks(), n.registryChecks(), n.bucketChecks(), n.backupChecks(), n.declared.checks())}
 }
 
 // retentionChecks names the groups that block acked retention. They do not affect readiness.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
 // The state of the broker under test.
@@ -112,6 +113,8 @@ func Fill(key, version int16, limit int) kmsg.Request {
 		return &ask.Request{Query: ask.Query{Topic: Wide, Field: ask.FieldHeader + text, Value: []byte(text[:len(text)/4*3])}}
 	case mirrors.Key:
 		return &mirrors.Request{Action: mirrors.Describe, Accept: make([]string, len(text)*2/3)}
+	case restore.Key:
+		return &restore.Request{Action: restore.Describe, Exclude: make([]string, len(text)*2/3)}
 	}
 	req := kmsg.RequestForKey(key)
 	req.SetVersion(version)

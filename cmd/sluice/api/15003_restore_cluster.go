@@ -1,0 +1,28 @@
+package api
+
+import (
+	"github.com/sluicelog/sluice/cmd/sluice/internal/backup"
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/restore"
+)
+
+// restoreCluster handles key 15003, version 0, which is a Sluice extension (docs/object-storage.md).
+// ACL: Alter Cluster, and the permissions for everything that the backup holds.
+func (b *Broker) restoreCluster(r *Request) {
+	b.spawn(func() {
+		req, resp := r.Body.(*restore.Request), new(restore.Response)
+		var err error
+		if !backup.IsAuthor(b.Controller.Image(), r.actor()) {
+			err = r.check(acl.Alter, acl.Cluster())
+		}
+		if err == nil {
+			resp.Report, err = b.Backups.Handle(r.actor(), req)
+			if req.Action == restore.Start {
+				r.changed(acl.Cluster(), kafkaproto.Code(err), "restore from backup %d", resp.Backup.Sequence)
+			}
+		}
+		resp.ErrorCode, resp.ErrorMessage = kafkaproto.Code(err), kafkaproto.Message(err)
+		r.Respond(resp)
+	})
+}

@@ -1,0 +1,171 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/restore"
+)
+
+const restorePoll = 200 * time.Millisecond
+
+func (e *env) clusterRestoreCommand() *cobra.Command {
+	var form string
+	var req restore.Request
+	cmd := &cobra.Command{
+		Use:   "restore",
+		Short: "Turn a new, empty cluster into the one that object storage holds",
+		Long: `Restores topics, views, schemas, settings, users, ACLs, quotas and group positions from the bucket that
+sluice.remote.url names, and lists what it cannot bring back. The old cluster loses the bucket, even if it still runs.
+
+The cluster continues the restore if this command is interrupted; run it again to follow the progress. The exit status
+is 0 only when the restore has finished and every partition has a leader. It is not 0 if a step needs an operator, or
+has failed for --timeout.`,
+		Example: `  sluice cluster restore --dry-run
+  sluice cluster restore --yes
+  sluice cluster restore --backup 1798276512000 --exclude-topic clicks`,
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		Annotations:       map[string]string{clientVerb: "yes"},
+	}
+	f := cmd.Flags()
+	yes := f.BoolP("yes", "y", false, "skip the confirmation prompt")
+	dryRun := f.Bool("dry-run", false, "show what would be restored, and change nothing")
+	f.Int64Var(&req.Backup, "backup", 0, "use the backup with this sequence number instead of the newest")
+	f.StringArrayVar(&req.Exclude, "exclude-topic", nil, "leave out this topic and its views; its objects stay in the bucket")
+	outputFlag(cmd, &form, formTable)
+	cmd.RunE = func(*cobra.Command, []string) error {
+		return e.adminFor(0, func(_ context.Context, c *client) error {
+			report, err := e.restoreCluster(c, req, *yes, *dryRun)
+			if err != nil {
+				return err
+			}
+			return show(e, form, listing[restore.Report]{
+				single: true,
+				name:   func(r restore.Report) string { return fmt.Sprint(r.Backup.Sequence) },
+				text:   func(w io.Writer, _ bool, one []restore.Report) { writeRestore(w, one[0], e.colorful(e.stdout)) },
+			}, []restore.Report{report})
+		})
+	}
+	return cmd
+}
+
+func (e *env) restoreCluster(c *client, req restore.Request, yes, dryRun bool) (report restore.Report, err error) {
+	if dryRun || !yes {
+		req.Action = restore.Plan
+		if report, err = e.restoreRequest(c, req); err != nil || dryRun {
+			return report, err
+		}
+		if report.Stage == "" || report.Stage == restore.Fencing {
+			report.Partitions = nil
+			writeRestore(e.stderr, report, false)
+			if _, err := e.confirm("restore", []string{"this backup, and take the bucket away from the old cluster"}, false, false); err != nil {
+				return report, err
+			}
+		}
+	}
+	req.Action = restore.Start
+	if report, err = e.restoreRequest(c, req); err != nil {
+		return report, err
+	}
+	if report, err = e.followRestore(c, report); err != nil {
+		return report, fmt.Errorf("the restore has not finished; the cluster keeps trying, and this command can be repeated: %w", err)
+	}
+	return report, nil
+}
+
+// followRestore waits for the end of a restore. It gives up on a problem that has lasted for --timeout.
+func (e *env) followRestore(c *client, report restore.Report) (_ restore.Report, err error) {
+	said, healthy, leaderless := "", time.Now(), 0
+	for {
+		problem := report.Problem
+		if report.Leaderless > 0 {
+			problem = count(int64(report.Leaderless), "partition") + " without a leader"
+		}
+		switch {
+		case problem == "" && report.Stage == restore.Done:
+			return report, nil
+		case problem == "" || report.Leaderless != leaderless:
+			healthy, leaderless = time.Now(), report.Leaderless
+		case report.Blocked:
+			return report, failf(exitConflict, "%s", problem)
+		case time.Since(healthy) > e.timeout:
+			return report, failf(exitUnreachable, "%s", problem)
+		}
+		if line := string(report.Stage) + ": " + cmp.Or(report.Problem, report.Progress); line != said && report.Problem+report.Progress != "" {
+			said = line
+			e.say("%s", quoteLine(line))
+		}
+		if !pause(e.ctx, restorePoll) {
+			return report, e.ctx.Err()
+		}
+		if report, err = e.restoreRequest(c, restore.Request{Action: restore.Describe}); err != nil {
+			return report, err
+		}
+	}
+}
+
+// restoreRequest retries a request until --timeout. A plan may take the broker's timeout in addition.
+func (e *env) restoreRequest(c *client, req restore.Request) (restore.Report, error) {
+	ctx, cancel := context.WithTimeout(e.ctx, e.timeout+time.Duration(req.Timeout())*time.Millisecond)
+	defer cancel()
+	retries, stop := context.WithTimeout(ctx, e.timeout)
+	defer stop()
+	report, err := retry.Value(retries, func() (restore.Report, error) {
+		raw, err := c.Request(ctx, &req)
+		if err != nil {
+			return restore.Report{}, err
+		}
+		resp := raw.(*restore.Response)
+		if resp.ErrorCode == 0 {
+			return resp.Report, nil
+		}
+		err = kafkaproto.Faultf(kerr.TypedErrorForCode(resp.ErrorCode), "%s", *cmp.Or(resp.ErrorMessage, new("")))
+		if errors.Is(err, kerr.KafkaStorageError) { // the broker has retried already
+			err = failf(exitFailed, "%s", *kafkaproto.Message(err))
+		}
+		return restore.Report{}, err
+	})
+	return report, mirrorError(err)
+}
+
+func writeRestore(w io.Writer, r restore.Report, color bool) {
+	at := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+	verb := map[restore.Stage]string{"": "would restore", restore.Done: "restored"}[r.Stage]
+	writeTo(w, "%s cluster %s from backup %d of %s\n", cmp.Or(verb, "restoring"), quoteLine(r.Cluster), r.Backup.Sequence, at(r.Backup.TimeMs))
+	n := func(amount int, noun string) string { return count(int64(amount), noun) }
+	c := r.Counts
+	writeTo(w, "%s with %s, %s, %s, %s, %s, %s\n", n(c.Topics, "topic"), n(c.Partitions, "partition"), n(c.Views, "view"),
+		n(c.Schemas, "schema"), n(c.Users, "user"), n(c.ACLs, "ACL"), n(c.Quotas, "quota"))
+	writeTo(w, "positions of %s as of %s; %s of compacted topics to download\n", n(c.Groups, "group"), at(r.Positions.TimeMs), bytesText(c.DownloadBytes))
+	for _, line := range r.Lost {
+		writeTo(w, "not restored: %s\n", quoteLine(line))
+	}
+	for _, line := range r.Changed {
+		writeTo(w, "changed: %s\n", quoteLine(line))
+	}
+	if r.Problem != "" {
+		writeTo(w, "problem: %s\n", quoteLine(r.Problem))
+	}
+	var rows [][]string
+	for _, p := range r.Partitions {
+		uploaded := "-"
+		if p.UploadedMs > 0 {
+			uploaded = at(p.UploadedMs)
+		}
+		rows = append(rows, []string{p.Topic, fmt.Sprint(p.Partition), fmt.Sprint(p.Start), fmt.Sprint(p.End), uploaded})
+	}
+	if len(rows) > 0 {
+		writeTo(w, "\n")
+		writeTable(w, []string{"TOPIC", "PARTITION", "START", "END", "UPLOADED"}, rows, color)
+	}
+}

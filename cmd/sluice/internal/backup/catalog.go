@@ -1,0 +1,151 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/bucket"
+)
+
+const (
+	keyPrefix = "backups/"
+	// keepFor is the age at which a backup expires, by the store's clock. The newest keepCount never do.
+	keepFor   = 24 * time.Hour
+	keepCount = 3
+)
+
+// name identifies a backup.
+type name struct {
+	sequence int64
+	series   string
+}
+
+func (n name) key() string { return fmt.Sprintf("%s%016d-%s", keyPrefix, n.sequence, n.series) }
+
+func parseKey(key string) (name, bool) {
+	digits, series, _ := strings.Cut(strings.TrimPrefix(key, keyPrefix), "-")
+	sequence, err := strconv.ParseInt(digits, 10, 64)
+	_, invalid := kafkaproto.ParseTopicID(series)
+	n := name{sequence, series}
+	return n, err == nil && invalid == nil && len(digits) == 16 && sequence > 0 && n.key() == key
+}
+
+type entry struct {
+	name
+	modified time.Time
+}
+
+// catalog lists backups, oldest first.
+type catalog []entry
+
+func listBackups(ctx context.Context, s bucket.Store) (c catalog, err error) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	err = s.List(ctx, keyPrefix, func(item bucket.Item) error {
+		if n, ok := parseKey(item.Key); ok {
+			c = append(c, entry{n, item.Modified})
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list the backups: %w", err)
+	}
+	return c, nil
+}
+
+func (c catalog) filter(keep func(entry) bool) catalog {
+	return slices.DeleteFunc(slices.Clone(c), func(e entry) bool { return !keep(e) })
+}
+
+func (c catalog) of(series string) catalog {
+	return c.filter(func(e entry) bool { return e.series == series })
+}
+
+// expired returns the backups of a series that may be deleted (R1). It keeps the one from which the cluster was restored,
+// because that may have topics which the restore left out.
+func (c catalog) expired(series string, restored int64) catalog {
+	own := c.of(series)
+	if len(own) <= keepCount {
+		return nil
+	}
+	limit := own[len(own)-1].modified.Add(-keepFor)
+	return own[:len(own)-keepCount].filter(func(e entry) bool { return e.modified.Before(limit) && e.sequence != restored })
+}
+
+// choose returns the backup with a sequence number, or for 0 the newest. It ignores this cluster's own series.
+func (c catalog) choose(sequence int64, own string) (name, error) {
+	c = c.filter(func(e entry) bool { return e.series != own && (sequence == 0 || e.sequence == sequence) })
+	switch {
+	case len(c) == 0 && sequence != 0:
+		return name{}, kafkaproto.Faultf(kerr.ResourceNotFound, "the bucket has no backup %d of another cluster", sequence)
+	case len(c) == 0:
+		return name{}, kafkaproto.Faultf(kerr.ResourceNotFound, "the bucket has no backup of another cluster under %s; check sluice.remote.url", keyPrefix)
+	}
+	newest := c[len(c)-1]
+	if others := c.filter(func(e entry) bool { return e.series != newest.series }); len(others) > 0 {
+		return name{}, blockedf("several clusters have written backups here: choose %s or %s with --backup", newest, others[len(others)-1])
+	}
+	return newest.name, nil
+}
+
+func (e entry) String() string {
+	return fmt.Sprintf("%d (%s)", e.sequence, e.modified.UTC().Format(time.RFC3339))
+}
+
+// forPositions returns the backups from which a restore of f may take positions, best first: those at least one interval
+// older, and then the younger ones.
+func (c catalog) forPositions(f *file) catalog {
+	before := c.filter(func(e entry) bool { return e.series == f.series && e.sequence < f.sequence })
+	old := len(before.filter(func(e entry) bool { return e.sequence <= f.sequence-f.intervalMs }))
+	slices.Reverse(before[:old])
+	return before
+}
+
+func readBackup(ctx context.Context, s bucket.Store, n name) (*file, error) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	data, err := bucket.ReadAll(ctx, s, n.key(), maxFileSize)
+	var f *file
+	if err == nil {
+		f, err = decodeFile(data)
+	}
+	if err == nil && f.name != n {
+		err = kafkaproto.Corruptf("it has the content of %.80q", f.key())
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read backup %d: %w", n.sequence, err)
+	}
+	return f, nil
+}
+
+// unreadable reports whether reading an object again cannot help.
+func unreadable(err error) bool {
+	return kafkaproto.IsCorrupt(err) || errors.Is(err, bucket.ErrNotFound) || errors.Is(err, meta.ErrNewerRelease)
+}
+
+// blockedf returns an error that persists until an operator acts.
+func blockedf(format string, args ...any) error {
+	return kafkaproto.Faultf(kerr.PolicyViolation, format, args...)
+}
+
+// isBlocked reports whether an error has one of Kafka's codes on which a client does not retry.
+func isBlocked(err error) bool {
+	code, ok := errors.AsType[*kerr.Error](err)
+	return ok && !code.Retriable && code != kerr.InvalidUpdateVersion && code != kerr.BrokerNotAvailable
+}
+
+func textOf(err error) string {
+	if fault, ok := err.(*kafkaproto.Fault); ok { //nolint:errorlint // a wrapped fault keeps its context
+		return *kafkaproto.Message(fault)
+	}
+	return err.Error()
+}

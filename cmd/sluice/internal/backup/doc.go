@@ -1,0 +1,25 @@
+// Package backup writes the cluster's metadata and group positions to object storage, and restores a cluster from there
+// (docs/object-storage.md). FORMAT.md describes a backup.
+//
+//	active controller   writes and expires backups      writer.go, catalog.go, file.go
+//	                    takes the steps of a restore    restorer.go, plan.go, scan.go, positions.go
+//	group coordinator   reads and writes positions      groups.go
+//	every broker        seeds its replicas              seeder.go
+//	any broker          serves the request              request.go, access.go
+//
+// The metadata holds the state of a restore, so a new controller continues it and the client may disconnect.
+//
+// Invariants:
+//
+//	R1  A cluster writes and expires only backups of its own series, and none during a restore. It inherits a series only
+//	    by finishing a restore.
+//	R2  The backup and the manifests are chosen after the prefix is fenced, and are then fixed in the metadata.
+//	R3  No restored partition is opened before the restore is done, so no client sees it without its ACLs, its settings
+//	    or the positions of its groups.
+//	R4  A restore is done only when a majority of each partition's first replicas is seeded. Any other replica starts
+//	    empty, cannot win an election, and receives a snapshot.
+//	R5  A restored position lies within the restored offsets of its partition, and has no leader epoch.
+//
+// A broker runs one goroutine for the controller's work, and a few more while it seeds. Service.Close waits for them.
+// They block on the network, so the simulator runs no backups.
+package backup

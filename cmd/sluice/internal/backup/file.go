@@ -1,0 +1,157 @@
+package backup
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"slices"
+
+	"github.com/klauspost/compress/s2"
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+const (
+	magic       = "SLBK"
+	fileVersion = 1
+	headerSize  = len(magic) + 2 + 4
+	maxFileSize = 512 << 20
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// file is a backup (FORMAT.md).
+type file struct {
+	name
+	timeMs, intervalMs int64
+	epoch              kafkaproto.LeaderEpoch
+	defaults           map[string]string
+	omitted            []string
+	records            []string
+	groups             []groupState
+}
+
+// groupState is the positions of one group. Its id and their metadata need not be UTF-8.
+type groupState struct {
+	id        string
+	share     bool
+	positions []position
+}
+
+type position struct {
+	kafkaproto.PartitionID
+	offset   kafkaproto.Offset
+	metadata string
+}
+
+func (f *file) encode() ([]byte, error) {
+	body := f.appendBody(nil)
+	if len(body) > maxFileSize {
+		return nil, fmt.Errorf("the backup has %d bytes, and the limit is %d", len(body), maxFileSize)
+	}
+	block := s2.Encode(nil, body)
+	head := binary.BigEndian.AppendUint16([]byte(magic), fileVersion)
+	return append(binary.BigEndian.AppendUint32(head, crc32.Checksum(block, castagnoli)), block...), nil
+}
+
+func (f *file) appendBody(b []byte) []byte {
+	b = kbin.AppendInt64(kbin.AppendCompactString(b, f.series), f.sequence)
+	b = kbin.AppendInt32(kbin.AppendInt64(kbin.AppendInt64(b, f.timeMs), f.intervalMs), int32(f.epoch))
+	b = kbin.AppendCompactArrayLen(b, len(f.defaults))
+	for _, key := range slices.Sorted(maps.Keys(f.defaults)) {
+		b = kbin.AppendCompactString(kbin.AppendCompactString(b, key), f.defaults[key])
+	}
+	for _, list := range [][]string{f.omitted, f.records} {
+		b = kbin.AppendCompactArrayLen(b, len(list))
+		for _, text := range list {
+			b = kbin.AppendCompactString(b, text)
+		}
+	}
+	return appendGroups(b, f.groups)
+}
+
+func appendGroups(b []byte, groups []groupState) []byte {
+	b = kbin.AppendCompactArrayLen(b, len(groups))
+	for _, g := range groups {
+		b = kbin.AppendBool(kbin.AppendCompactString(b, g.id), g.share)
+		b = kbin.AppendCompactArrayLen(b, len(g.positions))
+		for _, p := range g.positions {
+			b = kbin.AppendInt32(kbin.AppendUuid(b, p.Topic), p.Partition)
+			b = kbin.AppendCompactString(kbin.AppendInt64(b, int64(p.offset)), p.metadata)
+		}
+	}
+	return b
+}
+
+// decodeFile returns an error that is marked corrupt, or that wraps meta.ErrNewerRelease.
+func decodeFile(data []byte) (*file, error) {
+	if len(data) < headerSize || !bytes.HasPrefix(data, []byte(magic)) {
+		return nil, kafkaproto.Corruptf("%d bytes are not a backup", len(data))
+	}
+	if version := binary.BigEndian.Uint16(data[len(magic):]); version != fileVersion {
+		return nil, fmt.Errorf("backup of version %d: %w", version, meta.ErrNewerRelease)
+	}
+	block := data[headerSize:]
+	if stored, actual := binary.BigEndian.Uint32(data[headerSize-4:]), crc32.Checksum(block, castagnoli); stored != actual {
+		return nil, kafkaproto.Corruptf("the backup has the checksum %08x, and its content has %08x", stored, actual)
+	}
+	if size, err := s2.DecodedLen(block); err != nil || size > maxFileSize {
+		return nil, kafkaproto.Corruptf("the backup declares an invalid size of %d bytes", size)
+	}
+	body, err := s2.Decode(nil, block)
+	if err != nil {
+		return nil, kafkaproto.Corruptf("decompress the backup: %w", err)
+	}
+	return decodeBody(body)
+}
+
+func decodeBody(body []byte) (f *file, err error) {
+	b := &kbin.Reader{Src: body}
+	f = &file{name: name{series: b.CompactString(), sequence: b.Int64()}, defaults: make(map[string]string)}
+	f.timeMs, f.intervalMs, f.epoch = b.Int64(), b.Int64(), kafkaproto.LeaderEpoch(b.Int32())
+	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
+		key := b.CompactString()
+		f.defaults[key] = b.CompactString()
+	}
+	for _, list := range []*[]string{&f.omitted, &f.records} {
+		for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
+			*list = append(*list, b.CompactString())
+		}
+	}
+	if f.groups, err = readGroups(b); err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+// readGroups consumes the rest of b.
+func readGroups(b *kbin.Reader) (groups []groupState, err error) {
+	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
+		g := groupState{id: b.CompactString(), share: b.Bool()}
+		for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
+			id := kafkaproto.PartitionID{Topic: b.Uuid(), Partition: b.Int32()}
+			g.positions = append(g.positions, position{id, kafkaproto.Offset(b.Int64()), b.CompactString()})
+		}
+		groups = append(groups, g)
+	}
+	if !b.Ok() || len(b.Src) > 0 {
+		return nil, kafkaproto.Corruptf("the backup is truncated or has trailing bytes")
+	}
+	return groups, nil
+}
+
+// image returns the metadata that the backup holds.
+func (f *file) image() (*meta.Image, error) {
+	records := make([]meta.Record, len(f.records))
+	for n, text := range f.records {
+		var err error
+		if records[n], err = meta.DecodeRecord([]byte(text)); err != nil {
+			return nil, err
+		}
+	}
+	return meta.Load(records)
+}

@@ -1,0 +1,187 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/groupstore"
+	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/group"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/share"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// groupWorkers is how many groups a broker reads or writes at once.
+const groupWorkers = 32
+
+// shardSet is a set of partitions of the offsets topic.
+type shardSet map[int32]bool
+
+// shardOf needs an image that has the offsets topic.
+func shardOf(img *meta.Image, id string) int32 {
+	return coord.PartitionOf(id, int32(len(img.Topic(meta.ConsumerOffsets).Partitions)))
+}
+
+func inShards(img *meta.Image, groups []groupState, shards shardSet) []groupState {
+	return slices.DeleteFunc(groups, func(g groupState) bool { return !shards[shardOf(img, g.id)] })
+}
+
+// collected is what the brokers contribute to a backup.
+type collected struct {
+	groups  []groupState
+	missing shardSet
+	epoch   kafkaproto.LeaderEpoch
+}
+
+func (s *Service) collectGroups(ctx context.Context, img *meta.Image) collected {
+	all := collected{missing: make(shardSet)}
+	if t := img.Topic(meta.ConsumerOffsets); t != nil {
+		for n := range t.Partitions {
+			all.missing[int32(n)] = true
+		}
+	}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, n := range img.Nodes() {
+		if !s.isUp(n.ID) {
+			continue
+		}
+		wg.Go(func() {
+			resp, err := s.call(ctx, n.ID, peerRequest{Operation: readPositions, Image: img.Version()})
+			groups, invalid := readGroups(&kbin.Reader{Src: resp.Groups})
+			mu.Lock()
+			defer mu.Unlock()
+			if all.epoch = max(all.epoch, resp.Epoch); err != nil || invalid != nil || len(all.missing) == 0 {
+				return
+			}
+			all.groups = append(all.groups, inShards(img, groups, all.missing)...) // a deposed leader may report a shard too
+			for _, shard := range resp.Shards {
+				delete(all.missing, shard)
+			}
+		})
+	}
+	wg.Wait()
+	slices.SortFunc(all.groups, func(a, b groupState) int { return strings.Compare(a.id, b.id) })
+	return all
+}
+
+// loadedShards returns the shards that this broker's coordinator serves. A listing omits all others without an error.
+func (s *Service) loadedShards(ctx context.Context, img *meta.Image) shardSet {
+	loaded, probed := make(shardSet), make(shardSet)
+	t := img.Topic(meta.ConsumerOffsets)
+	for n := 0; t != nil && len(probed) < len(t.Partitions); n++ {
+		id := strconv.Itoa(n)
+		if shard := shardOf(img, id); !probed[shard] {
+			probed[shard] = true
+			if _, err := s.committedOffsets(ctx, img, id); err == nil {
+				loaded[shard] = true
+			}
+		}
+	}
+	return loaded
+}
+
+// readLocalGroups reports the shards of which it could read every group.
+func (s *Service) readLocalGroups(ctx context.Context) (resp peerResponse, err error) {
+	img := s.o.Controller.Image()
+	for _, p := range s.o.Engine.All() {
+		resp.Epoch = max(resp.Epoch, p.LeaderEpoch())
+	}
+	shards := s.loadedShards(ctx, img)
+	if len(shards) == 0 {
+		return peerResponse{Epoch: resp.Epoch, Groups: appendGroups(nil, nil)}, nil
+	}
+	listed, err := groupstore.Await(ctx, func(reply func(*kmsg.ListGroupsResponse)) { s.o.Groups.List(kmsg.NewPtrListGroupsRequest(), reply) })
+	if err != nil || listed.ErrorCode != 0 {
+		return resp, errors.New("its groups cannot be listed")
+	}
+	still := s.loadedShards(ctx, img)
+	maps.DeleteFunc(shards, func(shard int32, _ bool) bool { return !still[shard] })
+	var mu sync.Mutex
+	var groups []groupState
+	err = inParallel(ctx, groupWorkers, listed.Groups, func(l kmsg.ListGroupsResponseGroup) (err error) {
+		g := groupState{id: l.Group, share: strings.EqualFold(l.GroupType, "share")}
+		if g.share {
+			g.positions, err = s.startOffsets(ctx, g.id)
+		} else {
+			g.positions, err = s.committedOffsets(ctx, img, g.id)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil {
+			delete(shards, shardOf(img, g.id))
+		} else if len(g.positions) > 0 {
+			groups = append(groups, g)
+		}
+		return nil
+	})
+	resp.Shards, resp.Groups = slices.Sorted(maps.Keys(shards)), appendGroups(nil, inShards(img, groups, shards))
+	return resp, err
+}
+
+func (s *Service) committedOffsets(ctx context.Context, img *meta.Image, id string) (all []position, err error) {
+	stored, err := groupstore.AwaitResult(ctx, func(done func(map[kafkaproto.TopicPartition]group.Position, error)) { s.o.Groups.Positions(id, done) })
+	if errors.Is(err, kerr.GroupIDNotFound) {
+		return nil, nil
+	}
+	for tp, p := range stored {
+		if t := img.Topic(tp.Topic); t != nil && p.Offset >= 0 {
+			all = append(all, position{kafkaproto.PartitionID{Topic: t.ID, Partition: tp.Partition}, p.Offset, p.Metadata})
+		}
+	}
+	return all, err
+}
+
+func (s *Service) startOffsets(ctx context.Context, id string) (all []position, err error) {
+	stored, err := groupstore.AwaitResult(ctx, func(done func(map[kafkaproto.PartitionID]share.Position, error)) { s.o.Shares.Positions(id, done) })
+	for partition, p := range stored {
+		if p.Start >= 0 {
+			all = append(all, position{PartitionID: partition, offset: p.Start})
+		}
+	}
+	return all, err
+}
+
+// writeLocalGroups stores restored positions of groups that this broker coordinates.
+func (s *Service) writeLocalGroups(ctx context.Context, encoded []byte) error {
+	groups, err := readGroups(&kbin.Reader{Src: encoded})
+	if err != nil {
+		return err
+	}
+	return inParallel(ctx, groupWorkers, groups, func(g groupState) (err error) {
+		img := s.o.Controller.Image()
+		if !img.Restoring() { // the request of a deposed controller must not rewind a group
+			return errors.New("no restore is running")
+		}
+		var all []groupstore.Position
+		for _, p := range g.positions {
+			if t := img.TopicByID(p.Topic); t != nil {
+				tp := kafkaproto.TopicPartition{Topic: t.Name, Partition: p.Partition}
+				all = append(all, groupstore.Position{TopicPartition: tp, Offset: int64(p.offset), Metadata: p.metadata})
+			}
+		}
+		if g.share {
+			err = groupstore.SetStarts(ctx, s.o.Shares, g.id, all)
+		} else {
+			err = groupstore.Commit(ctx, s.o.Groups, g.id, all, false)
+		}
+		switch {
+		case errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup):
+			return blockedf("group %.260q has members on this cluster; stop them until the restore has finished", g.id)
+		case err != nil:
+			return fmt.Errorf("write the positions of group %.260q: %w", g.id, err)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,256 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/restore"
+	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/salvage"
+)
+
+// source is a backup that was read and checked.
+type source struct {
+	*file
+	old *meta.Image
+	// earlier supplies the positions. It is the backup itself if there is no older one.
+	earlier *file
+}
+
+// openSource reads a backup, and the first readable one of the candidates for its positions.
+func (s *Service) openSource(ctx context.Context, n name, candidates func(*file) catalog) (src *source, err error) {
+	src = new(source)
+	err = s.retry(ctx, func() (err error) { src.file, err = readBackup(ctx, s.o.Bucket, n); return err })
+	if err == nil {
+		src.old, err = src.image()
+	}
+	if unreadable(err) {
+		return nil, blockedf("%v; --backup selects an earlier one of the objects under %s", err, keyPrefix)
+	} else if err != nil {
+		return nil, err
+	}
+	if err := s.o.Controller.Image().FeatureLevel().Require(src.old.FeatureLevel(), "The backup"); err != nil {
+		return nil, err
+	}
+	for _, e := range candidates(src.file) {
+		err = s.retry(ctx, func() (err error) { src.earlier, err = readBackup(ctx, s.o.Bucket, e.name); return err })
+		if !unreadable(err) {
+			return src, err
+		}
+	}
+	src.earlier = src.file
+	return src, nil
+}
+
+// plan is everything that a restore creates.
+type plan struct {
+	*source
+	status restore.Status
+	topics []meta.RestoredTopic
+	views  []*meta.Topic
+	groups []groupState
+}
+
+// newPlan reads the bucket and changes nothing.
+func (s *Service) newPlan(ctx context.Context, backups catalog, n name, exclude []string) (*plan, error) {
+	src, err := s.openSource(ctx, n, backups.forPositions)
+	if err != nil {
+		return nil, err
+	}
+	for _, topic := range exclude {
+		if src.old.Topic(topic) == nil {
+			return nil, kafkaproto.Faultf(kerr.ResourceNotFound, "backup %d has no topic %.260q to exclude", n.sequence, topic)
+		}
+	}
+	var found contents
+	if err := s.retry(ctx, func() (err error) { found, err = s.listContents(ctx); return err }); err != nil {
+		return nil, err
+	}
+	topics := slices.DeleteFunc(slices.Collect(src.old.Topics()), func(t *meta.Topic) bool { return slices.Contains(exclude, t.Name) })
+	if err := s.readManifests(ctx, found, topics); err != nil {
+		return nil, err
+	}
+	return makePlan(src, found, s.o.Controller.Image(), s.o.Config.Static(), exclude)
+}
+
+// planner adapts a backup to the new cluster.
+type planner struct {
+	plan
+	target *meta.Image
+	layers *config.Layers // of the new cluster after the restore
+	notes  notes
+}
+
+func makePlan(src *source, found contents, target *meta.Image, static *config.Static, exclude []string) (*plan, error) {
+	settings := make(map[string]string)
+	maps.Copy(settings, src.old.BrokerConfig(""))
+	maps.Copy(settings, target.BrokerConfig(""))
+	p := &planner{plan: plan{source: src}, target: target, layers: config.NewLayers(static, settings, nil)}
+	for t := range src.old.Topics() {
+		switch {
+		case slices.Contains(exclude, t.Name) || slices.Contains(exclude, src.old.Source(t).Name):
+			p.notes.lose("excluded topics and their views, whose objects stay in the bucket", t.Name)
+		case t.IsView():
+			p.views = append(p.views, t)
+		default:
+			if err := p.addTopic(t, found[t.ID]); err != nil {
+				return nil, err
+			}
+		}
+	}
+	var unknown []string
+	for id := range found {
+		if src.old.TopicByID(id) == nil {
+			unknown = append(unknown, id.String())
+		}
+	}
+	for _, id := range slices.Sorted(slices.Values(unknown)) {
+		p.notes.lose("topics that were created after the backup or deleted before it, whose objects stay in the bucket", id)
+	}
+	var clamped []string
+	p.groups, clamped = restoredPositions(src, p.topics, p.views)
+	for _, id := range clamped {
+		p.notes.change("groups with positions outside the restored offsets, which move to the nearest one", fmt.Sprintf("%.260q", id))
+	}
+	p.noteCollisions(static)
+	p.summarize()
+	return &p.plan, nil
+}
+
+func (p *planner) addTopic(t *meta.Topic, found map[int32]*stored) error {
+	topic := meta.RestoredTopic{Name: t.Name, Settings: make(map[string]string)}
+	tiered := t.Config[config.RemoteEnableKey] == "true"
+	for _, key := range removalSettings {
+		if tiered && key == "cleanup.policy" || t.HasAckedRetention() && strings.HasPrefix(key, "retention.") {
+			continue // these topics do not inherit the setting
+		}
+		was, known := p.defaults[key]
+		_, overridden := t.Config[key]
+		if now, _ := p.layers.TopicText(key, nil); known && !overridden && now != was {
+			topic.Settings[key] = was
+			p.notes.change(fmt.Sprintf("topics that get %s=%.80s, the old cluster's default", key, was), t.Name)
+		}
+	}
+	count, uploaded := len(t.Partitions), false
+	for index, s := range found {
+		if s.pointer.State != bucket.Off && int(index) < len(t.Partitions)+meta.MaxPartitionsPerCommand {
+			count, uploaded = max(count, int(index)+1), true
+		}
+	}
+	switch {
+	case !tiered && !uploaded:
+		p.notes.lose("the records of topics without "+config.RemoteEnableKey, t.Name)
+	case !tiered:
+		topic.Settings[config.RemoteEnableKey] = "true"
+		p.notes.change("topics that get "+config.RemoteEnableKey+"=true, because the bucket has their records", t.Name)
+	}
+	if count > len(t.Partitions) {
+		p.notes.change("topics that get the partitions which were added after the backup", t.Name)
+	}
+	if replicas := p.target.MaxReplication(); replicas < len(t.Partitions[0].Replicas) {
+		p.notes.change(fmt.Sprintf("topics whose replication factor falls to %d, the number of brokers", replicas), t.Name)
+	}
+	for index := range int32(count) {
+		s := found[index]
+		if s == nil {
+			s = new(stored)
+		}
+		seed, err := p.seedOf(t, index, s)
+		if err != nil {
+			return err
+		}
+		topic.Seeds = append(topic.Seeds, seed)
+	}
+	p.topics = append(p.topics, topic)
+	return nil
+}
+
+func (p *planner) seedOf(t *meta.Topic, index int32, s *stored) (meta.Seed, error) {
+	tp := kafkaproto.TopicPartition{Topic: t.Name, Partition: index}
+	before := max(s.term, uint64(max(p.epoch, 0)))
+	if before > math.MaxInt32-2*salvage.TermGap {
+		return meta.Seed{}, blockedf("the leader epochs of %s are exhausted; pass --exclude-topic %s", tp, t.Name)
+	}
+	seed := meta.Seed{Term: before + salvage.TermGap, Start: s.pointer.End, End: s.pointer.End}
+	if s.pointer.State == bucket.Off {
+		return seed, nil
+	}
+	seed.Manifest, seed.CRC, seed.Start, seed.UploadedMs = s.newest.String(), s.pointer.CRC, s.logStart, s.writtenMs
+	switch download := s.pointer.State != bucket.Tiered; {
+	case s.missing > 0 && download:
+		return seed, blockedf("the bucket lacks %s of %s; put them back, or pass --exclude-topic %s", wording.Count(int64(s.missing), "object"), tp, t.Name)
+	case s.missing > 0:
+		p.notes.lose("objects that the bucket lacks, whose offsets cannot be read", tp.String())
+	case download:
+		p.status.Counts.DownloadBytes += s.pointer.Bytes
+	}
+	return seed, nil
+}
+
+// noteCollisions describes where the new cluster's own state takes precedence.
+func (p *planner) noteCollisions(static *config.Static) {
+	old, target := p.old, p.target
+	for user := range old.ScramUsers() {
+		if p.status.Counts.Users++; target.ScramCredentials(user[0].User) != nil {
+			p.notes.change("users that keep their password of this cluster", fmt.Sprintf("%q", user[0].User))
+		}
+	}
+	const kept = "settings and quotas that keep their value of this cluster"
+	for rule := range old.Quotas() {
+		if p.status.Counts.Quotas++; target.Quota(rule.Entity) != nil {
+			p.notes.change(kept, rule.Entity.String())
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(old.BrokerConfig(""))) {
+		if value, ok := target.BrokerConfig("")[key]; ok && value != old.BrokerConfig("")[key] {
+			p.notes.change(kept, key)
+		}
+	}
+	for id := range old.ConfiguredGroups() {
+		if target.GroupConfig(id) != nil {
+			p.notes.change(kept, fmt.Sprintf("group %.260q", id))
+		}
+	}
+	for _, f := range target.Features() {
+		if was := old.Feature(f.Name); was != f.Level {
+			p.notes.change("features that keep their level of this cluster", fmt.Sprintf("%s (was %d)", f.Name, was))
+		}
+	}
+	if old.ACLs().Len() > 0 && !static.Authorization().Enabled {
+		p.notes.change("ACLs that this cluster does not enforce until authorizer.class.name is set", fmt.Sprint(old.ACLs().Len()))
+	}
+}
+
+func (p *planner) summarize() {
+	s := &p.status
+	s.Backup, s.Positions = restore.Backup{Sequence: p.sequence, TimeMs: p.timeMs}, restore.Backup{Sequence: p.earlier.sequence, TimeMs: p.earlier.timeMs}
+	s.Cluster, s.Counts.Topics, s.Counts.Views, s.Counts.Groups = p.old.ClusterID(), len(p.topics), len(p.views), len(p.plan.groups)
+	s.Counts.ACLs = p.old.ACLs().Len()
+	s.Counts.Schemas, _, _ = p.old.Schemas().Size()
+	for _, t := range p.topics {
+		s.Counts.Partitions += len(t.Seeds)
+	}
+	s.Lost = slices.Concat([]string{
+		"records after each partition's last upload; a committed transaction may be incomplete across partitions",
+		"open and prepared transactions, producer sequences, group members, and acknowledgements above a queue's start offset",
+	}, p.omitted, p.notes.lost.lines())
+	s.Changed = p.notes.changed.lines()
+}
+
+// partitionsOf lists the offsets with which the partitions start.
+func partitionsOf(t *meta.RestoredTopic) (all []restore.Partition) {
+	for n, s := range t.Seeds {
+		all = append(all, restore.Partition{Topic: t.Name, Partition: int32(n), Start: int64(s.Start), End: int64(s.End), UploadedMs: s.UploadedMs})
+	}
+	return all
+}

@@ -1,0 +1,141 @@
+package backup
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/restore"
+)
+
+// IsAuthor reports whether a client started the restore. It may follow the restore whatever ACLs that brings back.
+func IsAuthor(img *meta.Image, actor audit.Actor) bool {
+	r := img.Restore()
+	return r != nil && r.Author != nil && r.Author.Principal == actor.Principal && r.Author.Host == authz.AuthorOf(img, actor).Host
+}
+
+// Handle serves a request of the restore's author, or of a client with Alter permission on the cluster. A nil Service
+// reports that the broker has no object storage.
+func (s *Service) Handle(actor audit.Actor, req *restore.Request) (restore.Report, error) {
+	switch {
+	case !slices.Contains([]restore.Action{restore.Plan, restore.Start, restore.Describe}, req.Action):
+		return restore.Report{}, kafkaproto.Faultf(kerr.InvalidRequest, "unknown action %.40q", req.Action)
+	case s == nil:
+		return restore.Report{}, blockedf("this cluster has no object storage; start its brokers with the old cluster's %s", config.RemoteURLKey)
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, restore.TimeoutMillis*time.Millisecond)
+	defer cancel()
+	report, err := s.handle(ctx, actor, req)
+	if err != nil && kafkaproto.Code(err) == kerr.UnknownServerError.Code {
+		err = kafkaproto.Faultf(kerr.KafkaStorageError, "%v", err)
+	}
+	return report, err
+}
+
+func (s *Service) handle(ctx context.Context, actor audit.Actor, req *restore.Request) (restore.Report, error) {
+	img, err := s.freshImage(ctx)
+	if err != nil {
+		return restore.Report{}, err
+	}
+	r := img.Restore()
+	switch {
+	case r == nil && req.Action == restore.Describe:
+		return restore.Report{}, kafkaproto.Faultf(kerr.ResourceNotFound, "no restore has been started")
+	case r == nil:
+		return s.begin(ctx, img, actor, req)
+	case req.Action == restore.Describe:
+		return s.report(img), nil
+	}
+	other := req.Backup != 0 && req.Backup != r.Backup.Sequence || len(req.Exclude) > 0 && !slices.Equal(sorted(req.Exclude), r.Exclude)
+	switch {
+	case other && r.Stage == restore.Fencing:
+		return s.begin(ctx, img, actor, req)
+	case other:
+		return restore.Report{}, blockedf("this cluster has begun to restore backup %d; another backup or other exclusions need a new cluster", r.Backup.Sequence)
+	case req.Action == restore.Plan || r.Stage == restore.Done:
+		return s.report(img), nil
+	}
+	next := *r
+	next.Version, next.Problem, next.Blocked = r.Version+1, "", false // the controller reports a problem again if it persists
+	if r.Stage == restore.Fencing {
+		next.Author = authz.AuthorOf(img, actor)
+	}
+	return s.change(ctx, meta.ChangeRestore{Next: next})
+}
+
+// begin makes a plan, and starts it if the request says so. Before the first topic is created it may replace another plan.
+func (s *Service) begin(ctx context.Context, img *meta.Image, actor audit.Actor, req *restore.Request) (report restore.Report, err error) {
+	for _, err := range []error{authorizeCluster(s.o.Authorizer, actor), img.FeatureLevel().Require(feature.Level6, "A restore"), img.CheckEmpty()} {
+		if err != nil {
+			return report, err
+		}
+	}
+	s.planning.Lock()
+	defer s.planning.Unlock()
+	backups, err := listBackups(ctx, s.o.Bucket)
+	if err != nil {
+		return report, err
+	}
+	chosen, err := backups.choose(req.Backup, img.LastBackup().Series)
+	if err != nil {
+		return report, err
+	}
+	p, err := s.newPlan(ctx, backups, chosen, req.Exclude)
+	if err != nil {
+		return report, err
+	}
+	if err := p.authorize(s.o.Authorizer, actor); err != nil {
+		return report, err
+	}
+	if report.Status = p.status; req.Action == restore.Plan {
+		for n := range p.topics {
+			report.Partitions = append(report.Partitions, partitionsOf(&p.topics[n])...)
+		}
+		return report, nil
+	}
+	next := meta.Restore{
+		Version: 1, Status: p.status, Series: p.series, Pinned: req.Backup != 0, Exclude: sorted(req.Exclude), Author: authz.AuthorOf(img, actor),
+	}
+	if next.Stage = restore.Fencing; img.Restore() != nil {
+		next.Version = img.Restore().Version + 1
+	}
+	return s.change(ctx, meta.ChangeRestore{Next: next, NextProducerID: p.old.UnusedProducerID(s.nowMs())})
+}
+
+func (s *Service) change(ctx context.Context, c meta.ChangeRestore) (restore.Report, error) {
+	switch err := s.submit(ctx, c); {
+	case kafkaproto.Code(err) == kerr.InvalidUpdateVersion.Code: // the client repeats the request
+		return restore.Report{}, kafkaproto.Faultf(kerr.RequestTimedOut, "the restore has changed meanwhile")
+	case err != nil:
+		return restore.Report{}, err
+	}
+	return s.report(s.o.Controller.Image()), nil
+}
+
+func (s *Service) report(img *meta.Image) restore.Report {
+	report := restore.Report{Status: img.Restore().Status}
+	if report.Stage != restore.Done {
+		return report
+	}
+	for restored := range img.RestoredTopics() {
+		report.Partitions = append(report.Partitions, partitionsOf(restored)...)
+		if t := img.Topic(restored.Name); t != nil {
+			for n := range t.Partitions {
+				if _, ok := s.o.Leader(kafkaproto.PartitionID{Topic: t.ID, Partition: int32(n)}); !ok {
+					report.Leaderless++
+				}
+			}
+		}
+	}
+	return report
+}
+
+func sorted(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }

@@ -1,0 +1,178 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/bucket"
+)
+
+const (
+	// changeDelay is how long an administrative change waits for its backup, so that several changes share one.
+	changeDelay = 10 * time.Second
+	// maxExpired bounds the deletions after one backup.
+	maxExpired = 100
+)
+
+// removalSettings are the topic settings that decide which records are removed. A broker's file may supply their
+// defaults, and the new cluster's file may differ.
+var removalSettings = []string{
+	"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms",
+}
+
+// schedule decides when a backup is due. Its times are monotonic.
+type schedule struct {
+	image     *meta.Image // of the last backup
+	at        time.Duration
+	changed   bool
+	changedAt time.Duration
+}
+
+func (s *schedule) due(img *meta.Image, now, interval time.Duration) bool {
+	if s.image == nil {
+		return true
+	}
+	if !s.changed && img.BackupDiffers(s.image) {
+		s.changed, s.changedAt = true, now
+	}
+	return now-s.at >= interval || s.changed && now-s.changedAt >= changeDelay
+}
+
+// writer writes the backups of one term of the controller.
+type writer struct {
+	s        *Service
+	schedule schedule
+	epoch    kafkaproto.LeaderEpoch
+}
+
+func (w *writer) step(ctx context.Context, img *meta.Image) error {
+	s := w.s
+	if !s.o.Bucket.Owned() || !w.schedule.due(img, s.o.Clock.Steady(), s.o.Config.Broker().Remote.UploadInterval) {
+		return nil
+	}
+	err := w.write(ctx)
+	if err == nil {
+		s.failure.Store(nil)
+	} else if s.failure.Swap(new(textOf(err))) == nil && ctx.Err() == nil {
+		s.o.Logger.Warn("failed to write a backup; a restore would use older metadata and group offsets; retrying", "error", err)
+	}
+	return err
+}
+
+func (w *writer) write(ctx context.Context) error {
+	s, began := w.s, w.s.o.Clock.Steady()
+	stored, err := listBackups(ctx, s.o.Bucket)
+	if err != nil {
+		return err
+	}
+	img, err := s.freshImage(ctx)
+	if err != nil || img.Restoring() {
+		return err
+	}
+	last := img.LastBackup()
+	if last.Series == "" {
+		if len(stored) > 0 && img.CheckEmpty() == nil { // this cluster may be about to restore those backups
+			w.schedule = schedule{image: img, at: began}
+			return nil
+		}
+		if last.Series, err = w.startSeries(ctx); err != nil {
+			return err
+		}
+	}
+	own := stored.of(last.Series)
+	f := &file{name: name{max(s.nowMs(), last.Sequence+1), last.Series}, timeMs: s.nowMs()}
+	if len(own) > 0 {
+		f.sequence = max(f.sequence, own[len(own)-1].sequence+1)
+	}
+	if err := w.fill(ctx, f, img, own); err != nil {
+		return err
+	}
+	if err := w.put(ctx, f); err != nil {
+		return err
+	}
+	written := meta.Backup{Series: f.series, Sequence: f.sequence, Version: img.Version(), TimeMs: f.timeMs}
+	if err := s.submit(ctx, meta.RecordBackup{Backup: written}); err != nil {
+		return err
+	}
+	w.schedule = schedule{image: img, at: began}
+	w.expire(ctx, img, own)
+	return nil
+}
+
+// startSeries commits the series before its first backup, so that a cluster never has two.
+func (w *writer) startSeries(ctx context.Context) (string, error) {
+	random, err := kafkaproto.NewTopicID(nil)
+	if err != nil {
+		return "", err
+	}
+	return random.String(), w.s.submit(ctx, meta.RecordBackup{Backup: meta.Backup{Series: random.String()}})
+}
+
+func (w *writer) fill(ctx context.Context, f *file, img *meta.Image, earlier catalog) error {
+	s := w.s
+	f.intervalMs, f.defaults = s.o.Config.Broker().Remote.UploadInterval.Milliseconds(), make(map[string]string)
+	layers := config.NewLayers(s.o.Config.Static(), img.BrokerConfig(""), nil)
+	for _, key := range removalSettings {
+		f.defaults[key], _ = layers.TopicText(key, nil)
+	}
+	var records []meta.Record
+	records, f.omitted = img.BackupRecords()
+	for _, r := range records {
+		text, err := meta.EncodeRecord(r)
+		if err != nil {
+			return err
+		}
+		f.records = append(f.records, string(text))
+	}
+	found := s.collectGroups(ctx, img)
+	w.epoch = max(w.epoch, found.epoch)
+	f.epoch, f.groups = w.epoch, found.groups
+	if len(found.missing) == 0 {
+		return nil
+	}
+	// An offline coordinator must neither stop the backups nor remove its groups from them.
+	f.omitted = append(f.omitted, fmt.Sprintf("the latest positions in %d partitions of %s, whose coordinators were offline; earlier positions are used",
+		len(found.missing), meta.ConsumerOffsets))
+	for _, e := range slices.Backward(earlier[max(len(earlier)-keepCount, 0):]) {
+		previous, err := readBackup(ctx, s.o.Bucket, e.name)
+		if unreadable(err) {
+			continue
+		}
+		if err == nil {
+			f.groups = append(f.groups, inShards(img, previous.groups, found.missing)...)
+		}
+		return err
+	}
+	return nil
+}
+
+func (w *writer) put(ctx context.Context, f *file) error {
+	data, err := f.encode()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	return w.s.o.Bucket.Put(ctx, f.key(), bucket.BodyOf(data))
+}
+
+func (w *writer) expire(ctx context.Context, img *meta.Image, own catalog) {
+	var restored int64
+	if r := img.Restore(); r != nil {
+		restored = r.Backup.Sequence
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	expired := own.expired(img.LastBackup().Series, restored)
+	for _, e := range expired[:min(len(expired), maxExpired)] {
+		if err := w.s.o.Bucket.Delete(ctx, e.key()); err != nil {
+			w.s.o.Logger.Warn("failed to delete an expired backup; retrying after the next backup", "key", e.key(), "error", err)
+			return
+		}
+	}
+}
