@@ -1,0 +1,270 @@
+package tiering
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/restore"
+	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/remote"
+)
+
+// awaitPlan waits until a restore would have these ends, by "topic-partition", and positions from after the call.
+func (r *rig) awaitPlan(ends map[string]int64) {
+	r.T.Helper()
+	since := time.Now().UnixMilli()
+	r.Eventually(func() error {
+		var plan restore.Report
+		result, found := r.Try("cluster restore --dry-run -o json"), 0
+		if err := cmp.Or(result.Err(), json.Unmarshal([]byte(result.Stdout), &plan)); err != nil {
+			return err
+		}
+		for _, p := range plan.Partitions {
+			if end, ok := ends[fmt.Sprint(p.Topic, "-", p.Partition)]; ok && p.End == end {
+				found++
+			}
+		}
+		if found < len(ends) || plan.Positions.TimeMs <= since {
+			return fmt.Errorf("the plan is %+v, want the ends %v and positions after %d", plan, ends, since)
+		}
+		return nil
+	})
+}
+
+func startWithRegistry(t *testing.T, n int, dir string, settings ...string) *rig {
+	t.Helper()
+	return &rig{site.StartWithRegistry(t, n, slices.Concat(fast, []string{"sluice.remote.url=file://" + dir}, settings)...), dir}
+}
+
+func (r *rig) killAll() {
+	for _, b := range r.Brokers {
+		b.Kill()
+	}
+}
+
+func (r *rig) backups() []string {
+	keys, err := filepath.Glob(filepath.Join(r.dir, "backups", "*"))
+	r.Must(err)
+	return keys
+}
+
+// TestRestoreDrill runs the commands of docs/object-storage.md.
+func TestRestoreDrill(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/object-storage.md")
+	site.Must(t, err)
+	_, section, _ := strings.Cut(string(page), "### Restore drill")
+	section, _, _ = strings.Cut(section, "\n## ")
+	blocks := regexp.MustCompile("(?s)```(?:sh|text)\n(.*?)```").FindAllStringSubmatch(section, -1)
+	if len(blocks) != 3 {
+		t.Fatalf("the drill has %d blocks, want 3", len(blocks))
+	}
+	run := func(script, address string) string {
+		ctx, cancel := context.WithTimeout(t.Context(), site.Patience)
+		defer cancel()
+		cmd := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", `sluice() { "$BINARY" "$@"; }`+"\n"+script)
+		var stderr strings.Builder
+		cmd.Env, cmd.Stderr, cmd.WaitDelay = append(os.Environ(), "BINARY="+cluster.Binary(t), address), &stderr, time.Second
+		out, err := cmd.Output()
+		if err != nil {
+			t.Fatalf("%s%v\n%s%s", script, err, out, &stderr)
+		}
+		return string(out)
+	}
+	old := start(t, 3)
+	old.Sluice("cluster wait --nodes 3")
+	run(blocks[0][1], "OLD="+old.Servers())
+	next := startOn(t, 3, old.dir)
+	next.awaitPlan(map[string]int64{"drill-0": 3})
+	old.killAll()
+	if out := run(blocks[1][1], "NEW="+next.Servers()); !strings.HasSuffix(out, "\n"+blocks[2][1]) {
+		t.Errorf("the drill printed:\n%s", out)
+	}
+	next.Healthy()
+}
+
+// crossTransaction leaves a transaction's record at offset 1, and its marker after the first record of an open one.
+func (r *rig) crossTransaction(topic string, outcome kgo.TransactionEndTry) {
+	r.T.Helper()
+	r.Produce(topic, 0, 1)
+	var clients []*kgo.Client
+	for _, value := range []string{"crossing", "open"} {
+		c := r.Connect(kgo.TransactionalID(topic+value), kgo.TransactionTimeout(10*time.Minute))
+		r.Must(c.BeginTransaction())
+		r.Must(c.ProduceSync(r.T.Context(), &kgo.Record{Topic: topic, Key: []byte(value), Value: []byte(value)}).FirstErr())
+		clients = append(clients, c)
+	}
+	r.Must(clients[0].EndTransaction(r.T.Context(), outcome))
+}
+
+// TestRestoreOnFewerBrokers restores every kind of state while the old cluster still runs.
+func TestRestoreOnFewerBrokers(t *testing.T) {
+	t.Parallel()
+	const authorizer, tiered = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", " -p 1 -c remote.storage.enable=true"
+	secret := filepath.Join(t.TempDir(), "secret")
+	site.Must(t, os.WriteFile(secret, []byte(strings.Repeat("s", 32)), 0o600))
+	old := startWithRegistry(t, 3, t.TempDir(), authorizer, "sluice.peer.secret.file="+secret, "super.users=User:ANONYMOUS", "log.retention.ms=-1")
+	old.Sluice("cluster wait --nodes 3")
+	old.Sluice("topic create orders aborted committed -r 3" + tiered)
+	old.Sluice("topic create state -c cleanup.policy=compact" + tiered)
+	old.Sluice("topic create local -p 1")
+	old.Sluice("topic create sevens -c view.source=orders -c view.filter=value='7'")
+	old.Sluice("queue create jobs" + tiered)
+	for _, topic := range []string{"orders", "local", "jobs"} {
+		old.Produce(topic, 0, 10)
+	}
+	old.Sluice("produce state -K :", "a:1", "b:2")
+	old.crossTransaction("aborted", kgo.TryAbort)
+	old.crossTransaction("committed", kgo.TryCommit)
+	old.Sluice("consume jobs --share -g jobs -n 4")
+	old.Sluice("consume orders -g readers -o start -n 6")
+	old.Sluice("consume local -g locals -o start -n 6")
+	old.Sluice("schema register orders-value - --type avro", `"int"`)
+	old.Sluice("user create alice", "a long password")
+	old.Sluice("quota set user=alice producer_byte_rate=1MiB")
+	old.Sluice("config set broker message.max.bytes=2000000")
+	old.Sluice("acl create --principal alice --operation alter --cluster")
+
+	next := startWithRegistry(t, 1, old.dir, authorizer, "allow.everyone.if.no.acl.found=true")
+	next.awaitPlan(map[string]int64{"orders-0": 10, "jobs-0": 10, "state-0": 2, "aborted-0": 2, "committed-0": 2})
+	old.Expect(4, "not empty", "cluster restore --yes")
+	next.Expect(2, "pass --yes", "cluster restore")
+	next.Expect(3, "no topic", "cluster restore --yes --exclude-topic unknown")
+	next.Sluice("acl create --principal alice --operation read --group readers")
+	next.Expect(5, `Read permission on group "readers"`, "cluster restore --yes")
+	next.Sluice("acl delete --principal alice --operation read --group readers --yes")
+
+	before := old.backups()
+	report := `(?s)restored cluster.*without remote.storage.enable: .*local.*retention.ms=-1.*falls to 1.*orders +0 +0 +10 `
+	next.Expect(0, report, "cluster restore --yes")
+	next.Expect(5, "", "acl create --principal bob --operation read --topic orders") // the restored ACL has shut the caller out
+	next.Expect(0, report, "cluster restore --yes")
+	next.Holds("orders", 0, 10)
+	for line, want := range map[string]string{
+		"consume sevens -o start -e":                     "^7\n$",
+		"consume state -o start -e":                      "^1\n2\n$",
+		"consume local -o start -e":                      "^$",
+		"consume orders -g readers -n 1":                 "^6\n$",
+		"consume jobs --share -g jobs -n 1":              "^4\n$",
+		"consume aborted -o start -e --read-committed":   "^0\n$",
+		"consume committed -o start -e --read-committed": "^0\ncrossing\n$",
+		"consume aborted -o start -e -n 2":               "^0\ncrossing\n$",
+	} {
+		if out := next.Sluice(line); !regexp.MustCompile(want).MatchString(out) {
+			t.Errorf("%s: got %q, want %q", line, out, want)
+		}
+	}
+	next.Sluice("schema register later-value - --type avro", `"long"`)
+	next.Expect(0, `(?s)later-value +1 +\d{6,} .*orders-value +1 +1 `, "schema list")
+	ids := [2]kadm.TopicID{old.topicID("orders"), next.topicID("orders")}
+	if id, _, err := next.Connect().ProducerID(t.Context()); err != nil || id < 1<<32 || ids[0] != ids[1] {
+		t.Errorf("producer id %d, %v; topic ids %v", id, err, ids)
+	}
+
+	// The old cluster's later records stay out of the bucket, and the new one continues the uploads and the backups.
+	old.Produce("orders", 100, 120)
+	next.Produce("orders", 10, 15)
+	next.Produce("aborted", 1, 2)
+	next.Sluice("produce state -K :", "c:3")
+	third := startOn(t, 1, old.dir, authorizer, "super.users=User:ANONYMOUS")
+	third.awaitPlan(map[string]int64{"orders-0": 15, "aborted-0": 4, "state-0": 3})
+	third.Sluice("cluster restore --yes")
+	third.Holds("orders", 0, 15)
+	third.Expect(0, "^0\n1\n$", "consume aborted -o start -e --read-committed -q")
+	third.Expect(0, "^1\n2\n3\n$", "consume state -o start -e -q")
+	third.Expect(0, "alice", "user list")
+	third.Expect(0, "alice", "acl list")
+	third.Expect(0, "alice.*producer_byte_rate", "quota list")
+	third.Expect(0, "2000000", "config get broker message.max.bytes")
+	if after := third.backups(); slices.ContainsFunc(before, func(key string) bool { return !slices.Contains(after, key) }) {
+		t.Errorf("backups have disappeared: %q, then %q", before, after)
+	}
+}
+
+// TestRestoreAfterFailures loses the command, the controller and a replica during a restore.
+func TestRestoreAfterFailures(t *testing.T) {
+	t.Parallel()
+	old := start(t, 3, "sluice.remote.storage.enable.default=true")
+	old.Sluice("cluster wait --nodes 3")
+	old.Sluice("topic create orders -p 1 -r 3")
+	old.Sluice("topic create state -p 1 -r 3 -c cleanup.policy=compact")
+	old.Produce("orders", 0, 10)
+	old.Sluice("produce state -K :", "a:0", "b:1")
+	old.Sluice("consume orders -g readers -o start -n 6")
+	next := startOn(t, 3, old.dir)
+	next.Sluice("cluster wait --nodes 3")
+	next.awaitPlan(map[string]int64{"orders-0": 10, "state-0": 2})
+	state := old.topicID("state")
+	old.killAll()
+
+	broken := next.firstObject(state)
+	content, err := os.ReadFile(broken)
+	next.Must(err)
+	next.Corrupt(broken, 70)
+	next.Expect(4, "has not finished.*state-0", "cluster restore --yes")
+	next.Expect(5, "being restored", "topic create other")
+	backups := next.backups()
+
+	var controller *cluster.Broker
+	next.Eventually(func() error {
+		m, err := site.Metadata(t.Context(), next.Connect())
+		if err == nil && (m.ControllerID < 1 || int(m.ControllerID) > len(next.Brokers)) {
+			err = fmt.Errorf("the controller is %d", m.ControllerID)
+		} else if err == nil {
+			controller = next.Brokers[m.ControllerID-1]
+		}
+		return err
+	})
+	controller.Kill()
+	if now := next.backups(); !slices.Equal(now, backups) {
+		t.Errorf("a half-restored cluster has changed the backups from %q to %q", backups, now)
+	}
+	next.Must(os.WriteFile(broken+".tmp", content, 0o600))
+	next.Must(os.Rename(broken+".tmp", broken))
+	next.Await("restored cluster", "cluster restore --yes")
+	next.Produce("orders", 10, 12)
+	next.Expect(0, "^6\n$", "consume orders -g readers -n 1 -q")
+
+	// The replicas that missed the restore catch up, and can lead.
+	controller.Restart()
+	next.Healthy()
+	id := slices.Index(next.Brokers, controller) + 1
+	for topic, end := range map[string]int{"orders": 12, "state": 2} {
+		next.Await("", fmt.Sprintf("partition leader %s/0 %d", topic, id))
+		next.Poll("the new leader", func() bool { return next.Leader(topic) == controller })
+		next.Holds(topic, 0, end)
+	}
+}
+
+// firstObject returns the file of the first object in the newest manifest of a topic's partition 0.
+func (r *rig) firstObject(topic kadm.TopicID) string {
+	p := bucket.Partition{Topic: kafkaproto.TopicID(topic)}
+	m, _, err := remote.NewestManifest(r.T.Context(), bucket.Dir(r.dir), p)
+	r.Must(err)
+	return filepath.Join(r.dir, p.DataKey(m.Objects[0].Name))
+}
+
+func (r *rig) topicID(topic string) (id kadm.TopicID) {
+	r.Eventually(func() error {
+		topics, err := kadm.NewClient(r.Connect()).ListTopics(r.T.Context(), topic)
+		id = topics[topic].ID
+		return cmp.Or(err, topics[topic].Err)
+	})
+	return id
+}
