@@ -1,6 +1,9 @@
 package salvage
 
-import "github.com/sluicelog/sluice/kafkaproto"
+import (
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/bucket"
+)
 
 // TermGap is how far a recovery raises the term. Clients and running brokers ignore a leader whose epoch is below one
 // that they have seen, and the lost replicas may have held later elections.
@@ -64,6 +67,8 @@ type Copy struct {
 	// Voters and Outgoing are the stored Raft configuration.
 	Voters   []uint64 `json:"voters,omitempty"`
 	Outgoing []uint64 `json:"outgoing,omitempty"`
+	// Remote is the newest pointer to objects that the copy knows, committed or not.
+	Remote bucket.Pointer `json:"remote,omitzero"`
 }
 
 // Target describes the state in which a partition continues after an unclean recovery.
@@ -82,6 +87,11 @@ type Target struct {
 	Start  kafkaproto.Offset
 	// Rest names the directory that receives the other records of the source. If it is empty, the store draws a name.
 	Rest string
-	// Append is the bytes of a batch to add at End, in the same atomic step. A string keeps Target comparable.
+	// Append is the bytes of batches to add at End, in the same atomic step. A string keeps Target comparable.
 	Append string
+	// Remote is the pointer to continue with. If it is Tiered, the log starts at LogStart, and the objects hold the
+	// records before the local ones. Epochs is then empty, or a leader-epoch-checkpoint of the whole log.
+	Remote   bucket.Pointer
+	LogStart kafkaproto.Offset
+	Epochs   string
 }

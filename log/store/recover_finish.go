@@ -207,6 +207,9 @@ func (r *logRecovery) oldEpochs(start, bound kafkaproto.Offset, term uint64) ([]
 	if err != nil || r.o.lost || len(epochs) == 0 {
 		scanned, _, err := scanEpochs(r.segs, start, bound)
 		if base := r.segs[0].BaseOffset(); start < base {
+			if len(epochs) == 0 {
+				epochs, _ = segment.ReadEpochs(r.l.store.fs, r.l.dir) // the last copy on this disk, if it is readable
+			}
 			scanned = withEvictedEpochs(epochs, scanned, base)
 		}
 		return scanned, err

@@ -98,6 +98,30 @@ func (l *Log) markRemote(r journal.Remote, sync bool) error {
 	return nil
 }
 
+// replaceRemoteMarker durably gives a directory that is being salvaged a marker that deletes no segment.
+func (l *Log) replaceRemoteMarker(p bucket.Pointer) error {
+	files, err := segment.List(l.store.fs, l.dir)
+	if err != nil {
+		return err
+	}
+	if err := l.takeRemoteMarker(files.Other); err != nil {
+		return err
+	}
+	return l.markRemote(journal.Remote{Pointer: p}, true)
+}
+
+// takeRemoteMarker reads the marker among the names of the directory's files, and removes older ones.
+func (l *Log) takeRemoteMarker(names []string) error {
+	var older []string
+	l.remote.marker, older = findRemoteMarker(names)
+	for _, name := range older {
+		if err := removeIfThere(l.store.fs, path.Join(l.dir, name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // record returns what a log without a journal may assume. The cleaner may have passed the end of a backup since the
 // marker was written, so a backup counts as stale.
 func (m remoteMarker) record() journal.Remote {
@@ -110,21 +134,16 @@ func (m remoteMarker) record() journal.Remote {
 // dropEvicted reads the marker, and removes the segments that a crash left below the local start. They may have gaps
 // between them, which a reader would skip.
 func (r *logRecovery) dropEvicted() error {
-	fsys, dir := r.l.store.fs, r.l.dir
-	marker, older := findRemoteMarker(r.others)
-	r.l.remote.marker = marker
-	for _, name := range older {
-		if err := removeIfThere(fsys, path.Join(dir, name)); err != nil {
-			return err
-		}
+	if err := r.l.takeRemoteMarker(r.others); err != nil {
+		return err
 	}
-	if r.o.lost && marker != (remoteMarker{}) {
+	if marker := r.l.remote.marker; r.o.lost && marker != (remoteMarker{}) {
 		r.g = r.g.Clone()
 		r.g.Remote = marker.record()
 		r.g.Remote.Index = math.MaxUint64 // newer than any entry that is left of the journal
 	}
 	for len(r.bases) > 1 && r.bases[1] <= r.g.Remote.LocalStart {
-		if err := segment.RemoveFiles(fsys, dir, r.bases[0], ""); err != nil {
+		if err := segment.RemoveFiles(r.l.store.fs, r.l.dir, r.bases[0], ""); err != nil {
 			return err
 		}
 		r.bases, r.changed = r.bases[1:], true

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/log/segment"
@@ -28,7 +29,8 @@ const interruptedReason = salvage.InterruptedReason
 // keptRun is the part of a directory from which a log continues.
 type keptRun struct {
 	salvage.Range
-	from, to filePosition // of the bytes to keep; equal if there are none
+	logStart kafkaproto.Offset // below Start if the bucket has the records before the run
+	from, to filePosition      // of the bytes to keep; equal if there are none
 }
 
 // Salvage makes one run of records the committed content of a log. The other records of its directory move to one whose
@@ -95,7 +97,13 @@ func (s *Store) findRun(l *Log, to salvage.Target) (keep keptRun, intact bool, e
 			keep.to = keep.from
 		}
 	}
-	intact = own && l != nil && l.tp == to.TP && c.Problem == "" && l.StartOffset() == keep.Start && c.End == keep.End && to.Append == ""
+	if keep.logStart = keep.Start; to.Remote.State == bucket.Tiered {
+		if keep.logStart = to.LogStart; keep.Start > to.Remote.End {
+			return keep, false, fmt.Errorf("the records of %s begin at %d, and its objects end at %d", to.TP, keep.Start, to.Remote.End)
+		}
+	}
+	intact = own && l != nil && l.tp == to.TP && c.Problem == "" && l.StartOffset() == keep.logStart && c.End == keep.End && to.Append == "" &&
+		l.LocalStart() == keep.Start && c.Remote == to.Remote
 	return keep, intact, nil
 }
 
@@ -116,7 +124,7 @@ func (s *Store) rebuild(to salvage.Target, keep keptRun) (*Log, error) {
 		return nil, err
 	}
 	r := &logRecovery{l: l, o: &opening{state: &journal.State{}, lost: true},
-		g: &journal.GroupState{HardState: journal.HardState{Term: to.Term}, Window: journal.Window{LogStart: keep.Start}}}
+		g: &journal.GroupState{HardState: journal.HardState{Term: to.Term}, Window: journal.Window{LogStart: keep.logStart}}}
 	if err := r.run(); err != nil {
 		return nil, err
 	}
@@ -238,6 +246,9 @@ func (s *Store) keepRun(l *Log, to salvage.Target, keep keptRun) error {
 	if err := vfs.WriteFileAtomic(s.fs, path.Join(l.dir, damagedFile), []byte(interruptedReason)); err != nil {
 		return err
 	}
+	if err := l.replaceRemoteMarker(to.Remote); err != nil {
+		return err
+	}
 	if err := s.moveOutside(l.dir, rest, keep); err != nil {
 		return err
 	}
@@ -246,8 +257,13 @@ func (s *Store) keepRun(l *Log, to salvage.Target, keep keptRun) error {
 			return err
 		}
 	}
-	if err := s.removeDerived(l.dir, keep.Start); err != nil {
+	if err := s.removeDerived(l.dir, keep.logStart); err != nil {
 		return err
+	}
+	if to.Epochs != "" {
+		if err := vfs.WriteFileAtomic(s.fs, path.Join(l.dir, segment.EpochFile), []byte(to.Epochs)); err != nil {
+			return err
+		}
 	}
 	return vfs.WriteFileAtomic(s.fs, path.Join(l.dir, segmentName(keep.End)+".log"), []byte(to.Append))
 }
@@ -263,7 +279,8 @@ func (s *Store) removeDerived(dir string, start kafkaproto.Offset) error {
 	entries, err := s.fs.ReadDir(dir)
 	for _, e := range entries {
 		name := path.Join(dir, e.Name())
-		derived := ownFile(e.Name()) && path.Ext(name) != ".log" && path.Ext(name) != ".cut" && name != marker.path(dir)
+		derived := ownFile(e.Name()) && path.Ext(name) != ".log" && path.Ext(name) != ".cut" && name != marker.path(dir) &&
+			path.Ext(name) != remoteExt
 		if derived || slices.Contains([]string{forgetfulFile, divergedFile, replicaFile}, e.Name()) {
 			err = errors.Join(err, s.fs.RemoveAll(name))
 		}

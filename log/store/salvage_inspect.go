@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/log/segment"
@@ -68,6 +69,9 @@ func (s *Store) inspect(id kafkaproto.PartitionID, needed kafkaproto.Offset, vis
 		ID: id, KnownStart: g.LogStart(), KnownEnd: max(g.Synced.Offset, g.Window.FirstOffset), Term: s.RaftTerm(id),
 		Voters: g.Conf.State.Voters, Outgoing: g.Conf.State.VotersOutgoing, JournalTerms: journalTerms(g),
 	}}
+	if r, _ := g.RemoteAt(math.MaxUint64); r.Pointer.State != bucket.Off {
+		c.Remote = r.Pointer
+	}
 	if missing != nil {
 		c.Problem = missing.Error()
 	}
@@ -84,7 +88,7 @@ func (s *Store) inspect(id kafkaproto.PartitionID, needed kafkaproto.Offset, vis
 		c.Replica, problem = l.Replica()
 	}
 	if problem == nil {
-		problem = scan.problemOf(l, max(needed, l.StartOffset()))
+		problem = scan.problemOf(l, max(needed, l.LocalStart()))
 	}
 	switch {
 	case problem != nil && !kafkaproto.IsCorrupt(problem):
@@ -95,7 +99,7 @@ func (s *Store) inspect(id kafkaproto.PartitionID, needed kafkaproto.Offset, vis
 		c.Problem = "the journal has lost the Raft state of this replica"
 	default:
 		c.End, c.LastTerm = l.EndOffset(), max(c.LastTerm, g.LastTerm())
-		c.Start, c.KnownEnd = min(max(l.StartOffset(), c.KnownStart), c.End), max(c.KnownEnd, c.End)
+		c.Start, c.KnownEnd = min(max(l.LocalStart(), c.KnownStart), c.End), max(c.KnownEnd, c.End)
 	}
 	return c, nil
 }
@@ -141,6 +145,9 @@ func (s *Store) scanCopy(c *inspected, scan *copyScan) error {
 	}
 	mark, _ := vfs.ReadFile(s.fs, path.Join(scan.must.dir, damagedFile), 4<<10) // most directories have none
 	c.Interrupted = string(mark) == interruptedReason
+	if marker, _ := findRemoteMarker(files.Other); c.Remote.State == bucket.Off && (scan.must.lost || c.Interrupted) {
+		c.Remote = marker.record().Pointer
+	}
 	c.Runs, c.runStarts, c.Terms = scan.runs, scan.runStarts, scan.terms
 	c.KnownStart = max(c.KnownStart, storedStart(s.fs, scan.must.dir, files))
 	c.KnownEnd, c.Term = max(c.KnownEnd, scan.end), max(c.Term, scan.lastTerm())

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/remote"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -305,6 +306,41 @@ func TestLocalRetentionByAgeWaitsForUploadAndGuard(t *testing.T) {
 		r.want(0, 12)
 		r.write(1)
 		r.want(0, 12)
+	})
+}
+
+// The objects end at other offsets than the segments, and the local segments repeat most of them.
+func TestRetentionCountsEachOffsetOnce(t *testing.T) {
+	inBothForms(t, Config{}, func(t *testing.T, r *tierRig) {
+		r.write(25)
+		record, objects, m := r.l.Size()/25, bucket.Dir(t.TempDir()), &bucket.Manifest{State: bucket.Tiered}
+		for m.End < 21 {
+			u := must(r.l.Uploadable(m.End, 21, 7*record, nil))
+			m.Name = bucket.Name{Term: 1, Counter: uint64(u.Next)}
+			o := must(remote.PutObject(t.Context(), objects, m.Partition, m.Name, remote.Input{Base: u.Base, Next: u.Next, Scan: u.Scan}))
+			m.Objects, m.End, m.Epochs = append(m.Objects, o), u.Next, u.Epochs
+		}
+		m.Name.Counter++
+		r.cfg.Tiering = Tiering{Enabled: true, LocalBytes: 15 * record}
+		r.l.SetConfig(r.cfg)
+		r.point(must(remote.PutManifest(t.Context(), objects, m)))
+		r.retain()
+		r.restart(vfs.KillCrash)
+		var loads []func()
+		reader := remote.NewReader(remote.Options{Store: objects, Clock: r.clk, Go: func(load func()) { loads = append(loads, load) }})
+		defer reader.Close()
+		reader.Attach(r.l.Sources(), m.Partition, r.announced)
+		for _, step := range [][2]int64{{25, 0}, {19, 0}, {18, 7}, {16, 7}, {15, 10}} {
+			r.cfg.RetentionBytes = step[0] * record
+			r.l.SetConfig(r.cfg)
+			for r.retain(); len(loads) > 0; r.retain() {
+				loads[0]()
+				loads = loads[1:]
+			}
+			if start := int64(r.l.StartOffset()); start != step[1] || r.l.LocalStart() != 10 {
+				t.Fatalf("a limit of %d records moves the log start to %d, want %d; local start %d", step[0], start, step[1], r.l.LocalStart())
+			}
+		}
 	})
 }
 

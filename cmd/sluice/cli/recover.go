@@ -12,8 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/s3"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/unclean"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -25,9 +27,13 @@ type recovery struct {
 	restored, survey, yes, dryRun bool
 	adopt, rewind                 []string
 	form                          string
+	properties                    string
+	overrides                     []string
+	withoutBucket                 bool
 
 	dirs    []*unclean.Directory
 	surveys []*unclean.Survey
+	bucket  bucket.Store // nil unless a partition is tiered and the settings name a store
 }
 
 func (e *env) recoverCommand() *cobra.Command {
@@ -43,6 +49,7 @@ then run the command on each machine with the surveys of the others. See docs/re
 		Example: `  sluice recover /var/lib/sluice --dry-run
   sluice recover /var/lib/sluice --lost 2,3
   sluice recover /var/lib/sluice --adopt orders
+  sluice recover /var/lib/sluice --properties server.properties
   sluice recover /var/lib/sluice --survey > broker1.json
   sluice recover /var/lib/sluice broker2.json broker3.json --restored`,
 		Args: e.minArgs(1, "a data directory"),
@@ -60,6 +67,9 @@ then run the command on each machine with the surveys of the others. See docs/re
 	cmd.Flags().BoolVar(&r.restored, "restored", false, "the named brokers were restored from backups")
 	cmd.Flags().StringSliceVar(&r.adopt, "adopt", nil, "forgotten topics to restore from their logs: TOPIC, TOPIC=NEWNAME or '*'")
 	cmd.Flags().StringSliceVar(&r.rewind, "rewind", nil, "partitions to continue from their longest copy, even if deleted records return")
+	cmd.Flags().StringVar(&r.properties, "properties", "", "the broker's settings file, for access to object storage")
+	cmd.Flags().StringArrayVar(&r.overrides, "override", nil, "override a setting of object storage, as key=value; may be repeated")
+	cmd.Flags().BoolVar(&r.withoutBucket, "without-bucket", false, "recover tiered partitions even if their newest uploads cannot be read")
 	cmd.Flags().BoolVar(&r.survey, "survey", false, "only print a description of DIR for use on another machine")
 	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "only list what would be lost")
 	cmd.Flags().BoolVarP(&r.yes, "yes", "y", false, "skip the confirmation prompt")
@@ -82,7 +92,20 @@ func (r *recovery) run(args []string) error {
 	if r.survey {
 		return writeJSON(r.stdout, r.surveys[0], "")
 	}
-	facts := unclean.Facts{Restored: r.restored, Adopt: r.adopt, Rewind: r.rewind}
+	facts := unclean.Facts{Restored: r.restored, Adopt: r.adopt, Rewind: r.rewind, WithoutBucket: r.withoutBucket}
+	if tiered := unclean.TieredPartitions(r.surveys); len(tiered) > 0 {
+		closeIdle, err := r.openBucket()
+		if err != nil {
+			return err
+		}
+		defer closeIdle()
+		if r.bucket != nil {
+			facts.Bucket, err = unclean.ReadBucket(r.ctx, r.bucket, tiered)
+		}
+		if err != nil && !r.withoutBucket {
+			return fmt.Errorf("read object storage: %w; repeat the command, or give up newer uploads with --without-bucket", err)
+		}
+	}
 	for _, id := range r.lost {
 		facts.Lost = append(facts.Lost, kafkaproto.NodeID(id))
 	}
@@ -96,6 +119,26 @@ func (r *recovery) run(args []string) error {
 		}
 	}
 	return r.apply(plan)
+}
+
+// openBucket opens the store that the settings or the environment name, if any.
+func (r *recovery) openBucket() (closeIdle func(), err error) {
+	var files []string
+	if r.properties != "" {
+		files = append(files, r.properties)
+	}
+	layers, err := r.layers(files, r.overrides)
+	if err != nil {
+		return nil, err
+	}
+	loaded, err := r.brokerConfig(layers, "")
+	if err == nil {
+		r.bucket, closeIdle, err = s3.Open(loaded.Static)
+	}
+	if err != nil {
+		return nil, usagef("%w", err)
+	}
+	return closeIdle, nil
 }
 
 // load opens a data directory or reads a survey.
@@ -158,6 +201,9 @@ func (r *recovery) apply(plan *unclean.Plan) error {
 		if ok, err := r.confirm("recover", what, r.yes, false); !ok {
 			return err
 		}
+		if err := plan.Download(r.ctx, r.bucket, r.dirs); err != nil {
+			return err
+		}
 		if err := plan.Apply(r.dirs, time.Now()); err != nil {
 			return fmt.Errorf("%w; run the command again before starting any broker", err)
 		}
@@ -218,6 +264,9 @@ func recoveryNote(s unclean.Step) string {
 	}
 	if s.Directory != "" && s.Directory != s.Partition {
 		notes = append(notes, "continues from "+s.Directory)
+	}
+	if s.Uploaded.Len() > 0 {
+		notes = append(notes, "object storage has "+offsetSpan(s.Uploaded.Start, s.Uploaded.End))
 	}
 	for _, kept := range s.SetAside {
 		held := cmp.Or(strings.Join(offsetSpans(kept.Offsets), ", "), "files")

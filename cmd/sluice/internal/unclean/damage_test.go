@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/tier"
+	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/log/segment"
@@ -47,6 +48,8 @@ type world struct {
 	committed []batch.Batch
 	disks     map[kafkaproto.NodeID]*vfs.PowerFS
 	undamaged []version // that a broker still has
+	bucket    bucket.Store
+	facts     Facts
 }
 
 func (w *world) must(err error) {
@@ -84,7 +87,8 @@ func (w *world) disk(from files) *vfs.PowerFS {
 
 // withLog opens the partition as a broker does.
 func (w *world) withLog(fsys vfs.FS, use func(*store.Log)) {
-	s, err := store.Open(store.Options{FS: fsys, Dir: dataDir, Manual: true, Journal: journal.Options{ExtendBytes: 512}})
+	s, err := store.Open(store.Options{FS: fsys, Dir: dataDir, Manual: true, Journal: journal.Options{ExtendBytes: 512},
+		MayEvict: func() bool { return true }})
 	w.must(err)
 	w.must(s.RaiseFormat(feature.Newest()))
 	l, err := s.OpenLog(testID, testTP, store.Config{SegmentBytes: 400, RetentionAge: -1, RetentionBytes: -1})
@@ -207,7 +211,7 @@ func (w *world) plan(disks map[kafkaproto.NodeID]vfs.FS) (*Plan, []*Directory) {
 		}
 		dirs, surveys = append(dirs, d), append(surveys, d.Survey)
 	}
-	p, err := NewPlan(surveys, Facts{})
+	p, err := NewPlan(surveys, w.facts)
 	w.must(err)
 	return p, dirs
 }
@@ -231,7 +235,11 @@ func (w *world) recover(operations int) Step {
 		})
 	}
 	w.Logf("%+v", p.Steps)
-	if err := p.Apply(dirs, time.Time{}); crashed {
+	err := p.Download(w.Context(), w.bucket, dirs)
+	if err == nil {
+		err = p.Apply(dirs, time.Time{})
+	}
+	if crashed {
 		again := w.recover(0)
 		again.Lost = append(again.Lost, p.Steps[0].Lost...) // the operator has seen both lists
 		return again

@@ -19,6 +19,8 @@ type candidate struct {
 	inUse bool
 	// valid is the offset from which a later leader has replaced the copy's records, or noLimit.
 	valid kafkaproto.Offset
+	// contradicts means that the bucket has other records from valid on.
+	contradicts bool
 }
 
 func (c *candidate) newestTerm() uint64 {
@@ -33,11 +35,11 @@ func lastTerm(terms []salvage.TermRange) uint64 {
 }
 
 // rank sorts copies as a Raft election does, the best first, and sets where each leaves the history that the better ones show.
-func rank(copies []*candidate) {
+// history is known to be committed.
+func rank(copies []*candidate, history ...salvage.TermRange) {
 	slices.SortStableFunc(copies, func(a, b *candidate) int {
 		return cmp.Or(cmp.Compare(b.newestTerm(), a.newestTerm()), cmp.Compare(b.KnownEnd, a.KnownEnd))
 	})
-	var history []salvage.TermRange
 	for _, c := range copies {
 		// The journal goes first: the files may be an older copy than it describes.
 		for _, terms := range [][]salvage.TermRange{c.JournalTerms, c.Terms} {
@@ -76,6 +78,9 @@ func divergence(terms, history []salvage.TermRange) kafkaproto.Offset {
 
 // beyond returns the offsets from start on that a copy holds and a kept range of the chosen copy does not.
 func (c *candidate) beyond(chosen *candidate, kept salvage.Range, start kafkaproto.Offset) []salvage.Range {
+	if c.contradicts {
+		kept = kept.Within(0, c.valid)
+	}
 	if c != chosen {
 		kept = kept.Within(0, divergence(c.Terms, chosen.Terms))
 		if chosen.valid >= kept.End {

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/salvage"
 )
 
@@ -23,6 +24,10 @@ type Facts struct {
 	Adopt []string
 	// Rewind names partitions that continue from their longest copy, even if its records were deleted or replaced since.
 	Rewind []string
+	// Bucket is the result of ReadBucket, or nil if the bucket was not read.
+	Bucket map[kafkaproto.PartitionID]Uploaded
+	// WithoutBucket recovers a tiered partition from its copies' pointers if its newest manifest is unknown.
+	WithoutBucket bool
 }
 
 // Step is the decision about one partition that has no intact majority.
@@ -48,7 +53,10 @@ type Step struct {
 	Lost []salvage.Range `json:"lost,omitempty"`
 	// SetAside lists the directories that keep records which the partition lacks. No broker removes them.
 	SetAside []SetAside `json:"set_aside,omitempty"`
+	// Uploaded are the kept offsets that object storage serves.
+	Uploaded salvage.Range `json:"uploaded,omitzero"`
 
+	backup      *bucket.Manifest // to download
 	target      salvage.Target
 	nextReplica uint64
 	replicas    []meta.Replica
@@ -119,7 +127,7 @@ func NewPlan(surveys []*Survey, facts Facts) (*Plan, error) {
 	for _, a := range p.newest.Assignments {
 		switch {
 		case forced && p.deleted[a.ID.Topic]: // the step for the metadata deletes it again
-		case !p.hasMajority(a) || p.rewinds(a) || forced && p.reassignmentLost(a):
+		case !p.hasMajority(a) || p.rewinds(a) || forced && p.reassignmentLost(a) || p.bucketIsAhead(a):
 			p.Steps = append(p.Steps, p.step(a))
 		default:
 			p.addCorrupt(a)

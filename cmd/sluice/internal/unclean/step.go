@@ -89,8 +89,9 @@ func (p *Plan) eligible(a assignment, c *candidate) bool {
 	return known || c.Interrupted || !strings.HasSuffix(c.Directory, lostSuffix) || p.rewinds(a) || p.adopts(a.ID.Topic)
 }
 
-// choose returns the copy with the longest run of records from start on that no later leader has replaced.
-func (p *Plan) choose(a assignment, copies []*candidate, start kafkaproto.Offset) (chosen *candidate, kept salvage.Range) {
+// choose returns the copy with the longest run of records from start on that no later leader has replaced. With
+// joined, only a run that holds start counts.
+func (p *Plan) choose(a assignment, copies []*candidate, start kafkaproto.Offset, joined bool) (chosen *candidate, kept salvage.Range) {
 	merit := func(c *candidate) (n int) {
 		_, assigned := a.State.ReplicaOn(c.broker)
 		for _, good := range []bool{c.Interrupted, assigned, c.inUse, c.Problem == "", c.Directory != ""} {
@@ -112,8 +113,11 @@ func (p *Plan) choose(a assignment, copies []*candidate, start kafkaproto.Offset
 			chosen = c
 		}
 		for _, r := range c.Runs {
-			if r = r.Within(start, c.valid); p.rewinds(a) {
+			if r = r.Within(start, c.valid); p.rewinds(a) && !joined {
 				r = longest(c.Runs)
+			}
+			if joined && r.Start > start {
+				continue
 			}
 			if r.Len() > 0 && (r.Len() > kept.Len() || r.Len() == kept.Len() && (r.End > kept.End || r.End == kept.End && winsTie(c))) {
 				chosen, kept = c, r
@@ -130,8 +134,9 @@ func longest(runs []salvage.Range) salvage.Range {
 // step decides how a partition continues.
 func (p *Plan) step(a assignment) Step {
 	s := Step{Partition: a.name().String(), Broker: -1, nextReplica: a.State.NextReplica, replicas: a.State.Replicas}
-	copies := p.candidates(a)
-	term := salvage.MinTerm(a.State.Version)
+	copies, up := p.weigh(a)
+	term := max(salvage.MinTerm(a.State.Version), up.Pointer.Manifest.Term)
+	s.KnownStart, s.KnownEnd = up.start(), up.Pointer.End
 	for _, c := range copies {
 		term = max(term, c.Term)
 		if c.KnownStart <= c.valid {
@@ -142,7 +147,7 @@ func (p *Plan) step(a assignment) Step {
 		}
 	}
 	s.KnownEnd = max(s.KnownEnd, s.KnownStart)
-	chosen, kept := p.choose(a, copies, s.KnownStart)
+	chosen, kept, backup := p.chooseWith(up, a, copies, s.KnownStart)
 	switch unseen := p.unseen(a); {
 	case p.facts.Restored && len(unseen) == 1 && len(a.State.Replicas) == 2:
 		// A backup cannot tell whether failover is enabled now, or which replica is eligible.
@@ -151,6 +156,9 @@ func (p *Plan) step(a assignment) Step {
 		return s
 	case len(unseen) > 0:
 		s.Note = unseenNote(unseen)
+		return s
+	case up.Problem != "":
+		s.Note = up.Problem
 		return s
 	case chosen == nil:
 		s.Note = fmt.Sprintf("its replicas were on brokers %v; once one of them has rejoined, stop it and recover its data directory",
@@ -161,7 +169,7 @@ func (p *Plan) step(a assignment) Step {
 		s.Lost = nonEmpty(salvage.Range{Start: s.KnownStart, End: s.KnownEnd})
 	default:
 		s.KnownEnd = max(s.KnownEnd, kept.End)
-		current := max(min(kept.End, chosen.valid), kept.Start, s.KnownStart) // where the records of the current history end
+		current := max(min(kept.End, max(chosen.valid, up.Pointer.End)), kept.Start, s.KnownStart) // where the records of the current history end
 		s.Lost = nonEmpty(salvage.Range{Start: s.KnownStart, End: kept.Start}, salvage.Range{Start: current, End: s.KnownEnd})
 	}
 	s.Broker, s.Directory, s.Start, s.End, s.Note = chosen.broker, chosen.Directory, kept.Start, kept.End, chosen.Problem
@@ -172,6 +180,7 @@ func (p *Plan) step(a assignment) Step {
 		s.target.Replica = r.ID
 	}
 	p.setAside(&s, copies, chosen)
+	s.addObjects(up, chosen, backup)
 	return s
 }
 
@@ -208,8 +217,12 @@ func (p *Plan) setAside(s *Step, copies []*candidate, chosen *candidate) {
 
 // lostName derives a directory name, so that the plan can list it. The number of copies makes it differ from earlier ones.
 func lostName(s *Step, c *candidate, copies int) string {
-	const maxNameBytes = 255
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %s %d %d %v", s.target.ID, c.broker, c.Directory, s.target.Term, copies, c.Runs))
-	tail := fmt.Sprintf("-%d.%x%s", s.target.TP.Partition, sum[:16], lostSuffix)
-	return s.target.TP.Topic[:min(len(s.target.TP.Topic), maxNameBytes-len(tail))] + tail
+	return asideName(s.target.TP, sum[:16], lostSuffix)
+}
+
+func asideName(tp kafkaproto.TopicPartition, id []byte, suffix string) string {
+	const maxNameBytes = 255
+	tail := fmt.Sprintf("-%d.%x%s", tp.Partition, id, suffix)
+	return tp.Topic[:min(len(tp.Topic), maxNameBytes-len(tail))] + tail
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -50,6 +51,8 @@ type assignment struct {
 	ID    kafkaproto.PartitionID `json:"id"`
 	Topic string                 `json:"topic"`
 	State meta.Partition         `json:"state"`
+	// Tiered is remote.storage.enable.
+	Tiered bool `json:"tiered,omitempty"`
 }
 
 func (a assignment) name() kafkaproto.TopicPartition {
@@ -110,7 +113,8 @@ func (s *Survey) setImage(img *meta.Image) {
 	}
 	for t := range img.Topics() {
 		for n, p := range t.Partitions {
-			s.Assignments = append(s.Assignments, assignment{kafkaproto.PartitionID{Topic: t.ID, Partition: int32(n)}, t.Name, p})
+			s.Assignments = append(s.Assignments, assignment{kafkaproto.PartitionID{Topic: t.ID, Partition: int32(n)}, t.Name, p,
+				t.Config[config.RemoteEnableKey] == "true"})
 		}
 	}
 }

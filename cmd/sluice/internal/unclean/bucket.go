@@ -1,0 +1,145 @@
+package unclean
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/remote"
+	"github.com/sluicelog/sluice/log/segment"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+const (
+	bucketReaders   = 16
+	manifestTimeout = time.Minute
+	objectTimeout   = 30 * time.Minute
+)
+
+// Uploaded is what the bucket holds of a partition.
+type Uploaded struct {
+	// Manifest is the newest one, or nil if there is none or Problem is set.
+	Manifest *bucket.Manifest
+	Pointer  bucket.Pointer
+	Problem  string
+}
+
+// TieredPartitions lists the partitions that may have objects.
+func TieredPartitions(surveys []*Survey) []kafkaproto.PartitionID {
+	var ids []kafkaproto.PartitionID
+	seen := make(map[kafkaproto.PartitionID]bool)
+	add := func(id kafkaproto.PartitionID, tiered bool) {
+		if tiered && !seen[id] {
+			seen[id], ids = true, append(ids, id)
+		}
+	}
+	for _, s := range surveys {
+		for _, a := range s.Assignments {
+			add(a.ID, a.Tiered)
+		}
+		for _, c := range s.Copies {
+			add(c.ID, c.Remote.State != bucket.Off)
+		}
+		for _, c := range s.Others {
+			add(c.ID, c.Remote.State != bucket.Off)
+		}
+	}
+	return ids
+}
+
+func inBucket(id kafkaproto.PartitionID) bucket.Partition {
+	return bucket.Partition{Topic: id.Topic, Index: id.Partition}
+}
+
+// ReadBucket reads the newest manifest of each partition. It fails if the store does, but not for a corrupt manifest.
+func ReadBucket(ctx context.Context, store bucket.Store, ids []kafkaproto.PartitionID) (map[kafkaproto.PartitionID]Uploaded, error) {
+	found := make([]Uploaded, len(ids))
+	readers, ctx := errgroup.WithContext(ctx)
+	readers.SetLimit(bucketReaders)
+	for i, id := range ids {
+		readers.Go(func() error {
+			ctx, cancel := context.WithTimeout(ctx, manifestTimeout)
+			defer cancel()
+			m, pointer, err := remote.NewestManifest(ctx, store, inBucket(id))
+			switch {
+			case err == nil:
+				found[i] = Uploaded{Manifest: m, Pointer: pointer}
+			case kafkaproto.IsCorrupt(err):
+				found[i].Problem = err.Error()
+			case !errors.Is(err, bucket.ErrNotFound):
+				return err
+			}
+			return nil
+		})
+	}
+	if err := readers.Wait(); err != nil {
+		return nil, err
+	}
+	all := make(map[kafkaproto.PartitionID]Uploaded, len(ids))
+	for i, id := range ids {
+		all[id] = found[i]
+	}
+	return all, nil
+}
+
+// Download fetches the backups from which the plan continues partitions on the given directories. It must precede Apply.
+func (p *Plan) Download(ctx context.Context, store bucket.Store, dirs []*Directory) error {
+	for _, s := range p.Steps {
+		at := slices.IndexFunc(dirs, func(d *Directory) bool { return d.Survey.Broker == s.Broker })
+		if s.backup == nil || at < 0 {
+			continue
+		}
+		if err := dirs[at].download(ctx, store, s); err != nil {
+			return fmt.Errorf("download the backup of %s: %w", s.Partition, err)
+		}
+	}
+	return nil
+}
+
+// download writes each object as a segment. The directory gets the name of a copy only when it is complete.
+func (d *Directory) download(ctx context.Context, store bucket.Store, s Step) error {
+	final := path.Join(d.dir, s.target.Source)
+	dir := path.Join(d.dir, "download.tmp")
+	if err := d.takeLock(); err != nil {
+		return err
+	}
+	if err := errors.Join(d.fs.RemoveAll(dir), d.fs.MkdirAll(dir, 0o755)); err != nil {
+		return err
+	}
+	name := func(base kafkaproto.Offset) string { return path.Join(dir, fmt.Sprintf("%020d.log", base)) }
+	for _, o := range s.backup.Objects {
+		if err := d.downloadObject(ctx, store, s.backup.Partition, o, name(o.Base)); err != nil {
+			return errors.Join(err, d.fs.RemoveAll(dir))
+		}
+	}
+	err := errors.Join(vfs.WriteFileAtomic(d.fs, name(s.backup.End), closingMarkers(s.backup)),
+		segment.WriteMetadata(d.fs, dir, s.target.ID.Topic), d.fs.SyncDir(dir), d.fs.RemoveAll(final))
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.fs.Rename(dir, final), d.fs.SyncDir(d.dir))
+}
+
+func (d *Directory) downloadObject(ctx context.Context, store bucket.Store, p bucket.Partition, o bucket.Object, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, objectTimeout)
+	defer cancel()
+	f, err := vfs.Create(d.fs, name)
+	if err != nil {
+		return err
+	}
+	var size int64
+	err = remote.ScanObject(ctx, store, p, o, func(b batch.Batch) error {
+		n, err := f.WriteAt(b, size)
+		size += int64(n)
+		return err
+	})
+	return errors.Join(err, f.Sync(), f.Close())
+}
