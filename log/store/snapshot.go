@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -263,6 +264,10 @@ func (l *Log) export() (*Export, error) {
 			s.Base, s.Size = from, s.Size-e.skip
 		}
 		e.Manifest.Segments, e.segs = append(e.Manifest.Segments, s), append(e.segs, seg)
+	}
+	if from > ref.LogStart && from >= l.FirstStored() && e.Manifest.firstBase() > from { // earlier compaction has left a gap there
+		e.Manifest.Segments = slices.Insert(e.Manifest.Segments, 0, SnapshotSegment{Base: from, Next: from})
+		e.segs = slices.Insert(e.segs, 0, nil)
 	}
 	e.unpin = l.list.Pin()
 	return e, nil

@@ -440,6 +440,24 @@ func TestCleanerStopsAtBackup(t *testing.T) {
 	})
 }
 
+// A topic that was compacted before it was tiered can have its uploaded end where no segment is.
+func TestSnapshotFromGap(t *testing.T) {
+	r := newTierRig(t, 1, true, Config{Compact: true, MinCleanableRatio: -1})
+	r.write(27)
+	r.cleaner.CleanFilthiest()
+	r.l.SetConfig(Config{Tiering: Tiering{Enabled: true}})
+	for _, end := range []kafkaproto.Offset{3, 22, 27} {
+		r.point(tieredTo(end))
+		x, to := mustExport(t, r.l), newTierRig(t, 1, true, Config{})
+		must(to.l.InstallSnapshot(x.Snapshot, must(take(to.l, x, nil))))
+		x.Close()
+		to.restart(vfs.PowerCrash)
+		if got := readAll(t, to.l, end); to.l.StartOffset() != 0 || to.l.LocalStart() != end || !slices.Equal(got, readAll(t, r.l, end)) {
+			t.Errorf("uploaded to %d: log start %d, local start %d, records %v", end, to.l.StartOffset(), to.l.LocalStart(), got)
+		}
+	}
+}
+
 // Uploads of random sizes are compared with a list of the transactions.
 func TestUploadsDescribeTransactions(t *testing.T) {
 	type txn struct {

@@ -8,19 +8,22 @@ func (l *Log) TrimWindow(to uint64, most int64) (enough bool, err error) {
 	if err := l.Offline(); err != nil {
 		return false, err
 	}
+	rollAbove := most
 	if l.shipFrom(l.Remote()) > l.StartOffset() {
 		// Entries would repeat what is uploaded. A new replica needs a snapshot as soon as the first entry is gone.
 		if g := l.raft.view.Load(); g != nil && g.FirstIndex() > 1 {
 			return true, nil
 		}
-		most = 0
+		if most = 0; l.Segments() == 1 {
+			rollAbove = 0
+		}
 	}
 	left, err := l.trimWindow(to, most)
 	if err != nil || left <= most {
 		return err == nil, err
 	}
 	l.mu.Lock()
-	roll := l.mu.shut == nil && l.mu.active.Size() > most
+	roll := l.mu.shut == nil && l.mu.active.Size() > rollAbove
 	l.mu.Unlock()
 	if roll {
 		err = l.Roll()
