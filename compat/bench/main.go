@@ -125,7 +125,7 @@ func experiments() []experiment {
 		all = append(all, c)
 	}
 	all = append(all, modelCases()...)
-	return append(all, floorCase{}, newDelayCase(), idleCase{3, 9_990}, quotaCase{}, securedCase{})
+	return append(all, floorCase{}, newDelayCase(), idleCase{3, 9_990}, quotaCase{}, tieringCase{}, bucketCase{}, securedCase{})
 }
 
 // runOn runs experiments on systems of n brokers each.
