@@ -262,8 +262,7 @@ func compareTP(a, b kafkaproto.TopicPartition) int {
 // OpenLog gives the log of a partition, recovered or made new. A log that recovery found damaged
 // is given too: Offline says why it cannot be used. A new log is durable, and takes appends, after
 // StartSolo.
-func (s *Store) OpenLog(id kafkaproto.PartitionID, tp kafkaproto.TopicPartition, c Config) (*Log,
-	error) {
+func (s *Store) OpenLog(id kafkaproto.PartitionID, tp kafkaproto.TopicPartition, c Config) (*Log, error) {
 	l, err := s.openLog(id, tp, c)
 	if err == nil {
 		l.announceRemote(false)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
-	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -239,24 +238,6 @@ func (g *Group) ProposeLogStart(start kafkaproto.Offset) error {
 	}
 	return err
 }
-
-// ProposeRemote proposes a pointer to the partition's objects, if the log accepts it.
-func (g *Group) ProposeRemote(p bucket.Pointer) error {
-	if !g.role.Ready {
-		return g.notLeader()
-	}
-	if err := g.log.CheckRemote(p); err != nil {
-		return err
-	}
-	err := g.rn.Propose(store.RemoteProposal(p))
-	if errors.Is(err, raft.ErrProposalDropped) {
-		return g.notLeader()
-	}
-	return err
-}
-
-// Applied is the index up to which committed entries have taken effect.
-func (g *Group) Applied() uint64 { return g.rn.BasicStatus().Applied }
 
 // ProposeConf proposes a change of the configuration. raft takes one at a time: a second one becomes
 // an empty entry, so the caller looks at Conf for what came of it.
