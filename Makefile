@@ -2,8 +2,8 @@
 GO ?= go
 BIN := bin/sluice
 
-# The version comes from the build information: the tag, or commit and date. A tree without git
-# (or one that git refuses to read) builds as "devel".
+# The version comes from the build information: the tag, or the next release with the date and commit. A tree without
+# git (or one that git refuses to read) has "devel" in place of those two.
 VCS := $(shell git -C $(CURDIR) status --porcelain >/dev/null 2>&1 && echo true || echo false)
 
 # Releases 0.1 and 0.2. Their API and data must keep working. Targets that use them need the git history.
@@ -63,6 +63,7 @@ verify: ## formatting, vet, repository rules, generated docs
 
 generate: ## regenerate the docs tables that derive from the code
 	$(GO) test -count=1 ./compat/docs -run TestGenerated -update
+	$(GO) test -count=1 ./cmd/sluice/cli -run TestGenerated -update
 	$(GO) test -count=1 ./compat/tidy -update
 
 schema: ## regenerate the request layouts from Kafka's message definitions (needs a JDK and Maven)

@@ -57,9 +57,9 @@ func brokerTable(want func(config.Key) bool) string {
 func inertKeys() (string, error) {
 	names := map[string][]string{}
 	var reasons []string
-	for _, keys := range [][]config.Key{config.TopicKeys(), config.BrokerKeys()} {
+	for _, keys := range [][]config.Key{config.TopicKeys(), config.GroupKeys(), config.BrokerKeys()} {
 		for _, k := range keys {
-			if !k.Inert || k.Hidden {
+			if !k.Inert {
 				continue
 			}
 			reason := strings.TrimSuffix(k.Doc, ": accepted, without effect.")

@@ -15,11 +15,11 @@ var authorizationKeys = []Key{
 		Doc: "Set to " + authorizerClasses[0] + " to enforce ACLs. If empty, every client may do everything.",
 	},
 	{
-		Name: "super.users", Type: String, Default: "", Ours: true, Hidden: true,
+		Name: "super.users", Type: String, Default: "", Hidden: true,
 		Doc: "The principals that bypass all ACLs, separated by semicolons, such as User:admin;User:CN=ops.",
 	},
 	{
-		Name: "allow.everyone.if.no.acl.found", Type: Bool, Default: "false", Ours: true, Hidden: true,
+		Name: "allow.everyone.if.no.acl.found", Type: Bool, Default: "false", Hidden: true,
 		Doc: "If true, every principal may use a resource that has no ACL. If false, only super users may.",
 	},
 	{

@@ -127,7 +127,7 @@ var kafkaGroupKeys = []Key{
 	{
 		Name: "streams.acceptable.recovery.lag", Type: Long, Default: "10000", Valid: atLeast(0), Hidden: true,
 		Aliases: []Alias{{Name: "group.streams.acceptable.recovery.lag"}},
-		Doc:     "The changelog lag at which a warm-up task counts as caught up.",
+		Doc:     "Sent to the members of a streams group. The assignor does not use it.",
 	},
 	{
 		Name: "streams.assignment.interval.ms", Type: Int, Default: "1000", Valid: atLeast(0),

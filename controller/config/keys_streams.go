@@ -5,7 +5,7 @@ var streamsKeys = []Key{
 	{
 		Name: "group.streams.acceptable.recovery.lag", Type: Long, Default: "10000", Valid: atLeast(0),
 		Hidden: true,
-		Doc:    "The changelog lag at which a warm-up task counts as caught up.",
+		Doc:    "Sent to the members of a streams group. The assignor does not use it.",
 	},
 	{
 		Name: "group.streams.assignment.interval.ms", Type: Int, Default: "1000", Valid: atLeast(0),
@@ -42,7 +42,7 @@ var streamsKeys = []Key{
 	},
 	{
 		Name: "group.streams.max.warmup.replicas", Type: Int, Default: "20", Valid: atLeast(0), Hidden: true,
-		Doc: "The highest streams.num.warmup.replicas that a group may set.",
+		Doc: "The highest streams.num.warmup.replicas that a group may set. That setting has no effect.",
 	},
 	{
 		Name: "group.streams.min.assignment.interval.ms", Type: Int, Default: "0", Valid: atLeast(0),

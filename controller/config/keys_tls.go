@@ -5,7 +5,7 @@ var tlsKeys = []Key{
 	{
 		Name: "config.providers", Type: List, Default: "", Update: Anywhere,
 		Doc: "The providers that resolve ${provider:[path:]key} in the static configuration: Kafka's environment, file and " +
-			"directory providers. Dynamic settings are never resolved.",
+			"directory providers. Dynamic settings are never resolved, and a change of this one at run time has no effect.",
 	},
 	{
 		Name: "sluice.data.world.readable", Type: Bool, Default: "false", Ours: true,

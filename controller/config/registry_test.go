@@ -49,8 +49,9 @@ func readOnlyHere(name string) bool {
 	return name == "ssl.engine.factory.class"
 }
 
-// dynamicOnly are keys that Kafka keeps apart from its tables: they are set at run time alone.
+// dynamicOnly are keys that Kafka keeps apart from its tables: they are set at run time alone, or its authorizer reads them.
 var dynamicOnly = map[string]bool{
+	"brokersuper.users": true, "brokerallow.everyone.if.no.acl.found": true,
 	"brokerfollower.replication.throttled.rate": true, "brokerleader.replication.throttled.rate": true,
 }
 

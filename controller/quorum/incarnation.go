@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// incarnationFile exists from feature level 5 on. docs/recovery.md describes it.
+	// incarnationFile exists from feature level 5 on. docs/decisions.md describes it.
 	incarnationFile     = "incarnation.json"
 	maxIncarnationBytes = 64 << 20
 	// maxRuns bounds the starts that a data directory remembers.

@@ -33,7 +33,7 @@ func knownBrokerKey(name string) error {
 func keyNames(keys []config.Key) []string {
 	var out []string
 	for _, k := range keys {
-		if !k.Hidden || k.Ours {
+		if !k.Hidden || k.Ours || k.Name == "super.users" || k.Name == "allow.everyone.if.no.acl.found" {
 			out = append(out, k.Name)
 		}
 	}

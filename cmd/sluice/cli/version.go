@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"regexp"
 	"runtime"
 	"runtime/debug"
 
@@ -14,14 +15,31 @@ import (
 // kafkaLevel is the release of Kafka whose APIs are served at their exact version ranges.
 const kafkaLevel = "4.4"
 
+// nextRelease is the release that an untagged build precedes.
+const nextRelease = "v0.3.0"
+
 // version is what the build says of itself.
 func version() string {
 	info, ok := debug.ReadBuildInfo()
-	if !ok || info.Main.Version == "" || info.Main.Version == "(devel)" {
-		return "devel"
+	if !ok {
+		return nameVersion("")
 	}
-	return info.Main.Version
+	return nameVersion(info.Main.Version)
 }
+
+// nameVersion keeps a tag, and turns the version that Go gives an untagged build into a pre-release of nextRelease.
+func nameVersion(module string) string {
+	if module == "" || module == "(devel)" {
+		return nextRelease + "-devel"
+	}
+	if m := pseudoVersion.FindStringSubmatch(module); m != nil {
+		return nextRelease + "-0." + m[1]
+	}
+	return module
+}
+
+// pseudoVersion matches the commit's time and hash at the end of a Go pseudo-version.
+var pseudoVersion = regexp.MustCompile(`[-.](\d{14}-[0-9a-f]{12}(\+dirty)?)$`)
 
 // versionPage is the build, and what it is compatible with.
 type versionPage struct {

@@ -93,7 +93,7 @@ func (d *Directory) survey(s *store.Store) error {
 	}
 	if c.Member && level < feature.Level5 {
 		return fmt.Errorf("the directory is at feature level %d, and recovering a cluster needs level 5; use `sluice log survive` "+
-			"(docs/recovery.md)", level)
+			"(docs/upgrades.md)", level)
 	}
 	var log salvage.Copy
 	if d.image, log, err = c.Metadata(s); err != nil {

@@ -91,20 +91,25 @@ func (s source) compile(p platform) (build, error) {
 		return b, err
 	}
 	b.files = append(licenses.under(docDir), file{name: "bin/sluice", data: binary, mode: 0o755})
-	err = b.readVersion()
+	err = b.readCommit()
 	return b, err
 }
 
-// readVersion copies the version from the binary, so that the packages agree with "sluice version".
-func (b *build) readVersion() error {
+// askVersion runs a native binary, so that the packages agree with "sluice version".
+func (b *build) askVersion() error {
+	out, err := b.run("version", "-o", "name")
+	// An image tag cannot contain "+dirty".
+	b.version = strings.ReplaceAll(strings.TrimPrefix(strings.TrimSpace(string(out)), "v"), "+", "-")
+	return err
+}
+
+// readCommit copies the commit and its time from the binary.
+func (b *build) readCommit() error {
 	info, err := buildinfo.ReadFile(b.binary)
 	if err != nil {
 		return err
 	}
-	b.version, b.time = "0.0.0-devel", time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
-	if v, ok := strings.CutPrefix(info.Main.Version, "v"); ok {
-		b.version = strings.ReplaceAll(v, "+", "-") // An image tag cannot contain "+dirty".
-	}
+	b.time = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, setting := range info.Settings {
 		switch setting.Key {
 		case "vcs.revision":

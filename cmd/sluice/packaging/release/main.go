@@ -78,6 +78,9 @@ func buildAll(s source, platforms []platform) (artifacts, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := native.askVersion(); err != nil {
+		return nil, err
+	}
 	shared, err := sharedFiles(s, native)
 	if err != nil {
 		return nil, err
@@ -92,6 +95,7 @@ func buildAll(s source, platforms []platform) (artifacts, error) {
 			if b, err = s.compile(p); err != nil {
 				return nil, err
 			}
+			b.version = native.version
 		}
 		if err := out.add(s, b, slices.Concat(b.files, shared)); err != nil {
 			return nil, fmt.Errorf("package %s: %w", p, err)
