@@ -164,6 +164,9 @@ func (p *prober) probe(row api.Row, want map[string]string) {
 	if row.Name == "RestoreCluster" {
 		return // a backup holds no internal topic
 	}
+	if row.Name == "RemoteStorage" {
+		return // it changes no topic, and an internal topic cannot be tiered
+	}
 	if row.Name == "Mirrors" {
 		return // a mirror names a pattern too; compat/mirror checks that it selects no internal topic
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 	"github.com/sluicelog/sluice/kafkaproto/ports"
+	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
 	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
@@ -245,6 +246,7 @@ func (m *aclMatrix) each(t *testing.T, visit func(name, version string, row []st
 			}
 		}
 	}
+	probed = append(probed, kmsg.Key(remotestorage.Key)) // not Kafka's either; compat/tiering checks its ACLs
 	for _, api := range apis {
 		if !*recordACLs && !slices.Contains(probed, kmsg.Key(api.ApiKey)) {
 			t.Errorf("%s has no probe", kmsg.NameForKey(api.ApiKey))

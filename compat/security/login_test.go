@@ -23,6 +23,7 @@ import (
 	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
 	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
@@ -57,6 +58,8 @@ func TestNoAPIBeforeAuthentication(t *testing.T) {
 		}
 		req := kmsg.RequestForKey(row.Key)
 		switch row.Key {
+		case remotestorage.Key:
+			req = new(remotestorage.Request)
 		case ask.Key:
 			req = new(ask.Request)
 		case mirrors.Key:

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
 	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
@@ -22,6 +23,7 @@ func Versions() *kversion.Versions {
 	v.SetMaxKeyVersion(Key, 0)
 	v.SetMaxKeyVersion(mirrors.Key, 0)
 	v.SetMaxKeyVersion(restore.Key, 0)
+	v.SetMaxKeyVersion(remotestorage.Key, 0)
 	return v
 }
 

@@ -89,6 +89,7 @@ func (c *collector) collect(s *sink) {
 	c.collectRequests(s)
 	c.collectShares(s)
 	c.collectMirrors(s)
+	c.collectObjectStorage(s)
 	c.collectSchemas(s)
 	c.collectQuotas(s)
 	c.collectLogins(s)

@@ -299,6 +299,7 @@ func (s *scrape) checkNames() {
 		return strings.HasPrefix(name, "sluice_tls_") || strings.HasPrefix(name, "sluice_share_") ||
 			strings.HasPrefix(name, "sluice_quota_") || name == "sluice_logins_total" ||
 			strings.HasPrefix(name, "sluice_mirror_") || // compat/mirror scrapes these
+			strings.HasPrefix(name, "sluice_remote_") || strings.Contains(name, "metrics_remote") || // compat/tiering scrapes these
 			name == "sluice_acked_retention_unfinished_deleted_total" || // compat/queues scrapes it
 			strings.HasPrefix(name, "sluice_peer_") || strings.HasPrefix(name, "sluice_view_") // there are none
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	records "github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
 	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
@@ -31,6 +32,7 @@ var accessRules = map[kmsg.Key]accessRule{
 	kmsg.Key(records.Key):        checkedByHandler,
 	kmsg.Key(mirrors.Key):        checkedByHandler,
 	kmsg.Key(restore.Key):        checkedByHandler,
+	kmsg.Key(remotestorage.Key):  checkedByHandler,
 	kmsg.CreateDelegationToken:   checkedByHandler,
 	kmsg.RenewDelegationToken:    checkedByHandler,
 	kmsg.ExpireDelegationToken:   checkedByHandler,

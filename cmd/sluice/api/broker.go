@@ -18,6 +18,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/catalog"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/field"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/remoteadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/throttle"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
@@ -43,6 +44,7 @@ type Broker struct {
 	Txns       *txn.Transactions
 	Mirrors    *mirror.Service
 	Backups    *backup.Service // nil without object storage
+	Remote     *remoteadmin.Service
 	Views      *view.Set
 	Schemas    *catalog.Catalog
 	Fields     *field.Resolver // may be nil

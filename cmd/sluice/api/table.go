@@ -9,6 +9,7 @@ import (
 	records "github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 	"github.com/sluicelog/sluice/kafkaproto/phases"
+	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
 	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
@@ -114,6 +115,7 @@ var Supported = []Row{
 	{Key: records.Key, Name: "FindRecords", Min: 0, Max: 0, Shown: 0, ACL: "Read Topic", MayBlock: true, serve: (*Broker).findRecords, body: func() kmsg.Request { return new(records.Request) }},
 	{Key: mirrors.Key, Name: "Mirrors", Min: 0, Max: 0, Shown: 0, ACL: "Describe or Alter Cluster", MayBlock: true, serve: (*Broker).manageMirrors, body: func() kmsg.Request { return new(mirrors.Request) }},
 	{Key: restore.Key, Name: "RestoreCluster", Min: 0, Max: 0, Shown: 0, ACL: "Alter and AlterConfigs Cluster, and all that it creates", MayBlock: true, serve: (*Broker).restoreCluster, body: func() kmsg.Request { return new(restore.Request) }},
+	{Key: remotestorage.Key, Name: "RemoteStorage", Min: 0, Max: 0, Shown: 0, ACL: "Describe or Alter Cluster, Read Topic", MayBlock: true, serve: (*Broker).remoteStorage, body: func() kmsg.Request { return new(remotestorage.Request) }},
 }
 
 // request makes an empty request in a version.

@@ -160,6 +160,7 @@ func (b *Broker) Start() error {
 	b.startRegistry()
 	b.startMirrors()
 	b.startBackups()
+	b.API.Remote = b.newRemoteAdmin()
 	b.API.Start()
 	if b.peers != nil {
 		b.peers.handlers.Store(b.API)

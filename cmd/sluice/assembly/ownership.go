@@ -2,6 +2,7 @@ package assembly
 
 import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ownership"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/remoteadmin"
 )
 
 // startOwnership needs current metadata.
@@ -34,3 +35,10 @@ func (b *Broker) stopOwnership() {
 
 // Ownership returns nil without object storage, and before Start.
 func (b *Broker) Ownership() *ownership.Service { return b.ownership.Load() }
+
+func (b *Broker) newRemoteAdmin() *remoteadmin.Service {
+	return remoteadmin.New(remoteadmin.Options{
+		Node: b.Controller.NodeID(), Clock: b.o.Clock, Config: b.o.Config, Image: b.Controller.Image, Engine: b.Engine,
+		Store: b.guard, Ownership: b.Ownership(), Uploader: b.Tiering(), Reader: b.RemoteReader(),
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -61,15 +62,18 @@ func (e *env) topicPageText(w io.Writer, wide bool, pages []topics.Detail) {
 			}
 		}
 		fmt.Fprintln(w)
+		heads := []string{"PARTITION", "LEADER", "REPLICAS", "IN-SYNC", "START", "END"}
+		if slices.ContainsFunc(p.PartitionList, func(r topics.Partition) bool { return r.Remote != nil }) {
+			heads = append(heads, tierHeads...)
+		}
 		var rows [][]string
 		for _, r := range p.PartitionList {
-			rows = append(rows, []string{
+			rows = append(rows, append([]string{
 				strconv.Itoa(int(r.Partition)), known(int64(r.Leader)), ids(r.Replicas),
 				ids(r.InSync), known(r.Start), known(r.End),
-			})
+			}, tierCells(r.Remote)...)[:len(heads)])
 		}
-		writeTable(w, []string{"PARTITION", "LEADER", "REPLICAS", "IN-SYNC", "START", "END"}, rows,
-			e.colorful(e.stdout))
+		writeTable(w, heads, rows, e.colorful(e.stdout))
 	}
 }
 

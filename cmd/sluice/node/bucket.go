@@ -27,8 +27,8 @@ func (s objectStore) close() {
 
 // bucketChecks reports the problems of object storage. They do not affect readiness.
 func (n *Node) bucketChecks() []admin.Check {
-	if s := n.parts.Ownership(); s != nil {
-		return []admin.Check{{Name: "object storage", Note: s.Status().Problem}}
+	if note := n.broker.Remote.Note(); note != "" || n.broker.Remote.Enabled() {
+		return []admin.Check{{Name: "object storage", Note: note}}
 	}
 	return nil
 }

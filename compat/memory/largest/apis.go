@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
 	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
@@ -99,7 +100,8 @@ var APIs = map[string]API{
 		&ask.Request{Query: ask.Query{Topic: Packed, At: &ask.At{}}},
 		&ask.Request{Query: ask.Query{Topic: History, Value: []byte(Key)}},
 	),
-	"Mirrors": outputs(&mirrors.Request{Action: mirrors.Describe}),
+	"Mirrors":       outputs(&mirrors.Request{Action: mirrors.Describe}),
+	"RemoteStorage": outputs(&remotestorage.Request{Action: remotestorage.Describe}),
 }
 
 func outputs(requests ...kmsg.Request) API { return API{Outputs: requests} }
@@ -111,6 +113,8 @@ func Fill(key, version int16, limit int) kmsg.Request {
 	switch text := strings.Repeat("x", limit/opaqueCost/2-slack); key {
 	case ask.Key:
 		return &ask.Request{Query: ask.Query{Topic: Wide, Field: ask.FieldHeader + text, Value: []byte(text[:len(text)/4*3])}}
+	case remotestorage.Key:
+		return &remotestorage.Request{Action: remotestorage.Describe, Topics: make([]string, len(text)*2/3)}
 	case mirrors.Key:
 		return &mirrors.Request{Action: mirrors.Describe, Accept: make([]string, len(text)*2/3)}
 	case restore.Key:

@@ -133,6 +133,7 @@ func topicPage(r *request) (*page, *topics.Detail, error) {
 	if d.SizeBytes != nil {
 		p.Subtitle += " · " + size(*d.SizeBytes)
 	}
+	p.Subtitle += remoteSize(d)
 	remove := to("Delete", base+"/delete").as(danger)
 	switch {
 	case d.ViewOf != "":
@@ -178,7 +179,8 @@ func topicPartitions(r *request) (*page, error) {
 	for _, part := range d.PartitionList {
 		largest = max(largest, orZero(part.SizeBytes))
 	}
-	for _, part := range paginate(r, t, d.PartitionList) {
+	shown := paginate(r, t, d.PartitionList)
+	for _, part := range shown {
 		n := digits(part.Partition)
 		t.add(cell{Text: n, URL: address(topicURL(d.Name), "partition", n)}, badged(partitionState(part)),
 			knownOffset(int64(part.Leader)), text(idList(part.Replicas)), text(idList(part.InSync)), knownOffset(part.Start),
@@ -188,7 +190,7 @@ func topicPartitions(r *request) (*page, error) {
 	report := r.activity(activity.Query{Topics: []string{d.Name}, Slots: activity.Slots})
 	p.Live = true
 	p.warnIfPartial(report)
-	return p.add(throughputCharts(r, report, d.Name), t, placement(d)), nil
+	return p.add(throughputCharts(r, report, d.Name), t).add(tierBlocks(shown)...).add(placement(d)), nil
 }
 
 func placement(d *topics.Detail) *table {

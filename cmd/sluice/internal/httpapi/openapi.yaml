@@ -611,6 +611,20 @@ components:
         end_offset: {type: integer, format: int64}
         last_stable_offset: {type: integer, format: int64}
         size_bytes: {type: integer, format: int64}
+        remote: {$ref: '#/components/schemas/Tier'}
+    Tier:
+      type: object
+      description: Where the records of a tiered partition are, according to its leader.
+      required: [state, local_start_offset, uploaded_end_offset, local_bytes, remote_bytes, pending_bytes, upload_lag_ms]
+      properties:
+        state: {type: string, description: 'ok, paused, retrying, stale, stopped or bad-objects'}
+        reason: {type: string}
+        local_start_offset: {type: integer, format: int64}
+        uploaded_end_offset: {type: integer, format: int64}
+        local_bytes: {type: integer, format: int64}
+        remote_bytes: {type: integer, format: int64}
+        pending_bytes: {type: integer, format: int64}
+        upload_lag_ms: {type: integer, format: int64}
     PartitionCount:
       type: object
       required: [total]

@@ -32,7 +32,7 @@ type HealthReport struct {
 type Symptom struct {
 	// Kind is broker_fenced, broker_unreachable, broker_missing, disk_full, replica_unusable, leader_unknown, leaderless,
 	// under_min_isr, no_quorum, under_replicated, catching_up, no_controller, retention_unknown, author_denied, or the
-	// kind of a groups.Problem. A warning is schema_registry, no_fault_tolerance or no_author.
+	// kind of a groups.Problem or remotestorage.Problem. A warning is schema_registry, no_fault_tolerance or no_author.
 	Kind string `json:"kind"`
 	Text string `json:"text"`
 	// Brokers are those that are down, or whose replicas have not caught up.
@@ -248,6 +248,7 @@ func (r *HealthReport) addStuck(ctx context.Context, c *service.Client, v *View)
 		defer direct.Close()
 		problems, err = groups.Stuck(ctx, direct, brokers)
 		r.addAuthors(ctx, direct.Broker(int(brokers[0])))
+		r.addObjectStorage(ctx, direct, v, brokers)
 	}
 	if err != nil {
 		problems = append(problems, groups.Unchecked(err))

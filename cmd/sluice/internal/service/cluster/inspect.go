@@ -19,6 +19,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/replicatag"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/controller/config"
 )
 
 // probeTimeout is how long a broker may take to report on itself before it counts as unreachable.
@@ -116,7 +117,7 @@ func (b *Broker) probe(ctx context.Context, c *service.Client, withReplicas bool
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(b.ID)),
-		ConfigNames: []string{drainKey, cordonKey, balancerKey, reserveKey, registryFindingsKey},
+		ConfigNames: []string{drainKey, cordonKey, balancerKey, reserveKey, registryFindingsKey, config.RemoteURLKey},
 	}}
 	resp, err := req.RequestWith(ctx, at)
 	if err != nil {

@@ -10,10 +10,12 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/logdirs"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
 )
 
 // Detail describes a topic.
@@ -46,6 +48,8 @@ type Partition struct {
 	End         int64   `json:"end_offset"`
 	Stable      *int64  `json:"last_stable_offset,omitempty"`
 	SizeBytes   *int64  `json:"size_bytes,omitempty"`
+	// Remote is set for a tiered partition, if the client may describe the cluster.
+	Remote *remotestorage.Tier `json:"remote,omitempty"`
 }
 
 // Include selects the optional parts of a Detail.
@@ -72,6 +76,9 @@ func Describe(ctx context.Context, c *service.Client, names []string, include In
 	if err != nil {
 		return nil, err
 	}
+	if tiered := configs.tiered(); len(tiered) > 0 {
+		logs.tiers = objects.Tiers(ctx, c, tiered)
+	}
 	var details []Detail
 	for _, t := range metadata {
 		d := Detail{Topic: topicOf(t), Config: []Setting{}, Records: new(int64), SizeBytes: new(int64)}
@@ -85,6 +92,17 @@ func Describe(ctx context.Context, c *service.Client, names []string, include In
 }
 
 type configsByTopic map[string][]kmsg.DescribeConfigsResponseResourceConfig
+
+func (all configsByTopic) tiered() (names []string) {
+	for name, configs := range all {
+		for _, c := range configs {
+			if c.Name == config.RemoteEnableKey && c.Value != nil && *c.Value == "true" {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
 
 func describeConfigs(ctx context.Context, c *service.Client, metadata []kadm.TopicDetail) (configsByTopic, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
@@ -147,6 +165,7 @@ func (d *Detail) Contents() string {
 type logState struct {
 	starts, ends, stable offsets.Listed
 	sizes                map[service.Partition]int64
+	tiers                map[service.Partition]*remotestorage.Tier
 }
 
 // describeLogs lists the offsets in ascending order, so that concurrent writes cannot make them inconsistent.
@@ -169,6 +188,7 @@ func (l logState) partition(d kadm.PartitionDetail) Partition {
 		Partition: d.Partition, Leader: d.Leader, LeaderEpoch: d.LeaderEpoch, Replicas: d.Replicas, InSync: d.ISR,
 		Start: l.starts.At(d.Topic, d.Partition), End: l.ends.At(d.Topic, d.Partition),
 	}
+	p.Remote = l.tiers[service.Partition{Topic: d.Topic, Number: d.Partition}]
 	if stable := l.stable.At(d.Topic, d.Partition); stable >= 0 {
 		p.Stable = &stable
 	}

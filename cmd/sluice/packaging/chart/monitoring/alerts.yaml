@@ -107,3 +107,31 @@ groups:
         annotations:
           summary: "Mirror {{ $labels.mirror }} is failing to copy from its source."
           description: "Run sluice mirror status."
+      - alert: SluiceObjectStorageUnusable
+        expr: min by (job) (sluice_remote_owned) == 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "A broker cannot reach or does not own the object storage."
+          description: "Uploads and backups are stopped, and local disks fill. Run sluice remote status."
+      - alert: SluiceUploadLag
+        expr: max by (job, topic) (sluice_remote_pending_oldest_seconds) > on (job) group_left 2 * max by (job) (sluice_remote_upload_interval_seconds) + 60
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Records of {{ $labels.topic }} are not uploaded in time."
+          description: "They would be lost with the cluster. Run sluice remote status."
+      - alert: SluiceBackupLate
+        expr: max by (job) (sluice_remote_backup_age_seconds) > 2 * max by (job) (sluice_remote_upload_interval_seconds) + 60
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The metadata is not backed up in time."
+          description: "See the active controller's log."
+      - alert: SluiceTieredPartitionFailing
+        expr: sum by (job, topic) (sluice_remote_partitions_failing) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.topic }} has stopped uploads, a stale backup or a bad object."
+          description: "Run sluice remote status and sluice remote verify."

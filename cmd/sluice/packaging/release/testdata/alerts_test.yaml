@@ -23,3 +23,18 @@ tests:
         exp_samples:
           - {labels: '{alertname="SluiceBrokerDown"}', value: 1}
           - {labels: '{alertname="SluiceNoController"}', value: 1}
+  - name: object storage is unreachable from one broker
+    interval: 1m
+    input_series:
+      - {series: 'sluice_remote_owned{job="s",instance="a"}', values: 1 0x40}
+      - {series: 'sluice_remote_owned{job="s",instance="b"}', values: 1x40}
+      - {series: 'sluice_remote_upload_interval_seconds{job="s",instance="a"}', values: 300x40}
+      - {series: 'sluice_remote_backup_age_seconds{job="s",instance="a"}', values: 290x40}
+      - {series: 'sluice_remote_pending_oldest_seconds{job="s",instance="a",topic="t"}', values: 0+60x40}
+      - {series: 'sluice_remote_pending_oldest_seconds{job="s",instance="b",topic="u"}', values: 290x40}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="SluiceObjectStorageUnusable"}', value: 1}
+          - {labels: '{alertname="SluiceUploadLag"}', value: 1}

@@ -1,0 +1,209 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/objects"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
+)
+
+func (e *env) remoteCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "remote",
+		Short: "Inspect, verify and claim the object storage",
+		Example: `  sluice remote status
+  sluice remote verify orders
+  sluice remote claim --dry-run`,
+		Args: cobra.ArbitraryArgs,
+		RunE: e.noun,
+	}
+	cmd.AddCommand(e.remoteStatusCommand(), e.remoteVerifyCommand(), e.remoteClaimCommand())
+	return cmd
+}
+
+func (e *env) remoteStatusCommand() *cobra.Command {
+	var form string
+	cmd := &cobra.Command{
+		Use:   "status [TOPIC...]",
+		Short: "Show the ownership, the last backup, and each partition's sizes and upload lag",
+		Example: `  sluice remote status
+  sluice remote status orders
+  sluice remote status -o json`,
+		ValidArgsFunction: e.completeTopics,
+		Annotations:       map[string]string{clientVerb: "yes"},
+		RunE: func(_ *cobra.Command, args []string) error {
+			return e.admin(func(ctx context.Context, c *client) error {
+				report, err := objects.Status(ctx, c.service(), args...)
+				if err != nil {
+					return err
+				}
+				l := listing[objects.Report]{name: func(r objects.Report) string { return r.URL }, single: true, text: e.remoteStatusText}
+				return show(e, form, l, []objects.Report{report})
+			})
+		},
+	}
+	outputFlag(cmd, &form, formTable)
+	return cmd
+}
+
+func (e *env) remoteStatusText(w io.Writer, _ bool, one []objects.Report) {
+	r, backup := one[0], "none yet"
+	if r.LastBackupMs > 0 {
+		backup = time.UnixMilli(r.LastBackupMs).UTC().Format(time.RFC3339)
+	}
+	var states []string
+	for _, b := range r.Brokers {
+		states = append(states, fmt.Sprintf("%s on broker %d", b.Ownership, b.ID))
+	}
+	if r.Owned() {
+		states = []string{remotestorage.Owned}
+	}
+	writeTo(w, "url: %s\nownership: %s\nlast backup: %s\ndeleted topics to purge: %d\n", r.URL, strings.Join(states, ", "), backup, r.PendingPurges)
+	var rows [][]string
+	for _, p := range r.Partitions {
+		tier := &p.Tier
+		if p.Leader < 0 {
+			tier = nil
+		}
+		rows = append(rows, append([]string{p.Topic, strconv.Itoa(int(p.Partition)), known(int64(p.Leader))}, tierCells(tier)...))
+	}
+	if len(rows) > 0 {
+		writeTo(w, "\n")
+		writeTable(w, append([]string{"TOPIC", "PARTITION", "LEADER"}, tierHeads...), rows, e.colorful(e.stdout))
+	}
+	for _, p := range r.Partitions {
+		if p.State == "retrying" && len(r.Problems) == 0 {
+			writeTo(w, "note: %s/%d is retrying: %s\n", p.Topic, p.Partition, p.Reason)
+			break
+		}
+	}
+	for _, p := range r.Problems {
+		writeTo(w, "problem on broker %s: %s\n", ids(p.Brokers), p.Text)
+	}
+}
+
+var tierHeads = []string{"LOCAL-START", "UPLOADED-END", "LOCAL", "REMOTE", "PENDING", "UPLOAD-LAG", "UPLOADS"}
+
+// tierCells has the columns of tierHeads. A nil tier is unknown.
+func tierCells(t *remotestorage.Tier) []string {
+	if t == nil {
+		return strings.Fields(strings.Repeat("- ", len(tierHeads)))
+	}
+	return []string{
+		known(t.LocalStart), known(t.UploadedEnd), bytesText(t.LocalBytes), bytesText(t.RemoteBytes), bytesText(t.PendingBytes),
+		(time.Duration(t.LagMs) * time.Millisecond).Round(time.Second).String(), t.State,
+	}
+}
+
+func (e *env) remoteVerifyCommand() *cobra.Command {
+	var form string
+	cmd := &cobra.Command{
+		Use:   "verify [TOPIC...]",
+		Short: "Download and check every object; fail if one is missing or corrupt",
+		Example: `  sluice remote verify
+  sluice remote verify orders
+  sluice remote verify -o json`,
+		ValidArgsFunction: e.completeTopics,
+		Annotations:       map[string]string{clientVerb: "yes"},
+		RunE: func(_ *cobra.Command, args []string) error {
+			return e.adminFor(0, func(ctx context.Context, c *client) error {
+				v, err := objects.Verify(ctx, c.service(), args, e.timeout)
+				if err != nil && len(v.Bad) == 0 {
+					return err
+				}
+				l := listing[objects.Verification]{names: badKeys, single: true, text: verificationText}
+				if showErr := show(e, form, l, []objects.Verification{v}); err == nil {
+					err = showErr
+				}
+				if err == nil && len(v.Bad) > 0 {
+					err = failf(exitFailed, "%s missing or corrupt", count(int64(len(v.Bad)), "object"))
+				}
+				return err
+			})
+		},
+	}
+	outputFlag(cmd, &form, formTable)
+	return cmd
+}
+
+func badKeys(v objects.Verification) (keys []string) {
+	for _, bad := range v.Bad {
+		keys = append(keys, bad.Key)
+	}
+	return keys
+}
+
+func verificationText(w io.Writer, _ bool, one []objects.Verification) {
+	v := one[0]
+	for _, bad := range v.Bad {
+		if bad.Topic == "" {
+			writeTo(w, "bad: %s\n", bad.Reason)
+		} else {
+			writeTo(w, "bad: %s/%d, offsets %d to %d: %s\n", bad.Topic, bad.Partition, bad.Base, bad.Next-1, bad.Reason)
+		}
+	}
+	if len(v.UnknownTopics) > 0 {
+		writeTo(w, "note: the objects of %s belong to no topic, and are never deleted: %s\n",
+			count(int64(len(v.UnknownTopics)), "topic id"), wording.SomeOf(v.UnknownTopics))
+	}
+	writeTo(w, "checked %s (%s) of %s\n", count(v.Objects, "object"), bytesText(v.Bytes), count(int64(v.Partitions), "partition"))
+}
+
+func (e *env) remoteClaimCommand() *cobra.Command {
+	var yes, dryRun bool
+	cmd := &cobra.Command{
+		Use:   "claim",
+		Short: "Make this cluster the only writer of its object storage prefix",
+		Long: `Make this cluster the only writer of its object storage prefix.
+
+Any other cluster that uses the prefix stops uploading. This cluster resumes its uploads and deletions after three
+times sluice.remote.owner.interval.ms, and the command waits for that.`,
+		Example: `  sluice remote claim --dry-run
+  sluice remote claim
+  sluice remote claim --yes`,
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		Annotations:       map[string]string{clientVerb: "yes"},
+		RunE: func(*cobra.Command, []string) error {
+			return e.adminFor(0, func(ctx context.Context, c *client) error { return e.remoteClaim(ctx, c, yes, dryRun) })
+		},
+	}
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the current owner and change nothing")
+	return cmd
+}
+
+func (e *env) remoteClaim(ctx context.Context, c *client, yes, dryRun bool) error {
+	planning, cancel := context.WithTimeout(ctx, e.timeout)
+	defer cancel()
+	plan, err := objects.PlanClaim(planning, c.service())
+	if err != nil {
+		return err
+	}
+	if plan.Owned() {
+		e.say("this cluster already owns %s", plan.URL)
+		return nil
+	}
+	for _, p := range plan.Problems {
+		e.say("broker %s: %s", ids(p.Brokers), p.Text)
+	}
+	if ok, err := e.confirm("claim", []string{plan.URL + ", which stops the uploads of any other cluster there"}, yes, dryRun); !ok {
+		return err
+	}
+	e.say("waiting about %v until the previous owner can no longer write", plan.Lease())
+	ctx, cancel = context.WithTimeout(ctx, 2*plan.Lease()+e.timeout)
+	defer cancel()
+	if err := objects.Claim(ctx, c.service(), e.timeout); err != nil {
+		return err
+	}
+	e.say("this cluster owns %s", plan.URL)
+	return nil
+}

@@ -1,0 +1,108 @@
+package objects
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
+)
+
+// Verification is the result of Verify.
+type Verification struct {
+	Partitions int         `json:"partitions"`
+	Objects    int64       `json:"objects"`
+	Bytes      int64       `json:"bytes"`
+	Bad        []BadObject `json:"bad"`
+	// UnknownTopics are the ids in the prefix that belong to no topic. They are not a failure.
+	UnknownTopics []string `json:"unknown_topic_ids"`
+}
+
+// BadObject is a missing or corrupt object. A backup of the metadata has no topic.
+type BadObject struct {
+	Topic     string `json:"topic,omitempty"`
+	Partition int32  `json:"partition"`
+	remotestorage.BadObject
+}
+
+// Verify has the leaders download and check every object of the named topics, or of the whole cluster. Patience bounds
+// the retries of each request. An error means that the verification is incomplete.
+func Verify(ctx context.Context, c *service.Client, topics []string, patience time.Duration) (Verification, error) {
+	v := Verification{Bad: []BadObject{}, UnknownTopics: []string{}}
+	first, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	report, err := Status(first, c, topics...)
+	if err != nil {
+		return v, err
+	}
+	for _, p := range report.Partitions {
+		req := remotestorage.Request{Action: remotestorage.Verify, Topics: []string{p.Topic}, Partition: p.Partition}
+		// Objects that are uploaded meanwhile must not prolong the verification.
+		for end := int64(math.MaxInt64); req.From < end; {
+			step, err := verifyStep(ctx, c, &req, &p.Leader, patience)
+			if err != nil {
+				return v, fmt.Errorf("verify %s/%d: %w", p.Topic, p.Partition, err)
+			}
+			v.add(p.Topic, p.Partition, step)
+			req.From, end = step.Next, min(end, step.End)
+		}
+		v.Partitions++
+	}
+	if len(topics) > 0 {
+		return v, nil
+	}
+	step, err := verifyStep(ctx, c, &remotestorage.Request{Action: remotestorage.VerifyPrefix}, nil, patience)
+	v.add("", -1, step)
+	return v, err
+}
+
+func (v *Verification) add(topic string, partition int32, step remotestorage.Verified) {
+	v.Objects, v.Bytes, v.UnknownTopics = v.Objects+step.Objects, v.Bytes+step.Bytes, append(v.UnknownTopics, step.Unknown...)
+	for _, bad := range step.Bad {
+		v.Bad = append(v.Bad, BadObject{topic, partition, bad})
+	}
+}
+
+// verifyStep sends a request to a partition's leader, which it looks up again after a failure, or with nil to any broker.
+func verifyStep(ctx context.Context, c *service.Client, req *remotestorage.Request, leader *int32, patience time.Duration) (remotestorage.Verified, error) {
+	retries, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	return service.Get(retries, c, func(c *service.Client) (v remotestorage.Verified, err error) {
+		var resp *remotestorage.Response
+		if leader == nil {
+			resp, err = send(ctx, c, req)
+		} else if err = findLeader(retries, c, req, leader); err == nil {
+			if resp, err = send(ctx, c.Broker(int(*leader)), req); err != nil {
+				*leader = -1
+			}
+		}
+		switch {
+		case errors.Is(err, kerr.TopicAuthorizationFailed):
+			return v, service.Errorf(service.Denied, "the Read permission on the topic is missing")
+		case err != nil:
+			return v, err
+		}
+		return resp.Verified, nil
+	})
+}
+
+func findLeader(ctx context.Context, c *service.Client, req *remotestorage.Request, leader *int32) error {
+	if *leader >= 0 {
+		return nil
+	}
+	all, err := c.Topics(ctx, req.Topics...)
+	if err != nil {
+		return err
+	}
+	p, ok := all[0].Partitions[req.Partition]
+	if !ok || p.Leader < 0 {
+		return kerr.LeaderNotAvailable
+	}
+	*leader = p.Leader
+	return nil
+}

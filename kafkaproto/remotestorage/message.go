@@ -1,0 +1,94 @@
+package remotestorage
+
+import (
+	"encoding/json"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Key is the API key of RemoteStorage.
+const Key int16 = 15004
+
+// TimeoutMillis is how long a broker works on a request that uses the store.
+const TimeoutMillis = 300_000
+
+// Action selects what a request does.
+type Action string
+
+// The actions.
+const (
+	// Describe returns a Broker, without using the store.
+	Describe Action = "describe"
+	// Check is Describe without topics and partitions.
+	Check Action = "check"
+	// Verify downloads some objects of one partition, and returns Verified.
+	Verify Action = "verify"
+	// VerifyPrefix checks the objects that belong to no partition, and returns Verified.
+	VerifyPrefix Action = "verify-prefix"
+	// Claim takes the prefix over.
+	Claim Action = "claim"
+)
+
+// Request is RemoteStorage, version 0.
+type Request struct {
+	version0
+	Action Action `json:"action"`
+	// Topics limits Describe. Verify needs exactly one.
+	Topics    []string `json:"topics,omitempty"`
+	Partition int32    `json:"partition,omitempty"`
+	// From is the offset at which Verify continues.
+	From int64 `json:"from,omitempty"`
+}
+
+// Response is the response to RemoteStorage, version 0.
+type Response struct {
+	version0
+	ErrorCode    int16    `json:"error_code,omitempty"`
+	ErrorMessage *string  `json:"error_message,omitempty"`
+	Broker       Broker   `json:"broker,omitzero"`
+	Verified     Verified `json:"verified,omitzero"`
+}
+
+// version0 implements the methods that kmsg.Request and kmsg.Response share.
+type version0 struct{}
+
+func (version0) Key() int16        { return Key }
+func (version0) MaxVersion() int16 { return 0 }
+func (version0) SetVersion(int16)  {}
+func (version0) GetVersion() int16 { return 0 }
+func (version0) IsFlexible() bool  { return false }
+
+// Timeout implements kmsg.TimeoutRequest.
+func (r *Request) Timeout() int32 {
+	if r.Action == Describe || r.Action == Check {
+		return 0
+	}
+	return TimeoutMillis
+}
+
+// SetTimeout has no effect, because the timeout is fixed.
+func (*Request) SetTimeout(int32) {}
+
+// ResponseKind implements kmsg.Request.
+func (*Request) ResponseKind() kmsg.Response { return new(Response) }
+
+// AppendTo implements kmsg.Request.
+func (r *Request) AppendTo(b []byte) []byte {
+	text, _ := json.Marshal(r) // no field can fail
+	return append(b, text...)
+}
+
+// ReadFrom implements kmsg.Request.
+func (r *Request) ReadFrom(b []byte) error { return json.Unmarshal(b, r) }
+
+// RequestKind implements kmsg.Response.
+func (*Response) RequestKind() kmsg.Request { return new(Request) }
+
+// AppendTo implements kmsg.Response.
+func (r *Response) AppendTo(b []byte) []byte {
+	text, _ := json.Marshal(r) // no field can fail
+	return append(b, text...)
+}
+
+// ReadFrom implements kmsg.Response.
+func (r *Response) ReadFrom(b []byte) error { return json.Unmarshal(b, r) }
