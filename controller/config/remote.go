@@ -40,7 +40,7 @@ func newRemote(r reader) Remote {
 		return 0
 	}
 	return Remote{
-		URL:             r.str(RemoteURLKey),
+		URL:             r.str("sluice.remote.url"),
 		Endpoint:        r.str("sluice.remote.endpoint"),
 		Region:          r.str("sluice.remote.region"),
 		PathStyle:       r.str("sluice.remote.path.style"),
@@ -115,7 +115,7 @@ func (s *Static) checkRemote(add func(format string, args ...any)) []Warning {
 	r := newRemote((&Layers{static: s}).brokerReader())
 	if r.URL == "" {
 		var warnings []Warning
-		for _, name := range []string{remoteSystemKey, remoteDefaultKey} {
+		for _, name := range []string{"remote.log.storage.system.enable", "sluice.remote.storage.enable.default"} {
 			if s.Get(name) == "true" {
 				warnings = append(warnings, Warning{Key: name, Text: name + "=true has no effect without " + RemoteURLKey})
 			}

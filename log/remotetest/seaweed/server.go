@@ -85,7 +85,9 @@ func await(ctx context.Context, method, url string, status int) bool {
 				return true
 			}
 		}
-		time.Sleep(50 * time.Millisecond) //nolint:forbidigo // a real process starts in real time
+		pause, stop := context.WithTimeout(ctx, 50*time.Millisecond)
+		<-pause.Done()
+		stop()
 	}
 	return false
 }
