@@ -118,8 +118,9 @@ func (s *Server) admit(l *Listener, nc net.Conn) {
 	_ = nc.Close()
 }
 
-// tune sets what a socket needs; TCP_NODELAY is Go's default and keepalive the listener's.
+// tune sets what a socket needs; TCP_NODELAY is Go's default.
 func (s *Server) tune(t *net.TCPConn) {
+	_ = t.SetKeepAliveConfig(keepAlive) // AddBoundListener's socket may have other values
 	if s.opt.SendBuffer > 0 {
 		_ = t.SetWriteBuffer(s.opt.SendBuffer)
 	}

@@ -26,9 +26,15 @@ func (s *Server) AddListener(l Listener, maxOpen, perSecond int) error {
 	if err != nil {
 		return fmt.Errorf("server: listener %s: %w", l.Name, err)
 	}
+	return s.AddBoundListener(l, ln, maxOpen, perSecond)
+}
+
+// AddBoundListener is AddListener for a socket that the caller has bound. The server closes it, also after an error.
+func (s *Server) AddBoundListener(l Listener, ln net.Listener, maxOpen, perSecond int) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err = l.check(s.mu.bound[l.Name] != nil); s.mu.closing {
+	err := l.check(s.mu.bound[l.Name] != nil)
+	if s.mu.closing {
 		err = net.ErrClosed
 	}
 	if err != nil {

@@ -59,6 +59,7 @@ func (t *TCP) secureDial(ctx context.Context, conn net.Conn, addr string, to kaf
 	if err != nil {
 		return conn, err
 	}
+	conf.NextProtos = []string{ALPN}
 	if conf.ServerName == "" {
 		if conf.ServerName, _, err = net.SplitHostPort(addr); err != nil {
 			return conn, err

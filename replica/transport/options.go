@@ -27,6 +27,8 @@ type Options struct {
 	Incarnation uint64
 	// Listen is host:port of the controller listener.
 	Listen string
+	// Sharing lets Kafka clients use the same port.
+	Sharing Sharing
 	// Seeds are the addresses at which to look for a peer that is unreachable at its registered address.
 	Seeds []string
 

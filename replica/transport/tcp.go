@@ -59,11 +59,16 @@ func NewTCP(opt Options) (*TCP, error) {
 	t := &TCP{opt: opt, listener: opt.listener}
 	if t.listener == nil {
 		lc := net.ListenConfig{KeepAliveConfig: keepAlive, Control: t.opt.control(0)}
+		if opt.Sharing.ClientPort {
+			lc.Control = nil
+		}
 		ln, err := lc.Listen(context.Background(), "tcp", t.opt.Listen)
 		if err != nil {
 			return nil, fmt.Errorf("transport: %w", err)
 		}
-		t.listener = ln
+		if t.listener = ln; opt.Sharing.Split != nil {
+			t.listener = opt.Sharing.Split(ln)
+		}
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.budget = semaphore.NewWeighted(opt.ReceiveBytes)

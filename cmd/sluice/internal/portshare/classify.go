@@ -1,0 +1,67 @@
+package portshare
+
+import (
+	"bytes"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"slices"
+
+	"github.com/sluicelog/sluice/replica/transport"
+)
+
+// kind is what the first bytes of a connection show.
+type kind int
+
+const (
+	undecided kind = iota // more bytes are needed
+	client
+	peer
+	// olderPeer is a TLS handshake as releases before 0.3 send it. A Go client that requires TLS 1.3 looks the same.
+	olderPeer
+)
+
+const (
+	tlsHandshakeRecord = 0x16
+	// pskModesExtension is in every TLS 1.3 hello of Java and OpenSSL, and in none of a peer.
+	pskModesExtension = 45
+)
+
+func classify(first []byte) kind {
+	switch {
+	case len(first) < 4:
+		return undecided
+	case transport.IsHello([4]byte(first)):
+		return peer
+	case first[0] != tlsHandshakeRecord:
+		return client
+	}
+	result := client
+	err := tls.Server(recording{data: bytes.NewReader(first)}, &tls.Config{
+		MinVersion: tls.VersionTLS12,
+		GetConfigForClient: func(h *tls.ClientHelloInfo) (*tls.Config, error) {
+			switch {
+			case slices.Contains(h.SupportedProtos, transport.ALPN):
+				result = peer
+			case len(h.SupportedProtos) == 0 && slices.Equal(h.SupportedVersions, []uint16{tls.VersionTLS13}) &&
+				!slices.Contains(h.Extensions, pskModesExtension):
+				result = olderPeer
+			}
+			return nil, errors.ErrUnsupported // ends the handshake
+		},
+	}).Handshake()
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return undecided
+	}
+	return result
+}
+
+// recording replays bytes to crypto/tls, which only reads and writes it.
+type recording struct {
+	net.Conn
+	data *bytes.Reader
+}
+
+func (r recording) Read(p []byte) (int, error) { return r.data.Read(p) }
+func (recording) Write(p []byte) (int, error)  { return len(p), nil }
