@@ -24,9 +24,6 @@ func (s *Static) crossCheck() ([]Warning, error) {
 			add("node.id %s and broker.id %s differ: set one of them", node, broker)
 		}
 	}
-	if roles, ok := s.values["process.roles"]; ok && roles == "controller" {
-		add("process.roles=controller: dedicated controllers are not supported; use broker,controller")
-	}
 	if id, ok := s.values["sluice.cluster.id"]; ok && id != "" {
 		if _, err := kafkaproto.ParseTopicID(id); err != nil {
 			add("sluice.cluster.id %q is not 22 characters of URL-safe base64", id)
@@ -39,8 +36,10 @@ func (s *Static) crossCheck() ([]Warning, error) {
 	if err := s.checkHTTP(); err != nil {
 		errs = append(errs, err)
 	}
-	if _, err := s.listeners(); err != nil {
+	if set, err := s.listeners(); err != nil {
 		errs = append(errs, err)
+	} else if s.IsDedicatedController() {
+		errs = append(errs, s.checkDedicatedController(set.client)...)
 	}
 	warnings, err := s.checkAuthorizer()
 	if err != nil {

@@ -31,14 +31,14 @@ var netKeys = []Key{
 	},
 	{
 		Name: "controller.listener.names", Type: List, Null: true,
-		Doc: "The controller listeners among 'listeners'. Brokers communicate over the first. Clients cannot use " +
-			"them.",
+		Doc: "The controller listeners among 'listeners'. The first serves other nodes and --bootstrap-controller. " +
+			"Producers and consumers cannot use them.",
 	},
 	{
 		Name: "controller.quorum.bootstrap.servers", Type: List, Default: "",
 		Doc: "The brokers with which to bootstrap or join a cluster, if neither sluice.seeds nor " +
-			"controller.quorum.voters is set. A single entry means this broker itself, unless process.roles is " +
-			"'broker'.",
+			"controller.quorum.voters is set. A node with both roles whose only entry is its own address runs as " +
+			"a single node.",
 	},
 	{
 		Name: "controller.quorum.voters", Type: List, Default: "",
@@ -142,7 +142,7 @@ var netKeys = []Key{
 	},
 	{
 		Name: "process.roles", Type: List, Null: true, Valid: eachOf("broker", "controller"),
-		Doc: "The KRaft roles. Any broker can act as a controller, so 'controller' alone is rejected.",
+		Doc: "The KRaft roles; unset means both. A node with only 'controller' votes on the metadata and hosts no partitions.",
 	},
 	{
 		Name: "queued.max.request.bytes", Type: Long, Default: "-1",

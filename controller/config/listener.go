@@ -51,7 +51,7 @@ func parseListener(key, item string) (Listener, error) {
 }
 
 // listeners joins listeners, advertised.listeners, controller.listener.names and
-// listener.security.protocol.map. Kafka's controller listeners are left out: they are not opened.
+// listener.security.protocol.map. Kafka's controller listeners are left out: see ControllerListener.
 func (s *Static) listeners() (listenerSet, error) {
 	protocols, err := s.protocolMap()
 	if err != nil {
@@ -94,7 +94,7 @@ func (s *Static) listeners() (listenerSet, error) {
 }
 
 func (s *Static) checkListeners(client []Listener) (errs []error) {
-	if len(client) == 0 {
+	if len(client) == 0 && !s.IsDedicatedController() {
 		errs = append(errs, errors.New("listeners names no listener for clients"))
 	}
 	for i, l := range client {

@@ -22,6 +22,9 @@ func (s *Static) ListenersWith(dynamic map[string]string, clustered bool) ([]Lis
 	if err != nil {
 		return nil, nil, err
 	}
+	if s.IsDedicatedController() && len(after.client) > 0 {
+		return nil, nil, errors.New("a dedicated controller cannot have client listeners")
+	}
 	err = errors.Join(before.checkChange(after), s.checkHTTPChange(next, before, after), s.checkPeerChange(next, clustered))
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w; edit the configuration file and restart the broker instead", err)

@@ -55,14 +55,14 @@ func (s *Static) seeds() []string {
 	}
 	if voters := splitList(s.Get("controller.quorum.voters")); len(voters) > 0 {
 		id, _, _ := strings.Cut(voters[0], "@")
-		if node, ok := s.NodeOf(); len(voters) == 1 && (!ok || id == strconv.Itoa(int(node))) {
+		if node, ok := s.NodeOf(); len(voters) == 1 && !s.IsDedicatedController() && (!ok || id == strconv.Itoa(int(node))) {
 			return nil // an installation of one node names itself
 		}
 		return voters
 	}
 	servers := splitList(s.Get("controller.quorum.bootstrap.servers"))
-	if len(servers) == 1 && s.Get("process.roles") != "broker" {
-		return nil // the same
+	if len(servers) == 1 && !s.IsBrokerOnly() && !s.IsDedicatedController() {
+		return nil // the same, or a SoleSeed
 	}
 	return servers
 }
@@ -100,7 +100,7 @@ func (s *Static) peerListener(p *Peer) error {
 	}
 	p.Listener = Listener{Name: names[0], Host: "127.0.0.1"}
 	set, err := s.listeners()
-	if err == nil && set.client[0].Port > 0 {
+	if err == nil && len(set.client) > 0 && set.client[0].Port > 0 {
 		p.Listener.Port = set.client[0].Port + 1
 	}
 	return err
@@ -178,7 +178,8 @@ func (s *Static) checkPeers() ([]Warning, error) {
 		}
 		add("controller.listener.names", "SASL is not used between brokers: they authenticate with %s", by)
 	}
-	if _, name := s.interBroker(); name != "" && name != p.Listener.Name {
+	_, shared := s.InterBrokerListener()
+	if _, name := s.interBroker(); name != "" && name != p.Listener.Name && !shared && !s.IsDedicatedController() {
 		add("inter.broker.listener.name", "brokers replicate over the controller listener (%s://%s): %s serves only clients",
 			p.Listener.Name, p.Listener.Addr(), name)
 	}

@@ -27,6 +27,7 @@ type Node struct {
 	Peer string `json:"peer,omitempty"`
 	// Features are the ranges that this broker supports; nil: those of feature level 1.
 	Features []FeatureRange `json:"features,omitempty"`
+	Role     Role           `json:"role,omitempty" level:"6"`
 
 	// Fenced: not heard of for some time. No new replica or leader is put there.
 	Fenced bool `json:"fenced,omitempty"`
@@ -86,7 +87,7 @@ func (n *Node) equal(o Node) bool {
 		n.Directory == o.Directory && n.Incarnation == o.Incarnation && n.Rack == o.Rack &&
 		n.Peer == o.Peer && slices.Equal(n.Endpoints, o.Endpoints) &&
 		slices.Equal(n.Features, o.Features) && n.Fenced == o.Fenced && n.Draining == o.Draining &&
-		n.Stopping == o.Stopping && n.Vote == o.Vote
+		n.Stopping == o.Stopping && n.Vote == o.Vote && n.Role == o.Role
 }
 
 // supports gives the broker's range of a feature; 0 to 0 when it knows none.
@@ -140,7 +141,7 @@ func (i *Image) NodeOf(directory string) *Node {
 	return nil
 }
 
-// Nodes gives the registered brokers in the order of their ids. The slice must not be changed.
+// Nodes returns the registered brokers and dedicated controllers by id. The slice must not be changed.
 func (i *Image) Nodes() []*Node { return i.nodes }
 
 // ReplicasOn counts the replicas that are wanted on a broker, registered or not, and those of them

@@ -23,10 +23,13 @@ func (e *execution) registerBroker(c RegisterBroker) (Result, error) {
 }
 
 func (e *execution) registerAs(id kafkaproto.NodeID, c RegisterBroker) (Result, error) {
+	if err := e.checkRole(id, c.Role); err != nil {
+		return nil, err
+	}
 	n := Node{
 		ID: id, Version: 1, Epoch: e.image.version + 1, Directory: c.Directory,
 		Incarnation: c.Incarnation, Rack: c.Rack, Endpoints: slices.Clone(c.Endpoints), Peer: c.Peer,
-		Features: slices.Clone(c.Features),
+		Features: slices.Clone(c.Features), Role: c.Role,
 	}
 	for _, f := range e.image.features {
 		if _, implied := groupFeature(f.Name); implied {
@@ -50,6 +53,10 @@ func (e *execution) registerAs(id kafkaproto.NodeID, c RegisterBroker) (Result, 
 		n.Version++
 	}
 	e.emit(nodeRecord{n})
+	if old != nil && old.IsBroker() && !n.IsBroker() && old.Draining { // a draining node would not vote
+		name := nodeName(id)
+		e.emit(brokerConfigRecord{Broker: name, Version: e.image.brokers[name].version + 1, Delete: []string{config.DrainKey}})
+	}
 	return BrokerRegistered{ID: id, Epoch: n.Epoch}, nil
 }
 

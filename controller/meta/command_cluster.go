@@ -13,6 +13,7 @@ type RegisterBroker struct {
 	Endpoints   []Endpoint
 	Peer        string
 	Features    []FeatureRange
+	Role        Role `level:"6"`
 }
 
 // BrokerRegistered answers RegisterBroker. DUPLICATE_BROKER_REGISTRATION: the number belongs to

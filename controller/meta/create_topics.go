@@ -187,7 +187,7 @@ func (e *execution) replication(t NewTopic, internal bool) (int, error) {
 	}
 	if want == -1 {
 		want = int(e.number("default.replication.factor"))
-		if len(e.image.nodes) == 1 {
+		if len(e.image.Brokers()) == 1 {
 			want = 1
 		}
 	}
@@ -209,7 +209,7 @@ func (e *execution) place(
 	topic string, have [][]kafkaproto.NodeID, count, replication int,
 ) (partitions, error) {
 	brokers := slices.DeleteFunc(e.candidates(), func(b placement.Broker) bool { return b.Cordoned })
-	cordoned := len(e.image.nodes) - len(brokers)
+	cordoned := len(e.image.Brokers()) - len(brokers)
 	fenced, active := 0, 0
 	for _, b := range brokers {
 		n := e.image.Node(b.ID)
@@ -301,7 +301,7 @@ func (e *execution) checkReplicas(brokers, current []kafkaproto.NodeID, factor i
 			"The manual partition assignment includes an empty replica list.")
 	}
 	for at, b := range brokers {
-		if e.image.Node(b) == nil {
+		if n := e.image.Node(b); n == nil || !n.IsBroker() {
 			return kafkaproto.Faultf(kerr.InvalidReplicaAssignment, "The manual partition "+
 				"assignment includes broker %d, but no such broker is registered.", b)
 		}

@@ -27,7 +27,7 @@ func (i *Image) Cluster() placement.Cluster {
 // candidates are all registered brokers, with what is on them.
 func (i *Image) candidates(bytes map[kafkaproto.NodeID]int64) []placement.Broker {
 	all := make([]placement.Broker, 0, len(i.nodes))
-	for _, n := range i.nodes {
+	for _, n := range i.Brokers() {
 		b := placement.Broker{
 			ID: n.ID, Rack: n.Rack, Fenced: n.Fenced, Stopping: n.Stopping, Draining: n.Draining,
 			Cordoned: i.cordoned(n.ID), Bytes: bytes[n.ID],

@@ -123,7 +123,8 @@ func NewFounding(o FoundOptions) (*Founding, error) {
 			return nil, err
 		}
 	}
-	own := card{Directory: form.Directory, Seeds: o.Seeds, Node: -1, Wants: w.clusterID, Level: feature.Newest()}
+	own := card{Directory: form.Directory, Seeds: o.Seeds, Node: -1, Wants: w.clusterID, Level: feature.Newest(),
+		Controller: o.Static.IsDedicatedController()}
 	if w.nodeID != nil {
 		own.Node = *w.nodeID
 	}
@@ -158,7 +159,7 @@ func (f *Founding) Run(ctx context.Context) (Membership, error) {
 		heard := f.ask(ctx, addrs)
 		f.mu.Lock()
 		f.mu.machine.heard = heard
-		f.mu.machine.early = len(f.o.Seeds) < 3 && f.o.Clock.Now().Sub(began) < inviteWait
+		f.mu.machine.early = (len(f.o.Seeds) < 3 || f.o.Static.IsDedicatedController()) && f.o.Clock.Now().Sub(began) < inviteWait
 		v := f.mu.machine.judge()
 		f.mu.Unlock()
 		if v.form == nil && v.err == nil && len(v.join) > 0 {
@@ -259,6 +260,7 @@ type joining struct {
 	Seed string `json:"seed,omitempty" level:"5"`
 	// History belongs to the directory id under which the broker's partitions were written.
 	History runHistory `json:"history,omitzero" level:"5"`
+	Role    meta.Role  `json:"role,omitempty" level:"6"`
 }
 
 // joined answers it.
@@ -272,8 +274,8 @@ type joined struct {
 
 // join asks the seeds, one after the other, to be registered; nil when none can do it now.
 func (f *Founding) join(ctx context.Context, seeds []string) (*Membership, error) {
-	own := f.mu.machine.own
-	body, err := json.Marshal(joining{V: 1, Directory: own.Directory, Node: own.Node, Wants: own.Wants, Peer: f.o.Peer,
+	own, role := f.mu.machine.own, roleOf(f.o.Static)
+	body, err := json.Marshal(joining{V: joinVersion(role), Role: role, Directory: own.Directory, Node: own.Node, Wants: own.Wants, Peer: f.o.Peer,
 		Rack: f.o.Rack, Endpoints: f.o.Endpoints, Incarnation: f.o.Incarnation, New: true, Seed: f.Seed(), History: f.history,
 		Features: featureRanges(feature.Newest())})
 	if err != nil {
@@ -291,6 +293,9 @@ func (f *Founding) join(ctx context.Context, seeds []string) (*Membership, error
 		for _, final := range []*kerr.Error{kerr.DuplicateBrokerRegistration, kerr.InvalidRegistration,
 			kerr.UnsupportedVersion, kerr.InconsistentClusterID, kerr.InvalidRequest} {
 			if errors.Is(err, final) {
+				if role == meta.RoleController && errors.Is(err, kerr.UnsupportedVersion) {
+					err = fmt.Errorf("%w; process.roles=controller needs a cluster at feature level %d or later", err, feature.Level6)
+				}
 				return nil, fmt.Errorf("join the cluster of %s: %w", addr, err)
 			}
 		}
@@ -331,8 +336,8 @@ const knockAfter = 2 * time.Second
 
 // knock registers a member that was unregistered: the others talk to it only as to somebody who joins.
 func (r *replicated) knock() {
-	id := r.c.identity
-	body, err := json.Marshal(joining{V: 1, Directory: id.Directory, Node: id.NodeID, Peer: r.g.Peer,
+	id, role := r.c.identity, roleOf(r.c.o.Config.Static())
+	body, err := json.Marshal(joining{V: joinVersion(role), Role: role, Directory: id.Directory, Node: id.NodeID, Peer: r.g.Peer,
 		Rack: r.c.o.Config.Broker().Rack, Endpoints: r.c.o.Endpoints, Incarnation: r.g.Incarnation, History: r.self.atStart,
 		Features: featureRanges(feature.Newest())})
 	if err != nil {
@@ -388,7 +393,7 @@ func (r *replicated) join(body []byte) ([]byte, error) {
 	}
 	m := r.g.Membership
 	switch _, err := kafkaproto.ParseTopicID(j.Directory); {
-	case j.V != 1:
+	case j.V != joinVersion(j.Role):
 		return nil, kafkaproto.Faultf(kerr.UnsupportedVersion, "unsupported join request version %d", j.V)
 	case err != nil:
 		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "%v", err)

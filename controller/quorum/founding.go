@@ -33,6 +33,8 @@ type card struct {
 	Rejoining bool `json:"rejoining,omitempty" level:"5"`
 	// Caller is the registration of the member that requested the card.
 	Caller *registeredRun `json:"caller,omitempty" level:"5"`
+	// Controller is true for a dedicated controller.
+	Controller bool `json:"controller,omitempty" level:"6"`
 }
 
 func (c card) encode() ([]byte, error) {
@@ -137,12 +139,12 @@ func (f *founding) judge() verdict {
 		if at := slices.IndexFunc(founders, func(o Founder) bool { return o.Directory == c.Directory }); at >= 0 {
 			return verdict{err: fmt.Errorf("the seeds %s and %s are the same broker", founders[at].Peer, addr)}
 		}
-		founders = append(founders, Founder{Directory: c.Directory, Node: c.Node, Peer: addr, Level: c.Level})
+		founders = append(founders, Founder{Directory: c.Directory, Node: c.Node, Peer: addr, Level: c.Level, Controller: c.Controller})
 	}
 	if me == "" {
 		return verdict{wait: "none of the seeds is this broker, and none has a cluster yet"}
 	}
-	if err := number(founders); err != nil {
+	if err := cmp.Or(checkFounderRoles(founders), number(founders)); err != nil {
 		return verdict{err: err}
 	}
 	if f.early {

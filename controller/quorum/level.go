@@ -91,6 +91,7 @@ func checkBrokerSettings(cmd meta.AlterConfigs, finalized, controller feature.Le
 
 // restoreFeatures registers this broker again if an image has lost its features. A level 1 broker drops
 // them when it relays a join request, and that request can be committed after the regular registration.
+// It also registers the broker role once level 6 is finalized.
 func (r *replicated) restoreFeatures(img *meta.Image) {
 	select {
 	case <-r.enrolled:
@@ -98,7 +99,8 @@ func (r *replicated) restoreFeatures(img *meta.Image) {
 		return
 	}
 	n := img.Node(r.core.self)
-	if n == nil || !n.Active() || n.Incarnation != r.g.Incarnation || n.FeatureLevel() == feature.Newest() {
+	if n == nil || !n.Active() || n.Incarnation != r.g.Incarnation ||
+		n.FeatureLevel() == feature.Newest() && n.Role == r.registration().Role {
 		return
 	}
 	r.c.Submit(r.registration(), func(_ meta.Result, err error) {

@@ -29,6 +29,8 @@ type Founder struct {
 	Peer      string            `json:"peer,omitempty"` // host:port for other brokers; "": not known
 	// Level is the highest feature level that a founder supported at bootstrap; 0 means level 1.
 	Level feature.Level `json:"level,omitempty"`
+	// Controller is true if a founder was a dedicated controller at bootstrap.
+	Controller bool `json:"controller,omitempty" level:"6"`
 }
 
 // Membership is what a broker must know of its cluster before it has read any metadata.

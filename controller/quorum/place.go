@@ -38,20 +38,20 @@ func replicasOf(nodes []*meta.Node) []engine.Replica {
 	return all
 }
 
-// placeReplicas says who is to vote and who is to learn: as many voters as voterCount says, with as
+// placeAmong says who is to vote and who is to learn: as many voters as voterCount says, with as
 // little change as can be. A broker that is fenced or draining, or is not to vote, stays a voter only where
 // nobody else is there; it never becomes one. Those that are wanted as voters go first. nil when nothing can
 // be said.
-func placeReplicas(nodes []*meta.Node, members engine.Members, self kafkaproto.NodeID) []engine.Replica {
+func placeAmong(nodes []*meta.Node, members engine.Members, self kafkaproto.NodeID) []engine.Replica {
 	type candidate struct {
-		r                   engine.Replica
-		well, wanted, votes bool
+		r                              engine.Replica
+		well, wanted, dedicated, votes bool
 	}
 	var all []candidate
 	for i, r := range replicasOf(nodes) {
 		n := nodes[i]
 		well := !n.Fenced && !n.Draining && n.Vote != meta.VoteUnwanted
-		all = append(all, candidate{r, well, n.Vote == meta.VoteWanted, slices.Contains(members.Voters, r.ID)})
+		all = append(all, candidate{r, well, n.Vote == meta.VoteWanted, !n.IsBroker(), slices.Contains(members.Voters, r.ID)})
 	}
 	first := func(b bool) int {
 		if b {
@@ -63,6 +63,7 @@ func placeReplicas(nodes []*meta.Node, members engine.Members, self kafkaproto.N
 		return cmp.Or(
 			cmp.Compare(first(a.well), first(b.well)),
 			cmp.Compare(first(a.wanted), first(b.wanted)),
+			cmp.Compare(first(a.dedicated), first(b.dedicated)),
 			cmp.Compare(first(a.r.Node == self && a.votes), first(b.r.Node == self && b.votes)),
 			cmp.Compare(first(a.votes), first(b.votes)),
 			cmp.Compare(a.r.Node, b.r.Node),

@@ -18,7 +18,7 @@ import (
 const (
 	// InviteEvery is how often a broker calls Invite for a peer that is down.
 	InviteEvery = 400 * time.Millisecond
-	// inviteWait is how long fewer than three seeds wait for an invitation before they bootstrap a cluster.
+	// inviteWait is how long fewer than three seeds, or dedicated controllers, wait for an invitation before they bootstrap a cluster.
 	inviteWait = 5 * InviteEvery
 )
 
@@ -113,7 +113,7 @@ func (r *replicated) admit(j joining) (none meta.BrokerRegistered, err error) {
 	}
 	img := c.Image()
 	register := meta.RegisterBroker{ID: j.Node, Directory: j.Directory, Rack: j.Rack, Endpoints: j.Endpoints, Peer: j.Peer,
-		Incarnation: j.Incarnation, Features: j.Features}
+		Incarnation: j.Incarnation, Features: j.Features, Role: roleAt(j.Role, img.FeatureLevel())}
 	known := img.NodeOf(j.Directory)
 	if j.History.misses(runOf(known)) {
 		return none, kafkaproto.Faultf(kerr.DuplicateBrokerRegistration, "%v", errOlderCopy)

@@ -394,7 +394,7 @@ func (r *replicated) found(now time.Time) {
 	first := []meta.Command{meta.InitCluster{ClusterID: m.Identity.ClusterID}}
 	for _, f := range m.Founders {
 		first = append(first, meta.RegisterBroker{
-			ID: f.Node, Directory: f.Directory, Peer: f.Peer, Features: featureRanges(f.Level),
+			ID: f.Node, Directory: f.Directory, Peer: f.Peer, Features: featureRanges(f.Level), Role: f.role(),
 		})
 	}
 	mine := r.core.queue

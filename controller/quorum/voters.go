@@ -56,6 +56,9 @@ func (c *Controller) AddVoter(v Voter, within time.Duration) error {
 		return kafkaproto.Faultf(kerr.RequestTimedOut, "Aborted add voter operation for %s: no such broker runs in this cluster", v)
 	}
 	if !c.wouldVote(n, meta.VoteWanted) {
+		if n.Role == meta.RoleBroker {
+			return kafkaproto.Faultf(kerr.InvalidRequest, "%s cannot vote: it has process.roles=broker", v)
+		}
 		return kafkaproto.Faultf(kerr.InvalidRequest, "%s cannot vote: the cluster has %d brokers and %d voters, and either all voters were explicitly requested or "+
 			"this broker is draining", v, len(c.Image().Nodes()), len(have))
 	}

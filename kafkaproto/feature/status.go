@@ -18,4 +18,6 @@ type BrokerStatus struct {
 	// Supported is the highest level in the broker's latest registration.
 	Supported Level `json:"supported"`
 	Online    bool  `json:"online"`
+	// Controller is true for a dedicated controller.
+	Controller bool `json:"controller,omitempty"`
 }

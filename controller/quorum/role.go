@@ -1,0 +1,82 @@
+package quorum
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/replica/engine"
+)
+
+// controllerJoinVersion is the version of a dedicated controller's join request. An older release rejects it; it would
+// otherwise ignore the role and register a broker.
+const controllerJoinVersion = 2
+
+func roleOf(s *config.Static) meta.Role {
+	switch {
+	case s.IsDedicatedController():
+		return meta.RoleController
+	case s.IsBrokerOnly():
+		return meta.RoleBroker
+	}
+	return meta.RoleCombined
+}
+
+// roleAt returns the role to register at a feature level. A dedicated controller keeps its role and is rejected below level 6.
+func roleAt(role meta.Role, level feature.Level) meta.Role {
+	if role == meta.RoleBroker && level < feature.Level6 {
+		return meta.RoleCombined
+	}
+	return role
+}
+
+func joinVersion(role meta.Role) int {
+	if role == meta.RoleController {
+		return controllerJoinVersion
+	}
+	return 1
+}
+
+// checkFounderRoles rejects a dedicated controller among founders that would bootstrap a cluster below level 6.
+func checkFounderRoles(founders []Founder) error {
+	old := slices.IndexFunc(founders, func(f Founder) bool { return f.Level < feature.Level6 })
+	if old >= 0 && slices.ContainsFunc(founders, func(f Founder) bool { return f.Controller }) {
+		return fmt.Errorf("seed %s runs a release without dedicated controllers: upgrade it", founders[old].Peer)
+	}
+	return nil
+}
+
+func (f Founder) role() meta.Role {
+	if f.Controller {
+		return meta.RoleController
+	}
+	return meta.RoleCombined
+}
+
+// placeReplicas chooses the voters and the learners. In a cluster with a dedicated controller, nodes with only the broker
+// role are learners, unless no other node can vote: an unclean recovery may leave the log on a broker.
+func placeReplicas(nodes []*meta.Node, members engine.Members, self kafkaproto.NodeID) []engine.Replica {
+	var controllers, brokers []*meta.Node
+	for _, n := range nodes {
+		if n.Role == meta.RoleBroker {
+			brokers = append(brokers, n)
+		} else {
+			controllers = append(controllers, n)
+		}
+	}
+	var target []engine.Replica
+	if slices.ContainsFunc(controllers, func(n *meta.Node) bool { return !n.IsBroker() }) {
+		target = placeAmong(controllers, members, self)
+	}
+	if target == nil {
+		return placeAmong(nodes, members, self)
+	}
+	for _, r := range replicasOf(brokers) {
+		r.Learner = true
+		target = append(target, r)
+	}
+	return target
+}
