@@ -41,6 +41,8 @@ type Options struct {
 	Registry bool
 	// ReadyWithin bounds the wait for the client port, 20 s when zero.
 	ReadyWithin time.Duration
+	// SharedPort means that peers use the listener too. It is then open before the node is ready.
+	SharedPort bool
 }
 
 // Broker is one sluice process and the directory and address that outlive its restarts.
@@ -204,7 +206,10 @@ func (b *Broker) AwaitReady() error {
 	deadline := time.Now().Add(b.options.ReadyWithin)
 	for {
 		if c, err := net.DialTimeout("tcp", b.Address(), time.Second); err == nil {
-			return c.Close()
+			ready := !b.options.SharedPort || servesKafka(c)
+			if err := c.Close(); ready {
+				return err
+			}
 		}
 		select {
 		case <-b.child.done:

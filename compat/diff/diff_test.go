@@ -100,6 +100,9 @@ func reportSlow(t *testing.T, results []result) {
 func startTarget(t *testing.T, f fleet) (broker target, stop func()) {
 	t.Helper()
 	all := append(append([]string{}, settings...), f.settings...)
+	if !*recordFlag && !*kafkaFlag {
+		all = slices.DeleteFunc(all, func(s string) bool { return strings.HasPrefix(s, dynamicQuorum) })
+	}
 	switch {
 	case *addressFlag != "":
 		return running(*addressFlag), func() {}

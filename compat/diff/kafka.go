@@ -44,7 +44,7 @@ func startKafka(root, dir string, brokers int, settings []string) (*kafka, error
 }
 
 // dynamicQuorum is the key that asks for a quorum whose voters can be changed (KIP-853). Its value does
-// not matter: Kafka gets its own address, and our broker takes a single controller for itself.
+// not matter: Kafka gets its own address, and our broker runs as a single node without the key.
 const dynamicQuorum = "controller.quorum.bootstrap.servers="
 
 // startDynamic formats a directory by itself, since the script knows static voters alone.

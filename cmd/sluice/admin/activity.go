@@ -40,7 +40,7 @@ func (h consoleHost) Activity(ctx context.Context, q activity.Query) activity.Re
 	}
 	ctx, cancel := context.WithTimeout(ctx, activityTimeout)
 	defer cancel()
-	nodes := c.Broker.Controller.Image().Nodes()
+	nodes := c.Broker.Controller.Image().Brokers()
 	reports := make([]activity.Report, len(nodes))
 	var wg sync.WaitGroup
 	for i, n := range nodes {

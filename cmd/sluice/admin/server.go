@@ -41,6 +41,8 @@ type Options struct {
 	Access  Access
 	// MonitoringAddrs are like Addrs, but serve only health and metrics.
 	MonitoringAddrs []string
+	// MonitoringOnly limits Addrs to health and metrics, with the access rules of the other routes.
+	MonitoringOnly bool
 	// KeyMaterial, if set, reports the state of the TLS listeners for the metrics.
 	KeyMaterial func() []KeyMaterial
 	// Console, if set, enables the web console.
@@ -139,6 +141,12 @@ func (s *Server) routes() (main, monitoring httpserver.Site) {
 		}
 		main.Probes.Handle(pattern, open)
 		mux.Handle(pattern, open) // for the status 405
+	}
+	if s.o.MonitoringOnly {
+		mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
+			say(w, http.StatusNotFound, "this node is a dedicated controller: it serves /metrics, /livez, /readyz and /api/v1/safe-to-restart\n")
+		})
+		return main, monitoring
 	}
 	s.transactionRoutes(mux)
 	s.recordRoutes(mux)

@@ -127,17 +127,17 @@ func collectCounts(s *sink, n *counts) {
 // collectCluster is what the active controller tells of all brokers and partitions.
 func collectCluster(s *sink, img *meta.Image, n *counts, active bool) {
 	fenced := 0
-	for _, o := range img.Nodes() {
+	for _, o := range img.Brokers() {
 		if o.Fenced {
 			fenced++
 		}
 	}
 	if active {
-		s.set("kafka_brokers", float64(len(img.Nodes())))
+		s.set("kafka_brokers", float64(len(img.Brokers())))
 	}
 	const controller = "kafka_controller_kafkacontroller_"
 	for name, v := range map[string]int{
-		"activebrokercount": len(img.Nodes()) - fenced, "fencedbrokercount": fenced,
+		"activebrokercount": len(img.Brokers()) - fenced, "fencedbrokercount": fenced,
 		"globaltopiccount": img.TopicCount(), "globalpartitioncount": n.all,
 		"offlinepartitionscount": n.leaderless, "preferredreplicaimbalancecount": n.unpreferred,
 	} {

@@ -37,7 +37,7 @@ func (b *Broker) metadata(r *Request) {
 	}
 	cmd := meta.CreateTopics{}
 	for _, name := range missing {
-		cmd.Topics = append(cmd.Topics, meta.NewTopic{Name: name, Partitions: -1, Replication: -1})
+		cmd.Topics = append(cmd.Topics, b.autoCreated(name))
 	}
 	b.Controller.Submit(cmd, func(res meta.Result, err error) {
 		r.auditAutoCreation(res)

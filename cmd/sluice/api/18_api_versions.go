@@ -42,7 +42,7 @@ func (b *Broker) apiVersions(r *Request) {
 			return
 		}
 	}
-	rows := b.offered()
+	rows := b.offeredOn(r.Conn)
 	resp.ApiKeys = make([]kmsg.ApiVersionsResponseApiKey, 0, len(rows))
 	for i := range rows {
 		k := kmsg.NewApiVersionsResponseApiKey()

@@ -7,33 +7,47 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
+// The endpoint types of DescribeCluster (KIP-919).
+const (
+	brokerEndpointType     int8 = 1
+	controllerEndpointType int8 = 2
+)
+
 // describeCluster answers key 60, versions 0 to 2: the brokers and the cluster's id.
 //
-// v1 brings the endpoint type (1 brokers, 2 controllers; a broker's listener serves brokers only),
+// v1 brings the endpoint type (each listener serves only its own),
 // v2 fenced brokers: those that are registered and away. ACL: Describe Cluster.
 func (b *Broker) describeCluster(r *Request) {
 	req := r.Body.(*kmsg.DescribeClusterRequest)
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.ClusterAuthorizedOperations = notAsked
 	resp.ControllerID = -1
-	if r.Version >= 1 {
-		var err error
-		switch req.EndpointType {
-		case 1:
-		case 2:
-			err = kafkaproto.Faultf(kerr.MismatchedEndpointType,
-				"the request was sent to an endpoint of the wrong type: this is a broker endpoint")
-		default:
-			err = kafkaproto.Faultf(kerr.UnsupportedEndpointType,
-				"endpoint type %d is not known", req.EndpointType)
-		}
-		if err != nil {
-			resp.ErrorCode, resp.ErrorMessage = kafkaproto.Code(err), kafkaproto.Message(err)
-			r.Respond(resp)
-			return
-		}
+	own, name, list := brokerEndpointType, "broker", b.registered
+	if b.controllerEndpoint.serves(r.Conn) {
+		own, name, list = controllerEndpointType, "controller", b.controllers
 	}
-	nodes := b.registered(r.Conn)
+	asked := brokerEndpointType
+	if r.Version >= 1 {
+		asked = req.EndpointType
+	}
+	var err error
+	switch asked {
+	case own:
+		err = b.checkAnonymous(r)
+	case brokerEndpointType, controllerEndpointType:
+		err = kafkaproto.Faultf(kerr.MismatchedEndpointType,
+			"the request was sent to an endpoint of the wrong type: this is a %s endpoint", name)
+	default:
+		err = kafkaproto.Faultf(kerr.UnsupportedEndpointType, "endpoint type %d is not known", asked)
+	}
+	if err != nil {
+		resp.ErrorCode, resp.ErrorMessage = kafkaproto.Code(err), kafkaproto.Message(err)
+		r.Respond(resp)
+		return
+	}
+	nodes := list(r.Conn)
+	resp.EndpointType = own
+	b.tagControllers(r, &req.UnknownTags, &resp.UnknownTags)
 	resp.ClusterID, resp.ControllerID = b.ClusterID, b.controller(nodes)
 	b.tagRegistry(&req.UnknownTags, &resp.UnknownTags, r.Conn)
 	if req.IncludeClusterAuthorizedOperations {

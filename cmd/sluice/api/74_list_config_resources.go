@@ -50,7 +50,7 @@ func configResourceNames(img *meta.Image, kind kmsg.ConfigResourceType) []string
 	case kmsg.ConfigResourceTypeGroupConfig:
 		names = slices.Collect(img.ConfiguredGroups())
 	case kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger:
-		for _, n := range img.Nodes() {
+		for _, n := range img.Brokers() {
 			names = append(names, strconv.Itoa(int(n.ID)))
 		}
 	case kmsg.ConfigResourceTypeClientMetrics:

@@ -28,6 +28,9 @@ func clusterRuleWith[Q kmsg.Request, R kmsg.Response](op acl.Operation, addRows 
 }
 
 func describeClusterRule(r *Request) kmsg.Response {
+	if err := r.authorizeControllers(); err != nil {
+		return r.rejection(err)
+	}
 	amend(r, func(resp *kmsg.DescribeClusterResponse) { r.restrict(&resp.ClusterAuthorizedOperations, acl.Cluster()) })
 	return nil
 }

@@ -83,6 +83,8 @@ type Broker struct {
 
 	rows []Row // the table, which the handlers of its own rows cannot name
 
+	controllerEndpoint controllerEndpoint
+
 	topics     atomic.Pointer[topicTable]
 	sessions   sessionCache
 	leaderless leaderless
@@ -101,6 +103,7 @@ type Broker struct {
 // Start makes the broker ready to serve; it is called once, before the first request.
 func (b *Broker) Start() {
 	b.rows = served(b.Config.Broker().Txn.TwoPhase)
+	b.controllerEndpoint = newControllerEndpoint(b.Config.Static(), b.rows)
 	b.finds = make(chan struct{}, findsAtOnce)
 	b.listings = newListings()
 }

@@ -88,12 +88,18 @@ func (b *Broker) Serve(sr *server.Request) {
 		return
 	}
 	r.Key, r.Version, r.CorrelationID, r.ClientID = h.key, h.version, h.correlation, h.clientID
-	row := lookup(b.offered(), h.key)
+	row := lookup(b.offeredOn(sr.Conn), h.key)
 	if row == nil {
-		b.refuse(r, fmt.Sprintf("API key %d is not supported", h.key))
+		why := fmt.Sprintf("API key %d is not supported", h.key)
+		if b.controllerEndpoint.serves(sr.Conn) {
+			why += " on a controller listener: connect to a broker"
+		}
+		b.refuse(r, why)
 		return
 	}
-	r.row = row
+	if r.row = row; !b.admitAnonymous(r) {
+		return
+	}
 	if h.version < row.Min || h.version > row.Max {
 		if h.key == int16(kmsg.ApiVersions) {
 			b.unsupportedApiVersions(r)

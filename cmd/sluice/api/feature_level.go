@@ -39,7 +39,7 @@ func (b *Broker) addFeatureStatus(req *kmsg.UpdateFeaturesRequest, resp *kmsg.Up
 		status := feature.Status{Finalized: img.FeatureLevel()}
 		for _, n := range img.Nodes() {
 			status.Brokers = append(status.Brokers, feature.BrokerStatus{
-				ID: n.ID, Supported: n.FeatureLevel(), Online: n.Active() && b.up(n.ID),
+				ID: n.ID, Supported: n.FeatureLevel(), Online: n.Active() && b.up(n.ID), Controller: !n.IsBroker(),
 			})
 		}
 		encoded, _ := json.Marshal(status) // numbers and booleans always encode

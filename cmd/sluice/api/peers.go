@@ -119,7 +119,7 @@ func (b *Broker) registered(c *server.Conn) []brokerAddress {
 	if b.Peers == nil {
 		return all
 	}
-	for _, n := range b.Controller.Image().Nodes() {
+	for _, n := range b.Controller.Image().Brokers() {
 		if n.ID == b.NodeID {
 			continue
 		}

@@ -62,8 +62,24 @@ func (e *env) clusterPageText(w io.Writer, wide bool, pages []cluster.StatusRepo
 		{head: "IN-SYNC", cell: func(b cluster.BrokerStatus) string { return strconv.Itoa(b.InSync) }, wide: true},
 	}}
 	l.table(e, w, wide, p.Brokers)
+	e.writeControllers(w, p.Controllers)
 	writeTo(w, "\n%s\n", p.Partitions)
 	writeNotes(w, p.Notes)
+}
+
+func (e *env) writeControllers(w io.Writer, all []cluster.ControllerStatus) {
+	if len(all) == 0 {
+		return
+	}
+	var rows [][]string
+	for _, c := range all {
+		if c.Active {
+			c.State += ", active"
+		}
+		rows = append(rows, []string{strconv.Itoa(int(c.ID)), orDash(c.Address), orDash(c.Rack), c.State})
+	}
+	writeTo(w, "\n")
+	writeTable(w, []string{"CONTROLLER", "ADDRESS", "RACK", "STATE"}, rows, e.colorful(e.stdout))
 }
 
 func writeNotes(w io.Writer, notes []string) {

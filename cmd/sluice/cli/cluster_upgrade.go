@@ -32,6 +32,8 @@ type upgradeBroker struct {
 	Online    bool              `json:"online"`
 	// Blocking is the reason why the broker prevents the upgrade, or empty.
 	Blocking string `json:"blocking"`
+	// Controller is true for a dedicated controller.
+	Controller bool `json:"controller,omitempty"`
 }
 
 func (e *env) clusterUpgradeCommand() *cobra.Command {
@@ -150,7 +152,7 @@ func planUpgrade(status feature.Status) upgradeReport {
 			reasons = append(reasons, "is offline")
 		}
 		report.Brokers = append(report.Brokers, upgradeBroker{
-			ID: b.ID, Supported: b.Supported, Online: b.Online, Blocking: strings.Join(reasons, " and "),
+			ID: b.ID, Supported: b.Supported, Online: b.Online, Blocking: strings.Join(reasons, " and "), Controller: b.Controller,
 		})
 	}
 	return report
@@ -161,7 +163,11 @@ func (r upgradeReport) blocked() error {
 	var reasons []string
 	for _, b := range r.Brokers {
 		if b.Blocking != "" {
-			reasons = append(reasons, fmt.Sprintf("broker %d %s", b.ID, b.Blocking))
+			role := "broker"
+			if b.Controller {
+				role = "controller"
+			}
+			reasons = append(reasons, fmt.Sprintf("%s %d %s", role, b.ID, b.Blocking))
 		}
 	}
 	if len(reasons) == 0 {
@@ -189,7 +195,11 @@ func (r upgradeReport) write(w io.Writer, color bool) {
 		if b.Online {
 			state = "online"
 		}
-		rows = append(rows, []string{fmt.Sprint(b.ID), fmt.Sprint(b.Supported), state, cmp.Or(b.Blocking, "-")})
+		node := fmt.Sprint(b.ID)
+		if b.Controller {
+			node += " (controller)"
+		}
+		rows = append(rows, []string{node, fmt.Sprint(b.Supported), state, cmp.Or(b.Blocking, "-")})
 	}
 	writeTo(w, "\n")
 	writeTable(w, []string{"BROKER", "SUPPORTS", "STATE", "BLOCKING"}, rows, color)

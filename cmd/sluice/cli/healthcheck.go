@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/startup"
 	"github.com/sluicelog/sluice/controller/config"
@@ -30,10 +31,18 @@ command connects to the first plaintext listener in KAFKA_LISTENERS, if set. The
 			if !cmd.Flags().Changed("timeout") {
 				e.timeout = healthBound
 			}
+			controller := false
 			if p, _ := e.clientProperties(); len(e.bootstrap) == 0 && p.name == "" {
-				e.bootstrap = e.ownListener()
+				e.bootstrap, controller = e.ownListener()
 			}
 			err := e.admin(func(ctx context.Context, c *client) error {
+				if controller { // It serves no Metadata, and responds only once it is registered.
+					_, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, c.SeedBrokers()[0])
+					if err == nil {
+						e.say("healthy: dedicated controller")
+					}
+					return err
+				}
 				m, err := c.adm.BrokerMetadata(ctx)
 				if err != nil {
 					return err
@@ -54,24 +63,28 @@ command connects to the first plaintext listener in KAFKA_LISTENERS, if set. The
 }
 
 // ownListener is the address of the broker that the same environment configures: the first
-// plaintext listener. nil when the environment does not say.
-func (e *env) ownListener() []string {
+// plaintext listener, or that of a dedicated controller. nil when the environment does not say.
+func (e *env) ownListener() (addrs []string, controller bool) {
 	loaded, _ := e.brokerConfig([]config.Layer{{Name: startup.Environment, Values: config.FromEnv(e.environ)}}, "")
 	static := loaded.Static
 	if static == nil {
-		return nil
+		return nil, false
 	}
 	if _, _, set := static.Lookup("listeners"); !set {
-		return nil
+		return nil, false
 	}
-	for _, l := range config.NewResolver(static).Broker().Listeners {
+	listeners := config.NewResolver(static).Broker().Listeners
+	if l, ok := static.ControllerListener(); ok && static.IsDedicatedController() {
+		listeners, controller = []config.Listener{l}, true
+	}
+	for _, l := range listeners {
 		if l.Protocol == "PLAINTEXT" {
 			host := l.Host
 			if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 				host = "localhost"
 			}
-			return []string{net.JoinHostPort(host, strconv.Itoa(int(l.Port)))}
+			return []string{net.JoinHostPort(host, strconv.Itoa(int(l.Port)))}, controller
 		}
 	}
-	return nil
+	return nil, false
 }

@@ -28,7 +28,7 @@ func TestOwnListener(t *testing.T) {
 		"nonsense":                   nil,
 	} {
 		e := &env{environ: []string{"KAFKA_LISTENERS=" + listeners}}
-		if got := e.ownListener(); !slices.Equal(got, want) {
+		if got, _ := e.ownListener(); !slices.Equal(got, want) {
 			t.Errorf("%q: got %v, want %v", listeners, got, want)
 		}
 	}

@@ -60,6 +60,12 @@ func newScreen(n *node.Node, static *config.Static, b broker, took time.Duration
 		}
 	}
 	addrs := n.Addrs()
+	if l, ok := static.ControllerListener(); ok && static.IsDedicatedController() {
+		cfg.Listeners, advertised[l.Name] = []config.Listener{l}, cfg.Peer.Advertised
+		if cfg.Peer.TLS != nil && l.UsesTLS() {
+			cfg.TLS[l.Name] = config.NewResolver(static).Layers().TLS(l.Name)
+		}
+	}
 	for _, l := range cfg.Listeners {
 		row := listenerRow{Name: l.Name, Protocol: l.Protocol, Advertised: auto}
 		if a := advertised[l.Name]; a != "" {

@@ -35,6 +35,7 @@ type cluster struct {
 	peer        string // where other brokers reach this one
 	incarnation uint64
 	tcp         *transport.TCP
+	shared      sharedPort
 	founding    *quorum.Founding
 	inviter     inviter
 	membership  quorum.Membership
@@ -51,14 +52,17 @@ func seedsOf(s *config.Static, cfg *config.Broker) []string {
 }
 
 // join finds the cluster, or founds it; when it returns this broker has a number.
-func (n *Node) join(ctx context.Context, fsys vfs.FS) error {
+func (n *Node) join(ctx context.Context, fsys vfs.FS, joined bool) error {
 	cfg := n.config.Broker()
 	c := &cluster{seeds: seedsOf(n.o.Static, cfg), incarnation: uint64(clock.System.Now().UnixNano())}
+	var err error
+	if c.shared, err = n.chooseSharedPort(fsys, joined); err != nil {
+		return err
+	}
 	if err := n.listenForPeers(c); err != nil {
 		return err
 	}
 	n.cluster = c
-	var err error
 	c.founding, err = quorum.NewFounding(quorum.FoundOptions{
 		FS: fsys, Dir: n.o.Dir, Static: n.o.Static, Seeds: c.seeds, Transport: c.tcp, Clock: clock.System,
 		Logger: n.o.Logger, Peer: c.peer, Rack: cfg.Rack, Endpoints: n.endpoints(), Incarnation: c.incarnation,

@@ -128,6 +128,10 @@ func (n *Node) applyDeclared(ctx context.Context) error {
 	if n.declared.file == nil {
 		return nil
 	}
+	if n.o.Static.IsDedicatedController() {
+		n.o.Logger.Warn("a dedicated controller ignores sluice.apply.file and KAFKA_CREATE_TOPICS; set them on a broker")
+		return nil
+	}
 	g := &delegate.Gateway{Broker: n.broker, Server: n.server, Address: "localhost:9092"} // The address is never dialed.
 	if n.cluster == nil {
 		return n.declared.applyOnce(ctx, g)

@@ -41,6 +41,7 @@ type clientListeners struct {
 	log       *slog.Logger
 	clustered func() bool
 	atStart   *config.Static
+	shared    sharedPort
 
 	mu     sync.Mutex
 	server *server.Server // nil until start
@@ -57,11 +58,15 @@ func newClientListeners(n *Node) *clientListeners {
 
 // start opens the listeners. Only a listener of the configuration file can fail the start, because correcting a dynamic
 // setting needs a running broker.
-func (c *clientListeners) start(s *server.Server) error {
+func (c *clientListeners) start(s *server.Server, shared sharedPort) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.server = s
-	return c.reconcile()
+	c.server, c.shared = s, shared
+	if err := c.reconcile(); err != nil {
+		return err
+	}
+	c.openController()
+	return nil
 }
 
 func (c *clientListeners) apply() {
@@ -146,7 +151,7 @@ func (c *clientListeners) ensureOpen(l config.Listener, layers *config.Layers) e
 			return fmt.Errorf("listener %s: %w", l.Name, err)
 		}
 	}
-	if err := c.server.AddListener(listener, maxOpen, perSecond); err != nil {
+	if err := c.addListener(listener, maxOpen, perSecond); err != nil {
 		c.keys.remove(l.Name)
 		return err
 	}

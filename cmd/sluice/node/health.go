@@ -29,6 +29,7 @@ func (n *Node) startAdmin() error {
 		Addrs: n.config.Broker().HTTPListeners, Logger: n.o.Logger.With("component", "http"),
 		Version: n.o.Version, State: n.health, Restart: n.restart, Records: n.config.Broker().HTTPRecords,
 		MonitoringAddrs: h.MonitoringListeners, Access: access, KeyMaterial: n.keys.status,
+		MonitoringOnly: n.o.Static.IsDedicatedController(),
 	}
 	if o.Console, err = consoleOptions(n.o.Static); err != nil {
 		return err
@@ -95,6 +96,9 @@ func (n *Node) address() string {
 		if a := n.listened[l.Name]; a != nil {
 			return a.String()
 		}
+	}
+	if n.o.Static.IsDedicatedController() {
+		return n.cluster.peer
 	}
 	return ""
 }

@@ -37,12 +37,19 @@ func (n *Node) serve(ctx context.Context) error {
 	if err := n.applyDeclared(ctx); err != nil {
 		return errors.Join(err, s.Close())
 	}
-	if err := n.listeners.start(s); err != nil {
+	var shared sharedPort
+	if n.cluster != nil {
+		shared = n.cluster.shared
+	}
+	if err := n.listeners.start(s, shared); err != nil {
 		return errors.Join(err, s.Close())
 	}
 	n.stranded.server.Store(s)
 	n.serving = true
 	n.listened = s.Addrs()
+	if l, ok := n.o.Static.ControllerListener(); ok && !n.o.Static.IsDedicatedController() {
+		delete(n.listened, l.Name)
+	}
 	n.advertise.bound(n.listened)
 	return nil
 }

@@ -144,9 +144,12 @@ func (n *Node) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := n.resolveSoleSeed(ctx, fsys, joined); err != nil {
+		return err
+	}
 	if joined || len(seedsOf(n.o.Static, n.config.Broker())) > 0 {
 		n.enter(admin.Starting, "cluster", "discovering the cluster")
-		if err := n.join(ctx, fsys); err != nil {
+		if err := n.join(ctx, fsys, joined); err != nil {
 			return err
 		}
 	}

@@ -30,12 +30,13 @@ func (n *Node) listenForPeers(c *cluster) error {
 	if err != nil {
 		return err
 	}
+	c.sharePort(&o)
 	c.tcp, err = transport.NewTCP(o)
 	if errors.Is(err, transport.ErrUnguarded) {
 		return unguardedListener(p, l)
 	}
 	if err != nil {
-		return fmt.Errorf("listen for other brokers on %s: %w", l.Addr(), err)
+		return fmt.Errorf("listen for other brokers on %s: %w", o.Listen, err)
 	}
 	if o.Authorize != nil {
 		n.keys.periodically(c.tcp.Reauthorize)
@@ -48,13 +49,15 @@ func (n *Node) listenForPeers(c *cluster) error {
 		n.o.Logger.Warn("clients must authenticate, but any local process can join as a broker; set sluice.peer.secret.file")
 	}
 	c.peer = peerAddress(p, c.tcp.Addr(), n.o.Static)
-	if p.TLS != nil && !p.TLS.SkipHostname && p.Advertised == "" {
+	if c.shared.isClient && p.Advertised == "" {
+		c.peer = n.sharedAddress(c)
+	} else if p.TLS != nil && !p.TLS.SkipHostname && p.Advertised == "" {
 		c.peer = certifiedAddress(c.peer, o.TLS.Certificates[0].Leaf, l.Host, n.config.Broker().Advertised)
 	}
 	n.o.Logger.Info("listening for other brokers", "addr", c.tcp.Addr().String(), "advertised", c.peer,
 		"secret", p.SecretFile != "", "sasl", p.SecretFile == "" && len(o.Secret) > 0, "tls", o.TLS != nil)
 	_, advertisedPort, _ := net.SplitHostPort(c.peer) // An invalid address is rejected at registration.
-	if p.Advertised == "" && !strings.HasSuffix(c.tcp.Addr().String(), ":"+advertisedPort) {
+	if p.Advertised == "" && !c.shared.isClient && !strings.HasSuffix(c.tcp.Addr().String(), ":"+advertisedPort) {
 		n.o.Logger.Warn("this broker's entry in controller.quorum.voters or sluice.seeds has a port on which it does not listen, "+
 			"so other brokers may not reach it; correct the entry and restart, or set sluice.peer.advertised if the port is forwarded",
 			"entry", c.peer, "listener", c.tcp.Addr().String())
@@ -75,7 +78,11 @@ func (n *Node) peerOptions(p config.Peer, c *cluster) (o transport.Options, l co
 		}
 	}
 	guarded := len(o.Secret) > 0 || o.TLS != nil
-	l = peerListener(p, n.config.Broker().Listeners[0], c.seeds, guarded)
+	var clients config.Listener
+	if all := n.config.Broker().Listeners; len(all) > 0 {
+		clients = all[0]
+	}
+	l = peerListener(p, clients, c.seeds, guarded)
 	if far := slices.IndexFunc(c.seeds, isFar); !guarded && far >= 0 {
 		return o, l, unguarded("this broker is configured to connect to " + c.seeds[far])
 	}

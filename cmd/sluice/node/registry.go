@@ -16,6 +16,9 @@ import (
 
 // listenRegistry binds the addresses of the schema registry. They respond with status 503 until the broker serves.
 func (n *Node) listenRegistry() error {
+	if n.o.Static.IsDedicatedController() {
+		return nil
+	}
 	for _, addr := range n.o.Static.HTTP().RegistryListeners {
 		service := httpserver.Service{
 			Addrs: []string{addr}, Setting: config.RegistryListenersKey, Reject: registry.Reject,

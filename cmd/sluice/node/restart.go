@@ -224,7 +224,8 @@ func (n *Node) restart(ctx context.Context, node kafkaproto.NodeID) (admin.Resta
 	if node < 0 {
 		node = n.controller.NodeID()
 	}
-	if n.controller.Image().Node(node) == nil {
+	registered := n.controller.Image().Node(node)
+	if registered == nil {
 		return admin.Restart{}, false
 	}
 	s := n.without(ctx, node)
@@ -236,6 +237,9 @@ func (n *Node) restart(ctx context.Context, node kafkaproto.NodeID) (admin.Resta
 	}
 	because(&a.Reasons, s.Stops.N > 0, "%s would have too few replicas in sync for acks=all", &s.Stops)
 	because(&a.Reasons, s.leaderless.N > 0, "%s with a replica on this broker: no leader", &s.leaderless)
+	if lead := n.controller.Leadership(); !registered.IsBroker() && !lead.Ready {
+		because(&a.Reasons, lead.Leader < 0 || lead.Leading || !n.cluster.member.Load().Up(lead.Leader), "there is no active controller")
+	}
 	because(&a.Reasons, len(s.silent) > 0, "brokers that do not respond: %v", s.silent)
 	because(&a.Notes, s.Always.N > 0, "%s cannot tolerate the loss of this broker, even with all other replicas in sync", &s.Always)
 	a.Safe = len(a.Reasons) == 0

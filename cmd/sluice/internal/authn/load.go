@@ -119,6 +119,7 @@ func (l *loader) load(o Options) error {
 		}
 	}
 	markPeerSettings(global)
+	l.controllerListener(global)
 	l.reportUnread(global)
 	return nil
 }

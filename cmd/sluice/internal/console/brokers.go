@@ -59,5 +59,17 @@ func brokerList(r *request) (*page, error) {
 			storage.add(brokerCell(b.ID), code(d.Path), number(size(d.SizeBytes)), free, used)
 		}
 	}
-	return p.add(skippedChecks(&status)...).add(clusterStats(&status, dirs), t, storage), nil
+	p.add(skippedChecks(&status)...).add(clusterStats(&status, dirs), t)
+	if len(status.Controllers) > 0 {
+		controllers := newTable("Controllers", "Controller", "State", "Address", "Rack")
+		for _, c := range status.Controllers {
+			state := badged(badge{c.State, cmp.Or(good.when(c.State == cluster.Up), bad)})
+			if c.Active {
+				state.Badges = append(state.Badges, badge{"active", info})
+			}
+			controllers.add(text("Controller "+digits(c.ID)), state, code(cmp.Or(c.Address, absent)), text(cmp.Or(c.Rack, absent)))
+		}
+		p.add(controllers)
+	}
+	return p.add(storage), nil
 }

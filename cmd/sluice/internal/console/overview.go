@@ -101,6 +101,9 @@ func clusterStats(s *cluster.StatusReport, dirs map[int32]logdirs.Dir) stats {
 	if s.Controller >= 0 {
 		controller = "controller is broker " + digits(s.Controller)
 	}
+	if slices.ContainsFunc(s.Controllers, func(c cluster.ControllerStatus) bool { return c.Active }) {
+		controller = "controller " + digits(s.Controller) + " is active"
+	}
 	stored, total, free := stat{Label: "Stored", Value: absent}, int64(0), int64(math.MaxInt64)
 	for _, d := range dirs {
 		total, free = total+d.SizeBytes, min(free, d.FreeBytes)

@@ -774,7 +774,17 @@ components:
         controller: {type: integer, format: int32}
         brokers: {type: array, items: {$ref: '#/components/schemas/Broker'}}
         partitions: {$ref: '#/components/schemas/PartitionCounts'}
+        controllers: {type: array, items: {$ref: '#/components/schemas/Controller'}, description: The dedicated controllers.}
         notes: {type: array, items: {type: string}, description: Checks that were skipped for lack of a permission.}
+    Controller:
+      type: object
+      required: [id, address, rack, state, active]
+      properties:
+        id: {type: integer, format: int32}
+        address: {type: string}
+        rack: {type: string}
+        state: {type: string, enum: [up, down]}
+        active: {type: boolean}
     Broker:
       type: object
       required: [id, address, rack, state, draining, controller, leads, replicas, in_sync]

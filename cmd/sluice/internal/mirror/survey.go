@@ -73,6 +73,9 @@ func (s *Service) survey(ctx context.Context, req surveyRequest) report {
 	rows := make(map[kafkaproto.TopicPartition]mirrors.Partition)
 	all.Notes = inParallel(img.Nodes(), func(n *meta.Node, found *notes) {
 		one, err := s.surveyBroker(ctx, n.ID, req)
+		if err != nil && !n.IsBroker() && n.ID != s.o.Controller.Leadership().Leader {
+			return // A standby controller has no part in a mirror.
+		}
 		if err != nil {
 			found.warnf("", "", "broker %d did not report: %s", n.ID, textOf(err))
 			return

@@ -2,7 +2,6 @@ package startup
 
 import (
 	"maps"
-	"net"
 	"os"
 	"regexp"
 	"slices"
@@ -105,6 +104,9 @@ func (r *reading) checkReplication(s *config.Static) {
 	if peer, _ := s.Peer(); len(peer.Seeds) > 0 {
 		return
 	}
+	if sole, _ := s.SoleSeed(); sole != "" && !strings.HasPrefix(sole, r.in.Hostname+":") { // The start decides.
+		return
+	}
 	const fix = "to form a cluster, set sluice.seeds (--seeds) to the peer listeners of its brokers"
 	var wanted []string
 	for _, key := range []string{
@@ -139,15 +141,5 @@ func (r *reading) unusedClusterSetting(s *config.Static) (key, reason string) {
 	if _, hasID := s.NodeOf(); !hasID && s.Get("controller.quorum.voters") != "" {
 		return "controller.quorum.voters", "has one entry and node.id is not set"
 	}
-	const servers = "controller.quorum.bootstrap.servers"
-	host, port, err := net.SplitHostPort(s.Get(servers))
-	if err != nil {
-		return "", ""
-	}
-	own := slices.Concat(endpoints(s.Get("listeners")), endpoints(s.Get("advertised.listeners")))
-	ownHost := config.Local(s.Get(servers)) || host == r.in.Hostname || slices.ContainsFunc(own, func(e endpoint) bool { return e.host == host })
-	if ownHost && slices.ContainsFunc(own, func(e endpoint) bool { return e.port == port }) {
-		return "", ""
-	}
-	return servers, "names one other controller, but a single entry is taken to mean this broker"
+	return "", ""
 }

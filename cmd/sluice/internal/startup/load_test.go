@@ -60,6 +60,7 @@ func TestAccepted(t *testing.T) {
 		{env: "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://a:1", settings: "listeners=PLAINTEXT://:9092", warning: "advertises port 1"},
 		{env: "KAFKA_ADVERTISED_LISTENERS=SSL://a:1 KAFKA_SSL_KEYSTORE_FILENAME=a.jks KAFKA_SSL_KEYSTORE_CREDENTIALS=password",
 			settings: "listeners=SSL://:1 ssl.keystore.location=etc/kafka/secrets/a.jks ssl.keystore.password=hunter2", warning: "all interfaces"},
+		{file: "controller.quorum.bootstrap.servers=other:9093\ndefault.replication.factor=3"},
 		{env: "KAFKA_PORT=tcp://a:1", settings: "listeners=PLAINTEXT://:9092"},
 	} {
 		got, err := load(t, c.file, c.env)
@@ -83,7 +84,6 @@ func TestRejected(t *testing.T) {
 	write(t, "bitnami/kafka/file", "")
 	for _, c := range []struct{ file, env, want string }{
 		{file: "zookeeper.connect=z:2181\nmin.insync.replicas=2", want: "set sluice.seeds"},
-		{file: "controller.quorum.bootstrap.servers=other:9093\ndefault.replication.factor=3", want: "one other controller"},
 		{file: "log.dirs=${env:DIR}", want: "config.providers=env"},
 		{file: "log.dirs=~/data", want: "placeholder"},
 		{file: "broker.rack={{ zone }}", want: "placeholder"},

@@ -139,12 +139,12 @@ func (p *Plan) planForgotten(topics []*forgottenTopic, forced bool) {
 		for n := t.known; n < t.count; n++ {
 			var brokers []kafkaproto.NodeID
 			for _, c := range t.copies[n] {
-				if p.newest.Brokers[c.broker] != "" {
+				if p.newest.isBroker(c.broker) {
 					brokers = append(brokers, c.broker)
 				}
 			}
 			if brokers = slices.Compact(brokers); len(brokers) == 0 {
-				brokers = append(brokers, p.newest.Broker)
+				brokers = append(brokers, p.newest.someBroker())
 			}
 			added.brokers = append(added.brokers, brokers)
 		}

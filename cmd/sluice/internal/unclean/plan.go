@@ -232,7 +232,7 @@ func (p *Plan) planMetadata(adopts bool) error {
 	}
 	// A single node cannot tell how much its metadata has lost, and must skip producer ids.
 	unsure := !p.newest.Member && (p.facts.Restored || p.newest.JournalLost || p.newest.metadata().End == 0)
-	majority := p.hasMajority(a) && !unsure
+	majority := p.hasMajority(p.newest.withoutObservers(a)) && !unsure
 	switch unseen := p.unseen(a); {
 	case majority && !adopts:
 		return nil

@@ -82,7 +82,7 @@ func unseenNote(brokers []kafkaproto.NodeID) string {
 func (p *Plan) eligible(a assignment, c *candidate) bool {
 	s := p.surveys[c.broker]
 	if _, assigned := a.State.ReplicaOn(c.broker); !assigned {
-		return s.Level >= feature.Level6 && p.newest.Brokers[c.broker] != ""
+		return s.Level >= feature.Level6 && p.newest.isBroker(c.broker)
 	}
 	// A broker that has neither the log nor a trace of it has deleted the topic, even if the metadata has lost that.
 	_, known := s.Copies[a.ID.String()]

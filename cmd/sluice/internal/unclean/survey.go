@@ -44,6 +44,8 @@ type Survey struct {
 	// Brokers maps the registered brokers to their directory ids. Like Assignments, it comes from the local metadata.
 	Brokers     map[kafkaproto.NodeID]string `json:"brokers"`
 	Assignments []assignment                 `json:"assignments"`
+	// Roles has the nodes that have only one role.
+	Roles map[kafkaproto.NodeID]meta.Role `json:"roles,omitempty"`
 }
 
 // assignment is a partition with its replicas.
@@ -110,6 +112,12 @@ func (s *Survey) setImage(img *meta.Image) {
 	s.Brokers, s.Deleted = make(map[kafkaproto.NodeID]string), img.Tombstones()
 	for _, n := range img.Nodes() {
 		s.Brokers[n.ID] = n.Directory
+		if n.Role != meta.RoleCombined {
+			if s.Roles == nil {
+				s.Roles = make(map[kafkaproto.NodeID]meta.Role)
+			}
+			s.Roles[n.ID] = n.Role
+		}
 	}
 	for t := range img.Topics() {
 		for n, p := range t.Partitions {

@@ -75,7 +75,7 @@ func (s *Service) publish(ctx context.Context, img *meta.Image) error {
 func (s *Service) createTopic(ctx context.Context, img *meta.Image) error {
 	const maxReplicas = 3
 	topic := meta.NewTopic{
-		Name: meta.SchemasTopic, Partitions: 1, Replication: int16(min(len(img.Nodes()), maxReplicas)),
+		Name: meta.SchemasTopic, Partitions: 1, Replication: int16(min(len(img.Brokers()), maxReplicas)),
 		Config: []meta.ConfigValue{
 			{Name: "cleanup.policy", Value: new("compact")},
 			{Name: "max.message.bytes", Value: new(fmt.Sprint(8 << 20))}, // a schema of 1 MiB, with its escapes

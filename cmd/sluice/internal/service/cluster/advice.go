@@ -9,7 +9,7 @@ import (
 
 // advice returns the actions for an unhealthy cluster. The tests in compat/operations carry them out.
 func (v *View) advice() []string {
-	out := v.brokerAdvice()
+	out := append(v.controllerAdvice(), v.brokerAdvice()...)
 	for _, g := range v.groupBy(v.partitionAdvice) {
 		out = append(out, fmt.Sprintf(g.key, wording.SomeOf(names(g.partitions))))
 	}

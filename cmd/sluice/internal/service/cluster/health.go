@@ -31,7 +31,7 @@ type HealthReport struct {
 // Symptom is one problem or risk.
 type Symptom struct {
 	// Kind is broker_fenced, broker_unreachable, broker_missing, disk_full, replica_unusable, leader_unknown, leaderless,
-	// under_min_isr, no_quorum, under_replicated, catching_up, no_controller, retention_unknown, author_denied, or the
+	// under_min_isr, no_quorum, under_replicated, catching_up, no_controller, controller_down, retention_unknown, author_denied, or the
 	// kind of a groups.Problem or remotestorage.Problem. A warning is schema_registry, no_fault_tolerance or no_author.
 	Kind string `json:"kind"`
 	Text string `json:"text"`
@@ -99,6 +99,7 @@ func (v *View) Health() HealthReport {
 	for i := range v.Brokers {
 		r.Degraded = append(r.Degraded, v.brokerSymptoms(&v.Brokers[i])...)
 	}
+	r.Degraded = append(r.Degraded, v.controllerSymptoms()...)
 	if v.Controller < 0 {
 		r.Degraded = append(r.Degraded, Symptom{
 			Kind: "no_controller", Text: "no controller is reachable (metadata changes fail)", Brokers: []int32{}, Partitions: []string{},

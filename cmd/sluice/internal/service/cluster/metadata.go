@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/controllertag"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/replicatag"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/controller/config"
@@ -157,7 +158,9 @@ func (v *View) loadBrokers(ctx context.Context, fallback []kmsg.MetadataResponse
 	}
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers = true
+	controllertag.Put(&req.UnknownTags, nil)
 	if resp, err := req.RequestWith(ctx, v.Source); err == nil && resp.ErrorCode == 0 {
+		v.loadControllers(resp)
 		for _, b := range resp.Brokers {
 			add(b.NodeID, b.Host, b.Port, b.Rack, b.IsFenced)
 		}

@@ -16,6 +16,8 @@ type StatusReport struct {
 	Controller int32           `json:"controller"` // -1: none is known
 	Brokers    []BrokerStatus  `json:"brokers"`
 	Partitions PartitionCounts `json:"partitions"`
+	// Controllers are the dedicated controllers.
+	Controllers []ControllerStatus `json:"controllers,omitempty"`
 	// Notes name the checks that were skipped for lack of a permission.
 	Notes []string `json:"notes,omitempty"`
 }
@@ -54,7 +56,8 @@ func Status(ctx context.Context, c *service.Client) (StatusReport, error) {
 }
 
 func (v *View) status() StatusReport {
-	p := StatusReport{ID: v.ID, Controller: v.Controller, Brokers: []BrokerStatus{}, Partitions: v.counts(), Notes: v.notes()}
+	p := StatusReport{ID: v.ID, Controller: v.Controller, Brokers: []BrokerStatus{}, Partitions: v.counts(), Notes: v.notes(),
+		Controllers: v.Controllers}
 	for _, b := range v.Brokers {
 		row := BrokerStatus{ID: b.ID, Address: b.Address, Rack: b.Rack, State: b.State, Draining: b.Draining,
 			Controller: b.ID == v.Controller}

@@ -17,6 +17,8 @@ type View struct {
 	Controller int32 // -1 if unknown
 	Brokers    []Broker
 	Partitions []Partition
+	// Controllers are the dedicated controllers. They are not among Brokers.
+	Controllers []ControllerStatus
 	// Sluice is false for Apache Kafka, which has no drained state and needs no majority of replicas.
 	Sluice bool
 	// Balances is true if the controller reassigns replicas automatically.

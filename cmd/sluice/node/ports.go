@@ -1,0 +1,118 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"path"
+	"strconv"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/portshare"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/server"
+	"github.com/sluicelog/sluice/log/vfs"
+	"github.com/sluicelog/sluice/replica/transport"
+)
+
+// sharedPortFile is an empty file in the data directory of a broker that accepts peers on its inter-broker listener. A
+// member without it keeps its own peer port: if several voters moved at once, they could not find each other.
+const sharedPortFile = "peers-on-client-port"
+
+// sharedPort is the port of the peer listener if a Kafka listener uses it too.
+type sharedPort struct {
+	listener config.Listener // zero if the port is not shared
+	isClient bool
+	port     *portshare.Port // set when the transport binds
+}
+
+// chooseSharedPort selects the Kafka listener that shares its port with the peers.
+func (n *Node) chooseSharedPort(fsys vfs.FS, member bool) (sharedPort, error) {
+	if l, ok := n.o.Static.ControllerListener(); ok {
+		return sharedPort{listener: l}, nil
+	}
+	l, ok := n.o.Static.InterBrokerListener()
+	if !ok {
+		return sharedPort{}, nil
+	}
+	file := path.Join(n.o.Dir, sharedPortFile)
+	_, err := vfs.ReadFile(fsys, file, 1<<10)
+	if errors.Is(err, fs.ErrNotExist) {
+		if member {
+			return sharedPort{}, nil
+		}
+		err = vfs.WriteFileAtomic(fsys, file, nil)
+	}
+	return sharedPort{listener: l, isClient: true}, err
+}
+
+// sharePort configures the transport for the shared port, if there is one.
+func (c *cluster) sharePort(o *transport.Options) {
+	s := &c.shared
+	if s.listener.Name == "" {
+		return
+	}
+	if s.isClient {
+		o.Listen = s.listener.Addr()
+	}
+	olderPeers := func() bool {
+		ctl := c.controller.Load()
+		return !s.isClient || ctl == nil || ctl.Image().FeatureLevel() < feature.Level6
+	}
+	o.Sharing = transport.Sharing{ClientPort: s.isClient, Split: func(socket net.Listener) net.Listener {
+		s.port = portshare.New(socket, portshare.Options{ClientPort: s.isClient, OlderPeers: olderPeers})
+		return s.port.Peers()
+	}}
+}
+
+// sharedAddress returns the address at which peers reach the inter-broker listener: the one that clients are given.
+func (n *Node) sharedAddress(c *cluster) string {
+	_, port, _ := net.SplitHostPort(c.tcp.Addr().String()) // A bound address is valid.
+	for _, e := range n.endpoints() {
+		if e.Listener == c.shared.listener.Name {
+			if e.Port != 0 {
+				port = strconv.Itoa(int(e.Port))
+			}
+			return net.JoinHostPort(e.Host, port)
+		}
+	}
+	return c.peer
+}
+
+// addListener opens a Kafka listener, on the shared port if it is the one that has it.
+func (c *clientListeners) addListener(l server.Listener, maxOpen, perSecond int) error {
+	if c.shared.port != nil && c.shared.listener.Name == l.Name {
+		return c.server.AddBoundListener(l, c.shared.port.Clients(), maxOpen, perSecond)
+	}
+	return c.server.AddListener(l, maxOpen, perSecond)
+}
+
+// openController serves admin clients on the controller listener. A failure does not stop the node, whose peers do not need it.
+func (c *clientListeners) openController() {
+	static := c.config.Static()
+	l, ok := static.ControllerListener()
+	if !ok {
+		return
+	}
+	listener := server.Listener{Name: l.Name, Protocol: l.Protocol, Addr: l.Addr()}
+	err := c.authn.ControllerErr()
+	if err == nil && l.UsesTLS() {
+		listener.TLS, err = c.keys.openClient(l.Name)
+	}
+	if err == nil {
+		layers := c.config.Layers()
+		err = c.addListener(listener, layers.ListenerLimit(l.Name, "max.connections"), layers.ListenerLimit(l.Name, acceptRateKey))
+	}
+	if err != nil {
+		c.keys.remove(l.Name)
+		level := slog.LevelInfo
+		if static.IsDedicatedController() {
+			level = slog.LevelWarn
+		}
+		c.log.Log(context.Background(), level, fmt.Sprintf("listener %s does not serve --bootstrap-controller; use --bootstrap-server", l.Name),
+			"error", err)
+	}
+}

@@ -1,0 +1,123 @@
+package node
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/sluicelog/sluice/cmd/sluice/admin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+const (
+	probeTimeout = 2 * time.Second
+	probePause   = 500 * time.Millisecond
+)
+
+// resolveSoleSeed decides whether the only entry of controller.quorum.bootstrap.servers is this node, which then runs as
+// a single node. Another node becomes its seed. A new node waits until it can tell.
+func (n *Node) resolveSoleSeed(ctx context.Context, fsys vfs.FS, member bool) error {
+	addr, ownPort := n.o.Static.SoleSeed()
+	if addr == "" {
+		return nil
+	}
+	if !member {
+		if _, err := vfs.ReadFile(fsys, path.Join(n.o.Dir, "meta.properties"), 1<<20); !errors.Is(err, fs.ErrNotExist) {
+			if !ownPort {
+				n.o.Logger.Warn("controller.quorum.bootstrap.servers names another node, but the data directory belongs to a "+
+					"single node, which stays one; to join, start with an empty directory", "entry", addr)
+			}
+			return err
+		}
+		n.enter(admin.Starting, "cluster", "waiting for "+addr)
+		if ownPort {
+			if self, err := n.isSelf(ctx, addr); self || err != nil {
+				return err
+			}
+		}
+		n.o.Logger.Info("controller.quorum.bootstrap.servers names another node; joining its cluster. A single node accepts "+
+			"no peers until it is restarted with its own address in sluice.seeds", "seed", addr)
+	}
+	seeds := map[string]string{"sluice.seeds": addr}
+	n.config.Pin(seeds)
+	n.o.Static = n.o.Static.With("controller.quorum.bootstrap.servers", seeds)
+	return nil
+}
+
+// isSelf waits until it knows whether an address with one of this node's ports leads to this node.
+func (n *Node) isSelf(ctx context.Context, addr string) (bool, error) {
+	for logged := false; ctx.Err() == nil; logged = true {
+		if isOwnHost(ctx, addr) {
+			return true, nil
+		}
+		self, err := loopsBack(ctx, addr, n.config.Broker().Peer.Listener.Addr())
+		if err == nil {
+			return self, nil
+		}
+		if !logged {
+			n.o.Logger.Warn("waiting for the node in controller.quorum.bootstrap.servers; if the entry is this node, "+
+				"add its address to advertised.listeners", "entry", addr, "error", err)
+		}
+		authn.Sleep(clock.System, probePause, ctx.Done())
+	}
+	return false, ctx.Err()
+}
+
+// isOwnHost reports whether the host of an address is this machine's name or resolves only to its interfaces.
+func isOwnHost(ctx context.Context, addr string) bool {
+	host, _, _ := net.SplitHostPort(addr) // SoleSeed has checked it.
+	if name, err := os.Hostname(); err == nil && strings.EqualFold(name, host) {
+		return true
+	}
+	ips, err := net.DefaultResolver.LookupIP(ctx, "ip", host)
+	own, ownErr := net.InterfaceAddrs()
+	return err == nil && ownErr == nil && !slices.ContainsFunc(ips, func(ip net.IP) bool {
+		return !ip.IsLoopback() && !ip.IsUnspecified() && !slices.ContainsFunc(own, func(a net.Addr) bool {
+			network, ok := a.(*net.IPNet)
+			return ok && network.IP.Equal(ip)
+		})
+	})
+}
+
+// loopsBack reports whether a connection to addr arrives at the listen address, as it does through a proxy or a service
+// address. It returns an error unless something accepts the connection and keeps it open.
+func loopsBack(ctx context.Context, addr, listen string) (bool, error) {
+	socket, err := new(net.ListenConfig).Listen(ctx, "tcp", listen)
+	if err != nil {
+		return false, err
+	}
+	token := rand.Text()
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		for conn, err := socket.Accept(); err == nil; conn, err = socket.Accept() {
+			_, _ = io.WriteString(conn, token) // The reader reports a failure.
+			_ = conn.Close()
+		}
+	})
+	defer serving.Wait()
+	defer func() { _ = socket.Close() }()
+	conn, err := (&net.Dialer{Timeout: probeTimeout}).DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return false, err
+	}
+	defer func() { _ = conn.Close() }()
+	if err := conn.SetReadDeadline(time.Now().Add(probeTimeout)); err != nil {
+		return false, err
+	}
+	got := make([]byte, len(token))
+	if _, err = io.ReadFull(conn, got); errors.Is(err, os.ErrDeadlineExceeded) { // A node waits for its caller to speak.
+		return false, nil
+	}
+	return string(got) == token, err
+}
