@@ -13,13 +13,15 @@ import (
 
 // The amounts are seconds of faults.
 
-func TestThree(t *testing.T) { run(t, 3, tier.Of(t, 80, uint64(time.Now().Unix()))) }
+func TestThree(t *testing.T) { run(t, 0, 3, tier.Of(t, 50, uint64(time.Now().Unix()))) }
 
-func TestFive(t *testing.T) { run(t, 5, tier.Of(t, 40, uint64(time.Now().Unix()))) }
+func TestFive(t *testing.T) { run(t, 0, 5, tier.Of(t, 40, uint64(time.Now().Unix()))) }
+
+func TestDedicatedControllers(t *testing.T) { run(t, 3, 3, tier.Of(t, 25, uint64(time.Now().Unix()))) }
 
 // run has a cluster live through faults, one after the other, and checks what its clients saw.
-func run(t *testing.T, brokers int, amount tier.Run) {
-	w := newWorld(t, brokers, amount.Seed, history.Options{Writers: 4, Members: 2, Readers: 1, Rate: 100})
+func run(t *testing.T, controllers, brokers int, amount tier.Run) {
+	w := newWorldWith(t, controllers, controllers+brokers, amount.Seed, history.Options{Writers: 4, Members: 2, Readers: 1, Rate: 100})
 	w.churn = w.startChurn(amount.Seed)
 	lasts := time.Duration(amount.Amount) * time.Second
 	queue := startQueue(t, w.seeds, amount.Seed, lasts)

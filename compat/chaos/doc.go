@@ -9,7 +9,8 @@
 //	        \ broker 3 /                        ▼
 //	                                     history.Check, and every partition writes again in time
 //
-// TestThree and TestFive also run a queue: two share groups, whose consumers are killed while they hold records, on
+// TestDedicatedControllers has three controllers and three brokers. It, TestThree and TestFive also run a queue: two
+// share groups, whose consumers are killed while they hold records, on
 // a topic with acked retention. Package queuecheck checks its history.
 //
 // A network of the kernel lies between the brokers, each in a namespace of its own; where that is not

@@ -23,6 +23,9 @@ import (
 // the lost one is given up.
 func (w *world) wipe() fault {
 	one := w.some(1)[0]
+	if w.isController(one) {
+		return w.wipeController(one)
+	}
 	lost := w.numbers[one]
 	w.brokers[one].Kill()
 	w.join(one)

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -41,6 +40,8 @@ type world struct {
 	began   time.Time
 	healed  time.Time // when the last fault was over
 	watch   watch
+
+	controllers int // how many of the first places have dedicated controllers
 }
 
 const (
@@ -51,7 +52,13 @@ const (
 // newWorld founds a cluster of n brokers and starts clients, as many as load says.
 func newWorld(t *testing.T, n int, seed uint64, load history.Options) *world {
 	t.Helper()
-	w := &world{t: t, rng: rand.New(rand.NewPCG(seed, uint64(n))), brokers: make([]*cluster.Broker, n+2),
+	return newWorldWith(t, 0, n, seed, load)
+}
+
+// newWorldWith is newWorld with dedicated controllers among its n nodes.
+func newWorldWith(t *testing.T, controllers, n int, seed uint64, load history.Options) *world {
+	t.Helper()
+	w := &world{controllers: controllers, t: t, rng: rand.New(rand.NewPCG(seed, uint64(n))), brokers: make([]*cluster.Broker, n+2),
 		reached: make([]atomic.Pointer[cluster.Broker], n+2), numbers: make([]int32, n+2), dirs: make([]string, n+2),
 		disks: true, secret: filepath.Join(t.TempDir(), "secret")}
 	w.net = newNetwork(t, n+1, func(i int) int {
@@ -65,7 +72,9 @@ func newWorld(t *testing.T, n int, seed uint64, load history.Options) *world {
 	}
 	for i := 1; i <= n; i++ {
 		w.peers = append(w.peers, w.net.site(i).toPeer)
-		w.seeds = append(w.seeds, w.net.site(i).toClient)
+		if !w.isController(i) {
+			w.seeds = append(w.seeds, w.net.site(i).toClient)
+		}
 	}
 	t.Cleanup(w.keepLogs)
 	for _, i := range w.all() {
@@ -120,10 +129,9 @@ func (w *world) newBroker(i int) *cluster.Broker {
 		}
 	}
 	s := w.net.site(i)
-	return cluster.New(w.t, cluster.Options{Dir: w.dirs[i], Within: s.within, Address: s.client, Reach: s.toClient,
+	return cluster.New(w.t, w.withRole(i, cluster.Options{Dir: w.dirs[i], Within: s.within, Address: s.client, Reach: s.toClient,
 		Args: []string{"--verbose"}, ReadyWithin: time.Minute, Overrides: []string{
-			fmt.Sprint("node.id=", w.numbers[i]), "advertised.listeners=PLAINTEXT://" + s.toClient,
-			"sluice.peer.listener=" + s.peer, "sluice.peer.advertised=" + s.toPeer, "sluice.seeds=" + strings.Join(w.peers, ","),
+			fmt.Sprint("node.id=", w.numbers[i]),
 			"sluice.peer.secret.file=" + w.secret, "sluice.http.listeners=", "auto.create.topics.enable=false",
 			"log.segment.bytes=1048576", "offsets.topic.segment.bytes=65536", "offsets.topic.num.partitions=4",
 			"transaction.state.log.num.partitions=4", "group.initial.rebalance.delay.ms=0", "default.replication.factor=3", "min.insync.replicas=2",
@@ -132,7 +140,7 @@ func (w *world) newBroker(i int) *cluster.Broker {
 			"group.share.min.record.lock.duration.ms=3000", "group.share.record.lock.duration.ms=3000",
 			"group.share.min.heartbeat.interval.ms=500", "group.share.heartbeat.interval.ms=500",
 			"group.share.min.session.timeout.ms=3000", "group.share.session.timeout.ms=3000",
-		}})
+		}}))
 }
 
 // topics makes the topic that lives through the whole run.
@@ -233,7 +241,7 @@ func (w *world) explain() {
 
 // views logs what each broker tells its clients of some partitions, or of all.
 func (w *world) views(of ...history.Place) {
-	for _, i := range w.all() {
+	for _, i := range w.all()[w.controllers:] {
 		w.say("broker %d: %s", i, leadersBy(w.brokers[i].Address(), of))
 	}
 }

@@ -179,7 +179,7 @@ func (b *Broker) options() assembly.Options {
 		objects = storeClient{w.bucket, b.tasks}
 	}
 	return assembly.Options{
-		Config: config.NewResolver(w.staticSettings()), FS: b.inject, Dir: "/data", Clock: b.clock, Logger: w.logger(b.node),
+		Config: config.NewResolver(b.settings()), FS: b.inject, Dir: "/data", Clock: b.clock, Logger: w.logger(b.node),
 		Random: rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, w.seed, b.node, b.boot))),
 		Cluster: &assembly.Cluster{
 			Membership: m, Transport: late{b}, Peer: m.Founders[b.node-1].Peer, Incarnation: uint64(b.boot),

@@ -75,7 +75,7 @@ func (b *Broker) admitted() bool {
 		r.retryAt = w.clock.Now().Add(2 * tick)
 		w.command(via, meta.ChangeBroker{ID: b.node, Change: meta.FenceBroker, Epoch: old.Epoch}, fmt.Sprint("fence ", b.node))
 		w.command(via, meta.ReplaceBroker{
-			Broker: meta.RegisterBroker{ID: b.node, Directory: r.pending.Successor, Peer: old.Peer, Features: old.Features},
+			Broker: meta.RegisterBroker{ID: b.node, Directory: r.pending.Successor, Peer: old.Peer, Features: old.Features, Role: old.Role},
 			Epoch:  old.Epoch, KeepReplicas: r.pending.MetadataOnly,
 		}, fmt.Sprint("replace ", b.node))
 	}

@@ -32,14 +32,14 @@ func (w *World) membership(self kafkaproto.NodeID) quorum.Membership {
 	if w.hasPairs() {
 		level = max(level, feature.Level5)
 	}
-	if w.hasBucket() || w.hasOutage() {
+	if w.hasBucket() || w.hasOutage() || w.hasControllers() {
 		level = feature.Newest()
 	}
 	m := quorum.Membership{Identity: quorum.Identity{ClusterID: kafkaproto.TopicID{9, 6: 0x40, 8: 0x80}.String(), NodeID: self}}
 	for _, b := range w.brokers {
 		dir := kafkaproto.TopicID{8, byte(b.node), 6: 0x40, 8: 0x80}.String()
 		m.Founders = append(m.Founders, quorum.Founder{
-			Directory: dir, Node: b.node, Peer: fmt.Sprint("b", b.node, ":9093"), Level: level,
+			Directory: dir, Node: b.node, Peer: fmt.Sprint("b", b.node, ":9093"), Level: level, Controller: b.isController(),
 		})
 		if b.node == self {
 			m.Identity.Directory = dir

@@ -106,7 +106,8 @@ func (w *World) available() {
 		w.pass(10 * time.Millisecond)
 		w.restart()
 	}
-	w.requireProgress("after healing", w.brokers, w.parts, failoverTime, step)
+	w.checkRoles()
+	w.requireProgress("after healing", w.hosts(), w.parts, failoverTime, step)
 	w.settle(10 * time.Millisecond)
 	deadline := w.clock.Now().Add(healTime)
 	for _, r := range w.readers {

@@ -24,7 +24,7 @@ type reader struct {
 
 func (r *reader) step() {
 	w := r.w
-	bootstrap := w.brokers[w.rng.IntN(len(w.brokers))]
+	bootstrap := w.brokers[w.rng.IntN(len(w.hosts()))]
 	if w.clock.Now().Before(r.resumeAt) || !bootstrap.serving() {
 		return
 	}

@@ -53,7 +53,7 @@ func TestPast(t *testing.T) {
 
 // TestWorlds runs worlds with random faults.
 func TestWorlds(t *testing.T) {
-	run := tier.Of(t, 36, firstSeed)
+	run := tier.Of(t, 32, firstSeed)
 	Verbose = run.Amount == 1
 	var sum Stats
 	for seed := range run.Seeds() {

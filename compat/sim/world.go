@@ -191,6 +191,9 @@ func New(t testing.TB, seed uint64) *World {
 	if w.scripted() {
 		brokers = 5
 	}
+	if w.hasControllers() {
+		brokers = min(brokers, 4) + dedicatedControllers
+	}
 	for i := range brokers {
 		w.brokers = append(w.brokers, &Broker{w: w, node: kafkaproto.NodeID(i + 1), disk: vfs.PowerLoss(seed*31 + uint64(i)),
 			clock: skewed{w, 1 + float64(w.rng.IntN(2*w.mood.Skew+1)-w.mood.Skew)/1000}})
@@ -270,13 +273,13 @@ func (w *World) factor(usual int) int {
 	if w.rng.IntN(2) == 0 {
 		return usual
 	}
-	return min(1+2*w.rng.IntN(3), (len(w.brokers)-1)/2*2+1)
+	return min(1+2*w.rng.IntN(3), (len(w.hosts())-1)/2*2+1)
 }
 
 // pick draws n different brokers.
 func (w *World) pick(n int) []kafkaproto.NodeID {
 	var nodes []kafkaproto.NodeID
-	for _, i := range w.rng.Perm(len(w.brokers))[:n] {
+	for _, i := range w.rng.Perm(len(w.hosts()))[:n] {
 		nodes = append(nodes, w.brokers[i].node)
 	}
 	return nodes
