@@ -1,6 +1,7 @@
 package security
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/testcert"
 )
@@ -86,4 +88,38 @@ listener.name.client.plain.sasl.jaas.config=`+plainJAAS+`user_app="app-pass";`)
 	createOrders(t, nodes[0].saslClient(t, "app"))
 	noError(t, nodes[3].Launch())
 	nodes[3].awaitLog(t, "the password differs")
+}
+
+// TestEachNodeHasItsOwnLogin runs Kafka's layout with dedicated controllers, in which a broker has no other node's login for
+// the controller listener. The last broker is an ordinary user on both listeners.
+func TestEachNodeHasItsOwnLogin(t *testing.T) {
+	t.Parallel()
+	const users = ` user_one="one-pass" user_two="two-pass" user_app="app-pass";`
+	login := func(user string) string { return fmt.Sprintf(`%susername=%s password="%[2]s-pass"`, plainJAAS, user) }
+	voter := cluster.FreeAddress(t)
+	node := func(id int, address string, settings ...string) *cluster.Broker {
+		return cluster.New(t, cluster.Options{Address: address, SharedPort: true, ReadyWithin: site.Patience, Overrides: append(settings,
+			fmt.Sprint("node.id=", id), "controller.listener.names=CONTROLLER", "controller.quorum.voters=9@"+voter, "sluice.http.listeners=",
+			"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT", "sasl.enabled.mechanisms=PLAIN",
+			"sasl.mechanism.controller.protocol=PLAIN", "super.users=User:quorum;User:one;User:two")})
+	}
+	nodes := []*cluster.Broker{node(9, voter, "process.roles=controller", "listeners=CONTROLLER://"+voter,
+		"listener.name.controller.plain.sasl.jaas.config="+login("quorum")+` user_quorum="quorum-pass"`+users)}
+	for i, user := range []string{"one", "two", "app"} {
+		nodes = append(nodes, node(i+1, cluster.FreeAddress(t), "process.roles=broker", "inter.broker.listener.name=PLAINTEXT",
+			"sasl.mechanism.inter.broker.protocol=PLAIN", "listener.name.controller.plain.sasl.jaas.config="+login(user)+";",
+			"listener.name.plaintext.plain.sasl.jaas.config="+login(user)+users))
+	}
+	cluster.StartAll(t, nodes[:3])
+	noError(t, nodes[3].Launch())
+	site.AwaitOutput(t, nodes[3], "neither the broker's nor a super user")
+
+	app := tlsNode{Broker: nodes[1]}.saslClient(t, "app")
+	site.Eventually(t, func() error {
+		_, err := kadm.NewClient(app).CreateTopic(t.Context(), 2, 2, map[string]*string{"min.insync.replicas": new("2")}, "orders")
+		return err
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), site.Patience)
+	defer cancel()
+	noError(t, app.ProduceSync(ctx, &kgo.Record{Topic: "orders"}).FirstErr())
 }

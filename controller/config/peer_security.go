@@ -22,16 +22,28 @@ type PeerSASL struct {
 	Fallback bool
 	// ClientAuth replaces that of Peer.TLS when the entry is used.
 	ClientAuth string
+	// BrokerListener and BrokerMechanism name a second entry, if any. In Kafka, a node with only the broker role has only
+	// its own login for the controller listener, and knows those of other brokers from the inter-broker listener.
+	BrokerListener, BrokerMechanism string
 }
 
 // peerSASL returns the credentials of the controller listener, which nodes of every role have. If that listener has no
 // SASL, it returns those of the inter-broker listener. It returns nil unless the mechanism has a password.
 func (s *Static) peerSASL(listener, protocol string) *PeerSASL {
-	key := "sasl.mechanism.controller.protocol"
+	brokerProtocol, brokerListener := s.interBroker()
+	brokers := s.passwordLogin(brokerListener, brokerProtocol, "sasl.mechanism.inter.broker.protocol")
 	if !strings.HasPrefix(protocol, "SASL") {
-		protocol, listener = s.interBroker()
-		key = "sasl.mechanism.inter.broker.protocol"
+		return brokers
 	}
+	sasl := s.passwordLogin(listener, protocol, "sasl.mechanism.controller.protocol")
+	if sasl != nil && brokers != nil && s.IsBrokerOnly() {
+		sasl.BrokerListener, sasl.BrokerMechanism = brokers.Listener, brokers.Mechanism
+	}
+	return sasl
+}
+
+// passwordLogin returns nil unless the listener uses SASL, and the setting key names a mechanism with a password.
+func (s *Static) passwordLogin(listener, protocol, key string) *PeerSASL {
 	if !strings.HasPrefix(protocol, "SASL") || !slices.Contains([]string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"}, s.Get(key)) {
 		return nil
 	}

@@ -161,3 +161,19 @@ func TestOtherSecrets(t *testing.T) {
 		}
 	}
 }
+
+// TestFallbackSecrets: a node dials with each of its secrets until the other node accepts one.
+func TestFallbackSecrets(t *testing.T) {
+	addr := startNode(t, 2, &recorder{}, nil).Addr().String()
+	for last, want := range map[string]error{string(testSecret): nil, "the secret of another user": refusedSecret} {
+		one := startNode(t, 1, &recorder{}, func(o *Options) {
+			o.Secret, o.FallbackSecrets = []byte("the secret of this node"), [][]byte{[]byte("the secret of a third node"), []byte(last)}
+		})
+		if _, err := one.CallAddr(t.Context(), addr, 7, nil); !errors.Is(err, want) {
+			t.Errorf("%s: %v, want %v", last, err, want)
+		}
+		if first := one.secrets.first(addr); want == nil && first != 2 {
+			t.Errorf("the next connection begins with secret %d", first)
+		}
+	}
+}

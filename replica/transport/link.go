@@ -436,8 +436,8 @@ func (l *link) request(id uint64) *request {
 	return l.mu.requests[id]
 }
 
-// connect dials and shakes hands, within dialTime.
-func (t *TCP) connect(parent context.Context, addr string, r role, to kafkaproto.NodeID) (net.Conn, welcome, error) {
+// connectWith dials and shakes hands, within dialTime.
+func (t *TCP) connectWith(parent context.Context, addr string, r role, to kafkaproto.NodeID, secret []byte) (net.Conn, welcome, error) {
 	ctx, cancel := context.WithCancel(parent)
 	defer cancel()
 	timer := t.opt.Clock.AfterFunc(dialTime, cancel)
@@ -449,6 +449,7 @@ func (t *TCP) connect(parent context.Context, addr string, r role, to kafkaproto
 	raw := conn
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	p := t.party()
+	p.secret = secret
 	conn, err = t.secureDial(ctx, conn, addr, to, &p)
 	if err != nil {
 		_ = conn.Close()

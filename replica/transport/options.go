@@ -36,6 +36,8 @@ type Options struct {
 	Secret []byte
 	// OtherSecrets are accepted from a dialling node in place of Secret. This node then proves the same one.
 	OtherSecrets [][]byte
+	// FallbackSecrets are tried in turn if a dialled node rejects Secret.
+	FallbackSecrets [][]byte
 	// TLS makes all connections mutual TLS 1.3: a certificate and ClientCAs must be set; RootCAs are the
 	// same when nil. The host of a peer's address must be in its certificate. GetConfigForClient, if
 	// set, is asked for both directions, so that files can be read again; its argument may be empty.
@@ -117,7 +119,8 @@ func (o *Options) complete() error {
 	if n := len(o.Secret); n > 0 && n < MinSecret {
 		return fmt.Errorf("the secret of the peers has %d bytes; it must have at least %d", n, MinSecret)
 	}
-	if slices.ContainsFunc(o.OtherSecrets, func(s []byte) bool { return len(s) < MinSecret || len(o.Secret) == 0 }) {
+	others := slices.Concat(o.OtherSecrets, o.FallbackSecrets)
+	if slices.ContainsFunc(others, func(s []byte) bool { return len(s) < MinSecret || len(o.Secret) == 0 }) {
 		return fmt.Errorf("other secrets of the peers need a secret, and at least %d bytes each", MinSecret)
 	}
 	if len(o.ClusterID) > clusterMax {

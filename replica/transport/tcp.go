@@ -34,6 +34,7 @@ type TCP struct {
 	strays   strays
 	traffic  traffics
 	locator  locator
+	secrets  dialSecrets
 
 	mu struct {
 		sync.Mutex

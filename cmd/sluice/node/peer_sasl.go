@@ -24,6 +24,9 @@ func (n *Node) peerSecrets(o *transport.Options, p *config.Peer) (err error) {
 		if secrets[i], err = login.Secret(); err != nil {
 			return err
 		}
+		if i > 0 && login.Dials() {
+			o.FallbackSecrets = append(o.FallbackSecrets, secrets[i])
+		}
 	}
 	o.Secret, o.OtherSecrets = secrets[0], secrets[1:]
 	if p.TLS != nil {

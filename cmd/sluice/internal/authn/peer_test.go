@@ -21,13 +21,16 @@ func TestPeerLogins(t *testing.T) {
 			PlainModule + " required "
 	)
 	for _, c := range []struct{ name, file, want string }{
-		{"controller listener", plain + "username=quorum password=q user_quorum=q user_app=a;", "[{quorum q}]"},
-		{"inter-broker listener", open, "[{inter i}]"},
-		{"super users", open + "super.users=User:admin;User:empty;Group:app", "[{inter i} {admin s}]"},
-		{"two passwords", plain + "username=quorum password=old user_quorum=new;", "[{quorum old} {quorum new}]"},
+		{"controller listener", plain + "username=quorum password=q user_quorum=q user_app=a;", "[{quorum q true}]"},
+		{"inter-broker listener", open, "[{inter i true}]"},
+		{"super users", open + "super.users=User:admin;User:empty;Group:app", "[{inter i true} {admin s false}]"},
+		{"own super user", open + "super.users=User:admin;User:inter", "[{inter i true} {admin s true}]"},
+		{"broker role", plain + "username=one password=q;\nprocess.roles=broker\nnode.id=3\nlisteners=CLIENT://:9092\nsuper.users=User:admin",
+			"[{one q true} {inter i true} {admin s false}]"},
+		{"two passwords", plain + "username=quorum password=old user_quorum=new;", "[{quorum old true} {quorum new false}]"},
 		{"SCRAM", secured + "sasl.mechanism.controller.protocol=SCRAM-SHA-512\nsuper.users=User:admin\n" +
 			"sluice.bootstrap.scram=SCRAM-SHA-512=[name=admin,password=first]\n" +
-			"listener.name.controller.scram-sha-512.sasl.jaas.config=" + ScramModule + " required username=quorum password=q;", "[{quorum q}]"},
+			"listener.name.controller.scram-sha-512.sasl.jaas.config=" + ScramModule + " required username=quorum password=q;", "[{quorum q true}]"},
 		{"no password", plain + `username=quorum password="" user_quorum=q;`, "has a username and password"},
 	} {
 		layer, err := config.ReadLayer("file", strings.NewReader(c.file))
@@ -52,7 +55,7 @@ func TestPeerLogins(t *testing.T) {
 
 // TestPeerSecretIsStable guards rolling upgrades: every release must derive the same secret.
 func TestPeerSecretIsStable(t *testing.T) {
-	secret, err := PeerLogin{"broker", "example"}.Secret()
+	secret, err := PeerLogin{user: "broker", password: "example"}.Secret()
 	if got := hex.EncodeToString(secret); err != nil || got != "189da46facf5cf3c05b7d08266863fc6689affdce09bb24f854a7ef8a2954cf6" {
 		t.Errorf("%s, %v", got, err)
 	}
