@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/internal/site"
@@ -55,8 +57,28 @@ func TestIdleTopicsEraseOnEveryReplica(t *testing.T) {
 		})
 	}
 	s.Await(`^stays\n$`, "consume compacted -e -q")
+	s.Sluice("topic alter compacted --unset max.compaction.lag.ms") // The next pass would remove the empty batch.
 	s.Sluice("produce compacted -K:", "new:later")
+	s.Eventually(func() error { return fetchesRecord(s, "compacted", 2) })
 	s.Await(`^stays\nlater\n$`, "consume compacted -e -q")
+}
+
+// fetchesRecord requires that a fetch returns more than the empty batch of an erased record, past which kafkajs and
+// kafka-go do not advance.
+func fetchesRecord(s *site.Site, topic string, offset int64) error {
+	const emptyBatch = 61
+	client := s.Connect(kgo.MaxVersions(kversion.V2_8_0()), kgo.SeedBrokers(s.Leader(topic).Address()))
+	req, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	partition.FetchOffset, partition.PartitionMaxBytes = offset, 1<<20
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+	resp, err := req.RequestWith(s.T.Context(), client.SeedBrokers()[0])
+	if err != nil {
+		return err
+	}
+	if p := resp.Topics[0].Partitions[0]; len(p.RecordBatches) <= emptyBatch {
+		return fmt.Errorf("offset %d: error %d and %d bytes", offset, p.ErrorCode, len(p.RecordBatches))
+	}
+	return nil
 }
 
 // TestFullBrokerGetsNoNewPartitions makes a disk full with a reserve that exceeds it.

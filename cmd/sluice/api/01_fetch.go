@@ -215,8 +215,9 @@ func (op *fetchOp) readAll() (enough bool) {
 		res := &op.results[len(op.results)-1]
 		op.readOne(res, left, total == 0 && !op.overQuota)
 		n := res.size()
-		left -= n
-		total += n
+		if left -= n; !isEmptyBatch(res.records) {
+			total += n
+		}
 		switch {
 		case res.unknown():
 			unknown++
@@ -296,7 +297,7 @@ func (op *fetchOp) readPartition(res *fetchResult, t *Topic, left int, first boo
 	if t.views != nil {
 		return op.readView(res, t, p, left, first)
 	}
-	rd, err := p.Read(part.offset, max(min(left, int(part.maxBytes)), 0), op.iso, first)
+	rd, err := op.readRecords(p, part.offset, max(min(left, int(part.maxBytes)), 0), first)
 	if pending := segment.AsPending(err); pending != nil {
 		op.awaitLoad(part, pending)
 		rd.More = false // set if only the aborted transactions were missing

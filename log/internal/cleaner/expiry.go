@@ -1,8 +1,6 @@
 package cleaner
 
 import (
-	"encoding/binary"
-	"hash/crc32"
 	"maps"
 	"math"
 	"slices"
@@ -109,16 +107,4 @@ func (c *Cleaner) scanHorizons(l Log, seg *segment.Segment, last kafkaproto.Offs
 		return c.pace.Take(int(h.Size()))
 	})
 	return earliest, err
-}
-
-// emptied returns the header of b without records or compression, as Kafka's cleaner writes it. A consumer advances past
-// it to the end of the log.
-func emptied(b batch.Batch) []byte {
-	const lengthAt, crcAt, attributesAt, countAt, codecMask = 8, 17, 21, 57, 7
-	out := slices.Clone(b[:batch.HeaderSize])
-	binary.BigEndian.PutUint32(out[lengthAt:], batch.HeaderSize-lengthAt-4)
-	out[attributesAt+1] &^= codecMask
-	binary.BigEndian.PutUint32(out[countAt:], 0)
-	binary.BigEndian.PutUint32(out[crcAt:], crc32.Checksum(out[attributesAt:], crc32.MakeTable(crc32.Castagnoli)))
-	return out
 }

@@ -283,7 +283,7 @@ func (p *pass) rewrite(b batch.Batch, horizon bool) error {
 	horizon = horizon || v.tombstones && !has
 	switch {
 	case v.kept == 0 && b.LastOffset() == p.last:
-		return p.keep(emptied(b))
+		return p.keep(b.Emptied())
 	case v.kept == 0:
 		return nil
 	case v.kept == v.all && !horizon:
