@@ -15,12 +15,12 @@ import (
 func (e *env) applyCommand() *cobra.Command {
 	var paths []string
 	var form string
-	var dryRun bool
+	var dryRun, yes bool
 	cmd := &cobra.Command{
 		Use:   "apply -f FILE",
 		Short: "Create or update topics, queues, views, ACLs and quotas from a YAML file",
 		Long: `Validates the whole file, prints the difference and then applies it. It never deletes a resource or a setting, and
-it is safe to repeat. "sluice export" writes such a file:
+it is safe to repeat. A setting that would delete stored records needs a confirmation. "sluice export" writes such a file:
 
   topics:
     - {name: orders, partitions: 6, config: {retention.ms: 86400000}}
@@ -45,11 +45,12 @@ it is safe to repeat. "sluice export" writes such a file:
 			if err != nil {
 				return err
 			}
-			return e.adminFor(0, func(ctx context.Context, c *client) error { return e.apply(ctx, c, f, form, dryRun) })
+			return e.adminFor(0, func(ctx context.Context, c *client) error { return e.apply(ctx, c, f, form, dryRun, yes) })
 		},
 	}
 	cmd.Flags().StringArrayVarP(&paths, "file", "f", nil, "YAML `file`, or - for standard input")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "validate the file and print the difference without changing anything")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt for settings that delete records")
 	outputFlag(cmd, &form, formTable)
 	return cmd
 }
@@ -61,7 +62,7 @@ func (e *env) readManifest(path string) (*manifest.File, error) {
 	return manifest.Load(path)
 }
 
-func (e *env) apply(ctx context.Context, c *client, f *manifest.File, form string, dryRun bool) error {
+func (e *env) apply(ctx context.Context, c *client, f *manifest.File, form string, dryRun, yes bool) error {
 	plan, err := f.Compare(ctx, manifest.Cluster{Client: c.service(), Timeout: e.timeout})
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
@@ -76,8 +77,16 @@ func (e *env) apply(ctx context.Context, c *client, f *manifest.File, form strin
 	case len(plan.Changes) == 0:
 		e.say("no changes")
 	case dryRun:
+		for _, lost := range plan.Losses {
+			e.say("would delete %s", lost)
+		}
 		e.say("would apply %s", changes)
 	default:
+		if len(plan.Losses) > 0 {
+			if _, err := e.confirm("delete", plan.Losses, yes, false); err != nil {
+				return err
+			}
+		}
 		if err := plan.Apply(ctx); err != nil {
 			return err
 		}

@@ -3,8 +3,10 @@ package cli
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 )
 
 const declared = `topics:
@@ -82,6 +84,27 @@ func TestApplyAndExport(t *testing.T) {
 	f.applies("topics: [{name: second}]\nacls: [{principal: a, topic: t, operations: Read}]", exitDenied, "line 2: create ACLs", "nothing was changed")
 }
 
+func TestApplyConfirmsLosses(t *testing.T) {
+	f := startIn(t, t.TempDir())
+	f.applies("topics: [{name: t}, {name: empty}]\nqueues: [{name: q}]", 0, "applied")
+	f.ok("a\n", "produce", "q")
+	f.ok(strconv.FormatInt(time.Now().Add(-24*time.Hour).UnixMilli(), 10)+" a\n", "produce", "t", "-f", `%d %v\n`)
+	for file, lost := range map[string]string{
+		"topics: [{name: t, config: {retention.ms: 3600000}}]":                              "older than retention.ms=3600000",
+		"topics: [{name: t, config: {retention.bytes: 1}}]":                                 "beyond retention.bytes=1",
+		"topics: [{name: t, config: {cleanup.policy: compact}}]":                            "all but the latest record",
+		"topics: [{name: t, config: {retention.policy: acked, retention.acked.groups: g}}]": "have finished",
+		"queues: [{name: q, config: {retention.acked.groups: other}}]":                      "have finished",
+	} {
+		f.applies(file, exitUsage, "would delete", lost, "--yes")
+	}
+	f.applies("topics: [{name: t, config: {retention.ms: 172800000, retention.bytes: 1000000}}, {name: empty, config: {retention.ms: 1}}]\n"+
+		"queues: [{name: q, config: {retention.acked.groups: [q, other]}}]", 0, "applied 4 changes")
+	const shorter = "topics: [{name: t, config: {retention.ms: 3600000}}]"
+	f.ok(shorter, words("apply -f - --yes")...)
+	f.applies(shorter, 0, "no changes")
+}
+
 func TestApplyAtStart(t *testing.T) {
 	data, file := t.TempDir(), filepath.Join(t.TempDir(), "cluster.yaml")
 	if err := os.WriteFile(file, []byte(declared), 0o600); err != nil {
@@ -92,15 +115,26 @@ func TestApplyAtStart(t *testing.T) {
 	f.applies(declared+"---\ntopics: [{name: state, partitions: 3, config: {cleanup.policy: compact}}]", 0, "no changes")
 	f.stop()
 
-	f = startIn(t, data, "sluice.create.topics=state:1:1,more:2:1")
+	f = startIn(t, data, "sluice.create.topics=state:1:1,replicated:1:3,more:2:1")
 	f.applies("topics: [{name: state, partitions: 3}, {name: more, partitions: 2}]", 0, "no changes")
+	f.ok("a\n", "produce", "more")
+	f.stop()
+
+	// A file that is older than the topic neither prevents a restart nor deletes records.
+	if err := os.WriteFile(file, []byte("topics: [{name: more, partitions: 1, config: {retention.bytes: 1}}, {name: new}]"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f = startIn(t, data, "sluice.apply.file="+file)
+	if export := f.ok("", words("export --only topics")...); strings.Contains(export, "retention.bytes") || !strings.Contains(export, "name: new") {
+		t.Errorf("after the restart:\n%s", export)
+	}
 	f.stop()
 
 	serve := "serve --data " + data + " --override listeners=PLAINTEXT://127.0.0.1:0 --override sluice.http.listeners= --override sluice.apply.file=" + file
 	for _, c := range []struct {
 		text string
 		code int
-	}{{"topics:\n  - nam: a\n", exitUsage}, {"topics:\n  - {name: more, partitions: 1}\n", exitConflict}} {
+	}{{"topics:\n  - nam: a\n", exitUsage}, {"topics:\n  - {name: orders.eu}\n", exitConflict}} {
 		if err := os.WriteFile(file, []byte(c.text), 0o600); err != nil {
 			t.Fatal(err)
 		}

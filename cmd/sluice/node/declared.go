@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -57,12 +58,20 @@ func (d *declarations) apply(ctx context.Context, g *delegate.Gateway) error {
 		return err
 	}
 	defer client.Close()
-	plan, err := d.file.Compare(ctx, manifest.Cluster{Client: client, Timeout: applyStepTimeout})
+	plan, err := d.file.Compare(ctx, manifest.Cluster{Client: client, Timeout: applyStepTimeout, Unattended: true})
 	if err != nil {
 		return err
 	}
+	for _, c := range plan.Changes {
+		if c.Action == "update" || c.Kind == "acl" { // It may undo what an operator has done since the last start.
+			d.log.Info("applying a declared change", "kind", c.Kind, "name", c.Name, "field", c.Field, "from", *cmp.Or(c.From, new("")), "to", c.To)
+		}
+	}
 	if err := plan.Apply(ctx); err != nil {
 		return err
+	}
+	for _, err := range plan.Skipped {
+		d.log.Warn("a topic differs from its declaration and stays as it is", "error", err)
 	}
 	d.log.Info("applied the declared resources", "changes", len(plan.Changes), "principal", d.caller.Principal)
 	return nil
@@ -76,7 +85,7 @@ func (d *declarations) applyOnce(ctx context.Context, g *delegate.Gateway) error
 	}
 	if err != nil {
 		d.problem.Store(new(err.Error()))
-		d.log.Error("failed to create the declared topics; correct the list and restart", "error", err)
+		d.log.Error("failed to create some declared topics; correct the list and restart", "error", err)
 	}
 	return nil
 }

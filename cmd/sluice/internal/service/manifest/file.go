@@ -112,7 +112,7 @@ func (f *File) checkNames() error {
 		switch other, ok := taken[key]; {
 		case meta.CheckTopicName(t.Name) != nil:
 			errs = append(errs, t.at.invalid("invalid name %.300q: %s", t.Name, reason(meta.CheckTopicName(t.Name))))
-		case meta.IsInternal(t.Name) || t.Name == meta.ClusterMetadata:
+		case meta.IsInternal(t.Name) || t.Name == meta.ClusterMetadata || t.Name == meta.SchemasTopic:
 			errs = append(errs, t.at.invalid("%s is an internal topic", t.Name))
 		case ok && other.Name == t.Name:
 			errs = append(errs, t.at.invalid("%s is also declared in line %d", t.Name, other.at.line))

@@ -80,6 +80,7 @@ func TestInvalidFiles(t *testing.T) {
 		"topics:\n  - name: a\n    config:\n      retension.ms: 1": "line 4: Unknown topic config name",
 		"topics:\n  - name: a b\n":                                 "line 2: invalid name",
 		"topics:\n  - name: !x a\n":                                "line 2: name has the unsupported tag",
+		"topics:\n  - name: _sluice_schemas\n":                     "line 2: _sluice_schemas is an internal topic",
 		"topics:\n  - name: __consumer_offsets\n":                  "line 2: __consumer_offsets is an internal topic",
 		"topics: [{name: a}]\n---\nqueues: [{name: a}]\n":          "line 3: a is also declared in line 1",
 		"topics:\n  - name: a.b\n  - name: a_b\n":                  "line 3: a_b collides with a.b",

@@ -29,9 +29,15 @@ const (
 // Plan holds the validated steps that make a cluster agree with a file.
 type Plan struct {
 	Changes []Change
+	// Losses describe the stored records that the new settings delete.
+	Losses []string
+	// Skipped are the differences that remain because of Cluster.Unattended.
+	Skipped []error
 
 	cluster Cluster
 	steps   []plannedStep
+	// rejected are the errors of listed topics, which do not prevent the other steps.
+	rejected []error
 }
 
 type plannedStep struct {
@@ -118,5 +124,5 @@ func (p *Plan) Apply(ctx context.Context) error {
 		}
 		done += s.changes
 	}
-	return nil
+	return errors.Join(p.rejected...)
 }

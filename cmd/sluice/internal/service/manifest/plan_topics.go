@@ -58,9 +58,13 @@ func (p *planner) topic(ctx context.Context, c *service.Client, t topic) error {
 		return p.updateTopic(ctx, c, "topic", *current, t)
 	}
 	planned, err := topics.Create(ctx, c, t.spec(), true)
-	if t.keepExisting && errors.Is(err, kerr.TopicAlreadyExists) {
+	switch {
+	case t.keepExisting && errors.Is(err, kerr.TopicAlreadyExists):
 		return nil
-	} else if err != nil {
+	case t.keepExisting && err != nil && service.KindOf(err) != service.Unavailable:
+		p.rejected = append(p.rejected, t.at.wrap(err))
+		return nil
+	case err != nil:
 		return t.at.wrap(err)
 	}
 	p.pending[t.Name] = true
@@ -73,13 +77,12 @@ func (p *planner) topic(ctx context.Context, c *service.Client, t topic) error {
 
 func (p *planner) updateTopic(ctx context.Context, c *service.Client, kind string, current, t topic) error {
 	base := Change{Action: update, Kind: kind, Name: t.Name}
-	switch {
-	case t.Replicas != 0 && t.Replicas != current.Replicas:
-		return t.at.conflict("%s %s has replication factor %d, not %d; correct the file, or run: sluice topic set-replicas %s %d",
-			kind, t.Name, current.Replicas, t.Replicas, t.Name, t.Replicas)
-	case t.Partitions != 0 && t.Partitions < current.Partitions:
-		return t.at.conflict("%s %s has %d partitions, which cannot be reduced to %d", kind, t.Name, current.Partitions, t.Partitions)
-	case t.Partitions > current.Partitions:
+	if err := t.checkCounts(kind, current); err != nil && !p.cluster.Unattended {
+		return err
+	} else if err != nil {
+		p.Skipped = append(p.Skipped, err)
+	}
+	if t.Partitions > current.Partitions {
 		if err := topics.SetPartitions(ctx, c, t.Name, int(t.Partitions), true); err != nil {
 			return t.at.wrap(err)
 		}
@@ -95,7 +98,41 @@ func (p *planner) updateTopic(ctx context.Context, c *service.Client, kind strin
 	}
 	changes, ops := base.differences("", current.Config, t.Config)
 	p.pending[t.Name] = len(changes) > 0
-	return p.alter(ctx, c, t.at, settings.Topic(t.Name), changes, ops)
+	return p.alterTopic(ctx, c, t.at, t.Name, changes, ops)
+}
+
+// checkCounts rejects the partitions and replicas that apply cannot give an existing topic.
+func (t topic) checkCounts(kind string, current topic) error {
+	switch {
+	case t.Replicas != 0 && t.Replicas != current.Replicas:
+		return t.at.conflict("%s %s has replication factor %d, not %d; correct the file, or run: sluice topic set-replicas %s %d",
+			kind, t.Name, current.Replicas, t.Replicas, t.Name, t.Replicas)
+	case t.Partitions != 0 && t.Partitions < current.Partitions:
+		return t.at.conflict("%s %s has %d partitions, which cannot be reduced to %d", kind, t.Name, current.Partitions, t.Partitions)
+	}
+	return nil
+}
+
+// alterTopic adds the step that changes the settings of a topic, and notes the records that it deletes.
+func (p *planner) alterTopic(ctx context.Context, c *service.Client, at place, name string, changes []Change, ops []kadm.AlterConfig) error {
+	if p.existing[name] == nil {
+		p.alterNew(at, name, changes, ops)
+		return nil
+	}
+	values := make(map[string]string)
+	for _, op := range ops {
+		values[op.Name] = *op.Value
+	}
+	switch lost, err := loss(ctx, c, name, values); {
+	case err != nil:
+		return at.wrap(err)
+	case lost != "" && p.cluster.Unattended:
+		p.Skipped = append(p.Skipped, at.conflict("the settings would delete %s; correct the file, or confirm with sluice apply", lost))
+		return nil
+	case lost != "":
+		p.Losses = append(p.Losses, lost)
+	}
+	return p.alter(ctx, c, at, settings.Topic(name), changes, ops)
 }
 
 // alter validates a change of settings and adds its step.
@@ -144,11 +181,7 @@ func (p *planner) queue(ctx context.Context, c *service.Client, q queue) error {
 		return err
 	}
 	changes, ops = base.differences("dead_letter_config.", state.DeadLetters, q.DeadLetterConfig)
-	if state.Incomplete {
-		p.alterNew(t.at, state.DeadLetterTopic, changes, ops)
-		return nil
-	}
-	return p.alter(ctx, c, t.at, settings.Topic(state.DeadLetterTopic), changes, ops)
+	return p.alterTopic(ctx, c, t.at, state.DeadLetterTopic, changes, ops)
 }
 
 func (p *planner) createQueue(ctx context.Context, c *service.Client, q queue, state queues.State) error {
@@ -177,7 +210,9 @@ func (p *planner) createQueue(ctx context.Context, c *service.Client, q queue, s
 	changes, ops := base.differences("", nil, later)
 	p.alterNew(t.at, t.Name, changes, ops)
 	changes, ops = base.differences("dead_letter_config.", nil, q.DeadLetterConfig)
-	p.alterNew(t.at, state.DeadLetterTopic, changes, ops)
+	if err := p.alterTopic(ctx, c, t.at, state.DeadLetterTopic, changes, ops); err != nil {
+		return err
+	}
 	changes, ops = base.differences("group_config.", nil, q.GroupConfig)
 	return p.alter(ctx, c, t.at, settings.Group(t.Name), changes, ops)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/controller/meta"
 )
 
 // Cluster is the target of Compare and the source of Export.
@@ -17,6 +18,9 @@ type Cluster struct {
 	Client *service.Client
 	// Timeout bounds each step, because the number of steps depends on the file.
 	Timeout time.Duration
+	// Unattended is set at a broker's start, when the file may be older than an operator's changes. Compare then leaves out
+	// what would delete records, and keeps the partitions and replicas of an existing topic rather than failing.
+	Unattended bool
 }
 
 type step func(context.Context, *service.Client) error
@@ -49,7 +53,7 @@ func (c Cluster) topics(ctx context.Context) (map[string]*topic, error) {
 					t.Replicas = n
 				}
 			}
-			if !d.IsInternal {
+			if !d.IsInternal && t.Name != meta.SchemasTopic {
 				all[t.Name] = t
 			}
 		}
