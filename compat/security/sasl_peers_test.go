@@ -2,12 +2,14 @@ package security
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
@@ -117,6 +119,9 @@ func TestEachNodeHasItsOwnLogin(t *testing.T) {
 	app := tlsNode{Broker: nodes[1]}.saslClient(t, "app")
 	site.Eventually(t, func() error {
 		_, err := kadm.NewClient(app).CreateTopic(t.Context(), 2, 2, map[string]*string{"min.insync.replicas": new("2")}, "orders")
+		if errors.Is(err, kerr.TopicAlreadyExists) { // by an attempt that timed out
+			return nil
+		}
 		return err
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), site.Patience)
