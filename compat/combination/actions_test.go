@@ -24,6 +24,8 @@ var onlineActions = []action{
 	{"kill all brokers", (*world).killAll},
 	{"kill a consumer", (*world).killAConsumer},
 	{"produce invalid records", (*world).produceInvalid},
+	{"store outage", (*world).storeOutage},
+	{"pause uploads", (*world).pauseUploads},
 }
 
 // offlineActions each end a round, when the clients have stopped and the queues have a backlog.
@@ -79,7 +81,7 @@ func (w *world) trim() {
 			}
 		})
 		if w.standby != nil { // A mirror stops if its source deletes what it has not copied.
-			w.Poll("the mirror to copy "+p.String(), func() bool { return w.offsets(w.standby, (*kadm.Client).ListEndOffsets)[p] >= before })
+			w.Poll("the mirror to copy "+p.String(), func() bool { return w.offsets(w.standby.Site, (*kadm.Client).ListEndOffsets)[p] >= before })
 		}
 		w.do(fmt.Sprintf("topic trim %s -p %d --to %d --yes", p.topic, p.number, before))
 		w.locked(func() { w.ledger.trim(p, before) })

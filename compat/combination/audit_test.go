@@ -105,7 +105,7 @@ func (w *world) audit() (found []violation) {
 	}
 	var readers sync.WaitGroup
 	var ofTopics, ofViews site.Result
-	began := time.Now()
+	local, began := w.offsets(w.Site, (*kadm.Client).ListLocalLogStartOffsets), time.Now()
 	readers.Go(func() { ofTopics = w.Try("consume -e -J --read-committed" + topics) })
 	readers.Go(func() { ofViews = w.Try("consume -e -J --read-committed" + views) })
 	readers.Wait()
@@ -113,6 +113,9 @@ func (w *world) audit() (found []violation) {
 	for _, p := range append(w.parse(ofTopics), w.parse(ofViews)...) {
 		at := partition{p.Topic, p.Partition}
 		records[at] = append(records[at], record{p.headers()["id"], p.Key, p.Value, p.Offset})
+		if p.Offset < local[at] {
+			w.fromBucket++
+		}
 	}
 	starts, ended := w.logStarts(), time.Now()
 	for _, t := range w.topics {
@@ -125,7 +128,7 @@ func (w *world) audit() (found []violation) {
 			}
 		}
 	}
-	w.log("audited %d records; removed: %v", w.lastID.Load(), w.ledger.removals())
+	w.log("audited %d records; read from the bucket so far: %d; removed: %v", w.lastID.Load(), w.fromBucket, w.ledger.removals())
 	return found
 }
 

@@ -17,7 +17,7 @@ func TestCombinations(t *testing.T) {
 	run, records := tier.Of(t, 1, 1), int64(0)
 	for seed := range run.Seeds() {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			w := newWorld(t, seed, 4)
+			w := newWorld(t, seed, drawPlan(seed), 4)
 			w.play()
 			records += w.lastID.Load()
 		})
@@ -26,6 +26,7 @@ func TestCombinations(t *testing.T) {
 }
 
 // play spreads the online actions over one round for each offline action, and a last round that ends with a promotion.
+// The former standby is then restored from its bucket.
 func (w *world) play() {
 	online, offline := shuffled(w.rng, onlineActions), shuffled(w.rng, offlineActions)
 	rounds := len(offline) + 1
@@ -43,6 +44,11 @@ func (w *world) play() {
 	if removed[byAcks] == 0 || removed[byTrim] == 0 || !slices.ContainsFunc(w.groups, hasLetters) {
 		w.T.Errorf("the run lacks acked retention, a trim or dead letters: removed %v", removed)
 	}
+	restored := w.restore(1, false)
+	producers := restored.startProducers()
+	restored.awaitWrites(5)
+	restored.finish(producers)
+	restored.require(restored.audit())
 }
 
 func (w *world) round(online []action, offline action) {
@@ -60,7 +66,7 @@ func (w *world) round(online []action, offline action) {
 	w.log("action: %s", offline.name)
 	offline.run(w)
 	w.Healthy()
-	w.require(w.audit())
+	w.require(w.auditBucket())
 }
 
 // awaitRemovals shows that the rules which the ledger allows for have been at work.

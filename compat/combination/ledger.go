@@ -95,6 +95,20 @@ func (l *ledger) lose(p partition, start, end int64) {
 	}
 }
 
+// below returns the ledger of a cluster that was restored up to these ends. The later writes never happened there, so they
+// neither may appear nor excuse a compaction.
+func (l *ledger) below(ends map[partition]int64) *ledger {
+	restored := &ledger{l.rules, map[partition][]*write{}}
+	for p, writes := range l.writes {
+		for _, w := range writes {
+			if w.offset < ends[p] {
+				restored.add(new(*w))
+			}
+		}
+	}
+	return restored
+}
+
 // removals counts the records that audits have missed, by reason.
 func (l *ledger) removals() map[reason]int {
 	counts := map[reason]int{}

@@ -42,6 +42,7 @@ func TestLedger(t *testing.T) {
 	compact := rules{compact: true, tombstoneLife: age}
 	trim := func(l *ledger, _ *reading) { l.trim(sample, 2) }
 	lose := func(l *ledger, _ *reading) { l.lose(sample, 1, 3) }
+	restore := func(l *ledger, _ *reading) { *l = *l.below(map[partition]int64{sample: 2}) }
 	view := func(_ *ledger, r *reading) { r.view = true }
 	for name, c := range map[string]struct {
 		rules  rules
@@ -64,6 +65,10 @@ func TestLedger(t *testing.T) {
 		"trim undone":               {read: []int{1, 2, 3}, start: 1, change: trim, want: []fault{returned}},
 		"listed as lost":            {read: []int{1, 2}, start: 1, change: lose},
 		"lost but listed as kept":   {read: []int{1}, start: 1, change: lose, want: []fault{missing}},
+		"restored":                  {read: []int{0, 1}, change: restore},
+		"restored too little":       {read: []int{0}, change: restore, want: []fault{missing}},
+		"restored beyond its end":   {read: []int{0, 1, 2}, change: restore, want: []fault{phantom}},
+		"replaced beyond the end":   {rules: compact, read: []int{1}, change: restore, want: []fault{missing}},
 		"expired":                   {rules: rules{retention: age}, start: 6},
 		"expired early":             {rules: rules{retention: age + 1}, read: []int{1, 2, 3}, start: 1, want: []fault{missing}},
 		"old hole":                  {rules: rules{retention: age}, read: []int{0, 1, 3}, want: []fault{missing}},

@@ -4,7 +4,14 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/compat/internal/site"
+	"github.com/sluicelog/sluice/controller/config"
 )
+
+// standby is the target of a mirror. It tiers every topic, to a store of its own.
+type standby struct {
+	*site.Site
+	objectStorage
+}
 
 // startMirror starts a standby of everything. As docs/migration.md advises, it first lifts the limits that could delete
 // records or tombstones before they are copied. Acked retention and compaction continue.
@@ -14,13 +21,15 @@ func (w *world) startMirror(brokers int) {
 			w.do("config set topic " + t.name + " retention.ms=-1 retention.bytes=-1 delete.retention.ms=86400000")
 		}
 	}
-	w.standby = site.Start(w.T, brokers, brokerSettings...)
+	storage := newObjectStorage(w.T, "sluice.remote.storage.enable.default=true", "log.local.retention.ms=500")
+	w.standby = &standby{site.Start(w.T, brokers, storage.brokerSettings...), storage}
 	w.standby.Timeout = w.Timeout
 	w.standby.Healthy()
 	w.standby.Sluice("mirror create standby --from " + w.Servers())
 }
 
-// promote cuts over to the standby and stops the primary. The command refuses until the source has been quiet for a while.
+// promote cuts over to the standby and replaces the primary with a restore of it, which is only audited. The command
+// refuses until the source has been quiet for a while.
 func (w *world) promote() {
 	w.Eventually(func() error {
 		r := w.standby.Try("mirror promote standby --yes")
@@ -29,10 +38,13 @@ func (w *world) promote() {
 		}
 		return r.Err()
 	})
-	for _, b := range w.Brokers {
+	for _, b := range w.restore(3, true).Brokers {
 		b.Kill()
 	}
-	w.Site, w.standby = w.standby, nil
+	w.Site, w.objectStorage, w.standby = w.standby.Site, w.standby.objectStorage, nil
+	for _, t := range w.topics {
+		t.settings[config.RemoteEnableKey] = "true"
+	}
 	for _, seen := range w.seen {
 		seen.promoted = time.Now()
 	}

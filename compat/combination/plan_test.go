@@ -77,6 +77,12 @@ var topicSettings = []setting{
 	{"confluent.value.subject.name.strategy", []string{strategies + "RecordNameStrategy", strategies + "TopicRecordNameStrategy", unset}, validates},
 	{"schema.validation.payload", []string{"true", unset}, validates},
 	{"index.keys", []string{"key,field:$.region", unset}, validates},
+	{config.RemoteEnableKey, []string{"true", "true", unset}, compacts},
+	{config.RemoteEnableKey, []string{"true", "true", unset}, isQueue},
+	{config.RemoteEnableKey, []string{"true", "true", unset}, func(s settings) bool { return !compacts(s) && !isQueue(s) }},
+	{"local.retention.ms", []string{"1", "1500"}, evicts},
+	{"local.retention.bytes", []string{"1000", unset, unset}, evicts},
+	{"remote.log.delete.on.disable", []string{"true", unset}, nil},
 }
 
 var groupSettings = []setting{
@@ -105,9 +111,8 @@ var exempt = map[string]string{
 	"confluent.key.schema.validation":     "runs the same code as the setting for values, which is drawn",
 	"confluent.key.subject.name.strategy": "runs the same code as the setting for values, which is drawn",
 	"consumer.":                           "times the membership of a consumer group, and decides nothing about records; see compat/queues",
-	"local.":                              "needs object storage; see compat/tiering",
-	"remote.":                             "needs object storage; see compat/tiering",
 	"mirror.source.topic.ids":             "a promotion sets it, and every run ends with one",
+	"remote.log.copy.disable":             "an action sets it, and every run has that action",
 	"streams.":                            "assigns the tasks of a Kafka Streams application, which needs a JVM; see compat/clients",
 }
 
@@ -207,6 +212,10 @@ type plan struct {
 	topics  []topic
 	groups  []group
 	letters settings
+}
+
+func (p plan) settingsOf(at partition) settings {
+	return p.topics[slices.IndexFunc(p.topics, func(t topic) bool { return t.name == at.topic })].settings
 }
 
 func drawPlan(seed uint64) plan {

@@ -17,7 +17,7 @@ func TestPlantedFaults(t *testing.T) {
 	for !slices.ContainsFunc(drawPlan(seed).topics, plain) {
 		seed++
 	}
-	w := newWorld(t, seed, 1)
+	w := newWorld(t, seed, drawPlan(seed).withoutTiering(), 1) // the old backup would name objects that are deleted
 	i := slices.IndexFunc(w.topics, plain)
 	first, second := partition{w.topics[i].name, 0}, partition{w.topics[i].name, 1}
 	finds := func(found []violation, want fault, text string) {

@@ -11,6 +11,7 @@ import (
 )
 
 // settle waits until no reassignment runs and all replicas are in sync, and returns the brokers of each partition.
+// It also notes how far each is uploaded.
 func (w *world) settle() map[partition][]int {
 	admin, placed := kadm.NewClient(w.Connect()), map[partition][]int{}
 	defer admin.Close()
@@ -42,6 +43,7 @@ func (w *world) settle() map[partition][]int {
 		}
 		return err
 	})
+	w.lastUploaded = w.offsets(w.Site, (*kadm.Client).ListLatestRemoteOffsets)
 	return placed
 }
 
@@ -55,8 +57,12 @@ type recoveryStep struct {
 
 // recover runs sluice recover on stopped brokers, and reports whether it left partitions for a second run. The ledger
 // accepts the listed losses only for the doomed partitions: every other one has an intact copy, and must lose nothing.
+// A tiered partition must keep what it had uploaded.
 func (w *world) recover(brokers []int, doomed []partition, flags ...string) (incomplete bool) {
 	args := append([]string{"recover", "--yes", "-o", "json"}, flags...)
+	for _, setting := range w.store.Settings() {
+		args = append(args, "--override", setting)
+	}
 	for _, b := range brokers {
 		args = append(args, w.Path(b))
 	}
@@ -69,6 +75,9 @@ func (w *world) recover(brokers []int, doomed []partition, flags ...string) (inc
 	for _, s := range steps {
 		i := slices.IndexFunc(doomed, func(p partition) bool { return p.String() == s.Partition })
 		if i >= 0 && s.Broker >= 0 {
+			if last, ok := w.lastUploaded[doomed[i]]; ok && last >= 0 {
+				s.Start, s.End = 0, max(s.End, last+1)
+			}
 			w.ledger.lose(doomed[i], s.Start, s.End)
 		}
 		incomplete = incomplete || i >= 0 && s.Broker < 0

@@ -3,6 +3,7 @@ package combination
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -12,23 +13,37 @@ import (
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
-// brokerSettings make retention, compaction and rebalances happen within seconds.
-var brokerSettings = []string{
+// quickSettings make retention, compaction and rebalances happen within seconds.
+var quickSettings = []string{
 	"offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2", "share.coordinator.state.topic.num.partitions=2",
 	"log.retention.check.interval.ms=300", "log.cleaner.backoff.ms=300", "sluice.balancer.enable=false",
 	"group.share.min.heartbeat.interval.ms=300", "group.share.min.session.timeout.ms=3000", "group.share.min.record.lock.duration.ms=1000",
+}
+
+// objectStorage is the store of a cluster, and the settings of the brokers that use it.
+type objectStorage struct {
+	store          *site.Store
+	brokerSettings []string
+}
+
+func newObjectStorage(t testing.TB, extra ...string) objectStorage {
+	store := site.NewStore(t)
+	return objectStorage{store, slices.Concat(quickSettings, store.Settings(), extra)}
 }
 
 // world is one run: a cluster, its plan and its ledger. The test's goroutine is the operator.
 type world struct {
 	*site.Site // the standby, after a promotion
 	plan
-	standby     *site.Site // nil unless a mirror runs
+	objectStorage
+	standby     *standby // nil unless a mirror runs
 	rng         *rand.Rand
 	clientSeeds *rand.Rand
 	log         func(format string, args ...any)
 
 	schemaID     int
+	lastUploaded map[partition]int64 // before the latest recovery; -1 without an upload
+	fromBucket   int                 // how many records the audits have read below the local start
 	lastID       atomic.Int64
 	killConsumer atomic.Bool
 
@@ -38,16 +53,17 @@ type world struct {
 }
 
 // newWorld starts brokers and creates what the seed draws.
-func newWorld(t *testing.T, seed uint64, brokers int) *world {
-	began := time.Now()
+func newWorld(t *testing.T, seed uint64, p plan, brokers int) *world {
+	began, storage := time.Now(), newObjectStorage(t)
 	w := &world{
-		Site: site.StartWithRegistry(t, brokers, brokerSettings...), rng: stream(seed, "actions"), clientSeeds: stream(seed, "clients"),
+		Site: site.StartWithRegistry(t, brokers, storage.brokerSettings...), plan: p, objectStorage: storage,
+		rng: stream(seed, "actions"), clientSeeds: stream(seed, "clients"),
 		ledger: newLedger(), seen: map[string]*queueHistory{},
 		log: func(format string, args ...any) {
 			t.Logf("%s %5.1fs %s", time.Now().UTC().Format("15:04:05.000"), time.Since(began).Seconds(), fmt.Sprintf(format, args...))
 		},
 	}
-	w.Timeout, w.plan = site.Patience, drawPlan(seed)
+	w.Timeout = site.Patience
 	w.Healthy()
 	w.do(fmt.Sprintf("topic create %s -p 1 -r %d%s", letterTopic, min(3, brokers), w.letters.words("-c ")))
 	w.registerSchemas()
@@ -113,6 +129,11 @@ func (w *world) underLoad(f func()) {
 	f()
 	consumers.stop()
 	w.awaitWrites(1)
+	w.finish(producers)
+}
+
+// finish waits for the last batch of each producer.
+func (w *world) finish(producers *crew) {
 	stopped := make(chan struct{})
 	go func() { producers.stop(); close(stopped) }()
 	select {
