@@ -13,15 +13,19 @@ import (
 
 // The amounts are seconds of faults.
 
-func TestThree(t *testing.T) { run(t, 0, 3, tier.Of(t, 50, uint64(time.Now().Unix()))) }
+func TestThree(t *testing.T) {
+	run(t, layout{brokers: 3, tiered: true}, tier.Of(t, 50, uint64(time.Now().Unix())))
+}
 
-func TestFive(t *testing.T) { run(t, 0, 5, tier.Of(t, 40, uint64(time.Now().Unix()))) }
+func TestFive(t *testing.T) { run(t, layout{brokers: 5}, tier.Of(t, 40, uint64(time.Now().Unix()))) }
 
-func TestDedicatedControllers(t *testing.T) { run(t, 3, 3, tier.Of(t, 25, uint64(time.Now().Unix()))) }
+func TestDedicatedControllers(t *testing.T) {
+	run(t, layout{controllers: 3, brokers: 3}, tier.Of(t, 25, uint64(time.Now().Unix())))
+}
 
 // run has a cluster live through faults, one after the other, and checks what its clients saw.
-func run(t *testing.T, controllers, brokers int, amount tier.Run) {
-	w := newWorldWith(t, controllers, controllers+brokers, amount.Seed, history.Options{Writers: 4, Members: 2, Readers: 1, Rate: 100})
+func run(t *testing.T, l layout, amount tier.Run) {
+	w := newWorldWith(t, l, amount.Seed, history.Options{Writers: 4, Members: 2, Readers: 1, Rate: 100})
 	w.churn = w.startChurn(amount.Seed)
 	lasts := time.Duration(amount.Amount) * time.Second
 	queue := startQueue(t, w.seeds, amount.Seed, lasts)
@@ -30,6 +34,9 @@ func run(t *testing.T, controllers, brokers int, amount tier.Run) {
 		report(t, found)
 		amount.Report(t, "%d faults, %d records acknowledged, %d topics came and went, %d violations, %s; queue: %s",
 			faults, w.load.Acked(), w.churn.lives, len(found), longest, queue.finish())
+		if l.tiered && !t.Failed() {
+			report(t, w.restore())
+		}
 	})
 }
 
@@ -61,6 +68,9 @@ func (w *world) live(lasts time.Duration, round func() silence, check func(fault
 
 // revive ends the fault that a failure interrupted, and starts the brokers that are down.
 func (w *world) revive() {
+	if w.store != nil {
+		w.store.Heal()
+	}
 	var down []int
 	for _, i := range w.all() {
 		for _, other := range append(w.all(), clients) {
@@ -151,6 +161,9 @@ func (w *world) finish() []history.Violation {
 	}
 	for _, err := range w.load.Stop() {
 		w.t.Error(err)
+	}
+	if w.store != nil && !w.t.Failed() {
+		w.awaitEviction()
 	}
 	h, err := w.load.Finish()
 	if err != nil {

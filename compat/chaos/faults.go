@@ -41,6 +41,7 @@ var kinds = []kind{
 	{"restore", 1, (*world).olderCopy},
 	{"guest", 1, (*world).guest},
 	{"readdress", 1, (*world).readdress},
+	{"store", 4, (*world).storeOutage},
 }
 
 // only narrows the faults down, to look into one: go test ./compat/chaos -args -faults='kill|pause'.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/history"
+	rig "github.com/sluicelog/sluice/compat/internal/site"
 )
 
 // world is a cluster, the network between its brokers, and the clients.
@@ -41,26 +42,38 @@ type world struct {
 	healed  time.Time // when the last fault was over
 	watch   watch
 
-	controllers int // how many of the first places have dedicated controllers
+	controllers int        // how many of the first places have dedicated controllers
+	store       *rig.Store // nil without object storage
 }
 
 const (
 	diskSize   = 1024 // MiB of a broker's file system; only what is written takes room
 	partitions = 6
+	lasting    = "lasting" // the topic of the history
 )
 
 // newWorld founds a cluster of n brokers and starts clients, as many as load says.
 func newWorld(t *testing.T, n int, seed uint64, load history.Options) *world {
 	t.Helper()
-	return newWorldWith(t, 0, n, seed, load)
+	return newWorldWith(t, layout{brokers: n}, seed, load)
 }
 
-// newWorldWith is newWorld with dedicated controllers among its n nodes.
-func newWorldWith(t *testing.T, controllers, n int, seed uint64, load history.Options) *world {
+// layout is the shape of a cluster.
+type layout struct {
+	controllers, brokers int
+	tiered               bool // all topics are in object storage
+}
+
+// newWorldWith is newWorld for any layout.
+func newWorldWith(t *testing.T, l layout, seed uint64, load history.Options) *world {
 	t.Helper()
-	w := &world{controllers: controllers, t: t, rng: rand.New(rand.NewPCG(seed, uint64(n))), brokers: make([]*cluster.Broker, n+2),
+	n := l.controllers + l.brokers
+	w := &world{controllers: l.controllers, t: t, rng: rand.New(rand.NewPCG(seed, uint64(n))), brokers: make([]*cluster.Broker, n+2),
 		reached: make([]atomic.Pointer[cluster.Broker], n+2), numbers: make([]int32, n+2), dirs: make([]string, n+2),
 		disks: true, secret: filepath.Join(t.TempDir(), "secret")}
+	if l.tiered {
+		w.store = rig.NewStore(t)
+	}
 	w.net = newNetwork(t, n+1, func(i int) int {
 		if b := w.reached[i].Load(); b != nil {
 			return b.PID()
@@ -130,7 +143,7 @@ func (w *world) newBroker(i int) *cluster.Broker {
 	}
 	s := w.net.site(i)
 	return cluster.New(w.t, w.withRole(i, cluster.Options{Dir: w.dirs[i], Within: s.within, Address: s.client, Reach: s.toClient,
-		Args: []string{"--verbose"}, ReadyWithin: time.Minute, Overrides: []string{
+		Args: []string{"--verbose"}, ReadyWithin: time.Minute, Overrides: append([]string{
 			fmt.Sprint("node.id=", w.numbers[i]),
 			"sluice.peer.secret.file=" + w.secret, "sluice.http.listeners=", "auto.create.topics.enable=false",
 			"log.segment.bytes=1048576", "offsets.topic.segment.bytes=65536", "offsets.topic.num.partitions=4",
@@ -140,7 +153,7 @@ func (w *world) newBroker(i int) *cluster.Broker {
 			"group.share.min.record.lock.duration.ms=3000", "group.share.record.lock.duration.ms=3000",
 			"group.share.min.heartbeat.interval.ms=500", "group.share.heartbeat.interval.ms=500",
 			"group.share.min.session.timeout.ms=3000", "group.share.session.timeout.ms=3000",
-		}}))
+		}, w.tieringSettings()...)}))
 }
 
 // topics makes the topic that lives through the whole run.
@@ -151,12 +164,12 @@ func (w *world) topics() []history.Place {
 		w.t.Fatal(err)
 	}
 	defer cl.Close()
-	if _, err := kadm.NewClient(cl).CreateTopic(w.t.Context(), partitions, 3, nil, "lasting"); err != nil {
+	if _, err := kadm.NewClient(cl).CreateTopic(w.t.Context(), partitions, 3, nil, lasting); err != nil {
 		w.t.Fatal(err)
 	}
 	var places []history.Place
 	for p := range int32(partitions) {
-		places = append(places, history.Place{Topic: "lasting", Partition: p})
+		places = append(places, history.Place{Topic: lasting, Partition: p})
 	}
 	return places
 }

@@ -48,6 +48,12 @@ func (l *Load) Finish() (*History, error) {
 	return &l.r.history, nil
 }
 
+// FinishOn is Finish with the logs of another cluster, such as a restored one.
+func (l *Load) FinishOn(seeds []string) (*History, error) {
+	l.o.Seeds = seeds
+	return l.Finish()
+}
+
 // fromStart are the first offsets of all places.
 func (l *Load) fromStart() map[string]map[int32]kgo.Offset {
 	from := map[string]map[int32]kgo.Offset{}

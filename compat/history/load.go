@@ -31,8 +31,8 @@ type Options struct {
 	Members, Readers int
 }
 
-// group is the one that the members form.
-const group = "members"
+// Group is the consumer group of the members.
+const Group = "members"
 
 // Load is all the clients of a run.
 type Load struct {
@@ -247,7 +247,7 @@ func (m *member) run() {
 		names = append(names, t)
 	}
 	cl, err := m.l.client(
-		kgo.ConsumerGroup(group), kgo.ConsumeTopics(names...),
+		kgo.ConsumerGroup(Group), kgo.ConsumeTopics(names...),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
 		kgo.SessionTimeout(10*time.Second), kgo.HeartbeatInterval(500*time.Millisecond),
@@ -344,7 +344,7 @@ func (l *Load) read() {
 // auditCommitted asks for the group's committed offsets, again and again.
 func (l *Load) auditCommitted() {
 	l.audit("committed offsets", &l.r.history.Committed, func(ctx context.Context, a *kadm.Client, told func(Place, int64)) error {
-		offsets, err := a.FetchOffsets(ctx, group)
+		offsets, err := a.FetchOffsets(ctx, Group)
 		if err != nil {
 			return err
 		}
