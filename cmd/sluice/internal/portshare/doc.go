@@ -4,6 +4,6 @@
 // A Port peeks at the first bytes of each connection and passes the untouched socket to the peer transport or to the
 // Kafka server. Each of them authenticates it by its own rules, so the choice grants nothing.
 //
-// Goroutines: one that accepts, and one for each connection that is not passed on yet, at most maxUndecided. Closing
+// Goroutines: one that accepts, and one for each connection that is not passed on yet, which backlog bounds. Closing
 // the listener of Port.Peers waits for them.
 package portshare

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// maxUndecided bounds the connections that are waiting for their first bytes or for Accept.
-	maxUndecided = 1024
+	// backlog bounds the connections that wait for their first bytes, and those that wait for each listener's Accept.
+	backlog = 4096
 	// peekTimeout is how long a connection may be silent before it goes to the port's owner.
 	peekTimeout = 3 * time.Second
 	// maxPeek is far more than the TLS hello of a peer.
@@ -31,18 +31,20 @@ type Options struct {
 
 // Port divides the connections of a socket between two listeners.
 type Port struct {
-	o         Options
-	socket    net.Listener
-	peers     *listener
-	clients   atomic.Pointer[listener]
-	undecided chan struct{}
-	running   sync.WaitGroup
+	o       Options
+	socket  net.Listener
+	peers   *listener
+	clients atomic.Pointer[listener]
+	backlog int
+	running sync.WaitGroup
 }
 
 // New takes over a socket and starts to accept.
-func New(socket net.Listener, o Options) *Port {
-	p := &Port{o: o, socket: socket, undecided: make(chan struct{}, maxUndecided)}
-	p.peers = newListener(context.Background(), socket.Addr())
+func New(socket net.Listener, o Options) *Port { return newPort(socket, o, backlog) }
+
+func newPort(socket net.Listener, o Options, backlog int) *Port {
+	p := &Port{o: o, socket: socket, backlog: backlog}
+	p.peers = newListener(context.Background(), socket.Addr(), backlog)
 	p.running.Go(p.accept)
 	return p
 }
@@ -53,13 +55,15 @@ func (p *Port) Peers() net.Listener { return peerListener{p.peers, p} }
 // Clients returns a listener for Kafka clients. While none is open, a client port closes their connections, and another
 // port passes them to the peers.
 func (p *Port) Clients() net.Listener {
-	l := newListener(p.peers.open, p.socket.Addr())
+	l := newListener(p.peers.open, p.socket.Addr(), p.backlog)
 	p.clients.Store(l)
 	return l
 }
 
+// accept never waits for the clients, so that neither a connection rate limit nor silent connections keep a peer out.
 func (p *Port) accept() {
-	for {
+	recent := make([]context.CancelFunc, p.backlog)
+	for at := 0; ; at = (at + 1) % len(recent) {
 		conn, err := p.socket.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return
@@ -68,15 +72,15 @@ func (p *Port) accept() {
 			p.peers.deliver(accepted{err: err})
 			continue
 		}
-		select {
-		case p.undecided <- struct{}{}:
-			p.running.Go(func() {
-				defer func() { <-p.undecided }()
-				p.route(conn, p.peek(conn, true))
-			})
-		default:
-			p.route(conn, p.peek(conn, false))
+		if recent[at] != nil {
+			recent[at]() // If the oldest connection is still silent, it goes to the port's owner now.
 		}
+		ctx, cancel := context.WithTimeout(p.peers.open, peekTimeout)
+		recent[at] = cancel
+		p.running.Go(func() {
+			defer cancel()
+			p.route(conn, peek(ctx, conn))
+		})
 	}
 }
 
@@ -91,8 +95,8 @@ func (p *Port) route(conn net.Conn, k kind) {
 	_ = conn.Close()
 }
 
-// peek classifies a connection without consuming its bytes.
-func (p *Port) peek(conn net.Conn, wait bool) kind {
+// peek classifies a connection without consuming its bytes. It waits for them until ctx ends.
+func peek(ctx context.Context, conn net.Conn) kind {
 	socket, ok := conn.(syscall.Conn)
 	if !ok {
 		return undecided
@@ -101,21 +105,29 @@ func (p *Port) peek(conn net.Conn, wait bool) kind {
 	if err != nil {
 		return undecided
 	}
-	// A failed deadline or read means that the connection is closed, which its next owner finds too.
-	_ = conn.SetReadDeadline(time.Now().Add(peekTimeout))
-	defer func() { _ = conn.SetReadDeadline(time.Time{}) }()
-	defer context.AfterFunc(p.peers.open, func() { _ = conn.Close() })()
 	result, first := undecided, make([]byte, maxPeek)
-	_ = raw.Read(func(fd uintptr) (done bool) {
+	look := func(fd uintptr) (done bool) {
 		n, _, err := unix.Recvfrom(int(fd), first, unix.MSG_PEEK)
 		if err != nil {
-			return !wait || !errors.Is(err, unix.EAGAIN)
+			return !errors.Is(err, unix.EAGAIN)
 		}
 		if result = classify(first[:n]); result == undecided && n == maxPeek {
 			result = client
 		}
-		return !wait || n == 0 || result != undecided
+		return n == 0 || result != undecided
+	}
+	// A failed deadline or read means that the connection is closed, which its next owner finds too.
+	interrupted := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() {
+		_ = conn.SetReadDeadline(time.Unix(1, 0))
+		close(interrupted)
 	})
+	_ = raw.Read(look)
+	if !stop() {
+		<-interrupted
+		_ = conn.SetReadDeadline(time.Time{})
+		_ = raw.Control(func(fd uintptr) { look(fd) }) // The deadline may have passed before the first look.
+	}
 	return result
 }
 
@@ -126,20 +138,27 @@ type accepted struct {
 
 // listener is one side of a Port.
 type listener struct {
-	addr   net.Addr
-	queue  chan accepted
-	open   context.Context
-	cancel context.CancelFunc
+	addr    net.Addr
+	queue   chan accepted
+	waiting chan struct{} // a semaphore for deliver
+	open    context.Context
+	cancel  context.CancelFunc
 }
 
-func newListener(parent context.Context, addr net.Addr) *listener {
-	l := &listener{addr: addr, queue: make(chan accepted)}
+func newListener(parent context.Context, addr net.Addr, backlog int) *listener {
+	l := &listener{addr: addr, queue: make(chan accepted), waiting: make(chan struct{}, backlog)}
 	l.open, l.cancel = context.WithCancel(parent)
 	return l
 }
 
-// deliver waits for Accept. It returns false if the listener is closed.
+// deliver waits for Accept. It returns false if the listener is closed or its backlog is full.
 func (l *listener) deliver(a accepted) bool {
+	select {
+	case l.waiting <- struct{}{}:
+		defer func() { <-l.waiting }()
+	default:
+		return false
+	}
 	select {
 	case l.queue <- a:
 		return true

@@ -99,3 +99,26 @@ func TestRoutes(t *testing.T) {
 		t.Errorf("Accept on a closed port: %v", err)
 	}
 }
+
+// TestClientsDoNotKeepPeersOut fills the port with clients that are not accepted, as under a rate limit, and with silent ones.
+func TestClientsDoNotKeepPeersOut(t *testing.T) {
+	socket, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	p := newPort(socket, Options{ClientPort: true, OlderPeers: func() bool { return false }}, 2)
+	p.Clients()
+	const request = "\x00\x00\x00\x0a"
+	var conn net.Conn
+	for _, first := range []string{request, request, request, request, "", "", "", "", "sluP"} {
+		conn, err = net.Dial("tcp", socket.Addr().String())
+		must(t, err)
+		defer func(c net.Conn) { _ = c.Close() }(conn)
+		_, err = io.WriteString(conn, first)
+		must(t, err)
+	}
+	got, err := p.Peers().Accept()
+	must(t, err)
+	if got.RemoteAddr().String() != conn.LocalAddr().String() {
+		t.Errorf("the peers got %s, want %s", got.RemoteAddr(), conn.LocalAddr())
+	}
+	must(t, errors.Join(got.Close(), p.Peers().Close()))
+}
