@@ -20,7 +20,7 @@ controllers:
     requests: {cpu: 250m, memory: 512Mi}
     limits: {memory: 512Mi}
 
-# Broker settings, such as "num.partitions: 6". They are stored in a ConfigMap, so pass passwords in extraEnv.
+# Broker settings, such as "num.partitions: 6". They are stored in a ConfigMap; passwords, keys and JAAS entries go to a Secret.
 config: {}
 
 storage:

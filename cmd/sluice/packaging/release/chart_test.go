@@ -148,3 +148,25 @@ func TestChartSecurity(t *testing.T) {
 		})
 	}
 }
+
+func TestChartSecretSettings(t *testing.T) {
+	t.Parallel()
+	with := func(password string) manifests {
+		return render(t, `--set-json=config={"ssl.key.password":"`+password+`","ssl.keystore.password":"${env:P}"}`)
+	}
+	m := with("hunter2")
+	contains(t, m["ConfigMap/sluice"].Data["server.properties"],
+		"ssl.key.password=${dir:/etc/sluice/secret-config:ssl.key.password}\n", "ssl.keystore.password=${env:P}\n")
+	if got := m["Secret/sluice-secret-config"].Data; len(got) != 1 || got["ssl.key.password"] == "" {
+		t.Errorf("the Secret has %v", got)
+	}
+	if string(m["StatefulSet/sluice"].Spec.Template) == string(with("other")["StatefulSet/sluice"].Spec.Template) {
+		t.Error("a changed password must restart the pods")
+	}
+}
+
+func TestChartKeepsAntiAffinity(t *testing.T) {
+	t.Parallel()
+	m := render(t, "--set=affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].topologyKey=region")
+	contains(t, string(m["StatefulSet/sluice"].Spec.Template), `"region"`, `"kubernetes.io/hostname"`)
+}

@@ -100,6 +100,18 @@ super.users: User:{{ .Values.sasl.user }}
 {{- end }}
 {{- end }}
 
+{{/* The secret values of .Values.config as JSON. A value that refers to a provider holds no secret itself. */}}
+{{- define "sluice.secretConfig" -}}
+{{- $found := dict }}
+{{- range $key, $value := .Values.config }}
+{{- $secret := regexMatch `(^|\.)(password|passphrase|secret|secret\.key|jaas\.config|keystore\.key|bootstrap\.scram|user\.info)$` $key }}
+{{- if and $secret $value (not (contains "${" (toString $value))) }}
+{{- $_ := set $found $key (ternary (toString $value) (toJson $value) (kindIs "string" $value)) }}
+{{- end }}
+{{- end }}
+{{- toJson $found }}
+{{- end }}
+
 {{/* Takes the root context and the role: broker or controller. */}}
 {{- define "sluice.properties" -}}
 {{- $role := last . }}
@@ -115,6 +127,9 @@ super.users: User:{{ .Values.sasl.user }}
 {{- fail (printf "remove %s from config, which is stored in a ConfigMap: use objectStorage.existingSecret" $key) }}
 {{- end }}
 {{- $_ := set $settings $key $value }}
+{{- end }}
+{{- range $key, $_ := include "sluice.secretConfig" . | fromJson }}
+{{- $_ := set $settings $key (printf "${dir:/etc/sluice/secret-config:%s}" $key) }}
 {{- end }}
 {{- /* toJson prints large numbers without an exponent. */}}
 {{- range $key, $value := $settings }}

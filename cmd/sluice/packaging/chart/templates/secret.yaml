@@ -5,8 +5,23 @@ kind: Secret
 metadata:
   name: {{ $name }}
   {{- include "sluice.metadata" . | nindent 2 }}
+  annotations:
+    # The volumes remain too, and peer.existingSecret may name this Secret later.
+    helm.sh/resource-policy: keep
 # Brokers with different secrets cannot connect to each other, so applying a regenerated secret must fail.
 immutable: true
 data:
   secret: {{ lookup "v1" "Secret" .Release.Namespace $name | dig "data" "secret" (randAlphaNum 43 | b64enc) | quote }}
+{{- end }}
+{{- with include "sluice.secretConfig" . | fromJson }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ include "sluice.name" $ }}-secret-config
+  {{- include "sluice.metadata" $ | nindent 2 }}
+data:
+  {{- range $key, $value := . }}
+  {{ quote $key }}: {{ b64enc $value | quote }}
+  {{- end }}
 {{- end }}

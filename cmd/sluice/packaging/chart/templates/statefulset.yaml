@@ -21,11 +21,17 @@
 {{- if and $storageSecret (eq .Values.objectStorage.credentials "file") }}
 {{- $_ := set $secrets "object-storage" $storageSecret }}
 {{- end }}
-{{- $apart := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $pods }}
-{{- $antiAffinity := dict "requiredDuringSchedulingIgnoredDuringExecution" (list $apart) }}
-{{- if eq .Values.antiAffinity "preferred" }}
-{{- $antiAffinity = dict "preferredDuringSchedulingIgnoredDuringExecution" (list (dict "weight" 100 "podAffinityTerm" $apart)) }}
+{{- $secretConfig := include "sluice.secretConfig" . | fromJson }}
+{{- if $secretConfig }}
+{{- $_ := set $secrets "secret-config" (printf "%s-secret-config" (include "sluice.name" .)) }}
 {{- end }}
+{{- $apart := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $pods }}
+{{- if eq .Values.antiAffinity "preferred" }}
+{{- $apart = dict "weight" 100 "podAffinityTerm" $apart }}
+{{- end }}
+{{- /* merge would replace the chart's rule with a list from the values. */}}
+{{- $rules := print .Values.antiAffinity "DuringSchedulingIgnoredDuringExecution" }}
+{{- $antiAffinity := dict $rules (append (dig "podAntiAffinity" $rules (list) .Values.affinity) $apart) }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -49,14 +55,14 @@ spec:
     metadata:
       labels: {{ merge (dict) $selector .Values.podLabels | toJson }}
       annotations:
-        checksum/config: {{ print (include "sluice.properties" (list . $role)) (ternary .Values.external.firstNodePort "" $nodePorts) | sha256sum | quote }}
+        checksum/config: {{ print (include "sluice.properties" (list . $role)) (ternary .Values.external.firstNodePort "" $nodePorts) (toJson $secretConfig) | sha256sum | quote }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       {{- include "sluice.pod" . | nindent 6 }}
       serviceAccountName: {{ include "sluice.serviceAccount" . | quote }}
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
-      affinity: {{ merge (deepCopy .Values.affinity) (dict "podAntiAffinity" $antiAffinity) | toJson }}
+      affinity: {{ merge (dict "podAntiAffinity" $antiAffinity) (deepCopy .Values.affinity) | toJson }}
       topologySpreadConstraints:
         {{- range .Values.topologySpreadConstraints }}
         - {{ merge (deepCopy .) (dict "labelSelector" $pods) | toJson }}
