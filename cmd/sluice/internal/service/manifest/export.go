@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/quotas"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
 )
 
 // localSettings refer to the brokers or topic ids of one cluster, so they are not exported.
@@ -54,6 +55,7 @@ func (f *File) exportTopics(ctx context.Context, c Cluster) error {
 	if err != nil {
 		return err
 	}
+	delete(all, meta.SchemasTopic) // The registry creates it.
 	names := slices.Sorted(maps.Keys(all))
 	if err := c.loadSettings(ctx, all, slices.Clone(names)); err != nil {
 		return err
