@@ -19,6 +19,7 @@ import (
 
 	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/internal/site"
+	"github.com/sluicelog/sluice/kafkaproto/testcert"
 )
 
 // startSeparate starts brokers with the ids from 1, and dedicated controllers with the following ids.
@@ -149,10 +150,11 @@ func TestDedicatedControllers(t *testing.T) {
 	s.Holds("orders", 0, 20)
 }
 
-// TestAllControllersLost recovers the metadata from a broker, although most nodes are intact.
+// TestAllControllersLost recovers the metadata from a broker, although most nodes are intact. Before that, the empty
+// controller bootstraps a cluster with the same id, which the brokers must not follow.
 func TestAllControllersLost(t *testing.T) {
 	t.Parallel()
-	s, controllers := startSeparate(t, 1, 2)
+	s, controllers := startSeparate(t, 1, 2, "sluice.cluster.id=4L6g3nShT-eMCtK--X86sw")
 	s.Sluice("topic create orders --replicas 2 --partitions 1")
 	s.Produce("orders", 0, 10)
 	s.Healthy()
@@ -161,12 +163,28 @@ func TestAllControllersLost(t *testing.T) {
 	for _, b := range s.Brokers {
 		b.Kill()
 	}
+	controllers[0].Restart()
+	s.Must(s.Brokers[0].Launch())
+	site.AwaitOutput(t, s.Brokers[0], "INCONSISTENT_CLUSTER_ID")
+	s.Brokers[0].Kill()
+	controllers[0].Kill()
+	s.Must(os.RemoveAll(controllers[0].DataDir()))
 	s.Must(s.Exec("", "recover", "--lost", "3", "--yes", s.Brokers[0].DataDir(), s.Brokers[1].DataDir()).Err())
 	s.Start()
 	controllers[0].Restart()
 	awaitVoters(s, seedOf(t, controllers[0].Address()), 3)
 	s.Healthy()
 	s.Holds("orders", 0, 10)
+}
+
+// TestFirstBroker has a broker that joins before the others.
+func TestFirstBroker(t *testing.T) {
+	t.Parallel()
+	s, _ := startSeparate(t, 1, 1, "default.replication.factor=3")
+	client := s.Connect()
+	if _, err := kadm.NewClient(client).CreateTopic(t.Context(), 1, -1, nil, "early"); !errors.Is(err, kerr.InvalidReplicationFactor) {
+		t.Errorf("a topic with the default of three replicas on one broker: %v", err)
+	}
 }
 
 // TestControllerListenerSecurity checks that a controller listener is no way around the brokers' logins and ACLs.
@@ -239,5 +257,33 @@ func TestSoleBootstrapServer(t *testing.T) {
 			err = fmt.Errorf("controllers of a single node: %+v", resp)
 		}
 		return err
+	})
+}
+
+// TestSharedTLSPorts replicates and serves clients over the same TLS ports.
+func TestSharedTLSPorts(t *testing.T) {
+	t.Parallel()
+	ca := testcert.NewCA(t)
+	controllers, brokers := cluster.NewSeparate(t, 1, 2, cluster.Options{Overrides: []string{
+		"listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:SSL", "ssl.keystore.location=" + ca.Issue(t, "node").File,
+		"ssl.truststore.location=" + ca.File,
+	}})
+	for _, node := range slices.Concat(controllers, brokers) {
+		site.Must(t, node.Launch())
+	}
+	client, err := kgo.NewClient(kgo.SeedBrokers(brokers[0].Address()), kgo.DialTLSConfig(ca.Client()))
+	site.Must(t, err)
+	t.Cleanup(client.Close)
+	site.Eventually(t, func() error {
+		if _, err := kadm.NewClient(client).CreateTopic(t.Context(), 1, 2, nil, "orders"); !errors.Is(err, kerr.TopicAlreadyExists) {
+			return err
+		}
+		return nil
+	})
+	site.Eventually(t, func() error { return client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr() })
+	controller := seedOf(t, controllers[0].Address(), kgo.DialTLSConfig(ca.Client()))
+	site.Poll(t, "the controller to reject a client without a certificate", func() bool {
+		_, err := describeControllers(t, controller)
+		return errors.Is(err, kerr.ClusterAuthorizationFailed)
 	})
 }

@@ -187,7 +187,7 @@ func (e *execution) replication(t NewTopic, internal bool) (int, error) {
 	}
 	if want == -1 {
 		want = int(e.number("default.replication.factor"))
-		if len(e.image.Brokers()) == 1 {
+		if len(e.image.nodes) == 1 { // Beside dedicated controllers, the other brokers may not have joined yet.
 			want = 1
 		}
 	}

@@ -338,7 +338,7 @@ const knockAfter = 2 * time.Second
 func (r *replicated) knock() {
 	id, role := r.c.identity, roleOf(r.c.o.Config.Static())
 	body, err := json.Marshal(joining{V: joinVersion(role), Role: role, Directory: id.Directory, Node: id.NodeID, Peer: r.g.Peer,
-		Rack: r.c.o.Config.Broker().Rack, Endpoints: r.c.o.Endpoints, Incarnation: r.g.Incarnation, History: r.self.atStart,
+		Wants: r.g.Membership.PeerID(), Rack: r.c.o.Config.Broker().Rack, Endpoints: r.c.o.Endpoints, Incarnation: r.g.Incarnation, History: r.self.atStart,
 		Features: featureRanges(feature.Newest())})
 	if err != nil {
 		panic(fmt.Sprint("join request: ", err)) // plain values
@@ -397,8 +397,8 @@ func (r *replicated) join(body []byte) ([]byte, error) {
 		return nil, kafkaproto.Faultf(kerr.UnsupportedVersion, "unsupported join request version %d", j.V)
 	case err != nil:
 		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "%v", err)
-	case j.Wants != "" && j.Wants != m.Identity.ClusterID:
-		return nil, kafkaproto.Faultf(kerr.InconsistentClusterID, "this is cluster %s, not %s", m.Identity.ClusterID, j.Wants)
+	case j.Wants != "" && j.Wants != m.Identity.ClusterID && j.Wants != m.PeerID():
+		return nil, kafkaproto.Faultf(kerr.InconsistentClusterID, "this is cluster %s, not %s", m.PeerID(), j.Wants)
 	}
 	// A member registers itself. Who asks with a member's directory crashed before it knew that it had joined,
 	// or takes the place of a broker that lives.

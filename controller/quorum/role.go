@@ -56,6 +56,15 @@ func (f Founder) role() meta.Role {
 	return meta.RoleCombined
 }
 
+// PeerID returns the name by which the members of a cluster recognize each other. Dedicated controllers that have all lost
+// their disks bootstrap a second cluster, with the same id if sluice.cluster.id is set. Its founders tell it from the first.
+func (m Membership) PeerID() string {
+	if !slices.ContainsFunc(m.Founders, func(f Founder) bool { return f.Controller }) {
+		return m.Identity.ClusterID
+	}
+	return m.Identity.ClusterID + "/" + m.Founders[0].Directory
+}
+
 // placeReplicas chooses the voters and the learners. In a cluster with a dedicated controller, nodes with only the broker
 // role are learners, unless no other node can vote: an unclean recovery may leave the log on a broker.
 func placeReplicas(nodes []*meta.Node, members engine.Members, self kafkaproto.NodeID) []engine.Replica {

@@ -77,7 +77,7 @@ func (n *Node) join(ctx context.Context, fsys vfs.FS, joined bool) error {
 	if as := foundedAs(c.membership, c.seeds); as != "" && cfg.Peer.Advertised == "" && !slices.Contains(c.seeds, c.peer) {
 		c.peer = as
 	}
-	return c.tcp.SetIdentity(c.membership.Identity.ClusterID, c.membership.Identity.NodeID)
+	return c.tcp.SetIdentity(c.membership.PeerID(), c.membership.Identity.NodeID)
 }
 
 // clusterOptions describes the cluster that join has found.

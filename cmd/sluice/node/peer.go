@@ -50,7 +50,7 @@ func (n *Node) listenForPeers(c *cluster) error {
 	}
 	c.peer = peerAddress(p, c.tcp.Addr(), n.o.Static)
 	if c.shared.isClient && p.Advertised == "" {
-		c.peer = n.sharedAddress(c)
+		c.peer = n.sharedAddress(c, p)
 	} else if p.TLS != nil && !p.TLS.SkipHostname && p.Advertised == "" {
 		c.peer = certifiedAddress(c.peer, o.TLS.Certificates[0].Leaf, l.Host, n.config.Broker().Advertised)
 	}

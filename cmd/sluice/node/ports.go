@@ -8,7 +8,9 @@ import (
 	"log/slog"
 	"net"
 	"path"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/portshare"
 	"github.com/sluicelog/sluice/controller/config"
@@ -41,12 +43,27 @@ func (n *Node) chooseSharedPort(fsys vfs.FS, member bool) (sharedPort, error) {
 	file := path.Join(n.o.Dir, sharedPortFile)
 	_, err := vfs.ReadFile(fsys, file, 1<<10)
 	if errors.Is(err, fs.ErrNotExist) {
-		if member {
+		if p, invalid := n.o.Static.Peer(); member || invalid != nil || !mayShare(n.o.Static, p, l) { // listenForPeers reports the error
 			return sharedPort{}, nil
 		}
 		err = vfs.WriteFileAtomic(fsys, file, nil)
 	}
 	return sharedPort{listener: l, isClient: true}, err
+}
+
+// mayShare reports whether a new broker can accept peers on a client listener. It cannot if a setting names its peer port.
+// Peers that do not authenticate use loopback, and must not open a way around the listener's own security.
+func mayShare(s *config.Static, p config.Peer, l config.Listener) bool {
+	id, ok := s.NodeOf()
+	if p.Advertised != "" || ok && slices.ContainsFunc(p.Seeds, func(seed string) bool { return strings.HasPrefix(seed, fmt.Sprint(id, "@")) }) {
+		return false
+	}
+	return authenticatesPeers(p) ||
+		l.Protocol == server.Plaintext && (l.Host == "" || net.ParseIP(l.Host).IsUnspecified() || config.Local(l.Addr()))
+}
+
+func authenticatesPeers(p config.Peer) bool {
+	return p.SecretFile != "" || p.TLS != nil || p.SASL != nil
 }
 
 // sharePort configures the transport for the shared port, if there is one.
@@ -68,9 +85,16 @@ func (c *cluster) sharePort(o *transport.Options) {
 	}}
 }
 
-// sharedAddress returns the address at which peers reach the inter-broker listener: the one that clients are given.
-func (n *Node) sharedAddress(c *cluster) string {
-	_, port, _ := net.SplitHostPort(c.tcp.Addr().String()) // A bound address is valid.
+// sharedAddress returns the address at which peers reach the inter-broker listener: the one that clients are given, or
+// loopback if peers do not authenticate.
+func (n *Node) sharedAddress(c *cluster, p config.Peer) string {
+	host, port, _ := net.SplitHostPort(c.tcp.Addr().String()) // A bound address is valid.
+	if !authenticatesPeers(p) {
+		if net.ParseIP(host).IsUnspecified() {
+			host = "127.0.0.1"
+		}
+		return net.JoinHostPort(host, port)
+	}
 	for _, e := range n.endpoints() {
 		if e.Listener == c.shared.listener.Name {
 			if e.Port != 0 {
@@ -84,7 +108,7 @@ func (n *Node) sharedAddress(c *cluster) string {
 
 // addListener opens a Kafka listener, on the shared port if it is the one that has it.
 func (c *clientListeners) addListener(l server.Listener, maxOpen, perSecond int) error {
-	if c.shared.port != nil && c.shared.listener.Name == l.Name {
+	if c.shared.port != nil && c.shared.listener.Name == l.Name && c.shared.listener.Addr() == l.Addr {
 		return c.server.AddBoundListener(l, c.shared.port.Clients(), maxOpen, perSecond)
 	}
 	return c.server.AddListener(l, maxOpen, perSecond)
