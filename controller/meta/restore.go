@@ -26,6 +26,12 @@ type Restore struct {
 	Exclude []string `json:"exclude,omitempty"`
 	// Author is the client whose permissions apply to everything that is restored.
 	Author *Author `json:"author,omitempty"`
+	// ClaimUntilMs is the time until which the controller may take the prefix from another cluster. Only a client sets it.
+	ClaimUntilMs int64 `json:"claimUntilMs,omitempty"`
+	// Inherited is the sequence number of the last backup that another cluster wrote in the series.
+	Inherited int64 `json:"inherited,omitempty"`
+	// OwnUsers are the users of the backup that this cluster had before. They get no credential of the backup.
+	OwnUsers []string `json:"ownUsers,omitempty"`
 	// Loaded counts the records of the backup that have been processed.
 	Loaded int `json:"loaded,omitempty"`
 }
@@ -47,6 +53,9 @@ type Seed struct {
 	Start      kafkaproto.Offset `json:"start,omitempty"`
 	End        kafkaproto.Offset `json:"end,omitempty"`
 	UploadedMs int64             `json:"uploadedMs,omitempty"`
+	// Reused counts the offsets before End that were written after a later restore or recovery. The backup's positions
+	// refer to the lost records that had these offsets.
+	Reused kafkaproto.Offset `json:"reused,omitempty"`
 }
 
 // ChangeRestore starts a restore, or takes its next step. Its result is BackupChanged.
@@ -214,7 +223,8 @@ func (e *execution) restoreRecord(text string) error {
 	case aclRecord:
 		wanted = img.acls.With(r.Binding).Len() > img.acls.Len()
 	case scramRecord:
-		wanted = !slices.ContainsFunc(img.ScramCredentials(r.User), func(c ScramCredential) bool { return c.Mechanism == r.Mechanism })
+		wanted = !slices.Contains(img.Restore().OwnUsers, r.User) &&
+			!slices.ContainsFunc(img.ScramCredentials(r.User), func(c ScramCredential) bool { return c.Mechanism == r.Mechanism })
 	case quotaRecord:
 		wanted = img.Quota(r.Entity) == nil
 	case groupConfigRecord:

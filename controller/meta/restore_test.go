@@ -52,6 +52,8 @@ func TestRestoreFromBackup(t *testing.T) {
 	old.do(t, CreateACLs{Bindings: []acl.Binding{readACL("orders"), readACL("both")}})
 	old.addUser(t, "admin", "old")
 	old.addUser(t, "app", "old")
+	other := ScramCredential{User: "admin", Mechanism: ScramSHA512, Iterations: MinScramIterations, Salt: []byte("s"), StoredKey: []byte("old")}
+	old.do(t, AlterScramCredentials{Changes: []ScramChange{{Credential: other}}})
 	old.do(t, old.addVersion("orders-value", `"int"`))
 	for _, s := range [][3]string{{"", "log.retention.ms", "5"}, {"", "plugin.password", "hidden"}, {"2", "log.retention.ms", "6"}} {
 		checkErr(t, s[1], old.setOn(t, ResourceBroker, s[0], s[1], s[2]), "")
@@ -82,7 +84,11 @@ func TestRestoreFromBackup(t *testing.T) {
 	load := m.restoreStep(restore.Loading)
 	load.Topics = []RestoredTopic{{Name: "orders", Settings: map[string]string{"retention.ms": "-1"}, Seeds: make([]Seed, 3)}}
 	load.Records, load.NextProducerID = texts, old.image.UnusedProducerID(0)
+	load.Next.OwnUsers = []string{"admin"}
 	m.do(t, load)
+	if all := m.image.ScramCredentials("admin"); len(all) != 1 {
+		t.Errorf("the old password of an existing user works with another mechanism: %+v", all)
+	}
 	m.do(t, m.restoreStep(restore.Seeding))
 	m.do(t, m.restoreStep(restore.Done))
 	m.rejects(t, m.restoreStep(restore.Done), kerr.InvalidUpdateVersion)
