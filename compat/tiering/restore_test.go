@@ -252,6 +252,45 @@ func TestRestoreAfterFailures(t *testing.T) {
 	}
 }
 
+// TestRestoreLosesPrefix has a second cluster finish first, while a corrupt object holds up the first one.
+func TestRestoreLosesPrefix(t *testing.T) {
+	t.Parallel()
+	old := start(t, 1, "sluice.remote.storage.enable.default=true")
+	old.Sluice("topic create orders -p 1")
+	old.Sluice("topic create state -p 1 -c cleanup.policy=compact")
+	old.Produce("orders", 0, 10)
+	old.Sluice("produce state -K :", "a:0", "b:1")
+	first, second := startOn(t, 1, old.dir), startOn(t, 1, old.dir)
+	first.awaitPlan(map[string]int64{"orders-0": 10, "state-0": 2})
+	state := old.topicID("state")
+	old.killAll()
+	broken := first.firstObject(state)
+	content, err := os.ReadFile(broken)
+	first.Must(err)
+	first.Corrupt(broken, 70)
+	first.Expect(4, "state-0", "cluster restore --yes")
+
+	second.Sluice("cluster restore --yes --exclude-topic state")
+	second.Produce("orders", 10, 15)
+	orders := bucket.Partition{Topic: kafkaproto.TopicID(second.topicID("orders"))}
+	second.Poll("the upload", func() bool {
+		m, _, err := remote.NewestManifest(t.Context(), bucket.Dir(old.dir), orders)
+		return err == nil && m.End == 15
+	})
+	first.Must(os.WriteFile(broken+".tmp", content, 0o600))
+	first.Must(os.Rename(broken+".tmp", broken))
+	refuses := func(reason string) {
+		first.Eventually(func() error {
+			_, err := first.Match(4, reason, "cluster restore --yes")
+			return err
+		})
+	}
+	refuses("has lost the prefix")
+	second.killAll()
+	first.Sluice("remote claim --yes")
+	refuses("has uploaded partition 0 of topic orders")
+}
+
 // firstObject returns the file of the first object in the newest manifest of a topic's partition 0.
 func (r *rig) firstObject(topic kadm.TopicID) string {
 	p := bucket.Partition{Topic: kafkaproto.TopicID(topic)}

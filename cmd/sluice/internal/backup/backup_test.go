@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"reflect"
@@ -11,9 +12,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ownership"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/salvage"
 )
@@ -89,7 +92,7 @@ func FuzzFile(f *testing.F) {
 			t.Fatalf("got %+v, then %+v, %v", got, again, err)
 		}
 		if old, err := got.image(); err == nil {
-			_, _ = makePlan(&source{got, old, got}, nil, meta.Empty(), testStatic(t), nil) // it must not panic
+			_, _ = makePlan(&source{file: got, old: old, earlier: got}, nil, meta.Empty(), testStatic(t), nil) // it must not panic
 		}
 	})
 }
@@ -123,7 +126,7 @@ func TestCatalog(t *testing.T) {
 		c = append(c, entry{written, time.Unix(int64(hour)*3600, 0)})
 	}
 	for what, pair := range map[string][2][]int64{
-		"expired":                {sequences(c.expired(seriesA, 3000)), {2000, 4000}},
+		"expired":                {sequences(c.expired(seriesA, 3000)), {4000}},
 		"expired after a pause":  {sequences(c[:5].expired(seriesA, 0)), {2000}},
 		"expired by a newcomer":  {sequences(c.expired("new", 0)), nil},
 		"positions":              {sequences(c.forPositions(&file{name: name{6000, seriesA}, intervalMs: 2500})), {3000, 2000, 4000, 5000}},
@@ -173,7 +176,7 @@ func TestPlan(t *testing.T) {
 		}
 	}
 	found[orders][0].pointer, found[orders][0].logStart = bucket.Pointer{State: bucket.Tiered, End: 100}, 10
-	found[orders][2].pointer = bucket.Pointer{State: bucket.Backup, End: 30}
+	found[orders][2].pointer = bucket.Pointer{State: bucket.Tiered, End: 30}
 	p, err := makePlan(src, found, meta.Empty(), testStatic(t), nil)
 	if err != nil {
 		t.Fatal(err)
@@ -187,8 +190,8 @@ func TestPlan(t *testing.T) {
 	}
 	clamped := func(p position, offset kafkaproto.Offset) position { p.offset = offset; return p }
 	groups := []groupState{
-		{"ahead\xff", false, []position{clamped(at(orders, 0, 150), 100), clamped(at(plain, 0, 3), 0)}},
-		{"queue", true, []position{clamped(at(orders, 0, 5), 10), at(filter, 0, 50), at(orders, 2, 25)}},
+		{"ahead\xff", false, []position{clamped(at(orders, 0, 150), 100), clamped(at(plain, 0, 3), 0), {PartitionID: at(orders, 2, 0).PartitionID}}},
+		{"queue", true, []position{clamped(at(orders, 0, 5), 10), at(filter, 0, 50), at(orders, 2, 25), {PartitionID: at(filter, 2, 0).PartitionID}}},
 	}
 	if !reflect.DeepEqual(p.topics, topics) || !reflect.DeepEqual(p.groups, groups) {
 		t.Errorf("topics %+v\ngroups %+v", p.topics, p.groups)
@@ -200,12 +203,104 @@ func TestPlan(t *testing.T) {
 		}
 	}
 
-	found[orders][2].missing = 1
+	found[orders][2].missing, found[orders][2].pointer.State = 1, bucket.Backup
 	if _, err := makePlan(src, found, meta.Empty(), testStatic(t), nil); !isBlocked(err) {
 		t.Errorf("a compacted topic lacks an object: %v", err)
 	}
 	if p, err := makePlan(src, found, meta.Empty(), testStatic(t), []string{"orders"}); err != nil || len(p.topics) != 1 || len(p.views) != 0 || len(p.groups) != 1 {
 		t.Errorf("without orders: %+v, %v", p, err)
+	}
+}
+
+// planOf plans the restore of one topic with one partition, and of a group at its offset 80.
+func planOf(t *testing.T, settings, later string, s *stored) *plan {
+	t.Helper()
+	open := func(settings string) *source {
+		f := testFile()
+		f.defaults = map[string]string{"retention.ms": "604800000", "retention.bytes": "-1", "cleanup.policy": "delete"}
+		f.groups = []groupState{{id: "g", positions: []position{at(orders, 0, 80)}}}
+		f.records = []string{record("TOPIC", `"name":"orders","topicId":"%s","topicVersion":1,"partitions":[[0]],"config":{%s}`, orders, settings), f.records[3]}
+		old, err := f.image()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return &source{file: f, old: old, earlier: f}
+	}
+	src := open(settings)
+	src.latest = open(later)
+	p, err := makePlan(src, contents{orders: {0: s}}, meta.Empty(), testStatic(t), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+func TestOutdatedSettingsRemoveNothing(t *testing.T) {
+	const (
+		tiered  = `"remote.storage.enable":"true"`
+		compact = tiered + `,"cleanup.policy":"compact"`
+		acked   = tiered + `,"retention.policy":"acked","retention.acked.groups":`
+		keepAll = "cleanup.policy:delete retention.bytes:-1 retention.ms:-1"
+	)
+	for _, c := range []struct {
+		settings, later string
+		state           bucket.State
+		want            string
+	}{
+		{tiered, tiered, bucket.Tiered, ""},
+		{compact, compact, bucket.Stale, ""},
+		{tiered, tiered + `,"retention.ms":"5"`, bucket.Tiered, ""},
+		{tiered + `,"retention.ms":"5"`, tiered, bucket.Tiered, "retention.ms:604800000"},
+		{tiered + `,"retention.bytes":"5"`, tiered, bucket.Tiered, "retention.bytes:-1"},
+		{tiered + `,"cleanup.policy":"compact,delete"`, compact, bucket.Backup, "retention.ms:-1"},
+		{compact, tiered, bucket.Tiered, keepAll},
+		{"", "", bucket.Backup, "cleanup.policy:delete remote.storage.enable:true retention.bytes:-1 retention.ms:-1"},
+		{acked + `"a"`, acked + `"a"`, bucket.Tiered, ""},
+		{acked + `"a"`, acked + `"a,b"`, bucket.Tiered, "retention.acked.groups:a,b"},
+		{acked + `"a"`, tiered + `,"retention.ms":"-1"`, bucket.Tiered, "retention.acked.groups: retention.bytes:-1 retention.ms:-1 retention.policy:limits"},
+	} {
+		p := planOf(t, c.settings, c.later, &stored{pointer: bucket.Pointer{State: c.state, End: 100}})
+		if got := fmt.Sprint(p.topics[0].Settings); got != "map["+c.want+"]" {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}
+
+func TestPositionsPrecedeReusedOffsets(t *testing.T) {
+	for epoch, want := range map[kafkaproto.LeaderEpoch]kafkaproto.Offset{9: 80, 7 + salvage.TermGap: 60} {
+		s := &stored{pointer: bucket.Pointer{State: bucket.Tiered, End: 100}, epochs: []bucket.Epoch{{Epoch: 2}, {Epoch: epoch, Start: 60}}}
+		if got := planOf(t, "", "", s).groups[0].positions[0].offset; got != want {
+			t.Errorf("epoch %d from offset 60: the position is %d, want %d", epoch, got, want)
+		}
+	}
+}
+
+func TestPlanListsPartitionsWithoutManifest(t *testing.T) {
+	p := planOf(t, `"remote.storage.enable":"true"`, "", &stored{objects: map[bucket.Name]bool{{Term: 1}: true}})
+	if text := strings.Join(p.status.Lost, "\n"); !strings.Contains(text, "no upload in the bucket: orders") || !strings.Contains(text, "objects: orders-0") {
+		t.Error(text)
+	}
+}
+
+func TestAbandonedRestoreDoesNotClaim(t *testing.T) {
+	claims, now := 0, clock.NewManual(time.Unix(1000, 0))
+	s := &Service{o: Options{
+		Clock: now, Config: config.NewResolver(testStatic(t)),
+		Claim:     func(context.Context) error { claims++; return nil },
+		Ownership: func() ownership.Status { return ownership.Status{State: ownership.Foreign} },
+	}}
+	r, state := &restorer{s: s}, meta.Restore{ClaimUntilMs: s.claimDeadline()}
+	for want := 1; want <= 2; want++ { // the old owner has overwritten the first claim
+		if _, err := r.claim(t.Context(), state); err != nil || claims != want {
+			t.Fatalf("%d claims, %v", claims, err)
+		}
+		now.Advance(maxBackoff)
+	}
+	now.Advance(s.o.Config.Broker().Remote.Lease())
+	for _, r := range []*restorer{r, {s: s}} { // the same controller, and its successor
+		if _, err := r.claim(t.Context(), state); !isBlocked(err) || claims != 2 {
+			t.Errorf("%d claims, %v", claims, err)
+		}
 	}
 }
 

@@ -70,15 +70,15 @@ func (c catalog) of(series string) catalog {
 	return c.filter(func(e entry) bool { return e.series == series })
 }
 
-// expired returns the backups of a series that may be deleted (R1). It keeps the one from which the cluster was restored,
-// because that may have topics which the restore left out.
-func (c catalog) expired(series string, restored int64) catalog {
+// expired returns the backups of a series that may be deleted (R1). It keeps those that a restore has inherited: only they
+// name the topics that this restore or an earlier one left out.
+func (c catalog) expired(series string, inherited int64) catalog {
 	own := c.of(series)
 	if len(own) <= keepCount {
 		return nil
 	}
 	limit := own[len(own)-1].modified.Add(-keepFor)
-	return own[:len(own)-keepCount].filter(func(e entry) bool { return e.modified.Before(limit) && e.sequence != restored })
+	return own[:len(own)-keepCount].filter(func(e entry) bool { return e.modified.Before(limit) && e.sequence > inherited })
 }
 
 // choose returns the backup with a sequence number, or for 0 the newest. It ignores this cluster's own series.

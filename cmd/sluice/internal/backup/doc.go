@@ -2,7 +2,7 @@
 // (docs/object-storage.md). FORMAT.md describes a backup.
 //
 //	active controller   writes and expires backups      writer.go, catalog.go, file.go
-//	                    takes the steps of a restore    restorer.go, plan.go, scan.go, positions.go
+//	                    takes the steps of a restore    restorer.go, plan.go, removal.go, scan.go, positions.go
 //	group coordinator   reads and writes positions      groups.go
 //	every broker        seeds its replicas              seeder.go
 //	any broker          serves the request              request.go, access.go
@@ -11,14 +11,17 @@
 //
 // Invariants:
 //
-//	R1  A cluster writes and expires only backups of its own series, and none during a restore. It inherits a series only
-//	    by finishing a restore.
+//	R1  A cluster writes only backups of its own series, and none during a restore. It inherits a series only by
+//	    finishing a restore, and never expires the backups that it has inherited.
 //	R2  The backup and the manifests are chosen after the prefix is fenced, and are then fixed in the metadata.
 //	R3  No restored partition is opened before the restore is done, so no client sees it without its ACLs, its settings
 //	    or the positions of its groups.
 //	R4  A restore is done only when a majority of each partition's first replicas is seeded. Any other replica starts
 //	    empty, cannot win an election, and receives a snapshot.
 //	R5  A restored position lies within the restored offsets of its partition, and has no leader epoch.
+//	R6  A restore claims the prefix only shortly after a client's request, so an abandoned one never takes it back.
+//	R7  A restore is done only while the cluster owns the prefix, and the bucket has nothing newer than the seeds.
+//	R8  The settings of an outdated backup remove no record that the later settings kept.
 //
 // A broker runs one goroutine for the controller's work, and a few more while it seeds. Service.Close waits for them.
 // They block on the network, so the simulator runs no backups.

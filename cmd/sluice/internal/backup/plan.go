@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"math/rand/v2"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -25,6 +25,8 @@ type source struct {
 	old *meta.Image
 	// earlier supplies the positions. It is the backup itself if there is no older one.
 	earlier *file
+	// latest is the newest readable backup of the series, if that is a later one. Only a plan has it.
+	latest *source
 }
 
 // openSource reads a backup, and the first readable one of the candidates for its positions.
@@ -59,6 +61,9 @@ type plan struct {
 	topics []meta.RestoredTopic
 	views  []*meta.Topic
 	groups []groupState
+	// inherited and ownUsers are those of meta.Restore.
+	inherited int64
+	ownUsers  []string
 }
 
 // newPlan reads the bucket and changes nothing.
@@ -72,6 +77,10 @@ func (s *Service) newPlan(ctx context.Context, backups catalog, n name, exclude 
 			return nil, kafkaproto.Faultf(kerr.ResourceNotFound, "backup %d has no topic %.260q to exclude", n.sequence, topic)
 		}
 	}
+	series := backups.of(n.series)
+	if src.latest, err = s.openLatest(ctx, series.filter(func(e entry) bool { return e.sequence > n.sequence })); err != nil {
+		return nil, err
+	}
 	var found contents
 	if err := s.retry(ctx, func() (err error) { found, err = s.listContents(ctx); return err }); err != nil {
 		return nil, err
@@ -80,7 +89,36 @@ func (s *Service) newPlan(ctx context.Context, backups catalog, n name, exclude 
 	if err := s.readManifests(ctx, found, topics); err != nil {
 		return nil, err
 	}
-	return makePlan(src, found, s.o.Controller.Image(), s.o.Config.Static(), exclude)
+	p, err := makePlan(src, found, s.o.Controller.Image(), s.o.Config.Static(), exclude)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range series {
+		p.inherited = max(p.inherited, e.sequence)
+	}
+	// Two clusters that restore one backup must not share terms, because a leader recognizes its own uploads by them.
+	skip := rand.Uint64N(salvage.TermGap / 2)
+	for _, t := range p.topics {
+		for n := range t.Seeds {
+			t.Seeds[n].Term += skip
+		}
+	}
+	return p, nil
+}
+
+// openLatest reads the newest readable one of some backups, or returns nil.
+func (s *Service) openLatest(ctx context.Context, backups catalog) (*source, error) {
+	for _, e := range slices.Backward(backups) {
+		src := new(source)
+		err := s.retry(ctx, func() (err error) { src.file, err = readBackup(ctx, s.o.Bucket, e.name); return err })
+		if err == nil {
+			src.old, err = src.image()
+		}
+		if !unreadable(err) {
+			return src, err
+		}
+	}
+	return nil, nil
 }
 
 // planner adapts a backup to the new cluster.
@@ -130,24 +168,19 @@ func makePlan(src *source, found contents, target *meta.Image, static *config.St
 func (p *planner) addTopic(t *meta.Topic, found map[int32]*stored) error {
 	topic := meta.RestoredTopic{Name: t.Name, Settings: make(map[string]string)}
 	tiered := t.Config[config.RemoteEnableKey] == "true"
-	for _, key := range removalSettings {
-		if tiered && key == "cleanup.policy" || t.HasAckedRetention() && strings.HasPrefix(key, "retention.") {
-			continue // these topics do not inherit the setting
-		}
-		was, known := p.defaults[key]
-		_, overridden := t.Config[key]
-		if now, _ := p.layers.TopicText(key, nil); known && !overridden && now != was {
-			topic.Settings[key] = was
-			p.notes.change(fmt.Sprintf("topics that get %s=%.80s, the old cluster's default", key, was), t.Name)
-		}
-	}
 	count, uploaded := len(t.Partitions), false
 	for index, s := range found {
 		if s.pointer.State != bucket.Off && int(index) < len(t.Partitions)+meta.MaxPartitionsPerCommand {
 			count, uploaded = max(count, int(index)+1), true
 		}
 	}
+	p.keepDefaults(t, topic.Settings)
+	if uploaded {
+		p.keepRecords(t, found, topic.Settings)
+	}
 	switch {
+	case tiered && !uploaded:
+		p.notes.lose("the records, if any, of tiered topics that have no upload in the bucket", t.Name)
 	case !tiered && !uploaded:
 		p.notes.lose("the records of topics without "+config.RemoteEnableKey, t.Name)
 	case !tiered:
@@ -183,7 +216,13 @@ func (p *planner) seedOf(t *meta.Topic, index int32, s *stored) (meta.Seed, erro
 	}
 	seed := meta.Seed{Term: before + salvage.TermGap, Start: s.pointer.End, End: s.pointer.End}
 	if s.pointer.State == bucket.Off {
+		if s.newest == (bucket.Name{}) && len(s.objects) > 0 {
+			p.notes.lose("partitions with objects but no manifest, which start empty and then delete those objects", tp.String())
+		}
 		return seed, nil
+	}
+	if seed.Reused = s.reused(p.epoch); s.pointer.State == bucket.Stale {
+		p.notes.lose("the records since the backup of a compacted partition became stale", tp.String())
 	}
 	seed.Manifest, seed.CRC, seed.Start, seed.UploadedMs = s.newest.String(), s.pointer.CRC, s.logStart, s.writtenMs
 	switch download := s.pointer.State != bucket.Tiered; {
@@ -202,6 +241,7 @@ func (p *planner) noteCollisions(static *config.Static) {
 	old, target := p.old, p.target
 	for user := range old.ScramUsers() {
 		if p.status.Counts.Users++; target.ScramCredentials(user[0].User) != nil {
+			p.ownUsers = append(p.ownUsers, user[0].User)
 			p.notes.change("users that keep their password of this cluster", fmt.Sprintf("%q", user[0].User))
 		}
 	}

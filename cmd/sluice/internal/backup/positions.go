@@ -34,7 +34,7 @@ func restoredPositions(src *source, topics []meta.RestoredTopic, views []*meta.T
 	}
 	for _, g := range src.groups {
 		next, moved := groupState{id: g.id, share: g.share}, false
-		for _, p := range g.positions {
+		for _, p := range withAddedPartitions(src.old, g.positions, seeds) {
 			if p.Partition < 0 || int(p.Partition) >= len(seeds[p.Topic]) {
 				continue
 			}
@@ -42,7 +42,7 @@ func restoredPositions(src *source, topics []meta.RestoredTopic, views []*meta.T
 				p = before
 			}
 			seed := seeds[p.Topic][p.Partition]
-			offset := min(max(p.offset, seed.Start), seed.End)
+			offset := max(min(p.offset, seed.End-seed.Reused), seed.Start)
 			moved, p.offset = moved || offset != p.offset, offset
 			next.positions = append(next.positions, p)
 		}
@@ -54,6 +54,28 @@ func restoredPositions(src *source, topics []meta.RestoredTopic, views []*meta.T
 		}
 	}
 	return groups, clamped
+}
+
+// withAddedPartitions starts a group at the beginning of the partitions that its topics have gained since the backup.
+// Without a position it would start at their end by default.
+func withAddedPartitions(old *meta.Image, positions []position, seeds map[kafkaproto.TopicID][]meta.Seed) []position {
+	all, has, extended := slices.Clone(positions), make(map[kafkaproto.PartitionID]bool), make(map[kafkaproto.TopicID]bool)
+	for _, p := range positions {
+		has[p.PartitionID] = true
+	}
+	for _, p := range positions {
+		t := old.TopicByID(p.Topic)
+		if t == nil || extended[p.Topic] {
+			continue
+		}
+		extended[p.Topic] = true
+		for n := len(old.Source(t).Partitions); n < len(seeds[p.Topic]); n++ {
+			if id := (kafkaproto.PartitionID{Topic: p.Topic, Partition: int32(n)}); !has[id] {
+				all = append(all, position{PartitionID: id, offset: seeds[p.Topic][n].Start})
+			}
+		}
+	}
+	return all
 }
 
 // splitGroups divides groups into requests of about maxRequestBytes. A large group spans several.

@@ -66,7 +66,10 @@ func (s *Service) handle(ctx context.Context, actor audit.Actor, req *restore.Re
 	next := *r
 	next.Version, next.Problem, next.Blocked = r.Version+1, "", false // the controller reports a problem again if it persists
 	if r.Stage == restore.Fencing {
-		next.Author = authz.AuthorOf(img, actor)
+		if err := authorizeCluster(s.o.Authorizer, actor); err != nil {
+			return restore.Report{}, err
+		}
+		next.Author, next.ClaimUntilMs = authz.AuthorOf(img, actor), s.claimDeadline()
 	}
 	return s.change(ctx, meta.ChangeRestore{Next: next})
 }
@@ -103,11 +106,18 @@ func (s *Service) begin(ctx context.Context, img *meta.Image, actor audit.Actor,
 	}
 	next := meta.Restore{
 		Version: 1, Status: p.status, Series: p.series, Pinned: req.Backup != 0, Exclude: sorted(req.Exclude), Author: authz.AuthorOf(img, actor),
+		ClaimUntilMs: s.claimDeadline(),
 	}
 	if next.Stage = restore.Fencing; img.Restore() != nil {
 		next.Version = img.Restore().Version + 1
 	}
 	return s.change(ctx, meta.ChangeRestore{Next: next, NextProducerID: p.old.UnusedProducerID(s.nowMs())})
+}
+
+// claimDeadline ends the period in which a client's request lets the controller claim the prefix (R6). It leaves time for a
+// failover, and for a second claim if the old owner overwrites the first.
+func (s *Service) claimDeadline() int64 {
+	return s.nowMs() + max(s.o.Config.Broker().Remote.Lease(), commandTimeout).Milliseconds()
 }
 
 func (s *Service) change(ctx context.Context, c meta.ChangeRestore) (restore.Report, error) {

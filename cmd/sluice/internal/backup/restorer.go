@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ownership"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -30,11 +31,12 @@ const (
 // restorer takes the steps of a restore on the active controller. Its fields only save work: a new controller repeats
 // whatever the metadata does not record.
 type restorer struct {
-	s         *Service
-	claimed   bool
-	claimedAt time.Duration
-	plan      *plan
-	source    *source
+	s       *Service
+	claimAt time.Duration // when the claim is checked next
+	plan    *plan
+	source  *source
+	// lapsed is true if another cluster may have owned the prefix since plan was made.
+	lapsed bool
 	// positionsWritten is true once every group has its positions.
 	positionsWritten bool
 	reportedAt       time.Duration
@@ -47,6 +49,7 @@ func (r *restorer) step(ctx context.Context, img *meta.Image) error {
 	state := *img.Restore()
 	var progress string
 	var err error
+	r.lapsed = r.lapsed || !r.s.o.Bucket.Owned()
 	switch state.Stage {
 	case restore.Fencing:
 		progress, err = r.fence(ctx, state)
@@ -95,17 +98,16 @@ func (r *restorer) enter(ctx context.Context, state meta.Restore, stage restore.
 // fence claims the prefix, and plans once the old cluster can no longer write (R2).
 func (r *restorer) fence(ctx context.Context, state meta.Restore) (progress string, err error) {
 	s := r.s
-	if lease := s.o.Config.Broker().Remote.Lease(); !s.o.Bucket.Owned() {
-		if now := s.o.Clock.Steady(); !r.claimed || now-r.claimedAt > 3*lease { // the old owner may have overwritten the claim
-			ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-			defer cancel()
-			if err := s.o.Claim(ctx); err != nil {
-				return "", fmt.Errorf("claim the prefix: %w", err)
-			}
-			r.claimed, r.claimedAt = true, s.o.Clock.Steady()
-		}
-		return fmt.Sprintf("claimed the prefix; waiting about %s until the old cluster can no longer write", lease), nil
+	if !s.o.Bucket.Owned() {
+		return r.claim(ctx, state)
 	}
+	if state.ClaimUntilMs != 0 { // whoever claims the prefix from now on keeps it (R6)
+		state.ClaimUntilMs = 0
+		if err := r.commit(ctx, &state, meta.ChangeRestore{}); err != nil {
+			return "", err
+		}
+	}
+	r.lapsed = false
 	if r.plan, err = r.makePlan(ctx, state, state.Pinned); err != nil {
 		return "", err
 	}
@@ -114,8 +116,67 @@ func (r *restorer) fence(ctx context.Context, state meta.Restore) (progress stri
 			return "", err
 		}
 	}
-	state.Status = r.plan.status
+	state.Status, state.Inherited, state.OwnUsers = r.plan.status, r.plan.inherited, r.plan.ownUsers
 	return "", r.enter(ctx, state, restore.Loading, meta.ChangeRestore{NextProducerID: r.plan.old.UnusedProducerID(s.nowMs())})
+}
+
+// claim writes this cluster's claim, again if the old owner has overwritten it, until the client's deadline (R6).
+func (r *restorer) claim(ctx context.Context, state meta.Restore) (progress string, err error) {
+	s, settings := r.s, r.s.o.Config.Broker().Remote
+	switch now, allowed := s.o.Clock.Steady(), s.nowMs() < state.ClaimUntilMs; {
+	case !allowed && s.disowned():
+		return "", blockedf("this cluster does not own the prefix; repeat sluice cluster restore to take it from its owner")
+	case allowed && now >= r.claimAt:
+		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+		defer cancel()
+		if err := s.o.Claim(ctx); err != nil {
+			return "", fmt.Errorf("claim the prefix: %w", err)
+		}
+		r.claimAt = now + min(settings.OwnerInterval/2, maxBackoff)
+	}
+	return fmt.Sprintf("claimed the prefix; waiting about %s until the old cluster can no longer write", settings.Lease()), s.ownershipError()
+}
+
+// disowned reports whether the last reading of the prefix found another owner, or none.
+func (s *Service) disowned() bool {
+	state := s.o.Ownership().State
+	return state == ownership.Foreign || state == ownership.Missing
+}
+
+// ownershipError returns the failure of the store that keeps the cluster from owning the prefix, if any.
+func (s *Service) ownershipError() error {
+	if status := s.o.Ownership(); status.State == ownership.Unreachable {
+		return errors.New(status.Problem)
+	}
+	return nil
+}
+
+// checkUnchanged fails if the seeds no longer continue the bucket, because another cluster has uploaded meanwhile (R7).
+func (r *restorer) checkUnchanged(ctx context.Context, img *meta.Image) error {
+	if r.plan != nil && !r.lapsed {
+		return nil
+	}
+	found, err := r.s.listContents(ctx)
+	if err != nil {
+		return err
+	}
+	var empty []*meta.Topic
+	for restored := range img.RestoredTopics() {
+		if slices.ContainsFunc(restored.Seeds, func(s meta.Seed) bool { return s.Manifest == "" }) {
+			empty = append(empty, img.Topic(restored.Name))
+		}
+	}
+	if err := r.s.readManifests(ctx, found, empty); err != nil {
+		return err
+	}
+	for restored := range img.RestoredTopics() {
+		for n, seed := range restored.Seeds {
+			if s := found[img.Topic(restored.Name).ID][int32(n)]; s != nil && s.supersedes(seed) {
+				return blockedf("another cluster has uploaded partition %d of topic %s since this restore began; restore into a new cluster", n, restored.Name)
+			}
+		}
+	}
+	return nil
 }
 
 func (r *restorer) makePlan(ctx context.Context, state meta.Restore, pinned bool) (*plan, error) {
@@ -168,6 +229,7 @@ func (r *restorer) loadSeeds(ctx context.Context, state *meta.Restore) (err erro
 		if r.plan, err = r.makePlan(ctx, *state, true); err != nil {
 			return err
 		}
+		r.lapsed = true
 	}
 	for _, topics := range chunks(r.plan.topics, func(t meta.RestoredTopic) int { return len(t.Name) + seedBytes*len(t.Seeds) }) {
 		if err := r.commit(ctx, state, meta.ChangeRestore{Topics: topics}); err != nil {
@@ -190,6 +252,9 @@ func chunks[T any](items []T, size func(T) int) (all [][]T) {
 
 // seed writes the positions while the brokers seed their replicas, and finishes the restore (R3, R4).
 func (r *restorer) seed(ctx context.Context, img *meta.Image, state meta.Restore) (progress string, err error) {
+	if r.s.disowned() {
+		return "", blockedf("this cluster has lost the prefix; discard it, or stop the other owner and run sluice remote claim here")
+	}
 	if !r.positionsWritten {
 		if err := r.writePositions(ctx, state); err != nil {
 			return "writing the positions of groups", err
@@ -212,6 +277,12 @@ func (r *restorer) seed(ctx context.Context, img *meta.Image, state meta.Restore
 	}
 	if err := checkMajorities(img, seeded); err != nil {
 		return "waiting for brokers", err
+	}
+	if !r.s.o.Bucket.Owned() {
+		return "confirming the ownership of the prefix", r.s.ownershipError()
+	}
+	if err := r.checkUnchanged(ctx, img); err != nil {
+		return "comparing the replicas with the bucket", err
 	}
 	return "", r.enter(ctx, state, restore.Done, meta.ChangeRestore{})
 }

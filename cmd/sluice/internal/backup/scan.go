@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
+	"github.com/sluicelog/sluice/log/salvage"
 )
 
 // manifestWorkers is how many manifests a plan reads at once.
@@ -28,6 +29,27 @@ type stored struct {
 	logStart  kafkaproto.Offset
 	writtenMs int64
 	missing   int // objects that the listing lacks
+	epochs    []bucket.Epoch
+}
+
+// supersedes reports whether the bucket has another upload than the one from which a seed was made. For an empty seed the
+// manifest must have been read.
+func (s *stored) supersedes(seed meta.Seed) bool {
+	seeded, uploaded := bucket.ParseName(seed.Manifest)
+	if !uploaded {
+		return s.pointer.State != bucket.Off
+	}
+	return s.newest != seeded
+}
+
+// reused counts the last offsets that were written after a restore or a recovery which followed a backup's epoch.
+func (s *stored) reused(epoch kafkaproto.LeaderEpoch) kafkaproto.Offset {
+	for _, e := range s.epochs {
+		if int64(e.Epoch)-int64(epoch) >= salvage.TermGap/2 {
+			return max(s.pointer.End-max(e.Start, s.logStart), 0)
+		}
+	}
+	return 0
 }
 
 // contents is the partitions in the bucket.
@@ -104,7 +126,7 @@ func (s *Service) readManifests(ctx context.Context, c contents, topics []*meta.
 		} else if err != nil {
 			return err
 		}
-		found.pointer, found.logStart, found.writtenMs = m.Pointer(crc), m.LogStart, m.WrittenMs
+		found.pointer, found.logStart, found.writtenMs, found.epochs = m.Pointer(crc), m.LogStart, m.WrittenMs, m.Epochs
 		for _, o := range m.Objects {
 			if !found.objects[o.Name] {
 				found.missing++

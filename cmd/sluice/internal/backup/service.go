@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/groupstore"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ownership"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -53,6 +54,8 @@ type Options struct {
 	Bucket     Bucket
 	// Claim takes over the prefix. Bucket.Owned becomes true once the previous owner can no longer write.
 	Claim func(context.Context) error
+	// Ownership explains why Bucket.Owned is false.
+	Ownership func() ownership.Status
 	// EnsureTopic creates an internal topic.
 	EnsureTopic func(name string) error
 	// Leader finds the live leader of a partition.
@@ -132,6 +135,8 @@ func (s *Service) run() {
 			w, r = &writer{s: s}, &restorer{s: s}
 			s.failure.Store(nil)
 		case img.Restoring():
+			w = &writer{s: s} // the first backup follows the restore at once
+			s.failure.Store(nil)
 			wait, err = pollInterval, r.step(s.ctx, img)
 		default:
 			r, err = &restorer{s: s}, w.step(s.ctx, img)

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -135,6 +136,9 @@ func (w *writer) fill(ctx context.Context, f *file, img *meta.Image, earlier cat
 	if len(found.missing) == 0 {
 		return nil
 	}
+	if img.Restore() != nil && img.LastBackup().Sequence == 0 { // the earlier backups have positions of lost records
+		return errors.New("the first backup after a restore needs every group coordinator")
+	}
 	// An offline coordinator must neither stop the backups nor remove its groups from them.
 	f.omitted = append(f.omitted, fmt.Sprintf("the latest positions in %d partitions of %s, whose coordinators were offline; earlier positions are used",
 		len(found.missing), meta.ConsumerOffsets))
@@ -162,13 +166,13 @@ func (w *writer) put(ctx context.Context, f *file) error {
 }
 
 func (w *writer) expire(ctx context.Context, img *meta.Image, own catalog) {
-	var restored int64
+	var inherited int64
 	if r := img.Restore(); r != nil {
-		restored = r.Backup.Sequence
+		inherited = r.Inherited
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	expired := own.expired(img.LastBackup().Series, restored)
+	expired := own.expired(img.LastBackup().Series, inherited)
 	for _, e := range expired[:min(len(expired), maxExpired)] {
 		if err := w.s.o.Bucket.Delete(ctx, e.key()); err != nil {
 			w.s.o.Logger.Warn("failed to delete an expired backup; retrying after the next backup", "key", e.key(), "error", err)

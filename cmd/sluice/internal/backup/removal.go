@@ -1,0 +1,82 @@
+package backup
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/log/bucket"
+)
+
+// inherits reports whether a topic without its own value of a setting takes the broker's default.
+func inherits(t *meta.Topic, key string) bool {
+	return !(t.Config[config.RemoteEnableKey] == "true" && key == "cleanup.policy" || t.HasAckedRetention() && strings.HasPrefix(key, "retention."))
+}
+
+// setting returns the value that one of removalSettings had for a topic, or "" if none applied.
+func (f *file) setting(t *meta.Topic, key string) string {
+	if value, own := t.Config[key]; own || !inherits(t, key) {
+		return value
+	}
+	return f.defaults[key]
+}
+
+// keepDefaults adds the old cluster's defaults to a topic's settings where those of the new cluster differ.
+func (p *planner) keepDefaults(t *meta.Topic, settings map[string]string) {
+	for _, key := range removalSettings {
+		was, known := p.defaults[key]
+		_, overridden := t.Config[key]
+		if now, _ := p.layers.TopicText(key, nil); known && !overridden && inherits(t, key) && now != was {
+			settings[key] = was
+			p.notes.change(fmt.Sprintf("topics that get %s=%.80s, the old cluster's default", key, was), t.Name)
+		}
+	}
+}
+
+// keepRecords adds the settings that keep an outdated backup from removing records of the newer uploads (R8).
+func (p *planner) keepRecords(t *meta.Topic, found map[int32]*stored, settings map[string]string) {
+	compacted, contradicted := strings.Contains(p.setting(t, "cleanup.policy"), "compact"), false
+	for _, s := range found {
+		contradicted = contradicted || s.pointer.State != bucket.Off && compacted == (s.pointer.State == bucket.Tiered)
+	}
+	if contradicted {
+		settings["cleanup.policy"], settings["retention.ms"], settings["retention.bytes"] = "delete", "-1", "-1"
+		p.notes.change("topics that get cleanup.policy=delete without a retention limit, because their uploads had another policy", t.Name)
+		return
+	}
+	if compacted && t.Config["cleanup.policy"] == "" { // once it is tiered, the topic no longer inherits compaction
+		settings["cleanup.policy"] = p.setting(t, "cleanup.policy")
+	}
+	if p.latest == nil || p.latest.old.TopicByID(t.ID) == nil {
+		return
+	}
+	later := p.latest.old.TopicByID(t.ID)
+	adopt := func(key, value string) {
+		settings[key] = value
+		p.notes.change(fmt.Sprintf("topics that get %s=%.80s, as in the newest backup", key, value), t.Name)
+	}
+	if t.HasAckedRetention() {
+		for _, key := range []string{config.RetentionPolicyKey, config.AckedGroupsKey} {
+			if value, _ := p.layers.TopicText(key, later.Config); value != t.Config[key] {
+				adopt(key, value)
+			}
+		}
+	}
+	for _, key := range []string{"retention.ms", "retention.bytes"} {
+		was, now := p.limit(t, key), p.latest.limit(later, key)
+		if now > was || t.HasAckedRetention() && !later.HasAckedRetention() {
+			adopt(key, strconv.FormatInt(int64(now), 10))
+		}
+	}
+}
+
+// limit returns a retention limit of a topic. No limit is the highest value, which converts back to -1.
+func (f *file) limit(t *meta.Topic, key string) uint64 {
+	if n, err := strconv.ParseInt(f.setting(t, key), 10, 64); err == nil && n >= 0 && f.setting(t, "cleanup.policy") != "compact" {
+		return uint64(n)
+	}
+	return math.MaxUint64
+}
