@@ -38,6 +38,8 @@ func (r *rig) awaitFirstSegment(broker int, topic string, base int) {
 
 // The partition goes from one replica to three and on to another single one. No local retention is set, so the uploaded
 // end lies inside the leader's only segment.
+//
+// Dynamic settings: remote.log.copy.disable.
 func TestMoveCopiesOnlyWhatIsNotUploaded(t *testing.T) {
 	t.Parallel()
 	// A snapshot has all local segments while the lease has lapsed, so the lease must outlast a slow machine.
@@ -63,6 +65,23 @@ func TestMoveCopiesOnlyWhatIsNotUploaded(t *testing.T) {
 	r.Produce("moved", 120, 130)
 	r.awaitUploadedTo("moved", 130)
 	r.Holds("moved", 0, 130)
+}
+
+// Dynamic settings: follower.fetch.last.tiered.offset.enable, local.retention.ms.
+func TestMoveCanCopyAllLocalSegments(t *testing.T) {
+	t.Parallel()
+	r := start(t, 3, "sluice.balancer.enable=false")
+	r.Sluice("config set broker follower.fetch.last.tiered.offset.enable=false")
+	r.Sluice("topic create whole -p 1 -r 1 -c remote.storage.enable=true")
+	r.Produce("whole", 0, 100)
+	r.awaitUploadedTo("whole", 100)
+	r.Sluice("topic set-replicas whole 3 --wait")
+	for broker := 1; broker <= 3; broker++ {
+		r.awaitFirstSegment(broker, "whole", 0)
+	}
+	r.Sluice("topic alter whole -c local.retention.ms=1")
+	r.awaitEvicted("whole")
+	r.Holds("whole", 0, 100)
 }
 
 // A single node loses its journal, and later the partition's directory.

@@ -116,6 +116,7 @@ func TestUploadsSurviveKilledLeaders(t *testing.T) {
 	u.awaitManifest(u.complete)
 }
 
+// Dynamic settings: remote.storage.enable, remote.log.delete.on.disable, local.retention.bytes.
 func TestEnablingAndDisablingOnAnExistingTopic(t *testing.T) {
 	t.Parallel()
 	r := start(t, 3)

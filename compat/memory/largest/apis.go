@@ -100,8 +100,9 @@ var APIs = map[string]API{
 		&ask.Request{Query: ask.Query{Topic: Packed, At: &ask.At{}}},
 		&ask.Request{Query: ask.Query{Topic: History, Value: []byte(Key)}},
 	),
-	"Mirrors":       outputs(&mirrors.Request{Action: mirrors.Describe}),
-	"RemoteStorage": outputs(&remotestorage.Request{Action: remotestorage.Describe}),
+	"Mirrors":        outputs(&mirrors.Request{Action: mirrors.Describe}),
+	"RemoteStorage":  outputs(&remotestorage.Request{Action: remotestorage.Describe}),
+	"RestoreCluster": outputs(&restore.Request{Action: restore.Describe}),
 }
 
 func outputs(requests ...kmsg.Request) API { return API{Outputs: requests} }

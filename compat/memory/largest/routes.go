@@ -35,6 +35,7 @@ func gets(targets ...string) Route { return Route{Outputs: targets} }
 
 // Routes has an entry for each pattern that cmd/sluice registers, spelled as in the source.
 var Routes = map[string]Route{
+	"/":        {Skip: "only a dedicated controller serves it, with a constant response"},
 	"GET /{$}": {}, "GET /metrics": {}, "GET /readyz": {}, "GET /livez": {}, "GET /api/v1/safe-to-restart": {}, "GET /api/v1/openapi.yaml": {},
 	"/debug/pprof/": {}, "/debug/pprof/symbol": {}, "/debug/pprof/profile": runsForSeconds, "/debug/pprof/trace": runsForSeconds,
 
