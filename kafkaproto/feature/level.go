@@ -34,7 +34,8 @@ var summaries = [...]string{
 	Level3: "consumer, share and streams groups; group settings; acked retention; strict order",
 	Level4: "SCRAM credentials, delegation tokens, ACLs and dynamic TLS settings",
 	Level5: "quotas; recovery of lost brokers; two-replica failover; write-ahead log; mirrors",
-	Level6: "relaying around failed links; log start markers; disk reports; large and chosen dead letters; complete promotions; schemas; authors; node roles",
+	Level6: "relaying around failed links; log start markers; disk reports; large and chosen dead letters; complete promotions; schemas; " +
+		"authors; object storage; node roles",
 }
 
 // Newest returns the highest level that this release supports.
