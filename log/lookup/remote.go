@@ -2,6 +2,7 @@ package lookup
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 
@@ -10,6 +11,10 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/log/segment"
 )
+
+// ErrStoreFailed is a segment.ErrUnavailable that is not the fault of one object. A search skips all remaining objects,
+// because each of them would take as long to fail.
+var ErrStoreFailed = fmt.Errorf("%w", segment.ErrUnavailable)
 
 // Group stands for consecutive segments in object storage, so that a search loads their list only if it reaches them.
 type Group struct {
@@ -70,6 +75,9 @@ func (s *search) group(g Group) error {
 
 // settle takes the result of searching down to from. It reports what is unavailable as skipped.
 func (s *search) settle(from kafkaproto.Offset, err error) error {
+	if errors.Is(err, ErrStoreFailed) {
+		from = s.lo
+	}
 	switch {
 	case errors.Is(err, segment.ErrUnavailable):
 		s.out.Skipped, s.hi = append(s.out.Skipped, unread(ask.Range{From: from, To: s.hi}, err)), from

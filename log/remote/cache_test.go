@@ -111,3 +111,29 @@ func TestBatchLargerThanTheCache(t *testing.T) {
 		p.wantRecord(p.findKey(1), 1)
 	})
 }
+
+// TestWaitingReaderKeepsItsPlace has a reader that asks only when it is notified, as a queue does, among polling ones.
+func TestWaitingReaderKeepsItsPlace(t *testing.T) {
+	withRig(t, 0, func(r *rig) {
+		r.reader.SetLimits(remote.Limits{FetchBytesPerSec: 10_000})
+		var others sync.WaitGroup
+		var done atomic.Bool
+		for i := range int32(20) {
+			p := r.partition(i).fill(remote.Input{ChunkBytes: 1}, 1, 10, 1, 10_000)
+			others.Go(func() {
+				for off := kafkaproto.Offset(0); off < 10 && !done.Load(); time.Sleep(100 * time.Millisecond) {
+					rg, _ := reader.Read(p.List.View(), off, 10, 1, true)
+					off = max(off, rg.Next)
+					rg.Release()
+				}
+			})
+		}
+		time.Sleep(time.Second)
+		began := time.Now()
+		if r.partition(20).fill(remote.Input{}, 1, 1, 1, 10).consumeAll(); time.Since(began) > time.Minute {
+			r.Errorf("behind 20 downloads of a second each, the reader took %v", time.Since(began))
+		}
+		done.Store(true)
+		others.Wait()
+	})
+}

@@ -81,6 +81,14 @@ func (h *health) keepListed(m *bucket.Manifest) {
 	}
 }
 
+func (h *health) forget(p bucket.Partition, name bucket.Name) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if a := h.partitions[p]; a != nil {
+		a.bad = slices.DeleteFunc(a.bad, func(b BadObject) bool { return b.Name == name })
+	}
+}
+
 // note takes the final result of a piece. The objects of an earlier manifest may have been deleted on purpose.
 func (h *health) note(d *download, k key, err error) {
 	h.mu.Lock()

@@ -192,8 +192,21 @@ func (l *loader) admit() {
 			l.mu.Lock()
 			defer l.unlock()
 			l.timer = nil
+			l.remind()
 			l.admit()
 		})
+	}
+}
+
+// remind notifies the waiters of queued downloads early. Those that still wait ask again, and so keep their place.
+func (l *loader) remind() {
+	now := l.now()
+	for _, p := range l.cache.pools() {
+		for _, d := range p.queue {
+			if e := d.pieces[0].entry; now-e.asked >= abandonAfter/2 {
+				l.wake(e)
+			}
+		}
 	}
 }
 

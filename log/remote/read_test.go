@@ -84,6 +84,10 @@ func TestReadCommittedLoadsOnlyTheTableOfItsObject(t *testing.T) {
 				r.Errorf("offsets %d to %d: %v after %d requests, want %v after %d", c.from, c.to, got, gets, c.want, c.gets)
 			}
 		}
+		p.Start.Store(10)
+		if got, err := p.Aborted(5, 10); err == nil {
+			r.Errorf("a read that retention has overtaken gets the list %v", got)
+		}
 	})
 }
 
@@ -301,6 +305,19 @@ func TestFetchRateLimit(t *testing.T) {
 		began := time.Now()
 		if p.consumeAll(); time.Since(began) < 6*time.Second || time.Since(began) > 11*time.Second {
 			r.Errorf("20 MB, of which one request may take 8, took %v at 2 MB/s", time.Since(began))
+		}
+	})
+}
+
+func TestLookupGivesUpOnAHungStore(t *testing.T) {
+	withRig(t, 0, func(r *rig) {
+		p := r.partition(0).fill(byKey, 100, 1, 1, 10)
+		must(p.consume(0, 1))
+		r.getsSuffer(remotetest.Fault{Hang: true})
+		began := time.Now()
+		found := p.findKey(50)
+		if len(found.Skipped) != 1 || found.Skipped[0].From != 0 || found.Skipped[0].To != 100 || time.Since(began) > time.Minute {
+			r.Errorf("after %v, a lookup has skipped %d ranges", time.Since(began), len(found.Skipped))
 		}
 	})
 }

@@ -126,6 +126,9 @@ func (r *Reader) Stats() Stats {
 // BadObjects lists the objects of a partition's current manifest that reads have found missing or corrupt, by offset.
 func (r *Reader) BadObjects(p bucket.Partition) []BadObject { return r.health.list(p) }
 
+// ForgetBad removes an object or manifest from BadObjects, because a verification has found it intact.
+func (r *Reader) ForgetBad(p bucket.Partition, name bucket.Name) { r.health.forget(p, name) }
+
 // Close cancels all downloads and waits for them. Later reads of records that are not cached fail.
 func (r *Reader) Close() {
 	r.loader.close()

@@ -62,10 +62,13 @@ func readRemote(v *segments.View, off, limit kafkaproto.Offset, maxBytes int, mi
 // Aborted lists the aborted transactions that end at or after from and begin before to, by first offset. Some clients
 // walk the list beside the records, so it must not be in the order of the markers.
 func (r Reader) Aborted(from, to kafkaproto.Offset) ([]segment.AbortedTxn, error) {
-	v := r.List.View()
+	v, start := r.List.View(), r.start()
+	if v.IsRemote(from) && to <= start { // an empty list would show the aborted records that the caller has read
+		return nil, kafkaproto.Faultf(kerr.OffsetOutOfRange, "offset %d was deleted during the read", from)
+	}
 	var out []segment.AbortedTxn
 	complete := kafkaproto.Offset(r.LastAborted.Load()) < from
-	_, err := v.WalkRemote(max(from, r.start()), to, segments.AnyTime, func(src segments.Source) (bool, error) {
+	_, err := v.WalkRemote(max(from, start), to, segments.AnyTime, func(src segments.Source) (bool, error) {
 		list, err := src.Aborted()
 		for _, a := range list {
 			if a.LastOffset >= from && a.FirstOffset < to {

@@ -7,6 +7,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/keyindex"
 	"github.com/sluicelog/sluice/log/lookup"
 	"github.com/sluicelog/sluice/log/segment"
@@ -27,7 +28,11 @@ func confine(err error) error {
 	if err == nil || segment.AsPending(err) != nil {
 		return err
 	}
-	return fmt.Errorf("%w: %s", segment.ErrUnavailable, err.Error())
+	kind := lookup.ErrStoreFailed
+	if errors.Is(err, bucket.ErrNotFound) || kafkaproto.IsCorrupt(err) {
+		kind = segment.ErrUnavailable
+	}
+	return fmt.Errorf("%w: %s", kind, err.Error())
 }
 
 // confineScan is confine for a scan, which passes the visitor's own error on.
