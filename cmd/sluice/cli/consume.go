@@ -166,7 +166,7 @@ func (e *env) consume(o *consumeFlags, topics []string) error {
 	}); err != nil {
 		return err
 	}
-	r.failures = pollFailures{timeout: e.timeout, group: o.group}
+	r.failures = e.newPollFailures(o)
 	return r.run(e, p)
 }
 

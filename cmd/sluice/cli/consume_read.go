@@ -17,7 +17,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 )
 
-// idleEnd is how long a bounded read waits at an end that no record marks: compaction may have taken
+// idleEnd is how long a bounded read waits before it checks for an end that no record marks: compaction may have taken
 // the last records of the range away.
 const idleEnd = time.Second
 
@@ -25,13 +25,14 @@ const idleEnd = time.Second
 type reader struct {
 	o        *consumeFlags
 	opts     []kgo.Opt
-	open     offsets.Spans // where each partition's range ends
+	open     offsets.Spans // what is left of each partition's range
 	bounded  bool
-	left     int64 // records of -n that are still to come; MaxInt64 without a bound
-	group    bool
+	left     int64       // records of -n that are still to come; MaxInt64 without a bound
+	group    *assignment // nil without a group
 	fetches  *fetchCounter
 	failures pollFailures
 	progress *progress
+	waiting  bool // the user knows that a broker is slow
 }
 
 func (o *consumeFlags) newReader() reader {
@@ -44,7 +45,7 @@ func (o *consumeFlags) newReader() reader {
 	}
 	r.opts = []kgo.Opt{
 		kgo.FetchMaxWait(500 * time.Millisecond), kgo.WithHooks(r.fetches), kgo.KeepControlRecords(),
-		kgo.MetadataMinAge(groupMetadataAge),
+		kgo.MetadataMinAge(groupMetadataAge), kgo.KeepRetryableFetchErrors(),
 	}
 	if o.committed {
 		r.opts = append(r.opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
@@ -74,7 +75,8 @@ func directReader(o *consumeFlags, spans offsets.Spans) reader {
 // learns where the group stands.
 func groupReader(ctx context.Context, c *client, o *consumeFlags, topics []string) (reader, error) {
 	r := o.newReader()
-	r.group = true
+	r.group = new(assignment)
+	r.opts = append(r.opts, r.group.hooks()...)
 	reset := kgo.NewOffset().AtStart()
 	if o.offsets.From.Whence == offsets.FromEnd {
 		reset = kgo.NewOffset().AtEnd()
@@ -97,7 +99,7 @@ func groupReader(ctx context.Context, c *client, o *consumeFlags, topics []strin
 		return r, err
 	}
 	for k, s := range spans {
-		if at, ok := committed[k]; ok {
+		if at, ok := committed[k]; ok && at.Offset >= s.Start {
 			s.From = at.Offset
 		}
 		if s.From < s.To {
@@ -120,11 +122,12 @@ func (r *reader) run(e *env, p *printer) error {
 	r.progress = e.startProgress("consuming", "record", true)
 	defer r.progress.stop()
 	r.progress.total.Store(r.expected())
+	r.failures.say = r.progress.say
 	c.dialer.lost = func(addr string, err error) {
 		r.progress.say("%s is unreachable (%s); retrying", addr, why(err))
 	}
 	err = r.poll(e, c, p)
-	if r.group {
+	if r.group != nil {
 		err = errors.Join(err, r.commit(e, c))
 	}
 	return err
@@ -152,7 +155,6 @@ func (r *reader) poll(e *env, c *client, p *printer) error {
 		if unheard(e.stdout) {
 			return syscall.EPIPE
 		}
-		// Two answers without a record since the last one: there is none.
 		if r.bounded && time.Since(last) > idleEnd && r.fetches.n.Load() >= seen+2 {
 			if done, err := r.ended(e, c); done || err != nil {
 				return err
@@ -162,31 +164,6 @@ func (r *reader) poll(e *env, c *client, p *printer) error {
 		}
 	}
 	return nil
-}
-
-// ended reports whether the silent partitions have no more records in their range. A partition is also silent during
-// an election, so its leader must be the same as at the previous check.
-func (r *reader) ended(e *env, c *client) (bool, error) {
-	ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
-	defer cancel()
-	silent := make(map[string][]int32)
-	for k := range r.open {
-		silent[k.Topic] = append(silent[k.Topic], k.Number)
-	}
-	stable := true
-	for topic, partitions := range silent {
-		now, err := offsets.Resolve(ctx, c.service(), offsets.Query{Topics: []string{topic}, Partitions: partitions})
-		if err != nil {
-			return false, c.explain(err)
-		}
-		for k, s := range now {
-			if span := r.open[k]; span.LeaderEpoch != s.LeaderEpoch {
-				span.LeaderEpoch = s.LeaderEpoch
-				r.open[k], stable = span, false
-			}
-		}
-	}
-	return stable, nil
 }
 
 // expected returns an upper bound of the number of records to print, or 0 if there is none.
@@ -202,7 +179,7 @@ func (r *reader) expected() (n int64) {
 
 // finished tells that all is printed that was asked for.
 func (r *reader) finished() bool {
-	return r.left == 0 || len(r.open) == 0 && (r.bounded || !r.group)
+	return r.left == 0 || len(r.open) == 0 && (r.bounded || r.group == nil)
 }
 
 // take prints the records of one poll and gives their number, those that are not printed included.
@@ -234,7 +211,11 @@ func (r *reader) one(c *client, p *printer, fp *kgo.FetchPartition, rec *kgo.Rec
 		r.left--
 		r.progress.done.Add(1)
 	}
-	if r.group {
+	if open {
+		span.From = rec.Offset + 1
+		r.open[k] = span
+	}
+	if r.group != nil {
 		c.MarkCommitRecords(rec)
 	}
 	if r.bounded && rec.Offset >= span.To-1 {

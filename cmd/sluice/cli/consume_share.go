@@ -63,7 +63,7 @@ func (e *env) consumeShare(o *consumeFlags, topics []string, p *printer) error {
 		return err
 	}
 	opts := []kgo.Opt{
-		kgo.ShareGroup(o.group), kgo.ConsumeTopics(topics...), kgo.FetchMaxWait(sharePollWait),
+		kgo.ShareGroup(o.group), kgo.ConsumeTopics(topics...), kgo.FetchMaxWait(sharePollWait), kgo.KeepRetryableFetchErrors(),
 		kgo.ShareMaxRecords(int32(min(r.left, maxShareRecords))), kgo.MetadataMinAge(groupMetadataAge),
 		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 			if err := results.Error(); err != nil {
@@ -110,7 +110,7 @@ func (r *shareReader) prepare(ctx context.Context, c *client, topics []string) e
 }
 
 func (r *shareReader) poll(c *client) error {
-	failures := pollFailures{timeout: r.e.timeout, group: r.o.group}
+	failures := r.e.newPollFailures(r.o)
 	for checked := time.Now(); r.left > 0; {
 		if err := r.unconfirmed.Swap(nil); err != nil {
 			r.e.say("an acknowledgement failed, so its records may be delivered again: %v", *err)

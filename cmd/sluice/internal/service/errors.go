@@ -148,6 +148,8 @@ func Unreadable(err error) string {
 		return "a permission on the topic is missing, or " + stopped
 	case errors.Is(err, kerr.PolicyViolation):
 		return stopped
+	case errors.Is(err, kerr.KafkaStorageError):
+		return "a disk or the object storage has failed, or an object is missing or corrupt; see sluice cluster health"
 	}
 	return ""
 }

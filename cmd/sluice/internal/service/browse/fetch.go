@@ -44,7 +44,7 @@ type visitor func(r *batch.Record, marker string) bool
 func (f *fetcher) fetch(ctx context.Context, from, to int64, visit visitor) (int64, error) {
 	got, err := f.request(ctx, from)
 	if err != nil {
-		return from, service.Explain(fmt.Sprintf("read %s/%d", f.topic, f.partition), err, "")
+		return from, service.Explain(fmt.Sprintf("read %s/%d", f.topic, f.partition), err, service.Unreadable(err))
 	}
 	aborted := newAborted(got.AbortedTransactions)
 	for rest, before := got.RecordBatches, f.decoded; from < to && f.decoded-before < cheapWindowBytes; {

@@ -26,9 +26,8 @@ type Query struct {
 
 // Span is a resolved range. It lies within the log, except that To is MaxInt64 for an unbounded range.
 type Span struct {
-	From, To    int64
-	Start, End  int64 // of the log
-	LeaderEpoch int32
+	From, To   int64
+	Start, End int64 // of the log
 }
 
 // Spans holds a range for each partition.
@@ -75,7 +74,7 @@ func (r resolver) resolve(ctx context.Context) error {
 	if r.Committed {
 		ends = (*kadm.Client).ListCommittedOffsets
 	}
-	if err := r.list(ctx, ends, func(s *Span, o kadm.ListedOffset) { s.End, s.LeaderEpoch = o.Offset, o.LeaderEpoch }); err != nil {
+	if err := r.list(ctx, ends, func(s *Span, o kadm.ListedOffset) { s.End = o.Offset }); err != nil {
 		return err
 	}
 	if err := r.list(ctx, (*kadm.Client).ListStartOffsets, func(s *Span, o kadm.ListedOffset) { s.Start = o.Offset }); err != nil {
