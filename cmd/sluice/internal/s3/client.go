@@ -50,6 +50,8 @@ func (c *client) connect(transport http.RoundTripper) error {
 	if err != nil {
 		return fmt.Errorf("sluice.remote.endpoint %s: %w", c.endpoint, err)
 	}
+	// By default minio-go replaces Amazon's endpoint with its dual-stack host, which a firewall or proxy may not allow.
+	c.core.SetS3EnableDualstack(strings.Contains(u.Host, ".dualstack."))
 	return nil
 }
 

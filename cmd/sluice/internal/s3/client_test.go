@@ -57,6 +57,24 @@ func TestErrorsNameTheSetting(t *testing.T) {
 	}
 }
 
+// hostRecorder is a transport that opens no connection.
+type hostRecorder struct{ host string }
+
+func (h *hostRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
+	h.host = r.URL.Host
+	return nil, errors.New("not sent")
+}
+
+func TestRequestsGoToTheNamedEndpoint(t *testing.T) {
+	for _, host := range []string{"s3.eu-west-1.amazonaws.com", "s3.dualstack.eu-west-1.amazonaws.com"} {
+		c, sent := open(t, staticAt("https://"+host, "sluice.remote.region=eu-west-1")...).(*client), new(hostRecorder)
+		must(t, c.connect(sent))
+		if _, err := c.Get(t.Context(), "k", 0, 1); err == nil || sent.host != "bucket."+host {
+			t.Errorf("a request for %s goes to %s: %v", host, sent.host, err)
+		}
+	}
+}
+
 func TestHungServerEndsWithTheContext(t *testing.T) {
 	release := make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-release }))
