@@ -39,6 +39,6 @@ func (b *Broker) Ownership() *ownership.Service { return b.ownership.Load() }
 func (b *Broker) newRemoteAdmin() *remoteadmin.Service {
 	return remoteadmin.New(remoteadmin.Options{
 		Node: b.Controller.NodeID(), Clock: b.o.Clock, Config: b.o.Config, Image: b.Controller.Image, Engine: b.Engine,
-		Store: b.guard, Ownership: b.Ownership(), Uploader: b.Tiering(), Reader: b.RemoteReader(),
+		Ownership: b.Ownership(), Uploader: b.Tiering(), Reader: b.RemoteReader(),
 	})
 }

@@ -127,6 +127,16 @@ func readBackup(ctx context.Context, s bucket.Store, n name) (*file, error) {
 	return f, nil
 }
 
+// Verify reads a backup as a restore would, and returns its key.
+func Verify(ctx context.Context, s bucket.Store, b meta.Backup) (key string, err error) {
+	n := name{b.Sequence, b.Series}
+	f, err := readBackup(ctx, s, n)
+	if err == nil {
+		_, err = f.image()
+	}
+	return n.key(), err
+}
+
 // unreadable reports whether reading an object again cannot help.
 func unreadable(err error) bool {
 	return kafkaproto.IsCorrupt(err) || errors.Is(err, bucket.ErrNotFound) || errors.Is(err, meta.ErrNewerRelease)

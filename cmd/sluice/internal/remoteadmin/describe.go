@@ -15,19 +15,17 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
-	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
-// Options are the parts of a broker. Without object storage, Ownership and Reader are nil and Store is not used.
+// Options are the parts of a broker. Without object storage, Ownership, Uploader and Reader are nil.
 type Options struct {
 	Node      kafkaproto.NodeID
 	Clock     clock.Clock
 	Config    *config.Resolver
 	Image     func() *meta.Image
 	Engine    *engine.Engine
-	Store     bucket.Store
 	Ownership *ownership.Service
 	Uploader  *tiering.Service
 	Reader    *remote.Reader

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/backup"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
@@ -80,7 +81,7 @@ func partitionOf(l *store.Log) bucket.Partition {
 }
 
 func (s *Service) stillNamed(ctx context.Context, l *store.Log, pointer bucket.Pointer, bad []remotestorage.BadObject) bool {
-	m, err := remote.GetManifest(ctx, s.Store, partitionOf(l), pointer)
+	m, err := remote.GetManifest(ctx, s.Uploader.Store(), partitionOf(l), pointer)
 	return err == nil && !slices.ContainsFunc(bad, func(b remotestorage.BadObject) bool {
 		return !slices.ContainsFunc(m.Objects, func(o bucket.Object) bool { return m.Partition.DataKey(o.Name) == b.Key })
 	})
@@ -98,8 +99,8 @@ func (s *Service) verifyPointer(ctx context.Context, l *store.Log, pointer bucke
 	if pointer.State == bucket.Off || pointer.Manifest == (bucket.Name{}) {
 		return v, nil
 	}
-	m, err := remote.GetManifest(ctx, s.Store, where, pointer)
-	if remote.IsBad(err) {
+	m, err := remote.GetManifest(ctx, s.Uploader.Store(), where, pointer)
+	if s.report(l, pointer.Manifest, err); remote.IsBad(err) {
 		bad(where.ManifestKey(pointer.Manifest), pointer.Start, pointer.End, err.Error())
 		return v, nil
 	} else if err != nil {
@@ -113,7 +114,8 @@ func (s *Service) verifyPointer(ctx context.Context, l *store.Log, pointer bucke
 			v.Next = int64(o.Base)
 			break
 		}
-		if err := remote.VerifyObject(ctx, s.Store, where, o); remote.IsBad(err) {
+		err := remote.VerifyObject(ctx, s.Uploader.Store(), where, o)
+		if s.report(l, o.Name, err); remote.IsBad(err) {
 			bad(where.DataKey(o.Name), o.Base, o.Next, err.Error())
 		} else if err != nil {
 			return v, err
@@ -123,11 +125,26 @@ func (s *Service) verifyPointer(ctx context.Context, l *store.Log, pointer bucke
 	return v, nil
 }
 
-// verifyPrefix finds the topic ids that neither a topic nor a purge explains. Nothing ever deletes their objects.
+// report passes a result to the uploader, unless the store has failed.
+func (s *Service) report(l *store.Log, name bucket.Name, err error) {
+	if err == nil || remote.IsBad(err) {
+		s.Uploader.Verified(l.ID(), name, err == nil)
+	}
+}
+
+// verifyPrefix checks the newest backup, and finds the topic ids that neither a topic nor a purge explains. Nothing ever
+// deletes their objects.
 func (s *Service) verifyPrefix(ctx context.Context) (v remotestorage.Verified, err error) {
+	if last := s.Image().LastBackup(); last.Sequence > 0 {
+		if key, err := backup.Verify(ctx, s.Uploader.Store(), last); remote.IsBad(err) {
+			v.Bad = append(v.Bad, remotestorage.BadObject{Key: key, Reason: err.Error()})
+		} else if err != nil {
+			return v, err
+		}
+	}
 	unknown := make(map[string]bool)
 	known := s.knownTopics()
-	err = s.Store.List(ctx, "topics/", func(item bucket.Item) error {
+	err = s.Uploader.Store().List(ctx, "topics/", func(item bucket.Item) error {
 		id, _, _ := strings.Cut(strings.TrimPrefix(item.Key, "topics/"), "/")
 		if !known[id] && len(unknown) < maxUnknown {
 			unknown[id] = true

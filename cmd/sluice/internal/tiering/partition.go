@@ -36,6 +36,8 @@ type partition struct {
 	cancel  context.CancelFunc // of the running step
 	jobTerm uint64             // of m
 	report  report
+	// failedVerification are the objects and manifests that sluice remote verify has found bad.
+	failedVerification []bucket.Name
 }
 
 // measuredBacklog is a backlog, with what it depends on.
@@ -78,7 +80,7 @@ func (p *partition) plan() (step, facts) {
 	if !p.leads() {
 		return stepNone, f
 	}
-	var reported []bucket.Name
+	reported := p.unverified()
 	if p.s.anyBad.Load() {
 		for _, o := range p.s.o.Reader.BadObjects(p.key()) {
 			reported = append(reported, o.Name)

@@ -2,6 +2,7 @@ package tiering
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 
@@ -49,12 +50,19 @@ type report struct {
 	stopped   string
 	failure   error
 	bad       []bucket.Name
+	// badManifest is a manifest on which a step fails.
+	badManifest bucket.Name
 }
 
 func (m *machine) report() report {
 	r := report{writtenMs: m.head.writtenMs, emptyAt: m.emptyAt, stopped: m.stopped}
 	if len(m.retries) > 0 {
 		r.failure = m.retries[0].err
+	}
+	for _, retry := range m.retries {
+		if bad, ok := errors.AsType[*badObject](retry.err); ok && bad.manifest {
+			r.badManifest = bad.name
+		}
 	}
 	for _, o := range m.inventory.bad {
 		r.bad = append(r.bad, o.Name)
@@ -121,6 +129,9 @@ func (p *partition) status() (Status, bool) {
 	}
 	if err = cmp.Or(r.failure, err); err != nil {
 		status.Failure = err.Error()
+	}
+	if r.badManifest == pointer.Manifest && r.badManifest != (bucket.Name{}) {
+		status.BadObjects = append(status.BadObjects, p.key().ManifestKey(r.badManifest))
 	}
 	for _, name := range r.bad {
 		status.BadObjects = append(status.BadObjects, p.key().DataKey(name))
