@@ -23,9 +23,8 @@ const (
 )
 
 // Dir returns a store that keeps each object as a file under a directory, which must exist. It never creates that
-// directory, so a missing mount is an error and not an empty store. A call that blocks in the file system, as on a
-// hard NFS mount, outlasts its context.
-func Dir(path string) Store { return dir(filepath.Clean(path)) }
+// directory, so a missing mount is an error and not an empty store.
+func Dir(path string) Store { return &detached{blocking: dir(filepath.Clean(path))} }
 
 type dir string
 

@@ -17,5 +17,5 @@
 //	B7  A chunk is verified before use. A fault of the store never skips records or causes OFFSET_OUT_OF_RANGE.
 //	B8  No tombstone or marker disappears before the records that it covers.
 //
-// Goroutines: none.
+// Goroutines: one for each call of a directory store.
 package bucket
