@@ -532,3 +532,15 @@ func TestUploadsDescribeTransactions(t *testing.T) {
 		}
 	}
 }
+
+// An object states the outcome of its transactions, so their markers must be durable even if they lie after it.
+func TestUploadSyncsTheMarkersThatDecideIt(t *testing.T) {
+	r := newTierRig(t, 1, false, Config{Tiering: evicting})
+	appendTo(t, r.l, produced(1, 0, true, "a", "b"))
+	commitAll(t, r.l)
+	marker := mark(t, r.l, batch.Commit, 1).BaseOffset
+	r.l.Commit(r.l.EndOffset())
+	if u := must(r.l.Uploadable(0, marker, math.MaxInt64, nil)); len(u.Crossing) != 1 || r.l.SyncedOffset() <= marker {
+		t.Errorf("%+v was chosen with the log synced to %d", u, r.l.SyncedOffset())
+	}
+}

@@ -50,7 +50,7 @@ func (l *Log) Uploadable(from, limit kafkaproto.Offset, maxBytes int64, crossing
 	if err := l.Offline(); err != nil {
 		return nil, err
 	}
-	if l.SyncedOffset() < limit {
+	if l.SyncedOffset() < l.HighWatermark() { // the marker that decides a transaction can lie beyond limit
 		if err := l.Flush(); err != nil {
 			return nil, err
 		}
