@@ -35,6 +35,7 @@ type remoteState struct {
 	committed atomic.Pointer[bucket.Pointer] // nil for the zero pointer
 	marker    remoteMarker                   // guarded by the log's dirMu
 	pauses    atomic.Int32                   // of compaction
+	doubted   atomic.Bool                    // see DoubtRemote
 
 	mu        sync.Mutex // orders the calls of OnRemote
 	announced bucket.Pointer
@@ -173,10 +174,18 @@ func (l *Log) committedLocked() (*journal.GroupState, uint64) {
 // uploadedEnd returns the offset below which a replica need not keep records under a pointer, or 0.
 func (l *Log) uploadedEnd(p bucket.Pointer) kafkaproto.Offset {
 	c, may := l.config.Load(), l.store.o.MayEvict
-	if p.State != bucket.Tiered || p.Start > l.StartOffset() || !c.Tiering.Enabled || c.Compact || may == nil || !may() {
+	if p.State != bucket.Tiered || p.Start > l.StartOffset() || !c.Tiering.Enabled || c.Compact || may == nil || !may() || l.remote.doubted.Load() {
 		return 0
 	}
 	return p.End
+}
+
+// DoubtRemote keeps uploaded records on this disk and in snapshots while the bucket may lack them. Retention continues.
+// It does not block.
+func (l *Log) DoubtRemote(doubt bool) {
+	if l.remote.doubted.Swap(doubt) && !doubt {
+		l.retainSoon()
+	}
 }
 
 // shipFrom returns the offset below which a snapshot omits records, or 0.

@@ -11,9 +11,9 @@ import (
 	"github.com/sluicelog/sluice/log/store"
 )
 
-// objectStorage is the parts that read and write the objects of partitions. Both are nil without a bucket.
+// objectStorage is the parts that read and write the objects of partitions.
 type objectStorage struct {
-	reader   *remote.Reader
+	reader   *remote.Reader                  // nil without a bucket
 	uploader atomic.Pointer[tiering.Service] // set by Start
 }
 
@@ -36,15 +36,15 @@ func (b *Broker) attachBucket(o *store.Options) {
 	}
 }
 
-// startTiering precedes the first partition.
+// startTiering precedes the first partition. A broker without a bucket can lead tiered partitions too.
 func (b *Broker) startTiering() {
-	if b.guard == nil {
-		return
-	}
 	o := tiering.Options{
-		Clock: b.o.Clock, Logger: b.o.Logger.With("component", "tiering"), Random: b.o.Random,
+		Clock: b.o.Clock, Logger: b.o.Logger.With("component", "tiering"),
 		Config: func() *config.Remote { return &b.o.Config.Broker().Remote },
 		Store:  b.guard, Owned: b.guard.Owned, Reader: b.objects.reader, Refresh: b.refresh,
+	}
+	if b.guard != nil {
+		o.Random = b.o.Random
 	}
 	if b.o.Simulation != nil {
 		o.Scheduler = b.o.Simulation.Tasks
@@ -64,7 +64,7 @@ func (s *objectStorage) closeReader() {
 	}
 }
 
-// Tiering returns the uploader. It is nil, which is usable, without object storage and before Start.
+// Tiering returns the uploader. It is nil, which is usable, before Start.
 func (b *Broker) Tiering() *tiering.Service { return b.objects.uploader.Load() }
 
 // RemoteReader returns nil without object storage and before Recover.

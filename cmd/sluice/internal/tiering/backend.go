@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
@@ -98,6 +99,44 @@ func (p *partition) merge(ctx context.Context, run []bucket.Object, name bucket.
 		err = &badObject{e, err}
 	}
 	return o, err
+}
+
+// differs compares the last batch of records. It cannot tell if that is unreadable, no longer local, or compacted.
+func (p *partition) differs(ctx context.Context, o bucket.Object) (bool, error) {
+	l, theirs := p.engine.Log(), batch.Header{BaseOffset: -1}
+	err := remote.ScanObject(ctx, p.s.requests, p.key(), o, func(b batch.Batch) error {
+		if !b.IsControl() {
+			theirs = b.Header()
+		}
+		return nil
+	})
+	switch {
+	case remote.IsBad(err):
+		return false, nil
+	case err != nil || theirs.BaseOffset < l.LocalStart():
+		return false, err
+	}
+	r, err := l.Read(theirs.BaseOffset, 1, l.EndOffset(), true)
+	if err != nil {
+		return false, err
+	}
+	defer r.Release()
+	if r.Len == 0 {
+		return false, nil
+	}
+	head := make(batch.Batch, batch.HeaderSize)
+	if _, err := r.ReadAt(head, 0); err != nil {
+		return false, err
+	}
+	ours := head.Header()
+	return ours.BaseOffset < theirs.BaseOffset ||
+		ours.BaseOffset == theirs.BaseOffset && untouched(ours) && untouched(theirs) && ours.CRC != theirs.CRC, nil
+}
+
+// untouched reports whether no cleaner has rewritten a batch.
+func untouched(h batch.Header) bool {
+	_, marked := h.DeleteHorizon()
+	return !marked && h.Count == h.LastOffsetDelta+1
 }
 
 // lastGet remembers which object a merge was reading.

@@ -19,6 +19,7 @@
 //	T5  A backup's first manifest comes from one leader's log, with its cleaner paused. It reaches the offset at which
 //	    that leader saw cleaning stopped, because any replica may have cleaned up to there (B8).
 //	T6  An idle partition holds no manifest, goroutine or timer, and proposes nothing.
+//	T7  A leader keeps its uploaded segments while it has a reason to doubt the objects.
 //
 // Service.mu is never held during a request, a disk read or a commit (B6).
 //

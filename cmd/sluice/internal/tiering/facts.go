@@ -52,12 +52,24 @@ func (f *facts) state() bucket.State {
 	switch {
 	case !f.enabled && (f.deleteOnDisable || f.committed.State == bucket.Off):
 		return bucket.Off
+	case f.conflicts():
+		return bucket.Tiered
 	case f.compact && f.committed.State == bucket.Tiered: // it was disabled and made compacted before that took effect
 		return bucket.Off
-	case f.compact:
+	case f.compact, !f.enabled && f.committed.State != bucket.Tiered:
 		return bucket.Backup
 	}
 	return bucket.Tiered
+}
+
+// conflicts reports a compacted topic with records that may be only in the bucket, and that nobody has given up.
+func (f *facts) conflicts() bool {
+	return f.compact && f.committed.State == bucket.Tiered && !f.deleteOnDisable && f.committed.End > f.logStart
+}
+
+// abandons reports whether the user has given up the objects of the committed pointer.
+func (f *facts) abandons() bool {
+	return !f.enabled && f.deleteOnDisable && f.committed.State != bucket.Off
 }
 
 // frozen reports whether cleaning is stopped for the first manifest of a backup.

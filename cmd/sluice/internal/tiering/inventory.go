@@ -18,6 +18,8 @@ type inventory struct {
 	surveyed bool // the head is known
 	surveyAt time.Duration
 	rejected bucket.Name // an uncommitted manifest that the term must not continue from
+	// unconfirmed reports that the prefix was not owned since the last listing. It may be another one now, or erased.
+	unconfirmed bool
 	// strays reports garbage that only a new manifest makes deletable.
 	strays bool
 	// sweep is a manifest that this term has committed (T3), or zero. Its garbage is deleted at sweepAt.
@@ -132,7 +134,7 @@ func (m *machine) surveyed(f *facts, listing []entry, base *bucket.Manifest, crc
 	if !v.surveyed && !m.head.unreadable && !m.adopt(f, base, crc) {
 		return
 	}
-	v.surveyed, v.surveyAt = true, f.now+surveyInterval
+	v.surveyed, v.unconfirmed, v.surveyAt = true, false, f.now+surveyInterval
 	if m.head.unreadable {
 		return
 	}
@@ -206,6 +208,25 @@ func epochAt(epochs []bucket.Epoch, off kafkaproto.Offset) kafkaproto.LeaderEpoc
 
 func differ(a, b kafkaproto.LeaderEpoch) bool {
 	return a != b && a != kafkaproto.NoEpoch && b != kafkaproto.NoEpoch
+}
+
+// reconsider gives up the conclusions that the facts have overtaken.
+func (m *machine) reconsider(f *facts) {
+	v := &m.inventory
+	v.unconfirmed = (v.unconfirmed || !f.owned) && f.committed.State == bucket.Tiered
+	switch {
+	case m.stopped != "" && !m.head.unreadable && f.abandons(): // the next listing stops again for a later term
+		m.stopped, m.head.unreadable, v.surveyed = "", true, false
+	case m.head.unreadable && !f.allLocal() && f.state() != bucket.Off: // nothing can replace the manifest any more
+		m.head.unreadable, v.surveyed, v.surveyAt = false, false, f.now
+	}
+}
+
+// doubts reports whether the local records may be the only copy, although the committed pointer covers them (T7).
+func (m *machine) doubts(f *facts) bool {
+	_, repairable := m.repairable(f)
+	return m.stopped != "" || m.inventory.unconfirmed || m.head.unreadable || repairable ||
+		slices.ContainsFunc(m.retries, func(r retry) bool { return lacksManifest(r.err) })
 }
 
 // lost handles a manifest that stays missing or corrupt. Where nothing can replace it, the step keeps failing.

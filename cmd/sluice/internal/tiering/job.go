@@ -31,6 +31,11 @@ type badObject struct {
 func (e *badObject) Error() string { return e.err.Error() }
 func (e *badObject) Unwrap() error { return e.err }
 
+func lacksManifest(err error) bool {
+	bad, ok := errors.AsType[*badObject](err)
+	return ok && bad.manifest
+}
+
 // span is a range of the local log to upload.
 type span struct {
 	from, to kafkaproto.Offset
@@ -55,6 +60,8 @@ type backend interface {
 	// copy fails with errDeposed unless the term was still running after the last object was chosen.
 	copy(ctx context.Context, f *facts, s span, name func() bucket.Name) (upload, error)
 	merge(ctx context.Context, run []bucket.Object, name bucket.Name) (bucket.Object, error)
+	// differs reports whether the log has other records than the end of an object.
+	differs(ctx context.Context, o bucket.Object) (bool, error)
 }
 
 // job performs the steps of one machine.
@@ -79,8 +86,12 @@ func (j job) perform(ctx context.Context, s step, f *facts, jitter float64) (fai
 		j.rejected(f, err)
 		return 1, err
 	}
+	bad, isBad := errors.AsType[*badObject](err)
+	if isBad && bad.manifest && bad.name == f.committed.Manifest && !f.allLocal() {
+		err = fmt.Errorf("%w; if you cannot put it back, delete the records below offset %d to resume uploads", err, f.localStart)
+	}
 	failures = j.failed(s, f, err, jitter)
-	if bad, ok := errors.AsType[*badObject](err); ok && failures >= lostAfter {
+	if isBad && failures >= lostAfter {
 		if bad.manifest {
 			j.lost(f, bad.name)
 		} else {
@@ -142,7 +153,24 @@ func (j job) survey(ctx context.Context, f *facts) error {
 	}
 	base, crc, err := j.load(ctx, name)
 	if err == nil {
+		err = j.compare(ctx, f, base)
+	}
+	if err == nil && j.stopped == "" {
 		j.surveyed(f, listing, base, crc)
+	}
+	return err
+}
+
+// compare stops uploads if the term would continue from the manifest of another history. Leader epochs do not always show
+// that: restored disks and a forced quorum can use a term a second time.
+func (j job) compare(ctx context.Context, f *facts, base *bucket.Manifest) error {
+	n := len(base.Objects)
+	if n == 0 || j.inventory.surveyed || base.Name == f.committed.Manifest || base.End > f.logEnd || f.unprotected() || f.frozen() {
+		return nil
+	}
+	differs, err := j.backend.differs(ctx, base.Objects[n-1])
+	if differs {
+		j.stopped = fmt.Sprintf("the bucket and the log have different records before offset %d", base.End)
 	}
 	return err
 }

@@ -120,13 +120,15 @@ func (m *machine) next(f *facts) step {
 // observe notes when conditions began.
 func (m *machine) observe(f *facts) {
 	m.noteDrained(f)
+	m.reconsider(f)
 	b := &m.backup
 	if !f.frozen() {
 		b.floor = -1
 	} else if b.floor < 0 {
 		b.floor = f.logEnd
 	}
-	if f.cleanerWaits && f.compact && !f.unprotected() && (f.frozen() || f.decided > f.committed.End) {
+	unwanted := !f.enabled && f.committed.State == bucket.Backup // no upload will ever release the cleaner
+	if unwanted || f.cleanerWaits && f.compact && !f.unprotected() && (f.frozen() || f.decided > f.committed.End) {
 		b.waitingAt = min(b.waitingAt, f.now)
 	} else {
 		b.waitingAt = never
@@ -164,7 +166,9 @@ func (m *machine) due(s step, f *facts) bool {
 	case !m.inventory.surveyed:
 		return s == stepSurvey && (f.now >= m.inventory.surveyAt || m.needsHead(f))
 	case s == stepSurvey:
-		return f.now >= m.inventory.surveyAt
+		return f.now >= m.inventory.surveyAt || m.inventory.unconfirmed
+	case m.inventory.unconfirmed:
+		return false
 	case s == stepSweep:
 		return m.inventory.sweep != bucket.Name{} && f.now >= m.inventory.sweepAt
 	case f.state() == bucket.Off:
@@ -198,6 +202,8 @@ func (m *machine) changeDue(s step, f *facts) bool {
 // needsHead reports whether work waits for the first listing.
 func (m *machine) needsHead(f *facts) bool {
 	switch {
+	case m.inventory.unconfirmed:
+		return true
 	case f.state() == bucket.Off:
 		return f.committed.State != bucket.Off
 	case f.committed.State == bucket.Stale:

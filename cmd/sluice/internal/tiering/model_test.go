@@ -282,6 +282,10 @@ func (l *leader) merge(_ context.Context, run []bucket.Object, name bucket.Name)
 	return o, err
 }
 
+func (l *leader) differs(context.Context, bucket.Object) (bool, error) {
+	return false, l.request(func() {})
+}
+
 // check verifies the committed manifest and the newest one.
 func (w *model) check() {
 	p, newest := w.log.committed, bucket.Name{}

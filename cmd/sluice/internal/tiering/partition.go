@@ -88,9 +88,10 @@ func (p *partition) plan() (step, facts) {
 	}
 	p.m.setReported(reported, &f)
 	next := p.m.next(&f)
+	p.engine.Log().DoubtRemote(p.m.doubts(&f))
 	p.s.mu.Lock()
 	defer p.s.mu.Unlock()
-	p.jobTerm, p.report = p.m.term, p.m.report()
+	p.jobTerm, p.report = p.m.term, p.m.report(&f)
 	return next, f
 }
 

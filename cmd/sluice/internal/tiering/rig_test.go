@@ -37,6 +37,7 @@ type rig struct {
 	partitions int
 	remote     atomic.Pointer[config.Remote]
 	foreign    atomic.Bool
+	detached   bool // the broker has no bucket
 
 	store   *store.Store
 	engine  *engine.Engine
@@ -80,10 +81,15 @@ func (r *rig) start() {
 	})
 	r.must(err)
 	r.must(s.RaiseFormat(feature.Level6))
-	service := New(Options{
+	o := Options{
 		Clock: clock.System, Logger: logger, Config: r.remote.Load, Store: r.bucket, Owned: owned, Reader: reader,
 		Refresh: func(done func(error)) { done(nil) },
-	})
+	}
+	if r.detached {
+		r.foreign.Store(true)
+		o.Store, o.Reader = nil, nil
+	}
+	service := New(o)
 	r.store, r.reader, r.service = s, reader, service
 	r.engine = engine.New(engine.Options{
 		Store: s, Clock: clock.System, Logger: logger, OnLeadership: func(p *engine.Partition, _ engine.Leadership) { service.Track(p) },

@@ -26,7 +26,7 @@ const (
 	storeWorkers = 10
 	// markWorkers commit pointers that need no request, so that a hung store cannot keep the cleaner waiting.
 	markWorkers = 2
-	// closeWait bounds the wait for a store that ignores cancellation, such as a hung network file system.
+	// closeWait bounds the wait for a job that ignores cancellation.
 	closeWait = time.Second
 )
 
@@ -38,7 +38,7 @@ type Scheduler interface {
 	Wait(ready func() bool)
 }
 
-// Options are the surroundings of a Service. Only Random and Scheduler may be nil.
+// Options are the surroundings of a Service. Only Random, Reader and Scheduler may be nil.
 type Options struct {
 	Clock  clock.Clock
 	Logger *slog.Logger
@@ -46,15 +46,16 @@ type Options struct {
 	// Config returns the current settings.
 	Config func() *config.Remote
 	// Store rejects writes and deletions unless Owned reports true.
-	Store  bucket.Store
-	Owned  func() bool
+	Store bucket.Store
+	Owned func() bool
+	// Reader is nil on a broker without a bucket, whose leaders only release the cleaner.
 	Reader *remote.Reader
 	// Refresh calls done once the partitions have all settings that were committed before.
 	Refresh   func(done func(error))
 	Scheduler Scheduler
 }
 
-// Service uploads the partitions that a broker leads. A nil Service is a broker without object storage.
+// Service uploads the partitions that a broker leads. A nil Service has no partitions.
 type Service struct {
 	o        Options
 	requests *requests
@@ -63,6 +64,7 @@ type Service struct {
 
 	merges, renewals, repairs atomic.Int64
 	anyBad                    atomic.Bool // the Reader has found a bad object
+	warned                    atomic.Bool // of the lack of a bucket
 
 	mu     sync.Mutex
 	random *rand.Rand
@@ -119,6 +121,10 @@ func (s *Service) Track(ep *engine.Partition) {
 	if !lead.Leading || ep.Offline() != nil || !usesBucket(ep) || s.idle != nil {
 		return
 	}
+	if s.o.Reader == nil && ep.Log().Config().Tiering.Enabled && !s.warned.Swap(true) {
+		s.o.Logger.Error("this broker leads tiered partitions, but cannot upload them or read their objects; set "+config.RemoteURLKey,
+			"partition", ep.TP().String())
+	}
 	p := &partition{s: s, engine: ep}
 	s.all, s.byID[ep.ID()] = append(s.all, p), p
 	if s.timer == nil {
@@ -146,7 +152,7 @@ func (s *Service) poll() {
 	s.busy++
 	s.mu.Unlock()
 
-	s.anyBad.Store(s.o.Reader.Stats().BadObjects > 0)
+	s.anyBad.Store(s.o.Reader != nil && s.o.Reader.Stats().BadObjects > 0)
 	for _, p := range all {
 		if s.ctx.Err() == nil && p.running.TryLock() {
 			next, _ := p.plan()
@@ -155,12 +161,20 @@ func (s *Service) poll() {
 		}
 	}
 
+	for _, p := range s.forgetEnded() {
+		p.engine.Log().DoubtRemote(false)
+	}
+}
+
+// forgetEnded ends a poll, and returns the partitions whose term is over.
+func (s *Service) forgetEnded() (ended []*partition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.all = slices.DeleteFunc(s.all, func(p *partition) bool {
 		over := p.over()
 		if id := p.engine.ID(); over && s.byID[id] == p {
 			delete(s.byID, id)
+			ended = append(ended, p)
 		}
 		return over
 	})
@@ -170,6 +184,7 @@ func (s *Service) poll() {
 		s.timer.Reset(s.pollInterval())
 	}
 	s.doneLocked()
+	return ended
 }
 
 func (s *Service) enqueue(p *partition, next step) {

@@ -54,8 +54,12 @@ type report struct {
 	badManifest bucket.Name
 }
 
-func (m *machine) report() report {
+func (m *machine) report(f *facts) report {
 	r := report{writtenMs: m.head.writtenMs, emptyAt: m.emptyAt, stopped: m.stopped}
+	if f.conflicts() && r.stopped == "" {
+		r.stopped = "compaction is stopped, because records may be only in object storage; set cleanup.policy=delete, " +
+			"or give them up with remote.storage.enable=false and remote.log.delete.on.disable=true"
+	}
 	if len(m.retries) > 0 {
 		r.failure = m.retries[0].err
 	}
