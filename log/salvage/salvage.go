@@ -69,6 +69,14 @@ type Copy struct {
 	Outgoing []uint64 `json:"outgoing,omitempty"`
 	// Remote is the newest pointer to objects that the copy knows, committed or not.
 	Remote bucket.Pointer `json:"remote,omitzero"`
+	// Samples are the first batch of records of each term that begins at or after the end of a Tiered Remote.
+	Samples []Sample `json:"samples,omitempty"`
+}
+
+// Sample identifies a batch. Restored disks can use a term a second time, and only a batch tells the two apart.
+type Sample struct {
+	Offset kafkaproto.Offset `json:"offset"`
+	CRC    uint32            `json:"crc"`
 }
 
 // Target describes the state in which a partition continues after an unclean recovery.

@@ -149,6 +149,9 @@ func (s *Store) scanCopy(c *inspected, scan *copyScan) error {
 		c.Remote = marker.record().Pointer
 	}
 	c.Runs, c.runStarts, c.Terms = scan.runs, scan.runStarts, scan.terms
+	if c.Remote.State == bucket.Tiered {
+		c.Samples = slices.DeleteFunc(scan.samples, func(s salvage.Sample) bool { return s.Offset < c.Remote.End })
+	}
 	c.KnownStart = max(c.KnownStart, storedStart(s.fs, scan.must.dir, files))
 	c.KnownEnd, c.Term = max(c.KnownEnd, scan.end), max(c.Term, scan.lastTerm())
 	longest := salvage.Range{Start: c.KnownStart, End: c.KnownStart}

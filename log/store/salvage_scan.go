@@ -32,6 +32,7 @@ type copyScan struct {
 	runs      []salvage.Range
 	runStarts []filePosition
 	terms     []salvage.TermRange
+	samples   []salvage.Sample // one for each term with records
 	problems  []scanProblem
 	holes     int // how many of the problems are gaps between segments
 
@@ -207,7 +208,11 @@ func (c *copyScan) accept(b batch.Batch, at filePosition) {
 	if term := termOf(b.Header()); len(c.terms) == 0 || term > c.lastTerm() {
 		c.terms = append(c.terms, salvage.TermRange{Range: salvage.Range{Start: b.BaseOffset()}, Term: term})
 	}
-	c.terms[len(c.terms)-1].End = b.NextOffset()
+	term := &c.terms[len(c.terms)-1]
+	term.End = b.NextOffset()
+	if n := len(c.samples); !b.IsControl() && (n == 0 || c.samples[n-1].Offset < term.Start) {
+		c.samples = append(c.samples, salvage.Sample{Offset: b.BaseOffset(), CRC: b.CRC()})
+	}
 	if c.visit != nil {
 		c.visit(b, at)
 	}

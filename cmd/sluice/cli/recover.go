@@ -100,7 +100,9 @@ func (r *recovery) run(args []string) error {
 		}
 		defer closeIdle()
 		if r.bucket != nil {
-			facts.Bucket, err = unclean.ReadBucket(r.ctx, r.bucket, tiered)
+			if facts.Bucket, err = unclean.ReadBucket(r.ctx, r.bucket, tiered); err == nil {
+				err = unclean.CompareSamples(r.ctx, r.bucket, r.surveys, facts.Bucket)
+			}
 		}
 		if err != nil && !r.withoutBucket {
 			return fmt.Errorf("read object storage: %w; repeat the command, or give up newer uploads with --without-bucket", err)

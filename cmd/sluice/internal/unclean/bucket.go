@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
+	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -30,6 +32,8 @@ type Uploaded struct {
 	Manifest *bucket.Manifest
 	Pointer  bucket.Pointer
 	Problem  string
+	// Refuted are the samples at whose offsets the objects have other records.
+	Refuted []salvage.Sample
 }
 
 // TieredPartitions lists the partitions that may have objects.
@@ -88,6 +92,57 @@ func ReadBucket(ctx context.Context, store bucket.Store, ids []kafkaproto.Partit
 		all[id] = found[i]
 	}
 	return all, nil
+}
+
+// CompareSamples adds to the result of ReadBucket which copies have other records than the objects. A bad object refutes nothing.
+func CompareSamples(ctx context.Context, store bucket.Store, surveys []*Survey, all map[kafkaproto.PartitionID]Uploaded) error {
+	type sampleOf struct {
+		id kafkaproto.PartitionID
+		salvage.Sample
+	}
+	seen := make(map[sampleOf]bool)
+	for _, survey := range surveys {
+		for _, c := range slices.AppendSeq(slices.Clone(survey.Others), maps.Values(survey.Copies)) {
+			for _, s := range c.Samples {
+				up := all[c.ID]
+				if up.Manifest == nil || up.Manifest.State != bucket.Tiered || seen[sampleOf{c.ID, s}] {
+					continue
+				}
+				seen[sampleOf{c.ID, s}] = true
+				refuted, err := refutes(ctx, store, up.Manifest, s)
+				if err != nil {
+					return err
+				}
+				if refuted {
+					up.Refuted = append(up.Refuted, s)
+					all[c.ID] = up
+				}
+			}
+		}
+	}
+	return nil
+}
+
+var errFound = errors.New("end of the scan")
+
+func refutes(ctx context.Context, store bucket.Store, m *bucket.Manifest, s salvage.Sample) (refuted bool, err error) {
+	at := slices.IndexFunc(m.Objects, func(o bucket.Object) bool { return o.Base <= s.Offset && s.Offset < o.Next })
+	if at < 0 {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, objectTimeout)
+	defer cancel()
+	err = remote.ScanObject(ctx, store, m.Partition, m.Objects[at], func(b batch.Batch) error {
+		if b.NextOffset() <= s.Offset {
+			return nil
+		}
+		refuted = b.BaseOffset() != s.Offset || b.CRC() != s.CRC
+		return errFound
+	})
+	if errors.Is(err, errFound) || remote.IsBad(err) {
+		err = nil
+	}
+	return refuted, err
 }
 
 // Download fetches the backups from which the plan continues partitions on the given directories. It must precede Apply.

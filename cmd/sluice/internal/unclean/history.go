@@ -21,6 +21,8 @@ type candidate struct {
 	valid kafkaproto.Offset
 	// contradicts means that the bucket has other records from valid on.
 	contradicts bool
+	// refuted are the copy's samples that the bucket contradicts.
+	refuted []salvage.Sample
 }
 
 func (c *candidate) newestTerm() uint64 {
@@ -44,6 +46,9 @@ func rank(copies []*candidate, history ...salvage.TermRange) {
 		// The journal goes first: the files may be an older copy than it describes.
 		for _, terms := range [][]salvage.TermRange{c.JournalTerms, c.Terms} {
 			c.valid = divergence(terms, history)
+			if len(c.refuted) > 0 {
+				c.valid = min(c.valid, c.refuted[0].Offset)
+			}
 			for _, t := range terms {
 				if t.Start < c.valid {
 					history = append(history, salvage.TermRange{Range: t.Within(0, c.valid), Term: t.Term})

@@ -67,6 +67,9 @@ func (p *Plan) weigh(a assignment) ([]*candidate, Uploaded) {
 	up := p.uploadedOf(a, copies)
 	expired := slices.ContainsFunc(copies, func(c *candidate) bool { return c.KnownStart <= c.valid && c.KnownStart >= up.Pointer.End })
 	if history := up.terms(); len(history) > 0 && !expired {
+		for _, c := range copies {
+			c.refuted = slices.DeleteFunc(slices.Clone(c.Samples), func(s salvage.Sample) bool { return !slices.Contains(up.Refuted, s) })
+		}
 		rank(copies, history...)
 		for _, c := range copies {
 			c.contradicts = c.valid < up.Pointer.End

@@ -1,0 +1,90 @@
+package tiering
+
+import (
+	"context"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/sluicelog/sluice/compat/internal/site"
+)
+
+func (r *rig) awaitStatus(status int, pattern, line string) {
+	r.T.Helper()
+	r.Eventually(func() error { _, err := r.Match(status, pattern, line); return err })
+}
+
+// only waits until the store has one file with a suffix, and returns its path.
+func (r *rig) only(suffix string) (path string) {
+	r.T.Helper()
+	r.Poll("one "+suffix+" file", func() bool {
+		paths := r.objects(suffix)
+		path = strings.Join(paths, "")
+		return len(paths) == 1
+	})
+	return path
+}
+
+func TestCommandsReportABadObject(t *testing.T) {
+	t.Parallel()
+	r := start(t, 1, "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")
+	r.Sluice("topic create orders -p 1 -c remote.storage.enable=true")
+	r.Produce("orders", 0, 1)
+	r.Await(`orders +0 +\d +0 +1 `, "remote status")
+
+	// No read finds a corrupt object while its records are local.
+	r.Corrupt(r.only(".data"), 30)
+	r.awaitStatus(1, "bad: orders/0", "remote verify orders")
+	r.Await("checked 1 object", "remote verify orders")
+
+	r.Sluice("config set topic orders local.retention.ms=1")
+	r.awaitEvicted("orders")
+	r.Sluice("config set group jobs share.auto.offset.reset=earliest")
+	object, manifest := r.only(".data"), r.only(".manifest")
+	r.Must(os.Rename(object, object+".away"))
+	for _, flags := range []string{"-n 1", "-e -g billing", "-e --share -g jobs"} {
+		r.awaitStatus(1, "read orders/0: .*an object is missing or corrupt", "consume orders --timeout 1s "+flags)
+	}
+	r.awaitStatus(1, `missing or corrupt object: orders/0 .*\.data`, "cluster health")
+	r.Must(os.Rename(object+".away", object))
+	r.Await("checked 1 object", "remote verify orders")
+	r.Healthy()
+
+	r.Must(os.Rename(manifest, manifest+".away"))
+	r.awaitStatus(1, "bad: orders/0", "remote verify orders")
+	r.awaitStatus(1, `missing or corrupt object: orders/0 .*\.manifest`, "cluster health")
+	r.Must(os.Rename(manifest+".away", manifest))
+	r.Holds("orders", 0, 1)
+
+	r.Sluice("config set broker sluice.remote.upload.interval.ms=3600000")
+	r.Eventually(func() error { // each attempt removes the backups that were written meanwhile
+		for _, path := range r.objects("") {
+			if strings.HasPrefix(path, r.dir+"/backups/") {
+				_ = os.Remove(path)
+			}
+		}
+		_, err := r.Match(1, "bad: read backup", "remote verify")
+		return err
+	})
+}
+
+func TestBoundedConsumerWaitsForSlowDownloads(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*site.Patience)
+	defer cancel()
+	c := start(t, 1, "remote.log.manager.fetch.max.bytes.per.second=300000").newColdTopic("orders", "")
+	c.Sluice("config set topic orders remote.log.copy.disable=true local.retention.ms=-2")
+	for producer := c.producer(); len(c.all) < 300; {
+		c.write(ctx, producer, 0)
+	}
+	c.awaitListed(-6, 0)
+	c.Sluice("config set topic orders remote.log.copy.disable=false local.retention.ms=1")
+	c.awaitListed(-4, 300)
+	if n := strings.Count(c.Sluice(`consume orders -e -f %o\n`), "\n"); n != 300 {
+		t.Errorf("status 0 after %d of 300 records", n)
+	}
+	c.Sluice("config set topic orders remote.log.copy.disable=true local.retention.ms=-2")
+	c.write(ctx, c.producer(), 0)
+	c.awaitListed(-6, 300)
+	c.awaitListed(-5, 299)
+}
