@@ -51,3 +51,8 @@ func servesKafka(c net.Conn) bool {
 	}
 	return err == nil
 }
+
+// Override adds a setting, as key=value, from the node's next start on.
+func (b *Broker) Override(setting string) {
+	b.options.Overrides = append(slices.Clone(b.options.Overrides), setting)
+}

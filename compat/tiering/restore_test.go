@@ -291,6 +291,27 @@ func TestRestoreLosesPrefix(t *testing.T) {
 	refuses("has uploaded partition 0 of topic orders")
 }
 
+// A dedicated controller's file lacks the brokers' defaults.
+func TestRestoreKeepsTheBrokersRetention(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	settings := append(slices.Clone(fast), "sluice.remote.url=file://"+dir)
+	controllers, brokers := cluster.NewSeparate(t, 1, 1, cluster.Options{Overrides: settings, ReadyWithin: site.Patience})
+	brokers[0].Override("log.retention.ms=-1")
+	cluster.StartAll(t, slices.Concat(controllers, brokers))
+	old := &rig{site.Of(t, brokers...), dir}
+	old.Sluice("topic create orders -p 1 -c remote.storage.enable=true")
+	old.Produce("orders", 0, 3)
+	old.awaitPlan(map[string]int64{"orders-0": 3})
+	old.killAll()
+	controllers[0].Kill()
+
+	restored := startOn(t, 1, dir)
+	restored.Sluice("cluster restore --yes")
+	restored.Expect(0, `retention.ms\W+-1`, "config get topic orders retention.ms")
+	restored.Holds("orders", 0, 3)
+}
+
 // firstObject returns the file of the first object in the newest manifest of a topic's partition 0.
 func (r *rig) firstObject(topic kadm.TopicID) string {
 	p := bucket.Partition{Topic: kafkaproto.TopicID(topic)}

@@ -39,13 +39,14 @@ func inShards(img *meta.Image, groups []groupState, shards shardSet) []groupStat
 
 // collected is what the brokers contribute to a backup.
 type collected struct {
-	groups  []groupState
-	missing shardSet
-	epoch   kafkaproto.LeaderEpoch
+	groups   []groupState
+	missing  shardSet
+	epoch    kafkaproto.LeaderEpoch
+	defaults map[string]string
 }
 
 func (s *Service) collectGroups(ctx context.Context, img *meta.Image) collected {
-	all := collected{missing: make(shardSet)}
+	all := collected{missing: make(shardSet), defaults: make(map[string]string)}
 	if t := img.Topic(meta.ConsumerOffsets); t != nil {
 		for n := range t.Partitions {
 			all.missing[int32(n)] = true
@@ -62,6 +63,9 @@ func (s *Service) collectGroups(ctx context.Context, img *meta.Image) collected 
 			groups, invalid := readGroups(&kbin.Reader{Src: resp.Groups})
 			mu.Lock()
 			defer mu.Unlock()
+			if n.IsBroker() {
+				keepMost(all.defaults, resp.Defaults)
+			}
 			if all.epoch = max(all.epoch, resp.Epoch); err != nil || invalid != nil || len(all.missing) == 0 {
 				return
 			}

@@ -35,6 +35,8 @@ type peerResponse struct {
 	Shards []int32                `json:"shards,omitempty"`
 	Groups []byte                 `json:"groups,omitempty"`
 	Epoch  kafkaproto.LeaderEpoch `json:"epoch,omitempty"`
+	// Defaults are the broker's values of removalSettings.
+	Defaults map[string]string `json:"defaults,omitempty"`
 	// Unseeded counts the broker's replicas that are not seeded yet.
 	Unseeded int    `json:"unseeded,omitempty"`
 	Problem  string `json:"problem,omitempty"`
@@ -99,6 +101,7 @@ func (s *Service) respond(ctx context.Context, req peerRequest) (resp peerRespon
 	switch req.Operation {
 	case readPositions:
 		resp, err = s.readLocalGroups(ctx)
+		resp.Defaults = s.removalDefaults()
 	case writePositions:
 		err = s.writeLocalGroups(ctx, req.Groups)
 	case reportSeeding:

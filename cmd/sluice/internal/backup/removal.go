@@ -11,6 +11,27 @@ import (
 	"github.com/sluicelog/sluice/log/bucket"
 )
 
+// removalDefaults returns this node's values of removalSettings.
+func (s *Service) removalDefaults() map[string]string {
+	layers, values := config.NewLayers(s.o.Config.Static(), s.o.Controller.Image().BrokerConfig(""), nil), make(map[string]string)
+	for _, key := range removalSettings {
+		values[key], _ = layers.TopicText(key, nil)
+	}
+	return values
+}
+
+// keepMost merges a broker's defaults into those of the others. The longer limit wins, and -1 is the longest.
+func keepMost(all, more map[string]string) {
+	for key, value := range more {
+		was, known := all[key]
+		a, _ := strconv.ParseInt(was, 10, 64)
+		b, _ := strconv.ParseInt(value, 10, 64)
+		if !known || uint64(b) > uint64(a) || key == "cleanup.policy" && len(value) < len(was) {
+			all[key] = value
+		}
+	}
+}
+
 // inherits reports whether a topic without its own value of a setting takes the broker's default.
 func inherits(t *meta.Topic, key string) bool {
 	return !(t.Config[config.RemoteEnableKey] == "true" && key == "cleanup.policy" || t.HasAckedRetention() && strings.HasPrefix(key, "retention."))
@@ -26,10 +47,11 @@ func (f *file) setting(t *meta.Topic, key string) string {
 
 // keepDefaults adds the old cluster's defaults to a topic's settings where those of the new cluster differ.
 func (p *planner) keepDefaults(t *meta.Topic, settings map[string]string) {
+	dedicated := len(p.target.Brokers()) < len(p.target.Nodes()) // a controller does not know the brokers' files
 	for _, key := range removalSettings {
 		was, known := p.defaults[key]
 		_, overridden := t.Config[key]
-		if now, _ := p.layers.TopicText(key, nil); known && !overridden && inherits(t, key) && now != was {
+		if now, _ := p.layers.TopicText(key, nil); known && !overridden && inherits(t, key) && (now != was || dedicated) {
 			settings[key] = was
 			p.notes.change(fmt.Sprintf("topics that get %s=%.80s, the old cluster's default", key, was), t.Name)
 		}

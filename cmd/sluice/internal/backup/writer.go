@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/bucket"
@@ -116,11 +115,7 @@ func (w *writer) startSeries(ctx context.Context) (string, error) {
 
 func (w *writer) fill(ctx context.Context, f *file, img *meta.Image, earlier catalog) error {
 	s := w.s
-	f.intervalMs, f.defaults = s.o.Config.Broker().Remote.UploadInterval.Milliseconds(), make(map[string]string)
-	layers := config.NewLayers(s.o.Config.Static(), img.BrokerConfig(""), nil)
-	for _, key := range removalSettings {
-		f.defaults[key], _ = layers.TopicText(key, nil)
-	}
+	f.intervalMs = s.o.Config.Broker().Remote.UploadInterval.Milliseconds()
 	var records []meta.Record
 	records, f.omitted = img.BackupRecords()
 	for _, r := range records {
@@ -131,6 +126,9 @@ func (w *writer) fill(ctx context.Context, f *file, img *meta.Image, earlier cat
 		f.records = append(f.records, string(text))
 	}
 	found := s.collectGroups(ctx, img)
+	if f.defaults = found.defaults; len(f.defaults) == 0 {
+		return errors.New("no broker has reported its retention defaults")
+	}
 	w.epoch = max(w.epoch, found.epoch)
 	f.epoch, f.groups = w.epoch, found.groups
 	if len(found.missing) == 0 {
