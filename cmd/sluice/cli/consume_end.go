@@ -3,12 +3,15 @@ package cli
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/browse"
+	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
 
 // ended reports whether the silent partitions have no more records in their ranges. Silence alone proves nothing: the
@@ -21,11 +24,12 @@ func (r *reader) ended(e *env, c *client) (bool, error) {
 		}
 		ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
 		next, err := browse.Read(ctx, c.service(), browse.Query{
-			Topic: k.Topic, Partitions: []int32{k.Number}, Uncommitted: !r.o.committed, Limit: 1,
+			Topic: k.Topic, Partitions: []int32{k.Number}, Uncommitted: !r.o.committed, Limit: 1, ScanFor: min(idleEnd, e.timeout/2),
 			After: browse.Cursor{k.Number: max(s.From, committed[k.Topic][k.Number].Offset)},
 		})
 		cancel()
 		switch {
+		case errors.Is(err, context.DeadlineExceeded) && mayEndInAGap(e, c):
 		case errors.Is(err, context.DeadlineExceeded):
 			if !r.waiting {
 				r.progress.say("%s/%d has returned no records for %v; still waiting for offset %d", k.Topic, k.Number, e.timeout, s.From)
@@ -36,9 +40,23 @@ func (r *reader) ended(e *env, c *client) (bool, error) {
 			return false, c.explain(err)
 		case len(next.Records) > 0 && int64(next.Records[0].ID.Offset) < s.To:
 			return false, nil
+		case next.Unfinished && next.Next[k.Number] < s.To: // it has only passed aborted or empty batches so far
+			s.From = next.Next[k.Number]
+			r.open[k] = s
+			return false, nil
 		}
 	}
 	return true, nil
+}
+
+// mayEndInAGap reports whether the brokers are not Sluice. Older versions of Kafka compact a log's last batch away, and
+// their fetches then stay empty below the end.
+func mayEndInAGap(e *env, c *client) bool {
+	ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
+	defer cancel()
+	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, c.Client)
+	return err == nil && resp.ErrorCode == 0 &&
+		!slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == ask.Key })
 }
 
 // assignment is the partitions of a group member. Lost partitions count until the member has rejoined.
