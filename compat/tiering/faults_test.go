@@ -24,7 +24,7 @@ func TestRestoredDiskKeepsItsNewRecords(t *testing.T) {
 	r.Start()
 	r.Produce("orders", 10, 20)
 	r.Produce("orders", 20, 40)
-	r.Sluice("remote claim --yes")
+	r.Sluice("remote claim --yes --force") // the other history may have deleted this copy's manifest
 	r.Logs(1, "the bucket and the log have different records")
 	r.Await("^10\n", "consume orders -o 10 -n 1")
 

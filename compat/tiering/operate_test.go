@@ -140,9 +140,9 @@ func TestCopiedDirectoryAndClaim(t *testing.T) {
 		return strings.Contains(string(text), "claim object storage")
 	})
 
-	original.Sluice("acl create --principal other --operation read --topic orders")
 	original.Sluice("acl create --principal ANONYMOUS --operation describe --cluster")
-	original.Expect(5, "Alter permission on the cluster is missing", "remote claim --yes")
+	original.Expect(5, "Alter permission on the cluster is missing", "remote claim --yes --force")
+	original.Sluice("acl create --principal other --operation read --topic orders")
 	original.Expect(5, "Read permission on the topic is missing", "remote verify")
 	twin.Await("ownership: owned", "remote status")
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
@@ -53,6 +55,7 @@ func TestCommandsReportABadObject(t *testing.T) {
 	r.Must(os.Rename(manifest, manifest+".away"))
 	r.awaitStatus(1, "bad: orders/0", "remote verify orders")
 	r.awaitStatus(1, `missing or corrupt object: orders/0 .*\.manifest`, "cluster health")
+	r.Expect(4, "check the manifest of orders/0.*--force", "remote claim --yes")
 	r.Must(os.Rename(manifest+".away", manifest))
 	r.Holds("orders", 0, 1)
 
@@ -87,4 +90,22 @@ func TestBoundedConsumerWaitsForSlowDownloads(t *testing.T) {
 	c.write(ctx, c.producer(), 0)
 	c.awaitListed(-6, 300)
 	c.awaitListed(-5, 299)
+}
+
+func TestBoundedConsumerPassesALongAbortedTransaction(t *testing.T) {
+	t.Parallel()
+	r := start(t, 1, "remote.log.manager.fetch.max.bytes.per.second=2000000", "transaction.state.log.num.partitions=1")
+	r.Sluice("topic create orders -p 1 -c remote.storage.enable=true -c local.retention.ms=1")
+	r.Produce("orders", 0, 1)
+	aborted := r.Connect(kgo.TransactionalID("aborted"), kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	r.Must(aborted.BeginTransaction())
+	for range 24 {
+		r.Must(aborted.ProduceSync(t.Context(), kgo.SliceRecord(make([]byte, 500_000))).FirstErr())
+	}
+	r.Must(aborted.EndTransaction(t.Context(), kgo.TryAbort))
+	r.Produce("orders", 1, 2)
+	r.Await(`orders +0 +\d +27 +27 `, "remote status")
+	if got := r.Sluice(`consume orders -e --read-committed -f %v,`); got != "0,1," {
+		t.Errorf("status 0 after %q", got)
+	}
 }

@@ -158,7 +158,7 @@ func verificationText(w io.Writer, _ bool, one []objects.Verification) {
 }
 
 func (e *env) remoteClaimCommand() *cobra.Command {
-	var yes, dryRun bool
+	var yes, dryRun, force bool
 	cmd := &cobra.Command{
 		Use:   "claim",
 		Short: "Make this cluster the only writer of its object storage prefix",
@@ -173,15 +173,16 @@ times sluice.remote.owner.interval.ms, and the command waits for that.`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		Annotations:       map[string]string{clientVerb: "yes"},
 		RunE: func(*cobra.Command, []string) error {
-			return e.adminFor(0, func(ctx context.Context, c *client) error { return e.remoteClaim(ctx, c, yes, dryRun) })
+			return e.adminFor(0, func(ctx context.Context, c *client) error { return e.remoteClaim(ctx, c, yes, dryRun, force) })
 		},
 	}
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the current owner and change nothing")
+	cmd.Flags().BoolVar(&force, "force", false, "claim a prefix that lacks this cluster's manifests")
 	return cmd
 }
 
-func (e *env) remoteClaim(ctx context.Context, c *client, yes, dryRun bool) error {
+func (e *env) remoteClaim(ctx context.Context, c *client, yes, dryRun, force bool) error {
 	planning, cancel := context.WithTimeout(ctx, e.timeout)
 	defer cancel()
 	plan, err := objects.PlanClaim(planning, c.service())
@@ -194,6 +195,11 @@ func (e *env) remoteClaim(ctx context.Context, c *client, yes, dryRun bool) erro
 	}
 	for _, p := range plan.Problems {
 		e.say("broker %s: %s", ids(p.Brokers), p.Text)
+	}
+	if !force {
+		if err := objects.CheckManifests(ctx, c.service(), plan, e.timeout); err != nil {
+			return fmt.Errorf("%w; correct the URL. To claim anyway, raise local.retention.* so that replicas keep their records, and add --force", err)
+		}
 	}
 	if ok, err := e.confirm("claim", []string{plan.URL + ", which stops the uploads of any other cluster there"}, yes, dryRun); !ok {
 		return err

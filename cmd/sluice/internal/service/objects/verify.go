@@ -61,6 +61,21 @@ func Verify(ctx context.Context, c *service.Client, topics []string, patience ti
 	return v, err
 }
 
+// CheckManifests fails unless the prefix has the committed manifest of every partition. It downloads no records.
+func CheckManifests(ctx context.Context, c *service.Client, r Report, patience time.Duration) error {
+	for _, p := range r.Partitions {
+		req := remotestorage.Request{Action: remotestorage.Verify, Topics: []string{p.Topic}, Partition: p.Partition, From: math.MaxInt64}
+		step, err := verifyStep(ctx, c, &req, &p.Leader, patience)
+		if err == nil && len(step.Bad) > 0 {
+			err = service.Errorf(service.Conflict, "%s", step.Bad[0].Reason)
+		}
+		if err != nil {
+			return fmt.Errorf("check the manifest of %s/%d: %w", p.Topic, p.Partition, err)
+		}
+	}
+	return nil
+}
+
 func (v *Verification) add(topic string, partition int32, step remotestorage.Verified) {
 	v.Objects, v.Bytes, v.UnknownTopics = v.Objects+step.Objects, v.Bytes+step.Bytes, append(v.UnknownTopics, step.Unknown...)
 	for _, bad := range step.Bad {
