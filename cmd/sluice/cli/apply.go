@@ -20,7 +20,8 @@ func (e *env) applyCommand() *cobra.Command {
 		Use:   "apply -f FILE",
 		Short: "Create or update topics, queues, views, ACLs and quotas from a YAML file",
 		Long: `Validates the whole file, prints the difference and then applies it. It never deletes a resource or a setting, and
-it is safe to repeat. A setting that would delete stored records needs a confirmation. "sluice export" writes such a file:
+it is safe to repeat. A setting that would delete stored records needs a confirmation.
+"sluice export" writes such a file:
 
   topics:
     - {name: orders, partitions: 6, config: {retention.ms: 86400000}}

@@ -8,7 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/logdirs"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
 )
 
@@ -116,6 +118,12 @@ func (e *env) drain(ctx context.Context, c *client, o *moveFlags, brokers []int3
 		left, stuck := next.Left, next.Stuck()
 		switch {
 		case len(left) == 0:
+			asking, cancel := service.Optional(ctx)
+			dirs, _ := logdirs.List(asking, c.service()) // A broker that is down reports nothing.
+			cancel()
+			if err := reassign.CheckUnlisted(v.View, dirs, brokers); err != nil {
+				return err
+			}
 			e.say("broker %s is empty", ids(brokers))
 			return show(e, o.form, planListing, []planPage{p})
 		case !v.Balances:

@@ -23,6 +23,8 @@ type pace struct {
 	// The means cover the last samples, at most paceSlots.
 	meanConsumed, meanProduced float64
 	samples                    int
+	// behind is the number of samples since the lag was last zero.
+	behind int
 }
 
 // paceOf derives one rate from the other and the change of the lag. Coordinators report how fast a group's offsets
@@ -38,6 +40,9 @@ func paceOf(g *groups.Detail, report *activity.Report) pace {
 	for i := 1; i < len(lag); i++ {
 		if !isSample(lag[i]) || !isSample(lag[i-1]) {
 			continue
+		}
+		if p.behind++; lag[i] == 0 {
+			p.behind = 0
 		}
 		growth, rate := (lag[i]-lag[i-1])/float32(activity.Interval.Seconds()), float32(0)
 		if i < len(known) {
@@ -76,6 +81,7 @@ func lagCause(g *groups.Detail, p *pace) []block {
 		return []block{notice{warn, "Stopped.", "The group has no members, and its offsets do not advance. Start a consumer."}}
 	case p.samples < minPaceSlots || p.meanConsumed == 0 && p.samples < stoppedSlots:
 		return []block{notice{info, "Measuring.", "The rates that explain the lag take up to 40 seconds to sample."}}
+	case p.meanConsumed == 0 && (p.behind < stoppedSlots || p.meanProduced == 0 && !slices.ContainsFunc(g.Partitions, hasUnread)):
 	case p.meanConsumed == 0:
 		return []block{notice{warn, "Stopped.", "The group has members, but its offsets do not advance. A consumer may hang, or retry one record."}}
 	case lag <= usualLagSeconds*p.meanProduced:
@@ -88,6 +94,9 @@ func lagCause(g *groups.Detail, p *pace) []block {
 	return nil
 }
 
+// hasUnread reports whether a partition's lag is more than transaction markers, whose time lag is zero.
+func hasUnread(l groups.Lag) bool { return l.Lag > 0 && (l.LagMs == nil || *l.LagMs > 0) }
+
 // evidentCause returns a cause that needs no rates, or the zero notice.
 func evidentCause(g *groups.Detail) notice {
 	for _, l := range g.Partitions {
@@ -95,7 +104,7 @@ func evidentCause(g *groups.Detail) notice {
 		switch b := l.BlockedBy; {
 		case l.End < 0:
 			return notice{bad, "Blocked.", "Partition " + where + " is unavailable. The overview shows the health of the cluster."}
-		case b != nil && b.Offset <= max(l.Committed, l.Start):
+		case b != nil && b.Offset <= max(l.Committed, l.Start) && (l.LagMs == nil || *l.LagMs > 1000*usualLagSeconds):
 			return notice{warn, "Blocked.", "The open transaction " + b.TransactionalID + " stops read_committed consumers of " + where +
 				" at offset " + digits(b.Offset) + "."}
 		}

@@ -13,6 +13,7 @@ func TestLagCause(t *testing.T) {
 		members, slots     int
 		consumed, produced float32
 		lag                int64
+		lagMs              *int64
 		blocker            *groups.Blocker
 	}{
 		{want: "Stopped.", lag: 5},
@@ -23,6 +24,8 @@ func TestLagCause(t *testing.T) {
 		{want: "Slow.", kind: "share", members: 1, slots: 20, consumed: 4, produced: 10, lag: 5000},
 		{want: "Catching up.", members: 1, slots: 20, consumed: 30, produced: 10, lag: 5000},
 		{want: "", members: 1, slots: 20, consumed: 10, produced: 10, lag: 50},
+		{want: "", members: 1, slots: 20, lag: 1, lagMs: new(int64(0))},
+		{want: "", members: 1, slots: 20, consumed: 10, produced: 10, lag: 5, lagMs: new(int64(40)), blocker: &groups.Blocker{Offset: 7}},
 		{want: "", state: "PreparingRebalance"},
 		{want: "Rebalancing.", state: "Reconciling", members: 2, lag: 5},
 		{want: "Blocked.", members: 1, lag: 5, blocker: &groups.Blocker{Offset: 7}},
@@ -30,7 +33,7 @@ func TestLagCause(t *testing.T) {
 	} {
 		g := &groups.Detail{
 			Name: "g", State: c.state, Type: c.kind, Members: make([]groups.Member, c.members), Lag: c.lag,
-			Partitions: []groups.Lag{{Topic: "t", Committed: 7, End: 7 + c.lag, BlockedBy: c.blocker}},
+			Partitions: []groups.Lag{{Topic: "t", Committed: 7, End: 7 + c.lag, Lag: c.lag, LagMs: c.lagMs, BlockedBy: c.blocker}},
 		}
 		series := func(k activity.Key, value func(slotsAgo float32) float32) activity.Series {
 			s := activity.Series{Key: k}

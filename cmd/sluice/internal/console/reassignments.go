@@ -27,14 +27,15 @@ func reassignmentList(r *request) (*page, error) {
 	if err != nil {
 		return p, err
 	}
+	dirs := slices.Collect(maps.Values(diskUsage(r)))
 	for _, b := range v.Brokers {
 		if b.Draining {
-			p.add(drainNotice(v, b.ID))
+			p.add(drainNotice(v, dirs, b.ID))
 		}
 	}
 	t := newTable("", "Partition", "From", "To", "Copied", "")
 	t.Empty = empty{"No reassignment is running", "Start one on a topic's Partitions tab, or drain a broker."}
-	for _, m := range paginate(r, t, reassign.Running(v, slices.Collect(maps.Values(diskUsage(r))))) {
+	for _, m := range paginate(r, t, reassign.Running(v, dirs)) {
 		copied := gauge(absent, 0, 1)
 		if m.CopyBytes >= 0 {
 			copied = gauge(size(m.CopiedBytes)+" of "+size(m.CopyBytes), m.CopiedBytes, m.CopyBytes)
@@ -45,9 +46,14 @@ func reassignmentList(r *request) (*page, error) {
 	return p.add(t), nil
 }
 
-func drainNotice(v *cluster.View, id int32) notice {
+func drainNotice(v *cluster.View, dirs []logdirs.Dir, id int32) notice {
 	broker := "Broker " + digits(id)
+	unlisted := reassign.CheckUnlisted(v, dirs, []int32{id})
 	switch d := reassign.PlanDrain(v, nil, []int32{id}); {
+	case len(d.Left) == 0 && unlisted != nil:
+		return notice{warn, broker + " is not empty.", sentence(unlisted.Error())}
+	case len(d.Left) == 0 && !slices.ContainsFunc(dirs, func(d logdirs.Dir) bool { return d.Broker == id }):
+		return notice{info, broker + " is drained.", "It has no replicas of the topics that you may describe. Others could not be checked."}
 	case len(d.Left) == 0:
 		return notice{good, broker + " is drained.", "It has no replicas. Stop it, and run sluice cluster remove " + digits(id) + "."}
 	case d.Stuck():
@@ -189,6 +195,9 @@ func drainBroker(r *request) (*dialog, error) {
 	ids, broker := []int32{int32(n)}, "broker "+digits(n)
 	if v.Broker(ids[0]) == nil {
 		return nil, service.Errorf(service.NotFound, "%s does not exist", broker)
+	}
+	if !v.Sluice { // No broker has shown its settings, and SetDrained would do nothing.
+		return nil, service.Errorf(service.Denied, "a drain needs the DescribeConfigs and AlterConfigs permissions on the cluster")
 	}
 	c := &change{apply: func() error { return reassign.SetDrained(r.ctx, r.client, v, ids, !r.has("undo")) }}
 	d := &dialog{title: "Drain " + broker, back: to("Brokers", "/brokers"), plan: func() (*change, error) { return c, nil }}

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/logdirs"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
@@ -44,6 +45,21 @@ func (d *Drain) Obstacles() []string {
 		return []string{"every other eligible broker already hosts these partitions: add a broker"}
 	}
 	return d.Held
+}
+
+// CheckUnlisted fails if one of the brokers stores a topic that the view lacks. Metadata omits the topics that the user
+// may not describe, so such a broker looks empty too early.
+func CheckUnlisted(v *cluster.View, dirs []logdirs.Dir, brokers []int32) error {
+	listed := make(map[string]bool)
+	for i := range v.Partitions {
+		listed[v.Partitions[i].Topic] = true
+	}
+	for _, d := range dirs {
+		if slices.Contains(brokers, d.Broker) && slices.ContainsFunc(d.Replicas, func(r logdirs.Replica) bool { return !listed[r.Topic] }) {
+			return service.Errorf(service.Denied, "broker %d still has replicas of topics that you may not describe", d.Broker)
+		}
+	}
+	return nil
 }
 
 // SetDrained marks brokers as drained, or removes the mark. It does nothing on Kafka, which would ignore the setting.
