@@ -126,12 +126,15 @@ func TestCopiedDirectoryAndClaim(t *testing.T) {
 	twin.Responds(http, "/readyz", 200, "[!] object storage: another cluster")
 	twin.Holds("orders", 0, 15)
 	twin.Expect(0, `(?s)ownership: foreign.*orders +0 +\d +0 +10 `, "remote status")
-	twin.Expect(2, "--yes", "remote claim")
-	twin.Expect(0, "would claim file://", "remote claim --dry-run")
+	twin.Expect(2, "--yes", "remote claim --force") // the original may have replaced the copy's manifest
+	twin.Expect(0, "would claim file://", "remote claim --dry-run --force")
 
 	// A renewal by the original that is in flight can overwrite a claim, which the command then reports.
 	original.Stop()
-	twin.Expect(0, "this cluster owns file://", "remote claim --yes")
+	twin.Must(os.Rename(dir+"/topics", dir+"/away"))
+	twin.Expect(4, "check the manifest of orders/0.*--force", "remote claim --yes")
+	twin.Must(os.Rename(dir+"/away", dir+"/topics"))
+	twin.Expect(0, "this cluster owns file://", "remote claim --yes --force")
 	twin.Await(`orders +0 +\d +0 +15 `, "remote status")
 	original.Start()
 	original.Await("ownership: foreign", "remote status")
@@ -140,9 +143,9 @@ func TestCopiedDirectoryAndClaim(t *testing.T) {
 		return strings.Contains(string(text), "claim object storage")
 	})
 
+	original.Sluice("acl create --principal other --operation read --topic orders")
 	original.Sluice("acl create --principal ANONYMOUS --operation describe --cluster")
 	original.Expect(5, "Alter permission on the cluster is missing", "remote claim --yes --force")
-	original.Sluice("acl create --principal other --operation read --topic orders")
 	original.Expect(5, "Read permission on the topic is missing", "remote verify")
 	twin.Await("ownership: owned", "remote status")
 }

@@ -55,7 +55,6 @@ func TestCommandsReportABadObject(t *testing.T) {
 	r.Must(os.Rename(manifest, manifest+".away"))
 	r.awaitStatus(1, "bad: orders/0", "remote verify orders")
 	r.awaitStatus(1, `missing or corrupt object: orders/0 .*\.manifest`, "cluster health")
-	r.Expect(4, "check the manifest of orders/0.*--force", "remote claim --yes")
 	r.Must(os.Rename(manifest+".away", manifest))
 	r.Holds("orders", 0, 1)
 

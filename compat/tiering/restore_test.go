@@ -287,7 +287,7 @@ func TestRestoreLosesPrefix(t *testing.T) {
 	}
 	refuses("has lost the prefix")
 	second.killAll()
-	first.Sluice("remote claim --yes")
+	first.Sluice("remote claim --yes --force") // its partitions have no leader yet
 	refuses("has uploaded partition 0 of topic orders")
 }
 
@@ -302,11 +302,11 @@ func TestRestoreKeepsTheBrokersRetention(t *testing.T) {
 	old := &rig{site.Of(t, brokers...), dir}
 	old.Sluice("topic create orders -p 1 -c remote.storage.enable=true")
 	old.Produce("orders", 0, 3)
-	old.awaitPlan(map[string]int64{"orders-0": 3})
+	old.awaitUploadedTo("orders", 3)
+	restored := startOn(t, 1, dir)
+	restored.awaitPlan(map[string]int64{"orders-0": 3})
 	old.killAll()
 	controllers[0].Kill()
-
-	restored := startOn(t, 1, dir)
 	restored.Sluice("cluster restore --yes")
 	restored.Expect(0, `retention.ms\W+-1`, "config get topic orders retention.ms")
 	restored.Holds("orders", 0, 3)
