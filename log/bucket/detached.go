@@ -55,7 +55,7 @@ func (d *detached) Put(ctx context.Context, key string, body Body) error {
 	body.Reader = r
 	d.start(ctx, func() error { return d.blocking.Put(ctx, key, body) }, func(err error) {
 		result <- err
-		r.Close()
+		_ = r.Close()
 	})
 	_, err := io.Copy(w, source)
 	w.CloseWithError(err)
@@ -85,7 +85,7 @@ func (d *detached) Get(ctx context.Context, key string, offset, length int64) (i
 		w.CloseWithError(err)
 	})
 	if err := await(ctx, opened); err != nil {
-		r.Close()
+		_ = r.Close()
 		return nil, err
 	}
 	return r, nil

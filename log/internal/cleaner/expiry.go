@@ -104,7 +104,7 @@ func (c *Cleaner) scanHorizons(l Log, seg *segment.Segment, last kafkaproto.Offs
 				return earliest != horizon, nil
 			})
 		}
-		return c.pace.Take(int(h.Size()))
+		return c.pace.Take(h.Size())
 	})
 	return earliest, err
 }

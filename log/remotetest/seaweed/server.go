@@ -59,8 +59,8 @@ func Start(t testing.TB) *Server {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait(); cancel() }()
+	ended := make(chan struct{})
+	go func() { _ = cmd.Wait(); close(ended); cancel() }()
 	t.Cleanup(func() { _ = cmd.Process.Kill(); <-ended })
 
 	s := &Server{Endpoint: fmt.Sprint("http://127.0.0.1:", free[0]), process: cmd.Process}
