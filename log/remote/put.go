@@ -10,6 +10,7 @@ import (
 	"hash/crc32"
 	"io"
 	"iter"
+	"runtime"
 	"slices"
 	"sync"
 
@@ -79,6 +80,10 @@ func (u *upload) scan(visit func(b batch.Batch, pos int64) error) error {
 	})
 }
 
+// digesting admits uploads to half of the processors, one batch at a time. MD5 never blocks, so more of them would make
+// each step of a produce request wait for a time slice of the scheduler.
+var digesting = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
+
 // measure completes the object's description, and returns the digest of its content.
 func (u *upload) measure() (sum [md5.Size]byte, err error) {
 	o, digest := &u.object, md5.New()
@@ -88,6 +93,8 @@ func (u *upload) measure() (sum [md5.Size]byte, err error) {
 	t := table{aborted: overlapping(u.Aborted, u.Base, u.Next)}
 	index, next := newIndexWriter(&u.index.filters, &u.index, u.Input), kafkaproto.Offset(0)
 	err = u.scan(func(b batch.Batch, pos int64) error {
+		digesting <- struct{}{}
+		defer func() { <-digesting }()
 		if err := b.VerifyCRC(); err != nil {
 			return err
 		}
