@@ -5,6 +5,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -27,19 +28,31 @@ func (w deviceWrites) since(before deviceWrites) deviceWrites {
 }
 
 // writesTo reads the counters of the device that holds dir. They are zero if it is not a block device.
-func writesTo(dir string) (w deviceWrites) {
+func writesTo(dir string) deviceWrites {
+	return deviceWrites{diskStat(dir, statWrites), diskStat(dir, statWrittenSectors) * sectorBytes}
+}
+
+// awaitDiscards waits until the device of dir has discarded the blocks of deleted files, which continues after a sync.
+func awaitDiscards(dir string) {
+	for before := int64(-1); before != diskStat(dir, statDiscards); time.Sleep(300 * time.Millisecond) {
+		before = diskStat(dir, statDiscards)
+	}
+}
+
+// The columns of /proc/diskstats, from 0.
+const statWrites, statWrittenSectors, statDiscards = 7, 9, 14
+
+func diskStat(dir string, column int) (n int64) {
 	var stat unix.Stat_t
 	stats, err := os.ReadFile("/proc/diskstats")
 	if err != nil || unix.Stat(dir, &stat) != nil {
-		return w
+		return 0
 	}
 	for row := range strings.Lines(string(stats)) {
 		f := strings.Fields(row)
-		if len(f) > 9 && f[0] == fmt.Sprint(unix.Major(stat.Dev)) && f[1] == fmt.Sprint(unix.Minor(stat.Dev)) {
-			requests, _ := strconv.ParseInt(f[7], 10, 64)
-			sectors, _ := strconv.ParseInt(f[9], 10, 64)
-			return deviceWrites{requests, sectors * sectorBytes}
+		if len(f) > column && f[0] == fmt.Sprint(unix.Major(stat.Dev)) && f[1] == fmt.Sprint(unix.Minor(stat.Dev)) {
+			n, _ = strconv.ParseInt(f[column], 10, 64)
 		}
 	}
-	return w
+	return n
 }

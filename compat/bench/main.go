@@ -48,7 +48,7 @@ func main() {
 // settings are the driver's flags.
 type settings struct {
 	dir, only, profiles, out string
-	with                     string
+	with, tier               string
 	pairs, samples           int
 	warm, spell              time.Duration
 	kafka, apart             bool
@@ -58,6 +58,7 @@ func parse(args []string) (settings, error) {
 	var s settings
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.StringVar(&s.dir, "dir", "", "directory for both brokers' data; a temporary one when empty")
+	f.StringVar(&s.tier, "tier", "/dev/shm", "directory for both brokers' objects in the tiering case, so that they do not share the brokers' disk")
 	f.StringVar(&s.only, "only", "", "run the cases whose name and modes match this regular expression")
 	f.StringVar(&s.profiles, "profiles", "", "directory for CPU profiles of this broker, one per case")
 	f.StringVar(&s.out, "out", "", "file for the table, beside standard output")
@@ -117,7 +118,7 @@ func experiments() []experiment {
 	for _, c := range cases() {
 		all = append(all, c)
 	}
-	all = append(all, mirrorCase{1_000_000}) // before the faults, from which Kafka recovers slowly
+	all = append(all, mirrorCase{300_000}) // before the faults, from which Kafka recovers slowly
 	for _, c := range faultCases() {
 		all = append(all, c)
 	}
@@ -204,9 +205,8 @@ func (c benchCase) run(t *table, systems []*system, s settings) error {
 		for i, b := range systems {
 			m := []mode{c.ours, c.their}[i]
 			var during func()
-			if i == 0 && s.profiles != "" && pair == 0 {
-				name := filepath.Join(s.profiles, fileName(c.name+" "+m.name))
-				during = func() { b.profile(name, c.load.Warm+time.Second/2, c.load.Spell-time.Second) }
+			if i == 0 && pair == 0 {
+				during = c.profiler(b, m, s)
 			}
 			r, err := c.measure(b, m, during)
 			if err != nil {
@@ -228,6 +228,15 @@ func (c benchCase) run(t *table, systems []*system, s settings) error {
 		}
 	}
 	return nil
+}
+
+// profiler returns what profiles a run of the case, or nil without -profiles.
+func (c benchCase) profiler(b *system, m mode, s settings) func() {
+	if s.profiles == "" {
+		return nil
+	}
+	name := filepath.Join(s.profiles, fileName(c.name+" "+m.name))
+	return func() { b.profile(name, c.load.Warm+time.Second/2, c.load.Spell-time.Second) }
 }
 
 // startAndIdle measures starts, on directories that exist, and what a broker holds ten seconds after.

@@ -26,17 +26,19 @@ type quotaCase struct{}
 func (quotaCase) key() string { return "byte quota of 5 MiB/s" }
 func (quotaCase) size() int   { return 1 }
 
-func (c quotaCase) run(t *table, systems []*system, _ settings) error {
-	var produceErrors, fetchErrors [][]float64
-	for _, sys := range systems {
+func (c quotaCase) run(t *table, systems []*system, s settings) error {
+	produceErrors, fetchErrors := make([][]float64, len(systems)), make([][]float64, len(systems))
+	for turn := range s.pairs * len(systems) {
+		i := turn % len(systems)
+		sys := systems[i]
 		if err := sys.setByteQuotas(false); err != nil {
 			return err
 		}
 		err := sys.withTopic(6, nil, func(topic string) error {
 			produced, fetched, err := measureQuota(loadOptions{Address: sys.addresses(), Topic: topic, Size: 1024, Linger: 5 * time.Millisecond})
 			progress("%s, %s: produced %.0f B/s, fetched %.0f B/s", c.key(), sys.name, produced, fetched)
-			produceErrors = append(produceErrors, []float64{100 * math.Abs(produced/quotaRate-1)})
-			fetchErrors = append(fetchErrors, []float64{100 * math.Abs(fetched/quotaRate-1)})
+			produceErrors[i] = append(produceErrors[i], 100*math.Abs(produced/quotaRate-1))
+			fetchErrors[i] = append(fetchErrors[i], 100*math.Abs(fetched/quotaRate-1))
 			return err
 		})
 		if err = errors.Join(err, sys.setByteQuotas(true)); err != nil {

@@ -248,6 +248,7 @@ func (s *system) withTopic(partitions int, config map[string]string, f func(topi
 	}
 	time.Sleep(2500 * time.Millisecond)
 	syscall.Sync() // Otherwise the next run waits for the file system to free the blocks.
+	awaitDiscards(filepath.Dir(s.brokers[0].output))
 	return runErr
 }
 

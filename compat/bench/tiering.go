@@ -39,7 +39,10 @@ func (tieringCase) key() string { return "object storage, tiering" }
 func (tieringCase) size() int   { return 1 }
 
 func (c tieringCase) run(t *table, systems []*system, s settings) (err error) {
-	dir := filepath.Join(s.dir, "tiers")
+	dir, err := os.MkdirTemp(s.tier, "sluice-bench-")
+	if err != nil {
+		return err
+	}
 	store, err := newObjectStore(dir)
 	defer func() { store.Close(); err = errors.Join(err, os.RemoveAll(dir)) }()
 	for i := 0; err == nil && i < len(systems); i++ {
@@ -63,14 +66,22 @@ func (c tieringCase) produce(t *table, systems []*system, store *objectStore, s 
 		Kind: "produce", Partitions: 4, Size: 1024, Linger: 5 * time.Millisecond, Warm: 2 * time.Second, Spell: 6 * time.Second,
 	})}
 	plain := map[string]string{"segment.bytes": tiered["segment.bytes"]}
+	rates, costs := make([][]float64, len(systems)), make([][]float64, len(systems))
 	uploading, hung := make([][]float64, len(systems)), [][]float64{nil}
-	for range s.pairs {
+	for pair := range s.pairs {
 		for i, sys := range systems {
+			var during func()
+			if i == 0 && pair == 0 {
+				during = load.profiler(sys, strict, s)
+			}
 			without, err1 := load.measure(sys, mode{config: plain}, nil)
-			with, err2 := load.measure(sys, mode{config: tiered}, nil)
+			with, err2 := load.measure(sys, mode{config: tiered}, during)
 			if err := errors.Join(err1, err2); err != nil {
 				return err
 			}
+			progress("%s, %s: %.0f/s and %.2f CPU-s/GB untiered, %.0f/s and %.2f tiered", c.key(), sys.name,
+				without.rate(), without.cpuPerGB(), with.rate(), with.cpuPerGB())
+			rates[i], costs[i] = append(rates[i], with.rate()), append(costs[i], with.cpuPerGB())
 			if uploading[i] = append(uploading[i], with.rate()/without.rate()); i > 0 {
 				continue
 			}
@@ -82,6 +93,8 @@ func (c tieringCase) produce(t *table, systems []*system, store *objectStore, s 
 			hung[0] = append(hung[0], with.rate()/without.rate())
 		}
 	}
+	t.add(c.key(), strict.name, unsynced.name, rate, rates)
+	t.add(c.key(), strict.name, unsynced.name, cpu, costs)
 	t.add(c.key(), strict.name, unsynced.name, figure("produce rate, tiered / untiered", "%.2f").bound(0.9), uploading)
 	t.add(c.key(), strict.name, "", figure("produce rate while the store hangs / untiered", "%.2f").bound(0.9), hung)
 	return nil
