@@ -66,8 +66,11 @@ func (c tieringCase) produce(t *table, systems []*system, store *objectStore, s 
 		Kind: "produce", Partitions: 4, Size: 1024, Linger: 5 * time.Millisecond, Warm: 2 * time.Second, Spell: 6 * time.Second,
 	})}
 	plain := map[string]string{"segment.bytes": tiered["segment.bytes"]}
+	expiring := maps.Clone(tiered) // deletes segments as fast as a tiered topic does
+	delete(expiring, "remote.storage.enable")
+	expiring["retention.bytes"] = "1"
 	rates, costs := make([][]float64, len(systems)), make([][]float64, len(systems))
-	uploading, hung := make([][]float64, len(systems)), [][]float64{nil}
+	uploading, hung, deleting := make([][]float64, len(systems)), [][]float64{nil}, [][]float64{nil}
 	for pair := range s.pairs {
 		for i, sys := range systems {
 			var during func()
@@ -85,8 +88,13 @@ func (c tieringCase) produce(t *table, systems []*system, store *objectStore, s 
 			if uploading[i] = append(uploading[i], with.rate()/without.rate()); i > 0 {
 				continue
 			}
+			expired, err := load.measure(sys, mode{config: expiring}, nil)
+			if err != nil {
+				return err
+			}
+			deleting[0] = append(deleting[0], with.rate()/expired.rate())
 			resume := store.hang()
-			with, err := load.measure(sys, mode{config: tiered}, nil)
+			with, err = load.measure(sys, mode{config: tiered}, nil)
 			if resume(); err != nil {
 				return err
 			}
@@ -96,6 +104,7 @@ func (c tieringCase) produce(t *table, systems []*system, store *objectStore, s 
 	t.add(c.key(), strict.name, unsynced.name, rate, rates)
 	t.add(c.key(), strict.name, unsynced.name, cpu, costs)
 	t.add(c.key(), strict.name, unsynced.name, figure("produce rate, tiered / untiered", "%.2f").bound(0.9), uploading)
+	t.add(c.key(), strict.name, "", figure("produce rate, tiered / untiered with retention", "%.2f"), deleting)
 	t.add(c.key(), strict.name, "", figure("produce rate while the store hangs / untiered", "%.2f").bound(0.9), hung)
 	return nil
 }
