@@ -182,7 +182,7 @@ func (b *Broker) Launch() error {
 	line := slices.Concat(b.options.Within, []string{b.binary}, b.arguments())
 	command := exec.Command(line[0], line[1:]...)
 	command.Stdout, command.Stderr = output, output
-	command.Env = append(os.Environ(), b.options.Env...)
+	command.Env = slices.Concat(os.Environ(), releaseEnv(b.binary), b.options.Env)
 	// The child dies with the test process even when that is killed.
 	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := command.Start(); err != nil {

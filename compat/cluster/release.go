@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 )
 
@@ -18,6 +19,7 @@ type release struct {
 	once      sync.Once
 	dir, path string
 	err       error
+	built     atomic.Bool // path is set
 }
 
 var (
@@ -50,7 +52,20 @@ func (r *release) binary(t testing.TB) string {
 	if r.err != nil {
 		t.Fatalf("failed to build release %s (a shallow clone needs `git fetch --unshallow`): %v", r.commit, r.err)
 	}
+	r.built.Store(true)
 	return r.path
+}
+
+// releaseEnv returns the variables with which a binary must run.
+//
+// Release 0.1 starts to dial a peer just before it registers that peer for heartbeats. If another thread completes the
+// handshake in between, the two brokers consider each other down until one restarts. With a single processor, the
+// goroutine that dials gets no thread of its own, and the registration runs when the dial first waits, at the latest.
+func releaseEnv(binary string) []string {
+	if release01.built.Load() && binary == release01.path {
+		return []string{"GOMAXPROCS=1"}
+	}
+	return nil
 }
 
 func buildReleased(dir, commit string) (string, error) {
