@@ -105,14 +105,19 @@ func TestDemo(t *testing.T) {
 }
 
 func TestDemoAvoidsPortsInUse(t *testing.T) {
-	for _, address := range []string{"127.0.0.1:9092", "127.0.0.1:8080"} {
-		if l, err := net.Listen("tcp", address); err == nil { // otherwise it is in use already
+	var held []string
+	for _, port := range []string{":9092", ":8080"} {
+		// A port that is in use already may be free when the demo starts: brokers of other tests take 8080 by default.
+		if l, err := net.Listen("tcp", "127.0.0.1"+port); err == nil {
+			held = append(held, port)
 			t.Cleanup(func() { site.Must(t, l.Close()) })
 		}
 	}
 	s, bootstrap := startDemo(t)
-	if strings.HasSuffix(bootstrap, ":9092") || strings.HasSuffix(s.base, ":8080") {
-		t.Fatalf("the demo claims %s and %s", bootstrap, s.base)
+	for _, port := range held {
+		if strings.HasSuffix(bootstrap, port) || strings.HasSuffix(s.base, port) {
+			t.Fatalf("the demo claims %s and %s", bootstrap, s.base)
+		}
 	}
 	s.await("/topics", "orders")
 }

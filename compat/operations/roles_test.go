@@ -155,6 +155,7 @@ func TestDedicatedControllers(t *testing.T) {
 func TestAllControllersLost(t *testing.T) {
 	t.Parallel()
 	s, controllers := startSeparate(t, 1, 2, "sluice.cluster.id=4L6g3nShT-eMCtK--X86sw")
+	s.Healthy()
 	s.Sluice("topic create orders --replicas 2 --partitions 1")
 	s.Produce("orders", 0, 10)
 	s.Healthy()
