@@ -13,12 +13,16 @@ import (
 // and gone, and lets each of these disks live on for a while. It gives how many there were, and
 // those on which the log was not what it must be.
 func (r *rulesRun) everyByte() (cuts int, errs []error) {
+	step := int64(1)
+	if testing.Short() {
+		step = 9
+	}
 	for _, tail := range r.fs.Tails() {
 		content, err := vfs.ReadFile(r.fs, tail.Name, 1<<20)
 		if err != nil {
 			brokenf("%v", err)
 		}
-		for at := tail.From; at <= tail.End; at++ {
+		for at := tail.From; at <= tail.End; at += step {
 			if at > tail.From && at < tail.End && at%512 != 0 && content[at-1] == 0 && content[at] == 0 {
 				continue // inside of zeros that the journal reserves
 			}
