@@ -208,15 +208,24 @@ func TestEveryReaderOfEvictedRecords(t *testing.T) {
 	c.Sluice("config set group jobs share.auto.offset.reset=earliest share.isolation.level=read_committed")
 	c.prints(fmt.Sprint("consume orders --share -g jobs -n ", len(c.committed)), c.committed, nil)
 
-	// The copy is tiered too, so its cursor starts from an evicted batch after a restart.
-	standby := start(t, 1)
+	// The copy is tiered too. After a restart it resumes without its store.
+	store := site.NewStore(t)
+	standby := startOn(t, 1, "", store.Settings()...)
 	standby.Sluice("mirror create primary --topics orders --from " + c.Servers())
 	standby.prints("consume orders -e --read-committed", c.committed, nil)
 	standby.Sluice("config set topic orders remote.storage.enable=true local.retention.ms=1")
-	standby.awaitEvicted("orders")
+	standby.Poll("the eviction of all but the last records", func() bool {
+		files := standby.Files(1, "orders-0/*.log")
+		return len(files) == 2 && strings.HasSuffix(files[1], fmt.Sprintf("%020d.log", end))
+	})
 	standby.Stop(1)
+	store.Fail()
 	standby.Start(1)
-	c.committed = append(c.committed, c.write(ctx, c.producer(), int(binary.BigEndian.Uint32(one.Value[1:])))...)
+	later := c.write(ctx, c.producer(), int(binary.BigEndian.Uint32(one.Value[1:])))
+	standby.prints(fmt.Sprint("consume orders -e -o ", end), later, nil)
+	store.Heal()
+	c.committed = append(c.committed, later...)
+	standby.awaitEvicted("orders")
 	standby.prints("consume orders -e --read-committed", c.committed, nil)
 
 	c.Leader("orders").Kill()

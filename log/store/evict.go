@@ -77,7 +77,7 @@ func (l *Log) evictSegments(announced bucket.Pointer, nowMs int64) error {
 	}
 	l.mu.Lock()
 	segs := l.list.Local()
-	if n = min(n, len(segs)-1); n <= 0 || l.mu.shut != nil || l.list.Pinned() {
+	if n = min(n, len(segs)-1, l.mirrorKeeps(segs)); n <= 0 || l.mu.shut != nil || l.list.Pinned() {
 		l.mu.Unlock()
 		return nil
 	}

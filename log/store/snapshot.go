@@ -231,7 +231,7 @@ func (l *Log) export() (*Export, error) {
 	}}
 	remote, _ := l.raft.view.Load().RemoteAt(e.Manifest.Index)
 	e.Manifest.Remote = remote.Pointer
-	from := max(ref.LogStart, l.shipFrom(remote.Pointer))
+	from := max(ref.LogStart, min(l.shipFrom(remote.Pointer), l.mirrorShips(ref.Next)))
 	for _, ep := range l.keptEpochs() {
 		if uint64(ep.Epoch) <= e.Manifest.Term && ep.Start <= ref.Next {
 			e.Manifest.Epochs = append(e.Manifest.Epochs, ep)
