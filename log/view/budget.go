@@ -21,6 +21,8 @@ const (
 	shareBytes   = 64 << 10
 	overrunBytes = 24 << 20
 	overrunTime  = 80 * time.Millisecond
+	// slowLoad is the wait for one download after which the store, and not the length of the scan, is the obstacle.
+	slowLoad = time.Second
 )
 
 // errBudget ends a scan that the next call goes on with.
@@ -41,6 +43,7 @@ type Budget struct {
 	local   bool // a scan ends at records that are only in object storage
 	// awaitsSchema is set once a scan has stopped at an unknown schema.
 	awaitsSchema bool
+	stalled      bool
 	// late is closed when a patient scan must end; nil: there is one turn, and nothing is waited for.
 	late chan struct{}
 	stop func() bool
@@ -80,6 +83,9 @@ func (b *Budget) Crowded() bool { return b.crowded }
 
 // AwaitsSchema reports that a scan stopped at an unknown schema. Repeating it at once would stop there again.
 func (b *Budget) AwaitsSchema() bool { return b.awaitsSchema }
+
+// Stalled reports that a patient budget has ended during a slow download from object storage.
+func (b *Budget) Stalled() bool { return b.stalled }
 
 func (b *Budget) leave() {
 	if b.holds {
@@ -145,12 +151,13 @@ func (b *Budget) await() error {
 func (b *Budget) awaitLoad(pending *segment.PendingError) error {
 	if b.late != nil {
 		b.leave()
-		ready := make(chan struct{})
+		ready, began := make(chan struct{}), b.set.o.Clock.Now()
 		pending.Notify(func() { close(ready) })
 		select {
 		case <-ready:
 			return nil
 		case <-b.late:
+			b.stalled = b.stalled || b.set.o.Clock.Now().Sub(began) >= slowLoad
 		}
 	}
 	return errors.Join(errBudget, pending)

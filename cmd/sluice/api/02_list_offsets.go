@@ -183,7 +183,7 @@ func (b *Broker) listOne(
 	}
 	atEnd := listedEnd{p: p, epoch: lead.Epoch}
 	if t.views != nil {
-		return atEnd, viewFault(b.listView(rp, t.views[ask.Partition], p, ask.Timestamp, iso, budget), version)
+		return atEnd, viewFault(b.listView(rp, t.views[ask.Partition], p, ask.Timestamp, iso, budget), version, budget)
 	}
 	switch ask.Timestamp {
 	case listLatest:

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -86,6 +87,27 @@ func TestRemoteListOffsetsTimeoutIsDynamic(t *testing.T) {
 		wantCode(t, "ListOffsets", c.listOne(9, listRequest(r.in, 0, r.epochMs)).ErrorCode, kerr.RequestTimedOut)
 		if took := time.Since(began); took != 1234*time.Millisecond {
 			t.Errorf("it took %v", took)
+		}
+	})
+}
+
+func TestListOffsetsOfAViewReportsAHungStore(t *testing.T) {
+	withRemoteRig(t, func(t *testing.T, r *remoteRig) {
+		req := createRequest("none", -1, -1, "view.source", "in", "view.filter", "header('region') = 'nowhere'")
+		wantCode(t, "create a view", ask[*kmsg.CreateTopicsResponse](r.dial(), req, 7).Topics[0].ErrorCode, nil)
+		r.offload()
+		c, none := r.dial(), r.topic("none")
+		for _, timestamp := range []int64{listLatest, listMaxTimestamp, r.epochMs} {
+			began := time.Now()
+			wantCode(t, "during the download", c.listOne(9, listRequest(none, 0, timestamp)).ErrorCode, kerr.RequestTimedOut)
+			if took := time.Since(began); took != viewPatience {
+				t.Errorf("timestamp %d: it took %v", timestamp, took)
+			}
+		}
+		var err error
+		r.run(errors.New("the store has stalled"), func() { _, err = r.list(none, listLatest)() })
+		if !errors.Is(err, kerr.KafkaStorageError) {
+			t.Errorf("after the download has failed: %v", err)
 		}
 	})
 }

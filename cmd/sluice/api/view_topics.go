@@ -234,10 +234,14 @@ func notYet(version int16) error {
 	return kerr.OffsetNotAvailable
 }
 
-// viewFault gives an unfinished lookup as clients know it.
-func viewFault(err error, version int16) error {
-	if errors.Is(err, view.ErrUnfinished) {
-		return notYet(version)
+// viewFault returns the error code for an unfinished lookup. One that waits for object storage times out, as on the
+// source topic. It does not wait for the download to fail, which would delay the other topics of the request.
+func viewFault(err error, version int16, budget *view.Budget) error {
+	switch {
+	case !errors.Is(err, view.ErrUnfinished):
+		return err
+	case budget != nil && budget.Stalled():
+		return kerr.RequestTimedOut
 	}
-	return err
+	return notYet(version)
 }

@@ -19,12 +19,16 @@ import (
 // stampBytes is the size of the run ID and the send time at the start of an end-to-end value.
 const stampBytes = 16
 
+// failurePause follows a poll that has only errors.
+const failurePause = 50 * time.Millisecond
+
 // defaultListTimeout limits the retries of listing offsets in a load without a Timeout.
 const defaultListTimeout = time.Minute
 
 // Consume reads the topic from its start, without a group, and stops at the end offsets that it had at the call.
+// It retries a partition whose storage fails, and returns that error if the load ends before the partition recovers.
 func Consume(ctx context.Context, o Options) (Result, error) {
-	client, err := o.NewClient(kgo.KeepControlRecords()) // A partition can end with a transaction marker.
+	client, err := o.NewClient(kgo.KeepRetryableFetchErrors(), kgo.KeepControlRecords()) // A partition can end with a marker.
 	if err != nil {
 		return Result{}, err
 	}
@@ -46,15 +50,23 @@ func Consume(ctx context.Context, o Options) (Result, error) {
 	}
 	client.AddConsumePartitions(positions(starts))
 	var m meter
-	return o.run(ctx, &m, []worker{func(ctx context.Context) error { return o.readTo(ctx, client, unread, &m) }})
+	failed := unreadable{}
+	result, err := o.run(ctx, &m, []worker{func(ctx context.Context) error { return o.readTo(ctx, client, unread, failed, &m) }})
+	if ctx.Err() == nil && (err == nil || errors.Is(err, context.DeadlineExceeded)) {
+		err = cmp.Or(failed.err(o.Topic), err)
+	}
+	return result, err
 }
 
 // readTo reads until each partition in unread has reached its offset.
-func (o Options) readTo(ctx context.Context, client *kgo.Client, unread map[int32]int64, m *meter) error {
+func (o Options) readTo(ctx context.Context, client *kgo.Client, unread map[int32]int64, failed unreadable, m *meter) error {
 	for read := int64(0); len(unread) > 0; {
 		fetches := client.PollFetches(ctx)
-		if err := fetches.Err(); err != nil {
+		if err := failed.update(fetches); err != nil {
 			return err
+		}
+		if fetches.NumRecords() == 0 { // The client does not back off from the errors that it reports.
+			pause(ctx, failurePause)
 		}
 		for r := range fetches.RecordsAll() {
 			if r.Attrs.IsControl() {
@@ -62,6 +74,7 @@ func (o Options) readTo(ctx context.Context, client *kgo.Client, unread map[int3
 			}
 			m.count(r.Value)
 			if read++; read == o.Records {
+				clear(failed)
 				return nil
 			}
 		}
@@ -71,6 +84,7 @@ func (o Options) readTo(ctx context.Context, client *kgo.Client, unread map[int3
 			}
 		})
 	}
+	clear(failed)
 	return nil
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
@@ -152,8 +153,11 @@ func (l *logs) fetchOnce(ctx context.Context, name string, partition int32, offs
 	}
 	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset, Topic: name, Partition: partition},
 		&resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
-	if got.Err == nil && next <= offset && offset < got.HighWatermark { // a view that is still being scanned
-		return w, kerr.OffsetNotAvailable
+	if got.Err == nil && next <= offset && offset < got.HighWatermark {
+		return w, service.Explain("fetch", kerr.OffsetNotAvailable, "the broker is still scanning a view or waiting for object storage")
+	}
+	if errors.Is(got.Err, kerr.KafkaStorageError) {
+		return w, service.Explain("fetch", got.Err, service.Unreadable(got.Err))
 	}
 	noteMarks(got.Records, resp.Topics[0].Partitions[0].RecordBatches)
 	w.records, w.next = got.Records, next

@@ -150,6 +150,10 @@ func Unreadable(err error) string {
 		return stopped
 	case errors.Is(err, kerr.KafkaStorageError):
 		return "a disk or the object storage has failed, or an object is missing or corrupt; see sluice cluster health"
+	case errors.Is(err, kerr.RequestTimedOut):
+		return "the broker has timed out, and may be waiting for object storage; see sluice cluster health"
+	case errors.Is(err, kerr.OffsetNotAvailable):
+		return "the leader does not know the offset yet, because it is new or is still scanning a view; try again"
 	}
 	return ""
 }
