@@ -84,11 +84,19 @@ func TestMoveCanCopyAllLocalSegments(t *testing.T) {
 	r.Holds("whole", 0, 100)
 }
 
-// A single node loses its journal, and later the partition's directory.
+// A single node is killed with prepared transactions. It then loses its journal, and later a partition's directory.
 func TestRecoveryKeepsUploadedRecords(t *testing.T) {
 	t.Parallel()
-	r := start(t, 1)
-	r.Sluice("topic create kept -p 1 -c remote.storage.enable=true -c local.retention.ms=1")
+	r := start(t, 1, twoPhase...)
+	r.Sluice("topic create kept prepared -p 1 -c remote.storage.enable=true -c local.retention.ms=1")
+	first, second := r.holdBack("prepared")
+	r.killAll()
+	r.Start()
+	r.release("prepared", r.Brokers[0], first, second)
+	r.killAll()
+	r.Start()
+	r.awaitCommitted("prepared", 20)
+
 	r.Produce("kept", 0, 100)
 	r.awaitFirstSegment(1, "kept", 100)
 	run := func(flags ...string) site.Result {
@@ -101,6 +109,7 @@ func TestRecoveryKeepsUploadedRecords(t *testing.T) {
 	r.Must(run(withBucket).Err())
 	r.Start()
 	r.Holds("kept", 0, 100)
+	r.awaitCommitted("prepared", 20)
 	r.Produce("kept", 100, 150)
 	r.awaitUploadedTo("kept", 150)
 

@@ -23,6 +23,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/restore"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
+	"github.com/sluicelog/sluice/log/remotetest/seaweed"
 )
 
 // awaitPlan waits until a restore would have these ends, by "topic-partition", and positions from after the call.
@@ -64,7 +65,8 @@ func (r *rig) backups() []string {
 	return keys
 }
 
-// TestRestoreDrill runs the commands of docs/object-storage.md.
+// TestRestoreDrill runs the commands of docs/object-storage.md on SeaweedFS. The cluster also has a compacted topic, and a
+// prepared transaction on two replicas.
 func TestRestoreDrill(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/object-storage.md")
@@ -87,16 +89,27 @@ func TestRestoreDrill(t *testing.T) {
 		}
 		return string(out)
 	}
-	old := start(t, 3)
+	settings := slices.Concat(seaweed.Start(t).Settings("drill"), twoPhase)
+	old := startOn(t, 3, "", settings...)
 	old.Sluice("cluster wait --nodes 3")
 	run(blocks[0][1], "OLD="+old.Servers())
-	next := startOn(t, 3, old.dir)
-	next.awaitPlan(map[string]int64{"drill-0": 3})
+	old.Sluice("topic create state -p 1 -c remote.storage.enable=true -c cleanup.policy=compact")
+	old.Sluice("produce state -K :", "a:0", "b:1")
+	old.Sluice("topic create pair -p 1 -r 2 -c remote.storage.enable=true")
+	old.Produce("pair", 0, 5)
+	old.prepare("pair", "lost")
+	next := startOn(t, 3, "", settings...)
+	next.awaitPlan(map[string]int64{"drill-0": 3, "state-0": 2, "pair-0": 5})
 	old.killAll()
 	if out := run(blocks[1][1], "NEW="+next.Servers()); !strings.HasSuffix(out, "\n"+blocks[2][1]) {
 		t.Errorf("the drill printed:\n%s", out)
 	}
 	next.Healthy()
+	next.Holds("state", 0, 2)
+	next.Leader("pair").Kill()
+	next.Produce("pair", 5, 10)
+	next.awaitCommitted("pair", 10)
+	next.awaitUploadedTo("pair", 10)
 }
 
 // crossTransaction leaves a transaction's record at offset 1, and its marker after the first record of an open one.

@@ -96,7 +96,8 @@ func (u *uploaded) readsToEnd() (start int) {
 
 func TestUploadsSurviveKilledLeaders(t *testing.T) {
 	t.Parallel()
-	r := start(t, 3)
+	r := start(t, 3, twoPhase...)
+	r.failOverPair()
 	u := r.newUploaded("events", "-c remote.storage.enable=true -c local.retention.bytes=1")
 	for range 2 {
 		u.write(600, 10)
