@@ -9,44 +9,85 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/browse"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
 
-// ended reports whether the silent partitions have no more records in their ranges. Silence alone proves nothing: the
-// broker may be downloading records, scanning a view, throttling the client or electing a leader.
+// ended reports whether the silent partitions have no more records in their ranges, and closes those. Silence alone
+// proves nothing: the broker may be downloading records, scanning a view, throttling the client or electing a leader.
 func (r *reader) ended(e *env, c *client) (bool, error) {
-	committed := c.CommittedOffsets() // another member may have consumed a part of the range
+	committed, err := r.groupPositions(e, c)
+	if err != nil {
+		return false, c.explain(err)
+	}
 	for k, s := range r.open {
-		if r.group != nil && !r.group.has(k) {
-			continue
-		}
-		ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
-		next, err := browse.Read(ctx, c.service(), browse.Query{
-			Topic: k.Topic, Partitions: []int32{k.Number}, Uncommitted: !r.o.committed, Limit: 1, ScanFor: min(idleEnd, e.timeout/2),
-			After: browse.Cursor{k.Number: max(s.From, committed[k.Topic][k.Number].Offset)},
-		})
-		cancel()
-		switch {
-		case errors.Is(err, context.DeadlineExceeded) && mayEndInAGap(e, c):
-		case errors.Is(err, context.DeadlineExceeded):
-			if !r.waiting {
-				r.progress.say("%s/%d has returned no records for %v; still waiting for offset %d", k.Topic, k.Number, e.timeout, s.From)
+		s.From = max(s.From, committed[k].Offset)
+		if r.open[k] = s; s.From < s.To {
+			if done, err := r.exhausted(e, c, k); !done {
+				return false, c.explain(err)
 			}
-			r.waiting = true
-			return false, nil
-		case err != nil:
-			return false, c.explain(err)
-		case len(next.Records) > 0 && int64(next.Records[0].ID.Offset) < s.To:
-			return false, nil
-		case next.Unfinished && next.Next[k.Number] < s.To: // it has only passed aborted or empty batches so far
-			s.From = next.Next[k.Number]
-			r.open[k] = s
-			return false, nil
 		}
+		r.close(c, k)
 	}
 	return true, nil
+}
+
+// groupPositions returns the committed offsets, because other members may have consumed a part of the ranges.
+func (r *reader) groupPositions(e *env, c *client) (groupadmin.Positions, error) {
+	if r.group == nil {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
+	defer cancel()
+	return c.groups().Positions(ctx, groupadmin.Group{Name: r.o.group, Type: groupadmin.Classic})
+}
+
+// exhausted asks the leader whether a partition has no record left in its range.
+func (r *reader) exhausted(e *env, c *client, k service.Partition) (bool, error) {
+	s, own := r.open[k], r.group == nil || r.group.has(k)
+	ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
+	defer cancel()
+	next, err := browse.Read(ctx, c.service(), browse.Query{
+		Topic: k.Topic, Partitions: []int32{k.Number}, After: browse.Cursor{k.Number: s.From}, Limit: 1, ScanFor: min(idleEnd, e.timeout/2),
+		Uncommitted: own && !r.o.committed, // another member need not commit past markers and aborted records
+	})
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		if at, reached := next.Next[k.Number]; reached && mayEndInAGap(e, c) && r.emptyAt(e, c, k, at) {
+			return true, nil
+		}
+		r.sayOnce("%s/%d has returned no records for %v; still waiting for offset %d", k.Topic, k.Number, e.timeout, s.From)
+		return false, nil
+	case err != nil:
+		return false, err
+	case len(next.Records) > 0 && int64(next.Records[0].ID.Offset) < s.To:
+		if !own {
+			r.sayOnce("waiting for another member of group %q to consume %s/%d up to offset %d", r.o.group, k.Topic, k.Number, s.To)
+		}
+		return false, nil
+	case next.Unfinished && next.Next[k.Number] < s.To: // it has only passed aborted or empty batches so far
+		s.From = next.Next[k.Number]
+		r.open[k] = s
+		return false, nil
+	}
+	return true, nil
+}
+
+// sayOnce reports why the command has not ended, unless the last report gave the same kind of reason.
+func (r *reader) sayOnce(format string, args ...any) {
+	if r.said != format {
+		r.said = format
+		r.progress.say(format, args...)
+	}
+}
+
+func (r *reader) emptyAt(e *env, c *client, k service.Partition, offset int64) bool {
+	ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
+	defer cancel()
+	return browse.EmptyAt(ctx, c.service(), k, offset)
 }
 
 // mayEndInAGap reports whether the brokers are not Sluice. Older versions of Kafka compact a log's last batch away, and
@@ -98,4 +139,16 @@ func (a *assignment) has(p service.Partition) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.partitions[p]
+}
+
+// leavesToOthers reports whether the member has joined and has none of the partitions. It then fetches none of them.
+func (a *assignment) leavesToOthers(open offsets.Spans) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for p := range open {
+		if a.partitions[p] {
+			return false
+		}
+	}
+	return a.partitions != nil
 }

@@ -32,7 +32,7 @@ type reader struct {
 	fetches  *fetchCounter
 	failures pollFailures
 	progress *progress
-	waiting  bool // the user knows that a broker is slow
+	said     string // the format of the last message about a wait
 }
 
 func (o *consumeFlags) newReader() reader {
@@ -147,7 +147,7 @@ func (r *reader) poll(e *env, c *client, p *printer) error {
 		if err := errors.Join(err, p.flush()); err != nil {
 			return err
 		}
-		if n > 0 {
+		if n > 0 || r.failures.last.After(last) { // a topic that was deleted and created again would seem to have ended
 			last, seen = time.Now(), r.fetches.n.Load()
 			continue
 		}
@@ -155,7 +155,7 @@ func (r *reader) poll(e *env, c *client, p *printer) error {
 		if unheard(e.stdout) {
 			return syscall.EPIPE
 		}
-		if r.bounded && time.Since(last) > idleEnd && r.fetches.n.Load() >= seen+2 {
+		if r.bounded && time.Since(last) > idleEnd && (r.fetches.n.Load() >= seen+2 || r.group != nil && r.group.leavesToOthers(r.open)) {
 			if done, err := r.ended(e, c); done || err != nil {
 				return err
 			}

@@ -87,6 +87,19 @@ func (f *fetcher) request(ctx context.Context, from int64) (*kmsg.FetchResponseT
 	return got, kerr.ErrorForCode(got.ErrorCode)
 }
 
+// EmptyAt reports whether the leader responds that it has no batch at an offset below its high watermark. A leader that
+// fails, does not respond or throttles the client gives false.
+func EmptyAt(ctx context.Context, c *service.Client, p service.Partition, offset int64) bool {
+	details, err := c.Topics(ctx, p.Topic)
+	if err != nil {
+		return false
+	}
+	topic := details[0]
+	f := fetcher{leader: c.Broker(int(topic.Partitions[p.Number].Leader)), topic: p.Topic, topicID: topic.ID, partition: p.Number, uncommitted: true}
+	got, err := f.request(ctx, offset)
+	return err == nil && len(got.RecordBatches) == 0 && got.HighWatermark > offset
+}
+
 // walk returns to, or the offset after the record at which the visitor has stopped.
 func (f *fetcher) walk(ctx context.Context, b batch.Batch, from, to int64, visit visitor) (int64, error) {
 	f.current = b.Header()
