@@ -25,8 +25,8 @@ type handover struct {
 }
 
 // Elect hands partitions that this broker leads to others, and waits until those lead. The errors are in
-// the order of the elections: NOT_LEADER; PREFERRED_LEADER_NOT_AVAILABLE when the replica lacks records
-// or did not take over; REQUEST_TIMED_OUT when ctx ended first. No record is lost, whatever comes of it.
+// the order of the elections: NOT_LEADER; PREFERRED_LEADER_NOT_AVAILABLE when the replica lacks records,
+// has a full disk or did not take over; REQUEST_TIMED_OUT when ctx ended first. No record is lost, whatever comes of it.
 func (e *Engine) Elect(ctx context.Context, all []Election) []error {
 	type fate struct {
 		at  int
@@ -68,7 +68,7 @@ func (r *replicated) handTo(n kafkaproto.NodeID, fn func(error)) {
 	begin := func(g *group.Group) bool {
 		h := handover{until: r.ticks + quietAfter, fn: fn}
 		g.Progress(func(id uint64, p group.Progress) {
-			if r.nodes[id] == n && id != r.self && !p.Learner && !r.unfit[id] && r.isNear(&p) {
+			if r.nodes[id] == n && id != r.self && !p.Learner && !r.unfit[id] && r.hasRoom(n) && r.isNear(&p) {
 				h.to = id
 			}
 		})

@@ -55,3 +55,20 @@ func TestElect(t *testing.T) {
 		}
 	})
 }
+
+// A broker with a full disk would transfer the leadership away again.
+func TestElectRejectsFullDisk(t *testing.T) {
+	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
+		f.same(1, 2, 3)
+		leader, epoch := f.brokers[0].engine, p.LeaderEpoch()
+		elect := func() error { return leader.Elect(t.Context(), []Election{{Partition: partitionID(1), To: 2}})[0] }
+		leader.BrokerFull(2, true)
+		if err := elect(); !errors.Is(err, kerr.PreferredLeaderNotAvailable) || p.LeaderEpoch() != epoch {
+			t.Errorf("with a full disk: %v, epoch %d after %d", err, p.LeaderEpoch(), epoch)
+		}
+		leader.BrokerFull(2, false)
+		if err := elect(); err != nil {
+			t.Errorf("with free space: %v", err)
+		}
+	})
+}
