@@ -275,8 +275,8 @@ type joined struct {
 // join asks the seeds, one after the other, to be registered; nil when none can do it now.
 func (f *Founding) join(ctx context.Context, seeds []string) (*Membership, error) {
 	own, role := f.mu.machine.own, roleOf(f.o.Static)
-	body, err := json.Marshal(joining{V: joinVersion(role), Role: role, Directory: own.Directory, Node: own.Node, Wants: own.Wants, Peer: f.o.Peer,
-		Rack: f.o.Rack, Endpoints: f.o.Endpoints, Incarnation: f.o.Incarnation, New: true, Seed: f.Seed(), History: f.history,
+	body, err := json.Marshal(joining{V: joinVersion(role), Role: role, Directory: own.Directory, Node: own.Node, Wants: f.mu.machine.wants(),
+		Peer: f.o.Peer, Rack: f.o.Rack, Endpoints: f.o.Endpoints, Incarnation: f.o.Incarnation, New: true, Seed: f.Seed(), History: f.history,
 		Features: featureRanges(feature.Newest())})
 	if err != nil {
 		return nil, err
@@ -397,7 +397,7 @@ func (r *replicated) join(body []byte) ([]byte, error) {
 		return nil, kafkaproto.Faultf(kerr.UnsupportedVersion, "unsupported join request version %d", j.V)
 	case err != nil:
 		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "%v", err)
-	case j.Wants != "" && j.Wants != m.Identity.ClusterID && j.Wants != m.PeerID():
+	case j.Wants != "" && j.Wants != m.PeerID() && (j.Wants != m.Identity.ClusterID || !j.New): // only a new node lacks the PeerID
 		return nil, kafkaproto.Faultf(kerr.InconsistentClusterID, "this is cluster %s, not %s", m.PeerID(), j.Wants)
 	}
 	// A member registers itself. Who asks with a member's directory crashed before it knew that it had joined,

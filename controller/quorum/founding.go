@@ -102,6 +102,8 @@ type founding struct {
 	contacts []string
 	// early means that an invitation may still arrive.
 	early bool
+	// former is the membership of a broker that rejoins.
+	former *Membership
 }
 
 // verdict is what a round came to.
@@ -116,6 +118,11 @@ type verdict struct {
 func (f *founding) judge() verdict {
 	if v, ok := f.member(); ok {
 		return v
+	}
+	for _, addr := range f.addresses() {
+		if f.isForeign(f.heard[addr]) {
+			return verdict{wait: fmt.Sprintf(waitForOwnCluster, addr)}
+		}
 	}
 	if f.clusterExists() {
 		return verdict{wait: waitForQuorum}
@@ -167,7 +174,7 @@ func (f *founding) member() (verdict, bool) {
 	for _, addr := range f.addresses() {
 		c := f.heard[addr]
 		switch {
-		case c.ClusterID == "", f.own.Rejoining && c.ClusterID != f.own.Wants:
+		case c.ClusterID == "", f.isForeign(c):
 			continue
 		case id != "" && id != c.ClusterID:
 			return verdict{err: fmt.Errorf("the seeds belong to different clusters: %s and %s", id, c.ClusterID)}, true

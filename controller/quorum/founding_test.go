@@ -2,6 +2,8 @@ package quorum
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -10,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -298,4 +302,65 @@ func FuzzFounding(f *testing.F) {
 			_ = form.membership().Spec(config.Metadata{})
 		}
 	})
+}
+
+// TestRejoinOnlyOwnCluster has empty seeds bootstrap a second cluster with the same id, while a broker has to rejoin.
+func TestRejoinOnlyOwnCluster(t *testing.T) {
+	for _, roles := range [][2]string{{"controller", "controller"}, {"broker,controller", "controller"}, {"broker,controller", "broker,controller"}} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFabric(t, 1)
+			defer f.close()
+			f.values["sluice.cluster.id"] = uuid(5)
+			seed, b := f.brokers[0], f.add()
+			start := func(b *broker, role string) {
+				f.values["process.roles"] = role
+				b.start()
+			}
+			start(seed, roles[0])
+			start(b, "broker")
+			f.enrolled(seed, b)
+			before := b.member
+			b.stop()
+			seed.stop()
+			in, err := readIncarnation(b.fs, "data")
+			if err = errors.Join(err, in.retire(nil, "corrupt", true), in.write(b.fs, "data")); err != nil {
+				t.Fatal(err)
+			}
+			original := seed.fs
+			seed.fs = vfs.Memory()
+			start(seed, roles[1])
+			f.enrolled(seed)
+			start(b, "broker")
+			time.Sleep(time.Minute)
+			synctest.Wait()
+			id, err := readIdentity(b.fs, "data")
+			if err != nil || *id != before.Identity || len(seed.controller().Image().Nodes()) != 1 {
+				t.Fatalf("%v: the broker has entered the second cluster as %+v (%v)", roles, id, err)
+			}
+			if roles[1] == "controller" { // the request of a member that was not retired
+				knock, _ := json.Marshal(joining{V: 1, Directory: id.Directory, Node: id.NodeID, Wants: before.PeerID()})
+				if _, err := b.CallAddr(t.Context(), seed.addr, MethodJoin, knock); !errors.Is(err, kerr.InconsistentClusterID) {
+					t.Errorf("%v: a member of the first cluster registers: %v", roles, err)
+				}
+			}
+			o := b.founding.o
+			seed.stop()
+			b.stop()
+			seed.fs = original
+			start(seed, roles[0])
+			f.enrolled(seed)
+			b.mu.Lock()
+			b.founding, err = NewFounding(o) // it responds at the broker's address, so the old incarnation is fenced
+			b.mu.Unlock()
+			if err != nil {
+				t.Fatal(err)
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			m, err := b.founding.Run(ctx)
+			if err != nil || m.Identity.Directory != in.Retired.Successor || m.PeerID() != before.PeerID() {
+				t.Errorf("%v: rejoined its own cluster as %+v (%v)", roles, m, err)
+			}
+		})
+	}
 }

@@ -81,7 +81,7 @@ func (f *Founding) rejoin(m Membership, in incarnation) {
 	machine := founding{own: card{
 		Directory: in.Retired.Successor, Node: m.Identity.NodeID, Wants: m.Identity.ClusterID, Level: feature.Newest(),
 		Seeds: f.o.Seeds, Rejoining: true,
-	}}
+	}, former: &m}
 	for _, peer := range slices.Concat(m.Founders, m.Contacts) {
 		machine.addContact(peer.Peer)
 	}
@@ -90,6 +90,26 @@ func (f *Founding) rejoin(m Membership, in incarnation) {
 	}
 	f.mu.member, f.mu.machine = nil, machine
 }
+
+// isForeign reports whether a rejoining broker has found a member of another cluster than its own. With sluice.cluster.id,
+// empty controllers bootstrap a cluster of the same id, but with other founders. Its metadata has none of the broker's topics.
+func (f *founding) isForeign(c card) bool {
+	if f.former == nil || c.ClusterID == "" {
+		return false
+	}
+	return c.ClusterID != f.former.Identity.ClusterID || c.Founders[0].Directory != f.former.Founders[0].Directory
+}
+
+// wants names the cluster in a join request. The seed checks it again, because it may have changed since it sent its card.
+func (f *founding) wants() string {
+	if f.former != nil {
+		return f.former.PeerID()
+	}
+	return f.own.Wants
+}
+
+const waitForOwnCluster = "%s belongs to another cluster than this data directory, which is kept unchanged; if empty " +
+	"controllers have bootstrapped that cluster, stop them and run `sluice recover` (docs/recovery.md)"
 
 // clusterExists reports whether there is evidence of a cluster, although no member has responded.
 func (f *founding) clusterExists() bool {
