@@ -114,7 +114,8 @@ type Log struct {
 	// dirMu is held while segments are renamed or replaced, and while the directory moves away.
 	dirMu sync.Mutex
 
-	staging atomic.Bool // a snapshot is being staged
+	staging atomic.Bool  // a snapshot is being staged
+	staged  atomic.Int64 // the bytes of its segments so far
 
 	holds  expiryHolds
 	remote remoteState

@@ -80,7 +80,7 @@ func (l *Log) installLocked(meta pb.SnapshotMetadata, s *Staging) (Ticket, []*se
 		return 0, nil, err
 	}
 	s.used = true
-	l.staging.Store(false)
+	l.endStaging()
 	l.takeSnapshotFiles(s, old)
 	return l.raft.ticket, old, nil
 }

@@ -53,6 +53,14 @@ func (l *Log) Stage(m *Manifest) (*Staging, error) {
 	return s, nil
 }
 
+// StagedSize is the bytes of segments that have arrived of a snapshot that is not installed yet.
+func (l *Log) StagedSize() int64 { return l.staged.Load() }
+
+func (l *Log) endStaging() {
+	l.staged.Store(0)
+	l.staging.Store(false)
+}
+
 // name is the path of a file of the log while it is staged.
 func (s *Staging) name(of string) string { return path.Join(s.l.dir, of+segment.Swap) }
 
@@ -114,6 +122,7 @@ func (s *Staging) Write(i int, p []byte) error {
 	}
 	n, err := s.file.WriteAt(p, s.sizes[i])
 	s.sizes[i] += int64(n)
+	s.l.staged.Add(int64(n))
 	if err != nil {
 		return fmt.Errorf("stage snapshot of %s: %w", s.l.tp, err)
 	}
@@ -273,7 +282,7 @@ func (s *Staging) Discard() error {
 		return nil
 	}
 	s.used = true
-	defer s.l.staging.Store(false)
+	defer s.l.endStaging()
 	err := s.closeFile()
 	for _, seg := range s.segs {
 		seg.Release()

@@ -248,6 +248,9 @@ func installCrash(t *testing.T, from *Log, x *Export, kind vfs.CrashKind, op int
 // nothingStaged: no file is left that nobody will ask for.
 func nothingStaged(t *testing.T, l *Log) {
 	t.Helper()
+	if n := l.StagedSize(); n != 0 {
+		t.Fatalf("%d bytes count as staged", n)
+	}
 	entries, err := l.store.fs.ReadDir(l.dir)
 	if err != nil {
 		t.Fatal(err)
@@ -352,6 +355,7 @@ func TestInstallRefuses(t *testing.T) {
 	if _, err := l.Stage(&x.Manifest); err == nil {
 		t.Fatal("two stagings at a time")
 	}
+	staged := l.StagedSize()
 	other := x.Snapshot
 	other.Metadata.Index++
 	if _, err := l.InstallSnapshot(other, st); err == nil {
@@ -360,6 +364,9 @@ func TestInstallRefuses(t *testing.T) {
 	ticket, err := l.InstallSnapshot(x.Snapshot, st)
 	if err != nil || ticket == 0 {
 		t.Fatal(ticket, err)
+	}
+	if staged != l.Size() || l.StagedSize() != 0 {
+		t.Errorf("%d bytes were staged for a log of %d, and %d still are", staged, l.Size(), l.StagedSize())
 	}
 	sameAsSource(t, l, from, x)
 	if st, err = take(l, x, nil); err == nil {

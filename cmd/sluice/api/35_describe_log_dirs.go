@@ -45,7 +45,8 @@ func (b *Broker) describeLogDirs(r *Request) {
 		for _, n := range slices.Compact(asked[name]) {
 			if t.isHere(n) {
 				rp := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
-				rp.Partition, rp.Size = n, t.Partitions[n].Size()
+				// A snapshot replaces the log when it is complete. Until then it shows the progress of a reassignment.
+				rp.Partition, rp.Size = n, max(t.Partitions[n].Size(), t.Partitions[n].Log().StagedSize())
 				rp.OffsetLag = int64(max(t.Partitions[n].HighWatermark()-t.Partitions[n].LogEnd(), 0))
 				rt.Partitions = append(rt.Partitions, rp)
 			}
