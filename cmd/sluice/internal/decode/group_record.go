@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+	"github.com/sluicelog/sluice/controller/group"
 )
 
 const offsetCommit, classicGroup = "offset commit", "classic group"
@@ -55,8 +56,8 @@ type classicMember struct {
 	Host       string  `json:"host"`
 }
 
-// GroupRecord returns a part of a record of __consumer_offsets as JSON. It decodes every key, and the values of
-// committed offsets and classic groups. For anything else it returns false.
+// GroupRecord returns a part of a record of __consumer_offsets as JSON. It returns false for a corrupt record,
+// and for the values of the two types that only Kafka writes.
 func GroupRecord(key, value []byte, part schemas.Part) (Value, bool) {
 	k, ok := readGroupKey(key)
 	switch {
@@ -84,6 +85,10 @@ func GroupRecord(key, value []byte, part schemas.Part) (Value, bool) {
 			shown.Members = append(shown.Members, classicMember{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost})
 		}
 		return document(shown)
+	default:
+		if text, err := group.MembershipJSON(key, value); err == nil {
+			return Value{Format: JSON, Text: string(text)}, true
+		}
 	}
 	return Value{}, false
 }

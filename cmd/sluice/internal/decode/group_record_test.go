@@ -19,6 +19,9 @@ func FuzzGroupRecord(f *testing.F) {
 		{[]byte("\x00\x05\x00\x01g\x00\x01m"), nil, schemas.Key, `{"type":"consumer group member","group":"g","member":"m"}`},
 		{[]byte("\x00\x63\x00\x01g"), nil, schemas.Key, ""},
 		{[]byte("\x00\x02\x00\x01g"), nil, schemas.Value, ""},
+		{[]byte("\x00\x07\x00\x01g\x00\x01m"), []byte{0, 0, 1, 0}, schemas.Value, `{"assigned":[]}`},
+		{[]byte("\x00\x07\x00\x01g\x00\x01m"), []byte{0, 0, 1}, schemas.Value, ""},
+		{[]byte("\x00\x0f\x00\x01g"), []byte{0, 0, 1, 1, 1, 0}, schemas.Value, ""},
 		{
 			[]byte("\x00\x02\x00\x01g"), (&kmsg.GroupMetadataValue{Version: 3, ProtocolType: "consumer", Generation: 4}).AppendTo(nil),
 			schemas.Value, `{"protocol_type":"consumer","generation":4,"protocol":null,"leader":null,"members":[]}`,

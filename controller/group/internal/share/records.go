@@ -24,6 +24,13 @@ func (d *metadata) encode() []byte {
 	return w.B
 }
 
+func decodeMetadata(value []byte) (metadata, error) {
+	r := wire.ReadValue(value)
+	d := metadata{r.OptionalString(), shard.Client{ID: r.String(), Host: r.String()}, assign.SortedNames(r.Strings())}
+	r.Tags(nil)
+	return d, r.End("member metadata")
+}
+
 func (a *assignment) encode() []byte {
 	w := wire.NewValue()
 	w.Int32(a.epoch)
@@ -32,6 +39,15 @@ func (a *assignment) encode() []byte {
 	a.assigned.Encode(w, nil)
 	w.Tags()
 	return w.B
+}
+
+func decodeAssignment(value []byte) (assignment, error) {
+	r := wire.ReadValue(value)
+	a := assignment{epoch: r.Int32(), previousEpoch: r.Int32()}
+	r.Int8()
+	a.assigned = assign.DecodeSet(r, nil)
+	r.Tags(nil)
+	return a, r.End("member assignment")
 }
 
 // Apply implements shard.Protocol.
@@ -52,7 +68,6 @@ func (m *Machine) Apply(key shard.Key, value []byte) error {
 }
 
 func (g *group) apply(key shard.Key, value []byte) error {
-	r := wire.ReadValue(value)
 	switch mb := g.members[key.Name]; {
 	case key.RecordType != metadataRecord && key.RecordType != assignmentRecord:
 		return g.Apply(key, value)
@@ -62,18 +77,14 @@ func (g *group) apply(key shard.Key, value []byte) error {
 	case value == nil:
 		mb.assignment = assignment{}
 	case key.RecordType == metadataRecord:
-		d := metadata{r.OptionalString(), shard.Client{ID: r.String(), Host: r.String()}, assign.SortedNames(r.Strings())}
-		r.Tags(nil)
-		if err := r.End("member metadata"); err != nil {
+		d, err := decodeMetadata(value)
+		if err != nil {
 			return err
 		}
 		g.setMetadata(g.ensureMember(key.Name), d)
 	default:
-		a := assignment{epoch: r.Int32(), previousEpoch: r.Int32()}
-		r.Int8()
-		a.assigned = assign.DecodeSet(r, nil)
-		r.Tags(nil)
-		if err := r.End("member assignment"); err != nil {
+		a, err := decodeAssignment(value)
+		if err != nil {
 			return err
 		}
 		g.ensureMember(key.Name).assignment = a
