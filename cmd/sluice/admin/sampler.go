@@ -16,6 +16,7 @@ import (
 type sampler struct {
 	history activity.History
 	commits commitSampler
+	stalls  stallSampler
 	queried atomic.Int64 // an activity.Slot
 	stop    func()
 
@@ -97,10 +98,15 @@ func (c *collector) lags(ctx context.Context, slot activity.Slot) map[activity.K
 	samples, scan, elsewhere := map[activity.Key]float32{}, timestamps.begin(), c.askLeaders(all)
 	defer timestamps.end(scan)
 	scan.looks = 0 // Time lags are not needed.
+	var lagging []laggingOffset
 	for _, g := range all {
 		for _, o := range g.Offsets {
 			key := activity.Key{Metric: activity.Lag, Topic: o.Topic, Group: g.Group}
-			if at, known := c.unreadAt(scan, elsewhere, &o); !known {
+			at, known := c.unreadAt(scan, elsewhere, &o)
+			if !known || at.End > o.Offset { // A leader that responds late does not end a stall.
+				lagging = append(lagging, laggingOffset{g.Group, o.Topic, o.Partition, int64(o.Offset)})
+			}
+			if !known {
 				samples[key] = activity.Unknown
 			} else if samples[key] != activity.Unknown {
 				samples[key] += float32(max(at.End-o.Offset, 0))
@@ -108,6 +114,7 @@ func (c *collector) lags(ctx context.Context, slot activity.Slot) map[activity.K
 		}
 	}
 	c.sampler.commits.sample(slot, all, samples)
+	c.sampler.stalls.sample(slot, lagging)
 	if c.Broker.Shares != nil {
 		for _, p := range c.Broker.Shares.Stats() {
 			samples[activity.Key{Metric: activity.Lag, Topic: p.Topic, Group: p.Group}] += float32(p.Backlog)

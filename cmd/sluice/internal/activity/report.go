@@ -65,7 +65,7 @@ type Query struct {
 	Connections bool     `json:"connections,omitempty"`
 	// InFlightTopics selects the in-flight records of the first of Groups.
 	InFlightTopics []string `json:"in_flight_topics,omitempty"`
-	// Progress selects the consumed rates of Groups, and the commits of the first.
+	// Progress selects the consumed rates of Groups, and the commits and stalls of the first.
 	Progress bool `json:"progress,omitempty"`
 }
 
@@ -81,6 +81,17 @@ type Report struct {
 	Missing []int32 `json:"-"`
 	// Commits are those that Query.Progress selects.
 	Commits []Commit `json:"commits,omitempty"`
+	// Stalls are those that Query.Progress selects.
+	Stalls []Stall `json:"stalls,omitempty"`
+}
+
+// Stall is a partition in which a group has had lag and the same committed offset for the last Slots slots.
+type Stall struct {
+	Group     string `json:"group"`
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+	Slots     int    `json:"slots"`
 }
 
 // Commit is the time of a group's last offset commit in a topic.
@@ -131,6 +142,7 @@ func (r *Report) Add(other Report) {
 	r.Connections = append(r.Connections, other.Connections...)
 	r.InFlight = append(r.InFlight, other.InFlight...)
 	r.Commits = append(r.Commits, other.Commits...)
+	r.Stalls = append(r.Stalls, other.Stalls...)
 	r.Missing = append(r.Missing, other.Missing...)
 	r.Truncated = r.Truncated || other.Truncated
 }

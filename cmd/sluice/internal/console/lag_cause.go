@@ -15,6 +15,8 @@ const (
 	stoppedSlots = 6
 	// usualLagSeconds of produced records are the lag of a consumer that keeps up and commits every few seconds.
 	usualLagSeconds = 10
+	// maxMarkers is the largest lag that is taken for transaction markers alone.
+	maxMarkers = 100
 )
 
 // pace is the recent progress of a group, in offsets per second.
@@ -25,6 +27,9 @@ type pace struct {
 	samples                    int
 	// behind is the number of samples since the lag was last zero.
 	behind int
+	// idle is the number of samples since an offset last advanced.
+	idle   int
+	stalls []activity.Stall
 }
 
 // paceOf derives one rate from the other and the change of the lag. Coordinators report how fast a group's offsets
@@ -35,7 +40,7 @@ func paceOf(g *groups.Detail, report *activity.Report) pace {
 	if share {
 		known = report.Produced(topicsOf(g))
 	}
-	p := pace{consumed: slices.Repeat([]float32{activity.Unknown}, len(lag))}
+	p := pace{consumed: slices.Repeat([]float32{activity.Unknown}, len(lag)), stalls: report.Stalls}
 	p.produced = slices.Clone(p.consumed)
 	for i := 1; i < len(lag); i++ {
 		if !isSample(lag[i]) || !isSample(lag[i-1]) {
@@ -51,6 +56,9 @@ func paceOf(g *groups.Detail, report *activity.Report) pace {
 		consumed, produced := rate, rate+growth
 		if share {
 			consumed, produced = rate-growth, rate
+		}
+		if p.idle++; consumed > 0 {
+			p.idle = 0
 		}
 		p.consumed[i], p.produced[i] = max(consumed, 0), max(produced, 0)
 		if i >= len(lag)-paceSlots {
@@ -75,13 +83,16 @@ func lagCause(g *groups.Detail, p *pace) []block {
 		return []block{n}
 	}
 	rates := "It consumes " + recordRate(p.meanConsumed) + " while " + recordRate(p.meanProduced) + " are produced."
+	stalled, slots := stalledPartitions(g, p)
 	switch lag := float64(g.Lag); {
 	case g.Lag == 0:
 	case len(g.Members) == 0 && p.meanConsumed == 0:
 		return []block{notice{warn, "Stopped.", "The group has no members, and its offsets do not advance. Start a consumer."}}
-	case p.samples < minPaceSlots || p.meanConsumed == 0 && p.samples < stoppedSlots:
+	case slots > stoppedSlots:
+		return []block{stallNotice(stalled, slots)}
+	case p.samples < minPaceSlots || p.meanConsumed == 0 && p.samples < stoppedSlots || len(stalled) > 0:
 		return []block{notice{info, "Measuring.", "The rates that explain the lag take up to 40 seconds to sample."}}
-	case p.meanConsumed == 0 && (p.behind < stoppedSlots || p.meanProduced == 0 && !slices.ContainsFunc(g.Partitions, hasUnread)):
+	case p.meanConsumed == 0 && (p.behind < stoppedSlots || !slices.ContainsFunc(g.Partitions, isOverdue)):
 	case p.meanConsumed == 0:
 		return []block{notice{warn, "Stopped.", "The group has members, but its offsets do not advance. A consumer may hang, or retry one record."}}
 	case lag <= usualLagSeconds*p.meanProduced:
@@ -94,8 +105,11 @@ func lagCause(g *groups.Detail, p *pace) []block {
 	return nil
 }
 
-// hasUnread reports whether a partition's lag is more than transaction markers, whose time lag is zero.
-func hasUnread(l groups.Lag) bool { return l.Lag > 0 && (l.LagMs == nil || *l.LagMs > 0) }
+// isOverdue reports whether a consumer that keeps up would have committed a partition's first unread record. The time lag
+// is zero if only transaction markers are unread, but also if the producer's clock is ahead.
+func isOverdue(l groups.Lag) bool {
+	return l.Lag > 0 && (l.LagMs == nil || *l.LagMs > 1000*usualLagSeconds || *l.LagMs == 0 && l.Lag > maxMarkers)
+}
 
 // evidentCause returns a cause that needs no rates, or the zero notice.
 func evidentCause(g *groups.Detail) notice {
@@ -104,7 +118,7 @@ func evidentCause(g *groups.Detail) notice {
 		switch b := l.BlockedBy; {
 		case l.End < 0:
 			return notice{bad, "Blocked.", "Partition " + where + " is unavailable. The overview shows the health of the cluster."}
-		case b != nil && b.Offset <= max(l.Committed, l.Start) && (l.LagMs == nil || *l.LagMs > 1000*usualLagSeconds):
+		case b != nil && b.Reached && (l.LagMs == nil || *l.LagMs > 1000*usualLagSeconds):
 			return notice{warn, "Blocked.", "The open transaction " + b.TransactionalID + " stops read_committed consumers of " + where +
 				" at offset " + digits(b.Offset) + "."}
 		}

@@ -25,10 +25,12 @@ func TestLagCause(t *testing.T) {
 		{want: "Catching up.", members: 1, slots: 20, consumed: 30, produced: 10, lag: 5000},
 		{want: "", members: 1, slots: 20, consumed: 10, produced: 10, lag: 50},
 		{want: "", members: 1, slots: 20, lag: 1, lagMs: new(int64(0))},
-		{want: "", members: 1, slots: 20, consumed: 10, produced: 10, lag: 5, lagMs: new(int64(40)), blocker: &groups.Blocker{Offset: 7}},
+		{want: "", members: 1, slots: 20, consumed: 10, produced: 10, lag: 5, lagMs: new(int64(40)), blocker: &groups.Blocker{Offset: 7, Reached: true}},
+		{want: "", members: 1, slots: 20, produced: 10, lag: 5000, lagMs: new(int64(2000))},
+		{want: "Stopped.", members: 1, slots: 20, lag: 5000, lagMs: new(int64(0))},
 		{want: "", state: "PreparingRebalance"},
 		{want: "Rebalancing.", state: "Reconciling", members: 2, lag: 5},
-		{want: "Blocked.", members: 1, lag: 5, blocker: &groups.Blocker{Offset: 7}},
+		{want: "Blocked.", members: 1, lag: 5, blocker: &groups.Blocker{Offset: 7, Reached: true}},
 		{want: "Stopped.", lag: 5, blocker: &groups.Blocker{Offset: 9}},
 	} {
 		g := &groups.Detail{

@@ -165,6 +165,9 @@ func (r *request) activity(q activity.Query) *activity.Report {
 	report.Commits = slices.DeleteFunc(report.Commits, func(c activity.Commit) bool {
 		return !r.mayDescribe(acl.Topic(c.Topic)) || !r.mayDescribe(acl.Group(c.Group))
 	})
+	report.Stalls = slices.DeleteFunc(report.Stalls, func(s activity.Stall) bool {
+		return !r.mayDescribe(acl.Topic(s.Topic)) || !r.mayDescribe(acl.Group(s.Group))
+	})
 	return &report
 }
 

@@ -20,6 +20,8 @@ type Blocker struct {
 	TransactionalID string `json:"transactional_id,omitempty"`
 	State           string `json:"state,omitempty"`
 	StartedMs       int64  `json:"started_ms,omitempty"`
+	// Reached is true if the group has read every record before the transaction. Markers may be left.
+	Reached bool `json:"-"`
 }
 
 // addBlockers reports the open transactions that the group has not passed. A failed request leaves details out.
@@ -33,7 +35,7 @@ func (l lagging) addBlockers(ctx context.Context, c *service.Client) {
 	stable, _ := offsets.Available(ctx, c, (*kadm.Client).ListCommittedOffsets, all.Topics())
 	for p, row := range l {
 		if at := stable.At(p.Topic, p.Number); at >= max(row.Committed, 0) && at < row.End {
-			row.BlockedBy = &Blocker{Offset: at}
+			row.BlockedBy = &Blocker{Offset: at, Reached: at <= max(row.Committed, row.Start)}
 			blocked.Add(p.Topic, p.Number)
 		}
 	}

@@ -144,6 +144,9 @@ func (l *Lag) setAge(unread []*kgo.Record, now time.Time) bool {
 	for _, r := range unread {
 		if !r.Attrs.IsControl() {
 			l.LagMs = new(max(now.UnixMilli()-r.Timestamp.UnixMilli(), 0))
+			if b := l.BlockedBy; b != nil && r.Offset >= b.Offset {
+				b.Reached = true
+			}
 			return true
 		}
 		if r.Offset >= l.End-1 {
