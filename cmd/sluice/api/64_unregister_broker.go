@@ -4,23 +4,28 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/draintag"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
 // unregisterBroker answers key 64, version 0: forgets a broker that will not come back. Replicas that
 // stand on it stay in their partitions, as in Kafka. One that runs is refused: Kafka's goes on as one
-// that nobody knows, and cannot even be stopped. ACL: Alter Cluster.
+// that nobody knows, and cannot even be stopped. With draintag, so is one that has replicas. ACL: Alter Cluster.
 func (b *Broker) unregisterBroker(r *Request) {
-	id := kafkaproto.NodeID(r.Body.(*kmsg.UnregisterBrokerRequest).BrokerID)
+	req := r.Body.(*kmsg.UnregisterBrokerRequest)
+	id, ifEmpty := kafkaproto.NodeID(req.BrokerID), draintag.Has(&req.UnknownTags)
 	answer := func(_ meta.Result, err error) {
 		resp := kmsg.NewPtrUnregisterBrokerResponse()
 		resp.ErrorCode, resp.ErrorMessage = kafkaproto.Code(err), kafkaproto.Message(err)
+		if ifEmpty {
+			draintag.Set(&resp.UnknownTags)
+		}
 		r.Respond(resp)
 	}
 	if b.up(id) {
 		answer(nil, kafkaproto.Faultf(kerr.InvalidRequest, "broker %d is running: stop it first", id))
 		return
 	}
-	b.Controller.Submit(meta.UnregisterBroker{ID: id}, answer)
+	b.Controller.Submit(meta.UnregisterBroker{ID: id, IfEmpty: ifEmpty}, answer)
 }

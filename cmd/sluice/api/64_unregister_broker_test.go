@@ -5,6 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/draintag"
+	"github.com/sluicelog/sluice/kafkaproto"
 )
 
 // TestUnregisterBroker forgets a broker that is down, and no other.
@@ -26,5 +29,36 @@ func TestUnregisterBroker(t *testing.T) {
 	}
 	if got := len(describeCluster(c, 2, true).Brokers); got != 2 {
 		t.Errorf("%d brokers are left", got)
+	}
+}
+
+func TestUnregisterBrokerOnlyIfEmpty(t *testing.T) {
+	r := newRig(t, rigOptions{})
+	o := r.withOthers()
+	r.place("t", []kafkaproto.NodeID{7, 9}, []kafkaproto.NodeID{9, 7})
+	o.setDown(8, true)
+	o.setDown(9, true)
+	c := r.dial()
+	describe := kmsg.NewPtrDescribeClusterRequest()
+	draintag.Set(&describe.UnknownTags)
+	counts := draintag.Get(&ask[*kmsg.DescribeClusterResponse](c, describe, 2).UnknownTags)
+	if counts[9] != (draintag.Count{Replicas: 2}) || counts[8].Replicas != 0 {
+		t.Errorf("counts: %v", counts)
+	}
+	for _, x := range []struct {
+		id      int32
+		ifEmpty bool
+		want    *kerr.Error
+	}{{9, true, kerr.IneligibleReplica}, {8, true, nil}, {9, false, nil}} {
+		req := kmsg.NewPtrUnregisterBrokerRequest()
+		req.BrokerID = x.id
+		if x.ifEmpty {
+			draintag.Set(&req.UnknownTags)
+		}
+		resp := ask[*kmsg.UnregisterBrokerResponse](c, req, 0)
+		wantCode(t, "unregister", resp.ErrorCode, x.want)
+		if draintag.Has(&resp.UnknownTags) != x.ifEmpty {
+			t.Errorf("%+v: the response has %d tags", x, resp.UnknownTags.Len())
+		}
 	}
 }

@@ -8,9 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/logdirs"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
 )
 
@@ -115,30 +113,29 @@ func (e *env) drain(ctx context.Context, c *client, o *moveFlags, brokers []int3
 				return err
 			}
 		}
-		left, stuck := next.Left, next.Stuck()
+		left, stuck := next.Remaining, next.Stuck()
 		switch {
-		case len(left) == 0:
-			asking, cancel := service.Optional(ctx)
-			dirs, _ := logdirs.List(asking, c.service()) // A broker that is down reports nothing.
-			cancel()
-			if err := reassign.CheckUnlisted(v.View, dirs, brokers); err != nil {
+		case left == 0:
+			if err := reassign.ConfirmEmpty(ctx, c.service(), v.View, brokers); err != nil {
 				return err
 			}
 			e.say("broker %s is empty", ids(brokers))
 			return show(e, o.form, planListing, []planPage{p})
+		case !v.Balances && len(next.Left) == 0 && next.Hidden > 0:
+			return errHidden(brokers, next.Hidden)
 		case !v.Balances:
 			if err := e.follow(ctx, c, p); err != nil {
 				return err
 			}
-		case said != len(left) && !stuck && o.wait:
-			e.say("waiting: %s left on broker %s", count(int64(len(left)), "partition"), ids(brokers))
-		case said != len(left) && !stuck:
-			e.say("%s left on broker %s; reassignment continues in the background", count(int64(len(left)), "partition"), ids(brokers))
+		case said != left && !stuck && o.wait:
+			e.say("waiting: %s", replicasLeft(&next, brokers))
+		case said != left && !stuck:
+			e.say("%s; reassignment continues in the background", replicasLeft(&next, brokers))
 		}
 		if stuck {
 			return v.keptBack(brokers, next.Obstacles())
 		}
-		said = len(left)
+		said = left
 		if !o.wait {
 			return show(e, o.form, planListing, []planPage{p})
 		}
@@ -150,6 +147,19 @@ func (e *env) drain(ctx context.Context, c *client, o *moveFlags, brokers []int3
 			return err
 		}
 	}
+}
+
+func replicasLeft(d *reassign.Drain, brokers []int32) string {
+	text := fmt.Sprintf("%s left on broker %s", count(int64(d.Remaining), "replica"), ids(brokers))
+	if d.Hidden > 0 {
+		text += fmt.Sprintf(" (%d of topics that you may not describe, so an obstacle to moving them is not reported)", d.Hidden)
+	}
+	return text
+}
+
+func errHidden(brokers []int32, replicas int) error {
+	return failf(exitDenied, "broker %s still has %s of topics that you may not describe; a user who may describe them must drain it",
+		ids(brokers), count(int64(replicas), "replica"))
 }
 
 // keptBack is the error about brokers that cannot be emptied. Their leaders go all the same.

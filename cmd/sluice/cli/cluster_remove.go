@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/draintag"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 )
 
@@ -34,9 +35,13 @@ func (e *env) clusterRemoveCommand() *cobra.Command {
 				}
 				req := kmsg.NewPtrUnregisterBrokerRequest()
 				req.BrokerID = id
+				draintag.Set(&req.UnknownTags)
 				resp, err := req.RequestWith(ctx, by)
 				if err != nil {
 					return err
+				}
+				if resp.ErrorCode == kerr.IneligibleReplica.Code {
+					return errNotDrained(id, "replicas")
 				}
 				said := ""
 				if resp.ErrorMessage != nil {
@@ -45,12 +50,21 @@ func (e *env) clusterRemoveCommand() *cobra.Command {
 				if err := kafkaf("remove broker "+args[0], kerr.ErrorForCode(resp.ErrorCode), said); err != nil {
 					return err
 				}
-				e.say("broker %d is removed; its data directory is no longer needed", id)
+				if draintag.Has(&resp.UnknownTags) {
+					e.say("broker %d is removed; its data directory is no longer needed", id)
+				} else {
+					e.say("broker %d is removed; this cluster does not check for replicas of topics that you may not describe, "+
+						"so keep its data directory if there are such topics", id)
+				}
 				return nil
 			})
 		},
 	}
 	return cmd
+}
+
+func errNotDrained(id int32, replicas string) error {
+	return failf(exitConflict, "broker %d has %s; run \"sluice cluster drain %d --wait\" first", id, replicas, id)
 }
 
 // gone refuses a broker that has replicas or is up. One that has just stopped is given the time until another broker
@@ -66,8 +80,10 @@ func gone(ctx context.Context, c *client, id int32) (by *kgo.Broker, err error) 
 			return v.Source, nil // the cluster may know more
 		}
 		if n := v.ReplicaCount(id); n > 0 {
-			return nil, failf(exitConflict, "broker %d has replicas of %s; run \"sluice cluster drain %d --wait\" first",
-				id, count(int64(n), "partition"), id)
+			return nil, errNotDrained(id, "replicas of "+count(int64(n), "partition"))
+		}
+		if n := v.Assigned[id].Hidden; n > 0 {
+			return nil, errNotDrained(id, count(int64(n), "replica")+" of topics that you may not describe")
 		}
 		switch v.Brokers[at].State {
 		case cluster.Up:

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"os"
+	"strings"
 	"testing"
 )
 
@@ -17,4 +18,14 @@ func TestClusterMoves(t *testing.T) {
 	f.ok("", "local", "start", "4")
 	f.ok("", "cluster", "wait", "--healthy", "--nodes", "4", "--timeout", "10s")
 	f.ok("", "topic", "set-replicas", "orders", "4", "--wait", "--timeout", "10s")
+}
+
+func TestHiddenReplicasKeepABroker(t *testing.T) {
+	f := startWithACLs(t)
+	f.ok("", words("topic create payroll -p 2")...)
+	id := strings.TrimSpace(f.ok("", words("partition leader payroll/0 -o name")...))
+	f.denied("Describe", "--topic payroll", func() {
+		f.failsWith("cluster remove "+id, exitConflict, "has 2 replicas of topics that you may not describe")
+		f.failsWith("cluster drain --wait "+id, exitDenied, "still has 2 replicas of topics that you may not describe")
+	})
 }

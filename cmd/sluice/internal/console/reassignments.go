@@ -30,7 +30,7 @@ func reassignmentList(r *request) (*page, error) {
 	dirs := slices.Collect(maps.Values(diskUsage(r)))
 	for _, b := range v.Brokers {
 		if b.Draining {
-			p.add(drainNotice(v, dirs, b.ID))
+			p.add(drainNotice(v, b.ID))
 		}
 	}
 	t := newTable("", "Partition", "From", "To", "Copied", "")
@@ -46,22 +46,20 @@ func reassignmentList(r *request) (*page, error) {
 	return p.add(t), nil
 }
 
-func drainNotice(v *cluster.View, dirs []logdirs.Dir, id int32) notice {
+func drainNotice(v *cluster.View, id int32) notice {
 	broker := "Broker " + digits(id)
-	unlisted := reassign.CheckUnlisted(v, dirs, []int32{id})
 	switch d := reassign.PlanDrain(v, nil, []int32{id}); {
-	case len(d.Left) == 0 && unlisted != nil:
-		return notice{warn, broker + " is not empty.", sentence(unlisted.Error())}
-	case len(d.Left) == 0 && !slices.ContainsFunc(dirs, func(d logdirs.Dir) bool { return d.Broker == id }):
-		return notice{info, broker + " is drained.", "It has no replicas of the topics that you may describe. Others could not be checked."}
-	case len(d.Left) == 0:
+	case d.Remaining == 0 && v.Assigned == nil:
+		return notice{info, broker + " may be drained.", "It has no replicas of the topics that you may describe. Checking the others " +
+			"needs the Describe permission on the cluster."}
+	case d.Remaining == 0:
 		return notice{good, broker + " is drained.", "It has no replicas. Stop it, and run sluice cluster remove " + digits(id) + "."}
 	case d.Stuck():
 		return notice{bad, broker + " cannot be drained.", sentence(strings.Join(d.Obstacles(), "; "))}
 	case !v.Balances:
 		return notice{bad, broker + " is not being drained.", "The balancer is disabled. Run sluice cluster drain " + digits(id) + " --wait."}
 	default:
-		return notice{info, broker + " is being drained.", "It has " + plural(len(d.Left), "replica") + " left."}
+		return notice{info, broker + " is being drained.", "It has " + plural(d.Remaining, "replica") + " left."}
 	}
 }
 
@@ -214,7 +212,7 @@ func drainBroker(r *request) (*dialog, error) {
 		bytes += sizes[service.Partition(p.Name)]
 	}
 	c.warning = "The controller moves all replicas off this broker, and assigns it no new ones until you undrain it. Partitions stay available."
-	c.effect = []block{stats{{Label: "Replicas", Value: count(len(next.Left))}, {Label: "To copy", Value: size(bytes)}}}
+	c.effect = []block{stats{{Label: "Replicas", Value: count(next.Remaining)}, {Label: "To copy", Value: size(bytes)}}}
 	if len(next.Moves) > 0 {
 		c.effect = append(c.effect, moveTable("First reassignments", next.Moves))
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/controllertag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/draintag"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/replicatag"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/controller/config"
@@ -159,8 +160,10 @@ func (v *View) loadBrokers(ctx context.Context, fallback []kmsg.MetadataResponse
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers = true
 	controllertag.Put(&req.UnknownTags, nil)
+	draintag.Set(&req.UnknownTags)
 	if resp, err := req.RequestWith(ctx, v.Source); err == nil && resp.ErrorCode == 0 {
 		v.loadControllers(resp)
+		v.Assigned = draintag.Get(&resp.UnknownTags)
 		for _, b := range resp.Brokers {
 			add(b.NodeID, b.Host, b.Port, b.Rack, b.IsFenced)
 		}

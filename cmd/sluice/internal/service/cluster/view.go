@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/draintag"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/replicatag"
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -27,6 +28,9 @@ type View struct {
 	Source *kgo.Broker
 	// DeniedTopics are the topics whose settings the user may not describe. Some of them may be views.
 	DeniedTopics []string
+	// Assigned counts the replicas of all topics, including those that Partitions lacks. It is nil if the user may not
+	// describe the cluster, and for Apache Kafka and earlier releases.
+	Assigned draintag.Counts
 
 	ackedGroups map[string][]string // retention.acked.groups by topic
 }

@@ -2,6 +2,7 @@ package reassign
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -21,6 +22,9 @@ type Drain struct {
 	Plan
 	// Left are the partitions that have a replica on one of the brokers.
 	Left []*cluster.Partition
+	// Remaining is the number of replicas on the brokers. Unlike Left it includes, where the cluster reports them, those of
+	// canceled reassignments and the Hidden ones of topics that the user may not describe.
+	Remaining, Hidden int
 }
 
 // PlanDrain is Next without the moves that do not concern the drained brokers.
@@ -28,7 +32,11 @@ func PlanDrain(v *cluster.View, sizes Sizes, brokers []int32) Drain {
 	onDrained := func(replicas []int32) bool {
 		return slices.ContainsFunc(replicas, func(id int32) bool { return slices.Contains(brokers, id) })
 	}
-	d := Drain{Next(v, sizes, brokers), v.Where(func(p *cluster.Partition) bool { return onDrained(p.Replicas) })}
+	d := Drain{Plan: Next(v, sizes, brokers), Left: v.Where(func(p *cluster.Partition) bool { return onDrained(p.Replicas) })}
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(brokers))) {
+		d.Remaining += max(v.Assigned[id].Replicas, v.ReplicaCount(id))
+		d.Hidden += v.Assigned[id].Hidden
+	}
 	d.Moves = slices.DeleteFunc(d.Moves, func(m Move) bool { return !onDrained(m.From) })
 	return d
 }
@@ -47,9 +55,23 @@ func (d *Drain) Obstacles() []string {
 	return d.Held
 }
 
-// CheckUnlisted fails if one of the brokers stores a topic that the view lacks. Metadata omits the topics that the user
-// may not describe, so such a broker looks empty too early.
-func CheckUnlisted(v *cluster.View, dirs []logdirs.Dir, brokers []int32) error {
+// ConfirmEmpty checks brokers on which no replica remains, if the cluster does not count replicas. Metadata omits the
+// topics that the user may not describe, so a broker can look empty too early. A broker that is down cannot be checked.
+func ConfirmEmpty(ctx context.Context, c *service.Client, v *cluster.View, brokers []int32) error {
+	if v.Assigned != nil {
+		return nil
+	}
+	ctx, cancel := service.Optional(ctx)
+	defer cancel()
+	dirs, err := logdirs.List(ctx, c)
+	if err != nil && service.KindOf(err) == service.Denied {
+		return fmt.Errorf("check for replicas of topics that you may not describe: %w", err)
+	}
+	return checkUnlisted(v, dirs, brokers)
+}
+
+// checkUnlisted fails if one of the brokers stores a topic that the view lacks.
+func checkUnlisted(v *cluster.View, dirs []logdirs.Dir, brokers []int32) error {
 	listed := make(map[string]bool)
 	for i := range v.Partitions {
 		listed[v.Partitions[i].Topic] = true
