@@ -310,10 +310,13 @@ func TestRejoinOnlyOwnCluster(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFabric(t, 1)
 			defer f.close()
-			f.values["sluice.cluster.id"] = uuid(5)
 			seed, b := f.brokers[0], f.add()
 			start := func(b *broker, role string) {
-				f.values["process.roles"] = role
+				f.values = map[string]string{"sluice.cluster.id": uuid(5), "process.roles": role}
+				if role == "controller" {
+					f.values["listeners"], f.values["controller.listener.names"] = "CONTROLLER://"+b.addr, "CONTROLLER"
+					f.values["controller.quorum.bootstrap.servers"] = b.addr
+				}
 				b.start()
 			}
 			start(seed, roles[0])
