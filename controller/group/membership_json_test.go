@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cockroachdb/datadriven"
-
 	"github.com/sluicelog/sluice/controller/group/internal/shard"
 )
 
@@ -32,25 +30,31 @@ func eachPinnedRecord(t testing.TB, visit func(recordType int16, key, value []by
 }
 
 func TestMembershipJSON(t *testing.T) {
-	datadriven.RunTest(t, "testdata/membership_json.golden", func(t *testing.T, _ *datadriven.TestData) string {
-		var out strings.Builder
-		types := map[int16]bool{}
-		eachPinnedRecord(t, func(recordType int16, key, value []byte) {
-			text, err := MembershipJSON(key, value)
-			if err != nil {
-				t.Errorf("type %d: %v", recordType, err)
-			}
-			if _, err := MembershipJSON(key, value[:len(value)-1]); err == nil {
-				t.Errorf("type %d: a truncated value is decoded", recordType)
-			}
-			types[recordType] = true
-			fmt.Fprintf(&out, "%d %s\n", recordType, text)
-		})
-		if len(types) != 17 {
-			t.Errorf("the records cover only the types %v", types)
+	const golden = "testdata/membership_json.golden"
+	var got strings.Builder
+	types := map[int16]bool{}
+	eachPinnedRecord(t, func(recordType int16, key, value []byte) {
+		text, err := MembershipJSON(key, value)
+		if err != nil {
+			t.Errorf("type %d: %v", recordType, err)
 		}
-		return out.String()
+		if _, err := MembershipJSON(key, value[:len(value)-1]); err == nil {
+			t.Errorf("type %d: a truncated value is decoded", recordType)
+		}
+		types[recordType] = true
+		fmt.Fprintf(&got, "%d %s\n", recordType, text)
 	})
+	if len(types) != 17 {
+		t.Errorf("the records cover only the types %v", types)
+	}
+	if *rewrite {
+		if err := os.WriteFile(golden, []byte(got.String()), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if want, err := os.ReadFile(golden); err != nil || got.String() != string(want) {
+		t.Errorf("the values differ from %s (%v):\n%s", golden, err, &got)
+	}
 }
 
 func FuzzMembershipJSON(f *testing.F) {
