@@ -23,6 +23,8 @@ func TestClusterMoves(t *testing.T) {
 func TestHiddenReplicasKeepABroker(t *testing.T) {
 	f := startWithACLs(t)
 	f.ok("", words("topic create payroll -p 2")...)
+	f.ok("", words("acl create --principal ANONYMOUS --operation AlterConfigs --cluster")...)
+	f.ok("", words("config set broker sluice.balancer.enable=false")...)
 	id := strings.TrimSpace(f.ok("", words("partition leader payroll/0 -o name")...))
 	f.denied("Describe", "--topic payroll", func() {
 		f.failsWith("cluster remove "+id, exitConflict, "has 2 replicas of topics that you may not describe")
