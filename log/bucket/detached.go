@@ -3,6 +3,7 @@ package bucket
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"sync/atomic"
 )
@@ -39,18 +40,23 @@ func (d *detached) start(ctx context.Context, call func() error, done func(error
 	}()
 }
 
+// noResponse is the error of a call whose context has ended.
+func noResponse(ctx context.Context) error {
+	return fmt.Errorf("no response from the file system of sluice.remote.url: %w", context.Cause(ctx))
+}
+
 func await(ctx context.Context, result <-chan error) error {
 	select {
 	case err := <-result:
 		return err
 	case <-ctx.Done():
-		return ctx.Err()
+		return noResponse(ctx)
 	}
 }
 
 func (d *detached) Put(ctx context.Context, key string, body Body) error {
 	r, w := io.Pipe()
-	defer context.AfterFunc(ctx, func() { r.CloseWithError(ctx.Err()) })()
+	defer context.AfterFunc(ctx, func() { r.CloseWithError(noResponse(ctx)) })()
 	source, result := body.Reader, make(chan error, 1)
 	body.Reader = r
 	d.start(ctx, func() error { return d.blocking.Put(ctx, key, body) }, func(err error) {
@@ -65,7 +71,7 @@ func (d *detached) Put(ctx context.Context, key string, body Body) error {
 func (d *detached) Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error) {
 	r, w := io.Pipe()
 	opened := make(chan error, 2)
-	stop := context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })
+	stop := context.AfterFunc(ctx, func() { w.CloseWithError(noResponse(ctx)) })
 	d.start(ctx, func() error {
 		object, err := d.blocking.Get(ctx, key, offset, length)
 		if err != nil {
@@ -100,7 +106,7 @@ func (d *detached) List(ctx context.Context, prefix string, visit func(Item) err
 		case items <- item:
 			return nil
 		case <-ctx.Done():
-			return ctx.Err()
+			return noResponse(ctx)
 		}
 	}
 	d.start(ctx, func() error { return d.blocking.List(ctx, prefix, send) }, func(err error) { result <- err })
@@ -113,7 +119,7 @@ func (d *detached) List(ctx context.Context, prefix string, visit func(Item) err
 		case err := <-result:
 			return err
 		case <-ctx.Done():
-			return ctx.Err()
+			return noResponse(ctx)
 		}
 	}
 }

@@ -142,7 +142,7 @@ func (b *Bucket) begin(ctx context.Context, op Op, key string) (f Fault, err err
 		}
 	}
 	if ctx.Err() != nil {
-		return f, ctx.Err()
+		return f, context.Cause(ctx)
 	}
 	return f, f.Err
 }

@@ -2,6 +2,7 @@ package ownership
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -58,10 +59,12 @@ func (l *loop) stop() {
 // requestTimeout bounds a round of small requests.
 const requestTimeout = 20 * time.Second
 
+var errTimeout = fmt.Errorf("timed out after %v", requestTimeout)
+
 // withTimeout is context.WithTimeout by the broker's clock.
 func (o *Options) withTimeout(ctx context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	timer := o.Clock.AfterFunc(requestTimeout, func() { cancel(context.DeadlineExceeded) })
+	timer := o.Clock.AfterFunc(requestTimeout, func() { cancel(errTimeout) })
 	return ctx, func() {
 		timer.Stop()
 		cancel(nil)

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -52,6 +53,24 @@ func (c *client) connect(transport http.RoundTripper) error {
 	}
 	// By default minio-go replaces Amazon's endpoint with its dual-stack host, which a firewall or proxy may not allow.
 	c.core.SetS3EnableDualstack(strings.Contains(u.Host, ".dualstack."))
+	return c.pinRegion(u)
+}
+
+// pinRegion corrects minio-go, which replaces Amazon's host with that of us-east-1 if it does not know the region.
+func (c *client) pinRegion(endpoint *url.URL) error {
+	// Presigning sends no request. It would for the name of an S3 Express bucket, and the host needs no real name.
+	probe, err := c.core.Presign(context.Background(), http.MethodGet, "probe", "probe", time.Minute, nil)
+	if err != nil {
+		return fmt.Errorf("sluice.remote.endpoint %s: %w", c.endpoint, err)
+	}
+	switch host := probe.Hostname(); {
+	case c.settings.Region == "us-east-1", !strings.HasSuffix(host, ".us-east-1.amazonaws.com"), strings.HasSuffix(host, endpoint.Hostname()):
+	case strings.Contains(c.bucket, "."):
+		return fmt.Errorf("sluice.remote.region %s is unknown to the S3 library, which can reach it only for a bucket without a dot "+
+			"in its name; correct the region, or name another bucket in sluice.remote.url", c.settings.Region)
+	default:
+		c.core.SetS3TransferAccelerate(endpoint.Host) // only sets the host of all requests, and rejects a dot
+	}
 	return nil
 }
 
@@ -104,7 +123,7 @@ func (c *client) request(ctx context.Context, op, key string, do func() error) e
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
-		return fmt.Errorf("%s %s: no response from sluice.remote.endpoint %s: %w", op, key, c.endpoint, ctx.Err())
+		return fmt.Errorf("%s %s: no response from sluice.remote.endpoint %s: %w", op, key, c.endpoint, context.Cause(ctx))
 	case !errors.As(err, &response):
 		if urlErr := new(*url.Error); errors.As(err, urlErr) {
 			err = (*urlErr).Err

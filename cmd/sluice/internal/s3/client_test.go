@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -71,6 +72,56 @@ func TestRequestsGoToTheNamedEndpoint(t *testing.T) {
 		must(t, c.connect(sent))
 		if _, err := c.Get(t.Context(), "k", 0, 1); err == nil || sent.host != "bucket."+host {
 			t.Errorf("a request for %s goes to %s: %v", host, sent.host, err)
+		}
+	}
+}
+
+func TestUnknownRegionIsNotAddressedAsAnother(t *testing.T) {
+	for _, c := range []struct{ bucket, region, setting, want string }{
+		{"bucket", "xx-new-1", "endpoint=", "bucket.s3.xx-new-1.amazonaws.com"},
+		{"bucket", "cn-new-1", "endpoint=", "bucket.s3.cn-new-1.amazonaws.com.cn"},
+		{"bucket", "xx-new-1", "path.style=true", "s3.xx-new-1.amazonaws.com"},
+		{"bucket", "xx-new-1", "endpoint=https://s3.dualstack.xx-new-1.amazonaws.com", "bucket.s3.dualstack.xx-new-1.amazonaws.com"},
+		{"bucket", "eu-west-1", "endpoint=https://s3.amazonaws.com", "bucket.s3.eu-west-1.amazonaws.com"},
+		{"a.bucket", "us-east-1", "endpoint=https://s3.amazonaws.com", "s3.us-east-1.amazonaws.com"},
+		{"a.bucket", "eu-west-1", "endpoint=", "s3.eu-west-1.amazonaws.com"},
+		{"a.bucket", "xx-new-1", "endpoint=https://store.example", "store.example"},
+		{"a.bucket", "xx-new-1", "endpoint=", ""},
+	} {
+		s, sent := open(t, staticAt("", "sluice.remote."+c.setting)...).(*client), new(hostRecorder)
+		s.bucket, s.settings.Region = c.bucket, c.region
+		err := s.connect(sent)
+		if (c.want == "") != strings.Contains(fmt.Sprint(err), "sluice.remote.region "+c.region) || sent.host != "" {
+			t.Errorf("%+v: %v, after a request to %q", c, err, sent.host)
+		}
+		if err != nil {
+			continue
+		}
+		if _, err := s.Get(t.Context(), "k", 0, 1); err == nil || sent.host != c.want {
+			t.Errorf("%+v: the request goes to %s: %v", c, sent.host, err)
+		}
+	}
+}
+
+func TestHungStoreReportsTheCause(t *testing.T) {
+	release, dir := make(chan struct{}), t.TempDir()
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-release }))
+	defer server.Close()
+	defer close(release)
+	must(t, syscall.Mkfifo(dir+"/k", 0o600))
+	defer func() { // opening the pipe blocks until it has a writer
+		writer, err := os.OpenFile(dir+"/k", os.O_RDWR, 0)
+		must(t, err)
+		writer.Close()
+	}()
+	for name, settings := range map[string][]string{
+		"sluice.remote.endpoint": staticAt(server.URL), "the file system of sluice.remote.url": {"sluice.remote.url=file://" + dir},
+	} {
+		s, cause := open(t, settings...), errors.New("timed out")
+		ctx, cancel := context.WithTimeoutCause(t.Context(), 50*time.Millisecond, cause)
+		_, err := bucket.ReadAll(ctx, s, "k", 1)
+		if cancel(); !errors.Is(err, cause) || !strings.Contains(err.Error(), name) && !strings.Contains(err.Error(), "no keys") {
+			t.Errorf("%s: got %v", name, err)
 		}
 	}
 }
