@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/salvage"
 )
@@ -263,6 +264,43 @@ func TestOutdatedSettingsRemoveNothing(t *testing.T) {
 		if got := fmt.Sprint(p.topics[0].Settings); got != "map["+c.want+"]" {
 			t.Errorf("%+v: got %s", c, got)
 		}
+	}
+}
+
+func TestDefaultsOfSingleBrokersRemoveNothing(t *testing.T) {
+	target := meta.Empty()
+	for _, cmd := range []meta.Command{
+		meta.InitCluster{ClusterID: seriesB},
+		meta.RegisterBroker{ID: 1, Directory: "d"},
+		meta.AlterConfigs{Resources: []meta.AlterResource{{Type: meta.ResourceBroker, Name: "1", Ops: []meta.AlterOp{{Name: "log.retention.bytes", Value: new("5")}}}}},
+	} {
+		records, _, err := target.Execute(cmd, meta.Env{Static: testStatic(t), Node: 1, BootstrapLevel: feature.Base})
+		if err == nil {
+			target, err = target.Apply(records...)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := removalDefaults(testStatic(t), target, nil, 1)["retention.bytes"]; got != "5" {
+		t.Errorf("broker 1 reports retention.bytes=%s", got)
+	}
+	p, err := makePlan(planOf(t, "", "", new(stored)).source, nil, target, testStatic(t), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := fmt.Sprint(p.topics[0].Settings); got != "map[retention.bytes:-1]" {
+		t.Errorf("the restored topic has %s", got)
+	}
+}
+
+func TestKeepMost(t *testing.T) {
+	all := make(map[string]string)
+	for _, ms := range []string{"5", "-1", "70"} {
+		keepMost(all, map[string]string{"retention.ms": ms, "retention.bytes": strings.TrimPrefix(ms, "-")})
+	}
+	if got := fmt.Sprint(all); got != "map[retention.bytes:70 retention.ms:-1]" {
+		t.Error(got)
 	}
 }
 

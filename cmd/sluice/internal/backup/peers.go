@@ -101,7 +101,8 @@ func (s *Service) respond(ctx context.Context, req peerRequest) (resp peerRespon
 	switch req.Operation {
 	case readPositions:
 		resp, err = s.readLocalGroups(ctx)
-		resp.Defaults = s.removalDefaults()
+		img := s.o.Controller.Image()
+		resp.Defaults = removalDefaults(s.o.Config.Static(), img, img.BrokerConfig(""), s.o.Controller.NodeID())
 	case writePositions:
 		err = s.writeLocalGroups(ctx, req.Groups)
 	case reportSeeding:

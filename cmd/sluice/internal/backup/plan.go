@@ -127,6 +127,8 @@ type planner struct {
 	target *meta.Image
 	layers *config.Layers // of the new cluster after the restore
 	notes  notes
+	// brokerDefaults are the values of removalSettings on each of its brokers.
+	brokerDefaults []map[string]string
 }
 
 func makePlan(src *source, found contents, target *meta.Image, static *config.Static, exclude []string) (*plan, error) {
@@ -134,6 +136,9 @@ func makePlan(src *source, found contents, target *meta.Image, static *config.St
 	maps.Copy(settings, src.old.BrokerConfig(""))
 	maps.Copy(settings, target.BrokerConfig(""))
 	p := &planner{plan: plan{source: src}, target: target, layers: config.NewLayers(static, settings, nil)}
+	for _, n := range target.Brokers() {
+		p.brokerDefaults = append(p.brokerDefaults, removalDefaults(static, target, settings, n.ID))
+	}
 	for t := range src.old.Topics() {
 		switch {
 		case slices.Contains(exclude, t.Name) || slices.Contains(exclude, src.old.Source(t).Name):

@@ -3,17 +3,19 @@ package backup
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/bucket"
 )
 
-// removalDefaults returns this node's values of removalSettings.
-func (s *Service) removalDefaults() map[string]string {
-	layers, values := config.NewLayers(s.o.Config.Static(), s.o.Controller.Image().BrokerConfig(""), nil), make(map[string]string)
+// removalDefaults returns a broker's values of removalSettings, including those that were set for it alone.
+func removalDefaults(static *config.Static, img *meta.Image, cluster map[string]string, broker kafkaproto.NodeID) map[string]string {
+	layers, values := config.NewLayers(static, cluster, img.BrokerConfig(strconv.Itoa(int(broker)))), make(map[string]string)
 	for _, key := range removalSettings {
 		values[key], _ = layers.TopicText(key, nil)
 	}
@@ -51,7 +53,9 @@ func (p *planner) keepDefaults(t *meta.Topic, settings map[string]string) {
 	for _, key := range removalSettings {
 		was, known := p.defaults[key]
 		_, overridden := t.Config[key]
-		if now, _ := p.layers.TopicText(key, nil); known && !overridden && inherits(t, key) && (now != was || dedicated) {
+		now, _ := p.layers.TopicText(key, nil)
+		differs := now != was || slices.ContainsFunc(p.brokerDefaults, func(d map[string]string) bool { return d[key] != was })
+		if known && !overridden && inherits(t, key) && (differs || dedicated) {
 			settings[key] = was
 			p.notes.change(fmt.Sprintf("topics that get %s=%.80s, the old cluster's default", key, was), t.Name)
 		}
