@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/admin"
 	"github.com/sluicelog/sluice/compat/cluster"
@@ -148,6 +149,34 @@ func TestCopiedDirectoryAndClaim(t *testing.T) {
 	original.Expect(5, "Alter permission on the cluster is missing", "remote claim --yes --force")
 	original.Expect(5, "Read permission on the topic is missing", "remote verify")
 	twin.Await("ownership: owned", "remote status")
+}
+
+func TestForcedClaimOfAWrongPrefixKeepsEveryReplica(t *testing.T) {
+	t.Parallel()
+	r := start(t, 3)
+	r.Sluice("topic create orders -p 1 -c remote.storage.enable=true")
+	r.Produce("orders", 0, 10)
+	r.awaitUploadedTo("orders", 10)
+	r.killAll()
+	r.dir = t.TempDir()
+	obstacle := filepath.Join(r.dir, "topics") // keeps the leader from uploading the records again
+	r.Must(os.WriteFile(obstacle, nil, 0o600))
+	for _, b := range r.Brokers {
+		b.Override("sluice.remote.url=file://" + r.dir)
+	}
+	r.Start()
+	r.Await("ownership: missing on broker 1, missing on broker 2, missing on broker 3", "remote status")
+	r.Sluice("config set topic orders local.retention.ms=1")
+	r.Sluice("remote claim --yes --force")
+	time.Sleep(time.Second) // five retention checks
+	for broker := 1; broker <= 3; broker++ {
+		if r.Files(broker, "orders-0/00000000000000000000.log") == nil {
+			t.Errorf("broker %d has deleted records that the prefix lacks", broker)
+		}
+	}
+	r.Must(os.Remove(obstacle))
+	r.awaitEvicted("orders")
+	r.Holds("orders", 0, 10)
 }
 
 func TestBrokerStartsWithAWrongEndpoint(t *testing.T) {

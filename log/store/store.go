@@ -76,6 +76,9 @@ type Options struct {
 	// MayEvict reports whether the bucket can be relied on now. Unless it does, or if it is nil, uploaded segments stay on
 	// the disk and in snapshots. It must not block.
 	MayEvict func() bool
+	// ConfirmedEnd returns the end of a log's committed manifest that this broker has found in the bucket, or 0. Later
+	// records stay on the disk and in snapshots. If it is nil, a pointer needs no confirmation. It must not block.
+	ConfirmedEnd func(l *Log) kafkaproto.Offset
 
 	knobs knobs
 }

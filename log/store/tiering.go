@@ -177,6 +177,9 @@ func (l *Log) uploadedEnd(p bucket.Pointer) kafkaproto.Offset {
 	if p.State != bucket.Tiered || p.Start > l.StartOffset() || !c.Tiering.Enabled || c.Compact || may == nil || !may() || l.remote.doubted.Load() {
 		return 0
 	}
+	if confirmed := l.store.o.ConfirmedEnd; confirmed != nil {
+		return min(p.End, confirmed(l))
+	}
 	return p.End
 }
 

@@ -214,6 +214,7 @@ func (b *Broker) StopCoordinators() {
 	}
 	b.closing.Store(new("uploads"))
 	b.Tiering().Close()
+	b.objects.confirmer.Close()
 	b.stopBackups()
 	b.stopMirrors()
 	b.stopRegistry()

@@ -13,11 +13,12 @@ import (
 
 // objectStorage is the parts that read and write the objects of partitions.
 type objectStorage struct {
-	reader   *remote.Reader                  // nil without a bucket
-	uploader atomic.Pointer[tiering.Service] // set by Start
+	reader    *remote.Reader                  // nil without a bucket
+	confirmer *tiering.Confirmer              // nil without a bucket
+	uploader  atomic.Pointer[tiering.Service] // set by Start
 }
 
-// attachBucket lets the logs of a store read their objects, and delete uploaded segments while the cluster owns the prefix.
+// attachBucket lets the logs of a store read their objects, and delete uploaded segments that they have found in the cluster's prefix.
 func (b *Broker) attachBucket(o *store.Options) {
 	if b.guard == nil {
 		return
@@ -26,22 +27,28 @@ func (b *Broker) attachBucket(o *store.Options) {
 		Store: b.guard, Clock: b.o.Clock, Logger: b.o.Logger.With("component", "remote"),
 		FS: b.o.FS, Dir: path.Join(b.o.Dir, remote.CacheDir),
 	}
-	if b.o.Simulation != nil {
-		ro.Go = b.o.Simulation.Tasks.Go
+	co := tiering.ConfirmerOptions{
+		Clock: b.o.Clock, Logger: b.o.Logger.With("component", "tiering"), Config: b.remoteSettings, Store: b.guard, Tenure: b.guard.Tenure,
 	}
-	reader := remote.NewReader(ro)
-	b.objects.reader, o.MayEvict = reader, b.guard.Owned
+	if b.o.Simulation != nil {
+		ro.Go, co.Scheduler = b.o.Simulation.Tasks.Go, b.o.Simulation.Tasks
+	}
+	reader, confirmer := remote.NewReader(ro), tiering.NewConfirmer(co)
+	b.objects.reader, b.objects.confirmer = reader, confirmer
+	o.MayEvict, o.ConfirmedEnd = b.guard.Owned, confirmer.End
 	o.OnRemote = func(l *store.Log, to bucket.Pointer) {
 		reader.Attach(l.Sources(), bucket.Partition{Topic: l.ID().Topic, Index: l.ID().Partition}, to)
+		confirmer.Track(l, to)
 	}
 }
+
+func (b *Broker) remoteSettings() *config.Remote { return &b.o.Config.Broker().Remote }
 
 // startTiering precedes the first partition. A broker without a bucket can lead tiered partitions too.
 func (b *Broker) startTiering() {
 	o := tiering.Options{
 		Clock: b.o.Clock, Logger: b.o.Logger.With("component", "tiering"),
-		Config: func() *config.Remote { return &b.o.Config.Broker().Remote },
-		Store:  b.guard, Owned: b.guard.Owned, Reader: b.objects.reader, Refresh: b.refresh,
+		Config: b.remoteSettings, Store: b.guard, Owned: b.guard.Owned, Reader: b.objects.reader, Refresh: b.refresh,
 	}
 	if b.guard != nil {
 		o.Random = b.o.Random

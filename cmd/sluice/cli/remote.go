@@ -198,7 +198,7 @@ func (e *env) remoteClaim(ctx context.Context, c *client, yes, dryRun, force boo
 	}
 	if !force {
 		if err := objects.CheckManifests(ctx, c.service(), plan, e.timeout); err != nil {
-			return fmt.Errorf("%w; correct the URL. To claim anyway, raise local.retention.* so that replicas keep their records, and add --force", err)
+			return fmt.Errorf("%w; --force skips this check", err)
 		}
 	}
 	if ok, err := e.confirm("claim", []string{plan.URL + ", which stops the uploads of any other cluster there"}, yes, dryRun); !ok {

@@ -17,6 +17,8 @@
 //	    after it first read it, when every lease of the previous owner has ended.
 //	O5  A topic's objects are deleted only after its deletion has committed, a backup without the topic was written,
 //	    and the delete delay has passed.
+//	O6  A claim ends the tenure of every node, because its fence outlasts their leases. Only the first claim of an
+//	    empty prefix has no fence.
 //
 // Goroutines: two timers, which run one task each. Close cancels them and waits.
 package ownership

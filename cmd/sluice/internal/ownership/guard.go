@@ -22,9 +22,10 @@ type Guard struct {
 
 // lease is a token that was read. It is compared with the metadata at each use, because the image may lag the store.
 type lease struct {
-	token string
-	ends  time.Duration // by the monotonic clock
-	image func() *meta.Image
+	token  string
+	tenure uint64
+	ends   time.Duration // by the monotonic clock
+	image  func() *meta.Image
 }
 
 // NewGuard guards a store.
@@ -32,16 +33,22 @@ func NewGuard(store bucket.Store, c clock.Clock) *Guard { return &Guard{store: s
 
 // Owned reports whether this broker may write objects, and delete objects or the local segments that they replace.
 // It does not block, and is false for a nil Guard.
-func (g *Guard) Owned() bool {
+func (g *Guard) Owned() bool { return g.Tenure() != 0 }
+
+// Tenure is 0 unless Owned is true, and rises after each interruption of the ownership. The prefix may have lost
+// objects between two tenures (O6).
+func (g *Guard) Tenure() uint64 {
 	if g == nil {
-		return false
+		return 0
 	}
 	l := g.lease.Load()
 	if l == nil || g.clock.Steady() >= l.ends {
-		return false
+		return 0
 	}
-	owner := l.image().RemoteOwner()
-	return owner.Established && slices.Contains(owner.Tokens, l.token)
+	if owner := l.image().RemoteOwner(); !owner.Established || !slices.Contains(owner.Tokens, l.token) {
+		return 0
+	}
+	return l.tenure
 }
 
 // Put implements bucket.Store.

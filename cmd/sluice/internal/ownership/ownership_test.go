@@ -182,6 +182,9 @@ func TestOutagesDoNotLoseTheOwnership(t *testing.T) {
 		if c.after(settings.Lease(), Unreachable); c.writes() {
 			t.Error("a lease outlasts its reading")
 		}
+		if got := c.nodes[0].Status(); !strings.HasSuffix(got.Problem, "timed out after 20s") {
+			t.Errorf("while reads hang: %+v", got)
+		}
 		store.SetFaults(failing(remotetest.Put))
 		time.Sleep(100 * interval) // more renewals fail than the metadata keeps tokens
 		if got := c.nodes[0].Status(); !strings.Contains(got.Problem, "failed to renew") {
@@ -195,6 +198,32 @@ func TestOutagesDoNotLoseTheOwnership(t *testing.T) {
 		c.start(store).after(3*settings.Lease(), Confirming)
 		if got := c.nodes[0].Status(); !strings.Contains(got.Problem, "no controller renews") {
 			t.Errorf("without a controller: %+v", got)
+		}
+	})
+}
+
+func TestClaimOfAnErasedPrefixEndsEveryTenure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := new(remotetest.Bucket)
+		c := newCluster(t).start(store)
+		c.after(5*time.Second, Owned)
+		tenures := func() (all []uint64) {
+			for _, n := range c.nodes {
+				all = append(all, n.guard.Tenure())
+			}
+			return all
+		}
+		before := tenures()
+		if c.after(10*interval, Owned); !slices.Equal(tenures(), before) {
+			t.Errorf("renewals change the tenures from %v to %v", before, tenures())
+		}
+		store.SetObject(ownerKey, nil)
+		c.claim() // before any node has read the empty prefix
+		c.after(2*settings.Lease(), Owned)
+		for i, tenure := range tenures() {
+			if tenure <= before[i] {
+				t.Errorf("node %d is in tenure %d, and was in %d", i, tenure, before[i])
+			}
 		}
 	})
 }

@@ -52,6 +52,7 @@ type Service struct {
 
 	// Only the task of the first loop uses these.
 	machine          machine
+	tenure           uint64
 	previous, logged Status
 }
 
@@ -91,9 +92,12 @@ func (s *Service) round(running context.Context) time.Duration {
 	began, next := s.o.Clock.Steady(), outcome{done: true, ownedAt: s.last.Load().ownedAt}
 	wrote := false
 	if next.reading, next.readErr = read(ctx, s.guard.store); next.readErr == nil {
+		if !s.guard.Owned() {
+			s.tenure++
+		}
 		var l *lease
 		if s.machine.observe(next.reading, s.o.Clock.Steady()) {
-			l = &lease{token: next.Token, ends: began + s.o.Settings.Lease(), image: s.o.Image}
+			l = &lease{token: next.Token, tenure: s.tenure, ends: began + s.o.Settings.Lease(), image: s.o.Image}
 		}
 		s.guard.lease.Store(l)
 		wrote, next.writeErr = s.renew(ctx, next.reading)
@@ -191,7 +195,7 @@ func (s *Service) Claim(ctx context.Context) (active bool, err error) {
 		return false, fmt.Errorf("commit an ownership token: %w", err)
 	}
 	fence := token
-	if r.empty {
+	if r.empty && !s.o.Image().RemoteOwner().Established {
 		fence = ""
 	}
 	if err := s.write(ctx, token, fence); err != nil {

@@ -4,6 +4,7 @@
 //	Service   one timer polls the led partitions, and queues those with a due step for a bounded pool
 //	machine   the pure state of one partition in one term: chooses the next step, and builds each manifest
 //	job       performs steps: store requests with deadlines, reads of the local log, commits of the pointer
+//	Confirmer on every replica, reads the committed manifest
 //
 // A leader makes one change at a time: it puts objects, puts a manifest, and commits the pointer. Appends, merges,
 // expiry, repair, renewals and disabling differ only in the manifest.
@@ -20,8 +21,11 @@
 //	    that leader saw cleaning stopped, because any replica may have cleaned up to there (B8).
 //	T6  An idle partition holds no manifest, goroutine or timer, and proposes nothing.
 //	T7  A leader keeps its uploaded segments while it has a reason to doubt the objects.
+//	T8  A replica deletes or omits only records of a committed manifest that its broker has read since it last gained
+//	    the ownership, and none once it has found the committed manifest missing or corrupt.
 //
 // Service.mu is never held during a request, a disk read or a commit (B6).
 //
-// Goroutines: a timer, and at most storeWorkers+markWorkers jobs. Close cancels them.
+// Goroutines: a timer, and at most storeWorkers+markWorkers jobs. A Confirmer has a timer and storeWorkers more.
+// Close cancels them.
 package tiering

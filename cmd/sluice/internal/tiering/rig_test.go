@@ -37,12 +37,14 @@ type rig struct {
 	partitions int
 	remote     atomic.Pointer[config.Remote]
 	foreign    atomic.Bool
+	claims     atomic.Uint64
 	detached   bool // the broker has no bucket
 
-	store   *store.Store
-	engine  *engine.Engine
-	reader  *remote.Reader
-	service *Service
+	store     *store.Store
+	engine    *engine.Engine
+	reader    *remote.Reader
+	service   *Service
+	confirmer *Confirmer
 }
 
 var prefix = bucket.Partition{Topic: kafkaproto.TopicID{7}}
@@ -72,12 +74,15 @@ func (r *rig) must(err error) {
 func (r *rig) start() {
 	logger, owned := slog.New(slog.DiscardHandler), func() bool { return !r.foreign.Load() }
 	reader := remote.NewReader(remote.Options{Store: r.bucket})
+	confirmer := NewConfirmer(ConfirmerOptions{Clock: clock.System, Logger: logger, Config: r.remote.Load, Store: r.bucket, Tenure: r.tenure})
 	s, err := store.Open(store.Options{
 		FS: r.fs, Dir: "/data", Clock: clock.System, Logger: logger, RetentionInterval: 5 * time.Second, MayEvict: owned, WALBytes: -1,
 		Cleaner: store.CleanerOptions{Enabled: r.config.Compact, Backoff: 5 * time.Second, DedupeBytes: 1 << 20},
 		OnRemote: func(l *store.Log, p bucket.Pointer) {
 			reader.Attach(l.Sources(), bucket.Partition{Topic: l.ID().Topic, Index: l.ID().Partition}, p)
+			confirmer.Track(l, p)
 		},
+		ConfirmedEnd: confirmer.End,
 	})
 	r.must(err)
 	r.must(s.RaiseFormat(feature.Level6))
@@ -90,7 +95,7 @@ func (r *rig) start() {
 		o.Store, o.Reader = nil, nil
 	}
 	service := New(o)
-	r.store, r.reader, r.service = s, reader, service
+	r.store, r.reader, r.service, r.confirmer = s, reader, service, confirmer
 	r.engine = engine.New(engine.Options{
 		Store: s, Clock: clock.System, Logger: logger, OnLeadership: func(p *engine.Partition, _ engine.Leadership) { service.Track(p) },
 	})
@@ -103,8 +108,16 @@ func (r *rig) start() {
 	r.must(r.engine.Open(specs...))
 }
 
+func (r *rig) tenure() uint64 {
+	if r.foreign.Load() {
+		return 0
+	}
+	return 1 + r.claims.Load()
+}
+
 func (r *rig) stop() {
 	r.service.Close()
+	r.confirmer.Close()
 	r.engine.Close()
 	r.must(r.store.Close())
 	r.reader.Close()

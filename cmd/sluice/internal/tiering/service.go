@@ -128,7 +128,7 @@ func (s *Service) Track(ep *engine.Partition) {
 	p := &partition{s: s, engine: ep}
 	s.all, s.byID[ep.ID()] = append(s.all, p), p
 	if s.timer == nil {
-		s.timer = s.o.Clock.AfterFunc(s.pollInterval(), s.poll)
+		s.timer = s.o.Clock.AfterFunc(pollInterval(s.o.Config()), s.poll)
 	}
 }
 
@@ -137,9 +137,7 @@ func usesBucket(ep *engine.Partition) bool {
 	return c.Enabled || c.DeleteOnDisable || ep.Log().Remote() != bucket.Pointer{}
 }
 
-func (s *Service) pollInterval() time.Duration {
-	return min(s.o.Config().UploadInterval/4, time.Second)
-}
+func pollInterval(c *config.Remote) time.Duration { return min(c.UploadInterval/4, time.Second) }
 
 // poll queues the partitions with a due step, and forgets those whose term is over.
 func (s *Service) poll() {
@@ -181,7 +179,7 @@ func (s *Service) forgetEnded() (ended []*partition) {
 	if len(s.all) == 0 || s.idle != nil {
 		s.timer = nil
 	} else {
-		s.timer.Reset(s.pollInterval())
+		s.timer.Reset(pollInterval(s.o.Config()))
 	}
 	s.doneLocked()
 	return ended

@@ -66,11 +66,12 @@ func CheckManifests(ctx context.Context, c *service.Client, r Report, patience t
 	for _, p := range r.Partitions {
 		req := remotestorage.Request{Action: remotestorage.Verify, Topics: []string{p.Topic}, Partition: p.Partition, From: math.MaxInt64}
 		step, err := verifyStep(ctx, c, &req, &p.Leader, patience)
-		if err == nil && len(step.Bad) > 0 {
-			err = service.Errorf(service.Conflict, "%s", step.Bad[0].Reason)
-		}
 		if err != nil {
 			return fmt.Errorf("check the manifest of %s/%d: %w", p.Topic, p.Partition, err)
+		}
+		if len(step.Bad) > 0 {
+			return service.Errorf(service.Conflict, "check the manifest of %s/%d: %s; the URL may be wrong, or another cluster has replaced it",
+				p.Topic, p.Partition, step.Bad[0].Reason)
 		}
 	}
 	return nil

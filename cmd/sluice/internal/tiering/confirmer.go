@@ -1,0 +1,188 @@
+package tiering
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/remote"
+	"github.com/sluicelog/sluice/log/store"
+)
+
+// ConfirmerOptions are the surroundings of a Confirmer. Only Scheduler may be nil.
+type ConfirmerOptions struct {
+	Clock  clock.Clock
+	Logger *slog.Logger
+	Config func() *config.Remote
+	Store  bucket.Store
+	// Tenure identifies the current uninterrupted ownership of the prefix, and is 0 without one.
+	Tenure    func() uint64
+	Scheduler Scheduler
+}
+
+// Confirmer reads the committed manifest of each tiered replica on this broker, once per manifest and tenure (T8). A
+// pointer proves only that its manifest was in the prefix that the cluster owned at that time.
+type Confirmer struct {
+	o        ConfirmerOptions
+	requests *requests
+	ctx      context.Context
+	cancel   context.CancelFunc
+	running  sync.WaitGroup
+
+	mu      sync.Mutex
+	byLog   map[*store.Log]*replica
+	all     []*replica // in a repeatable order; only poll removes from it
+	queue   []*replica
+	workers int
+	timer   clock.Timer // nil while there is no replica
+}
+
+// replica is what a Confirmer knows of one log.
+type replica struct {
+	log       *store.Log
+	committed bucket.Pointer // zero once the log is no longer tracked
+	found     bucket.Pointer // its manifest was read in tenure
+	tenure    uint64
+	busy      bool // queued, or being read
+	failures  int  // for committed
+	retryAt   time.Duration
+}
+
+// NewConfirmer does no I/O. Close must follow.
+func NewConfirmer(o ConfirmerOptions) *Confirmer {
+	c := &Confirmer{o: o, requests: &requests{store: o.Store, clock: o.Clock}, byLog: map[*store.Log]*replica{}}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	return c
+}
+
+// Track takes the calls of store.Options.OnRemote. It does not block.
+func (c *Confirmer) Track(l *store.Log, to bucket.Pointer) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r := c.byLog[l]
+	if to.State != bucket.Tiered || to.Manifest == (bucket.Name{}) || c.ctx.Err() != nil {
+		if delete(c.byLog, l); r != nil {
+			r.committed = bucket.Pointer{}
+		}
+		return
+	}
+	if r == nil {
+		r = &replica{log: l}
+		c.byLog[l], c.all = r, append(c.all, r)
+	}
+	r.committed, r.failures = to, 0
+	c.consider(r, c.o.Tenure())
+	if c.timer == nil {
+		c.timer = c.o.Clock.AfterFunc(pollInterval(c.o.Config()), c.poll)
+	}
+}
+
+// End implements store.Options.ConfirmedEnd.
+func (c *Confirmer) End(l *store.Log) kafkaproto.Offset {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if r := c.byLog[l]; r != nil && r.tenure != 0 && r.tenure == c.o.Tenure() {
+		return r.found.End
+	}
+	return 0
+}
+
+// poll notices a new tenure and the end of a backoff.
+func (c *Confirmer) poll() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.all = slices.DeleteFunc(c.all, func(r *replica) bool { return r.committed.State == bucket.Off })
+	if len(c.all) == 0 || c.ctx.Err() != nil {
+		c.timer = nil
+		return
+	}
+	tenure := c.o.Tenure()
+	for _, r := range c.all {
+		c.consider(r, tenure)
+	}
+	c.timer.Reset(pollInterval(c.o.Config()))
+}
+
+// consider queues a replica whose manifest is due to be read. The caller holds mu.
+func (c *Confirmer) consider(r *replica, tenure uint64) {
+	confirmed := r.found == r.committed && r.tenure == tenure
+	if confirmed || r.busy || tenure == 0 || r.committed.State == bucket.Off || r.failures > 0 && c.o.Clock.Steady() < r.retryAt ||
+		c.ctx.Err() != nil {
+		return
+	}
+	r.busy, c.queue = true, append(c.queue, r)
+	if c.workers == storeWorkers {
+		return
+	}
+	c.workers++
+	if c.o.Scheduler != nil {
+		c.o.Scheduler.Go(c.work)
+	} else {
+		c.running.Go(c.work)
+	}
+}
+
+func (c *Confirmer) work() {
+	for r, to := c.dequeue(); r != nil; r, to = c.dequeue() {
+		id, tenure := r.log.ID(), c.o.Tenure() // before the request, so that a claim during it voids the result
+		_, err := remote.GetManifest(c.ctx, c.requests, bucket.Partition{Topic: id.Topic, Index: id.Partition}, to)
+		switch failures := c.settle(r, to, tenure, err); {
+		case err == nil:
+			r.log.RetryDeletion()
+		case failures == lostAfter && remote.IsBad(err):
+			c.o.Logger.Warn("the committed manifest is missing or corrupt; this replica keeps its uploaded segments; run sluice remote verify",
+				"partition", r.log.TP().String(), "error", err)
+		}
+	}
+}
+
+// dequeue ends the worker if it returns nil.
+func (c *Confirmer) dequeue() (*replica, bucket.Pointer) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for len(c.queue) > 0 && c.ctx.Err() == nil {
+		r := c.queue[0]
+		if c.queue = c.queue[1:]; r.committed.State != bucket.Off {
+			return r, r.committed
+		}
+	}
+	c.queue = nil
+	c.workers--
+	return nil, bucket.Pointer{}
+}
+
+// settle takes the result of a request, and returns the failures in a row of the committed manifest.
+func (c *Confirmer) settle(r *replica, to bucket.Pointer, tenure uint64, err error) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch r.busy = false; {
+	case err == nil:
+		r.found, r.tenure, r.failures = to, tenure, 0
+	case to == r.committed:
+		r.retryAt = c.o.Clock.Steady() + min(minBackoff<<min(r.failures, 16), maxBackoff)
+		if r.failures++; remote.IsBad(err) {
+			r.found = bucket.Pointer{}
+		}
+	}
+	c.consider(r, c.o.Tenure())
+	return r.failures
+}
+
+// Close cancels all requests and waits for them. It does nothing for a nil Confirmer.
+func (c *Confirmer) Close() {
+	if c == nil {
+		return
+	}
+	c.mu.Lock()
+	if c.cancel(); c.timer != nil {
+		c.timer.Stop()
+	}
+	c.mu.Unlock()
+	c.running.Wait()
+}

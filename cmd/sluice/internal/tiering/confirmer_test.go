@@ -1,0 +1,70 @@
+package tiering
+
+import (
+	"testing"
+	"time"
+
+	"github.com/sluicelog/sluice/log/remotetest"
+	"github.com/sluicelog/sluice/log/store"
+)
+
+// Without its uploader, the rig's replica knows as little as a follower.
+func TestReplicaEvictsOnlyAfterReadingTheManifest(t *testing.T) {
+	faults := map[string]func(r *rig, key string, data []byte){
+		"missing": func(r *rig, key string, _ []byte) { r.bucket.SetObject(key, nil) },
+		"corrupt": func(r *rig, key string, data []byte) { r.bucket.SetObject(key, data[:len(data)-1]) },
+		"hung": func(r *rig, _ string, _ []byte) {
+			r.bucket.SetFaults(func(remotetest.Op, string) remotetest.Fault { return remotetest.Fault{Hang: true} })
+		},
+	}
+	events := map[string]func(*rig){
+		"a claim": func(r *rig) { r.claims.Add(1) },
+		"a start": func(r *rig) {
+			r.foreign.Store(true)
+			r.restart()
+			r.service.Close()
+			r.foreign.Store(false)
+		},
+	}
+	for state, fault := range faults {
+		for after, event := range events {
+			t.Run(state+" after "+after, func(t *testing.T) {
+				withRig(t, nil, func(r *rig) {
+					r.produce(100)
+					r.awaitUpload(2 * interval)
+					r.await(interval, "the confirmation", func() bool { return r.confirmer.End(r.partition().Log()) == 100 })
+					r.service.Close()
+					key := prefix.ManifestKey(r.pointer().Manifest)
+					data, _ := r.bucket.Object(key)
+					fault(r, key, data)
+					event(r)
+					r.reconfigure(func(c *store.Tiering) { c.LocalBytes = 1 })
+					l, before := r.partition().Log(), r.requests()
+					if time.Sleep(10 * maxBackoff); l.LocalStart() != 0 || r.requests() > before+20 {
+						r.t.Fatalf("the local start is %d after %d requests", l.LocalStart(), r.requests()-before)
+					}
+					r.bucket.SetObject(key, data)
+					r.bucket.SetFaults(nil)
+					r.await(2*maxBackoff, "eviction", func() bool { return l.LocalStart() > 0 })
+					before = r.requests()
+					if time.Sleep(10 * maxBackoff); r.requests() != before {
+						r.t.Errorf("%d requests for a confirmed manifest", r.requests()-before)
+					}
+				})
+			})
+		}
+	}
+}
+
+// A lagging follower can find an old manifest in an outdated copy of the prefix, and then apply a newer pointer.
+func TestMissingManifestVoidsAnEarlierConfirmation(t *testing.T) {
+	withRig(t, nil, func(r *rig) {
+		r.produce(100)
+		r.awaitUpload(2 * interval)
+		l, newer := r.partition().Log(), r.pointer()
+		r.await(interval, "the confirmation", func() bool { return r.confirmer.End(l) == 100 })
+		newer.Manifest.Counter++
+		r.confirmer.Track(l, newer)
+		r.await(interval, "the end of the confirmation", func() bool { return r.confirmer.End(l) == 0 })
+	})
+}
