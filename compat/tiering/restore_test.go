@@ -304,15 +304,22 @@ func TestRestoreLosesPrefix(t *testing.T) {
 	refuses("has uploaded partition 0 of topic orders")
 }
 
-// A dedicated controller's file lacks the brokers' defaults.
+// A dedicated controller's file lacks the brokers' defaults, and at first their store too.
 func TestRestoreKeepsTheBrokersRetention(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	settings := append(slices.Clone(fast), "sluice.remote.url=file://"+dir)
 	controllers, brokers := cluster.NewSeparate(t, 1, 1, cluster.Options{Overrides: settings, ReadyWithin: site.Patience})
 	brokers[0].Override("log.retention.ms=-1")
+	controllers[0].Override("sluice.remote.url=")
 	cluster.StartAll(t, slices.Concat(controllers, brokers))
 	old := &rig{site.Of(t, brokers...), dir}
+	old.awaitStatus(1, "controller 2 has no sluice.remote.url", "cluster health")
+	old.Await("controller 2 has no sluice.remote.url", "remote status")
+	controllers[0].Kill()
+	controllers[0].Override("sluice.remote.url=file://" + dir)
+	cluster.StartAll(t, controllers)
+	old.Await("ownership: owned", "remote status")
 	old.Sluice("topic create orders -p 1 -c remote.storage.enable=true")
 	old.Produce("orders", 0, 3)
 	old.awaitUploadedTo("orders", 3)

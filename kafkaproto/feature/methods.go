@@ -29,6 +29,7 @@ var methodLevels = map[uint16]Level{
 	0x610: Level6, // a call or stream relayed by replica/member
 
 	0x630: Level6, // backup.Method
+	0x631: Level6, // remoteadmin.Method
 }
 
 // OfMethod returns the level that introduced a peer method. An undeclared method counts as part of the

@@ -30,21 +30,25 @@ func (b *Broker) remoteAction(r *Request, req *remotestorage.Request, resp *remo
 	if err := r.check(op, acl.Cluster()); err != nil {
 		return err
 	}
+	ctx := connContext{context.Background(), r.Conn}
 	switch {
 	case b.Remote == nil:
 		return kerr.BrokerNotAvailable
 	case req.Action == remotestorage.Check:
 		resp.Broker = b.Remote.Check()
+		resp.Broker.Problems = append(b.Remote.ControllerProblems(ctx), resp.Broker.Problems...)
 		return nil
 	case req.Action == remotestorage.Describe:
-		resp.Broker = b.Remote.Describe(req.Topics)
+		if resp.Broker = b.Remote.Describe(req.Topics); len(req.Topics) == 0 { // a listing of topics must not wait for peers
+			resp.Broker.Problems = append(b.Remote.ControllerProblems(ctx), resp.Broker.Problems...)
+		}
 		return nil
 	case req.Action == remotestorage.Verify && len(req.Topics) > 0:
 		if err := r.check(acl.Read, acl.Topic(req.Topics[0])); err != nil {
 			return err
 		}
 	}
-	resp.Verified, err = b.Remote.Run(connContext{context.Background(), r.Conn}, req)
+	resp.Verified, err = b.Remote.Run(ctx, req)
 	if op == acl.Alter {
 		r.changed(acl.Cluster(), kafkaproto.Code(err), "claim object storage %q", b.Config.Broker().Remote.URL)
 	}

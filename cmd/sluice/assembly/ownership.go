@@ -1,8 +1,11 @@
 package assembly
 
 import (
+	"context"
+
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ownership"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/remoteadmin"
+	"github.com/sluicelog/sluice/kafkaproto"
 )
 
 // startOwnership needs current metadata.
@@ -37,8 +40,21 @@ func (b *Broker) stopOwnership() {
 func (b *Broker) Ownership() *ownership.Service { return b.ownership.Load() }
 
 func (b *Broker) newRemoteAdmin() *remoteadmin.Service {
-	return remoteadmin.New(remoteadmin.Options{
+	o := remoteadmin.Options{
 		Node: b.Controller.NodeID(), Clock: b.o.Clock, Config: b.o.Config, Image: b.Controller.Image, Engine: b.Engine,
 		Ownership: b.Ownership(), Uploader: b.Tiering(), Reader: b.RemoteReader(),
-	})
+		ActiveController: func() kafkaproto.NodeID { return b.Controller.Leadership().Leader },
+	}
+	if b.peers != nil {
+		o.Peers = b.peers.member
+	}
+	return remoteadmin.New(o)
+}
+
+func (c *peers) serveRemoteAdmin(_ context.Context, from kafkaproto.NodeID, _ []byte) ([]byte, error) {
+	b := c.handlers.Load()
+	if b == nil || from < 0 {
+		return nil, errNotRunning
+	}
+	return b.Remote.ServePeer()
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/backup"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/mirror"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/remoteadmin"
 	"github.com/sluicelog/sluice/controller/balancer"
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/controller/quorum"
@@ -154,6 +155,7 @@ func (c *peers) calls() map[uint16]member.Call {
 	calls := map[uint16]member.Call{
 		methodUnusable:     c.healer.handle,
 		MethodGroupOffsets: c.b.handleGroupOffsets,
+		remoteadmin.Method: c.serveRemoteAdmin,
 		balancer.MethodDisk: func(ctx context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
 			if b := c.balancer.Load(); b != nil {
 				return b.HandleDisk(ctx, from, body)

@@ -29,6 +29,9 @@ type Options struct {
 	Ownership *ownership.Service
 	Uploader  *tiering.Service
 	Reader    *remote.Reader
+	// Peers is nil on a single node.
+	Peers            Peers
+	ActiveController func() kafkaproto.NodeID
 }
 
 // Service describes and verifies a broker's object storage.
