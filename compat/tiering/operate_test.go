@@ -154,9 +154,10 @@ func TestCopiedDirectoryAndClaim(t *testing.T) {
 func TestForcedClaimOfAWrongPrefixKeepsEveryReplica(t *testing.T) {
 	t.Parallel()
 	r := start(t, 3)
-	r.Sluice("topic create orders -p 1 -c remote.storage.enable=true")
+	r.Sluice("topic create orders -p 1 -r 3 -c remote.storage.enable=true")
 	r.Produce("orders", 0, 10)
 	r.awaitUploadedTo("orders", 10)
+	r.Healthy()
 	r.killAll()
 	r.dir = t.TempDir()
 	obstacle := filepath.Join(r.dir, "topics") // keeps the leader from uploading the records again
