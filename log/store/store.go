@@ -73,12 +73,9 @@ type Options struct {
 	// remote sources. It receives the zero pointer when tiering ends or the log is closed. The calls for one log are
 	// serial, and each returns before a segment is deleted because of its pointer. It must not block.
 	OnRemote func(l *Log, p bucket.Pointer)
-	// MayEvict reports whether the bucket can be relied on now. Unless it does, or if it is nil, uploaded segments stay on
-	// the disk and in snapshots. It must not block.
-	MayEvict func() bool
-	// ConfirmedEnd returns the end of a log's committed manifest that this broker has found in the bucket, or 0. Later
-	// records stay on the disk and in snapshots. If it is nil, a pointer needs no confirmation. It must not block.
-	ConfirmedEnd func(l *Log) kafkaproto.Offset
+	// Uploaded records leave the disk and snapshots only while MayEvict holds, and below ConfirmedEnd. Neither may block.
+	MayEvict     func() bool                    // the bucket can be relied on now; nil: never
+	ConfirmedEnd func(l *Log) kafkaproto.Offset // of a committed manifest that was found there, or 0; nil: no bound
 
 	knobs knobs
 }
