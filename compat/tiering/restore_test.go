@@ -172,6 +172,7 @@ func TestRestoreOnFewerBrokers(t *testing.T) {
 	for line, want := range map[string]string{
 		"consume sevens -o start -e":                     "^7\n$",
 		"consume state -o start -e":                      "^1\n2\n$",
+		"config get topic dlq.jobs":                      `remote.storage.enable\W+true`,
 		"consume local -o start -e":                      "^$",
 		"consume orders -g readers -n 1":                 "^6\n$",
 		"consume jobs --share -g jobs -n 1":              "^4\n$",

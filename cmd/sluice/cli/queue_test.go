@@ -35,6 +35,11 @@ func (f *fixture) failsWith(command string, code int, text string) {
 
 func TestInterruptedQueueCommandsCanBeRepeated(t *testing.T) {
 	f := startWithACLs(t)
+	for _, topic := range []string{"jobs", "dlq.jobs"} {
+		f.denied("DescribeConfigs", "--topic "+topic, func() { f.failsWith("queue create jobs", exitDenied, "DescribeConfigs on topic "+topic) })
+	}
+	f.denied("DescribeConfigs", "--topic plain", func() { f.failsWith("topic create plain -p 2", 0, "2 partitions, 1 replica") })
+	f.ok("", words("topic delete plain --yes")...)
 	for _, group := range []string{"sluice-redrive-dlq.jobs", "jobs"} {
 		f.denied("Read", "--group "+group, func() { f.failsWith("queue create jobs", exitDenied, "queue jobs is incomplete") })
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
@@ -64,7 +63,7 @@ func (e *env) topicCreate(o topicCreate, names []string) error {
 		for _, r := range topics.CreateAll(ctx, c.service(), spec, names, o.dryRun) {
 			switch {
 			case r.Err == nil:
-				e.saidCreated(r.Response, o.dryRun)
+				e.saidCreated(r, o.dryRun)
 				made = append(made, r.Topic)
 			case errors.Is(r.Err, kerr.TopicAlreadyExists) && o.ifMissing:
 				e.say("topic %s already exists", r.Name)
@@ -79,14 +78,17 @@ func (e *env) topicCreate(o topicCreate, names []string) error {
 	})
 }
 
-func (e *env) saidCreated(r kadm.CreateTopicResponse, dryRun bool) {
+func (e *env) saidCreated(r topics.Created, dryRun bool) {
 	verb := "created"
 	if dryRun {
 		verb = "would create"
 	}
-	e.say("%s topic %s: %s, %s", verb, r.Topic, count(int64(r.NumPartitions), "partition"),
-		count(int64(r.ReplicationFactor), "replica"))
-	if _, ours := r.Configs[durabilityKey]; ours && r.ReplicationFactor == 2 {
+	if r.Partitions < 0 { // a dry run without DescribeConfigs
+		e.say("%s topic %s", verb, r.Name)
+		return
+	}
+	e.say("%s topic %s: %s, %s", verb, r.Name, count(int64(r.Partitions), "partition"), count(int64(r.Replicas), "replica"))
+	if _, ours := r.Response.Configs[durabilityKey]; ours && r.Replicas == 2 {
 		e.say(twoReplicas)
 	}
 }

@@ -183,11 +183,12 @@ func (cr *creation) changes() (all []kadm.AlterConfig) {
 // validate lets the broker check each step, so that bad input leaves nothing behind.
 func (cr *creation) validate(ctx context.Context, c *service.Client) error {
 	cr.result = Created{Name: cr.name, DeadLetterTopic: cr.lettersName, Existed: cr.topic != nil}
-	maxBytes := cr.topicSpec.Config[maxBytesKey]
+	maxBytes, tiered := cr.topicSpec.Config[maxBytesKey], cr.topicSpec.Config[config.RemoteEnableKey]
 	if cr.topic != nil {
+		tiered = settingOf(cr.topic, config.RemoteEnableKey)
 		cr.result.Partitions, cr.result.Replicas, maxBytes = cr.topic.Partitions, cr.topic.Replicas, settingOf(cr.topic, maxBytesKey)
 	} else {
-		planned, err := topics.Create(ctx, c, cr.topicSpec, true)
+		planned, err := planTopic(ctx, c, cr.topicSpec)
 		if err != nil {
 			return err
 		}
@@ -204,11 +205,23 @@ func (cr *creation) validate(ctx context.Context, c *service.Client) error {
 	if n, err := strconv.ParseInt(maxBytes, 10, 64); err == nil {
 		cr.lettersSpec.Config[maxBytesKey] = strconv.FormatInt(min(n+letterHeadroom, math.MaxInt32), 10)
 	}
+	if tiered != "" { // a restore that brings back the queue must bring back its dead letters
+		cr.lettersSpec.Config[config.RemoteEnableKey] = tiered
+	}
 	if cr.letters != nil {
 		return nil
 	}
-	_, err := topics.Create(ctx, c, cr.lettersSpec, true)
+	_, err := planTopic(ctx, c, cr.lettersSpec)
 	return err
+}
+
+// planTopic validates a part of a queue. Without DescribeConfigs the response has neither its size nor its settings.
+func planTopic(ctx context.Context, c *service.Client, spec topics.Spec) (topics.Created, error) {
+	planned, err := topics.Create(ctx, c, spec, true)
+	if err == nil && planned.Response.NumPartitions < 0 {
+		err = service.Errorf(service.Denied, "a queue needs the permission DescribeConfigs on topic %s", spec.Name)
+	}
+	return planned, err
 }
 
 // apply creates the topic after everything that protects its records.

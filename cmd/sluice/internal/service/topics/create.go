@@ -68,7 +68,14 @@ func CreateAll(ctx context.Context, c *service.Client, spec Spec, names []string
 			usable = append(usable, name)
 		}
 	}
-	await(ctx, c, usable, hasLeaders)
+	await(ctx, c, usable, func(t kmsg.MetadataResponseTopic) bool {
+		// Without DescribeConfigs, only the metadata has the size of the topic.
+		i := slices.IndexFunc(all, func(made Created) bool { return t.Topic != nil && made.Name == *t.Topic })
+		if i >= 0 && all[i].Partitions < 0 && len(t.Partitions) > 0 {
+			all[i].Partitions, all[i].Replicas = len(t.Partitions), len(t.Partitions[0].Replicas)
+		}
+		return hasLeaders(t)
+	})
 	return all
 }
 
