@@ -59,8 +59,13 @@ func (s *Service) Status() Status {
 	case known && last.Fence != "":
 		return Status{State: Fencing}
 	case !known && !last.missing:
+		advice := "Correct the URL, or stop that cluster and run sluice remote claim"
+		if !claim.Established {
+			advice = "To replace that cluster with this new one, run sluice cluster restore. " +
+				"Otherwise correct the URL, or stop that cluster and run sluice remote claim"
+		}
 		return Status{Foreign, fmt.Sprintf("another cluster, or a copy of this one, owns sluice.remote.url (cluster id %.40q, last active %s); "+
-			"%s. Correct the URL, or stop that cluster and run sluice remote claim", last.Cluster, lastActive(last.WrittenMs), stopped)}
+			"%s. %s", last.Cluster, lastActive(last.WrittenMs), stopped, advice)}
 	case last.missing && (!last.empty || claim.Established):
 		return Status{Missing, "sluice.remote.url has no owner object; " + stopped +
 			". Correct the URL, or run sluice remote verify and then sluice remote claim"}
