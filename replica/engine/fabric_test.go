@@ -35,6 +35,8 @@ type fabric struct {
 	alone   map[kafkaproto.NodeID]bool // isolated
 	lines   map[[2]kafkaproto.NodeID]chan transport.Message
 	wg      sync.WaitGroup
+	// opened is closed when the latest call of open has returned. Messages wait for it.
+	opened atomic.Pointer[chan struct{}]
 	// drops has messages lost; nil: none. With mu held.
 	drops func(to kafkaproto.NodeID, m *transport.Message) bool
 }
@@ -103,6 +105,9 @@ func (f *fabric) line(from, to *testBroker) {
 	f.wg.Go(func() {
 		for m := range c {
 			time.Sleep(time.Duration(f.delay.Load()))
+			if opened := f.opened.Load(); opened != nil {
+				<-*opened
+			}
 			if m.Payload != nil {
 				parts, release, err := m.Payload.Load()
 				if err != nil {
@@ -179,9 +184,14 @@ func on(nodes ...kafkaproto.NodeID) []Replica {
 	return rs
 }
 
-// open gives the partition to the brokers that are to have a replica.
+// open gives the partition to the brokers that are to have a replica. It holds back all messages meanwhile: an engine
+// drops those for a partition that it has not opened, so the scheduler would decide whether a replica lags until the
+// first heartbeat.
 func (f *fabric) open(s Spec) {
 	f.t.Helper()
+	opened := make(chan struct{})
+	f.opened.Store(&opened)
+	defer close(opened)
 	s.ID, s.TP, s.Config.Strict, s.Config.Delete = partitionID(1), partitionName(1), true, true
 	for _, r := range s.Replicas {
 		if err := f.brokers[r.Node-1].engine.Open(s); err != nil {

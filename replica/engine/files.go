@@ -37,13 +37,8 @@ func (r *replicated) filesFirst() bool {
 	if o.busy {
 		return false
 	}
-	have := uint64(math.MaxUint64) // by all who vote and stay: they go on with entries
-	r.g.Progress(func(id uint64, p group.Progress) {
-		if !p.Learner && slices.ContainsFunc(r.target, func(m Replica) bool { return m.ID == id }) {
-			have = min(have, p.Match, p.Commit)
-		}
-	})
-	if have == math.MaxUint64 {
+	have, anyStays := r.trimBound()
+	if !anyStays {
 		return true
 	}
 	o.busy = true
@@ -55,4 +50,21 @@ func (r *replicated) filesFirst() bool {
 		r.do(func(*group.Group) { o.busy, o.done = false, done || err != nil })
 	})
 	return o.done
+}
+
+// trimBound returns the index up to which the Raft log can be trimmed, and whether any voter stays. It keeps the entries
+// that a staying voter lacks, and those that a leaving voter in the ISR lacks: that voter counts for the quorum until the
+// reassignment ends, and would not while it received a snapshot. The caller holds mu and leads.
+func (r *replicated) trimBound() (index uint64, anyStays bool) {
+	index = math.MaxUint64
+	inSync := r.lead.Load().InSync
+	r.g.Progress(func(id uint64, p group.Progress) {
+		stays := !p.Learner && slices.ContainsFunc(r.target, func(m Replica) bool { return m.ID == id })
+		node, known := r.nodes[id]
+		if stays || !p.Learner && known && slices.Contains(inSync, node) && !r.e.isDead(node) {
+			index = min(index, p.Match, p.Commit)
+		}
+		anyStays = anyStays || stays
+	})
+	return index, anyStays
 }

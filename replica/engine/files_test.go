@@ -39,7 +39,6 @@ func TestNewReplicasGetFiles(t *testing.T) {
 				}
 				f.open(Spec{Replicas: before})
 				fill(t, f.leader(), filesFrom>>20+4)
-				synctest.Wait() // a commit needs only a majority, and the Raft log is not retained for a voter that leaves
 				s := Spec{Replicas: append(before, after[len(after)-1]), Adding: after[len(after)-1:], First: []uint64{10}}
 				if !alone {
 					s.First, s.Removing = []uint64{10, 20, 30}, on(3)
@@ -53,6 +52,37 @@ func TestNewReplicasGetFiles(t *testing.T) {
 					if n := b.streams.Load(); (n > 0) != (b.node == new) {
 						t.Errorf("broker %d fetched files %d times", b.node, n)
 					}
+				}
+			})
+		})
+	}
+}
+
+// TestTrimWaitsForLeavingVoter reassigns a partition away from a voter that lags. The leader keeps the entries that
+// the voter lacks while it is in the ISR, and does not delay the new replica for a voter that is down.
+func TestTrimWaitsForLeavingVoter(t *testing.T) {
+	for _, down := range []bool{false, true} {
+		t.Run(fmt.Sprint("down=", down), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFabric(t, 4)
+				defer f.close()
+				f.open(Spec{Replicas: on(1, 2, 3)})
+				p := f.leader()
+				f.same(1, 2, 3)
+				f.isolate(3, true)
+				if down {
+					f.brokers[0].engine.BrokerDown(3)
+				}
+				fill(t, p, filesFrom>>20+1)
+				f.open(Spec{Replicas: on(1, 2, 3, 4), Adding: on(4), Removing: on(3), First: []uint64{10, 20, 30}})
+				time.Sleep(8 * tickEvery) // less than an election timeout
+				if first, _ := p.log.RaftStorage().FirstIndex(); (first > 1) != down {
+					t.Errorf("the retained Raft log starts at index %d", first)
+				}
+				f.isolate(3, down)
+				wantPlaced(t, f, 1, on(1, 2, 4))
+				if leaving, added := f.brokers[2].streams.Load(), f.brokers[3].streams.Load(); leaving != 0 || added != 1 {
+					t.Errorf("the leaving voter received %d snapshots and the new replica %d, want 0 and 1", leaving, added)
 				}
 			})
 		})
