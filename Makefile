@@ -37,7 +37,7 @@ export RAPID_SEED ?= 1
 export CGO_ENABLED := 0
 export GOFLAGS := $(GOFLAGS) -trimpath
 
-.PHONY: help build run test e2e verify generate tidy schema race lint lint-new apidiff upgrade fuzz bench bench-kafka diff compat chaos xa soak dist dist-test clean
+.PHONY: help build run test e2e verify generate tidy schema race lint lint-new apidiff upgrade fuzz fuzz-build bench bench-kafka diff compat chaos xa soak dist dist-test clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | expand -t 14
@@ -72,6 +72,8 @@ schema: ## regenerate the request layouts from Kafka's message definitions (need
 tidy: ## go.mod and go.sum hold what is imported, no more
 	$(GO) mod tidy -diff
 
+# By default, each test binary sleeps for a second before it exits.
+race: export GORACE ?= atexit_sleep_ms=0
 race: export CGO_ENABLED := 1
 race: ## the tests under the race detector (needs a C compiler)
 	@$(GO) test -vet=off -race -short -timeout 25m $(shell $(GO) list ./... | grep -v /compat/)
@@ -97,6 +99,9 @@ upgrade: build ## rolling upgrade from each release and rollback, under load
 
 fuzz: ## every fuzz target, for FUZZTIME each (20s)
 	@GO="$(GO)" FUZZTIME="$(FUZZTIME)" compat/fuzz.sh
+
+fuzz-build: ## only compile the fuzz targets, into FUZZDIR, where make fuzz then finds them
+	@GO="$(GO)" FUZZTIME="$(FUZZTIME)" compat/fuzz.sh build
 
 bench: ## benchmarks with allocations
 	$(GO) test -run '^$$' -bench . -benchmem -count $(COUNT) $(shell $(GO) list ./... | grep -v /compat/) ./compat/bench
