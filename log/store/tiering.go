@@ -52,6 +52,9 @@ func (l *Log) Remote() bucket.Pointer {
 // LocalStart is the first offset that can be read from this disk. It is never below the log start.
 func (l *Log) LocalStart() kafkaproto.Offset { return max(l.FirstStored(), l.StartOffset()) }
 
+// LowDisk reports whether free space is so low that every uploaded segment is to be deleted.
+func (l *Log) LowDisk() bool { return l.store.space.tight.Load() }
+
 // evicted reports whether some retained records are only in the bucket.
 func (l *Log) evicted() bool { return l.FirstStored() > l.StartOffset() }
 

@@ -2,6 +2,7 @@ package tiering
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"sync"
@@ -130,8 +131,8 @@ func (c *Confirmer) consider(r *replica, tenure uint64) {
 
 func (c *Confirmer) work() {
 	for r, to := c.dequeue(); r != nil; r, to = c.dequeue() {
-		id, tenure := r.log.ID(), c.o.Tenure() // before the request, so that a claim during it voids the result
-		_, err := remote.GetManifest(c.ctx, c.requests, bucket.Partition{Topic: id.Topic, Index: id.Partition}, to)
+		tenure := c.o.Tenure() // before the request, so that a claim during it voids the result
+		err := c.confirm(r.log, to)
 		switch failures := c.settle(r, to, tenure, err); {
 		case err == nil:
 			r.log.RetryDeletion()
@@ -140,6 +141,22 @@ func (c *Confirmer) work() {
 				"partition", r.log.TP().String(), "error", err)
 		}
 	}
+}
+
+// confirm reads the manifest of a pointer. The leader deletes an old manifest even if a follower has not applied a newer
+// pointer, and a follower with a full disk cannot apply one before it evicts. On a low disk, a successor therefore counts.
+func (c *Confirmer) confirm(l *store.Log, to bucket.Pointer) error {
+	p := bucket.Partition{Topic: l.ID().Topic, Index: l.ID().Partition}
+	_, err := remote.GetManifest(c.ctx, c.requests, p, to)
+	if !errors.Is(err, bucket.ErrNotFound) || to.End == 0 || !l.LowDisk() {
+		return err
+	}
+	m, newest, newestErr := remote.NewestManifest(c.ctx, c.requests, p)
+	if newestErr != nil || newest.State != bucket.Tiered || newest.Manifest.Compare(to.Manifest) <= 0 || newest.End < to.End ||
+		to.End > m.LogStart && differ(epochAt(m.Epochs, to.End-1), l.EpochOf(to.End-1)) {
+		return err
+	}
+	return nil
 }
 
 // dequeue ends the worker if it returns nil.

@@ -1,11 +1,13 @@
 package tiering
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/sluicelog/sluice/log/remotetest"
 	"github.com/sluicelog/sluice/log/store"
+	"github.com/sluicelog/sluice/log/vfs"
 )
 
 // Without its uploader, the rig's replica knows as little as a follower.
@@ -66,5 +68,45 @@ func TestMissingManifestVoidsAnEarlierConfirmation(t *testing.T) {
 		newer.Manifest.Counter++
 		r.confirmer.Track(l, newer)
 		r.await(interval, "the end of the confirmation", func() bool { return r.confirmer.End(l) == 0 })
+	})
+}
+
+// shrinkingDisk reports the free space that a test sets.
+type shrinkingDisk struct {
+	vfs.FS
+	free atomic.Int64
+}
+
+func (d *shrinkingDisk) Free(string) (int64, error) { return d.free.Load(), nil }
+
+// A follower with a full disk cannot apply a newer pointer, and the leader deletes the manifest of its old one.
+func TestLaterManifestCountsOnALowDisk(t *testing.T) {
+	const reserve = 1 << 20
+	disk := &shrinkingDisk{FS: vfs.Memory()}
+	disk.free.Store(1 << 40)
+	withRig(t, func(r *rig) { r.fs, r.reserve = disk, reserve }, func(r *rig) {
+		r.produce(100)
+		r.awaitUpload(2 * interval)
+		l, old := r.partition().Log(), r.pointer()
+		r.produce(100)
+		r.awaitUpload(2 * interval)
+		r.awaitNoGarbage()
+		r.service.Close()
+		r.confirmer.Track(l, old)
+		if time.Sleep(2 * maxBackoff); r.confirmer.End(l) != 0 {
+			r.t.Fatal("a deleted manifest is confirmed while the disk has room")
+		}
+		key := prefix.ManifestKey(r.pointer().Manifest)
+		later, _ := r.bucket.Object(key)
+		r.bucket.SetObject(key, nil)
+		disk.free.Store(reserve + 1)
+		if time.Sleep(4 * maxBackoff); !l.LowDisk() || l.LocalStart() != 0 {
+			r.t.Fatalf("low disk: %t; the local start is %d without any manifest", l.LowDisk(), l.LocalStart())
+		}
+		r.bucket.SetObject(key, later)
+		r.await(2*maxBackoff, "eviction", func() bool { return l.LocalStart() > 0 })
+		if l.LocalStart() > old.End {
+			r.t.Errorf("the local start is %d, after the end %d of the replica's pointer", l.LocalStart(), old.End)
+		}
 	})
 }

@@ -22,7 +22,8 @@
 //	T6  An idle partition holds no manifest, goroutine or timer, and proposes nothing.
 //	T7  A leader keeps its uploaded segments while it has a reason to doubt the objects.
 //	T8  A replica deletes or omits only records of a committed manifest that its broker has read since it last gained
-//	    the ownership, and none once it has found the committed manifest missing or corrupt.
+//	    the ownership, and none once it has found the committed manifest missing or corrupt. On a low disk, a
+//	    later manifest that covers the same records stands in for a missing one.
 //
 // Service.mu is never held during a request, a disk read or a commit (B6).
 //

@@ -35,6 +35,7 @@ type rig struct {
 	bucket     *remotetest.Bucket
 	config     store.Config
 	partitions int
+	reserve    int64
 	remote     atomic.Pointer[config.Remote]
 	foreign    atomic.Bool
 	claims     atomic.Uint64
@@ -82,7 +83,7 @@ func (r *rig) start() {
 			reader.Attach(l.Sources(), bucket.Partition{Topic: l.ID().Topic, Index: l.ID().Partition}, p)
 			confirmer.Track(l, p)
 		},
-		ConfirmedEnd: confirmer.End,
+		ConfirmedEnd: confirmer.End, Reserve: r.reserve,
 	})
 	r.must(err)
 	r.must(s.RaiseFormat(feature.Level6))
