@@ -93,8 +93,6 @@ func (u *upload) measure() (sum [md5.Size]byte, err error) {
 	t := table{aborted: overlapping(u.Aborted, u.Base, u.Next)}
 	index, next := newIndexWriter(&u.index.filters, &u.index, u.Input), kafkaproto.Offset(0)
 	err = u.scan(func(b batch.Batch, pos int64) error {
-		digesting <- struct{}{}
-		defer func() { <-digesting }()
 		if err := b.VerifyCRC(); err != nil {
 			return err
 		}
@@ -108,7 +106,9 @@ func (u *upload) measure() (sum [md5.Size]byte, err error) {
 			o.MaxTimestamp, o.MaxTimestampAt = b.MaxTimestamp(), b.LastOffset()
 		}
 		t.add(b, pos, cmp.Or(u.ChunkBytes, chunkBytes))
+		digesting <- struct{}{}
 		digest.Write(b)
+		<-digesting // before the index, which can wait for memory
 		return index.add(b, pos)
 	})
 	if err == nil {
