@@ -56,6 +56,11 @@ func (s *Service) collectGroups(ctx context.Context, img *meta.Image) collected 
 	var wg sync.WaitGroup
 	for _, n := range img.Nodes() {
 		if !s.isUp(n.ID) {
+			if len(img.BrokerConfig(strconv.Itoa(int(n.ID)))) > 0 { // its file is unknown, but not what was set for its id
+				mu.Lock()
+				keepMost(all.defaults, removalDefaults(s.o.Config.Static(), img, img.BrokerConfig(""), n.ID))
+				mu.Unlock()
+			}
 			continue
 		}
 		wg.Go(func() {
