@@ -193,7 +193,7 @@ func (p *planner) createQueue(ctx context.Context, c *service.Client, q queue, s
 			delete(t.Config, key)
 		}
 	}
-	spec := queues.Spec{Topic: t.spec(), Group: q.GroupConfig}
+	spec := queues.Spec{Topic: t.spec(), Group: q.GroupConfig, TierLetters: q.DeadLetterConfig[config.RemoteEnableKey]}
 	planned, err := queues.Create(ctx, c, spec, true)
 	if err == nil && len(q.DeadLetterConfig) > 0 && p.existing[state.DeadLetterTopic] == nil {
 		_, err = topics.Create(ctx, c, state.DeadLetterSpec(q.DeadLetterConfig, spec.Topic.Replicas), true)

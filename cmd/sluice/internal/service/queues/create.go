@@ -36,6 +36,8 @@ type Spec struct {
 	MaxDeliveries       int
 	// Group overrides the group settings that the other fields determine. Other keys are ignored.
 	Group map[string]string
+	// TierLetters is remote.storage.enable of the dead-letter topic. If it is empty, that topic follows the queue.
+	TierLetters string
 }
 
 func (s Spec) groupSettings(letters string) (map[string]string, error) {
@@ -111,6 +113,9 @@ func planCreate(ctx context.Context, c *service.Client, spec Spec) (cr creation,
 	cr.topicSpec.Config = map[string]string{policyKey: "acked", groupsKey: cr.name}
 	maps.Copy(cr.topicSpec.Config, spec.Topic.Config)
 	cr.lettersSpec = lettersSpec(cr.lettersName, spec.Topic.Replicas)
+	if spec.TierLetters != "" {
+		cr.lettersSpec.Config[config.RemoteEnableKey] = spec.TierLetters
+	}
 	if err := cr.conflict(); err != nil {
 		return cr, service.Errorf(service.Conflict, "cannot create queue %s: %w", cr.name, err)
 	}
@@ -205,7 +210,7 @@ func (cr *creation) validate(ctx context.Context, c *service.Client) error {
 	if n, err := strconv.ParseInt(maxBytes, 10, 64); err == nil {
 		cr.lettersSpec.Config[maxBytesKey] = strconv.FormatInt(min(n+letterHeadroom, math.MaxInt32), 10)
 	}
-	if tiered != "" { // a restore that brings back the queue must bring back its dead letters
+	if tiered != "" && cr.lettersSpec.Config[config.RemoteEnableKey] == "" { // a restore that brings back the queue must bring back its dead letters
 		cr.lettersSpec.Config[config.RemoteEnableKey] = tiered
 	}
 	if cr.letters != nil {
@@ -255,6 +260,13 @@ func (cr *creation) createLetters(ctx context.Context, c *service.Client) (err e
 	}
 	if cr.letters != nil {
 		partitions = cr.letters.Partitions
+		tiered := cr.lettersSpec.Config[config.RemoteEnableKey]
+		if cr.topic == nil && tiered == "true" && settingOf(cr.letters, config.RemoteEnableKey) != tiered {
+			tier := []kadm.AlterConfig{{Op: kadm.SetConfig, Name: config.RemoteEnableKey, Value: &tiered}}
+			if err := settings.Alter(ctx, c, settings.Topic(cr.lettersName), tier, false); err != nil {
+				return err
+			}
+		}
 	}
 	return startGroup(ctx, c, progressGroup(cr.lettersName), groupadmin.Classic, cr.lettersName, partitions)
 }
