@@ -124,7 +124,7 @@ func checkDrained(ctx context.Context, c *client, from, to int32) error {
 	var errs []error
 	for id := from; id < to; id++ {
 		drain := fmt.Sprintf("run \"sluice cluster drain %d --wait\" before you lower replicas", id)
-		switch b, replicas := v.Broker(id), v.ReplicaCount(id); {
+		switch b, replicas := v.Broker(id), max(v.ReplicaCount(id), v.Assigned[id].Replicas); {
 		case replicas > 0:
 			errs = append(errs, failf(exitConflict, "broker %d has replicas of %s; %s", id, count(int64(replicas), "partition"), drain))
 		case b != nil && b.Problem == "" && !b.Draining:
