@@ -83,3 +83,19 @@ func TestStuckQueueRespectsACLs(t *testing.T) {
 		})
 	}
 }
+
+func TestDeadLettersAreTieredWithTheirQueue(t *testing.T) {
+	t.Parallel()
+	f := start(t, "sluice.remote.url=file://"+t.TempDir())
+	tiered := func(topic string) bool {
+		return strings.Contains(f.ok("", "config", "get", "topic", topic, "remote.storage.enable"), "true")
+	}
+	f.ok("", words("queue create jobs")...)
+	f.ok("", words("topic delete jobs --yes")...)
+	f.ok("", words("group delete jobs --yes")...)
+	f.ok("", words("queue create jobs -c remote.storage.enable=true")...)
+	f.applies(`queues: [{name: own, config: {remote.storage.enable: "true"}, dead_letter_config: {remote.storage.enable: "false"}}]`, 0, "own")
+	if !tiered("dlq.jobs") || !tiered("own") || tiered("dlq.own") {
+		t.Errorf("tiered: dlq.jobs %t, own %t, dlq.own %t; want all but the last", tiered("dlq.jobs"), tiered("own"), tiered("dlq.own"))
+	}
+}
