@@ -35,6 +35,8 @@ func guideSteps(t *testing.T, section, dir string, env ...string) (steps []*exec
 }
 
 // smallMirrorMaker adds a flow to Sluice with the default policy and filters, and adapts to single brokers and a short test.
+// MirrorMaker copies settings only to topics that it has listed on the target. Its first listing does not wait for its
+// own CreateTopics request, and by default the next one follows after ten minutes.
 const smallMirrorMaker = `
 clusters = sluice, kafka, other
 sluice->other.enabled = true
@@ -49,6 +51,7 @@ status.storage.replication.factor = 1
 offset.storage.partitions = 1
 status.storage.partitions = 1
 offset.flush.interval.ms = 1000
+refresh.topics.interval.seconds = 1
 sync.topic.configs.interval.seconds = 1
 sync.group.offsets.interval.seconds = 1
 emit.checkpoints.interval.seconds = 1
