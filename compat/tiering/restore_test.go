@@ -333,6 +333,26 @@ func TestRestoreKeepsTheBrokersRetention(t *testing.T) {
 	restored.Holds("orders", 0, 3)
 }
 
+// Only the file of broker 2 has the longer default, and the last backups are written while that broker is down.
+func TestRestoreKeepsTheRetentionOfABrokerThatIsDown(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	old := &rig{site.New(t, 3, cluster.Options{Overrides: append(slices.Clone(fast), "sluice.remote.url=file://"+dir)}), dir}
+	old.Brokers[1].Override("log.retention.ms=-1")
+	old.Start()
+	old.Healthy()
+	old.Sluice("topic create orders -p 1 -r 3 -c remote.storage.enable=true")
+	old.Produce("orders", 0, 3)
+	restored := startOn(t, 1, dir)
+	restored.awaitPlan(map[string]int64{"orders-0": 3})
+	old.Brokers[1].Kill()
+	restored.awaitPlan(map[string]int64{"orders-0": 3})
+	old.killAll()
+	restored.Sluice("cluster restore --yes")
+	restored.Expect(0, `retention.ms\W+-1`, "config get topic orders retention.ms")
+	restored.Holds("orders", 0, 3)
+}
+
 // firstObject returns the file of the first object in the newest manifest of a topic's partition 0.
 func (r *rig) firstObject(topic kadm.TopicID) string {
 	p := bucket.Partition{Topic: kafkaproto.TopicID(topic)}

@@ -267,21 +267,47 @@ func TestOutdatedSettingsRemoveNothing(t *testing.T) {
 	}
 }
 
-func TestDefaultsOfSingleBrokersRemoveNothing(t *testing.T) {
-	target := meta.Empty()
+// twoBrokers returns a cluster in which a setting is set for broker 1 alone.
+func twoBrokers(t *testing.T, name, value string) *meta.Image {
+	img := meta.Empty()
 	for _, cmd := range []meta.Command{
 		meta.InitCluster{ClusterID: seriesB},
 		meta.RegisterBroker{ID: 1, Directory: "d"},
-		meta.AlterConfigs{Resources: []meta.AlterResource{{Type: meta.ResourceBroker, Name: "1", Ops: []meta.AlterOp{{Name: "log.retention.bytes", Value: new("5")}}}}},
+		meta.RegisterBroker{ID: 2, Directory: "e"},
+		meta.AlterConfigs{Resources: []meta.AlterResource{{Type: meta.ResourceBroker, Name: "1", Ops: []meta.AlterOp{{Name: name, Value: &value}}}}},
 	} {
-		records, _, err := target.Execute(cmd, meta.Env{Static: testStatic(t), Node: 1, BootstrapLevel: feature.Base})
+		records, _, err := img.Execute(cmd, meta.Env{Static: testStatic(t), Node: 1, BootstrapLevel: feature.Base})
 		if err == nil {
-			target, err = target.Apply(records...)
+			img, err = img.Apply(records...)
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
+	return img
+}
+
+func TestDefaultsOfABrokerThatDoesNotReport(t *testing.T) {
+	img, reported := twoBrokers(t, "log.retention.ms", "-1"), map[string]string{"retention.ms": "5"}
+	for _, c := range []struct {
+		reports  brokerDefaults
+		want     string
+		complete bool
+	}{
+		{brokerDefaults{1: reported, 2: reported}, "5", true},
+		{brokerDefaults{1: reported}, "5", false},
+		{brokerDefaults{2: reported}, "-1", false},
+		{brokerDefaults{1: nil, 2: reported}, "-1", false},
+		{brokerDefaults{3: reported}, "", false},
+	} {
+		if got, complete := c.reports.merge(testStatic(t), img); got["retention.ms"] != c.want || complete != c.complete {
+			t.Errorf("%v: got %v, complete %t", c.reports, got, complete)
+		}
+	}
+}
+
+func TestDefaultsOfSingleBrokersRemoveNothing(t *testing.T) {
+	target := twoBrokers(t, "log.retention.bytes", "5")
 	if got := removalDefaults(testStatic(t), target, nil, 1)["retention.bytes"]; got != "5" {
 		t.Errorf("broker 1 reports retention.bytes=%s", got)
 	}

@@ -42,11 +42,11 @@ type collected struct {
 	groups   []groupState
 	missing  shardSet
 	epoch    kafkaproto.LeaderEpoch
-	defaults map[string]string
+	defaults brokerDefaults
 }
 
 func (s *Service) collectGroups(ctx context.Context, img *meta.Image) collected {
-	all := collected{missing: make(shardSet), defaults: make(map[string]string)}
+	all := collected{missing: make(shardSet), defaults: make(brokerDefaults)}
 	if t := img.Topic(meta.ConsumerOffsets); t != nil {
 		for n := range t.Partitions {
 			all.missing[int32(n)] = true
@@ -56,11 +56,6 @@ func (s *Service) collectGroups(ctx context.Context, img *meta.Image) collected 
 	var wg sync.WaitGroup
 	for _, n := range img.Nodes() {
 		if !s.isUp(n.ID) {
-			if len(img.BrokerConfig(strconv.Itoa(int(n.ID)))) > 0 { // its file is unknown, but not what was set for its id
-				mu.Lock()
-				keepMost(all.defaults, removalDefaults(s.o.Config.Static(), img, img.BrokerConfig(""), n.ID))
-				mu.Unlock()
-			}
 			continue
 		}
 		wg.Go(func() {
@@ -68,9 +63,7 @@ func (s *Service) collectGroups(ctx context.Context, img *meta.Image) collected 
 			groups, invalid := readGroups(&kbin.Reader{Src: resp.Groups})
 			mu.Lock()
 			defer mu.Unlock()
-			if n.IsBroker() {
-				keepMost(all.defaults, resp.Defaults)
-			}
+			all.defaults[n.ID] = resp.Defaults
 			if all.epoch = max(all.epoch, resp.Epoch); err != nil || invalid != nil || len(all.missing) == 0 {
 				return
 			}

@@ -22,6 +22,28 @@ func removalDefaults(static *config.Static, img *meta.Image, cluster map[string]
 	return values
 }
 
+// brokerDefaults holds the values of removalSettings that each node has reported.
+type brokerDefaults map[kafkaproto.NodeID]map[string]string
+
+// merge returns the defaults that keep the most records, or nil if no broker has reported any. A broker that did not
+// report counts with the settings for its id. Its file is unknown, so the result is then not complete.
+func (d brokerDefaults) merge(static *config.Static, img *meta.Image) (all map[string]string, complete bool) {
+	all, reported := make(map[string]string), 0
+	brokers := img.Brokers()
+	for _, b := range brokers {
+		if len(d[b.ID]) > 0 {
+			reported++
+			keepMost(all, d[b.ID])
+		} else if len(img.BrokerConfig(strconv.Itoa(int(b.ID)))) > 0 {
+			keepMost(all, removalDefaults(static, img, img.BrokerConfig(""), b.ID))
+		}
+	}
+	if reported == 0 {
+		return nil, false
+	}
+	return all, reported == len(brokers)
+}
+
 // keepMost merges a broker's defaults into those of the others. The longer limit wins, and -1 is the longest.
 func keepMost(all, more map[string]string) {
 	for key, value := range more {

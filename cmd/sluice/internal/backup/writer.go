@@ -126,29 +126,37 @@ func (w *writer) fill(ctx context.Context, f *file, img *meta.Image, earlier cat
 		f.records = append(f.records, string(text))
 	}
 	found := s.collectGroups(ctx, img)
-	if f.defaults = found.defaults; len(f.defaults) == 0 {
+	defaults, complete := found.defaults.merge(s.o.Config.Static(), img)
+	if defaults == nil {
 		return errors.New("no broker has reported its retention defaults")
 	}
 	w.epoch = max(w.epoch, found.epoch)
-	f.epoch, f.groups = w.epoch, found.groups
-	if len(found.missing) == 0 {
+	f.epoch, f.groups, f.defaults = w.epoch, found.groups, defaults
+	if len(found.missing) > 0 {
+		if img.Restore() != nil && img.LastBackup().Sequence == 0 { // the earlier backups have positions of lost records
+			return errors.New("the first backup after a restore needs every group coordinator")
+		}
+		f.omitted = append(f.omitted, fmt.Sprintf("the latest positions in %d partitions of %s, whose coordinators were offline; earlier positions are used",
+			len(found.missing), meta.ConsumerOffsets))
+	} else if complete {
 		return nil
 	}
-	if img.Restore() != nil && img.LastBackup().Sequence == 0 { // the earlier backups have positions of lost records
-		return errors.New("the first backup after a restore needs every group coordinator")
-	}
-	// An offline coordinator must neither stop the backups nor remove its groups from them.
-	f.omitted = append(f.omitted, fmt.Sprintf("the latest positions in %d partitions of %s, whose coordinators were offline; earlier positions are used",
-		len(found.missing), meta.ConsumerOffsets))
+	// An offline broker must neither stop the backups nor remove its groups or its retention defaults from them.
 	for _, e := range slices.Backward(earlier[max(len(earlier)-keepCount, 0):]) {
 		previous, err := readBackup(ctx, s.o.Bucket, e.name)
 		if unreadable(err) {
 			continue
 		}
-		if err == nil {
+		if err != nil {
+			return err
+		}
+		if len(found.missing) > 0 {
 			f.groups = append(f.groups, inShards(img, previous.groups, found.missing)...)
 		}
-		return err
+		if !complete {
+			keepMost(f.defaults, previous.defaults)
+		}
+		return nil
 	}
 	return nil
 }
