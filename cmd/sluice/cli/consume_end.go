@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/browse"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
 
 // ended reports whether the silent partitions have no more records in their ranges, and closes those. Silence alone
@@ -50,10 +51,17 @@ func (r *reader) exhausted(e *env, c *client, k service.Partition) (bool, error)
 	s, own := r.open[k], r.group == nil || r.group.has(k)
 	ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
 	defer cancel()
-	next, err := browse.Read(ctx, c.service(), browse.Query{
+	q := browse.Query{
 		Topic: k.Topic, Partitions: []int32{k.Number}, After: browse.Cursor{k.Number: s.From}, Limit: 1, ScanFor: min(idleEnd, e.timeout/2),
 		Uncommitted: own && !r.o.committed, // another member need not commit past markers and aborted records
-	})
+	}
+	next, err := browse.Read(ctx, c.service(), q)
+	if err == nil && !own && len(next.Records) == 0 && !next.Unfinished && next.Ends[k.Number] < s.To {
+		// An open transaction hides the rest of the range. A matcher omits the markers.
+		q.After[k.Number], q.Uncommitted = max(s.From, next.Ends[k.Number]), true
+		q.Matcher = func(int32) browse.Matcher { return func(*batch.Record) (bool, error) { return true, nil } }
+		next, err = browse.Read(ctx, c.service(), q)
+	}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		if at, reached := next.Next[k.Number]; reached && mayEndInAGap(e, c) && r.emptyAt(e, c, k, at) {

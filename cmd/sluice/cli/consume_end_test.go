@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"strings"
@@ -43,6 +44,40 @@ func TestConsumeGroupEndsWithItsOtherMembers(t *testing.T) {
 				t.Errorf("exit %d after %q: %s", code, r.out.String(), r.errOut.String())
 			}
 		})
+	}
+}
+
+// A read_committed member cannot consume past an open transaction, so its partition has not ended.
+func TestConsumeGroupWaitsForAnotherMembersOpenTransaction(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	f.ok("", "topic", "create", "held", "-p", "1")
+	f.ok("1\n", "produce", "held")
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	other, err := kgo.NewClient(kgo.SeedBrokers(f.addr), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("held"),
+		kgo.DisableAutoCommit(), kgo.HeartbeatInterval(100*time.Millisecond), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	writer, err := kgo.NewClient(kgo.SeedBrokers(f.addr), kgo.TransactionalID("writer"), kgo.TransactionTimeout(time.Minute))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer writer.Close()
+	if err := cmp.Or(other.CommitRecords(ctx, other.PollFetches(ctx).Records()...), writer.BeginTransaction(),
+		writer.ProduceSync(ctx, &kgo.Record{Topic: "held", Value: []byte("2")}).FirstErr()); err != nil {
+		t.Fatal(err)
+	}
+
+	r := f.background(nil, "consume", "-g", "g", "-e", "held")
+	r.await("wait for the other member", func(_, said string) bool { return strings.Contains(said, "held/0 up to offset 2") })
+	if err := writer.EndTransaction(ctx, kgo.TryAbort); err != nil {
+		t.Fatal(err)
+	}
+	if code := r.wait(); code != 0 || r.out.String() != "" {
+		t.Errorf("exit %d after %q: %s", code, r.out.String(), r.errOut.String())
 	}
 }
 
