@@ -1,9 +1,13 @@
 package cli
 
 import (
+	"context"
+	"io"
 	"os"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 )
 
 // TestClusterMoves is what is moved by hand. At its end a broker has lost its disk, and comes back with its old
@@ -29,5 +33,12 @@ func TestHiddenReplicasKeepABroker(t *testing.T) {
 	f.denied("Describe", "--topic payroll", func() {
 		f.failsWith("cluster remove "+id, exitConflict, "has 2 replicas of topics that you may not describe")
 		f.failsWith("cluster drain --wait "+id, exitDenied, "still has 2 replicas of topics that you may not describe")
+		e := &env{ctx: t.Context(), environ: f.env, stdout: io.Discard, stderr: io.Discard}
+		e.bootstrap, e.timeout = []string{f.addr}, time.Minute
+		n, _ := strconv.ParseInt(id, 10, 32)
+		err := e.admin(func(ctx context.Context, c *client) error { return checkDrained(ctx, c, int32(n), int32(n)+1) })
+		if err == nil || !strings.Contains(err.Error(), "has replicas of 2 partitions") {
+			t.Errorf("the check before a scale-down returned %v", err)
+		}
 	})
 }
