@@ -17,3 +17,13 @@ func TestHealthWithoutDescribeConfigs(t *testing.T) {
 	}
 	f.expectExit(exitDenied, "settings of orders", "", reader+"cluster rebalance --dry-run")
 }
+
+func TestHealthReportsHiddenTopics(t *testing.T) {
+	f := startWithACLs(t)
+	f.ok("", words("topic create payroll -p 2")...)
+	f.denied("Describe", "--topic payroll", func() {
+		for _, command := range []string{"cluster health", "cluster status", "cluster health -o json"} {
+			f.failsWith(command, 0, "not checked or counted without the Describe permission on them")
+		}
+	})
+}

@@ -203,6 +203,8 @@ func (v *View) works() string {
 	readable := all - len(v.Where((*Partition).Leaderless))
 	writable := len(v.Where(func(p *Partition) bool { return v.obstacle(p) == "" }))
 	switch {
+	case all == 0 && v.hiddenReplicas() > 0:
+		return "unknown: you may not describe any topic"
 	case all == 0:
 		return "there are no partitions yet"
 	case readable == 0:

@@ -69,7 +69,19 @@ func (v *View) status() StatusReport {
 	return p
 }
 
+// hiddenReplicas counts the replicas of topics that the user may not describe. It is 0 without Describe on the cluster.
+func (v *View) hiddenReplicas() (n int) {
+	for _, c := range v.Assigned {
+		n += c.Hidden
+	}
+	return n
+}
+
 func (v *View) notes() (notes []string) {
+	if n := v.hiddenReplicas(); n > 0 {
+		notes = append(notes, fmt.Sprintf("topics are not checked or counted without the Describe permission on them; such topics have %s",
+			count(n, "replica")))
+	}
 	if n := len(v.DeniedTopics); n > 0 {
 		notes = append(notes, fmt.Sprintf("acked retention and min.insync.replicas are not checked without the DescribeConfigs permission on %s: %s",
 			count(n, "topic"), wording.SomeOf(v.DeniedTopics)))
