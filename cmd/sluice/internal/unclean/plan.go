@@ -318,11 +318,16 @@ func (p *Plan) hasMajority(a assignment) bool {
 	majority := func(ids []uint64) bool {
 		return 2*len(slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return !intact[id] })) > len(ids)
 	}
-	if len(best.Voters) == 0 { // replicas that are being rebuilt need a voter to copy from
-		return majority(voters) &&
-			slices.ContainsFunc(a.State.Replicas, func(r meta.Replica) bool { return intact[r.ID] && r.State != meta.ReplicaHealing })
+	if len(best.Voters) > 0 && majority(best.Voters) && (len(best.Outgoing) == 0 || majority(best.Outgoing)) {
+		return true
 	}
-	return majority(best.Voters) && (len(best.Outgoing) == 0 || majority(best.Outgoing))
+	// A learner replays the configurations from the first one on, so a broker that is not surveyed has a later one.
+	learner := best.Replica != 0 && !slices.Contains(best.Voters, best.Replica) && !slices.Contains(best.Outgoing, best.Replica)
+	if len(best.Voters) > 0 && (!learner || a.Topic == meta.ClusterMetadata || len(p.unseen(a)) == 0) {
+		return false
+	}
+	return majority(voters) && // replicas that are being rebuilt need a voter to copy from
+		slices.ContainsFunc(a.State.Replicas, func(r meta.Replica) bool { return intact[r.ID] && r.State != meta.ReplicaHealing })
 }
 
 // compareCopies orders logs as a Raft election does, and then prefers an intact log.

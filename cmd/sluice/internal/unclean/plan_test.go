@@ -76,6 +76,22 @@ func TestPlan(t *testing.T) {
 	})
 }
 
+// A new replica starts with the partition's first voters, which reassignments and repairs may have replaced since.
+func TestPlanIgnoresTheOutdatedVotersOfALearner(t *testing.T) {
+	for _, c := range []struct {
+		lost  []kafkaproto.NodeID
+		self  uint64
+		steps int
+	}{{nil, 5, 0}, {[]kafkaproto.NodeID{1, 2}, 5, 1}, {nil, 3, 1}} {
+		s := surveyOf(3, salvage.Copy{Replica: c.self, Term: 2, LastTerm: 1, End: 1, Voters: []uint64{1, 2, 3}})
+		s.Assignments[0].State.NextReplica = 7
+		s.Assignments[0].State.Replicas = []meta.Replica{{ID: 4, Node: 1}, {ID: 6, Node: 2}, {ID: c.self, Node: 3, State: meta.ReplicaHealing}}
+		if p, err := NewPlan([]*Survey{s}, Facts{Lost: c.lost}); err != nil || len(p.Steps) != c.steps {
+			t.Errorf("%+v: plan %+v: %v", c, p, err)
+		}
+	}
+}
+
 // TestRepeatedPlanKeepsItsChoice repeats a run on broker 1 with the survey that broker 2 wrote before it deferred to broker 1.
 func TestRepeatedPlanKeepsItsChoice(t *testing.T) {
 	metadata, _ := quorum.MetadataPartition()
