@@ -6,8 +6,9 @@
 //	last:   the same with a mirror; the offline action promotes it, and audits a restore of the primary
 //	end:    on the former standby, load ─▶ the queues drain ─▶ audit ─▶ restore under load ─▶ audit ─▶ load ─▶ audit
 //
-// Each cluster has a directory as its object storage. The audit after an offline action waits until the tiered topics
-// have left the disks. A restore must bring back the exported settings, and every record below the ends that it prints.
+// Each cluster has a directory as its object storage, and the standby has a dedicated controller. The audit after an
+// offline action waits until the tiered topics have left the disks. A restore must bring back the exported settings, and
+// every record below the ends that it prints.
 //
 // An audit reads every topic and view with the sluice command, and compares it with the ledger. The ledger is a pure
 // checker (ledger.go and queues.go) with one rule: an acknowledged record is readable, or a rule that the user set

@@ -1,13 +1,15 @@
 package combination
 
 import (
+	"slices"
 	"time"
 
+	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
-// standby is the target of a mirror. It tiers every topic, to a store of its own.
+// standby is the target of a mirror. It has a dedicated controller, and tiers every topic to a store of its own.
 type standby struct {
 	*site.Site
 	objectStorage
@@ -22,7 +24,9 @@ func (w *world) startMirror(brokers int) {
 		}
 	}
 	storage := newObjectStorage(w.T, "sluice.remote.storage.enable.default=true", "log.local.retention.ms=500")
-	w.standby = &standby{site.Start(w.T, brokers, storage.brokerSettings...), storage}
+	controllerNodes, brokerNodes := cluster.NewSeparate(w.T, 1, brokers, cluster.Options{Overrides: storage.brokerSettings, ReadyWithin: site.Patience})
+	cluster.StartAll(w.T, slices.Concat(controllerNodes, brokerNodes))
+	w.standby = &standby{site.Of(w.T, brokerNodes...), storage}
 	w.standby.Timeout = w.Timeout
 	w.standby.Healthy()
 	w.standby.Sluice("mirror create standby --from " + w.Servers())
