@@ -166,7 +166,11 @@ func (l *Log) checkSpaceToReplicate(n int) error {
 		}
 		s.aside.Unlock()
 	}
-	return s.space.check(l.config.Load().Internal, n)
+	err := s.space.check(l.config.Load().Internal, n)
+	if err != nil && l.raft.usesReserve.Load() && s.space.overdrawn()+int64(n) <= s.o.Reserve/2 {
+		return nil
+	}
+	return err
 }
 
 // makeRoom removes the directories that keep their own replacement from being copied. Without a leader that sends

@@ -15,7 +15,7 @@ func (l *Log) Behind(index uint64) (offsets, bytes int64, err error) {
 	from, err := l.endOfPrefix(l.raft.view.Load(), index, l.raft.last.Load())
 	switch {
 	case errors.Is(err, raft.ErrCompacted):
-		from = max(l.LocalStart(), l.shipFrom(l.Remote()))
+		from = l.SnapshotStart()
 	case err != nil:
 		return 0, 0, err
 	}

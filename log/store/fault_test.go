@@ -92,6 +92,27 @@ func TestReserve(t *testing.T) {
 	wantValues(t, readAll(t, l, 0), 0, []string{"a", "d"})
 }
 
+// The janitor reads the free space once per second, and this producer is faster.
+func TestFastAppendsStopAtTheReserve(t *testing.T) {
+	fsys := vfs.Inject(vfs.Memory())
+	o := testOptions(t, fsys, clock.NewManual(testStart))
+	o.Reserve = 4 << 20
+	fsys.SetBudget(10 << 20)
+	s := openStore(t, o)
+	defer closeStore(t, s)
+	l := openLog(t, s, 1, Config{})
+	var err error
+	for value := string(make([]byte, 100<<10)); err == nil; {
+		_, err = l.Append(values(1, value), AppendOptions{})
+	}
+	if disk, _ := s.Disk(); !errors.Is(err, kerr.KafkaStorageError) || disk.Free < o.Reserve*3/4 || disk.Free > o.Reserve {
+		t.Errorf("appends stopped with %d bytes free: %v", disk.Free, err)
+	}
+	fsys.SetBudget(10 << 20)
+	settle(s)
+	appendTo(t, l, values(1, "a"))
+}
+
 // TestWriteError takes one log offline when a failed write cannot be cut back.
 func TestWriteError(t *testing.T) {
 	fsys, clk := vfs.Inject(vfs.Memory()), clock.NewManual(testStart)

@@ -34,6 +34,8 @@ type raftState struct {
 	ring   ring
 	// obsolete is a log start that the leader wants: the entry may not be written here yet.
 	obsolete atomic.Int64
+	// usesReserve is true during Log.UseReserve.
+	usesReserve atomic.Bool
 
 	viewMu sync.Mutex // one refresh of view at a time
 

@@ -20,6 +20,11 @@ type space struct {
 	written atomic.Int64 // since free space was last asked for
 	asked   atomic.Int64 // when that was, in Unix nanoseconds
 
+	// Between two refreshes, fast producers could use up the reserve. used counts the batches since the last one, and
+	// allowance is the free space that it found above the reserve. It is nil while that is unknown.
+	used      atomic.Int64
+	allowance atomic.Pointer[int64]
+
 	internalSegment atomic.Int64 // see Log.rollBytes; 0 until the free space is known
 }
 
@@ -55,11 +60,26 @@ func (s *Store) DeletedBytes() (n int64) {
 // check refuses an append while space is short.
 func (s *space) check(internal bool, n int) error {
 	s.written.Add(int64(n))
-	if !internal && s.low.Load() {
+	if !internal && (s.low.Load() || s.overdrawn() > 0) {
 		return kafkaproto.Faultf(kerr.KafkaStorageError,
 			"the disk is nearly full: only the reserve is left")
 	}
 	return nil
+}
+
+// UseReserve runs write, whose records from the leader may take free space down to half of the reserve.
+func (l *Log) UseReserve(write func()) {
+	l.raft.usesReserve.Store(true)
+	defer l.raft.usesReserve.Store(false)
+	write()
+}
+
+// overdrawn returns how much of the reserve is used, as far as that is known.
+func (s *space) overdrawn() int64 {
+	if allowance := s.allowance.Load(); allowance != nil {
+		return max(s.used.Load()-*allowance, 0)
+	}
+	return 0
 }
 
 // exhausted notes that a write found no space: the janitor looks at once whether that has passed.
@@ -67,12 +87,13 @@ func (s *space) exhausted() { s.written.Add(spaceCheckBytes) }
 
 // refresh asks for the free space when enough was written, or when it was short before.
 func (s *space) refresh(st *Store, now time.Time) {
-	if st.o.Reserve <= 0 || !s.tight.Load() && s.written.Load() < spaceCheckBytes &&
+	if st.o.Reserve <= 0 || !s.tight.Load() && s.overdrawn() == 0 && s.written.Load() < spaceCheckBytes &&
 		now.UnixNano()-s.asked.Load() < int64(10*time.Second) {
 		return
 	}
 	free, err := st.fs.Free(st.o.Dir)
 	if err != nil {
+		s.allowance.Store(nil)
 		st.log.Warn("failed to read free disk space; a nearly full disk may go undetected until a retry succeeds", "error", err)
 		return
 	}
@@ -80,6 +101,8 @@ func (s *space) refresh(st *Store, now time.Time) {
 	s.asked.Store(now.UnixNano())
 	s.internalSegment.Store(max(free/internalShare, minInternalSegment))
 	st.tails.SetSpare(free - st.o.Reserve)
+	s.used.Store(0)
+	s.allowance.Store(new(free - st.o.Reserve))
 	s.tight.Store(free/2 < st.o.Reserve)
 	low := free < st.o.Reserve
 	if s.low.Swap(low) == low {

@@ -202,6 +202,9 @@ func (l *Log) shipFrom(p bucket.Pointer) kafkaproto.Offset {
 	return l.uploadedEnd(p)
 }
 
+// SnapshotStart is the first offset that a new replica copies from this one.
+func (l *Log) SnapshotStart() kafkaproto.Offset { return max(l.LocalStart(), l.shipFrom(l.Remote())) }
+
 // compactionBound is the offset below which the cleaner may read and remove records (invariant B8 of package bucket).
 func (l *Log) compactionBound() kafkaproto.Offset {
 	switch p := l.Remote(); {

@@ -82,6 +82,7 @@ func (l *Log) writeLocked(b batch.Batch, index uint64, awaited bool, nowMs int64
 	if err != nil {
 		return false, err
 	}
+	l.store.space.used.Add(size)
 	l.keys.Appended(active, b, pos)
 	if awaited {
 		t.awaited += size
