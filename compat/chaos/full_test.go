@@ -1,8 +1,13 @@
 package chaos
 
 import (
+	"fmt"
 	"os"
+	"slices"
+	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/cluster"
 	rig "github.com/sluicelog/sluice/compat/internal/site"
@@ -37,4 +42,41 @@ func TestStartOnFullDisks(t *testing.T) {
 	}
 	s.Sluice("topic delete deleted --yes")
 	s.Poll("the removal of the topic's files", func() bool { return len(s.Files(1, "deleted-*")) == 0 })
+}
+
+// An outage of object storage fills one disk, and then a second one. Once the store is back, all replicas evict and catch up.
+func TestFullDisksAfterAStoreOutage(t *testing.T) {
+	store := rig.NewStore(t)
+	s := rig.New(t, 3, cluster.Options{Overrides: append(store.Settings(), "sluice.disk.reserve.bytes=33554432", "sluice.balancer.enable=false")})
+	for i, b := range s.Brokers {
+		s.Must(os.MkdirAll(b.DataDir(), 0o755))
+		if err := cluster.MountDisk(t, b.DataDir(), []int{256, 128, 160}[i]); err != nil {
+			t.Skipf("this test needs root: %v", err)
+		}
+		t.Cleanup(b.Kill) // before the disk is unmounted
+	}
+	s.Start()
+	s.Healthy()
+	s.Sluice("topic create orders -p 1 -r 3 -c remote.storage.enable=true -c segment.bytes=4194304")
+	s.Sluice("partition leader orders/0 1")
+	store.Fail()
+	producer := s.Connect(kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	const records = 1500 // more than either small disk holds
+	for n := range records {
+		producer.Produce(t.Context(), &kgo.Record{Key: fmt.Append(nil, n), Value: make([]byte, 100<<10)}, func(_ *kgo.Record, err error) {
+			if err != nil && t.Context().Err() == nil {
+				t.Error(err)
+			}
+		})
+	}
+	s.Logs(2, "disk is nearly full")
+	s.Logs(3, "disk is nearly full")
+	store.Heal()
+	s.Poll("all acknowledgements", func() bool { return producer.BufferedProduceRecords() == 0 })
+	s.Logs(2, "object storage has all its records")
+	s.Healthy()
+	s.Sluice("partition leader orders/0 2")
+	if got := strings.Fields(s.Sluice(`consume -e orders -f %k\n`)); !slices.Equal(got, rig.Numbers(0, records)) {
+		t.Errorf("broker 2 serves %d records, want %d in order", len(got), records)
+	}
 }

@@ -26,6 +26,7 @@ var methodLevels = map[uint16]Level{
 	0x550: Level5, // delegate.Method
 
 	0x121: Level6, // balancer.MethodDisk
+	0x204: Level6, // request to discard a replica on a full disk
 	0x610: Level6, // a call or stream relayed by replica/member
 
 	0x630: Level6, // backup.Method

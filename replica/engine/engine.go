@@ -43,6 +43,8 @@ type Options struct {
 	OnPlaced func(*Partition, []Replica)
 	// OnUnusable is told of a replica here that is out of use while there are others. It must not block.
 	OnUnusable func(*Partition)
+	// OnShortage is called repeatedly while a replica may be Overfull. It must not block.
+	OnShortage func()
 	// OnStranded is called when a partition has lost its leadership while the disk is stalled or blocks a write. Earlier
 	// appends and waits may not finish until the disk responds. It must not block.
 	OnStranded func()
@@ -83,6 +85,7 @@ type Engine struct {
 	onUnusable   func(*Partition)
 	onEligible   func(EligibleChange)
 	onStranded   func()
+	onShortage   func()
 	disk         diskHealth
 	stopping     atomic.Pointer[[]kafkaproto.NodeID]
 	managed      managedPeers
@@ -105,7 +108,7 @@ type Engine struct {
 func New(o Options) *Engine {
 	e := &Engine{store: o.Store, clock: o.Clock, log: o.Logger.With("component", "replica"),
 		self: o.Self, transport: o.Transport, files: o.Files, onLeadership: o.OnLeadership, onPlaced: o.OnPlaced,
-		onUnusable: o.OnUnusable, onEligible: o.OnEligible, onStranded: o.OnStranded}
+		onUnusable: o.OnUnusable, onEligible: o.OnEligible, onStranded: o.OnStranded, onShortage: o.OnShortage}
 	e.managed.mayVoteWith = o.MayVoteWith
 	e.lagTicks = int(cmp.Or(o.LagMax, 30*time.Second) / tickEvery)
 	e.mu.byTP = make(map[kafkaproto.TopicPartition]*Partition)

@@ -47,6 +47,7 @@ type testBroker struct {
 	fs      vfs.FS
 	store   *store.Store
 	engine  *Engine
+	reserve int64 // from the next start on
 	placed  [][]Replica
 	sent    atomic.Int64
 	streams atomic.Int64
@@ -123,7 +124,7 @@ func (f *fabric) line(from, to *testBroker) {
 
 func (b *testBroker) start() {
 	var err error
-	b.store, err = store.Open(store.Options{FS: b.fs, Dir: "/data", Logger: slog.New(slog.DiscardHandler), BootID: "boot",
+	b.store, err = store.Open(store.Options{FS: b.fs, Dir: "/data", Logger: slog.New(slog.DiscardHandler), BootID: "boot", Reserve: b.reserve,
 		Cleaner: store.CleanerOptions{Enabled: true}, Journal: journal.Options{ExtendBytes: 16 << 10}, MayEvict: func() bool { return true }})
 	if err != nil {
 		b.f.t.Fatal(err)

@@ -89,6 +89,7 @@ type replicated struct {
 	changeAt  uint64                       // of a leader: up to which entry a change of the configuration may be under way
 	widening  widening
 	unsettled unsettled
+	shortage  shortage
 	countTo   uint64         // of a leader: a commit does not tell how many have what is up to there
 	shipped   map[uint64]int // of a leader: the tick at which each snapshot transfer times out
 	fetching  bool           // files are on their way here
@@ -341,6 +342,9 @@ func (r *replicated) propose(w *proposal) (store.Appended, error) {
 		return store.Appended{}, kafkaproto.Faultf(kerr.NotLeaderForPartition,
 			"this broker does not lead %s in epoch %d any more", r.p.tp, e)
 	}
+	if err := r.checkQuorumSpace(w.b); err != nil {
+		return store.Appended{}, err
+	}
 	if err := r.mayTake(len(w.b)); err != nil {
 		return store.Appended{}, err
 	}
@@ -434,8 +438,9 @@ func (r *replicated) ticked(after *after) {
 		_ = r.g.Campaign()
 	}
 	r.standAgain()
+	r.observeShortage()
 	if r.g.Blocked() != nil && r.ticks%blockedRetry == 0 {
-		r.g.RetryBlocked()
+		r.retryBlocked()
 	}
 	if r.g.Role().Leading {
 		r.lookAtShrunk(after)

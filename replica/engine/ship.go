@@ -171,7 +171,8 @@ func (r *replicated) fetch(m pb.Message) {
 		}
 		r.do(func(g *group.Group) {
 			r.fetching = false
-			if err != nil {
+			if r.shortage.snapshotFailed = err != nil; err != nil {
+				r.reportShortage()
 				return
 			}
 			m.Snapshot = snap

@@ -47,13 +47,14 @@ type healer struct {
 	busy sync.Mutex // held while reporting
 	// unopened holds the replica ids that were reported because they failed to open. It is guarded by busy.
 	unopened map[kafkaproto.PartitionID]uint64
+	overfull overfullReplicas // its state is guarded by busy
 
 	mu    sync.Mutex
 	timer clock.Timer // nil if no report is due
 }
 
 func newHealer(b *Broker) *healer {
-	h := &healer{b: b, unopened: make(map[kafkaproto.PartitionID]uint64)}
+	h := &healer{b: b, unopened: make(map[kafkaproto.PartitionID]uint64), overfull: overfullReplicas{b: b}}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	return h
 }
@@ -73,7 +74,7 @@ func (h *healer) round() {
 	h.mu.Lock()
 	h.timer = nil // a replica that fails from here on schedules another round
 	h.mu.Unlock()
-	if h.ctx.Err() == nil && h.reportOffline()+h.reportUnopened() > 0 {
+	if h.ctx.Err() == nil && h.reportOffline()+h.reportUnopened()+h.overfull.discardOne(h.ctx) > 0 {
 		h.schedule(healEvery)
 	}
 }

@@ -52,6 +52,7 @@ func (c *peers) open(eo engine.Options, qo quorum.Options) error {
 	}
 	eo.Self, eo.Transport, eo.Files = c.self(), c.Transport, c.Transport
 	eo.OnPlaced, eo.OnUnusable = c.placed, func(*engine.Partition) { c.healer.schedule(healFirst) }
+	eo.OnShortage = func() { c.healer.schedule(healEvery) }
 	eo.OnEligible = (&eligibleQueue{c: c}).add
 	eo.MayVoteWith = func(peer kafkaproto.NodeID) bool {
 		ctl := c.controller.Load()
@@ -154,6 +155,7 @@ func (c *peers) placed(p *engine.Partition, on []engine.Replica) {
 func (c *peers) calls() map[uint16]member.Call {
 	calls := map[uint16]member.Call{
 		methodUnusable:     c.healer.handle,
+		methodOverfull:     c.healer.overfull.handle,
 		MethodGroupOffsets: c.b.handleGroupOffsets,
 		remoteadmin.Method: c.serveRemoteAdmin,
 		balancer.MethodDisk: func(ctx context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
