@@ -155,6 +155,7 @@ func (p *producer) draw() *write {
 	}
 	if validates(p.topic.settings) {
 		w.value = jobValue(w)
+		w.matches = w.matches && w.value != "" // a tombstone has no field for fieldFilter to read
 	}
 	return w
 }

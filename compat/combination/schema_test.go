@@ -1,8 +1,11 @@
 package combination
 
 import (
+	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
+	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
@@ -73,6 +76,27 @@ func (w *world) produceInvalid() {
 	for _, t := range w.topics {
 		if validates(t.settings) {
 			w.Eventually(func() error { _, err := w.Match(1, "INVALID_RECORD", "produce -k invalid "+t.name); return err })
+		}
+	}
+}
+
+// TestWritesMatchAsRecorded compares each write's entry in the ledger with what its topic's filter finds in the record.
+func TestWritesMatchAsRecorded(t *testing.T) {
+	passes := map[string]func(*kgo.Record) bool{
+		filter: func(r *kgo.Record) bool {
+			return slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == "region" && string(h.Value) == "eu" })
+		},
+		fieldFilter: func(r *kgo.Record) bool {
+			var job struct{ Region string }
+			return json.Unmarshal(r.Value, &job) == nil && job.Region == "eu"
+		},
+	}
+	for _, s := range []settings{{}, {validation: "true"}, {"cleanup.policy": "compact"}, {"cleanup.policy": "compact", validation: "true"}} {
+		p := producer{world: &world{}, topic: topic{settings: s}, rng: stream(1, "writes")}
+		for range 1000 {
+			if w := p.draw(); w.matches != passes[p.topic.filter()](w.encode()) {
+				t.Fatalf("topic with%s: the ledger has matches=%t for the value %q, but %s disagrees", s.words(""), w.matches, w.value, p.topic.filter())
+			}
 		}
 	}
 }
