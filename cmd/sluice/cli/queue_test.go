@@ -45,6 +45,9 @@ func TestInterruptedQueueCommandsCanBeRepeated(t *testing.T) {
 	}
 	f.ok("a\n", "produce", "jobs")
 	f.ok("", "queue", "create", "jobs")
+	for _, command := range []string{"queue create jobs", "queue delete jobs --force --yes"} {
+		f.denied("DescribeConfigs", "--topic jobs", func() { f.failsWith(command, exitDenied, "DescribeConfigs on topic jobs") })
+	}
 	f.failsWith("queue describe jobs", 0, "lag 1")
 	for _, resource := range []string{"--topic dlq.jobs", "--group jobs"} {
 		f.denied("Delete", resource, func() { f.failsWith("queue delete jobs --force --yes", exitDenied, "can be repeated") })

@@ -102,6 +102,11 @@ func lettersName(ctx context.Context, c *service.Client, name string) (string, e
 
 func describeTopic(ctx context.Context, c *service.Client, name string) (*topics.Detail, error) {
 	found, err := topics.Describe(ctx, c, []string{name}, topics.Include{})
+	if err == nil && found[0].Policy == "" { // without its settings, a queue's topic would pass for another topic
+		if _, err := settings.Describe(ctx, c, settings.Topic(name)); service.KindOf(err) == service.Denied {
+			return nil, service.Errorf(service.Denied, "a queue needs the permission DescribeConfigs on topic %s", name)
+		}
+	}
 	switch {
 	case err == nil:
 		return &found[0], nil
