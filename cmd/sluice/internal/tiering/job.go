@@ -88,7 +88,8 @@ func (j job) perform(ctx context.Context, s step, f *facts, jitter float64) (fai
 	}
 	bad, isBad := errors.AsType[*badObject](err)
 	if isBad && bad.manifest && bad.name == f.committed.Manifest && !f.allLocal() {
-		err = fmt.Errorf("%w; if you cannot put it back, delete the records below offset %d to resume uploads", err, f.localStart)
+		err = fmt.Errorf("%w; if you cannot put it back, make the replica with the most local records the leader; "+
+			"on this one, delete the records below offset %d to resume uploads", err, f.localStart)
 	}
 	failures = j.failed(s, f, err, jitter)
 	if isBad && failures >= lostAfter {
