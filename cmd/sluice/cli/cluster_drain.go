@@ -106,6 +106,9 @@ func (e *env) drain(ctx context.Context, c *client, o *moveFlags, brokers []int3
 			if o.form == "" {
 				o.form = formTable
 			}
+			if next.Hidden > 0 {
+				e.say("the plan omits %s of topics that you may not describe", count(int64(next.Hidden), "replica"))
+			}
 			return show(e, o.form, planListing, []planPage{p})
 		}
 		if said == 0 {

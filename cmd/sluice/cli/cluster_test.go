@@ -32,6 +32,7 @@ func TestHiddenReplicasKeepABroker(t *testing.T) {
 	id := strings.TrimSpace(f.ok("", words("partition leader payroll/0 -o name")...))
 	f.denied("Describe", "--topic payroll", func() {
 		f.failsWith("cluster remove "+id, exitConflict, "has 2 replicas of topics that you may not describe")
+		f.failsWith("cluster drain --dry-run "+id, 0, "omits 2 replicas of topics that you may not describe")
 		f.failsWith("cluster drain --wait "+id, exitDenied, "still has 2 replicas of topics that you may not describe")
 		e := &env{ctx: t.Context(), environ: f.env, stdout: io.Discard, stderr: io.Discard}
 		e.bootstrap, e.timeout = []string{f.addr}, time.Minute

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/kube"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
 	"github.com/sluicelog/sluice/controller/meta"
 )
 
@@ -131,6 +132,8 @@ func checkDrained(ctx context.Context, c *client, from, to int32) error {
 			errs = append(errs, failf(exitConflict, "broker %d can still get replicas; %s", id, drain))
 		case voters[id]:
 			errs = append(errs, failf(exitConflict, "broker %d is a voter of the metadata quorum; %s, and keep at least three brokers", id, drain))
+		default:
+			errs = append(errs, reassign.ConfirmEmpty(ctx, c.service(), v.View, []int32{id}))
 		}
 	}
 	return errors.Join(errs...)

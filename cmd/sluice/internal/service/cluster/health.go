@@ -136,7 +136,7 @@ func (v *View) brokerSymptoms(b *Broker) []Symptom {
 	add := func(kind, text string, partitions ...*Partition) {
 		out = append(out, Symptom{Kind: kind, Text: text, Brokers: []int32{b.ID}, Partitions: names(partitions)})
 	}
-	kind, hosted := "broker_"+b.State, count(v.ReplicaCount(b.ID), "partition")
+	kind, hosted := "broker_"+b.State, count(max(v.ReplicaCount(b.ID), v.Assigned[b.ID].Replicas), "partition")
 	switch {
 	case b.State == Unreachable:
 		add(kind, fmt.Sprintf("broker %d is unreachable at %s: %s", b.ID, b.Address, b.Problem))
