@@ -45,6 +45,7 @@ func TestStartOnFullDisks(t *testing.T) {
 }
 
 // An outage of object storage fills one disk, and then a second one. Once the store is back, all replicas evict and catch up.
+// Uploads stop at a transaction that ends only on the full disks.
 func TestFullDisksAfterAStoreOutage(t *testing.T) {
 	store := rig.NewStore(t)
 	s := rig.New(t, 3, cluster.Options{Overrides: append(store.Settings(), "sluice.disk.reserve.bytes=33554432", "sluice.balancer.enable=false")})
@@ -60,6 +61,9 @@ func TestFullDisksAfterAStoreOutage(t *testing.T) {
 	s.Sluice("topic create orders -p 1 -r 3 -c remote.storage.enable=true -c segment.bytes=4194304")
 	s.Sluice("partition leader orders/0 1")
 	store.Fail()
+	open := s.Connect(kgo.TransactionalID("open"), kgo.TransactionTimeout(rig.Patience))
+	s.Must(open.BeginTransaction())
+	s.Must(open.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Key: []byte("aborted")}).FirstErr())
 	producer := s.Connect(kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	const records = 1500 // more than either small disk holds
 	for n := range records {
@@ -71,12 +75,13 @@ func TestFullDisksAfterAStoreOutage(t *testing.T) {
 	}
 	s.Logs(2, "disk is nearly full")
 	s.Logs(3, "disk is nearly full")
+	s.Must(open.EndTransaction(t.Context(), kgo.TryAbort))
 	store.Heal()
 	s.Poll("all acknowledgements", func() bool { return producer.BufferedProduceRecords() == 0 })
 	s.Logs(2, "object storage has all its records")
 	s.Healthy()
 	s.Sluice("partition leader orders/0 2")
-	if got := strings.Fields(s.Sluice(`consume -e orders -f %k\n`)); !slices.Equal(got, rig.Numbers(0, records)) {
+	if got := strings.Fields(s.Sluice(`consume -e --read-committed orders -f %k\n`)); !slices.Equal(got, rig.Numbers(0, records)) {
 		t.Errorf("broker 2 serves %d records, want %d in order", len(got), records)
 	}
 }

@@ -157,7 +157,7 @@ func (l *Log) lacksRecordsOf(dir string, term uint64) (bool, error) {
 }
 
 // checkSpaceToReplicate is space.check for records from the leader.
-func (l *Log) checkSpaceToReplicate(n int) error {
+func (l *Log) checkSpaceToReplicate(reserved bool, n int) error {
 	s := l.store
 	if s.space.low.Load() {
 		s.aside.Lock()
@@ -166,7 +166,7 @@ func (l *Log) checkSpaceToReplicate(n int) error {
 		}
 		s.aside.Unlock()
 	}
-	err := s.space.check(l.config.Load().Internal, n)
+	err := s.space.check(reserved, n)
 	if err != nil && l.raft.usesReserve.Load() && s.space.overdrawn()+int64(n) <= s.o.Reserve/2 {
 		return nil
 	}

@@ -71,7 +71,7 @@ func TestReplaceDamaged(t *testing.T) {
 			if s.janitor.pass(); len(s.aside.dirs) == 0 {
 				t.Error("the directory was removed although no leader has sent records")
 			}
-			if err := s.Logs()[0].checkSpaceToReplicate(1); err == nil {
+			if err := s.Logs()[0].checkSpaceToReplicate(false, 1); err == nil {
 				t.Error("a full disk accepts records")
 			}
 		},

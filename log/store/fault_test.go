@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/internal/commit"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -92,7 +93,7 @@ func TestReserve(t *testing.T) {
 	wantValues(t, readAll(t, l, 0), 0, []string{"a", "d"})
 }
 
-// The janitor reads the free space once per second, and this producer is faster.
+// The janitor reads the free space once per second, and this producer is faster. Markers may use the reserve.
 func TestFastAppendsStopAtTheReserve(t *testing.T) {
 	fsys := vfs.Inject(vfs.Memory())
 	o := testOptions(t, fsys, clock.NewManual(testStart))
@@ -107,6 +108,9 @@ func TestFastAppendsStopAtTheReserve(t *testing.T) {
 	}
 	if disk, _ := s.Disk(); !errors.Is(err, kerr.KafkaStorageError) || disk.Free < o.Reserve*3/4 || disk.Free > o.Reserve {
 		t.Errorf("appends stopped with %d bytes free: %v", disk.Free, err)
+	}
+	if mark(t, l, batch.Abort, 7); !s.LowOnSpace() {
+		t.Error("the store does not report the shortage before its next check")
 	}
 	fsys.SetBudget(10 << 20)
 	settle(s)

@@ -396,7 +396,7 @@ func (l *Log) Reserve(term uint64, b batch.Batch, o AppendOptions) (Appended, er
 			return d, err
 		}
 	}
-	if err := l.store.space.check(l.config.Load().Internal, len(b)); err != nil {
+	if err := l.store.space.check(l.mayUseReserve(b), len(b)); err != nil {
 		return Appended{}, err
 	}
 	base := l.raft.reserved

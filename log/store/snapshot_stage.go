@@ -40,7 +40,7 @@ func (l *Log) Stage(m *Manifest) (*Staging, error) {
 	for _, s := range m.Segments {
 		total += s.Size
 	}
-	if err := l.checkSpaceToReplicate(int(total)); err != nil {
+	if err := l.checkSpaceToReplicate(l.config.Load().Internal, int(total)); err != nil {
 		return nil, err
 	}
 	if !l.staging.CompareAndSwap(false, true) {

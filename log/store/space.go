@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
 
 // spaceCheckBytes is after how many written bytes the free space is asked for again.
@@ -29,7 +30,9 @@ type space struct {
 }
 
 // LowOnSpace reports whether appends are refused because only the reserve is left on the disk.
-func (s *Store) LowOnSpace() bool { return s.space.low.Load() }
+func (s *Store) LowOnSpace() bool { return s.space.short() }
+
+func (s *space) short() bool { return s.low.Load() || s.overdrawn() > 0 }
 
 // Disk is where a store lies, and the bytes of that file system: all of them, and those free.
 type Disk struct {
@@ -57,10 +60,14 @@ func (s *Store) DeletedBytes() (n int64) {
 	return n
 }
 
+// mayUseReserve reports whether a batch may use the reserve. A marker may, because uploads and compaction stop at an open
+// transaction, and only they may be able to free space.
+func (l *Log) mayUseReserve(b batch.Batch) bool { return l.config.Load().Internal || b.IsControl() }
+
 // check refuses an append while space is short.
-func (s *space) check(internal bool, n int) error {
+func (s *space) check(reserved bool, n int) error {
 	s.written.Add(int64(n))
-	if !internal && (s.low.Load() || s.overdrawn() > 0) {
+	if !reserved && s.short() {
 		return kafkaproto.Faultf(kerr.KafkaStorageError,
 			"the disk is nearly full: only the reserve is left")
 	}
