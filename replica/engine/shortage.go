@@ -2,6 +2,8 @@ package engine
 
 import (
 	"errors"
+	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -23,6 +25,26 @@ const reserveTicks = 20
 type shortage struct {
 	ticks          int // for how long no majority has had free space
 	snapshotFailed bool
+}
+
+// loanHold is how long a partition keeps the reserve after it last needed it. It exceeds the time between two retries.
+const loanHold = 3 * blockedRetry * tickEvery
+
+// reserveLoan gives the reserve to one partition at a time. Shared among several, it might suffice for none of them.
+type reserveLoan struct {
+	mu     sync.Mutex
+	holder kafkaproto.PartitionID
+	until  time.Duration // monotonic
+}
+
+func (l *reserveLoan) take(id kafkaproto.PartitionID, now time.Duration) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if id != l.holder && !l.holder.Topic.IsZero() && now < l.until {
+		return false
+	}
+	l.holder, l.until = id, now+loanHold
+	return true
 }
 
 var errOverfull = errors.New("the disk filled before this replica learned of the latest uploads; object storage has all its " +
@@ -78,7 +100,7 @@ func (r *replicated) checkQuorumSpace(b batch.Batch) error {
 // retryBlocked repeats the writes that have failed.
 func (r *replicated) retryBlocked() {
 	written, _ := r.p.log.RaftStorage().LastIndex() // it never fails
-	if r.shortage.ticks >= reserveTicks && r.g.Commit() <= written {
+	if r.shortage.ticks >= reserveTicks && r.g.Commit() <= written && r.e.loan.take(r.p.id, r.e.clock.Steady()) {
 		r.p.log.UseReserve(r.g.RetryBlocked)
 	} else {
 		r.g.RetryBlocked()

@@ -140,3 +140,14 @@ func TestOverfullReplicaIsDiscardedOnceItsRecordsAreUploaded(t *testing.T) {
 		}
 	})
 }
+
+func TestReserveGoesToOnePartitionAtATime(t *testing.T) {
+	var loan reserveLoan
+	a, b := partitionID(1), partitionID(2)
+	if !loan.take(a, 0) || loan.take(b, loanHold-1) || !loan.take(a, loanHold-1) || loan.take(b, loanHold) {
+		t.Error("a partition has lost the reserve while it needed it")
+	}
+	if !loan.take(b, 2*loanHold) || loan.take(a, 2*loanHold) {
+		t.Error("the reserve has not passed to the next partition")
+	}
+}
