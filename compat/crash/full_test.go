@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/log/vfs"
 )
 
 // smallDisk gives a directory on a file system of its own, of size MiB. The test is skipped where nothing
@@ -40,7 +41,7 @@ type fullDisk struct {
 // TestDiskFull is ruling 6 on a real file system: with the disk full a produce is refused with
 // KAFKA_STORAGE_ERROR, reads and the broker's own records go on, and writes resume without a restart
 // when there is space again. A kill while the disk is full loses nothing. With a small reserve a write
-// finds the disk full before the broker has looked.
+// finds the disk full before the broker has noticed another program's file.
 func TestDiskFull(t *testing.T) {
 	t.Parallel()
 	for _, reserve := range []int{16 << 20, 1 << 20} {
@@ -74,11 +75,13 @@ func diskFull(t *testing.T, reserve int) {
 			t.Fatalf("ballast: %v", err)
 		}
 	}
+	d.occupy(8 << 20)
 	d.fill()
 	d.verify("the full disk")
 	d.commit("on the full disk")
 	d.b.Kill()
 	d.pinWAL()
+	d.leaveFree(int64(reserve) / 2) // appends stop right at the reserve, and a restart frees a little
 	d.b.Restart()
 	d.verify("a kill and a restart on the full disk")
 	if err := d.produce("filling", d.value()); !errors.Is(err, kerr.KafkaStorageError) {
@@ -189,6 +192,29 @@ func (d *fullDisk) verify(after string) {
 			}
 			next++
 		})
+	}
+}
+
+// occupy takes disk space as another program would.
+func (d *fullDisk) occupy(size int64) {
+	f, err := os.CreateTemp(d.b.Dir(), "other")
+	if err == nil {
+		_, err = f.Write(make([]byte, size))
+		err = errors.Join(err, f.Sync(), f.Close())
+	}
+	if err != nil {
+		d.t.Fatal(err)
+	}
+}
+
+// leaveFree occupies the free space above a size.
+func (d *fullDisk) leaveFree(size int64) {
+	free, err := vfs.OS().Free(d.b.Dir())
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	if free > size {
+		d.occupy(free - size)
 	}
 }
 

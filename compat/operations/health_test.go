@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -109,6 +110,8 @@ func TestHealthAdviceOnFullDisk(t *testing.T) {
 			_, err := s.run(chunk, "produce", "big", "--compression=none", "--timeout=1s", "-b", s.Seeds()[0])
 			return err != nil && strings.Contains(err.Error(), "low on disk space")
 		})
+		// Appends stop right at the reserve, so any small file that the broker removes could end the shortage.
+		s.Must(os.WriteFile(filepath.Join(dir, "data", fmt.Sprint("other", i)), make([]byte, 16<<20), 0o600))
 		s.reports("free disk space on broker 1")
 		s.Responds(web, "/readyz?verbose", http.StatusOK, "nearly full")
 		s.Responds(web, "/metrics", http.StatusOK, "sluice_data_directory_low 1")
