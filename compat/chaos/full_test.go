@@ -59,6 +59,7 @@ func TestFullDisksAfterAStoreOutage(t *testing.T) {
 	s.Start()
 	s.Healthy()
 	s.Sluice("topic create orders -p 1 -r 3 -c remote.storage.enable=true -c segment.bytes=4194304")
+	s.Healthy()
 	s.Sluice("partition leader orders/0 1")
 	store.Fail()
 	open := s.Connect(kgo.TransactionalID("open"), kgo.TransactionTimeout(rig.Patience))
