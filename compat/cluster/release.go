@@ -25,6 +25,7 @@ type release struct {
 var (
 	release01 = release{commit: "2d8f9d3", variable: "SLUICE_RELEASED_BIN"}
 	release02 = release{commit: "1348085", variable: "SLUICE_RELEASE_02_BIN"}
+	release03 = release{commit: "9a30bd80", variable: "SLUICE_RELEASE_03_BIN"}
 )
 
 // ReleasedBinary returns the path of the binary of release 0.1, which has feature level 1. It builds the binary from git
@@ -38,6 +39,12 @@ func ReleasedBinary(t testing.TB) string {
 func Release02Binary(t testing.TB) string {
 	t.Helper()
 	return release02.binary(t)
+}
+
+// Release03Binary is ReleasedBinary for release 0.3, which has feature level 6. Its variable is SLUICE_RELEASE_03_BIN.
+func Release03Binary(t testing.TB) string {
+	t.Helper()
+	return release03.binary(t)
 }
 
 func (r *release) binary(t testing.TB) string {
