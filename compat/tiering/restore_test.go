@@ -65,13 +65,13 @@ func (r *rig) backups() []string {
 	return keys
 }
 
-// TestRestoreDrill runs the commands of docs/object-storage.md on SeaweedFS. The cluster also has a compacted topic, and a
+// TestRestoreDrill runs the commands of docs/backup.md on SeaweedFS. The cluster also has a compacted topic, and a
 // prepared transaction on two replicas.
 func TestRestoreDrill(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/object-storage.md")
+	page, err := os.ReadFile("../../docs/backup.md")
 	site.Must(t, err)
-	_, section, _ := strings.Cut(string(page), "### Restore drill")
+	_, section, _ := strings.Cut(string(page), "## Restore drill")
 	section, _, _ = strings.Cut(section, "\n## ")
 	blocks := regexp.MustCompile("(?s)```(?:sh|text)\n(.*?)```").FindAllStringSubmatch(section, -1)
 	if len(blocks) != 3 {

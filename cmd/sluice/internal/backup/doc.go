@@ -1,5 +1,5 @@
 // Package backup writes the cluster's metadata and group positions to object storage, and restores a cluster from there
-// (docs/object-storage.md). FORMAT.md describes a backup.
+// (docs/backup.md). FORMAT.md describes a backup.
 //
 //	active controller   writes and expires backups      writer.go, catalog.go, file.go
 //	                    takes the steps of a restore    restorer.go, plan.go, removal.go, scan.go, positions.go
