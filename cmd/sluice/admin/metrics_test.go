@@ -341,8 +341,6 @@ func (s *scrape) checkNames() {
 // checkNetwork compares both sides when nothing is under way any more.
 func (r *rig) checkNetwork(ctx context.Context) {
 	t := r.t
-	first := r.eventually("sluice_connections", 0)
-	out, in := r.count.bytes()
 	c := r.client()
 	for range 7 { // requests that nobody else sends
 		if _, err := kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, c); err != nil {
@@ -350,13 +348,11 @@ func (r *rig) checkNetwork(ctx context.Context) {
 		}
 	}
 	c.Close()
+	toUs, fromUs := r.count.settle()
+	r.eventually("sluice_network_transmit_bytes_total", float64(fromUs)) // counted after the write returns
 	s := r.eventually("sluice_connections", 0)
 	s.want(`kafka_network_requestmetrics_requests_total{request="DescribeCluster"}`, 7)
-	toUs, fromUs := r.count.bytes()
-	s.want("sluice_network_receive_bytes_total",
-		first.values["sluice_network_receive_bytes_total"]+float64(toUs-out))
-	s.want("sluice_network_transmit_bytes_total",
-		first.values["sluice_network_transmit_bytes_total"]+float64(fromUs-in))
+	s.want("sluice_network_receive_bytes_total", float64(toUs))
 	s.want("sluice_inflight_request_bytes", 0)
 
 	r.count.mu.Lock()

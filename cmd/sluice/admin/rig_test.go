@@ -4,11 +4,9 @@ import (
 	"context"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -24,44 +22,6 @@ type rig struct {
 	node  *node.Node
 	http  http.Client
 	count counts
-}
-
-// counts is what the clients saw themselves: the other side of the broker's numbers.
-type counts struct {
-	mu           sync.Mutex
-	opened       int
-	requests     map[int16]int // answered, by key
-	requestBytes map[int16]int // with the size before each
-	out, in      int           // of all of these
-}
-
-func (c *counts) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err == nil {
-		c.opened++
-	}
-}
-
-func (c *counts) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, e kgo.BrokerE2E) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if e.Err() != nil {
-		return
-	}
-	if c.requests == nil {
-		c.requests, c.requestBytes = make(map[int16]int), make(map[int16]int)
-	}
-	c.requests[key]++
-	c.requestBytes[key] += e.BytesWritten
-	c.out += e.BytesWritten
-	c.in += e.BytesRead
-}
-
-func (c *counts) bytes() (out, in int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.out, c.in
 }
 
 func newRig(t *testing.T) *rig {
@@ -94,7 +54,7 @@ func newRig(t *testing.T) *rig {
 
 func (r *rig) client(opts ...kgo.Opt) *kgo.Client {
 	r.t.Helper()
-	opts = append(opts, kgo.SeedBrokers(r.node.Addrs()["PLAINTEXT"].String()), kgo.WithHooks(&r.count))
+	opts = append(opts, kgo.SeedBrokers(r.node.Addrs()["PLAINTEXT"].String()), kgo.Dialer(r.count.dialer()))
 	c, err := kgo.NewClient(opts...)
 	if err != nil {
 		r.t.Fatal(err)
