@@ -72,3 +72,27 @@ func (f *File) VerifyPostings(data []byte, pos int64) error {
 	}
 	return nil
 }
+
+// Measure returns the identity and the section sizes of the Split that ends with data. It reports false if data does not
+// end with a foot.
+func Measure(data []byte) (id Identity, s Split, ok bool) {
+	if len(data) < BlockSize {
+		return id, s, false
+	}
+	b, last := data[len(data)-BlockSize:], uint32(1)
+	if n := be.Uint32(b[36:]); n > 0 && n <= maxParts {
+		p := b[footHead+(n-1)*partSize:]
+		last = (&part{block: be.Uint32(p), postings: be.Uint32(p[4:]), slots: be.Uint32(p[8:]), lines: be.Uint32(p[12:])}).end()
+	}
+	var f File
+	if crc32.Update(last, castagnoli, b[:dataSize]) != be.Uint32(b[dataSize:]) || f.readFoot(b[:dataSize], last) != nil {
+		return id, s, false
+	}
+	for _, p := range f.parts {
+		if p.lines > 0 {
+			s.PostingBytes += int64(p.slotBlock()-p.block) * BlockSize
+		}
+	}
+	s.FilterBytes = (int64(last)+1)*BlockSize - s.PostingBytes
+	return f.ID, s, true
+}

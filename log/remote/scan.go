@@ -84,13 +84,20 @@ func VerifyObject(ctx context.Context, store bucket.Store, p bucket.Partition, o
 }
 
 func verifySection(r io.Reader, size int64, want uint32) error {
-	crc := crc32.New(castagnoli)
-	if _, err := io.CopyN(crc, r, size); err != nil && !errors.Is(err, io.EOF) {
-		return err
-	} else if err != nil || crc.Sum32() != want {
-		return kafkaproto.Corruptf("the key index is truncated, or has CRC %08x instead of %08x", crc.Sum32(), want)
+	got, err := sumSection(r, size)
+	if err == nil && got != want {
+		return kafkaproto.Corruptf("the key index has CRC %08x instead of %08x", got, want)
 	}
-	return nil
+	return err
+}
+
+func sumSection(r io.Reader, size int64) (uint32, error) {
+	crc := crc32.New(castagnoli)
+	_, err := io.CopyN(crc, r, size)
+	if errors.Is(err, io.EOF) {
+		err = kafkaproto.Corruptf("the key index is truncated")
+	}
+	return crc.Sum32(), err
 }
 
 // MergeInput returns the content of consecutive objects for PutObject. The caller adds the fields to index and the

@@ -29,6 +29,10 @@ type tableHeader struct {
 	Chunks, Aborted uint32
 }
 
+func (h *tableHeader) bodyBytes() int64 {
+	return int64(h.Chunks)*int64(binary.Size(chunk{})) + int64(h.Aborted)*int64(binary.Size(segment.AbortedTxn{}))
+}
+
 // chunk describes consecutive batches that are downloaded and verified together.
 type chunk struct {
 	First, Next    kafkaproto.Offset
@@ -101,8 +105,8 @@ func decodeTable(data []byte, o *bucket.Object) (*table, error) {
 	if h.Version != tableVersion {
 		return nil, fmt.Errorf("the object has format version %d, and this release reads version %d", h.Version, tableVersion)
 	}
-	chunks, aborted := int64(h.Chunks)*int64(binary.Size(chunk{})), int64(h.Aborted)*int64(binary.Size(segment.AbortedTxn{}))
-	if data = data[n:]; h.Base != o.Base || h.Next != o.Next || chunks+aborted != int64(len(data)) {
+	chunks := int64(h.Chunks) * int64(binary.Size(chunk{}))
+	if data = data[n:]; h.Base != o.Base || h.Next != o.Next || h.bodyBytes() != int64(len(data)) {
 		return nil, kafkaproto.Corruptf("the table's header %+v does not match the manifest", h)
 	}
 	t := &table{chunks: make([]chunk, h.Chunks), aborted: make([]segment.AbortedTxn, h.Aborted)}
