@@ -6,7 +6,8 @@
 // also fences one that is still alive.
 //
 // The progress is a committed offset, which is that of the first pending dead letter. The offset's metadata lists the
-// later dead letters that are finished (Ranges.encode, feature level 6).
+// later dead letters that are finished (package finished, feature level 6). The offset's leader epoch ties both to the
+// history of the log: after a loss, the dead letters that have taken the place of lost ones are pending.
 //
 // The run has the operator's permissions. Where ACLs are enforced, a dead letter therefore chooses a topic only if a broker
 // marked it or the operator named that topic (trust.go).

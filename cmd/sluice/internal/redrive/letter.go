@@ -1,12 +1,14 @@
 package redrive
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -21,7 +23,8 @@ type origin struct {
 	topicID   string // "" if the dead letter does not carry it
 	partition int32
 	offset    int64
-	marked    bool // a broker of this cluster wrote the dead letter
+	epoch     string // the leader epoch of the record; "" if the dead letter does not carry it
+	marked    bool   // a broker of this cluster wrote the dead letter
 }
 
 func (o origin) String() string { return fmt.Sprintf("%s/%d@%d", o.topic, o.partition, o.offset) }
@@ -40,7 +43,23 @@ func originOf(letter *kgo.Record) (origin, error) {
 		return origin{}, fmt.Errorf("%w: the headers %stopic, partition and offset are missing or malformed",
 			ErrUnrecoverable, headerPrefix)
 	}
-	return origin{values["topic"], values["topic.id"], int32(partition), int64(offset), fromBroker(letter)}, nil
+	return origin{values["topic"], values["topic.id"], int32(partition), int64(offset), values["leader.epoch"], fromBroker(letter)}, nil
+}
+
+// identity is equal for two dead letters of one record. A log that has lost its end gives an offset to another record,
+// so the origin's offset alone is not enough.
+type identity struct {
+	origin
+	content [sha256.Size]byte
+}
+
+func identityOf(from origin, letter *kgo.Record) identity {
+	r := contentOf(letter)
+	content := kbin.AppendNullableBytes(kbin.AppendNullableBytes(nil, r.Key), r.Value)
+	for _, h := range r.Headers {
+		content = kbin.AppendNullableBytes(kbin.AppendCompactString(content, h.Key), h.Value)
+	}
+	return identity{from, sha256.Sum256(content)}
 }
 
 // hasCopy reports whether a dead letter holds its record, which may consist of headers alone.

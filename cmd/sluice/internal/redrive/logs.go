@@ -199,5 +199,8 @@ func (l *logs) original(ctx context.Context, o origin) (*kgo.Record, error) {
 	if !found {
 		return nil, fmt.Errorf("%w: the dead letter has no copy, and retention or compaction has removed %s", ErrUnrecoverable, o)
 	}
+	if o.epoch != "" && o.topicID == t.id.String() && o.epoch != strconv.Itoa(int(records[at].LeaderEpoch)) { // a mirror changes epochs
+		return nil, fmt.Errorf("%w: the dead letter has no copy, and the log has lost %s and given its offset to another record", ErrUnrecoverable, o)
+	}
 	return records[at], nil
 }

@@ -12,19 +12,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive/finished"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/history"
 )
 
 // Progress is the state of one partition of a dead-letter topic.
 type Progress struct {
 	End int64 // of the log
 	// finished includes the offsets before the log start. metadata is the stored form of those after the first gap.
-	finished Ranges
+	finished finished.Ranges
 	metadata string
+	// epoch is that of the leader which reported End. A commit carries it as the proof of what it describes.
+	epoch int32
 }
 
 // Pending returns the offsets that were neither redriven nor discarded.
-func (p Progress) Pending() Ranges { return below(p.End).without(p.finished) }
+func (p Progress) Pending() finished.Ranges { return finished.Below(p.End).Without(p.finished) }
 
 // offset returns the first offset that is not finished.
 func (p Progress) offset() int64 {
@@ -36,11 +41,11 @@ func (p Progress) offset() int64 {
 
 // finish returns the progress after more offsets. Finishing the oldest ones never lengthens the metadata, so that is
 // possible even at the broker's size limit.
-func (p Progress) finish(offsets Ranges) Progress {
-	next := Progress{End: p.End, finished: RangesOf(slices.Concat(p.finished, offsets)...)}
-	passed := below(next.offset())
-	next.metadata = next.finished.without(passed).encode()
-	if len(offsets.without(passed)) == 0 && len(p.metadata) < len(next.metadata) {
+func (p Progress) finish(offsets finished.Ranges) Progress {
+	next := Progress{End: p.End, epoch: p.epoch, finished: finished.RangesOf(slices.Concat(p.finished, offsets)...)}
+	passed := finished.Below(next.offset())
+	next.metadata = next.finished.Without(passed).Encode()
+	if len(offsets.Without(passed)) == 0 && len(p.metadata) < len(next.metadata) {
 		next.metadata = p.metadata
 	}
 	return next
@@ -68,40 +73,78 @@ func readProgress(ctx context.Context, cl retry.Client, l *logs, o Options, stab
 		asked := kmsg.OffsetFetchRequestGroupTopic{Topic: o.Topic, TopicID: t.id}
 		all = nil
 		for n := range int32(len(ends[o.Topic])) {
-			all = append(all, Progress{End: ends[o.Topic][n].Offset, finished: below(starts[o.Topic][n].Offset)})
+			all = append(all, Progress{
+				End: ends[o.Topic][n].Offset, epoch: ends[o.Topic][n].LeaderEpoch, finished: finished.Below(starts[o.Topic][n].Offset),
+			})
 			asked.Partitions = append(asked.Partitions, n)
 		}
 		group := kmsg.NewOffsetFetchRequestGroup()
 		group.Group, group.Topics = o.Group, []kmsg.OffsetFetchRequestGroupTopic{asked}
 		resp, err := (&kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{group}, RequireStable: stable}).RequestWith(ctx, reader)
+		var stored []committed
 		if err == nil {
-			err = addCommitted(all, resp)
+			stored, err = committedIn(resp, len(all))
 		}
 		if err != nil {
 			return fmt.Errorf("offsets of group %q: %w", o.Group, groupadmin.ExplainDenial(err, "Describe", o.Group))
+		}
+		for n, c := range stored {
+			end, err := c.validBelow(ctx, reader, kafkaproto.TopicPartition{Topic: o.Topic, Partition: int32(n)}, all[n])
+			if err != nil {
+				return fmt.Errorf("leader epochs of %s/%d: %w", o.Topic, n, err)
+			}
+			all[n] = all[n].with(c, end)
 		}
 		return nil
 	})
 	return all, err
 }
 
-func addCommitted(all []Progress, resp *kmsg.OffsetFetchResponse) (err error) {
+// committed is the stored progress of one partition.
+type committed struct {
+	offset   int64
+	epoch    int32
+	metadata string
+	later    finished.Ranges // in the metadata
+}
+
+// committedIn returns the stored progress by partition.
+func committedIn(resp *kmsg.OffsetFetchResponse, partitions int) (all []committed, err error) {
+	all = make([]committed, partitions)
 	for _, g := range resp.Groups {
 		err = cmp.Or(err, kerr.ErrorForCode(g.ErrorCode))
 		for _, t := range g.Topics {
-			for _, committed := range t.Partitions {
-				metadata := *cmp.Or(committed.Metadata, new(""))
-				later, decodeErr := decodeRanges(metadata)
-				err = cmp.Or(err, kerr.ErrorForCode(committed.ErrorCode), decodeErr)
-				if committed.Partition < 0 || int(committed.Partition) >= len(all) {
-					continue
-				}
-				p := &all[committed.Partition]
-				if p.finished = RangesOf(slices.Concat(p.finished, below(committed.Offset), later)...); len(later) > 0 {
-					p.metadata = metadata
+			for _, p := range t.Partitions {
+				metadata := *cmp.Or(p.Metadata, new(""))
+				later, decodeErr := finished.Decode(metadata)
+				err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode), decodeErr)
+				if p.Partition >= 0 && int(p.Partition) < partitions {
+					all[p.Partition] = committed{p.Offset, p.LeaderEpoch, metadata, later}
 				}
 			}
 		}
 	}
-	return err
+	return all, err
+}
+
+// validBelow returns the offset below which the stored progress describes the log.
+func (c committed) validBelow(ctx context.Context, cl *kgo.Client, tp kafkaproto.TopicPartition, log Progress) (int64, error) {
+	end := min(max(c.offset, c.later.End()), log.End)
+	if end <= 0 || c.epoch < 0 || c.epoch == log.epoch {
+		return end, nil
+	}
+	found, err := kadm.NewClient(cl).OffsetForLeaderEpoch(ctx, kadm.OffsetForLeaderEpochRequest{tp.Topic: {tp.Partition: c.epoch}})
+	epochEnd := found[tp.Topic][tp.Partition]
+	position := history.Position{Offset: kafkaproto.Offset(end), Epoch: kafkaproto.LeaderEpoch(c.epoch)}
+	return int64(position.Cut(kafkaproto.TopicID{}, kafkaproto.Offset(epochEnd.EndOffset))), cmp.Or(err, epochEnd.Err)
+}
+
+// with adds what the stored progress says of the offsets below end.
+func (p Progress) with(c committed, end int64) Progress {
+	offset, metadata := finished.Cut(c.offset, c.metadata, end)
+	later := c.later.Within(finished.Below(end))
+	if p.finished = finished.RangesOf(slices.Concat(p.finished, finished.Below(offset), later)...); len(later) > 0 {
+		p.metadata = metadata
+	}
+	return p
 }

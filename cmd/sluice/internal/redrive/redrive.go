@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive/finished"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 )
 
@@ -48,7 +49,7 @@ type run struct {
 	cl       retry.Client
 	logs     *logs
 	left     int64 // records until Limit
-	sent     map[origin]bool
+	sent     map[identity]bool
 	result   Result
 	ender    *kgo.Client // see endWithoutRecords
 	enforced *bool       // see enforcesACLs
@@ -59,7 +60,7 @@ type run struct {
 func Run(ctx context.Context, cl retry.Client, o Options) (Result, error) {
 	r := &run{
 		Options: o, cl: cl, logs: newLogs(cl.Client), left: cmp.Or(o.Limit, math.MaxInt64),
-		sent: make(map[origin]bool), result: Result{Records: make(map[string]int64)},
+		sent: make(map[identity]bool), result: Result{Records: make(map[string]int64)},
 	}
 	progress, err := r.start(ctx)
 	if err != nil {
@@ -102,15 +103,15 @@ func (r *run) close(ctx context.Context) {
 }
 
 // drain finishes the selected dead letters among a set of offsets.
-func (r *run) drain(ctx context.Context, partition int32, progress Progress, set Ranges) error {
+func (r *run) drain(ctx context.Context, partition int32, progress Progress, set finished.Ranges) error {
 	for len(set) > 0 && r.left > 0 {
 		b := &batch{partition: partition, next: set[0].From}
 		stopped := r.fill(ctx, b, set)
-		if finished := set.within(below(b.next)).without(RangesOf(b.unselected...)); len(finished) > 0 && !r.DryRun {
-			progress = progress.finish(finished)
+		if done := set.Within(finished.Below(b.next)).Without(finished.RangesOf(b.unselected...)); len(done) > 0 && !r.DryRun {
+			progress = progress.finish(done)
 			b.progress = progress
 			if err := r.commit(ctx, b); err != nil {
-				return fmt.Errorf("dead letters from %s/%d@%d: %w", r.Topic, partition, finished[0].From, err)
+				return fmt.Errorf("dead letters from %s/%d@%d: %w", r.Topic, partition, done[0].From, err)
 			}
 		}
 		for _, record := range b.records {
@@ -128,13 +129,13 @@ func (r *run) drain(ctx context.Context, partition int32, progress Progress, set
 		if err := cmp.Or(ctx.Err(), stopped); err != nil {
 			return err
 		}
-		set = set.without(below(b.next))
+		set = set.Without(finished.Below(b.next))
 	}
 	return nil
 }
 
 // fill adds the first dead letters of a set to a batch. After an error the batch holds those that precede the failed one.
-func (r *run) fill(ctx context.Context, b *batch, set Ranges) error {
+func (r *run) fill(ctx context.Context, b *batch, set finished.Ranges) error {
 	letters, next, err := r.logs.letters(ctx, r.Options, b.partition, set)
 	if err != nil {
 		return err
@@ -144,7 +145,7 @@ func (r *run) fill(ctx context.Context, b *batch, set Ranges) error {
 		case r.left == 0:
 			return nil
 		case !r.matches(letter):
-			b.unselected = append(b.unselected, Range{letter.Offset, letter.Offset + 1})
+			b.unselected = append(b.unselected, finished.Range{From: letter.Offset, To: letter.Offset + 1})
 			continue
 		case r.Discard:
 			b.discarded++
@@ -173,7 +174,8 @@ func (r *run) take(ctx context.Context, b *batch, letter *kgo.Record) (full bool
 	if err != nil {
 		return false, err
 	}
-	if r.sent[from] {
+	id := identityOf(from, letter)
+	if r.sent[id] {
 		b.repeated++
 		return false, nil
 	}
@@ -204,6 +206,6 @@ func (r *run) take(ctx context.Context, b *batch, letter *kgo.Record) (full bool
 	if len(r.sent) == maxRemembered {
 		clear(r.sent)
 	}
-	r.sent[from] = from.topicID != "" // without the id, the same offset may belong to another topic of that name
+	r.sent[id] = from.topicID != "" // without the id, the same offset may belong to another topic of that name
 	return false, nil
 }

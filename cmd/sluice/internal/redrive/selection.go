@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive/finished"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 )
 
@@ -21,14 +22,14 @@ var ErrNoLetter = errors.New("no such dead letter")
 // Selection restricts the pending dead letters. The zero value selects all.
 type Selection struct {
 	// Offsets selects partitions, and offsets in them. An empty set selects the whole partition.
-	Offsets map[int32]Ranges
+	Offsets map[int32]finished.Ranges
 	Match   func(*kgo.Record) bool
 	// Ends is Result.Ends of a preview. It excludes the dead letters that have arrived since.
 	Ends []int64
 }
 
 // offsets returns the offsets to examine in each partition.
-func (s Selection) offsets(topic string, progress []Progress) ([]Ranges, error) {
+func (s Selection) offsets(topic string, progress []Progress) ([]finished.Ranges, error) {
 	for _, n := range slices.Sorted(maps.Keys(s.Offsets)) {
 		if n < 0 || int(n) >= len(progress) {
 			return nil, fmt.Errorf("%w: topic %s has no partition %d", ErrNoLetter, topic, n)
@@ -37,17 +38,17 @@ func (s Selection) offsets(topic string, progress []Progress) ([]Ranges, error) 
 			return nil, fmt.Errorf("%w: the end offset of %s/%d is %d", ErrNoLetter, topic, n, progress[n].End)
 		}
 	}
-	all := make([]Ranges, len(progress))
+	all := make([]finished.Ranges, len(progress))
 	for n, p := range progress {
 		chosen, listed := s.Offsets[int32(n)]
 		if s.Offsets != nil && !listed || s.Ends != nil && n >= len(s.Ends) {
 			continue
 		}
 		if all[n] = p.Pending(); len(chosen) > 0 {
-			all[n] = all[n].within(chosen)
+			all[n] = all[n].Within(chosen)
 		}
 		if s.Ends != nil {
-			all[n] = all[n].within(below(s.Ends[n]))
+			all[n] = all[n].Within(finished.Below(s.Ends[n]))
 		}
 	}
 	return all, nil
@@ -56,7 +57,7 @@ func (s Selection) offsets(topic string, progress []Progress) ([]Ranges, error) 
 func (s Selection) matches(letter *kgo.Record) bool { return s.Match == nil || s.Match(letter) }
 
 // letters reads from the first offset of a set. It returns the dead letters of the set that precede next.
-func (l *logs) letters(ctx context.Context, o Options, partition int32, set Ranges) (found []*kgo.Record, next int64, err error) {
+func (l *logs) letters(ctx context.Context, o Options, partition int32, set finished.Ranges) (found []*kgo.Record, next int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
 	w, err := l.fetch(ctx, o.Topic, partition, set[0].From)
@@ -114,7 +115,7 @@ func List(ctx context.Context, cl retry.Client, o Options, partition int32, offs
 		return err
 	}
 	for n := partition; int(n) < len(sets); n, offset = n+1, 0 {
-		for set := sets[n].without(below(offset)); len(set) > 0; {
+		for set := sets[n].Without(finished.Below(offset)); len(set) > 0; {
 			found, next, err := l.letters(ctx, o, n, set)
 			if err != nil {
 				return err
@@ -124,7 +125,7 @@ func List(ctx context.Context, cl retry.Client, o Options, partition int32, offs
 					return nil
 				}
 			}
-			set = set.without(below(next))
+			set = set.Without(finished.Below(next))
 		}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive/finished"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 )
 
@@ -44,8 +45,8 @@ type batch struct {
 	skipped    []error
 	repeated   int64
 	discarded  int
-	unselected []Range  // stay pending
-	progress   Progress // after the commit
+	unselected []finished.Range // stay pending
+	progress   Progress         // after the commit
 }
 
 // add appends a record unless the batch could then exceed a topic's max.message.bytes. The first always fits.
@@ -149,7 +150,7 @@ func (r *run) addOffset(ctx context.Context, b *batch) error {
 		Topics: []kmsg.TxnOffsetCommitRequestTopic{{
 			Topic: r.Topic, TopicID: t.id,
 			Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{
-				{Partition: b.partition, Offset: b.progress.offset(), LeaderEpoch: -1, Metadata: &b.progress.metadata},
+				{Partition: b.partition, Offset: b.progress.offset(), LeaderEpoch: b.progress.epoch, Metadata: &b.progress.metadata},
 			},
 		}},
 	}

@@ -62,6 +62,7 @@ type letterWriter struct {
 	pending []window.Dead // ascending
 	out     Letters
 	builder *batch.Builder
+	epoch   kafkaproto.LeaderEpoch // of the batch that is being read
 	full    bool
 	denied  error
 }
@@ -103,7 +104,8 @@ func (lw *letterWriter) nextBatch() (int, error) {
 		lw.missingBelow(lw.pending[0].Last+1, false)
 		return 0, nil
 	}
-	work, err := lw.walk(one, func(_ batch.Batch, rec *batch.Record) bool {
+	work, err := lw.walk(one, func(b batch.Batch, rec *batch.Record) bool {
+		lw.epoch = b.LeaderEpoch()
 		if lw.missingBelow(rec.Offset, false); lw.continues() && lw.pending[0].First == rec.Offset && lw.matches(rec) {
 			lw.add(rec)
 		}
@@ -151,7 +153,7 @@ func (lw *letterWriter) add(original *batch.Record) {
 			return
 		}
 	}
-	letter := batch.Record{Timestamp: lw.Timestamp, Headers: lw.appendContext(nil)}
+	letter := batch.Record{Timestamp: lw.Timestamp, Headers: lw.appendContext(nil, original != nil)}
 	if lw.full = lw.builder.Len() > 0 && lw.builder.Size()+sizeOf(&letter) > lw.BatchBytes; lw.full {
 		return
 	}
@@ -172,7 +174,7 @@ func (lw *letterWriter) addCopy(original *batch.Record) (fits bool) {
 			letter.Headers = append(letter.Headers, batch.RecordHeader{Key: string(key), Value: value})
 		}
 	}
-	letter.Headers = lw.appendContext(letter.Headers)
+	letter.Headers = lw.appendContext(letter.Headers, true)
 	if lw.full = lw.builder.Size()+sizeOf(&letter) > lw.BatchBytes; !lw.full {
 		lw.builder.Add(letter)
 		lw.advance()
@@ -202,7 +204,7 @@ func (lw *letterWriter) addAlone(letter *batch.Record) (fits bool) {
 	return false
 }
 
-func (lw *letterWriter) appendContext(headers []batch.RecordHeader) []batch.RecordHeader {
+func (lw *letterWriter) appendContext(headers []batch.RecordHeader, read bool) []batch.RecordHeader {
 	dead := lw.pending[0]
 	for _, h := range [...][2]string{
 		{"topic", lw.Topic},
@@ -214,6 +216,9 @@ func (lw *letterWriter) appendContext(headers []batch.RecordHeader) []batch.Reco
 		{"topic.id", lw.TopicID.String()}, // not in Kafka; it tells a topic from a later one with its name
 	} {
 		headers = append(headers, batch.RecordHeader{Key: headerPrefix + h[0], Value: []byte(h[1])})
+	}
+	if read { // not in Kafka; it tells the record from a later one at its offset
+		headers = append(headers, batch.RecordHeader{Key: headerPrefix + "leader.epoch", Value: strconv.AppendInt(nil, int64(lw.epoch), 10)})
 	}
 	return headers
 }

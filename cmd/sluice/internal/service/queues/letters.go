@@ -15,13 +15,14 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive/finished"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
-func progressGroup(topic string) string { return "sluice-redrive-" + topic }
+func progressGroup(topic string) string { return finished.GroupPrefix + topic }
 
 func withDefaults(o redrive.Options) redrive.Options {
 	o.Group, o.Timeout = cmp.Or(o.Group, progressGroup(o.Topic)), cmp.Or(o.Timeout, 10*time.Second)
@@ -63,16 +64,16 @@ func (ch Choice) Selection(ctx context.Context, c *service.Client, topic string)
 		ch.Partition = new(int32)
 	}
 	if ch.Partition != nil {
-		s.Offsets = map[int32]redrive.Ranges{*ch.Partition: ranges}
+		s.Offsets = map[int32]finished.Ranges{*ch.Partition: ranges}
 	}
 	return s, nil
 }
 
-func parseOffsets(list string) (redrive.Ranges, error) {
+func parseOffsets(list string) (finished.Ranges, error) {
 	if list == "" {
 		return nil, nil
 	}
-	var all []redrive.Range
+	var all []finished.Range
 	for item := range strings.SplitSeq(list, ",") {
 		first, end, isRange := strings.Cut(strings.TrimSpace(item), ":")
 		from, err := strconv.ParseUint(first, 10, 63)
@@ -83,9 +84,9 @@ func parseOffsets(list string) (redrive.Ranges, error) {
 		if err != nil || to <= from || to > math.MaxInt64 {
 			return nil, service.Errorf(service.Invalid, "invalid offset %.40q: expected a number, or a range such as 10:20 whose end is exclusive", item)
 		}
-		all = append(all, redrive.Range{From: int64(from), To: int64(to)})
+		all = append(all, finished.Range{From: int64(from), To: int64(to)})
 	}
-	return redrive.RangesOf(all...), nil
+	return finished.RangesOf(all...), nil
 }
 
 // Progress returns the state of each partition of a dead-letter topic.

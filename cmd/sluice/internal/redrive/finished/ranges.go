@@ -1,4 +1,4 @@
-package redrive
+package finished
 
 import (
 	"bytes"
@@ -45,7 +45,16 @@ func (rs Ranges) Count() (n int64) {
 	return n
 }
 
-func (rs Ranges) without(other Ranges) (rest Ranges) {
+// End returns the offset after the highest one, or 0 for the empty set.
+func (rs Ranges) End() int64 {
+	if len(rs) == 0 {
+		return 0
+	}
+	return rs[len(rs)-1].To
+}
+
+// Without returns the offsets that are not in other.
+func (rs Ranges) Without(other Ranges) (rest Ranges) {
 	for _, r := range rs {
 		for len(other) > 0 && other[0].To <= r.From {
 			other = other[1:]
@@ -66,9 +75,11 @@ func (rs Ranges) without(other Ranges) (rest Ranges) {
 	return rest
 }
 
-func (rs Ranges) within(other Ranges) Ranges { return rs.without(rs.without(other)) }
+// Within returns the offsets that are also in other.
+func (rs Ranges) Within(other Ranges) Ranges { return rs.Without(rs.Without(other)) }
 
-func below(offset int64) Ranges { return RangesOf(Range{0, offset}) }
+// Below returns all offsets below one.
+func Below(offset int64) Ranges { return RangesOf(Range{0, offset}) }
 
 const (
 	// rangesPrefix tells encoded ranges from the metadata that other clients commit.
@@ -79,9 +90,9 @@ const (
 
 var errMalformedRanges = errors.New("the list of finished dead letters in the offset's metadata is malformed")
 
-// encode returns the prefix and the base64 of a DEFLATE stream. The stream has two uvarints for each range: its distance
+// Encode returns the prefix and the base64 of a DEFLATE stream. The stream has two uvarints for each range: its distance
 // from the end of the previous range, or from 0, and its length.
-func (rs Ranges) encode() string {
+func (rs Ranges) Encode() string {
 	if len(rs) == 0 {
 		return ""
 	}
@@ -104,7 +115,8 @@ func (rs Ranges) encode() string {
 	return rangesPrefix + base64.RawStdEncoding.EncodeToString(shortest)
 }
 
-func decodeRanges(metadata string) (rs Ranges, err error) {
+// Decode returns the set in an offset's metadata, which is empty if another client wrote the metadata.
+func Decode(metadata string) (rs Ranges, err error) {
 	text, ours := strings.CutPrefix(metadata, rangesPrefix)
 	if !ours {
 		return nil, nil
@@ -128,4 +140,37 @@ func decodeRanges(metadata string) (rs Ranges, err error) {
 		rs = append(rs, Range{bounds[0], bounds[1]})
 	}
 	return rs, nil
+}
+
+// Cut returns a committed offset and its metadata without what they say of the offsets from end on. The metadata of
+// other clients is unchanged. A malformed set proves nothing, and is dropped.
+func Cut(offset int64, metadata string, end int64) (int64, string) {
+	if rs, err := Decode(metadata); err != nil || rs.End() > end {
+		metadata = rs.Within(Below(end)).Encode()
+	}
+	return min(offset, end), metadata
+}
+
+// GroupPrefix and the name of a dead-letter topic form the default group for its progress.
+const GroupPrefix = "sluice-redrive-"
+
+// IsProgress reports whether a committed offset is recognizable as the progress of redrive.
+func IsProgress(group, metadata string) bool {
+	return strings.HasPrefix(group, GroupPrefix) || strings.HasPrefix(metadata, rangesPrefix)
+}
+
+// End returns the offset after the highest one that a committed offset and its metadata describe.
+func End(offset int64, metadata string) int64 {
+	rs, _ := Decode(metadata) // a malformed set describes none
+	return max(offset, rs.End())
+}
+
+// Common returns the part of some metadata that an earlier committed offset and its metadata also describe as finished.
+func Common(metadata string, earlierOffset int64, earlierMetadata string) string {
+	if !strings.HasPrefix(metadata, rangesPrefix) {
+		return metadata
+	}
+	now, _ := Decode(metadata) // a malformed set describes no offset
+	before, _ := Decode(earlierMetadata)
+	return now.Within(RangesOf(append(before, Range{0, earlierOffset})...)).Encode()
 }

@@ -1,0 +1,69 @@
+package queues
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/sluicelog/sluice/compat/internal/site"
+)
+
+// failJobs produces jobs in one batch, rejects them, and waits until the dead-letter topic has an offset.
+func failJobs(s *site.Site, lastLetter int, jobs ...string) {
+	s.T.Helper()
+	s.Sluice("produce jobs", jobs...)
+	s.Sluice(fmt.Sprint("consume jobs --share -g jobs --ack reject -n ", len(jobs)))
+	s.Sluice(fmt.Sprint("consume dlq.jobs -n 1 -o ", lastLetter))
+}
+
+// loseRecord corrupts every copy of a record at the end of a log, and recovers the cluster.
+func loseRecord(s *site.Site, partition, value string) {
+	s.T.Helper()
+	s.Stop()
+	args := []string{"recover", "--yes"}
+	for broker := 1; broker <= len(s.Brokers); broker++ {
+		args = append(args, s.Path(broker))
+		for _, name := range s.Files(broker, partition+"/*.log") {
+			data, err := os.ReadFile(name)
+			s.Must(err)
+			s.Must(os.WriteFile(name, bytes.ReplaceAll(data, []byte(value), bytes.ToUpper([]byte(value))), 0o600))
+		}
+	}
+	s.Must(s.Exec("", args...).Err())
+	s.Start()
+}
+
+func wantRedriven(s *site.Site, want ...string) {
+	s.T.Helper()
+	s.Expect(0, fmt.Sprintf(`\b%d record`, len(want)), "redrive dlq.jobs")
+	got := strings.Fields(s.Sluice(fmt.Sprint("consume jobs --share -g jobs -n ", len(want))))
+	if slices.Sort(got); !slices.Equal(got, want) {
+		s.T.Errorf("the workers received %v, want %v", got, want)
+	}
+}
+
+func TestRedriveAfterOffsetsAreReused(t *testing.T) {
+	t.Parallel()
+	s := site.Start(t, 3, "default.replication.factor=3", "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1",
+		"transaction.state.log.num.partitions=1")
+	s.Sluice("queue create jobs -p 1")
+	s.Sluice("config set topic jobs retention.acked.groups=jobs,absent") // keeps the record that is to be lost
+
+	// Two jobs with one offset and one content are not repetitions of each other.
+	failJobs(s, 0, "twin")
+	s.Healthy()
+	loseRecord(s, "jobs-0", "twin")
+	failJobs(s, 1, "twin")
+
+	// The progress lists offset 2, which the dead-letter topic then loses.
+	failJobs(s, 2, "discarded")
+	s.Sluice("redrive dlq.jobs --offset 2 --discard --yes")
+	s.Healthy()
+	loseRecord(s, "dlq.jobs-0", "discarded")
+	failJobs(s, 2, "later")
+
+	wantRedriven(s, "later", "twin", "twin")
+}
