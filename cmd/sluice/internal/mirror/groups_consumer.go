@@ -5,12 +5,15 @@ import (
 	"context"
 	"errors"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/groupstore"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive/finished"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/history"
 )
 
 // offsetsByName is a version of OffsetFetch that has topic names and a list of groups.
@@ -28,6 +31,7 @@ func (c committedOffsets) readSource(ctx context.Context, id string, _ *notes) (
 		return nil, false, explain(err)
 	}
 	mirrored = make(positions)
+	var epochs kadm.OffsetForLeaderEpochRequest
 	for _, g := range resp.Groups {
 		err, started = cmp.Or(err, unlessMissing(kerr.ErrorForCode(g.ErrorCode))), started || len(g.Topics) > 0
 		for _, t := range g.Topics {
@@ -36,14 +40,39 @@ func (c committedOffsets) readSource(ctx context.Context, id string, _ *notes) (
 				if _, ok := c.ends[tp]; ok && (p.Offset >= 0 || p.ErrorCode != 0) {
 					mirrored[tp] = groupPosition{offset: p.Offset, metadata: *cmp.Or(p.Metadata, new(""))}
 					err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+					if p.LeaderEpoch >= 0 && (c.groups[id].acked || finished.IsProgress(id, mirrored[tp].metadata)) {
+						epochs.Add(t.Topic, p.Partition, p.LeaderEpoch)
+					}
 				}
 			}
 		}
+	}
+	if err == nil && len(epochs) > 0 {
+		err = c.cutToSource(ctx, mirrored, epochs)
 	}
 	if err != nil {
 		return nil, false, explain(err)
 	}
 	return mirrored, started, nil
+}
+
+// cutToSource removes from positions what the source's logs have lost since, because the copy has no epoch that would
+// show it (M4). Only positions that let records be deleted are cut: some clients commit arbitrary epochs.
+func (c committedOffsets) cutToSource(ctx context.Context, all positions, epochs kadm.OffsetForLeaderEpochRequest) error {
+	found, err := kadm.NewClient(c.r.source.Client).OffsetForLeaderEpoch(ctx, epochs)
+	for topic, partitions := range epochs {
+		for n, epoch := range partitions {
+			tp, epochEnd := kafkaproto.TopicPartition{Topic: topic, Partition: n}, found[topic][n]
+			if err = cmp.Or(err, epochEnd.Err); err != nil {
+				return err
+			}
+			p := all[tp]
+			at := history.Position{Offset: kafkaproto.Offset(finished.End(p.offset, p.metadata)), Epoch: kafkaproto.LeaderEpoch(epoch)}
+			p.offset, p.metadata = finished.Cut(p.offset, p.metadata, int64(at.Cut(kafkaproto.TopicID{}, kafkaproto.Offset(epochEnd.EndOffset))))
+			all[tp] = p
+		}
+	}
+	return err
 }
 
 func (c committedOffsets) readLocal(ctx context.Context, id string) (positions, error) {

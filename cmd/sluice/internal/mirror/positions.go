@@ -3,6 +3,7 @@ package mirror
 import (
 	"maps"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive/finished"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -50,7 +51,8 @@ func planPositions(remote, local positions, ends offsets, last map[kafkaproto.To
 	for tp, want := range remote {
 		have, exists := local[tp]
 		earlier, known := last[tp]
-		next := copiedOffset{source: want.offset, local: min(want.offset, int64(ends[tp]))}
+		next := copiedOffset{source: want.offset}
+		next.local, want.metadata = finished.Cut(want.offset, want.metadata, int64(ends[tp]))
 		if exists && have.offset > next.local {
 			switch {
 			case have.writer == byMirror, have.writer != byConsumer && known && have.offset == earlier.local:

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive/finished"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -47,6 +48,16 @@ func TestPlanPositions(t *testing.T) {
 		}
 		if written != c.written || plan.moves != c.moves || len(plan.ahead) > 0 != c.ahead || plan.doubtful != c.doubtful {
 			t.Errorf("%s: got %+v, want %+v", name, plan, c)
+		}
+	}
+}
+
+func TestCopiedProgressEndsWithTheCopy(t *testing.T) {
+	tp := kafkaproto.TopicPartition{Topic: "dlq.t"}
+	remote := positions{tp: {offset: 1, metadata: finished.Ranges{{From: 3, To: 11}}.Encode()}}
+	for end, want := range map[kafkaproto.Offset]finished.Ranges{2: nil, 5: {{From: 3, To: 5}}, 20: {{From: 3, To: 11}}} {
+		if got := planPositions(remote, nil, offsets{tp: end}, nil).changes[tp]; got.offset != 1 || got.metadata != want.Encode() {
+			t.Errorf("a copy that ends at %d got %+v, want %v", end, got, want)
 		}
 	}
 }
