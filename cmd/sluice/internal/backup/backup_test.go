@@ -28,7 +28,7 @@ var (
 )
 
 func at(topic kafkaproto.TopicID, partition int32, offset kafkaproto.Offset) position {
-	return position{kafkaproto.PartitionID{Topic: topic, Partition: partition}, offset, fmt.Sprint("m", offset)}
+	return position{PartitionID: kafkaproto.PartitionID{Topic: topic, Partition: partition}, offset: offset, metadata: fmt.Sprint("m", offset)}
 }
 
 func record(kind, data string, args ...any) string {
@@ -371,7 +371,7 @@ func TestAbandonedRestoreDoesNotClaim(t *testing.T) {
 func TestSplitGroups(t *testing.T) {
 	large := groupState{id: "large"}
 	for n := range int32(500) {
-		large.positions = append(large.positions, position{kafkaproto.PartitionID{Partition: n}, 1, strings.Repeat("x", 4096)})
+		large.positions = append(large.positions, position{PartitionID: kafkaproto.PartitionID{Partition: n}, offset: 1, metadata: strings.Repeat("x", 4096)})
 	}
 	groups := append(testFile().groups, large)
 	var got, want []position

@@ -16,10 +16,11 @@ import (
 )
 
 const (
-	magic       = "SLBK"
-	fileVersion = 1
-	headerSize  = len(magic) + 2 + 4
-	maxFileSize = 512 << 20
+	magic        = "SLBK"
+	plainVersion = 1
+	epochVersion = 2 // positions have leader epochs
+	headerSize   = len(magic) + 2 + 4
+	maxFileSize  = 512 << 20
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -46,6 +47,9 @@ type position struct {
 	kafkaproto.PartitionID
 	offset   kafkaproto.Offset
 	metadata string
+	// epoch is valid if proved is set, which needs feature level 7.
+	epoch  kafkaproto.LeaderEpoch
+	proved bool
 }
 
 func (f *file) encode() ([]byte, error) {
@@ -54,7 +58,11 @@ func (f *file) encode() ([]byte, error) {
 		return nil, fmt.Errorf("the backup has %d bytes, and the limit is %d", len(body), maxFileSize)
 	}
 	block := s2.Encode(nil, body)
-	head := binary.BigEndian.AppendUint16([]byte(magic), fileVersion)
+	var version uint16 = plainVersion
+	if hasEpochs(f.groups) {
+		version = epochVersion
+	}
+	head := binary.BigEndian.AppendUint16([]byte(magic), version)
 	return append(binary.BigEndian.AppendUint32(head, crc32.Checksum(block, castagnoli)), block...), nil
 }
 
@@ -84,7 +92,23 @@ func appendGroups(b []byte, groups []groupState) []byte {
 			b = kbin.AppendCompactString(kbin.AppendInt64(b, int64(p.offset)), p.metadata)
 		}
 	}
+	if !hasEpochs(groups) {
+		return b
+	}
+	for _, g := range groups {
+		for _, p := range g.positions {
+			if b = kbin.AppendBool(b, p.proved); p.proved {
+				b = kbin.AppendInt32(b, int32(p.epoch))
+			}
+		}
+	}
 	return b
+}
+
+func hasEpochs(groups []groupState) bool {
+	return slices.ContainsFunc(groups, func(g groupState) bool {
+		return slices.ContainsFunc(g.positions, func(p position) bool { return p.proved })
+	})
 }
 
 // decodeFile returns an error that is marked corrupt, or that wraps meta.ErrNewerRelease.
@@ -92,7 +116,7 @@ func decodeFile(data []byte) (*file, error) {
 	if len(data) < headerSize || !bytes.HasPrefix(data, []byte(magic)) {
 		return nil, kafkaproto.Corruptf("%d bytes are not a backup", len(data))
 	}
-	if version := binary.BigEndian.Uint16(data[len(magic):]); version != fileVersion {
+	if version := binary.BigEndian.Uint16(data[len(magic):]); version != plainVersion && version != epochVersion {
 		return nil, fmt.Errorf("backup of version %d: %w", version, meta.ErrNewerRelease)
 	}
 	block := data[headerSize:]
@@ -134,9 +158,18 @@ func readGroups(b *kbin.Reader) (groups []groupState, err error) {
 		g := groupState{id: b.CompactString(), share: b.Bool()}
 		for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
 			id := kafkaproto.PartitionID{Topic: b.Uuid(), Partition: b.Int32()}
-			g.positions = append(g.positions, position{id, kafkaproto.Offset(b.Int64()), b.CompactString()})
+			g.positions = append(g.positions, position{PartitionID: id, offset: kafkaproto.Offset(b.Int64()), metadata: b.CompactString()})
 		}
 		groups = append(groups, g)
+	}
+	if len(b.Src) > 0 {
+		for _, g := range groups {
+			for n := range g.positions {
+				if p := &g.positions[n]; b.Bool() {
+					p.epoch, p.proved = kafkaproto.LeaderEpoch(b.Int32()), true
+				}
+			}
+		}
 	}
 	if !b.Ok() || len(b.Src) > 0 {
 		return nil, kafkaproto.Corruptf("the backup is truncated or has trailing bytes")

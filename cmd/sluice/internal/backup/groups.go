@@ -139,7 +139,11 @@ func (s *Service) committedOffsets(ctx context.Context, img *meta.Image, id stri
 	}
 	for tp, p := range stored {
 		if t := img.Topic(tp.Topic); t != nil && p.Offset >= 0 {
-			all = append(all, position{kafkaproto.PartitionID{Topic: t.ID, Partition: tp.Partition}, p.Offset, p.Metadata})
+			at := position{PartitionID: kafkaproto.PartitionID{Topic: t.ID, Partition: tp.Partition}, offset: p.Offset, metadata: p.Metadata}
+			if releasesRecords(t, id, p.Metadata) { // other positions keep their offset, because some clients commit arbitrary epochs
+				at = at.withEpoch(img, p.Epoch)
+			}
+			all = append(all, at)
 		}
 	}
 	return all, err

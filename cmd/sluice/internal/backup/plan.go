@@ -161,7 +161,7 @@ func makePlan(src *source, found contents, target *meta.Image, static *config.St
 		p.notes.lose("topics that were created after the backup or deleted before it, whose objects stay in the bucket", id)
 	}
 	var clamped []string
-	p.groups, clamped = restoredPositions(src, p.topics, p.views)
+	p.groups, clamped = restoredPositions(src, found, p.topics, p.views)
 	for _, id := range clamped {
 		p.notes.change("groups with positions outside the restored offsets, which move to the nearest one", fmt.Sprintf("%.260q", id))
 	}

@@ -1,10 +1,18 @@
 package backup
 
 import (
+	"context"
+	"maps"
 	"slices"
+	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive/finished"
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/history"
+	"github.com/sluicelog/sluice/log/bucket"
 )
 
 // maxRequestBytes bounds the positions in one request to a peer, before base64.
@@ -12,14 +20,17 @@ const maxRequestBytes = 256 << 10
 
 // restoredPositions returns the positions with which the groups continue (R5), and the groups that had to be clamped.
 // The newest backup says which positions exist. An earlier one lowers them, because a processor's output after that time
-// may not have been uploaded.
-func restoredPositions(src *source, topics []meta.RestoredTopic, views []*meta.Topic) (groups []groupState, clamped []string) {
+// may not have been uploaded. A position that releases records and that the earlier backup lacks has finished nothing.
+func restoredPositions(src *source, found contents, topics []meta.RestoredTopic, views []*meta.Topic) (groups []groupState, clamped []string) {
 	seeds := make(map[kafkaproto.TopicID][]meta.Seed)
 	for _, t := range topics {
 		seeds[src.old.Topic(t.Name).ID] = t.Seeds
 	}
+	found = maps.Clone(found)
 	for _, v := range views {
-		seeds[v.ID] = seeds[v.ViewOf]
+		if seeds[v.ID] = seeds[v.ViewOf]; found != nil {
+			found[v.ID] = found[v.ViewOf]
+		}
 	}
 	type key struct {
 		group string
@@ -38,13 +49,14 @@ func restoredPositions(src *source, topics []meta.RestoredTopic, views []*meta.T
 			if p.Partition < 0 || int(p.Partition) >= len(seeds[p.Topic]) {
 				continue
 			}
-			if before, ok := earlier[key{g.id, g.share, p.PartitionID}]; ok && before.offset < p.offset {
-				p = before
+			before, ok := earlier[key{g.id, g.share, p.PartitionID}]
+			if !ok && !releasesRecords(src.old.TopicByID(p.Topic), g.id, p.metadata) {
+				before = p
 			}
-			seed := seeds[p.Topic][p.Partition]
-			offset := max(min(p.offset, seed.End-seed.Reused), seed.Start)
-			moved, p.offset = moved || offset != p.offset, offset
-			next.positions = append(next.positions, p)
+			seed, s := seeds[p.Topic][p.Partition], found[p.Topic][p.Partition]
+			cut := p.cut(seed, s).lowered(before.cut(seed, s))
+			moved = moved || ok && cut.offset != min(p.offset, before.offset) || !ok && cut.offset != p.offset
+			next.positions = append(next.positions, cut)
 		}
 		if len(next.positions) > 0 {
 			groups = append(groups, next)
@@ -54,6 +66,72 @@ func restoredPositions(src *source, topics []meta.RestoredTopic, views []*meta.T
 		}
 	}
 	return groups, clamped
+}
+
+// seededEpochs reads the leader epochs of the restored partitions in which a position has one.
+func (s *Service) seededEpochs(ctx context.Context, src *source, topics []meta.RestoredTopic) (contents, error) {
+	proved := make(map[kafkaproto.PartitionID]bool)
+	for _, g := range slices.Concat(src.groups, src.earlier.groups) {
+		for _, p := range g.positions {
+			if t := src.old.TopicByID(p.Topic); t != nil && p.proved {
+				proved[kafkaproto.PartitionID{Topic: src.old.Source(t).ID, Partition: p.Partition}] = true
+			}
+		}
+	}
+	found := make(contents)
+	var tasks []bucket.Partition
+	for _, t := range topics {
+		id := src.old.Topic(t.Name).ID
+		found[id] = make(map[int32]*stored)
+		for n, seed := range t.Seeds {
+			if name, uploaded := bucket.ParseName(seed.Manifest); uploaded && proved[kafkaproto.PartitionID{Topic: id, Partition: int32(n)}] {
+				found[id][int32(n)], tasks = &stored{newest: name}, append(tasks, bucket.Partition{Topic: id, Index: int32(n)})
+			}
+		}
+	}
+	return found, inParallel(ctx, manifestWorkers, tasks, func(p bucket.Partition) error {
+		m, _, err := s.readManifest(ctx, p, found[p.Topic][p.Index].newest)
+		if err == nil {
+			found[p.Topic][p.Index].epochs = m.Epochs
+		}
+		return err
+	})
+}
+
+// releasesRecords reports whether a group's position lets records be deleted or hides dead letters. t may be nil.
+func releasesRecords(t *meta.Topic, group, metadata string) bool {
+	listed := func(name string) bool { return strings.TrimSpace(name) == group }
+	return finished.IsProgress(group, metadata) || t != nil && slices.ContainsFunc(strings.Split(t.Config[config.AckedGroupsKey], ","), listed)
+}
+
+// lowered returns what both p and an earlier position of its group have finished.
+func (p position) lowered(before position) position {
+	if before.offset < p.offset {
+		p.offset, p.metadata = before.offset, before.metadata
+	} else {
+		p.metadata = finished.Common(p.metadata, int64(before.offset), before.metadata)
+	}
+	return p
+}
+
+// withEpoch adds the proof of a position, if it has one and the feature level can store it.
+func (p position) withEpoch(img *meta.Image, epoch kafkaproto.LeaderEpoch) position {
+	if epoch >= 0 && img.FeatureLevel() >= feature.Level7 {
+		p.epoch, p.proved = epoch, true
+	}
+	return p
+}
+
+// cut returns the part of a position that describes the restored records, without an epoch. s may be nil.
+func (p position) cut(seed meta.Seed, s *stored) position {
+	end := seed.End - seed.Reused
+	if p.proved && s != nil {
+		if next := slices.IndexFunc(s.epochs, func(e bucket.Epoch) bool { return e.Epoch > p.epoch }); next >= 0 {
+			end = history.Position{Offset: end, Epoch: p.epoch}.Cut(p.Topic, s.epochs[next].Start)
+		}
+	}
+	offset, metadata := finished.Cut(int64(p.offset), p.metadata, int64(end))
+	return position{PartitionID: p.PartitionID, offset: max(kafkaproto.Offset(offset), seed.Start), metadata: metadata}
 }
 
 // withAddedPartitions starts a group at the beginning of the partitions that its topics have gained since the backup.

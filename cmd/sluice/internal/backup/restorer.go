@@ -322,7 +322,11 @@ func (r *restorer) writePositions(ctx context.Context, state meta.Restore) error
 	for t := range img.RestoredTopics() {
 		topics = append(topics, *t)
 	}
-	groups, _ := restoredPositions(src, topics, slices.DeleteFunc(slices.Collect(img.Topics()), func(t *meta.Topic) bool { return !t.IsView() }))
+	found, err := s.seededEpochs(ctx, src, topics)
+	if err != nil {
+		return err
+	}
+	groups, _ := restoredPositions(src, found, topics, slices.DeleteFunc(slices.Collect(img.Topics()), func(t *meta.Topic) bool { return !t.IsView() }))
 	if len(groups) == 0 {
 		return nil
 	}
