@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/gate"
 )
 
 // snapshotState is when the next snapshot is due, and the one being written.
@@ -100,7 +101,8 @@ func (c *Controller) forget(newest snapshotID, older *snapshotID) error {
 		return trimSnapshots(c.o.FS, c.cut.Dir(), newest)
 	}
 	if older.offset > c.cut.StartOffset() {
-		if err := c.cut.DeleteRecords(older.offset); err != nil {
+		why := gate.CopyUpTo("the newest snapshot", older.offset, newest.offset)
+		if err := c.o.Gate.Pass("the start of the metadata log", why, func() error { return c.cut.DeleteRecords(older.offset) }); err != nil {
 			return err
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -23,6 +24,8 @@ import (
 type Options struct {
 	// Store holds the metadata log. The controller uses no other log of it.
 	Store *store.Store
+	// Gate decides deletions from that log.
+	Gate *gate.Gate
 	// FS and Dir are the store's own, for meta.properties and snapshots.
 	FS  vfs.FS
 	Dir string

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/log/segment"
 )
@@ -90,13 +91,13 @@ func (s *Store) ForgetDamaged(id kafkaproto.PartitionID) {
 	l := s.mu.logs[id]
 	s.mu.Unlock()
 	if l != nil && l.Offline() == nil && !l.forgetful.Load() {
-		s.releaseAside(id)
+		s.releaseAside(id, gate.Copy("the rebuilt replica", l.Offline()))
 	}
 }
 
 // releaseAside removes the directories of a partition's earlier replicas. One with records that an unclean recovery has
 // given up is renamed instead, because no other replica has them.
-func (s *Store) releaseAside(id kafkaproto.PartitionID) {
+func (s *Store) releaseAside(id kafkaproto.PartitionID, why gate.Reason) {
 	dirs := s.aside.take(id)
 	if len(dirs) == 0 {
 		return
@@ -107,13 +108,13 @@ func (s *Store) releaseAside(id kafkaproto.PartitionID) {
 	term := s.RaftTerm(id)
 	for _, dir := range dirs {
 		if l == nil || term < salvage.TermGap { // no recovery has taken place
-			s.janitor.removeDirLater(dir, 0)
+			s.janitor.removeSoon(dir, why)
 			continue
 		}
 		s.janitor.post(func() {
 			unique, err := l.lacksRecordsOf(dir, term)
 			if err == nil && !unique {
-				s.janitor.removeDirLater(dir, 0)
+				s.janitor.removeSoon(dir, why)
 				return
 			}
 			kept := strings.TrimSuffix(dir, damagedSuffix) + lostSuffix
@@ -183,7 +184,7 @@ func (s *Store) makeRoom() {
 	for _, id := range blocked {
 		s.log.Warn("removing a corrupt replica's data before the replica is rebuilt: the disk is nearly full; free some disk space",
 			"id", id.String())
-		s.releaseAside(id)
+		s.releaseAside(id, gate.Copy("the leader, which is sending its records", nil))
 	}
 }
 

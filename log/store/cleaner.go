@@ -1,10 +1,25 @@
 package store
 
 import (
+	"fmt"
+	"time"
+
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/internal/cleaner"
 	"github.com/sluicelog/sluice/log/segment"
 )
+
+// CleanerOptions are the log.cleaner.* settings.
+type CleanerOptions struct {
+	Enabled bool
+	// Backoff is the sleep when there is nothing to clean; 0 means 15 s.
+	Backoff time.Duration
+	// BytesPerSec bounds the cleaner's reads and writes together; 0 means no bound.
+	BytesPerSec int64
+	// DedupeBytes is the memory of the map from key to newest offset; 0 means 128 MiB.
+	DedupeBytes int
+}
 
 func newCleaner(s *Store) *cleaner.Cleaner {
 	return cleaner.New(cleaner.Env{
@@ -35,7 +50,7 @@ func (l cleanerLog) RollIfAged() error { return l.rollIfAged() }
 func (l cleanerLog) Policy() cleaner.Policy {
 	c := l.config.Load()
 	return cleaner.Policy{
-		Compact: c.Compact, Pinned: l.list.Pinned(), Urgent: l.shortOfSpace(), MinCleanableRatio: c.MinCleanableRatio,
+		Compact: c.Compact && l.Gate().Allows(l.compactionReason()), Pinned: l.list.Pinned(), Urgent: l.shortOfSpace(), MinCleanableRatio: c.MinCleanableRatio,
 		MinCompactionLag: c.MinCompactionLag, MaxCompactionLag: c.MaxCompactionLag, DeleteRetention: c.DeleteRetention,
 		SegmentBytes: c.SegmentBytes, IndexBytes: c.IndexBytes, Keys: c.Keys, Output: l.segmentOptions(segment.Cleaned),
 	}
@@ -46,7 +61,16 @@ func (l cleanerLog) AbortedIn(seg *segment.Segment) ([]segment.AbortedTxn, error
 }
 
 func (l cleanerLog) Swap(group []*segment.Segment, out *segment.Segment) error {
-	return l.swap(group, out)
+	what := fmt.Sprintf("superseded records of %s from offset %d", l.tp, out.BaseOffset())
+	return l.Gate().Pass(what, l.compactionReason(), func() error { return l.swap(group, out) })
+}
+
+// compactionReason does not depend on a setting for an internal topic, whose coordinator reads only the last record of a key.
+func (l cleanerLog) compactionReason() gate.Reason {
+	if l.config.Load().Internal {
+		return gate.Copy("the last record of each key", nil)
+	}
+	return gate.Rule("cleanup.policy")
 }
 
 // PrepareSwaps makes durable what must outlive the segments that a pass replaces: the synced mark,

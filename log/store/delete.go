@@ -3,13 +3,43 @@ package store
 import (
 	"errors"
 	"fmt"
+	"path"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/journal"
 )
+
+var (
+	retentionRule      = gate.Rule("retention.ms or retention.bytes")
+	renamedForDeletion = gate.Recorded("the name of the directory")
+)
+
+// Gate returns the gate that decides deletions from the log, and from its objects.
+func (l *Log) Gate() *gate.Gate { return l.store.o.Gate }
+
+// removeEmptyDir removes the directory of a log whose creation did not complete.
+func (s *Store) removeEmptyDir(dir string) error {
+	entries, err := s.fs.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	var size int64
+	for _, e := range entries {
+		if path.Ext(e.Name()) != ".log" {
+			continue
+		}
+		info, err := s.fs.Stat(path.Join(dir, e.Name()))
+		if err != nil {
+			return err
+		}
+		size += info.Size()
+	}
+	return s.o.Gate.Pass(dir, gate.Empty(size), func() error { return s.fs.RemoveAll(dir) })
+}
 
 // deletion is a log on its way out.
 type deletion struct {
@@ -22,7 +52,7 @@ type deletion struct {
 // many there are, they share one sync of the directory and one of the journal. Where one fails the others go all the same.
 func (s *Store) DeleteLogs(ids ...kafkaproto.PartitionID) error {
 	for _, id := range ids {
-		s.releaseAside(id)
+		s.releaseAside(id, gate.Recorded("the deletion of the replica"))
 	}
 	return s.deleteLogs(func(*Log) string { return deleteSuffix }, ids...)
 }
@@ -60,7 +90,7 @@ func (s *Store) deleteLogs(suffix func(*Log) string, ids ...kafkaproto.Partition
 	}
 	for _, d := range moved {
 		if strings.HasSuffix(d.gone, deleteSuffix) {
-			s.janitor.removeLogLater(d.gone, d.log.Config().FileDeleteDelay, d.bytes)
+			s.janitor.removeLater(d.gone, renamedForDeletion, d.log.Config().FileDeleteDelay, d.bytes)
 		} else if d.gone != "" {
 			s.setAside(d.log.id, d.gone)
 		}

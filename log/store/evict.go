@@ -1,10 +1,12 @@
 package store
 
 import (
+	"fmt"
 	"math"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/internal/retention"
 	"github.com/sluicelog/sluice/log/internal/segments"
 	"github.com/sluicelog/sluice/log/journal"
@@ -32,9 +34,8 @@ func (l *Log) locallyExpired(below kafkaproto.Offset, nowMs int64) (n int, next 
 	return n, next
 }
 
-// evictable counts the local segments at the front that are uploaded and may go, the active one included.
-func (l *Log) evictable(nowMs int64) int {
-	end := l.uploadedEnd(l.Remote())
+// evictable counts the local segments at the front that are uploaded, which is up to end, and may go, the active one included.
+func (l *Log) evictable(end kafkaproto.Offset, nowMs int64) int {
 	if end <= l.FirstStored() {
 		return 0
 	}
@@ -50,7 +51,7 @@ func (l *Log) evict(nowMs int64) error {
 	l.dirMu.Lock()
 	err := l.markRemote(l.remoteRecord(), false)
 	l.dirMu.Unlock()
-	n := l.evictable(nowMs)
+	n := l.evictable(l.uploadedEnd(l.Remote()), nowMs)
 	if n == 0 || l.list.Pinned() {
 		return err
 	}
@@ -71,7 +72,8 @@ func (l *Log) evict(nowMs int64) error {
 // evictSegments makes the pointer and the local start durable, and then removes the files. It does nothing unless
 // readers have the committed pointer. The caller holds dirMu.
 func (l *Log) evictSegments(announced bucket.Pointer, nowMs int64) error {
-	n := l.evictable(nowMs)
+	confirmed := l.uploadedEnd(l.Remote())
+	n := l.evictable(confirmed, nowMs)
 	if !l.store.LowOnSpace() {
 		n = l.list.Released(n)
 	}
@@ -102,6 +104,14 @@ func (l *Log) evictSegments(announced bucket.Pointer, nowMs int64) error {
 	if err := l.syncEpochs(); err != nil { // without a journal, the marker alone deletes the segments
 		return err
 	}
+	why := gate.CopyUpTo("the bucket", remote.LocalStart, confirmed)
+	return l.Gate().Pass(fmt.Sprintf("local segments of %s before offset %d", l.tp, remote.LocalStart), why, func() error {
+		return l.commitEviction(n, remote, recs)
+	})
+}
+
+// commitEviction records the new local start and removes the first n segments. The caller holds dirMu.
+func (l *Log) commitEviction(n int, remote journal.Remote, recs []journal.Record) error {
 	l.markStart(false)
 	if err := l.markRemote(remote, true); err != nil {
 		return err
@@ -110,7 +120,7 @@ func (l *Log) evictSegments(announced bucket.Pointer, nowMs int64) error {
 		return err
 	}
 	l.mu.Lock()
-	g, commit = l.committedLocked()
+	g, commit := l.committedLocked()
 	l.mu.Unlock()
 	l.store.log.Info("deleted uploaded segments", "partition", l.tp.String(), "segments", n, "local_start", int64(remote.LocalStart))
 	return l.removeFirst(n, logStartAt(g, commit)) // tiering may have ended meanwhile
@@ -163,7 +173,11 @@ func (l *Log) expireEvicted(nowMs int64) error {
 	if !started || !l.evicted() {
 		return nil
 	}
-	return l.DeleteRecords(min(l.startDue(nowMs), l.mayExpire()))
+	due := min(l.startDue(nowMs), l.mayExpire())
+	if due <= l.StartOffset() {
+		return nil
+	}
+	return l.Gate().Pass(fmt.Sprintf("%s before offset %d", l.tp, due), retentionRule, func() error { return l.DeleteRecords(due) })
 }
 
 // unsharedStart returns this replica's log start if the end of tiering has raised it and the other replicas may not

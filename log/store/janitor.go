@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/segment"
 )
 
@@ -60,6 +61,7 @@ type sealJob struct {
 type removeJob struct {
 	bytes int64
 	dir   string
+	why   gate.Reason
 	at    time.Time
 }
 
@@ -156,12 +158,12 @@ func (j *janitor) forgetSeals(segs []*segment.Segment) {
 	})
 }
 
-func (j *janitor) removeDirLater(dir string, delay time.Duration) { j.removeLogLater(dir, delay, 0) }
+func (j *janitor) removeSoon(dir string, why gate.Reason) { j.removeLater(dir, why, 0, 0) }
 
-// removeLogLater is removeDirLater for a directory whose size is known.
-func (j *janitor) removeLogLater(dir string, delay time.Duration, bytes int64) {
+// removeLater removes a directory of the given size after a delay.
+func (j *janitor) removeLater(dir string, why gate.Reason, delay time.Duration, bytes int64) {
 	j.mu.Lock()
-	j.mu.removes = append(j.mu.removes, removeJob{dir: dir, at: j.s.clock.Now().Add(delay), bytes: bytes})
+	j.mu.removes = append(j.mu.removes, removeJob{dir: dir, why: why, at: j.s.clock.Now().Add(delay), bytes: bytes})
 	j.mu.Unlock()
 	j.kick()
 }
@@ -294,21 +296,21 @@ func (l *Log) sealSegment(job sealJob) error {
 // removeDirs removes the directories of deleted logs whose delay is over.
 func (j *janitor) removeDirs(now time.Time) {
 	j.mu.Lock()
-	var due []string
+	var due []removeJob
 	rest := j.mu.removes[:0]
 	for _, r := range j.mu.removes {
 		if r.at.After(now) {
 			rest = append(rest, r)
 		} else {
-			due = append(due, r.dir)
+			due = append(due, r)
 		}
 	}
 	j.mu.removes = rest
 	j.mu.Unlock()
-	for _, dir := range due {
-		if err := j.s.fs.RemoveAll(dir); err != nil {
+	for _, r := range due {
+		if err := j.s.o.Gate.Pass(r.dir, r.why, func() error { return j.s.fs.RemoveAll(r.dir) }); err != nil {
 			j.s.log.Warn("failed to remove the directory of a deleted log; its disk space is not freed; the next start tries again",
-				"dir", dir, "error", err)
+				"dir", r.dir, "error", err)
 		}
 	}
 }

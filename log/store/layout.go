@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -162,13 +163,8 @@ func syncFile(fsys vfs.FS, name string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// removeIfThere removes a file that may be missing.
-func removeIfThere(fsys vfs.FS, name string) error {
-	if err := fsys.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
-}
+// removeIfThere removes a file that holds no records and may be missing.
+func removeIfThere(fsys vfs.FS, name string) error { return gate.RemoveDerived(fsys, name) }
 
 // inParallel calls fn for 0..n-1 on a few goroutines and waits for all of them; one after the other where a
 // run must repeat itself.

@@ -42,7 +42,7 @@ func (s *Store) recover() error {
 		return err
 	}
 	for _, dir := range dirs.half {
-		if err := s.fs.RemoveAll(dir); err != nil {
+		if err := s.removeEmptyDir(dir); err != nil {
 			return err
 		}
 	}
@@ -85,7 +85,7 @@ func (s *Store) recover() error {
 		s.setAside(id, path.Join(s.o.Dir, name))
 	}
 	for _, name := range dirs.gone {
-		s.janitor.removeDirLater(path.Join(s.o.Dir, name), 0)
+		s.janitor.removeSoon(path.Join(s.o.Dir, name), renamedForDeletion)
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -123,7 +124,7 @@ func (r *logRecovery) list() error {
 	}
 	for _, suffix := range slices.Sorted(maps.Keys(files.Suffixed)) {
 		for _, base := range files.Suffixed[suffix] {
-			if err := segment.RemoveFiles(fsys, r.l.dir, base, suffix); err != nil {
+			if err := r.removeSegment(base, suffix, gate.Recorded("the suffix of the file")); err != nil {
 				return err
 			}
 			r.changed = true
@@ -351,12 +352,22 @@ func (r *logRecovery) cut(i int, rec segment.Recovered) error {
 			return err
 		}
 	}
-	r.changed = true
-	r.saveCut(r.segs[i], rec.End, rec.FileSize, rec.Cause)
-	if err := r.segs[i].Truncate(rec.End); err != nil {
+	durable, _, err := r.durable(i)
+	if err != nil {
 		return err
 	}
-	return r.dropFrom(i+1, errors.New("the previous segment was truncated"))
+	r.changed = true
+	err = r.l.Gate().Pass("the end of "+r.segs[i].Path(), gate.Uncommitted(rec.End, durable), func() error {
+		r.saveCut(r.segs[i], rec.End, rec.FileSize, rec.Cause)
+		if err := r.segs[i].Truncate(rec.End); err != nil {
+			return err
+		}
+		return r.dropFrom(i+1, errors.New("the previous segment was truncated"))
+	})
+	if errors.Is(err, gate.ErrRejected) {
+		return kafkaproto.MarkCorrupt(err)
+	}
+	return err
 }
 
 // dropFrom removes the segments from i on, which lie above the mark.

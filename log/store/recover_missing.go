@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
 )
@@ -77,7 +78,9 @@ func (r *logRecovery) enter(i int) (stop bool, err error) {
 		return false, nil
 	case base > r.end && r.end >= r.g.Synced.Offset:
 		r.changed = true
-		return true, r.dropFrom(i, fmt.Errorf("the log before it ends at %d", r.end))
+		return true, r.l.Gate().Pass("the last segments of "+r.l.dir, gate.Uncommitted(r.end, r.g.Synced.Offset), func() error {
+			return r.dropFrom(i, fmt.Errorf("the log before it ends at %d", r.end))
+		})
 	}
 	return false, kafkaproto.Corruptf("segment %d follows the end at %d: %s", base, r.end,
 		r.must.gone(r.end, base))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -143,7 +144,7 @@ func (r *logRecovery) dropEvicted() error {
 		r.g.Remote.Index = math.MaxUint64 // newer than any entry that is left of the journal
 	}
 	for len(r.bases) > 1 && r.bases[1] <= r.g.Remote.LocalStart {
-		if err := segment.RemoveFiles(r.l.store.fs, r.l.dir, r.bases[0], ""); err != nil {
+		if err := r.removeSegment(r.bases[0], "", gate.Recorded("the local start of a tiered log")); err != nil {
 			return err
 		}
 		r.bases, r.changed = r.bases[1:], true

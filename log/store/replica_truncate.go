@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
 )
@@ -48,14 +49,16 @@ func (l *Log) truncateFrom(index uint64) error {
 	if err := l.releaseWALLocked(); err != nil {
 		return err
 	}
-	if err := l.recordTrunc(journal.Trunc{Index: index, OldTerm: oldTerm}, end); err != nil {
-		return err
-	}
-	l.cutMemoryLocked(index, end)
-	if err := l.cutFilesLocked(segs, at, pos); err != nil {
-		return fmt.Errorf("%w: truncate at %d: %w", segment.ErrBroken, index, err)
-	}
-	return nil
+	return l.Gate().Pass(fmt.Sprintf("%s from offset %d", l.tp, off), gate.Uncommitted(off, l.HighWatermark()), func() error {
+		if err := l.recordTrunc(journal.Trunc{Index: index, OldTerm: oldTerm}, end); err != nil {
+			return err
+		}
+		l.cutMemoryLocked(index, end)
+		if err := l.cutFilesLocked(segs, at, pos); err != nil {
+			return fmt.Errorf("%w: truncate at %d: %w", segment.ErrBroken, index, err)
+		}
+		return nil
+	})
 }
 
 // lowered is the mark for a log that is cut back to end. One that speaks of no more bytes than are

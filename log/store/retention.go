@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/internal/retention"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
@@ -70,10 +71,10 @@ func (l *Log) expire(nowMs int64) error {
 // expired applies the retention rule to the local segments, or to all. It returns how many may go, the active one
 // included, and the offset after them.
 func (l *Log) expired(onlyLocal bool, p retention.Policy, nowMs int64) (n int, next kafkaproto.Offset) {
-	if c := l.config.Load(); c.Delete && c.RetentionAge > 0 {
-		p.AgeMs, p.Bytes = max(c.RetentionAge.Milliseconds(), 1), c.RetentionBytes
-	} else if c.Delete {
-		p.Bytes = c.RetentionBytes
+	if c := l.config.Load(); c.Delete && l.Gate().Allows(retentionRule) {
+		if p.Bytes = c.RetentionBytes; c.RetentionAge > 0 {
+			p.AgeMs = max(c.RetentionAge.Milliseconds(), 1)
+		}
 	}
 	hw := l.HighWatermark() // before appendedMs, which must be the time of every record that may expire
 	l.mu.Lock()
@@ -95,12 +96,20 @@ func (l *Log) expired(onlyLocal bool, p retention.Policy, nowMs int64) (n int, n
 
 // deletable counts the local segments at the front that may go, the active one included.
 func (l *Log) deletable(nowMs int64) int {
-	p := retention.Policy{Start: max(l.StartOffset(), min(kafkaproto.Offset(l.raft.obsolete.Load()), l.HighWatermark())), HeldFrom: -1}
-	if !l.raft.on.Load() && !l.evicted() { // otherwise the leader applies the limits, by moving the log start
+	p := retention.Policy{Start: l.decidedStart(), HeldFrom: -1}
+	if l.appliesLimits() {
 		p.HeldFrom = l.mayExpire()
 	}
 	n, _ := l.expired(true, p, nowMs)
 	return n
+}
+
+// appliesLimits reports whether retention deletes segments directly. Otherwise the leader moves the log start first.
+func (l *Log) appliesLimits() bool { return !l.raft.on.Load() && !l.evicted() }
+
+// decidedStart is the log start, or the one that Obsolete has announced.
+func (l *Log) decidedStart() kafkaproto.Offset {
+	return max(l.StartOffset(), min(kafkaproto.Offset(l.raft.obsolete.Load()), l.HighWatermark()))
 }
 
 // Obsolete tells that the leader's log is to begin at start, where the entry of it may not have come: a disk that takes
@@ -155,12 +164,18 @@ func (l *Log) deleteSegments(nowMs int64) error {
 	if err := l.syncSidecar(l.snapshotNow()); err != nil && !vfs.IsNoSpace(err) {
 		return unlessStopped(err)
 	}
-	if err := l.commitWindow(recs); err != nil {
-		return err
+	why := gate.BeforeStart(segs[n-1].NextOffset(), l.decidedStart())
+	if !l.Gate().Allows(why) && l.appliesLimits() {
+		why = retentionRule
 	}
-	l.store.log.Info("deleted segments", "partition", l.tp.String(), "segments", n, "start",
-		int64(start))
-	return l.removeFirst(n, start)
+	return l.Gate().Pass(fmt.Sprintf("segments of %s before offset %d", l.tp, start), why, func() error {
+		if err := l.commitWindow(recs); err != nil {
+			return err
+		}
+		l.store.log.Info("deleted segments", "partition", l.tp.String(), "segments", n, "start",
+			int64(start))
+		return l.removeFirst(n, start)
+	})
 }
 
 // removeFirst raises the log start and removes the first n segments, once the journal allows both. The caller holds dirMu.

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/log/segment"
@@ -307,7 +308,7 @@ func (s *Store) moveOutside(dir, rest string, keep keptRun) error {
 		}
 		switch {
 		case !inside && st.Size() == 0:
-			err = s.fs.Remove(name)
+			err = s.o.Gate.Pass(name, gate.Empty(st.Size()), func() error { return s.fs.Remove(name) })
 		case !inside:
 			err = s.moveTo(rest, name)
 		case base == keep.from.segment && keep.from.offset > base: // the run gets a segment of its own
@@ -342,14 +343,13 @@ func (s *Store) moveTailTo(dir, name string, size int64, next kafkaproto.Offset)
 	if _, err := s.fs.Stat(saved); err == nil {
 		saved = path.Join(dir, fmt.Sprintf("%s.%d.cut", strings.TrimSuffix(path.Base(name), ".log"), size))
 	}
-	if err := s.copyBytes(name, size, math.MaxInt64, saved); err != nil {
-		return err
-	}
-	f, err := s.fs.OpenFile(name, os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Truncate(size), f.Sync(), f.Close())
+	return s.o.Gate.Pass("the end of "+name, gate.Copy(saved, s.copyBytes(name, size, math.MaxInt64, saved)), func() error {
+		f, err := s.fs.OpenFile(name, os.O_RDWR, 0)
+		if err != nil {
+			return err
+		}
+		return errors.Join(f.Truncate(size), f.Sync(), f.Close())
+	})
 }
 
 // copyBytes atomically and durably creates a file from a part of another.

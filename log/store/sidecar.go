@@ -3,7 +3,6 @@ package store
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"path"
 	"strconv"
 	"strings"
@@ -163,8 +162,7 @@ func (l *Log) trimSidecars(ext string) {
 }
 
 func (l *Log) removeSidecar(end kafkaproto.Offset, ext string) {
-	err := l.store.fs.Remove(path.Join(l.dir, sidecarName(end, ext)))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := removeIfThere(l.store.fs, path.Join(l.dir, sidecarName(end, ext))); err != nil {
 		l.store.log.Warn("failed to remove old producer state; the file stays on disk; check the disk",
 			"partition", l.tp.String(), "error", err)
 	}
@@ -226,7 +224,7 @@ func (l *Log) replaceSidecars(end kafkaproto.Offset, sc sidecar) error {
 				written = true
 			}
 			name := path.Join(l.dir, sidecarName(at, ext))
-			if err := l.store.fs.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			if err := removeIfThere(l.store.fs, name); err != nil {
 				return err
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
 )
@@ -40,10 +41,14 @@ func (l *Log) InstallSnapshot(snap pb.Snapshot, s *Staging) (Ticket, error) {
 	}
 	l.dirMu.Lock()
 	same := l.HighWatermark() // what was not committed here has another's records in its place now, or none
-	t, old, err := l.installLocked(meta, s)
-	if err == nil {
-		err = l.placeSnapshot(s, old)
-	}
+	var t Ticket
+	err := l.Gate().Pass("the segments of "+l.tp.String(), gate.CopyUpTo("the snapshot", same, s.m.Next), func() (err error) {
+		var old []*segment.Segment
+		if t, old, err = l.installLocked(meta, s); err != nil {
+			return err
+		}
+		return l.placeSnapshot(s, old)
+	})
 	l.dirMu.Unlock()
 	if err != nil {
 		return 0, fmt.Errorf("install snapshot in %s: %w", l.tp, err)

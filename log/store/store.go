@@ -19,6 +19,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/internal/cleaner"
 	"github.com/sluicelog/sluice/log/internal/indexer"
 	"github.com/sluicelog/sluice/log/internal/tail"
@@ -47,6 +48,8 @@ type Options struct {
 	PageCache int64
 	// RetentionInterval is log.retention.check.interval.ms; 0 means 5 minutes.
 	RetentionInterval time.Duration
+	// Gate decides every deletion of records. nil takes the settings as confirmed.
+	Gate *gate.Gate
 	// HoldsPending, if set, reports that the owners of expiry holds have not started. It then acts as a hold on every log.
 	HoldsPending func() bool
 	Cleaner      CleanerOptions
@@ -78,17 +81,6 @@ type Options struct {
 	ConfirmedEnd func(l *Log) kafkaproto.Offset // of a committed manifest that was found there, or 0; nil: no bound
 
 	knobs knobs
-}
-
-// CleanerOptions are the log.cleaner.* settings.
-type CleanerOptions struct {
-	Enabled bool
-	// Backoff is the sleep when there is nothing to clean; 0 means 15 s.
-	Backoff time.Duration
-	// BytesPerSec bounds the cleaner's reads and writes together; 0 means no bound.
-	BytesPerSec int64
-	// DedupeBytes is the memory of the map from key to newest offset; 0 means 128 MiB.
-	DedupeBytes int
 }
 
 // ScrubOptions say how sealed segments are read through for damage at rest.
@@ -324,7 +316,7 @@ func (s *Store) createLog(id kafkaproto.PartitionID, tp kafkaproto.TopicPartitio
 		err = l.createFirst(0, 1)
 	}
 	if err != nil {
-		return nil, errors.Join(err, s.fs.RemoveAll(l.dir))
+		return nil, errors.Join(err, s.removeEmptyDir(l.dir))
 	}
 	return l, nil
 }

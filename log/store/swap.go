@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/internal/cleaner"
 	"github.com/sluicelog/sluice/log/internal/wal"
 	"github.com/sluicelog/sluice/log/journal"
@@ -201,7 +202,7 @@ func (r *logRecovery) removeSwapped(intent journal.SwapIntent) (add []kafkaproto
 		if slices.Contains(add, base) {
 			continue
 		}
-		if err := segment.RemoveFiles(r.l.store.fs, r.l.dir, base, ""); err != nil {
+		if err := r.removeSegment(base, "", gate.Recorded("a swap in the journal")); err != nil {
 			return nil, err
 		}
 	}
@@ -230,4 +231,11 @@ func (r *logRecovery) placeSegment(base kafkaproto.Offset, suffix string) error 
 	}
 	r.swapped = append(r.swapped, base)
 	return nil
+}
+
+// removeSegment removes the files of a segment that is not open.
+func (r *logRecovery) removeSegment(base kafkaproto.Offset, suffix string, why gate.Reason) error {
+	return r.l.Gate().Pass(path.Join(r.l.dir, segmentName(base)+".log"+suffix), why, func() error {
+		return segment.RemoveFiles(r.l.store.fs, r.l.dir, base, suffix)
+	})
 }

@@ -51,7 +51,7 @@ type walTail struct {
 func newWriteAhead(s *Store) *writeAhead {
 	return &writeAhead{Log: wal.New(wal.Options{
 		FS: s.fs, Dir: path.Join(s.o.Dir, wal.DirName), Clock: s.clock, Logger: s.log, MaxBytes: s.o.WALBytes,
-		Reserve: s.o.Reserve, SyncMany: s.syncMany, OnFailed: func(err error) { _ = s.fail(err) },
+		Gate: s.o.Gate, Reserve: s.o.Reserve, SyncMany: s.syncMany, OnFailed: func(err error) { _ = s.fail(err) },
 	})}
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/internal/wal"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -19,8 +20,11 @@ func (s *Store) replayWAL(logs []logDir, clean bool) error {
 	}
 	s.format.Store(int32(format))
 	dir := path.Join(s.o.Dir, wal.DirName)
+	remove := func(why gate.Reason) error {
+		return s.o.Gate.Pass(dir, why, func() error { return wal.Remove(s.fs, dir) })
+	}
 	if clean {
-		return wal.Remove(s.fs, dir)
+		return remove(gate.Recorded("a clean shutdown"))
 	}
 	report, err := wal.Replay(s.fs, dir, segmentLocator(s.o.Dir, logs))
 	if err != nil {
@@ -33,7 +37,7 @@ func (s *Store) replayWAL(logs []logDir, clean bool) error {
 		s.log.Info("replayed the write-ahead log", "entries", report.Entries, "bytes", report.Bytes)
 	}
 	if len(report.Corrupt) == 0 {
-		return wal.Remove(s.fs, dir)
+		return remove(gate.Copy("the segments", nil))
 	}
 	if err := s.markAfterCorruptWAL(logs, report); err != nil {
 		return fmt.Errorf("mark the partitions that may have lost records: %w", err)

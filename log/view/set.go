@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/selector"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -167,7 +168,7 @@ func (s *Set) sweep(alive func(kafkaproto.TopicID) bool) error {
 			continue
 		}
 		if id, bad := kafkaproto.ParseTopicID(name[:dash]); bad == nil && !alive(id) {
-			err = errors.Join(err, s.o.FS.Remove(path.Join(dir, e.Name())))
+			err = errors.Join(err, gate.RemoveDerived(s.o.FS, path.Join(dir, e.Name())))
 		}
 	}
 	return err

@@ -1,13 +1,28 @@
 package engine
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/replica/group"
 )
+
+// Trim moves the log start up to off, if the gate accepts the reason. In a replicated partition it only proposes that,
+// and does not block.
+func (p *Partition) Trim(off kafkaproto.Offset, why gate.Reason) error {
+	return p.log.Gate().Pass(fmt.Sprintf("%s before offset %d", p.tp, off), why, func() (err error) {
+		if p.Alone() {
+			_, err = p.DeleteRecords(off)
+		} else {
+			p.MoveLogStart(off)
+		}
+		return err
+	})
+}
 
 // MoveLogStart proposes that the log begins at off, without waiting for it; in the solo form it does
 // nothing.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/group"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -204,7 +205,7 @@ func (r *replicated) observe(ev store.Event) {
 		r.p.wake()
 	case store.StartDue:
 		if r.lead.Load().Ready {
-			r.p.MoveLogStart(min(ev.Offset, r.p.HighWatermark()))
+			_ = r.p.Trim(min(ev.Offset, r.p.HighWatermark()), gate.Rule("retention.ms or retention.bytes")) // the next check repeats it
 		}
 	}
 }

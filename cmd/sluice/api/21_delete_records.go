@@ -1,12 +1,14 @@
 package api
 
 import (
+	"fmt"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/gate"
 )
 
 // maxDeletingRecords bounds the partitions of one DeleteRecords that are worked on side by side.
@@ -72,5 +74,10 @@ func (t *Topic) deleteRecords(
 	if err != nil {
 		return -1, err
 	}
-	return p.DeleteRecords(kafkaproto.Offset(ask.Offset))
+	start := kafkaproto.Offset(-1)
+	err = p.Log().Gate().Pass(fmt.Sprintf("%s before offset %d", p.TP(), ask.Offset), gate.Command("DeleteRecords"), func() error {
+		start, err = p.DeleteRecords(kafkaproto.Offset(ask.Offset))
+		return err
+	})
+	return start, err
 }

@@ -15,7 +15,7 @@ func (b *Broker) startBackups() {
 	}
 	self := b.Controller.NodeID()
 	o := backup.Options{
-		Clock: b.o.Clock, Logger: b.o.Logger.With("component", "backup"), Config: b.o.Config, Controller: b.Controller,
+		Gate: b.Gate, Clock: b.o.Clock, Logger: b.o.Logger.With("component", "backup"), Config: b.o.Config, Controller: b.Controller,
 		Store: b.Store, Engine: b.Engine, Groups: b.API.Groups, Shares: b.API.Shares, Authorizer: b.API.Authorizer,
 		Bucket: b.guard, Ownership: b.Ownership().Status, EnsureTopic: b.EnsureInternalTopic,
 		Claim: func(ctx context.Context) error {

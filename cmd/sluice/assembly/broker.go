@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/quorum"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/view"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -24,6 +25,7 @@ import (
 
 // Broker is an assembled broker without listeners. The caller must not change its fields.
 type Broker struct {
+	Gate       *gate.Gate
 	Store      *store.Store       // set by Recover
 	Engine     *engine.Engine     // set by OpenMetadata
 	Controller *quorum.Controller // set by OpenMetadata
@@ -53,6 +55,7 @@ func New(o Options) *Broker {
 	if o.Bucket != nil {
 		b.guard = ownership.NewGuard(o.Bucket, o.Clock)
 	}
+	b.Gate = gate.New(b.o.Logger, func() bool { return false })
 	if o.Cluster != nil {
 		b.peers = newPeers(b)
 	}
@@ -66,7 +69,7 @@ func (b *Broker) Recover() error {
 		FS: b.o.FS, Dir: b.o.Dir, Clock: b.o.Clock, Logger: b.o.Logger, Random: b.o.Random,
 		Manual: b.o.Simulation != nil, OnFailed: b.o.OnFailed, KeepOutage: true, KeepJournalLoss: b.peers == nil,
 		Reserve: cfg.DiskReserve, RetentionInterval: cfg.RetentionInterval, HoldsPending: b.coordinators.starting,
-		Cleaner: cleanerOptions(cfg), Schemas: b.fields.For,
+		Gate: b.Gate, Cleaner: cleanerOptions(cfg), Schemas: b.fields.For,
 		Keys:  store.KeyOptions{BytesPerSec: cfg.KeyIndexRate, Memory: cfg.KeyIndexMemory},
 		Scrub: store.ScrubOptions{Interval: cfg.ScrubInterval, BytesPerSec: cfg.ScrubRate},
 	}
@@ -94,7 +97,7 @@ func (b *Broker) OpenMetadata() error {
 	}
 	qo := quorum.Options{
 		Store: b.Store, FS: b.o.FS, Dir: b.o.Dir, Config: b.o.Config, Clock: b.o.Clock, Logger: b.o.Logger,
-		Endpoints: b.o.Endpoints, Random: b.o.Random, OnFailed: b.o.OnFailed,
+		Gate: b.Gate, Endpoints: b.o.Endpoints, Random: b.o.Random, OnFailed: b.o.OnFailed,
 	}
 	var err error
 	if b.peers != nil {

@@ -1,6 +1,7 @@
 package assembly
 
 import (
+	"fmt"
 	"slices"
 	"sync"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/convert"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -19,7 +21,7 @@ func (b *Broker) finishDeletions() error {
 	img := b.Controller.Image()
 	metadata, _ := quorum.MetadataPartition()
 	deletedTopics := sync.OnceValues(b.Controller.Deleted) // replays the metadata log
-	var gone []kafkaproto.PartitionID
+	var gone unwanted
 	for _, l := range b.Store.Logs() {
 		id := l.ID()
 		if id == metadata {
@@ -34,28 +36,45 @@ func (b *Broker) finishDeletions() error {
 				}
 			default:
 				b.o.Logger.Info("removing a replica that was reassigned to another broker", "partition", l.TP().String())
-				gone = append(gone, id)
+				gone.moved = append(gone.moved, id)
 			}
 			continue
 		}
 		if img.WasDeleted(id.Topic) { // also covers a deletion that this broker missed by receiving a snapshot
-			gone = append(gone, id)
+			gone.deleted = append(gone.deleted, id)
 			continue
 		}
 		switch deleted, err := deletedTopics(); {
 		case err != nil:
 			return err
 		case deleted[id.Topic]:
-			gone = append(gone, id)
+			gone.deleted = append(gone.deleted, id)
 		default:
 			b.o.Logger.Warn("no topic in the metadata owns this log; it stays on disk and is not served; see docs/operations.md",
 				"partition", l.TP().String(), "topic_id", id.Topic.String())
 		}
 	}
-	if err := b.Store.DeleteLogs(gone...); err != nil {
-		b.o.Logger.Error("failed to delete partitions; the next start tries again", "error", err)
-	}
+	b.removeReplicas(gone, b.Store.DeleteLogs)
 	return nil
+}
+
+// unwanted are local replicas that the committed metadata no longer has.
+type unwanted struct {
+	deleted []kafkaproto.PartitionID // with their topic
+	moved   []kafkaproto.PartitionID // by a reassignment, which ends only when the new replicas have caught up
+}
+
+func (b *Broker) removeReplicas(gone unwanted, remove func(...kafkaproto.PartitionID) error) {
+	pass := func(ids []kafkaproto.PartitionID, why gate.Reason) {
+		if len(ids) == 0 {
+			return
+		}
+		if err := b.Gate.Pass(fmt.Sprint("replicas ", ids), why, func() error { return remove(ids...) }); err != nil {
+			b.o.Logger.Error("failed to delete partitions; the next start tries again", "error", err)
+		}
+	}
+	pass(gone.deleted, gate.Command("DeleteTopics"))
+	pass(gone.moved, gate.Copy("the assigned replicas", nil))
 }
 
 // setAsideStrays frees the directory names of replicas that are about to be opened. A name can be held by an earlier topic

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -79,7 +80,12 @@ func (o *overfullReplicas) discard(ctx context.Context, p *engine.Partition) boo
 	if err != nil {
 		o.b.o.Logger.Debug("keeping a replica on a full disk", "partition", p.TP().String(), "leader", lead.Leader, "error", err)
 	}
-	return err == nil && p.Discard(lead.Epoch, end)
+	var discarded bool
+	err = o.b.Gate.Pass("the replica of "+p.TP().String(), gate.Copy("the other replicas", err), func() error {
+		discarded = p.Discard(lead.Epoch, end)
+		return nil
+	})
+	return err == nil && discarded
 }
 
 // handle serves methodOverfull on the leader. It changes nothing.

@@ -14,7 +14,7 @@ func (b *Broker) startOwnership() {
 		return
 	}
 	o := ownership.Options{
-		Settings: b.o.Config.Broker().Remote, Clock: b.o.Clock, Logger: b.o.Logger.With("component", "ownership"), Random: b.o.Random,
+		Gate: b.Gate, Settings: b.o.Config.Broker().Remote, Clock: b.o.Clock, Logger: b.o.Logger.With("component", "ownership"), Random: b.o.Random,
 		Image: b.Controller.Image, Submit: b.Controller.Submit, BackedUp: b.backedUp,
 		Active: func() bool { return b.Controller.Leadership().Ready },
 	}

@@ -39,17 +39,17 @@ func (s *partitionSet) imageChanged(old, img *meta.Image) {
 	}
 	// Collect the changes of all topics, so that they share a journal commit.
 	var specs []engine.Spec
-	var gone []kafkaproto.PartitionID
+	var gone unwanted
 	var deleted []kafkaproto.TopicID
 	for _, c := range meta.TopicChanges(old, img) {
 		if c.New != nil {
 			local, moved := s.configure(c.New)
-			specs, gone = append(specs, local...), append(gone, b.keepUnrecovered(c.New, moved)...)
+			specs, gone.moved = append(specs, local...), append(gone.moved, b.keepUnrecovered(c.New, moved)...)
 			continue
 		}
 		deleted = append(deleted, c.Old.ID)
 		for i := range c.Old.Partitions {
-			gone = append(gone, kafkaproto.PartitionID{Topic: c.Old.ID, Partition: int32(i)})
+			gone.deleted = append(gone.deleted, kafkaproto.PartitionID{Topic: c.Old.ID, Partition: int32(i)})
 		}
 	}
 	if old.Restoring() && !img.Restoring() {
@@ -57,9 +57,7 @@ func (s *partitionSet) imageChanged(old, img *meta.Image) {
 		specs = s.configureAll()
 	}
 	// Delete first: a new topic may have the name of a deleted one.
-	if err := b.Engine.Delete(gone...); err != nil {
-		b.o.Logger.Error("failed to delete partitions; the next start tries again", "error", err)
-	}
+	b.removeReplicas(gone, b.Engine.Delete)
 	if b.peers != nil {
 		for _, id := range deleted {
 			b.peers.member.DropTopic(id)

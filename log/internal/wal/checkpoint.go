@@ -8,6 +8,8 @@ import (
 	"path"
 	"slices"
 	"time"
+
+	"github.com/sluicelog/sluice/log/gate"
 )
 
 const (
@@ -121,18 +123,16 @@ func (l *Log) retire(f *file) error {
 		}
 		segments = segments[1:]
 	}
-	if err := l.syncAtOnce(segments); err != nil {
-		return err
-	}
-	l.checkpoints.Add(1)
+	why := gate.Copy("the synced segments", l.syncAtOnce(segments))
 	size := f.size
 	if f.full && l.urgent.Load() == 0 {
 		size = l.allowedSize(f.size, growthFactor*f.size)
 	}
 	covered := f.segments
-	if err := l.prepare(f, size); err != nil {
+	if err := l.o.Gate.Pass(f.Name(), why, func() error { return l.prepare(f, size) }); err != nil {
 		return err
 	}
+	l.checkpoints.Add(1)
 	for id := range covered {
 		l.live.add(id.Partition, -1)
 	}

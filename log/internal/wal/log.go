@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -27,6 +28,7 @@ type Options struct {
 	Dir    string
 	Clock  clock.Clock
 	Logger *slog.Logger
+	Gate   *gate.Gate
 	// MaxBytes limits both files together; 0 means 128 MiB.
 	MaxBytes int64
 	// Reserve is free disk space that the log does not grow into.
@@ -307,8 +309,6 @@ func (l *Log) Stop(checkpoint bool) error {
 	if m.err != nil {
 		return m.err
 	}
-	if err := l.syncAtOnce(segments); err != nil {
-		return l.failLocked(err)
-	}
-	return l.failLocked(Remove(l.o.FS, l.o.Dir))
+	why := gate.Copy("the synced segments", l.syncAtOnce(segments))
+	return l.failLocked(l.o.Gate.Pass(l.o.Dir, why, func() error { return Remove(l.o.FS, l.o.Dir) }))
 }

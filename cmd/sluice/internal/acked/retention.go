@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -224,7 +225,7 @@ func (r *Retention) deletions(current *round) []deletion {
 		}
 		log := logBounds{start: p.LogStart(), lastStable: p.LastStable(), highWatermark: p.HighWatermark()}
 		target, blockers := plan(p.ID(), log, r.groupsOf(t), current.readings)
-		if target > log.start {
+		if target > log.start && p.Log().Gate().Allows(ackedRule) {
 			due = append(due, deletion{p, target})
 		}
 		for _, b := range blockers {
@@ -246,15 +247,15 @@ func (r *Retention) publish(blocked []string) {
 	r.note.Store(&note)
 }
 
+var ackedRule = gate.Rule("retention.policy")
+
 // finish moves the log starts and schedules the next round, which repeats any move that fails.
 func (r *Retention) finish(due []deletion) {
 	for _, d := range due {
 		if mark, seen := r.marks[d.partition.ID()]; seen {
 			r.marks[d.partition.ID()] = startMark{mark.epoch, max(mark.start, d.before)}
 		}
-		if !d.partition.Alone() {
-			d.partition.MoveLogStart(d.before)
-		} else if _, err := d.partition.DeleteRecords(d.before); err != nil {
+		if err := d.partition.Trim(d.before, ackedRule); err != nil {
 			r.o.Logger.Warn("failed to delete acknowledged records; retrying", "partition", d.partition.TP().String(), "error", err)
 		}
 	}

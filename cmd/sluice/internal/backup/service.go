@@ -21,6 +21,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/engine"
 )
@@ -47,6 +48,7 @@ type Options struct {
 	Config     *config.Resolver
 	Controller *quorum.Controller
 	Store      *store.Store
+	Gate       *gate.Gate
 	Engine     *engine.Engine
 	Groups     *group.Service
 	Shares     *share.Service

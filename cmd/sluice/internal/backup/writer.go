@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/gate"
 )
 
 const (
@@ -172,6 +173,10 @@ func (w *writer) put(ctx context.Context, f *file) error {
 }
 
 func (w *writer) expire(ctx context.Context, img *meta.Image, own catalog) {
+	why := gate.Rule("the age of a backup") // an older backup may have the settings that a recovery has undone
+	if !w.s.o.Gate.Allows(why) {
+		return
+	}
 	var inherited int64
 	if r := img.Restore(); r != nil {
 		inherited = r.Inherited
@@ -180,7 +185,7 @@ func (w *writer) expire(ctx context.Context, img *meta.Image, own catalog) {
 	defer cancel()
 	expired := own.expired(img.LastBackup().Series, inherited)
 	for _, e := range expired[:min(len(expired), maxExpired)] {
-		if err := w.s.o.Bucket.Delete(ctx, e.key()); err != nil {
+		if err := w.s.o.Gate.Pass(e.key(), why, func() error { return w.s.o.Bucket.Delete(ctx, e.key()) }); err != nil {
 			w.s.o.Logger.Warn("failed to delete an expired backup; retrying after the next backup", "key", e.key(), "error", err)
 			return
 		}

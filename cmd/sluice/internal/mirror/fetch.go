@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/replica/engine"
 )
@@ -254,15 +255,13 @@ func (c *copier) write(t *task, batches []batch.Batch, start kafkaproto.Offset) 
 	return followStart(t.p, start)
 }
 
-func followStart(p *engine.Partition, start kafkaproto.Offset) (err error) {
-	switch start = min(start, p.HighWatermark()); {
-	case start <= p.LogStart():
-	case p.Alone():
-		_, err = p.DeleteRecords(start)
-	default:
-		p.MoveLogStart(start)
+// followStart deletes by a rule, because lost metadata may have undone a promotion.
+func followStart(p *engine.Partition, start kafkaproto.Offset) error {
+	why := gate.Rule("the log start of the mirror's source")
+	if start = min(start, p.HighWatermark()); start <= p.LogStart() || !p.Log().Gate().Allows(why) {
+		return nil
 	}
-	return err
+	return p.Trim(start, why)
 }
 
 // fail gives a task back to the copier. The fetcher must not use it afterwards.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -232,7 +234,11 @@ func (r *runner) settle(ctx context.Context, m *meta.Mirror, led []*engine.Parti
 			return nil, err
 		}
 		if start := min(r.copier.progressOf(p, m).source.start, p.HighWatermark()); start > p.LogStart() {
-			if _, err := p.DeleteRecords(start); err != nil {
+			err := p.Log().Gate().Pass(fmt.Sprintf("%s before offset %d", p.TP(), start), gate.Command("mirror promote"), func() error {
+				_, err := p.DeleteRecords(start)
+				return err
+			})
+			if err != nil {
 				return nil, err
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/gate"
 )
 
 const (
@@ -90,7 +91,7 @@ func (p *purger) purge(ctx context.Context, topic kafkaproto.TopicID) (deleted i
 				return 0, nil
 			}
 			ctx, done := p.o.withTimeout(ctx)
-			err := p.guard.Delete(ctx, key)
+			err := p.o.Gate.Pass(key, gate.Command("DeleteTopics"), func() error { return p.guard.Delete(ctx, key) })
 			if done(); err != nil {
 				return deleted, err
 			}

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/gate"
 )
 
 const (
@@ -33,6 +34,7 @@ type Options struct {
 	Logger   *slog.Logger
 	Random   io.Reader
 	Tasks    Tasks
+	Gate     *gate.Gate
 	// Image must be current when Start is called.
 	Image  func() *meta.Image
 	Submit func(meta.Command, func(meta.Result, error))

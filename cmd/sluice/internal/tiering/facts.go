@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/gate"
 )
 
 // settings are the topic's and the broker's settings that steer a partition's uploads.
@@ -20,6 +21,7 @@ type settings struct {
 
 // facts are the machine's view of a partition at one moment.
 type facts struct {
+	gate *gate.Gate
 	settings
 	now   time.Duration // monotonic
 	nowMs int64

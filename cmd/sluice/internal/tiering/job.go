@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/gate"
 )
 
 const (
@@ -185,9 +186,10 @@ func (j job) sweep(ctx context.Context, f *facts) error {
 	if err != nil {
 		return err
 	}
+	why := gate.Recorded("a committed manifest that omits it")
 	doomed := garbage(listing, manifest)
 	for _, e := range doomed[:min(len(doomed), maxDeletions)] {
-		if err := j.backend.delete(ctx, e); err != nil {
+		if err := f.gate.Pass(e.key(manifest.Partition), why, func() error { return j.backend.delete(ctx, e) }); err != nil {
 			return err
 		}
 	}
@@ -199,6 +201,8 @@ func (j job) sweep(ctx context.Context, f *facts) error {
 	return nil
 }
 
+var dropRule = gate.Rule("remote.storage.enable")
+
 // drop confirms the setting first: a leader with old metadata would delete records that were tiered again since.
 func (j job) drop(ctx context.Context) error {
 	if err := j.backend.refresh(ctx); err != nil {
@@ -208,7 +212,7 @@ func (j job) drop(ctx context.Context) error {
 	if !ok || f.state() != bucket.Off {
 		return nil
 	}
-	return j.publish(ctx, &f, new(bucket.Manifest), upload{})
+	return f.gate.Pass("the objects of a partition", dropRule, func() error { return j.publish(ctx, &f, new(bucket.Manifest), upload{}) })
 }
 
 func (j job) renew(ctx context.Context, f *facts) error {

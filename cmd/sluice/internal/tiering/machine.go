@@ -172,7 +172,7 @@ func (m *machine) due(s step, f *facts) bool {
 	case s == stepSweep:
 		return m.inventory.sweep != bucket.Name{} && f.now >= m.inventory.sweepAt
 	case f.state() == bucket.Off:
-		return s == stepDrop && (f.committed.State != bucket.Off || m.head.State != bucket.Off || m.inventory.strays)
+		return s == stepDrop && f.gate.Allows(dropRule) && (f.committed.State != bucket.Off || m.head.State != bucket.Off || m.inventory.strays)
 	case f.unprotected():
 		return s == stepFreeze && f.copying() && f.allLocal() && (f.committed.State == bucket.Off || f.now >= m.backup.renewAt)
 	case s == stepRenew:

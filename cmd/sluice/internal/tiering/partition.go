@@ -107,7 +107,7 @@ func (p *partition) observe() facts {
 			maxCompactionLag: c.MaxCompactionLag, interval: remote.UploadInterval, deleteDelay: remote.DeleteDelay,
 		},
 		now: o.Clock.Steady(), nowMs: clock.Millis(o.Clock.Now()), owned: o.Owned(),
-		committed: l.Remote(), epochAt: l.EpochOf, localBytes: l.Size(),
+		committed: l.Remote(), epochAt: l.EpochOf, localBytes: l.Size(), gate: l.Gate(),
 	}
 	// A deletion raises both starts. In this order it cannot look as if retained records had left the disk.
 	f.localStart, f.logStart = l.LocalStart(), l.StartOffset()
