@@ -15,7 +15,8 @@ var (
 )
 
 // Store is a prefix in an object store. Keys are relative to it and use slashes. It is safe for concurrent use.
-// Each call makes one attempt and ends with its context. A write or deletion that failed may still take effect later.
+// Each call ends with its context, and makes one attempt unless a listing is under way. A write or deletion that
+// failed may still take effect later.
 type Store interface {
 	// Put writes a whole object, atomically.
 	Put(ctx context.Context, key string, body Body) error

@@ -226,26 +226,6 @@ func (c *client) Get(ctx context.Context, key string, offset, length int64) (bod
 	}{io.LimitReader(body, length), body}, nil
 }
 
-func (c *client) List(ctx context.Context, prefix string, visit func(bucket.Item) error) error {
-	var visitErr error
-	err := c.request(ctx, "list", prefix+"*", func() error {
-		o := minio.ListObjectsOptions{Prefix: c.prefix + prefix, Recursive: true, FetchOwner: new(false)}
-		for item := range c.core.ListObjectsIter(ctx, c.bucket, o) {
-			if item.Err != nil {
-				return item.Err
-			}
-			// Web consoles create an empty object that ends in a slash for each folder.
-			if key, ok := strings.CutPrefix(item.Key, c.prefix); ok && !strings.HasSuffix(item.Key, "/") {
-				if visitErr = visit(bucket.Item{Key: key, Size: item.Size, Modified: item.LastModified}); visitErr != nil {
-					return nil
-				}
-			}
-		}
-		return ctx.Err() // the iterator ends silently with its context
-	})
-	return cmp.Or(visitErr, err)
-}
-
 func (c *client) Delete(ctx context.Context, key string) error {
 	err := c.request(ctx, "delete", key, func() error {
 		return c.core.RemoveObject(ctx, c.bucket, c.prefix+key, minio.RemoveObjectOptions{})
