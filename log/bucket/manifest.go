@@ -1,6 +1,10 @@
 package bucket
 
-import "github.com/sluicelog/sluice/kafkaproto"
+import (
+	"slices"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+)
 
 // Manifest lists the objects of a partition. It has what a restore needs to continue the log without reading them.
 type Manifest struct {
@@ -47,7 +51,16 @@ type Crossing struct {
 	Epoch     kafkaproto.ProducerEpoch
 	First     kafkaproto.Offset
 	Committed bool
+	// Whole is true if a committed transaction is known to have no record at or after the end.
+	Whole bool
 }
+
+// Split reports whether the transaction is committed, but may have records at or after the end. A log that continues at
+// the end must abort it.
+func (c Crossing) Split() bool { return c.Committed && !c.Whole }
+
+// HasSplit reports whether a crossing transaction is split.
+func (m *Manifest) HasSplit() bool { return slices.ContainsFunc(m.Crossing, Crossing.Split) }
 
 // Pointer returns the pointer to m, whose encoding has the given CRC.
 func (m *Manifest) Pointer(crc uint32) Pointer {

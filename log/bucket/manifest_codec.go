@@ -32,6 +32,16 @@ type manifestHeader struct {
 	Objects, Epochs, Crossing uint32
 }
 
+// storedCrossing is the stored form of a Crossing. Every release reads an outcome other than 0 as committed.
+type storedCrossing struct {
+	Producer kafkaproto.ProducerID
+	Epoch    kafkaproto.ProducerEpoch
+	First    kafkaproto.Offset
+	Outcome  uint8
+}
+
+const outcomeCommitted, outcomeWhole = 1, 2
+
 // EncodeManifest returns the stored form of m and the CRC that ends it.
 func EncodeManifest(m *Manifest) (data []byte, crc uint32) {
 	h := manifestHeader{
@@ -39,7 +49,16 @@ func EncodeManifest(m *Manifest) (data []byte, crc uint32) {
 		WrittenMs: m.WrittenMs, LogStart: m.LogStart, End: m.End,
 		Objects: uint32(len(m.Objects)), Epochs: uint32(len(m.Epochs)), Crossing: uint32(len(m.Crossing)),
 	}
-	data = appendFixed(appendFixed(appendFixed(appendFixed(nil, h), m.Objects), m.Epochs), m.Crossing)
+	data = appendFixed(appendFixed(appendFixed(nil, h), m.Objects), m.Epochs)
+	for _, c := range m.Crossing {
+		stored := storedCrossing{Producer: c.Producer, Epoch: c.Epoch, First: c.First}
+		if c.Split() {
+			stored.Outcome = outcomeCommitted
+		} else if c.Committed {
+			stored.Outcome = outcomeWhole
+		}
+		data = appendFixed(data, stored)
+	}
 	crc = crc32.Checksum(data, castagnoli)
 	return binary.BigEndian.AppendUint32(data, crc), crc
 }
@@ -71,10 +90,14 @@ func DecodeManifest(data []byte) (m *Manifest, crc uint32, err error) {
 	}
 	m = &Manifest{Partition: h.Partition, Name: h.Name, State: h.State, WrittenMs: h.WrittenMs, LogStart: h.LogStart, End: h.End}
 	body = body[n:]
+	var crossing []storedCrossing
 	if !decodeList(&body, &m.Objects, h.Objects) || !decodeList(&body, &m.Epochs, h.Epochs) ||
-		!decodeList(&body, &m.Crossing, h.Crossing) || len(body) > 0 {
+		!decodeList(&body, &crossing, h.Crossing) || len(body) > 0 {
 		return nil, 0, kafkaproto.Corruptf("a manifest of %d bytes cannot have %d objects, %d epochs and %d transactions",
 			len(data), h.Objects, h.Epochs, h.Crossing)
+	}
+	for _, c := range crossing {
+		m.Crossing = append(m.Crossing, Crossing{c.Producer, c.Epoch, c.First, c.Outcome != 0, c.Outcome == outcomeWhole})
 	}
 	if err := m.Validate(); err != nil {
 		return nil, 0, kafkaproto.MarkCorrupt(err)

@@ -21,6 +21,7 @@ type Seed struct {
 	Replica, Voters uint64
 	Term            uint64
 	// Manifest is the partition in the bucket, and CRC its checksum. With the state Off the log starts empty at its end.
+	// A tiered one must have passed remote.AbortSplit.
 	Manifest *bucket.Manifest
 	CRC      uint32
 	// Scan visits the batches of an object. It is not called for the state Tiered, whose objects stay in the bucket.
@@ -118,7 +119,7 @@ func (w *seedWriter) write(seed *Seed) error {
 	}
 	for n, txn := range from.Crossing {
 		kind := batch.Abort
-		if txn.Committed {
+		if txn.Committed && txn.Whole {
 			kind = batch.Commit
 		}
 		marker := batch.Control(kind, 0, txn.Producer, txn.Epoch, from.WrittenMs)

@@ -21,7 +21,7 @@ func testSeed(state bucket.State, voters uint64) Seed {
 		b.Add(batch.Record{Timestamp: testStart.UnixMilli(), Value: []byte(value)})
 		return must(b.Build())
 	}
-	batches, size := []batch.Batch{values(testStart.UnixMilli(), "plain"), inTxn(7, "aborted"), inTxn(8, "committed")}, 0
+	batches, size := []batch.Batch{values(testStart.UnixMilli(), "plain"), inTxn(7, "split"), inTxn(8, "committed")}, 0
 	for n, offset := range []kafkaproto.Offset{2, 5, 6} {
 		batches[n].SetBaseOffset(offset)
 		batches[n].SetLeaderEpoch(3)
@@ -33,7 +33,7 @@ func testSeed(state bucket.State, voters uint64) Seed {
 			Name: bucket.Name{Term: 3, Counter: 2}, State: state, WrittenMs: testStart.UnixMilli(), LogStart: 1, End: 9,
 			Objects:  []bucket.Object{{Name: bucket.Name{Term: 3, Counter: 1}, Next: 9, Bytes: int64(size)}},
 			Epochs:   []bucket.Epoch{{Epoch: 3}},
-			Crossing: []bucket.Crossing{{Producer: 7, First: 5}, {Producer: 8, First: 6, Committed: true}},
+			Crossing: []bucket.Crossing{{Producer: 7, First: 5, Committed: true}, {Producer: 8, First: 6, Committed: true, Whole: true}},
 		},
 		Scan: func(_ bucket.Object, visit func(batch.Batch) error) error {
 			for _, b := range batches {

@@ -506,6 +506,7 @@ func TestUploadsDescribeTransactions(t *testing.T) {
 					t.Fatalf("seed %d: %+v is not decided", seed, x)
 				}
 				if x.First < u.Next && x.marker >= u.Next {
+					x.Whole = x.Committed && x.batches[len(x.batches)-1] < u.Next
 					crossing = append(crossing, x.Crossing)
 				}
 				for _, off := range x.batches {

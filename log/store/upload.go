@@ -66,6 +66,9 @@ func (l *Log) Uploadable(from, limit kafkaproto.Offset, maxBytes int64, crossing
 	if err := u.listAborted(open); err != nil {
 		return nil, u.failed(err)
 	}
+	if err := u.markWhole(open); err != nil {
+		return nil, u.failed(err)
+	}
 	u.Crossing = slices.SortedFunc(maps.Values(open), func(a, b bucket.Crossing) int { return cmp.Compare(a.Producer, b.Producer) })
 	for i, e := range l.keptEpochs() {
 		if i == 0 || e.Start < u.Next {
@@ -144,6 +147,42 @@ func (u *Upload) listAborted(open map[kafkaproto.ProducerID]bucket.Crossing) err
 				c.Committed = false
 				open[a.ProducerID] = c
 			}
+		}
+	}
+	return nil
+}
+
+// markWhole finds the committed transactions among the open ones whose next batch is their marker.
+func (u *Upload) markWhole(open map[kafkaproto.ProducerID]bucket.Crossing) error {
+	sought := make(map[kafkaproto.ProducerID]bool)
+	for id, c := range open {
+		if c.Whole = false; c.Committed {
+			sought[id] = true
+		}
+		open[id] = c
+	}
+	segs, hw := u.l.list.Local(), u.l.HighWatermark()
+	for _, seg := range segs[max(segmentAt(segs, u.Next), 0):] {
+		if len(sought) == 0 || max(seg.BaseOffset(), u.Next) >= hw {
+			break
+		}
+		pos, err := segments.Position(seg, max(u.Next, seg.BaseOffset()))
+		if err != nil {
+			return err
+		}
+		_, err = seg.ScanHeaders(pos, func(h batch.Header, _ int64) error {
+			if c := open[h.ProducerID]; sought[h.ProducerID] {
+				c.Whole = h.IsControl()
+				open[h.ProducerID] = c
+				delete(sought, h.ProducerID)
+			}
+			if len(sought) == 0 || h.NextOffset() >= hw {
+				return errStop
+			}
+			return nil
+		})
+		if err != nil {
+			return unlessStopped(err)
 		}
 	}
 	return nil

@@ -145,10 +145,18 @@ func refutes(ctx context.Context, store bucket.Store, m *bucket.Manifest, s salv
 	return refuted, err
 }
 
-// Download fetches the backups from which the plan continues partitions on the given directories. It must precede Apply.
+// Download fetches the backups from which the plan continues partitions on the given directories, and aborts their split
+// transactions in the bucket. It must precede Apply.
 func (p *Plan) Download(ctx context.Context, store bucket.Store, dirs []*Directory) error {
-	for _, s := range p.Steps {
+	for n, s := range p.Steps {
 		at := slices.IndexFunc(dirs, func(d *Directory) bool { return d.Survey.Broker == s.Broker })
+		if s.split != nil && at >= 0 {
+			pointer, err := abortSplit(ctx, store, s.split)
+			if err != nil {
+				return fmt.Errorf("abort the partly uploaded transactions of %s: %w", s.Partition, err)
+			}
+			p.Steps[n].target.Remote = pointer
+		}
 		if s.backup == nil || at < 0 {
 			continue
 		}
@@ -157,6 +165,21 @@ func (p *Plan) Download(ctx context.Context, store bucket.Store, dirs []*Directo
 		}
 	}
 	return nil
+}
+
+// abortSplit replaces a manifest. The names keep its term, so that plans agree before and after, and lie far above those
+// that the term's leader has used.
+func abortSplit(ctx context.Context, store bucket.Store, m *bucket.Manifest) (bucket.Pointer, error) {
+	ctx, cancel := context.WithTimeout(ctx, objectTimeout)
+	defer cancel()
+	last := bucket.Name{Term: m.Name.Term, Counter: m.Name.Counter + 1<<32}
+	name := func() bucket.Name { last.Counter++; return last }
+	next, err := remote.AbortSplit(ctx, store, m, name)
+	if err != nil {
+		return bucket.Pointer{}, err
+	}
+	next.Name = name()
+	return remote.PutManifest(ctx, store, next)
 }
 
 // download writes each object as a segment. The directory gets the name of a copy only when it is complete.

@@ -57,6 +57,7 @@ type Step struct {
 	Uploaded salvage.Range `json:"uploaded,omitzero"`
 
 	backup      *bucket.Manifest // to download
+	split       *bucket.Manifest // whose split transactions to abort
 	target      salvage.Target
 	nextReplica uint64
 	replicas    []meta.Replica

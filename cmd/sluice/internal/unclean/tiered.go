@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
@@ -112,12 +113,17 @@ func (p *Plan) chooseWith(up Uploaded, a assignment, copies []*candidate, start 
 	return &candidate{Copy: salvage.Copy{Directory: name, Terms: up.terms()}, broker: chosen.broker, valid: noLimit}, kept, true
 }
 
+const splitNote = "committed transactions that are only partly uploaded are aborted"
+
 // addObjects makes the step's log point to the objects, and ends the transactions whose markers only they know.
 func (s *Step) addObjects(up Uploaded, chosen *candidate, backup bool) {
 	p, t := up.Pointer, &s.target
 	switch {
 	case backup:
 		s.backup, s.Directory, s.Note = up.Manifest, "", "downloaded from object storage"
+		if up.Manifest.HasSplit() {
+			s.Note += "; " + splitNote
+		}
 		s.End += kafkaproto.Offset(len(up.Manifest.Crossing))
 		t.End = s.End
 	case p.State != bucket.Tiered:
@@ -133,6 +139,9 @@ func (s *Step) addObjects(up Uploaded, chosen *candidate, backup bool) {
 		}
 		if up.Manifest != nil && s.End == p.End {
 			t.Append = string(closingMarkers(up.Manifest))
+			if up.Manifest.HasSplit() {
+				s.split, s.Note = up.Manifest, strings.TrimPrefix(s.Note+"; "+splitNote, "; ")
+			}
 			s.End += kafkaproto.Offset(len(up.Manifest.Crossing))
 		}
 		return
@@ -167,7 +176,7 @@ func epochsOf(uploaded, local []salvage.TermRange, from, to kafkaproto.Offset) (
 func closingMarkers(m *bucket.Manifest) (batches []byte) {
 	for i, c := range m.Crossing {
 		kind := batch.Abort
-		if c.Committed {
+		if c.Committed && c.Whole {
 			kind = batch.Commit
 		}
 		b := batch.Control(kind, 0, c.Producer, c.Epoch, m.WrittenMs)

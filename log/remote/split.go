@@ -1,0 +1,45 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/segment"
+)
+
+// AbortSplit returns a copy of a manifest for a log that loses everything after the manifest's end. The transactions that
+// are split there become aborted. A reader takes the outcome from an object's own table, so each tiered object with their
+// records is copied under a new name, without its key index. The caller names and writes the result.
+func AbortSplit(ctx context.Context, store bucket.Store, m *bucket.Manifest, name func() bucket.Name) (*bucket.Manifest, error) {
+	next := *m
+	next.Objects, next.Crossing = slices.Clone(m.Objects), slices.Clone(m.Crossing)
+	var aborted []segment.AbortedTxn
+	for n, c := range m.Crossing {
+		if c.Split() {
+			next.Crossing[n].Committed = false
+			aborted = append(aborted, segment.AbortedTxn{
+				ProducerID: c.Producer, FirstOffset: c.First, LastOffset: m.End + kafkaproto.Offset(n), LastStable: c.First,
+			})
+		}
+	}
+	for n, o := range m.Objects {
+		if m.State != bucket.Tiered || len(overlapping(aborted, o.Base, o.Next)) == 0 {
+			continue
+		}
+		in, err := MergeInput(ctx, store, m.Partition, []bucket.Object{o})
+		if errors.Is(err, bucket.ErrNotFound) { // no reader gets its records
+			continue
+		}
+		if err == nil {
+			in.Aborted = append(in.Aborted, aborted...)
+			next.Objects[n], err = PutObject(ctx, store, m.Partition, name(), in)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return &next, nil
+}
