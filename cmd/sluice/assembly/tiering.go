@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/tiering"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
 	"github.com/sluicelog/sluice/log/store"
@@ -55,6 +56,10 @@ func (b *Broker) startTiering() {
 	}
 	if b.o.Simulation != nil {
 		o.Scheduler = b.o.Simulation.Tasks
+	} else {
+		o.KeepFrom = func(id kafkaproto.PartitionID) kafkaproto.Offset {
+			return b.backups.Load().KeepFrom(b.Controller.Image(), id)
+		}
 	}
 	b.objects.uploader.Store(tiering.New(o))
 }

@@ -1,7 +1,7 @@
 // Package backup writes the cluster's metadata and group positions to object storage, and restores a cluster from there
 // (docs/backup.md). FORMAT.md describes a backup.
 //
-//	active controller   writes and expires backups      writer.go, catalog.go, file.go
+//	active controller   writes and expires backups      writer.go, catalog.go, file.go, settle.go
 //	                    takes the steps of a restore    restorer.go, plan.go, removal.go, scan.go, positions.go
 //	group coordinator   reads and writes positions      groups.go
 //	every broker        seeds its replicas              seeder.go
@@ -22,6 +22,7 @@
 //	R6  A restore claims the prefix only shortly after a client's request, so an abandoned one never takes it back.
 //	R7  A restore is done only while the cluster owns the prefix, and the bucket has nothing newer than the seeds.
 //	R8  The settings of an outdated backup remove no record that the later settings kept.
+//	R9  No position in a backup and no log start in a manifest passes a job before its successor is uploaded.
 //
 // A broker runs one goroutine for the controller's work, and a few more while it seeds. Service.Close waits for them.
 // They block on the network, so the simulator runs no backups.

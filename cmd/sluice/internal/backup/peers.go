@@ -20,14 +20,17 @@ const (
 	readPositions  operation = "read-positions"
 	writePositions operation = "write-positions"
 	reportSeeding  operation = "report-seeding"
+	readProgress   operation = "read-progress"
+	releaseStarts  operation = "release-starts"
 )
 
 // peerRequest is work that the controller gives to one broker.
 type peerRequest struct {
 	Operation operation `json:"operation"`
 	// Image is the metadata version that the broker must apply first.
-	Image  int64  `json:"image"`
-	Groups []byte `json:"groups,omitempty"`
+	Image  int64      `json:"image"`
+	Groups []byte     `json:"groups,omitempty"`
+	Starts []progress `json:"starts,omitempty"`
 }
 
 type peerResponse struct {
@@ -37,6 +40,7 @@ type peerResponse struct {
 	Epoch  kafkaproto.LeaderEpoch `json:"epoch,omitempty"`
 	// Defaults are the broker's values of removalSettings.
 	Defaults map[string]string `json:"defaults,omitempty"`
+	Progress []progress        `json:"progress,omitempty"`
 	// Unseeded counts the broker's replicas that are not seeded yet.
 	Unseeded int    `json:"unseeded,omitempty"`
 	Problem  string `json:"problem,omitempty"`
@@ -105,6 +109,10 @@ func (s *Service) respond(ctx context.Context, req peerRequest) (resp peerRespon
 		resp.Defaults = removalDefaults(s.o.Config.Static(), img, img.BrokerConfig(""), s.o.Controller.NodeID())
 	case writePositions:
 		err = s.writeLocalGroups(ctx, req.Groups)
+	case readProgress:
+		resp.Progress = s.localProgress()
+	case releaseStarts:
+		s.released.add(s.o.Controller.Image(), req.Starts)
 	case reportSeeding:
 		resp.Unseeded, err = s.seeder.status()
 	default:

@@ -69,12 +69,13 @@ type Options struct {
 
 // Service runs this broker's part of backups and of a restore.
 type Service struct {
-	o      Options
-	ctx    context.Context
-	cancel context.CancelFunc
-	done   chan struct{}
-	wake   chan struct{}
-	seeder *seeder
+	o        Options
+	ctx      context.Context
+	cancel   context.CancelFunc
+	done     chan struct{}
+	wake     chan struct{}
+	seeder   *seeder
+	released releasedStarts
 	// planning limits the plans for clients to one at a time, because each holds a whole backup.
 	planning sync.Mutex
 	failure  atomic.Pointer[string] // of the last backup

@@ -49,6 +49,7 @@ type writer struct {
 	s        *Service
 	schedule schedule
 	epoch    kafkaproto.LeaderEpoch
+	settler  settler
 }
 
 func (w *writer) step(ctx context.Context, img *meta.Image) error {
@@ -90,7 +91,11 @@ func (w *writer) write(ctx context.Context) error {
 	if len(own) > 0 {
 		f.sequence = max(f.sequence, own[len(own)-1].sequence+1)
 	}
+	starts := w.begin(ctx, img)
 	if err := w.fill(ctx, f, img, own); err != nil {
+		return err
+	}
+	if err := w.settle(ctx, f, img, starts, own); err != nil {
 		return err
 	}
 	if err := w.put(ctx, f); err != nil {

@@ -70,7 +70,8 @@ func (p *partition) copy(ctx context.Context, f *facts, s span, name func() buck
 		case part.Next <= u.end:
 			return u, fmt.Errorf("the log has no batch from offset %d to before %d", u.end, s.to)
 		}
-		o, err := p.putObject(ctx, name(), remote.Input{Base: part.Base, Next: part.Next, Scan: part.Scan, Aborted: part.Aborted})
+		base := min(part.Base, u.end-s.skipped) // a span that skips offsets has one object
+		o, err := p.putObject(ctx, name(), remote.Input{Base: base, Next: part.Next, Scan: part.Scan, Aborted: part.Aborted})
 		if err != nil {
 			return u, err
 		}

@@ -31,6 +31,8 @@ type facts struct {
 	// logEnd is read after committed. Records below decided are committed, and so is the outcome of their transactions.
 	logStart, localStart, decided, highWatermark, logEnd kafkaproto.Offset
 	epochAt                                              func(kafkaproto.Offset) kafkaproto.LeaderEpoch
+	// held counts the offsets before logStart whose objects a restore may still need.
+	held kafkaproto.Offset
 
 	// pendingBytes are decided and not uploaded, and undecidedBytes follow them.
 	localBytes, pendingBytes, undecidedBytes int64
@@ -42,6 +44,9 @@ type facts struct {
 func (f *facts) active() bool {
 	return f.enabled || f.deleteOnDisable || f.committed != bucket.Pointer{}
 }
+
+// keptStart is the log start for the next manifest.
+func (f *facts) keptStart() kafkaproto.Offset { return f.logStart - f.held }
 
 // copying reports whether records may be uploaded.
 func (f *facts) copying() bool { return f.enabled && !f.paused }

@@ -44,6 +44,8 @@ type span struct {
 	whole bool
 	// crossing are the transactions that cross from.
 	crossing []bucket.Crossing
+	// skipped counts the deleted offsets before from that the first object also covers, so that it follows held objects.
+	skipped kafkaproto.Offset
 }
 
 // backend is one partition's log and prefix, as seen by the leader of one term.
@@ -239,6 +241,8 @@ func (j job) change(ctx context.Context, s step, f *facts) error {
 		next := span{from: j.from(f), to: f.decided}
 		if next.from == prev.End {
 			next.crossing = prev.Crossing
+		} else if len(prev.Objects) > 0 && f.keptStart() < prev.End {
+			next.skipped = next.from - prev.End
 		}
 		u, err = j.backend.copy(ctx, f, next, j.name)
 	case stepRepair:

@@ -227,7 +227,7 @@ func (m *machine) outdated(f *facts) bool {
 	case m.head.State == bucket.Off:
 		return false
 	}
-	return m.head.State != f.state() || min(f.logStart, m.head.End) > m.head.logStart && f.now-m.changedAt >= f.interval
+	return m.head.State != f.state() || min(f.keptStart(), m.head.End) > m.head.logStart && f.now-m.changedAt >= f.interval
 }
 
 // worthRenewing reports whether a backup has a bad object, or too much or too old data that compaction has removed.

@@ -31,14 +31,18 @@ func (m *machine) successor(f *facts, prev *bucket.Manifest, u upload) *bucket.M
 	if u.end > prev.End {
 		next.End, next.Epochs, next.Crossing = u.end, extendEpochs(prev.Epochs, u.epochs, u.end), u.crossing
 	}
-	next.LogStart = min(max(f.logStart, prev.LogStart), next.End)
-	for len(next.Epochs) > 1 && next.Epochs[1].Start <= next.LogStart {
-		next.Epochs = next.Epochs[1:]
-	}
 	next.Objects = slices.Clone(prev.Objects)
 	if n := len(u.objects); n > 0 {
 		from, to := endingAfter(prev.Objects, u.objects[0].Base), endingAfter(prev.Objects, u.objects[n-1].Next)
 		next.Objects = slices.Replace(next.Objects, from, to, u.objects...)
+	}
+	first := next.End // of the offsets that the last objects cover without a gap
+	for n := len(next.Objects) - 1; n >= 0 && next.Objects[n].Next == first; n-- {
+		first = next.Objects[n].Base
+	}
+	next.LogStart = min(max(f.keptStart(), min(first, f.logStart), prev.LogStart), next.End)
+	for len(next.Epochs) > 1 && next.Epochs[1].Start <= next.LogStart {
+		next.Epochs = next.Epochs[1:]
 	}
 	next.Objects = next.Objects[endingAfter(next.Objects, next.LogStart):]
 	return next

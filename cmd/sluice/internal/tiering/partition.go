@@ -113,6 +113,9 @@ func (p *partition) observe() facts {
 	f.localStart, f.logStart = l.LocalStart(), l.StartOffset()
 	f.highWatermark, f.logEnd = l.HighWatermark(), l.EndOffset()
 	f.decided = f.highWatermark
+	if o.KeepFrom != nil && !f.compact {
+		f.held = max(f.logStart-o.KeepFrom(p.engine.ID()), 0)
+	}
 	if f.active() && f.highWatermark > max(f.committed.End, f.logStart) {
 		b := p.measure(&f)
 		f.decided, f.pendingBytes = min(f.highWatermark, l.FirstUndecided()), b.ReadyBytes

@@ -38,7 +38,7 @@ type Scheduler interface {
 	Wait(ready func() bool)
 }
 
-// Options are the surroundings of a Service. Only Random, Reader and Scheduler may be nil.
+// Options are the surroundings of a Service. Only Random, Reader, Scheduler and KeepFrom may be nil.
 type Options struct {
 	Clock  clock.Clock
 	Logger *slog.Logger
@@ -53,6 +53,8 @@ type Options struct {
 	// Refresh calls done once the partitions have all settings that were committed before.
 	Refresh   func(done func(error))
 	Scheduler Scheduler
+	// KeepFrom limits the log start in a partition's manifests, for a restore.
+	KeepFrom func(kafkaproto.PartitionID) kafkaproto.Offset
 }
 
 // Service uploads the partitions that a broker leads. A nil Service has no partitions.
