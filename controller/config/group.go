@@ -45,6 +45,20 @@ type ShareSettings struct {
 	ResetIsSet      bool // Reset is the group's own choice, not the default
 }
 
+// StartsLate reports whether the group has chosen to start after the first record.
+func (s *ShareSettings) StartsLate() bool { return s.ResetIsSet && s.Reset != ResetEarliest }
+
+func (s *ShareSettings) copies() bool { return s.DeadLetterTopic != "" && s.DeadLetterCopy }
+
+// Skips reports whether these settings can finish a record that the old ones would have delivered or preserved.
+func (s *ShareSettings) Skips(old *ShareSettings) bool {
+	return s.Filter != "" && s.Filter != old.Filter ||
+		s.StartsLate() && (!old.ResetIsSet || s.Reset != old.Reset || s.ResetDuration != old.ResetDuration) ||
+		old.DeadLetterTopic != "" && s.DeadLetterTopic == "" ||
+		old.copies() && !s.copies() ||
+		s.RejectMalformed && !s.copies() && (!old.RejectMalformed || s.DelayHeader != old.DelayHeader)
+}
+
 // StreamsSettings is the settings of a streams group.
 type StreamsSettings struct {
 	Membership

@@ -40,22 +40,9 @@ func (s *Service) keepsUncopied(key state.Key) bool {
 	return s.protects(s.o.Image().TopicByID(key.ID.Topic), key.Group)
 }
 
-func startsLate(s *config.ShareSettings) bool { return s.ResetIsSet && s.Reset != config.ResetEarliest }
-
-func copies(s *config.ShareSettings) bool { return s.DeadLetterTopic != "" && s.DeadLetterCopy }
-
-// skips reports whether new settings can finish a record that the old ones would have delivered or preserved.
-func skips(old, next *config.ShareSettings) bool {
-	return next.Filter != "" && next.Filter != old.Filter ||
-		startsLate(next) && (!old.ResetIsSet || next.Reset != old.Reset || next.ResetDuration != old.ResetDuration) ||
-		old.DeadLetterTopic != "" && next.DeadLetterTopic == "" ||
-		copies(old) && !copies(next) ||
-		next.RejectMalformed && !copies(next) && (!old.RejectMalformed || next.DelayHeader != old.DelayHeader)
-}
-
 // SkippedBySettings returns the topics that can delete unprocessed records if a group gets these canonical overrides.
 func (s *Service) SkippedBySettings(group string, overrides map[string]string) []string {
-	if !skips(s.settings(group), &s.o.Config.Layers().Group(overrides).Share) {
+	if !s.o.Config.Layers().Group(overrides).Share.Skips(s.settings(group)) {
 		return nil
 	}
 	return s.protectedTopics(group)
@@ -63,7 +50,7 @@ func (s *Service) SkippedBySettings(group string, overrides map[string]string) [
 
 // SkippedByRestart returns the topics that can delete unprocessed records if a group loses its state and starts again.
 func (s *Service) SkippedByRestart(group string) []string {
-	if !startsLate(s.settings(group)) {
+	if !s.settings(group).StartsLate() {
 		return nil
 	}
 	return s.protectedTopics(group)

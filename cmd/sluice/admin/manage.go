@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -78,6 +79,9 @@ func (s *Server) manage(w http.ResponseWriter, r *http.Request, route httpapi.Ro
 	if err != nil {
 		sayProblem(w, service.StatusOf(err), service.CodeOf(err), err.Error())
 		return
+	}
+	for _, lost := range request.Deletes {
+		w.Header().Add("Sluice-Deletes", strconv.QuoteToASCII(lost))
 	}
 	sayJSON(w, request.Status, "application/json", request.Result)
 }

@@ -32,7 +32,7 @@ func (b *Broker) describeConfigs(r *Request) {
 		entries, err := []config.Entry(nil), errTooManyResources
 		if room > 0 {
 			entries, err = b.described(ask)
-			entries = b.withRegistry(entries, ask.ConfigNames, r.Conn)
+			entries = b.withUnapplied(b.withRegistry(entries, ask.ConfigNames, r.Conn), ask.ConfigNames, ask.ResourceName)
 		}
 		rr.ErrorCode, rr.ErrorMessage = kafkaproto.Code(err), kafkaproto.Message(err)
 		if err == nil {

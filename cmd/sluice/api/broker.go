@@ -76,6 +76,9 @@ type Broker struct {
 	Registry     *registry.Registry
 	RegistryURLs []url.URL
 
+	// Unapplied returns one line for each declared resource that the broker has failed to apply. It may be nil.
+	Unapplied func() string
+
 	Scheduler Scheduler // nil except in a simulation
 
 	Stats  Stats

@@ -29,8 +29,15 @@ func (b *Broker) topicConfigEntries(overrides map[string]string, names ...string
 			e.ReadOnly = true
 		}
 		if value, implied := impliedSetting(e.Name, stored); implied && e.Source != config.SourceTopic {
+			hidden := e.Synonyms // They apply again when acked retention ends.
+			if len(hidden) == 0 {
+				hidden = []config.Synonym{{Name: e.Name, Value: e.Value, Source: e.Source}}
+			}
 			e.Value, e.Source = &value, config.SourceDynamicDefault
 			e.Synonyms = []config.Synonym{{Name: e.Name, Value: e.Value, Source: e.Source}}
+			if overrides[config.ViewSource] == "" {
+				e.Synonyms = append(e.Synonyms, hidden...)
+			}
 		}
 	}
 	return entries

@@ -91,11 +91,13 @@ func TestApplyConfirmsLosses(t *testing.T) {
 	f.ok("a\n", "produce", "q")
 	f.ok(strconv.FormatInt(time.Now().Add(-24*time.Hour).UnixMilli(), 10)+" a\n", "produce", "t", "-f", `%d %v\n`)
 	for file, lost := range map[string]string{
-		"topics: [{name: t, config: {retention.ms: 3600000}}]":                              "older than retention.ms=3600000",
-		"topics: [{name: t, config: {retention.bytes: 1}}]":                                 "beyond retention.bytes=1",
-		"topics: [{name: t, config: {cleanup.policy: compact}}]":                            "all but the latest record",
-		"topics: [{name: t, config: {retention.policy: acked, retention.acked.groups: g}}]": "have finished",
-		"queues: [{name: q, config: {retention.acked.groups: other}}]":                      "have finished",
+		"topics: [{name: t, config: {retention.ms: 3600000}}]":                                  "older than retention.ms=3600000",
+		"topics: [{name: t, config: {retention.bytes: 1}}]":                                     "beyond retention.bytes=1",
+		"topics: [{name: t, config: {cleanup.policy: compact}}]":                                "all but the latest record",
+		"topics: [{name: t, config: {retention.policy: acked, retention.acked.groups: g}}]":     "have finished",
+		"queues: [{name: q, group_config: {share.filter: key = 'a'}}]":                          "group q then skips",
+		"queues: [{name: q, group_config: {errors.deadletterqueue.copy.record.enable: false}}]": "without a copy",
+		"queues: [{name: q, config: {retention.acked.groups: other}}]":                          "have finished",
 	} {
 		f.applies(file, exitUsage, "would delete", lost, "--yes")
 	}
@@ -104,6 +106,36 @@ func TestApplyConfirmsLosses(t *testing.T) {
 	const shorter = "topics: [{name: t, config: {retention.ms: 3600000}}]"
 	f.ok(shorter, words("apply -f - --yes")...)
 	f.applies(shorter, 0, "no changes")
+}
+
+// TestSettingsInForceAreJudged has changes whose effect depends on a broker default.
+func TestSettingsInForceAreJudged(t *testing.T) {
+	f := startIn(t, t.TempDir(), "log.retention.hours=1")
+	f.applies("topics: [{name: t, config: {retention.ms: -1}}, {name: young}]\nqueues: [{name: q}]", 0, "applied")
+	old := strconv.FormatInt(time.Now().Add(-24*time.Hour).UnixMilli(), 10) + " a\n"
+	f.ok(old, "produce", "t", "-f", `%d %v\n`)
+	f.ok(old, "produce", "q", "-f", `%d %v\n`)
+	f.ok("a\n", "produce", "young")
+	f.applies(`topics: [{name: q, config: {retention.policy: limits, retention.acked.groups: ""}}]`, exitUsage, "q that are older than retention.ms=3600000")
+	f.asked = true
+	for line, lost := range map[string]string{
+		"topic alter t --unset retention.ms":                                    "t that are older than retention.ms=3600000",
+		"topic alter t --append cleanup.policy=compact":                         "all but the latest record",
+		"config set broker log.retention.bytes=1":                               "young beyond retention.bytes=1",
+		"config set group q share.auto.offset.reset=latest":                     "group q then skips",
+		"config set group q --unset errors.deadletterqueue.topic.name":          "without a copy",
+		"topic alter q --unset retention.policy --unset retention.acked.groups": "q that are older",
+	} {
+		if r := f.run("no\n", words(line)...); r.code != exitFailed || !strings.Contains(r.errOut, lost) || !strings.Contains(r.errOut, "nothing was changed") {
+			t.Errorf("%s: exit %d: %s", line, r.code, r.errOut)
+		}
+	}
+	f.ok("", words("config set broker log.retention.ms=1800000")...) // Only young has this default.
+	f.ok("", words("config set group other share.auto.offset.reset=latest")...)
+	f.asked = false
+	if r := f.run("", words("topic alter t -c retention.ms=1000")...); r.code != 0 || !strings.Contains(r.errOut, "warning: this deletes the records of t") {
+		t.Errorf("in a script: exit %d: %s", r.code, r.errOut)
+	}
 }
 
 func TestApplyAtStart(t *testing.T) {
@@ -131,11 +163,22 @@ func TestApplyAtStart(t *testing.T) {
 	}
 	f.stop()
 
-	serve := "serve --data " + data + " --override listeners=PLAINTEXT://127.0.0.1:0 --override sluice.http.listeners= --override sluice.apply.file=" + file
+	// The state of one resource keeps neither the broker from serving nor the others from being applied.
+	if err := os.WriteFile(file, []byte("topics: [{name: orders.eu}, {name: other}]"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f = startIn(t, data, "sluice.apply.file="+file)
+	if r := f.run("", "cluster", "health"); r.code != 0 || !strings.Contains(r.out, "not applied: orders.eu: ") {
+		t.Errorf("health: exit %d: %s%s", r.code, r.out, r.errOut)
+	}
+	f.applies("topics: [{name: other}]", 0, "no changes")
+	f.stop()
+
+	serve := "serve --data " + t.TempDir() + " --override listeners=PLAINTEXT://127.0.0.1:0 --override sluice.http.listeners= --override sluice.apply.file=" + file
 	for _, c := range []struct {
 		text string
 		code int
-	}{{"topics:\n  - nam: a\n", exitUsage}, {"topics:\n  - {name: orders.eu}\n", exitConflict}} {
+	}{{"topics:\n  - nam: a\n", exitUsage}, {"topics:\n  - {name: a, replicas: 3}\n", exitFailed}} {
 		if err := os.WriteFile(file, []byte(c.text), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -36,9 +36,7 @@ func (e *env) configSetCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return e.admin(func(ctx context.Context, c *client) error {
-				return e.alter(ctx, c, r.target(), changes, a.dryRun)
-			})
+			return e.admin(func(_ context.Context, c *client) error { return e.alter(c, r.target(), changes, a) })
 		},
 	}
 	a.bind(cmd)

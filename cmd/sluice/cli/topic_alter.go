@@ -9,13 +9,14 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/loss"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 )
 
 // alterFlags are the changes that topic alter and config set share.
 type alterFlags struct {
 	set, unset, add, sub []string
-	dryRun               bool
+	dryRun, yes          bool
 }
 
 func (a *alterFlags) bind(cmd *cobra.Command) {
@@ -24,6 +25,7 @@ func (a *alterFlags) bind(cmd *cobra.Command) {
 	f.StringArrayVar(&a.add, "append", nil, "add a value to a list setting, as key=value")
 	f.StringArrayVar(&a.sub, "subtract", nil, "remove a value from a list setting, as key=value")
 	f.BoolVar(&a.dryRun, "dry-run", false, "validate the change without applying it")
+	f.BoolVarP(&a.yes, "yes", "y", false, "skip the confirmation prompt for settings that delete records")
 }
 
 // changes checks the flags and gives them as the protocol has them. known judges each key.
@@ -79,7 +81,7 @@ func (e *env) topicAlterCommand() *cobra.Command {
 				return err
 			}
 			return e.admin(func(ctx context.Context, c *client) error {
-				return e.topicAlter(ctx, c, args, changes, a.dryRun)
+				return e.topicAlter(ctx, c, args, changes, a)
 			})
 		},
 	}
@@ -90,24 +92,48 @@ func (e *env) topicAlterCommand() *cobra.Command {
 	return cmd
 }
 
-func (e *env) topicAlter(ctx context.Context, c *client, names []string, changes []kadm.AlterConfig,
-	dryRun bool) error {
+func (e *env) topicAlter(ctx context.Context, c *client, names []string, changes []kadm.AlterConfig, a alterFlags) error {
 	if _, err := topicDetails(ctx, c, names); err != nil {
 		return err
 	}
 	var errs []error
 	for _, name := range names {
-		errs = append(errs, e.timed(func(ctx context.Context) error { return e.alter(ctx, c, settings.Topic(name), changes, dryRun) }))
+		errs = append(errs, e.alter(c, settings.Topic(name), changes, a))
 	}
 	return errors.Join(errs...)
 }
 
-func (e *env) alter(ctx context.Context, c *client, r settings.Resource, changes []kadm.AlterConfig, dryRun bool) error {
-	if err := settings.Alter(ctx, c.service(), r, changes, dryRun); err != nil {
+// alter asks for a confirmation only at a terminal. A script that names a setting gets a warning, because it cannot answer.
+func (e *env) alter(c *client, r settings.Resource, changes []kadm.AlterConfig, a alterFlags) error {
+	send := func(dryRun bool) error {
+		return e.timed(func(ctx context.Context) error { return settings.Alter(ctx, c.service(), r, changes, dryRun) })
+	}
+	var lost []string
+	_ = e.timed(func(ctx context.Context) error { // The change may be what repairs the cluster, so it does not depend on the check.
+		lost = loss.Estimate(ctx, c.service(), r, changes)
+		return nil
+	})
+	if len(lost) > 0 && !a.dryRun && !a.yes && e.interactive() {
+		if err := send(true); err != nil {
+			return err
+		}
+		if _, err := e.confirm("delete", lost, false, false); err != nil {
+			return err
+		}
+		lost = nil
+	}
+	if err := send(a.dryRun); err != nil {
 		return err
 	}
+	for _, what := range lost {
+		if a.dryRun {
+			e.say("would delete %s", what)
+		} else if !a.yes {
+			e.warn("this deletes %s", what)
+		}
+	}
 	verb := "changed"
-	if dryRun {
+	if a.dryRun {
 		verb = "would change"
 	}
 	e.say("%s %s of %s", verb, count(int64(len(changes)), "setting"), r)

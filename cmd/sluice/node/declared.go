@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/delegate"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manifest"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
 
@@ -27,15 +29,23 @@ const (
 
 // declarations applies sluice.apply.file and sluice.create.topics at start.
 type declarations struct {
-	file *manifest.File // nil if nothing is declared
+	manifest.Startup // File is nil if nothing is declared
 	// required is false for a topic list alone, whose failure does not keep a broker from serving.
 	required bool
-	caller   delegate.Caller
-	log      *slog.Logger
+	// hasData reports whether the cluster has a user's topic. No failure keeps the broker from serving then.
+	hasData func() bool
+	caller  delegate.Caller
 
-	problem atomic.Pointer[string] // nil once applied
+	problem atomic.Pointer[applyProblem] // nil once applied
 	cancel  context.CancelFunc
 	task    sync.WaitGroup
+}
+
+// applyProblem is the outcome of an attempt that has left something unapplied.
+type applyProblem struct {
+	text     string // one line for each resource
+	blocking bool   // the broker is not ready
+	repeated bool   // the previous attempt had the same outcome
 }
 
 // load runs before the data directory is opened, so that an invalid file changes nothing.
@@ -43,85 +53,73 @@ func (d *declarations) load(static *config.Static, log *slog.Logger) (err error)
 	if static.Get("process.roles") == "controller" { // The brokers apply them.
 		return nil
 	}
-	d.required, d.log = static.Get(manifest.FileKey) != "", log.With("component", "apply")
+	d.required = static.Get(manifest.FileKey) != ""
 	d.caller = delegate.Caller{Principal: authn.Anonymous, Addr: netip.AddrFrom4([4]byte{127, 0, 0, 1})}
 	if a := static.Authorization(); a.Enabled && len(a.SuperUsers) > 0 {
 		d.caller.Principal = a.SuperUsers[0]
 	}
-	d.file, _, err = manifest.FromSettings(static) // Package startup reports an invalid topic list.
+	d.Log = log.With("component", "apply", "principal", d.caller.Principal)
+	d.File, _, err = manifest.FromSettings(static) // Package startup reports an invalid topic list.
 	return err
 }
 
-func (d *declarations) apply(ctx context.Context, g *delegate.Gateway) error {
+// attempt records its outcome in d.problem, and returns only an error that keeps the broker from serving.
+func (d *declarations) attempt(ctx context.Context, g *delegate.Gateway) error {
+	hasData := d.hasData()
+	var unapplied []string
 	client, err := g.Connect(d.caller)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	plan, err := d.file.Compare(ctx, manifest.Cluster{Client: client, Timeout: applyStepTimeout, Unattended: true})
-	if err != nil {
-		return err
-	}
-	for _, c := range plan.Changes {
-		if c.Action == "update" || c.Kind == "acl" { // It may undo what an operator has done since the last start.
-			d.log.Info("applying a declared change", "kind", c.Kind, "name", c.Name, "field", c.Field, "from", *cmp.Or(c.From, new("")), "to", c.To)
-		}
-	}
-	if err := plan.Apply(ctx); err != nil {
-		return err
-	}
-	for _, err := range plan.Skipped {
-		d.log.Warn("a topic differs from its declaration and stays as it is", "error", err)
-	}
-	d.log.Info("applied the declared resources", "changes", len(plan.Changes), "principal", d.caller.Principal)
-	return nil
-}
-
-// applyOnce is the start of a single node, where a later attempt would fail in the same way.
-func (d *declarations) applyOnce(ctx context.Context, g *delegate.Gateway) error {
-	err := d.apply(ctx, g)
-	if err != nil && (d.required || ctx.Err() != nil) {
-		return fmt.Errorf("apply the declared resources as %s: %w", d.caller.Principal, err)
+	if err == nil {
+		defer client.Close()
+		unapplied, err = d.Attempt(ctx, manifest.Cluster{Client: client, Timeout: applyStepTimeout, Partial: hasData})
 	}
 	if err != nil {
-		d.problem.Store(new(err.Error()))
-		d.log.Error("failed to create some declared topics; correct the list and restart", "error", err)
+		unapplied = []string{err.Error()}
+	}
+	if len(unapplied) == 0 {
+		d.problem.Store(nil)
+		return nil
+	}
+	next, last := &applyProblem{text: strings.Join(unapplied, "\n"), blocking: err != nil && d.required && !hasData}, d.problem.Load()
+	next.repeated = last.text == next.text
+	if d.problem.Store(next); next.repeated && !last.repeated && ctx.Err() == nil {
+		d.Log.Error("failed to apply declared resources; retrying", "error", next.text)
+	}
+	if next.blocking {
+		return err
 	}
 	return nil
 }
 
-// applyEventually is the start in a cluster, which may still lack brokers, and whose other brokers may apply the same
-// file at the same time. It waits for applyWithin, and then continues in the background.
-func (d *declarations) applyEventually(ctx context.Context, g *delegate.Gateway) error {
+// retry attempts in the background until everything is applied. A cluster may still lack brokers, and its other brokers
+// may apply the same file at the same time.
+func (d *declarations) retry(g *delegate.Gateway) {
 	var running context.Context
 	running, d.cancel = context.WithCancel(context.Background())
-	d.problem.Store(new("not applied yet"))
 	d.task.Go(func() {
-		for wait, logged := firstApplyRetry, ""; running.Err() == nil; wait = min(2*wait, maxApplyRetry) {
-			err := d.apply(running, g)
-			if err == nil {
-				d.problem.Store(nil)
-				return
+		for wait := firstApplyRetry; running.Err() == nil && d.problem.Load() != nil; wait = min(2*wait, maxApplyRetry) {
+			_ = d.attempt(running, g) // d.problem has the error.
+			if d.problem.Load() != nil {
+				authn.Sleep(clock.System, wait, running.Done())
 			}
-			if d.problem.Store(new(err.Error())); wait == maxApplyRetry && err.Error() != logged && running.Err() == nil {
-				logged = err.Error()
-				d.log.Error("failed to apply the declared resources; retrying", "principal", d.caller.Principal, "error", err)
-			}
-			authn.Sleep(clock.System, wait, running.Done())
 		}
 	})
-	until(ctx, applyWithin, func() bool { return d.problem.Load() == nil })
-	return ctx.Err()
+}
+
+func (d *declarations) unapplied() string {
+	if p := d.problem.Load(); p != nil {
+		return p.text
+	}
+	return ""
 }
 
 func (d *declarations) checks() []admin.Check {
-	switch problem := d.problem.Load(); {
-	case problem == nil:
+	switch p := d.problem.Load(); {
+	case p == nil:
 		return nil
-	case d.required:
-		return []admin.Check{{Name: "declared resources", Problem: *problem}}
+	case p.blocking:
+		return []admin.Check{{Name: "declared resources", Problem: p.text}}
 	default:
-		return []admin.Check{{Name: "declared resources", Note: *problem}}
+		return []admin.Check{{Name: "declared resources", Note: p.text}}
 	}
 }
 
@@ -134,7 +132,7 @@ func (d *declarations) close() {
 
 // applyDeclared runs before the listeners open, so that no client creates a declared topic with the default settings.
 func (n *Node) applyDeclared(ctx context.Context) error {
-	if n.declared.file == nil {
+	if n.declared.File == nil {
 		return nil
 	}
 	if n.o.Static.IsDedicatedController() {
@@ -142,9 +140,31 @@ func (n *Node) applyDeclared(ctx context.Context) error {
 		return nil
 	}
 	g := &delegate.Gateway{Broker: n.broker, Server: n.server, Address: "localhost:9092"} // The address is never dialed.
+	d := &n.declared
+	d.hasData, n.broker.Unapplied = n.hasUserTopic, d.unapplied
+	restart := d.hasData()
+	d.problem.Store(&applyProblem{text: "the first attempt is in progress", blocking: d.required && !restart})
 	if n.cluster == nil {
-		return n.declared.applyOnce(ctx, g)
+		if err := cmp.Or(d.attempt(ctx, g), ctx.Err()); err != nil {
+			return fmt.Errorf("apply the declared resources as %s: %w", d.caller.Principal, err)
+		}
+		d.retry(g)
+		return nil
 	}
 	n.gateway.Store(g) // The other brokers may be waiting here for this one.
-	return n.declared.applyEventually(ctx, g)
+	d.retry(g)
+	until(ctx, applyWithin, func() bool {
+		p := d.problem.Load()
+		return p == nil || p.repeated && restart
+	})
+	return ctx.Err()
+}
+
+func (n *Node) hasUserTopic() bool {
+	for t := range n.controller.Image().Topics() {
+		if !meta.IsInternal(t.Name) {
+			return true
+		}
+	}
+	return false
 }

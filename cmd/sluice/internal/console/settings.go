@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/loss"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/controller/config"
 )
@@ -127,7 +128,13 @@ func (s settingsPages) edit(r *request) (*dialog, error) {
 		if strings.Contains(name, "retention") || strings.Contains(name, "cleanup.policy") {
 			c.warning += " Records that the new value does not retain are deleted permanently."
 		}
-		return c, settings.Alter(r.ctx, r.client, resource, changes, true)
+		if err := settings.Alter(r.ctx, r.client, resource, changes, true); err != nil || r.confirmed() {
+			return c, err
+		}
+		for _, lost := range loss.Estimate(r.ctx, r.client, resource, changes) {
+			c.warning += " It deletes " + lost + "."
+		}
+		return c, nil
 	}
 	return d, nil
 }

@@ -132,6 +132,7 @@ paths:
       responses:
         '200':
           description: OK
+          headers: {Sluice-Deletes: {description: Stored records that the change deletes, schema: {type: string}}}
           content: {application/json: {schema: {type: array, items: {type: string}}}}
         default: {$ref: '#/components/responses/Problem'}
   /api/v1/topics/{topic}/keys/{key}:
@@ -305,6 +306,7 @@ paths:
       responses:
         '200':
           description: OK
+          headers: {Sluice-Deletes: {description: Stored records that the change deletes, schema: {type: string}}}
           content: {application/json: {schema: {type: array, items: {type: string}}}}
         default: {$ref: '#/components/responses/Problem'}
   /api/v1/cluster:
@@ -358,6 +360,7 @@ paths:
       responses:
         '200':
           description: OK
+          headers: {Sluice-Deletes: {description: Stored records that the change deletes, schema: {type: string}}}
           content: {application/json: {schema: {type: array, items: {type: string}}}}
         default: {$ref: '#/components/responses/Problem'}
   /api/v1/transactions:

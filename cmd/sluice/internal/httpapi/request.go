@@ -23,6 +23,8 @@ const maxNameBytes = math.MaxInt16
 type Request struct {
 	Status int
 	Result any // to be encoded as JSON
+	// Deletes describes the stored records that changed settings delete.
+	Deletes []string
 	// Registry acts as the caller. It must be set if the route produces.
 	Registry *schemas.Registry
 

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/loss"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 )
 
@@ -54,5 +55,6 @@ func alterSettings(ctx context.Context, c *service.Client, r *Request) ([]string
 			changes[i].Op = kadm.DeleteConfig
 		}
 	}
+	r.Deletes = loss.Estimate(ctx, c, resource, changes)
 	return names, settings.Alter(ctx, c, resource, changes, r.dryRun)
 }

@@ -32,7 +32,7 @@ type HealthReport struct {
 type Symptom struct {
 	// Kind is broker_fenced, broker_unreachable, broker_missing, disk_full, replica_unusable, leader_unknown, leaderless,
 	// under_min_isr, no_quorum, under_replicated, catching_up, no_controller, controller_down, retention_unknown, author_denied, or the
-	// kind of a groups.Problem or remotestorage.Problem. A warning is schema_registry, no_fault_tolerance or no_author.
+	// kind of a groups.Problem or remotestorage.Problem. A warning is schema_registry, not_applied, no_fault_tolerance or no_author.
 	Kind string `json:"kind"`
 	Text string `json:"text"`
 	// Brokers are those that are down, or whose replicas have not caught up.
@@ -93,8 +93,9 @@ func (v *View) classify(p *Partition) string {
 // Health evaluates the brokers and partitions.
 func (v *View) Health() HealthReport {
 	r := HealthReport{
-		Degraded: []Symptom{}, Todo: []string{}, Works: []string{v.works()}, Warnings: append(v.warnings(), v.registryWarnings()...), Notes: v.notes(),
-		Summary: fmt.Sprintf("%s up, %s", count(v.UpCount(), "broker"), v.counts()),
+		Degraded: []Symptom{}, Todo: []string{}, Works: []string{v.works()}, Notes: v.notes(),
+		Warnings: slices.Concat(v.warnings(), v.registryWarnings(), v.unappliedWarnings()),
+		Summary:  fmt.Sprintf("%s up, %s", count(v.UpCount(), "broker"), v.counts()),
 	}
 	for i := range v.Brokers {
 		r.Degraded = append(r.Degraded, v.brokerSymptoms(&v.Brokers[i])...)

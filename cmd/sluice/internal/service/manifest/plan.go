@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
@@ -31,16 +30,33 @@ type Plan struct {
 	Changes []Change
 	// Losses describe the stored records that the new settings delete.
 	Losses []string
-	// Skipped are the differences that remain because of Cluster.Unattended.
+	// Skipped are the counts of partitions and replicas that differ because of Cluster.Unattended.
 	Skipped []error
 
 	cluster Cluster
 	steps   []plannedStep
-	// rejected are the errors of listed topics, which do not prevent the other steps.
-	rejected []error
+	// failed holds the errors of the optional resources. Those have no further steps.
+	failed failures
 }
 
+// resource is what is applied or left out as a whole. All ACLs are one resource.
+type resource struct {
+	kind, name string
+	listed     bool // by sluice.create.topics
+}
+
+type failures map[resource]error
+
+// optional reports whether a failure of the resource leaves the other resources to be applied.
+func (p *Plan) optional(r resource) bool { return r.listed || p.cluster.Partial }
+
+// unconfirmedError rejects settings that delete records, if there is no user to confirm them.
+type unconfirmedError struct{ error }
+
+func (e unconfirmedError) Unwrap() error { return e.error }
+
 type plannedStep struct {
+	of      resource
 	at      place
 	changes int
 	run     step
@@ -54,25 +70,34 @@ type planner struct {
 	// pending holds the topics that an earlier step creates or changes.
 	pending map[string]bool
 	errs    []error
+	// only restricts the plan to the resources that have failed before, unless it is nil.
+	only    failures
+	current resource
+	// halted is set once further requests would fail in the same way. A retry tries every resource.
+	halted error
 }
 
 // Compare returns the changes that the cluster lacks, or the reasons why it would reject them. It changes nothing.
-func (f *File) Compare(ctx context.Context, c Cluster) (*Plan, error) {
-	p := &planner{Plan: Plan{Changes: []Change{}, cluster: c}, file: f, pending: make(map[string]bool)}
+func (f *File) Compare(ctx context.Context, c Cluster) (*Plan, error) { return f.compare(ctx, c, nil) }
+
+func (f *File) compare(ctx context.Context, c Cluster, only failures) (*Plan, error) {
+	p := &planner{Plan: Plan{Changes: []Change{}, cluster: c, failed: failures{}}, file: f, pending: make(map[string]bool), only: only}
 	if err := p.loadTopics(ctx); err != nil {
 		return nil, err
 	}
 	for _, t := range f.topics {
-		p.check(ctx, func(ctx context.Context, c *service.Client) error { return p.topic(ctx, c, t) })
+		p.check(ctx, resource{"topic", t.Name, t.keepExisting}, func(ctx context.Context, c *service.Client) error { return p.topic(ctx, c, t) })
 	}
 	for _, q := range f.queues {
-		p.check(ctx, func(ctx context.Context, c *service.Client) error { return p.queue(ctx, c, q) })
+		p.check(ctx, resource{kind: "queue", name: q.Topic.Name}, func(ctx context.Context, c *service.Client) error { return p.queue(ctx, c, q) })
 	}
 	for _, v := range f.views {
-		p.check(ctx, func(ctx context.Context, c *service.Client) error { return p.view(ctx, c, v) })
+		p.check(ctx, resource{kind: "view", name: v.Name}, func(ctx context.Context, c *service.Client) error { return p.view(ctx, c, v) })
 	}
 	p.quotas(ctx)
-	p.check(ctx, p.acls) // ACLs come last, because they can take away the caller's own permissions.
+	if len(f.acls) > 0 {
+		p.check(ctx, resource{kind: "acl"}, p.acls) // ACLs come last, because they can take away the caller's own permissions.
+	}
 	if len(p.errs) > 0 {
 		return nil, errors.Join(p.errs...)
 	}
@@ -95,14 +120,27 @@ func (p *planner) loadTopics(ctx context.Context) (err error) {
 	return p.cluster.loadSettings(ctx, p.existing, names)
 }
 
-// check runs a step of the comparison, unless further errors would be of no use.
-func (p *planner) check(ctx context.Context, s step) {
-	if len(p.errs) >= maxErrors || slices.ContainsFunc(p.errs, func(err error) bool {
-		return service.KindOf(err) == service.Unavailable || errors.Is(err, context.Canceled)
-	}) {
+// check compares one resource, unless further errors would be of no use. A resource that fails adds nothing to the plan.
+func (p *planner) check(ctx context.Context, r resource, s step) {
+	earlier, again := p.only[r]
+	if len(p.errs) >= maxErrors || p.halted != nil && len(p.errs) > 0 || p.only != nil && !again {
 		return
 	}
-	if err := p.cluster.run(ctx, s); err != nil {
+	changes, steps, err := len(p.Changes), len(p.steps), p.halted
+	if p.current = r; err == nil {
+		err = p.cluster.run(ctx, s)
+	}
+	if service.KindOf(err) == service.Unavailable && p.only == nil || errors.Is(err, context.Canceled) {
+		p.halted = err
+	}
+	if _, held := errors.AsType[unconfirmedError](earlier); held && (err != nil || len(p.steps) > steps) {
+		err = earlier // A topic that happens to be empty now does not confirm the settings.
+	}
+	switch {
+	case err == nil:
+	case p.optional(r):
+		p.failed[r], p.Changes, p.steps = err, p.Changes[:changes], p.steps[:steps]
+	default:
 		p.errs = append(p.errs, err)
 	}
 }
@@ -110,19 +148,27 @@ func (p *planner) check(ctx context.Context, s step) {
 // add appends a step, unless it has no changes.
 func (p *planner) add(at place, changes []Change, run step) {
 	if len(changes) > 0 {
-		p.Changes, p.steps = append(p.Changes, changes...), append(p.steps, plannedStep{at, len(changes), run})
+		p.Changes, p.steps = append(p.Changes, changes...), append(p.steps, plannedStep{p.current, at, len(changes), run})
 	}
 }
 
-// Apply runs the steps and stops at the first failure. Comparing and applying again continues from there.
+// Apply runs the steps and stops at the first failure of a resource that is not optional. Comparing and applying again
+// continues from there.
 func (p *Plan) Apply(ctx context.Context) error {
 	done := 0
 	for _, s := range p.steps {
-		if err := p.cluster.run(ctx, s.run); err != nil {
-			return fmt.Errorf("stopped after %d of %s; apply the file again to continue: %w", done,
-				wording.Count(int64(len(p.Changes)), "change"), s.at.wrap(err))
+		if p.failed[s.of] != nil {
+			continue
 		}
-		done += s.changes
+		switch err := s.at.wrap(p.cluster.run(ctx, s.run)); {
+		case err == nil:
+			done += s.changes
+		case p.optional(s.of):
+			p.failed[s.of] = err
+		default:
+			return fmt.Errorf("stopped after %d of %s; apply the file again to continue: %w", done,
+				wording.Count(int64(len(p.Changes)), "change"), err)
+		}
 	}
-	return errors.Join(p.rejected...)
+	return nil
 }

@@ -17,20 +17,18 @@ import (
 )
 
 func (p *planner) quotas(ctx context.Context) {
-	if len(p.file.quotas) == 0 {
-		return
-	}
 	var current quotas.Rules
 	loaded := false
-	p.check(ctx, func(ctx context.Context, c *service.Client) (err error) {
-		current, err = quotas.List(ctx, c)
-		loaded = err == nil
-		return p.file.quotas[0].at.wrap(err)
-	})
 	for _, l := range p.file.quotas {
-		if loaded {
-			p.check(ctx, func(ctx context.Context, c *service.Client) error { return p.quota(ctx, c, l, current.Quota(l.Entity)) })
-		}
+		p.check(ctx, resource{kind: "quota", name: l.Entity.String()}, func(ctx context.Context, c *service.Client) (err error) {
+			if !loaded {
+				if current, err = quotas.List(ctx, c); err != nil {
+					return l.at.wrap(err)
+				}
+				loaded = true
+			}
+			return p.quota(ctx, c, l, current.Quota(l.Entity))
+		})
 	}
 }
 
@@ -58,9 +56,6 @@ func (p *planner) quota(ctx context.Context, c *service.Client, l limit, current
 
 // acls adds one step for all ACLs, so that the first ones cannot prevent the others.
 func (p *planner) acls(ctx context.Context, c *service.Client) error {
-	if len(p.file.acls) == 0 {
-		return nil
-	}
 	at := p.file.acls[0].at
 	current, err := access.ACLs(ctx, c, access.Filter{})
 	if err != nil {

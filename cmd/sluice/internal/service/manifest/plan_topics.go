@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/loss"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
@@ -60,9 +62,6 @@ func (p *planner) topic(ctx context.Context, c *service.Client, t topic) error {
 	planned, err := topics.Create(ctx, c, t.spec(), true)
 	switch {
 	case t.keepExisting && errors.Is(err, kerr.TopicAlreadyExists):
-		return nil
-	case t.keepExisting && err != nil && service.KindOf(err) != service.Unavailable:
-		p.rejected = append(p.rejected, t.at.wrap(err))
 		return nil
 	case err != nil:
 		return t.at.wrap(err)
@@ -113,35 +112,33 @@ func (t topic) checkCounts(kind string, current topic) error {
 	return nil
 }
 
-// alterTopic adds the step that changes the settings of a topic, and notes the records that it deletes.
+// alterTopic adds the step that changes the settings of a topic, which an earlier step may create.
 func (p *planner) alterTopic(ctx context.Context, c *service.Client, at place, name string, changes []Change, ops []kadm.AlterConfig) error {
 	if p.existing[name] == nil {
 		p.alterNew(at, name, changes, ops)
 		return nil
 	}
-	values := make(map[string]string)
-	for _, op := range ops {
-		values[op.Name] = *op.Value
-	}
-	switch lost, err := loss(ctx, c, name, values); {
-	case err != nil:
-		return at.wrap(err)
-	case lost != "" && p.cluster.Unattended:
-		p.Skipped = append(p.Skipped, at.conflict("the settings would delete %s; correct the file, or confirm with sluice apply", lost))
-		return nil
-	case lost != "":
-		p.Losses = append(p.Losses, lost)
-	}
 	return p.alter(ctx, c, at, settings.Topic(name), changes, ops)
 }
 
-// alter validates a change of settings and adds its step.
+// alter validates a change of settings, notes the records that it deletes and adds its step.
 func (p *planner) alter(ctx context.Context, c *service.Client, at place, r settings.Resource, changes []Change, ops []kadm.AlterConfig) error {
 	if len(ops) == 0 {
 		return nil
 	}
+	if err := settings.Alter(ctx, c, r, ops, true); err != nil {
+		return at.wrap(err)
+	}
+	lost, err := loss.Of(ctx, c, r, ops)
+	if err != nil {
+		return at.wrap(err)
+	}
+	if len(lost) > 0 && p.cluster.Unattended {
+		return unconfirmedError{at.conflict("the settings would delete %s; correct the file, or confirm with sluice apply", strings.Join(lost, ", and "))}
+	}
+	p.Losses = append(p.Losses, lost...)
 	p.add(at, changes, func(ctx context.Context, c *service.Client) error { return settings.Alter(ctx, c, r, ops, false) })
-	return at.wrap(settings.Alter(ctx, c, r, ops, true))
+	return nil
 }
 
 // alterNew adds a step that changes the settings of a topic that an earlier step creates.

@@ -18,9 +18,11 @@ type Cluster struct {
 	Client *service.Client
 	// Timeout bounds each step, because the number of steps depends on the file.
 	Timeout time.Duration
-	// Unattended is set at a broker's start, when the file may be older than an operator's changes. Compare then leaves out
+	// Unattended is set at a broker's start, when the file may be older than an operator's changes. Compare then rejects
 	// what would delete records, and keeps the partitions and replicas of an existing topic rather than failing.
 	Unattended bool
+	// Partial leaves out the resources that fail, and applies the others. Only Startup reports their errors.
+	Partial bool
 }
 
 type step func(context.Context, *service.Client) error

@@ -32,6 +32,11 @@ func Group(name string) Resource {
 // Broker returns the resource of a broker. The id -1 means all brokers for Alter, and the only broker for Describe.
 func Broker(id int32) Resource { return Resource{kind: kmsg.ConfigResourceTypeBroker, broker: id} }
 
+// Parts returns the type of the resource, the name of a topic or group, and the id of a broker.
+func (r Resource) Parts() (kind kmsg.ConfigResourceType, name string, broker int32) {
+	return r.kind, r.name, r.broker
+}
+
 // String names the resource in a message.
 func (r Resource) String() string {
 	switch {

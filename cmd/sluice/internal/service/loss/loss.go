@@ -1,0 +1,209 @@
+package loss
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+const maxEstimate = 5 * time.Second
+
+// Of describes the stored records that a change can delete, in phrases that can follow "would delete". It changes nothing.
+func Of(ctx context.Context, c *service.Client, r settings.Resource, ops []kadm.AlterConfig) ([]string, error) {
+	touches := func(relevant func(string) bool) bool {
+		return slices.ContainsFunc(ops, func(op kadm.AlterConfig) bool { return relevant(op.Name) })
+	}
+	var named []string // nil for all topics
+	var judge func(broker int32, s stack) []risk
+	kind, name, id := r.Parts()
+	switch {
+	case kind == kmsg.ConfigResourceTypeTopic && touches(func(key string) bool { return slices.Contains(retentionKeys, key) }):
+		named = []string{name}
+		judge = func(_ int32, s stack) []risk { return risks(s.inForce(), s.alterTopic(ops).inForce()) }
+	case kind == kmsg.ConfigResourceTypeBroker && touches(isDefault):
+		judge = func(broker int32, s stack) []risk {
+			if id >= 0 && broker != id {
+				return nil
+			}
+			return risks(s.inForce(), s.alterBroker(ops, id < 0).inForce())
+		}
+	case kind == kmsg.ConfigResourceTypeGroupConfig && touches(isShareKey):
+		if skips, err := groupSkips(ctx, c, r, ops); err != nil || !skips {
+			return nil, err
+		}
+		judge = func(_ int32, s stack) []risk {
+			if !slices.Contains(s.inForce().AckedGroups, name) {
+				return nil
+			}
+			return []risk{{cause: skipping}}
+		}
+	default:
+		return nil, nil
+	}
+	metadata, err := c.Topics(ctx, named...)
+	if err != nil || len(metadata) == 0 {
+		return nil, err
+	}
+	byBroker, err := service.Get(ctx, c, func(c *service.Client) (map[int32]stacks, error) { return describe(ctx, c, metadata) })
+	if err != nil {
+		return nil, err
+	}
+	return stored(ctx, c, judgeAll(byBroker, judge), name)
+}
+
+// Estimate is Of for a change that a user has named explicitly. That change may be what repairs the cluster, so the check
+// takes at most half of the remaining time, and its failure becomes part of the result.
+func Estimate(ctx context.Context, c *service.Client, r settings.Resource, ops []kadm.AlterConfig) []string {
+	within := maxEstimate
+	if deadline, ok := ctx.Deadline(); ok {
+		within = min(within, time.Until(deadline)/2)
+	}
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	lost, err := Of(ctx, c, r, ops)
+	if err != nil {
+		return []string{fmt.Sprintf("any records that the new settings do not retain (the check failed: %v)", err)}
+	}
+	return lost
+}
+
+// judgeAll returns the risks of each topic on any broker, because every replica applies its own broker's defaults.
+func judgeAll(byBroker map[int32]stacks, judge func(int32, stack) []risk) map[string][]risk {
+	all := make(map[string][]risk)
+	for broker, topics := range byBroker {
+		for topic, s := range topics {
+			found := []risk{{cause: unknown}}
+			if s != nil {
+				found = judge(broker, *s)
+			}
+			if len(found) > 0 {
+				found = append(found, all[topic]...)
+				slices.SortFunc(found, func(a, b risk) int { return cmp.Or(cmp.Compare(a.cause, b.cause), cmp.Compare(a.limit, b.limit)) })
+				all[topic] = slices.CompactFunc(found, func(a, b risk) bool { return a.cause == b.cause })
+			}
+		}
+	}
+	return all
+}
+
+func isShareKey(name string) bool {
+	return strings.HasPrefix(name, "share.") || strings.HasPrefix(name, "errors.deadletterqueue.")
+}
+
+// groupSkips applies the rule by which a broker demands Delete permission for a group's settings. None of those has a broker default.
+func groupSkips(ctx context.Context, c *service.Client, group settings.Resource, ops []kadm.AlterConfig) (bool, error) {
+	all, err := settings.Describe(ctx, c, group)
+	if err != nil {
+		return false, err
+	}
+	old := make(map[string]string)
+	for _, s := range all {
+		if s.Source == "group" && s.Value != nil {
+			old[s.Name] = *s.Value
+		}
+	}
+	next := altered(old, ops, config.CanonicalGroup, func(name string) string { return old[name] })
+	layers := config.NewLayers(nil, nil, nil)
+	return layers.Group(next).Share.Skips(&layers.Group(old).Share), nil
+}
+
+// stacks holds one broker's values by topic. A stack is nil if the client may not describe the topic's settings.
+type stacks map[string]*stack
+
+// describe asks all brokers in parallel. It fails only if none responds.
+func describe(ctx context.Context, c *service.Client, topics []kadm.TopicDetail) (map[int32]stacks, error) {
+	brokers, err := c.Admin.ListBrokers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	empty, _, err := config.NewStatic()
+	if err != nil {
+		return nil, err
+	}
+	found, errs := make([]stacks, len(brokers)), make([]error, len(brokers))
+	var requests sync.WaitGroup
+	for i, b := range brokers {
+		requests.Go(func() { found[i], errs[i] = describeAt(ctx, c.Broker(int(b.NodeID)), topics, empty) })
+	}
+	requests.Wait()
+	all := make(map[int32]stacks)
+	for i, b := range brokers {
+		if errs[i] == nil {
+			all[b.NodeID] = found[i]
+		}
+	}
+	if len(all) == 0 {
+		return nil, cmp.Or(append(errs, kerr.BrokerNotAvailable)...)
+	}
+	return all, nil
+}
+
+func describeAt(ctx context.Context, broker kmsg.Requestor, topics []kadm.TopicDetail, empty *config.Static) (stacks, error) {
+	const batch = 500
+	all := make(stacks)
+	for some := range slices.Chunk(topics, batch) {
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		req.IncludeSynonyms = true
+		for _, t := range some {
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
+				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.Topic, ConfigNames: append(slices.Clip(retentionKeys), config.ViewSource),
+			})
+		}
+		attempt, cancel := service.Optional(ctx) // A broker that has just failed can still be listed.
+		resp, err := req.RequestWith(attempt, broker)
+		cancel()
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range resp.Resources {
+			switch err := kerr.ErrorForCode(r.ErrorCode); {
+			case r.ErrorCode == kerr.TopicAuthorizationFailed.Code:
+				all[r.ResourceName] = nil
+			case err != nil:
+				return nil, service.Explain("settings of topic "+r.ResourceName, err, "")
+			default:
+				if s := stackOf(r.Configs, empty); s.topic[config.ViewSource] == "" { // A view stores nothing.
+					all[r.ResourceName] = &s
+				}
+			}
+		}
+	}
+	return all, nil
+}
+
+// stackOf rebuilds a broker's layers from the synonyms of a topic's settings.
+func stackOf(entries []kmsg.DescribeConfigsResponseResourceConfig, empty *config.Static) stack {
+	s, static := stack{topic: map[string]string{}, broker: map[string]string{}, cluster: map[string]string{}}, map[string]string{}
+	layers := map[kmsg.ConfigSource]map[string]string{
+		kmsg.ConfigSourceDynamicTopicConfig: s.topic, kmsg.ConfigSourceDynamicBrokerConfig: s.broker,
+		kmsg.ConfigSourceDynamicDefaultBrokerConfig: s.cluster, kmsg.ConfigSourceStaticBrokerConfig: static,
+	}
+	for _, e := range entries {
+		switch k, ok := config.TopicKey(e.Name); {
+		case !ok || len(k.Aliases) == 0 || e.Value == nil:
+		case len(e.ConfigSynonyms) == 0:
+			static[k.Aliases[0].Name] = *e.Value // Apache Kafka does not list log.retention.hours.
+		case len(e.ConfigSynonyms) == 1 && e.ConfigSynonyms[0].Name == e.Name && e.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig:
+			static[k.Aliases[0].Name] = "0" // Release 0.3 hides the limits that acked retention suspends. Assume the lowest.
+		}
+		for _, synonym := range e.ConfigSynonyms {
+			if layer := layers[synonym.Source]; layer != nil && synonym.Value != nil {
+				layer[synonym.Name] = *synonym.Value
+			}
+		}
+	}
+	s.static = empty.With("broker", static)
+	return s
+}
