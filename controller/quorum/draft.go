@@ -44,7 +44,7 @@ func ReadImage(fsys vfs.FS, dir string) (*meta.Image, error) {
 		img, applyErr = applyBatches(img, b)
 		return applyErr
 	})
-	if err != nil && (applyErr != nil || !kafkaproto.IsCorrupt(err)) {
+	if err != nil && (applyErr != nil || !kafkaproto.IsCorrupt(err) || vfs.IsUnreadable(err)) {
 		return nil, fmt.Errorf("read %s: %w", dir, err)
 	}
 	return img, nil

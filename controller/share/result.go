@@ -95,10 +95,8 @@ func (f *FetchResult) Payload(header []byte) (payload server.Payload, size int) 
 			for j := range records.Pieces {
 				chunk := server.Chunk{Buf: records.Pieces[j].Bytes}
 				if in := &records.Pieces[j].File; in.Len > 0 {
-					chunk = server.Chunk{At: in, Len: int64(in.Len)}
-					if file, pos := in.Sendfile(); file != nil {
-						chunk.File, chunk.At, chunk.Off = file, file, pos
-					}
+					chunk = server.Chunk{Len: int64(in.Len)}
+					chunk.File, chunk.At, chunk.Off = in.Source()
 				}
 				payload.Chunks = append(payload.Chunks, chunk)
 			}

@@ -62,10 +62,19 @@ type Chunk struct {
 	// File with Off and Len is a range of an operating system's file, sent by sendfile when that
 	// pays. The range must be there: a file that ends early costs the connection.
 	File *os.File
-	// At is a range's source that is no file of the operating system; used when File is nil.
+	// At holds the range at the same Off. If it is set, every read other than sendfile uses it instead of File, so its
+	// owner sees the error that made sendfile fail.
 	At  io.ReaderAt
 	Off int64
 	Len int64
+}
+
+// reader returns the source of a range that is copied.
+func (k *Chunk) reader() io.ReaderAt {
+	if k.At != nil {
+		return k.At
+	}
+	return k.File
 }
 
 // size is how many bytes the chunk puts on the wire.

@@ -137,12 +137,10 @@ func sendfileOnce(sock syscall.RawConn, in int, off, n int64) (step int, err err
 	switch {
 	case err != nil:
 		return step, err
-	case failed == unix.EINVAL || failed == unix.ENOSYS || failed == unix.EOPNOTSUPP:
-		return 0, errors.ErrUnsupported
-	case failed == unix.EIO:
-		return 0, &shortFileError{fmt.Errorf("sendfile %d bytes at %d: %w", n, off, failed)}
-	case failed != nil:
+	case failed == unix.EPIPE || failed == unix.ECONNRESET || failed == unix.ETIMEDOUT:
 		return 0, fmt.Errorf("sendfile: %w", failed)
+	case failed != nil: // a copy shows whether the error lasts, and whether it is the file's or the socket's
+		return 0, errors.ErrUnsupported
 	case step == 0:
 		err = fmt.Errorf("sendfile %d bytes at %d: %w", n, off, io.ErrUnexpectedEOF)
 		return 0, &shortFileError{err}

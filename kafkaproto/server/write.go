@@ -177,11 +177,9 @@ func (c *Conn) writeAnswer(p *Payload, wire int64) error {
 		case k.File == nil && k.At == nil:
 			err = c.addPiece(k.Buf)
 		case k.File != nil && c.tcp != nil && k.Len >= sendfileMin && canSendfile:
-			err = c.sendRange(k.File, k.Off, k.Len)
-		case k.File != nil:
-			err = c.copyRange(k.File, k.Off, k.Len)
+			err = c.sendRange(k)
 		default:
-			err = c.copyRange(k.At, k.Off, k.Len)
+			err = c.copyRange(k.reader(), k.Off, k.Len)
 		}
 		if err != nil {
 			return err
@@ -227,16 +225,15 @@ func (c *Conn) copyRange(f io.ReaderAt, off, n int64) error {
 	return nil
 }
 
-// sendRange sends a file's range by sendfile, and by copying where the file system has no
-// sendfile.
-func (c *Conn) sendRange(f *os.File, off, n int64) error {
+// sendRange sends a file's range by sendfile, and by copying where sendfile does not work.
+func (c *Conn) sendRange(k *Chunk) error {
 	if err := c.flushPieces(true); err != nil {
 		return err
 	}
-	sent, err := c.sendfile(f, off, n)
+	sent, err := c.sendfile(k.File, k.Off, k.Len)
 	c.wrote(sent)
 	if errors.Is(err, errors.ErrUnsupported) {
-		return c.copyRange(f, off+sent, n-sent)
+		return c.copyRange(k.reader(), k.Off+sent, k.Len-sent)
 	}
 	return err
 }

@@ -26,8 +26,27 @@ func replayFile(f vfs.File, seq uint64) (*replayed, error) {
 	if err != nil {
 		return nil, fmt.Errorf("size of %s: %w", walName(seq), err)
 	}
-	r := &replayed{seq: seq, state: newState(), size: size}
-	fr := newFrameReader(f, seq, size)
+	file := vfs.SkipUnreadable(f, size)
+	fr := newFrameReader(file, seq, size)
+	r, err := replayFrames(fr)
+	if err != nil {
+		return nil, err
+	}
+	// An unreadable page is harmless only if the frames demonstrably end before it.
+	head, err := fr.peek(r.end, frameHead)
+	reach := r.end + frameHead
+	if len(head) == frameHead {
+		reach += int64(min(be.Uint32(head), maxFrame))
+	}
+	if cause := file.Unreadable(0, reach); cause != nil {
+		r.damaged = damagef(seq, r.end, "%v", cause)
+	}
+	return r, err
+}
+
+func replayFrames(fr *frameReader) (*replayed, error) {
+	seq := fr.seq
+	r := &replayed{seq: seq, state: newState(), size: fr.size}
 	head, err := fr.peek(0, headerBytes)
 	if err != nil {
 		return nil, err

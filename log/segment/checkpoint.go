@@ -113,7 +113,10 @@ func WriteEpochs(fsys vfs.FS, dir string, epochs []EpochStart) error {
 		return err
 	}
 	text := FormatEpochs(epochs)
-	_, err = f.WriteAt(text, 0)
+	err = vfs.Overwrite(f, func() error {
+		_, err := f.WriteAt(text, 0)
+		return err
+	})
 	if size, sizeErr := f.Size(); err == nil && sizeErr == nil && size > int64(len(text)) {
 		err = f.Truncate(int64(len(text)))
 	}

@@ -29,8 +29,8 @@
 //	SG7  Files stay open until the last reader has left, and no more than the cache's bound of sealed
 //	     ones beyond those in use.
 //
-// Errors: bytes that are not what was written are marked as corruption (kafkaproto.IsCorrupt); an
-// error of the disk is not.
+// Errors: bytes that are not what was written are marked as corruption (kafkaproto.IsCorrupt), and so are
+// bytes that the disk cannot read (vfs.IsUnreadable). The latter are never a torn tail. Other errors are not marked.
 //
 // This package starts no goroutine. Appends, truncations, flushes and seals take turns by
 // themselves; readers take no lock, but for opening a file of a sealed segment.

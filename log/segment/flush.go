@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/sluicelog/sluice/log/index"
+	"github.com/sluicelog/sluice/log/vfs"
 )
 
 // flushed is what the index files of an active segment hold.
@@ -164,6 +165,23 @@ func (s *Segment) write(snap *snapshot) error {
 func writeEntries[T any](s *Segment, ext string, header func(index.Count) []byte, entries []T,
 	have index.Count, encode func(T, []byte) []byte,
 ) (index.Count, error) {
+	f, err := s.fs.OpenFile(s.path(ext), os.O_RDWR|os.O_CREATE, 0o644)
+	if err != nil {
+		return index.Count{}, err
+	}
+	defer f.Close()
+	var count index.Count
+	err = vfs.Overwrite(f, func() (err error) {
+		count, err = writeEntriesTo(f, header, entries, have, encode)
+		have = index.Count{} // a second call finds the file empty
+		return err
+	})
+	return count, err
+}
+
+func writeEntriesTo[T any](f vfs.File, header func(index.Count) []byte, entries []T, have index.Count,
+	encode func(T, []byte) []byte,
+) (index.Count, error) {
 	var zero T
 	size := int64(len(encode(zero, nil)))
 	b := make([]byte, 0, int64(len(entries)-int(have.N))*size)
@@ -171,11 +189,6 @@ func writeEntries[T any](s *Segment, ext string, header func(index.Count) []byte
 		b = encode(e, b)
 	}
 	count := index.Count{N: uint32(len(entries)), CRC: index.CRC(have.CRC, b)}
-	f, err := s.fs.OpenFile(s.path(ext), os.O_RDWR|os.O_CREATE, 0o644)
-	if err != nil {
-		return count, err
-	}
-	defer f.Close()
 	start, head := int64(0), []byte(nil)
 	if header != nil {
 		head = header(count)

@@ -165,8 +165,8 @@ func (s *Segment) prove(f vfs.File, proof uint32, c index.Count, size int) error
 
 // rebuildSealed makes the indexes of a sealed segment anew while readers wait or go on. Readers use
 // the ones in memory until they are written. before is the number of rebuilds that the caller had
-// seen when it met the damage.
-func (s *Segment) rebuildSealed(before int64) error {
+// seen when it met the damage. Without write they stay in memory, for a disk that cannot read back what it was given.
+func (s *Segment) rebuildSealed(before int64, write bool) error {
 	s.repair.Lock()
 	defer s.repair.Unlock()
 	if s.rebuilds.Load() != before || s.mem.Load() != nil {
@@ -184,6 +184,9 @@ func (s *Segment) rebuildSealed(before int64) error {
 	s.unverified.Store(b.unverified(b.size))
 	s.mem.Store(b.mem)
 	s.rebuilds.Add(1)
+	if !write {
+		return nil
+	}
 
 	s.flush.Lock()
 	defer s.flush.Unlock()

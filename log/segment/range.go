@@ -12,14 +12,15 @@ import (
 // Range is whole batches of one segment. Release must be called exactly once; of an empty range it
 // need not be.
 type Range struct {
-	// File and Pos locate a range that is in a file. Use ReadAt, Slice and Sendfile, which work for every range.
+	// File and Pos locate a range that is in a file. Use ReadAt, Slice and Source, which work for every range.
 	File vfs.File
 	Pos  int64
 	Len  int
 	// First is the base offset of the first batch. Next is where to read on: behind the last batch.
 	First, Next kafkaproto.Offset
 
-	s      *Segment
+	s      *Segment     // held until Release; nil in a slice
+	from   *Segment     // the owner of File
 	buffer *rangeBuffer // instead of File
 }
 
@@ -75,7 +76,7 @@ func (r *Range) ReadAt(p []byte, off int64) (n int, err error) {
 	case r.File == nil:
 		return 0, os.ErrClosed
 	default:
-		if n, err = r.File.ReadAt(within, r.Pos+off); n < len(within) {
+		if n, err = r.readFile(within, r.Pos+off); n < len(within) {
 			return n, err
 		}
 	}
@@ -91,7 +92,7 @@ func (r *Range) Slice(off, n int) Range {
 	if off < 0 || n < 0 || off+n > r.Len {
 		panic("segment: slice is outside of its range")
 	}
-	part := Range{File: r.File, Pos: r.Pos + int64(off), Len: n, First: r.First, Next: r.Next, buffer: r.buffer}
+	part := Range{File: r.File, Pos: r.Pos + int64(off), Len: n, First: r.First, Next: r.Next, from: r.from, buffer: r.buffer}
 	if b := r.buffer; b != nil && b.release != nil {
 		part.buffer = &rangeBuffer{data: b.data}
 	}

@@ -46,7 +46,7 @@ func (s *Segment) ReadRange(off kafkaproto.Offset, maxBytes int, limit kafkaprot
 	if err != nil {
 		return Range{}, err
 	}
-	r := Range{File: f, s: s}
+	r := Range{File: f, s: s, from: s}
 	err = s.undisturbed(func() error { return s.readRange(&r, off, maxBytes, limit, minOne) })
 	if err != nil || r.Len == 0 {
 		r.Release()
@@ -93,7 +93,7 @@ func (s *Segment) undisturbed(read func() error) error {
 			return err
 		}
 		attempt++
-		if rebuild := s.rebuildSealed(rebuilds); rebuild != nil {
+		if rebuild := s.rebuildSealed(rebuilds, attempt == 1 || !vfs.IsUnreadable(err)); rebuild != nil {
 			return rebuild
 		}
 	}

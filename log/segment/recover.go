@@ -217,6 +217,8 @@ func (s *Segment) scanBatches(f vfs.File, b *builder, r Recovery) (end int64, ca
 		switch {
 		case errors.Is(err, io.EOF):
 			return pos, nil, nil
+		case vfs.IsUnreadable(err): // no evidence of a torn write, so nothing may be truncated
+			return pos, nil, err
 		case kafkaproto.IsCorrupt(err) || errors.Is(err, io.ErrUnexpectedEOF):
 			return pos, kafkaproto.MarkCorrupt(err), nil
 		case err != nil:

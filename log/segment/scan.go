@@ -2,6 +2,7 @@ package segment
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"path"
@@ -55,6 +56,9 @@ func ScanFile(fsys vfs.FS, name string, fn func(b batch.Batch, pos int64) error)
 	var buf []byte
 	for pos := int64(0); pos < size; {
 		head, err := r.Peek(batch.HeaderSize)
+		if err != nil && !errors.Is(err, io.EOF) {
+			return fmt.Errorf("read %s: %w", name, err)
+		}
 		if err != nil {
 			return kafkaproto.Corruptf("%s: %d bytes at %d are too few for a batch", name,
 				size-pos, pos)

@@ -116,8 +116,11 @@ func (s *Segment) ReadVerified(p []byte, pos int64) (n int, err error) {
 		if err := s.verify(f, pos, pos+int64(len(p))); err != nil {
 			return err
 		}
-		n, err = f.ReadAt(p, pos)
-		return nil
+		var err error
+		if n, err = f.ReadAt(p, pos); errors.Is(err, io.EOF) {
+			return nil
+		}
+		return err
 	})
 	return n, err
 }

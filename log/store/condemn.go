@@ -51,6 +51,15 @@ func (l *Log) Condemn() error {
 	return nil
 }
 
+// withoutCorruption removes the corruption mark from an error that every log will report. One unreadable file must not
+// condemn the others; the next start finds it.
+func withoutCorruption(err error) error {
+	if kafkaproto.IsCorrupt(err) {
+		return errors.New(err.Error())
+	}
+	return err
+}
+
 // takeMarks is why a log is offline though its end is whole. One that has lost its part of the journal is marked before
 // the new journal knows it.
 func (r *logRecovery) takeMarks() error {

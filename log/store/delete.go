@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/journal"
+	"github.com/sluicelog/sluice/log/segment"
 )
 
 var (
@@ -120,6 +121,9 @@ func (s *Store) moveAway(id kafkaproto.PartitionID, suffix func(*Log) string) (d
 	}
 	l.shut(kafkaproto.Faultf(kerr.UnknownTopicOrPartition, "%s was deleted", l.tp))
 	if absent { // what may stand under its name is not known to be this log
+		if _, err := segment.ReadMetadata(s.fs, l.dir); err != nil && suffix(l) == asideSuffix {
+			return deletion{log: l}, s.setUnknownAside(l) // the next replica needs the name
+		}
 		return deletion{log: l}, nil
 	}
 	gone, err := deletedDir(s.o.Random, s.o.Dir, l.tp)

@@ -9,6 +9,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
+	"github.com/sluicelog/sluice/log/vfs"
 )
 
 // opening is what one Open of a data directory goes by.
@@ -143,7 +144,7 @@ func (s *Store) listDirs() (dirList, error) {
 			continue
 		}
 		empty, listErr := s.holdsNothing(dir)
-		if listErr != nil {
+		if listErr != nil && !vfs.IsUnreadable(listErr) {
 			return d, listErr
 		}
 		if empty { // a crash while it was made

@@ -118,7 +118,7 @@ func (r *logRecovery) begin() error {
 // list finds the segments, and removes what earlier processes left half done.
 func (r *logRecovery) list() error {
 	fsys := r.l.store.fs
-	files, err := segment.List(fsys, r.l.dir)
+	files, err := r.listFinished()
 	if err != nil {
 		return err
 	}

@@ -65,6 +65,20 @@ func (l *Log) SetReplica(id uint64) error {
 	if l.Offline() != nil {
 		return nil
 	}
+	return l.writeReplica(id)
+}
+
+// CondemnReplica is for a log whose replica id is corrupt, so that it may belong to an earlier replica. It marks the log
+// as corrupt and then records the current id, by which the replacement of this replica is recognized.
+func (l *Log) CondemnReplica(id uint64, cause error) error {
+	l.goOffline(cause)
+	if err := l.Condemn(); err != nil || !l.marked.Load() {
+		return errors.Join(cause, err)
+	}
+	return l.writeReplica(id)
+}
+
+func (l *Log) writeReplica(id uint64) error {
 	l.dirMu.Lock()
 	defer l.dirMu.Unlock()
 	l.replica.Store(0)

@@ -317,7 +317,9 @@ func (s *Store) moveOutside(dir, rest string, keep keptRun) error {
 				err = s.moveTo(rest, name)
 			}
 		case end < st.Size():
-			err = s.moveTailTo(rest, name, end, keep.End)
+			if err = s.moveTailTo(rest, name, end, keep.End); vfs.IsUnreadable(err) {
+				err = s.keepPrefix(rest, name, end)
+			}
 		}
 		if err != nil {
 			return err

@@ -103,14 +103,19 @@ func (c *copyScan) fileOf(i int) string {
 
 // scanSegment reads segment i. After a corruption it searches each following byte for the next batch.
 func (c *copyScan) scanSegment(i int) (err error) {
-	f, err := vfs.Open(c.must.fs, c.fileOf(i))
+	file, err := vfs.Open(c.must.fs, c.fileOf(i))
+	if vfs.IsUnreadable(err) {
+		c.endRun(err)
+		return nil
+	}
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	if c.size, err = f.Size(); err != nil {
+	defer func() { err = errors.Join(err, file.Close()) }()
+	if c.size, err = file.Size(); err != nil {
 		return err
 	}
+	f := vfs.SkipUnreadable(file, c.size)
 	r := bufio.NewReaderSize(io.NewSectionReader(f, 0, c.size), int(min(max(c.size, 4<<10), 1<<20)))
 	var buf []byte
 	for pos := int64(0); pos < c.size; {
@@ -121,7 +126,7 @@ func (c *copyScan) scanSegment(i int) (err error) {
 		if b != nil {
 			c.accept(b, filePosition{c.bases[i], pos, b.BaseOffset()})
 		} else if c.inRun {
-			c.endRun(kafkaproto.Corruptf("%s: the batch at position %d is corrupt", c.fileOf(i), pos))
+			c.endRun(c.badBatch(i, f, pos))
 		}
 		n, err := r.Discard(max(len(b), 1))
 		if err != nil {
@@ -132,8 +137,21 @@ func (c *copyScan) scanSegment(i int) (err error) {
 	return nil
 }
 
+// badBatch describes why no valid batch begins at pos.
+func (c *copyScan) badBatch(i int, f *vfs.SkippingReader, pos int64) error {
+	head, size := make([]byte, batch.HeaderSize), batch.HeaderSize
+	n, _ := f.ReadAt(head, pos) // a short header fails to parse
+	if h, err := batch.PeekHeader(head[:n]); err == nil {
+		size = h.Size()
+	}
+	if err := f.Unreadable(pos, pos+int64(size)); err != nil {
+		return err
+	}
+	return kafkaproto.Corruptf("%s: the batch at position %d is corrupt", c.fileOf(i), pos)
+}
+
 // peekBatch returns the batch at pos, where r stands, or nil if no valid batch begins there.
-func (c *copyScan) peekBatch(i int, f vfs.File, r *bufio.Reader, pos int64, buf *[]byte) (batch.Batch, error) {
+func (c *copyScan) peekBatch(i int, f *vfs.SkippingReader, r *bufio.Reader, pos int64, buf *[]byte) (batch.Batch, error) {
 	if c.size-pos < batch.HeaderSize {
 		return nil, nil
 	}
@@ -160,7 +178,7 @@ func (c *copyScan) peekBatch(i int, f vfs.File, r *bufio.Reader, pos int64, buf 
 		b = *buf
 		_, err = io.ReadFull(io.NewSectionReader(f, pos, int64(h.Size())), b)
 	}
-	if err != nil || b.VerifyCRC() != nil || !c.plausible(i, h, pos) {
+	if err != nil || f.Unreadable(pos, pos+int64(len(b))) != nil || b.VerifyCRC() != nil || !c.plausible(i, h, pos) {
 		return nil, err
 	}
 	return b, nil
@@ -193,9 +211,9 @@ func (c *copyScan) headerAt(i int, pos int64) (batch.Header, bool) {
 			break // the scan reports it when it gets there
 		}
 		var head [batch.HeaderSize]byte
-		n, _ := f.ReadAt(head[:], pos)
+		n, err := f.ReadAt(head[:], pos)
 		_ = f.Close()
-		if n > 0 {
+		if n > 0 || vfs.IsUnreadable(err) {
 			h, err := batch.PeekHeader(head[:n])
 			return h, err == nil
 		}

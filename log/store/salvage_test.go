@@ -48,6 +48,11 @@ func TestSalvageSurvivesPowerLoss(t *testing.T) {
 			_, err := f.WriteAt([]byte{0xff}, must(f.Size())-1)
 			return errors.Join(err, f.Close())
 		}, 0, 3},
+		"bad sector": {func(fsys vfs.FS, dir string) error {
+			name := path.Join(dir, segmentName(2)+".log")
+			f := must(fsys.OpenFile(name, os.O_RDWR, 0))
+			return errors.Join(f.Truncate(2*sectorTestPage), f.Close(), vfs.AddBadSector(fsys, name, sectorTestPage))
+		}, 0, 4},
 	} {
 		t.Run(name, func(t *testing.T) {
 			to := salvage.Target{ID: testID(1), TP: testTP(1), Term: 50, End: c.end}

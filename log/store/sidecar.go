@@ -182,10 +182,10 @@ func (l *Log) loadProducers(start, end kafkaproto.Offset) (state *producer.State
 		name := sidecarName(ends[i], sidecarExt)
 		ahead = ahead || ends[i] > end
 		b, err := vfs.ReadFile(l.store.fs, path.Join(l.dir, name), maxSidecar)
-		if err != nil {
-			return nil, 0, false, err
+		var at kafkaproto.Offset
+		if err == nil {
+			state, at, err = producer.Load(b, o)
 		}
-		state, at, err := producer.Load(b, o)
 		if err != nil && !kafkaproto.IsCorrupt(err) { // a newer format: not ours to replace
 			return nil, 0, false, fmt.Errorf("%s: %w", name, err)
 		}
@@ -248,6 +248,9 @@ func (l *Log) importProducers(state *producer.State, start,
 		}
 		name := path.Join(l.dir, sidecarName(ends[i], snapshotExt))
 		b, err := vfs.ReadFile(l.store.fs, name, maxSidecar)
+		if vfs.IsUnreadable(err) {
+			continue
+		}
 		if err != nil {
 			return nil, 0, err
 		}

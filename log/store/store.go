@@ -414,7 +414,7 @@ func (s *Store) Err() error {
 // disk, and nobody may try again. It gives err back. The caller may hold the lock of one log, so
 // observers are told by another goroutine: the janitor's.
 func (s *Store) fail(err error) error {
-	err = fmt.Errorf("data directory %s is offline: %w", s.o.Dir, err)
+	err = fmt.Errorf("data directory %s is offline: %w", s.o.Dir, withoutCorruption(err))
 	if !s.failed.CompareAndSwap(nil, &err) {
 		return s.Err()
 	}

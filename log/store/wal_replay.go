@@ -36,7 +36,7 @@ func (s *Store) replayWAL(logs []logDir, clean bool) error {
 		}
 		s.log.Info("replayed the write-ahead log", "entries", report.Entries, "bytes", report.Bytes)
 	}
-	if len(report.Corrupt) == 0 {
+	if len(report.Corrupt)+len(report.Unreadable) == 0 {
 		return remove(gate.Copy("the segments", nil))
 	}
 	if err := s.markAfterCorruptWAL(logs, report); err != nil {
@@ -50,6 +50,11 @@ func (s *Store) replayWAL(logs []logDir, clean bool) error {
 	if err := s.fs.Rename(dir, kept); err != nil {
 		return err
 	}
+	if len(report.Corrupt) == 0 {
+		s.log.Error("failed to replay the write-ahead log into unreadable segments; their replicas are offline; see docs/recovery.md",
+			"segments", len(report.Unreadable), "kept", kept)
+		return s.fs.SyncDir(s.o.Dir)
+	}
 	s.log.Error("the write-ahead log is corrupt, so acknowledged records may be missing; replicated partitions are rebuilt from "+
 		"other brokers, and other partitions go offline if they are known to lack records; see docs/recovery.md",
 		"error", report.Corrupt[0], "ranges", len(report.Corrupt), "kept", kept)
@@ -62,16 +67,19 @@ const corruptWALSuffix = "-corrupt"
 // markAfterCorruptWAL durably records the effect of lost entries. They may have belonged to any log, so no replica may
 // vote again, as after a lost journal. A log that lacks bytes before an intact entry is known to be corrupt.
 func (s *Store) markAfterCorruptWAL(logs []logDir, report wal.Report) error {
-	incomplete := make(map[kafkaproto.PartitionID]bool)
+	damaged := make(map[kafkaproto.PartitionID]string)
 	for _, id := range report.Incomplete {
-		incomplete[id.Partition] = true
+		damaged[id.Partition] = "acknowledged records were lost with a corrupt write-ahead log\n"
+	}
+	for _, id := range report.Unreadable {
+		damaged[id.Partition] = "the write-ahead log could not be replayed into " + segmentName(id.Base) + ".log, which is unreadable\n"
 	}
 	for _, d := range logs {
 		dir := path.Join(s.o.Dir, d.tp.String())
 		name, content := forgetfulFile, ""
-		if incomplete[d.id] {
-			name, content = damagedFile, "acknowledged records were lost with a corrupt write-ahead log\n"
-		} else if _, err := s.fs.Stat(path.Join(dir, replicaFile)); err != nil {
+		if why := damaged[d.id]; why != "" {
+			name, content = damagedFile, why
+		} else if _, err := s.fs.Stat(path.Join(dir, replicaFile)); err != nil || len(report.Corrupt) == 0 {
 			continue
 		}
 		if err := vfs.WriteFileAtomic(unsynced{s.fs}, path.Join(dir, name), []byte(content)); err != nil {

@@ -10,6 +10,8 @@
 //	V1  What was synced survives every crash; what was not may survive in part, sector by sector.
 //	V2  Rename is atomic: after a crash the old or the new name leads to the file.
 //	V3  A failed or short write leaves the bytes before it as they were.
+//	V4  A media error that repeated reads return is marked as corruption (IsUnreadable). No other error is, nor one
+//	    that a Rule injects; AddBadSector injects this one. No file is memory-mapped.
 //
 // This package starts no goroutine.
 package vfs

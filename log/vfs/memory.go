@@ -40,8 +40,9 @@ type node struct {
 	children map[string]*node // nil for a file
 	durable  map[string]*node // of a recorded directory: the entries a power loss cannot take
 
-	mu   sync.RWMutex // guards data and log against other handles
+	mu   sync.RWMutex // guards data, bad and log against other handles
 	data []byte
+	bad  badPages
 	log  *writeLog // of a recorded file
 }
 
@@ -173,6 +174,7 @@ func (t *tree) openNode(name string, flag int) (*node, error) {
 		return nil, syscall.EISDIR
 	case flag&os.O_TRUNC != 0:
 		n.mu.Lock()
+		n.bad = nil
 		n.resize(0)
 		n.mu.Unlock()
 	}

@@ -3,7 +3,9 @@ package vfs
 import (
 	"io"
 	"io/fs"
+	"math"
 	"sync/atomic"
+	"syscall"
 )
 
 // memFile is a handle of a file in a tree. It outlives the file's name.
@@ -48,7 +50,9 @@ func (f *memFile) leave(exclusive bool) {
 	f.t.mu.RUnlock()
 }
 
-func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
+func (f *memFile) ReadAt(p []byte, off int64) (int, error) { return readConfirmed(f.readOnce, p, off) }
+
+func (f *memFile) readOnce(p []byte, off int64) (int, error) {
 	if off < 0 {
 		return 0, pathError("read", f.name, fs.ErrInvalid)
 	}
@@ -63,6 +67,10 @@ func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 		return 0, io.EOF
 	}
 	n := copy(p, f.n.data[off:])
+	if good := f.n.bad.readable(off, n); good < n {
+		clear(p[good:n])
+		return good, pathError("read", f.name, syscall.EIO)
+	}
 	if n < len(p) {
 		return n, io.EOF
 	}
@@ -70,6 +78,11 @@ func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 }
 
 func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
+	n, err := f.writeOnce(p, off)
+	return n, explainWrite(f, off, off+int64(len(p)), err)
+}
+
+func (f *memFile) writeOnce(p []byte, off int64) (int, error) {
 	if off < 0 {
 		return 0, pathError("write", f.name, fs.ErrInvalid)
 	}
@@ -81,6 +94,9 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 		return 0, nil
 	}
 	end := off + int64(len(p))
+	if err := f.n.bad.replace(off, end); err != nil {
+		return 0, pathError("write", f.name, err)
+	}
 	if size := int64(len(f.n.data)); end > size {
 		f.n.grow(end)
 		f.n.data = f.n.data[:end]
@@ -120,7 +136,9 @@ func (n *node) resize(size int64) {
 	}
 }
 
-func (f *memFile) Truncate(size int64) error {
+func (f *memFile) Truncate(size int64) error { return explainWrite(f, size, 0, f.truncate(size)) }
+
+func (f *memFile) truncate(size int64) error {
 	if size < 0 {
 		return pathError("truncate", f.name, fs.ErrInvalid)
 	}
@@ -129,6 +147,9 @@ func (f *memFile) Truncate(size int64) error {
 	}
 	defer f.leave(true)
 	if size != int64(len(f.n.data)) {
+		if err := f.n.bad.replace(size, math.MaxInt64); err != nil {
+			return pathError("truncate", f.name, err)
+		}
 		f.n.resize(size)
 	}
 	return nil

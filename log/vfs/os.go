@@ -35,7 +35,14 @@ func (*OSFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	if flag&os.O_APPEND != 0 {
 		return nil, fmt.Errorf("open %s: O_APPEND: %w", name, fs.ErrInvalid)
 	}
-	f, err := os.OpenFile(name, flag, perm)
+	open := func() (*os.File, error) { return os.OpenFile(name, flag, perm) }
+	var f *os.File
+	var err error
+	if flag&(os.O_CREATE|os.O_TRUNC) == 0 {
+		f, err = confirmed(open)
+	} else {
+		f, err = open()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -55,10 +62,14 @@ func (*OSFS) RemoveAll(name string) error { return os.RemoveAll(name) }
 func (*OSFS) MkdirAll(name string, perm fs.FileMode) error { return os.MkdirAll(name, perm) }
 
 // ReadDir implements FS.
-func (*OSFS) ReadDir(name string) ([]fs.DirEntry, error) { return os.ReadDir(name) }
+func (*OSFS) ReadDir(name string) ([]fs.DirEntry, error) {
+	return confirmed(func() ([]fs.DirEntry, error) { return os.ReadDir(name) })
+}
 
 // Stat implements FS.
-func (*OSFS) Stat(name string) (fs.FileInfo, error) { return os.Stat(name) }
+func (*OSFS) Stat(name string) (fs.FileInfo, error) {
+	return confirmed(func() (fs.FileInfo, error) { return os.Stat(name) })
+}
 
 // SyncDir implements FS.
 func (*OSFS) SyncDir(dir string) error {
@@ -136,14 +147,19 @@ func (*OSFS) Capacity(dir string) (int64, error) {
 	return total, err
 }
 
-func (f *osFile) ReadAt(p []byte, off int64) (int, error)  { return f.f.ReadAt(p, off) }
-func (f *osFile) WriteAt(p []byte, off int64) (int, error) { return f.f.WriteAt(p, off) }
-func (f *osFile) Truncate(n int64) error                   { return f.f.Truncate(n) }
-func (f *osFile) Sync() error                              { return f.guard.do(fdatasync, f.f) }
-func (f *osFile) StartWriteback(off, n int64) error        { return startWriteback(f.f, off, n) }
-func (f *osFile) DropCache(off, n int64) error             { return dropCache(f.f, off, n) }
-func (f *osFile) Name() string                             { return f.f.Name() }
-func (f *osFile) Close() error                             { return f.f.Close() }
+func (f *osFile) ReadAt(p []byte, off int64) (int, error) { return readConfirmed(f.f.ReadAt, p, off) }
+
+func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
+	n, err := f.f.WriteAt(p, off)
+	return n, explainWrite(f, off, off+int64(len(p)), err)
+}
+
+func (f *osFile) Truncate(n int64) error            { return explainWrite(f, n, 0, f.f.Truncate(n)) }
+func (f *osFile) Sync() error                       { return f.guard.do(fdatasync, f.f) }
+func (f *osFile) StartWriteback(off, n int64) error { return startWriteback(f.f, off, n) }
+func (f *osFile) DropCache(off, n int64) error      { return dropCache(f.f, off, n) }
+func (f *osFile) Name() string                      { return f.f.Name() }
+func (f *osFile) Close() error                      { return f.f.Close() }
 
 func (f *osFile) Size() (int64, error) {
 	st, err := f.f.Stat()

@@ -8,6 +8,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// mediaErrors mean that stored bytes are lost. A buffered read returns EIO for a bad sector and for a Btrfs checksum
+// mismatch. ext4 and XFS return EBADMSG (EFSBADCRC) and EUCLEAN (EFSCORRUPTED) for their metadata. The block layer's
+// own codes are ENODATA for a medium error and EILSEQ for failed integrity protection.
+var mediaErrors = []error{unix.EIO, unix.EBADMSG, unix.EUCLEAN, unix.ENODATA, unix.EILSEQ}
+
 // control runs call with f's descriptor held open, and again while a signal interrupts it.
 func control(f *os.File, op string, call func(fd int) error) error {
 	conn, err := f.SyscallConn()

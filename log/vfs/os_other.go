@@ -10,6 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// mediaErrors mean that stored bytes are lost.
+var mediaErrors = []error{unix.EIO, unix.EBADMSG}
+
 func fdatasync(f *os.File) error { return f.Sync() }
 
 func syncFS(d *os.File) error { return fmt.Errorf("syncfs %s: %w", d.Name(), ErrUnsupported) }

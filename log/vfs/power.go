@@ -3,6 +3,7 @@ package vfs
 import (
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"syscall"
 )
@@ -193,7 +194,8 @@ func (r *recorder) loseEntries() {
 func (r *recorder) survivors(n *node) *node {
 	if n.children == nil {
 		data := n.log.survives(r.random)
-		return &node{data: data, log: newWriteLog(data)}
+		bad := slices.DeleteFunc(slices.Clone(n.bad), func(page int64) bool { return page*pageSize >= int64(len(data)) })
+		return &node{data: data, bad: bad, log: newWriteLog(data)}
 	}
 	out := &node{children: make(map[string]*node), durable: make(map[string]*node)}
 	for _, name := range sortedNames(n.durable) {

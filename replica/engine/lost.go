@@ -100,6 +100,9 @@ func (e *Engine) openLog(s *Spec) (*store.Log, error) {
 		return l, nil
 	}
 	was, err := l.Replica()
+	if kafkaproto.IsCorrupt(err) && self != 0 && len(s.Replicas) > 1 {
+		return l, l.CondemnReplica(self, err)
+	}
 	if err != nil || self == 0 || was == self {
 		return l, err
 	}

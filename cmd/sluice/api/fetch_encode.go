@@ -292,11 +292,9 @@ func (e *fetchEncoder) chunks() []server.Chunk {
 	for _, c := range e.cuts {
 		r := &c.res.records
 		part := server.Chunk{Len: int64(r.Len)}
-		part.File, part.Off = r.Sendfile()
+		part.File, part.At, part.Off = r.Source()
 		if len(c.res.filtered) > 0 {
 			part = server.Chunk{Buf: c.res.filtered}
-		} else if part.File == nil {
-			part.At = r
 		}
 		chunks = append(chunks, server.Chunk{Buf: e.buf[from:c.at]}, part)
 		from = c.at

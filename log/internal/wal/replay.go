@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -61,24 +62,42 @@ func (p patch) apply(fsys vfs.FS, name string) (hole bool, err error) {
 	if err != nil {
 		return hole, err
 	}
+	var unreadable error
 	for _, e := range fitting {
-		if _, err = f.WriteAt(e.Data, e.Position); err != nil {
+		if _, err = f.WriteAt(e.Data, e.Position); vfs.IsUnreadable(err) {
+			unreadable, err = err, e.writeAround(f)
+		}
+		if err != nil {
 			break
 		}
 	}
-	return hole, errors.Join(err, f.Close())
+	return hole, cmp.Or(errors.Join(err, f.Close()), unreadable)
+}
+
+// writeAround writes an entry block by block, and skips the blocks that are unreadable and so cannot be changed in part.
+func (e Entry) writeAround(f vfs.File) error {
+	for pos := e.Position; pos < e.end(); {
+		next := min(wholeBlocks(pos+1), e.end())
+		if _, err := f.WriteAt(e.Data[pos-e.Position:next-e.Position], pos); err != nil && !vfs.IsUnreadable(err) {
+			return err
+		}
+		pos = next
+	}
+	return nil
 }
 
 // Replay writes the entries in dir to the segment files that still exist. The caller then syncs those files and
 // calls Remove, before it changes any of them.
 func Replay(fsys vfs.FS, dir string, locate Locator) (Report, error) {
 	patches, buffered := make(map[SegmentID]patch), 0
-	var incomplete []SegmentID
+	var incomplete, unreadable []SegmentID
 	flush := func() error {
 		for _, id := range slices.SortedFunc(maps.Keys(patches), compareIDs) {
 			if name, ok := locate(id); ok {
 				hole, err := patches[id].apply(fsys, name)
-				if err != nil {
+				if vfs.IsUnreadable(err) {
+					unreadable = append(unreadable, id)
+				} else if err != nil {
 					return err
 				}
 				if hole {
@@ -100,7 +119,7 @@ func Replay(fsys vfs.FS, dir string, locate Locator) (Report, error) {
 	if err == nil {
 		err = flush()
 	}
-	report.Incomplete = incomplete
+	report.Incomplete, report.Unreadable = incomplete, unreadable
 	return report, err
 }
 

@@ -19,6 +19,8 @@ type Report struct {
 	Corrupt []string
 	// Incomplete lists the segments that Replay could not restore, because bytes before an intact entry are missing.
 	Incomplete []SegmentID
+	// Unreadable lists the segments that Replay restored except for a page that the disk cannot read.
+	Unreadable []SegmentID
 }
 
 // scan calls visit for every intact live entry in dir, oldest first. The entry's data is valid during the call.
@@ -35,7 +37,7 @@ func scan(fsys vfs.FS, dir string, visit func(Entry) error) (Report, error) {
 		defer func() { _ = handle.Close() }()
 		f := &file{File: handle}
 		switch used, err := f.readHeader(); {
-		case errors.Is(err, errBadHeader):
+		case errors.Is(err, errBadHeader), vfs.IsUnreadable(err):
 			report.Corrupt = append(report.Corrupt, fmt.Sprintf("%s: %v", f.Name(), err))
 		case err != nil:
 			return report, fmt.Errorf("%s: %w", f.Name(), err)
@@ -58,11 +60,15 @@ func (f *file) readHeader() (used bool, err error) {
 		return false, err
 	}
 	b := make([]byte, firstFrame+frameHeaderSize)
-	if _, err := f.ReadAt(b, 0); err != nil {
+	in := vfs.SkipUnreadable(f, f.size)
+	if _, err := in.ReadAt(b, 0); err != nil {
 		return false, err
 	}
 	if slices.Max(b) == 0 {
-		return false, nil
+		if in.Unreadable(0, 1) == nil || in.Unreadable(blockSize, blockSize+1) == nil { // a used file has both copies
+			return false, nil
+		}
+		return false, in.Unreadable(0, 1)
 	}
 	if f.header, err = parseHeader(b); errors.Is(err, errBadHeader) {
 		f.header, err = parseHeader(b[blockSize:])
@@ -72,7 +78,8 @@ func (f *file) readHeader() (used bool, err error) {
 
 // scanFrames looks for a frame at every block, so that corruption costs only the frames that it touches.
 func (f *file) scanFrames(report *Report, visit func(Entry) error) error {
-	r := bufio.NewReaderSize(io.NewSectionReader(f, firstFrame, f.size-firstFrame), int(min(f.size, maxFrameSize)))
+	in := vfs.SkipUnreadable(f, f.size)
+	r := bufio.NewReaderSize(io.NewSectionReader(in, firstFrame, f.size-firstFrame), int(min(f.size, maxFrameSize)))
 	expected := int64(firstFrame)
 	for pos := expected; pos+blockSize <= f.size; {
 		entries, size, err := f.peekFrame(r, pos)
@@ -96,6 +103,22 @@ func (f *file) scanFrames(report *Report, visit func(Entry) error) error {
 			return fmt.Errorf("read %s: %w", f.Name(), err)
 		}
 		pos += size
+	}
+	return f.checkEnd(in, expected, report)
+}
+
+// checkEnd reports the frame after the last intact one if it is unreadable, because it may have been synced.
+func (f *file) checkEnd(in *vfs.SkippingReader, pos int64, report *Report) error {
+	b := make([]byte, frameHeaderSize)
+	if _, err := in.ReadAt(b, pos); err != nil && !errors.Is(err, io.EOF) {
+		return fmt.Errorf("read %s: %w", f.Name(), err)
+	}
+	size := int64(frameHeaderSize)
+	if be.Uint64(b) == f.salt {
+		size = max(size, min(int64(be.Uint32(b[12:])), maxFrameSize))
+	}
+	if err := in.Unreadable(pos, pos+size); err != nil {
+		report.Corrupt = append(report.Corrupt, err.Error())
 	}
 	return nil
 }
