@@ -1,7 +1,7 @@
 // Package chaos has clusters of three and five real brokers live through faults, under load, and checks
 // what the clients saw (package history).
 //
-//	             ┌─ kill -9, SIGSTOP, SIGTERM, a full disk, a lost one, brokers that come and go
+//	             ┌─ kill -9, SIGSTOP, SIGTERM, a full, lost or unreadable disk, brokers that come and go
 //	             ▼
 //	broker 1 ── cut ── broker 2          clients: writers, members of a group, a reader,
 //	     \                /              and topics that are made, written, read and deleted

@@ -36,6 +36,7 @@ var kinds = []kind{
 	{"stop", 2, (*world).stop},
 	{"rolling", 1, (*world).rolling},
 	{"full", 2, (*world).fullDisk},
+	{"sector", 2, (*world).badSector},
 	{"wipe", 1, (*world).wipe},
 	{"lose", 2, (*world).loseFiles},
 	{"restore", 1, (*world).olderCopy},

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/log/store"
+	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -141,6 +142,8 @@ func (c *checker) read(b *Broker, p *Part, off kafkaproto.Offset) kafkaproto.Off
 		}
 		switch {
 		case err != nil && (b.crashed != nil || off < b.engine.ByID(p.id).Log().LocalStart()): // or not downloaded yet
+			return off
+		case err != nil && vfs.IsUnreadable(b.engine.ByID(p.id).Log().Offline()):
 			return off
 		case err == nil && len(buf) == 0 && off >= r.HighWatermark:
 			c.high[p.id] = max(c.high[p.id], off)

@@ -23,7 +23,7 @@
 // Most worlds have many short faults, at the rates of their Mood:
 //
 //	process   kill -9 or power loss, also during a write; clock skew; delayed metadata
-//	disk      slow syncs up to the stall limit, a stall, no free space, a failed sync
+//	disk      slow syncs up to the stall limit, a stall, no free space, a failed sync, a bad sector (bad_sector.go)
 //	network   lost, repeated and reordered packets; isolated brokers; links that fail in one or both directions
 //	bucket    in the worlds of tiering.go: slow, failed, late, hung and corrupt requests to the object store
 //	operator  reassignments, leadership transfers, changes of settings and voters, DeleteRecords

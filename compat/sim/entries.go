@@ -29,7 +29,7 @@ func (c *checker) entries(b *Broker, p *Part, l *store.Log) {
 	if err == nil && state.Commit > b.matched[p.id] {
 		err = c.match(b, p, s, state.Commit)
 	}
-	if err != nil && b.crashed == nil {
+	if err != nil && b.crashed == nil && !vfs.IsUnreadable(l.Offline()) {
 		c.w.fail("matching", "%s on %d: %v", p.tp, b.node, err)
 	}
 }

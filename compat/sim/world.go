@@ -75,6 +75,7 @@ type Stats struct {
 	Removed      int // offsets found compacted, summed over all checks
 	Balanced     int // reassignments by the balancer
 	SlowSyncs    int
+	BadSectors   int
 	Tolerated    int // partitions that had to take writes during an outage
 
 	Manifests, StaleBackups, DeletedObjects, LateRequests, CorruptReads, ColdFetches int // of object storage
@@ -94,6 +95,7 @@ func (s *Stats) Add(o Stats) {
 	s.Solo += o.Solo
 	s.Full += o.Full
 	s.Broken += o.Broken
+	s.BadSectors += o.BadSectors
 	s.Cuts += o.Cuts
 	s.Commands += o.Commands
 	s.Images += o.Images
