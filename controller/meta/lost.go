@@ -116,7 +116,10 @@ func (e *execution) completeRecovery(c CompleteRecovery) (Result, error) {
 		case own.ID != s.Replica || slices.ContainsFunc(p.Replicas, s.overlooked):
 			return p.withLost(c.Broker)
 		}
-		return p.recoveredFrom(own)
+		if p = p.recoveredFrom(own); p.NextReplica == s.NextReplica {
+			p.NextReplica++ // every recovery must raise the partition epoch (salvage.MinTerm), and a repeated command need not
+		}
+		return p
 	})
 	if c.Metadata {
 		e.emit(producerIDsRecord{Broker: c.Broker, Next: e.image.nextProducer + producerIDGap})

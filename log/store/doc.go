@@ -46,6 +46,8 @@
 //	S13 A batch is buffered in memory (log/internal/tail) only if it is not acknowledged before a sync.
 //	S14 A segment that has not expired is deleted only below the end of a committed Tiered pointer (evict.go). The
 //	    pointer and the new local start are durable first, and OnRemote has received the pointer.
+//	S15 A log that may have lost committed records durably begins a term above all that it has used, before its next
+//	    append. It skips salvage.TermGap terms, unless the journal knows them all, as after an outage.
 //
 // Lock order: Log.remote.mu, Store.mu, janitor.sealing, Log.dirMu, Log.keys.mu, Log.mu, Log.prod, the segments' own. The locks of
 // packages commit, wal and segments come after Log.mu. Observers are called without locks. Only StartSolo holds the

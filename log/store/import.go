@@ -96,7 +96,7 @@ func checkForeign(o Options) error {
 }
 
 func importLogs(o Options) ([]Imported, error) {
-	o.Cleaner.Enabled = false
+	o.Cleaner.Enabled, o.importing = false, true
 	s, err := Open(o)
 	if err != nil {
 		return nil, err

@@ -3,9 +3,12 @@ package store
 import (
 	"errors"
 	"io/fs"
+	"math"
 	"path"
 
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/log/salvage"
+	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -35,6 +38,10 @@ func (s *Store) noteMissingJournal(dir string) error {
 	return s.noteJournalLoss()
 }
 
+// JournalLost reports whether Open had to rebuild the journal, and so could not tell whether the logs have lost their ends.
+// It is also true while an earlier loss is pending.
+func (s *Store) JournalLost() bool { return s.lostJournal || s.JournalLossPending() }
+
 // JournalLossPending reports whether a lost journal is on record (Options.KeepJournalLoss).
 func (s *Store) JournalLossPending() bool {
 	_, err := s.fs.Stat(path.Join(s.o.Dir, journalLossFile))
@@ -44,4 +51,34 @@ func (s *Store) JournalLossPending() bool {
 // ClearJournalLoss durably records that the effects of a lost journal have been dealt with.
 func (s *Store) ClearJournalLoss() error {
 	return errors.Join(removeIfThere(s.fs, path.Join(s.o.Dir, journalLossFile)), s.fs.SyncDir(s.o.Dir))
+}
+
+// termAfterLoss returns the term from which a log continues without its journal (S15). known is the highest one in its
+// batches. Later terms may have had no batch, or lost it, and the epoch checkpoint is written with a delay.
+func (r *logRecovery) termAfterLoss(known uint64) uint64 {
+	if !r.o.raiseTerms {
+		return known
+	}
+	if epochs, _ := segment.ReadEpochs(r.l.store.fs, r.l.dir); len(epochs) > 0 { // the gap covers an unreadable file
+		known = max(known, uint64(max(epochs[len(epochs)-1].Epoch, 0)))
+	}
+	if known == 0 { // see termFloor
+		return 0
+	}
+	return pastGap(known)
+}
+
+// pastGap returns a term above those that may have followed the given one unnoticed.
+func pastGap(term uint64) uint64 {
+	return max(term, min(term+salvage.TermGap, math.MaxInt32-salvage.TermGap))
+}
+
+// noteTermFloor estimates from the other logs which terms a log may have used that was lost together with the journal.
+func (s *Store) noteTermFloor() {
+	if !s.JournalLost() || s.o.importing {
+		return
+	}
+	for _, l := range s.Logs() {
+		s.termFloor = max(s.termFloor, pastGap(s.RaftTerm(l.id)))
+	}
 }

@@ -277,11 +277,16 @@ func (l *Log) startSoloLocked() []journal.Record {
 		return nil // its terms are raft's
 	}
 	tiered := l.config.Load().Tiering.Enabled || l.remote.committed.Load() != nil // object names must not repeat
-	if m.lastNoop != 0 && m.lastNoop == m.lastIndex && (m.started || !tiered) {
+	// After an outage, a term without batches may have lost them (S15).
+	reusable := !tiered && !l.store.outage && g.HardState.Term <= g.LastTerm()
+	if m.lastNoop != 0 && m.lastNoop == m.lastIndex && (m.started || reusable) {
 		m.started = true
 		return nil
 	}
 	term := max(g.HardState.Term, g.LastTerm(), uint64(max(l.term.Load(), 0))) + 1
+	if term == 1 {
+		term += l.store.termFloor
+	}
 	if term > math.MaxInt32 {
 		l.store.log.Error("leader epochs are exhausted; the partition cannot start a new term; copy its records to a new topic",
 			"partition", l.tp.String())

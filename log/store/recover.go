@@ -20,6 +20,8 @@ type opening struct {
 	// lost: there is no journal, or not a whole one. The marks in state still hold, as they only
 	// move up; terms and raft indexes do not (ruling 7).
 	lost bool
+	// raiseTerms: the lost journal was this broker's, and may have held higher terms than the logs show.
+	raiseTerms bool
 	// sameBoot: the page cache has survived, so what is read may not be on disk yet.
 	sameBoot bool
 }
@@ -80,6 +82,7 @@ func (s *Store) recover() error {
 	if err := s.journalCommit(recs); err != nil {
 		return err
 	}
+	s.noteTermFloor()
 	s.findAside(dirs.kept)
 	for _, name := range dirs.aside {
 		id, _ := s.deletedID(name) // without a topic id, the directory stays
@@ -212,7 +215,7 @@ func (s *Store) openJournal(hasLogs bool) (*opening, error) {
 		o.lost = true
 	}
 	s.journal = j
-	o.clean = o.state.Clean && !o.lost
+	o.clean, o.raiseTerms = o.state.Clean && !o.lost, o.lost && !s.o.importing
 	o.sameBoot = o.state.BootID != "" && o.state.BootID == s.o.BootID
 	s.outage = !o.clean && !o.sameBoot
 	return o, nil

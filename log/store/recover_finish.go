@@ -114,7 +114,7 @@ func (r *logRecovery) renew(start kafkaproto.Offset, remote bucket.Pointer) erro
 	if start < r.segs[0].BaseOffset() && len(epochs) == 0 {
 		last = remote.Manifest.Term // every batch is in the bucket
 	}
-	term = max(term, last, remote.Manifest.Term)
+	term = r.termAfterLoss(max(term, last, remote.Manifest.Term))
 	active := r.segs[len(r.segs)-1]
 	if active.Size() > 0 {
 		seg, err := segment.Create(l.store.fs, l.dir, r.end, r.index+1, l.segmentOptions(""))

@@ -40,6 +40,9 @@ func (s *Store) Salvage(to salvage.Target) error {
 	if err := s.SetAsideStray(to.ID, to.TP); err != nil {
 		return err
 	}
+	if s.RaftTerm(to.ID) == 0 {
+		to.Term = max(to.Term, s.termFloor)
+	}
 	l := s.logOf(to.ID)
 	keep, intact, err := s.findRun(l, to)
 	if err != nil {

@@ -70,6 +70,7 @@ type Options struct {
 	KeepOutage bool
 	// KeepJournalLoss makes later opens report JournalLost too, until ClearJournalLoss is called. It needs feature level 6.
 	KeepJournalLoss bool
+	importing       bool // the logs are Kafka's, and never had a journal
 	// OnFailed is told once that the whole directory has stopped (a sync failed, ruling 6).
 	OnFailed func(error)
 	// OnRemote receives a log's committed pointer: from OpenLog, after each change and after a snapshot, which removes the
@@ -123,6 +124,7 @@ type Store struct {
 	failed    atomic.Pointer[error]
 
 	lostJournal bool
+	termFloor   uint64      // of a log whose terms are unknown; 0 unless the journal was lost
 	unhandled   atomic.Bool // the outage awaits ClearOutage
 
 	mu struct {
@@ -212,10 +214,6 @@ func (s *Store) open() error {
 // Outage tells whether the machine may have stopped since the directory was written to last: what was not synced
 // then may be gone.
 func (s *Store) Outage() bool { return s.outage }
-
-// JournalLost reports whether Open had to rebuild the journal, and so could not tell whether the logs have lost their ends.
-// It is also true while an earlier loss is pending.
-func (s *Store) JournalLost() bool { return s.lostJournal || s.JournalLossPending() }
 
 // ClearOutage durably records that the effects of an outage have been dealt with (Options.KeepOutage).
 func (s *Store) ClearOutage() error {

@@ -47,6 +47,8 @@ func (s *Store) Survive(tp kafkaproto.TopicPartition, do bool) (Survivor, error)
 	if len(out.Others) == 0 || !do {
 		return out, nil
 	}
+	g = g.Clone()
+	g.HardState.Term = pastGap(g.HardState.Term) // the others may have held later elections (S15)
 	if err := l.forceQuorumLocked(g, id); err != nil {
 		return Survivor{}, fmt.Errorf("force a quorum for %s: %w", tp, err)
 	}

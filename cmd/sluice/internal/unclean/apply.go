@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/log/store"
 )
@@ -44,6 +45,9 @@ func (d *Directory) apply(p *Plan, now time.Time) error {
 		}
 	}
 	actions = append(actions, d.withdrawReplicas(p)...)
+	if p.facts.Restored && !d.Survey.Member {
+		actions = append(actions, func(s *store.Store) error { return skipTermsSinceBackup(s, now) })
+	}
 	if len(own) > 0 && own[0].isMetadata() {
 		target := own[0].target
 		changes, err := d.metadataChanges(p, now)
@@ -166,4 +170,14 @@ func (d *Directory) command(p *Plan, own []Step) meta.CompleteRecovery {
 		}
 	}
 	return c
+}
+
+// skipTermsSinceBackup raises the terms of a restored single node, whose intact logs have no steps. The time keeps two
+// restores of one backup from using the same terms.
+func skipTermsSinceBackup(s *store.Store, now time.Time) error {
+	terms := make(map[kafkaproto.PartitionID]uint64)
+	for _, l := range s.Logs() {
+		terms[l.ID()] = s.RaftTerm(l.ID()) + salvage.TermGap + uint64(now.UnixMilli())%salvage.TermGap
+	}
+	return s.RaiseTerms(terms)
 }
