@@ -59,7 +59,11 @@ func (p *partition) advanceWrites(now coord.Now) int64 {
 			return c.lingerUntil
 		}
 		c.started, c.lingerUntil = c.started+1, 0
-		p.write(p.window.Checkpoint())
+		checkpoint := p.window.Checkpoint()
+		p.write(state.Head{StateEpoch: c.stateEpoch, Sequence: c.started}, checkpoint, func() {
+			c.stored = c.started
+			p.window.Stored(checkpoint)
+		})
 	}
 	if len(c.waits) > 0 {
 		return c.waits[0].deadline
@@ -68,15 +72,12 @@ func (p *partition) advanceWrites(now coord.Now) int64 {
 }
 
 // write sends a checkpoint in as many requests as its pages need.
-func (p *partition) write(c window.Checkpoint) {
-	r := state.Request{Op: state.WritePages, Head: state.Head{StateEpoch: p.writes.stateEpoch, Sequence: p.writes.started}}
+func (p *partition) write(head state.Head, c window.Checkpoint, stored func()) {
+	r := state.Request{Op: state.WritePages, Head: head}
 	if r.Pages, c.Pages = state.SplitPages(c.Pages); len(c.Pages) > 0 {
-		p.request(r, p.orDrop(func(state.Response) { p.write(c) }))
+		p.request(r, p.orDrop(func(state.Response) { p.write(head, c, stored) }))
 		return
 	}
 	r.Op, r.Head.Progress = state.Write, c.Progress
-	p.request(r, p.orDrop(func(state.Response) {
-		p.writes.stored = p.writes.started
-		p.window.Stored(c)
-	}))
+	p.request(r, p.orDrop(func(state.Response) { stored() }))
 }

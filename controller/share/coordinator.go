@@ -9,6 +9,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/share/internal/state"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/replica/engine"
 )
 
 // loadsPerSweep bounds the Load requests of one shard, so that a failover does not flood the new leaders.
@@ -81,9 +82,19 @@ func (c *coordinator) serve(r state.Request, done func(state.Response)) {
 		done(state.Response{Err: kerr.NotCoordinator})
 		return
 	}
+	var log *engine.Partition
+	if r.Op == state.List || r.Op == state.ReadPages {
+		if log = c.s.o.Engine.ByID(shard); log == nil {
+			done(state.Response{Err: kerr.NotCoordinator})
+			return
+		}
+	}
 	c.shards.Submit(shard.Partition, r, func(resp state.Response, err error) {
 		if err != nil {
 			resp.Err = err
+		}
+		if log != nil {
+			resp.Head.LeaderEpoch = log.Log().Term()
 		}
 		done(resp)
 	})
@@ -118,7 +129,7 @@ func (c *coordinator) sweep() {
 // its epoch across a restart.
 func (c *coordinator) needsOpening(key state.Key, log kafkaproto.PartitionID, openedIn kafkaproto.LeaderEpoch) bool {
 	leader, epoch, known := c.s.leaderOf(log)
-	return known && (epoch > openedIn || leader.Local && c.s.partitions.get(key) == nil)
+	return known && (epoch != openedIn || leader.Local && c.s.partitions.get(key) == nil)
 }
 
 // deleteOrphans first rules out that the topics are newer than this broker's image. The next sweep repeats a failure.

@@ -9,7 +9,8 @@
 //	                                                          └─► leader of the dead-letter partition
 //
 // A leader opens a share partition at its first fetch. After a failover the coordinator also asks the new leader to
-// open it, so that metrics and pending dead letters do not depend on a consumer.
+// open it, so that metrics and pending dead letters do not depend on a consumer. It opens those of a listed group with
+// delays and dead letters in any case.
 //
 // Invariants:
 //
@@ -21,6 +22,8 @@
 //	Q4  Acquisition locks end with the session, the leadership or a change of source.Rules. Under key order, records
 //	    are sent only after a checkpoint holds the end of their lock, and the next leader withholds them until then.
 //	Q5  A group that acked retention lists passes a record only as skips.go allows.
+//	Q6  A head describes the log up to the end of the head's leader epoch. A leader removes the offsets after that from
+//	    the stored state before it stores its own epoch (history.go).
 //
 // Lock order: exchange.mu, partition.mu, then sessions.mu or partitions.mu.
 //

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/share/internal/route"
 	"github.com/sluicelog/sluice/controller/share/internal/source"
 	"github.com/sluicelog/sluice/controller/share/internal/state"
@@ -38,20 +39,45 @@ func (s *Service) open(key state.Key, create bool) (*partition, error) {
 	}
 	log.Watch(p.waiting.watcher)
 	latest := log.HighWatermark() // records produced while the state is being created are delivered
-	p.request(state.Request{Op: state.Open, Head: state.Head{LeaderEpoch: p.epoch}}, func(resp state.Response) {
-		if create && errors.Is(resp.Err, state.ErrNoState) {
-			p.request(state.Request{Op: state.CheckGroup}, p.orDrop(func(state.Response) { p.create(latest) }))
+	p.load(func(logEpoch kafkaproto.LeaderEpoch) {
+		if create {
+			p.request(state.Request{Op: state.CheckGroup}, p.orDrop(func(state.Response) { p.create(latest, logEpoch) }))
 		} else {
-			p.orDrop(p.opened)(resp)
+			p.drop(errReopen)
 		}
 	})
 	return p, nil
 }
 
+// load reads the stored head, and opens it once it describes this log (Q6). If there is none, it calls missing with
+// the leader epoch of the coordinator's log.
+func (p *partition) load(missing func(kafkaproto.LeaderEpoch)) {
+	p.request(state.Peek(p.key), func(resp state.Response) {
+		i, found := findEntry(resp.Entries, p.key.ID)
+		switch {
+		case resp.Err != nil && !errors.Is(resp.Err, state.ErrNoState):
+			p.drop(resp.Err)
+		case !found:
+			missing(resp.Head.LeaderEpoch)
+		case resp.Entries[i].LeaderEpoch > p.epoch:
+			p.restartIfLeading(resp.Entries[i].Head)
+		case provenEnd(resp.Entries[i].Head, p.log) < resp.Entries[i].End:
+			p.truncate(resp.Entries[i].LeaderEpoch)
+		default:
+			p.openIn(p.epoch, p.restore)
+		}
+	})
+}
+
+// reload is load for a state that is known to exist.
+func (p *partition) reload() { p.load(func(kafkaproto.LeaderEpoch) { p.drop(errReopen) }) }
+
 // request sends a request about the partition and retries while its destination is unavailable. It calls then with
 // the lock held, unless the partition has been dropped.
 func (p *partition) request(r state.Request, then func(state.Response)) {
-	r.Key = p.key
+	if r.Op != state.List {
+		r.Key = p.key
+	}
 	p.s.router.Send(r, time.Second, func(resp state.Response) {
 		p.whileOpen(func() {
 			if route.Unavailable(resp.Err) {
@@ -83,15 +109,15 @@ func isFenced(err error) bool {
 	return errors.Is(err, kerr.FencedStateEpoch) || errors.Is(err, state.ErrNoState)
 }
 
-func (p *partition) create(latest kafkaproto.Offset) {
+func (p *partition) create(latest kafkaproto.Offset, stateLogEpoch kafkaproto.LeaderEpoch) {
 	head := state.Head{LeaderEpoch: p.epoch, Progress: state.Progress{Start: latest}, Partitions: p.s.partitionCount(p.key.ID.Topic)}
-	switch settings := p.s.settings(p.key.Group); p.s.startOf(p.key, settings) {
+	switch settings := p.s.settings(p.key.Group); p.s.startOf(p.key, settings, wasRecovered(stateLogEpoch)) {
 	case config.ResetEarliest:
 		head.Start = p.log.LogStart()
 	case config.ResetByDuration:
 		at, err := p.log.OffsetForTime(max(0, p.s.now().Wall-settings.ResetDuration.Milliseconds()), engine.ReadUncommitted)
 		if pending := segment.AsPending(err); pending != nil {
-			p.afterLoad(pending, func() { p.create(latest) })
+			p.afterLoad(pending, func() { p.create(latest, stateLogEpoch) })
 			return
 		}
 		if err != nil {
@@ -102,39 +128,64 @@ func (p *partition) create(latest kafkaproto.Offset) {
 			head.Start = at.Offset
 		}
 	}
-	p.request(state.Request{Op: state.Create, Head: head}, p.orDrop(p.opened))
+	p.request(state.Request{Op: state.Create, Head: head}, p.orDrop(func(resp state.Response) {
+		p.readPages(storedState{Head: resp.Head}, p.restore)
+	}))
 }
 
-func (p *partition) opened(resp state.Response) {
-	if resp.Head.Start < resp.Head.Paged {
-		p.readPages(resp.Head, nil)
-	} else {
-		p.restore(resp.Head, nil)
+// storedState is an opened head with its pages.
+type storedState struct {
+	state.Head
+	pages []state.Page
+	// recovered is true if the coordinator's log may have lost pages.
+	recovered bool
+}
+
+// openIn fences earlier writers, stores a leader epoch in the head, and reads the state.
+func (p *partition) openIn(epoch kafkaproto.LeaderEpoch, then func(storedState)) {
+	p.request(state.Request{Op: state.Open, Head: state.Head{LeaderEpoch: epoch}}, p.orDrop(func(resp state.Response) {
+		p.readPages(storedState{Head: resp.Head}, then)
+	}))
+}
+
+func (p *partition) readPages(s storedState, then func(storedState)) {
+	if s.Start >= s.Paged {
+		then(s)
+		return
 	}
-}
-
-func (p *partition) readPages(head state.Head, pages []state.Page) {
-	r := state.Request{Op: state.ReadPages, Head: state.Head{StateEpoch: head.StateEpoch}}
-	if len(pages) > 0 {
-		r.Head.Start = pages[len(pages)-1].Base + 1
+	r := state.Request{Op: state.ReadPages, Head: state.Head{StateEpoch: s.StateEpoch}}
+	if n := len(s.pages); n > 0 {
+		r.Head.Start = s.pages[n-1].Base + 1
 	}
 	p.request(r, p.orDrop(func(resp state.Response) {
-		if pages = append(pages, resp.Pages...); resp.More {
-			p.readPages(head, pages)
+		if s.pages, s.recovered = append(s.pages, resp.Pages...), wasRecovered(resp.Head.LeaderEpoch); resp.More {
+			p.readPages(s, then)
 		} else {
-			p.restore(head, pages)
+			then(s)
 		}
 	}))
 }
 
-func (p *partition) restore(head state.Head, pages []state.Page) {
-	logEnd := p.log.LogEnd()
+// windowOf returns a stored state without the offsets from end on. It drops the partition if it returns nil.
+func (p *partition) windowOf(s storedState, end kafkaproto.Offset) *window.Window {
+	if s.recovered && !window.Complete(s.Progress, s.pages) {
+		p.warn(meta.ShareGroupState+" has lost a part of the group's state; finished records may be delivered again", "from", int64(s.Start))
+		end = min(end, s.Start)
+	}
+	w, err := window.Restore(s.Progress, s.pages, end)
+	if err != nil {
+		p.drop(kafkaproto.Faultf(kerr.KafkaStorageError, "the stored share state is unreadable; reset the group's offset: %v", err))
+	}
+	return w
+}
+
+func (p *partition) restore(s storedState) {
+	head, logEnd := s.Head, p.log.LogEnd()
 	if head.Sequence == 0 { // an operator may have set a start offset that the log has not reached yet
 		logEnd = state.MaxOffset
 	}
-	w, err := window.Restore(head.Progress, pages, logEnd)
-	if err != nil {
-		p.drop(kafkaproto.Faultf(kerr.KafkaStorageError, "the stored share state is unreadable; reset the group's offset: %v", err))
+	w := p.windowOf(s, logEnd)
+	if w == nil {
 		return
 	}
 	if p.window = w; head.Sequence == 0 { // a start offset below the log start is no loss

@@ -15,7 +15,7 @@ import (
 // StartOffsets returns the committed start offset of every partition for which a group has state. The group has
 // finished with all records below it. Any broker can serve the call.
 func (s *Service) StartOffsets(group string, done func(map[kafkaproto.PartitionID]kafkaproto.Offset, error)) {
-	s.list(group, nil, func(entries []state.Entry, err error) {
+	s.listProven(group, func(entries []state.Entry, err error) {
 		starts := make(map[kafkaproto.PartitionID]kafkaproto.Offset, len(entries))
 		for _, e := range entries {
 			starts[e.ID] = e.Start

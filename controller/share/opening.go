@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/share/internal/route"
 	"github.com/sluicelog/sluice/controller/share/internal/state"
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -33,8 +34,35 @@ type openingHolds struct {
 
 // Leading reports that this broker has become the leader of a log. It does not block.
 func (s *Service) Leading(log *engine.Partition) {
-	if log.Log().StartOffset() < log.Log().EndOffset() && len(s.opening.groupsIn(s.o.Image(), s.o.Config.Layers())) > 0 {
+	img := s.o.Image()
+	groups := s.opening.groupsIn(img, s.o.Config.Layers())
+	t := img.TopicByID(log.ID().Topic)
+	listed := slices.ContainsFunc(groups, func(group string) bool { return s.protects(t, group) })
+	if listed || len(groups) > 0 && log.Log().StartOffset() < log.Log().EndOffset() {
 		s.opening.hold(log, s.now().Steady)
+	}
+}
+
+// openListed gives the listed groups that write dead letters for delayed records a state in every partition that this
+// broker leads, whether or not a consumer has fetched from it. It holds the logs until then.
+func (s *Service) openListed() {
+	img := s.o.Image()
+	groups := s.opening.groupsIn(img, s.o.Config.Layers())
+	if len(groups) == 0 {
+		return
+	}
+	for t := range img.Topics() {
+		for _, group := range t.Settings(s.o.Config).AckedGroups {
+			if _, delays := slices.BinarySearch(groups, group); !delays || img.Mirrored(t.Name) != nil {
+				continue
+			}
+			for n := range t.Partitions {
+				p, err := s.open(state.Key{Group: group, ID: kafkaproto.PartitionID{Topic: t.ID, Partition: int32(n)}}, true)
+				if err == nil && !p.loaded() {
+					s.opening.hold(p.log, s.now().Steady)
+				}
+			}
+		}
 	}
 }
 

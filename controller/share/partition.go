@@ -83,14 +83,18 @@ func (p *partition) refresh() {
 	case log != p.log || log.LeaderEpoch() != p.epoch || rulesOf(topic, settings) != p.rules:
 		p.drop(errReopen)
 	case p.window != nil:
-		p.window.Policy = window.Policy{
-			LockDuration: settings.LockDuration.Milliseconds(), MaxLocks: settings.MaxRecordLocks,
-			Backoff: settings.Backoff.Milliseconds(), MaxBackoff: settings.MaxBackoff.Milliseconds(),
-			DeliveryLimit: int16(settings.DeliveryLimit), DeadLetters: settings.DeadLetterTopic != "",
-			HoldKeys: p.rules.KeyOrder, StoreCauses: p.s.o.Image().FeatureLevel() >= feature.Level6,
-		}
+		p.window.Policy = p.policy(settings)
 		p.window.Expire(p.s.now())
 		p.followRetention()
+	}
+}
+
+func (p *partition) policy(settings *config.ShareSettings) window.Policy {
+	return window.Policy{
+		LockDuration: settings.LockDuration.Milliseconds(), MaxLocks: settings.MaxRecordLocks,
+		Backoff: settings.Backoff.Milliseconds(), MaxBackoff: settings.MaxBackoff.Milliseconds(),
+		DeliveryLimit: int16(settings.DeliveryLimit), DeadLetters: settings.DeadLetterTopic != "",
+		HoldKeys: p.rules.KeyOrder, StoreCauses: p.s.o.Image().FeatureLevel() >= feature.Level6,
 	}
 }
 

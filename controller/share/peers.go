@@ -72,12 +72,7 @@ func (s *Service) serve(r state.Request, done func(state.Response)) {
 	case state.CheckGroup:
 		s.o.Groups.ShareGroupStatus(r.Group, false, func(_ bool, err error) { finish(err) })
 	case state.LogBounds:
-		_, log, err := s.ledLog(r.ID)
-		resp := state.Response{Err: err}
-		if err == nil {
-			resp.Head.Start, resp.Head.End = log.LogStart(), log.HighWatermark()
-		}
-		done(resp)
+		done(s.serveLogBounds(&r))
 	case state.Load:
 		if p, err := s.open(r.Key, false); err != nil {
 			finish(err)

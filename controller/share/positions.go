@@ -16,17 +16,29 @@ type Position struct {
 	// Copied or Sought is true if AlterMirrored or a client set the offset on a mirrored topic, at feature level 6, and
 	// it has not advanced.
 	Copied, Sought bool
+	// Epoch is the leader epoch that proves Start (package history), or NoEpoch until a leader has opened a reset.
+	Epoch kafkaproto.LeaderEpoch
 }
 
 // Positions returns the position of every partition for which a group has state. Any broker can serve the call.
+// Offsets that a log has lost are not counted as finished, unless that log has no leader.
 func (s *Service) Positions(group string, done func(map[kafkaproto.PartitionID]Position, error)) {
-	s.list(group, nil, func(entries []state.Entry, err error) {
-		all := make(map[kafkaproto.PartitionID]Position, len(entries))
-		for _, e := range entries {
-			all[e.ID] = Position{Start: e.Start, Advanced: e.Sequence > 0, Copied: e.Sequence == state.Copied, Sought: e.Sequence == state.Sought}
+	s.listProven(group, func(entries []state.Entry, err error) { done(positionsOf(entries), err) })
+}
+
+// StoredPositions is like Positions, but asks no leader. The caller must cut each position to its log.
+func (s *Service) StoredPositions(group string, done func(map[kafkaproto.PartitionID]Position, error)) {
+	s.list(group, nil, func(entries []state.Entry, err error) { done(positionsOf(entries), err) })
+}
+
+func positionsOf(entries []state.Entry) map[kafkaproto.PartitionID]Position {
+	all := make(map[kafkaproto.PartitionID]Position, len(entries))
+	for _, e := range entries {
+		all[e.ID] = Position{
+			Start: e.Start, Epoch: e.LeaderEpoch, Advanced: e.Sequence > 0, Copied: e.Sequence == state.Copied, Sought: e.Sequence == state.Sought,
 		}
-		done(all, err)
-	})
+	}
+	return all
 }
 
 // AlterMirrored is like AlterOffsets, for start offsets that a mirror has copied.

@@ -115,11 +115,9 @@ func (s *Service) describePartition(entries []state.Entry, id kafkaproto.Partiti
 		done(p)
 		return
 	}
-	head := entries[i].Head
-	p.StartOffset, p.LeaderEpoch = int64(head.Start), max(0, int32(head.LeaderEpoch))
-	s.send(state.Request{Op: state.LogBounds, Key: state.Key{ID: id}}, func(log state.Response) {
-		if log.Err == nil {
-			p.Lag = lag(head.Progress, log.Head.Start, log.Head.End)
+	s.checkEntry(entries[i], func(e state.Entry, log state.Response) {
+		if p.StartOffset, p.LeaderEpoch = int64(e.Start), max(0, int32(e.LeaderEpoch)); log.Err == nil {
+			p.Lag = lag(e.Progress, log.Head.Start, log.Head.End)
 		}
 		done(p)
 	})

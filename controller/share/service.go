@@ -101,6 +101,7 @@ func (s *Service) scheduleSweep(n int) {
 				p.checkEpoch(func() {})
 			}
 		}
+		s.openListed()
 		s.coordinator.sweep()
 		s.sessions.sweep(s.holdsLocks)
 		s.releaseOpened()

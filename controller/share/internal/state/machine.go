@@ -63,7 +63,7 @@ func (m *Machine) Step(now coord.Now, to coord.Ticket, r Request, e *effects) {
 	case WritePages, Write:
 		resp.Err = m.write(&r, e)
 	case List:
-		resp = m.list(r.Key)
+		resp = m.list(r.Key, r.Head.Partitions == 1)
 	case Delete:
 		resp.Err = m.delete(r.Key, e)
 	default:
@@ -160,8 +160,12 @@ func (m *Machine) sortedIDs(group string) []kafkaproto.PartitionID {
 	return slices.SortedFunc(maps.Keys(m.groups[group]), CompareIDs)
 }
 
-func (m *Machine) list(after Key) (resp Response) {
-	for _, id := range m.sortedIDs(after.Group) {
+func (m *Machine) list(after Key, onlyNext bool) (resp Response) {
+	ids := []kafkaproto.PartitionID{{Topic: after.ID.Topic, Partition: after.ID.Partition + 1}}
+	if !onlyNext {
+		ids = m.sortedIDs(after.Group)
+	}
+	for _, id := range ids {
 		head := m.get(Key{after.Group, id}).head
 		if head == nil || CompareIDs(id, after.ID) <= 0 {
 			continue

@@ -18,13 +18,14 @@ const (
 	Open Op = iota
 	// Create is like Open, but starts a missing state at Head.Start.
 	Create
-	// ReadPages returns the pages from Head.Start on.
+	// ReadPages returns the pages from Head.Start on. Head.LeaderEpoch of the response is that of the coordinator's log.
 	ReadPages
 	// WritePages stores some pages of checkpoint Head.Sequence.
 	WritePages
 	// Write stores the remaining pages and the head. With a sequence that is already stored it only checks the epoch.
 	Write
-	// List returns the heads, without runs, of the group's partitions after Key.ID.
+	// List returns the heads, without runs, of the group's partitions after Key.ID, and Head.LeaderEpoch as ReadPages
+	// does. If Head.Partitions is 1, it may omit all but the next partition of that topic.
 	List
 	// Reset replaces the state by an empty one at Head.Start.
 	Reset
@@ -37,6 +38,7 @@ const (
 	// CheckGroup asks the group coordinator whether Key.Group is a share group.
 	CheckGroup Op = 16 + iota
 	// LogBounds asks the leader of Key.ID for its log start offset and high watermark, as Head.Start and Head.End.
+	// If the log has lost offsets below the end of the request's Head, the only entry is that head without them.
 	LogBounds
 	// Load makes the leader of Key.ID load the share partition, or check the state epoch of the loaded one.
 	Load
@@ -57,6 +59,12 @@ type Request struct {
 	Head  Head
 	Pages []Page
 	Batch []byte
+}
+
+// Peek returns a request whose entries include the head of a share partition, if there is one. It changes nothing.
+func Peek(k Key) Request {
+	k.ID.Partition--
+	return Request{Op: List, Key: k, Head: Head{Partitions: 1}}
 }
 
 // Response is the result of a Request.

@@ -181,3 +181,10 @@ func Restore(p state.Progress, pages []state.Page, logEnd kafkaproto.Offset) (*W
 	}
 	return w, nil
 }
+
+// Complete reports whether the pages hold every unfinished offset that the progress counts. Otherwise a page is
+// missing, or a later checkpoint was stored in part.
+func Complete(p state.Progress, pages []state.Page) bool {
+	w, err := Restore(p, pages, p.End)
+	return err == nil && int64(w.Stats().Unfinished) == p.Unfinished
+}

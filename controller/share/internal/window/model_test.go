@@ -231,9 +231,23 @@ func (m *model) checkpoint() {
 		m.head.Sequence, m.head.Progress = m.head.Sequence+1, c.Progress
 		m.call(state.Write, m.head, c.Pages)
 		m.w.Stored(c)
+		m.checkMissingPage()
 	}
 	for i := range m.records {
 		m.records[i].stored = m.durable(&m.records[i])
+	}
+}
+
+// checkMissingPage checks that a whole checkpoint is complete, and that the loss of any of its pages shows.
+func (m *model) checkMissingPage() {
+	pages := m.call(state.ReadPages, state.Head{StateEpoch: m.head.StateEpoch}, nil).Pages
+	if !Complete(m.head.Progress, pages) {
+		m.Fatalf("%+v with %d pages is incomplete", m.head.Progress, len(pages))
+	}
+	for i := range pages {
+		if Complete(m.head.Progress, slices.Concat(pages[:i], pages[i+1:])) {
+			m.Fatalf("%+v is complete without the page at %d", m.head.Progress, pages[i].Base)
+		}
 	}
 }
 
