@@ -51,8 +51,9 @@ func (m *Machine) commit(to coord.Ticket, in *commitInput) {
 			codes[i] = kerr.OffsetMetadataTooLarge.Code
 			continue
 		}
-		m.offsets.Write(offsets.Key{Group: in.group, Topic: p.Topic, Partition: p.Partition}, &offsets.Value{
-			Offset: p.Offset, Epoch: p.LeaderEpoch, Metadata: p.Metadata,
+		key := offsets.Key{Group: in.group, Topic: p.Topic, Partition: p.Partition}
+		m.offsets.Write(key, &offsets.Value{
+			Offset: p.Offset, Epoch: p.LeaderEpoch, Metadata: p.Metadata, Proof: m.proofOf(key, p, in.generation >= 0),
 			Committed: m.env.Now.Wall, Expires: expires, TopicID: p.TopicID, Mirrored: in.mirrored,
 		}, in.producer)
 	}
@@ -134,6 +135,7 @@ type fetchedOffset struct {
 	metadata  string
 	code      int16
 	mirrored  bool
+	proof     kafkaproto.LeaderEpoch
 }
 
 func (m *Machine) fetch(to coord.Ticket, in *fetchInput) {
@@ -176,7 +178,7 @@ func (m *Machine) allOffsets(group string, topics Topics) []fetchTopic {
 }
 
 func (m *Machine) fetchOne(in *fetchInput, t *fetchTopic, p int32) fetchedOffset {
-	none := fetchedOffset{partition: p, offset: -1, epoch: kafkaproto.NoEpoch}
+	none := fetchedOffset{partition: p, offset: -1, epoch: kafkaproto.NoEpoch, proof: kafkaproto.NoEpoch}
 	k := offsets.Key{Group: in.group, Topic: t.topic, Partition: p}
 	if in.requireStable && m.offsets.IsPending(k) {
 		none.code = kerr.UnstableOffsetCommit.Code
@@ -186,7 +188,7 @@ func (m *Machine) fetchOne(in *fetchInput, t *fetchTopic, p int32) fetchedOffset
 	if o == nil || !o.BelongsTo(t.topicID) {
 		return none
 	}
-	return fetchedOffset{partition: p, offset: o.Offset, epoch: o.Epoch, metadata: o.Metadata, mirrored: o.Mirrored}
+	return fetchedOffset{partition: p, offset: o.Offset, epoch: o.Epoch, metadata: o.Metadata, mirrored: o.Mirrored, proof: storedProof(o)}
 }
 
 // deleteOffsetsInput is an OffsetDelete of partitions that exist. The answer is a []int16 with one

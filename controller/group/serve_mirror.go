@@ -14,6 +14,8 @@ type Position struct {
 	Metadata string
 	// Mirrored is true if CommitMirrored marked it.
 	Mirrored bool
+	// Proof is the leader epoch that proves Offset (package history), or NoEpoch.
+	Proof kafkaproto.LeaderEpoch
 }
 
 // CommitMirrored commits offsets that a mirror has copied. With mark, which needs feature level 6, the records say so.
@@ -31,7 +33,7 @@ func (s *Service) Positions(group string, done func(map[kafkaproto.TopicPartitio
 		all := make(map[kafkaproto.TopicPartition]Position)
 		for _, t := range topics {
 			for _, p := range t.partitions {
-				all[kafkaproto.TopicPartition{Topic: t.topic, Partition: p.partition}] = Position{p.offset, p.epoch, p.metadata, p.mirrored}
+				all[kafkaproto.TopicPartition{Topic: t.topic, Partition: p.partition}] = Position{p.offset, p.epoch, p.metadata, p.mirrored, p.proof}
 			}
 		}
 		done(all, err)

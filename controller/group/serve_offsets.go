@@ -91,6 +91,7 @@ func (s *Service) resolveCommit(
 					Topic: name, TopicID: id, Partition: p.Partition,
 					Offset:      kafkaproto.Offset(p.Offset),
 					LeaderEpoch: kafkaproto.LeaderEpoch(p.LeaderEpoch), Metadata: wire.Deref(p.Metadata),
+					CurrentEpoch: s.currentEpoch(id, p.Partition),
 				})
 				codes = append(codes, &rp.ErrorCode)
 			}
@@ -223,7 +224,7 @@ func (s *Service) fetchGroup(
 			reply(resp)
 			return
 		}
-		resp.Topics = append(offsetTopics(out.([]fetchedTopic), req.Version), unknown...)
+		resp.Topics = append(offsetTopics(out.([]fetchedTopic), req.Version, wantsProofs(req)), unknown...)
 		reply(resp)
 	})
 }
@@ -248,7 +249,7 @@ func unknownTopic(t *kmsg.OffsetFetchRequestGroupTopic) kmsg.OffsetFetchResponse
 }
 
 // offsetTopics writes a group's offsets. Those of topics that are gone have no id to be named by.
-func offsetTopics(found []fetchedTopic, version int16) []kmsg.OffsetFetchResponseGroupTopic {
+func offsetTopics(found []fetchedTopic, version int16, proofs bool) []kmsg.OffsetFetchResponseGroupTopic {
 	out := make([]kmsg.OffsetFetchResponseGroupTopic, 0, len(found))
 	for i := range found {
 		t := &found[i]
@@ -262,6 +263,9 @@ func offsetTopics(found []fetchedTopic, version int16) []kmsg.OffsetFetchRespons
 			p, rp := &t.partitions[j], &rt.Partitions[j]
 			rp.Partition, rp.Offset = p.partition, int64(p.offset)
 			rp.LeaderEpoch, rp.Metadata, rp.ErrorCode = int32(p.epoch), &p.metadata, p.code
+			if proofs {
+				rp.LeaderEpoch = int32(p.proof)
+			}
 		}
 		out = append(out, rt)
 	}

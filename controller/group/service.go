@@ -72,6 +72,8 @@ type Options struct {
 	// only classic groups.
 	Image    func() *meta.Image
 	Settings *config.Resolver
+	// LeaderEpoch returns the latest known leader epoch of a partition, or NoEpoch. It may be nil.
+	LeaderEpoch func(kafkaproto.PartitionID) kafkaproto.LeaderEpoch
 	// MaxMessageBytes returns the current max.message.bytes of OffsetsTopic. It may be nil.
 	MaxMessageBytes func() int
 	// Refresh calls back when Topics knows all that was committed before the call; nil: it always does.

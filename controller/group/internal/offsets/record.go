@@ -32,6 +32,9 @@ const topicIDHeader = "topic.id"
 // mirroredHeader is the key of the empty record header of an offset that a mirror copied (feature level 6).
 const mirroredHeader = "mirrored"
 
+// leaderEpochHeader is the key of the record header that holds Value.Proof as an int32 (feature level 7).
+const leaderEpochHeader = "leader.epoch"
+
 // Key names a committed offset.
 type Key struct {
 	Group     string
@@ -48,6 +51,9 @@ type Value struct {
 	Expires   int64 // milliseconds since 1970; -1: by the group's state
 	TopicID   kafkaproto.TopicID
 	Mirrored  bool // a mirror copied it
+	// Proof is the leader epoch of the history that Offset refers to, as the coordinator saw it, or 0. Clients commit
+	// no Epoch, or an arbitrary one.
+	Proof kafkaproto.LeaderEpoch
 }
 
 // AppendKey encodes a key.

@@ -1,6 +1,7 @@
 package offsets
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -48,6 +49,11 @@ func (s *Store) Apply(r *coord.Record) error {
 		v.TopicID = id
 	}
 	v.Mirrored = slices.ContainsFunc(r.Headers, func(h batch.RecordHeader) bool { return h.Key == mirroredHeader })
+	for _, h := range r.Headers {
+		if h.Key == leaderEpochHeader && len(h.Value) == 4 {
+			v.Proof = kafkaproto.LeaderEpoch(binary.BigEndian.Uint32(h.Value))
+		}
+	}
 	s.applyOffset(k, &v, r.Producer)
 	return nil
 }
@@ -219,6 +225,9 @@ func (s *Store) Write(k Key, v *Value, p *coord.Producer) {
 		}
 		if v.Mirrored {
 			r.Headers = append(r.Headers, batch.RecordHeader{Key: mirroredHeader})
+		}
+		if v.Proof > 0 {
+			r.Headers = append(r.Headers, batch.RecordHeader{Key: leaderEpochHeader, Value: binary.BigEndian.AppendUint32(nil, uint32(v.Proof))})
 		}
 	}
 	s.applyOffset(k, v, p)

@@ -80,6 +80,8 @@ type CommitPartition struct {
 	Offset      kafkaproto.Offset
 	LeaderEpoch kafkaproto.LeaderEpoch
 	Metadata    string
+	// CurrentEpoch is the partition's leader epoch, or 0 if it is unknown or may not be stored.
+	CurrentEpoch kafkaproto.LeaderEpoch
 }
 
 // Key is the key of a membership record.

@@ -1,0 +1,59 @@
+package group
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/controller/group/internal/offsets"
+	"github.com/sluicelog/sluice/controller/group/internal/shard"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/history"
+	"github.com/sluicelog/sluice/log/salvage"
+)
+
+// This file records which history of its partition a committed offset refers to (package history).
+
+// currentEpoch returns shard.CommitPartition.CurrentEpoch.
+func (s *Service) currentEpoch(topic kafkaproto.TopicID, partition int32) kafkaproto.LeaderEpoch {
+	if s.o.LeaderEpoch == nil || s.o.Image == nil {
+		return 0
+	}
+	img := s.o.Image()
+	t := img.TopicByID(topic)
+	if t == nil || img.FeatureLevel() < feature.Level7 {
+		return 0
+	}
+	return max(0, s.o.LeaderEpoch(kafkaproto.PartitionID{Topic: img.Source(t).ID, Partition: partition}))
+}
+
+// proofOf returns the leader epoch that proves a new commit, or 0. That is the current epoch, unless the commit shows
+// that its sender read the log before a recovery, or a member only repeats its offset.
+func (m *Machine) proofOf(key offsets.Key, p *shard.CommitPartition, member bool) kafkaproto.LeaderEpoch {
+	if p.CurrentEpoch == 0 {
+		return 0
+	}
+	if p.LeaderEpoch > 0 && salvage.Separates(uint64(p.LeaderEpoch), uint64(p.CurrentEpoch)) {
+		return p.LeaderEpoch
+	}
+	old := m.offsets.Committed(key)
+	if member && old != nil && old.BelongsTo(p.TopicID) && old.Offset == p.Offset && old.Epoch == p.LeaderEpoch && old.Proof > 0 {
+		return old.Proof
+	}
+	return p.CurrentEpoch
+}
+
+// storedProof falls back on the client's epoch. No leader has epoch 0, which some clients commit for every offset.
+func storedProof(v *offsets.Value) kafkaproto.LeaderEpoch {
+	switch {
+	case v.Proof > 0:
+		return v.Proof
+	case v.Epoch > 0:
+		return v.Epoch
+	}
+	return kafkaproto.NoEpoch
+}
+
+func wantsProofs(req *kmsg.OffsetFetchRequest) (wanted bool) {
+	req.UnknownTags.Each(func(tag uint32, _ []byte) { wanted = wanted || tag == history.ProofTag })
+	return wanted
+}
