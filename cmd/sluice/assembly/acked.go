@@ -23,7 +23,7 @@ func (b *Broker) startAckedRetention() {
 	self := b.Controller.NodeID()
 	o := acked.ReaderOptions{
 		Self: self, Image: b.Controller.Image,
-		OffsetFetch: b.API.Groups.OffsetFetch, ShareStartOffsets: b.shareStartOffsets,
+		OffsetFetch: b.API.Groups.OffsetFetch, SharePositions: b.sharePositions,
 		Leader: func(id kafkaproto.PartitionID) (kafkaproto.NodeID, bool) {
 			if b.peers == nil {
 				return self, true
@@ -47,12 +47,25 @@ func (b *Broker) startAckedRetention() {
 	b.Controller.Subscribe(retention.ImageChanged)
 }
 
-func (b *Broker) shareStartOffsets(group string, done func(acked.Positions, error)) {
+func (b *Broker) sharePositions(group string, done func(map[kafkaproto.PartitionID]share.Position, error)) {
 	if s, running := b.coordinators.of(meta.ShareGroupState).(*share.Service); running {
-		s.StartOffsets(group, done)
+		s.StoredPositions(group, done)
 		return
 	}
 	done(nil, errNotRunning)
+}
+
+// leaderEpoch returns the latest leader epoch of a partition that this broker knows, or NoEpoch.
+func (b *Broker) leaderEpoch(id kafkaproto.PartitionID) kafkaproto.LeaderEpoch {
+	if p := b.Engine.ByID(id); p != nil && p.Leadership().Leading {
+		return p.LeaderEpoch()
+	}
+	if b.peers != nil {
+		if lead, ok := b.peers.member.Leader(id); ok {
+			return lead.Term
+		}
+	}
+	return kafkaproto.NoEpoch
 }
 
 func (b *Broker) stopAckedRetention() {

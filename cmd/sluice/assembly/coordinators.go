@@ -59,6 +59,7 @@ func openGroups(b *Broker) shardedService {
 		Random: b.o.Random, Workers: b.o.workers(), Image: b.Controller.Image, Settings: b.o.Config,
 		Topics:          func() group.Topics { return group.ImageTopics(b.Controller.Image()) },
 		MaxMessageBytes: group.MaxMessageBytesOf(b.Controller.Image, b.o.Config),
+		LeaderEpoch:     b.leaderEpoch,
 		Refresh:         b.refresh,
 		Open:            b.shardLogs(group.OffsetsTopic),
 		EnsureTopic:     func() error { return b.EnsureInternalTopic(group.OffsetsTopic) },

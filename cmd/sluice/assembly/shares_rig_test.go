@@ -41,6 +41,10 @@ type queue struct {
 }
 
 func runQueue(t *testing.T, test func(*queue), groupSettings ...string) {
+	runQueueOn(t, vfs.Memory(), test, groupSettings...)
+}
+
+func runQueueOn(t *testing.T, fsys vfs.FS, test func(*queue), groupSettings ...string) {
 	synctest.Test(t, func(t *testing.T) {
 		static, _, err := config.NewStatic(config.Layer{Name: "test", Values: map[string]string{
 			"offsets.topic.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1",
@@ -51,7 +55,7 @@ func runQueue(t *testing.T, test func(*queue), groupSettings ...string) {
 		}}
 		q.must(err)
 		q.options = Options{
-			Config: config.NewResolver(static), FS: vfs.Memory(), Dir: "/data", Clock: clock.System,
+			Config: config.NewResolver(static), FS: fsys, Dir: "/data", Clock: clock.System,
 			Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
 		}
 		q.Broker = start(t, q.options)

@@ -4,7 +4,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"maps"
+	"reflect"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,9 +12,14 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/history"
 )
 
 var partition = kafkaproto.PartitionID{Topic: kafkaproto.TopicID{15: 7}, Partition: 2}
+
+func at(offset kafkaproto.Offset, share bool) Positions {
+	return Positions{partition: {{history.Position{Offset: offset}, share}}}
+}
 
 // TestPlanDeletesExactlyFinishedRecords compares plan with a decision for each record.
 func TestPlanDeletesExactlyFinishedRecords(t *testing.T) {
@@ -25,20 +30,37 @@ func TestPlanDeletesExactlyFinishedRecords(t *testing.T) {
 		log := logBounds{start: draw(3)}
 		log.lastStable = log.start + draw(10)
 		log.highWatermark = log.lastStable + draw(3)
+		lostFrom := map[string]kafkaproto.Offset{}
+		log.cut = func(group string, p position) kafkaproto.Offset {
+			if from, lost := lostFrom[group]; lost {
+				return from
+			}
+			return p.Offset
+		}
 		groups := []string{"a", "b", "c"}[:draw(3)]
 		readings, finished, blocking := map[string]reading{}, map[kafkaproto.Offset]int{}, 0
 		for _, g := range groups {
 			position := draw(int(log.highWatermark))
-			switch rapid.IntRange(0, 8).Draw(t, "kind") {
+			switch rapid.IntRange(0, 10).Draw(t, "kind") {
 			case 5: // not read
 			case 6:
 				readings[g], blocking = reading{}, blocking+1
 			case 7:
-				readings[g], blocking = reading{Positions{partition: position}, kerr.NotCoordinator}, blocking+1
+				readings[g], blocking = reading{at(position, false), kerr.NotCoordinator}, blocking+1
 			case 8:
-				readings[g], blocking = reading{positions: Positions{partition: log.highWatermark + 1}}, blocking+1
+				readings[g], blocking = reading{positions: at(log.highWatermark+1, false)}, blocking+1
+			case 9, 10: // the log has lost the offsets from position on
+				share := rapid.Bool().Draw(t, "share")
+				readings[g], lostFrom[g] = reading{positions: at(log.highWatermark, share)}, position
+				if !share && max(position, log.start) < log.highWatermark {
+					blocking++
+					continue
+				}
+				for offset := range position {
+					finished[offset]++
+				}
 			default:
-				readings[g] = reading{positions: Positions{partition: position}}
+				readings[g] = reading{positions: at(position, false)}
 				for offset := range position {
 					finished[offset]++
 				}
@@ -105,7 +127,7 @@ func TestWireFormat(t *testing.T) {
 		t.Errorf("request %s", got)
 	}
 	body, _ := hex.DecodeString(response)
-	if got, err := decodeResponse(body); err != nil || !maps.Equal(got, Positions{partition: 42}) {
+	if got, err := decodeResponse(body); err != nil || !reflect.DeepEqual(got, at(42, false)) {
 		t.Errorf("response %v, %v", got, err)
 	}
 	if _, err := decodeResponse(body[:20]); err == nil {

@@ -13,6 +13,7 @@
 //	K2  A group without a position blocks the partition. So does a position that is unreadable or past the log's end.
 //	K3  The list of groups is newer than the positions, so a broker with stale metadata cannot ignore an added group.
 //	K4  Nothing is deleted unless that metadata lets the author of the topic's acked retention delete from it.
+//	K5  A position counts only up to the end of its leader epoch if the log may have lost records since (history.go).
 //
 // Goroutines: timers of the clock, and one for each call to another broker. The Close methods wait for them.
 package acked

@@ -11,11 +11,13 @@ import (
 
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/history"
 )
 
 // Method is the peer call that reads committed offsets. The request and the response are the bodies of
-// OffsetFetch version 10 for one group, without the offsets' metadata strings.
+// OffsetFetch version 10 for one group, without the offsets' metadata strings and as with history.ProofTag.
 const Method uint16 = 0x410
 
 const (
@@ -29,8 +31,8 @@ type ReaderOptions struct {
 	Image func() *meta.Image
 	// OffsetFetch queries the local group coordinator.
 	OffsetFetch func(*kmsg.OffsetFetchRequest, func(*kmsg.OffsetFetchResponse))
-	// ShareStartOffsets reads the durable start offsets of a share group, wherever they are stored.
-	ShareStartOffsets func(group string, done func(Positions, error))
+	// SharePositions reads the durable start offsets of a share group, wherever they are stored.
+	SharePositions func(group string, done func(map[kafkaproto.PartitionID]share.Position, error))
 	// Leader finds the leader of a partition.
 	Leader func(kafkaproto.PartitionID) (kafkaproto.NodeID, bool)
 	// Call reaches another broker. Ask replaces it in a simulation. A single-node broker needs neither.
@@ -61,19 +63,16 @@ func (r *Reader) Close() {
 	r.calls.Wait()
 }
 
-// Read calls done once with a group's positions in the given partitions. It does not block. If a group id
-// has both committed offsets and share state, the lower position counts.
+// Read calls done once with a group's positions in the given partitions. It does not block.
 func (r *Reader) Read(group string, partitions []kafkaproto.PartitionID, done func(Positions, error)) {
 	r.committed(group, partitions, func(positions Positions, err error) {
 		if err != nil || r.o.Image().Topic(meta.ShareGroupState) == nil {
 			done(positions, err)
 			return
 		}
-		r.o.ShareStartOffsets(group, func(starts Positions, err error) {
-			for id, start := range starts {
-				if committed, ok := positions[id]; start >= 0 && (!ok || start < committed) {
-					positions[id] = start
-				}
+		r.o.SharePositions(group, func(starts map[kafkaproto.PartitionID]share.Position, err error) {
+			for id, p := range starts {
+				positions[id] = append(positions[id], position{Position: history.Position{Offset: p.Start, Epoch: p.Epoch}, share: true})
 			}
 			done(positions, err)
 		})
@@ -133,6 +132,7 @@ func (r *Reader) Serve(body []byte, reply func([]byte, error)) {
 		reply(nil, fmt.Errorf("decode a request for committed offsets: %w", err))
 		return
 	}
+	req.UnknownTags.Set(history.ProofTag, nil)
 	r.o.OffsetFetch(req, func(resp *kmsg.OffsetFetchResponse) {
 		for _, g := range resp.Groups {
 			for _, t := range g.Topics {
@@ -173,7 +173,8 @@ func decodeResponse(body []byte) (Positions, error) {
 		for _, t := range g.Topics {
 			for _, p := range t.Partitions {
 				if p.ErrorCode == 0 && p.Offset >= 0 {
-					positions[kafkaproto.PartitionID{Topic: t.TopicID, Partition: p.Partition}] = kafkaproto.Offset(p.Offset)
+					at := history.Position{Offset: kafkaproto.Offset(p.Offset), Epoch: kafkaproto.LeaderEpoch(p.LeaderEpoch)}
+					positions[kafkaproto.PartitionID{Topic: t.TopicID, Partition: p.Partition}] = []position{{Position: at}}
 				}
 			}
 		}

@@ -3,6 +3,7 @@ package acked
 import (
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -41,12 +42,13 @@ type Options struct {
 // Retention deletes finished records from the partitions that this broker leads. It runs one round at a
 // time, and none while no topic has acked retention.
 type Retention struct {
-	o     Options
-	rolls map[kafkaproto.PartitionID]lastRoll  // used only by the current step
-	marks map[kafkaproto.PartitionID]startMark // likewise
-	lost  losses
-	note  atomic.Pointer[string]
-	steps sync.WaitGroup
+	o        Options
+	rolls    map[kafkaproto.PartitionID]lastRoll  // used only by the current step
+	marks    map[kafkaproto.PartitionID]startMark // likewise
+	unproven unproven                             // likewise
+	lost     losses
+	note     atomic.Pointer[string]
+	steps    sync.WaitGroup
 
 	mu     sync.Mutex
 	topics int         // with acked retention
@@ -55,7 +57,7 @@ type Retention struct {
 }
 
 // New returns an idle Retention. Subscribe ImageChanged to the metadata to start it.
-func New(o Options) *Retention { return &Retention{o: o} }
+func New(o Options) *Retention { return &Retention{o: o, unproven: make(unproven)} }
 
 // ImageChanged starts the rounds when the first topic gets acked retention.
 func (r *Retention) ImageChanged(old, img *meta.Image) {
@@ -136,6 +138,7 @@ func (r *Retention) continueWith(step func()) {
 // begin rolls the local replicas that are due and reads the positions for the led ones that have records.
 func (r *Retention) begin() {
 	r.countLosses()
+	maps.DeleteFunc(r.unproven, func(k unprovenKey, _ kafkaproto.Offset) bool { return r.marks[k.partition].epoch != k.epoch })
 	current, rolls := newRound(), make(map[kafkaproto.PartitionID]lastRoll, len(r.rolls))
 	for t := range r.o.Image().Topics() {
 		groups := r.groupsOf(t)
@@ -224,6 +227,7 @@ func (r *Retention) deletions(current *round) []deletion {
 			continue
 		}
 		log := logBounds{start: p.LogStart(), lastStable: p.LastStable(), highWatermark: p.HighWatermark()}
+		log.cut = func(group string, at position) kafkaproto.Offset { return r.unproven.cut(p, group, at) }
 		target, blockers := plan(p.ID(), log, r.groupsOf(t), current.readings)
 		if target > log.start && p.Log().Gate().Allows(ackedRule) {
 			due = append(due, deletion{p, target})

@@ -1,0 +1,51 @@
+package acked
+
+import (
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/salvage"
+)
+
+// epochs is the leader epochs of a led partition. *engine.Partition implements it.
+type epochs interface {
+	ID() kafkaproto.PartitionID
+	LeaderEpoch() kafkaproto.LeaderEpoch
+	EpochEnd(kafkaproto.LeaderEpoch) (kafkaproto.LeaderEpoch, kafkaproto.Offset)
+	MayHaveLostSince(kafkaproto.LeaderEpoch) bool
+}
+
+// unproven remembers the committed offsets without a leader epoch in recovered partitions, as this leader first read
+// them. Such offsets are from below feature level 7. One that has changed since was committed after the recovery.
+type unproven map[unprovenKey]kafkaproto.Offset
+
+type unprovenKey struct {
+	partition kafkaproto.PartitionID
+	epoch     kafkaproto.LeaderEpoch
+	group     string
+}
+
+// cut returns the offset below which a group's position describes a log (K5).
+func (u unproven) cut(log epochs, group string, p position) kafkaproto.Offset {
+	switch now := log.LeaderEpoch(); {
+	case p.share:
+	case p.Epoch > 0 && p.Epoch <= now:
+		if !log.MayHaveLostSince(p.Epoch) { // the coordinator or the client may have missed an election
+			return p.Offset
+		}
+	case p.Epoch <= 0 && now < salvage.TermGap/2:
+		return p.Offset
+	default:
+		key := unprovenKey{log.ID(), now, group}
+		if _, seen := u[key]; !seen {
+			u[key] = p.Offset
+		}
+		if u[key] != p.Offset {
+			u[key] = -1
+			return p.Offset
+		}
+		if p.Epoch <= 0 {
+			p.Epoch = now - salvage.TermGap/2 // before the latest recovery
+		}
+	}
+	_, end := log.EpochEnd(p.Epoch)
+	return p.Cut(log.ID().Topic, end)
+}

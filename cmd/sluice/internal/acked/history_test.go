@@ -1,0 +1,37 @@
+package acked
+
+import (
+	"testing"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/history"
+)
+
+// recoveredLog lost the offsets from 60 on in epoch 3, and has 200 offsets in epoch 10004.
+type recoveredLog struct{}
+
+func (recoveredLog) ID() kafkaproto.PartitionID                     { return partition }
+func (recoveredLog) LeaderEpoch() kafkaproto.LeaderEpoch            { return 10_004 }
+func (recoveredLog) MayHaveLostSince(e kafkaproto.LeaderEpoch) bool { return e < 10_004 }
+
+func (recoveredLog) EpochEnd(e kafkaproto.LeaderEpoch) (kafkaproto.LeaderEpoch, kafkaproto.Offset) {
+	switch {
+	case e < 0 || e > 10_004:
+		return kafkaproto.NoEpoch, -1
+	case e < 10_004:
+		return 3, 60
+	}
+	return e, 200
+}
+
+func TestUnprovenOffsetCountsOnceItChanges(t *testing.T) {
+	for epoch, first := range map[kafkaproto.LeaderEpoch]kafkaproto.Offset{-1: 60, 0: 60, 20_000: 0} {
+		seen := make(unproven)
+		for i, step := range []struct{ committed, want kafkaproto.Offset }{{100, first}, {100, first}, {70, 70}, {100, 100}} {
+			at := position{Position: history.Position{Offset: step.committed, Epoch: epoch}}
+			if got := seen.cut(recoveredLog{}, "g", at); got != step.want {
+				t.Errorf("epoch %d, step %d: cut to %d, want %d", epoch, i, got, step.want)
+			}
+		}
+	}
+}
