@@ -279,7 +279,9 @@ func (q *queue) letters(topic string) (all []string) {
 	q.eachRecord(data, func(r *batch.Record) {
 		text := fmt.Sprint(len(r.Value))
 		for _, h := range r.Headers {
-			text += " " + string(h.Value)
+			if h.Key != "__dlq.errors.leader.epoch" {
+				text += " " + string(h.Value)
+			}
 		}
 		all = append(all, strings.TrimSuffix(text, " "+q.id().String()))
 	})
