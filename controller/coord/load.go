@@ -17,6 +17,7 @@ type load struct {
 	began      int64             // steady milliseconds
 	skipped    int               // records stepped over
 	records    int
+	epoch      kafkaproto.LeaderEpoch      // of the last batch
 	unreadable map[string]unreadableRecord // by key
 	err        error                       // why the log could not be opened; told to who asks
 }
@@ -74,6 +75,7 @@ func (s *shard[In, Out]) loadSlice() {
 		s.loadFailed(err)
 		return
 	}
+	s.passEpoch(s.currentEpoch())
 	now := s.r.now()
 	took := now.Steady - s.load.began
 	if s.load.records > 0 || s.load.skipped > 0 {
@@ -119,6 +121,7 @@ func (s *shard[In, Out]) replay(maxBytes int) (int, error) {
 		if b.NextOffset() <= s.load.pos {
 			continue // the batch that holds pos may begin before it, not end
 		}
+		s.passEpoch(b.LeaderEpoch())
 		if err := s.replayBatch(b); err != nil {
 			if !s.givenUp(b.BaseOffset()) {
 				return 0, s.unreadableBatch(b, err)

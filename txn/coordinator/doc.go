@@ -38,6 +38,8 @@
 //	    clients keep their epoch, so that all of theirs is synced.
 //	T9  Only its producer commits a transaction that does not wait for a second phase. A client's marker never
 //	    ends a part of a running transaction (client_marker.go).
+//	T10 After an unclean recovery of the log, the next new instance of a producer gets a new producer id, because
+//	    partitions may have seen higher epochs of the old one.
 //
 // Goroutines: none.
 package coordinator

@@ -83,7 +83,7 @@ func (s *state) continues(p coord.Producer) bool {
 	return p.ID == s.producer.ID || p.ID == s.next.ID || p.ID == s.previous && p.Epoch >= lastWriterEpoch
 }
 
-// bump gives the next epoch of an id at rest, or a new id when they have run out.
+// bump gives the next epoch of an id at rest, or a new id when they have run out or may have been used (T10).
 func (m *Machine) bump(t *txn, in *initInput) initOutput {
 	n := *t.state
 	n.status, n.timeout, n.started = Empty, in.timeout, -1
@@ -98,7 +98,8 @@ func (m *Machine) bump(t *txn, in *initInput) initOutput {
 		if asks {
 			n.lastEpoch = n.producer.Epoch
 		}
-		if n.producer.Epoch < lastWriterEpoch {
+		lost := !asks && t.outdated != nil && *t.outdated == n.producer.ID
+		if n.producer.Epoch < lastWriterEpoch && !lost {
 			n.producer.Epoch++
 			break
 		}

@@ -33,6 +33,8 @@ type txn struct {
 	queue []*latecomer
 	// alarm is the end of an open transaction's time, or of an idle id's.
 	alarm timer
+	// outdated is a producer id whose later epochs may have been lost with a part of the log (T10).
+	outdated *kafkaproto.ProducerID
 }
 
 // Machine is the state of one partition of __transaction_state (coord.Machine).
@@ -133,6 +135,13 @@ func (m *Machine) Apply(r *coord.Record) error {
 
 // ApplyMarker implements coord.Machine: nobody writes to this topic in a transaction.
 func (m *Machine) ApplyMarker(coord.Marker) {}
+
+// Recovered notes that the log may have lost later records of every transactional id that has been replayed.
+func (m *Machine) Recovered() {
+	for _, t := range m.ids {
+		t.outdated = new(t.producer.ID)
+	}
+}
 
 // Loaded implements coord.Machine: what was decided before gets its markers.
 func (m *Machine) Loaded(now coord.Now) {
