@@ -155,7 +155,7 @@ var mutants = []mutant{
 	{"queue: a record is archived before its dead letter is written", "controller/share/deadletters.go",
 		"	log.WhenAppended(appended, done)\n", "	_ = appended\n	done(nil)\n", queues(0)},
 	{"queue: a delay ends early", "controller/share/internal/window/window.go", "min(due, maxValue)", "min(due-20, maxValue)", queues(0)},
-	{"queue: retention follows only one group", "cmd/sluice/internal/acked/plan.go", "min(target, position)", "position", queues(0)},
+	{"queue: retention follows only one group", "cmd/sluice/internal/acked/plan.go", "min(target, finished)", "finished", queues(0)},
 	{"Produce with acks=all does not wait for the commit", "cmd/sluice/api/00_produce.go", "(op.acks == -1 || op.acks == 1", "(op.acks == 1",
 		queues(1)},
 	{"Produce reports a failed commit as a success", "cmd/sluice/api/00_produce.go", "op.committed(rp, t, err)", "op.committed(rp, t, nil)",
