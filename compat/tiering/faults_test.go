@@ -54,3 +54,28 @@ func TestBrokerStopsWhileTheDirectoryHangs(t *testing.T) {
 	r.Start()
 	r.awaitUploadedTo("orders", 10)
 }
+
+// The leader is a new replica, so only a follower has the records when the bucket loses them with their manifest.
+func TestFollowerRepairsTheBucket(t *testing.T) {
+	t.Parallel()
+	r := start(t, 3)
+	r.Sluice("topic create orders -p 1 -r 2 -c remote.storage.enable=true")
+	r.Sluice("partition move orders/0 --to 1,2 --wait")
+	r.Produce("orders", 0, 100)
+	r.awaitUploadedTo("orders", 100)
+	r.Sluice("partition move orders/0 --to 3,1 --wait")
+	r.Sluice("partition leader orders/0 3")
+	r.Await(`orders +0 +3 +100 +100 `, "remote status")
+	r.only(".manifest")
+	r.Sluice("config set topic orders remote.log.copy.disable=true")
+	for _, path := range append(r.objects(".data"), r.objects(".manifest")...) {
+		r.Must(os.Remove(path))
+	}
+	r.awaitStatus(1, `bad: orders/0, offsets 0 to 99: .*\.data`, "remote verify orders")
+	r.awaitStatus(1, `missing or corrupt object: orders/0 .*\.data`, "cluster health")
+	r.Sluice("config set topic orders remote.log.copy.disable=false local.retention.ms=1")
+	r.awaitEvicted("orders")
+	r.Holds("orders", 0, 100)
+	r.Await("checked 1 object", "remote verify orders")
+	r.Healthy()
+}

@@ -42,7 +42,7 @@ func TestCommandsReportABadObject(t *testing.T) {
 	r.Sluice("config set topic orders local.retention.ms=1")
 	r.awaitEvicted("orders")
 	r.Sluice("config set group jobs share.auto.offset.reset=earliest")
-	object, manifest := r.only(".data"), r.only(".manifest")
+	object := r.only(".data")
 	r.Must(os.Rename(object, object+".away"))
 	for _, flags := range []string{"-n 1", "-e -g billing", "-e --share -g jobs"} {
 		r.awaitStatus(1, "read orders/0: .*an object is missing or corrupt", "consume orders --timeout 1s "+flags)
@@ -55,10 +55,10 @@ func TestCommandsReportABadObject(t *testing.T) {
 	r.Await("checked 1 object", "remote verify orders")
 	r.Healthy()
 
-	r.Must(os.Rename(manifest, manifest+".away"))
+	r.Must(os.Remove(r.only(".manifest")))
 	r.awaitStatus(1, "bad: orders/0", "remote verify orders")
-	r.awaitStatus(1, `missing or corrupt object: orders/0 .*\.manifest`, "cluster health")
-	r.Must(os.Rename(manifest+".away", manifest))
+	r.Await("checked 1 object", "remote verify orders")
+	r.Healthy()
 	r.Holds("orders", 0, 1)
 
 	r.Sluice("config set broker sluice.remote.upload.interval.ms=3600000")

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"io"
+	"maps"
 	"slices"
 
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -143,13 +144,17 @@ type Inspector struct {
 	seen map[bucket.Item]*Inspected // nil for a corrupt object
 }
 
-// ForgetCorrupt makes the next call read the corrupt objects again.
-func (x *Inspector) ForgetCorrupt() {
-	for item, in := range x.seen {
-		if in == nil {
-			delete(x.seen, item)
-		}
-	}
+// Forget makes the next call read an object again.
+func (x *Inspector) Forget(name bucket.Name) {
+	key := x.Partition.DataKey(name)
+	maps.DeleteFunc(x.seen, func(item bucket.Item, _ *Inspected) bool { return item.Key == key })
+}
+
+// ForgetCorrupt is Forget for all corrupt objects. It reports whether there were any.
+func (x *Inspector) ForgetCorrupt() bool {
+	before := len(x.seen)
+	maps.DeleteFunc(x.seen, func(_ bucket.Item, in *Inspected) bool { return in == nil })
+	return len(x.seen) < before
 }
 
 // Inspect lists the partition's data objects, and downloads all but those that are among known with their size. It returns

@@ -25,6 +25,7 @@ type pointed struct {
 // manifest is a manifest as the cache keeps it.
 type manifest struct {
 	*pointed
+	header  bucket.Manifest // without its objects
 	objects []object
 	list    *segments.Objects
 }
@@ -64,7 +65,8 @@ func (p *pointed) decode(data []byte) (*content, error) {
 		return nil, kafkaproto.Corruptf("the manifest has offsets %d to %d, not %d to %d", has.Start, has.End-1, p.to.Start, p.to.End-1)
 	}
 	p.reader.health.keepListed(stored)
-	m := &manifest{pointed: p, objects: make([]object, len(stored.Objects))}
+	m := &manifest{pointed: p, header: *stored, objects: make([]object, len(stored.Objects))}
+	m.header.Objects = nil
 	all := make([]segments.Object, len(m.objects))
 	for i, o := range stored.Objects {
 		m.objects[i] = object{Object: o, in: m, index: i}

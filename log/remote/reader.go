@@ -107,6 +107,19 @@ func (r *Reader) Manifest(ctx context.Context, p bucket.Partition, to bucket.Poi
 	return m, err
 }
 
+// CachedManifest returns the manifest of a pointer if reads have left it in the cache, or nil.
+func (r *Reader) CachedManifest(p bucket.Partition, to bucket.Pointer) *bucket.Manifest {
+	c := r.loader.peek((&pointed{partition: p, to: to}).key())
+	if c == nil {
+		return nil
+	}
+	m := c.manifest.header
+	for _, o := range c.manifest.objects {
+		m.Objects = append(m.Objects, o.Object)
+	}
+	return &m
+}
+
 // Stats returns the current figures.
 func (r *Reader) Stats() Stats {
 	l := &r.loader

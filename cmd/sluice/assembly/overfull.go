@@ -107,5 +107,8 @@ func (o *overfullReplicas) handle(_ context.Context, from kafkaproto.NodeID, bod
 	if !assigned || r.ID != req.Replica || !r.State.Wanted() || r.State == meta.ReplicaActive && !state.Settled() {
 		return nil, kafkaproto.Faultf(kerr.ReassignmentInProgress, "the controller would not replace replica %d of %s now", req.Replica, p.TP())
 	}
+	if err := o.b.Tiering().CheckDiscard(p, req.End); err != nil {
+		return nil, err
+	}
 	return nil, p.CheckDiscard(req.Replica, req.Epoch, req.End)
 }

@@ -30,6 +30,7 @@ func (b *Broker) attachBucket(o *store.Options) {
 	}
 	co := tiering.ConfirmerOptions{
 		Clock: b.o.Clock, Logger: b.o.Logger.With("component", "tiering"), Config: b.remoteSettings, Store: b.guard, Tenure: b.guard.Tenure,
+		Random: b.o.Random,
 	}
 	if b.o.Simulation != nil {
 		ro.Go, co.Scheduler = b.o.Simulation.Tasks.Go, b.o.Simulation.Tasks
@@ -50,6 +51,7 @@ func (b *Broker) startTiering() {
 	o := tiering.Options{
 		Clock: b.o.Clock, Logger: b.o.Logger.With("component", "tiering"),
 		Config: b.remoteSettings, Store: b.guard, Owned: b.guard.Owned, Reader: b.objects.reader, Refresh: b.refresh,
+		Confirmer: b.objects.confirmer,
 	}
 	if b.guard != nil {
 		o.Random = b.o.Random

@@ -3,7 +3,9 @@ package tiering
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -16,10 +18,11 @@ import (
 	"github.com/sluicelog/sluice/log/store"
 )
 
-// ConfirmerOptions are the surroundings of a Confirmer. Only Scheduler may be nil.
+// ConfirmerOptions are the surroundings of a Confirmer. Only Random and Scheduler may be nil.
 type ConfirmerOptions struct {
 	Clock  clock.Clock
 	Logger *slog.Logger
+	Random io.Reader
 	Config func() *config.Remote
 	Store  bucket.Store
 	// Tenure identifies the current uninterrupted ownership of the prefix, and is 0 without one.
@@ -37,6 +40,7 @@ type Confirmer struct {
 	running  sync.WaitGroup
 
 	mu      sync.Mutex
+	random  *rand.Rand
 	byLog   map[*store.Log]*replica
 	all     []*replica // in a repeatable order; only poll removes from it
 	queue   []*replica
@@ -47,8 +51,10 @@ type Confirmer struct {
 // replica is what a Confirmer knows of one log.
 type replica struct {
 	log       *store.Log
-	committed bucket.Pointer // zero once the log is no longer tracked
-	found     bucket.Pointer // its manifest was read in tenure
+	committed bucket.Pointer  // zero once the log is no longer tracked
+	found     bucket.Pointer  // its manifest was read in tenure
+	bad       []bucket.Object // that this manifest marks
+	supplied  []bucket.Object // only the worker uses it
 	tenure    uint64
 	busy      bool // queued, or being read
 	failures  int  // for committed
@@ -57,7 +63,8 @@ type replica struct {
 
 // NewConfirmer does no I/O. Close must follow.
 func NewConfirmer(o ConfirmerOptions) *Confirmer {
-	c := &Confirmer{o: o, requests: &requests{store: o.Store, clock: o.Clock}, byLog: map[*store.Log]*replica{}}
+	c := &Confirmer{o: o, random: newRandom(o.Random), byLog: map[*store.Log]*replica{}}
+	c.requests = &requests{store: o.Store, clock: o.Clock, rate: func() int64 { return o.Config().CopyRate }, scheduler: o.Scheduler}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }
@@ -89,6 +96,9 @@ func (c *Confirmer) End(l *store.Log) kafkaproto.Offset {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r := c.byLog[l]; r != nil && r.tenure != 0 && r.tenure == c.o.Tenure() {
+		if o, ok := held(l, r.bad); ok {
+			return min(r.found.End, o.Base)
+		}
 		return r.found.End
 	}
 	return 0
@@ -112,7 +122,8 @@ func (c *Confirmer) poll() {
 
 // consider queues a replica whose manifest is due to be read. The caller holds mu.
 func (c *Confirmer) consider(r *replica, tenure uint64) {
-	confirmed := r.found == r.committed && r.tenure == tenure
+	_, supplies := held(r.log, r.bad)
+	confirmed := r.found == r.committed && r.tenure == tenure && (!supplies || c.o.Clock.Steady() < r.retryAt)
 	if confirmed || r.busy || tenure == 0 || r.committed.State == bucket.Off || r.failures > 0 && c.o.Clock.Steady() < r.retryAt ||
 		c.ctx.Err() != nil {
 		return
@@ -132,11 +143,17 @@ func (c *Confirmer) consider(r *replica, tenure uint64) {
 func (c *Confirmer) work() {
 	for r, to := c.dequeue(); r != nil; r, to = c.dequeue() {
 		tenure := c.o.Tenure() // before the request, so that a claim during it voids the result
-		err := c.confirm(r.log, to)
-		switch failures := c.settle(r, to, tenure, err); {
-		case err == nil:
+		m, err := c.confirm(r.log, to)
+		if err == nil {
+			bad := slices.DeleteFunc(m.Objects, func(o bucket.Object) bool { return !o.MarkedBad() })
+			c.found(r, to, tenure, append([]bucket.Object(nil), bad...))
 			r.log.RetryDeletion()
-		case failures == lostAfter && remote.IsBad(err):
+			if err := c.supply(r, bad); err != nil && c.ctx.Err() == nil {
+				c.o.Logger.Warn("failed to upload the records of a missing or corrupt object; this replica keeps them and retries",
+					"partition", r.log.TP().String(), "error", err)
+			}
+		}
+		if failures := c.settle(r, to, err); failures == lostAfter && remote.IsBad(err) {
 			c.o.Logger.Warn("the committed manifest is missing or corrupt; this replica keeps its uploaded segments; run sluice remote verify",
 				"partition", r.log.TP().String(), "error", err)
 		}
@@ -145,18 +162,17 @@ func (c *Confirmer) work() {
 
 // confirm reads the manifest of a pointer. The leader deletes an old manifest even if a follower has not applied a newer
 // pointer, and a follower with a full disk cannot apply one before it evicts. On a low disk, a successor therefore counts.
-func (c *Confirmer) confirm(l *store.Log, to bucket.Pointer) error {
-	p := bucket.Partition{Topic: l.ID().Topic, Index: l.ID().Partition}
-	_, err := remote.GetManifest(c.ctx, c.requests, p, to)
+func (c *Confirmer) confirm(l *store.Log, to bucket.Pointer) (*bucket.Manifest, error) {
+	m, err := remote.GetManifest(c.ctx, c.requests, prefixOf(l), to)
 	if !errors.Is(err, bucket.ErrNotFound) || to.End == 0 || !l.LowDisk() {
-		return err
+		return m, err
 	}
-	m, newest, newestErr := remote.NewestManifest(c.ctx, c.requests, p)
+	m, newest, newestErr := remote.NewestManifest(c.ctx, c.requests, prefixOf(l))
 	if newestErr != nil || newest.State != bucket.Tiered || newest.Manifest.Compare(to.Manifest) <= 0 || newest.End < to.End ||
 		to.End > m.LogStart && differ(epochAt(m.Epochs, to.End-1), l.EpochOf(to.End-1)) {
-		return err
+		return nil, err
 	}
-	return nil
+	return m, nil
 }
 
 // dequeue ends the worker if it returns nil.
@@ -174,13 +190,20 @@ func (c *Confirmer) dequeue() (*replica, bucket.Pointer) {
 	return nil, bucket.Pointer{}
 }
 
-// settle takes the result of a request, and returns the failures in a row of the committed manifest.
-func (c *Confirmer) settle(r *replica, to bucket.Pointer, tenure uint64, err error) int {
+// found takes a manifest that was read.
+func (c *Confirmer) found(r *replica, to bucket.Pointer, tenure uint64, bad []bucket.Object) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r.found, r.tenure, r.bad = to, tenure, bad
+}
+
+// settle ends the work on a replica, and returns the failures in a row of the committed manifest.
+func (c *Confirmer) settle(r *replica, to bucket.Pointer, err error) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch r.busy = false; {
 	case err == nil:
-		r.found, r.tenure, r.failures = to, tenure, 0
+		r.failures, r.retryAt = 0, c.o.Clock.Steady()+min(c.o.Config().UploadInterval, maxBackoff)
 	case to == r.committed:
 		r.retryAt = c.o.Clock.Steady() + min(minBackoff<<min(r.failures, 16), maxBackoff)
 		if r.failures++; remote.IsBad(err) {

@@ -4,7 +4,7 @@
 //	Service   one timer polls the led partitions, and queues those with a due step for a bounded pool
 //	machine   the pure state of one partition in one term: chooses the next step, and builds each manifest
 //	job       performs steps: store requests with deadlines, reads of the local log, commits of the pointer
-//	Confirmer on every replica, reads the committed manifest
+//	Confirmer on every replica, reads the committed manifest, and supplies the records of its bad objects
 //
 // A leader makes one change at a time: it puts objects, puts a manifest, and commits the pointer. Appends, merges,
 // expiry, repair, renewals and disabling differ only in the manifest.
@@ -24,6 +24,10 @@
 //	T8  A replica deletes or omits only records of a committed manifest that its broker has read since it last gained
 //	    the ownership, and none once it has found the committed manifest missing or corrupt. On a low disk, a
 //	    later manifest that covers the same records stands in for a missing one.
+//	T9  A leader marks the bad objects that it cannot repair at once in the manifest. Every replica then keeps their
+//	    records, and uploads them as objects that no manifest names. The leader copies those under names of its own.
+//	T10 A lost manifest is replaced from the log, the cache or the objects, with gaps for the offsets that they lack. Only
+//	    this is exempt from B2. No data object is deleted while the manifest has a newer one that is bad, or a newer gap.
 //
 // Service.mu is never held during a request, a disk read or a commit (B6).
 //

@@ -124,28 +124,6 @@ func TestObjectThatFailsVerificationIsRepairedBeforeItsEviction(t *testing.T) {
 	})
 }
 
-func TestUploadsResumeOnceTheRecordsOfALostManifestAreDeleted(t *testing.T) {
-	withRig(t, func(r *rig) { r.config.Tiering.LocalBytes = 8 << 10 }, func(r *rig) {
-		r.produce(100)
-		r.awaitUpload(2 * interval)
-		r.awaitNoGarbage()
-		r.bucket.SetObject(prefix.ManifestKey(r.pointer().Manifest), nil)
-		r.produce(1)
-		r.await(2*interval, "the advice", func() bool { return strings.Contains(r.status().Failure, "delete the records below") })
-		local := r.status().LocalStart
-		r.produce(100)
-		if time.Sleep(interval); r.status().LocalStart != local {
-			r.t.Fatalf("records left the disk without a manifest: %+v", r.status())
-		}
-		_, err := r.partition().DeleteRecords(local)
-		r.must(err)
-		r.awaitUpload(3 * maxBackoff)
-		if m := r.manifest(); m.Objects[0].Base != local {
-			r.t.Errorf("%+v", m)
-		}
-	})
-}
-
 func TestDisabledBackupReleasesTheCleanerWithoutABucket(t *testing.T) {
 	withRig(t, compacted, func(r *rig) {
 		r.produce(1)

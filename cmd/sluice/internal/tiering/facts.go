@@ -69,6 +69,12 @@ func (f *facts) state() bucket.State {
 	return bucket.Tiered
 }
 
+// rebuildable reports whether the objects hold uncompacted records that the partition relies on. Any copy of a range of
+// offsets can then replace any other.
+func (f *facts) rebuildable() bool {
+	return f.state() == bucket.Tiered && f.committed.State == bucket.Tiered
+}
+
 // conflicts reports a compacted topic with records that may be only in the bucket, and that nobody has given up.
 func (f *facts) conflicts() bool {
 	return f.compact && f.committed.State == bucket.Tiered && !f.deleteOnDisable && f.committed.End > f.logStart

@@ -2,6 +2,7 @@ package tiering
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -10,7 +11,7 @@ import (
 	"github.com/sluicelog/sluice/log/bucket"
 )
 
-// maxBad bounds the bad objects that a partition remembers.
+// maxBad bounds the bad objects that a partition reports, and those of each kind of report that it remembers.
 const maxBad = 64
 
 // inventory is what a leader has learned from listing its prefix.
@@ -25,7 +26,13 @@ type inventory struct {
 	// sweep is a manifest that this term has committed (T3), or zero. Its garbage is deleted at sweepAt.
 	sweep   bucket.Name
 	sweepAt time.Duration
+	// bad are the head's missing, corrupt and marked objects. The last listing lacked those in missing.
 	bad     []bucket.Object
+	missing map[bucket.Name]bool
+	// searchAt is when to look for their records in other objects.
+	searchAt time.Duration
+	// unchecked reports that reads have failed on further objects since.
+	unchecked bool
 	// A listing does not show corruption. Merges have found the corrupt objects, and reads the reported ones.
 	corrupt, reported []bucket.Name
 }
@@ -64,9 +71,29 @@ func unreferenced(listing []entry, m *bucket.Manifest) []entry {
 	return slices.DeleteFunc(slices.Clone(listing), func(e entry) bool { return used[entry{name: e.name, manifest: e.manifest}] })
 }
 
-// garbage returns what a sweep deletes (T3).
-func garbage(listing []entry, m *bucket.Manifest) []entry {
-	return slices.DeleteFunc(unreferenced(listing, m), func(e entry) bool { return e.name.Compare(m.Name) >= 0 })
+// garbage returns what a sweep deletes (T3). A data object that is older than a bad one may have the only copy of its
+// records (T10).
+func garbage(listing []entry, m *bucket.Manifest, bad []bucket.Object) []entry {
+	var newestBad bucket.Name
+	sizes := dataSizes(listing)
+	for i, o := range slices.Concat(bad, m.Objects) {
+		if (i < len(bad) || sizes[o.Name] != o.Size) && o.Name.Compare(newestBad) > 0 && m.State == bucket.Tiered {
+			newestBad = o.Name
+		}
+	}
+	return slices.DeleteFunc(unreferenced(listing, m), func(e entry) bool {
+		return e.name.Compare(m.Name) >= 0 || !e.manifest && e.name.Compare(newestBad) <= 0
+	})
+}
+
+func dataSizes(listing []entry) map[bucket.Name]int64 {
+	sizes := make(map[bucket.Name]int64, len(listing))
+	for _, e := range listing {
+		if !e.manifest {
+			sizes[e.name] = e.size
+		}
+	}
+	return sizes
 }
 
 // scheduleSweep keeps an earlier sweep, so that constant changes do not put off deletion.
@@ -93,7 +120,7 @@ func (m *machine) ownsHead(f *facts) bool {
 // setReported takes the objects that reads currently fail on.
 func (m *machine) setReported(names []bucket.Name, f *facts) {
 	if v := &m.inventory; !slices.Equal(names, v.reported) {
-		v.reported, v.surveyAt = names, f.now
+		v.reported, v.surveyAt, v.unchecked = names, f.now, len(names) > 0
 	}
 }
 
@@ -134,45 +161,56 @@ func (m *machine) surveyed(f *facts, listing []entry, base *bucket.Manifest, crc
 	if !v.surveyed && !m.head.unreadable && !m.adopt(f, base, crc) {
 		return
 	}
-	v.surveyed, v.unconfirmed, v.surveyAt = true, false, f.now+surveyInterval
+	v.surveyed, v.unconfirmed, v.unchecked, v.surveyAt = true, false, false, f.now+surveyInterval
 	if m.head.unreadable {
 		return
 	}
-	for _, e := range unreferenced(listing, base) {
-		switch {
-		case e.name.Term > m.term:
-		case m.ownsHead(f) && e.name.Compare(base.Name) < 0:
-			v.scheduleSweep(base.Name, f.now+f.deleteDelay)
-		default:
-			v.strays = true
-		}
-	}
-	sizes := make(map[bucket.Name]int64, len(listing))
-	for _, e := range listing {
-		if !e.manifest {
-			sizes[e.name] = e.size
-		}
-	}
-	v.bad = nil
+	sizes := dataSizes(listing)
+	v.bad, v.missing, v.searchAt = nil, map[bucket.Name]bool{}, f.now
 	for _, o := range base.Objects {
-		if len(v.bad) < maxBad && (sizes[o.Name] != o.Size || slices.Contains(v.corrupt, o.Name) || slices.Contains(v.reported, o.Name)) {
+		if _, listed := sizes[o.Name]; !listed {
+			v.missing[o.Name] = true
+		}
+		if sizes[o.Name] != o.Size || slices.Contains(v.corrupt, o.Name) || slices.Contains(v.reported, o.Name) {
 			v.bad = append(v.bad, o)
 		}
 	}
-	if len(v.bad) > 0 { // an operator may put them back, and there may be more
-		v.surveyAt = f.now + f.deleteDelay
+	v.keep(f, base)
+	for _, e := range unreferenced(listing, base) {
+		if e.name.Term <= m.term && !(m.ownsHead(f) && e.name.Compare(base.Name) < 0) {
+			v.strays = true
+		}
 	}
-	v.keep(base)
+	if m.ownsHead(f) && len(garbage(listing, base, v.bad)) > 0 {
+		v.scheduleSweep(base.Name, f.now+f.deleteDelay)
+	}
 	_, m.head.mergeAtMs = m.mergeable(f, base.Objects)
 }
 
-// keep forgets the bad objects that a manifest does not name.
-func (v *inventory) keep(m *bucket.Manifest) {
-	gone := func(n bucket.Name) bool {
-		return !slices.ContainsFunc(m.Objects, func(o bucket.Object) bool { return o.Name == n })
+// badNames returns the names of the bad objects.
+func (v *inventory) badNames() map[bucket.Name]bool {
+	names := make(map[bucket.Name]bool, len(v.bad))
+	for _, o := range v.bad {
+		names[o.Name] = true
 	}
-	v.corrupt = slices.DeleteFunc(v.corrupt, gone)
-	v.bad = slices.DeleteFunc(v.bad, func(o bucket.Object) bool { return gone(o.Name) })
+	return names
+}
+
+// keep forgets the bad objects that a manifest does not name, and adds those that it marks.
+func (v *inventory) keep(f *facts, m *bucket.Manifest) {
+	v.corrupt = slices.DeleteFunc(v.corrupt, func(n bucket.Name) bool {
+		return !slices.ContainsFunc(m.Objects, func(o bucket.Object) bool { return o.Name == n })
+	})
+	known := v.badNames()
+	v.bad = nil
+	for _, o := range m.Objects {
+		if known[o.Name] || o.MarkedBad() {
+			v.bad = append(v.bad, o)
+		}
+	}
+	if len(v.bad) > 0 && !f.rebuildable() { // an operator may put them back
+		v.surveyAt = min(v.surveyAt, f.now+f.deleteDelay)
+	}
 }
 
 // adopt makes a manifest from the bucket the head, unless it contradicts the log.
@@ -217,16 +255,32 @@ func (m *machine) reconsider(f *facts) {
 	switch {
 	case m.stopped != "" && !m.head.unreadable && f.abandons(): // the next listing stops again for a later term
 		m.stopped, m.head.unreadable, v.surveyed = "", true, false
-	case m.head.unreadable && !f.allLocal() && f.state() != bucket.Off: // nothing can replace the manifest any more
+	case m.head.unreadable && !f.allLocal() && f.state() != bucket.Off && !f.rebuildable(): // nothing can replace the manifest any more
 		m.head.unreadable, v.surveyed, v.surveyAt = false, false, f.now
 	}
 }
 
+// unsure reports a reason to doubt all objects.
+func (m *machine) unsure() bool {
+	return m.stopped != "" || m.inventory.unconfirmed || m.inventory.unchecked || m.head.unreadable ||
+		slices.ContainsFunc(m.retries, func(r retry) bool { return lacksManifest(r.err) })
+}
+
 // doubts reports whether the local records may be the only copy, although the committed pointer covers them (T7).
 func (m *machine) doubts(f *facts) bool {
-	_, repairable := m.repairable(f)
-	return m.stopped != "" || m.inventory.unconfirmed || m.head.unreadable || repairable ||
-		slices.ContainsFunc(m.retries, func(r retry) bool { return lacksManifest(r.err) })
+	return m.unsure() || endingAfter(m.inventory.bad, max(f.localStart, f.logStart)) < len(m.inventory.bad)
+}
+
+// doubtedFrom is the first offset of which another replica may have the only copy.
+func (m *machine) doubtedFrom(f *facts) kafkaproto.Offset {
+	bad := m.inventory.bad
+	switch i := endingAfter(bad, f.logStart); {
+	case m.unsure():
+		return 0
+	case i < len(bad):
+		return bad[i].Base
+	}
+	return math.MaxInt64
 }
 
 // lost handles a manifest that stays missing or corrupt. Where nothing can replace it, the step keeps failing.
@@ -239,7 +293,7 @@ func (m *machine) lost(f *facts, name bucket.Name) {
 		if f.committed.Manifest != (bucket.Name{}) {
 			v.rejected = name
 		}
-	case f.allLocal() || f.state() == bucket.Off:
+	case f.allLocal() || f.state() == bucket.Off || f.rebuildable():
 		m.head.unreadable, v.sweep = true, bucket.Name{}
 	}
 }

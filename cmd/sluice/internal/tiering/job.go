@@ -65,6 +65,11 @@ type backend interface {
 	merge(ctx context.Context, run []bucket.Object, name bucket.Name) (bucket.Object, error)
 	// differs reports whether the log has other records than the end of an object.
 	differs(ctx context.Context, o bucket.Object) (bool, error)
+	// recover returns the objects, epochs and transactions of a lost manifest. Its new gaps have no name.
+	recover(ctx context.Context, f *facts, lost bucket.Pointer) (*bucket.Manifest, error)
+	// sources returns all other intact data objects that agree with the log.
+	sources(ctx context.Context, f *facts, except []bucket.Object) ([]bucket.Object, error)
+	extract(ctx context.Context, from part, name bucket.Name) (bucket.Object, error)
 }
 
 // job performs the steps of one machine.
@@ -90,10 +95,6 @@ func (j job) perform(ctx context.Context, s step, f *facts, jitter float64) (fai
 		return 1, err
 	}
 	bad, isBad := errors.AsType[*badObject](err)
-	if isBad && bad.manifest && bad.name == f.committed.Manifest && !f.allLocal() {
-		err = fmt.Errorf("%w; if you cannot put it back, make the replica with the most local records the leader; "+
-			"on this one, delete the records below offset %d to resume uploads", err, f.localStart)
-	}
 	failures = j.failed(s, f, err, jitter)
 	if isBad && failures >= lostAfter {
 		if bad.manifest {
@@ -123,6 +124,10 @@ func (j job) dispatch(ctx context.Context, s step, f *facts) error {
 		return j.drop(ctx)
 	case stepRenew:
 		return j.renew(ctx, f)
+	case stepRebuild:
+		return j.rebuild(ctx, f)
+	case stepSalvage:
+		return j.salvage(ctx, f)
 	}
 	return j.change(ctx, s, f)
 }
@@ -189,7 +194,7 @@ func (j job) sweep(ctx context.Context, f *facts) error {
 		return err
 	}
 	why := gate.Recorded("a committed manifest that omits it")
-	doomed := garbage(listing, manifest)
+	doomed := garbage(listing, manifest, j.inventory.bad)
 	for _, e := range doomed[:min(len(doomed), maxDeletions)] {
 		if err := f.gate.Pass(e.key(manifest.Partition), why, func() error { return j.backend.delete(ctx, e) }); err != nil {
 			return err

@@ -19,7 +19,9 @@ const (
 	stepDrop                // commit an empty manifest that ends tiering
 	stepFreeze              // stop cleaning, for a backup's first manifest
 	stepRenew               // upload the whole log
+	stepRebuild             // replace a lost manifest
 	stepRepair              // upload the range of a bad object again
+	stepSalvage             // replace a bad object from other objects
 	stepAppend              // upload the next records
 	stepRewrite             // commit a manifest without new objects
 	stepMerge               // replace small objects with one
@@ -27,8 +29,8 @@ const (
 )
 
 func (s step) String() string {
-	return [...]string{"commit", "mark stale", "list", "delete", "disable", "start backup", "renew", "repair", "upload", "write manifest",
-		"merge", "none"}[s]
+	return [...]string{"commit", "mark stale", "list", "delete", "disable", "start backup", "renew", "rebuild manifest", "repair",
+		"salvage", "upload", "write manifest", "merge", "none"}[s]
 }
 
 // usesStore reports whether the step can wait for the object store.
@@ -66,7 +68,7 @@ type head struct {
 	logStart            kafkaproto.Offset
 	writtenMs, oldestMs int64 // of the manifest, and of its oldest object
 	mergeAtMs           int64
-	unreadable          bool // only a renewal can replace it
+	unreadable          bool // only a renewal or a rebuild can replace it
 }
 
 // backupState is what the leader of a compacted topic remembers.
@@ -177,6 +179,8 @@ func (m *machine) due(s step, f *facts) bool {
 		return s == stepFreeze && f.copying() && f.allLocal() && (f.committed.State == bucket.Off || f.now >= m.backup.renewAt)
 	case s == stepRenew:
 		return f.copying() && f.allLocal() && f.decided >= m.reach(f) && (f.frozen() || m.head.unreadable || m.worthRenewing(f))
+	case s == stepRebuild:
+		return m.head.unreadable && f.rebuildable() && !(f.copying() && f.allLocal())
 	case f.frozen() || m.head.unreadable:
 		return false
 	}
@@ -189,10 +193,12 @@ func (m *machine) changeDue(s step, f *facts) bool {
 	case stepRepair:
 		_, ok := m.repairable(f)
 		return ok
+	case stepSalvage:
+		return f.rebuildable() && len(m.inventory.bad) > 0 && f.now >= m.inventory.searchAt && !m.unmarked(f)
 	case stepAppend:
 		return m.appendDue(f)
 	case stepRewrite:
-		return m.outdated(f) && !m.appendDue(f)
+		return m.unmarked(f) || m.outdated(f) && !m.appendDue(f)
 	case stepMerge:
 		return f.copying() && m.head.Bytes > 0 && f.nowMs >= m.head.mergeAtMs
 	}
@@ -249,6 +255,11 @@ func (m *machine) repairable(f *facts) (bucket.Object, bool) {
 		}
 	}
 	return bucket.Object{}, false
+}
+
+// unmarked reports a bad object of which the manifest does not notify the followers yet (T9).
+func (m *machine) unmarked(f *facts) bool {
+	return f.rebuildable() && slices.ContainsFunc(m.inventory.bad, func(o bucket.Object) bool { return !o.MarkedBad() })
 }
 
 // propose records that a pointer is about to be committed.

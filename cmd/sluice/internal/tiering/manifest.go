@@ -20,8 +20,8 @@ type upload struct {
 	crossing []bucket.Crossing
 }
 
-// successor returns the manifest that follows prev. The upload's objects replace those that they overlap, and expired
-// objects are dropped.
+// successor returns the manifest that follows prev. The upload's objects replace those that they overlap, expired
+// objects are dropped, and bad ones are marked.
 func (m *machine) successor(f *facts, prev *bucket.Manifest, u upload) *bucket.Manifest {
 	next := &bucket.Manifest{Name: m.name(), State: f.state(), WrittenMs: f.nowMs}
 	if next.State == bucket.Off {
@@ -45,6 +45,12 @@ func (m *machine) successor(f *facts, prev *bucket.Manifest, u upload) *bucket.M
 		next.Epochs = next.Epochs[1:]
 	}
 	next.Objects = next.Objects[endingAfter(next.Objects, next.LogStart):]
+	bad := m.inventory.badNames()
+	for i, o := range next.Objects {
+		if bad[o.Name] && next.State == bucket.Tiered {
+			next.Objects[i] = o.MarkBad()
+		}
+	}
 	return next
 }
 
@@ -81,18 +87,19 @@ func (m *machine) setHead(f *facts, manifest *bucket.Manifest, crc uint32) {
 	for _, o := range manifest.Objects {
 		m.head.oldestMs = min(m.head.oldestMs, o.FirstWrittenMs)
 	}
-	m.inventory.keep(manifest)
+	m.inventory.keep(f, manifest)
 	_, m.head.mergeAtMs = m.mergeable(f, manifest.Objects)
 }
 
 // mergeable returns the first run of small objects that one object can replace, and the time from which the run can no
 // longer grow.
 func (m *machine) mergeable(f *facts, objects []bucket.Object) (run []bucket.Object, atMs int64) {
+	bad := m.inventory.badNames()
 	for len(objects) > 1 {
 		n, bytes, closesMs := 0, int64(0), objects[0].FirstWrittenMs+f.mergeSpan.Milliseconds()
 		for _, o := range objects[:min(len(objects), maxMerged)] {
 			bytes += o.Bytes
-			if o.Bytes > f.objectBytes/2 || bytes > f.objectBytes || o.FirstWrittenMs >= closesMs || slices.Contains(m.inventory.bad, o) {
+			if o.Bytes > f.objectBytes/2 || bytes > f.objectBytes || o.FirstWrittenMs >= closesMs || bad[o.Name] {
 				break
 			}
 			n++

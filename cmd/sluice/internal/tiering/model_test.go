@@ -44,14 +44,17 @@ type model struct {
 	stored map[entry]*stored
 	used   map[entry]bool
 	lost   map[bucket.Name]bool
-	late   []func()
-	seen   map[step]int
-	err    error
+	// lostManifests are still cached.
+	lostManifests map[bucket.Name]*bucket.Manifest
+	late          []func()
+	seen          map[step]int
+	err           error
 }
 
 type stored struct {
 	size     int64
 	manifest *bucket.Manifest
+	object   bucket.Object
 	// cleaned is how far the source was compacted: tombstones below it are gone, with the records that they cover.
 	cleaned kafkaproto.Offset
 }
@@ -71,6 +74,7 @@ func newModel(seed uint64, f flaw) *model {
 	w := &model{
 		rng: rand.New(rand.NewPCG(seed, 7)), flaw: f, faults: true, evicts: seed%4 != 0,
 		stored: map[entry]*stored{}, used: map[entry]bool{}, lost: map[bucket.Name]bool{}, seen: map[step]int{},
+		lostManifests: map[bucket.Name]*bucket.Manifest{},
 	}
 	w.log = facts{
 		settings: settings{
@@ -228,7 +232,7 @@ func (l *leader) put(_ context.Context, m *bucket.Manifest) (uint32, error) {
 	prev := l.m.head.Manifest
 	s := l.w.stored[entry{name: prev, manifest: true}]
 	for i, o := range m.Objects {
-		if o.Name.Compare(prev) <= 0 && s != nil && !slices.Contains(s.manifest.Objects, o) {
+		if o.Name.Compare(prev) <= 0 && s != nil && !slices.ContainsFunc(s.manifest.Objects, func(p bucket.Object) bool { return p.Name == o.Name }) {
 			l.w.fail("B2: %s names %s, which is not in its predecessor %s", m.Name, o.Name, prev)
 		}
 		if i > 0 && m.Objects[i-1].Next != o.Base || i == len(m.Objects)-1 && o.Next != m.End {
@@ -246,7 +250,7 @@ func (l *leader) delete(_ context.Context, e entry) error {
 func (l *leader) putObject(f *facts, name bucket.Name, base, next, cleaned kafkaproto.Offset) (bucket.Object, error) {
 	size := int64(next - min(max(base, cleaned/2), next))
 	o := bucket.Object{Name: name, Base: base, Next: next, Bytes: size, Size: size + 1, FirstWrittenMs: f.nowMs, WrittenMs: f.nowMs}
-	return o, l.store(entry{name: name}, &stored{size: o.Size, cleaned: cleaned})
+	return o, l.store(entry{name: name}, &stored{size: o.Size, object: o, cleaned: cleaned})
 }
 
 func (l *leader) copy(_ context.Context, f *facts, s span, name func() bucket.Name) (upload, error) {
@@ -300,7 +304,7 @@ func (w *model) check() {
 	for _, name := range []bucket.Name{p.Manifest, newest} {
 		s := w.stored[entry{name: name, manifest: true}]
 		if s == nil {
-			if name != (bucket.Name{}) {
+			if name != (bucket.Name{}) && w.lostManifests[name] == nil {
 				w.fail("B5: the manifest %s is gone", name)
 			}
 			continue
@@ -309,7 +313,7 @@ func (w *model) check() {
 		for _, o := range s.manifest.Objects {
 			data := w.stored[entry{name: o.Name}]
 			if data == nil {
-				if !w.lost[o.Name] {
+				if !w.lost[o.Name] && !o.IsGap() {
 					w.fail("B5: %s of the manifest %s is gone", o.Name, name)
 				}
 				continue
@@ -351,12 +355,8 @@ func (w *model) event() {
 		log.enabled, log.deleteOnDisable = false, true
 	case n > 305 && n < 320:
 		log.enabled, log.paused = true, n == 306
-	case n == 320 && !w.evicts && p.Manifest != (bucket.Name{}):
-		if objects := w.stored[entry{name: p.Manifest, manifest: true}].manifest.Objects; len(objects) > 0 {
-			name := objects[w.rng.IntN(len(objects))].Name
-			delete(w.stored, entry{name: name})
-			w.lost[name] = true
-		}
+	case n >= 320 && n < 323:
+		w.lose(n == 322)
 	case n > 900 && len(w.late) > 0:
 		i := w.rng.IntN(len(w.late))
 		w.late[i]()
@@ -400,6 +400,7 @@ func (w *model) heal() {
 		for quiet := 0; quiet < 50 && w.err == nil; quiet++ {
 			l, before := w.current(), len(w.used)+len(w.stored)<<20
 			w.log.now += step
+			w.supply()
 			for range 10 {
 				l.resume()
 			}
@@ -430,7 +431,7 @@ func (w *model) heal() {
 		w.fail("orphans remain: %v", orphans)
 	}
 	for _, o := range m.Objects {
-		if w.lost[o.Name] || o.Next <= w.log.logStart {
+		if w.lost[o.Name] || o.MarkedBad() || o.Next <= w.log.logStart {
 			w.fail("%s is lost or expired, and still in the manifest", o.Name)
 		}
 	}

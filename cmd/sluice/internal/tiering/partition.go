@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/remote"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/engine"
 )
@@ -30,6 +31,8 @@ type partition struct {
 	running sync.Mutex
 	m       *machine // nil until the leader is ready
 	backlog measuredBacklog
+	// inspector is empty unless the partition has lost a manifest or an object.
+	inspector remote.Inspector
 
 	// Service.mu guards the rest.
 	queued  [2]bool
@@ -80,13 +83,15 @@ func (p *partition) plan() (step, facts) {
 	if !p.leads() {
 		return stepNone, f
 	}
-	reported := p.unverified()
+	reported := append(p.unverified(), p.s.o.Confirmer.marked(p.engine.Log())...)
 	if p.s.anyBad.Load() {
 		for _, o := range p.s.o.Reader.BadObjects(p.key()) {
 			reported = append(reported, o.Name)
 		}
 	}
-	p.m.setReported(reported, &f)
+	if p.m.setReported(reported, &f); !p.m.head.unreadable && len(p.m.inventory.bad) == 0 {
+		p.inspector = remote.Inspector{Store: p.s.requests, Partition: p.key()}
+	}
 	next := p.m.next(&f)
 	p.engine.Log().DoubtRemote(p.m.doubts(&f))
 	p.s.mu.Lock()
@@ -99,12 +104,12 @@ func (p *partition) facts() (facts, bool) { return p.observe(), p.leads() }
 
 func (p *partition) observe() facts {
 	o, l := &p.s.o, p.engine.Log()
-	c, remote := l.Config(), o.Config()
+	c, broker := l.Config(), o.Config()
 	f := facts{
 		settings: settings{
 			enabled: c.Tiering.Enabled, paused: c.Tiering.CopyDisabled, deleteOnDisable: c.Tiering.DeleteOnDisable, compact: c.Compact,
 			objectBytes: min(int64(c.SegmentBytes), maxObjectBytes), mergeSpan: min(c.SegmentAge, maxMergeSpan),
-			maxCompactionLag: c.MaxCompactionLag, interval: remote.UploadInterval, deleteDelay: remote.DeleteDelay,
+			maxCompactionLag: c.MaxCompactionLag, interval: broker.UploadInterval, deleteDelay: broker.DeleteDelay,
 		},
 		now: o.Clock.Steady(), nowMs: clock.Millis(o.Clock.Now()), owned: o.Owned(),
 		committed: l.Remote(), epochAt: l.EpochOf, localBytes: l.Size(), gate: l.Gate(),
@@ -154,6 +159,9 @@ func (p *partition) run(next step, f *facts) {
 	if !p.leads() { // Track had nothing to cancel
 		return
 	}
+	if next == stepSurvey { // they may have been put back
+		p.inspector.ForgetCorrupt()
+	}
 	before, failing := p.m.head.Manifest, p.m.retryOf(next) != nil
 	failures, err := job{p.m, p}.perform(ctx, next, f, s.jitter())
 	log := s.o.Logger.With("partition", p.engine.TP().String())
@@ -180,7 +188,7 @@ func (s *Service) count(done step) {
 		s.merges.Add(1)
 	case stepRenew:
 		s.renewals.Add(1)
-	case stepRepair:
+	case stepRepair, stepSalvage, stepRebuild:
 		s.repairs.Add(1)
 	}
 }

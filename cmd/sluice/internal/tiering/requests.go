@@ -26,10 +26,10 @@ var errStalled = fmt.Errorf("the object store made no progress for %v", stallLim
 
 // requests is the store as jobs use it. It ends stalled requests, limits the upload rate and counts.
 type requests struct {
-	store bucket.Store
-	clock clock.Clock
-	rate  func() int64 // bytes per second; 0: no limit
-	wait  func(ctx context.Context, done <-chan struct{}) error
+	store     bucket.Store
+	clock     clock.Clock
+	rate      func() int64 // bytes per second; 0: no limit
+	scheduler Scheduler
 
 	puts, putBytes, putErrors, deletes, deleteErrors atomic.Int64
 
@@ -114,7 +114,7 @@ func (r *requests) pace(ctx context.Context, limit int64, n int) error {
 	for ; left > 0 && r.rate() == limit; left -= time.Second {
 		due := make(chan struct{})
 		timer := r.clock.AfterFunc(min(left, time.Second), func() { close(due) })
-		if err := r.wait(ctx, due); err != nil {
+		if err := wait(ctx, r.scheduler, due); err != nil {
 			timer.Stop()
 			return err
 		}

@@ -88,7 +88,7 @@ func (r *rig) start() {
 	r.must(err)
 	r.must(s.RaiseFormat(feature.Level6))
 	o := Options{
-		Clock: clock.System, Logger: logger, Config: r.remote.Load, Store: r.bucket, Owned: owned, Reader: reader,
+		Clock: clock.System, Logger: logger, Config: r.remote.Load, Store: r.bucket, Owned: owned, Reader: reader, Confirmer: confirmer,
 		Refresh: func(done func(error)) { done(nil) },
 	}
 	if r.detached {

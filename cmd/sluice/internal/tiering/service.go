@@ -38,7 +38,7 @@ type Scheduler interface {
 	Wait(ready func() bool)
 }
 
-// Options are the surroundings of a Service. Only Random, Reader, Scheduler and KeepFrom may be nil.
+// Options are the surroundings of a Service. Only Random, Reader, Confirmer, Scheduler and KeepFrom may be nil.
 type Options struct {
 	Clock  clock.Clock
 	Logger *slog.Logger
@@ -49,7 +49,8 @@ type Options struct {
 	Store bucket.Store
 	Owned func() bool
 	// Reader is nil on a broker without a bucket, whose leaders only release the cleaner.
-	Reader *remote.Reader
+	Reader    *remote.Reader
+	Confirmer *Confirmer
 	// Refresh calls done once the partitions have all settings that were committed before.
 	Refresh   func(done func(error))
 	Scheduler Scheduler
@@ -95,15 +96,19 @@ func laneOf(s step) int {
 
 // New returns a service without partitions.
 func New(o Options) *Service {
-	var seed [8]byte
-	_, _ = io.ReadFull(cmp.Or(o.Random, crand.Reader), seed[:]) // only jitter depends on it
 	s := &Service{
-		o: o, random: rand.New(rand.NewPCG(binary.BigEndian.Uint64(seed[:]), 0)), byID: map[kafkaproto.PartitionID]*partition{},
+		o: o, random: newRandom(o.Random), byID: map[kafkaproto.PartitionID]*partition{},
 		lanes: [2]lane{storeLane: {limit: storeWorkers}, markLane: {limit: markWorkers}},
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.requests = &requests{store: o.Store, clock: o.Clock, rate: func() int64 { return o.Config().CopyRate }, wait: s.wait}
+	s.requests = &requests{store: o.Store, clock: o.Clock, rate: func() int64 { return o.Config().CopyRate }, scheduler: o.Scheduler}
 	return s
+}
+
+func newRandom(source io.Reader) *rand.Rand {
+	var seed [8]byte
+	_, _ = io.ReadFull(cmp.Or(source, crand.Reader), seed[:]) // neither the system's source nor a simulation's fails
+	return rand.New(rand.NewPCG(binary.BigEndian.Uint64(seed[:]), 0))
 }
 
 // Track must be called after each change of a partition's leadership or settings. It does not block.
@@ -256,7 +261,7 @@ func (s *Service) jitter() float64 {
 }
 
 // wait blocks a job until done is closed or the context ends.
-func (s *Service) wait(ctx context.Context, done <-chan struct{}) error {
+func wait(ctx context.Context, scheduler Scheduler, done <-chan struct{}) error {
 	closed := func() bool {
 		select {
 		case <-done:
@@ -265,8 +270,8 @@ func (s *Service) wait(ctx context.Context, done <-chan struct{}) error {
 			return false
 		}
 	}
-	if s.o.Scheduler != nil {
-		s.o.Scheduler.Wait(func() bool { return closed() || ctx.Err() != nil })
+	if scheduler != nil {
+		scheduler.Wait(func() bool { return closed() || ctx.Err() != nil })
 	}
 	select {
 	case <-done:
@@ -286,7 +291,7 @@ func (s *Service) await(ctx context.Context, start func(done func(error))) error
 		result = err
 		close(done)
 	})
-	if err := s.wait(ctx, done); err != nil {
+	if err := wait(ctx, s.o.Scheduler, done); err != nil {
 		return err
 	}
 	return result

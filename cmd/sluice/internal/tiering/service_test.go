@@ -222,6 +222,7 @@ func TestBadObjectIsUploadedAgainOnlyFromLocalRecords(t *testing.T) {
 		r.await(2*deleteDelay, "the next listing", func() bool { return len(r.status().BadObjects) == 0 })
 		r.awaitNoGarbage()
 
+		first = prefix.DataKey(r.manifest().Objects[0].Name) // the leader has copied it
 		saved[100] ^= 1
 		r.bucket.SetObject(first, saved)
 		r.await(interval, "the report of a read", func() bool {

@@ -52,10 +52,14 @@ type report struct {
 	bad       []bucket.Name
 	// badManifest is a manifest on which a step fails.
 	badManifest bucket.Name
+	doubtedFrom kafkaproto.Offset
 }
 
 func (m *machine) report(f *facts) report {
-	r := report{writtenMs: m.head.writtenMs, emptyAt: m.emptyAt, stopped: m.stopped}
+	r := report{writtenMs: m.head.writtenMs, emptyAt: m.emptyAt, stopped: m.stopped, doubtedFrom: m.doubtedFrom(f)}
+	if m.head.unreadable && f.rebuildable() {
+		r.badManifest = m.head.Manifest
+	}
 	if f.conflicts() && r.stopped == "" {
 		r.stopped = "compaction is stopped, because records may be only in object storage; set cleanup.policy=delete, " +
 			"or give them up with remote.storage.enable=false and remote.log.delete.on.disable=true"
@@ -68,7 +72,7 @@ func (m *machine) report(f *facts) report {
 			r.badManifest = bad.name
 		}
 	}
-	for _, o := range m.inventory.bad {
+	for _, o := range m.inventory.bad[:min(len(m.inventory.bad), maxBad)] {
 		r.bad = append(r.bad, o.Name)
 	}
 	return r

@@ -1,0 +1,170 @@
+package tiering
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/remote"
+)
+
+// rebuild replaces a lost manifest that the leader's own log cannot replace.
+func (j job) rebuild(ctx context.Context, f *facts) error {
+	prev, err := j.backend.recover(ctx, f, j.head.Pointer)
+	if err != nil {
+		return err
+	}
+	for i, o := range prev.Objects {
+		if o.Name == (bucket.Name{}) {
+			prev.Objects[i] = bucket.Gap(j.name(), o.Base, o.Next, j.head.MaxTimestamp, f.nowMs)
+		}
+	}
+	j.inventory.surveyAt = f.now // a cached manifest does not show whether objects were lost with it
+	return j.publish(ctx, f, prev, upload{})
+}
+
+// salvage replaces a bad object with records from other objects: those that a follower has supplied, garbage, or the
+// object itself if it was put back. It copies them, because a late deletion may be on its way to any of them (T3).
+func (j job) salvage(ctx context.Context, f *facts) error {
+	prev, _, err := j.load(ctx, j.head.Manifest)
+	if err != nil {
+		return err
+	}
+	sources, err := j.backend.sources(ctx, f, slices.DeleteFunc(slices.Clone(prev.Objects), bucket.Object.MarkedBad))
+	if err != nil {
+		return err
+	}
+	for _, bad := range j.inventory.bad {
+		from, parts := max(bad.Base, f.logStart), cover(bad, f.logStart, sources)
+		switch {
+		case len(parts) == 0:
+			continue
+		case bad.IsGap() || j.inventory.missing[bad.Name]:
+			parts = parts[:1] // a gap can be as long as the log
+		case !complete(parts, from, bad.Next): // the intact chunks of a corrupt object must stay readable
+			continue
+		}
+		var u upload
+		gapTo := func(next kafkaproto.Offset) {
+			if from < next {
+				u.objects = append(u.objects, bucket.Gap(j.name(), from, next, bad.MaxTimestamp, f.nowMs))
+			}
+		}
+		for _, p := range parts {
+			gapTo(p.base)
+			o, err := j.backend.extract(ctx, p, j.name())
+			if err != nil {
+				return err
+			}
+			u.objects, from = append(u.objects, o), o.Next
+		}
+		gapTo(bad.Next)
+		return j.publish(ctx, f, prev, u)
+	}
+	after, _ := j.backend.facts() // a slow search must leave time for uploads
+	j.inventory.searchAt = after.now + min(f.interval, maxBackoff)
+	j.inventory.surveyAt = min(j.inventory.surveyAt, after.now+f.deleteDelay)
+	return nil
+}
+
+// part is the offsets from base to before next of an intact object.
+type part struct {
+	source     bucket.Object
+	base, next kafkaproto.Offset
+}
+
+// cover returns ascending parts with all retained offsets of a bad object that the sources have.
+func cover(bad bucket.Object, logStart kafkaproto.Offset, sources []bucket.Object) (parts []part) {
+	for at := max(bad.Base, logStart); at < bad.Next; {
+		best := part{base: bad.Next}
+		for _, s := range sources {
+			p := part{s, max(s.Base, at), min(s.Next, bad.Next)}
+			alteredTable := s.Name == bad.Name && s.TableCRC != bad.TableCRC
+			if p.base < p.next && !alteredTable && (p.base < best.base || p.base == best.base && p.next >= best.next) {
+				best = p
+			}
+		}
+		if best.base == bad.Next {
+			break
+		}
+		parts, at = append(parts, best), best.next
+	}
+	return parts
+}
+
+func complete(parts []part, from, to kafkaproto.Offset) bool {
+	for _, p := range parts {
+		if p.base == from {
+			from = p.next
+		}
+	}
+	return from == to
+}
+
+// recover returns the content of a lost manifest: from the store if it is back, from the cache, or from the objects.
+func (p *partition) recover(ctx context.Context, f *facts, lost bucket.Pointer) (*bucket.Manifest, error) {
+	m, err := remote.GetManifest(ctx, p.s.requests, p.key(), lost)
+	if !remote.IsBad(err) {
+		return m, err
+	}
+	cause := err
+	if m = p.s.o.Reader.CachedManifest(p.key(), lost); m != nil {
+		return m, nil
+	}
+	earlier, err := p.manifestBefore(ctx, f, lost)
+	if err != nil {
+		return nil, err
+	}
+	p.s.o.Logger.Warn("the manifest is missing or corrupt; rebuilding it from the data objects",
+		"partition", p.engine.TP().String(), "key", p.key().ManifestKey(lost.Manifest))
+	m, err = p.inspector.Rebuild(ctx, remote.Lost{Earlier: earlier, Start: f.logStart, End: lost.End, EpochAt: f.epochAt})
+	if err == nil && kafkaproto.IsCorrupt(cause) && len(m.Objects) == 1 && m.Objects[0].IsGap() && p.inspector.ForgetCorrupt() {
+		return nil, fmt.Errorf("%w; the store returns no intact object either; delete this manifest to continue without them", cause)
+	}
+	return m, err
+}
+
+// manifestBefore returns the newest readable manifest that precedes a lost one, or nil.
+func (p *partition) manifestBefore(ctx context.Context, f *facts, lost bucket.Pointer) (*bucket.Manifest, error) {
+	listing, err := p.list(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range slices.Backward(listing) {
+		if !e.manifest || e.name.Compare(lost.Manifest) >= 0 {
+			continue
+		}
+		m, _, err := remote.NamedManifest(ctx, p.s.requests, p.key(), e.name)
+		switch {
+		case remote.IsBad(err):
+		case err != nil:
+			return nil, err
+		case m.State == bucket.Tiered && m.End <= lost.End && m.LogStart <= f.logStart && !differ(epochAt(m.Epochs, m.End-1), f.epochAt(m.End-1)):
+			return m, nil
+		}
+	}
+	return nil, nil
+}
+
+func (p *partition) sources(ctx context.Context, f *facts, except []bucket.Object) (sources []bucket.Object, err error) {
+	intact, _, err := p.inspector.Inspect(ctx, except)
+	for _, in := range intact {
+		if !in.Contradicts(f.epochAt) {
+			sources = append(sources, in.Object)
+		}
+	}
+	return sources, err
+}
+
+func (p *partition) extract(ctx context.Context, from part, name bucket.Name) (o bucket.Object, err error) {
+	in, err := remote.MergeInput(ctx, p.s.requests, p.key(), []bucket.Object{from.source})
+	if err == nil {
+		o, err = p.putObject(ctx, name, in.Between(from.base, from.next))
+	}
+	if remote.IsBad(err) {
+		p.inspector.Forget(from.source.Name)
+	}
+	return o, err
+}
