@@ -298,6 +298,11 @@ func (w *model) check() {
 			newest = e.name
 		}
 	}
+	for name := range w.lostManifests {
+		if name.Compare(newest) > 0 {
+			newest = name
+		}
+	}
 	if w.evicted > w.log.logStart && (p.State != bucket.Tiered || p.Start > w.log.logStart || p.End < w.evicted) {
 		w.fail("B4: offsets %d to %d are not local, and the pointer is %+v", w.log.logStart, w.evicted, p)
 	}
