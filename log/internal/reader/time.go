@@ -2,6 +2,7 @@ package reader
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
@@ -88,54 +89,71 @@ func firstInBatch(src segments.Source, h batch.Header, pos int64, fits func(*bat
 // MaxTimestamp finds the first record below limit with the largest timestamp.
 func (r Reader) MaxTimestamp(limit kafkaproto.Offset) (TimedOffset, error) {
 	span, v := visible{r.start(), limit}, r.List.View()
+	// A summary can have the timestamp of a record before the log start, or of a batch that compaction has emptied.
+	var outdated []segments.Info
+	for {
+		t, from, err := span.newestRecord(v, outdated)
+		if err != nil || t.Found || from == nil || slices.Contains(outdated, *from) {
+			return t, err
+		}
+		outdated = append(outdated, *from)
+	}
+}
+
+// newestRecord trusts the summaries of all sources but the outdated ones. It also returns the summary of the source
+// in which it has looked for the record.
+func (s visible) newestRecord(v *segments.View, outdated []segments.Info) (TimedOffset, *segments.Info, error) {
 	local, remote := newest{ts: -1}, newest{ts: -1}
 	for i := range v.Len() {
-		if err := local.consider(v.At(i), span); err != nil {
-			return TimedOffset{}, err
+		if err := local.consider(v.At(i), s, outdated); err != nil {
+			return TimedOffset{}, nil, err
 		}
 	}
 	// Objects come first and win a tie, unless their first record with that timestamp is local too.
-	if _, err := v.WalkRemote(span.start, limit, max(local.ts, 0), func(src segments.Source) (bool, error) {
-		return true, remote.consider(src, span)
+	if _, err := v.WalkRemote(s.start, s.limit, max(local.ts, 0), func(src segments.Source) (bool, error) {
+		return true, remote.consider(src, s, outdated)
 	}); err != nil {
-		return TimedOffset{}, err
+		return TimedOffset{}, nil, err
 	}
+	best := local
 	if remote.ts >= local.ts && v.IsRemote(remote.at) {
-		local = remote
+		best = remote
 	}
-	best, bestTime, bestAt := local.src, local.ts, local.at
-	if best == nil {
-		return TimedOffset{}, nil
+	if best.src == nil {
+		return TimedOffset{}, nil, nil
 	}
-	pos, err := best.Records().Seek(bestAt)
+	pos, err := best.src.Records().Seek(best.at)
 	if err != nil {
-		return TimedOffset{}, err
+		return TimedOffset{}, nil, err
 	}
-	b, err := best.Records().Batch(pos, nil)
+	b, err := best.src.Records().Batch(pos, nil)
 	if err != nil {
-		return TimedOffset{}, err
+		return TimedOffset{}, nil, err
 	}
-	return firstInBatch(best, b.Header(), pos, func(r *batch.Record) bool { return r.Timestamp == bestTime && span.has(r.Offset) })
+	t, err := firstInBatch(best.src, b.Header(), pos, func(r *batch.Record) bool { return r.Timestamp == best.ts && s.has(r.Offset) })
+	return t, &best.summary, err
 }
 
 // newest is the first source with the largest visible timestamp, and an offset in its first batch that has it.
 type newest struct {
-	src segments.Source
-	ts  int64
-	at  kafkaproto.Offset
+	src     segments.Source
+	summary segments.Info
+	ts      int64
+	at      kafkaproto.Offset
 }
 
-func (n *newest) consider(src segments.Source, span visible) (err error) {
+func (n *newest) consider(src segments.Source, span visible, outdated []segments.Info) (err error) {
 	info := src.Info()
 	ts, at := info.MaxTimestamp, info.MaxTimestampAt
 	if !span.overlaps(info) || ts <= n.ts {
 		return nil
 	}
-	if !span.has(at) {
+	summary := segments.Info{Base: info.Base, MaxTimestamp: ts, MaxTimestampAt: at} // without what every append changes
+	if !span.has(at) || slices.Contains(outdated, summary) {
 		ts, at, err = span.largest(src)
 	}
 	if err == nil && ts > n.ts {
-		*n = newest{src, ts, at}
+		*n = newest{src, summary, ts, at}
 	}
 	return err
 }
@@ -166,7 +184,7 @@ func (s visible) largest(src segments.Source) (ts int64, at kafkaproto.Offset, e
 		switch {
 		case h.BaseOffset >= s.limit:
 			return pace.ErrStop
-		case h.LastOffset() < s.start || h.MaxTimestamp <= ts:
+		case h.LastOffset() < s.start || h.MaxTimestamp <= ts || h.Count == 0:
 			return nil
 		case s.has(h.BaseOffset) && s.has(h.LastOffset()):
 			ts, at = h.MaxTimestamp, h.LastOffset()
