@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/controller/share/internal/window"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/segment"
 )
 
 // slot is one partition of an exchange.
@@ -47,6 +48,7 @@ type exchange struct {
 	mu       sync.Mutex
 	fetching []*slot // nil before the fetch starts and after it ends
 	stopped  bool
+	backoff  clock.Timer // set once object storage has failed
 	timer    clock.Timer // set once the fetch waits
 }
 
@@ -212,7 +214,7 @@ func (x *exchange) poll(final bool) bool {
 		} else if sl.listed { // a partition that is new to the session fixes its start offset now
 			x.acquire(sl, nil)
 		}
-		final = final || sl.err != nil || sl.offsets != nil
+		final = final || sl.err != nil && !x.backsOff(sl.err) || sl.offsets != nil
 	}
 	return final
 }
@@ -247,7 +249,9 @@ func (x *exchange) endFetch() {
 			p.confirm(x.awaitConfirmation(sl))
 		}
 	}
-	x.fetching = nil
+	if x.fetching = nil; x.backoff != nil {
+		x.backoff.Stop()
+	}
 }
 
 // awaitConfirmation adds a step, which the returned function finishes.
@@ -275,4 +279,14 @@ func (x *exchange) finishStep() {
 	respond := x.respond
 	x.slots, x.respond, x.deny = nil, nil, nil // the session keeps x
 	respond(slots)
+}
+
+// backsOff reports whether the fetch waits before it returns an error, because clients would repeat it at once. The
+// caller holds mu.
+func (x *exchange) backsOff(err error) bool {
+	failed := errors.Is(err, segment.ErrUnavailable)
+	if failed && x.backoff == nil {
+		x.backoff = x.s.tasks.After(segment.UnavailableBackoff, func() { x.attempt(true) })
+	}
+	return failed
 }

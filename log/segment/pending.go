@@ -2,6 +2,7 @@ package segment
 
 import (
 	"errors"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -11,6 +12,9 @@ import (
 // ErrUnavailable is in the chain of every failed read of a segment that is not on this disk. The records still
 // exist and the replica is intact, so a later read may succeed.
 var ErrUnavailable = kafkaproto.Faultf(kerr.KafkaStorageError, "a remote segment is unavailable")
+
+// UnavailableBackoff is how long a fetch waits before it reports ErrUnavailable, unless its deadline is earlier.
+const UnavailableBackoff = 500 * time.Millisecond
 
 // PendingError reports that a read needs data that is still being loaded. Nothing is wrong with the log: the
 // caller repeats the read when it is notified.

@@ -69,6 +69,7 @@ type fetchResult struct {
 	filtered  []byte             // of a view, in the place of records
 	reserved  memory.Reservation // for filtered
 	committed bool               // read_committed: the aborted list is sent
+	remote    bool               // the error is a failure of object storage
 	more      bool               // readable records follow in the next segment
 	preferred *kafkaproto.NodeID // whom to read from instead
 }
@@ -190,6 +191,9 @@ func (op *fetchOp) endLocked() {
 	if op.timer != nil {
 		op.timer.Stop()
 	}
+	if op.loads.backoff != nil {
+		op.loads.backoff.Stop()
+	}
 	for _, p := range op.watched {
 		p.Unwatch(op.watch)
 	}
@@ -221,6 +225,8 @@ func (op *fetchOp) readAll() (enough bool) {
 		switch {
 		case res.unknown():
 			unknown++
+		case res.remote:
+			op.backOff()
 		case res.code != 0 || res.diverging != nil || res.more || res.preferred != nil:
 			enough = true
 		}
@@ -251,7 +257,7 @@ func (op *fetchOp) readOne(res *fetchResult, left int, first bool) {
 		op.b.electing(t.PartitionID(res.part.partition)) {
 		op.electing = true
 	}
-	res.code = kafkaproto.Code(err)
+	res.code, res.remote = kafkaproto.Code(err), errors.Is(err, segment.ErrUnavailable)
 }
 
 // asBroker reports whether who asks calls itself a broker.

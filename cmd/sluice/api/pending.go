@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/segment"
 )
 
@@ -17,6 +18,16 @@ import (
 type fetchLoads struct {
 	pending bool                // in the current evaluation
 	awaited map[*fetchPart]bool // a notification is outstanding
+	backoff clock.Timer         // set once a load has failed
+}
+
+// backOff delays the response that reports a failed load, because clients repeat the fetch at once. The records of
+// other partitions end the wait. The caller holds the op's lock.
+func (op *fetchOp) backOff() {
+	if l := &op.loads; op.watch != nil && l.backoff == nil { // park evaluates once more
+		l.backoff = op.b.Clock.AfterFunc(segment.UnavailableBackoff, func() { op.evaluate(true) })
+	}
+	op.loads.pending = true
 }
 
 // awaitLoad evaluates a parked fetch again when a partition's load has ended. The caller holds the op's lock.

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/log/remotetest"
+	"github.com/sluicelog/sluice/log/segment"
 )
 
 func TestOneFetchServesSeveralRemotePartitions(t *testing.T) {
@@ -110,4 +111,28 @@ func TestListOffsetsOfAViewReportsAHungStore(t *testing.T) {
 			t.Errorf("after the download has failed: %v", err)
 		}
 	})
+}
+
+func TestFetchesBackOffWhileTheStoreFails(t *testing.T) {
+	for _, name := range []string{"Fetch", "view Fetch", "ShareFetch", "ShareFetch by duration"} {
+		t.Run(name, func(t *testing.T) {
+			withRemoteRig(t, func(t *testing.T, r *remoteRig) {
+				r.offload()
+				read := remoteReaders[name](r)
+				r.run(errors.New("access denied"), func() { _, _ = read() })
+				for range 3 {
+					began := time.Now()
+					if _, err := read(); !errors.Is(err, kerr.KafkaStorageError) || time.Since(began) != segment.UnavailableBackoff {
+						t.Fatalf("after %v: %v", time.Since(began), err)
+					}
+				}
+				r.fill(r.in, 1, 1, 10)
+				c, began := r.dial(), time.Now()
+				both := flatFetch(ask[*kmsg.FetchResponse](c, waitingFetch(asking{topic: r.in}, asking{topic: r.in, partition: 1}), 17))
+				if both[0].ErrorCode != kerr.KafkaStorageError.Code || len(both[1].RecordBatches) == 0 || time.Since(began) != 0 {
+					t.Errorf("a failing and a local partition, after %v: %+v", time.Since(began), both)
+				}
+			})
+		})
+	}
 }
