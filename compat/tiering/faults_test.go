@@ -79,3 +79,27 @@ func TestFollowerRepairsTheBucket(t *testing.T) {
 	r.Await("checked 1 object", "remote verify orders")
 	r.Healthy()
 }
+
+func TestOldClusterTakesThePrefixBackAfterARestore(t *testing.T) {
+	t.Parallel()
+	old := start(t, 1)
+	old.Sluice("topic create orders -p 1 -c remote.storage.enable=true")
+	old.Produce("orders", 0, 10)
+	old.awaitUploadedTo("orders", 10)
+	restored := startOn(t, 1, old.dir)
+	restored.Await("orders", "cluster restore --dry-run")
+	restored.Sluice("cluster restore --yes")
+	restored.Produce("orders", 10, 15)
+	restored.awaitUploadedTo("orders", 15)
+	old.Await("ownership: foreign", "remote status")
+	old.Expect(4, "continued orders/0 in a later term.*sluice recover", "remote claim --yes")
+
+	restored.Stop()
+	old.Stop()
+	old.Must(old.Exec("", "recover", "--yes", old.Path(1), "--override=sluice.remote.url=file://"+old.dir).Err())
+	old.Start()
+	old.Await("owns file://", "remote claim --yes")
+	old.Produce("orders", 15, 20)
+	old.awaitUploadedTo("orders", 20)
+	old.Holds("orders", 0, 20)
+}

@@ -66,6 +66,8 @@ type Verified struct {
 	End  int64 `json:"end,omitempty"`
 	// Unknown are topic ids in the prefix that the cluster does not have.
 	Unknown []string `json:"unknown,omitempty"`
+	// LaterTerm is the key of a manifest from a later term than the leader's. Only a From of math.MaxInt64 looks for one.
+	LaterTerm string `json:"later_term,omitempty"`
 }
 
 // BadObject is missing or corrupt. It held the offsets from Base to before Next.

@@ -165,7 +165,7 @@ func (e *env) remoteClaimCommand() *cobra.Command {
 		Long: `Make this cluster the only writer of its object storage prefix.
 
 Any other cluster that uses the prefix stops uploading. This cluster resumes its uploads and deletions after three
-times sluice.remote.owner.interval.ms, and the command waits for that.`,
+times the longer sluice.remote.owner.interval.ms of the two, and the command waits for that.`,
 		Example: `  sluice remote claim --dry-run
   sluice remote claim
   sluice remote claim --yes`,
@@ -178,7 +178,7 @@ times sluice.remote.owner.interval.ms, and the command waits for that.`,
 	}
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the current owner and change nothing")
-	cmd.Flags().BoolVar(&force, "force", false, "claim a prefix that lacks this cluster's manifests")
+	cmd.Flags().BoolVar(&force, "force", false, "claim a prefix that lacks this cluster's manifests or has later ones")
 	return cmd
 }
 

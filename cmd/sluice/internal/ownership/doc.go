@@ -13,12 +13,14 @@
 //	O2  A write or deletion starts within one lease of the start of a read that returned a known token.
 //	O3  That token was committed after this process started. The controller replaces an older token only after two
 //	    intervals, in which a running original would have replaced it. So a copy of a running cluster never writes.
-//	O4  A claim carries a fence, and a token with a fence grants no lease. The controller lifts the fence one lease
-//	    after it first read it, when every lease of the previous owner has ended.
+//	O4  A claim carries a fence, and a token with a fence grants no lease. The owner object states the lease, and
+//	    no node takes a longer one. The controller lifts the fence when the longer of its own and the previous owner's
+//	    lease has passed since it first read the fence.
 //	O5  A topic's objects are deleted only after its deletion has committed, a backup without the topic was written,
 //	    and the delete delay has passed.
 //	O6  A claim ends the tenure of every node, because its fence outlasts their leases. Only the first claim of an
 //	    empty prefix has no fence.
+//	O7  The token of that claim grants no lease either, so a cluster never relies on a store that forbids overwrites.
 //
 // Goroutines: two timers, which run one task each. Close cancels them and waits.
 package ownership

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"time"
 
 	"github.com/sluicelog/sluice/log/bucket"
 )
@@ -12,6 +13,8 @@ const (
 	ownerKey      = "owner"
 	ownerFormat   = 1
 	maxOwnerBytes = 64 << 10
+	// maxLease is that of the largest sluice.remote.owner.interval.ms.
+	maxLease = 3 * time.Hour
 )
 
 // owner is the JSON object under ownerKey. Readers ignore unknown fields.
@@ -22,6 +25,15 @@ type owner struct {
 	WrittenMs int64  `json:"writtenMs"`
 	// Fence is the first token of a claim, until the leases of the previous owner have ended (O4).
 	Fence string `json:"fence,omitempty"`
+	// LeaseMs bounds the leases that the token grants. With a fence, it is at least that of the previous owner.
+	LeaseMs int64 `json:"leaseMs,omitempty"`
+	// First marks the first token in an empty prefix, which grants no lease (O7).
+	First bool `json:"first,omitempty"`
+}
+
+// lease is 0 if the writer has not stated it.
+func (o owner) lease() time.Duration {
+	return time.Duration(min(max(o.LeaseMs, 0), maxLease.Milliseconds())) * time.Millisecond
 }
 
 // reading is what a prefix holds. An owner object that cannot be decoded has no token, and so is foreign.

@@ -40,6 +40,8 @@ type cluster struct {
 	active   atomic.Int32
 	backedUp atomic.Int64
 	nodes    []*Service
+	// intervals are the owner intervals of the nodes, if not the default.
+	intervals []time.Duration
 }
 
 func newCluster(t *testing.T) *cluster {
@@ -74,6 +76,10 @@ func (c *cluster) must(cmd meta.Command) {
 func (c *cluster) start(store bucket.Store) *cluster {
 	c.stop()
 	for i := range int32(3) {
+		settings := settings
+		if c.intervals != nil {
+			settings.OwnerInterval = c.intervals[i]
+		}
 		c.nodes = append(c.nodes, Start(NewGuard(store, bubbleClock{clock.System}), Options{
 			Settings: settings, Clock: bubbleClock{clock.System}, Logger: slog.New(slog.DiscardHandler), Image: c.image.Load,
 			Submit:   func(cmd meta.Command, reply func(meta.Result, error)) { reply(c.do(cmd)) },

@@ -99,7 +99,7 @@ func (s *Service) round(running context.Context) time.Duration {
 		}
 		var l *lease
 		if s.machine.observe(next.reading, s.o.Clock.Steady()) {
-			l = &lease{token: next.Token, tenure: s.tenure, ends: began + s.o.Settings.Lease(), image: s.o.Image}
+			l = &lease{token: next.Token, tenure: s.tenure, ends: began + s.machine.granted(next.reading), image: s.o.Image}
 		}
 		s.guard.lease.Store(l)
 		wrote, next.writeErr = s.renew(ctx, next.reading)
@@ -112,13 +112,16 @@ func (s *Service) round(running context.Context) time.Duration {
 		s.last.Store(&next)
 		s.log(s.Status())
 	}
-	switch {
+	retry := min(s.o.Settings.OwnerInterval, retryEvery)
+	switch pause := s.machine.pause(next.reading, s.o.Clock.Steady(), s.o.Clock.Now().UnixMilli()); {
 	case owned && next.readErr == nil && next.writeErr == nil:
-		return s.o.Settings.OwnerInterval
+		return s.machine.granted(next.reading) / 3
 	case wrote:
 		return readBackAfter
+	case pause > 0 && s.o.Active():
+		return min(pause, retry)
 	}
-	return min(s.o.Settings.OwnerInterval, retryEvery)
+	return retry
 }
 
 func (s *Service) renew(ctx context.Context, r reading) (wrote bool, err error) {
@@ -130,13 +133,13 @@ func (s *Service) renew(ctx context.Context, r reading) (wrote bool, err error) 
 	if !due {
 		return false, s.last.Load().writeErr
 	}
-	s.machine.wrote(now)
+	defer func() { s.machine.wrote(now, s.o.Clock.Steady(), !wrote) }()
 	token, err := s.commitToken(ctx, r.Token)
 	if err != nil { // the next controller renews
 		s.o.Logger.Debug("failed to commit an ownership token", "error", err)
 		return false, nil
 	}
-	err = s.write(ctx, token, fence)
+	err = s.write(ctx, r, token, fence)
 	return err == nil, err
 }
 
@@ -149,9 +152,15 @@ func (s *Service) commitToken(ctx context.Context, seen string) (string, error) 
 	return token, s.o.commit(ctx, meta.ChangeRemote{Token: token, Seen: seen})
 }
 
-func (s *Service) write(ctx context.Context, token, fence string) error {
+// write replaces the owner object of a reading.
+func (s *Service) write(ctx context.Context, r reading, token, fence string) error {
+	lease := s.o.Settings.Lease()
+	if fence != "" {
+		lease = max(lease, r.lease())
+	}
 	data, err := json.Marshal(owner{
 		Format: ownerFormat, Cluster: s.o.Image().ClusterID(), Token: token, WrittenMs: s.o.Clock.Now().UnixMilli(), Fence: fence,
+		LeaseMs: lease.Milliseconds(), First: r.empty && fence == "",
 	})
 	if err != nil {
 		return err
@@ -177,7 +186,7 @@ func (o *Options) commit(ctx context.Context, c meta.ChangeRemote) error {
 }
 
 // Claim takes the prefix over, and does nothing if it holds one of this cluster's tokens. It works on any node. The
-// guards get their leases one lease later (O4). Active reports whether the previous owner renewed its token within
+// guards get their leases after FenceTime (O4). Active reports whether the previous owner renewed its token within
 // the last two leases, by its own clock.
 func (s *Service) Claim(ctx context.Context) (active bool, err error) {
 	if err := s.o.Image().FeatureLevel().Require(feature.Level6, "Object storage"); err != nil {
@@ -200,13 +209,16 @@ func (s *Service) Claim(ctx context.Context) (active bool, err error) {
 	if r.empty && !s.o.Image().RemoteOwner().Established {
 		fence = ""
 	}
-	if err := s.write(ctx, token, fence); err != nil {
+	if err := s.write(ctx, r, token, fence); err != nil {
 		return false, fmt.Errorf("write the owner of the prefix: %w", err)
 	}
 	s.o.Logger.Warn("claimed the object storage prefix", "url", s.o.Settings.URL, "previous", fmt.Sprintf("%.40s", r.Cluster))
 	idle := s.o.Clock.Now().Sub(time.UnixMilli(r.WrittenMs))
-	return !r.empty && (r.Token == "" || idle < 2*s.o.Settings.Lease()), nil
+	return !r.empty && (r.Token == "" || idle < 2*max(s.o.Settings.Lease(), r.lease())), nil
 }
+
+// FenceTime is how long a claim takes: the longer of this cluster's lease and that of the owner in the last reading.
+func (s *Service) FenceTime() time.Duration { return max(s.o.Settings.Lease(), s.last.Load().lease()) }
 
 // log reports each change. A token looks foreign while the image lags, so that state must be seen twice.
 func (s *Service) log(now Status) {

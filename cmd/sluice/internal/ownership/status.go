@@ -50,6 +50,9 @@ func (s *Service) Status() Status {
 		return Status{State: Confirming}
 	case last.readErr != nil:
 		return Status{Unreachable, "failed to read from object storage: " + last.readErr.Error()}
+	case last.writeErr != nil && last.First:
+		return Status{Unreachable, "object storage has accepted the new object owner, but does not overwrite it; " + stopped +
+			". Remove any retention policy or lock from the bucket, and allow overwrites and deletions: " + last.writeErr.Error()}
 	case last.writeErr != nil:
 		return Status{Unreachable, "failed to renew the ownership of object storage: " + last.writeErr.Error()}
 	case image.FeatureLevel() < feature.Level6:

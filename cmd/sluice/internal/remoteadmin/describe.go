@@ -76,6 +76,7 @@ func (s *Service) Check() remotestorage.Broker {
 		return b
 	}
 	status := s.Ownership.Status()
+	b.LeaseMs = s.Ownership.FenceTime().Milliseconds()
 	if b.Ownership = string(status.State); status.Problem != "" {
 		add("remote_unusable", status.Problem)
 	}

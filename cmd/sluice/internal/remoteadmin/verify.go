@@ -3,6 +3,7 @@ package remoteadmin
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -66,6 +67,11 @@ func (s *Service) verify(ctx context.Context, req *remotestorage.Request) (remot
 	if p == nil || !p.Leadership().Ready {
 		return remotestorage.Verified{}, kafkaproto.Faultf(kerr.NotLeaderForPartition, "this broker does not lead the partition")
 	}
+	if req.From == math.MaxInt64 {
+		if key, err := s.laterManifest(ctx, partitionOf(p.Log()), uint64(p.LeaderEpoch())); err != nil || key != "" {
+			return remotestorage.Verified{LaterTerm: key}, err
+		}
+	}
 	for {
 		pointer := p.Log().Remote()
 		v, err := s.verifyPointer(ctx, p.Log(), pointer, kafkaproto.Offset(req.From))
@@ -74,6 +80,18 @@ func (s *Service) verify(ctx context.Context, req *remotestorage.Request) (remot
 			return v, err
 		}
 	}
+}
+
+// laterManifest returns the key of a manifest that would stop the uploads of a term, or "".
+func (s *Service) laterManifest(ctx context.Context, p bucket.Partition, term uint64) (key string, err error) {
+	err = s.Uploader.Store().List(ctx, p.Prefix(), func(item bucket.Item) error {
+		text, isManifest := strings.CutSuffix(strings.TrimPrefix(item.Key, p.Prefix()), bucket.ManifestSuffix)
+		if name, ok := bucket.ParseName(text); ok && isManifest && name.Term > term {
+			key = item.Key
+		}
+		return nil
+	})
+	return key, err
 }
 
 func partitionOf(l *store.Log) bucket.Partition {

@@ -61,20 +61,24 @@ func Verify(ctx context.Context, c *service.Client, topics []string, patience ti
 	return v, err
 }
 
-// CheckManifests fails unless the prefix has the committed manifest of every partition. It downloads no records.
-func CheckManifests(ctx context.Context, c *service.Client, r Report, patience time.Duration) error {
+// CheckManifests fails if another cluster has continued any partition in the prefix, and otherwise unless the prefix has
+// the committed manifest of every partition. It downloads no records.
+func CheckManifests(ctx context.Context, c *service.Client, r Report, patience time.Duration) (missing error) {
 	for _, p := range r.Partitions {
 		req := remotestorage.Request{Action: remotestorage.Verify, Topics: []string{p.Topic}, Partition: p.Partition, From: math.MaxInt64}
-		step, err := verifyStep(ctx, c, &req, &p.Leader, patience)
-		if err != nil {
+		switch step, err := verifyStep(ctx, c, &req, &p.Leader, patience); {
+		case err != nil:
 			return fmt.Errorf("check the manifest of %s/%d: %w", p.Topic, p.Partition, err)
-		}
-		if len(step.Bad) > 0 {
-			return service.Errorf(service.Conflict, "check the manifest of %s/%d: %s; the URL may be wrong, or another cluster has replaced it",
+		case step.LaterTerm != "":
+			return service.Errorf(service.Conflict, "another cluster has continued %s/%d in a later term (%s), as after a restore, so this "+
+				"cluster could not upload after a claim. Either keep that cluster and retire this one, or stop both, run sluice recover with "+
+				"the bucket's settings on this one's data directories, and claim then", p.Topic, p.Partition, step.LaterTerm)
+		case len(step.Bad) > 0 && missing == nil:
+			missing = service.Errorf(service.Conflict, "check the manifest of %s/%d: %s; the URL may be wrong, or another cluster has replaced it",
 				p.Topic, p.Partition, step.Bad[0].Reason)
 		}
 	}
-	return nil
+	return missing
 }
 
 func (v *Verification) add(topic string, partition int32, step remotestorage.Verified) {
