@@ -22,7 +22,7 @@ const (
 	Secret = "testsecret"
 )
 
-// Server is a running SeaweedFS.
+// Server is a running SeaweedFS or MinIO.
 type Server struct {
 	// Endpoint is the URL of its S3 API.
 	Endpoint string
@@ -30,9 +30,12 @@ type Server struct {
 }
 
 // Start runs the program that SLUICE_WEED names until the test ends. `make e2e` sets that variable, and then a missing
-// program fails the test. Without it the test is skipped.
+// program fails the test. Without it the test is skipped. SLUICE_MINIO selects MinIO instead.
 func Start(t testing.TB) *Server {
 	t.Helper()
+	if binary := os.Getenv("SLUICE_MINIO"); binary != "" {
+		return startMinIO(t, binary)
+	}
 	binary := os.Getenv("SLUICE_WEED")
 	if binary == "" {
 		t.Skip("SLUICE_WEED does not name SeaweedFS's weed program")
@@ -46,31 +49,53 @@ func Start(t testing.TB) *Server {
 	for i, part := range []string{"s3", "filer", "master", "volume"} {
 		args = append(args, fmt.Sprintf("-%s.port=%d", part, free[i]), fmt.Sprintf("-%s.port.grpc=%d", part, free[4+i]))
 	}
+	cmd := exec.Command(binary, args...)
+	cmd.Dir, cmd.Env = dir, []string{"HOME=" + dir, "AWS_ACCESS_KEY_ID=" + KeyID, "AWS_SECRET_ACCESS_KEY=" + Secret}
+	endpoint := fmt.Sprint("http://127.0.0.1:", free[0])
+	// A file written through the filer creates the bucket, and shows that the volume server takes writes.
+	file := fmt.Sprintf("http://127.0.0.1:%d/buckets/%s/ready", free[1], Bucket)
+	return run(t, cmd, endpoint, func(ctx context.Context) bool {
+		return await(ctx, http.MethodPut, file, http.StatusCreated) && await(ctx, http.MethodGet, endpoint, http.StatusForbidden)
+	})
+}
+
+func startMinIO(t testing.TB, binary string) *Server {
+	t.Helper()
+	dir, address := t.TempDir(), fmt.Sprint("127.0.0.1:", ports.Free(t, 1)[0])
+	if err := os.MkdirAll(filepath.Join(dir, "data", Bucket), 0o700); err != nil { // MinIO takes it for a bucket
+		t.Fatal(err)
+	}
+	cmd := exec.Command(binary, "server", "--quiet", "--address", address, filepath.Join(dir, "data"))
+	cmd.Dir, cmd.Env = dir, []string{
+		"HOME=" + dir, "MINIO_ROOT_USER=" + KeyID, "MINIO_ROOT_PASSWORD=" + Secret, "MINIO_UPDATE=off", "MINIO_BROWSER=off",
+	}
+	return run(t, cmd, "http://"+address, func(ctx context.Context) bool {
+		return await(ctx, http.MethodGet, "http://"+address+"/minio/health/cluster", http.StatusOK)
+	})
+}
+
+// run starts a server, and returns once it is ready.
+func run(t testing.TB, cmd *exec.Cmd, endpoint string, ready func(context.Context) bool) *Server {
+	t.Helper()
 	output, err := os.Create(filepath.Join(t.TempDir(), "output"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer output.Close()
-	cmd := exec.Command(binary, args...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, output, output
-	cmd.Env = []string{"HOME=" + dir, "AWS_ACCESS_KEY_ID=" + KeyID, "AWS_SECRET_ACCESS_KEY=" + Secret}
+	cmd.Stdout, cmd.Stderr = output, output
 	if err := cmd.Start(); err != nil {
-		t.Fatalf("start SeaweedFS, which .ci/run installs: %v", err)
+		t.Fatalf("start the S3 server (.ci/run installs SeaweedFS): %v", err)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	ended := make(chan struct{})
 	go func() { _ = cmd.Wait(); close(ended); cancel() }()
 	t.Cleanup(func() { _ = cmd.Process.Kill(); <-ended })
-
-	s := &Server{Endpoint: fmt.Sprint("http://127.0.0.1:", free[0]), process: cmd.Process}
-	// A file written through the filer creates the bucket, and shows that the volume server takes writes.
-	file := fmt.Sprintf("http://127.0.0.1:%d/buckets/%s/ready", free[1], Bucket)
-	if !await(ctx, http.MethodPut, file, http.StatusCreated) || !await(ctx, http.MethodGet, s.Endpoint, http.StatusForbidden) {
+	if !ready(ctx) {
 		text, _ := os.ReadFile(output.Name())
-		t.Fatalf("SeaweedFS did not start:\n%s", text)
+		t.Fatalf("%s did not start:\n%s", cmd.Path, text)
 	}
-	return s
+	return &Server{Endpoint: endpoint, process: cmd.Process}
 }
 
 // await repeats a request until it has the status, or the context ends.
