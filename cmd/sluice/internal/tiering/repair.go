@@ -119,11 +119,21 @@ func (p *partition) recover(ctx context.Context, f *facts, lost bucket.Pointer) 
 	}
 	p.s.o.Logger.Warn("the manifest is missing or corrupt; rebuilding it from the data objects",
 		"partition", p.engine.TP().String(), "key", p.key().ManifestKey(lost.Manifest))
-	m, err = p.inspector.Rebuild(ctx, remote.Lost{Earlier: earlier, Start: f.logStart, End: lost.End, EpochAt: f.epochAt})
-	if err == nil && kafkaproto.IsCorrupt(cause) && len(m.Objects) == 1 && m.Objects[0].IsGap() && p.inspector.ForgetCorrupt() {
+	m, err = p.inspector.Rebuild(ctx, remote.Lost{Earlier: earlier, Start: f.keptStart(), End: lost.End, EpochAt: f.epochAt})
+	if err != nil {
+		return nil, err
+	}
+	for i, o := range slices.Backward(m.Objects) {
+		if o.IsGap() && o.Base < f.logStart { // deleted records are not missing
+			m.Objects[i].Base = f.logStart
+			m.Objects = m.Objects[i+endingAfter(m.Objects[i:i+1], f.logStart):]
+			break
+		}
+	}
+	if kafkaproto.IsCorrupt(cause) && len(m.Objects) == 1 && m.Objects[0].IsGap() && p.inspector.ForgetCorrupt() {
 		return nil, fmt.Errorf("%w; the store returns no intact object either; delete this manifest to continue without them", cause)
 	}
-	return m, err
+	return m, nil
 }
 
 // manifestBefore returns the newest readable manifest that precedes a lost one, or nil.
