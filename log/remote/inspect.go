@@ -39,7 +39,11 @@ func inspect(ctx context.Context, store bucket.Store, p bucket.Partition, name b
 		ended:  map[kafkaproto.ProducerID]bool{}, open: map[kafkaproto.ProducerID]bucket.Crossing{},
 	}
 	key := p.DataKey(name)
-	t, err := locateTable(ctx, store, key, &in.Object)
+	var t *table
+	err := locateTable(ctx, store, key, &in.Object)
+	if err == nil { // the table has no CRC of its own, so only a second read reveals a corrupt response
+		t, err = getTable(ctx, store, p, &in.Object)
+	}
 	if err == nil {
 		in.MaxTimestampAt = in.Base
 		err = scanChunks(ctx, store, key, t, in.add)
@@ -86,7 +90,7 @@ func appendEpoch(all []bucket.Epoch, e bucket.Epoch) []bucket.Epoch {
 }
 
 // locateTable finds the sections of an object from its end, and sets their sizes and the object's offsets.
-func locateTable(ctx context.Context, store bucket.Store, key string, o *bucket.Object) (*table, error) {
+func locateTable(ctx context.Context, store bucket.Store, key string, o *bucket.Object) error {
 	readBefore := func(end, n int64) (data []byte, err error) {
 		if n = min(n, end); n <= 0 {
 			return nil, nil
@@ -104,23 +108,23 @@ func locateTable(ctx context.Context, store bucket.Store, key string, o *bucket.
 		data, err = readBefore(end, min(end-id.Size, maxTableBytes))
 	}
 	for err == nil {
-		if t := findTable(data, end, o); t != nil {
-			return t, nil
+		if findTable(data, end, o) {
+			return nil
 		}
 		n := int64(len(data))
 		if n == 0 || n >= min(end, maxTableBytes) {
-			return nil, kafkaproto.Corruptf("%s has no valid table", key)
+			return kafkaproto.Corruptf("%s has no valid table", key)
 		}
 		data, err = readBefore(end, min(n*8, maxTableBytes))
 	}
-	return nil, err
+	return err
 }
 
-// findTable returns the table at the end of data. It searches backwards, because a record may contain what looks like one.
-func findTable(data []byte, end int64, o *bucket.Object) *table {
+// findTable reports whether data ends with a table. It searches backwards, because a record may contain what looks like one.
+func findTable(data []byte, end int64, o *bucket.Object) bool {
 	for at := len(data); ; {
 		if at = bytes.LastIndex(data[:at], []byte(tableMagic)); at < 0 {
-			return nil
+			return false
 		}
 		var h tableHeader
 		n, err := binary.Decode(data[at:], binary.BigEndian, &h)
@@ -129,8 +133,8 @@ func findTable(data []byte, end int64, o *bucket.Object) *table {
 		}
 		o.Base, o.Next, o.TableBytes = h.Base, h.Next, int64(len(data)-at)
 		o.Bytes, o.TableCRC = end-o.TableBytes, crc32.Checksum(data[at:], castagnoli)
-		if t, err := decodeTable(data[at:], o); err == nil {
-			return t
+		if _, err := decodeTable(data[at:], o); err == nil {
+			return true
 		}
 	}
 }
