@@ -292,3 +292,6 @@ func newMetadata(r reader) Metadata {
 		SnapshotInterval: r.millis("metadata.log.max.snapshot.interval.ms"),
 	}
 }
+
+// UnconfirmedKey suspends every deletion that a setting asks for. A recovery of the metadata sets it for the cluster.
+const UnconfirmedKey = "sluice.settings.unconfirmed"

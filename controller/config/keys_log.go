@@ -278,6 +278,11 @@ var logKeys = []Key{
 			"disables scrubbing. Data is also verified on its first read after each start.",
 	},
 	{
+		Name: UnconfirmedKey, Type: Bool, Default: "false", Ours: true,
+		Doc: "If true, retention and compaction delete nothing. A recovery or restore of the metadata sets it for the " +
+			"cluster, until you run sluice cluster confirm-settings.",
+	},
+	{
 		Name: "sluice.max.open.files", Type: Int, Default: "0", Valid: atLeast(0), Ours: true,
 		Doc: "The maximum number of open files for sealed segments. 0 means a quarter of the process limit, at " +
 			"most 4096.",

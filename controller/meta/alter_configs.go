@@ -180,6 +180,9 @@ func (e *execution) alterBroker(r AlterResource, replace bool) (Record, error) {
 		return nil, err
 	}
 	maps.Copy(next, canonical)
+	if value, ok := old[config.UnconfirmedKey]; ok && replace { // only a request that names the key confirms the settings
+		next[config.UnconfirmedKey] = value
+	}
 	set, remove := difference(old, next)
 	if len(set)+len(remove) == 0 {
 		return nil, nil

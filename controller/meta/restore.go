@@ -178,6 +178,7 @@ func (e *execution) changeRestore(c ChangeRestore) (Result, error) {
 	}
 	if next.Stage == restore.Done {
 		records = append(records, backupRecord{Backup{Series: next.Series}})
+		records = append(records, e.image.UnconfirmedRecords()...) // the backup lacks the last changes
 	}
 	err := e.emitChecked(records...)
 	for n := 0; n < len(c.Records) && err == nil; n++ {

@@ -22,6 +22,8 @@ type Stopped struct {
 	Identity Identity
 	// Member is false for a single-node broker.
 	Member bool
+	// Unapplied has the readable records that Metadata and MetadataIn found after a corruption, by offset.
+	Unapplied map[kafkaproto.Offset]meta.Record
 
 	fs   vfs.FS
 	dir  string
@@ -37,7 +39,7 @@ func OpenStopped(fsys vfs.FS, dir string) (*Stopped, error) {
 	if id == nil {
 		return nil, fmt.Errorf("%s is not a data directory, or is empty: it has no %s", dir, propertiesFile)
 	}
-	d := &Stopped{Identity: *id, fs: fsys, dir: dir}
+	d := &Stopped{Identity: *id, Unapplied: make(map[kafkaproto.Offset]meta.Record), fs: fsys, dir: dir}
 	if d.Member, err = Member(fsys, dir); err != nil {
 		return nil, err
 	}
@@ -89,6 +91,9 @@ func (d *Stopped) replay(
 		}
 		if records, err := decodeBatch(b); err == nil {
 			img = img.WithTombstones(records...)
+			for n, r := range records {
+				d.Unapplied[b.BaseOffset()+kafkaproto.Offset(n)] = r
+			}
 		}
 	})
 	if err != nil || errors.Is(stopped, meta.ErrNewerRelease) {

@@ -26,7 +26,7 @@ func (s *Store) noteAbsent(state *journal.State, dirs dirList) (recs []journal.R
 	}
 	for id, g := range state.Groups {
 		switch {
-		case s.mu.logs[id] != nil:
+		case s.mu.logs[id] != nil, s.mu.absent[id] != nil:
 		case deleted[id]:
 			recs = append(recs, journal.Record{Group: id, Body: journal.Drop{}})
 		default:

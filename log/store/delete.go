@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
+	"math"
 	"path"
 	"strings"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/gate"
+	"github.com/sluicelog/sluice/log/internal/wal"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
 )
@@ -18,6 +20,9 @@ var (
 	retentionRule      = gate.Rule("retention.ms or retention.bytes")
 	renamedForDeletion = gate.Recorded("the name of the directory")
 )
+
+// Gate returns Options.Gate.
+func (s *Store) Gate() *gate.Gate { return s.o.Gate }
 
 // Gate returns the gate that decides deletions from the log, and from its objects.
 func (l *Log) Gate() *gate.Gate { return l.store.o.Gate }
@@ -52,10 +57,13 @@ type deletion struct {
 // DeleteLogs removes logs: their directories are renamed at once and their files go after file.delete.delay.ms. However
 // many there are, they share one sync of the directory and one of the journal. Where one fails the others go all the same.
 func (s *Store) DeleteLogs(ids ...kafkaproto.PartitionID) error {
+	var err error
+	why := gate.Recorded("the deletion of the replica")
 	for _, id := range ids {
-		s.releaseAside(id, gate.Recorded("the deletion of the replica"))
+		s.releaseAside(id, why)
+		err = errors.Join(err, s.wal.kept.remove(id, why))
 	}
-	return s.deleteLogs(func(*Log) string { return deleteSuffix }, ids...)
+	return errors.Join(err, s.deleteLogs(func(*Log) string { return deleteSuffix }, ids...))
 }
 
 // ReplaceLog is DeleteLogs for a log in whose place another replica's comes. Its records are kept until
@@ -127,9 +135,11 @@ func (s *Store) moveAway(id kafkaproto.PartitionID, suffix func(*Log) string) (d
 		return deletion{log: l}, nil
 	}
 	gone, err := deletedDir(s.o.Random, s.o.Dir, l.tp)
+	if gone = strings.TrimSuffix(gone, deleteSuffix) + suffix(l); err == nil && !strings.HasSuffix(gone, deleteSuffix) {
+		err = l.releaseWAL(wal.Urgent, math.MaxInt64) // no replay reaches a directory that is set aside
+	}
 	if err == nil {
 		l.dirMu.Lock()
-		gone = strings.TrimSuffix(gone, deleteSuffix) + suffix(l)
 		err = s.fs.Rename(l.dir, gone)
 		l.dirMu.Unlock()
 	}

@@ -42,6 +42,11 @@ func (s *Store) SetAside(id kafkaproto.PartitionID, tp kafkaproto.TopicPartition
 
 // setUnknownAside renames whatever occupies the name of a log's directory, such as a directory without partition.metadata.
 func (s *Store) setUnknownAside(l *Log) error {
+	if _, err := s.fs.Stat(l.dir); err == nil {
+		if err := s.AttachKeptEntries(l.id, l.tp); err != nil {
+			return err
+		}
+	}
 	name, err := deletedDir(s.o.Random, s.o.Dir, l.tp)
 	if err != nil {
 		return err

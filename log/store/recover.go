@@ -44,11 +44,6 @@ func (s *Store) recover() error {
 		dirs.unreadable); err != nil {
 		return err
 	}
-	for _, dir := range dirs.half {
-		if err := s.removeEmptyDir(dir); err != nil {
-			return err
-		}
-	}
 	o, err := s.openJournal(len(dirs.logs) > 0)
 	if err != nil {
 		return err
@@ -58,8 +53,11 @@ func (s *Store) recover() error {
 			return fmt.Errorf("sync parent directories: %w", err)
 		}
 	}
-	if err := s.replayWAL(dirs.logs, o.clean); err != nil {
+	if err := s.replayWAL(dirs.logs, o); err != nil {
 		return fmt.Errorf("replay the write-ahead log: %w", err)
+	}
+	if err := s.removeHalfMade(&dirs); err != nil {
+		return err
 	}
 	if !o.clean && !s.o.knobs.off.syncFound {
 		if err := s.syncFound(dirs.logs); err != nil {
@@ -74,6 +72,9 @@ func (s *Store) recover() error {
 		if err := s.syncFound(dirs.logs); err != nil {
 			return fmt.Errorf("sync recovered logs: %w", err)
 		}
+	}
+	if err := s.settleKeptEntries(dirs); err != nil {
+		return fmt.Errorf("keep entries of the write-ahead log: %w", err)
 	}
 	recs = append(recs, s.noteAbsent(o.state, dirs)...)
 	s.lostJournal = o.lost

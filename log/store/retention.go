@@ -71,7 +71,8 @@ func (l *Log) expire(nowMs int64) error {
 // expired applies the retention rule to the local segments, or to all. It returns how many may go, the active one
 // included, and the offset after them.
 func (l *Log) expired(onlyLocal bool, p retention.Policy, nowMs int64) (n int, next kafkaproto.Offset) {
-	if c := l.config.Load(); c.Delete && l.Gate().Allows(retentionRule) {
+	allowed := l.Gate().Allows(retentionRule) // before the settings, which change before they are confirmed
+	if c := l.config.Load(); c.Delete && allowed {
 		if p.Bytes = c.RetentionBytes; c.RetentionAge > 0 {
 			p.AgeMs = max(c.RetentionAge.Milliseconds(), 1)
 		}

@@ -303,7 +303,7 @@ func (s *Store) createLog(id kafkaproto.PartitionID, tp kafkaproto.TopicPartitio
 	if _, err := s.fs.Stat(l.dir); err == nil {
 		return nil, fmt.Errorf("directory %s already exists and is not a Sluice log", l.dir)
 	}
-	if err := l.releaseWALLocked(); err != nil { // of an earlier replica; nothing else can reach l yet
+	if err := errors.Join(l.releaseWALLocked(), s.wal.kept.makeWayForNewLog(l)); err != nil { // of an earlier replica; nothing else can reach l yet
 		return nil, err
 	}
 	if err := s.fs.MkdirAll(l.dir, 0o755); err != nil {

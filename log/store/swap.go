@@ -152,6 +152,9 @@ func (l *Log) replace(group []*segment.Segment, out *segment.Segment) error {
 // finishSwaps does what a crash left undone of swaps whose intent is in the journal. All indexes of
 // the new segment are made anew: which renames the disk has kept is not known.
 func (r *logRecovery) finishSwaps() error {
+	if r.o.lost && len(r.g.Swaps) == 0 {
+		return r.undoUnknownSwap()
+	}
 	for _, intent := range r.g.Swaps {
 		var err error
 		switch {
@@ -168,6 +171,30 @@ func (r *logRecovery) finishSwaps() error {
 		r.changed = true
 		r.recs = append(r.recs, journal.Record{Group: r.l.id,
 			Body: journal.SwapDone{ID: intent.ID}})
+	}
+	return nil
+}
+
+// undoUnknownSwap takes back the old segments of a compaction whose intent was lost with the journal. The cleaned segment
+// still has its suffix, so it is about to be removed.
+func (r *logRecovery) undoUnknownSwap() error {
+	fsys := r.l.store.fs
+	files, err := segment.List(fsys, r.l.dir)
+	if err != nil || len(files.Suffixed[segment.Cleaned]) == 0 {
+		return nil // list reports the error
+	}
+	first := files.Suffixed[segment.Cleaned][0]
+	if _, err := fsys.Stat(path.Join(r.l.dir, segmentName(first)+".log"+segment.Cleaned)); err != nil {
+		return nil // it has replaced them
+	}
+	for _, base := range files.Suffixed[segment.Deleted] {
+		if base < first || slices.Contains(files.Segments, base) {
+			continue
+		}
+		r.changed = true
+		if err := segment.RenameFiles(fsys, r.l.dir, base, segment.Deleted, ""); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -32,6 +32,7 @@ const (
 // writeAhead connects the logs of a store to its write-ahead log.
 type writeAhead struct {
 	*wal.Log
+	kept     keptEntries
 	buffered atomic.Int64
 	buffers  bytebufferpool.Pool
 }
@@ -49,7 +50,7 @@ type walTail struct {
 }
 
 func newWriteAhead(s *Store) *writeAhead {
-	return &writeAhead{Log: wal.New(wal.Options{
+	return &writeAhead{kept: keptEntries{s: s}, Log: wal.New(wal.Options{
 		FS: s.fs, Dir: path.Join(s.o.Dir, wal.DirName), Clock: s.clock, Logger: s.log, MaxBytes: s.o.WALBytes,
 		Gate: s.o.Gate, Reserve: s.o.Reserve, SyncMany: s.syncMany, OnFailed: func(err error) { _ = s.fail(err) },
 	})}

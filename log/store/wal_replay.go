@@ -3,30 +3,40 @@ package store
 import (
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/internal/wal"
+	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
-// replayWAL restores the segment bytes that were durable only in the write-ahead log, and removes that log. If it is
-// missing, the recovery points reveal which partitions lost records.
-func (s *Store) replayWAL(logs []logDir, clean bool) error {
+// replayWAL restores the segment bytes that were durable only in the write-ahead log, and removes that log. Entries
+// without a segment are kept. If the log is missing, the recovery points reveal which partitions lost records.
+func (s *Store) replayWAL(logs []logDir, o *opening) error {
 	format, err := readFormat(s.fs, s.o.Dir)
 	if err != nil {
 		return err
 	}
 	s.format.Store(int32(format))
+	if err := s.wal.kept.load(); err != nil {
+		return err
+	}
+	for _, d := range logs {
+		if err := s.wal.kept.place(d.id, path.Join(s.o.Dir, d.tp.String())); err != nil && !vfs.IsUnreadable(err) {
+			return err
+		}
+	}
 	dir := path.Join(s.o.Dir, wal.DirName)
 	remove := func(why gate.Reason) error {
 		return s.o.Gate.Pass(dir, why, func() error { return wal.Remove(s.fs, dir) })
 	}
-	if clean {
+	if o.clean {
 		return remove(gate.Recorded("a clean shutdown"))
 	}
-	report, err := wal.Replay(s.fs, dir, segmentLocator(s.o.Dir, logs))
+	report, err := s.replayOrKeep(dir, segmentLocator(s.o.Dir, logs), o)
 	if err != nil {
 		return err
 	}
@@ -37,7 +47,7 @@ func (s *Store) replayWAL(logs []logDir, clean bool) error {
 		s.log.Info("replayed the write-ahead log", "entries", report.Entries, "bytes", report.Bytes)
 	}
 	if len(report.Corrupt)+len(report.Unreadable) == 0 {
-		return remove(gate.Copy("the segments", nil))
+		return remove(gate.Copy("the segments and "+keptWALDir, err))
 	}
 	if err := s.markAfterCorruptWAL(logs, report); err != nil {
 		return fmt.Errorf("mark the partitions that may have lost records: %w", err)
@@ -59,6 +69,57 @@ func (s *Store) replayWAL(logs []logDir, clean bool) error {
 		"other brokers, and other partitions go offline if they are known to lack records; see docs/recovery.md",
 		"error", report.Corrupt[0], "ranges", len(report.Corrupt), "kept", kept)
 	return s.fs.SyncDir(s.o.Dir)
+}
+
+// replayOrKeep writes each entry to its segment, or else keeps it unless its records are proved to be deleted.
+func (s *Store) replayOrKeep(dir string, locate wal.Locator, o *opening) (wal.Report, error) {
+	missing := false
+	report, err := wal.Replay(s.fs, dir, func(id wal.SegmentID) (string, bool) {
+		name, ok := locate(id)
+		if info, err := s.fs.Stat(name); (!ok || err != nil || info.IsDir()) && !s.wasDeleted(id, locate, o) {
+			missing = true
+		}
+		return name, ok
+	})
+	if err != nil || !missing && len(report.Incomplete) == 0 {
+		return report, err
+	}
+	entries, err := wal.Unplaced(s.fs, dir, locate)
+	for _, e := range entries {
+		if err == nil && !s.wasDeleted(e.Segment, locate, o) {
+			err = s.wal.kept.keep(e)
+		}
+	}
+	return report, err
+}
+
+// wasDeleted reports whether the journal has dropped a segment's log, or the log has passed the segment.
+func (s *Store) wasDeleted(id wal.SegmentID, locate wal.Locator, o *opening) bool {
+	name, located := locate(id)
+	if g := o.state.Groups[id.Partition]; g != nil && !o.lost {
+		_, err := s.fs.Stat(name)
+		return id.Base < g.Window.FirstOffset && (!located || err != nil)
+	}
+	if !located {
+		return !o.lost && !o.state.Fresh
+	}
+	files, err := segment.List(s.fs, path.Dir(name))
+	return err == nil && len(files.Segments) > 0 && id.Base < files.Segments[0] &&
+		files.Segments[0] <= storedStart(s.fs, path.Dir(name), files)
+}
+
+// removeHalfMade removes the directories without a topic id and without records, unless kept entries may be theirs.
+func (s *Store) removeHalfMade(dirs *dirList) error {
+	for _, dir := range dirs.half {
+		tp, _, _ := partitionDir(path.Base(dir))
+		if slices.ContainsFunc(s.wal.kept.partitions(), func(id kafkaproto.PartitionID) bool { return id.Partition == tp.Partition }) {
+			dirs.unreadable = true
+			s.log.Error("directory has no readable topic id and is ignored; restore its partition.metadata", "dir", dir)
+		} else if err := s.removeEmptyDir(dir); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // corruptWALSuffix ends the name under which a corrupt write-ahead log stays until the operator removes it.

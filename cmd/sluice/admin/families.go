@@ -134,6 +134,8 @@ var Families = []Family{
 	{"sluice_keyindex_segments_missing", Gauge, "Sealed segments whose key index (index.keys) is not built yet; lookups scan them.", nil},
 	{"sluice_fetch_sessions", Gauge, "Incremental fetch sessions kept (KIP-227).", nil},
 	{"sluice_log_sync_seconds", Summary, "Duration of commit rounds. Each round syncs the writes that arrived during the previous one.", nil},
+	{"sluice_deletions_total", Counter, "Deletions of segments, log starts, replicas, write-ahead log files and objects, by their reason.", []string{"reason"}},
+	{"sluice_settings_unconfirmed", Gauge, "1 while retention and compaction wait for `sluice cluster confirm-settings`.", nil},
 	{"sluice_wal_commits_total", Counter, "Writes to the write-ahead log. Each takes one fdatasync.", nil},
 	{"sluice_wal_written_bytes_total", Counter, "Bytes that commits wrote to the write-ahead log, including padding.", nil},
 	{"sluice_wal_checkpoints_total", Counter, "Checkpoints of the write-ahead log.", nil},

@@ -55,7 +55,7 @@ func New(o Options) *Broker {
 	if o.Bucket != nil {
 		b.guard = ownership.NewGuard(o.Bucket, o.Clock)
 	}
-	b.Gate = gate.New(b.o.Logger, func() bool { return false })
+	b.Gate = gate.New(b.o.Logger, b.partitions.unconfirmed.Load)
 	if o.Cluster != nil {
 		b.peers = newPeers(b)
 	}

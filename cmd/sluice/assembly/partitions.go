@@ -2,6 +2,7 @@ package assembly
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -12,6 +13,8 @@ import (
 // partitionSet keeps the engine's partitions and their settings in line with the metadata.
 type partitionSet struct {
 	b *Broker
+	// unconfirmed is the gate's view of config.UnconfirmedKey. It covers every moment at which a log has unconfirmed settings.
+	unconfirmed atomic.Bool
 	// retry.mu serializes imageChanged with the retries, and guards the fields below.
 	retry  reopener
 	img    *meta.Image
@@ -31,6 +34,11 @@ func (s *partitionSet) imageChanged(old, img *meta.Image) {
 	defer s.retry.mu.Unlock()
 	b := s.b
 	s.img = img
+	if b.o.Config.Layers().BrokerFlag(config.UnconfirmedKey) {
+		s.setUnconfirmed(true)
+	} else {
+		defer s.setUnconfirmed(false)
+	}
 	b.Engine.SetStopping(stoppingBrokers(img))
 	if layers := b.o.Config.Layers(); layers != s.layers || old.FeatureLevel() != img.FeatureLevel() {
 		s.layers = layers
@@ -70,6 +78,16 @@ func (s *partitionSet) imageChanged(old, img *meta.Image) {
 		}
 	}
 	b.API.PublishTopics(img)
+}
+
+func (s *partitionSet) setUnconfirmed(now bool) {
+	switch was := s.unconfirmed.Swap(now); {
+	case now && !was:
+		s.b.o.Logger.Warn("retention and compaction are suspended, because a recovery may have undone changes to settings; " +
+			"check the settings, then run `sluice cluster confirm-settings`")
+	case was && !now:
+		s.b.o.Logger.Info("the settings are confirmed; retention and compaction resume")
+	}
 }
 
 // configure is the only function that turns settings into partition state. It applies a topic's effective settings to

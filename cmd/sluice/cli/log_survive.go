@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/store"
@@ -105,5 +107,8 @@ func (e *env) logSurvive(dir string, yes bool) error {
 	}
 	log.Warn("forced a quorum; acknowledged records may be lost", "partition", tp.String(), "replica", left.Replica,
 		"without", left.Others, "first_lost_offset", int64(left.End))
+	if tp.Topic == meta.ClusterMetadata {
+		e.warn("changes to settings may be lost; start the broker with --override %s=true until you have checked them", config.UnconfirmedKey)
+	}
 	return nil
 }

@@ -115,9 +115,15 @@ func (r *recovery) run(args []string) error {
 	if err != nil {
 		return usagef("%w", err)
 	}
+	plan.ListUndone(r.dirs)
 	if len(plan.Steps) > 0 || r.form != formTable {
 		if err := show(r.env, r.form, recoveryListing(), plan.Steps); err != nil {
 			return err
+		}
+	}
+	if plan.Unconfirmed && r.form == formTable {
+		for _, change := range plan.Steps[0].Undone {
+			writeTo(r.stdout, "undone: %s\n", change)
 		}
 	}
 	return r.apply(plan)
@@ -213,6 +219,10 @@ func (r *recovery) apply(plan *unclean.Plan) error {
 			r.say("done; start the brokers once the command has run on the data directory of each named broker")
 		} else {
 			r.say("done; start the brokers")
+		}
+		if plan.Unconfirmed {
+			r.say("changes to settings may be lost, so retention and compaction wait: repeat the changes, then run " +
+				`"sluice cluster confirm-settings"`)
 		}
 	}
 	if skipped > 0 {

@@ -75,6 +75,9 @@ func (d *Directory) apply(p *Plan, now time.Time) error {
 		}
 	}
 	return d.withStore(d.fs, func(s *store.Store) error {
+		if err := d.attachKeptEntries(s); err != nil {
+			return err
+		}
 		for _, act := range actions {
 			if err := act(s); err != nil {
 				return err
@@ -121,7 +124,7 @@ func (d *Directory) withdrawReplicas(p *Plan) []action {
 }
 
 // metadataChanges returns the batch that follows the recovered metadata. It repeats lost deletions, adds the adopted
-// partitions and skips every producer id that may be in use.
+// partitions, suspends deletion by settings and skips every producer id that may be in use.
 func (d *Directory) metadataChanges(p *Plan, now time.Time) ([]byte, error) {
 	draft, err := d.controller.Draft(d.image, d.Survey.metadata(), d.Survey.Level, now.UnixMilli())
 	if err != nil {
@@ -145,6 +148,11 @@ func (d *Directory) metadataChanges(p *Plan, now time.Time) ([]byte, error) {
 			err = draft.Add(record)
 		}
 		if err != nil {
+			return nil, err
+		}
+	}
+	if p.Unconfirmed {
+		if err := draft.Add(draft.Image.UnconfirmedRecords()...); err != nil {
 			return nil, err
 		}
 	}

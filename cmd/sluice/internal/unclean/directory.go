@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"path"
+	"slices"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/overlay"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/log/store"
@@ -27,6 +30,7 @@ type Directory struct {
 	lock       io.Closer // nil while the directory has no lock file, as a backup may not
 	controller *quorum.Stopped
 	image      *meta.Image
+	names      map[kafkaproto.PartitionID]kafkaproto.TopicPartition // of the local partitions that the metadata knows
 }
 
 // Open runs the log recovery of a normal start in memory, and then verifies every batch. It changes no file.
@@ -95,11 +99,23 @@ func (d *Directory) survey(s *store.Store) error {
 		return fmt.Errorf("the directory is at feature level %d, and recovering a cluster needs level 5; use `sluice log survive` "+
 			"(docs/upgrades.md)", level)
 	}
+	metadata, tp := quorum.MetadataPartition()
+	if err := s.AttachKeptEntries(metadata, tp); err != nil {
+		return err
+	}
 	var log salvage.Copy
 	if d.image, log, err = c.Metadata(s); err != nil {
 		return err
 	}
-	metadata, _ := quorum.MetadataPartition()
+	d.names = make(map[kafkaproto.PartitionID]kafkaproto.TopicPartition)
+	for _, id := range s.Partitions() {
+		if t := d.image.TopicByID(id.Topic); t != nil {
+			d.names[id] = kafkaproto.TopicPartition{Topic: t.Name, Partition: id.Partition}
+		}
+	}
+	if err := d.attachKeptEntries(s); err != nil {
+		return err
+	}
 	d.Survey = &Survey{
 		Version: surveyVersion, Cluster: c.Identity.ClusterID, Broker: c.Identity.NodeID, Directory: c.Identity.Directory,
 		Member: c.Member, Retired: c.Retired(), Level: level, JournalLost: s.JournalLost(),
@@ -111,6 +127,36 @@ func (d *Directory) survey(s *store.Store) error {
 	err = d.weighEarlierMetadata(s)
 	d.Survey.setImage(d.image)
 	return err
+}
+
+// attachKeptEntries makes the records that are only in the write-ahead log count as a copy of their partition.
+func (d *Directory) attachKeptEntries(s *store.Store) error {
+	err := s.AttachKeptEntries(quorum.MetadataPartition())
+	for id, tp := range d.names {
+		err = errors.Join(err, s.AttachKeptEntries(id, tp))
+	}
+	return err
+}
+
+// ListUndone fills in Step.Undone from the given directories. A survey does not have the records of the metadata.
+func (p *Plan) ListUndone(dirs []*Directory) {
+	if !p.Unconfirmed || len(dirs) == 0 {
+		return
+	}
+	step, img, lost := &p.Steps[0], dirs[0].image, make(map[kafkaproto.Offset]meta.Record)
+	for _, d := range dirs {
+		maps.Copy(lost, d.controller.Unapplied)
+		if d.image.Version() > img.Version() {
+			img = d.image
+		}
+	}
+	var records []meta.Record
+	for _, offset := range slices.Sorted(maps.Keys(lost)) {
+		if offset >= step.End {
+			records = append(records, lost[offset])
+		}
+	}
+	step.Undone = slices.Compact(slices.DeleteFunc(img.DescribeChanges(records), func(line string) bool { return line == "" }))
 }
 
 // weighEarlierMetadata lets a metadata log that was set aside stand for the broker if it is more complete than the one in use.

@@ -55,6 +55,8 @@ type Step struct {
 	SetAside []SetAside `json:"set_aside,omitempty"`
 	// Uploaded are the kept offsets that object storage serves.
 	Uploaded salvage.Range `json:"uploaded,omitzero"`
+	// Undone describes the lost changes of the metadata that are still readable, after ListUndone.
+	Undone []string `json:"undone,omitempty"`
 
 	backup      *bucket.Manifest // to download
 	split       *bucket.Manifest // whose split transactions to abort
@@ -95,6 +97,8 @@ type Plan struct {
 	Rejoin []kafkaproto.NodeID
 	// Corrupt lists the defective replicas of partitions that have an intact majority. They are re-replicated.
 	Corrupt []CorruptReplica
+	// Unconfirmed means that changes to settings may be lost. Nothing is then deleted by a setting until the operator confirms them.
+	Unconfirmed bool
 
 	facts   Facts
 	surveys map[kafkaproto.NodeID]*Survey
@@ -244,7 +248,7 @@ func (p *Plan) planMetadata(adopts bool) error {
 	case p.newest.Brokers[p.newest.Broker] != p.newest.Directory && !p.newest.usesEarlierMetadata():
 		return fmt.Errorf("broker %d has the newest metadata but had not finished joining; add it to --lost", p.newest.Broker)
 	}
-	p.Steps = append(p.Steps, p.metadataStep(a))
+	p.Steps, p.Unconfirmed = append(p.Steps, p.metadataStep(a)), !majority
 	return nil
 }
 

@@ -31,8 +31,8 @@ type HealthReport struct {
 // Symptom is one problem or risk.
 type Symptom struct {
 	// Kind is broker_fenced, broker_unreachable, broker_missing, disk_full, replica_unusable, leader_unknown, leaderless,
-	// under_min_isr, no_quorum, under_replicated, catching_up, no_controller, controller_down, retention_unknown, author_denied, or the
-	// kind of a groups.Problem or remotestorage.Problem. A warning is schema_registry, not_applied, no_fault_tolerance or no_author.
+	// under_min_isr, no_quorum, under_replicated, catching_up, no_controller, controller_down, retention_unknown, author_denied,
+	// settings_unconfirmed, or the kind of a groups.Problem or remotestorage.Problem. A warning is schema_registry, not_applied, no_fault_tolerance or no_author.
 	Kind string `json:"kind"`
 	Text string `json:"text"`
 	// Brokers are those that are down, or whose replicas have not caught up.
@@ -64,6 +64,7 @@ func Overview(ctx context.Context, c *service.Client) (StatusReport, HealthRepor
 		return StatusReport{}, HealthReport{}, err
 	}
 	report := v.Health()
+	report.addUnconfirmed(v)
 	if len(v.ackedGroups) > 0 {
 		report.addBlockers(ctx, c, v.ackedGroups)
 	}

@@ -117,7 +117,9 @@ func (b *Broker) probe(ctx context.Context, c *service.Client, withReplicas bool
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(b.ID)),
-		ConfigNames: []string{drainKey, cordonKey, balancerKey, reserveKey, registryFindingsKey, unappliedKey, config.RemoteURLKey},
+		ConfigNames: []string{
+			drainKey, cordonKey, balancerKey, reserveKey, registryFindingsKey, unappliedKey, config.RemoteURLKey, config.UnconfirmedKey,
+		},
 	}}
 	resp, err := req.RequestWith(ctx, at)
 	if err != nil {

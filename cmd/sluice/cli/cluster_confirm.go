@@ -1,0 +1,50 @@
+package cli
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+func (e *env) clusterConfirmCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "confirm-settings",
+		Short: "Resume retention and compaction after a recovery or restore of the metadata",
+		Long: `Lost metadata can undo a change that was meant to keep records, such as a longer retention.ms. The brokers therefore
+delete nothing by a setting until you run this command. First check the settings of topics, groups and brokers,
+and repeat the lost changes. See docs/recovery.md.`,
+		Example: `  sluice topic alter orders -c retention.ms=-1
+  sluice cluster confirm-settings`,
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		Annotations:       map[string]string{clientVerb: "yes"},
+		RunE:              func(*cobra.Command, []string) error { return e.adminRetrying(e.confirmSettings) },
+	}
+}
+
+// confirmSettings returns once every running broker has resumed.
+func (e *env) confirmSettings(ctx context.Context, c *client) error {
+	if err := cluster.ConfirmSettings(ctx, c.service()); err != nil {
+		return err
+	}
+	var waiting []int32
+	for wait := firstLook; ; wait = min(2*wait, lastLook) {
+		switch v, err := cluster.Inspect(ctx, c.service()); {
+		case err == nil:
+			waiting = v.Unconfirmed()
+		case waiting == nil:
+			return err
+		}
+		if len(waiting) == 0 {
+			e.say("the settings are confirmed; retention and compaction are running")
+			return nil
+		}
+		if !pause(ctx, wait) {
+			return failf(exitFailed, "brokers %v still have %s=true; if it is in their configuration, restart them without it",
+				waiting, config.UnconfirmedKey)
+		}
+	}
+}

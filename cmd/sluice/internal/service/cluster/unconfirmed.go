@@ -1,0 +1,39 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
+	"github.com/sluicelog/sluice/controller/config"
+)
+
+// Unconfirmed returns the brokers that delete nothing by a setting.
+func (v *View) Unconfirmed() []int32 {
+	return v.brokerIDs(func(b *Broker) bool { return b.settings[config.UnconfirmedKey] == "true" })
+}
+
+// addUnconfirmed is no part of View.Health, because waiting does not end this state.
+func (r *HealthReport) addUnconfirmed(v *View) {
+	if len(v.Unconfirmed()) == 0 {
+		return
+	}
+	r.Healthy = false
+	r.Degraded = append(r.Degraded, Symptom{
+		Kind: "settings_unconfirmed", Brokers: []int32{}, Partitions: []string{},
+		Text: "retention and compaction are suspended, and disks fill up: a recovery may have undone changes to settings",
+	})
+	r.Todo = append(r.Todo, `check the settings of topics, groups and brokers, repeat lost changes, then run "sluice cluster confirm-settings"`)
+}
+
+// ConfirmSettings lets the brokers delete by settings again.
+func ConfirmSettings(ctx context.Context, c *service.Client) error {
+	unset := []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: config.UnconfirmedKey}}
+	if err := settings.Alter(ctx, c, settings.Broker(-1), unset, false); err != nil {
+		return fmt.Errorf("confirm the settings: %w", err)
+	}
+	return nil
+}
