@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
@@ -51,19 +53,29 @@ func TestRedriveAfterOffsetsAreReused(t *testing.T) {
 		"transaction.state.log.num.partitions=1")
 	s.Sluice("queue create jobs -p 1")
 	s.Sluice("config set topic jobs retention.acked.groups=jobs,absent") // keeps the record that is to be lost
+	s.Sluice("config set topic dlq.jobs retention.acked.groups=sluice-redrive-dlq.jobs,absent")
+
+	// Progress without an epoch, as a mirror or a restore writes it, covers offset 1, which the dead-letter topic then loses.
+	failJobs(s, 0, "first")
+	failJobs(s, 1, "copied")
+	var progress kadm.Offsets
+	progress.AddOffset("dlq.jobs", 0, 2, -1)
+	s.Must(kadm.NewClient(s.Connect()).CommitAllOffsets(t.Context(), "sluice-redrive-dlq.jobs", progress))
+	s.Healthy()
+	loseRecord(s, "dlq.jobs-0", "copied")
 
 	// Two jobs with one offset and one content are not repetitions of each other.
-	failJobs(s, 0, "twin")
+	failJobs(s, 1, "twin")
 	s.Healthy()
 	loseRecord(s, "jobs-0", "twin")
-	failJobs(s, 1, "twin")
+	failJobs(s, 2, "twin")
 
-	// The progress lists offset 2, which the dead-letter topic then loses.
-	failJobs(s, 2, "discarded")
-	s.Sluice("redrive dlq.jobs --offset 2 --discard --yes")
+	// The progress lists offset 3, which the dead-letter topic then loses.
+	failJobs(s, 3, "discarded")
+	s.Sluice("redrive dlq.jobs --offset 3 --discard --yes")
 	s.Healthy()
 	loseRecord(s, "dlq.jobs-0", "discarded")
-	failJobs(s, 2, "later")
+	failJobs(s, 3, "later")
 
 	wantRedriven(s, "later", "twin", "twin")
 }

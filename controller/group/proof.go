@@ -53,7 +53,7 @@ func storedProof(v *offsets.Value) kafkaproto.LeaderEpoch {
 	return kafkaproto.NoEpoch
 }
 
-func wantsProofs(req *kmsg.OffsetFetchRequest) (wanted bool) {
-	req.UnknownTags.Each(func(tag uint32, _ []byte) { wanted = wanted || tag == history.ProofTag })
+func wantsProofs(g *kmsg.OffsetFetchRequestGroup) (wanted bool) {
+	g.UnknownTags.Each(func(tag uint32, _ []byte) { wanted = wanted || tag == history.ProofTag })
 	return wanted
 }

@@ -224,7 +224,7 @@ func (s *Service) fetchGroup(
 			reply(resp)
 			return
 		}
-		resp.Topics = append(offsetTopics(out.([]fetchedTopic), req.Version, wantsProofs(req)), unknown...)
+		resp.Topics = append(offsetTopics(out.([]fetchedTopic), req.Version, wantsProofs(g)), unknown...)
 		reply(resp)
 	})
 }

@@ -132,7 +132,9 @@ func (r *Reader) Serve(body []byte, reply func([]byte, error)) {
 		reply(nil, fmt.Errorf("decode a request for committed offsets: %w", err))
 		return
 	}
-	req.UnknownTags.Set(history.ProofTag, nil)
+	for n := range req.Groups {
+		req.Groups[n].UnknownTags.Set(history.ProofTag, nil)
+	}
 	r.o.OffsetFetch(req, func(resp *kmsg.OffsetFetchResponse) {
 		for _, g := range resp.Groups {
 			for _, t := range g.Topics {

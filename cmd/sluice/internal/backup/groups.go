@@ -141,7 +141,7 @@ func (s *Service) committedOffsets(ctx context.Context, img *meta.Image, id stri
 		if t := img.Topic(tp.Topic); t != nil && p.Offset >= 0 {
 			at := position{PartitionID: kafkaproto.PartitionID{Topic: t.ID, Partition: tp.Partition}, offset: p.Offset, metadata: p.Metadata}
 			if releasesRecords(t, id, p.Metadata) { // other positions keep their offset, because some clients commit arbitrary epochs
-				at = at.withEpoch(img, p.Epoch)
+				at = at.withEpoch(img, p.Proof)
 			}
 			all = append(all, at)
 		}
@@ -153,7 +153,7 @@ func (s *Service) startOffsets(ctx context.Context, id string) (all []position, 
 	stored, err := groupstore.AwaitResult(ctx, func(done func(map[kafkaproto.PartitionID]share.Position, error)) { s.o.Shares.Positions(id, done) })
 	for partition, p := range stored {
 		if p.Start >= 0 {
-			all = append(all, position{PartitionID: partition, offset: p.Start})
+			all = append(all, position{PartitionID: partition, offset: p.Start}.withEpoch(s.o.Controller.Image(), p.Epoch))
 		}
 	}
 	return all, err

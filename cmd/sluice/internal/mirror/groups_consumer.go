@@ -25,6 +25,7 @@ type committedOffsets struct{ *groupCopy }
 func (c committedOffsets) readSource(ctx context.Context, id string, _ *notes) (mirrored positions, started bool, err error) {
 	req, asked := kmsg.NewPtrOffsetFetchRequest(), kmsg.NewOffsetFetchRequestGroup()
 	asked.Group = id
+	asked.UnknownTags.Set(history.ProofTag, nil)
 	req.Version, req.RequireStable, req.Groups = offsetsByName, c.final, []kmsg.OffsetFetchRequestGroup{asked}
 	resp, err := req.RequestWith(ctx, c.r.source)
 	if err != nil {

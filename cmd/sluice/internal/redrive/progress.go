@@ -80,11 +80,7 @@ func readProgress(ctx context.Context, cl retry.Client, l *logs, o Options, stab
 		}
 		group := kmsg.NewOffsetFetchRequestGroup()
 		group.Group, group.Topics = o.Group, []kmsg.OffsetFetchRequestGroupTopic{asked}
-		resp, err := (&kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{group}, RequireStable: stable}).RequestWith(ctx, reader)
-		var stored []committed
-		if err == nil {
-			stored, err = committedIn(resp, len(all))
-		}
+		stored, err := readCommitted(ctx, reader, group, stable)
 		if err != nil {
 			return fmt.Errorf("offsets of group %q: %w", o.Group, groupadmin.ExplainDenial(err, "Describe", o.Group))
 		}
@@ -106,6 +102,31 @@ type committed struct {
 	epoch    int32
 	metadata string
 	later    finished.Ranges // in the metadata
+}
+
+// readCommitted returns the stored progress of one topic. Progress that a mirror, a restore or an earlier release wrote
+// has no epoch of its own, and gets the one that the coordinator has noted.
+func readCommitted(ctx context.Context, cl *kgo.Client, group kmsg.OffsetFetchRequestGroup, stable bool) ([]committed, error) {
+	read := func() ([]committed, error) {
+		resp, err := (&kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{group}, RequireStable: stable}).RequestWith(ctx, cl)
+		if err != nil {
+			return nil, err
+		}
+		return committedIn(resp, len(group.Topics[0].Partitions))
+	}
+	unproved := func(c committed) bool { return c.epoch <= 0 && max(c.offset, c.later.End()) > 0 }
+	all, err := read()
+	if err != nil || !slices.ContainsFunc(all, unproved) {
+		return all, err
+	}
+	group.UnknownTags.Set(history.ProofTag, nil)
+	noted, err := read()
+	for n, c := range noted {
+		if unproved(all[n]) {
+			all[n] = c
+		}
+	}
+	return all, err
 }
 
 // committedIn returns the stored progress by partition.

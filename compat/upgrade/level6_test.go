@@ -1,0 +1,59 @@
+package upgrade
+
+import (
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/sluicelog/sluice/compat/cluster"
+)
+
+// TestUpgradeFromLevel6 upgrades release 0.3 under load, rolls back, upgrades again and finalizes. The queue positions
+// and redrive progress that it stored without leader epochs must neither hide nor repeat a job.
+func TestUpgradeFromLevel6(t *testing.T) {
+	t.Parallel()
+	for _, brokers := range []int{1, 3} {
+		t.Run(fmt.Sprint(brokers, " brokers"), func(t *testing.T) {
+			t.Parallel()
+			previous, current := cluster.Release03Binary(t), cluster.Binary(t)
+			f := startFleet(t, slices.Repeat([]string{previous}, brokers)...)
+			w, state := startWorkload(f), startLevel5State(f, previous)
+			f.Sluice("queue create failing -p 1")
+			f.Produce("failing", 0, 3)
+			f.Sluice("consume failing --share -g failing -n 3 --ack reject")
+			f.Sluice("consume dlq.failing -n 3")
+			f.runWith(previous, "redrive", "dlq.failing", "--offset", "1", "--discard", "--yes")
+			for round, binary := range []string{current, previous, current} {
+				for i, b := range f.Brokers {
+					f.replace(b, binary, i == round%brokers)
+					w.checkpoint()
+					state.checkpoint()
+				}
+			}
+			f.wantLevel(6)
+			if got := f.upgrade(); got.exit != 0 || got.Finalized != newest || !got.Upgraded {
+				t.Fatalf("cluster upgrade: %+v", got)
+			}
+			f.wantRollbackRejected(f.Brokers[0], previous)
+			w.checkpoint()
+			state.checkpoint()
+			w.finish()
+			state.finish()
+			f.Expect(0, `\b2 record`, "redrive dlq.failing")
+			got := strings.Fields(f.Sluice("consume failing --share -g failing -n 2"))
+			if slices.Sort(got); !slices.Equal(got, []string{"0", "2"}) {
+				t.Errorf("the redriven jobs are %v, want 0 and 2", got)
+			}
+		})
+	}
+}
+
+// runWith runs a command of another release against the fleet.
+func (f *fleet) runWith(binary string, args ...string) {
+	f.T.Helper()
+	if out, err := exec.CommandContext(f.T.Context(), binary, append(args, "-b", f.Servers())...).CombinedOutput(); err != nil {
+		f.T.Fatalf("%v: %v\n%s", args, err, out)
+	}
+}
