@@ -303,6 +303,9 @@ func TestRestoreLosesPrefix(t *testing.T) {
 	second.killAll()
 	first.Sluice("remote claim --yes --force") // its partitions have no leader yet
 	refuses("has uploaded partition 0 of topic orders")
+	first.Sluice("cluster restore --cancel")
+	first.Sluice("cluster restore --yes")
+	first.Holds("orders", 0, 15)
 }
 
 // A dedicated controller's file lacks the brokers' defaults, and at first their store too.

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"iter"
 	"maps"
@@ -13,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/restore"
+	"github.com/sluicelog/sluice/log/salvage"
 )
 
 // Restore is the state of a restore from object storage. A value in an image never changes.
@@ -34,6 +36,10 @@ type Restore struct {
 	OwnUsers []string `json:"ownUsers,omitempty"`
 	// Loaded counts the records of the backup that have been processed.
 	Loaded int `json:"loaded,omitempty"`
+	// AcceptLoss is the operator's consent to leave out uploaded records.
+	AcceptLoss bool `json:"acceptLoss,omitempty" level:"7"`
+	// Cancelling is true once an operator has cancelled the restore. It then takes no further step.
+	Cancelling bool `json:"cancelling,omitempty" level:"7"`
 }
 
 // RestoredTopic fixes how the replicas of a topic start, so that all of them agree whatever reaches the bucket later.
@@ -67,6 +73,8 @@ type ChangeRestore struct {
 	Records []string
 	// NextProducerID is the lowest id that is issued afterwards.
 	NextProducerID kafkaproto.ProducerID
+	// Cancel removes a restore that is cancelling, with its topics and schemas.
+	Cancel bool `level:"7"`
 }
 
 func (ChangeRestore) command() {}
@@ -109,10 +117,13 @@ type (
 	restoreRecord struct{ Restore }
 	// restoredTopicRecord creates or replaces the seeds of a topic.
 	restoredTopicRecord struct{ RestoredTopic }
+	// cancelRestoreRecord removes the restore, its topics and its schemas.
+	cancelRestoreRecord struct{}
 )
 
 func (restoreRecord) form() (string, int)       { return "RESTORE_RECORD", 0 }
 func (restoredTopicRecord) form() (string, int) { return "RESTORED_TOPIC_RECORD", 0 }
+func (cancelRestoreRecord) form() (string, int) { return "CANCEL_RESTORE_RECORD", 0 }
 
 var restoreStages = []restore.Stage{restore.Fencing, restore.Loading, restore.Seeding, restore.Done}
 
@@ -129,6 +140,27 @@ func (r restoredTopicRecord) apply(i *Image) error {
 		return fmt.Errorf("restored topic %.260q has no partitions", r.Name)
 	}
 	i.backups.topics = i.backups.topics.Set(r.Name, &r.RestoredTopic)
+	return nil
+}
+
+// apply leaves no tombstones and schedules no purge, because the next restore creates the same topics.
+func (cancelRestoreRecord) apply(i *Image) error {
+	if !i.Restoring() {
+		return errors.New("no restore is running")
+	}
+	topics, tombstones := slices.Collect(i.Topics()), i.tombstones
+	for _, views := range []bool{true, false} {
+		for _, t := range topics {
+			if t.Internal || t.IsView() != views {
+				continue
+			}
+			if err := (removeTopicRecord{ID: id(t.ID), Version: t.Version + 1}).apply(i); err != nil {
+				return err
+			}
+		}
+	}
+	i.tombstones, i.schemas = tombstones, nil
+	i.backups.restore, i.backups.topics = nil, newTree[string, *RestoredTopic]()
 	return nil
 }
 
@@ -163,6 +195,10 @@ func (e *execution) changeRestore(c ChangeRestore) (Result, error) {
 		return nil, kafkaproto.Faultf(kerr.InvalidUpdateVersion, "the restore has changed meanwhile")
 	case step < 0 || step > 1 || next.Series == "" || next.Stage != restore.Loading && len(c.Topics)+len(c.Records) > 0:
 		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "invalid step of a restore from stage %q to %.20q", old.Stage, next.Stage)
+	case c.Cancel && !old.Cancelling || old.Cancelling && (step > 0 || !next.Cancelling):
+		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "invalid step in the cancellation of a restore")
+	case c.Cancel:
+		return BackupChanged{}, e.emitChecked(cancelRestoreRecord{})
 	}
 	if old.Version == 0 {
 		if err := e.image.CheckEmpty(); err != nil {
@@ -250,6 +286,9 @@ func (e *execution) restoreTopic(r topicRecord) (err error) {
 	replication := min(len(r.Partitions[0].Replicas), max(e.image.MaxReplication(), 1))
 	if r.Partitions, err = e.place(r.Name, nil, len(restored.Seeds), replication); err != nil {
 		return kafkaproto.Faultf(kerr.BrokerNotAvailable, "topic %s cannot be placed: %s", r.Name, err)
+	}
+	for n, seed := range restored.Seeds { // a later recovery takes its lowest term from the version
+		r.Partitions[n].Version = int64(seed.Term/salvage.TermGap) + 1
 	}
 	if r.Version = 1; len(restored.Settings) > 0 {
 		r.Config = changed(r.Config, restored.Settings, nil)

@@ -110,6 +110,39 @@ func TestRestoreFromBackup(t *testing.T) {
 	}
 }
 
+func TestCancelRestore(t *testing.T) {
+	old := backupMachine(t, 1)
+	old.do(t, CreateTopics{Topics: []NewTopic{{Name: "orders", Partitions: 1, Replication: 1}}})
+	old.do(t, old.addVersion("orders-value", `"int"`))
+	records, _ := old.image.BackupRecords()
+	m := backupMachine(t, 1)
+	m.do(t, setLevel(int16(feature.Level7), FeatureUpgrade))
+	for range 2 {
+		m.do(t, m.restoreStep(restore.Fencing))
+		load := m.restoreStep(restore.Loading)
+		load.Topics = []RestoredTopic{{Name: "orders", Seeds: []Seed{{Term: 25_000}}}}
+		for _, r := range records {
+			b, _ := EncodeRecord(r)
+			load.Records = append(load.Records, string(b))
+		}
+		m.do(t, load)
+		if version := m.image.Topic("orders").Partitions[0].Version; version != 3 {
+			t.Errorf("a partition in term 25000 has version %d", version)
+		}
+		cancel := m.restoreStep(restore.Loading)
+		cancel.Next.Cancelling = true
+		m.do(t, cancel)
+		m.rejects(t, m.restoreStep(restore.Seeding), kerr.InvalidRequest)
+		cancel.Next.Version, cancel.Cancel = cancel.Next.Version+1, true
+		m.do(t, cancel)
+		img := m.image
+		if img.Restore() != nil || img.CheckEmpty() != nil || img.WasDeleted(old.image.Topic("orders").ID) || len(slices.Collect(img.Purges())) > 0 {
+			t.Fatalf("the restore is %+v, and the cluster: %v", img.Restore(), img.CheckEmpty())
+		}
+	}
+	checkReplay(t, m)
+}
+
 func TestBackupDiffers(t *testing.T) {
 	m := backupMachine(t, 1, 2)
 	for _, step := range []struct {

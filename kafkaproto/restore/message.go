@@ -2,6 +2,7 @@ package restore
 
 import (
 	"encoding/json"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -9,8 +10,8 @@ import (
 // Key is the API key of RestoreCluster.
 const Key int16 = 15003
 
-// TimeoutMillis is how long a broker works on one request.
-const TimeoutMillis = 300_000
+// TimeoutMillis is how long a client waits for a response. A plan has no deadline while the store responds.
+const TimeoutMillis = math.MaxInt32
 
 // Action selects what a request does.
 type Action string
@@ -23,6 +24,8 @@ const (
 	Start Action = "start"
 	// Describe returns the status of a restore that has started.
 	Describe Action = "describe"
+	// Cancel undoes a restore that has not finished. The response is empty once it is gone, and otherwise has a problem.
+	Cancel Action = "cancel"
 )
 
 // Request is RestoreCluster, version 0.
@@ -33,6 +36,10 @@ type Request struct {
 	Backup int64 `json:"backup,omitempty"`
 	// Exclude names the topics to leave out.
 	Exclude []string `json:"exclude,omitempty"`
+	// AcceptLoss lets the restore leave out records that were uploaded.
+	AcceptLoss bool `json:"accept_loss,omitempty"`
+	// Drill makes a Plan on a cluster that is in use describe the restore of that cluster's own backup.
+	Drill bool `json:"drill,omitempty"`
 }
 
 // Response is the response to RestoreCluster, version 0.

@@ -20,6 +20,8 @@ func (b *Broker) restoreCluster(r *Request) {
 			resp.Report, err = b.Backups.Handle(r.actor(), req)
 			if req.Action == restore.Start {
 				r.changed(acl.Cluster(), kafkaproto.Code(err), "restore from backup %d", resp.Backup.Sequence)
+			} else if req.Action == restore.Cancel {
+				r.changed(acl.Cluster(), kafkaproto.Code(err), "cancel the restore")
 			}
 		}
 		resp.ErrorCode, resp.ErrorMessage = kafkaproto.Code(err), kafkaproto.Message(err)

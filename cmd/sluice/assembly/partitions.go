@@ -60,7 +60,10 @@ func (s *partitionSet) imageChanged(old, img *meta.Image) {
 			gone.deleted = append(gone.deleted, kafkaproto.PartitionID{Topic: c.Old.ID, Partition: int32(i)})
 		}
 	}
-	if old.Restoring() && !img.Restoring() {
+	if old.Restoring() {
+		deleted = nil // the next restore after a cancelled one has the same topic ids
+	}
+	if old.Restoring() && !img.Restoring() && img.Restore() != nil {
 		b.stopSeeding()
 		specs = s.configureAll()
 	}

@@ -29,10 +29,13 @@ sluice.remote.url names, and lists what it cannot bring back. The old cluster lo
 
 The cluster continues the restore if this command is interrupted; run it again to follow the progress. The exit status
 is 0 only when the restore has finished and every partition has a leader. It is not 0 if a step needs an operator, or
-has failed for --timeout.`,
+has failed for --timeout. A restore that would leave out uploaded records needs --accept-loss.
+
+On a cluster that is in use, --dry-run is a drill: it shows what a restore of that cluster would bring back now.`,
 		Example: `  sluice cluster restore --dry-run
   sluice cluster restore --yes
-  sluice cluster restore --backup 1798276512000 --exclude-topic clicks`,
+  sluice cluster restore --backup 1798276512000 --exclude-topic clicks
+  sluice cluster restore --cancel`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		Annotations:       map[string]string{clientVerb: "yes"},
@@ -42,9 +45,17 @@ has failed for --timeout.`,
 	dryRun := f.Bool("dry-run", false, "show what would be restored, and change nothing")
 	f.Int64Var(&req.Backup, "backup", 0, "use the backup with this sequence number instead of the newest")
 	f.StringArrayVar(&req.Exclude, "exclude-topic", nil, "leave out this topic and its views; its objects stay in the bucket")
+	f.BoolVar(&req.AcceptLoss, "accept-loss", false, "continue although objects are missing, or belong to topics that the backup lacks")
+	cancel := f.Bool("cancel", false, "undo a restore that has not finished, so that another one can start")
 	outputFlag(cmd, &form, formTable)
 	cmd.RunE = func(*cobra.Command, []string) error {
+		if *cancel && (*dryRun || req.AcceptLoss || req.Backup != 0 || len(req.Exclude) > 0) {
+			return usagef("--cancel cannot be combined with --dry-run, --accept-loss, --backup or --exclude-topic")
+		}
 		return e.adminFor(0, func(_ context.Context, c *client) error {
+			if *cancel {
+				return e.cancelRestore(c)
+			}
 			report, err := e.restoreCluster(c, req, *yes, *dryRun)
 			if err != nil {
 				return err
@@ -59,9 +70,20 @@ has failed for --timeout.`,
 	return cmd
 }
 
+func (e *env) cancelRestore(c *client) error {
+	report, err := e.restoreRequest(c, restore.Request{Action: restore.Cancel})
+	if err == nil && report.Problem != "" {
+		err = failf(exitFailed, "the cancellation has not finished; the cluster keeps trying, and this command can be repeated: %s", report.Problem)
+	}
+	if err == nil {
+		e.say("no restore is running; if one had claimed the prefix, the old cluster needs sluice remote claim to use it again")
+	}
+	return err
+}
+
 func (e *env) restoreCluster(c *client, req restore.Request, yes, dryRun bool) (report restore.Report, err error) {
 	if dryRun || !yes {
-		req.Action = restore.Plan
+		req.Action, req.Drill = restore.Plan, dryRun
 		if report, err = e.restoreRequest(c, req); err != nil || dryRun {
 			return report, err
 		}
@@ -115,7 +137,7 @@ func (e *env) followRestore(c *client, report restore.Report) (_ restore.Report,
 	}
 }
 
-// restoreRequest retries a request until --timeout. A plan may take the broker's timeout in addition.
+// restoreRequest retries a request until --timeout. It waits for a plan as long as that takes.
 func (e *env) restoreRequest(c *client, req restore.Request) (restore.Report, error) {
 	ctx, cancel := context.WithTimeout(e.ctx, e.timeout+time.Duration(req.Timeout())*time.Millisecond)
 	defer cancel()

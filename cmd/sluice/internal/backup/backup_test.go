@@ -173,7 +173,7 @@ func TestPlan(t *testing.T) {
 	found := make(contents)
 	for _, p := range []bucket.Partition{{Topic: orders}, {Topic: orders, Index: 2}, {Topic: kafkaproto.TopicID{9}}} {
 		for _, key := range []string{p.ManifestKey(bucket.Name{Term: 2, Counter: 9}), p.ManifestKey(bucket.Name{Term: 3}), p.DataKey(bucket.Name{Term: 40}), p.Prefix() + "x"} {
-			found.add(key)
+			found.add(bucket.Item{Key: key})
 		}
 	}
 	found[orders][0].pointer, found[orders][0].logStart = bucket.Pointer{State: bucket.Tiered, End: 100}, 10
@@ -336,13 +336,6 @@ func TestPositionsPrecedeReusedOffsets(t *testing.T) {
 		if got := planOf(t, "", "", s).groups[0].positions[0].offset; got != want {
 			t.Errorf("epoch %d from offset 60: the position is %d, want %d", epoch, got, want)
 		}
-	}
-}
-
-func TestPlanListsPartitionsWithoutManifest(t *testing.T) {
-	p := planOf(t, `"remote.storage.enable":"true"`, "", &stored{objects: map[bucket.Name]bool{{Term: 1}: true}})
-	if text := strings.Join(p.status.Lost, "\n"); !strings.Contains(text, "no upload in the bucket: orders") || !strings.Contains(text, "objects: orders-0") {
-		t.Error(text)
 	}
 }
 

@@ -48,8 +48,6 @@ type entry struct {
 type catalog []entry
 
 func listBackups(ctx context.Context, s bucket.Store) (c catalog, err error) {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
 	err = s.List(ctx, keyPrefix, func(item bucket.Item) error {
 		if n, ok := parseKey(item.Key); ok {
 			c = append(c, entry{n, item.Modified})
@@ -60,6 +58,11 @@ func listBackups(ctx context.Context, s bucket.Store) (c catalog, err error) {
 		return nil, fmt.Errorf("list the backups: %w", err)
 	}
 	return c, nil
+}
+
+func (s *Service) listBackups(ctx context.Context) (c catalog, err error) {
+	err = s.retry(ctx, func() (err error) { c, err = listBackups(ctx, s.watched()); return err })
+	return c, err
 }
 
 func (c catalog) filter(keep func(entry) bool) catalog {
@@ -86,7 +89,7 @@ func (c catalog) choose(sequence int64, own string) (name, error) {
 	c = c.filter(func(e entry) bool { return e.series != own && (sequence == 0 || e.sequence == sequence) })
 	switch {
 	case len(c) == 0 && sequence != 0:
-		return name{}, kafkaproto.Faultf(kerr.ResourceNotFound, "the bucket has no backup %d of another cluster", sequence)
+		return name{}, kafkaproto.Faultf(kerr.ResourceNotFound, "the bucket has no backup %d to restore", sequence)
 	case len(c) == 0:
 		return name{}, kafkaproto.Faultf(kerr.ResourceNotFound, "the bucket has no backup of another cluster under %s; check sluice.remote.url", keyPrefix)
 	}
@@ -127,12 +130,19 @@ func readBackup(ctx context.Context, s bucket.Store, n name) (*file, error) {
 	return f, nil
 }
 
-// Verify reads a backup as a restore would, and returns its key.
+// Verify finds and reads a backup as a restore would, and returns its key.
 func Verify(ctx context.Context, s bucket.Store, b meta.Backup) (key string, err error) {
 	n := name{b.Sequence, b.Series}
 	f, err := readBackup(ctx, s, n)
 	if err == nil {
 		_, err = f.image()
+	}
+	if err != nil {
+		return n.key(), err
+	}
+	listed, err := listBackups(ctx, s)
+	if err == nil && !slices.ContainsFunc(listed, func(e entry) bool { return e.name == n }) {
+		err = fmt.Errorf("the store has it but does not list it, so a restore cannot find it: %w", bucket.ErrNotFound)
 	}
 	return n.key(), err
 }

@@ -2,7 +2,8 @@
 // (docs/backup.md). FORMAT.md describes a backup.
 //
 //	active controller   writes and expires backups      writer.go, catalog.go, file.go, settle.go
-//	                    takes the steps of a restore    restorer.go, plan.go, removal.go, scan.go, positions.go
+//	                    takes the steps of a restore    restorer.go, stage.go, cancel.go
+//	                    plans a restore                 plan.go, scan.go, resolve.go, removal.go, positions.go
 //	group coordinator   reads and writes positions      groups.go
 //	every broker        seeds its replicas              seeder.go
 //	any broker          serves the request              request.go, access.go
@@ -23,6 +24,9 @@
 //	R7  A restore is done only while the cluster owns the prefix, and the bucket has nothing newer than the seeds.
 //	R8  The settings of an outdated backup remove no record that the later settings kept.
 //	R9  No position in a backup and no log start in a manifest passes a job before its successor is uploaded.
+//	R10 A partition continues from a manifest whose objects all exist and that reaches the last uploaded record, unless the
+//	    operator has accepted the loss.
+//	R11 No leader or plan sees a manifest of a restore before its last step, and a restore deletes only what it has written.
 //
 // A broker runs one goroutine for the controller's work, and a few more while it seeds. Service.Close waits for them.
 // They block on the network, so the simulator runs no backups.

@@ -20,6 +20,7 @@ const (
 	readPositions  operation = "read-positions"
 	writePositions operation = "write-positions"
 	reportSeeding  operation = "report-seeding"
+	discardSeeds   operation = "discard-seeds"
 	readProgress   operation = "read-progress"
 	releaseStarts  operation = "release-starts"
 )
@@ -113,6 +114,8 @@ func (s *Service) respond(ctx context.Context, req peerRequest) (resp peerRespon
 		resp.Progress = s.localProgress()
 	case releaseStarts:
 		s.released.add(s.o.Controller.Image(), req.Starts)
+	case discardSeeds:
+		err = s.seeder.discard()
 	case reportSeeding:
 		resp.Unseeded, err = s.seeder.status()
 	default:

@@ -7,6 +7,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -27,6 +28,8 @@ type source struct {
 	earlier *file
 	// latest is the newest readable backup of the series, if that is a later one. Only a plan has it.
 	latest *source
+	// drill is true if the plan is for a cluster like this one, but empty.
+	drill bool
 }
 
 // openSource reads a backup, and the first readable one of the candidates for its positions.
@@ -64,10 +67,20 @@ type plan struct {
 	// inherited and ownUsers are those of meta.Restore.
 	inherited int64
 	ownUsers  []string
+	// losses need the operator's consent (R10), and the partitions in replaced a new manifest.
+	losses   noteList
+	replaced map[bucket.Partition]*stored
+}
+
+// choices are the operator's options for a plan.
+type choices struct {
+	exclude           []string
+	acceptLoss, drill bool
 }
 
 // newPlan reads the bucket and changes nothing.
-func (s *Service) newPlan(ctx context.Context, backups catalog, n name, exclude []string) (*plan, error) {
+func (s *Service) newPlan(ctx context.Context, backups catalog, n name, c choices) (*plan, error) {
+	exclude := c.exclude
 	src, err := s.openSource(ctx, n, backups.forPositions)
 	if err != nil {
 		return nil, err
@@ -81,8 +94,12 @@ func (s *Service) newPlan(ctx context.Context, backups catalog, n name, exclude 
 	if src.latest, err = s.openLatest(ctx, series.filter(func(e entry) bool { return e.sequence > n.sequence })); err != nil {
 		return nil, err
 	}
-	var found contents
-	if err := s.retry(ctx, func() (err error) { found, err = s.listContents(ctx); return err }); err != nil {
+	src.drill = c.drill
+	found, err := s.listUnder(ctx, topicsPrefix)
+	if err == nil {
+		err = s.dateUnknown(ctx, found, src.old)
+	}
+	if err != nil {
 		return nil, err
 	}
 	topics := slices.DeleteFunc(slices.Collect(src.old.Topics()), func(t *meta.Topic) bool { return slices.Contains(exclude, t.Name) })
@@ -92,6 +109,10 @@ func (s *Service) newPlan(ctx context.Context, backups catalog, n name, exclude 
 	p, err := makePlan(src, found, s.o.Controller.Image(), s.o.Config.Static(), exclude)
 	if err != nil {
 		return nil, err
+	}
+	if len(p.losses) > 0 && !c.acceptLoss {
+		return nil, blockedf("the restore would leave out %s; wait for the objects or put them back, or pass --accept-loss or --exclude-topic",
+			strings.Join(p.losses.lines(), "; and "))
 	}
 	for _, e := range series {
 		p.inherited = max(p.inherited, e.sequence)
@@ -135,7 +156,7 @@ func makePlan(src *source, found contents, target *meta.Image, static *config.St
 	settings := make(map[string]string)
 	maps.Copy(settings, src.old.BrokerConfig(""))
 	maps.Copy(settings, target.BrokerConfig(""))
-	p := &planner{plan: plan{source: src}, target: target, layers: config.NewLayers(static, settings, nil)}
+	p := &planner{plan: plan{source: src, replaced: make(map[bucket.Partition]*stored)}, target: target, layers: config.NewLayers(static, settings, nil)}
 	for _, n := range target.Brokers() {
 		p.brokerDefaults = append(p.brokerDefaults, removalDefaults(static, target, settings, n.ID))
 	}
@@ -151,15 +172,7 @@ func makePlan(src *source, found contents, target *meta.Image, static *config.St
 			}
 		}
 	}
-	var unknown []string
-	for id := range found {
-		if src.old.TopicByID(id) == nil {
-			unknown = append(unknown, id.String())
-		}
-	}
-	for _, id := range slices.Sorted(slices.Values(unknown)) {
-		p.notes.lose("topics that were created after the backup or deleted before it, whose objects stay in the bucket", id)
-	}
+	p.noteUnknown(found)
 	var clamped []string
 	p.groups, clamped = restoredPositions(src, found, p.topics, p.views)
 	for _, id := range clamped {
@@ -168,6 +181,25 @@ func makePlan(src *source, found contents, target *meta.Image, static *config.St
 	p.noteCollisions(static)
 	p.summarize()
 	return &p.plan, nil
+}
+
+// noteUnknown lists the topics in the bucket that the backup lacks.
+func (p *planner) noteUnknown(found contents) {
+	later := make(map[string]bool)
+	for id, partitions := range found {
+		for _, s := range partitions {
+			if p.old.TopicByID(id) == nil {
+				later[id.String()] = later[id.String()] || s.writtenMs >= p.timeMs
+			}
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(later)) {
+		if later[id] {
+			p.losses.add("topics that were created after the backup, whose objects stay in the bucket", id)
+		} else {
+			p.notes.lose("topics that were deleted or left out before the backup, whose objects stay in the bucket", id)
+		}
+	}
 }
 
 func (p *planner) addTopic(t *meta.Topic, found map[int32]*stored) error {
@@ -220,11 +252,20 @@ func (p *planner) seedOf(t *meta.Topic, index int32, s *stored) (meta.Seed, erro
 		return meta.Seed{}, blockedf("the leader epochs of %s are exhausted; pass --exclude-topic %s", tp, t.Name)
 	}
 	seed := meta.Seed{Term: before + salvage.TermGap, Start: s.pointer.End, End: s.pointer.End}
+	if s.loss != "" {
+		p.losses.add("uploaded records", fmt.Sprintf("%s (%s)", tp, s.loss))
+	}
 	if s.pointer.State == bucket.Off {
-		if s.newest == (bucket.Name{}) && len(s.objects) > 0 {
-			p.notes.lose("partitions with objects but no manifest, which start empty and then delete those objects", tp.String())
-		}
 		return seed, nil
+	}
+	if s.replacement != nil {
+		p.replaced[bucket.Partition{Topic: t.ID, Index: index}] = s
+	}
+	if s.rebuilt {
+		p.notes.change("partitions whose manifest is rebuilt from their objects, which may have deleted records", tp.String())
+	}
+	if s.split {
+		p.notes.lose("committed transactions that are only partly uploaded, and are aborted in these partitions", tp.String())
 	}
 	if seed.Reused = s.reused(p.epoch); s.pointer.State == bucket.Stale {
 		p.notes.lose("the records since the backup of a compacted partition became stale", tp.String())
@@ -233,8 +274,6 @@ func (p *planner) seedOf(t *meta.Topic, index int32, s *stored) (meta.Seed, erro
 	switch download := s.pointer.State != bucket.Tiered; {
 	case s.missing > 0 && download:
 		return seed, blockedf("the bucket lacks %s of %s; put them back, or pass --exclude-topic %s", wording.Count(int64(s.missing), "object"), tp, t.Name)
-	case s.missing > 0:
-		p.notes.lose("objects that the bucket lacks, whose offsets cannot be read", tp.String())
 	case download:
 		p.status.Counts.DownloadBytes += s.pointer.Bytes
 	}
@@ -244,6 +283,9 @@ func (p *planner) seedOf(t *meta.Topic, index int32, s *stored) (meta.Seed, erro
 // noteCollisions describes where the new cluster's own state takes precedence.
 func (p *planner) noteCollisions(static *config.Static) {
 	old, target := p.old, p.target
+	if p.drill {
+		target = meta.Empty()
+	}
 	for user := range old.ScramUsers() {
 		if p.status.Counts.Users++; target.ScramCredentials(user[0].User) != nil {
 			p.ownUsers = append(p.ownUsers, user[0].User)
@@ -288,7 +330,10 @@ func (p *planner) summarize() {
 	s.Lost = slices.Concat([]string{
 		"records after each partition's last upload; a committed transaction may be incomplete across partitions",
 		"open and prepared transactions, producer sequences, group members, and acknowledgements above a queue's start offset",
-	}, p.omitted, p.notes.lost.lines())
+		"deletions after each partition's last upload: records that DeleteRecords or retention removed can be back, " +
+			"with acked retention also those of the upload intervals before it",
+		"administrative changes after the backup: deleted topics, users and ACLs are back, as are old passwords and settings",
+	}, p.losses.lines(), p.omitted, p.notes.lost.lines())
 	s.Changed = p.notes.changed.lines()
 }
 

@@ -1,9 +1,9 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -26,14 +26,12 @@ func IsAuthor(img *meta.Image, actor audit.Actor) bool {
 // reports that the broker has no object storage.
 func (s *Service) Handle(actor audit.Actor, req *restore.Request) (restore.Report, error) {
 	switch {
-	case !slices.Contains([]restore.Action{restore.Plan, restore.Start, restore.Describe}, req.Action):
+	case !slices.Contains([]restore.Action{restore.Plan, restore.Start, restore.Describe, restore.Cancel}, req.Action):
 		return restore.Report{}, kafkaproto.Faultf(kerr.InvalidRequest, "unknown action %.40q", req.Action)
 	case s == nil:
 		return restore.Report{}, blockedf("this cluster has no object storage; start its brokers with the old cluster's %s", config.RemoteURLKey)
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, restore.TimeoutMillis*time.Millisecond)
-	defer cancel()
-	report, err := s.handle(ctx, actor, req)
+	report, err := s.handle(s.ctx, actor, req)
 	if err != nil && kafkaproto.Code(err) == kerr.UnknownServerError.Code {
 		err = kafkaproto.Faultf(kerr.KafkaStorageError, "%v", err)
 	}
@@ -47,8 +45,14 @@ func (s *Service) handle(ctx context.Context, actor audit.Actor, req *restore.Re
 	}
 	r := img.Restore()
 	switch {
+	case req.Action == restore.Cancel:
+		return s.cancelRestore(ctx, img, actor)
+	case isDrill(img, req):
+		return s.begin(ctx, img, actor, req)
+	case r != nil && r.Cancelling:
+		return restore.Report{}, blockedf("the restore is being cancelled; sluice cluster restore --cancel waits for that")
 	case r == nil && req.Action == restore.Describe:
-		return restore.Report{}, kafkaproto.Faultf(kerr.ResourceNotFound, "no restore has been started")
+		return restore.Report{}, kafkaproto.Faultf(kerr.ResourceNotFound, "no restore has been started, or it was cancelled")
 	case r == nil:
 		return s.begin(ctx, img, actor, req)
 	case req.Action == restore.Describe:
@@ -58,40 +62,62 @@ func (s *Service) handle(ctx context.Context, actor audit.Actor, req *restore.Re
 	switch {
 	case other && r.Stage == restore.Fencing:
 		return s.begin(ctx, img, actor, req)
+	case other && r.Stage == restore.Done:
+		return restore.Report{}, blockedf("this cluster has restored backup %d; another backup or other exclusions need a new cluster", r.Backup.Sequence)
 	case other:
-		return restore.Report{}, blockedf("this cluster has begun to restore backup %d; another backup or other exclusions need a new cluster", r.Backup.Sequence)
+		return restore.Report{}, blockedf("this cluster is restoring backup %d; for another backup or other exclusions, pass --cancel first", r.Backup.Sequence)
 	case req.Action == restore.Plan || r.Stage == restore.Done:
 		return s.report(img), nil
 	}
 	next := *r
 	next.Version, next.Problem, next.Blocked = r.Version+1, "", false // the controller reports a problem again if it persists
-	if r.Stage == restore.Fencing {
+	if r.Stage == restore.Fencing || req.AcceptLoss && !r.AcceptLoss {
 		if err := authorizeCluster(s.o.Authorizer, actor); err != nil {
 			return restore.Report{}, err
 		}
+	}
+	if next.AcceptLoss = r.AcceptLoss || req.AcceptLoss; r.Stage == restore.Fencing {
 		next.Author, next.ClaimUntilMs = authz.AuthorOf(img, actor), s.claimDeadline()
 	}
 	return s.change(ctx, meta.ChangeRestore{Next: next})
 }
 
+// isDrill reports whether a request asks what a restore would bring back if this cluster were lost.
+func isDrill(img *meta.Image, req *restore.Request) bool {
+	return req.Action == restore.Plan && req.Drill && !img.Restoring() && (img.Restore() != nil || img.CheckEmpty() != nil)
+}
+
 // begin makes a plan, and starts it if the request says so. Before the first topic is created it may replace another plan.
 func (s *Service) begin(ctx context.Context, img *meta.Image, actor audit.Actor, req *restore.Request) (report restore.Report, err error) {
-	for _, err := range []error{authorizeCluster(s.o.Authorizer, actor), img.FeatureLevel().Require(feature.Level6, "A restore"), img.CheckEmpty()} {
+	c, own := choices{req.Exclude, req.AcceptLoss, isDrill(img, req)}, img.LastBackup().Series
+	checks := []error{authorizeCluster(s.o.Authorizer, actor), img.FeatureLevel().Require(feature.Level6, "A restore")}
+	if !c.drill {
+		checks = append(checks, img.CheckEmpty())
+	}
+	if req.AcceptLoss && req.Action == restore.Start {
+		checks = append(checks, img.FeatureLevel().Require(feature.Level7, "--accept-loss"))
+	}
+	for _, err := range checks {
 		if err != nil {
 			return report, err
 		}
 	}
 	s.planning.Lock()
 	defer s.planning.Unlock()
-	backups, err := listBackups(ctx, s.o.Bucket)
+	backups, err := s.listBackups(ctx)
 	if err != nil {
 		return report, err
 	}
-	chosen, err := backups.choose(req.Backup, img.LastBackup().Series)
+	if c.drill {
+		if backups, own = backups.of(own), ""; len(backups) == 0 {
+			return report, kafkaproto.Faultf(kerr.ResourceNotFound, "the bucket has no backup of this cluster, which is not empty; see sluice remote status")
+		}
+	}
+	chosen, err := backups.choose(req.Backup, own)
 	if err != nil {
 		return report, err
 	}
-	p, err := s.newPlan(ctx, backups, chosen, req.Exclude)
+	p, err := s.newPlan(ctx, backups, chosen, c)
 	if err != nil {
 		return report, err
 	}
@@ -106,7 +132,7 @@ func (s *Service) begin(ctx context.Context, img *meta.Image, actor audit.Actor,
 	}
 	next := meta.Restore{
 		Version: 1, Status: p.status, Series: p.series, Pinned: req.Backup != 0, Exclude: sorted(req.Exclude), Author: authz.AuthorOf(img, actor),
-		ClaimUntilMs: s.claimDeadline(),
+		ClaimUntilMs: s.claimDeadline(), AcceptLoss: req.AcceptLoss,
 	}
 	if next.Stage = restore.Fencing; img.Restore() != nil {
 		next.Version = img.Restore().Version + 1
@@ -121,17 +147,22 @@ func (s *Service) claimDeadline() int64 {
 }
 
 func (s *Service) change(ctx context.Context, c meta.ChangeRestore) (restore.Report, error) {
-	switch err := s.submit(ctx, c); {
-	case kafkaproto.Code(err) == kerr.InvalidUpdateVersion.Code: // the client repeats the request
-		return restore.Report{}, kafkaproto.Faultf(kerr.RequestTimedOut, "the restore has changed meanwhile")
-	case err != nil:
+	if err := s.submitChange(ctx, c); err != nil {
 		return restore.Report{}, err
 	}
 	return s.report(s.o.Controller.Image()), nil
 }
 
+func (s *Service) submitChange(ctx context.Context, c meta.ChangeRestore) error {
+	err := s.submit(ctx, c)
+	if kafkaproto.Code(err) == kerr.InvalidUpdateVersion.Code { // the client repeats the request
+		return kafkaproto.Faultf(kerr.RequestTimedOut, "the restore has changed meanwhile")
+	}
+	return err
+}
+
 func (s *Service) report(img *meta.Image) restore.Report {
-	report := restore.Report{Status: img.Restore().Status}
+	report := restore.Report{Status: cmp.Or(img.Restore(), new(meta.Restore)).Status}
 	if report.Stage != restore.Done {
 		return report
 	}

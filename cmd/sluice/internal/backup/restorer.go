@@ -50,15 +50,17 @@ func (r *restorer) step(ctx context.Context, img *meta.Image) error {
 	var progress string
 	var err error
 	r.lapsed = r.lapsed || !r.s.o.Bucket.Owned()
-	switch state.Stage {
-	case restore.Fencing:
+	switch {
+	case state.Cancelling:
+		err = r.cancel(ctx, img, state)
+	case state.Stage == restore.Fencing:
 		progress, err = r.fence(ctx, state)
-	case restore.Loading:
+	case state.Stage == restore.Loading:
 		err = r.load(ctx, state)
 	default:
 		progress, err = r.seed(ctx, img, state)
 	}
-	now, next := r.s.o.Clock.Steady(), *r.s.o.Controller.Image().Restore()
+	now, next := r.s.o.Clock.Steady(), *cmp.Or(r.s.o.Controller.Image().Restore(), new(meta.Restore))
 	if err != nil && !r.failing {
 		r.failingSince = now
 	}
@@ -68,7 +70,7 @@ func (r *restorer) step(ctx context.Context, img *meta.Image) error {
 		problem = fmt.Sprintf("%.2000s", strings.ToValidUTF8(textOf(err), "?"))
 	}
 	progressed := progress != "" && progress != next.Progress && now-r.reportedAt >= progressInterval
-	if next.Stage != state.Stage || ctx.Err() != nil || !progressed && problem == next.Problem {
+	if next.Stage != state.Stage || next.Cancelling != state.Cancelling || ctx.Err() != nil || !progressed && problem == next.Problem {
 		return err
 	}
 	if problem != "" && problem != next.Problem {
@@ -156,7 +158,7 @@ func (r *restorer) checkUnchanged(ctx context.Context, img *meta.Image) error {
 	if r.plan != nil && !r.lapsed {
 		return nil
 	}
-	found, err := r.s.listContents(ctx)
+	found, err := r.s.listUnder(ctx, topicsPrefix)
 	if err != nil {
 		return err
 	}
@@ -172,7 +174,7 @@ func (r *restorer) checkUnchanged(ctx context.Context, img *meta.Image) error {
 	for restored := range img.RestoredTopics() {
 		for n, seed := range restored.Seeds {
 			if s := found[img.Topic(restored.Name).ID][int32(n)]; s != nil && s.supersedes(seed) {
-				return blockedf("another cluster has uploaded partition %d of topic %s since this restore began; restore into a new cluster", n, restored.Name)
+				return supersededError(restored.Name, n)
 			}
 		}
 	}
@@ -180,7 +182,7 @@ func (r *restorer) checkUnchanged(ctx context.Context, img *meta.Image) error {
 }
 
 func (r *restorer) makePlan(ctx context.Context, state meta.Restore, pinned bool) (*plan, error) {
-	backups, err := listBackups(ctx, r.s.o.Bucket)
+	backups, err := r.s.listBackups(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -188,7 +190,7 @@ func (r *restorer) makePlan(ctx context.Context, state meta.Restore, pinned bool
 	if own := backups.of(state.Series); !pinned && len(own) > 0 {
 		chosen = own[len(own)-1].name
 	}
-	return r.s.newPlan(ctx, backups, chosen, state.Exclude)
+	return r.s.newPlan(ctx, backups, chosen, choices{exclude: state.Exclude, acceptLoss: state.AcceptLoss})
 }
 
 // loadSource returns the backups that the state names.
@@ -231,6 +233,9 @@ func (r *restorer) loadSeeds(ctx context.Context, state *meta.Restore) (err erro
 		}
 		r.lapsed = true
 	}
+	if err := r.s.stage(ctx, r.plan); err != nil {
+		return err
+	}
 	for _, topics := range chunks(r.plan.topics, func(t meta.RestoredTopic) int { return len(t.Name) + seedBytes*len(t.Seeds) }) {
 		if err := r.commit(ctx, state, meta.ChangeRestore{Topics: topics}); err != nil {
 			return err
@@ -253,7 +258,7 @@ func chunks[T any](items []T, size func(T) int) (all [][]T) {
 // seed writes the positions while the brokers seed their replicas, and finishes the restore (R3, R4).
 func (r *restorer) seed(ctx context.Context, img *meta.Image, state meta.Restore) (progress string, err error) {
 	if r.s.disowned() {
-		return "", blockedf("this cluster has lost the prefix; discard it, or stop the other owner and run sluice remote claim here")
+		return "", blockedf("this cluster has lost the prefix; cancel the restore, or stop the other owner and run sluice remote claim here")
 	}
 	if !r.positionsWritten {
 		if err := r.writePositions(ctx, state); err != nil {
@@ -284,6 +289,9 @@ func (r *restorer) seed(ctx context.Context, img *meta.Image, state meta.Restore
 	if err := r.checkUnchanged(ctx, img); err != nil {
 		return "comparing the replicas with the bucket", err
 	}
+	if err := r.s.publish(ctx, img); err != nil {
+		return "publishing manifests", err
+	}
 	return "", r.enter(ctx, state, restore.Done, meta.ChangeRestore{})
 }
 
@@ -294,7 +302,7 @@ func checkMajorities(img *meta.Image, seeded map[kafkaproto.NodeID]bool) error {
 	for restored := range img.RestoredTopics() {
 		t := img.Topic(restored.Name)
 		if t == nil {
-			return blockedf("topic %s was not created; restore into a new cluster", restored.Name)
+			return blockedf("topic %s was not created; cancel the restore, and start another", restored.Name)
 		}
 		for n, p := range t.Partitions {
 			have := uint64(0)

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -20,16 +20,22 @@ const manifestWorkers = 32
 
 // stored is what the bucket holds of one partition.
 type stored struct {
-	term    uint64      // the highest in any name
-	newest  bucket.Name // of the manifests
-	objects map[bucket.Name]bool
+	term      uint64      // the highest in any name
+	newest    bucket.Name // of the manifests
+	manifests []bucket.Name
+	objects   map[bucket.Name]int64 // with their sizes
 
-	// The rest describes the newest manifest.
-	pointer   bucket.Pointer
-	logStart  kafkaproto.Offset
-	writtenMs int64
-	missing   int // objects that the listing lacks
-	epochs    []bucket.Epoch
+	// The rest describes the manifest from which the partition continues.
+	pointer        bucket.Pointer
+	logStart       kafkaproto.Offset
+	writtenMs      int64
+	missing        int // objects that the listing lacks
+	epochs         []bucket.Epoch
+	split, rebuilt bool
+	// replacement is that manifest, if the restore has to write a new one from it.
+	replacement *bucket.Manifest
+	// loss says which uploaded records cannot be restored, if any.
+	loss string
 }
 
 // supersedes reports whether the bucket has another upload than the one from which a seed was made. For an empty seed the
@@ -39,7 +45,11 @@ func (s *stored) supersedes(seed meta.Seed) bool {
 	if !uploaded {
 		return s.pointer.State != bucket.Off
 	}
-	return s.newest != seeded
+	return s.newest != seeded && !isStaged(seed) // publish checks a staged one
+}
+
+func supersededError(topic string, partition int) error {
+	return blockedf("another cluster has uploaded partition %d of topic %s since this restore began; cancel it, and start another", partition, topic)
 }
 
 // reused counts the last offsets that were written after a restore or a recovery which followed a backup's epoch.
@@ -55,7 +65,8 @@ func (s *stored) reused(epoch kafkaproto.LeaderEpoch) kafkaproto.Offset {
 // contents is the partitions in the bucket.
 type contents map[kafkaproto.TopicID]map[int32]*stored
 
-func (c contents) add(key string) {
+func (c contents) add(item bucket.Item) {
+	key := item.Key
 	parts := strings.Split(key, "/")
 	if len(parts) != 4 {
 		return
@@ -73,38 +84,29 @@ func (c contents) add(key string) {
 	}
 	s := c[topic][p.Index]
 	if s == nil {
-		s = &stored{objects: make(map[bucket.Name]bool)}
+		s = &stored{objects: make(map[bucket.Name]int64)}
 		c[topic][p.Index] = s
 	}
 	if s.term = max(s.term, object.Term); !isManifest {
-		s.objects[object] = true
-	} else if object.Compare(s.newest) > 0 {
+		s.objects[object] = item.Size
+	} else if s.manifests = append(s.manifests, object); object.Compare(s.newest) > 0 {
 		s.newest = object
 	}
 }
 
-// listContents lists all topics at once, which also reveals the topics and partitions that a backup lacks.
-func (s *Service) listContents(ctx context.Context) (contents, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	stalled := s.o.Clock.AfterFunc(storeTimeout, func() { cancel(errors.New("the store does not respond")) })
-	defer stalled.Stop()
-	c, extended := make(contents), s.o.Clock.Steady()
-	err := s.o.Bucket.List(ctx, "topics/", func(item bucket.Item) error {
-		if now := s.o.Clock.Steady(); now-extended > time.Second {
-			extended = now
-			stalled.Reset(storeTimeout)
-		}
-		c.add(item.Key)
-		return nil
+// listUnder lists the partitions under a prefix. For all topics that also reveals the topics and partitions that a backup lacks.
+func (s *Service) listUnder(ctx context.Context, prefix string) (c contents, err error) {
+	err = s.retry(ctx, func() error {
+		c = make(contents)
+		return s.watched().List(ctx, prefix, func(item bucket.Item) error { c.add(item); return nil })
 	})
 	if err != nil {
-		return nil, fmt.Errorf("list the topics in the bucket: %w", errors.Join(err, context.Cause(ctx)))
+		return nil, fmt.Errorf("list the topics in the bucket: %w", err)
 	}
 	return c, nil
 }
 
-// readManifests adds the newest manifest of each partition of some topics.
+// readManifests adds the manifest from which each partition of some topics continues.
 func (s *Service) readManifests(ctx context.Context, c contents, topics []*meta.Topic) error {
 	type task struct {
 		topic *meta.Topic
@@ -112,25 +114,42 @@ func (s *Service) readManifests(ctx context.Context, c contents, topics []*meta.
 	}
 	var tasks []task
 	for _, t := range topics {
-		for index, found := range c[t.ID] {
-			if found.newest != (bucket.Name{}) {
-				tasks = append(tasks, task{t, index})
-			}
+		for index := range c[t.ID] {
+			tasks = append(tasks, task{t, index})
 		}
 	}
 	return inParallel(ctx, manifestWorkers, tasks, func(t task) error {
-		found := c[t.topic.ID][t.index]
-		m, crc, err := s.readManifest(ctx, bucket.Partition{Topic: t.topic.ID, Index: t.index}, found.newest)
-		if unreadable(err) {
-			return blockedf("partition %d of topic %s: %v; repair the object, or pass --exclude-topic %[2]s", t.index, t.topic.Name, err)
-		} else if err != nil {
-			return err
+		state := bucket.Tiered
+		if strings.Contains(t.topic.Config["cleanup.policy"], "compact") {
+			state = bucket.Backup
 		}
-		found.pointer, found.logStart, found.writtenMs, found.epochs = m.Pointer(crc), m.LogStart, m.WrittenMs, m.Epochs
-		for _, o := range m.Objects {
-			if !found.objects[o.Name] {
-				found.missing++
+		if err := s.resolve(ctx, bucket.Partition{Topic: t.topic.ID, Index: t.index}, c[t.topic.ID][t.index], state); err != nil {
+			return fmt.Errorf("partition %d of topic %s: %w", t.index, t.topic.Name, err)
+		}
+		return nil
+	})
+}
+
+// dateUnknown adds the time of the last upload to the partitions of the topics that a backup lacks.
+func (s *Service) dateUnknown(ctx context.Context, c contents, old *meta.Image) error {
+	var tasks []bucket.Partition
+	for id, partitions := range c {
+		for index, found := range partitions {
+			if old.TopicByID(id) == nil && found.newest != (bucket.Name{}) {
+				tasks = append(tasks, bucket.Partition{Topic: id, Index: index})
 			}
+		}
+	}
+	return inParallel(ctx, manifestWorkers, tasks, func(p bucket.Partition) error {
+		found := c[p.Topic][p.Index]
+		m, _, err := s.readManifest(ctx, p, found.newest)
+		switch {
+		case err == nil:
+			found.writtenMs = m.WrittenMs
+		case kafkaproto.IsCorrupt(err):
+			found.writtenMs = math.MaxInt64
+		case !unreadable(err): // a purge may be running
+			return err
 		}
 		return nil
 	})
@@ -138,10 +157,14 @@ func (s *Service) readManifests(ctx context.Context, c contents, topics []*meta.
 
 func (s *Service) readManifest(ctx context.Context, p bucket.Partition, n bucket.Name) (m *bucket.Manifest, crc uint32, err error) {
 	err = s.retry(ctx, func() (err error) {
-		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-		defer cancel()
-		m, crc, err = remote.NamedManifest(ctx, s.o.Bucket, p, n)
+		m, crc, err = remote.NamedManifest(ctx, s.watched(), p, n)
+		if errors.Is(err, bucket.ErrNotFound) && n.Counter >= firstRewritten {
+			m, crc, _, err = s.readStaged(ctx, stagedManifest{Partition: p, name: n})
+		}
 		return err
 	})
 	return m, crc, err
 }
+
+// topicsPrefix is the start of the keys of all partitions.
+const topicsPrefix = "topics/"

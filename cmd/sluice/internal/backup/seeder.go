@@ -31,21 +31,23 @@ type replica struct {
 
 // seeder seeds this broker's replicas once the metadata has them.
 type seeder struct {
-	s       *Service
-	running sync.WaitGroup
+	s          *Service
+	running    sync.WaitGroup
+	discarding sync.Mutex
 
-	mu       sync.Mutex
-	cancel   context.CancelFunc // nil before the start
-	stopped  bool
-	unseeded int
-	failure  error
-	failedAt time.Duration
+	mu        sync.Mutex
+	cancel    context.CancelFunc // nil before the start
+	stopped   bool
+	discarded int64 // the metadata version up to which seeds are cancelled
+	unseeded  int
+	failure   error
+	failedAt  time.Duration
 }
 
 func (d *seeder) start(img *meta.Image) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if r := img.Restore(); r == nil || r.Stage != restore.Seeding || d.cancel != nil || d.stopped {
+	if r := img.Restore(); r == nil || r.Stage != restore.Seeding || r.Cancelling || img.Version() <= d.discarded || d.cancel != nil || d.stopped {
 		return
 	}
 	var replicas []replica
@@ -138,7 +140,7 @@ func (d *seeder) seed(ctx context.Context, r replica) error {
 		err = l.Seed(seed)
 	}
 	if unreadable(err) {
-		return blockedf("%s: %v; repair that, or restore into a new cluster with --exclude-topic %s", tp, err, tp.Topic)
+		return blockedf("%s: %v; repair that, or cancel the restore and repeat it with --exclude-topic %s", tp, err, tp.Topic)
 	}
 	return err
 }
@@ -148,12 +150,8 @@ func (d *seeder) scan(ctx context.Context, in bucket.Partition, object bucket.Ob
 	var next kafkaproto.Offset
 	var local error
 	err := d.s.retry(ctx, func() error {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		stalled := d.s.o.Clock.AfterFunc(storeTimeout, cancel)
-		defer stalled.Stop()
-		err := remote.ScanObject(ctx, d.s.o.Bucket, in, object, func(b batch.Batch) error {
-			if stalled.Reset(storeTimeout); b.BaseOffset() < next {
+		err := remote.ScanObject(ctx, d.s.watched(), in, object, func(b batch.Batch) error {
+			if b.BaseOffset() < next {
 				return nil
 			}
 			if next, local = b.NextOffset(), visit(b); local != nil {

@@ -76,6 +76,8 @@ type Service struct {
 	wake     chan struct{}
 	seeder   *seeder
 	released releasedStarts
+	// interrupt ends the running step of a restore.
+	interrupt atomic.Pointer[context.CancelFunc]
 	// planning limits the plans for clients to one at a time, because each holds a whole backup.
 	planning sync.Mutex
 	failure  atomic.Pointer[string] // of the last backup
@@ -118,7 +120,10 @@ func (s *Service) Note() string {
 
 func (s *Service) imageChanged(old, img *meta.Image) {
 	s.seeder.start(img)
-	if old.Restore() != img.Restore() {
+	if was, is := old.Restore(), img.Restore(); was != is {
+		if interrupt := s.interrupt.Load(); interrupt != nil && was != nil && is != nil && is.Cancelling && !was.Cancelling {
+			(*interrupt)()
+		}
 		select {
 		case s.wake <- struct{}{}:
 		default:
@@ -140,7 +145,10 @@ func (s *Service) run() {
 		case img.Restoring():
 			w = &writer{s: s} // the first backup follows the restore at once
 			s.failure.Store(nil)
-			wait, err = pollInterval, r.step(s.ctx, img)
+			ctx, cancel := context.WithCancel(s.ctx)
+			s.interrupt.Store(&cancel)
+			wait, err = pollInterval, r.step(ctx, img)
+			cancel()
 		default:
 			r, err = &restorer{s: s}, w.step(s.ctx, img)
 		}

@@ -68,7 +68,7 @@ func (w *writer) step(ctx context.Context, img *meta.Image) error {
 
 func (w *writer) write(ctx context.Context) error {
 	s, began := w.s, w.s.o.Clock.Steady()
-	stored, err := listBackups(ctx, s.o.Bucket)
+	stored, err := listBackups(ctx, s.watched())
 	if err != nil {
 		return err
 	}

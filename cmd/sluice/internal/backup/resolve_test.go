@@ -1,0 +1,155 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/remote"
+	"github.com/sluicelog/sluice/log/remotetest"
+)
+
+type ownedBucket struct{ bucket.Store }
+
+func (ownedBucket) Owned() bool { return true }
+
+// uploadRecords uploads one record at a time, and returns the last manifest and the keys of all.
+func uploadRecords(t *testing.T, store bucket.Store, state bucket.State, count int) (m *bucket.Manifest, manifests []string) {
+	m = &bucket.Manifest{Partition: bucket.Partition{Topic: orders}, State: state, Name: bucket.Name{Term: 1}, Epochs: []bucket.Epoch{{Epoch: 1}}}
+	for range count {
+		builder := batch.NewBuilder(batch.BuilderOptions{})
+		builder.Add(batch.Record{Value: []byte("v")})
+		b, err := builder.Build()
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.SetBaseOffset(m.End)
+		b.SetLeaderEpoch(1)
+		m.Name.Counter++
+		o, err := remote.PutObject(t.Context(), store, m.Partition, m.Name, remote.Input{
+			Base: m.End, Next: m.End + 1, Scan: func(visit func(batch.Batch) error) error { return visit(b) },
+		})
+		m.Name.Counter, m.Objects, m.End = m.Name.Counter+1, append(m.Objects, o), m.End+1
+		if _, failure := remote.PutManifest(t.Context(), store, m); err != nil || failure != nil {
+			t.Fatal(err, failure)
+		}
+		manifests = append(manifests, m.Partition.ManifestKey(m.Name))
+	}
+	return m, manifests
+}
+
+// damage deletes or overwrites an object, or leaves it intact.
+func damage(t *testing.T, rng *rand.Rand, store bucket.Store, key string, oneIn int) (intact bool) {
+	var err error
+	switch rng.IntN(2 * oneIn) {
+	case 0:
+		err = store.Delete(t.Context(), key)
+	case 1:
+		err = store.Put(t.Context(), key, bucket.BodyOf([]byte("junk")))
+	default:
+		return true
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return false
+}
+
+// With random objects and manifests lost, a partition either has every record that the bucket shows, or reports a loss.
+func TestPlanLeavesNothingOutSilently(t *testing.T) {
+	for seed := range uint64(400) {
+		synctest.Test(t, func(t *testing.T) {
+			rng, store := rand.New(rand.NewPCG(seed, 0)), new(remotetest.Bucket)
+			state := []bucket.State{bucket.Tiered, bucket.Backup}[seed%2]
+			m, manifests := uploadRecords(t, store, state, 1+rng.IntN(5))
+			var intact []kafkaproto.Offset
+			var known kafkaproto.Offset // the end that an intact manifest or object shows
+			for n, o := range m.Objects {
+				if damage(t, rng, store, m.Partition.DataKey(o.Name), 5) {
+					intact, known = append(intact, o.Base), o.Next
+				}
+				if damage(t, rng, store, manifests[n], 2) {
+					known = o.Next
+				}
+			}
+			s := &Service{o: Options{Clock: clock.System, Bucket: ownedBucket{store}}}
+			all, err := s.listUnder(t.Context(), topicsPrefix)
+			found := all[orders][0]
+			if err == nil && found == nil {
+				return
+			} else if err == nil {
+				err = s.resolve(t.Context(), m.Partition, found, state)
+			}
+			if err != nil {
+				t.Fatalf("seed %d: %v", seed, err)
+			}
+			restored := readable(t, s, found)
+			whole := len(intact) == len(m.Objects)
+			complete := slices.Equal(restored, intact) && found.pointer.End == known && int(known-found.logStart) == len(intact)
+			if found.loss == "" && !complete || whole && found.loss != "" || state == bucket.Tiered && !slices.Equal(restored, intact) {
+				t.Fatalf("seed %d: %v are intact and %d are known; the plan restores %v: %+v", seed, intact, known, restored, found)
+			}
+		})
+	}
+}
+
+// readable returns the offsets that a replica gets from the seed of a partition.
+func readable(t *testing.T, s *Service, found *stored) (offsets []kafkaproto.Offset) {
+	if found.pointer.State == bucket.Off {
+		return nil
+	}
+	seed := meta.Seed{Term: 10_001, Manifest: found.newest.String(), CRC: found.pointer.CRC}
+	if found.replacement != nil {
+		if err := s.stageOne(t.Context(), found, &seed); err != nil {
+			t.Fatal(err)
+		}
+	}
+	name, _ := bucket.ParseName(seed.Manifest)
+	m, crc, err := s.readManifest(t.Context(), bucket.Partition{Topic: orders}, name)
+	if err != nil || crc != seed.CRC {
+		t.Fatalf("the manifest of %+v has CRC %d: %v", seed, crc, err)
+	}
+	for _, o := range m.Objects {
+		if remote.VerifyObject(t.Context(), s.o.Bucket, m.Partition, o) == nil {
+			offsets = append(offsets, o.Base)
+		}
+	}
+	return offsets
+}
+
+func TestLaterTopicsNeedConsent(t *testing.T) {
+	src := planOf(t, "", "", new(stored)).source
+	for writtenMs, losses := range map[int64]int{src.timeMs - 1: 0, src.timeMs + 1: 1} {
+		p, err := makePlan(src, contents{plain: {0: {writtenMs: writtenMs}}}, meta.Empty(), testStatic(t), nil)
+		if err != nil || len(p.losses) != losses {
+			t.Errorf("an unknown topic was uploaded at %d: %+v, %v", writtenMs, p, err)
+		}
+	}
+}
+
+type unlisted struct{ bucket.Store }
+
+func (unlisted) List(context.Context, string, func(bucket.Item) error) error { return nil }
+
+func TestVerifyListsTheBackup(t *testing.T) {
+	f, store := testFile(), new(remotetest.Bucket)
+	data, err := f.encode()
+	if err := errors.Join(err, store.Put(t.Context(), f.key(), bucket.BodyOf(data))); err != nil {
+		t.Fatal(err)
+	}
+	last := meta.Backup{Series: f.series, Sequence: f.sequence}
+	if _, err := Verify(t.Context(), store, last); err != nil {
+		t.Error(err)
+	}
+	if _, err := Verify(t.Context(), unlisted{store}, last); !remote.IsBad(err) {
+		t.Errorf("the listing lacks the backup: %v", err)
+	}
+}

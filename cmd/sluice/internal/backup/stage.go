@@ -1,0 +1,166 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/log/gate"
+	"github.com/sluicelog/sluice/log/remote"
+)
+
+// A partition that cannot continue from its newest manifest gets a new one, in the term before that of its seed. It is
+// staged under a key that no leader or plan reads, and published as the last step of the restore (R11).
+
+const (
+	stagedSuffix = ".staged"
+	// firstRewritten is the lowest counter in the names that a restore or a recovery writes.
+	firstRewritten = 1 << 32
+	stageWorkers   = 8
+	// copyTimeout bounds the copy of an object.
+	copyTimeout = 30 * time.Minute
+)
+
+// stagedManifest is a manifest of a restore.
+type stagedManifest struct {
+	bucket.Partition
+	topic string
+	name  bucket.Name
+}
+
+func (m stagedManifest) key() string { return m.ManifestKey(m.name) + stagedSuffix }
+
+func isStaged(seed meta.Seed) bool {
+	name, ok := bucket.ParseName(seed.Manifest)
+	return ok && name.Term == seed.Term-1
+}
+
+func stagedManifests(img *meta.Image) (all []stagedManifest) {
+	for restored := range img.RestoredTopics() {
+		for n, seed := range restored.Seeds {
+			if t := img.Topic(restored.Name); t != nil && isStaged(seed) {
+				name, _ := bucket.ParseName(seed.Manifest)
+				all = append(all, stagedManifest{bucket.Partition{Topic: t.ID, Index: int32(n)}, t.Name, name})
+			}
+		}
+	}
+	return all
+}
+
+// stage writes the manifests that a plan needs, and makes its seeds name them.
+func (s *Service) stage(ctx context.Context, p *plan) error {
+	type task struct {
+		found *stored
+		seed  *meta.Seed
+	}
+	var tasks []task
+	for _, t := range p.topics {
+		for n := range t.Seeds {
+			if found := p.replaced[bucket.Partition{Topic: p.old.Topic(t.Name).ID, Index: int32(n)}]; found != nil && !isStaged(t.Seeds[n]) {
+				tasks = append(tasks, task{found, &t.Seeds[n]})
+			}
+		}
+	}
+	return inParallel(ctx, stageWorkers, tasks, func(t task) error {
+		err := s.retry(ctx, func() error { return s.stageOne(ctx, t.found, t.seed) })
+		if unreadable(err) {
+			return blockedf("%v; repair that, or cancel the restore and exclude the topic", err)
+		}
+		return err
+	})
+}
+
+func (s *Service) stageOne(ctx context.Context, found *stored, seed *meta.Seed) error {
+	last := bucket.Name{Term: seed.Term - 1, Counter: firstRewritten}
+	name := func() bucket.Name { last.Counter++; return last }
+	m, err := remote.AbortSplit(ctx, s.watched(), found.replacement, name)
+	if err != nil {
+		return err
+	}
+	for n, o := range m.Objects {
+		if o.IsGap() {
+			m.Objects[n].Name = name()
+		}
+	}
+	m.Name = name()
+	if err := m.Validate(); err != nil {
+		return err
+	}
+	data, crc := bucket.EncodeManifest(m)
+	key := stagedManifest{Partition: m.Partition, name: m.Name}.key()
+	if err := s.watched().Put(ctx, key, bucket.BodyOf(append([]byte(found.newest.String()), data...))); err != nil {
+		return err
+	}
+	seed.Manifest, seed.CRC = m.Name.String(), crc
+	return nil
+}
+
+// readStaged returns a staged manifest, and the name of the newest one at the time of the plan.
+func (s *Service) readStaged(ctx context.Context, at stagedManifest) (m *bucket.Manifest, crc uint32, replaced bucket.Name, err error) {
+	data, err := bucket.ReadAll(ctx, s.watched(), at.key(), maxFileSize)
+	if err != nil {
+		return nil, 0, replaced, err
+	}
+	size := min(len(at.name.String()), len(data))
+	replaced, ok := bucket.ParseName(string(data[:size]))
+	if m, crc, err = bucket.DecodeManifest(data[size:]); err == nil && (!ok || m.Name != at.name || m.Partition != at.Partition) {
+		err = kafkaproto.Corruptf("%s has another content", at.key())
+	}
+	return m, crc, replaced, err
+}
+
+// publish makes the staged manifests the newest ones, unless another cluster has uploaded since the plan (R7).
+func (s *Service) publish(ctx context.Context, img *meta.Image) error {
+	return inParallel(ctx, manifestWorkers, stagedManifests(img), func(at stagedManifest) error {
+		found, err := s.listUnder(ctx, at.Prefix())
+		if err != nil {
+			return err
+		}
+		var newest bucket.Name
+		if found := found[at.Topic][at.Index]; found != nil {
+			newest = found.newest
+		}
+		if newest != at.name {
+			m, _, replaced, err := s.readStaged(ctx, at)
+			if errors.Is(err, bucket.ErrNotFound) || err == nil && replaced != newest {
+				return supersededError(at.topic, int(at.Index))
+			} else if err != nil {
+				return err
+			}
+			if _, err := remote.PutManifest(ctx, s.watched(), m); err != nil {
+				return err
+			}
+		}
+		return s.remove(ctx, at.key(), gate.Copy("the published manifest", nil))
+	})
+}
+
+// unstage deletes everything that the restore has written for its partitions.
+func (s *Service) unstage(ctx context.Context, img *meta.Image) error {
+	if s.disowned() { // the owner may rely on it
+		return nil
+	}
+	return inParallel(ctx, manifestWorkers, stagedManifests(img), func(at stagedManifest) error {
+		term, _, _ := strings.Cut(at.name.String(), "-")
+		var keys []string
+		err := s.watched().List(ctx, at.Prefix()+term, func(item bucket.Item) error { keys = append(keys, item.Key); return nil })
+		for n := len(keys) - 1; n >= 0 && err == nil; n-- { // the manifest before its objects
+			err = s.remove(ctx, keys[n], gate.Command("sluice cluster restore --cancel"))
+		}
+		return err
+	})
+}
+
+func (s *Service) remove(ctx context.Context, key string, why gate.Reason) error {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	if err := s.o.Gate.Pass(key, why, func() error { return s.o.Bucket.Delete(ctx, key) }); err != nil {
+		return fmt.Errorf("delete %s: %w", key, err)
+	}
+	return nil
+}
