@@ -8,12 +8,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/log/vfs"
+	"github.com/sluicelog/sluice/replica/engine"
 )
 
 // cutPower restarts the broker without what it has not synced.
@@ -165,4 +169,31 @@ func TestListedGroupGetsLettersFromAPartitionThatNobodyFetched(t *testing.T) {
 			q.Errorf("dead letters %q, log start %d", got, q.jobs().LogStart())
 		}
 	}, append(withCopies, "share.delay.header=at")...)
+}
+
+func TestMissingPageFinishesNothing(t *testing.T) {
+	runQueue(t, func(q *queue) {
+		q.retainUntilAcked()
+		q.produce(strings.Repeat(fmt.Sprint("later@", time.Now().Add(time.Hour).UnixMilli(), " now "), 700))
+		q.request.MaxRecords = 2000
+		for accepted := 0; accepted < 700; {
+			d := q.fetch()
+			q.ackAll(d, ackAccept)
+			accepted += len(d.values)
+		}
+		firstPage := kbin.AppendUuid(kbin.AppendCompactString(kbin.AppendInt16(nil, 101), "workers"), q.id())
+		tombstone := batch.NewBuilder(batch.BuilderOptions{})
+		tombstone.Add(batch.Record{Timestamp: time.Now().UnixMilli(), Key: kbin.AppendVarlong(kbin.AppendInt32(firstPage, 0), 0)})
+		b, err := tombstone.Build()
+		q.must(err)
+		_, err = q.Engine.Get(meta.ShareGroupState, 0).Append(b, engine.AppendOptions{Producer: producer.CheckOptions{Origin: producer.Coordinator}})
+		q.must(err)
+		q.restartWithout("journal")
+		if time.Sleep(time.Minute); q.jobs().LogStart() != 0 {
+			q.Errorf("the log starts at %d, after waiting jobs", q.jobs().LogStart())
+		}
+		if d := q.fetch(); len(d.values) == 0 {
+			q.Errorf("nothing was delivered again: %v", d.err)
+		}
+	}, "share.delay.header=at")
 }
