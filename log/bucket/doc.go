@@ -9,7 +9,8 @@
 // Invariants:
 //
 //	B1  A data object or manifest is immutable, and its name is never reused.
-//	B2  A manifest names only its predecessor's objects and objects named after that predecessor.
+//	B2  A manifest names only its predecessor's objects and objects named after that predecessor, unless it
+//	    replaces a lost one.
 //	B3  Uploaded records are committed, synced and decided.
 //	B4  Every offset from the log start is local or in the committed manifest. In a compacted topic it is local.
 //	B5  The objects of the committed manifest and of the newest manifest exist, however late any request arrives.

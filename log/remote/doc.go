@@ -2,6 +2,8 @@
 //
 //	| batches, in chunks | table: chunks, aborted transactions | key index: postings | key index: filters |
 //
+// An Inspector derives the entries of a lost manifest from the objects.
+//
 // The functions that take a context wait for the store. Clients read through a Reader, which never waits: it returns
 // what is cached, or starts a download and returns a segment.PendingError.
 //

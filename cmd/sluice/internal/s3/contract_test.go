@@ -46,7 +46,7 @@ func TestContract(t *testing.T) {
 	t.Parallel()
 	t.Run("memory", func(t *testing.T) { contract(t, new(remotetest.Bucket), 20) })
 	t.Run("directory", func(t *testing.T) { contract(t, open(t, "sluice.remote.url=file://"+t.TempDir()), 20) })
-	t.Run("SeaweedFS", func(t *testing.T) {
+	t.Run("S3 server", func(t *testing.T) {
 		server := seaweed.Start(t)
 		must(t, open(t, server.Settings("a/prefix2")...).Put(t.Context(), "neighbour", bucket.BodyOf([]byte("x"))))
 		contract(t, open(t, server.Settings("a/prefix")...), 1005) // more than a page
