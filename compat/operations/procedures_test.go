@@ -19,12 +19,12 @@ import (
 )
 
 // addBroker starts a broker with an empty directory and the first broker as its seed.
-func (s *rig) addBroker() {
+func (s *rig) addBroker(overrides ...string) {
 	s.T.Helper()
 	s.Brokers = append(s.Brokers, cluster.Start(s.T, cluster.Options{
-		ReadyWithin: time.Minute, Args: []string{"--seeds", s.Brokers[0].Peer()}, Overrides: []string{
+		ReadyWithin: time.Minute, Args: []string{"--seeds", s.Brokers[0].Peer()}, Overrides: append([]string{
 			fmt.Sprint("node.id=", len(s.Brokers)+1), "sluice.peer.listener=" + cluster.FreeAddress(s.T), "sluice.http.listeners=",
-		},
+		}, overrides...),
 	}))
 	s.Sluice(fmt.Sprint("cluster wait --nodes ", len(s.Seeds())))
 }

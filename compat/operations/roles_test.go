@@ -50,24 +50,29 @@ func describeControllers(t *testing.T, node *kgo.Broker) (*kmsg.DescribeClusterR
 	return resp, err
 }
 
+// describeVoters returns the voters of the metadata quorum and its leader.
+func describeVoters(s *site.Site, via *kgo.Broker) (voters []int32, leader int32, err error) {
+	req := kmsg.NewPtrDescribeQuorumRequest()
+	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
+	resp, err := req.RequestWith(s.T.Context(), via)
+	if err != nil || resp.ErrorCode != 0 {
+		return nil, -1, fmt.Errorf("describe the quorum: %+v, %w", resp, err)
+	}
+	for _, v := range resp.Topics[0].Partitions[0].CurrentVoters {
+		voters = append(voters, v.ReplicaID)
+	}
+	return voters, resp.Topics[0].Partitions[0].LeaderID, nil
+}
+
 // awaitVoters waits until the metadata quorum consists of these nodes, and returns its leader.
 func awaitVoters(s *site.Site, via *kgo.Broker, want ...int32) (leader int32) {
 	s.T.Helper()
-	req := kmsg.NewPtrDescribeQuorumRequest()
-	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
-	s.Eventually(func() error {
-		resp, err := req.RequestWith(s.T.Context(), via)
-		if err != nil || resp.ErrorCode != 0 {
-			return fmt.Errorf("describe the quorum: %+v, %w", resp, err)
-		}
+	s.Eventually(func() (err error) {
 		var voters []int32
-		for _, v := range resp.Topics[0].Partitions[0].CurrentVoters {
-			voters = append(voters, v.ReplicaID)
-		}
-		if leader = resp.Topics[0].Partitions[0].LeaderID; !slices.Equal(voters, want) {
+		if voters, leader, err = describeVoters(s, via); err == nil && !slices.Equal(voters, want) {
 			return fmt.Errorf("the voters are %v, want %v", voters, want)
 		}
-		return nil
+		return err
 	})
 	return leader
 }

@@ -22,6 +22,8 @@ type Quorum struct {
 	Epoch         kafkaproto.LeaderEpoch `json:"epoch"`
 	HighWatermark kafkaproto.Offset      `json:"highWatermark"`
 	Replicas      []QuorumReplica        `json:"replicas"` // by their brokers' numbers
+	// Verdict is sent at every level, because release 0.3 ignores it. It is empty if the active controller runs that release.
+	Verdict Verdict `json:"verdict,omitzero" level:"7"`
 }
 
 // QuorumReplica is one of them. Times are milliseconds since 1970, by the active controller's clock.
@@ -96,6 +98,10 @@ func (c *Controller) describe() (Quorum, error) {
 		})
 	}
 	slices.SortFunc(q.Replicas, func(a, b QuorumReplica) int { return int(a.Node) - int(b.Node) })
+	if p, ok := c.rep.p.(replicationReporter); ok {
+		replication, _ := p.Replication() // Until the leader is ready, no voter has caught up.
+		q.Verdict = judge(c.Image(), c.rep.p.Members(), c.identity.NodeID, replication.CaughtUp)
+	}
 	return q, nil
 }
 

@@ -54,7 +54,8 @@
 //	Q13 Who founds and who joins is decided once and durable before raft starts; no two brokers that keep
 //	    their disks decide differently (founding.go).
 //	Q14 Who is to vote is said by the active controller, for its term (place.go), by the wishes that stand
-//	    in the metadata (voters.go). The first one registers
+//	    in the metadata (voters.go) and by racks. Each change is one joint consensus that promotes only replicas
+//	    that have caught up; verdict.go reports what remains to do. The first active controller registers
 //	    all founders in the batch that names the cluster, so that none is taken for gone.
 //	Q15 A new cluster starts at the highest feature level that all founders support. The data directory
 //	    records a level before an image with that level is published (level.go).

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -60,7 +61,7 @@ func TestPlaceReplicas(t *testing.T) {
 			}
 		}
 		var voters, learners []string
-		for _, r := range placeReplicas(nodes, m, c.self) {
+		for _, r := range placeReplicas(nodes, m, c.self, feature.Level7) {
 			if r.Learner {
 				learners = append(learners, fmt.Sprint(r.Node))
 			} else {

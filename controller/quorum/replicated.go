@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -96,6 +97,7 @@ type shownImage struct {
 
 // placed is what the partition was last told of its replicas for.
 type placed struct {
+	level   feature.Level
 	nodes   []*meta.Node
 	epoch   kafkaproto.LeaderEpoch
 	members engine.Members
@@ -424,11 +426,12 @@ func (r *replicated) place() {
 	}
 	// Once active in an epoch its image is never behind what others have decided.
 	members := r.p.Members()
-	if !lead.Ready || lead.Epoch != r.ledFrom || lead.Epoch == r.placed.epoch && slices.Equal(members.Voters, r.placed.members.Voters) {
+	if !lead.Ready || lead.Epoch != r.ledFrom || lead.Epoch == r.placed.epoch && slices.Equal(members.Voters, r.placed.members.Voters) &&
+		img.FeatureLevel() == r.placed.level {
 		return
 	}
-	if target := placeReplicas(nodes, members, r.core.self); target != nil {
-		r.placed.epoch, r.placed.members = lead.Epoch, members
+	if target := placeReplicas(nodes, members, r.core.self, img.FeatureLevel()); target != nil {
+		r.placed.epoch, r.placed.members, r.placed.level = lead.Epoch, members, img.FeatureLevel()
 		r.p.Place(lead.Epoch, target)
 	}
 }

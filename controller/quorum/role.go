@@ -67,7 +67,7 @@ func (m Membership) PeerID() string {
 
 // placeReplicas chooses the voters and the learners. In a cluster with a dedicated controller, nodes with only the broker
 // role are learners, unless no other node can vote: an unclean recovery may leave the log on a broker.
-func placeReplicas(nodes []*meta.Node, members engine.Members, self kafkaproto.NodeID) []engine.Replica {
+func placeReplicas(nodes []*meta.Node, members engine.Members, self kafkaproto.NodeID, level feature.Level) []engine.Replica {
 	var controllers, brokers []*meta.Node
 	for _, n := range nodes {
 		if n.Role == meta.RoleBroker {
@@ -78,10 +78,10 @@ func placeReplicas(nodes []*meta.Node, members engine.Members, self kafkaproto.N
 	}
 	var target []engine.Replica
 	if slices.ContainsFunc(controllers, func(n *meta.Node) bool { return !n.IsBroker() }) {
-		target = placeAmong(controllers, members, self)
+		target = placeAmong(controllers, members, self, level)
 	}
 	if target == nil {
-		return placeAmong(nodes, members, self)
+		return placeAmong(nodes, members, self, level)
 	}
 	for _, r := range replicasOf(brokers) {
 		r.Learner = true

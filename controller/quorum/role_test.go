@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -35,7 +36,7 @@ func TestVotersByRole(t *testing.T) {
 			}
 		}
 		var got []kafkaproto.NodeID
-		target := placeReplicas(nodes, members, 1)
+		target := placeReplicas(nodes, members, 1, feature.Level7)
 		for _, r := range target {
 			if !r.Learner {
 				got = append(got, r.Node)

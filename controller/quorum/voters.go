@@ -93,7 +93,7 @@ func (c *Controller) wouldVote(of *meta.Node, wish meta.VoteWish) bool {
 			nodes[i] = &changed
 		}
 	}
-	return slices.ContainsFunc(placeReplicas(nodes, c.rep.p.Members(), c.Leadership().Leader), func(r engine.Replica) bool {
+	return slices.ContainsFunc(placeReplicas(nodes, c.rep.p.Members(), c.Leadership().Leader, c.Image().FeatureLevel()), func(r engine.Replica) bool {
 		return r.Node == of.ID && !r.Learner
 	})
 }

@@ -12,7 +12,11 @@ import (
 // applied all of it would go by what was so before.
 
 // Members is a group's configuration in force, by replica ids.
-type Members struct{ Voters, Learners []uint64 }
+type Members struct {
+	Voters, Learners []uint64
+	// Joint means that a change is in progress, during which the former voters must form a majority too.
+	Joint bool
+}
 
 // Members is the configuration in force, as this replica has applied it. The slices are not to be
 // changed.
@@ -28,7 +32,7 @@ func (p *Partition) Members() Members {
 func (r *replicated) setMembers() {
 	conf := r.g.Conf()
 	learners := slices.Concat(conf.Learners, conf.LearnersNext)
-	r.members.Store(&Members{Voters: slices.Clone(conf.Voters), Learners: learners})
+	r.members.Store(&Members{Voters: slices.Clone(conf.Voters), Learners: learners, Joint: len(conf.VotersOutgoing) > 0})
 	r.setVoters()
 }
 

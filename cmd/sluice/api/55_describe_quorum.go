@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/controllertag"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -31,6 +32,9 @@ func (b *Broker) describeQuorum(r *Request) {
 				resp.ErrorCode, resp.ErrorMessage = kafkaproto.Code(err), kafkaproto.Message(err)
 			} else {
 				b.putQuorum(resp, &q)
+				if controllertag.Has(&req.UnknownTags) {
+					controllertag.PutVerdict(&resp.UnknownTags, q.Verdict)
+				}
 			}
 			r.Respond(resp)
 		})

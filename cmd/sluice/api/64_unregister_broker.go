@@ -23,7 +23,7 @@ func (b *Broker) unregisterBroker(r *Request) {
 		}
 		r.Respond(resp)
 	}
-	if b.up(id) {
+	if b.runs(id) {
 		answer(nil, kafkaproto.Faultf(kerr.InvalidRequest, "broker %d is running: stop it first", id))
 		return
 	}

@@ -22,7 +22,7 @@ func (b *Broker) unregisterController(r *Request) {
 		respond(nil, kafkaproto.Faultf(kerr.ControllerIDNotRegistered, "Controller ID %d is not currently registered.", id))
 	case n.IsBroker():
 		respond(nil, kafkaproto.Faultf(kerr.InvalidRequest, "controller %d is broker %d: unregister the broker", id, id))
-	case b.up(id):
+	case b.runs(id):
 		respond(nil, kafkaproto.Faultf(kerr.InvalidRequest, "controller %d is running: stop it first", id))
 	default:
 		b.Controller.Submit(meta.UnregisterBroker{ID: id, IfVersion: n.Version}, respond)

@@ -148,6 +148,12 @@ func (b *Broker) hears(n kafkaproto.NodeID) bool {
 	return b.up(n)
 }
 
+// runs is up, except for a fenced node that this broker does not hear. Otherwise one of two nodes could never be unregistered.
+func (b *Broker) runs(id kafkaproto.NodeID) bool {
+	n := b.Controller.Image().Node(id)
+	return b.up(id) && (n != nil && !n.Fenced || b.hears(id))
+}
+
 // autoCreated describes a topic that a Metadata request creates. As in Kafka, the defaults in this broker's
 // configuration take precedence over those of a dedicated controller.
 func (b *Broker) autoCreated(name string) meta.NewTopic {

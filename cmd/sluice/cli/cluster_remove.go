@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,10 +14,13 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 )
 
+// noticeWithin is how long a broker may take to notice that a controller has stopped.
+const noticeWithin = 3 * time.Second
+
 func (e *env) clusterRemoveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove BROKER",
-		Short: "Unregister a broker that is drained and stopped",
+		Short: "Unregister a stopped controller, or a broker that is drained and stopped",
 		Example: `  sluice cluster drain 4 --wait                   # reassign its replicas
   systemctl stop sluice                           # on broker 4
   sluice cluster remove 4`,
@@ -50,6 +54,7 @@ func (e *env) clusterRemoveCommand() *cobra.Command {
 				if err := kafkaf("remove broker "+args[0], kerr.ErrorForCode(resp.ErrorCode), said); err != nil {
 					return err
 				}
+				e.awaitVoters(ctx)
 				if draintag.Has(&resp.UnknownTags) {
 					e.say("broker %d is removed; its data directory is no longer needed", id)
 				} else {
@@ -63,6 +68,19 @@ func (e *env) clusterRemoveCommand() *cobra.Command {
 	return cmd
 }
 
+// awaitVoters waits until the removed node's vote has passed on, so that the next node may be stopped.
+func (e *env) awaitVoters(ctx context.Context) {
+	err := e.await(ctx, func(v *clusterView) string {
+		if v.VotersChanging() || v.Controller < 0 {
+			return "the voters of the controller quorum are being changed"
+		}
+		return ""
+	})
+	if err != nil {
+		e.warn("%v; stop no other node until \"sluice cluster wait --healthy\" returns", err)
+	}
+}
+
 func errNotDrained(id int32, replicas string) error {
 	return failf(exitConflict, "broker %d has %s; run \"sluice cluster drain %d --wait\" first", id, replicas, id)
 }
@@ -70,12 +88,19 @@ func errNotDrained(id int32, replicas string) error {
 // gone refuses a broker that has replicas or is up. One that has just stopped is given the time until another broker
 // has noticed; by is that one, as the others may not have.
 func gone(ctx context.Context, c *client, id int32) (by *kgo.Broker, err error) {
+	began := time.Now()
 	for wait := firstLook; ; wait = min(2*wait, lastLook) {
 		v, err := viewCluster(ctx, c)
 		if err != nil {
 			return nil, err
 		}
 		at := slices.IndexFunc(v.Brokers, func(b cluster.Broker) bool { return b.ID == id })
+		if slices.ContainsFunc(v.Controllers, func(c cluster.ControllerStatus) bool { return c.ID == id && c.State == cluster.Up }) {
+			if time.Since(began) > noticeWithin || !pause(ctx, wait) {
+				return nil, failf(exitConflict, "controller %d is up; stop it first", id)
+			}
+			continue
+		}
 		if at < 0 {
 			return v.Source, nil // the cluster may know more
 		}

@@ -45,7 +45,7 @@ In a rolling restart, run this command after restarting each broker.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&healthy, "healthy", false, "wait until all brokers are up and all replicas have caught up")
+	cmd.Flags().BoolVar(&healthy, "healthy", false, "wait until all nodes are up, and all replicas and controller voters have caught up")
 	cmd.Flags().IntVar(&brokers, "nodes", 0, "wait until at least this many brokers are up")
 	return cmd
 }

@@ -266,6 +266,10 @@ func (n *Node) handOver(ctx context.Context) {
 			return !n.cluster.member.Load().Quorum() // nobody is there to be told
 		}
 	})
+	voting := n.votersChange(told)
 	until(ctx, handOverWithin, func() bool { return n.engine.HandOver() == 0 })
+	if voting {
+		n.awaitVoters(ctx)
+	}
 	n.sendAway(ctx, before)
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/controller/quorum"
 )
 
 const tag uint32 = 0x51F2
@@ -38,4 +40,20 @@ func Get(tags *kmsg.Tags) (all []Controller) {
 		}
 	})
 	return all
+}
+
+// PutVerdict stores a verdict. That of a request is empty.
+func PutVerdict(tags *kmsg.Tags, v quorum.Verdict) {
+	encoded, _ := json.Marshal(v) // strings, numbers and booleans always encode
+	tags.Set(tag, encoded)
+}
+
+// GetVerdict returns an empty verdict if the tag is missing or malformed.
+func GetVerdict(tags *kmsg.Tags) (v quorum.Verdict) {
+	tags.Each(func(key uint32, value []byte) {
+		if key == tag && json.Unmarshal(value, &v) != nil {
+			v = quorum.Verdict{}
+		}
+	})
+	return v
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,7 +22,7 @@ type ControllerStatus struct {
 const Down = "down"
 
 // loadControllers also corrects Controller: Metadata names a broker in place of a dedicated controller.
-func (v *View) loadControllers(resp *kmsg.DescribeClusterResponse) {
+func (v *View) loadControllers(ctx context.Context, resp *kmsg.DescribeClusterResponse) {
 	for _, c := range controllertag.Get(&resp.UnknownTags) {
 		row := ControllerStatus{ID: c.ID, Address: c.Address, Rack: c.Rack, State: Down, Active: c.Active}
 		if c.Up {
@@ -31,6 +32,9 @@ func (v *View) loadControllers(resp *kmsg.DescribeClusterResponse) {
 			v.Controller = c.ID
 		}
 		v.Controllers = append(v.Controllers, row)
+	}
+	if controllertag.Has(&resp.UnknownTags) { // The broker is Sluice, and the user may describe the cluster.
+		v.loadQuorum(ctx)
 	}
 }
 
@@ -49,13 +53,16 @@ func (v *View) controllerSymptoms() (out []Symptom) {
 			Kind: "controller_down", Text: fmt.Sprintf("controller %d is down", id), Brokers: []int32{id}, Partitions: []string{},
 		})
 	}
-	return out
+	return append(out, v.quorumSymptoms()...)
 }
 
 func (v *View) controllerAdvice() (out []string) {
 	down := v.downControllers()
 	for _, id := range down {
 		out = append(out, fmt.Sprintf("restart controller %d with its data directory; it catches up automatically", id))
+	}
+	if len(v.quorumSymptoms()) > 0 {
+		out = append(out, `stop no other node until "sluice cluster wait --healthy" returns; if that takes long, check the disk and the log of the new voter`)
 	}
 	if v.Controller < 0 && len(down) > 0 {
 		out = append(out, `if a majority of the controllers is permanently lost, see "Quorum loss" in docs/recovery.md`)

@@ -31,8 +31,9 @@ type HealthReport struct {
 // Symptom is one problem or risk.
 type Symptom struct {
 	// Kind is broker_fenced, broker_unreachable, broker_missing, disk_full, replica_unusable, leader_unknown, leaderless,
-	// under_min_isr, no_quorum, under_replicated, catching_up, no_controller, controller_down, retention_unknown, author_denied,
-	// settings_unconfirmed, or the kind of a groups.Problem or remotestorage.Problem. A warning is schema_registry, not_applied, no_fault_tolerance or no_author.
+	// under_min_isr, no_quorum, under_replicated, catching_up, no_controller, controller_down, voters_pending, retention_unknown,
+	// author_denied, settings_unconfirmed, or the kind of a groups.Problem or remotestorage.Problem. A warning is schema_registry,
+	// not_applied, quorum_in_one_rack, no_fault_tolerance or no_author.
 	Kind string `json:"kind"`
 	Text string `json:"text"`
 	// Brokers are those that are down, or whose replicas have not caught up.
@@ -95,7 +96,7 @@ func (v *View) classify(p *Partition) string {
 func (v *View) Health() HealthReport {
 	r := HealthReport{
 		Degraded: []Symptom{}, Todo: []string{}, Works: []string{v.works()}, Notes: v.notes(),
-		Warnings: slices.Concat(v.warnings(), v.registryWarnings(), v.unappliedWarnings()),
+		Warnings: slices.Concat(v.warnings(), v.registryWarnings(), v.unappliedWarnings(), v.quorumWarnings()),
 		Summary:  fmt.Sprintf("%s up, %s", count(v.UpCount(), "broker"), v.counts()),
 	}
 	for i := range v.Brokers {

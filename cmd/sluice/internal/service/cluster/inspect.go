@@ -251,7 +251,7 @@ func inspectSettled(ctx context.Context, c *service.Client) (*View, error) {
 
 func (v *View) transientProblems() int {
 	n := len(v.brokerIDs(func(b *Broker) bool { return b.State == Unreachable }))
-	if v.Controller < 0 {
+	if v.Controller < 0 || len(v.quorumSymptoms()) > 0 {
 		n++
 	}
 	return n + len(v.Where(func(p *Partition) bool {

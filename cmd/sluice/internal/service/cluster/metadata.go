@@ -162,7 +162,7 @@ func (v *View) loadBrokers(ctx context.Context, fallback []kmsg.MetadataResponse
 	controllertag.Put(&req.UnknownTags, nil)
 	draintag.Set(&req.UnknownTags)
 	if resp, err := req.RequestWith(ctx, v.Source); err == nil && resp.ErrorCode == 0 {
-		v.loadControllers(resp)
+		v.loadControllers(ctx, resp)
 		v.Assigned = draintag.Get(&resp.UnknownTags)
 		for _, b := range resp.Brokers {
 			add(b.NodeID, b.Host, b.Port, b.Rack, b.IsFenced)

@@ -9,6 +9,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/draintag"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/replicatag"
 	"github.com/sluicelog/sluice/controller/placement"
+	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -32,6 +33,7 @@ type View struct {
 	// describe the cluster, and for Apache Kafka and earlier releases.
 	Assigned draintag.Counts
 
+	verdict     quorum.Verdict
 	ackedGroups map[string][]string // retention.acked.groups by topic
 }
 
