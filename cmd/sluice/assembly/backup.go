@@ -17,7 +17,7 @@ func (b *Broker) startBackups() {
 	o := backup.Options{
 		Gate: b.Gate, Clock: b.o.Clock, Logger: b.o.Logger.With("component", "backup"), Config: b.o.Config, Controller: b.Controller,
 		Store: b.Store, Engine: b.Engine, Groups: b.API.Groups, Shares: b.API.Shares, Authorizer: b.API.Authorizer,
-		Bucket: b.guard, Ownership: b.Ownership().Status, EnsureTopic: b.EnsureInternalTopic,
+		Bucket: b.guard, Ownership: b.Ownership().Status, FenceTime: b.Ownership().FenceTime, EnsureTopic: b.EnsureInternalTopic,
 		Claim: func(ctx context.Context) error {
 			_, err := b.Ownership().Claim(ctx)
 			return err

@@ -344,6 +344,7 @@ func TestAbandonedRestoreDoesNotClaim(t *testing.T) {
 	s := &Service{o: Options{
 		Clock: now, Config: config.NewResolver(testStatic(t)),
 		Claim:     func(context.Context) error { claims++; return nil },
+		FenceTime: func() time.Duration { return time.Second },
 		Ownership: func() ownership.Status { return ownership.Status{State: ownership.Foreign} },
 	}}
 	r, state := &restorer{s: s}, meta.Restore{ClaimUntilMs: s.claimDeadline()}

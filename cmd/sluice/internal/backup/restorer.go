@@ -136,7 +136,7 @@ func (r *restorer) claim(ctx context.Context, state meta.Restore) (progress stri
 		}
 		r.claimAt = now + min(settings.OwnerInterval/2, maxBackoff)
 	}
-	return fmt.Sprintf("claimed the prefix; waiting about %s until the old cluster can no longer write", settings.Lease()), s.ownershipError()
+	return fmt.Sprintf("claimed the prefix; waiting about %s until the old cluster can no longer write", s.o.FenceTime()), s.ownershipError()
 }
 
 // disowned reports whether the last reading of the prefix found another owner, or none.

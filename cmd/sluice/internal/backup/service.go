@@ -56,6 +56,8 @@ type Options struct {
 	Bucket     Bucket
 	// Claim takes over the prefix. Bucket.Owned becomes true once the previous owner can no longer write.
 	Claim func(context.Context) error
+	// FenceTime is how long that takes.
+	FenceTime func() time.Duration
 	// Ownership explains why Bucket.Owned is false.
 	Ownership func() ownership.Status
 	// EnsureTopic creates an internal topic.
