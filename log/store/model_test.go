@@ -134,6 +134,9 @@ func (m *model) reopen(t *rapid.T) {
 	case 0:
 		closeStore(m.t, m.s)
 	case 1:
+		if m.cfg.Strict { // a busy log buffers an append in memory until its commit round
+			commitAll(m.t, m.l)
+		}
 		m.fs = m.fs.Crash(vfs.KillCrash)
 		_ = m.s.Close()
 	case 2:
