@@ -346,7 +346,6 @@ func TestAbandonedRestoreDoesNotClaim(t *testing.T) {
 		Claim:     func(context.Context) error { claims++; return nil },
 		FenceTime: func() time.Duration { return time.Second },
 		Ownership: func() ownership.Status { return ownership.Status{State: ownership.Foreign} },
-		FenceTime: func() time.Duration { return time.Minute },
 	}}
 	r, state := &restorer{s: s}, meta.Restore{ClaimUntilMs: s.claimDeadline()}
 	for want := 1; want <= 2; want++ { // the old owner has overwritten the first claim

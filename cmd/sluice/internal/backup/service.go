@@ -60,8 +60,6 @@ type Options struct {
 	FenceTime func() time.Duration
 	// Ownership explains why Bucket.Owned is false.
 	Ownership func() ownership.Status
-	// FenceTime is how long a claim takes.
-	FenceTime func() time.Duration
 	// EnsureTopic creates an internal topic.
 	EnsureTopic func(name string) error
 	// Leader finds the live leader of a partition.
