@@ -22,9 +22,23 @@
 // To add an action, add a row to onlineActions or offlineActions in actions_test.go. Every seed runs every action. An
 // action that removes records must report them to the ledger, as trim and recover do.
 //
+// TestLosses spares no log and waits for no repair, so it follows each job by its content instead of its offset (jobs.go).
+// One or three brokers with two queues and two topics lose history in every way that history_test.go lists.
+//
+//	round:  write, work, redrive, trim, apply ─▶ audit ─▶ loss and its remedy ─▶ write and work at once
+//	end:    redrive and work until every job has ended ─▶ audit
+//
+// A job ends when a worker accepts it, the operator discards or trims it, a rule of the user removes it, or a command lists
+// its newest copy as lost. Until then it is readable or pending as a dead letter. A loss covers only earlier jobs, and a
+// restore none that the bucket has had. A setting that sluice apply accepts without asking covers no job that it would
+// remove at once. The run continues after a violation, which it prints with the job's story. The disks fill only where the
+// test may mount file systems.
+//
 // A seed fixes the settings and the actions, but not their timing. To repeat one:
 //
 //	SLUICE_SOAK_SEED=7 SLUICE_SOAK_AMOUNT=1 go test -v -run TestCombinations ./compat/combination
+//
+// With -artifacts, a failed seed of TestLosses keeps the whole output of its brokers.
 //
 // Goroutines: each producer and consumer has one, and its round waits for it.
 package combination

@@ -55,10 +55,7 @@ type recoveryStep struct {
 	End       int64 `json:"end_offset"`
 }
 
-// recover runs sluice recover on stopped brokers, and reports whether it left partitions for a second run. The ledger
-// accepts the listed losses only for the doomed partitions: every other one has an intact copy, and must lose nothing.
-// A tiered partition must keep what it had uploaded.
-func (w *world) recover(brokers []int, doomed []partition, flags ...string) (incomplete bool) {
+func (w *world) recoverCommand(brokers []int, flags ...string) []string {
 	args := append([]string{"recover", "--yes", "-o", "json"}, flags...)
 	for _, setting := range w.store.Settings() {
 		args = append(args, "--override", setting)
@@ -66,7 +63,14 @@ func (w *world) recover(brokers []int, doomed []partition, flags ...string) (inc
 	for _, b := range brokers {
 		args = append(args, w.Path(b))
 	}
-	r := w.Exec("", args...)
+	return args
+}
+
+// recover runs sluice recover on stopped brokers, and reports whether it left partitions for a second run. The ledger
+// accepts the listed losses only for the doomed partitions: every other one has an intact copy, and must lose nothing.
+// A tiered partition must keep what it had uploaded.
+func (w *world) recover(brokers []int, doomed []partition, flags ...string) (incomplete bool) {
+	r := w.Exec("", w.recoverCommand(brokers, flags...)...)
 	var steps []recoveryStep
 	if err := json.Unmarshal([]byte(r.Stdout), &steps); err != nil {
 		w.T.Fatal(errors.Join(err, r.Err()))

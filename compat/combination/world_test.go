@@ -52,16 +52,20 @@ type world struct {
 	seen   map[string]*queueHistory // by group
 }
 
+func logTo(t testing.TB) func(format string, args ...any) {
+	began := time.Now()
+	return func(format string, args ...any) {
+		t.Logf("%s %5.1fs %s", time.Now().UTC().Format("15:04:05.000"), time.Since(began).Seconds(), fmt.Sprintf(format, args...))
+	}
+}
+
 // newWorld starts brokers and creates what the seed draws.
 func newWorld(t *testing.T, seed uint64, p plan, brokers int) *world {
-	began, storage := time.Now(), newObjectStorage(t)
+	log, storage := logTo(t), newObjectStorage(t)
 	w := &world{
 		Site: site.StartWithRegistry(t, brokers, storage.brokerSettings...), plan: p, objectStorage: storage,
 		rng: stream(seed, "actions"), clientSeeds: stream(seed, "clients"),
-		ledger: newLedger(), seen: map[string]*queueHistory{},
-		log: func(format string, args ...any) {
-			t.Logf("%s %5.1fs %s", time.Now().UTC().Format("15:04:05.000"), time.Since(began).Seconds(), fmt.Sprintf(format, args...))
-		},
+		ledger: newLedger(), seen: map[string]*queueHistory{}, log: log,
 	}
 	w.Timeout = site.Patience
 	w.Healthy()
@@ -146,17 +150,21 @@ func (w *world) finish(producers *crew) {
 // require fails the test on violations.
 func (w *world) require(found []violation) {
 	w.T.Helper()
-	if len(found) == 0 {
-		return
+	if len(found) > 0 {
+		w.T.Fatal(summary(found))
 	}
+}
+
+// summary lists the first few violations of each kind.
+func summary(found []violation) string {
 	var lines strings.Builder
 	counts := map[string]int{}
 	for _, v := range found {
-		line := fmt.Sprintf("%s: %.300s", v.fault, v.detail)
+		line := fmt.Sprintf("%s: %.700s", v.fault, v.detail)
 		kind := strings.Join(strings.Fields(line)[:4], " ") // the fault and its partition, or the rule and its group
 		if counts[kind]++; counts[kind] <= 4 {
 			lines.WriteString("\n" + line)
 		}
 	}
-	w.T.Fatalf("%d violations:%s", len(found), &lines)
+	return fmt.Sprintf("%d violations:%s", len(found), &lines)
 }

@@ -1,0 +1,98 @@
+package combination
+
+import (
+	"errors"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
+)
+
+const diskReserve = 8 << 20
+
+// mountDisks gives each broker a small disk of another size. It reports false on a machine that does not allow mounts.
+func (w *lossWorld) mountDisks(s *site.Site) bool {
+	for i, size := range shuffled(w.rng, []int{64, 80, 112})[:len(s.Brokers)] {
+		b := s.Brokers[i]
+		s.Must(os.MkdirAll(b.DataDir(), 0o755))
+		if err := cluster.MountDisk(s.T, b.DataDir(), size); err != nil {
+			w.log("the disks will not fill, because that needs root: %v", err)
+			return false
+		}
+		s.T.Cleanup(b.Kill) // before the disk is unmounted
+	}
+	return true
+}
+
+// fillDisks lets another program leave each disk a different, small amount of space, which a producer then uses up.
+// Reads, workers, dead letters and trims must work on the full disks, also after a restart.
+func (w *lossWorld) fillDisks() {
+	for _, q := range w.queues {
+		w.insist("a write to "+q.name, w.writeJobs(q, partition{q.name, 0}, 20, false))
+	}
+	w.Stop() // a running broker takes some seconds to notice the other program
+	began := time.Now()
+	for _, b := range w.brokers() {
+		var disk syscall.Statfs_t
+		w.Must(syscall.Statfs(w.Path(b), &disk))
+		f, err := os.Create(w.Path(b, "filler"))
+		w.Must(err)
+		size := int64(disk.Bavail)*disk.Bsize - diskReserve - pick[int64](w, 200<<10, 1<<20, 3<<20)
+		w.Must(errors.Join(syscall.Fallocate(int(f.Fd()), 0, 0, size), f.Close()))
+	}
+	w.Start()
+	w.Healthy()
+	s := pick(w, w.subjects...)
+	p := w.somePartitionOf(s)
+	for range 12 { // more than any disk has left
+		producer, jobs := w.newSender(2*time.Second), make([]*job, 8)
+		for i := range jobs {
+			jobs[i] = w.newJob(p, true, false, 50<<10)
+		}
+		err := producer.send(jobs...)
+		if producer.stop(); err != nil {
+			w.log("%s takes no more: %v", p, err)
+			break
+		}
+	}
+	if w.rng.IntN(2) == 0 {
+		w.log("restarting on the full disks")
+		w.crash()
+		w.Start()
+	}
+	w.disksFull = true
+	for _, q := range w.queues { // on a full disk, retention does not wait for the dead letters of delayed jobs
+		lenient := q.policy(true, began)
+		lenient.sparesDelayed = false
+		w.jobs.policies = append(w.jobs.policies, lenient)
+	}
+	w.audit()
+	for _, s := range w.subjects {
+		if !s.queue {
+			w.trim(s)
+		} else if w.hasDueJobs(s) {
+			w.work(s)
+		}
+	}
+	w.audit()
+	for _, b := range w.brokers() {
+		w.Must(os.Remove(w.Path(b, "filler")))
+	}
+	w.disksFull = false
+	w.resume()
+	for _, q := range w.queues {
+		w.jobs.adopt(q.policy(true, time.Now()), time.Now().Add(propagation))
+	}
+}
+
+// hasDueJobs reports whether a worker must receive a job although no probe can be written.
+func (w *lossWorld) hasDueJobs(q *subject) bool {
+	for _, j := range w.jobs.unfinished(q.name, time.Now().Add(stall)) {
+		if j.notBefore.IsZero() && !j.failed && len(j.letters) == 0 {
+			return true
+		}
+	}
+	return false
+}
