@@ -109,7 +109,7 @@ func (l *Log) appendLocked(b batch.Batch, o *AppendOptions) (a Appended, rolled 
 			return d, false, err
 		}
 	}
-	if err := l.store.space.check(l.mayUseReserve(b), len(b)); err != nil {
+	if err := l.checkSpace(b, o.Producer.Origin); err != nil {
 		return a, false, err
 	}
 	end := l.EndOffset()

@@ -157,21 +157,14 @@ func (l *Log) lacksRecordsOf(dir string, term uint64) (bool, error) {
 	return false, nil
 }
 
-// checkSpaceToReplicate is space.check for records from the leader.
-func (l *Log) checkSpaceToReplicate(reserved bool, n int) error {
+// needsSpace notes that the disk is too full for records from the leader.
+func (l *Log) needsSpace() {
 	s := l.store
-	if s.space.low.Load() {
-		s.aside.Lock()
-		if len(s.aside.dirs[l.id]) > 0 && !slices.Contains(s.aside.blocked, l.id) {
-			s.aside.blocked = append(s.aside.blocked, l.id)
-		}
-		s.aside.Unlock()
+	s.aside.Lock()
+	defer s.aside.Unlock()
+	if len(s.aside.dirs[l.id]) > 0 && !slices.Contains(s.aside.blocked, l.id) {
+		s.aside.blocked = append(s.aside.blocked, l.id)
 	}
-	err := s.space.check(reserved, n)
-	if err != nil && l.raft.usesReserve.Load() && s.space.overdrawn()+int64(n) <= s.o.Reserve/2 {
-		return nil
-	}
-	return err
 }
 
 // makeRoom removes the directories that keep their own replacement from being copied. Without a leader that sends

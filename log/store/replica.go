@@ -34,8 +34,6 @@ type raftState struct {
 	ring   ring
 	// obsolete is a log start that the leader wants: the entry may not be written here yet.
 	obsolete atomic.Int64
-	// usesReserve is true during Log.UseReserve.
-	usesReserve atomic.Bool
 
 	viewMu sync.Mutex // one refresh of view at a time
 
@@ -396,7 +394,7 @@ func (l *Log) Reserve(term uint64, b batch.Batch, o AppendOptions) (Appended, er
 			return d, err
 		}
 	}
-	if err := l.store.space.check(l.mayUseReserve(b), len(b)); err != nil {
+	if err := l.checkSpace(b, o.Producer.Origin); err != nil {
 		return Appended{}, err
 	}
 	base := l.raft.reserved

@@ -206,7 +206,7 @@ func (l *Log) appendDataLocked(e *Entry, nowMs int64) (rolled bool, err error) {
 			return false, err
 		}
 	}
-	if err := l.checkSpaceToReplicate(l.mayUseReserve(b), len(b)); err != nil {
+	if err := l.checkSpaceToFollow(b); err != nil {
 		return false, err
 	}
 	if err := l.sidesDurable(); err != nil {

@@ -218,7 +218,8 @@ func (l *Log) replaceSidecars(end kafkaproto.Offset, sc sidecar) error {
 				continue
 			}
 			if !written && sc.ours != nil {
-				if err := l.putSidecar(l.store.fs, sc); err != nil {
+				// A truncation must work on a full disk. Recovery then starts from an earlier sidecar.
+				if err := l.putSidecar(l.store.fs, sc); err != nil && !vfs.IsNoSpace(err) {
 					return err
 				}
 				written = true

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/producer"
 )
 
 // spaceCheckBytes is after how many written bytes the free space is asked for again.
@@ -60,26 +61,105 @@ func (s *Store) DeletedBytes() (n int64) {
 	return n
 }
 
-// mayUseReserve reports whether a batch may use the reserve. A marker may, because uploads and compaction stop at an open
-// transaction, and only they may be able to free space.
-func (l *Log) mayUseReserve(b batch.Batch) bool { return l.config.Load().Internal || b.IsControl() }
+// Priority says how much of the disk reserve a batch may use.
+type Priority int8
 
-// check refuses an append while space is short.
-func (s *space) check(reserved bool, n int) error {
-	s.written.Add(int64(n))
-	if !reserved && s.short() {
-		return kafkaproto.Faultf(kerr.KafkaStorageError,
-			"the disk is nearly full: only the reserve is left")
+// A leader accepts a batch down to the floor of its priority, and a follower writes it down to half of that floor. The
+// difference is for the batches that the leader has accepted before it learns that the follower is full.
+const (
+	// PriorityRecords leaves the whole reserve free.
+	PriorityRecords Priority = iota
+	// PriorityDeadLetters leaves a quarter of it free. Acked retention waits for dead letters.
+	PriorityDeadLetters
+	// PriorityInternal may use all of it. It is for internal topics, and for markers, because uploads and compaction stop at
+	// an open transaction.
+	PriorityInternal
+)
+
+// Floor returns the free space below which a leader rejects a batch.
+func (p Priority) Floor(reserve int64) int64 {
+	switch p {
+	case PriorityRecords:
+		return reserve
+	case PriorityDeadLetters:
+		return reserve / 4
+	default:
+		return 0
+	}
+}
+
+// PriorityOf returns the priority of a batch. A follower does not know the origin, and passes producer.Client.
+func (l *Log) PriorityOf(b batch.Batch, origin producer.Origin) Priority {
+	switch {
+	case l.config.Load().Internal || b.IsControl():
+		return PriorityInternal
+	case origin == producer.Coordinator || origin == producer.Client && b.Header().FromBroker():
+		return PriorityDeadLetters
+	}
+	return PriorityRecords
+}
+
+// FreeSpace estimates the free bytes of the disk without a system call. Both results are 0 if there is no reserve or the
+// free space is unknown.
+func (s *Store) FreeSpace() (free, reserve int64) {
+	allowance := s.space.allowance.Load()
+	if allowance == nil {
+		return 0, 0
+	}
+	return max(*allowance+s.o.Reserve-s.space.used.Load(), 0), s.o.Reserve
+}
+
+// checkSpace rejects a new batch while the free space is below the floor of its priority.
+func (l *Log) checkSpace(b batch.Batch, origin producer.Origin) error {
+	s := l.store
+	s.space.written.Add(int64(len(b)))
+	if !s.space.short() {
+		return nil
+	}
+	p := l.PriorityOf(b, origin)
+	if free, reserve := s.FreeSpace(); p == PriorityRecords || free < p.Floor(reserve) {
+		return errDiskFull()
 	}
 	return nil
 }
 
-// UseReserve runs write, whose records from the leader may take free space down to half of the reserve.
-func (l *Log) UseReserve(write func()) {
-	l.raft.usesReserve.Store(true)
-	defer l.raft.usesReserve.Store(false)
-	write()
+// checkSpaceToFollow is checkSpace for a batch that a leader has accepted.
+func (l *Log) checkSpaceToFollow(b batch.Batch) error {
+	s := l.store
+	s.space.written.Add(int64(len(b)))
+	if !s.space.short() {
+		return nil
+	}
+	l.needsSpace()
+	if free, reserve := s.FreeSpace(); free < l.PriorityOf(b, producer.Client).Floor(reserve)/2 {
+		return errDiskFull()
+	}
+	return nil
 }
+
+// checkSpaceToReplicate rejects a copy of n bytes of segments that would leave less than half of the reserve, unless it
+// may use the reserve.
+func (l *Log) checkSpaceToReplicate(reserved bool, n int) error {
+	s := l.store
+	s.space.written.Add(int64(n))
+	free, reserve := s.FreeSpace()
+	if !s.space.short() && (reserve == 0 || free-int64(n) >= reserve/2) {
+		return nil
+	}
+	if l.needsSpace(); reserved {
+		return nil
+	}
+	return kafkaproto.Faultf(kerr.KafkaStorageError, "the disk is nearly full: %d bytes are free, and the copy needs %d", free, n)
+}
+
+func errDiskFull() error {
+	return kafkaproto.Faultf(kerr.KafkaStorageError, "the disk is nearly full: only the reserve is left")
+}
+
+// UseReserve runs write.
+//
+// Deprecated: records from a leader may always use half of the reserve.
+func (l *Log) UseReserve(write func()) { write() }
 
 // overdrawn returns how much of the reserve is used, as far as that is known.
 func (s *space) overdrawn() int64 {

@@ -9,10 +9,14 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// truncated fails the waits for what was cut off: it is in no log any more, or never will be here.
-func (p *Partition) truncated(at kafkaproto.Offset, after *after) {
+// truncated fails the waits for what was cut off: it is in no log any more, or never will be here. dropped is
+// group.Output.Dropped.
+func (p *Partition) truncated(at kafkaproto.Offset, dropped bool, after *after) {
 	p.mu.Lock()
-	p.cuts.Add(1)
+	cuts := p.cuts.Add(1)
+	if dropped {
+		p.mu.droppedAt = cuts
+	}
 	if len(p.mu.cutAt) == cutsKept {
 		p.mu.cutAt = slices.Delete(p.mu.cutAt, 0, 1)
 	}
@@ -23,10 +27,11 @@ func (p *Partition) truncated(at kafkaproto.Offset, after *after) {
 	}
 	lost := slices.Clone(p.mu.waits[n:])
 	p.mu.waits = slices.Delete(p.mu.waits, n, len(p.mu.waits))
-	p.mu.Unlock()
 	for _, w := range lost {
-		after.add(func() { w.fn(errCut(p.tp, w.end)) })
+		err := p.errCutLocked(cuts-1, w.end)
+		after.add(func() { w.fn(err) })
 	}
+	p.mu.Unlock()
 }
 
 // cutsKept is how many cuts are remembered for who asks late.
@@ -44,6 +49,15 @@ func (p *Partition) cutSinceLocked(cuts uint64) kafkaproto.Offset {
 		lowest = min(lowest, at)
 	}
 	return lowest
+}
+
+// errCutLocked is the outcome of an append that was truncated after the log had been truncated cuts times.
+func (p *Partition) errCutLocked(cuts uint64, end kafkaproto.Offset) error {
+	if p.mu.droppedAt > cuts {
+		return kafkaproto.Faultf(kerr.NotEnoughReplicasAfterAppend,
+			"the disk of broker %d had no space for the records of %s up to offset %d; other replicas may have them", p.self[0], p.tp, end)
+	}
+	return errCut(p.tp, end)
 }
 
 func errCut(tp kafkaproto.TopicPartition, end kafkaproto.Offset) error {

@@ -42,9 +42,10 @@
 //	    majority without it holds every committed entry (damage.go).
 //	E16 A leader that is blocked in a write keeps its leadership while its disk is merely slow. Once another broker has
 //	    taken over, the partition stops reporting itself as the leader even if its group cannot run (disk.go).
-//	E17 Full disks do not keep a tiered partition from evicting once its uploads resume (shortage.go).
+//	E17 Freeing space needs no free space. A leader accepts only the records that a majority can write (credit.go), and
+//	    resigns if it has others (shortage.go).
 //
-// Lock order: Partition.form, replicated.mu, Partition.mu, the inbox, the log's locks. The leader table's lock and
+// Lock order: Partition.form, replicated.mu, Partition.mu, the inbox, the log's locks. The leader table's lock, credit.mu and
 // replicated.leadMu may be taken under replicated.mu. Only a group's lock is held during disk I/O, and no lock during a
 // callback.
 //

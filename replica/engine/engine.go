@@ -87,7 +87,7 @@ type Engine struct {
 	onStranded   func()
 	onShortage   func()
 	disk         diskHealth
-	loan         reserveLoan
+	credit       credit
 	stopping     atomic.Pointer[[]kafkaproto.NodeID]
 	managed      managedPeers
 	sched        schedule

@@ -114,8 +114,8 @@ func (r *replicated) enough(code *kerr.Error) error {
 		}
 	}
 	if n < need {
-		return kafkaproto.Faultf(code, "%d replicas of %s are in sync, %d are required; min.insync.replicas is %d",
-			n, r.p.tp, need, r.p.minInSync.Load())
+		return kafkaproto.Faultf(code, "%d replicas of %s are in sync, %d are required; min.insync.replicas is %d%s",
+			n, r.p.tp, need, r.p.minInSync.Load(), r.fullDisksNote())
 	}
 	return nil
 }

@@ -51,6 +51,8 @@ func (r *replicated) deleteRecords(off kafkaproto.Offset) error {
 			tell(nil)
 		} else if gone := r.p.gone.Load(); gone != nil {
 			tell(*gone)
+		} else if !r.lead.Load().Leading { // the next leader may not have the entry
+			tell(kafkaproto.Faultf(kerr.NotLeaderForPartition, "this broker does not lead %s", r.p.tp))
 		}
 	})
 	r.p.Watch(w)

@@ -42,10 +42,11 @@ type Partition struct {
 
 	mu struct {
 		sync.Mutex
-		waits    []commitWait // ascending by end
-		few      []commitWait // committed, and on fewer replicas than min.insync.replicas asks for
-		watchers []*Watcher
-		cutAt    []kafkaproto.Offset // of the last cuts
+		waits     []commitWait // ascending by end
+		few       []commitWait // committed, and on fewer replicas than min.insync.replicas asks for
+		watchers  []*Watcher
+		cutAt     []kafkaproto.Offset // of the last cuts
+		droppedAt uint64              // the value of cuts after the last one that dropped unwritten records
 	}
 }
 

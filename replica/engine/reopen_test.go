@@ -135,7 +135,8 @@ func TestRoomAgain(t *testing.T) {
 		disk.SetBudget(1 << 30)
 		for range 500 {
 			time.Sleep(10 * time.Millisecond)
-			if _, err := p.Append(oneRecord("room"), AppendOptions{}); err == nil {
+			if _, _ = p.Append(oneRecord("room"), AppendOptions{}); p.LogEnd() > 1 {
+				f.brokers[0].engine.BrokerFull(2, false)
 				mustCommit(t, p, "again")
 				return
 			}

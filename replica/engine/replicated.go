@@ -91,6 +91,7 @@ type replicated struct {
 	widening  widening
 	unsettled unsettled
 	shortage  shortage
+	debt      debt
 	countTo   uint64         // of a leader: a commit does not tell how many have what is up to there
 	shipped   map[uint64]int // of a leader: the tick at which each snapshot transfer times out
 	fetching  bool           // files are on their way here
@@ -138,7 +139,7 @@ func (e *Engine) newReplicated(p *Partition, s *Spec) (*replicated, error) {
 	if err := p.log.StartReplica(s.firstConf(p.log, r.self)); err != nil {
 		return nil, err
 	}
-	g, err := group.New(group.Config{Log: p.log, Self: r.self, Logger: e.log, Prompt: s.Managed})
+	g, err := group.New(group.Config{Log: p.log, Self: r.self, Logger: e.log, Prompt: s.Managed, LacksSpace: r.lacksSpace})
 	if err != nil {
 		return nil, err
 	}
@@ -204,7 +205,7 @@ func (r *replicated) observe(ev store.Event) {
 	case store.StartMoved:
 		r.p.wake()
 	case store.StartDue:
-		if r.lead.Load().Ready {
+		if r.lead.Load().Ready || r.shortage.starving.Load() { // the no-op may be waiting for this space
 			_ = r.p.Trim(min(ev.Offset, r.p.HighWatermark()), gate.Rule("retention.ms or retention.bytes")) // the next check repeats it
 		}
 	}
@@ -253,6 +254,7 @@ func (r *replicated) round(after *after) {
 		}
 		if r.dead != nil {
 			r.refuseAsked(after)
+			r.debt.settle(&r.e.credit, 0, true)
 		}
 		r.drop()
 	}
@@ -343,14 +345,18 @@ func (r *replicated) propose(w *proposal) (store.Appended, error) {
 		return store.Appended{}, kafkaproto.Faultf(kerr.NotLeaderForPartition,
 			"this broker does not lead %s in epoch %d any more", r.p.tp, e)
 	}
-	if err := r.checkQuorumSpace(w.b); err != nil {
+	if err := r.checkCredit(w); err != nil {
 		return store.Appended{}, err
 	}
 	if err := r.mayTake(len(w.b)); err != nil {
 		return store.Appended{}, err
 	}
 	w.at.cuts = r.p.cuts.Load()
-	return r.g.Propose(w.b, w.o.Memory, store.AppendOptions{NowMs: w.o.NowMs, Producer: w.o.Producer, Early: !w.o.All})
+	a, err := r.g.Propose(w.b, w.o.Memory, store.AppendOptions{NowMs: w.o.NowMs, Producer: w.o.Producer, Early: !w.o.All})
+	if err == nil && !a.Duplicate {
+		r.debt.add(&r.e.credit, len(w.b), a.End)
+	}
+	return a, err
 }
 
 // isNews tells whether a message says more than that its sender lives.
@@ -368,8 +374,9 @@ func (r *replicated) publish(out *group.Output, after *after) {
 		r.ship(m)
 	}
 	if out.Truncated >= 0 {
-		r.p.truncated(out.Truncated, after)
+		r.p.truncated(out.Truncated, out.Dropped, after)
 	}
+	r.debt.settle(&r.e.credit, out.HighWatermark, !out.Role.Leading)
 	if out.Conf != nil {
 		r.reported = false
 		r.setMembers()
@@ -439,7 +446,8 @@ func (r *replicated) ticked(after *after) {
 		_ = r.g.Campaign()
 	}
 	r.standAgain()
-	r.observeShortage()
+	r.debt.checkedTo = noCredit
+	r.resignIfStarved()
 	if r.g.Blocked() != nil && r.ticks%blockedRetry == 0 {
 		r.retryBlocked()
 	}
@@ -467,6 +475,7 @@ func (r *replicated) end(err error) {
 	r.e.rest(r)
 	r.lead.Store(&Leadership{Leader: noNode, Epoch: r.lead.Load().Epoch})
 	r.refuseAsked(&after)
+	r.debt.settle(&r.e.credit, 0, true)
 	r.round(&after)
 	r.mu.Unlock()
 	after.run()

@@ -129,8 +129,8 @@ func TestAllDisksFull(t *testing.T) {
 	})
 }
 
-// TestLeaderWithoutRoom: who is elected with entries that his full disk holds up leads with a log that ends before what
-// consumers have read elsewhere. He is not ready then, so that they are not told that there is no such offset.
+// TestLeaderWithoutRoom: entries that a full disk holds up do not count in an election. Otherwise the leader's log would
+// end before what consumers have read elsewhere.
 func TestLeaderWithoutRoom(t *testing.T) {
 	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
 		f.same(1, 2, 3)
@@ -146,18 +146,12 @@ func TestLeaderWithoutRoom(t *testing.T) {
 		}
 		synctest.Wait()
 		p.rep.Load().do(func(g *group.Group) { g.Yield(30) })
-		led := false
 		for range 300 {
 			time.Sleep(time.Millisecond)
 			synctest.Wait()
 			if l := late.Leadership(); l.Leading && late.LogEnd() < p.HighWatermark() {
-				if led = true; l.Ready {
-					t.Fatalf("ready, and the log ends at %d of %d", late.LogEnd(), p.HighWatermark())
-				}
+				t.Fatalf("elected, and the log ends at %d of %d", late.LogEnd(), p.HighWatermark())
 			}
-		}
-		if !led {
-			t.Errorf("it was not elected: %+v", late.Leadership())
 		}
 		mustCommit(t, f.leader(3), "where there is room")
 		f.brokers[2].fs.(*vfs.ErrFS).Hook(func(vfs.Op, string) error { return nil })

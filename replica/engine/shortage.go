@@ -2,49 +2,38 @@ package engine
 
 import (
 	"errors"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
-	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/store"
 )
 
-// Disks fill while object storage is down. A replica evicts only under a committed pointer, and in the Raft log the next
-// pointer follows records for which the disk has no space. Two rules break that cycle:
+// Whatever frees space must commit first: a new leader's no-op, a log start, a pointer, a marker, a dead letter. None of
+// them can commit after records that no majority has the space to write. So a leader does not keep such records:
 //
-//   - While no majority has free space, the leader rejects records. The replicas that hold every committed entry write
-//     the remaining entries into the reserve, so that the next pointer can commit.
-//   - A replica that the majority has left behind is discarded and re-replicated, once all its records are uploaded.
+//   - It accepts only what a majority can still write (credit.go).
+//   - If it has such records nevertheless, it resigns. Another program may have filled the disks, or the records may be
+//     from an earlier release. Of an odd number of voters, the one with the median log can win an election with the votes
+//     of the shorter logs. Its no-op commits with the longer logs, which are truncated. Both steps need no space, and
+//     both are plain Raft, so every committed record stays.
+//
+// A replica that the majority has left behind deletes what its leader has deleted (P7 in package group). That does not
+// cover eviction, for which it needs the pointer. It is therefore discarded and re-replicated once all its records are
+// uploaded.
 
-// reserveTicks is how long a replica waits before it uses the reserve. By then its leader rejects new records.
-const reserveTicks = 20
+// starvedTicks is how long a leader waits for disk space before it resigns.
+const starvedTicks = 50
 
-// shortage is what a replica of a tiered partition knows about full disks. The group's lock guards it.
+// shortage is what a replica knows about full disks. The group's lock guards it.
 type shortage struct {
-	ticks          int // for how long no majority has had free space
+	ticks          int    // for how long a leader's entries have waited for space without any progress
+	matched        uint64 // the index up to which the leader and a majority have had the entries during that time
 	snapshotFailed bool
-}
-
-// loanHold is how long a partition keeps the reserve after it last needed it. It exceeds the time between two retries.
-const loanHold = 3 * blockedRetry * tickEvery
-
-// reserveLoan gives the reserve to one partition at a time. Shared among several, it might suffice for none of them.
-type reserveLoan struct {
-	mu     sync.Mutex
-	holder kafkaproto.PartitionID
-	until  time.Duration // monotonic
-}
-
-func (l *reserveLoan) take(id kafkaproto.PartitionID, now time.Duration) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if id != l.holder && !l.holder.Topic.IsZero() && now < l.until {
-		return false
-	}
-	l.holder, l.until = id, now+loanHold
-	return true
+	// starving is true while ticks counts. It is read without the lock.
+	starving atomic.Bool
 }
 
 var errOverfull = errors.New("the disk filled before this replica learned of the latest uploads; object storage has all its " +
@@ -55,57 +44,50 @@ func (p *Partition) evicts() bool {
 	return c.Tiering.Enabled && !c.Compact && !c.Internal
 }
 
-// lacksQuorumSpace reports whether a full disk keeps a tiered partition's running voters from forming a majority.
-func (r *replicated) lacksQuorumSpace() bool {
-	if !r.p.evicts() {
-		return false
-	}
-	conf := r.g.Conf()
-	for _, voters := range [...][]uint64{conf.Voters, conf.VotersOutgoing} {
-		full, usable := 0, 0
-		for _, id := range voters {
-			switch node, known := r.nodes[id]; {
-			case id == r.self && r.e.Full():
-				full++
-			case id == r.self:
-				usable++
-			case !known || r.e.isDead(node):
-			case r.e.isFull(node):
-				full++
-			default:
-				usable++
-			}
-		}
-		if full > 0 && usable <= len(voters)/2 {
-			return true
-		}
-	}
-	return false
+// lacksSpace reports whether this replica may be unable to catch up until it deletes records.
+func (r *replicated) lacksSpace() bool { return r.shortage.snapshotFailed || r.e.Full() }
+
+// starved reports whether this leader has entries that wait for a majority with free space.
+func (r *replicated) starved() bool {
+	return r.g.Role().Leading && !r.managed && r.g.Applied() < r.g.Tail() && r.survey(store.PriorityRecords, noCredit+1).blocksQuorum
 }
 
-func (r *replicated) observeShortage() {
-	if r.shortage.ticks++; !r.lacksQuorumSpace() {
-		r.shortage.ticks = 0
+// resignIfStarved gives up the leadership, and with it the uncommitted records, if they have not moved for starvedTicks.
+func (r *replicated) resignIfStarved() {
+	s := &r.shortage
+	if s.starving.Store(r.starved()); !s.starving.Load() {
+		s.ticks = 0
+		return
+	}
+	matched := min(r.haveOf(int(r.quorum.Load())), r.progressOf(r.self).Match)
+	if s.ticks++; matched != s.matched {
+		s.ticks, s.matched = 0, matched
+	}
+	slow := int(syncsPerWrite * time.Duration(r.e.disk.syncTime.Load()) / tickEvery)
+	if s.ticks >= starvedTicks+slow && r.hasMedianSuccessor() && r.g.Resign() {
+		s.ticks = 0
+		r.e.log.Warn("resigning the leadership because no majority has disk space for the uncommitted records; "+
+			"the next leader may discard them; free some disk space", "partition", r.p.tp.String(),
+			"high_watermark", int64(r.p.HighWatermark()), "end", int64(r.p.LogEnd()))
 	}
 }
 
-// checkQuorumSpace rejects records that could not commit. Markers pass, because uploads stop at an open transaction.
-func (r *replicated) checkQuorumSpace(b batch.Batch) error {
-	if r.shortage.ticks == 0 || b.IsControl() || !r.g.Role().Leading || !r.lacksQuorumSpace() {
-		return nil
+// hasMedianSuccessor reports whether an election without this leader is worth trying. A ready leader serves reads, so
+// it gives way only if the voter with the median log is sure to be running.
+func (r *replicated) hasMedianSuccessor() bool {
+	conf, running := r.g.Conf(), 0
+	for _, id := range conf.Voters {
+		if node, known := r.nodes[id]; known && id != r.self && !r.unfit[id] && r.e.lives(node) {
+			running++
+		}
 	}
-	return kafkaproto.Faultf(kerr.KafkaStorageError, "no majority of the replicas of %s has free disk space", r.p.tp)
+	n := len(conf.Voters)
+	return running > n/2 && (!r.g.Role().Ready || running == n-1 && n%2 == 1 && len(conf.VotersOutgoing) == 0)
 }
 
 // retryBlocked repeats the writes that have failed.
 func (r *replicated) retryBlocked() {
-	written, _ := r.p.log.RaftStorage().LastIndex() // it never fails
-	if r.shortage.ticks >= reserveTicks && r.g.Commit() <= written && r.e.loan.take(r.p.id, r.e.clock.Steady()) {
-		r.p.log.UseReserve(r.g.RetryBlocked)
-	} else {
-		r.g.RetryBlocked()
-	}
-	if r.g.Blocked() != nil {
+	if r.g.RetryBlocked(); r.g.Blocked() != nil {
 		r.reportShortage()
 	}
 }

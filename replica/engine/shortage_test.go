@@ -1,13 +1,9 @@
 package engine
 
 import (
-	"errors"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/store"
@@ -38,9 +34,9 @@ func onThreeWithReserve(t *testing.T, tiering store.Tiering, test func(*testing.
 	})
 }
 
-// fill leaves a broker's disk just below its reserve. Its peers do not know that before reportFull.
+// fill leaves a broker's disk just too full for a leader's records. Its peers do not know that before reportFull.
 func (f *fabric) fill(n kafkaproto.NodeID) {
-	f.brokers[n-1].fs.(*vfs.ErrFS).SetBudget(testReserve - 1)
+	f.brokers[n-1].fs.(*vfs.ErrFS).SetBudget(testReserve/2 - 1)
 	time.Sleep(12 * time.Second)
 }
 
@@ -52,49 +48,6 @@ func (f *fabric) reportFull(nodes ...kafkaproto.NodeID) {
 	}
 	time.Sleep(10 * time.Second)
 	synctest.Wait()
-}
-
-func TestPointerCommitsWithoutAMajorityThatHasSpace(t *testing.T) {
-	onThreeWithReserve(t, store.Tiering{Enabled: true}, func(t *testing.T, f *fabric, p *Partition) {
-		f.fill(2)
-		mustCommit(t, p, "missing on broker 2")
-		mustCommit(t, p, "missing on broker 2")
-		f.fill(3)
-		appendOne(t, p, "only on the leader")
-		f.reportFull(2, 3)
-		if _, err := p.Append(oneRecord("rejected"), AppendOptions{NowMs: testNow}); !errors.Is(err, kerr.KafkaStorageError) {
-			t.Errorf("an append returned %v", err)
-		}
-		if lagging, needed := f.at(2).LogEnd(), f.at(3).LogEnd(); lagging != 10 || needed != 13 {
-			t.Fatalf("brokers 2 and 3 end at %d and %d; only broker 3 may use its reserve", lagging, needed)
-		}
-		ptr, done := commitUpload(p, uint64(p.LeaderEpoch()), 13)
-		time.Sleep(time.Second)
-		if synctest.Wait(); len(done) == 0 || <-done != nil || f.at(3).Log().Remote() != ptr {
-			t.Errorf("broker 3 has the pointer %+v", f.at(3).Log().Remote())
-		}
-	})
-}
-
-func TestReplicationKeepsHalfOfTheReserve(t *testing.T) {
-	for _, tiered := range []bool{true, false} {
-		onThreeWithReserve(t, store.Tiering{Enabled: tiered}, func(t *testing.T, f *fabric, p *Partition) {
-			f.fill(2)
-			f.fill(3)
-			for range 20 {
-				appendOne(t, p, strings.Repeat("x", testReserve/16))
-			}
-			f.reportFull(2, 3)
-			for _, b := range f.brokers[1:] {
-				if disk, err := b.store.Disk(); err != nil || disk.Free < testReserve*3/8 || !tiered && f.at(b.node).LogEnd() != 10 {
-					t.Errorf("tiered %t: broker %d ends at %d and has %+v: %v", tiered, b.node, f.at(b.node).LogEnd(), disk, err)
-				}
-			}
-			if got := p.HighWatermark() > 10; got != tiered {
-				t.Errorf("tiered %t: the high watermark is %d", tiered, p.HighWatermark())
-			}
-		})
-	}
 }
 
 func TestOverfullReplicaIsDiscardedOnceItsRecordsAreUploaded(t *testing.T) {
@@ -139,15 +92,4 @@ func TestOverfullReplicaIsDiscardedOnceItsRecordsAreUploaded(t *testing.T) {
 			t.Errorf("the replica is offline because of %v", full.log.Offline())
 		}
 	})
-}
-
-func TestReserveGoesToOnePartitionAtATime(t *testing.T) {
-	var loan reserveLoan
-	a, b := partitionID(1), partitionID(2)
-	if !loan.take(a, 0) || loan.take(b, loanHold-1) || !loan.take(a, loanHold-1) || loan.take(b, loanHold) {
-		t.Error("a partition has lost the reserve while it needed it")
-	}
-	if !loan.take(b, 2*loanHold) || loan.take(a, 2*loanHold) {
-		t.Error("the reserve has not passed to the next partition")
-	}
 }

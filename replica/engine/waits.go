@@ -64,7 +64,7 @@ func (p *Partition) list(w commitWait, cuts uint64) (done bool, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.cutSinceLocked(cuts) < w.end {
-		return true, errCut(p.tp, w.end)
+		return true, p.errCutLocked(cuts, w.end)
 	}
 	passed, gone := p.HighWatermark() >= w.end, p.gone.Load()
 	switch {

@@ -40,8 +40,8 @@ func TestCandidateSyncsBeforeItLeads(t *testing.T) {
 	}
 }
 
-// A replica whose segments have no space can win an election. It must remember that term, also after its blocked
-// writes of earlier terms are retried.
+// A replica whose segments have no space can win an election while it cannot drop its blocked writes. It must remember
+// that term, also after those writes are retried.
 func TestBlockedCandidateStoresItsTerm(t *testing.T) {
 	for _, retry := range []bool{false, true} {
 		w := newWorld(t, 1, 3)
@@ -51,6 +51,7 @@ func TestBlockedCandidateStoresItsTerm(t *testing.T) {
 		full.full.Add(vfs.Rule{Op: vfs.OpWrite, Glob: "*.log", Times: -1, Err: syscall.ENOSPC})
 		w.propose(w.member(1))
 		w.settle()
+		full.group.confAt = notSaved - 1 // a write that is never durable prevents the drop
 		w.member(1).group.Yield(full.id)
 		w.settle()
 		role := full.group.Role()

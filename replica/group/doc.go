@@ -26,10 +26,12 @@
 //	P6  Who refuses a vote says what is committed, and the candidate learns it. A leader that has removed
 //	    itself may have written more than the replicas that stay, and one of those that does not know of the
 //	    removal needs its vote: each would wait for the other for good.
-//	P7  A leader's heartbeats say where its log is to begin. A replica whose writes are blocked deletes what is
+//	P7  A leader's heartbeats say where its log is to begin. A replica that lacks disk space deletes what is
 //	    below, as far as it is committed: the entry that says so stands behind those that find no room, and is
 //	    not even committed where no disk has any.
 //	P8  The election timeout does not run while a vote is known to be waiting for a disk (election.go).
+//	P9  Entries that a replica could not write are dropped when it loses their leader, so that they never hold up an
+//	    election. Raft sees that as a restart of the replica (full.go).
 //
 // # Raft's storage contract
 //

@@ -156,7 +156,10 @@ func (g *Group) sendNotices(term uint64) {
 
 // Campaign begins an election now. A leader that is known is forgotten first: its lease would make the
 // others refuse.
-func (g *Group) Campaign() error { return g.rn.Campaign() }
+func (g *Group) Campaign() error {
+	g.dropUnwritten(false)
+	return g.rn.Campaign()
+}
 
 // Standing tells whether this replica has asked for votes and has no majority yet: each has to be on disk
 // before it is given.

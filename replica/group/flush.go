@@ -139,6 +139,8 @@ func (g *Group) storageAppend(m *pb.Message) {
 			return
 		}
 		g.blockEr = err
+		g.full.blockedIn = g.rn.BasicStatus().Term
+		g.notePartialWrite()
 	} else {
 		_ = g.saveTerm(m) // the journal has reserved space; RetryBlocked repeats this if it fails
 	}
@@ -163,7 +165,11 @@ func (g *Group) hold(m *pb.Message) {
 // while Blocked is not nil, and Flush after it.
 func (g *Group) RetryBlocked() {
 	for len(g.blocked) > 0 {
+		before := g.lastWritten()
 		if g.blockEr = g.write(g.blocked[0]); g.blockEr != nil {
+			if g.lastWritten() != before {
+				g.notePartialWrite()
+			}
 			return
 		}
 		g.blocked[0] = nil
@@ -315,6 +321,7 @@ func (g *Group) apply(m *pb.Message) {
 		case store.EntryData:
 			hw = max(hw, d.Next())
 		case store.EntryNoop:
+			g.full.abstain = 0
 			if g.role.Leading && e.Term == g.role.Term && !g.role.Ready {
 				g.role.Ready = true
 				g.out.RoleChanged = true
@@ -411,6 +418,9 @@ func (g *Group) sendLate() {
 func (g *Group) send(m pb.Message) {
 	if m.Type == pb.MsgSnap {
 		g.out.Snapshots = append(g.out.Snapshots, m)
+		return
+	}
+	if m.Type == pb.MsgPreVote && g.full.abstain > 0 {
 		return
 	}
 	if m.Type == pb.MsgHeartbeat {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"go.etcd.io/raft/v3"
@@ -35,6 +34,8 @@ type Config struct {
 	// Prompt: followers are told at once of what is committed, as they make use of it. Else they hear of
 	// it with the next entries, and by the next tick at the latest: at low rates that is half of the messages.
 	Prompt bool
+	// LacksSpace reports whether the replica needs disk space although no write is blocked (P7). It may be nil.
+	LacksSpace func() bool
 }
 
 // Outgoing is a message to another replica.
@@ -51,6 +52,7 @@ type Output struct {
 	Snapshots []pb.Message
 	// Truncated: batches from this offset on are gone; -1: none.
 	Truncated kafkaproto.Offset
+	Dropped   bool // some of them were never written here, and other replicas may commit them (P9)
 	// HighWatermark, and whether it or the commit index moved.
 	HighWatermark kafkaproto.Offset
 	Committed     bool
@@ -92,6 +94,7 @@ type Group struct {
 	blocked   []*pb.Message
 	held      map[entryKey]batch.Batch // batches of blocked, copied (P5)
 	blockEr   error
+	full      fullDisk
 
 	prompt bool
 	calm   int                   // ticks since the configuration or the leader changed
@@ -142,20 +145,24 @@ func New(c Config) (*Group, error) {
 		confIndex: st.ConfIndex(), exclusion: exclusion{essentialFrom: st.ConfIndex()},
 	}
 	g.out = &Output{Truncated: -1}
-	if g.tail, err = st.LastIndex(); err != nil {
-		return nil, fmt.Errorf("create the Raft group of %s: %w", c.Log.TP(), err)
-	}
-	g.rn, err = raft.NewRawNode(&raft.Config{
-		ID: c.Self, ElectionTick: orElse(c.ElectionTicks, 10), HeartbeatTick: orElse(c.HeartbeatTicks, 3),
-		Storage: st.ForRawNode(), Applied: st.Applied(), AsyncStorageWrites: true, MaxSizePerMsg: maxEntryBytes,
-		MaxCommittedSizePerReady: maxReadyCommit, MaxInflightMsgs: maxInflight,
-		CheckQuorum: true, PreVote: true, ReadOnlyOption: raft.ReadOnlySafe,
-		Logger: logger{c.Logger, c.Log.TP(), c.Self}, DisableProposalForwarding: true, StepDownOnRemoval: true,
-	})
-	if err != nil {
+	g.full = fullDisk{lacksSpace: c.LacksSpace, electionTicks: orElse(c.ElectionTicks, 10), heartbeatTicks: orElse(c.HeartbeatTicks, 3)}
+	g.tail, _ = st.LastIndex() // it never fails
+	if g.rn, err = g.newRawNode(); err != nil {
 		return nil, fmt.Errorf("create the Raft group of %s: %w", c.Log.TP(), err)
 	}
 	return g, nil
+}
+
+// newRawNode starts Raft from what the log has stored.
+func (g *Group) newRawNode() (*raft.RawNode, error) {
+	st := g.log.RaftStorage()
+	return raft.NewRawNode(&raft.Config{
+		ID: g.self, ElectionTick: g.full.electionTicks, HeartbeatTick: g.full.heartbeatTicks,
+		Storage: st.ForRawNode(), Applied: st.Applied(), AsyncStorageWrites: true, MaxSizePerMsg: maxEntryBytes,
+		MaxCommittedSizePerReady: maxReadyCommit, MaxInflightMsgs: maxInflight,
+		CheckQuorum: true, PreVote: true, ReadOnlyOption: raft.ReadOnlySafe,
+		Logger: logger{g.logger, g.log.TP(), g.self}, DisableProposalForwarding: true, StepDownOnRemoval: true,
+	})
 }
 
 func orElse(n, other int) int {
@@ -264,6 +271,7 @@ func (g *Group) Step(m *transport.Message) error {
 	if m.Raft.Type == pb.MsgSnap {
 		return fmt.Errorf("snapshot for %s without its files", g.log.TP())
 	}
+	g.dropUnwritten(m.Raft.Type == pb.MsgTimeoutNow || m.Raft.Type == pb.MsgVote && m.Raft.Term > g.role.Term)
 	if m.Raft.Type == pb.MsgApp && len(m.Raft.Entries) > 0 {
 		if err := g.takePayload(m); err != nil {
 			return err
@@ -277,17 +285,10 @@ func (g *Group) Step(m *transport.Message) error {
 	if refusesVote(&m.Raft) {
 		g.learnCommit(&m.Raft)
 	}
-	if m.Raft.Type == pb.MsgHeartbeat && g.blockEr != nil {
+	if m.Raft.Type == pb.MsgHeartbeat {
 		g.makeRoom(&m.Raft)
 	}
 	return nil
-}
-
-// makeRoom has the log let go of what its leader's does not have any more (P7).
-func (g *Group) makeRoom(m *pb.Message) {
-	if st := g.rn.BasicStatus(); st.Lead == m.From && st.Term == m.Term && m.Index <= math.MaxInt64 {
-		g.log.Obsolete(kafkaproto.Offset(m.Index))
-	}
 }
 
 func refusesVote(m *pb.Message) bool {
@@ -395,6 +396,8 @@ func (g *Group) Tick() {
 		g.saveConf()
 	}
 	g.calm++
+	g.full.abstain = max(0, g.full.abstain-1)
+	g.dropUnwritten(false)
 	g.sendLate()
 	g.tickRaft()
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -18,7 +19,8 @@ import (
 //	 4  u64  incarnation of the sender
 //	12  u32  number of items
 //	16  beat:    u32 age of the last ended sync, ms | u8 flags: 1 = send a digest, 2 = its disk is
-//	         full, 4 = it does not hear the receiver, 8 = it has a failed link | u64 from | u64 to
+//	         full, 4 = it does not hear the receiver, 8 = it has a failed link | u64 from | u64 to |
+//	         optionally u64 free bytes of the disk | u64 its reserve
 //	    digest:  u32 digest id | u32 part | u8 flags: 1 = last part | u64 seq
 //	    relayed: i32 origin | i32 target
 //	 H  items; in a relayed frame, the origin's beat or digest part
@@ -32,6 +34,7 @@ const (
 	version      = 1
 	commonHeader = 16
 	beatHeader   = commonHeader + 4 + 1 + 8 + 8
+	spaceHeader  = beatHeader + 8 + 8
 	digestHeader = commonHeader + 4 + 4 + 1 + 8
 	relayHeader  = commonHeader + 4 + 4
 
@@ -73,6 +76,7 @@ type frame struct {
 	count       uint32
 
 	diskAge  uint32 // ms
+	space    Space
 	wants    bool
 	full     bool
 	unheard  bool
@@ -202,6 +206,12 @@ func (f *frame) header(b []byte) error {
 	f.wants, f.full = rest[4]&flagWants != 0, rest[4]&flagFull != 0
 	f.unheard, f.detours = rest[4]&flagUnheard != 0, rest[4]&flagDetours != 0
 	f.from, f.to = binary.BigEndian.Uint64(rest[5:]), binary.BigEndian.Uint64(rest[13:])
+	if h >= spaceHeader {
+		f.space = Space{Free: int64(binary.BigEndian.Uint64(b[beatHeader:])), Reserve: int64(binary.BigEndian.Uint64(b[beatHeader+8:]))}
+		if f.space.Free < 0 || f.space.Reserve < 0 {
+			return malformed("disk space %+v", f.space)
+		}
+	}
 	if f.from > f.to {
 		return malformed("changes from %d to %d", f.from, f.to)
 	}
@@ -326,7 +336,14 @@ func (w *writer) beat(disk disk, from, to uint64) []byte {
 	}
 	binary.BigEndian.PutUint64(w.buf[commonHeader+5:], from)
 	binary.BigEndian.PutUint64(w.buf[commonHeader+13:], to)
-	return w.buf
+	if disk.space.Reserve == 0 {
+		return w.buf
+	}
+	var space [spaceHeader - beatHeader]byte
+	binary.BigEndian.PutUint64(space[:], uint64(disk.space.Free))
+	binary.BigEndian.PutUint64(space[8:], uint64(disk.space.Reserve))
+	binary.BigEndian.PutUint16(w.buf[2:], spaceHeader)
+	return slices.Insert(w.buf, beatHeader, space[:]...)
 }
 
 func (w *writer) digest(id, part uint32, last bool, seq uint64) []byte {

@@ -179,3 +179,16 @@ func FuzzReceive(f *testing.F) {
 		}
 	})
 }
+
+func TestBeatCarriesFreeSpace(t *testing.T) {
+	want := Space{Free: 1 << 40, Reserve: 64 << 20}
+	w := newWriter(kindBeat, 1, 0)
+	w.add(item{term: 3, seq: 5}, MaxBody)
+	f, _, err := decode(w.beat(disk{space: want}, 4, 5), nil)
+	if err != nil || f.space != want || f.count != 1 || f.to != 5 {
+		t.Errorf("decoded %+v: %v", f, err)
+	}
+	if _, _, err := decode(newWriter(kindBeat, 1, 0).beat(disk{space: Space{Free: -1, Reserve: 1}}, 0, 0), nil); !errors.Is(err, ErrMalformed) {
+		t.Errorf("negative free space: %v", err)
+	}
+}

@@ -47,6 +47,7 @@ type Machine struct {
 	stalled   bool
 	exited    bool
 	full      bool // there is no room for records
+	space     Space
 
 	detour detour
 
@@ -61,6 +62,7 @@ type peer struct {
 	member      bool
 	connected   bool
 	up          bool
+	hasSpace    bool // its last beat reported its free space
 	full        bool // its disk has no room for records, as it says
 	stalled     bool // its disk has ended no sync for StallAfter, as it says
 	stallKnown  bool // its stall was reported since it was last up
@@ -149,6 +151,9 @@ func (m *Machine) DiskCycle(now time.Time) {
 
 // DiskFull tells whether the disk has room for records. Peers hear of it with the next beat.
 func (m *Machine) DiskFull(full bool) { m.full = full }
+
+// DiskSpace sets the free space that the next beats report. It is not reported without a reserve.
+func (m *Machine) DiskSpace(s Space) { m.space = s }
 
 // Advance does what is due at now.
 func (m *Machine) Advance(now time.Time) {

@@ -9,6 +9,7 @@ type Output struct {
 	Stalled   []kafkaproto.NodeID // peers that were already down when their disks stalled
 	Relayed   []RelayChange
 	Full      []FullChange
+	Space     []PeerSpace
 	Changed   []Change
 	Campaigns []Campaign
 	Wakes     []Wake
@@ -50,6 +51,15 @@ type Transfer struct {
 type FullChange struct {
 	Node kafkaproto.NodeID
 	Full bool
+}
+
+// Space is the free bytes of a disk, and its reserve. The zero value means unknown.
+type Space struct{ Free, Reserve int64 }
+
+// PeerSpace is the free space in one beat of a peer, whether or not it has changed.
+type PeerSpace struct {
+	Node kafkaproto.NodeID
+	Space
 }
 
 // Reason is why a peer is down.

@@ -121,6 +121,10 @@ func (m *Machine) beat(now time.Time, p *peer, f *frame) {
 		p.full = f.full
 		m.out.Full = append(m.out.Full, FullChange{Node: p.node, Full: p.full})
 	}
+	if reports := f.space.Reserve > 0; reports || p.hasSpace {
+		p.hasSpace = reports
+		m.out.Space = append(m.out.Space, PeerSpace{Node: p.node, Space: f.space})
+	}
 	m.beatChanges(now, p, f)
 }
 

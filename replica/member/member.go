@@ -158,6 +158,9 @@ func (m *Member) handOn(out *liveness.Output) {
 	for _, p := range out.Full {
 		m.engine.BrokerFull(p.Node, p.Full)
 	}
+	for _, p := range out.Space {
+		m.engine.BrokerSpace(p.Node, p.Free, p.Reserve)
+	}
 	for _, c := range out.Campaigns {
 		m.engine.Campaign(c.Group, c.Term)
 	}
@@ -189,8 +192,10 @@ func (m *Member) handOn(out *liveness.Output) {
 
 func (m *Member) advance() {
 	full := m.engine.Full()
+	free, reserve := m.engine.FreeSpace()
 	m.with(func(l *liveness.Machine) {
 		l.DiskFull(full)
+		l.DiskSpace(liveness.Space{Free: free, Reserve: reserve})
 		l.Advance(m.o.Clock.Now())
 	})
 }
