@@ -174,18 +174,41 @@ func (b *Broker) diskProblem() string {
 
 // obstacle returns the reason why a partition rejects acks=all, or "".
 func (v *View) obstacle(p *Partition) string {
+	var reason string
 	switch v.classify(p) {
 	case leaderless:
-		return p.String() + " has no reachable leader"
+		reason = p.String() + " has no reachable leader"
 	case underMinISR:
-		return p.String() + " has fewer in-sync replicas than min.insync.replicas"
+		reason = p.String() + " has fewer in-sync replicas than min.insync.replicas"
 	case noQuorum:
-		return p.String() + " has no majority of replicas in sync"
+		reason = p.String() + " has no majority of replicas in sync"
 	}
-	if b := v.Broker(p.Leader); b != nil && b.diskFull() && !p.internal { // internal topics may use the reserve
-		return b.diskProblem()
+	disks := v.diskObstacle(p)
+	if reason != "" && disks != "" {
+		return reason + "; " + disks
 	}
-	return ""
+	return reason + disks
+}
+
+// diskObstacle names the full disks that keep a partition from taking writes, or returns "".
+func (v *View) diskObstacle(p *Partition) string {
+	if p.internal { // internal topics may use the reserve
+		return ""
+	}
+	var problems []string
+	usable, leaderFull := len(p.InSync), false
+	for _, id := range p.Replicas {
+		if b := v.Broker(id); b != nil && b.diskFull() {
+			problems, leaderFull = append(problems, b.diskProblem()), leaderFull || id == p.Leader
+			if slices.Contains(p.InSync, id) {
+				usable--
+			}
+		}
+	}
+	if !leaderFull && usable >= v.required(p) {
+		return ""
+	}
+	return strings.Join(problems, "; ")
 }
 
 // Obstacle returns a reason why a topic, or any topic if it is empty, rejects writes. A negative partition selects all.
