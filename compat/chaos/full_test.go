@@ -1,12 +1,14 @@
 package chaos
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/cluster"
@@ -85,4 +87,61 @@ func TestFullDisksAfterAStoreOutage(t *testing.T) {
 	if got := strings.Fields(s.Sluice(`consume -e --read-committed orders -f %k\n`)); !slices.Equal(got, rig.Numbers(0, records)) {
 		t.Errorf("broker 2 serves %d records, want %d in order", len(got), records)
 	}
+}
+
+// Two followers fill before their leader. In the second case another program fills them, so that the leader keeps a record that
+// cannot commit. After a restart the topic must be readable, and a trim must free the disks.
+func TestUnequalDisksFill(t *testing.T) {
+	for name, foreign := range map[string]bool{"records": false, "another program": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := unequalDisks(t)
+			producer := s.Connect(kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchCompression(kgo.NoCompression()),
+				kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(), kgo.RecordRetries(1))
+			write := func() error {
+				return producer.ProduceSync(t.Context(), &kgo.Record{Key: []byte("k"), Value: make([]byte, 512<<10)}).FirstErr()
+			}
+			for range 40 {
+				s.Must(write())
+			}
+			if s.Healthy(); foreign {
+				s.Must(errors.Join(fill(s.Path(2, fillerFile)), fill(s.Path(3, fillerFile))))
+				s.Must(write())
+			} else {
+				s.Poll("a rejected write", func() bool { return errors.Is(write(), kerr.KafkaStorageError) })
+			}
+			s.Logs(2, "disk is nearly full")
+			s.Logs(3, "disk is nearly full")
+			s.Stop()
+			s.Start()
+			s.Await(`^0`, "consume orders -n 1 -f %o")
+			s.Eventually(func() error {
+				if !errors.Is(write(), kerr.KafkaStorageError) { // a restart frees preallocated space
+					return errors.New("the write was not rejected")
+				}
+				_, err := s.Match(1, `can be read, 0 written`, "cluster health")
+				return err
+			})
+			s.Sluice("topic trim orders --to end --yes")
+			s.Eventually(write)
+		})
+	}
+}
+
+// unequalDisks starts three brokers with the topic orders, whose leader has the largest disk.
+func unequalDisks(t *testing.T) *rig.Site {
+	s := rig.New(t, 3, cluster.Options{Overrides: []string{"sluice.disk.reserve.bytes=8388608", "sluice.balancer.enable=false"}})
+	for i, b := range s.Brokers {
+		s.Must(os.MkdirAll(b.DataDir(), 0o755))
+		if err := cluster.MountDisk(t, b.DataDir(), []int{160, 80, 82}[i]); err != nil {
+			t.Skipf("this test needs root: %v", err)
+		}
+		t.Cleanup(b.Kill) // before the disk is unmounted
+	}
+	s.Start()
+	s.Healthy()
+	s.Sluice("topic create orders -p 1 -r 3 -c segment.bytes=2097152")
+	s.Healthy()
+	s.Sluice("partition leader orders/0 1")
+	return s
 }

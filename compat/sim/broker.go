@@ -41,6 +41,7 @@ type Broker struct {
 
 	up       bool
 	full     bool          // its disk
+	free     int64         // bytes of a filling disk at the last crash
 	stalled  bool          // its disk hangs
 	syncTime time.Duration // of each sync while its disk is slow; otherwise 0
 	syncEnds time.Time
@@ -155,7 +156,7 @@ func (b *Broker) start() {
 	b.tasks, b.inject = new(tasks), vfs.Inject(b.disk)
 	b.inject.Hook(b.operation)
 	if b.full = b.full && w.hasOutage(); b.full { // only these worlds have a reserve, and with it a ballast file
-		b.inject.SetBudget(0)
+		b.inject.SetBudget(b.free)
 	}
 	b.parts = assembly.New(b.options())
 	err := b.parts.Recover()
@@ -189,6 +190,8 @@ func (b *Broker) options() assembly.Options {
 		Simulation: &assembly.Simulation{Ask: b.ask, Scheduler: b.front, Tasks: b.tasks, TuneLog: func(c *store.Config) {
 			if c.SegmentBytes = segmentBytes; c.Compact {
 				c.SegmentBytes /= 2
+			} else if w.hasFullDisks() {
+				c.SegmentBytes = floodSegment
 			}
 		}},
 		TuneStore: func(o *store.Options) {
@@ -255,6 +258,9 @@ func (b *Broker) crash(kind vfs.CrashKind) {
 	}
 	b.w.note("crash %d, kind %d", b.node, kind)
 	b.up = false
+	if b.w.hasFullDisks() {
+		b.free, _ = b.inject.Free("/data") // a disk that has crashed counts as full
+	}
 	left := b.crashed
 	if left == nil {
 		left = b.disk.Crash(kind)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/log/bucket"
+	"github.com/sluicelog/sluice/replica/engine"
 )
 
 // objectStore is the bucket that all brokers share. It delays, fails, hangs and corrupts requests, and applies failed ones late.
@@ -23,6 +24,7 @@ type objectStore struct {
 	hung    bool
 
 	committed map[*Part]bucket.Pointer // with the newest manifest that any replica has applied
+	discarded map[*engine.Partition]bool
 }
 
 type storedObject struct {

@@ -29,8 +29,8 @@
 //	operator  reassignments, leadership transfers, changes of settings and voters, DeleteRecords
 //
 // Scripts add schedules that random faults rarely produce: membership.go, stale_leader.go, pairs.go and lost_state.go.
-// The worlds of outage.go instead have one lasting fault that a guarantee tolerates. Those of controllers.go have three
-// dedicated controllers.
+// The worlds of outage.go instead have one lasting fault that a guarantee tolerates. In those of full_disks.go unequal
+// disks fill. Those of controllers.go have three dedicated controllers.
 //
 // # Invariants
 //
@@ -61,6 +61,8 @@
 //	queue         the rules of package queuecheck hold, and after healing acked retention empties the topic
 //	amnesia       a replica that has lost state never votes, and an intact broker never reports lost state
 //	progress      during an outage and after healing, a new client finds a listed leader in Metadata and writes to it
+//	full-disks    on full disks, also after restarts, a leader lists its end offset, and trims and evictions free every replica
+//	discard       a replica is discarded only if its records are uploaded or deleted, and a majority has them without it
 //	heals         within 30 s of the last fault, no broker is fenced, and all partitions have leaders and equal replicas
 //	roles         a dedicated controller has no replica, and after healing only controllers vote on the metadata
 //	quiet         Raft groups without writes become quiescent, and a write wakes them

@@ -15,7 +15,7 @@ import (
 // outageSeeds is the first seed of the worlds that have one lasting fault instead of many short ones.
 const outageSeeds = 2 * pairSeeds
 
-func (w *World) hasOutage() bool { return w.seed/pairSeeds == 2 }
+func (w *World) hasOutage() bool { return w.seed/pairSeeds == 2 || w.hasFullDisks() }
 
 // calm is the mood of a world with an outage: light load, no other fault, and no setting changes.
 var calm = Mood{Name: "outage", Produce: 60, Sync: 1000, Upkeep: 50, Again: -1000}
@@ -44,6 +44,10 @@ var outages = []func(*World, *Broker) outage{
 // endure starts an outage, and requires progress of every partition that the guarantees say can tolerate it.
 func (w *World) endure() {
 	w.steps(50 + w.rng.IntN(50))
+	if w.hasFullDisks() {
+		w.fillDisks()
+		return
+	}
 	kinds := uint64(len(outages))
 	victim := w.brokers[0].controller.Leadership().Leader // in every other round of seeds
 	if b := w.parts[0].client.leader(); b != nil && w.seed/kinds%2 == 1 {

@@ -19,6 +19,14 @@ func (w *World) staticSettings() *config.Static {
 	if w.balancing {
 		return balancingSettings()
 	}
+	if w.hasFullDisks() {
+		values := map[string]string{balancerKey: "false"}
+		if w.hasBucket() {
+			values = bucketSettings()
+		}
+		values["sluice.disk.reserve.bytes"] = fmt.Sprint(smallReserve)
+		return newSettings(values)
+	}
 	if w.hasBucket() {
 		return tieredSettings()
 	}

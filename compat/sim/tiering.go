@@ -22,18 +22,21 @@ import (
 // tieredSeeds is the first seed of the worlds whose topics use object storage.
 const tieredSeeds = 5 * pairSeeds
 
-func (w *World) hasBucket() bool { return w.seed/pairSeeds == 5 }
+func (w *World) hasBucket() bool { return w.seed/pairSeeds == 5 || w.hasFullDisks() && w.seed%2 == 1 }
 
-var tieredSettings = sync.OnceValue(func() *config.Static {
-	return newSettings(map[string]string{
+var tieredSettings = sync.OnceValue(func() *config.Static { return newSettings(bucketSettings()) })
+
+func bucketSettings() map[string]string {
+	return map[string]string{
 		balancerKey: "false", "sluice.remote.url": "file:///simulated", "sluice.remote.upload.interval.ms": "400",
 		"sluice.remote.owner.interval.ms": "400", "sluice.remote.delete.delay.ms": "1300", "log.retention.check.interval.ms": "300",
-	})
-})
+	}
+}
 
 // addBucket gives the user topics their settings for object storage.
 func (w *World) addBucket() {
 	w.bucket = &objectStore{w: w, objects: map[string]storedObject{}, written: map[string]bool{}, committed: map[*Part]bucket.Pointer{}}
+	w.bucket.discarded = map[*engine.Partition]bool{}
 	for _, p := range w.userParts() {
 		limit := meta.ConfigValue{Name: "local.retention.bytes", Value: new("1000")}
 		if p.compacted {
@@ -111,6 +114,7 @@ func (s *objectStore) look() {
 				s.checkRecords(p, s.manifest(p, ptr.Manifest))
 			}
 		}
+		s.checkDiscards(p)
 		if w.check.looks%4 == 0 {
 			s.manifest(p, s.committed[p].Manifest)
 			s.manifest(p, s.newest(p))

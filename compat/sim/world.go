@@ -76,6 +76,7 @@ type Stats struct {
 	Balanced     int // reassignments by the balancer
 	SlowSyncs    int
 	BadSectors   int
+	Discards     int // replicas given up on a full disk
 	Tolerated    int // partitions that had to take writes during an outage
 
 	Manifests, StaleBackups, DeletedObjects, LateRequests, CorruptReads, ColdFetches int // of object storage
@@ -115,6 +116,7 @@ func (s *Stats) Add(o Stats) {
 	s.Balanced += o.Balanced
 	s.SlowSyncs += o.SlowSyncs
 	s.Tolerated += o.Tolerated
+	s.Discards += o.Discards
 	s.Manifests += o.Manifests
 	s.StaleBackups += o.StaleBackups
 	s.DeletedObjects += o.DeletedObjects
