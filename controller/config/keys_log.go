@@ -237,8 +237,8 @@ var logKeys = []Key{
 	{
 		Name: "sluice.disk.reserve.bytes", Type: Long, Default: "67108864", Valid: atLeast(0),
 		Ours: true,
-		Doc: "The free disk space reserved for the journal and internal topics. Below it, other writes are " +
-			"rejected.",
+		Doc: "Producers are rejected below this much free disk space. Followers write what a leader has accepted down to half of it, " +
+			"and dead letters are accepted down to a quarter. The rest is for the journal and internal topics.",
 	},
 	{
 		Name: "sluice.durability", Type: String, Default: "strict",
