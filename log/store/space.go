@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/headroom"
 	"github.com/sluicelog/sluice/log/producer"
 )
 
@@ -61,42 +62,15 @@ func (s *Store) DeletedBytes() (n int64) {
 	return n
 }
 
-// Priority says how much of the disk reserve a batch may use.
-type Priority int8
-
-// A leader accepts a batch down to the floor of its priority, and a follower writes it down to half of that floor. The
-// difference is for the batches that the leader has accepted before it learns that the follower is full.
-const (
-	// PriorityRecords leaves the whole reserve free.
-	PriorityRecords Priority = iota
-	// PriorityDeadLetters leaves a quarter of it free. Acked retention waits for dead letters.
-	PriorityDeadLetters
-	// PriorityInternal may use all of it. It is for internal topics, and for markers, because uploads and compaction stop at
-	// an open transaction.
-	PriorityInternal
-)
-
-// Floor returns the free space below which a leader rejects a batch.
-func (p Priority) Floor(reserve int64) int64 {
-	switch p {
-	case PriorityRecords:
-		return reserve
-	case PriorityDeadLetters:
-		return reserve / 4
-	default:
-		return 0
-	}
-}
-
 // PriorityOf returns the priority of a batch. A follower does not know the origin, and passes producer.Client.
-func (l *Log) PriorityOf(b batch.Batch, origin producer.Origin) Priority {
+func (l *Log) PriorityOf(b batch.Batch, origin producer.Origin) headroom.Priority {
 	switch {
 	case l.config.Load().Internal || b.IsControl():
-		return PriorityInternal
+		return headroom.Internal
 	case origin == producer.Coordinator || origin == producer.Client && b.Header().FromBroker():
-		return PriorityDeadLetters
+		return headroom.DeadLetters
 	}
-	return PriorityRecords
+	return headroom.Records
 }
 
 // FreeSpace estimates the free bytes of the disk without a system call. Both results are 0 if there is no reserve or the
@@ -117,7 +91,7 @@ func (l *Log) checkSpace(b batch.Batch, origin producer.Origin) error {
 		return nil
 	}
 	p := l.PriorityOf(b, origin)
-	if free, reserve := s.FreeSpace(); p == PriorityRecords || free < p.Floor(reserve) {
+	if free, reserve := s.FreeSpace(); p == headroom.Records || free < p.Floor(reserve) {
 		return errDiskFull()
 	}
 	return nil

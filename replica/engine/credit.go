@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
-	"github.com/sluicelog/sluice/log/store"
+	"github.com/sluicelog/sluice/log/headroom"
 )
 
 // credit bounds the uncommitted bytes of all partitions that this broker leads by what their followers can still write.
@@ -52,12 +52,12 @@ func (e *Engine) BrokerSpace(n kafkaproto.NodeID, free, reserve int64) {
 	if c.peers == nil {
 		c.peers = make(map[kafkaproto.NodeID]peerCredit)
 	}
-	share := min(free-store.PriorityRecords.Floor(reserve)/2, unlimited/2) / int64(len(c.peers)+1)
+	share := min(free-headroom.Records.Floor(reserve)/2, unlimited/2) / int64(len(c.peers)+1)
 	c.peers[n] = peerCredit{free, reserve, c.settled.Load() + share}
 }
 
 // creditOf returns up to which value of credit.accepted a broker can write batches of a priority.
-func (e *Engine) creditOf(n kafkaproto.NodeID, p store.Priority) int64 {
+func (e *Engine) creditOf(n kafkaproto.NodeID, p headroom.Priority) int64 {
 	peer, full := peerCredit{limit: unlimited}, false
 	if n == e.self {
 		peer.free, peer.reserve = e.FreeSpace()
@@ -70,7 +70,7 @@ func (e *Engine) creditOf(n kafkaproto.NodeID, p store.Priority) int64 {
 		}
 		e.credit.mu.Unlock()
 	}
-	if p == store.PriorityDeadLetters && peer.reserve > 0 { // a share-partition has only one batch of them in flight
+	if p == headroom.DeadLetters && peer.reserve > 0 { // a share-partition has only one batch of them in flight
 		full, peer.limit = peer.free < p.Floor(peer.reserve), unlimited
 	}
 	if full {
@@ -116,7 +116,7 @@ type spaceSurvey struct {
 }
 
 // survey compares the voters' credit with a value of credit.accepted.
-func (r *replicated) survey(p store.Priority, accepted int64) spaceSurvey {
+func (r *replicated) survey(p headroom.Priority, accepted int64) spaceSurvey {
 	s, conf := spaceSurvey{limit: unlimited}, r.g.Conf()
 	for _, voters := range [...][]uint64{conf.VotersOutgoing, conf.Voters} {
 		var buf [8]uint64
@@ -153,7 +153,7 @@ func (r *replicated) checkCredit(w *proposal) error {
 		return nil
 	}
 	p := r.p.log.PriorityOf(w.b, w.o.Producer.Origin)
-	if p == store.PriorityInternal {
+	if p == headroom.Internal {
 		return nil
 	}
 	s := r.survey(p, accepted)
@@ -161,7 +161,7 @@ func (r *replicated) checkCredit(w *proposal) error {
 	switch leaderFull := slices.Contains(s.full, r.e.self); {
 	case leaderFull, s.blocksQuorum && !r.failover.ready.Load(), belowMinISR && w.o.All:
 		return kafkaproto.Faultf(kerr.KafkaStorageError, "%s cannot take records: %s", r.p.tp, describeFull(s.full))
-	case p == store.PriorityRecords && !belowMinISR:
+	case p == headroom.Records && !belowMinISR:
 		r.debt.checkedTo = s.limit
 	}
 	return nil

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
-	"github.com/sluicelog/sluice/log/store"
+	"github.com/sluicelog/sluice/log/headroom"
 )
 
 // Whatever frees space must commit first: a new leader's no-op, a log start, a pointer, a marker, a dead letter. None of
@@ -49,7 +49,7 @@ func (r *replicated) lacksSpace() bool { return r.shortage.snapshotFailed || r.e
 
 // starved reports whether this leader has entries that wait for a majority with free space.
 func (r *replicated) starved() bool {
-	return r.g.Role().Leading && !r.managed && r.g.Applied() < r.g.Tail() && r.survey(store.PriorityRecords, noCredit+1).blocksQuorum
+	return r.g.Role().Leading && !r.managed && r.g.Applied() < r.g.Tail() && r.survey(headroom.Records, noCredit+1).blocksQuorum
 }
 
 // resignIfStarved gives up the leadership, and with it the uncommitted records, if they have not moved for starvedTicks.
