@@ -25,7 +25,7 @@ const (
 	Level5 Level = 5
 	// Level6 adds the formats of release 0.3, for recovery, failover, queues and mirrors.
 	Level6 Level = 6
-	// Level7 adds the formats of release 0.4.
+	// Level7 adds the formats of release 0.4, which tie positions to the history of a log.
 	Level7 Level = 7
 )
 
@@ -38,7 +38,7 @@ var summaries = [...]string{
 	Level5: "quotas; recovery of lost brokers; two-replica failover; write-ahead log; mirrors",
 	Level6: "relaying around failed links; log start markers; disk reports; large and chosen dead letters; complete promotions; schemas; " +
 		"authors; object storage; node roles",
-	Level7: "queue positions with leader epochs",
+	Level7: "leader epochs of committed offsets and backups; cancelled restores; rack-safe quorum sizes",
 }
 
 // Newest returns the highest level that this release supports.
