@@ -50,7 +50,9 @@ func (f *memFile) leave(exclusive bool) {
 	f.t.mu.RUnlock()
 }
 
-func (f *memFile) ReadAt(p []byte, off int64) (int, error) { return readConfirmed(f.readOnce, p, off) }
+func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
+	return readConfirmed(false, f.readOnce, p, off)
+}
 
 func (f *memFile) readOnce(p []byte, off int64) (int, error) {
 	if off < 0 {

@@ -28,6 +28,7 @@ func OS() *OSFS { return &OSFS{} }
 type osFile struct {
 	f     *os.File
 	guard syncGuard
+	reads patientReader
 }
 
 // OpenFile implements FS.
@@ -39,7 +40,7 @@ func (*OSFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	var f *os.File
 	var err error
 	if flag&(os.O_CREATE|os.O_TRUNC) == 0 {
-		f, err = confirmed(open)
+		f, err = confirmed(true, open)
 	} else {
 		f, err = open()
 	}
@@ -63,12 +64,12 @@ func (*OSFS) MkdirAll(name string, perm fs.FileMode) error { return os.MkdirAll(
 
 // ReadDir implements FS.
 func (*OSFS) ReadDir(name string) ([]fs.DirEntry, error) {
-	return confirmed(func() ([]fs.DirEntry, error) { return os.ReadDir(name) })
+	return confirmed(true, func() ([]fs.DirEntry, error) { return os.ReadDir(name) })
 }
 
 // Stat implements FS.
 func (*OSFS) Stat(name string) (fs.FileInfo, error) {
-	return confirmed(func() (fs.FileInfo, error) { return os.Stat(name) })
+	return confirmed(true, func() (fs.FileInfo, error) { return os.Stat(name) })
 }
 
 // SyncDir implements FS.
@@ -147,7 +148,7 @@ func (*OSFS) Capacity(dir string) (int64, error) {
 	return total, err
 }
 
-func (f *osFile) ReadAt(p []byte, off int64) (int, error) { return readConfirmed(f.f.ReadAt, p, off) }
+func (f *osFile) ReadAt(p []byte, off int64) (int, error) { return f.reads.read(f.f, p, off) }
 
 func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
 	n, err := f.f.WriteAt(p, off)

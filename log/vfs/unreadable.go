@@ -5,17 +5,20 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync/atomic"
+	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
 
-const (
-	// readAttempts is how often in a row a read must fail before its error counts as lasting. The kernel does not cache
-	// a failed read, so each attempt reaches the disk.
-	readAttempts = 3
-	// pageSize is the least that a bad sector makes unreadable through the page cache.
-	pageSize = 4 << 10
-)
+// pageSize is the least that a bad sector makes unreadable through the page cache.
+const pageSize = 4 << 10
+
+// retryPauses separate the attempts that must all fail before an error counts as lasting. The kernel does not cache a
+// failed read, so each attempt reaches the disk. Storage that is briefly disconnected fails every read at once, and
+// without pauses that would condemn each replica that a consumer turns to.
+var retryPauses = [...]time.Duration{100 * time.Millisecond, 900 * time.Millisecond, 2 * time.Second}
 
 var errUnreadable = errors.New("unreadable")
 
@@ -28,24 +31,41 @@ func isMediaError(err error) bool {
 	return err != nil && slices.ContainsFunc(mediaErrors, func(e error) bool { return errors.Is(err, e) })
 }
 
-// confirmed repeats a call that changes nothing while it returns a media error, and marks an error that lasts.
-func confirmed[T any](call func() (T, error)) (T, error) {
-	for attempt := 1; ; attempt++ {
+// confirmed repeats a call that changes nothing while it returns a media error, and marks an error that lasts. It pauses
+// between the attempts if patient is set.
+func confirmed[T any](patient bool, call func() (T, error)) (T, error) {
+	for attempt := 0; ; attempt++ {
 		result, err := call()
 		if !isMediaError(err) {
 			return result, err
 		}
-		if attempt == readAttempts {
+		if attempt == len(retryPauses) {
 			return result, kafkaproto.Corruptf("%w: %w", errUnreadable, err)
+		}
+		if patient {
+			paused := make(chan struct{})
+			clock.System.AfterFunc(retryPauses[attempt], func() { close(paused) })
+			<-paused
 		}
 	}
 }
 
 // readConfirmed is read with the error classified. Every read of a file in this package passes it.
-func readConfirmed(read func([]byte, int64) (int, error), p []byte, off int64) (int, error) {
-	n, err := confirmed(func() (int, error) { return read(p, off) })
+func readConfirmed(patient bool, read func([]byte, int64) (int, error), p []byte, off int64) (int, error) {
+	n, err := confirmed(patient, func() (int, error) { return read(p, off) })
 	if IsUnreadable(err) {
 		err = fmt.Errorf("position %d is %w", off+int64(n), err)
+	}
+	return n, err
+}
+
+// patientReader reads a file of a real disk. It stops pausing once an error has lasted, so that a scan can pass many bad pages.
+type patientReader struct{ failed atomic.Bool }
+
+func (r *patientReader) read(f io.ReaderAt, p []byte, off int64) (int, error) {
+	n, err := readConfirmed(!r.failed.Load(), f.ReadAt, p, off)
+	if err != nil && IsUnreadable(err) {
+		r.failed.Store(true)
 	}
 	return n, err
 }

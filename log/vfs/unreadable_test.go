@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -14,21 +16,51 @@ import (
 func TestOnlyLastingMediaErrorsAreCorruption(t *testing.T) {
 	others := []error{syscall.ENOMEM, syscall.EMFILE, syscall.ETIMEDOUT, syscall.ENOLINK, syscall.ESTALE, io.EOF}
 	for i, cause := range append(others, mediaErrors...) {
-		for failures := 1; failures <= readAttempts; failures++ {
+		for failures := 1; failures <= len(retryPauses)+1; failures++ {
 			left := failures
-			_, err := readConfirmed(func(p []byte, _ int64) (int, error) {
+			_, err := readConfirmed(false, func(p []byte, _ int64) (int, error) {
 				if left--; left >= 0 {
 					return 0, pathError("read", "f", cause)
 				}
 				return len(p), nil
 			}, make([]byte, 1), 0)
 			media := i >= len(others)
-			lasting := media && failures == readAttempts
+			lasting := media && failures > len(retryPauses)
 			if IsUnreadable(err) != lasting || kafkaproto.IsCorrupt(err) != lasting || errors.Is(err, cause) != (lasting || !media) {
 				t.Errorf("%d times %v: got %v", failures, cause, err)
 			}
 		}
 	}
+}
+
+// disconnected is a disk that fails every read until a time.
+type disconnected struct{ until time.Time }
+
+func (d disconnected) ReadAt(p []byte, _ int64) (int, error) {
+	if time.Now().Before(d.until) {
+		return 0, pathError("read", "f", syscall.EIO)
+	}
+	return len(p), nil
+}
+
+func TestBriefDisconnectIsNotCorruption(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r patientReader
+		for _, outage := range []time.Duration{time.Millisecond, time.Second, 3 * time.Second} {
+			if _, err := r.read(disconnected{time.Now().Add(outage)}, make([]byte, 1), 0); err != nil {
+				t.Errorf("disconnected for %s: %v", outage, err)
+			}
+		}
+		began := time.Now()
+		for page := range int64(100) {
+			if _, err := r.read(disconnected{began.Add(time.Hour)}, make([]byte, 1), page*pageSize); !IsUnreadable(err) {
+				t.Fatalf("page %d: %v", page, err)
+			}
+		}
+		if took := time.Since(began); took != 3*time.Second {
+			t.Errorf("100 bad pages took %s, want 3s", took)
+		}
+	})
 }
 
 func TestSkippingReaderLosesOnlyBadPages(t *testing.T) {
