@@ -174,6 +174,24 @@ func TestApplyAtStart(t *testing.T) {
 	f.applies("topics: [{name: other}]", 0, "no changes")
 	f.stop()
 
+	// Neither does an invalid file, which is applied once it is corrected.
+	if err := os.WriteFile(file, []byte("topics:\n  - nam: a\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f = startIn(t, data, "sluice.apply.file="+file)
+	if r := f.run("", "cluster", "health"); r.code != 0 || !strings.Contains(r.out, "cluster.yaml: line 2: ") {
+		t.Errorf("health with an invalid file: exit %d: %s%s", r.code, r.out, r.errOut)
+	}
+	if err := os.WriteFile(file, []byte("topics: [{name: corrected}]"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for deadline := time.Now().Add(30 * time.Second); !strings.Contains(f.ok("", "topic", "list"), "corrected"); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("the corrected file was not applied")
+		}
+	}
+	f.stop()
+
 	serve := "serve --data " + t.TempDir() + " --override listeners=PLAINTEXT://127.0.0.1:0 --override sluice.http.listeners= --override sluice.apply.file=" + file
 	for _, c := range []struct {
 		text string

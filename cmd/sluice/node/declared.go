@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"log/slog"
 	"net/netip"
+	"path"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,7 +15,6 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/delegate"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manifest"
-	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
@@ -29,7 +28,9 @@ const (
 
 // declarations applies sluice.apply.file and sluice.create.topics at start.
 type declarations struct {
-	manifest.Startup // File is nil if nothing is declared
+	manifest.Startup // File is nil if nothing is declared, or while the file is invalid
+	// read loads the file. It is nil if nothing is declared.
+	read func() error
 	// required is false for a topic list alone, whose failure does not keep a broker from serving.
 	required bool
 	// hasData reports whether the cluster has a user's topic. No failure keeps the broker from serving then.
@@ -48,8 +49,9 @@ type applyProblem struct {
 	repeated bool   // the previous attempt had the same outcome
 }
 
-// load runs before the data directory is opened, so that an invalid file changes nothing.
-func (d *declarations) load(static *config.Static, log *slog.Logger) (err error) {
+// load runs before the data directory is opened, so that an invalid file leaves a new directory untouched.
+func (d *declarations) load(o *Options) error {
+	static := o.Static
 	if static.Get("process.roles") == "controller" { // The brokers apply them.
 		return nil
 	}
@@ -58,20 +60,42 @@ func (d *declarations) load(static *config.Static, log *slog.Logger) (err error)
 	if a := static.Authorization(); a.Enabled && len(a.SuperUsers) > 0 {
 		d.caller.Principal = a.SuperUsers[0]
 	}
-	d.Log = log.With("component", "apply", "principal", d.caller.Principal)
-	d.File, _, err = manifest.FromSettings(static) // Package startup reports an invalid topic list.
-	return err
+	d.Log = o.Logger.With("component", "apply", "principal", d.caller.Principal)
+	read := func() (err error) {
+		d.File, _, err = manifest.FromSettings(static) // Package startup reports an invalid topic list.
+		return err
+	}
+	err := read()
+	if err != nil || d.File != nil {
+		d.read = read
+	}
+	if err != nil {
+		if _, missing := o.fs.Stat(path.Join(o.Dir, "sluice.format")); missing != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// apply reads an invalid file again, because the operator may have corrected it.
+func (d *declarations) apply(ctx context.Context, g *delegate.Gateway, partial bool) (unapplied []string, err error) {
+	if d.File == nil {
+		if err := d.read(); err != nil {
+			return nil, err
+		}
+	}
+	client, err := g.Connect(d.caller)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	return d.Attempt(ctx, manifest.Cluster{Client: client, Timeout: applyStepTimeout, Partial: partial})
 }
 
 // attempt records its outcome in d.problem, and returns only an error that keeps the broker from serving.
 func (d *declarations) attempt(ctx context.Context, g *delegate.Gateway) error {
 	hasData := d.hasData()
-	var unapplied []string
-	client, err := g.Connect(d.caller)
-	if err == nil {
-		defer client.Close()
-		unapplied, err = d.Attempt(ctx, manifest.Cluster{Client: client, Timeout: applyStepTimeout, Partial: hasData})
-	}
+	unapplied, err := d.apply(ctx, g, hasData)
 	if err != nil {
 		unapplied = []string{err.Error()}
 	}
@@ -132,7 +156,7 @@ func (d *declarations) close() {
 
 // applyDeclared runs before the listeners open, so that no client creates a declared topic with the default settings.
 func (n *Node) applyDeclared(ctx context.Context) error {
-	if n.declared.File == nil {
+	if n.declared.read == nil {
 		return nil
 	}
 	if n.o.Static.IsDedicatedController() {

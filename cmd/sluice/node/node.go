@@ -113,7 +113,7 @@ func startOnce(ctx context.Context, o Options) (*Node, error) {
 }
 
 func (n *Node) start(ctx context.Context) error {
-	if err := n.declared.load(n.o.Static, n.o.Logger); err != nil {
+	if err := n.declared.load(&n.o); err != nil {
 		return err
 	}
 	if err := n.openAudit(); err != nil {

@@ -31,7 +31,7 @@ type Input struct {
 	Hostname        string
 	// Root is prepended to the fixed paths of container images.
 	Root string
-	// Lint rejects a misspelt restriction even if the data directory has data.
+	// Lint rejects a misspelt restriction and invalid declarations even if the data directory has data.
 	Lint bool
 }
 
@@ -64,6 +64,9 @@ func Load(in Input) (Result, error) {
 	_, topicList, err := manifest.FromSettings(result.Static)
 	if topicList != nil && !in.Lint && hasData(result.Dir) { // Earlier releases ignored the list.
 		result.Warnings, topicList = append(result.Warnings, config.Warning{Key: manifest.TopicsKey, Text: "no topic is created: " + topicList.Error()}), nil
+	}
+	if err != nil && !in.Lint && hasData(result.Dir) {
+		result.Warnings, err = append(result.Warnings, config.Warning{Key: manifest.FileKey, Text: "nothing is applied: " + err.Error()}), nil
 	}
 	return result, errors.Join(append(errs, topicList, err)...)
 }

@@ -129,6 +129,19 @@ func TestDataOfAnEarlierReleaseKeepsStarting(t *testing.T) {
 	}
 }
 
+func TestInvalidApplyFileStopsOnlyANewBroker(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const settings = "log.dirs=data\nsluice.apply.file=cluster.yaml"
+	write(t, "cluster.yaml", "topics: [")
+	if _, err := load(t, settings, ""); err == nil {
+		t.Error("a broker without data accepts the file")
+	}
+	write(t, filepath.Join("data", "sluice.format"), "")
+	if got, err := load(t, settings, ""); err != nil || !strings.Contains(fmt.Sprint(got.Warnings), "cluster.yaml") {
+		t.Errorf("with data: got %+v, %v", got.Warnings, err)
+	}
+}
+
 func TestMisspeltRestrictions(t *testing.T) {
 	const base = "listeners=OUTSIDE://a:1\nlistener.security.protocol.map=OUTSIDE:SASL_SSL,LATER:SSL\n" +
 		"ssl.keystore.location=a.pem\nssl.truststore.location=ca.pem\n"
