@@ -41,7 +41,8 @@ func (c committedOffsets) readSource(ctx context.Context, id string, _ *notes) (
 				if _, ok := c.ends[tp]; ok && (p.Offset >= 0 || p.ErrorCode != 0) {
 					mirrored[tp] = groupPosition{offset: p.Offset, metadata: *cmp.Or(p.Metadata, new(""))}
 					err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
-					if p.LeaderEpoch >= 0 && (c.groups[id].acked || finished.IsProgress(id, mirrored[tp].metadata)) {
+					// A source that ignores the tag returns the committed epoch, which is always 0 for some clients.
+					if p.LeaderEpoch > 0 && (c.groups[id].acked || finished.IsProgress(id, mirrored[tp].metadata)) {
 						epochs.Add(t.Topic, p.Partition, p.LeaderEpoch)
 					}
 				}
