@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/group/internal/offsets"
 	"github.com/sluicelog/sluice/controller/group/internal/shard"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/history"
@@ -13,8 +14,8 @@ import (
 
 // This file records which history of its partition a committed offset refers to (package history).
 
-// currentEpoch returns shard.CommitPartition.CurrentEpoch.
-func (s *Service) currentEpoch(topic kafkaproto.TopicID, partition int32) kafkaproto.LeaderEpoch {
+// currentEpoch returns shard.CommitPartition.CurrentEpoch for a commit with the given epoch.
+func (s *Service) currentEpoch(topic kafkaproto.TopicID, partition int32, committed kafkaproto.LeaderEpoch) kafkaproto.LeaderEpoch {
 	if s.o.LeaderEpoch == nil || s.o.Image == nil {
 		return 0
 	}
@@ -23,15 +24,21 @@ func (s *Service) currentEpoch(topic kafkaproto.TopicID, partition int32) kafkap
 	if t == nil || img.FeatureLevel() < feature.Level7 {
 		return 0
 	}
-	return max(0, s.o.LeaderEpoch(kafkaproto.PartitionID{Topic: img.Source(t).ID, Partition: partition}))
+	t = img.Source(t)
+	current := max(0, s.o.LeaderEpoch(kafkaproto.PartitionID{Topic: t.ID, Partition: partition}))
+	if committed > 0 && committed < current && s.mayBeRelaxed(t, partition) { // a power loss leaves no gap in the epochs
+		return committed
+	}
+	return current
+}
+
+func (s *Service) mayBeRelaxed(t *meta.Topic, partition int32) bool {
+	return int(partition) < len(t.Partitions) && len(t.Partitions[partition].Replicas) == 1 && !t.Settings(s.o.Settings).Strict
 }
 
 // proofOf returns the leader epoch that proves a new commit, or 0. That is the current epoch, unless the commit shows
 // that its sender read the log before a recovery, or a member only repeats its offset.
 func (m *Machine) proofOf(key offsets.Key, p *shard.CommitPartition, member bool) kafkaproto.LeaderEpoch {
-	if p.CurrentEpoch == 0 {
-		return 0
-	}
 	if p.LeaderEpoch > 0 && salvage.Separates(uint64(p.LeaderEpoch), uint64(p.CurrentEpoch)) {
 		return p.LeaderEpoch
 	}

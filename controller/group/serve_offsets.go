@@ -91,7 +91,7 @@ func (s *Service) resolveCommit(
 					Topic: name, TopicID: id, Partition: p.Partition,
 					Offset:      kafkaproto.Offset(p.Offset),
 					LeaderEpoch: kafkaproto.LeaderEpoch(p.LeaderEpoch), Metadata: wire.Deref(p.Metadata),
-					CurrentEpoch: s.currentEpoch(id, p.Partition),
+					CurrentEpoch: s.currentEpoch(id, p.Partition, kafkaproto.LeaderEpoch(p.LeaderEpoch)),
 				})
 				codes = append(codes, &rp.ErrorCode)
 			}

@@ -1,0 +1,24 @@
+package group
+
+import (
+	"testing"
+
+	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/group/internal/offsets"
+	"github.com/sluicelog/sluice/controller/group/internal/shard"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/salvage"
+)
+
+// A member repeats its commit while the partition has no leader, and after the recovery.
+func TestRepeatedCommitKeepsItsProof(t *testing.T) {
+	m, key := NewMachine(DefaultConfig()), offsets.Key{Group: "g", Topic: "t"}
+	m.env.Out = new(coord.Effects[any])
+	for _, current := range []kafkaproto.LeaderEpoch{3, 0, 4 + salvage.TermGap} {
+		proof := m.proofOf(key, &shard.CommitPartition{Offset: 100, LeaderEpoch: kafkaproto.NoEpoch, CurrentEpoch: current}, true)
+		if proof != 3 {
+			t.Fatalf("in epoch %d the proof is %d, want 3", current, proof)
+		}
+		m.offsets.Write(key, &offsets.Value{Offset: 100, Epoch: kafkaproto.NoEpoch, Proof: proof}, nil)
+	}
+}
