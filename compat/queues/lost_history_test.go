@@ -53,3 +53,28 @@ func TestNewJobsAtOldOffsets(t *testing.T) {
 	o.prints("consume jobs -g audit -n 50", jobNames(100, 150)...)
 	o.awaitStart("jobs", 110)
 }
+
+// TestRewindReturnsUnfinishedJobs returns to a backup after other jobs were finished at the offsets that it brings back.
+func TestRewindReturnsUnfinishedJobs(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, 1)
+	o.Sluice("topic create jobs" + ackedBy + "workers,idle")
+	o.Sluice("produce jobs", jobNames(0, 10)...)
+	o.Sluice("produce jobs", jobNames(10, 20)...)
+	o.Stop()
+	restore := o.BackUp(o.Path(1, "jobs-0"))
+	o.corruptRecord("jobs", "job10")
+	o.Must(o.Exec("", "recover", "--yes", o.Path(1)).Err())
+
+	o.Start()
+	o.Sluice("produce jobs", jobNames(20, 25)...)
+	o.prints("consume jobs --share -g workers -n 15", append(jobNames(0, 10), jobNames(20, 25)...)...)
+	o.Sluice("redrive jobs --discard --yes")
+	o.Stop()
+	restore()
+	o.Must(o.Exec("", "recover", "--yes", "--rewind", "jobs-0", o.Path(1)).Err())
+
+	o.Start()
+	o.prints("consume jobs --share -g workers -n 20", jobNames(0, 20)...)
+	o.Expect(0, `\b20 dead letters`, "redrive jobs --discard --dry-run")
+}

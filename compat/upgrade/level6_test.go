@@ -50,6 +50,25 @@ func TestUpgradeFromLevel6(t *testing.T) {
 	}
 }
 
+// TestProgressOfRelease03AfterALoss has new dead letters take offsets that progress without a leader epoch covers.
+func TestProgressOfRelease03AfterALoss(t *testing.T) {
+	t.Parallel()
+	previous := cluster.Release03Binary(t)
+	f := startFleet(t, previous)
+	f.Sluice("topic create letters -p 1")
+	f.Produce("letters", 0, 3)
+	f.Produce("letters", 3, 5)
+	f.runWith(previous, "redrive", "letters", "--discard", "--yes")
+	f.replace(f.Brokers[0], cluster.Binary(t), false)
+	f.Expect(0, `no pending|no new`, "redrive letters --discard --dry-run")
+	f.Stop()
+	f.Corrupt(f.Path(1, "letters-0", "00000000000000000000.log"), -1)
+	f.Must(f.Exec("", "recover", "--yes", f.Path(1)).Err())
+	f.startAll()
+	f.Produce("letters", 10, 20)
+	f.Expect(0, `\b10 dead letters`, "redrive letters --discard --dry-run")
+}
+
 // runWith runs a command of another release against the fleet.
 func (f *fleet) runWith(binary string, args ...string) {
 	f.T.Helper()

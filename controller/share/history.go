@@ -24,8 +24,7 @@ func provenEnd(head state.Head, log *engine.Partition) kafkaproto.Offset {
 	if head.Sequence <= 0 && !log.MayHaveLostSince(head.LeaderEpoch) { // an operator may have set an offset past the end
 		return head.End
 	}
-	_, epochEnd := log.EpochEnd(head.LeaderEpoch)
-	end := history.Position{Offset: head.End, Epoch: head.LeaderEpoch}.Cut(log.ID().Topic, epochEnd)
+	end := history.Position{Offset: head.End, Epoch: head.LeaderEpoch}.Cut(log.ID().Topic, log.HistoryEnd(head.LeaderEpoch))
 	return min(head.End, max(end, log.LogStart()))
 }
 

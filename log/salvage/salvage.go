@@ -12,6 +12,13 @@ const TermGap = 10_000
 // Separates reports whether a recovery lies between an earlier and a later term of a partition.
 func Separates(earlier, later uint64) bool { return later >= earlier+TermGap/2 }
 
+// Bypassed reports whether a log in the term now has no trace of the recovery that led to the term asked. found is its
+// highest term up to that one. It may have returned to records that the recovery gave up, so the end of found does not
+// tell where the histories part.
+func Bypassed(found, asked, now kafkaproto.LeaderEpoch) bool {
+	return found >= 0 && found < asked && asked < now && Separates(uint64(found), uint64(asked)) && Separates(uint64(asked), uint64(now))
+}
+
 // MinTerm returns the lowest term of a recovered partition at a partition epoch. Every recovery raises that epoch, so the
 // result exceeds the terms of earlier recoveries even if no copy of them is left. The cap leaves half of the 32-bit
 // leader epochs for later elections.

@@ -127,17 +127,50 @@ func TestQueueDeliversAfterItsEpochsFell(t *testing.T) {
 	})
 }
 
+func (q *queue) commitAudit(offset int64, epoch int32) {
+	resp := resultOf(func(done func(*kmsg.OffsetCommitResponse)) {
+		q.API.Groups.OffsetCommit(&kmsg.OffsetCommitRequest{Version: 8, Group: "audit", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
+			{Topic: "jobs", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: epoch}}},
+		}}, done)
+	})
+	q.must(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
+}
+
+// A consumer commits what it read before a power loss, either in time or afterwards. The topic then becomes strict.
+func TestCommittedOffsetDeletesNothingWrittenAfterAPowerLoss(t *testing.T) {
+	losses := 0
+	for seed := range uint64(16) {
+		runQueueOn(t, vfs.PowerLoss(seed), func(q *queue) {
+			q.set(meta.ResourceTopic, "jobs", "sluice.durability=relaxed", "retention.policy=acked", "retention.acked.groups=audit")
+			q.commitAudit(0, -1)
+			q.produce("a b c")
+			epoch, late := int32(q.jobs().LeaderEpoch()), seed%2 == 0
+			if !late {
+				q.commitAudit(3, epoch)
+			}
+			q.cutPower()
+			kept := q.jobs().LogEnd()
+			if q.produce("d e f g"); late {
+				q.commitAudit(3, epoch)
+			}
+			q.set(meta.ResourceTopic, "jobs", "sluice.durability=strict")
+			if time.Sleep(11 * time.Second); q.jobs().LogStart() > kept {
+				q.Errorf("seed %d: the new records begin at %d, and the log at %d", seed, kept, q.jobs().LogStart())
+			}
+			if kept < 3 {
+				losses++
+			}
+		})
+	}
+	if losses == 0 {
+		t.Error("no power loss removed a record")
+	}
+}
+
 func TestCommittedOffsetDeletesNothingWrittenAfterALoss(t *testing.T) {
 	for _, epoch := range []int32{-1, 0, 1} {
 		runQueue(t, func(q *queue) {
-			commit := func(offset int64, epoch int32) {
-				resp := resultOf(func(done func(*kmsg.OffsetCommitResponse)) {
-					q.API.Groups.OffsetCommit(&kmsg.OffsetCommitRequest{Version: 8, Group: "audit", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
-						{Topic: "jobs", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: epoch}}},
-					}}, done)
-				})
-				q.must(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
-			}
+			commit := q.commitAudit
 			expectLogStart := func(want kafkaproto.Offset, blocked bool) {
 				q.Helper()
 				if time.Sleep(11 * time.Second); q.jobs().LogStart() != want || blocked != (q.RetentionNote() != "") {

@@ -10,7 +10,9 @@ type epochs interface {
 	ID() kafkaproto.PartitionID
 	LeaderEpoch() kafkaproto.LeaderEpoch
 	EpochEnd(kafkaproto.LeaderEpoch) (kafkaproto.LeaderEpoch, kafkaproto.Offset)
+	HistoryEnd(kafkaproto.LeaderEpoch) kafkaproto.Offset
 	MayHaveLostSince(kafkaproto.LeaderEpoch) bool
+	Alone() bool
 }
 
 // unproven remembers the committed offsets without a leader epoch in recovered partitions, as this leader first read
@@ -28,7 +30,8 @@ func (u unproven) cut(log epochs, group string, p position) kafkaproto.Offset {
 	switch now := log.LeaderEpoch(); {
 	case p.share:
 	case p.Epoch > 0 && p.Epoch <= now:
-		if !log.MayHaveLostSince(p.Epoch) { // the coordinator or the client may have missed an election
+		// The coordinator or the client may have missed an election. A single replica may have been relaxed until now.
+		if !log.MayHaveLostSince(p.Epoch) && !log.Alone() {
 			return p.Offset
 		}
 	case p.Epoch <= 0 && now < salvage.TermGap/2:
@@ -44,8 +47,9 @@ func (u unproven) cut(log epochs, group string, p position) kafkaproto.Offset {
 		}
 		if p.Epoch <= 0 {
 			p.Epoch = now - salvage.TermGap/2 // before the latest recovery
+			_, end := log.EpochEnd(p.Epoch)
+			return p.Cut(log.ID().Topic, end)
 		}
 	}
-	_, end := log.EpochEnd(p.Epoch)
-	return p.Cut(log.ID().Topic, end)
+	return p.Cut(log.ID().Topic, log.HistoryEnd(p.Epoch))
 }

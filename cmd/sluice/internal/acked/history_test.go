@@ -24,6 +24,13 @@ func (recoveredLog) EpochEnd(e kafkaproto.LeaderEpoch) (kafkaproto.LeaderEpoch, 
 	return e, 200
 }
 
+func (recoveredLog) Alone() bool { return false }
+
+func (l recoveredLog) HistoryEnd(e kafkaproto.LeaderEpoch) kafkaproto.Offset {
+	_, end := l.EpochEnd(e)
+	return end
+}
+
 func TestUnprovenOffsetCountsOnceItChanges(t *testing.T) {
 	for epoch, first := range map[kafkaproto.LeaderEpoch]kafkaproto.Offset{-1: 60, 0: 60, 20_000: 0} {
 		seen := make(unproven)

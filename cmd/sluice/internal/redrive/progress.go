@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/history"
+	"github.com/sluicelog/sluice/log/salvage"
 )
 
 // Progress is the state of one partition of a dead-letter topic.
@@ -151,11 +152,18 @@ func committedIn(resp *kmsg.OffsetFetchResponse, partitions int) (all []committe
 // validBelow returns the offset below which the stored progress describes the log.
 func (c committed) validBelow(ctx context.Context, cl *kgo.Client, tp kafkaproto.TopicPartition, log Progress) (int64, error) {
 	end := min(max(c.offset, c.later.End()), log.End)
+	proved := c.epoch > 0
+	if !proved {
+		c.epoch = log.epoch - salvage.TermGap/2 // before the latest recovery, if there was one
+	}
 	if end <= 0 || c.epoch < 0 || c.epoch == log.epoch {
 		return end, nil
 	}
 	found, err := kadm.NewClient(cl).OffsetForLeaderEpoch(ctx, kadm.OffsetForLeaderEpochRequest{tp.Topic: {tp.Partition: c.epoch}})
 	epochEnd := found[tp.Topic][tp.Partition]
+	if proved && salvage.Bypassed(kafkaproto.LeaderEpoch(epochEnd.LeaderEpoch), kafkaproto.LeaderEpoch(c.epoch), kafkaproto.LeaderEpoch(log.epoch)) {
+		epochEnd.EndOffset = -1
+	}
 	position := history.Position{Offset: kafkaproto.Offset(end), Epoch: kafkaproto.LeaderEpoch(c.epoch)}
 	return int64(position.Cut(kafkaproto.TopicID{}, kafkaproto.Offset(epochEnd.EndOffset))), cmp.Or(err, epochEnd.Err)
 }
