@@ -7,6 +7,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -34,6 +35,8 @@ type Uploaded struct {
 	Problem  string
 	// Refuted are the samples at whose offsets the objects have other records.
 	Refuted []salvage.Sample
+	// Unlisted is the end of the intact objects that were written after the newest manifest. Their own may be lost.
+	Unlisted kafkaproto.Offset
 }
 
 // TieredPartitions lists the partitions that may have objects.
@@ -70,9 +73,9 @@ func ReadBucket(ctx context.Context, store bucket.Store, ids []kafkaproto.Partit
 	readers.SetLimit(bucketReaders)
 	for i, id := range ids {
 		readers.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, manifestTimeout)
+			short, cancel := context.WithTimeout(ctx, manifestTimeout)
 			defer cancel()
-			m, pointer, err := remote.NewestManifest(ctx, store, inBucket(id))
+			m, pointer, err := remote.NewestManifest(short, store, inBucket(id))
 			switch {
 			case err == nil:
 				found[i] = Uploaded{Manifest: m, Pointer: pointer}
@@ -81,7 +84,8 @@ func ReadBucket(ctx context.Context, store bucket.Store, ids []kafkaproto.Partit
 			case !errors.Is(err, bucket.ErrNotFound):
 				return err
 			}
-			return nil
+			found[i].Unlisted, err = unlistedEnd(ctx, store, inBucket(id), found[i])
+			return err
 		})
 	}
 	if err := readers.Wait(); err != nil {
@@ -92,6 +96,36 @@ func ReadBucket(ctx context.Context, store bucket.Store, ids []kafkaproto.Partit
 		all[id] = found[i]
 	}
 	return all, nil
+}
+
+// unlistedEnd downloads the data objects that are named after the newest manifest, and returns their end.
+func unlistedEnd(ctx context.Context, store bucket.Store, p bucket.Partition, up Uploaded) (end kafkaproto.Offset, err error) {
+	if up.Problem != "" {
+		return 0, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, objectTimeout)
+	defer cancel()
+	var earlier []bucket.Object
+	later := false
+	err = store.List(ctx, p.Prefix(), func(item bucket.Item) error {
+		text, isData := strings.CutSuffix(path.Base(item.Key), bucket.DataSuffix)
+		switch name, ok := bucket.ParseName(text); {
+		case !ok || !isData:
+		case name.Compare(up.Pointer.Manifest) > 0:
+			later = true
+		default:
+			earlier = append(earlier, bucket.Object{Name: name, Size: item.Size})
+		}
+		return nil
+	})
+	if err != nil || !later {
+		return 0, err
+	}
+	intact, _, err := (&remote.Inspector{Store: store, Partition: p}).Inspect(ctx, earlier)
+	for _, o := range intact {
+		end = max(end, o.Next)
+	}
+	return end, err
 }
 
 // CompareSamples adds to the result of ReadBucket which copies have other records than the objects. A bad object refutes nothing.
@@ -148,10 +182,15 @@ func refutes(ctx context.Context, store bucket.Store, m *bucket.Manifest, s salv
 // Download fetches the backups from which the plan continues partitions on the given directories, and aborts their split
 // transactions in the bucket. It must precede Apply.
 func (p *Plan) Download(ctx context.Context, store bucket.Store, dirs []*Directory) error {
+	for _, d := range dirs {
+		if err := p.closeCrossing(ctx, store, d); err != nil {
+			return err
+		}
+	}
 	for n, s := range p.Steps {
 		at := slices.IndexFunc(dirs, func(d *Directory) bool { return d.Survey.Broker == s.Broker })
 		if s.split != nil && at >= 0 {
-			pointer, err := abortSplit(ctx, store, s.split)
+			pointer, err := abortSplit(ctx, store, s.split, s.split.Crossing)
 			if err != nil {
 				return fmt.Errorf("abort the partly uploaded transactions of %s: %w", s.Partition, err)
 			}
@@ -167,18 +206,23 @@ func (p *Plan) Download(ctx context.Context, store bucket.Store, dirs []*Directo
 	return nil
 }
 
-// abortSplit replaces a manifest. The names keep its term, so that plans agree before and after, and lie far above those
-// that the term's leader has used.
-func abortSplit(ctx context.Context, store bucket.Store, m *bucket.Manifest) (bucket.Pointer, error) {
+// abortSplit replaces a manifest with one in which the split ones among some of its crossing transactions are aborted. The
+// names keep its term, so that plans agree before and after, and lie far above those that the term's leader has used.
+func abortSplit(ctx context.Context, store bucket.Store, m *bucket.Manifest, open []bucket.Crossing) (bucket.Pointer, error) {
 	ctx, cancel := context.WithTimeout(ctx, objectTimeout)
 	defer cancel()
 	last := bucket.Name{Term: m.Name.Term, Counter: m.Name.Counter + 1<<32}
 	name := func() bucket.Name { last.Counter++; return last }
-	next, err := remote.AbortSplit(ctx, store, m, name)
+	part := *m
+	part.Crossing = open
+	next, err := remote.AbortSplit(ctx, store, &part, name)
 	if err != nil {
 		return bucket.Pointer{}, err
 	}
-	next.Name = name()
+	next.Name, next.Crossing = name(), slices.Clone(m.Crossing)
+	for n, c := range m.Crossing {
+		next.Crossing[n].Committed = c.Committed && !(c.Split() && slices.Contains(open, c))
+	}
 	return remote.PutManifest(ctx, store, next)
 }
 

@@ -240,6 +240,10 @@ func (w *world) recover(operations int) Step {
 		err = p.Apply(dirs, time.Time{})
 	}
 	if crashed {
+		if w.facts.Bucket != nil { // the interrupted run may have replaced the manifest
+			w.facts.Bucket, err = ReadBucket(w.Context(), w.bucket, []kafkaproto.PartitionID{testID})
+			w.must(err)
+		}
 		again := w.recover(0)
 		again.Lost = append(again.Lost, p.Steps[0].Lost...) // the operator has seen both lists
 		return again

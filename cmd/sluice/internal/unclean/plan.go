@@ -60,6 +60,7 @@ type Step struct {
 
 	backup      *bucket.Manifest // to download
 	split       *bucket.Manifest // whose split transactions to abort
+	passed      *bucket.Manifest // whose crossing transactions may lack their markers in the chosen copy
 	target      salvage.Target
 	nextReplica uint64
 	replicas    []meta.Replica

@@ -160,6 +160,10 @@ func (p *Plan) step(a assignment) Step {
 	case up.Problem != "":
 		s.Note = up.Problem
 		return s
+	case p.facts.Bucket[a.ID].Unlisted > max(kept.End, up.Pointer.End, s.KnownStart) && !p.facts.WithoutBucket: // the leader would delete them
+		s.Note = fmt.Sprintf("the records before offset %d are only in objects without a manifest; put that back, use sluice cluster restore, "+
+			"or give them up with --without-bucket", p.facts.Bucket[a.ID].Unlisted)
+		return s
 	case chosen == nil:
 		s.Note = fmt.Sprintf("its replicas were on brokers %v; once one of them has rejoined, stop it and recover its data directory",
 			a.State.Nodes())

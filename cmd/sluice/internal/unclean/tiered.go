@@ -113,11 +113,21 @@ func (p *Plan) chooseWith(up Uploaded, a assignment, copies []*candidate, start 
 	return &candidate{Copy: salvage.Copy{Directory: name, Terms: up.terms()}, broker: chosen.broker, valid: noLimit}, kept, true
 }
 
-const splitNote = "committed transactions that are only partly uploaded are aborted"
+const (
+	splitNote  = "committed transactions that are only partly uploaded are aborted"
+	passedNote = "committed transactions that cross the uploaded end are aborted if their marker is lost"
+)
 
 // addObjects makes the step's log point to the objects, and ends the transactions whose markers only they know.
 func (s *Step) addObjects(up Uploaded, chosen *candidate, backup bool) {
 	p, t := up.Pointer, &s.target
+	// The cleaner passes the end of a backup, and may remove markers there, only once that is stale.
+	uncleaned := p.State == bucket.Tiered && s.End > p.End || p.State == bucket.Backup && chosen.Remote.State == bucket.Backup && s.End >= p.End
+	if m := up.Manifest; m != nil && len(m.Crossing) > 0 && !backup && uncleaned && s.Start < p.End && p.Start <= s.Start && chosen.valid >= s.End {
+		if s.passed = m; m.HasSplit() {
+			s.Note = strings.TrimPrefix(s.Note+"; "+passedNote, "; ")
+		}
+	}
 	switch {
 	case backup:
 		s.backup, s.Directory, s.Note = up.Manifest, "", "downloaded from object storage"

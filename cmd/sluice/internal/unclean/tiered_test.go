@@ -139,3 +139,26 @@ func TestTieredPartitionNeedsItsBucket(t *testing.T) {
 		}
 	}
 }
+
+func TestObjectsWithoutManifestNeedConsent(t *testing.T) {
+	w := &world{T: t, rand: rand.New(rand.NewPCG(1, 1)), bucket: new(remotetest.Bucket)}
+	m := &bucket.Manifest{Partition: inBucket(testID), State: bucket.Tiered}
+	w.withLog(w.disk(nil), func(l *store.Log) {
+		w.append(l)
+		w.upload(l, m)
+	})
+	w.must(w.bucket.Delete(t.Context(), m.Partition.ManifestKey(m.Name)))
+	found, err := ReadBucket(t.Context(), w.bucket, []kafkaproto.PartitionID{testID})
+	w.must(err)
+	for _, c := range []struct {
+		end              kafkaproto.Offset
+		consent, skipped bool
+	}{{m.End - 1, false, true}, {m.End - 1, true, false}, {m.End, false, false}} {
+		s := surveyOf(1, salvage.Copy{Directory: "t-0", End: c.end, KnownEnd: c.end, Term: 1, LastTerm: 1})
+		s.addRuns()
+		p, err := NewPlan([]*Survey{s}, Facts{Lost: []kafkaproto.NodeID{2, 3}, Bucket: found, WithoutBucket: c.consent})
+		if err != nil || (p.Steps[0].Broker < 0) != c.skipped || strings.Contains(p.Steps[0].Note, "without a manifest") != c.skipped {
+			t.Errorf("%+v: %+v, %v", c, p, err)
+		}
+	}
+}
