@@ -145,3 +145,26 @@ func (r *rig) cancelBlockedRestore(topics string) {
 		r.T.Errorf("the cancelled restore has changed the objects from\n%s to\n%s", was, is)
 	}
 }
+
+// A backup relies on each dead letter reaching the bucket, however soon it is redriven.
+func TestDeadLettersAreUploadedBeforeDeletion(t *testing.T) {
+	t.Parallel()
+	r := start(t, 1, "sluice.remote.storage.enable.default=true")
+	r.Sluice("queue create jobs -p 1 -c remote.storage.enable=true")
+	for _, interval := range []string{"1000", "600000"} { // the first upload of a term is due at once
+		r.Sluice("config set broker sluice.remote.upload.interval.ms=" + interval)
+		r.Produce("jobs", 0, 1)
+		r.Sluice("consume jobs --share -g jobs --ack reject -n 1")
+		r.Await("^0\n$", "consume dlq.jobs -o start -e -q")
+		r.Sluice("redrive dlq.jobs")
+		r.Sluice("consume jobs --share -g jobs -n 1")
+		r.Await("^$", "consume jobs -o start -e -q")
+		if interval == "1000" {
+			r.Await("^$", "consume dlq.jobs -o start -e -q")
+		}
+	}
+	r.Expect(0, "^0\n$", "consume dlq.jobs -o start -e -q")
+	r.Sluice("config set broker sluice.remote.upload.interval.ms=1000")
+	r.awaitUploadedTo("dlq.jobs", 2)
+	r.Await("^$", "consume dlq.jobs -o start -e -q")
+}

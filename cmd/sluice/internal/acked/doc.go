@@ -14,6 +14,8 @@
 //	K3  The list of groups is newer than the positions, so a broker with stale metadata cannot ignore an added group.
 //	K4  Nothing is deleted unless that metadata lets the author of the topic's acked retention delete from it.
 //	K5  A position counts only up to the end of its leader epoch if the log may have lost records since (history.go).
+//	K6  A tiered dead letter stays until it is uploaded, unless the disk is low. A job that keeps failing and being
+//	    redriven would otherwise never reach the bucket, and no backup could count its first form as finished.
 //
 // Goroutines: timers of the clock, and one for each call to another broker. The Close methods wait for them.
 package acked

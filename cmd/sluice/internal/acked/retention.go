@@ -216,7 +216,10 @@ func (r *Retention) deletions(current *round) []deletion {
 			blocked = append(blocked, text)
 		}
 	}
-	img := r.o.Image()
+	img, letters := r.o.Image(), make(map[string]bool)
+	for group := range img.ConfiguredGroups() {
+		letters[img.GroupConfig(group)[config.DeadLetterTopicKey]] = true
+	}
 	for _, p := range current.partitions {
 		if !leads(p) {
 			continue
@@ -229,6 +232,9 @@ func (r *Retention) deletions(current *round) []deletion {
 		log := logBounds{start: p.LogStart(), lastStable: p.LastStable(), highWatermark: p.HighWatermark()}
 		log.cut = func(group string, at position) kafkaproto.Offset { return r.unproven.cut(p, group, at) }
 		target, blockers := plan(p.ID(), log, r.groupsOf(t), current.readings)
+		if l := p.Log(); letters[t.Name] && l.Config().Tiering.Enabled && !l.Config().Tiering.CopyDisabled && !l.LowDisk() { // K6
+			target = min(target, l.Remote().End)
+		}
 		if target > log.start && p.Log().Gate().Allows(ackedRule) {
 			due = append(due, deletion{p, target})
 		}

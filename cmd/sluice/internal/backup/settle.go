@@ -15,7 +15,7 @@ import (
 // A job's successor is its dead letter, and a dead letter's successor is the redriven job. Each is written to another
 // partition before its predecessor counts as finished, but may be uploaded later. So the bucket learns that a job is
 // finished, from a position or from a log start, only once the successor's topic is uploaded up to the end that it had
-// at that time (R9).
+// at that time (R9). A job may finish and be deleted before its upload, but acked retention keeps a dead letter until then.
 
 // maxStarts bounds the log starts in one request to a peer.
 const maxStarts = 1500
@@ -176,11 +176,29 @@ func indexPositions(groups []groupState) map[positionKey]position {
 type moment struct {
 	before, after progressByID
 	positions     map[positionKey]position
+	extended      bool
 }
 
-// uploaded reports whether the bucket now has everything that some topics had at the moment.
-func (m *moment) uploaded(topics []*meta.Topic, now progressByID) (known, done bool) {
+// extend returns the moment with the present ends of a dead-letter topic. Its redriven jobs are uploaded or deleted by now, but
+// a deleted one may have failed again.
+func (m *moment) extend(letters kafkaproto.TopicID, now *moment) *moment {
+	next := &moment{before: m.before, after: maps.Clone(m.after), positions: m.positions, extended: true}
+	for id, p := range now.after {
+		if id.Topic == letters {
+			next.after[id] = p
+		}
+	}
+	return next
+}
+
+// uploaded reports whether no record that some topics had at the moment awaits its upload. If a job is deleted by then, the
+// ends of now include its dead letter.
+func (m *moment) uploaded(topics []*meta.Topic, now *moment) (known, done bool) {
 	done = true
+	safe := now.before
+	if safe == nil { // no topic has acked retention
+		safe = now.after
+	}
 	for _, t := range topics {
 		for n := range t.Partitions {
 			id := kafkaproto.PartitionID{Topic: t.ID, Partition: int32(n)}
@@ -188,8 +206,8 @@ func (m *moment) uploaded(topics []*meta.Topic, now progressByID) (known, done b
 			if !seen {
 				return false, false
 			}
-			p, seen := now[id]
-			done = done && seen && p.Safe >= min(then.End, p.End)
+			p, seen := now.after[id]
+			done = done && seen && safe[id].Safe >= min(then.End, p.End)
 		}
 	}
 	return true, done
@@ -208,13 +226,16 @@ func (s *settler) settle(img *meta.Image, routes map[kafkaproto.TopicID]*route, 
 	pending, settled, starts := make(map[kafkaproto.TopicID]*moment), make(map[kafkaproto.TopicID]*moment), make(progressByID)
 	for id, r := range routes {
 		if old := s.pending[id]; old != nil {
-			if known, done := old.uploaded(r.successors, now.after); done {
+			if _, done := old.uploaded(r.successors, now); done && r.letters && !old.extended {
+				old = old.extend(id, now)
+			}
+			if known, done := old.uploaded(r.successors, now); done {
 				settled[id] = old
 			} else if known {
 				pending[id] = old
 			}
 		}
-		if _, done := now.uploaded(r.successors, now.after); done {
+		if _, done := now.uploaded(r.successors, now); done {
 			settled[id], pending[id] = now, nil
 		} else if pending[id] == nil {
 			pending[id] = now
@@ -273,6 +294,7 @@ func (w *writer) settle(ctx context.Context, f *file, img *meta.Image, before pr
 			w.settler.positions = indexPositions(previous.groups)
 		}
 	}
-	w.settler.settle(img, routes, &moment{before, w.s.exchangeProgress(ctx, img, nil), indexPositions(f.groups)}, f.groups)
+	now := &moment{before: before, after: w.s.exchangeProgress(ctx, img, nil), positions: indexPositions(f.groups)}
+	w.settler.settle(img, routes, now, f.groups)
 	return nil
 }

@@ -28,40 +28,74 @@ func TestFinishedJobsHaveUploadedSuccessors(t *testing.T) {
 	routes[plain].successors, routes[plain].letters = append(routes[plain].successors, img.Topic("jobs"), img.Topic("letters")), true
 	for seed := range uint64(200) {
 		rng, s := rand.New(rand.NewPCG(seed, 0)), new(settler)
-		logs := [2]progress{{ID: ids[0], End: 5}, {ID: ids[1]}}
-		var successors [2][]kafkaproto.Offset // of each finished record, in the other log
+		q := &cycle{logs: [2]progress{{ID: ids[0], End: 5}, {ID: ids[1]}}, stored: [2]map[kafkaproto.Offset]bool{{}, {}}}
 		backUp := func(silent int) []groupState {
 			now, groups := make(progressByID), make([]groupState, 2)
-			for n, l := range logs {
-				if groups[n] = (groupState{names[n], n == 0, []position{{PartitionID: l.ID, offset: l.Start}}}); n != silent {
+			for n, l := range q.logs {
+				if groups[n] = (groupState{names[n], n == 0, []position{{PartitionID: l.ID, offset: q.finished(n)}}}); n != silent {
 					now[l.ID] = l
 				}
 			}
-			s.settle(img, routes, &moment{now, now, indexPositions(groups)}, groups)
+			s.settle(img, routes, &moment{before: now, after: now, positions: indexPositions(groups)}, groups)
 			return groups
 		}
 		for range 100 {
 			switch n, action := rng.IntN(2), rng.IntN(10); {
-			case action < 4 && logs[n].Start < logs[n].End:
-				successors[n] = append(successors[n], logs[1-n].End)
-				logs[n].Start, logs[1-n].End = logs[n].Start+1, logs[1-n].End+1
+			case action < 4 && q.finished(n) < q.logs[n].End:
+				q.finish(n)
 			case action < 6:
-				logs[n].Safe = logs[n].End
+				q.upload(n)
 			case action == 6:
 				s = &settler{positions: s.positions}
 			default:
 				for n, g := range backUp(rng.IntN(8)) {
-					if finished := max(g.positions[0].offset, s.starts[ids[n]].Start); finished > 0 && successors[n][finished-1] >= logs[1-n].Safe {
-						t.Fatalf("seed %d: log %d is finished up to %d, but the logs are %+v", seed, n, finished, logs)
+					for at := range max(g.positions[0].offset, s.starts[ids[n]].Start) {
+						if !q.succeeded(n, at) {
+							t.Fatalf("seed %d: offset %d of log %d counts as finished, but the logs are %+v", seed, at, n, q)
+						}
 					}
 				}
 			}
 		}
-		logs[0].Safe, logs[1].Safe = logs[0].End, logs[1].End
+		q.upload(0)
+		q.upload(1)
 		for n, g := range backUp(-1) {
-			if g.positions[0].offset != logs[n].Start || s.starts[ids[n]].Start != logs[n].Start {
-				t.Fatalf("seed %d: all is uploaded, but %+v and %+v are behind %+v", seed, g, s.starts, logs)
+			if g.positions[0].offset != q.finished(n) || s.starts[ids[n]].Start != q.logs[n].Start {
+				t.Fatalf("seed %d: all is uploaded, but %+v and %+v are behind %+v", seed, g, s.starts, q)
 			}
 		}
 	}
+}
+
+// cycle is a queue, log 0, whose jobs always fail, and its dead letters, which are always redriven.
+type cycle struct {
+	logs       [2]progress
+	successors [2][]kafkaproto.Offset // of each finished record, in the other log
+	stored     [2]map[kafkaproto.Offset]bool
+}
+
+func (q *cycle) finished(n int) kafkaproto.Offset { return kafkaproto.Offset(len(q.successors[n])) }
+
+func (q *cycle) finish(n int) {
+	q.successors[n] = append(q.successors[n], q.logs[1-n].End)
+	q.logs[1-n].End++
+	q.trim()
+}
+
+func (q *cycle) upload(n int) {
+	for l := &q.logs[n]; l.Safe < l.End; l.Safe++ {
+		q.stored[n][l.Safe] = true
+	}
+	q.trim()
+}
+
+// trim is acked retention.
+func (q *cycle) trim() {
+	jobs, letters := &q.logs[0], &q.logs[1]
+	jobs.Start, jobs.Safe, letters.Start = q.finished(0), max(jobs.Safe, q.finished(0)), min(q.finished(1), letters.Safe)
+}
+
+// succeeded reports whether the bucket has a later form of a record.
+func (q *cycle) succeeded(n int, at kafkaproto.Offset) bool {
+	return at < q.finished(n) && (q.stored[1-n][q.successors[n][at]] || q.succeeded(1-n, q.successors[n][at]))
 }
