@@ -189,7 +189,7 @@ func (p *planner) noteUnknown(found contents) {
 	for id, partitions := range found {
 		for _, s := range partitions {
 			if p.old.TopicByID(id) == nil {
-				later[id.String()] = later[id.String()] || s.writtenMs >= p.timeMs
+				later[id.String()] = later[id.String()] || s.writtenMs >= p.timeMs || len(s.manifests) == 0 && s.modifiedMs >= p.timeMs
 			}
 		}
 	}
@@ -265,7 +265,7 @@ func (p *planner) seedOf(t *meta.Topic, index int32, s *stored) (meta.Seed, erro
 		p.notes.change("partitions whose manifest is rebuilt from their objects, which may have deleted records", tp.String())
 	}
 	if s.split {
-		p.notes.lose("committed transactions that are only partly uploaded, and are aborted in these partitions", tp.String())
+		p.notes.lose("committed transactions that may be only partly uploaded, and are aborted in these partitions", tp.String())
 	}
 	if seed.Reused = s.reused(p.epoch); s.pointer.State == bucket.Stale {
 		p.notes.lose("the records since the backup of a compacted partition became stale", tp.String())

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -151,5 +152,17 @@ func TestVerifyListsTheBackup(t *testing.T) {
 	}
 	if _, err := Verify(t.Context(), unlisted{store}, last); !remote.IsBad(err) {
 		t.Errorf("the listing lacks the backup: %v", err)
+	}
+}
+
+// A copy of the bucket can have a new topic's objects before their manifest, and before a backup that names the topic.
+func TestNewTopicWithoutManifestNeedsConsent(t *testing.T) {
+	src := planOf(t, "", "", new(stored)).source
+	for age, losses := range map[int64]int{1: 0, -1: 1} {
+		found := make(contents)
+		found.add(bucket.Item{Key: bucket.Partition{Topic: plain}.DataKey(bucket.Name{Term: 1}), Modified: time.UnixMilli(src.timeMs - age)})
+		if p, err := makePlan(src, found, meta.Empty(), testStatic(t), nil); err != nil || len(p.losses) != losses {
+			t.Errorf("an object that is %d ms older than the backup: %+v, %v", age, p, err)
+		}
 	}
 }

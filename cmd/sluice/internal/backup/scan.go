@@ -24,6 +24,8 @@ type stored struct {
 	newest    bucket.Name // of the manifests
 	manifests []bucket.Name
 	objects   map[bucket.Name]int64 // with their sizes
+	// modifiedMs is the store's time of the newest data object.
+	modifiedMs int64
 
 	// The rest describes the manifest from which the partition continues.
 	pointer        bucket.Pointer
@@ -88,7 +90,7 @@ func (c contents) add(item bucket.Item) {
 		c[topic][p.Index] = s
 	}
 	if s.term = max(s.term, object.Term); !isManifest {
-		s.objects[object] = item.Size
+		s.objects[object], s.modifiedMs = item.Size, max(s.modifiedMs, item.Modified.UnixMilli())
 	} else if s.manifests = append(s.manifests, object); object.Compare(s.newest) > 0 {
 		s.newest = object
 	}
