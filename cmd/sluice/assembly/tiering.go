@@ -7,6 +7,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/tiering"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
 	"github.com/sluicelog/sluice/log/store"
@@ -30,7 +31,7 @@ func (b *Broker) attachBucket(o *store.Options) {
 	}
 	co := tiering.ConfirmerOptions{
 		Clock: b.o.Clock, Logger: b.o.Logger.With("component", "tiering"), Config: b.remoteSettings, Store: b.guard, Tenure: b.guard.Tenure,
-		Random: b.o.Random,
+		Random: b.o.Random, Level: b.featureLevel,
 	}
 	if b.o.Simulation != nil {
 		ro.Go, co.Scheduler = b.o.Simulation.Tasks.Go, b.o.Simulation.Tasks
@@ -46,12 +47,14 @@ func (b *Broker) attachBucket(o *store.Options) {
 
 func (b *Broker) remoteSettings() *config.Remote { return &b.o.Config.Broker().Remote }
 
+func (b *Broker) featureLevel() feature.Level { return b.Controller.Image().FeatureLevel() }
+
 // startTiering precedes the first partition. A broker without a bucket can lead tiered partitions too.
 func (b *Broker) startTiering() {
 	o := tiering.Options{
 		Clock: b.o.Clock, Logger: b.o.Logger.With("component", "tiering"),
 		Config: b.remoteSettings, Store: b.guard, Owned: b.guard.Owned, Reader: b.objects.reader, Refresh: b.refresh,
-		Confirmer: b.objects.confirmer,
+		Confirmer: b.objects.confirmer, Level: b.featureLevel,
 	}
 	if b.guard != nil {
 		o.Random = b.o.Random

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
 	"github.com/sluicelog/sluice/log/store"
@@ -27,6 +28,7 @@ type ConfirmerOptions struct {
 	Store  bucket.Store
 	// Tenure identifies the current uninterrupted ownership of the prefix, and is 0 without one.
 	Tenure    func() uint64
+	Level     func() feature.Level
 	Scheduler Scheduler
 }
 

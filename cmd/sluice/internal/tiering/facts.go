@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/gate"
 )
@@ -26,6 +27,7 @@ type facts struct {
 	now   time.Duration // monotonic
 	nowMs int64
 	owned bool // the cluster may write to the prefix
+	level feature.Level
 
 	committed bucket.Pointer
 	// logEnd is read after committed. Records below decided are committed, and so is the outcome of their transactions.

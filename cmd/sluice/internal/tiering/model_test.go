@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/tier"
 	"github.com/sluicelog/sluice/log/bucket"
 )
@@ -80,7 +81,7 @@ func newModel(seed uint64, f flaw) *model {
 		settings: settings{
 			enabled: true, compact: seed%3 == 2, objectBytes: 20, mergeSpan: time.Minute, interval: 3 * time.Second, deleteDelay: time.Second,
 		},
-		owned: true, epochAt: func(kafkaproto.Offset) kafkaproto.LeaderEpoch { return 1 },
+		owned: true, level: feature.Level7, epochAt: func(kafkaproto.Offset) kafkaproto.LeaderEpoch { return 1 },
 	}
 	w.elect()
 	return w

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
 )
@@ -17,9 +18,13 @@ func (j job) rebuild(ctx context.Context, f *facts) error {
 		return err
 	}
 	for i, o := range prev.Objects {
-		if o.Name == (bucket.Name{}) {
-			prev.Objects[i] = bucket.Gap(j.name(), o.Base, o.Next, j.head.MaxTimestamp, f.nowMs)
+		if o.Name != (bucket.Name{}) {
+			continue
 		}
+		if err := f.level.Require(feature.Level7, "Continuing without them"); err != nil {
+			return fmt.Errorf("the manifest is lost, and no intact object has offsets %d to %d: %w", o.Base, o.Next-1, err)
+		}
+		prev.Objects[i] = bucket.Gap(j.name(), o.Base, o.Next, j.head.MaxTimestamp, f.nowMs)
 	}
 	j.inventory.surveyAt = f.now // a cached manifest does not show whether objects were lost with it
 	return j.publish(ctx, f, prev, upload{})
@@ -41,7 +46,7 @@ func (j job) salvage(ctx context.Context, f *facts) error {
 		switch {
 		case len(parts) == 0:
 			continue
-		case bad.IsGap() || j.inventory.missing[bad.Name]:
+		case bad.IsGap() || j.inventory.missing[bad.Name] && f.level >= feature.Level7:
 			parts = parts[:1] // a gap can be as long as the log
 		case !complete(parts, from, bad.Next): // the intact chunks of a corrupt object must stay readable
 			continue

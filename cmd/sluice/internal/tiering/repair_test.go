@@ -2,11 +2,13 @@ package tiering
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
 	"github.com/sluicelog/sluice/log/remotetest"
@@ -137,5 +139,22 @@ func TestReplicaKeepsAndSuppliesTheRecordsOfAMarkedObject(t *testing.T) {
 		r.restart()
 		r.awaitWhole()
 		r.await(interval, "eviction", func() bool { return r.status().LocalStart > bad.Base })
+	})
+}
+
+// A leader of release 0.3 takes a gap for an object, and deletes the objects that could fill it.
+func TestNoGapBelowLevel7(t *testing.T) {
+	withRig(t, func(r *rig) { r.level = feature.Level6 }, func(r *rig) {
+		old, before := r.uploadAndEvict(), r.pointer()
+		key := prefix.DataKey(old.Objects[1].Name)
+		data, _ := r.bucket.Object(key)
+		r.bucket.SetObject(key, nil)
+		r.bucket.SetObject(prefix.ManifestKey(old.Name), nil)
+		r.restart()
+		if time.Sleep(5 * maxBackoff); r.pointer() != before || !strings.Contains(r.status().Failure, "level 7") {
+			r.t.Fatalf("%+v", r.status())
+		}
+		r.bucket.SetObject(key, data)
+		r.awaitWhole()
 	})
 }

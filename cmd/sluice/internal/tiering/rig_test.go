@@ -40,6 +40,7 @@ type rig struct {
 	foreign    atomic.Bool
 	claims     atomic.Uint64
 	detached   bool // the broker has no bucket
+	level      feature.Level
 
 	store     *store.Store
 	engine    *engine.Engine
@@ -53,7 +54,7 @@ var prefix = bucket.Partition{Topic: kafkaproto.TopicID{7}}
 // withRig runs a test on a tiered topic with segments of 4 KiB.
 func withRig(t *testing.T, tune func(*rig), test func(*rig)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, fs: vfs.Memory(), bucket: new(remotetest.Bucket), partitions: 1}
+		r := &rig{t: t, fs: vfs.Memory(), bucket: new(remotetest.Bucket), partitions: 1, level: feature.Level7}
 		r.config = store.Config{SegmentBytes: 4 << 10, IndexBytes: 1 << 10, Tiering: store.Tiering{Enabled: true}}
 		r.remote.Store(&config.Remote{UploadInterval: interval, DeleteDelay: deleteDelay})
 		if tune != nil {
@@ -75,7 +76,10 @@ func (r *rig) must(err error) {
 func (r *rig) start() {
 	logger, owned := slog.New(slog.DiscardHandler), func() bool { return !r.foreign.Load() }
 	reader := remote.NewReader(remote.Options{Store: r.bucket})
-	confirmer := NewConfirmer(ConfirmerOptions{Clock: clock.System, Logger: logger, Config: r.remote.Load, Store: r.bucket, Tenure: r.tenure})
+	level := func() feature.Level { return r.level }
+	confirmer := NewConfirmer(ConfirmerOptions{
+		Clock: clock.System, Logger: logger, Config: r.remote.Load, Store: r.bucket, Tenure: r.tenure, Level: level,
+	})
 	s, err := store.Open(store.Options{
 		FS: r.fs, Dir: "/data", Clock: clock.System, Logger: logger, RetentionInterval: 5 * time.Second, MayEvict: owned, WALBytes: -1,
 		Cleaner: store.CleanerOptions{Enabled: r.config.Compact, Backoff: 5 * time.Second, DedupeBytes: 1 << 20},
@@ -89,7 +93,7 @@ func (r *rig) start() {
 	r.must(s.RaiseFormat(feature.Level6))
 	o := Options{
 		Clock: clock.System, Logger: logger, Config: r.remote.Load, Store: r.bucket, Owned: owned, Reader: reader, Confirmer: confirmer,
-		Refresh: func(done func(error)) { done(nil) },
+		Refresh: func(done func(error)) { done(nil) }, Level: level,
 	}
 	if r.detached {
 		r.foreign.Store(true)

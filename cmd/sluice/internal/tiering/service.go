@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -48,6 +49,7 @@ type Options struct {
 	// Store rejects writes and deletions unless Owned reports true.
 	Store bucket.Store
 	Owned func() bool
+	Level func() feature.Level
 	// Reader is nil on a broker without a bucket, whose leaders only release the cleaner.
 	Reader    *remote.Reader
 	Confirmer *Confirmer

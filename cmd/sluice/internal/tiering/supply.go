@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
 	"github.com/sluicelog/sluice/log/store"
@@ -38,7 +39,7 @@ func (c *Confirmer) marked(l *store.Log) (names []bucket.Name) {
 // uses, and a random counter. It does not repeat an upload that is still in the bucket.
 func (c *Confirmer) supply(r *replica, bad []bucket.Object) error {
 	l := r.log
-	if _, ok := held(l, bad); !ok || l.Config().Tiering.CopyDisabled {
+	if _, ok := held(l, bad); !ok || l.Config().Tiering.CopyDisabled || c.o.Level() < feature.Level7 {
 		r.supplied = nil
 		return nil
 	}
