@@ -1,10 +1,14 @@
 package tiering
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // A single node returns to a backup of its disk, and so uses a term a second time for other records.
@@ -58,16 +62,7 @@ func TestBrokerStopsWhileTheDirectoryHangs(t *testing.T) {
 // The leader is a new replica, so only a follower has the records when the bucket loses them with their manifest.
 func TestFollowerRepairsTheBucket(t *testing.T) {
 	t.Parallel()
-	r := start(t, 3)
-	r.Sluice("topic create orders -p 1 -r 2 -c remote.storage.enable=true")
-	r.Sluice("partition move orders/0 --to 1,2 --wait")
-	r.Produce("orders", 0, 100)
-	r.awaitUploadedTo("orders", 100)
-	r.Sluice("partition move orders/0 --to 3,1 --wait")
-	r.Sluice("partition leader orders/0 3")
-	r.Await(`orders +0 +3 +100 +100 `, "remote status")
-	r.only(".manifest")
-	r.Sluice("config set topic orders remote.log.copy.disable=true")
+	r := startWithOneCopy(t)
 	for _, path := range append(r.objects(".data"), r.objects(".manifest")...) {
 		r.Must(os.Remove(path))
 	}
@@ -102,4 +97,60 @@ func TestOldClusterTakesThePrefixBackAfterARestore(t *testing.T) {
 	old.Produce("orders", 15, 20)
 	old.awaitUploadedTo("orders", 20)
 	old.Holds("orders", 0, 20)
+}
+
+// startWithOneCopy returns a cluster in which only the follower on broker 1 has the uploaded records on its disk.
+// Uploads are paused.
+func startWithOneCopy(t *testing.T) *rig {
+	r := start(t, 3, "sluice.balancer.enable=false")
+	r.Sluice("topic create orders -p 1 -r 2 -c remote.storage.enable=true")
+	r.Sluice("partition move orders/0 --to 1,2 --wait")
+	r.Produce("orders", 0, 100)
+	r.awaitUploadedTo("orders", 100)
+	r.Sluice("partition move orders/0 --to 3,1 --wait")
+	r.Sluice("partition leader orders/0 3")
+	r.Await(`orders +0 +3 +100 +100 `, "remote status")
+	r.Sluice("config set topic orders remote.log.copy.disable=true")
+	r.only(".manifest")
+	return r
+}
+
+func TestMoveKeepsTheOnlyCopyOfABadObject(t *testing.T) {
+	t.Parallel()
+	r := startWithOneCopy(t)
+	r.Must(os.Remove(r.only(".data")))
+	r.awaitStatus(1, `bad: orders/0, offsets 0 to 99`, "remote verify orders")
+	r.Sluice("partition move orders/0 --to 3,2")
+	r.Logs(3, "a reassignment waits")
+	r.Sluice("config set topic orders remote.log.copy.disable=false")
+	r.Poll("the removal of the replica", func() bool { return r.Files(1, "orders-0/*.log") == nil })
+	r.Await("checked 1 object", "remote verify orders")
+	r.Holds("orders", 0, 100)
+}
+
+// No replica has the records, and only a follower is asked for them.
+func TestFollowerReportsABadObjectAndCanBeMoved(t *testing.T) {
+	t.Parallel()
+	r := start(t, 3, "sluice.balancer.enable=false")
+	r.Sluice("topic create orders -p 1 -r 2 -c remote.storage.enable=true -c local.retention.ms=1")
+	r.Sluice("partition move orders/0 --to 1,2 --wait")
+	r.Sluice("partition leader orders/0 1")
+	r.Produce("orders", 0, 100)
+	r.awaitEvicted("orders")
+	r.only(".manifest")
+	r.Must(os.Remove(r.only(".data")))
+	client := r.Connect()
+	topics, err := kadm.NewClient(client).ListTopics(t.Context(), "orders")
+	r.Must(err)
+	fetch, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	fetch.MaxWaitMillis, fetch.MinBytes, partition.PartitionMaxBytes = 1000, 1, 1<<20
+	fetch.Topics = []kmsg.FetchRequestTopic{{
+		Topic: "orders", TopicID: topics["orders"].ID, Partitions: []kmsg.FetchRequestTopicPartition{partition},
+	}}
+	r.Eventually(func() error {
+		_, fetchErr := fetch.RequestWith(t.Context(), client.Broker(2))
+		_, err := r.Match(1, `missing or corrupt object: orders/0 .*\.data`, "cluster health")
+		return errors.Join(fetchErr, err)
+	})
+	r.Sluice("partition move orders/0 --to 3 --wait")
 }

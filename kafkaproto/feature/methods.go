@@ -31,6 +31,8 @@ var methodLevels = map[uint16]Level{
 
 	0x630: Level6, // backup.Method
 	0x631: Level6, // remoteadmin.Method
+
+	0x205: Level7, // report of bad objects
 }
 
 // OfMethod returns the level that introduced a peer method. An undeclared method counts as part of the

@@ -41,6 +41,9 @@ type Options struct {
 	// OnPlaced is told, on the leader, that a partition is on the replicas that Open asked for. It must
 	// not block; a new leader says it again.
 	OnPlaced func(*Partition, []Replica)
+	// MayRemove is asked repeatedly, on the leader and under the group's lock, before a reassignment removes a replica that
+	// is not lost or corrupt. It must not block. Nil allows every removal.
+	MayRemove func(p *Partition, n kafkaproto.NodeID, down bool) bool
 	// OnUnusable is told of a replica here that is out of use while there are others. It must not block.
 	OnUnusable func(*Partition)
 	// OnShortage is called repeatedly while a replica may be Overfull. It must not block.
@@ -82,6 +85,7 @@ type Engine struct {
 	tasks        tasks // fetches of files
 	onLeadership func(*Partition, Leadership)
 	onPlaced     func(*Partition, []Replica)
+	mayRemove    func(*Partition, kafkaproto.NodeID, bool) bool
 	onUnusable   func(*Partition)
 	onEligible   func(EligibleChange)
 	onStranded   func()
@@ -109,7 +113,7 @@ type Engine struct {
 func New(o Options) *Engine {
 	e := &Engine{store: o.Store, clock: o.Clock, log: o.Logger.With("component", "replica"),
 		self: o.Self, transport: o.Transport, files: o.Files, onLeadership: o.OnLeadership, onPlaced: o.OnPlaced,
-		onUnusable: o.OnUnusable, onEligible: o.OnEligible, onStranded: o.OnStranded, onShortage: o.OnShortage}
+		onUnusable: o.OnUnusable, onEligible: o.OnEligible, onStranded: o.OnStranded, onShortage: o.OnShortage, mayRemove: o.MayRemove}
 	e.managed.mayVoteWith = o.MayVoteWith
 	e.lagTicks = int(cmp.Or(o.LagMax, 30*time.Second) / tickEvery)
 	e.mu.byTP = make(map[kafkaproto.TopicPartition]*Partition)

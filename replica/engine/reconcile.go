@@ -77,7 +77,8 @@ func (r *replicated) reconcile() {
 		return
 	}
 	mayVote := want(r.self) && !slices.Contains(demote, r.self)
-	if next := r.successor(); !mayVote && len(promote) == 0 && next != 0 {
+	leaving, waits := r.removable(slices.DeleteFunc(slices.Concat(conf.Voters, conf.Learners), want))
+	if next := r.successor(); !mayVote && len(promote) == 0 && next != 0 && !waits {
 		// Who is to stay leads before anybody goes: the leader's broker may stop any moment.
 		r.g.TransferLeader(next)
 		return
@@ -91,14 +92,15 @@ func (r *replicated) reconcile() {
 			changes = append(changes, pb.ConfChangeSingle{Type: pb.ConfChangeAddLearnerNode, NodeID: id})
 		}
 	}
-	for _, id := range slices.Concat(conf.Voters, conf.Learners) {
-		if !want(id) && id != r.self {
+	for _, id := range leaving {
+		if id != r.self {
 			changes = append(changes, pb.ConfChangeSingle{Type: pb.ConfChangeRemoveNode, NodeID: id})
 		}
 	}
 	switch {
 	case len(changes) > 0:
 		r.change(changes...)
+	case waits:
 	case !mayVote:
 		r.g.TransferLeader(r.successor())
 	case !r.reported && r.g.ConfDurable(): // who is not in the target may throw away what it has
@@ -107,6 +109,16 @@ func (r *replicated) reconcile() {
 			r.e.onPlaced(r.p, slices.Clone(r.target))
 		}
 	}
+}
+
+// removable returns the unwanted replicas that Options.MayRemove releases, and whether others must stay.
+func (r *replicated) removable(unwanted []uint64) (ids []uint64, waits bool) {
+	n := len(unwanted)
+	ids = slices.DeleteFunc(unwanted, func(id uint64) bool {
+		node, known := r.nodes[id]
+		return known && r.e.mayRemove != nil && !r.e.mayRemove(r.p, node, r.e.isDead(node))
+	})
+	return ids, len(ids) < n
 }
 
 // change proposes one change. Until it is committed another one would only fill the log: raft takes an empty entry

@@ -74,9 +74,13 @@ func (h *healer) round() {
 	h.mu.Lock()
 	h.timer = nil // a replica that fails from here on schedules another round
 	h.mu.Unlock()
-	if h.ctx.Err() == nil && h.reportOffline()+h.reportUnopened()+h.overfull.discardOne(h.ctx) > 0 {
+	if h.ctx.Err() != nil {
+		return
+	}
+	if h.reportOffline()+h.reportUnopened()+h.overfull.discardOne(h.ctx) > 0 {
 		h.schedule(healEvery)
 	}
+	h.reportFindings()
 }
 
 // close waits for a running round.

@@ -52,6 +52,9 @@ func (c *peers) open(eo engine.Options, qo quorum.Options) error {
 	}
 	eo.Self, eo.Transport, eo.Files = c.self(), c.Transport, c.Transport
 	eo.OnPlaced, eo.OnUnusable = c.placed, func(*engine.Partition) { c.healer.schedule(healFirst) }
+	eo.MayRemove = func(p *engine.Partition, n kafkaproto.NodeID, down bool) bool {
+		return b.Tiering().MayRemove(p, n, down)
+	}
 	eo.OnShortage = func() { c.healer.schedule(healEvery) }
 	eo.OnEligible = (&eligibleQueue{c: c}).add
 	eo.MayVoteWith = func(peer kafkaproto.NodeID) bool {
@@ -156,6 +159,7 @@ func (c *peers) calls() map[uint16]member.Call {
 	calls := map[uint16]member.Call{
 		methodUnusable:     c.healer.handle,
 		methodOverfull:     c.healer.overfull.handle,
+		methodFinding:      c.b.handleFinding,
 		MethodGroupOffsets: c.b.handleGroupOffsets,
 		remoteadmin.Method: c.serveRemoteAdmin,
 		balancer.MethodDisk: func(ctx context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {

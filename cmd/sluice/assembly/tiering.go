@@ -36,7 +36,11 @@ func (b *Broker) attachBucket(o *store.Options) {
 	if b.o.Simulation != nil {
 		ro.Go, co.Scheduler = b.o.Simulation.Tasks.Go, b.o.Simulation.Tasks
 	}
-	reader, confirmer := remote.NewReader(ro), tiering.NewConfirmer(co)
+	if b.peers != nil {
+		co.OnFindings = func() { b.peers.healer.schedule(healFirst) }
+	}
+	co.Reader = remote.NewReader(ro)
+	reader, confirmer := co.Reader, tiering.NewConfirmer(co)
 	b.objects.reader, b.objects.confirmer = reader, confirmer
 	o.MayEvict, o.ConfirmedEnd = b.guard.Owned, confirmer.End
 	o.OnRemote = func(l *store.Log, to bucket.Pointer) {

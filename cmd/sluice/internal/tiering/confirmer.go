@@ -19,7 +19,7 @@ import (
 	"github.com/sluicelog/sluice/log/store"
 )
 
-// ConfirmerOptions are the surroundings of a Confirmer. Only Random and Scheduler may be nil.
+// ConfirmerOptions are the surroundings of a Confirmer. Only Random, Scheduler and OnFindings may be nil.
 type ConfirmerOptions struct {
 	Clock  clock.Clock
 	Logger *slog.Logger
@@ -30,6 +30,9 @@ type ConfirmerOptions struct {
 	Tenure    func() uint64
 	Level     func() feature.Level
 	Scheduler Scheduler
+	Reader    *remote.Reader
+	// OnFindings is called repeatedly while Findings may have a result. It must not block.
+	OnFindings func()
 }
 
 // Confirmer reads the committed manifest of each tiered replica on this broker, once per manifest and tenure (T8). A
@@ -52,15 +55,17 @@ type Confirmer struct {
 
 // replica is what a Confirmer knows of one log.
 type replica struct {
-	log       *store.Log
-	committed bucket.Pointer  // zero once the log is no longer tracked
-	found     bucket.Pointer  // its manifest was read in tenure
-	bad       []bucket.Object // that this manifest marks
-	supplied  []bucket.Object // only the worker uses it
-	tenure    uint64
-	busy      bool // queued, or being read
-	failures  int  // for committed
-	retryAt   time.Duration
+	log         *store.Log
+	committed   bucket.Pointer  // zero once the log is no longer tracked
+	found       bucket.Pointer  // its manifest was read in tenure
+	bad         []bucket.Object // that this manifest marks
+	supplied    []bucket.Object // only the worker uses it
+	suppliedAll uint64          // see Finding.Supplied
+	newest      bool            // bad is from the newest manifest in the bucket, as a low disk requires
+	tenure      uint64
+	busy        bool // queued, or being read
+	failures    int  // for committed
+	retryAt     time.Duration
 }
 
 // NewConfirmer does no I/O. Close must follow.
@@ -97,7 +102,7 @@ func (c *Confirmer) Track(l *store.Log, to bucket.Pointer) {
 func (c *Confirmer) End(l *store.Log) kafkaproto.Offset {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if r := c.byLog[l]; r != nil && r.tenure != 0 && r.tenure == c.o.Tenure() {
+	if r := c.byLog[l]; r != nil && r.tenure != 0 && r.tenure == c.o.Tenure() && (r.newest || !l.LowDisk()) {
 		if o, ok := held(l, r.bad); ok {
 			return min(r.found.End, o.Base)
 		}
@@ -108,6 +113,7 @@ func (c *Confirmer) End(l *store.Log) kafkaproto.Offset {
 
 // poll notices a new tenure and the end of a backoff.
 func (c *Confirmer) poll() {
+	findings := c.o.Reader.Stats().BadObjects > 0
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.all = slices.DeleteFunc(c.all, func(r *replica) bool { return r.committed.State == bucket.Off })
@@ -118,6 +124,10 @@ func (c *Confirmer) poll() {
 	tenure := c.o.Tenure()
 	for _, r := range c.all {
 		c.consider(r, tenure)
+		findings = findings || len(r.bad) > 0
+	}
+	if findings && c.o.OnFindings != nil {
+		c.o.OnFindings()
 	}
 	c.timer.Reset(pollInterval(c.o.Config()))
 }
@@ -125,7 +135,8 @@ func (c *Confirmer) poll() {
 // consider queues a replica whose manifest is due to be read. The caller holds mu.
 func (c *Confirmer) consider(r *replica, tenure uint64) {
 	_, supplies := held(r.log, r.bad)
-	confirmed := r.found == r.committed && r.tenure == tenure && (!supplies || c.o.Clock.Steady() < r.retryAt)
+	confirmed := r.found == r.committed && r.tenure == tenure && (r.newest || !r.log.LowDisk()) &&
+		(!supplies || c.o.Clock.Steady() < r.retryAt)
 	if confirmed || r.busy || tenure == 0 || r.committed.State == bucket.Off || r.failures > 0 && c.o.Clock.Steady() < r.retryAt ||
 		c.ctx.Err() != nil {
 		return
@@ -145,12 +156,14 @@ func (c *Confirmer) consider(r *replica, tenure uint64) {
 func (c *Confirmer) work() {
 	for r, to := c.dequeue(); r != nil; r, to = c.dequeue() {
 		tenure := c.o.Tenure() // before the request, so that a claim during it voids the result
-		m, err := c.confirm(r.log, to)
+		low := r.log.LowDisk()
+		m, err := c.confirm(r.log, to, low)
 		if err == nil {
 			bad := slices.DeleteFunc(m.Objects, func(o bucket.Object) bool { return !o.MarkedBad() })
-			c.found(r, to, tenure, append([]bucket.Object(nil), bad...))
+			c.found(r, to, tenure, low, append([]bucket.Object(nil), bad...))
 			r.log.RetryDeletion()
-			if err := c.supply(r, bad); err != nil && c.ctx.Err() == nil {
+			all, err := c.supply(r, bad)
+			if c.noteSupplied(r, all); err != nil && c.ctx.Err() == nil {
 				c.o.Logger.Warn("failed to upload the records of a missing or corrupt object; this replica keeps them and retries",
 					"partition", r.log.TP().String(), "error", err)
 			}
@@ -162,17 +175,20 @@ func (c *Confirmer) work() {
 	}
 }
 
-// confirm reads the manifest of a pointer. The leader deletes an old manifest even if a follower has not applied a newer
-// pointer, and a follower with a full disk cannot apply one before it evicts. On a low disk, a successor therefore counts.
-func (c *Confirmer) confirm(l *store.Log, to bucket.Pointer) (*bucket.Manifest, error) {
-	m, err := remote.GetManifest(c.ctx, c.requests, prefixOf(l), to)
-	if !errors.Is(err, bucket.ErrNotFound) || to.End == 0 || !l.LowDisk() {
-		return m, err
+// confirm reads the manifest of a pointer. A follower with a full disk cannot apply a newer pointer before it evicts, while
+// the leader marks objects and deletes the old manifest. On a low disk, the newest successor therefore takes its place.
+func (c *Confirmer) confirm(l *store.Log, to bucket.Pointer, low bool) (*bucket.Manifest, error) {
+	own, err := remote.GetManifest(c.ctx, c.requests, prefixOf(l), to)
+	if err != nil && !errors.Is(err, bucket.ErrNotFound) || to.End == 0 || !low {
+		return own, err
 	}
 	m, newest, newestErr := remote.NewestManifest(c.ctx, c.requests, prefixOf(l))
+	if err == nil && newestErr != nil && !remote.IsBad(newestErr) {
+		return nil, newestErr
+	}
 	if newestErr != nil || newest.State != bucket.Tiered || newest.Manifest.Compare(to.Manifest) <= 0 || newest.End < to.End ||
 		to.End > m.LogStart && differ(epochAt(m.Epochs, to.End-1), l.EpochOf(to.End-1)) {
-		return nil, err
+		return own, err
 	}
 	return m, nil
 }
@@ -193,10 +209,18 @@ func (c *Confirmer) dequeue() (*replica, bucket.Pointer) {
 }
 
 // found takes a manifest that was read.
-func (c *Confirmer) found(r *replica, to bucket.Pointer, tenure uint64, bad []bucket.Object) {
+func (c *Confirmer) found(r *replica, to bucket.Pointer, tenure uint64, newest bool, bad []bucket.Object) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	r.found, r.tenure, r.bad = to, tenure, bad
+	r.found, r.tenure, r.newest, r.bad = to, tenure, newest, bad
+}
+
+func (c *Confirmer) noteSupplied(r *replica, all bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if r.suppliedAll = 0; all {
+		r.suppliedAll = digest(r.bad, 0)
+	}
 }
 
 // settle ends the work on a replica, and returns the failures in a row of the committed manifest.

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicelog/sluice/log/remote"
 	"github.com/sluicelog/sluice/log/remotetest"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -107,6 +108,28 @@ func TestLaterManifestCountsOnALowDisk(t *testing.T) {
 		r.await(2*maxBackoff, "eviction", func() bool { return l.LocalStart() > 0 })
 		if l.LocalStart() > old.End {
 			r.t.Errorf("the local start is %d, after the end %d of the replica's pointer", l.LocalStart(), old.End)
+		}
+	})
+}
+
+// The manifest of the follower's pointer is still there, and does not show that an object has been lost since.
+func TestLaggingReplicaObeysLaterMarksOnALowDisk(t *testing.T) {
+	const reserve = 1 << 20
+	disk := &shrinkingDisk{FS: vfs.Memory()}
+	disk.free.Store(1 << 40)
+	withRig(t, func(r *rig) { r.fs, r.reserve = disk, reserve }, func(r *rig) {
+		r.produce(100)
+		r.awaitUpload(2 * interval)
+		l, later := r.partition().Log(), r.manifest()
+		r.await(interval, "the confirmation", func() bool { return r.confirmer.End(l) == 100 })
+		r.service.Close()
+		later.Name.Counter++
+		later.Objects[2] = later.Objects[2].MarkBad()
+		_, err := remote.PutManifest(t.Context(), r.bucket, later)
+		r.must(err)
+		disk.free.Store(reserve + 1)
+		if time.Sleep(4 * maxBackoff); l.LocalStart() == 0 || l.LocalStart() > later.Objects[2].Base {
+			r.t.Errorf("the local start is %d with %+v bad", l.LocalStart(), later.Objects[2])
 		}
 	})
 }

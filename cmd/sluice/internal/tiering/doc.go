@@ -22,12 +22,15 @@
 //	T6  An idle partition holds no manifest, goroutine or timer, and proposes nothing.
 //	T7  A leader keeps its uploaded segments while it has a reason to doubt the objects.
 //	T8  A replica deletes or omits only records of a committed manifest that its broker has read since it last gained
-//	    the ownership, and none once it has found the committed manifest missing or corrupt. On a low disk, a
-//	    later manifest that covers the same records stands in for a missing one.
+//	    the ownership, and none once it has found the committed manifest missing or corrupt. On a low disk, the
+//	    newest manifest that covers the same records takes its place.
 //	T9  A leader marks the bad objects that it cannot repair at once in the manifest. Every replica then keeps their
 //	    records, and uploads them as objects that no manifest names. The leader copies those under names of its own.
 //	T10 A lost manifest is replaced from the log, the cache or the objects, with gaps for the offsets that they lack. Only
 //	    this is exempt from B2. No data object is deleted while the manifest has a newer one that is bad, or a newer gap.
+//	T11 A reassignment removes a replica only once it has reported that it has uploaded what it has of the bad objects.
+//
+// Gaps, the uploads of T9 and the reports need feature level 7.
 //
 // Service.mu is never held during a request, a disk read or a commit (B6).
 //

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
@@ -39,8 +40,9 @@ type partition struct {
 	cancel  context.CancelFunc // of the running step
 	jobTerm uint64             // of m
 	report  report
-	// failedVerification are the objects and manifests that sluice remote verify has found bad.
-	failedVerification []bucket.Name
+	// foundBad are the objects and manifests that sluice remote verify or a follower has found bad.
+	foundBad []bucket.Name
+	peers    map[kafkaproto.NodeID]*peer
 }
 
 // measuredBacklog is a backlog, with what it depends on.

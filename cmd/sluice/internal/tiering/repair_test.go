@@ -158,3 +158,30 @@ func TestNoGapBelowLevel7(t *testing.T) {
 		r.awaitWhole()
 	})
 }
+
+func TestRemovalWaitsForTheRecordsOfABadObject(t *testing.T) {
+	withRig(t, nil, func(r *rig) {
+		const live, down = 2, 3
+		bad, id := r.uploadAndEvict().Objects[0], r.partition().ID()
+		want := func(when string, removable ...bool) {
+			r.t.Helper()
+			got := []bool{r.service.MayRemove(r.partition(), live, false), r.service.MayRemove(r.partition(), down, true)}
+			if !slices.Equal(got, removable) {
+				r.t.Fatalf("%s: the live and the stopped replica may be removed: %v", when, got)
+			}
+		}
+		want("without a fault", true, true)
+		r.bucket.SetObject(prefix.DataKey(bad.Name), nil)
+		r.service.Found(live, Finding{ID: id, Bad: []bucket.Name{bad.Name}})
+		want("after a follower's read", false, false)
+		r.await(interval, "the mark", func() bool { return len(r.confirmer.Findings()) == 1 })
+		r.restart()
+		want("after a restart", false, false)
+		time.Sleep(interval)
+		want("after the listing", false, false)
+		r.service.Found(live, r.confirmer.Findings()[0])
+		want("after the live replica has reported", true, false)
+		time.Sleep(downPatience)
+		want("much later", true, true)
+	})
+}

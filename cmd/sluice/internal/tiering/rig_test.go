@@ -78,7 +78,7 @@ func (r *rig) start() {
 	reader := remote.NewReader(remote.Options{Store: r.bucket})
 	level := func() feature.Level { return r.level }
 	confirmer := NewConfirmer(ConfirmerOptions{
-		Clock: clock.System, Logger: logger, Config: r.remote.Load, Store: r.bucket, Tenure: r.tenure, Level: level,
+		Clock: clock.System, Logger: logger, Config: r.remote.Load, Store: r.bucket, Tenure: r.tenure, Level: level, Reader: reader,
 	})
 	s, err := store.Open(store.Options{
 		FS: r.fs, Dir: "/data", Clock: clock.System, Logger: logger, RetentionInterval: 5 * time.Second, MayEvict: owned, WALBytes: -1,

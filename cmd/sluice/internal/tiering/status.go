@@ -53,6 +53,9 @@ type report struct {
 	// badManifest is a manifest on which a step fails.
 	badManifest bucket.Name
 	doubtedFrom kafkaproto.Offset
+	// badDigest covers all bad objects. unchecked reports that there may be others, or that the manifest is lost.
+	badDigest uint64
+	unchecked bool
 }
 
 func (m *machine) report(f *facts) report {
@@ -72,6 +75,8 @@ func (m *machine) report(f *facts) report {
 			r.badManifest = bad.name
 		}
 	}
+	r.badDigest = digest(m.inventory.bad, f.logStart)
+	r.unchecked = m.inventory.unchecked || r.badManifest == f.committed.Manifest && r.badManifest != (bucket.Name{})
 	for _, o := range m.inventory.bad[:min(len(m.inventory.bad), maxBad)] {
 		r.bad = append(r.bad, o.Name)
 	}

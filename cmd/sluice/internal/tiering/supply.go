@@ -36,23 +36,23 @@ func (c *Confirmer) marked(l *store.Log) (names []bucket.Name) {
 }
 
 // supply uploads the replica's records of bad objects, for the leader to copy (T9). The names have term 0, which no leader
-// uses, and a random counter. It does not repeat an upload that is still in the bucket.
-func (c *Confirmer) supply(r *replica, bad []bucket.Object) error {
+// uses, and a random counter. It does not repeat an upload that is still in the bucket, and reports whether all are there.
+func (c *Confirmer) supply(r *replica, bad []bucket.Object) (bool, error) {
 	l := r.log
 	if _, ok := held(l, bad); !ok || l.Config().Tiering.CopyDisabled || c.o.Level() < feature.Level7 {
 		r.supplied = nil
-		return nil
+		return !ok, nil
 	}
 	for _, o := range bad {
 		for at := max(o.Base, l.LocalStart()); at < o.Next; {
 			next, err := c.supplyFrom(r, at, o.Next)
 			if err != nil {
-				return fmt.Errorf("upload offsets %d to %d: %w", at, o.Next-1, err)
+				return false, fmt.Errorf("upload offsets %d to %d: %w", at, o.Next-1, err)
 			}
 			at = next
 		}
 	}
-	return nil
+	return true, nil
 }
 
 // supplyFrom makes sure that one object has the records from an offset on, and returns its end.

@@ -21,21 +21,19 @@ func (s *Service) Verified(id kafkaproto.PartitionID, name bucket.Name, intact b
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p := s.byID[id]
-	if p == nil {
-		return
+	switch p := s.byID[id]; {
+	case p == nil:
+	case intact:
+		p.foundBad = slices.DeleteFunc(p.foundBad, func(n bucket.Name) bool { return n == name })
+	default:
+		p.noteBad(name)
 	}
-	names := slices.DeleteFunc(p.failedVerification, func(n bucket.Name) bool { return n == name })
-	if !intact {
-		names = append(names, name)
-	}
-	p.failedVerification = names[max(len(names)-maxBad, 0):]
 }
 
 func (p *partition) unverified() []bucket.Name {
 	p.s.mu.Lock()
 	defer p.s.mu.Unlock()
-	return slices.Clone(p.failedVerification)
+	return slices.Clone(p.foundBad)
 }
 
 // CheckDiscard returns an error if a replica that ends at an offset may have the only copy of some uploaded records.
