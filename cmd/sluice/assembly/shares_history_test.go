@@ -139,12 +139,13 @@ func (q *queue) commitAudit(offset int64, epoch int32) {
 // A consumer commits what it read before a power loss, either in time or afterwards. The topic then becomes strict.
 func TestCommittedOffsetDeletesNothingWrittenAfterAPowerLoss(t *testing.T) {
 	losses := 0
-	for seed := range uint64(16) {
+	for n := range uint64(32) {
+		seed, late := n/2, n%2 == 0
 		runQueueOn(t, vfs.PowerLoss(seed), func(q *queue) {
 			q.set(meta.ResourceTopic, "jobs", "sluice.durability=relaxed", "retention.policy=acked", "retention.acked.groups=audit")
 			q.commitAudit(0, -1)
 			q.produce("a b c")
-			epoch, late := int32(q.jobs().LeaderEpoch()), seed%2 == 0
+			epoch := int32(q.jobs().LeaderEpoch())
 			if !late {
 				q.commitAudit(3, epoch)
 			}
@@ -155,15 +156,15 @@ func TestCommittedOffsetDeletesNothingWrittenAfterAPowerLoss(t *testing.T) {
 			}
 			q.set(meta.ResourceTopic, "jobs", "sluice.durability=strict")
 			if time.Sleep(11 * time.Second); q.jobs().LogStart() > kept {
-				q.Errorf("seed %d: the new records begin at %d, and the log at %d", seed, kept, q.jobs().LogStart())
+				q.Errorf("seed %d, late %t: the new records begin at %d, and the log at %d", seed, late, kept, q.jobs().LogStart())
 			}
-			if kept < 3 {
+			if late && kept < 3 {
 				losses++
 			}
 		})
 	}
 	if losses == 0 {
-		t.Error("no power loss removed a record")
+		t.Error("no late commit followed a loss")
 	}
 }
 
