@@ -89,10 +89,12 @@ func readIncarnation(fsys vfs.FS, dir string) (incarnation, error) {
 		return incarnation{}, nil
 	}
 	var in incarnation
-	if err != nil {
+	if err == nil {
+		err = json.Unmarshal(data, &in)
+	} else if !vfs.IsUnreadable(err) {
 		return in, err
 	}
-	if err := json.Unmarshal(data, &in); err != nil {
+	if err != nil {
 		return in, kafkaproto.Corruptf("%s is corrupt; remove it and run `sluice recover --restored %s`: %w", name, dir, err)
 	}
 	if in.Version != 1 {

@@ -64,3 +64,13 @@ func TestStateLossNeedsLevel5(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestUnreadableIncarnationNamesTheRepair(t *testing.T) {
+	fsys := vfs.Memory()
+	if err := errors.Join(new(incarnation).write(fsys, "/"), vfs.AddBadSector(fsys, "/"+incarnationFile, 0)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := readIncarnation(fsys, "/"); !vfs.IsUnreadable(err) || !strings.Contains(err.Error(), "sluice recover --restored") {
+		t.Errorf("got %v", err)
+	}
+}
