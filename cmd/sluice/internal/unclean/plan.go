@@ -151,8 +151,14 @@ func NewPlan(surveys []*Survey, facts Facts) (*Plan, error) {
 // newestOf returns the survey with the most complete metadata. The choice of an interrupted run stands unless that copy
 // lacks records, because the brokers on other machines may have deferred to it already.
 func newestOf(surveys []*Survey) *Survey {
+	joined := func(s *Survey) int { // the metadata cannot continue on a directory that it does not know
+		if s.Brokers[s.Broker] == s.Directory {
+			return 1
+		}
+		return 0
+	}
 	order := func(a, b *Survey) int {
-		return cmp.Or(compareCopies(a.metadata(), b.metadata()), cmp.Compare(b.Broker, a.Broker))
+		return cmp.Or(compareCopies(a.metadata(), b.metadata()), cmp.Compare(joined(a), joined(b)), cmp.Compare(b.Broker, a.Broker))
 	}
 	newest := slices.MaxFunc(surveys, order)
 	best := newest.metadata()

@@ -114,6 +114,22 @@ func TestRepeatedPlanKeepsItsChoice(t *testing.T) {
 	}
 }
 
+// The metadata has lost the registration of broker 1's new disk, and every broker has the same part of it.
+func TestMetadataContinuesOnABrokerThatItKnows(t *testing.T) {
+	metadata, _ := quorum.MetadataPartition()
+	var surveys []*Survey
+	for n := range kafkaproto.NodeID(3) {
+		s := surveyOf(n+1, salvage.Copy{})
+		s.Copies[metadata.String()] = salvage.Copy{Term: 1, LastTerm: 1, End: 9, Problem: "corrupt"}
+		surveys = append(surveys, s)
+	}
+	surveys[0].Directory = "new"
+	p, err := NewPlan(surveys, Facts{Lost: []kafkaproto.NodeID{4, 5}})
+	if err != nil || len(p.Steps) == 0 || p.Steps[0].Broker != 2 || !slices.Equal(p.Rejoin, []kafkaproto.NodeID{1, 3}) {
+		t.Errorf("plan %+v: %v", p, err)
+	}
+}
+
 func TestReadSurvey(t *testing.T) {
 	want := surveyOf(1, salvage.Copy{End: 3, Voters: []uint64{1}})
 	data, err := json.Marshal(want)
