@@ -142,3 +142,29 @@ func TestLocalProgressSurvivesARestart(t *testing.T) {
 		t.Errorf("the share groups continue with %q and %q", got, reset)
 	}
 }
+
+func TestPausedMirrorKeepsJobsThatTheSourceLost(t *testing.T) {
+	t.Parallel()
+	old, s := startSite(t, 1), startSite(t, 1)
+	old.Sluice("topic create jobs -p 1")
+	old.Sluice("config set group workers share.auto.offset.reset=earliest")
+	old.Sluice("produce jobs", "finished")
+	old.work("workers", 1, "")
+	source := old.Brokers[0]
+	old.Must(source.Stop())
+	revert := old.BackUp(source.DataDir())
+	source.Restart()
+	old.Sluice("produce jobs", "waiting")
+	s.Sluice("mirror create m --from " + old.Bootstrap)
+	s.awaitCopy(old, "jobs")
+	s.Await(`jobs +0 +1 `, "group describe workers")
+
+	s.Sluice("mirror pause m")
+	source.Kill()
+	revert()
+	source.Restart()
+	s.Expect(0, "was paused", "mirror promote m --force --yes")
+	if got := s.work("workers", 1, ""); got != "waiting" {
+		t.Errorf("the group received %q", got)
+	}
+}

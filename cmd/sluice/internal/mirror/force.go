@@ -48,7 +48,8 @@ func (t transaction) describe(facts meta.MirrorFacts) string {
 // force promotes what has been copied. The decisions are stored before the first marker is written, so that a repeated
 // attempt ends each transaction the same way in all partitions.
 func (p *promotion) force(ctx context.Context, req *mirrors.Request) error {
-	if p.m.State == mirrors.Active {
+	wasActive := p.m.State == mirrors.Active
+	if wasActive {
 		if err := p.enter(ctx, mirrors.Paused); err != nil {
 			return err
 		}
@@ -62,7 +63,7 @@ func (p *promotion) force(ctx context.Context, req *mirrors.Request) error {
 		if next.Commit, err = decide(settled.Transactions, p.m.Facts, req); err != nil {
 			return err
 		}
-		p.copyIfReachable(ctx)
+		p.copyIfReachable(ctx, wasActive)
 	} else {
 		p.found.warnf("", "", "continued an interrupted promotion with its original decisions")
 	}
@@ -95,8 +96,9 @@ func (p *promotion) force(ctx context.Context, req *mirrors.Request) error {
 	return p.finish(ctx)
 }
 
-// copyIfReachable copies the group offsets a last time, if the source responds.
-func (p *promotion) copyIfReachable(ctx context.Context) {
+// copyIfReachable copies the group offsets a last time, if the source responds. A paused mirror does not notice that
+// the source has lost records, so the source's positions might finish records that only the copy has.
+func (p *promotion) copyIfReachable(ctx context.Context, wasActive bool) {
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
 	p.found = p.r.survey(ctx, surveyRequest{Mirror: p.m.Name}).Notes
@@ -107,6 +109,10 @@ func (p *promotion) copyIfReachable(ctx context.Context) {
 		})
 		p.found.fail(gapSource, "", "", errors.New("the source is unavailable: its latest topics, settings and group offsets may be missing, "+
 			"so consumers may repeat records; compare the clusters if it returns"))
+		return
+	}
+	if !wasActive {
+		p.found.warnf("", "", "the mirror was paused, so group offsets were not copied again; consumers may repeat records")
 		return
 	}
 	p.found = slices.DeleteFunc(p.found, func(n mirrors.Note) bool { return n.Group != "" })
