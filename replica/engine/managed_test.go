@@ -74,7 +74,7 @@ func TestManagedLearners(t *testing.T) {
 		f.openManaged(1)
 		p := f.leader()
 		mustCommit(t, p, "alone")
-		if got := p.Members(); fmt.Sprint(got) != "{[10] []}" {
+		if got := p.Members(); fmt.Sprint(got) != "{[10] [] false}" {
 			t.Errorf("members %+v", got)
 		}
 		f.place(append(on(1), learning(2, 3, 4)...))
