@@ -211,7 +211,9 @@ func (w *lossWorld) abortHanging() error {
 
 // work lets a worker accept or reject some or all of a queue's due jobs.
 func (w *lossWorld) work(q *subject) {
-	w.consume(q, pick(w, 0, 30, 30, 100), pick(w, 5, 2000, 2000))
+	if rejects, limit := pick(w, 0, 30, 30, 100), pick(w, 5, 2000, 2000); !w.mayBeHeld(q) {
+		w.consume(q, rejects, limit)
+	}
 }
 
 // consume works until it has had a number of jobs, or the queue is idle. It writes probes until the first delivery, so a

@@ -114,12 +114,11 @@ func (w *lossWorld) corrupt(p partition) {
 		}
 	}
 	w.recoverLogs(w.brokers(), p)
-	lost := time.Now()
 	if w.Start(); p != metadataLog {
 		w.resume()
 		return
 	}
-	w.repeatSettings(lost, func() { w.resume(); linger() })
+	w.repeatSettings(func() { w.resume(); linger() })
 	w.markSetUp()
 }
 
@@ -184,6 +183,7 @@ func (w *lossWorld) removeFromABroker(pattern string) {
 		w.Start(victim)
 	}
 	w.resume()
+	w.confirmSettings() // a single node suspends retention after it has lost its journal
 }
 
 // losePower kills the broker and drops the last batches of each relaxed partition, as the user has allowed. If the broker

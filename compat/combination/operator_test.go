@@ -165,13 +165,8 @@ func (w *lossWorld) apply(flags string, subjects ...*subject) site.Result {
 	return w.Try("apply -f -"+flags, string(text))
 }
 
-// repeatSettings follows a loss of metadata. Until then a filter that the user has removed may be in force again.
-func (w *lossWorld) repeatSettings(lost time.Time, meanwhile func()) {
-	for _, q := range w.queues {
-		if slices.ContainsFunc(w.jobs.policies, func(p policy) bool { return p.topic == q.name && p.filtered }) {
-			w.jobs.policies = append(w.jobs.policies, policy{topic: q.name, filtered: true, confirmed: true, from: lost})
-		}
-	}
+// repeatSettings follows a loss of metadata.
+func (w *lossWorld) repeatSettings(meanwhile func()) {
 	meanwhile()
 	w.log("applying the settings again")
 	w.Must(w.apply(" --yes", w.subjects...).Err())
@@ -184,7 +179,16 @@ func (w *lossWorld) repeatSettings(lost time.Time, meanwhile func()) {
 
 // confirmSettings lets retention continue, if health says that it waits.
 func (w *lossWorld) confirmSettings() {
-	if strings.Contains(w.Try("cluster health -o json").Stdout, "settings_unconfirmed") {
+	if w.unconfirmed() {
 		w.do("cluster confirm-settings")
 	}
+}
+
+func (w *lossWorld) unconfirmed() bool {
+	return strings.Contains(w.Try("cluster health -o json").Stdout, "settings_unconfirmed")
+}
+
+// mayBeHeld reports whether a queue may wait for the confirmation, because it has or had a filter.
+func (w *lossWorld) mayBeHeld(q *subject) bool {
+	return slices.ContainsFunc(w.jobs.policies, func(p policy) bool { return p.topic == q.name && p.filtered }) && w.unconfirmed()
 }

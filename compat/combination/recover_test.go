@@ -172,4 +172,6 @@ func (w *world) loseDisks() {
 		}
 		w.Start(lost...)
 	}
+	w.Healthy()
+	w.do("cluster confirm-settings")
 }

@@ -3,6 +3,7 @@ package operations
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -119,4 +120,63 @@ func TestRecoveryCountsTheWriteAheadLog(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestEveryLossOfMetadataSuspendsDeletion covers the losses that have no list of undone changes.
+func TestEveryLossOfMetadataSuspendsDeletion(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		size int
+		lose func(*rig)
+	}{
+		"log survive": {3, func(s *rig) {
+			s.Stop()
+			s.Must(s.Exec("", "log", "survive", "--yes", s.Path(1, "__cluster_metadata-0"), s.Path(1, "t-0")).Err())
+		}},
+		"lost journal": {1, func(s *rig) {
+			s.Stop()
+			s.Must(os.RemoveAll(s.Path(1, "journal")))
+		}},
+		"restored": {1, func(s *rig) {
+			s.Stop()
+			s.Must(s.Exec("", "recover", "--restored", "--yes", s.Path(1)).Err())
+		}},
+		"corrupt write-ahead log": {1, (*rig).corruptWriteAheadLog},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := emptySite(t, c.size, noBalancer, "log.retention.check.interval.ms=100")
+			s.Sluice(fmt.Sprint("topic create t -p 1 -c retention.ms=1 -r ", c.size))
+			s.Healthy()
+			c.lose(s)
+			s.Start(1)
+			s.Poll("health to report it", func() bool { return strings.Contains(s.Try("cluster health").Stdout, "confirm-settings") })
+			s.Produce("t", 0, 9)
+			time.Sleep(time.Second) // nothing shows that a retention check has run and deleted nothing
+			s.Holds("t", 0, 9)
+			s.Sluice("cluster confirm-settings")
+			s.Stop(1)
+			s.Start(1)
+			s.Poll("retention", func() bool { return s.Sluice("consume -e t") == "" })
+		})
+	}
+}
+
+// corruptWriteAheadLog kills a single node, and corrupts an entry that another one follows.
+func (s *rig) corruptWriteAheadLog() {
+	s.Sluice("topic create busy -p 1")
+	client, n := s.Connect(), 0
+	defer client.Close()
+	var file string
+	var at int
+	s.Poll("the write-ahead log to be used", func() bool {
+		n++
+		s.Must(client.ProduceSync(s.T.Context(), &kgo.Record{Topic: "busy", Value: fmt.Appendf(nil, "record-%04d", n)}).FirstErr())
+		return slices.ContainsFunc(s.Files(1, "wal/*"), func(name string) bool {
+			data, _ := os.ReadFile(name) // a checkpoint may remove it
+			file, at = name, strings.Index(string(data), fmt.Sprintf("record-%04d", n-1))
+			return at >= 0 && strings.Contains(string(data), fmt.Sprintf("record-%04d", n))
+		})
+	})
+	s.Brokers[0].Kill()
+	s.Corrupt(file, at)
 }

@@ -11,13 +11,19 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
+// SettingsUnconfirmed reports whether the image has the mark of UnconfirmedRecords.
+func (i *Image) SettingsUnconfirmed() bool {
+	defaults := i.brokers[""]
+	return defaults != nil && defaults.values[config.UnconfirmedKey] == "true"
+}
+
 // UnconfirmedRecords returns the records that suspend deletion by settings, because a change of one may have been lost.
 // Every release stores a broker setting that it does not know, so they need no feature level.
 func (i *Image) UnconfirmedRecords() []Record {
-	old := cmp.Or(i.brokers[""], new(brokerConfig))
-	if old.values[config.UnconfirmedKey] == "true" {
+	if i.SettingsUnconfirmed() {
 		return nil
 	}
+	old := cmp.Or(i.brokers[""], new(brokerConfig))
 	return []Record{brokerConfigRecord{Version: old.version + 1, Set: map[string]string{config.UnconfirmedKey: "true"}}}
 }
 

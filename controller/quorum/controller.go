@@ -57,6 +57,7 @@ type Controller struct {
 	identity Identity
 	// minProducerID is set if the metadata of a single node may have lost an allocation unnoticed.
 	minProducerID kafkaproto.ProducerID
+	loss          metadataLoss
 
 	image  atomic.Pointer[meta.Image] // what Image gives
 	stored atomic.Pointer[map[kafkaproto.NodeID]int64]
@@ -130,6 +131,7 @@ func open(o Options, l metadataLog, lead func() error) (*Controller, error) {
 	if o.Store != nil && o.Store.JournalLost() {
 		c.minProducerID = img.UnusedProducerID(clock.Millis(o.Clock.Now()))
 	}
+	c.loss.load(o, c.minProducerID != 0)
 	if err := lead(); err != nil {
 		return nil, err
 	}
@@ -147,6 +149,7 @@ func open(o Options, l metadataLog, lead func() error) (*Controller, error) {
 	if err := c.bootstrap(); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
+	c.loss.settle(o)
 	c.settleJournalLoss()
 	return c, nil
 }

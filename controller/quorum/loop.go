@@ -141,6 +141,12 @@ func (c *Controller) execute(
 		return img, nil, err
 	}
 	next, err := img.Apply(records...)
+	if err == nil {
+		if mark := c.loss.records(next); mark != nil {
+			next, err = next.Apply(mark...)
+			records = append(records, mark...)
+		}
+	}
 	if err != nil {
 		panic(fmt.Sprintf("metadata version %d: the records of %T do not apply: %v", img.Version(),
 			cmd, err))

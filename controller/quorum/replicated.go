@@ -127,6 +127,7 @@ func OpenReplicated(o Options, g Cluster) (*Controller, error) {
 	if err := r.self.open(r, img); err != nil {
 		return nil, err
 	}
+	c.loss.load(o, false)
 	c.pin()
 	c.current = meta.Empty()
 	if c.snap.last = snapshot; snapshot != nil {

@@ -159,6 +159,7 @@ func (s *selfCheck) finishRegistration(done func(error)) {
 		c.o.Store.ForgetDamaged(id) // the local metadata log has caught up
 	}
 	s.recordEpoch()
+	c.loss.settle(c.o)
 	if s.file.Recovery == nil {
 		done(nil)
 		return

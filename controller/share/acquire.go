@@ -47,9 +47,12 @@ type stall struct {
 	memoryUntil int64 // also while a deliverable record awaits its schema
 	// scanLoading and collectLoading are set while that step waits for records that are being loaded.
 	scanLoading, collectLoading bool
+	filterHeld                  bool // see holdFilter
 }
 
-func (s *stall) mayScan(now coord.Now) bool { return now.Steady >= s.scanUntil && !s.scanLoading }
+func (s *stall) mayScan(now coord.Now) bool {
+	return now.Steady >= s.scanUntil && !s.scanLoading && !s.filterHeld
+}
 
 // awaitLoad reports whether err means that records are being loaded. If so, *loading stays set until the load ends.
 func (p *partition) awaitLoad(err error, loading *bool) bool {

@@ -76,6 +76,7 @@ func (p *partition) refresh() {
 	if p.dropped != nil {
 		return
 	}
+	unconfirmed := p.settingsUnconfirmed()
 	settings := p.s.settings(p.key.Group)
 	switch topic, log, err := p.s.ledLog(p.key.ID); {
 	case err != nil:
@@ -83,6 +84,7 @@ func (p *partition) refresh() {
 	case log != p.log || log.LeaderEpoch() != p.epoch || rulesOf(topic, settings) != p.rules:
 		p.drop(errReopen)
 	case p.window != nil:
+		p.holdFilter(unconfirmed, topic)
 		p.window.Policy = p.policy(settings)
 		p.window.Expire(p.s.now())
 		p.followRetention()

@@ -12,7 +12,7 @@ import (
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
-// journalLossFile stands in the data directory from the discovery of a lost journal until ClearJournalLoss.
+// journalLossFile stands in the data directory from the discovery of a lost journal or a corrupt write-ahead log until ClearJournalLoss.
 const journalLossFile = "journal-lost"
 
 // noteJournalLoss records a lost journal if the options ask for that. It must precede the new journal.

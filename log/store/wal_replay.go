@@ -128,6 +128,11 @@ const corruptWALSuffix = "-corrupt"
 // markAfterCorruptWAL durably records the effect of lost entries. They may have belonged to any log, so no replica may
 // vote again, as after a lost journal. A log that lacks bytes before an intact entry is known to be corrupt.
 func (s *Store) markAfterCorruptWAL(logs []logDir, report wal.Report) error {
+	if len(report.Corrupt) > 0 { // the metadata of a single node may have lost its end
+		if err := s.noteJournalLoss(); err != nil {
+			return err
+		}
+	}
 	damaged := make(map[kafkaproto.PartitionID]string)
 	for _, id := range report.Incomplete {
 		damaged[id.Partition] = "acknowledged records were lost with a corrupt write-ahead log\n"

@@ -27,8 +27,13 @@ func (q *queue) cutPower() {
 	q.Broker, q.request.ShareSessionEpoch = start(q.T, q.options), 0
 }
 
-// restartWithout restarts the broker without some entries of its data directory.
+// restartWithout restarts the broker without some entries of its data directory, and confirms its settings.
 func (q *queue) restartWithout(names ...string) {
+	q.restartUnconfirmed(names...)
+	q.confirmSettings()
+}
+
+func (q *queue) restartUnconfirmed(names ...string) {
 	q.must(q.Close())
 	for _, name := range names {
 		q.must(q.options.FS.RemoveAll("/data/" + name))

@@ -9,6 +9,10 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 )
 
+// awaitsConfirmation ends the output of every command that loses metadata.
+const awaitsConfirmation = `retention, compaction and queues with a share.filter wait, and "sluice cluster health" fails: ` +
+	`check the settings, repeat lost changes, then run "sluice cluster confirm-settings"`
+
 func (e *env) clusterConfirmCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "confirm-settings",

@@ -102,7 +102,7 @@ func (e *env) restoreCluster(c *client, req restore.Request, yes, dryRun bool) (
 	if report, err = e.followRestore(c, report); err != nil {
 		return report, fmt.Errorf("the restore has not finished; the cluster keeps trying, and this command can be repeated: %w", err)
 	}
-	e.say(`the backup may lack changes to settings, so retention and compaction wait for "sluice cluster confirm-settings"`)
+	e.say("the backup may lack changes to settings, so %s", awaitsConfirmation)
 	return report, nil
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
-	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/store"
@@ -102,13 +102,18 @@ func (e *env) logSurvive(dir string, yes bool) error {
 	if ok, err := e.confirm("force a quorum for", []string{what}, yes, false); !ok {
 		return err
 	}
+	if tp.Topic == meta.ClusterMetadata {
+		if err := quorum.MarkMetadataLoss(datadir.FS(data), data); err != nil {
+			return err
+		}
+	}
 	if _, err := s.Survive(tp, true); err != nil {
 		return err
 	}
 	log.Warn("forced a quorum; acknowledged records may be lost", "partition", tp.String(), "replica", left.Replica,
 		"without", left.Others, "first_lost_offset", int64(left.End))
 	if tp.Topic == meta.ClusterMetadata {
-		e.warn("changes to settings may be lost; start the broker with --override %s=true until you have checked them", config.UnconfirmedKey)
+		e.say("changes to settings may be lost, so %s", awaitsConfirmation)
 	}
 	return nil
 }

@@ -221,8 +221,7 @@ func (r *recovery) apply(plan *unclean.Plan) error {
 			r.say("done; start the brokers")
 		}
 		if plan.Unconfirmed {
-			r.say("changes to settings may be lost, so retention and compaction wait: repeat the changes, then run " +
-				`"sluice cluster confirm-settings"`)
+			r.say("changes to settings may be lost, so %s", awaitsConfirmation)
 		}
 	}
 	if skipped > 0 {

@@ -87,7 +87,7 @@ func (v *View) notes() (notes []string) {
 			count(n, "topic"), wording.SomeOf(v.DeniedTopics)))
 	}
 	if slices.ContainsFunc(v.Brokers, func(b Broker) bool { return b.denied }) {
-		notes = append(notes, "low disk space and draining are not checked without the DescribeConfigs permission on the cluster")
+		notes = append(notes, "low disk space, draining and suspended retention are not checked without the DescribeConfigs permission on the cluster")
 	}
 	return notes
 }

@@ -21,11 +21,14 @@ func (r *HealthReport) addUnconfirmed(v *View) {
 	if len(v.Unconfirmed()) == 0 {
 		return
 	}
+	text := "retention and compaction are suspended, disks fill up, and queues with a share.filter deliver nothing: " +
+		"a recovery may have undone changes to settings"
+	// An earlier release reports no value. Without any settings, the broker is down or has denied the request.
+	if older := v.brokerIDs(func(b *Broker) bool { return len(b.settings) > 0 && b.settings[config.UnconfirmedKey] == "" }); len(older) > 0 {
+		text += fmt.Sprintf("; brokers %v run an earlier release and still delete records, so stop or upgrade them", older)
+	}
 	r.Healthy = false
-	r.Degraded = append(r.Degraded, Symptom{
-		Kind: "settings_unconfirmed", Brokers: []int32{}, Partitions: []string{},
-		Text: "retention and compaction are suspended, and disks fill up: a recovery may have undone changes to settings",
-	})
+	r.Degraded = append(r.Degraded, Symptom{Kind: "settings_unconfirmed", Brokers: []int32{}, Partitions: []string{}, Text: text})
 	r.Todo = append(r.Todo, `check the settings of topics, groups and brokers, repeat lost changes, then run "sluice cluster confirm-settings"`)
 }
 
