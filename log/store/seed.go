@@ -134,7 +134,7 @@ func (w *seedWriter) write(seed *Seed) error {
 
 func (w *seedWriter) download(seed *Seed) error {
 	from := seed.Manifest
-	if err := w.l.checkSpaceToReplicate(w.l.config.Load().Internal, int(w.m.Remote.Bytes)); err != nil {
+	if err := w.space.add(w.m.Remote.Bytes); err != nil {
 		return err
 	}
 	w.roll(min(from.Objects[0].Base, from.LogStart))

@@ -21,6 +21,7 @@ type Staging struct {
 	at    int      // the segment that is being written
 	file  vfs.File // of it
 	sizes []int64
+	space claim
 	// What Finish has made: the segments, the last one empty, and the producer state.
 	segs  []*segment.Segment
 	state *producer.State
@@ -40,13 +41,15 @@ func (l *Log) Stage(m *Manifest) (*Staging, error) {
 	for _, s := range m.Segments {
 		total += s.Size
 	}
-	if err := l.checkSpaceToReplicate(l.config.Load().Internal, int(total)); err != nil {
-		return nil, err
-	}
 	if !l.staging.CompareAndSwap(false, true) {
 		return nil, fmt.Errorf("stage snapshot of %s: another one is being staged", l.tp)
 	}
-	s := &Staging{l: l, m: m, sizes: make([]int64, len(m.Segments)), at: -1}
+	s := &Staging{l: l, m: m, sizes: make([]int64, len(m.Segments)), at: -1, space: claim{l: l}}
+	if err := s.space.add(total); err != nil {
+		s.space.release()
+		l.endStaging()
+		return nil, err
+	}
 	if err := s.clear(); err != nil {
 		return nil, errors.Join(err, s.Discard())
 	}
@@ -109,6 +112,9 @@ func (s *Staging) Write(i int, p []byte) error {
 	if len(p) == 0 {
 		return nil
 	}
+	if err := s.space.spend(int64(len(p))); err != nil {
+		return err
+	}
 	if i != s.at {
 		if err := s.closeFile(); err != nil {
 			return err
@@ -140,6 +146,7 @@ func (s *Staging) closeFile() error {
 // Finish checks every batch, makes the indexes, and syncs all. A corrupt error: the peer sent damage.
 // After any error the staging must be discarded.
 func (s *Staging) Finish() error {
+	defer s.space.release()
 	if err := s.closeFile(); err != nil {
 		return err
 	}
@@ -282,6 +289,7 @@ func (s *Staging) Discard() error {
 		return nil
 	}
 	s.used = true
+	s.space.release()
 	defer s.l.endStaging()
 	err := s.closeFile()
 	for _, seg := range s.segs {

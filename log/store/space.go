@@ -28,6 +28,8 @@ type space struct {
 	used      atomic.Int64
 	allowance atomic.Pointer[int64]
 
+	claimed atomic.Int64 // what the snapshots that are being staged have yet to write
+
 	internalSegment atomic.Int64 // see Log.rollBytes; 0 until the free space is known
 }
 
@@ -111,8 +113,8 @@ func (l *Log) checkSpaceToFollow(b batch.Batch) error {
 	return nil
 }
 
-// checkSpaceToReplicate rejects a copy of n bytes of segments that would leave less than half of the reserve, unless it
-// may use the reserve.
+// checkSpaceToReplicate rejects a snapshot if n more bytes would leave less than half of the reserve, unless it may use
+// the reserve.
 func (l *Log) checkSpaceToReplicate(reserved bool, n int) error {
 	s := l.store
 	s.space.written.Add(int64(n))
@@ -123,7 +125,39 @@ func (l *Log) checkSpaceToReplicate(reserved bool, n int) error {
 	if l.needsSpace(); reserved {
 		return nil
 	}
-	return kafkaproto.Faultf(kerr.KafkaStorageError, "the disk is nearly full: %d bytes are free, and the copy needs %d", free, n)
+	return kafkaproto.Faultf(kerr.KafkaStorageError, "the disk is nearly full: %d bytes are free, and snapshots need %d", free, n)
+}
+
+// claim is the disk space that one snapshot has yet to write. Concurrent snapshots must fit together.
+type claim struct {
+	l    *Log
+	left int64
+}
+
+// add claims n more bytes. The caller releases them, also after an error.
+func (c *claim) add(n int64) error {
+	c.left += n
+	return c.l.checkSpaceToReplicate(c.l.config.Load().Internal, int(c.l.store.space.claimed.Add(n)))
+}
+
+// spend accounts for n bytes that are about to be written. It fails if other writers have taken the space meanwhile.
+func (c *claim) spend(n int64) error {
+	s := c.l.store
+	if free, reserve := s.FreeSpace(); free < reserve/2 && !c.l.config.Load().Internal {
+		c.l.needsSpace()
+		return errDiskFull()
+	}
+	s.space.written.Add(n)
+	s.space.used.Add(n)
+	n = min(n, c.left)
+	c.left -= n
+	s.space.claimed.Add(-n)
+	return nil
+}
+
+func (c *claim) release() {
+	c.l.store.space.claimed.Add(-c.left)
+	c.left = 0
 }
 
 func errDiskFull() error {
