@@ -145,6 +145,20 @@ func testMedianLogLeads(t *testing.T, n int, restart bool) {
 	}
 }
 
+// Followers of an earlier release report only that they are full. They could not elect a successor.
+func TestLeaderStaysForFullFollowersOfAnEarlierRelease(t *testing.T) {
+	onThreeWithReserve(t, store.Tiering{}, func(t *testing.T, f *fabric, p *Partition) {
+		epoch := p.LeaderEpoch()
+		f.fill(2)
+		f.fill(3)
+		appendOne(t, p, "only on the leader")
+		f.reportFull(2, 3)
+		if lead := p.Leadership(); !lead.Ready || lead.Epoch != epoch || p.LogEnd() != 11 {
+			t.Errorf("the log ends at %d under %+v", p.LogEnd(), lead)
+		}
+	})
+}
+
 // With one replica down, no leader can commit after the restart. Retention must free the space all the same.
 func TestRetentionWithoutAReadyLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

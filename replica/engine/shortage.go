@@ -73,16 +73,25 @@ func (r *replicated) resignIfStarved() {
 }
 
 // hasMedianSuccessor reports whether an election without this leader is worth trying. A ready leader serves reads, so
-// it gives way only if the voter with the median log is sure to be running.
+// it gives way only if the voter with the median log is sure to be running and able to vote.
 func (r *replicated) hasMedianSuccessor() bool {
 	conf, running := r.g.Conf(), 0
 	for _, id := range conf.Voters {
-		if node, known := r.nodes[id]; known && id != r.self && !r.unfit[id] && r.e.lives(node) {
+		if node, known := r.nodes[id]; known && id != r.self && !r.unfit[id] && r.e.lives(node) && r.e.canVote(node) {
 			running++
 		}
 	}
 	n := len(conf.Voters)
 	return running > n/2 && (!r.g.Role().Ready || running == n-1 && n%2 == 1 && len(conf.VotersOutgoing) == 0)
+}
+
+// canVote reports false for a full broker that does not report its free space. Its release holds back votes until it has
+// written its blocked entries, and it needs a leader to tell it what to delete.
+func (e *Engine) canVote(n kafkaproto.NodeID) bool {
+	e.credit.mu.Lock()
+	_, reports := e.credit.peers[n]
+	e.credit.mu.Unlock()
+	return reports || !e.isFull(n)
 }
 
 // retryBlocked repeats the writes that have failed.
