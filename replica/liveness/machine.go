@@ -120,6 +120,12 @@ func (m *Machine) SetPeers(now time.Time, nodes []kafkaproto.NodeID) {
 		if p.up {
 			m.down(now, p, Removed)
 		}
+		if p.full { // a broker that joins with this id has another disk
+			m.out.Full = append(m.out.Full, FullChange{Node: p.node})
+		}
+		if p.hasSpace {
+			m.out.Space = append(m.out.Space, PeerSpace{Node: p.node})
+		}
 		*p = peer{node: p.node, led: p.led}
 	}
 	for _, n := range nodes {

@@ -337,3 +337,15 @@ func TestLateFrames(t *testing.T) {
 		}
 	}
 }
+
+// A broker that replaces a removed one under the same id must not inherit its full disk.
+func TestRemovedPeerHasNoDisk(t *testing.T) {
+	b := newBrokers(t, 3)
+	b.m[3].DiskFull(true)
+	b.m[3].DiskSpace(Space{Free: 1, Reserve: 2})
+	b.run(time.Second)
+	b.m[1].SetPeers(b.now, b.ids[:2])
+	if o := b.m[1].Take(); !slices.Equal(o.Full, []FullChange{{Node: 3}}) || !slices.Equal(o.Space, []PeerSpace{{Node: 3}}) {
+		t.Errorf("the removal reports %+v and %+v", o.Full, o.Space)
+	}
+}
