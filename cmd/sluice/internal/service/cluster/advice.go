@@ -101,6 +101,8 @@ func (v *View) partitionAdvice(p *Partition) string {
 		return "wait until the corrupt replicas of %s are rebuilt; if there is no progress, check the broker logs"
 	case len(without(p.Replicas, p.state.Lost)) == 0:
 		return `all replicas of %s are lost: once their brokers have rejoined, run "sluice recover" on them; see docs/recovery.md`
+	case v.awaitsSpace(p):
+		return "start every replica of %s; if that does not help, lower retention.bytes, delete a topic or enlarge the full disks"
 	case p.Leaderless() && len(p.state.Eligible) == 1:
 		return "only broker " + joinIDs(p.state.Eligible) + " has all records of %s; the other replica waits for it"
 	}

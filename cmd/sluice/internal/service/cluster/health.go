@@ -102,6 +102,13 @@ func (v *View) Health() HealthReport {
 	for i := range v.Brokers {
 		r.Degraded = append(r.Degraded, v.brokerSymptoms(&v.Brokers[i])...)
 	}
+	if stalled := names(v.Where(v.awaitsSpace)); len(stalled) > 0 {
+		r.Degraded = append(r.Degraded, Symptom{
+			Kind: "disk_full", Brokers: []int32{}, Partitions: stalled,
+			Text: fmt.Sprintf("%s unreadable until a majority of the replicas has disk space for the leader's records: %s",
+				count(len(stalled), "partition"), wording.SomeOf(stalled)),
+		})
+	}
 	r.Degraded = append(r.Degraded, v.controllerSymptoms()...)
 	if v.Controller < 0 {
 		r.Degraded = append(r.Degraded, Symptom{
@@ -190,6 +197,13 @@ func (v *View) obstacle(p *Partition) string {
 	return reason + disks
 }
 
+// awaitsSpace reports whether a replica's disk is full and the leader has committed nothing since its election. Such a leader
+// does not even list itself as caught up.
+func (v *View) awaitsSpace(p *Partition) bool {
+	return v.Sluice && !p.internal && !p.Leaderless() && len(p.state.CaughtUp) == 0 &&
+		len(v.brokerIDs(func(b *Broker) bool { return b.diskFull() && slices.Contains(p.Replicas, b.ID) })) > 0
+}
+
 // diskObstacle names the full disks that keep a partition from taking writes, or returns "".
 func (v *View) diskObstacle(p *Partition) string {
 	if p.internal { // internal topics may use the reserve
@@ -205,7 +219,7 @@ func (v *View) diskObstacle(p *Partition) string {
 			}
 		}
 	}
-	if !leaderFull && usable >= v.required(p) {
+	if !leaderFull && usable >= v.required(p) && !v.awaitsSpace(p) {
 		return ""
 	}
 	return strings.Join(problems, "; ")
@@ -226,14 +240,15 @@ func (v *View) Obstacle(topic string, partition int32) string {
 
 func (v *View) works() string {
 	all := len(v.Partitions)
-	readable := all - len(v.Where((*Partition).Leaderless))
+	led := all - len(v.Where((*Partition).Leaderless))
+	readable := led - len(v.Where(v.awaitsSpace))
 	writable := len(v.Where(func(p *Partition) bool { return v.obstacle(p) == "" }))
 	switch {
 	case all == 0 && v.hiddenReplicas() > 0:
 		return "unknown: you may not describe any topic"
 	case all == 0:
 		return "there are no partitions yet"
-	case readable == 0:
+	case led == 0:
 		return "nothing: no partition has a reachable leader"
 	case writable == all && all == 1:
 		return "the only partition can be read and written"

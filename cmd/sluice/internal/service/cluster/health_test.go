@@ -24,6 +24,10 @@ func TestHealth(t *testing.T) {
 		{"in the ISR but lagging", "catching_up", "wait until the replicas have caught up", "restart", func(v *View, _ *Partition) {
 			v.Broker(1).replicas = map[Name]replicatag.State{name: {CaughtUp: []int32{1, 2}}}
 		}},
+		{"a new leader waits for disk space", "disk_full disk_full catching_up", "0 of 1 partition can be read, 0 written", "wait",
+			func(v *View, _ *Partition) {
+				v.Broker(1).replicas, v.Broker(2).reserve = map[Name]replicatag.State{name: {Intact: true}}, 1
+			}},
 		{"a reassignment is copying", "", "1 being reassigned", "wait", func(_ *View, p *Partition) {
 			p.InSync, p.adding = []int32{1}, []int32{2, 3}
 		}},

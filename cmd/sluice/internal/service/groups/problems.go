@@ -102,6 +102,10 @@ func stuckProblems(all []queuetag.Stuck) (problems []Problem) {
 			p.Text = fmt.Sprintf("group %q cannot write the dead letters of %s, so their records stay unfinished: %s", p.Group, where,
 				cmp.Or(first.Detail, "the cause needs the DescribeConfigs permission on the group and its dead-letter topic"))
 			p.Remedy = fmt.Sprintf("correct the dead-letter topic or the errors.deadletterqueue settings of group %q; the broker retries", p.Group)
+			if strings.Contains(first.Detail, "nearly full") {
+				p.Remedy = fmt.Sprintf("the dead letters of group %q have used their part of the disk reserve: delete other records or "+
+					"enlarge the disk; the broker retries", p.Group)
+			}
 		case share.Saturated:
 			p.Text = fmt.Sprintf("group %q is saturated in %s: too many records wait, so later ones are not delivered", p.Group, where)
 			p.Remedy = fmt.Sprintf("finish the waiting records of group %q, or raise the memory limit of the brokers", p.Group)

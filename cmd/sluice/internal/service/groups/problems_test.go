@@ -25,3 +25,10 @@ func TestStuckPartitionsAreGroupedByCause(t *testing.T) {
 		}
 	}
 }
+
+func TestDeadLettersOnAFullDiskNeedSpace(t *testing.T) {
+	got := stuckProblems([]queuetag.Stuck{{Group: "g", Topic: "t", Cause: share.DeadLettersFail, Detail: "the disk of broker 1 is nearly full"}})
+	if len(got) != 1 || !strings.Contains(got[0].Remedy, "enlarge the disk") {
+		t.Errorf("got %+v", got)
+	}
+}
