@@ -133,7 +133,8 @@ func (r *replicated) survey(p headroom.Priority, accepted int64) spaceSurvey {
 			}
 		}
 		if len(s.full) > 0 {
-			usable = slices.DeleteFunc(usable, r.needsSnapshot) // which may not fit
+			// A broker that has been down since this one started is not known to be dead, and a snapshot may not fit.
+			usable = slices.DeleteFunc(usable, func(id uint64) bool { return !r.e.lives(r.nodes[id]) || r.needsSnapshot(id) })
 		}
 		s.usable = len(usable)
 		s.blocksQuorum = s.blocksQuorum || len(s.full) > 0 && s.usable <= len(voters)/2

@@ -184,7 +184,10 @@ func TestRetentionWithoutAReadyLeader(t *testing.T) {
 		time.Sleep(time.Minute)
 		spec.Config.RetentionBytes = 1
 		start()
-		f.brokers[0].engine.BrokerDown(3)
+		quiet := &f.brokers[0].engine.quiet
+		quiet.mu.Lock()
+		delete(quiet.up, 3) // liveness reports nothing about a broker that it has never heard
+		quiet.mu.Unlock()
 		f.beat()
 		time.Sleep(6 * time.Minute)
 		synctest.Wait()

@@ -122,6 +122,7 @@ func TestRoomAgain(t *testing.T) {
 		f.open(Spec{Replicas: on(1, 2, 3)})
 		p := f.leader()
 		mustCommit(t, p, "one")
+		f.allUp() // a broker that reports its disk is up
 		for _, other := range []kafkaproto.NodeID{2, 3} {
 			f.brokers[0].engine.BrokerFull(other, true) // or one of them would lead
 		}
