@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/history"
+	"github.com/sluicelog/sluice/log/salvage"
 )
 
 // offsetsByName is a version of OffsetFetch that has topic names and a list of groups.
@@ -67,6 +69,9 @@ func (c committedOffsets) cutToSource(ctx context.Context, all positions, epochs
 			tp, epochEnd := kafkaproto.TopicPartition{Topic: topic, Partition: n}, found[topic][n]
 			if err = cmp.Or(err, epochEnd.Err); err != nil {
 				return err
+			}
+			if salvage.Bypassed(kafkaproto.LeaderEpoch(epochEnd.LeaderEpoch), kafkaproto.LeaderEpoch(epoch), math.MaxInt32) {
+				epochEnd.EndOffset = -1 // the source may have returned to records that the position never described
 			}
 			p := all[tp]
 			at := history.Position{Offset: kafkaproto.Offset(finished.End(p.offset, p.metadata)), Epoch: kafkaproto.LeaderEpoch(epoch)}
