@@ -18,10 +18,12 @@ func (b *Broker) restoreCluster(r *Request) {
 		}
 		if err == nil {
 			resp.Report, err = b.Backups.Handle(r.actor(), req)
-			if req.Action == restore.Start {
+			switch req.Action {
+			case restore.Start:
 				r.changed(acl.Cluster(), kafkaproto.Code(err), "restore from backup %d", resp.Backup.Sequence)
-			} else if req.Action == restore.Cancel {
+			case restore.Cancel:
 				r.changed(acl.Cluster(), kafkaproto.Code(err), "cancel the restore")
+			default: // the other actions change nothing
 			}
 		}
 		resp.ErrorCode, resp.ErrorMessage = kafkaproto.Code(err), kafkaproto.Message(err)
