@@ -10,8 +10,8 @@ import (
 // Key is the API key of RestoreCluster.
 const Key int16 = 15003
 
-// TimeoutMillis is how long a client waits for a response. A plan has no deadline while the store responds.
-const TimeoutMillis = math.MaxInt32
+// TimeoutMillis is how long a broker of release 0.3 works on one request. Later ones set no deadline while the store responds.
+const TimeoutMillis = 300_000
 
 // Action selects what a request does.
 type Action string
@@ -72,7 +72,7 @@ func (r *Request) Timeout() int32 {
 	if r.Action == Describe {
 		return 0
 	}
-	return TimeoutMillis
+	return math.MaxInt32
 }
 
 // SetTimeout has no effect, because the timeout is fixed.

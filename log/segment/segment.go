@@ -65,8 +65,8 @@ type Options struct {
 	Files         *FileCache // handles of sealed segments; nil means one of its own
 	Suffix        string     // behind every file name: "", Cleaned, Swap or Deleted
 	Tails         *tail.Pool // memory for AppendBuffered; nil means none
-	// OnUnreadable, if set, is called when a Range that ReadRange has returned turns out to be unreadable.
-	OnUnreadable func(error)
+	// Owner, if set, is notified when a Range that ReadRange has returned turns out to be unreadable.
+	Owner interface{ Unreadable(error) }
 
 	block int64 // for tests: blockSize
 }
@@ -82,7 +82,7 @@ type Segment struct {
 	block    int64
 	maxIndex int
 
-	onUnreadable func(error)
+	owner interface{ Unreadable(error) }
 
 	// What readers see. end holds the next offset relative to the base and the size, published in
 	// one word after the bytes are written, so that a reader never sees one without the other.
@@ -139,7 +139,7 @@ func (s *Segment) builder(baseIndex uint64) builder {
 func newSegment(fs vfs.FS, dir string, base kafkaproto.Offset, o Options) *Segment {
 	s := &Segment{
 		fs: fs, dir: dir, base: base, files: o.Files,
-		interval: int64(o.IndexInterval), maxIndex: o.IndexBytes, block: o.block, onUnreadable: o.OnUnreadable,
+		interval: int64(o.IndexInterval), maxIndex: o.IndexBytes, block: o.block, owner: o.Owner,
 	}
 	if s.block == 0 {
 		s.block = blockSize

@@ -11,8 +11,8 @@ import (
 // itself reports unreadable bytes. Those of a segment that has left the log no longer matter to it.
 func (r *Range) readFile(p []byte, pos int64) (int, error) {
 	n, err := r.File.ReadAt(p, pos)
-	if s := r.from; vfs.IsUnreadable(err) && s != nil && s.onUnreadable != nil && !s.closed.Load() {
-		s.onUnreadable(err)
+	if s := r.from; vfs.IsUnreadable(err) && s != nil && s.owner != nil && !s.closed.Load() {
+		s.owner.Unreadable(err)
 	}
 	return n, err
 }

@@ -145,7 +145,7 @@ func (l *Log) segmentOptions(suffix string) segment.Options {
 	c := l.config.Load()
 	return segment.Options{
 		IndexInterval: c.IndexInterval, IndexBytes: c.IndexBytes, Files: l.store.files,
-		Suffix: suffix, Tails: l.store.tails, OnUnreadable: func(err error) { _ = l.readFailed(err) },
+		Suffix: suffix, Tails: l.store.tails, Owner: segmentOwner{l},
 	}
 }
 

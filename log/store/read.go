@@ -184,3 +184,8 @@ func (l *Log) BeginVerification(p producer.Batch, epochBumps bool, nowMs int64) 
 	defer l.prod.Unlock()
 	return l.prod.state.BeginVerification(p, epochBumps, max(nowMs, l.store.steady.Millis()))
 }
+
+// segmentOwner receives the read errors of ranges that have left the log.
+type segmentOwner struct{ l *Log }
+
+func (o segmentOwner) Unreadable(err error) { _ = o.l.readFailed(err) }

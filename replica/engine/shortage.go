@@ -44,8 +44,8 @@ func (p *Partition) evicts() bool {
 	return c.Tiering.Enabled && !c.Compact && !c.Internal
 }
 
-// lacksSpace reports whether this replica may be unable to catch up until it deletes records.
-func (r *replicated) lacksSpace() bool { return r.shortage.snapshotFailed || r.e.Full() }
+// LacksSpace reports whether this replica may be unable to catch up until it deletes records.
+func (r *replicated) LacksSpace() bool { return r.shortage.snapshotFailed || r.e.Full() }
 
 // starved reports whether this leader has entries that wait for a majority with free space.
 func (r *replicated) starved() bool {

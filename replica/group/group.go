@@ -34,8 +34,8 @@ type Config struct {
 	// Prompt: followers are told at once of what is committed, as they make use of it. Else they hear of
 	// it with the next entries, and by the next tick at the latest: at low rates that is half of the messages.
 	Prompt bool
-	// LacksSpace reports whether the replica needs disk space although no write is blocked (P7). It may be nil.
-	LacksSpace func() bool
+	// Disk reports whether the replica needs disk space although no write is blocked (P7). It may be nil.
+	Disk interface{ LacksSpace() bool }
 }
 
 // Outgoing is a message to another replica.
@@ -145,7 +145,7 @@ func New(c Config) (*Group, error) {
 		confIndex: st.ConfIndex(), exclusion: exclusion{essentialFrom: st.ConfIndex()},
 	}
 	g.out = &Output{Truncated: -1}
-	g.full = fullDisk{lacksSpace: c.LacksSpace, electionTicks: orElse(c.ElectionTicks, 10), heartbeatTicks: orElse(c.HeartbeatTicks, 3)}
+	g.full = fullDisk{disk: c.Disk, electionTicks: orElse(c.ElectionTicks, 10), heartbeatTicks: orElse(c.HeartbeatTicks, 3)}
 	g.tail, _ = st.LastIndex() // it never fails
 	if g.rn, err = g.newRawNode(); err != nil {
 		return nil, fmt.Errorf("create the Raft group of %s: %w", c.Log.TP(), err)
