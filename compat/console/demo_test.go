@@ -123,7 +123,7 @@ func TestDemoAvoidsPortsInUse(t *testing.T) {
 }
 
 func checkCommandsDecode(t *testing.T, bootstrap string) {
-	schemas := filepath.Join(cluster.Root(), "cmd/sluice/internal/demo/schemas")
+	schemas := filepath.Join(cluster.Root(), "cmd/sluice/cli/internal/demo/schemas")
 	for _, c := range []struct {
 		args, dir, want string
 		fails           bool

@@ -45,7 +45,7 @@ var proofs = []proof{
 	{"queues under faults", "./compat/sim", "TestQueues", 2000, 1},
 	{"lost disks and older copies", "./compat/sim", "TestLostState", 2000, 1},
 	{"bad sectors", "./compat/sim", "TestBadSectors", 600, 1},
-	{"unclean recovery from damaged copies", "./cmd/sluice/internal/unclean", "TestDamagedCopies", 10000, 1},
+	{"unclean recovery from damaged copies", "./cmd/sluice/cli/internal/unclean", "TestDamagedCopies", 10000, 1},
 	{"unclean recovery of three brokers", "./compat/operations", "TestRecoveryOfRandomDamage", 100, 1},
 	{"two-replica failover", "./compat/sim", "TestTwoReplicas", 2000, 1},
 	{"progress during lasting faults", "./compat/sim", "TestOutages", 2000, 1},

@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/admin/internal/console"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/console"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/decode"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/delegate"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"

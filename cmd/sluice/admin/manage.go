@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/cmd/sluice/admin/internal/httpapi"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/delegate"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/httpapi"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/httpbudget"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"

@@ -3,7 +3,7 @@ package admin
 import (
 	"net/http"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/console"
+	"github.com/sluicelog/sluice/cmd/sluice/admin/internal/console"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/schema"
+	"github.com/sluicelog/sluice/cmd/sluice/api/internal/schema"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/phases"
 	"github.com/sluicelog/sluice/kafkaproto/server"

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/startup"
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/startup"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/cmd/sluice/node"
 	"github.com/sluicelog/sluice/controller/config"

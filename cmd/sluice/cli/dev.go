@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/demo"
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/demo"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/log/vfs"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/kube"
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/kube"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
 	"github.com/sluicelog/sluice/controller/meta"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/kraft"
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/kraft"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"

@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/unclean"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/s3"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/unclean"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/salvage"

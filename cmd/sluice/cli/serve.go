@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/startup"
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/startup"
 	"github.com/sluicelog/sluice/controller/config"
 )
 

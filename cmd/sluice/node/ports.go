@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/portshare"
+	"github.com/sluicelog/sluice/cmd/sluice/node/internal/portshare"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/server"

@@ -1,4 +1,4 @@
-// Command schemagen generates the request layouts of cmd/sluice/internal/schema from the message
+// Command schemagen generates the request layouts of cmd/sluice/api/internal/schema from the message
 // definitions in Apache Kafka's client library. It covers the APIs in api.Supported.
 //
 //	schemagen KAFKA_CLIENTS_JAR OUTPUT_DIRECTORY

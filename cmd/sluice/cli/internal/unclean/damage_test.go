@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/overlay"
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/overlay"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/feature"

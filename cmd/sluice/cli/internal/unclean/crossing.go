@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/overlay"
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/overlay"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/log/bucket"

@@ -9,7 +9,7 @@ import (
 	"path"
 	"slices"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/overlay"
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/overlay"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"

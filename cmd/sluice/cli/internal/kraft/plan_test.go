@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/startup"
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/startup"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/tier"

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/schema"
+	"github.com/sluicelog/sluice/cmd/sluice/api/internal/schema"
 	"github.com/sluicelog/sluice/kafkaproto/phases"
 )
 

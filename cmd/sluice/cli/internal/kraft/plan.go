@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"path"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/startup"
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/startup"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
