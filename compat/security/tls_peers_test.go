@@ -41,7 +41,7 @@ func peerSecretSetting(t *testing.T) string {
 func TestKafkaConfigurationStartsUnchanged(t *testing.T) {
 	t.Parallel()
 	stores := strings.NewReplacer(
-		"STORES", filepath.Join(cluster.Root(), "cmd/sluice/internal/keystore/testdata"),
+		"STORES", filepath.Join(cluster.Root(), "cmd/sluice/internal/access/keystore/testdata"),
 		"SECRETS", tlsFile(t, "store=store-pass\nkey=key-pass\n"),
 	).Replace("# Schl\xfcssel" + `
 config.providers=file

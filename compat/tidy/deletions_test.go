@@ -47,7 +47,7 @@ var outsideGate = map[string]string{
 	"log/convert/convert.go":                             "the journal and metadata of an interrupted import",
 	"log/internal/wal/checkpoint.go:ensureFile":          "a new file",
 	"controller/quorum/snapshot.go:trimSnapshots":        "images that a newer one replaces",
-	"cmd/sluice/internal/audit":                          "a half-written line",
+	"cmd/sluice/internal/access/audit":                   "a half-written line",
 	"cmd/sluice/cli/internal/unclean/bucket.go:download": "an earlier download of the same objects",
 	"cmd/sluice/internal/service":                        "a client",
 	"cmd/sluice/cli":                                     "a client, and the scratch directories of `dev` and `local`",

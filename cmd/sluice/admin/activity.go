@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 

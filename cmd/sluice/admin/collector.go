@@ -9,8 +9,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/delegate"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/delegate"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/kafkaproto"

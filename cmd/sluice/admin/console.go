@@ -5,10 +5,10 @@ import (
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/admin/internal/console"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/decode"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/delegate"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/delegate"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/decode"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 )

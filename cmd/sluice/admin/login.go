@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 )
 
 const (

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/admin/internal/httpapi"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/delegate"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/httpbudget"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/delegate"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/httpserver/httpbudget"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 	"github.com/sluicelog/sluice/kafkaproto/memory"

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/throttle"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/throttle"
 )
 
 // maxQuotaSeries bounds the quotas in a scrape. The most throttled are kept.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/httpbudget"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/httpserver/httpbudget"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/kafkaproto"

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 )

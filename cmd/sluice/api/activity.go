@@ -3,7 +3,7 @@ package api
 import (
 	"sync/atomic"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/kafkaproto/server"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/loggers"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/server"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/throttle"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/throttle"
 	"github.com/sluicelog/sluice/controller/quota"
 	"github.com/sluicelog/sluice/kafkaproto"
 	records "github.com/sluicelog/sluice/kafkaproto/ask"

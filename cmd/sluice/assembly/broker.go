@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/backup"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ownership"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/catalog"

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"

@@ -3,7 +3,7 @@ package assembly
 import (
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/throttle"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/throttle"
 	"github.com/sluicelog/sluice/controller/quota"
 )
 

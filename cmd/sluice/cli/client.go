@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/keystore"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/keystore"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )

@@ -10,11 +10,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 )
 
 // idleEnd is how long a bounded read waits before it checks for an end that no record marks: compaction may have taken

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 )

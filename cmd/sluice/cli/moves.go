@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/reassign"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 )
 
 // moveRow is one partition's new replicas.

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/keystore"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/keystore"
 )
 
 // properties is a client.properties file (--command-config), with the keys of Kafka's Java client or of librdkafka.

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/redrive"
 )
 
 // defaultLetters is the length of a list without -n.

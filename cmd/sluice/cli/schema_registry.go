@@ -5,7 +5,7 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 )
 
 // service adapts the client to the operations that the command line shares with the HTTP API and the console.

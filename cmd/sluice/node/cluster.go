@@ -15,8 +15,8 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/admin"
 	"github.com/sluicelog/sluice/cmd/sluice/assembly"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/delegate"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/delegate"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"

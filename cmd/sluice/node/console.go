@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/sluicelog/sluice/cmd/sluice/admin"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/decode"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/decode"
 	"github.com/sluicelog/sluice/controller/config"
 )
 

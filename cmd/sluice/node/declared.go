@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/admin"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/delegate"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/delegate"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manifest"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"

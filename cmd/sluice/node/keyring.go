@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/admin"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/keystore"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/keystore"
 	"github.com/sluicelog/sluice/controller/config"
 )
 

@@ -1,7 +1,7 @@
 package node
 
 import (
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicelog/sluice/log/vfs"
 )

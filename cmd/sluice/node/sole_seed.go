@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/admin"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/vfs"
 )

@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/rules"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/groupstore"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/groupstore"
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"

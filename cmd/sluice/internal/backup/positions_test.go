@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive/finished"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/finished"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/bucket"

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ownership"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/meta"

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/groupstore"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/groupstore"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ownership"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/httpbudget"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/httpserver/httpbudget"
 )
 
 const (

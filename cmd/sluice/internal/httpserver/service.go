@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 )
 
 // Reject writes an error response in the format of an API.

@@ -19,8 +19,8 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/clientcredentials"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authn"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/keystore"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/keystore"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/groupstore"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive/finished"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/finished"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/groupstore"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/history"

@@ -3,7 +3,7 @@ package mirror
 import (
 	"maps"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive/finished"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/finished"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 

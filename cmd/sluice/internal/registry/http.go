@@ -14,8 +14,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/httpbudget"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/httpserver/httpbudget"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/rules"
 	"github.com/sluicelog/sluice/controller/meta"
 )

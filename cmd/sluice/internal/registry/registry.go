@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/audit"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/catalog"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/rules"
 	"github.com/sluicelog/sluice/controller/meta"

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
 	"github.com/sluicelog/sluice/controller/acl"

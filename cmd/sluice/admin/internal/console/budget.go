@@ -6,8 +6,8 @@ import (
 	"errors"
 	"path"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/decode"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/decode"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/decode"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/decode"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 	"github.com/sluicelog/sluice/controller/acl"
 )

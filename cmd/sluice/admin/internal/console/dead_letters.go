@@ -13,10 +13,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/browse"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/redrive"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )

@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/decode"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/decode"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/decode"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/browse"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/decode"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/ask"

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/decode"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/browse"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/decode"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 	"github.com/sluicelog/sluice/kafkaproto/batch"

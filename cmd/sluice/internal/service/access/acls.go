@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/authz"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto/phases"
 )

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
 )
 

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 )
 
 // Query selects a range in partitions.

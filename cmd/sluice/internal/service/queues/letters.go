@@ -13,12 +13,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive/finished"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/finished"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/redrive"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/controller/config"

@@ -4,8 +4,8 @@ import (
 	"context"
 	"maps"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
 )
 

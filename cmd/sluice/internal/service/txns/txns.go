@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/txn/twophase"
 )

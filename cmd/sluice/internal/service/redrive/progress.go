@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/groupadmin"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive/finished"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/finished"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/history"
 	"github.com/sluicelog/sluice/log/salvage"

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive/finished"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/finished"
 )
 
 const modelOffsets = 40

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 )
 
 // Type is a group's protocol, as ListGroups spells it.

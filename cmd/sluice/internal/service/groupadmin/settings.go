@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 )
 
 // Settings returns the settings in force for a group id. The group need not exist.

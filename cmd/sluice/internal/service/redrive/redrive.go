@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive/finished"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/finished"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 )
 
 // maxRemembered bounds the origins that a run remembers in order to recognize repeated dead letters.

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive/finished"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/finished"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 )
 
 // ErrNoLetter marks a selected partition or offset that the dead-letter topic has not reached.

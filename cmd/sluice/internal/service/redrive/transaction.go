@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/redrive/finished"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/finished"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 )
 
 const (

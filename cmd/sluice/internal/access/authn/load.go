@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/keystore"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/keystore"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
