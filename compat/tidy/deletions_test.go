@@ -23,12 +23,12 @@ var inMemory = []string{"heap", "recent", "list", "state", "now", "delay", "d"}
 // steps are the functions that carry out a deletion for their caller. They may make raw calls, and a call of one from its
 // own package is a raw call.
 var steps = map[string][]string{
-	"controller/quorum":             {"DeleteRecords"},
-	"cmd/sluice/internal/tiering":   {"delete", "Delete"},
-	"log/internal/wal":              {"Remove", "prepare", "abandon"},
-	"log/store":                     {"removeFirst", "commitEviction", "cutFilesLocked", "dropFrom", "swap", "placeSnapshot"},
-	"replica/engine":                {"Delete", "DeleteRecords", "deleteRecords", "MoveLogStart"},
-	"cmd/sluice/internal/ownership": {"Delete"},
+	"controller/quorum":                              {"DeleteRecords"},
+	"cmd/sluice/internal/features/objects/tiering":   {"delete", "Delete"},
+	"log/internal/wal":                               {"Remove", "prepare", "abandon"},
+	"log/store":                                      {"removeFirst", "commitEviction", "cutFilesLocked", "dropFrom", "swap", "placeSnapshot"},
+	"replica/engine":                                 {"Delete", "DeleteRecords", "deleteRecords", "MoveLogStart"},
+	"cmd/sluice/internal/features/objects/ownership": {"Delete"},
 }
 
 // outsideGate lists the folders, files and functions that may make raw calls, with the reason.

@@ -3,7 +3,7 @@ package admin
 import (
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ownership"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/ownership"
 )
 
 func (c *collector) collectObjectStorage(s *sink) {

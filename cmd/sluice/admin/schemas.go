@@ -3,7 +3,7 @@ package admin
 import (
 	"strconv"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/changelog"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/changelog"
 )
 
 func (c *collector) collectSchemas(s *sink) {

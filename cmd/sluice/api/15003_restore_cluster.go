@@ -1,7 +1,7 @@
 package api
 
 import (
-	"github.com/sluicelog/sluice/cmd/sluice/internal/backup"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/backup"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/restore"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/changelog"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/changelog"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/registrytag"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/server"

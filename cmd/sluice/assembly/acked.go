@@ -3,7 +3,7 @@ package assembly
 import (
 	"context"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/acked"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/acked"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"

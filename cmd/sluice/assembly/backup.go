@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/backup"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/backup"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 

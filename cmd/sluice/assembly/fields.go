@@ -3,8 +3,8 @@ package assembly
 import (
 	"errors"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/field"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/format"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/field"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
 )
 
 var errNoMetadata = errors.New("the broker is starting")

@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/mirror"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/mirror"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 

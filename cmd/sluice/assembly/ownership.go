@@ -3,8 +3,8 @@ package assembly
 import (
 	"context"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ownership"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/remoteadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/ownership"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/remoteadmin"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 

@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/backup"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/mirror"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/remoteadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/mirror"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/backup"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/remoteadmin"
 	"github.com/sluicelog/sluice/controller/balancer"
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/controller/quorum"

@@ -1,8 +1,8 @@
 package assembly
 
 import (
-	"github.com/sluicelog/sluice/cmd/sluice/internal/registry"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/changelog"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/changelog"
 	"github.com/sluicelog/sluice/controller/meta"
 )
 

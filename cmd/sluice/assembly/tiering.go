@@ -4,7 +4,7 @@ import (
 	"path"
 	"sync/atomic"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/tiering"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/tiering"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"

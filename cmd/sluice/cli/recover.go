@@ -13,7 +13,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/unclean"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/s3"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/s3"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/salvage"

@@ -2,7 +2,7 @@ package node
 
 import (
 	"github.com/sluicelog/sluice/cmd/sluice/admin"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/s3"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/s3"
 	"github.com/sluicelog/sluice/log/bucket"
 )
 

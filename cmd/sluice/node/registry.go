@@ -9,8 +9,8 @@ import (
 	"syscall"
 
 	"github.com/sluicelog/sluice/cmd/sluice/admin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/httpserver"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/registry"
 	"github.com/sluicelog/sluice/controller/config"
 )
 

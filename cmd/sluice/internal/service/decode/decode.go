@@ -11,8 +11,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/field"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/format"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/field"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 )

@@ -3,7 +3,7 @@ package decode
 import (
 	"testing"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/format"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
 )
 
 // A user can produce a value again as it is shown.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/bufbuild/protocompile/parser/fastscan"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/format"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 )
 

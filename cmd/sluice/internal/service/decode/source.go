@@ -7,8 +7,8 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/field"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/registry/format"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/field"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 )

@@ -1,0 +1,83 @@
+package backup
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/rules"
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// permissions checks the operations of one client, and keeps the first denial.
+type permissions struct {
+	authorizer *authz.Authorizer
+	actor      audit.Actor
+	denial     error
+}
+
+func (p *permissions) need(op acl.Operation, resource acl.Resource) {
+	if p.denial != nil || p.authorizer.Allow(p.actor, op, resource) {
+		return
+	}
+	code := map[acl.ResourceType]*kerr.Error{acl.TypeTopic: kerr.TopicAuthorizationFailed, acl.TypeGroup: kerr.GroupAuthorizationFailed}[resource.Type]
+	p.denial = kafkaproto.Faultf(cmp.Or(code, kerr.ClusterAuthorizationFailed), "the restore needs %s permission on %s %.260q",
+		op, strings.ToLower(resource.Type.String()), resource.Name)
+}
+
+// authorizeCluster checks the permissions for users, ACLs, quotas, settings and schema ids.
+func authorizeCluster(authorizer *authz.Authorizer, actor audit.Actor) error {
+	p := permissions{authorizer: authorizer, actor: actor}
+	p.need(acl.Alter, acl.Cluster())
+	p.need(acl.AlterConfigs, acl.Cluster())
+	return p.denial
+}
+
+// authorize checks that a client could create the whole plan with Kafka's APIs. Jobs keep their old authors.
+func (pl *plan) authorize(authorizer *authz.Authorizer, actor audit.Actor) error {
+	p := permissions{authorizer, actor, authorizeCluster(authorizer, actor)}
+	create := func(topic string) {
+		if !authorizer.Permits(actor, acl.Create, acl.Cluster()) {
+			p.need(acl.Create, acl.Topic(topic))
+		}
+	}
+	for _, t := range pl.topics {
+		create(t.Name)
+		p.need(acl.Write, acl.Topic(t.Name))
+		if pl.old.Topic(t.Name).HasAckedRetention() {
+			p.need(acl.Delete, acl.Topic(t.Name))
+		}
+	}
+	for _, v := range pl.views {
+		create(v.Name)
+		p.need(acl.Read, acl.Topic(pl.old.Source(v).Name))
+	}
+	for id := range pl.old.ConfiguredGroups() {
+		p.need(acl.AlterConfigs, acl.Group(id))
+		if letters := pl.old.GroupConfig(id)[config.DeadLetterTopicKey]; letters != "" {
+			p.need(acl.Write, acl.Topic(letters))
+		}
+	}
+	for _, g := range pl.groups {
+		p.need(acl.Read, acl.Group(g.id))
+		for _, at := range g.positions {
+			p.need(acl.Read, acl.Topic(pl.old.TopicByID(at.Topic).Name))
+		}
+	}
+	for subject := range pl.old.Schemas().Subjects("") {
+		if topic := rules.Topic(subject); topic != "" {
+			p.need(acl.Write, acl.Topic(topic))
+		}
+	}
+	for settings := range pl.old.Schemas().AllSettings() {
+		if topic := rules.Topic(settings.Subject); topic != "" {
+			p.need(acl.AlterConfigs, acl.Topic(topic))
+		}
+	}
+	return p.denial
+}

@@ -1,0 +1,84 @@
+package field
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/selector"
+)
+
+const (
+	// maxAwaited bounds the topics that a note names.
+	maxAwaited = 10
+	// awaitedFor is how long a note outlasts the last attempt to read a record.
+	awaitedFor = 5 * time.Minute
+)
+
+// Resolver is a broker's source of schemas. It remembers the schemas that readers are waiting for.
+type Resolver struct {
+	source Source
+	clock  clock.Clock
+
+	mu      sync.Mutex
+	awaited map[string]awaited // by topic
+}
+
+type awaited struct {
+	ref  Ref
+	seen time.Time
+}
+
+// NewResolver returns a resolver that looks schemas up in source.
+func NewResolver(source Source, c clock.Clock) *Resolver {
+	return &Resolver{source: source, clock: c, awaited: make(map[string]awaited)}
+}
+
+// For returns the schemas for the records of a topic.
+func (r *Resolver) For(topic string) selector.Schemas {
+	return Source(func(ref Ref) (*format.Schema, error) {
+		schema, err := r.source(ref)
+		if err != nil {
+			r.await(topic, ref)
+		}
+		return schema, err
+	})
+}
+
+func (r *Resolver) await(topic string, ref Ref) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := r.clock.Now()
+	r.expire(now)
+	if _, listed := r.awaited[topic]; listed || len(r.awaited) < maxAwaited {
+		r.awaited[topic] = awaited{ref, now}
+	}
+}
+
+func (r *Resolver) expire(now time.Time) {
+	maps.DeleteFunc(r.awaited, func(_ string, a awaited) bool { return now.Sub(a.seen) > awaitedFor })
+}
+
+// Note names the schemas that readers have recently needed and that are still unavailable, or returns "".
+func (r *Resolver) Note() string {
+	r.mu.Lock()
+	r.expire(r.clock.Now())
+	all := maps.Clone(r.awaited)
+	r.mu.Unlock()
+	var notes []string
+	for _, topic := range slices.Sorted(maps.Keys(all)) {
+		if _, err := r.source(all[topic].ref); err != nil {
+			notes = append(notes, fmt.Sprintf("topic %s has records with schema %v: %v", topic, all[topic].ref, err))
+		}
+	}
+	if notes == nil {
+		return ""
+	}
+	return strings.Join(notes, "; ") + "; field filters wait at these records and lookups report them as skipped; " +
+		"import the schema with its id, or move the readers past the records"
+}

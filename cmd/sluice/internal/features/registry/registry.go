@@ -1,0 +1,200 @@
+package registry
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"hash/maphash"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/catalog"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/rules"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+)
+
+const (
+	// requestTimeout bounds the time that a request parses, compares and waits for the active controller.
+	requestTimeout = 25 * time.Second
+	// freshWithin is how long a read waits for a refresh before it uses the local image (S2).
+	freshWithin = 2 * time.Second
+	// retryPause separates two attempts to reach the active controller.
+	retryPause = 50 * time.Millisecond
+)
+
+// Options are the parts of the broker that the registry uses.
+type Options struct {
+	Image   func() *meta.Image
+	Submit  func(meta.Command, func(meta.Result, error))
+	Catalog *catalog.Catalog
+	// Following returns the topic that the registry follows in an image, or "".
+	Following  func(*meta.Image) string
+	Authorizer *authz.Authorizer // nil allows everything
+	Audit      *audit.Log        // may be nil
+	// ReadOnly is sluice.http.read.only.
+	ReadOnly bool
+}
+
+// Registry is the REST API of one broker.
+type Registry struct {
+	o Options
+	// writers makes the changes to one subject take turns, so that they do not conflict at the controller.
+	writers   [32]chan struct{}
+	seed      maphash.Seed
+	large     chan struct{}
+	responses [6]atomic.Int64 // by the first digit of the status
+}
+
+// New returns a registry.
+func New(o Options) *Registry {
+	r := &Registry{o: o, seed: maphash.MakeSeed(), large: make(chan struct{}, 2)}
+	for i := range r.writers {
+		r.writers[i] = make(chan struct{}, 1)
+	}
+	return r
+}
+
+// Responses returns the number of responses whose status begins with a digit from 2 to 5.
+func (r *Registry) Responses(class int) int64 { return r.responses[class].Load() }
+
+// outcome is what a handler has worked out on one image.
+type outcome struct {
+	body any
+	// change, if set, must succeed before the response. body may then be a func(id int32) any that runs afterwards.
+	change *meta.ChangeSchemas
+}
+
+// run calls the route's handler until its outcome holds.
+func (r *Registry) run(ctx context.Context, c *call) (any, error) {
+	fresh := c.route.kind == static
+	if c.route.kind == reads || c.route.kind == writes {
+		short, cancel := context.WithTimeout(ctx, freshWithin)
+		fresh = r.o.Catalog.AwaitRefresh(short) == nil
+		cancel()
+	}
+	var uncertain *outcome // of an attempt that may have been applied
+	for {
+		out, err := r.attempt(ctx, c, fresh)
+		var rejected *rules.Error
+		switch {
+		case errors.Is(err, errOverworked):
+			return nil, err
+		case errors.As(err, &rejected) && fresh && uncertain != nil && rejected.Code.Status() == 404:
+			return uncertain.body, nil // the deletion was applied
+		case errors.As(err, &rejected) && fresh, err == nil:
+			return out.body, err
+		case errors.Is(err, kerr.NotController), errors.Is(err, kerr.RequestTimedOut), ctx.Err() != nil:
+			if out.change != nil && len(out.change.Added) == 0 {
+				uncertain = &out
+			}
+		case rejected == nil && !errors.Is(err, kerr.InvalidUpdateVersion) && !errors.Is(err, errStale):
+			return nil, storeError(err)
+		}
+		if err := r.refresh(ctx); err != nil {
+			return nil, err
+		}
+		fresh = true
+	}
+}
+
+var errStale = errors.New("the local image may be out of date")
+
+func (r *Registry) attempt(ctx context.Context, c *call, fresh bool) (outcome, error) {
+	if c.route.kind == writes {
+		turn := r.writers[maphash.String(r.seed, c.subject)%uint64(len(r.writers))]
+		if err := acquire(ctx, turn); err != nil {
+			return outcome{}, err
+		}
+		defer func() { <-turn }()
+	}
+	out, err := r.handle(ctx, c)
+	switch {
+	case err != nil:
+		return outcome{}, err
+	case out.change == nil && !fresh && c.route.kind == writes && c.http.Method != "POST":
+		return out, errStale // a setting only seems to be in force
+	case out.change == nil:
+		return out, nil
+	case r.o.ReadOnly:
+		return outcome{}, rules.Errorf(rules.NotPermitted, "Changes are disabled on this broker by sluice.http.read.only=true.")
+	}
+	c.submitted = true
+	if err := c.image.FeatureLevel().Require(feature.Level6, "The schema registry"); err != nil {
+		return out, err
+	}
+	id, err := r.submit(ctx, *out.change)
+	if finish, ok := out.body.(func(int32) any); ok && err == nil {
+		out.body = finish(id)
+	}
+	return out, err
+}
+
+func (r *Registry) handle(ctx context.Context, c *call) (outcome, error) {
+	c.image = r.o.Image()
+	w := &work{ctx: ctx, slots: r.large, schemas: c.image.Schemas()}
+	defer w.end()
+	if err := w.admitBytes(len(c.body)); err != nil {
+		return outcome{}, err
+	}
+	c.State = rules.State{Schemas: w.schemas, Compile: r.o.Catalog.Compile, Admit: w.admit, Following: r.o.Following(c.image)}
+	out, err := c.route.handle(c)
+	if c.Admit = nil; w.err != nil { // The rules took a schema that was not admitted for one that cannot be parsed.
+		return outcome{}, w.err
+	}
+	return out, err
+}
+
+func acquire(ctx context.Context, slots chan struct{}) error {
+	select {
+	case slots <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (r *Registry) submit(ctx context.Context, cmd meta.ChangeSchemas) (id int32, err error) {
+	var changed meta.SchemasChanged
+	done := make(chan error, 1)
+	r.o.Submit(cmd, func(result meta.Result, err error) {
+		changed, _ = result.(meta.SchemasChanged)
+		done <- err
+	})
+	select {
+	case err := <-done:
+		return changed.ID, err
+	case <-ctx.Done():
+		return 0, ctx.Err()
+	}
+}
+
+// refresh keeps trying through a change of the active controller.
+func (r *Registry) refresh(ctx context.Context) error {
+	for ctx.Err() == nil {
+		if r.o.Catalog.AwaitRefresh(ctx) == nil {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(retryPause):
+		}
+	}
+	return rules.Errorf(rules.TimedOut, "The active controller did not respond within %v. A change may have been applied: repeat the request.", requestTimeout)
+}
+
+func storeError(err error) error {
+	text := *cmp.Or(kafkaproto.Message(err), new(err.Error()))
+	switch {
+	case errors.Is(err, kerr.DuplicateResource), errors.Is(err, kerr.UnsupportedVersion):
+		return rules.Errorf(rules.NotPermitted, "%s", text)
+	case errors.Is(err, kerr.PolicyViolation), errors.Is(err, kerr.InvalidRequest):
+		return rules.Errorf(rules.TooLarge, "%s", text)
+	}
+	return rules.Errorf(rules.StoreFailed, "Failed to store the change: %s", text)
+}

@@ -1,0 +1,307 @@
+package rules
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/catalog"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
+	"github.com/sluicelog/sluice/controller/meta"
+)
+
+// State is one state of the registry.
+type State struct {
+	Schemas *meta.Schemas
+	// Compile returns the parsed form of a registered definition.
+	Compile func(*meta.Schemas, *meta.Schema) (*format.Schema, error)
+	// Admit, if set, is called before a definition is parsed or taken from the cache. Its error ends that work.
+	Admit func(*meta.Schema) error
+	// Following names the topic that the registry follows. It is then read-only.
+	Following string
+}
+
+func (s State) admit(d *meta.Schema) error {
+	if s.Admit == nil {
+		return nil
+	}
+	return s.Admit(d)
+}
+
+// Parsed returns the parsed form of a registered definition.
+func (s State) Parsed(d *meta.Schema) (*format.Schema, error) {
+	if err := s.admit(d); err != nil {
+		return nil, err
+	}
+	return s.Compile(s.Schemas, d)
+}
+
+func (s State) parseNew(d *meta.Schema) (*format.Schema, error) {
+	if err := s.admit(d); err != nil {
+		return nil, err
+	}
+	return catalog.Parse(s.Schemas, d)
+}
+
+// Entry is a schema as requests, responses and the records of a _schemas topic hold it.
+type Entry struct {
+	Subject    string      `json:"subject,omitempty"`
+	Version    int32       `json:"version,omitempty"`
+	ID         int32       `json:"id,omitempty"`
+	GUID       string      `json:"guid,omitempty"`
+	Type       string      `json:"schemaType"`
+	References []Reference `json:"references,omitempty"`
+	Metadata   *Metadata   `json:"metadata,omitempty"`
+	RuleSet    *RuleSet    `json:"ruleSet,omitempty"`
+	Schema     string      `json:"schema"`
+	Deleted    bool        `json:"deleted,omitempty"`
+}
+
+// Reference names a version that a schema depends on.
+type Reference struct {
+	Name    string `json:"name"`
+	Subject string `json:"subject"`
+	Version int32  `json:"version"`
+}
+
+// EntryOf returns the entry of a definition, without a subject.
+func EntryOf(d *meta.Schema) Entry {
+	e := Entry{
+		ID: d.ID, GUID: d.GUID.String(), Type: d.Type, Schema: d.Text,
+		Metadata: restored[Metadata](d.Metadata), RuleSet: restored[RuleSet](d.RuleSet),
+	}
+	for _, r := range d.References {
+		e.References = append(e.References, Reference{r.Name, r.Subject, r.Version})
+	}
+	return e
+}
+
+// Definition returns the definition of a version.
+func (s State) Definition(v meta.SubjectVersion) *meta.Schema {
+	return s.Schemas.ByID(v.Context(), v.ID)
+}
+
+// Entry returns the entry of a version.
+func (s State) Entry(v meta.SubjectVersion) Entry {
+	e := EntryOf(s.Definition(v))
+	e.Subject, e.Version, e.Deleted = v.Subject, v.Version, v.Deleted
+	return e
+}
+
+// maxContractBytes limits the metadata and the rule set of a schema together, and a subject's configuration.
+const maxContractBytes = 256 << 10
+
+// candidate is a definition that is not registered yet.
+type candidate struct {
+	meta.Schema
+	parsed     *format.Schema // nil if Invalid is set
+	normalized string
+}
+
+// definitionOf converts an entry. It pins each reference to a version and an id, where that version exists.
+func (s State) definitionOf(context string, e *Entry) meta.Schema {
+	d := meta.Schema{
+		Context: context, Type: cmp.Or(e.Type, string(format.Avro)), Text: e.Schema,
+		Metadata: stored(mergeMetadata(e.Metadata)), RuleSet: stored(mergeRules(e.RuleSet)),
+	}
+	for _, r := range e.References {
+		ref := meta.SchemaReference{Name: r.Name, Subject: r.Subject, Version: r.Version}
+		if v, err := s.Version(d.Target(ref).Subject, r.Version, r.Version != Latest); err == nil {
+			ref.Version, ref.ID = v.Version, v.ID
+		}
+		d.References = append(d.References, ref)
+	}
+	return d
+}
+
+// checkRequest rejects what no mode accepts.
+func checkRequest(d *meta.Schema) error {
+	switch {
+	case strings.TrimSpace(d.Text) == "":
+		return Errorf(InvalidSchema, `Invalid schema: the field "schema" is empty. Send the schema as a JSON string.`)
+	case len(d.Text) > format.MaxSchemaBytes:
+		return Errorf(TooLarge, "The schema has %d bytes, and the limit is 1 MiB.", len(d.Text))
+	case len(d.Metadata)+len(d.RuleSet) > maxContractBytes:
+		return Errorf(TooLarge, "The metadata and the rule set exceed the limit of %d KiB.", maxContractBytes>>10)
+	case len(d.References) > format.MaxReferences:
+		return Errorf(InvalidSchema, "Invalid schema: it has %d references, and the limit is %d.", len(d.References), format.MaxReferences)
+	}
+	if _, err := format.ParseType(d.Type); err != nil {
+		return Errorf(InvalidSchema, "Invalid schema: %v", err)
+	}
+	for _, r := range d.References {
+		switch {
+		case r.Name == "" || len(r.Name) > maxSubjectBytes:
+			return Errorf(InvalidSchema, "Invalid schema: a reference needs a name of 1 to %d bytes.", maxSubjectBytes)
+		case r.ID == 0:
+			return Errorf(InvalidSchema, "Invalid schema: reference %.200q names version %d of subject %.260q, which does not exist. "+
+				"Register that schema first.", r.Name, r.Version, r.Subject)
+		}
+	}
+	return nil
+}
+
+// parse returns the candidate of a request, with the text that the registry would store.
+func (s State) parse(context string, e *Entry, normalize bool) (*candidate, error) {
+	c := &candidate{Schema: s.definitionOf(context, e)}
+	if err := checkRequest(&c.Schema); err != nil {
+		return nil, err
+	}
+	var err error
+	switch c.parsed, err = s.parseNew(&c.Schema); {
+	case errors.Is(err, format.ErrTooLarge):
+		return nil, Errorf(TooLarge, "Invalid schema: %v", err)
+	case err != nil:
+		return nil, Errorf(InvalidSchema, "Invalid schema: %v", err)
+	}
+	if c.Text, c.normalized = c.parsed.Canonical(), c.parsed.Normalized(); normalize {
+		c.Text, c.References = c.normalized, sortedReferences(c.References)
+	}
+	c.identify()
+	return c, checkRequest(&c.Schema)
+}
+
+func sortedReferences(references []meta.SchemaReference) []meta.SchemaReference {
+	return slices.Compact(slices.SortedFunc(slices.Values(references), func(a, b meta.SchemaReference) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))
+	}))
+}
+
+// identify sets the GUIDs.
+func (c *candidate) identify() {
+	c.GUID, c.NormalGUID = guidOf(&c.Schema), meta.SchemaGUID{}
+	if c.parsed == nil {
+		return
+	}
+	normal := c.Schema
+	normal.Text, normal.References = c.normalized, sortedReferences(c.References)
+	if guid := guidOf(&normal); guid != c.GUID {
+		c.NormalGUID = guid
+	}
+}
+
+// Imported returns the definition of an entry from another registry (R3). It keeps the entry's id and GUID. If the text
+// cannot be parsed, Invalid has the reason.
+func (s State) Imported(context string, e *Entry) meta.Schema {
+	c := candidate{Schema: s.definitionOf(context, e)}
+	var err error
+	if c.parsed, err = s.parseNew(&c.Schema); err == nil {
+		c.normalized = c.parsed.Normalized()
+	} else if !errors.Is(err, catalog.ErrMissingReference) { // In a compacted topic the reference may follow.
+		c.Invalid = strings.ToValidUTF8(fmt.Sprintf("%.300s", err), "?")
+	}
+	c.identify()
+	var guid meta.SchemaGUID
+	if c.ID = e.ID; guid.UnmarshalText([]byte(e.GUID)) == nil && guid != c.GUID && s.mayAdopt(&c.Schema, guid) {
+		c.GUID, c.NormalGUID = guid, cmp.Or(c.NormalGUID, c.GUID)
+	}
+	return c.Schema
+}
+
+// mayAdopt reports whether a definition may take a GUID that is not its hash. Otherwise an import could rebind a GUID, or a
+// purged id, whose GUID is all that identifies its definition.
+func (s State) mayAdopt(d *meta.Schema, guid meta.SchemaGUID) bool {
+	bound, other := s.Schemas.Bound(d.Context, d.ID), s.Schemas.ByGUID(guid)
+	return (bound == nil || !bound.Purged) && (other == nil || other.SameDefinition(d))
+}
+
+// sameReferences compares ids too, because a permanently deleted version's number can be used again.
+func sameReferences(a, b []meta.SchemaReference) bool {
+	return slices.EqualFunc(a, b, func(a, b meta.SchemaReference) bool {
+		return a.Name == b.Name && a.Subject == b.Subject && a.Version == b.Version && (a.ID == b.ID || a.ID == 0 || b.ID == 0)
+	})
+}
+
+// sameForm reports whether a registered definition has the candidate's parsed form, whatever its metadata and rules.
+func (s State) sameForm(c *candidate, d *meta.Schema, normalize bool) bool {
+	references := d.References
+	if normalize {
+		references = sortedReferences(references)
+	}
+	if d.Type != c.Type || !sameReferences(references, c.References) {
+		return false
+	}
+	if d.Text == c.Text {
+		return true
+	}
+	other, err := s.Parsed(d)
+	return err == nil && (other.Identity() == c.parsed.Identity() || normalize && other.Normalized() == c.normalized)
+}
+
+// Equal reports whether an entry from another registry has the text or the parsed form of a registered definition.
+func (s State) Equal(bound *meta.Schema, e *Entry) bool {
+	if d := s.definitionOf(bound.Context, e); bound.SameDefinition(&d) && sameReferences(bound.References, d.References) {
+		return true
+	}
+	c, err := s.parse(bound.Context, e, false)
+	return err == nil && c.Metadata == bound.Metadata && c.RuleSet == bound.RuleSet && s.sameForm(c, bound, false)
+}
+
+// equals returns the definitions of the candidate's context that equal it and are not hidden. An exact match is first.
+func (s State) equals(c *candidate, normalize bool) (found []*meta.Schema) {
+	for _, guid := range slices.Compact([]meta.SchemaGUID{c.GUID, cmp.Or(c.NormalGUID, c.GUID)}) {
+		for d := range s.Schemas.Matching(guid) {
+			if d.Context == c.Context && d.Metadata == c.Metadata && d.RuleSet == c.RuleSet && !s.Schemas.Hidden(d) && s.sameForm(c, d, normalize) {
+				found = append(found, d)
+			}
+		}
+	}
+	return found
+}
+
+// versionWith returns the newest version of a subject that has one of the definitions. It prefers a live version.
+func (s State) versionWith(subject string, definitions []*meta.Schema, deleted bool) (meta.SubjectVersion, bool) {
+	for _, d := range definitions {
+		if v, ok := s.Schemas.VersionWith(subject, d.ID); ok && !v.Deleted {
+			return v, true
+		}
+	}
+	for _, d := range definitions {
+		if v, ok := s.Schemas.VersionWith(subject, d.ID); ok && deleted {
+			return v, true
+		}
+	}
+	return meta.SubjectVersion{}, false
+}
+
+// maxScanned bounds the versions that a lookup compares one by one, after the index has no match.
+const maxScanned = 1000
+
+// Lookup returns the version of a subject that has a schema.
+func (s State) Lookup(subject string, e *Entry, normalize, deleted bool) (meta.SubjectVersion, error) {
+	latest, err := s.Version(subject, Latest, deleted)
+	if err != nil {
+		return latest, err
+	}
+	normalize = normalize || s.Config(subject).normalizes()
+	c, err := s.parse(latest.Context(), e, normalize)
+	if err != nil {
+		return latest, err
+	}
+	if v, ok := s.versionWith(subject, s.equals(c, normalize), deleted); ok {
+		return v, nil
+	}
+	scanned := 0
+	for v := range s.Schemas.Versions(subject) {
+		if scanned++; scanned > maxScanned {
+			break
+		}
+		d := s.Definition(v)
+		if (deleted || !v.Deleted) && (c.Metadata == "" || c.Metadata == d.Metadata) && (c.RuleSet == "" || c.RuleSet == d.RuleSet) &&
+			(s.sameForm(c, d, normalize) || s.inlines(c, d)) {
+			return v, nil
+		}
+	}
+	return latest, Errorf(NoSchema, "Schema not found")
+}
+
+// inlines reports whether an Avro candidate is a definition with its references written out.
+func (s State) inlines(c *candidate, d *meta.Schema) bool {
+	if c.Type != string(format.Avro) || len(c.References) > 0 || len(d.References) == 0 {
+		return false
+	}
+	other, err := s.Parsed(d)
+	return err == nil && other.Identity() == c.parsed.Identity()
+}

@@ -1,0 +1,231 @@
+package validation
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/field"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
+)
+
+// Compile returns the parsed form of a definition.
+type Compile func(*meta.Schemas, *meta.Schema) (*format.Schema, error)
+
+// Batch validates the records of one batch against one state of the registry.
+type Batch struct {
+	Topic   string
+	Rules   config.Validation
+	Image   *meta.Image
+	Compile Compile
+
+	// Unregistered is set when a record is rejected that a newer state of the registry might accept.
+	Unregistered bool
+
+	accepted     []accepted
+	inline       [2]accepted
+	keys, values usedSchemas
+	work         int
+}
+
+// accepted is a schema that an earlier record of the batch has used.
+type accepted struct {
+	ref    field.Ref
+	inKey  bool
+	schema *format.Schema // nil if only the id was needed
+	// perMessage means that the subject depends on the Protobuf message, which indexes selects.
+	perMessage bool
+	indexes    format.Indexes
+}
+
+// maxAccepted bounds the search in Batch.accepted.
+const maxAccepted = 16
+
+// Validate implements batch.Validator.
+func (b *Batch) Validate(r *batch.Record) error {
+	if b.Rules.Key != "" {
+		if err := b.part(r, true); err != nil {
+			return fmt.Errorf("key: %w", err)
+		}
+	}
+	if b.Rules.Value != "" {
+		if err := b.part(r, false); err != nil {
+			return fmt.Errorf("value: %w", err)
+		}
+	}
+	return nil
+}
+
+// Shortcut implements batch.Validator. Most batches use one schema, whose id alone decides.
+func (b *Batch) Shortcut(first *batch.Record) (s batch.Shortcut, ok bool) {
+	if b.Rules.Payload || first.HeaderCount() > 0 || b.Validate(first) != nil {
+		return s, false
+	}
+	for _, a := range b.accepted {
+		switch {
+		case a.perMessage || a.ref.ID == 0:
+			return s, false
+		case a.inKey:
+			s.Key = new(batch.Prefix(first.Key))
+		default:
+			s.Value = new(batch.Prefix(first.Value))
+		}
+	}
+	return s, (s.Key != nil) == (b.Rules.Key != "") && (s.Value != nil) == (b.Rules.Value != "")
+}
+
+func (b *Batch) part(r *batch.Record, inKey bool) error {
+	frame, null, err := field.FrameOf(r, inKey)
+	if null || err != nil {
+		return err
+	}
+	a := b.find(&frame, inKey)
+	if a == nil {
+		if a, err = b.accept(&frame, inKey); err != nil {
+			return err
+		}
+	}
+	if !b.Rules.Payload {
+		return nil
+	}
+	if b.work > maxWork {
+		return errTooMuchWork
+	}
+	work, err := validatePayload(a.schema, &frame)
+	if b.work += work; err != nil {
+		return fmt.Errorf("schema %v: %w", a.ref, err)
+	}
+	return nil
+}
+
+func (b *Batch) find(frame *format.Frame, inKey bool) *accepted {
+	for i := range b.accepted {
+		a := &b.accepted[i]
+		if a.ref.ID != frame.ID || a.inKey != inKey || a.ref.GUID != frame.GUID {
+			continue
+		}
+		if !a.perMessage {
+			return a
+		}
+		if indexes, _, err := frame.Protobuf(); err == nil && bytes.Equal(indexes, a.indexes) {
+			return a
+		}
+	}
+	return nil
+}
+
+func (b *Batch) accept(frame *format.Frame, inKey bool) (_ *accepted, err error) {
+	a := accepted{ref: field.RefOf(frame), inKey: inKey}
+	strategy, subject := b.Rules.Value, b.Topic+"-value"
+	if inKey {
+		strategy, subject = b.Rules.Key, b.Topic+"-key"
+	}
+	definition := b.definition(a.ref)
+	if err := b.weigh(definition, inKey, strategy); err != nil {
+		return nil, err
+	}
+	if strategy != config.TopicName {
+		if subject, err = b.recordName(&a, frame); err != nil {
+			return nil, err
+		}
+		if strategy == config.TopicRecordName {
+			subject = b.Topic + "-" + subject
+		}
+	}
+	if !b.isLive(subject, a.ref) {
+		return nil, b.unregistered(a.ref, fmt.Sprintf(" under subject %.200q", subject))
+	}
+	// A reader of fields would wait at an unparsable schema forever.
+	if a.schema == nil && (b.Rules.Payload || definition != nil && definition.Invalid != "" && b.fieldsAreRead(inKey)) {
+		if a.schema, err = b.compile(a.ref); err != nil {
+			return nil, err
+		}
+	}
+	if b.accepted == nil || len(b.accepted) == maxAccepted {
+		b.accepted = b.inline[:0]
+	}
+	b.accepted = append(b.accepted, a)
+	return &b.accepted[len(b.accepted)-1], nil
+}
+
+func (b *Batch) isLive(subject string, ref field.Ref) bool {
+	switch {
+	case strings.HasPrefix(subject, ":."): // the title of a JSON schema must not select another context
+		return false
+	case ref.ID == 0:
+		return b.Image.Schemas().LiveGUID(subject, meta.SchemaGUID(ref.GUID))
+	}
+	return b.Image.Schemas().Live(subject, ref.ID)
+}
+
+// recordName also sets what a holds of the schema.
+func (b *Batch) recordName(a *accepted, frame *format.Frame) (name string, err error) {
+	if a.schema, err = b.compile(a.ref); err != nil {
+		return "", err
+	}
+	if a.perMessage = a.schema.Type() == format.Protobuf; a.perMessage {
+		if a.indexes, _, err = frame.Protobuf(); err != nil {
+			return "", err
+		}
+	}
+	if name, err = a.schema.RecordNameAt(a.indexes); err == nil && name == "" {
+		err = errors.New("the topic's subject name strategy needs a record name or a title, and the schema has none")
+	}
+	if err != nil {
+		return "", fmt.Errorf("schema %v: %w", a.ref, err)
+	}
+	return name, nil
+}
+
+func (b *Batch) definition(ref field.Ref) *meta.Schema {
+	if ref.ID == 0 {
+		return b.Image.Schemas().ByGUID(meta.SchemaGUID(ref.GUID))
+	}
+	return b.Image.Schemas().ByID("", ref.ID)
+}
+
+func (b *Batch) compile(ref field.Ref) (*format.Schema, error) {
+	definition := b.definition(ref)
+	if definition == nil {
+		return nil, b.unregistered(ref, "")
+	}
+	schema, err := b.Compile(b.Image.Schemas(), definition)
+	if err != nil {
+		b.Unregistered = true // a reference may be missing
+		return nil, fmt.Errorf("schema %v cannot be parsed: %w", ref, err)
+	}
+	return schema, nil
+}
+
+func (b *Batch) unregistered(ref field.Ref, where string) error {
+	b.Unregistered = true
+	return fmt.Errorf("schema %v is not registered%s, or was deleted", ref, where)
+}
+
+// The memory that a JSON document takes while it is validated, for each of its bytes and each of its values.
+const (
+	jsonByteCost  = 4
+	jsonValueCost = 400
+)
+
+func validatePayload(schema *format.Schema, frame *format.Frame) (work int, err error) {
+	if schema.Type() == format.JSON { // the other formats are checked in place
+		values := 1
+		for _, separator := range [...]string{",", "[", "{"} {
+			values += bytes.Count(frame.Body, []byte(separator))
+		}
+		need := jsonByteCost*len(frame.Body) + jsonValueCost*values
+		if need > memory.MaxDecoded() {
+			return 0, fmt.Errorf("validating this JSON document takes about %d MiB, and the limit is %d MiB; raise sluice.memory.limit.bytes",
+				need>>20, memory.MaxDecoded()>>20)
+		}
+		reserved := memory.Documents.Reserve(need)
+		defer reserved.Release()
+	}
+	return schema.ValidateFrame(frame)
+}
