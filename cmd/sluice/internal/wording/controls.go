@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"strconv"
+	"strings"
 	"unicode"
 	"unicode/utf8"
 )
@@ -11,6 +13,19 @@ import (
 // IsControl reports whether r can command a terminal, end a line or reorder text.
 func IsControl(r rune) bool {
 	return unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp)
+}
+
+// Escape replaces control characters with Go's escape sequences, so that a text stays on one line.
+func Escape(text string) string {
+	var out strings.Builder
+	for _, r := range text {
+		if IsControl(r) {
+			out.WriteString(strings.Trim(strconv.QuoteRuneToASCII(r), "'"))
+		} else {
+			out.WriteRune(r)
+		}
+	}
+	return out.String()
 }
 
 // EscapeJSON escapes the control characters that encoding/json and slog leave in strings. The decoded values do not change.

@@ -1,0 +1,76 @@
+package host
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+)
+
+// Severity says whether a problem makes the cluster unhealthy.
+type Severity string
+
+const (
+	// Error means that a client cannot do what it could do before, or will not after the next restart.
+	Error Severity = "error"
+	// Warning is a risk. It does not change the exit status of sluice cluster health.
+	Warning Severity = "warning"
+)
+
+// Problem is something that needs an operator. It never affects readiness. docs/health.md lists the kinds.
+//
+// A client sees a problem if it may describe Group and at least one of Topics. A problem with neither needs Describe on
+// the cluster. Text and Remedy must therefore name no other topic or group. They must not name the reporting broker
+// either, unless it is the cause, because equal problems of several brokers are shown once.
+type Problem struct {
+	Kind     string   `json:"kind"`
+	Severity Severity `json:"severity"`
+	Text     string   `json:"text"`
+	Remedy   string   `json:"remedy"`
+	Group    string   `json:"group,omitempty"`
+	// Topics holds topics (orders) or partitions (orders/3). String appends them to Text.
+	Topics []string `json:"topics,omitempty"`
+}
+
+// String returns the text and some of the topics. Names and errors can come from users, so it escapes control characters.
+func (p Problem) String() string {
+	if len(p.Topics) == 0 {
+		return wording.Escape(p.Text)
+	}
+	return wording.Escape(p.Text + ": " + wording.SomeOf(p.Topics))
+}
+
+// Compare orders problems, errors first. It returns 0 if they differ in nothing but their topics.
+func (p Problem) Compare(o Problem) int {
+	return cmp.Or(cmp.Compare(p.Severity, o.Severity), cmp.Compare(p.Kind, o.Kind), cmp.Compare(p.Group, o.Group),
+		cmp.Compare(p.Text, o.Text), cmp.Compare(p.Remedy, o.Remedy))
+}
+
+// Merge sorts problems, and joins those that differ in nothing but their topics.
+func Merge(all []Problem) (merged []Problem) {
+	for _, p := range slices.SortedFunc(slices.Values(all), Problem.Compare) {
+		if last := len(merged) - 1; last >= 0 && merged[last].Compare(p) == 0 {
+			merged[last].Topics = append(merged[last].Topics, p.Topics...)
+		} else {
+			p.Topics = slices.Clone(p.Topics)
+			merged = append(merged, p)
+		}
+	}
+	for i := range merged {
+		slices.SortFunc(merged[i].Topics, compareNames)
+		merged[i].Topics = slices.Compact(merged[i].Topics)
+	}
+	return merged
+}
+
+// compareNames puts orders/9 before orders/10.
+func compareNames(a, b string) int {
+	return cmp.Or(cmp.Compare(TopicOf(a), TopicOf(b)), cmp.Compare(len(a), len(b)), cmp.Compare(a, b))
+}
+
+// TopicOf returns the topic of an element of Problem.Topics.
+func TopicOf(name string) string {
+	topic, _, _ := strings.Cut(name, "/")
+	return topic
+}
