@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
-	"github.com/sluicelog/sluice/kafkaproto/phases"
 )
 
 var errNoAuthorizer = kafkaproto.Faultf(kerr.SecurityDisabled, "No Authorizer is configured on the broker: set authorizer.class.name.")
@@ -23,17 +23,15 @@ func (b *Broker) describeACLs(r *Request) {
 		Type: acl.ResourceType(req.ResourceType), Name: req.ResourceName, Pattern: acl.Pattern(req.ResourcePatternType),
 		Principal: req.Principal, Host: req.Host, Operation: acl.Operation(req.Operation), Permission: acl.Permission(req.PermissionType),
 	}
-	_, explain := phases.Tag(&req.UnknownTags, authz.ExplainTag)
-	query, jobs := phases.Tag(&req.UnknownTags, authz.JobsTag)
 	switch err := filter.Validate(); {
 	case b.Authorizer == nil:
 		r.Respond(r.rejection(errNoAuthorizer))
 	case err != nil:
 		r.Respond(r.rejection(err))
-	case explain:
+	case ext.Explain.Has(&req.UnknownTags):
 		b.explainDecision(r, filter)
-	case jobs:
-		b.reportJobs(r, query)
+	case ext.Jobs.Has(&req.UnknownTags):
+		b.reportJobs(r, &req.UnknownTags)
 	default:
 		r.Respond(describedACLs(b.Controller.Image().ACLs().Find(filter)))
 	}
@@ -84,6 +82,6 @@ func (b *Broker) explainDecision(r *Request, f acl.Filter) {
 	}
 	b.surveyJobs(r, authz.JobQuery{MetadataOnly: f.Operation != acl.Read}, func(s *authz.Survey, _ error) { // the decision stands without the copies
 		x.Jobs = s.Using(f.Operation, resource)
-		r.Respond(taggedACLsResponse(authz.ExplainTag, x))
+		r.Respond(taggedACLsResponse(ext.Explain, x))
 	})
 }

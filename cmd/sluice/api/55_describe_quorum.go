@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/controllertag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -32,8 +32,8 @@ func (b *Broker) describeQuorum(r *Request) {
 				resp.ErrorCode, resp.ErrorMessage = kafkaproto.Code(err), kafkaproto.Message(err)
 			} else {
 				b.putQuorum(resp, &q)
-				if controllertag.Has(&req.UnknownTags) {
-					controllertag.PutVerdict(&resp.UnknownTags, q.Verdict)
+				if ext.Verdict.Has(&req.UnknownTags) {
+					ext.Verdict.Put(&resp.UnknownTags, q.Verdict)
 				}
 			}
 			r.Respond(resp)

@@ -4,22 +4,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/draintag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
 // unregisterBroker answers key 64, version 0: forgets a broker that will not come back. Replicas that
 // stand on it stay in their partitions, as in Kafka. One that runs is refused: Kafka's goes on as one
-// that nobody knows, and cannot even be stopped. With draintag, so is one that has replicas. ACL: Alter Cluster.
+// that nobody knows, and cannot even be stopped. With ext.IfEmpty, so is one that has replicas. ACL: Alter Cluster.
 func (b *Broker) unregisterBroker(r *Request) {
 	req := r.Body.(*kmsg.UnregisterBrokerRequest)
-	id, ifEmpty := kafkaproto.NodeID(req.BrokerID), draintag.Has(&req.UnknownTags)
+	id, ifEmpty := kafkaproto.NodeID(req.BrokerID), ext.IfEmpty.Has(&req.UnknownTags)
 	answer := func(_ meta.Result, err error) {
 		resp := kmsg.NewPtrUnregisterBrokerResponse()
 		resp.ErrorCode, resp.ErrorMessage = kafkaproto.Code(err), kafkaproto.Message(err)
 		if ifEmpty {
-			draintag.Set(&resp.UnknownTags)
+			ext.IfEmpty.Put(&resp.UnknownTags, ext.Empty{})
 		}
 		r.Respond(resp)
 	}

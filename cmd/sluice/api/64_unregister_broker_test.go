@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/draintag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -40,9 +40,9 @@ func TestUnregisterBrokerOnlyIfEmpty(t *testing.T) {
 	o.setDown(9, true)
 	c := r.dial()
 	describe := kmsg.NewPtrDescribeClusterRequest()
-	draintag.Set(&describe.UnknownTags)
-	counts := draintag.Get(&ask[*kmsg.DescribeClusterResponse](c, describe, 2).UnknownTags)
-	if counts[9] != (draintag.Count{Replicas: 2}) || counts[8].Replicas != 0 {
+	ext.ReplicaCounts.Ask(&describe.UnknownTags)
+	counts, _ := ext.ReplicaCounts.Get(&ask[*kmsg.DescribeClusterResponse](c, describe, 2).UnknownTags)
+	if counts[9] != (ext.Count{Replicas: 2}) || counts[8].Replicas != 0 {
 		t.Errorf("counts: %v", counts)
 	}
 	for _, x := range []struct {
@@ -53,11 +53,11 @@ func TestUnregisterBrokerOnlyIfEmpty(t *testing.T) {
 		req := kmsg.NewPtrUnregisterBrokerRequest()
 		req.BrokerID = x.id
 		if x.ifEmpty {
-			draintag.Set(&req.UnknownTags)
+			ext.IfEmpty.Ask(&req.UnknownTags)
 		}
 		resp := ask[*kmsg.UnregisterBrokerResponse](c, req, 0)
 		wantCode(t, "unregister", resp.ErrorCode, x.want)
-		if draintag.Has(&resp.UnknownTags) != x.ifEmpty {
+		if ext.IfEmpty.Has(&resp.UnknownTags) != x.ifEmpty {
 			t.Errorf("%+v: the response has %d tags", x, resp.UnknownTags.Len())
 		}
 	}

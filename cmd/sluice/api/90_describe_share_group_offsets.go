@@ -3,7 +3,7 @@ package api
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/queuetag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/share"
 )
@@ -20,8 +20,8 @@ func (b *Broker) describeShareGroupOffsets(r *Request) {
 		}
 	}
 	var tags kmsg.Tags
-	if queuetag.Has(&req.UnknownTags) {
-		queuetag.Put(&tags, r.visibleStuck(b.Shares.Stuck()))
+	if ext.StuckQueues.Has(&req.UnknownTags) {
+		ext.StuckQueues.Put(&tags, r.visibleStuck(b.Shares.Stuck()))
 	}
 	b.Shares.DescribeOffsets(req, func(resp *kmsg.DescribeShareGroupOffsetsResponse) {
 		resp.UnknownTags = tags
@@ -30,7 +30,7 @@ func (b *Broker) describeShareGroupOffsets(r *Request) {
 }
 
 // visibleStuck omits the groups and topics that the client may not describe, and details that reveal settings.
-func (r *Request) visibleStuck(all []share.Stuck) (visible []queuetag.Stuck) {
+func (r *Request) visibleStuck(all []share.Stuck) (visible []ext.Stuck) {
 	for _, s := range all {
 		if !r.permits(acl.Describe, acl.Group(s.Group)) || r.hides(s.Topic) {
 			continue
@@ -40,7 +40,7 @@ func (r *Request) visibleStuck(all []share.Stuck) (visible []queuetag.Stuck) {
 				r.hides(s.DeadLetterTopic)) {
 			s.Detail = ""
 		}
-		visible = append(visible, queuetag.Stuck{Group: s.Group, Topic: s.Topic, Partition: s.Partition, Cause: s.Cause, Detail: s.Detail})
+		visible = append(visible, ext.Stuck{Group: s.Group, Topic: s.Topic, Partition: s.Partition, Cause: s.Cause, Detail: s.Detail})
 	}
 	return visible
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/controllertag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -126,18 +126,18 @@ func (b *Broker) controllers(c *server.Conn) []brokerAddress {
 
 // tagControllers adds the dedicated controllers to a DescribeCluster response, if the request asks for them.
 func (b *Broker) tagControllers(r *Request, request, response *kmsg.Tags) {
-	if !controllertag.Has(request) || !r.permits(acl.Describe, acl.Cluster()) {
+	if !ext.Controllers.Has(request) || !r.permits(acl.Describe, acl.Cluster()) {
 		return
 	}
-	var all []controllertag.Controller
+	var all []ext.Controller
 	leader := b.Controller.Leadership().Leader
 	for _, n := range b.Controller.Image().Nodes() {
 		if !n.IsBroker() {
 			up := !n.Fenced && b.hears(n.ID)
-			all = append(all, controllertag.Controller{ID: int32(n.ID), Address: n.Peer, Rack: n.Rack, Up: up, Active: up && n.ID == leader})
+			all = append(all, ext.Controller{ID: int32(n.ID), Address: n.Peer, Rack: n.Rack, Up: up, Active: up && n.ID == leader})
 		}
 	}
-	controllertag.Put(response, all)
+	ext.Controllers.Put(response, all)
 }
 
 // hears is stricter than up, which takes every node to be up while this broker reaches no majority of them.

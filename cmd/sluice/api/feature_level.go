@@ -1,11 +1,10 @@
 package api
 
 import (
-	"encoding/json"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -31,18 +30,15 @@ func (b *Broker) checkBrokersReachable(cmd meta.UpdateFeatures) error {
 
 // addFeatureStatus adds the level of each registered broker to the response if the request asks for it.
 func (b *Broker) addFeatureStatus(req *kmsg.UpdateFeaturesRequest, resp *kmsg.UpdateFeaturesResponse) {
-	req.UnknownTags.Each(func(tag uint32, _ []byte) {
-		if tag != feature.StatusTag {
-			return
-		}
-		img := b.Controller.Image()
-		status := feature.Status{Finalized: img.FeatureLevel()}
-		for _, n := range img.Nodes() {
-			status.Brokers = append(status.Brokers, feature.BrokerStatus{
-				ID: n.ID, Supported: n.FeatureLevel(), Online: n.Active() && b.up(n.ID), Controller: !n.IsBroker(),
-			})
-		}
-		encoded, _ := json.Marshal(status) // numbers and booleans always encode
-		resp.UnknownTags.Set(tag, encoded)
-	})
+	if !ext.FeatureStatus.Has(&req.UnknownTags) {
+		return
+	}
+	img := b.Controller.Image()
+	status := feature.Status{Finalized: img.FeatureLevel()}
+	for _, n := range img.Nodes() {
+		status.Brokers = append(status.Brokers, feature.BrokerStatus{
+			ID: n.ID, Supported: n.FeatureLevel(), Online: n.Active() && b.up(n.ID), Controller: !n.IsBroker(),
+		})
+	}
+	ext.FeatureStatus.Put(&resp.UnknownTags, status)
 }

@@ -1,20 +1,22 @@
 package api
 
 import (
-	"encoding/json"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // reportJobs responds to a DescribeAcls request that has authz.JobsTag.
-func (b *Broker) reportJobs(r *Request, encoded []byte) {
-	var q authz.JobQuery
-	if len(encoded) > authz.MaxJobQueryBytes || json.Unmarshal(encoded, &q) != nil {
+func (b *Broker) reportJobs(r *Request, tags *kmsg.Tags) {
+	q, err := authz.JobQuery{}, ext.ErrAbsent
+	if ext.Jobs.Size(tags) <= authz.MaxJobQueryBytes {
+		q, err = ext.Jobs.Query(tags)
+	}
+	if err != nil {
 		r.Respond(r.rejection(kafkaproto.Faultf(kerr.InvalidRequest, "The query for jobs must be JSON of at most %d bytes.", authz.MaxJobQueryBytes)))
 		return
 	}
@@ -23,7 +25,7 @@ func (b *Broker) reportJobs(r *Request, encoded []byte) {
 		if err != nil {
 			report.Incomplete = "record copies of dead letters were not checked: " + err.Error()
 		}
-		r.Respond(taggedACLsResponse(authz.JobsTag, report))
+		r.Respond(taggedACLsResponse(ext.Jobs, report))
 	})
 }
 
@@ -47,9 +49,8 @@ func (b *Broker) surveyJobs(r *Request, q authz.JobQuery, done func(*authz.Surve
 	next(s.CopyingGroups())
 }
 
-func taggedACLsResponse[T authz.JobReport | authz.Explanation](tag uint32, value T) kmsg.Response {
-	encoded, _ := json.Marshal(value) // strings and booleans always encode
+func taggedACLsResponse[Q, R any](tag ext.Tag[Q, R], value R) kmsg.Response {
 	resp := kmsg.NewPtrDescribeACLsResponse()
-	resp.UnknownTags.Set(tag, encoded)
+	tag.Put(&resp.UnknownTags, value)
 	return resp
 }

@@ -5,14 +5,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/replicatag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
 // tagReplicas adds the replication state to each partition of a Metadata response, if the request asks for it.
 func (b *Broker) tagReplicas(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
-	if !replicatag.Has(&req.UnknownTags) {
+	if !ext.Replicas.Has(&req.UnknownTags) {
 		return
 	}
 	img := b.Controller.Image()
@@ -22,14 +22,14 @@ func (b *Broker) tagReplicas(req *kmsg.MetadataRequest, resp *kmsg.MetadataRespo
 			continue
 		}
 		for n := range min(len(topic.Partitions), len(t.Partitions)) {
-			replicatag.Put(&topic.Partitions[n].UnknownTags, b.replicaState(img, t, int32(n)))
+			ext.Replicas.Put(&topic.Partitions[n].UnknownTags, b.replicaState(img, t, int32(n)))
 		}
 	}
 }
 
-func (b *Broker) replicaState(img *meta.Image, t *meta.Topic, n int32) replicatag.State {
+func (b *Broker) replicaState(img *meta.Image, t *meta.Topic, n int32) ext.ReplicaState {
 	eligible, isPair := img.Eligibility(t, n)
-	state := replicatag.State{Failover: isPair && t.FailsOver(t.Settings(b.Config)), Intact: true}
+	state := ext.ReplicaState{Failover: isPair && t.FailsOver(t.Settings(b.Config)), Intact: true}
 	var caughtUp []kafkaproto.NodeID
 	if p := b.Engine.ByID(kafkaproto.PartitionID{Topic: t.ID, Partition: n}); p != nil {
 		verdict, leads := p.Replication()

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/changelog"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/registrytag"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/server"
 )
@@ -31,8 +31,8 @@ func (b *Broker) registryURL(c *server.Conn) string {
 
 // tagRegistry adds the registry's URL to a DescribeCluster response, if the request asks for it.
 func (b *Broker) tagRegistry(request, response *kmsg.Tags, c *server.Conn) {
-	if _, asked := registrytag.Get(request); asked && b.registryURL(c) != "" {
-		registrytag.Put(response, b.registryURL(c))
+	if ext.RegistryURL.Has(request) && b.registryURL(c) != "" {
+		ext.RegistryURL.Put(response, ext.Text(b.registryURL(c)))
 	}
 }
 

@@ -3,17 +3,17 @@ package api
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/draintag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
 // tagReplicaCounts adds each broker's number of replicas to a DescribeCluster response, if the request asks for them.
 // The same permission already shows a running broker's replicas in DescribeLogDirs.
 func (b *Broker) tagReplicaCounts(r *Request, request, response *kmsg.Tags) {
-	if !draintag.Has(request) || !r.permits(acl.Describe, acl.Cluster()) {
+	if !ext.ReplicaCounts.Has(request) || !r.permits(acl.Describe, acl.Cluster()) {
 		return
 	}
-	counts := draintag.Counts{}
+	counts := ext.Counts{}
 	for t := range b.Controller.Image().Topics() {
 		hidden := !r.permits(acl.Describe, acl.Topic(t.Name))
 		for _, p := range t.Partitions {
@@ -27,5 +27,5 @@ func (b *Broker) tagReplicaCounts(r *Request, request, response *kmsg.Tags) {
 			}
 		}
 	}
-	draintag.Put(response, counts)
+	ext.ReplicaCounts.Put(response, counts)
 }

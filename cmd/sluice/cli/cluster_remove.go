@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/draintag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 )
 
@@ -39,7 +39,7 @@ func (e *env) clusterRemoveCommand() *cobra.Command {
 				}
 				req := kmsg.NewPtrUnregisterBrokerRequest()
 				req.BrokerID = id
-				draintag.Set(&req.UnknownTags)
+				ext.IfEmpty.Ask(&req.UnknownTags)
 				resp, err := req.RequestWith(ctx, by)
 				if err != nil {
 					return err
@@ -55,7 +55,7 @@ func (e *env) clusterRemoveCommand() *cobra.Command {
 					return err
 				}
 				e.awaitVoters(ctx)
-				if draintag.Has(&resp.UnknownTags) {
+				if ext.IfEmpty.Has(&resp.UnknownTags) {
 					e.say("broker %d is removed; its data directory is no longer needed", id)
 				} else {
 					e.say("broker %d is removed; this cluster does not check for replicas of topics that you may not describe, "+

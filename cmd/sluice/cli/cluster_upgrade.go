@@ -3,7 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -101,18 +102,13 @@ func readFeatureStatus(ctx context.Context, c *client) (feature.Status, *kgo.Bro
 		broker := c.Broker(int(id))
 		req := kmsg.NewPtrUpdateFeaturesRequest()
 		req.ValidateOnly = true
-		req.UnknownTags.Set(feature.StatusTag, nil)
+		ext.FeatureStatus.Ask(&req.UnknownTags)
 		resp, err := sendUpdateFeatures(ctx, broker, req, "read the feature levels")
 		if err != nil {
 			firstErr = cmp.Or(firstErr, err)
 			continue
 		}
-		resp.UnknownTags.Each(func(tag uint32, value []byte) {
-			if tag == feature.StatusTag {
-				err = json.Unmarshal(value, &status)
-			}
-		})
-		if err != nil {
+		if status, err = ext.FeatureStatus.Get(&resp.UnknownTags); err != nil && !errors.Is(err, ext.ErrAbsent) {
 			return status, nil, fmt.Errorf("read the feature levels from broker %d: %w", id, err)
 		}
 		if status.Finalized > 0 {

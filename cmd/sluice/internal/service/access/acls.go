@@ -3,7 +3,6 @@ package access
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 	"github.com/sluicelog/sluice/controller/acl"
-	"github.com/sluicelog/sluice/kafkaproto/phases"
 )
 
 func responseError(action string, code int16, message *string) error {
@@ -133,7 +132,7 @@ func Explain(ctx context.Context, c *service.Client, principal, host string, op 
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.ResourceName = kmsg.ACLResourceType(r.Type), &r.Name
 	req.Operation, req.PermissionType = kmsg.ACLOperation(op), kmsg.ACLPermissionTypeAny
-	req.UnknownTags.Set(authz.ExplainTag, nil)
+	ext.Explain.Ask(&req.UnknownTags)
 	if principal != "" {
 		if err := checkPrincipal(principal); err != nil {
 			return x, err
@@ -147,11 +146,9 @@ func Explain(ctx context.Context, c *service.Client, principal, host string, op 
 	if err != nil {
 		return x, err
 	}
-	encoded, ok := phases.Tag(&resp.UnknownTags, authz.ExplainTag)
-	if !ok {
+	if !ext.Explain.Has(&resp.UnknownTags) {
 		return x, cmp.Or(responseError("explain", resp.ErrorCode, resp.ErrorMessage),
 			errors.New(`only a Sluice broker can explain a decision; "sluice acl list" shows the ACLs of a resource`))
 	}
-	err = json.Unmarshal(encoded, &x)
-	return x, err
+	return ext.Explain.Get(&resp.UnknownTags)
 }

@@ -2,7 +2,6 @@ package access
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -11,13 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
-	"github.com/sluicelog/sluice/kafkaproto/phases"
 )
 
 // ErrNoJobs means that the broker is Kafka or an older release.
@@ -25,13 +24,9 @@ var ErrNoJobs = errors.New("the broker does not report authors")
 
 // AskJobs sends one query to a broker.
 func AskJobs(ctx context.Context, broker kmsg.Requestor, q authz.JobQuery) (report authz.JobReport, err error) {
-	encoded, err := json.Marshal(q)
-	if err != nil {
-		return report, err
-	}
 	req := kmsg.NewPtrDescribeACLsRequest() // A broker that ignores the tag finds few ACLs with this filter.
 	req.ResourceType, req.Operation, req.PermissionType = kmsg.ACLResourceTypeCluster, kmsg.ACLOperationAll, kmsg.ACLPermissionTypeDeny
-	req.UnknownTags.Set(authz.JobsTag, encoded)
+	ext.Jobs.PutQuery(&req.UnknownTags, q)
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return report, err
@@ -39,12 +34,10 @@ func AskJobs(ctx context.Context, broker kmsg.Requestor, q authz.JobQuery) (repo
 	if err := responseError("list authors", resp.ErrorCode, resp.ErrorMessage); err != nil {
 		return report, err
 	}
-	encoded, ok := phases.Tag(&resp.UnknownTags, authz.JobsTag)
-	if !ok {
+	if !ext.Jobs.Has(&resp.UnknownTags) {
 		return report, ErrNoJobs
 	}
-	err = json.Unmarshal(encoded, &report)
-	return report, err
+	return ext.Jobs.Get(&resp.UnknownTags)
 }
 
 // Jobs returns the views, acked retention, dead letters and mirrors with their authors.

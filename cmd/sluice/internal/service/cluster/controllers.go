@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/controllertag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 )
 
 // ControllerStatus is a node with process.roles=controller.
@@ -23,7 +23,8 @@ const Down = "down"
 
 // loadControllers also corrects Controller: Metadata names a broker in place of a dedicated controller.
 func (v *View) loadControllers(ctx context.Context, resp *kmsg.DescribeClusterResponse) {
-	for _, c := range controllertag.Get(&resp.UnknownTags) {
+	all, _ := ext.Controllers.Get(&resp.UnknownTags)
+	for _, c := range all {
 		row := ControllerStatus{ID: c.ID, Address: c.Address, Rack: c.Rack, State: Down, Active: c.Active}
 		if c.Up {
 			row.State = Up
@@ -33,7 +34,7 @@ func (v *View) loadControllers(ctx context.Context, resp *kmsg.DescribeClusterRe
 		}
 		v.Controllers = append(v.Controllers, row)
 	}
-	if controllertag.Has(&resp.UnknownTags) { // The broker is Sluice, and the user may describe the cluster.
+	if ext.Controllers.Has(&resp.UnknownTags) { // The broker is Sluice, and the user may describe the cluster.
 		v.loadQuorum(ctx)
 	}
 }

@@ -1,7 +1,7 @@
 // Package cluster reports the status and health of a cluster to the command line, the HTTP API and the console.
 //
 // Inspect collects a View through the Kafka protocol, so it also works with Apache Kafka. The reports are pure functions
-// of a View. Sluice's leaders add their verdict on which replicas have caught up (package replicatag), which is the one
+// of a View. Sluice's leaders add their verdict on which replicas have caught up (ext.Replicas), which is the one
 // that /readyz and safe-to-restart use. Without it, the ISR decides.
 //
 // Goroutines: one per broker during a call, which waits for them.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/replicatag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 )
 
 func TestHealth(t *testing.T) {
@@ -13,7 +13,7 @@ func TestHealth(t *testing.T) {
 	offline := func(v *View, intact bool) {
 		for _, id := range []int32{2, 3} {
 			v.Broker(id).offline = map[Name]bool{name: true}
-			v.Broker(id).replicas = map[Name]replicatag.State{name: {Intact: intact}}
+			v.Broker(id).replicas = map[Name]ext.ReplicaState{name: {Intact: intact}}
 		}
 	}
 	for _, c := range []struct {
@@ -22,11 +22,11 @@ func TestHealth(t *testing.T) {
 	}{
 		{"healthy", "", "the only partition can be", "tolerate", func(*View, *Partition) {}},
 		{"in the ISR but lagging", "catching_up", "wait until the replicas have caught up", "restart", func(v *View, _ *Partition) {
-			v.Broker(1).replicas = map[Name]replicatag.State{name: {CaughtUp: []int32{1, 2}}}
+			v.Broker(1).replicas = map[Name]ext.ReplicaState{name: {CaughtUp: []int32{1, 2}}}
 		}},
 		{"a new leader waits for disk space", "disk_full disk_full catching_up", "0 of 1 partition can be read, 0 written", "wait",
 			func(v *View, _ *Partition) {
-				v.Broker(1).replicas, v.Broker(2).reserve = map[Name]replicatag.State{name: {Intact: true}}, 1
+				v.Broker(1).replicas, v.Broker(2).reserve = map[Name]ext.ReplicaState{name: {Intact: true}}, 1
 			}},
 		{"a reassignment is copying", "", "1 being reassigned", "wait", func(_ *View, p *Partition) {
 			p.InSync, p.adding = []int32{1}, []int32{2, 3}
@@ -34,7 +34,7 @@ func TestHealth(t *testing.T) {
 		{"election", "leaderless", "wait until the partitions have leaders", "can be read", func(_ *View, p *Partition) { p.InSync = nil }},
 		{"minority", "no_quorum", "0 written", "recover", func(_ *View, p *Partition) { p.InSync = []int32{1} }},
 		{"recovered", "under_replicated", "read and written", "writes fail", func(_ *View, p *Partition) {
-			p.InSync, p.minISR, p.state = []int32{1}, 2, replicatag.State{SoleVoter: true, Rebuilding: []int32{2, 3}}
+			p.InSync, p.minISR, p.state = []int32{1}, 2, ext.ReplicaState{SoleVoter: true, Rebuilding: []int32{2, 3}}
 		}},
 		{"minority during a rebuild", "no_quorum", "0 written", "recover", func(_ *View, p *Partition) {
 			p.InSync, p.state.Rebuilding = []int32{1}, []int32{2}

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/replicatag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 	"github.com/sluicelog/sluice/controller/config"
@@ -161,7 +161,7 @@ func (b *Broker) probeReplicas(ctx context.Context, at *kgo.Broker) error {
 	if err != nil {
 		return err
 	}
-	b.offline, b.leaderless, b.replicas = make(map[Name]bool), make(map[Name]bool), make(map[Name]replicatag.State)
+	b.offline, b.leaderless, b.replicas = make(map[Name]bool), make(map[Name]bool), make(map[Name]ext.ReplicaState)
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			name := Name{text(t.Topic), p.Partition}
@@ -171,7 +171,7 @@ func (b *Broker) probeReplicas(ctx context.Context, at *kgo.Broker) error {
 			if p.Leader < 0 {
 				b.leaderless[name] = true
 			}
-			if state, ok := replicatag.Get(&p.UnknownTags); ok {
+			if state, err := ext.Replicas.Get(&p.UnknownTags); err == nil {
 				b.replicas[name] = state
 			}
 		}

@@ -13,9 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/controllertag"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/draintag"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/replicatag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/controller/config"
 )
@@ -47,7 +45,7 @@ func (r Reassignments) Load(ctx context.Context, b *kgo.Broker) error {
 
 func taggedMetadata(ctx context.Context, b *kgo.Broker) (*kmsg.MetadataResponse, error) {
 	req := kmsg.NewPtrMetadataRequest()
-	replicatag.Put(&req.UnknownTags, replicatag.State{})
+	ext.Replicas.Ask(&req.UnknownTags)
 	return req.RequestWith(ctx, b)
 }
 
@@ -82,7 +80,7 @@ func load(ctx context.Context, b *kgo.Broker) (*View, error) {
 				Name: Name{text(t.Topic), row.Partition}, TopicID: t.TopicID, Leader: row.Leader, Replicas: row.Replicas,
 				InSync: row.ISR, internal: t.IsInternal,
 			}
-			if state, ok := replicatag.Get(&row.UnknownTags); ok {
+			if state, err := ext.Replicas.Get(&row.UnknownTags); err == nil {
 				p.state, v.Sluice = state, true
 			}
 			if m, ok := moves[p.Name]; ok {
@@ -159,11 +157,11 @@ func (v *View) loadBrokers(ctx context.Context, fallback []kmsg.MetadataResponse
 	}
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers = true
-	controllertag.Put(&req.UnknownTags, nil)
-	draintag.Set(&req.UnknownTags)
+	ext.Controllers.Ask(&req.UnknownTags)
+	ext.ReplicaCounts.Ask(&req.UnknownTags)
 	if resp, err := req.RequestWith(ctx, v.Source); err == nil && resp.ErrorCode == 0 {
 		v.loadControllers(ctx, resp)
-		v.Assigned = draintag.Get(&resp.UnknownTags)
+		v.Assigned, _ = ext.ReplicaCounts.Get(&resp.UnknownTags)
 		for _, b := range resp.Brokers {
 			add(b.NodeID, b.Host, b.Port, b.Rack, b.IsFenced)
 		}

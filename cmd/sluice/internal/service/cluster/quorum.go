@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/controllertag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/controller/quorum"
 )
 
@@ -24,10 +24,11 @@ func (v *View) loadQuorum(ctx context.Context) {
 	_, tp := quorum.MetadataPartition()
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: tp.Topic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{Partition: tp.Partition}}}}
-	controllertag.PutVerdict(&req.UnknownTags, quorum.Verdict{})
+	ext.Verdict.Ask(&req.UnknownTags)
 	resp, err := req.RequestWith(ctx, v.Source)
 	if err == nil {
-		v.verdict, err = controllertag.GetVerdict(&resp.UnknownTags), kerr.ErrorForCode(resp.ErrorCode)
+		v.verdict, _ = ext.Verdict.Get(&resp.UnknownTags)
+		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if err != nil && !errors.Is(err, kerr.ClusterAuthorizationFailed) || v.verdict.NoMajority {
 		v.Controller, v.verdict = -1, quorum.Verdict{}

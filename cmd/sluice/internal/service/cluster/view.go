@@ -6,8 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/draintag"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/replicatag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -31,7 +30,7 @@ type View struct {
 	DeniedTopics []string
 	// Assigned counts the replicas of all topics, including those that Partitions lacks. It is nil if the user may not
 	// describe the cluster, and for Apache Kafka and earlier releases.
-	Assigned draintag.Counts
+	Assigned ext.Counts
 
 	verdict     quorum.Verdict
 	ackedGroups map[string][]string // retention.acked.groups by topic
@@ -61,7 +60,7 @@ type Broker struct {
 	capacity      int64 // likewise
 	offline       map[Name]bool
 	leaderless    map[Name]bool // according to this broker
-	replicas      map[Name]replicatag.State
+	replicas      map[Name]ext.ReplicaState
 }
 
 func (b *Broker) diskFull() bool { return b.free < b.reserve }
@@ -108,7 +107,7 @@ type Partition struct {
 	minISR           int
 	internal         bool
 	leaderDown       bool
-	state            replicatag.State
+	state            ext.ReplicaState
 }
 
 // Target returns the replicas after any reassignment, with the preferred leader first.

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/queuetag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
@@ -50,7 +50,7 @@ func Stuck(ctx context.Context, c *service.Client, brokers []int32) ([]Problem, 
 		}
 		brokers = listed.NodeIDs()
 	}
-	found, errs := make([][]queuetag.Stuck, len(brokers)), make([]error, len(brokers))
+	found, errs := make([][]ext.Stuck, len(brokers)), make([]error, len(brokers))
 	var requests sync.WaitGroup
 	for i, id := range brokers {
 		requests.Go(func() { found[i], errs[i] = stuckOn(ctx, c, id) })
@@ -59,15 +59,15 @@ func Stuck(ctx context.Context, c *service.Client, brokers []int32) ([]Problem, 
 	return stuckProblems(slices.Concat(found...)), cmp.Or(errs...)
 }
 
-func stuckOn(ctx context.Context, c *service.Client, broker int32) ([]queuetag.Stuck, error) {
-	found, err := retry.Value(ctx, func() ([]queuetag.Stuck, error) {
+func stuckOn(ctx context.Context, c *service.Client, broker int32) ([]ext.Stuck, error) {
+	found, err := retry.Value(ctx, func() ([]ext.Stuck, error) {
 		req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
-		queuetag.Put(&req.UnknownTags, nil)
+		ext.StuckQueues.Ask(&req.UnknownTags)
 		resp, err := req.RequestWith(ctx, c.Broker(int(broker)))
-		if err != nil {
+		if err != nil || !ext.StuckQueues.Has(&resp.UnknownTags) {
 			return nil, err
 		}
-		return queuetag.Get(&resp.UnknownTags)
+		return ext.StuckQueues.Get(&resp.UnknownTags)
 	})
 	if err == nil || c.Groups().LacksShareGroups(ctx) {
 		return found, nil
@@ -84,11 +84,11 @@ func Unchecked(err error) Problem {
 }
 
 // stuckProblems returns one problem for the partitions of a group that have the same cause.
-func stuckProblems(all []queuetag.Stuck) (problems []Problem) {
-	byCause := func(a, b queuetag.Stuck) int {
+func stuckProblems(all []ext.Stuck) (problems []Problem) {
+	byCause := func(a, b ext.Stuck) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Cause, b.Cause), cmp.Compare(a.Detail, b.Detail))
 	}
-	slices.SortFunc(all, func(a, b queuetag.Stuck) int {
+	slices.SortFunc(all, func(a, b ext.Stuck) int {
 		return cmp.Or(byCause(a, b), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	for len(all) > 0 {

@@ -4,12 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/queuetag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/controller/share"
 )
 
 func TestStuckPartitionsAreGroupedByCause(t *testing.T) {
-	got := stuckProblems([]queuetag.Stuck{
+	got := stuckProblems([]ext.Stuck{
 		{Group: "b", Topic: "t", Partition: 2, Cause: share.Saturated},
 		{Group: "b", Topic: "t", Partition: 1, Cause: share.Unreadable, Detail: "seek to 7"},
 		{Group: "a", Topic: "t", Partition: 0, Cause: share.Saturated},
@@ -27,7 +27,7 @@ func TestStuckPartitionsAreGroupedByCause(t *testing.T) {
 }
 
 func TestDeadLettersOnAFullDiskNeedSpace(t *testing.T) {
-	got := stuckProblems([]queuetag.Stuck{{Group: "g", Topic: "t", Cause: share.DeadLettersFail, Detail: "the disk of broker 1 is nearly full"}})
+	got := stuckProblems([]ext.Stuck{{Group: "g", Topic: "t", Cause: share.DeadLettersFail, Detail: "the disk of broker 1 is nearly full"}})
 	if len(got) != 1 || !strings.Contains(got[0].Remedy, "enlarge the disk") {
 		t.Errorf("got %+v", got)
 	}

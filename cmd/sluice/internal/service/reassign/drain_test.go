@@ -3,7 +3,7 @@ package reassign
 import (
 	"testing"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/draintag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/logdirs"
 )
@@ -25,7 +25,7 @@ func TestHiddenTopicKeepsABrokerFromLookingEmpty(t *testing.T) {
 func TestDrainCountsHiddenReplicas(t *testing.T) {
 	v := &cluster.View{
 		Brokers:  []cluster.Broker{{ID: 1, State: cluster.Up}, {ID: 2, State: cluster.Fenced}},
-		Assigned: draintag.Counts{2: {Replicas: 3, Hidden: 2}},
+		Assigned: ext.Counts{2: {Replicas: 3, Hidden: 2}},
 	}
 	if d := PlanDrain(v, nil, []int32{2, 2}); d.Remaining != 3 || d.Hidden != 2 || d.Stuck() {
 		t.Errorf("broker 2: %+v", d)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/registrytag"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 )
 
@@ -55,11 +55,11 @@ func (r *Registry) CheckCluster(ctx context.Context, clusterID string) error {
 
 func registryURL(ctx context.Context, broker kmsg.Requestor) (string, *kmsg.DescribeClusterResponse, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
-	registrytag.Put(&req.UnknownTags, "")
+	ext.RegistryURL.Ask(&req.UnknownTags)
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return "", nil, err
 	}
-	url, _ := registrytag.Get(&resp.UnknownTags)
-	return url, resp, nil
+	url, _ := ext.RegistryURL.Get(&resp.UnknownTags)
+	return string(url), resp, nil
 }

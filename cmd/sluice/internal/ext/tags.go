@@ -1,0 +1,83 @@
+package ext
+
+import (
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/controller/quorum"
+	"github.com/sluicelog/sluice/controller/share"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+)
+
+// Tags of DescribeCluster.
+const (
+	// RegistryURL is the URL of the broker's schema registry, if it serves one. It needs no ACL.
+	RegistryURL Tag[Empty, Text] = 0x51E8
+	// Controllers lists the dedicated controllers, if the client has Describe on the cluster.
+	Controllers Tag[[]Controller, []Controller] = 0x51F2
+	// ReplicaCounts includes the topics that Metadata hides from the client, if it has Describe on the cluster.
+	ReplicaCounts Tag[Empty, Counts] = 0x51F3
+)
+
+// Tags of other requests.
+const (
+	// Replicas is a tag of a Metadata request, and of each partition in the response.
+	Replicas Tag[ReplicaState, ReplicaState] = 0x51E0
+	// StuckQueues, in DescribeShareGroupOffsets, lists the stuck share partitions that the broker leads, of any group.
+	StuckQueues Tag[[]Stuck, []Stuck] = 0x51E1
+	// Verdict is a tag of DescribeQuorum.
+	Verdict Tag[quorum.Verdict, quorum.Verdict] = 0x51F2
+	// IfEmpty, in UnregisterBroker, rejects a broker that has replicas with INELIGIBLE_REPLICA.
+	IfEmpty Tag[Empty, Empty] = 0x51F3
+	// FeatureStatus is a tag of UpdateFeatures.
+	FeatureStatus = Tag[Empty, feature.Status](feature.StatusTag)
+	// Explain is a tag of DescribeAcls.
+	Explain = Tag[Empty, authz.Explanation](authz.ExplainTag)
+	// Jobs is a tag of DescribeAcls.
+	Jobs = Tag[authz.JobQuery, authz.JobReport](authz.JobsTag)
+)
+
+// Controller is a node with process.roles=controller.
+type Controller struct {
+	ID      int32  `json:"id"`
+	Address string `json:"address"`
+	Rack    string `json:"rack"`
+	Up      bool   `json:"up"`
+	// Active is true for the leader of the metadata quorum.
+	Active bool `json:"active"`
+}
+
+// Count is a number of assigned replicas. It includes those of canceled reassignments until their leaders have removed them.
+type Count struct {
+	Replicas int `json:"replicas"`
+	// Hidden is the part of Replicas in topics that the client may not describe.
+	Hidden int `json:"hidden,omitempty"`
+}
+
+// Counts holds the brokers that have replicas, by id.
+type Counts map[int32]Count
+
+// ReplicaState is the replication state of a partition.
+type ReplicaState struct {
+	// CaughtUp lists the brokers whose replicas have caught up. Only the leader sets it.
+	CaughtUp []int32 `json:"caught_up,omitempty"`
+	// Failover is true if the partition has two replicas and may continue on one.
+	Failover bool `json:"failover,omitempty"`
+	// Eligible lists the brokers that hold every committed record of a two-replica partition.
+	Eligible []int32 `json:"eligible,omitempty"`
+	// Intact is true if the responding broker has no evidence that its own replica is corrupt or lost.
+	Intact bool `json:"intact,omitempty"`
+	// Lost lists the brokers whose replicas the controller has marked as lost, and Rebuilding those that have a replacement.
+	Lost       []int32 `json:"lost,omitempty"`
+	Rebuilding []int32 `json:"rebuilding,omitempty"`
+	// SoleVoter is true if the leader is the only voter, as after an unclean recovery. Only the leader sets it.
+	SoleVoter bool `json:"sole_voter,omitempty"`
+}
+
+// Stuck is a share partition that makes no progress.
+type Stuck struct {
+	Group     string      `json:"group"`
+	Topic     string      `json:"topic"`
+	Partition int32       `json:"partition"`
+	Cause     share.Cause `json:"cause"`
+	// Detail is empty if the client may not see it.
+	Detail string `json:"detail,omitempty"`
+}
