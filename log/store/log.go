@@ -277,8 +277,8 @@ func (l *Log) startSoloLocked() []journal.Record {
 		return nil // its terms are raft's
 	}
 	tiered := l.config.Load().Tiering.Enabled || l.remote.committed.Load() != nil // object names must not repeat
-	// After an outage, a term without batches may have lost them (S15).
-	reusable := !tiered && !l.store.outage && g.HardState.Term <= g.LastTerm()
+	// After an unclean stop, a term without batches may have lost them (S15). A volume can drop writes within one boot.
+	reusable := !tiered && !l.store.unclean && g.HardState.Term <= g.LastTerm()
 	if m.lastNoop != 0 && m.lastNoop == m.lastIndex && (m.started || reusable) {
 		m.started = true
 		return nil

@@ -35,3 +35,22 @@ func TestOutageIsKeptUntilCleared(t *testing.T) {
 	closeStore(t, open("second", false))
 	closeStore(t, open("third", false))
 }
+
+// A volume that is detached, or a virtual disk that drops its cache, loses writes although the boot id stays the same.
+func TestTermIsNotReusedAfterAnUncleanStop(t *testing.T) {
+	for seed := range uint64(8) {
+		disk := vfs.PowerLoss(seed)
+		s := openStore(t, salvageOptions(t, disk))
+		l := openLog(t, s, 1, Config{})
+		used := s.RaftTerm(l.ID())
+		appendTo(t, l, values(1, "not synced"))
+		disk = disk.Crash(vfs.PowerCrash)
+		_ = s.Close() // the disk is gone
+
+		s = openStore(t, salvageOptions(t, disk))
+		if l = openLog(t, s, 1, Config{}); s.RaftTerm(l.ID()) <= used {
+			t.Errorf("seed %d: the log ends at %d and continues in term %d", seed, l.EndOffset(), used)
+		}
+		closeStore(t, s)
+	}
+}

@@ -218,7 +218,7 @@ func (s *Store) openJournal(hasLogs bool) (*opening, error) {
 	s.journal = j
 	o.clean, o.raiseTerms = o.state.Clean && !o.lost, o.lost && !s.o.importing
 	o.sameBoot = o.state.BootID != "" && o.state.BootID == s.o.BootID
-	s.outage = !o.clean && !o.sameBoot
+	s.outage, s.unclean = !o.clean && !o.sameBoot, !o.clean
 	return o, nil
 }
 

@@ -121,6 +121,7 @@ type Store struct {
 	format    atomic.Int32 // the durable feature level of the directory
 	aside     aside
 	outage    bool
+	unclean   bool // the last run did not close the store
 	failed    atomic.Pointer[error]
 
 	lostJournal bool
