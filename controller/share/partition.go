@@ -131,10 +131,10 @@ func (p *partition) drop(err error) {
 		return
 	}
 	p.s.partitions.remove(p.key)
+	if p.expiry.holder != "" { // the limits must wait for the next opening, also while the broker stops
+		p.s.opening.hold(p.log, p.s.now().Steady)
+	}
 	if p.window != nil && errors.Is(err, errReopen) {
-		if p.expiry.holder != "" {
-			p.s.opening.hold(p.log, p.s.now().Steady)
-		}
 		p.s.router.Send(state.Request{Op: state.Load, Key: p.key}, 0, func(state.Response) {})
 	}
 	p.dropped, p.window = err, nil

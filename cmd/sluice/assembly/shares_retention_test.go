@@ -98,6 +98,20 @@ func TestRetentionLimitWritesLettersForWaitingRecords(t *testing.T) {
 	}
 }
 
+func TestRetentionLimitWaitsWhileTheBrokerStops(t *testing.T) {
+	runQueue(t, func(q *queue) {
+		q.createLetterTopic()
+		q.set(meta.ResourceTopic, "jobs", "retention.ms=600000")
+		q.produce(fmt.Sprint("a@", time.Now().Add(time.Hour).UnixMilli()))
+		q.expect("")
+		time.Sleep(5 * time.Minute)
+		q.StopCoordinators()
+		if time.Sleep(20 * time.Minute); q.jobs().LogStart() != 0 {
+			q.Errorf("the delayed job was deleted without a dead letter: log start %d", q.jobs().LogStart())
+		}
+	}, append([]string{"share.delay.header=at"}, withCopies...)...)
+}
+
 func TestRetentionLimitDoesNotWaitForFailingLetters(t *testing.T) {
 	runQueue(t, func(q *queue) {
 		q.set(meta.ResourceTopic, "jobs", "retention.ms=60000")
