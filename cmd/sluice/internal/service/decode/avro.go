@@ -1,208 +1,196 @@
 package decode
 
 import (
-	"cmp"
+	"bytes"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
-	"strings"
 
-	"github.com/twmb/avro"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
 )
 
-type avroCodec struct {
-	schema *avro.Schema
-	root   *avro.SchemaNode
-	// targets maps each reference to the definition of its type.
-	targets map[*avro.SchemaNode]*avro.SchemaNode
+type avroCodec struct{ root *format.AvroNode }
+
+func (avroCodec) format() Format { return Avro }
+
+func (c avroCodec) measure(payload []byte, limit int) (int, error) {
+	p := avroPrinter{rest: payload, limit: limit}
+	if p.value(c.root, 0); p.err == nil && len(p.rest) > 0 {
+		p.err = fmt.Errorf("%d bytes follow the end of the value", len(p.rest))
+	}
+	return p.size + len(payload), p.err
 }
 
-// compileAvro accepts the references in any order.
-func compileAvro(text string, references []string) (codec, error) {
-	var cache avro.SchemaCache
-	named := map[string]*avro.SchemaNode{}
-	conversions := avroConversions(func(record string) []avro.SchemaField {
-		return cmp.Or(named[record], named["."+record]).Fields
-	})
-	for {
-		schema, err := cache.Parse(text, conversions...)
-		if err == nil {
-			c := &avroCodec{schema: schema, root: schema.Root(), targets: map[*avro.SchemaNode]*avro.SchemaNode{}}
-			c.link(c.root, "", named)
-			return c, nil
-		}
-		before := len(references)
-		references = slices.DeleteFunc(references, func(text string) bool {
-			_, err := cache.Parse(text, conversions...)
-			return err == nil
-		})
-		if len(references) == before {
-			return nil, err
-		}
-	}
-}
-
-func (c *avroCodec) link(n *avro.SchemaNode, namespace string, named map[string]*avro.SchemaNode) {
-	fullName := func(namespace, name string) string {
-		if strings.Contains(name, ".") {
-			return name
-		}
-		return namespace + "." + name
-	}
-	switch n.Type {
-	case "record", "error", "enum", "fixed":
-		name := fullName(n.Namespace, n.Name)
-		named[name] = n
-		for i := range n.Fields {
-			c.link(&n.Fields[i].Type, name[:strings.LastIndex(name, ".")], named)
-		}
-	case "array":
-		c.link(n.Items, namespace, named)
-	case "map":
-		c.link(n.Values, namespace, named)
-	case "union":
-		for i := range n.Branches {
-			c.link(&n.Branches[i], namespace, named)
-		}
-	default:
-		if c.targets[n] = named[fullName(namespace, n.Type)]; c.targets[n] == nil {
-			c.targets[n] = named[fullName("", n.Type)]
-		}
-	}
-}
-
-func (*avroCodec) format() Format { return Avro }
-
-func (c *avroCodec) measure(payload []byte, limit int) (int, error) {
-	m := avroMeter{codec: c, rest: payload, limit: limit}
-	if m.value(c.root, 0); m.err == nil && len(m.rest) > 0 {
-		m.err = fmt.Errorf("%d bytes follow the end of the value", len(m.rest))
-	}
-	return m.size + len(payload), m.err
-}
-
-func (c *avroCodec) toJSON(payload []byte) ([]byte, error) {
-	var v any
-	if _, err := c.schema.Decode(payload, &v); err != nil {
-		return nil, err
-	}
-	return avroJSON(v)
+func (c avroCodec) toJSON(payload []byte) ([]byte, error) {
+	p := avroPrinter{rest: payload, limit: maxDecodedBytes}
+	p.enc = json.NewEncoder(&p.out)
+	p.enc.SetEscapeHTML(false)
+	p.value(c.root, 0)
+	return p.out.Bytes(), p.err
 }
 
 var errAvroMismatch = errors.New("the value does not match the schema")
 
-// avroMeter estimates the decoded size of a payload before the library allocates it. Nulls and field names take no
-// bytes in Avro, so the size of the payload does not bound the result.
-type avroMeter struct {
-	codec *avroCodec
-	rest  []byte
-	size  int
-	limit int
-	err   error
+// The largest decimal that AvroNode.Shown converts.
+const (
+	maxDecimalBytes = 32 << 10
+	maxDecimalScale = 1 << 16
+)
+
+// avroPrinter writes a payload as JSON, and estimates the memory for that. Nulls and field names take no bytes in Avro,
+// so the size of the payload does not bound the result.
+type avroPrinter struct {
+	rest        []byte
+	size, limit int
+	err         error // the first one; reads then return zeros
+	out         bytes.Buffer
+	enc         *json.Encoder // writes to out; nil if the printer only measures
 }
 
-func (m *avroMeter) value(n *avro.SchemaNode, depth int) {
+func (p *avroPrinter) value(n *format.AvroNode, depth int) {
 	const overhead = 32
-	if m.size += overhead; m.size > m.limit || depth > maxDepth {
-		m.err = errTooLarge
+	if p.size += overhead + n.Scale; p.err == nil && (p.size > p.limit || depth > maxDepth) {
+		p.err = errTooLarge
 	}
-	if m.err != nil {
+	if p.err != nil {
 		return
 	}
-	switch n.Type {
-	case "null":
-	case "boolean":
-		m.skip(1)
-	case "int", "long":
-		m.long()
-	case "float":
-		m.skip(4)
-	case "double":
-		m.skip(8)
-	case "string", "bytes":
-		m.bytes(n, m.long())
-	case "fixed":
-		m.bytes(n, int64(n.Size))
-	case "enum":
-		if i := m.index(len(n.Symbols)); m.err == nil {
-			m.size += len(n.Symbols[i])
+	switch n.Kind {
+	case format.AvroUnion:
+		if i := p.index(len(n.Branches)); p.err == nil {
+			p.value(n.Branches[i], depth)
 		}
-	case "union":
-		if i := m.index(len(n.Branches)); m.err == nil {
-			m.value(&n.Branches[i], depth)
+	case format.AvroRecord:
+		p.write("{")
+		for i := 0; i < len(n.Fields) && p.err == nil; i++ {
+			p.size += len(n.Fields[i].Name) + overhead
+			p.name(i, n.Fields[i].Name)
+			p.value(n.Fields[i].Type, depth+1)
 		}
-	case "record", "error":
-		for i := range n.Fields {
-			m.size += len(n.Fields[i].Name) + overhead
-			m.value(&n.Fields[i].Type, depth+1)
-		}
-	case "array", "map":
-		m.blocks(n, depth+1)
+		p.write("}")
+	case format.AvroArray:
+		p.write("[")
+		p.blocks(func(i int) {
+			p.write(","[:min(i, 1)])
+			p.value(n.Items, depth+1)
+		})
+		p.write("]")
+	case format.AvroMap:
+		p.entries(n.Items, depth+1)
 	default:
-		if target := m.codec.targets[n]; target != nil {
-			m.value(target, depth)
-		} else {
-			m.err = fmt.Errorf("type %q is used before it is defined", n.Type)
+		if number, raw := p.scalar(n); p.enc != nil && p.err == nil {
+			p.encode(n.Shown(number, raw))
 		}
 	}
 }
 
-// maxDecimalBytes is the longest decimal that avro.RatFromBytes converts. It returns zero for a longer one.
-const maxDecimalBytes = 32 << 10
-
-func (m *avroMeter) bytes(n *avro.SchemaNode, length int64) {
-	if m.skip(length); n.LogicalType != "decimal" {
-		return
+func (p *avroPrinter) scalar(n *format.AvroNode) (number int64, raw []byte) {
+	switch n.Kind {
+	case format.AvroInt, format.AvroLong:
+		if number = p.long(); n.Kind == format.AvroInt && number != int64(int32(number)) {
+			p.err = errAvroMismatch
+		}
+	case format.AvroEnum:
+		if number = p.index(len(n.Symbols)); p.err == nil {
+			p.size += len(n.Symbols[number])
+		}
+	case format.AvroString, format.AvroBytes:
+		raw = p.take(p.long())
+	case format.AvroBoolean:
+		raw = p.take(1)
+	case format.AvroFloat:
+		raw = p.take(4)
+	case format.AvroDouble:
+		raw = p.take(8)
+	default:
+		raw = p.take(int64(n.Size))
 	}
-	if m.size += n.Scale; length > maxDecimalBytes {
-		m.err = errTooLarge
+	if n.Logical == "decimal" && (len(raw) > maxDecimalBytes || n.Scale > maxDecimalScale) {
+		p.err = errTooLarge
 	}
+	return number, raw
 }
 
-func (m *avroMeter) blocks(n *avro.SchemaNode, depth int) {
-	for count := m.long(); count != 0; count = m.long() {
+// entries prints a map in the order of its keys. The last entry with a key counts.
+func (p *avroPrinter) entries(values *format.AvroNode, depth int) {
+	texts := map[string]string{}
+	p.blocks(func(int) {
+		key, start := p.take(p.long()), p.out.Len()
+		if p.value(values, depth); p.enc != nil {
+			texts[string(key)] = string(p.out.Bytes()[start:])
+			p.out.Truncate(start)
+		}
+	})
+	p.write("{")
+	for i, key := range slices.Sorted(maps.Keys(texts)) {
+		p.name(i, key)
+		p.write(texts[key])
+	}
+	p.write("}")
+}
+
+func (p *avroPrinter) blocks(item func(index int)) {
+	for i, count := 0, p.long(); count != 0; count = p.long() {
 		if count < 0 {
 			count = -count
-			m.long() // A negative count is followed by the size of the block.
+			p.long() // A negative count is followed by the size of the block.
 		}
-		for ; count > 0 && m.err == nil; count-- {
-			if n.Type == "array" {
-				m.value(n.Items, depth)
-				continue
-			}
-			m.skip(m.long())
-			m.value(n.Values, depth)
+		for ; count != 0 && p.err == nil; i, count = i+1, count-1 {
+			item(i)
 		}
 	}
 }
 
-// long returns zero after an error.
-func (m *avroMeter) long() int64 {
-	if m.err != nil {
-		return 0
+func (p *avroPrinter) write(text string) {
+	if p.enc != nil {
+		p.out.WriteString(text)
 	}
-	v, n := binary.Varint(m.rest)
-	if n <= 0 {
-		m.err = errAvroMismatch
-		return 0
-	}
-	m.rest = m.rest[n:]
-	return v
 }
 
-func (m *avroMeter) index(length int) int64 {
-	i := m.long()
-	if i < 0 || i >= int64(length) {
-		m.err = errAvroMismatch
+// name starts member i of an object.
+func (p *avroPrinter) name(i int, name string) {
+	if p.enc != nil && p.err == nil {
+		p.write(","[:min(i, 1)])
+		p.encode(name)
+		p.write(":")
 	}
+}
+
+func (p *avroPrinter) encode(v any) {
+	if p.err = p.enc.Encode(v); p.err == nil {
+		p.out.Truncate(p.out.Len() - 1) // The encoder adds a newline.
+	}
+}
+
+func (p *avroPrinter) long() int64 {
+	v, n := binary.Varint(p.rest)
+	if p.require(n > 0) {
+		p.rest = p.rest[n:]
+		return v
+	}
+	return 0
+}
+
+func (p *avroPrinter) index(length int) int64 {
+	i := p.long()
+	p.require(i >= 0 && i < int64(length))
 	return i
 }
 
-func (m *avroMeter) skip(n int64) {
-	if n < 0 || n > int64(len(m.rest)) {
-		m.err = errAvroMismatch
-		return
+func (p *avroPrinter) take(n int64) (b []byte) {
+	if p.require(n >= 0 && n <= int64(len(p.rest))) {
+		b, p.rest = p.rest[:n], p.rest[n:]
 	}
-	m.rest = m.rest[n:]
+	return b
+}
+
+// require reports whether the payload matches the schema so far.
+func (p *avroPrinter) require(ok bool) bool {
+	if !ok && p.err == nil {
+		p.err = errAvroMismatch
+	}
+	return p.err == nil
 }

@@ -37,18 +37,14 @@ type compiled struct {
 
 func compile(d schemas.Definition) (c *compiled, err error) {
 	c = &compiled{codec: jsonCodec{}, parsed: sync.OnceValues(d.Parse), textBytes: d.Bytes()}
-	switch d.Type {
-	case format.Avro:
-		var texts []string
-		for _, ref := range d.References {
-			texts = append(texts, ref.Text)
-		}
-		c.codec, err = compileAvro(d.Text, texts)
-	case format.Protobuf:
-		var parsed *format.Schema
-		if parsed, err = c.parsed(); err == nil {
-			c.codec, err = newProtobufCodec(parsed)
-		}
+	if d.Type == format.JSON {
+		return c, nil
+	}
+	parsed, err := c.parsed()
+	if err == nil && d.Type == format.Avro {
+		c.codec = avroCodec{parsed.Avro()}
+	} else if err == nil {
+		c.codec, err = newProtobufCodec(parsed)
 	}
 	return c, err
 }

@@ -28,7 +28,7 @@ func TestEncodeAcceptsDecodedAvro(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		decoder, err := compileAvro(c[0], nil)
+		decoder, err := compileAvro(c[0])
 		if err != nil {
 			t.Fatal(err)
 		}

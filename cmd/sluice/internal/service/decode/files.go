@@ -41,9 +41,15 @@ func loadFile(dir fs.FS, id int) (d schemas.Definition, err error) {
 	return d, errNoFile
 }
 
-// loadAvroFile uses the Avro files without an ID as references.
+// loadAvroFile uses the Avro files without an ID as references, if the schema needs any.
 func loadAvroFile(dir fs.FS, name string, entries []fs.DirEntry) (d schemas.Definition, err error) {
 	d.Type = format.Avro
+	if d.Text, err = readSchema(dir, name); err != nil {
+		return d, err
+	}
+	if _, err := d.Parse(); err == nil {
+		return d, nil
+	}
 	for _, e := range entries {
 		if fileID(e.Name()) != 0 || path.Ext(e.Name()) != ".avsc" {
 			continue
@@ -56,8 +62,7 @@ func loadAvroFile(dir fs.FS, name string, entries []fs.DirEntry) (d schemas.Defi
 			return d, err
 		}
 	}
-	d.Text, err = readSchema(dir, name)
-	return d, err
+	return d, nil
 }
 
 // loadProtobufFile follows the imports. It leaves syntax errors and missing files to the compiler, which has built-in ones.

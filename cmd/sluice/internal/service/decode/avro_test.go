@@ -3,7 +3,15 @@ package decode
 import (
 	"strings"
 	"testing"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 )
+
+func compileAvro(text string) (codec, error) {
+	c, err := compile(schemas.Definition{Type: format.Avro, Text: text})
+	return c.codec, err
+}
 
 func TestAvroLogicalTypes(t *testing.T) {
 	logical := func(base, name string) string { return `{"type":"` + base + `","logicalType":"` + name + `"}` }
@@ -31,7 +39,7 @@ func TestAvroLogicalTypes(t *testing.T) {
 		{`{"type":"array","items":"float"}`, "\x04\x00\x00\xc0\x7f\xcd\xcc\xcc\x3d\x00", `["NaN",0.1]`},
 		{`"string"`, "\x06<\"\n", `"<\"\n"`},
 	} {
-		codec, err := compileAvro(c.schema, nil)
+		codec, err := compileAvro(c.schema)
 		if err != nil {
 			t.Errorf("%s: %v", c.schema, err)
 			continue
@@ -43,7 +51,7 @@ func TestAvroLogicalTypes(t *testing.T) {
 }
 
 func TestAvroDecimalsCountTowardsTheSizeLimit(t *testing.T) {
-	codec, err := compileAvro(`{"type":"array","items":{"type":"bytes","logicalType":"decimal","precision":60000,"scale":60000}}`, nil)
+	codec, err := compileAvro(`{"type":"array","items":{"type":"bytes","logicalType":"decimal","precision":60000,"scale":60000}}`)
 	if err != nil {
 		t.Fatal(err)
 	}
