@@ -249,6 +249,12 @@ func (c *Controller) Submit(cmd meta.Command, reply func(meta.Result, error)) {
 	}
 }
 
+// Refresh calls done, like the reply of Submit, once Image contains everything that was committed before the call. The
+// response to a command that changes nothing guarantees that.
+func (c *Controller) Refresh(done func(error)) {
+	c.Submit(meta.DeleteTopics{}, func(_ meta.Result, err error) { done(err) })
+}
+
 // enqueue gives a request to the loop; false when the controller is closed.
 func (c *Controller) enqueue(q request) bool {
 	c.mu.Lock()

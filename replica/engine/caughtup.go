@@ -68,7 +68,7 @@ func (e *Engine) session(n kafkaproto.NodeID) uint64 {
 
 // Replication returns false unless this broker leads the partition and is ready.
 func (p *Partition) Replication() (Replication, bool) {
-	if !p.Leadership().Ready || p.Offline() != nil {
+	if !p.Serving() {
 		return Replication{}, false
 	}
 	out := Replication{CaughtUp: slices.Clone(p.self)}

@@ -71,6 +71,9 @@ func (p *Partition) Leadership() Leadership {
 	return Leadership{Leader: p.self[0], Epoch: p.log.Term(), Leading: true, Ready: true, InSync: p.self}
 }
 
+// Serving reports whether this broker is the ready leader of the partition, and its log is online.
+func (p *Partition) Serving() bool { return p.Leadership().Ready && p.Offline() == nil }
+
 // isReplica tells whether the replica here is the one with this id, where both are known.
 func (p *Partition) isReplica(id uint64) bool {
 	was := p.replica.Load()

@@ -24,6 +24,12 @@ type Call func(ctx context.Context, from kafkaproto.NodeID, body []byte) ([]byte
 // Stream answers one method of transport.OpenStream.
 type Stream func(ctx context.Context, from kafkaproto.NodeID, body []byte) (io.ReadCloser, error)
 
+// Router serves methods whose handlers are added while the member runs.
+type Router interface {
+	ServeCall(ctx context.Context, from kafkaproto.NodeID, method uint16, body []byte) ([]byte, error)
+	ServeStream(ctx context.Context, from kafkaproto.NodeID, method uint16, body []byte) (io.ReadCloser, error)
+}
+
 // Options is what a member is made of.
 type Options struct {
 	Self        kafkaproto.NodeID
@@ -39,6 +45,8 @@ type Options struct {
 	// Calls and Streams are what the layers above answer, by method.
 	Calls   map[uint16]Call
 	Streams map[uint16]Stream
+	// Router serves all other methods. It may be nil.
+	Router Router
 	// OnChange is told, without locks held, that Leader, InSync or Up may answer otherwise than before.
 	OnChange func()
 	// OnExit is told once that the disk has hung for too long: the process must end.
@@ -355,6 +363,9 @@ func (m *Member) Call(ctx context.Context, from kafkaproto.NodeID, method uint16
 		return serveRelayed(ctx, m.o.Self, from, body, m.Call, m.o.Transport.Call)
 	}
 	call := m.o.Calls[method]
+	if call == nil && m.o.Router != nil {
+		return m.o.Router.ServeCall(ctx, from, method, body)
+	}
 	if call == nil {
 		return nil, fmt.Errorf("unknown call method %d", method)
 	}
@@ -370,6 +381,9 @@ func (m *Member) Stream(ctx context.Context, from kafkaproto.NodeID, method uint
 		return serveRelayed(ctx, m.o.Self, from, body, m.Stream, m.o.Transport.OpenStream)
 	}
 	stream := m.o.Streams[method]
+	if stream == nil && m.o.Router != nil {
+		return m.o.Router.ServeStream(ctx, from, method, body)
+	}
 	if stream == nil {
 		return nil, fmt.Errorf("unknown stream method %d", method)
 	}
