@@ -99,7 +99,7 @@ func (b *Broker) ask(to kafkaproto.NodeID, method uint16, body []byte, answered 
 	err := carry(b, to, func() {
 		other := b.w.broker(to)
 		theirs := other.boot
-		other.serve(method, body, func(out []byte, err error) {
+		other.serve(b.node, method, body, func(out []byte, err error) {
 			if other.running(theirs) {
 				_ = carry(other, b.node, func() { tell(out, err) }) // else the connection is given up
 			}
@@ -113,7 +113,7 @@ func (b *Broker) ask(to kafkaproto.NodeID, method uint16, body []byte, answered 
 }
 
 // serve handles a request that ask has delivered.
-func (b *Broker) serve(method uint16, body []byte, reply func([]byte, error)) {
+func (b *Broker) serve(from kafkaproto.NodeID, method uint16, body []byte, reply func([]byte, error)) {
 	switch {
 	case method == quorum.MethodCommand:
 		b.controller.Command(body, reply)
@@ -123,8 +123,10 @@ func (b *Broker) serve(method uint16, body []byte, reply func([]byte, error)) {
 		b.api.Shares.Serve(method, body, reply)
 	case method == assembly.MethodGroupOffsets:
 		b.parts.ServeGroupOffsets(body, reply)
-	default:
+	case b.api.Txns.Calls()[method] != nil:
 		b.api.Txns.Serve(method, body, reply)
+	default:
+		b.parts.ServePeer(from, method, body, reply)
 	}
 }
 

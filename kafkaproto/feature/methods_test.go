@@ -29,6 +29,7 @@ func TestGoldenMethods(t *testing.T) {
 func TestEveryMethodIsDeclared(t *testing.T) {
 	// The last group matches the constants that follow an iota.
 	constant := regexp.MustCompile(`\b(?:[mM]ethod|[sS]tream)\w* +uint16 += (\w+)(?: \+ iota.*((?:\n\t\w.*)*))?`)
+	typed := regexp.MustCompile(`host\.Method\[.*\]\{\s*ID: +(0x\w+)()`)
 	root, found := os.DirFS("../.."), map[uint16]bool{}
 	for _, folder := range []string{"replica", "controller", "txn", "cmd"} {
 		err := fs.WalkDir(root, folder, func(path string, _ fs.DirEntry, err error) error {
@@ -36,7 +37,7 @@ func TestEveryMethodIsDeclared(t *testing.T) {
 				return err
 			}
 			source, err := fs.ReadFile(root, path)
-			for _, match := range constant.FindAllStringSubmatch(string(source), -1) {
+			for _, match := range append(constant.FindAllStringSubmatch(string(source), -1), typed.FindAllStringSubmatch(string(source), -1)...) {
 				first, err := strconv.ParseUint(match[1], 0, 16)
 				for i := 0; err == nil && i <= strings.Count(match[2], "\n"); i++ {
 					found[uint16(first)+uint16(i)] = true

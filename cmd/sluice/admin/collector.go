@@ -92,6 +92,7 @@ func (c *collector) collect(s *sink) {
 	c.collectMirrors(s)
 	c.collectObjectStorage(s)
 	c.collectSchemas(s)
+	c.Broker.Features.Collect(s.set)
 	c.collectQuotas(s)
 	c.collectLogins(s)
 	ctx, cancel := context.WithTimeout(context.Background(), groupsWithin)

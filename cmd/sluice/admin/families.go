@@ -2,8 +2,11 @@ package admin
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features"
 )
 
 // Kind is what a metric's value is.
@@ -37,7 +40,24 @@ var (
 
 // Families lists every metric of the broker; those of the process and the Go runtime come beside
 // them (process_, go_).
-var Families = []Family{
+var Families = allFamilies()
+
+func allFamilies() []Family {
+	all := slices.Clone(brokerFamilies)
+	for _, feature := range features.All {
+		for _, f := range feature.Metrics {
+			kind := Gauge
+			if f.Counter {
+				kind = Counter
+			}
+			all = append(all, Family{f.Name, kind, f.Help, f.Labels})
+		}
+	}
+	return all
+}
+
+// brokerFamilies are the metrics that no feature declares.
+var brokerFamilies = []Family{
 	// As kafka_exporter names them.
 	{"kafka_brokers", Gauge, "Brokers in the cluster, reported by the active controller.", nil},
 	{"kafka_broker_info", Gauge, "This broker; always 1.", []string{"id", "address", "rack"}},
@@ -212,10 +232,11 @@ var Families = []Family{
 
 // descriptions makes Prometheus descriptions of all families, by name.
 func descriptions() map[string]description {
-	all := make(map[string]description, len(Families))
-	for i, f := range Families {
+	families := allFamilies()
+	all := make(map[string]description, len(families))
+	for i, f := range families {
 		all[f.Name] = description{
-			family: &Families[i], desc: prometheus.NewDesc(f.Name, f.Help, f.Labels, nil),
+			family: &families[i], desc: prometheus.NewDesc(f.Name, f.Help, f.Labels, nil),
 		}
 	}
 	return all

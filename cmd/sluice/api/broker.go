@@ -19,6 +19,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/catalog"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/field"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/loggers"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
@@ -78,6 +79,9 @@ type Broker struct {
 
 	// Unapplied returns one line for each declared resource that the broker has failed to apply. It may be nil.
 	Unapplied func() string
+
+	Features *host.Parts // may be nil
+	Cluster  *host.Peers // sends requests to the features of any broker; may be nil
 
 	Scheduler Scheduler // nil except in a simulation
 

@@ -41,7 +41,7 @@ func (b *Broker) startAckedRetention() {
 	reader := acked.NewReader(o)
 	retention := acked.New(acked.Options{
 		Clock: b.o.Clock, Logger: b.o.Logger.With("component", "retention"), Config: b.o.Config, Engine: b.Engine,
-		Image: b.Controller.Image, Refresh: b.refresh, Read: reader.Read, Authorizer: b.API.Authorizer,
+		Image: b.Controller.Image, Refresh: b.Controller.Refresh, Read: reader.Read, Authorizer: b.API.Authorizer,
 	})
 	b.acked.Store(&ackedRetention{reader, retention})
 	b.Controller.Subscribe(retention.ImageChanged)

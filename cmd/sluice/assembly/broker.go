@@ -1,8 +1,10 @@
 package assembly
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"sync/atomic"
 
@@ -13,9 +15,12 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/catalog"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/changelog"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/field"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/quorum"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/view"
@@ -30,8 +35,12 @@ type Broker struct {
 	Engine     *engine.Engine     // set by OpenMetadata
 	Controller *quorum.Controller // set by OpenMetadata
 	API        *api.Broker        // set by Start
+	Peers      *host.Peers        // handlers may be added at once, and requests sent after Start
 
 	o            Options
+	network      host.Network
+	handlers     *task.Group // the peer requests that no feature serves
+	parts        host.Parts
 	peers        *peers // nil on a single-node broker
 	metadataTerm uint64 // before this start
 	partitions   *partitionSet
@@ -50,7 +59,11 @@ type Broker struct {
 // New returns a broker with nothing open. Call Recover, OpenMetadata and Start in that order, and Close at any point
 // afterwards, even if one of them failed.
 func New(o Options) *Broker {
-	b := &Broker{o: o}
+	b := &Broker{o: o, network: host.Network{Clock: o.Clock}, handlers: task.NewGroup(o.Clock, o.scheduler())}
+	b.Peers = host.NewPeers(&b.network, b.handlers)
+	if o.Simulation != nil {
+		b.network.Ask = o.Simulation.Ask
+	}
 	b.partitions, b.fields = newPartitionSet(b), field.NewResolver(b.schemaOf, o.Clock)
 	if o.Bucket != nil {
 		b.guard = ownership.NewGuard(o.Bucket, o.Clock)
@@ -109,6 +122,7 @@ func (b *Broker) OpenMetadata() error {
 	if err != nil {
 		return fmt.Errorf("open the metadata: %w", err)
 	}
+	b.network.Self, b.network.Engine = b.Controller.NodeID(), b.Engine
 	return nil
 }
 
@@ -126,17 +140,17 @@ func (b *Broker) Start() error {
 	b.API = &api.Broker{
 		Engine: b.Engine, Controller: b.Controller, Config: b.o.Config, PIDs: pid.New(b.Controller, self),
 		Clock: b.o.Clock, Log: b.o.Logger.With("component", "api"),
-		NodeID: self, ClusterID: b.Controller.ClusterID(), Advertise: b.o.Advertise,
+		NodeID: self, ClusterID: b.Controller.ClusterID(), Advertise: b.o.Advertise, Features: &b.parts, Cluster: b.Peers,
 		Views: view.NewSet(view.Options{FS: b.o.FS, Dir: b.o.Dir, Clock: b.o.Clock, Logger: b.o.Logger}),
 	}
 	if b.o.Simulation != nil {
 		b.API.Scheduler = b.o.Simulation.Scheduler
 	}
-	b.API.Schemas, b.API.Fields = catalog.New(b.Controller.Image, b.refresh), b.fields
+	b.API.Schemas, b.API.Fields = catalog.New(b.Controller.Image, b.Controller.Refresh), b.fields
 	b.schemas.Store(b.API.Schemas)
 	b.API.Quotas = b.newQuotaMeter()
 	if b.peers != nil {
-		b.API.Lease = authz.NewLease(b.o.Config.Static().Authorization(), b.o.Clock, b.o.Logger, b.refresh)
+		b.API.Lease = authz.NewLease(b.o.Config.Static().Authorization(), b.o.Clock, b.o.Logger, b.Controller.Refresh)
 	}
 	acls := func() *acl.Set {
 		if b.API.Lease.Expired() {
@@ -150,21 +164,26 @@ func (b *Broker) Start() error {
 			b.Controller.Image().ACLs().Len())
 	}
 	if b.peers != nil {
-		b.API.Peers, b.API.Stream = clientPeers{b.peers.member}, b.peers.member.OpenPeerStream
+		b.API.Peers, b.API.Stream = clientPeers{b.peers.member}, b.Peers.OpenStream
 		b.API.Leads = b.peers.member.Leads
 	}
 	b.startTiering()
+	b.startFeatures(host.BeforePartitions)
 	b.Controller.Subscribe(b.partitions.imageChanged)
 	b.coordinators.open(b)
 	if err := b.Store.ClearOutage(); err != nil { // the transactions are reconciled
 		b.o.Logger.Warn("failed to record the recovery from a power loss; the next start aborts open transactions again", "error", err)
 	}
+	b.startFeatures(host.AfterCoordinators)
 	b.startAckedRetention()
 	b.startRegistry()
 	b.startMirrors()
 	b.startBackups()
 	b.API.Remote = b.newRemoteAdmin()
 	b.API.Start()
+	b.Peers.HandleStream(api.MethodFind, func(ctx context.Context, _ kafkaproto.NodeID, body []byte) (io.ReadCloser, error) {
+		return b.API.StreamFound(ctx, body)
+	})
 	if b.peers != nil {
 		b.peers.handlers.Store(b.API)
 	}
@@ -222,7 +241,10 @@ func (b *Broker) StopCoordinators() {
 	b.stopMirrors()
 	b.stopRegistry()
 	b.stopAckedRetention()
+	b.parts.Close(func(name string) { b.closing.Store(&name) })
 	b.stopOwnership()
+	b.closing.Store(new("requests of other brokers"))
+	b.handlers.Close()
 	for _, c := range slices.Backward(b.coordinators.take()) {
 		b.closing.Store(&c.name)
 		c.Close()

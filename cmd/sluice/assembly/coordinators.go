@@ -3,8 +3,6 @@ package assembly
 import (
 	"context"
 	"errors"
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -17,7 +15,6 @@ import (
 	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/replica/engine"
-	"github.com/sluicelog/sluice/replica/member"
 	"github.com/sluicelog/sluice/txn"
 	"github.com/sluicelog/sluice/txn/coordinator"
 )
@@ -41,16 +38,13 @@ type coordinatorRow struct {
 	topic string
 	// open starts the coordinator and gives it to the request handlers. It may use the coordinators of earlier rows.
 	open func(*Broker) shardedService
-	// methods are the peer methods that it serves as a peerServer.
-	methods []uint16
 }
 
 // coordinatorTable lists the coordinators in the order in which they start. They stop in reverse order.
 var coordinatorTable = []coordinatorRow{
 	{name: "consumer groups", topic: group.OffsetsTopic, open: openGroups},
-	{name: "transactions", topic: coordinator.StateTopic, open: openTransactions,
-		methods: slices.Sorted(maps.Keys(new(txn.Transactions).Calls()))},
-	{name: "share groups", topic: meta.ShareGroupState, open: openShares, methods: []uint16{share.Method}},
+	{name: "transactions", topic: coordinator.StateTopic, open: openTransactions},
+	{name: "share groups", topic: meta.ShareGroupState, open: openShares},
 }
 
 func openGroups(b *Broker) shardedService {
@@ -60,7 +54,7 @@ func openGroups(b *Broker) shardedService {
 		Topics:          func() group.Topics { return group.ImageTopics(b.Controller.Image()) },
 		MaxMessageBytes: group.MaxMessageBytesOf(b.Controller.Image, b.o.Config),
 		LeaderEpoch:     b.leaderEpoch,
-		Refresh:         b.refresh,
+		Refresh:         b.Controller.Refresh,
 		Open:            b.shardLogs(group.OffsetsTopic),
 		EnsureTopic:     func() error { return b.EnsureInternalTopic(group.OffsetsTopic) },
 	})
@@ -78,7 +72,7 @@ func openTransactions(b *Broker) shardedService {
 		EnsureTopic: func() error { return b.EnsureInternalTopic(coordinator.StateTopic) },
 	}
 	if b.peers != nil {
-		o.Peers = txnPeers{b.peers.member, b.o.Clock}
+		o.Peers = b.Peers
 	}
 	if b.o.Simulation != nil {
 		o.Ask = b.o.Simulation.Ask
@@ -92,7 +86,7 @@ type runningCoordinator struct {
 	shardedService
 }
 
-// coordinators routes leadership changes and peer requests to the coordinators that are running.
+// coordinators routes leadership changes to the coordinators that are running.
 type coordinators struct {
 	mu      sync.Mutex
 	running []runningCoordinator
@@ -104,6 +98,11 @@ func (c *coordinators) starting() bool { return !c.started.Load() }
 func (c *coordinators) open(b *Broker) {
 	for _, row := range coordinatorTable {
 		s := row.open(b)
+		if server, ok := s.(peerServer); ok {
+			for method, handle := range server.Calls() {
+				b.Peers.HandleCall(method, func(ctx context.Context, _ kafkaproto.NodeID, body []byte) ([]byte, error) { return handle(ctx, body) })
+			}
+		}
 		c.mu.Lock()
 		c.running = append(c.running, runningCoordinator{row, s})
 		c.mu.Unlock()
@@ -148,21 +147,6 @@ func (c *coordinators) leadershipChanged(p *engine.Partition, lead engine.Leader
 	}
 }
 
-// addCalls registers the peer methods of all coordinators. They fail while their coordinator is not running.
-func (c *coordinators) addCalls(calls map[uint16]member.Call) {
-	for _, row := range coordinatorTable {
-		for _, method := range row.methods {
-			calls[method] = func(ctx context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
-				s, ok := c.of(row.topic).(peerServer)
-				if !ok || from < 0 {
-					return nil, errNotRunning
-				}
-				return s.Calls()[method](ctx, body)
-			}
-		}
-	}
-}
-
 // shardLogs returns the function that opens the log of each shard of a coordinator.
 func (b *Broker) shardLogs(topic string) func(int32) (coord.Log, error) {
 	return coord.SkipUnreadable(b.o.Config.Broker().SkipUnreadable, topic, func(partition int32) (coord.Log, error) {
@@ -172,12 +156,6 @@ func (b *Broker) shardLogs(topic string) func(int32) (coord.Log, error) {
 		}
 		return coord.OnPartition(p)
 	})
-}
-
-// refresh calls done once the local image contains everything that was committed before the call. The response to a
-// command that changes nothing guarantees that.
-func (b *Broker) refresh(done func(error)) {
-	b.Controller.Submit(meta.DeleteTopics{}, func(_ meta.Result, err error) { done(err) })
 }
 
 // EnsureInternalTopic creates the topic of a coordinator unless it exists. A simulation cannot wait for the controller,

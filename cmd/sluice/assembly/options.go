@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/server"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -87,13 +88,14 @@ type Cluster struct {
 // Simulation makes a broker run on the caller's goroutine. The caller steps the store, the engine and the controller.
 // The disk probe does not run.
 type Simulation struct {
-	// Ask replaces Transport.Call for methods whose handler waits for a commit. It calls done once.
+	// Ask replaces Transport.Call for methods whose handler may wait. It calls done once. Broker.ServePeer serves the
+	// methods of features.
 	Ask func(to kafkaproto.NodeID, method uint16, body []byte, done func([]byte, error))
 	// TuneLog overrides log settings with values that users cannot set, such as very small segments.
 	TuneLog func(*store.Config)
 	// Scheduler runs the request handlers. If it is nil, they use goroutines.
 	Scheduler api.Scheduler
-	// Tasks runs the background work that waits for the object store. Each task may call Tasks.Wait.
+	// Tasks runs the background work of features. Each task may call Tasks.Wait.
 	Tasks api.Scheduler
 }
 
@@ -101,6 +103,14 @@ func (o *Options) tuneLog(c *store.Config) {
 	if o.Simulation != nil && o.Simulation.TuneLog != nil {
 		o.Simulation.TuneLog(c)
 	}
+}
+
+// scheduler runs background work. It is nil outside a simulation.
+func (o *Options) scheduler() task.Scheduler {
+	if o.Simulation == nil {
+		return nil
+	}
+	return o.Simulation.Tasks
 }
 
 // workers is the number of goroutines of each coordinator.

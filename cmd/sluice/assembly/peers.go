@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/mirror"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/backup"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/remoteadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/balancer"
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/controller/quorum"
@@ -22,18 +23,18 @@ import (
 	"github.com/sluicelog/sluice/replica/member"
 )
 
-var errNotRunning = errors.New("this broker is starting or stopping")
+var errNotRunning = host.ErrNotRunning
 
 // peers holds the parts that only a broker in a cluster has. Requests from other brokers arrive while the broker is
 // still starting, so the parts that serve them are published atomically.
 type peers struct {
 	Cluster
-	b      *Broker
-	member *member.Member
-	healer *healer
+	b        *Broker
+	member   *member.Member
+	healer   *healer
+	balancer *balancer.Balancer // set by Start
 
 	controller atomic.Pointer[quorum.Controller]
-	balancer   atomic.Pointer[balancer.Balancer]
 	handlers   atomic.Pointer[api.Broker]
 }
 
@@ -100,13 +101,14 @@ func (c *peers) newMember() error {
 	mo := member.Options{
 		Self: c.self(), Incarnation: c.Incarnation, Clock: o.Clock, Logger: o.Logger, Dir: o.Dir,
 		Random: rand.New(rand.NewPCG(seed, uint64(c.self()))), Transport: c.Transport,
-		Calls: c.calls(), Streams: c.streams(), OnExit: o.OnFailed, OnChange: c.OnChange,
+		Calls: c.calls(), Streams: c.streams(), Router: c.b.Peers, OnExit: o.OnFailed, OnChange: c.OnChange,
 	}
 	maps.Copy(mo.Streams, c.Streams)
 	if o.Simulation == nil {
 		mo.FS = o.FS // enables the disk probe
 	}
 	c.member = member.New(mo)
+	c.b.network.Member = c.member
 	return nil
 }
 
@@ -116,11 +118,13 @@ func (c *peers) startBalancer() {
 	if b.o.Simulation == nil { // A simulated disk has no capacity.
 		disk = c.disk
 	}
-	c.balancer.Store(balancer.Start(balancer.Options{
+	c.balancer = balancer.Start(balancer.Options{
 		Disk: disk, SetDisks: b.Controller.SetDisks,
 		Self: c.self(), Controller: b.Controller, Peers: controllerPeers{c.Transport, c}, Led: c.ledUsage,
 		Config: b.o.Config, Clock: b.o.Clock, Logger: b.o.Logger, Manual: b.o.Simulation != nil,
-	}))
+	})
+	b.Peers.HandleCall(balancer.MethodDisk, c.balancer.HandleDisk)
+	b.Peers.HandleCall(balancer.MethodLoad, c.balancer.HandleCall)
 }
 
 // disk measures the space for records in the data directory.
@@ -162,18 +166,6 @@ func (c *peers) calls() map[uint16]member.Call {
 		methodFinding:      c.b.handleFinding,
 		MethodGroupOffsets: c.b.handleGroupOffsets,
 		remoteadmin.Method: c.serveRemoteAdmin,
-		balancer.MethodDisk: func(ctx context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
-			if b := c.balancer.Load(); b != nil {
-				return b.HandleDisk(ctx, from, body)
-			}
-			return nil, errNotRunning
-		},
-		balancer.MethodLoad: func(ctx context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
-			if b := c.balancer.Load(); b != nil {
-				return b.HandleCall(ctx, from, body)
-			}
-			return nil, errNotRunning
-		},
 	}
 	for _, method := range []uint16{quorum.MethodCommand, quorum.MethodFound, quorum.MethodJoin, quorum.MethodQuorum} {
 		calls[method] = func(ctx context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
@@ -186,7 +178,6 @@ func (c *peers) calls() map[uint16]member.Call {
 			return nil, errNotRunning
 		}
 	}
-	c.b.coordinators.addCalls(calls)
 	maps.Copy(calls, c.Calls)
 	return calls
 }
@@ -201,21 +192,14 @@ func (c *peers) streams() map[uint16]member.Stream {
 			}
 			return nil, errNotRunning
 		},
-		api.MethodFind: func(ctx context.Context, _ kafkaproto.NodeID, body []byte) (io.ReadCloser, error) {
-			b := c.handlers.Load()
-			if b == nil {
-				return nil, errNotRunning
-			}
-			return b.StreamFound(ctx, body)
-		},
 	}
 }
 
 // close stops everything that talks to other brokers, except the engine.
 func (c *peers) close() error {
 	var err error
-	if b := c.balancer.Load(); b != nil {
-		b.Close()
+	if c.balancer != nil {
+		c.balancer.Close()
 	}
 	if ctl := c.controller.Load(); ctl != nil {
 		err = ctl.Close()

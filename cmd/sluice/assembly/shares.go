@@ -8,12 +8,12 @@ import (
 func openShares(b *Broker) shardedService {
 	o := share.Options{
 		Clock: b.o.Clock, Logger: b.o.Logger, Config: b.o.Config, Engine: b.Engine, Groups: b.API.Groups,
-		Image: b.Controller.Image, Submit: b.Controller.Submit, Refresh: b.refresh, CheckDeadLetters: b.API.Authorizer.CheckDeadLetters,
+		Image: b.Controller.Image, Submit: b.Controller.Submit, Refresh: b.Controller.Refresh, CheckDeadLetters: b.API.Authorizer.CheckDeadLetters,
 		Open: b.shardLogs(meta.ShareGroupState), Workers: b.o.workers(), MayFilter: b.API.Authorizer.MayFilter,
 		EnsureTopic: func() error { return b.EnsureInternalTopic(meta.ShareGroupState) },
 	}
 	if b.peers != nil {
-		o.Peers = txnPeers{b.peers.member, b.o.Clock}
+		o.Peers = b.Peers
 	}
 	if b.o.Simulation != nil {
 		o.Ask = b.o.Simulation.Ask

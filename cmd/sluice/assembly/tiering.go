@@ -57,7 +57,7 @@ func (b *Broker) featureLevel() feature.Level { return b.Controller.Image().Feat
 func (b *Broker) startTiering() {
 	o := tiering.Options{
 		Clock: b.o.Clock, Logger: b.o.Logger.With("component", "tiering"),
-		Config: b.remoteSettings, Store: b.guard, Owned: b.guard.Owned, Reader: b.objects.reader, Refresh: b.refresh,
+		Config: b.remoteSettings, Store: b.guard, Owned: b.guard.Owned, Reader: b.objects.reader, Refresh: b.Controller.Refresh,
 		Confirmer: b.objects.confirmer, Level: b.featureLevel,
 	}
 	if b.guard != nil {

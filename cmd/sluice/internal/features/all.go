@@ -1,0 +1,6 @@
+package features
+
+import "github.com/sluicelog/sluice/cmd/sluice/internal/host"
+
+// All lists the features in the order in which they start and subscribe to the metadata. They stop in reverse order.
+var All = []host.Feature{}
