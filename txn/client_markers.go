@@ -7,10 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/txn/coordinator"
-	"github.com/sluicelog/sluice/txn/internal/peer"
 	"github.com/sluicelog/sluice/txn/relay"
 )
 
@@ -33,7 +32,7 @@ func (t *Transactions) WriteClientMarkers(req *kmsg.WriteTxnMarkersRequest) *kms
 func (t *Transactions) judgeMarker(ctx context.Context, m coordinator.ClientMarker) (coordinator.MarkerVerdict, error) {
 	home := t.home()
 	if home == nil { // only current metadata proves that there is no coordinator
-		_, err := peer.Await(ctx, func(reply func(meta.Result, error)) { t.o.Controller.Submit(meta.DeleteTopics{}, reply) })
+		err := task.AwaitErr(ctx, t.o.Controller.Refresh)
 		if home = t.home(); err != nil || home == nil {
 			return coordinator.MarkerUnknown, err
 		}

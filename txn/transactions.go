@@ -59,10 +59,7 @@ func Open(o Options) *Transactions {
 		Engine: o.Engine, Clock: o.Clock, Logger: o.Logger, EndOffsets: o.Groups.EndTxn, Peers: o.Peers, Ask: o.Ask,
 		Topic:    func(name string) *meta.Topic { return o.Controller.Image().Topic(name) },
 		Mirrored: func(name string) bool { return o.Controller.Image().Mirrored(name) != nil },
-		// A command that changes nothing is answered when this broker's image has all that was committed before.
-		Refresh: func(done func(error)) {
-			o.Controller.Submit(meta.DeleteTopics{}, func(_ meta.Result, err error) { done(err) })
-		},
+		Refresh:  o.Controller.Refresh,
 	})
 	t.Service = coordinator.New(coordinator.Options{
 		Clock: o.Clock, Logger: o.Logger, Config: coordinator.Config{

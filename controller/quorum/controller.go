@@ -75,6 +75,7 @@ type Controller struct {
 	work   func(f func()) // runs what takes long, beside the loop
 
 	hasFailed chan struct{} // closed after failed is set
+	waiters   sync.Map      // its keys are the *versionWaiter of each AwaitVersion
 
 	// subMu is held while subscribers are called, and while one is added.
 	subMu       sync.Mutex

@@ -199,6 +199,7 @@ func (c *Controller) publish(img *meta.Image) error {
 	}
 	c.current = img
 	c.image.Store(img)
+	c.wakeWaiters(img)
 	return nil
 }
 

@@ -136,7 +136,7 @@ func (s *Server) Unread(from kafkaproto.NodeID, body []byte) ([]byte, error) {
 			continue
 		}
 		p := c.Broker.Engine.ByID(kafkaproto.PartitionID{Topic: id, Partition: a.Partition})
-		if p == nil || p.Offline() != nil || !p.Leadership().Ready {
+		if p == nil || !p.Serving() {
 			continue
 		}
 		answers[i] = scan.unread(p, a.Offset)
