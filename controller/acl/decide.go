@@ -11,7 +11,7 @@ type Policy struct {
 	AllowIfNoACL bool
 }
 
-// Request is an attempt of a principal to perform an operation on a resource.
+// Request is an attempt of a principal to perform an operation on a resource. Principal.Request builds it.
 type Request struct {
 	Principal string
 	Addr      netip.Addr

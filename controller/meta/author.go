@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
@@ -26,6 +27,14 @@ func (i *Image) NewAuthor(principal string, addr netip.Addr, scram bool) *Author
 	a.Scram = i.FeatureLevel() >= feature.Level6 && (scram || len(i.ScramCredentials(a.User())) > 0)
 	return a
 }
+
+// AuthorFor is NewAuthor for a caller's whole identity.
+func (i *Image) AuthorFor(p acl.Principal, addr netip.Addr, scram bool) *Author {
+	return i.NewAuthor(p.String(), addr, scram)
+}
+
+// Identity returns the principal that AuthorFor recorded.
+func (a *Author) Identity() acl.Principal { return acl.NewPrincipal(a.Principal) }
 
 // User returns the user name of the principal.
 func (a *Author) User() string { return strings.TrimPrefix(a.Principal, "User:") }
@@ -58,6 +67,11 @@ func (t *Topic) HasAckedRetention() bool { return isAcked(t.Config) }
 // Author returns the mirror's owner.
 func (m *Mirror) Author() *Author {
 	return &Author{Principal: m.Owner, Host: m.OwnerHost, Scram: m.OwnerScram}
+}
+
+// SetAuthor changes the mirror's owner.
+func (m *Mirror) SetAuthor(a *Author) {
+	m.Owner, m.OwnerHost, m.OwnerScram = a.Principal, a.Host, a.Scram
 }
 
 func isAcked(settings map[string]string) bool { return settings[config.RetentionPolicyKey] == "acked" }

@@ -93,7 +93,7 @@ func (s *Server) identify(r *http.Request, in scope, knownHost bool) (*caller, *
 	switch id, rejected := s.authenticate(r, c.broker); {
 	case rejected != nil:
 		return nil, rejected
-	case id.Principal != "":
+	case !id.Principal.IsZero():
 		c.actor.Principal, c.expires = id.Principal, id.Expires
 	case access.LoginRequired:
 		c.broker.Audit.AuthenticationFailed(c.actor, "none", "no credentials")
@@ -105,7 +105,7 @@ func (s *Server) identify(r *http.Request, in scope, knownHost bool) (*caller, *
 	if err := c.broker.Lease.Check(c.actor.Principal); err != nil {
 		return nil, rejectf(http.StatusServiceUnavailable, kerr.BrokerNotAvailable, "%v", err)
 	}
-	memory.HoldFrom(r.Context()).SetOwner(memory.OwnerOf(c.actor.Principal, c.actor.Addr))
+	memory.HoldFrom(r.Context()).SetOwner(memory.OwnerOf(c.actor.Principal.String(), c.actor.Addr))
 	return c, nil
 }
 
@@ -156,7 +156,7 @@ func (c *caller) find(ctx context.Context, q ask.Query) (*ask.Answer, error) {
 	if err := c.require(kerr.TopicAuthorizationFailed, acl.Topic(name), acl.Read); err != nil {
 		return nil, err
 	}
-	return c.broker.FindWithinQuota(ctx, c.actor.Principal, q)
+	return c.broker.FindWithinQuota(ctx, c.actor.Principal.String(), q)
 }
 
 // forOperators requires Alter on the cluster, if the broker has authentication or ACLs.

@@ -65,7 +65,7 @@ func (h consoleHost) Identify(r *http.Request) (console.User, error) {
 	switch id, rejected := h.s.authenticate(r, src.Broker); {
 	case rejected != nil:
 		return console.User{}, rejected.forConsole()
-	case id.Principal != "":
+	case !id.Principal.IsZero():
 		return console.User{Principal: id.Principal, Expires: id.Expires}, nil
 	case !a.LoginRequired && (a.isLocal(r) || h.s.o.Console.AllowRemote):
 		return console.User{Principal: authn.Anonymous}, nil
@@ -122,7 +122,7 @@ func (h consoleHost) Connect(r *http.Request, u console.User) (*service.Client, 
 		return nil, service.Errorf(service.Unavailable, "%w", err)
 	}
 	addr, hold := anonymous(r.RemoteAddr, r.Pattern).Addr, memory.HoldFrom(r.Context())
-	hold.SetOwner(memory.OwnerOf(u.Principal, addr))
+	hold.SetOwner(memory.OwnerOf(u.Principal.String(), addr))
 	return src.Connect(delegate.Caller{Principal: u.Principal, Addr: addr, Expires: u.Expires, Memory: hold})
 }
 

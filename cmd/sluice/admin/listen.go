@@ -91,7 +91,7 @@ const quotaTimeout = 10 * time.Second
 func (c *caller) withinQuota(ctx context.Context, work func()) error {
 	ctx, cancel := context.WithTimeout(ctx, quotaTimeout)
 	defer cancel()
-	return c.broker.WithinQuota(ctx, c.actor.Principal, work)
+	return c.broker.WithinQuota(ctx, c.actor.Principal.String(), work)
 }
 
 func rejectAsProblem(w http.ResponseWriter, status int, message string) {

@@ -40,7 +40,9 @@ func TestServiceSharesLogins(t *testing.T) {
 	bound, err := s.Listen(httpserver.Service{
 		Addrs:  []string{"127.0.0.1:0"},
 		Reject: func(w http.ResponseWriter, status int, message string) { say(w, status, "own format: "+message) },
-		Serve:  func(w http.ResponseWriter, _ *http.Request, c httpserver.Caller) { say(w, 200, c.Actor.Principal) },
+		Serve: func(w http.ResponseWriter, _ *http.Request, c httpserver.Caller) {
+			say(w, 200, c.Actor.Principal.String())
+		},
 	})
 	if err != nil {
 		t.Fatal(err)

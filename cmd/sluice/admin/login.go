@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
+	"github.com/sluicelog/sluice/controller/acl"
 )
 
 const (
@@ -86,7 +87,7 @@ func (s *Server) authenticate(r *http.Request, b *api.Broker) (authn.Identity, *
 	if principal != "" {
 		b.Logins.Add("HTTP", "SSL", authn.Succeeded)
 	}
-	return authn.Identity{Principal: principal}, nil
+	return authn.Identity{Principal: acl.NewPrincipal(principal)}, nil
 }
 
 func hasCertificate(r *http.Request) bool { return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 }

@@ -60,8 +60,8 @@ func (b *Broker) explainDecision(r *Request, f acl.Filter) {
 		return
 	}
 	actor, resource := r.actor(), acl.Resource{Type: f.Type, Name: *f.Name}
-	if f.Principal != nil {
-		actor.Principal = *f.Principal
+	if f.Principal != nil && *f.Principal != actor.Principal.String() {
+		actor.Principal = acl.NewPrincipal(*f.Principal)
 	}
 	if f.Host != nil {
 		var err error
@@ -72,7 +72,7 @@ func (b *Broker) explainDecision(r *Request, f acl.Filter) {
 	}
 	d := b.Authorizer.Decide(actor, f.Operation, resource)
 	x := authz.Explanation{
-		Allowed: d.Allowed, Principal: actor.Principal, Host: actor.Addr.Unmap().String(),
+		Allowed: d.Allowed, Principal: actor.Principal.String(), Host: actor.Addr.Unmap().String(),
 		Operation: f.Operation.String(), Resource: resource.String(), Reason: d.Reason, Rule: d.Rule(),
 	}
 	if img := b.Controller.Image(); d.Allowed && f.Operation == acl.Read && f.Type == acl.TypeTopic {

@@ -13,7 +13,7 @@ func (r *Request) actor() audit.Actor {
 	if r.owner != nil {
 		return *r.owner
 	}
-	a := audit.Actor{Principal: r.Principal(), Listener: r.Conn.Listener().Name, ClientID: r.ClientID}
+	a := audit.Actor{Principal: r.Info().principal(), Listener: r.Conn.Listener().Name, ClientID: r.ClientID}
 	if tcp, ok := r.Conn.RemoteAddr().(*net.TCPAddr); ok {
 		a.Addr = tcp.AddrPort().Addr()
 	}

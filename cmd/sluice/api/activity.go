@@ -35,7 +35,7 @@ type ConnSummary struct {
 func DescribeConn(c *server.Conn) ConnSummary {
 	info, ok := c.User().(*ClientInfo)
 	if !ok { // still in the TLS handshake
-		return ConnSummary{Principal: authn.Anonymous}
+		return ConnSummary{Principal: authn.Anonymous.String()}
 	}
 	a := &info.activity
 	s := ConnSummary{

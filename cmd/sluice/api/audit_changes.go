@@ -75,7 +75,7 @@ func onResponse[Q kmsg.Request, R kmsg.Response](record func(*Request, Q, R)) fu
 
 // audited reports whether changes are recorded. A broker without any security keeps them out of its log.
 func (r *Request) audited() bool {
-	return r.broker.Authorizer != nil || r.broker.Audit.HasFile() || r.Principal() != authn.Anonymous
+	return r.broker.Authorizer != nil || r.broker.Audit.HasFile() || r.Info().principal() != authn.Anonymous
 }
 
 // changed records a change. It takes an error code, because an error message may quote a secret.

@@ -70,7 +70,7 @@ func weighted(key int16, cost int64) int64 {
 
 func (r *Request) memoryOwner() memory.Owner {
 	a := r.actor()
-	return memory.OwnerOf(a.Principal, a.Addr)
+	return memory.OwnerOf(a.Principal.String(), a.Addr)
 }
 
 // dropIfOverdrawn closes the connection instead of adding a large response to too many unread ones.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/server"
 )
@@ -51,7 +52,9 @@ type login struct {
 }
 
 // Principal returns the authenticated principal as User:name. Re-authentication cannot change it.
-func (i *ClientInfo) Principal() string {
+func (i *ClientInfo) Principal() string { return i.principal().String() }
+
+func (i *ClientInfo) principal() acl.Principal {
 	if identity := i.login.identity.Load(); identity != nil {
 		return identity.Principal
 	}
@@ -81,7 +84,7 @@ func (b *Broker) openLogin(c *server.Conn, l *login) {
 			c.Close()
 			return
 		}
-		l.identity.Store(&authn.Identity{Principal: principal})
+		l.identity.Store(&authn.Identity{Principal: acl.NewPrincipal(principal)})
 		b.Logins.Add(listener.Name, server.SSL, authn.Succeeded)
 	}
 }
@@ -166,9 +169,9 @@ func (b *Broker) stepLogin(r *Request, message []byte) (challenge []byte, err er
 
 func (b *Broker) completeLogin(r *Request, identity *authn.Identity) error {
 	l := &r.Info().login
-	if previous := l.identity.Load(); previous != nil && previous.Principal != identity.Principal {
+	if previous := l.identity.Load(); previous != nil && previous.Principal.String() != identity.Principal.String() {
 		return authn.ClientError(fmt.Sprintf("Cannot change principals during re-authentication from %.200s: %.200s",
-			strings.Replace(previous.Principal, ":", ".", 1), strings.Replace(identity.Principal, ":", ".", 1)))
+			strings.Replace(previous.Principal.String(), ":", ".", 1), strings.Replace(identity.Principal.String(), ":", ".", 1)))
 	}
 	l.stopDeadline()
 	l.state, l.exchange, l.expires = loggedIn, nil, identity.Expires
@@ -210,7 +213,7 @@ func (b *Broker) HandshakeFailed(c *server.Conn, reason string) {
 func (b *Broker) auditLogin(c *server.Conn, user, mechanism string, reason error) {
 	actor := audit.Actor{Principal: authn.Anonymous, Addr: c.RemoteIP(), Listener: c.Listener().Name}
 	if user != "" {
-		actor.Principal = "User:" + user
+		actor.Principal = acl.NewPrincipal("User:" + user)
 	}
 	b.Logins.Add(actor.Listener, mechanism, authn.Failed)
 	b.Audit.AuthenticationFailed(actor, mechanism, reason.Error())

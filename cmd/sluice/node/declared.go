@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/delegate"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manifest"
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
@@ -58,9 +59,9 @@ func (d *declarations) load(o *Options) error {
 	d.required = static.Get(manifest.FileKey) != ""
 	d.caller = delegate.Caller{Principal: authn.Anonymous, Addr: netip.AddrFrom4([4]byte{127, 0, 0, 1})}
 	if a := static.Authorization(); a.Enabled && len(a.SuperUsers) > 0 {
-		d.caller.Principal = a.SuperUsers[0]
+		d.caller.Principal = acl.NewPrincipal(a.SuperUsers[0])
 	}
-	d.Log = o.Logger.With("component", "apply", "principal", d.caller.Principal)
+	d.Log = o.Logger.With("component", "apply", "principal", d.caller.Principal.String())
 	read := func() (err error) {
 		d.File, _, err = manifest.FromSettings(static) // Package startup reports an invalid topic list.
 		return err

@@ -103,7 +103,7 @@ func (n *Node) authorizePeers(o *transport.Options, p config.Peer, c *cluster, o
 			return err
 		}
 		addr, _ := netip.ParseAddrPort(remote.String()) // An invalid address matches only ACLs for all hosts.
-		actor := audit.Actor{Principal: principal, Addr: addr.Addr().Unmap(), Listener: p.Listener.Name, Request: "peer connection"}
+		actor := audit.Actor{Principal: acl.NewPrincipal(principal), Addr: addr.Addr().Unmap(), Listener: p.Listener.Name, Request: "peer connection"}
 		if !authorizer.Allow(actor, acl.ClusterAction, acl.Cluster()) {
 			return fmt.Errorf("principal %q lacks ClusterAction; if it is a broker, %s", principal, peerRemedy)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/admin"
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -257,7 +258,7 @@ func (n *Node) membershipChecks() []admin.Check {
 	if lead := n.controller.Leadership(); !lead.Ready && (lead.Leader < 0 || !m.Up(lead.Leader)) {
 		metadata = "no active controller can be reached"
 	}
-	metadata = cmp.Or(problem(n.controller.Err()), problem(n.broker.Lease.Check("")), metadata)
+	metadata = cmp.Or(problem(n.controller.Err()), problem(n.broker.Lease.Check(acl.Principal{})), metadata)
 	replicas := admin.Check{Name: "replicas"}
 	if !n.caughtUp.Load() {
 		if behind := n.behind(); behind == "" {

@@ -193,7 +193,7 @@ func explainAccess(r *request) (*page, error) {
 		return p.add(noAuthorizer), nil
 	}
 	p.Toolbar = r.toolbar("Check", slices.Concat(
-		[]field{{Name: "principal", Label: "Principal", Example: r.user.Principal}}, operationFields(operations[:len(operations)-1], ""),
+		[]field{{Name: "principal", Label: "Principal", Example: r.user.Principal.String()}}, operationFields(operations[:len(operations)-1], ""),
 		[]field{{Name: "resource", Label: "Resource name", Wide: true}},
 	), field{Name: "host", Label: "Client address", Example: "Your address"})
 	if !r.has("operation") {

@@ -30,7 +30,7 @@ var ErrLoginRequired = errors.New("a login is required")
 
 // User is an admitted caller.
 type User struct {
-	Principal string
+	Principal acl.Principal
 	Expires   time.Time // zero if the credentials do not expire
 	// Revoked, if set, reports whether the user's password has changed since the login.
 	Revoked func() bool

@@ -7,15 +7,16 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
+	"github.com/sluicelog/sluice/controller/acl"
 )
 
 func TestSessionsExpire(t *testing.T) {
 	var s sessions
 	now := time.Unix(1e9, 0)
 	for cookie, lifetime := range map[string]time.Duration{
-		s.open(User{Principal: "password"}, now):                             sessionLifetime,
-		s.open(User{Principal: "token", Expires: now.Add(time.Minute)}, now): time.Minute,
-		s.open(User{Principal: "token", Expires: now.AddDate(1, 0, 0)}, now): sessionLifetime,
+		s.open(User{Principal: acl.NewPrincipal("password")}, now):                             sessionLifetime,
+		s.open(User{Principal: acl.NewPrincipal("token"), Expires: now.Add(time.Minute)}, now): time.Minute,
+		s.open(User{Principal: acl.NewPrincipal("token"), Expires: now.AddDate(1, 0, 0)}, now): sessionLifetime,
 	} {
 		_, before := s.find(cookie, now.Add(lifetime-1))
 		if _, after := s.find(cookie, now.Add(lifetime)); !before || after {
@@ -27,15 +28,15 @@ func TestSessionsExpire(t *testing.T) {
 func TestSessionsAreBounded(t *testing.T) {
 	var s sessions
 	now := time.Unix(1e9, 0)
-	other := s.open(User{Principal: "other"}, now)
+	other := s.open(User{Principal: acl.NewPrincipal("other")}, now)
 	for range maxSessions {
-		s.open(User{Principal: "script"}, now)
+		s.open(User{Principal: acl.NewPrincipal("script")}, now)
 	}
 	if _, ok := s.find(other, now); !ok || len(s.all) != maxUserSessions+1 {
 		t.Errorf("%d sessions; the other user is logged in: %v", len(s.all), ok)
 	}
 	for i := range maxSessions {
-		s.open(User{Principal: digits(i)}, now)
+		s.open(User{Principal: acl.NewPrincipal(digits(i))}, now)
 	}
 	if len(s.all) != maxSessions {
 		t.Errorf("%d sessions", len(s.all))

@@ -76,7 +76,7 @@ func (r *request) frame(p *page) *frame {
 	o := &r.console.o
 	first, _, _ := strings.Cut(r.http.URL.Path[1:], "/")
 	f := &frame{
-		page: p, Section: "/" + strings.TrimSuffix(first, "-new"), URL: r.with(), User: r.user.Principal, Version: o.Version,
+		page: p, Section: "/" + strings.TrimSuffix(first, "-new"), URL: r.with(), User: r.user.Principal.String(), Version: o.Version,
 		ReadOnly: o.ReadOnly, CanLogIn: o.Login, CanLogOut: r.loggedIn,
 	}
 	if f.User != "" {

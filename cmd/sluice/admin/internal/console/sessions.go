@@ -36,7 +36,7 @@ func (s *sessions) open(u User, now time.Time) string {
 	s.all = slices.DeleteFunc(s.all, func(old session) bool { return !now.Before(old.user.Expires) })
 	var own []int
 	for i, old := range s.all {
-		if old.user.Principal == u.Principal {
+		if old.user.Principal.String() == u.Principal.String() {
 			own = append(own, i)
 		}
 	}

@@ -73,7 +73,7 @@ func deleteUser(r *request) (*dialog, error) {
 			effect: stoppedWork(r, nil, name),
 			apply:  func() error { return access.DeleteUser(r.ctx, r.client, found[0]) },
 		}
-		if r.user.Principal == "User:"+name {
+		if r.user.Principal.String() == "User:"+name {
 			c.warning += " You are logged in as this user."
 		}
 		return c, nil

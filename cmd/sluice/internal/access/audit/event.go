@@ -5,11 +5,13 @@ import (
 	"net/netip"
 	"strings"
 	"time"
+
+	"github.com/sluicelog/sluice/controller/acl"
 )
 
 // Actor identifies the client and the request that caused an event.
 type Actor struct {
-	Principal string
+	Principal acl.Principal
 	Addr      netip.Addr
 	Listener  string
 	ClientID  string
@@ -33,13 +35,15 @@ const maxFieldBytes = 1024
 
 type event struct {
 	Actor
+	principal                                       string // the name of Actor.Principal, which detach drops
 	kind                                            Kind
 	mechanism, operation, resource, detail, failure string
 }
 
 // detach truncates and copies the texts, which may point into a request's buffer.
 func (e *event) detach() {
-	for _, text := range []*string{&e.Principal, &e.ClientID, &e.Request, &e.mechanism, &e.resource, &e.detail, &e.failure} {
+	e.principal, e.Principal = e.Principal.String(), acl.Principal{}
+	for _, text := range []*string{&e.principal, &e.ClientID, &e.Request, &e.mechanism, &e.resource, &e.detail, &e.failure} {
 		if len(*text) > maxFieldBytes {
 			*text = (*text)[:maxFieldBytes] + "..."
 		} else {
@@ -65,7 +69,7 @@ func (l *line) record() slog.Record {
 	}
 	r := slog.NewRecord(l.at, level, "audit", 0)
 	for _, field := range [][2]string{
-		{"event", string(l.kind)}, {"principal", l.Principal}, {"address", address}, {"listener", l.Listener},
+		{"event", string(l.kind)}, {"principal", l.principal}, {"address", address}, {"listener", l.Listener},
 		{"client_id", l.ClientID}, {"request", l.Request}, {"mechanism", l.mechanism}, {"operation", l.operation},
 		{"resource", l.resource}, {"detail", l.detail}, {"error", l.failure},
 	} {

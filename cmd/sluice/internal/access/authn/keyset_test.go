@@ -84,7 +84,7 @@ func TestKeySetOverHTTPS(t *testing.T) {
 
 	start := time.Now()
 	s := newService(t, oauthSettings(provider.URL, trust, "sasl.oauthbearer.sub.claim.name=jti")...)
-	if identity, err := s.VerifyBearer(t.Context(), token); identity.Principal != "User:id" {
+	if identity, err := s.VerifyBearer(t.Context(), token); identity.Principal.String() != "User:id" {
 		t.Fatalf("got %+v, %v", identity, err)
 	}
 	_, forged := newKey(t)

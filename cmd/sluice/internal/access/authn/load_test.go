@@ -125,7 +125,7 @@ func TestVerifyPassword(t *testing.T) {
 		"pat:x": false, "admin:p": false, "broker:b": false, "empty:": false, "disabled:d": false, ":x": false,
 	} {
 		user, password, _ := strings.Cut(login, ":")
-		if identity, err := s.VerifyPassword(user, password); (err == nil) != want || (identity.Principal == "User:"+user) != want {
+		if identity, err := s.VerifyPassword(user, password); (err == nil) != want || (identity.Principal.String() == "User:"+user) != want {
 			t.Errorf("%s: got %+v, %v", login, identity, err)
 		}
 	}

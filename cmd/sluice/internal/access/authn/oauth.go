@@ -96,7 +96,7 @@ func (v *oauthVerifier) identify(token signed, lenient bool) (Identity, error) {
 	case json.Unmarshal(c.all[v.nameClaim], &name) != nil || strings.TrimSpace(name) == "":
 		return Identity{}, fmt.Errorf("the token has no user name in its %s claim", v.nameClaim)
 	}
-	identity := Identity{Principal: userPrefix + name, Mechanism: OAuthBearer, Expires: c.expiry}
+	identity := Identity{Principal: userPrincipal(name), Mechanism: OAuthBearer, Expires: c.expiry}
 	if !now.Before(c.expiry) {
 		identity.Expires = c.expiry.Add(v.skew)
 	}
@@ -122,7 +122,7 @@ func (v *oauthVerifier) step(ctx context.Context, message []byte) Step {
 	if err != nil {
 		return Step{Err: err, Challenge: []byte(`{"status":"invalid_token"}`)}
 	}
-	user := strings.TrimPrefix(identity.Principal, userPrefix)
+	user := strings.TrimPrefix(identity.Principal.String(), userPrefix)
 	if named && saslNameDecoder.Replace(authorizationID) != user {
 		return Step{User: user, Err: ClientError(fmt.Sprintf("Authentication failed: Client requested an authorization id "+
 			"(%.200s) that is different from the token's principal name (%.200s)", authorizationID, user))}

@@ -58,7 +58,7 @@ func (u plainUsers) step(_ context.Context, message []byte) Step {
 	case authorizationID != "" && authorizationID != user:
 		step.Err = errAuthorizationID
 	default:
-		step.Identity = &Identity{Principal: userPrefix + user, Mechanism: Plain}
+		step.Identity = &Identity{Principal: userPrincipal(user), Mechanism: Plain}
 	}
 	return step
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/xdg-go/scram"
 
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 )
 
@@ -157,13 +158,13 @@ func (x *scramExchange) explain(serverError string) error {
 
 func (x *scramExchange) lookup(name string) (scram.StoredCredentials, error) {
 	s := x.service
-	identity := Identity{Principal: userPrefix + name, Mechanism: scramVariants[x.mechanism].name}
+	identity := Identity{Principal: userPrincipal(name), Mechanism: scramVariants[x.mechanism].name}
 	var c meta.ScramCredential
 	var err error
 	if x.useToken {
 		c = s.decoy(x.mechanism, "Token:"+name) // an equal salt would reveal that no user has this name
 		token, ok := s.image().DelegationToken(name)
-		identity.Principal, identity.TokenID, identity.Expires = token.Owner, token.ID, time.UnixMilli(token.ExpiryMs)
+		identity.Principal, identity.TokenID, identity.Expires = acl.NewPrincipal(token.Owner), token.ID, time.UnixMilli(token.ExpiryMs)
 		if ok && s.tokens != nil && identity.Expires.After(s.clock.Now()) {
 			c, err = s.withPassword(c, base64.StdEncoding.EncodeToString(s.tokens.HMAC(name)))
 		}

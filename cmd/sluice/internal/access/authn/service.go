@@ -7,14 +7,17 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
 
 // Anonymous is the principal of a client that has not authenticated.
-const Anonymous = userPrefix + "ANONYMOUS"
+var Anonymous = userPrincipal("ANONYMOUS")
 
 const userPrefix = "User:"
+
+func userPrincipal(name string) acl.Principal { return acl.NewPrincipal(userPrefix + name) }
 
 // The names of the SASL mechanisms.
 const (
@@ -26,7 +29,7 @@ const (
 
 // Identity is the result of a successful login.
 type Identity struct {
-	Principal string    // User:name
+	Principal acl.Principal
 	Mechanism string    // empty for a certificate
 	TokenID   string    // set if the client used a delegation token
 	Expires   time.Time // zero if the credential does not expire
@@ -144,14 +147,14 @@ func (s *Service) VerifyPassword(user, password string) (Identity, error) {
 	known := len(s.image().ScramCredentials(user)) > 0
 	for _, users := range s.plain {
 		if users.verify(user, password) {
-			return Identity{Principal: userPrefix + user, Mechanism: Plain}, nil
+			return Identity{Principal: userPrincipal(user), Mechanism: Plain}, nil
 		}
 		_, listed := users[user]
 		known = known || listed
 	}
 	for _, mechanism := range s.scram {
 		if s.verifyScramPassword(mechanism, user, password) {
-			return Identity{Principal: userPrefix + user, Mechanism: scramVariants[mechanism].name}, nil
+			return Identity{Principal: userPrincipal(user), Mechanism: scramVariants[mechanism].name}, nil
 		}
 	}
 	return Identity{}, passwordError(known)

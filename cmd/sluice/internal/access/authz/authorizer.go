@@ -39,7 +39,7 @@ func (a *Authorizer) current() (acl.Policy, *acl.Set) {
 // Decide returns the decision and its reason, without an audit event.
 func (a *Authorizer) Decide(actor audit.Actor, op acl.Operation, resource acl.Resource) acl.Decision {
 	policy, set := a.current()
-	return policy.Decide(set, acl.Request{Principal: actor.Principal, Addr: actor.Addr, Operation: op, Resource: resource})
+	return policy.Decide(set, actor.Principal.Request(actor.Addr, op, resource))
 }
 
 // Allow reports whether the operation is allowed, and audits a denial. It allocates only for a denial.
@@ -59,7 +59,7 @@ func (a *Authorizer) Permits(actor audit.Actor, op acl.Operation, resource acl.R
 // PermitsAny reports whether the operation is allowed on at least one resource of a type.
 func (a *Authorizer) PermitsAny(actor audit.Actor, op acl.Operation, t acl.ResourceType) bool {
 	policy, set := a.current()
-	return policy.AllowsAny(set, acl.Request{Principal: actor.Principal, Addr: actor.Addr, Operation: op, Resource: acl.Resource{Type: t}})
+	return policy.AllowsAny(set, actor.Principal.Request(actor.Addr, op, acl.Resource{Type: t}))
 }
 
 // Operations returns the allowed operations on a resource as Kafka's authorized-operations bit field.

@@ -135,12 +135,12 @@ func (e *StopError) Error() string {
 // ActorOf returns an author as the authorizer and the audit log see it.
 func ActorOf(author *meta.Author) audit.Actor {
 	addr, _ := netip.ParseAddr(author.Host) // An invalid address matches only ACLs for all hosts.
-	return audit.Actor{Principal: author.Principal, Addr: addr, Scram: author.Scram}
+	return audit.Actor{Principal: author.Identity(), Addr: addr, Scram: author.Scram}
 }
 
 // AuthorOf returns the author that a change by an actor records.
 func AuthorOf(img *meta.Image, actor audit.Actor) *meta.Author {
-	return img.NewAuthor(actor.Principal, actor.Addr, actor.Scram)
+	return img.AuthorFor(actor.Principal, actor.Addr, actor.Scram)
 }
 
 // judge decides whether jobs may run, under the current ACLs and users or after deleting some.
@@ -165,9 +165,9 @@ func (j judge) check(author *meta.Author, needs ...need) *StopError {
 	if user := author.User(); author.Scram && !j.lenient && (len(j.img.ScramCredentials(user)) == 0 || slices.Contains(j.deletedUsers, user)) {
 		return &StopError{Principal: author.Principal, Deleted: true}
 	}
-	addr := ActorOf(author).Addr
+	actor := ActorOf(author)
 	allows := func(op acl.Operation, resource acl.Resource) bool {
-		return j.policy.Decide(j.acls, acl.Request{Principal: author.Principal, Addr: addr, Operation: op, Resource: resource}).Allowed
+		return j.policy.Decide(j.acls, actor.Principal.Request(actor.Addr, op, resource)).Allowed
 	}
 	for _, n := range needs {
 		if (n.always || !j.lenient) && !allows(n.op, n.resource) && (n.orCluster == 0 || !allows(n.orCluster, acl.Cluster())) {

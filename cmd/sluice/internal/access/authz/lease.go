@@ -3,11 +3,11 @@ package authz
 import (
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
@@ -53,8 +53,8 @@ func (l *Lease) Expired() bool {
 }
 
 // Check returns an error if the lease has expired and the principal is not a super user.
-func (l *Lease) Check(principal string) error {
-	if !l.Expired() || slices.Contains(l.superUsers, principal) {
+func (l *Lease) Check(principal acl.Principal) error {
+	if !l.Expired() || principal.ListedIn(l.superUsers) {
 		return nil
 	}
 	return fmt.Errorf("this broker has not reached the controller for more than sluice.security.max.staleness.ms (%d), "+

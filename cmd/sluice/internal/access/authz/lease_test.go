@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
@@ -14,7 +15,7 @@ import (
 func TestLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logger := slog.New(slog.DiscardHandler)
-		if off := NewLease(config.Authorization{}, clock.System, logger, nil); off.Check("User:alice") != nil {
+		if off := NewLease(config.Authorization{}, clock.System, logger, nil); off.Check(acl.NewPrincipal("User:alice")) != nil {
 			t.Error("a broker without the setting rejects a user")
 		}
 		pending := make(chan func(error), 1)
@@ -23,7 +24,7 @@ func TestLease(t *testing.T) {
 		defer l.Close()
 		expect := func(when string, expired bool) {
 			t.Helper()
-			if err := l.Check("User:alice"); (err != nil) != expired || l.Check("User:admin") != nil {
+			if err := l.Check(acl.NewPrincipal("User:alice")); (err != nil) != expired || l.Check(acl.NewPrincipal("User:admin")) != nil {
 				t.Fatalf("%s: got %v", when, err)
 			}
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -25,7 +26,7 @@ import (
 
 // Caller is the identity that a client acts as.
 type Caller struct {
-	Principal string
+	Principal acl.Principal
 	Addr      netip.Addr
 	Expires   time.Time // of the credentials; zero means never
 	// Memory, if set, is charged for the responses that the client reads.

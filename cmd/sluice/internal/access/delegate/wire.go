@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -33,21 +34,21 @@ func encodeRequest(caller Caller, request []byte) []byte {
 	if !caller.Expires.IsZero() {
 		expires = caller.Expires.UnixMilli()
 	}
-	body := kbin.AppendCompactString(nil, caller.Principal)
+	body := kbin.AppendCompactString(nil, caller.Principal.String())
 	body = kbin.AppendCompactBytes(body, caller.Addr.AsSlice())
 	return append(kbin.AppendInt64(body, expires), s2.Encode(nil, request)...)
 }
 
 func decodeRequest(body []byte) (caller Caller, request []byte, err error) {
 	r := kbin.Reader{Src: body}
-	caller.Principal = r.CompactString()
+	caller.Principal = acl.NewPrincipal(r.CompactString())
 	address := r.CompactBytes()
 	caller.Addr, _ = netip.AddrFromSlice(address)
 	if expires := r.Int64(); expires != 0 {
 		caller.Expires = time.UnixMilli(expires)
 	}
 	size, err := s2.DecodedLen(r.Src)
-	if err != nil || !r.Ok() || size > maxRequestBytes || caller.Principal == "" || caller.Addr.BitLen() != 8*len(address) {
+	if err != nil || !r.Ok() || size > maxRequestBytes || caller.Principal.IsZero() || caller.Addr.BitLen() != 8*len(address) {
 		return Caller{}, nil, errMalformed
 	}
 	request, err = s2.Decode(nil, r.Src)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
@@ -13,7 +14,7 @@ import (
 const level5Request = "\x0bUser:alice" + "\x05\xc0\x00\x02\x07" + "\x00\x00\x00\x00\x00\x00\x03\xe8" + "\x03\x08abc"
 
 func TestRequestFormat(t *testing.T) {
-	want := Caller{Principal: "User:alice", Addr: netip.MustParseAddr("192.0.2.7"), Expires: time.UnixMilli(1000)}
+	want := Caller{Principal: acl.NewPrincipal("User:alice"), Addr: netip.MustParseAddr("192.0.2.7"), Expires: time.UnixMilli(1000)}
 	if got := encodeRequest(want, []byte("abc")); string(got) != level5Request {
 		t.Errorf("encoded %q", got)
 	}

@@ -123,8 +123,7 @@ func (s *Service) configure(ctx context.Context, actor audit.Actor, req *mirrors
 	next.Throttle, next.ACLs = *cmp.Or(req.Throttle, &next.Throttle), *cmp.Or(req.ACLs, &next.ACLs)
 	next.NoGroups = !*cmp.Or(req.Groups, new(!next.NoGroups))
 	if req.Source != nil || req.Topics != nil || req.ACLs != nil || req.Groups != nil { // the caller must not borrow the owner's permissions
-		owner := authz.AuthorOf(s.o.Controller.Image(), actor)
-		next.Owner, next.OwnerHost, next.OwnerScram = owner.Principal, owner.Host, owner.Scram
+		next.SetAuthor(authz.AuthorOf(s.o.Controller.Image(), actor))
 	}
 	if err = s.validate(&next); err == nil && (req.Source != nil || req.Action == mirrors.Create) {
 		err = s.probe(ctx, &next)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/catalog"
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -96,7 +97,7 @@ func (b broker) send(request, body string) string {
 	if err != nil {
 		return err.Error()
 	}
-	resp, _ := b.Transport(audit.Actor{Principal: b.principal}).RoundTrip(req)
+	resp, _ := b.Transport(audit.Actor{Principal: acl.NewPrincipal(b.principal)}).RoundTrip(req)
 	text, _ := io.ReadAll(resp.Body)
 	return fmt.Sprint(resp.StatusCode, " ", string(text))
 }

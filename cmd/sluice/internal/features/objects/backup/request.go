@@ -19,7 +19,7 @@ import (
 // IsAuthor reports whether a client started the restore. It may follow the restore whatever ACLs that brings back.
 func IsAuthor(img *meta.Image, actor audit.Actor) bool {
 	r := img.Restore()
-	return r != nil && r.Author != nil && r.Author.Principal == actor.Principal && r.Author.Host == authz.AuthorOf(img, actor).Host
+	return r != nil && r.Author != nil && r.Author.Principal == actor.Principal.String() && r.Author.Host == authz.AuthorOf(img, actor).Host
 }
 
 // Handle serves a request of the restore's author, or of a client with Alter permission on the cluster. A nil Service

@@ -1,0 +1,29 @@
+package acl
+
+import (
+	"net/netip"
+	"slices"
+)
+
+// Principal is the identity of a caller: everything about it that a decision depends on, except its address. It is
+// immutable and comparable. Pass it on as a whole, because a Principal that is rebuilt from its name may escape a Deny.
+// The zero value is no caller.
+type Principal struct{ name string }
+
+// NewPrincipal returns the principal with a name of the form User:name. It is for the code that authenticates a caller
+// or decodes a stored one.
+func NewPrincipal(name string) Principal { return Principal{name} }
+
+// String returns the name as User:name. Quotas, memory owners and messages use it.
+func (p Principal) String() string { return p.name }
+
+// IsZero reports whether p is the zero value.
+func (p Principal) IsZero() bool { return p.name == "" }
+
+// ListedIn reports whether a list such as super.users names the principal.
+func (p Principal) ListedIn(names []string) bool { return slices.Contains(names, p.name) }
+
+// Request returns the principal's attempt to perform an operation.
+func (p Principal) Request(addr netip.Addr, op Operation, resource Resource) Request {
+	return Request{Principal: p.name, Addr: addr, Operation: op, Resource: resource}
+}
