@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 // CompressionPolicy is a topic's compression.type and the level that goes with it.
@@ -44,6 +46,8 @@ type Check struct {
 	TrustCompressed bool
 	// Validator, if set, checks every record.
 	Validator Validator
+	// Request, if set, owns the memory for decompression and bounds the wait for it.
+	Request context.Context
 }
 
 // Admitted is a batch that may be appended. Base offset and leader epoch are still the client's:
@@ -70,6 +74,7 @@ const maxRecordErrors = 1000
 //
 // records is patched in place where a timestamp type or a largest timestamp has to change. A
 // compressed payload is decompressed for validation, which may wait for the memory budget.
+// If that wait fails, also in the Validator, the error is memory.ErrFull.
 func Admit(records []byte, c Check) (Admitted, []RecordError, error) {
 	b, err := c.frame(records)
 	if err == nil {
@@ -316,11 +321,14 @@ func (c *Check) expansion(b Batch) expansion {
 	if limit <= 0 {
 		limit = DefaultMaxExpanded
 	}
-	return expansion{codec: b.Codec(), src: b.Payload(), limit: limit, strict: true}
+	return expansion{codec: b.Codec(), src: b.Payload(), limit: limit, strict: true, request: c.Request}
 }
 
 // undecodable converts an error of x into the error for the producer.
 func (c *Check) undecodable(x *expansion, err error) error {
+	if errors.Is(err, memory.ErrFull) {
+		return err
+	}
 	if errors.Is(err, ErrTooLarge) {
 		return kafkaproto.Faultf(kerr.MessageTooLarge,
 			"batch of %d bytes in %v decompresses to more than %d bytes, the limit derived from "+

@@ -1,17 +1,20 @@
 package batch
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 // Validator checks the contents of produced records.
 type Validator interface {
 	// Validate returns the reason to reject a record, or nil. It must not keep the record or decode another batch.
+	// memory.ErrFull ends the validation without a verdict.
 	Validate(*Record) error
 	// Shortcut is called first, with the first record. It may describe records that need no call of Validate.
 	Shortcut(first *Record) (Shortcut, bool)
@@ -61,7 +64,9 @@ func (c *Check) validate(b Batch, payload []byte) ([]RecordError, error) {
 		if err := d.next(); err != nil {
 			return nil, c.malformed(b, payload)
 		}
-		if err := c.Validator.Validate(&d.rec); err != nil {
+		if err := c.Validator.Validate(&d.rec); errors.Is(err, memory.ErrFull) {
+			return nil, memory.ErrFull
+		} else if err != nil {
 			reason := err.Error()
 			if len(reason) > maxReason {
 				reason = reason[:maxReason] + "..."

@@ -2,6 +2,7 @@ package memory
 
 import (
 	"cmp"
+	"runtime"
 	"sync/atomic"
 )
 
@@ -10,12 +11,17 @@ var (
 	// Requests covers decoded requests until they have a response. A request may be parked for a long
 	// time, so a reservation that fits does not queue after one that does not.
 	Requests = &Share{capacity: requestBytes(DefaultLimit), overtake: true}
+	// Validations has a slot for each produced batch whose payloads are being validated. Validation is slow and keeps
+	// the decompressed batch, so the slots leave most of SmallBatches and of the processors to other topics.
+	Validations = NewSlots(validationSlots(DefaultLimit))
 	// Reads covers large stored batches that the broker reads into memory to decode them.
 	Reads = &Share{capacity: readBytes(DefaultLimit)}
 	// SmallBatches covers the decompression of ordinary batches, codec state included.
 	SmallBatches = &Share{capacity: smallBatchBytes(DefaultLimit)}
 	// LargeBatches covers the decompression of large batches, so that they do not delay small ones.
 	LargeBatches = &Share{capacity: largeBatchBytes(DefaultLimit)}
+	// Parsing covers schemas while they are parsed and compared.
+	Parsing = &Share{capacity: parsingBytes(DefaultLimit)}
 	// Documents covers the JSON documents that are parsed to validate produced records.
 	Documents = &Share{capacity: documentBytes(DefaultLimit)}
 )
@@ -42,6 +48,12 @@ func readBytes(limit int64) int64       { return min(limit/16, 256<<20) }
 func smallBatchBytes(limit int64) int64 { return min(limit/16, 1<<30) }
 func largeBatchBytes(limit int64) int64 { return min(limit/4, 512<<20) }
 func documentBytes(limit int64) int64   { return min(limit/32, 256<<20) }
+func parsingBytes(limit int64) int64    { return min(limit/8, 256<<20) }
+
+func validationSlots(limit int64) int {
+	const largestSmallBatch = 4 << 20
+	return min(max(int(smallBatchBytes(limit)/2/largestSmallBatch), 2), 4*runtime.GOMAXPROCS(0))
+}
 
 // SetLimit sizes the shares for a process that may use n bytes. Existing reservations stay valid.
 // The shares stop growing where more concurrent work would only wait for processors.
@@ -55,6 +67,8 @@ func SetLimit(n int64) {
 	Lookups.resize(n / 8)
 	PeerLookups.resize(n / 16)
 	Responses.resize(n / 16)
+	Validations.resize(int64(validationSlots(n)))
+	Parsing.resize(parsingBytes(n))
 	Documents.resize(documentBytes(n))
 }
 

@@ -4,9 +4,13 @@
 // There are two types of pool. A Share is for work whose size is known in advance. A Pool is for
 // requests whose size shows as they run, and whose memory then waits for a client.
 //
+// Every pool serves its waiters in the order of a Ledger, so that one Owner cannot starve another. A
+// request's context names its owner. Use NewSlots, not a channel, to bound work that clients start.
+//
 // The budget cannot deadlock because the pools are ordered:
 //
-//	HTTP -> Requests -> Lookups -> PeerLookups -> Reads -> SmallBatches or LargeBatches -> Documents
+//	HTTP -> Requests -> Lookups -> PeerLookups -> Validations -> Reads -> SmallBatches or LargeBatches
+//	-> Parsing -> Documents
 //
 // A goroutine that holds memory may wait only for a later pool. Nothing waits for Responses. A
 // Reservation never grows: a holder that needs more releases it and reserves again. A Hold grows

@@ -82,12 +82,22 @@ func (h *Hold) Set(n int) {
 	if n == 0 {
 		h.waited = 0
 	}
-	p.used -= h.charged
-	h.bytes, h.charged = int64(n), 0
+	h.chargeLocked(-h.charged)
+	h.bytes = int64(n)
 	p.coverLocked(h, h.bytes)
 	p.grantLocked()
 	p.mu.Unlock()
 	p.sweep()
+}
+
+func (h *Hold) chargeLocked(n int64) {
+	if n != 0 {
+		a := h.pool.ledger.Open(h.owner)
+		a.Add(n)
+		a.Close()
+		h.pool.used += n
+		h.charged += n
+	}
 }
 
 // Grow adds n bytes that the caller is about to allocate, without waiting. If the pool has no room during Run, it

@@ -2,12 +2,13 @@ package memory
 
 import (
 	"cmp"
+	"context"
 	"net/netip"
 	"slices"
 	"time"
 )
 
-// Owner is the client that a Hold works for. A full Pool serves the owners that hold little first.
+// Owner is the client that memory is taken for. The zero value is the broker itself.
 type Owner struct {
 	principal string
 	addr      netip.Addr
@@ -21,6 +22,24 @@ func OwnerOf(principal string, addr netip.Addr) Owner {
 	return Owner{principal: principal}
 }
 
+type ownerKey struct{}
+
+// WithOwner returns a context whose reservations count for o.
+func WithOwner(ctx context.Context, o Owner) context.Context {
+	return context.WithValue(ctx, ownerKey{}, o)
+}
+
+// OwnerFrom returns the argument of WithOwner, or else the owner of the context's Hold.
+func OwnerFrom(ctx context.Context) Owner {
+	o, ok := ctx.Value(ownerKey{}).(Owner)
+	if !ok {
+		if h := HoldFrom(ctx); h != nil {
+			return h.Owner()
+		}
+	}
+	return o
+}
+
 // SetOwner names the client of the hold.
 func (h *Hold) SetOwner(o Owner) {
 	if h == nil {
@@ -28,7 +47,10 @@ func (h *Hold) SetOwner(o Owner) {
 	}
 	h.pool.mu.Lock()
 	defer h.pool.mu.Unlock()
+	charged := h.charged
+	h.chargeLocked(-charged)
 	h.owner = o
+	h.chargeLocked(charged)
 }
 
 // Owner returns the argument of SetOwner.
@@ -69,19 +91,14 @@ func (p *Pool) unreadLocked() map[Owner]int64 {
 	return unread
 }
 
-// evictLocked orders the line by what its owners hold. If the first claim has waited for maxStall, it returns the slow
+// evictLocked looks at the first claim. If that has waited for maxStall, it returns the slow
 // clients that must go for it: holds of owners with more, which have waited for their client that long in total.
 // The caller is already disconnecting clients that hold freed bytes.
 func (p *Pool) evictLocked(now time.Time, freed int64) (evicted []func()) {
-	if len(p.line) == 0 {
-		return nil
-	}
-	unread := p.unreadLocked()
-	slices.SortStableFunc(p.line, func(a, b *claim) int { return cmp.Compare(unread[a.hold.owner], unread[b.hold.owner]) })
 	if p.grantLocked(); len(p.line) == 0 || now.Sub(p.line[0].since) < maxStall {
 		return nil
 	}
-	first := p.line[0]
+	first, unread := p.line[0], p.unreadLocked()
 	var slow []*Hold
 	for h, e := range p.exposed {
 		if h.charged > 0 && unread[h.owner] > unread[first.hold.owner] && h.waited+now.Sub(e.since) >= maxStall {

@@ -29,6 +29,7 @@ type Pool struct {
 	mu       sync.Mutex
 	capacity int64
 	used     int64
+	ledger   Ledger
 	line     []*claim
 	exposed  map[*Hold]exposure
 	swept    time.Time
@@ -37,6 +38,7 @@ type Pool struct {
 // claim is a hold that waits until it may cover total bytes.
 type claim struct {
 	hold    *Hold
+	account *Account
 	total   int64
 	since   time.Time
 	granted chan struct{}
@@ -78,7 +80,7 @@ func (p *Pool) resize(capacity int64) {
 
 // chargeLocked returns the charge for a hold of total bytes. Two holds at the cap do not fit together, and one leaves
 // room for small holds.
-func (p *Pool) chargeLocked(total int64) int64 { return min(total, p.capacity/4*3) }
+func (p *Pool) chargeLocked(total int64) int64 { return min(total, OwnerLimit(p.capacity)) }
 
 func (p *Pool) fitsLocked(h *Hold, total int64, earlier int) bool {
 	more := p.chargeLocked(total) - h.charged
@@ -87,17 +89,16 @@ func (p *Pool) fitsLocked(h *Hold, total int64, earlier int) bool {
 
 // coverLocked raises the charge of a hold so that it covers total bytes.
 func (p *Pool) coverLocked(h *Hold, total int64) {
-	if more := p.chargeLocked(total) - h.charged; more > 0 {
-		p.used += more
-		h.charged += more
-	}
+	h.chargeLocked(max(p.chargeLocked(total)-h.charged, 0))
 }
 
 func (p *Pool) grantLocked() {
+	slices.SortStableFunc(p.line, func(a, b *claim) int { return a.account.Compare(b.account) })
 	waiting := p.line[:0]
 	for _, c := range p.line {
 		if p.fitsLocked(c.hold, c.total, len(waiting)) {
 			p.coverLocked(c.hold, c.total)
+			c.account.Close()
 			close(c.granted)
 		} else {
 			waiting = append(waiting, c)
@@ -109,8 +110,8 @@ func (p *Pool) grantLocked() {
 
 // await waits until a hold covers total bytes, or returns ErrFull at the deadline.
 func (p *Pool) await(ctx context.Context, h *Hold, total int64, deadline time.Time) error {
-	c := &claim{h, total, clock.System.Now(), make(chan struct{})}
 	p.mu.Lock()
+	c := &claim{h, p.ledger.Open(h.owner), total, clock.System.Now(), make(chan struct{})}
 	p.line = append(p.line, c)
 	p.grantLocked()
 	p.mu.Unlock()
@@ -135,6 +136,7 @@ func (p *Pool) await(ctx context.Context, h *Hold, total int64, deadline time.Ti
 		return nil
 	}
 	p.line = slices.Delete(p.line, i, i+1)
+	c.account.Close()
 	p.grantLocked()
 	return ErrFull
 }

@@ -1,29 +1,37 @@
 package server
 
-import "sync"
+import (
+	"slices"
+	"sync"
+	"time"
 
-// budget bounds the bytes of all frame buffers. Who finds no room waits in line, with two ways
-// around the line that keep it moving:
+	"github.com/sluicelog/sluice/kafkaproto/memory"
+)
+
+// budget bounds the bytes of all frame buffers. It serves owners in the order of a memory.Ledger, and one owner holds at
+// most memory.OwnerLimit. Two exceptions keep the line moving:
 //
 //   - a small frame of a connection that has nothing else under way always passes;
-//   - one frame at a time may overdraw. Frames grow while they are read, so without it two
-//     half-read frames could each wait for the bytes the other holds. The one that overdraws can
-//     always be read to its end, is answered, and passes the right on.
+//   - one frame at a time may overdraw, and then does not count. Frames grow while they are read, so
+//     without it two half-read frames could each wait for the bytes the other holds. The one that
+//     overdraws can always be read to its end, is answered, and passes the right on.
 type budget struct {
 	limit int64
 
 	mu struct {
 		sync.Mutex
 		used      int64
+		ledger    memory.Ledger
 		overdrawn *lease
 		line      []*claim
 	}
 }
 
-// lease is what one frame holds of the budget.
+// lease is what one frame holds of the budget. budget.mu guards it.
 type lease struct {
-	held  int64 // guarded by budget.mu
-	ended bool  // guarded by budget.mu
+	account *memory.Account // of the frame's connection
+	held    int64
+	ended   bool
 }
 
 // claim is a frame in the line.
@@ -33,42 +41,69 @@ type claim struct {
 	granted chan struct{}
 }
 
-// grow adds n bytes to l. It waits for room unless always is set; false when quit closed first.
+func (b *budget) open(o memory.Owner) *memory.Account {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.mu.ledger.Open(o)
+}
+
+func (b *budget) close(a *memory.Account) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	a.Close()
+}
+
+// grow adds n bytes to l. It waits for room unless always is set; false when quit closed first, or after patience.
 // wait is called once before the first wait.
-func (b *budget) grow(l *lease, n int64, always bool, quit <-chan struct{}, wait func()) bool {
+func (b *budget) grow(l *lease, n int64, always bool, quit <-chan struct{}, patience time.Duration, wait func()) bool {
 	b.mu.Lock()
 	if always || b.mu.overdrawn == l || len(b.mu.line) == 0 && b.fitsLocked(l, n) {
-		b.mu.used += n
-		l.held += n
+		b.addLocked(l, n)
 		b.mu.Unlock()
 		return true
 	}
 	c := &claim{l: l, n: n, granted: make(chan struct{})}
 	b.mu.line = append(b.mu.line, c)
+	b.advanceLocked()
 	b.mu.Unlock()
 
 	wait()
+	timeout := time.NewTimer(patience)
+	defer timeout.Stop()
 	select {
 	case <-c.granted:
 		return true
 	case <-quit:
+	case <-timeout.C:
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for i, x := range b.mu.line {
-		if x == c {
-			b.mu.line = append(b.mu.line[:i], b.mu.line[i+1:]...)
-			b.advanceLocked()
-			return false
-		}
+	i := slices.Index(b.mu.line, c)
+	if i >= 0 {
+		b.mu.line = slices.Delete(b.mu.line, i, i+1)
+		b.advanceLocked()
 	}
-	return true // granted meanwhile; the caller's end gives it back
+	return i < 0 // granted meanwhile; the caller's end gives it back
+}
+
+func (b *budget) addLocked(l *lease, n int64) {
+	if n != 0 {
+		b.mu.used += n
+		l.held += n
+		l.account.Add(n)
+	}
 }
 
 // fitsLocked reports whether l may have n bytes more, and takes the right to overdraw if that is
 // what it needs and it is free.
 func (b *budget) fitsLocked(l *lease, n int64) bool {
-	if b.mu.used+n <= b.limit {
+	used, own := b.mu.used, l.account.Held()
+	if over := b.mu.overdrawn; over != nil {
+		if used -= over.held; over.account == l.account {
+			own -= over.held
+		}
+	}
+	if used+n <= b.limit && own+n <= memory.OwnerLimit(b.limit) {
 		return true
 	}
 	if b.mu.overdrawn == nil {
@@ -80,8 +115,7 @@ func (b *budget) fitsLocked(l *lease, n int64) bool {
 // shrink gives n of l's bytes back.
 func (b *budget) shrink(l *lease, n int64) {
 	b.mu.Lock()
-	b.mu.used -= n
-	l.held -= n
+	b.addLocked(l, -n)
 	b.advanceLocked()
 	b.mu.Unlock()
 }
@@ -91,8 +125,7 @@ func (b *budget) end(l *lease) {
 	b.mu.Lock()
 	if !l.ended {
 		l.ended = true
-		b.mu.used -= l.held
-		l.held = 0
+		b.addLocked(l, -l.held)
 		if b.mu.overdrawn == l {
 			b.mu.overdrawn = nil
 		}
@@ -101,19 +134,25 @@ func (b *budget) end(l *lease) {
 	b.mu.Unlock()
 }
 
-// advanceLocked grants from the front of the line what fits now.
+// advanceLocked grants what fits now, in the order of the ledger.
 func (b *budget) advanceLocked() {
 	for len(b.mu.line) > 0 {
-		c := b.mu.line[0]
+		c := slices.MinFunc(b.mu.line, func(x, y *claim) int { return x.l.account.Compare(y.l.account) }) // the first of equals
 		if !b.fitsLocked(c.l, c.n) {
 			return
 		}
-		b.mu.used += c.n
-		c.l.held += c.n
-		b.mu.line[0] = nil
-		b.mu.line = b.mu.line[1:]
+		b.addLocked(c.l, c.n)
+		b.mu.line = slices.DeleteFunc(b.mu.line, func(other *claim) bool { return other == c })
 		close(c.granted)
 	}
+}
+
+// displaces reports whether the slow sender of l must give way: to an owner that holds less, or, if it has stalled, to
+// any frame.
+func (b *budget) displaces(l *lease, stalled bool) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.ContainsFunc(b.mu.line, func(c *claim) bool { return stalled || c.l.account.Held() < l.account.Held() })
 }
 
 // inUse is the number of bytes held now.

@@ -1,15 +1,21 @@
 package server
 
 import (
+	"fmt"
+	"net/netip"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 func noWait() {}
+
+func user(n int) memory.Owner { return memory.OwnerOf(fmt.Sprint("User:", n), netip.Addr{}) }
 
 // TestBudgetModel lets many frames grow step by step, hold what they have and end. All of them
 // must get through (no two wait for each other), and never is more held than the limit and one
@@ -38,9 +44,9 @@ func TestBudgetModel(t *testing.T) {
 			}
 			for _, p := range plans {
 				go func() {
-					l := &lease{}
+					l := &lease{account: b.open(user(int(p.pause) % 3))}
 					for _, n := range p.steps {
-						if !b.grow(l, n, false, nil, noWait) || b.inUse() > limit+largest {
+						if !b.grow(l, n, false, nil, time.Hour, noWait) || b.inUse() > limit+largest {
 							return
 						}
 						time.Sleep(p.pause)
@@ -64,26 +70,27 @@ func TestBudgetModel(t *testing.T) {
 func TestBudgetLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &budget{limit: 100}
-		var first, over, third, small lease
-		b.grow(&first, 80, false, nil, noWait)
-		b.grow(&over, 80, false, nil, noWait) // overdraws
+		one := lease{account: b.open(user(1))}
+		first, over, third, small := one, one, one, one
+		b.grow(&first, 70, false, nil, time.Hour, noWait)
+		b.grow(&over, 80, false, nil, time.Hour, noWait) // overdraws
 		quit := make(chan struct{})
 		waits := 0
 		got := make(chan bool, 2)
-		go func() { got <- b.grow(&third, 50, false, quit, func() { waits++ }) }()
+		go func() { got <- b.grow(&third, 50, false, quit, time.Hour, func() { waits++ }) }()
 		synctest.Wait()
 		if waits != 1 || len(got) != 0 {
 			t.Fatalf("the third frame waited %d times, answers %d; want it in line", waits, len(got))
 		}
-		if !b.grow(&over, 100, false, nil, func() { t.Error("the overdrawing frame waits") }) {
+		if !b.grow(&over, 100, false, nil, time.Hour, func() { t.Error("the overdrawing frame waits") }) {
 			t.Fatal("the overdrawing frame is refused")
 		}
-		if !b.grow(&small, 10, true, nil, func() { t.Error("a small frame waits") }) {
+		if !b.grow(&small, 10, true, nil, time.Hour, func() { t.Error("a small frame waits") }) {
 			t.Fatal("a small frame is refused")
 		}
 		// Who leaves the line lets the next one up.
-		var fourth lease
-		go func() { got <- b.grow(&fourth, 5, false, nil, noWait) }()
+		fourth := one
+		go func() { got <- b.grow(&fourth, 5, false, nil, time.Hour, noWait) }()
 		synctest.Wait()
 		close(quit)
 		synctest.Wait()
@@ -109,14 +116,14 @@ func TestBudgetLine(t *testing.T) {
 func TestBudgetLineLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &budget{limit: 100}
-		var first, over, third, fourth lease
-		b.grow(&first, 50, false, nil, noWait)
-		b.grow(&over, 60, false, nil, noWait) // overdraws
-		b.end(&first)
+		one := lease{account: b.open(user(1))}
+		first, over, third, fourth := one, one, one, one
+		b.grow(&first, 50, false, nil, time.Hour, noWait)
+		b.grow(&over, 60, false, nil, time.Hour, noWait) // overdraws
 		quit := make(chan struct{})
 		var thirdGot, fourthGot atomic.Int64 // 1 granted, -1 refused
 		grow := func(l *lease, n int64, got *atomic.Int64) {
-			if b.grow(l, n, false, quit, noWait) {
+			if b.grow(l, n, false, quit, time.Hour, noWait) {
 				got.Store(1)
 			} else {
 				got.Store(-1)
@@ -126,7 +133,7 @@ func TestBudgetLineLeft(t *testing.T) {
 		synctest.Wait()
 		behind := make(chan struct{})
 		go func() {
-			if b.grow(&fourth, 5, false, behind, noWait) {
+			if b.grow(&fourth, 5, false, behind, time.Hour, noWait) {
 				fourthGot.Store(1)
 			}
 		}()

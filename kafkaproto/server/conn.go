@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -11,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 const (
@@ -36,6 +39,7 @@ type Conn struct {
 	nc       net.Conn // raw, or TLS on top of it; set by the reader before Opened
 	tlsState *tls.ConnectionState
 	user     atomic.Pointer[any]
+	ctx      atomic.Pointer[context.Context] // see Context
 	maxFrame atomic.Int64
 	muted    atomic.Int64 // until then (nanoseconds since Server.started) no request is served
 	progress atomic.Int64 // when the socket last took bytes, likewise
@@ -119,6 +123,8 @@ func (c *Conn) run() {
 		c.handshakeFailed(err)
 		return
 	}
+	c.ChargeTo(memory.OwnerOf(anonymous, c.peer))
+	defer func() { c.srv.budget.close(c.in.account) }()
 	c.srv.handler.Opened(c)
 	defer c.srv.handler.Closed(c)
 	defer c.kill() // a handler that is told of the end finds Done closed

@@ -3,6 +3,8 @@ package server
 import (
 	"net"
 	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 // Exchange is a connection with a single request and no goroutines. It is for simulations. The limits of the server do
@@ -23,6 +25,7 @@ func (s *Server) Exchange(nc net.Conn, frame []byte) Exchange {
 	buf := s.pool.get(len(frame))
 	r := &Request{Conn: c, Frame: append(buf.b[:0], frame...), Received: time.Now()}
 	r.buf.Store(buf)
+	c.ChargeTo(memory.Owner{})
 	s.handler.Opened(c)
 	c.enqueue(r)
 	c.mu.serving = nil
@@ -48,4 +51,5 @@ func (x Exchange) Poll() bool {
 func (x Exchange) Close() {
 	x.c.kill()
 	x.c.srv.handler.Closed(x.c)
+	x.c.srv.budget.close(x.c.in.account)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 const (
@@ -19,6 +20,10 @@ const (
 	smallFrame = 64 << 10
 	// stallBytes is what a frame under way must gain within StallTimeout.
 	stallBytes = 64 << 10
+	// slowFrame is how long a frame may take to arrive, or to gain stallBytes, while other frames wait for memory.
+	slowFrame = 2 * time.Second
+	// frameWaits is the longest wait for a frame's memory, as a multiple of StallTimeout.
+	frameWaits = 4
 	// readMin and readMax bound the read-ahead buffer. It doubles when a read fills it.
 	readMin = 4 << 10
 	readMax = 32 << 10
@@ -59,6 +64,12 @@ type frameReader struct {
 	since  time.Time
 	gained int
 	until  time.Time // the armed deadline
+
+	account *memory.Account // see Conn.ChargeTo
+	// A frame that holds memory while it arrives is reviewed every slowFrame.
+	arriving *lease
+	reviewAt time.Time
+	recent   int // bytes since the last review
 }
 
 // nextFrame reads one frame. It waits where the connection or the broker has no room for it.
@@ -70,8 +81,9 @@ func (c *Conn) nextFrame() (*Request, error) {
 	if err := c.gate(); err != nil {
 		return nil, err
 	}
-	r := &Request{Conn: c}
+	r := &Request{Conn: c, lease: lease{account: c.in.account}}
 	buf, err := c.readBody(r, size)
+	c.in.arriving = nil
 	if err != nil {
 		if buf != nil {
 			c.srv.pool.put(buf)
@@ -120,7 +132,11 @@ func (c *Conn) readSize() (int, error) {
 		}
 	}
 	if limit := int(c.maxFrame.Load()); size < 0 || size > limit {
-		return 0, &refusedError{RefusedSize, "request size out of bounds: connection closed; check the client and socket.request.max.bytes",
+		advice := "check the client and socket.request.max.bytes"
+		if limit < c.srv.opt.MaxRequestBytes {
+			advice += ", or sasl.server.max.receive.size if the client has not logged in"
+		}
+		return 0, &refusedError{RefusedSize, "request size out of bounds: connection closed; " + advice,
 			[]any{"bytes", size, "limit", limit, "first", strconv.Quote(string(first[:]))}}
 	}
 	f.r += 4
@@ -153,8 +169,8 @@ func (c *Conn) readBody(r *Request, size int) (*frameBuf, error) {
 	if size > smallFrame && size > f.proven {
 		grant = smallFrame
 	}
-	if !c.claim(r, grant, size <= smallFrame) {
-		return nil, errStopped
+	if err := c.claim(r, grant, size <= smallFrame); err != nil {
+		return nil, err
 	}
 	buf := c.buffer(r, grant)
 	n := copy(buf.b[:grant], f.buf[f.r:f.w])
@@ -168,7 +184,9 @@ func (c *Conn) readBody(r *Request, size int) (*frameBuf, error) {
 			}
 			buf = bigger
 		}
-		f.enter()
+		if f.enter(); f.arriving == nil {
+			f.arriving, f.reviewAt, f.recent = &r.lease, f.since.Add(slowFrame), n
+		}
 		m, err := c.receive(buf.b[n:grant])
 		if err != nil {
 			return buf, err
@@ -180,8 +198,8 @@ func (c *Conn) readBody(r *Request, size int) (*frameBuf, error) {
 
 // growBody moves a body that has filled its buffer to one of at least n bytes.
 func (c *Conn) growBody(r *Request, buf *frameBuf, n int) (*frameBuf, error) {
-	if !c.claim(r, n, false) {
-		return nil, errStopped
+	if err := c.claim(r, n, false); err != nil {
+		return nil, err
 	}
 	bigger := c.buffer(r, n)
 	copy(bigger.b, buf.b)
@@ -196,28 +214,37 @@ func (c *Conn) growBody(r *Request, buf *frameBuf, n int) (*frameBuf, error) {
 func (c *Conn) buffer(r *Request, n int) *frameBuf {
 	buf := c.srv.pool.get(n)
 	if more := len(buf.b) - sizeFor(n); more > 0 {
-		c.srv.budget.grow(&r.lease, int64(more), true, nil, nil)
+		c.srv.budget.grow(&r.lease, int64(more), true, nil, 0, nil)
 	}
 	return buf
 }
 
-// claim takes room for a buffer of n bytes from the broker's budget; false when the connection
-// ends first. A small frame always passes when it is all that its connection has under way.
-func (c *Conn) claim(r *Request, n int, small bool) bool {
+// claim takes room for a buffer of n bytes from the broker's budget.
+// A small frame always passes when it is all that its connection has under way.
+func (c *Conn) claim(r *Request, n int, small bool) error {
 	if small {
 		c.mu.Lock()
 		small = c.mu.open == 0
 		c.mu.Unlock()
 	}
 	waited := false
-	ok := c.srv.budget.grow(&r.lease, int64(sizeFor(n)), small, c.quit, func() {
+	ok := c.srv.budget.grow(&r.lease, int64(sizeFor(n)), small, c.quit, frameWaits*c.srv.opt.StallTimeout, func() {
 		waited = true
 		c.flushOwed()
 	})
 	if waited && c.in.within {
 		c.in.since, c.in.gained = time.Now(), 0 // the wait was ours, not the peer's
+		c.in.reviewAt, c.in.recent = c.in.since.Add(slowFrame), 0
 	}
-	return ok
+	if ok {
+		return nil
+	}
+	select {
+	case <-c.quit:
+		return errStopped
+	default:
+		return &refusedError{RefusedStalled, "request found no memory in time: connection closed; raise queued.max.request.bytes", nil}
+	}
 }
 
 // enter starts the peer's clock for the frame under way.
@@ -260,7 +287,7 @@ func (c *Conn) receive(p []byte) (int, error) {
 		c.armRead()
 		n, err := c.nc.Read(p)
 		if n > 0 {
-			f.gained += n
+			f.gained, f.recent = f.gained+n, f.recent+n
 			c.srv.observer.BytesIn(c.listener, n)
 			return n, nil
 		}
@@ -302,6 +329,9 @@ func (c *Conn) armRead() {
 		return
 	}
 	end := f.since.Add(d)
+	if f.arriving != nil && f.reviewAt.Before(end) {
+		end, d = f.reviewAt, slowFrame
+	}
 	if early := end.Sub(f.until); f.until.IsZero() || early < 0 || early > d/8 {
 		f.until = end
 		c.setReadDeadline(end)
@@ -322,6 +352,13 @@ func (c *Conn) outOfPatience() error {
 	d := c.patience()
 	if !f.within && wrote.After(f.since) {
 		f.since = wrote
+	}
+	if f.arriving != nil && !now.Before(f.reviewAt) {
+		if c.srv.budget.displaces(f.arriving, f.recent < stallBytes) {
+			return &refusedError{RefusedStalled, "client is sending a request slowly while others wait for memory: connection closed; " +
+				"check the client and the network, or raise queued.max.request.bytes", nil}
+		}
+		f.reviewAt, f.recent = now.Add(slowFrame), 0
 	}
 	switch {
 	case now.Before(f.since.Add(d)):

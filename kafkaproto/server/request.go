@@ -27,10 +27,11 @@ type Request struct {
 	mute  time.Duration
 	one   [1]Chunk
 
-	reserved memory.Reservation            // see Reserve
-	unsent   *memory.Hold                  // covers the response
-	payer    memory.Owner                  // see ChargeTo
-	slots    atomic.Pointer[chan struct{}] // see TakeSlot
+	reserved memory.Reservation                 // see Reserve
+	unsent   *memory.Hold                       // covers the response
+	payer    memory.Owner                       // see ChargeTo
+	slots    atomic.Pointer[chan struct{}]      // see TakeSlot
+	turn     atomic.Pointer[memory.Reservation] // see TakeTurn
 
 	// Guarded by Conn.mu until a flusher has taken the request off the queue; then the flusher's.
 	state   requestState

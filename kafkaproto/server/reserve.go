@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"fmt"
 	"time"
 
@@ -17,27 +16,23 @@ func (r *Request) Reserve(n int64) error {
 	if limit := memory.MaxDecoded(); n > int64(limit) {
 		return fmt.Errorf("request needs about %d bytes of memory, but sluice.memory.limit.bytes allows %d per request", n, limit)
 	}
-	var ok bool
-	if r.reserved, ok = memory.Requests.TryReserve(int(n)); ok {
-		return nil
-	}
-	c := r.Conn
-	c.flushOwed()
-	ctx, cancel := context.WithTimeout(context.Background(), c.srv.opt.StallTimeout)
-	defer cancel()
-	c.srv.wg.Go(func() {
-		select {
-		case <-c.quit:
-			cancel()
-		case <-ctx.Done():
-		}
-	})
 	var err error
-	if r.reserved, err = memory.Requests.ReserveContext(ctx, int(n)); err != nil {
+	if r.reserved, err = r.Conn.reserve(memory.Requests, int(n)); err != nil {
 		return fmt.Errorf("waiting for %d bytes of request memory (see sluice.memory.limit.bytes): %w", n, err)
 	}
-	c.in.since = time.Now() // the wait does not count as the client's idle time
 	return nil
+}
+
+// reserve runs on the reader. It does not end when the client disconnects, because a Produce request with acks=0 must
+// still be served.
+func (c *Conn) reserve(s *memory.Share, n int) (memory.Reservation, error) {
+	if reserved, ok := s.TryReserveFor(c.Context(), n); ok {
+		return reserved, nil
+	}
+	c.flushOwed()
+	reserved, err := s.ReserveWithin(untilStopped{c.Context(), c.quit}, n, c.srv.opt.StallTimeout)
+	c.in.since = time.Now() // the wait does not count as the client's idle time
+	return reserved, err
 }
 
 // releaseResponse frees what the request holds once its response is written or dropped.

@@ -29,16 +29,30 @@ func (c *Conn) rawSocket() (syscall.RawConn, error) {
 }
 
 // delivered tells, after CloseWrite, whether the other side has got everything that was sent.
-func delivered(t *net.TCPConn) (all bool) {
-	rc, err := t.SyscallConn()
-	if err != nil {
+func delivered(t *net.TCPConn) bool { return tcpState(t) == unix.BPF_TCP_FIN_WAIT2 }
+
+// hungUp reports whether the peer has closed or reset a connection, even if some of its bytes are unread.
+func hungUp(nc net.Conn) bool {
+	t, ok := nc.(*net.TCPConn)
+	if !ok {
 		return false
 	}
+	state := tcpState(t)
+	return state == unix.BPF_TCP_CLOSE_WAIT || state == unix.BPF_TCP_CLOSE
+}
+
+// tcpState returns 0 if the state is unknown.
+func tcpState(t *net.TCPConn) (state uint8) {
+	rc, err := t.SyscallConn()
+	if err != nil {
+		return 0
+	}
 	_ = rc.Control(func(fd uintptr) {
-		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
-		all = err == nil && info.State == unix.BPF_TCP_FIN_WAIT2
+		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			state = info.State
+		}
 	})
-	return all
+	return state
 }
 
 // sendMore writes the pieces and tells the kernel that more follows.

@@ -16,6 +16,8 @@ type rawSocket struct{}
 // delivered is not known here.
 func delivered(*net.TCPConn) bool { return false }
 
+func hungUp(net.Conn) bool { return false }
+
 func (c *Conn) sendMore(iov [][]byte) (int64, error) {
 	bufs := net.Buffers(iov)
 	return bufs.WriteTo(c.tcp)

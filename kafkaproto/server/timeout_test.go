@@ -322,10 +322,10 @@ func TestBudgetWaitIsNotStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t, func(r *Request) {
 			go func() {
-				time.Sleep(5 * time.Minute)
+				time.Sleep(35 * time.Second)
 				r.ReplyBuf([]byte("done"), nil)
 			}()
-		}, Options{InflightBytes: 100 << 10, StallTimeout: 10 * time.Second, IdleTimeout: time.Minute})
+		}, Options{InflightBytes: 100 << 10, StallTimeout: 10 * time.Second, IdleTimeout: 20 * time.Second})
 		first, second := pipe(t, s), pipe(t, s)
 		rest := frame(make([]byte, 1<<20))
 		_, _ = second.Write(rest[:60_000])

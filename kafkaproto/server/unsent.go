@@ -58,8 +58,21 @@ func (c *Conn) watchUnsent(h *memory.Hold) {
 
 var errNoSlot = errors.New("too many requests that list state are in progress; try again")
 
+// TakeTurn waits for one of the slots of memory.NewSlots, for at most Options.StallTimeout. A handler calls it at most
+// once, from Serve. The slot is returned with the reply, or by LeaveSlot.
+func (r *Request) TakeTurn(slots *memory.Share) error {
+	turn, err := r.Conn.reserve(slots, 1)
+	if err != nil {
+		return errNoSlot
+	}
+	r.turn.Store(&turn)
+	return nil
+}
+
 // TakeSlot waits for room in a semaphore, for at most Options.StallTimeout. A handler calls it at most once, from
 // Serve. The slot is returned with the reply, or by LeaveSlot.
+//
+// Deprecated: Use TakeTurn, which shares the slots between clients.
 func (r *Request) TakeSlot(slots chan struct{}) error {
 	select {
 	case slots <- struct{}{}:
@@ -81,8 +94,13 @@ func (r *Request) TakeSlot(slots chan struct{}) error {
 	return nil
 }
 
-// LeaveSlot returns the slot of TakeSlot, if the request still has it.
+// LeaveSlot returns the slot of TakeTurn or TakeSlot, if the request still has it.
 func (r *Request) LeaveSlot() {
+	if r.turn.Load() != nil {
+		if turn := r.turn.Swap(nil); turn != nil {
+			turn.Release()
+		}
+	}
 	if slots := r.slots.Swap(nil); slots != nil {
 		<-*slots
 	}
