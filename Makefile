@@ -58,8 +58,8 @@ e2e: build ## features end to end, on clusters of the built binary (needs Chromi
 verify: ## formatting, vet, repository rules, generated docs
 	@out=$$(find $(GO_DIRS) -name '.?*' -prune -o -name '*.go' -print0 | xargs -0 gofmt -l); test -z "$$out" || { echo "not formatted by gofmt:"; echo "$$out"; exit 1; }
 	$(GO) vet ./...
-	$(GO) test ./compat/tidy
-	$(GO) test -run 'Generated|Links|Parse|Replace' ./compat/docs
+	$(GO) test -vet=off ./compat/tidy
+	$(GO) test -vet=off -run 'Generated|Links|Parse|Replace' ./compat/docs
 
 generate: ## regenerate the docs tables that derive from the code
 	$(GO) test -count=1 ./compat/docs -run TestGenerated -update
@@ -95,7 +95,7 @@ apidiff: $(APIDIFF) ## check that the exported Go API is compatible with each re
 
 upgrade: build ## rolling upgrade from each release and rollback, under load
 	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -timeout 15m ./compat/upgrade
-	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -count=1 -tags upgrade ./compat/prepared
+	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -tags upgrade ./compat/prepared
 
 fuzz: ## every fuzz target, for FUZZTIME each (20s)
 	@GO="$(GO)" FUZZTIME="$(FUZZTIME)" compat/fuzz.sh
@@ -112,19 +112,19 @@ bench-kafka: ## the same load on this broker and on Apache Kafka 4.4, as ratios 
 diff: ## responses compared field by field with those recorded from Apache Kafka 4.4
 	$(GO) test -count=1 ./compat/diff
 
-chaos: ## three and five brokers through two minutes of faults (as root: network namespaces, full disks)
-	$(GO) test -count=1 -timeout 15m -v ./compat/chaos
+chaos: build ## three and five brokers through two minutes of faults (as root: network namespaces, full disks)
+	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -timeout 15m -v ./compat/chaos
 
-xa: ## two-phase commit with Postgres through kill -9 of each participant (needs Debian's postgresql)
-	cd compat/xa && $(GO) vet ./... && $(GO) test -count=1 -v .
+xa: build ## two-phase commit with Postgres through kill -9 of each participant (needs Debian's postgresql)
+	cd compat/xa && $(GO) vet ./... && SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -v .
 
 soak: ## the randomized tests at full length (SOAK="-only kill")
 	$(GO) run ./compat/soak $(SOAK)
 
-compat: ## third-party clients and tools against the built broker (installs them under compat/.cache)
-	compat/run
+compat: build ## third-party clients and tools against the built broker (installs them under compat/.cache)
+	SLUICE_BIN=$(abspath $(BIN)) compat/run
 	@command -v java >/dev/null && test -e "$(KAFKA)" || { echo "!! SKIPPED tutorial: no JVM, or no Kafka's tools at $(KAFKA)"; exit 0; }; \
-	SLUICE_README="$(KAFKA)" $(GO) test -count=1 -run Readme ./compat/docs
+	SLUICE_BIN=$(abspath $(BIN)) SLUICE_README="$(KAFKA)" $(GO) test -vet=off -count=1 -run Readme ./compat/docs
 
 dist: ## archives, deb, rpm, images and the Helm chart, in dist/ (PLATFORMS=linux/amd64,darwin/arm64)
 	$(GO) -C cmd/sluice/packaging/release run . -platforms "$(PLATFORMS)"

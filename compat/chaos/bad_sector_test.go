@@ -69,7 +69,7 @@ func TestBadSectorUnderSendfile(t *testing.T) {
 	during := func(errno string, do func()) {
 		stop, err := failReads(leader, errno, filepath.Join(leader.DataDir(), "t-0", "00000000000000000000.log"))
 		if err != nil {
-			t.Skipf("reads cannot be failed here: %v", err)
+			cluster.SkipUnlessRequired(t, "reads cannot be failed here: %v", err)
 		}
 		defer stop()
 		do()

@@ -21,7 +21,7 @@ func TestStartOnFullDisks(t *testing.T) {
 	for _, b := range s.Brokers {
 		s.Must(os.MkdirAll(b.DataDir(), 0o755))
 		if err := cluster.MountDisk(t, b.DataDir(), 256); err != nil {
-			t.Skipf("this test needs root: %v", err)
+			cluster.SkipUnlessRequired(t, "this test needs root: %v", err)
 		}
 		t.Cleanup(b.Kill) // before the disk is unmounted
 	}
@@ -54,7 +54,7 @@ func TestFullDisksAfterAStoreOutage(t *testing.T) {
 	for i, b := range s.Brokers {
 		s.Must(os.MkdirAll(b.DataDir(), 0o755))
 		if err := cluster.MountDisk(t, b.DataDir(), []int{256, 128, 160}[i]); err != nil {
-			t.Skipf("this test needs root: %v", err)
+			cluster.SkipUnlessRequired(t, "this test needs root: %v", err)
 		}
 		t.Cleanup(b.Kill) // before the disk is unmounted
 	}
@@ -134,7 +134,7 @@ func unequalDisks(t *testing.T) *rig.Site {
 	for i, b := range s.Brokers {
 		s.Must(os.MkdirAll(b.DataDir(), 0o755))
 		if err := cluster.MountDisk(t, b.DataDir(), []int{160, 80, 82}[i]); err != nil {
-			t.Skipf("this test needs root: %v", err)
+			cluster.SkipUnlessRequired(t, "this test needs root: %v", err)
 		}
 		t.Cleanup(b.Kill) // before the disk is unmounted
 	}

@@ -114,7 +114,7 @@ func TestNetworksCutOneWay(t *testing.T) {
 	t.Run("namespaces", func(t *testing.T) {
 		n, err := newNamespaces(t, 2)
 		if err != nil {
-			t.Skipf("the proxies stand in here: %v", err)
+			cluster.SkipUnlessRequired(t, "the proxies stand in here: %v", err)
 		}
 		cutOneWay(t, n, make([]*speaker, 3))
 	})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
@@ -26,7 +27,7 @@ type browser struct {
 func newBrowser(t *testing.T, base string) *browser {
 	path, err := exec.LookPath(cmp.Or(os.Getenv("SLUICE_CHROMIUM"), "chromium"))
 	if err != nil && os.Getenv("CI") == "" {
-		t.Skipf("install Chromium or set SLUICE_CHROMIUM: %v", err)
+		cluster.SkipUnlessRequired(t, "install Chromium or set SLUICE_CHROMIUM: %v", err)
 	}
 	site.Must(t, err)
 	opts := []chromedp.ExecAllocatorOption{

@@ -24,7 +24,7 @@ func smallDisk(t *testing.T, size int) string {
 	t.Helper()
 	dir := t.TempDir()
 	if err := cluster.MountDisk(t, dir, size); err != nil {
-		t.Skipf("no file system can be mounted here: %v", err)
+		cluster.SkipUnlessRequired(t, "no file system can be mounted here: %v", err)
 	}
 	return dir
 }

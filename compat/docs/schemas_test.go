@@ -13,7 +13,7 @@ import (
 func TestSchemasGuide(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("curl"); err != nil && os.Getenv(allVar) == "" {
-		t.Skip(err)
+		cluster.SkipUnlessRequired(t, "%v", err)
 	}
 	text, err := os.ReadFile(filepath.Join(root, "docs/schemas.md"))
 	blocks := parseBlocks(string(text))

@@ -21,7 +21,7 @@ import (
 func TestSecurityGuide(t *testing.T) {
 	for _, tool := range []string{"openssl", "curl"} {
 		if _, err := exec.LookPath(tool); err != nil && os.Getenv(allVar) == "" {
-			t.Skip(err)
+			cluster.SkipUnlessRequired(t, "%v", err)
 		}
 	}
 	text, err := os.ReadFile(filepath.Join(root, "docs/security.md"))

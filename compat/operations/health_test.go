@@ -96,7 +96,7 @@ func TestHealthAdviceOnFullDisk(t *testing.T) {
 	s := &rig{site.Of(t)}
 	s.Must(os.Mkdir(filepath.Join(dir, "data"), 0o700))
 	if err := cluster.MountDisk(t, filepath.Join(dir, "data"), 256); err != nil {
-		t.Skipf("cannot mount a small disk: %v", err)
+		cluster.SkipUnlessRequired(t, "cannot mount a small disk: %v", err)
 	}
 	web := cluster.FreeAddress(t)
 	s.Brokers = []*cluster.Broker{cluster.Start(t, cluster.Options{Dir: dir, ReadyWithin: time.Minute, Overrides: []string{

@@ -76,7 +76,7 @@ func TestManualMembership(t *testing.T) {
 // TestManualRollingRestart runs the manual's script. Its ssh runs locally, and its systemctl asks the test for the restart.
 func TestManualRollingRestart(t *testing.T) {
 	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("needs curl")
+		cluster.SkipUnlessRequired(t, "needs curl")
 	}
 	s := newSite(t, 3)
 	s.placeTopic("pair", "1,2")

@@ -149,7 +149,7 @@ func TestRecoveryRebuildsCorruptMinority(t *testing.T) {
 
 func TestRecoveryRejectsRootInDirectoryOfAnotherUser(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root")
+		cluster.SkipUnlessRequired(t, "needs root")
 	}
 	s := newSite(t, 1)
 	s.Stop(1)

@@ -38,6 +38,9 @@ func Start(t testing.TB) *Server {
 	}
 	binary := os.Getenv("SLUICE_WEED")
 	if binary == "" {
+		if os.Getenv("SLUICE_NO_SKIP") != "" {
+			t.Fatal("SLUICE_NO_SKIP is set, but SLUICE_WEED does not name SeaweedFS's weed program")
+		}
 		t.Skip("SLUICE_WEED does not name SeaweedFS's weed program")
 	}
 	dir, free := t.TempDir(), ports.Free(t, 8)

@@ -28,6 +28,9 @@ type host struct {
 func newHost(t *testing.T) *host {
 	t.Helper()
 	if os.Geteuid() != 0 {
+		if os.Getenv("SLUICE_NO_SKIP") != "" {
+			t.Fatal("SLUICE_NO_SKIP is set, but network namespaces and chroot need root")
+		}
 		t.Skip("network namespaces and chroot need root")
 	}
 	n := namespaces.Add(1)
