@@ -22,6 +22,9 @@ const stampBytes = 16
 // failurePause follows a poll that has only errors.
 const failurePause = 50 * time.Millisecond
 
+// lastFetchTimeout limits the wait for the reason why a load has read nothing.
+const lastFetchTimeout = 10 * time.Second
+
 // defaultListTimeout limits the retries of listing offsets in a load without a Timeout.
 const defaultListTimeout = time.Minute
 
@@ -52,6 +55,13 @@ func Consume(ctx context.Context, o Options) (Result, error) {
 	var m meter
 	failed := unreadable{}
 	result, err := o.run(ctx, &m, []worker{func(ctx context.Context) error { return o.readTo(ctx, client, unread, failed, &m) }})
+	if err == nil && result.Records == 0 && len(unread) > 0 && len(failed) == 0 { // A broker delays the error of an unreadable object.
+		last, cancel := context.WithTimeout(ctx, lastFetchTimeout)
+		defer cancel()
+		if fetches := client.PollFetches(last); last.Err() == nil {
+			err = failed.update(fetches)
+		}
+	}
 	if ctx.Err() == nil && (err == nil || errors.Is(err, context.DeadlineExceeded)) {
 		err = cmp.Or(failed.err(o.Topic), err)
 	}
