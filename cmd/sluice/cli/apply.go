@@ -18,7 +18,7 @@ func (e *env) applyCommand() *cobra.Command {
 	var dryRun, yes bool
 	cmd := &cobra.Command{
 		Use:   "apply -f FILE",
-		Short: "Create or update topics, queues, views, ACLs and quotas from a YAML file",
+		Short: "Create or update schemas, topics, queues, views, ACLs and quotas from a YAML file",
 		Long: `Validates the whole file, prints the difference and then applies it. It never deletes a resource or a setting, and
 it is safe to repeat. A setting that would delete stored records needs a confirmation.
 "sluice export" writes such a file:
@@ -32,7 +32,9 @@ it is safe to repeat. A setting that would delete stored records needs a confirm
   acls:
     - {principal: "User:shop", topic: orders, operations: [Write]}
   quotas:
-    - {user: shop, producer_byte_rate: 10MiB}`,
+    - {user: shop, producer_byte_rate: 10MiB}
+  schemas:
+    - {subject: orders-value, file: order.avsc, compatibility: FULL}`,
 		Example: `  sluice apply -f cluster.yaml --dry-run
   sluice apply -f cluster.yaml
   sluice export -b old:9092 | sluice apply -f -`,
@@ -64,7 +66,9 @@ func (e *env) readManifest(path string) (*manifest.File, error) {
 }
 
 func (e *env) apply(ctx context.Context, c *client, f *manifest.File, form string, dryRun, yes bool) error {
-	plan, err := f.Compare(ctx, manifest.Cluster{Client: c.service(), Timeout: e.timeout})
+	registry, closeRegistry := e.lazyRegistry()
+	defer closeRegistry()
+	plan, err := f.Compare(ctx, manifest.Cluster{Client: c.service(), Registry: registry, Timeout: e.timeout})
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
@@ -115,9 +119,10 @@ func (e *env) exportCommand() *cobra.Command {
 	all := strings.Join(manifest.Sections, ", ")
 	cmd := &cobra.Command{
 		Use:   "export",
-		Short: "Print topics, queues, views, ACLs and quotas as a file for \"sluice apply\"",
-		Long: `Includes the topics that you may describe, except internal ones. Records, offsets, users, schemas, mirrors and broker
-settings are not exported. If anything else cannot be read, the command fails and prints nothing.`,
+		Short: "Print schemas, topics, queues, views, ACLs and quotas as a file for \"sluice apply\"",
+		Long: `Includes the topics that you may describe, except internal ones. Records, offsets, users, mirrors and broker
+settings are not exported. If the schema registry cannot be reached, the command warns and leaves out the schemas,
+unless --only names them. If anything else cannot be read, it fails and prints nothing.`,
 		Example: `  sluice export > cluster.yaml
   sluice export --only topics,views
   sluice export | diff cluster.yaml -`,
@@ -130,11 +135,14 @@ settings are not exported. If anything else cannot be read, the command fails an
 					return usagef("unknown section %q in --only; the sections are %s", s, all)
 				}
 			}
+			registry, closeRegistry := e.lazyRegistry()
+			defer closeRegistry()
 			if len(sections) == 0 {
+				registry = e.optionalRegistry(registry)
 				sections = manifest.Sections
 			}
 			return e.adminFor(0, func(ctx context.Context, c *client) error {
-				data, err := manifest.Export(ctx, manifest.Cluster{Client: c.service(), Timeout: e.timeout}, sections)
+				data, err := manifest.Export(ctx, manifest.Cluster{Client: c.service(), Registry: registry, Timeout: e.timeout}, sections)
 				if codeOf(err) == exitDenied {
 					return fmt.Errorf("%w; to leave out a section, use --only", err)
 				} else if err != nil {

@@ -2,16 +2,13 @@ package cli
 
 import (
 	"bytes"
-	"cmp"
 	"io"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/sr"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
@@ -35,26 +32,14 @@ func (o *schemaFileFlags) register(cmd *cobra.Command) {
 	f.BoolVar(&o.normalize, "normalize", false, "ignore the order of properties and the form of names")
 }
 
-var schemaFormats = map[string]string{
-	"avro": schemas.Avro, "protobuf": schemas.Protobuf, "json": schemas.JSON,
-	".avsc": schemas.Avro, ".proto": schemas.Protobuf, ".json": schemas.JSON,
-}
-
 func (o *schemaFileFlags) read(e *env, file string) (s schemas.Schema, err error) {
-	if s.Type = schemaFormats[strings.ToLower(cmp.Or(o.format, filepath.Ext(file)))]; s.Type == "" {
+	if s.Type = schemas.FormatOf(o.format, file); s.Type == "" {
 		return s, usagef("the format of %q is unknown: set --type to avro, protobuf or json", file)
 	}
 	for _, text := range o.references {
-		name, subject, _ := strings.Cut(text, "=")
-		ref := sr.SchemaReference{Name: name, Subject: subject, Version: schemas.Latest}
-		if at := strings.LastIndexByte(subject, '@'); at >= 0 {
-			if ref.Version, err = versionNumber(subject[at+1:]); err != nil {
-				return s, err
-			}
-			ref.Subject = subject[:at]
-		}
-		if ref.Name == "" || ref.Subject == "" {
-			return s, usagef("invalid --reference %q: must be NAME=SUBJECT[@VERSION]", text)
+		ref, err := schemas.ParseReference(text)
+		if err != nil {
+			return s, usagef("--reference: %w", err)
 		}
 		s.References = append(s.References, ref)
 	}

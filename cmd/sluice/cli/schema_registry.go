@@ -4,8 +4,11 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"sync"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manifest"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 )
 
@@ -103,4 +106,32 @@ func (e *env) httpLogin(props properties) (func(*http.Request) error, error) {
 		req.SetBasicAuth(auth.User, auth.Pass)
 		return nil
 	}, err
+}
+
+// lazyRegistry connects to the cluster's registry at the first call of open.
+func (e *env) lazyRegistry() (open func() (*schemas.Registry, error), closeRegistry func()) {
+	var r *schemas.Registry
+	open = sync.OnceValues(func() (_ *schemas.Registry, err error) {
+		r, err = e.openRegistry(registryFlags{loginVar: registryUserInfoVar})
+		return r, err
+	})
+	return open, func() {
+		if r != nil {
+			r.Close()
+		}
+	}
+}
+
+// optionalRegistry lets an export succeed where only the Kafka port can be reached.
+func (e *env) optionalRegistry(open func() (*schemas.Registry, error)) func() (*schemas.Registry, error) {
+	return func() (*schemas.Registry, error) {
+		r, err := open()
+		if err == nil {
+			return r, nil
+		}
+		if service.KindOf(err) != service.NotFound {
+			e.warn("the schemas are not exported: %v", err)
+		}
+		return nil, manifest.ErrNoRegistry
+	}
 }

@@ -12,9 +12,11 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/admin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/delegate"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manifest"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -90,7 +92,9 @@ func (d *declarations) apply(ctx context.Context, g *delegate.Gateway, partial b
 		return nil, err
 	}
 	defer client.Close()
-	return d.Attempt(ctx, manifest.Cluster{Client: client, Timeout: applyStepTimeout, Partial: partial})
+	actor := audit.Actor{Principal: d.caller.Principal, Addr: d.caller.Addr, Request: manifest.FileKey}
+	registry := func() (*schemas.Registry, error) { return schemas.InProcess(g.Broker.Registry.Transport(actor)) }
+	return d.Attempt(ctx, manifest.Cluster{Client: client, Registry: registry, Timeout: applyStepTimeout, Partial: partial})
 }
 
 // attempt records its outcome in d.problem, and returns only an error that keeps the broker from serving.

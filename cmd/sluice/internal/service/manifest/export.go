@@ -42,7 +42,17 @@ func Export(ctx context.Context, c Cluster, sections []string) ([]byte, error) {
 			return nil, err
 		}
 	}
-	return f.encode(sections)
+	if !slices.Contains(sections, "schemas") {
+		return f.encode(sections, nil)
+	}
+	schemas, err := exportSchemas(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	if len(schemas) == 0 && len(sections) > 1 { // earlier releases can then read the file
+		sections = slices.DeleteFunc(slices.Clone(sections), func(s string) bool { return s == "schemas" })
+	}
+	return f.encode(sections, schemas)
 }
 
 func portable(values map[string]string) map[string]string {
@@ -168,16 +178,17 @@ func (f *File) quotaEntries() (all []quotaEntry) {
 }
 
 // encode writes the named sections, also empty ones, because Parse rejects an empty file.
-func (f *File) encode(sections []string) ([]byte, error) {
+func (f *File) encode(sections []string, schemas []schemaEntry) ([]byte, error) {
 	document := struct {
-		Topics *[]topic      `yaml:"topics,omitempty"`
-		Queues *[]queue      `yaml:"queues,omitempty"`
-		Views  *[]view       `yaml:"views,omitempty"`
-		ACLs   *[]*aclEntry  `yaml:"acls,omitempty"`
-		Quotas *[]quotaEntry `yaml:"quotas,omitempty"`
+		Topics  *[]topic       `yaml:"topics,omitempty"`
+		Queues  *[]queue       `yaml:"queues,omitempty"`
+		Views   *[]view        `yaml:"views,omitempty"`
+		ACLs    *[]*aclEntry   `yaml:"acls,omitempty"`
+		Quotas  *[]quotaEntry  `yaml:"quotas,omitempty"`
+		Schemas *[]schemaEntry `yaml:"schemas,omitempty"`
 	}{
 		section(sections, "topics", f.topics), section(sections, "queues", f.queues), section(sections, "views", f.views),
-		section(sections, "acls", f.aclEntries()), section(sections, "quotas", f.quotaEntries()),
+		section(sections, "acls", f.aclEntries()), section(sections, "quotas", f.quotaEntries()), section(sections, "schemas", schemas),
 	}
 	var out bytes.Buffer
 	encoder := yaml.NewEncoder(&out)

@@ -20,7 +20,7 @@ import (
 )
 
 // Sections are the top-level keys of a file.
-var Sections = []string{"topics", "queues", "views", "acls", "quotas"}
+var Sections = []string{"topics", "queues", "views", "acls", "quotas", "schemas"}
 
 // File is a valid manifest.
 type File struct {
@@ -29,6 +29,8 @@ type File struct {
 	views  []view
 	acls   []grant
 	quotas []limit
+	// schemas are in the order of their registration.
+	schemas []schema
 }
 
 // place is the origin of a declaration. A line of 0 is unknown.

@@ -103,6 +103,9 @@ func (r *reader) document(f *File, root *yaml.Node) int {
 			f.quotas = append(f.quotas, l)
 		}
 	}
+	for _, n := range r.items(sections["schemas"]) {
+		f.schemas = append(f.schemas, r.schema(n))
+	}
 	return len(sections)
 }
 

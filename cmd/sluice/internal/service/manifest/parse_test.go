@@ -33,7 +33,7 @@ func encoded(t *testing.T, text string) string {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, text)
 	}
-	data, err := f.encode(Sections)
+	data, err := f.encode(Sections[:5], nil)
 	if err != nil {
 		t.Fatal(err)
 	}

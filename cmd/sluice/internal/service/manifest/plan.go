@@ -12,7 +12,7 @@ import (
 // Change is one line of the difference between a file and a cluster.
 type Change struct {
 	Action string `json:"action"` // create or update
-	Kind   string `json:"kind"`   // topic, queue, view, acl or quota
+	Kind   string `json:"kind"`   // schema, topic, queue, view, acl or quota
 	Name   string `json:"name"`
 	Field  string `json:"field"`
 	// From is null if the field is not set.
@@ -85,6 +85,7 @@ func (f *File) compare(ctx context.Context, c Cluster, only failures) (*Plan, er
 	if err := p.loadTopics(ctx); err != nil {
 		return nil, err
 	}
+	p.schemas(ctx) // first, because settings and filters of topics may need them
 	for _, t := range f.topics {
 		p.check(ctx, resource{"topic", t.Name, t.keepExisting}, func(ctx context.Context, c *service.Client) error { return p.topic(ctx, c, t) })
 	}

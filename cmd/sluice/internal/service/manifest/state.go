@@ -10,12 +10,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 	"github.com/sluicelog/sluice/controller/meta"
 )
 
 // Cluster is the target of Compare and the source of Export.
 type Cluster struct {
 	Client *service.Client
+	// Registry returns the cluster's schema registry. It is called only for the section schemas.
+	Registry func() (*schemas.Registry, error)
 	// Timeout bounds each step, because the number of steps depends on the file.
 	Timeout time.Duration
 	// Unattended is set at a broker's start, when the file may be older than an operator's changes. Compare then rejects
