@@ -54,6 +54,39 @@ func checkSchemas(s *visitor, b *browser) {
 	b.inspect("schemas-subject")
 	s.get("/schemas/subject?name=payments-value").follow("1").want(200, "Version 1").lacks("currency")
 	s.get("/schemas/subject?name=missing").want(404)
+	checkSchemaChanges(s, b)
+}
+
+func checkSchemaChanges(s *visitor, b *browser) {
+	note := func(fields string) string { return `schema={"type":"record","name":"Note","fields":[` + fields + `]}` }
+	const text, subject = `{"name":"text","type":"string"}`, "/schemas/subject?name=notes-value"
+	b.open("/schemas")
+	b.press("Register schema")
+	b.fill("name=notes-value", note(text))
+	b.inspect("schemas-register")
+	b.press("Check compatibility")
+	b.sees("This creates the subject notes-value")
+	s.get(subject).want(404)
+	b.inspect("schemas-register-preview")
+	b.press("Register schema")
+	b.sees("Registered notes-value version 1")
+
+	required := []string{"name=notes-value", "type=AVRO", note(text + `,{"name":"due","type":"long"}`)}
+	s.get(subject).follow("New version").want(200, `"Note"`).submit(required...).want(409, "incompatible", "due")
+	s.post("/schemas/register", "name=notes-value", "type=AVRO", note(text)).want(409, "Version 1 of the subject already has")
+	s.post("/schemas/register", "name=notes-value", "type=AVRO", "schema={").want(400)
+	s.get(subject).follow("Set compatibility").submit("level=NONE").want(200, "compatibility NONE")
+	s.post("/schemas/register", required...).want(200, `+ "name": "due"`).submit().want(200, "Version 2")
+
+	s.get(subject).follow("Delete version").submit().want(200, "soft-deletes").submit().want(200, "Deleted")
+	s.get(subject).want(200, "Version 1").lacks("due")
+	b.open(subject)
+	b.press("Delete subject")
+	b.inspect("schemas-delete")
+	preview := s.get(subject).follow("Delete subject").submit("permanent=on").want(200, "permanently deletes")
+	preview.submit().want(400, "Type notes-value to confirm.")
+	preview.submit("typed=notes-value").want(200, "Deleted")
+	s.get(subject + "&version=1").want(404)
 }
 
 // TestSchemaPermissions writes a record whose schema belongs to a topic that the reader cannot describe.

@@ -11,10 +11,10 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
-// formLimit allows a large form only where it carries a record, or a position for every partition.
+// formLimit allows a large form only where it carries a record, a schema, or a position for every partition.
 func (r *request) formLimit() int64 {
 	switch path.Base(r.http.Pattern) {
-	case "produce", "tail", "purge", "seek", "delete-offsets", "redrive", "discard", "replicas":
+	case "produce", "register", "tail", "purge", "seek", "delete-offsets", "redrive", "discard", "replicas":
 		return maxLargeFormBytes
 	}
 	return maxFormBytes

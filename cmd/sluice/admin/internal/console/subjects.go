@@ -45,7 +45,7 @@ func subjectTable(r *request, t *table, subjects []string) error {
 }
 
 func subjectList(r *request) (*page, error) {
-	p := &page{Title: "Schemas", Toolbar: r.searchBox("Filter subjects")}
+	p := &page{Title: "Schemas", Toolbar: r.searchBox("Filter subjects"), Actions: r.changes(to("Register schema", "/schemas/register"))}
 	subjects, err := r.registry.Subjects(r.ctx, false)
 	if err != nil {
 		return p, err
@@ -102,6 +102,11 @@ func subjectDetail(r *request) (*page, error) {
 			p.Actions = []link{to("Topic", topicURL(topic))}
 		}
 	}
+	p.Actions = append(p.Actions, r.changes(
+		to("New version", address("/schemas/register", "name", subject)), to("Set compatibility", address("/schemas/compatibility", "name", subject)),
+		to("Delete version", address("/schemas/delete", "name", subject, "version", digits(v.Number))),
+		to("Delete subject", address("/schemas/delete", "name", subject)),
+	)...)
 	if from != 0 {
 		earlier, err := r.registry.Version(r.ctx, subject, int(from))
 		if err != nil {
