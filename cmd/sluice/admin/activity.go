@@ -2,34 +2,25 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-const activityTimeout = time.Second
+var methodActivity = host.Method[activity.Query, activity.Report]{
+	ID: activity.Method, Request: host.JSON[activity.Query](), Response: host.JSON[activity.Report](), Timeout: time.Second,
+}
 
 // Activity handles activity.Method.
-func (s *Server) Activity(_ context.Context, _ kafkaproto.NodeID, body []byte) ([]byte, error) {
-	c := s.source.Load()
-	if c == nil || s.o.Console == nil {
-		return nil, kafkaproto.Faultf(kerr.BrokerNotAvailable, "this broker is not serving the console")
-	}
-	var q activity.Query
-	if err := json.Unmarshal(body, &q); err != nil {
-		return nil, fmt.Errorf("activity query: %w", err)
-	}
-	return json.Marshal(c.activity(q))
+func (s *Server) Activity(ctx context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
+	return s.servePeer(ctx, from, methodActivity.ID, body)
 }
 
 // Activity implements console.Host. It leaves out fenced brokers, which have no clients.
@@ -38,33 +29,20 @@ func (h consoleHost) Activity(ctx context.Context, q activity.Query) activity.Re
 	if c == nil {
 		return activity.Report{}
 	}
-	ctx, cancel := context.WithTimeout(ctx, activityTimeout)
-	defer cancel()
-	nodes := c.Broker.Controller.Image().Brokers()
-	reports := make([]activity.Report, len(nodes))
-	var wg sync.WaitGroup
-	for i, n := range nodes {
-		if n.ID != c.Broker.NodeID && !n.Fenced && c.Call != nil {
-			wg.Go(func() { reports[i] = c.activityOf(ctx, n.ID, q) })
+	var others []kafkaproto.NodeID
+	for _, n := range c.Broker.Controller.Image().Brokers() {
+		if n.ID != c.Broker.NodeID && !n.Fenced {
+			others = append(others, n.ID)
 		}
 	}
 	all := c.activity(q)
-	wg.Wait()
-	for _, r := range reports {
-		all.Add(r)
+	for _, r := range methodActivity.CallAll(ctx, c.Broker.Cluster, others, q) {
+		if r.Err != nil {
+			r.Value = activity.Report{Missing: []int32{int32(r.Node)}}
+		}
+		all.Add(r.Value)
 	}
 	return all
-}
-
-func (c *collector) activityOf(ctx context.Context, id kafkaproto.NodeID, q activity.Query) (r activity.Report) {
-	body, err := json.Marshal(q)
-	if err == nil {
-		body, err = c.Call(ctx, id, activity.Method, body)
-	}
-	if err != nil || json.Unmarshal(body, &r) != nil {
-		return activity.Report{Missing: []int32{int32(id)}}
-	}
-	return r
 }
 
 func (c *collector) activity(q activity.Query) activity.Report {

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/delegate"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -32,11 +33,11 @@ type Source struct {
 	Replication *Replication
 	// Peers gives what goes between this broker and the others; nil on a broker that is alone.
 	Peers func() []transport.PeerStats
-	// Call asks another broker (transport.Call); nil likewise.
+	// Call is ignored: requests to other brokers use Broker.Cluster.
 	Call func(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) ([]byte, error)
 	// Connect returns a client that acts as an authenticated caller on every broker.
 	Connect func(delegate.Caller) (*service.Client, error)
-	// UnfinishedDeleted counts, by topic, the records that a limit removed under acked retention. It may be nil.
+	// UnfinishedDeleted is ignored: Broker.Features reports the metrics of acked retention.
 	UnfinishedDeleted func() map[string]int64
 }
 
@@ -75,6 +76,19 @@ type collector struct {
 const groupsWithin = 2 * time.Second
 
 func newCollector(src Source) *collector { return &collector{Source: src} }
+
+// handlePeers serves the requests of other brokers' collectors.
+func (c *collector) handlePeers(console bool) {
+	if c.Broker.Cluster == nil {
+		return
+	}
+	methodUnread.Handle(c.Broker.Cluster, c.serveUnread)
+	if console {
+		methodActivity.Handle(c.Broker.Cluster, func(_ context.Context, _ kafkaproto.NodeID, q activity.Query) (activity.Report, error) {
+			return c.activity(q), nil
+		})
+	}
+}
 
 func (c *collector) collect(s *sink) {
 	groups := make(chan []group.GroupStats, 1)

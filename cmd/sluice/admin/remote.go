@@ -2,16 +2,16 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/sluicelog/sluice/cmd/sluice/api"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -19,9 +19,10 @@ import (
 // has no replica, what groups have not read yet: a list of asked, answered by one of told in the same order.
 const MethodUnread uint16 = 0x200
 
+var methodUnread = host.Method[[]asked, []told]{ID: MethodUnread, Request: host.JSON[[]asked](), Response: host.JSON[[]told](), Timeout: time.Second}
+
 const (
 	askedMost      = 5000            // positions in one call; MaxCall has room for three times as many
-	askedWithin    = time.Second     // for one call
 	allAskedWithin = 3 * time.Second // for all calls of a scrape
 )
 
@@ -46,7 +47,7 @@ type remote map[position]told
 
 // askLeaders asks all leaders at once. Who does not answer in time is left out.
 func (c *collector) askLeaders(groups []group.GroupStats) remote {
-	if c.Call == nil {
+	if c.Broker.Peers == nil {
 		return nil
 	}
 	ask := make(map[kafkaproto.NodeID][]position)
@@ -70,57 +71,42 @@ func (c *collector) askLeaders(groups []group.GroupStats) remote {
 	ctx, cancel := context.WithTimeout(context.Background(), allAskedWithin)
 	defer cancel()
 	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for node, positions := range ask {
-		wg.Go(func() {
-			for part := range slices.Chunk(positions, askedMost) {
-				answers, err := c.ask(ctx, node, part)
-				if err != nil {
-					return
-				}
-				mu.Lock()
-				for i, a := range answers {
-					all[part[i]] = a
-				}
-				mu.Unlock()
+	nodes := slices.Collect(maps.Keys(ask))
+	task.Parallel(ctx, len(nodes), func(n int) {
+		for part := range slices.Chunk(ask[nodes[n]], askedMost) {
+			list := make([]asked, len(part))
+			for i, at := range part {
+				list[i] = asked{at.id.Topic.String(), at.id.Partition, at.off}
 			}
-		})
-	}
-	wg.Wait()
+			answers, err := methodUnread.Call(ctx, c.Broker.Cluster, nodes[n], list)
+			if err != nil || len(answers) != len(part) {
+				return
+			}
+			mu.Lock()
+			for i, a := range answers {
+				all[part[i]] = a
+			}
+			mu.Unlock()
+		}
+	})
 	return all
-}
-
-func (c *collector) ask(ctx context.Context, node kafkaproto.NodeID, positions []position) ([]told, error) {
-	list := make([]asked, len(positions))
-	for i, at := range positions {
-		list[i] = asked{at.id.Topic.String(), at.id.Partition, at.off}
-	}
-	body, err := json.Marshal(list)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, askedWithin)
-	defer cancel()
-	out, err := c.Call(ctx, node, MethodUnread, body)
-	if err != nil {
-		return nil, err
-	}
-	var answers []told
-	if err := json.Unmarshal(out, &answers); err != nil || len(answers) != len(positions) {
-		return nil, kafkaproto.Corruptf("%d results for %d offset queries: %w", len(answers), len(positions), err)
-	}
-	return answers, nil
 }
 
 // Unread answers MethodUnread.
 func (s *Server) Unread(from kafkaproto.NodeID, body []byte) ([]byte, error) {
-	c := s.source.Load()
-	if c == nil {
-		return nil, kafkaproto.Faultf(kerr.BrokerNotAvailable, "this broker is not serving")
+	return s.servePeer(context.Background(), from, MethodUnread, body)
+}
+
+func (s *Server) servePeer(ctx context.Context, from kafkaproto.NodeID, method uint16, body []byte) ([]byte, error) {
+	if c := s.source.Load(); c != nil && c.Broker.Cluster != nil {
+		return c.Broker.Cluster.ServeCall(ctx, from, method, body)
 	}
-	var list []asked
-	if err := json.Unmarshal(body, &list); err != nil || len(list) > askedMost {
-		return nil, kafkaproto.Corruptf("%d offset queries: %w", len(list), err)
+	return nil, host.ErrNotRunning
+}
+
+func (c *collector) serveUnread(_ context.Context, from kafkaproto.NodeID, list []asked) ([]told, error) {
+	if len(list) > askedMost {
+		return nil, kafkaproto.Corruptf("%d offset queries, more than %d", len(list), askedMost)
 	}
 	seen, _ := c.asked.LoadOrStore(from, &unread{})
 	memory := seen.(*unread)
@@ -142,7 +128,7 @@ func (s *Server) Unread(from kafkaproto.NodeID, body []byte) ([]byte, error) {
 		answers[i] = scan.unread(p, a.Offset)
 	}
 	memory.end(scan)
-	return json.Marshal(answers)
+	return answers, nil
 }
 
 // unreadView tells where a view ends, and not how old its next record is. is: the topic is a view.

@@ -2,13 +2,14 @@ package admin
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
 	"github.com/sluicelog/sluice/controller/group"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // sampler fills the history behind the console's charts. Rates come from counters and are always sampled. Lag takes
@@ -36,19 +37,13 @@ func trafficOf(s *api.TopicStats) traffic {
 
 // start samples at the beginning of every slot, until stop.
 func (s *sampler) start(c *collector) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var wg sync.WaitGroup
-	s.sampledAt, s.stop = activity.SlotAt(time.Now()).Time(), func() {
-		cancel()
-		wg.Wait()
-	}
-	wg.Go(func() {
+	tasks := task.NewGroup(clock.System, nil)
+	s.sampledAt, s.stop = activity.SlotAt(time.Now()).Time(), tasks.Close
+	tasks.Go(func(ctx context.Context) {
 		for {
 			slot := activity.SlotAt(time.Now()) + 1
-			select {
-			case <-ctx.Done():
+			if task.Sleep(ctx, clock.System, time.Until(slot.Time())) != nil {
 				return
-			case <-time.After(time.Until(slot.Time())):
 			}
 			if time.Since(s.sampledAt) < activity.Interval/2 {
 				continue // The previous sample was late, or the wall clock is slow. A rate would be a spike.

@@ -81,6 +81,7 @@ func (s *Server) Serve(src *Source) {
 		if next = newCollector(*src); s.o.Console != nil {
 			next.sampler.start(next)
 		}
+		next.handlePeers(s.o.Console != nil)
 	}
 	if previous := s.source.Swap(next); previous != nil && s.o.Console != nil {
 		previous.sampler.stop()

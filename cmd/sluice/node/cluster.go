@@ -13,15 +13,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicelog/sluice/cmd/sluice/admin"
 	"github.com/sluicelog/sluice/cmd/sluice/assembly"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/delegate"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/member"
 	"github.com/sluicelog/sluice/replica/transport"
@@ -87,19 +86,9 @@ func (n *Node) clusterOptions() *assembly.Cluster {
 		Membership: c.membership, Transport: c.tcp, Peer: c.peer, Incarnation: c.incarnation, Bootstrap: c.founding,
 		OnChange: n.replication.BrokersChanged,
 		Attach: func(m *member.Member) {
-			n.engine = n.parts.Engine // answerWithout uses it as soon as peers are served
+			n.engine = n.parts.Engine
 			n.replication.Start(clock.System, m.Up)
 			c.member.Store(m)
-		},
-		Streams: map[uint16]member.Stream{delegate.Method: n.serveDelegated},
-		Calls: map[uint16]member.Call{
-			activity.Method: n.admin.Activity,
-			admin.MethodUnread: func(_ context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
-				return n.admin.Unread(from, body)
-			},
-			methodWithout: func(_ context.Context, _ kafkaproto.NodeID, body []byte) ([]byte, error) {
-				return n.answerWithout(body)
-			},
 		},
 	}
 }
@@ -107,6 +96,8 @@ func (n *Node) clusterOptions() *assembly.Cluster {
 // awaitRegistration waits until the active controller has registered this broker.
 func (n *Node) awaitRegistration(ctx context.Context) error {
 	n.cluster.controller.Store(n.controller)
+	methodWithout.Handle(n.parts.Peers, func(_ context.Context, _, node kafkaproto.NodeID) (standing, error) { return n.lead(node), nil })
+	n.parts.Peers.HandleStream(delegate.Method, n.serveDelegated)
 	n.cluster.inviter.start(n.cluster)
 	select {
 	case <-n.controller.Enrolled():
@@ -224,12 +215,7 @@ func until(ctx context.Context, bound time.Duration, done func() bool) {
 	ctx, cancel := context.WithTimeout(ctx, bound)
 	defer cancel()
 	for !done() {
-		wake := make(chan struct{})
-		t := clock.System.AfterFunc(lookAgain, func() { close(wake) })
-		select {
-		case <-wake:
-		case <-ctx.Done():
-			t.Stop()
+		if task.Sleep(ctx, clock.System, lookAgain) != nil {
 			return
 		}
 	}

@@ -64,10 +64,10 @@ func (n *Node) running() {
 	src := &admin.Source{
 		Broker: n.broker, Groups: n.groups, Server: n.server, Connections: &n.connections,
 		Store: n.store, Metadata: metadataLog(n.store), Address: n.address(), Replication: &n.replication,
-		Connect: n.openGateway().Connect, UnfinishedDeleted: n.parts.UnfinishedDeleted,
+		Connect: n.openGateway().Connect,
 	}
 	if n.cluster != nil {
-		src.Peers, src.Call = n.cluster.tcp.Stats, n.cluster.member.Load().CallPeer
+		src.Peers = n.cluster.tcp.Stats
 	}
 	n.served = clock.System.Now()
 	n.admin.Serve(src)

@@ -3,17 +3,15 @@ package node
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/admin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -21,9 +19,10 @@ import (
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
-// methodWithout is the method of transport.Call by which a broker asks another what its partitions would be
-// without some broker: its number in decimal, answered by a standing.
-const methodWithout uint16 = 0x201
+// methodWithout asks a broker how the partitions that it leads would do without another broker.
+var methodWithout = host.Method[kafkaproto.NodeID, standing]{
+	ID: 0x201, Request: host.JSON[kafkaproto.NodeID](), Response: host.JSON[standing](), Timeout: askWithin,
+}
 
 const (
 	// askWithin bounds the wait for other brokers' answers: who probes waits a second.
@@ -153,50 +152,26 @@ func lags(img *meta.Image, p *engine.Partition, node kafkaproto.NodeID) bool {
 	return ok && r.State.Wanted() && r.State != meta.ReplicaAdding && !slices.Contains(state.CaughtUp, node)
 }
 
-// answerWithout serves methodWithout.
-func (n *Node) answerWithout(body []byte) ([]byte, error) {
-	node, err := strconv.ParseInt(string(body), 10, 32)
-	if err != nil {
-		return nil, kafkaproto.Corruptf("%.20q is not a broker id", body)
-	}
-	return json.Marshal(n.lead(kafkaproto.NodeID(node)))
-}
-
 // without judges all partitions of the cluster that have a replica on a broker, by asking their leaders.
 func (n *Node) without(ctx context.Context, node kafkaproto.NodeID) standing {
 	sum := n.lead(node)
 	img := n.controller.Image()
 	n.unled(img, node, &sum)
-	if n.cluster == nil {
-		return sum
-	}
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
-	defer cancel()
-	m := n.cluster.member.Load()
-	var mu sync.Mutex
-	var all sync.WaitGroup
+	var others []kafkaproto.NodeID
+	peers := n.parts.Peers
 	for _, o := range img.Nodes() {
-		if o.ID == n.controller.NodeID() || !m.Alive(o.ID) {
-			continue
+		if o.ID != peers.Self() && peers.Alive(o.ID) {
+			others = append(others, o.ID)
 		}
-		all.Go(func() {
-			var s standing
-			out, err := m.CallPeer(ctx, o.ID, methodWithout, strconv.AppendInt(nil, int64(node), 10))
-			if err == nil {
-				err = json.Unmarshal(out, &s)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil && m.Alive(o.ID) {
-				sum.silent = append(sum.silent, int(o.ID))
-				return
-			}
-			sum.Behind.join(s.Behind)
-			sum.Stops.join(s.Stops)
-			sum.Always.join(s.Always)
-		})
 	}
-	all.Wait()
+	for _, r := range methodWithout.CallAll(ctx, peers, others, node) {
+		if r.Err != nil && peers.Alive(r.Node) {
+			sum.silent = append(sum.silent, int(r.Node))
+		}
+		sum.Behind.join(r.Value.Behind)
+		sum.Stops.join(r.Value.Stops)
+		sum.Always.join(r.Value.Always)
+	}
 	slices.Sort(sum.silent)
 	return sum
 }
