@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/assembly"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/controller/share"
@@ -121,8 +120,6 @@ func (b *Broker) serve(from kafkaproto.NodeID, method uint16, body []byte, reply
 		reply(nil, transport.ErrUnreachable)
 	case method == share.Method:
 		b.api.Shares.Serve(method, body, reply)
-	case method == assembly.MethodGroupOffsets:
-		b.parts.ServeGroupOffsets(body, reply)
 	case b.api.Txns.Calls()[method] != nil:
 		b.api.Txns.Serve(method, body, reply)
 	default:

@@ -105,7 +105,6 @@ func (c *collector) collect(s *sink) {
 	c.collectShares(s)
 	c.collectMirrors(s)
 	c.collectObjectStorage(s)
-	c.collectSchemas(s)
 	c.Broker.Features.Collect(s.set)
 	c.collectQuotas(s)
 	c.collectLogins(s)

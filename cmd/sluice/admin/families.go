@@ -182,14 +182,6 @@ var brokerFamilies = []Family{
 	{"sluice_peer_lag_bytes", Gauge, "The peer's lag in bytes, over the partitions that this broker leads.", byNode},
 	{"sluice_peer_lag_seconds", Gauge, "Time since the peer was last caught up on every partition that this broker leads.", byNode},
 
-	// The schema registry. Every broker has all of it.
-	{"sluice_schema_registry_ids", Gauge, "Schema ids that are bound, including those of permanently deleted schemas.", nil},
-	{"sluice_schema_registry_versions", Gauge, "Live and soft-deleted versions of all subjects.", nil},
-	{"sluice_schema_registry_bytes", Gauge, "Size of the registry, which is limited to 64 MiB.", nil},
-	{"sluice_schema_registry_invalid_schemas", Gauge, "Imported schemas that cannot be parsed.", nil},
-	{"sluice_schema_registry_follow_lag_records", Gauge, "Offsets of the followed topic that are not replayed yet; 0 except on its leader.", nil},
-	{"sluice_schema_registry_responses_total", Counter, "Responses of the registry's API to admitted requests, by class of status.", []string{"status"}},
-
 	// Object storage, if sluice.remote.url is set.
 	{"kafka_server_brokertopicmetrics_remotecopyrequests_total", Counter, "Uploads of objects and manifests.", nil},
 	{"kafka_server_brokertopicmetrics_remotecopybytes_total", Counter, "Bytes uploaded to object storage.", nil},
@@ -226,7 +218,6 @@ var brokerFamilies = []Family{
 	{"sluice_share_dead_letters_uncopied_total", Counter, "Dead letters without the requested copy of their record.", bySharePartition},
 	{"sluice_share_malformed_delays_total", Counter, "Delay headers that could not be parsed.", bySharePartition},
 	{"sluice_share_expired_records_total", Counter, "Offsets that a time or size limit or DeleteRecords removed before the share group finished them.", bySharePartition},
-	{"sluice_acked_retention_unfinished_deleted_total", Counter, "Offsets that a time or size limit or DeleteRecords removed before every group in retention.acked.groups finished them.", []string{"topic"}},
 	{"sluice_share_saturated", Gauge, "1 while reading is paused because too many records wait for a delay, a key or a dead letter.", bySharePartition},
 }
 

@@ -9,11 +9,6 @@ import (
 var bySharePartition = []string{"group", "topic", "partition"}
 
 func (c *collector) collectShares(s *sink) {
-	if c.UnfinishedDeleted != nil {
-		for topic, n := range c.UnfinishedDeleted() {
-			s.set("sluice_acked_retention_unfinished_deleted_total", float64(n), topic)
-		}
-	}
 	if c.Broker.Shares == nil {
 		return
 	}

@@ -12,9 +12,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/backup"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/ownership"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/catalog"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/changelog"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/field"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
@@ -45,13 +43,10 @@ type Broker struct {
 	metadataTerm uint64 // before this start
 	partitions   *partitionSet
 	coordinators coordinators
-	acked        atomic.Pointer[ackedRetention]
 	backups      atomic.Pointer[backup.Service]
-	schemaLog    atomic.Pointer[changelog.Service]
 	closing      atomic.Pointer[string]
-	schemas      atomic.Pointer[catalog.Catalog] // set by Start
 	objects      objectStorage
-	fields       *field.Resolver
+	fields       *registry.Fields
 	guard        *ownership.Guard // nil without object storage
 	ownership    atomic.Pointer[ownership.Service]
 }
@@ -64,7 +59,8 @@ func New(o Options) *Broker {
 	if o.Simulation != nil {
 		b.network.Ask = o.Simulation.Ask
 	}
-	b.partitions, b.fields = newPartitionSet(b), field.NewResolver(b.schemaOf, o.Clock)
+	b.partitions, b.fields = newPartitionSet(b), registry.NewFields(o.Clock)
+	b.parts.Add("schema fields", b.fields)
 	if o.Bucket != nil {
 		b.guard = ownership.NewGuard(o.Bucket, o.Clock)
 	}
@@ -146,8 +142,6 @@ func (b *Broker) Start() error {
 	if b.o.Simulation != nil {
 		b.API.Scheduler = b.o.Simulation.Scheduler
 	}
-	b.API.Schemas, b.API.Fields = catalog.New(b.Controller.Image, b.Controller.Refresh), b.fields
-	b.schemas.Store(b.API.Schemas)
 	b.API.Quotas = b.newQuotaMeter()
 	if b.peers != nil {
 		b.API.Lease = authz.NewLease(b.o.Config.Static().Authorization(), b.o.Clock, b.o.Logger, b.Controller.Refresh)
@@ -169,14 +163,14 @@ func (b *Broker) Start() error {
 	}
 	b.startTiering()
 	b.startFeatures(host.BeforePartitions)
+	schemas := host.Find[*registry.Part](&b.parts)
+	b.API.Registry, b.API.Schemas, b.API.Fields = schemas.API, schemas.Catalog, b.fields.Resolver
 	b.Controller.Subscribe(b.partitions.imageChanged)
 	b.coordinators.open(b)
 	if err := b.Store.ClearOutage(); err != nil { // the transactions are reconciled
 		b.o.Logger.Warn("failed to record the recovery from a power loss; the next start aborts open transactions again", "error", err)
 	}
 	b.startFeatures(host.AfterCoordinators)
-	b.startAckedRetention()
-	b.startRegistry()
 	b.startMirrors()
 	b.startBackups()
 	b.API.Remote = b.newRemoteAdmin()
@@ -231,16 +225,11 @@ func (b *Broker) StopCoordinators() {
 	defer b.closing.Store(nil)
 	b.closing.Store(new("partitions that are being opened"))
 	b.partitions.retry.close()
-	if b.peers != nil {
-		b.peers.healer.close()
-	}
 	b.closing.Store(new("uploads"))
 	b.Tiering().Close()
 	b.objects.confirmer.Close()
 	b.stopBackups()
 	b.stopMirrors()
-	b.stopRegistry()
-	b.stopAckedRetention()
 	b.parts.Close(func(name string) { b.closing.Store(&name) })
 	b.stopOwnership()
 	b.closing.Store(new("requests of other brokers"))

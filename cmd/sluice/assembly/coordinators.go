@@ -147,6 +147,17 @@ func (c *coordinators) leadershipChanged(p *engine.Partition, lead engine.Leader
 	}
 }
 
+// leaderEpoch returns the latest leader epoch of a partition that this broker knows, or NoEpoch.
+func (b *Broker) leaderEpoch(id kafkaproto.PartitionID) kafkaproto.LeaderEpoch {
+	if p := b.Engine.ByID(id); p != nil && p.Leadership().Leading {
+		return p.LeaderEpoch()
+	}
+	if _, epoch, ok := b.Peers.Leader(id); ok {
+		return epoch
+	}
+	return kafkaproto.NoEpoch
+}
+
 // shardLogs returns the function that opens the log of each shard of a coordinator.
 func (b *Broker) shardLogs(topic string) func(int32) (coord.Log, error) {
 	return coord.SkipUnreadable(b.o.Config.Broker().SkipUnreadable, topic, func(partition int32) (coord.Log, error) {

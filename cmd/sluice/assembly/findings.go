@@ -3,10 +3,12 @@ package assembly
 import (
 	"context"
 	"encoding/binary"
+	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/tiering"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/bucket"
 )
 
@@ -20,18 +22,18 @@ type findingHeader struct {
 }
 
 // reportFindings sends this broker's findings to the leaders. The confirmer schedules the next round while there are any.
-func (h *healer) reportFindings() {
-	c := h.b.peers
+func (b *Broker) reportFindings(ctx context.Context) time.Duration {
+	c := b.peers
 	if c.controller.Load() == nil {
-		return
+		return task.Idle
 	}
-	ctx, cancel := context.WithTimeout(h.ctx, reportTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 4*time.Second)
 	defer cancel()
-	for _, f := range h.b.objects.confirmer.Findings() {
+	for _, f := range b.objects.confirmer.Findings() {
 		switch lead, ok := c.member.Leader(f.ID); {
 		case ok && lead.Node == c.self():
-			h.b.Tiering().Found(c.self(), tiering.Finding{ID: f.ID, Supplied: f.Supplied}) // the leader watches its own reads
-		case ok && ctx.Err() == nil && h.b.featureLevel() >= feature.Level7:
+			b.Tiering().Found(c.self(), tiering.Finding{ID: f.ID, Supplied: f.Supplied}) // the leader watches its own reads
+		case ok && ctx.Err() == nil && b.featureLevel() >= feature.Level7:
 			body, err := binary.Append(nil, binary.BigEndian, findingHeader{f.ID, f.Supplied})
 			if err == nil {
 				body, err = binary.Append(body, binary.BigEndian, f.Bad)
@@ -40,10 +42,11 @@ func (h *healer) reportFindings() {
 				_, err = c.member.CallPeer(ctx, lead.Node, methodFinding, body)
 			}
 			if err != nil {
-				h.b.o.Logger.Debug("failed to report bad objects", "partition", f.ID.String(), "leader", lead.Node, "error", err)
+				b.o.Logger.Debug("failed to report bad objects", "partition", f.ID.String(), "leader", lead.Node, "error", err)
 			}
 		}
 	}
+	return task.Idle
 }
 
 // handleFinding serves methodFinding on the leader.

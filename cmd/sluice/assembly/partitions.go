@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/heal"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -76,9 +77,7 @@ func (s *partitionSet) imageChanged(old, img *meta.Image) {
 	}
 	if err := s.open(specs); err != nil {
 		s.retry.failedLocked(s.unopened(s.configureAll()), err)
-		if b.peers != nil {
-			b.peers.healer.schedule(healFirst)
-		}
+		heal.ReplicaFailed(&b.parts)
 	}
 	b.API.PublishTopics(img)
 }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/heal"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/mirror"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/backup"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/remoteadmin"
@@ -31,14 +32,13 @@ type peers struct {
 	Cluster
 	b        *Broker
 	member   *member.Member
-	healer   *healer
 	balancer *balancer.Balancer // set by Start
 
 	controller atomic.Pointer[quorum.Controller]
 	handlers   atomic.Pointer[api.Broker]
 }
 
-func newPeers(b *Broker) *peers { return &peers{Cluster: *b.o.Cluster, b: b, healer: newHealer(b)} }
+func newPeers(b *Broker) *peers { return &peers{Cluster: *b.o.Cluster, b: b} }
 
 func (c *peers) self() kafkaproto.NodeID { return c.Membership.Identity.NodeID }
 
@@ -52,11 +52,11 @@ func (c *peers) open(eo engine.Options, qo quorum.Options) error {
 		return err
 	}
 	eo.Self, eo.Transport, eo.Files = c.self(), c.Transport, c.Transport
-	eo.OnPlaced, eo.OnUnusable = c.placed, func(*engine.Partition) { c.healer.schedule(healFirst) }
+	eo.OnPlaced, eo.OnUnusable = c.placed, func(*engine.Partition) { heal.ReplicaFailed(&b.parts) }
 	eo.MayRemove = func(p *engine.Partition, n kafkaproto.NodeID, down bool) bool {
 		return b.Tiering().MayRemove(p, n, down)
 	}
-	eo.OnShortage = func() { c.healer.schedule(healEvery) }
+	eo.OnShortage = func() { heal.DiskFull(&b.parts) }
 	eo.OnEligible = (&eligibleQueue{c: c}).add
 	eo.MayVoteWith = func(peer kafkaproto.NodeID) bool {
 		ctl := c.controller.Load()
@@ -161,10 +161,7 @@ func (c *peers) placed(p *engine.Partition, on []engine.Replica) {
 
 func (c *peers) calls() map[uint16]member.Call {
 	calls := map[uint16]member.Call{
-		methodUnusable:     c.healer.handle,
-		methodOverfull:     c.healer.overfull.handle,
 		methodFinding:      c.b.handleFinding,
-		MethodGroupOffsets: c.b.handleGroupOffsets,
 		remoteadmin.Method: c.serveRemoteAdmin,
 	}
 	for _, method := range []uint16{quorum.MethodCommand, quorum.MethodFound, quorum.MethodJoin, quorum.MethodQuorum} {

@@ -3,8 +3,10 @@ package assembly
 import (
 	"path"
 	"sync/atomic"
+	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/tiering"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -37,7 +39,8 @@ func (b *Broker) attachBucket(o *store.Options) {
 		ro.Go, co.Scheduler = b.o.Simulation.Tasks.Go, b.o.Simulation.Tasks
 	}
 	if b.peers != nil {
-		co.OnFindings = func() { b.peers.healer.schedule(healFirst) }
+		wake := b.handlers.Loop(b.reportFindings)
+		co.OnFindings = func() { wake(200 * time.Millisecond) }
 	}
 	co.Reader = remote.NewReader(ro)
 	reader, confirmer := co.Reader, tiering.NewConfirmer(co)
@@ -71,7 +74,16 @@ func (b *Broker) startTiering() {
 		}
 	}
 	b.objects.uploader.Store(tiering.New(o))
+	b.parts.Add("uploads", uploads{Service: b.Tiering()})
 }
+
+// uploads lets features find the uploader.
+type uploads struct {
+	host.Quiet
+	*tiering.Service
+}
+
+func (uploads) Close() {}
 
 func (s *objectStorage) applySettings(cfg *config.Remote) {
 	if s.reader != nil {

@@ -1,6 +1,17 @@
 package features
 
-import "github.com/sluicelog/sluice/cmd/sluice/internal/host"
+import (
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/acked"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/heal"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/changelog"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+)
 
 // All lists the features in the order in which they start and subscribe to the metadata. They stop in reverse order.
-var All = []host.Feature{}
+var All = []host.Feature{
+	heal.Feature,
+	registry.Feature,
+	acked.Feature,
+	changelog.Feature,
+}

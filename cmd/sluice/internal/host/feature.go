@@ -34,6 +34,8 @@ type Env struct {
 	PIDs       *pid.Allocator
 	Authorizer *authz.Authorizer // nil allows everything
 	Audit      *audit.Log        // may be nil
+	// Unopened returns the local replicas that failed to open, which the caller must not modify, and the last error.
+	Unopened func() ([]engine.Spec, error)
 	// EnsureTopic creates the topic of a coordinator unless it exists.
 	EnsureTopic func(topic string) error
 	// AuthorizeGroupChange is api.Broker.AuthorizeGroupChange.
@@ -64,7 +66,7 @@ type Feature struct {
 	Name    string
 	Phase   Phase
 	Metrics []Family
-	// Start returns nil if the feature does not run on this broker.
+	// Start returns nil, having started nothing, if the feature does not run on this broker.
 	Start func(*Env) Part
 }
 
@@ -75,6 +77,18 @@ type Part interface {
 	// Close is called once, before the feature's Tasks are closed.
 	Close()
 }
+
+// Quiet is embedded in a Part for the methods that it does not need.
+type Quiet struct{}
+
+// Problems returns none.
+func (Quiet) Problems() []Problem { return nil }
+
+// Collect reports nothing.
+func (Quiet) Collect(Sink) {}
+
+// Close does nothing.
+func (Quiet) Close() {}
 
 // Family declares a metric.
 type Family struct {
@@ -118,15 +132,19 @@ func (p *Parts) Start(env Env, phase Phase, features ...Feature) {
 		own := env
 		own.Parts, own.Tasks = p, task.NewGroup(env.Clock, env.Scheduler)
 		own.Peers = env.Peers.OwnedBy(own.Tasks)
-		part := f.Start(&own)
-		if part == nil {
-			own.Tasks.Close()
-			continue
+		if part := f.Start(&own); part != nil {
+			p.add(started{part, f.Name, own.Tasks})
 		}
-		p.mu.Lock()
-		p.all = append(p.all, started{part, f.Name, own.Tasks})
-		p.mu.Unlock()
 	}
+}
+
+// Add takes a part that must exist before there is an Env, because the store uses it.
+func (p *Parts) Add(name string, part Part) { p.add(started{part, name, task.NewGroup(nil, nil)}) }
+
+func (p *Parts) add(s started) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.all = append(p.all, s)
 }
 
 func (p *Parts) list() []started {

@@ -1,11 +1,15 @@
 package acked
 
 import (
+	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"reflect"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -85,20 +89,21 @@ func TestRoundBoundsConcurrentReads(t *testing.T) {
 		for i := range groups {
 			r.groups = append(r.groups, fmt.Sprint(i))
 		}
-		var pending []func(Positions, error)
-		completions := 0
-		r.readAll(func(_ string, _ []kafkaproto.PartitionID, done func(Positions, error)) {
-			if pending = append(pending, done); len(pending) > maxConcurrentReads {
-				t.Fatalf("%d concurrent reads", len(pending))
+		synctest.Test(t, func(t *testing.T) {
+			var reading atomic.Int64
+			r.readAll(t.Context(), func(context.Context, string, []kafkaproto.PartitionID) (Positions, error) {
+				if n := reading.Add(1); n > maxConcurrentReads {
+					t.Errorf("%d concurrent reads", n)
+				}
+				defer reading.Add(-1)
+				time.Sleep(time.Second)
+				return Positions{}, nil
+			})
+		})
+		for _, group := range r.groups {
+			if r.readings[group].positions == nil {
+				t.Errorf("group %s of %d has no reading", group, groups)
 			}
-		}, func() { completions++ })
-		for len(pending) > 0 {
-			done := pending[0]
-			pending = pending[1:]
-			done(nil, nil)
-		}
-		if completions != 1 || len(r.readings) != groups {
-			t.Errorf("%d groups: %d completions, %d readings", groups, completions, len(r.readings))
 		}
 	}
 }
@@ -118,15 +123,24 @@ func TestRollIsDue(t *testing.T) {
 	}
 }
 
-// TestWireFormat pins Method at feature level 3.
+func decodeResponse(body []byte) (Positions, error) {
+	resp, err := methodOffsets.Response.Decode(body)
+	if err != nil {
+		return nil, err
+	}
+	return positionsOf(resp)
+}
+
+// TestWireFormat pins methodOffsets at feature level 3.
 func TestWireFormat(t *testing.T) {
 	const topic = "00000000000000000000000000000007"
 	const request = "02026700ffffffff02" + topic + "020000000200000000"
 	const response = "0000000002026702" + topic + "0200000002000000000000002a00000000000000000000000000"
-	if got := hex.EncodeToString(encodeRequest("g", []kafkaproto.PartitionID{partition})); got != request {
+	body, _ := methodOffsets.Request.Encode(requestFor("g", []kafkaproto.PartitionID{partition}))
+	if got := hex.EncodeToString(body); got != request {
 		t.Errorf("request %s", got)
 	}
-	body, _ := hex.DecodeString(response)
+	body, _ = hex.DecodeString(response)
 	if got, err := decodeResponse(body); err != nil || !reflect.DeepEqual(got, at(42, false)) {
 		t.Errorf("response %v, %v", got, err)
 	}

@@ -17,5 +17,5 @@
 //	K6  A tiered dead letter stays until it is uploaded, unless the disk is low. A job that keeps failing and being
 //	    redriven would otherwise never reach the bucket, and no backup could count its first form as finished.
 //
-// Goroutines: timers of the clock, and one for each call to another broker. The Close methods wait for them.
+// Goroutines: one loop, and one for each concurrent read of a round.
 package acked

@@ -2,8 +2,8 @@ package acked
 
 import (
 	"maps"
-	"sync"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/replica/engine"
 )
@@ -15,18 +15,25 @@ type startMark struct {
 	start kafkaproto.Offset
 }
 
-// losses counts such offsets by topic.
-type losses struct {
-	mu      sync.Mutex
-	byTopic map[string]int64
+var lostMetric = host.Family{
+	Name: "sluice_acked_retention_unfinished_deleted_total", Counter: true, Labels: []string{"topic"},
+	Help: "Offsets that a time or size limit or DeleteRecords removed before every group in retention.acked.groups finished them.",
+}
+
+// Collect implements host.Part.
+func (r *Retention) Collect(sink host.Sink) {
+	for topic, n := range r.Lost() {
+		sink(lostMetric.Name, float64(n), topic)
+	}
 }
 
 // Lost returns, for each topic with acked retention, the offsets that were removed before all listed groups had
 // finished them, while this broker led their partitions.
 func (r *Retention) Lost() map[string]int64 {
-	r.lost.mu.Lock()
-	defer r.lost.mu.Unlock()
-	return maps.Clone(r.lost.byTopic)
+	if r == nil {
+		return nil
+	}
+	return maps.Clone(*r.lost.Load())
 }
 
 // mark returns the new mark of a led partition, and the offsets that it lost since the last one.
@@ -38,7 +45,7 @@ func (r *Retention) mark(p *engine.Partition) (startMark, int64) {
 	case now.start <= last.start:
 		return last, 0
 	default:
-		r.o.Logger.Warn("retention.ms, retention.bytes or DeleteRecords removed records that a listed group had not finished",
+		r.log.Warn("retention.ms, retention.bytes or DeleteRecords removed records that a listed group had not finished",
 			"partition", p.TP().String(), "from", int64(last.start), "to", int64(now.start-1))
 		return now, int64(now.start - last.start)
 	}
@@ -46,7 +53,7 @@ func (r *Retention) mark(p *engine.Partition) (startMark, int64) {
 
 // countLosses updates the marks and the counters. The log start of a mirrored topic follows its source.
 func (r *Retention) countLosses() {
-	img, totals := r.o.Image(), r.Lost()
+	img, totals := r.env.Controller.Image(), r.Lost()
 	marks, byTopic := make(map[kafkaproto.PartitionID]startMark, len(r.marks)), make(map[string]int64, len(totals))
 	for t := range img.Topics() {
 		if len(r.groupsOf(t)) == 0 || img.Mirrored(t.Name) != nil {
@@ -54,14 +61,12 @@ func (r *Retention) countLosses() {
 		}
 		byTopic[t.Name] = totals[t.Name]
 		for n := range t.Partitions {
-			if p := r.o.Engine.ByID(kafkaproto.PartitionID{Topic: t.ID, Partition: int32(n)}); p != nil && leads(p) {
+			if p := r.env.Engine.ByID(kafkaproto.PartitionID{Topic: t.ID, Partition: int32(n)}); p != nil && p.Serving() {
 				mark, lost := r.mark(p)
 				marks[p.ID()], byTopic[t.Name] = mark, byTopic[t.Name]+lost
 			}
 		}
 	}
 	r.marks = marks
-	r.lost.mu.Lock()
-	defer r.lost.mu.Unlock()
-	r.lost.byTopic = byTopic
+	r.lost.Store(&byTopic)
 }

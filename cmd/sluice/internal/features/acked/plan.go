@@ -20,11 +20,12 @@ type reading struct {
 	err       error
 }
 
-// The reasons why a group blocks deletion.
+// The reasons why deletion is blocked. All but reasonAuthor are about a group.
 const (
 	reasonNoPosition  = "it has no position (the group is unknown, has not started, or its offsets expired)"
 	reasonPastEnd     = "its position is past the end of the log"
 	reasonLost        = "its committed offset may be from before the log lost records (move the group with sluice group seek)"
+	reasonAuthor      = "its author may not delete from the topic"
 	reasonUnavailable = "its coordinator is unavailable"
 )
 

@@ -1,27 +1,25 @@
 package acked
 
 import (
-	"sync"
+	"context"
+	"sync/atomic"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
 // maxConcurrentReads bounds the groups whose positions one broker reads at a time.
 const maxConcurrentReads = 32
 
-// ReadFunc is the signature of Reader.Read.
-type ReadFunc func(group string, partitions []kafkaproto.PartitionID, done func(Positions, error))
+type readFunc func(ctx context.Context, group string, partitions []kafkaproto.PartitionID) (Positions, error)
 
 // round collects the positions that the led partitions need, with one read per group.
 type round struct {
 	partitions []*engine.Partition
 	groups     []string
 	wanted     map[string][]kafkaproto.PartitionID
-
-	mu       sync.Mutex
-	started  int
-	readings map[string]reading
+	readings   map[string]reading
 }
 
 func newRound() *round {
@@ -38,34 +36,16 @@ func (r *round) add(p *engine.Partition, groups []string) {
 	}
 }
 
-// readAll calls done once, when every group has a reading.
-func (r *round) readAll(read ReadFunc, done func()) {
-	if len(r.groups) == 0 {
-		done()
-	}
-	for range min(len(r.groups), maxConcurrentReads) {
-		r.readNext(read, done)
-	}
-}
-
-func (r *round) readNext(read ReadFunc, done func()) {
-	r.mu.Lock()
-	i := r.started
-	r.started++
-	r.mu.Unlock()
-	if i >= len(r.groups) {
-		return
-	}
-	group := r.groups[i]
-	read(group, r.wanted[group], func(positions Positions, err error) {
-		r.mu.Lock()
-		r.readings[group] = reading{positions, err}
-		complete := len(r.readings) == len(r.groups)
-		r.mu.Unlock()
-		if complete {
-			done()
-			return
+// readAll returns when every group has a reading.
+func (r *round) readAll(ctx context.Context, read readFunc) {
+	readings := make([]reading, len(r.groups))
+	var started atomic.Int64
+	task.Parallel(ctx, min(len(r.groups), maxConcurrentReads), func(int) {
+		for i := started.Add(1) - 1; i < int64(len(r.groups)); i = started.Add(1) - 1 {
+			readings[i].positions, readings[i].err = read(ctx, r.groups[i], r.wanted[r.groups[i]])
 		}
-		r.readNext(read, done)
 	})
+	for i, group := range r.groups {
+		r.readings[group] = readings[i]
+	}
 }

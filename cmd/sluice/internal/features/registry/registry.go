@@ -16,7 +16,9 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/rules"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 const (
@@ -160,18 +162,9 @@ func acquire(ctx context.Context, slots chan struct{}) error {
 }
 
 func (r *Registry) submit(ctx context.Context, cmd meta.ChangeSchemas) (id int32, err error) {
-	var changed meta.SchemasChanged
-	done := make(chan error, 1)
-	r.o.Submit(cmd, func(result meta.Result, err error) {
-		changed, _ = result.(meta.SchemasChanged)
-		done <- err
-	})
-	select {
-	case err := <-done:
-		return changed.ID, err
-	case <-ctx.Done():
-		return 0, ctx.Err()
-	}
+	result, err := task.Await(ctx, func(done func(meta.Result, error)) { r.o.Submit(cmd, done) })
+	changed, _ := result.(meta.SchemasChanged)
+	return changed.ID, err
 }
 
 // refresh keeps trying through a change of the active controller.
@@ -180,10 +173,7 @@ func (r *Registry) refresh(ctx context.Context) error {
 		if r.o.Catalog.AwaitRefresh(ctx) == nil {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(retryPause):
-		}
+		_ = task.Sleep(ctx, clock.System, retryPause) // the loop checks ctx
 	}
 	return rules.Errorf(rules.TimedOut, "The active controller did not respond within %v. A change may have been applied: repeat the request.", requestTimeout)
 }

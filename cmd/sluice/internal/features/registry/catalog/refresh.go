@@ -3,6 +3,8 @@ package catalog
 import (
 	"context"
 	"sync"
+
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // refresher shares one refresh among the callers that arrive while the previous one is in flight (C2).
@@ -43,13 +45,4 @@ func (r *refresher) next() {
 }
 
 // AwaitRefresh is Refresh for a caller that may block.
-func (c *Catalog) AwaitRefresh(ctx context.Context) error {
-	done := make(chan error, 1)
-	c.Refresh(func(err error) { done <- err })
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
+func (c *Catalog) AwaitRefresh(ctx context.Context) error { return task.AwaitErr(ctx, c.Refresh) }

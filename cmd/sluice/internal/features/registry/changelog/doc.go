@@ -14,5 +14,5 @@
 //	L4  Hidden definitions are published too, so that a standby neither lacks them nor issues their ids again.
 //	L5  A schema that the metadata has lost stays in the topic, from which an operator can replay it.
 //
-// A broker runs one goroutine from the first image that has schemas or follows a topic. Service.Close waits for it.
+// A broker runs one loop from the first image that has schemas or follows a topic.
 package changelog

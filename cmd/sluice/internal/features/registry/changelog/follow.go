@@ -9,6 +9,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -44,8 +45,8 @@ func followable(t *meta.Topic) bool {
 
 // follow replays one step. The image that it produces wakes the service for the next.
 func (s *Service) follow(ctx context.Context, img *meta.Image) error {
-	t := img.Topic(Following(img, s.o.Config))
-	p := led(s.o.Engine, t)
+	t := img.Topic(Following(img, s.env.Config))
+	p := led(s.env.Engine, t)
 	if p == nil || !followable(t) {
 		return nil
 	}
@@ -57,18 +58,18 @@ func (s *Service) follow(ctx context.Context, img *meta.Image) error {
 	cmd := replay(img.Schemas(), records)
 	cmd.FollowedTopic, cmd.FollowedOffset = t.ID, int64(next)
 	id, stored := img.Schemas().Followed()
-	switch promoted := img.Mirrored(t.Name) == nil && s.o.Config.Layers().BrokerText(config.RegistryFollowKey) == ""; {
+	switch promoted := img.Mirrored(t.Name) == nil && s.env.Config.Layers().BrokerText(config.RegistryFollowKey) == ""; {
 	case promoted && next == p.LogEnd():
 		cmd.FollowedOffset = meta.FollowEnded
 	case id == t.ID && stored == int64(next):
 		return nil
 	}
-	err = await(ctx, func(done func(error)) { s.o.Submit(cmd, func(_ meta.Result, err error) { done(err) }) })
+	err = task.AwaitErr(ctx, func(done func(error)) { s.env.Controller.Submit(cmd, func(_ meta.Result, err error) { done(err) }) })
 	if err != nil {
 		return fmt.Errorf("store the schemas of topic %s from offset %d: %w", t.Name, from, err)
 	}
 	if cmd.FollowProblem != "" {
-		s.o.Logger.Warn("skipped records of the followed topic, so schemas may be missing; compare the registries", "topic", t.Name, "error", cmd.FollowProblem)
+		s.log.Warn("skipped records of the followed topic, so schemas may be missing; compare the registries", "topic", t.Name, "error", cmd.FollowProblem)
 	}
 	return nil
 }

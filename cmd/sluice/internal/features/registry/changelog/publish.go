@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -31,7 +32,7 @@ type publisher struct {
 
 func (s *Service) publish(ctx context.Context, img *meta.Image) error {
 	t := img.Topic(meta.SchemasTopic)
-	if ids, _, _ := img.Schemas().Size(); t == nil && ids == 0 || img.Mirrored(meta.SchemasTopic) != nil || Following(img, s.o.Config) == meta.SchemasTopic {
+	if ids, _, _ := img.Schemas().Size(); t == nil && ids == 0 || img.Mirrored(meta.SchemasTopic) != nil || Following(img, s.env.Config) == meta.SchemasTopic {
 		return nil
 	}
 	if t == nil {
@@ -40,7 +41,7 @@ func (s *Service) publish(ctx context.Context, img *meta.Image) error {
 	if t.IsView() {
 		return fmt.Errorf("%s is a view, so a standby gets no schemas: delete it", t.Name)
 	}
-	p, last := led(s.o.Engine, t), s.publisher
+	p, last := led(s.env.Engine, t), s.publisher
 	if s.publisher = (publisher{}); p == nil {
 		return nil
 	}
@@ -50,7 +51,7 @@ func (s *Service) publish(ctx context.Context, img *meta.Image) error {
 		return nil
 	}
 	log, err := coord.OnPartition(p)
-	w := &writer{ctx: ctx, log: log, nowMs: clock.Millis(s.o.Clock.Now()), end: next.end, builder: batch.NewBuilder(batch.BuilderOptions{})}
+	w := &writer{ctx: ctx, log: log, nowMs: clock.Millis(s.env.Clock.Now()), end: next.end, builder: batch.NewBuilder(batch.BuilderOptions{})}
 	switch {
 	case err != nil || p.HighWatermark() < next.end:
 		return nil // not the leader any more, or not yet
@@ -58,7 +59,7 @@ func (s *Service) publish(ctx context.Context, img *meta.Image) error {
 		changes(last.state, next.state, w.add)
 	default:
 		// This broker's image may lag behind the one that the previous leader published.
-		if err := await(ctx, s.o.Refresh); err != nil {
+		if err := task.AwaitErr(ctx, s.env.Controller.Refresh); err != nil {
 			return err
 		}
 		next.state = s.image.Load().Schemas()
@@ -82,8 +83,8 @@ func (s *Service) createTopic(ctx context.Context, img *meta.Image) error {
 			{Name: "segment.bytes", Value: new(fmt.Sprint(64 << 20))},
 		},
 	}
-	err := await(ctx, func(done func(error)) {
-		s.o.Submit(meta.CreateTopics{Topics: []meta.NewTopic{topic}}, func(result meta.Result, err error) {
+	err := task.AwaitErr(ctx, func(done func(error)) {
+		s.env.Controller.Submit(meta.CreateTopics{Topics: []meta.NewTopic{topic}}, func(result meta.Result, err error) {
 			if created, ok := result.(meta.CreateTopicsResult); ok && err == nil {
 				err = created.Topics[0].Err
 			}
@@ -123,7 +124,7 @@ func (w *writer) flush() {
 		w.end, err = w.log.Append(b, w.nowMs, false)
 	}
 	if w.err = err; err == nil {
-		w.err = await(w.ctx, func(done func(error)) { w.log.WhenCommitted(w.end, done) })
+		w.err = task.AwaitErr(w.ctx, func(done func(error)) { w.log.WhenCommitted(w.end, done) })
 	}
 }
 

@@ -6,15 +6,14 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
-	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/replica/engine"
 )
@@ -22,42 +21,31 @@ import (
 // pollInterval is how often a broker looks for new records and for a change of leadership.
 const pollInterval = 200 * time.Millisecond
 
-// Options are the parts of the broker that a Service uses.
-type Options struct {
-	Clock  clock.Clock
-	Logger *slog.Logger
-	Config *config.Resolver
-	Engine *engine.Engine
-	Submit func(meta.Command, func(meta.Result, error))
-	// Refresh calls done once ImageChanged has seen everything that was committed before the call.
-	Refresh func(done func(error))
-}
+// Feature exchanges schemas with topics. It is idle until the registry has a schema or follows a topic.
+var Feature = host.Feature{Name: "the topic of the schema registry", Start: start}
 
 // Service follows and publishes on the partitions that its broker leads.
 type Service struct {
-	o         Options
-	image     atomic.Pointer[meta.Image]
-	stop      context.CancelFunc
-	start     func()
-	wake      chan struct{}
-	running   sync.WaitGroup
+	host.Quiet
+	env       *host.Env
+	log       *slog.Logger
+	image     atomic.Pointer[meta.Image] // set before Controller.Image returns it
+	failure   atomic.Pointer[string]     // of the last step
 	publisher publisher
-
-	mu      sync.Mutex
-	closed  bool
-	failure string
 }
 
-// New returns a service that waits for ImageChanged.
-func New(o Options) *Service {
-	ctx, stop := context.WithCancel(context.Background())
-	s := &Service{o: o, stop: stop, wake: make(chan struct{}, 1)}
-	s.image.Store(meta.Empty())
-	s.start = sync.OnceFunc(func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if !s.closed {
-			s.running.Go(func() { s.run(ctx) })
+func start(env *host.Env) host.Part {
+	s := &Service{env: env, log: env.Logger.With("component", "schemas")}
+	s.failure.Store(new(""))
+	wake := env.Tasks.Loop(func(ctx context.Context) time.Duration {
+		img := s.image.Load()
+		s.report(errors.Join(s.follow(ctx, img), s.publish(ctx, img)))
+		return pollInterval
+	})
+	env.Controller.Subscribe(func(_, img *meta.Image) {
+		s.image.Store(img)
+		if _, _, bytes := img.Schemas().Size(); bytes > 0 || Following(img, env.Config) != "" {
+			wake(0)
 		}
 	})
 	return s
@@ -78,69 +66,14 @@ func Following(img *meta.Image, settings *config.Resolver) string {
 	return ""
 }
 
-// ImageChanged is a subscriber of the controller.
-func (s *Service) ImageChanged(_, img *meta.Image) {
-	s.image.Store(img)
-	if _, _, bytes := img.Schemas().Size(); bytes > 0 || Following(img, s.o.Config) != "" {
-		s.start()
-		s.kick()
-	}
-}
-
-func (s *Service) kick() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
-
-// Close stops the service and waits for it.
-func (s *Service) Close() {
-	s.mu.Lock()
-	s.closed = true
-	s.mu.Unlock()
-	s.stop()
-	s.running.Wait()
-}
-
-func (s *Service) run(ctx context.Context) {
-	timer := s.o.Clock.AfterFunc(pollInterval, s.kick)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.wake:
-		}
-		img := s.image.Load()
-		s.report(errors.Join(s.follow(ctx, img), s.publish(ctx, img)))
-		timer.Reset(pollInterval)
-	}
-}
-
 // report logs a failure once. The errors of a failover are no failure: the next leader continues.
 func (s *Service) report(err error) {
 	failure := ""
 	if err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, kerr.NotLeaderForPartition) && !errors.Is(err, kerr.InvalidUpdateVersion) {
 		failure = strings.ReplaceAll(err.Error(), "\n", "; ")
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if failure != "" && failure != s.failure {
-		s.o.Logger.Warn("failed to exchange schemas with a topic; retrying", "error", failure)
-	}
-	s.failure = failure
-}
-
-// await calls start and waits for the error that it reports.
-func await(ctx context.Context, start func(done func(error))) error {
-	done := make(chan error, 1)
-	start(func(err error) { done <- err })
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
+	if before := s.failure.Swap(&failure); failure != "" && failure != *before {
+		s.log.Warn("failed to exchange schemas with a topic; retrying", "error", failure)
 	}
 }
 
@@ -149,25 +82,46 @@ func led(e *engine.Engine, t *meta.Topic) *engine.Partition {
 	if t == nil {
 		return nil
 	}
-	if p := e.Get(t.Name, 0); p != nil && p.ID().Topic == t.ID && p.Offline() == nil && p.Leadership().Ready {
+	if p := e.Get(t.Name, 0); p != nil && p.ID().Topic == t.ID && p.Serving() {
 		return p
 	}
 	return nil
 }
 
-// Note describes what an operator should know about the registry, or returns "".
-func (s *Service) Note() string {
-	notes := Findings(s.image.Load(), s.o.Config)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.failure != "" {
-		notes = append(notes, s.failure)
+func warning(text, remedy string) host.Problem {
+	return host.Problem{Kind: "schema_registry", Severity: host.Warning, Text: text, Remedy: remedy}
+}
+
+// Problems implements host.Part.
+func (s *Service) Problems() []host.Problem {
+	all := problemsOf(s.image.Load(), s.env.Config)
+	if failure := *s.failure.Load(); failure != "" {
+		all = append(all, warning(failure, "correct the cause; the broker retries"))
 	}
-	return strings.Join(notes, "; ")
+	return all
+}
+
+// Note is Problems as one text, or "".
+func (s *Service) Note() string {
+	if s == nil {
+		return ""
+	}
+	return strings.Join(textsOf(s.Problems()), "; ")
 }
 
 // Findings returns the problems of the registry that every broker can see in an image.
-func Findings(img *meta.Image, settings *config.Resolver) (all []string) {
+func Findings(img *meta.Image, settings *config.Resolver) []string {
+	return textsOf(problemsOf(img, settings))
+}
+
+func textsOf(problems []host.Problem) (texts []string) {
+	for _, p := range problems {
+		texts = append(texts, p.Text+": "+p.Remedy)
+	}
+	return texts
+}
+
+func problemsOf(img *meta.Image, settings *config.Resolver) (all []host.Problem) {
 	schemas := img.Schemas()
 	var first *meta.Schema
 	invalid := 0
@@ -179,19 +133,21 @@ func Findings(img *meta.Image, settings *config.Resolver) (all []string) {
 		}
 	}
 	if first != nil {
-		all = append(all, fmt.Sprintf("%d imported schemas cannot be parsed, so their records cannot be validated or filtered (id %d: %q)",
-			invalid, first.ID, first.Invalid))
+		all = append(all, warning(fmt.Sprintf("%d imported schemas cannot be parsed, so their records cannot be validated or filtered (id %d: %q)",
+			invalid, first.ID, first.Invalid), "delete their versions permanently, and import corrected schemas"))
 	}
 	if _, _, bytes := schemas.Size(); bytes > meta.MaxSchemaBytes*9/10 {
-		all = append(all, fmt.Sprintf("the schemas take %d of %d MiB: delete unused subjects permanently", bytes>>20, meta.MaxSchemaBytes>>20))
+		all = append(all, warning(fmt.Sprintf("the schemas take %d of %d MiB", bytes>>20, meta.MaxSchemaBytes>>20), "delete unused subjects permanently"))
 	}
 	id, _ := schemas.Followed()
 	switch topic := Following(img, settings); {
 	case topic == "":
 	case !followable(img.Topic(topic)):
-		all = append(all, fmt.Sprintf("the followed topic %.250q does not exist with exactly one partition: correct %s", topic, config.RegistryFollowKey))
+		all = append(all, warning(fmt.Sprintf("the followed topic %.250q does not exist with exactly one partition", topic),
+			"correct "+config.RegistryFollowKey))
 	case img.Topic(topic).ID == id && schemas.FollowProblem() != "":
-		all = append(all, fmt.Sprintf("records of the followed topic %s were skipped, the first at %s", topic, schemas.FollowProblem()))
+		all = append(all, warning(fmt.Sprintf("records of the followed topic %s were skipped, the first at %s", topic, schemas.FollowProblem()),
+			"compare the registries, and import the missing schemas once the topic is no longer followed"))
 	}
 	return all
 }

@@ -64,21 +64,33 @@ func (r *Resolver) expire(now time.Time) {
 	maps.DeleteFunc(r.awaited, func(_ string, a awaited) bool { return now.Sub(a.seen) > awaitedFor })
 }
 
-// Note names the schemas that readers have recently needed and that are still unavailable, or returns "".
-func (r *Resolver) Note() string {
+// Remedy ends the wait for a missing schema.
+const Remedy = "import the schema with its id, or move the readers past the records"
+
+// Missing describes, by topic, the schemas that readers have recently needed and that are still unavailable.
+func (r *Resolver) Missing() map[string]string {
 	r.mu.Lock()
 	r.expire(r.clock.Now())
 	all := maps.Clone(r.awaited)
 	r.mu.Unlock()
-	var notes []string
-	for _, topic := range slices.Sorted(maps.Keys(all)) {
-		if _, err := r.source(all[topic].ref); err != nil {
-			notes = append(notes, fmt.Sprintf("topic %s has records with schema %v: %v", topic, all[topic].ref, err))
+	missing := make(map[string]string)
+	for topic, a := range all {
+		if _, err := r.source(a.ref); err != nil {
+			missing[topic] = fmt.Sprintf("schema %v: %v", a.ref, err)
 		}
+	}
+	return missing
+}
+
+// Note is Missing as one text, or "".
+func (r *Resolver) Note() string {
+	var notes []string
+	missing := r.Missing()
+	for _, topic := range slices.Sorted(maps.Keys(missing)) {
+		notes = append(notes, fmt.Sprintf("topic %s has records with %s", topic, missing[topic]))
 	}
 	if notes == nil {
 		return ""
 	}
-	return strings.Join(notes, "; ") + "; field filters wait at these records and lookups report them as skipped; " +
-		"import the schema with its id, or move the readers past the records"
+	return strings.Join(notes, "; ") + "; field filters wait at these records and lookups report them as skipped; " + Remedy
 }

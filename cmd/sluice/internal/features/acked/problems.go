@@ -1,0 +1,72 @@
+package acked
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// maxNamed is the number of causes that Note names.
+const maxNamed = 5
+
+// blockage is one reason why nothing is deleted from a partition.
+type blockage struct {
+	blocker
+	partition kafkaproto.TopicPartition
+}
+
+func (r *Retention) publish(blocked []blockage) {
+	before := r.Note()
+	r.blocked.Store(&blocked)
+	if note := r.Note(); note != "" && note != before {
+		r.log.Warn("acked retention is blocked; start a blocking group or remove it from retention.acked.groups", "cause", note)
+	}
+}
+
+// Note names the groups that blocked deletion in the last round, or returns "". It is public, so it names no author.
+func (r *Retention) Note() string {
+	if r == nil {
+		return ""
+	}
+	var notes []string
+	for _, b := range *r.blocked.Load() {
+		text := fmt.Sprintf("group %.200q blocks deletion from topic %s: %s", b.group, b.partition.Topic, b.reason)
+		if b.reason == reasonAuthor {
+			text = fmt.Sprintf("the author of the acked retention of topic %s may not delete from it (%s)", b.partition.Topic, authz.Remedy)
+		}
+		if !slices.Contains(notes, text) {
+			notes = append(notes, text)
+		}
+		if len(notes) > maxNamed {
+			notes[maxNamed] = "see sluice cluster health for more"
+			break
+		}
+	}
+	return strings.Join(notes, "; ")
+}
+
+// Problems implements host.Part.
+func (r *Retention) Problems() (all []host.Problem) {
+	for _, b := range *r.blocked.Load() {
+		p := host.Problem{
+			Kind: "retention_blocked", Severity: host.Error, Group: b.group,
+			Topics: []string{fmt.Sprintf("%s/%d", b.partition.Topic, b.partition.Partition)},
+			Text:   fmt.Sprintf("group %.200q blocks acked retention, because %s", b.group, b.reason),
+			Remedy: "move the group with sluice group seek, or remove it from the topic's retention.acked.groups",
+		}
+		switch b.reason {
+		case reasonAuthor:
+			p.Text, p.Remedy = "acked retention is blocked, because "+b.reason, authz.Remedy
+		case reasonNoPosition:
+			p.Remedy = "consume the topic with the group, or remove the group from the topic's retention.acked.groups"
+		case reasonUnavailable: // normal during a failover
+			p.Severity, p.Remedy = host.Warning, "start the brokers that are down; the broker retries"
+		}
+		all = append(all, p)
+	}
+	return host.Merge(all)
+}
