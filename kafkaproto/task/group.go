@@ -123,7 +123,7 @@ func (l *loop) schedule(within time.Duration, stepEnded bool) {
 	l.g.mu.Lock()
 	defer l.g.mu.Unlock()
 	now, before := l.g.clock.Steady(), l.due
-	if within < Idle-now {
+	if within < Idle-max(now, 0) { // the sum must not overflow, and a clock may begin below zero
 		l.due = min(l.due, now+within)
 	}
 	l.busy = l.busy && !stepEnded
