@@ -17,13 +17,25 @@ func errNoSchema(name string) error {
 	return rules.Errorf(rules.NoSchema, "%s not found", strings.TrimSpace("Schema "+name[:min(len(name), 40)]))
 }
 
+// isJavaScript reports whether the caller is Confluent's JavaScript client.
+func (c *call) isJavaScript() bool {
+	return strings.HasPrefix(c.http.Header.Get("Confluent-Client-Version"), "javascript/")
+}
+
 // text applies the format parameter. A schema that cannot be parsed is returned as it is stored.
 func (c *call) text(d *meta.Schema) string {
-	if c.query.Get("format") != "serialized" || d.Type != string(format.Protobuf) {
+	switch {
+	case d.Type != string(format.Protobuf):
 		return d.Text
+	case c.query.Get("format") != "serialized":
+		return format.WithoutExponentSigns(d.Text)
 	}
 	if parsed, err := c.Parsed(d); err == nil {
-		if text, err := parsed.Serialized(); err == nil {
+		serialize := parsed.Serialized
+		if c.isJavaScript() && !rules.Foreign(d, parsed) { // It may itself have written the records of a foreign schema.
+			serialize = parsed.SerializedWithPadding
+		}
+		if text, err := serialize(); err == nil {
 			return text
 		}
 	}
@@ -41,13 +53,14 @@ func (c *call) named() (found []*meta.Schema) {
 	return slices.DeleteFunc(found, func(d *meta.Schema) bool { return d == nil || c.Schemas.Hidden(d) })
 }
 
-// byID takes the subject parameter as a hint at the context. A view's consumer sends a subject that has no versions.
+// byID takes the subject parameter as a hint at the context: it prefers a context in which that subject has the id.
+// A view's consumer sends a subject that has no versions.
 func (c *call) byID(id int32) *meta.Schema {
 	hint := c.query.Get("subject")
-	context, name := rules.Split(rules.Qualify(c.context, hint))
-	d := c.Schemas.ByID(context, id)
-	if d != nil || name == "" || context != "" || strings.HasPrefix(hint, ":.") {
-		return d
+	qualified := rules.Qualify(c.context, hint)
+	context, name := rules.Split(qualified)
+	if _, here := c.Schemas.VersionWith(qualified, id); here || name == "" || context != "" || strings.HasPrefix(hint, ":.") {
+		return c.Schemas.ByID(context, id)
 	}
 	for subject := range c.Schemas.Subjects(":.") {
 		if context, other := rules.Split(subject); other == name {
@@ -56,7 +69,7 @@ func (c *call) byID(id int32) *meta.Schema {
 			}
 		}
 	}
-	return nil
+	return c.Schemas.ByID(context, id)
 }
 
 // definition returns the first definition of named that the caller may read.
@@ -161,7 +174,13 @@ func (c *call) listSchemas() (outcome, error) {
 				}
 			}
 		}
-	}, c.Entry)
+	}, func(v meta.SubjectVersion) rules.Entry {
+		e := c.Entry(v)
+		if e.Type == string(format.Protobuf) {
+			e.Schema = format.WithoutExponentSigns(e.Schema)
+		}
+		return e
+	})
 }
 
 func (c *call) listContexts() (outcome, error) {

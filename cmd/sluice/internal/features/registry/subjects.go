@@ -163,6 +163,7 @@ func (c *call) request(op acl.Operation) (subject string, e rules.Entry, err err
 	if subject, err = c.target(op); err == nil {
 		e, err = c.entry(subject)
 	}
+	c.JavaScript = c.isJavaScript()
 	return subject, e, err
 }
 

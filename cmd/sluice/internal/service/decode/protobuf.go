@@ -13,11 +13,14 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
 )
 
-type protobufCodec struct{ file linker.File }
+type protobufCodec struct {
+	schema *format.Schema
+	file   linker.File
+}
 
 func newProtobufCodec(s *format.Schema) (codec, error) {
 	file, err := linker.NewFileRecursive(s.File())
-	return protobufCodec{file}, err
+	return protobufCodec{s, file}, err
 }
 
 func (protobufCodec) format() Format { return Protobuf }
@@ -28,7 +31,7 @@ func (c protobufCodec) message(payload []byte) (protoreflect.MessageDescriptor, 
 	if err != nil {
 		return nil, nil, err
 	}
-	descriptor, err := format.MessageAt(c.file, indexes)
+	descriptor, err := c.schema.Message(indexes)
 	return descriptor, payload, err
 }
 

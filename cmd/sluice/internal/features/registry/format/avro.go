@@ -98,16 +98,36 @@ func (s *Schema) Avro() *AvroNode {
 }
 
 // parseAvro builds its own tree, because the library's tree loses the order of properties and the spelling of
-// defaults, which the canonical text keeps. The library then validates names, unions and defaults.
+// defaults, which the canonical text keeps.
 func (s *Schema) parseAvro(text string, references []Reference) error {
-	root, err := buildAvro(text, references)
+	b := avroBuilder{definitions: map[string]*avroDefinition{}}
+	root, err := b.build(text, references)
 	if err != nil {
 		return err
 	}
-	if _, err := avro.Parse(printAvro(root, avroStyle{inline: true, bare: true}), avro.WithLaxNames(avro.JavaNaming)); err != nil {
-		return err
-	}
-	s.avro, s.canonical, s.recordName = &avroSchema{root}, printAvro(root, avroStyle{}), root.Name
+	s.avro, s.canonical, s.recordName, s.flaw = &avroSchema{root}, printAvro(root, avroStyle{}), root.Name, b.flaw(root)
 	s.identify(printAvro(root, avroStyle{inline: true}))
 	return nil
+}
+
+// flaw checks defaults, and lets the library check names and unions. The library sees the referenced types too, so its
+// verdict counts only if it accepts those alone.
+func (b *avroBuilder) flaw(root *AvroNode) error {
+	check := func(n *AvroNode) error {
+		_, err := avro.Parse(printAvro(n, avroStyle{inline: true, bare: true}), avro.WithLaxNames(avro.JavaNaming))
+		return err
+	}
+	if err := b.checkDefaults(false); err != nil || b.checkDefaults(true) != nil {
+		return err
+	}
+	err, referenced := check(root), &AvroNode{Kind: AvroUnion}
+	for _, d := range b.definitions {
+		if d.node != nil && d.source > 0 {
+			referenced.Branches = append(referenced.Branches, d.node)
+		}
+	}
+	if err != nil && len(referenced.Branches) > 0 && check(referenced) != nil {
+		return nil
+	}
+	return err
 }

@@ -2,9 +2,11 @@ package format
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,10 +29,9 @@ type avroBuilder struct {
 // maxAvroNameBytes bounds the memory of full names, each of which repeats its namespace.
 const maxAvroNameBytes = 1000
 
-func buildAvro(text string, references []Reference) (*AvroNode, error) {
+func (b *avroBuilder) build(text string, references []Reference) (*AvroNode, error) {
 	const jsonLevels = 4 * MaxDepth // A record takes three levels of JSON, and a union one more.
-	b := avroBuilder{definitions: map[string]*avroDefinition{}}
-	root, err := parseDocument([]byte(text), jsonLevels)
+	root, err := parseDocument(withoutComments(text), jsonLevels)
 	if err == nil {
 		err = b.collect(root, "", 0)
 	}
@@ -38,7 +39,7 @@ func buildAvro(text string, references []Reference) (*AvroNode, error) {
 		return nil, err
 	}
 	for i, r := range references {
-		d, err := parseDocument([]byte(r.Text), jsonLevels)
+		d, err := parseDocument(withoutComments(r.Text), jsonLevels)
 		if err == nil {
 			err = b.collect(d, "", i+1)
 		}
@@ -50,17 +51,32 @@ func buildAvro(text string, references []Reference) (*AvroNode, error) {
 	if failure != nil {
 		return nil, failure
 	}
-	return n, b.checkDefaults()
+	return n, nil
 }
 
-// checkDefaults encodes all defaults within one budget, before the library does. The default of a record includes
-// the defaults of its fields, so a short schema can have a default of exponential size.
-func (b *avroBuilder) checkDefaults() error {
+var stringOrComment = regexp.MustCompile(`(?s)"(?:[^"\\]|\\.)*"|//[^\n]*|/\*.*?\*/`)
+
+// withoutComments blanks the comments that Java allows in an Avro file.
+func withoutComments(text string) []byte {
+	if b := []byte(text); json.Valid(b) {
+		return b
+	}
+	return stringOrComment.ReplaceAllFunc([]byte(text), func(match []byte) []byte {
+		if match[0] == '"' {
+			return match
+		}
+		return bytes.Repeat([]byte{' '}, len(match))
+	})
+}
+
+// checkDefaults encodes the defaults of the schema's own or referenced records within one budget, before the library
+// does. The default of a record includes the defaults of its fields, so a short schema can have one of exponential size.
+func (b *avroBuilder) checkDefaults(referenced bool) error {
 	const budget = 500_000
 	e := avroEncoder{inDefault: true, steps: maxEncodeSteps - budget}
 	for _, record := range b.records {
 		for _, f := range record.Fields {
-			if f.defaultValue == nil {
+			if f.defaultValue == nil || record.referenced != referenced {
 				continue
 			}
 			if err := e.value(f.Type, f.defaultValue, 0); e.exhausted() {

@@ -131,6 +131,11 @@ func TestJSONCompatibility(t *testing.T) {
 			`{` + draft + `"allOf":[` + open + `],"unevaluatedProperties":false}`, `{` + draft + `"title":"t","allOf":[` + open + `],"unevaluatedProperties":false}`,
 			"", "",
 		},
+		{
+			`{` + draft + `"allOf":[` + open + `],"unevaluatedProperties":false}`,
+			`{` + draft + `"allOf":[{"$ref":"#/$defs/b"}],"$defs":{"b":` + openB + `},"properties":{"c":{}},"unevaluatedProperties":false}`, "", "is closed",
+		},
+		{`{` + draft + `"contains":{"const":1},"minContains":3,"maxContains":4}`, `{` + draft + `"contains":{"const":1},"maxContains":5}`, "", "contains"},
 	})
 	checkChanges(t, JSON, Lenient, unchanged, []change{
 		{open, openB, "", ""},

@@ -30,6 +30,12 @@ func FuzzSchema(f *testing.F) {
 		if err != nil {
 			return
 		}
+		if _, err := s.Encode(payload, ""); err != nil && strings.Contains(err.Error(), "library failed") {
+			t.Fatal(err)
+		}
+		if _ = s.Validate(payload); s.Flaw() != nil {
+			return
+		}
 		again := mustParse(t, typ, s.Canonical())
 		if again.Canonical() != s.Canonical() || again.Identity() != s.Identity() {
 			t.Fatalf("the canonical text changes:\n%s\n%s", s.Canonical(), again.Canonical())
@@ -42,9 +48,6 @@ func FuzzSchema(f *testing.F) {
 		}
 		if (s.Validate(payload) == nil) != (again.Validate(payload) == nil) {
 			t.Fatal("the canonical text validates differently")
-		}
-		if _, err := s.Encode(payload, ""); err != nil && strings.Contains(err.Error(), "library failed") {
-			t.Fatal(err)
 		}
 	})
 }

@@ -143,6 +143,8 @@ func (g *generator) json(place string) string {
 		`"patternProperties":{"^a":@}`, `"patternProperties":{"b$":@},"additionalProperties":@`, `"items":@`, `"items":[@],"additionalItems":@`,
 		`"contains":@`, `"anyOf":[@,@]`, `"allOf":[@,@]`, `"not":@`, `"if":@,"then":@,"else":@`, `"propertyNames":@`, `"dependencies":{"b":@}`,
 		`"properties":{"a":{"$ref":"#"}}`, `"items":{"$ref":"#"}`, `"unevaluatedProperties":@`,
+		`"allOf":[@,{"properties":{"a":@}}],"unevaluatedProperties":false`, `"allOf":[@],"unevaluatedProperties":@`,
+		`"contains":@,"minContains":0`, `"contains":@,"minContains":2`, `"contains":@,"maxContains":1`,
 	}
 	choices := simple
 	if len(place) < 5 {

@@ -38,6 +38,7 @@ type jsonLoader struct {
 	anchors    []string // the locations of dynamic and recursive anchors
 	patterns   map[string]*jsonPattern
 	size       int // of the patterns
+	repair     func(location string, resource any)
 }
 
 func (s *Schema) parseJSON(text string, references []Reference) error {
@@ -46,16 +47,30 @@ func (s *Schema) parseJSON(text string, references []Reference) error {
 	if err != nil {
 		return err
 	}
-	l := &jsonLoader{patterns: map[string]*jsonPattern{}}
+	var names []string
+	var documents []*document
 	for _, r := range references {
 		referenced, err := parseDocument([]byte(r.Text), jsonLevels)
 		if err != nil {
 			return fmt.Errorf("reference %.100q: %w", r.Name, err)
 		}
-		l.names, l.documents = append(l.names, strings.TrimSuffix(r.Name, "#")), append(l.documents, referenced)
+		names, documents = append(names, strings.TrimSuffix(r.Name, "#")), append(documents, referenced)
 	}
+	l := &jsonLoader{names: names, documents: documents, patterns: map[string]*jsonPattern{}}
 	if s.json, err = l.compile(d); err != nil {
-		return errors.New(clip(strings.NewReplacer(jsonRoot+"#", "#", jsonBase, "", "\n", " ").Replace(err.Error()), 1000))
+		flawed := false
+		l = &jsonLoader{names: names, documents: documents, patterns: map[string]*jsonPattern{}}
+		l.repair = func(location string, resource any) { flawed = !repairJSON(resource) && location == jsonRoot || flawed }
+		repaired, repairedErr := l.compile(d)
+		if !flawed {
+			err = repairedErr
+		}
+		if err != nil {
+			s.flaw = errors.New(clip(strings.NewReplacer(jsonRoot+"#", "#", jsonBase, "", "\n", " ").Replace(err.Error()), 1000))
+		}
+		if s.json = repaired; repairedErr != nil {
+			return s.flaw
+		}
 	}
 	s.canonical = string(d.append(nil, jsonStyle{}))
 	s.recordName, _ = d.string("title")
@@ -126,7 +141,11 @@ func (l *jsonLoader) admit(location string, d *document) (any, error) {
 	if err := l.scan(d, location+"#"); err != nil {
 		return nil, err
 	}
-	return d.generic(), nil
+	resource := d.generic()
+	if l.repair != nil {
+		l.repair(location, resource)
+	}
+	return resource, nil
 }
 
 func (l *jsonLoader) scan(d *document, location string) error {
@@ -197,6 +216,10 @@ func (l *jsonLoader) pattern(source string) (jsonschema.Regexp, error) {
 		switch e.Code {
 		case syntax.ErrInvalidPerlOp, syntax.ErrInvalidNamedCapture, syntax.ErrInvalidEscape, syntax.ErrInvalidRepeatSize, syntax.ErrInvalidCharRange:
 			err = nil
+		case syntax.ErrInvalidRepeatOp:
+			if strings.HasSuffix(e.Expr, "+") { // Java's possessive quantifier
+				err = nil
+			}
 		}
 	}
 	if err != nil {

@@ -15,6 +15,7 @@ type jsonCheck struct {
 	policy                         Policy
 	readerAnchored, writerAnchored []*jsonschema.Schema
 	pairs                          verdicts[jsonPair]
+	flattened                      map[*jsonschema.Schema]*jsonschema.Schema
 	numbers                        map[*jsonschema.Schema]uint64
 }
 
@@ -27,6 +28,7 @@ func checkJSONSchema(c *check, reader, writer *jsonSchema, policy Policy) bool {
 	j := &jsonCheck{
 		check: c, policy: policy, readerAnchored: reader.anchored, writerAnchored: writer.anchored,
 		pairs: verdicts[jsonPair]{check: c}, numbers: map[*jsonschema.Schema]uint64{},
+		flattened: map[*jsonschema.Schema]*jsonschema.Schema{},
 	}
 	return j.accepts(reader.root, j.and(anyValue(), writer.root), nil)
 }
@@ -48,6 +50,7 @@ func (c *jsonCheck) compare(r *jsonschema.Schema, w jsonWriter, path *fieldPath)
 	if onlyRef(r) {
 		return c.accepts(r.Ref, w, path)
 	}
+	r = c.closed(r)
 	opaque := r.DynamicRef != nil || r.RecursiveRef != nil || r.UnevaluatedItems != nil || r.UnevaluatedProperties != nil && combines(r)
 	if opaque || r.Not != nil || r.If != nil || len(r.AnyOf)+len(r.OneOf)+len(r.AllOf) > 0 {
 		if w.any(func(p *jsonschema.Schema) bool { return c.equal(r, p) }) {

@@ -1,6 +1,7 @@
 package format
 
 import (
+	"cmp"
 	"maps"
 	"math/big"
 	"slices"
@@ -71,10 +72,10 @@ func (c *jsonCheck) arrays(r *jsonschema.Schema, w jsonWriter, path *fieldPath) 
 	if r.UniqueItems && !w.any(func(p *jsonschema.Schema) bool { return p.UniqueItems }) {
 		ok = c.narrower(path, "uniqueItems")
 	}
-	sameCount := func(a, b *int) bool { return a == b || a != nil && b != nil && *a == *b }
-	if r.Contains != nil && !w.any(func(p *jsonschema.Schema) bool {
-		return p.Contains != nil && sameCount(r.MinContains, p.MinContains) &&
-			(r.MaxContains == nil && c.covers(r.Contains, p.Contains, path.each()) || sameCount(r.MaxContains, p.MaxContains) && c.equal(r.Contains, p.Contains))
+	least := func(s *jsonschema.Schema) int { return *cmp.Or(s.MinContains, new(1)) }
+	if r.Contains != nil && (least(r) > 0 || r.MaxContains != nil) && !w.any(func(p *jsonschema.Schema) bool {
+		return p.Contains != nil && least(r) <= least(p) && (r.MaxContains == nil && c.covers(r.Contains, p.Contains, path.each()) ||
+			r.MaxContains != nil && p.MaxContains != nil && *r.MaxContains >= *p.MaxContains && c.equal(r.Contains, p.Contains))
 	}) {
 		ok = c.narrower(path, "contains")
 	}

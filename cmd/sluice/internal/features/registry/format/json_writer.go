@@ -1,6 +1,7 @@
 package format
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 
@@ -32,7 +33,7 @@ func (c *jsonCheck) and(w jsonWriter, schemas ...*jsonschema.Schema) jsonWriter 
 	w.parts = slices.Clone(w.parts)
 	followed := map[*jsonschema.Schema]bool{nil: true}
 	for queue := slices.Clone(schemas); len(queue) > 0 && c.spend(1+len(w.parts)/16, 0); queue = queue[1:] {
-		s := queue[0]
+		s := c.closed(queue[0])
 		if followed[s] || slices.ContainsFunc(w.parts, func(p jsonPart) bool { return p.Schema == s }) {
 			continue
 		}
@@ -112,6 +113,42 @@ func (w jsonWriter) values() ([]any, bool) {
 func combines(s *jsonschema.Schema) bool {
 	return s.Ref != nil || s.If != nil || s.DynamicRef != nil || s.RecursiveRef != nil ||
 		len(s.AllOf)+len(s.AnyOf)+len(s.OneOf)+len(s.Dependencies)+len(s.DependentSchemas) > 0
+}
+
+// closed returns a schema that equals s and has additionalProperties in place of unevaluatedProperties. It returns s
+// unless s combines only with allOf and $ref, so that the evaluated names are the same for every value.
+func (c *jsonCheck) closed(s *jsonschema.Schema) *jsonschema.Schema {
+	if s == nil || s.UnevaluatedProperties == nil || !combines(s) || c.flattened[s] != nil {
+		return cmp.Or(c.flattened[s], s)
+	}
+	c.flattened[s] = s
+	flat, open := *s, false
+	flat.Properties, flat.PatternProperties = map[string]*jsonschema.Schema{}, map[jsonschema.Regexp]*jsonschema.Schema{}
+	seen := map[*jsonschema.Schema]bool{nil: true}
+	for queue := []*jsonschema.Schema{s}; len(queue) > 0; queue = queue[1:] {
+		part := queue[0]
+		if seen[part] {
+			continue
+		}
+		seen[part], queue = true, append(append(queue, part.Ref), part.AllOf...)
+		rest := *part
+		if rest.Ref, rest.AllOf = nil, nil; combines(&rest) || onlyRef(part) || !c.spend(1+len(part.Properties)+len(part.PatternProperties), 0) {
+			return s
+		}
+		open = open || part.AdditionalProperties != nil || part != s && part.UnevaluatedProperties != nil
+		// Each part still applies through allOf or $ref, so it is enough to name one schema of a property here.
+		for name, property := range part.Properties {
+			flat.Properties[name] = cmp.Or(flat.Properties[name], property)
+		}
+		for pattern, property := range part.PatternProperties {
+			flat.PatternProperties[pattern] = cmp.Or(flat.PatternProperties[pattern], property)
+		}
+	}
+	if flat.UnevaluatedProperties, flat.AdditionalProperties = nil, s.UnevaluatedProperties; open { // A part evaluates all names.
+		flat.Properties, flat.PatternProperties, flat.AdditionalProperties = s.Properties, s.PatternProperties, s.AdditionalProperties
+	}
+	c.flattened[s] = &flat
+	return &flat
 }
 
 // otherProperties returns the schema of the properties that s neither names nor matches, or nil if they are free.

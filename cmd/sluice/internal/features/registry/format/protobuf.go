@@ -1,13 +1,14 @@
 package format
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/linker"
@@ -32,7 +33,21 @@ type protobufSchema struct {
 	file  protoreflect.FileDescriptor
 	files *protoregistry.Files // the file and its imports
 	types *dynamicpb.Types
+
+	implicit        map[protoreflect.FullName]bool // true for the messages that the canonical text does not declare
+	declaresEntries bool
+	disputed        bool
+	isDescriptor    bool
 }
+
+// strictness says which files the compiler gets unchanged. It gets the others through stripProtobuf.
+type strictness uint8
+
+const (
+	strictAll strictness = iota
+	strictRoot
+	strictNone
+)
 
 func (s *Schema) parseProtobuf(text string, references []Reference) error {
 	texts := map[string]string{}
@@ -40,66 +55,85 @@ func (s *Schema) parseProtobuf(text string, references []Reference) error {
 		texts[r.Name] = r.Text
 	}
 	texts[protobufPath] = text
-	p, serialized, err := compileProtobuf(texts)
-	if err != nil {
+	level := strictAll
+	p, synthetic, strictErr := compileProtobuf(texts, level)
+	for p == nil && level < strictNone {
+		level++
+		p, synthetic, _ = compileProtobuf(texts, level) // The first error says the most.
+	}
+	if p == nil {
+		return strictErr
+	}
+	var err error
+	if level == strictNone {
+		s.canonical, s.flaw = text, strictErr
+	} else if s.canonical, err = p.print(protobufStyle{}); err != nil {
 		return err
 	}
-	if s.canonical, err = p.print(false); err != nil {
-		return err
-	}
-	if serialized {
+	if isDescriptor := p.isDescriptor; synthetic && s.canonical != text {
 		// A descriptor can hold what source text cannot express. The stored text is what every broker will use.
 		texts[protobufPath] = s.canonical
-		if p, _, err = compileProtobuf(texts); err != nil {
+		if p, _, err = compileProtobuf(texts, level); err != nil {
 			return fmt.Errorf("the descriptor is not a valid Protobuf file: %w", err)
 		}
-		if s.canonical, err = p.print(false); err != nil {
+		if s.canonical, err = p.print(protobufStyle{}); err != nil {
 			return err
 		}
+		p.isDescriptor = isDescriptor
 	}
 	s.protobuf = p
-	s.identify(s.canonical)
+	s.identity = sync.OnceValue(func() Identity { return s.hash(s.printProtobuf(protobufStyle{oneofsLast: true, unordered: true})) })
 	if messages := p.file.Messages(); messages.Len() > 0 {
 		s.recordName = string(messages.Get(0).FullName())
 	}
 	return nil
 }
 
-// compileProtobuf also reports whether the schema was given as a descriptor.
-func compileProtobuf(texts map[string]string) (*protobufSchema, bool, error) {
-	root, err := protobufSource(protobufPath, texts[protobufPath])
-	if err != nil {
-		return nil, false, err
-	}
+// compileProtobuf also reports whether the compiler got the schema as a descriptor, which it checks less.
+func compileProtobuf(texts map[string]string, level strictness) (*protobufSchema, bool, error) {
 	standard := protocompile.WithStandardImports(protocompile.ResolverFunc(func(path string) (protocompile.SearchResult, error) {
 		return protocompile.SearchResult{}, fmt.Errorf("import %.200q is not built in: add a reference with this name", path)
 	}))
+	exists := func(path string) bool {
+		_, err := standard.FindFileByPath(path)
+		return err == nil || texts[path] != "" || builtinImport(path) != ""
+	}
+	load := func(path, text string, strip bool) (protobufFile, error) {
+		f, err := protobufSource(path, text)
+		if err == nil && strip {
+			stripProtobuf(f.descriptor, exists)
+			f.SearchResult = protocompile.SearchResult{Proto: f.descriptor}
+		}
+		return f, err
+	}
+	root, err := load(protobufPath, texts[protobufPath], level == strictNone)
+	if err != nil {
+		return nil, false, err
+	}
 	resolve := func(path string) (protocompile.SearchResult, error) {
 		if path == protobufPath {
-			return root, nil
+			return root.SearchResult, nil
 		}
-		if text, ok := texts[path]; ok && !strings.HasPrefix(path, "google/protobuf/") {
-			return protobufSource(path, text)
-		}
-		if text := builtinImport(path); text != "" {
-			return protobufSource(path, text)
-		}
+		text, referenced := texts[path]
 		// The standard files import each other, so a reference cannot replace one of them.
-		result, err := standard.FindFileByPath(path)
-		if text, ok := texts[path]; ok && err != nil {
-			return protobufSource(path, text)
+		if result, err := standard.FindFileByPath(path); err == nil || !referenced && builtinImport(path) == "" {
+			return result, err
 		}
-		return result, err
+		f, err := load(path, cmp.Or(text, builtinImport(path)), level > strictAll)
+		return f.SearchResult, err
 	}
 	compiler := protocompile.Compiler{MaxParallelism: 1, Resolver: protocompile.ResolverFunc(resolve)}
 	linked, err := compiler.Compile(context.Background(), protobufPath)
 	if err != nil {
 		return nil, false, err
 	}
-	p := &protobufSchema{files: new(protoregistry.Files)}
+	p := &protobufSchema{files: new(protoregistry.Files), isDescriptor: root.isDescriptor}
 	p.types = dynamicpb.NewTypes(p.files)
-	p.file, err = p.register(linked[0])
-	return p, root.Proto != nil, err
+	if p.file, err = p.register(linked[0]); err != nil {
+		return nil, false, err
+	}
+	p.findImplicit(func(entry protoreflect.FullName) bool { return root.isDescriptor || root.entries[entry] })
+	return p, root.Proto != nil, nil
 }
 
 // register rebuilds a file with the Protobuf runtime, whose descriptors are faster and retain no syntax tree.
@@ -140,9 +174,17 @@ func unmarshalDescriptor(b []byte) (*descriptorpb.FileDescriptorProto, error) {
 	return file, err
 }
 
+// protobufFile is a file that is not linked yet.
+type protobufFile struct {
+	protocompile.SearchResult
+	descriptor   *descriptorpb.FileDescriptorProto
+	entries      map[protoreflect.FullName]bool // the map entries that source text declares
+	isDescriptor bool
+}
+
 // protobufSource reads either form of a file. Source text is never valid base64: it has a semicolon or a brace.
-func protobufSource(path, text string) (protocompile.SearchResult, error) {
-	var none protocompile.SearchResult
+func protobufSource(path, text string) (protobufFile, error) {
+	var none protobufFile
 	if strings.TrimSpace(text) == "" {
 		return none, errors.New("the schema is empty")
 	}
@@ -155,7 +197,7 @@ func protobufSource(path, text string) (protocompile.SearchResult, error) {
 		if err := checkDescriptorSize(file); err != nil {
 			return none, err
 		}
-		return protocompile.SearchResult{Proto: file}, addJSONNames(file)
+		return protobufFile{SearchResult: protocompile.SearchResult{Proto: file}, descriptor: file, isDescriptor: true}, addJSONNames(file)
 	}
 	if err := checkSourceDepth(text); err != nil {
 		return none, err
@@ -172,26 +214,29 @@ func protobufSource(path, text string) (protocompile.SearchResult, error) {
 	if err := checkDescriptorSize(file); err != nil {
 		return none, err
 	}
-	if markMapEntries(file.MessageType) {
-		return protocompile.SearchResult{Proto: file}, nil
+	f := protobufFile{SearchResult: protocompile.SearchResult{AST: tree}, descriptor: file, entries: markMapEntries(file)}
+	if len(f.entries) > 0 {
+		f.SearchResult = protocompile.SearchResult{Proto: file}
 	}
-	return protocompile.SearchResult{AST: tree}, nil
+	return f, nil
 }
 
-// markMapEntries interprets "option map_entry = true". The compiler rejects it in source text, but Java's serializer
-// writes every map that way.
-func markMapEntries(messages []*descriptorpb.DescriptorProto) (found bool) {
-	for _, m := range messages {
+// markMapEntries interprets "option map_entry = true", and returns the messages that have it. The compiler rejects
+// the option in source text, but Java's serializer writes every map that way.
+func markMapEntries(file *descriptorpb.FileDescriptorProto) map[protoreflect.FullName]bool {
+	entries := map[protoreflect.FullName]bool{}
+	_ = walk.DescriptorProtos(file, func(name protoreflect.FullName, d proto.Message) error { // The function never fails.
+		m, _ := d.(*descriptorpb.DescriptorProto)
 		i := slices.IndexFunc(m.GetOptions().GetUninterpretedOption(), func(o *descriptorpb.UninterpretedOption) bool {
 			return len(o.Name) == 1 && !o.Name[0].GetIsExtension() && o.Name[0].GetNamePart() == "map_entry" && o.GetIdentifierValue() == "true"
 		})
 		if i >= 0 {
 			m.Options.UninterpretedOption = slices.Delete(m.Options.UninterpretedOption, i, i+1)
-			m.Options.MapEntry, found = proto.Bool(true), true
+			m.Options.MapEntry, entries[name] = new(true), true
 		}
-		found = markMapEntries(m.NestedType) || found
-	}
-	return found
+		return nil
+	})
+	return entries
 }
 
 func checkDescriptorSize(file *descriptorpb.FileDescriptorProto) error {
@@ -252,52 +297,23 @@ func (s *Schema) File() protoreflect.FileDescriptor {
 }
 
 // Serialized returns a Protobuf schema as a FileDescriptorProto in base64, and another schema as its canonical text.
-func (s *Schema) Serialized() (string, error) {
+func (s *Schema) Serialized() (string, error) { return s.serialized(false) }
+
+// SerializedWithPadding is Serialized for a reader that skips map entries. Each declared entry gets an empty message
+// beside it, which that reader counts in its place.
+func (s *Schema) SerializedWithPadding() (string, error) { return s.serialized(true) }
+
+func (s *Schema) serialized(pad bool) (string, error) {
 	if s.protobuf == nil {
 		return s.canonical, nil
 	}
-	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(protodesc.ToFileDescriptorProto(s.protobuf.file))
+	file := protodesc.ToFileDescriptorProto(s.protobuf.file)
+	if pad {
+		s.protobuf.eachDeclaredEntry(file, func(parent, entry *descriptorpb.DescriptorProto) {
+			padding := &descriptorpb.DescriptorProto{Name: new(entry.GetName() + "_Padding")}
+			parent.NestedType = slices.Insert(parent.NestedType, slices.Index(parent.NestedType, entry), padding)
+		})
+	}
+	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(file)
 	return base64.StdEncoding.EncodeToString(b), err
-}
-
-// Message returns the Protobuf message type that indexes select. It does not allocate if the type exists.
-func (s *Schema) Message(indexes Indexes) (protoreflect.MessageDescriptor, error) {
-	if s.protobuf == nil {
-		return nil, fmt.Errorf("the schema is %s, not PROTOBUF", s.typ)
-	}
-	return MessageAt(s.protobuf.file, indexes)
-}
-
-// MessageAt is Schema.Message for a file that the caller has compiled.
-func MessageAt(file protoreflect.FileDescriptor, indexes Indexes) (protoreflect.MessageDescriptor, error) {
-	for messages, rest := file.Messages(), indexes; ; {
-		i, n := binary.Varint(rest)
-		m := nestedMessage(messages, int(i))
-		if m == nil {
-			return nil, fmt.Errorf("the schema has no message at index %v", slices.Collect(slices.Clone(indexes).All()))
-		}
-		if n <= 0 || n == len(rest) {
-			return m, nil
-		}
-		messages, rest = m.Messages(), rest[n:]
-	}
-}
-
-// nestedMessage counts map entries, as descriptors do. A record is never a map entry, so an index that selects one
-// comes from a serializer that counts only the messages in the source text.
-func nestedMessage(messages protoreflect.MessageDescriptors, index int) protoreflect.MessageDescriptor {
-	if index < 0 || index >= messages.Len() {
-		return nil
-	}
-	if m := messages.Get(index); !m.IsMapEntry() {
-		return m
-	}
-	for i := range messages.Len() {
-		if m := messages.Get(i); !m.IsMapEntry() {
-			if index--; index < 0 {
-				return m
-			}
-		}
-	}
-	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -27,18 +26,17 @@ func (p *protobufSchema) encode(text []byte, name string) ([]byte, error) {
 	if err := (protojson.UnmarshalOptions{Resolver: p.types, AllowPartial: true}).Unmarshal(text, message); err != nil {
 		return nil, explainProtoJSON(err, text)
 	}
-	var indexes []int
-	for d := protoreflect.Descriptor(descriptor); d.Parent() != nil; d = d.Parent() {
-		indexes = append(indexes, d.Index())
+	indexes, err := p.indexesOf(descriptor)
+	if err != nil {
+		return nil, err
 	}
-	slices.Reverse(indexes)
 	// Validation reports a missing required field with its path.
-	return proto.MarshalOptions{Deterministic: true, AllowPartial: true}.MarshalAppend(AppendIndexes(nil, indexes), message)
+	return proto.MarshalOptions{Deterministic: true, AllowPartial: true}.MarshalAppend(indexes, message)
 }
 
 func (p *protobufSchema) messageNamed(name string) (protoreflect.MessageDescriptor, error) {
 	if name == "" {
-		return MessageAt(p.file, nil)
+		return p.message(nil)
 	}
 	for _, full := range []string{strings.TrimPrefix(name, "."), string(p.file.Package()) + "." + name} {
 		d, _ := p.files.FindDescriptorByName(protoreflect.FullName(full)) // d is nil after an error.

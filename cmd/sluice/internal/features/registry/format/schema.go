@@ -4,7 +4,10 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 	"unicode/utf8"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
 // Type is a schema format, spelled as in the schemaType field of the registry API.
@@ -56,7 +59,8 @@ type Identity [sha256.Size]byte
 type Schema struct {
 	typ        Type
 	canonical  string
-	identity   Identity
+	identity   func() Identity
+	flaw       error
 	recordName string
 	textBytes  int
 
@@ -66,8 +70,13 @@ type Schema struct {
 	json     *jsonSchema
 }
 
-// Parse parses a schema. references holds its direct and indirect references, in any order. If a name repeats, the
-// first one counts. Protobuf is accepted as source text or as a FileDescriptorProto in base64.
+// Flaw returns the reason why a new schema with this text is invalid, or nil. A flaw does not affect the bytes of a
+// record, and other registries accept it. The flaws of references do not count.
+func (s *Schema) Flaw() error { return s.flaw }
+
+// Parse parses a schema. references holds its direct and indirect references, in any order. If a name repeats,
+// the first one counts. Protobuf is accepted as source text or as a FileDescriptorProto in base64.
+// A caller that accepts new schemas must also check Schema.Flaw.
 func Parse(t Type, text string, references []Reference) (*Schema, error) {
 	s := &Schema{typ: t, textBytes: len(text)}
 	var distinct []Reference
@@ -118,7 +127,12 @@ func recoverTo(err *error) {
 	}
 }
 
-func (s *Schema) identify(form string) { s.identity = sha256.Sum256([]byte(string(s.typ) + form)) }
+func (s *Schema) hash(form string) Identity { return sha256.Sum256([]byte(string(s.typ) + form)) }
+
+func (s *Schema) identify(form string) {
+	identity := s.hash(form)
+	s.identity = func() Identity { return identity }
+}
 
 // Type returns the format of the schema.
 func (s *Schema) Type() Type { return s.typ }
@@ -134,22 +148,42 @@ func (s *Schema) Normalized() string {
 	case Avro:
 		return printAvro(s.avro.root, avroStyle{sorted: true})
 	case Protobuf:
-		if text, err := s.protobuf.print(true); err == nil {
-			return text
+		if s.flaw != nil { // Printing would drop the flaw.
+			return s.canonical
 		}
-		return s.canonical
+		return s.printProtobuf(protobufStyle{normalize: true})
 	}
 	return string(s.json.document.append(nil, jsonStyle{sorted: true}))
 }
 
-// Identity identifies the parsed form. It is the same for the text and the descriptor of a Protobuf file. For Avro
-// it covers the referenced types, and is the same whether they are referenced or inlined. For the other formats it
-// does not cover the references.
-func (s *Schema) Identity() Identity { return s.identity }
+// NormalForm is a text that is equal for two schemas that are equal after normalization. It is only for comparing.
+func (s *Schema) NormalForm() string {
+	if s.protobuf != nil {
+		return s.printProtobuf(protobufStyle{normalize: true, unordered: true})
+	}
+	return s.Normalized()
+}
+
+// Identity identifies the parsed form. It is the same for the ways in which clients print a Protobuf file, if they
+// declare the same messages in the same order. For Avro it covers the referenced types, and is the same whether they
+// are referenced or inlined. For the other formats it does not cover the references.
+func (s *Schema) Identity() Identity { return s.identity() }
 
 // RecordName returns the name that the record name strategies use: the full name of the Avro type or of the first
 // Protobuf message, or the title of a JSON schema. It is empty if the schema has no such name.
 func (s *Schema) RecordName() string { return s.recordName }
+
+// HasField reports whether the Avro record, the first Protobuf message or the JSON object has a field with a name.
+func (s *Schema) HasField(name string) bool {
+	switch s.typ {
+	case Avro:
+		return slices.ContainsFunc(s.avro.root.Fields, func(f AvroField) bool { return f.Name == name })
+	case Protobuf:
+		m, err := s.Message(nil)
+		return err == nil && m.Fields().ByName(protoreflect.Name(name)) != nil
+	}
+	return s.json.root.Properties[name] != nil
+}
 
 // RecordNameAt is RecordName for the Protobuf message that a frame selects. The other formats ignore indexes.
 func (s *Schema) RecordNameAt(indexes Indexes) (string, error) {

@@ -19,6 +19,9 @@ const proto3 = `syntax = "proto3"; `
 func mustParse(t testing.TB, typ Type, text string, references ...Reference) *Schema {
 	t.Helper()
 	s, err := Parse(typ, text, references)
+	if err == nil {
+		err = s.Flaw()
+	}
 	if err != nil {
 		t.Fatalf("Parse(%.2000s): %v", text, err)
 	}
@@ -124,7 +127,9 @@ func TestProtobufTextAndDescriptorMatch(t *testing.T) {
 		file.Name, file.MessageType[0].Field[0].JsonName = proto.String("client.proto"), nil
 		b, _ = proto.Marshal(&file)
 		for _, form := range []string{serialized, base64.StdEncoding.EncodeToString(b), s.Canonical()} {
-			if other := mustParse(t, Protobuf, form); other.Identity() != s.Identity() {
+			// A descriptor counts the map entries that the text of a disputed schema leaves out.
+			other := mustParse(t, Protobuf, form)
+			if !other.SameDescriptor(s, false) || (other.Identity() == s.Identity()) == other.protobuf.declaresEntries {
 				t.Errorf("got\n%s\nwant\n%s", other.Canonical(), s.Canonical())
 			}
 		}
@@ -180,12 +185,14 @@ func TestReferencesOpenNothing(t *testing.T) {
 	for _, target := range []string{"a.json", filepath.Join(dir, "a.json"), "file://" + filepath.Join(dir, "a.json"), server.URL + "/a.json"} {
 		_, err := Parse(JSON, fmt.Sprintf(`{"$ref":%q}`, target), nil)
 		wantError(t, target, err, "never opened")
-		_, err = Parse(JSON, fmt.Sprintf(`{"$schema":%q}`, target), nil)
-		wantError(t, target, err, "a.json")
+		mustParse(t, JSON, fmt.Sprintf(`{"$schema":%q}`, target))
 		mustParse(t, JSON, fmt.Sprintf(`{"$ref":%q}`, target), Reference{target, "{}"})
 	}
 	for _, target := range []string{"a.proto", filepath.Join(dir, "a.proto")} {
-		_, err := Parse(Protobuf, fmt.Sprintf(`%s import %q;`, proto3, target), nil)
+		s, err := Parse(Protobuf, fmt.Sprintf(`%s import %q;`, proto3, target), nil)
+		if err == nil {
+			err = s.Flaw()
+		}
 		wantError(t, target, err, "add a reference")
 	}
 }
@@ -226,7 +233,10 @@ func TestParseRejects(t *testing.T) {
 		{JSON, `{"allOf":[` + repeatf(maxSubschemas, "{}", ",") + `]}`, "objects and booleans"},
 		{JSON, `{"pattern":"` + repeatf(300, "a{1000}", "") + `"}`, "too large"},
 	} {
-		_, err := Parse(c.typ, c.text, nil)
+		s, err := Parse(c.typ, c.text, nil)
+		if err == nil {
+			err = s.Flaw()
+		}
 		wantError(t, c.text, err, c.want)
 	}
 	var references []Reference

@@ -21,6 +21,8 @@ type State struct {
 	Admit func(*meta.Schema) error
 	// Following names the topic that the registry follows. It is then read-only.
 	Following string
+	// JavaScript is true if the request comes from Confluent's JavaScript client, which does not count map entries.
+	JavaScript bool
 }
 
 func (s State) admit(d *meta.Schema) error {
@@ -96,8 +98,14 @@ const maxContractBytes = 256 << 10
 // candidate is a definition that is not registered yet.
 type candidate struct {
 	meta.Schema
-	parsed     *format.Schema // nil if Invalid is set
-	normalized string
+	parsed     *format.Schema // nil if the text cannot be parsed
+	normalized string         // the normal form
+	// objection is the error for a text that is accepted only if the registry has it already.
+	objection error
+	// sent is the parsed form of the request. It differs from parsed only if skipsEntries is true.
+	sent         *format.Schema
+	skipsEntries bool
+	normalize    bool
 }
 
 // definitionOf converts an entry. It pins each reference to a version and an id, where that version exists.
@@ -143,21 +151,33 @@ func checkRequest(d *meta.Schema) error {
 	return nil
 }
 
-// parse returns the candidate of a request, with the text that the registry would store.
-func (s State) parse(context string, e *Entry, normalize bool) (*candidate, error) {
+// parse returns the candidate of a request, with the text that the registry would store. normalize is the request's flag.
+func (s State) parse(subject string, e *Entry, normalize bool) (*candidate, error) {
+	context, _ := Split(subject)
 	c := &candidate{Schema: s.definitionOf(context, e)}
 	if err := checkRequest(&c.Schema); err != nil {
 		return nil, err
 	}
 	var err error
-	switch c.parsed, err = s.parseNew(&c.Schema); {
-	case errors.Is(err, format.ErrTooLarge):
+	if c.sent, err = s.parseNew(&c.Schema); errors.Is(err, format.ErrTooLarge) {
 		return nil, Errorf(TooLarge, "Invalid schema: %v", err)
-	case err != nil:
-		return nil, Errorf(InvalidSchema, "Invalid schema: %v", err)
 	}
-	if c.Text, c.normalized = c.parsed.Canonical(), c.parsed.Normalized(); normalize {
-		c.Text, c.References = c.normalized, sortedReferences(c.References)
+	if c.parsed = c.sent; err == nil {
+		// Java's serializer stops counting map entries when it asks for normalization.
+		c.skipsEntries = c.sent.IsDescriptor() && s.JavaScript || !c.sent.IsDescriptor() && normalize
+		if text := c.sent.MapsLast(); c.skipsEntries && text != "" && c.sent.Flaw() == nil {
+			c.Text = text
+			c.parsed, err = s.parseNew(&c.Schema)
+		}
+	}
+	if err == nil {
+		c.Text, c.normalized, err = c.parsed.Canonical(), c.parsed.NormalForm(), c.parsed.Flaw()
+	}
+	if c.normalize = normalize || s.Config(subject).normalizes(); c.normalize && c.parsed != nil {
+		c.Text, c.References = c.parsed.Normalized(), sortedReferences(c.References)
+	}
+	if err != nil {
+		c.objection = Errorf(InvalidSchema, "Invalid schema: %v", err)
 	}
 	c.identify()
 	return c, checkRequest(&c.Schema)
@@ -188,7 +208,7 @@ func (s State) Imported(context string, e *Entry) meta.Schema {
 	c := candidate{Schema: s.definitionOf(context, e)}
 	var err error
 	if c.parsed, err = s.parseNew(&c.Schema); err == nil {
-		c.normalized = c.parsed.Normalized()
+		c.normalized = c.parsed.NormalForm()
 	} else if !errors.Is(err, catalog.ErrMissingReference) { // In a compacted topic the reference may follow.
 		c.Invalid = strings.ToValidUTF8(fmt.Sprintf("%.300s", err), "?")
 	}
@@ -214,36 +234,70 @@ func sameReferences(a, b []meta.SchemaReference) bool {
 	})
 }
 
+// comparable reports whether a registered definition has the candidate's format and references.
+func (c *candidate) comparable(d *meta.Schema) bool {
+	if c.normalize {
+		return d.Type == c.Type && sameReferences(sortedReferences(d.References), sortedReferences(c.References))
+	}
+	return d.Type == c.Type && sameReferences(d.References, c.References)
+}
+
+func (c *candidate) sameContent(other *format.Schema) bool {
+	return other.Identity() == c.parsed.Identity() || c.normalize && other.NormalForm() == c.normalized
+}
+
 // sameForm reports whether a registered definition has the candidate's parsed form, whatever its metadata and rules.
-func (s State) sameForm(c *candidate, d *meta.Schema, normalize bool) bool {
-	references := d.References
-	if normalize {
-		references = sortedReferences(references)
-	}
-	if d.Type != c.Type || !sameReferences(references, c.References) {
+// A candidate whose message indexes are clear never equals a definition whose indexes are disputed.
+func (s State) sameForm(c *candidate, d *meta.Schema) bool {
+	switch {
+	case !c.comparable(d):
 		return false
-	}
-	if d.Text == c.Text {
+	case d.Text == c.Text:
 		return true
+	case c.parsed == nil:
+		return d.Invalid != "" && strings.Join(strings.Fields(d.Text), "") == strings.Join(strings.Fields(c.Text), "")
 	}
 	other, err := s.Parsed(d)
-	return err == nil && (other.Identity() == c.parsed.Identity() || normalize && other.Normalized() == c.normalized)
+	return err == nil && c.sameContent(other) && (c.parsed.Disputed() || !other.Disputed())
+}
+
+// resembles reports whether a Protobuf definition stands for a candidate although their message indexes may disagree.
+// A definition that was imported, or stored in an older form, must stay the schema of the clients that already use it.
+// A lookup also finds a disputed definition, for which the broker reports an ambiguous index.
+func (s State) resembles(c *candidate, d *meta.Schema, lookup bool) bool {
+	if c.Type != string(format.Protobuf) || c.parsed == nil || !c.comparable(d) {
+		return false
+	}
+	other, err := s.Parsed(d)
+	switch {
+	case err != nil:
+		return false
+	case c.sameContent(other):
+		return lookup || c.skipsEntries && Foreign(d, other)
+	}
+	return (lookup && other.Disputed() && c.sent.IsDescriptor() || Foreign(d, other)) && c.sent.SameDescriptor(other, c.normalize)
+}
+
+// Foreign reports whether a definition has another text than a registration would store.
+func Foreign(d *meta.Schema, parsed *format.Schema) bool {
+	return d.Text != parsed.Canonical() && d.Text != parsed.Normalized()
 }
 
 // Equal reports whether an entry from another registry has the text or the parsed form of a registered definition.
 func (s State) Equal(bound *meta.Schema, e *Entry) bool {
-	if d := s.definitionOf(bound.Context, e); bound.SameDefinition(&d) && sameReferences(bound.References, d.References) {
+	c := candidate{Schema: s.definitionOf(bound.Context, e)}
+	if bound.SameDefinition(&c.Schema) && sameReferences(bound.References, c.References) {
 		return true
 	}
-	c, err := s.parse(bound.Context, e, false)
-	return err == nil && c.Metadata == bound.Metadata && c.RuleSet == bound.RuleSet && s.sameForm(c, bound, false)
+	c.parsed, _ = s.parseNew(&c.Schema) // sameForm compares the texts after an error.
+	return c.Metadata == bound.Metadata && c.RuleSet == bound.RuleSet && s.sameForm(&c, bound)
 }
 
 // equals returns the definitions of the candidate's context that equal it and are not hidden. An exact match is first.
-func (s State) equals(c *candidate, normalize bool) (found []*meta.Schema) {
+func (s State) equals(c *candidate) (found []*meta.Schema) {
 	for _, guid := range slices.Compact([]meta.SchemaGUID{c.GUID, cmp.Or(c.NormalGUID, c.GUID)}) {
 		for d := range s.Schemas.Matching(guid) {
-			if d.Context == c.Context && d.Metadata == c.Metadata && d.RuleSet == c.RuleSet && !s.Schemas.Hidden(d) && s.sameForm(c, d, normalize) {
+			if d.Context == c.Context && d.Metadata == c.Metadata && d.RuleSet == c.RuleSet && !s.Schemas.Hidden(d) && s.sameForm(c, d) {
 				found = append(found, d)
 			}
 		}
@@ -269,37 +323,52 @@ func (s State) versionWith(subject string, definitions []*meta.Schema, deleted b
 // maxScanned bounds the versions that a lookup compares one by one, after the index has no match.
 const maxScanned = 1000
 
+// scan returns the newest version of a subject that the index of normal forms misses, but that has the candidate.
+// An empty metadata or rule set matches any.
+func (s State) scan(subject string, c *candidate, lookup, deleted bool) (meta.SubjectVersion, bool) {
+	for _, matches := range []func(*meta.Schema) bool{
+		func(d *meta.Schema) bool { return s.sameForm(c, d) || lookup && s.inlines(c, d) },
+		func(d *meta.Schema) bool { return s.resembles(c, d, lookup) },
+	} {
+		scanned := 0
+		for v := range s.Schemas.Versions(subject) {
+			if scanned++; scanned > maxScanned {
+				break
+			}
+			d := s.Definition(v)
+			if (deleted || !v.Deleted) && (c.Metadata == "" || c.Metadata == d.Metadata) && (c.RuleSet == "" || c.RuleSet == d.RuleSet) && matches(d) {
+				return v, true
+			}
+		}
+	}
+	return meta.SubjectVersion{}, false
+}
+
 // Lookup returns the version of a subject that has a schema.
 func (s State) Lookup(subject string, e *Entry, normalize, deleted bool) (meta.SubjectVersion, error) {
 	latest, err := s.Version(subject, Latest, deleted)
 	if err != nil {
 		return latest, err
 	}
-	normalize = normalize || s.Config(subject).normalizes()
-	c, err := s.parse(latest.Context(), e, normalize)
+	c, err := s.parse(subject, e, normalize)
 	if err != nil {
 		return latest, err
 	}
-	if v, ok := s.versionWith(subject, s.equals(c, normalize), deleted); ok {
+	if v, ok := s.versionWith(subject, s.equals(c), deleted); ok {
 		return v, nil
 	}
-	scanned := 0
-	for v := range s.Schemas.Versions(subject) {
-		if scanned++; scanned > maxScanned {
-			break
-		}
-		d := s.Definition(v)
-		if (deleted || !v.Deleted) && (c.Metadata == "" || c.Metadata == d.Metadata) && (c.RuleSet == "" || c.RuleSet == d.RuleSet) &&
-			(s.sameForm(c, d, normalize) || s.inlines(c, d)) {
-			return v, nil
-		}
+	if v, ok := s.scan(subject, c, true, deleted); ok {
+		return v, nil
+	}
+	if c.parsed == nil {
+		return latest, c.objection
 	}
 	return latest, Errorf(NoSchema, "Schema not found")
 }
 
 // inlines reports whether an Avro candidate is a definition with its references written out.
 func (s State) inlines(c *candidate, d *meta.Schema) bool {
-	if c.Type != string(format.Avro) || len(c.References) > 0 || len(d.References) == 0 {
+	if c.Type != string(format.Avro) || c.parsed == nil || len(c.References) > 0 || len(d.References) == 0 {
 		return false
 	}
 	other, err := s.Parsed(d)

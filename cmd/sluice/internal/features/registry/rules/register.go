@@ -3,6 +3,7 @@ package rules
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
@@ -16,6 +17,9 @@ func (s State) Register(subject string, e Entry, normalize bool) (meta.SubjectVe
 	if _, name := Split(subject); name == "" {
 		return v, nil, Errorf(InvalidSubject, "The subject has no name.")
 	}
+	if contextScope(subject) == globalScope {
+		return v, nil, Errorf(InvalidSubject, "The context %s holds only a configuration and a mode.", globalScope)
+	}
 	if err := CheckSubject(subject); err != nil { // An alias may have named it.
 		return v, nil, err
 	}
@@ -23,19 +27,26 @@ func (s State) Register(subject string, e Entry, normalize bool) (meta.SubjectVe
 		return s.importVersion(subject, &e)
 	}
 	cfg := s.Config(subject)
-	normalize = normalize || cfg.normalizes()
 	c, err := s.proposal(subject, &e, normalize)
 	if err != nil {
 		return v, nil, err
 	}
-	existing, ok := s.versionWith(subject, s.equals(c, normalize), false)
+	existing, ok := s.versionWith(subject, s.equals(c), false)
 	s.inherit(c, subject, &e, cfg)
-	equals := s.equals(c, normalize)
+	equals := s.equals(c)
 	if !ok {
 		existing, ok = s.versionWith(subject, equals, false)
 	}
+	// The index misses a definition that an earlier release stored with another normal form, or with none.
+	if !ok && (c.Type == string(format.Protobuf) || c.objection != nil || s.hasInvalid(subject)) {
+		existing, ok = s.scan(subject, c, false, false)
+		ok = ok && s.Definition(existing).Metadata == c.Metadata && s.Definition(existing).RuleSet == c.RuleSet
+	}
 	if ok && (e.ID <= 0 || e.ID == existing.ID) && (e.Version <= 0 || e.Version == existing.Version) {
 		return existing, nil, nil
+	}
+	if c.parsed == nil || c.objection != nil && len(equals) == 0 && cfg.validatesNew() {
+		return v, nil, c.objection
 	}
 	if v.Version, err = s.nextVersion(subject); err != nil {
 		return v, nil, err
@@ -57,14 +68,23 @@ func (s State) Register(subject string, e Entry, normalize bool) (meta.SubjectVe
 	return v, cmd, nil
 }
 
+// hasInvalid reports whether a subject has a definition that could not be parsed when it was imported.
+func (s State) hasInvalid(subject string) bool {
+	for v := range s.Schemas.Versions(subject) {
+		if s.Definition(v).Invalid != "" {
+			return true
+		}
+	}
+	return false
+}
+
 // proposal parses a request. One that has only metadata or rules takes the schema of the latest version.
 func (s State) proposal(subject string, e *Entry, normalize bool) (*candidate, error) {
 	if latest, ok := s.Schemas.Latest(subject); ok && e.Schema == "" && (e.Metadata != nil || e.RuleSet != nil) {
 		previous := s.Entry(latest)
 		e.Schema, e.Type, e.References = previous.Schema, previous.Type, previous.References
 	}
-	context, _ := Split(subject)
-	return s.parse(context, e, normalize)
+	return s.parse(subject, e, normalize)
 }
 
 // inherit completes the metadata and rules from the latest version and the configuration.
@@ -173,6 +193,9 @@ func (s State) incompatibilities(c *candidate, cfg Config, versions []meta.Subje
 	if cfg.Policy == lenient {
 		policy = format.Lenient
 	}
+	if cfg.ValidateFields != nil && *cfg.ValidateFields {
+		messages = s.reservedFields(c, versions)
+	}
 	for _, v := range versions {
 		if direction == 0 || len(messages) > 0 {
 			break
@@ -183,6 +206,27 @@ func (s State) incompatibilities(c *candidate, cfg Config, versions []meta.Subje
 		}
 		for _, m := range format.Check(c.parsed, previous, direction, policy) {
 			messages = append(messages, fmt.Sprintf("version %d: %s", v.Version, m))
+		}
+	}
+	return messages
+}
+
+// reservedFields reports the reserved names that a candidate uses as fields, or that it no longer reserves.
+func (s State) reservedFields(c *candidate, versions []meta.SubjectVersion) (messages []string) {
+	const property = "confluent:reserved"
+	reserved := func(d *meta.Schema) []string {
+		names := mergeMetadata(restored[Metadata](d.Metadata)).Properties[property]
+		return sortedSet(strings.FieldsFunc(names, func(r rune) bool { return r == ',' || r == ' ' }))
+	}
+	own := reserved(&c.Schema)
+	if i := slices.IndexFunc(own, c.parsed.HasField); i >= 0 {
+		messages = append(messages, fmt.Sprintf("field %.100q is reserved by the metadata property %s; rename the field", own[i], property))
+	}
+	for _, v := range versions {
+		for _, name := range reserved(s.Definition(v)) {
+			if _, kept := slices.BinarySearch(own, name); !kept {
+				return append(messages, fmt.Sprintf("version %d reserves field %.100q; keep it in the metadata property %s", v.Version, name, property))
+			}
 		}
 	}
 	return messages
@@ -203,6 +247,14 @@ func (s State) Check(subject string, version int32, e Entry, normalize bool) ([]
 	c, err := s.proposal(subject, &e, normalize)
 	if err != nil {
 		return nil, err
+	}
+	if c.parsed == nil {
+		return nil, c.objection
+	}
+	if c.objection != nil && cfg.validatesNew() && len(s.equals(c)) == 0 {
+		if _, known := s.scan(subject, c, false, true); !known {
+			return nil, c.objection
+		}
 	}
 	if s.inherit(c, subject, &e, cfg); version == 0 {
 		versions = s.predecessors(subject, c, cfg)

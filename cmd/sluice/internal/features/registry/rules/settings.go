@@ -13,6 +13,9 @@ import (
 type Config struct {
 	Alias            string    `json:"alias,omitempty"`
 	Normalize        *bool     `json:"normalize,omitempty"`
+	ValidateFields   *bool     `json:"validateFields,omitempty"`
+	ValidateNew      *bool     `json:"validateNewSchemas,omitempty"`
+	ValidateRules    bool      `json:"validateRules,omitempty"`
 	Level            string    `json:"compatibilityLevel,omitempty"`
 	Policy           string    `json:"compatibilityPolicy,omitempty"`
 	Group            string    `json:"compatibilityGroup,omitempty"`
@@ -39,12 +42,15 @@ var directions = map[string]format.Direction{
 
 func (c Config) normalizes() bool { return c.Normalize != nil && *c.Normalize }
 
+func (c Config) validatesNew() bool { return c.ValidateNew == nil || *c.ValidateNew }
+
 // Stored returns the form of meta.SubjectSettings.Config.
 func (c Config) Stored() string { return stored(&c) }
 
 // over fills the empty fields from base, except for the alias.
 func (c Config) over(base Config) Config {
 	c.Normalize, c.Level = cmp.Or(c.Normalize, base.Normalize), cmp.Or(c.Level, base.Level)
+	c.ValidateFields, c.ValidateNew = cmp.Or(c.ValidateFields, base.ValidateFields), cmp.Or(c.ValidateNew, base.ValidateNew)
 	c.Policy, c.Group = cmp.Or(c.Policy, base.Policy), cmp.Or(c.Group, base.Group)
 	c.DefaultMetadata, c.OverrideMetadata = cmp.Or(c.DefaultMetadata, base.DefaultMetadata), cmp.Or(c.OverrideMetadata, base.OverrideMetadata)
 	c.DefaultRuleSet, c.OverrideRuleSet = cmp.Or(c.DefaultRuleSet, base.DefaultRuleSet), cmp.Or(c.OverrideRuleSet, base.OverrideRuleSet)
@@ -59,6 +65,9 @@ func (s State) OwnConfig(subject string) (Config, bool) {
 	return Config{}, false
 }
 
+// globalScope has the settings that all contexts inherit, before those of the default context.
+const globalScope = ":.__GLOBAL:"
+
 func contextScope(subject string) string {
 	context, _ := Split(subject)
 	return Qualify(context, "")
@@ -68,8 +77,9 @@ func contextScope(subject string) string {
 func (s State) Config(subject string) Config {
 	own, _ := s.OwnConfig(subject)
 	context, _ := s.OwnConfig(contextScope(subject))
+	shared, _ := s.OwnConfig(globalScope)
 	global, _ := s.OwnConfig("")
-	return own.over(context).over(global).over(Config{Level: "BACKWARD"})
+	return own.over(context).over(shared).over(global).over(Config{Level: "BACKWARD"})
 }
 
 // Resolve returns the subject that an alias stands for, or else the subject itself.
@@ -84,13 +94,14 @@ func (s State) Resolve(subject string) string {
 // Mode returns the mode in force.
 func (s State) Mode(subject string) string {
 	context, global := s.Schemas.Settings(contextScope(subject)).Mode, s.Schemas.Settings("").Mode
+	shared := s.Schemas.Settings(globalScope).Mode
 	switch {
 	case s.Following != "":
 		return ReadOnly
-	case global == ReadOnlyOverride || context == ReadOnlyOverride:
+	case global == ReadOnlyOverride || shared == ReadOnlyOverride || context == ReadOnlyOverride:
 		return ReadOnlyOverride
 	}
-	return cmp.Or(s.Schemas.Settings(subject).Mode, context, global, ReadWrite)
+	return cmp.Or(s.Schemas.Settings(subject).Mode, context, shared, global, ReadWrite)
 }
 
 func (s State) checkNotFollowing() error {
@@ -128,6 +139,8 @@ func (s State) SetConfig(subject string, update Config, alias *string) (*meta.Ch
 			"FORWARD_TRANSITIVE or FULL_TRANSITIVE.", update.Level)
 	case update.Policy != "" && update.Policy != "STRICT" && update.Policy != lenient:
 		return nil, Errorf(InvalidLevel, "Invalid compatibility policy %.40q: use STRICT or LENIENT.", update.Policy)
+	case update.ValidateRules:
+		return nil, Errorf(InvalidLevel, "validateRules is not supported: the registry stores rules, and only clients check and run them.")
 	case update == Config{} && alias == nil:
 		return nil, Errorf(InvalidLevel, `The request sets nothing: send a field such as "compatibility".`)
 	case len(settings.Config) > maxContractBytes:
