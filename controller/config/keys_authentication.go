@@ -117,6 +117,11 @@ var authenticationKeys = []Key{
 		Doc: "The time in which a connection to a SASL listener must authenticate.",
 	},
 	{
+		Name: "sluice.controller.listener.clients", Type: Bool, Default: "true", Ours: true,
+		Doc: "If false, the controller listener serves only other nodes, and closes the connections of admin clients. A dedicated " +
+			"controller still accepts them from its own machine, for its health check.",
+	},
+	{
 		Name: "ssl.principal.mapping.rules", Type: String, Default: "DEFAULT",
 		Doc: "The rules that map the subject of a client certificate to a user name: RULE:pattern/replacement/[LU] or DEFAULT.",
 	},

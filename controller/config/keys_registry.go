@@ -21,4 +21,9 @@ var registryKeys = []Key{
 		Doc: "The topic of another schema registry, usually _schemas, whose schemas this registry copies with equal ids. The " +
 			"registry is read-only while this is set.",
 	},
+	{
+		Name: "sluice.schema.registry.user.max.bytes", Type: Int, Default: "16777216", Valid: atLeast(0), Ours: true,
+		Doc: "The most that one user may store in the schema registry, or 0 for no limit. It does not apply to users with " +
+			"AlterConfigs on the cluster, or below feature level 7.",
+	},
 }

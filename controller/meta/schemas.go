@@ -23,6 +23,8 @@ type Schemas struct {
 	referrers tree[referrerKey, referrerKey]
 	settings  tree[string, SubjectSettings]
 	invalid   tree[schemaKey, *Schema]
+	charges   tree[chargeKey, schemaCharge]
+	usage     tree[string, int64] // the sum of each user's charges
 	counters  schemaCounters
 	bytes     int64
 	// loading is true while Load builds the trees, which no other image shares yet.
@@ -111,6 +113,8 @@ var noSchemas = &Schemas{
 	versions:  tree[versionKey, *SubjectVersion]{compare: versionKey.compare},
 	uses:      tree[useKey, *SubjectVersion]{compare: useKey.compare},
 	referrers: tree[referrerKey, referrerKey]{compare: referrerKey.compare},
+	charges:   tree[chargeKey, schemaCharge]{compare: chargeKey.compare},
+	usage:     newTree[string, int64](),
 	settings:  newTree[string, SubjectSettings](),
 	invalid:   tree[schemaKey, *Schema]{compare: schemaKey.compare},
 }

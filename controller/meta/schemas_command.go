@@ -15,7 +15,8 @@ const MaxSchemaBytes = 64 << 20
 
 // ChangeSchemas changes the schema registry. The sender has parsed the schemas and applied the registry's rules to an
 // image. INVALID_UPDATE_VERSION means that the state it checked has changed, so it must check again.
-// DUPLICATE_RESOURCE means that an id is bound to another definition, and POLICY_VIOLATION that the registry is full.
+// DUPLICATE_RESOURCE means that an id is bound to another definition, and POLICY_VIOLATION that the registry or the
+// user's part of it is full.
 type ChangeSchemas struct {
 	// Epoch is Schemas.Epoch of the image that the sender checked.
 	Epoch int64
@@ -33,6 +34,14 @@ type ChangeSchemas struct {
 	FollowedOffset int64
 	// FollowProblem describes the first record that the replay skipped.
 	FollowProblem string
+	// User, if set, is charged for what the change stores. The change fails if it takes the user past UserLimit bytes.
+	User      string `level:"7"`
+	UserLimit int64  `level:"7"`
+	// If PurgeTo is set, the command only purges the hidden definitions with the ids from PurgeFrom to PurgeTo. PurgeUser
+	// restricts that to the definitions that are charged to one user.
+	PurgeUser string `level:"7"`
+	PurgeFrom int32  `level:"7"`
+	PurgeTo   int32  `level:"7"`
 }
 
 // SchemasChanged is the result of ChangeSchemas. ID is the id of Schemas[0].
@@ -56,6 +65,10 @@ func (e *execution) changeSchemas(c ChangeSchemas) (Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.PurgeTo > 0 {
+		e.purgeSelected(s, c)
+		return SchemasChanged{}, nil
+	}
 	r := schemasRecord{Removed: c.Removed, Settings: c.Settings}
 	first, err := s.bind(&r, c.Schemas)
 	if err != nil {
@@ -78,6 +91,7 @@ func (e *execution) changeSchemas(c ChangeSchemas) (Result, error) {
 			r.Counters = r.Counters.follow(c.FollowedTopic, c.FollowedOffset, c.FollowProblem)
 		}
 	}
+	r.Charges = s.chargesFor(&r, c.User)
 	after := *e.image
 	if err := r.apply(&after); err != nil {
 		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "%v", err)
@@ -86,7 +100,7 @@ func (e *execution) changeSchemas(c ChangeSchemas) (Result, error) {
 		return nil, errSchemasChanged() // the sender saw no referrer, so one has just been added
 	}
 	e.emit(r)
-	if after.schemas.bytes > max(MaxSchemaBytes, s.bytes) {
+	if err = e.limitUser(s, &after, c); err == nil && after.schemas.bytes > max(MaxSchemaBytes, s.bytes) {
 		err = e.purgeSchemas(&after)
 	}
 	return SchemasChanged{first}, err
@@ -153,27 +167,36 @@ func (s *Schemas) keepsReferences(c ChangeSchemas) bool {
 	return true
 }
 
-// purgeSchemas reduces the hidden definitions to their GUIDs, and fails if the registry is still too large.
+const purgeRemedy = "delete unused subjects permanently; if any view, queue filter or index uses fields, an operator must then " +
+	"purge them with DELETE /sluice/hidden"
+
+// purgeSchemas purges the hidden definitions, and fails if the registry is still too large.
 func (e *execution) purgeSchemas(img *Image) error {
-	s, remedy := img.schemas, "delete unused subjects permanently"
-	var r schemasRecord
-	if img.mayUseSchemaFields() {
-		remedy += "; their space is freed only while no view, queue filter or index uses fields"
-	} else {
-		r.Schemas = s.purgeable()
+	err := e.purgeUnread(img, func(*Schema) bool { return true })
+	if err == nil && img.schemas.bytes > MaxSchemaBytes {
+		return kafkaproto.Faultf(kerr.PolicyViolation, "the schema registry has reached its limit of %d MiB: %s", MaxSchemaBytes>>20, purgeRemedy)
 	}
-	if err := r.apply(img); err != nil {
-		return err
-	}
-	if img.schemas.bytes > MaxSchemaBytes {
-		return kafkaproto.Faultf(kerr.PolicyViolation, "the schema registry has reached its limit of %d MiB: %s", MaxSchemaBytes>>20, remedy)
-	}
-	e.emit(r)
-	return nil
+	return err
 }
 
-// purgeable returns the purged form of every hidden definition that no visible one depends on.
-func (s *Schemas) purgeable() (purged []Schema) {
+// purgeUnread reduces selected hidden definitions to their GUIDs, unless a filter or an index may need them. What remains
+// of a definition stays charged, so that a user cannot fill the registry with ids.
+func (e *execution) purgeUnread(img *Image, selected func(*Schema) bool) error {
+	if img.mayUseSchemaFields() {
+		return nil
+	}
+	r := schemasRecord{Schemas: img.schemas.purgeable(selected)}
+	for _, d := range r.Schemas {
+		if user := img.schemas.userOf(&d); user != "" {
+			r.Charges = append(r.Charges, schemaCharge{chargeKey{Name: d.Context, ID: d.ID}, user, d.size()})
+		}
+	}
+	e.emit(r)
+	return r.apply(img)
+}
+
+// purgeable returns the purged form of every selected hidden definition that no remaining one depends on.
+func (s *Schemas) purgeable(selected func(*Schema) bool) (purged []Schema) {
 	needed := make(map[*Schema]bool)
 	var keep func(d *Schema)
 	keep = func(d *Schema) {
@@ -184,8 +207,10 @@ func (s *Schemas) purgeable() (purged []Schema) {
 			}
 		}
 	}
-	for v := range s.versions.All() {
-		keep(s.ByID(v.Context(), v.ID))
+	for d := range s.byID.All() {
+		if !s.Hidden(d) || !selected(d) {
+			keep(d)
+		}
 	}
 	for d := range s.byID.All() {
 		if !d.Purged && !needed[d] {

@@ -15,6 +15,7 @@ type schemasRecord struct {
 	Versions []SubjectVersion  `json:"versions,omitempty"`
 	Settings []SubjectSettings `json:"settings,omitempty"`
 	Counters schemaCounters    `json:"counters,omitzero"`
+	Charges  []schemaCharge    `json:"charges,omitempty" level:"7"`
 }
 
 // These limits keep every record of a snapshot loadable, whatever a followed topic holds. The registry's API has lower ones.
@@ -53,6 +54,9 @@ func (r schemasRecord) apply(i *Image) error {
 		if s.settings = s.settings.Delete(settings.Subject); settings.size() > 0 {
 			s.settings = s.settings.Set(settings.Subject, settings)
 		}
+	}
+	for _, c := range r.Charges {
+		s.putCharge(c)
 	}
 	if r.Counters != (schemaCounters{}) {
 		s.counters = r.Counters
@@ -144,6 +148,9 @@ func (s *Schemas) appendSnapshot(records []Record) []Record {
 	flushFrom(1)
 	for settings := range slices.Chunk(slices.Collect(s.settings.All()), 8) {
 		records = append(records, schemasRecord{Settings: settings})
+	}
+	for charges := range slices.Chunk(slices.Collect(s.charges.All()), 256) {
+		records = append(records, schemasRecord{Charges: charges})
 	}
 	if s.counters != (schemaCounters{}) {
 		records = append(records, schemasRecord{Counters: s.counters})

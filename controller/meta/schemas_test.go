@@ -197,6 +197,53 @@ func TestFullRegistryPurgesHiddenDefinitions(t *testing.T) {
 	m.fails(t, rebind, "DUPLICATE_RESOURCE")
 }
 
+func TestUserLimitAndPurge(t *testing.T) {
+	m := registryMachine(t)
+	m.image, _ = m.image.Apply(featureRecord{Feature{Name: feature.Name, Level: int16(feature.Level7)}})
+	as := func(user string, c ChangeSchemas) ChangeSchemas {
+		c.User, c.UserLimit = user, 3000
+		return c
+	}
+	text := func(letter string) string { return strings.Repeat(letter, 2000) }
+	used := func(s *Schemas) map[string]int64 {
+		sums := make(map[string]int64)
+		s.EachCharge(func(user, _ string, bytes int64) { sums[user] += bytes })
+		for user, sum := range sums {
+			if n, _ := s.usage.Get(user); n != sum || s.usage.Len() != len(sums) {
+				t.Errorf("%s is charged %d bytes, and the usage is %d", user, sum, n)
+			}
+		}
+		return sums
+	}
+	m.do(t, as("User:a", m.addVersion("a", text("1"))))
+	m.fails(t, as("User:a", m.addVersion("a2", text("2"))), "POLICY_VIOLATION")
+	m.fails(t, as("User:a", ChangeSchemas{Epoch: m.image.Schemas().Epoch(), Settings: []SubjectSettings{{Subject: "a", Config: text("c")}}}), "POLICY_VIOLATION")
+	m.do(t, as("User:b", m.addVersion("b", text("3"))))
+	m.do(t, m.removeSubject("a"))
+	m.do(t, m.removeSubject("b"))
+	m.do(t, as("User:a", m.addVersion("a", text("4")))) // purges only her own
+	if s := m.image.Schemas(); s.ByID("", 1) != nil || s.ByID("", 2) == nil {
+		t.Errorf("definitions: %v, %v", s.ByID("", 1), s.ByID("", 2))
+	}
+
+	m.image, _ = m.image.Apply(groupConfigRecord{Group: "g", Config: map[string]string{"share.filter": "FIELD('$.a') = 1"}})
+	m.do(t, m.removeSubject("a"))
+	m.fails(t, as("User:a", m.addVersion("a", text("5"))), "POLICY_VIOLATION")
+	loaded, err := loadImage(m.image.Schemas().appendSnapshot(nil))
+	if err != nil || !maps.Equal(used(loaded.Schemas()), used(m.image.Schemas())) {
+		t.Errorf("the snapshot has other charges: %v", err)
+	}
+	m.do(t, ChangeSchemas{Epoch: m.image.Schemas().Epoch(), PurgeUser: "User:a", PurgeFrom: 1, PurgeTo: 100})
+	if s := m.image.Schemas(); used(s)["User:a"] != 0 || s.ByID("", 3) != nil || s.ByID("", 2) == nil {
+		t.Errorf("after the purge: %v", used(s))
+	}
+	m.do(t, as("User:a", m.addVersion("a", text("5"))))
+	m.do(t, ChangeSchemas{Epoch: m.image.Schemas().Epoch(), PurgeFrom: 1, PurgeTo: 100})
+	if s := m.image.Schemas(); len(used(s)) != 1 || s.ByID("", 2) != nil || s.ByID("", 4) == nil {
+		t.Errorf("after the purge of all: %v", used(s))
+	}
+}
+
 // BenchmarkLoadSchemas decodes and applies versions as a start does: from a snapshot, or one by one from the log. Every
 // version has its own schema of 300 bytes.
 func BenchmarkLoadSchemas(b *testing.B) {

@@ -122,7 +122,6 @@ func (h consoleHost) Connect(r *http.Request, u console.User) (*service.Client, 
 		return nil, service.Errorf(service.Unavailable, "%w", err)
 	}
 	addr, hold := anonymous(r.RemoteAddr, r.Pattern).Addr, memory.HoldFrom(r.Context())
-	hold.SetOwner(memory.OwnerOf(u.Principal.String(), addr))
 	return src.Connect(delegate.Caller{Principal: u.Principal, Addr: addr, Expires: u.Expires, Memory: hold})
 }
 

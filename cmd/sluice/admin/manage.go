@@ -27,7 +27,7 @@ const (
 
 // manageRoutes adds the routes of package httpapi.
 func (s *Server) manageRoutes(mux *http.ServeMux) {
-	slots := make(chan struct{}, maxManageRequests)
+	slots := memory.NewSlots(maxManageRequests)
 	for _, route := range httpapi.Routes() {
 		mux.HandleFunc(route.Pattern, func(w http.ResponseWriter, r *http.Request) { s.manage(w, r, route, slots) })
 	}
@@ -52,7 +52,7 @@ func (s *Server) allowsMethod(w http.ResponseWriter, r *http.Request) bool {
 	return false
 }
 
-func (s *Server) manage(w http.ResponseWriter, r *http.Request, route httpapi.Route, slots chan struct{}) {
+func (s *Server) manage(w http.ResponseWriter, r *http.Request, route httpapi.Route, slots *memory.Share) {
 	if !s.allowsMethod(w, r) {
 		return
 	}
@@ -87,15 +87,14 @@ func (s *Server) manage(w http.ResponseWriter, r *http.Request, route httpapi.Ro
 }
 
 // actAs runs an operation with a client that has the caller's identity. A GET starts again if it has to wait for memory.
-func (s *Server) actAs(r *http.Request, c *caller, slots chan struct{}, run func(context.Context, *service.Client) error) error {
+func (s *Server) actAs(r *http.Request, c *caller, slots *memory.Share, run func(context.Context, *service.Client) error) error {
 	ctx, cancel := context.WithTimeout(r.Context(), manageTimeout)
 	defer cancel()
-	select {
-	case slots <- struct{}{}:
-		defer func() { <-slots }()
-	case <-ctx.Done():
-		return service.Errorf(service.Unavailable, "%d other requests are in progress; try again", cap(slots))
+	turn, err := slots.ReserveContext(ctx, 1)
+	if err != nil {
+		return service.Errorf(service.Unavailable, "too many other requests are in progress; try again")
 	}
+	defer turn.Release()
 	src := s.source.Load()
 	if src == nil || src.Connect == nil {
 		return service.Errorf(service.Unavailable, "this broker is not serving; use another")
@@ -112,7 +111,7 @@ func (s *Server) actAs(r *http.Request, c *caller, slots chan struct{}, run func
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		return attempt(ctx)
 	}
-	err := hold.Run(ctx, attempt)
+	err = hold.Run(ctx, attempt)
 	if errors.Is(err, memory.ErrFull) {
 		return service.Errorf(service.Unavailable, "%v", err)
 	}

@@ -27,6 +27,7 @@ import (
 	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/kafkaproto/server"
 	"github.com/sluicelog/sluice/log/view"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -100,7 +101,7 @@ type Broker struct {
 	running    tasks    // woken fetches
 	conns      sync.Map // of *ClientInfo
 	draining   atomic.Bool
-	finds      chan struct{} // searches for records that run
+	finds      *memory.Share // searches for records that run
 	listings   listings
 	earlyFinds atomic.Int32 // see lookUpEarly
 
@@ -111,7 +112,7 @@ type Broker struct {
 func (b *Broker) Start() {
 	b.rows = served(b.Config.Broker().Txn.TwoPhase)
 	b.controllerEndpoint = newControllerEndpoint(b.Config.Static(), b.rows)
-	b.finds = make(chan struct{}, findsAtOnce)
+	b.finds = memory.NewSlots(findsAtOnce)
 	b.listings = newListings()
 }
 

@@ -2,22 +2,25 @@ package api
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"net"
+	"net/netip"
 
 	"github.com/sluicelog/sluice/kafkaproto/memory"
+	"github.com/sluicelog/sluice/kafkaproto/server"
 )
 
 // listings bounds the handlers whose response grows with the stored state. Its size is unknown until it is built, so
 // their number is bounded instead. Handlers that wait for a coordinator or the disk have slots of their own, so that
 // a failover does not delay Metadata.
-type listings struct{ immediate, waiting chan struct{} }
+type listings struct{ immediate, waiting *memory.Share }
 
 func newListings() listings {
 	n := min(max(memory.MaxDecoded()/(16<<20), 4), 64)
-	return listings{make(chan struct{}, n), make(chan struct{}, n)}
+	return listings{memory.NewSlots(n), memory.NewSlots(n)}
 }
 
 // slotsFor returns the slots that a request needs, or nil if its own size bounds its response.
-func (l *listings) slotsFor(body kmsg.Request) chan struct{} {
+func (l *listings) slotsFor(body kmsg.Request) *memory.Share {
 	switch req := body.(type) {
 	case *kmsg.MetadataRequest, *kmsg.DescribeTopicPartitionsRequest, *kmsg.DescribeConfigsRequest, *kmsg.ListConfigResourcesRequest,
 		*kmsg.ListPartitionReassignmentsRequest, *kmsg.DescribeACLsRequest,
@@ -48,7 +51,7 @@ func asksForAllOffsets(req *kmsg.OffsetFetchRequest) bool {
 func (b *Broker) serveWithinBudget(r *Request) {
 	slots := b.listings.slotsFor(r.Body)
 	if slots != nil && b.Scheduler == nil { // A simulation has one goroutine, which must not wait.
-		if err := r.TakeSlot(slots); err != nil {
+		if err := r.TakeTurn(slots); err != nil {
 			b.refuse(r, err.Error())
 			return
 		}
@@ -66,6 +69,15 @@ func weighted(key int16, cost int64) int64 {
 		return max(cost, min(cost*settingsPerResource, int64(memory.MaxDecoded()/2+1)))
 	}
 	return cost
+}
+
+// chargeConnection makes the client of a connection the owner of its frames and of the work for them.
+func chargeConnection(c *server.Conn) {
+	var addr netip.Addr
+	if tcp, ok := c.RemoteAddr().(*net.TCPAddr); ok { // An HTTP caller's connection has no RemoteIP.
+		addr = tcp.AddrPort().Addr()
+	}
+	c.ChargeTo(memory.OwnerOf(c.User().(*ClientInfo).Principal(), addr))
 }
 
 func (r *Request) memoryOwner() memory.Owner {

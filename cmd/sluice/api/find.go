@@ -303,12 +303,8 @@ func (f *finding) find(ctx context.Context, p *engine.Partition) (records.Found,
 
 // enterFind waits for a place among the searches that run, or for the end of the context.
 func (b *Broker) enterFind(ctx context.Context) (leave func()) {
-	select {
-	case b.finds <- struct{}{}:
-		return func() { <-b.finds }
-	case <-ctx.Done():
-		return func() {}
-	}
+	turn, _ := b.finds.ReserveContext(ctx, 1) // The search itself reports an ended context.
+	return turn.Release
 }
 
 // postpone leaves a partition to the next request when this one is well past its deadline. A first search of a

@@ -66,12 +66,17 @@ func (r *Request) Principal() string { return r.Info().Principal() }
 
 // openLogin sets the initial state of a connection. On a SASL listener a certificate does not determine the principal.
 func (b *Broker) openLogin(c *server.Conn, l *login) {
+	defer chargeConnection(c)
 	delegated, isDelegated := c.NetConn().(delegatedConn)
 	switch listener := c.Listener(); {
 	case isDelegated:
 		identity := delegated.Identity()
 		l.expires = identity.Expires
 		l.identity.Store(&identity)
+	case b.controllerEndpoint.serves(c) && !b.controllerAdmits(c):
+		l.state = loginFailed
+		c.Warn("controller", "client on the controller listener: connection closed; use --bootstrap-server, or set sluice.controller.listener.clients=true")
+		c.Close()
 	case listener.UsesSASL():
 		l.state = awaitHandshake
 		c.SetMaxRequestBytes(b.Authn.Listener(listener.Name).MaxBytes)
@@ -86,7 +91,14 @@ func (b *Broker) openLogin(c *server.Conn, l *login) {
 		}
 		l.identity.Store(&authn.Identity{Principal: acl.NewPrincipal(principal)})
 		b.Logins.Add(listener.Name, server.SSL, authn.Succeeded)
+	case b.controllerEndpoint.serves(c):
+		c.SetMaxRequestBytes(min(int(b.Config.Layers().BrokerNumber("sasl.server.max.receive.size")), b.Config.Broker().MaxRequestBytes))
 	}
+}
+
+func (b *Broker) controllerAdmits(c *server.Conn) bool {
+	static := b.Config.Static()
+	return static.Get("sluice.controller.listener.clients") == "true" || static.IsDedicatedController() && c.RemoteIP().IsLoopback()
 }
 
 // startLoginDeadline bounds the first login. A re-authentication has no deadline, because its responses can be queued
@@ -184,6 +196,7 @@ func (b *Broker) completeLogin(r *Request, identity *authn.Identity) error {
 	}
 	b.Logins.Add(r.Conn.Listener().Name, l.mechanism.Name, outcome)
 	r.Conn.SetMaxRequestBytes(b.Config.Broker().MaxRequestBytes)
+	chargeConnection(r.Conn)
 	return nil
 }
 

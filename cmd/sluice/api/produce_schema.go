@@ -1,6 +1,8 @@
 package api
 
 import (
+	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,24 +13,26 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
+	"github.com/sluicelog/sluice/kafkaproto/server"
 )
 
 // admit is batch.Admit with the topic's schema validation. A producer may have registered its schema through another
 // broker a moment ago, so a schema counts as unregistered only after a refresh of the metadata. The connection's reader
 // waits for that, so that later requests do not overtake this one.
 func (op *produceOp) admit(t *Topic, n int32, records []byte, check batch.Check) (batch.Admitted, []batch.RecordError, error) {
-	if t.Config.Validation == (config.Validation{}) {
-		return batch.Admit(records, check)
-	}
 	id, postponed := t.PartitionID(n), &op.r.Info().postponed
 	if postponed.precedes(id, records, check.NowMs) {
 		return batch.Admitted{}, nil, kafkaproto.Faultf(kerr.NotEnoughReplicas, "an earlier batch of this producer must be sent again first")
 	}
+	check.Request = op.context()
 	for final := op.refresh.done.Load(); ; final = true {
-		v := &validation.Batch{Topic: t.Name, Rules: t.Config.Validation, Image: op.b.Controller.Image(), Compile: op.b.Schemas.Compile}
-		check.Validator = v
-		admitted, perRecord, err := batch.Admit(records, check)
-		if !v.Unregistered {
+		admitted, perRecord, unregistered, err := op.admitOnce(t, records, check)
+		if errors.Is(err, memory.ErrFull) {
+			postponed.add(id, records, op.b.nowMs())
+			return batch.Admitted{}, nil, kafkaproto.Faultf(kerr.NotEnoughReplicas, "%v", err)
+		}
+		if !unregistered {
 			return admitted, perRecord, err
 		}
 		if failure := op.refresh.await(op.b); failure != nil {
@@ -41,6 +45,41 @@ func (op *produceOp) admit(t *Topic, n int32, records []byte, check batch.Check)
 		}
 	}
 }
+
+func (op *produceOp) admitOnce(t *Topic, records []byte, check batch.Check) (_ batch.Admitted, _ []batch.RecordError, unregistered bool, _ error) {
+	ctx, rules := check.Request, t.Config.Validation
+	if rules == (config.Validation{}) {
+		admitted, perRecord, err := batch.Admit(records, check)
+		return admitted, perRecord, false, err
+	}
+	if rules.Payload {
+		turn, err := memory.Validations.ReserveFor(ctx, 1)
+		if err != nil {
+			return batch.Admitted{}, nil, false, err
+		}
+		defer turn.Release()
+	}
+	v := &validation.Batch{Topic: t.Name, Rules: rules, Image: op.b.Controller.Image(), Compile: op.b.Schemas.For(ctx), Request: ctx}
+	check.Validator = v
+	admitted, perRecord, err := batch.Admit(records, check)
+	return admitted, perRecord, v.Unregistered, err
+}
+
+// context ends with the connection, unless the producer expects no response: it may then disconnect after sending.
+func (op *produceOp) context() context.Context {
+	if op.acks == 0 {
+		return (*detached)(op.r.Conn)
+	}
+	return op.r.Conn.Context()
+}
+
+// detached is context.WithoutCancel for the context of a connection, without an allocation.
+type detached server.Conn
+
+func (*detached) Deadline() (time.Time, bool) { return time.Time{}, false }
+func (*detached) Done() <-chan struct{}       { return nil }
+func (*detached) Err() error                  { return nil }
+func (d *detached) Value(key any) any         { return (*server.Conn)(d).Context().Value(key) }
 
 // schemaRefreshWait bounds the wait for a refresh, well below the request timeout of clients.
 const schemaRefreshWait = 5 * time.Second
@@ -67,11 +106,13 @@ func (r *schemaRefresh) await(b *Broker) error {
 // postponedMs is how long a batch holds back its successors. Its producer may send it again on another connection.
 const postponedMs = 10_000
 
-// postponedBatches has the idempotent batches of a connection that must be sent again, because a refresh failed. A
-// partition accepts any sequence number from a producer that it does not know, so the next batch could overtake one.
+// postponedBatches has the idempotent batches of a connection that must be sent again, because a refresh or a wait
+// for memory failed. A partition accepts any sequence number from a producer that it does not know, so the next batch
+// could overtake one.
 type postponedBatches struct {
-	mu sync.Mutex
-	of map[kafkaproto.PartitionID]postponedBatch
+	used atomic.Bool
+	mu   sync.Mutex
+	of   map[kafkaproto.PartitionID]postponedBatch
 }
 
 type postponedBatch struct {
@@ -90,10 +131,14 @@ func (p *postponedBatches) add(id kafkaproto.PartitionID, records []byte, nowMs 
 		p.of = make(map[kafkaproto.PartitionID]postponedBatch)
 	}
 	p.of[id] = postponedBatch{h, nowMs + postponedMs}
+	p.used.Store(true)
 }
 
 // precedes reports whether a postponed batch must be written before records.
 func (p *postponedBatches) precedes(id kafkaproto.PartitionID, records []byte, nowMs int64) bool {
+	if !p.used.Load() {
+		return false
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	first, ok := p.of[id]

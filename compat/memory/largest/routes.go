@@ -96,6 +96,7 @@ var Routes = map[string]Route{
 	"POST /compatibility/subjects/{subject}/versions/{version}": toRegistry, "GET /config": inRegistry,
 	"PUT /config": toRegistry, "DELETE /config": deletesInRegistry, "GET /config/{subject}": inRegistry,
 	"PUT /config/{subject}": toRegistry, "DELETE /config/{subject}": deletesInRegistry, "GET /mode": inRegistry,
+	"GET /sluice/usage": inRegistry, "DELETE /sluice/hidden": deletesInRegistry,
 	"PUT /mode": toRegistry, "DELETE /mode": deletesInRegistry, "GET /mode/{subject}": inRegistry,
 	"PUT /mode/{subject}": toRegistry, "DELETE /mode/{subject}": deletesInRegistry,
 }

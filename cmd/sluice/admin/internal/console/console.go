@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"net/netip"
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
@@ -12,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/decode"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 const (
@@ -79,11 +81,11 @@ type Console struct {
 	o        Options
 	sessions sessions
 	origins  http.CrossOriginProtection
-	working  chan struct{} // holds one token for each running handler
+	working  *memory.Share // has a slot for each running handler
 }
 
 // New returns a console.
-func New(o Options) *Console { return &Console{o: o, working: make(chan struct{}, maxRequests)} }
+func New(o Options) *Console { return &Console{o: o, working: memory.NewSlots(maxRequests)} }
 
 // handler builds a page. With an error, it may return the part of the page that it has built.
 // It returns no page after it has set request.response.
@@ -122,15 +124,16 @@ func (c *Console) private(h handler) http.Handler {
 				return nil, err
 			}
 		}
+		peer, _ := netip.ParseAddrPort(r.http.RemoteAddr) // Without an address, anonymous users count as one.
+		memory.HoldFrom(r.ctx).SetOwner(memory.OwnerOf(r.user.Principal.String(), peer.Addr()))
 		if err := r.parseForm(r.formLimit()); err != nil {
 			return nil, err
 		}
-		select {
-		case c.working <- struct{}{}:
-			defer func() { <-c.working }()
-		case <-r.ctx.Done():
-			return nil, service.Errorf(service.Unavailable, "the console is busy with %d other requests; try again", maxRequests)
+		turn, err := c.working.ReserveContext(r.ctx, 1)
+		if err != nil {
+			return nil, service.Errorf(service.Unavailable, "the console is busy with other requests; try again")
 		}
+		defer turn.Release()
 		return nil, r.withinBudget(h)
 	})
 }

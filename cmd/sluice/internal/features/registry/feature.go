@@ -42,6 +42,7 @@ func start(env *host.Env) host.Part {
 		Image: env.Controller.Image, Submit: env.Controller.Submit, Catalog: schemas, Authorizer: env.Authorizer, Audit: env.Audit,
 		Following: func(img *meta.Image) string { return changelog.Following(img, env.Config) },
 		ReadOnly:  env.Config.Static().Get("sluice.http.read.only") == "true",
+		UserLimit: env.Config.Layers().BrokerNumber("sluice.schema.registry.user.max.bytes"),
 	})}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/rules"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/httpserver/httpbudget"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 const (
@@ -37,6 +38,7 @@ type call struct {
 	context  string // of the URL's prefix
 	subject  string // qualified
 	body     []byte
+	response response
 
 	// Each attempt sets these.
 	rules.State
@@ -62,9 +64,16 @@ func (r *Registry) Handler(actor audit.Actor) http.Handler {
 		} else if body == nil {
 			status = http.StatusNoContent
 		}
+		if _, streams := body.(stream); !streams {
+			w.WriteHeader(status)
+		}
+		if !c.write(w, body) {
+			status = http.StatusServiceUnavailable
+			Reject(w, status, memory.ErrFull.Error())
+		}
 		r.responses[status/100].Add(1)
-		w.WriteHeader(status)
-		c.write(w, body)
+		hold := memory.HoldFrom(req.Context()) // It outlasts the request of a client in this process.
+		hold.Set(hold.Bytes() - c.response.covered)
 	})
 }
 
@@ -153,8 +162,9 @@ func list[T, E any](c *call, items iter.Seq[T], element func(T) E) (outcome, err
 
 func itself[T any](v T) T { return v }
 
-// write ignores errors: they mean that the client is gone.
-func (c *call) write(w io.Writer, body any) {
+// write ignores errors: they mean that the client is gone. It returns false if it has written nothing for lack of memory.
+// A listing that finds none later lacks its closing bracket, so that no client takes it for complete.
+func (c *call) write(w io.Writer, body any) bool {
 	out := bufio.NewWriter(w)
 	defer func() { _ = out.Flush() }()
 	switch body := body.(type) {
@@ -164,9 +174,13 @@ func (c *call) write(w io.Writer, body any) {
 	case stream:
 		separator := "["
 		for element := range body {
+			value := element()
+			if c.response.full {
+				return separator != "["
+			}
 			_, _ = out.WriteString(separator)
-			if _, err := out.Write(encode(element())); err != nil {
-				return
+			if _, err := out.Write(encode(value)); err != nil {
+				return true
 			}
 			separator = ","
 		}
@@ -174,6 +188,7 @@ func (c *call) write(w io.Writer, body any) {
 	default:
 		_, _ = w.Write(encode(body))
 	}
+	return true
 }
 
 func encode(v any) []byte {
@@ -192,7 +207,7 @@ func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if req.Body != nil {
 		defer req.Body.Close()
 	}
-	w := &recorder{header: make(http.Header)}
+	w := &recorder{header: make(http.Header), status: http.StatusOK}
 	t.handler.ServeHTTP(w, req.Clone(req.Context()))
 	return &http.Response{
 		StatusCode: w.status, Status: strconv.Itoa(w.status) + " " + http.StatusText(w.status), Header: w.header,

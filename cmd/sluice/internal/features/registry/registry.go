@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"hash/maphash"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -41,26 +41,19 @@ type Options struct {
 	Audit      *audit.Log        // may be nil
 	// ReadOnly is sluice.http.read.only.
 	ReadOnly bool
+	// UserLimit is sluice.schema.registry.user.max.bytes.
+	UserLimit int64
 }
 
 // Registry is the REST API of one broker.
 type Registry struct {
-	o Options
-	// writers makes the changes to one subject take turns, so that they do not conflict at the controller.
-	writers   [32]chan struct{}
-	seed      maphash.Seed
-	large     chan struct{}
+	o         Options
+	writing   sync.Map        // see takeTurn
 	responses [6]atomic.Int64 // by the first digit of the status
 }
 
 // New returns a registry.
-func New(o Options) *Registry {
-	r := &Registry{o: o, seed: maphash.MakeSeed(), large: make(chan struct{}, 2)}
-	for i := range r.writers {
-		r.writers[i] = make(chan struct{}, 1)
-	}
-	return r
-}
+func New(o Options) *Registry { return &Registry{o: o} }
 
 // Responses returns the number of responses whose status begins with a digit from 2 to 5.
 func (r *Registry) Responses(class int) int64 { return r.responses[class].Load() }
@@ -85,7 +78,7 @@ func (r *Registry) run(ctx context.Context, c *call) (any, error) {
 		out, err := r.attempt(ctx, c, fresh)
 		var rejected *rules.Error
 		switch {
-		case errors.Is(err, errOverworked):
+		case errors.Is(err, errOverworked), errors.Is(err, errNoMemory):
 			return nil, err
 		case errors.As(err, &rejected) && fresh && uncertain != nil && rejected.Code.Status() == 404:
 			return uncertain.body, nil // the deletion was applied
@@ -109,11 +102,11 @@ var errStale = errors.New("the local image may be out of date")
 
 func (r *Registry) attempt(ctx context.Context, c *call, fresh bool) (outcome, error) {
 	if c.route.kind == writes {
-		turn := r.writers[maphash.String(r.seed, c.subject)%uint64(len(r.writers))]
-		if err := acquire(ctx, turn); err != nil {
+		done, err := r.takeTurn(ctx, c.subject)
+		if err != nil {
 			return outcome{}, err
 		}
-		defer func() { <-turn }()
+		defer done()
 	}
 	out, err := r.handle(ctx, c)
 	switch {
@@ -130,35 +123,12 @@ func (r *Registry) attempt(ctx context.Context, c *call, fresh bool) (outcome, e
 	if err := c.image.FeatureLevel().Require(feature.Level6, "The schema registry"); err != nil {
 		return out, err
 	}
+	c.chargeUser(out.change)
 	id, err := r.submit(ctx, *out.change)
 	if finish, ok := out.body.(func(int32) any); ok && err == nil {
 		out.body = finish(id)
 	}
 	return out, err
-}
-
-func (r *Registry) handle(ctx context.Context, c *call) (outcome, error) {
-	c.image = r.o.Image()
-	w := &work{ctx: ctx, slots: r.large, schemas: c.image.Schemas()}
-	defer w.end()
-	if err := w.admitBytes(len(c.body)); err != nil {
-		return outcome{}, err
-	}
-	c.State = rules.State{Schemas: w.schemas, Compile: r.o.Catalog.Compile, Admit: w.admit, Following: r.o.Following(c.image)}
-	out, err := c.route.handle(c)
-	if c.Admit = nil; w.err != nil { // The rules took a schema that was not admitted for one that cannot be parsed.
-		return outcome{}, w.err
-	}
-	return out, err
-}
-
-func acquire(ctx context.Context, slots chan struct{}) error {
-	select {
-	case slots <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 func (r *Registry) submit(ctx context.Context, cmd meta.ChangeSchemas) (id int32, err error) {

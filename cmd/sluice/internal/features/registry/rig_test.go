@@ -1,10 +1,12 @@
 package registry
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
+	"net/netip"
 	"regexp"
 	"strings"
 	"sync"
@@ -17,6 +19,7 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 // controller executes commands on a real image.
@@ -89,11 +92,15 @@ func (b broker) as(user string) broker {
 	return b
 }
 
+func (b broker) context() context.Context {
+	return memory.WithOwner(b.t.Context(), memory.OwnerOf(b.principal, netip.Addr{}))
+}
+
 // send returns the status and the body, separated by a space.
 func (b broker) send(request, body string) string {
 	b.t.Helper()
 	method, path, _ := strings.Cut(request, " ")
-	req, err := http.NewRequestWithContext(b.t.Context(), method, "http://registry"+path, strings.NewReader(body))
+	req, err := http.NewRequestWithContext(b.context(), method, "http://registry"+path, strings.NewReader(body))
 	if err != nil {
 		return err.Error()
 	}

@@ -59,6 +59,8 @@ var routes = []route{
 	{"GET /config/{subject}", reads, (*call).getConfig},
 	{"PUT /config/{subject}", writes, (*call).putConfig},
 	{"DELETE /config/{subject}", writes, (*call).deleteConfig},
+	{"GET /sluice/usage", reads, (*call).listUsage},
+	{"DELETE /sluice/hidden", writes, (*call).purgeHidden},
 	{"GET /mode", reads, (*call).getMode},
 	{"PUT /mode", writes, (*call).putMode},
 	{"DELETE /mode", writes, (*call).deleteMode},

@@ -25,6 +25,8 @@ func (c *call) isJavaScript() bool {
 // text applies the format parameter. A schema that cannot be parsed is returned as it is stored.
 func (c *call) text(d *meta.Schema) string {
 	switch {
+	case !c.cover(d):
+		return ""
 	case d.Type != string(format.Protobuf):
 		return d.Text
 	case c.query.Get("format") != "serialized":
@@ -90,6 +92,9 @@ func (c *call) getSchema() (outcome, error) {
 	d, err := c.definition()
 	if err != nil {
 		return outcome{}, err
+	}
+	if !c.cover(d) {
+		return outcome{}, errNoMemory
 	}
 	body := struct {
 		rules.Entry

@@ -2,58 +2,159 @@ package registry
 
 import (
 	"context"
+	"errors"
+	"net/http"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/catalog"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/rules"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 const (
-	// largeText is the size from which requests take turns, because parsing needs many times the memory of its text.
+	// largeText is the size from which a body is decoded within memory.Parsing.
 	largeText = 16 << 10
 	// maxBodyValues limits the JSON values of a body, each of which can take 200 bytes when it is decoded.
 	maxBodyValues = 100_000
+	// leastWork covers the values that a compatibility check validates. It also bounds the attempts that run at once.
+	leastWork = 4 << 20
+	// A response takes encodedCopies of a schema's text, whose every byte may need an escape, and decodedCopies of
+	// metadata, rules and configurations. Up to freeResponse it is not charged before it is built.
+	encodedCopies, decodedCopies, freeResponse = 8, 64, 128 << 10
 )
 
-var errOverworked = rules.Errorf(rules.TimedOut, "The schemas were not parsed and compared within %v: repeat the request, delete old "+
-	"versions, or use a compatibility level that is not transitive.", requestTimeout)
+var (
+	errOverworked = rules.Errorf(rules.TimedOut, "The schemas were not parsed and compared within %v: repeat the request, delete old "+
+		"versions, or use a compatibility level that is not transitive.", requestTimeout)
+	errNoMemory = rules.Errorf(http.StatusServiceUnavailable, "%v", memory.ErrFull)
+	errOutgrown = errors.New("the attempt needs more memory than it has reserved")
+)
 
-// work admits the parsing of one attempt. A small request can cause much of it, through references and earlier versions.
+// work holds memory for the parsing of one attempt. A small request can cause much of it, through references and earlier
+// versions. An attempt that outgrows its reservation starts again, so that it never waits while it keeps a parsed schema.
 type work struct {
-	ctx     context.Context
-	slots   chan struct{}
-	schemas *meta.Schemas
-	holding bool
-	err     error
+	ctx      context.Context
+	schemas  *meta.Schemas
+	reserved memory.Reservation
+	size     int // that reserved was asked for
+	first    int // the cost of the first schema, which the attempt keeps
+	wanted   int
+	err      error
 }
 
-// admit counts a definition with its references, as far as needed to know that it is large.
+// admit covers a definition, and its comparison with the first one.
 func (w *work) admit(d *meta.Schema) error {
-	const referenceBytes = 64 // ends a cycle of imported references
-	size := 0
-	for queue := []*meta.Schema{d}; len(queue) > 0 && size < largeText; queue = queue[1:] {
-		size += len(queue[0].Text)
-		for _, r := range queue[0].References {
-			if target := w.schemas.Referenced(queue[0], r); target != nil {
-				size, queue = size+referenceBytes, append(queue, target)
-			}
-		}
+	cost := catalog.Cost(w.schemas, d) + decodedCopies*(len(d.Metadata)+len(d.RuleSet))
+	need := w.first + cost + format.CheckCost(w.first, cost)
+	if w.first == 0 {
+		w.first = cost
 	}
-	return w.admitBytes(size)
+	return w.cover(need)
 }
 
-func (w *work) admitBytes(size int) error {
-	if size >= largeText && !w.holding && w.ctx.Err() == nil {
-		w.holding = acquire(w.ctx, w.slots) == nil
-	}
-	if w.ctx.Err() != nil {
+func (w *work) cover(need int) error {
+	switch {
+	case w.err != nil:
+	case w.ctx.Err() != nil:
 		w.err = errOverworked
+	case w.size >= min(need, memory.MaxDecoded()): // A reservation counts as no more than that.
+	case w.size > 0:
+		w.wanted, w.err = need, errOutgrown
+	default:
+		var err error
+		w.size = leastWork + 2*need // An earlier version is usually about as large.
+		if w.reserved, err = memory.Parsing.ReserveContext(w.ctx, w.size); err != nil {
+			w.err = errOverworked
+		}
 	}
 	return w.err
 }
 
-func (w *work) end() {
-	if w.holding {
-		<-w.slots
+// handle calls the route's handler on the current image.
+func (r *Registry) handle(ctx context.Context, c *call) (outcome, error) {
+	wanted := 0
+	if len(c.body) >= largeText {
+		wanted = format.ParseCost(format.Avro, string(c.body), nil)
+	}
+	for {
+		c.image = r.o.Image()
+		w := &work{ctx: ctx, schemas: c.image.Schemas()}
+		c.State = rules.State{Schemas: w.schemas, Compile: r.o.Catalog.Covered, Admit: w.admit, Following: r.o.Following(c.image)}
+		var out outcome
+		var err error
+		if c.coverSubject() && w.cover(wanted) == nil {
+			out, err = c.route.handle(c)
+		}
+		w.reserved.Release()
+		c.Compile, c.Admit = r.o.Catalog.For(ctx), nil
+		switch {
+		case c.response.full:
+			return outcome{}, errNoMemory
+		case w.err == nil:
+			return out, err
+		case !errors.Is(w.err, errOutgrown): // The rules took a schema that was not admitted for one that cannot be parsed.
+			return outcome{}, w.err
+		}
+		wanted = w.wanted
+	}
+}
+
+// response is what a request holds of memory.HTTP for the largest stored entry that it has read.
+type response struct {
+	covered int
+	full    bool
+}
+
+// coverBytes waits for n bytes. The response to a change is never dropped, because the client could not ask for it again.
+func (c *call) coverBytes(n int) bool {
+	if r, ctx := &c.response, c.http.Context(); n > max(r.covered, freeResponse) && !r.full && !c.submitted {
+		if r.full = memory.HoldFrom(ctx).Wait(ctx, n-r.covered) != nil; !r.full {
+			r.covered = n
+		}
+	}
+	return !c.response.full
+}
+
+// cover reports whether there is memory to put a definition into the response. Otherwise the request fails.
+func (c *call) cover(d *meta.Schema) bool {
+	return c.coverBytes(encodedCopies*len(d.Text) + decodedCopies*(len(d.Metadata)+len(d.RuleSet)))
+}
+
+// coverSubject covers what any handler may decode for the request's subject.
+func (c *call) coverSubject() bool {
+	context, _ := rules.Split(c.subject)
+	n := len(c.Schemas.Settings(c.subject).Config) + len(c.Schemas.Settings(rules.Qualify(context, "")).Config)
+	if latest, ok := c.Schemas.Latest(c.subject); ok {
+		d := c.Definition(latest)
+		n += len(d.Metadata) + len(d.RuleSet)
+	}
+	return c.coverBytes(decodedCopies * n)
+}
+
+// Entry is State.Entry within the memory budget.
+func (c *call) Entry(v meta.SubjectVersion) rules.Entry {
+	if !c.cover(c.Definition(v)) {
+		return rules.Entry{}
+	}
+	return c.State.Entry(v)
+}
+
+// takeTurn makes the changes to one subject run one after the other, so that they do not conflict at the controller.
+func (r *Registry) takeTurn(ctx context.Context, subject string) (done func(), err error) {
+	for mine := make(chan struct{}); ; {
+		other, taken := r.writing.LoadOrStore(subject, mine)
+		if !taken {
+			return func() {
+				r.writing.Delete(subject)
+				close(mine)
+			}, nil
+		}
+		select {
+		case <-other.(chan struct{}):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
 	}
 }
 

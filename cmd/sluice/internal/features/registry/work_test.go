@@ -1,31 +1,56 @@
 package registry
 
 import (
+	"math"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
-// TestLargeWorkTakesTurns sends small requests that need a large schema while other requests have all the turns.
-func TestLargeWorkTakesTurns(t *testing.T) {
+// TestParsingIsShared sends small requests that need a large schema while other requests of one user hold its part.
+func TestParsingIsShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker(t)
-		b.run(step{"POST /subjects/money/versions", schema(strings.Replace(money, "{", `{"doc":"`+strings.Repeat("x", largeText)+`",`, 1)), "200"})
-		for range cap(b.large) {
-			b.large <- struct{}{}
-		}
+		b.run(step{"POST /subjects/money/versions", schema(strings.Replace(money, "{", `{"doc":"`+strings.Repeat("x", 200<<10)+`",`, 1)), "200"})
+		held, _ := memory.Parsing.ReserveContext(b.as("admin").context(), math.MaxInt)
 		late := failure(50002, "not parsed and compared")
 		b.run(
 			step{"POST /subjects/p/versions", schema(priced, usesMoney), late},
 			step{"POST /compatibility/subjects/money/versions", schema(money), late},
-			step{"POST /subjects/money", schema(money), late},
-			step{"POST /subjects/small/versions", schema(money), "200"},
+			step{"GET /schemas/ids/1", "", "200"},
 		)
-		<-b.large
-		b.run(step{"POST /subjects/p/versions", schema(priced, usesMoney), "200"}, step{"POST /subjects/money", schema(money), failure(40403)})
+		b.as("other").run(step{"POST /subjects/p/versions", schema(priced, usesMoney), "200"}, step{"POST /subjects/money", schema(money), failure(40403)})
+		held.Release()
+		b.run(step{"POST /compatibility/subjects/money/versions", schema(money), `200 {"is_compatible":true`})
+		if n := memory.Parsing.Used(); n != 0 {
+			t.Errorf("%d bytes are still reserved", n)
+		}
+	})
+}
+
+func TestResponseIsChargedBeforeItIsBuilt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBroker(t)
+		b.run(step{"POST /subjects/s/versions", schema(`{"type":"record","name":"R","fields":[],"doc":"` + strings.Repeat("<", 100<<10) + `"}`), "200"})
+		for range 2 {
+			other := memory.HTTP.NewHold()
+			defer other.Release()
+			other.Set(math.MaxInt32)
+		}
+		for _, path := range []string{"/schemas", "/schemas/ids/1", "/schemas/ids/1/schema", "/subjects/s/versions/1", "/subjects/s/metadata"} {
+			hold, w := memory.HTTP.NewHold(), httptest.NewRecorder()
+			b.Handler(audit.Actor{}).ServeHTTP(w, httptest.NewRequestWithContext(memory.WithHold(t.Context(), hold), "GET", path, nil))
+			if w.Code != http.StatusServiceUnavailable || hold.Bytes() != 0 {
+				t.Errorf("%s: status %d, %d bytes held", path, w.Code, hold.Bytes())
+			}
+		}
 	})
 }
 

@@ -129,6 +129,14 @@ func (d *Decoder) load(ctx context.Context, ref field.Ref) (c *compiled, key dig
 		return nil, key, err
 	}
 	key = digestOf(definition)
+	if c = d.cache.get(key); c != nil {
+		return c, key, nil
+	}
+	reserved, err := definition.Reserve(ctx)
+	if err != nil {
+		return nil, key, err
+	}
+	defer reserved.Release()
 	c, err = d.cache.compile(key, definition)
 	return c, key, err
 }

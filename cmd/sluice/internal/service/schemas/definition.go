@@ -9,9 +9,6 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
-// parsedCopies estimates the memory for parsing a schema or a JSON value, as a multiple of its text.
-const parsedCopies = 32
-
 // Definition is a schema with the texts of its direct and indirect references.
 type Definition struct {
 	Type       format.Type
@@ -70,10 +67,7 @@ func (r *Registry) Resolve(ctx context.Context, s Schema) (d Definition, err err
 	return d, nil
 }
 
-// reserveParsing waits for the memory to parse text of a size.
-func reserveParsing(ctx context.Context, size int) (memory.Reservation, error) {
-	if size *= parsedCopies; size > 1<<20 {
-		return memory.LargeBatches.ReserveContext(ctx, size)
-	}
-	return memory.SmallBatches.ReserveContext(ctx, size)
+// Reserve waits for the memory to parse the schema.
+func (d Definition) Reserve(ctx context.Context) (memory.Reservation, error) {
+	return memory.Parsing.ReserveFor(ctx, format.ParseCost(d.Type, d.Text, d.References))
 }

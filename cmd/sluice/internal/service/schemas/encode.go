@@ -102,7 +102,7 @@ func (r *Registry) Encoder(ctx context.Context, topic string, c Choice) (*Encode
 	if err != nil {
 		return nil, fmt.Errorf("schema %d: %w", v.ID, err)
 	}
-	reserved, err := reserveParsing(ctx, d.Bytes())
+	reserved, err := d.Reserve(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +122,7 @@ func (e *Encoder) Encode(ctx context.Context, r *kgo.Record) error {
 	if *text == nil {
 		return nil
 	}
-	reserved, err := reserveParsing(ctx, len(*text))
+	reserved, err := Definition{Type: format.Avro, Text: string(*text)}.Reserve(ctx) // JSON takes as much as a schema of its size.
 	if err != nil {
 		return err
 	}

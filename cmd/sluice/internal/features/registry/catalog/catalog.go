@@ -5,10 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"sync"
+	"sync/atomic"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 // maxCacheBytes bounds the estimated memory of the cached schemas.
@@ -37,6 +40,7 @@ type entry struct {
 	key    key
 	bytes  int // guarded by Catalog.mu
 	once   sync.Once
+	parsed atomic.Bool
 	schema *format.Schema
 	err    error
 }
@@ -50,7 +54,7 @@ func New(image func() *meta.Image, refresh func(done func(error))) *Catalog {
 func (c *Catalog) Schemas() *meta.Schemas { return c.image().Schemas() }
 
 // Local returns the schema of the default context with an id, or if that is 0, the schema with a GUID. It includes
-// hidden definitions and never waits, so ErrUnknown may only mean that this broker lags.
+// hidden definitions and does not refresh, so ErrUnknown may only mean that this broker lags.
 func (c *Catalog) Local(id int32, guid format.GUID) (*format.Schema, error) {
 	s := c.Schemas()
 	d := s.ByID("", id)
@@ -74,14 +78,50 @@ func (c *Catalog) Find(ctx context.Context, id int32, guid format.GUID) (*format
 	return c.Local(id, guid)
 }
 
-// Compile returns the parsed form of a definition of s.
+// forReaders owns the parsing for filters and indexes, which serve many clients at once.
+var forReaders = memory.WithOwner(context.Background(), memory.OwnerOf("Broker:fields", netip.Addr{}))
+
+// Compile returns the parsed form of a definition of s. It returns memory.ErrFull if parsing finds no memory in time.
 func (c *Catalog) Compile(s *meta.Schemas, d *meta.Schema) (*format.Schema, error) {
+	return c.For(forReaders)(s, d)
+}
+
+// For returns Compile for the work of a request.
+func (c *Catalog) For(ctx context.Context) func(*meta.Schemas, *meta.Schema) (*format.Schema, error) {
+	return func(s *meta.Schemas, d *meta.Schema) (*format.Schema, error) {
+		if e := c.cached(key{d.Context, d.ID}); e != nil && e.parsed.Load() {
+			return e.schema, e.err
+		}
+		// Waiting within the entry would block callers that already hold memory.
+		reserved, err := memory.Parsing.ReserveFor(ctx, Cost(s, d))
+		if err != nil {
+			return nil, err
+		}
+		defer reserved.Release()
+		return c.Covered(s, d)
+	}
+}
+
+// Covered is Compile for a caller that holds the definition's Cost in memory.Parsing.
+func (c *Catalog) Covered(s *meta.Schemas, d *meta.Schema) (*format.Schema, error) {
 	e := c.entry(key{d.Context, d.ID})
 	e.once.Do(func() {
 		e.schema, e.err = Parse(s, d)
 		c.settle(e)
+		e.parsed.Store(true)
 	})
 	return e.schema, e.err
+}
+
+func (c *Catalog) cached(k key) *entry {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	element := c.entries[k]
+	if element == nil {
+		return nil
+	}
+	c.recent.MoveToFront(element)
+	return element.Value.(*entry)
 }
 
 func (c *Catalog) entry(k key) *entry {
@@ -128,12 +168,27 @@ func (c *Catalog) evict(element *list.Element) {
 // ErrMissingReference is wrapped by the error for a reference to a version that does not exist.
 var ErrMissingReference = errors.New("a referenced schema does not exist")
 
-// Parse parses a definition with its references in s, without the cache. The definition need not be registered.
+// Parse parses a definition with its references in s, without the cache. The definition need not be registered. The
+// caller must hold its Cost in memory.Parsing.
 func Parse(s *meta.Schemas, d *meta.Schema) (*format.Schema, error) {
 	t, err := format.ParseType(d.Type)
 	if err != nil {
 		return nil, err
 	}
+	references, err := referencesOf(s, d)
+	if err != nil {
+		return nil, err
+	}
+	return format.Parse(t, d.Text, references)
+}
+
+// Cost estimates the memory that Parse needs.
+func Cost(s *meta.Schemas, d *meta.Schema) int {
+	references, _ := referencesOf(s, d) // After an error nothing is parsed.
+	return format.ParseCost(format.Type(d.Type), d.Text, references)
+}
+
+func referencesOf(s *meta.Schemas, d *meta.Schema) ([]format.Reference, error) {
 	type visit struct {
 		name   string
 		schema *meta.Schema
@@ -155,5 +210,5 @@ func Parse(s *meta.Schemas, d *meta.Schema) (*format.Schema, error) {
 			references, queue = append(references, format.Reference{Name: r.Name, Text: target.Text}), append(queue, target)
 		}
 	}
-	return format.Parse(t, d.Text, references)
+	return references, nil
 }

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"net/netip"
 
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/replica/engine"
 )
@@ -55,7 +57,14 @@ func (s *Service) follow(ctx context.Context, img *meta.Image) error {
 	if err != nil {
 		return fmt.Errorf("read the followed topic %s at offset %d: %w", t.Name, from, err)
 	}
+	// What the records reference is unknown until they are replayed, so a step takes all that one owner may.
+	owner := memory.OwnerOf("Broker:follow", netip.Addr{})
+	reserved, err := memory.Parsing.ReserveFor(memory.WithOwner(ctx, owner), min(len(records), 1)*memory.MaxDecoded())
+	if err != nil {
+		return fmt.Errorf("parse the schemas of topic %s: %w", t.Name, err)
+	}
 	cmd := replay(img.Schemas(), records)
+	reserved.Release()
 	cmd.FollowedTopic, cmd.FollowedOffset = t.ID, int64(next)
 	id, stored := img.Schemas().Followed()
 	switch promoted := img.Mirrored(t.Name) == nil && s.env.Config.Layers().BrokerText(config.RegistryFollowKey) == ""; {

@@ -109,7 +109,7 @@ func (c *jsonCheck) narrower(path *fieldPath, keyword string) bool {
 func (c *jsonCheck) values(r *jsonschema.Schema, w jsonWriter, values []any, path *fieldPath) bool {
 	// validate returns a verdict only if the meter let the library run.
 	validate := func(s *jsonschema.Schema, anchored []*jsonschema.Schema, v any) (valid, invalid bool) {
-		budget := maxCheckSteps - c.steps
+		budget := min(maxCheckSteps-c.steps, 3*jsonFreeSteps) // bounds the errors that the library keeps
 		m := jsonMeter{anchored: anchored, steps: budget}
 		err := m.apply(s, v, 0)
 		if !c.spend(budget-m.steps, 0) || err != nil {

@@ -23,20 +23,6 @@ const (
 	jsonStepWork = 16
 )
 
-func (s *jsonSchema) validate(payload []byte) (work int, err error) {
-	d, err := parseDocument(payload, MaxDepth)
-	if err != nil {
-		return 0, fieldErrorf("%v", err)
-	}
-	value, budget := d.generic(), min(jsonFreeSteps+jsonStepsPerByte*len(payload), maxJSONSteps)
-	m := jsonMeter{anchored: s.anchored, steps: budget}
-	failure := m.apply(s.root, value, 0)
-	if work = jsonStepWork * (budget - max(m.steps, 0)); failure != nil {
-		return work, failure
-	}
-	return work, validateJSON(s.root, value)
-}
-
 func validateJSON(s *jsonschema.Schema, value any) (err error) {
 	defer recoverTo(&err)
 	err = s.Validate(value)

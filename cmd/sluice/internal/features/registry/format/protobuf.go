@@ -259,9 +259,10 @@ func checkDescriptorSize(file *descriptorpb.FileDescriptorProto) error {
 	})
 }
 
-// checkSourceDepth limits the nesting of option values. The compiler limits only the nesting of messages.
+// checkSourceDepth limits the nesting of option values, and the path in an option's name, which nests as well.
+// The compiler limits only the nesting of messages.
 func checkSourceDepth(text string) error {
-	for depth := 0; text != ""; {
+	for depth, path := 0, 0; text != ""; {
 		c, rest := text[0], text[1:]
 		switch {
 		case strings.HasPrefix(text, "//"):
@@ -282,6 +283,12 @@ func checkSourceDepth(text string) error {
 			}
 		case c == '}' || c == ']' || c == '>':
 			depth = max(depth-1, 0)
+		case c == '=' || c == ';' || c == ',' || c == ':':
+			path = 0
+		case c == '.':
+			if path++; path > MaxDepth {
+				return fmt.Errorf("a name in the schema has more than %d parts", MaxDepth)
+			}
 		}
 		text = rest
 	}

@@ -1,6 +1,7 @@
 package format
 
 import (
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -219,11 +220,16 @@ func (s *Schema) Validate(body []byte) error {
 // ValidateFrame checks the payload of a frame. An error in a field is a *FieldError. A valid Avro or Protobuf
 // payload is checked without allocating. work is the effort that the payload's size does not bound, in Avro values.
 func (s *Schema) ValidateFrame(f *Frame) (work int, err error) {
+	return s.ValidateWithin(context.Background(), f)
+}
+
+// ValidateWithin is ValidateFrame for a request. It returns memory.ErrFull if a JSON payload finds no memory in time.
+func (s *Schema) ValidateWithin(ctx context.Context, f *Frame) (work int, err error) {
 	switch s.typ {
 	case Avro:
 		return s.avro.validate(f.Body)
 	case JSON:
-		return s.json.validate(f.Body)
+		return s.json.validate(ctx, f.Body)
 	}
 	indexes, payload, err := f.Protobuf()
 	if err != nil {

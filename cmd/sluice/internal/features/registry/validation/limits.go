@@ -6,11 +6,15 @@ import (
 
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 // maxWork bounds the work of format.Schema.ValidateFrame for a batch. Each record has a budget of its own, but a small
 // compressed batch can hold millions of records.
 const maxWork = 1 << 28
+
+// pollWork is the work after which a validation checks that its client is still connected: a few milliseconds.
+const pollWork = 1 << 18
 
 var errTooMuchWork = errors.New("validating the batch takes too much work: send smaller batches, or simplify the schema")
 
@@ -53,10 +57,13 @@ func (b *Batch) weigh(d *meta.Schema, inKey bool, strategy config.SubjectStrateg
 		return nil
 	}
 	if u.others == nil {
-		u.others, u.bytes = make(map[*meta.Schema]bool), b.memoryOf(u.first)
+		if err := b.addMemory(u, u.first); err != nil {
+			return err
+		}
+		u.others = make(map[*meta.Schema]bool)
 	}
-	if u.bytes <= maxSchemaMemory {
-		u.bytes += b.memoryOf(d)
+	if err := b.addMemory(u, d); err != nil {
+		return err
 	}
 	if u.bytes > maxSchemaMemory && (b.Rules.Payload || strategy != config.TopicName || b.fieldsAreRead(inKey)) {
 		return fmt.Errorf("the schemas of the batch take more than %d MiB when parsed: send them in separate batches", maxSchemaMemory>>20)
@@ -65,10 +72,16 @@ func (b *Batch) weigh(d *meta.Schema, inKey bool, strategy config.SubjectStrateg
 	return nil
 }
 
-func (b *Batch) memoryOf(d *meta.Schema) int {
-	schema, err := b.Compile(b.Image.Schemas(), d)
-	if err != nil {
-		return 0
+// addMemory fails only for lack of memory. A schema that cannot be parsed takes none.
+func (b *Batch) addMemory(u *usedSchemas, d *meta.Schema) error {
+	if u.bytes > maxSchemaMemory {
+		return nil
 	}
-	return schema.MemoryBytes()
+	schema, err := b.Compile(b.Image.Schemas(), d)
+	if err == nil {
+		u.bytes += schema.MemoryBytes()
+	} else if errors.Is(err, memory.ErrFull) {
+		return err
+	}
+	return nil
 }

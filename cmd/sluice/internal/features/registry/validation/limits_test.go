@@ -23,7 +23,7 @@ func TestRecordsShareTheWorkOfABatch(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b := Batch{
+		b := Batch{Request: t.Context(),
 			Rules: config.Validation{Value: config.TopicName, Payload: true}, work: maxWork - 10_000,
 			accepted: []accepted{{ref: field.Ref{ID: 1}, schema: schema}},
 		}

@@ -2,6 +2,7 @@ package validation
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -23,6 +24,8 @@ type Batch struct {
 	Rules   config.Validation
 	Image   *meta.Image
 	Compile Compile
+	// Request owns the memory for the validation of payloads, which ends with it.
+	Request context.Context
 
 	// Unregistered is set when a record is rejected that a newer state of the registry might accept.
 	Unregistered bool
@@ -30,7 +33,7 @@ type Batch struct {
 	accepted     []accepted
 	inline       [2]accepted
 	keys, values usedSchemas
-	work         int
+	work, polled int
 }
 
 // accepted is a schema that an earlier record of the batch has used.
@@ -96,7 +99,12 @@ func (b *Batch) part(r *batch.Record, inKey bool) error {
 	if b.work > maxWork {
 		return errTooMuchWork
 	}
-	work, err := validatePayload(a.schema, &frame)
+	if b.work-b.polled > pollWork {
+		if b.polled = b.work; b.Request.Err() != nil {
+			return memory.ErrFull
+		}
+	}
+	work, err := a.schema.ValidateWithin(b.Request, &frame)
 	if b.work += work; err != nil {
 		return fmt.Errorf("schema %v: %w", a.ref, err)
 	}
@@ -196,7 +204,7 @@ func (b *Batch) compile(ref field.Ref) (*format.Schema, error) {
 	}
 	schema, err := b.Compile(b.Image.Schemas(), definition)
 	if err != nil {
-		b.Unregistered = true // a reference may be missing
+		b.Unregistered = b.Unregistered || !errors.Is(err, memory.ErrFull) // a reference may be missing
 		return nil, fmt.Errorf("schema %v cannot be parsed: %w", ref, err)
 	}
 	return schema, nil
@@ -205,27 +213,4 @@ func (b *Batch) compile(ref field.Ref) (*format.Schema, error) {
 func (b *Batch) unregistered(ref field.Ref, where string) error {
 	b.Unregistered = true
 	return fmt.Errorf("schema %v is not registered%s, or was deleted", ref, where)
-}
-
-// The memory that a JSON document takes while it is validated, for each of its bytes and each of its values.
-const (
-	jsonByteCost  = 4
-	jsonValueCost = 400
-)
-
-func validatePayload(schema *format.Schema, frame *format.Frame) (work int, err error) {
-	if schema.Type() == format.JSON { // the other formats are checked in place
-		values := 1
-		for _, separator := range [...]string{",", "[", "{"} {
-			values += bytes.Count(frame.Body, []byte(separator))
-		}
-		need := jsonByteCost*len(frame.Body) + jsonValueCost*values
-		if need > memory.MaxDecoded() {
-			return 0, fmt.Errorf("validating this JSON document takes about %d MiB, and the limit is %d MiB; raise sluice.memory.limit.bytes",
-				need>>20, memory.MaxDecoded()>>20)
-		}
-		reserved := memory.Documents.Reserve(need)
-		defer reserved.Release()
-	}
-	return schema.ValidateFrame(frame)
 }
