@@ -103,8 +103,6 @@ func (c *collector) collect(s *sink) {
 	c.collectPeers(s)
 	c.collectRequests(s)
 	c.collectShares(s)
-	c.collectMirrors(s)
-	c.collectObjectStorage(s)
 	c.Broker.Features.Collect(s.set)
 	c.collectQuotas(s)
 	c.collectLogins(s)

@@ -182,32 +182,6 @@ var brokerFamilies = []Family{
 	{"sluice_peer_lag_bytes", Gauge, "The peer's lag in bytes, over the partitions that this broker leads.", byNode},
 	{"sluice_peer_lag_seconds", Gauge, "Time since the peer was last caught up on every partition that this broker leads.", byNode},
 
-	// Object storage, if sluice.remote.url is set.
-	{"kafka_server_brokertopicmetrics_remotecopyrequests_total", Counter, "Uploads of objects and manifests.", nil},
-	{"kafka_server_brokertopicmetrics_remotecopybytes_total", Counter, "Bytes uploaded to object storage.", nil},
-	{"kafka_server_brokertopicmetrics_remotecopyerrors_total", Counter, "Uploads that failed.", nil},
-	{"kafka_server_brokertopicmetrics_remotefetchrequests_total", Counter, "Downloads for reads of records.", nil},
-	{"kafka_server_brokertopicmetrics_remotefetchbytes_total", Counter, "Bytes downloaded for reads of records.", nil},
-	{"kafka_server_brokertopicmetrics_remotefetcherrors_total", Counter, "Downloads that failed.", nil},
-	{"kafka_server_brokertopicmetrics_remotedeleterequests_total", Counter, "Deletions of a partition's obsolete objects.", nil},
-	{"kafka_server_brokertopicmetrics_remotedeleteerrors_total", Counter, "Deletions that failed.", nil},
-	{"kafka_server_brokertopicmetrics_remotelogsizebytes", Gauge, "Size in object storage of the led partitions.", byTopic},
-	{"kafka_server_brokertopicmetrics_remotecopylagbytes", Gauge, "Bytes of the led partitions that are not uploaded.", byTopic},
-	{"sluice_remote_local_bytes", Gauge, "Size on this broker's disk of the led partitions of a tiered topic.", byTopic},
-	{"sluice_remote_pending_oldest_seconds", Gauge, "Age of the oldest record that is not uploaded; 0 while uploads are paused.", byTopic},
-	{"sluice_remote_partitions_failing", Gauge, "Led partitions with stopped uploads, a stale backup or a bad object.", byTopic},
-	{"sluice_remote_bad_objects", Gauge, "Missing or corrupt objects that this broker's reads have found.", nil},
-	{"sluice_remote_owned", Gauge, "1 while this broker reaches the store and may write to it.", nil},
-	{"sluice_remote_upload_interval_seconds", Gauge, "The value of sluice.remote.upload.interval.ms.", nil},
-	{"sluice_remote_backup_age_seconds", Gauge, "Time since the last backup of the metadata, at most since this broker's start.", nil},
-	{"sluice_remote_cache_bytes", Gauge, "Size of the memory cache for chunks, and of the disk cache for key filters.", []string{"cache"}},
-
-	// Mirrors. The leader of a partition reports it.
-	{"sluice_mirror_lag_records", Gauge, "Offsets between the local high watermark and the source's, as last seen.", byMirrorPartition},
-	{"sluice_mirror_partition_failing", Gauge, "1 while the partition is stopped or cannot reach its source; its lag is then out of date.", byMirrorPartition},
-	{"sluice_mirror_problems", Gauge, "Topics, groups and ACL sets that this broker fails to copy.", byMirror},
-	{"sluice_mirror_fetched_bytes_total", Counter, "Bytes of record batches that this broker has fetched from the source.", byMirror},
-
 	// Share groups, from the leader of each partition.
 	{"sluice_share_backlog_records", Gauge, "Offsets that the share group has not finished, including delayed and in-flight records.", bySharePartition},
 	{"sluice_share_in_flight_records", Gauge, "Records that members have acquired and not acknowledged.", bySharePartition},

@@ -10,16 +10,19 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/backup"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/ownership"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/mirror"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/remoteadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/gate"
+	"github.com/sluicelog/sluice/log/remote"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/view"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -43,12 +46,9 @@ type Broker struct {
 	metadataTerm uint64 // before this start
 	partitions   *partitionSet
 	coordinators coordinators
-	backups      atomic.Pointer[backup.Service]
 	closing      atomic.Pointer[string]
-	objects      objectStorage
+	objects      objects.Storage
 	fields       *registry.Fields
-	guard        *ownership.Guard // nil without object storage
-	ownership    atomic.Pointer[ownership.Service]
 }
 
 // New returns a broker with nothing open. Call Recover, OpenMetadata and Start in that order, and Close at any point
@@ -61,9 +61,7 @@ func New(o Options) *Broker {
 	}
 	b.partitions, b.fields = newPartitionSet(b), registry.NewFields(o.Clock)
 	b.parts.Add("schema fields", b.fields)
-	if o.Bucket != nil {
-		b.guard = ownership.NewGuard(o.Bucket, o.Clock)
-	}
+	b.parts.Add("object storage", &b.objects)
 	b.Gate = gate.New(b.o.Logger, b.partitions.unconfirmed.Load)
 	if o.Cluster != nil {
 		b.peers = newPeers(b)
@@ -85,7 +83,10 @@ func (b *Broker) Recover() error {
 	if o.WALBytes = cfg.WALBytes; o.WALBytes == 0 {
 		o.WALBytes = -1 // disabled
 	}
-	b.attachBucket(&o)
+	if b.o.Bucket != nil {
+		level := func() feature.Level { return b.Controller.Image().FeatureLevel() }
+		b.objects.Attach(b.o.Bucket, &o, b.o.Config, level, b.o.scheduler())
+	}
 	if b.o.TuneStore != nil {
 		b.o.TuneStore(&o)
 	}
@@ -131,7 +132,6 @@ func (b *Broker) Start() error {
 	if err := b.finishDeletions(); err != nil {
 		return fmt.Errorf("finish deletions: %w", err)
 	}
-	b.startOwnership()
 	self := b.Controller.NodeID()
 	b.API = &api.Broker{
 		Engine: b.Engine, Controller: b.Controller, Config: b.o.Config, PIDs: pid.New(b.Controller, self),
@@ -161,7 +161,6 @@ func (b *Broker) Start() error {
 		b.API.Peers, b.API.Stream = clientPeers{b.peers.member}, b.Peers.OpenStream
 		b.API.Leads = b.peers.member.Leads
 	}
-	b.startTiering()
 	b.startFeatures(host.BeforePartitions)
 	schemas := host.Find[*registry.Part](&b.parts)
 	b.API.Registry, b.API.Schemas, b.API.Fields = schemas.API, schemas.Catalog, b.fields.Resolver
@@ -171,16 +170,12 @@ func (b *Broker) Start() error {
 		b.o.Logger.Warn("failed to record the recovery from a power loss; the next start aborts open transactions again", "error", err)
 	}
 	b.startFeatures(host.AfterCoordinators)
-	b.startMirrors()
-	b.startBackups()
-	b.API.Remote = b.newRemoteAdmin()
+	b.API.Mirrors, b.API.Remote = host.Find[*mirror.Service](&b.parts), host.Find[*remoteadmin.Service](&b.parts)
+	b.API.Backups = b.objects.Backups.Load()
 	b.API.Start()
 	b.Peers.HandleStream(api.MethodFind, func(ctx context.Context, _ kafkaproto.NodeID, body []byte) (io.ReadCloser, error) {
 		return b.API.StreamFound(ctx, body)
 	})
-	if b.peers != nil {
-		b.peers.handlers.Store(b.API)
-	}
 	return nil
 }
 
@@ -202,7 +197,9 @@ func (b *Broker) applySettings() {
 	b.Engine.SetFetchRate(cfg.FetchRate)
 	b.Engine.SetLeaderRebalance(cfg.LeaderRebalance)
 	b.Store.SetCleaner(cleanerOptions(cfg))
-	b.objects.applySettings(&cfg.Remote)
+	if r := b.objects.Reader; r != nil {
+		r.SetLimits(remote.Limits{FetchBytesPerSec: cfg.Remote.FetchRate, IndexCacheBytes: cfg.Remote.IndexCacheBytes})
+	}
 	if b.o.OnSettings != nil {
 		b.o.OnSettings()
 	}
@@ -225,13 +222,7 @@ func (b *Broker) StopCoordinators() {
 	defer b.closing.Store(nil)
 	b.closing.Store(new("partitions that are being opened"))
 	b.partitions.retry.close()
-	b.closing.Store(new("uploads"))
-	b.Tiering().Close()
-	b.objects.confirmer.Close()
-	b.stopBackups()
-	b.stopMirrors()
 	b.parts.Close(func(name string) { b.closing.Store(&name) })
-	b.stopOwnership()
 	b.closing.Store(new("requests of other brokers"))
 	b.handlers.Close()
 	for _, c := range slices.Backward(b.coordinators.take()) {
@@ -271,8 +262,10 @@ func (b *Broker) Close() error {
 	if b.Store != nil {
 		closePart("the data directory", b.Store.Close)
 	}
-	b.closing.Store(new("downloads"))
-	b.objects.closeReader()
+	if r := b.objects.Reader; r != nil {
+		b.closing.Store(new("downloads"))
+		r.Close()
+	}
 	return errors.Join(errs...)
 }
 

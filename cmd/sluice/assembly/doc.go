@@ -4,8 +4,8 @@
 //
 //	Recover          store
 //	OpenMetadata     member (in a cluster) ► engine ► controller
-//	Start            pending deletions ► uploader ► partitions ► coordinators ► acked retention ► mirrors ► request handlers
-//	StopCoordinators retries, uploader, mirrors, acked retention, coordinators in reverse order
+//	Start            pending deletions ► early features ► partitions ► coordinators ► other features ► request handlers
+//	StopCoordinators retries, then features and coordinators in reverse order
 //	Close            controller ► transport ► engine ► views ► store
 //
 // To add a coordinator, add a row to coordinatorTable. To pass a new setting to open partitions, extend

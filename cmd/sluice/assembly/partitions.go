@@ -65,7 +65,7 @@ func (s *partitionSet) imageChanged(old, img *meta.Image) {
 		deleted = nil // the next restore after a cancelled one has the same topic ids
 	}
 	if old.Restoring() && !img.Restoring() && img.Restore() != nil {
-		b.stopSeeding()
+		b.objects.StopSeeding()
 		specs = s.configureAll()
 	}
 	// Delete first: a new topic may have the name of a deleted one.

@@ -10,11 +10,7 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 
-	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/heal"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/features/mirror"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/backup"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/remoteadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/balancer"
 	"github.com/sluicelog/sluice/controller/placement"
@@ -23,8 +19,6 @@ import (
 	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/replica/member"
 )
-
-var errNotRunning = host.ErrNotRunning
 
 // peers holds the parts that only a broker in a cluster has. Requests from other brokers arrive while the broker is
 // still starting, so the parts that serve them are published atomically.
@@ -35,7 +29,6 @@ type peers struct {
 	balancer *balancer.Balancer // set by Start
 
 	controller atomic.Pointer[quorum.Controller]
-	handlers   atomic.Pointer[api.Broker]
 }
 
 func newPeers(b *Broker) *peers { return &peers{Cluster: *b.o.Cluster, b: b} }
@@ -160,10 +153,7 @@ func (c *peers) placed(p *engine.Partition, on []engine.Replica) {
 }
 
 func (c *peers) calls() map[uint16]member.Call {
-	calls := map[uint16]member.Call{
-		methodFinding:      c.b.handleFinding,
-		remoteadmin.Method: c.serveRemoteAdmin,
-	}
+	calls := map[uint16]member.Call{}
 	for _, method := range []uint16{quorum.MethodCommand, quorum.MethodFound, quorum.MethodJoin, quorum.MethodQuorum} {
 		calls[method] = func(ctx context.Context, from kafkaproto.NodeID, body []byte) ([]byte, error) {
 			if ctl := c.controller.Load(); ctl != nil {
@@ -172,7 +162,7 @@ func (c *peers) calls() map[uint16]member.Call {
 			if c.Bootstrap != nil {
 				return c.Bootstrap.HandleCall(ctx, from, method, body)
 			}
-			return nil, errNotRunning
+			return nil, host.ErrNotRunning
 		}
 	}
 	maps.Copy(calls, c.Calls)
@@ -181,13 +171,11 @@ func (c *peers) calls() map[uint16]member.Call {
 
 func (c *peers) streams() map[uint16]member.Stream {
 	return map[uint16]member.Stream{
-		mirror.Method: c.serveMirrors,
-		backup.Method: c.serveBackups,
 		quorum.MethodImage: func(ctx context.Context, from kafkaproto.NodeID, body []byte) (io.ReadCloser, error) {
 			if ctl := c.controller.Load(); ctl != nil {
 				return ctl.HandleStream(ctx, from, quorum.MethodImage, body)
 			}
-			return nil, errNotRunning
+			return nil, host.ErrNotRunning
 		},
 	}
 }

@@ -3,6 +3,8 @@ package features
 import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/acked"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/heal"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/mirror"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/changelog"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
@@ -10,8 +12,11 @@ import (
 
 // All lists the features in the order in which they start and subscribe to the metadata. They stop in reverse order.
 var All = []host.Feature{
+	objects.Uploads,
 	heal.Feature,
 	registry.Feature,
 	acked.Feature,
 	changelog.Feature,
+	mirror.Feature,
+	objects.Backups,
 }

@@ -89,10 +89,10 @@ func (m Method[Q, R]) Call(ctx context.Context, p *Peers, to kafkaproto.NodeID, 
 	ctx, cancel := task.WithTimeout(ctx, p.net.Clock, m.Timeout)
 	defer cancel()
 	switch remote := to != p.Self(); {
-	case remote && m.StreamLimit > 0:
-		body, err = m.stream(ctx, p, to, body)
 	case remote && p.net.Ask != nil:
 		body, err = task.Await(ctx, func(done func([]byte, error)) { p.net.Ask(to, m.ID, body, done) })
+	case remote && m.StreamLimit > 0:
+		body, err = m.stream(ctx, p, to, body)
 	default:
 		body, err = p.Call(ctx, to, m.ID, body)
 	}

@@ -54,6 +54,8 @@ type task struct {
 	begun bool
 	// skipped is the last offsets that the source's acked retention deleted before they were copied.
 	skipped bounds
+	// copiedAt is when a fetch last succeeded or the task began, by the monotonic clock.
+	copiedAt time.Duration
 	progress
 }
 
@@ -67,8 +69,7 @@ type progress struct {
 
 // copier assigns the mirrored partitions that this broker leads to one fetcher for each source broker.
 type copier struct {
-	r        *runner
-	fetching sync.WaitGroup
+	r *runner
 
 	mu       sync.Mutex
 	tasks    map[*engine.Partition]*task
@@ -80,7 +81,6 @@ type copier struct {
 func newCopier(r *runner) *copier { return &copier{r: r, fetchers: make(map[int32]bool)} }
 
 func (c *copier) run(ctx context.Context) {
-	defer c.fetching.Wait()
 	for due := time.Duration(0); c.r.sleep(ctx, scanInterval); {
 		img := c.r.image.Load()
 		m := img.Mirror(c.r.name)
@@ -103,7 +103,7 @@ func (c *copier) scan(img *meta.Image, m *meta.Mirror) (tasks []*task, added boo
 	for _, p := range led {
 		t := c.tasks[p]
 		if old, epoch := t, p.LeaderEpoch(); t == nil || t.epoch != epoch || t.mirror.Version != m.Version {
-			t, added = &task{p: p, epoch: epoch, mirror: m}, true
+			t, added = &task{p: p, epoch: epoch, mirror: m, copiedAt: c.r.o.Clock.Steady()}, true
 			if old != nil {
 				t.source, t.seenMs, t.begun, t.skipped = old.source, old.seenMs, old.begun, old.skipped
 				t.horizon = horizon{reached: old.horizon.reached, pending: slices.Clone(old.horizon.pending)}
@@ -161,7 +161,7 @@ func storeProgress[T any](ctx context.Context, r *runner, img *meta.Image, m *me
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
 	for topics := range slices.Chunk(slices.Sorted(maps.Keys(due)), perRequest) {
-		inParallel(topics, func(topic string, _ *notes) {
+		inParallel(ctx, topics, func(topic string, _ *notes) {
 			cmd := meta.SyncMirror{Mirror: m.Name, Version: m.Version, Topic: topic, LocalID: img.Topic(topic).ID}
 			set(&cmd, due[topic])
 			_, _ = r.submit(ctx, cmd)
@@ -201,7 +201,7 @@ func (c *copier) assign(ctx context.Context, t *task, to *route, err error) {
 	default:
 		if t.route = to; !c.fetchers[to.broker] {
 			c.fetchers[to.broker] = true
-			c.fetching.Go(func() { c.fetchFrom(ctx, to.broker) })
+			c.r.o.Tasks.Go(func(context.Context) { c.fetchFrom(ctx, to.broker) })
 		}
 	}
 }

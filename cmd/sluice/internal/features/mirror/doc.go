@@ -24,5 +24,5 @@
 //	    sluice.mirror.wide.acls is set.
 //
 // A broker runs three goroutines for each mirror that is not promoted, and one for each source broker that it fetches
-// from. Service.Close waits for them. They block on the network, so the simulator runs no mirrors.
+// from. The feature's task group waits for them. They block on the network, so the simulator runs no mirrors.
 package mirror

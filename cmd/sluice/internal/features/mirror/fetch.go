@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	async "github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -185,8 +186,7 @@ func (c *copier) fetch(ctx context.Context, broker int32, tasks []*task, budget 
 }
 
 func awaitCommit(ctx context.Context, p *engine.Partition, end kafkaproto.Offset) error {
-	failure, err := await(ctx, func(reply func(error)) { p.WhenCommitted(end, reply) })
-	return cmp.Or(err, failure)
+	return async.AwaitErr(ctx, func(done func(error)) { p.WhenCommitted(end, done) })
 }
 
 // take appends one partition's part of a response.
@@ -235,6 +235,7 @@ func (c *copier) take(ctx context.Context, t *task, part *kmsg.FetchResponseTopi
 		c.r.log.Info("skipped offsets that the source's acked retention had deleted", "partition", t.p.TP().String(),
 			"offsets", fmt.Sprintf("%d to %d", t.settle, to-1))
 	}
+	t.copiedAt = c.r.o.Clock.Steady()
 	t.progress = progress{verified: true, source: source, seenMs: clock.Millis(c.r.o.Clock.Now())}
 	return nil
 }

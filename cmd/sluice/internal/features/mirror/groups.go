@@ -149,7 +149,7 @@ func (r *runner) syncGroups(ctx context.Context, m *meta.Mirror, shards []int32,
 	r.groups.mu.Unlock()
 	for ids := range slices.Chunk(slices.Sorted(maps.Keys(c.groups)), perRequest) {
 		found.fail(gapSource, "", "", c.describeSettings(ctx, ids))
-		found = append(found, inParallel(ids, func(id string, found *notes) {
+		found = append(found, inParallel(ctx, ids, func(id string, found *notes) {
 			found.fail(gapPositions, "", id, c.copyGroup(ctx, c.groups[id], found))
 		})...)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/history"
+	async "github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/salvage"
 )
 
@@ -83,7 +84,7 @@ func (c committedOffsets) cutToSource(ctx context.Context, all positions, epochs
 }
 
 func (c committedOffsets) readLocal(ctx context.Context, id string) (positions, error) {
-	stored, err := awaitResult(ctx, func(done func(map[kafkaproto.TopicPartition]group.Position, error)) { c.r.o.Groups.Positions(id, done) })
+	stored, err := async.Await(ctx, func(done func(map[kafkaproto.TopicPartition]group.Position, error)) { c.r.o.Groups.Positions(id, done) })
 	all := make(positions, len(stored))
 	for tp, p := range stored {
 		local := groupPosition{offset: int64(p.Offset), metadata: p.Metadata}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/groupstore"
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -28,7 +29,7 @@ func (c *groupCopy) listLocal(ctx context.Context, shards []int32) (all []kmsg.L
 		return nil, nil
 	}
 	err = c.retry(ctx, func() error {
-		resp, err := await(ctx, func(reply func(*kmsg.ListGroupsResponse)) { c.r.o.Groups.List(kmsg.NewPtrListGroupsRequest(), reply) })
+		resp, err := groupstore.Await(ctx, func(reply func(*kmsg.ListGroupsResponse)) { c.r.o.Groups.List(kmsg.NewPtrListGroupsRequest(), reply) })
 		if err != nil {
 			return err
 		}
@@ -46,7 +47,7 @@ func (c *groupCopy) listLocal(ctx context.Context, shards []int32) (all []kmsg.L
 // checkUnmatched reports the local positions for which the source has none. The source's groups must have been read.
 func (c *groupCopy) checkUnmatched(ctx context.Context, local []kmsg.ListGroupsResponseGroup) (found notes) {
 	for chunk := range slices.Chunk(local, perRequest) {
-		found = append(found, inParallel(chunk, func(here kmsg.ListGroupsResponseGroup, found *notes) {
+		found = append(found, inParallel(ctx, chunk, func(here kmsg.ListGroupsResponseGroup, found *notes) {
 			g, known := c.groups[here.Group]
 			if g = cmp.Or(g, new(sourceGroup)); g.unread {
 				return

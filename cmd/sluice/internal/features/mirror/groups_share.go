@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host/groupstore"
 	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
+	async "github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // startOffsets is the protocol of share groups. It does not expose the acknowledgements above a start offset.
@@ -98,7 +99,7 @@ func (c startOffsets) describe(ctx context.Context, id string) (all map[kafkapro
 }
 
 func (c startOffsets) readLocal(ctx context.Context, id string) (positions, error) {
-	stored, err := awaitResult(ctx, func(done func(map[kafkaproto.PartitionID]share.Position, error)) { c.r.o.Shares.Positions(id, done) })
+	stored, err := async.Await(ctx, func(done func(map[kafkaproto.PartitionID]share.Position, error)) { c.r.o.Shares.Positions(id, done) })
 	all := make(positions, len(stored))
 	for partition, p := range stored {
 		local := groupPosition{offset: int64(p.Start), writer: bySeekOrCopy}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -32,8 +33,14 @@ func rejectf(format string, args ...any) error {
 }
 
 // Handle executes a request that the caller has authorized. It blocks.
-func (s *Service) Handle(actor audit.Actor, req *mirrors.Request) ([]mirrors.Status, error) {
-	ctx, cancel := context.WithTimeout(s.ctx, requestTimeout)
+func (s *Service) Handle(actor audit.Actor, req *mirrors.Request) (all []mirrors.Status, err error) {
+	err = host.ErrNotRunning
+	s.o.Tasks.Run(context.Background(), func(ctx context.Context) { all, err = s.handle(ctx, actor, req) })
+	return all, err
+}
+
+func (s *Service) handle(ctx context.Context, actor audit.Actor, req *mirrors.Request) ([]mirrors.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if size := len(req.AppendTo(nil)); size > maxRequestBytes {
 		return nil, invalidf("the request has %d bytes and the limit is %d", size, maxRequestBytes)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -65,7 +66,9 @@ func (s *Service) promote(ctx context.Context, m *meta.Mirror, req *mirrors.Requ
 		return s.status(ctx, now, nil), nil
 	}
 	if m.State == mirrors.Active && p.m.State == mirrors.Paused {
-		if failure := p.enter(s.ctx, mirrors.Active); failure != nil {
+		failure := host.ErrNotRunning
+		s.o.Tasks.Run(context.WithoutCancel(ctx), func(ctx context.Context) { failure = p.enter(ctx, mirrors.Active) })
+		if failure != nil {
 			err = rejectf("%s; the mirror may still be paused", textOf(cmp.Or(err, failure)))
 		}
 	}

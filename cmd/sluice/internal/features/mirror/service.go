@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"io"
 	"log/slog"
 	"reflect"
 	"sync"
@@ -13,18 +12,13 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/host/groupstore"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/acl"
-	"github.com/sluicelog/sluice/controller/config"
-	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
-	"github.com/sluicelog/sluice/controller/quorum"
-	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
-	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+	async "github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/replica/engine"
-	"github.com/sluicelog/sluice/txn/pid"
 )
 
 const (
@@ -38,39 +32,16 @@ const (
 	requestTimeout = mirrors.TimeoutMillis * time.Millisecond
 )
 
-// Options are the parts of the broker that mirrors use.
-type Options struct {
-	Clock      clock.Clock
-	Logger     *slog.Logger
-	Config     *config.Resolver
-	Engine     *engine.Engine
-	Controller *quorum.Controller
-	Groups     *group.Service
-	Shares     *share.Service
-	Authorizer *authz.Authorizer // nil if ACLs are not enforced
-	Audit      *audit.Log
-	// AuthorizeGroupChange checks a change of a group's settings as if the owner had requested it.
-	AuthorizeGroupChange func(owner audit.Actor, change meta.AlterResource) (meta.AlterResource, error)
-	ProducerIDs          *pid.Allocator
-	// EnsureTopic creates an internal topic unless it exists.
-	EnsureTopic func(name string) error
-	// Up and Stream reach the other brokers. They are nil on a single-node broker.
-	Up     func(kafkaproto.NodeID) bool
-	Stream func(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) (io.ReadCloser, error)
-}
-
 // Service does one broker's share of the work of all mirrors.
 type Service struct {
-	o      Options
-	ctx    context.Context
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-	image  atomic.Pointer[meta.Image] // the engine and the handlers have applied it
+	o     *host.Env
+	image atomic.Pointer[meta.Image] // the engine and the handlers have applied it
 	// appending is read-locked from the check of a mirror's version to the end of the append (M5).
 	appending sync.RWMutex
 
 	mu      sync.Mutex
 	runners map[string]*runner
+	closed  bool
 }
 
 // runner is one mirror on this broker, for one set of connection settings.
@@ -87,27 +58,32 @@ type runner struct {
 	topicNotes, groupNotes noteBoard
 }
 
-// Start returns a service that follows the metadata. It must subscribe after the engine and the handlers.
-func Start(o Options) *Service {
-	s := &Service{o: o, runners: make(map[string]*runner)}
-	s.ctx, s.cancel = context.WithCancel(context.Background())
-	o.Controller.Subscribe(s.imageChanged)
+// Feature must start after the engine and the handlers have subscribed to the metadata.
+var Feature = host.Feature{Name: "mirrors", Metrics: metrics, Start: start}
+
+func start(env *host.Env) host.Part {
+	env.Logger = env.Logger.With("component", "mirror")
+	s := &Service{o: env, runners: make(map[string]*runner)}
+	env.Controller.Subscribe(s.imageChanged)
+	method.Handle(env.Peers, s.respond)
 	return s
 }
 
-// Close stops all mirrors on this broker and fails the requests in progress.
+// Close cancels the tasks of all mirrors on this broker.
 func (s *Service) Close() {
 	s.mu.Lock()
-	s.cancel()
-	s.mu.Unlock()
-	s.wg.Wait()
+	defer s.mu.Unlock()
+	s.closed = true
+	for _, r := range s.runners {
+		r.stop()
+	}
 }
 
 func (s *Service) imageChanged(_, img *meta.Image) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if img.NextProducerID() >= meta.MirrorProducerIDs {
-		s.o.ProducerIDs.SkipBelow(meta.MirrorProducerIDs)
+		s.o.PIDs.SkipBelow(meta.MirrorProducerIDs)
 	}
 	s.image.Store(img)
 	for name, r := range s.runners {
@@ -117,7 +93,7 @@ func (s *Service) imageChanged(_, img *meta.Image) {
 		}
 	}
 	for m := range img.Mirrors() {
-		if m.State != mirrors.Promoted && s.runners[m.Name] == nil && s.ctx.Err() == nil {
+		if m.State != mirrors.Promoted && s.runners[m.Name] == nil && !s.closed {
 			s.startLocked(m)
 		}
 	}
@@ -130,13 +106,13 @@ func (s *Service) startLocked(m *meta.Mirror) {
 		r.log.Error("the mirror cannot start; replace its connection settings with sluice mirror alter", "error", err)
 		return
 	}
-	ctx, stop := context.WithCancel(s.ctx)
+	ctx, stop := context.WithCancel(context.Background())
 	r.stop, r.copier, s.runners[m.Name] = stop, newCopier(r), r
-	s.wg.Go(func() {
+	s.o.Tasks.Go(func(context.Context) {
 		defer r.source.Close()
 		r.copier.run(ctx)
 	})
-	s.wg.Go(func() {
+	s.o.Tasks.Go(func(context.Context) {
 		r.repeat(ctx, &r.topicNotes, func(ctx context.Context, m *meta.Mirror) notes {
 			if !s.o.Controller.Leadership().Leading {
 				return nil
@@ -144,7 +120,7 @@ func (s *Service) startLocked(m *meta.Mirror) {
 			return r.syncMetadata(ctx, m)
 		})
 	})
-	s.wg.Go(func() {
+	s.o.Tasks.Go(func(context.Context) {
 		r.repeat(ctx, &r.groupNotes, func(ctx context.Context, m *meta.Mirror) notes {
 			return append(r.syncGroups(ctx, m, r.ledShards(), false), r.checkProducerIDs(ctx, m)...)
 		})
@@ -183,26 +159,12 @@ func (s *Service) isCurrent(m *meta.Mirror) bool {
 
 // sleep waits for d and reports whether ctx is still alive.
 func (s *Service) sleep(ctx context.Context, d time.Duration) bool {
-	timed, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer s.o.Clock.AfterFunc(d, cancel).Stop()
-	<-timed.Done()
-	return ctx.Err() == nil
-}
-
-// await turns a call with a callback into a blocking one.
-func await[T any](ctx context.Context, start func(reply func(T))) (result T, err error) {
-	return groupstore.Await(ctx, start)
-}
-
-// awaitResult is await for a call that can fail.
-func awaitResult[T any](ctx context.Context, start func(done func(T, error))) (T, error) {
-	return groupstore.AwaitResult(ctx, start)
+	return async.Sleep(ctx, s.o.Clock, d) == nil
 }
 
 // submit runs a metadata command and returns once this broker has applied it.
 func (s *Service) submit(ctx context.Context, cmd meta.Command) (meta.Result, error) {
-	return awaitResult(ctx, func(done func(meta.Result, error)) { s.o.Controller.Submit(cmd, done) })
+	return async.Await(ctx, func(done func(meta.Result, error)) { s.o.Controller.Submit(cmd, done) })
 }
 
 // ownerOf returns the actor of everything that a mirror does.
@@ -223,12 +185,10 @@ func ownerDeleted(m *meta.Mirror) error {
 	return stopf("the mirror's owner %s is a deleted user; %s", m.Owner, authz.Remedy)
 }
 
-// led returns a partition if this broker is its ready leader.
+// led returns a partition if this broker serves it.
 func (s *Service) led(t *meta.Topic, n int) *engine.Partition {
-	if p := s.o.Engine.ByID(kafkaproto.PartitionID{Topic: t.ID, Partition: int32(n)}); p != nil {
-		if lead := p.Leadership(); lead.Leading && lead.Ready {
-			return p
-		}
+	if p := s.o.Engine.ByID(kafkaproto.PartitionID{Topic: t.ID, Partition: int32(n)}); p != nil && p.Serving() {
+		return p
 	}
 	return nil
 }

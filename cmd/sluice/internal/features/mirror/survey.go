@@ -1,24 +1,23 @@
 package mirror
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
 
-// Method is the peer stream that Service.ServePeer handles.
-const Method uint16 = 0x520
+// method surveys one broker.
+var method = host.Method[surveyRequest, report]{
+	ID: 0x520, Request: host.JSON[surveyRequest](), Response: host.JSON[report](), Timeout: requestTimeout, StreamLimit: maxSurveyBytes,
+}
 
 const (
 	// statusTimeout is how long a survey without a step waits for a broker.
@@ -71,8 +70,11 @@ func (s *Service) survey(ctx context.Context, req surveyRequest) report {
 	var all report
 	var mu sync.Mutex
 	rows := make(map[kafkaproto.TopicPartition]mirrors.Partition)
-	all.Notes = inParallel(img.Nodes(), func(n *meta.Node, found *notes) {
-		one, err := s.surveyBroker(ctx, n.ID, req)
+	all.Notes = inParallel(ctx, img.Nodes(), func(n *meta.Node, found *notes) {
+		if !s.o.Peers.Alive(n.ID) {
+			return
+		}
+		one, err := method.Call(ctx, s.o.Peers, n.ID, req)
 		if err != nil && !n.IsBroker() && n.ID != s.o.Controller.Leadership().Leader {
 			return // A standby controller has no part in a mirror.
 		}
@@ -98,48 +100,10 @@ func (s *Service) survey(ctx context.Context, req surveyRequest) report {
 	return all
 }
 
-func (s *Service) surveyBroker(ctx context.Context, node kafkaproto.NodeID, req surveyRequest) (one report, err error) {
-	if node == s.o.Controller.NodeID() {
-		return s.respond(ctx, req)
-	}
-	if s.o.Up == nil || !s.o.Up(node) {
-		return one, nil
-	}
-	body, err := json.Marshal(req)
-	if err != nil {
-		return one, err
-	}
-	stream, err := s.o.Stream(ctx, node, Method, body)
-	if err != nil {
-		return one, err
-	}
-	err = json.NewDecoder(io.LimitReader(stream, maxSurveyBytes)).Decode(&one)
-	return one, errors.Join(err, stream.Close())
-}
-
-// ServePeer handles Method.
-func (s *Service) ServePeer(ctx context.Context, body []byte) (io.ReadCloser, error) {
-	var req surveyRequest
-	if err := json.Unmarshal(body, &req); err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	defer context.AfterFunc(s.ctx, cancel)()
-	one, err := s.respond(ctx, req)
-	if err != nil {
-		return nil, err
-	}
-	body, err = json.Marshal(one)
-	return io.NopCloser(bytes.NewReader(body)), err
-}
-
 // respond does this broker's part of a survey.
-func (s *Service) respond(ctx context.Context, req surveyRequest) (one report, err error) {
-	for s.image.Load().Version() < req.Image {
-		if !s.sleep(ctx, 5*time.Millisecond) {
-			return one, ctx.Err()
-		}
+func (s *Service) respond(ctx context.Context, _ kafkaproto.NodeID, req surveyRequest) (one report, err error) {
+	if err := s.o.Controller.AwaitVersion(ctx, req.Image); err != nil {
+		return one, err
 	}
 	img := s.image.Load()
 	m := img.Mirror(req.Mirror)
@@ -184,36 +148,4 @@ func (r *report) complete() error {
 		}
 	}
 	return nil
-}
-
-// Stats is one broker's share of a mirror.
-type Stats struct {
-	Name       string
-	Bytes      int64 // fetched by this broker
-	Problems   int   // blocking notes
-	Partitions []mirrors.Partition
-}
-
-// Stats returns the numbers for this broker's metrics.
-func (s *Service) Stats() (all []Stats) {
-	img := s.image.Load()
-	for m := range img.Mirrors() {
-		r, err := s.runner(m.Name)
-		if err != nil {
-			continue
-		}
-		r.copier.mu.Lock()
-		stats := Stats{Name: m.Name, Bytes: r.copier.bytes}
-		r.copier.mu.Unlock()
-		for _, n := range slices.Concat(r.topicNotes.get(), r.groupNotes.get()) {
-			if isFailure(n) {
-				stats.Problems++
-			}
-		}
-		for _, p := range s.ledPartitions(img, m.Name) {
-			stats.Partitions = append(stats.Partitions, r.copier.status(img, m, p))
-		}
-		all = append(all, stats)
-	}
-	return all
 }

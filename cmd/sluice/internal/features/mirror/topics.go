@@ -19,6 +19,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	async "github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // perRequest is how many topics or groups are read from the source at once, and then applied in parallel.
@@ -33,13 +34,9 @@ func compilePattern(pattern string) (*regexp.Regexp, error) {
 }
 
 // inParallel calls step for each item and returns the notes in the order of the items.
-func inParallel[T any](items []T, step func(T, *notes)) notes {
+func inParallel[T any](ctx context.Context, items []T, step func(T, *notes)) notes {
 	found := make([]notes, len(items))
-	var wg sync.WaitGroup
-	for i, item := range items {
-		wg.Go(func() { step(item, &found[i]) })
-	}
-	wg.Wait()
+	async.Parallel(ctx, len(items), func(i int) { step(items[i], &found[i]) })
 	return slices.Concat(found...)
 }
 
@@ -141,7 +138,7 @@ func (s *topicSync) sync(ctx context.Context, names []string) (found notes) {
 		found.fail(gapSource, "", "", explain(err))
 		return found
 	}
-	return inParallel(names, func(name string, found *notes) {
+	return inParallel(ctx, names, func(name string, found *notes) {
 		described := kmsg.DescribeConfigsResponseResource{ErrorCode: kerr.UnknownTopicOrPartition.Code}
 		for _, resource := range resp.Resources {
 			if resource.ResourceName == name {

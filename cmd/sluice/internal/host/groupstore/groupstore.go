@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // commitByName is a version of OffsetCommit that has topic names.
@@ -63,24 +64,7 @@ func SetStarts(ctx context.Context, shares *share.Service, id string, all []Posi
 	return kerr.ErrorForCode(code)
 }
 
-// Await starts a call and waits for its reply, or until ctx ends.
-func Await[T any](ctx context.Context, start func(reply func(T))) (result T, err error) {
-	done := make(chan T, 1)
-	start(func(v T) { done <- v })
-	select {
-	case result = <-done:
-	case <-ctx.Done():
-		err = ctx.Err()
-	}
-	return result, err
-}
-
-// AwaitResult is Await for a call that can fail.
-func AwaitResult[T any](ctx context.Context, start func(done func(T, error))) (T, error) {
-	type outcome struct {
-		result T
-		err    error
-	}
-	o, err := Await(ctx, func(reply func(outcome)) { start(func(result T, err error) { reply(outcome{result, err}) }) })
-	return o.result, cmp.Or(err, o.err)
+// Await is task.Await for a coordinator's request, whose response has the error.
+func Await[T any](ctx context.Context, start func(reply func(T))) (T, error) {
+	return task.Await(ctx, func(done func(T, error)) { start(func(resp T) { done(resp, nil) }) })
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/ownership"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -342,7 +343,7 @@ func TestPositionsPrecedeReusedOffsets(t *testing.T) {
 func TestAbandonedRestoreDoesNotClaim(t *testing.T) {
 	claims, now := 0, clock.NewManual(time.Unix(1000, 0))
 	s := &Service{o: Options{
-		Clock: now, Config: config.NewResolver(testStatic(t)),
+		Env:       host.Env{Clock: now, Config: config.NewResolver(testStatic(t))},
 		Claim:     func(context.Context) error { claims++; return nil },
 		FenceTime: func() time.Duration { return time.Second },
 		Ownership: func() ownership.Status { return ownership.Status{State: ownership.Foreign} },

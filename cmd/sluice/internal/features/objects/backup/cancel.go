@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/restore"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/gate"
 )
 
@@ -41,8 +42,8 @@ func (s *Service) cancelRestore(ctx context.Context, img *meta.Image, actor audi
 		} else if r.Problem != "" {
 			return restore.Report{Status: r.Status}, nil
 		}
-		if !s.sleep(ctx, pollInterval, nil) {
-			return report, ctx.Err()
+		if err := task.Sleep(ctx, s.o.Clock, pollInterval); err != nil {
+			return report, err
 		}
 	}
 }
@@ -55,7 +56,7 @@ func (r *restorer) cancel(ctx context.Context, img *meta.Image, state meta.Resto
 		if state.Stage != restore.Seeding {
 			break
 		}
-		if !s.isUp(n.ID) {
+		if !s.o.Peers.Alive(n.ID) {
 			return fmt.Errorf("broker %d is down, and may have restored replicas; start it, or discard the cluster", n.ID)
 		}
 		if _, err := s.call(ctx, n.ID, peerRequest{Operation: discardSeeds, Image: img.Version()}); err != nil {
@@ -82,14 +83,9 @@ func (d *seeder) discard() error {
 	if r := img.Restore(); r == nil || !r.Cancelling {
 		return errors.New("no restore is being cancelled")
 	}
+	d.halt(func() { d.discarded = img.Version() })
 	d.mu.Lock()
-	if d.discarded = img.Version(); d.cancel != nil {
-		d.cancel()
-	}
-	d.mu.Unlock()
-	d.running.Wait()
-	d.mu.Lock()
-	d.cancel, d.failure = nil, nil
+	d.tasks, d.failure = nil, nil
 	d.mu.Unlock()
 	var ids []kafkaproto.PartitionID
 	for _, l := range o.Store.Logs() {

@@ -114,8 +114,6 @@ func (c catalog) forPositions(f *file) catalog {
 }
 
 func readBackup(ctx context.Context, s bucket.Store, n name) (*file, error) {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
 	data, err := bucket.ReadAll(ctx, s, n.key(), maxFileSize)
 	var f *file
 	if err == nil {
@@ -133,6 +131,8 @@ func readBackup(ctx context.Context, s bucket.Store, n name) (*file, error) {
 // Verify finds and reads a backup as a restore would, and returns its key.
 func Verify(ctx context.Context, s bucket.Store, b meta.Backup) (key string, err error) {
 	n := name{b.Sequence, b.Series}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
 	f, err := readBackup(ctx, s, n)
 	if err == nil {
 		_, err = f.image()

@@ -28,6 +28,6 @@
 //	    operator has accepted the loss.
 //	R11 No leader or plan sees a manifest of a restore before its last step, and a restore deletes only what it has written.
 //
-// A broker runs one goroutine for the controller's work, and a few more while it seeds. Service.Close waits for them.
-// They block on the network, so the simulator runs no backups.
+// A broker runs one loop for the controller's work, and a few tasks while it seeds. The simulator writes backups, but
+// runs no restore.
 package backup

@@ -20,6 +20,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // groupWorkers is how many groups a broker reads or writes at once.
@@ -53,27 +54,20 @@ func (s *Service) collectGroups(ctx context.Context, img *meta.Image) collected 
 		}
 	}
 	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, n := range img.Nodes() {
-		if !s.isUp(n.ID) {
-			continue
+	s.eachAlive(ctx, img.Nodes(), func(n *meta.Node) {
+		resp, err := s.call(ctx, n.ID, peerRequest{Operation: readPositions, Image: img.Version()})
+		groups, invalid := readGroups(&kbin.Reader{Src: resp.Groups})
+		mu.Lock()
+		defer mu.Unlock()
+		all.defaults[n.ID] = resp.Defaults
+		if all.epoch = max(all.epoch, resp.Epoch); err != nil || invalid != nil || len(all.missing) == 0 {
+			return
 		}
-		wg.Go(func() {
-			resp, err := s.call(ctx, n.ID, peerRequest{Operation: readPositions, Image: img.Version()})
-			groups, invalid := readGroups(&kbin.Reader{Src: resp.Groups})
-			mu.Lock()
-			defer mu.Unlock()
-			all.defaults[n.ID] = resp.Defaults
-			if all.epoch = max(all.epoch, resp.Epoch); err != nil || invalid != nil || len(all.missing) == 0 {
-				return
-			}
-			all.groups = append(all.groups, inShards(img, groups, all.missing)...) // a deposed leader may report a shard too
-			for _, shard := range resp.Shards {
-				delete(all.missing, shard)
-			}
-		})
-	}
-	wg.Wait()
+		all.groups = append(all.groups, inShards(img, groups, all.missing)...) // a deposed leader may report a shard too
+		for _, shard := range resp.Shards {
+			delete(all.missing, shard)
+		}
+	})
 	slices.SortFunc(all.groups, func(a, b groupState) int { return strings.Compare(a.id, b.id) })
 	return all
 }
@@ -133,7 +127,7 @@ func (s *Service) readLocalGroups(ctx context.Context) (resp peerResponse, err e
 }
 
 func (s *Service) committedOffsets(ctx context.Context, img *meta.Image, id string) (all []position, err error) {
-	stored, err := groupstore.AwaitResult(ctx, func(done func(map[kafkaproto.TopicPartition]group.Position, error)) { s.o.Groups.Positions(id, done) })
+	stored, err := task.Await(ctx, func(done func(map[kafkaproto.TopicPartition]group.Position, error)) { s.o.Groups.Positions(id, done) })
 	if errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, nil
 	}
@@ -150,7 +144,7 @@ func (s *Service) committedOffsets(ctx context.Context, img *meta.Image, id stri
 }
 
 func (s *Service) startOffsets(ctx context.Context, id string) (all []position, err error) {
-	stored, err := groupstore.AwaitResult(ctx, func(done func(map[kafkaproto.PartitionID]share.Position, error)) { s.o.Shares.Positions(id, done) })
+	stored, err := task.Await(ctx, func(done func(map[kafkaproto.PartitionID]share.Position, error)) { s.o.Shares.Positions(id, done) })
 	for partition, p := range stored {
 		if p.Start >= 0 {
 			all = append(all, position{PartitionID: partition, offset: p.Start}.withEpoch(s.o.Controller.Image(), p.Epoch))

@@ -1,18 +1,19 @@
 package backup
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
-// Method is the peer stream that Service.ServePeer handles.
-const Method uint16 = 0x630
+// method gives work of the controller to one broker.
+var method = host.Method[peerRequest, peerResponse]{
+	ID: 0x630, Request: host.JSON[peerRequest](), Response: host.JSON[peerResponse](), Timeout: commandTimeout, StreamLimit: maxFileSize,
+}
 
 type operation string
 
@@ -48,20 +49,12 @@ type peerResponse struct {
 	Blocked  bool   `json:"blocked,omitempty"`
 }
 
-func (s *Service) isUp(node kafkaproto.NodeID) bool {
-	return node == s.o.Controller.NodeID() || s.o.Up != nil && s.o.Up(node)
-}
-
 // call sends a request to a broker, which may be this one. The response may be valid despite an error.
-func (s *Service) call(ctx context.Context, node kafkaproto.NodeID, req peerRequest) (resp peerResponse, err error) {
-	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
-	defer cancel()
-	if node == s.o.Controller.NodeID() {
-		resp = s.respond(ctx, req)
-	} else if resp, err = s.callPeer(ctx, node, req); err != nil {
-		return peerResponse{}, fmt.Errorf("broker %d: %w", node, err)
-	}
+func (s *Service) call(ctx context.Context, node kafkaproto.NodeID, req peerRequest) (peerResponse, error) {
+	resp, err := method.Call(ctx, s.o.Peers, node, req)
 	switch {
+	case err != nil:
+		return peerResponse{}, fmt.Errorf("broker %d: %w", node, err)
 	case resp.Blocked:
 		return resp, blockedf("broker %d: %s", node, resp.Problem)
 	case resp.Problem != "":
@@ -70,39 +63,11 @@ func (s *Service) call(ctx context.Context, node kafkaproto.NodeID, req peerRequ
 	return resp, nil
 }
 
-func (s *Service) callPeer(ctx context.Context, node kafkaproto.NodeID, req peerRequest) (resp peerResponse, err error) {
-	body, err := json.Marshal(req)
-	if err != nil {
-		return resp, err
+// respond reports a failure in the response, so its error is always nil.
+func (s *Service) respond(ctx context.Context, _ kafkaproto.NodeID, req peerRequest) (resp peerResponse, err error) {
+	if s.o.Controller.AwaitVersion(ctx, req.Image) != nil {
+		return peerResponse{Problem: "its metadata is behind that of the controller"}, nil
 	}
-	stream, err := s.o.Stream(ctx, node, Method, body)
-	if err != nil {
-		return resp, err
-	}
-	err = json.NewDecoder(io.LimitReader(stream, maxFileSize)).Decode(&resp)
-	return resp, errors.Join(err, stream.Close())
-}
-
-// ServePeer handles Method.
-func (s *Service) ServePeer(ctx context.Context, body []byte) (io.ReadCloser, error) {
-	var req peerRequest
-	if err := json.Unmarshal(body, &req); err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
-	defer cancel()
-	defer context.AfterFunc(s.ctx, cancel)()
-	body, err := json.Marshal(s.respond(ctx, req))
-	return io.NopCloser(bytes.NewReader(body)), err
-}
-
-func (s *Service) respond(ctx context.Context, req peerRequest) (resp peerResponse) {
-	for s.o.Controller.Image().Version() < req.Image {
-		if !s.sleep(ctx, pollInterval/10, nil) {
-			return peerResponse{Problem: "its metadata is behind that of the controller"}
-		}
-	}
-	var err error
 	switch req.Operation {
 	case readPositions:
 		resp, err = s.readLocalGroups(ctx)
@@ -124,5 +89,14 @@ func (s *Service) respond(ctx context.Context, req peerRequest) (resp peerRespon
 	if err != nil {
 		resp.Problem, resp.Blocked = textOf(err), isBlocked(err)
 	}
-	return resp
+	return resp, nil
+}
+
+// eachAlive calls work in parallel for the nodes that are alive.
+func (s *Service) eachAlive(ctx context.Context, nodes []*meta.Node, work func(*meta.Node)) {
+	task.Parallel(ctx, len(nodes), func(i int) {
+		if s.o.Peers.Alive(nodes[i].ID) {
+			work(nodes[i])
+		}
+	})
 }

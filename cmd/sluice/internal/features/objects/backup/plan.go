@@ -35,7 +35,7 @@ type source struct {
 // openSource reads a backup, and the first readable one of the candidates for its positions.
 func (s *Service) openSource(ctx context.Context, n name, candidates func(*file) catalog) (src *source, err error) {
 	src = new(source)
-	err = s.retry(ctx, func() (err error) { src.file, err = readBackup(ctx, s.o.Bucket, n); return err })
+	err = s.retry(ctx, func() (err error) { src.file, err = readBackup(ctx, s.watched(), n); return err })
 	if err == nil {
 		src.old, err = src.image()
 	}
@@ -48,7 +48,7 @@ func (s *Service) openSource(ctx context.Context, n name, candidates func(*file)
 		return nil, err
 	}
 	for _, e := range candidates(src.file) {
-		err = s.retry(ctx, func() (err error) { src.earlier, err = readBackup(ctx, s.o.Bucket, e.name); return err })
+		err = s.retry(ctx, func() (err error) { src.earlier, err = readBackup(ctx, s.watched(), e.name); return err })
 		if !unreadable(err) {
 			return src, err
 		}
@@ -131,7 +131,7 @@ func (s *Service) newPlan(ctx context.Context, backups catalog, n name, c choice
 func (s *Service) openLatest(ctx context.Context, backups catalog) (*source, error) {
 	for _, e := range slices.Backward(backups) {
 		src := new(source)
-		err := s.retry(ctx, func() (err error) { src.file, err = readBackup(ctx, s.o.Bucket, e.name); return err })
+		err := s.retry(ctx, func() (err error) { src.file, err = readBackup(ctx, s.watched(), e.name); return err })
 		if err == nil {
 			src.old, err = src.image()
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -31,7 +32,8 @@ func (s *Service) Handle(actor audit.Actor, req *restore.Request) (restore.Repor
 	case s == nil:
 		return restore.Report{}, blockedf("this cluster has no object storage; start its brokers with the old cluster's %s", config.RemoteURLKey)
 	}
-	report, err := s.handle(s.ctx, actor, req)
+	report, err := restore.Report{}, host.ErrNotRunning
+	s.o.Tasks.Run(context.Background(), func(ctx context.Context) { report, err = s.handle(ctx, actor, req) })
 	if err != nil && kafkaproto.Code(err) == kerr.UnknownServerError.Code {
 		err = kafkaproto.Faultf(kerr.KafkaStorageError, "%v", err)
 	}
@@ -170,7 +172,7 @@ func (s *Service) report(img *meta.Image) restore.Report {
 		report.Partitions = append(report.Partitions, partitionsOf(restored)...)
 		if t := img.Topic(restored.Name); t != nil {
 			for n := range t.Partitions {
-				if _, ok := s.o.Leader(kafkaproto.PartitionID{Topic: t.ID, Partition: int32(n)}); !ok {
+				if _, _, ok := s.o.Peers.Leader(kafkaproto.PartitionID{Topic: t.ID, Partition: int32(n)}); !ok {
 					report.Leaderless++
 				}
 			}

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
@@ -81,7 +82,7 @@ func TestPlanLeavesNothingOutSilently(t *testing.T) {
 					known = o.Next
 				}
 			}
-			s := &Service{o: Options{Clock: clock.System, Bucket: ownedBucket{store}}}
+			s := &Service{o: Options{Env: host.Env{Clock: clock.System}, Bucket: ownedBucket{store}}}
 			all, err := s.listUnder(t.Context(), topicsPrefix)
 			found := all[orders][0]
 			if err == nil && found == nil {

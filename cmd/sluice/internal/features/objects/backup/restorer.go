@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/restore"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 const (
@@ -129,7 +130,7 @@ func (r *restorer) claim(ctx context.Context, state meta.Restore) (progress stri
 	case !allowed && s.disowned():
 		return "", blockedf("this cluster does not own the prefix; repeat sluice cluster restore to take it from its owner")
 	case allowed && now >= r.claimAt:
-		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+		ctx, cancel := task.WithTimeout(ctx, s.o.Clock, storeTimeout)
 		defer cancel()
 		if err := s.o.Claim(ctx); err != nil {
 			return "", fmt.Errorf("claim the prefix: %w", err)
@@ -268,7 +269,7 @@ func (r *restorer) seed(ctx context.Context, img *meta.Image, state meta.Restore
 	}
 	seeded, left := make(map[kafkaproto.NodeID]bool), 0
 	for _, n := range img.Nodes() {
-		if replicas, _ := img.ReplicasOn(n.ID); replicas == 0 || !r.s.isUp(n.ID) {
+		if replicas, _ := img.ReplicasOn(n.ID); replicas == 0 || !r.s.o.Peers.Alive(n.ID) {
 			continue
 		}
 		resp, failure := r.s.call(ctx, n.ID, peerRequest{Operation: reportSeeding, Image: img.Version()})
@@ -347,7 +348,7 @@ func (r *restorer) writePositions(ctx context.Context, state meta.Restore) error
 	img = s.o.Controller.Image()
 	byBroker := make(map[kafkaproto.NodeID][]groupState)
 	for _, g := range groups {
-		node, ok := s.o.Leader(kafkaproto.PartitionID{Topic: img.Topic(meta.ConsumerOffsets).ID, Partition: shardOf(img, g.id)})
+		node, _, ok := s.o.Peers.Leader(kafkaproto.PartitionID{Topic: img.Topic(meta.ConsumerOffsets).ID, Partition: shardOf(img, g.id)})
 		if !ok {
 			return errors.New("a group coordinator is not available")
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/restore"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
 	"github.com/sluicelog/sluice/log/store"
@@ -32,11 +33,10 @@ type replica struct {
 // seeder seeds this broker's replicas once the metadata has them.
 type seeder struct {
 	s          *Service
-	running    sync.WaitGroup
 	discarding sync.Mutex
 
 	mu        sync.Mutex
-	cancel    context.CancelFunc // nil before the start
+	tasks     *task.Group // nil before the start
 	stopped   bool
 	discarded int64 // the metadata version up to which seeds are cancelled
 	unseeded  int
@@ -47,7 +47,7 @@ type seeder struct {
 func (d *seeder) start(img *meta.Image) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if r := img.Restore(); r == nil || r.Stage != restore.Seeding || r.Cancelling || img.Version() <= d.discarded || d.cancel != nil || d.stopped {
+	if r := img.Restore(); r == nil || r.Stage != restore.Seeding || r.Cancelling || img.Version() <= d.discarded || d.tasks != nil || d.stopped {
 		return
 	}
 	var replicas []replica
@@ -59,24 +59,25 @@ func (d *seeder) start(img *meta.Image) {
 			}
 		}
 	}
-	ctx, cancel := context.WithCancel(d.s.ctx)
-	d.cancel, d.unseeded = cancel, len(replicas)
-	d.running.Go(func() { d.run(ctx, replicas) })
+	d.tasks, d.unseeded = task.NewGroup(d.s.o.Clock, d.s.o.Scheduler), len(replicas)
+	d.tasks.Go(func(ctx context.Context) { d.run(ctx, replicas) })
 }
 
-func (d *seeder) stop() {
+// halt calls prevent under the lock, so that start does not begin again, and then ends the seeding.
+func (d *seeder) halt(prevent func()) {
 	d.mu.Lock()
-	if d.stopped = true; d.cancel != nil {
-		d.cancel()
-	}
+	prevent()
+	tasks := d.tasks
 	d.mu.Unlock()
-	d.running.Wait()
+	if tasks != nil {
+		tasks.Close()
+	}
 }
 
 func (d *seeder) status() (unseeded int, failure error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.cancel == nil {
+	if d.tasks == nil {
 		return 0, errors.New("it has not begun to seed its replicas")
 	}
 	if d.s.o.Clock.Steady()-d.failedAt > 4*maxBackoff { // the next attempt is a long download, or has hung and will fail again
@@ -106,7 +107,7 @@ func (d *seeder) run(ctx context.Context, replicas []replica) {
 			d.mu.Unlock()
 			return
 		}
-		if !d.s.sleep(ctx, wait, nil) {
+		if task.Sleep(ctx, d.s.o.Clock, wait) != nil {
 			return
 		}
 	}

@@ -1,29 +1,21 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"io"
-	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/ownership"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/host/groupstore"
-	"github.com/sluicelog/sluice/controller/config"
-	"github.com/sluicelog/sluice/controller/group"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/tiering"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/meta"
-	"github.com/sluicelog/sluice/controller/quorum"
-	"github.com/sluicelog/sluice/controller/share"
-	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/bucket"
-	"github.com/sluicelog/sluice/log/gate"
-	"github.com/sluicelog/sluice/log/store"
-	"github.com/sluicelog/sluice/replica/engine"
 )
 
 const (
@@ -43,81 +35,75 @@ type Bucket interface {
 
 // Options connect a Service to the broker.
 type Options struct {
-	Clock      clock.Clock
-	Logger     *slog.Logger
-	Config     *config.Resolver
-	Controller *quorum.Controller
-	Store      *store.Store
-	Gate       *gate.Gate
-	Engine     *engine.Engine
-	Groups     *group.Service
-	Shares     *share.Service
-	Authorizer *authz.Authorizer
-	Bucket     Bucket
+	host.Env
+	Bucket Bucket
 	// Claim takes over the prefix. Bucket.Owned becomes true once the previous owner can no longer write.
 	Claim func(context.Context) error
 	// FenceTime is how long that takes.
 	FenceTime func() time.Duration
 	// Ownership explains why Bucket.Owned is false.
 	Ownership func() ownership.Status
-	// EnsureTopic creates an internal topic.
-	EnsureTopic func(name string) error
-	// Leader finds the live leader of a partition.
-	Leader func(kafkaproto.PartitionID) (kafkaproto.NodeID, bool)
-	// Up and Stream reach other brokers. A single-node broker has neither.
-	Up     func(kafkaproto.NodeID) bool
-	Stream func(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) (io.ReadCloser, error)
 }
 
 // Service runs this broker's part of backups and of a restore.
 type Service struct {
 	o        Options
-	ctx      context.Context
-	cancel   context.CancelFunc
-	done     chan struct{}
-	wake     chan struct{}
+	wake     func(within time.Duration) // schedules step
 	seeder   *seeder
 	released releasedStarts
 	// interrupt ends the running step of a restore.
 	interrupt atomic.Pointer[context.CancelFunc]
 	// planning limits the plans for clients to one at a time, because each holds a whole backup.
 	planning sync.Mutex
-	failure  atomic.Pointer[string] // of the last backup
+	failure  atomic.Pointer[failure] // nil if the last backup succeeded
+
+	// Only step uses these.
+	writer   *writer
+	restorer *restorer
+	backoff  time.Duration
 }
 
-// New returns a Service that is idle until Start. It must be closed.
+type failure struct {
+	text  string
+	since time.Duration
+}
+
+// New returns a Service that is idle until Start. It stops with the tasks of its Env, after StopSeeding.
 func New(o Options) *Service {
-	s := &Service{o: o, done: make(chan struct{}), wake: make(chan struct{}, 1)}
-	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.seeder = &seeder{s: s}
+	s := &Service{o: o}
+	s.seeder, s.writer, s.restorer = &seeder{s: s}, &writer{s: s}, &restorer{s: s}
+	s.wake = o.Tasks.Loop(s.step)
 	return s
 }
 
 // Start starts the service, and subscribes it to the metadata.
 func (s *Service) Start() {
 	s.o.Controller.Subscribe(s.imageChanged)
-	go s.run()
-}
-
-// Close stops the service and waits for its goroutines.
-func (s *Service) Close() {
-	s.cancel()
-	s.StopSeeding()
-	<-s.done
+	method.Handle(s.o.Peers, s.respond)
+	s.wake(0)
 }
 
 // StopSeeding returns once the service no longer writes to any log. Call it before a restored partition is opened.
-func (s *Service) StopSeeding() { s.seeder.stop() }
+func (s *Service) StopSeeding() { s.seeder.halt(func() { s.seeder.stopped = true }) }
 
-// Note describes a restore that is running, or why backups fail on this node. Otherwise it returns "".
+// Note describes a restore that is running, or why backups fail on this node. Otherwise, or for a nil Service, it returns "".
 func (s *Service) Note() string {
+	if s == nil {
+		return ""
+	}
 	if img := s.o.Controller.Image(); img.Restoring() {
 		return "a restore from object storage is running; sluice cluster restore shows its progress"
 	}
-	if failure := s.failure.Load(); failure != nil {
-		return "the last backup failed: " + *failure
+	if failure, _ := s.Failure(); failure != "" {
+		return "the last backup failed: " + failure
 	}
 	return ""
+}
+
+// Failure returns the error of the last backup, or "", and since when backups fail by the monotonic clock.
+func (s *Service) Failure() (text string, since time.Duration) {
+	f := cmp.Or(s.failure.Load(), new(failure))
+	return f.text, f.since
 }
 
 func (s *Service) imageChanged(old, img *meta.Image) {
@@ -126,66 +112,51 @@ func (s *Service) imageChanged(old, img *meta.Image) {
 		if interrupt := s.interrupt.Load(); interrupt != nil && was != nil && is != nil && is.Cancelling && !was.Cancelling {
 			(*interrupt)()
 		}
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
+		s.wake(0)
 	}
 }
 
-// run does the work of the active controller.
-func (s *Service) run() {
-	defer close(s.done)
-	w, r := &writer{s: s}, &restorer{s: s}
-	for backoff := pollInterval; s.ctx.Err() == nil; {
-		var err error
-		wait := min(s.o.Config.Broker().Remote.UploadInterval, time.Second)
-		switch img, lead := s.o.Controller.Image(), s.o.Controller.Leadership(); {
-		case !lead.Leading || !lead.Ready || img.FeatureLevel() < feature.Level6:
-			w, r = &writer{s: s}, &restorer{s: s}
-			s.failure.Store(nil)
-		case img.Restoring():
-			w = &writer{s: s} // the first backup follows the restore at once
-			s.failure.Store(nil)
-			ctx, cancel := context.WithCancel(s.ctx)
-			s.interrupt.Store(&cancel)
-			wait, err = pollInterval, r.step(ctx, img)
-			cancel()
-		default:
-			r, err = &restorer{s: s}, w.step(s.ctx, img)
-		}
-		if err != nil {
-			wait, backoff = backoff, min(2*backoff, maxBackoff)
-		} else {
-			backoff = pollInterval
-		}
-		s.sleep(s.ctx, wait, s.wake)
+// step does the work of the active controller.
+func (s *Service) step(ctx context.Context) time.Duration {
+	var err error
+	wait := min(s.o.Config.Broker().Remote.UploadInterval, time.Second)
+	switch img := s.o.Controller.Image(); {
+	case !s.o.Controller.Leadership().Ready || img.FeatureLevel() < feature.Level6:
+		s.writer, s.restorer = &writer{s: s}, &restorer{s: s}
+		s.failure.Store(nil)
+	case img.Restoring():
+		s.writer = &writer{s: s} // the first backup follows the restore at once
+		s.failure.Store(nil)
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		s.interrupt.Store(&cancel)
+		wait, err = pollInterval, s.restorer.step(ctx, img)
+	default:
+		s.restorer, err = &restorer{s: s}, s.writer.step(ctx, img)
 	}
+	if err == nil {
+		s.backoff = 0
+		return wait
+	}
+	s.backoff = min(max(2*s.backoff, pollInterval), maxBackoff)
+	return s.backoff
 }
 
-// sleep waits for d or for wake, which may be nil. It reports whether ctx is still live.
-func (s *Service) sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
-	elapsed := make(chan struct{})
-	defer s.o.Clock.AfterFunc(d, func() { close(elapsed) }).Stop()
-	select {
-	case <-elapsed:
-	case <-wake:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
+func (s *Service) watched() bucket.Store { return tiering.Watched(s.o.Bucket, s.o.Clock, storeTimeout) }
 
 // submit runs a metadata command and returns once this broker has applied it.
 func (s *Service) submit(ctx context.Context, cmd meta.Command) error {
-	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+	ctx, cancel := task.WithTimeout(ctx, s.o.Clock, commandTimeout)
 	defer cancel()
-	_, err := groupstore.AwaitResult(ctx, func(done func(meta.Result, error)) { s.o.Controller.Submit(cmd, done) })
+	_, err := task.Await(ctx, func(done func(meta.Result, error)) { s.o.Controller.Submit(cmd, done) })
 	return err
 }
 
 // freshImage returns an image with everything that was committed before the call.
 func (s *Service) freshImage(ctx context.Context) (*meta.Image, error) {
-	err := s.submit(ctx, meta.DeleteTopics{})
+	ctx, cancel := task.WithTimeout(ctx, s.o.Clock, commandTimeout)
+	defer cancel()
+	err := task.AwaitErr(ctx, s.o.Controller.Refresh)
 	return s.o.Controller.Image(), err
 }
 
@@ -196,17 +167,13 @@ func inParallel[T any](ctx context.Context, workers int, items []T, work func(T)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var next atomic.Int64
-	var wg sync.WaitGroup
-	for range min(workers, len(items)) {
-		wg.Go(func() {
-			for n := next.Add(1); n <= int64(len(items)) && ctx.Err() == nil; n = next.Add(1) {
-				if err := work(items[n-1]); err != nil {
-					cancel(err)
-				}
+	task.Parallel(ctx, min(workers, len(items)), func(int) {
+		for n := next.Add(1); n <= int64(len(items)) && ctx.Err() == nil; n = next.Add(1) {
+			if err := work(items[n-1]); err != nil {
+				cancel(err)
 			}
-		})
-	}
-	wg.Wait()
+		}
+	})
 	return context.Cause(ctx)
 }
 
@@ -214,7 +181,7 @@ func inParallel[T any](ctx context.Context, workers int, items []T, work func(T)
 func (s *Service) retry(ctx context.Context, attempt func() error) error {
 	for wait := pollInterval; ; wait *= 2 {
 		err := attempt()
-		if err == nil || errors.Is(err, meta.ErrNewerRelease) || wait > 4*pollInterval || !s.sleep(ctx, wait, nil) {
+		if err == nil || errors.Is(err, meta.ErrNewerRelease) || wait > 4*pollInterval || task.Sleep(ctx, s.o.Clock, wait) != nil {
 			return err
 		}
 	}

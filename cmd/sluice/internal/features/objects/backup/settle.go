@@ -32,7 +32,7 @@ type progressByID map[kafkaproto.PartitionID]progress
 
 func (s *Service) localProgress() (all []progress) {
 	for _, p := range s.o.Engine.All() {
-		if lead, l := p.Leadership(), p.Log(); lead.Leading && lead.Ready && l.Config().Tiering.Enabled {
+		if l := p.Log(); p.Serving() && l.Config().Tiering.Enabled {
 			all = append(all, progress{p.ID(), l.StartOffset(), max(l.StartOffset(), l.Remote().End), l.HighWatermark()})
 		}
 	}
@@ -44,28 +44,21 @@ func (s *Service) localProgress() (all []progress) {
 func (s *Service) exchangeProgress(ctx context.Context, img *meta.Image, starts []progress) progressByID {
 	all := make(progressByID)
 	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, n := range img.Brokers() {
-		if !s.isUp(n.ID) {
-			continue
+	s.eachAlive(ctx, img.Brokers(), func(n *meta.Node) {
+		for part := range slices.Chunk(starts, maxStarts) {
+			if _, err := s.call(ctx, n.ID, peerRequest{Operation: releaseStarts, Image: img.Version(), Starts: part}); err != nil {
+				return
+			}
 		}
-		wg.Go(func() {
-			for part := range slices.Chunk(starts, maxStarts) {
-				if _, err := s.call(ctx, n.ID, peerRequest{Operation: releaseStarts, Image: img.Version(), Starts: part}); err != nil {
-					return
-				}
+		resp, _ := s.call(ctx, n.ID, peerRequest{Operation: readProgress, Image: img.Version()})
+		mu.Lock()
+		defer mu.Unlock()
+		for _, p := range resp.Progress {
+			if p.End >= all[p.ID].End { // a deposed leader may report too
+				all[p.ID] = p
 			}
-			resp, _ := s.call(ctx, n.ID, peerRequest{Operation: readProgress, Image: img.Version()})
-			mu.Lock()
-			defer mu.Unlock()
-			for _, p := range resp.Progress {
-				if p.End >= all[p.ID].End { // a deposed leader may report too
-					all[p.ID] = p
-				}
-			}
-		})
-	}
-	wg.Wait()
+		}
+	})
 	return all
 }
 

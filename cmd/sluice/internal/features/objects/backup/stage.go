@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/remote"
@@ -22,8 +22,6 @@ const (
 	// firstRewritten is the lowest counter in the names that a restore or a recovery writes.
 	firstRewritten = 1 << 32
 	stageWorkers   = 8
-	// copyTimeout bounds the copy of an object.
-	copyTimeout = 30 * time.Minute
 )
 
 // stagedManifest is a manifest of a restore.
@@ -157,7 +155,7 @@ func (s *Service) unstage(ctx context.Context, img *meta.Image) error {
 }
 
 func (s *Service) remove(ctx context.Context, key string, why gate.Reason) error {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	ctx, cancel := task.WithTimeout(ctx, s.o.Clock, storeTimeout)
 	defer cancel()
 	if err := s.o.Gate.Pass(key, why, func() error { return s.o.Bucket.Delete(ctx, key) }); err != nil {
 		return fmt.Errorf("delete %s: %w", key, err)

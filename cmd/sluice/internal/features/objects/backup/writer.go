@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/gate"
 )
@@ -60,7 +62,10 @@ func (w *writer) step(ctx context.Context, img *meta.Image) error {
 	err := w.write(ctx)
 	if err == nil {
 		s.failure.Store(nil)
-	} else if s.failure.Swap(new(textOf(err))) == nil && ctx.Err() == nil {
+		return nil
+	}
+	first := &failure{since: s.o.Clock.Steady()}
+	if s.failure.Swap(&failure{textOf(err), cmp.Or(s.failure.Load(), first).since}) == nil && ctx.Err() == nil {
 		s.o.Logger.Warn("failed to write a backup; a restore would use older metadata and group offsets; retrying", "error", err)
 	}
 	return err
@@ -112,7 +117,7 @@ func (w *writer) write(ctx context.Context) error {
 
 // startSeries commits the series before its first backup, so that a cluster never has two.
 func (w *writer) startSeries(ctx context.Context) (string, error) {
-	random, err := kafkaproto.NewTopicID(nil)
+	random, err := kafkaproto.NewTopicID(w.s.o.Random)
 	if err != nil {
 		return "", err
 	}
@@ -149,7 +154,7 @@ func (w *writer) fill(ctx context.Context, f *file, img *meta.Image, earlier cat
 	}
 	// An offline broker must neither stop the backups nor remove its groups or its retention defaults from them.
 	for _, e := range slices.Backward(earlier[max(len(earlier)-keepCount, 0):]) {
-		previous, err := readBackup(ctx, s.o.Bucket, e.name)
+		previous, err := readBackup(ctx, s.watched(), e.name)
 		if unreadable(err) {
 			continue
 		}
@@ -172,7 +177,7 @@ func (w *writer) put(ctx context.Context, f *file) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	ctx, cancel := task.WithTimeout(ctx, w.s.o.Clock, storeTimeout)
 	defer cancel()
 	return w.s.o.Bucket.Put(ctx, f.key(), bucket.BodyOf(data))
 }
@@ -186,7 +191,7 @@ func (w *writer) expire(ctx context.Context, img *meta.Image, own catalog) {
 	if r := img.Restore(); r != nil {
 		inherited = r.Inherited
 	}
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	ctx, cancel := task.WithTimeout(ctx, w.s.o.Clock, storeTimeout)
 	defer cancel()
 	expired := own.expired(img.LastBackup().Series, inherited)
 	for _, e := range expired[:min(len(expired), maxExpired)] {

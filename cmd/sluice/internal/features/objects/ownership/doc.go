@@ -22,5 +22,5 @@
 //	    empty prefix has no fence.
 //	O7  The token of that claim grants no lease either, so a cluster never relies on a store that forbids overwrites.
 //
-// Goroutines: two timers, which run one task each. Close cancels them and waits.
+// Goroutines: two loops. Close cancels them and waits.
 package ownership

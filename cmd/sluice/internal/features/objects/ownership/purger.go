@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/gate"
 )
@@ -50,7 +51,7 @@ func (p *purger) round(ctx context.Context) time.Duration {
 	}
 	if len(c.Purged)+len(c.Finished) > 0 {
 		c.TimeMs = p.o.Clock.Now().UnixMilli()
-		ctx, done := p.o.withTimeout(ctx)
+		ctx, done := task.WithTimeout(ctx, p.o.Clock, requestTimeout)
 		defer done()
 		if err := p.o.commit(ctx, c); err != nil {
 			p.o.Logger.Debug("failed to record a purge, which will be repeated", "error", err)
@@ -90,7 +91,7 @@ func (p *purger) purge(ctx context.Context, topic kafkaproto.TopicID) (deleted i
 			if p.o.Image().TopicByID(topic) != nil { // a restore has created it again
 				return 0, nil
 			}
-			ctx, done := p.o.withTimeout(ctx)
+			ctx, done := task.WithTimeout(ctx, p.o.Clock, requestTimeout)
 			err := p.o.Gate.Pass(key, gate.Command("DeleteTopics"), func() error { return p.guard.Delete(ctx, key) })
 			if done(); err != nil {
 				return deleted, err
@@ -104,7 +105,7 @@ func (p *purger) purge(ctx context.Context, topic kafkaproto.TopicID) (deleted i
 }
 
 func (p *purger) list(ctx context.Context, prefix string) (keys []string, err error) {
-	ctx, done := p.o.withTimeout(ctx)
+	ctx, done := task.WithTimeout(ctx, p.o.Clock, requestTimeout)
 	defer done()
 	err = p.guard.List(ctx, prefix, func(item bucket.Item) error {
 		if keys = append(keys, item.Key); len(keys) == purgeBatch {

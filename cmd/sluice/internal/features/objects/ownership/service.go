@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -16,25 +17,28 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/gate"
 )
 
 const (
+	// requestTimeout bounds a round of small requests.
+	requestTimeout = 20 * time.Second
 	// retryEvery is the longest time between readings without a lease.
 	retryEvery = 2 * time.Second
 	// readBackAfter follows a write that may grant the first lease.
 	readBackAfter = 20 * time.Millisecond
 )
 
-// Options are the surroundings of a Service. Only Random and Tasks may be nil.
+// Options are the surroundings of a Service. Only Random and Scheduler may be nil.
 type Options struct {
-	Settings config.Remote
-	Clock    clock.Clock
-	Logger   *slog.Logger
-	Random   io.Reader
-	Tasks    Tasks
-	Gate     *gate.Gate
+	Settings  config.Remote
+	Clock     clock.Clock
+	Logger    *slog.Logger
+	Random    io.Reader
+	Scheduler task.Scheduler
+	Gate      *gate.Gate
 	// Image must be current when Start is called.
 	Image  func() *meta.Image
 	Submit func(meta.Command, func(meta.Result, error))
@@ -46,13 +50,12 @@ type Options struct {
 
 // Service keeps the lease of a Guard, and purges deleted topics.
 type Service struct {
-	o      Options
-	guard  *Guard
-	cancel context.CancelFunc
-	loops  []*loop
-	last   atomic.Pointer[outcome]
+	o     Options
+	guard *Guard
+	tasks *task.Group
+	last  atomic.Pointer[outcome]
 
-	// Only the task of the first loop uses these.
+	// Only round uses these.
 	machine          machine
 	tenure           uint64
 	previous, logged Status
@@ -64,32 +67,24 @@ func Start(g *Guard, o Options) *Service {
 		o.Random = rand.Reader
 	}
 	now := o.Clock.Steady()
-	s := &Service{o: o, guard: g, machine: machine{
+	s := &Service{o: o, guard: g, tasks: task.NewGroup(o.Clock, o.Scheduler), machine: machine{
 		interval: o.Settings.OwnerInterval, lease: o.Settings.Lease(), started: now, inherited: o.Image().RemoteOwner().Tokens,
 	}}
-	ctx, cancel := context.WithCancel(context.Background())
-	s.cancel = cancel
-	p := &purger{o: &s.o, guard: g}
-	s.loops = []*loop{{o: &s.o, ctx: ctx, task: s.round}, {o: &s.o, ctx: ctx, task: p.round}}
 	s.last.Store(&outcome{ownedAt: now})
-	for _, l := range s.loops {
-		l.schedule(0)
-	}
+	s.tasks.Loop(s.round)(0)
+	s.tasks.Loop((&purger{o: &s.o, guard: g}).round)(0)
 	return s
 }
 
 // Close ends the lease.
 func (s *Service) Close() {
-	s.cancel()
-	for _, l := range s.loops {
-		l.stop()
-	}
+	s.tasks.Close()
 	s.guard.lease.Store(nil)
 }
 
 // round reads the owner object and, on the active controller, renews it.
 func (s *Service) round(running context.Context) time.Duration {
-	ctx, done := s.o.withTimeout(running)
+	ctx, done := task.WithTimeout(running, s.o.Clock, requestTimeout)
 	defer done()
 	began, next := s.o.Clock.Steady(), outcome{done: true, ownedAt: s.last.Load().ownedAt}
 	wrote := false
@@ -103,6 +98,9 @@ func (s *Service) round(running context.Context) time.Duration {
 		}
 		s.guard.lease.Store(l)
 		wrote, next.writeErr = s.renew(ctx, next.reading)
+	}
+	if errors.Is(context.Cause(ctx), context.DeadlineExceeded) && next.readErr != nil {
+		next.readErr = fmt.Errorf("timed out after %v", requestTimeout)
 	}
 	owned := s.guard.Owned()
 	if owned || next.Fence != "" {
@@ -169,20 +167,8 @@ func (s *Service) write(ctx context.Context, r reading, token, fence string) err
 }
 
 func (o *Options) commit(ctx context.Context, c meta.ChangeRemote) error {
-	result := make(chan error, 1)
-	o.Submit(c, func(_ meta.Result, err error) { result <- err })
-	if o.Tasks != nil {
-		o.Tasks.Wait(func() bool { return len(result) > 0 || ctx.Err() != nil })
-	}
-	if len(result) > 0 {
-		return <-result
-	}
-	select {
-	case err := <-result:
-		return err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	_, err := task.Await(ctx, func(done func(meta.Result, error)) { o.Submit(c, done) })
+	return err
 }
 
 // Claim takes the prefix over, and does nothing if it holds one of this cluster's tokens. It works on any node. The
@@ -192,7 +178,7 @@ func (s *Service) Claim(ctx context.Context) (active bool, err error) {
 	if err := s.o.Image().FeatureLevel().Require(feature.Level6, "Object storage"); err != nil {
 		return false, err
 	}
-	ctx, done := s.o.withTimeout(ctx)
+	ctx, done := task.WithTimeout(ctx, s.o.Clock, requestTimeout)
 	defer done()
 	r, err := read(ctx, s.guard.store)
 	if err != nil {

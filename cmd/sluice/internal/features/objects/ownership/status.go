@@ -27,7 +27,15 @@ type Status struct {
 	State State
 	// Problem says what is wrong and what to do. It is "" for a state that ends by itself.
 	Problem string
+	// Cause and Remedy are the two parts of Problem.
+	Cause, Remedy string
 }
+
+func problem(state State, cause, remedy string) Status {
+	return Status{state, cause + "; " + remedy, cause, remedy}
+}
+
+const checkStore = "check the store, and the endpoint and credentials in sluice.remote.*"
 
 const stopped = "uploads, backups and the deletion of uploaded local segments are stopped"
 
@@ -49,32 +57,31 @@ func (s *Service) Status() Status {
 	case !last.done:
 		return Status{State: Confirming}
 	case last.readErr != nil:
-		return Status{Unreachable, "failed to read from object storage: " + last.readErr.Error()}
+		return problem(Unreachable, "failed to read from object storage: "+last.readErr.Error(), checkStore)
 	case last.writeErr != nil && last.First:
-		return Status{Unreachable, "object storage has accepted the new object owner, but does not overwrite it; " + stopped +
-			". Remove any retention policy or lock from the bucket, and allow overwrites and deletions: " + last.writeErr.Error()}
+		return problem(Unreachable, "object storage has accepted the new object owner, but does not overwrite it: "+last.writeErr.Error()+"; "+stopped,
+			"remove any retention policy or lock from the bucket, and allow overwrites and deletions")
 	case last.writeErr != nil:
-		return Status{Unreachable, "failed to renew the ownership of object storage: " + last.writeErr.Error()}
+		return problem(Unreachable, "failed to renew the ownership of object storage: "+last.writeErr.Error(), checkStore)
 	case image.FeatureLevel() < feature.Level6:
-		return Status{BelowLevel, "object storage needs feature level 6; run sluice cluster upgrade"}
+		return problem(BelowLevel, "object storage needs feature level 6", "run sluice cluster upgrade")
 	case s.guard.Owned():
 		return Status{State: Owned}
 	case known && last.Fence != "":
 		return Status{State: Fencing}
 	case !known && !last.missing:
-		advice := "Correct the URL, or stop that cluster and run sluice remote claim"
+		advice := "correct the URL, or stop that cluster and run sluice remote claim"
 		if !claim.Established {
-			advice = "To replace that cluster with this new one, run sluice cluster restore. " +
-				"Otherwise correct the URL, or stop that cluster and run sluice remote claim"
+			advice = "to replace that cluster with this new one, run sluice cluster restore; otherwise " + advice
 		}
-		return Status{Foreign, fmt.Sprintf("another cluster, or a copy of this one, owns sluice.remote.url (cluster id %.40q, last active %s); "+
-			"%s. %s", last.Cluster, lastActive(last.WrittenMs), stopped, advice)}
+		return problem(Foreign, fmt.Sprintf("another cluster, or a copy of this one, owns sluice.remote.url (cluster id %.40q, last active %s); %s",
+			last.Cluster, lastActive(last.WrittenMs), stopped), advice)
 	case last.missing && (!last.empty || claim.Established):
-		return Status{Missing, "sluice.remote.url has no owner object; " + stopped +
-			". Correct the URL, or run sluice remote verify and then sluice remote claim"}
+		return problem(Missing, "sluice.remote.url has no owner object; "+stopped,
+			"correct the URL, or run sluice remote verify and then sluice remote claim")
 	case s.o.Clock.Steady() > last.ownedAt+2*s.o.Settings.Lease():
-		return Status{Confirming, "no controller renews the ownership of sluice.remote.url; " + stopped +
-			". Check that the active controller has the same object storage settings"}
+		return problem(Confirming, "no controller renews the ownership of sluice.remote.url; "+stopped,
+			"check that the active controller has the same object storage settings")
 	}
 	return Status{State: Confirming}
 }

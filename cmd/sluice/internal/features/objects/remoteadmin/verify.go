@@ -153,7 +153,7 @@ func (s *Service) report(l *store.Log, name bucket.Name, err error) {
 // verifyPrefix checks the newest backup, and finds the topic ids that neither a topic nor a purge explains. Nothing ever
 // deletes their objects.
 func (s *Service) verifyPrefix(ctx context.Context) (v remotestorage.Verified, err error) {
-	if last := s.Image().LastBackup(); last.Sequence > 0 {
+	if last := s.Controller.Image().LastBackup(); last.Sequence > 0 {
 		if key, err := backup.Verify(ctx, s.Uploader.Store(), last); remote.IsBad(err) {
 			v.Bad = append(v.Bad, remotestorage.BadObject{Key: key, Reason: err.Error()})
 		} else if err != nil {
@@ -175,7 +175,7 @@ func (s *Service) verifyPrefix(ctx context.Context) (v remotestorage.Verified, e
 }
 
 func (s *Service) knownTopics() map[string]bool {
-	img, known := s.Image(), make(map[string]bool)
+	img, known := s.Controller.Image(), make(map[string]bool)
 	for t := range img.Topics() {
 		known[t.ID.String()] = true
 	}

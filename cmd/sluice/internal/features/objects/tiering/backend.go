@@ -7,11 +7,12 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
 )
 
-func (p *partition) refresh(ctx context.Context) error { return p.s.await(ctx, p.s.o.Refresh) }
+func (p *partition) refresh(ctx context.Context) error { return task.AwaitErr(ctx, p.s.o.Refresh) }
 
 func (p *partition) commit(ctx context.Context, to bucket.Pointer) error {
 	if !p.leads() {
@@ -20,7 +21,7 @@ func (p *partition) commit(ctx context.Context, to bucket.Pointer) error {
 	if err := p.engine.Log().CheckRemote(to); err != nil {
 		return fmt.Errorf("%w: %w", errRejected, err)
 	}
-	return p.s.await(ctx, func(done func(error)) { p.engine.CommitRemote(p.m.term, to, done) })
+	return task.AwaitErr(ctx, func(done func(error)) { p.engine.CommitRemote(p.m.term, to, done) })
 }
 
 func (p *partition) list(ctx context.Context) (listing []entry, err error) {

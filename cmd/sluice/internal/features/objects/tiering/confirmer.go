@@ -14,12 +14,13 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
 	"github.com/sluicelog/sluice/log/store"
 )
 
-// ConfirmerOptions are the surroundings of a Confirmer. Only Random, Scheduler and OnFindings may be nil.
+// ConfirmerOptions are the surroundings of a Confirmer. Only Random and Scheduler may be nil.
 type ConfirmerOptions struct {
 	Clock  clock.Clock
 	Logger *slog.Logger
@@ -29,10 +30,8 @@ type ConfirmerOptions struct {
 	// Tenure identifies the current uninterrupted ownership of the prefix, and is 0 without one.
 	Tenure    func() uint64
 	Level     func() feature.Level
-	Scheduler Scheduler
+	Scheduler task.Scheduler
 	Reader    *remote.Reader
-	// OnFindings is called repeatedly while Findings may have a result. It must not block.
-	OnFindings func()
 }
 
 // Confirmer reads the committed manifest of each tiered replica on this broker, once per manifest and tenure (T8). A
@@ -40,17 +39,17 @@ type ConfirmerOptions struct {
 type Confirmer struct {
 	o        ConfirmerOptions
 	requests *requests
-	ctx      context.Context
-	cancel   context.CancelFunc
-	running  sync.WaitGroup
+	tasks    *task.Group
+	wake     func(within time.Duration) // schedules poll
 
-	mu      sync.Mutex
-	random  *rand.Rand
-	byLog   map[*store.Log]*replica
-	all     []*replica // in a repeatable order; only poll removes from it
-	queue   []*replica
-	workers int
-	timer   clock.Timer // nil while there is no replica
+	mu         sync.Mutex
+	random     *rand.Rand
+	byLog      map[*store.Log]*replica
+	all        []*replica // in a repeatable order; only poll removes from it
+	queue      []*replica
+	workers    int
+	closed     bool
+	onFindings func() // may be nil
 }
 
 // replica is what a Confirmer knows of one log.
@@ -70,10 +69,16 @@ type replica struct {
 
 // NewConfirmer does no I/O. Close must follow.
 func NewConfirmer(o ConfirmerOptions) *Confirmer {
-	c := &Confirmer{o: o, random: newRandom(o.Random), byLog: map[*store.Log]*replica{}}
-	c.requests = &requests{store: o.Store, clock: o.Clock, rate: func() int64 { return o.Config().CopyRate }, scheduler: o.Scheduler}
-	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c := &Confirmer{o: o, tasks: task.NewGroup(o.Clock, o.Scheduler), random: newRandom(o.Random), byLog: map[*store.Log]*replica{}}
+	c.requests, c.wake = newRequests(o.Store, o.Clock, o.Config), c.tasks.Loop(c.poll)
 	return c
+}
+
+// OnFindings makes the Confirmer call notify repeatedly while Findings may have a result. notify must not block.
+func (c *Confirmer) OnFindings(notify func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.onFindings = notify
 }
 
 // Track takes the calls of store.Options.OnRemote. It does not block.
@@ -81,7 +86,7 @@ func (c *Confirmer) Track(l *store.Log, to bucket.Pointer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := c.byLog[l]
-	if to.State != bucket.Tiered || to.Manifest == (bucket.Name{}) || c.ctx.Err() != nil {
+	if to.State != bucket.Tiered || to.Manifest == (bucket.Name{}) || c.closed {
 		if delete(c.byLog, l); r != nil {
 			r.committed = bucket.Pointer{}
 		}
@@ -93,9 +98,7 @@ func (c *Confirmer) Track(l *store.Log, to bucket.Pointer) {
 	}
 	r.committed, r.failures = to, 0
 	c.consider(r, c.o.Tenure())
-	if c.timer == nil {
-		c.timer = c.o.Clock.AfterFunc(pollInterval(c.o.Config()), c.poll)
-	}
+	c.wake(pollInterval(c.o.Config()))
 }
 
 // End implements store.Options.ConfirmedEnd.
@@ -112,24 +115,23 @@ func (c *Confirmer) End(l *store.Log) kafkaproto.Offset {
 }
 
 // poll notices a new tenure and the end of a backoff.
-func (c *Confirmer) poll() {
+func (c *Confirmer) poll(context.Context) time.Duration {
 	findings := c.o.Reader.Stats().BadObjects > 0
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.all = slices.DeleteFunc(c.all, func(r *replica) bool { return r.committed.State == bucket.Off })
-	if len(c.all) == 0 || c.ctx.Err() != nil {
-		c.timer = nil
-		return
+	if len(c.all) == 0 {
+		return task.Idle
 	}
 	tenure := c.o.Tenure()
 	for _, r := range c.all {
 		c.consider(r, tenure)
 		findings = findings || len(r.bad) > 0
 	}
-	if findings && c.o.OnFindings != nil {
-		c.o.OnFindings()
+	if findings && c.onFindings != nil {
+		c.onFindings()
 	}
-	c.timer.Reset(pollInterval(c.o.Config()))
+	return pollInterval(c.o.Config())
 }
 
 // consider queues a replica whose manifest is due to be read. The caller holds mu.
@@ -137,8 +139,7 @@ func (c *Confirmer) consider(r *replica, tenure uint64) {
 	_, supplies := held(r.log, r.bad)
 	confirmed := r.found == r.committed && r.tenure == tenure && (r.newest || !r.log.LowDisk()) &&
 		(!supplies || c.o.Clock.Steady() < r.retryAt)
-	if confirmed || r.busy || tenure == 0 || r.committed.State == bucket.Off || r.failures > 0 && c.o.Clock.Steady() < r.retryAt ||
-		c.ctx.Err() != nil {
+	if confirmed || r.busy || tenure == 0 || r.committed.State == bucket.Off || r.failures > 0 && c.o.Clock.Steady() < r.retryAt {
 		return
 	}
 	r.busy, c.queue = true, append(c.queue, r)
@@ -146,24 +147,20 @@ func (c *Confirmer) consider(r *replica, tenure uint64) {
 		return
 	}
 	c.workers++
-	if c.o.Scheduler != nil {
-		c.o.Scheduler.Go(c.work)
-	} else {
-		c.running.Go(c.work)
-	}
+	c.tasks.Go(c.work)
 }
 
-func (c *Confirmer) work() {
+func (c *Confirmer) work(ctx context.Context) {
 	for r, to := c.dequeue(); r != nil; r, to = c.dequeue() {
 		tenure := c.o.Tenure() // before the request, so that a claim during it voids the result
 		low := r.log.LowDisk()
-		m, err := c.confirm(r.log, to, low)
+		m, err := c.confirm(ctx, r.log, to, low)
 		if err == nil {
 			bad := slices.DeleteFunc(m.Objects, func(o bucket.Object) bool { return !o.MarkedBad() })
 			c.found(r, to, tenure, low, append([]bucket.Object(nil), bad...))
 			r.log.RetryDeletion()
-			all, err := c.supply(r, bad)
-			if c.noteSupplied(r, all); err != nil && c.ctx.Err() == nil {
+			all, err := c.supply(ctx, r, bad)
+			if c.noteSupplied(r, all); err != nil && ctx.Err() == nil {
 				c.o.Logger.Warn("failed to upload the records of a missing or corrupt object; this replica keeps them and retries",
 					"partition", r.log.TP().String(), "error", err)
 			}
@@ -177,12 +174,12 @@ func (c *Confirmer) work() {
 
 // confirm reads the manifest of a pointer. A follower with a full disk cannot apply a newer pointer before it evicts, while
 // the leader marks objects and deletes the old manifest. On a low disk, the newest successor therefore takes its place.
-func (c *Confirmer) confirm(l *store.Log, to bucket.Pointer, low bool) (*bucket.Manifest, error) {
-	own, err := remote.GetManifest(c.ctx, c.requests, prefixOf(l), to)
+func (c *Confirmer) confirm(ctx context.Context, l *store.Log, to bucket.Pointer, low bool) (*bucket.Manifest, error) {
+	own, err := remote.GetManifest(ctx, c.requests, prefixOf(l), to)
 	if err != nil && !errors.Is(err, bucket.ErrNotFound) || to.End == 0 || !low {
 		return own, err
 	}
-	m, newest, newestErr := remote.NewestManifest(c.ctx, c.requests, prefixOf(l))
+	m, newest, newestErr := remote.NewestManifest(ctx, c.requests, prefixOf(l))
 	if err == nil && newestErr != nil && !remote.IsBad(newestErr) {
 		return nil, newestErr
 	}
@@ -197,7 +194,7 @@ func (c *Confirmer) confirm(l *store.Log, to bucket.Pointer, low bool) (*bucket.
 func (c *Confirmer) dequeue() (*replica, bucket.Pointer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for len(c.queue) > 0 && c.ctx.Err() == nil {
+	for len(c.queue) > 0 && !c.closed {
 		r := c.queue[0]
 		if c.queue = c.queue[1:]; r.committed.State != bucket.Off {
 			return r, r.committed
@@ -246,9 +243,7 @@ func (c *Confirmer) Close() {
 		return
 	}
 	c.mu.Lock()
-	if c.cancel(); c.timer != nil {
-		c.timer.Stop()
-	}
+	c.closed = true
 	c.mu.Unlock()
-	c.running.Wait()
+	c.tasks.Close()
 }

@@ -1,7 +1,7 @@
 // Package tiering copies the partitions that this broker leads to the object store, and deletes the objects that they
 // no longer need. Package bucket gives the layout and the invariants B1 to B8.
 //
-//	Service   one timer polls the led partitions, and queues those with a due step for a bounded pool
+//	Service   one loop polls the led partitions, and queues those with a due step for a bounded pool
 //	machine   the pure state of one partition in one term: chooses the next step, and builds each manifest
 //	job       performs steps: store requests with deadlines, reads of the local log, commits of the pointer
 //	Confirmer on every replica, reads the committed manifest, and supplies the records of its bad objects
@@ -34,6 +34,6 @@
 //
 // Service.mu is never held during a request, a disk read or a commit (B6).
 //
-// Goroutines: a timer, and at most storeWorkers+markWorkers jobs. A Confirmer has a timer and storeWorkers more.
+// Goroutines: a loop, and at most storeWorkers+markWorkers jobs. A Confirmer has a loop and storeWorkers more.
 // Close cancels them.
 package tiering

@@ -82,10 +82,10 @@ type backupState struct {
 
 // retry is the backoff of a step that has failed.
 type retry struct {
-	step     step
-	failures int
-	at       time.Duration
-	err      error
+	step      step
+	failures  int
+	since, at time.Duration // of the first failure and the next attempt
+	err       error
 }
 
 // newMachine starts a term. Records that are pending already may be of any age, so they are due at once. An idle
@@ -295,7 +295,7 @@ func (m *machine) rejected(f *facts, err error) {
 	v := &m.inventory
 	v.surveyed, v.surveyAt, v.rejected = false, f.now, m.proposed.Manifest
 	m.proposed, m.head = nil, head{Pointer: f.committed}
-	m.retries = []retry{{step: stepSurvey, at: f.now + min(f.interval, maxBackoff), err: err}}
+	m.retries = []retry{{step: stepSurvey, since: f.now, at: f.now + min(f.interval, maxBackoff), err: err}}
 }
 
 func (m *machine) retryOf(s step) *retry {
@@ -313,7 +313,7 @@ func (m *machine) succeeded(s step) {
 // failed delays the next attempt of a step, with a jitter from 0 to 1. It returns the number of failures in a row.
 func (m *machine) failed(s step, f *facts, err error, jitter float64) int {
 	if m.retryOf(s) == nil {
-		m.retries = append(m.retries, retry{step: s})
+		m.retries = append(m.retries, retry{step: s, since: f.now})
 	}
 	r := m.retryOf(s)
 	wait := min(minBackoff<<min(r.failures, 16), maxBackoff)

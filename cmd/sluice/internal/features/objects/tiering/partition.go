@@ -75,7 +75,7 @@ func (p *partition) leads() bool {
 // plan returns the next step. The caller holds running.
 func (p *partition) plan() (step, facts) {
 	lead := p.engine.Leadership()
-	if !lead.Leading || !lead.Ready {
+	if !lead.Ready {
 		return stepNone, facts{}
 	}
 	f := p.observe()
@@ -146,9 +146,9 @@ func (p *partition) measure(f *facts) *measuredBacklog {
 }
 
 // run performs a step. The caller holds running.
-func (p *partition) run(next step, f *facts) {
+func (p *partition) run(ctx context.Context, next step, f *facts) {
 	s := p.s
-	ctx, cancel := context.WithCancel(s.ctx)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	s.mu.Lock()
 	p.cancel = cancel

@@ -11,7 +11,9 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/bucket"
 )
 
@@ -22,14 +24,14 @@ const (
 	paceBytes = 64 << 10
 )
 
-var errStalled = fmt.Errorf("the object store made no progress for %v", stallLimit)
+var errStalled = errors.New("the object store made no progress")
 
 // requests is the store as jobs use it. It ends stalled requests, limits the upload rate and counts.
 type requests struct {
-	store     bucket.Store
-	clock     clock.Clock
-	rate      func() int64 // bytes per second; 0: no limit
-	scheduler Scheduler
+	store bucket.Store
+	clock clock.Clock
+	rate  func() int64 // bytes per second; 0: no limit
+	stall time.Duration
 
 	puts, putBytes, putErrors, deletes, deleteErrors atomic.Int64
 
@@ -37,22 +39,32 @@ type requests struct {
 	limiter *rate.Limiter
 }
 
+func newRequests(store bucket.Store, c clock.Clock, settings func() *config.Remote) *requests {
+	return &requests{store: store, clock: c, rate: func() int64 { return settings().CopyRate }, stall: stallLimit}
+}
+
+// Watched returns a store that ends a request which makes no progress for the given time, and sets no other deadline.
+func Watched(store bucket.Store, c clock.Clock, stall time.Duration) bucket.Store {
+	return &requests{store: store, clock: c, rate: func() int64 { return 0 }, stall: stall}
+}
+
 // watchdog cancels a request unless it is paused or fed in time.
 type watchdog struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	timer  clock.Timer
+	stall  time.Duration
 }
 
 func (r *requests) watch(ctx context.Context) *watchdog {
-	w := new(watchdog)
+	w := &watchdog{stall: r.stall}
 	w.ctx, w.cancel = context.WithCancelCause(ctx)
-	w.timer = r.clock.AfterFunc(stallLimit, func() { w.cancel(errStalled) })
+	w.timer = r.clock.AfterFunc(w.stall, func() { w.cancel(errStalled) })
 	return w
 }
 
 func (w *watchdog) pause() { w.timer.Stop() }
-func (w *watchdog) feed()  { w.timer.Reset(stallLimit) }
+func (w *watchdog) feed()  { w.timer.Reset(w.stall) }
 
 func (w *watchdog) end() {
 	w.cancel(nil)
@@ -61,7 +73,7 @@ func (w *watchdog) end() {
 
 func (w *watchdog) explain(err error) error {
 	if err != nil && !errors.Is(err, io.EOF) && errors.Is(context.Cause(w.ctx), errStalled) {
-		return errStalled
+		return fmt.Errorf("%w for %v", errStalled, w.stall)
 	}
 	return err
 }
@@ -112,10 +124,7 @@ func (r *requests) pace(ctx context.Context, limit int64, n int) error {
 	left := r.limiter.ReserveN(now, n).DelayFrom(now)
 	r.mu.Unlock()
 	for ; left > 0 && r.rate() == limit; left -= time.Second {
-		due := make(chan struct{})
-		timer := r.clock.AfterFunc(min(left, time.Second), func() { close(due) })
-		if err := wait(ctx, r.scheduler, due); err != nil {
-			timer.Stop()
+		if err := task.Sleep(ctx, r.clock, min(left, time.Second)); err != nil {
 			return err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	crand "crypto/rand"
 	"encoding/binary"
+	"errors"
 	"io"
 	"log/slog"
 	"math/rand/v2"
@@ -17,6 +18,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -30,14 +32,6 @@ const (
 	// closeWait bounds the wait for a job that ignores cancellation.
 	closeWait = time.Second
 )
-
-// Scheduler lets a simulation run jobs as coroutines.
-type Scheduler interface {
-	// Go runs a job later.
-	Go(job func())
-	// Wait suspends the calling job until ready returns true.
-	Wait(ready func() bool)
-}
 
 // Options are the surroundings of a Service. Only Random, Reader, Confirmer, Scheduler and KeepFrom may be nil.
 type Options struct {
@@ -55,7 +49,7 @@ type Options struct {
 	Confirmer *Confirmer
 	// Refresh calls done once the partitions have all settings that were committed before.
 	Refresh   func(done func(error))
-	Scheduler Scheduler
+	Scheduler task.Scheduler
 	// KeepFrom limits the log start in a partition's manifests, for a restore.
 	KeepFrom func(kafkaproto.PartitionID) kafkaproto.Offset
 }
@@ -64,8 +58,8 @@ type Options struct {
 type Service struct {
 	o        Options
 	requests *requests
-	ctx      context.Context
-	cancel   context.CancelFunc
+	tasks    *task.Group
+	wake     func(within time.Duration) // schedules poll
 
 	merges, renewals, repairs atomic.Int64
 	anyBad                    atomic.Bool // the Reader has found a bad object
@@ -76,9 +70,6 @@ type Service struct {
 	all    []*partition // only poll removes from it
 	byID   map[kafkaproto.PartitionID]*partition
 	lanes  [2]lane
-	timer  clock.Timer   // nil while there is no partition
-	busy   int           // workers, and a running poll
-	idle   chan struct{} // set by Close, and closed once nothing is busy
 }
 
 // lane is a queue of partitions with a due step, and its workers.
@@ -99,11 +90,11 @@ func laneOf(s step) int {
 // New returns a service without partitions.
 func New(o Options) *Service {
 	s := &Service{
-		o: o, random: newRandom(o.Random), byID: map[kafkaproto.PartitionID]*partition{},
+		o: o, tasks: task.NewGroup(o.Clock, o.Scheduler), random: newRandom(o.Random), byID: map[kafkaproto.PartitionID]*partition{},
 		lanes: [2]lane{storeLane: {limit: storeWorkers}, markLane: {limit: markWorkers}},
 	}
-	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.requests = &requests{store: o.Store, clock: o.Clock, rate: func() int64 { return o.Config().CopyRate }, scheduler: o.Scheduler}
+	s.wake = s.tasks.Loop(s.poll)
+	s.requests = newRequests(o.Store, o.Clock, o.Config)
 	return s
 }
 
@@ -127,7 +118,7 @@ func (s *Service) Track(ep *engine.Partition) {
 		}
 		return
 	}
-	if !lead.Leading || ep.Offline() != nil || !usesBucket(ep) || s.idle != nil {
+	if !lead.Leading || ep.Offline() != nil || !usesBucket(ep) {
 		return
 	}
 	if s.o.Reader == nil && ep.Log().Config().Tiering.Enabled && !s.warned.Swap(true) {
@@ -136,9 +127,7 @@ func (s *Service) Track(ep *engine.Partition) {
 	}
 	p := &partition{s: s, engine: ep}
 	s.all, s.byID[ep.ID()] = append(s.all, p), p
-	if s.timer == nil {
-		s.timer = s.o.Clock.AfterFunc(pollInterval(s.o.Config()), s.poll)
-	}
+	s.wake(pollInterval(s.o.Config()))
 }
 
 func usesBucket(ep *engine.Partition) bool {
@@ -149,19 +138,17 @@ func usesBucket(ep *engine.Partition) bool {
 func pollInterval(c *config.Remote) time.Duration { return min(c.UploadInterval/4, time.Second) }
 
 // poll queues the partitions with a due step, and forgets those whose term is over.
-func (s *Service) poll() {
+func (s *Service) poll(ctx context.Context) time.Duration {
 	s.mu.Lock()
 	all := s.all
-	if s.idle != nil {
-		s.mu.Unlock()
-		return
-	}
-	s.busy++
 	s.mu.Unlock()
+	if len(all) == 0 {
+		return task.Idle
+	}
 
 	s.anyBad.Store(s.o.Reader != nil && s.o.Reader.Stats().BadObjects > 0)
 	for _, p := range all {
-		if s.ctx.Err() == nil && p.running.TryLock() {
+		if ctx.Err() == nil && p.running.TryLock() {
 			next, _ := p.plan()
 			p.running.Unlock()
 			s.enqueue(p, next)
@@ -171,9 +158,10 @@ func (s *Service) poll() {
 	for _, p := range s.forgetEnded() {
 		p.engine.Log().DoubtRemote(false)
 	}
+	return pollInterval(s.o.Config())
 }
 
-// forgetEnded ends a poll, and returns the partitions whose term is over.
+// forgetEnded removes and returns the partitions whose term is over.
 func (s *Service) forgetEnded() (ended []*partition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -185,12 +173,6 @@ func (s *Service) forgetEnded() (ended []*partition) {
 		}
 		return over
 	})
-	if len(s.all) == 0 || s.idle != nil {
-		s.timer = nil
-	} else {
-		s.timer.Reset(pollInterval(s.o.Config()))
-	}
-	s.doneLocked()
 	return ended
 }
 
@@ -201,7 +183,7 @@ func (s *Service) enqueue(p *partition, next step) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	i := laneOf(next)
-	if p.queued[i] || s.idle != nil {
+	if p.queued[i] {
 		return
 	}
 	l := &s.lanes[i]
@@ -210,23 +192,18 @@ func (s *Service) enqueue(p *partition, next step) {
 		return
 	}
 	l.workers++
-	s.busy++
-	if s.o.Scheduler != nil {
-		s.o.Scheduler.Go(func() { s.work(i) })
-	} else {
-		go s.work(i)
-	}
+	s.tasks.Go(func(ctx context.Context) { s.work(ctx, i) })
 }
 
 // work performs one step of each partition in turn, so that a large backlog does not starve the other partitions.
-func (s *Service) work(lane int) {
-	for p := s.dequeue(lane); p != nil; p = s.dequeue(lane) {
+func (s *Service) work(ctx context.Context, lane int) {
+	for p := s.dequeue(lane); p != nil && ctx.Err() == nil; p = s.dequeue(lane) {
 		if !p.running.TryLock() { // its holder queues it again
 			continue
 		}
 		next, f := p.plan()
 		if next != stepNone && laneOf(next) == lane {
-			p.run(next, &f)
+			p.run(ctx, next, &f)
 			next, _ = p.plan()
 		}
 		p.running.Unlock()
@@ -239,21 +216,14 @@ func (s *Service) dequeue(lane int) *partition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := &s.lanes[lane]
-	if len(l.queue) == 0 || s.idle != nil {
+	if len(l.queue) == 0 {
 		l.queue = nil
 		l.workers--
-		s.doneLocked()
 		return nil
 	}
 	p := l.queue[0]
 	l.queue, p.queued[lane] = l.queue[1:], false
 	return p
-}
-
-func (s *Service) doneLocked() {
-	if s.busy--; s.busy == 0 && s.idle != nil {
-		close(s.idle)
-	}
 }
 
 func (s *Service) jitter() float64 {
@@ -262,66 +232,21 @@ func (s *Service) jitter() float64 {
 	return s.random.Float64()
 }
 
-// wait blocks a job until done is closed or the context ends.
-func wait(ctx context.Context, scheduler Scheduler, done <-chan struct{}) error {
-	closed := func() bool {
-		select {
-		case <-done:
-			return true
-		default:
-			return false
-		}
-	}
-	if scheduler != nil {
-		scheduler.Wait(func() bool { return closed() || ctx.Err() != nil })
-	}
-	select {
-	case <-done:
-	case <-ctx.Done():
-	}
-	if closed() {
-		return nil
-	}
-	return ctx.Err()
-}
-
-// await starts an operation and waits for its callback.
-func (s *Service) await(ctx context.Context, start func(done func(error))) error {
-	var result error
-	done := make(chan struct{})
-	start(func(err error) {
-		result = err
-		close(done)
-	})
-	if err := wait(ctx, s.o.Scheduler, done); err != nil {
-		return err
-	}
-	return result
-}
-
 // Close cancels all requests. An interrupted change leaves only garbage.
 func (s *Service) Close() {
 	if s == nil {
 		return
 	}
-	s.cancel()
-	s.mu.Lock()
-	if s.timer != nil {
-		s.timer.Stop()
-	}
-	waits := s.idle == nil && s.busy > 0 && s.o.Scheduler == nil // a simulation ends its coroutines
-	if s.idle == nil {
-		s.idle = make(chan struct{})
-	}
-	s.mu.Unlock()
-	if !waits {
+	if s.o.Scheduler != nil {
+		s.tasks.Close()
 		return
 	}
-	late := make(chan struct{})
-	defer s.o.Clock.AfterFunc(closeWait, func() { close(late) }).Stop()
-	select {
-	case <-s.idle:
-	case <-late:
+	closed, stop := task.WithTimeout(context.Background(), s.o.Clock, closeWait)
+	go func() {
+		s.tasks.Close()
+		stop()
+	}()
+	if <-closed.Done(); errors.Is(context.Cause(closed), context.DeadlineExceeded) {
 		s.o.Logger.Warn("a request to object storage ignores its cancellation; stopping without waiting for it")
 	}
 }

@@ -32,6 +32,8 @@ type Status struct {
 	Stopped string
 	// Failure is the error of the last attempt, or "" if it succeeded. The leader retries.
 	Failure string
+	// FailingFor is the time since the first of the attempts that failed in a row.
+	FailingFor time.Duration
 	// BadObjects are the keys of missing or corrupt objects that are not repaired.
 	BadObjects []string
 }
@@ -45,11 +47,12 @@ type Counters struct {
 
 // report is the part of a Status that the machine knows.
 type report struct {
-	writtenMs int64
-	emptyAt   time.Duration
-	stopped   string
-	failure   error
-	bad       []bucket.Name
+	writtenMs    int64
+	emptyAt      time.Duration
+	stopped      string
+	failure      error
+	failingSince time.Duration
+	bad          []bucket.Name
 	// badManifest is a manifest on which a step fails.
 	badManifest bucket.Name
 	doubtedFrom kafkaproto.Offset
@@ -68,7 +71,7 @@ func (m *machine) report(f *facts) report {
 			"or give them up with remote.storage.enable=false and remote.log.delete.on.disable=true"
 	}
 	if len(m.retries) > 0 {
-		r.failure = m.retries[0].err
+		r.failure, r.failingSince = m.retries[0].err, m.retries[0].since
 	}
 	for _, retry := range m.retries {
 		if bad, ok := errors.AsType[*badObject](retry.err); ok && bad.manifest {
@@ -139,6 +142,9 @@ func (p *partition) status() (Status, bool) {
 	}
 	if r.writtenMs > 0 {
 		status.LastUpload = time.UnixMilli(r.writtenMs)
+	}
+	if r.failure != nil {
+		status.FailingFor = c.Steady() - r.failingSince
 	}
 	if err = cmp.Or(r.failure, err); err != nil {
 		status.Failure = err.Error()

@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -37,7 +38,7 @@ func (c *Confirmer) marked(l *store.Log) (names []bucket.Name) {
 
 // supply uploads the replica's records of bad objects, for the leader to copy (T9). The names have term 0, which no leader
 // uses, and a random counter. It does not repeat an upload that is still in the bucket, and reports whether all are there.
-func (c *Confirmer) supply(r *replica, bad []bucket.Object) (bool, error) {
+func (c *Confirmer) supply(ctx context.Context, r *replica, bad []bucket.Object) (bool, error) {
 	l := r.log
 	if _, ok := held(l, bad); !ok || l.Config().Tiering.CopyDisabled || c.o.Level() < feature.Level7 {
 		r.supplied = nil
@@ -45,7 +46,7 @@ func (c *Confirmer) supply(r *replica, bad []bucket.Object) (bool, error) {
 	}
 	for _, o := range bad {
 		for at := max(o.Base, l.LocalStart()); at < o.Next; {
-			next, err := c.supplyFrom(r, at, o.Next)
+			next, err := c.supplyFrom(ctx, r, at, o.Next)
 			if err != nil {
 				return false, fmt.Errorf("upload offsets %d to %d: %w", at, o.Next-1, err)
 			}
@@ -56,10 +57,10 @@ func (c *Confirmer) supply(r *replica, bad []bucket.Object) (bool, error) {
 }
 
 // supplyFrom makes sure that one object has the records from an offset on, and returns its end.
-func (c *Confirmer) supplyFrom(r *replica, at, limit kafkaproto.Offset) (kafkaproto.Offset, error) {
+func (c *Confirmer) supplyFrom(ctx context.Context, r *replica, at, limit kafkaproto.Offset) (kafkaproto.Offset, error) {
 	l := r.log
 	if i := slices.IndexFunc(r.supplied, func(o bucket.Object) bool { return o.Base <= at && at < o.Next }); i >= 0 {
-		if _, err := remote.ReadAborted(c.ctx, c.requests, prefixOf(l), r.supplied[i]); !remote.IsBad(err) {
+		if _, err := remote.ReadAborted(ctx, c.requests, prefixOf(l), r.supplied[i]); !remote.IsBad(err) {
 			return r.supplied[i].Next, err
 		}
 		r.supplied = slices.Delete(r.supplied, i, i+1)
@@ -74,7 +75,7 @@ func (c *Confirmer) supplyFrom(r *replica, at, limit kafkaproto.Offset) (kafkapr
 	c.mu.Lock()
 	name := bucket.Name{Counter: max(c.random.Uint64(), 1)}
 	c.mu.Unlock()
-	o, err := remote.PutObject(c.ctx, c.requests, prefixOf(l), name, remote.Input{Base: u.Base, Next: u.Next, Scan: u.Scan, Aborted: u.Aborted})
+	o, err := remote.PutObject(ctx, c.requests, prefixOf(l), name, remote.Input{Base: u.Base, Next: u.Next, Scan: u.Scan, Aborted: u.Aborted})
 	if err == nil {
 		r.supplied = append(r.supplied, o)
 	}

@@ -1,0 +1,13 @@
+// Package objects connects object storage to a broker (docs/object-storage.md, docs/backup.md).
+//
+//	ownership     keeps two clusters from writing one prefix
+//	tiering       uploads partitions
+//	backup        backs up the metadata and restores a cluster
+//	remoteadmin   status, verification, problems and metrics
+//	s3            the client
+//
+// The logs read objects while they recover, so a Storage exists before any feature starts. The features Uploads and
+// Backups then complete it.
+//
+// Goroutines: one loop that reports bad objects to the leaders, besides those of the packages above.
+package objects

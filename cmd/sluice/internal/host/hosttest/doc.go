@@ -1,0 +1,4 @@
+// Package hosttest has checks for the tests of features.
+//
+// Goroutines: none.
+package hosttest
