@@ -32,6 +32,8 @@ type storedObject struct {
 	modified time.Time
 }
 
+const backupPrefix = "backups/"
+
 var errStore = errors.New("the object store failed")
 
 // storeClient is the store as one run of a broker reaches it. Only its tasks may call it.
@@ -91,6 +93,10 @@ func (c storeClient) Put(ctx context.Context, key string, body bucket.Body) erro
 	return c.request(ctx, true, func() {
 		c.objects[key] = storedObject{data, c.w.clock.Now()}
 		_, _ = fmt.Fprint(c.w.digest, key)
+		if strings.HasPrefix(key, backupPrefix) {
+			c.w.Stats.Backups++
+			_, _ = c.w.digest.Write(data)
+		}
 	})
 }
 

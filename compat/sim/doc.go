@@ -49,7 +49,8 @@
 //	end-offset    ListOffsets never returns an end below one that was listed or acknowledged before
 //	compacted     the newest record of each key stays, and no record outlives its tombstone or marker
 //	bucket        no name is reused; the committed and the newest manifest have their objects, which hold committed
-//	              records and cover all that is not local; idle partitions upload everything and leave no orphan
+//	              records and cover all that is not local; idle partitions upload everything and leave no orphan;
+//	              the controller writes backups, and the one that the metadata records exists
 //	protocol      every response can be decoded
 //	metadata      a metadata version is the same on all brokers, and a running broker's never decreases
 //	commands      setting changes are linearizable

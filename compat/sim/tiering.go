@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -195,7 +196,7 @@ func (s *objectStore) hang() {
 	w.settle(10 * time.Millisecond)
 }
 
-// drain requires that idle partitions upload all records and leave no garbage, and reads every replica from its start.
+// drain requires that idle partitions upload all records and leave no garbage and that a backup is written, and reads every replica from its start.
 func (s *objectStore) drain() {
 	w, why := s.w, ""
 	if w.seed%4 == 0 {
@@ -210,8 +211,9 @@ func (s *objectStore) drain() {
 	}
 	w.restart()
 	w.settle(10 * time.Millisecond)
+	restarted := w.clock.Now()
 	for range 600 {
-		if why = s.unsettled(); why == "" {
+		if why = cmp.Or(s.unsettled(), s.lacksBackup(restarted)); why == "" {
 			break
 		}
 		w.disks()
@@ -257,6 +259,24 @@ func (s *objectStore) unsettled() string {
 		}
 	}
 	return ""
+}
+
+// lacksBackup returns "" if the metadata records a backup from after a time. That backup must exist.
+func (s *objectStore) lacksBackup(since time.Time) string {
+	for _, b := range s.w.brokers {
+		if !b.serving() || !b.controller.Leadership().Ready {
+			continue
+		}
+		last := b.controller.Image().LastBackup()
+		if last.TimeMs < since.UnixMilli() {
+			return fmt.Sprintf("the last backup is %+v: %s", last, b.parts.BackupNote())
+		}
+		if key := fmt.Sprintf("%s%016d-%s", backupPrefix, last.Sequence, last.Series); len(s.objects[key].data) == 0 {
+			s.w.fail("bucket", "the metadata records the backup %s, which the bucket lacks", key)
+		}
+		return ""
+	}
+	return "no controller is active"
 }
 
 // awaitCached waits until a replica can serve an offset that is only in the bucket.

@@ -16,7 +16,7 @@ func TestTiering(t *testing.T) {
 		seed := tieredSeeds + n%pairSeeds
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { sum.Add(live(t, seed).Stats) })
 	}
-	if run.Amount >= uint64(len(Moods)) && min(sum.Manifests, sum.DeletedObjects, sum.LateRequests, sum.CorruptReads, sum.ColdFetches) == 0 {
+	if run.Amount >= uint64(len(Moods)) && min(sum.Manifests, sum.Backups, sum.DeletedObjects, sum.LateRequests, sum.CorruptReads, sum.ColdFetches) == 0 {
 		t.Errorf("object storage made no progress: %+v", sum)
 	}
 	run.Report(t, "%+v", sum)

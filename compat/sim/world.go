@@ -79,7 +79,7 @@ type Stats struct {
 	Discards     int // replicas given up on a full disk
 	Tolerated    int // partitions that had to take writes during an outage
 
-	Manifests, StaleBackups, DeletedObjects, LateRequests, CorruptReads, ColdFetches int // of object storage
+	Manifests, Backups, StaleBackups, DeletedObjects, LateRequests, CorruptReads, ColdFetches int // of object storage
 }
 
 // Add adds what happened in another world.
@@ -118,6 +118,7 @@ func (s *Stats) Add(o Stats) {
 	s.Tolerated += o.Tolerated
 	s.Discards += o.Discards
 	s.Manifests += o.Manifests
+	s.Backups += o.Backups
 	s.StaleBackups += o.StaleBackups
 	s.DeletedObjects += o.DeletedObjects
 	s.LateRequests += o.LateRequests
