@@ -27,7 +27,7 @@ type Status struct {
 	State State
 	// Problem says what is wrong and what to do. It is "" for a state that ends by itself.
 	Problem string
-	// Cause and Remedy are the two parts of Problem.
+	// Cause and Remedy say the same separately.
 	Cause, Remedy string
 }
 
@@ -35,7 +35,9 @@ func problem(state State, cause, remedy string) Status {
 	return Status{state, cause + "; " + remedy, cause, remedy}
 }
 
-const checkStore = "check the store, and the endpoint and credentials in sluice.remote.*"
+func unreachable(cause string) Status {
+	return Status{Unreachable, cause, cause, "check the store, and the endpoint and credentials in sluice.remote.*"}
+}
 
 const stopped = "uploads, backups and the deletion of uploaded local segments are stopped"
 
@@ -57,12 +59,12 @@ func (s *Service) Status() Status {
 	case !last.done:
 		return Status{State: Confirming}
 	case last.readErr != nil:
-		return problem(Unreachable, "failed to read from object storage: "+last.readErr.Error(), checkStore)
+		return unreachable("failed to read from object storage: " + last.readErr.Error())
 	case last.writeErr != nil && last.First:
 		return problem(Unreachable, "object storage has accepted the new object owner, but does not overwrite it: "+last.writeErr.Error()+"; "+stopped,
 			"remove any retention policy or lock from the bucket, and allow overwrites and deletions")
 	case last.writeErr != nil:
-		return problem(Unreachable, "failed to renew the ownership of object storage: "+last.writeErr.Error(), checkStore)
+		return unreachable("failed to renew the ownership of object storage: " + last.writeErr.Error())
 	case image.FeatureLevel() < feature.Level6:
 		return problem(BelowLevel, "object storage needs feature level 6", "run sluice cluster upgrade")
 	case s.guard.Owned():
