@@ -2,6 +2,8 @@ package cli
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -56,7 +58,13 @@ func (e *env) copySchemas(source, destination *schemas.Registry, dryRun bool) er
 	if plan.GlobalConfigKept {
 		e.warn("the global configs differ; the destination keeps its own, because it has other subjects")
 	}
+	for _, name := range plan.UnknownHighest {
+		e.warn("the source does not report the highest id of context %q; the destination may issue the id of a permanently deleted schema again", name)
+	}
 	if plan.Done() {
+		if err := e.reportUnusable(plan); err != nil {
+			return err
+		}
 		e.say("nothing to copy: the destination has all %s", count(int64(plan.Present), "version"))
 		return nil
 	}
@@ -64,6 +72,9 @@ func (e *env) copySchemas(source, destination *schemas.Registry, dryRun bool) er
 		count(int64(len(plan.Deletes)), "soft delete"), count(int64(len(plan.Subjects)), "subject"))
 	if plan.GlobalConfig {
 		summary = "the global config, " + summary
+	}
+	for _, name := range slices.Sorted(maps.Keys(plan.Reserve)) {
+		summary += fmt.Sprintf(", and the highest id %s%d", name, plan.Reserve[name].ID)
 	}
 	if dryRun {
 		for _, v := range plan.Missing {
@@ -75,6 +86,20 @@ func (e *env) copySchemas(source, destination *schemas.Registry, dryRun bool) er
 	if err := plan.Apply(e.ctx); err != nil {
 		return fmt.Errorf("%w; the copy is incomplete, and subjects may stay in IMPORT mode until you run it again", err)
 	}
+	if err := e.reportUnusable(plan); err != nil {
+		return err
+	}
 	e.say("copied and verified %s", summary)
 	return nil
+}
+
+func (e *env) reportUnusable(plan *schemas.CopyPlan) error {
+	unusable, err := plan.Unusable(e.ctx)
+	if len(unusable) == 0 {
+		return err
+	}
+	for _, text := range unusable {
+		e.warn("%s", text)
+	}
+	return fmt.Errorf("%s not usable in the destination; everything else is copied", count(int64(len(unusable)), "version"))
 }

@@ -65,6 +65,11 @@ func (r *Registry) read(ctx context.Context, extra []string) (c contents, err er
 		return c, err
 	}
 	c.subjects = make(map[string]subjectContents, len(names))
+	for _, name := range names { // A context has settings too.
+		if scope := contextOf(name); scope != "" {
+			extra = append(extra, scope)
+		}
+	}
 	for _, name := range slices.Concat(names, extra) {
 		if _, done := c.subjects[name]; !done {
 			if c.subjects[name], err = r.readSubject(ctx, name); err != nil {
@@ -76,9 +81,11 @@ func (r *Registry) read(ctx context.Context, extra []string) (c contents, err er
 }
 
 func (r *Registry) readSubject(ctx context.Context, name string) (s subjectContents, err error) {
-	numbers, err := optional(r.Numbers(ctx, name, true))
-	if err != nil {
-		return s, err
+	var numbers []int
+	if name != contextOf(name) {
+		if numbers, err = optional(r.Numbers(ctx, name, true)); err != nil {
+			return s, err
+		}
 	}
 	if len(numbers) > 0 {
 		versions, err := r.Versions(ctx, name, true)
@@ -107,5 +114,8 @@ func (r *Registry) settings(ctx context.Context, path string) (settings, error) 
 		delete(s, "compatibilityLevel")
 	}
 	maps.DeleteFunc(s, func(_ string, value json.RawMessage) bool { return compact(value) == "" })
+	if compact(s["validateRules"]) == "false" { // the default, which a registry need not store
+		delete(s, "validateRules")
+	}
 	return s, err
 }

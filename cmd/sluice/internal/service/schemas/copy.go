@@ -25,13 +25,18 @@ type CopyPlan struct {
 	// GlobalConfig reports that the global config is copied, and GlobalConfigKept that it differs but stays, because
 	// the destination has subjects of its own.
 	GlobalConfig, GlobalConfigKept bool
+	// Reserve has the ids that the source issued last and no longer lists, by context. Records may still name them.
+	Reserve map[string]Version
+	// UnknownHighest names the contexts for which the source does not report its highest id.
+	UnknownHighest []string
 
 	to             *Registry
 	source, target contents
+	unusable       map[versionKey]string
 }
 
 // Done reports whether nothing is left to copy.
-func (p *CopyPlan) Done() bool { return len(p.Subjects) == 0 && !p.GlobalConfig }
+func (p *CopyPlan) Done() bool { return len(p.Subjects) == 0 && len(p.Reserve) == 0 && !p.GlobalConfig }
 
 // PlanCopy compares two registries. It fails if the destination has another schema under an id or version of the source.
 func PlanCopy(ctx context.Context, from, to *Registry) (*CopyPlan, error) {
@@ -39,11 +44,15 @@ func PlanCopy(ctx context.Context, from, to *Registry) (*CopyPlan, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the source: %w", err)
 	}
-	return planCopy(ctx, source, to)
+	p, err := planCopy(ctx, source, to)
+	if err != nil {
+		return nil, err
+	}
+	return p, p.planReserve(ctx, from)
 }
 
 func planCopy(ctx context.Context, source contents, to *Registry) (p *CopyPlan, err error) {
-	p = &CopyPlan{to: to, source: source}
+	p = &CopyPlan{to: to, source: source, unusable: map[versionKey]string{}}
 	if p.target, err = to.read(ctx, slices.Collect(maps.Keys(source.subjects))); err != nil {
 		return nil, fmt.Errorf("read the destination: %w", err)
 	}
@@ -161,8 +170,12 @@ func (r *Registry) holds(ctx context.Context, v Version, s Schema) (bool, error)
 }
 
 // Apply carries out the plan and then verifies the destination. After a failure, a new plan continues the copy.
+// It skips a version that the destination rejects; Unusable reports it.
 func (p *CopyPlan) Apply(ctx context.Context) error {
 	if err := p.importVersions(ctx); err != nil {
+		return err
+	}
+	if err := p.reserveIDs(ctx); err != nil {
 		return err
 	}
 	for _, subject := range p.Subjects {
@@ -194,17 +207,45 @@ func (p *CopyPlan) importVersions(ctx context.Context) error {
 		}
 	}
 	for _, v := range p.Missing {
-		body := Version{Number: v.Number, ID: v.ID, Schema: v.Schema}
-		if _, err := call[json.RawMessage](ctx, p.to, http.MethodPost, subjectPath(v.Subject)+"/versions", body); err != nil {
+		body := Version{Number: v.Number, ID: v.ID, GUID: v.GUID, Schema: v.Schema}
+		_, err := call[json.RawMessage](ctx, p.to, http.MethodPost, subjectPath(v.Subject)+"/versions", body)
+		if body.GUID = ""; service.KindOf(err) == service.Invalid && v.GUID != "" { // Not every registry knows the field.
+			_, err = call[json.RawMessage](ctx, p.to, http.MethodPost, subjectPath(v.Subject)+"/versions", body)
+		}
+		if service.KindOf(err) == service.Invalid {
+			p.unusable[versionKey{v.Subject, v.Number}] = fmt.Sprintf("%s (id %d) was not copied: %v", v.Label(), v.ID, err)
+			delete(p.source.subjects[v.Subject].versions, v.Number)
+			if name := contextOf(v.Subject); v.ID > p.Reserve[name].ID {
+				p.Reserve[name] = Version{ID: v.ID}
+			}
+		} else if err != nil {
 			return fmt.Errorf("import %s: %w", v.Label(), err)
 		}
 	}
 	for _, v := range p.Deletes {
+		if p.unusable[versionKey{v.Subject, v.Number}] != "" {
+			continue
+		}
 		if err := p.to.Delete(ctx, v.Subject, v.Number, false); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// Unusable describes each version of the source that the destination has rejected or cannot parse. Call it once the
+// plan is applied or done. A registry stores an import without parsing it, but must parse it to check compatibility.
+func (p *CopyPlan) Unusable(ctx context.Context) ([]string, error) {
+	found := slices.Sorted(maps.Values(p.unusable))
+	for _, v := range p.source.versions() {
+		path := "/compatibility" + subjectPath(v.Subject) + "/versions/latest"
+		if _, err := optional(call[json.RawMessage](ctx, p.to, http.MethodPost, path, v.Schema)); service.KindOf(err) == service.Invalid {
+			found = append(found, fmt.Sprintf("%s (id %d) is served by id, but the destination cannot parse it: %v", v.Label(), v.ID, err))
+		} else if err != nil && !unsupported(err) {
+			return nil, fmt.Errorf("verify %s: %w", v.Label(), err)
+		}
+	}
+	return found, nil
 }
 
 func (p *CopyPlan) copySettings(ctx context.Context, subject string) error {
