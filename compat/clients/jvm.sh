@@ -31,6 +31,9 @@ three_brokers() {
   servers=${at[0]},${at[1]},${at[2]}
 }
 
+# registry_urls: the URLs of the schema registries of three_brokers
+registry_urls() { "$SLUICE_BIN" local status --data "$work/cluster" -o json | grep -oP '"schema_registry": "\K[^"]+'; }
+
 # kafka TOOL ARGS...: runs a tool against $servers and prints both of its streams
 kafka() { timeout 60 "$CLIENTS/kafka" "$1" --bootstrap-server "$servers" "${@:2}" 2>&1; }
 

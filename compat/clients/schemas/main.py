@@ -86,7 +86,13 @@ message_type { name: "Order" oneof_decl { name: "_note" }
   field { name: "total" number: 1 label: LABEL_OPTIONAL type: TYPE_MESSAGE type_name: ".shop.Money" }
   field { name: "at" number: 2 label: LABEL_OPTIONAL type: TYPE_MESSAGE type_name: ".google.protobuf.Timestamp" }
   field { name: "note" number: 3 label: LABEL_OPTIONAL type: TYPE_STRING oneof_index: 0 proto3_optional: true } }"""
-for text in MONEY_FILE, ORDER_FILE:
+EVENTS_FILE = """name: "shop/events.proto" package: "shop" syntax: "proto3"
+message_type { name: "Events" field { name: "labels" number: 1 label: LABEL_REPEATED type: TYPE_MESSAGE type_name: ".shop.Events.LabelsEntry" }
+  nested_type { name: "LabelsEntry" options { map_entry: true }
+    field { name: "key" number: 1 label: LABEL_OPTIONAL type: TYPE_STRING } field { name: "value" number: 2 label: LABEL_OPTIONAL type: TYPE_STRING } }
+  nested_type { name: "Paid" field { name: "order" number: 1 label: LABEL_OPTIONAL type: TYPE_STRING } }
+  nested_type { name: "Refunded" field { name: "reason" number: 1 label: LABEL_OPTIONAL type: TYPE_STRING } } }"""
+for text in MONEY_FILE, ORDER_FILE, EVENTS_FILE:
     descriptor_pool.Default().AddSerializedFile(text_format.Parse(text, descriptor_pb2.FileDescriptorProto()).SerializeToString())
 Order = message_factory.GetMessageClass(descriptor_pool.Default().FindMessageTypeByName("shop.Order"))
 ORDER = Order(total={"cents": 5}, at=timestamp_pb2.Timestamp(seconds=9), note="gift")
@@ -173,6 +179,12 @@ def protobuf_registered_as_text(topic):
     equal(registry(0).get_versions(topic + "-value"), [1])
 
 
+def protobuf_nested_after_map(topic):
+    paid = message_factory.GetMessageClass(descriptor_pool.Default().FindMessageTypeByName("shop.Events.Paid"))
+    round_trip(topic, ProtobufSerializer(paid, registry(0)), paid(order="a"), lambda r: ProtobufDeserializer(paid, schema_registry_client=r))
+    equal(json.loads(sluice("consume", topic, "-e", "-q", "-b", servers)), {"order": "a"})
+
+
 def other_client(subject):
     writer, reader = (OtherClient(url, timeout=60) for url in sorted(urls.values())[:2])
     first, breaking = other_schema.AvroSchema(record("Order", ID)), other_schema.AvroSchema(record("Order", {"name": "x", "type": "int"}))
@@ -193,7 +205,8 @@ def other_client(subject):
 
 
 def run_all(phase):
-    for check in avro, avro_references, avro_registered_first, avro_guid_in_header, json_schema, protobuf, protobuf_registered_as_text, other_client:
+    for check in (avro, avro_references, avro_registered_first, avro_guid_in_header, json_schema, protobuf, protobuf_registered_as_text,
+                  protobuf_nested_after_map, other_client):
         step(f"{check.__name__.replace('_', ' ')}, {phase} the failover", check, f"{check.__name__}-{phase}".replace("_", "-"))
 
 
