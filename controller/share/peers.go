@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/controller/share/internal/route"
 	"github.com/sluicelog/sluice/controller/share/internal/state"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -30,18 +31,7 @@ func (s *Service) Serve(method uint16, body []byte, reply func([]byte, error)) {
 // Calls returns the blocking handler for Method.
 func (s *Service) Calls() map[uint16]func(context.Context, []byte) ([]byte, error) {
 	return map[uint16]func(context.Context, []byte) ([]byte, error){Method: func(ctx context.Context, body []byte) ([]byte, error) {
-		var out []byte
-		replied := make(chan error, 1)
-		s.Serve(Method, body, func(b []byte, err error) {
-			out = b
-			replied <- err
-		})
-		select {
-		case err := <-replied:
-			return out, err
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
+		return task.Await(ctx, func(reply func([]byte, error)) { s.Serve(Method, body, reply) })
 	}}
 }
 

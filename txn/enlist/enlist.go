@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/txn/coordinator"
 	"github.com/sluicelog/sluice/txn/internal/peer"
 )
@@ -125,7 +126,7 @@ func (r *Request) result(to kafkaproto.NodeID, body []byte, err error) error {
 
 // Handle answers Method for another broker: one transaction, with one error for all of its partitions.
 func (e *Enlister) Handle(ctx context.Context, body []byte) ([]byte, error) {
-	return peer.Await(ctx, func(reply func([]byte, error)) { e.Serve(body, reply) })
+	return task.Await(ctx, func(reply func([]byte, error)) { e.Serve(body, reply) })
 }
 
 // Serve is the non-blocking form of Handle.

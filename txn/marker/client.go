@@ -11,10 +11,10 @@ import (
 
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/txn/coordinator"
-	"github.com/sluicelog/sluice/txn/internal/peer"
 )
 
 // Judge asks the coordinators about a client's marker.
@@ -80,7 +80,7 @@ func (w *Writer) writeForClient(ctx context.Context, tp kafkaproto.TopicPartitio
 	} else if tp.Topic == coordinator.StateTopic {
 		return nil // the marker ends nothing, and an append from outside would make the shard reload
 	}
-	return await(ctx, func(done func(error)) { w.append(p, lead.Epoch, m, done) })
+	return task.AwaitErr(ctx, func(done func(error)) { w.append(p, lead.Epoch, m, done) })
 }
 
 // checkClientMarker rejects a marker that the partition would not accept, before any coordinator acts on it.
@@ -110,14 +110,9 @@ func producerState(p *engine.Partition, id kafkaproto.ProducerID) producer.Info 
 // awaitEnd waits until the coordinator's marker for an open transaction is committed.
 func (w *Writer) awaitEnd(ctx context.Context, p *engine.Partition, cuts uint64, open producer.Info) error {
 	for wait := time.Millisecond; producerState(p, open.Producer).TxnFirstOffset == open.TxnFirstOffset; wait = min(2*wait, patience) {
-		if err := await(ctx, func(done func(error)) { w.o.Clock.AfterFunc(wait, func() { done(nil) }) }); err != nil {
+		if err := task.Sleep(ctx, w.o.Clock, wait); err != nil {
 			return err
 		}
 	}
-	return await(ctx, func(done func(error)) { p.WhenPassed(p.LogEnd(), cuts, done) })
-}
-
-func await(ctx context.Context, start func(done func(error))) error {
-	_, err := peer.Await(ctx, func(reply func(struct{}, error)) { start(func(err error) { reply(struct{}{}, err) }) })
-	return err
+	return task.AwaitErr(ctx, func(done func(error)) { p.WhenPassed(p.LogEnd(), cuts, done) })
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/txn/internal/peer"
 )
 
@@ -182,7 +183,7 @@ func (p *post) heard(latest []byte) {
 
 // Handle answers Method for another broker.
 func (w *Writer) Handle(ctx context.Context, body []byte) ([]byte, error) {
-	return peer.Await(ctx, func(reply func([]byte, error)) { w.Serve(body, reply) })
+	return task.Await(ctx, func(reply func([]byte, error)) { w.Serve(body, reply) })
 }
 
 // Serve is the non-blocking form of Handle.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/txn/coordinator"
-	"github.com/sluicelog/sluice/txn/internal/peer"
 )
 
 // Local stands for this broker in the leaders passed to JudgeMarker.
@@ -77,7 +77,7 @@ func (r *Relay) JudgeMarker(
 
 // judgeLocal asks shards on this broker.
 func (r *Relay) judgeLocal(ctx context.Context, req markerRequest) (coordinator.MarkerVerdict, error) {
-	return peer.Await(ctx, func(reply func(coordinator.MarkerVerdict, error)) {
+	return task.Await(ctx, func(reply func(coordinator.MarkerVerdict, error)) {
 		var all verdicts
 		var replies atomic.Int64
 		for _, shard := range req.Shards {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/phases"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // Forever is the kgo.TransactionTimeout of a producer whose transactions wait for their end from the first record
@@ -238,7 +239,7 @@ func insist(ctx context.Context, do func() error) error {
 		if !passes(err) {
 			return err
 		}
-		if !pause(ctx, wait) {
+		if task.Sleep(ctx, clock.System, wait) != nil {
 			return fmt.Errorf("%w; the last response: %w", ctx.Err(), err)
 		}
 	}
@@ -248,17 +249,4 @@ func insist(ctx context.Context, do func() error) error {
 func passes(err error) bool {
 	var dial *net.OpError
 	return kerr.IsRetriable(err) || errors.Is(err, kerr.ConcurrentTransactions) || kgo.IsRetryableBrokerErr(err) || errors.As(err, &dial)
-}
-
-// pause waits; false when ctx has ended.
-func pause(ctx context.Context, d time.Duration) bool {
-	over := make(chan struct{})
-	t := clock.System.AfterFunc(d, func() { close(over) })
-	defer t.Stop()
-	select {
-	case <-over:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

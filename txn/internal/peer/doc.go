@@ -1,4 +1,4 @@
-// Package peer converts between blocking and callback-style calls to other brokers, so that the transaction
+// Package peer turns blocking calls to other brokers into callback-style ones, so that the transaction
 // drivers run unchanged on a broker and in the single-goroutine simulator.
 //
 // Goroutines: one for each blocking call in flight. Caller.Close cancels them and waits.
