@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/replica/liveness"
 )
@@ -67,59 +68,42 @@ type Balancer struct {
 		core core
 	}
 	asked atomic.Int64 // commands that were not answered yet
-
-	ctx    context.Context
-	cancel context.CancelFunc
-	loops  sync.WaitGroup
+	tasks *task.Group
 }
 
 // Start begins to look; Close ends it, before the controller is closed.
 func Start(o Options) *Balancer {
-	b := &Balancer{o: o, log: o.Logger.With("component", "balancer")}
-	b.ctx, b.cancel = context.WithCancel(context.Background())
-	b.loop(b.step)
+	b := &Balancer{o: o, log: o.Logger.With("component", "balancer"), tasks: task.NewGroup(o.Clock, nil)}
+	b.loop(func(context.Context) { b.step() })
 	t := teller{to: -1}
-	b.loop(func() { b.tell(&t) })
+	b.loop(func(ctx context.Context) { b.tell(ctx, &t) })
 	if o.Disk != nil {
 		d := diskTeller{to: -1}
-		b.loop(func() { b.tellDisk(&d) })
+		b.loop(func(ctx context.Context) { b.tellDisk(ctx, &d) })
 	}
 	return b
 }
 
 // loop starts calling f periodically.
-func (b *Balancer) loop(f func()) {
+func (b *Balancer) loop(f func(context.Context)) {
+	next := func() time.Duration { return clock.UntilTick(b.o.Clock.Now(), lookEvery) }
 	if !b.o.Manual {
-		b.loops.Go(func() { b.every(f) })
+		wake := b.tasks.Loop(func(ctx context.Context) time.Duration {
+			f(ctx)
+			return next()
+		})
+		wake(0)
 		return
 	}
-	b.o.Clock.AfterFunc(clock.UntilTick(b.o.Clock.Now(), lookEvery), func() {
-		if b.ctx.Err() == nil {
-			f()
+	b.o.Clock.AfterFunc(next(), func() {
+		if b.tasks.Run(context.Background(), f) {
 			b.loop(f)
 		}
 	})
 }
 
 // Close waits for the goroutines.
-func (b *Balancer) Close() {
-	b.cancel()
-	b.loops.Wait()
-}
-
-// every calls f each lookEvery, until Close.
-func (b *Balancer) every(f func()) {
-	for b.ctx.Err() == nil {
-		f()
-		wake := make(chan struct{})
-		t := b.o.Clock.AfterFunc(clock.UntilTick(b.o.Clock.Now(), lookEvery), func() { close(wake) })
-		select {
-		case <-wake:
-		case <-b.ctx.Done():
-			t.Stop()
-		}
-	}
-}
+func (b *Balancer) Close() { b.tasks.Close() }
 
 // step lets the core look, and has done what it decides. While a command is under way nothing else is
 // decided: the image does not show yet what will be.
@@ -177,13 +161,13 @@ func (b *Balancer) done(res meta.Result, err error) {
 const tellWithin = 5 * time.Second
 
 // tell tells the active controller what is new.
-func (b *Balancer) tell(t *teller) {
+func (b *Balancer) tell(ctx context.Context, t *teller) {
 	now, to := b.o.Clock.Now(), b.o.Controller.Leadership().Leader
 	if to < 0 || !t.due(now, to) {
 		return
 	}
 	for _, body := range t.report(now, to, b.o.Led) {
-		answer, err := b.ask(to, body)
+		answer, err := b.ask(ctx, to, MethodLoad, b.HandleCall, body)
 		if err != nil || len(answer) != 1 || answer[0] != answerKnown {
 			t.again()
 			return
@@ -191,18 +175,15 @@ func (b *Balancer) tell(t *teller) {
 	}
 }
 
-func (b *Balancer) ask(to kafkaproto.NodeID, body []byte) ([]byte, error) {
+// ask sends a report to a broker. local is the handler of the method on this one.
+func (b *Balancer) ask(
+	ctx context.Context, to kafkaproto.NodeID, method uint16, local func(context.Context, kafkaproto.NodeID, []byte) ([]byte, error), body []byte,
+) ([]byte, error) {
 	if to == b.o.Self {
-		return b.HandleCall(b.ctx, to, body)
+		return local(ctx, to, body)
 	}
-	return b.call(to, MethodLoad, body)
-}
-
-func (b *Balancer) call(to kafkaproto.NodeID, method uint16, body []byte) ([]byte, error) {
-	ctx, cancel := context.WithCancel(b.ctx)
+	ctx, cancel := task.WithTimeout(ctx, b.o.Clock, tellWithin)
 	defer cancel()
-	t := b.o.Clock.AfterFunc(tellWithin, cancel)
-	defer t.Stop()
 	return b.o.Peers.Call(ctx, to, method, body)
 }
 

@@ -63,7 +63,7 @@ func (t *diskTeller) due(now time.Time, to kafkaproto.NodeID, d placement.Disk) 
 }
 
 // tellDisk reports this broker's disk to the active controller.
-func (b *Balancer) tellDisk(t *diskTeller) {
+func (b *Balancer) tellDisk(ctx context.Context, t *diskTeller) {
 	now, to := b.o.Clock.Now(), b.o.Controller.Leadership().Leader
 	if to < 0 || b.o.Controller.Image().FeatureLevel() < feature.Level6 {
 		return
@@ -72,12 +72,7 @@ func (b *Balancer) tellDisk(t *diskTeller) {
 	if err != nil || !t.due(now, to, d) {
 		return
 	}
-	if body := appendDisk(nil, d); to == b.o.Self {
-		_, err = b.HandleDisk(b.ctx, to, body)
-	} else {
-		_, err = b.call(to, MethodDisk, body)
-	}
-	if err == nil {
+	if _, err := b.ask(ctx, to, MethodDisk, b.HandleDisk, appendDisk(nil, d)); err == nil {
 		*t = diskTeller{to, now, d}
 	}
 }

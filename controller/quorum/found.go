@@ -21,6 +21,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -181,7 +182,7 @@ func (f *Founding) Run(ctx context.Context) (Membership, error) {
 		case v.wait != "":
 			f.report(v.wait)
 		}
-		if err := pause(ctx, f.o.Clock, backoff); err != nil {
+		if err := task.Sleep(ctx, f.o.Clock, backoff); err != nil {
 			return Membership{}, err
 		}
 	}
@@ -192,19 +193,6 @@ func (f *Founding) report(reason string) {
 	if reason != f.said {
 		f.said = reason
 		f.o.Logger.Info("no cluster yet", "reason", reason)
-	}
-}
-
-// pause waits; it is over early when ctx is.
-func pause(ctx context.Context, c clock.Clock, d time.Duration) error {
-	over := make(chan struct{})
-	t := c.AfterFunc(d, func() { close(over) })
-	defer t.Stop()
-	select {
-	case <-over:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -88,18 +89,7 @@ func (c *Controller) Command(body []byte, answered func([]byte, error)) {
 
 // command is Command for who waits.
 func (r *replicated) command(ctx context.Context, body []byte) ([]byte, error) {
-	type told struct {
-		out []byte
-		err error
-	}
-	got := make(chan told, 1)
-	r.c.Command(body, func(out []byte, err error) { got <- told{out, err} })
-	select {
-	case t := <-got:
-		return t.out, t.err
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
+	return task.Await(ctx, func(done func([]byte, error)) { r.c.Command(body, done) })
 }
 
 // forward asks the active controller.

@@ -84,7 +84,7 @@ type Service struct {
 
 // New starts a Service.
 func New(o Options) *Service {
-	s := &Service{o: o, log: o.Logger.With("component", "share"), tasks: &route.Tasks{Clock: o.Clock, Simulated: o.Workers == 0}}
+	s := &Service{o: o, log: o.Logger.With("component", "share"), tasks: route.NewTasks(o.Clock, o.Workers == 0)}
 	s.steady = clock.NewAnchor(o.Clock)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.router = route.New(route.Options{Tasks: s.tasks, Locate: s.locate, Serve: s.serve, Call: s.call})

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 	records "github.com/sluicelog/sluice/kafkaproto/ask"
@@ -86,7 +87,7 @@ func (b *Broker) findAnywhere(ctx context.Context, q records.Query, within time.
 		if !soon {
 			break
 		}
-		b.pause(electionLook)
+		authn.Sleep(b.Clock, electionLook, nil)
 	}
 	if f.peerFull {
 		return nil, errLookupMemory

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -138,13 +137,6 @@ func (op *produceOp) question(req *kmsg.ProduceRequest, now int64) question {
 		}
 	}
 	return q
-}
-
-// pause waits on the caller's goroutine.
-func (b *Broker) pause(d time.Duration) {
-	over := make(chan struct{})
-	b.Clock.AfterFunc(d, func() { close(over) })
-	<-over
 }
 
 // enlistFault gives a coordinator's error as a producer of a version knows it (row 19). Old ones do not

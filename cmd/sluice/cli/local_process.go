@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // process names a process of this machine for good: a number alone comes back for another program.
@@ -180,14 +181,4 @@ const killBound = 5 * time.Second
 const lookAgain = 20 * time.Millisecond
 
 // pause waits; false: ctx has ended.
-func pause(ctx context.Context, d time.Duration) bool {
-	wake := make(chan struct{})
-	t := clock.System.AfterFunc(d, func() { close(wake) })
-	select {
-	case <-wake:
-		return true
-	case <-ctx.Done():
-		t.Stop()
-		return false
-	}
-}
+func pause(ctx context.Context, d time.Duration) bool { return task.Sleep(ctx, clock.System, d) == nil }

@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // Options describes a load. It ends after Duration or Records, whichever comes first, or when its context ends.
@@ -86,11 +89,4 @@ func (o Options) run(parent context.Context, m *meter, workers []worker) (Result
 }
 
 // pause waits for d and reports whether ctx is still live.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
+func pause(ctx context.Context, d time.Duration) bool { return task.Sleep(ctx, clock.System, d) == nil }

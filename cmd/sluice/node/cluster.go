@@ -36,7 +36,7 @@ type cluster struct {
 	tcp         *transport.TCP
 	shared      sharedPort
 	founding    *quorum.Founding
-	inviter     inviter
+	inviter     *task.Group
 	membership  quorum.Membership
 	member      atomic.Pointer[member.Member]
 	controller  atomic.Pointer[quorum.Controller]
@@ -53,7 +53,7 @@ func seedsOf(s *config.Static, cfg *config.Broker) []string {
 // join finds the cluster, or founds it; when it returns this broker has a number.
 func (n *Node) join(ctx context.Context, fsys vfs.FS, joined bool) error {
 	cfg := n.config.Broker()
-	c := &cluster{seeds: seedsOf(n.o.Static, cfg), incarnation: uint64(clock.System.Now().UnixNano())}
+	c := &cluster{seeds: seedsOf(n.o.Static, cfg), incarnation: uint64(clock.System.Now().UnixNano()), inviter: task.NewGroup(clock.System, nil)}
 	var err error
 	if c.shared, err = n.chooseSharedPort(fsys, joined); err != nil {
 		return err
@@ -98,7 +98,8 @@ func (n *Node) awaitRegistration(ctx context.Context) error {
 	n.cluster.controller.Store(n.controller)
 	methodWithout.Handle(n.parts.Peers, func(_ context.Context, _, node kafkaproto.NodeID) (standing, error) { return n.lead(node), nil })
 	n.parts.Peers.HandleStream(delegate.Method, n.serveDelegated)
-	n.cluster.inviter.start(n.cluster)
+	invite := n.cluster.inviter.Loop(n.cluster.invite)
+	invite(quorum.InviteEvery)
 	select {
 	case <-n.controller.Enrolled():
 		return nil

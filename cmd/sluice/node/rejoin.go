@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -58,48 +59,18 @@ func (r *failureRelay) release() {
 	}
 }
 
-// inviter keeps calling the brokers that are down, so that one that returns with an empty disk finds this cluster.
-type inviter struct {
-	cancel context.CancelFunc
-	tasks  sync.WaitGroup
-}
-
-func (v *inviter) start(c *cluster) {
-	var ctx context.Context
-	ctx, v.cancel = context.WithCancel(context.Background())
-	v.tasks.Go(func() {
-		due := make(chan struct{}, 1)
-		timer := clock.System.AfterFunc(quorum.InviteEvery, func() { due <- struct{}{} })
-		defer timer.Stop()
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-due:
-				v.invite(ctx, c)
-				timer.Reset(clock.UntilTick(clock.System.Now(), quorum.InviteEvery))
-			}
-		}
-	})
-}
-
-func (v *inviter) invite(ctx context.Context, c *cluster) {
+// invite calls the brokers that are down, so that one that returns with an empty disk finds this cluster.
+func (c *cluster) invite(context.Context) time.Duration {
 	ctl := c.controller.Load()
 	for _, n := range ctl.Image().Nodes() {
 		if n.ID == ctl.NodeID() || n.Peer == "" || c.member.Load().Up(n.ID) {
 			continue
 		}
-		v.tasks.Go(func() {
+		c.inviter.Go(func(ctx context.Context) {
 			ctx, cancel := context.WithTimeout(ctx, 2*quorum.InviteEvery)
 			defer cancel()
 			_ = ctl.Invite(ctx, n) // it fails as long as the broker is down
 		})
 	}
-}
-
-func (v *inviter) close() {
-	if v.cancel != nil {
-		v.cancel()
-		v.tasks.Wait()
-	}
+	return clock.UntilTick(clock.System.Now(), quorum.InviteEvery)
 }

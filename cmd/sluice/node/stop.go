@@ -74,7 +74,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 		n.handOver(clients)
 	}
 	if n.cluster != nil {
-		n.cluster.inviter.close()
+		n.cluster.inviter.Close()
 	}
 	if n.prepared != nil {
 		n.prepared.close()

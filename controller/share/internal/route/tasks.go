@@ -1,63 +1,37 @@
 package route
 
 import (
-	"sync"
+	"context"
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // Tasks runs functions in the background until it is closed.
 type Tasks struct {
-	Clock clock.Clock
-	// Simulated runs every function on a timer of Clock instead of a goroutine.
-	Simulated bool
+	Clock     clock.Clock
+	simulated bool
+	group     *task.Group
+}
 
-	mu      sync.Mutex
-	closed  bool
-	running sync.WaitGroup
+// NewTasks returns tasks that run on goroutines or, if simulated, on timers of the clock.
+func NewTasks(c clock.Clock, simulated bool) *Tasks {
+	return &Tasks{c, simulated, task.NewGroup(c, nil)}
 }
 
 // Go runs f soon. It returns false if the tasks are closed.
 func (t *Tasks) Go(f func()) bool {
-	if !t.begin() {
-		return false
+	if t.simulated {
+		return t.group.Run(context.Background(), func(context.Context) { t.After(0, f) })
 	}
-	if t.Simulated {
-		t.run(func() { t.After(0, f) })
-	} else {
-		go t.run(f)
-	}
-	return true
+	return t.group.Go(func(context.Context) { f() })
 }
 
 // After runs f when d has passed.
 func (t *Tasks) After(d time.Duration, f func()) clock.Timer {
-	return t.Clock.AfterFunc(d, func() {
-		if t.begin() {
-			t.run(f)
-		}
-	})
-}
-
-func (t *Tasks) begin() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if !t.closed {
-		t.running.Add(1)
-	}
-	return !t.closed
-}
-
-func (t *Tasks) run(f func()) {
-	defer t.running.Done()
-	f()
+	return t.Clock.AfterFunc(d, func() { t.group.Run(context.Background(), func(context.Context) { f() }) })
 }
 
 // Close waits for the running functions. No others start afterwards.
-func (t *Tasks) Close() {
-	t.mu.Lock()
-	t.closed = true
-	t.mu.Unlock()
-	t.running.Wait()
-}
+func (t *Tasks) Close() { t.group.Close() }

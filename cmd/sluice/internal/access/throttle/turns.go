@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/controller/quota"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // A client may run one request at a time for each of these amounts of its quotas, and at least one.
@@ -66,13 +67,7 @@ func (a *Account) AwaitRepayment(ctx context.Context, kinds ...quota.Kind) error
 		}
 		delay = min(delay, a.meter.o.Windows.Size)
 		a.Throttled(kind, delay)
-		elapsed := make(chan struct{})
-		timer := a.meter.o.Clock.AfterFunc(delay, func() { close(elapsed) })
-		select {
-		case <-elapsed:
-		case <-ctx.Done():
-			timer.Stop()
-		}
+		_ = task.Sleep(ctx, a.meter.o.Clock, delay) // the loop checks ctx
 		*a, _ = a.meter.Account(a.client)
 	}
 	return ctx.Err()
