@@ -70,6 +70,10 @@ func (t *TCP) admitWaiting(in *inbound) bool {
 		t.leaveWaitingLocked(out)
 		out.close()
 	}
+	in.turn = make(chan struct{}, 1)
+	if i := slices.IndexFunc(t.mu.order, func(other *inbound) bool { return other.host == in.host }); i >= 0 {
+		in.turn = t.mu.order[i].turn
+	}
 	t.mu.waiting[in] = struct{}{}
 	t.mu.order = append(t.mu.order, in)
 	t.wg.Add(1)
@@ -133,28 +137,18 @@ func (in *inbound) handshake() (hello, error) {
 	defer timer.Stop()
 	if c, ok := in.raw.(*net.TCPConn); ok {
 		_ = c.SetNoDelay(true)
-		if err := t.opt.checkAddr(in.raw.RemoteAddr().String()); err != nil {
-			return hello{}, err
+	}
+	p, a := t.party(), acceptance{in: in}
+	p.admit = a.admit
+	var h hello
+	stream, err := a.secure(&p)
+	if err == nil {
+		if h, err = p.accept(stream); a.denied != nil {
+			err = fmt.Errorf("%w: %w", err, a.denied)
 		}
 	}
-	p := t.party()
-	conn, state, err := t.secureAccept(in.ctx, in.raw, &p)
-	in.conn = conn
-	if err != nil {
-		return hello{}, err
-	}
-	var denied error
-	p.admit = func(h *hello) refusal {
-		if state != nil {
-			if denied = t.opt.admit(*state, h.From, conn.RemoteAddr()); denied != nil {
-				return refusedIdentity
-			}
-		}
-		return t.register(in, h)
-	}
-	h, err := p.accept(conn)
-	if denied != nil {
-		return h, fmt.Errorf("%w: %w", err, denied)
+	if why, _ := errors.AsType[refusal](err); (why.unauthenticated() || a.denied != nil) && t.opt.OnRejected != nil && t.ctx.Err() == nil {
+		t.opt.OnRejected(in.raw.RemoteAddr(), err)
 	}
 	if err == nil && !timer.Stop() {
 		err = errors.New("the handshake timed out")
@@ -212,7 +206,7 @@ func (t *TCP) Reauthorize() {
 	accepted := maps.Clone(t.mu.inbound)
 	t.mu.Unlock()
 	for key, in := range accepted {
-		if c, ok := in.conn.(*tls.Conn); ok && t.opt.admit(c.ConnectionState(), key.node, c.RemoteAddr()) != nil {
+		if c, ok := in.conn.(*tls.Conn); ok && in.security.admit(c.ConnectionState(), key.node, c.RemoteAddr()) != nil {
 			in.close()
 		}
 	}

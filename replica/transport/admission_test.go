@@ -172,7 +172,7 @@ func TestFallbackSecrets(t *testing.T) {
 		if _, err := one.CallAddr(t.Context(), addr, 7, nil); !errors.Is(err, want) {
 			t.Errorf("%s: %v, want %v", last, err, want)
 		}
-		if first := one.secrets.first(addr); want == nil && first != 2 {
+		if first := one.secrets.of(addr).accepted; want == nil && first != 2 {
 			t.Errorf("the next connection begins with secret %d", first)
 		}
 	}

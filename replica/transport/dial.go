@@ -27,7 +27,7 @@ func (o *Options) control(loss time.Duration) func(network, addr string, c sysca
 }
 
 // dial makes a connection. Those that may be left unread for a while get the time for it.
-func (t *TCP) dial(ctx context.Context, addr string, r role) (net.Conn, error) {
+func (t *TCP) dial(ctx context.Context, addr string, r role, security *Options) (net.Conn, error) {
 	if t.opt.dial != nil {
 		return t.opt.dial(ctx, addr)
 	}
@@ -35,7 +35,7 @@ func (t *TCP) dial(ctx context.Context, addr string, r role) (net.Conn, error) {
 	if r.data() {
 		loss = stallTime
 	}
-	d := net.Dialer{KeepAliveConfig: keepAlive, Control: t.opt.control(loss)}
+	d := net.Dialer{KeepAliveConfig: keepAlive, Control: security.control(loss)}
 	conn, err := d.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
@@ -51,21 +51,21 @@ const channelLabel = "EXPORTER-sluice-peer"
 
 // secureDial puts TLS over conn, if there is to be any, and checks who answers. It gives conn back in
 // any case.
-func (t *TCP) secureDial(ctx context.Context, conn net.Conn, addr string, to kafkaproto.NodeID, p *party) (net.Conn, error) {
-	if t.opt.TLS == nil {
+func (o *Options) secureDial(ctx context.Context, conn net.Conn, addr string, to kafkaproto.NodeID, p *party) (net.Conn, error) {
+	if o.TLS == nil {
 		return conn, nil
 	}
-	conf, err := t.opt.tlsNow(&tls.ClientHelloInfo{})
+	conf, err := o.tlsNow(&tls.ClientHelloInfo{})
 	if err != nil {
 		return conn, err
 	}
-	conf.NextProtos = []string{ALPN}
+	conf.NextProtos = []string{ALPN, o.protocol()}
 	if conf.ServerName == "" {
 		if conf.ServerName, _, err = net.SplitHostPort(addr); err != nil {
 			return conn, err
 		}
 	}
-	if verify := t.opt.VerifyServer; verify != nil {
+	if verify := o.VerifyServer; verify != nil {
 		conf.InsecureSkipVerify = true
 		conf.VerifyConnection = func(s tls.ConnectionState) error {
 			return verify(s.PeerCertificates, conf.RootCAs, conf.ServerName)
@@ -73,30 +73,14 @@ func (t *TCP) secureDial(ctx context.Context, conn net.Conn, addr string, to kaf
 	}
 	c := tls.Client(conn, conf)
 	if err := c.HandshakeContext(ctx); err != nil {
-		return conn, fmt.Errorf("TLS with %s: %w", addr, err)
+		return conn, fmt.Errorf("TLS: %w", err)
 	}
 	state := c.ConnectionState()
-	if err := t.opt.admit(state, to, conn.RemoteAddr()); err != nil {
-		return c, fmt.Errorf("TLS with %s: %w", addr, err)
+	if err := o.admit(state, to, conn.RemoteAddr()); err != nil {
+		return c, fmt.Errorf("TLS: %w", err)
 	}
 	p.channel, err = state.ExportKeyingMaterial(channelLabel, nil, 32)
 	return c, err
-}
-
-// secureAccept puts TLS over conn, if there is to be any.
-func (t *TCP) secureAccept(ctx context.Context, conn net.Conn, p *party) (net.Conn, *tls.ConnectionState, error) {
-	if t.opt.TLS == nil {
-		return conn, nil, nil
-	}
-	outer := &tls.Config{MinVersion: tls.VersionTLS13, GetConfigForClient: t.opt.tlsNow}
-	c := tls.Server(conn, outer)
-	if err := c.HandshakeContext(ctx); err != nil {
-		return conn, nil, fmt.Errorf("TLS: %w", err)
-	}
-	state := c.ConnectionState()
-	var err error
-	p.channel, err = state.ExportKeyingMaterial(channelLabel, nil, 32)
-	return c, &state, err
 }
 
 // reportRejection logs a failure of authentication, once a minute per address. A broker that looks for its cluster
@@ -104,10 +88,10 @@ func (t *TCP) secureAccept(ctx context.Context, conn net.Conn, p *party) (net.Co
 func (t *TCP) reportRejection(addr string, err error) {
 	why, _ := errors.AsType[refusal](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	op, _ := errors.AsType[*net.OpError](err)
-	alert := op != nil && op.Op == "remote error"
-	if (why == refusedSecret || why == refusedIdentity || untrusted || alert) && t.strays.firstOf(addr) {
-		t.opt.Logger.Warn("failed to authenticate with another broker; check the peer secret or SASL credentials, and the certificates",
+	persistent := t.secrets.of(addr).mismatches > 2 // A node that stops also closes a connection without a response.
+	if (why.unauthenticated() || untrusted || persistent) && t.strays.firstOf(addr) {
+		t.opt.Logger.Warn("failed to authenticate with another broker; check that both use TLS or neither does, the peer secret or "+
+			"SASL credentials, and the certificates; to change them in a running cluster, see docs/tls.md",
 			"addr", addr, "error", err)
 	}
 }

@@ -15,7 +15,7 @@
 //	W1  Nothing of a connection reaches the Handler before both ends have proved to hold the secret, or
 //	    certificates of the same authority, for this cluster, these two nodes and this connection. Who
 //	    has neither talks on loopback only. Who is no member (Options.Member) makes calls as NoNode, and
-//	    nothing else.
+//	    nothing else. With Options.Alternates, both ends satisfy one of the configurations entirely.
 //	W2  Send never blocks and never calls the Handler. What does not fit into a peer's backlog, or can't
 //	    be read any more when its turn comes, is dropped and reported by Unreachable.
 //	W3  Messages of one group that travel on one connection arrive in the order sent: MsgApp and MsgSnap

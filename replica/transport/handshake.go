@@ -96,6 +96,9 @@ func (r refusal) Error() string {
 	return fmt.Sprintf("rejected for reason %d", uint8(r))
 }
 
+// unauthenticated reports whether the credentials were the reason.
+func (r refusal) unauthenticated() bool { return r == refusedSecret || r == refusedIdentity }
+
 // level is how loud it is told: a node that has just joined is a stranger to some for a moment.
 func (r refusal) level(otherwise slog.Level) slog.Level {
 	if r == refusedStranger {
@@ -219,7 +222,11 @@ type party struct {
 	random      io.Reader
 	level       feature.Level // finalized; 0 if unknown
 	// admit has the last word on a proven hello (accepting side only).
-	admit func(*hello) refusal
+	admit func(h *hello, proven []byte) refusal
+	// check, if set, runs the comparison of a proof. It is set together with admit.
+	check func(compare func() bool) bool
+	// secretOptional lets the accepting side take a node without a secret, although it has one.
+	secretOptional bool
 }
 
 // dial is the handshake of who dialled. It gives the other side's number and incarnation.
@@ -286,6 +293,9 @@ func (p *party) accept(c io.ReadWriter) (hello, error) {
 	if err != nil {
 		return hello{}, err
 	}
+	if !h.Secret && p.secretOptional {
+		p.secret, p.others = nil, nil
+	}
 	w := welcome{Version: min(h.Version, handshakeVersion()), Status: p.judge(&h), Secret: len(p.secret) > 0,
 		Node: p.node, Incarnation: p.incarnation}
 	if _, err := io.ReadFull(p.random, w.Nonce[:]); err != nil {
@@ -303,13 +313,18 @@ func (p *party) accept(c io.ReadWriter) (hello, error) {
 		return h, fmt.Errorf("failed to read the handshake's authentication proof: %w", err)
 	}
 	status, proven := refusedSecret, p.secret
-	for _, secret := range append([][]byte{p.secret}, p.others...) {
-		if want := prove(secret, labelDial, &hb, &wb, p.channel); hmac.Equal(proof[:], want[:]) {
-			status, proven = refusedNothing, secret
+	compare := func() bool {
+		for _, secret := range append([][]byte{p.secret}, p.others...) {
+			if want := prove(secret, labelDial, &hb, &wb, p.channel); hmac.Equal(proof[:], want[:]) {
+				status, proven = refusedNothing, secret
+			}
 		}
+		return status == refusedNothing
 	}
-	if status == refusedNothing && p.admit != nil {
-		status = p.admit(&h)
+	if p.check == nil {
+		compare()
+	} else if p.check(compare) {
+		status = p.admit(&h, proven)
 	}
 	verdict := [verdictSize]byte{uint8(status)}
 	if status == refusedNothing {

@@ -33,6 +33,9 @@ type inbound struct {
 	level  feature.Level  // the highest that the peer supports; guarded by TCP.mu
 	jobs   sync.WaitGroup // calls and streams
 
+	turn     chan struct{} // a semaphore that the handshakes of one host share
+	security *Options      // the configuration that admitted the peer
+
 	traffic *traffic // of the node; of one without a number nobody asks
 
 	// msgs are read and not yet given to the Handler. The reader's alone.

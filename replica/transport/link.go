@@ -9,8 +9,6 @@ import (
 	"runtime"
 	"sync"
 	"time"
-
-	"github.com/sluicelog/sluice/kafkaproto"
 )
 
 // item is what waits in a link's queue: a frame, or a message that is encoded when its turn comes.
@@ -271,6 +269,8 @@ func (l *link) failed(err error) {
 	var refused refusal
 	if errors.As(err, &refused) && l.p.t.strays.first(stringAddr(l.p.address())) {
 		l.p.t.opt.Logger.Log(l.p.ctx, refused.level(slog.LevelError), "peer handshake was rejected; retrying; check both brokers' cluster and security settings", "node", l.p.id, "addr", l.p.address(), "error", err)
+	} else if refused == refusedNothing {
+		l.p.t.reportRejection(l.p.address(), err)
 	}
 	for _, other := range l.p.links {
 		other.settle(err)
@@ -434,34 +434,4 @@ func (l *link) request(id uint64) *request {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.requests[id]
-}
-
-// connectWith dials and shakes hands, within dialTime.
-func (t *TCP) connectWith(parent context.Context, addr string, r role, to kafkaproto.NodeID, secret []byte) (net.Conn, welcome, error) {
-	ctx, cancel := context.WithCancel(parent)
-	defer cancel()
-	timer := t.opt.Clock.AfterFunc(dialTime, cancel)
-	defer timer.Stop()
-	conn, err := t.dial(ctx, addr, r)
-	if err != nil {
-		return nil, welcome{}, err
-	}
-	raw := conn
-	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
-	p := t.party()
-	p.secret = secret
-	conn, err = t.secureDial(ctx, conn, addr, to, &p)
-	if err != nil {
-		_ = conn.Close()
-		return nil, welcome{}, err
-	}
-	w, err := p.dial(conn, r, to)
-	if !stop() && err == nil {
-		err = context.Cause(ctx)
-	}
-	if err != nil {
-		_ = conn.Close()
-		return nil, w, fmt.Errorf("handshake with %s: %w", addr, err)
-	}
-	return conn, w, nil
 }

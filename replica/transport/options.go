@@ -54,6 +54,18 @@ type Options struct {
 	Admit func(s tls.ConnectionState, node kafkaproto.NodeID) error
 	// Authorize, if set, must also accept the verified certificate of the other side. See TCP.Reauthorize.
 	Authorize func(leaf *x509.Certificate, remote net.Addr) error
+	// TLSName tells a dialled node which of its TLS configurations to use, if it has several.
+	TLSName string
+	// LoopbackOnly restricts peers to loopback addresses even with a Secret or TLS.
+	LoopbackOnly bool
+	// Alternates are other security configurations, for a cluster that is changing its own. A peer that satisfies one
+	// is accepted, and they are tried in turn if a dialled node rejects this one. Only their fields from Secret to
+	// LoopbackOnly count.
+	Alternates []Options
+	// FailureDelay, up to 500 ms, is the least time between a wrong proof and the next check of a proof from its address.
+	FailureDelay time.Duration
+	// OnRejected, if set, is called for each accepted connection that fails to authenticate.
+	OnRejected func(remote net.Addr, err error)
 	// Member tells whether a node is one of the cluster. Who is none may only make the calls of a node
 	// without a number (CallAddr), whatever it has proved. nil: all are. It is called without locks held.
 	Member func(node kafkaproto.NodeID) bool
@@ -125,6 +137,12 @@ func (o *Options) complete() error {
 	}
 	if len(o.ClusterID) > clusterMax {
 		return fmt.Errorf("the cluster id %q is longer than %d bytes", o.ClusterID, clusterMax)
+	}
+	o.Alternates = slices.Clone(o.Alternates)
+	for i := range o.Alternates {
+		if err := o.Alternates[i].complete(); err != nil {
+			return err
+		}
 	}
 	if o.TLS != nil {
 		return o.completeTLS()
@@ -210,7 +228,7 @@ func (o *Options) guarded() bool { return len(o.Secret) > 0 || o.TLS != nil }
 
 // checkAddr refuses to leave the machine unguarded.
 func (o *Options) checkAddr(addr string) error {
-	if o.guarded() {
+	if o.guarded() && !o.LoopbackOnly {
 		return nil
 	}
 	host, _, err := net.SplitHostPort(addr)
