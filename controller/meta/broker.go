@@ -28,6 +28,8 @@ type Node struct {
 	// Features are the ranges that this broker supports; nil: those of feature level 1.
 	Features []FeatureRange `json:"features,omitempty"`
 	Role     Role           `json:"role,omitempty" level:"6"`
+	// Authorizer is nil if the node has none, and below feature level 7.
+	Authorizer *Authorizer `json:"authorizer,omitempty" level:"7"`
 
 	// Fenced: not heard of for some time. No new replica or leader is put there.
 	Fenced bool `json:"fenced,omitempty"`
@@ -38,6 +40,17 @@ type Node struct {
 	Stopping bool `json:"inControlledShutdown,omitempty"`
 	// Vote is what an administrator wishes of its part in the metadata's quorum.
 	Vote VoteWish `json:"vote,omitempty"`
+}
+
+// Authorizer holds the settings of a node's authorizer, so that the nodes can compare them.
+type Authorizer struct {
+	SuperUsers   []string `json:"superUsers,omitempty"`
+	AllowIfNoACL bool     `json:"allowIfNoAcl,omitempty"`
+}
+
+// Equal reports whether both are nil or have the same settings.
+func (a *Authorizer) Equal(b *Authorizer) bool {
+	return a == b || a != nil && b != nil && a.AllowIfNoACL == b.AllowIfNoACL && slices.Equal(a.SuperUsers, b.SuperUsers)
 }
 
 // VoteWish is whether a broker is to vote on the metadata; the controller goes by it when it chooses
@@ -87,7 +100,7 @@ func (n *Node) equal(o Node) bool {
 		n.Directory == o.Directory && n.Incarnation == o.Incarnation && n.Rack == o.Rack &&
 		n.Peer == o.Peer && slices.Equal(n.Endpoints, o.Endpoints) &&
 		slices.Equal(n.Features, o.Features) && n.Fenced == o.Fenced && n.Draining == o.Draining &&
-		n.Stopping == o.Stopping && n.Vote == o.Vote && n.Role == o.Role
+		n.Stopping == o.Stopping && n.Vote == o.Vote && n.Role == o.Role && n.Authorizer.Equal(o.Authorizer)
 }
 
 // supports gives the broker's range of a feature; 0 to 0 when it knows none.

@@ -13,7 +13,8 @@ type RegisterBroker struct {
 	Endpoints   []Endpoint
 	Peer        string
 	Features    []FeatureRange
-	Role        Role `level:"6"`
+	Role        Role        `level:"6"`
+	Authorizer  *Authorizer `level:"7"`
 }
 
 // BrokerRegistered answers RegisterBroker. DUPLICATE_BROKER_REGISTRATION: the number belongs to

@@ -57,6 +57,7 @@ func (r *replicated) registration() meta.RegisterBroker {
 	return meta.RegisterBroker{
 		ID: c.identity.NodeID, Directory: c.identity.Directory, Rack: c.o.Config.Broker().Rack,
 		Endpoints: c.o.Endpoints, Peer: r.g.Peer, Incarnation: r.g.Incarnation,
-		Role: roleAt(roleOf(c.o.Config.Static()), c.Image().FeatureLevel()),
+		Role:       roleAt(roleOf(c.o.Config.Static()), c.Image().FeatureLevel()),
+		Authorizer: authorizerAt(authorizerOf(c.o.Config.Static()), c.Image().FeatureLevel()),
 	}
 }

@@ -91,7 +91,7 @@ func checkBrokerSettings(cmd meta.AlterConfigs, finalized, controller feature.Le
 
 // restoreFeatures registers this broker again if an image has lost its features. A level 1 broker drops
 // them when it relays a join request, and that request can be committed after the regular registration.
-// It also registers the broker role once level 6 is finalized.
+// It also registers the broker role once level 6 is finalized, and the authorizer once level 7 is.
 func (r *replicated) restoreFeatures(img *meta.Image) {
 	select {
 	case <-r.enrolled:
@@ -99,11 +99,14 @@ func (r *replicated) restoreFeatures(img *meta.Image) {
 		return
 	}
 	n := img.Node(r.core.self)
-	if n == nil || !n.Active() || n.Incarnation != r.g.Incarnation ||
-		n.FeatureLevel() == feature.Newest() && n.Role == r.registration().Role {
+	if n == nil || !n.Active() || n.Incarnation != r.g.Incarnation {
 		return
 	}
-	r.c.Submit(r.registration(), func(_ meta.Result, err error) {
+	want := r.registration()
+	if n.FeatureLevel() == feature.Newest() && n.Role == want.Role && n.Authorizer.Equal(want.Authorizer) {
+		return
+	}
+	r.c.Submit(want, func(_ meta.Result, err error) {
 		if err != nil {
 			r.c.logger.Warn("failed to register this broker's feature level; retrying at the next metadata change",
 				"error", err)

@@ -3,6 +3,7 @@ package quorum
 import (
 	"fmt"
 	"slices"
+	"unicode/utf8"
 
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -31,6 +32,23 @@ func roleAt(role meta.Role, level feature.Level) meta.Role {
 		return meta.RoleCombined
 	}
 	return role
+}
+
+// authorizerOf returns the authorizer settings to register, or nil. Metadata holds only valid UTF-8.
+func authorizerOf(s *config.Static) *meta.Authorizer {
+	a := s.Authorization()
+	if !a.Enabled {
+		return nil
+	}
+	return &meta.Authorizer{SuperUsers: slices.DeleteFunc(a.SuperUsers, func(u string) bool { return !utf8.ValidString(u) }), AllowIfNoACL: a.AllowIfNoACL}
+}
+
+// authorizerAt returns the authorizer settings to register at a feature level.
+func authorizerAt(a *meta.Authorizer, level feature.Level) *meta.Authorizer {
+	if level < feature.Level7 {
+		return nil
+	}
+	return a
 }
 
 func joinVersion(role meta.Role) int {
