@@ -89,6 +89,9 @@ func (l *Layers) HTTPS() TLS {
 	}
 	t.CertificateIsNoLogin = true
 	set, _ := l.static.listeners()
+	if own, ok := l.static.ControllerListener(); ok && l.static.IsDedicatedController() {
+		set.client = []Listener{own}
+	}
 	for _, listener := range set.client {
 		if listener.Protocol == "SASL_SSL" && l.TLS(listener.Name).ClientAuth == "required" {
 			strict := l.tlsWithPrefixes(listenerPrefix(httpsListener), listenerPrefix(listener.Name), "")

@@ -33,6 +33,11 @@ var authorizationKeys = []Key{
 			"If false, only the permissions for record copies and mirrors are checked.",
 	},
 	{
+		Name: "sluice.authorizer.check.nodes", Type: Bool, Default: "true", Ours: true, Hidden: true,
+		Doc: "If true, this node serves an administrative request only if the authorizer settings of every registered node " +
+			"allow it. If false, only its own count.",
+	},
+	{
 		Name: MirrorWideACLsKey, Type: Bool, Default: "false", Ours: true, Hidden: true,
 		Doc: "If true, mirrors copy an Allow for '*' or a prefix unchanged, so it also opens local resources. If false, they " +
 			"copy it for each mirrored topic, and for each group and transactional id of the source.",

@@ -231,6 +231,11 @@ var netKeys = []Key{
 			"or sluice.peer.secret.file.",
 	},
 	{
+		Name: "sluice.peer.previous.file", Type: String, Null: true, Ours: true, Hidden: true,
+		Doc: "A properties file with the previous values of the peer security settings that a rolling restart changes. " +
+			"While it is set, brokers connect to each other with either. See docs/tls.md.",
+	},
+	{
 		Name: "sluice.peer.secret.file", Type: String, Null: true, Ours: true,
 		Doc: "A file with the shared secret, at least 16 bytes, with which brokers authenticate each other.",
 	},

@@ -45,11 +45,14 @@ func Check(static *config.Static, dir string) ([]config.Warning, error) {
 	if dir != "" {
 		errs = append(errs, checkDataDir(static, dir))
 	}
-	return append(warnings, logged.warnings...), errors.Join(errs...)
+	return append(warnings, logged.warnings...), errors.Join(append(errs, logged.errs...)...)
 }
 
-// warningCollector is a slog.Handler that keeps the warnings that Start would log. It is not safe for concurrent use.
-type warningCollector struct{ warnings []config.Warning }
+// warningCollector is a slog.Handler that keeps the warnings and errors that Start would log. It is not safe for concurrent use.
+type warningCollector struct {
+	warnings []config.Warning
+	errs     []error
+}
 
 func (*warningCollector) Enabled(_ context.Context, level slog.Level) bool {
 	return level >= slog.LevelWarn
@@ -63,16 +66,28 @@ func (c *warningCollector) Handle(_ context.Context, r slog.Record) error {
 		text += fmt.Sprintf(" (%s: %v)", a.Key, a.Value)
 		return true
 	})
-	c.warnings = append(c.warnings, config.Warning{Text: text})
+	if r.Level >= slog.LevelError {
+		c.errs = append(c.errs, errors.New(text))
+	} else {
+		c.warnings = append(c.warnings, config.Warning{Text: text})
+	}
 	return nil
 }
 
 func (n *Node) checkPeerListener(p config.Peer, seeds []string) error {
-	o, l, err := n.peerOptions(p, &cluster{seeds: seeds})
-	if err == nil && len(o.Secret) == 0 && o.TLS == nil && isFar(l.Addr()) {
+	o, l, err := n.peerOptions(&p, &cluster{seeds: seeds})
+	if err != nil {
+		return err
+	}
+	if len(o.Secret) == 0 && o.TLS == nil && isFar(l.Addr()) {
 		return unguardedListener(p, l)
 	}
-	return err
+	addr := configuredAddress(p, n.o.Static)
+	if addr == "" && slices.Contains(seeds, l.Addr()) {
+		addr = l.Addr()
+	}
+	n.checkPeerFiles(o, p, l, addr)
+	return nil
 }
 
 func checkDataDir(static *config.Static, dir string) error {

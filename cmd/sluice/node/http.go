@@ -18,7 +18,7 @@ import (
 func (n *Node) httpAccess(h config.HTTP) (admin.Access, error) {
 	cfg, static := n.config.Broker(), n.o.Static
 	a := admin.Access{
-		SASL:          slices.ContainsFunc(cfg.Listeners, config.Listener.UsesSASL),
+		SASL:          slices.ContainsFunc(cfg.Listeners, config.Listener.UsesSASL) || static.IsDedicatedController() && n.authn.HasUsers(),
 		LoginRequired: authn.Required(static) && !h.AllowAnonymous,
 		ReadOnly:      static.Get("sluice.http.read.only") == "true",
 		ACLs:          static.Authorization().Enabled,

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"log/slog"
+	"net"
 	"slices"
 	"sync"
 	"time"
@@ -29,7 +30,7 @@ type keyring struct {
 	config *config.Resolver
 	log    *slog.Logger
 	quit   chan struct{}
-	loops  sync.WaitGroup
+	loops  *sync.WaitGroup
 
 	mu        sync.Mutex
 	listeners []listenerKeys
@@ -43,7 +44,12 @@ type listenerKeys struct {
 }
 
 func newKeyring(cfg *config.Resolver, log *slog.Logger) *keyring {
-	return &keyring{config: cfg, log: log.With("component", "tls"), quit: make(chan struct{})}
+	return &keyring{config: cfg, log: log.With("component", "tls"), quit: make(chan struct{}), loops: new(sync.WaitGroup)}
+}
+
+// unlisted returns a keyring that closes with k, and whose key material is not part of k's status.
+func (k *keyring) unlisted(cfg *config.Resolver, log *slog.Logger) *keyring {
+	return &keyring{config: cfg, log: log.With("component", "tls"), quit: k.quit, loops: k.loops}
 }
 
 // open loads a listener's key material and starts to watch it.
@@ -106,6 +112,12 @@ func (k *keyring) certifies(listener, host string) bool {
 	return slices.ContainsFunc(k.all(), func(l listenerKeys) bool {
 		return l.name == listener && slices.ContainsFunc(l.Material().Pairs, valid)
 	})
+}
+
+// certifiesPeer reports whether the peer listener has a certificate for the host of an address.
+func (k *keyring) certifiesPeer(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	return k.certifies(peerKeys, host)
 }
 
 func (k *keyring) refresh(l listenerKeys, force bool) {

@@ -2,14 +2,17 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicelog/sluice/controller/config"
@@ -26,9 +29,14 @@ func (n *Node) listenForPeers(c *cluster) error {
 	if err != nil {
 		return err
 	}
-	o, l, err := n.peerOptions(p, c)
+	o, l, err := n.peerOptions(&p, c)
 	if err != nil {
 		return err
+	}
+	o.FailureDelay, o.OnRejected = n.authn.FailureDelay(), func(remote net.Addr, reason error) {
+		addr, _ := netip.ParseAddrPort(remote.String()) // A TCP address is valid.
+		actor := audit.Actor{Addr: addr.Addr().Unmap(), Listener: cmp.Or(c.shared.listener.Name, l.Name), Request: "peer connection"}
+		n.audit.AuthenticationFailed(actor, "peer", reason.Error())
 	}
 	c.sharePort(&o)
 	c.tcp, err = transport.NewTCP(o)
@@ -38,7 +46,7 @@ func (n *Node) listenForPeers(c *cluster) error {
 	if err != nil {
 		return fmt.Errorf("listen for other brokers on %s: %w", o.Listen, err)
 	}
-	if o.Authorize != nil {
+	if o.Authorize != nil || len(o.Alternates) > 0 && o.Alternates[0].Authorize != nil {
 		n.keys.periodically(c.tcp.Reauthorize)
 	}
 	if datadir.WorldReadable(p.SecretFile) {
@@ -56,38 +64,52 @@ func (n *Node) listenForPeers(c *cluster) error {
 	}
 	n.o.Logger.Info("listening for other brokers", "addr", c.tcp.Addr().String(), "advertised", c.peer,
 		"secret", p.SecretFile != "", "sasl", p.SecretFile == "" && len(o.Secret) > 0, "tls", o.TLS != nil)
-	_, advertisedPort, _ := net.SplitHostPort(c.peer) // An invalid address is rejected at registration.
-	if p.Advertised == "" && !c.shared.isClient && !strings.HasSuffix(c.tcp.Addr().String(), ":"+advertisedPort) {
-		n.o.Logger.Warn("this broker's entry in controller.quorum.voters or sluice.seeds has a port on which it does not listen, "+
-			"so other brokers may not reach it; correct the entry and restart, or set sluice.peer.advertised if the port is forwarded",
-			"entry", c.peer, "listener", c.tcp.Addr().String())
+	if c.shared.isClient {
+		l.Port = 0 // The advertised port of a client listener may be forwarded.
 	}
+	addr := c.peer
+	if configuredAddress(p, n.o.Static) == "" && !slices.Contains(c.seeds, addr) && !c.shared.isClient && p.TLS != nil &&
+		slices.ContainsFunc(c.seeds, n.keys.certifiesPeer) {
+		addr = "" // A founder keeps the seed by which the others found it.
+	}
+	n.checkPeerFiles(o, p, l, addr)
 	return nil
 }
 
 // peerOptions loads the credentials of the peer listener and chooses its address.
-func (n *Node) peerOptions(p config.Peer, c *cluster) (o transport.Options, l config.Listener, err error) {
+func (n *Node) peerOptions(p *config.Peer, c *cluster) (o transport.Options, l config.Listener, err error) {
 	o = transport.Options{Node: transport.NoNode, Incarnation: c.incarnation, Clock: clock.System,
 		Logger: n.o.Logger.With("component", "transport"), Member: c.admits, Seeds: c.seeds}
-	if err = n.peerSecrets(&o, &p); err != nil {
+	if err = n.securePeers(&o, p, c); err != nil {
 		return o, l, err
 	}
-	if p.TLS != nil {
-		if err := n.encryptPeers(&o, p, c); err != nil {
-			return o, l, fmt.Errorf("TLS between brokers: %w", err)
-		}
+	if o.Alternates, err = n.peerAlternates(o, c); err != nil {
+		return o, l, err
 	}
 	guarded := len(o.Secret) > 0 || o.TLS != nil
 	var clients config.Listener
 	if all := n.config.Broker().Listeners; len(all) > 0 {
 		clients = all[0]
 	}
-	l = peerListener(p, clients, c.seeds, guarded)
+	loopbackPeers := slices.ContainsFunc(o.Alternates, func(a transport.Options) bool { return len(a.Secret) == 0 && a.TLS == nil })
+	l = peerListener(*p, clients, c.seeds, guarded && !loopbackPeers)
 	if far := slices.IndexFunc(c.seeds, isFar); !guarded && far >= 0 {
 		return o, l, unguarded("this broker is configured to connect to " + c.seeds[far])
 	}
 	o.Listen = l.Addr()
 	return o, l, nil
+}
+
+// securePeers sets the secrets and the TLS configuration of o.
+func (n *Node) securePeers(o *transport.Options, p *config.Peer, c *cluster) error {
+	if err := n.peerSecrets(o, p); err != nil || p.TLS == nil {
+		return err
+	}
+	if err := n.encryptPeers(o, *p, c); err != nil {
+		return fmt.Errorf("TLS between brokers: %w", err)
+	}
+	o.TLSName = p.TLS.Listener
+	return nil
 }
 
 func unguardedListener(p config.Peer, l config.Listener) error {
@@ -139,15 +161,8 @@ func peerListener(p config.Peer, clients config.Listener, seeds []string, guarde
 // peerAddress is where other brokers reach this one: as advertised, as Kafka's voters have it, or where it
 // listens.
 func peerAddress(p config.Peer, bound net.Addr, s *config.Static) string {
-	if p.Advertised != "" {
-		return p.Advertised
-	}
-	if id, ok := s.NodeOf(); ok {
-		for _, seed := range p.Seeds {
-			if addr, mine := strings.CutPrefix(seed, strconv.Itoa(int(id))+"@"); mine {
-				return addr
-			}
-		}
+	if addr := configuredAddress(p, s); addr != "" {
+		return addr
 	}
 	host, port, err := net.SplitHostPort(bound.String())
 	if ip := net.ParseIP(host); err != nil || ip == nil || !ip.IsUnspecified() {
@@ -157,6 +172,18 @@ func peerAddress(p config.Peer, bound net.Addr, s *config.Static) string {
 		host = name
 	}
 	return net.JoinHostPort(host, port)
+}
+
+// configuredAddress returns the peer address that the settings name, or "".
+func configuredAddress(p config.Peer, s *config.Static) string {
+	if id, ok := s.NodeOf(); ok && p.Advertised == "" {
+		for _, seed := range p.Seeds {
+			if addr, mine := strings.CutPrefix(seed, strconv.Itoa(int(id))+"@"); mine {
+				return addr
+			}
+		}
+	}
+	return p.Advertised
 }
 
 // foundedAs is the address by which the others found this broker when they made the cluster, where it is
