@@ -47,9 +47,14 @@ peer:
   # A Secret whose key "secret" holds at least 16 bytes. If empty, helm install generates one.
   # Set it if you deploy the output of helm template, which would generate a different secret each time.
   existingSecret: ""
+  # Set these for one upgrade, so that restarted pods still connect to the others, and remove them in the next.
+  # The Secret that the brokers used before existingSecret changed.
+  previousSecret: ""
+  # Whether brokers also connect without TLS, while tls.enabled is being turned on.
+  allowPlaintext: false
 
 tls:
-  # Encrypts connections from clients and between brokers. It cannot change later.
+  # Encrypts connections from clients and between brokers. To turn it on later, see peer.allowPlaintext. It cannot be turned off.
   enabled: false
   # A Secret with tls.crt, tls.key and ca.crt. Brokers reload it when it is renewed.
   existingSecret: ""

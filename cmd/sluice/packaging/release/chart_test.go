@@ -55,6 +55,16 @@ func TestChartValues(t *testing.T) {
 	}
 }
 
+func TestChartPeerChange(t *testing.T) {
+	t.Parallel()
+	files := render(t, withTLS, withSASL, "--set=peer.existingSecret=new,peer.previousSecret=old,peer.allowPlaintext=true")["ConfigMap/sluice"].Data
+	contains(t, files["server.properties"], "sluice.peer.previous.file=/etc/sluice/config/previous.properties", "sluice.http.metrics=authorized")
+	contains(t, files["previous.properties"], "sluice.peer.secret.file=/etc/sluice/previous-peer/secret\n", "CONTROLLER:PLAINTEXT")
+	if plain := render(t)["ConfigMap/sluice"].Data["server.properties"]; strings.Contains(plain, "previous") {
+		t.Errorf("a release without a change accepts previous settings:\n%s", plain)
+	}
+}
+
 // TestChartObjectStorage lets the broker check its settings. It contacts no object store.
 func TestChartObjectStorage(t *testing.T) {
 	t.Parallel()

@@ -18,6 +18,9 @@ controller.quorum.voters: {{ join "," $peers }}
 sluice.seeds: {{ join "," $peers }}
 {{- end }}
 sluice.peer.secret.file: /etc/sluice/peer/secret
+{{- if include "sluice.previousPeer" . }}
+sluice.peer.previous.file: /etc/sluice/config/previous.properties
+{{- end }}
 sluice.http.monitoring.listeners: ":9404"
 config.providers: env,dir
 config.providers.env.class: org.apache.kafka.common.config.provider.EnvVarConfigProvider
@@ -42,6 +45,16 @@ sluice.remote.{{ $key }}: {{ quote $value }}
 sluice.remote.credentials.file: /etc/sluice/object-storage/credentials
 {{- end }}
 {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The peer security that brokers accept besides the current one. It is empty unless a change is in progress. */}}
+{{- define "sluice.previousPeer" -}}
+{{- if .Values.peer.previousSecret }}
+sluice.peer.secret.file=/etc/sluice/previous-peer/secret
+{{- end }}
+{{- if .Values.peer.allowPlaintext }}
+listener.security.protocol.map=CLIENT:PLAINTEXT,EXTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT
 {{- end }}
 {{- end }}
 
@@ -97,6 +110,7 @@ default.replication.factor: {{ min 3 .Values.replicas }}
 sasl.enabled.mechanisms: SCRAM-SHA-256,SCRAM-SHA-512
 authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users: User:{{ .Values.sasl.user }}
+sluice.http.metrics: authorized
 {{- end }}
 {{- end }}
 

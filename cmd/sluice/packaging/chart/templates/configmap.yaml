@@ -10,6 +10,10 @@ data:
   controller.properties: |
     {{- include "sluice.properties" (list . "controller") | trim | nindent 4 }}
   {{- end }}
+  {{- with include "sluice.previousPeer" . }}
+  previous.properties: |
+    {{- trim . | nindent 4 }}
+  {{- end }}
   {{- if and .Values.external.enabled (eq .Values.external.type "NodePort") }}
   {{- range until (int .Values.replicas) }}
   node-port-{{ . }}: {{ add $.Values.external.firstNodePort . | quote }}

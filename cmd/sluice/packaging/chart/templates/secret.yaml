@@ -8,7 +8,7 @@ metadata:
   annotations:
     # The volumes remain too, and peer.existingSecret may name this Secret later.
     helm.sh/resource-policy: keep
-# Brokers with different secrets cannot connect to each other, so applying a regenerated secret must fail.
+# A new secret needs peer.previousSecret, so applying a regenerated one must fail.
 immutable: true
 data:
   secret: {{ lookup "v1" "Secret" .Release.Namespace $name | dig "data" "secret" (randAlphaNum 43 | b64enc) | quote }}

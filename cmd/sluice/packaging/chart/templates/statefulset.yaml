@@ -12,6 +12,9 @@
 {{- $storageSecret := and .Values.objectStorage.url .Values.objectStorage.existingSecret }}
 {{- /* The Secrets to mount, by their directory in /etc/sluice. */}}
 {{- $secrets := dict "peer" (.Values.peer.existingSecret | default (printf "%s-peer" (include "sluice.name" .))) }}
+{{- with .Values.peer.previousSecret }}
+{{- $_ := set $secrets "previous-peer" . }}
+{{- end }}
 {{- if .Values.tls.enabled }}
 {{- $_ := set $secrets "tls" (required "tls.enabled needs tls.existingSecret" .Values.tls.existingSecret) }}
 {{- end }}
@@ -55,7 +58,7 @@ spec:
     metadata:
       labels: {{ merge (dict) $selector .Values.podLabels | toJson }}
       annotations:
-        checksum/config: {{ print (include "sluice.properties" (list . $role)) (ternary .Values.external.firstNodePort "" $nodePorts) (toJson $secretConfig) | sha256sum | quote }}
+        checksum/config: {{ print (include "sluice.properties" (list . $role)) (ternary .Values.external.firstNodePort "" $nodePorts) (toJson $secretConfig) (include "sluice.previousPeer" .) | sha256sum | quote }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       {{- include "sluice.pod" . | nindent 6 }}
