@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
@@ -31,10 +32,29 @@ func (r *Request) allow(op acl.Operation, resource acl.Resource) bool {
 	if r.owner != nil {
 		return r.permits(op, resource)
 	}
-	return r.broker.Authorizer == nil || r.broker.Authorizer.Allow(r.actor(), op, resource)
+	if r.broker.Authorizer != nil && !r.broker.Authorizer.Allow(r.actor(), op, resource) {
+		return false
+	}
+	veto := r.veto(op, resource)
+	if veto != nil {
+		r.broker.Audit.Denied(r.actor(), op.String(), resource.String(), veto.Error())
+	}
+	return veto == nil
 }
 
 // permits is allow without the audit event. It is for resources that the client did not name.
 func (r *Request) permits(op acl.Operation, resource acl.Resource) bool {
-	return r.broker.Authorizer == nil || r.broker.Authorizer.Permits(r.actor(), op, resource)
+	return (r.broker.Authorizer == nil || r.broker.Authorizer.Permits(r.actor(), op, resource)) && r.veto(op, resource) == nil
+}
+
+// veto returns an error if the authorizer of another node forbids an administrative operation.
+func (r *Request) veto(op acl.Operation, resource acl.Resource) error {
+	if !authz.Administrative(op, resource) {
+		return nil
+	}
+	return r.broker.authorizers().Veto(r.broker.Authorizer, r.actor(), op, resource)
+}
+
+func (b *Broker) authorizers() authz.Nodes {
+	return authz.Nodes{Image: b.Controller.Image(), Self: b.NodeID, Static: b.Config.Static()}
 }

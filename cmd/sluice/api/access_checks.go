@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -31,7 +32,12 @@ func (r *Request) check(op acl.Operation, resource acl.Resource) error {
 	if r.allow(op, resource) {
 		return nil
 	}
-	return denials[resource.Type][op]
+	denial := denials[resource.Type][op]
+	if veto := r.veto(op, resource); veto != nil && r.broker.Authorizer.Permits(r.actor(), op, resource) {
+		code, _ := errors.AsType[*kerr.Error](denial)
+		return kafkaproto.Faultf(code, "%v", veto)
+	}
+	return denial
 }
 
 // checkTopic authorizes a topic by name or id. It fails for an unknown id, because the topic could appear before the

@@ -113,7 +113,7 @@ func (b *Broker) authorize(r *Request) bool {
 	if b.Lease.Expired() && b.rejectStale(r) {
 		return false
 	}
-	if b.Authorizer == nil {
+	if b.Authorizer == nil && (b.Peers == nil || !b.authorizers().Lacking()) {
 		return true
 	}
 	rule := accessRules[kmsg.Key(r.Key)]

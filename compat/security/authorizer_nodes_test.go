@@ -1,0 +1,111 @@
+package security
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
+)
+
+// securedSite is a dedicated controller and a broker. All listeners have the PLAIN users admin, a super user, and alice.
+type securedSite struct {
+	*site.Site
+	controller, broker *cluster.Broker
+}
+
+func startSecured(t *testing.T, onController ...string) securedSite {
+	t.Helper()
+	const users = `.plain.sasl.jaas.config=` + plainJAAS + `username=admin password="admin-pass" user_admin="admin-pass" user_alice="alice-pass";`
+	controllers, brokers := cluster.NewSeparate(t, 1, 1, cluster.Options{ReadyWithin: site.Patience, Overrides: []string{
+		strings.TrimSpace(tlsAuthorizer), "super.users=User:admin", "sluice.http.metrics=authorized",
+		"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT", "sasl.enabled.mechanisms=PLAIN",
+		"sasl.mechanism.controller.protocol=PLAIN", "listener.name.controller" + users, "listener.name.plaintext" + users,
+	}})
+	for _, setting := range onController {
+		controllers[0].Override(setting)
+	}
+	cluster.StartAll(t, append(controllers, brokers...))
+	return securedSite{site.Of(t, brokers...), controllers[0], brokers[0]}
+}
+
+// as returns the flags with which a command logs in.
+func (s securedSite) as(user string) string {
+	return " --command-config " + tlsFile(s.T.(*testing.T), fmt.Sprintf("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"+
+		`sasl.jaas.config=%susername=%s password="%[2]s-pass";`, plainJAAS, user))
+}
+
+// createVia creates a topic through one node, and returns the error and its message.
+func (s securedSite) createVia(node *cluster.Broker, user, topic string) (string, error) {
+	client, err := kgo.NewClient(kgo.SeedBrokers(node.Address()), kgo.SASL(plain.Auth{User: user, Pass: user + "-pass"}.AsMechanism()))
+	s.Must(err)
+	defer client.Close()
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: topic, NumPartitions: 1, ReplicationFactor: 1}}
+	resp, err := req.RequestWith(s.T.Context(), client.SeedBrokers()[0])
+	s.Must(err)
+	if message := resp.Topics[0].ErrorMessage; message != nil {
+		return *message, kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+	}
+	return "", kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+}
+
+func (s securedSite) restartController(settings ...string) {
+	for _, setting := range settings {
+		s.controller.Override(setting)
+	}
+	s.controller.Restart()
+}
+
+func TestLaxerNodeServesNoAdministration(t *testing.T) {
+	t.Parallel()
+	s := startSecured(t, "authorizer.class.name=")
+	denied := func(user, remedy string) {
+		t.Helper()
+		if message, err := s.createVia(s.controller, user, "denied"); !errors.Is(err, kerr.TopicAuthorizationFailed) || !strings.Contains(message, remedy) {
+			t.Errorf("%s creates a topic through the controller: %v: %s", user, err, message)
+		}
+	}
+	allowed := func(node *cluster.Broker, user, topic string) {
+		t.Helper()
+		s.Eventually(func() error { _, err := s.createVia(node, user, topic); return err })
+	}
+	allowed(s.broker, "admin", "first")
+	denied("alice", "authorizer.class.name")
+	denied("admin", "sluice.authorizer.check.nodes=false")
+	//HEALTH1
+	s.broker.Kill() // Its settings still count.
+	s.restartController()
+	denied("alice", "node 1 has one")
+	s.broker.Restart()
+
+	s.restartController(strings.TrimSpace(tlsAuthorizer), "allow.everyone.if.no.acl.found=true")
+	denied("alice", "allow.everyone.if.no.acl.found of node 1")
+	allowed(s.controller, "admin", "second")
+	//HEALTH2
+	s.restartController("allow.everyone.if.no.acl.found=false", "super.users=User:admin;User:alice")
+	denied("alice", "super.users")
+	//HEALTH3
+	s.restartController("sluice.authorizer.check.nodes=false")
+	allowed(s.controller, "alice", "third")
+	s.restartController("super.users=User:admin")
+	//HEALTH4
+}
+
+func TestControllerAcceptsLoginsOverHTTP(t *testing.T) {
+	t.Parallel()
+	s := startSecured(t)
+	for login, want := range map[string]int{
+		"admin:admin-pass@": http.StatusOK, "alice:alice-pass@": http.StatusForbidden, "admin:wrong@": http.StatusUnauthorized, "": http.StatusForbidden,
+	} {
+		s.Responds(login+s.controller.HTTP(), "/metrics", want, "")
+	}
+}
