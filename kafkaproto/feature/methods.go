@@ -33,6 +33,7 @@ var methodLevels = map[uint16]Level{
 	0x631: Level6, // remoteadmin.Method
 
 	0x205: Level7, // report of bad objects
+	0x720: Level7, // a node's part of sluice cluster report
 }
 
 // OfMethod returns the level that introduced a peer method. An undeclared method counts as part of the
