@@ -72,6 +72,9 @@ func TestStandby(t *testing.T) {
 	register(primary, registryOf(primary), "orders-value", numbered(1))
 	register(primary, registryOf(primary), ":.x:gone", numbered(2))
 	primary.Await("_sluice_schemas", "topic describe _sluice_schemas")
+	if file := primary.Sluice("export"); strings.Contains(file, "_sluice_schemas") {
+		t.Errorf("another cluster's registry must create its own topic, but the export has it:\n%s", file)
+	}
 	if err := primary.Connect(kgo.UnknownTopicRetries(-1)).ProduceSync(ctx, &kgo.Record{Topic: "_sluice_schemas", Key: []byte("k")}).FirstErr(); err == nil {
 		t.Error("a client wrote to the registry's topic")
 	}

@@ -54,7 +54,6 @@ func TestRestoreSkipsIDs(t *testing.T) {
 func TestLostSchemasReturnFromTheTopic(t *testing.T) {
 	t.Parallel()
 	s := site.StartWithRegistry(t, 1)
-	s.Sluice("topic create _sluice_schemas -p 2") // as a client's request for metadata may create it
 	register(s, registryOf(s), "kept", numbered(1))
 	s.Stop(1)
 	older := s.BackUp(s.Path(1, "__cluster_metadata-0"))

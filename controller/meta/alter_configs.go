@@ -129,7 +129,7 @@ func (e *execution) alterTopic(r AlterResource, replace bool) (Record, error) {
 
 // validateTopic checks the canonical overrides of a topic as a whole.
 func (e *execution) validateTopic(name string, overrides map[string]string) error {
-	if IsInternal(name) {
+	if IsInternal(name) || name == SchemasTopic {
 		if s := e.layers.Topic(overrides); s.StrictOrder || s.DeadLetters || len(s.AckedGroups) > 0 || s.Validation != (config.Validation{}) {
 			return kafkaproto.Faultf(kerr.InvalidConfig,
 				"Internal topic %s cannot have strict order, acked retention, dead letters or schema validation.", name)
@@ -184,13 +184,16 @@ func (e *execution) alterBroker(r AlterResource, replace bool) (Record, error) {
 		next[config.UnconfirmedKey] = value
 	}
 	set, remove := difference(old, next)
-	if len(set)+len(remove) == 0 {
+	if next[config.RegistryFollowKey] == "" {
+		r.Author = nil
+	}
+	if len(set)+len(remove) == 0 && r.Author == nil {
 		return nil, nil
 	}
 	if err := e.checkSettings(set, config.BrokerKey); err != nil {
 		return nil, err
 	}
-	return brokerConfigRecord{Broker: r.Name, Version: version + 1, Set: set, Delete: remove}, nil
+	return brokerConfigRecord{Broker: r.Name, Version: version + 1, Set: set, Delete: remove, FollowAuthor: r.Author}, nil
 }
 
 // keyRules are how the keys of one kind of resource are treated.

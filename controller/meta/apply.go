@@ -194,7 +194,7 @@ func (r brokerConfigRecord) apply(i *Image) error {
 	if next == nil {
 		next = make(map[string]*brokerConfig)
 	}
-	next[r.Broker] = &brokerConfig{version: r.Version, values: changed(old.values, r.Set, r.Delete)}
+	next[r.Broker] = &brokerConfig{version: r.Version, values: changed(old.values, r.Set, r.Delete), followAuthor: old.followAuthorAfter(r)}
 	i.brokers = next
 	for _, n := range i.nodes {
 		if nodeName(n.ID) == r.Broker && n.Draining != (next[r.Broker].values[config.DrainKey] == "true") {

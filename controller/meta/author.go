@@ -2,6 +2,7 @@ package meta
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/sluicelog/sluice/controller/acl"
@@ -59,6 +60,22 @@ func (i *Image) filterAuthorAfter(change AlterResource, next map[string]string) 
 		return i.FilterAuthor(change.Name)
 	}
 	return change.Author
+}
+
+// FollowAuthor returns the client that last set the topic which the schema registry follows, or nil if none was recorded.
+// The broker's name is that of BrokerConfig.
+func (i *Image) FollowAuthor(broker string) *Author {
+	if c := i.brokers[broker]; c != nil {
+		return c.followAuthor
+	}
+	return nil
+}
+
+func (c *brokerConfig) followAuthorAfter(r brokerConfigRecord) *Author {
+	if _, set := r.Set[config.RegistryFollowKey]; set || r.FollowAuthor != nil || slices.Contains(r.Delete, config.RegistryFollowKey) {
+		return r.FollowAuthor
+	}
+	return c.followAuthor
 }
 
 // HasAckedRetention reports whether the topic has retention.policy=acked.

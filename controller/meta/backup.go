@@ -98,7 +98,7 @@ func (i *Image) BackupRecords() (records []Record, omitted []string) {
 		case brokerConfigRecord:
 			kept, left := portableSettings(r)
 			if len(kept) > 0 {
-				records = append(records, brokerConfigRecord{Version: 1, Set: kept})
+				records = append(records, brokerConfigRecord{Version: 1, Set: kept, FollowAuthor: r.FollowAuthor})
 			}
 			omitted = append(omitted, left...)
 		case mirrorRecord:

@@ -135,7 +135,8 @@ type AlterResource struct {
 	IfVersion int64
 	// DeadLetterAuthor is the requester, if ACLs are enforced and Ops change a group's dead-letter settings.
 	DeadLetterAuthor *Author `level:"5"`
-	// Author is the requester, if ACLs are enforced and Ops set a view's source, a topic's acked retention or a group's filter.
+	// Author is the requester, if ACLs are enforced and Ops set a view's source, a topic's acked retention, a group's filter or
+	// the topic that the schema registry follows.
 	Author *Author `level:"6"`
 	// Mirrored means that a mirror copies these settings of a group from its source.
 	Mirrored bool `level:"6"`

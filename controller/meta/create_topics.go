@@ -34,6 +34,8 @@ func (e *execution) createTopics(c CreateTopics) (Result, error) {
 		case copies[t.Name] > 1:
 			copies[t.Name] = 0
 			row.Err = kafkaproto.Faultf(kerr.InvalidRequest, "Duplicate topic name.")
+		case t.Name == SchemasTopic && !c.Internal && e.image.Topic(t.Name) == nil && e.image.Mirrored(t.Name) == nil && e.env.ImportedTopicID.IsZero():
+			row.Err = kafkaproto.Faultf(kerr.InvalidTopicException, "Topic %s is reserved: the schema registry or a mirror creates it.", t.Name)
 		case tooMany:
 			row.Err = kafkaproto.Faultf(kerr.PolicyViolation,
 				"Excessively large number of partitions per request.")
@@ -106,7 +108,7 @@ func (e *execution) newTopic(t NewTopic, internal bool) (topicRecord, error) {
 		r.Partitions, err = e.assigned(t)
 		return r, err
 	}
-	replication, err := e.replication(t, internal)
+	replication, err := e.replication(t, internal && t.Name != SchemasTopic)
 	if err != nil {
 		return r, err
 	}

@@ -45,6 +45,8 @@ type Image struct {
 type brokerConfig struct {
 	version int64
 	values  map[string]string
+	// followAuthor last set config.RegistryFollowKey.
+	followAuthor *Author
 }
 
 // Empty is the image before the first record.

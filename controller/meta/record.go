@@ -124,6 +124,8 @@ type (
 		Version int64             `json:"configVersion"`
 		Set     map[string]string `json:"set,omitempty"`
 		Delete  []string          `json:"delete,omitempty"`
+		// FollowAuthor, if set, replaces the author of config.RegistryFollowKey.
+		FollowAuthor *Author `json:"followAuthor,omitempty" level:"7"`
 	}
 	// producerIDsRecord gives the ids below Next to a broker.
 	producerIDsRecord struct {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -254,7 +255,10 @@ func (e *execution) restoreRecord(text string) error {
 		old := cmp.Or(img.brokers[""], new(brokerConfig))
 		set := maps.Clone(r.Set)
 		maps.Copy(set, old.values)
-		return e.emitChecked(brokerConfigRecord{Version: old.version + 1, Set: set})
+		if _, own := old.values[config.RegistryFollowKey]; own {
+			r.FollowAuthor = old.followAuthor
+		}
+		return e.emitChecked(brokerConfigRecord{Version: old.version + 1, Set: set, FollowAuthor: r.FollowAuthor})
 	case viewRecord:
 		wanted = img.TopicByID(kafkaproto.TopicID(r.Source)) != nil && !slices.Contains(img.Restore().Exclude, r.Name)
 	case aclRecord:

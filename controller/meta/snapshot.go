@@ -25,7 +25,7 @@ func (i *Image) Snapshot() []Record {
 	}
 	for _, name := range slices.Sorted(maps.Keys(i.brokers)) {
 		c := i.brokers[name]
-		records = append(records, brokerConfigRecord{Broker: name, Version: c.version, Set: c.values})
+		records = append(records, brokerConfigRecord{Broker: name, Version: c.version, Set: c.values, FollowAuthor: c.followAuthor})
 	}
 	for g := range i.groups.byID.All() {
 		records = append(records, groupConfigRecord{

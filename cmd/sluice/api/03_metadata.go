@@ -30,7 +30,7 @@ func (b *Broker) metadata(r *Request) {
 		b.metadataRefused(r, req)
 		return
 	}
-	missing := slices.DeleteFunc(b.missingTopics(r, req), func(name string) bool { return !r.mayAutoCreate(name) })
+	missing := slices.DeleteFunc(b.missingTopics(r, req), func(name string) bool { return name == meta.SchemasTopic || !r.mayAutoCreate(name) })
 	if len(missing) == 0 {
 		b.answerMetadata(r, req, nil, electionLook)
 		return

@@ -84,7 +84,7 @@ func (s *Service) createTopic(ctx context.Context, img *meta.Image) error {
 		},
 	}
 	err := task.AwaitErr(ctx, func(done func(error)) {
-		s.env.Controller.Submit(meta.CreateTopics{Topics: []meta.NewTopic{topic}}, func(result meta.Result, err error) {
+		s.env.Controller.Submit(meta.CreateTopics{Internal: true, Topics: []meta.NewTopic{topic}}, func(result meta.Result, err error) {
 			if created, ok := result.(meta.CreateTopicsResult); ok && err == nil {
 				err = created.Topics[0].Err
 			}
