@@ -55,11 +55,11 @@ func TestHTTPQuotasAndFailedLogins(t *testing.T) {
 		defer resp.Body.Close()
 		return resp.StatusCode
 	}
-	if first, second := produce(), produce(); first >= 400 || second != 403 {
+	if first, second := produce(), produce(); first >= 400 || second != 429 {
 		t.Errorf("two records above the quota got the statuses %d and %d", first, second)
 	}
 	admin.expect("/api/v1/topics/t/keys/k", 200, `"offset": 0`)
-	admin.expect("/topics/t/lookup?key=k&encoding=text&download=on", 403, "exceeds its consumer_byte_rate quota")
+	admin.expect("/topics/t/lookup?key=k&encoding=text&download=on", 429, "exceeds its consumer_byte_rate quota")
 
 	web.basic("x\u009b2J\u202e:wrong").expect("/api/v1/topics", 401, "")
 	web.basic("y:wrong").await("/api/v1/topics", 429, "sluice.http.max.failed.logins")
