@@ -1,12 +1,16 @@
 package api
 
 import (
+	"errors"
+	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -20,10 +24,40 @@ func (r *Request) author(needed feature.Level) *meta.Author {
 	if r.broker.Authorizer == nil || img.FeatureLevel() < needed {
 		return nil
 	}
+	if named, err := r.namedAuthor(); err == nil && r.permits(acl.Alter, acl.Cluster()) {
+		return named.Recorded(img)
+	}
 	return authz.AuthorOf(img, r.actor())
 }
 
-// startsJob reports whether a setting makes the broker read, write or delete records on the client's behalf.
+// namedAuthor returns the value of ext.Author, or ext.ErrAbsent.
+func (r *Request) namedAuthor() (j authz.Job, err error) {
+	const maxBytes = 8 << 10
+	req, ok := r.Body.(*kmsg.IncrementalAlterConfigsRequest)
+	if !ok || len(req.Resources) == 0 || !ext.Author.Has(&req.Resources[0].UnknownTags) {
+		return j, ext.ErrAbsent
+	}
+	if ext.Author.Size(&req.Resources[0].UnknownTags) <= maxBytes {
+		j, err = ext.Author.Query(&req.Resources[0].UnknownTags)
+	}
+	if _, invalid := netip.ParseAddr(j.Host); err != nil || !strings.Contains(j.Author, ":") || invalid != nil && j.Host != "" {
+		return j, kafkaproto.Faultf(kerr.InvalidRequest, "An author needs a principal of the form User:name, and its host must be an IP address.")
+	}
+	return j, nil
+}
+
+// checkNamedAuthor lets a client name another author only if it could give itself that user's permissions.
+func (r *Request) checkNamedAuthor() error {
+	switch named, err := r.namedAuthor(); {
+	case errors.Is(err, ext.ErrAbsent):
+		return nil
+	case err != nil, named.Author == r.Principal(), r.allow(acl.Alter, acl.Cluster()):
+		return err
+	}
+	return kafkaproto.Faultf(kerr.ClusterAuthorizationFailed, "Naming another user as the author needs Alter permission on the cluster.")
+}
+
+// startsJob reports whether a setting makes the broker read, write or delete records or schemas on the client's behalf.
 // checkSetting authorizes exactly these, and the client becomes their author.
 func startsJob(target acl.ResourceType, name string, given *string) bool {
 	value := strings.TrimSpace(unnull(given)) // as the controller stores it
@@ -32,6 +66,8 @@ func startsJob(target acl.ResourceType, name string, given *string) bool {
 		return target == acl.TypeTopic && value != ""
 	case config.RetentionPolicyKey:
 		return target == acl.TypeTopic && value == "acked"
+	case config.RegistryFollowKey:
+		return target == acl.TypeCluster && value != ""
 	case config.DeadLetterTopicKey:
 		return target == acl.TypeGroup && value != ""
 	case config.DeadLetterCopyKey:
@@ -54,6 +90,8 @@ func (r *Request) recordAuthors(resources []meta.AlterResource) {
 			resources[i].DeadLetterAuthor = r.author(feature.Level5)
 		case res.Type == meta.ResourceTopic && starts(acl.TypeTopic):
 			resources[i].Author = r.author(feature.Level6)
+		case res.Type == meta.ResourceBroker && starts(acl.TypeCluster):
+			resources[i].Author = r.author(feature.Level7)
 		}
 	}
 }

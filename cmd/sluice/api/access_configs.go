@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -59,9 +60,10 @@ func alterConfigsRule(r *Request, req *kmsg.AlterConfigsRequest) kmsg.Response {
 
 func incrementalAlterConfigsRule(r *Request, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
 	type resource = kmsg.IncrementalAlterConfigsRequestResource
+	named := r.checkNamedAuthor()
 	check := func(c resource) error {
 		target := configResource(c.ResourceType, c.ResourceName)
-		err := r.checkAlterConfigs(target)
+		err := cmp.Or(named, r.checkAlterConfigs(target))
 		for _, change := range c.Configs {
 			if err == nil && change.Op != kmsg.IncrementalAlterConfigOpDelete {
 				err = r.checkSetting(target, change.Name, change.Value)
@@ -98,6 +100,10 @@ func (r *Request) checkSetting(target acl.Resource, name string, given *string) 
 		return nil
 	case name == config.ViewSource:
 		return r.requireOnTopic(acl.Read, value, "Creating a view needs Read permission on its source.")
+	case name == config.RegistryFollowKey && !r.allow(acl.Alter, acl.Cluster()):
+		return kafkaproto.Faultf(kerr.ClusterAuthorizationFailed, "A followed topic can change every subject, so %s needs Alter permission on the cluster.", name)
+	case name == config.RegistryFollowKey:
+		return r.requireOnTopic(acl.Read, value, "Following a topic needs Read permission on it.")
 	case target.Type == acl.TypeTopic:
 		return r.requireOnTopic(acl.Delete, target.Name, "Acked retention needs Delete permission on the topic.")
 	case name == config.DeadLetterTopicKey:

@@ -190,6 +190,9 @@ func auditIncrementalAlterConfigs(r *Request, req *kmsg.IncrementalAlterConfigsR
 		for _, c := range row.Configs {
 			r.changedConfig(of, codes[of], c.Op.String()+" "+auditedSetting(of.kind, c.Name, c.Value))
 		}
+		if named, err := r.namedAuthor(); err == nil {
+			r.changedConfig(of, codes[of], fmt.Sprintf("author %.300q", named.Author))
+		}
 	}
 }
 

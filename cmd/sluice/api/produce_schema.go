@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/validation"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
@@ -60,6 +61,9 @@ func (op *produceOp) admitOnce(t *Topic, records []byte, check batch.Check) (_ b
 		defer turn.Release()
 	}
 	v := &validation.Batch{Topic: t.Name, Rules: rules, Image: op.b.Controller.Image(), Compile: op.b.Schemas.For(ctx), Request: ctx}
+	if op.b.Authorizer != nil {
+		v.MayRead = func(d *meta.Schema) bool { return op.b.Registry.MayRead(v.Image, op.r.actor(), d) }
+	}
 	check.Validator = v
 	admitted, perRecord, err := batch.Admit(records, check)
 	return admitted, perRecord, v.Unregistered, err

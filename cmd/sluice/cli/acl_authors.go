@@ -21,7 +21,7 @@ type jobSelection struct {
 
 func (s *jobSelection) register(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringArrayVar(&s.topics, "topic", nil, "a view, or a topic with acked retention")
+	f.StringArrayVar(&s.topics, "topic", nil, "a view, a topic with acked retention, or the topic that the schema registry follows")
 	f.StringArrayVar(&s.groups, "group", nil, "a group with a dead-letter topic or a filter")
 	f.StringArrayVar(&s.mirrors, "mirror", nil, "a mirror")
 	f.StringArrayVar(&s.principals, "principal", nil, "only the work of this author")
@@ -34,6 +34,7 @@ func (s *jobSelection) byAuthor() bool { return len(s.principals) > 0 || s.noAut
 func (s *jobSelection) matches(j authz.Job) bool {
 	names := map[authz.JobKind][]string{
 		authz.View: s.topics, authz.AckedRetention: s.topics, authz.DeadLetters: s.groups, authz.ShareFilter: s.groups, authz.Mirror: s.mirrors,
+		authz.SchemaFollowing: s.topics,
 	}
 	author := j.Author == "" && s.noAuthor || slices.ContainsFunc(s.principals, func(p string) bool { return typedPrincipal(p) == j.Author })
 	return (!s.byName() || slices.Contains(names[j.Kind], j.Name)) && (!s.byAuthor() || author)

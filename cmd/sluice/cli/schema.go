@@ -227,18 +227,21 @@ func (e *env) schemaDeleteCommand(url *string) *cobra.Command {
 				}
 			}
 			return e.withRegistry(*url, func(r *schemas.Registry) error {
-				var what string
+				numbers := []int{number}
 				if number == 0 {
-					numbers, err := r.Numbers(e.ctx, subject, permanent)
-					if err != nil {
+					if numbers, err = r.Numbers(e.ctx, subject, permanent); err != nil {
 						return err
 					}
-					what = fmt.Sprintf("subject %s with %s", subject, count(int64(len(numbers)), "version"))
-				} else {
-					v, err := r.Version(e.ctx, subject, number)
-					if err != nil {
-						return err
-					}
+				}
+				v, err := r.Version(e.ctx, subject, append(numbers, schemas.Latest)[0])
+				what := fmt.Sprintf("subject %s with %s", subject, count(int64(len(numbers)), "version"))
+				switch {
+				case err != nil:
+					return err
+				case v.Target != "":
+					return failf(exitConflict, "nothing was deleted, because %s stands for the subject %s; name that subject to delete it, "+
+						"or remove an alias with DELETE /config/%s", subject, v.Target, subject)
+				case number != 0:
 					number, what = v.Number, fmt.Sprintf("%s (id %d)", v.Label(), v.ID)
 				}
 				if ok, err := e.confirm(verb, []string{what}, yes, dryRun); !ok {

@@ -1,6 +1,8 @@
 package ext
 
 import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/controller/share"
@@ -33,7 +35,18 @@ const (
 	Explain = Tag[Empty, authz.Explanation](authz.ExplainTag)
 	// Jobs is a tag of DescribeAcls.
 	Jobs = Tag[authz.JobQuery, authz.JobReport](authz.JobsTag)
+	// Author, in the first resource of IncrementalAlterConfigs, names the author of the jobs that the request sets up.
+	// Naming another user needs Alter on the cluster.
+	Author = Tag[authz.Job, Empty](authz.JobsTag)
 )
+
+// JobsRequest returns a request with the tag Jobs. A broker that ignores the tag finds few ACLs with its filter.
+func JobsRequest(q authz.JobQuery) *kmsg.DescribeACLsRequest {
+	req := kmsg.NewPtrDescribeACLsRequest()
+	req.ResourceType, req.Operation, req.PermissionType = kmsg.ACLResourceTypeCluster, kmsg.ACLOperationAll, kmsg.ACLPermissionTypeDeny
+	Jobs.PutQuery(&req.UnknownTags, q)
+	return req
+}
 
 // Controller is a node with process.roles=controller.
 type Controller struct {

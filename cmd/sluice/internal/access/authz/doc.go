@@ -7,9 +7,10 @@
 // A Lease bounds how long the users and ACLs may be outdated. It renews itself on a timer.
 //
 // A job is work that brokers do after the request that set it up: a view, acked retention, a share
-// filter under it, dead letters or a mirror.
+// filter under it, dead letters, a mirror, or the schema registry's replay of a topic.
 // The metadata records its author, and jobs.go lists the permissions that each kind needs. The code that does the work
-// asks before every step, and Survey reports from the same list.
+// asks before every step, and Survey reports from the same list. indirect.go has the rules for a job that is copied from
+// another cluster, and for the schemas that a job opens.
 //
 // This package starts no goroutine.
 package authz

@@ -53,16 +53,22 @@ func copyNeed(topic string) need {
 	return need{op: acl.Read, resource: acl.Topic(topic), orCluster: acl.Alter, always: true}
 }
 
+// letterNeeds are the permissions to write to a dead-letter topic.
+func letterNeeds(img *meta.Image, letters string) []need {
+	needs := []need{{op: acl.Write, resource: acl.Topic(letters)}}
+	if img.Topic(letters) == nil {
+		needs = append(needs, need{op: acl.Create, resource: acl.Topic(letters), orCluster: acl.Create})
+	}
+	return needs
+}
+
 // lettersJob returns the job of a group that has a dead-letter topic and consumes the given topics.
 func lettersJob(img *meta.Image, group string, consumed []string) (j job, ok bool) {
 	letters := img.GroupConfig(group)[config.DeadLetterTopicKey]
 	if letters == "" {
 		return j, false
 	}
-	j = job{Job{Kind: DeadLetters, Name: group, Target: letters}, img.DeadLetterAuthor(group), []need{{op: acl.Write, resource: acl.Topic(letters)}}}
-	if img.Topic(letters) == nil {
-		j.needs = append(j.needs, need{op: acl.Create, resource: acl.Topic(letters), orCluster: acl.Create})
-	}
+	j = job{Job{Kind: DeadLetters, Name: group, Target: letters}, img.DeadLetterAuthor(group), letterNeeds(img, letters)}
 	if copiesRecords(img, group) {
 		for _, topic := range consumed {
 			j.needs = append(j.needs, copyNeed(topic))
@@ -103,6 +109,9 @@ func mirrorJob(img *meta.Image, m *meta.Mirror) job {
 	j := job{Job: Job{Kind: Mirror, Name: m.Name, Target: m.Pattern}, author: m.Author()}
 	for _, t := range img.MirroredBy(m.Name) {
 		j.needs = append(j.needs, need{op: acl.Write, resource: acl.Topic(t.Name), always: true})
+		if t.Name == meta.SchemasTopic {
+			j.needs = append(j.needs, followNeed)
+		}
 	}
 	if m.ACLs {
 		j.needs = append(j.needs, need{op: acl.Alter, resource: acl.Cluster(), always: true})
@@ -121,13 +130,15 @@ type StopError struct {
 	View string
 }
 
+const deletedSuffix = " is a deleted user"
+
 func (e *StopError) Error() string {
 	author := fmt.Sprintf("its author %q", e.Principal)
 	if e.View != "" {
 		author = fmt.Sprintf("the author %q of view %s", e.Principal, e.View)
 	}
 	if e.Deleted {
-		return author + " is a deleted user"
+		return author + deletedSuffix
 	}
 	return fmt.Sprintf("%s lacks %s permission on %s %s", author, e.Operation, strings.ToLower(e.Resource.Type.String()), e.Resource.Name)
 }

@@ -3,11 +3,14 @@ package authz
 import (
 	"encoding/binary"
 	"fmt"
+	"net/netip"
+	"strings"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
 )
 
 // JobsTag is a tagged field of DescribeAcls. It holds a JobQuery in the request and a JobReport in the response, as JSON.
@@ -32,18 +35,23 @@ const (
 	DeadLetters    JobKind = "dead_letters"
 	ShareFilter    JobKind = "share_filter"
 	Mirror         JobKind = "mirror"
+	// SchemaFollowing is the schema registry's replay of a topic.
+	SchemaFollowing JobKind = "schema_following"
 )
 
 // Job is work that brokers do with the permissions of its author.
 type Job struct {
 	Kind JobKind `json:"kind"`
-	// Name is that of the view, the topic, the group or the mirror.
+	// Name is that of the view, the (followed) topic, the group or the mirror.
 	Name string `json:"name"`
-	// Target is the source of a view, the dead-letter topic or the filter of a group, or the topic pattern of a mirror.
+	// Target is the source of a view, the dead-letter topic or the filter of a group, the topic pattern of a mirror, or
+	// the broker whose own setting names a followed topic.
 	Target string `json:"target,omitempty"`
 	// Author is empty if none was recorded. Such a job is not checked.
 	Author string `json:"author"`
 	Host   string `json:"host,omitempty"`
+	// SuperUser is true if super.users lists the author.
+	SuperUser bool `json:"super_user,omitempty"`
 	// Stopped is the reason why the job does not run, or empty.
 	Stopped string `json:"stopped,omitempty"`
 }
@@ -55,12 +63,24 @@ func (j Job) String() string {
 		return fmt.Sprintf("view %s of topic %s", j.Name, j.Target)
 	case AckedRetention:
 		return "acked retention of topic " + j.Name
+	case SchemaFollowing:
+		return "the schema registry's replay of topic " + j.Name
 	case ShareFilter:
 		return fmt.Sprintf("filter of group %q", j.Name)
 	case DeadLetters:
 		return fmt.Sprintf("dead-lettering of group %q", j.Name)
 	}
 	return fmt.Sprintf("%s %s", j.Kind, j.Name)
+}
+
+// Recorded returns the author of another cluster's job as this cluster records it, or nil. A deleted user stays deleted
+// until this cluster has a SCRAM user of that name.
+func (j Job) Recorded(img *meta.Image) *meta.Author {
+	if j.Author == "" {
+		return nil
+	}
+	addr, _ := netip.ParseAddr(j.Host) // An invalid address matches only ACLs for all hosts.
+	return img.AuthorFor(acl.NewPrincipal(j.Author), addr, strings.HasPrefix(j.Stopped, "its author") && strings.HasSuffix(j.Stopped, deletedSuffix))
 }
 
 // State names the job with its author, or with the reason why it is stopped.

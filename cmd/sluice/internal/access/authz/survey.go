@@ -75,12 +75,12 @@ func (s *Survey) all() (all []job) {
 			all = append(all, mirrorJob(img, m))
 		}
 	}
-	return all
+	return append(all, followJobs(img)...)
 }
 
 func (s *Survey) describe(j job) Job {
 	if j.author != nil {
-		j.Author, j.Host = j.author.Principal, j.author.Host
+		j.Author, j.Host, j.SuperUser = j.author.Principal, j.author.Host, j.author.Identity().ListedIn(s.now.policy.SuperUsers)
 	}
 	if s.query.AsCaller {
 		j.author = s.caller

@@ -145,7 +145,11 @@ func (c *groupCopy) copySettings(ctx context.Context, g *sourceGroup, related bo
 	ops, differences := planGroupSettings(g.expectedKind(), g.settings.Configs, localGroup{
 		img.GroupConfig(g.id), img.MirroredGroupSettings(g.id), c.r.o.Config.Layers(), img.FeatureLevel(),
 	})
-	if len(ops)+len(differences) > 0 {
+	change := meta.AlterResource{Type: meta.ResourceGroup, Name: g.id, Ops: ops, Mirrored: c.marks}
+	if err := c.jobs.ofGroup(img, &change, found); err != nil {
+		return err
+	}
+	if ops = change.Ops; len(ops)+len(differences) > 0 {
 		switch topic, err := c.localTopicOf(ctx, g.id); {
 		case err != nil, topic != "" && !related:
 			return err
@@ -156,7 +160,7 @@ func (c *groupCopy) copySettings(ctx context.Context, g *sourceGroup, related bo
 	for _, text := range differences {
 		found.fail(gapGroupSettings, "", g.id, errors.New(text))
 	}
-	if err := c.alterSettings(ctx, g.id, ops); err != nil {
+	if err := c.alterSettings(ctx, change); err != nil {
 		return fmt.Errorf("%s not copied: %s", namesOf(ops), textOf(err))
 	}
 	img = c.r.image.Load()
@@ -199,17 +203,18 @@ func (c *groupCopy) localTopicOf(ctx context.Context, id string) (string, error)
 }
 
 // alterSettings changes a group's settings with the permissions of the mirror's owner.
-func (c *groupCopy) alterSettings(ctx context.Context, id string, ops []meta.AlterOp) error {
-	if len(ops) == 0 {
+func (c *groupCopy) alterSettings(ctx context.Context, wanted meta.AlterResource) error {
+	if len(wanted.Ops) == 0 {
 		return nil
 	}
 	if c.r.o.Authorizer.Revoked(c.r.o.Controller.Image(), c.m.Author()) {
 		return ownerDeleted(c.m)
 	}
-	change, err := c.r.o.AuthorizeGroupChange(ownerOf(c.m), meta.AlterResource{Type: meta.ResourceGroup, Name: id, Ops: ops, Mirrored: c.marks})
+	change, err := c.r.o.AuthorizeGroupChange(ownerOf(c.m), wanted)
 	if err != nil {
 		return fmt.Errorf("the mirror's owner %s may not make this change: %s", c.m.Owner, textOf(err))
 	}
+	change.Author, change.DeadLetterAuthor = cmp.Or(wanted.Author, change.Author), cmp.Or(wanted.DeadLetterAuthor, change.DeadLetterAuthor)
 	if !c.r.isCurrent(c.m) {
 		return errChanged
 	}
@@ -218,7 +223,7 @@ func (c *groupCopy) alterSettings(ctx context.Context, id string, ops []meta.Alt
 		err = result.(meta.AlterConfigsResult).Resources[0].Err
 	}
 	if err == nil {
-		c.r.log.Info("copied group settings from the source", "group", id, "settings", namesOf(ops), "owner", c.m.Owner)
+		c.r.log.Info("copied group settings from the source", "group", change.Name, "settings", namesOf(change.Ops), "owner", c.m.Owner)
 	}
 	return err
 }

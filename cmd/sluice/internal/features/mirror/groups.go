@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/group"
@@ -105,6 +106,7 @@ type groupCopy struct {
 	final bool // a promotion follows, so pending transactional offsets are an error
 	marks bool // the feature level can record what a mirror wrote
 	ends  offsets
+	jobs  sourceJobs
 	// retryUntil ends the wait for local coordinators, by the monotonic clock.
 	retryUntil time.Duration
 	// groups has the groups of the source that belong to this broker's shards.
@@ -121,7 +123,7 @@ func (r *runner) syncGroups(ctx context.Context, m *meta.Mirror, shards []int32,
 	if m.NoGroups || len(shards) == 0 {
 		return nil
 	}
-	c := groupCopy{r: r, m: m, final: final, marks: r.image.Load().FeatureLevel() >= feature.Level6}
+	c := groupCopy{r: r, m: m, final: final, marks: r.image.Load().FeatureLevel() >= feature.Level6, jobs: r.sourceJobs(ctx, m, authz.JobQuery{})}
 	before, err := r.source.coordinators(ctx, m)
 	if err == nil {
 		err = c.list(ctx, shards)

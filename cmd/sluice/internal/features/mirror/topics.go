@@ -13,12 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
-	"github.com/sluicelog/sluice/kafkaproto/feature"
 	async "github.com/sluicelog/sluice/kafkaproto/task"
 )
 
@@ -76,7 +76,7 @@ func (r *runner) syncMetadata(ctx context.Context, m *meta.Mirror) (found notes)
 	// A further pass handles a view whose source is new, a topic with both new partitions and new settings, and a
 	// race with another broker.
 	const passes = 3
-	s := topicSync{r: r, m: m, source: all, defaults: localDefaults(r.o.Config)}
+	s := topicSync{r: r, m: m, source: all, defaults: localDefaults(r.o.Config), jobs: r.sourceJobs(ctx, m, authz.JobQuery{MetadataOnly: true})}
 	for pass := 1; pass <= passes; pass++ {
 		s.again, s.last = nil, pass == passes
 		for chunk := range slices.Chunk(names, perRequest) {
@@ -121,6 +121,7 @@ type topicSync struct {
 	m        *meta.Mirror
 	source   catalog
 	defaults map[string]string
+	jobs     sourceJobs
 	last     bool // no further pass follows
 
 	mu    sync.Mutex
@@ -150,7 +151,13 @@ func (s *topicSync) sync(ctx context.Context, names []string) (found notes) {
 			return
 		}
 		overrides, unsupported := overridesFor(described.Configs, s.defaults, img.FeatureLevel())
-		cmd, err := s.plan(img, name, overrides)
+		var ofAuthor notes
+		author, create := s.jobs.ofTopic(img, name, overrides, &ofAuthor)
+		if !create {
+			*found = ofAuthor
+			return
+		}
+		cmd, err := s.plan(img, name, overrides, author)
 		if cmd != nil && err == nil {
 			if _, err = s.r.submit(ctx, *cmd); !s.last {
 				s.mu.Lock()
@@ -159,6 +166,7 @@ func (s *topicSync) sync(ctx context.Context, names []string) (found notes) {
 				return
 			}
 		}
+		*found = ofAuthor
 		if found.fail(gapTopics, name, "", err); len(unsupported) > 0 {
 			found.fail(gapTopicSettings, name, "", errors.New("unsupported settings are not copied: "+strings.Join(unsupported, ", ")))
 		}
@@ -166,14 +174,11 @@ func (s *topicSync) sync(ctx context.Context, names []string) (found notes) {
 }
 
 // plan returns the command that brings a topic up to date, or nil if it needs none.
-func (s *topicSync) plan(img *meta.Image, name string, overrides map[string]string) (*meta.SyncMirror, error) {
+func (s *topicSync) plan(img *meta.Image, name string, overrides map[string]string, author *meta.Author) (*meta.SyncMirror, error) {
 	remote, local, link := s.source.topics[name], img.Topic(name), img.Mirrored(name)
 	cmd := &meta.SyncMirror{
 		Mirror: s.m.Name, Version: s.m.Version, Topic: name,
-		SourceID: kafkaproto.TopicID(remote.TopicID), Partitions: int32(len(remote.Partitions)), Config: overrides,
-	}
-	if s.r.o.Authorizer != nil && img.FeatureLevel() >= feature.Level6 {
-		cmd.Author = s.m.Author()
+		SourceID: kafkaproto.TopicID(remote.TopicID), Partitions: int32(len(remote.Partitions)), Config: overrides, Author: author,
 	}
 	if local == nil {
 		if len(remote.Partitions) > 0 {
@@ -193,7 +198,7 @@ func (s *topicSync) plan(img *meta.Image, name string, overrides map[string]stri
 		return nil, err
 	case !local.IsView() && len(remote.Partitions) > len(local.Partitions):
 		return cmd, s.r.require(s.m, acl.Alter, acl.Topic(name))
-	case inSync(local.Config, link.Copied, overrides):
+	case inSync(local.Config, link.Copied, overrides) && sameAuthor(author, local.Author()):
 		return nil, nil
 	}
 	return cmd, cmp.Or(s.r.require(s.m, acl.AlterConfigs, acl.Topic(name)), s.authorizeSettings(cmd))

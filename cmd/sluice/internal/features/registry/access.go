@@ -1,53 +1,41 @@
 package registry
 
 import (
+	"slices"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/rules"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 )
 
-// resourceOf returns the cluster for the registry and for a context, and otherwise the subject's topic.
-func resourceOf(subject string) acl.Resource {
-	if topic := rules.Topic(subject); topic != "" {
-		return acl.Topic(topic)
-	}
-	return acl.Cluster()
+func (c *call) resourceOf(op acl.Operation, subject string) acl.Resource {
+	return rules.Resource(c.image, subject, func(r acl.Resource) acl.Decision { return c.registry.o.Authorizer.Decide(c.actor, op, r) })
 }
 
 func (c *call) require(op acl.Operation, subject string) error {
-	if resource := resourceOf(subject); !c.registry.o.Authorizer.Allow(c.actor, op, resource) {
+	if resource := c.resourceOf(op, subject); !c.registry.o.Authorizer.Allow(c.actor, op, resource) {
 		return rules.Errorf(rules.Forbidden, "%s lacks the %s permission on %s.", c.actor.Principal, op, resource)
 	}
 	return nil
 }
 
-// target authorizes the request's subject, and returns it with its alias resolved.
-func (c *call) target(op acl.Operation) (string, error) {
-	subject := c.Resolve(c.subject)
-	if err := c.require(op, c.subject); err != nil || subject == c.subject {
-		return subject, err
-	}
-	return subject, c.require(op, subject)
-}
-
 func (c *call) mayDescribe(subject string) bool {
-	return c.registry.o.Authorizer.Permits(c.actor, acl.Describe, resourceOf(subject))
+	return c.registry.o.Authorizer.Permits(c.actor, acl.Describe, c.resourceOf(acl.Describe, subject))
 }
 
-// mayConsume reports whether the caller may describe a subject, or a view of its topic.
+// mayConsume reports whether the caller may describe a subject, or a topic that shows the records of the subject's topic.
 func (c *call) mayConsume(subject string) bool {
-	if c.mayDescribe(subject) {
-		return true
-	}
-	if topic := c.image.Topic(rules.Topic(subject)); topic != nil {
-		for _, view := range c.image.Views(topic.ID) {
-			if c.registry.o.Authorizer.Permits(c.actor, acl.Describe, acl.Topic(view.Name)) {
-				return true
-			}
-		}
-	}
-	return false
+	a := c.registry.o.Authorizer
+	return c.mayDescribe(subject) || slices.ContainsFunc(a.Outlets(c.image, rules.SelectedBy(c.image, subject)), func(topic string) bool {
+		return a.Permits(c.actor, acl.Describe, acl.Topic(topic))
+	})
+}
+
+// MayRead reports whether an actor may read a definition by its id.
+func (r *Registry) MayRead(img *meta.Image, actor audit.Actor, d *meta.Schema) bool {
+	return (&call{registry: r, actor: actor, image: img, State: rules.State{Schemas: img.Schemas()}}).mayRead(d)
 }
 
 // mayRead reports whether the caller may consume a subject that has a definition, or that references it, even indirectly.
@@ -68,17 +56,17 @@ func (c *call) mayRead(d *meta.Schema) bool {
 	return false
 }
 
-// requireVersion lets a caller read one version of a subject that it may not describe, if a schema that it may read
-// references that version. A deserializer fetches references in this way.
-func (c *call) requireVersion(subject string, version int32) error {
+// mayFollowReference lets a caller read one version of a subject that it may not describe, if a schema that it may read
+// references that version. A deserializer fetches references in this way. A reference does not follow an alias.
+func (c *call) mayFollowReference(subject string, version int32) bool {
 	if !c.mayDescribe(subject) {
 		for referrer := range c.Schemas.Referrers(meta.SubjectVersion{Subject: subject, Version: version}) {
 			if c.mayRead(referrer) {
-				return nil
+				return true
 			}
 		}
 	}
-	return c.require(acl.Describe, subject)
+	return false
 }
 
 // entry decodes the schema of a request. A reference grants access to its target, so the caller must have that already.
@@ -92,7 +80,10 @@ func (c *call) entry(subject string) (e rules.Entry, err error) {
 	context, _ := rules.Split(subject)
 	for _, r := range e.References {
 		target := (&meta.Schema{Context: context}).Target(meta.SchemaReference{Subject: r.Subject})
-		if err := c.requireVersion(target.Subject, r.Version); err != nil {
+		if c.mayFollowReference(target.Subject, r.Version) {
+			continue
+		}
+		if err := c.require(acl.Describe, target.Subject); err != nil {
 			return e, err
 		}
 	}

@@ -12,6 +12,7 @@
 //	S1  An error that depends on the state is returned only after a refresh that began after the request arrived.
 //	S2  Other reads refresh too, but use the local image if no controller responds in time. Reads by id do not wait.
 //	S3  Every attempt authorizes again, on the image that it uses.
+//	S4  Rights follow the subject that is finally touched, and the audit event names it. No deletion follows an alias.
 //
 // The package starts no goroutine.
 package registry

@@ -3,6 +3,7 @@ package registry
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -44,6 +45,7 @@ type call struct {
 	rules.State
 	image     *meta.Image
 	submitted bool
+	changed   string // the subject of a change, if an alias led to it
 	detail    string // of a change, for the audit log
 }
 
@@ -101,7 +103,7 @@ func (c *call) serve(w http.ResponseWriter) (body any, err error) {
 	ctx, cancel := context.WithTimeout(c.http.Context(), requestTimeout)
 	defer cancel()
 	if body, err = c.registry.run(ctx, c); c.submitted {
-		c.registry.o.Audit.Changed(c.actor, "Subject:"+c.subject, c.detail, err)
+		c.registry.o.Audit.Changed(c.actor, "Subject:"+cmp.Or(c.changed, c.subject), c.detail, err)
 	}
 	return body, err
 }

@@ -319,9 +319,7 @@ func TestAuthorization(t *testing.T) {
 	b.as("owner").run(
 		step{"POST /subjects/mine/versions", schema(`"long"`, `"references":[{"name":"x","subject":"secret","version":1}]`), denied},
 		step{"PUT /mode/mine", `{"mode":"IMPORT"}`, denied},
-		step{"PUT /config/mine", `{"alias":"secret"}`, "200"},
-		step{"GET /subjects/mine/versions/1", "", denied},
-		step{"DELETE /subjects/mine", "", denied},
+		step{"PUT /config/mine", `{"alias":"secret"}`, denied},
 	)
 	b.run(step{"PUT /mode/mine-key", `{"mode":"IMPORT"}`, "200"})
 	b.as("owner").run(step{"POST /subjects/mine-key/versions", schema(`"long"`, `"id":2147483647`), denied})

@@ -48,6 +48,14 @@ func (c *call) putConfig() (outcome, error) {
 	if err := cmp.Or(c.require(acl.AlterConfigs, c.subject), c.decode(&body)); err != nil {
 		return outcome{}, err
 	}
+	if context, _ := rules.Split(c.subject); body.Alias != nil && *body.Alias != "" {
+		// Whoever registers under the subject then writes to the alias's target.
+		if target := rules.Qualify(context, *body.Alias); target != c.Resolve(c.subject) {
+			if err := c.require(acl.Write, target); err != nil {
+				return outcome{}, err
+			}
+		}
+	}
 	body.Compatibility, body.Level = strings.ToUpper(cmp.Or(body.Compatibility, body.Level)), ""
 	body.Policy = strings.ToUpper(body.Policy)
 	update := body.Config

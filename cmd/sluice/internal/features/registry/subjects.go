@@ -83,11 +83,9 @@ func (c *call) pathVersion() (v meta.SubjectVersion, err error) {
 	if err != nil {
 		return v, err
 	}
-	subject := c.Resolve(c.subject)
-	if subject == c.subject {
-		err = c.requireVersion(subject, version)
-	} else {
-		_, err = c.target(acl.Describe)
+	subject := c.subject
+	if !c.mayFollowReference(subject, version) {
+		subject, err = c.target(acl.Describe)
 	}
 	if err != nil {
 		return v, err
@@ -101,7 +99,9 @@ func (c *call) versionEntry(v meta.SubjectVersion, err error) (outcome, error) {
 		return outcome{}, err
 	}
 	e := c.Entry(v)
-	e.Schema = c.text(c.Definition(v))
+	if e.Schema = c.text(c.Definition(v)); !c.mayDescribe(v.Subject) {
+		e.Subject = c.subject // The reader of a view need not know its source.
+	}
 	return outcome{body: e}, nil
 }
 
@@ -204,7 +204,9 @@ func (c *call) register() (outcome, error) {
 	if err != nil || change == nil {
 		return c.versionEntry(v, err)
 	}
-	c.detail = fmt.Sprintf("register version %d of %s", v.Version, subject)
+	if c.detail = fmt.Sprintf("register version %d of %s", v.Version, subject); subject != c.subject {
+		c.detail += " through the alias " + c.subject
+	}
 	return outcome{change: change, body: func(id int32) any {
 		v.ID, c.Schemas = cmp.Or(v.ID, id), c.registry.o.Image().Schemas()
 		c.detail += fmt.Sprint(" with id ", v.ID)

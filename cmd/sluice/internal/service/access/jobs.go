@@ -1,9 +1,11 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,10 +26,7 @@ var ErrNoJobs = errors.New("the broker does not report authors")
 
 // AskJobs sends one query to a broker.
 func AskJobs(ctx context.Context, broker kmsg.Requestor, q authz.JobQuery) (report authz.JobReport, err error) {
-	req := kmsg.NewPtrDescribeACLsRequest() // A broker that ignores the tag finds few ACLs with this filter.
-	req.ResourceType, req.Operation, req.PermissionType = kmsg.ACLResourceTypeCluster, kmsg.ACLOperationAll, kmsg.ACLPermissionTypeDeny
-	ext.Jobs.PutQuery(&req.UnknownTags, q)
-	resp, err := req.RequestWith(ctx, broker)
+	resp, err := ext.JobsRequest(q).RequestWith(ctx, broker)
 	if err != nil {
 		return report, err
 	}
@@ -66,28 +65,59 @@ func WouldStop(ctx context.Context, c *service.Client, bindings []acl.Binding, u
 	return lines
 }
 
-// TakeOver makes the client the author of a job, by setting it up again with the same value.
-func TakeOver(ctx context.Context, c *service.Client, j authz.Job) error {
-	set := func(level feature.Level, r settings.Resource, key, value string) error {
-		if err := c.Groups().RequireLevel(ctx, level, "Recording this author"); err != nil {
-			return err
-		}
-		return settings.Alter(ctx, c, r, []kadm.AlterConfig{{Op: kadm.SetConfig, Name: key, Value: &value}}, false)
-	}
+// setUp returns the setting that records the author of a job, with its current value, and the feature level that can store it.
+func setUp(j authz.Job) (r settings.Resource, key, value string, level feature.Level) {
 	switch j.Kind {
 	case authz.View:
-		return set(feature.Level6, settings.Topic(j.Name), config.ViewSource, j.Target)
+		return settings.Topic(j.Name), config.ViewSource, j.Target, feature.Level6
 	case authz.AckedRetention:
-		return set(feature.Level6, settings.Topic(j.Name), config.RetentionPolicyKey, "acked")
+		return settings.Topic(j.Name), config.RetentionPolicyKey, "acked", feature.Level6
 	case authz.DeadLetters:
-		return set(feature.Level5, settings.Group(j.Name), config.DeadLetterTopicKey, j.Target)
+		return settings.Group(j.Name), config.DeadLetterTopicKey, j.Target, feature.Level5
 	case authz.ShareFilter:
-		return set(feature.Level6, settings.Group(j.Name), config.ShareFilterKey, j.Target)
-	case authz.Mirror:
+		return settings.Group(j.Name), config.ShareFilterKey, j.Target, feature.Level6
+	case authz.SchemaFollowing:
+		broker, _ := strconv.ParseInt(cmp.Or(j.Target, "-1"), 10, 32) // A broker has formatted it.
+		return settings.Broker(int32(broker)), config.RegistryFollowKey, j.Name, feature.Level7
+	}
+	return r, "", "", 0
+}
+
+// TakeOver makes the client the author of a job, by setting it up again with the same value.
+func TakeOver(ctx context.Context, c *service.Client, j authz.Job) error {
+	if j.Kind == authz.Mirror {
 		return c.Do(ctx, func(c *service.Client) error {
 			_, err := mirrors.Do(ctx, c, &mirrors.Request{Action: mirrors.Alter, Name: j.Name, Topics: &j.Target})
 			return err
 		})
 	}
-	return fmt.Errorf("this release cannot take over %s", j)
+	r, key, value, level := setUp(j)
+	if key == "" {
+		return fmt.Errorf("this release cannot take over %s", j)
+	}
+	if err := c.Groups().RequireLevel(ctx, level, "Recording this author"); err != nil {
+		return err
+	}
+	return settings.Alter(ctx, c, r, []kadm.AlterConfig{{Op: kadm.SetConfig, Name: key, Value: &value}}, false)
+}
+
+// HandOver makes j.Author the author of a topic's or a group's job. A dry run needs neither the job nor its target.
+func HandOver(ctx context.Context, c *service.Client, j authz.Job, dryRun bool) error {
+	if err := c.Groups().RequireLevel(ctx, feature.Level7, "Naming an author"); err != nil { // An older broker ignores the tag.
+		return err
+	}
+	r, key, value, _ := setUp(j)
+	kind, name, _ := r.Parts()
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources, req.ValidateOnly = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kind, ResourceName: name}}, dryRun
+	if ext.Author.PutQuery(&req.Resources[0].UnknownTags, j); !dryRun {
+		req.Resources[0].Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}}
+	}
+	return c.Do(ctx, func(c *service.Client) error {
+		resp, err := req.RequestWith(ctx, c)
+		if err != nil || len(resp.Resources) != 1 || dryRun && resp.Resources[0].ErrorCode == kerr.UnknownTopicOrPartition.Code {
+			return err
+		}
+		return responseError("set the author of "+r.String(), resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
+	})
 }

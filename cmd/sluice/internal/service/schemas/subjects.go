@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/sr"
 )
@@ -43,10 +44,26 @@ type Version struct {
 	GUID    string `json:"guid,omitempty"`
 	Deleted bool   `json:"deleted,omitempty"` // softly
 	Schema
+	// Target is the subject that has the version, if Subject is an alias or belongs to a view.
+	Target string `json:"-"`
+}
+
+// under returns the version under the subject that a request has named.
+func (v Version) under(subject string) Version {
+	if v.Subject != "" && v.Subject != subject && !strings.HasSuffix(subject, ":"+v.Subject) && !strings.HasSuffix(v.Subject, ":"+subject) {
+		v.Target = v.Subject // Some registries omit the context, and others add it.
+	}
+	v.Subject = subject
+	return v
 }
 
 // Label names the version in messages.
-func (v Version) Label() string { return fmt.Sprintf("%s version %d", v.Subject, v.Number) }
+func (v Version) Label() string {
+	if v.Target != "" {
+		return fmt.Sprintf("%s version %d (through %s)", v.Target, v.Number, v.Subject)
+	}
+	return fmt.Sprintf("%s version %d", v.Subject, v.Number)
+}
 
 func subjectPath(subject string) string { return "/subjects/" + segment(subject) }
 
@@ -89,8 +106,7 @@ func (r *Registry) Numbers(ctx context.Context, subject string, deleted bool) ([
 // Version returns a version of a subject. A soft-deleted version is found by its number, but is never the latest.
 func (r *Registry) Version(ctx context.Context, subject string, number int) (Version, error) {
 	v, err := get[Version](ctx, r, fmt.Sprint(versionPath(subject, number), "?deleted=", number != Latest))
-	v.Subject = subject // some registries omit the context
-	return v, about(subject, err)
+	return v.under(subject), about(subject, err)
 }
 
 // Versions returns the versions of a subject in ascending order, optionally with the soft-deleted ones.
@@ -135,8 +151,7 @@ func (r *Registry) Register(ctx context.Context, subject string, s Schema, norma
 	if err == nil && v.Number == 0 { // the response may hold the id alone
 		v, err = call[Version](ctx, r, http.MethodPost, subjectPath(subject)+query, s)
 	}
-	v.Subject = subject
-	return v, about(subject, err)
+	return v.under(subject), about(subject, err)
 }
 
 // Check returns the reasons why Register would reject a schema as incompatible.

@@ -69,15 +69,14 @@ func (pl *plan) authorize(authorizer *authz.Authorizer, actor audit.Actor) error
 			p.need(acl.Read, acl.Topic(pl.old.TopicByID(at.Topic).Name))
 		}
 	}
+	onSubject := func(op acl.Operation, subject string) {
+		p.need(op, rules.Resource(pl.old, subject, func(r acl.Resource) acl.Decision { return authorizer.Decide(actor, op, r) }))
+	}
 	for subject := range pl.old.Schemas().Subjects("") {
-		if topic := rules.Topic(subject); topic != "" {
-			p.need(acl.Write, acl.Topic(topic))
-		}
+		onSubject(acl.Write, subject)
 	}
 	for settings := range pl.old.Schemas().AllSettings() {
-		if topic := rules.Topic(settings.Subject); topic != "" {
-			p.need(acl.AlterConfigs, acl.Topic(topic))
-		}
+		onSubject(acl.AlterConfigs, settings.Subject)
 	}
 	return p.denial
 }

@@ -13,6 +13,7 @@
 //	L3  A new leader compares the whole topic with the image before it publishes, so no change is lost in a failover.
 //	L4  Hidden definitions are published too, so that a standby neither lacks them nor issues their ids again.
 //	L5  A schema that the metadata has lost stays in the topic, from which an operator can replay it.
+//	L6  Each step of a replay needs the permissions of its author, and each change has an audit event.
 //
 // A broker runs one loop from the first image that has schemas or follows a topic.
 package changelog

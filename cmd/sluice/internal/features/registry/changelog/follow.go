@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -52,6 +53,10 @@ func (s *Service) follow(ctx context.Context, img *meta.Image) error {
 	if p == nil || !followable(t) {
 		return nil
 	}
+	author, stop := s.env.Authorizer.Follower(img, t.Name)
+	if stop != nil {
+		return fmt.Errorf("the replay of topic %s is stopped: %w; %s", t.Name, stop, authz.Remedy)
+	}
 	from := position(img, p)
 	records, next, err := read(p, from)
 	if err != nil {
@@ -77,6 +82,7 @@ func (s *Service) follow(ctx context.Context, img *meta.Image) error {
 	if err != nil {
 		return fmt.Errorf("store the schemas of topic %s from offset %d: %w", t.Name, from, err)
 	}
+	auditReplay(s.env.Audit, author, t.Name, cmd)
 	if cmd.FollowProblem != "" {
 		s.log.Warn("skipped records of the followed topic, so schemas may be missing; compare the registries", "topic", t.Name, "error", cmd.FollowProblem)
 	}

@@ -5,6 +5,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 )
 
@@ -48,7 +50,7 @@ func CheckSubject(subject string) error {
 	return nil
 }
 
-// Topic returns the topic resource whose ACLs apply to a subject. It is "" for the registry and for a context.
+// Topic returns the topic resource that a subject's name stands for. It is "" for the registry and for a context.
 func Topic(subject string) string {
 	_, name := Split(subject)
 	for _, suffix := range []string{"-value", "-key"} {
@@ -57,6 +59,36 @@ func Topic(subject string) string {
 		}
 	}
 	return name
+}
+
+// SelectedBy returns the topic whose subject name strategy selects a subject, or else Topic(subject). Record names have no
+// hyphen, and a view has the strategy of its source.
+func SelectedBy(img *meta.Image, subject string) string {
+	_, name := Split(subject)
+	if at := strings.LastIndexByte(name, '-'); at > 0 && name == Topic(subject) && img.Topic(name) == nil && img.Topic(name[:at]) != nil {
+		settings := img.Source(img.Topic(name[:at])).Config
+		if want := string(config.TopicRecordName); settings["confluent.value.subject.name.strategy"] == want ||
+			settings["confluent.key.subject.name.strategy"] == want {
+			return name[:at]
+		}
+	}
+	return Topic(subject)
+}
+
+// Resource returns the resource whose ACLs decide an operation on a subject: the cluster for the registry and for a
+// context, and otherwise the topic that selects the subject. An ACL that matches the subject's own name takes precedence
+// over everything but a Deny on that topic. decide decides the operation for the caller.
+func Resource(img *meta.Image, subject string, decide func(acl.Resource) acl.Decision) acl.Resource {
+	own, topic := acl.Topic(Topic(subject)), acl.Topic(SelectedBy(img, subject))
+	if own.Name == "" {
+		return acl.Cluster()
+	} else if own == topic {
+		return own
+	}
+	if d := decide(topic); d.Reason == acl.NoACL || decide(own).Binding != nil && (d.Allowed || d.Binding == nil) {
+		return own
+	}
+	return topic
 }
 
 // Latest is the version number that stands for the newest version.

@@ -26,6 +26,8 @@ type Batch struct {
 	Compile Compile
 	// Request owns the memory for the validation of payloads, which ends with it.
 	Request context.Context
+	// MayRead reports whether an error may describe a schema. Nil allows that for all.
+	MayRead func(*meta.Schema) bool
 
 	// Unregistered is set when a record is rejected that a newer state of the registry might accept.
 	Unregistered bool
@@ -53,12 +55,12 @@ const maxAccepted = 16
 func (b *Batch) Validate(r *batch.Record) error {
 	if b.Rules.Key != "" {
 		if err := b.part(r, true); err != nil {
-			return fmt.Errorf("key: %w", err)
+			return fmt.Errorf("key: %w", b.redact(r, true, err))
 		}
 	}
 	if b.Rules.Value != "" {
 		if err := b.part(r, false); err != nil {
-			return fmt.Errorf("value: %w", err)
+			return fmt.Errorf("value: %w", b.redact(r, false, err))
 		}
 	}
 	return nil

@@ -1,0 +1,134 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+)
+
+// sourceJobs chooses the authors of copied jobs. It asks the source for its jobs at most once.
+type sourceJobs struct {
+	r    *runner
+	m    *meta.Mirror
+	list func() (map[[2]string]authz.Job, error) // by kind and name; nil if the source records no authors
+}
+
+func (r *runner) sourceJobs(ctx context.Context, m *meta.Mirror, q authz.JobQuery) sourceJobs {
+	return sourceJobs{r, m, sync.OnceValues(func() (map[[2]string]authz.Job, error) {
+		resp, err := ext.JobsRequest(q).RequestWith(ctx, r.source)
+		if err == nil {
+			err = kerr.ErrorForCode(resp.ErrorCode)
+		}
+		switch {
+		case errors.Is(err, kerr.SecurityDisabled), err == nil && !ext.Jobs.Has(&resp.UnknownTags):
+			return nil, nil
+		case errors.Is(err, kerr.ClusterAuthorizationFailed):
+			return nil, errors.New("its author is hidden; grant the mirror's login Describe on the source's cluster")
+		case err != nil:
+			return nil, explain(err)
+		}
+		report, err := ext.Jobs.Get(&resp.UnknownTags)
+		all := make(map[[2]string]authz.Job)
+		for _, j := range report.Jobs {
+			all[[2]string{string(j.Kind), j.Name}] = j
+		}
+		return all, err
+	})}
+}
+
+// author returns the author for the copy of a job. Job.Stopped is set if the source has stopped the job.
+func (s sourceJobs) author(img *meta.Image, j *authz.Job, current *meta.Author) (author *meta.Author, runs bool, err error) {
+	all, err := s.list()
+	if source, ok := all[[2]string{string(j.Kind), j.Name}]; ok {
+		*j = source
+	} else if all != nil && j.Kind != authz.ShareFilter { // a filter is a job only under acked retention
+		err = errors.New("the source does not report its author yet; try again")
+	}
+	if err != nil {
+		return cmp.Or(current, s.m.Author()), true, err
+	}
+	author, runs = s.r.o.Authorizer.CopyAuthor(img, *j, current, s.m.Author())
+	return author, runs, nil
+}
+
+// ofTopic returns the author for a view or a topic with acked retention, or nil. A view that would run here although it is
+// not known to run on the source must not be created.
+func (s sourceJobs) ofTopic(img *meta.Image, name string, settings map[string]string, found *notes) (author *meta.Author, create bool) {
+	j, local := authz.Job{Kind: authz.View, Name: name, Target: settings[config.ViewSource]}, img.Topic(name)
+	if s.r.o.Authorizer == nil || j.Target == "" && settings[retentionPolicy] != acked {
+		return nil, true
+	} else if j.Target == "" {
+		j.Kind = authz.AckedRetention
+	}
+	if local != nil {
+		author = local.Author()
+	}
+	author, runs, err := s.author(img, &j, author)
+	if img.FeatureLevel() < feature.Level6 {
+		author, runs = nil, true
+	}
+	isNewView := local == nil && j.Kind == authz.View
+	if j.Stopped != "" && runs && isNewView {
+		err = fmt.Errorf("not copied, because the source has stopped this view: %s; delete it there, or %s", j.Stopped, authz.Remedy)
+	} else if j.Stopped != "" {
+		found.warnf(name, "", "on the source, %s", j.State())
+	}
+	found.fail(gapTopics, name, "", err)
+	return author, err == nil || !isNewView
+}
+
+// ofGroup sets the authors of a change to a group's settings. If only an author differs, it repeats that setting.
+func (s sourceJobs) ofGroup(img *meta.Image, change *meta.AlterResource, found *notes) error {
+	if s.r.o.Authorizer == nil {
+		return nil
+	}
+	for _, job := range []struct {
+		kind    authz.JobKind
+		key     string
+		level   feature.Level
+		current *meta.Author
+		next    **meta.Author
+	}{
+		{authz.DeadLetters, config.DeadLetterTopicKey, feature.Level5, img.DeadLetterAuthor(change.Name), &change.DeadLetterAuthor},
+		{authz.ShareFilter, config.ShareFilterKey, feature.Level6, img.FilterAuthor(change.Name), &change.Author},
+	} {
+		j := authz.Job{Kind: job.kind, Name: change.Name}
+		at := slices.IndexFunc(change.Ops, func(op meta.AlterOp) bool { return op.Name == job.key })
+		if at >= 0 && change.Ops[at].Value != nil {
+			j.Target = *change.Ops[at].Value
+		} else if at < 0 && slices.Contains(img.MirroredGroupSettings(j.Name), job.key) {
+			j.Target = img.GroupConfig(j.Name)[job.key]
+		}
+		if j.Target == "" || img.FeatureLevel() < job.level {
+			continue
+		}
+		repeat := meta.AlterOp{Name: job.key, Op: meta.OpSet, Value: new(j.Target)}
+		author, _, err := s.author(img, &j, job.current)
+		if err != nil {
+			return err
+		}
+		if j.Stopped != "" {
+			found.warnf("", j.Name, "on the source, %s", j.State())
+		}
+		if *job.next = author; at < 0 && !sameAuthor(author, job.current) {
+			change.Ops = append(change.Ops, repeat)
+		}
+	}
+	return nil
+}
+
+// sameAuthor reports whether next, which may be nil, leaves the current author in place.
+func sameAuthor(next, current *meta.Author) bool {
+	return next == nil || current != nil && *next == *current
+}

@@ -1,0 +1,42 @@
+package schemas
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/sluicelog/sluice/compat/internal/site"
+)
+
+// TestFollowingHasAnAuthor sets up, stops and resumes the replay of a topic that deletes a subject.
+func TestFollowingHasAnAuthor(t *testing.T) {
+	t.Parallel()
+	secret := filepath.Join(t.TempDir(), "secret")
+	site.Must(t, os.WriteFile(secret, []byte("the secret of the peers"), 0o600))
+	s := site.StartWithRegistry(t, 3, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"allow.everyone.if.no.acl.found=true", "sluice.peer.secret.file="+secret)
+	const follow = "config set broker sluice.schema.registry.follow.topic=changes"
+	s.Expect(2, "reserved", "topic create _sluice_schemas")
+	s.Sluice("topic create changes -p 1")
+	register(s, registryOf(s), "payments", numbered(1))
+	s.Sluice("acl create --principal ANONYMOUS --operation all --topic changes")
+	s.Sluice(follow)
+	s.Await(`schema_following\s+changes\s+User:ANONYMOUS\s+running`, "acl authors")
+
+	s.Sluice("acl create --principal ANONYMOUS --operation read --deny --topic changes")
+	for _, b := range s.Brokers {
+		site.Of(t, b).Await("stopped: its author", "acl authors")
+	}
+	s.Sluice(`produce changes -k {"keytype":"DELETE_SUBJECT","subject":"payments","magic":0}`, `{"subject":"payments","version":1}`)
+	site.AwaitOutput(t, s.Leader("changes"), "the replay of topic changes is stopped")
+	s.Expect(1, "replay of topic changes is stopped", "cluster health")
+	s.Sluice("schema get payments")
+	s.Expect(5, "needs Read", follow)
+
+	s.Sluice("acl delete --principal ANONYMOUS --topic changes --yes")
+	site.AwaitOutput(t, s.Leader("changes"), "delete version 1, permanent=false")
+	s.Eventually(func() error { _, err := s.Match(3, "", "schema get payments"); return err })
+
+	s.Sluice("acl create --principal ANONYMOUS --operation alterconfigs --operation describe --cluster")
+	s.Eventually(func() error { _, err := s.Match(5, "needs Alter permission on the cluster", follow); return err })
+}
