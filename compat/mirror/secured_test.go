@@ -24,14 +24,14 @@ type securedSite struct {
 	properties string // for User:copy on the secure listener
 }
 
-func startSecured(t *testing.T) securedSite {
+func startSecured(t *testing.T, overrides ...string) securedSite {
 	ca, plain := testcert.NewCA(t), cluster.FreeAddress(t)
 	s := securedSite{side: siteAt(t, plain), secure: cluster.FreeAddress(t), properties: filepath.Join(t.TempDir(), "client.properties")}
 	stores := func(name string) []string {
 		return []string{"ssl.keystore.type=PEM", "ssl.keystore.location=" + ca.Issue(t, name).File, "ssl.truststore.type=PEM", "ssl.truststore.location=" + ca.File}
 	}
 	listeners := "listeners=PLAINTEXT://" + plain + ",SASL_SSL://" + s.secure
-	s.Brokers = append(s.Brokers, cluster.Start(t, cluster.Options{Address: plain, ReadyWithin: site.Patience, Overrides: append(stores("broker"),
+	s.Brokers = append(s.Brokers, cluster.Start(t, cluster.Options{Address: plain, ReadyWithin: site.Patience, Overrides: append(append(stores("broker"), overrides...),
 		listeners, "advertised."+listeners, "listener.name.sasl_ssl.ssl.client.auth=required", "sasl.enabled.mechanisms=SCRAM-SHA-256",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
 		"sluice.bootstrap.scram=SCRAM-SHA-256=[name=copy,password="+sourcePassword+"]", "offsets.topic.num.partitions=1",

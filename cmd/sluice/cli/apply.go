@@ -29,6 +29,8 @@ it is safe to repeat. A setting that would delete stored records needs a confirm
     - {name: jobs, group_config: {share.order: key}}
   views:
     - {name: orders.eu, source: orders, filter: "header('region') = 'eu'"}
+  authors:
+    - {kind: view, name: orders.eu, principal: "User:shop"}
   acls:
     - {principal: "User:shop", topic: orders, operations: [Write]}
   quotas:
@@ -71,6 +73,9 @@ func (e *env) apply(ctx context.Context, c *client, f *manifest.File, form strin
 	plan, err := f.Compare(ctx, manifest.Cluster{Client: c.service(), Registry: registry, Timeout: e.timeout})
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	for _, skipped := range plan.Skipped {
+		writeTo(e.stderr, "warning: %s\n", skipped.Error())
 	}
 	if len(plan.Changes) == 0 && (form == formTable || form == formWide) {
 		form = ""

@@ -46,11 +46,11 @@ func TestApplyAndExport(t *testing.T) {
 	f.applies(declared, 0, "no changes")
 	f.applies("topics: [{name: orders, partitions: 3, config: {segment.ms: 7000000}}]\nqueues: [{name: jobs, partitions: 2}]\n"+
 		"quotas: [{user: shop, consumer_byte_rate: 5}]", 0, "update topic orders partitions 2 3", "applied 4 changes")
-	f.ok("", words("topic create _sluice_schemas -p 1")...) // The second cluster's registry must create its own.
+	f.applies(`views: [{name: reversed, source: orders, filter: "key = '\u202e'"}]`, 0, "applied")
 	export := f.ok("", "export")
-	for _, kept := range []string{"retention.ms", "producer_byte_rate", "share.filter", "jobs,audit", "9000000"} {
-		if !strings.Contains(export, kept) || strings.Contains(export, "dlq.jobs") || strings.Contains(export, "_sluice_schemas") {
-			t.Errorf("the export must have %s, and no dead-letter or schemas topic:\n%s", kept, export)
+	for _, kept := range []string{"retention.ms", "producer_byte_rate", "share.filter", "jobs,audit", "9000000", `\u202e`} {
+		if !strings.Contains(export, kept) || strings.Contains(export, "dlq.jobs") {
+			t.Errorf("the export must have %s, and no dead-letter topic:\n%s", kept, export)
 		}
 	}
 	f.applies(export, 0, "no changes")

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/quotas"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -28,6 +29,9 @@ func Export(ctx context.Context, c Cluster, sections []string) ([]byte, error) {
 	f := &File{}
 	if slices.ContainsFunc(sections, func(s string) bool { return s == "topics" || s == "queues" || s == "views" }) {
 		if err := f.exportTopics(ctx, c); err != nil {
+			return nil, err
+		}
+		if err := c.run(ctx, f.exportAuthors); err != nil {
 			return nil, err
 		}
 	}
@@ -87,7 +91,7 @@ func (f *File) exportTopics(ctx context.Context, c Cluster) error {
 		case state.Exists:
 			q := state.WithoutDefaults(name)
 			t.Config, deadLetters[q.DeadLetterTopic] = portable(q.Topic), true
-			f.queues = append(f.queues, queue{t, q.Group, portable(q.DeadLetters)})
+			f.queues = append(f.queues, queue{t, q.Group, portable(q.DeadLetters), q.DeadLetterTopic})
 		case t.Config[config.ViewSource] != "":
 			f.views = append(f.views, view{Name: name, Source: t.Config[config.ViewSource], Filter: t.Config[config.ViewFilter]})
 		default:
@@ -183,18 +187,37 @@ func (f *File) encode(sections []string, schemas []schemaEntry) ([]byte, error) 
 		Topics  *[]topic       `yaml:"topics,omitempty"`
 		Queues  *[]queue       `yaml:"queues,omitempty"`
 		Views   *[]view        `yaml:"views,omitempty"`
+		Authors []authorEntry  `yaml:"authors,omitempty"`
 		ACLs    *[]*aclEntry   `yaml:"acls,omitempty"`
 		Quotas  *[]quotaEntry  `yaml:"quotas,omitempty"`
 		Schemas *[]schemaEntry `yaml:"schemas,omitempty"`
 	}{
-		section(sections, "topics", f.topics), section(sections, "queues", f.queues), section(sections, "views", f.views),
+		section(sections, "topics", f.topics), section(sections, "queues", f.queues), section(sections, "views", f.views), f.authorEntries(sections),
 		section(sections, "acls", f.aclEntries()), section(sections, "quotas", f.quotaEntries()), section(sections, "schemas", schemas),
 	}
 	var out bytes.Buffer
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)
-	err := errors.Join(encoder.Encode(document), encoder.Close())
-	return out.Bytes(), err
+	var root yaml.Node
+	if err := root.Encode(document); err != nil {
+		return nil, err
+	}
+	quoteControls(&root)
+	err := errors.Join(encoder.Encode(&root), encoder.Close())
+	if f.authorsHidden && len(f.views)+len(f.queues) > 0 {
+		out.WriteString(hiddenAuthors)
+	}
+	return wording.EscapeJSON(out.Bytes()), err
+}
+
+// quoteControls puts each text with a control character into double quotes, within which JSON's escapes are valid.
+func quoteControls(n *yaml.Node) {
+	if string(wording.EscapeJSON([]byte(n.Value))) != n.Value {
+		n.Style = yaml.DoubleQuotedStyle
+	}
+	for _, child := range n.Content {
+		quoteControls(child)
+	}
 }
 
 func section[T any](selected []string, name string, entries []T) *[]T {

@@ -31,6 +31,9 @@ type File struct {
 	quotas []limit
 	// schemas are in the order of their registration.
 	schemas []schema
+	// authors is a section that accompanies topics, queues and views. authorsHidden is set if Export could not read it.
+	authors       []author
+	authorsHidden bool
 }
 
 // place is the origin of a declaration. A line of 0 is unknown.
@@ -73,6 +76,8 @@ type queue struct {
 	Topic            topic             `yaml:",inline"`
 	GroupConfig      map[string]string `yaml:"group_config,omitempty"`
 	DeadLetterConfig map[string]string `yaml:"dead_letter_config,omitempty"`
+
+	deadLetterTopic string // set only by Export
 }
 
 type view struct {

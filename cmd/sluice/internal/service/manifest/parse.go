@@ -81,7 +81,7 @@ func syntaxError(name string, data []byte, err error) error {
 
 // document returns the number of sections that it has read.
 func (r *reader) document(f *File, root *yaml.Node) int {
-	sections := r.mapping(root, "the file", Sections...)
+	sections := r.mapping(root, "the file", slices.Concat(Sections, []string{"authors"})...)
 	for _, n := range r.items(sections["topics"]) {
 		f.topics = append(f.topics, r.topic(n, r.mapping(n, "a topic", topicKeys...)))
 	}
@@ -90,6 +90,9 @@ func (r *reader) document(f *File, root *yaml.Node) int {
 	}
 	for _, n := range r.items(sections["views"]) {
 		f.views = append(f.views, r.view(n))
+	}
+	for _, n := range r.items(sections["authors"]) {
+		f.authors = append(f.authors, r.author(n))
 	}
 	for _, n := range r.items(sections["acls"]) {
 		f.acls = append(f.acls, r.grants(n)...)
@@ -134,7 +137,7 @@ func (r *reader) topic(n *yaml.Node, fields map[string]field) topic {
 
 func (r *reader) queue(n *yaml.Node) queue {
 	fields := r.mapping(n, "a queue", slices.Concat(topicKeys, []string{"group_config", "dead_letter_config"})...)
-	return queue{r.topic(n, fields), r.settings(fields["group_config"], groupSetting), r.settings(fields["dead_letter_config"], topicSetting)}
+	return queue{r.topic(n, fields), r.settings(fields["group_config"], groupSetting), r.settings(fields["dead_letter_config"], topicSetting), ""}
 }
 
 func (r *reader) view(n *yaml.Node) view {

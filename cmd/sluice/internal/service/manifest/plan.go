@@ -12,7 +12,7 @@ import (
 // Change is one line of the difference between a file and a cluster.
 type Change struct {
 	Action string `json:"action"` // create or update
-	Kind   string `json:"kind"`   // schema, topic, queue, view, acl or quota
+	Kind   string `json:"kind"`   // schema, topic, queue, view, author, acl or quota
 	Name   string `json:"name"`
 	Field  string `json:"field"`
 	// From is null if the field is not set.
@@ -30,7 +30,7 @@ type Plan struct {
 	Changes []Change
 	// Losses describe the stored records that the new settings delete.
 	Losses []string
-	// Skipped are the counts of partitions and replicas that differ because of Cluster.Unattended.
+	// Skipped are the counts of partitions and replicas that differ because of Cluster.Unattended, and the stopped views.
 	Skipped []error
 
 	cluster Cluster
@@ -94,6 +94,9 @@ func (f *File) compare(ctx context.Context, c Cluster, only failures) (*Plan, er
 	}
 	for _, v := range f.views {
 		p.check(ctx, resource{kind: "view", name: v.Name}, func(ctx context.Context, c *service.Client) error { return p.view(ctx, c, v) })
+	}
+	if len(f.authors) > 0 {
+		p.check(ctx, resource{kind: "author"}, p.authors)
 	}
 	p.quotas(ctx)
 	if len(f.acls) > 0 {

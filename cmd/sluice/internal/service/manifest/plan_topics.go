@@ -225,6 +225,9 @@ func (p *planner) view(ctx context.Context, c *service.Client, v view) error {
 		}
 		return nil
 	}
+	if p.leftOut(v.Name) {
+		return nil
+	}
 	if slices.ContainsFunc(p.file.views, func(other view) bool { return other.Name == v.Source }) {
 		return v.at.invalid("the source %s is a view itself; combine both filters in one view", v.Source)
 	}

@@ -1,0 +1,138 @@
+package manifest
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"go.yaml.in/yaml/v4"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
+)
+
+// author names the user that a job of a declared topic, queue or view runs as.
+type author struct {
+	authz.Job
+	at place
+}
+
+// authorEntry is the file's form of an author.
+type authorEntry struct {
+	Kind      authz.JobKind `yaml:"kind"`
+	Name      string        `yaml:"name"`
+	Principal string        `yaml:"principal"`
+	Host      string        `yaml:"host,omitempty"`
+	Stopped   string        `yaml:"stopped,omitempty"`
+}
+
+// hiddenAuthors ends the export of a client that may not list the authors.
+const hiddenAuthors = "# Authors were not exported without the Describe permission on the cluster. Views and queues will run as the user who applies this file.\n"
+
+var authorKinds = []authz.JobKind{authz.View, authz.AckedRetention, authz.DeadLetters, authz.ShareFilter}
+
+// exportAuthors omits the running jobs of super users, for whom the user who applies the file stands in.
+func (f *File) exportAuthors(ctx context.Context, c *service.Client) error {
+	report, err := access.Jobs(ctx, c, authz.JobQuery{})
+	for _, j := range report.Jobs {
+		if j.Author != "" && (!j.SuperUser || j.Stopped != "") {
+			f.authors = append(f.authors, author{Job: j})
+		}
+	}
+	if f.authorsHidden = errors.Is(err, kerr.ClusterAuthorizationFailed); f.authorsHidden || access.ChecksNoAuthors(err) {
+		return nil
+	}
+	return err
+}
+
+// authorEntries returns the authors of what the sections export.
+func (f *File) authorEntries(sections []string) (all []authorEntry) {
+	in := make(map[string]string) // the section of each topic
+	for _, t := range f.topics {
+		in[t.Name] = "topics"
+	}
+	for _, q := range f.queues {
+		in[q.Topic.Name], in[q.deadLetterTopic] = "queues", "queues"
+	}
+	for _, v := range f.views {
+		in[v.Name] = "views"
+	}
+	for _, a := range f.authors {
+		ofTopic := a.Kind == authz.View || a.Kind == authz.AckedRetention
+		if slices.Contains(sections, in[a.Name]) && (ofTopic || in[a.Name] == "queues" && slices.Contains(authorKinds, a.Kind)) {
+			all = append(all, authorEntry{a.Kind, a.Name, a.Author, a.Host, a.Stopped})
+		}
+	}
+	return all
+}
+
+func (r *reader) author(n *yaml.Node) author {
+	fields := r.mapping(n, "an author", "kind", "name", "principal", "host", "stopped")
+	a := author{authz.Job{
+		Kind: authz.JobKind(r.required(n, fields, "kind")), Name: r.required(n, fields, "name"), Author: r.required(n, fields, "principal"),
+		Host: r.text(fields["host"]), Stopped: r.text(fields["stopped"]),
+	}, r.at(n)}
+	if !strings.Contains(a.Author, ":") {
+		a.Author = "User:" + a.Author
+	}
+	if !slices.Contains(authorKinds, a.Kind) {
+		r.failf(n, "the kind of an author must be one of %s", authorKinds)
+	}
+	return a
+}
+
+// leftOut reports whether a view must not be created, because it would run until it has its author.
+func (p *planner) leftOut(view string) bool {
+	i := slices.IndexFunc(p.file.authors, func(a author) bool { return a.Kind == authz.View && a.Name == view && a.Stopped != "" })
+	return i >= 0 && p.existing[view] == nil
+}
+
+// authors gives each job its author, after the steps that create it or make the client its author.
+func (p *planner) authors(ctx context.Context, c *service.Client) error {
+	report, err := access.Jobs(ctx, c, authz.JobQuery{MetadataOnly: true})
+	if access.ChecksNoAuthors(err) {
+		return nil
+	} else if err != nil {
+		return p.file.authors[0].at.wrap(err)
+	}
+	changed, current, applied := make(map[string]bool), report.Jobs, []authz.Job(nil)
+	for _, change := range p.Changes {
+		changed[change.Name] = true
+	}
+	for _, a := range p.file.authors {
+		same := func(j authz.Job) bool { return j.Kind == a.Kind && j.Name == a.Name }
+		change := Change{Action: update, Kind: "author", Name: a.Name}.to(string(a.Kind), a.Author)
+		switch i := slices.IndexFunc(current, same); {
+		case a.Kind == authz.View && p.leftOut(a.Name):
+			p.Skipped = append(p.Skipped, a.at.conflict("view %s is left out, because it was stopped: %s", a.Name, a.Stopped))
+			continue
+		case i >= 0 && current[i].Author == a.Author && current[i].Host == a.Host && !changed[a.Name]:
+			continue
+		case i >= 0:
+			change.From = &current[i].Author
+		case !changed[a.Name] && !p.pending[a.Name]:
+			return a.at.invalid("%s has no job of kind %s, and the file creates none", a.Name, a.Kind)
+		}
+		if err := access.HandOver(ctx, c, a.Job, true); err != nil {
+			return a.at.wrap(err)
+		}
+		p.add(a.at, []Change{change}, func(ctx context.Context, c *service.Client) error {
+			if !slices.ContainsFunc(applied, same) {
+				report, err := access.Jobs(ctx, c, authz.JobQuery{MetadataOnly: true})
+				if applied = report.Jobs; err != nil {
+					return err
+				}
+			}
+			i := slices.IndexFunc(applied, same)
+			if i < 0 {
+				return service.Errorf(service.NotFound, "%s has no job of kind %s", a.Name, a.Kind)
+			}
+			a.Target = applied[i].Target
+			return access.HandOver(ctx, c, a.Job, false)
+		})
+	}
+	return nil
+}

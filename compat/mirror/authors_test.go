@@ -1,0 +1,120 @@
+package mirror
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/sluicelog/sluice/compat/internal/site"
+	"github.com/sluicelog/sluice/kafkaproto/restore"
+)
+
+// jobState is the author of a job, and whether it is stopped.
+type jobState struct {
+	author  string
+	stopped bool
+}
+
+// jobs returns every job but the mirrors, by kind and name.
+func (s securedSite) jobs() map[string]jobState {
+	all := make(map[string]jobState)
+	for _, j := range site.JSON[[]struct{ Kind, Name, Author, Stopped string }](s.Site, "acl authors") {
+		if j.Kind != "mirror" {
+			all[j.Kind+" "+j.Name] = jobState{j.Author, j.Stopped != ""}
+		}
+	}
+	return all
+}
+
+func (s securedSite) awaitJobs(want map[string]jobState) {
+	s.T.Helper()
+	s.Eventually(func() error {
+		if got := s.jobs(); !maps.Equal(got, want) {
+			return fmt.Errorf("the jobs are %v, want %v", got, want)
+		}
+		return nil
+	})
+}
+
+// asUser runs a command as User:copy.
+func (s securedSite) asUser(status int, pattern, line string) {
+	s.T.Helper()
+	siteAt(s.T.(*testing.T), s.secure).Expect(status, pattern, line+" --command-config "+s.properties)
+}
+
+// TestCopiedJobsKeepTheirAuthors copies a running and a stopped job of each kind in each way.
+func TestCopiedJobsKeepTheirAuthors(t *testing.T) {
+	t.Parallel()
+	store := site.NewStore(t)
+	old := startSecured(t, store.Settings()...)
+	old.Sluice("acl create --principal copy --operation all --topic * --group *")
+	for _, name := range []string{"running", "stopped"} {
+		old.Sluice("topic create " + name + " -p 1")
+		old.asUser(0, "", "topic create view-"+name+" -c view.source="+name+" -c view.filter=offset>=0")
+		old.asUser(0, "", "queue create queue-"+name+" -p 1")
+		old.asUser(0, "", "config set group queue-"+name+" share.filter=offset>=0")
+	}
+	old.Sluice("acl create --principal copy --operation all --deny --topic stopped --topic queue-stopped --topic dlq.queue-stopped")
+	want := old.jobs()
+	for _, job := range []string{"view view-", "acked_retention queue-", "dead_letters queue-", "share_filter queue-"} {
+		if want[job+"running"] != (jobState{"User:copy", false}) || want[job+"stopped"] != (jobState{"User:copy", true}) {
+			t.Fatalf("the source has the jobs %v", want)
+		}
+	}
+
+	t.Run("export and apply", func(t *testing.T) {
+		s, file, applied := startSecured(t), old.Sluice("export"), maps.Clone(want)
+		s.Sluice("apply -f -", file)
+		delete(applied, "view view-stopped")
+		s.awaitJobs(applied)
+		if r := s.Try("apply -f -", file); !strings.Contains(r.Stderr, "view view-stopped is left out") || !strings.Contains(r.Stdout+r.Stderr, "no changes") {
+			t.Errorf("applying the file again: %+v", r)
+		}
+		s.Sluice("acl create --principal copy --operation describe --cluster")
+		forged := "views: [{name: mine, source: running, filter: offset >= 0}]\nauthors: [{kind: view, name: mine, principal: ANONYMOUS}]"
+		if r := siteAt(t, s.secure).Try("apply -f - --command-config "+s.properties, forged); r.Status != 5 || !strings.Contains(r.Stderr, "needs Alter") {
+			t.Errorf("naming another author without Alter on the cluster: %+v", r)
+		}
+	})
+	t.Run("mirror", func(t *testing.T) {
+		s := startSecured(t)
+		s.Sluice("mirror create m --acls --from " + old.Servers())
+		s.awaitJobs(want)
+		s.Await("on the source, view view-stopped of topic stopped is stopped", "mirror status m")
+		old.Sluice("acl create --principal copy --operation read --deny --topic running")
+		want["view view-running"] = jobState{"User:copy", true}
+		s.awaitJobs(want)
+		old.Sluice("acl take-over --topic view-running --group queue-stopped")
+		for _, job := range []string{"view view-running", "dead_letters queue-stopped", "share_filter queue-stopped"} {
+			want[job] = jobState{"User:ANONYMOUS", false}
+		}
+		s.awaitJobs(want)
+	})
+	t.Run("restore", func(t *testing.T) {
+		old.Sluice("acl create --principal copy --operation all --cluster")
+		old.asUser(0, "", "config set broker sluice.schema.registry.follow.topic=queue-running")
+		old.Sluice("acl delete --principal copy --cluster --yes")
+		want["schema_following queue-running"] = jobState{"User:copy", true}
+		old.AwaitBackup(func(restore.Partition) error { return nil })
+		old.Stop()
+		s := startSecured(t, store.Settings()...)
+		s.Sluice("cluster restore --yes")
+		s.awaitJobs(want)
+	})
+}
+
+// TestMirrorLeavesOutStoppedView has a standby whose own ACLs would let the view's author read its source.
+func TestMirrorLeavesOutStoppedView(t *testing.T) {
+	t.Parallel()
+	old, s := startSecured(t), startSecured(t)
+	for _, side := range []securedSite{old, s} {
+		side.Sluice("acl create --principal copy --operation all --topic *")
+	}
+	old.Sluice("topic create pay -p 1")
+	old.asUser(0, "", "topic create mine -c view.source=pay -c view.filter=offset>=0")
+	old.Sluice("acl delete --principal copy --topic * --yes")
+	s.Sluice("mirror create m --from " + old.Servers())
+	s.Await("not copied, because the source has stopped this view", "mirror status m")
+	s.awaitJobs(nil)
+}
