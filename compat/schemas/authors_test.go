@@ -16,7 +16,7 @@ func TestFollowingHasAnAuthor(t *testing.T) {
 	s := site.StartWithRegistry(t, 3, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"allow.everyone.if.no.acl.found=true", "sluice.peer.secret.file="+secret)
 	const follow = "config set broker sluice.schema.registry.follow.topic=changes"
-	s.Expect(2, "reserved", "topic create _sluice_schemas")
+	s.Expect(1, "reserved", "topic create _sluice_schemas")
 	s.Sluice("topic create changes -p 1")
 	register(s, registryOf(s), "payments", numbered(1))
 	s.Sluice("acl create --principal ANONYMOUS --operation all --topic changes")
