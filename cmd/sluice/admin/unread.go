@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -18,15 +19,13 @@ const (
 	// After minLooks batches, a scrape also stops reading once it has spent looksWithin on it.
 	minLooks    = 1000
 	looksWithin = 500 * time.Millisecond
-	// maxSteps bounds the batches without a record to be read that are stepped over for one answer.
-	maxSteps = 16
 )
 
 // unread remembers the timestamps of first unread records from scrape to scrape: a group that does
 // not move costs one look, and what a scrape had no room for comes with the next.
 type unread struct {
 	mu    sync.Mutex
-	known map[position]int64
+	known map[position]finding
 }
 
 type position struct {
@@ -34,9 +33,16 @@ type position struct {
 	off kafkaproto.Offset
 }
 
+// finding is the timestamp of the first unread record or, without one so far, the offset at which the search continues.
+type finding struct {
+	found  bool
+	ts     int64
+	resume kafkaproto.Offset
+}
+
 // scan is one scrape's use of it.
 type scan struct {
-	known, used  map[position]int64
+	known, used  map[position]finding
 	looks, bytes int // left
 	spent        time.Duration
 	views        *view.Budget
@@ -46,7 +52,7 @@ func (u *unread) begin() *scan {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return &scan{
-		known: u.known, used: make(map[position]int64), looks: maxLooks, bytes: maxLookBytes,
+		known: u.known, used: make(map[position]finding), looks: maxLooks, bytes: maxLookBytes,
 	}
 }
 
@@ -65,27 +71,27 @@ func (u *unread) end(s *scan) {
 // behind off; found is false when there is none. ok is false when it could not be looked up.
 func (s *scan) firstUnread(p *engine.Partition, off kafkaproto.Offset) (ts int64, found, ok bool) {
 	at := position{p.ID(), max(off, p.LogStart())}
-	if ts, ok := s.used[at]; ok {
-		return ts, true, true
+	f, ok := s.used[at]
+	if !ok {
+		f, ok = s.known[at]
 	}
-	if ts, ok := s.known[at]; ok {
-		s.used[at] = ts
-		return ts, true, true
+	if ok {
+		s.used[at] = f
 	}
-	if ts, remote := p.Log().RemoteTimestamp(at.off); remote { // a scrape starts no download
+	if f.found {
+		return f.ts, true, true
+	}
+	if ts, remote := p.Log().RemoteTimestamp(max(at.off, f.resume)); remote { // a scrape starts no download
 		return ts, true, ts >= 0
 	}
-	limit := p.HighWatermark()
-	for next, step := at.off, 0; step < maxSteps; step++ {
-		if next >= limit {
-			return 0, false, true
-		}
+	stable, limit := p.LastStable(), p.HighWatermark()
+	for next := max(at.off, f.resume); next < limit; {
 		if s.looks <= 0 || s.bytes <= 0 || s.spent > looksWithin && maxLooks-s.looks >= minLooks {
 			return 0, false, false
 		}
 		s.looks--
 		var err error
-		began := time.Now()
+		began, decided := time.Now(), next < stable // An open transaction may yet abort.
 		ts, found, next, err = s.look(p, next)
 		s.spent += time.Since(began)
 		if err != nil {
@@ -93,13 +99,14 @@ func (s *scan) firstUnread(p *engine.Partition, off kafkaproto.Offset) (ts int64
 		}
 		if found {
 			// Compaction may take the record away, and then another is the first.
-			if !p.Log().Config().Compact {
-				s.used[at] = ts
+			if decided && !p.Log().Config().Compact {
+				s.used[at] = finding{found: true, ts: ts}
 			}
 			return ts, true, true
 		}
+		s.used[at] = finding{resume: next}
 	}
-	return 0, false, false
+	return 0, false, true
 }
 
 // look reads the batch that holds off, or the one behind it. Without a record at or behind off in
@@ -123,8 +130,14 @@ func (s *scan) look(
 	h := batch.Batch(header[:])
 	whole := int64(h.Count()) == int64(h.LastOffsetDelta())+1
 	_, horizon := h.DeleteHorizon() // it lies where the base timestamp was
+	var aborted []store.AbortedTxn
+	if h.IsTransactional() && !h.IsControl() {
+		if aborted, err = p.Log().Aborted(h.BaseOffset(), h.BaseOffset()+1); err != nil {
+			return 0, false, 0, err
+		}
+	}
 	switch {
-	case h.IsControl() || h.Count() == 0:
+	case h.IsControl() || h.Count() == 0 || slices.ContainsFunc(aborted, func(a store.AbortedTxn) bool { return a.ProducerID == h.ProducerID() }):
 		return 0, false, r.Range.Next, nil
 	case h.TimestampType() == batch.LogAppendTime:
 		// All records have it. A batch that compaction has thinned may end before off.

@@ -128,6 +128,36 @@ func TestFirstUnreadSkipsMarkers(t *testing.T) {
 	}
 }
 
+// TestFirstUnreadSkipsAbortedRecords also has a transaction that aborts after a scrape, and more batches than a scrape reads.
+func TestFirstUnreadSkipsAbortedRecords(t *testing.T) {
+	p := partition(t, store.Config{})
+	var u unread
+	scrape := func() (ts int64, found, ok bool) {
+		s := u.begin()
+		defer u.end(s)
+		s.looks = 30
+		return s.firstUnread(p, 0)
+	}
+	for i := range int32(40) {
+		write(t, p, batch.BuilderOptions{Producer: &batch.Producer{ID: 5, BaseSequence: i}, Transactional: true}, now-100)
+	}
+	if ts, found, ok := scrape(); ts != now-100 || !found || !ok {
+		t.Errorf("an open transaction: %d, found %v, ok %v", ts, found, ok)
+	}
+	appendBatch(t, p, batch.Control(batch.Abort, 0, 5, 0, now-90))
+	if _, _, ok := scrape(); ok {
+		t.Error("a scrape read more batches than its limit")
+	}
+	if _, found, ok := scrape(); found || !ok {
+		t.Errorf("an aborted transaction alone: found %v, ok %v", found, ok)
+	}
+	write(t, p, batch.BuilderOptions{Producer: &batch.Producer{ID: 5, BaseSequence: 40}, Transactional: true}, now-80)
+	appendBatch(t, p, batch.Control(batch.Commit, 0, 5, 0, now-70))
+	if ts, found, ok := scrape(); ts != now-80 || !found || !ok {
+		t.Errorf("the producer's next transaction: %d, found %v, ok %v", ts, found, ok)
+	}
+}
+
 // TestScrapeBounds: a scrape stops looking at its bound and says so; what it has found is known to
 // the next, which comes further (M1).
 func TestScrapeBounds(t *testing.T) {
