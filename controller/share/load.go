@@ -31,7 +31,7 @@ func (s *Service) open(key state.Key, create bool) (*partition, error) {
 	if p.reader, err = source.NewReader(log.Log(), p.rules, &s.partitions.cached); err != nil {
 		return nil, err
 	}
-	p.waiting.watcher = engine.NewWatcher(p.wake)
+	p.waiting.watcher, p.openedAt = engine.NewWatcher(p.wake), s.now().Steady
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if added, err := s.partitions.add(p); added != p {

@@ -31,6 +31,8 @@ type partition struct {
 	epoch kafkaproto.LeaderEpoch
 	rules source.Rules
 
+	openedAt int64 // monotonic
+
 	mu      sync.Mutex
 	dropped error
 	window  *window.Window // nil while loading and once dropped

@@ -7,6 +7,9 @@ import (
 // stuckAfterMs keeps a leader election of the dead-letter partition from counting as a fault.
 const stuckAfterMs = 3000
 
+// loadWithinMs is longer than a failover of the share coordinator.
+const loadWithinMs = 10_000
+
 // Cause is a reason why a share partition makes no progress.
 type Cause string
 
@@ -15,6 +18,7 @@ const (
 	DeadLettersFail Cause = "dead_letters_stuck"
 	Saturated       Cause = "queue_saturated"
 	Unreadable      Cause = "queue_unreadable"
+	Stalled         Cause = "queue_stalled"
 )
 
 // Stuck describes a share partition that cannot finish its records, or cannot deliver later ones.
@@ -48,6 +52,8 @@ func (s *Service) Stuck() (all []Stuck) {
 		p.whileOpen(func() {
 			if p.window != nil {
 				all = append(all, p.stuck()...)
+			} else if s.now().Steady-p.openedAt >= loadWithinMs {
+				all = append(all, Stuck{p.key.Group, p.topic, p.key.ID.Partition, Stalled, "its state cannot be loaded", ""})
 			}
 		})
 	}

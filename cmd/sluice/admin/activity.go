@@ -9,7 +9,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -23,9 +23,14 @@ func (s *Server) Activity(ctx context.Context, from kafkaproto.NodeID, body []by
 	return s.servePeer(ctx, from, methodActivity.ID, body)
 }
 
-// Activity implements console.Host. It leaves out fenced brokers, which have no clients.
+// Activity implements console.Host.
 func (h consoleHost) Activity(ctx context.Context, q activity.Query) activity.Report {
-	c := h.s.source.Load()
+	return h.s.ClusterActivity(ctx, q)
+}
+
+// ClusterActivity adds up the reports of all brokers. It leaves out fenced brokers, which have no clients.
+func (s *Server) ClusterActivity(ctx context.Context, q activity.Query) activity.Report {
+	c := s.source.Load()
 	if c == nil {
 		return activity.Report{}
 	}

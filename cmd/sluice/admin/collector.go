@@ -11,7 +11,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/delegate"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -59,6 +59,7 @@ func (c scraped) Collect(out chan<- prometheus.Metric) {
 	c.s.collectKeyMaterial(s)
 	if running := c.s.source.Load(); running != nil {
 		running.collect(s)
+		c.s.collectProblems(s)
 		s.set("sluice_http_connections_dropped_total", float64(c.s.http.Dropped()))
 	}
 }
@@ -78,16 +79,14 @@ const groupsWithin = 2 * time.Second
 func newCollector(src Source) *collector { return &collector{Source: src} }
 
 // handlePeers serves the requests of other brokers' collectors.
-func (c *collector) handlePeers(console bool) {
+func (c *collector) handlePeers() {
 	if c.Broker.Cluster == nil {
 		return
 	}
 	methodUnread.Handle(c.Broker.Cluster, c.serveUnread)
-	if console {
-		methodActivity.Handle(c.Broker.Cluster, func(_ context.Context, _ kafkaproto.NodeID, q activity.Query) (activity.Report, error) {
-			return c.activity(q), nil
-		})
-	}
+	methodActivity.Handle(c.Broker.Cluster, func(_ context.Context, _ kafkaproto.NodeID, q activity.Query) (activity.Report, error) {
+		return c.activity(q), nil
+	})
 }
 
 func (c *collector) collect(s *sink) {

@@ -3,7 +3,7 @@ package admin
 import (
 	"sync/atomic"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/controller/group"
 )
 

@@ -59,9 +59,9 @@ func allFamilies() []Family {
 // brokerFamilies are the metrics that no feature declares.
 var brokerFamilies = []Family{
 	// As kafka_exporter names them.
-	{"kafka_brokers", Gauge, "Brokers in the cluster, reported by the active controller.", nil},
+	{"kafka_brokers", Gauge, "Brokers that are up, as in Metadata. One node reports it.", nil},
 	{"kafka_broker_info", Gauge, "This broker; always 1.", []string{"id", "address", "rack"}},
-	{"kafka_topic_partitions", Gauge, "Partitions of the topic, reported by the active controller.", byTopic},
+	{"kafka_topic_partitions", Gauge, "Partitions of the topic. One node reports it.", byTopic},
 	{"kafka_topic_partition_current_offset", Gauge, "High watermark: the offset after the last record that consumers can read.", byPartition},
 	{"kafka_topic_partition_oldest_offset", Gauge, "Log start offset: the first record that is kept.", byPartition},
 	{"kafka_topic_partition_leader", Gauge, "Broker that leads the partition, -1 for none.", byPartition},
@@ -155,6 +155,7 @@ var brokerFamilies = []Family{
 	{"sluice_fetch_sessions", Gauge, "Incremental fetch sessions kept (KIP-227).", nil},
 	{"sluice_log_sync_seconds", Summary, "Duration of commit rounds. Each round syncs the writes that arrived during the previous one.", nil},
 	{"sluice_deletions_total", Counter, "Deletions of segments, log starts, replicas, write-ahead log files and objects, by their reason.", []string{"reason"}},
+	{"sluice_problems", Gauge, "Problems that this node reports, as in `/readyz?verbose`. A kind without one has no series.", []string{"kind", "severity"}},
 	{"sluice_settings_unconfirmed", Gauge, "1 while retention and compaction wait for `sluice cluster confirm-settings`.", nil},
 	{"sluice_wal_commits_total", Counter, "Writes to the write-ahead log. Each takes one fdatasync.", nil},
 	{"sluice_wal_written_bytes_total", Counter, "Bytes that commits wrote to the write-ahead log, including padding.", nil},

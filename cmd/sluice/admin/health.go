@@ -5,6 +5,9 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 )
 
 // BrokerState is how far a broker is, by Kafka's numbers.
@@ -65,20 +68,47 @@ func (s State) text(verbose bool) string {
 	return b.String()
 }
 
-func (s *Server) readyz(w http.ResponseWriter, r *http.Request) { s.o.State().respond(w, r) }
+// state returns the checks, and a note for each problem. Only a verbose request waits for the current problems.
+func (s *Server) state(r *http.Request) State {
+	state := s.o.State()
+	state.Checks = slices.Clone(state.Checks)
+	for _, p := range host.Shorten(s.problems(r.URL.Query().Has("verbose"))) {
+		state.Checks = append(state.Checks, Check{Name: fmt.Sprintf("%s (%s)", p.Kind, p.Severity), Note: p.String() + "; " + wording.Escape(p.Remedy)})
+	}
+	return state
+}
+
+func (s *Server) problems(current bool) []host.Problem {
+	if s.o.Problems == nil {
+		return nil
+	}
+	return s.o.Problems(current)
+}
+
+func (s *Server) collectProblems(out *sink) {
+	counts := make(map[[2]string]int)
+	for _, p := range s.problems(true) {
+		counts[[2]string{p.Kind, string(p.Severity)}]++
+	}
+	for labels, n := range counts {
+		out.set("sluice_problems", float64(n), labels[:]...)
+	}
+}
+
+func (s *Server) readyz(w http.ResponseWriter, r *http.Request) { s.state(r).respond(w, r) }
 
 // readyzWithoutNames leaves out the texts of the checks, which can name topics and groups.
 func (s *Server) readyzWithoutNames(w http.ResponseWriter, r *http.Request) {
-	const hidden = "see sluice.http.monitoring.listeners for the details"
-	state := s.o.State()
-	state.Checks = slices.Clone(state.Checks)
+	const hidden = "run sluice cluster health for the details"
+	state := s.state(r)
 	for i, c := range state.Checks {
 		if c.Problem != "" {
-			state.Checks[i].Problem = hidden
+			state.Checks[i].Problem = hidden + ", or read this node's log"
 		} else if c.Note != "" {
 			state.Checks[i].Note = hidden
 		}
 	}
+	state.Checks = slices.Compact(state.Checks)
 	state.respond(w, r)
 }
 

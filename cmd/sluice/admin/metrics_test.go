@@ -297,7 +297,7 @@ func (s *scrape) checkNames() {
 	})
 	maps.DeleteFunc(want, func(name, _ string) bool {
 		return strings.HasPrefix(name, "sluice_tls_") || strings.HasPrefix(name, "sluice_share_") ||
-			strings.HasPrefix(name, "sluice_quota_") || name == "sluice_logins_total" ||
+			strings.HasPrefix(name, "sluice_quota_") || name == "sluice_logins_total" || name == "sluice_problems" ||
 			strings.HasPrefix(name, "sluice_mirror_") || // compat/mirror scrapes these
 			strings.HasPrefix(name, "sluice_remote_") || strings.Contains(name, "metrics_remote") || // compat/tiering scrapes these
 			name == "sluice_acked_retention_unfinished_deleted_total" || // compat/queues scrapes it

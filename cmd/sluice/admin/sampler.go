@@ -6,14 +6,15 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
-// sampler fills the history behind the console's charts. Rates come from counters and are always sampled. Lag takes
-// requests to other brokers, so it is sampled only for the length of a chart after the last query.
+// sampler fills the history behind the console's charts and the diagnosis of lag. Rates come from counters and are always
+// sampled. Lag takes requests to other brokers. Beyond maxIdleOffsets it is sampled only for the length of a chart after
+// the last query.
 type sampler struct {
 	history activity.History
 	commits commitSampler
@@ -23,9 +24,13 @@ type sampler struct {
 
 	// The sampling goroutine owns the rest.
 	sampledAt time.Time
+	offsets   int // in the last sample of lag
 	total     traffic
 	topics    map[*api.TopicStats]traffic
 }
+
+// maxIdleOffsets is the number of committed offsets whose lag a coordinator samples although nobody has asked.
+const maxIdleOffsets = 10_000
 
 var trafficMetrics = [...]activity.Metric{activity.BytesIn, activity.BytesOut, activity.RecordsIn}
 
@@ -49,7 +54,7 @@ func (s *sampler) start(c *collector) {
 				continue // The previous sample was late, or the wall clock is slow. A rate would be a spike.
 			}
 			s.history.Record(slot, s.rates(c.Broker, time.Now()))
-			if slot-activity.Slot(s.queried.Load()) <= activity.Slots {
+			if c.Groups != nil && (s.offsets <= maxIdleOffsets || slot%activity.Slots == 0 || slot-activity.Slot(s.queried.Load()) <= activity.Slots) {
 				s.history.Record(slot, c.lags(ctx, slot))
 			}
 		}
@@ -94,7 +99,9 @@ func (c *collector) lags(ctx context.Context, slot activity.Slot) map[activity.K
 	defer timestamps.end(scan)
 	scan.looks = 0 // Time lags are not needed.
 	var lagging []laggingOffset
+	c.sampler.offsets = 0
 	for _, g := range all {
+		c.sampler.offsets += len(g.Offsets)
 		for _, o := range g.Offsets {
 			key := activity.Key{Metric: activity.Lag, Topic: o.Topic, Group: g.Group}
 			at, known := c.unreadAt(scan, elsewhere, &o)

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/httpserver"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -33,6 +34,8 @@ type Options struct {
 	Version string // of this build
 	// State tells how far the broker is; it may be called at any time, from any goroutine.
 	State func() State
+	// Problems, if set, returns the sorted problems of the node. Unless current is true, it must not wait.
+	Problems func(current bool) []host.Problem
 	// Restart judges a broker, -1 being this one; known is false when there is none of that number. It is
 	// called while the broker serves.
 	Restart func(ctx context.Context, node kafkaproto.NodeID) (answer Restart, known bool)
@@ -78,12 +81,12 @@ func New(o Options) *Server {
 func (s *Server) Serve(src *Source) {
 	var next *collector
 	if src != nil {
-		if next = newCollector(*src); s.o.Console != nil {
+		if next = newCollector(*src); !s.o.MonitoringOnly {
 			next.sampler.start(next)
 		}
-		next.handlePeers(s.o.Console != nil)
+		next.handlePeers()
 	}
-	if previous := s.source.Swap(next); previous != nil && s.o.Console != nil {
+	if previous := s.source.Swap(next); previous != nil && !s.o.MonitoringOnly {
 		previous.sampler.stop()
 	}
 }
@@ -109,7 +112,7 @@ const index = `sluice: a log broker that speaks Kafka's protocol
 /metrics           Prometheus metrics
 /livez             200 while the process responds
 /readyz            200 while clients are served
-/readyz?verbose    the same, with each check
+/readyz?verbose    the same, with each check and each problem
 /api/v1/openapi.yaml      all routes, including /api/v1/topics, /api/v1/groups and /api/v1/cluster
 /api/v1/safe-to-restart   200 while this broker can be stopped (?node=N: another), else 409 with the reason
 /api/v1/transactions      transactional ids (?state=prepared: those that wait for their second phase)

@@ -3,7 +3,7 @@ package admin
 import (
 	"sync/atomic"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 )
 
 // maxStallGap is the number of slots after which a sample says nothing about the next: the lag may have been zero in between.

@@ -56,7 +56,7 @@ func (n *counts) add(self kafkaproto.NodeID, part *meta.Partition, p *engine.Par
 func (c *collector) collectTopics(s *sink) {
 	img, lead := c.Broker.Controller.Image(), c.Broker.Controller.Leadership()
 	active, each := lead.Leading && lead.Ready, c.each()
-	topics := c.Broker.Topics()
+	topics, reports := c.Broker.Topics(), active || c.standsIn(img)
 	var n counts
 	lacking := lacking{until: c.Broker.Clock.Now().Add(lagsWithin)}
 	for t := range img.Topics() {
@@ -64,7 +64,7 @@ func (c *collector) collectTopics(s *sink) {
 		if topic == nil || topic.ID != t.ID {
 			continue // it is about to be shown
 		}
-		if active {
+		if reports {
 			s.set("kafka_topic_partitions", float64(len(img.Source(t).Partitions)), t.Name)
 		}
 		collectTraffic(s, topic.Stats, t.Name)
@@ -79,7 +79,7 @@ func (c *collector) collectTopics(s *sink) {
 				lacking.add(p, c.Broker.Clock.Now)
 			}
 			if each {
-				c.collectPartition(s, []string{t.Name, strconv.Itoa(i)}, p, &v, topic.Config.MinInsync, active)
+				c.collectPartition(s, []string{t.Name, strconv.Itoa(i)}, p, &v, topic.Config.MinInsync, reports)
 			}
 		}
 	}
@@ -87,11 +87,32 @@ func (c *collector) collectTopics(s *sink) {
 	s.flag("sluice_metrics_partitions_left_out", !each)
 	collectCounts(s, &n)
 	lacking.collect(s)
+	if reports {
+		s.set("kafka_brokers", float64(len(c.liveBrokers(img))))
+	}
 	if !active { // whose numbers are zeros: sums are right
 		n = counts{}
 		img = meta.Empty()
 	}
-	collectCluster(s, img, &n, active)
+	collectCluster(s, img, &n)
+}
+
+// liveBrokers returns the brokers that clients can use, in the order of their ids.
+func (c *collector) liveBrokers(img *meta.Image) (ids []kafkaproto.NodeID) {
+	for _, o := range img.Brokers() {
+		if o.ID == c.Broker.NodeID || !o.Fenced && c.Broker.Hears(o.ID) || c.Broker.Leads != nil && c.Broker.Leads(o.ID) {
+			ids = append(ids, o.ID)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// standsIn reports whether this broker exports the cluster's series because there is no active controller. kafka_exporter
+// reads them from Metadata, so alerts expect them during such an outage.
+func (c *collector) standsIn(img *meta.Image) bool {
+	lead, live := c.Broker.Controller.Leadership(), c.liveBrokers(img)
+	return (lead.Leader < 0 || lead.Leading || !c.Broker.Hears(lead.Leader)) && len(live) > 0 && live[0] == c.Broker.NodeID
 }
 
 // collectView tells what the readers of a view have cost.
@@ -125,15 +146,12 @@ func collectCounts(s *sink, n *counts) {
 }
 
 // collectCluster is what the active controller tells of all brokers and partitions.
-func collectCluster(s *sink, img *meta.Image, n *counts, active bool) {
+func collectCluster(s *sink, img *meta.Image, n *counts) {
 	fenced := 0
 	for _, o := range img.Brokers() {
 		if o.Fenced {
 			fenced++
 		}
-	}
-	if active {
-		s.set("kafka_brokers", float64(len(img.Brokers())))
 	}
 	const controller = "kafka_controller_kafkacontroller_"
 	for name, v := range map[string]int{
@@ -146,16 +164,16 @@ func collectCluster(s *sink, img *meta.Image, n *counts, active bool) {
 }
 
 // collectPartition gives the series of one partition: of its leader, of each replica the size, and by the
-// active controller those of one that nobody leads.
+// node that reports the cluster those of one that nobody leads.
 func (c *collector) collectPartition(
-	s *sink, labels []string, p *engine.Partition, v *api.PartitionView, least int, active bool,
+	s *sink, labels []string, p *engine.Partition, v *api.PartitionView, least int, reports bool,
 ) {
 	usable := p != nil && p.Offline() == nil
 	if usable {
 		s.set("kafka_log_log_size", float64(p.Size()), labels...)
 	}
 	led := v.Leader == c.Broker.NodeID
-	if !led && (v.Leader >= 0 || !active) {
+	if !led && (v.Leader >= 0 || !reports) {
 		return
 	}
 	const partition = "kafka_topic_partition_"

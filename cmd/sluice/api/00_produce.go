@@ -233,6 +233,7 @@ func (op *produceOp) refuse(
 	}
 	if rp.ErrorCode == kerr.KafkaStorageError.Code || errors.Is(err, kerr.KafkaStorageError) {
 		op.b.appendFailed(t, rp.Partition, err)
+		op.b.writeFailed(t, rp.Partition, err)
 	}
 }
 

@@ -257,6 +257,9 @@ func (op *fetchOp) readOne(res *fetchResult, left int, first bool) {
 		op.b.electing(t.PartitionID(res.part.partition)) {
 		op.electing = true
 	}
+	if err != nil && t != nil {
+		op.failed(t, res.part, err)
+	}
 	res.code, res.remote = kafkaproto.Code(err), errors.Is(err, segment.ErrUnavailable)
 }
 
@@ -306,6 +309,7 @@ func (op *fetchOp) readPartition(res *fetchResult, t *Topic, left int, first boo
 	rd, err := op.readRecords(p, part.offset, max(min(left, int(part.maxBytes)), 0), first)
 	if pending := segment.AsPending(err); pending != nil {
 		op.awaitLoad(part, pending)
+		op.failed(t, part, errLoading)
 		rd.More = false // set if only the aborted transactions were missing
 	} else if err != nil {
 		return err

@@ -62,5 +62,12 @@ func (b *Broker) describeCluster(r *Request) {
 		cb.NodeID, cb.Host, cb.Port, cb.Rack, cb.IsFenced = n.id, n.host, n.port, n.rack, n.fenced && req.IncludeFencedBrokers
 		resp.Brokers = append(resp.Brokers, cb)
 	}
-	r.Respond(resp)
+	if b.Health == nil || !asksForHealth(req) {
+		r.Respond(resp)
+		return
+	}
+	b.spawn(func() {
+		b.tagHealth(r, &req.UnknownTags, &resp.UnknownTags)
+		r.Respond(resp)
+	})
 }

@@ -20,6 +20,9 @@ func (b *Broker) shareFetch(r *Request) {
 			for i := range t.Partitions {
 				p := &t.Partitions[i]
 				p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = leaders.hint(t.TopicID, p.Partition, p.ErrorCode, p.AcknowledgeErrorCode)
+				if p.ErrorCode != 0 || p.AcknowledgeErrorCode != 0 {
+					b.shareFetchFailed(*req.GroupID, t.TopicID, p)
+				}
 			}
 		}
 		for _, n := range leaders.endpoints(r) {

@@ -29,18 +29,22 @@ func (b *Broker) describeShareGroupOffsets(r *Request) {
 	})
 }
 
-// visibleStuck omits the groups and topics that the client may not describe, and details that reveal settings.
+// visibleStuck omits the groups and topics that the client may not describe.
 func (r *Request) visibleStuck(all []share.Stuck) (visible []ext.Stuck) {
 	for _, s := range all {
-		if !r.permits(acl.Describe, acl.Group(s.Group)) || r.hides(s.Topic) {
-			continue
+		if r.permits(acl.Describe, acl.Group(s.Group)) && !r.hides(s.Topic) {
+			visible = append(visible, r.redactStuck(s))
 		}
-		if s.Cause == share.DeadLettersFail &&
-			(!r.permits(acl.DescribeConfigs, acl.Group(s.Group)) || !r.permits(acl.DescribeConfigs, acl.Topic(s.DeadLetterTopic)) ||
-				r.hides(s.DeadLetterTopic)) {
-			s.Detail = ""
-		}
-		visible = append(visible, ext.Stuck{Group: s.Group, Topic: s.Topic, Partition: s.Partition, Cause: s.Cause, Detail: s.Detail})
 	}
 	return visible
+}
+
+// redactStuck omits details that reveal settings to a client that may not read them.
+func (r *Request) redactStuck(s share.Stuck) ext.Stuck {
+	if s.Cause == share.DeadLettersFail &&
+		(!r.permits(acl.DescribeConfigs, acl.Group(s.Group)) || !r.permits(acl.DescribeConfigs, acl.Topic(s.DeadLetterTopic)) ||
+			r.hides(s.DeadLetterTopic)) {
+		s.Detail = ""
+	}
+	return ext.StuckOf(s)
 }

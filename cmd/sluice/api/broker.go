@@ -83,6 +83,7 @@ type Broker struct {
 
 	Features *host.Parts // may be nil
 	Cluster  *host.Peers // sends requests to the features of any broker; may be nil
+	Health   Health      // may be nil
 
 	Scheduler Scheduler // nil except in a simulation
 
@@ -98,6 +99,7 @@ type Broker struct {
 	leaderless leaderless
 	lines      lines // producers that wait for a leader
 	loads      loadWaits
+	failures   failures
 	running    tasks    // woken fetches
 	conns      sync.Map // of *ClientInfo
 	draining   atomic.Bool

@@ -30,6 +30,10 @@ func (l *listings) slotsFor(body kmsg.Request) *memory.Share {
 		*kmsg.StreamsGroupDescribeRequest, *kmsg.DescribeShareGroupOffsetsRequest, *kmsg.ListTransactionsRequest,
 		*kmsg.DescribeTransactionsRequest, *kmsg.DescribeProducersRequest, *kmsg.DescribeLogDirsRequest:
 		return l.waiting
+	case *kmsg.DescribeClusterRequest:
+		if asksForHealth(req) {
+			return l.waiting
+		}
 	case *kmsg.OffsetFetchRequest:
 		if asksForAllOffsets(req) {
 			return l.waiting

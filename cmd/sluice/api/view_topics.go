@@ -144,6 +144,7 @@ func (op *fetchOp) readView(res *fetchResult, t *Topic, p *engine.Partition, lef
 	switch s := &op.scanning; {
 	case a.Pending != nil:
 		op.awaitLoad(res.part, a.Pending)
+		op.failed(t, res.part, errLoading)
 	case a.Unfinished && s.budget.AwaitsSchema():
 		s.retryAfter(schemaPause)
 	case a.Unfinished && s.budget.Crowded():
@@ -152,6 +153,7 @@ func (op *fetchOp) readView(res *fetchResult, t *Topic, p *engine.Partition, lef
 		s.retryAfter(scanPause)
 	case !s.reserve(res, len(a.Records)):
 		s.retryAfter(memoryPause)
+		op.failed(t, res.part, errNoMemory)
 	default:
 		res.filtered, res.more = a.Records, a.More
 	}

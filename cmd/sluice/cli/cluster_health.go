@@ -16,7 +16,7 @@ func (e *env) clusterHealthCommand() *cobra.Command {
 		Use:   "health",
 		Short: "Report cluster problems, their impact and recommended actions",
 		Long: `Exit codes: 0 healthy, 1 degraded, 6 no broker is reachable. With -q the report is not printed.
-Warnings name the topics that tolerate no broker failure, and work without an author; they do not change the exit code.
+Warnings name risks, such as topics that tolerate no broker failure or have no backup; they do not change the exit code.
 The command uses only the Kafka protocol, so it also works with Apache Kafka.`,
 		Example: `  sluice cluster health
   sluice cluster health -q || echo degraded

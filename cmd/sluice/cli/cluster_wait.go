@@ -18,7 +18,8 @@ func (e *env) clusterWaitCommand() *cobra.Command {
 		Short: "Wait until the cluster is healthy or enough brokers are up",
 		Long: `Waits until every running broker reports that the condition holds, and retries while no broker is reachable.
 There is no time limit unless you pass --timeout; on timeout the exit code is 6.
-In a rolling restart, run this command after restarting each broker.`,
+In a rolling restart, run this command after restarting each broker. --healthy also waits for a running restore and
+while a restarted node could not rejoin, but not for mirrors, queues or object storage.`,
 		Example: `  sluice cluster wait --healthy --timeout 30s
   sluice cluster wait --nodes 3 && sluice topic create orders
   until sluice cluster wait --healthy --timeout 1m; do echo still waiting; done`,
@@ -38,8 +39,8 @@ In a rolling restart, run this command after restarting each broker.`,
 				if up := v.UpCount(); up < brokers {
 					return fmt.Sprintf("%s up, expected %d", count(int64(up), "broker"), brokers)
 				}
-				if p := v.Health(); healthy && !p.Healthy {
-					return p.Degraded[0].Text
+				if healthy {
+					return v.RestartObstacle(ctx)
 				}
 				return ""
 			})

@@ -18,7 +18,7 @@ func (e *env) groupDescribeCommand() *cobra.Command {
 	var form string
 	cmd := &cobra.Command{
 		Use:   "describe GROUP...",
-		Short: "Show a group's members, offsets, lag and time lag",
+		Short: "Show a group's members, offsets and lag, and why it lags",
 		Long: `Time lag is the age of the record at the group's committed offset. For a share group, the committed offset is
 that of the first unfinished record, and the lag excludes later records that are already acknowledged.`,
 		Example: `  sluice group describe billing
@@ -46,7 +46,7 @@ that of the first unfinished record, and the lag excludes later records that are
 }
 
 func (e *env) groupPages(ctx context.Context, c *client, names []string) ([]groups.Detail, error) {
-	pages, err := groups.Describe(ctx, c.service(), names, e.now())
+	pages, err := groups.Diagnose(ctx, c.service(), names, e.now())
 	for _, page := range pages {
 		for _, r := range page.Partitions {
 			if r.End < 0 {
@@ -76,6 +76,21 @@ func (e *env) blockerText(w io.Writer, rows []groups.Lag) {
 	}
 }
 
+func (e *env) progressText(w io.Writer, p *groups.Progress) {
+	if p == nil {
+		return
+	}
+	if p.SampledMs > 0 {
+		writeTo(w, "rates: consumed %s, produced %s, over %s\n", groups.Rate(p.Consumed), groups.Rate(p.Produced), lagText(&p.SampledMs))
+	}
+	if p.LastCommitMs > 0 {
+		writeTo(w, "last commit: %s ago\n", cmp.Or(e.since(p.LastCommitMs), "0s"))
+	}
+	if p.Kind != "" {
+		writeTo(w, "cause: %s %s\n", p.Title(), p.Text)
+	}
+}
+
 func (e *env) groupPageText(w io.Writer, wide bool, pages []groups.Detail) {
 	for i, p := range pages {
 		if i > 0 {
@@ -90,6 +105,7 @@ func (e *env) groupPageText(w io.Writer, wide bool, pages []groups.Detail) {
 					count(int64(m.Partitions), "partition"))
 			}
 		}
+		e.progressText(w, p.Progress)
 		for _, problem := range p.Problems {
 			writeTo(w, "problem: %s\n  to do: %s\n", problem.Text, problem.Remedy)
 		}

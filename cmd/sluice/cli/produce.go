@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -304,6 +305,8 @@ func (p *producing) finish(c *client) error {
 	err := p.mu.err
 	if rejected, ok := errors.AsType[policyError](err); ok {
 		err = rejected.explain(ctx, c)
+	} else if missing, ok := errors.AsType[missingTopicError](err); ok {
+		err = missing.explain(ctx, c)
 	}
 	if err == nil {
 		err = flushed
@@ -340,6 +343,14 @@ func (e policyError) explain(ctx context.Context, c *client) error {
 	return failf(exitDenied, "produce to %s: %s", e.topic, reason)
 }
 
+// missingTopicError is an UNKNOWN_TOPIC_OR_PARTITION that a running restore may explain.
+type missingTopicError policyError
+
+func (e missingTopicError) explain(ctx context.Context, c *client) error {
+	return failf(exitNotFound, "produce to %s: the topic does not exist and was not created automatically%s", e.topic,
+		cmp.Or(c.service().RestoreAdvice(ctx), "; to create it, run: sluice topic create "+shellArg(e.topic)))
+}
+
 // produceError says which record did not get through, and why.
 func produceError(r *kgo.Record, err error) error {
 	if errors.Is(err, context.Canceled) {
@@ -354,8 +365,7 @@ func produceError(r *kgo.Record, err error) error {
 	case errors.Is(err, kerr.PolicyViolation): // the client drops the broker's sentence
 		return policyError{err, r.Topic}
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return failf(exitNotFound, "%s: the topic does not exist and was not created automatically; "+
-			"to create it, run: sluice topic create %s", subject, shellArg(r.Topic))
+		return missingTopicError{err, r.Topic}
 	case errors.Is(err, kerr.InvalidRecord):
 		return kafkaf(subject, err, records.InvalidRecordCauses+" (--acks all)")
 	case errors.Is(err, kerr.MessageTooLarge) && strings.Contains(err.Error(), " compressed_bytes="):

@@ -59,10 +59,10 @@ func TestQueueDeleteLosesNoLateRecord(t *testing.T) {
 	}
 }
 
-func TestHealthNamesABrokerWithUncheckedQueues(t *testing.T) {
+func TestHealthNamesABrokerThatListsNoProblems(t *testing.T) {
 	t.Parallel()
 	f := start(t)
-	report, err := cluster.Health(t.Context(), f.intercepting(kmsg.DescribeShareGroupOffsets, func() bool { return false }))
+	report, err := cluster.Health(t.Context(), f.intercepting(kmsg.DescribeCluster, func() bool { return false }))
 	if err != nil || report.Healthy || !strings.Contains(report.Degraded[0].Text, "broker") {
 		t.Errorf("got %+v, %v", report, err)
 	}

@@ -80,7 +80,7 @@ func TestStuckQueueRespectsACLs(t *testing.T) {
 		{"Describe", "--group jobs", false}, {"Describe", "--topic jobs", false},
 	} {
 		f.denied(c.operation, c.resource, func() {
-			if got := health(); strings.Contains(got, "dlq.secret") || strings.Contains(got, "cannot write the dead letters") != c.named {
+			if got := health(); strings.Contains(got, "dlq.secret") || strings.Contains(got, "cannot write its dead letters") != c.named {
 				t.Errorf("without %s on %s: %s", c.operation, c.resource, got)
 			}
 		})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
 )
 
@@ -67,6 +68,12 @@ func (e *env) remoteStatusText(w io.Writer, _ bool, one []objects.Report) {
 		states = []string{remotestorage.Owned}
 	}
 	writeTo(w, "url: %s\nownership: %s\nlast backup: %s\ndeleted topics to purge: %d\n", r.URL, strings.Join(states, ", "), backup, r.PendingPurges)
+	if r.Restoring {
+		writeTo(w, "restore: running; sluice cluster restore shows its progress\n")
+	}
+	if len(r.NoBackup) > 0 {
+		writeTo(w, "topics without a backup: %s\n  to do: sluice topic alter TOPIC -c %s=true\n", strings.Join(r.NoBackup, ", "), config.RemoteEnableKey)
+	}
 	var rows [][]string
 	for _, p := range r.Partitions {
 		tier := &p.Tier

@@ -132,6 +132,8 @@ var changing = []struct {
 	{regexp.MustCompile(`(process )\d+`), "${1}PID"},
 	{regexp.MustCompile(`[\d.]+ [kMGTPE]?B( are free)`), "FREE$1"},
 	{regexp.MustCompile(`(sluice-)[0-9a-f-]{36}`), "${1}UUID"},
+	// The brokers sample progress every few seconds.
+	{regexp.MustCompile(`(?m)^(rates|last commit): .*\n|,\n +"progress": \{[^}]*\}`), ""},
 }
 
 var emptyLine = regexp.MustCompile(`(?m)^\n`)

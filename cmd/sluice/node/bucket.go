@@ -1,7 +1,6 @@
 package node
 
 import (
-	"github.com/sluicelog/sluice/cmd/sluice/admin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/s3"
 	"github.com/sluicelog/sluice/log/bucket"
 )
@@ -23,12 +22,4 @@ func (s objectStore) close() {
 	if s.closeIdle != nil {
 		s.closeIdle()
 	}
-}
-
-// bucketChecks reports the problems of object storage. They do not affect readiness.
-func (n *Node) bucketChecks() []admin.Check {
-	if note := n.broker.Remote.Note(); note != "" || n.broker.Remote.Enabled() {
-		return []admin.Check{{Name: "object storage", Note: note}}
-	}
-	return nil
 }

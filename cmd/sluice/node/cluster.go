@@ -96,7 +96,7 @@ func (n *Node) clusterOptions() *assembly.Cluster {
 // awaitRegistration waits until the active controller has registered this broker.
 func (n *Node) awaitRegistration(ctx context.Context) error {
 	n.cluster.controller.Store(n.controller)
-	methodWithout.Handle(n.parts.Peers, func(_ context.Context, _, node kafkaproto.NodeID) (standing, error) { return n.lead(node), nil })
+	methodWithout.Handle(n.parts.Peers, n.answerWithout)
 	n.parts.Peers.HandleStream(delegate.Method, n.serveDelegated)
 	invite := n.cluster.inviter.Loop(n.cluster.invite)
 	invite(quorum.InviteEvery)

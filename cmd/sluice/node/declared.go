@@ -142,14 +142,10 @@ func (d *declarations) unapplied() string {
 }
 
 func (d *declarations) checks() []admin.Check {
-	switch p := d.problem.Load(); {
-	case p == nil:
-		return nil
-	case p.blocking:
+	if p := d.problem.Load(); p != nil && p.blocking {
 		return []admin.Check{{Name: "declared resources", Problem: p.text}}
-	default:
-		return []admin.Check{{Name: "declared resources", Note: p.text}}
 	}
+	return nil
 }
 
 func (d *declarations) close() {

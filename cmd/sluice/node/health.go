@@ -27,7 +27,7 @@ func (n *Node) startAdmin() error {
 	}
 	o := admin.Options{
 		Addrs: n.config.Broker().HTTPListeners, Logger: n.o.Logger.With("component", "http"),
-		Version: n.o.Version, State: n.health, Restart: n.restart, Records: n.config.Broker().HTTPRecords,
+		Version: n.o.Version, State: n.health, Problems: n.allProblems, Restart: n.restart, Records: n.config.Broker().HTTPRecords,
 		MonitoringAddrs: h.MonitoringListeners, Access: access, KeyMaterial: n.keys.status,
 		MonitoringOnly: n.o.Static.IsDedicatedController(),
 	}
@@ -117,24 +117,8 @@ func (n *Node) health() admin.State {
 		{Name: "offsets", Problem: cmp.Or(problem(n.groups.Unreadable()), problem(n.broker.Shares.Unreadable()), n.offsetsProblem()),
 			Note: n.offsetsNote()},
 		{Name: "transactions", Problem: problem(n.broker.Txns.Unreadable()), Note: n.prepared.note()},
-		{Name: "data directory", Problem: problem(n.store.Err()), Note: n.diskNote()},
-	}, n.retentionChecks(), n.fieldChecks(), n.registryChecks(), n.bucketChecks(), n.backupChecks(), n.declared.checks())}
-}
-
-// retentionChecks names the groups that block acked retention. They do not affect readiness.
-func (n *Node) retentionChecks() []admin.Check {
-	if note := n.parts.RetentionNote(); note != "" {
-		return []admin.Check{{Name: "acked retention", Note: note}}
-	}
-	return nil
-}
-
-// fieldChecks names the schemas that readers of fields are waiting for. They do not affect readiness.
-func (n *Node) fieldChecks() []admin.Check {
-	if note := n.parts.AwaitedSchemas(); note != "" {
-		return []admin.Check{{Name: "schema fields", Note: note}}
-	}
-	return nil
+		{Name: "data directory", Problem: problem(n.store.Err())},
+	}, n.declared.checks())}
 }
 
 // problem is the text of a failed check, or "" if err is nil.
@@ -143,14 +127,6 @@ func problem(err error) string {
 		return ""
 	}
 	return err.Error()
-}
-
-// diskNote says that producers wait, or are refused: consumers are served, so that it is no reason to send clients away.
-func (n *Node) diskNote() string {
-	if stalled := n.store.Stalled(); stalled != "" || !n.store.LowOnSpace() {
-		return stalled
-	}
-	return "the disk is nearly full: records are rejected while less than sluice.disk.reserve.bytes is free"
 }
 
 // offsetsProblem says which groups cannot be served yet. It is a matter of the start: a partition
@@ -223,7 +199,7 @@ func (n *Node) usable(t *meta.Topic) int64 {
 	}
 	count := int64(0)
 	for i := range t.Partitions {
-		if p := n.engine.Get(t.Name, int32(i)); p != nil && p.Offline() == nil && p.Leadership().Ready {
+		if p := n.engine.Get(t.Name, int32(i)); p != nil && p.Serving() {
 			count++
 		}
 	}

@@ -259,6 +259,7 @@ func TestNotReadyWithFailedDirectory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	n.progress.Load().close() // it reads the store
 	real := n.store
 	n.store = s
 	defer func() { n.store = real }()
@@ -295,7 +296,7 @@ func TestReadyWithoutSpace(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stop(t, n)
-	if code, text := readyz(t, n); code != 200 || !strings.Contains(text, "[!] data directory: the disk is nearly full") {
+	if code, text := readyz(t, n); code != 200 || !strings.Contains(text, "[!] disk_full (error): the disk of node 1 is nearly full") {
 		t.Errorf("%d %s", code, text)
 	}
 }

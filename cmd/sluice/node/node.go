@@ -67,7 +67,8 @@ type Node struct {
 
 	cluster   *cluster // nil of a broker that is alone
 	prepared  *preparedWatch
-	serverMu  sync.Mutex // orders the creation of server with changes of its limits
+	progress  atomic.Pointer[progressWatch] // nil until the node is assembled
+	serverMu  sync.Mutex                    // orders the creation of server with changes of its limits
 	server    *server.Server
 	stranded  strandedClients
 	advertise *advertiser
@@ -207,6 +208,8 @@ func (n *Node) assemble(ctx context.Context) error {
 	n.broker.ValidateTLS, n.broker.Loggers = n.listeners.validate, n.levels
 	n.prepared = &preparedWatch{clock: clock.System, log: n.o.Logger.With("component", "transactions"), ask: n.broker.Txns.Prepared}
 	n.prepared.start()
+	n.broker.Health = health{n}
+	n.watchProgress()
 	return nil
 }
 

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/sluicelog/sluice/cmd/sluice/admin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/httpserver"
 	"github.com/sluicelog/sluice/controller/config"
@@ -60,12 +59,4 @@ func (n *Node) RegistryURLs() (urls []string) {
 		urls = append(urls, u.String())
 	}
 	return urls
-}
-
-// registryChecks reports the problems of the schema registry. They do not affect readiness.
-func (n *Node) registryChecks() []admin.Check {
-	if note := n.parts.RegistryNote(); note != "" {
-		return []admin.Check{{Name: "schema registry", Note: note}}
-	}
-	return nil
 }

@@ -109,6 +109,8 @@ type standing struct {
 	Behind some `json:"behind"` // its replica does not have everything
 	Stops  some `json:"stops"`  // they would take no writes without it
 	Always some `json:"always"` // likewise, whatever the other replicas have
+	// Problems are those of the responding node's connections, or all of a dedicated controller, which no client asks.
+	Problems []host.Problem `json:"problems,omitempty"`
 
 	leaderless some  // of those with a replica on it
 	silent     []int // brokers that live and did not answer
@@ -152,28 +154,52 @@ func lags(img *meta.Image, p *engine.Partition, node kafkaproto.NodeID) bool {
 	return ok && r.State.Wanted() && r.State != meta.ReplicaAdding && !slices.Contains(state.CaughtUp, node)
 }
 
+// answerWithout serves methodWithout.
+func (n *Node) answerWithout(_ context.Context, _, node kafkaproto.NodeID) (standing, error) {
+	s := n.lead(node)
+	if s.Problems = n.connectionProblems(); n.o.Static.IsDedicatedController() {
+		s.Problems = host.Merge(append(s.Problems, n.problems()...))
+	}
+	return s, nil
+}
+
 // without judges all partitions of the cluster that have a replica on a broker, by asking their leaders.
 func (n *Node) without(ctx context.Context, node kafkaproto.NodeID) standing {
 	sum := n.lead(node)
 	img := n.controller.Image()
 	n.unled(img, node, &sum)
-	var others []kafkaproto.NodeID
-	peers := n.parts.Peers
-	for _, o := range img.Nodes() {
-		if o.ID != peers.Self() && peers.Alive(o.ID) {
-			others = append(others, o.ID)
-		}
-	}
-	for _, r := range methodWithout.CallAll(ctx, peers, others, node) {
-		if r.Err != nil && peers.Alive(r.Node) {
+	sum.addProblems(n.connectionProblems(), n.controller.NodeID() == node)
+	for _, r := range n.askNodes(ctx, node, func(*meta.Node) bool { return true }) {
+		if r.Err != nil && n.parts.Peers.Alive(r.Node) {
 			sum.silent = append(sum.silent, int(r.Node))
 		}
 		sum.Behind.join(r.Value.Behind)
 		sum.Stops.join(r.Value.Stops)
 		sum.Always.join(r.Value.Always)
+		sum.addProblems(r.Value.Problems, r.Node == node)
 	}
 	slices.Sort(sum.silent)
 	return sum
+}
+
+// addProblems keeps the problems of a node that would prevent the judged one from starting or rejoining.
+func (s *standing) addProblems(all []host.Problem, judged bool) {
+	for _, p := range all {
+		if p.PreventsRejoin() || judged && p.Kind == reloadFailed {
+			s.Problems = append(s.Problems, p)
+		}
+	}
+}
+
+// askNodes sends methodWithout to some of the other nodes that are alive.
+func (n *Node) askNodes(ctx context.Context, without kafkaproto.NodeID, wanted func(*meta.Node) bool) []host.Result[standing] {
+	var nodes []kafkaproto.NodeID
+	for _, o := range n.controller.Image().Nodes() {
+		if o.ID != n.controller.NodeID() && n.parts.Peers.Alive(o.ID) && wanted(o) {
+			nodes = append(nodes, o.ID)
+		}
+	}
+	return methodWithout.CallAll(ctx, n.parts.Peers, nodes, without)
 }
 
 // unled looks for the partitions on a broker that no leader speaks for: those that nobody leads, and those
@@ -218,6 +244,9 @@ func (n *Node) restart(ctx context.Context, node kafkaproto.NodeID) (admin.Resta
 	}
 	because(&a.Reasons, len(s.silent) > 0, "brokers that do not respond: %v", s.silent)
 	because(&a.Notes, s.Always.N > 0, "%s cannot tolerate the loss of this broker, even with all other replicas in sync", &s.Always)
+	for _, p := range host.Merge(s.Problems) {
+		a.Reasons = append(a.Reasons, p.String()+"; "+p.Remedy)
+	}
 	a.Safe = len(a.Reasons) == 0
 	return a, true
 }
@@ -229,8 +258,7 @@ func (n *Node) membershipChecks() []admin.Check {
 	if o := n.controller.Image().Node(n.controller.NodeID()); o == nil || o.Fenced {
 		registered = "this broker is fenced or unregistered: it sent no heartbeat for broker.session.timeout.ms, or was removed"
 	}
-	m := n.cluster.member.Load()
-	if lead := n.controller.Leadership(); !lead.Ready && (lead.Leader < 0 || !m.Up(lead.Leader)) {
+	if !n.reachesController() {
 		metadata = "no active controller can be reached"
 	}
 	metadata = cmp.Or(problem(n.controller.Err()), problem(n.broker.Lease.Check(acl.Principal{})), metadata)

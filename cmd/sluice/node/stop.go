@@ -79,6 +79,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 	if n.prepared != nil {
 		n.prepared.close()
 	}
+	n.progress.Load().close()
 	if n.parts != nil {
 		n.parts.StopCoordinators()
 	}

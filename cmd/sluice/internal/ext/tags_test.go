@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -59,6 +61,11 @@ func TestGoldenTags(t *testing.T) {
 		`51F8:`, `51F8:{"allowed":true,"principal":"User:a","host":"h","operation":"o","resource":"r","reason":"","rule":"x"}`)
 	checkBytes(t, Jobs, authz.JobReport{Jobs: []authz.Job{{Kind: "view", Name: "v", Target: "t", Author: "User:a"}}, Incomplete: "i"},
 		`51F9:{}`, `51F9:{"jobs":[{"kind":"view","name":"v","target":"t","author":"User:a"}],"incomplete":"i"}`)
+	problem := host.Problem{Kind: "k", Severity: host.Error, Text: "t", Remedy: "r", Group: "g", Topics: []string{"a/0"}}
+	checkBytes(t, Problems, ProblemList{[]host.Problem{problem}, true},
+		`51FA:`, `51FA:{"problems":[{"kind":"k","severity":"error","text":"t","remedy":"r","group":"g","topics":["a/0"]}],"partial":true}`)
+	checkBytes(t, Progress, activity.Report{Commits: []activity.Commit{{Group: "g", Topic: "t", AtMs: 1}}},
+		`51FB:{"group":""}`, `51FB:{"commits":[{"group":"g","topic":"t","at_ms":1}]}`)
 }
 
 func TestMalformedValueDecodesToZero(t *testing.T) {

@@ -2,6 +2,7 @@ package host
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -73,4 +74,33 @@ func compareNames(a, b string) int {
 func TopicOf(name string) string {
 	topic, _, _ := strings.Cut(name, "/")
 	return topic
+}
+
+// maxPerKind is the number of problems of one kind that a list names.
+const maxPerKind = 20
+
+// Shorten replaces the problems of a kind after the first few with their number. The list must be sorted.
+func Shorten(all []Problem) (short []Problem) {
+	for len(all) > 0 {
+		first, n := all[0], 1
+		for n < len(all) && all[n].Kind == first.Kind && all[n].Severity == first.Severity {
+			n++
+		}
+		if short = append(short, all[:min(n, maxPerKind)]...); n > maxPerKind {
+			short = append(short, Problem{
+				Kind: first.Kind, Severity: first.Severity, Text: fmt.Sprintf("there are %d more problems of kind %s", n-maxPerKind, first.Kind),
+				Remedy: "fix the listed problems to see the others",
+			})
+		}
+		all = all[n:]
+	}
+	return short
+}
+
+// RestoreRunning is the kind of a restore in progress. Every client may see it, because it explains missing topics.
+const RestoreRunning = "restore_running"
+
+// PreventsRejoin reports whether a restarted node could not connect to the others. Such kinds start with peer_.
+func (p Problem) PreventsRejoin() bool {
+	return p.Severity == Error && strings.HasPrefix(p.Kind, "peer_")
 }

@@ -125,5 +125,5 @@ func (c *Client) nameDeniedTopic(ctx context.Context, err error, names []string)
 func (c *Client) MissingTopic(ctx context.Context, name string) error {
 	all, _ := c.Admin.ListTopics(ctx) // Without the list there is no suggestion.
 	return Codef(NotFound, kerr.UnknownTopicOrPartition, "topic %q does not exist%s%s", name, c.Style.Location,
-		cmp.Or(wording.Suggest(name, all.Names()), c.Style.Advice(NoTopic, name)))
+		cmp.Or(c.RestoreAdvice(ctx), wording.Suggest(name, all.Names()), c.Style.Advice(NoTopic, name)))
 }

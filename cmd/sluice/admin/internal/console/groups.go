@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
@@ -108,7 +108,7 @@ func describeGroup(r *request) (*groups.Detail, *activity.Report, error) {
 	}
 	g, q := &details[0], activity.Query{Groups: names, Slots: activity.Slots, Progress: true}
 	if g.Type == string(groupadmin.Share) {
-		q.Topics, q.InFlightTopics = topicsOf(g), topicsOf(g)
+		q.Topics, q.InFlightTopics = g.Topics(), g.Topics()
 	}
 	return g, r.activity(q), nil
 }
@@ -140,15 +140,38 @@ func groupDetail(r *request) (*page, error) {
 		t.add(unreadCell(l), number(digits(l.Partition)), knownOffset(l.Committed), knownOffset(l.End), lagCell(l, largest),
 			number(optional(l.LagMs, duration)), long(cmp.Or(l.Member, absent)))
 	}
-	pace := paceOf(g, report)
-	return p.add(lagCause(g, &pace)...).add(problemNotices(g)...).add(stats{
+	progress := groups.ProgressOf(g, report)
+	return p.add(causeNotice(progress.Cause)...).add(problemNotices(g)...).add(stats{
 		{Label: "State", Value: g.State, Tone: groupState(g.State).Tone, Note: "coordinated by broker " + digits(g.Coordinator)},
 		{Label: "Members", Value: count(len(g.Members)), Note: g.Protocol}, lag,
 		{Label: "Time lag", Value: optional(oldest, duration), Note: "age of the oldest unread record"},
-	}, paceStats(r, g, &pace, report), columns{
+	}, progressStats(r, g, progress), columns{
 		newChart("Lag", r.slot(), compact, series{"Records", report.GroupLag(g.Name)}),
-		newChart("Rates", r.slot(), recordRate, series{"Produced", pace.produced}, series{"Consumed", pace.consumed}),
+		newChart("Rates", r.slot(), recordRate, series{"Produced", progress.ProducedSeries}, series{"Consumed", progress.ConsumedSeries}),
 	}, t, memberTable(r, g)), nil
+}
+
+func causeNotice(c groups.Cause) []block {
+	if c.Kind == "" {
+		return nil
+	}
+	return []block{notice{cmp.Or(map[string]tone{"measuring": info, "catching_up": info, "blocked": bad}[c.Kind], warn), c.Title(), c.Text}}
+}
+
+func progressStats(r *request, g *groups.Detail, p *groups.Progress) stats {
+	consumed, produced := stat{Label: "Consumed", Value: absent}, stat{Label: "Produced", Value: absent}
+	if p.SampledMs > 0 {
+		note := "over " + duration(p.SampledMs)
+		consumed.Value, consumed.Note, produced.Value, produced.Note = recordRate(p.Consumed), note, recordRate(p.Produced), note
+	}
+	if g.Type == string(groupadmin.Share) {
+		return stats{consumed, produced}
+	}
+	last := stat{Label: "Last commit", Value: absent}
+	if ms := p.LastCommitMs; ms > 0 {
+		last.Value, last.Note = duration(r.now.UnixMilli()-ms)+" ago", timestamp(ms)
+	}
+	return stats{consumed, produced, last}
 }
 
 func lagCell(l groups.Lag, largest int64) cell {

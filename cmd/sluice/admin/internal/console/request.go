@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/httpserver/httpbudget"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/decode"
@@ -139,35 +139,16 @@ func (r *request) mayDescribe(resource acl.Resource) bool {
 	return r.console.o.Host.MayDescribe(r.http, r.user, resource)
 }
 
-// slot is the last slot that every broker has had time to sample.
-func (r *request) slot() activity.Slot { return activity.SlotAt(r.now.Add(-time.Second)) }
+func (r *request) slot() activity.Slot { return activity.LastSlot(r.now) }
 
 // activity returns the part of the brokers' reports that the user may see.
 func (r *request) activity(q activity.Query) *activity.Report {
-	cluster := r.mayDescribe(acl.Cluster())
-	q.Until, q.Connections = r.slot(), q.Connections && cluster
+	q.Until, q.Connections = r.slot(), q.Connections && r.mayDescribe(acl.Cluster())
 	q.InFlightTopics = slices.DeleteFunc(q.InFlightTopics, func(topic string) bool {
 		return !r.mayDescribe(acl.Topic(topic)) || !r.mayDescribe(acl.Group(q.Groups[0]))
 	})
 	report := r.console.o.Host.Activity(r.ctx, q)
-	report.Series = slices.DeleteFunc(report.Series, func(s activity.Series) bool {
-		return s.Topic != "" && !r.mayDescribe(acl.Topic(s.Topic)) || (s.Metric == activity.Lag || s.Metric == activity.Consumed) &&
-			!r.mayDescribe(acl.Group(s.Group))
-	})
-	for _, s := range report.Series {
-		for i := 0; s.Topic == "" && !cluster && i < len(s.Values); i++ {
-			s.Values[i] = min(s.Values[i], 0) // The totals still tell which slots were sampled.
-		}
-	}
-	report.Queues = slices.DeleteFunc(report.Queues, func(p activity.QueuePartition) bool {
-		return !r.mayDescribe(acl.Topic(p.Topic)) || !r.mayDescribe(acl.Group(p.Group))
-	})
-	report.Commits = slices.DeleteFunc(report.Commits, func(c activity.Commit) bool {
-		return !r.mayDescribe(acl.Topic(c.Topic)) || !r.mayDescribe(acl.Group(c.Group))
-	})
-	report.Stalls = slices.DeleteFunc(report.Stalls, func(s activity.Stall) bool {
-		return !r.mayDescribe(acl.Topic(s.Topic)) || !r.mayDescribe(acl.Group(s.Group))
-	})
+	report.Restrict(r.mayDescribe)
 	return &report
 }
 

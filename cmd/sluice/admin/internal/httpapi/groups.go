@@ -18,7 +18,7 @@ func listGroups(ctx context.Context, c *service.Client, _ *Request) ([]groups.Gr
 }
 
 func describeGroup(ctx context.Context, c *service.Client, r *Request) (groups.Detail, error) {
-	return only(groups.Describe(ctx, c, []string{r.group}, time.Now()))
+	return only(groups.Diagnose(ctx, c, []string{r.group}, time.Now()))
 }
 
 func deleteGroup(ctx context.Context, c *service.Client, r *Request) (groups.Loss, error) {

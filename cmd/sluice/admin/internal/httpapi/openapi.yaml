@@ -684,6 +684,18 @@ components:
         lag: {type: integer, format: int64}
         partitions: {type: array, items: {$ref: '#/components/schemas/Lag'}}
         problems: {type: array, items: {$ref: '#/components/schemas/GroupProblem'}}
+        progress: {$ref: '#/components/schemas/GroupProgress'}
+    GroupProgress:
+      type: object
+      description: The mean rates of up to a minute, in offsets per second, and why the group lags.
+      required: [consumed_per_second, produced_per_second, sampled_ms]
+      properties:
+        cause: {type: string, enum: [stopped, blocked, rebalancing, slow, catching_up, measuring]}
+        explanation: {type: string}
+        consumed_per_second: {type: number}
+        produced_per_second: {type: number}
+        sampled_ms: {type: integer, format: int64}
+        last_commit_ms: {type: integer, format: int64}
     GroupProblem:
       type: object
       description: A reason why a queue makes no progress, or why acked retention keeps its records.
@@ -830,7 +842,9 @@ components:
         text: {type: string}
         brokers: {type: array, items: {type: integer, format: int32}, nullable: true}
         partitions: {type: array, items: {type: string}, nullable: true}
+        topics: {type: array, items: {type: string}}
         group: {type: string}
+        remedy: {type: string}
     Restart:
       type: object
       required: [node, safe, reasons, notes]

@@ -7,8 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
@@ -30,15 +28,16 @@ type HealthReport struct {
 
 // Symptom is one problem or risk.
 type Symptom struct {
-	// Kind is broker_fenced, broker_unreachable, broker_missing, disk_full, replica_unusable, leader_unknown, leaderless,
-	// under_min_isr, no_quorum, under_replicated, catching_up, no_controller, controller_down, voters_pending, retention_unknown,
-	// author_denied, settings_unconfirmed, or the kind of a groups.Problem or remotestorage.Problem. A warning is schema_registry,
-	// not_applied, quorum_in_one_rack, no_fault_tolerance or no_author.
+	// Kind is one of those in docs/health.md.
 	Kind string `json:"kind"`
 	Text string `json:"text"`
-	// Brokers are those that are down, or whose replicas have not caught up.
+	// Remedy is empty if the actions of Todo depend on several symptoms, or if Text has it.
+	Remedy string `json:"remedy,omitempty"`
+	// Brokers are those that are down, whose replicas have not caught up, or that report the problem.
 	Brokers    []int32  `json:"brokers"`
 	Partitions []string `json:"partitions"`
+	// Topics are affected as a whole.
+	Topics []string `json:"topics,omitempty"`
 	// Group is the group that is stuck or blocks acked retention.
 	Group string `json:"group,omitempty"`
 }
@@ -52,7 +51,7 @@ const (
 	catchingUp      = "catching_up"
 )
 
-// Health inspects a cluster, including stuck queues and the groups that block acked retention.
+// Health inspects a cluster, and adds the problems that its brokers report.
 func Health(ctx context.Context, c *service.Client) (HealthReport, error) {
 	_, report, err := Overview(ctx, c)
 	return report, err
@@ -69,8 +68,8 @@ func Overview(ctx context.Context, c *service.Client) (StatusReport, HealthRepor
 	if len(v.ackedGroups) > 0 {
 		report.addBlockers(ctx, c, v.ackedGroups)
 	}
-	if v.Sluice {
-		report.addStuck(ctx, c, v)
+	if v.Sluice || slices.ContainsFunc(v.Brokers, func(b Broker) bool { return b.denied }) { // Such a broker may be Sluice.
+		report.addReported(ctx, c, v)
 	}
 	return v.status(), report, nil
 }
@@ -96,7 +95,7 @@ func (v *View) classify(p *Partition) string {
 func (v *View) Health() HealthReport {
 	r := HealthReport{
 		Degraded: []Symptom{}, Todo: []string{}, Works: []string{v.works()}, Notes: v.notes(),
-		Warnings: slices.Concat(v.warnings(), v.registryWarnings(), v.unappliedWarnings(), v.quorumWarnings()),
+		Warnings: slices.Concat(v.warnings(), v.quorumWarnings()),
 		Summary:  fmt.Sprintf("%s up, %s", count(v.UpCount(), "broker"), v.counts()),
 	}
 	for i := range v.Brokers {
@@ -271,38 +270,11 @@ func (r *HealthReport) addBlockers(ctx context.Context, c *service.Client, group
 	r.addProblems(groups.RetentionProblems(blockers))
 }
 
-// addStuck adds the stopped jobs and stuck queues of brokers that have just responded to a probe. It uses only them as seeds, because
-// others may hang.
-func (r *HealthReport) addStuck(ctx context.Context, c *service.Client, v *View) {
-	var brokers []int32
-	var seeds []string
-	for _, b := range v.Brokers {
-		if b.State == Up {
-			brokers, seeds = append(brokers, b.ID), append(seeds, b.Address)
-		}
-	}
-	if len(brokers) == 0 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, 2*probeTimeout)
-	defer cancel()
-	var problems []groups.Problem
-	direct, err := c.With(kgo.SeedBrokers(seeds...))
-	if err == nil {
-		defer direct.Close()
-		problems, err = groups.Stuck(ctx, direct, brokers)
-		r.addAuthors(ctx, direct.Broker(int(brokers[0])))
-		r.addObjectStorage(ctx, direct, v, brokers)
-	}
-	if err != nil {
-		problems = append(problems, groups.Unchecked(err))
-	}
-	r.addProblems(problems)
-}
-
 func (r *HealthReport) addProblems(problems []groups.Problem) {
 	for _, p := range problems {
-		r.Degraded = append(r.Degraded, Symptom{Kind: p.Kind, Text: p.Text, Brokers: []int32{}, Partitions: p.Partitions, Group: p.Group})
+		r.Degraded = append(r.Degraded, Symptom{
+			Kind: p.Kind, Text: p.Text, Remedy: p.Remedy, Brokers: []int32{}, Partitions: p.Partitions, Group: p.Group,
+		})
 		r.Todo = append(r.Todo, p.Remedy)
 	}
 	r.Healthy = len(r.Degraded) == 0

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/controller/config"
@@ -21,15 +22,12 @@ func (r *HealthReport) addUnconfirmed(v *View) {
 	if len(v.Unconfirmed()) == 0 {
 		return
 	}
-	text := "retention and compaction are suspended, disks fill up, and queues with a share.filter deliver nothing: " +
-		"a recovery may have undone changes to settings"
+	p := ext.Unconfirmed
 	// An earlier release reports no value. Without any settings, the broker is down or has denied the request.
 	if older := v.brokerIDs(func(b *Broker) bool { return len(b.settings) > 0 && b.settings[config.UnconfirmedKey] == "" }); len(older) > 0 {
-		text += fmt.Sprintf("; brokers %v run an earlier release and still delete records, so stop or upgrade them", older)
+		p.Text += fmt.Sprintf("; brokers %v run an earlier release and still delete records, so stop or upgrade them", older)
 	}
-	r.Healthy = false
-	r.Degraded = append(r.Degraded, Symptom{Kind: "settings_unconfirmed", Brokers: []int32{}, Partitions: []string{}, Text: text})
-	r.Todo = append(r.Todo, `check the settings of topics, groups and brokers, repeat lost changes, then run "sluice cluster confirm-settings"`)
+	r.add(reported{-1: {p}})
 }
 
 // ConfirmSettings lets the brokers delete by settings again.

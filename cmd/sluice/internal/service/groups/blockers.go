@@ -25,7 +25,8 @@ type Blocker struct {
 }
 
 // addBlockers reports the open transactions that the group has not passed. A failed request leaves details out.
-func (l lagging) addBlockers(ctx context.Context, c *service.Client) {
+// It returns the partitions without an open transaction.
+func (l lagging) addBlockers(ctx context.Context, c *service.Client) lagging {
 	ctx, cancel := service.Optional(ctx)
 	defer cancel()
 	var all, blocked kadm.TopicsSet
@@ -33,14 +34,17 @@ func (l lagging) addBlockers(ctx context.Context, c *service.Client) {
 		all.Add(p.Topic, p.Number)
 	}
 	stable, _ := offsets.Available(ctx, c, (*kadm.Client).ListCommittedOffsets, all.Topics())
+	decided := lagging{}
 	for p, row := range l {
-		if at := stable.At(p.Topic, p.Number); at >= max(row.Committed, 0) && at < row.End {
+		if at := stable.At(p.Topic, p.Number); at >= row.End {
+			decided[p] = row
+		} else if at >= max(row.Committed, 0) {
 			row.BlockedBy = &Blocker{Offset: at, Reached: at <= max(row.Committed, row.Start)}
 			blocked.Add(p.Topic, p.Number)
 		}
 	}
 	if len(blocked) == 0 {
-		return
+		return decided
 	}
 	byProducer := make(map[int64][]*Blocker)
 	described, _ := c.Admin.DescribeProducers(ctx, blocked)
@@ -54,7 +58,7 @@ func (l lagging) addBlockers(ctx context.Context, c *service.Client) {
 		}
 	})
 	if len(byProducer) == 0 {
-		return
+		return decided
 	}
 	listed, _ := c.Admin.ListTransactions(ctx, slices.Collect(maps.Keys(byProducer)), nil)
 	open, _ := txns.Describe(ctx, c, listed.TransactionalIDs()...)
@@ -63,4 +67,5 @@ func (l lagging) addBlockers(ctx context.Context, c *service.Client) {
 			b.TransactionalID, b.State, b.StartedMs = t.ID, t.State, t.StartedMs
 		}
 	}
+	return decided
 }

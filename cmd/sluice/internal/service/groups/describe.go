@@ -24,6 +24,8 @@ type Detail struct {
 	Lag          int64     `json:"lag"`
 	Partitions   []Lag     `json:"partitions"`
 	Problems     []Problem `json:"problems,omitempty"`
+	// Progress is set by Diagnose, if the brokers have samples.
+	Progress *Progress `json:"progress,omitempty"`
 }
 
 // Member is a member of a group.
@@ -72,8 +74,10 @@ func Describe(ctx context.Context, c *service.Client, names []string, now time.T
 			}
 		}
 		if len(behind) > 0 {
-			behind.addBlockers(ctx, c)
-			behind.addTimeLag(ctx, c, now)
+			decided := behind.addBlockers(ctx, c)
+			maps.DeleteFunc(behind, func(p service.Partition, _ *Lag) bool { return decided[p] != nil })
+			decided.addTimeLag(ctx, c, now, kgo.ReadCommitted())
+			behind.addTimeLag(ctx, c, now, kgo.ReadUncommitted())
 		}
 		details = append(details, d)
 	}
@@ -112,7 +116,10 @@ func detailOf(g groupadmin.Group, lags []groupadmin.PartitionLag) Detail {
 type lagging map[service.Partition]*Lag
 
 // addTimeLag reads the first unread record of each partition. The time lag stays unknown if that fails.
-func (l lagging) addTimeLag(ctx context.Context, c *service.Client, now time.Time) {
+func (l lagging) addTimeLag(ctx context.Context, c *service.Client, now time.Time, isolation kgo.IsolationLevel) {
+	if len(l) == 0 {
+		return
+	}
 	from := make(map[string]map[int32]kgo.Offset)
 	for p, row := range l {
 		if from[p.Topic] == nil {
@@ -121,7 +128,7 @@ func (l lagging) addTimeLag(ctx context.Context, c *service.Client, now time.Tim
 		from[p.Topic][p.Number] = kgo.NewOffset().At(max(row.Committed, row.Start))
 	}
 	reader, err := c.With(kgo.ConsumePartitions(from), kgo.FetchMaxPartitionBytes(1), kgo.FetchMaxWait(100*time.Millisecond),
-		kgo.KeepControlRecords())
+		kgo.KeepControlRecords(), kgo.FetchIsolationLevel(isolation))
 	if err != nil {
 		return
 	}

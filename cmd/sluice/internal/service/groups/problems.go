@@ -14,19 +14,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
-	"github.com/sluicelog/sluice/controller/share"
 )
 
 const ackedGroupsKey = "retention.acked.groups"
 
 // Problem is a reason why a queue makes no progress, or why acked retention keeps its records.
 type Problem struct {
-	// Kind is dead_letters_stuck, queue_saturated, queue_unreadable, retention_blocked or queues_unknown.
+	// Kind is one of those in docs/health.md, or queues_unknown.
 	Kind string `json:"kind"`
 	// Group is the group at fault, which for retention_blocked can differ from the described one.
 	Group      string   `json:"group"`
@@ -43,6 +43,12 @@ func ProblemsOf(group string, all []Problem) []Problem {
 // Stuck asks brokers, or all if the list is nil, for the stuck queues that the client may describe. With an error it
 // returns those of the brokers that responded.
 func Stuck(ctx context.Context, c *service.Client, brokers []int32) ([]Problem, error) {
+	stuck, err := StuckPartitions(ctx, c, brokers)
+	return stuckProblems(stuck), err
+}
+
+// StuckPartitions is Stuck with one problem for each partition.
+func StuckPartitions(ctx context.Context, c *service.Client, brokers []int32) (all []host.Problem, _ error) {
 	if brokers == nil {
 		listed, err := c.Admin.ListBrokers(ctx)
 		if err != nil {
@@ -56,7 +62,10 @@ func Stuck(ctx context.Context, c *service.Client, brokers []int32) ([]Problem, 
 		requests.Go(func() { found[i], errs[i] = stuckOn(ctx, c, id) })
 	}
 	requests.Wait()
-	return stuckProblems(slices.Concat(found...)), cmp.Or(errs...)
+	for _, s := range slices.Concat(found...) {
+		all = append(all, s.Problem())
+	}
+	return all, cmp.Or(errs...)
 }
 
 func stuckOn(ctx context.Context, c *service.Client, broker int32) ([]ext.Stuck, error) {
@@ -84,36 +93,9 @@ func Unchecked(err error) Problem {
 }
 
 // stuckProblems returns one problem for the partitions of a group that have the same cause.
-func stuckProblems(all []ext.Stuck) (problems []Problem) {
-	byCause := func(a, b ext.Stuck) int {
-		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Cause, b.Cause), cmp.Compare(a.Detail, b.Detail))
-	}
-	slices.SortFunc(all, func(a, b ext.Stuck) int {
-		return cmp.Or(byCause(a, b), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
-	for len(all) > 0 {
-		first := all[0]
-		p := Problem{Kind: string(first.Cause), Group: first.Group}
-		for ; len(all) > 0 && byCause(first, all[0]) == 0; all = all[1:] {
-			p.Partitions = append(p.Partitions, fmt.Sprintf("%s/%d", all[0].Topic, all[0].Partition))
-		}
-		switch where := wording.SomeOf(p.Partitions); first.Cause {
-		case share.DeadLettersFail:
-			p.Text = fmt.Sprintf("group %q cannot write the dead letters of %s, so their records stay unfinished: %s", p.Group, where,
-				cmp.Or(first.Detail, "the cause needs the DescribeConfigs permission on the group and its dead-letter topic"))
-			p.Remedy = fmt.Sprintf("correct the dead-letter topic or the errors.deadletterqueue settings of group %q; the broker retries", p.Group)
-			if strings.Contains(first.Detail, "nearly full") {
-				p.Remedy = fmt.Sprintf("the dead letters of group %q have used their part of the disk reserve: delete other records or "+
-					"enlarge the disk; the broker retries", p.Group)
-			}
-		case share.Saturated:
-			p.Text = fmt.Sprintf("group %q is saturated in %s: too many records wait, so later ones are not delivered", p.Group, where)
-			p.Remedy = fmt.Sprintf("finish the waiting records of group %q, or raise the memory limit of the brokers", p.Group)
-		default:
-			p.Text = fmt.Sprintf("group %q receives no later records of %s: %s", p.Group, where, cmp.Or(first.Detail, p.Kind))
-			p.Remedy = fmt.Sprintf("check the log of the leader; to skip an undecodable batch, seek group %q past it", p.Group)
-		}
-		problems = append(problems, p)
+func stuckProblems(all []host.Problem) (problems []Problem) {
+	for _, p := range host.Merge(all) {
+		problems = append(problems, Problem{Kind: p.Kind, Group: p.Group, Partitions: p.Topics, Text: p.String(), Remedy: p.Remedy})
 	}
 	return problems
 }

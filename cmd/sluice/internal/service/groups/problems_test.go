@@ -5,17 +5,26 @@ import (
 	"testing"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/share"
 )
 
+func describeStuck(all []ext.Stuck) []Problem {
+	var problems []host.Problem
+	for _, s := range all {
+		problems = append(problems, s.Problem())
+	}
+	return stuckProblems(problems)
+}
+
 func TestStuckPartitionsAreGroupedByCause(t *testing.T) {
-	got := stuckProblems([]ext.Stuck{
+	got := describeStuck([]ext.Stuck{
 		{Group: "b", Topic: "t", Partition: 2, Cause: share.Saturated},
 		{Group: "b", Topic: "t", Partition: 1, Cause: share.Unreadable, Detail: "seek to 7"},
 		{Group: "a", Topic: "t", Partition: 0, Cause: share.Saturated},
 		{Group: "b", Topic: "t", Partition: 0, Cause: share.Saturated},
 	})
-	want := []string{`"a" is saturated in t/0:`, `"b" is saturated in t/0, t/2:`, `"b" receives no later records of t/1: seek to 7`}
+	want := []string{`"a" is saturated`, "later records: t/0, t/2", `"b" receives no later records (seek to 7): t/1`}
 	if len(got) != len(want) {
 		t.Fatalf("got %+v", got)
 	}
@@ -27,7 +36,7 @@ func TestStuckPartitionsAreGroupedByCause(t *testing.T) {
 }
 
 func TestDeadLettersOnAFullDiskNeedSpace(t *testing.T) {
-	got := stuckProblems([]ext.Stuck{{Group: "g", Topic: "t", Cause: share.DeadLettersFail, Detail: "the disk of broker 1 is nearly full"}})
+	got := describeStuck([]ext.Stuck{{Group: "g", Topic: "t", Cause: share.DeadLettersFail, Detail: "the disk of broker 1 is nearly full"}})
 	if len(got) != 1 || !strings.Contains(got[0].Remedy, "enlarge the disk") {
 		t.Errorf("got %+v", got)
 	}

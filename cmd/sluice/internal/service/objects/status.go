@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
@@ -27,6 +29,10 @@ type Report struct {
 	// Partitions has every tiered partition. One that no broker reports has the leader -1 and the state unknown.
 	Partitions []remotestorage.Partition `json:"partitions"`
 	Problems   []Problem                 `json:"problems"`
+	// Restoring is true while a restore is running.
+	Restoring bool `json:"restoring,omitempty"`
+	// NoBackup names the topics whose records a restore would lose.
+	NoBackup []string `json:"topics_without_backup,omitempty"`
 
 	leaseMs int64
 }
@@ -138,6 +144,11 @@ func Status(ctx context.Context, c *service.Client, topics ...string) (Report, e
 	for _, name := range topics {
 		if !slices.ContainsFunc(r.Partitions, func(p remotestorage.Partition) bool { return p.Topic == name }) {
 			return r, service.Errorf(service.NotFound, "topic %q is not tiered: %s is not true", name, config.RemoteEnableKey)
+		}
+	}
+	for _, p := range c.ProblemsOfKind(ctx, host.RestoreRunning, ext.NoBackup) {
+		if r.Restoring = r.Restoring || p.Kind == host.RestoreRunning; len(topics) == 0 {
+			r.NoBackup = append(r.NoBackup, p.Topics...)
 		}
 	}
 	return r, nil

@@ -37,6 +37,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} rejects records because its disk is full."
           description: "Enlarge the volume, lower retention or delete topics."
+      - alert: SluiceProblem
+        expr: max by (job, kind) (sluice_problems{severity="error"}) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has a problem of kind {{ $labels.kind }}."
+          description: "Run sluice cluster health for the cause and the remedy."
+      - alert: SluiceRisk
+        expr: max by (job, kind) (sluice_problems{severity="warning"}) > 0
+        for: 1h
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.job }} has a warning of kind {{ $labels.kind }}."
+          description: "Run sluice cluster health for the cause and the remedy."
       - alert: SluiceUnderReplicated
         expr: sum by (job) (kafka_server_replicamanager_underreplicatedpartitions) > 0 and on (job) sluice_build_info
         for: 10m

@@ -1,11 +1,10 @@
-package console
+package groups
 
 import (
 	"strings"
 	"testing"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 )
 
 func TestStalledPartition(t *testing.T) {
@@ -20,7 +19,7 @@ func TestStalledPartition(t *testing.T) {
 		samples, idle int
 		want          string
 	}{
-		"one hangs":              {[]partition{moving, hung, moving}, 12, 0, "Blocked. Partition t/1 has stayed at offset 7 for at least 40 s, while others advance. Its consumer, a, may"},
+		"one hangs":              {[]partition{moving, hung, moving}, 12, 0, "Blocked. Partition t/1 has stayed at offset 7 for at least 40s, while others advance. Its consumer, a, may"},
 		"the others lag too":     {[]partition{behind, behind, hung}, 12, 0, "Blocked. Partition t/2 "},
 		"a member hangs":         {[]partition{{"b", 90_000, 0}, hung, {"a", 90_000, 9}}, 12, 0, "Blocked. Partition t/2 "},
 		"too few samples":        {[]partition{moving, {"a", 90_000, 4}}, 4, 0, "Measuring."},
@@ -30,19 +29,17 @@ func TestStalledPartition(t *testing.T) {
 		"no longer subscribed":   {[]partition{behind, {"", 90_000, 50}}, 12, 0, "Slow."},
 		"all have just stopped":  {[]partition{hung, hung}, 12, 7, "Slow."},
 	} {
-		g := &groups.Detail{Name: "g", Members: make([]groups.Member, 2)}
+		g := &Detail{Name: "g", Members: make([]Member, 2)}
 		p := pace{meanConsumed: 5, meanProduced: 10, samples: c.samples, behind: c.samples, idle: c.idle}
 		for i, x := range c.partitions {
 			g.Lag += 500
-			g.Partitions = append(g.Partitions, groups.Lag{
+			g.Partitions = append(g.Partitions, Lag{
 				Topic: "t", Partition: int32(i), Committed: 7, End: 507, Lag: 500, LagMs: &x.lagMs, Member: x.member,
 			})
 			p.stalls = append(p.stalls, activity.Stall{Group: "g", Topic: "t", Partition: int32(i), Offset: 7, Slots: x.stalled})
 		}
-		got := ""
-		if found := lagCause(g, &p); len(found) > 0 {
-			got = found[0].(notice).Title + " " + found[0].(notice).Text
-		}
+		cause := lagCause(g, &p)
+		got := cause.Title() + " " + cause.Text
 		if !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}

@@ -1,11 +1,12 @@
-package console
+package groups
 
 import (
+	"fmt"
 	"slices"
+	"strconv"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 )
 
 const (
@@ -34,16 +35,16 @@ type pace struct {
 
 // paceOf derives one rate from the other and the change of the lag. Coordinators report how fast a group's offsets
 // advance. A share group has no such offset, so its topics' traffic is used.
-func paceOf(g *groups.Detail, report *activity.Report) pace {
+func paceOf(g *Detail, report *activity.Report) pace {
 	lag, share := report.GroupLag(g.Name), g.Type == string(groupadmin.Share)
 	known := report.GroupConsumed(g.Name)
 	if share {
-		known = report.Produced(topicsOf(g))
+		known = report.Produced(g.Topics())
 	}
 	p := pace{consumed: slices.Repeat([]float32{activity.Unknown}, len(lag)), stalls: report.Stalls}
 	p.produced = slices.Clone(p.consumed)
 	for i := 1; i < len(lag); i++ {
-		if !isSample(lag[i]) || !isSample(lag[i-1]) {
+		if lag[i] < 0 || lag[i-1] < 0 {
 			continue
 		}
 		if p.behind++; lag[i] == 0 {
@@ -70,7 +71,8 @@ func paceOf(g *groups.Detail, report *activity.Report) pace {
 	return p
 }
 
-func topicsOf(g *groups.Detail) (names []string) {
+// Topics returns the topics of the group's partitions.
+func (g *Detail) Topics() (names []string) {
 	for _, p := range g.Partitions {
 		names = append(names, p.Topic)
 	}
@@ -78,74 +80,58 @@ func topicsOf(g *groups.Detail) (names []string) {
 }
 
 // lagCause says why a group lags. It returns nothing for a group that keeps up.
-func lagCause(g *groups.Detail, p *pace) []block {
-	if n := evidentCause(g); n.Title != "" {
-		return []block{n}
+func lagCause(g *Detail, p *pace) Cause {
+	if n := evidentCause(g); n.Kind != "" {
+		return n
 	}
-	rates := "It consumes " + recordRate(p.meanConsumed) + " while " + recordRate(p.meanProduced) + " are produced."
+	rates := "It consumes " + Rate(p.meanConsumed) + " while " + Rate(p.meanProduced) + " are produced."
 	stalled, slots := stalledPartitions(g, p)
 	switch lag := float64(g.Lag); {
 	case g.Lag == 0:
 	case len(g.Members) == 0 && p.meanConsumed == 0:
-		return []block{notice{warn, "Stopped.", "The group has no members, and its offsets do not advance. Start a consumer."}}
+		return Cause{"stopped", "The group has no members, and its offsets do not advance. Start a consumer."}
 	case slots > stoppedSlots:
-		return []block{stallNotice(stalled, slots)}
+		return stallCause(stalled, slots)
 	case p.samples < minPaceSlots || p.meanConsumed == 0 && p.samples < stoppedSlots || len(stalled) > 0:
-		return []block{notice{info, "Measuring.", "The rates that explain the lag take up to 40 seconds to sample."}}
+		return Cause{"measuring", "The rates that explain the lag take up to 40 seconds to sample."}
 	case p.meanConsumed == 0 && (p.behind < stoppedSlots || !slices.ContainsFunc(g.Partitions, isOverdue)):
 	case p.meanConsumed == 0:
-		return []block{notice{warn, "Stopped.", "The group has members, but its offsets do not advance. A consumer may hang, or retry one record."}}
+		return Cause{"stopped", "The group has members, but its offsets do not advance. A consumer may hang, or retry one record."}
 	case lag <= usualLagSeconds*p.meanProduced:
 	case p.meanConsumed <= p.meanProduced:
-		return []block{notice{warn, "Slow.", rates + " Speed up the consumers, or add more, up to one per partition."}}
+		return Cause{"slow", rates + " Speed up the consumers, or add more, up to one per partition."}
 	default:
-		left := duration(int64(min(1000*lag/(p.meanConsumed-p.meanProduced), 1e15)))
-		return []block{notice{info, "Catching up.", rates + " At these rates it needs " + left + "."}}
+		left := seconds(min(lag/(p.meanConsumed-p.meanProduced), 1e9))
+		return Cause{"catching_up", rates + " At these rates it needs " + left + "."}
 	}
-	return nil
+	return Cause{}
 }
 
 // isOverdue reports whether a consumer that keeps up would have committed a partition's first unread record. The time lag
 // is zero if only transaction markers are unread, but also if the producer's clock is ahead.
-func isOverdue(l groups.Lag) bool {
+func isOverdue(l Lag) bool {
 	return l.Lag > 0 && (l.LagMs == nil || *l.LagMs > 1000*usualLagSeconds || *l.LagMs == 0 && l.Lag > maxMarkers)
 }
 
-// evidentCause returns a cause that needs no rates, or the zero notice.
-func evidentCause(g *groups.Detail) notice {
+// evidentCause returns a cause that needs no rates, or the zero Cause.
+func evidentCause(g *Detail) Cause {
 	for _, l := range g.Partitions {
-		where := l.Topic + "/" + digits(l.Partition)
+		where := fmt.Sprintf("%s/%d", l.Topic, l.Partition)
 		switch b := l.BlockedBy; {
 		case l.End < 0:
-			return notice{bad, "Blocked.", "Partition " + where + " is unavailable. The overview shows the health of the cluster."}
+			return Cause{"blocked", "Partition " + where + " is unavailable. The health of the cluster shows why."}
 		case b != nil && b.Reached && (l.LagMs == nil || *l.LagMs > 1000*usualLagSeconds):
-			return notice{warn, "Blocked.", "The open transaction " + b.TransactionalID + " stops read_committed consumers of " + where +
-				" at offset " + digits(b.Offset) + "."}
+			return Cause{"blocked", "The open transaction " + b.TransactionalID + " stops read_committed consumers of " + where +
+				" at offset " + strconv.FormatInt(b.Offset, 10) + "."}
 		}
 	}
 	switch {
 	case g.Lag == 0:
-	case slices.ContainsFunc(g.Problems, func(p groups.Problem) bool { return p.Stops(g.Name) }):
-		return notice{bad, "Blocked.", "The queue cannot deliver or finish some records, for the reason below."}
+	case slices.ContainsFunc(g.Problems, func(p Problem) bool { return p.Stops(g.Name) }):
+		return Cause{"blocked", "The queue cannot deliver or finish some records; its problems give the reason."}
 	case slices.Contains([]string{"PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"}, g.State):
-		return notice{warn, "Rebalancing.", "Members are waiting for their partitions. If this recurs, look for a consumer that restarts " +
+		return Cause{"rebalancing", "Members are waiting for their partitions. If this recurs, look for a consumer that restarts " +
 			"or exceeds max.poll.interval.ms."}
 	}
-	return notice{}
-}
-
-func paceStats(r *request, g *groups.Detail, p *pace, report *activity.Report) stats {
-	consumed, produced := stat{Label: "Consumed", Value: absent}, stat{Label: "Produced", Value: absent}
-	if p.samples > 0 {
-		note := "over " + duration(int64(p.samples)*activity.Interval.Milliseconds())
-		consumed.Value, consumed.Note, produced.Value, produced.Note = recordRate(p.meanConsumed), note, recordRate(p.meanProduced), note
-	}
-	if g.Type == string(groupadmin.Share) {
-		return stats{consumed, produced}
-	}
-	last := stat{Label: "Last commit", Value: absent}
-	if ms := report.LastCommit(g.Name); ms > 0 {
-		last.Value, last.Note = duration(r.now.UnixMilli()-ms)+" ago", timestamp(ms)
-	}
-	return stats{consumed, produced, last}
+	return Cause{}
 }

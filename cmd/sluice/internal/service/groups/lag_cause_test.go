@@ -1,10 +1,9 @@
-package console
+package groups
 
 import (
 	"testing"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/activity"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 )
 
 func TestLagCause(t *testing.T) {
@@ -14,7 +13,7 @@ func TestLagCause(t *testing.T) {
 		consumed, produced float32
 		lag                int64
 		lagMs              *int64
-		blocker            *groups.Blocker
+		blocker            *Blocker
 	}{
 		{want: "Stopped.", lag: 5},
 		{want: "Stopped.", members: 1, slots: 20, produced: 10, lag: 5000},
@@ -25,17 +24,17 @@ func TestLagCause(t *testing.T) {
 		{want: "Catching up.", members: 1, slots: 20, consumed: 30, produced: 10, lag: 5000},
 		{want: "", members: 1, slots: 20, consumed: 10, produced: 10, lag: 50},
 		{want: "", members: 1, slots: 20, lag: 1, lagMs: new(int64(0))},
-		{want: "", members: 1, slots: 20, consumed: 10, produced: 10, lag: 5, lagMs: new(int64(40)), blocker: &groups.Blocker{Offset: 7, Reached: true}},
+		{want: "", members: 1, slots: 20, consumed: 10, produced: 10, lag: 5, lagMs: new(int64(40)), blocker: &Blocker{Offset: 7, Reached: true}},
 		{want: "", members: 1, slots: 20, produced: 10, lag: 5000, lagMs: new(int64(2000))},
 		{want: "Stopped.", members: 1, slots: 20, lag: 5000, lagMs: new(int64(0))},
 		{want: "", state: "PreparingRebalance"},
 		{want: "Rebalancing.", state: "Reconciling", members: 2, lag: 5},
-		{want: "Blocked.", members: 1, lag: 5, blocker: &groups.Blocker{Offset: 7, Reached: true}},
-		{want: "Stopped.", lag: 5, blocker: &groups.Blocker{Offset: 9}},
+		{want: "Blocked.", members: 1, lag: 5, blocker: &Blocker{Offset: 7, Reached: true}},
+		{want: "Stopped.", lag: 5, blocker: &Blocker{Offset: 9}},
 	} {
-		g := &groups.Detail{
-			Name: "g", State: c.state, Type: c.kind, Members: make([]groups.Member, c.members), Lag: c.lag,
-			Partitions: []groups.Lag{{Topic: "t", Committed: 7, End: 7 + c.lag, Lag: c.lag, LagMs: c.lagMs, BlockedBy: c.blocker}},
+		g := &Detail{
+			Name: "g", State: c.state, Type: c.kind, Members: make([]Member, c.members), Lag: c.lag,
+			Partitions: []Lag{{Topic: "t", Committed: 7, End: 7 + c.lag, Lag: c.lag, LagMs: c.lagMs, BlockedBy: c.blocker}},
 		}
 		series := func(k activity.Key, value func(slotsAgo float32) float32) activity.Series {
 			s := activity.Series{Key: k}
@@ -51,10 +50,7 @@ func TestLagCause(t *testing.T) {
 			series(activity.Key{Metric: activity.Consumed, Topic: "t", Group: "g"}, func(float32) float32 { return c.consumed }),
 			series(activity.Key{Metric: activity.RecordsIn, Topic: "t"}, func(float32) float32 { return c.produced }),
 		}})
-		got := ""
-		if found := lagCause(g, &p); len(found) > 0 {
-			got = found[0].(notice).Title
-		}
+		got := lagCause(g, &p).Title()
 		if got != c.want || p.meanConsumed != float64(c.consumed) || p.meanProduced != float64(c.produced) {
 			t.Errorf("%+v: %q with %v consumed and %v produced", c, got, p.meanConsumed, p.meanProduced)
 		}

@@ -3,6 +3,8 @@ package activity
 import (
 	"slices"
 	"time"
+
+	"github.com/sluicelog/sluice/controller/acl"
 )
 
 // Method is the peer call that returns a Report for a Query.
@@ -26,6 +28,9 @@ type Slot int64
 
 // SlotAt returns the slot that contains a time.
 func SlotAt(t time.Time) Slot { return Slot(t.UnixMilli() / Interval.Milliseconds()) }
+
+// LastSlot returns the last slot that every broker has had time to sample.
+func LastSlot(now time.Time) Slot { return SlotAt(now.Add(-time.Second)) }
 
 // Time returns the start of the slot.
 func (s Slot) Time() time.Time { return time.UnixMilli(int64(s) * Interval.Milliseconds()) }
@@ -145,6 +150,29 @@ func (r *Report) Add(other Report) {
 	r.Stalls = append(r.Stalls, other.Stalls...)
 	r.Missing = append(r.Missing, other.Missing...)
 	r.Truncated = r.Truncated || other.Truncated
+}
+
+// Restrict removes the series, queues, commits and stalls of what a user may not describe.
+func (r *Report) Restrict(mayDescribe func(acl.Resource) bool) {
+	cluster := mayDescribe(acl.Cluster())
+	r.Series = slices.DeleteFunc(r.Series, func(s Series) bool {
+		return s.Topic != "" && !mayDescribe(acl.Topic(s.Topic)) || (s.Metric == Lag || s.Metric == Consumed) &&
+			!mayDescribe(acl.Group(s.Group))
+	})
+	for _, s := range r.Series {
+		for i := 0; s.Topic == "" && !cluster && i < len(s.Values); i++ {
+			s.Values[i] = min(s.Values[i], 0) // The totals still tell which slots were sampled.
+		}
+	}
+	r.Queues = slices.DeleteFunc(r.Queues, func(p QueuePartition) bool {
+		return !mayDescribe(acl.Topic(p.Topic)) || !mayDescribe(acl.Group(p.Group))
+	})
+	r.Commits = slices.DeleteFunc(r.Commits, func(c Commit) bool {
+		return !mayDescribe(acl.Topic(c.Topic)) || !mayDescribe(acl.Group(c.Group))
+	})
+	r.Stalls = slices.DeleteFunc(r.Stalls, func(s Stall) bool {
+		return !mayDescribe(acl.Topic(s.Topic)) || !mayDescribe(acl.Group(s.Group))
+	})
 }
 
 // Rate returns a metric of a topic, or of all topics for "". A topic without a series had no traffic.

@@ -1,0 +1,75 @@
+package api
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
+	samples "github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// Health is what a broker reports about itself in the tags of DescribeCluster. Both methods can wait for other brokers.
+type Health interface {
+	// Problems returns this broker's problems, and optionally those of the dedicated controllers. It omits stuck queues,
+	// whose details depend on the client's permissions.
+	Problems(ctx context.Context, withControllers bool) []host.Problem
+	// Activity adds up the samples of all brokers.
+	Activity(ctx context.Context, q samples.Query) samples.Report
+}
+
+// maxProgressQuery is the size in bytes of a query for a group and a few thousand topics.
+const maxProgressQuery = 256 << 10
+
+func asksForHealth(req *kmsg.DescribeClusterRequest) bool {
+	return ext.Problems.Has(&req.UnknownTags) || ext.Progress.Has(&req.UnknownTags)
+}
+
+// tagHealth adds the problems and a group's progress to a DescribeCluster response, if the request asks for them.
+func (b *Broker) tagHealth(r *Request, request, response *kmsg.Tags) {
+	ctx, may := connContext{context.Background(), r.Conn}, func(resource acl.Resource) bool { return r.permits(acl.Describe, resource) }
+	if ext.Problems.Has(request) {
+		all := b.Health.Problems(ctx, may(acl.Cluster()))
+		for _, s := range b.Shares.Stuck() {
+			all = append(all, r.redactStuck(s).Problem())
+		}
+		ext.Problems.Put(response, ext.ProblemList{Problems: host.Shorten(visibleProblems(all, may)), Partial: !may(acl.Cluster())})
+	}
+	if ext.Progress.Size(request) > maxProgressQuery {
+		return
+	}
+	if q, err := ext.Progress.Query(request); err == nil && may(acl.Group(q.Group)) {
+		report := b.Health.Activity(ctx, samples.Query{
+			Until: samples.LastSlot(b.Clock.Now()), Slots: samples.Slots, Groups: []string{q.Group}, Topics: q.Topics, Progress: true,
+		})
+		report.Restrict(may)
+		ext.Progress.Put(response, report)
+	}
+}
+
+// visibleProblems applies the rules of host.Problem. A client that may describe the cluster learns the kinds of the others.
+func visibleProblems(all []host.Problem, may func(acl.Resource) bool) (visible []host.Problem) {
+	cluster := may(acl.Cluster())
+	for _, p := range host.Merge(all) {
+		named := len(p.Topics)
+		p.Topics = slices.DeleteFunc(p.Topics, func(name string) bool { return !may(acl.Topic(host.TopicOf(name))) })
+		hidden := named > 0 && len(p.Topics) == 0 || p.Group != "" && !may(acl.Group(p.Group))
+		if !hidden && (cluster || named > 0 || p.Group != "" || p.Kind == host.RestoreRunning) {
+			visible = append(visible, p)
+		}
+		if cluster && (hidden || len(p.Topics) < named) {
+			visible = append(visible, host.Problem{
+				Kind: p.Kind, Severity: p.Severity, Text: "a topic or group that you may not describe has a problem of kind " + p.Kind,
+				Remedy: "run sluice cluster health as a user who may describe all topics and groups",
+			})
+		}
+	}
+	return host.Merge(visible)
+}
+
+// Hears reports whether this broker receives the heartbeats of a node.
+func (b *Broker) Hears(n kafkaproto.NodeID) bool { return b.hears(n) }

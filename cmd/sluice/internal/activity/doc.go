@@ -1,9 +1,0 @@
-// Package activity holds the live data of the console that the Kafka protocol does not expose: recent throughput and
-// lag, the state of queues, and client connections.
-//
-// Each broker keeps its own History in memory. The broker that renders a page sends a Query to the others (Method, as
-// JSON) and adds up their reports. Samples are aligned to wall-clock slots, so brokers need no coordination. Nothing
-// here checks permissions; the console filters a Report before it shows it.
-//
-// This package starts no goroutine.
-package activity

@@ -1,0 +1,104 @@
+package ext
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/controller/share"
+)
+
+// Tags of DescribeCluster that show what the client may describe.
+const (
+	// Problems lists the problems of the broker and of the dedicated controllers.
+	Problems Tag[Empty, ProblemList] = 0x51FA
+	// Progress has the samples of all brokers for one group.
+	Progress Tag[ProgressQuery, activity.Report] = 0x51FB
+)
+
+// ProblemList omits the problems of replication, which a client derives from the metadata of all brokers.
+type ProblemList struct {
+	Problems []host.Problem `json:"problems"`
+	// Partial is true if the client lacks Describe on the cluster.
+	Partial bool `json:"partial,omitempty"`
+}
+
+// ProgressQuery names a group, and the topics whose traffic is wanted.
+type ProgressQuery struct {
+	Group  string   `json:"group"`
+	Topics []string `json:"topics,omitempty"`
+}
+
+// NoBackup is the kind of the warning that names the topics without a backup.
+const NoBackup = "no_backup"
+
+// Unconfirmed describes a cluster whose settings a recovery may have changed.
+var Unconfirmed = host.Problem{
+	Kind: "settings_unconfirmed", Severity: host.Error,
+	Text: "retention and compaction are suspended, disks fill up, and queues with a share.filter deliver nothing: " +
+		"a recovery may have undone changes to settings",
+	Remedy: `check the settings of topics, groups and brokers, repeat lost changes, then run "sluice cluster confirm-settings"`,
+}
+
+// StuckOf converts the report of a share partition.
+func StuckOf(s share.Stuck) Stuck { return Stuck{s.Group, s.Topic, s.Partition, s.Cause, s.Detail} }
+
+// Problem describes a stuck share partition.
+func (s Stuck) Problem() host.Problem {
+	p := host.Problem{Kind: string(s.Cause), Severity: host.Error, Group: s.Group, Topics: []string{fmt.Sprintf("%s/%d", s.Topic, s.Partition)}}
+	switch s.Cause {
+	case share.DeadLettersFail:
+		p.Text = fmt.Sprintf("group %q cannot write its dead letters (%s), so records stay unfinished", s.Group,
+			cmp.Or(s.Detail, "the cause needs the DescribeConfigs permission on the group and its dead-letter topic"))
+		p.Remedy = fmt.Sprintf("correct the dead-letter topic or the errors.deadletterqueue settings of group %q; the broker retries", s.Group)
+		if strings.Contains(s.Detail, "nearly full") {
+			p.Remedy = fmt.Sprintf("the dead letters of group %q have used their part of the disk reserve: delete other records or "+
+				"enlarge the disk; the broker retries", s.Group)
+		}
+	case share.Saturated:
+		p.Text = fmt.Sprintf("group %q is saturated, because too many records wait, and receives no later records", s.Group)
+		p.Remedy = fmt.Sprintf("finish the waiting records of group %q, or raise the memory limit of the brokers", s.Group)
+	case share.Unreadable:
+		p.Text = fmt.Sprintf("group %q receives no later records (%s)", s.Group, s.Detail)
+		p.Remedy = fmt.Sprintf("check the log of the leader; to skip an undecodable batch, seek group %q past it", s.Group)
+	default:
+		p.Text = fmt.Sprintf("group %q receives no records (%s)", s.Group, cmp.Or(s.Detail, p.Kind))
+		p.Remedy = fmt.Sprintf("fix the other problems that sluice cluster health lists; if there is none, restart the leader of the "+
+			"partitions of group %q", s.Group)
+	}
+	return p
+}
+
+// JobProblems describes the jobs that are stopped or have no author.
+func JobProblems(jobs []authz.Job) (all []host.Problem) {
+	var unchecked []string
+	for _, j := range jobs {
+		if j.Stopped != "" {
+			all = append(all, host.Problem{Kind: "author_denied", Severity: host.Error, Text: j.State(), Remedy: authz.Remedy})
+		} else if j.Author == "" {
+			unchecked = append(unchecked, j.String())
+		}
+	}
+	if len(unchecked) > 0 {
+		all = append(all, host.Problem{
+			Kind: "no_author", Severity: host.Warning, Remedy: "record one with sluice acl take-over --no-author",
+			Text: fmt.Sprintf("no author is recorded for %s, so no revocation stops that work", wording.SomeOf(unchecked)),
+		})
+	}
+	return all
+}
+
+// ApplyProblems describes the declared resources that a broker has failed to apply, given one per line.
+func ApplyProblems(failures string) (all []host.Problem) {
+	for line := range strings.Lines(failures) {
+		all = append(all, host.Problem{
+			Kind: "not_applied", Severity: host.Warning, Text: "a declared resource is not applied: " + strings.TrimSpace(line),
+			Remedy: "correct the declaration, or run sluice apply with it; the broker retries",
+		})
+	}
+	return all
+}

@@ -1,0 +1,134 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+)
+
+// reported holds the problems that brokers have reported, by broker.
+type reported map[int32][]host.Problem
+
+// addReported adds the problems of the brokers that have just responded to a probe. It uses only them as seeds, because
+// others may hang.
+func (r *HealthReport) addReported(ctx context.Context, c *service.Client, v *View) {
+	up := v.brokerIDs(func(b *Broker) bool { return b.State == Up })
+	var seeds []string
+	for _, id := range up {
+		seeds = append(seeds, v.Broker(id).Address)
+	}
+	if len(up) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*probeTimeout)
+	defer cancel()
+	direct, err := c.With(kgo.SeedBrokers(seeds...))
+	if err != nil {
+		r.add(reported{-1: {unchecked(err)}})
+		return
+	}
+	defer direct.Close()
+	lists, errs := make([]ext.ProblemList, len(up)), make([]error, len(up))
+	var requests sync.WaitGroup
+	for i, seed := range direct.SeedBrokers() {
+		requests.Go(func() { lists[i], errs[i] = service.Problems(ctx, seed) })
+	}
+	requests.Wait()
+	all := make(reported)
+	var older []int32
+	for i, id := range up {
+		if all[id] = lists[i].Problems; errors.Is(errs[i], ext.ErrAbsent) {
+			older = append(older, id)
+		} else if errs[i] != nil {
+			all[id] = []host.Problem{unchecked(fmt.Errorf("broker %d: %w", id, errs[i]))}
+		}
+	}
+	if slices.ContainsFunc(lists, func(l ext.ProblemList) bool { return l.Partial }) {
+		r.Notes = append(r.Notes, "certificates, mirrors, object storage and the authors of views and queues are not checked without the "+
+			"Describe permission on the cluster")
+	}
+	if len(older) > 0 {
+		r.Notes = append(r.Notes, all.askOlder(ctx, direct, v, older)...)
+	}
+	r.add(all)
+}
+
+func unchecked(err error) host.Problem {
+	return host.Problem{
+		Kind: "problems_unknown", Severity: host.Error, Text: fmt.Sprintf("cannot check for further problems: %v", err),
+		Remedy: "repeat the command; if the broker still does not respond, check its log",
+	}
+}
+
+// add skips the kinds that the report has already, from the view of all brokers.
+func (r *HealthReport) add(byBroker reported) {
+	var all []host.Problem
+	for _, problems := range byBroker {
+		all = append(all, problems...)
+	}
+	all = slices.DeleteFunc(all, func(p host.Problem) bool {
+		return slices.ContainsFunc(r.Degraded, func(s Symptom) bool { return s.Kind == p.Kind && s.Group == p.Group })
+	})
+	for _, p := range host.Shorten(host.Merge(all)) {
+		s := Symptom{Kind: p.Kind, Text: p.String(), Remedy: p.Remedy, Group: p.Group, Brokers: byBroker.sources(p), Partitions: []string{}}
+		for _, name := range p.Topics {
+			if topic := host.TopicOf(name); topic == name {
+				s.Topics = append(s.Topics, name)
+			} else {
+				s.Partitions = append(s.Partitions, name)
+			}
+		}
+		if strings.HasPrefix(p.Kind, "remote_") {
+			s.Text = fmt.Sprintf("object storage on broker %s: %s", joinIDs(s.Brokers), s.Text)
+		}
+		if p.Severity == host.Warning {
+			s.Text += "; " + p.Remedy
+			r.Warnings = append(r.Warnings, s)
+			continue
+		}
+		if r.Healthy, r.Degraded = false, append(r.Degraded, s); !slices.Contains(r.Todo, p.Remedy) {
+			r.Todo = append(r.Todo, p.Remedy)
+		}
+	}
+}
+
+// sources returns the brokers that have reported a problem that is not a group's.
+func (r reported) sources(p host.Problem) []int32 {
+	ids := []int32{}
+	for id, problems := range r {
+		if id >= 0 && p.Group == "" && slices.ContainsFunc(problems, func(o host.Problem) bool { return o.Compare(p) == 0 }) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// RestartObstacle returns a reason why a rolling restart must not continue yet, or "". Mirrors, queues and other features
+// are no reason, because they could block the restart that fixes them.
+func (v *View) RestartObstacle(ctx context.Context) string {
+	if r := v.Health(); !r.Healthy {
+		return r.Degraded[0].Text
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*probeTimeout)
+	defer cancel()
+	list, err := service.Problems(ctx, v.Source)
+	if err != nil && v.Sluice && !errors.Is(err, ext.ErrAbsent) {
+		return unchecked(err).Text
+	}
+	for _, p := range list.Problems {
+		if p.Kind == host.RestoreRunning || p.PreventsRejoin() {
+			return p.String()
+		}
+	}
+	return ""
+}

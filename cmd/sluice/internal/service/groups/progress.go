@@ -1,0 +1,83 @@
+package groups
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
+)
+
+// Progress says how fast a group advances, and why it lags.
+type Progress struct {
+	Cause
+	// Consumed and Produced are the mean offsets per second of the last SampledMs.
+	Consumed     float64 `json:"consumed_per_second"`
+	Produced     float64 `json:"produced_per_second"`
+	SampledMs    int64   `json:"sampled_ms"`
+	LastCommitMs int64   `json:"last_commit_ms,omitempty"`
+	// The series have a rate for each slot of the report.
+	ConsumedSeries []float32 `json:"-"`
+	ProducedSeries []float32 `json:"-"`
+}
+
+// Cause is the reason for a group's lag. It is zero for a group that keeps up.
+type Cause struct {
+	// Kind is stopped, blocked, rebalancing, slow, catching_up or measuring.
+	Kind string `json:"cause,omitempty"`
+	Text string `json:"explanation,omitempty"`
+}
+
+// Title returns the kind as a sentence, or "".
+func (c Cause) Title() string {
+	if c.Kind == "" {
+		return ""
+	}
+	return strings.ToUpper(c.Kind[:1]) + strings.ReplaceAll(c.Kind[1:], "_", " ") + "."
+}
+
+// ProgressOf diagnoses a group from the brokers' samples.
+func ProgressOf(g *Detail, report *activity.Report) *Progress {
+	p := paceOf(g, report)
+	return &Progress{
+		Cause: lagCause(g, &p), Consumed: p.meanConsumed, Produced: p.meanProduced, SampledMs: int64(p.samples) * activity.Interval.Milliseconds(),
+		LastCommitMs: report.LastCommit(g.Name), ConsumedSeries: p.consumed, ProducedSeries: p.produced,
+	}
+}
+
+// Diagnose is Describe with Detail.Progress. Apache Kafka and earlier releases report none.
+func Diagnose(ctx context.Context, c *service.Client, names []string, now time.Time) ([]Detail, error) {
+	details, err := Describe(ctx, c, names, now)
+	ctx, cancel := service.Optional(ctx)
+	defer cancel()
+	for i := range details {
+		g, req := &details[i], kmsg.NewPtrDescribeClusterRequest()
+		q := ext.ProgressQuery{Group: g.Name}
+		if g.Type == string(groupadmin.Share) {
+			q.Topics = g.Topics()
+		}
+		ext.Progress.PutQuery(&req.UnknownTags, q)
+		if resp, err := req.RequestWith(ctx, c.Broker(int(g.Coordinator))); err == nil {
+			if report, err := ext.Progress.Get(&resp.UnknownTags); err == nil {
+				g.Progress = ProgressOf(g, &report)
+			}
+		}
+	}
+	return details, err
+}
+
+// Rate formats offsets per second.
+func Rate(perSecond float64) string {
+	if perSecond < 10 {
+		return fmt.Sprintf("%.2g/s", perSecond)
+	}
+	return fmt.Sprintf("%.0f/s", perSecond)
+}
+
+func seconds(n float64) string { return (time.Duration(n) * time.Second).String() }

@@ -1,0 +1,69 @@
+package node
+
+import (
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/keystore"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/kafkaproto"
+)
+
+// reloadFailed is the kind of problem with which a node would not start again.
+const reloadFailed = "certificate_reload_failed"
+
+// problems reports the certificates with which new connections fail, or will soon. Open connections outlive them.
+func (k *keyring) problems(node kafkaproto.NodeID) (all []host.Problem) {
+	for _, l := range k.all() {
+		where := fmt.Sprintf("listener %s on node %d", l.name, node)
+		if l.Failed() {
+			all = append(all, host.Problem{
+				Kind: reloadFailed, Severity: host.Error, Text: "the certificate files of " + where + " cannot be loaded, so the node would not start again",
+				Remedy: fmt.Sprintf("fix the files that the log of node %d names; the node reloads them", node),
+			})
+		}
+		store, expiry := "keystore", l.status().KeystoreExpiry
+		if trusted := trustExpiry(l.Material()); !trusted.IsZero() && trusted.Before(expiry) {
+			store, expiry = "truststore", trusted
+		}
+		date := expiry.UTC().Format(time.RFC3339)
+		p := host.Problem{
+			Kind: "certificate_expired", Severity: host.Error,
+			Text:   fmt.Sprintf("a certificate in the %s of %s expired at %s, so new connections fail", store, where, date),
+			Remedy: fmt.Sprintf("renew the %s of %s; the node reloads it without a restart", store, where),
+		}
+		switch left := time.Until(expiry); {
+		case expiry.IsZero() || left >= expiryWarning:
+			continue
+		case left > 0:
+			p.Kind, p.Severity = "certificate_expiring", host.Warning
+			p.Text = fmt.Sprintf("a certificate in the %s of %s expires at %s", store, where, date)
+		case l.name == peerKeys:
+			p.Kind, p.Remedy = "peer_certificate_expired", "restart no node, because it could not rejoin; "+p.Remedy
+		}
+		all = append(all, p)
+	}
+	return all
+}
+
+// trustExpiry returns the time at which the last trusted CA expires that has signed the node's own certificate, or that of
+// any CA if none has. A truststore may keep a CA that was replaced.
+func trustExpiry(m *keystore.Material) time.Time {
+	issuers := slices.DeleteFunc(slices.Clone(m.Trusted), func(ca *x509.Certificate) bool {
+		return len(m.Pairs) == 0 || !slices.ContainsFunc(keystore.Chain(m.Pairs[0]), func(c *x509.Certificate) bool {
+			return slices.Equal(c.RawIssuer, ca.RawSubject) && c.CheckSignatureFrom(ca) == nil
+		})
+	})
+	if len(issuers) == 0 {
+		issuers = m.Trusted
+	}
+	var last time.Time
+	for _, ca := range issuers {
+		if ca.NotAfter.After(last) {
+			last = ca.NotAfter
+		}
+	}
+	return last
+}

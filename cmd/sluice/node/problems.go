@@ -1,0 +1,128 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
+)
+
+// problems returns what this node reports to sluice cluster health, except stuck queues. It waits for no other node.
+func (n *Node) problems() []host.Problem {
+	watch := n.progress.Load()
+	if watch == nil {
+		return nil
+	}
+	all := slices.Concat(n.parts.Problems(), n.connectionProblems(), n.diskProblems(), n.metadataProblems(), watch.problems(),
+		n.broker.FailingRequests(), ext.ApplyProblems(n.declared.unapplied()))
+	for _, err := range []error{n.groups.Unreadable(), n.broker.Shares.Unreadable(), n.broker.Txns.Unreadable()} {
+		if err != nil {
+			all = append(all, host.Problem{
+				Kind: "coordinator_unreadable", Severity: host.Error, Text: "a coordinator cannot load, so its clients wait: " + err.Error(),
+				Remedy: `see "Unreadable coordinator records" in docs/transactions.md`,
+			})
+		}
+	}
+	return all
+}
+
+// connectionProblems returns the problems of TLS and of the connections between nodes. It works as soon as peers are served.
+func (n *Node) connectionProblems() []host.Problem {
+	return n.keys.problems(n.controller.NodeID())
+}
+
+// allProblems is the list of /readyz and /metrics. A readiness probe gets a recent one, so that no lock can delay it.
+func (n *Node) allProblems(current bool) []host.Problem {
+	switch watch := n.progress.Load(); {
+	case watch == nil || n.phase.Load() != nil:
+		return nil
+	case !current:
+		return watch.recent()
+	}
+	return host.Merge(slices.Concat(n.problems(), n.queueProblems(), n.replicationProblems()))
+}
+
+func (n *Node) queueProblems() (all []host.Problem) {
+	for _, s := range n.broker.Shares.Stuck() {
+		all = append(all, ext.StuckOf(s).Problem())
+	}
+	return all
+}
+
+func (n *Node) diskProblems() (all []host.Problem) {
+	id := n.controller.NodeID()
+	if n.store.LowOnSpace() {
+		all = append(all, host.Problem{
+			Kind: "disk_full", Severity: host.Error,
+			Text:   fmt.Sprintf("the disk of node %d is nearly full: records are rejected while less than sluice.disk.reserve.bytes is free", id),
+			Remedy: fmt.Sprintf("free disk space on node %d, for example by deleting topics or lowering retention.bytes", id),
+		})
+	}
+	if n.store.Stalled() != "" { // Its text can name a topic.
+		all = append(all, host.Problem{
+			Kind: "disk_stalled", Severity: host.Error, Text: fmt.Sprintf("the disk of node %d is stalled, and writes are blocked", id),
+			Remedy: fmt.Sprintf("check the device of node %d; writes resume when it responds", id),
+		})
+	}
+	return all
+}
+
+// metadataProblems returns the problems that every broker finds in the metadata.
+func (n *Node) metadataProblems() (all []host.Problem) {
+	if n.o.Static.IsDedicatedController() {
+		return nil
+	}
+	img := n.controller.Image()
+	if n.broker.Authorizer != nil {
+		all = ext.JobProblems(n.broker.Authorizer.Survey(img, authz.JobQuery{MetadataOnly: true}, nil).Jobs())
+	}
+	if img.Restoring() {
+		return append(all, host.Problem{
+			Kind: host.RestoreRunning, Severity: host.Error, Text: "a restore from object storage is running, so topics and groups can be missing",
+			Remedy: `wait for it; "sluice cluster restore" shows its progress and what blocks it`,
+		})
+	}
+	if img.SettingsUnconfirmed() {
+		all = append(all, ext.Unconfirmed)
+	}
+	if topics := withoutBackup(img); n.bucket.store != nil && len(topics) > 0 {
+		all = append(all, host.Problem{
+			Kind: ext.NoBackup, Severity: host.Warning, Text: "a restore would lose the records of topics without a backup", Topics: topics,
+			Remedy: fmt.Sprintf(`run "sluice topic alter TOPIC -c %s=true"`, config.RemoteEnableKey),
+		})
+	}
+	return all
+}
+
+func withoutBackup(img *meta.Image) (topics []string) {
+	for t := range img.Topics() {
+		if !t.Internal && !t.IsView() && t.Name != meta.SchemasTopic && t.Config[config.RemoteEnableKey] != "true" {
+			topics = append(topics, t.Name)
+		}
+	}
+	return topics
+}
+
+// health implements api.Health.
+type health struct{ n *Node }
+
+// Problems leaves out a controller that does not respond. The client sees that it is down.
+func (h health) Problems(ctx context.Context, withControllers bool) []host.Problem {
+	all := h.n.problems()
+	if withControllers {
+		for _, s := range h.n.askNodes(ctx, -1, func(o *meta.Node) bool { return !o.IsBroker() }) {
+			all = append(all, s.Value.Problems...)
+		}
+	}
+	return all
+}
+
+func (h health) Activity(ctx context.Context, q activity.Query) activity.Report {
+	return h.n.admin.ClusterActivity(ctx, q)
+}
