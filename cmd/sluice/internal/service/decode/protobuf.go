@@ -40,15 +40,22 @@ func (c protobufCodec) toJSON(payload []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	message, types := dynamicpb.NewMessage(descriptor), linker.ResolverFromFile(c.file)
-	if err := (proto.UnmarshalOptions{Resolver: types, RecursionLimit: maxDepth}).Unmarshal(payload, message); err != nil {
-		return nil, err
-	}
-	text, err := protojson.MarshalOptions{Resolver: types, UseProtoNames: true}.Marshal(message)
+	text, err := c.print(descriptor, payload)
 	if err != nil {
 		return nil, err
 	}
 	var compact bytes.Buffer // protojson varies its white space between builds.
 	err = json.Compact(&compact, text)
 	return compact.Bytes(), err
+}
+
+func (c protobufCodec) print(descriptor protoreflect.MessageDescriptor, payload []byte) ([]byte, error) {
+	message, types := dynamicpb.NewMessage(descriptor), linker.ResolverFromFile(c.file)
+	if m := (protobufMeter{types: types, limit: maxDecodedBytes}); m.message(descriptor, payload, 1) == nil && m.unknown {
+		return c.schema.PrintUnknown(descriptor.FullName(), payload)
+	}
+	if err := (proto.UnmarshalOptions{Resolver: types, RecursionLimit: maxDepth}).Unmarshal(payload, message); err != nil {
+		return nil, err
+	}
+	return protojson.MarshalOptions{Resolver: types, UseProtoNames: true}.Marshal(message)
 }

@@ -20,12 +20,13 @@ const (
 var errSplitAny = errors.New("the value repeats a message field and has an Any without a value, so its size is unknown")
 
 // protobufMeter measures the depth and decoded size of a payload on its wire bytes. It follows Any fields, which
-// protojson decodes with limits of its own. It also rejects unknown fields, which JSON would omit.
+// protojson decodes with limits of its own. It also finds unknown fields, which protojson would omit.
 type protobufMeter struct {
 	types       linker.Resolver
 	size, limit int
 	// A decoder merges the occurrences of a message field, so a later type URL can apply to an earlier Any's value.
 	merges, bareTypeURL bool
+	unknown             bool
 }
 
 func (c protobufCodec) measure(payload []byte, limit int) (int, error) {
@@ -63,6 +64,10 @@ func (m *protobufMeter) message(d protoreflect.MessageDescriptor, b []byte, dept
 		value := b[tag:n]
 		b = b[n:]
 		field := m.field(d, number)
+		if field == nil && showsUnknown(d, number) {
+			m.unknown, m.size = true, m.size+n
+			continue
+		}
 		if field == nil || wire != wireTypeOf(field.Kind()) && (wire != protowire.BytesType || !field.IsList() || field.Message() != nil) {
 			return fmt.Errorf("the value has fields that %s does not define", d.FullName())
 		}
@@ -90,6 +95,11 @@ func (m *protobufMeter) message(d protoreflect.MessageDescriptor, b []byte, dept
 	return m.inside(anyFields[1], anyFields[2], depth)
 }
 
+// showsUnknown reports whether Schema.PrintUnknown has a place for an unknown field.
+func showsUnknown(d protoreflect.MessageDescriptor, number protowire.Number) bool {
+	return !d.IsMapEntry() && d.ParentFile().Package() != "google.protobuf" && number != protowire.LastReservedNumber
+}
+
 func (m *protobufMeter) field(d protoreflect.MessageDescriptor, number protowire.Number) protoreflect.FieldDescriptor {
 	if field := d.Fields().ByNumber(number); field != nil {
 		return field
@@ -108,7 +118,8 @@ func (m *protobufMeter) inside(typeURL, value []byte, depth int) error {
 	m.bareTypeURL = m.bareTypeURL || value == nil
 	inner, err := m.types.FindMessageByURL(string(typeURL))
 	if err != nil {
-		return fmt.Errorf("unable to resolve %.200q: %w", typeURL, err)
+		m.unknown = true
+		return m.add(messageBytes + 2*len(value))
 	}
 	m.size += len(value) // Each level has its own copy.
 	return m.message(inner.Descriptor(), value, depth+1)

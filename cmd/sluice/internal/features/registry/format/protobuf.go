@@ -38,6 +38,8 @@ type protobufSchema struct {
 	declaresEntries bool
 	disputed        bool
 	isDescriptor    bool
+
+	open lazyOpenTypes
 }
 
 // strictness says which files the compiler gets unchanged. It gets the others through stripProtobuf.

@@ -22,8 +22,12 @@ func (p *protobufSchema) encode(text []byte, name string) ([]byte, error) {
 	if text, err = compactJSON(text); err != nil {
 		return nil, err
 	}
-	message := dynamicpb.NewMessage(descriptor)
-	if err := (protojson.UnmarshalOptions{Resolver: p.types, AllowPartial: true}).Unmarshal(text, message); err != nil {
+	message := proto.Message(dynamicpb.NewMessage(descriptor))
+	err = protojson.UnmarshalOptions{Resolver: p.types, AllowPartial: true}.Unmarshal(text, message)
+	if err != nil && (bytes.Contains(text, []byte(unknownName)) || bytes.Contains(text, []byte(`"@type"`))) {
+		message, err = p.parseUnknown(descriptor.FullName(), text)
+	}
+	if err != nil {
 		return nil, explainProtoJSON(err, text)
 	}
 	indexes, err := p.indexesOf(descriptor)
