@@ -1,8 +1,11 @@
 package meta
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/log/selector"
@@ -34,4 +37,19 @@ func (e *execution) requireForSetting(level feature.Level, what string) error {
 		return kafkaproto.Faultf(kerr.InvalidConfig, "%s", *kafkaproto.Message(err))
 	}
 	return nil
+}
+
+// ExactFilter reports whether a client has changed a group's share.filter at feature level 7 or later. The author of any
+// other filter may rely on the comparisons of release 0.3.
+func (i *Image) ExactFilter(group string) bool {
+	g, ok := i.groups.byID.Get(group)
+	return ok && g.exactFilter
+}
+
+func (i *Image) exactFilterAfter(r groupConfigRecord) bool {
+	filter := r.Config[config.ShareFilterKey]
+	if filter == i.GroupConfig(r.Group)[config.ShareFilterKey] {
+		return i.ExactFilter(r.Group)
+	}
+	return filter != "" && i.FeatureLevel() >= feature.Level7 && !slices.Contains(r.Mirrored, config.ShareFilterKey)
 }

@@ -37,6 +37,7 @@ type groupConfig struct {
 	deadLetterAuthor *Author
 	filterAuthor     *Author
 	mirrored         []string
+	exactFilter      bool
 }
 
 // DeadLetterAuthor returns the client that last set a group's dead-letter settings, or nil if none was recorded.
@@ -105,6 +106,7 @@ type groupConfigRecord struct {
 	DeadLetterAuthor *Author  `json:"deadLetterAuthor,omitempty" level:"5"`
 	FilterAuthor     *Author  `json:"filterAuthor,omitempty" level:"6"`
 	Mirrored         []string `json:"mirrored,omitempty" level:"6"`
+	ExactFilter      bool     `json:"exactFilter,omitempty" level:"7"`
 }
 
 func (groupConfigRecord) form() (string, int) { return "GROUP_CONFIG_RECORD", 0 }
@@ -119,6 +121,7 @@ func (r groupConfigRecord) apply(i *Image) error {
 	} else {
 		i.groups.byID = i.groups.byID.Set(r.Group, &groupConfig{
 			id: r.Group, values: r.Config, deadLetterAuthor: r.DeadLetterAuthor, filterAuthor: r.FilterAuthor, mirrored: r.Mirrored,
+			exactFilter: r.ExactFilter,
 		})
 	}
 	return nil
@@ -155,6 +158,7 @@ func (e *execution) alterGroup(r AlterResource, replace bool) (Record, error) {
 	}
 	record := groupConfigRecord{Group: r.Name, Config: next, DeadLetterAuthor: cmp.Or(r.DeadLetterAuthor, e.image.DeadLetterAuthor(r.Name))}
 	record.Mirrored, record.FilterAuthor = e.mirroredAfter(r, next), e.image.filterAuthorAfter(r, next)
+	record.ExactFilter = e.image.exactFilterAfter(record)
 	growth := record.growth(e.image)
 	if growth > 0 && e.image.groups.bytes+e.groupConfigGrowth+growth > maxGroupConfigBytes {
 		return nil, kafkaproto.Faultf(kerr.PolicyViolation, "The settings of all groups would exceed %d MiB. Delete the "+

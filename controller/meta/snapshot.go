@@ -30,6 +30,7 @@ func (i *Image) Snapshot() []Record {
 	for g := range i.groups.byID.All() {
 		records = append(records, groupConfigRecord{
 			Group: g.id, Config: g.values, DeadLetterAuthor: g.deadLetterAuthor, FilterAuthor: g.filterAuthor, Mirrored: g.mirrored,
+			ExactFilter: g.exactFilter,
 		})
 	}
 	for rule := range i.Quotas() {

@@ -27,7 +27,7 @@ func (s *Service) open(key state.Key, create bool) (*partition, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &partition{s: s, key: key, topic: topic.Name, log: log, epoch: log.LeaderEpoch(), rules: rulesOf(topic, s.settings(key.Group))}
+	p := &partition{s: s, key: key, topic: topic.Name, log: log, epoch: log.LeaderEpoch(), rules: s.rulesOf(topic, key.Group, s.settings(key.Group))}
 	if p.reader, err = source.NewReader(log.Log(), p.rules, &s.partitions.cached); err != nil {
 		return nil, err
 	}

@@ -47,11 +47,12 @@ type partition struct {
 	timerAt int64 // monotonic; 0 if the timer is not armed
 }
 
-func rulesOf(t *meta.Topic, settings *config.ShareSettings) source.Rules {
+func (s *Service) rulesOf(t *meta.Topic, group string, settings *config.ShareSettings) source.Rules {
 	return source.Rules{
 		ViewFilter: t.Config[config.ViewFilter], GroupFilter: settings.Filter,
 		DelayHeader: settings.DelayHeader, KeyOrder: settings.KeyOrder, ReadCommitted: settings.ReadCommitted,
-		RejectMalformed: settings.RejectMalformed && settings.DelayHeader != "",
+		RejectMalformed:   settings.RejectMalformed && settings.DelayHeader != "",
+		KeepFormerMatches: settings.Filter != "" && deletesFinished(t, group) && !s.o.Image().ExactFilter(group),
 	}
 }
 
@@ -83,7 +84,7 @@ func (p *partition) refresh() {
 	switch topic, log, err := p.s.ledLog(p.key.ID); {
 	case err != nil:
 		p.drop(err)
-	case log != p.log || log.LeaderEpoch() != p.epoch || rulesOf(topic, settings) != p.rules:
+	case log != p.log || log.LeaderEpoch() != p.epoch || p.s.rulesOf(topic, p.key.Group, settings) != p.rules:
 		p.drop(errReopen)
 	case p.window != nil:
 		p.holdFilter(unconfirmed, topic)

@@ -103,10 +103,11 @@ func hash(field uint64, value []byte) uint32 {
 
 // Hasher gives the hashes of records.
 type Hasher struct {
-	key     bool
-	keySeed uint64
-	headers []headerHash
-	paths   []pathHash
+	key      bool
+	keySeed  uint64
+	headers  []headerHash
+	paths    []pathHash
+	spelling []byte // a buffer
 }
 
 type headerHash struct {

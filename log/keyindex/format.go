@@ -107,10 +107,11 @@ func hasBits(line []byte, bits uint64) bool {
 // File is what is kept in memory of a file. Reads take the open file, so that whoever owns it may close it
 // in between.
 type File struct {
-	Fields []Field
-	ID     Identity
-	unread uint32
-	parts  []part
+	Fields   []Field
+	ID       Identity
+	unread   uint32
+	revision byte
+	parts    []part
 }
 
 type block [BlockSize]byte
@@ -151,10 +152,10 @@ func Open(r io.ReaderAt, size int64) (*File, error) {
 		return nil, &index.NewerError{File: ".keyindex", Version: v, Known: Version}
 	}
 	n := int(be.Uint16(b[2:]))
-	if n > maxHeadNames {
+	if n >= maxHeadNames {
 		return nil, kafkaproto.Corruptf("key index: names of %d bytes", n)
 	}
-	f := new(File)
+	f := &File{revision: b[headSize+n]}
 	for name := range strings.SplitSeq(string(b[headSize:headSize+n]), ",") {
 		f.Fields = append(f.Fields, Field(name))
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/sluicelog/sluice/kafkaproto/batch"
@@ -53,11 +54,31 @@ func (f Field) Test(value []byte, schemas selector.Schemas) func(*batch.Record) 
 	if !f.NeedsSchema() {
 		return func(r *batch.Record) (bool, error) { return f.Has(r, value), nil }
 	}
-	reader := f.reader(schemas)
+	reader, literal := f.reader(schemas), selector.NewLiteral(value)
 	return func(r *batch.Record) (bool, error) {
 		v, err := reader.Read(r)
-		return v.Kind >= selector.Scalar && bytes.Equal(v.Text, value), err
+		return literal.Equal(v), err
 	}
+}
+
+// Hashes returns the hashes of all records that Test accepts.
+func (f Field) Hashes(value []byte) (hashes []uint32) {
+	if !f.NeedsSchema() {
+		return []uint32{f.Hash(value)}
+	}
+	for _, text := range selector.NewLiteral(value).IndexTexts() {
+		hashes = append(hashes, f.Hash(text))
+	}
+	slices.Sort(hashes)
+	return slices.Compact(hashes)
+}
+
+// schemaRevision counts the changes to the hashes of schema fields. A revision only adds hashes.
+const schemaRevision = 1
+
+// Outdated reports whether the file lacks some hashes of one of the fields, and should be rebuilt.
+func (f *File) Outdated(fields ...Field) bool {
+	return f.revision < schemaRevision && slices.ContainsFunc(fields, Field.NeedsSchema)
 }
 
 // hashPath gives all spellings of a number one hash, because a filter takes them as equal.
@@ -85,6 +106,14 @@ func (h *Hasher) AppendAll(dst []uint32, r *batch.Record) ([]uint32, error) {
 		}
 		if v.Kind >= selector.Scalar {
 			dst = append(dst, hashPath(p.seed, v.Text))
+		}
+		if v.Former != nil && v.Former.Kind >= selector.Scalar {
+			dst = append(dst, hashPath(p.seed, v.Former.Text))
+		}
+		if v.Type == selector.Number {
+			if h.spelling = selector.IndexSpelling(h.spelling[:0], v.Text); !bytes.Equal(h.spelling, v.Text) {
+				dst = append(dst, hashPath(p.seed, h.spelling))
+			}
 		}
 	}
 	return h.Append(dst, r), nil

@@ -31,6 +31,9 @@ func NewSplitWriter(filters, postings io.Writer, fields []Field) *Writer {
 	out.put(be.AppendUint16(nil, Version), 0)
 	out.put(be.AppendUint16(nil, uint16(len(names))), 0)
 	out.put([]byte(names), 0)
+	if slices.ContainsFunc(fields, Field.NeedsSchema) {
+		out.put([]byte{schemaRevision}, 0)
+	}
 	out.flush()
 	return out
 }

@@ -70,7 +70,7 @@ func Find(l Log, q Question) (ask.Found, error) {
 
 func findValue(l Log, q Question) (ask.Found, error) {
 	for n := 1; ; n++ {
-		s := search{log: l, q: &q, hash: q.Field.Hash(q.Value), has: q.Field.Test(q.Value, q.Schemas)}
+		s := search{log: l, q: &q, hashes: q.Field.Hashes(q.Value), has: q.Field.Test(q.Value, q.Schemas)}
 		err := s.run()
 		if err == nil {
 			return s.out, nil
@@ -85,7 +85,7 @@ func findValue(l Log, q Question) (ask.Found, error) {
 type search struct {
 	log    Log
 	q      *Question
-	hash   uint32
+	hashes []uint32
 	has    func(*batch.Record) (bool, error)
 	lo, hi kafkaproto.Offset
 	out    ask.Found
@@ -120,7 +120,7 @@ func (s *search) run() error {
 func (s *search) lookAhead(stable kafkaproto.Offset) error {
 	q := *s.q
 	q.From, q.NoValues, q.Limit = max(q.From, stable), true, 1
-	ahead := search{log: s.log, q: &q, hash: s.hash, has: s.has, hi: s.out.HighWatermark}
+	ahead := search{log: s.log, q: &q, hashes: s.hashes, has: s.has, hi: s.out.HighWatermark}
 	ahead.out.LogStart = s.out.LogStart
 	err := ahead.down()
 	switch {
@@ -238,7 +238,7 @@ func (s *search) indexed(seg Segment, idx Index, floor, top int64, from kafkapro
 	var found []uint32
 	for {
 		var err error
-		if found, err = idx.Find(found[:0], s.hash, limit, page); err != nil {
+		if found, err = s.positions(idx, found[:0], limit, page); err != nil {
 			if errors.Is(err, ErrMoved) || interrupted(err) {
 				return false, err
 			}
@@ -260,6 +260,19 @@ func (s *search) indexed(seg Segment, idx Index, floor, top int64, from kafkapro
 			return true, nil
 		}
 	}
+}
+
+// positions returns the next batches that may have one of the hashes, newest first.
+func (s *search) positions(idx Index, found []uint32, limit uint32, most int) (_ []uint32, err error) {
+	for _, hash := range s.hashes {
+		if found, err = idx.Find(found, hash, limit, most); err != nil {
+			return nil, err
+		}
+	}
+	slices.Sort(found)
+	found = slices.Compact(found)
+	slices.Reverse(found)
+	return found[:min(len(found), most)], nil
 }
 
 // scan reads the batches that begin in [floor, top), piece by piece from the end, down to the offset from.

@@ -100,7 +100,7 @@ func (s *search) ruledOut(seg Segment) (bool, error) {
 	if idx == nil {
 		return false, nil
 	}
-	found, err := idx.Find(nil, s.hash, math.MaxUint32, 1)
+	found, err := s.positions(idx, nil, math.MaxUint32, 1)
 	if interrupted(err) {
 		return false, err
 	}

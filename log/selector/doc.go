@@ -14,7 +14,7 @@
 //	    list of constants. Each JSON path is followed once per record, and a long list of headers is read once.
 //	F3  A comparison with what is not there is neither true nor false, and stays so under NOT
 //	    (three-valued logic). What cannot be evaluated is the same, and is counted.
-//	F4  Match allocates nothing, but for strings of JSON that hold escapes.
+//	F4  Match allocates nothing, but for strings of JSON that hold escapes, repeated members and very long numbers.
 //	F5  The result for a record never changes. Where it depends on a schema that is not available, Decide fails.
 //
 // This package starts no goroutine. A Filter may be used by many at once, a Matcher by one.

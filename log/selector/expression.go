@@ -121,7 +121,7 @@ func (e *comparison) compile() test {
 	}
 	ok, a, b := accept[e.op], e.a, e.b
 	return func(m *Matcher) truth {
-		c, known, differ := order(a.load(m), b.load(m))
+		c, known, differ := m.order(a.load(m), b.load(m))
 		switch {
 		case differ:
 			return ok.differ
@@ -164,8 +164,8 @@ type between struct{ x, low, high operand }
 
 func (e *between) compile() test {
 	x, low, high := e.x, e.low, e.high
-	side := func(v, bound value, beyond int) truth {
-		c, known, _ := order(v, bound)
+	side := func(m *Matcher, v, bound value, beyond int) truth {
+		c, known, _ := m.order(v, bound)
 		if !known {
 			return unknown
 		}
@@ -173,7 +173,7 @@ func (e *between) compile() test {
 	}
 	return func(m *Matcher) truth {
 		v := x.load(m)
-		return min(side(v, low.load(m), -1), side(v, high.load(m), 1))
+		return min(side(m, v, low.load(m), -1), side(m, v, high.load(m), 1))
 	}
 }
 
@@ -190,12 +190,16 @@ type in struct {
 func (e *in) compile() test {
 	x := e.x
 	texts := make(map[string]struct{}, len(e.list))
+	var literals literalSet
 	var others []operand
 	for _, item := range e.list {
-		if t, ok := item.(*quotedText); ok && !t.isTime {
-			texts[string(t.b)] = struct{}{}
-		} else {
+		t, ok := item.(*quotedText)
+		if !ok || t.literal != nil && t.literal.as[instant].typ == instant {
 			others = append(others, item)
+			continue
+		}
+		if texts[string(t.b)] = struct{}{}; t.literal != nil {
+			literals.add(t.literal)
 		}
 	}
 	return func(m *Matcher) truth {
@@ -206,9 +210,13 @@ func (e *in) compile() test {
 		if _, ok := texts[string(v.b)]; ok {
 			return yes
 		}
+		if v.typ != Untyped && !m.former && literals.has(&v) {
+			m.revised = true
+			return yes
+		}
 		sum := no
 		for _, item := range others {
-			switch c, known, differ := order(v, item.load(m)); {
+			switch c, known, differ := m.order(v, item.load(m)); {
 			case known && c == 0:
 				return yes
 			case !known && !differ:

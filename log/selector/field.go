@@ -1,6 +1,7 @@
 package selector
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math"
@@ -58,13 +59,24 @@ func (p *FieldPath) function() string {
 // String returns the field as index.keys names it.
 func (p *FieldPath) String() string { return p.function() + ":" + p.text }
 
-// InJSON returns the field of a JSON document, as json() reads it.
+// InJSON returns the field of a JSON document. Unlike json(), it reads the last of several members with one name.
 func (p *FieldPath) InJSON(document []byte) FieldValue {
-	switch text, failed := p.path.find(document); {
+	c := cursor{b: document, last: true}
+	v := c.field(p.path)
+	if c.repeated {
+		v.Former = new((&cursor{b: document}).field(p.path))
+	}
+	return v
+}
+
+func (c *cursor) field(p path) FieldValue {
+	switch text, failed := c.find(p); {
 	case failed:
 		return FieldValue{Kind: Malformed}
 	case text == nil:
 		return FieldValue{}
+	case !c.quoted && (text[0] == '-' || isDigit(text[0])):
+		return FieldValue{Kind: Scalar, Type: Number, Text: text}
 	default:
 		return FieldValue{Kind: Scalar, Text: text}
 	}
@@ -89,8 +101,28 @@ const (
 
 // FieldValue is a field of one record, in the form that filters compare and indexes hash.
 type FieldValue struct {
-	Kind FieldKind
-	Text []byte
+	Kind  FieldKind
+	Text  []byte
+	Type  FieldType // of a Scalar
+	Nanos int32     // of a Time, after its last whole millisecond
+	// Former is set if release 0.3 reads another kind or text. Indexes hold both, so that they survive a rollback.
+	Former *FieldValue
+}
+
+func (f *FieldValue) value() value {
+	switch f.Kind {
+	case Malformed:
+		return value{form: failed}
+	case Missing:
+		return value{}
+	case Composite:
+		return value{form: opaque}
+	case Time:
+		n, _ := parseNumber(f.Text)
+		return value{form: loose, typ: instant, nanos: f.Nanos, b: f.Text, n: n}
+	default:
+		return value{form: loose, typ: f.Type, b: f.Text}
+	}
 }
 
 // Schemas gives access to the schemas that records name. An id must always resolve to the same schema.
@@ -165,8 +197,9 @@ func (f *Filter) SchemaMatcher(partition int32, schemas Schemas) *Matcher {
 
 // schemaField is field() or key_field().
 type schemaField struct {
-	path *FieldPath
-	slot int
+	path    *FieldPath
+	slot    int
+	against []fmt.Stringer // the operands and patterns that it is compared with
 }
 
 // String spells the field.
@@ -183,23 +216,19 @@ func (f *schemaField) load(m *Matcher) value {
 }
 
 func (f *schemaField) extract(m *Matcher) value {
-	switch v, err := m.readers[f.slot].Read(m.record); {
-	case err != nil:
+	v, err := m.readers[f.slot].Read(m.record)
+	if err != nil {
 		m.unresolved = err
 		return value{form: failed}
-	case v.Kind == Malformed:
-		m.bad = true
-		return value{form: failed}
-	case v.Kind == Missing:
-		return value{}
-	case v.Kind == Composite:
-		return value{form: opaque}
-	case v.Kind == Time:
-		n, _ := parseNumber(v.Text)
-		return value{form: loose, b: v.Text, n: n, isTime: true}
-	default:
-		return value{form: loose, b: v.Text}
 	}
+	if m.revised = m.revised || v.Former != nil; m.former {
+		if v.Former != nil {
+			v = *v.Former
+		}
+		v.Type = Untyped
+	}
+	m.bad = m.bad || v.Kind == Malformed
+	return v.value()
 }
 
 // parseTime returns the milliseconds since 1970 of a date or an RFC 3339 time.
@@ -212,11 +241,13 @@ func parseTime(text []byte) (int64, bool) {
 	return 0, false
 }
 
-// allowTime lets a text that is compared with a schema field stand for a time, where the field turns out to be one.
-func allowTime(field, other operand) {
-	_, isField := field.(*schemaField)
-	if t, isText := other.(*quotedText); isField && isText {
-		t.millis, t.isTime = parseTime(t.b)
+// noteComparison prepares a comparison if its first side is a schema field.
+func noteComparison(side operand, other fmt.Stringer) {
+	if field, ok := side.(*schemaField); ok {
+		field.against = append(field.against, other)
+		if t, isText := other.(*quotedText); isText && t.literal == nil {
+			t.literal = NewLiteral(t.b)
+		}
 	}
 }
 
@@ -230,23 +261,33 @@ func IndexNumber(text []byte) (float64, bool) {
 	return 0, ok // without the sign of -0
 }
 
+// IndexSpelling returns the text under which an index files a Number besides its own. The two differ for a number that
+// is too long or too large for IndexNumber. buf must be empty.
+func IndexSpelling(buf, text []byte) []byte {
+	if len(text) < 16 && !bytes.ContainsAny(text, "eE") {
+		return append(buf, text...)
+	}
+	if _, ok := IndexNumber(text); ok && len(text) <= maxDigits/2 {
+		return append(buf, text...)
+	}
+	return canonical(buf, text)
+}
+
 // fieldNeed is need for a schema field.
 func fieldNeed(f *schemaField, values []operand) (Need, bool) {
 	n := Need{Field: f.path.String()}
 	for _, v := range values {
-		var text []byte
-		var ok bool
 		switch v := v.(type) {
 		case *quotedText:
-			text, ok = v.b, !v.isTime
+			n.Values = append(n.Values, v.literal.IndexTexts()...)
 		case *numberValue:
-			text = []byte(v.text)
-			_, ok = IndexNumber(text)
-		}
-		if !ok {
+			if _, ok := IndexNumber(v.text); !ok {
+				return n, false
+			}
+			n.Values = append(n.Values, v.text)
+		default:
 			return n, false
 		}
-		n.Values = append(n.Values, text)
 	}
 	return n, true
 }

@@ -26,8 +26,8 @@ func (all fixedFields) Reader(p *FieldPath) FieldReader {
 
 func TestSchemaFields(t *testing.T) {
 	fields := fixedFields{
-		"field:$.n": {Scalar, []byte("12.50")}, "key_field:$.n": {Scalar, []byte("k")}, "field:$.day": {Scalar, []byte("2026-01-31")},
-		"field:$.at": {Time, []byte("1769817600000")}, "field:$.null": {}, "field:$.bad": {Kind: Malformed}, "field:$.list": {Kind: Composite},
+		"field:$.n": {Kind: Scalar, Text: []byte("12.50")}, "key_field:$.n": {Kind: Scalar, Text: []byte("k")}, "field:$.day": {Kind: Scalar, Text: []byte("2026-01-31")},
+		"field:$.at": {Kind: Time, Text: []byte("1769817600000")}, "field:$.null": {}, "field:$.bad": {Kind: Malformed}, "field:$.list": {Kind: Composite},
 	}
 	for text, want := range map[string]string{
 		"field('$.n') = 12.5 AND KEY_FIELD('$.n') = 'k'":                   "match",
@@ -70,7 +70,7 @@ func TestFieldNeeds(t *testing.T) {
 	for text, want := range map[string]string{
 		"field('$.a') IN ('x', 7)":        "field:$.a",
 		"'x' = key_field('$')":            "key_field:$",
-		"field('$.a') = '2026-01-31'":     "",
+		"field('$.a') = '2026-01-31'":     "field:$.a",
 		"field('$.a') = 9007199254740993": "",
 		"field('$.a') = key":              "",
 	} {

@@ -61,6 +61,9 @@ type cursor struct {
 	b      []byte
 	at     int
 	failed bool
+	// last selects the last of several members with one name, and repeated reports that there were several.
+	last, repeated bool
+	quoted         bool // the value that was found is a string
 }
 
 // peek gives the next byte that is no space, 0 at the end.
@@ -111,6 +114,8 @@ func (c *cursor) str() (raw []byte, escaped bool) {
 	return nil, false
 }
 
+var endsScalar = [256]bool{',': true, ']': true, '}': true, ' ': true, '\t': true, '\r': true, '\n': true}
+
 // skip goes over one value and gives its bytes.
 func (c *cursor) skip() []byte {
 	first := c.peek()
@@ -121,7 +126,7 @@ func (c *cursor) skip() []byte {
 	case '{', '[':
 		c.composite()
 	default:
-		for c.at < len(c.b) && strings.IndexByte(",]} \t\r\n", c.b[c.at]) < 0 {
+		for c.at < len(c.b) && !endsScalar[c.b[c.at]] {
 			c.at++
 		}
 		if !scalar(c.b[start:c.at]) {
@@ -165,14 +170,15 @@ func scalar(b []byte) bool {
 
 // find gives the value that the path leads to: a string without its quotes, anything else as it is
 // written. It is nil when there is none, or null.
-func (p path) find(doc []byte) (found []byte, failed bool) {
-	c := cursor{b: doc}
+func (p path) find(doc []byte) (found []byte, failed bool) { return (&cursor{b: doc}).find(p) }
+
+func (c *cursor) find(p path) (found []byte, failed bool) {
 	for i := range p {
 		if !c.descend(&p[i]) {
 			return nil, c.failed
 		}
 	}
-	if c.peek() != '"' {
+	if c.quoted = c.peek() == '"'; !c.quoted {
 		raw := c.skip()
 		if string(raw) == "null" {
 			return nil, false
@@ -209,9 +215,20 @@ func (c *cursor) descend(s *step) bool {
 	if s.name == nil {
 		return c.element(s.index)
 	}
-	if !c.enter('{', '}') {
+	if !c.enter('{', '}') || !c.member(s) {
 		return false
 	}
+	// Searching the bytes is much faster than walking them. An escape can spell the name too.
+	if rest := c.b[c.at:]; c.last && (bytes.Contains(rest, s.name) || bytes.IndexByte(rest, '\\') >= 0) {
+		for ahead := *c; ahead.more('}') && ahead.member(s); {
+			c.at, c.repeated = ahead.at, true
+		}
+	}
+	return true
+}
+
+// member goes to the value of the next member with the step's name.
+func (c *cursor) member(s *step) bool {
 	for {
 		name, escaped := c.str()
 		if !c.take(':') {

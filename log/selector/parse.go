@@ -178,6 +178,7 @@ func (p *parser) membership(left operand) (expression, error) {
 		if err := p.advance(); err != nil {
 			return nil, err
 		}
+		noteComparison(left, likePattern{})
 		return p.like(left)
 	}
 	return nil, p.expected("=, <>, <, >, <=, >=, BETWEEN, IN, LIKE or IS after " + left.String())
@@ -236,8 +237,8 @@ func (p *parser) against(left operand) (operand, error) {
 	if err != nil {
 		return nil, err
 	}
-	allowTime(left, right)
-	allowTime(right, left)
+	noteComparison(left, right)
+	noteComparison(right, left)
 	quoted, isText := right.(*quotedText)
 	if f, ok := left.(plainField); ok && f == timestampField && isText {
 		return p.time(at, quoted)
@@ -294,7 +295,7 @@ func (p *parser) signed() (operand, error) {
 		}
 	}
 	n, _ := parseNumber([]byte(sign + p.tok.s))
-	return &numberValue{strings.TrimPrefix(sign, "+") + p.tok.s, n}, p.advance()
+	return &numberValue{[]byte(strings.TrimPrefix(sign, "+") + p.tok.s), n}, p.advance()
 }
 
 // argument reads header('name') and json('$.path').
@@ -324,7 +325,7 @@ func (p *parser) argument(function string) (operand, error) {
 		slot := p.paths.of(function + t.s)
 		o = &jsonField{t.s, steps, slot, function}
 		if function == fieldFunction || function == keyFieldFunction {
-			field := &schemaField{newFieldPath(t.s, steps, function == keyFieldFunction), slot}
+			field := &schemaField{path: newFieldPath(t.s, steps, function == keyFieldFunction), slot: slot}
 			o, p.schemaFields = field, append(p.schemaFields, field)
 		}
 	}

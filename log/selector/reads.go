@@ -5,6 +5,7 @@ type Reads struct {
 	Key        bool
 	Value      bool // with value or json()
 	SchemaJSON bool
+	JSON       bool // with json()
 }
 
 // Reads returns the ways in which the filter reads stored bytes.
@@ -14,5 +15,6 @@ func (f *Filter) Reads() Reads { return f.reads }
 func (r *Reads) note(word string) {
 	r.Key = r.Key || word == "key"
 	r.Value = r.Value || word == "value" || word == "json"
+	r.JSON = r.JSON || word == "json"
 	r.SchemaJSON = r.SchemaJSON || word == schemaJSON
 }

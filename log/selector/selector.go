@@ -69,7 +69,8 @@ type Matcher struct {
 	fields    extracted
 	partition int32
 	record    *batch.Record
-	bad       bool
+	comparer
+	keepFormer bool
 
 	readers    []FieldReader // by slot
 	unresolved error         // of the current record
@@ -77,6 +78,11 @@ type Matcher struct {
 
 // Matcher makes one for a partition.
 func (f *Filter) Matcher(partition int32) *Matcher { return f.SchemaMatcher(partition, nil) }
+
+// KeepFormerMatches also accepts the records that match by the former rules, those of release 0.3. It is for a stored
+// filter whose misses are deleted. Those rules round numbers to a float64 and times to a millisecond, and ignore
+// FieldValue.Type.
+func (m *Matcher) KeepFormerMatches() { m.keepFormer = true }
 
 // Match reports whether the filter is true for a record: neither false nor unknown. It keeps nothing
 // of it. A record that Decide cannot decide counts in Errors.
@@ -90,9 +96,14 @@ func (m *Matcher) Match(r *batch.Record) bool {
 
 // Decide is like Match, but fails with ErrUnknownSchema if the result depends on a schema that is not available (F5).
 func (m *Matcher) Decide(r *batch.Record) (bool, error) {
-	m.record, m.bad, m.unresolved = r, false, nil
+	m.record, m.comparer, m.unresolved = r, comparer{}, nil
 	t := m.filter.test(m)
 	m.fields.reset()
+	if m.keepFormer && m.revised && t != yes {
+		m.former = true
+		t = max(t, m.filter.test(m))
+		m.fields.reset()
+	}
 	m.record = nil
 	if t == unknown && m.unresolved != nil {
 		return false, m.unresolved

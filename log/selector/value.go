@@ -2,6 +2,9 @@ package selector
 
 import (
 	"bytes"
+	"cmp"
+	"math"
+	"strconv"
 	"strings"
 )
 
@@ -19,11 +22,12 @@ const (
 
 // value is an operand's value for one record.
 type value struct {
-	form form
-	// isTime marks a point in time, or a text that can stand for one. n is its milliseconds.
-	isTime bool
-	b      []byte
-	n      decimal
+	form    form
+	typ     FieldType
+	nanos   int32 // of an instant, after its last whole millisecond
+	b       []byte
+	n       decimal
+	literal *Literal
 }
 
 // operand is one side of a comparison.
@@ -124,10 +128,8 @@ func (f *jsonField) extract(m *Matcher) value {
 }
 
 type quotedText struct {
-	b []byte
-	// isTime is set if the text is compared with a schema field and reads as a time.
-	isTime bool
-	millis int64
+	b       []byte
+	literal *Literal // set if the text is compared with a schema field
 }
 
 // String spells the text.
@@ -136,20 +138,20 @@ func (t *quotedText) String() string { return quote(string(t.b)) }
 func (*quotedText) numeric() bool { return false }
 
 func (t *quotedText) load(*Matcher) value {
-	return value{form: exact, b: t.b, isTime: t.isTime, n: whole(t.millis)}
+	return value{form: exact, b: t.b, literal: t.literal}
 }
 
 type numberValue struct {
-	text string
+	text []byte
 	n    decimal
 }
 
 // String is the number as it was written.
-func (v *numberValue) String() string { return v.text }
+func (v *numberValue) String() string { return string(v.text) }
 
 func (*numberValue) numeric() bool { return true }
 
-func (v *numberValue) load(*Matcher) value { return value{form: numeric, n: v.n} }
+func (v *numberValue) load(*Matcher) value { return value{form: numeric, b: v.text, n: v.n} }
 
 func quote(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
 
@@ -170,32 +172,67 @@ type timeValue struct {
 // String is the time as it was written.
 func (v *timeValue) String() string { return v.spelled }
 
+// comparer compares the values of one record.
+type comparer struct {
+	// former selects the former rules (Matcher.KeepFormerMatches), and revised reports that they might decide otherwise.
+	former, revised bool
+	// bad reports that a part could not be evaluated.
+	bad bool
+}
+
 // order compares two values: below 0, 0 or above 0. known is false where there is no answer; differ
 // then tells that they are not the same all the same.
-func order(a, b value) (c int, known, differ bool) {
-	if a.form <= failed || b.form <= failed {
-		return 0, false, false
-	}
-	if a.isTime && b.isTime {
-		return a.n.compare(b.n), true, false
-	}
-	if a.form == exact || b.form == exact {
-		return bytes.Compare(a.b, b.b), true, false
-	}
-	x, xok := a.number()
-	y, yok := b.number()
+func (c *comparer) order(a, b value) (order int, known, differ bool) {
 	switch {
-	case xok && yok:
-		return x.compare(y), true, false
+	case a.form <= failed || b.form <= failed:
+		return 0, false, false
+	case a.typ != Untyped && b.literal != nil:
+		return c.orderLiteral(&a, b.literal)
+	case b.typ != Untyped && a.literal != nil:
+		order, known, differ = c.orderLiteral(&b, a.literal)
+		return -order, known, differ
+	case a.form == exact || b.form == exact:
+	case a.parse() && b.parse():
+		c.revised = c.revised || max(len(a.b), len(b.b)) > maxDigits || math.IsInf(a.n.f, 0) || math.IsInf(b.n.f, 0)
+		return c.numbers(&a, &b), true, false
 	case a.form == numeric || b.form == numeric:
 		return 0, false, true
 	}
 	return bytes.Compare(a.b, b.b), true, false
 }
 
-func (v *value) number() (decimal, bool) {
-	if v.form == numeric {
-		return v.n, true
+// parse sets n, and reports whether the value is a number.
+func (v *value) parse() (ok bool) {
+	switch {
+	case v.form == numeric || v.typ == instant:
+		return true
+	case v.typ >= Number:
+		v.n, ok = parseTypedNumber(v.b)
+	default:
+		v.n, ok = parseNumber(v.b)
 	}
-	return parseNumber(v.b)
+	return ok
+}
+
+// numbers compares two parsed values exactly.
+func (c *comparer) numbers(a, b *value) int {
+	order := a.n.compare(b.n)
+	switch {
+	case order != 0 || c.former:
+		return order
+	case a.typ == instant && b.typ == instant:
+		order = cmp.Compare(a.nanos, b.nanos)
+	case (!a.n.whole || !b.n.whole) && !bytes.Equal(a.b, b.b):
+		var bufA, bufB [20]byte
+		order = compareDigits(a.digits(bufA[:0]), b.digits(bufB[:0]))
+	}
+	c.revised = c.revised || order != 0
+	return order
+}
+
+func (v *value) digits(buf []byte) []byte {
+	if v.b == nil {
+		return strconv.AppendInt(buf, v.n.i, 10)
+	}
+	return v.b
 }

@@ -186,7 +186,7 @@ func (p *Partition) save() {
 	p.validateLocked()
 	p.mu.changed = false
 	last := p.mu.starts.before(maxOffset)
-	st := state{start: last.start, source: last.source, exact: true, memo: p.mu.memo}
+	st := state{start: last.start, source: last.source, ends: currentRules, exact: true, memo: p.mu.memo}
 	st.epoch = p.log.EpochOf(st.memo.end() - 1)
 	b := st.append(nil)
 	p.mu.Unlock()
@@ -220,6 +220,8 @@ func (p *Partition) loadLocked() {
 	}
 	if st.exact && st.source <= p.log.EndOffset() {
 		p.mu.starts = checkpoints{{start: st.start, source: st.source}}
-		p.mu.cache = cache{memo: st.memo, top: st.memo.end(), topEpoch: st.epoch}
+		if st.ends == currentRules {
+			p.mu.cache = cache{memo: st.memo, top: st.memo.end(), topEpoch: st.epoch}
+		}
 	}
 }

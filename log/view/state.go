@@ -12,7 +12,7 @@ import (
 // state is what is kept of a partition between runs. log/FORMAT.md draws its bytes.
 type state struct {
 	start, source kafkaproto.Offset
-	ends          [2]end // unused, and written as zeros
+	ends          [2]end // currentRules, or zeros if the memo follows the comparisons of release 0.3
 	// exact is false in files of the first release. Their start can be too high, and their memo lists undecodable
 	// batches as having no match.
 	exact bool
@@ -23,6 +23,10 @@ type state struct {
 
 // end is a cached end of the view, mark, for a source that ended at seen.
 type end struct{ mark, seen kafkaproto.Offset }
+
+// currentRules marks a memo that follows today's comparisons, in bytes that releases 0.2 and 0.3 write as zeros and do
+// not read. The first release never saves an end above its source's.
+var currentRules = [2]end{{mark: 1}}
 
 const (
 	// exactTag fills two bytes that the first release writes as zero and does not read. The checksum does not

@@ -94,7 +94,7 @@ func (l *Log) lacksKeys(seg *segment.Segment, fields []keyindex.Field) bool {
 	if err != nil {
 		l.keysDamaged(seg, err)
 	}
-	return file == nil || !file.Has(fields...) || l.indexer.awaited.outdated(seg, file.File)
+	return file == nil || !file.Has(fields...) || file.Outdated(fields...) || l.indexer.awaited.outdated(seg, file.File)
 }
 
 func (k *Indexer) begin(l *Log, seg *segment.Segment, fields []keyindex.Field) {

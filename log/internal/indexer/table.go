@@ -188,7 +188,7 @@ func (l *Log) Index(seg *segment.Segment, f keyindex.Field) lookup.Index {
 	if err != nil && !errors.Is(err, segment.ErrGone) {
 		l.keysDamaged(seg, err)
 	}
-	if file == nil || !file.Has(f) {
+	if file == nil || !file.Has(f) || file.Outdated(f) {
 		return nil
 	}
 	return fileIndex{l, seg, file}

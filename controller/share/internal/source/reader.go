@@ -30,6 +30,7 @@ type Rules struct {
 	RejectMalformed         bool // only with DelayHeader
 	KeyOrder                bool
 	ReadCommitted           bool
+	KeepFormerMatches       bool // of GroupFilter; see selector.Matcher
 }
 
 func (r Rules) decodes() bool { return r != Rules{ReadCommitted: r.ReadCommitted} }
@@ -66,10 +67,14 @@ func NewReader(log *store.Log, rules Rules, cached *atomic.Int64) (*Reader, erro
 		if err != nil {
 			return nil, kafkaproto.Faultf(kerr.InvalidConfig, "invalid filter: %v", err)
 		}
+		m := f.SchemaMatcher(log.TP().Partition, log.Schemas())
 		if text == rules.GroupFilter {
 			r.FieldsInKey, r.FieldsInValue = f.SchemaFields()
+			if rules.KeepFormerMatches {
+				m.KeepFormerMatches()
+			}
 		}
-		r.matchers = append(r.matchers, f.SchemaMatcher(log.TP().Partition, log.Schemas()))
+		r.matchers = append(r.matchers, m)
 	}
 	return r, nil
 }

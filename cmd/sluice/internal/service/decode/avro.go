@@ -16,8 +16,16 @@ type avroCodec struct{ root *format.AvroNode }
 
 func (avroCodec) format() Format { return Avro }
 
+// standard adds the length that serializers leave out for the schema "bytes".
+func (c avroCodec) standard(payload []byte) []byte {
+	if c.root.Kind == format.AvroBytes {
+		return append(binary.AppendVarint(nil, int64(len(payload))), payload...)
+	}
+	return payload
+}
+
 func (c avroCodec) measure(payload []byte, limit int) (int, error) {
-	p := avroPrinter{rest: payload, limit: limit}
+	p := avroPrinter{rest: c.standard(payload), limit: limit}
 	if p.value(c.root, 0); p.err == nil && len(p.rest) > 0 {
 		p.err = fmt.Errorf("%d bytes follow the end of the value", len(p.rest))
 	}
@@ -25,7 +33,7 @@ func (c avroCodec) measure(payload []byte, limit int) (int, error) {
 }
 
 func (c avroCodec) toJSON(payload []byte) ([]byte, error) {
-	p := avroPrinter{rest: payload, limit: maxDecodedBytes}
+	p := avroPrinter{rest: c.standard(payload), limit: maxDecodedBytes}
 	p.enc = json.NewEncoder(&p.out)
 	p.enc.SetEscapeHTML(false)
 	p.value(c.root, 0)

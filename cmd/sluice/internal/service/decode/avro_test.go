@@ -18,14 +18,14 @@ func TestAvroLogicalTypes(t *testing.T) {
 	const decimal = `{"type":"bytes","logicalType":"decimal","precision":6,"scale":2}`
 	const fixedDecimal = `{"type":"fixed","name":"D","size":3,"logicalType":"decimal","precision":6,"scale":3}`
 	for _, c := range []struct{ schema, payload, want string }{
-		{decimal, "\x04\x30\x39", `123.45`},
-		{decimal, "\x02\xf6", `-0.10`},
+		{decimal, "\x30\x39", `123.45`},
+		{decimal, "\xf6", `-0.10`},
 		{`["null","string",` + decimal + `]`, "\x04\x04\x30\x39", `123.45`},
 		{`{"type":"record","name":"R","fields":[{"name":"z","type":` + fixedDecimal + `},{"name":"a","type":{"type":"map","values":"D"}}]}`,
 			"\x00\x30\x39" + "\x04\x02y\x00\x00\x01\x02x\xff\xff\xff\x00", `{"z":12.345,"a":{"x":-0.001,"y":0.001}}`},
 		{`{"type":"error","name":"E","namespace":"a.b","fields":[{"name":"z","type":{"type":"record","name":"In","fields":[]}},
 			{"name":"y","type":{"type":"record","name":"In","namespace":"","fields":[{"name":"x","type":"null"}]}}]}`, "", `{"z":{},"y":{"x":null}}`},
-		{logical("bytes", "big-decimal"), "\x06\x02\x07\x02", `"AgcC"`},
+		{logical("bytes", "big-decimal"), "\x02\x07\x02", `"AgcC"`},
 		{logical("int", "date"), "\x01", `"1969-12-31"`},
 		{logical("int", "time-millis"), "\xd2\x0f", `"00:00:01.001"`},
 		{logical("long", "time-micros"), "\x02", `"00:00:00.000001"`},

@@ -7,6 +7,7 @@ import (
 	"weak"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
+	"github.com/sluicelog/sluice/log/selector"
 )
 
 // avroKind is an encoding. Types that are encoded alike share one.
@@ -49,6 +50,7 @@ const (
 	avroTimestamp
 	avroDecimal
 	avroUUID
+	avroDuration
 )
 
 const (
@@ -62,14 +64,16 @@ const (
 type avroType struct {
 	kind    avroKind
 	logical avroLogical
+	typ     selector.FieldType
 	width   int
 	// parts are the branches of a union, or the types to skip for the fields of a record.
-	parts    []*avroType
-	fields   map[string]avroField
-	items    *avroType
-	symbols  [][]byte
-	scale    int
-	perMilli int64
+	parts     []*avroType
+	fields    map[string]avroField
+	items     *avroType
+	symbols   [][]byte
+	scale     int
+	perMilli  int64
+	unitNanos int64
 }
 
 type avroField struct {
@@ -144,17 +148,29 @@ func (done avroLayouts) record(t *avroType, n *format.AvroNode) {
 }
 
 func (t *avroType) setLogical(n *format.AvroNode) {
+	switch n.Kind {
+	case format.AvroInt, format.AvroLong, format.AvroFloat, format.AvroDouble:
+		t.typ = selector.Number
+	case format.AvroBytes, format.AvroFixed:
+		t.typ = selector.Bytes
+	}
 	switch n.Logical {
+	case "time-millis":
+		t.typ = selector.MillisOfDay
+	case "time-micros":
+		t.typ = selector.MicrosOfDay
+	case "duration":
+		t.logical = avroDuration
 	case "date":
 		t.logical = avroDate
 	case "timestamp-millis", "local-timestamp-millis":
-		t.logical, t.perMilli = avroTimestamp, 1
+		t.logical, t.perMilli, t.unitNanos = avroTimestamp, 1, 1e6
 	case "timestamp-micros", "local-timestamp-micros":
-		t.logical, t.perMilli = avroTimestamp, 1e3
+		t.logical, t.perMilli, t.unitNanos = avroTimestamp, 1e3, 1e3
 	case "timestamp-nanos", "local-timestamp-nanos":
-		t.logical, t.perMilli = avroTimestamp, 1e6
+		t.logical, t.perMilli, t.unitNanos = avroTimestamp, 1e6, 1
 	case "decimal":
-		t.logical, t.scale = avroDecimal, n.Scale
+		t.logical, t.typ, t.scale = avroDecimal, selector.Number, n.Scale
 	case "uuid":
 		if n.Kind == format.AvroFixed && n.Size == 16 {
 			t.logical = avroUUID

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"math"
 
+	"github.com/twmb/avro"
+
 	"github.com/sluicelog/sluice/log/selector"
 )
 
@@ -17,6 +19,8 @@ type avroPlan struct {
 	root  *avroType
 	steps []avroStep
 	printer
+	former selector.FieldValue
+	spare  printer
 }
 
 // avroStep remembers the field of the record type that it met last. Only a union can lead to several.
@@ -52,6 +56,20 @@ func (p *avroPlan) read(b []byte) selector.FieldValue {
 			return malformed
 		}
 	}
+}
+
+// readBare reads a value of the schema "bytes", which serializers write without a length.
+func (p *avroPlan) readBare(b []byte) selector.FieldValue {
+	if len(p.steps) > 0 {
+		return missing
+	}
+	p.former = p.read(b)
+	v := selector.FieldValue{Kind: selector.Scalar, Type: selector.Bytes, Text: b}
+	if p.root.logical == avroDecimal {
+		v = p.spare.decimal(b, p.root.scale)
+	}
+	v.Former = &p.former
+	return v
 }
 
 // descend returns the type and position of the step's part of a value, or a nil type if there is none.
@@ -238,15 +256,19 @@ func (p *avroPlan) logical(t *avroType, n int64, raw []byte) selector.FieldValue
 	const millisPerDay = 24 * 60 * 60 * 1000
 	switch {
 	case t.logical == avroDate:
-		return p.time(int64(int32(n)) * millisPerDay)
+		return p.time(int64(int32(n))*millisPerDay, 0)
 	case t.logical == avroTimestamp:
-		return p.time(floorDiv(n, t.perMilli))
+		millis := floorDiv(n, t.perMilli)
+		return p.time(millis, (n-millis*t.perMilli)*t.unitNanos)
 	case t.logical == avroDecimal:
 		return p.decimal(raw, t.scale)
 	case t.logical == avroUUID:
 		return p.uuid(raw)
+	case t.logical == avroDuration:
+		p.former = scalar(raw)
+		return selector.FieldValue{Kind: selector.Scalar, Text: []byte(avro.DurationFromBytes(raw).String()), Former: &p.former}
 	case t.kind == avroInteger:
-		return p.signed(n)
+		raw = p.signed(n).Text
 	}
-	return scalar(raw)
+	return selector.FieldValue{Kind: selector.Scalar, Type: t.typ, Text: raw}
 }

@@ -9,7 +9,7 @@
 //	FD2  A schema that the Source cannot supply is an error and never a missing field. The error is not cached.
 //	FD3  For a payload that the format's library decodes, the result is that library's value.
 //	FD4  A read takes time linear in the payload for a given path. It allocates only for a schema that the reader has not
-//	     met, and for a JSON string with escapes.
+//	     met, for an Avro duration, and for JSON with escapes or repeated members.
 //
 // The package starts no goroutine.
 package field

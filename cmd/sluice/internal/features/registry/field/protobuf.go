@@ -2,6 +2,7 @@ package field
 
 import (
 	"bytes"
+	"cmp"
 	"math"
 	"strings"
 
@@ -21,6 +22,8 @@ type protoPlan struct {
 	whole bool
 	known wellKnown
 	inner [3]wireValue // fields 1 to 3 of a well-known message
+	// former is set if the path goes through the members of a Struct.
+	former *selector.FieldValue
 	printer
 }
 
@@ -54,13 +57,17 @@ const (
 	protoTimestamp
 	protoDecimal
 	protoWrapper
+	protoDuration
+	protoValue // of a Struct
 )
 
 func newProtoPlan(message protoreflect.MessageDescriptor, path *selector.FieldPath) *protoPlan {
 	p := &protoPlan{constant: composite}
 	for steps := path.Steps; len(steps) > 0; {
 		field := protoField(message, steps[0])
-		if field == nil {
+		if inner := implied(message, steps[0]); field == nil && inner != nil {
+			field, steps, p.former = inner, append([]selector.Step{{}}, steps...), &missing
+		} else if field == nil {
 			return &protoPlan{}
 		}
 		hop := newProtoHop(field)
@@ -97,6 +104,20 @@ func protoField(message protoreflect.MessageDescriptor, step selector.Step) prot
 	return message.Fields().ByJSONName(string(step.Name))
 }
 
+// implied returns the field that JSON leaves out when it prints a Struct or a list in one, or nil.
+func implied(message protoreflect.MessageDescriptor, step selector.Step) protoreflect.FieldDescriptor {
+	switch {
+	case message == nil:
+	case message.FullName() == "google.protobuf.Struct", message.FullName() == "google.protobuf.ListValue":
+		return message.Fields().ByNumber(1)
+	case message.FullName() == "google.protobuf.Value" && step.Name != nil:
+		return message.Fields().ByName("struct_value")
+	case message.FullName() == "google.protobuf.Value":
+		return message.Fields().ByName("list_value")
+	}
+	return nil
+}
+
 func newProtoHop(field protoreflect.FieldDescriptor) protoHop {
 	oneof := field.ContainingOneof()
 	return protoHop{
@@ -112,6 +133,10 @@ func wellKnownOf(message protoreflect.MessageDescriptor) wellKnown {
 	switch name := message.FullName(); {
 	case name == "google.protobuf.Timestamp":
 		return protoTimestamp
+	case name == "google.protobuf.Duration":
+		return protoDuration
+	case name == "google.protobuf.Value":
+		return protoValue
 	case name == "confluent.type.Decimal":
 		return protoDecimal
 	case name.Parent() == "google.protobuf" && strings.HasSuffix(string(name), "Value") && message.Fields().Len() == 1:
@@ -174,6 +199,12 @@ func eachField(b []byte, visit func(protowire.Number, protowire.Type, wireValue)
 }
 
 func (p *protoPlan) read(b []byte) selector.FieldValue {
+	v := p.find(b)
+	v.Former = cmp.Or(p.former, v.Former)
+	return v
+}
+
+func (p *protoPlan) find(b []byte) selector.FieldValue {
 	if len(p.hops) == 0 {
 		return p.constant
 	}
@@ -186,10 +217,25 @@ func (p *protoPlan) read(b []byte) selector.FieldValue {
 			return missing
 		}
 	}
-	last := &p.hops[len(p.hops)-1]
+	return p.result()
+}
+
+// result converts what the record has shown of the last hop.
+func (p *protoPlan) result() selector.FieldValue {
+	last, nanos := &p.hops[len(p.hops)-1], int64(int32(p.inner[1].n))
 	switch {
 	case p.known == protoTimestamp:
-		return p.time(int64(p.inner[0].n)*1000 + floorDiv(int64(int32(p.inner[1].n)), 1e6))
+		millis := floorDiv(nanos, 1e6)
+		return p.time(int64(p.inner[0].n)*1000+millis, nanos-millis*1e6)
+	case p.known == protoDuration:
+		return p.seconds(int64(p.inner[0].n), nanos)
+	case p.known == protoValue:
+		v := missing
+		if kind := last.field.Message().Fields().ByNumber(protowire.Number(p.inner[1].n)); kind != nil && kind.Enum() == nil {
+			v = p.value(kind, p.inner[0])
+		}
+		v.Former = &composite
+		return v
 	case p.known == protoDecimal:
 		return p.decimal(p.inner[0].b, int(int32(p.inner[2].n)))
 	case p.known == protoWrapper:
@@ -260,7 +306,11 @@ func (p *protoPlan) occurrence(v wireValue, i int) bool {
 	}
 	fields := hop.field.Message().Fields()
 	return eachField(v.b, func(number protowire.Number, wire protowire.Type, v wireValue) bool {
-		if field := fields.ByNumber(number); field != nil && int(number) <= len(p.inner) && wireType(field) == wire {
+		switch field := fields.ByNumber(number); {
+		case field == nil || wireType(field) != wire:
+		case p.known == protoValue: // a oneof: its value and its number
+			p.inner[0], p.inner[1].n = v, uint64(number)
+		case int(number) <= len(p.inner):
 			p.inner[number-1] = v
 		}
 		return true
@@ -284,8 +334,10 @@ func (p *protoPlan) value(field protoreflect.FieldDescriptor, v wireValue) selec
 	switch field.Kind() {
 	case protoreflect.MessageKind, protoreflect.GroupKind:
 		return composite
-	case protoreflect.StringKind, protoreflect.BytesKind:
+	case protoreflect.StringKind:
 		return scalar(v.b)
+	case protoreflect.BytesKind:
+		return selector.FieldValue{Kind: selector.Scalar, Type: selector.Bytes, Text: v.b}
 	case protoreflect.BoolKind:
 		return p.boolean(v.n != 0)
 	case protoreflect.EnumKind:

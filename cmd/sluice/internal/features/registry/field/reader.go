@@ -100,6 +100,8 @@ func (r *reader) Read(record *batch.Record) (selector.FieldValue, error) {
 		}
 	}
 	switch p := r.last; {
+	case p.avro != nil && p.schema.Avro().Kind == format.AvroBytes:
+		return p.avro.readBare(frame.Body), nil
 	case p.avro != nil:
 		return p.avro.read(frame.Body), nil
 	case p.schema.Type() == format.Protobuf:

@@ -33,12 +33,17 @@ func (p *printer) keep(text []byte) selector.FieldValue {
 	return scalar(text)
 }
 
+func (p *printer) number(text []byte) selector.FieldValue {
+	p.buf = text
+	return selector.FieldValue{Kind: selector.Scalar, Type: selector.Number, Text: text}
+}
+
 func (p *printer) signed(n int64) selector.FieldValue {
-	return p.keep(strconv.AppendInt(p.buf[:0], n, 10))
+	return p.number(strconv.AppendInt(p.buf[:0], n, 10))
 }
 
 func (p *printer) unsigned(n uint64) selector.FieldValue {
-	return p.keep(strconv.AppendUint(p.buf[:0], n, 10))
+	return p.number(strconv.AppendUint(p.buf[:0], n, 10))
 }
 
 func (p *printer) boolean(b bool) selector.FieldValue {
@@ -51,11 +56,24 @@ func (p *printer) float(f float64, bits int) selector.FieldValue {
 	if size := math.Abs(f); size != 0 && size < 1e-6 || size >= 1e21 {
 		notation = 'e'
 	}
-	return p.keep(strconv.AppendFloat(p.buf[:0], f, notation, -1, bits))
+	return p.number(strconv.AppendFloat(p.buf[:0], f, notation, -1, bits))
 }
 
-func (p *printer) time(millis int64) selector.FieldValue {
-	return selector.FieldValue{Kind: selector.Time, Text: p.signed(millis).Text}
+func (p *printer) time(millis, nanos int64) selector.FieldValue {
+	return selector.FieldValue{Kind: selector.Time, Text: p.signed(millis).Text, Nanos: int32(nanos)}
+}
+
+// seconds writes a Protobuf duration. Both parts have its sign.
+func (p *printer) seconds(whole, nanos int64) selector.FieldValue {
+	text := p.buf[:0]
+	if whole < 0 || nanos < 0 {
+		text, whole, nanos = append(text, '-'), -whole, -nanos
+	}
+	text = strconv.AppendInt(text, whole, 10)
+	point := len(text)
+	p.buf = strconv.AppendInt(text, 1e9+nanos, 10)
+	p.buf[point] = '.'
+	return selector.FieldValue{Kind: selector.Scalar, Type: selector.Seconds, Text: p.buf, Former: &composite}
 }
 
 func floorDiv(n, d int64) int64 {
@@ -112,5 +130,5 @@ func (p *printer) decimal(unscaled []byte, scale int) selector.FieldValue {
 	for ; scale < 0 && text[0] != '0'; scale++ {
 		text = append(text, '0')
 	}
-	return p.keep(text)
+	return p.number(text)
 }

@@ -35,6 +35,10 @@ func (s *avroSchema) encode(text []byte) ([]byte, error) {
 	if e.exhausted() {
 		failure = fieldErrorf("the value is too large or too ambiguous to encode")
 	}
+	if failure == nil && s.root.Kind == AvroBytes { // Serializers write the bytes without their length.
+		_, size := binary.Varint(e.out)
+		return e.out[size:], nil
+	}
 	return e.out, failure.orNil()
 }
 

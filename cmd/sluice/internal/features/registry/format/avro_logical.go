@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/twmb/avro"
+
+	"github.com/sluicelog/sluice/log/selector"
 )
 
 // parseAvroTime converts the text of a date, time or timestamp to its underlying number.
@@ -26,7 +28,7 @@ func parseAvroTime(logical, text string) (int64, error) {
 	case strings.HasPrefix(logical, "local-"):
 		layout, example = "2006-01-02T15:04:05", "2026-01-31T09:30:00"
 	}
-	t, err := time.Parse(layout, text)
+	t, err := selector.ParseTime(layout, text)
 	if err != nil {
 		return 0, fmt.Errorf("use a number or the form %s", example)
 	}

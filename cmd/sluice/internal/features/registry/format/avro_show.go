@@ -61,6 +61,9 @@ func shownInteger(logical string, n int64) any {
 		t = time.UnixMicro(n)
 	}
 	if strings.HasPrefix(logical, "time-") {
+		if n < 0 || t.Unix() >= 24*60*60 {
+			return n
+		}
 		layout = "15:04:05.999999"
 	} else if strings.HasPrefix(logical, "local-") {
 		layout = "2006-01-02T15:04:05.999999999"

@@ -21,6 +21,9 @@ type avroValidator struct {
 }
 
 func (s *avroSchema) validate(payload []byte) (work int, err error) {
+	if s.root.Kind == AvroBytes { // Serializers write the bytes without their length.
+		return 1, nil
+	}
 	budget := avroFreeValues + avroValuesPerByte*len(payload)
 	v := avroValidator{data: payload, values: budget}
 	failure := v.value(s.root, 0)
