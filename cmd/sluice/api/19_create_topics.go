@@ -15,6 +15,10 @@ import (
 // Cluster, or Create on the topic.
 func (b *Broker) createTopics(r *Request) {
 	req := r.Body.(*kmsg.CreateTopicsRequest)
+	if resp := r.withholdUnfitViews(req); resp != nil {
+		r.Respond(resp)
+		return
+	}
 	cmd := meta.CreateTopics{ValidateOnly: req.ValidateOnly}
 	author := r.author(feature.Level6)
 	for i := range req.Topics {

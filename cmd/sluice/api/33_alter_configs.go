@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/meta"
@@ -21,7 +23,7 @@ func (b *Broker) alterConfigs(r *Request) {
 		cmd.Resources = append(cmd.Resources, res)
 	}
 	r.recordAuthors(cmd.Resources)
-	b.alter(cmd, func(altered []meta.AlteredResource) {
+	b.alter(r, cmd, func(altered []meta.AlteredResource) {
 		resp := kmsg.NewPtrAlterConfigsResponse()
 		for _, a := range altered {
 			rr := kmsg.NewAlterConfigsResponseResource()
@@ -34,8 +36,8 @@ func (b *Broker) alterConfigs(r *Request) {
 }
 
 // alter runs the command; when it cannot be made durable every resource gets that error.
-func (b *Broker) alter(cmd meta.AlterConfigs, done func([]meta.AlteredResource)) {
-	local := append(b.removeInvalidTLS(&cmd), b.alterLoggers(&cmd)...)
+func (b *Broker) alter(r *Request, cmd meta.AlterConfigs, done func([]meta.AlteredResource)) {
+	local := slices.Concat(b.removeInvalidTLS(&cmd), r.removeUnfitFilters(&cmd), b.alterLoggers(&cmd))
 	if len(cmd.Resources) == 0 {
 		done(local)
 		return

@@ -21,7 +21,7 @@ func (b *Broker) incrementalAlterConfigs(r *Request) {
 		cmd.Resources = append(cmd.Resources, res)
 	}
 	r.recordAuthors(cmd.Resources)
-	b.alter(cmd, func(altered []meta.AlteredResource) {
+	b.alter(r, cmd, func(altered []meta.AlteredResource) {
 		resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 		for _, a := range altered {
 			rr := kmsg.NewIncrementalAlterConfigsResponseResource()
