@@ -100,12 +100,7 @@ func (d *recordDecoder) decode(r *kgo.Record) error {
 		return nil
 	}
 	for _, part := range []schemas.Part{schemas.Key, schemas.Value} {
-		in := decode.Input{Part: part, Data: *part.Of(r)}
-		for _, h := range r.Headers {
-			if h.Key == part.Header() {
-				in.Header = h.Value
-			}
-		}
+		in := inputOf(r, part)
 		if !in.Framed() {
 			continue
 		}
@@ -120,6 +115,17 @@ func (d *recordDecoder) decode(r *kgo.Record) error {
 		}
 	}
 	return nil
+}
+
+// inputOf returns a part of a record with its schema id header.
+func inputOf(r *kgo.Record, part schemas.Part) decode.Input {
+	in := decode.Input{Part: part, Data: *part.Of(r)}
+	for _, h := range r.Headers {
+		if h.Key == part.Header() {
+			in.Header = h.Value
+		}
+	}
+	return in
 }
 
 func (d *recordDecoder) toJSON(in decode.Input) ([]byte, error) {

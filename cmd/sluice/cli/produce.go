@@ -170,8 +170,10 @@ func (e *env) produce(o produceFlags, args []string) error {
 	if !isTerminal(e.stdin) {
 		p.progress = e.startProgress("producing", "record", o.form == formLines)
 	}
+	next, awaitWarning := e.warnOfPlainBytes(topic, next)
 	err = p.run(c, next)
 	p.progress.stop()
+	awaitWarning()
 	return errors.Join(e.untaken(c, topic, o.partition, c.explain(p.finish(c))), err)
 }
 

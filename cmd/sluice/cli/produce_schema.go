@@ -1,8 +1,13 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
+	"context"
 	"fmt"
+	"slices"
+	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -14,6 +19,7 @@ import (
 type encodeFlags struct {
 	key, value schemas.Choice
 	registry   string
+	fixedKey   bool // from --key, and not from the input
 }
 
 func (o *encodeFlags) register(cmd *cobra.Command) {
@@ -29,6 +35,7 @@ func (o *encodeFlags) register(cmd *cobra.Command) {
 
 // check rejects an empty schema, which would send JSON unencoded if a script's variable were unset.
 func (o *encodeFlags) check(given func(flag string) bool) error {
+	o.fixedKey = given("key")
 	switch {
 	case given("key-schema") && o.key.Schema == "", given("value-schema") && o.value.Schema == "":
 		return usagef("--key-schema and --value-schema must not be empty")
@@ -54,10 +61,12 @@ func (o *encodeFlags) encoding(e *env, r *schemas.Registry, topic string, next r
 	}
 	return func() (*kgo.Record, error) {
 		rec, err := next()
+		for read++; err == nil && o.blank(rec); read++ {
+			rec, err = next()
+		}
 		if err != nil {
 			return nil, err
 		}
-		read++
 		all, err := encoders(cmp.Or(rec.Topic, topic))
 		if err == nil {
 			err = all.Encode(e.ctx, rec)
@@ -67,6 +76,75 @@ func (o *encodeFlags) encoding(e *env, r *schemas.Registry, topic string, next r
 		}
 		return rec, nil
 	}, err
+}
+
+// blank reports whether a record comes from an empty line, and is not a tombstone.
+func (o *encodeFlags) blank(r *kgo.Record) bool {
+	return r.Value != nil && len(bytes.TrimSpace(r.Value)) == 0 && (len(r.Key) == 0 || o.fixedKey && o.value.Schema != "")
+}
+
+const (
+	// subjectWait bounds the search for one subject, which only leads to a warning.
+	subjectWait = 2 * time.Second
+	// maxSubjectChecks bounds the searches for an input that names many topics.
+	maxSubjectChecks = 16
+)
+
+// warnOfPlainBytes warns once for each subject whose topic receives bytes without a schema id. It asks the registry in the
+// background, until wait returns.
+func (e *env) warnOfPlainBytes(topic string, next recordReader) (_ recordReader, wait func()) {
+	type use struct {
+		topic string
+		part  schemas.Part
+	}
+	var checks sync.WaitGroup
+	var mu sync.Mutex // The reader can outlive wait.
+	var checked []use
+	done := false
+	read := func() (*kgo.Record, error) {
+		r, err := next()
+		mu.Lock()
+		defer mu.Unlock()
+		for _, part := range [...]schemas.Part{schemas.Key, schemas.Value} {
+			if err != nil || done || len(checked) == maxSubjectChecks {
+				break
+			}
+			u := use{cmp.Or(r.Topic, topic), part}
+			if in := inputOf(r, part); in.Data != nil && !slices.Contains(checked, u) && !in.Framed() {
+				checked = append(checked, u)
+				checks.Go(func() {
+					if e.hasSubject(part.Subject(u.topic)) {
+						mu.Lock()
+						defer mu.Unlock()
+						e.warn("subject %s has a schema, but %ss are sent without it, so deserializers will fail; to encode JSON, add --%s-schema latest",
+							part.Subject(u.topic), part, part)
+					}
+				})
+			}
+		}
+		return r, err
+	}
+	return read, func() {
+		mu.Lock()
+		done = true
+		mu.Unlock()
+		checks.Wait()
+	}
+}
+
+// hasSubject returns false if the registry cannot be asked.
+func (e *env) hasSubject(subject string) bool {
+	ctx, cancel := context.WithTimeout(e.ctx, subjectWait)
+	defer cancel()
+	silent := *e
+	silent.ctx, silent.quiet, silent.verbose = ctx, true, false
+	registry, err := silent.openRegistry(registryFlags{loginVar: registryUserInfoVar})
+	if err != nil {
+		return false
+	}
+	defer registry.Close()
+	versions, err := registry.Numbers(ctx, subject, false)
+	return err == nil && len(versions) > 0
 }
 
 // recordReader returns the next record of the input, or io.EOF.
