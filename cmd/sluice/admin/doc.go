@@ -13,15 +13,15 @@
 //	node ──Serve(Source)──► collector ◄── scrape      api.Stats, engine, groups, server: all read
 //	node ──Options.State──► /readyz, brokerstate      in place, nothing is counted twice
 //	engine, member ──events──► Replication            but elections and replicas in sync
-//	other brokers ◄──MethodUnread──► Server.Unread    lags of partitions without a replica here
+//	other brokers ◄──MethodUnread──► collector        lags of partitions without a replica here
 //
 // Health and metrics need no login. Every other route calls Server.admit, which checks the host name and
 // authenticates the caller, and then asks the broker's authorizer (access.go, hosts.go, login.go). Package httpserver
 // limits the connections of all addresses. Server.Listen serves another API behind the same checks.
 //
 // Metric names are those that dashboards and alerts for Kafka ask for, where there is one; our own
-// begin with sluice_ and count in seconds and bytes. Families is the one list of them: the
-// collector, its tests and docs/metrics.md come from it.
+// begin with sluice_ and count in seconds and bytes. Families is the one list of them, including those that the
+// rows of features.All declare: the collector, its tests and docs/metrics.md come from it.
 //
 // Invariants:
 //

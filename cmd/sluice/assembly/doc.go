@@ -8,8 +8,8 @@
 //	StopCoordinators retries, then features and coordinators in reverse order
 //	Close            controller ► transport ► engine ► views ► store
 //
-// To add a coordinator, add a row to coordinatorTable. To pass a new setting to open partitions, extend
-// partitionSet.configure; for a broker-wide setting, extend Broker.applySettings.
+// To add a feature, add a row to features.All; for a coordinator, to coordinatorTable. To pass a new setting to open
+// partitions, extend partitionSet.configure; for a broker-wide setting, extend Broker.applySettings.
 //
 // Invariants:
 //
@@ -17,5 +17,5 @@
 //	    before the command that produced it gets its response. A partition that fails to open is retried.
 //	N2  The files of a partition are removed only because of a committed metadata record.
 //
-// Goroutines: those of the parts, and timers of the clock. Close waits for all of them.
+// Goroutines: those of the parts, and the loop that reopens partitions. Close waits for all of them.
 package assembly

@@ -8,6 +8,7 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -17,14 +18,14 @@ type partitionSet struct {
 	// unconfirmed is the gate's view of config.UnconfirmedKey. It covers every moment at which a log has unconfirmed settings.
 	unconfirmed atomic.Bool
 	// retry.mu serializes imageChanged with the retries, and guards the fields below.
-	retry  reopener
+	retry  *reopener
 	img    *meta.Image
 	layers *config.Layers // the broker settings that were applied last
 }
 
 func newPartitionSet(b *Broker) *partitionSet {
 	s := &partitionSet{b: b}
-	s.retry = reopener{clock: b.o.Clock, log: b.o.Logger, open: s.reopen}
+	s.retry = newReopener(task.NewGroup(b.o.Clock, b.o.scheduler()), b.o.Logger, s.reopen)
 	return s
 }
 

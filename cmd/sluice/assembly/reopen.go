@@ -1,12 +1,13 @@
 package assembly
 
 import (
+	"context"
 	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -18,14 +19,14 @@ const (
 
 // reopener retries partitions that failed to open, for example on a full disk, until all are open or the broker stops.
 type reopener struct {
-	clock clock.Clock
+	tasks *task.Group
+	wake  func(time.Duration)
 	log   *slog.Logger
 	// open makes one attempt and returns the partitions that are still not open. It is called with mu held.
 	open func() (left []engine.Spec, err error)
 
 	mu      sync.Mutex
-	timer   clock.Timer // nil if there is nothing to retry
-	backoff time.Duration
+	backoff time.Duration // 0 if there is nothing to retry
 	closed  bool
 
 	last atomic.Pointer[openResult] // readable during a slow attempt
@@ -34,6 +35,12 @@ type reopener struct {
 type openResult struct {
 	left []engine.Spec
 	err  error
+}
+
+func newReopener(tasks *task.Group, log *slog.Logger, open func() ([]engine.Spec, error)) *reopener {
+	r := &reopener{tasks: tasks, log: log, open: open}
+	r.wake = tasks.Loop(r.attempt)
+	return r
 }
 
 // status returns the result of the last attempt. The caller must not modify it.
@@ -50,41 +57,35 @@ func (r *reopener) failedLocked(left []engine.Spec, err error) {
 		return
 	}
 	r.last.Store(&openResult{left, err})
-	if r.timer == nil {
+	if r.backoff == 0 {
 		r.log.Error("partitions not opened; retrying until they are", "partitions", len(left), "error", err)
-	} else {
-		r.timer.Stop()
 	}
 	r.backoff = reopenFirst
-	r.timer = r.clock.AfterFunc(r.backoff, r.attempt)
+	r.wake(r.backoff)
 }
 
-func (r *reopener) attempt() {
+func (r *reopener) attempt(context.Context) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.closed || r.timer == nil {
-		return
+	if r.closed || r.backoff == 0 {
+		return task.Idle
 	}
-	r.timer.Stop() // failedLocked may have armed another timer while this call waited for mu
 	left, err := r.open()
 	r.last.Store(&openResult{left, err})
 	if err == nil {
-		r.timer = nil
+		r.backoff = 0
 		r.log.Info("all partitions are open")
-		return
+		return task.Idle
 	}
 	r.log.Debug("failed to open partitions", "partitions", len(left), "error", err)
 	r.backoff = min(2*r.backoff, reopenMost)
-	r.timer = r.clock.AfterFunc(r.backoff, r.attempt)
+	return r.backoff
 }
 
 // close stops retrying and waits for a running attempt.
 func (r *reopener) close() {
 	r.mu.Lock()
-	defer r.mu.Unlock()
 	r.closed = true
-	if r.timer != nil {
-		r.timer.Stop()
-		r.timer = nil
-	}
+	r.mu.Unlock()
+	r.tasks.Close()
 }

@@ -5,23 +5,30 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
 // TestReopenBackoff: retries back off, log one error, and stop with the broker.
-func TestReopenBackoff(t *testing.T) {
-	clk, full := clock.NewManual(time.UnixMilli(0)), errors.New("no space left")
+func TestReopenBackoff(t *testing.T) { synctest.Test(t, testReopenBackoff) }
+
+func testReopenBackoff(t *testing.T) {
+	advance := func(d time.Duration) {
+		time.Sleep(d)
+		synctest.Wait()
+	}
+	began, full := time.Now(), errors.New("no space left")
 	var log strings.Builder
 	var at []time.Duration
 	err := full
-	r := &reopener{clock: clk, log: slog.New(slog.NewTextHandler(&log, nil))}
-	r.open = func() ([]engine.Spec, error) {
-		at = append(at, clk.Now().Sub(time.UnixMilli(0)))
+	r := newReopener(task.NewGroup(clock.System, nil), slog.New(slog.NewTextHandler(&log, nil)), func() ([]engine.Spec, error) {
+		at = append(at, time.Since(began))
 		return make([]engine.Spec, 2), err
-	}
+	})
 	fail := func() {
 		r.mu.Lock()
 		r.failedLocked(make([]engine.Spec, 2), full)
@@ -31,9 +38,7 @@ func TestReopenBackoff(t *testing.T) {
 	if left, err := r.status(); len(left) != 2 || !errors.Is(err, full) {
 		t.Error(left, err)
 	}
-	for range 1000 {
-		clk.Advance(100 * time.Millisecond)
-	}
+	advance(100 * time.Second)
 	want := []time.Duration{500, 1500, 3500, 7500, 15500, 31500, 61500, 91500}
 	if len(at) != len(want) {
 		t.Fatalf("tried at %v, want %v ms", at, want)
@@ -44,7 +49,7 @@ func TestReopenBackoff(t *testing.T) {
 		}
 	}
 	err = nil
-	clk.Advance(reopenMost)
+	advance(reopenMost)
 	if _, err := r.status(); len(at) != len(want)+1 || err != nil {
 		t.Errorf("tried %d times, error %v", len(at), err)
 	}
@@ -54,7 +59,7 @@ func TestReopenBackoff(t *testing.T) {
 	fail()
 	r.close()
 	fail()
-	clk.Advance(time.Hour)
+	advance(time.Hour)
 	if len(at) != len(want)+1 {
 		t.Error("tried after close")
 	}
