@@ -119,7 +119,7 @@ func (d *recordDecoder) decode(r *kgo.Record) error {
 
 // inputOf returns a part of a record with its schema id header.
 func inputOf(r *kgo.Record, part schemas.Part) decode.Input {
-	in := decode.Input{Part: part, Data: *part.Of(r)}
+	in := decode.Input{Part: part, Topic: r.Topic, Data: *part.Of(r)}
 	for _, h := range r.Headers {
 		if h.Key == part.Header() {
 			in.Header = h.Value

@@ -36,7 +36,7 @@ func offerSchemas(r *request, d *draft, part schemas.Part, text, encoding *field
 	case service.KindOf(err) != service.NotFound:
 		text.Help = "The topic may have a schema, but it is not available: " + shorten(errorText(err), previewBytes)
 	}
-	in := inputOf(&d.source, part)
+	in := r.inputOf(&d.source, part)
 	if in.Data == nil {
 		return message
 	}
@@ -72,8 +72,8 @@ func (r *request) partBytes(part schemas.Part, text string) ([]byte, error) {
 }
 
 // inputOf returns a part of a record with its schema id header.
-func inputOf(rec *ask.Record, part schemas.Part) decode.Input {
-	in := decode.Input{Part: part, Data: rec.Value}
+func (r *request) inputOf(rec *ask.Record, part schemas.Part) decode.Input {
+	in := decode.Input{Part: part, Topic: r.topic(), Data: rec.Value}
 	if part == schemas.Key {
 		in.Data = rec.Key
 	}

@@ -72,7 +72,7 @@ func (r *request) groupRecord(key, value []byte, part schemas.Part) (decode.Valu
 }
 
 func (r *request) payload(rec *ask.Record, part schemas.Part, limit detail) payload {
-	in := inputOf(rec, part)
+	in := r.inputOf(rec, part)
 	b := in.Data
 	if b == nil {
 		return payload{Null: true, About: "null"}

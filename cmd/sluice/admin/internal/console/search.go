@@ -53,7 +53,7 @@ func (s *recordSearch) shown(rec *batch.Record, part schemas.Part) (_ []byte, as
 	if v, ok := s.r.groupRecord(rec.Key, rec.Value, part); ok {
 		return []byte(v.Text), v.Format, nil
 	}
-	in := decode.Input{Part: part, Data: rec.Value}
+	in := decode.Input{Part: part, Topic: s.r.topic(), Data: rec.Value}
 	if part == schemas.Key {
 		in.Data = rec.Key
 	}

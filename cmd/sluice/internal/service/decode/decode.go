@@ -87,7 +87,9 @@ func SchemaID(b []byte) int {
 // Input is a key or value.
 type Input struct {
 	Part schemas.Part
-	Data []byte
+	// Topic is optional. Its subject selects the context of a schema ID.
+	Topic string
+	Data  []byte
 	// Header is the value of the record's last schema ID header for the part, or nil.
 	Header []byte
 }
@@ -117,7 +119,7 @@ func (d *Decoder) DecodePart(ctx context.Context, in Input, as Format) Value {
 		name = frame.GUID.String()
 	}
 	var text []byte
-	switch c, lookupErr := d.schema(ctx, field.RefOf(&frame), failed); {
+	switch c, lookupErr := d.schema(ctx, lookupOf(field.RefOf(&frame), in.Topic, in.Part), failed); {
 	case lookupErr == nil:
 		payload := frame.Body
 		if in.Header != nil && c.codec.format() == Protobuf {

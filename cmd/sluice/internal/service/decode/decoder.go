@@ -28,14 +28,14 @@ type Decoder struct {
 	loading chan struct{} // held during a lookup
 
 	mu    sync.Mutex
-	known map[field.Ref]digest
+	known map[lookup]digest
 	// Binary keys can look like any number of IDs, which must not stop the lookups for values.
 	keys, values failures
 }
 
 // failures are the lookups that have failed recently.
 type failures struct {
-	all     map[field.Ref]error // until retryAt
+	all     map[lookup]error // until retryAt
 	last    error
 	retryAt time.Time
 }
@@ -47,7 +47,7 @@ func New(o Options) (*Decoder, error) {
 }
 
 func newDecoder(s source, c *cache) *Decoder {
-	return &Decoder{source: s, cache: c, loading: make(chan struct{}, 1), known: map[field.Ref]digest{}}
+	return &Decoder{source: s, cache: c, loading: make(chan struct{}, 1), known: map[lookup]digest{}}
 }
 
 // Or returns d if it has a registry. Otherwise it returns a decoder that uses d's directory and the given registry. That
@@ -69,10 +69,10 @@ func (d *Decoder) Close() {
 	}
 }
 
-// Fields returns the schemas for a filter's field() and key_field().
+// Fields returns the schemas for a filter's field() and key_field(). Like a broker, it uses the default context.
 func (d *Decoder) Fields(ctx context.Context) selector.Schemas {
 	return field.Source(func(ref field.Ref) (*format.Schema, error) {
-		c, err := d.schema(ctx, ref, &d.values)
+		c, err := d.schema(ctx, lookup{Ref: ref}, &d.values)
 		if err != nil {
 			return nil, err
 		}
@@ -80,7 +80,7 @@ func (d *Decoder) Fields(ctx context.Context) selector.Schemas {
 	})
 }
 
-func (d *Decoder) schema(ctx context.Context, ref field.Ref, failed *failures) (*compiled, error) {
+func (d *Decoder) schema(ctx context.Context, ref lookup, failed *failures) (*compiled, error) {
 	if c, err := d.cached(ref, failed); c != nil || err != nil {
 		return c, err
 	}
@@ -109,7 +109,7 @@ func (d *Decoder) schema(ctx context.Context, ref field.Ref, failed *failures) (
 }
 
 // cached returns nil and no error if the ID should be looked up.
-func (d *Decoder) cached(ref field.Ref, failed *failures) (*compiled, error) {
+func (d *Decoder) cached(ref lookup, failed *failures) (*compiled, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if c := d.cache.get(d.known[ref]); c != nil {
@@ -118,7 +118,7 @@ func (d *Decoder) cached(ref field.Ref, failed *failures) (*compiled, error) {
 	return nil, failed.check(ref)
 }
 
-func (d *Decoder) load(ctx context.Context, ref field.Ref) (c *compiled, key digest, err error) {
+func (d *Decoder) load(ctx context.Context, ref lookup) (c *compiled, key digest, err error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	definition, err := d.source.load(ctx, ref)
@@ -142,7 +142,7 @@ func (d *Decoder) load(ctx context.Context, ref field.Ref) (c *compiled, key dig
 }
 
 // check returns the reason not to look an ID up. After a timeout, other IDs do not wait too.
-func (f *failures) check(ref field.Ref) error {
+func (f *failures) check(ref lookup) error {
 	switch {
 	case len(f.all) == 0:
 	case clock.System.Now().After(f.retryAt):
@@ -157,12 +157,12 @@ func (f *failures) check(ref field.Ref) error {
 	return nil
 }
 
-func (f *failures) add(ref field.Ref, err error) {
+func (f *failures) add(ref lookup, err error) {
 	if f.all == nil || errors.Is(err, context.DeadlineExceeded) {
 		f.retryAt = clock.System.Now().Add(retryAfter)
 	}
 	if f.all == nil {
-		f.all = map[field.Ref]error{}
+		f.all = map[lookup]error{}
 	}
 	f.all[ref], f.last = err, err
 }

@@ -54,19 +54,27 @@ func (o Options) open() (s source, err error) {
 	return s, err
 }
 
-func (s source) load(ctx context.Context, ref field.Ref) (d schemas.Definition, err error) {
+// lookup names a schema. The subject selects the context of an id, and may be empty.
+type lookup struct {
+	field.Ref
+	subject string
+}
+
+func lookupOf(ref field.Ref, topic string, part schemas.Part) lookup {
+	if topic == "" {
+		return lookup{Ref: ref}
+	}
+	return lookup{ref, part.Subject(topic)}
+}
+
+func (s source) load(ctx context.Context, ref lookup) (d schemas.Definition, err error) {
 	if err = errNoSource; s.dir != nil {
 		d, err = loadFile(s.dir, int(ref.ID))
 	}
 	if s.registry == nil || s.dir != nil && !errors.Is(err, errNoFile) {
 		return d, err
 	}
-	var v schemas.Version
-	if ref.ID == 0 {
-		v, err = s.registry.ByGUID(ctx, ref.GUID.String())
-	} else {
-		v, err = s.registry.ByID(ctx, int(ref.ID))
-	}
+	v, err := s.registry.Written(ctx, ref.subject, int(ref.ID), ref.GUID.String())
 	if err != nil || v.Format() == schemas.JSON {
 		return anyJSON, err
 	}

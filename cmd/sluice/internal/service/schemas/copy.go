@@ -102,12 +102,8 @@ func (p *CopyPlan) add(v Version, visited map[versionKey]bool) {
 		return
 	}
 	visited[versionKey{v.Subject, v.Number}] = true
-	for _, ref := range v.References {
-		subject := ref.Subject
-		if contextOf(subject) == "" {
-			subject = contextOf(v.Subject) + subject
-		}
-		if needed, ok := p.source.subjects[subject].versions[ref.Version]; ok {
+	for _, ref := range v.qualifiedReferences() {
+		if needed, ok := p.source.subjects[strings.TrimPrefix(ref.Subject, ":.:")].versions[ref.Version]; ok {
 			p.add(needed, visited)
 		}
 	}

@@ -1,8 +1,14 @@
 package schemas
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
@@ -39,6 +45,34 @@ func (d Definition) Parse() (*format.Schema, error) {
 	return format.Parse(d.Type, d.Text, d.References)
 }
 
+// Written returns the schema that a record of a subject names by its id, or if that is 0, by its GUID. Ids repeat in
+// other contexts, so the registry prefers a context in which the subject has the id.
+func (r *Registry) Written(ctx context.Context, subject string, id int, guid string) (Version, error) {
+	path, name := fmt.Sprint("/schemas/ids/", id), fmt.Sprint("id ", id)
+	if id == 0 {
+		path, name = "/schemas/guids/"+segment(guid), "GUID "+guid
+	}
+	if subject != "" {
+		path += "?subject=" + url.QueryEscape(subject)
+	}
+	v, err := get[Version](ctx, r, path)
+	if v.ID, v.References = cmp.Or(id, v.ID), v.qualifiedReferences(); err != nil {
+		return v, fmt.Errorf("schema %s: %w", name, err)
+	}
+	return v, nil
+}
+
+// qualifiedReferences places each reference that names no context in the version's own.
+func (v Version) qualifiedReferences() []sr.SchemaReference {
+	references := slices.Clone(v.References)
+	for i, ref := range references {
+		if !strings.HasPrefix(ref.Subject, ":.") {
+			references[i].Subject = contextOf(v.Subject) + ref.Subject
+		}
+	}
+	return references
+}
+
 // Resolve fetches the references of a schema.
 func (r *Registry) Resolve(ctx context.Context, s Schema) (d Definition, err error) {
 	if d.Type, err = format.ParseType(s.Type); err != nil {
@@ -62,7 +96,7 @@ func (r *Registry) Resolve(ctx context.Context, s Schema) (d Definition, err err
 		if err := d.Add(ref.Name, v.Text); err != nil {
 			return d, err
 		}
-		queue = append(queue, v.References...)
+		queue = append(queue, v.qualifiedReferences()...)
 	}
 	return d, nil
 }

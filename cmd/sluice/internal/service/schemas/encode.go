@@ -88,7 +88,7 @@ func (r *Registry) Encoder(ctx context.Context, topic string, c Choice) (*Encode
 	}
 	var v Version
 	if byID {
-		v, err = r.ByID(ctx, number)
+		v, err = r.Written(ctx, c.Part.Subject(topic), number, "")
 	} else {
 		v, err = r.Version(ctx, c.Part.Subject(topic), number)
 	}
