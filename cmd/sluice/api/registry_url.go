@@ -47,7 +47,7 @@ func (b *Broker) withRegistry(entries []config.Entry, asked []string, c *server.
 		entries[at].Value = &url
 	}
 	if slices.Contains(asked, registryFindingsKey) {
-		findings := strings.Join(changelog.Findings(b.Controller.Image(), b.Config), "\n")
+		findings := strings.Join(changelog.Findings(b.Controller.Image(), b.Config, b.Schemas), "\n")
 		if b.Fields != nil {
 			findings = strings.TrimSpace(findings + "\n" + b.Fields.Note())
 		}

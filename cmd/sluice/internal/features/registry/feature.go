@@ -46,15 +46,16 @@ func start(env *host.Env) host.Part {
 	})}
 }
 
+// Schemas returns Catalog, for a part that cannot import this package.
+func (p *Part) Schemas() *catalog.Catalog { return p.Catalog }
+
 // Collect implements host.Part.
 func (p *Part) Collect(sink host.Sink) {
 	img := p.env.Controller.Image()
 	ids, versions, bytes := img.Schemas().Size()
 	invalid := 0
-	for d := range img.Schemas().Invalid() {
-		if !img.Schemas().Hidden(d) {
-			invalid++
-		}
+	for range p.Catalog.Invalid(img.Schemas()) {
+		invalid++
 	}
 	sink("sluice_schema_registry_ids", float64(ids))
 	sink("sluice_schema_registry_versions", float64(versions))

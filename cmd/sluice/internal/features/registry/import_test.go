@@ -2,6 +2,7 @@ package registry
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -89,6 +90,11 @@ func TestSchemaStoredAsInvalidIsFound(t *testing.T) {
 		})
 		body, found := schema("{"+s[1][2:], `"schemaType":"`+s[0]+`"`), fmt.Sprintf(`200 {"subject":"%d","version":1,"id":%d,`, i, id)
 		c.broker(t).run(step{fmt.Sprint("POST /subjects/", i), body, found}, step{fmt.Sprint("POST /subjects/", i, "/versions"), body, found})
+	}
+	parsed := c.broker(t).o.Catalog
+	parsed.Recheck(t.Context(), c.image.Schemas())
+	if invalid := slices.Collect(parsed.Invalid(c.image.Schemas())); len(invalid) != 1 || invalid[0].ID != 3 {
+		t.Errorf("the invalid schemas are %v", invalid)
 	}
 }
 

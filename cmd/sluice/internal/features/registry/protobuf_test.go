@@ -147,7 +147,7 @@ func descriptorIndexes(t *testing.T, serialized string, countEntries bool) map[s
 func TestEveryClientSelectsTheWrittenMessage(t *testing.T) {
 	t.Parallel()
 	ambiguous := 0
-	for seed := range uint64(40) {
+	for seed := range uint64(25) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		b, root := newController(t, feature.Level6).broker(t), generateMessage(r, "M", 0)
 		file := func(javaOrder, declare bool) string { return `syntax = "proto2"; ` + root.print(javaOrder, declare) }

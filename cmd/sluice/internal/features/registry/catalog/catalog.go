@@ -24,6 +24,7 @@ var ErrUnknown = errors.New("the schema is not registered")
 type Catalog struct {
 	image     func() *meta.Image
 	refresher refresher
+	rechecked sync.Map // from key to whether the definition parses
 
 	mu      sync.Mutex
 	entries map[key]*list.Element

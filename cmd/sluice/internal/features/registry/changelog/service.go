@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/catalog"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -29,6 +30,7 @@ type Service struct {
 	host.Quiet
 	env       *host.Env
 	log       *slog.Logger
+	catalog   *catalog.Catalog
 	image     atomic.Pointer[meta.Image] // set before Controller.Image returns it
 	failure   atomic.Pointer[string]     // of the last step
 	publisher publisher
@@ -36,10 +38,12 @@ type Service struct {
 
 func start(env *host.Env) host.Part {
 	s := &Service{env: env, log: env.Logger.With("component", "schemas")}
+	s.catalog = host.Find[interface{ Schemas() *catalog.Catalog }](env.Parts).Schemas()
 	s.failure.Store(new(""))
 	wake := env.Tasks.Loop(func(ctx context.Context) time.Duration {
 		img := s.image.Load()
 		s.report(errors.Join(s.follow(ctx, img), s.publish(ctx, img)))
+		s.catalog.Recheck(ctx, img.Schemas())
 		return pollInterval
 	})
 	env.Controller.Subscribe(func(_, img *meta.Image) {
@@ -94,7 +98,7 @@ func warning(text, remedy string) host.Problem {
 
 // Problems implements host.Part.
 func (s *Service) Problems() []host.Problem {
-	all := problemsOf(s.image.Load(), s.env.Config)
+	all := problemsOf(s.image.Load(), s.env.Config, s.catalog)
 	if failure := *s.failure.Load(); failure != "" {
 		all = append(all, warning(failure, "correct the cause; the broker retries"))
 	}
@@ -110,8 +114,8 @@ func (s *Service) Note() string {
 }
 
 // Findings returns the problems of the registry that every broker can see in an image.
-func Findings(img *meta.Image, settings *config.Resolver) []string {
-	return textsOf(problemsOf(img, settings))
+func Findings(img *meta.Image, settings *config.Resolver, parsed *catalog.Catalog) []string {
+	return textsOf(problemsOf(img, settings, parsed))
 }
 
 func textsOf(problems []host.Problem) (texts []string) {
@@ -121,15 +125,13 @@ func textsOf(problems []host.Problem) (texts []string) {
 	return texts
 }
 
-func problemsOf(img *meta.Image, settings *config.Resolver) (all []host.Problem) {
+func problemsOf(img *meta.Image, settings *config.Resolver, parsed *catalog.Catalog) (all []host.Problem) {
 	schemas := img.Schemas()
 	var first *meta.Schema
 	invalid := 0
-	for d := range schemas.Invalid() {
-		if !schemas.Hidden(d) {
-			if invalid++; first == nil {
-				first = d
-			}
+	for d := range parsed.Invalid(schemas) {
+		if invalid++; first == nil {
+			first = d
 		}
 	}
 	if first != nil {

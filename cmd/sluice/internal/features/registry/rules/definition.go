@@ -320,8 +320,9 @@ func (s State) versionWith(subject string, definitions []*meta.Schema, deleted b
 	return meta.SubjectVersion{}, false
 }
 
-// maxScanned bounds the versions that a lookup compares one by one, after the index has no match.
-const maxScanned = 1000
+// The versions that a lookup and a registration compare one by one, after the index has no match. Every new Protobuf
+// version pays for the second.
+const maxScanned, maxScannedToRegister = 1000, 100
 
 // scan returns the newest version of a subject that the index of normal forms misses, but that has the candidate.
 // An empty metadata or rule set matches any.
@@ -332,7 +333,7 @@ func (s State) scan(subject string, c *candidate, lookup, deleted bool) (meta.Su
 	} {
 		scanned := 0
 		for v := range s.Schemas.Versions(subject) {
-			if scanned++; scanned > maxScanned {
+			if scanned++; scanned > maxScanned || !lookup && scanned > maxScannedToRegister {
 				break
 			}
 			d := s.Definition(v)
