@@ -139,11 +139,6 @@ func (r *Registry) ByID(ctx context.Context, id int) (Version, error) {
 	return v, nil
 }
 
-// ByGUID returns the schema that has a GUID.
-func (r *Registry) ByGUID(ctx context.Context, guid string) (Version, error) {
-	return get[Version](ctx, r, "/schemas/guids/"+segment(guid))
-}
-
 // Register adds a schema to a subject, or returns the version that already has it.
 func (r *Registry) Register(ctx context.Context, subject string, s Schema, normalize bool) (Version, error) {
 	query := fmt.Sprint("?normalize=", normalize)
