@@ -19,6 +19,9 @@ const (
 // v2 fenced brokers: those that are registered and away. ACL: Describe Cluster.
 func (b *Broker) describeCluster(r *Request) {
 	req := r.Body.(*kmsg.DescribeClusterRequest)
+	if b.serveReport(r, &req.UnknownTags) {
+		return
+	}
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.ClusterAuthorizedOperations = notAsked
 	resp.ControllerID = -1

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/throttle"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/mirror"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/backup"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/remoteadmin"
@@ -78,6 +79,8 @@ type Broker struct {
 	Registry     *registry.Registry
 	RegistryURLs []url.URL
 
+	// Report returns a node's part of sluice cluster report. It may be nil.
+	Report func(context.Context, kafkaproto.NodeID) (ext.NodeReport, error)
 	// Unapplied returns one line for each declared resource that the broker has failed to apply. It may be nil.
 	Unapplied func() string
 

@@ -17,6 +17,7 @@ func (e *env) clusterCommand() *cobra.Command {
 	}
 	cmd.AddCommand(e.clusterStatusCommand(), e.clusterHealthCommand(), e.clusterRebalanceCommand(),
 		e.clusterWaitCommand(), e.clusterDrainCommand(), e.clusterUndrainCommand(), e.clusterRemoveCommand(),
-		e.clusterUpgradeCommand(), e.clusterLogDirsCommand(), e.clusterRestoreCommand(), e.clusterConfirmCommand())
+		e.clusterUpgradeCommand(), e.clusterLogDirsCommand(), e.clusterRestoreCommand(), e.clusterConfirmCommand(),
+		e.clusterReportCommand())
 	return cmd
 }

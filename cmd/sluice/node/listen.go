@@ -15,6 +15,7 @@ import (
 
 // serve binds the listeners and lets clients in.
 func (n *Node) serve(ctx context.Context) error {
+	n.serveReports()
 	cfg := n.config.Broker()
 	o := server.Options{
 		MaxRequestBytes: cfg.MaxRequestBytes, IdleTimeout: cfg.IdleTimeout,
