@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/rules"
 	"github.com/sluicelog/sluice/controller/acl"
@@ -15,8 +16,16 @@ func (c *call) resourceOf(op acl.Operation, subject string) acl.Resource {
 }
 
 func (c *call) require(op acl.Operation, subject string) error {
-	if resource := c.resourceOf(op, subject); !c.registry.o.Authorizer.Allow(c.actor, op, resource) {
+	o, resource := &c.registry.o, c.resourceOf(op, subject)
+	if !o.Authorizer.Allow(c.actor, op, resource) {
 		return rules.Errorf(rules.Forbidden, "%s lacks the %s permission on %s.", c.actor.Principal, op, resource)
+	}
+	if o.Static == nil {
+		return nil
+	}
+	if veto := (authz.Nodes{Image: c.image, Self: o.Node, Static: o.Static}).Veto(o.Authorizer, c.actor, op, resource); veto != nil {
+		o.Audit.Denied(c.actor, op.String(), resource.String(), veto.Error())
+		return rules.Errorf(rules.Forbidden, "The request is rejected: %v.", veto)
 	}
 	return nil
 }

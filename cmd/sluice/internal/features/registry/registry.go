@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/catalog"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/rules"
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -39,6 +40,9 @@ type Options struct {
 	Following  func(*meta.Image) string
 	Authorizer *authz.Authorizer // nil allows everything
 	Audit      *audit.Log        // may be nil
+	// Static, if set, and Node let the authorizers of other nodes forbid administrative requests.
+	Static *config.Static
+	Node   kafkaproto.NodeID
 	// ReadOnly is sluice.http.read.only.
 	ReadOnly bool
 	// UserLimit is sluice.schema.registry.user.max.bytes.
