@@ -78,10 +78,14 @@ func TestLaxerNodeServesNoAdministration(t *testing.T) {
 		t.Helper()
 		s.Eventually(func() error { _, err := s.createVia(node, user, topic); return err })
 	}
+	health := func(status int, pattern string) {
+		t.Helper()
+		s.Eventually(func() error { _, err := s.Match(status, pattern, "cluster health -o json"+s.as("admin")); return err })
+	}
 	allowed(s.broker, "admin", "first")
 	denied("alice", "authorizer.class.name")
 	denied("admin", "sluice.authorizer.check.nodes=false")
-	//HEALTH1
+	health(1, "authorizer_missing")
 	s.broker.Kill() // Its settings still count.
 	s.restartController()
 	denied("alice", "node 1 has one")
@@ -90,14 +94,22 @@ func TestLaxerNodeServesNoAdministration(t *testing.T) {
 	s.restartController(strings.TrimSpace(tlsAuthorizer), "allow.everyone.if.no.acl.found=true")
 	denied("alice", "allow.everyone.if.no.acl.found of node 1")
 	allowed(s.controller, "admin", "second")
-	//HEALTH2
+	health(1, "authorizer_differs")
 	s.restartController("allow.everyone.if.no.acl.found=false", "super.users=User:admin;User:alice")
 	denied("alice", "super.users")
-	//HEALTH3
+	health(0, "authorizer_differs")
 	s.restartController("sluice.authorizer.check.nodes=false")
 	allowed(s.controller, "alice", "third")
 	s.restartController("super.users=User:admin")
-	//HEALTH4
+	if report := s.Sluice("cluster health -o json" + s.as("admin")); strings.Contains(report, "authorizer_") {
+		t.Errorf("the nodes agree, but health reports: %s", report)
+	}
+
+	s.restartController("authorizer.class.name=", "sluice.authorizer.check.nodes=true")
+	s.broker.Override("authorizer.class.name=")
+	s.broker.Restart()
+	allowed(s.controller, "alice", "fourth")
+	health(0, `"healthy": ?true`)
 }
 
 func TestControllerAcceptsLoginsOverHTTP(t *testing.T) {

@@ -161,7 +161,11 @@ func TestChangePeerSecurityByRollingRestart(t *testing.T) {
 			c := startRolling(t, change.separate, slices.Concat(change.both, change.before)...)
 			c.underLoad(func() {
 				c.roll(append(change.after, "sluice.peer.previous.file="+tlsFile(t, strings.Join(change.before, "\n")))...)
+				c.Await("previous_peer_security", "cluster health -o json")
 				c.roll("sluice.peer.previous.file=")
+				if report := c.Try("cluster health -o json").Stdout; strings.Contains(report, "previous_peer_security") {
+					t.Errorf("after the last step, health reports: %s", report)
+				}
 				c.rejects(change.before...)
 			})
 			if name == "password" {

@@ -1,0 +1,47 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+)
+
+// securityProblems reports where this node admits more than the other nodes, or more than it is meant to in the end.
+func (n *Node) securityProblems() (all []host.Problem) {
+	nodes := authz.Nodes{Image: n.controller.Image(), Self: n.controller.NodeID(), Static: n.o.Static}
+	add := func(p host.Problem) { all = append(all, p) }
+	if n.cluster != nil && n.o.Static.Get(previousPeerKey) != "" {
+		add(host.Problem{
+			Kind: "previous_peer_security", Severity: host.Warning,
+			Text:   fmt.Sprintf("node %d still accepts peers with the previous security settings", nodes.Self),
+			Remedy: "once every node has the new settings, remove " + previousPeerKey + " with a rolling restart",
+		})
+	}
+	own := n.o.Static.Authorization()
+	if !own.Enabled && nodes.Lacking() {
+		add(host.Problem{
+			Kind: "authorizer_missing", Severity: host.Error, Text: nodes.WhyLacking() + ", so it enforces no ACLs",
+			Remedy: fmt.Sprintf("give node %d the authorizer.class.name and super.users of the other nodes, and restart it; "+
+				"to turn ACLs off, remove authorizer.class.name from all nodes and finalize any upgrade", nodes.Self),
+		})
+	}
+	for _, other := range nodes.Image.Nodes() {
+		theirs := other.Authorizer
+		if !own.Enabled || theirs == nil || other.ID == nodes.Self {
+			continue
+		}
+		p := host.Problem{Kind: "authorizer_differs", Remedy: "give all nodes the same super.users and allow.everyone.if.no.acl.found, and restart them"}
+		if own.AllowIfNoACL && !theirs.AllowIfNoACL {
+			p.Severity, p.Text = host.Error, fmt.Sprintf("node %d has allow.everyone.if.no.acl.found=true, but node %d does not", nodes.Self, other.ID)
+		} else if slices.ContainsFunc(own.SuperUsers, func(user string) bool { return !slices.Contains(theirs.SuperUsers, user) }) {
+			p.Severity, p.Text = host.Warning, fmt.Sprintf("node %d has a super user that node %d lacks, who therefore needs ACLs to "+
+				"administer the cluster", nodes.Self, other.ID)
+		} else {
+			continue
+		}
+		return append(all, p)
+	}
+	return all
+}
