@@ -34,7 +34,7 @@ func (e *execution) createTopics(c CreateTopics) (Result, error) {
 		case copies[t.Name] > 1:
 			copies[t.Name] = 0
 			row.Err = kafkaproto.Faultf(kerr.InvalidRequest, "Duplicate topic name.")
-		case t.Name == SchemasTopic && !c.Internal && e.image.Topic(t.Name) == nil && e.image.Mirrored(t.Name) == nil && e.env.ImportedTopicID.IsZero():
+		case t.Name == SchemasTopic && !c.Internal && e.image.Topic(t.Name) == nil && e.env.ImportedTopicID.IsZero():
 			row.Err = kafkaproto.Faultf(kerr.InvalidTopicException, "Topic %s is reserved: the schema registry or a mirror creates it.", t.Name)
 		case tooMany:
 			row.Err = kafkaproto.Faultf(kerr.PolicyViolation,
