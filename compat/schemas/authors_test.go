@@ -3,7 +3,11 @@ package schemas
 import (
 	"os"
 	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
@@ -39,4 +43,22 @@ func TestFollowingHasAnAuthor(t *testing.T) {
 
 	s.Sluice("acl create --principal ANONYMOUS --operation alterconfigs --operation describe --cluster")
 	s.Eventually(func() error { _, err := s.Match(5, "needs Alter permission on the cluster", follow); return err })
+}
+
+// TestCommandsNameTheTargetOfAnAlias also checks the audit event.
+func TestCommandsNameTheTargetOfAnAlias(t *testing.T) {
+	t.Parallel()
+	s := site.StartWithRegistry(t, 1)
+	register(s, registryOf(s), "payments", sr.Schema{Schema: `"int"`})
+	if status, text, err := site.Request("PUT", strings.TrimPrefix(s.RegistryURLs()[0], "http://")+"/config/trial", `{"alias":"payments"}`); status != 200 {
+		t.Fatal(status, text, err)
+	}
+	s.Expect(4, "trial stands for the subject payments", "schema delete trial --permanent --yes")
+	s.Expect(4, "trial stands for the subject payments", "schema delete trial 1 --yes")
+	if out := s.Sluice("apply -f -", `schemas: [{subject: trial, type: avro, schema: '"long"'}]`); !strings.Contains(out, "payments (through trial)") {
+		t.Errorf("apply does not name the subject that it changes:\n%s", out)
+	}
+	s.Poll("the audit event names the target", func() bool {
+		return regexp.MustCompile(`Subject:payments.*through the alias trial`).MatchString(s.Brokers[0].Output())
+	})
 }

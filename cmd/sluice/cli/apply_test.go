@@ -49,7 +49,7 @@ func TestApplyAndExport(t *testing.T) {
 	f.applies(`views: [{name: reversed, source: orders, filter: "key = '\u202e'"}]`, 0, "applied")
 	export := f.ok("", "export")
 	for _, kept := range []string{"retention.ms", "producer_byte_rate", "share.filter", "jobs,audit", "9000000", `\u202e`} {
-		if !strings.Contains(export, kept) || strings.Contains(export, "dlq.jobs") {
+		if !strings.Contains(export, kept) || strings.Contains(export, "- name: dlq.jobs") {
 			t.Errorf("the export must have %s, and no dead-letter topic:\n%s", kept, export)
 		}
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strconv"
@@ -235,13 +236,9 @@ func (e *env) schemaDeleteCommand(url *string) *cobra.Command {
 				}
 				v, err := r.Version(e.ctx, subject, append(numbers, schemas.Latest)[0])
 				what := fmt.Sprintf("subject %s with %s", subject, count(int64(len(numbers)), "version"))
-				switch {
-				case err != nil:
+				if err = cmp.Or(err, v.CheckOwn()); err != nil {
 					return err
-				case v.Target != "":
-					return failf(exitConflict, "nothing was deleted, because %s stands for the subject %s; name that subject to delete it, "+
-						"or remove an alias with DELETE /config/%s", subject, v.Target, subject)
-				case number != 0:
+				} else if number != 0 {
 					number, what = v.Number, fmt.Sprintf("%s (id %d)", v.Label(), v.ID)
 				}
 				if ok, err := e.confirm(verb, []string{what}, yes, dryRun); !ok {

@@ -57,11 +57,15 @@ func planSchema(r *request) (*change, error) {
 	} else if len(reasons) > 0 {
 		return nil, service.Errorf(service.Conflict, "the schema is incompatible: %s", strings.Join(reasons, "; "))
 	}
+	written, err := r.registry.Written(r.ctx, next.Subject)
+	if err != nil {
+		return nil, err
+	}
 	latest, err := r.registry.Version(r.ctx, next.Subject, schemas.Latest)
-	c := &change{warning: "The schema is compatible. It becomes the latest version of " + next.Subject + ".", next: subjectURL(next.Subject)}
+	c := &change{warning: "The schema is compatible. It becomes the latest version of " + written + ".", next: subjectURL(next.Subject)}
 	switch next.Number = latest.Number + 1; {
 	case service.KindOf(err) == service.NotFound:
-		c.warning, c.effect = "The schema is valid. This creates the subject "+next.Subject+".", []block{schemaListing(next)}
+		c.warning, c.effect = "The schema is valid. This creates the subject "+written+".", []block{schemaListing(next)}
 	case err != nil:
 		return nil, err
 	default:
@@ -109,6 +113,9 @@ func deleteSchema(r *request) (*dialog, error) {
 		}
 		t, state := newTable("", "Subject", "Version", "Schema ID"), ""
 		for _, v := range versions {
+			if err := v.CheckOwn(); err != nil {
+				return nil, err
+			}
 			if number == 0 || v.Number == int(number) {
 				t.add(long(v.Subject), text(digits(v.Number)), text(digits(v.ID)))
 				state += digits(v.Number) + ":" + digits(v.ID) + " "

@@ -155,7 +155,11 @@ func (p *planner) version(ctx context.Context, r *schemas.Registry, s schema, ch
 		err = checkSchema(ctx, r, s, changed[s.Subject])
 	}
 	changed[s.Subject] = true
-	change := Change{Action: create, Kind: "schema", Name: s.Subject}.to("version", "next")
+	written, unknown := r.Written(ctx, s.Subject)
+	if err == nil {
+		err = unknown
+	}
+	change := Change{Action: create, Kind: "schema", Name: written}.to("version", "next")
 	if s.ID != 0 {
 		change = change.to("id", s.ID)
 	}

@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 )
 
 // Latest stands for the newest version of a subject.
@@ -55,6 +57,24 @@ func (v Version) under(subject string) Version {
 	}
 	v.Subject = subject
 	return v
+}
+
+// CheckOwn rejects the deletion of a version that belongs to another subject than the named one.
+func (v Version) CheckOwn() error {
+	if v.Target == "" {
+		return nil
+	}
+	return service.Errorf(service.Conflict, "%s stands for the subject %s; name that subject to delete it, or remove an alias with DELETE /config/%s",
+		v.Subject, v.Target, v.Subject)
+}
+
+// Written names the subject that a registration under subject changes, for a confirmation.
+func (r *Registry) Written(ctx context.Context, subject string) (string, error) {
+	c, err := optional(get[struct{ Alias string }](ctx, r, "/config/"+segment(subject)))
+	if c.Alias != "" {
+		return fmt.Sprintf("%s (through %s)", c.Alias, subject), err
+	}
+	return subject, about(subject, err)
 }
 
 // Label names the version in messages.
