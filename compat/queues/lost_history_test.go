@@ -46,7 +46,7 @@ func TestNewJobsAtOldOffsets(t *testing.T) {
 	o.Sluice("topic alter jobs --subtract retention.acked.groups=idle")
 	o.prints("consume jobs --share -g workers -n 50", jobNames(100, 150)...)
 	o.Poll("the old committed offset to block", func() bool {
-		return strings.Contains(o.GetAll("/readyz"), `group "audit" blocks deletion from topic jobs: its committed offset may be from before`)
+		return strings.Contains(o.GetAll("/readyz"), `group "audit" blocks acked retention, because its committed offset may be from before`)
 	})
 	o.Sluice("group seek audit --to 60 --topic jobs")
 	o.awaitStart("jobs", 60)
