@@ -57,7 +57,7 @@ func planSchema(r *request) (*change, error) {
 	} else if len(reasons) > 0 {
 		return nil, service.Errorf(service.Conflict, "the schema is incompatible: %s", strings.Join(reasons, "; "))
 	}
-	written, err := r.registry.Written(r.ctx, next.Subject)
+	written, err := r.registry.Changed(r.ctx, next.Subject)
 	if err != nil {
 		return nil, err
 	}

@@ -155,7 +155,7 @@ func (p *planner) version(ctx context.Context, r *schemas.Registry, s schema, ch
 		err = checkSchema(ctx, r, s, changed[s.Subject])
 	}
 	changed[s.Subject] = true
-	written, unknown := r.Written(ctx, s.Subject)
+	written, unknown := r.Changed(ctx, s.Subject)
 	if err == nil {
 		err = unknown
 	}

@@ -68,8 +68,8 @@ func (v Version) CheckOwn() error {
 		v.Subject, v.Target, v.Subject)
 }
 
-// Written names the subject that a registration under subject changes, for a confirmation.
-func (r *Registry) Written(ctx context.Context, subject string) (string, error) {
+// Changed names the subject that a registration under subject changes, for a confirmation.
+func (r *Registry) Changed(ctx context.Context, subject string) (string, error) {
 	c, err := optional(get[struct{ Alias string }](ctx, r, "/config/"+segment(subject)))
 	if c.Alias != "" {
 		return fmt.Sprintf("%s (through %s)", c.Alias, subject), err
