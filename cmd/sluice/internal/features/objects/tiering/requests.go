@@ -35,6 +35,8 @@ type requests struct {
 
 	puts, putBytes, putErrors, deletes, deleteErrors atomic.Int64
 
+	waiting sync.Map // since when each *watchdog waits for the store, by the monotonic clock
+
 	mu      sync.Mutex
 	limiter *rate.Limiter
 }
@@ -53,18 +55,40 @@ type watchdog struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	timer  clock.Timer
-	stall  time.Duration
+	r      *requests
 }
 
 func (r *requests) watch(ctx context.Context) *watchdog {
-	w := &watchdog{stall: r.stall}
+	w := &watchdog{r: r}
 	w.ctx, w.cancel = context.WithCancelCause(ctx)
-	w.timer = r.clock.AfterFunc(w.stall, func() { w.cancel(errStalled) })
+	w.timer = r.clock.AfterFunc(r.stall, func() { w.cancel(errStalled) })
+	w.feed()
 	return w
 }
 
-func (w *watchdog) pause() { w.timer.Stop() }
-func (w *watchdog) feed()  { w.timer.Reset(w.stall) }
+func (w *watchdog) pause() {
+	w.timer.Stop()
+	w.r.waiting.Delete(w)
+}
+
+func (w *watchdog) feed() {
+	if w.ctx.Err() == nil { // a transport may read a body after its request has ended
+		w.timer.Reset(w.r.stall)
+		w.r.waiting.Store(w, w.r.clock.Steady())
+	}
+}
+
+// silence returns the longest time for which a running request has made no progress.
+func (r *requests) silence() (longest time.Duration) {
+	for w, since := range r.waiting.Range {
+		if w.(*watchdog).ctx.Err() != nil {
+			r.waiting.Delete(w)
+		} else {
+			longest = max(longest, r.clock.Steady()-since.(time.Duration))
+		}
+	}
+	return longest
+}
 
 func (w *watchdog) end() {
 	w.cancel(nil)
@@ -73,7 +97,7 @@ func (w *watchdog) end() {
 
 func (w *watchdog) explain(err error) error {
 	if err != nil && !errors.Is(err, io.EOF) && errors.Is(context.Cause(w.ctx), errStalled) {
-		return fmt.Errorf("%w for %v", errStalled, w.stall)
+		return fmt.Errorf("%w for %v", errStalled, w.r.stall)
 	}
 	return err
 }

@@ -83,10 +83,13 @@ func TestUploadThatHangsWithoutAnErrorIsRetried(t *testing.T) {
 		r.produce(100)
 		time.Sleep(stallLimit - time.Second)
 		r.produce(1)
-		if s := r.status(); s.LocalStart != 0 || s.Pointer.End != 0 {
+		if s := r.status(); s.LocalStart != 0 || s.Pointer.End != 0 || s.FailingFor < stallLimit/2 {
 			r.t.Errorf("during the hang: %+v", s)
 		}
 		r.awaitUpload(interval)
+		if s := r.status(); s.Failure != "" || s.FailingFor != 0 {
+			r.t.Errorf("after the hang: %+v", s)
+		}
 	})
 }
 

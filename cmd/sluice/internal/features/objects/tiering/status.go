@@ -131,7 +131,13 @@ func (p *partition) status() (Status, bool) {
 	if p.jobTerm == uint64(lead.Epoch) {
 		r = p.report
 	}
+	running := p.cancel != nil
 	p.s.mu.Unlock()
+	if running && r.failure == nil {
+		if silence := p.s.requests.silence(); silence >= stallLimit/2 { // the attempt fails only at the limit
+			r.failure, r.failingSince = errStalled, c.Steady()-silence
+		}
+	}
 	backlog, err := l.Backlog()
 	status := Status{
 		ID: p.engine.ID(), TP: p.engine.TP(), Pointer: pointer, LogStart: l.StartOffset(), LocalStart: l.LocalStart(), LocalBytes: l.Size(),
