@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 const (
@@ -137,28 +138,24 @@ func (q *Query) run(ctx context.Context, scans []*scan, page *Page) (failure err
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var mu sync.Mutex
-	var wg sync.WaitGroup
 	byPartition := map[int32]*scan{}
-	for first := range parallelism {
-		wg.Go(func() {
-			for i := first; i < len(scans); i += parallelism {
-				found, err := scans[i].run(ctx)
-				mu.Lock()
-				if failure = cmp.Or(failure, err); err != nil {
-					cancel()
-				}
-				byPartition[scans[i].partition] = scans[i]
-				merged := q.merge(page.Records, found)
-				n := fitting(merged, q.Limit)
-				for _, r := range merged[n:] {
-					byPartition[r.ID.Partition].putBack(&r)
-				}
-				page.Records = slices.Delete(merged, n, len(merged))
-				mu.Unlock()
+	task.Parallel(ctx, parallelism, func(first int) {
+		for i := first; i < len(scans); i += parallelism {
+			found, err := scans[i].run(ctx)
+			mu.Lock()
+			if failure = cmp.Or(failure, err); err != nil {
+				cancel()
 			}
-		})
-	}
-	wg.Wait()
+			byPartition[scans[i].partition] = scans[i]
+			merged := q.merge(page.Records, found)
+			n := fitting(merged, q.Limit)
+			for _, r := range merged[n:] {
+				byPartition[r.ID.Partition].putBack(&r)
+			}
+			page.Records = slices.Delete(merged, n, len(merged))
+			mu.Unlock()
+		}
+	})
 	for _, s := range scans {
 		page.Scanned += s.scanned
 		page.Undecided.Add(s.undecided)

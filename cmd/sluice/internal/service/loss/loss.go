@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -16,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 const maxEstimate = 5 * time.Second
@@ -133,11 +133,7 @@ func describe(ctx context.Context, c *service.Client, topics []kadm.TopicDetail)
 		return nil, err
 	}
 	found, errs := make([]stacks, len(brokers)), make([]error, len(brokers))
-	var requests sync.WaitGroup
-	for i, b := range brokers {
-		requests.Go(func() { found[i], errs[i] = describeAt(ctx, c.Broker(int(b.NodeID)), topics, empty) })
-	}
-	requests.Wait()
+	task.Parallel(ctx, len(brokers), func(i int) { found[i], errs[i] = describeAt(ctx, c.Broker(int(brokers[i].NodeID)), topics, empty) })
 	all := make(map[int32]stacks)
 	for i, b := range brokers {
 		if errs[i] == nil {

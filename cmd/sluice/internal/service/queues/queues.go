@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
@@ -12,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // parallelism is the number of dead-letter topics that AddState reads at a time.
@@ -63,19 +63,15 @@ func AddState(ctx context.Context, c *service.Client, all []Queue) error {
 	asking, cancel := service.Optional(ctx)
 	defer cancel()
 	problems, err := groups.Stuck(asking, c, nil)
-	var readers sync.WaitGroup
-	for first := range parallelism {
-		readers.Go(func() {
-			for i := first; i < len(all); i += parallelism {
-				q := &all[i]
-				q.Problems, q.PendingDeadLetters = groups.ProblemsOf(q.Name, problems), countPending(ctx, c, q.DeadLetterTopic)
-				if q.stuck = len(q.Problems) > 0; err != nil {
-					q.Problems = append(q.Problems, groups.Unchecked(err))
-				}
+	task.Parallel(ctx, parallelism, func(first int) {
+		for i := first; i < len(all); i += parallelism {
+			q := &all[i]
+			q.Problems, q.PendingDeadLetters = groups.ProblemsOf(q.Name, problems), countPending(ctx, c, q.DeadLetterTopic)
+			if q.stuck = len(q.Problems) > 0; err != nil {
+				q.Problems = append(q.Problems, groups.Unchecked(err))
 			}
-		})
-	}
-	readers.Wait()
+		}
+	})
 	return err
 }
 

@@ -3,12 +3,12 @@ package schemas
 import (
 	"context"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // Discover returns the URLs at which the brokers serve the cluster's registry. Its error is of kind NotFound if no
@@ -21,12 +21,9 @@ func Discover(ctx context.Context, c *service.Client) (urls []string, clusterID 
 	others, cancel := service.Optional(ctx)
 	defer cancel()
 	urls = make([]string, len(cluster.Brokers))
-	var requests sync.WaitGroup
-	for i, b := range cluster.Brokers {
-		// A broker that does not respond is no use as a fallback.
-		requests.Go(func() { urls[i], _, _ = registryURL(others, c.Broker(int(b.NodeID))) })
-	}
-	requests.Wait()
+	task.Parallel(ctx, len(urls), func(i int) { // A broker that does not respond is no use as a fallback.
+		urls[i], _, _ = registryURL(others, c.Broker(int(cluster.Brokers[i].NodeID)))
+	})
 	urls = slices.DeleteFunc(urls, func(url string) bool { return url == "" || url == first })
 	if first != "" {
 		urls = slices.Insert(urls, 0, first)
