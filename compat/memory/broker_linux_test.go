@@ -122,12 +122,16 @@ func (b broker) request(req kmsg.Request, resp kmsg.Response) error {
 	return resp.ReadFrom(body)
 }
 
+func produceRequest(topic string, records batch.Batch) kmsg.Request {
+	return &kmsg.ProduceRequest{Version: 8, Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{
+		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}},
+	}}
+}
+
 func (b broker) produce(topic string, records batch.Batch, want error) {
 	b.t.Helper()
 	var resp kmsg.ProduceResponse
-	err := b.request(&kmsg.ProduceRequest{Version: 8, Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{
-		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}},
-	}}, &resp)
+	err := b.request(produceRequest(topic, records), &resp)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 	}

@@ -2,6 +2,7 @@ package memory
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -19,6 +20,7 @@ import (
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/compat/memory/largest"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
 
 const (
@@ -103,18 +105,48 @@ func (b filled) storeTransactions() {
 }
 
 func (b filled) storeSchemas() {
-	versions := b.listeners[largest.Routes["GET /subjects"].Listener] + "/subjects/" + largest.Subject + "/versions"
 	for i := range 8 {
 		schema := fmt.Sprintf(`{"type":"record","name":"R","doc":"%s","fields":[{"name":"f%d","type":"int","default":0}]}`,
 			strings.Repeat("x", 900_000), i)
-		site.Eventually(b.t, func() error { // The registry may still be starting.
-			status, text, err := site.Request("POST", versions, fmt.Sprintf(`{"schema":%q}`, schema))
-			if err == nil && status != http.StatusOK {
-				err = fmt.Errorf("status %d: %.500s", status, text)
-			}
-			return err
-		})
+		b.register(largest.Subject, fmt.Sprintf(`{"schema":%q}`, schema))
 	}
+	for i := range largest.Referenced {
+		b.register(fmt.Sprint("part", i), largest.Part(i))
+	}
+	b.create(largest.Validated, 1, "confluent.value.schema.validation=true", "schema.validation.payload=true")
+	site.Must(b.t, requestOK(http.MethodPut, b.registry()+"/config/"+largest.Validated+"-value", `{"compatibility":"NONE"}`))
+	for i, c := range largest.CostlySchemas() {
+		var want error = kerr.InvalidRecord
+		if c.Valid {
+			want = nil
+		}
+		b.register(largest.Validated+"-value", c.Registration)
+		b.produce(largest.Validated, b.costlyBatch(i), want)
+	}
+}
+
+// costlyBatch returns a compressed batch with the payload of one of largest.CostlySchemas.
+func (b filled) costlyBatch(i int) batch.Batch {
+	value := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(largest.FirstCostlyID+i)), largest.CostlySchemas()[i].Payload...)
+	builder := batch.NewBuilder(batch.BuilderOptions{Codec: batch.Gzip})
+	builder.Add(batch.Record{Value: value})
+	built, err := builder.Build()
+	site.Must(b.t, err)
+	return built
+}
+
+func (b filled) register(subject, body string) {
+	site.Eventually(b.t, func() error { // The registry may still be starting.
+		return requestOK(http.MethodPost, b.registry()+"/subjects/"+subject+"/versions", body)
+	})
+}
+
+func requestOK(method, url, body string) error {
+	status, text, err := site.Request(method, url, body)
+	if err == nil && status != http.StatusOK {
+		err = fmt.Errorf("status %d: %.500s", status, text)
+	}
+	return err
 }
 
 func largeValue() []byte {

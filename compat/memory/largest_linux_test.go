@@ -43,6 +43,8 @@ type call struct {
 	pipelined, clients int
 	// fillsPool marks the largest input of a Kafka API.
 	fillsPool bool
+	// costly marks a valid request that takes much more work than its size shows.
+	costly bool
 }
 
 var errRejected = errors.New("rejected")
@@ -51,7 +53,7 @@ var errRejected = errors.New("rejected")
 // clients at once, of which at most one reads its response. Each client must be served or rejected in time.
 func TestLargestRequests(t *testing.T) {
 	b := startFilled(t)
-	calls := slices.Concat(b.kafkaCalls(), b.httpCalls())
+	calls := slices.Concat(b.kafkaCalls(largestLimitMiB<<20/8), b.httpCalls())
 	b.checkPeak()
 	for _, c := range calls {
 		started := time.Now()
@@ -159,7 +161,7 @@ func disconnected(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || failed && !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-func (b filled) kafkaCalls() (calls []*call) {
+func (b filled) kafkaCalls(inputBytes int) (calls []*call) {
 	const pipelined = 3
 	for _, row := range api.Supported {
 		entry := largest.APIs[row.Name]
@@ -167,7 +169,7 @@ func (b filled) kafkaCalls() (calls []*call) {
 		if known := kmsg.RequestForKey(row.Key); known != nil {
 			version = min(version, known.MaxVersion())
 		}
-		input := largest.Fill(row.Key, version, largestLimitMiB<<20/8)
+		input := largest.Fill(row.Key, version, inputBytes)
 		if entry.Harmless != nil {
 			entry.Harmless(input)
 		}
@@ -179,6 +181,12 @@ func (b filled) kafkaCalls() (calls []*call) {
 				name: fmt.Sprint(row.Name, " output ", i), address: b.Address(), request: encode(req), read: readFrame, pipelined: pipelined,
 			})
 		}
+	}
+	for i, c := range largest.CostlySchemas() {
+		calls = append(calls, &call{
+			name: "Produce with " + c.Name, address: b.Address(), request: encode(produceRequest(largest.Validated, b.costlyBatch(i))),
+			read: readFrame, pipelined: 1, costly: true,
+		})
 	}
 	return calls
 }
@@ -210,15 +218,23 @@ func (b filled) httpCalls() (calls []*call) {
 		path = wildcard.ReplaceAllString(strings.NewReplacer("{topic}", largest.Wide, "{group}", largest.Group, "{$}", "").Replace(path), "1")
 		address := b.listeners[cmp.Or(route.Listener, "sluice.http.listeners")]
 		add := func(method, target, body string, highestStatus int) {
+			contentType := "application/x-www-form-urlencoded"
+			valid := strings.HasPrefix(body, "{")
+			if valid {
+				contentType = "application/json"
+			}
 			request := fmt.Sprintf("%s %s HTTP/1.1\r\nHost: %s\r\nAccept: text/html, */*\r\nContent-Length: %d\r\n"+
-				"Content-Type: application/x-www-form-urlencoded\r\n\r\n%s", method, target, address, len(body), body)
+				"Content-Type: %s\r\n\r\n%s", method, target, address, len(body), contentType, body)
 			calls = append(calls, &call{
-				name: method + " " + target, address: address, request: []byte(request), pipelined: 1,
+				name: method + " " + target, address: address, request: []byte(request), pipelined: 1, costly: valid,
 				read: func(r *bufio.Reader) (int64, error) { return readHTTP(r, highestStatus) },
 			})
 		}
 		for _, target := range route.Outputs {
 			add("GET", target, "", http.StatusOK)
+		}
+		for _, input := range route.Inputs {
+			add(method, input.Target, input.Body, 299)
 		}
 		if len(route.Outputs) == 0 && (method == "" || method == "GET") {
 			add("GET", path, "", 499)
@@ -243,7 +259,8 @@ func readHTTP(r *bufio.Reader, highestStatus int) (int64, error) {
 	}
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 8<<10))
 	err = fmt.Errorf("status %d: %s", resp.StatusCode, text[max(len(text)-600, 0):])
-	if resp.StatusCode == http.StatusServiceUnavailable || resp.StatusCode == http.StatusGatewayTimeout {
+	registryTimeout := strings.Contains(string(text), `"error_code":50002`)
+	if resp.StatusCode == http.StatusServiceUnavailable || resp.StatusCode == http.StatusGatewayTimeout || registryTimeout {
 		err = fmt.Errorf("%w with %w", errRejected, err)
 	}
 	return 0, err

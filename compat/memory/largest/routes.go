@@ -1,5 +1,7 @@
 package largest
 
+import "strings"
+
 // Route is the entry of an HTTP route.
 type Route struct {
 	// Listener is the setting with the route's address. The default is sluice.http.listeners.
@@ -9,6 +11,8 @@ type Route struct {
 	// Body, if not zero, is the size of the largest body. The route then also receives a body of that size, by the
 	// pattern's method or else by POST. The body is invalid at its end, so that it changes nothing.
 	Body int
+	// Inputs are valid requests by the pattern's method, which reach the work that an invalid body does not.
+	Inputs []Input
 	// Skip is the reason why the route receives no request.
 	Skip string
 }
@@ -52,8 +56,9 @@ var Routes = map[string]Route{
 	"GET /api/v1/topics": {}, "POST /api/v1/topics": takesJSON, "GET /api/v1/topics/{topic}": {}, "DELETE /api/v1/topics/{topic}": takesJSON,
 	"POST /api/v1/topics/{topic}/partitions": takesJSON, "POST /api/v1/topics/{topic}/trim": takesJSON,
 	"GET /api/v1/topics/{topic}/config": {}, "PATCH /api/v1/topics/{topic}/config": takesJSON,
-	"POST /api/v1/topics/{topic}/records": {Body: 1 << 20},
-	"GET /api/v1/groups":                  {}, "GET /api/v1/groups/{group}": {}, "DELETE /api/v1/groups/{group}": takesJSON,
+	"POST /api/v1/topics/{topic}/records": takes(Route{Body: 1 << 20},
+		Input{"/api/v1/topics/wide/records", `{"records":[` + list(1000, `{"key":"#","value":"`+strings.Repeat("x", 1000)+`"}`) + `]}`}),
+	"GET /api/v1/groups": {}, "GET /api/v1/groups/{group}": {}, "DELETE /api/v1/groups/{group}": takesJSON,
 	"GET /api/v1/groups/{group}/offsets": {}, "DELETE /api/v1/groups/{group}/offsets/{topic}": takesJSON,
 	"POST /api/v1/groups/{group}/seek":  takesJSON,
 	"GET /api/v1/groups/{group}/config": {}, "PATCH /api/v1/groups/{group}/config": takesJSON,
@@ -86,16 +91,19 @@ var Routes = map[string]Route{
 	"GET /schemas/ids/{id}/schema": inRegistry, "GET /schemas/ids/{id}/subjects": inRegistry,
 	"GET /schemas/ids/{id}/versions": inRegistry, "GET /schemas/guids/{guid}": inRegistry,
 	"GET /schemas/guids/{guid}/ids": inRegistry, "GET /contexts": inRegistry, "DELETE /contexts/{context}": deletesInRegistry,
-	"GET /subjects": inRegistry, "POST /subjects/{subject}": toRegistry, "DELETE /subjects/{subject}": deletesInRegistry,
+	"GET /subjects": inRegistry, "POST /subjects/{subject}": takes(toRegistry, Input{"/subjects/" + Validated + "-value", CostlySchemas()[3].Registration}),
+	"DELETE /subjects/{subject}":       deletesInRegistry,
 	"GET /subjects/{subject}/metadata": inRegistry, "GET /subjects/{subject}/versions": inRegistry,
-	"POST /subjects/{subject}/versions": toRegistry, "GET /subjects/{subject}/versions/{version}": inRegistry,
+	"POST /subjects/{subject}/versions":                         takes(toRegistry, schemaInputs("/subjects/scratch#/versions")...),
+	"GET /subjects/{subject}/versions/{version}":                inRegistry,
 	"DELETE /subjects/{subject}/versions/{version}":             deletesInRegistry,
 	"GET /subjects/{subject}/versions/{version}/schema":         inRegistry,
 	"GET /subjects/{subject}/versions/{version}/referencedby":   inRegistry,
-	"POST /compatibility/subjects/{subject}/versions":           toRegistry,
+	"POST /compatibility/subjects/{subject}/versions":           takes(toRegistry, schemaInputs("/compatibility/subjects/scratch#/versions")...),
 	"POST /compatibility/subjects/{subject}/versions/{version}": toRegistry, "GET /config": inRegistry,
 	"PUT /config": toRegistry, "DELETE /config": deletesInRegistry, "GET /config/{subject}": inRegistry,
-	"PUT /config/{subject}": toRegistry, "DELETE /config/{subject}": deletesInRegistry, "GET /mode": inRegistry,
+	"PUT /config/{subject}":    takes(toRegistry, Input{"/config/rules", `{"defaultMetadata":{"properties":{` + list(15_000, `"p#":""`) + `}}}`}),
+	"DELETE /config/{subject}": deletesInRegistry, "GET /mode": inRegistry,
 	"GET /sluice/usage": inRegistry, "DELETE /sluice/hidden": deletesInRegistry,
 	"PUT /mode": toRegistry, "DELETE /mode": deletesInRegistry, "GET /mode/{subject}": inRegistry,
 	"PUT /mode/{subject}": toRegistry, "DELETE /mode/{subject}": deletesInRegistry,

@@ -147,7 +147,7 @@ type (
 func list[T, E any](c *call, items iter.Seq[T], element func(T) E) (outcome, error) {
 	skip, _ := strconv.Atoi(c.query.Get("offset"))
 	left, err := strconv.Atoi(c.query.Get("limit"))
-	if err != nil || left < 0 {
+	if err != nil || left <= 0 {
 		left = math.MaxInt
 	}
 	return outcome{body: stream(func(yield func(func() any) bool) {

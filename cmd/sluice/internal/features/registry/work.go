@@ -45,7 +45,11 @@ type work struct {
 
 // admit covers a definition, and its comparison with the first one.
 func (w *work) admit(d *meta.Schema) error {
-	cost := catalog.Cost(w.schemas, d) + decodedCopies*(len(d.Metadata)+len(d.RuleSet))
+	cost, err := catalog.Cost(w.schemas, d)
+	if err != nil {
+		w.err = rules.Errorf(rules.TooLarge, "%v", err)
+	}
+	cost += decodedCopies * (len(d.Metadata) + len(d.RuleSet))
 	need := w.first + cost + format.CheckCost(w.first, cost)
 	if w.first == 0 {
 		w.first = cost

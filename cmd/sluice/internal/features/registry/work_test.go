@@ -54,6 +54,13 @@ func TestResponseIsChargedBeforeItIsBuilt(t *testing.T) {
 	})
 }
 
+func TestSchemaTooLargeForTheMemoryLimit(t *testing.T) {
+	memory.SetLimit(64 << 20)
+	defer memory.SetLimit(memory.DefaultLimit)
+	text := `{"default":[` + strings.Repeat("0,", 400_000) + `0]}`
+	newBroker(t).run(step{"POST /subjects/s/versions", schema(text, `"schemaType":"JSON"`), failure(42209, "sluice.memory.limit.bytes")})
+}
+
 func TestBodyWithManyValues(t *testing.T) {
 	newBroker(t).run(
 		step{"POST /subjects/s/versions", schema(`"int"`, `"ruleSet":{"domainRules":[`+strings.Repeat("{},", maxBodyValues)+`{}]}`), failure(42209, "values")},

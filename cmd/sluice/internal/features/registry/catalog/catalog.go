@@ -93,8 +93,12 @@ func (c *Catalog) For(ctx context.Context) func(*meta.Schemas, *meta.Schema) (*f
 		if e := c.cached(key{d.Context, d.ID}); e != nil && e.parsed.Load() {
 			return e.schema, e.err
 		}
+		cost, err := Cost(s, d)
+		if err != nil {
+			return nil, err
+		}
 		// Waiting within the entry would block callers that already hold memory.
-		reserved, err := memory.Parsing.ReserveFor(ctx, Cost(s, d))
+		reserved, err := memory.Parsing.ReserveFor(ctx, cost)
 		if err != nil {
 			return nil, err
 		}
@@ -183,10 +187,15 @@ func Parse(s *meta.Schemas, d *meta.Schema) (*format.Schema, error) {
 	return format.Parse(t, d.Text, references)
 }
 
-// Cost estimates the memory that Parse needs.
-func Cost(s *meta.Schemas, d *meta.Schema) int {
+// Cost estimates the memory that Parse needs, and fails if the broker cannot afford that even once.
+func Cost(s *meta.Schemas, d *meta.Schema) (int, error) {
+	const affordable = 12               // times memory.MaxDecoded; less than half of the estimate is in use at once
 	references, _ := referencesOf(s, d) // After an error nothing is parsed.
-	return format.ParseCost(format.Type(d.Type), d.Text, references)
+	cost := format.ParseCost(format.Type(d.Type), d.Text, references)
+	if cost/affordable > memory.MaxDecoded() {
+		return 0, fmt.Errorf("%w: parsing it with its references needs a sluice.memory.limit.bytes of %d MiB", format.ErrTooLarge, cost/affordable>>17+1)
+	}
+	return cost, nil
 }
 
 func referencesOf(s *meta.Schemas, d *meta.Schema) ([]format.Reference, error) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// The memory that parsing takes for each part of a text. FuzzCost compares the estimates with what is allocated.
+// The memory that parsing takes for each part of a text. The registry's FuzzCost compares the estimates with what is allocated.
 const (
 	textByteCost     = 32
 	protobufByteCost = 256
@@ -30,7 +30,7 @@ func ParseCost(t Type, text string, references []Reference) int {
 		}
 		fallthrough
 	default:
-		objects := strings.Count(text, "{")
+		objects := min(strings.Count(text, "{"), 2*maxSubschemas) // More are only values.
 		cost += textByteCost*len(text) + jsonValueCost*(strings.Count(text, ",")+strings.Count(text, "[")) + objectCost*objects
 	}
 	for _, r := range references {

@@ -280,6 +280,7 @@ func checkSourceDepth(text string) error {
 			}
 			rest = rest[min(i+1, len(rest)):]
 		case c == '{' || c == '[' || c == '<':
+			path = 0
 			if depth++; depth > MaxDepth {
 				return fmt.Errorf("the schema has more than %d levels of nesting", MaxDepth)
 			}
