@@ -35,7 +35,7 @@ func (e *env) clusterReportCommand() *cobra.Command {
 It has the names of hosts, users, topics and groups. It has no records, passwords or logs, and omits the texts of
 problems, which can quote a record. The command needs Describe, DescribeConfigs and Alter on the cluster.
 If a part is missing, the command writes the rest, lists the gaps in missing.txt and exits with 1.`,
-		Example:     "  sluice cluster report\n  sluice cluster report incident.zip",
+		Example:     "  sluice cluster report\n  sluice cluster report incident.zip\n  sluice cluster report --command-config admin.properties",
 		Args:        cobra.MaximumNArgs(1),
 		Annotations: map[string]string{clientVerb: "yes"},
 		RunE: func(_ *cobra.Command, args []string) error {
