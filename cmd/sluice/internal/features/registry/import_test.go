@@ -123,6 +123,7 @@ func TestAcceptedSettingsTakeEffect(t *testing.T) {
 		step{"POST /subjects/s/versions", reserving("b", "a"), "200"},
 		step{"POST /subjects/s/versions", schema(record("a", "b?")), failure(409, "is reserved")},
 		step{"POST /subjects/s/versions", reserving("c", "a"), failure(409, "version 1 reserves")},
+		step{"GET /subjects?limit=0", "", `200 ["s"]`},
 		step{"PUT /config/:.__GLOBAL:", `{"compatibility":"FULL"}`, "200"},
 		step{"GET /config/:.x:s?defaultToGlobal=true", "", `200 {…"FULL"`},
 		step{"POST /subjects/:.__GLOBAL:s/versions", schema(`"int"`), failure(42208)},
