@@ -9,7 +9,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// replicationProblems returns what this node sees of the other nodes and of its own partitions. sluice cluster health derives
+// replicationProblems returns what this node sees of the other nodes and of the partitions. sluice cluster health derives
 // the same kinds from the views of all brokers, which it needs to choose a remedy.
 func (n *Node) replicationProblems() (all []host.Problem) {
 	add := func(kind, text string, partitions ...string) {
@@ -43,12 +43,10 @@ func (n *Node) reachesController() bool {
 	return lead.Ready || lead.Leader >= 0 && n.cluster.member.Load().Up(lead.Leader)
 }
 
-// partitionProblem returns the worst problem of a partition that has a replica here.
+// partitionProblem returns the worst problem of a partition. Every node reports one without a leader, whose
+// replicas may all be down.
 func (n *Node) partitionProblem(t *meta.Topic, number int32) (kind, text string) {
 	self, part := n.controller.NodeID(), &t.Partitions[number]
-	if _, here := part.ReplicaOn(self); !here {
-		return "", ""
-	}
 	v, wanted := n.broker.View(t, number), 0
 	for _, id := range v.Replicas {
 		if r, _ := part.ReplicaOn(kafkaproto.NodeID(id)); r.State != meta.ReplicaAdding {
