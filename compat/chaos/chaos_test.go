@@ -32,8 +32,12 @@ func run(t *testing.T, l layout, amount tier.Run) {
 	w.live(lasts, w.round, func(faults int, longest silence) {
 		found := w.finish()
 		report(t, found)
+		queued := queue.finish()
+		if !t.Failed() {
+			w.site().NoProblems()
+		}
 		amount.Report(t, "%d faults, %d records acknowledged, %d topics came and went, %d violations, %s; queue: %s",
-			faults, w.load.Acked(), w.churn.lives, len(found), longest, queue.finish())
+			faults, w.load.Acked(), w.churn.lives, len(found), longest, queued)
 		if l.tiered && !t.Failed() {
 			report(t, w.restore())
 		}
@@ -107,6 +111,9 @@ func (w *world) round() silence {
 		w.serve(f.what, began)
 	}
 	time.Sleep(f.lasts - time.Since(at))
+	if stalled := func() bool { return w.watch.look(w.load).lasted > long }; f.undo != nil && !f.goesOn && stalled() {
+		w.site().Explains(lasting, at, stalled)
+	}
 	w.healed = time.Now()
 	if f.goesOn {
 		longest = w.watch.end(w.load)

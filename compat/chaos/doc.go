@@ -20,6 +20,8 @@
 // allowed they reach each other through proxies of the test's. Either loses what one end sends to another,
 // one way or both, and tells nobody.
 //
+// While a fault stops the writes, sluice cluster health must name a problem. At the end it must list none.
+//
 // The amount is a number of seconds (make chaos, make soak). The seed decides which faults come, in which
 // order and for how long; what they meet is up to the machine. `-args -faults=REGEXP` narrows them down.
 // When no write is taken in time, what each broker takes for true is logged and the brokers end with the

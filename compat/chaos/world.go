@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -172,6 +173,11 @@ func (w *world) topics() []history.Place {
 		places = append(places, history.Place{Topic: lasting, Partition: p})
 	}
 	return places
+}
+
+// site runs commands against the cluster.
+func (w *world) site() *rig.Site {
+	return &rig.Site{T: w.t, Bootstrap: strings.Join(w.seeds, ",")}
 }
 
 // size is how many brokers there are.

@@ -136,16 +136,17 @@ func (w *world) audit() (found []violation) {
 func (w *world) drainQueues() (found []violation) {
 	w.T.Helper()
 	consumers, ends := w.startConsumers(), w.offsets(w.Site, (*kadm.Client).ListEndOffsets)
-	w.Eventually(func() (err error) {
+	w.AwaitProgress(func() (finished int64, err error) {
 		starts := w.logStarts()
 		for _, g := range w.groups {
+			w.locked(func() { finished += int64(len(w.seen[g.name].deliveries)) })
 			for n := range int32(partitionCount) {
 				if p := (partition{g.topic, n}); starts[p] < ends[p] {
 					err = cmp.Or(err, fmt.Errorf("the queue %s does not drain: it starts at %d and ends at %d", p, starts[p], ends[p]))
 				}
 			}
 		}
-		return err
+		return finished, err
 	})
 	consumers.stop()
 	for _, p := range w.parse(w.Try("consume -e -J " + letterTopic)) {

@@ -36,9 +36,10 @@ func (w *world) play() {
 	}
 	w.awaitRemovals(byAge, byCompaction)
 	w.startMirror(1)
-	w.round(share(rounds-1), action{"promote the mirror", (*world).promote})
+	w.round(slices.Concat(share(rounds-1), []action{{"stall everything", (*world).stall}}), action{"promote the mirror", (*world).promote})
 	w.underLoad(func() { w.awaitWrites(5) })
 	w.require(w.drainQueues())
+	w.NoProblems()
 	w.require(w.audit())
 	removed, hasLetters := w.ledger.removals(), func(g group) bool { return len(w.seen[g.name].letters) > 0 }
 	if removed[byAcks] == 0 || removed[byTrim] == 0 || !slices.ContainsFunc(w.groups, hasLetters) {
@@ -62,6 +63,7 @@ func (w *world) round(online []action, offline action) {
 		}
 	})
 	w.Healthy()
+	w.NoProblems()
 	w.require(w.audit())
 	w.log("action: %s", offline.name)
 	offline.run(w)

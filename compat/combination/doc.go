@@ -15,6 +15,9 @@
 // removed it, or sluice recover listed it as lost. Aborted and trimmed records must not appear. Under acked retention a
 // record may go only when every group has finished it, which compat/internal/queuecheck decides.
 //
+// Health is checked in both directions. A producer or a queue may not stand still for 20 s while it lists no problem, the last
+// round stalls everything until it names each topic, and it must list none whenever the load has ended.
+//
 // To add a setting, add a row to topicSettings or groupSettings in plan_test.go. TestEverySettingIsDrawn fails until it is
 // there or in exempt. If the setting lets a broker remove records, also give it a case in partitionCheck.excuse and
 // in TestLedger.

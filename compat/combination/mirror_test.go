@@ -32,6 +32,29 @@ func (w *world) startMirror(brokers int) {
 	w.standby.Sluice("mirror create standby --from " + w.Servers())
 }
 
+// stall stops the producers, consumers and queues, and with them the mirror, until health names each topic on both clusters.
+// The standby's store fails at the same time.
+func (w *world) stall() {
+	w.Healthy()
+	w.standby.NoProblems()
+	w.standby.store.Fail()
+	w.awaitWrites(10)
+	down := w.brokers()[1:]
+	for _, broker := range down {
+		w.Brokers[broker-1].Kill()
+	}
+	began := time.Now()
+	for _, t := range w.topics {
+		w.Explains(t.name, began, func() bool { return true })
+	}
+	copying, uploading := w.standby.Problem("mirror_stalled"), w.standby.Problem("remote_unusable")
+	w.standby.Healthy() // A rolling restart does not wait for the source.
+	w.standby.store.Heal()
+	w.Start(down...)
+	copying()
+	uploading()
+}
+
 // promote cuts over to the standby and replaces the primary with a restore of it, which is only audited. The command
 // refuses until the source has been quiet for a while.
 func (w *world) promote() {

@@ -121,7 +121,12 @@ func (w *world) awaitWrites(n int) {
 		goals[i] = count(t) + n
 	}
 	for i, t := range w.topics {
-		w.Poll("writes to "+t.name, func() bool { return count(t) >= goals[i] })
+		w.AwaitProgress(func() (int64, error) {
+			if n := count(t); n < goals[i] {
+				return int64(n), fmt.Errorf("%s has taken %d writes, want %d", t.name, n, goals[i])
+			}
+			return 0, nil
+		})
 	}
 }
 

@@ -80,7 +80,7 @@ func TestStuckQueue(t *testing.T) {
 	worker.PollRecords(ctx, 1).EachRecord(func(job *kgo.Record) { job.Ack(kgo.AckReject) })
 	site.Must(t, worker.FlushAcks(ctx))
 	for _, page := range []string{"/", "/groups/detail?name=workers", "/queues/detail?name=workers"} {
-		admin.await(page, "cannot write the dead letters of jobs/0", `topic "dlq.typo" does not exist`)
+		admin.await(page, "stay unfinished: jobs/0", `topic "dlq.typo" does not exist`)
 	}
 	admin.await("/queues", "Stuck")
 	admin.post("/topics-new", "name=dlq.typo", "settings=errors.deadletterqueue.group.enable=true").want(200)

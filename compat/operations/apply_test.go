@@ -57,4 +57,6 @@ func TestRestartWithUnappliedResources(t *testing.T) {
 	if !strings.Contains(resp.Header.Get("Sluice-Deletes"), "group jobs then skips") {
 		t.Errorf("the HTTP API responds with %s and the headers %v", resp.Status, resp.Header)
 	}
+	defer s.Problem("not_applied")()
+	s.Must(os.WriteFile(file, []byte("topics: [{name: later}]"), 0o600))
 }

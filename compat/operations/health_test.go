@@ -29,12 +29,14 @@ func TestHealthWarnings(t *testing.T) {
 	if len(warnings) != 5 {
 		t.Fatalf("got the warnings %q, want one for each topic", warnings)
 	}
+	tolerant := s.Problem("no_fault_tolerance")
 	for _, w := range warnings {
 		alternatives := strings.Split(w[2], " or ")
 		for _, quoted := range regexp.MustCompile(`"sluice ([^"]*)"`).FindAllStringSubmatch(alternatives[len(alternatives)-1], -1) {
 			s.Sluice(strings.ReplaceAll(quoted[1], "TOPIC", w[1]))
 		}
 	}
+	tolerant()
 	if strings.Contains(s.reports("all replicas in sync"), "warning") {
 		t.Fatal("a warning remains")
 	}
@@ -60,6 +62,7 @@ func TestHealthChecksAgree(t *testing.T) {
 	s.Responds(s.Brokers[2].HTTP(), "/readyz?verbose", http.StatusServiceUnavailable, s.Path(3, "blocked-0"))
 	s.Responds(s.Brokers[0].HTTP(), "/api/v1/safe-to-restart?node=2", http.StatusConflict, "blocked-0")
 	s.Responds(s.Brokers[0].HTTP(), "/readyz", http.StatusOK, "")
+	defer s.Problem("replica_unusable")()
 	s.Must(os.Remove(s.Path(3, "blocked-0")))
 	s.Start(3)
 	s.documented("cluster wait --healthy")
@@ -115,7 +118,9 @@ func TestHealthAdviceOnFullDisk(t *testing.T) {
 		s.reports("free disk space on broker 1")
 		s.Responds(web, "/readyz?verbose", http.StatusOK, "nearly full")
 		s.Responds(web, "/metrics", http.StatusOK, "sluice_data_directory_low 1")
+		freed := s.Problem("disk_full")
 		s.Sluice(remedy)
+		freed()
 		s.Healthy()
 		s.Produce("t", i, i+1)
 	}

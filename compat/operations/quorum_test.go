@@ -171,8 +171,10 @@ func TestQuorumSurvivesARack(t *testing.T) {
 	s.addBroker("broker.rack=b")
 	s.Healthy()
 	s.reports("does not survive the loss of rack a")
+	spread := s.Problem("quorum_in_one_rack")
 	s.addBroker("broker.rack=c")
 	s.Healthy()
+	spread()
 	if report := s.Sluice("cluster health"); strings.Contains(report, "loss of rack") {
 		t.Errorf("with three racks:\n%s", report)
 	}

@@ -67,7 +67,9 @@ func TestLostMetadataSuspendsDeletion(t *testing.T) {
 			for _, change := range keep {
 				s.Sluice("topic alter " + change)
 			}
+			confirmed := s.Problem("settings_unconfirmed")
 			s.Sluice("cluster confirm-settings")
+			confirmed()
 			s.Await("^healthy", "cluster health")
 			s.Poll("retention", func() bool { return left("probe") == 0 })
 			intact(topics[:3])

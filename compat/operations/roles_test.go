@@ -148,6 +148,7 @@ func TestDedicatedControllers(t *testing.T) {
 		}
 		return nil
 	})
+	defer s.Problem("controller_down")()
 	s.Must(os.RemoveAll(active.DataDir()))
 	active.Restart()
 	s.Healthy()

@@ -5,6 +5,7 @@ package prepared
 import (
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -76,14 +77,18 @@ func TestUnreadableRecordAndWayOut(t *testing.T) {
 	var items []string
 	c.Poll("/readyz names both partitions", func() bool {
 		status, text := c.http("GET", address+"/readyz", "")
-		items = regexp.MustCompile(`__\w+-0:\d+`).FindAllString(text, -1)
+		items = slices.Compact(slices.Sorted(slices.Values(regexp.MustCompile(`__\w+-0:\d+`).FindAllString(text, -1))))
 		return status == http.StatusServiceUnavailable && len(items) == 2
 	})
 	if !strings.Contains(c.Brokers[0].Output(), "unknown version 2") {
 		t.Error("the log does not give the cause")
 	}
+	loaded := c.Problem("coordinator_unreadable")
 	c.Brokers[0].Kill()
+	before := c.Site
 	c, address = single(t, cluster.Binary(t), dir, "sluice.coordinator.skip.unreadable="+strings.Join(items, ","))
+	before.Brokers = c.Brokers
+	loaded()
 	c.Poll("ready", func() bool {
 		status, _ := c.http("GET", address+"/readyz", "")
 		return status == http.StatusOK

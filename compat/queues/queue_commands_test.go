@@ -56,7 +56,7 @@ func TestQueueCommands(t *testing.T) {
 		o.Sluice("queue delete slow --yes")
 	})
 	o.step("stuck", func(o operator) {
-		const cause = `cannot write the dead letters of stuck/0, so their records stay unfinished: topic "dlq.stuck" needs`
+		const cause = `cannot write its dead letters (topic "dlq.stuck" needs`
 		o.Sluice("queue create stuck")
 		o.Sluice("topic alter dlq.stuck -c errors.deadletterqueue.group.enable=false")
 		o.Sluice("topic alter stuck -c retention.acked.groups=stuck,typo")
@@ -69,11 +69,14 @@ func TestQueueCommands(t *testing.T) {
 		}
 		o.fails("cluster health", 1, "degraded")
 		o.awaitOutput("queue list", "Stuck")
+		written, unblocked := o.Problem("dead_letters_stuck"), o.Problem("retention_blocked")
 		o.Sluice("topic alter dlq.stuck -c errors.deadletterqueue.group.enable=true -c max.message.bytes=1000")
 		o.awaitOutput("cluster health", "cannot be copied")
 		o.Sluice("topic alter dlq.stuck -c max.message.bytes=100000")
 		o.Sluice("topic alter stuck -c retention.acked.groups=stuck")
 		o.awaitStart("stuck", 1)
+		written()
+		unblocked()
 		o.awaitOutput("cluster health", "healthy:")
 		o.fails("queue delete stuck --yes", 4, "1 pending dead letter")
 	})
@@ -86,8 +89,9 @@ func TestQueueCommands(t *testing.T) {
 		o.Sluice("produce later -K: -H at=2200-01-01T00:00:00Z", jobs...)
 		worker := o.Connect(kgo.ShareGroup("later"), kgo.ConsumeTopics("later"))
 		for _, command := range []string{"cluster health", "group describe later", "queue describe later"} {
-			o.awaitOutput(command, `group "later" is saturated in later/0`)
+			o.awaitOutput(command, `group "later" is saturated`)
 		}
+		defer o.Problem("queue_saturated")()
 		o.fails("queue delete later --force --yes", 4, "1 active member")
 		worker.Close()
 		o.awaitOutput("queue delete later --force --yes", "deleted queue later")

@@ -41,7 +41,7 @@ func TestAckedRetentionWithFailover(t *testing.T) {
 	o.fails("cluster health", 1, `group "typo" does not exist or has expired, which blocks acked retention of jobs/0`)
 	o.Poll("/readyz to name only the unknown group", func() bool {
 		notes := o.GetAll("/readyz")
-		return strings.Contains(notes, `group "typo" blocks deletion from topic jobs`) && strings.Count(notes, "blocks") == 1
+		return strings.Contains(notes, `group "typo" blocks acked retention`) && strings.Count(notes, "blocks") == 1
 	})
 	o.awaitStart("jobs", 0)
 	o.Sluice("topic alter jobs --subtract retention.acked.groups=typo")

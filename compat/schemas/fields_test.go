@@ -204,14 +204,12 @@ func TestFieldsWaitForUnknownSchema(t *testing.T) {
 	view.await("10")
 	queue.await("10")
 	awaitKeys(s, 6, lookup, "10 12")
-	s.Poll("a note in the health checks", func() bool {
-		return strings.Contains(s.GetAll("/readyz?verbose"), "topic sales has records with schema id 77")
-	})
-	s.Await("topic sales has records with schema id 77", "cluster health")
+	imported := s.Problem("schema_missing")
+	s.Expect(1, "schema id 77.*: sales", "cluster health")
 
 	importAs(77, saleSchemas[1])
 	view.await("10 11 12")
 	queue.await("10 11 12")
 	awaitKeys(s, 0, lookup, "10 11 12")
-	s.Poll("the end of the note", func() bool { return !strings.Contains(s.GetAll("/readyz?verbose"), "schema id 77") })
+	imported()
 }

@@ -40,6 +40,10 @@ func TestFollowAnotherRegistry(t *testing.T) {
 		records = append(records, stored(fmt.Sprint("s", n), 1, 100+n, numbered(n).Schema))
 	}
 	s.Must(s.Connect().ProduceSync(ctx, append(records, stored("odd", 1, 7, "nonsense"))...).FirstErr())
+	s.Sluice("config set broker sluice.schema.registry.follow.topic=typo")
+	corrected := s.Problem("schema_registry")
+	s.Sluice("config set broker --unset sluice.schema.registry.follow.topic")
+	corrected()
 	s.Sluice("config set broker sluice.schema.registry.follow.topic=_schemas")
 	awaitID(s, 7)
 	_, err := registryOf(s).RegisterSchema(ctx, "new", numbered(0), -1, -1)

@@ -67,7 +67,8 @@ func TestFollowerRepairsTheBucket(t *testing.T) {
 		r.Must(os.Remove(path))
 	}
 	r.awaitStatus(1, `bad: orders/0, offsets 0 to 99: .*\.data`, "remote verify orders")
-	r.awaitStatus(1, `missing or corrupt object: orders/0 .*\.data`, "cluster health")
+	r.awaitStatus(1, `missing or corrupt object \(.*\.data.*: orders/0`, "cluster health")
+	defer r.Problem("remote_bad_object")()
 	r.Sluice("config set topic orders remote.log.copy.disable=false local.retention.ms=1")
 	r.awaitEvicted("orders")
 	r.Holds("orders", 0, 100)
@@ -149,7 +150,7 @@ func TestFollowerReportsABadObjectAndCanBeMoved(t *testing.T) {
 	}}
 	r.Eventually(func() error {
 		_, fetchErr := fetch.RequestWith(t.Context(), client.Broker(2))
-		_, err := r.Match(1, `missing or corrupt object: orders/0 .*\.data`, "cluster health")
+		_, err := r.Match(1, `missing or corrupt object \(.*\.data.*: orders/0`, "cluster health")
 		return errors.Join(fetchErr, err)
 	})
 	r.Sluice("partition move orders/0 --to 3 --wait")

@@ -50,7 +50,7 @@ func TestCommandsReportABadObject(t *testing.T) {
 	for _, flags := range []string{"--timeout 1s", "--duration 500ms"} {
 		r.awaitStatus(1, "read orders/0: .*an object is missing or corrupt", "bench consume orders "+flags)
 	}
-	r.awaitStatus(1, `missing or corrupt object: orders/0 .*\.data`, "cluster health")
+	r.awaitStatus(1, `missing or corrupt object \(.*\.data.*: orders/0`, "cluster health")
 	r.Must(os.Rename(object+".away", object))
 	r.Await("checked 1 object", "remote verify orders")
 	r.Healthy()
