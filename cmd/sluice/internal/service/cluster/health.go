@@ -65,12 +65,14 @@ func Overview(ctx context.Context, c *service.Client) (StatusReport, HealthRepor
 	}
 	report := v.Health()
 	report.addUnconfirmed(v)
-	if len(v.ackedGroups) > 0 {
+	var listed reported
+	if v.Sluice || slices.ContainsFunc(v.Brokers, func(b Broker) bool { return b.denied }) { // Such a broker may be Sluice.
+		listed = report.askBrokers(ctx, c, v)
+	}
+	if len(v.ackedGroups) > 0 { // This comes last, because it uses up the time if a coordinator is down.
 		report.addBlockers(ctx, c, v.ackedGroups)
 	}
-	if v.Sluice || slices.ContainsFunc(v.Brokers, func(b Broker) bool { return b.denied }) { // Such a broker may be Sluice.
-		report.addReported(ctx, c, v)
-	}
+	report.add(listed)
 	return v.status(), report, nil
 }
 

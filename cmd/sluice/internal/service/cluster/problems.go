@@ -18,23 +18,22 @@ import (
 // reported holds the problems that brokers have reported, by broker.
 type reported map[int32][]host.Problem
 
-// addReported adds the problems of the brokers that have just responded to a probe. It uses only them as seeds, because
-// others may hang.
-func (r *HealthReport) addReported(ctx context.Context, c *service.Client, v *View) {
+// askBrokers returns the problems of the brokers that have just responded to a probe. It uses only them as seeds, because
+// others may hang. It notes the checks that it had to skip.
+func (r *HealthReport) askBrokers(ctx context.Context, c *service.Client, v *View) reported {
 	up := v.brokerIDs(func(b *Broker) bool { return b.State == Up })
 	var seeds []string
 	for _, id := range up {
 		seeds = append(seeds, v.Broker(id).Address)
 	}
 	if len(up) == 0 {
-		return
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*probeTimeout)
 	defer cancel()
 	direct, err := c.With(kgo.SeedBrokers(seeds...))
 	if err != nil {
-		r.add(reported{-1: {unchecked(err)}})
-		return
+		return reported{-1: {unchecked(err)}}
 	}
 	defer direct.Close()
 	lists, errs := make([]ext.ProblemList, len(up)), make([]error, len(up))
@@ -59,7 +58,7 @@ func (r *HealthReport) addReported(ctx context.Context, c *service.Client, v *Vi
 	if len(older) > 0 {
 		r.Notes = append(r.Notes, all.askOlder(ctx, direct, v, older)...)
 	}
-	r.add(all)
+	return all
 }
 
 func unchecked(err error) host.Problem {
