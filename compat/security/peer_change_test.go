@@ -161,11 +161,9 @@ func TestChangePeerSecurityByRollingRestart(t *testing.T) {
 			c := startRolling(t, change.separate, slices.Concat(change.both, change.before)...)
 			c.underLoad(func() {
 				c.roll(append(change.after, "sluice.peer.previous.file="+tlsFile(t, strings.Join(change.before, "\n")))...)
-				c.Await("previous_peer_security", "cluster health -o json")
+				finished := c.Problem("previous_peer_security")
 				c.roll("sluice.peer.previous.file=")
-				if report := c.Try("cluster health -o json").Stdout; strings.Contains(report, "previous_peer_security") {
-					t.Errorf("after the last step, health reports: %s", report)
-				}
+				finished()
 				c.rejects(change.before...)
 			})
 			if name == "password" {

@@ -18,7 +18,6 @@ var kindsWithoutScenario = map[string]string{
 	"remote_upload_lag":  "it takes over a minute to appear",
 	"remote_backup_late": "it takes over a minute to appear",
 	"remote_stale":       "it needs a long outage of the store",
-	"remote_stopped":     "it needs a bucket that has diverged",
 	"problems_unknown":   "the remedy is to repeat the command",
 }
 
@@ -35,13 +34,14 @@ func TestEveryKindOfProblemIsDocumentedAndTested(t *testing.T) {
 		}
 		return kinds
 	}
-	documented := find("(?m)^\\| `(\\w+)` \\| (?:error|warning) \\|", page)
+	documented := find("(?m)^\\| `(\\w+)` \\| (?:error|warning)[a-z ]*\\|", page)
 	var product []byte
 	var declared, tested []string
 	for _, s := range sources(t) {
 		switch text := string(s.text); {
 		case s.test:
 			tested = append(tested, find(`\.Problem\("(\w+)"\)`, s.text)...)
+			tested = append(tested, find(`health\(1, "(authorizer_\w+)"\)`, s.text)...) // these need a login
 		case strings.Contains(text, "host.Problem") || strings.Contains(text, "Symptom{") || s.name == "controller/share/status.go":
 			declared = append(declared, find(`Kind(?::|(?:, [\w.]+)* =) +"(\w+)"`, s.text)...)
 			fallthrough
