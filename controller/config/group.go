@@ -43,6 +43,9 @@ type ShareSettings struct {
 
 	RejectMalformed bool // a record with a malformed delay header becomes a dead letter
 	ResetIsSet      bool // Reset is the group's own choice, not the default
+
+	MaxMemberLocks int  // no limit unless positive
+	AssignAll      bool // every member is assigned every partition
 }
 
 // StartsLate reports whether the group has chosen to start after the first record.
@@ -140,6 +143,8 @@ func (l *Layers) readGroup(overrides map[string]string) *GroupSettings {
 			MaxBackoff:      r.millis("share.release.backoff.max.ms"),
 			DelayHeader:     r.str("share.delay.header"),
 			RejectMalformed: r.str("share.delay.malformed") == "dead-letter",
+			MaxMemberLocks:  r.number("share.member.max.record.locks"),
+			AssignAll:       r.str("share.assignment") == "all",
 			ResetIsSet:      overrides["share.auto.offset.reset"] != "",
 		},
 		Streams: StreamsSettings{

@@ -18,6 +18,11 @@ func GroupKey(name string) (*Key, bool) { return find(groupKeys, name) }
 
 var queueGroupKeys = []Key{
 	{
+		Name: "share.assignment", Type: String, Default: "balanced", Valid: oneOf("balanced", "all"), Ours: true, FeatureLevel: 7,
+		Doc: "With 'all', every member reads every partition, so that an idle member gets the next record of any. " +
+			"'balanced' divides the partitions among the members, as Kafka does.",
+	},
+	{
 		Name: "share.delay.header", Type: String, Default: "", Ours: true,
 		Doc: "The record header that holds the earliest delivery time, as epoch milliseconds or a date and time with a zone.",
 	},
@@ -30,6 +35,11 @@ var queueGroupKeys = []Key{
 		Name: "share.filter", Type: String, Default: "", Valid: orEmpty(filters()), Ours: true,
 		Doc: "The filter that selects the records to deliver, such as header('region') = 'eu'. The broker archives " +
 			"other records. See docs/filters.md.",
+	},
+	{
+		Name: "share.member.max.record.locks", Type: Int, Default: "-1", Valid: atLeast(-1), Ours: true, FeatureLevel: 7,
+		Doc: "The number of records that one member may hold from each broker, whatever its client asks for. " +
+			"-1 and 0 mean no limit. Each slot of sluice queue work counts as a member.",
 	},
 	{
 		Name: "share.order", Type: String, Default: "none", Valid: oneOf("none", "key"), Ours: true,

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicelog/sluice/controller/config"
@@ -34,12 +35,24 @@ func (c *Config) recordLimit(maxMessageBytes int) int {
 
 // warnTooLarge explains MESSAGE_TOO_LARGE in the log, because JoinGroup and SyncGroup responses carry no message.
 func (s *Service) warnTooLarge(group string) {
-	now, next := s.o.Clock.Now(), s.nextSizeWarning.Load()
-	if now.UnixMilli() < next || !s.nextSizeWarning.CompareAndSwap(next, now.Add(sizeWarningInterval).UnixMilli()) {
+	if !s.mayWarn(&s.nextSizeWarning) {
 		return
 	}
 	s.log.Warn("group cannot rebalance because its metadata is too large; raise max.message.bytes of "+OffsetsTopic,
 		"group", group[:min(len(group), 256)], "limit_bytes", s.o.Config.recordLimit(s.o.MaxMessageBytes()))
+}
+
+// warnShareGroup explains why a consumer cannot join, because the error that it gets does not.
+func (s *Service) warnShareGroup(group string, c Client) {
+	if s.mayWarn(&s.nextShareWarning) {
+		s.log.Warn("an ordinary consumer tried to join a share group, such as a queue's; use a share consumer or "+
+			"`sluice queue work`, or give the consumer another group.id", "group", group[:min(len(group), 256)], "client_id", c.ID[:min(len(c.ID), 256)])
+	}
+}
+
+func (s *Service) mayWarn(nextMs *atomic.Int64) bool {
+	now, next := s.o.Clock.Now(), nextMs.Load()
+	return now.UnixMilli() >= next && nextMs.CompareAndSwap(next, now.Add(sizeWarningInterval).UnixMilli())
 }
 
 // expireEndedTxns bounds Machine.ended. An offset commit that was verified before an expired entry must be

@@ -34,7 +34,7 @@ func (m *Machine) addProtocols() {
 		MaxSize: m.cfg.MaxSize, MaxPendingPerGroup: m.cfg.MaxPendingPerGroup,
 	})
 	m.consumer = consumer.New(&m.env, m.classic, m.cluster.consumerSettings)
-	m.share = share.New(&m.env, func(id string) config.Membership { return m.cluster.group(id).Share.Membership })
+	m.share = share.New(&m.env, func(id string) *config.ShareSettings { return &m.cluster.group(id).Share })
 	m.streams = streams.New(&m.env, m.streamsSettings)
 	m.all = []registeredProtocol{
 		{shard.Classic, m.classic},

@@ -15,7 +15,11 @@ func (s *Service) ConsumerHeartbeat(
 	c Client, req *kmsg.ConsumerGroupHeartbeatRequest, mayDescribe func(topic string) bool,
 	reply func(*kmsg.ConsumerGroupHeartbeatResponse),
 ) {
+	isShare := false
 	done := func(resp *kmsg.ConsumerGroupHeartbeatResponse, err error) {
+		if isShare {
+			s.warnShareGroup(req.Group, c)
+		}
 		if err != nil {
 			resp = &kmsg.ConsumerGroupHeartbeatResponse{ErrorCode: kafkaproto.Code(err), ErrorMessage: kafkaproto.Message(err)}
 		}
@@ -33,7 +37,10 @@ func (s *Service) ConsumerHeartbeat(
 		done(nil, err)
 		return
 	}
-	update(s, req.Group, func(m *Machine) (*kmsg.ConsumerGroupHeartbeatResponse, error) { return m.consumer.Heartbeat(h) }, done)
+	update(s, req.Group, func(m *Machine) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
+		isShare = m.share.Group(req.Group) != nil
+		return m.consumer.Heartbeat(h)
+	}, done)
 }
 
 // ConsumerDescribe handles ConsumerGroupDescribe.

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/group/internal/classic"
 	"github.com/sluicelog/sluice/controller/group/internal/shard"
 	"github.com/sluicelog/sluice/controller/group/internal/wire"
@@ -73,7 +74,14 @@ func (s *Service) Join(c Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.Jo
 		}
 		in.NewID = id
 	}
-	s.tell(req.Group, joinStep(in), func(out any, err error) {
+	isShare := false
+	s.tell(req.Group, stepInput(func(m *Machine, to coord.Ticket) {
+		isShare = m.share.Group(in.Group) != nil
+		joinStep(in)(m, to)
+	}), func(out any, err error) {
+		if isShare {
+			s.warnShareGroup(in.Group, c)
+		}
 		if err != nil {
 			fail(kafkaproto.Code(err), req.MemberID)
 			return

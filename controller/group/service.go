@@ -103,6 +103,7 @@ type Service struct {
 	moments atomic.Uint64 // see Moment
 
 	nextSizeWarning  atomic.Int64 // Unix milliseconds; see warnTooLarge
+	nextShareWarning atomic.Int64 // likewise; see warnShareGroup
 	deleteShareState atomic.Pointer[func(group string, done func(error))]
 }
 

@@ -289,11 +289,11 @@ func (p *partition) pendingBytes(enough int) int {
 // patience shortens the wait of a fetch whose member holds locks that may block it. A client that fetches ahead
 // sends its acknowledgements only after that fetch returns. The wait grows with the age of the locks, so that it adds
 // little to the processing time and a slow consumer sends few empty fetches.
-func (p *partition) patience(member string, wait time.Duration) time.Duration {
+func (p *partition) patience(member string, wait time.Duration, atLimit bool) time.Duration {
 	const shortest, fraction = 100 * time.Microsecond, 8
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.window == nil || !p.rules.KeyOrder && p.window.FreeLocks() > 0 {
+	if p.window == nil || !atLimit && !p.rules.KeyOrder && p.window.FreeLocks() > 0 {
 		return wait
 	}
 	if since, holds := p.window.HeldSince(member); holds {

@@ -44,6 +44,7 @@ type exchange struct {
 
 	demand   source.Demand
 	minBytes int
+	limit    memberLimit
 
 	mu       sync.Mutex
 	fetching []*slot // nil before the fetch starts and after it ends
@@ -163,7 +164,7 @@ func (x *exchange) fetch(slots []*slot, wait time.Duration) {
 	}
 	for _, sl := range slots {
 		if sl.partition != nil {
-			wait = sl.partition.patience(x.member, wait)
+			wait = sl.partition.patience(x.member, wait, x.limit.reached)
 		}
 	}
 	x.pending.Add(1)
@@ -196,7 +197,7 @@ func (x *exchange) endWait(ready func() bool) {
 
 // poll reports whether the fetch is complete.
 func (x *exchange) poll(final bool) bool {
-	if x.minBytes > 1 && !final {
+	if x.limitDemand(); x.minBytes > 1 && !final {
 		bytes := 0
 		for _, sl := range x.fetching {
 			if x.acquire(sl, nil); sl.err != nil {
@@ -211,7 +212,7 @@ func (x *exchange) poll(final bool) bool {
 	for _, sl := range x.fetching {
 		if x.demand.Records > 0 {
 			x.acquire(sl, &x.demand)
-		} else if sl.listed { // a partition that is new to the session fixes its start offset now
+		} else if sl.listed || x.limit.reached { // a partition that is new to the session fixes its start offset now
 			x.acquire(sl, nil)
 		}
 		final = final || sl.err != nil && !x.backsOff(sl.err) || sl.offsets != nil

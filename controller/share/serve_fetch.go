@@ -82,7 +82,7 @@ func (x *exchange) serveFetch(conn uint64, req *kmsg.ShareFetchRequest) error {
 		Records: int(req.MaxRecords), WholeBatches: req.ShareAcquireMode == batchOptimized,
 		Bytes: min(int(req.MaxBytes), x.s.o.Config.Broker().FetchMaxBytes, maxFetchBytes),
 	}
-	x.minBytes = min(int(req.MinBytes), x.demand.Bytes)
+	x.minBytes, x.limit = min(int(req.MinBytes), x.demand.Bytes), x.s.limitOf(req)
 	wait := min(time.Duration(req.MaxWaitMillis)*time.Millisecond, maxWait)
 	if req.MaxRecords <= 0 {
 		wait = 0

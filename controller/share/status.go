@@ -19,6 +19,7 @@ const (
 	Saturated       Cause = "queue_saturated"
 	Unreadable      Cause = "queue_unreadable"
 	Stalled         Cause = "queue_stalled"
+	LocksExpire     Cause = "locks_expiring"
 )
 
 // Stuck describes a share partition that cannot finish its records, or cannot deliver later ones.
@@ -69,6 +70,9 @@ func (p *partition) stuck() (all []Stuck) {
 		add(DeadLettersFail, f.err.Error())
 	} else if n := p.window.Stats().Parked; n > 0 {
 		add(DeadLettersFail, p.letters.parkedUnder.problem(n))
+	}
+	if p.window.KeepExpiring(p.s.now()) && p.window.Stats().Unfinished > 0 {
+		add(LocksExpire, "")
 	}
 	if p.saturated() {
 		add(Saturated, "")

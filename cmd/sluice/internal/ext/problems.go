@@ -62,6 +62,10 @@ func (s Stuck) Problem() host.Problem {
 	case share.Saturated:
 		p.Text = fmt.Sprintf("group %q is saturated, because too many records wait, and receives no later records", s.Group)
 		p.Remedy = fmt.Sprintf("finish the waiting records of group %q, or raise the memory limit of the brokers", s.Group)
+	case share.LocksExpire:
+		p.Severity, p.Text = host.Warning, fmt.Sprintf("the locks of group %q keep expiring, so its jobs run more than once", s.Group)
+		p.Remedy = fmt.Sprintf("let each consumer of group %q hold fewer jobs (share.member.max.record.locks), raise "+
+			"share.record.lock.duration.ms, or renew the locks, as sluice queue work does", s.Group)
 	case share.Unreadable:
 		p.Text = fmt.Sprintf("group %q receives no later records (%s)", s.Group, s.Detail)
 		p.Remedy = fmt.Sprintf("check the log of the leader; to skip an undecodable batch, seek group %q past it", s.Group)

@@ -77,6 +77,18 @@ func Simple(members []Member, topics shard.Topics) []Set {
 	return collect(len(members), pools)
 }
 
+// All gives every member of a share group all partitions of its topics.
+func All(members []Member, topics shard.Topics) []Set {
+	pools := poolsOf(members, topics)
+	for _, p := range pools {
+		all := slices.Concat(p.topics...)
+		for _, member := range p.members {
+			p.held[member] = all
+		}
+	}
+	return collect(len(members), pools)
+}
+
 func collect(members int, pools []*pool) []Set {
 	out := make([]Set, members)
 	for _, p := range pools {

@@ -18,6 +18,7 @@ type group struct {
 	id            string
 	members       map[string]*member
 	deletingUntil int64 // monotonic time; see Machine.BeginDelete
+	assignsAll    bool  // the setting under which the group was last assigned; false after a load
 }
 
 type member struct {

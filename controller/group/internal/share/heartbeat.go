@@ -55,12 +55,20 @@ func (m *Machine) Heartbeat(client shard.Client, req *kmsg.ShareGroupHeartbeatRe
 	}
 	mb := g.ensureMember(req.MemberID)
 	g.update(mb, client, req)
+	if g.assignsAll != settings.AssignAll {
+		g.assignsAll = settings.AssignAll
+		g.Refresh(true)
+	}
 	if g.Due(settings.AssignmentInterval) {
 		members := make([]assign.Member, 0, len(g.members))
 		for _, other := range g.members {
 			members = append(members, assign.Member{ID: other.id, Topics: other.topics})
 		}
-		g.Assign(assign.Simple, members)
+		if g.assignsAll {
+			g.Assign(assign.All, members)
+		} else {
+			g.Assign(assign.Simple, members)
+		}
 	}
 	// A member that sends its old epoch has missed the response that carried its assignment.
 	missed := req.MemberEpoch != mb.epoch && len(mb.assigned) > 0

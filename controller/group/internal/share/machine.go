@@ -21,12 +21,12 @@ const deletionTimeoutMs = 60_000
 // Machine holds the share groups of one shard. It implements shard.Protocol.
 type Machine struct {
 	env      *shard.Env
-	settings func(group string) config.Membership
+	settings func(group string) *config.ShareSettings
 	groups   map[string]*group
 }
 
 // New returns a machine without groups.
-func New(env *shard.Env, settings func(group string) config.Membership) *Machine {
+func New(env *shard.Env, settings func(group string) *config.ShareSettings) *Machine {
 	return &Machine{env: env, settings: settings, groups: make(map[string]*group)}
 }
 

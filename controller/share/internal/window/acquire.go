@@ -99,6 +99,16 @@ func (w *Window) Held(id LeaseID) int {
 	return 0
 }
 
+// HeldBy returns the number of records that a member holds.
+func (w *Window) HeldBy(member string) (n int) {
+	for _, l := range w.leases.all {
+		if l.member == member {
+			n += l.held
+		}
+	}
+	return n
+}
+
 // HeldSince returns the monotonic time of the latest acquisition that a member still holds.
 func (w *Window) HeldSince(member string) (since int64, holds bool) {
 	for _, l := range slices.Backward(w.leases.all) {
@@ -130,8 +140,29 @@ func (w *Window) Expire(now coord.Now) {
 		w.holds = inheritedHolds{}
 	}
 	w.endLeases(func(l *lease) bool { return l.deadline <= now.Steady }, func(r run) run {
+		w.expiries.add(now.Steady, w.Policy.LockDuration)
 		return w.release(r, w.retryAt(now.Wall, r.deliveries))
 	})
+}
+
+// expiries is a series of expired locks that has no pause of two lock durations. Times are monotonic.
+type expiries struct {
+	first, last int64
+	begun       bool
+}
+
+func (e *expiries) add(now, lock int64) {
+	if !e.begun || now-e.last > 2*lock {
+		*e = expiries{first: now, begun: true}
+	}
+	e.last = now
+}
+
+// KeepExpiring reports whether the current series of expiries includes a lock that began after its first expiry.
+// One crashed consumer therefore does not count.
+func (w *Window) KeepExpiring(now coord.Now) bool {
+	e, lock := w.expiries, w.Policy.LockDuration
+	return e.begun && e.last-e.first >= lock && now.Steady-e.last <= 2*lock
 }
 
 // NextExpiry returns the monotonic time at which the first lock times out, or Never.

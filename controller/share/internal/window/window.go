@@ -31,6 +31,7 @@ type Window struct {
 	unsaved unsaved
 
 	redelivered int64
+	expiries    expiries
 }
 
 // Start returns the lowest unfinished offset: Kafka's share-partition start offset.
