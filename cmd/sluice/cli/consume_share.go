@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"math"
+	"os"
 	"slices"
 	"sync/atomic"
 	"syscall"
@@ -62,6 +64,10 @@ func (e *env) consumeShare(o *consumeFlags, topics []string, p *printer) error {
 	if err := e.admin(func(ctx context.Context, c *client) error { return r.prepare(ctx, c, topics) }); err != nil {
 		return err
 	}
+	if isPipe(e.stdout) && cmp.Or(o.ack, "accept") == "accept" {
+		e.warn("a record is accepted when it enters the pipe, so it is lost if the reader fails; "+
+			"to run a program for each job, use: sluice queue work %s -- PROGRAM", shellArg(o.group))
+	}
 	opts := []kgo.Opt{
 		kgo.ShareGroup(o.group), kgo.ConsumeTopics(topics...), kgo.FetchMaxWait(sharePollWait), kgo.KeepRetryableFetchErrors(),
 		kgo.ShareMaxRecords(int32(min(r.left, maxShareRecords))), kgo.MetadataMinAge(groupMetadataAge),
@@ -80,6 +86,15 @@ func (e *env) consumeShare(o *consumeFlags, topics []string, p *printer) error {
 	}
 	defer c.Close()
 	return c.explain(errors.Join(r.poll(c), r.flush(c)))
+}
+
+func isPipe(stream io.Writer) bool {
+	f, ok := stream.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := f.Stat()
+	return err == nil && info.Mode()&os.ModeNamedPipe != 0
 }
 
 // prepare checks the cluster, the topics and the group, and warns if the group will skip existing records.

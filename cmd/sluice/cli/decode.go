@@ -1,13 +1,17 @@
 package cli
 
 import (
+	"context"
+	"fmt"
 	"regexp"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/worker"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/decode"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
@@ -45,6 +49,8 @@ type recordDecoder struct {
 	// automatic means that the user has named no source. The decoder then uses the cluster's registry, and never fails.
 	automatic          bool
 	keep, warned, told bool
+	// strict fails for a value that cannot be decoded, unless the cluster has no such schema.
+	strict bool
 	// discoverAt is the earliest time to look for the cluster's registry again, after undiscovered.
 	discoverAt   time.Time
 	undiscovered error
@@ -107,6 +113,8 @@ func (d *recordDecoder) decode(r *kgo.Record) error {
 		switch text, err := d.toJSON(in); {
 		case err == nil:
 			*part.Of(r) = text
+		case d.strict && part == schemas.Value && (service.KindOf(err) != service.NotFound || !d.automatic):
+			return fmt.Errorf("%w; --keep-undecodable passes such values unchanged", err)
 		case !d.keep && part == schemas.Value && in.Header == nil && decode.SchemaID(in.Data) != 0:
 			return failf(exitFailed, "%s/%d@%d: %v; --keep-undecodable prints such values unchanged", r.Topic, r.Partition, r.Offset, err)
 		case !d.warned && (!d.automatic || service.KindOf(err) != service.NotFound) && d.e.ctx.Err() == nil:
@@ -162,4 +170,29 @@ func (d *recordDecoder) decodeFound(a *ask.Answer) (*ask.Answer, error) {
 		found.Key, found.Value = r.Key, r.Value
 	}
 	return &decoded, nil
+}
+
+// before decodes each job for a handler. Unless keep is set, a job whose schema cannot be read is released, because the
+// handler would get bytes where it expects JSON. It waits while the registry is down, so that an outage does not use up its deliveries.
+func (d *recordDecoder) before(handle worker.Handler, keep bool) worker.Handler {
+	var mu sync.Mutex
+	d.told, d.strict = true, !keep
+	return func(ctx context.Context, j worker.Job) (worker.Outcome, error) {
+		for waited := false; ; waited = true {
+			mu.Lock()
+			if waited {
+				d.discoverAt = time.Time{}
+			}
+			err := d.decode(j.Record)
+			mu.Unlock()
+			if err == nil {
+				return handle(ctx, j)
+			} else if service.KindOf(err) != service.Unavailable || ctx.Err() != nil || d.e.ctx.Err() != nil {
+				return worker.Release, err
+			} else if !waited {
+				d.e.warn("job %s waits for the schema registry: %v", j, err)
+			}
+			time.Sleep(time.Second)
+		}
+	}
 }

@@ -17,16 +17,16 @@ import (
 func (e *env) queueCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "queue",
-		Short: "Create, list, describe and delete work queues",
+		Short: "Manage work queues and run their jobs",
 		Example: `  sluice queue create jobs -p 3
-  sluice consume jobs --share -g jobs
+  sluice queue work jobs -- ./do-job
   sluice queue describe jobs
   sluice redrive dlq.jobs --list`,
 		Aliases: []string{"queues"},
 		Args:    cobra.ArbitraryArgs,
 		RunE:    e.noun,
 	}
-	cmd.AddCommand(e.queueCreateCommand(), e.queueListCommand(), e.queueDescribeCommand(), e.queueDeleteCommand())
+	cmd.AddCommand(e.queueCreateCommand(), e.queueListCommand(), e.queueDescribeCommand(), e.queueDeleteCommand(), e.queueWorkCommand())
 	return cmd
 }
 

@@ -53,6 +53,7 @@ It is safe to repeat the command. It refuses a name that another topic or group 
 	f.DurationVar(&spec.MaxBackoff, "max-backoff", 0, "longest delay before a redelivery (default 15m)")
 	f.DurationVar(&spec.Lock, "lock", 0, "time that a consumer has for a record (default: the broker's, 30s)")
 	f.IntVar(&spec.MaxDeliveries, "max-deliveries", 0, "deliveries before a record becomes a dead letter (default: the broker's, 5)")
+	f.IntVar(&spec.MaxHeld, "max-held", 0, "jobs that one consumer may hold from each broker, or -1 for no limit (default 1)")
 	f.BoolVar(&dryRun, "dry-run", false, "validate the request without creating anything")
 	_ = cmd.RegisterFlagCompletionFunc("config", completeTopicKeys)
 	return cmd

@@ -21,6 +21,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // letterHeadroom is the space for the headers that a dead letter adds to its copy.
@@ -34,6 +35,8 @@ type Spec struct {
 	Backoff, MaxBackoff time.Duration
 	Lock                time.Duration
 	MaxDeliveries       int
+	// MaxHeld limits the jobs of one consumer. 0 selects 1, and -1 no limit.
+	MaxHeld int
 	// Group overrides the group settings that the other fields determine. Other keys are ignored.
 	Group map[string]string
 	// TierLetters is remote.storage.enable of the dead-letter topic. If it is empty, that topic follows the queue.
@@ -42,6 +45,7 @@ type Spec struct {
 
 func (s Spec) groupSettings(letters string) (map[string]string, error) {
 	all := map[string]string{config.DeadLetterTopicKey: letters, copyKey: "true", resetKey: "earliest", isolationKey: "read_committed"}
+	all[maxHeldKey], all[assignmentKey] = strconv.Itoa(cmp.Or(s.MaxHeld, 1)), "all"
 	if s.KeyOrder {
 		all[orderKey] = "key"
 	}
@@ -108,6 +112,13 @@ func planCreate(ctx context.Context, c *service.Client, spec Spec) (cr creation,
 	}
 	if cr.wanted, err = spec.groupSettings(cr.lettersName); err != nil {
 		return cr, err
+	}
+	// A queue from an earlier release lacks these defaults, and so does one that is created before the upgrade is final.
+	tooEarly := c.Groups().RequireLevel(ctx, feature.Level7, "") != nil
+	for key, chosen := range map[string]bool{maxHeldKey: spec.MaxHeld != 0, assignmentKey: false} {
+		if !chosen && spec.Group[key] == "" && cr.settings[key] == "" && (tooEarly || cr.topic != nil) {
+			delete(cr.wanted, key)
+		}
 	}
 	cr.topicSpec = spec.Topic
 	cr.topicSpec.Config = map[string]string{policyKey: "acked", groupsKey: cr.name}

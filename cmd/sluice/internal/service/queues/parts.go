@@ -29,11 +29,14 @@ const (
 	maxBackoffKey = "share.release.backoff.max.ms"
 	lockKey       = "share.record.lock.duration.ms"
 	deliveriesKey = "share.delivery.count.limit"
+	maxHeldKey    = "share.member.max.record.locks"
+	assignmentKey = "share.assignment"
 )
 
 // managedKeys are the group settings that a Spec determines.
 var managedKeys = []string{
 	config.DeadLetterTopicKey, copyKey, resetKey, isolationKey, orderKey, delayKey, backoffKey, maxBackoffKey, lockKey, deliveriesKey,
+	maxHeldKey, assignmentKey,
 }
 
 // parts is what exists under the names of a queue. Create stores the group's settings first and Delete removes them last,

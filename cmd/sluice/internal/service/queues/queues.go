@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
@@ -67,7 +68,8 @@ func AddState(ctx context.Context, c *service.Client, all []Queue) error {
 		for i := first; i < len(all); i += parallelism {
 			q := &all[i]
 			q.Problems, q.PendingDeadLetters = groups.ProblemsOf(q.Name, problems), countPending(ctx, c, q.DeadLetterTopic)
-			if q.stuck = len(q.Problems) > 0; err != nil {
+			q.stuck = slices.ContainsFunc(q.Problems, func(p groups.Problem) bool { return p.Kind != string(share.LocksExpire) })
+			if err != nil {
 				q.Problems = append(q.Problems, groups.Unchecked(err))
 			}
 		}

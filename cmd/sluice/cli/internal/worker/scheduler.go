@@ -1,0 +1,206 @@
+package worker
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+)
+
+const (
+	// idleWait is the wait of a fetch while no broker has jobs. Acknowledgements for that broker wait as long.
+	idleWait = 100 * time.Millisecond
+	// failurePause follows a request that has failed.
+	failurePause = 250 * time.Millisecond
+	// maxRenewalInterval keeps the connection active, so that the broker releases the jobs of a killed worker at once.
+	maxRenewalInterval = 5 * time.Second
+)
+
+// ack is the acknowledgement of one record.
+type ack struct {
+	partition int32
+	offset    int64
+	outcome   Outcome
+}
+
+// lease is the lock of a running job.
+type lease struct {
+	partition         int32
+	offset            int64
+	session           *session
+	renewAt, deadline time.Time
+	lose              func()
+}
+
+// session is the share session with one broker.
+type session struct {
+	broker        int32
+	epoch         int32
+	wanted, known []int32 // the partitions that the broker leads for this member, and those in its session
+	acks          []ack
+	leases        map[*lease]bool
+
+	busy      bool      // a request is outstanding
+	hasJobs   bool      // the last fetch returned records
+	fetchedAt time.Time // the end of the last fetch
+	notBefore time.Time
+}
+
+// request is a ShareFetch. It fetches, renews or only acknowledges.
+type request struct {
+	session          *session
+	epoch            int32
+	added, forgotten []int32
+	acks             []ack
+	renewed          []*lease
+	records          int
+	wait             time.Duration
+	sent             time.Time
+}
+
+// scheduler divides the free slots among the brokers. It has no clock and sends nothing.
+type scheduler struct {
+	free     int // slots that have no job and that no fetch has reserved
+	stopping bool
+	sessions map[int32]*session
+}
+
+// assign sets the partitions of each leader.
+func (s *scheduler) assign(layout map[int32][]int32) {
+	for broker := range layout {
+		if s.sessions[broker] == nil {
+			s.sessions[broker] = &session{broker: broker, leases: make(map[*lease]bool)}
+		}
+	}
+	for broker, ses := range s.sessions {
+		ses.wanted = layout[broker]
+	}
+}
+
+// next ends the leases that may have expired and returns the requests to send. The broker that has waited longest for
+// a fetch gets slots first.
+func (s *scheduler) next(now time.Time) (requests []*request) {
+	all := slices.SortedFunc(maps.Values(s.sessions), func(a, b *session) int {
+		return cmp.Or(a.fetchedAt.Compare(b.fetchedAt), cmp.Compare(a.broker, b.broker))
+	})
+	withJobs := 0
+	for _, ses := range all {
+		ses.lose(func(l *lease) bool { return !now.Before(l.deadline) })
+		if ses.hasJobs && len(ses.wanted) > 0 {
+			withJobs++
+		}
+	}
+	share := (s.free + withJobs - 1) / max(withJobs, 1)
+	for _, ses := range all {
+		if ses.busy || now.Before(ses.notBefore) {
+			continue
+		}
+		r := &request{session: ses, epoch: ses.epoch, acks: ses.acks, sent: now}
+		switch {
+		case ses.mustRenew(now):
+			r.renewed = slices.Collect(maps.Keys(ses.leases))
+		case s.stopping || len(ses.wanted) == 0:
+		case ses.hasJobs:
+			r.records = min(s.free, share)
+		case withJobs == 0:
+			r.records, r.wait = min(s.free, 1), idleWait
+		case now.Sub(ses.fetchedAt) >= idleWait || len(r.acks) > 0: // it must not keep a slot from a broker that has jobs
+			r.records = min(s.free, 1)
+		}
+		if r.records > 0 || len(r.acks)+len(r.renewed) > 0 {
+			s.free -= r.records
+			requests = append(requests, ses.begin(r))
+		}
+	}
+	return requests
+}
+
+func (ses *session) mustRenew(now time.Time) bool {
+	for l := range ses.leases {
+		if !now.Before(l.renewAt) {
+			return true
+		}
+	}
+	return false
+}
+
+// begin completes a request. A partition that it acknowledges joins the session, so it is forgotten unless it is wanted.
+func (ses *session) begin(r *request) *request {
+	r.added = slices.Clone(ses.wanted)
+	for _, l := range r.renewed {
+		r.acks = append(r.acks, ack{l.partition, l.offset, renew})
+	}
+	slices.SortFunc(r.acks, func(a, b ack) int {
+		return cmp.Or(cmp.Compare(a.partition, b.partition), cmp.Compare(a.offset, b.offset))
+	})
+	for _, a := range r.acks {
+		r.added = append(r.added, a.partition)
+	}
+	r.added = slices.Compact(slices.Sorted(slices.Values(r.added)))
+	r.forgotten = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(slices.Concat(ses.known, r.added)))),
+		func(p int32) bool { return slices.Contains(ses.wanted, p) })
+	ses.known, ses.acks, ses.busy = ses.wanted, nil, true
+	return r
+}
+
+func (ses *session) lose(lost func(*lease) bool) {
+	for l := range ses.leases {
+		if lost(l) {
+			delete(ses.leases, l)
+			l.lose()
+		}
+	}
+}
+
+// failed ends the session of a request. The broker releases its records.
+func (s *scheduler) failed(r *request, now time.Time) {
+	ses := r.session
+	s.free += r.records
+	ses.lose(func(*lease) bool { return true })
+	ses.epoch, ses.known, ses.acks = 0, nil, nil
+	ses.busy, ses.hasJobs, ses.fetchedAt, ses.notBefore = false, false, now, now.Add(failurePause)
+}
+
+// responded notes a response with a number of records, which take slots. refused names the partitions whose
+// acknowledgements have failed.
+func (s *scheduler) responded(r *request, now time.Time, records int, lock time.Duration, refused []int32) {
+	ses := r.session
+	s.free += r.records - records
+	if ses.epoch++; ses.epoch < 0 {
+		ses.epoch = 1
+	}
+	if ses.busy = false; r.records > 0 {
+		ses.hasJobs, ses.fetchedAt = records > 0, now
+	}
+	for _, l := range r.renewed {
+		if !slices.Contains(refused, l.partition) {
+			l.extend(r.sent, lock)
+		}
+	}
+	ses.lose(func(l *lease) bool { return slices.Contains(refused, l.partition) && slices.Contains(r.renewed, l) })
+}
+
+// extend counts from the time of the request, because the broker's lock began no earlier.
+func (l *lease) extend(sent time.Time, lock time.Duration) {
+	l.renewAt, l.deadline = sent.Add(min(lock/3, maxRenewalInterval)), sent.Add(lock)
+}
+
+// finished frees the slot of a job. It reports whether the job still had its lock, and so is acknowledged.
+func (s *scheduler) finished(l *lease, outcome Outcome) bool {
+	s.free++
+	held := l.session.leases[l]
+	if delete(l.session.leases, l); held {
+		l.session.acks = append(l.session.acks, ack{l.partition, l.offset, outcome})
+	}
+	return held
+}
+
+// pending reports whether any acknowledgement has yet to be sent, or any request is outstanding.
+func (s *scheduler) pending() bool {
+	for _, ses := range s.sessions {
+		if ses.busy || len(ses.acks) > 0 {
+			return true
+		}
+	}
+	return false
+}

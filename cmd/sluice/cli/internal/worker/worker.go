@@ -1,0 +1,283 @@
+package worker
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	leaveTimeout = 2 * time.Second
+	// checkInterval separates two calls of Options.Empty.
+	checkInterval = 250 * time.Millisecond
+	// repeatAfter is the time for which a warning is not repeated.
+	repeatAfter = time.Minute
+)
+
+// Outcome is an acknowledgement type of the protocol.
+type Outcome int8
+
+// The outcomes of a job.
+const (
+	gap Outcome = iota
+	Accept
+	Release
+	Reject
+	renew
+)
+
+// Job is a delivery of a record.
+type Job struct {
+	*kgo.Record
+	Deliveries int // including this one
+}
+
+// String returns the job's place, as in "jobs/0@7".
+func (j Job) String() string { return fmt.Sprintf("%s/%d@%d", j.Topic, j.Partition, j.Offset) }
+
+// Handler does a job. The error explains an outcome other than Accept.
+type Handler func(context.Context, Job) (Outcome, error)
+
+// FatalError is a Handler's error that no other job would escape. The worker stops, so that it does not use up their deliveries.
+type FatalError struct{ Err error }
+
+// Error implements error.
+func (e FatalError) Error() string { return e.Err.Error() }
+
+var errLockLost = errors.New("its lock is lost")
+
+// Options describe a worker.
+type Options struct {
+	Client       *kgo.Client
+	Group, Topic string
+	TopicID      [16]byte
+	Concurrency  int
+	// Timeout bounds a job, unless it is 0.
+	Timeout time.Duration
+	Handle  Handler
+	// Empty, if set, is called while no job runs. The worker stops when it returns true.
+	Empty func(context.Context) (bool, error)
+	Warn  func(format string, args ...any)
+}
+
+// Counts are the acknowledgements that the brokers have confirmed, by outcome.
+type Counts map[Outcome]int64
+
+type result struct {
+	job     Job
+	lease   *lease
+	outcome Outcome
+	err     error
+}
+
+type worker struct {
+	Options
+	scheduler
+	member  member
+	tasks   sync.WaitGroup
+	running int
+	counts  Counts
+	fatal   error
+	warned  map[string]time.Time
+
+	stale     chan struct{}
+	responses chan response
+	results   chan result
+}
+
+// Run works until stop ends, the queue is empty or an error is fatal. It then waits for the running jobs and acknowledges them.
+func Run(stop context.Context, o Options) (Counts, error) {
+	w := &worker{
+		Options: o, scheduler: scheduler{free: o.Concurrency, sessions: make(map[int32]*session)},
+		member: member{client: o.Client, group: o.Group, topic: o.Topic, id: rand.Text(), topicID: o.TopicID},
+		counts: make(Counts), warned: make(map[string]time.Time),
+		stale: make(chan struct{}, 1), responses: make(chan response), results: make(chan result, o.Concurrency),
+	}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(stop))
+	updates := make(chan update)
+	w.tasks.Go(func() { w.member.run(ctx, w.stale, updates) })
+	w.loop(ctx, stop.Done(), updates)
+	closing, cancelClosing := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
+	defer cancelClosing()
+	cancel()
+	for _, ses := range w.sessions {
+		if ses.epoch > 0 {
+			w.tasks.Go(func() { w.send(closing, &request{session: ses, epoch: closeEpoch}) })
+		}
+	}
+	w.tasks.Wait()
+	return w.counts, w.fatal
+}
+
+func (w *worker) loop(ctx context.Context, stop <-chan struct{}, updates <-chan update) {
+	tick := time.NewTicker(idleWait)
+	defer tick.Stop()
+	checks, checking, checked := make(chan update, 1), false, time.Time{}
+	for !w.stopping || w.running > 0 || w.pending() {
+		for _, r := range w.next(time.Now()) {
+			w.tasks.Go(func() { w.responses <- w.send(ctx, r) })
+		}
+		if w.Empty != nil && w.running == 0 && !checking && !w.stopping && time.Since(checked) >= checkInterval {
+			checking, checked = true, time.Now()
+			w.tasks.Go(func() { checks <- w.check(ctx) })
+		}
+		select {
+		case <-stop:
+			w.stopping, stop = true, nil
+		case <-tick.C:
+		case u := <-updates:
+			if w.report(u.err); u.layout != nil {
+				w.assign(u.layout)
+			}
+		case u := <-checks:
+			checking, w.stopping = false, w.stopping || errors.Is(u.err, errEmpty)
+			if !errors.Is(u.err, errEmpty) {
+				w.report(u.err)
+			}
+		case r := <-w.responses:
+			w.receive(ctx, r)
+		case r := <-w.results:
+			w.finish(r)
+		}
+		for len(w.results) > 0 { // they share a request
+			w.finish(<-w.results)
+		}
+	}
+}
+
+var errEmpty = errors.New("the queue is empty")
+
+func (w *worker) check(ctx context.Context) update {
+	empty, err := w.Empty(ctx)
+	if empty && err == nil {
+		err = errEmpty
+	}
+	return update{err: err}
+}
+
+// report stops the worker for an error that needs the operator, and warns of any other.
+func (w *worker) report(err error) {
+	for _, fatal := range []error{
+		errRecreated, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.SaslAuthenticationFailed,
+		kerr.GroupIDNotFound, kerr.GroupMaxSizeReached, kerr.UnsupportedVersion,
+	} {
+		if errors.Is(err, fatal) {
+			w.stopping, w.fatal = true, cmp.Or(w.fatal, err)
+			return
+		}
+	}
+	if err == nil || time.Since(w.warned[err.Error()]) < repeatAfter {
+		return
+	}
+	if len(w.warned) > 1000 {
+		clear(w.warned)
+	}
+	w.warned[err.Error()] = time.Now()
+	w.Warn("%v; retrying", err)
+}
+
+// refresh reports an error after which the leaders may have changed.
+func (w *worker) refresh(err error) {
+	w.report(err)
+	select {
+	case w.stale <- struct{}{}:
+	default:
+	}
+}
+
+func (w *worker) receive(ctx context.Context, r response) {
+	now, ses := time.Now(), r.session
+	if r.err != nil {
+		w.unconfirmed(append(r.acks, ses.acks...), nil, r.err)
+		w.failed(r.request, now)
+		w.refresh(r.err)
+		return
+	}
+	var jobs []Job
+	var refused []int32
+	for _, t := range r.Topics {
+		for _, p := range t.Partitions {
+			if err := failure(p.AcknowledgeErrorCode, p.AcknowledgeErrorMessage); err != nil {
+				refused = append(refused, p.Partition)
+				w.unconfirmed(r.acks, &p.Partition, err)
+			}
+			more, others, err := w.jobsOf(&p)
+			if jobs, ses.acks = append(jobs, more...), append(ses.acks, others...); err != nil {
+				w.refresh(fmt.Errorf("%s/%d: %w", w.Topic, p.Partition, err))
+				if ses.notBefore = now.Add(failurePause); len(ses.wanted) > 1 { // the other partitions go on, more slowly
+					ses.notBefore = now.Add(failurePause / 25)
+				}
+			}
+		}
+	}
+	for _, a := range r.acks {
+		w.counts[a.outcome]++
+	}
+	for _, j := range jobs[min(len(jobs), r.records):] { // a broker that cannot split a batch
+		ses.acks = append(ses.acks, ack{j.Partition, j.Offset, Release})
+	}
+	jobs = jobs[:min(len(jobs), r.records)]
+	lock := time.Duration(r.AcquisitionLockTimeoutMillis) * time.Millisecond
+	w.responded(r.request, now, len(jobs), lock, refused)
+	for _, j := range jobs {
+		l := &lease{partition: j.Partition, offset: j.Offset, session: ses}
+		l.extend(r.sent, lock)
+		w.start(ctx, j, l)
+	}
+}
+
+// unconfirmed warns of failed acknowledgements: all of them, or those of one partition, which receive then counts.
+func (w *worker) unconfirmed(acks []ack, partition *int32, err error) {
+	for _, a := range acks {
+		if partition != nil && a.partition != *partition {
+			continue
+		} else if partition != nil {
+			w.counts[a.outcome]--
+		}
+		switch a.outcome {
+		case Accept, Reject:
+			w.Warn("job %s/%d@%d is done, but may be delivered again: %v", w.Topic, a.partition, a.offset, err)
+		case renew:
+			w.Warn("failed to renew the lock of job %s/%d@%d: %v", w.Topic, a.partition, a.offset, err)
+		case gap, Release:
+		}
+	}
+}
+
+func (w *worker) start(ctx context.Context, j Job, l *lease) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	l.lose, l.session.leases[l] = func() { cancel(errLockLost) }, true
+	w.running++
+	w.tasks.Go(func() {
+		defer cancel(nil)
+		if w.Timeout > 0 {
+			defer time.AfterFunc(w.Timeout, func() { cancel(fmt.Errorf("it has exceeded --timeout %v", w.Timeout)) }).Stop()
+		}
+		outcome, err := w.Handle(ctx, j)
+		if outcome != Accept && ctx.Err() != nil {
+			outcome, err = Release, context.Cause(ctx)
+		}
+		w.results <- result{j, l, outcome, err}
+	})
+}
+
+func (w *worker) finish(r result) {
+	w.running--
+	switch held := w.finished(r.lease, r.outcome); {
+	case errors.As(r.err, new(FatalError)):
+		w.stopping, w.fatal = true, cmp.Or(w.fatal, r.err)
+	case !held:
+		w.Warn("job %s may be delivered again, because %v", r.job, errLockLost)
+	case r.outcome == Reject:
+		w.Warn("rejected job %s: %v", r.job, r.err)
+	case r.outcome == Release:
+		w.Warn("released job %s after delivery %d: %v", r.job, r.job.Deliveries, r.err)
+	}
+}

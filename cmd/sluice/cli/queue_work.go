@@ -1,0 +1,154 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/worker"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
+)
+
+const maxConcurrency = 2000
+
+type workFlags struct {
+	worker.Options
+	post       string
+	untilEmpty bool
+	decode     decodeFlags
+}
+
+func (e *env) queueWorkCommand() *cobra.Command {
+	var o workFlags
+	cmd := &cobra.Command{
+		Use:   "work QUEUE -- PROGRAM [ARG...]",
+		Short: "Run a program, or call a web service, for each job",
+		Long: `The program runs without a shell. It gets the value on standard input, and the rest in SLUICE_JOB_KEY,
+SLUICE_JOB_HEADER_NAME, SLUICE_JOB_PARTITION, SLUICE_JOB_OFFSET and SLUICE_JOB_DELIVERY_COUNT. Exit status 0 accepts the
+job, 65 rejects it, and any other releases it for another attempt.
+
+With --post, the value is the body of a request, and the rest is in headers such as Sluice-Job-Key. A 2xx status accepts
+the job, 422 rejects it, and any other releases it.
+
+The lock of a job is renewed while it runs. At SIGTERM or Ctrl-C the running jobs finish first.`,
+		Example: `  sluice queue work jobs -- ./resize --small
+  sluice queue work jobs --concurrency 8 --timeout 5m -- python3 job.py
+  sluice queue work jobs --until-empty --post http://localhost:8000/jobs`,
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: e.completeGroups,
+		Annotations:       map[string]string{clientVerb: "yes"},
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			e.stdout, e.stderr = sharedWriter(e.stdout), sharedWriter(e.stderr)
+			switch o.Topic, o.Warn = args[0], e.warn; {
+			case len(args) > 1 && cmd.ArgsLenAtDash() != 1, (len(args) > 1) == (o.post != ""):
+				return usagef("give a queue, and then either -- PROGRAM or --post URL")
+			case o.Concurrency < 1 || o.Concurrency > maxConcurrency:
+				return usagef("invalid --concurrency %d: must be from 1 to %d", o.Concurrency, maxConcurrency)
+			case o.Timeout < 0:
+				return usagef("invalid --timeout %v: must not be negative", o.Timeout)
+			case o.post != "":
+				o.Handle, err = worker.Post(e.ctx, o.post, o.Concurrency, e.warn)
+			default:
+				o.Handle, err = worker.Program(args[1:], e.environ, e.stdout, e.stderr)
+			}
+			if err != nil {
+				return usagef("%w", err)
+			}
+			return e.queueWork(&o)
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.post, "post", "", "send each job to this `URL` instead of running a program")
+	f.StringVarP(&o.Group, "group", "g", "", "an existing share group (default: the queue's)")
+	f.IntVar(&o.Concurrency, "concurrency", 1, "number of jobs that run in parallel")
+	f.DurationVar(&o.Timeout, "timeout", 0, "stop and release a job after this time (default: no limit)")
+	f.BoolVar(&o.untilEmpty, "until-empty", false, "exit when the queue has no unfinished job")
+	o.decode.register(cmd)
+	return cmd
+}
+
+// sharedWriter makes a stream safe for parallel jobs. A file is passed to them as it is.
+func sharedWriter(w io.Writer) io.Writer {
+	if _, ok := w.(*os.File); ok {
+		return w
+	}
+	return &lockedWriter{w: w}
+}
+
+type lockedWriter struct {
+	mu sync.Mutex
+	w  io.Writer
+}
+
+func (l *lockedWriter) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.w.Write(p)
+}
+
+func (e *env) queueWork(o *workFlags) error {
+	decoder, err := o.decode.open(e, "")
+	if err != nil {
+		return err
+	}
+	defer decoder.close()
+	o.Handle = decoder.before(o.Handle, o.decode.keep)
+	c, err := e.connect(e.ctx, kgo.MetadataMinAge(groupMetadataAge))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if err := e.timed(func(ctx context.Context) error { return o.resolve(ctx, c) }); err != nil {
+		return c.explain(err)
+	}
+	if o.untilEmpty {
+		o.Empty = func(ctx context.Context) (bool, error) { return o.empty(ctx, c, e.timeout) }
+	}
+	counts, err := worker.Run(e.ctx, o.Options)
+	e.say("accepted %s, released %d and rejected %d", count(counts[worker.Accept], "job"), counts[worker.Release], counts[worker.Reject])
+	return c.explain(err)
+}
+
+// resolve creates nothing, because a group with a misspelt name would start at the end of the topic.
+func (o *workFlags) resolve(ctx context.Context, c *client) error {
+	if err := c.groups().CheckShareSupport(ctx); err != nil {
+		return err
+	}
+	topics, err := c.service().Topics(ctx, o.Topic)
+	if err != nil {
+		return err
+	}
+	if o.Client, o.TopicID = c.Client, topics[0].ID; o.Group == "" {
+		o.Group = o.Topic
+	}
+	g, err := groups.Lookup(ctx, c.service(), o.Group, true)
+	if err == nil && g.Type == groupadmin.Missing {
+		return failf(exitNotFound, "share group %q does not exist; create a queue with sluice queue create, or a group with: "+
+			"sluice group seek --share --to start --topic %s %s", o.Group, o.Topic, shellArg(o.Group))
+	}
+	return err
+}
+
+// empty reads the end offsets last, so that it sees the jobs that the finished ones have added.
+func (o *workFlags) empty(ctx context.Context, c *client, timeout time.Duration) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	positions, err := c.groups().Positions(ctx, groupadmin.Group{Name: o.Group, Type: groupadmin.Share})
+	if err != nil {
+		return false, err
+	}
+	logs, err := offsets.Resolve(ctx, c.service(), offsets.Query{Topics: []string{o.Topic}})
+	for k, log := range logs {
+		if max(positions[k].Offset, log.Start) < log.End {
+			return false, err
+		}
+	}
+	return true, err
+}
