@@ -32,6 +32,7 @@ func TestAnonymousCallers(t *testing.T) {
 		s := testServer(nil, nil)
 		s.o.Access = Access{AllowedHosts: strings.Fields(c.allowed), OwnHosts: []string{"own"}}
 		s.Serve(&Source{Broker: &api.Broker{}})
+		t.Cleanup(func() { s.Serve(nil) })
 		r, w := httptest.NewRequest(http.MethodGet, c.url, nil), httptest.NewRecorder()
 		r.RemoteAddr = c.remote
 		r.SetBasicAuth("user", "of a proxy")
