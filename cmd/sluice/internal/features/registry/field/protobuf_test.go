@@ -134,3 +134,27 @@ func TestProtobufMessageIndexes(t *testing.T) {
 		}
 	}
 }
+
+// A queue whose skipped records are deleted must still deliver what release 0.3 matched.
+func TestAmbiguousIndexKeepsItsFormerValue(t *testing.T) {
+	source := only(format.Protobuf, `syntax = "proto3";
+		message E { map<string, string> labels = 1; message Paid { string id = 1; } message Refunded { string reason = 1; } }`)
+	for _, c := range []struct {
+		filter        string
+		index         int
+		exact, former bool
+	}{
+		{"field('$.id') = 'x'", 0, true, true},
+		{"field('$.id') = 'x'", 1, false, true},
+		{"field('$.reason') = 'x'", 1, false, false},
+		{"field('$.reason') IS NULL", 1, false, true},
+		{"field('$.reason') = 'x'", 2, true, true},
+	} {
+		m := must(selector.Compile(c.filter)).SchemaMatcher(0, source)
+		r := framed(append(format.AppendIndexes(nil, []int{0, c.index}), "\x0a\x01x"...))
+		exact := m.Match(r)
+		if m.KeepFormerMatches(); exact != c.exact || m.Match(r) != c.former {
+			t.Errorf("%+v: got %v, and %v with the former matches", c, exact, m.Match(r))
+		}
+	}
+}

@@ -2,6 +2,7 @@ package field
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
@@ -83,6 +84,9 @@ type plan struct {
 	// protobuf is for the message that indexes selects.
 	protobuf *protoPlan
 	indexes  []byte
+	// If the indexes are ambiguous, protobuf reads only the former value.
+	ambiguous bool
+	former    selector.FieldValue
 }
 
 // Read implements selector.FieldReader.
@@ -138,11 +142,17 @@ func (p *plan) readProtobuf(frame *format.Frame, path *selector.FieldPath) selec
 		return malformed
 	}
 	if p.protobuf == nil || !bytes.Equal(indexes, p.indexes) {
-		message, err := p.schema.Message(indexes)
+		message, err := p.schema.Guessing().Message(indexes)
 		if err != nil {
 			return malformed
 		}
-		p.protobuf, p.indexes = newProtoPlan(message, path), append(p.indexes[:0], indexes...)
+		_, err = p.schema.Message(indexes)
+		p.protobuf, p.indexes, p.ambiguous = newProtoPlan(message, path), append(p.indexes[:0], indexes...), err != nil
 	}
-	return p.protobuf.read(payload)
+	v := p.protobuf.read(payload)
+	if p.ambiguous {
+		p.former = v
+		return selector.FieldValue{Kind: selector.Malformed, Former: cmp.Or(v.Former, &p.former)}
+	}
+	return v
 }

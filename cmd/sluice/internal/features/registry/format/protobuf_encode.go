@@ -40,7 +40,7 @@ func (p *protobufSchema) encode(text []byte, name string) ([]byte, error) {
 
 func (p *protobufSchema) messageNamed(name string) (protoreflect.MessageDescriptor, error) {
 	if name == "" {
-		return p.message(nil)
+		return p.message(nil, false)
 	}
 	for _, full := range []string{strings.TrimPrefix(name, "."), string(p.file.Package()) + "." + name} {
 		d, _ := p.files.FindDescriptorByName(protoreflect.FullName(full)) // d is nil after an error.

@@ -79,10 +79,10 @@ func (p *protobufSchema) messageBy(c counting, indexes Indexes) protoreflect.Mes
 	}
 }
 
-func (p *protobufSchema) message(indexes Indexes) (protoreflect.MessageDescriptor, error) {
+func (p *protobufSchema) message(indexes Indexes, guess bool) (protoreflect.MessageDescriptor, error) {
 	found := p.messageBy(countDescriptor, indexes)
 	for _, c := range [...]counting{countDeclared, countGroups} {
-		if !p.disputed {
+		if !p.disputed || found != nil && guess {
 			break
 		}
 		if m := p.messageBy(c, indexes); found == nil {
@@ -120,7 +120,7 @@ func (p *protobufSchema) indexesOf(m protoreflect.MessageDescriptor) ([]byte, er
 		}
 		encoded := AppendIndexes(nil, path)
 		indexes, _, _ := ParseIndexes(encoded) // They were just encoded.
-		if selected, _ := p.message(indexes); selected == m {
+		if selected, _ := p.message(indexes, false); selected == m {
 			return encoded, nil
 		}
 	}
@@ -133,7 +133,18 @@ func (s *Schema) Message(indexes Indexes) (protoreflect.MessageDescriptor, error
 	if s.protobuf == nil {
 		return nil, fmt.Errorf("the schema is %s, not PROTOBUF", s.typ)
 	}
-	return s.protobuf.message(indexes)
+	return s.protobuf.message(indexes, s.guesses)
+}
+
+// Guessing returns the schema for a caller that must accept what release 0.3 did. It counts an ambiguous message index
+// as the descriptor does.
+func (s *Schema) Guessing() *Schema {
+	if !s.Disputed() {
+		return s
+	}
+	guessing := *s
+	guessing.guesses = true
+	return &guessing
 }
 
 // Disputed reports whether clients give some nested Protobuf message different indexes.

@@ -64,6 +64,7 @@ type Schema struct {
 	flaw       error
 	recordName string
 	textBytes  int
+	guesses    bool
 
 	// One of these is set.
 	avro     *avroSchema

@@ -152,7 +152,7 @@ func (b *Batch) accept(frame *format.Frame, inKey bool) (_ *accepted, err error)
 	}
 	// A reader of fields would wait at an unparsable schema forever.
 	if a.schema == nil && (b.Rules.Payload || definition != nil && definition.Invalid != "" && b.fieldsAreRead(inKey)) {
-		if a.schema, err = b.compile(a.ref); err != nil {
+		if a.schema, err = b.compile(a.ref, inKey); err != nil {
 			return nil, err
 		}
 	}
@@ -175,7 +175,7 @@ func (b *Batch) isLive(subject string, ref field.Ref) bool {
 
 // recordName also sets what a holds of the schema.
 func (b *Batch) recordName(a *accepted, frame *format.Frame) (name string, err error) {
-	if a.schema, err = b.compile(a.ref); err != nil {
+	if a.schema, err = b.compile(a.ref, a.inKey); err != nil {
 		return "", err
 	}
 	if a.perMessage = a.schema.Type() == format.Protobuf; a.perMessage {
@@ -199,7 +199,7 @@ func (b *Batch) definition(ref field.Ref) *meta.Schema {
 	return b.Image.Schemas().ByID("", ref.ID)
 }
 
-func (b *Batch) compile(ref field.Ref) (*format.Schema, error) {
+func (b *Batch) compile(ref field.Ref, inKey bool) (*format.Schema, error) {
 	definition := b.definition(ref)
 	if definition == nil {
 		return nil, b.unregistered(ref, "")
@@ -208,6 +208,9 @@ func (b *Batch) compile(ref field.Ref) (*format.Schema, error) {
 	if err != nil {
 		b.Unregistered = b.Unregistered || !errors.Is(err, memory.ErrFull) // a reference may be missing
 		return nil, fmt.Errorf("schema %v cannot be parsed: %w", ref, err)
+	}
+	if schema.Disputed() && !b.fieldsAreRead(inKey) { // Only a filter or an index would miss a record with an ambiguous index.
+		return schema.Guessing(), nil
 	}
 	return schema, nil
 }
