@@ -62,7 +62,7 @@ func (x index) find(filters io.ReaderAt, p *postings, dst []uint32, hash, limit 
 		return dst, err
 	case file.ID != indexIdentity(&x.o.Object):
 		return dst, kafkaproto.Corruptf("the key index belongs to offsets %d to %d", file.ID.Base, file.ID.Next-1)
-	case !file.Has(x.field):
+	case !file.Has(x.field) || file.Outdated(x.field):
 		return dst, errNotIndexed
 	}
 	p.split = file

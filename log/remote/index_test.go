@@ -1,6 +1,9 @@
 package remote_test
 
 import (
+	"bytes"
+	"encoding/binary"
+	"hash/crc32"
 	"os"
 	"slices"
 	"testing"
@@ -83,6 +86,29 @@ func TestFieldIndexFindsRecordsWhoseSchemaArrivedAfterTheUpload(t *testing.T) {
 		p := r.partition(0).fill(remote.Input{Fields: []keyindex.Field{field}, Schemas: keyAsField{unknown: true}}, 2, 100, 10, 1)
 		for value, off := range map[string]kafkaproto.Offset{"k5": 5, "k1234": 1234} {
 			p.wantRecord(p.find(lookup.Question{Field: field, Value: []byte(value), Schemas: keyAsField{}}), off)
+		}
+	})
+}
+
+func TestFieldIndexOfRelease03IsNotTrusted(t *testing.T) {
+	withRig(t, 0, func(r *rig) {
+		const field = "field:$.id"
+		p := r.partition(0).fill(remote.Input{Fields: []keyindex.Field{field, keyindex.Key}, Schemas: keyAsField{}}, 1, 10, 10, 1)
+		o, table := &p.manifest.Objects[0], crc32.MakeTable(crc32.Castagnoli)
+		data, _ := r.store.Object(p.key(0))
+		data = bytes.Clone(data)
+		filters := data[o.Size-o.FilterBytes:]
+		head := filters[:keyindex.BlockSize-4]
+		head[4+binary.BigEndian.Uint16(head[2:])] = 0 // the revision
+		binary.BigEndian.PutUint32(filters[len(head):], crc32.Checksum(head, table))
+		o.FilterCRC = crc32.Checksum(filters, table)
+		r.store.SetObject(p.key(0), data)
+		p.commit()
+		for f, scans := range map[keyindex.Field]int{field: 1, keyindex.Key: 0} {
+			found := p.find(lookup.Question{Field: f, Value: []byte("k77"), Schemas: keyAsField{}})
+			if len(found.Records) != 1 || len(found.Scanned) != scans || p.badKeys() != "" {
+				r.Errorf("%s: %d records in %+v, and the bad objects are %q", f, len(found.Records), found.Partition, p.badKeys())
+			}
 		}
 	})
 }
