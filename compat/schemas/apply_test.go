@@ -56,3 +56,34 @@ func TestSchemasInApplyAndExport(t *testing.T) {
 	}
 	other.Expect(0, `^6\n$`, "schema register orders-value --compatibility NONE -q -o name "+write("next.avsc", `"long"`))
 }
+
+func TestApplyAddsAFieldAndItsFiltersAtOnce(t *testing.T) {
+	t.Parallel()
+	s, file := site.StartWithRegistry(t, 1, fewShards...), filepath.Join(t.TempDir(), "cluster.yaml")
+	declare := func(fields, group, views string) string {
+		s.Must(os.WriteFile(file, []byte("queues: [{name: jobs, config: {confluent.value.schema.validation: true}"+group+"}]\n"+views+
+			`schemas: [{subject: jobs-value, type: avro, schema: '{"type":"record","name":"Job","fields":[`+fields+"]}'}]\n"), 0o600))
+		return "apply -o json -f " + file
+	}
+	const id, filter = `{"name":"id","type":"long"}`, `"field('$.note') = 'x'"`
+	const group, views = ", group_config: {share.filter: " + filter + "}", "views: [{name: noted, source: jobs, filter: " + filter + "}]\n"
+	s.Sluice(declare(id, "", ""))
+	s.Expect(1, "nothing was changed.*does not exist", declare(id, group, views))
+	both := declare(id+`,{"name":"note","type":"string","default":""}`, group, views)
+	s.Sluice(both)
+	s.Expect(0, `^\[\]`, both)
+}
+
+func TestApplyRaisesTheLimitOfDeadLetters(t *testing.T) {
+	t.Parallel()
+	s := site.StartWithRegistry(t, 1, fewShards...)
+	for _, step := range [][2]string{
+		{"", "1114124"},
+		{", config: {max.message.bytes: 5000000}", "5065536"},
+		{", config: {max.message.bytes: 2000000}", "5065536"},
+		{", config: {max.message.bytes: 6000000}, dead_letter_config: {max.message.bytes: 3000000}", "3000000"},
+	} {
+		s.Sluice("apply -f -", "queues: [{name: jobs"+step[0]+"}]")
+		s.Expect(0, `dead_letter_config:\s+max.message.bytes: "`+step[1], "export --only queues")
+	}
+}

@@ -69,7 +69,9 @@ type planner struct {
 	existing map[string]*topic
 	// pending holds the topics that an earlier step creates or changes.
 	pending map[string]bool
-	errs    []error
+	// subjects holds the subjects that an earlier step changes. The cluster cannot yet check what depends on them.
+	subjects map[string]bool
+	errs     []error
 	// only restricts the plan to the resources that have failed before, unless it is nil.
 	only    failures
 	current resource

@@ -126,7 +126,11 @@ func (p *planner) alter(ctx context.Context, c *service.Client, at place, r sett
 	if len(ops) == 0 {
 		return nil
 	}
-	if err := settings.Alter(ctx, c, r, ops, true); err != nil {
+	_, name, _ := r.Parts()
+	trial := slices.DeleteFunc(slices.Clone(ops), func(op kadm.AlterConfig) bool {
+		return op.Name == config.ShareFilterKey && p.awaitsSchema(name)
+	})
+	if err := settings.Alter(ctx, c, r, trial, true); err != nil {
 		return at.wrap(err)
 	}
 	lost, err := loss.Of(ctx, c, r, ops)
@@ -177,7 +181,7 @@ func (p *planner) queue(ctx context.Context, c *service.Client, q queue) error {
 	if err := p.alter(ctx, c, t.at, settings.Group(t.Name), changes, ops); err != nil {
 		return err
 	}
-	changes, ops = base.differences("dead_letter_config.", state.DeadLetters, q.DeadLetterConfig)
+	changes, ops = base.differences("dead_letter_config.", state.DeadLetters, state.WithLetterLimit(q.DeadLetterConfig, t.Config))
 	return p.alterTopic(ctx, c, t.at, state.DeadLetterTopic, changes, ops)
 }
 
@@ -233,7 +237,7 @@ func (p *planner) view(ctx context.Context, c *service.Client, v view) error {
 	}
 	spec := topics.ViewSpec(v.Name, v.Source, v.Filter)
 	trial := spec
-	if p.pending[v.Source] { // The broker cannot validate the view yet, but it can check the name and the permission.
+	if p.pending[v.Source] || p.awaitsSchema(v.Source) { // The broker can check only the name and the permission yet.
 		trial = topics.Spec{Name: v.Name, Partitions: 1, Replicas: 1}
 	}
 	if _, err := topics.Create(ctx, c, trial, true); err != nil {

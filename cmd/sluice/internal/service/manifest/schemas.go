@@ -89,7 +89,8 @@ func (r *reader) json(f field) json.RawMessage {
 }
 
 func (p *planner) schemas(ctx context.Context) {
-	levels, changed := make(map[string]string), make(map[string]bool)
+	levels := make(map[string]string)
+	p.subjects = make(map[string]bool)
 	for _, s := range p.file.schemas {
 		p.check(ctx, resource{kind: "schema", name: s.Subject}, func(ctx context.Context, _ *service.Client) error {
 			if earlier := p.failed[p.current]; earlier != nil { // the subject's versions must keep their order
@@ -101,36 +102,40 @@ func (p *planner) schemas(ctx context.Context) {
 			registry, err := p.cluster.Registry()
 			if err == nil && s.level != "" && levels[s.Subject] == "" {
 				levels[s.Subject] = s.level
-				err = p.level(ctx, registry, s, changed)
+				err = p.level(ctx, registry, s)
 			}
 			if err == nil && s.Text != "" {
-				err = p.version(ctx, registry, s, changed)
+				err = p.version(ctx, registry, s)
 			}
 			return s.at.wrap(err)
 		})
 	}
 }
 
-func (p *planner) level(ctx context.Context, r *schemas.Registry, s schema, changed map[string]bool) error {
+// awaitsSchema reports whether an earlier step may register a field that a filter on a topic reads.
+func (p *planner) awaitsSchema(topic string) bool {
+	return p.subjects[schemas.Key.Subject(topic)] || p.subjects[schemas.Value.Subject(topic)]
+}
+
+func (p *planner) level(ctx context.Context, r *schemas.Registry, s schema) error {
 	current, err := r.OwnCompatibility(ctx, s.Subject)
 	if err != nil || current == s.level {
 		return err
 	}
 	change := Change{Action: update, Kind: "schema", Name: s.Subject}.to("compatibility", s.level)
-	if changed[s.Subject] = true; current != "" {
+	if p.subjects[s.Subject] = true; current != "" {
 		change.From = &current
 	}
 	p.add(s.at, []Change{change}, func(ctx context.Context, _ *service.Client) error { return r.SetCompatibility(ctx, s.Subject, s.level) })
 	return nil
 }
 
-// version plans a schema that its subject lacks. changed holds the subjects that an earlier step changes: the registry
-// cannot yet check what depends on them.
-func (p *planner) version(ctx context.Context, r *schemas.Registry, s schema, changed map[string]bool) (err error) {
+// version plans a schema that its subject lacks.
+func (p *planner) version(ctx context.Context, r *schemas.Registry, s schema) (err error) {
 	var found schemas.Version
 	depends := false
 	for _, ref := range s.References {
-		if changed[ref.Subject] {
+		if p.subjects[ref.Subject] {
 			there, _ := r.Version(ctx, ref.Subject, ref.Version)
 			depends = depends || there.ID == 0 || ref.Version == schemas.Latest
 		}
@@ -152,9 +157,9 @@ func (p *planner) version(ctx context.Context, r *schemas.Registry, s schema, ch
 			err = fmt.Errorf("%w%s", err, remedy)
 		}
 	case !depends:
-		err = checkSchema(ctx, r, s, changed[s.Subject])
+		err = checkSchema(ctx, r, s, p.subjects[s.Subject])
 	}
-	changed[s.Subject] = true
+	p.subjects[s.Subject] = true
 	written, unknown := r.Changed(ctx, s.Subject)
 	if err == nil {
 		err = unknown

@@ -27,6 +27,19 @@ import (
 // letterHeadroom is the space for the headers that a dead letter adds to its copy.
 const letterHeadroom = 64 << 10
 
+// WithLetterLimit returns the settings for the dead-letter topic. Unless they have a max.message.bytes, it adds one if
+// the current one is too low for the new settings of the queue's topic.
+func (s State) WithLetterLimit(letters, topic map[string]string) map[string]string {
+	all := map[string]string{}
+	current, unset := strconv.ParseInt(s.DeadLetters[maxBytesKey], 10, 64)
+	n, err := strconv.ParseInt(topic[maxBytesKey], 10, 64)
+	if n = min(n+letterHeadroom, math.MaxInt32); err == nil && unset == nil && n > current {
+		all[maxBytesKey] = strconv.FormatInt(n, 10)
+	}
+	maps.Copy(all, letters)
+	return all
+}
+
 // Spec describes a new queue. Its topic and its share group have the same name. A zero field selects the broker's default.
 type Spec struct {
 	Topic               topics.Spec
