@@ -27,7 +27,7 @@ func (o operator) awaitPending(queue string, want int) {
 // rejectedQueue creates a queue in which every job has become a dead letter.
 func (o operator) rejectedQueue(name string, jobs []string) {
 	o.Helper()
-	o.Sluice("queue create " + name + " -p 2")
+	o.Sluice("queue create " + name + " -p 2 --max-held -1") // thousands of jobs, in batches
 	o.Sluice("produce "+name, jobs...)
 	o.prints("consume "+name+" --share -e --ack reject -g "+name, jobs...)
 	o.awaitPending(name, len(jobs))
