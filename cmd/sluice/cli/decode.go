@@ -2,7 +2,9 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/url"
 	"regexp"
 	"slices"
 	"sync"
@@ -49,8 +51,9 @@ type recordDecoder struct {
 	// automatic means that the user has named no source. The decoder then uses the cluster's registry, and never fails.
 	automatic          bool
 	keep, warned, told bool
-	// strict fails for a value that cannot be decoded, unless the cluster has no such schema.
-	strict bool
+	// forJobs fails while the registry is down. strict also fails for a value that cannot be decoded, unless the cluster
+	// has no such schema.
+	forJobs, strict bool
 	// discoverAt is the earliest time to look for the cluster's registry again, after undiscovered.
 	discoverAt   time.Time
 	undiscovered error
@@ -113,6 +116,8 @@ func (d *recordDecoder) decode(r *kgo.Record) error {
 		switch text, err := d.toJSON(in); {
 		case err == nil:
 			*part.Of(r) = text
+		case d.forJobs && (registryDown(err) || d.e.ctx.Err() != nil):
+			return err
 		case d.strict && part == schemas.Value && (service.KindOf(err) != service.NotFound || !d.automatic):
 			return fmt.Errorf("%w; --keep-undecodable passes such values unchanged", err)
 		case !d.keep && part == schemas.Value && in.Header == nil && decode.SchemaID(in.Data) != 0:
@@ -148,7 +153,9 @@ func (d *recordDecoder) toJSON(in decode.Input) ([]byte, error) {
 	switch {
 	case v.Err != nil:
 		return nil, v.Err
-	case v.Schema == "" || d.automatic && v.Guessed:
+	case d.forJobs && d.automatic && v.LookupErr != nil:
+		return nil, v.LookupErr
+	case v.Schema == "" || d.automatic && v.LookupErr != nil:
 		return in.Data, nil
 	case d.automatic && !d.told && !isTerminal(d.e.stdout):
 		d.told = true
@@ -176,23 +183,32 @@ func (d *recordDecoder) decodeFound(a *ask.Answer) (*ask.Answer, error) {
 // handler would get bytes where it expects JSON. It waits while the registry is down, so that an outage does not use up its deliveries.
 func (d *recordDecoder) before(handle worker.Handler, keep bool) worker.Handler {
 	var mu sync.Mutex
-	d.told, d.strict = true, !keep
+	d.told, d.forJobs, d.strict = true, true, !keep
 	return func(ctx context.Context, j worker.Job) (worker.Outcome, error) {
 		for waited := false; ; waited = true {
 			mu.Lock()
 			if waited {
 				d.discoverAt = time.Time{}
 			}
-			err := d.decode(j.Record)
+			decoded := *j.Record // a failed attempt may have replaced the key
+			err := d.decode(&decoded)
 			mu.Unlock()
-			if err == nil {
-				return handle(ctx, j)
-			} else if service.KindOf(err) != service.Unavailable || ctx.Err() != nil || d.e.ctx.Err() != nil {
+			switch {
+			case err == nil:
+				return handle(ctx, worker.Job{Record: &decoded, Deliveries: j.Deliveries})
+			case service.KindOf(err) == service.Denied:
+				return worker.Release, worker.FatalError{Err: fmt.Errorf("job %s: %w", j, err)}
+			case !registryDown(err) || ctx.Err() != nil || d.e.ctx.Err() != nil:
 				return worker.Release, err
-			} else if !waited {
-				d.e.warn("job %s waits for the schema registry: %v", j, err)
+			case !waited:
+				d.e.warn("job %s waits for the schema registry, which --raw does without: %v", j, err)
 			}
 			time.Sleep(time.Second)
 		}
 	}
+}
+
+// registryDown includes a connection that ends during a request.
+func registryDown(err error) bool {
+	return service.KindOf(err) == service.Unavailable || codeOf(err) == exitUnreachable || errors.As(err, new(*url.Error))
 }

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-var errRecreated = errors.New("the topic was deleted")
+// deletedAfter is the time after which an unknown topic counts as deleted. A broker may learn of a new topic late.
+const deletedAfter = 5 * time.Second
+
+var errDeleted = errors.New("the topic was deleted")
 
 // member is the membership in the share group.
 type member struct {
@@ -24,6 +28,8 @@ type member struct {
 	epoch    int32
 	assigned []int32
 	missed   bool // a response may be lost, so the next heartbeat asks for the assignment
+
+	unknownSince time.Time // the first of the consecutive responses without the topic
 }
 
 // heartbeat returns the time until the next one.
@@ -59,6 +65,11 @@ func (m *member) layout(ctx context.Context) (map[int32][]int32, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &m.topic}}
 	resp, err := req.RequestWith(ctx, m.client)
+	if err != nil || len(resp.Topics) == 0 || resp.Topics[0].ErrorCode != kerr.UnknownTopicOrPartition.Code {
+		m.unknownSince = time.Time{}
+	} else if m.unknownSince = cmp.Or(m.unknownSince, time.Now()); time.Since(m.unknownSince) >= deletedAfter {
+		err = errDeleted
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +78,7 @@ func (m *member) layout(ctx context.Context) (map[int32][]int32, error) {
 		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
 			return nil, fmt.Errorf("topic %s: %w", m.topic, err)
 		} else if t.TopicID != m.topicID {
-			return nil, errRecreated
+			return nil, errDeleted
 		}
 		for _, p := range t.Partitions {
 			if p.Leader >= 0 && slices.Contains(m.assigned, p.Partition) {

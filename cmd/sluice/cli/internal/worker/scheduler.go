@@ -180,9 +180,27 @@ func (s *scheduler) responded(r *request, now time.Time, records int, lock time.
 	ses.lose(func(l *lease) bool { return slices.Contains(refused, l.partition) && slices.Contains(r.renewed, l) })
 }
 
-// extend counts from the time of the request, because the broker's lock began no earlier.
+// withdraw takes back the acknowledgements for a partition that allows no renewal. Its jobs keep their locks, and its
+// outcomes are sent again.
+func (r *request) withdraw(partition int32) {
+	for _, l := range r.renewed {
+		if l.partition == partition {
+			l.renewAt = l.deadline
+		}
+	}
+	for _, a := range r.acks {
+		if a.partition == partition && a.outcome != renew {
+			r.session.acks = append(r.session.acks, a)
+		}
+	}
+	r.renewed = slices.DeleteFunc(r.renewed, func(l *lease) bool { return l.partition == partition })
+	r.acks = slices.DeleteFunc(r.acks, func(a ack) bool { return a.partition == partition })
+}
+
+// extend counts from the time of the request, because the broker's lock began no earlier. The deadline leaves time to
+// kill the job before another worker can get it.
 func (l *lease) extend(sent time.Time, lock time.Duration) {
-	l.renewAt, l.deadline = sent.Add(min(lock/3, maxRenewalInterval)), sent.Add(lock)
+	l.renewAt, l.deadline = sent.Add(min(lock/3, maxRenewalInterval)), sent.Add(lock-min(lock/10, killAfter+time.Second))
 }
 
 // finished frees the slot of a job. It reports whether the job still had its lock, and so is acknowledged.

@@ -58,6 +58,15 @@ func TestSchedulerKeepsItsSlots(t *testing.T) {
 	}
 }
 
+func TestJobIsKilledBeforeTheDefaultLockExpires(t *testing.T) {
+	const lock = 30 * time.Second
+	var l lease
+	sent := time.Unix(0, 0)
+	if l.extend(sent, lock); l.deadline.Sub(sent)+idleWait+killAfter >= lock {
+		t.Errorf("the job is stopped after %v", l.deadline.Sub(sent))
+	}
+}
+
 func FuzzEncode(f *testing.F) {
 	f.Add([]byte(" größe\x00\xff 5%\r\n\u202e "))
 	f.Fuzz(func(t *testing.T, b []byte) {

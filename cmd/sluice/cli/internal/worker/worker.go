@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -19,6 +20,8 @@ const (
 	checkInterval = 250 * time.Millisecond
 	// repeatAfter is the time for which a warning is not repeated.
 	repeatAfter = time.Minute
+	// renewalOff is in the message of a refused renewal, whose error code is also that of a lost lock.
+	renewalOff = "share.renew.acknowledge.enable=false"
 )
 
 // Outcome is an acknowledgement type of the protocol.
@@ -165,7 +168,7 @@ func (w *worker) check(ctx context.Context) update {
 // report stops the worker for an error that needs the operator, and warns of any other.
 func (w *worker) report(err error) {
 	for _, fatal := range []error{
-		errRecreated, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.SaslAuthenticationFailed,
+		errDeleted, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.SaslAuthenticationFailed,
 		kerr.GroupIDNotFound, kerr.GroupMaxSizeReached, kerr.UnsupportedVersion,
 	} {
 		if errors.Is(err, fatal) {
@@ -173,14 +176,20 @@ func (w *worker) report(err error) {
 			return
 		}
 	}
-	if err == nil || time.Since(w.warned[err.Error()]) < repeatAfter {
+	if err != nil {
+		w.warnOnce(err.Error() + "; retrying")
+	}
+}
+
+func (w *worker) warnOnce(text string) {
+	if time.Since(w.warned[text]) < repeatAfter {
 		return
 	}
 	if len(w.warned) > 1000 {
 		clear(w.warned)
 	}
-	w.warned[err.Error()] = time.Now()
-	w.Warn("%v; retrying", err)
+	w.warned[text] = time.Now()
+	w.Warn("%s", text)
 }
 
 // refresh reports an error after which the leaders may have changed.
@@ -204,7 +213,10 @@ func (w *worker) receive(ctx context.Context, r response) {
 	var refused []int32
 	for _, t := range r.Topics {
 		for _, p := range t.Partitions {
-			if err := failure(p.AcknowledgeErrorCode, p.AcknowledgeErrorMessage); err != nil {
+			if err := failure(p.AcknowledgeErrorCode, p.AcknowledgeErrorMessage); err != nil && strings.Contains(err.Error(), renewalOff) {
+				r.withdraw(p.Partition)
+				w.warnOnce("the group has " + renewalOff + ", so a job is stopped before its lock expires")
+			} else if err != nil {
 				refused = append(refused, p.Partition)
 				w.unconfirmed(r.acks, &p.Partition, err)
 			}

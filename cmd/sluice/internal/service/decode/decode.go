@@ -45,8 +45,8 @@ type Value struct {
 	Text   string
 	// Schema is the ID or GUID of a framed value.
 	Schema string
-	// Guessed reports that the schema is not available, but the payload is a JSON document.
-	Guessed bool
+	// LookupErr is the reason why the schema is not available, if the payload is nevertheless a JSON document.
+	LookupErr error
 	// Err is the reason why a framed value is shown as hex.
 	Err error
 }
@@ -134,7 +134,7 @@ func (d *Decoder) DecodePart(ctx context.Context, in Input, as Format) Value {
 	case frame.ID == 0 && in.Header == nil && service.KindOf(lookupErr) == service.NotFound:
 		return Plain(in.Data, as) // One in 256 random values starts like a GUID.
 	case isDocument(frame.Body):
-		return Value{Format: JSON, Text: string(frame.Body), Schema: name, Guessed: true}
+		return Value{Format: JSON, Text: string(frame.Body), Schema: name, LookupErr: lookupErr}
 	default:
 		err = lookupErr
 	}
