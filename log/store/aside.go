@@ -59,7 +59,7 @@ func (s *Store) replacedSuffix(l *Log) string {
 // setAside gives a directory that ends in asideSuffix its lasting name.
 func (s *Store) setAside(id kafkaproto.PartitionID, from string) {
 	suffix := damagedSuffix
-	if s.hasDiverged(from) {
+	if _, err := s.fs.Stat(path.Join(from, divergedFile)); err == nil {
 		suffix = lostSuffix
 	}
 	name, dir := path.Base(from), strings.TrimSuffix(from, asideSuffix)+suffix
@@ -157,19 +157,19 @@ func (l *Log) lacksRecordsOf(dir string, term uint64) (bool, error) {
 	return false, nil
 }
 
-// needsSpace notes that the disk is too full for records from the leader.
-func (l *Log) needsSpace() {
-	s := l.store
-	s.aside.Lock()
-	defer s.aside.Unlock()
-	if len(s.aside.dirs[l.id]) > 0 && !slices.Contains(s.aside.blocked, l.id) {
-		s.aside.blocked = append(s.aside.blocked, l.id)
+// needsSpace notes that the disk is too full for a log's records from the leader.
+func (a *aside) needsSpace(id kafkaproto.PartitionID) {
+	a.Lock()
+	defer a.Unlock()
+	if len(a.dirs[id]) > 0 && !slices.Contains(a.blocked, id) {
+		a.blocked = append(a.blocked, id)
 	}
 }
 
 // makeRoom removes the directories that keep their own replacement from being copied. Without a leader that sends
 // records, such a directory may be the last copy, and stays.
-func (s *Store) makeRoom() {
+func (j *janitor) makeRoom() {
+	s := j.s
 	s.aside.Lock()
 	blocked := s.aside.blocked
 	s.aside.blocked = nil
@@ -187,13 +187,4 @@ func (s *Store) RaftTerm(id kafkaproto.PartitionID) uint64 {
 		return max(g.HardState.Term, g.LastTerm())
 	}
 	return 0
-}
-
-// findAside takes note of what an earlier run has kept.
-func (s *Store) findAside(names []string) {
-	for _, name := range names {
-		if id, ok := s.deletedID(name); ok {
-			s.aside.add(id, path.Join(s.o.Dir, name))
-		}
-	}
 }

@@ -128,7 +128,13 @@ func (t *target) RecoveryPoint() []journal.Record {
 	if l.mu.markQueued = false; l.mu.shut != nil {
 		return nil
 	}
-	return l.markRecordsLocked()
+	// With the newest mark goes how far entries are committed: that needs no sync of its own.
+	recs := []journal.Record{{Group: l.id, Body: l.mu.mark}}
+	if commit := l.raft.commit.Load(); l.raft.on.Load() && commit > l.raft.hinted {
+		l.raft.hinted = commit
+		recs = append(recs, journal.Record{Group: l.id, Body: journal.CommitHint{Index: commit}})
+	}
+	return recs
 }
 
 // voidMarksLocked keeps any recovery point that the committer has already read out of the journal. Recovery would
@@ -154,17 +160,6 @@ func (l *Log) syncedLocked(t *target) bool {
 	moved = moved || t.ticket > l.raft.told
 	l.raft.told = t.ticket
 	return moved || t.rolled
-}
-
-// markRecordsLocked is the newest mark, and with it how far entries are committed: that needs no
-// sync of its own. The caller holds mu.
-func (l *Log) markRecordsLocked() []journal.Record {
-	recs := []journal.Record{{Group: l.id, Body: l.mu.mark}}
-	if commit := l.raft.commit.Load(); l.raft.on.Load() && commit > l.raft.hinted {
-		l.raft.hinted = commit
-		recs = append(recs, journal.Record{Group: l.id, Body: journal.CommitHint{Index: commit}})
-	}
-	return recs
 }
 
 // markAtEnd is the final mark of a log that was synced to its end; false when the journal has it.

@@ -23,8 +23,3 @@ func (l *Log) MarkDiverged(cause error) error {
 	}
 	return err
 }
-
-func (s *Store) hasDiverged(dir string) bool {
-	_, err := s.fs.Stat(path.Join(dir, divergedFile))
-	return err == nil
-}

@@ -79,7 +79,12 @@ func (l *Log) evictSegments(announced bucket.Pointer, nowMs int64) error {
 	}
 	l.mu.Lock()
 	segs := l.list.Local()
-	if n = min(n, len(segs)-1, l.mirrorKeeps(segs)); n <= 0 || l.mu.shut != nil || l.list.Pinned() {
+	// After an interruption a mirror compares its last batch with the source, and that must not wait for object storage.
+	// Only a low disk overrides this.
+	if l.config.Load().Mirrored && !l.store.space.tight.Load() {
+		n = min(n, segmentAt(segs, l.HighWatermark()-1))
+	}
+	if n = min(n, len(segs)-1); n <= 0 || l.mu.shut != nil || l.list.Pinned() {
 		l.mu.Unlock()
 		return nil
 	}
@@ -106,36 +111,19 @@ func (l *Log) evictSegments(announced bucket.Pointer, nowMs int64) error {
 	}
 	why := gate.CopyUpTo("the bucket", remote.LocalStart, confirmed)
 	return l.Gate().Pass(fmt.Sprintf("local segments of %s before offset %d", l.tp, remote.LocalStart), why, func() error {
-		return l.commitEviction(n, remote, recs)
+		l.markStart(false)
+		if err := l.markRemote(remote, true); err != nil {
+			return err
+		}
+		if err := l.commitWindow(append(recs, journal.Record{Group: l.id, Body: remote})); err != nil {
+			return err
+		}
+		l.mu.Lock()
+		g, commit := l.committedLocked()
+		l.mu.Unlock()
+		l.store.log.Info("deleted uploaded segments", "partition", l.tp.String(), "segments", n, "local_start", int64(remote.LocalStart))
+		return l.removeFirst(n, logStartAt(g, commit)) // tiering may have ended meanwhile
 	})
-}
-
-// commitEviction records the new local start and removes the first n segments. The caller holds dirMu.
-func (l *Log) commitEviction(n int, remote journal.Remote, recs []journal.Record) error {
-	l.markStart(false)
-	if err := l.markRemote(remote, true); err != nil {
-		return err
-	}
-	if err := l.commitWindow(append(recs, journal.Record{Group: l.id, Body: remote})); err != nil {
-		return err
-	}
-	l.mu.Lock()
-	g, commit := l.committedLocked()
-	l.mu.Unlock()
-	l.store.log.Info("deleted uploaded segments", "partition", l.tp.String(), "segments", n, "local_start", int64(remote.LocalStart))
-	return l.removeFirst(n, logStartAt(g, commit)) // tiering may have ended meanwhile
-}
-
-// evictAll frees the space of every uploaded segment.
-func (s *Store) evictAll() {
-	for _, l := range s.Logs() {
-		if l.Remote().State != bucket.Tiered {
-			continue
-		}
-		if err := l.evict(s.nowMs()); err != nil {
-			s.log.Warn("failed to delete uploaded segments; retrying", "partition", l.tp.String(), "error", err)
-		}
-	}
 }
 
 // remoteInfos describes the offsets below a view's local segments for retention, which counts each offset once. While

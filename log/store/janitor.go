@@ -1,12 +1,14 @@
 package store
 
 import (
+	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/segment"
 )
@@ -203,12 +205,16 @@ func (j *janitor) pass() {
 	j.sealReady()
 	if now.Sub(j.lastTails).Abs() >= tickEvery/2 {
 		j.lastTails = now
-		j.s.writeTails()
+		// Write the appends that are buffered in memory. Clients may already have their acknowledgements, so a failure
+		// counts as a failed sync. The write-ahead log then stays on disk for the next start.
+		if err := j.s.tails.Sweep(); err != nil {
+			_ = j.s.fail(fmt.Errorf("write buffered batches: %w", err)) // Err returns it
+		}
 	}
 	j.s.space.refresh(j.s, now)
-	j.s.makeRoom()
+	j.makeRoom()
 	if j.s.space.tight.Load() {
-		j.s.evictAll()
+		j.evictAll()
 	}
 	j.s.ballast.fill(j.s.fs, j.s.o.Dir, j.s.o.Reserve)
 	if now.Sub(j.lastSync) >= backgroundSync {
@@ -221,6 +227,18 @@ func (j *janitor) pass() {
 		j.s.retain()
 	}
 	j.timer.Reset(clock.UntilTick(j.s.clock.Now(), tickEvery))
+}
+
+// evictAll frees the space of every uploaded segment.
+func (j *janitor) evictAll() {
+	for _, l := range j.s.Logs() {
+		if l.Remote().State != bucket.Tiered {
+			continue
+		}
+		if err := l.evict(j.s.nowMs()); err != nil {
+			j.s.log.Warn("failed to delete uploaded segments; retrying", "partition", l.tp.String(), "error", err)
+		}
+	}
 }
 
 // sealReady seals the rolled segments in which every marker is committed: until then aborted

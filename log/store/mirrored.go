@@ -6,7 +6,6 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/log/producer"
-	"github.com/sluicelog/sluice/log/segment"
 )
 
 // checkOrigin makes a mirror the only writer of a mirrored log, and rejects a batch that would not keep its source
@@ -21,15 +20,6 @@ func (l *Log) checkOrigin(b batch.Batch, origin producer.Origin, next kafkaproto
 		return kafkaproto.Faultf(kerr.OffsetOutOfRange, "mirrored batch has offset %d, but %s ends at %d", b.BaseOffset(), l.tp, next)
 	}
 	return nil
-}
-
-// mirrorKeeps returns the index of the first segment that eviction must keep. After an interruption a mirror compares
-// its last batch with the source, and that must not wait for object storage. Only a low disk overrides this.
-func (l *Log) mirrorKeeps(segs []*segment.Segment) int {
-	if !l.config.Load().Mirrored || l.store.space.tight.Load() {
-		return len(segs)
-	}
-	return segmentAt(segs, l.HighWatermark()-1)
 }
 
 // mirrorShips returns the highest offset at which a snapshot of the log up to end may begin. A mirrored log includes

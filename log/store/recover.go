@@ -53,7 +53,7 @@ func (s *Store) recover() error {
 			return fmt.Errorf("sync parent directories: %w", err)
 		}
 	}
-	if err := s.replayWAL(dirs.logs, o); err != nil {
+	if err := newWALReplay(s, dirs.logs, o).run(); err != nil {
 		return fmt.Errorf("replay the write-ahead log: %w", err)
 	}
 	if err := s.removeHalfMade(&dirs); err != nil {
@@ -73,7 +73,7 @@ func (s *Store) recover() error {
 			return fmt.Errorf("sync recovered logs: %w", err)
 		}
 	}
-	if err := s.settleKeptEntries(dirs); err != nil {
+	if err := s.wal.kept.settle(dirs); err != nil {
 		return fmt.Errorf("keep entries of the write-ahead log: %w", err)
 	}
 	recs = append(recs, s.noteAbsent(o.state, dirs)...)
@@ -84,7 +84,11 @@ func (s *Store) recover() error {
 		return err
 	}
 	s.noteTermFloor()
-	s.findAside(dirs.kept)
+	for _, name := range dirs.kept { // by an earlier run
+		if id, ok := s.deletedID(name); ok {
+			s.aside.add(id, path.Join(s.o.Dir, name))
+		}
+	}
 	for _, name := range dirs.aside {
 		id, _ := s.deletedID(name) // without a topic id, the directory stays
 		s.setAside(id, path.Join(s.o.Dir, name))
@@ -239,7 +243,11 @@ func (s *Store) recoverLogs(dirs []logDir, o *opening) (recs []journal.Record, c
 		l := newLog(s, d.id, d.tp)
 		r := &logRecovery{l: l, o: o, g: o.state.Groups[d.id]}
 		failed := r.run()
-		l.preloadReplica()
+		// Read the id for the first who asks: at a start that is one goroutine for all logs, and would wait for the disk
+		// ten thousand times.
+		if id, err := l.readReplica(); err == nil {
+			l.replica.Store(id)
+		}
 		if failed == nil {
 			failed = r.takeMarks()
 		}

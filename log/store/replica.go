@@ -380,7 +380,9 @@ func (l *Log) Reserve(term uint64, b batch.Batch, o AppendOptions) (Appended, er
 		o.NowMs = l.store.nowMs()
 	}
 	if o.Early {
-		if err := l.writeThroughLocked(b); err != nil {
+		// Keep b out of the buffer. If b is a duplicate, its first copy may be there already.
+		l.mu.tail.early = l.raft.reserved + kafkaproto.Offset(b.LastOffsetDelta()) + 1
+		if err := l.mu.active.WriteBuffered(); err != nil {
 			return Appended{}, err
 		}
 	}

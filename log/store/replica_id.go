@@ -30,14 +30,6 @@ func (l *Log) Replica() (uint64, error) {
 	return id, err
 }
 
-// preloadReplica reads the id for the first who asks: at a start that is one goroutine for all logs, and would wait for
-// the disk ten thousand times.
-func (l *Log) preloadReplica() {
-	if id, err := l.readReplica(); err == nil {
-		l.replica.Store(id)
-	}
-}
-
 func (l *Log) readReplica() (uint64, error) {
 	data, err := vfs.ReadFile(l.store.fs, path.Join(l.dir, replicaFile), 1<<10)
 	if errors.Is(err, fs.ErrNotExist) {

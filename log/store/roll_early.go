@@ -18,12 +18,6 @@ func (l *Log) rollBytes(c *Config) int64 {
 	return int64(c.SegmentBytes)
 }
 
-// shortOfSpace reports whether the log rolls early because of rollBytes. It is then compacted without the cleaner's backoff.
-func (l *Log) shortOfSpace() bool {
-	c := l.config.Load()
-	return l.rollBytes(c) < int64(c.SegmentBytes)
-}
-
 // rollIfAged applies segment.ms and max.compaction.lag.ms without waiting for an append.
 func (l *Log) rollIfAged() error {
 	c := l.config.Load()

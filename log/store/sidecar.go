@@ -97,8 +97,15 @@ func (l *Log) snapshotNow() sidecar {
 }
 
 func (l *Log) putSidecar(fsys vfs.FS, sc sidecar) error {
-	if err := l.flushLists(); err != nil {
-		return err
+	// First the lists of aborted transactions that may still grow, those of all segments that are not sealed. Replay
+	// from a sidecar does not find again what was committed before it was taken.
+	for _, seg := range l.list.Local() {
+		if seg.Sealed() {
+			continue
+		}
+		if err := unlessGone(l.flushIndexes(seg)); err != nil {
+			return err
+		}
 	}
 	if sc.kafka != nil {
 		err := vfs.WriteFileAtomic(fsys, path.Join(l.dir, sidecarName(sc.end, snapshotExt)),
@@ -114,20 +121,6 @@ func (l *Log) putSidecar(fsys vfs.FS, sc sidecar) error {
 	l.sidecarAt.Store(int64(sc.end))
 	l.trimSidecars(sidecarExt)
 	l.trimSidecars(snapshotExt)
-	return nil
-}
-
-// flushLists writes the lists of aborted transactions that may still grow, those of all segments that
-// are not sealed. Replay from a sidecar does not find again what was committed before it was taken.
-func (l *Log) flushLists() error {
-	for _, seg := range l.list.Local() {
-		if seg.Sealed() {
-			continue
-		}
-		if err := unlessGone(l.flushIndexes(seg)); err != nil {
-			return err
-		}
-	}
 	return nil
 }
 
@@ -157,14 +150,10 @@ func (l *Log) trimSidecars(ext string) {
 		ends = ends[:n-1]
 	}
 	for _, end := range ends[:max(len(ends)-keptSidecars, 0)] {
-		l.removeSidecar(end, ext)
-	}
-}
-
-func (l *Log) removeSidecar(end kafkaproto.Offset, ext string) {
-	if err := removeIfThere(l.store.fs, path.Join(l.dir, sidecarName(end, ext))); err != nil {
-		l.store.log.Warn("failed to remove old producer state; the file stays on disk; check the disk",
-			"partition", l.tp.String(), "error", err)
+		if err := removeIfThere(l.store.fs, path.Join(l.dir, sidecarName(end, ext))); err != nil {
+			l.store.log.Warn("failed to remove old producer state; the file stays on disk; check the disk",
+				"partition", l.tp.String(), "error", err)
+		}
 	}
 }
 

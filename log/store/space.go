@@ -106,7 +106,7 @@ func (l *Log) checkSpaceToFollow(b batch.Batch) error {
 	if !s.space.short() {
 		return nil
 	}
-	l.needsSpace()
+	l.store.aside.needsSpace(l.id)
 	if free, reserve := s.FreeSpace(); free < l.PriorityOf(b, producer.Client).Floor(reserve)/2 {
 		return errDiskFull()
 	}
@@ -122,7 +122,7 @@ func (l *Log) checkSpaceToReplicate(reserved bool, n int) error {
 	if !s.space.short() && (reserve == 0 || free-int64(n) >= reserve/2) {
 		return nil
 	}
-	if l.needsSpace(); reserved {
+	if l.store.aside.needsSpace(l.id); reserved {
 		return nil
 	}
 	return kafkaproto.Faultf(kerr.KafkaStorageError, "the disk is nearly full: %d bytes are free, and snapshots need %d", free, n)
@@ -144,7 +144,7 @@ func (c *claim) add(n int64) error {
 func (c *claim) spend(n int64) error {
 	s := c.l.store
 	if free, reserve := s.FreeSpace(); free < reserve/2 && !c.l.config.Load().Internal {
-		c.l.needsSpace()
+		c.l.store.aside.needsSpace(c.l.id)
 		return errDiskFull()
 	}
 	s.space.written.Add(n)

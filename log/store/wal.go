@@ -2,7 +2,6 @@ package store
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"math"
 	"path"
@@ -97,13 +96,6 @@ func (l *Log) writeLocked(b batch.Batch, index uint64, awaited bool, nowMs int64
 	return buffered, nil
 }
 
-// writeThroughLocked keeps b, which is about to be reserved, out of the buffer. If b is a duplicate, its first copy may
-// be there already.
-func (l *Log) writeThroughLocked(b batch.Batch) error {
-	l.mu.tail.early = l.raft.reserved + kafkaproto.Offset(b.LastOffsetDelta()) + 1
-	return l.mu.active.WriteBuffered()
-}
-
 // fitsTailLocked reports whether the next append can go to the write-ahead log.
 func (l *Log) fitsTailLocked(size int64) bool {
 	t, limit := &l.mu.tail, int64(maxTailBytes)
@@ -195,14 +187,6 @@ func (w *walSegment) Sync() error {
 		err = s.fs.SyncDir(s.o.Dir)
 	}
 	return err
-}
-
-// writeTails writes the appends that are buffered in memory. Clients may already have their acknowledgements, so a
-// failure counts as a failed sync. The write-ahead log then stays on disk for the next start.
-func (s *Store) writeTails() {
-	if err := s.tails.Sweep(); err != nil {
-		_ = s.fail(fmt.Errorf("write buffered batches: %w", err)) // Err returns it
-	}
 }
 
 // WALStats returns the counters of the write-ahead log.

@@ -176,10 +176,10 @@ func (k *keptEntries) remove(id kafkaproto.PartitionID, why gate.Reason) error {
 	})
 }
 
-// settleKeptEntries follows the recovery of the logs. It keeps a partition without a directory offline, and sets aside the
+// settle follows the recovery of the logs. It keeps a partition without a directory offline, and sets aside the
 // entries of a log that continues without them.
-func (s *Store) settleKeptEntries(dirs dirList) error {
-	k := &s.wal.kept
+func (k *keptEntries) settle(dirs dirList) error {
+	s := k.s
 	for _, id := range k.partitions() {
 		l, dir := s.logOf(id), path.Join(k.root(), k.nameOf(id))
 		deleted := slices.ContainsFunc(dirs.gone, func(name string) bool { of, ok := s.deletedID(name); return ok && of == id })

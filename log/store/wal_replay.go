@@ -13,9 +13,22 @@ import (
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
-// replayWAL restores the segment bytes that were durable only in the write-ahead log, and removes that log. Entries
+// walReplay is the replay of the write-ahead log at one start.
+type walReplay struct {
+	s      *Store
+	o      *opening
+	logs   []logDir
+	locate wal.Locator
+}
+
+func newWALReplay(s *Store, logs []logDir, o *opening) *walReplay {
+	return &walReplay{s: s, o: o, logs: logs, locate: segmentLocator(s.o.Dir, logs)}
+}
+
+// run restores the segment bytes that were durable only in the write-ahead log, and removes that log. Entries
 // without a segment are kept. If the log is missing, the recovery points reveal which partitions lost records.
-func (s *Store) replayWAL(logs []logDir, o *opening) error {
+func (r *walReplay) run() error {
+	s := r.s
 	format, err := readFormat(s.fs, s.o.Dir)
 	if err != nil {
 		return err
@@ -24,7 +37,7 @@ func (s *Store) replayWAL(logs []logDir, o *opening) error {
 	if err := s.wal.kept.load(); err != nil {
 		return err
 	}
-	for _, d := range logs {
+	for _, d := range r.logs {
 		if err := s.wal.kept.place(d.id, path.Join(s.o.Dir, d.tp.String())); err != nil && !vfs.IsUnreadable(err) {
 			return err
 		}
@@ -33,15 +46,15 @@ func (s *Store) replayWAL(logs []logDir, o *opening) error {
 	remove := func(why gate.Reason) error {
 		return s.o.Gate.Pass(dir, why, func() error { return wal.Remove(s.fs, dir) })
 	}
-	if o.clean {
+	if r.o.clean {
 		return remove(gate.Recorded("a clean shutdown"))
 	}
-	report, err := s.replayOrKeep(dir, segmentLocator(s.o.Dir, logs), o)
+	report, err := r.replayOrKeep(dir)
 	if err != nil {
 		return err
 	}
 	if report.Entries > 0 {
-		if err := s.syncFound(logs); err != nil {
+		if err := s.syncFound(r.logs); err != nil {
 			return err
 		}
 		s.log.Info("replayed the write-ahead log", "entries", report.Entries, "bytes", report.Bytes)
@@ -49,7 +62,7 @@ func (s *Store) replayWAL(logs []logDir, o *opening) error {
 	if len(report.Corrupt)+len(report.Unreadable) == 0 {
 		return remove(gate.Copy("the segments and "+keptWALDir, err))
 	}
-	if err := s.markAfterCorruptWAL(logs, report); err != nil {
+	if err := r.markLosses(report); err != nil {
 		return fmt.Errorf("mark the partitions that may have lost records: %w", err)
 	}
 	kept, err := deletedDir(s.o.Random, s.o.Dir, kafkaproto.TopicPartition{Topic: wal.DirName})
@@ -72,11 +85,11 @@ func (s *Store) replayWAL(logs []logDir, o *opening) error {
 }
 
 // replayOrKeep writes each entry to its segment, or else keeps it unless its records are proved to be deleted.
-func (s *Store) replayOrKeep(dir string, locate wal.Locator, o *opening) (wal.Report, error) {
-	missing := false
+func (r *walReplay) replayOrKeep(dir string) (wal.Report, error) {
+	s, missing := r.s, false
 	report, err := wal.Replay(s.fs, dir, func(id wal.SegmentID) (string, bool) {
-		name, ok := locate(id)
-		if info, err := s.fs.Stat(name); (!ok || err != nil || info.IsDir()) && !s.wasDeleted(id, locate, o) {
+		name, ok := r.locate(id)
+		if info, err := s.fs.Stat(name); (!ok || err != nil || info.IsDir()) && !r.wasDeleted(id) {
 			missing = true
 		}
 		return name, ok
@@ -84,9 +97,9 @@ func (s *Store) replayOrKeep(dir string, locate wal.Locator, o *opening) (wal.Re
 	if err != nil || !missing && len(report.Incomplete) == 0 {
 		return report, err
 	}
-	entries, err := wal.Unplaced(s.fs, dir, locate)
+	entries, err := wal.Unplaced(s.fs, dir, r.locate)
 	for _, e := range entries {
-		if err == nil && !s.wasDeleted(e.Segment, locate, o) {
+		if err == nil && !r.wasDeleted(e.Segment) {
 			err = s.wal.kept.keep(e)
 		}
 	}
@@ -94,8 +107,9 @@ func (s *Store) replayOrKeep(dir string, locate wal.Locator, o *opening) (wal.Re
 }
 
 // wasDeleted reports whether the journal has dropped a segment's log, or the log has passed the segment.
-func (s *Store) wasDeleted(id wal.SegmentID, locate wal.Locator, o *opening) bool {
-	name, located := locate(id)
+func (r *walReplay) wasDeleted(id wal.SegmentID) bool {
+	s, o := r.s, r.o
+	name, located := r.locate(id)
 	if g := o.state.Groups[id.Partition]; g != nil && !o.lost {
 		_, err := s.fs.Stat(name)
 		return id.Base < g.Window.FirstOffset && (!located || err != nil)
@@ -125,9 +139,10 @@ func (s *Store) removeHalfMade(dirs *dirList) error {
 // corruptWALSuffix ends the name under which a corrupt write-ahead log stays until the operator removes it.
 const corruptWALSuffix = "-corrupt"
 
-// markAfterCorruptWAL durably records the effect of lost entries. They may have belonged to any log, so no replica may
+// markLosses durably records the effect of lost entries. They may have belonged to any log, so no replica may
 // vote again, as after a lost journal. A log that lacks bytes before an intact entry is known to be corrupt.
-func (s *Store) markAfterCorruptWAL(logs []logDir, report wal.Report) error {
+func (r *walReplay) markLosses(report wal.Report) error {
+	s := r.s
 	if len(report.Corrupt) > 0 { // the metadata of a single node may have lost its end
 		if err := s.noteJournalLoss(); err != nil {
 			return err
@@ -140,7 +155,7 @@ func (s *Store) markAfterCorruptWAL(logs []logDir, report wal.Report) error {
 	for _, id := range report.Unreadable {
 		damaged[id.Partition] = "the write-ahead log could not be replayed into " + segmentName(id.Base) + ".log, which is unreadable\n"
 	}
-	for _, d := range logs {
+	for _, d := range r.logs {
 		dir := path.Join(s.o.Dir, d.tp.String())
 		name, content := forgetfulFile, ""
 		if why := damaged[d.id]; why != "" {
@@ -152,7 +167,7 @@ func (s *Store) markAfterCorruptWAL(logs []logDir, report wal.Report) error {
 			return err
 		}
 	}
-	return s.syncFound(logs)
+	return s.syncFound(r.logs)
 }
 
 func segmentLocator(dataDir string, logs []logDir) wal.Locator {

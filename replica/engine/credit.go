@@ -134,17 +134,15 @@ func (r *replicated) survey(p headroom.Priority, accepted int64) spaceSurvey {
 		}
 		if len(s.full) > 0 {
 			// A broker that has been down since this one started is not known to be dead, and a snapshot may not fit.
-			usable = slices.DeleteFunc(usable, func(id uint64) bool { return !r.e.lives(r.nodes[id]) || r.needsSnapshot(id) })
+			first, _ := r.p.log.RaftStorage().FirstIndex() // it never fails
+			usable = slices.DeleteFunc(usable, func(id uint64) bool {
+				return !r.e.lives(r.nodes[id]) || id != r.self && r.progressOf(id).Match+1 < first
+			})
 		}
 		s.usable = len(usable)
 		s.blocksQuorum = s.blocksQuorum || len(s.full) > 0 && s.usable <= len(voters)/2
 	}
 	return s
-}
-
-func (r *replicated) needsSnapshot(replica uint64) bool {
-	first, _ := r.p.log.RaftStorage().FirstIndex() // it never fails
-	return replica != r.self && r.progressOf(replica).Match+1 < first
 }
 
 // checkCredit rejects a batch that too few replicas have the space to write.

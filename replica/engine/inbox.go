@@ -23,12 +23,6 @@ func (r *replicated) do(f func(*group.Group)) {
 	r.e.enqueue(r)
 }
 
-// step takes a message of a peer.
-func (r *replicated) step(m transport.Message) {
-	r.put(m)
-	r.e.enqueue(r)
-}
-
 // put puts a message into the inbox; the caller sees to it that the group runs.
 func (r *replicated) put(m transport.Message) {
 	r.in.Lock()

@@ -310,7 +310,7 @@ func (r *replicated) stepAll(after *after) {
 		}
 		r.hearOf(s.msgs[i].Raft.From)
 		r.hearVote(&s.msgs[i])
-		r.hearRefusal(&s.msgs[i].Raft)
+		r.election.hearRefusal(&s.msgs[i].Raft)
 		if s.msgs[i].Raft.Type == pb.MsgSnap {
 			r.fetch(s.msgs[i].Raft)
 			continue
@@ -348,7 +348,7 @@ func (r *replicated) propose(w *proposal) (store.Appended, error) {
 	if err := r.checkCredit(w); err != nil {
 		return store.Appended{}, err
 	}
-	if err := r.mayTake(len(w.b)); err != nil {
+	if err := r.unsettled.mayTake(r.p.tp, len(w.b), r.ticks); err != nil {
 		return store.Appended{}, err
 	}
 	w.at.cuts = r.p.cuts.Load()
@@ -449,7 +449,9 @@ func (r *replicated) ticked(after *after) {
 	r.debt.checkedTo = noCredit
 	r.resignIfStarved()
 	if r.g.Blocked() != nil && r.ticks%blockedRetry == 0 {
-		r.retryBlocked()
+		if r.g.RetryBlocked(); r.g.Blocked() != nil {
+			r.reportShortage()
+		}
 	}
 	if r.g.Role().Leading {
 		r.lookAtShrunk(after)

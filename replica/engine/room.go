@@ -67,13 +67,12 @@ const (
 
 // mayTake refuses a batch at once, whatever acks says, when too much waits for a majority that does not
 // answer. The caller holds mu.
-func (r *replicated) mayTake(size int) error {
-	u := &r.unsettled
+func (u *unsettled) mayTake(tp kafkaproto.TopicPartition, size, tick int) error {
 	if u.bytes == 0 {
-		u.since = r.ticks
+		u.since = tick
 	}
-	if u.bytes > unsettledMost && r.ticks-u.since >= unsettledTicks {
-		return kafkaproto.Faultf(kerr.NotEnoughReplicas, "%d bytes of %s wait for a majority of its replicas", u.bytes, r.p.tp)
+	if u.bytes > unsettledMost && tick-u.since >= unsettledTicks {
+		return kafkaproto.Faultf(kerr.NotEnoughReplicas, "%d bytes of %s wait for a majority of its replicas", u.bytes, tp)
 	}
 	u.bytes += int64(size)
 	return nil

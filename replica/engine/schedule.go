@@ -196,11 +196,11 @@ func (e *Engine) Raft(from kafkaproto.NodeID, msgs []transport.Message) {
 			last.runNow()
 			last = nil
 		}
+		r.put(msgs[i])
 		if !writes {
-			r.step(msgs[i])
+			e.enqueue(r)
 			continue
 		}
-		r.put(msgs[i])
 		last = r
 	}
 	if last != nil {

@@ -47,15 +47,12 @@ func (p *Partition) evicts() bool {
 // LacksSpace reports whether this replica may be unable to catch up until it deletes records.
 func (r *replicated) LacksSpace() bool { return r.shortage.snapshotFailed || r.e.Full() }
 
-// starved reports whether this leader has entries that wait for a majority with free space.
-func (r *replicated) starved() bool {
-	return r.g.Role().Leading && !r.managed && r.g.Applied() < r.g.Tail() && r.survey(headroom.Records, noCredit+1).blocksQuorum
-}
-
 // resignIfStarved gives up the leadership, and with it the uncommitted records, if they have not moved for starvedTicks.
 func (r *replicated) resignIfStarved() {
 	s := &r.shortage
-	if s.starving.Store(r.starved()); !s.starving.Load() {
+	// A leader starves while it has entries that wait for a majority with free space.
+	starved := r.g.Role().Leading && !r.managed && r.g.Applied() < r.g.Tail() && r.survey(headroom.Records, noCredit+1).blocksQuorum
+	if s.starving.Store(starved); !starved {
 		s.ticks = 0
 		return
 	}
@@ -92,13 +89,6 @@ func (e *Engine) canVote(n kafkaproto.NodeID) bool {
 	_, reports := e.credit.peers[n]
 	e.credit.mu.Unlock()
 	return reports || !e.isFull(n)
-}
-
-// retryBlocked repeats the writes that have failed.
-func (r *replicated) retryBlocked() {
-	if r.g.RetryBlocked(); r.g.Blocked() != nil {
-		r.reportShortage()
-	}
 }
 
 func (r *replicated) reportShortage() {

@@ -22,15 +22,15 @@ type election struct {
 }
 
 // hearRefusal takes note of a vote that went to another. The caller holds mu.
-func (r *replicated) hearRefusal(m *pb.Message) {
+func (x *election) hearRefusal(m *pb.Message) {
 	if m.Type != pb.MsgVoteResp || !m.Reject {
 		return
 	}
-	if x := &r.election; x.term != m.Term {
+	if x.term != m.Term {
 		*x = election{term: m.Term, retries: x.retries}
 	}
-	if !slices.Contains(r.election.refused, m.From) {
-		r.election.refused = append(r.election.refused, m.From)
+	if !slices.Contains(x.refused, m.From) {
+		x.refused = append(x.refused, m.From)
 	}
 }
 
