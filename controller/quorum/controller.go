@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -236,10 +238,7 @@ func (c *Controller) Do(cmd meta.Command) (meta.Result, error) {
 		result meta.Result
 		err    error
 	}
-	answered := make(chan answer, 1)
-	c.Submit(cmd, func(r meta.Result, err error) { answered <- answer{r, err} })
-	a := <-answered
-	return a.result, a.err
+	return task.Await(context.Background(), func(done func(meta.Result, error)) { c.Submit(cmd, done) })
 }
 
 // Submit is Do without waiting. reply is called once: on the controller's goroutine, where it must

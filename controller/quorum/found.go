@@ -209,24 +209,21 @@ func (f *Founding) call(ctx context.Context, d time.Duration, addr string, metho
 func (f *Founding) ask(ctx context.Context, addrs []string) map[string]card {
 	var mu sync.Mutex
 	heard := make(map[string]card)
-	var wg sync.WaitGroup
-	for _, addr := range addrs {
-		wg.Go(func() {
-			b, err := f.call(ctx, roundTimeout, addr, MethodFound, nil)
-			if err != nil {
-				return
-			}
-			c, err := decodeCard(b)
-			if err != nil {
-				f.o.Logger.Warn("failed to decode a seed's discovery response; check that it runs a compatible release", "seed", addr, "error", err)
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			heard[addr] = c
-		})
-	}
-	wg.Wait()
+	task.Parallel(ctx, len(addrs), func(i int) {
+		addr := addrs[i]
+		b, err := f.call(ctx, roundTimeout, addr, MethodFound, nil)
+		if err != nil {
+			return
+		}
+		c, err := decodeCard(b)
+		if err != nil {
+			f.o.Logger.Warn("failed to decode a seed's discovery response; check that it runs a compatible release", "seed", addr, "error", err)
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		heard[addr] = c
+	})
 	return heard
 }
 
@@ -333,7 +330,7 @@ func (r *replicated) knock() {
 	if err != nil {
 		panic(fmt.Sprint("join request: ", err)) // plain values
 	}
-	for r.pause(knockAfter) {
+	for task.Sleep(r.ctx, r.c.o.Clock, knockAfter) == nil {
 		addrs := make(map[string]bool)
 		for _, f := range append(r.g.Membership.Founders, r.g.Membership.Contacts...) {
 			addrs[f.Peer] = f.Node != id.NodeID

@@ -436,16 +436,3 @@ func (r *replicated) place() {
 		r.p.Place(lead.Epoch, target)
 	}
 }
-
-// pause waits; false when the controller is closed meanwhile.
-func (r *replicated) pause(d time.Duration) bool {
-	over := make(chan struct{})
-	t := r.c.o.Clock.AfterFunc(d, func() { close(over) })
-	defer t.Stop()
-	select {
-	case <-over:
-		return true
-	case <-r.c.stop:
-		return false
-	}
-}

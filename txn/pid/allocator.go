@@ -1,6 +1,7 @@
 package pid
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // Controller is what the allocator needs of *quorum.Controller.
@@ -45,14 +47,7 @@ func New(c Controller, node kafkaproto.NodeID) *Allocator {
 
 // Next gives a fresh id. It waits when no block is left and the next is still on its way.
 func (a *Allocator) Next() (kafkaproto.ProducerID, error) {
-	type answer struct {
-		id  kafkaproto.ProducerID
-		err error
-	}
-	ch := make(chan answer, 1)
-	a.Draw(func(id kafkaproto.ProducerID, err error) { ch <- answer{id, err} })
-	got := <-ch
-	return got.id, got.err
+	return task.Await(context.Background(), a.Draw)
 }
 
 // Draw is Next without waiting: reply is called once, before Draw returns or, when a block is still

@@ -12,7 +12,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,6 +21,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // nodeReportTimeout is longer than a node takes to give up.
@@ -92,11 +92,7 @@ func collectReport(ctx context.Context, c *client, timeout time.Duration) (all e
 	}
 	ids := slices.Sorted(maps.Keys(addresses))
 	parts, errs := make([]ext.NodeReport, len(ids)), make([]error, len(ids))
-	var asking sync.WaitGroup
-	for i, id := range ids {
-		asking.Go(func() { parts[i], errs[i] = nodeReport(ctx, c, addresses[id], id) })
-	}
-	asking.Wait()
+	task.Parallel(ctx, len(ids), func(i int) { parts[i], errs[i] = nodeReport(ctx, c, addresses[ids[i]], ids[i]) })
 	if len(errs) > 0 && !slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, kerr.ClusterAuthorizationFailed) }) {
 		return all, errs[0]
 	}

@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"path"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +19,7 @@ import (
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 const (
@@ -41,8 +41,7 @@ type declarations struct {
 	caller  delegate.Caller
 
 	problem atomic.Pointer[applyProblem] // nil once applied
-	cancel  context.CancelFunc
-	task    sync.WaitGroup
+	retries *task.Group
 }
 
 // applyProblem is the outcome of an attempt that has left something unapplied.
@@ -122,13 +121,12 @@ func (d *declarations) attempt(ctx context.Context, g *delegate.Gateway) error {
 // retry attempts in the background until everything is applied. A cluster may still lack brokers, and its other brokers
 // may apply the same file at the same time.
 func (d *declarations) retry(g *delegate.Gateway) {
-	var running context.Context
-	running, d.cancel = context.WithCancel(context.Background())
-	d.task.Go(func() {
+	d.retries = task.NewGroup(clock.System, nil)
+	d.retries.Go(func(running context.Context) {
 		for wait := firstApplyRetry; running.Err() == nil && d.problem.Load() != nil; wait = min(2*wait, maxApplyRetry) {
 			_ = d.attempt(running, g) // d.problem has the error.
 			if d.problem.Load() != nil {
-				authn.Sleep(clock.System, wait, running.Done())
+				_ = task.Sleep(running, clock.System, wait) // The loop checks running.
 			}
 		}
 	})
@@ -149,9 +147,8 @@ func (d *declarations) checks() []admin.Check {
 }
 
 func (d *declarations) close() {
-	if d.cancel != nil {
-		d.cancel()
-		d.task.Wait()
+	if d.retries != nil {
+		d.retries.Close()
 	}
 }
 

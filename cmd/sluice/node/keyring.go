@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -13,6 +14,8 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/admin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/keystore"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 const (
@@ -29,8 +32,7 @@ const (
 type keyring struct {
 	config *config.Resolver
 	log    *slog.Logger
-	quit   chan struct{}
-	loops  *sync.WaitGroup
+	loops  *task.Group
 
 	mu        sync.Mutex
 	listeners []listenerKeys
@@ -44,12 +46,12 @@ type listenerKeys struct {
 }
 
 func newKeyring(cfg *config.Resolver, log *slog.Logger) *keyring {
-	return &keyring{config: cfg, log: log.With("component", "tls"), quit: make(chan struct{}), loops: new(sync.WaitGroup)}
+	return &keyring{config: cfg, log: log.With("component", "tls"), loops: task.NewGroup(clock.System, nil)}
 }
 
 // unlisted returns a keyring that closes with k, and whose key material is not part of k's status.
 func (k *keyring) unlisted(cfg *config.Resolver, log *slog.Logger) *keyring {
-	return &keyring{config: cfg, log: log.With("component", "tls"), quit: k.quit, loops: k.loops}
+	return &keyring{config: cfg, log: log.With("component", "tls"), loops: k.loops}
 }
 
 // open loads a listener's key material and starts to watch it.
@@ -81,24 +83,19 @@ func (k *keyring) remove(name string) {
 func (k *keyring) periodically(check func()) { k.until(nil, check) }
 
 func (k *keyring) until(done <-chan struct{}, check func()) {
-	k.loops.Go(func() {
-		for tick := time.Tick(keyCheckInterval); ; {
+	k.loops.Go(func(ctx context.Context) {
+		for task.Sleep(ctx, clock.System, keyCheckInterval) == nil {
 			select {
-			case <-tick:
-				check()
 			case <-done:
 				return
-			case <-k.quit:
-				return
+			default:
+				check()
 			}
 		}
 	})
 }
 
-func (k *keyring) close() {
-	close(k.quit)
-	k.loops.Wait()
-}
+func (k *keyring) close() { k.loops.Close() }
 
 func (k *keyring) all() []listenerKeys {
 	k.mu.Lock()

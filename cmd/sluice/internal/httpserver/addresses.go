@@ -6,7 +6,9 @@ import (
 	"net/http"
 	"net/netip"
 	"sync"
-	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // AddrOf returns the IP address of a request's sender.
@@ -53,10 +55,7 @@ func (s *Server) admit(r *http.Request, c *conn) error {
 		if !ok {
 			return fmt.Errorf("%s exceeds its connection_creation_rate quota: reuse connections, or raise the quota", addr)
 		}
-		select {
-		case <-time.After(delay):
-		case <-r.Context().Done():
-		}
+		_ = task.Sleep(r.Context(), clock.System, delay) // The handler notices a client that has left.
 	}
 	if s.o.AddressLimit != nil {
 		if n, limited := s.o.AddressLimit(addr); limited {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/httpserver/httpbudget"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 const (
@@ -164,15 +165,11 @@ func (s *Server) Stop(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	errs := make([]error, len(s.servers))
-	var stopping sync.WaitGroup
-	for i, server := range s.servers {
-		stopping.Go(func() {
-			if errs[i] = server.Shutdown(ctx); errs[i] != nil && ctx.Err() != nil {
-				errs[i] = server.Close()
-			}
-		})
-	}
-	stopping.Wait()
+	task.Parallel(ctx, len(s.servers), func(i int) {
+		if errs[i] = s.servers[i].Shutdown(ctx); errs[i] != nil && ctx.Err() != nil {
+			errs[i] = s.servers[i].Close()
+		}
+	})
 	s.running.Wait()
 	return errors.Join(errs...)
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -49,12 +51,8 @@ const watchInterval = 100 * time.Millisecond
 
 // watch ends a connection when its broker stops sending heartbeats, so that a hanging broker leaves time for a retry.
 func (g *Gateway) watch(c *clientConn, node kafkaproto.NodeID) {
-	ticker := time.NewTicker(watchInterval)
-	defer ticker.Stop()
 	for g.Broker.Peers.Up(node) {
-		select {
-		case <-ticker.C:
-		case <-c.ctx.Done():
+		if task.Sleep(c.ctx, clock.System, watchInterval) != nil {
 			return
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // probeTimeout is how long a broker may take to report on itself before it counts as unreachable.
@@ -41,21 +42,17 @@ func inspectFrom(ctx context.Context, c *service.Client, source *kgo.Broker) (*V
 	if err != nil {
 		return nil, err
 	}
-	var probes sync.WaitGroup
-	for i := range v.Brokers {
+	task.Parallel(ctx, len(v.Brokers), func(i int) {
 		b := &v.Brokers[i]
 		if b.State == Missing {
-			continue
+			return
 		}
-		probes.Go(func() {
-			if err := b.probe(ctx, c, len(v.Partitions) > 0); err != nil {
-				if b.Problem = cause(err); b.State == Up {
-					b.State = Unreachable
-				}
+		if err := b.probe(ctx, c, len(v.Partitions) > 0); err != nil {
+			if b.Problem = cause(err); b.State == Up {
+				b.State = Unreachable
 			}
-		})
-	}
-	probes.Wait()
+		}
+	})
 	v.merge()
 	return v, ctx.Err()
 }
@@ -190,13 +187,11 @@ func Check(ctx context.Context, c *service.Client, check func(*View) string) (st
 		return complaint, nil
 	}
 	complaints := make([]string, len(v.Brokers))
-	var checks sync.WaitGroup
-	for i, b := range v.Brokers {
-		if b.State == Up {
-			checks.Go(func() { complaints[i] = v.checkAt(ctx, c, &b, check) })
+	task.Parallel(ctx, len(v.Brokers), func(i int) {
+		if b := v.Brokers[i]; b.State == Up {
+			complaints[i] = v.checkAt(ctx, c, &b, check)
 		}
-	}
-	checks.Wait()
+	})
 	return cmp.Or(complaints...), nil
 }
 

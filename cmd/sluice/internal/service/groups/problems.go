@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,6 +19,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 const ackedGroupsKey = "retention.acked.groups"
@@ -57,11 +57,7 @@ func StuckPartitions(ctx context.Context, c *service.Client, brokers []int32) (a
 		brokers = listed.NodeIDs()
 	}
 	found, errs := make([][]ext.Stuck, len(brokers)), make([]error, len(brokers))
-	var requests sync.WaitGroup
-	for i, id := range brokers {
-		requests.Go(func() { found[i], errs[i] = stuckOn(ctx, c, id) })
-	}
-	requests.Wait()
+	task.Parallel(ctx, len(brokers), func(i int) { found[i], errs[i] = stuckOn(ctx, c, brokers[i]) })
 	for _, s := range slices.Concat(found...) {
 		all = append(all, s.Problem())
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // Report describes a cluster's object storage.
@@ -63,15 +63,11 @@ func send(ctx context.Context, broker kmsg.Requestor, req *remotestorage.Request
 // Ask sends a Describe or Check to each broker once. With an error it reports on the brokers that responded.
 func Ask(ctx context.Context, c *service.Client, brokers []int32, req remotestorage.Request) (Report, error) {
 	responses, errs := make([]*remotestorage.Response, len(brokers)), make([]error, len(brokers))
-	var requests sync.WaitGroup
-	for i, id := range brokers {
-		requests.Go(func() {
-			if responses[i], errs[i] = send(ctx, c.Broker(int(id)), new(req)); errs[i] != nil {
-				errs[i] = fmt.Errorf("broker %d: %w", id, errs[i])
-			}
-		})
-	}
-	requests.Wait()
+	task.Parallel(ctx, len(brokers), func(i int) {
+		if responses[i], errs[i] = send(ctx, c.Broker(int(brokers[i])), new(req)); errs[i] != nil {
+			errs[i] = fmt.Errorf("broker %d: %w", brokers[i], errs[i])
+		}
+	})
 	r := Report{Brokers: []Broker{}, Partitions: []remotestorage.Partition{}, Problems: []Problem{}}
 	topics, led := make(map[string]int32), make(map[service.Partition]remotestorage.Partition)
 	for i, resp := range responses {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/bucket"
 )
 
@@ -41,9 +43,7 @@ func (c *client) List(ctx context.Context, prefix string, visit func(bucket.Item
 		if err == nil || l.fatal != nil || l.last == "" || failures == pageAttempts-1 {
 			return cmp.Or(l.fatal, err)
 		}
-		select {
-		case <-time.After(pageBackoff << failures):
-		case <-ctx.Done():
+		if task.Sleep(ctx, clock.System, pageBackoff<<failures) != nil {
 			return err
 		}
 	}
