@@ -9,8 +9,6 @@ import (
 )
 
 const (
-	// answerBound limits a request whose response is optional.
-	answerBound = 2 * time.Second
 	// lookBound limits one inspection of the cluster when another will follow.
 	lookBound = 5 * time.Second
 )

@@ -116,7 +116,7 @@ func (e *env) groupPageText(w io.Writer, wide bool, pages []groups.Detail) {
 		var rows [][]string
 		for _, r := range p.Partitions {
 			rows = append(rows, []string{
-				r.Topic, strconv.Itoa(int(r.Partition)), offsetText(r.Committed),
+				r.Topic, strconv.Itoa(int(r.Partition)), known(r.Committed),
 				strconv.FormatInt(r.End, 10), strconv.FormatInt(r.Lag, 10), lagText(r.LagMs), r.Member,
 			})
 		}
@@ -124,13 +124,6 @@ func (e *env) groupPageText(w io.Writer, wide bool, pages []groups.Detail) {
 		writeTable(w, head, rows, e.colorful(e.stdout))
 		e.blockerText(w, p.Partitions)
 	}
-}
-
-func offsetText(o int64) string {
-	if o < 0 {
-		return "-"
-	}
-	return strconv.FormatInt(o, 10)
 }
 
 // lagText is an age for people.

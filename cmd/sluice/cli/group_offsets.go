@@ -47,7 +47,7 @@ func committedListing() listing[groups.Offset] {
 		columns: []column[groups.Offset]{
 			{head: "TOPIC", cell: func(r groups.Offset) string { return r.Topic }},
 			{head: "PARTITION", cell: func(r groups.Offset) string { return strconv.Itoa(int(r.Partition)) }},
-			{head: "OFFSET", cell: func(r groups.Offset) string { return offsetText(r.Offset) }},
+			{head: "OFFSET", cell: func(r groups.Offset) string { return known(r.Offset) }},
 			{head: "EPOCH", cell: func(r groups.Offset) string { return strconv.Itoa(int(r.LeaderEpoch)) }, wide: true},
 			{head: "METADATA", cell: func(r groups.Offset) string { return strings.TrimSpace(r.Metadata) }, wide: true},
 		},

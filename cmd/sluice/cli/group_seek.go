@@ -149,8 +149,8 @@ func seekListing() listing[groups.Move] {
 		columns: []column[groups.Move]{
 			{head: "TOPIC", cell: func(r groups.Move) string { return r.Topic }},
 			{head: "PARTITION", cell: func(r groups.Move) string { return strconv.Itoa(int(r.Partition)) }},
-			{head: "FROM", cell: func(r groups.Move) string { return offsetText(r.From) }},
-			{head: "TO", cell: func(r groups.Move) string { return offsetText(r.To) }},
+			{head: "FROM", cell: func(r groups.Move) string { return known(r.From) }},
+			{head: "TO", cell: func(r groups.Move) string { return known(r.To) }},
 			{head: "LAG", cell: func(r groups.Move) string { return strconv.FormatInt(r.End-r.To, 10) }},
 		},
 	}

@@ -134,19 +134,12 @@ func mirrorListing() listing[mirrors.Status] {
 		{head: "FROM", cell: func(m mirrors.Status) string { return strings.Join(m.From, ",") }},
 		{head: "PARTITIONS", cell: func(m mirrors.Status) string { return strconv.Itoa(m.PartitionCount) }},
 		{head: "NOT-COPYING", cell: func(m mirrors.Status) string { return strconv.Itoa(m.NotCopying) }},
-		{head: "LAG", cell: func(m mirrors.Status) string { return knownNumber(m.Lag) }},
+		{head: "LAG", cell: func(m mirrors.Status) string { return known(m.Lag) }},
 		{head: "NOTES", cell: func(m mirrors.Status) string { return strconv.Itoa(len(m.Notes)) }},
 		{head: "TOPICS", wide: true, cell: func(m mirrors.Status) string { return m.Pattern }},
-		{head: "THROTTLE", wide: true, cell: func(m mirrors.Status) string { return knownNumber(m.Throttle) }},
+		{head: "THROTTLE", wide: true, cell: func(m mirrors.Status) string { return known(m.Throttle) }},
 		{head: "OWNER", wide: true, cell: func(m mirrors.Status) string { return m.Owner }},
 	}}
-}
-
-func knownNumber(n int64) string {
-	if n < 0 {
-		return "-"
-	}
-	return strconv.FormatInt(n, 10)
 }
 
 func (e *env) mirrorStatusCommand() *cobra.Command {
@@ -176,7 +169,7 @@ func (e *env) mirrorStatusText(w io.Writer, wide bool, one []mirrors.Status) {
 	var rows [][]string
 	for _, p := range one[0].Partitions {
 		rows = append(rows, []string{
-			p.Topic, strconv.Itoa(int(p.Partition)), knownNumber(p.End), knownNumber(p.SourceEnd), knownNumber(p.Lag),
+			p.Topic, strconv.Itoa(int(p.Partition)), known(p.End), known(p.SourceEnd), known(p.Lag),
 			strings.TrimSuffix(string(p.State)+": "+p.Reason, ": "),
 		})
 	}

@@ -68,7 +68,7 @@ func (e *env) promoteMirror(c *client, req *mirrors.Request, yes bool) (mirrors.
 			return status, err
 		}
 		if status.State != mirrors.Promoted {
-			e.say("waiting for the mirror: lag %s, %s not copying", knownNumber(status.Lag), count(int64(status.NotCopying), "partition"))
+			e.say("waiting for the mirror: lag %s, %s not copying", known(status.Lag), count(int64(status.NotCopying), "partition"))
 		}
 	}
 	e.say("mirror %s is promoted; its topics are writable", req.Name)
@@ -83,7 +83,7 @@ func (e *env) confirmMirrorEnd(c *client, verb string, promotion *mirrors.Reques
 	}
 	effect := fmt.Sprintf("%s: stop copying %s and accept writes", status.Name, count(int64(status.PartitionCount), "partition"))
 	if promotion.Force {
-		effect += fmt.Sprintf(", without the records that are not copied yet (lag %s)", knownNumber(status.Lag))
+		effect += fmt.Sprintf(", without the records that are not copied yet (lag %s)", known(status.Lag))
 	}
 	_, err = e.confirm(verb, []string{effect}, yes, false)
 	return status, err

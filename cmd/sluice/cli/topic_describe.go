@@ -77,7 +77,7 @@ func (e *env) topicPageText(w io.Writer, wide bool, pages []topics.Detail) {
 	}
 }
 
-// known writes a number; what a partition without a leader has not is -1.
+// known formats a number that is negative if it is unknown.
 func known(n int64) string {
 	if n < 0 {
 		return "-"

@@ -8,6 +8,8 @@ import (
 	"github.com/bufbuild/protocompile/linker"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
 )
 
 // The estimated sizes of the parts of a dynamic message.
@@ -68,7 +70,7 @@ func (m *protobufMeter) message(d protoreflect.MessageDescriptor, b []byte, dept
 			m.unknown, m.size = true, m.size+n
 			continue
 		}
-		if field == nil || wire != wireTypeOf(field.Kind()) && (wire != protowire.BytesType || !field.IsList() || field.Message() != nil) {
+		if field == nil || wire != format.WireType(field.Kind()) && (wire != protowire.BytesType || !field.IsList() || field.Message() != nil) {
 			return fmt.Errorf("the value has fields that %s does not define", d.FullName())
 		}
 		switch wire {
@@ -133,7 +135,7 @@ func (m *protobufMeter) value(field protoreflect.FieldDescriptor, b []byte, dept
 	if field.Message() != nil {
 		return m.message(field.Message(), b, depth+1)
 	}
-	switch wireTypeOf(field.Kind()) {
+	switch format.WireType(field.Kind()) {
 	case protowire.Fixed32Type:
 		return m.add(len(b) / 4 * elementBytes)
 	case protowire.Fixed64Type:
@@ -151,18 +153,4 @@ func (m *protobufMeter) value(field protoreflect.FieldDescriptor, b []byte, dept
 		}
 	}
 	return nil
-}
-
-func wireTypeOf(kind protoreflect.Kind) protowire.Type {
-	switch kind {
-	case protoreflect.Fixed32Kind, protoreflect.Sfixed32Kind, protoreflect.FloatKind:
-		return protowire.Fixed32Type
-	case protoreflect.Fixed64Kind, protoreflect.Sfixed64Kind, protoreflect.DoubleKind:
-		return protowire.Fixed64Type
-	case protoreflect.StringKind, protoreflect.BytesKind, protoreflect.MessageKind:
-		return protowire.BytesType
-	case protoreflect.GroupKind:
-		return protowire.StartGroupType
-	}
-	return protowire.VarintType
 }

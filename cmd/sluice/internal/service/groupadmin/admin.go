@@ -130,12 +130,5 @@ func errorOf(group string, code int16, message *string) error {
 	if code == 0 {
 		return nil
 	}
-	return &responseError{group, kerr.TypedErrorForCode(code), orEmpty(message)}
-}
-
-func orEmpty(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
+	return &responseError{group, kerr.TypedErrorForCode(code), *cmp.Or(message, new(""))}
 }

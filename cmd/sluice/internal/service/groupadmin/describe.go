@@ -1,6 +1,7 @@
 package groupadmin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -175,7 +176,7 @@ func describeStreamsGroups(ctx context.Context, broker kmsg.Requestor, names []s
 	}
 	var groups []described
 	for _, from := range resp.Groups {
-		g := Group{Name: from.Group, State: from.State, Assignor: orEmpty(from.AssignorName)}
+		g := Group{Name: from.Group, State: from.State, Assignor: *cmp.Or(from.AssignorName, new(""))}
 		inputs := inputTopics(from.Topology)
 		for _, m := range from.Members {
 			member := Member{ID: m.MemberID, InstanceID: m.InstanceID, ClientID: m.ClientID, Host: m.ClientHost}

@@ -1,6 +1,7 @@
 package reassign
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -108,7 +109,7 @@ func SetDrained(ctx context.Context, c *service.Client, v *cluster.View, brokers
 		resp, err := req.RequestWith(ctx, targets[attempt%len(targets)])
 		for i := 0; err == nil && i < len(resp.Resources); i++ {
 			r := resp.Resources[i]
-			err = service.Explain("broker "+r.ResourceName, kerr.ErrorForCode(r.ErrorCode), textOf(r.ErrorMessage))
+			err = service.Explain("broker "+r.ResourceName, kerr.ErrorForCode(r.ErrorCode), *cmp.Or(r.ErrorMessage, new("")))
 		}
 		return err
 	})

@@ -1,6 +1,7 @@
 package reassign
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -112,7 +113,7 @@ func Send(
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-				errs = append(errs, rejected(cluster.Name{Topic: t.Topic, Number: p.Partition}, err, textOf(p.ErrorMessage)))
+				errs = append(errs, rejected(cluster.Name{Topic: t.Topic, Number: p.Partition}, err, *cmp.Or(p.ErrorMessage, new(""))))
 			}
 		}
 	}
@@ -125,11 +126,4 @@ func Cancel(ctx context.Context, c *service.Client, n cluster.Name) error {
 		func(n cluster.Name, err error, message string) error {
 			return service.Explain("cancel the reassignment of "+n.String(), err, message)
 		})
-}
-
-func textOf(message *string) string {
-	if message == nil {
-		return ""
-	}
-	return *message
 }

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
 	"github.com/sluicelog/sluice/log/selector"
 )
 
@@ -121,7 +122,7 @@ func implied(message protoreflect.MessageDescriptor, step selector.Step) protore
 func newProtoHop(field protoreflect.FieldDescriptor) protoHop {
 	oneof := field.ContainingOneof()
 	return protoHop{
-		field: field, number: field.Number(), wire: wireType(field), index: -1,
+		field: field, number: field.Number(), wire: format.WireType(field.Kind()), index: -1,
 		oneof: oneof != nil && oneof.Fields().Len() > 1, always: !field.HasPresence(),
 	}
 }
@@ -145,20 +146,6 @@ func wellKnownOf(message protoreflect.MessageDescriptor) wellKnown {
 		}
 	}
 	return notWellKnown
-}
-
-func wireType(field protoreflect.FieldDescriptor) protowire.Type {
-	switch field.Kind() {
-	case protoreflect.MessageKind, protoreflect.StringKind, protoreflect.BytesKind:
-		return protowire.BytesType
-	case protoreflect.GroupKind:
-		return protowire.StartGroupType
-	case protoreflect.Fixed32Kind, protoreflect.Sfixed32Kind, protoreflect.FloatKind:
-		return protowire.Fixed32Type
-	case protoreflect.Fixed64Kind, protoreflect.Sfixed64Kind, protoreflect.DoubleKind:
-		return protowire.Fixed64Type
-	}
-	return protowire.VarintType
 }
 
 // consumeValue returns the value at the start of b and its size, which is negative if it is malformed.
@@ -268,7 +255,7 @@ func (p *protoPlan) message(b []byte, i int) bool {
 		case number == hop.number && wire == protowire.BytesType && hop.index >= 0 && hop.wire != protowire.StartGroupType:
 			return p.packed(v.b, i)
 		case hop.oneof && hop.present:
-			if other := hop.field.ContainingOneof().Fields().ByNumber(number); other != nil && wireType(other) == wire {
+			if other := hop.field.ContainingOneof().Fields().ByNumber(number); other != nil && format.WireType(other.Kind()) == wire {
 				p.reset(i)
 			}
 		}
@@ -307,7 +294,7 @@ func (p *protoPlan) occurrence(v wireValue, i int) bool {
 	fields := hop.field.Message().Fields()
 	return eachField(v.b, func(number protowire.Number, wire protowire.Type, v wireValue) bool {
 		switch field := fields.ByNumber(number); {
-		case field == nil || wireType(field) != wire:
+		case field == nil || format.WireType(field.Kind()) != wire:
 		case p.known == protoValue: // a oneof: its value and its number
 			p.inner[0], p.inner[1].n = v, uint64(number)
 		case int(number) <= len(p.inner):
@@ -322,7 +309,7 @@ func (p *protoPlan) hasKey(entry []byte, hop *protoHop) (wanted, ok bool) {
 	var key wireValue
 	field := hop.field.MapKey()
 	ok = eachField(entry, func(number protowire.Number, wire protowire.Type, v wireValue) bool {
-		if number == 1 && wire == wireType(field) {
+		if number == 1 && wire == format.WireType(field.Kind()) {
 			key = v
 		}
 		return true

@@ -71,7 +71,8 @@ func skipUnknown(number protowire.Number, wire protowire.Type, b []byte, depth i
 	return b[n:], nil
 }
 
-func wireType(kind protoreflect.Kind) protowire.Type {
+// WireType returns the encoding of a value that is not packed.
+func WireType(kind protoreflect.Kind) protowire.Type {
 	switch kind {
 	case protoreflect.Fixed32Kind, protoreflect.Sfixed32Kind, protoreflect.FloatKind:
 		return protowire.Fixed32Type
@@ -86,15 +87,15 @@ func wireType(kind protoreflect.Kind) protowire.Type {
 }
 
 func numeric(kind protoreflect.Kind) bool {
-	return wireType(kind) != protowire.BytesType && kind != protoreflect.GroupKind
+	return WireType(kind) != protowire.BytesType && kind != protoreflect.GroupKind
 }
 
 func validateField(field protoreflect.FieldDescriptor, wire protowire.Type, b []byte, depth int) ([]byte, *FieldError) {
 	kind := field.Kind()
 	packed := wire == protowire.BytesType && numeric(kind) && field.IsList()
 	switch {
-	case wire != wireType(kind) && !packed:
-		return nil, fieldErrorf("the payload has wire type %d, but %s needs wire type %d", wire, kind, wireType(kind))
+	case wire != WireType(kind) && !packed:
+		return nil, fieldErrorf("the payload has wire type %d, but %s needs wire type %d", wire, kind, WireType(kind))
 	case wire == protowire.StartGroupType:
 		return validateMessage(field.Message(), b, field.Number(), depth+1)
 	case wire != protowire.BytesType:
@@ -116,7 +117,7 @@ func validateField(field protoreflect.FieldDescriptor, wire protowire.Type, b []
 		err = fieldErrorf("the string is not valid UTF-8")
 	case packed:
 		for len(content) > 0 && err == nil {
-			content, err = validateField(field, wireType(kind), content, depth)
+			content, err = validateField(field, WireType(kind), content, depth)
 		}
 	}
 	return b[n:], err
