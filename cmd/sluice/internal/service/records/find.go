@@ -15,16 +15,8 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
 
-// Find looks records up by key, header or position. If onPage is set, it receives each page as it arrives. The methods
-// Skipped and Undecided of the result report whether it is complete.
-func Find(ctx context.Context, c *service.Client, q ask.Query, onPage func(*ask.Answer) error) (*ask.Answer, error) {
-	return FindRetrying(ctx, c, q, electionTime, onPage)
-}
-
-// electionTime is how long Find waits for a leader before it returns an incomplete result.
-const electionTime = 3 * time.Second
-
-// FindRetrying is Find with a limit for the retries of each page.
+// FindRetrying looks records up by key, header or position, and retries each page for at most limit. If onPage is set, it
+// receives each page as it arrives. The methods Skipped and Undecided of the result report whether it is complete.
 func FindRetrying(ctx context.Context, c *service.Client, q ask.Query, limit time.Duration, onPage func(*ask.Answer) error) (*ask.Answer, error) {
 	step := func(ctx context.Context, q ask.Query) (page *ask.Answer, err error) {
 		retries, cancel := context.WithTimeout(ctx, limit)
