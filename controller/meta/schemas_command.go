@@ -100,6 +100,9 @@ func (e *execution) changeSchemas(c ChangeSchemas) (Result, error) {
 		return nil, errSchemasChanged() // the sender saw no referrer, so one has just been added
 	}
 	e.emit(r)
+	if err := e.purgeUnnamed(&after, c.Removed); err != nil {
+		return nil, err
+	}
 	if err = e.limitUser(s, &after, c); err == nil && after.schemas.bytes > max(MaxSchemaBytes, s.bytes) {
 		err = e.purgeSchemas(&after)
 	}
@@ -185,6 +188,34 @@ func (e *execution) purgeUnread(img *Image, selected func(*Schema) bool) error {
 	if img.mayUseSchemaFields() {
 		return nil
 	}
+	return e.purge(img, selected)
+}
+
+// purgeUnnamed purges the definitions of removed versions if the registry is more than half full and no topic validates
+// against their subject, so that no filter or index needs them. Later, a hidden definition no longer shows its subject.
+func (e *execution) purgeUnnamed(img *Image, removed []SubjectVersion) error {
+	if len(removed) == 0 || img.schemas.bytes <= MaxSchemaBytes/2 || !img.mayUseSchemaFields() {
+		return nil
+	}
+	anySubject := img.anySetting(func(_, value string) bool { return strings.HasSuffix(value, ".RecordNameStrategy") })
+	for s := range img.schemas.settings.All() {
+		anySubject = anySubject || strings.Contains(s.Config, `"alias"`)
+	}
+	unnamed := make(map[int32]bool)
+	for _, v := range removed {
+		named := anySubject || strings.HasPrefix(v.Subject, ":.")
+		for n, c := range v.Subject {
+			named = named || c == '-' && img.Topic(v.Subject[:n]) != nil
+		}
+		if named {
+			return nil
+		}
+		unnamed[v.ID] = true
+	}
+	return e.purge(img, func(d *Schema) bool { return d.Context == "" && unnamed[d.ID] })
+}
+
+func (e *execution) purge(img *Image, selected func(*Schema) bool) error {
 	r := schemasRecord{Schemas: img.schemas.purgeable(selected)}
 	for _, d := range r.Schemas {
 		if user := img.schemas.userOf(&d); user != "" {
@@ -222,9 +253,16 @@ func (s *Schemas) purgeable(selected func(*Schema) bool) (purged []Schema) {
 
 // mayUseSchemaFields reports whether a filter or index mentions the word "field". A false positive only keeps definitions.
 func (i *Image) mayUseSchemaFields() bool {
+	return i.anySetting(func(name, value string) bool {
+		return (strings.HasSuffix(name, ".filter") || strings.HasSuffix(name, "index.keys")) && strings.Contains(strings.ToLower(value), "field")
+	})
+}
+
+// anySetting reports whether a setting of a topic, a group or a broker matches.
+func (i *Image) anySetting(matches func(name, value string) bool) bool {
 	mentions := func(settings map[string]string) bool {
 		for name, value := range settings {
-			if (strings.HasSuffix(name, ".filter") || strings.HasSuffix(name, "index.keys")) && strings.Contains(strings.ToLower(value), "field") {
+			if matches(name, value) {
 				return true
 			}
 		}

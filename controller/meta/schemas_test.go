@@ -197,6 +197,23 @@ func TestFullRegistryPurgesHiddenDefinitions(t *testing.T) {
 	m.fails(t, rebind, "DUPLICATE_RESOURCE")
 }
 
+func TestDeletionPurgesWhatNoTopicNames(t *testing.T) {
+	m, expect := fieldMachine(t, feature.Level6)
+	expect(m.createWith(t, "orders"), "")
+	m.image, _ = m.image.Apply(groupConfigRecord{Group: "g", Config: map[string]string{"share.filter": "field('$.a') = 1"}})
+	subjects := []string{"early", "orders-value", "runaway-value"}
+	for _, subject := range subjects {
+		m.do(t, m.addVersion(subject, subject))
+	}
+	for n, subject := range subjects {
+		m.do(t, m.removeSubject(subject))
+		if kept := m.image.Schemas().ByID("", int32(n+1)) != nil; kept != (subject != "runaway-value") {
+			t.Errorf("the definition of %s is kept: %t", subject, kept)
+		}
+		m.image.schemas.bytes = MaxSchemaBytes // stands for other definitions
+	}
+}
+
 func TestUserLimitAndPurge(t *testing.T) {
 	m := registryMachine(t)
 	m.image, _ = m.image.Apply(featureRecord{Feature{Name: feature.Name, Level: int16(feature.Level7)}})
