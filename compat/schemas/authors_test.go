@@ -62,3 +62,32 @@ func TestCommandsNameTheTargetOfAnAlias(t *testing.T) {
 		return regexp.MustCompile(`Subject:payments.*through the alias trial`).MatchString(s.Brokers[0].Output())
 	})
 }
+
+// TestOwnTopicOpensNoOtherSubject has a user whose ACLs cover only the topic mine.
+func TestOwnTopicOpensNoOtherSubject(t *testing.T) {
+	t.Parallel()
+	s := site.StartWithRegistry(t, 1, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"allow.everyone.if.no.acl.found=true")
+	s.Sluice("topic create mine -p 1")
+	register(s, registryOf(s), "pay-value", saleSchemas[0])
+	register(s, registryOf(s), "mine-shared", sr.Schema{Schema: `"int"`})
+	s.Sluice("acl create --principal ANONYMOUS --operation all --topic mine")
+	s.Sluice("acl create --principal other --operation all --topic pay --topic mine-shared")
+	s.Expect(5, "needs Write permission on those names",
+		"topic alter mine -c confluent.value.subject.name.strategy=io.confluent.kafka.serializers.subject.TopicRecordNameStrategy")
+
+	s.Sluice("produce mine -k found", string(sale("mine", saleSchemas[0], 1, 7, "c").Value))
+	s.Sluice("topic alter mine -c confluent.value.schema.validation=true")
+	s.Sluice("topic create guess -c view.source=mine -c view.filter=field('$.total')=7")
+	for _, name := range []string{"total", "wrong"} {
+		if r := s.Try("get mine 7 --by field:$." + name); r.Stdout != "" || !strings.Contains(r.Stderr, "only other topics have this schema") {
+			t.Errorf("guessing the field %s: %+v", name, r)
+		}
+	}
+	if r := s.Try("consume guess -o 0 -e --timeout 1s"); r.Stdout != "" {
+		t.Errorf("a view confirms a field: %+v", r)
+	}
+	s.Sluice("acl create --principal * --operation describe --topic pay")
+	s.Await("total", "get mine 7 --by field:$.total")
+	s.Await("total", "consume guess -o 0 -e")
+}

@@ -2,11 +2,13 @@ package api
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/rules"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -95,6 +97,9 @@ func (r *Request) checkAlterConfigs(target acl.Resource) error {
 // checkSetting authorizes a setting that makes the broker read, write or delete records on the client's behalf.
 func (r *Request) checkSetting(target acl.Resource, name string, given *string) error {
 	value := strings.TrimSpace(unnull(given)) // as the controller stores it
+	if err := r.checkSelectedSubjects(target, name, value); err != nil {
+		return err
+	}
 	switch {
 	case !startsJob(target.Type, name, given):
 		return nil
@@ -110,6 +115,28 @@ func (r *Request) checkSetting(target acl.Resource, name string, given *string) 
 		return r.checkDeadLetters(value, r.broker.Controller.Image().GroupConfig(target.Name)[config.DeadLetterCopyKey] == "true")
 	}
 	return r.checkDeadLetters(r.broker.Controller.Image().GroupConfig(target.Name)[config.DeadLetterTopicKey], true)
+}
+
+// checkSelectedSubjects authorizes a setting that extends the ACLs of a topic or its views to existing subjects.
+func (r *Request) checkSelectedSubjects(target acl.Resource, key, value string) error {
+	img, names := r.broker.Controller.Image(), []string{target.Name}
+	if target.Type != acl.TypeTopic || !rules.SelectsRecordNames(map[string]string{key: value}) &&
+		(key != config.ViewSource || img.Topic(value) == nil || !rules.SelectsRecordNames(img.Topic(value).Config)) {
+		return nil
+	}
+	if t := img.Topic(target.Name); t != nil {
+		for _, view := range img.Views(t.ID) {
+			names = append(names, view.Name)
+		}
+	}
+	for subject := range img.Schemas().Subjects("") {
+		topic := rules.RecordTopic(img, subject)
+		if slices.Contains(names, topic) && rules.SelectedBy(img, subject) != topic && !r.allow(acl.Write, acl.Topic(rules.Topic(subject))) {
+			return kafkaproto.Faultf(kerr.TopicAuthorizationFailed, "With TopicRecordNameStrategy, the ACLs of topic %s also apply to existing "+
+				"subjects that begin with %s-, so this needs Write permission on those names.", topic, topic)
+		}
+	}
+	return nil
 }
 
 // checkDeadLetters authorizes a group's dead-letter topic, which is empty if it is not set yet.

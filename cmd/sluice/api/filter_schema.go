@@ -103,7 +103,7 @@ func (r *Request) checkFilter(text string, topics func() []string) error {
 func (r *Request) checkFilterOn(f *selector.Filter, name string) error {
 	img := r.broker.Controller.Image()
 	t := img.Topic(name)
-	if t == nil || !r.permits(acl.Describe, acl.Topic(name)) { // The error would reveal the schema.
+	if t == nil || !r.permits(acl.Describe, acl.Topic(name)) || t.IsView() && r.broker.Authorizer.TopicStop(img, t) != nil { // The error would reveal the schema.
 		return nil
 	}
 	t = img.Source(t)

@@ -1,10 +1,13 @@
 package registry
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/catalog"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/field"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/rules"
 	"github.com/sluicelog/sluice/controller/acl"
@@ -63,6 +66,42 @@ func (c *call) mayRead(d *meta.Schema) bool {
 		}
 	}
 	return false
+}
+
+var errOtherTopic = errors.New("only other topics have this schema: register it under a subject of this topic, or allow User:* to describe one of them")
+
+// schemaFor returns the schema with which filters, indexes and lookups read a record of a topic. They serve all of the
+// topic's readers, so they must not confirm the field names of a schema that ACLs confine to other topics.
+func (r *Registry) schemaFor(topic string, ref field.Ref) (*format.Schema, error) {
+	img := r.o.Image()
+	d := img.Schemas().ByID("", ref.ID)
+	if ref.ID == 0 {
+		d = img.Schemas().ByGUID(meta.SchemaGUID(ref.GUID))
+	}
+	if d == nil {
+		return nil, catalog.ErrUnknown
+	}
+	if r.o.Authorizer != nil && r.confined(img, d, topic) {
+		return nil, errOtherTopic
+	}
+	return r.o.Catalog.Compile(img.Schemas(), d)
+}
+
+// confined reports whether a definition has subjects, and all of them are private to topics whose records topic does not show.
+func (r *Registry) confined(img *meta.Image, d *meta.Schema, topic string) (used bool) {
+	if img.Schemas().LiveGUID(topic+"-value", d.GUID) || img.Schemas().LiveGUID(topic+"-key", d.GUID) {
+		return false
+	}
+	anyone := &call{registry: r, image: img} // Without an actor, only the ACLs for User:* match.
+	for v := range img.Schemas().Uses(d) {
+		_, name := rules.Split(v.Subject)
+		owner := rules.SelectedBy(img, v.Subject) // It equals name for a record name, which any topic may use.
+		if owner == topic || owner == name || anyone.mayDescribe(v.Subject) || slices.Contains(r.o.Authorizer.Outlets(img, owner), topic) {
+			return false
+		}
+		used = true
+	}
+	return used
 }
 
 // mayFollowReference lets a caller read one version of a subject that it may not describe, if a schema that it may read

@@ -37,14 +37,15 @@ type Part struct {
 
 func start(env *host.Env) host.Part {
 	schemas := catalog.New(env.Controller.Image, env.Controller.Refresh)
-	host.Find[*Fields](env.Parts).catalog.Store(schemas)
-	return &Part{env: env, Catalog: schemas, API: New(Options{
+	p := &Part{env: env, Catalog: schemas, API: New(Options{
 		Image: env.Controller.Image, Submit: env.Controller.Submit, Catalog: schemas, Authorizer: env.Authorizer, Audit: env.Audit,
 		Static: env.Config.Static(), Node: env.Controller.NodeID(),
 		Following: func(img *meta.Image) string { return changelog.Following(img, env.Config) },
 		ReadOnly:  env.Config.Static().Get("sluice.http.read.only") == "true",
 		UserLimit: env.Config.Layers().BrokerNumber("sluice.schema.registry.user.max.bytes"),
 	})}
+	host.Find[*Fields](env.Parts).registry.Store(p.API)
+	return p
 }
 
 // Schemas returns Catalog, for a part that cannot import this package.
@@ -72,15 +73,15 @@ func (p *Part) Collect(sink host.Sink) {
 type Fields struct {
 	host.Quiet
 	*field.Resolver
-	catalog atomic.Pointer[catalog.Catalog]
+	registry atomic.Pointer[Registry]
 }
 
 // NewFields returns a source that has no schemas until Feature starts.
 func NewFields(c clock.Clock) *Fields {
 	f := new(Fields)
-	f.Resolver = field.NewResolver(func(ref field.Ref) (*format.Schema, error) {
-		if schemas := f.catalog.Load(); schemas != nil {
-			return schemas.Local(ref.ID, ref.GUID)
+	f.Resolver = field.NewResolver(func(topic string, ref field.Ref) (*format.Schema, error) {
+		if r := f.registry.Load(); r != nil {
+			return r.schemaFor(topic, ref)
 		}
 		return nil, errStarting
 	}, c)

@@ -22,7 +22,7 @@ const (
 
 // Resolver is a broker's source of schemas. It remembers the schemas that readers are waiting for.
 type Resolver struct {
-	source Source
+	source func(topic string, ref Ref) (*format.Schema, error)
 	clock  clock.Clock
 
 	mu      sync.Mutex
@@ -35,14 +35,14 @@ type awaited struct {
 }
 
 // NewResolver returns a resolver that looks schemas up in source.
-func NewResolver(source Source, c clock.Clock) *Resolver {
+func NewResolver(source func(topic string, ref Ref) (*format.Schema, error), c clock.Clock) *Resolver {
 	return &Resolver{source: source, clock: c, awaited: make(map[string]awaited)}
 }
 
 // For returns the schemas for the records of a topic.
 func (r *Resolver) For(topic string) selector.Schemas {
 	return Source(func(ref Ref) (*format.Schema, error) {
-		schema, err := r.source(ref)
+		schema, err := r.source(topic, ref)
 		if err != nil {
 			r.await(topic, ref)
 		}
@@ -75,7 +75,7 @@ func (r *Resolver) Missing() map[string]string {
 	r.mu.Unlock()
 	missing := make(map[string]string)
 	for topic, a := range all {
-		if _, err := r.source(a.ref); err != nil {
+		if _, err := r.source(topic, a.ref); err != nil {
 			missing[topic] = fmt.Sprintf("schema %v: %v", a.ref, err)
 		}
 	}

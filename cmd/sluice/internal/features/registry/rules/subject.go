@@ -61,16 +61,26 @@ func Topic(subject string) string {
 	return name
 }
 
-// SelectedBy returns the topic whose subject name strategy selects a subject, or else Topic(subject). Record names have no
-// hyphen, and a view has the strategy of its source.
-func SelectedBy(img *meta.Image, subject string) string {
+// RecordTopic returns the topic that would select a subject with TopicRecordNameStrategy, or "". Record names have no hyphen.
+func RecordTopic(img *meta.Image, subject string) string {
 	_, name := Split(subject)
-	if at := strings.LastIndexByte(name, '-'); at > 0 && name == Topic(subject) && img.Topic(name) == nil && img.Topic(name[:at]) != nil {
-		settings := img.Source(img.Topic(name[:at])).Config
-		if want := string(config.TopicRecordName); settings["confluent.value.subject.name.strategy"] == want ||
-			settings["confluent.key.subject.name.strategy"] == want {
-			return name[:at]
-		}
+	if at := strings.LastIndexByte(name, '-'); at > 0 && name == Topic(subject) && img.Topic(name) == nil {
+		return name[:at]
+	}
+	return ""
+}
+
+// SelectsRecordNames reports whether a topic's settings have TopicRecordNameStrategy.
+func SelectsRecordNames(settings map[string]string) bool {
+	const want = string(config.TopicRecordName)
+	return settings["confluent.value.subject.name.strategy"] == want || settings["confluent.key.subject.name.strategy"] == want
+}
+
+// SelectedBy returns the topic whose subject name strategy selects a subject, or else Topic(subject). A view has the
+// strategy of its source.
+func SelectedBy(img *meta.Image, subject string) string {
+	if t := img.Topic(RecordTopic(img, subject)); t != nil && SelectsRecordNames(img.Source(t).Config) {
+		return t.Name
 	}
 	return Topic(subject)
 }
