@@ -64,6 +64,7 @@ func TestCopiedJobsKeepTheirAuthors(t *testing.T) {
 	}
 
 	t.Run("export and apply", func(t *testing.T) {
+		old.asUser(5, "needs Describe on the cluster", "export --only views")
 		s, file, applied := startSecured(t), old.Sluice("export"), maps.Clone(want)
 		s.Sluice("apply -f -", file)
 		delete(applied, "view view-stopped")

@@ -3,6 +3,7 @@ package manifest
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
+	"github.com/sluicelog/sluice/controller/config"
 )
 
 // author names the user that a job of a declared topic, queue or view runs as.
@@ -29,9 +31,6 @@ type authorEntry struct {
 	Stopped   string        `yaml:"stopped,omitempty"`
 }
 
-// hiddenAuthors ends the export of a client that may not list the authors.
-const hiddenAuthors = "# Authors were not exported without the Describe permission on the cluster. Views and queues will run as the user who applies this file.\n"
-
 var authorKinds = []authz.JobKind{authz.View, authz.AckedRetention, authz.DeadLetters, authz.ShareFilter}
 
 // exportAuthors omits the running jobs of super users, for whom the user who applies the file stands in.
@@ -42,10 +41,19 @@ func (f *File) exportAuthors(ctx context.Context, c *service.Client) error {
 			f.authors = append(f.authors, author{Job: j})
 		}
 	}
-	if f.authorsHidden = errors.Is(err, kerr.ClusterAuthorizationFailed); f.authorsHidden || access.ChecksNoAuthors(err) {
+	if access.ChecksNoAuthors(err) {
 		return nil
+	} else if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		return fmt.Errorf("views, queues and acked retention are exported with their authors, which needs Describe on the cluster: %w", err)
 	}
 	return err
+}
+
+// hasJobs reports whether the sections export anything that has an author. Without it, apply would restart a stopped job.
+func (f *File) hasJobs(sections []string) bool {
+	acked := func(t topic) bool { return t.Config[config.RetentionPolicyKey] == "acked" }
+	return slices.Contains(sections, "views") && len(f.views) > 0 || slices.Contains(sections, "queues") && len(f.queues) > 0 ||
+		slices.Contains(sections, "topics") && slices.ContainsFunc(f.topics, acked)
 }
 
 // authorEntries returns the authors of what the sections export.

@@ -31,6 +31,8 @@ func Export(ctx context.Context, c Cluster, sections []string) ([]byte, error) {
 		if err := f.exportTopics(ctx, c); err != nil {
 			return nil, err
 		}
+	}
+	if f.hasJobs(sections) {
 		if err := c.run(ctx, f.exportAuthors); err != nil {
 			return nil, err
 		}
@@ -204,9 +206,6 @@ func (f *File) encode(sections []string, schemas []schemaEntry) ([]byte, error) 
 	}
 	quoteControls(&root)
 	err := errors.Join(encoder.Encode(&root), encoder.Close())
-	if f.authorsHidden && len(f.views)+len(f.queues) > 0 {
-		out.WriteString(hiddenAuthors)
-	}
 	return wording.EscapeJSON(out.Bytes()), err
 }
 

@@ -31,9 +31,8 @@ type File struct {
 	quotas []limit
 	// schemas are in the order of their registration.
 	schemas []schema
-	// authors is a section that accompanies topics, queues and views. authorsHidden is set if Export could not read it.
-	authors       []author
-	authorsHidden bool
+	// authors is a section that accompanies topics, queues and views.
+	authors []author
 }
 
 // place is the origin of a declaration. A line of 0 is unknown.
