@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/compat/cluster"
 )
 
 // exportsOnce waits until exactly one running node has a series, with this value.
@@ -90,7 +92,8 @@ func TestQueueWithoutItsCoordinator(t *testing.T) {
 
 // TestViewAndItsAuthor turns ACLs on under a view, and then takes its source from the author.
 func TestViewAndItsAuthor(t *testing.T) {
-	s := emptySite(t, 1)
+	web := cluster.FreeAddress(t)
+	s := emptySite(t, 1, "sluice.http.listeners="+web)
 	s.Sluice("topic create pay")
 	s.Sluice("topic create paid -c view.source=pay -c view.filter=key='a'")
 	s.Brokers[0].Override("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
@@ -102,6 +105,8 @@ func TestViewAndItsAuthor(t *testing.T) {
 	const denial = " --principal ANONYMOUS --operation read --topic pay"
 	s.Sluice("acl create --deny" + denial)
 	allowed := s.Problem("author_denied")
+	s.Expect(1, "ANONYMOUS", "cluster health")
+	s.Responds(web, "/readyz?verbose", http.StatusOK, "there is a problem of kind author_denied") // and not the author's name
 	s.Sluice("acl delete --yes" + denial)
 	allowed()
 }

@@ -259,6 +259,8 @@ func (op *fetchOp) readOne(res *fetchResult, left int, first bool) {
 	}
 	if err != nil && t != nil {
 		op.failed(t, res.part, err)
+	} else if err == nil && res.records.Len+len(res.filtered) > 0 {
+		op.b.failures.forget(readAt(t, res.part))
 	}
 	res.code, res.remote = kafkaproto.Code(err), errors.Is(err, segment.ErrUnavailable)
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -34,6 +35,7 @@ type failures struct {
 	mu      sync.Mutex
 	all     map[request]failure
 	sweptAt time.Duration
+	some    atomic.Bool // false only if all is empty, so that a successful fetch rarely locks
 }
 
 // request identifies the retries of one request for one partition.
@@ -55,10 +57,8 @@ func (f *failures) add(r request, err error, now time.Duration) {
 	if f.all == nil {
 		f.all = make(map[request]failure)
 	}
-	if now-f.sweptAt > time.Second {
-		maps.DeleteFunc(f.all, func(_ request, old failure) bool { return now-old.last > failingGap })
-		f.sweptAt = now
-	}
+	f.sweep(now)
+	f.some.Store(true)
 	if old, known := f.all[r]; known {
 		f.all[r] = failure{old.first, now, err}
 	} else if len(f.all) < maxFailures {
@@ -66,9 +66,27 @@ func (f *failures) add(r request, err error, now time.Duration) {
 	}
 }
 
+func (f *failures) sweep(now time.Duration) {
+	if now-f.sweptAt > time.Second {
+		maps.DeleteFunc(f.all, func(_ request, old failure) bool { return now-old.last > failingGap })
+		f.sweptAt = now
+		f.some.Store(len(f.all) > 0)
+	}
+}
+
+// forget ends the failures of a request that has succeeded. Consumers that each wait briefly at one offset are no stall.
+func (f *failures) forget(r request) {
+	if f.some.Load() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		delete(f.all, r)
+	}
+}
+
 func (f *failures) problems(now time.Duration) (all []host.Problem) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.sweep(now)
 	for r, failed := range f.all {
 		if failed.last-failed.first >= failingAfter && now-failed.last <= failingGap {
 			all = append(all, r.problem(failed.err))
@@ -113,8 +131,11 @@ func (op *fetchOp) failed(t *Topic, part *fetchPart, err error) {
 	if t.views != nil && !errors.Is(err, errLoading) && !errors.Is(err, errNoMemory) { // The message can name the view's source.
 		err = kerr.ErrorForCode(code)
 	}
-	tp := kafkaproto.TopicPartition{Topic: t.Name, Partition: part.partition}
-	op.b.failures.add(request{key: kmsg.Fetch, tp: tp, offset: part.offset}, err, op.b.Clock.Steady())
+	op.b.failures.add(readAt(t, part), err, op.b.Clock.Steady())
+}
+
+func readAt(t *Topic, part *fetchPart) request {
+	return request{key: kmsg.Fetch, tp: kafkaproto.TopicPartition{Topic: t.Name, Partition: part.partition}, offset: part.offset}
 }
 
 // writeFailed ignores a full disk, which is a problem of its own.

@@ -55,6 +55,9 @@ func (b *Broker) tagHealth(r *Request, request, response *kmsg.Tags) {
 func visibleProblems(all []host.Problem, may func(acl.Resource) bool) (visible []host.Problem) {
 	cluster := may(acl.Cluster())
 	for _, p := range host.Merge(all) {
+		if !cluster { // The cause can name the source, the owner, the bucket or a file of another topic.
+			p = p.WithoutCause("mirror_", "remote_")
+		}
 		named := len(p.Topics)
 		p.Topics = slices.DeleteFunc(p.Topics, func(name string) bool { return !may(acl.Topic(host.TopicOf(name))) })
 		hidden := named > 0 && len(p.Topics) == 0 || p.Group != "" && !may(acl.Group(p.Group))

@@ -33,6 +33,9 @@ func TestProblemsNameOnlyWhatMayBeDescribed(t *testing.T) {
 				p.Group = names[rng.IntN(4)]
 				p.Text = "group " + p.Group
 			}
+			if prefix := []string{"", "mirror_", "remote_"}[rng.IntN(3)]; prefix != "" {
+				p.Kind, p.Remedy = prefix+p.Kind, "secret of the cluster"
+			}
 			all = append(all, p)
 		}
 		got := visibleProblems(all, may)
@@ -53,6 +56,7 @@ func TestOnlyLastingFailuresAreProblems(t *testing.T) {
 	for name, c := range map[string]struct {
 		every, lasts, quiet time.Duration
 		advance             kafkaproto.Offset
+		served              bool // after each failure
 		want                int
 	}{
 		"lasting":         {every: time.Second, lasts: failingAfter, want: 1},
@@ -61,11 +65,14 @@ func TestOnlyLastingFailuresAreProblems(t *testing.T) {
 		"over":            {every: time.Second, lasts: time.Minute, quiet: failingGap + time.Second},
 		"rare":            {every: 2 * failingGap, lasts: 10 * failingGap},
 		"a slow backfill": {every: time.Second, lasts: time.Minute, advance: 1},
+		"cache misses":    {every: 5 * time.Second, lasts: time.Minute, served: true},
 	} {
 		var f failures
 		r := request{key: kmsg.Fetch}
 		for now := time.Duration(0); now <= c.lasts; now, r.offset = now+c.every, r.offset+c.advance {
-			f.add(r, errLoading, now)
+			if f.add(r, errLoading, now); c.served {
+				f.forget(r)
+			}
 		}
 		if got := f.problems(c.lasts + c.quiet); len(got) != c.want {
 			t.Errorf("%s: %v", name, got)

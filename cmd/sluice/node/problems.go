@@ -38,14 +38,22 @@ func (n *Node) connectionProblems() []host.Problem {
 }
 
 // allProblems is the list of /readyz and /metrics. A readiness probe gets a recent one, so that no lock can delay it.
-func (n *Node) allProblems(current bool) []host.Problem {
+// Their callers have no login, so under ACLs it omits the causes that name users, sources and the settings of a group.
+func (n *Node) allProblems(current bool) (all []host.Problem) {
 	switch watch := n.progress.Load(); {
 	case watch == nil || n.phase.Load() != nil:
 		return nil
 	case !current:
-		return watch.recent()
+		all = slices.Clone(watch.recent())
+	default:
+		all = host.Merge(slices.Concat(n.problems(), n.queueProblems(), n.replicationProblems()))
 	}
-	return host.Merge(slices.Concat(n.problems(), n.queueProblems(), n.replicationProblems()))
+	if n.broker.Authorizer != nil {
+		for i, p := range all {
+			all[i] = p.WithoutCause("author_", "mirror_", "dead_letters_")
+		}
+	}
+	return all
 }
 
 func (n *Node) queueProblems() (all []host.Problem) {

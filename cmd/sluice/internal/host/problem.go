@@ -104,3 +104,11 @@ const RestoreRunning = "restore_running"
 func (p Problem) PreventsRejoin() bool {
 	return p.Severity == Error && strings.HasPrefix(p.Kind, "peer_")
 }
+
+// WithoutCause replaces the text and the remedy if the kind has one of the prefixes. The topics and the group remain.
+func (p Problem) WithoutCause(prefixes ...string) Problem {
+	if slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(p.Kind, prefix) }) {
+		p.Text, p.Remedy = "there is a problem of kind "+p.Kind, "for its cause, run sluice cluster health as an administrator"
+	}
+	return p
+}
