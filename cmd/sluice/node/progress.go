@@ -97,6 +97,9 @@ func (w *progressWatch) problems() (all []host.Problem) {
 			p.Kind, p.Severity = "transaction_hung", host.Error
 			p.Text = "read_committed consumers wait for a transaction that is older than transaction.max.timeout.ms"
 		}
+		if h.transaction && h.partition.Log().Config().Mirrored { // This cluster does not coordinate the transaction.
+			p.Remedy = `end the transaction on the source, and let the mirror copy its end; see "sluice mirror status"`
+		}
 		p.Topics = []string{fmt.Sprintf("%s/%d", tp.Topic, tp.Partition)}
 		all = append(all, p)
 	}

@@ -98,7 +98,7 @@ func (r *runner) partitionProblems(img *meta.Image, m *meta.Mirror) (all []host.
 		case row.State == mirrors.Stopped:
 			problem.Kind, problem.Text = "mirror_stopped", fmt.Sprintf("mirror %s has stopped copying (%s)", m.Name, cause)
 			problem.Remedy = cmp.Or(remedy, "correct the cause, or change the mirror with sluice mirror alter "+m.Name)
-		case r.copier.stalled(p):
+		case r.copier.stalled(p, m):
 			problem.Kind = "mirror_stalled"
 			problem.Text = fmt.Sprintf("mirror %s has copied nothing for over %v (%s)", m.Name, stallAfter, cmp.Or(row.Reason, "no fetch succeeds"))
 			problem.Remedy = fmt.Sprintf("restore the source or the connection to it, or run sluice mirror pause %[1]s; "+
@@ -115,10 +115,10 @@ func (r *runner) partitionProblems(img *meta.Image, m *meta.Mirror) (all []host.
 	return all
 }
 
-// stalled does not count the time for which the throttle delays the next fetch.
-func (c *copier) stalled(p *engine.Partition) bool {
+// stalled does not count the time for which the throttle delays the next fetch, or for which the mirror was paused.
+func (c *copier) stalled(p *engine.Partition, m *meta.Mirror) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t := c.tasks[p]
-	return t != nil && c.r.o.Clock.Steady()-max(t.copiedAt, c.paidAt) >= stallAfter
+	return t != nil && t.mirror.State == m.State && c.r.o.Clock.Steady()-max(t.copiedAt, c.paidAt) >= stallAfter
 }
