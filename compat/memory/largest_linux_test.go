@@ -47,7 +47,11 @@ type call struct {
 	costly bool
 }
 
-var errRejected = errors.New("rejected")
+var (
+	errRejected = errors.New("rejected")
+	// errRegistryTimeout is how the registry rejects a request of a burst. A request that is alone must not get it.
+	errRegistryTimeout = errors.New("the registry timed out")
+)
 
 // TestLargestRequests sends each request of package largest alone, when it must succeed. It then sends each from many
 // clients at once, of which at most one reads its response. Each client must be served or rejected in time.
@@ -141,7 +145,7 @@ func (c *call) burst() error {
 		})
 	}
 	if deaf < c.clients {
-		if _, err := c.roundTrip(); !errors.Is(err, errRejected) && !disconnected(err) {
+		if _, err := c.roundTrip(); !errors.Is(err, errRejected) && !errors.Is(err, errRegistryTimeout) && !disconnected(err) {
 			errs[deaf] = err
 		}
 	}
@@ -259,9 +263,10 @@ func readHTTP(r *bufio.Reader, highestStatus int) (int64, error) {
 	}
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 8<<10))
 	err = fmt.Errorf("status %d: %s", resp.StatusCode, text[max(len(text)-600, 0):])
-	registryTimeout := strings.Contains(string(text), `"error_code":50002`)
-	if resp.StatusCode == http.StatusServiceUnavailable || resp.StatusCode == http.StatusGatewayTimeout || registryTimeout {
+	if resp.StatusCode == http.StatusServiceUnavailable || resp.StatusCode == http.StatusGatewayTimeout {
 		err = fmt.Errorf("%w with %w", errRejected, err)
+	} else if strings.Contains(string(text), `"error_code":50002`) {
+		err = fmt.Errorf("%w with %w", errRegistryTimeout, err)
 	}
 	return 0, err
 }

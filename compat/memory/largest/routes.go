@@ -84,7 +84,8 @@ var Routes = map[string]Route{
 	"/security/acls/create": takesForm, "/security/acls/delete": takesForm, "/security/quotas/edit": takesForm,
 	"/security/take-over": takesForm, "/brokers/reassignments": {}, "/brokers/drain": takesForm, "/mirrors/create": takesForm,
 	"/mirrors/promote": takesForm, "/topics/{topic}/reassign": takesForm, "/topics/{topic}/cancel-reassignment": takesForm,
-	"/topics/{topic}/replicas": takesLargeForm,
+	"/topics/{topic}/replicas": takesLargeForm, "/schemas/register": takesLargeForm,
+	"/schemas/compatibility": takesForm, "/schemas/delete": takesForm,
 
 	"GET /": inRegistry, "POST /": toRegistry, "GET /v1/metadata/id": inRegistry, "GET /v1/metadata/version": inRegistry,
 	"GET /schemas/types": inRegistry, "GET /schemas": inRegistry, "GET /schemas/ids/{id}": inRegistry,
