@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 const (
@@ -113,6 +114,7 @@ func (s *Server) logIn(r *http.Request, b *api.Broker, c credentials) (id authn.
 		return id, failLogin(r, b, c.mechanism, errors.New("no client certificate"), unauthorized(certificateRequired))
 	}
 	users, restricted := s.usersFor(r, b)
+	addr := anonymous(r.RemoteAddr, "").Addr
 	var failure error
 	verify := func() error { return failure }
 	switch c.mechanism {
@@ -125,14 +127,13 @@ func (s *Server) logIn(r *http.Request, b *api.Broker, c credentials) (id authn.
 		}
 	default:
 		verify = func() (err error) {
-			if id, err = users.VerifyPassword(c.user, c.secret); err != nil {
+			if id, err = users.VerifyPassword(memory.OwnerOf(authn.Anonymous.String(), addr), c.user, c.secret); err != nil {
 				err = fmt.Errorf("user %.80q: %w", c.user, err)
 			}
 			return err
 		}
 	}
 	var rejected *rejection
-	addr := anonymous(r.RemoteAddr, "").Addr
 	switch wait, err := s.logins.Try(addr, c.user, verify); {
 	case wait > 0:
 		failure = fmt.Errorf("user %.80q: too many failed logins from this address", c.user)

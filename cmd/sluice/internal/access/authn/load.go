@@ -16,6 +16,7 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 // maxLoginBytes bounds the requests before authentication that carry no OAuth token.
@@ -91,7 +92,7 @@ func (l *loader) load(o Options) error {
 	s := &Service{
 		clock: o.Clock, image: o.Image, listeners: make(map[string]*Listener),
 		failureDelay: global.millis("connection.failed.authentication.delay.ms"),
-		hashing:      make(chan struct{}, max(runtime.GOMAXPROCS(0)/2, 1)),
+		hashing:      memory.NewSlots(max(runtime.GOMAXPROCS(0)/2, 1)),
 	}
 	if secret := global.get("delegation.token.secret.key"); secret != "" {
 		s.tokens = &Tokens{

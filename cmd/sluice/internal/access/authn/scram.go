@@ -16,6 +16,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 var scramVariants = map[meta.ScramMechanism]struct {
@@ -60,9 +61,10 @@ func sign(newHash func() hash.Hash, key []byte, text string) []byte {
 	return mac.Sum(nil)
 }
 
-func (s *Service) withPassword(c meta.ScramCredential, password string) (meta.ScramCredential, error) {
-	s.hashing <- struct{}{}
-	defer func() { <-s.hashing }()
+// withPassword cannot be canceled, because that would count as a failed login.
+func (s *Service) withPassword(client memory.Owner, c meta.ScramCredential, password string) (meta.ScramCredential, error) {
+	turn, _ := s.hashing.ReserveContext(memory.WithOwner(context.Background(), client), 1) // This context never ends.
+	defer turn.Release()
 	salted, err := SaltPassword(c, password)
 	return WithKeys(c, salted), err
 }
@@ -85,15 +87,16 @@ func (s *Service) credential(mechanism meta.ScramMechanism, user string) meta.Sc
 	return found
 }
 
-func (s *Service) verifyScramPassword(mechanism meta.ScramMechanism, user, password string) bool {
+func (s *Service) verifyScramPassword(client memory.Owner, mechanism meta.ScramMechanism, user, password string) bool {
 	want := s.credential(mechanism, user)
-	got, err := s.withPassword(want, password)
+	got, err := s.withPassword(client, want, password)
 	return err == nil && hmac.Equal(got.StoredKey, want.StoredKey)
 }
 
 // scramExchange is a SCRAM login with a password or a delegation token.
 type scramExchange struct {
 	service      *Service
+	client       memory.Owner
 	mechanism    meta.ScramMechanism
 	conversation *scram.ServerConversation
 	useToken     bool
@@ -101,8 +104,9 @@ type scramExchange struct {
 	identity     *Identity // nil while the name is unknown
 }
 
-func (x *scramExchange) step(_ context.Context, message []byte) Step {
+func (x *scramExchange) step(ctx context.Context, message []byte) Step {
 	if x.conversation == nil {
+		x.client = memory.OwnerFrom(ctx)
 		// Extensions follow the two fields of the GS2 header, the name and the nonce.
 		fields := strings.Split(string(message), ",")
 		x.useToken = slices.ContainsFunc(fields[min(4, len(fields)):], func(extension string) bool {
@@ -166,7 +170,7 @@ func (x *scramExchange) lookup(name string) (scram.StoredCredentials, error) {
 		token, ok := s.image().DelegationToken(name)
 		identity.Principal, identity.TokenID, identity.Expires = acl.NewPrincipal(token.Owner), token.ID, time.UnixMilli(token.ExpiryMs)
 		if ok && s.tokens != nil && identity.Expires.After(s.clock.Now()) {
-			c, err = s.withPassword(c, base64.StdEncoding.EncodeToString(s.tokens.HMAC(name)))
+			c, err = s.withPassword(x.client, c, base64.StdEncoding.EncodeToString(s.tokens.HMAC(name)))
 		}
 	} else {
 		c = s.credential(x.mechanism, name)

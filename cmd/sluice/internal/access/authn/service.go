@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 // Anonymous is the principal of a client that has not authenticated.
@@ -89,7 +90,7 @@ type Service struct {
 	failureDelay time.Duration
 	tokens       *Tokens
 	bootstrap    []meta.ScramCredential
-	hashing      chan struct{} // a semaphore for password hashing
+	hashing      *memory.Share // slots for password hashing
 	reloading    reloading
 	salts        atomic.Pointer[saltSurvey]
 
@@ -139,8 +140,8 @@ func (s *Service) WithoutCertificate() (users *Service, restricted bool) {
 	return s.uncertified, true
 }
 
-// VerifyPassword accepts the PLAIN and SCRAM users that can log in on any listener.
-func (s *Service) VerifyPassword(user, password string) (Identity, error) {
+// VerifyPassword accepts the PLAIN and SCRAM users that can log in on any listener. Clients take turns at hashing.
+func (s *Service) VerifyPassword(client memory.Owner, user, password string) (Identity, error) {
 	if s = s.current(); s == nil || password == "" {
 		return Identity{}, errPassword
 	}
@@ -153,7 +154,7 @@ func (s *Service) VerifyPassword(user, password string) (Identity, error) {
 		known = known || listed
 	}
 	for _, mechanism := range s.scram {
-		if s.verifyScramPassword(mechanism, user, password) {
+		if s.verifyScramPassword(client, mechanism, user, password) {
 			return Identity{Principal: userPrincipal(user), Mechanism: scramVariants[mechanism].name}, nil
 		}
 	}
