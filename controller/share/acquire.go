@@ -132,7 +132,8 @@ func (p *partition) lockRecords(member string, d *source.Demand) (a acquisition,
 	case err == nil && now.Steady < p.stall.scanUntil:
 		err = p.stall.scanErr
 	}
-	if errors.Is(err, selector.ErrUnknownSchema) { // clients treat most errors as fatal, so the fetch waits
+	// Clients treat most errors as fatal, so the fetch waits.
+	if errors.Is(err, selector.ErrUnknownSchema) || errors.Is(err, source.ErrNoMemory) {
 		if now.Steady >= p.stall.scanUntil {
 			p.noteRead(now, err)
 		}

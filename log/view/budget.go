@@ -1,11 +1,14 @@
 package view
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"math"
 	"runtime"
 	"time"
 
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/log/segment"
 )
 
@@ -31,6 +34,9 @@ var errBudget = errors.New("the scan budget is exhausted")
 // Budget bounds how much of the sources is looked through in one go. Scans of more than a little take
 // turns, so that no number of readers of cold views takes the machine from everybody else.
 type Budget struct {
+	// Request, if set, owns the memory for reading and decompression, and ends the waits for it.
+	Request context.Context
+
 	set   *Set
 	until time.Time // of the turn
 	free  int
@@ -92,6 +98,17 @@ func (b *Budget) leave() {
 		<-b.set.scans
 		b.holds = false
 	}
+}
+
+func (b *Budget) request() context.Context { return cmp.Or(b.Request, context.Background()) }
+
+// endIfFull turns a failed wait for memory into errBudget. It spends the budget, so that other partitions do not wait too.
+func (b *Budget) endIfFull(err error) error {
+	if !errors.Is(err, memory.ErrFull) {
+		return err
+	}
+	b.crowded, b.used, b.left = true, true, -overrunBytes
+	return errBudget
 }
 
 // nextPartition grants a partition its share.

@@ -2,6 +2,7 @@ package view
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"math/rand/v2"
 	"runtime"
@@ -181,6 +182,34 @@ func TestSlowScanDoesNotBlockRetention(t *testing.T) {
 			r.kill()
 			if stored, start := r.log.FirstStored(), r.view.Start(); stored != 4 || start != want {
 				t.Errorf("%v per batch: segments begin at %d and the view at %d, want 4 and %d", step, stored, start, want)
+			}
+		})
+	}
+}
+
+func TestScanStopsWaitingForMemory(t *testing.T) {
+	for _, pool := range []*memory.Share{memory.Reads, memory.SmallBatches} {
+		synctest.Test(t, func(t *testing.T) {
+			w := worldOf(t, "value LIKE 'a%'", batchtest.LargeValue(100), batchOf(t, strings.Repeat("a", 2*pieceUnknown)))
+			all := pool.Reserve(memory.DefaultLimit)
+			defer all.Release()
+			from := kafkaproto.Offset(0)
+			if pool == memory.Reads {
+				from = 1
+			}
+			ended, cancel := context.WithCancel(t.Context())
+			cancel()
+			for request, limit := range map[context.Context]time.Duration{t.Context(): 26 * time.Second, ended: 0} {
+				b, began := w.set.Budget(), time.Now()
+				b.Request = request
+				a, err := w.view.Fetch(Query{Offset: from, MinOne: true}, w.source(), b)
+				if b.Done(); err != nil || !a.Unfinished || time.Since(began) > limit {
+					t.Errorf("after %v: %+v, %v", time.Since(began), a, err)
+				}
+			}
+			all.Release()
+			if got := offsetsIn(t, w.fetch(from).Records, from); len(got) == 0 || got[0] != from {
+				t.Errorf("read %v from %d", got, from)
 			}
 		})
 	}

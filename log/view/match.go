@@ -63,7 +63,7 @@ func (s *scan) undecided(b batch.Batch, hidden bool) (all, visible matches, err 
 
 func (s *scan) decode(b batch.Batch, hidden bool) (all, visible matches, err error) {
 	seen, before, last := int64(0), s.matcher.Errors, b.LastOffset()
-	decoded, err := b.Walk(batch.ReadLimit(), func(r *batch.Record) (bool, error) {
+	decoded, err := b.WalkFor(s.budget.request(), batch.ReadLimit(), func(r *batch.Record) (bool, error) {
 		seen++
 		if ok, err := s.matcher.Decide(r); !ok {
 			return true, err
@@ -82,19 +82,19 @@ func (s *scan) decode(b batch.Batch, hidden bool) (all, visible matches, err err
 	s.p.stats.Scanned.Add(seen)
 	s.p.stats.Matched.Add(int64(all.count))
 	s.p.stats.Errors.Add(s.matcher.Errors - before)
-	return all, visible, err
+	return all, visible, s.budget.endIfFull(err)
 }
 
 // again passes the visible matches of a batch that match has accepted to add.
 func (s *scan) again(b batch.Batch, add func(*batch.Record) error) error {
-	decoded, err := b.Walk(batch.ReadLimit(), func(r *batch.Record) (bool, error) {
+	decoded, err := b.WalkFor(s.budget.request(), batch.ReadLimit(), func(r *batch.Record) (bool, error) {
 		if ok, err := s.matcher.Decide(r); !ok || r.Offset < s.floor {
 			return true, err
 		}
 		return true, add(r)
 	})
 	s.budget.spend(decoded)
-	return err
+	return s.budget.endIfFull(err)
 }
 
 // maxUnreadable bounds the undecodable batches that a partition remembers. Clients retry a failed fetch at once,

@@ -135,7 +135,10 @@ func (s *scan) piece(at, until kafkaproto.Offset, size int, fresh bool) (next ka
 	}
 	var buf []byte
 	if rg.Len > pieceUnknown {
-		reserved := memory.Reads.Reserve(rg.Len)
+		reserved, err := memory.Reads.ReserveFor(s.budget.request(), rg.Len)
+		if err != nil {
+			return at, false, s.budget.endIfFull(err)
+		}
 		defer reserved.Release()
 		buf = make([]byte, rg.Len)
 	} else {

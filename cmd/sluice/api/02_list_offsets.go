@@ -42,6 +42,7 @@ func (b *Broker) listOffsets(r *Request) {
 	}
 	b.spawn(func() { // off the connection's reader, as views may have to be looked through
 		budget := b.Views.Patient(viewPatience)
+		budget.Request = r.Conn.Context()
 		defer budget.Done()
 		b.listAll(r, req, budget)
 	})

@@ -132,6 +132,7 @@ func (op *fetchOp) readView(res *fetchResult, t *Topic, p *engine.Partition, lef
 	}
 	if op.scanning.budget == nil {
 		op.scanning.budget = op.b.Views.Budget()
+		op.scanning.budget.Request = op.r.Conn.Context()
 	}
 	a, err := t.views[res.part.partition].Fetch(view.Query{
 		Offset: res.part.offset, Committed: op.iso == engine.ReadCommitted,

@@ -1,8 +1,11 @@
 package reader
 
 import (
+	"context"
 	"errors"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
@@ -18,6 +21,8 @@ type TimedOffset struct {
 	Epoch     kafkaproto.LeaderEpoch
 	Found     bool
 }
+
+var errNoMemory = kafkaproto.Faultf(kerr.RequestTimedOut, "%v", memory.ErrFull)
 
 // visible is the offsets that a lookup may return.
 type visible struct{ start, limit kafkaproto.Offset }
@@ -65,20 +70,26 @@ func (s visible) firstSince(src segments.Source, ts int64) (TimedOffset, error) 
 // firstInBatch returns the first record of the batch at pos that fits. An intact batch that cannot be decoded counts as
 // one record.
 func firstInBatch(src segments.Source, h batch.Header, pos int64, fits func(*batch.Record) bool) (TimedOffset, error) {
-	reserved := memory.Reads.Reserve(h.Size())
+	reserved, err := memory.Reads.ReserveFor(context.Background(), h.Size())
+	if err != nil {
+		return TimedOffset{}, errNoMemory
+	}
 	defer reserved.Release()
 	b, err := src.Records().Batch(pos, nil)
 	if err != nil {
 		return TimedOffset{}, err
 	}
 	var t TimedOffset
-	_, err = b.Walk(batch.ReadLimit(), func(r *batch.Record) (bool, error) {
+	_, err = b.WalkFor(context.Background(), batch.ReadLimit(), func(r *batch.Record) (bool, error) {
 		if !fits(r) {
 			return true, nil
 		}
 		t = TimedOffset{Offset: r.Offset, Timestamp: r.Timestamp, Epoch: h.LeaderEpoch, Found: true}
 		return false, nil
 	})
+	if errors.Is(err, memory.ErrFull) {
+		return TimedOffset{}, errNoMemory
+	}
 	if err != nil && !kafkaproto.IsCorrupt(err) {
 		whole := batch.Record{Offset: h.BaseOffset, Timestamp: h.MaxTimestamp}
 		return TimedOffset{Offset: whole.Offset, Timestamp: whole.Timestamp, Epoch: h.LeaderEpoch, Found: fits(&whole)}, nil

@@ -21,7 +21,7 @@ const maxRebuilt = 512 << 10
 const overdueWork = 2 << 20
 
 // ErrNoMemory means that the next record does not fit in the memory budget now.
-var ErrNoMemory = errors.New("the memory budget for responses is used up")
+var ErrNoMemory = errors.New("the memory budget is in use by other requests")
 
 // Demand is what a fetch can still take from its partitions.
 type Demand struct {

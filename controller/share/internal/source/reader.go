@@ -1,6 +1,7 @@
 package source
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -115,7 +116,10 @@ var batchBuffers bytebufferpool.Pool
 // walk decodes the batch in a range until visit returns false, and returns the work done. It fails with
 // INVALID_RECORD if the batch is intact but cannot be decoded.
 func (r *Reader) walk(one store.Range, visit func(batch.Batch, *batch.Record) bool) (int, error) {
-	reserved := memory.Reads.Reserve(one.Len)
+	reserved, err := memory.Reads.ReserveFor(context.Background(), one.Len)
+	if err != nil {
+		return 0, ErrNoMemory
+	}
 	defer reserved.Release()
 	buf := batchBuffers.Get()
 	if buf.B = slices.Grow(buf.B[:0], one.Len)[:one.Len]; one.Len <= maxPooled {
@@ -132,12 +136,15 @@ func (r *Reader) walk(one store.Range, visit func(batch.Batch, *batch.Record) bo
 		return 0, fmt.Errorf("read %s after offset %d: %w", r.log.TP(), one.First, err)
 	}
 	last := b.LastOffset()
-	decoded, err := b.Walk(batch.ReadLimit(), func(rec *batch.Record) (bool, error) {
+	decoded, err := b.WalkFor(context.Background(), batch.ReadLimit(), func(rec *batch.Record) (bool, error) {
 		if rec.Offset > last { // an offset outside the batch belongs to another record
 			return true, nil
 		}
 		return r.step(b, rec, visit)
 	})
+	if errors.Is(err, memory.ErrFull) {
+		return 0, ErrNoMemory
+	}
 	if errors.Is(err, batch.ErrMalformed) || errors.Is(err, batch.ErrTooLarge) {
 		err = kafkaproto.Faultf(kerr.InvalidRecord, "cannot decode offsets %d to %d of %s: %v; move the group to offset %d to skip them",
 			b.BaseOffset(), last, r.log.TP(), err, last+1)

@@ -1,0 +1,57 @@
+package source
+
+import (
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/batch/batchtest"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
+	"github.com/sluicelog/sluice/log/store"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// A failed wait must not look like an undecodable batch, whose records a queue or a search by time could pass.
+func TestQueueAndTimeSearchStopWaitingForMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		s, err := store.Open(store.Options{FS: vfs.Memory(), Dir: "/data", Clock: clock.System, BootID: "boot", Logger: slog.New(slog.DiscardHandler)})
+		must(err)
+		defer func() { must(s.Close()) }()
+		log, err := s.OpenLog(kafkaproto.PartitionID{Topic: kafkaproto.TopicID{1}}, kafkaproto.TopicPartition{Topic: "jobs"}, store.Config{})
+		must(err)
+		must(s.StartSolo(log))
+		_, err = log.Append(batchtest.LargeValue(100), store.AppendOptions{})
+		must(err)
+		r, err := NewReader(log, Rules{}, new(atomic.Int64))
+		must(err)
+		one, err := r.batchAt(0)
+		must(err)
+		defer one.Release()
+		visit := func(batch.Batch, *batch.Record) bool { return true }
+		for _, pool := range []*memory.Share{memory.Reads, memory.SmallBatches} {
+			all := pool.Reserve(memory.DefaultLimit)
+			if _, err := r.walk(one, visit); !errors.Is(err, ErrNoMemory) {
+				t.Errorf("the queue got %v", err)
+			}
+			if at, err := log.OffsetForTime(0, 1); !errors.Is(err, kerr.RequestTimedOut) {
+				t.Errorf("the search by time got %+v, %v", at, err)
+			}
+			all.Release()
+			_, err = r.walk(one, visit)
+			must(err)
+		}
+	})
+}
