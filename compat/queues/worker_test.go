@@ -186,7 +186,7 @@ func checkPost(o operator) {
 	})}
 	listener, err = net.Listen("tcp", address)
 	o.Must(err)
-	go server.Serve(listener) //nolint:errcheck // It ends with Close.
+	go server.Serve(listener) // It ends with Close.
 	defer server.Close()
 	o.Must(cmd.Wait())
 	mu.Lock()

@@ -1,6 +1,7 @@
 package ext
 
-// Report, in DescribeCluster, asks for a node's part of sluice cluster report. It needs Alter and DescribeConfigs on the cluster.
+// Report is a tag of DescribeCluster that asks for a node's part of sluice cluster report. It needs Alter and
+// DescribeConfigs on the cluster.
 const Report Tag[int32, NodeReport] = 0x51FE
 
 // NodeReport is a node's part of a report. It holds no records and no secrets.
