@@ -100,8 +100,10 @@ func (e *execution) changeSchemas(c ChangeSchemas) (Result, error) {
 		return nil, errSchemasChanged() // the sender saw no referrer, so one has just been added
 	}
 	e.emit(r)
-	if err := e.purgeUnnamed(&after, c.Removed); err != nil {
-		return nil, err
+	if ids := unnamedSchemas(&after, c.Removed); len(ids) > 0 {
+		if err := e.purge(&after, func(d *Schema) bool { return d.Context == "" && ids[d.ID] }); err != nil {
+			return nil, err
+		}
 	}
 	if err = e.limitUser(s, &after, c); err == nil && after.schemas.bytes > max(MaxSchemaBytes, s.bytes) {
 		err = e.purgeSchemas(&after)
@@ -191,9 +193,9 @@ func (e *execution) purgeUnread(img *Image, selected func(*Schema) bool) error {
 	return e.purge(img, selected)
 }
 
-// purgeUnnamed purges the definitions of removed versions if the registry is more than half full and no topic validates
-// against their subject, so that no filter or index needs them. Later, a hidden definition no longer shows its subject.
-func (e *execution) purgeUnnamed(img *Image, removed []SubjectVersion) error {
+// unnamedSchemas returns the ids of removed versions if the registry is more than half full and no topic validates against
+// their subject, so that no filter or index needs them. Later, a hidden definition no longer shows its subject.
+func unnamedSchemas(img *Image, removed []SubjectVersion) map[int32]bool {
 	if len(removed) == 0 || img.schemas.bytes <= MaxSchemaBytes/2 || !img.mayUseSchemaFields() {
 		return nil
 	}
@@ -212,7 +214,7 @@ func (e *execution) purgeUnnamed(img *Image, removed []SubjectVersion) error {
 		}
 		unnamed[v.ID] = true
 	}
-	return e.purge(img, func(d *Schema) bool { return d.Context == "" && unnamed[d.ID] })
+	return unnamed
 }
 
 func (e *execution) purge(img *Image, selected func(*Schema) bool) error {
