@@ -27,12 +27,12 @@ func TestLocksThatKeepExpiringAreReported(t *testing.T) {
 		}
 		q.produce("a")
 		for round, want := range []bool{false, true} {
-			q.expect("a")
+			q.expect([]string{"a", "a#2"}[round])
 			if time.Sleep(31 * time.Second); reported() != want {
 				q.Errorf("after %d expiries: %v", round+1, q.API.Shares.Stuck())
 			}
 		}
-		if q.ackAll(q.expect("a"), ackAccept); reported() {
+		if q.ackAll(q.expect("a#3"), ackAccept); reported() {
 			q.Error("an empty queue is reported")
 		}
 	})
