@@ -79,12 +79,10 @@ func (d *declarations) load(o *Options) error {
 	return nil
 }
 
-// apply reads an invalid file again, because the operator may have corrected it.
+// apply reads the file again, because the operator may have corrected it.
 func (d *declarations) apply(ctx context.Context, g *delegate.Gateway, partial bool) (unapplied []string, err error) {
-	if d.File == nil {
-		if err := d.read(); err != nil {
-			return nil, err
-		}
+	if err := d.read(); err != nil {
+		return nil, err
 	}
 	client, err := g.Connect(d.caller)
 	if err != nil {
