@@ -154,7 +154,7 @@ func TestShareGroupOffsetsFollow(t *testing.T) {
 	})
 	s.Sluice("mirror create m --from " + old.Bootstrap)
 	s.Sluice("mirror promote m --yes")
-	s.Expect(0, "^7,8,9,", "consume jobs --share -g workers -n 3 -f %o,")
+	s.Expect(0, "^7,8,9,", "consume jobs --share -g workers -n 3 -q -f %o,")
 }
 
 func TestStandbyTakesOver(t *testing.T) {

@@ -31,5 +31,5 @@ func TestMirrorNamesWhatAnUpgradeHoldsBack(t *testing.T) {
 	f.Sluice("cluster upgrade")
 	f.Sluice("mirror promote m --yes")
 	f.Sluice("redrive dlq.jobs")
-	f.Expect(0, "^1:rejected", "consume jobs --share -g workers -n 1 -f %o:%v")
+	f.Expect(0, "^1:rejected", "consume jobs --share -g workers -n 1 -q -f %o:%v")
 }

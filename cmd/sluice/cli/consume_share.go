@@ -65,7 +65,7 @@ func (e *env) consumeShare(o *consumeFlags, topics []string, p *printer) error {
 		return err
 	}
 	if isPipe(e.stdout) && cmp.Or(o.ack, "accept") == "accept" {
-		e.warn("a record is accepted when it enters the pipe, so it is lost if the reader fails; "+
+		e.say("warning: a record is accepted when it enters the pipe, so it is lost if the reader fails; "+
 			"to run a program for each job, use: sluice queue work %s -- PROGRAM", shellArg(o.group))
 	}
 	opts := []kgo.Opt{
