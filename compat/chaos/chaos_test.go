@@ -112,7 +112,7 @@ func (w *world) round() silence {
 	}
 	time.Sleep(f.lasts - time.Since(at))
 	if stalled := func() bool { return w.watch.look(w.load).lasted > long }; f.undo != nil && !f.goesOn && stalled() {
-		w.site().Explains(lasting, at, stalled)
+		w.site().Explains(at, stalled, lasting)
 	}
 	w.healed = time.Now()
 	if f.goesOn {

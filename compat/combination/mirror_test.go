@@ -43,10 +43,11 @@ func (w *world) stall() {
 	for _, broker := range down {
 		w.Brokers[broker-1].Kill()
 	}
-	began := time.Now()
+	var topics []string
 	for _, t := range w.topics {
-		w.Explains(t.name, began, func() bool { return true })
+		topics = append(topics, t.name)
 	}
+	w.Explains(time.Now(), func() bool { return true }, topics...)
 	copying, uploading := w.standby.Problem("mirror_stalled"), w.standby.Problem("remote_unusable")
 	w.standby.Healthy() // A rolling restart does not wait for the source.
 	w.standby.store.Heal()

@@ -97,6 +97,8 @@ var groupSettings = []setting{
 	{"share.release.backoff.max.ms", []string{"100", unset}, is("share.release.backoff.ms", "50")},
 	{"share.record.lock.duration.ms", []string{"2000", "4000"}, nil},
 	{"share.partition.max.record.locks", []string{"100", unset}, nil},
+	{"share.member.max.record.locks", []string{"20", unset}, nil},
+	{"share.assignment", []string{"all", unset}, nil},
 	{"share.renew.acknowledge.enable", []string{"false", unset}, nil},
 	{"share.heartbeat.interval.ms", []string{"300", "500"}, nil},
 	{"share.session.timeout.ms", []string{"3000", "4000"}, nil},

@@ -84,7 +84,7 @@ func (w *world) auditBucket() []violation {
 func (w *world) restore(brokers int, idle bool) *world {
 	w.log("action: restore to %d brokers", brokers)
 	r := &world{
-		Site: site.Start(w.T, brokers, w.brokerSettings...), plan: w.plan, objectStorage: w.objectStorage,
+		Site: site.StartWithRegistry(w.T, brokers, w.brokerSettings...), plan: w.plan, objectStorage: w.objectStorage,
 		rng: w.rng, clientSeeds: w.clientSeeds, log: w.log, schemaID: w.schemaID, seen: map[string]*queueHistory{},
 	}
 	r.Timeout = w.Timeout

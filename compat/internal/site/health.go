@@ -113,17 +113,20 @@ func (s *Site) AwaitProgress(try func() (progress int64, err error)) {
 
 // Explains fails unless health lists an error about a topic within UnexplainedAfter of a stall that began at a time. It returns
 // early if the stall ends.
-func (s *Site) Explains(topic string, since time.Time, stalled func() bool) {
+func (s *Site) Explains(since time.Time, stalled func() bool, topics ...string) {
 	s.T.Helper()
-	names := func(f Finding) bool {
+	names := func(f Finding, topic string) bool {
 		return !isRisk(f) && (f.Kind == "unreachable" || f.Kind == "disk_full" || strings.HasPrefix(f.Kind, "broker_") ||
 			slices.ContainsFunc(slices.Concat(f.Topics, f.Partitions), func(name string) bool { return strings.HasPrefix(name+"/", topic+"/") }))
 	}
-	s.Poll("a problem of "+topic, func() bool {
+	s.Poll(fmt.Sprint("a problem of each of ", topics), func() bool {
 		late, all := time.Since(since) > UnexplainedAfter, s.Health()
-		done := slices.ContainsFunc(all, names) || !stalled()
+		topics = slices.DeleteFunc(topics, func(topic string) bool {
+			return slices.ContainsFunc(all, func(f Finding) bool { return names(f, topic) })
+		})
+		done := len(topics) == 0 || !stalled()
 		if late && !done {
-			s.T.Fatalf("%s has made no progress for %v, but health lists %+v", topic, UnexplainedAfter, all)
+			s.T.Fatalf("%s has made no progress for %v, but health lists %+v", topics, UnexplainedAfter, all)
 		}
 		return done
 	})
