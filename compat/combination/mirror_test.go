@@ -24,7 +24,7 @@ func (w *world) startMirror(brokers int) {
 		}
 	}
 	storage := newObjectStorage(w.T, "sluice.remote.storage.enable.default=true", "log.local.retention.ms=500")
-	controllerNodes, brokerNodes := cluster.NewSeparate(w.T, 1, brokers, cluster.Options{Overrides: storage.brokerSettings, ReadyWithin: site.Patience})
+	controllerNodes, brokerNodes := cluster.NewSeparate(w.T, 1, brokers, cluster.Options{Overrides: storage.brokerSettings, Registry: true, ReadyWithin: site.Patience})
 	cluster.StartAll(w.T, slices.Concat(controllerNodes, brokerNodes))
 	w.standby = &standby{site.Of(w.T, brokerNodes...), storage}
 	w.standby.Timeout = w.Timeout

@@ -17,15 +17,19 @@ import (
 func TestReopenBackoff(t *testing.T) { synctest.Test(t, testReopenBackoff) }
 
 func testReopenBackoff(t *testing.T) {
+	var r *reopener
 	advance := func(d time.Duration) {
-		time.Sleep(d)
+		r.mu.Lock() // orders what the test did before the next attempt
+		until := time.Now().Add(d)
+		r.mu.Unlock()
+		time.Sleep(time.Until(until))
 		synctest.Wait()
 	}
 	began, full := time.Now(), errors.New("no space left")
 	var log strings.Builder
 	var at []time.Duration
 	err := full
-	r := newReopener(task.NewGroup(clock.System, nil), slog.New(slog.NewTextHandler(&log, nil)), func() ([]engine.Spec, error) {
+	r = newReopener(task.NewGroup(clock.System, nil), slog.New(slog.NewTextHandler(&log, nil)), func() ([]engine.Spec, error) {
 		at = append(at, time.Since(began))
 		return make([]engine.Spec, 2), err
 	})

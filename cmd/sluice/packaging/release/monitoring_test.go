@@ -72,11 +72,12 @@ func TestQueries(t *testing.T) {
 	tool(t, "promtool", "test", "rules", "testdata/alerts_test.yaml")
 }
 
-// checkScrape checks that a TLS cluster exports the metrics in the alerts and the dashboard. It runs no queue, mirror, quota or object storage.
+// checkScrape checks that a TLS cluster exports the metrics in the alerts and the dashboard. It runs no queue, mirror, quota or object storage,
+// and has no problem.
 func checkScrape(t *testing.T, n *network, pods []*pod) {
 	pods[0].run("sluice", "consume", "orders", "-g", "readers", "-n", "1", "--timeout=1m")
 	text := read(t, checkout.asset("chart/monitoring/alerts.yaml")) + read(t, checkout.asset("chart/monitoring/dashboard.json"))
-	missing := slices.DeleteFunc(metricName.FindAllString(text, -1), regexp.MustCompile(`^sluice_(share|mirror|quota|remote)_`).MatchString)
+	missing := slices.DeleteFunc(metricName.FindAllString(text, -1), regexp.MustCompile(`^sluice_((share|mirror|quota|remote)_|problems$)`).MatchString)
 	eventually(t, func() error {
 		for _, p := range pods {
 			scrape := n.get(p.host, p.port("monitoring"), "/metrics")
