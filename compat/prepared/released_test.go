@@ -87,7 +87,7 @@ func TestUnreadableRecordAndWayOut(t *testing.T) {
 	c.Brokers[0].Kill()
 	before := c.Site
 	c, address = single(t, cluster.Binary(t), dir, "sluice.coordinator.skip.unreadable="+strings.Join(items, ","))
-	before.Brokers = c.Brokers
+	before.Brokers, before.Bootstrap = c.Brokers, c.Bootstrap
 	loaded()
 	c.Poll("ready", func() bool {
 		status, _ := c.http("GET", address+"/readyz", "")
