@@ -16,7 +16,8 @@ func TestTwoReplicas(t *testing.T) {
 	w.sluice("topic", "alter", "lasting", "-c", "min.insync.replicas=1")
 	w.sluice("topic", "set-replicas", "lasting", "2", "--wait")
 	round := func() silence {
-		w.sluice("cluster", "wait", "--healthy") // until then, the next fault would be a second failure
+		time.Sleep(2*time.Second - time.Since(w.healed)) // the brokers react to a short fault, such as a full disk, after its end
+		w.sluice("cluster", "wait", "--healthy")         // until then, the next fault would be a second failure
 		return w.round()
 	}
 	w.live(time.Duration(amount.Amount)*time.Second, round, func(faults int, longest silence) {
