@@ -56,6 +56,19 @@ python_environment() {
   } 9>"$CACHE/lock" >&2 || { echo "skip: pip cannot fetch the packages of $2"; exit 0; }
 }
 
+# node_environment CLIENT: installs the packages of $CLIENTS/CLIENT in $CACHE/CLIENT, unless they are there; the script
+# ends as skipped if that fails
+node_environment() {
+  needs npm
+  local from=$CLIENTS/$1 to=$CACHE/$1
+  {
+    flock 9
+    cmp -s "$from/package-lock.json" "$to/installed" && return
+    rm -rf "$to" && mkdir -p "$to" && cp "$from"/{package.json,package-lock.json,.npmrc} "$to" &&
+      (cd "$to" && npm ci --silent && cp package-lock.json installed)
+  } 9>"$to.lock" >&2 || { echo "skip: npm cannot fetch the packages of $1"; exit 0; }
+}
+
 # has_kafka: whether Kafka's tools can be used. A script that fetches them does so now, once for long.
 # Then come nearly a hundred starts of a JVM: an archive of the classes they load takes almost half off each.
 has_kafka() {

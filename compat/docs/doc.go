@@ -3,7 +3,7 @@
 //	api.Supported, GAPS.md                  -> docs/compatibility.md
 //	controller/config                   -> docs/configuration.md
 //	admin.Families                      -> docs/metrics.md
-//	sh blocks of docs/tutorial.md       -> run against a broker of this build
+//	sh blocks of the task pages         -> run against a broker of this build
 //
 // A generated part stands between two marks in its document:
 //

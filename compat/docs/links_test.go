@@ -19,18 +19,38 @@ var (
 	testName = regexp.MustCompile("`(Test[A-Za-z0-9]+)`")
 )
 
+// documents returns the paths of the Markdown files at the root and in the manual.
+func documents(t *testing.T) []string {
+	t.Helper()
+	var all []string
+	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md"} {
+		found, err := filepath.Glob(filepath.Join(root, pattern))
+		if err != nil || len(found) == 0 {
+			t.Fatalf("found no %s: %v", pattern, err)
+		}
+		all = append(all, found...)
+	}
+	return all
+}
+
+// TestLinksFromIndex checks that the index, which is also the site's navigation, has a row for every page.
+func TestLinksFromIndex(t *testing.T) {
+	index, err := os.ReadFile(filepath.Join(root, "docs", "README.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, d := range documents(t) {
+		page, ok := strings.CutPrefix(d, filepath.Join(root, "docs")+"/")
+		if ok && page != "README.md" && !strings.Contains(string(index), "]("+page+") |") {
+			t.Errorf("docs/README.md has no row for %s", page)
+		}
+	}
+}
+
 // TestLinks looks for what the documents point at: files, folders and tests.
 func TestLinks(t *testing.T) {
 	tests := allTests(t)
-	documents, err := filepath.Glob(filepath.Join(root, "*.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	more, err := filepath.Glob(filepath.Join(root, "docs", "*.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, d := range append(documents, more...) {
+	for _, d := range documents(t) {
 		raw, err := os.ReadFile(d)
 		if err != nil {
 			t.Fatal(err)
@@ -89,8 +109,6 @@ func TestLinksToHeadings(t *testing.T) {
 	fragment := regexp.MustCompile(`\]\(([^)#:]*\.md)?#([^)]+)\)`)
 	heading := regexp.MustCompile(`(?m)^#+ (.*)$`)
 	punctuation := regexp.MustCompile(`[^\w -]`)
-	top, _ := filepath.Glob(filepath.Join(root, "*.md"))
-	pages, _ := filepath.Glob(filepath.Join(root, "docs", "*.md"))
 	read := func(name string) string {
 		text, err := os.ReadFile(name)
 		if err != nil {
@@ -98,7 +116,7 @@ func TestLinksToHeadings(t *testing.T) {
 		}
 		return string(text)
 	}
-	for _, page := range append(top, pages...) {
+	for _, page := range documents(t) {
 		for _, m := range fragment.FindAllStringSubmatch(read(page), -1) {
 			target := filepath.Join(filepath.Dir(page), cmp.Or(m[1], filepath.Base(page)))
 			matches := func(h []string) bool {
