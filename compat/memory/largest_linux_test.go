@@ -73,7 +73,7 @@ func TestLargestRequests(t *testing.T) {
 		if c.fillsPool { // Such requests run one at a time, and compete with those of the other APIs.
 			c.clients = 1
 		}
-		if took := time.Since(started); took > time.Second {
+		if took := time.Since(started); took > time.Second && testing.Verbose() {
 			t.Logf("%s alone: %d bytes in %v", c.name, size, took)
 		}
 	}
@@ -101,7 +101,7 @@ func runBursts(t *testing.T, calls []*call) {
 			if err := c.burst(); err != nil {
 				t.Errorf("%s from %d clients: %v", c.name, c.clients, err)
 			}
-			if took := time.Since(started); took > 2*time.Second {
+			if took := time.Since(started); took > 2*time.Second && testing.Verbose() {
 				t.Logf("%s from %d clients: %v", c.name, c.clients, took)
 			}
 		})

@@ -33,7 +33,7 @@ type jsonSchema struct {
 // jsonLoader replaces the library's loader, which reads files. It serves only the references.
 type jsonLoader struct {
 	names      []string
-	documents  []*document
+	references []Reference // valid JSON, parsed one at a time because a document is much larger than its text
 	subschemas int
 	anchors    []string // the locations of dynamic and recursive anchors
 	patterns   map[string]*jsonPattern
@@ -48,18 +48,16 @@ func (s *Schema) parseJSON(text string, references []Reference) error {
 		return err
 	}
 	var names []string
-	var documents []*document
 	for _, r := range references {
-		referenced, err := parseDocument([]byte(r.Text), jsonLevels)
-		if err != nil {
+		if err := checkJSON([]byte(r.Text), jsonLevels); err != nil {
 			return fmt.Errorf("reference %.100q: %w", r.Name, err)
 		}
-		names, documents = append(names, strings.TrimSuffix(r.Name, "#")), append(documents, referenced)
+		names = append(names, strings.TrimSuffix(r.Name, "#"))
 	}
-	l := &jsonLoader{names: names, documents: documents, patterns: map[string]*jsonPattern{}}
+	l := &jsonLoader{names: names, references: references, patterns: map[string]*jsonPattern{}}
 	if s.json, err = l.compile(d); err != nil {
 		flawed := false
-		l = &jsonLoader{names: names, documents: documents, patterns: map[string]*jsonPattern{}}
+		l = &jsonLoader{names: names, references: references, patterns: map[string]*jsonPattern{}}
 		l.repair = func(location string, resource any) { flawed = !repairJSON(resource) && location == jsonRoot || flawed }
 		repaired, repairedErr := l.compile(d)
 		if !flawed {
@@ -134,7 +132,8 @@ func (l *jsonLoader) Load(location string) (any, error) {
 	if best < 0 {
 		return nil, errors.New("files and URLs are never opened: register the schema, and add a reference with this name")
 	}
-	return l.admit(location, l.documents[best])
+	text := documentReader(l.references[best].Text)
+	return l.admit(location, text.value())
 }
 
 func (l *jsonLoader) admit(location string, d *document) (any, error) {
