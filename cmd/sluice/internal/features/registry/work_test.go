@@ -59,6 +59,8 @@ func TestSchemaTooLargeForTheMemoryLimit(t *testing.T) {
 	defer memory.SetLimit(memory.DefaultLimit)
 	text := `{"default":[` + strings.Repeat("0,", 400_000) + `0]}`
 	newBroker(t).run(step{"POST /subjects/s/versions", schema(text, `"schemaType":"JSON"`), failure(42209, "sluice.memory.limit.bytes")})
+	text = `{"type":"int","default":[` + strings.Repeat("0,", 150_000) + `0]}`
+	newBroker(t).run(step{"POST /subjects/s/versions", schema(text), failure(42209, "sluice.memory.limit.bytes")})
 }
 
 func TestBodyWithManyValues(t *testing.T) {

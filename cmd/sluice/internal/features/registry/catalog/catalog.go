@@ -189,7 +189,10 @@ func Parse(s *meta.Schemas, d *meta.Schema) (*format.Schema, error) {
 
 // Cost estimates the memory that Parse needs, and fails if the broker cannot afford that even once.
 func Cost(s *meta.Schemas, d *meta.Schema) (int, error) {
-	const affordable = 12               // times memory.MaxDecoded; less than half of the estimate is in use at once
+	affordable := 6 // times memory.MaxDecoded; at most a third of the estimate is in use at once
+	if format.Type(d.Type) == format.JSON {
+		affordable *= 2 // Its references are parsed one at a time.
+	}
 	references, _ := referencesOf(s, d) // After an error nothing is parsed.
 	cost := format.ParseCost(format.Type(d.Type), d.Text, references)
 	if cost/affordable > memory.MaxDecoded() {
