@@ -2,7 +2,9 @@ package groups
 
 import (
 	"context"
+	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host/finished"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 )
 
@@ -15,6 +17,9 @@ type Group struct {
 	Coordinator  int32  `json:"coordinator"`
 	Lag          *int64 `json:"lag"` // null if unknown
 }
+
+// Auxiliary reports whether the group only stores the progress of redrive. Lists for people hide it by default.
+func (g Group) Auxiliary() bool { return strings.HasPrefix(g.Name, finished.GroupPrefix) }
 
 // List returns the groups that the client may describe, sorted by name and without their lag.
 func List(ctx context.Context, c *service.Client) ([]Group, error) {

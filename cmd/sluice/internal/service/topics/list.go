@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -22,6 +23,10 @@ type Topic struct {
 	Replicas   int    `json:"replicas"`
 	Internal   bool   `json:"internal"`
 }
+
+// Auxiliary reports whether the cluster itself writes the topic. Lists for people hide it by default. The schema
+// registry's topic is not internal in Metadata, because mirrors must copy it.
+func (t Topic) Auxiliary() bool { return t.Internal || t.Name == meta.SchemasTopic }
 
 func topicOf(t kadm.TopicDetail) Topic {
 	return Topic{
