@@ -15,6 +15,7 @@ LINT_VERSION := v2.15.0
 LINT := $(TOOLS)/$(LINT_VERSION)/golangci-lint
 APIDIFF_VERSION := v0.0.0-20261121134650-e1094eeca1b5
 APIDIFF := $(TOOLS)/$(APIDIFF_VERSION)/apidiff
+ZENSICAL := $(TOOLS)/zensical
 SLUICE_WEED ?= $(TOOLS)/seaweedfs/bin/weed
 
 GO_DIRS := kafkaproto log replica controller txn cmd compat
@@ -37,7 +38,7 @@ export RAPID_SEED ?= 1
 export CGO_ENABLED := 0
 export GOFLAGS := $(GOFLAGS) -trimpath
 
-.PHONY: help build run test e2e verify generate tidy schema race lint lint-new apidiff upgrade fuzz fuzz-build bench bench-kafka diff compat chaos xa soak dist dist-test clean
+.PHONY: help build run test e2e verify generate tidy schema race lint lint-new apidiff upgrade fuzz fuzz-build bench bench-kafka diff compat chaos xa soak site dist dist-test clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | expand -t 14
@@ -125,6 +126,18 @@ compat: build ## third-party clients and tools against the built broker (install
 	SLUICE_BIN=$(abspath $(BIN)) compat/run
 	@command -v java >/dev/null && test -e "$(KAFKA)" || { echo "!! SKIPPED tutorial: no JVM, or no Kafka's tools at $(KAFKA)"; exit 0; }; \
 	SLUICE_BIN=$(abspath $(BIN)) SLUICE_README="$(KAFKA)" $(GO) test -vet=off -count=1 -run Readme ./compat/docs
+
+$(ZENSICAL)/installed: compat/site/requirements.txt
+	rm -rf $(@D) && python3 -m venv $(@D)
+	$(@D)/bin/pip install -q --disable-pip-version-check -r $<
+	touch $@
+
+site: $(ZENSICAL)/installed ## the manual as a static website with search, in bin/site; fails on a broken link (needs Python 3)
+	rm -rf bin/site bin/site-source
+	$(ZENSICAL)/bin/python compat/site/stage.py bin/site-source
+	cd bin/site-source && $(ZENSICAL)/bin/zensical build --strict
+	mv bin/site-source/html bin/site && rm -r bin/site-source
+	@echo "to read it: python3 -m http.server -b 127.0.0.1 -d bin/site"
 
 dist: ## archives, deb, rpm, images and the Helm chart, in dist/ (PLATFORMS=linux/amd64,darwin/arm64)
 	$(GO) -C cmd/sluice/packaging/release run . -platforms "$(PLATFORMS)"
