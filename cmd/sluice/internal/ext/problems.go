@@ -40,7 +40,7 @@ const NoBackup = "no_backup"
 var Unconfirmed = host.Problem{
 	Kind: "settings_unconfirmed", Severity: host.Error,
 	Text: "retention and compaction are suspended, disks fill up, and queues with a share.filter deliver nothing: " +
-		"a recovery may have undone changes to settings",
+		"a recovery or import may have lost settings",
 	Remedy: `check the settings of topics, groups and brokers, repeat lost changes, then run "sluice cluster confirm-settings"`,
 }
 

@@ -48,6 +48,11 @@ func (p *Plan) translate(img *meta.Image, report *Report) (*quorum.Draft, error)
 	if err := cmp.Or(t.addACLs(), t.addCredentials()); err != nil {
 		return nil, err
 	}
+	if img.Version() == 0 { // Kafka's defaults for retention are in a file that the import cannot see
+		if err := t.draft.Add(t.draft.Image.UnconfirmedRecords()...); err != nil {
+			return nil, err
+		}
+	}
 	t.addAdvice()
 	return t.draft, t.execute(meta.AllocateProducerIDs{Node: p.Identity.NodeID}, meta.Env{MinProducerID: p.kafka.nextProducer})
 }
@@ -204,6 +209,9 @@ func (t *translation) addAdvice() {
 	if t.ACLs+t.Credentials > 0 {
 		t.warnf("ACLs and SCRAM credentials protect nothing until the broker has authorizer.class.name and a SASL listener")
 	}
-	t.warnf("server.properties is not part of the directory; start Sluice with Kafka's log.retention.* and log.cleanup.policy, " +
-		"or topics that rely on them lose records older than 7 days")
+	otherwise := "or topics that rely on them lose records older than 7 days"
+	if t.draft.Image.SettingsUnconfirmed() {
+		otherwise = `then run "sluice cluster confirm-settings"; retention and compaction wait until then`
+	}
+	t.warnf("server.properties is not part of the directory; start Sluice with Kafka's log.retention.* and log.cleanup.policy, %s", otherwise)
 }
