@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -177,6 +178,10 @@ func TestRecoveryAfterQuorumLoss(t *testing.T) {
 	s.recoverFails("t-0 1 0-99 any from 100", s.Path(1), "--lost", "2,3", "--yes") // it recovers t-0 and skips single-0
 	s.Start(1)
 	s.Produce("t", 100, 110)
+	if _, metrics, err := site.Request(http.MethodGet, s.Brokers[0].HTTP()+"/metrics", ""); err != nil ||
+		!regexp.MustCompile(`uncleanleaderelections_total [1-9]`).MatchString(metrics) {
+		t.Errorf("the recovery is not counted as an unclean election: %v", err)
+	}
 	report := s.reports("under-replicated", "start or decommission broker 2,3", "all replicas of single/0 are lost")
 	if strings.Contains(report, "writes fail") || strings.Contains(report, "with their data directories") {
 		t.Errorf("health ignores the recovery:\n%s", report)

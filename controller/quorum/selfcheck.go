@@ -26,8 +26,9 @@ type selfCheck struct {
 	r *replicated
 	// atStart never changes. It is zero if the directory has no history.
 	atStart   runHistory
-	confirmed sync.Map    // the ids of the peers that know of no later start
-	replayed  atomic.Bool // the image includes the local log
+	confirmed sync.Map     // the ids of the peers that know of no later start
+	replayed  atomic.Bool  // the image includes the local log
+	recovered atomic.Int64 // the partitions of an unclean recovery that this start has completed
 
 	// The remaining fields belong to the controller's loop.
 	file   incarnation
@@ -176,10 +177,20 @@ func (s *selfCheck) finishRegistration(done func(error)) {
 		if err == nil {
 			c.logger.Warn("completed an unclean recovery; acknowledged records may be lost; see docs/recovery.md",
 				"partitions", len(s.file.Recovery.Survivors))
+			s.recovered.Add(int64(len(s.file.Recovery.Survivors)))
 			s.file = next
 		}
 		done(err)
 	})
+}
+
+// UncleanElections returns the number of partitions that this member of a cluster has continued from its own replica
+// after "sluice recover", since it started.
+func (c *Controller) UncleanElections() int64 {
+	if c.rep == nil {
+		return 0
+	}
+	return c.rep.self.recovered.Load()
 }
 
 // raiseTerms bases the terms of recovered partitions on the current metadata. The recovery saw only a backup, which

@@ -147,7 +147,7 @@ func (c *collector) collectBroker(s *sink) {
 	rounds, took := c.Store.Syncs()
 	s.summary("sluice_log_sync_seconds", uint64(rounds), took.Seconds())
 	s.flag("kafka_controller_kafkacontroller_activecontrollercount", lead.Leading && lead.Ready)
-	s.set("kafka_controller_controllerstats_uncleanleaderelections_total", 0)
+	s.set("kafka_controller_controllerstats_uncleanleaderelections_total", float64(c.Broker.Controller.UncleanElections()))
 	s.set("kafka_server_raftmetrics_current_leader", float64(lead.Leader))
 	s.set("kafka_server_raftmetrics_current_epoch", float64(c.Metadata.Term()))
 	s.set("kafka_server_raftmetrics_high_watermark", float64(c.Metadata.HighWatermark()))

@@ -99,7 +99,7 @@ var brokerFamilies = []Family{
 	{"kafka_controller_kafkacontroller_offlinepartitionscount", Gauge, "Partitions without a leader.", nil},
 	{"kafka_controller_kafkacontroller_preferredreplicaimbalancecount", Gauge, "Partitions not led by their preferred replica.", nil},
 	{"kafka_controller_controllerstats_leaderelectionrateandtimems", Summary, "Leader elections that this broker won, and the milliseconds without a known leader before each.", nil},
-	{"kafka_controller_controllerstats_uncleanleaderelections_total", Counter, "Always 0: elections are never unclean, and unclean recovery is not counted.", nil},
+	{"kafka_controller_controllerstats_uncleanleaderelections_total", Counter, "Partitions that this member of a cluster has continued from its own replica after sluice recover.", nil},
 	{"kafka_server_raftmetrics_current_leader", Gauge, "Broker that leads the metadata log.", nil},
 	{"kafka_server_raftmetrics_current_epoch", Gauge, "Leader epoch of the metadata log.", nil},
 	{"kafka_server_raftmetrics_high_watermark", Gauge, "High watermark of the metadata log.", nil},
