@@ -190,8 +190,8 @@ var netKeys = []Key{
 	},
 	{
 		Name: DrainKey, Type: Bool, Default: "false", Ours: true, Update: PerBroker,
-		Doc: "If true, the controller moves all replicas and leaders off this broker and assigns it no new ones. " +
-			"The broker may be down. 'sluice cluster drain' sets it.",
+		Doc: "If true, the controller moves all replicas and leaders off this broker. It gets a new replica only if " +
+			"the replication factor leaves no choice. The broker may be down. 'sluice cluster drain' sets it.",
 	},
 	{
 		Name: "sluice.cluster.id", Type: String, Null: true, Ours: true,

@@ -144,7 +144,8 @@ func (f *founding) judge() verdict {
 			me = addr
 		}
 		if at := slices.IndexFunc(founders, func(o Founder) bool { return o.Directory == c.Directory }); at >= 0 {
-			return verdict{err: fmt.Errorf("the seeds %s and %s are the same broker", founders[at].Peer, addr)}
+			return verdict{err: fmt.Errorf("the seeds %s and %s are the same broker, or have copies of one data directory; "+
+				"list each broker once, and give each its own empty log.dirs", founders[at].Peer, addr)}
 		}
 		founders = append(founders, Founder{Directory: c.Directory, Node: c.Node, Peer: addr, Level: c.Level, Controller: c.Controller})
 	}
