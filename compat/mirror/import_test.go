@@ -130,7 +130,7 @@ func (s *side) checkImport(want []string) {
 
 func testImport(t *testing.T, kafkaDir, address string, want []string, open *kgo.Client) {
 	dir, secured, s := t.TempDir(), cluster.FreeAddress(t), siteAt(t, address)
-	s.Must(guideSteps(t, "Import a Kafka data directory", dir, "KAFKA_DATA="+kafkaDir+"/data")[0].Run())
+	s.Must(guideSteps(t, "import.md", "Steps", dir, "KAFKA_DATA="+kafkaDir+"/data")[0].Run())
 	listeners := "listeners=PLAINTEXT://" + address + ",SASL_PLAINTEXT://" + secured
 	b := cluster.Start(t, cluster.Options{
 		Dir: dir, Address: address, ReadyWithin: site.Patience, Args: []string{filepath.Join(kafkaDir, "server.properties")},
@@ -140,6 +140,8 @@ func testImport(t *testing.T, kafkaDir, address string, want []string, open *kgo
 	b.Kill()
 	b.Restart()
 	s.checkImport(want)
+	s.Expect(1, "retention and compaction are suspended", "cluster health")
+	s.Sluice("cluster confirm-settings")
 	runImport(t, cluster.Binary(t), b.DataDir(), 4, "in use by a broker")
 
 	s.Expect(0, "^$", "consume pending -q -e --read-committed")

@@ -16,9 +16,9 @@ import (
 	"github.com/sluicelog/sluice/compat/cluster"
 )
 
-// guideSteps prepares the bash blocks of a section of the migration guide, which are the commands that need Kafka.
-func guideSteps(t *testing.T, section, dir string, env ...string) (steps []*exec.Cmd) {
-	text, err := os.ReadFile(filepath.Join(cluster.Root(), "docs/migration.md"))
+// guideSteps prepares the bash blocks of a section of the manual, which are the commands that need Kafka.
+func guideSteps(t *testing.T, page, section, dir string, env ...string) (steps []*exec.Cmd) {
+	text, err := os.ReadFile(filepath.Join(cluster.Root(), "docs", page))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func testMirrorMaker(t *testing.T, target string) {
 	source.write(source.kafka, "orders", 0, 8)
 	source.commit("billing", "orders", 8)
 
-	steps := guideSteps(t, "Leave Sluice", dir, "SLUICE="+source.Bootstrap, "TARGET="+target,
+	steps := guideSteps(t, "migration.md", "Leave Sluice", dir, "SLUICE="+source.Bootstrap, "TARGET="+target,
 		"KAFKA_TOOL_FLAGS=-Xmx512M -XX:TieredStopAtLevel=1 -XX:+UseSerialGC")
 	source.Must(steps[0].Run())
 	file := filepath.Join(dir, "mm2.properties")

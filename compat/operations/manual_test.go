@@ -20,16 +20,19 @@ func emptySite(t *testing.T, size int, overrides ...string) *rig {
 	return &rig{site.Start(t, size, overrides...)}
 }
 
-// excerpt returns the first group of a pattern in docs/operations.md.
+// excerpt returns the first group of a pattern in the pages on running a cluster.
 func (s *rig) excerpt(pattern string) string {
 	s.T.Helper()
-	manual, err := os.ReadFile(filepath.Join(cluster.Root(), "docs", "operations.md"))
-	s.Must(err)
-	match := regexp.MustCompile(pattern).FindSubmatch(manual)
-	if match == nil {
-		s.T.Fatalf("docs/operations.md does not contain %s", pattern)
+	pages := []string{"maintain.md", "deploy.md", "operations.md"}
+	for _, page := range pages {
+		manual, err := os.ReadFile(filepath.Join(cluster.Root(), "docs", page))
+		s.Must(err)
+		if match := regexp.MustCompile(pattern).FindSubmatch(manual); match != nil {
+			return string(match[1])
+		}
 	}
-	return string(match[1])
+	s.T.Fatalf("none of %v contains %s", pages, pattern)
+	return ""
 }
 
 // documented runs a command that the manual must contain.

@@ -39,7 +39,7 @@ func (s *rig) countsRecords(topic string, want int) {
 func TestManualMembership(t *testing.T) {
 	s := emptySite(t, 3)
 	s.documented("config set broker sluice.balancer.enable=false")
-	s.documented("topic create orders -p 6 -r 3")
+	s.Sluice("topic create orders -p 6 -r 3")
 	for p := range 6 {
 		s.Sluice(fmt.Sprint("produce orders -p ", p), site.Numbers(0, 10)...)
 	}
@@ -75,20 +75,17 @@ func TestManualMembership(t *testing.T) {
 
 // TestManualRollingRestart runs the manual's script. Its ssh runs locally, and its systemctl asks the test for the restart.
 func TestManualRollingRestart(t *testing.T) {
-	if _, err := exec.LookPath("curl"); err != nil {
-		cluster.SkipUnlessRequired(t, "needs curl")
-	}
 	s := newSite(t, 3)
 	s.placeTopic("pair", "1,2")
-	script := fmt.Sprintf(`a=%s b=%s c=%s
-ssh() { eval "${2//localhost:8080/${!1}}" >/dev/null; }
+	script := fmt.Sprintf(`sluice() { %q -b %s "$@" >&2; }
+ssh() { "${@:2}"; }
 systemctl() { echo "$host" >&3; read -r; }
 exec 3>&1
-`, s.Brokers[0].HTTP(), s.Brokers[1].HTTP(), s.Brokers[2].HTTP()) + s.excerpt("(?s)### Rolling restart\n\n```sh\n(.*?)```")
+`, cluster.Binary(t), s.Servers()) + s.excerpt("(?s)## Rolling restart\n\n```sh\n(.*?)```")
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "bash", "-c", script)
-	cmd.Env = append(os.Environ(), "no_proxy=*")
+	cmd.Stderr = t.Output()
 	done, err := cmd.StdinPipe()
 	s.Must(err)
 	hosts, err := cmd.StdoutPipe()

@@ -15,7 +15,7 @@ import (
 
 // These tests carry out the manual's procedures without pauses. Only the manual's own commands wait.
 
-// steps returns the commands of a task in a table of docs/operations.md, with the manual's node id replaced.
+// steps returns the commands of a task in a table of docs/maintain.md, with the manual's node id replaced.
 func (s *rig) steps(task string, id int) []string {
 	s.T.Helper()
 	return s.commandsIn(s.excerpt(`\| `+regexp.QuoteMeta(task)+` \| (.*) \|`), id)
@@ -79,7 +79,7 @@ func TestManualReplacesControllers(t *testing.T) {
 	s.Healthy()
 	for _, c := range controllers {
 		s.replaceDisk(c)
-		s.follow(s.steps("replace a lost disk", 0))
+		s.follow(s.steps("replace a controller's disk", 0))
 	}
 	successor := s.addController(5, controllers[0].Address())
 	s.Must(controllers[0].Stop())
