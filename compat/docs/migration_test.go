@@ -24,16 +24,16 @@ func mirrorBlocks(t *testing.T, least int, pages ...string) (blocks []block) {
 	return blocks
 }
 
-func startWithRegistry(t *testing.T) *cluster.Broker {
+func startWithRegistry(t *testing.T, address string) *cluster.Broker {
 	return cluster.Start(t, cluster.Options{Overrides: []string{
-		"group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "sluice.schema.registry.listeners=" + cluster.FreeAddress(t),
+		"group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "sluice.schema.registry.listeners=" + address,
 	}})
 }
 
 // TestMigrationGuide runs the commands of docs/migration.md. The source's _schemas has a record as Confluent's registry writes it.
 func TestMigrationGuide(t *testing.T) {
 	t.Parallel()
-	old, next, dir := startWithRegistry(t), startWithRegistry(t), t.TempDir()
+	old, next, dir := startWithRegistry(t, cluster.FreeAddress(t)), startWithRegistry(t, cluster.FreeAddress(t)), t.TempDir()
 	prelude := "sluice() { '" + cluster.Binary(t) + "' \"$@\"; }\nOLD=" + old.Address() + " NEW=" + next.Address() + "\n"
 	setup := block{script: `sluice topic create orders -p 1
 printf 'first\nsecond\nthird\n' | sluice produce orders
@@ -53,19 +53,27 @@ sluice -b "$NEW" schema register next-value next.avsc`}
 // TestStandbyGuide runs the commands of docs/standby.md and docs/mirrors.md.
 func TestStandbyGuide(t *testing.T) {
 	t.Parallel()
-	primary, standby, dir := startWithRegistry(t), startWithRegistry(t), t.TempDir()
-	prelude := "sluice() { '" + cluster.Binary(t) + "' \"$@\"; }\nPRIMARY=" + primary.Address() + " STANDBY=" + standby.Address() + "\n"
+	registry := cluster.FreeAddress(t)
+	primary, standby, dir := startWithRegistry(t, cluster.FreeAddress(t)), startWithRegistry(t, registry), t.TempDir()
+	prelude := "sluice() { '" + cluster.Binary(t) + "' \"$@\"; }\nPRIMARY=" + primary.Address() + " STANDBY=" + standby.Address() +
+		" STANDBY_REGISTRY=http://" + registry + "\n"
 	setup := block{script: `sluice topic create orders -p 1
 printf 'first\nsecond\nthird\nfourth\n' | sluice produce orders
-sluice consume orders -g billing -n 4`}
+sluice consume orders -g billing -n 4
+echo '"long"' > value.avsc
+sluice schema register before-value value.avsc
+until sluice topic list -i | grep _sluice_schemas; do sleep 0.1; done`}
 	for _, b := range append([]block{setup}, mirrorBlocks(t, 4, "standby.md", "mirrors.md")...) {
 		switch b.note {
 		case "run after: the primary stops":
+			block{script: prelude + `until sluice -b "$STANDBY" schema list | grep before-value; do sleep 0.1; done`}.run(t, dir, "")
 			primary.Kill()
 		case "run after: the primary starts":
+			block{script: prelude + `echo '"int"' > value.avsc; sluice -b "$STANDBY" schema register after-value value.avsc`}.run(t, dir, "")
 			primary.Restart()
 		}
 		b.script = prelude + b.script
 		b.run(t, dir, primary.Address())
 	}
+	block{script: prelude + "sluice schema list", expect: []string{"after-value", "before-value"}}.run(t, dir, primary.Address())
 }
