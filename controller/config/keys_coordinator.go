@@ -84,6 +84,12 @@ var coordinatorKeys = []Key{
 			"producers are rejected with POLICY_VIOLATION until idle ones expire (producer.id.expiration.ms).",
 	},
 	{
+		Name: "sluice.user.max.bytes", Type: Long, Default: "-1", Valid: between(-1, 1<<50), Update: Anywhere, Ours: true, FeatureLevel: 7,
+		Doc: "The memory that each kind of thing created by one user may take on a broker: groups, members and " +
+			"committed offsets. -1 is 1/16 of the memory limit, up to 512 MiB, and 0 is no limit. It does not apply " +
+			"without an authorizer, to users with AlterConfigs on the cluster, or below feature level 7.",
+	},
+	{
 		Name: "transaction.abort.timed.out.transaction.cleanup.interval.ms", Type: Int,
 		Default: "10000", Valid: atLeast(1), Inert: true,
 		Doc: "Each transactional id has its own timer: accepted, without effect.",

@@ -112,6 +112,7 @@ func (e *Effects[Out]) ReplyCurrent(to Ticket, out Out) {
 
 // Machine is the pure state of one shard: no clock, goroutine, disk or socket. Each call says what
 // the time is; the same calls give the same effects. It is never used by two goroutines at once.
+// If it has a method Unloaded(), the runtime calls that before it discards the machine.
 type Machine[In, Out any] interface {
 	// Step handles one input. Records that it writes are applied when it returns, by the code
 	// that Apply uses.

@@ -331,6 +331,9 @@ func (s *shard[In, Out]) drop(err error) {
 	s.mu.epoch++
 	s.mu.moved, s.mu.lost = false, nil
 	s.mu.Unlock()
+	if m, ok := s.machine.(interface{ Unloaded() }); ok {
+		m.Unloaded()
+	}
 	s.state, s.machine, s.log, s.load = unloaded, nil, nil, load{}
 	s.watching, s.weighed, s.size, s.effects = false, 0, 0, Effects[Out]{}
 	var none Out

@@ -21,6 +21,7 @@ type Machine struct {
 	protocols
 	offsets *offsets.Store
 	cleanup shard.Timer // the next check for expired offsets
+	sweep   shard.Timer // the next sweepCharges
 	// ended are the producers whose transactions have ended here lately. It is complete after the Moment since, which
 	// covers transactions that ended before the machine was created (made) and entries that have expired.
 	ended       map[kafkaproto.ProducerID]txnEnd
@@ -39,6 +40,7 @@ func newMachine(cfg Config, c cluster) *Machine {
 	m.offsets = offsets.New(&m.env)
 	m.addProtocols()
 	m.cleanup.Fire = func(*shard.Env) { m.cleanUp() }
+	m.sweep.Fire = m.sweepCharges
 	return m
 }
 
@@ -96,6 +98,7 @@ func (m *Machine) Apply(r *coord.Record) error {
 	if err := m.protocol(k.Owner()).Apply(k, r.Value); err != nil {
 		return fmt.Errorf("group %q: %w", k.Group, err)
 	}
+	m.env.Replayed(k.Group, r, len(r.Value))
 	return nil
 }
 
@@ -113,6 +116,7 @@ func (m *Machine) Loaded(now coord.Now) {
 		p.Loaded()
 	}
 	m.findConflicts()
+	m.sweepCharges(&m.env)
 }
 
 // javaLen is the length of a string as Java counts it: UTF-16 units.

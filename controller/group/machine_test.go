@@ -214,7 +214,7 @@ func TestCrashAtEveryRecord(t *testing.T) {
 	}
 	assign := func(group, leader string, gen int32) {
 		r.do(syncStep(&classic.SyncRequest{Group: group, Member: leader, Generation: gen,
-			Assignments: map[string][]byte{leader: []byte("all"), "id2": []byte("some")}}))
+			Assignments: map[string][]byte{leader: []byte("all"), "id2": []byte("some")}}, nil))
 		note()
 	}
 	commit("simple", "", -1, nil, "t", "u") // offsets, no group record

@@ -163,7 +163,7 @@ func (c *testMember) request(r *shardRig) stepInput {
 		h := &consumer.Heartbeat{ConsumerGroupHeartbeatRequest: req, MayDescribe: c.mayDescribe}
 		return replying(func(m *Machine) (*kmsg.ConsumerGroupHeartbeatResponse, error) { return m.consumer.Heartbeat(h) })
 	case c.sync != nil:
-		return syncStep(c.sync)
+		return syncStep(c.sync, nil)
 	case c.synced:
 		return heartbeatStep(&classic.HeartbeatRequest{Group: "g", Member: c.id, Instance: c.instance, Generation: c.epoch})
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/sluicelog/sluice/controller/group/internal/offsets"
 	"github.com/sluicelog/sluice/controller/group/internal/shard"
 	"github.com/sluicelog/sluice/controller/group/internal/wire"
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -22,6 +23,7 @@ type commitInput struct {
 	asked            uint64 // of a transaction: when its coordinator was asked whether it is open (Service.Moment)
 	partitions       []shard.CommitPartition
 	mirrored         bool
+	user             *usage.User
 }
 
 func (*commitInput) isInput() {}
@@ -40,6 +42,10 @@ func (m *Machine) commit(to coord.Ticket, in *commitInput) {
 		m.env.Out.Reply(to, err)
 		return
 	}
+	if m.chargeGroup(in.user, in.group, 0) != nil {
+		m.env.Out.Reply(to, kerr.PolicyViolation)
+		return
+	}
 	expires := int64(-1)
 	if in.retention >= 0 {
 		expires = m.env.Now.Wall + in.retention
@@ -52,6 +58,9 @@ func (m *Machine) commit(to coord.Ticket, in *commitInput) {
 			continue
 		}
 		key := offsets.Key{Group: in.group, Topic: p.Topic, Partition: p.Partition}
+		if codes[i] = kafkaproto.Code(m.offsets.Charge(in.user, key, p.Metadata)); codes[i] != 0 {
+			continue
+		}
 		m.offsets.Write(key, &offsets.Value{
 			Offset: p.Offset, Epoch: p.LeaderEpoch, Metadata: p.Metadata, Proof: m.proofOf(key, p, in.generation >= 0),
 			Committed: m.env.Now.Wall, Expires: expires, TopicID: p.TopicID, Mirrored: in.mirrored,

@@ -7,6 +7,7 @@ import (
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/group/internal/classic"
 	"github.com/sluicelog/sluice/controller/group/internal/shard"
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -33,8 +34,12 @@ func joinStep(in *classic.JoinRequest) stepInput {
 	}
 }
 
-func syncStep(in *classic.SyncRequest) stepInput {
+func syncStep(in *classic.SyncRequest, u *usage.User) stepInput {
 	return func(m *Machine, to coord.Ticket) {
+		if u != nil && m.hasMember(usage.Thing{ID: in.Group, Name: in.Member}) && m.chargeGroup(u, in.Group, u.RequestBytes) != nil {
+			m.env.Out.Reply(to, &kmsg.SyncGroupResponse{ErrorCode: kerr.PolicyViolation.Code})
+			return
+		}
 		if m.consumer.HasMembers(in.Group) {
 			m.env.Out.Reply(to, m.consumer.ClassicSync(in))
 			return

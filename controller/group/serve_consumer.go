@@ -4,7 +4,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/group/internal/consumer"
-	"github.com/sluicelog/sluice/controller/group/internal/shard"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -25,7 +24,7 @@ func (s *Service) ConsumerHeartbeat(
 		}
 		reply(resp)
 	}
-	h := &consumer.Heartbeat{ConsumerGroupHeartbeatRequest: req, Client: shard.Client(c), MayDescribe: mayDescribe}
+	h := &consumer.Heartbeat{ConsumerGroupHeartbeatRequest: req, Client: c.member(), MayDescribe: mayDescribe}
 	err := s.enabled(meta.GroupVersion)
 	if err == nil && req.Version == 0 && req.MemberEpoch == 0 && req.MemberID == "" { // from v1, clients choose the ID
 		req.MemberID, err = s.newMemberID(c.ID)
@@ -39,6 +38,9 @@ func (s *Service) ConsumerHeartbeat(
 	}
 	update(s, req.Group, func(m *Machine) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
 		isShare = m.share.Group(req.Group) != nil
+		if err := m.chargeMember(c.User, req.Group, req.MemberID, req.MemberEpoch, false); err != nil {
+			return nil, err
+		}
 		return m.consumer.Heartbeat(h)
 	}, done)
 }

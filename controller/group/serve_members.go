@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -10,8 +11,8 @@ import (
 
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/group/internal/classic"
-	"github.com/sluicelog/sluice/controller/group/internal/shard"
 	"github.com/sluicelog/sluice/controller/group/internal/wire"
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -53,7 +54,7 @@ func (s *Service) Join(c Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.Jo
 		return
 	}
 	in := &classic.JoinRequest{
-		Client: shard.Client(c), Version: req.Version, Group: req.Group, Member: req.MemberID,
+		Client: c.member(), Version: req.Version, Group: req.Group, Member: req.MemberID,
 		Instance: wire.Deref(req.InstanceID), ProtType: req.ProtocolType,
 		Session: req.SessionTimeoutMillis, Timeout: req.RebalanceTimeoutMillis,
 		Offers: classic.CloneOffers(req.Protocols),
@@ -77,6 +78,10 @@ func (s *Service) Join(c Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.Jo
 	isShare := false
 	s.tell(req.Group, stepInput(func(m *Machine, to coord.Ticket) {
 		isShare = m.share.Group(in.Group) != nil
+		if err := m.chargeMember(c.User, in.Group, cmp.Or(in.Member, in.NewID), 0, false); err != nil {
+			m.env.Out.Reply(to, &kmsg.JoinGroupResponse{ErrorCode: kafkaproto.Code(err), Generation: -1, MemberID: in.Member})
+			return
+		}
 		joinStep(in)(m, to)
 	}), func(out any, err error) {
 		if isShare {
@@ -130,6 +135,11 @@ const syncNamesProtocol = 5
 
 // Sync answers SyncGroup.
 func (s *Service) Sync(req *kmsg.SyncGroupRequest, reply func(*kmsg.SyncGroupResponse)) {
+	s.SyncBy(nil, req, reply)
+}
+
+// SyncBy is Sync within the limits of a user.
+func (s *Service) SyncBy(u *usage.User, req *kmsg.SyncGroupRequest, reply func(*kmsg.SyncGroupResponse)) {
 	fail := func(code int16) {
 		resp := kmsg.NewPtrSyncGroupResponse()
 		resp.ErrorCode = code
@@ -153,7 +163,7 @@ func (s *Service) Sync(req *kmsg.SyncGroupRequest, reply func(*kmsg.SyncGroupRes
 		a := &req.GroupAssignment[i]
 		in.Assignments[a.MemberID] = slices.Clone(a.MemberAssignment)
 	}
-	s.ask(req.Group, syncStep(in), func(out any, err error) {
+	s.ask(req.Group, syncStep(in, u), func(out any, err error) {
 		if err != nil {
 			fail(kafkaproto.Code(err))
 			return

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/group/internal/shard"
 	"github.com/sluicelog/sluice/controller/group/internal/wire"
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -19,11 +20,14 @@ const (
 
 // OffsetCommit answers OffsetCommit. Partitions that do not exist fail alone; the others succeed or
 // fail together with the group's checks.
-func (s *Service) OffsetCommit(
-	req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse),
-) {
+func (s *Service) OffsetCommit(req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse)) {
+	s.OffsetCommitBy(nil, req, reply)
+}
+
+// OffsetCommitBy is OffsetCommit within the limits of a user.
+func (s *Service) OffsetCommitBy(u *usage.User, req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse)) {
 	in := &commitInput{
-		version: req.Version, group: req.Group, member: req.MemberID,
+		user: u, version: req.Version, group: req.Group, member: req.MemberID,
 		instance: wire.Deref(req.InstanceID), generation: req.Generation, retention: -1,
 	}
 	if req.Version <= 4 {

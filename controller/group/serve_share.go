@@ -5,7 +5,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/controller/group/internal/shard"
 	"github.com/sluicelog/sluice/controller/group/internal/share"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -27,7 +26,10 @@ func (s *Service) ShareHeartbeat(c Client, req *kmsg.ShareGroupHeartbeatRequest,
 		return
 	}
 	update(s, req.GroupID, func(m *Machine) (*kmsg.ShareGroupHeartbeatResponse, error) {
-		return m.share.Heartbeat(shard.Client(c), req)
+		if err := m.chargeMember(c.User, req.GroupID, req.MemberID, req.MemberEpoch, false); err != nil {
+			return nil, err
+		}
+		return m.share.Heartbeat(c.member(), req)
 	}, done)
 }
 

@@ -5,7 +5,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/config"
-	"github.com/sluicelog/sluice/controller/group/internal/shard"
 	"github.com/sluicelog/sluice/controller/group/internal/streams"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -35,7 +34,12 @@ func (s *Service) StreamsHeartbeat(
 		done(streams.Result{}, err)
 		return
 	}
-	update(s, req.Group, func(m *Machine) (streams.Result, error) { return m.streams.Heartbeat(req, shard.Client(client)) }, done)
+	update(s, req.Group, func(m *Machine) (streams.Result, error) {
+		if err := m.chargeMember(client.User, req.Group, req.MemberID, req.MemberEpoch, req.Topology != nil); err != nil {
+			return streams.Result{}, err
+		}
+		return m.streams.Heartbeat(req, client.member())
+	}, done)
 }
 
 // DescribeStreams handles StreamsGroupDescribe.

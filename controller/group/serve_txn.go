@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/group/internal/wire"
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -19,6 +20,11 @@ func (s *Service) Moment() uint64 { return s.moments.Add(1) }
 // partition of OffsetsTopic is part of the transaction was seen to before; asked is the Moment at which the
 // coordinator was asked. What has ended since is no longer open, and the client has to ask again.
 func (s *Service) TxnOffsetCommit(req *kmsg.TxnOffsetCommitRequest, asked uint64, reply func(*kmsg.TxnOffsetCommitResponse)) {
+	s.TxnOffsetCommitBy(nil, req, asked, reply)
+}
+
+// TxnOffsetCommitBy is TxnOffsetCommit within the limits of a user.
+func (s *Service) TxnOffsetCommitBy(u *usage.User, req *kmsg.TxnOffsetCommitRequest, asked uint64, reply func(*kmsg.TxnOffsetCommitResponse)) {
 	// The two requests differ in what names the transaction.
 	plain := kmsg.NewPtrOffsetCommitRequest()
 	plain.Topics = make([]kmsg.OffsetCommitRequestTopic, len(req.Topics))
@@ -37,7 +43,7 @@ func (s *Service) TxnOffsetCommit(req *kmsg.TxnOffsetCommitRequest, asked uint64
 		version: req.Version, group: req.Group, member: req.MemberID, instance: wire.Deref(req.InstanceID),
 		generation: req.Generation, retention: -1, producer: &coord.Producer{
 			ID: kafkaproto.ProducerID(req.ProducerID), Epoch: kafkaproto.ProducerEpoch(req.ProducerEpoch),
-		}, asked: asked,
+		}, asked: asked, user: u,
 	}
 	s.commitOffsets(plain, in, func(resp *kmsg.OffsetCommitResponse) {
 		out := kmsg.NewPtrTxnOffsetCommitResponse()

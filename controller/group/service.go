@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
@@ -57,8 +58,9 @@ type Topics interface {
 
 // Client is who sends a request.
 type Client struct {
-	ID   string // client id
-	Host string // address as Kafka prints it: /127.0.0.1
+	ID   string      // client id
+	Host string      // address as Kafka prints it: /127.0.0.1
+	User *usage.User // who is charged; nil for no limit
 }
 
 // Options is what a Service is made of.
@@ -101,6 +103,7 @@ type Service struct {
 	home    *coord.Home
 	closed  atomic.Bool
 	moments atomic.Uint64 // see Moment
+	ledger  usage.Ledger
 
 	nextSizeWarning  atomic.Int64 // Unix milliseconds; see warnTooLarge
 	nextShareWarning atomic.Int64 // likewise; see warnShareGroup
@@ -121,7 +124,7 @@ func New(o Options) *Service {
 		Clock: o.Clock, Logger: s.log, Name: "group", Workers: o.Workers, Open: o.Open,
 		NewMachine: func(int32) coord.Machine[input, any] {
 			m := newMachine(o.Config, s.cluster)
-			m.made = s.Moment()
+			m.made, m.env.Charges.Ledger = s.Moment(), &s.ledger
 			return m
 		},
 		CommitTimeout: time.Duration(o.Config.CommitTimeoutMs) * time.Millisecond,

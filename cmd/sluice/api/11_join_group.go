@@ -25,5 +25,5 @@ func (r *Request) groupClient() group.Client {
 	if host, _, err := net.SplitHostPort(addr); err == nil {
 		addr = host
 	}
-	return group.Client{ID: r.ClientID, Host: "/" + addr}
+	return group.Client{ID: r.ClientID, Host: "/" + addr, User: r.limitedUser()}
 }

@@ -55,7 +55,7 @@ func (b *Broker) txnOffsetCommit(r *Request) {
 				refuse(txnOffsetCode(err, r.Version))
 				return
 			}
-			b.Groups.TxnOffsetCommit(req, asked, func(resp *kmsg.TxnOffsetCommitResponse) { r.Respond(resp) })
+			b.Groups.TxnOffsetCommitBy(r.limitedUser(), req, asked, func(resp *kmsg.TxnOffsetCommitResponse) { r.Respond(resp) })
 		})
 	})
 }

@@ -8,6 +8,9 @@ import (
 	"github.com/sluicelog/sluice/controller/group/internal/wire"
 )
 
+// HasMember implements shard.Group.
+func (g *group) HasMember(id string) bool { return g.byID[id] != nil || g.joiners[id] != nil }
+
 // Summary implements shard.Group.
 func (g *group) Summary() shard.Summary {
 	return shard.Summary{

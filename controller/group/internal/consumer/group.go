@@ -195,6 +195,9 @@ func (g *group) settled() bool {
 	return true
 }
 
+// HasMember implements shard.Group.
+func (g *group) HasMember(id string) bool { return g.members[id] != nil }
+
 // Summary implements shard.Group.
 func (g *group) Summary() shard.Summary {
 	return shard.Summary{

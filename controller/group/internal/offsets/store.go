@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/group/internal/shard"
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
@@ -37,6 +38,7 @@ func (s *Store) Apply(r *coord.Record) error {
 	if err != nil {
 		return err
 	}
+	defer s.env.Replayed(k.Group, r, 0)
 	if r.Value == nil {
 		s.applyOffset(k, nil, nil)
 		return nil
@@ -55,7 +57,17 @@ func (s *Store) Apply(r *coord.Record) error {
 		}
 	}
 	s.applyOffset(k, &v, r.Producer)
+	s.env.Charges.Restore(usage.Offset, k.thing(), len(v.Metadata), r.Headers)
 	return nil
+}
+
+func (k Key) thing() usage.Thing {
+	return usage.Thing{ID: k.Group, Name: k.Topic, Partition: k.Partition}
+}
+
+// Charge admits a commit of an offset with its metadata. The caller must write it.
+func (s *Store) Charge(u *usage.User, k Key, metadata string) error {
+	return s.env.Charges.Charge(u, usage.Offset, k.thing(), len(metadata), u != nil && (s.Committed(k) != nil || s.IsPending(k)))
 }
 
 func (s *Store) forget(g *group) {
@@ -109,6 +121,7 @@ func (s *Store) applyOffset(k Key, v *Value, p *coord.Producer) {
 			return
 		}
 		g.drop(k.Topic, k.Partition)
+		s.env.Charges.Free(usage.Offset, k.thing())
 		for id, pending := range g.txns {
 			delete(pending, k)
 			if len(pending) == 0 {
@@ -160,6 +173,8 @@ func (s *Store) ApplyMarker(mk coord.Marker) {
 			old := g.offsets[k.Topic][k.Partition]
 			if mk.Commit && (old == nil || old.seq < o.seq) {
 				g.put(k.Topic, k.Partition, o)
+			} else if old == nil && !g.hasPending(k) {
+				s.env.Charges.Free(usage.Offset, k.thing())
 			}
 		}
 		s.forget(g)
@@ -229,6 +244,7 @@ func (s *Store) Write(k Key, v *Value, p *coord.Producer) {
 		if v.Proof > 0 {
 			r.Headers = append(r.Headers, batch.RecordHeader{Key: leaderEpochHeader, Value: binary.BigEndian.AppendUint32(nil, uint32(v.Proof))})
 		}
+		r.Headers = append(r.Headers, s.env.Charges.Headers(usage.Offset, k.thing())...)
 	}
 	s.applyOffset(k, v, p)
 	s.env.Out.Write(r)

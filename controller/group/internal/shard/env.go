@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -35,6 +36,8 @@ type Env struct {
 	Now    coord.Now
 	Out    *coord.Effects[any]
 	Timers coord.Timers[*Env]
+	// Charges limits the groups, members and offsets of each user.
+	Charges usage.Book
 	// Topics returns the current topics.
 	Topics func() Topics
 	// Find returns the group with an ID whatever its type, or nil. An ID that has only offsets is an empty classic group.
@@ -45,7 +48,19 @@ type Env struct {
 
 // Write appends a record that the caller applies itself. A nil value is a tombstone.
 func (e *Env) Write(key Key, value []byte) {
-	e.Out.Write(coord.Record{Key: key.Encode(), Value: value})
+	r := coord.Record{Key: key.Encode(), Value: value}
+	if value != nil && key.Name == "" {
+		r.Headers = e.Charges.Headers(usage.Group, usage.Thing{ID: key.Group})
+	}
+	e.Out.Write(r)
+}
+
+// Replayed updates the charge for a group after replay has applied one of its records.
+func (e *Env) Replayed(group string, r *coord.Record, payload int) {
+	if r.Value == nil && e.Find(group) == nil {
+		e.Charges.Free(usage.Group, usage.Thing{ID: group})
+	}
+	e.Charges.Restore(usage.Group, usage.Thing{ID: group}, payload, r.Headers)
 }
 
 // After arms t to fire in ms milliseconds.

@@ -36,6 +36,8 @@ type Protocol interface {
 type Group interface {
 	// Summary describes the group.
 	Summary() Summary
+	// HasMember reports whether the group holds state for a member ID.
+	HasMember(id string) bool
 	// Delete writes and applies tombstones for all records of the group and cancels its timers. Offsets remain.
 	Delete()
 	// CheckCommit returns nil if the sender may commit the offsets.

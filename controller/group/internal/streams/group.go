@@ -165,6 +165,9 @@ func (g *group) state() string {
 	return "Stable"
 }
 
+// HasMember implements shard.Group.
+func (g *group) HasMember(id string) bool { return g.members[id] != nil }
+
 // Summary implements shard.Group.
 func (g *group) Summary() shard.Summary {
 	return shard.Summary{

@@ -1,0 +1,23 @@
+package api
+
+import (
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/usage"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
+)
+
+// limitedUser returns the user who is charged for what the request creates, or nil if there is no limit. A user who may
+// change the limit is exempt, and so is everybody without an authorizer. Records name their users from level 7.
+func (r *Request) limitedUser() *usage.User {
+	b, limit := r.broker, r.broker.Config.Layers().BrokerNumber("sluice.user.max.bytes")
+	if b.Authorizer == nil || limit == 0 || b.Controller.Image().FeatureLevel() < feature.Level7 ||
+		b.Authorizer.Permits(r.actor(), acl.AlterConfigs, acl.Cluster()) {
+		return nil
+	}
+	if limit < 0 {
+		limit = int64(memory.MaxDecoded() / 2)
+	}
+	warn := func(err error) { r.Conn.Warn("limit "+r.row.Name, "request rejected by a limit", "error", err) }
+	return &usage.User{Name: r.actor().Principal.String(), Limit: limit, RequestBytes: r.size, Warn: warn}
+}

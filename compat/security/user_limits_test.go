@@ -1,0 +1,148 @@
+package security
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/controller/acl"
+)
+
+// limitedKind is a kind of thing that users create. Each has its own user, whose things start with the user's name.
+type limitedKind struct {
+	user   string
+	create func(name string) kmsg.Request
+	free   func(name string) kmsg.Request // sent by the operator
+	stored bool                           // the things outlive a restart
+	broker int32
+}
+
+func (c aclCluster) limitedKinds() []limitedKind {
+	groups, source := c.coordinator(), list("source")
+	deleteGroup := func(name string) kmsg.Request { return &kmsg.DeleteGroupsRequest{Groups: list(name)} }
+	consumer := func(name string, epoch int) kmsg.Request {
+		return c.ids.request(kmsg.ConsumerGroupHeartbeat, 1, values{"Group": name, "MemberID": shareMember, "MemberEpoch": epoch,
+			"RebalanceTimeoutMillis": 900_000, "topics": source, "Topics": []kmsg.ConsumerGroupHeartbeatRequestTopic{}})
+	}
+	share := func(name string, epoch int) kmsg.Request {
+		return c.ids.request(kmsg.ShareGroupHeartbeat, 1, values{"GroupID": name, "MemberID": shareMember, "MemberEpoch": epoch, "topics": source})
+	}
+	return []limitedKind{
+		{user: "offsets", broker: groups, stored: true, free: deleteGroup, create: func(name string) kmsg.Request {
+			return c.ids.request(kmsg.OffsetCommit, 7, values{"Group": name, "Generation": -1, "topics": source})
+		}},
+		{user: "metadata", broker: groups, stored: true, free: deleteGroup, create: func(name string) kmsg.Request {
+			return c.ids.request(kmsg.OffsetCommit, 7, values{"Group": name, "Generation": -1, "topics": source, "Metadata": strings.Repeat("m", 4000)})
+		}},
+		{user: "classic", broker: groups, create: func(name string) kmsg.Request {
+			return c.ids.request(kmsg.JoinGroup, 3, values{
+				"Group": name, "SessionTimeoutMillis": 600_000, "RebalanceTimeoutMillis": 600_000, "ProtocolType": "test", "Name": "p",
+			})
+		}, free: func(name string) kmsg.Request {
+			described := c.as("admin", groups).succeed(&kmsg.DescribeGroupsRequest{Groups: list(name)}).(*kmsg.DescribeGroupsResponse)
+			return &kmsg.LeaveGroupRequest{Group: name, MemberID: described.Groups[0].Members[0].MemberID}
+		}},
+		{user: "consumer", broker: groups, create: func(name string) kmsg.Request { return consumer(name, 0) },
+			free: func(name string) kmsg.Request { return consumer(name, -1) }},
+		{user: "share", broker: groups, create: func(name string) kmsg.Request { return share(name, 0) }, free: func(name string) kmsg.Request {
+			c.as("admin", groups).succeed(share(name, -1))
+			return deleteGroup(name)
+		}},
+		{user: "streams", broker: groups, create: func(name string) kmsg.Request {
+			return c.ids.request(kmsg.StreamsGroupHeartbeat, 0, streamsJoin(name, topology("source")))
+		}, free: func(name string) kmsg.Request {
+			return &kmsg.StreamsGroupHeartbeatRequest{Group: name, MemberID: shareMember, MemberEpoch: -1}
+		}},
+	}
+}
+
+func (k limitedKind) rejected(summary string) bool {
+	return strings.Contains(summary, fmt.Sprint("ErrorCode=", kerr.PolicyViolation.Code))
+}
+
+// fill creates things until the limit rejects one.
+func (k limitedKind) fill(c aclCluster) {
+	conn, full := c.as(k.user, k.broker), false
+	for n := 0; !full; n++ {
+		conn.until(k.create(fmt.Sprint(k.user, n)), func(summary string) bool {
+			full = k.rejected(summary)
+			return full || !strings.Contains(summary, "ErrorCode")
+		})
+		if full && n == 0 || n > 100 {
+			c.t.Fatalf("%s: created %d, full: %t", k.user, n, full)
+		}
+	}
+}
+
+func startLimitedCluster(t *testing.T) aclCluster {
+	users := list("other offsets metadata classic consumer share streams")
+	var jaas string
+	for _, setting := range aclSettings(users...) {
+		if strings.Contains(setting, "jaas") {
+			jaas = setting
+		}
+	}
+	c := startACLCluster(t, jaas, "sluice.user.max.bytes=30000")
+	var bindings []acl.Binding
+	for _, user := range users {
+		for _, r := range []acl.Resource{acl.Topic("*"), acl.Group("*"), acl.TransactionalID("*")} {
+			bindings = append(bindings, allowACL(user, acl.All, r))
+		}
+	}
+	c.as("admin", 1).createACLs(bindings...)
+	c.awaitACLs("streams")
+	c.topic("source")
+	return c
+}
+
+// TestUserLimits fills each kind of thing as one user. Another user and the operator still create theirs, and the
+// operator frees the first user's.
+func TestUserLimits(t *testing.T) {
+	t.Parallel()
+	c := startLimitedCluster(t)
+	kinds := c.limitedKinds()
+	for _, k := range kinds {
+		k.fill(c)
+		c.as("other", k.broker).succeed(k.create("other-" + k.user))
+		c.as("admin", k.broker).succeed(k.create("admin-" + k.user))
+		if !strings.Contains(c.brokers[k.broker-1].Output(), "sluice.user.max.bytes (30000") {
+			t.Errorf("%s: the log does not name the setting", k.user)
+		}
+		if !k.stored {
+			c.as("admin", k.broker).succeed(k.free(k.user + "0"))
+		}
+	}
+	c.as("offsets", kinds[0].broker).succeed(kinds[0].create("offsets0")) // work continues at the limit
+	for _, k := range kinds {
+		if !k.stored {
+			c.as(k.user, k.broker).succeed(k.create(k.user + "a"))
+		}
+	}
+
+	for _, b := range c.brokers {
+		b.Kill()
+	}
+	for _, b := range c.brokers {
+		failOn(t, b.Launch())
+	}
+	for _, b := range c.brokers {
+		failOn(t, b.AwaitReady())
+	}
+	for _, k := range c.limitedKinds() {
+		if !k.stored {
+			continue
+		}
+		conn, next := c.as(k.user, k.broker), k.create(k.user+"-next")
+		conn.until(next, func(summary string) bool {
+			if !strings.Contains(summary, "ErrorCode") {
+				t.Fatalf("%s: a restart has reset the limit", k.user)
+			}
+			return k.rejected(summary)
+		})
+		c.as("admin", k.broker).succeed(k.free(k.user + "0"))
+		conn.succeed(next)
+	}
+}

@@ -1,0 +1,51 @@
+package group
+
+import (
+	"github.com/sluicelog/sluice/controller/group/internal/shard"
+	"github.com/sluicelog/sluice/controller/usage"
+)
+
+// sweepMs is how long a group or member that is gone may still be charged.
+const sweepMs = 2000
+
+func (c Client) member() shard.Client { return shard.Client{ID: c.ID, Host: c.Host} }
+
+// chargeGroup admits a request that may create a group. The group keeps payload bytes of it.
+func (m *Machine) chargeGroup(u *usage.User, id string, payload int) error {
+	if u != nil && !m.sweep.Armed() {
+		m.env.After(&m.sweep, sweepMs)
+	}
+	return m.env.Charges.Charge(u, usage.Group, usage.Thing{ID: id}, payload, u != nil && m.find(id) != nil)
+}
+
+// chargeMember admits a join or heartbeat. A negative epoch leaves the group, which is always allowed.
+func (m *Machine) chargeMember(u *usage.User, group, member string, epoch int32, groupKeeps bool) error {
+	if u == nil || epoch < 0 {
+		return nil
+	}
+	payload := 0
+	if groupKeeps {
+		payload = u.RequestBytes
+	}
+	if err := m.chargeGroup(u, group, payload); err != nil {
+		return err
+	}
+	t := usage.Thing{ID: group, Name: member}
+	return m.env.Charges.Charge(u, usage.Member, t, u.RequestBytes, m.hasMember(t))
+}
+
+func (m *Machine) hasMember(t usage.Thing) bool {
+	g := m.find(t.ID)
+	return g != nil && g.HasMember(t.Name)
+}
+
+// sweepCharges frees the groups and members that are gone, or that a failed request never created.
+func (m *Machine) sweepCharges(*shard.Env) {
+	m.env.Charges.Sweep(usage.Member, func(t usage.Thing, _ string) bool { return !m.hasMember(t) })
+	if m.env.Charges.Sweep(usage.Group, func(t usage.Thing, _ string) bool { return m.find(t.ID) == nil }) > 0 {
+		m.env.After(&m.sweep, sweepMs)
+	}
+}
+
+// Unloaded frees the charges of the shard. The runtime calls it.
+func (m *Machine) Unloaded() { m.env.Charges.Close() }

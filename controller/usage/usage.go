@@ -1,0 +1,162 @@
+package usage
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
+)
+
+const header = "sluice.user"
+
+// Kind is a class of things with one allowance per user.
+type Kind struct {
+	name string
+	base int64 // approximate bytes of one thing, without its names and payload
+}
+
+// The kinds.
+var (
+	Group  = &Kind{name: "groups", base: 1024}
+	Member = &Kind{name: "group members", base: 2048}
+	Offset = &Kind{name: "committed offsets", base: 256}
+)
+
+// Thing identifies something within its Kind.
+type Thing struct {
+	ID, Name  string
+	Partition int32
+}
+
+// User is the sender of one request. A nil User has no limit and is not charged.
+type User struct {
+	Name         string      // the principal
+	Limit        int64       // bytes of each Kind
+	RequestBytes int         // the size of the request, which bounds what a thing keeps of it
+	Warn         func(error) // logs a rejection, because many responses carry no message
+}
+
+type account struct {
+	user string
+	kind *Kind
+}
+
+// Ledger sums the charges of several Books. The zero value is empty.
+type Ledger struct {
+	mu   sync.Mutex
+	used map[account]int64
+}
+
+type charge struct {
+	account
+	bytes int64
+}
+
+// replace exchanges one charge for another, unless that takes the new one's account past a positive limit.
+func (l *Ledger) replace(old, c charge, limit int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.used == nil {
+		l.used = make(map[account]int64)
+	}
+	if l.used[old.account] -= old.bytes; limit > 0 && l.used[c.account]+c.bytes > limit {
+		l.used[old.account] += old.bytes
+		return false
+	}
+	if l.used[c.account] += c.bytes; l.used[old.account] == 0 {
+		delete(l.used, old.account)
+	}
+	return true
+}
+
+// Book holds the charges for the things of one shard or table. The zero value has a Ledger of its own.
+type Book struct {
+	Ledger  *Ledger
+	charges map[*Kind]map[Thing]charge
+}
+
+// Charge admits a thing that keeps payload bytes of a client's data, or returns POLICY_VIOLATION. A charge only grows,
+// and belongs to the last user who increased it. So that work continues at the limit, a thing that exists may grow until
+// twice the limit, and is always admitted with a payload of ordinary size.
+func (b *Book) Charge(u *User, k *Kind, t Thing, payload int, exists bool) error {
+	if u == nil {
+		return nil
+	}
+	limit := u.Limit
+	if exists && int64(payload) <= k.base {
+		limit = 0
+	} else if exists {
+		limit *= 2
+	}
+	if b.put(t, charge{account{u.Name, k}, k.cost(t, payload)}, limit) {
+		return nil
+	}
+	err := kafkaproto.Faultf(kerr.PolicyViolation, "%s has reached its limit for %s on this broker: remove unused ones, "+
+		"or raise sluice.user.max.bytes (%d; 0 is no limit)", u.Name, k.name, u.Limit)
+	u.Warn(err)
+	return err
+}
+
+func (k *Kind) cost(t Thing, payload int) int64 { return k.base + int64(len(t.ID)+len(t.Name)+payload) }
+
+func (b *Book) put(t Thing, c charge, limit int64) bool {
+	k, old := c.kind, b.charges[c.kind][t]
+	if c.bytes <= old.bytes {
+		return true
+	}
+	if b.charges == nil {
+		b.charges, b.Ledger = make(map[*Kind]map[Thing]charge), cmp.Or(b.Ledger, new(Ledger))
+	}
+	if b.charges[k] == nil {
+		b.charges[k] = make(map[Thing]charge)
+	}
+	if !b.Ledger.replace(old, c, limit) {
+		return false
+	}
+	b.charges[k][t] = c
+	return true
+}
+
+// Free ends the charge for a thing, if it has one.
+func (b *Book) Free(k *Kind, t Thing) {
+	if c, ok := b.charges[k][t]; ok {
+		delete(b.charges[k], t)
+		b.Ledger.replace(c, charge{}, 0)
+	}
+}
+
+// Sweep frees the things of a Kind for which gone returns true, and returns the number that remain.
+func (b *Book) Sweep(k *Kind, gone func(t Thing, user string) bool) int {
+	for t, c := range b.charges[k] {
+		if gone(t, c.user) {
+			b.Free(k, t)
+		}
+	}
+	return len(b.charges[k])
+}
+
+// Close frees everything.
+func (b *Book) Close() {
+	for k := range b.charges {
+		b.Sweep(k, func(Thing, string) bool { return true })
+	}
+}
+
+// Headers returns the headers for a record that stores a thing: none unless it is charged.
+func (b *Book) Headers(k *Kind, t Thing) []batch.RecordHeader {
+	if c, ok := b.charges[k][t]; ok {
+		return []batch.RecordHeader{{Key: header, Value: []byte(c.user)}}
+	}
+	return nil
+}
+
+// Restore charges a replayed thing to the user in its record's headers, whatever the limit is.
+func (b *Book) Restore(k *Kind, t Thing, payload int, headers []batch.RecordHeader) {
+	if i := slices.IndexFunc(headers, func(h batch.RecordHeader) bool { return h.Key == header }); i >= 0 {
+		b.put(t, charge{account{string(headers[i].Value), k}, k.cost(t, payload)}, 0)
+	}
+}
