@@ -7,6 +7,9 @@ import (
 	"log/slog"
 	"net"
 	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 const (
@@ -68,11 +71,7 @@ func (s *Server) acceptLoop(l *Listener, ln net.Listener) {
 			logged = now
 			s.logger.Error("failed to accept a client connection; retrying; check the open file limit", "listener", l.Name, "error", err, "wait", wait)
 		}
-		t := time.NewTimer(wait)
-		select {
-		case <-t.C:
-		case <-s.quit:
-			t.Stop()
+		if !task.Pause(clock.System, wait, s.quit) {
 			return
 		}
 	}

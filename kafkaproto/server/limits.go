@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // maxAcceptDelay bounds the wait of one connection, as in Kafka. A rate of 0 therefore admits one per second.
@@ -54,7 +57,7 @@ func (s *Server) paceAccept(l *Listener) {
 	s.mu.Lock()
 	state := s.listeners[l.Name]
 	s.mu.Unlock()
-	pause(min(max(s.accepts.Reserve().Delay(), state.accepts.Reserve().Delay()), maxAcceptDelay), s.quit)
+	task.Pause(clock.System, min(max(s.accepts.Reserve().Delay(), state.accepts.Reserve().Delay()), maxAcceptDelay), s.quit)
 }
 
 // withinAddressRate applies Options.ThrottleAddress. It runs before the TLS handshake, which is the expensive part.
@@ -63,21 +66,12 @@ func (c *Conn) withinAddressRate() bool {
 		return true
 	}
 	delay, ok := c.srv.opt.ThrottleAddress(c.peer)
-	pause(delay, c.quit)
+	task.Pause(clock.System, delay, c.quit)
 	if !ok {
 		c.srv.observer.Refused(c.listener, RefusedRate)
 		c.stray(slog.LevelWarn, "closed a connection because its address exceeds the connection_creation_rate quota; reuse connections or raise the quota")
 	}
 	return ok
-}
-
-func pause(d time.Duration, cancel <-chan struct{}) {
-	if d > 0 {
-		select {
-		case <-time.After(d):
-		case <-cancel:
-		}
-	}
 }
 
 // Mute serves no further request of the connection for d from now. Pending responses are still sent.

@@ -44,6 +44,22 @@ func Sleep(ctx context.Context, c clock.Clock, d time.Duration) error {
 	return context.Cause(ctx)
 }
 
+// Pause is Sleep for a goroutine that has a stop channel, which may be nil, in place of a context. It returns false if stop
+// was closed first. A simulated task must not call it.
+func Pause(c clock.Clock, d time.Duration, stop <-chan struct{}) bool {
+	if d <= 0 {
+		return true
+	}
+	elapsed := make(chan struct{})
+	defer c.AfterFunc(d, func() { close(elapsed) }).Stop()
+	select {
+	case <-elapsed:
+		return true
+	case <-stop:
+		return false
+	}
+}
+
 // Parallel calls f for 0 to n-1 concurrently and waits for all calls, even after ctx has ended.
 func Parallel(ctx context.Context, n int, f func(i int)) {
 	s, simulated := ctx.Value(schedulerKey{}).(Scheduler)

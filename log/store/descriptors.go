@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -69,12 +70,7 @@ func (d *descriptorWait) retry(step func() error) error {
 			d.log.Warn("out of file descriptors; storage waits until one is free; raise ulimit -n or lower max.connections",
 				"error", err)
 		}
-		due := make(chan struct{})
-		timer := d.clock.AfterFunc(descriptorRetry, func() { close(due) })
-		select {
-		case <-due:
-		case <-d.closing:
-			timer.Stop()
+		if !task.Pause(d.clock, descriptorRetry, d.closing) {
 			return step()
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // pageSize is the least that a bad sector makes unreadable through the page cache.
@@ -43,9 +44,7 @@ func confirmed[T any](patient bool, call func() (T, error)) (T, error) {
 			return result, kafkaproto.Corruptf("%w: %w", errUnreadable, err)
 		}
 		if patient {
-			paused := make(chan struct{})
-			clock.System.AfterFunc(retryPauses[attempt], func() { close(paused) })
-			<-paused
+			task.Pause(clock.System, retryPauses[attempt], nil)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 const (
@@ -41,7 +42,7 @@ func (t *TCP) acceptLoop() {
 			// Out of descriptors, most likely: it passes.
 			delay = min(max(2*delay, backoffMin), backoffMax)
 			t.opt.Logger.Error("failed to accept a peer connection; retrying; check the open file limit", "error", err)
-			if !pause(t.opt.Clock, delay, t.ctx.Done()) {
+			if !task.Pause(t.opt.Clock, delay, t.ctx.Done()) {
 				return
 			}
 			continue

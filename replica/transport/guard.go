@@ -32,19 +32,3 @@ func (g *guard) disarm() {
 		g.timer.Stop()
 	}
 }
-
-// pause waits; false when quit closed first.
-func pause(c clock.Clock, d time.Duration, quit <-chan struct{}) bool {
-	if d <= 0 {
-		return true
-	}
-	over := make(chan struct{})
-	t := c.AfterFunc(d, func() { close(over) })
-	defer t.Stop()
-	select {
-	case <-over:
-		return true
-	case <-quit:
-		return false
-	}
-}

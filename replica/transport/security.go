@@ -10,6 +10,8 @@ import (
 	"net"
 	"slices"
 	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // maxFailureDelay leaves a node time to dial again with another credential.
@@ -115,7 +117,7 @@ func (a *acceptance) check(compare func() bool) bool {
 	}
 	ok := compare()
 	if !ok {
-		pause(t.opt.Clock, min(t.opt.FailureDelay, maxFailureDelay), t.ctx.Done())
+		task.Pause(t.opt.Clock, min(t.opt.FailureDelay, maxFailureDelay), t.ctx.Done())
 	}
 	return ok
 }

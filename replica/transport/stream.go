@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // window is the most bytes of a stream that are sent and not yet read: what a stream whose reader is
@@ -139,7 +140,7 @@ func (s *stream) Read(b []byte) (int, error) {
 // credit lets the other side send more, once the receiver's rate allows it.
 func (s *stream) credit() {
 	t := s.l.p.t
-	if !pause(t.opt.Clock, t.recvRate.take(s.owed), s.ctx.Done()) {
+	if !task.Pause(t.opt.Clock, t.recvRate.take(s.owed), s.ctx.Done()) {
 		return // abandon tells Read
 	}
 	s.mu.Lock()
@@ -266,7 +267,7 @@ func (in *inbound) copyStream(ctx context.Context, id uint64, s *served, method 
 		at := headerSize + idSize
 		got, err := fill(r, frame[at:at+n])
 		if got > 0 {
-			if !pause(in.t.opt.Clock, in.t.sendRate.take(got), ctx.Done()) {
+			if !task.Pause(in.t.opt.Clock, in.t.sendRate.take(got), ctx.Done()) {
 				return ctx.Err()
 			}
 			putHeader(frame, kindChunk, frame[headerSize:at+got], 0)

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 const (
@@ -155,6 +156,6 @@ func (s *Server) logIn(r *http.Request, b *api.Broker, c credentials) (id authn.
 func failLogin(r *http.Request, b *api.Broker, mechanism string, cause error, rejected *rejection) *rejection {
 	b.Logins.Add("HTTP", mechanism, authn.Failed)
 	b.Audit.AuthenticationFailed(anonymous(r.RemoteAddr, r.Pattern), mechanism, cause.Error())
-	authn.Sleep(b.Clock, b.Authn.FailureDelay(), r.Context().Done())
+	task.Pause(b.Clock, b.Authn.FailureDelay(), r.Context().Done())
 	return rejected
 }

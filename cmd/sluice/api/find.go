@@ -12,12 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 	records "github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/keyindex"
 	search "github.com/sluicelog/sluice/log/lookup"
 	"github.com/sluicelog/sluice/log/segment"
@@ -87,7 +87,7 @@ func (b *Broker) findAnywhere(ctx context.Context, q records.Query, within time.
 		if !soon {
 			break
 		}
-		authn.Sleep(b.Clock, electionLook, nil)
+		task.Pause(b.Clock, electionLook, nil)
 	}
 	if f.peerFull {
 		return nil, errLookupMemory

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/server"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // loginState determines which frames a connection may send.
@@ -215,7 +216,7 @@ func (b *Broker) failLogin(r *Request, reason error) {
 func (b *Broker) reportLogin(r *Request, reason error) {
 	l := &r.Info().login
 	b.auditLogin(r.Conn, l.user, l.mechanism.Name, reason)
-	authn.Sleep(b.Clock, b.Authn.FailureDelay(), r.Conn.Done())
+	task.Pause(b.Clock, b.Authn.FailureDelay(), r.Conn.Done())
 }
 
 // HandshakeFailed audits a failed TLS handshake.

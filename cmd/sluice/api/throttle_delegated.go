@@ -6,11 +6,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/throttle"
 	"github.com/sluicelog/sluice/controller/quota"
 	"github.com/sluicelog/sluice/kafkaproto"
 	records "github.com/sluicelog/sluice/kafkaproto/ask"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // maxDelegatedWait bounds the wait of an HTTP caller's Kafka request for its byte quota.
@@ -32,7 +32,7 @@ func (r *Request) chargeBytes(kind quota.Kind, size int) (delay time.Duration, o
 			break
 		}
 		m.Throttled(kind, delay)
-		authn.Sleep(r.broker.Clock, delay, r.Conn.Done())
+		task.Pause(r.broker.Clock, delay, r.Conn.Done())
 	}
 	r.metering = nil // A muted connection would outlive its HTTP request.
 	// THROTTLING_QUOTA_EXCEEDED would be retried until the HTTP request times out with an unknown outcome.

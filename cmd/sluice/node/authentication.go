@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // loadAuthentication runs before the data directory is opened, so that a bad setting changes nothing.
@@ -39,7 +40,7 @@ func (n *Node) bootstrapUsers(ctx context.Context) error {
 			return fmt.Errorf("sluice.bootstrap.scram (--add-scram): %w", errors.Join(err, ctx.Err()))
 		case err != nil:
 			n.o.Logger.Warn("failed to store the credentials of sluice.bootstrap.scram; retrying", "error", err)
-			authn.Sleep(clock.System, time.Second, ctx.Done())
+			task.Pause(clock.System, time.Second, ctx.Done())
 		}
 	}
 	n.o.Logger.Info("sluice.bootstrap.scram has no effect: the cluster's first SCRAM users were already stored")

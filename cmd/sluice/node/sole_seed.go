@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/admin"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -69,7 +69,7 @@ func (n *Node) isSelf(ctx context.Context, addr string) (bool, error) {
 			n.o.Logger.Warn("waiting for the node in controller.quorum.bootstrap.servers; if the entry is this node, "+
 				"add its address to advertised.listeners", "entry", addr, "error", err)
 		}
-		authn.Sleep(clock.System, probePause, ctx.Done())
+		task.Pause(clock.System, probePause, ctx.Done())
 	}
 	return false, ctx.Err()
 }

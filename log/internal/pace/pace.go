@@ -8,6 +8,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // ErrStop ends background work early. It is not a failure.
@@ -47,22 +48,9 @@ func (p *Pacer) Take(n int) error {
 		return nil
 	}
 	for ; wait > 0 && p.Rate.Load() == limit; wait = min(wait-time.Second, r.DelayFrom(p.Clock.Now())) {
-		if err := p.sleep(min(wait, time.Second)); err != nil {
-			return err
+		if !task.Pause(p.Clock, min(wait, time.Second), p.Stop) {
+			return ErrStop
 		}
 	}
 	return nil
-}
-
-// sleep waits for d, or until Stop is closed.
-func (p *Pacer) sleep(d time.Duration) error {
-	due := make(chan struct{})
-	t := p.Clock.AfterFunc(d, func() { close(due) })
-	defer t.Stop()
-	select {
-	case <-due:
-		return nil
-	case <-p.Stop:
-		return ErrStop
-	}
 }

@@ -11,6 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // deletedAfter is the time after which an unknown topic counts as deleted. A broker may learn of a new topic late.
@@ -108,7 +111,7 @@ func (m *member) run(ctx context.Context, stale <-chan struct{}, updates chan<- 
 		case <-ctx.Done():
 		}
 		due := time.After(wait)
-		sleep(ctx, failurePause)
+		task.Pause(clock.System, failurePause, ctx.Done())
 		select {
 		case <-due:
 		case <-stale:
@@ -119,11 +122,4 @@ func (m *member) run(ctx context.Context, stale <-chan struct{}, updates chan<- 
 	defer cancel()
 	m.epoch, m.missed = closeEpoch, false
 	_, _ = m.heartbeat(ctx) // otherwise the member's session times out
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }

@@ -13,6 +13,9 @@ import (
 	"net/url"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 const (
@@ -46,7 +49,7 @@ func Post(stop context.Context, address string, concurrency int, warn func(strin
 			if !down.Swap(true) {
 				warn("%v; the jobs wait for the service", err)
 			}
-			sleep(ctx, redialAfter)
+			task.Pause(clock.System, redialAfter, ctx.Done())
 		}
 	}, nil
 }

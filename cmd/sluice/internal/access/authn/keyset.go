@@ -16,6 +16,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 const (
@@ -72,7 +73,7 @@ func (k *keySet) reload(ctx context.Context, seen *keySetState) *keySetState {
 	}
 	if k.state.Load() == seen {
 		// The request outlives a canceled login, or clients could avoid the interval by disconnecting.
-		Sleep(k.clock, minReloadInterval-k.clock.Now().Sub(seen.at), nil)
+		task.Pause(k.clock, minReloadInterval-k.clock.Now().Sub(seen.at), nil)
 		k.load(context.WithoutCancel(ctx), seen)
 	}
 	return k.state.Load()

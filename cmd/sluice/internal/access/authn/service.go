@@ -182,16 +182,3 @@ func (s *Service) VerifyBearer(ctx context.Context, token string) (Identity, err
 	}
 	return Identity{}, errors.Join(errs...)
 }
-
-// Sleep waits for d on a clock, or until cancel is closed.
-func Sleep(c clock.Clock, d time.Duration, cancel <-chan struct{}) {
-	if d <= 0 {
-		return
-	}
-	elapsed := make(chan struct{})
-	defer c.AfterFunc(d, func() { close(elapsed) }).Stop()
-	select {
-	case <-elapsed:
-	case <-cancel:
-	}
-}

@@ -20,6 +20,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
@@ -234,9 +235,7 @@ func inspectSettled(ctx context.Context, c *service.Client) (*View, error) {
 	_, _ = c.Admin.BrokerMetadata(moment) // Without it, only the first source is tried again.
 	sources := append(c.DiscoveredBrokers(), best.Source)
 	for round := 0; best.transientProblems() > 0 && moment.Err() == nil; round++ {
-		pause, stop := context.WithTimeout(moment, 50*time.Millisecond)
-		<-pause.Done()
-		stop()
+		task.Pause(clock.System, 50*time.Millisecond, moment.Done())
 		if v, err := inspectFrom(moment, c, sources[round%len(sources)]); err == nil && v.transientProblems() <= best.transientProblems() {
 			best = v
 		}

@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // reported holds the problems that brokers have reported, by broker.
@@ -37,11 +37,8 @@ func (r *HealthReport) askBrokers(ctx context.Context, c *service.Client, v *Vie
 	}
 	defer direct.Close()
 	lists, errs := make([]ext.ProblemList, len(up)), make([]error, len(up))
-	var requests sync.WaitGroup
-	for i, seed := range direct.SeedBrokers() {
-		requests.Go(func() { lists[i], errs[i] = service.Problems(ctx, seed) })
-	}
-	requests.Wait()
+	asked := direct.SeedBrokers()
+	task.Parallel(ctx, len(asked), func(i int) { lists[i], errs[i] = service.Problems(ctx, asked[i]) })
 	all := make(reported)
 	var older []int32
 	for i, id := range up {

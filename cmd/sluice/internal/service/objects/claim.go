@@ -9,7 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 const pollEvery = 250 * time.Millisecond
@@ -58,9 +60,7 @@ func Claim(ctx context.Context, c *service.Client, patience time.Duration) error
 		case err == nil:
 			reason = "it is still waiting for the leases of the previous owner; see sluice remote status"
 		}
-		pause, stop := context.WithTimeout(ctx, pollEvery)
-		<-pause.Done()
-		stop()
+		task.Pause(clock.System, pollEvery, ctx.Done())
 	}
 	return service.Errorf(service.Failed, "the claim was written, but the cluster does not own the prefix: %s", reason)
 }
