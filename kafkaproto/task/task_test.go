@@ -134,6 +134,17 @@ func TestWaitsInASimulation(t *testing.T) {
 	}
 }
 
+func TestPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began, stop := time.Now(), make(chan struct{})
+		time.AfterFunc(90*time.Second, func() { close(stop) })
+		first, second := Pause(clock.System, time.Minute, stop), Pause(clock.System, time.Minute, stop)
+		if !first || second || time.Since(began) != 90*time.Second || !Pause(clock.System, 0, stop) {
+			t.Errorf("the pauses return %t and %t after %v", first, second, time.Since(began))
+		}
+	})
+}
+
 func TestAwaitPrefersTheResult(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -1,12 +1,15 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -37,9 +40,8 @@ const (
 type pages struct {
 	s      *Store
 	budget int64 // bytes; 0: the kernel decides
-	wake   chan struct{}
-	stop   chan struct{}
-	done   chan struct{}
+	tasks  *task.Group
+	wake   func(within time.Duration) // does nothing before start
 
 	mu struct {
 		sync.Mutex
@@ -65,35 +67,16 @@ type pageRange struct {
 }
 
 func newPages(s *Store) *pages {
-	p := &pages{s: s, budget: s.o.PageCache, wake: make(chan struct{}, 1), stop: make(chan struct{}),
-		done: make(chan struct{})}
+	p := &pages{s: s, budget: s.o.PageCache, tasks: task.NewGroup(s.clock, nil), wake: func(time.Duration) {}}
 	p.mu.led.budget, p.mu.followed.budget = p.budget, min(p.budget, followerPages)
 	return p
 }
 
 func (p *pages) start() {
-	if p.budget <= 0 {
-		close(p.done)
-		return
-	}
-	go p.run()
-}
-
-func (p *pages) close() {
-	close(p.stop)
-	<-p.done
-}
-
-func (p *pages) run() {
-	defer close(p.done)
-	for {
-		select {
-		case <-p.wake:
-			p.work()
-		case <-p.stop:
-			return
-		}
-	}
+	p.wake = p.tasks.Loop(func(context.Context) time.Duration {
+		p.work()
+		return task.Idle
+	})
 }
 
 // appended notes that the active segment has grown, by what a leader sent if followed is set. The caller
@@ -127,10 +110,7 @@ func (p *pages) appended(l *Log, followed bool) {
 	busy := !strict || q.held > q.budget+pageSlack
 	p.mu.Unlock()
 	if busy {
-		select {
-		case p.wake <- struct{}{}:
-		default:
-		}
+		p.wake(0)
 	}
 }
 

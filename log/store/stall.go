@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 const (
@@ -25,10 +27,7 @@ const (
 // from outside, and touches neither the disk nor a lock that it would wait for.
 type stalls struct {
 	s     *Store
-	wake  chan struct{}
-	stop  chan struct{}
-	done  chan struct{}
-	timer clock.Timer
+	tasks *task.Group
 
 	mu   sync.Mutex // of look
 	logs []*Log
@@ -50,38 +49,16 @@ type stall struct {
 }
 
 func newStalls(s *Store) *stalls {
-	return &stalls{s: s, wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
-		held: make(map[*Log]held)}
+	return &stalls{s: s, tasks: task.NewGroup(s.clock, nil), held: make(map[*Log]held)}
 }
 
 func (w *stalls) start() {
-	w.timer = w.s.clock.AfterFunc(stallEvery, func() {
-		if w.s.o.knobs.manual {
-			return
-		}
-		select {
-		case w.wake <- struct{}{}:
-		default:
-		}
-	})
-	go func() {
-		defer close(w.done)
-		for {
-			select {
-			case <-w.wake:
-				w.look()
-				w.timer.Reset(clock.UntilTick(w.s.clock.Now(), stallEvery))
-			case <-w.stop:
-				w.timer.Stop()
-				return
-			}
-		}
-	}()
-}
-
-func (w *stalls) close() {
-	close(w.stop)
-	<-w.done
+	if !w.s.o.knobs.manual {
+		w.tasks.Loop(func(context.Context) time.Duration {
+			w.look()
+			return clock.UntilTick(w.s.clock.Now(), stallEvery)
+		})(stallEvery)
+	}
 }
 
 // look finds what has waited longest, and tells when that is too long, and when it is over.

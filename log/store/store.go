@@ -183,6 +183,7 @@ func Open(o Options) (*Store, error) {
 		return nil, fmt.Errorf("open data directory %s: %w", o.Dir, errors.Join(err, s.closeFiles()))
 	}
 	fds.started = true
+	s.pages.start()
 	s.committer.start()
 	s.stalls.start()
 	s.space.refresh(s, s.clock.Now()) // a disk that is full already takes no first records
@@ -191,7 +192,6 @@ func Open(o Options) (*Store, error) {
 		s.cleaner.Start()
 	}
 	s.scrubber.start()
-	s.pages.start()
 	if !o.knobs.manual && !o.knobs.keysByHand {
 		s.keyer.Start()
 	}
@@ -442,10 +442,10 @@ func (s *Store) Close() error {
 	close(s.fds.closing)
 	s.cleaner.Stop()
 	s.keyer.Stop()
-	s.scrubber.close()
+	s.scrubber.tasks.Close()
 	s.janitor.close()
 	s.committer.close()
-	s.pages.close()
+	s.pages.tasks.Close()
 	err := s.Err()
 	if err == nil {
 		err = s.closeClean()
@@ -453,7 +453,7 @@ func (s *Store) Close() error {
 	for _, l := range s.Logs() {
 		l.shut(ErrClosed)
 	}
-	s.stalls.close() // last: a disk that hangs now is what holds up the end
+	s.stalls.tasks.Close() // last: a disk that hangs now is what holds up the end
 	return errors.Join(err, s.closeFiles())
 }
 

@@ -1,13 +1,15 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"path"
+	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
-	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/internal/pace"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
@@ -183,55 +185,24 @@ func (v *verification) batch(name string, b batch.Batch, pos int64) {
 // scrubber reads every sealed segment from disk now and then, so that damage at rest is found
 // before the good copies are gone (ruling 9). One goroutine per store.
 type scrubber struct {
-	s    *Store
-	wake chan struct{}
-	stop chan struct{}
-	done chan struct{}
-	pace pace.Pacer
+	s     *Store
+	tasks *task.Group
+	pace  pace.Pacer
 }
 
 func newScrubber(s *Store) *scrubber {
-	c := &scrubber{s: s, wake: make(chan struct{}, 1), stop: make(chan struct{}),
-		done: make(chan struct{})}
-	c.pace = pace.Pacer{Clock: s.clock, Stop: c.stop}
+	c := &scrubber{s: s, tasks: task.NewGroup(s.clock, nil), pace: pace.Pacer{Clock: s.clock}}
 	c.pace.Rate.Store(s.o.Scrub.BytesPerSec)
 	return c
 }
 
 func (c *scrubber) start() {
-	if c.s.o.Scrub.Interval <= 0 {
-		close(c.done)
-		return
-	}
-	go c.run(c.s.clock.AfterFunc(c.s.o.Scrub.Interval, c.kick))
-}
-
-// close ends the goroutine.
-func (c *scrubber) close() {
-	close(c.stop)
-	<-c.done
-}
-
-func (c *scrubber) kick() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
-}
-
-func (c *scrubber) run(timer clock.Timer) {
-	defer close(c.done)
-	defer timer.Stop()
-	for {
-		select {
-		case <-c.wake:
-		case <-c.stop:
-			return
-		}
-		if c.scrub() != nil {
-			return
-		}
-		timer.Reset(c.s.o.Scrub.Interval)
+	if interval := c.s.o.Scrub.Interval; interval > 0 {
+		c.tasks.Loop(func(ctx context.Context) time.Duration {
+			c.pace.Stop = ctx.Done()
+			_ = c.scrub() // After an error the group is closed, so no further step begins.
+			return interval
+		})(interval)
 	}
 }
 

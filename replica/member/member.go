@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/vfs"
 	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/replica/liveness"
@@ -65,12 +66,12 @@ type Member struct {
 		timer   clock.Timer
 		closed  bool
 	}
-	probe probe
+	tasks *task.Group
 }
 
 // New makes a member that has no peers yet. Attach and Start follow.
 func New(o Options) *Member {
-	m := &Member{o: o, log: o.Logger.With("component", "member")}
+	m := &Member{o: o, log: o.Logger.With("component", "member"), tasks: task.NewGroup(o.Clock, nil)}
 	m.mu.machine = liveness.New(liveness.Config{
 		Node: o.Self, Incarnation: o.Incarnation, Random: o.Random, Replicas: replicas{m}, Aligned: true,
 	}, o.Clock.Now())
@@ -99,7 +100,9 @@ func (m *Member) Start() {
 	m.mu.Lock()
 	m.mu.timer = m.o.Clock.AfterFunc(0, m.advance)
 	m.mu.Unlock()
-	m.probe.start(m)
+	if m.o.FS != nil {
+		m.tasks.Loop(m.probe)(0)
+	}
 }
 
 // Close ends the beats and the probe. Transport and engine are closed by who made them.
@@ -111,7 +114,7 @@ func (m *Member) Close() {
 	if timer != nil {
 		timer.Stop()
 	}
-	m.probe.close()
+	m.tasks.Close()
 }
 
 // with calls f with the machine and hands on what comes of it (B1).

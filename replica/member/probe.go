@@ -1,11 +1,11 @@
 package member
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
 	"path"
-	"sync"
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
@@ -19,65 +19,20 @@ const (
 	probeEvery = time.Second
 )
 
-// probe writes and syncs a small file again and again.
-type probe struct {
-	wake  chan struct{}
-	stop  chan struct{}
-	done  chan struct{}
-	once  sync.Once
-	timer clock.Timer
-}
-
-func (p *probe) start(m *Member) {
-	p.stop, p.done = make(chan struct{}), make(chan struct{})
-	if m.o.FS == nil {
-		close(p.done)
-		return
+// probe writes and syncs a small file, and returns the delay until the next time.
+func (m *Member) probe(context.Context) time.Duration {
+	began := m.o.Clock.Now()
+	// A full disk is no disk that hangs: the sync of what is there is what counts.
+	if err := touch(m.o.FS, path.Join(m.o.Dir, ProbeFile)); err == nil || vfs.IsNoSpace(err) {
+		m.engine.DiskSynced(m.o.Clock.Now().Sub(began))
+		m.with(func(l *liveness.Machine) { l.DiskCycle(m.o.Clock.Now()) })
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		m.log.Error("disk probe failed; the disk counts as stalled if this persists; check the device", "error", err)
 	}
-	p.wake = make(chan struct{}, 1)
-	p.wake <- struct{}{}
-	p.timer = m.o.Clock.AfterFunc(probeEvery, func() {
-		select {
-		case p.wake <- struct{}{}:
-		default:
-		}
-	})
-	go p.run(m)
-}
-
-func (p *probe) close() {
-	if p.stop == nil {
-		return
+	if now := m.o.Clock.Now(); now.Sub(began) < probeEvery {
+		return clock.UntilTick(now, probeEvery)
 	}
-	p.once.Do(func() { close(p.stop) })
-	<-p.done
-	if p.timer != nil {
-		p.timer.Stop()
-	}
-}
-
-func (p *probe) run(m *Member) {
-	defer close(p.done)
-	for {
-		select {
-		case <-p.stop:
-			return
-		case <-p.wake:
-		}
-		began := m.o.Clock.Now()
-		// A full disk is no disk that hangs: the sync of what is there is what counts.
-		if err := touch(m.o.FS, path.Join(m.o.Dir, ProbeFile)); err == nil || vfs.IsNoSpace(err) {
-			m.engine.DiskSynced(m.o.Clock.Now().Sub(began))
-			m.with(func(l *liveness.Machine) { l.DiskCycle(m.o.Clock.Now()) })
-		} else if !errors.Is(err, fs.ErrNotExist) {
-			m.log.Error("disk probe failed; the disk counts as stalled if this persists; check the device", "error", err)
-		}
-		if now := m.o.Clock.Now(); now.Sub(began) < probeEvery {
-			p.timer.Reset(clock.UntilTick(now, probeEvery))
-		} else {
-			p.timer.Reset(0) // a pause would add to the age of a slow disk's last sync, and make it count as stalled
-		}
-	}
+	return 0 // a pause would add to the age of a slow disk's last sync, and make it count as stalled
 }
 
 func touch(fsys vfs.FS, name string) error {

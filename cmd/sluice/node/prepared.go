@@ -1,12 +1,14 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/txn/coordinator"
 )
 
@@ -24,36 +26,25 @@ type preparedWatch struct {
 	clock clock.Clock
 	log   *slog.Logger
 	ask   func(func(coordinator.Prepared))
+	tasks *task.Group
 
 	mu     sync.Mutex
-	closed bool
-	timer  clock.Timer
 	oldest coordinator.Prepared // as it was last seen
 	warnAt time.Duration        // the age at which the next line is due
 }
 
 func (w *preparedWatch) start() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.timer = w.clock.AfterFunc(preparedLook, w.look)
+	w.tasks = task.NewGroup(w.clock, nil)
+	w.tasks.Loop(w.look)(preparedLook)
 }
 
-func (w *preparedWatch) close() {
+func (w *preparedWatch) look(ctx context.Context) time.Duration {
+	p, err := task.Await(ctx, func(done func(coordinator.Prepared, error)) { w.ask(func(p coordinator.Prepared) { done(p, nil) }) })
+	if err != nil {
+		return task.Idle
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.closed = true; w.timer != nil {
-		w.timer.Stop()
-	}
-}
-
-func (w *preparedWatch) look() { w.ask(w.seen) }
-
-func (w *preparedWatch) seen(p coordinator.Prepared) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.closed {
-		return
-	}
 	if p.OldestID != w.oldest.OldestID || p.OldestMs != w.oldest.OldestMs {
 		w.warnAt = preparedLong
 	}
@@ -64,7 +55,7 @@ func (w *preparedWatch) seen(p coordinator.Prepared) {
 			"help", "sluice txn describe")
 		w.warnAt = 2 * age
 	}
-	w.timer = w.clock.AfterFunc(preparedLook, w.look)
+	return preparedLook
 }
 
 func (w *preparedWatch) ageLocked() time.Duration {

@@ -77,7 +77,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 		n.cluster.inviter.Close()
 	}
 	if n.prepared != nil {
-		n.prepared.close()
+		n.prepared.tasks.Close()
 	}
 	n.progress.Load().close()
 	if n.parts != nil {
