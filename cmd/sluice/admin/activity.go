@@ -41,7 +41,7 @@ func (s *Server) ClusterActivity(ctx context.Context, q activity.Query) activity
 		}
 	}
 	all := c.activity(q)
-	for _, r := range methodActivity.CallAll(ctx, c.Broker.Cluster, others, q) {
+	for _, r := range methodActivity.CallAll(ctx, c.cluster, others, q) {
 		if r.Err != nil {
 			r.Value = activity.Report{Missing: []int32{int32(r.Node)}}
 		}

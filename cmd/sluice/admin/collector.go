@@ -12,10 +12,13 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/delegate"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/server"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/transport"
 	"github.com/sluicelog/sluice/txn/coordinator"
@@ -33,11 +36,11 @@ type Source struct {
 	Replication *Replication
 	// Peers gives what goes between this broker and the others; nil on a broker that is alone.
 	Peers func() []transport.PeerStats
-	// Call is ignored: requests to other brokers use Broker.Cluster.
+	// Call, if set, carries the requests to other brokers in place of Broker.Cluster.
 	Call func(ctx context.Context, to kafkaproto.NodeID, method uint16, body []byte) ([]byte, error)
 	// Connect returns a client that acts as an authenticated caller on every broker.
 	Connect func(delegate.Caller) (*service.Client, error)
-	// UnfinishedDeleted is ignored: Broker.Features reports the metrics of acked retention.
+	// UnfinishedDeleted, if set, counts by topic the records that a limit removed under acked retention, in place of Broker.Features.
 	UnfinishedDeleted func() map[string]int64
 }
 
@@ -67,8 +70,9 @@ func (c scraped) Collect(out chan<- prometheus.Metric) {
 // collector makes the series of one broker at each scrape.
 type collector struct {
 	Source
-	unread unread
-	asked  sync.Map // by the broker that asks: what it was told, *unread
+	cluster *host.Peers
+	unread  unread
+	asked   sync.Map // by the broker that asks: what it was told, *unread
 
 	sampler sampler
 }
@@ -76,15 +80,19 @@ type collector struct {
 // groupsWithin bounds the wait for the group coordinator's copy: a scrape must not hang on it.
 const groupsWithin = 2 * time.Second
 
-func newCollector(src Source) *collector { return &collector{Source: src} }
+func newCollector(src Source) *collector {
+	c := &collector{Source: src, cluster: src.Broker.Cluster}
+	if c.cluster == nil { // This group starts no goroutine.
+		c.cluster = host.NewPeers(&host.Network{Self: src.Broker.NodeID, Clock: clock.System}, task.NewGroup(clock.System, nil))
+	}
+	c.cluster = c.cluster.Through(src.Call)
+	return c
+}
 
 // handlePeers serves the requests of other brokers' collectors.
 func (c *collector) handlePeers() {
-	if c.Broker.Cluster == nil {
-		return
-	}
-	methodUnread.Handle(c.Broker.Cluster, c.serveUnread)
-	methodActivity.Handle(c.Broker.Cluster, func(_ context.Context, _ kafkaproto.NodeID, q activity.Query) (activity.Report, error) {
+	methodUnread.Handle(c.cluster, c.serveUnread)
+	methodActivity.Handle(c.cluster, func(_ context.Context, _ kafkaproto.NodeID, q activity.Query) (activity.Report, error) {
 		return c.activity(q), nil
 	})
 }
@@ -102,7 +110,7 @@ func (c *collector) collect(s *sink) {
 	c.collectPeers(s)
 	c.collectRequests(s)
 	c.collectShares(s)
-	c.Broker.Features.Collect(s.set)
+	c.collectFeatures(s)
 	c.collectQuotas(s)
 	c.collectLogins(s)
 	ctx, cancel := context.WithTimeout(context.Background(), groupsWithin)
@@ -113,6 +121,20 @@ func (c *collector) collect(s *sink) {
 	if p, ok := receive(ctx, prepared); ok {
 		c.collectPrepared(s, p)
 	}
+}
+
+func (c *collector) collectFeatures(s *sink) {
+	const unfinished = "sluice_acked_retention_unfinished_deleted_total"
+	if c.UnfinishedDeleted != nil {
+		for topic, n := range c.UnfinishedDeleted() {
+			s.set(unfinished, float64(n), topic)
+		}
+	}
+	c.Broker.Features.Collect(func(name string, value float64, labels ...string) {
+		if name != unfinished || c.UnfinishedDeleted == nil {
+			s.set(name, value, labels...)
+		}
+	})
 }
 
 // receive waits for a value until ctx ends. A buffered value is returned even if ctx has already ended, so that a

@@ -78,7 +78,7 @@ func (c *collector) askLeaders(groups []group.GroupStats) remote {
 			for i, at := range part {
 				list[i] = asked{at.id.Topic.String(), at.id.Partition, at.off}
 			}
-			answers, err := methodUnread.Call(ctx, c.Broker.Cluster, nodes[n], list)
+			answers, err := methodUnread.Call(ctx, c.cluster, nodes[n], list)
 			if err != nil || len(answers) != len(part) {
 				return
 			}
@@ -98,8 +98,8 @@ func (s *Server) Unread(from kafkaproto.NodeID, body []byte) ([]byte, error) {
 }
 
 func (s *Server) servePeer(ctx context.Context, from kafkaproto.NodeID, method uint16, body []byte) ([]byte, error) {
-	if c := s.source.Load(); c != nil && c.Broker.Cluster != nil {
-		return c.Broker.Cluster.ServeCall(ctx, from, method, body)
+	if c := s.source.Load(); c != nil {
+		return c.cluster.ServeCall(ctx, from, method, body)
 	}
 	return nil, host.ErrNotRunning
 }
