@@ -21,6 +21,7 @@
 // one way or both, and tells nobody.
 //
 // While a fault stops the writes, sluice cluster health must name a problem. At the end it must list none.
+// TestHealthExplainsLongFaults stops them for the full 20 s that health may take.
 //
 // The amount is a number of seconds (make chaos, make soak). The seed decides which faults come, in which
 // order and for how long; what they meet is up to the machine. `-args -faults=REGEXP` narrows them down.
