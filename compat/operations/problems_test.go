@@ -33,6 +33,7 @@ func TestProblemsOfAnOutage(t *testing.T) {
 	s.exportsOnce(`kafka_topic_partition_leader{partition="0",topic="one"}`, "-1")
 	s.Brokers[1].Kill()
 	cleared = append(cleared, s.Problem("no_controller"), s.Problem("broker_unreachable"))
+	s.Responds(s.Brokers[0].HTTP(), "/metrics", http.StatusOK, `sluice_problems{kind="leader_unknown"`) // It cannot tell a crash from a cut.
 	s.exportsOnce("kafka_brokers", "1")
 	s.exportsOnce(`kafka_topic_partitions{topic="usual"}`, "1")
 	s.exportsOnce(`kafka_topic_partition_under_replicated_partition{partition="0",topic="usual"}`, "1")
@@ -109,4 +110,54 @@ func TestViewAndItsAuthor(t *testing.T) {
 	s.Responds(web, "/readyz?verbose", http.StatusOK, "there is a problem of kind author_denied") // and not the author's name
 	s.Sluice("acl delete --yes" + denial)
 	allowed()
+}
+
+// withFullFollower returns a cluster in which t/0 has a replica on broker 3 that runs, but cannot store the latest records.
+func withFullFollower(t *testing.T, overrides ...string) *rig {
+	s := emptySite(t, 3, append(overrides, noBalancer)...)
+	s.placeTopic("t", "1,2,3", "-c min.insync.replicas=1")
+	s.Brokers[2].Override("sluice.disk.reserve.bytes=1000000000000000")
+	s.Start(3)
+	s.reports("free disk space on broker 3")
+	s.Produce("t", 100, 110)
+	return s
+}
+
+func TestReplicaThatCannotCatchUp(t *testing.T) {
+	s := withFullFollower(t, "replica.lag.time.max.ms=600000")
+	cleared := s.Problem("catching_up")
+	s.Expect(1, `(?s)has not caught up: t/0.*free disk space on broker 3`, "cluster health")
+	s.Brokers[2].Override("sluice.disk.reserve.bytes=0")
+	s.Start(3)
+	cleared()
+	s.NoProblems()
+}
+
+// TestLeaderWithoutAMajorityInSync relies on broker 3, whose responses keep the leader from stepping down.
+func TestLeaderWithoutAMajorityInSync(t *testing.T) {
+	s := withFullFollower(t, "replica.lag.time.max.ms=2000")
+	s.reports("under-replicated: t/0")
+	s.Stop(2)
+	cleared := s.Problem("no_quorum")
+	s.reports("restart broker 2 with its data directory")
+	s.Start(2)
+	cleared()
+	s.Produce("t", 110, 120)
+	s.Holds("t", 0, 120)
+}
+
+func TestBrokerWithoutTheClientsListener(t *testing.T) {
+	s := emptySite(t, 3, noBalancer)
+	s.placeTopic("t", "3")
+	s.Bootstrap = s.Brokers[0].Address()
+	third := s.Brokers[2]
+	third.Override("listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OTHER:PLAINTEXT")
+	third.Override("listeners=OTHER://" + third.Address())
+	s.Start(3)
+	cleared := s.Problem("broker_missing")
+	s.Expect(1, "start broker 3 with a listener of the name that this client uses", "cluster health")
+	third.Override("listeners=PLAINTEXT://" + third.Address())
+	s.Start(3)
+	cleared()
+	s.Holds("t", 0, 100)
 }

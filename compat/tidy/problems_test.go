@@ -8,19 +8,6 @@ import (
 	"testing"
 )
 
-// kindsWithoutScenario have no test that follows their remedy, for the reason given. The list may only shrink.
-var kindsWithoutScenario = map[string]string{
-	"broker_missing":     "Sluice lists every broker that has replicas",
-	"catching_up":        "it ends within moments",
-	"leader_unknown":     "it ends within moments",
-	"no_quorum":          "it ends when the leader steps down",
-	"voters_pending":     "it ends within moments",
-	"remote_upload_lag":  "it takes over a minute to appear",
-	"remote_backup_late": "it takes over a minute to appear",
-	"remote_stale":       "it needs a long outage of the store",
-	"problems_unknown":   "the remedy is to repeat the command",
-}
-
 // TestEveryKindOfProblemIsDocumentedAndTested compares the kinds in the code, in docs/health.md, and in the tests that wait
 // for a problem and its end.
 func TestEveryKindOfProblemIsDocumentedAndTested(t *testing.T) {
@@ -58,8 +45,8 @@ func TestEveryKindOfProblemIsDocumentedAndTested(t *testing.T) {
 		if !strings.Contains(string(product), `"`+kind+`"`) && !strings.HasPrefix(kind, "broker_") { // built from a broker's state
 			t.Errorf("docs/health.md has the kind %s, which nothing reports", kind)
 		}
-		if _, exempt := kindsWithoutScenario[kind]; exempt == slices.Contains(tested, kind) {
-			t.Errorf("kind %s needs a test that calls site.Site.Problem and follows the remedy, and then no exemption", kind)
+		if !slices.Contains(tested, kind) {
+			t.Errorf("kind %s needs a test that calls site.Site.Problem and follows the remedy", kind)
 		}
 	}
 }

@@ -98,10 +98,7 @@ func (c *Controller) describe() (Quorum, error) {
 		})
 	}
 	slices.SortFunc(q.Replicas, func(a, b QuorumReplica) int { return int(a.Node) - int(b.Node) })
-	if p, ok := c.rep.p.(replicationReporter); ok {
-		replication, _ := p.Replication() // Until the leader is ready, no voter has caught up.
-		q.Verdict = judge(c.Image(), c.rep.p.Members(), c.identity.NodeID, replication.CaughtUp)
-	}
+	q.Verdict = c.verdict()
 	return q, nil
 }
 

@@ -27,6 +27,23 @@ type replicationReporter interface {
 
 var _ replicationReporter = (*engine.Partition)(nil)
 
+// Verdict returns the zero value unless this node is the active controller. Unlike Quorum, it waits for no disk and no peer.
+func (c *Controller) Verdict() Verdict {
+	if c.rep == nil || !c.Leadership().Leading {
+		return Verdict{}
+	}
+	return c.verdict()
+}
+
+func (c *Controller) verdict() Verdict {
+	p, ok := c.rep.p.(replicationReporter)
+	if !ok {
+		return Verdict{}
+	}
+	replication, _ := p.Replication() // Until the leader is ready, no voter has caught up.
+	return judge(c.Image(), c.rep.p.Members(), c.identity.NodeID, replication.CaughtUp)
+}
+
 // judge takes the nodes whose voters have caught up.
 func judge(img *meta.Image, members engine.Members, self kafkaproto.NodeID, caughtUp []kafkaproto.NodeID) Verdict {
 	nodes, intended := img.Nodes(), 0

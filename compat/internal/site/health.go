@@ -29,11 +29,8 @@ func (s *Site) Health() []Finding {
 	return append(report.Degraded, report.Warnings...)
 }
 
-// derivedKinds need the views of several brokers, so no single broker lists them.
-var derivedKinds = []string{
-	"broker_unreachable", "broker_missing", "leader_unknown", "no_quorum", "catching_up", "voters_pending", "no_fault_tolerance",
-	"quorum_in_one_rack", "problems_unknown", "retention_unknown",
-}
+// clientKinds describe what the command can reach, so no broker lists them.
+var clientKinds = []string{"broker_unreachable", "broker_missing"}
 
 // Problem waits until health lists a kind of problem, and so do /readyz and the metric if the brokers serve them. The test
 // then follows the remedy, and calls the result, which waits until all three have dropped it.
@@ -47,7 +44,7 @@ func (s *Site) Problem(kind string) (cleared func()) {
 			if listed != want || !want && len(all) == 1 && all[0].Kind == "unreachable" {
 				return fmt.Errorf("health lists %s: %t, want %t: %+v", kind, listed, want, all)
 			}
-			if slices.Contains(derivedKinds, kind) || slices.ContainsFunc(s.Brokers, func(b *cluster.Broker) bool { return b.HTTP() == "" }) {
+			if slices.Contains(clientKinds, kind) || slices.ContainsFunc(s.Brokers, func(b *cluster.Broker) bool { return b.HTTP() == "" }) {
 				return nil
 			}
 			for path, text := range map[string]string{"/readyz?verbose": "[!] " + kind + " (", "/metrics": `sluice_problems{kind="` + kind + `"`} {

@@ -64,7 +64,7 @@ func (r *Retention) Problems() (all []host.Problem) {
 		case reasonNoPosition:
 			p.Remedy = "consume the topic with the group, or remove the group from the topic's retention.acked.groups"
 		case reasonUnavailable: // normal during a failover
-			p.Severity, p.Remedy = host.Warning, "start the brokers that are down; the broker retries"
+			p.Kind, p.Severity, p.Remedy = "retention_unknown", host.Warning, "start the brokers that are down; the broker retries"
 		}
 		all = append(all, p)
 	}

@@ -56,6 +56,8 @@ func (v *View) brokerAdvice() []string {
 			if len(v.Where(func(p *Partition) bool { return slices.Contains(v.awaited(p), b.ID) })) > 0 {
 				verb = "start"
 			}
+		case b.State == Missing && v.Sluice:
+			out = append(out, fmt.Sprintf("start broker %d with a listener of the name that this client uses on the other brokers", b.ID))
 		case b.State == Unreachable:
 			out = append(out, fmt.Sprintf("check that broker %d is running and that %s is reachable from this host", b.ID, b.Address))
 		default:
@@ -144,7 +146,7 @@ func (v *View) needsRecovery(p *Partition) bool {
 func (v *View) warnings() []Symptom {
 	var out []Symptom
 	add := func(text string, partitions []*Partition) {
-		out = append(out, Symptom{Kind: "no_fault_tolerance", Text: text, Brokers: []int32{}, Partitions: names(partitions)})
+		out = append(out, Symptom{Kind: noFaultTolerance, Text: text, Brokers: []int32{}, Partitions: names(partitions)})
 	}
 	if len(v.Brokers) < 2 {
 		return nil

@@ -51,6 +51,16 @@ const (
 	catchingUp      = "catching_up"
 )
 
+const leaderUnknown, noFaultTolerance = "leader_unknown", "no_fault_tolerance"
+
+var partitionStates = map[string]string{
+	leaderless:      "offline (no reachable leader)",
+	underMinISR:     "below min.insync.replicas (acks=all writes fail)",
+	noQuorum:        "without a majority of replicas in sync (writes fail)",
+	underReplicated: "under-replicated",
+	catchingUp:      "with a replica that has not caught up",
+}
+
 // Health inspects a cluster, and adds the problems that its brokers report.
 func Health(ctx context.Context, c *service.Client) (HealthReport, error) {
 	_, report, err := Overview(ctx, c)
@@ -116,24 +126,18 @@ func (v *View) Health() HealthReport {
 			Kind: "no_controller", Text: "no controller is reachable (metadata changes fail)", Brokers: []int32{}, Partitions: []string{},
 		})
 	}
-	for _, problem := range [...]struct{ kind, text string }{
-		{leaderless, "offline (no reachable leader)"},
-		{underMinISR, "below min.insync.replicas (acks=all writes fail)"},
-		{noQuorum, "without a majority of replicas in sync (writes fail)"},
-		{underReplicated, "under-replicated"},
-		{catchingUp, "with a replica that has not caught up"},
-	} {
-		affected := v.Where(func(p *Partition) bool { return v.classify(p) == problem.kind })
+	for _, kind := range [...]string{leaderless, underMinISR, noQuorum, underReplicated, catchingUp} {
+		affected := v.Where(func(p *Partition) bool { return v.classify(p) == kind })
 		if len(affected) == 0 {
 			continue
 		}
-		s := Symptom{Kind: problem.kind, Brokers: []int32{}, Partitions: names(affected)}
+		s := Symptom{Kind: kind, Brokers: []int32{}, Partitions: names(affected)}
 		for _, p := range affected {
 			s.Brokers = append(append(s.Brokers, without(p.Replicas, p.InSync)...), p.lagging()...)
 		}
 		slices.Sort(s.Brokers)
 		s.Brokers = slices.Compact(s.Brokers)
-		s.Text = fmt.Sprintf("%s %s: %s", count(len(affected), "partition"), problem.text, wording.SomeOf(s.Partitions))
+		s.Text = fmt.Sprintf("%s %s: %s", count(len(affected), "partition"), partitionStates[kind], wording.SomeOf(s.Partitions))
 		r.Degraded = append(r.Degraded, s)
 	}
 	if r.Healthy = len(r.Degraded) == 0; !r.Healthy {
@@ -153,13 +157,15 @@ func (v *View) brokerSymptoms(b *Broker) []Symptom {
 		add(kind, fmt.Sprintf("broker %d is unreachable at %s: %s", b.ID, b.Address, b.Problem))
 	case b.State == Fenced && b.Problem == "":
 		add(kind, fmt.Sprintf("broker %d is running but fenced by the controller; it has replicas of %s", b.ID, hosted))
+	case b.State == Missing && v.Sluice:
+		add(kind, fmt.Sprintf("broker %d is not listed for this client's listener; it has replicas of %s", b.ID, hosted))
 	case b.State != Up:
 		add(kind, fmt.Sprintf("broker %d is down; it has replicas of %s", b.ID, hosted))
 	case b.diskFull():
 		add("disk_full", b.diskProblem())
 	}
 	if missed := v.Where(b.missesLeader); len(missed) > 0 {
-		add("leader_unknown", fmt.Sprintf("broker %d does not know the leader of %s, so its clients cannot use: %s",
+		add(leaderUnknown, fmt.Sprintf("broker %d does not know the leader of %s, so its clients cannot use: %s",
 			b.ID, count(len(missed), "partition"), wording.SomeOf(names(missed))), missed...)
 	}
 	offline := func(cause string, cond func(*Partition) bool) {

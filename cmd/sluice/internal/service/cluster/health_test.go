@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 )
 
 func TestHealth(t *testing.T) {
@@ -83,6 +84,17 @@ func TestHealth(t *testing.T) {
 			!strings.Contains(all, c.want) || strings.Contains(all, c.not) {
 			t.Errorf("%s: got %+v, want kinds %q, with %q and without %q", c.name, report, c.kinds, c.want, c.not)
 		}
+	}
+}
+
+func TestStalledMirrorIsListedOnce(t *testing.T) {
+	stall := func(mirror, cause, partition string) host.Problem {
+		return host.Problem{Kind: "mirror_stalled", Severity: host.Error, Text: mirror + cause, Remedy: "pause " + mirror, Topics: []string{partition}}
+	}
+	var r HealthReport
+	r.add(reported{1: {stall("a", " (refused)", "t/0")}, 2: {stall("a", " (timeout)", "t/1"), stall("b", " (timeout)", "u/0")}})
+	if len(r.Degraded) != 2 || r.Degraded[0].Text != "a (refused): t/0, t/1" || joinIDs(r.Degraded[0].Brokers) != "1,2" {
+		t.Errorf("got %+v", r.Degraded)
 	}
 }
 

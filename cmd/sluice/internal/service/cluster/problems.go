@@ -1,9 +1,11 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -60,7 +62,7 @@ func (r *HealthReport) askBrokers(ctx context.Context, c *service.Client, v *Vie
 
 func unchecked(err error) host.Problem {
 	return host.Problem{
-		Kind: "problems_unknown", Severity: host.Error, Text: fmt.Sprintf("cannot check for further problems: %v", err),
+		Kind: "broker_unreachable", Severity: host.Error, Text: fmt.Sprintf("cannot check for further problems: %v", err),
 		Remedy: "repeat the command; if the broker still does not respond, check its log",
 	}
 }
@@ -68,8 +70,15 @@ func unchecked(err error) host.Problem {
 // add skips the kinds that the report has already, from the view of all brokers.
 func (r *HealthReport) add(byBroker reported) {
 	var all []host.Problem
-	for _, problems := range byBroker {
-		all = append(all, problems...)
+	stalls := make(map[string]string) // the first text of each stalled mirror, by the remedy, which names it
+	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
+		for i := range byBroker[id] {
+			if p := &byBroker[id][i]; p.Kind == "mirror_stalled" { // Each broker words the failure of its own connection.
+				p.Text = cmp.Or(stalls[p.Remedy], p.Text)
+				stalls[p.Remedy] = p.Text
+			}
+		}
+		all = append(all, byBroker[id]...)
 	}
 	all = slices.DeleteFunc(all, func(p host.Problem) bool {
 		return slices.ContainsFunc(r.Degraded, func(s Symptom) bool { return s.Kind == p.Kind && s.Group == p.Group })

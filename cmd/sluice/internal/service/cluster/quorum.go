@@ -49,7 +49,7 @@ func (v *View) quorumSymptoms() []Symptom {
 			awaited = append(awaited, int32(id))
 		}
 	}
-	s := Symptom{Kind: "voters_pending", Brokers: awaited, Partitions: []string{}}
+	s := Symptom{Kind: catchingUp, Brokers: awaited, Partitions: []string{}}
 	switch {
 	case len(awaited) > 0:
 		s.Text = fmt.Sprintf("node %s has not caught up as a voter of the controller quorum", joinIDs(awaited))
