@@ -55,6 +55,14 @@ func TestQueueCommands(t *testing.T) {
 		o.awaitOutput("queue describe slow -o json", `"share.record.lock.duration.ms": "600000"`)
 		o.Sluice("queue delete slow --yes")
 	})
+	o.step("killed deletion", func(o operator) {
+		o.Sluice("queue create closed")
+		o.Sluice("topic alter closed -c max.message.bytes=1") // as a killed "queue delete" leaves it
+		cleared := o.Problem("writes_failing")
+		o.fails("cluster health", 1, "a queue deletion has not finished")
+		o.Sluice("queue delete closed --yes")
+		cleared()
+	})
 	o.step("stuck", func(o operator) {
 		const cause = `cannot write its dead letters (topic "dlq.stuck" needs`
 		o.Sluice("queue create stuck")

@@ -99,6 +99,12 @@ func (n *Node) metadataProblems() (all []host.Problem) {
 	if img.SettingsUnconfirmed() {
 		all = append(all, ext.Unconfirmed)
 	}
+	if topics := closedQueues(img); len(topics) > 0 {
+		all = append(all, host.Problem{
+			Kind: "writes_failing", Severity: host.Error, Text: "a queue deletion has not finished, so producers are rejected", Topics: topics,
+			Remedy: `repeat "sluice queue delete", or keep the queue and reset the max.message.bytes of its topic`,
+		})
+	}
 	if topics := withoutBackup(img); n.bucket.store != nil && len(topics) > 0 {
 		all = append(all, host.Problem{
 			Kind: ext.NoBackup, Severity: host.Warning, Text: "a restore would lose the records of topics without a backup", Topics: topics,
@@ -106,6 +112,16 @@ func (n *Node) metadataProblems() (all []host.Problem) {
 		})
 	}
 	return all
+}
+
+// closedQueues returns the topics that "sluice queue delete" has closed. They stay closed if the command is killed.
+func closedQueues(img *meta.Image) (topics []string) {
+	for t := range img.Topics() {
+		if t.Config["max.message.bytes"] == "1" && t.Config[config.RetentionPolicyKey] == "acked" {
+			topics = append(topics, t.Name)
+		}
+	}
+	return topics
 }
 
 func withoutBackup(img *meta.Image) (topics []string) {
