@@ -16,8 +16,8 @@ func (s *Static) crossCheck() ([]Warning, error) {
 	add := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 
 	if dirs := splitList(s.Get("log.dirs")); len(dirs) > 1 {
-		add("log.dirs names %d directories (%s): one broker has one data directory; combine the disks "+
-			"with RAID or LVM, or run one broker per disk", len(dirs), strings.Join(dirs, ", "))
+		add("log.dirs names %d directories (%s): one broker has one data directory; run one broker per disk, each with "+
+			"its own node.id and ports and with broker.rack set to the host's name, or combine the disks with RAID or LVM", len(dirs), strings.Join(dirs, ", "))
 	}
 	if node, ok := s.values["node.id"]; ok {
 		if broker, ok := s.values["broker.id"]; ok && broker != "-1" && broker != node {

@@ -105,7 +105,8 @@ func (l *Layers) ChangeTiering(old, next map[string]string) error {
 	before, r := l.topicReader(old), l.topicReader(next)
 	switch {
 	case is && !was && l.BrokerText(RemoteURLKey) == "":
-		return invalidConfigf("Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.")
+		return invalidConfigf("Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage. " +
+			"Set " + RemoteURLKey + " on all brokers.")
 	case was && !is && !r.flag("remote.log.delete.on.disable"):
 		return invalidConfigf("It is invalid to disable remote storage without deleting remote data. If you want to keep the remote " +
 			"data and turn to read only, please set `remote.storage.enable=true,remote.log.copy.disable=true`. If you want to disable " +

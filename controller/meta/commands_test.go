@@ -201,7 +201,7 @@ func TestRow59Incremental(t *testing.T) {
 	inc("INVALID_REQUEST: Default topic resources are not allowed.", "", op("retention.ms", OpSet, "1"))
 	inc("INVALID_TOPIC_EXCEPTION", "a b", op("retention.ms", OpSet, "1"))
 	inc("INVALID_CONFIG: conflict topic config setting min.compaction.lag.ms (10) > max.compaction.lag.ms (5)", "t", op("min.compaction.lag.ms", OpSet, "10"), op("max.compaction.lag.ms", OpSet, "5"))
-	inc("INVALID_CONFIG: Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.", "t", op("remote.storage.enable", OpSet, "true"))
+	inc("INVALID_CONFIG: Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage. Set sluice.remote.url on all brokers.", "t", op("remote.storage.enable", OpSet, "true"))
 	inc("INVALID_CONFIG: Invalid value  for configuration retention.ms: Not a number of type LONG", "t", op("retention.ms", OpSet, ""))
 	// All or nothing: the good half of a bad change is not made.
 	inc("INVALID_CONFIG", "t", op("segment.ms", OpSet, "7"), op("retention.ms", OpSet, "x"))
