@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"path"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -62,6 +63,12 @@ func (n *Node) join(ctx context.Context, fsys vfs.FS, joined bool) error {
 		return err
 	}
 	n.cluster = c
+	// The founding writes to the data directory before the store locks it.
+	lock, err := fsys.Lock(path.Join(n.o.Dir, "LOCK"))
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
 	c.founding, err = quorum.NewFounding(quorum.FoundOptions{
 		FS: fsys, Dir: n.o.Dir, Static: n.o.Static, Seeds: c.seeds, Transport: c.tcp, Clock: clock.System,
 		Logger: n.o.Logger, Peer: c.peer, Rack: cfg.Rack, Endpoints: n.endpoints(), Incarnation: c.incarnation,
