@@ -36,7 +36,8 @@ func TestChartValues(t *testing.T) {
 		t.Error("a changed setting must restart the pods, and scaling must not")
 	}
 	for arg, message := range map[string]string{
-		"--set=image.repository=":                            "set image.repository",
+		"--set=image.repository=": "set image.repository",
+		`--set-json=config={"log.flush.interval.ms":9223372036854775807}`: "in quotes",
 		"--set=replicas=2":                                   "1 or at least 3",
 		"--set=tls.enable=true":                              "not allowed",
 		"--set=tls.enabled=true":                             "needs tls.existingSecret",

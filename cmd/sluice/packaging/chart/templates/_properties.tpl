@@ -140,6 +140,10 @@ sluice.http.metrics: authorized
 {{- if and (has $key (list "sluice.remote.access.key.id" "sluice.remote.secret.access.key")) (not (hasPrefix "${" (toString $value))) }}
 {{- fail (printf "remove %s from config, which is stored in a ConfigMap: use objectStorage.existingSecret" $key) }}
 {{- end }}
+{{- /* Helm reads an unquoted number as a float64, which rounds whole numbers from 2^53 on. */}}
+{{- if and (kindIs "float64" $value) (ge (maxf $value (subf 0 $value)) 9007199254740992.0) }}
+{{- fail (printf "put the value of %s in config in quotes: Helm rounds such a large number" $key) }}
+{{- end }}
 {{- $_ := set $settings $key $value }}
 {{- end }}
 {{- range $key, $_ := include "sluice.secretConfig" . | fromJson }}
