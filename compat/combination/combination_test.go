@@ -32,7 +32,11 @@ func (w *world) play() {
 	rounds := len(offline) + 1
 	share := func(round int) []action { return online[round*len(online)/rounds : (round+1)*len(online)/rounds] }
 	for i, last := range offline {
-		w.round(share(i), last)
+		if i == 0 {
+			w.round(withQueueWork(share(i)), last)
+		} else {
+			w.round(share(i), last)
+		}
 	}
 	w.awaitRemovals(byAge, byCompaction)
 	w.startMirror(1)

@@ -195,7 +195,8 @@ func (d *recordDecoder) before(handle worker.Handler, keep bool) worker.Handler 
 			mu.Unlock()
 			switch {
 			case err == nil:
-				return handle(ctx, worker.Job{Record: &decoded, Deliveries: j.Deliveries})
+				j.Record = &decoded
+				return handle(ctx, j)
 			case service.KindOf(err) == service.Denied:
 				return worker.Release, worker.FatalError{Err: fmt.Errorf("job %s: %w", j, err)}
 			case !registryDown(err) || ctx.Err() != nil || d.e.ctx.Err() != nil:

@@ -11,7 +11,8 @@
 //
 //	J1  The running jobs and the records that outstanding fetches may return never exceed Options.Concurrency.
 //	J2  A record is accepted or rejected only after its handler has returned that outcome.
-//	J3  A handler's context ends when its lock is lost or can have expired, because another worker may then get the job.
+//	J3  A program is killed, and a request canceled, before its lock can expire and as soon as it is known to be lost,
+//	    because another worker may then get the job.
 //
 // Goroutines: the membership, the requests and the handlers. Run waits for all of them.
 package worker

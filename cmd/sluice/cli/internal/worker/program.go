@@ -17,7 +17,7 @@ const (
 	// RejectStatus is the exit status that rejects a job: EX_DATAERR of sysexits.h.
 	RejectStatus = 65
 	envPrefix    = "SLUICE_JOB_"
-	// killAfter is the time between SIGTERM and SIGKILL.
+	// killAfter is the time between SIGTERM and SIGKILL, while the job has its lock.
 	killAfter = 2 * time.Second
 )
 
@@ -47,9 +47,11 @@ func Program(args, environ []string, stdout, stderr io.Writer) (Handler, error) 
 		} else if err != nil {
 			return Release, FatalError{err}
 		}
+		kill := func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) } // The group may have ended.
+		defer context.AfterFunc(j.locked, kill)()
 		err := cmd.Wait()
 		if ctx.Err() != nil { // also if the program has exited with 0 on the signal
-			_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // its children
+			kill() // its children
 			return Release, errors.Join(err, ctx.Err())
 		}
 		switch cmd.ProcessState.ExitCode() {

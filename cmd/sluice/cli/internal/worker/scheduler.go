@@ -12,8 +12,9 @@ const (
 	idleWait = 100 * time.Millisecond
 	// failurePause follows a request that has failed.
 	failurePause = 250 * time.Millisecond
-	// maxRenewalInterval keeps the connection active, so that the broker releases the jobs of a killed worker at once.
-	maxRenewalInterval = 5 * time.Second
+	// maxRenewalInterval bounds the time in which a broken connection or a new leader goes unnoticed. It also keeps the
+	// connection active, so that the broker releases the jobs of a killed worker at once.
+	maxRenewalInterval = 200 * time.Millisecond
 )
 
 // ack is the acknowledgement of one record.
@@ -25,11 +26,12 @@ type ack struct {
 
 // lease is the lock of a running job.
 type lease struct {
-	partition         int32
-	offset            int64
-	session           *session
-	renewAt, deadline time.Time
-	lose              func()
+	partition int32
+	offset    int64
+	session   *session
+	// Without a renewal, the job is asked to stop at stopAt, and killed at the deadline.
+	renewAt, stopAt, deadline time.Time
+	stop, lose                func()
 }
 
 // session is the share session with one broker.
@@ -86,6 +88,11 @@ func (s *scheduler) next(now time.Time) (requests []*request) {
 	withJobs := 0
 	for _, ses := range all {
 		ses.lose(func(l *lease) bool { return !now.Before(l.deadline) })
+		for l := range ses.leases {
+			if !now.Before(l.stopAt) {
+				l.stop()
+			}
+		}
 		if ses.hasJobs && len(ses.wanted) > 0 {
 			withJobs++
 		}
@@ -174,18 +181,18 @@ func (s *scheduler) responded(r *request, now time.Time, records int, lock time.
 	}
 	for _, l := range r.renewed {
 		if !slices.Contains(refused, l.partition) {
-			l.extend(r.sent, lock)
+			l.extend(r.sent, now, lock)
 		}
 	}
 	ses.lose(func(l *lease) bool { return slices.Contains(refused, l.partition) && slices.Contains(r.renewed, l) })
 }
 
 // withdraw takes back the acknowledgements for a partition that allows no renewal. Its jobs keep their locks, and its
-// outcomes are sent again.
-func (r *request) withdraw(partition int32) {
+// outcomes are sent again. The attempts continue, because they reveal a broken connection.
+func (r *request) withdraw(partition int32, now time.Time) {
 	for _, l := range r.renewed {
 		if l.partition == partition {
-			l.renewAt = l.deadline
+			l.renewAt = now.Add(maxRenewalInterval)
 		}
 	}
 	for _, a := range r.acks {
@@ -197,10 +204,11 @@ func (r *request) withdraw(partition int32) {
 	r.acks = slices.DeleteFunc(r.acks, func(a ack) bool { return a.partition == partition })
 }
 
-// extend counts from the time of the request, because the broker's lock began no earlier. The deadline leaves time to
-// kill the job before another worker can get it.
-func (l *lease) extend(sent time.Time, lock time.Duration) {
-	l.renewAt, l.deadline = sent.Add(min(lock/3, maxRenewalInterval)), sent.Add(lock-min(lock/10, killAfter+time.Second))
+// extend counts from the time of the request, because the broker's lock began no earlier. The deadline precedes the
+// expiry by more than the interval between two calls of next, so the job is dead before another worker can get it.
+func (l *lease) extend(sent, now time.Time, lock time.Duration) {
+	l.renewAt, l.deadline = now.Add(maxRenewalInterval), sent.Add(lock-min(max(lock/10, 2*idleWait), time.Second))
+	l.stopAt = l.deadline.Add(-min(lock/10, killAfter))
 }
 
 // finished frees the slot of a job. It reports whether the job still had its lock, and so is acknowledged.

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"net/url"
 	"slices"
@@ -48,9 +49,9 @@ func TestSchedulerKeepsItsSlots(t *testing.T) {
 				r, records := sent[0], rng.IntN(sent[0].records+1)
 				s.responded(r, now, records, lock, []int32{rng.Int32N(20)})
 				for range records {
-					l := &lease{session: r.session, offset: rng.Int64()}
+					l := &lease{session: r.session, offset: rng.Int64(), stop: func() {}}
 					l.lose, r.session.leases[l], running = func() { lost[l] = true }, true, append(running, l)
-					l.extend(r.sent, lock)
+					l.extend(r.sent, now, lock)
 				}
 				sent = sent[1:]
 			}
@@ -58,12 +59,20 @@ func TestSchedulerKeepsItsSlots(t *testing.T) {
 	}
 }
 
-func TestJobIsKilledBeforeTheDefaultLockExpires(t *testing.T) {
-	const lock = 30 * time.Second
-	var l lease
-	sent := time.Unix(0, 0)
-	if l.extend(sent, lock); l.deadline.Sub(sent)+idleWait+killAfter >= lock {
-		t.Errorf("the job is stopped after %v", l.deadline.Sub(sent))
+func TestJobIsKilledBeforeItsLockExpires(t *testing.T) {
+	for lock := time.Second; lock < time.Hour; lock += lock / 7 {
+		sent := time.Unix(0, 0)
+		var stopped, killed time.Duration
+		var now time.Time
+		l := &lease{stop: func() { stopped = cmp.Or(stopped, now.Sub(sent)) }, lose: func() { killed = now.Sub(sent) }}
+		l.extend(sent, sent, lock)
+		s := &scheduler{sessions: map[int32]*session{0: {busy: true, leases: map[*lease]bool{l: true}}}}
+		for now = sent; now.Sub(sent) < lock; now = now.Add(idleWait) {
+			s.next(now)
+		}
+		if stopped < lock/2 || killed <= stopped || killed > lock-idleWait {
+			t.Errorf("with a lock of %v, the job is stopped after %v and killed after %v", lock, stopped, killed)
+		}
 	}
 }
 

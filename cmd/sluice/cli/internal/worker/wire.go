@@ -85,7 +85,7 @@ func (w *worker) jobsOf(p *kmsg.ShareFetchResponseTopicPartition) (jobs []Job, o
 		for offset := acquired.FirstOffset; offset <= acquired.LastOffset; offset++ {
 			i, found := slices.BinarySearchFunc(read.Records, offset, func(r *kgo.Record, offset int64) int { return cmp.Compare(r.Offset, offset) })
 			if found {
-				jobs = append(jobs, Job{read.Records[i], int(acquired.DeliveryCount)})
+				jobs = append(jobs, Job{Record: read.Records[i], Deliveries: int(acquired.DeliveryCount)})
 			} else {
 				others = append(others, ack{p.Partition, offset, missing})
 			}

@@ -40,6 +40,8 @@ const (
 type Job struct {
 	*kgo.Record
 	Deliveries int // including this one
+	// locked ends when the lock is lost. The handler's context then ends too, and leaves no time to clean up.
+	locked context.Context
 }
 
 // String returns the job's place, as in "jobs/0@7".
@@ -54,7 +56,10 @@ type FatalError struct{ Err error }
 // Error implements error.
 func (e FatalError) Error() string { return e.Err.Error() }
 
-var errLockLost = errors.New("its lock is lost")
+var (
+	errLockLost = errors.New("its lock is lost")
+	errLockEnds = errors.New("its lock is about to expire")
+)
 
 // Options describe a worker.
 type Options struct {
@@ -214,7 +219,7 @@ func (w *worker) receive(ctx context.Context, r response) {
 	for _, t := range r.Topics {
 		for _, p := range t.Partitions {
 			if err := failure(p.AcknowledgeErrorCode, p.AcknowledgeErrorMessage); err != nil && strings.Contains(err.Error(), renewalOff) {
-				r.withdraw(p.Partition)
+				r.withdraw(p.Partition, now)
 				w.warnOnce("the group has " + renewalOff + ", so a job is stopped before its lock expires")
 			} else if err != nil {
 				refused = append(refused, p.Partition)
@@ -240,7 +245,7 @@ func (w *worker) receive(ctx context.Context, r response) {
 	w.responded(r.request, now, len(jobs), lock, refused)
 	for _, j := range jobs {
 		l := &lease{partition: j.Partition, offset: j.Offset, session: ses}
-		l.extend(r.sent, lock)
+		l.extend(r.sent, now, lock)
 		w.start(ctx, j, l)
 	}
 }
@@ -264,11 +269,13 @@ func (w *worker) unconfirmed(acks []ack, partition *int32, err error) {
 }
 
 func (w *worker) start(ctx context.Context, j Job, l *lease) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	l.lose, l.session.leases[l] = func() { cancel(errLockLost) }, true
+	locked, lose := context.WithCancelCause(ctx)
+	ctx, cancel := context.WithCancelCause(locked)
+	l.stop, l.lose = func() { cancel(errLockEnds) }, func() { lose(errLockLost) }
+	j.locked, l.session.leases[l] = locked, true
 	w.running++
 	w.tasks.Go(func() {
-		defer cancel(nil)
+		defer lose(nil)
 		if w.Timeout > 0 {
 			defer time.AfterFunc(w.Timeout, func() { cancel(fmt.Errorf("it has exceeded --timeout %v", w.Timeout)) }).Stop()
 		}
