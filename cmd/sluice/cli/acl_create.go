@@ -59,6 +59,9 @@ func (e *env) createACLs(ctx context.Context, c *client, bindings []acl.Binding,
 	created, err := access.CreateACLs(ctx, c.service(), bindings)
 	for _, b := range created {
 		e.say("created ACL: %s", b)
+		if doubt := access.DoubtACL(b); doubt != "" {
+			e.warn("%s", doubt)
+		}
 	}
 	return cmp.Or(err, e.showACLs(form, created))
 }

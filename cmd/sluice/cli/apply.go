@@ -21,7 +21,7 @@ func (e *env) applyCommand() *cobra.Command {
 		Short: "Create or update schemas, topics, queues, views, ACLs and quotas from a YAML file",
 		Long: `Validates the whole file, prints the difference and then applies it. It never deletes a resource or a setting, and
 it is safe to repeat. A setting that would delete stored records needs a confirmation.
-"sluice export" writes such a file:
+It reads Strimzi's KafkaTopic, and the ACLs and quotas of its KafkaUser. "sluice export" writes the native format:
 
   topics:
     - {name: orders, partitions: 6, config: {retention.ms: 86400000}}
@@ -39,6 +39,7 @@ it is safe to repeat. A setting that would delete stored records needs a confirm
     - {subject: orders-value, file: order.avsc, compatibility: FULL}`,
 		Example: `  sluice apply -f cluster.yaml --dry-run
   sluice apply -f cluster.yaml
+  kubectl get kafkatopics,kafkausers -o yaml | sluice apply -f -
   sluice export -b old:9092 | sluice apply -f -`,
 		Args:        cobra.NoArgs,
 		Annotations: map[string]string{clientVerb: "yes"},
@@ -49,6 +50,9 @@ it is safe to repeat. A setting that would delete stored records needs a confirm
 			f, err := e.readManifest(paths[0])
 			if err != nil {
 				return err
+			}
+			for _, w := range f.Warnings {
+				writeTo(e.stderr, "warning: %s\n", w.Error())
 			}
 			return e.adminFor(0, func(ctx context.Context, c *client) error { return e.apply(ctx, c, f, form, dryRun, yes) })
 		},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/quotas"
 	"github.com/sluicelog/sluice/controller/quota"
 )
@@ -35,6 +36,9 @@ IP addresses:
 			ops, err := quotas.ParseSettings(entity, settings)
 			if err != nil {
 				return err
+			}
+			if doubt := access.DoubtQuota(entity); doubt != "" {
+				e.warn("%s", doubt)
 			}
 			return e.admin(func(_ context.Context, c *client) error { return e.alterQuotas(c, entity, ops) })
 		},

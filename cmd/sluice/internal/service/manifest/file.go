@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -24,6 +25,9 @@ var Sections = []string{"topics", "queues", "views", "acls", "quotas", "schemas"
 
 // File is a valid manifest.
 type File struct {
+	// Warnings name the parts that are not applied, and the names that are probably not meant literally.
+	Warnings []error
+
 	topics []topic
 	queues []queue
 	views  []view
@@ -33,6 +37,27 @@ type File struct {
 	schemas []schema
 	// authors is a section that accompanies topics, queues and views.
 	authors []author
+}
+
+func (f *File) warnf(at place, format string, args ...any) {
+	f.Warnings = append(f.Warnings, at.wrap(fmt.Errorf(format, args...)))
+}
+
+// doubtNames warns once of each ACL or quota that probably applies to no client.
+func (f *File) doubtNames() {
+	seen := map[string]bool{"": true}
+	doubt := func(at place, text string) {
+		if !seen[text] {
+			seen[text] = true
+			f.warnf(at, "%s", text)
+		}
+	}
+	for _, g := range f.acls {
+		doubt(g.at, access.DoubtACL(g.Binding))
+	}
+	for _, l := range f.quotas {
+		doubt(l.at, access.DoubtQuota(l.Entity))
+	}
 }
 
 // place is the origin of a declaration. A line of 0 is unknown.

@@ -23,6 +23,7 @@ type reader struct {
 	file     string
 	errs     []error
 	expanded int
+	cluster  string // the Strimzi cluster of the resources so far
 }
 
 // field is an entry of a mapping. The zero value is an absent entry.
@@ -57,12 +58,16 @@ func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag(
 // mapping returns the entries of a mapping, including merged ones. If known is not empty, it lists the valid keys.
 func (r *reader) mapping(n *yaml.Node, what string, known ...string) map[string]field {
 	fields := r.merged(n, what, 0)
+	r.checkKeys(fields, what, known...)
+	return fields
+}
+
+func (r *reader) checkKeys(fields map[string]field, what string, known ...string) {
 	for _, key := range slices.Sorted(maps.Keys(fields)) {
 		if len(known) > 0 && !slices.Contains(known, key) {
 			r.failf(fields[key].key, "unknown key %.80q in %s; the keys are %s", key, what, strings.Join(known, ", "))
 		}
 	}
-	return fields
 }
 
 func (r *reader) merged(n *yaml.Node, what string, depth int) map[string]field {

@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -43,6 +44,15 @@ func Parse(name string, in io.Reader) (*File, error) {
 	if len(data) > maxFileBytes {
 		return nil, whole.invalid("the file is larger than %s; split it", wording.Bytes(maxFileBytes))
 	}
+	f, err := parse(name, data)
+	if err != nil {
+		return nil, cmp.Or(otherFormat(whole, data), err)
+	}
+	f.doubtNames()
+	return f, f.checkNames()
+}
+
+func parse(name string, data []byte) (*File, error) {
 	f, r, sections := &File{}, &reader{file: name}, 0
 	for decoder := yaml.NewDecoder(bytes.NewReader(data)); !r.stopped(); {
 		var document yaml.Node
@@ -58,10 +68,12 @@ func Parse(name string, in io.Reader) (*File, error) {
 	if len(r.errs) > 0 {
 		return nil, errors.Join(r.errs...)
 	}
-	if sections == 0 {
-		return nil, whole.invalid("the file is empty; expected some of %s", strings.Join(Sections, ", "))
+	if sections == 0 && len(f.Warnings) > 0 {
+		return nil, service.Errorf(service.Invalid, "%w", errors.Join(f.Warnings[:min(len(f.Warnings), maxErrors)]...))
+	} else if sections == 0 {
+		return nil, place{file: name}.invalid("the file is empty; expected some of %s", strings.Join(Sections, ", "))
 	}
-	return f, f.checkNames()
+	return f, nil
 }
 
 func syntaxError(name string, data []byte, err error) error {
@@ -81,9 +93,13 @@ func syntaxError(name string, data []byte, err error) error {
 
 // document returns the number of sections that it has read.
 func (r *reader) document(f *File, root *yaml.Node) int {
-	sections := r.mapping(root, "the file", slices.Concat(Sections, []string{"authors"})...)
+	sections := r.mapping(root, "the file")
+	if sections["kind"].value != nil {
+		return r.kubernetes(f, root, sections, false)
+	}
+	r.checkKeys(sections, "the file", slices.Concat(Sections, []string{"authors"})...)
 	for _, n := range r.items(sections["topics"]) {
-		f.topics = append(f.topics, r.topic(n, r.mapping(n, "a topic", topicKeys...)))
+		f.topics = append(f.topics, r.topic(n, r.mapping(n, "a topic", topicKeys...), topicSetting))
 	}
 	for _, n := range r.items(sections["queues"]) {
 		f.queues = append(f.queues, r.queue(n))
@@ -95,16 +111,10 @@ func (r *reader) document(f *File, root *yaml.Node) int {
 		f.authors = append(f.authors, r.author(n))
 	}
 	for _, n := range r.items(sections["acls"]) {
-		f.acls = append(f.acls, r.grants(n)...)
+		f.acls = append(f.acls, r.grants(n, r.mapping(n, "an ACL", aclKeys...))...)
 	}
 	for _, n := range r.items(sections["quotas"]) {
-		l := r.limit(n)
-		if i := slices.IndexFunc(f.quotas, func(other limit) bool { return other.Entity == l.Entity }); i >= 0 {
-			r.failf(n, "the quotas of %s are also declared in line %d", l.Entity, f.quotas[i].at.line)
-		}
-		if !r.stopped() {
-			f.quotas = append(f.quotas, l)
-		}
+		r.addLimit(f, n, r.mapping(n, "a quota", slices.Concat(slices.Sorted(maps.Keys(entityKeys)), quotaKeys())...))
 	}
 	for _, n := range r.items(sections["schemas"]) {
 		f.schemas = append(f.schemas, r.schema(n))
@@ -128,16 +138,16 @@ func groupSetting(key, value string) (string, error) {
 	return config.CanonicalGroup(key, value)
 }
 
-func (r *reader) topic(n *yaml.Node, fields map[string]field) topic {
+func (r *reader) topic(n *yaml.Node, fields map[string]field, canonical func(key, value string) (string, error)) topic {
 	return topic{
 		Name: r.required(n, fields, "name"), Partitions: int32(r.count(fields["partitions"], math.MaxInt32)),
-		Replicas: int16(r.count(fields["replicas"], math.MaxInt16)), Config: r.settings(fields["config"], topicSetting), at: r.at(n),
+		Replicas: int16(r.count(fields["replicas"], math.MaxInt16)), Config: r.settings(fields["config"], canonical), at: r.at(n),
 	}
 }
 
 func (r *reader) queue(n *yaml.Node) queue {
 	fields := r.mapping(n, "a queue", slices.Concat(topicKeys, []string{"group_config", "dead_letter_config"})...)
-	return queue{r.topic(n, fields), r.settings(fields["group_config"], groupSetting), r.settings(fields["dead_letter_config"], topicSetting), ""}
+	return queue{r.topic(n, fields, topicSetting), r.settings(fields["group_config"], groupSetting), r.settings(fields["dead_letter_config"], topicSetting), ""}
 }
 
 func (r *reader) view(n *yaml.Node) view {
@@ -152,10 +162,11 @@ func (r *reader) view(n *yaml.Node) view {
 	return v
 }
 
+var aclKeys = slices.Concat([]string{"principal", "operations", "host", "prefixed", "deny"}, slices.Sorted(maps.Keys(aclResources)))
+
 // grants returns one ACL for each operation.
-func (r *reader) grants(n *yaml.Node) (all []grant) {
+func (r *reader) grants(n *yaml.Node, fields map[string]field) (all []grant) {
 	before, resources := len(r.errs), slices.Sorted(maps.Keys(aclResources))
-	fields := r.mapping(n, "an ACL", slices.Concat([]string{"principal", "operations", "host", "prefixed", "deny"}, resources)...)
 	b := acl.Binding{Principal: r.required(n, fields, "principal"), Host: acl.Wildcard, Pattern: acl.Literal, Permission: acl.Allow}
 	if !strings.Contains(b.Principal, ":") {
 		b.Principal = "User:" + b.Principal
@@ -211,15 +222,16 @@ func operationNamed(name string) acl.Operation {
 // entityKeys maps the keys of a quota to entity types.
 var entityKeys = map[string]string{"user": quota.TypeUser, "client_id": quota.TypeClientID, "ip": quota.TypeIP}
 
-func (r *reader) limit(n *yaml.Node) limit {
-	parts := slices.Sorted(maps.Keys(entityKeys))
-	var kinds []string
+func quotaKeys() (kinds []string) {
 	for kind := range quota.Kind(len(quota.Limits{})) {
 		kinds = append(kinds, kind.String())
 	}
-	l, before := limit{at: r.at(n)}, len(r.errs)
-	fields := r.mapping(n, "a quota", slices.Concat(parts, kinds)...)
-	for _, key := range parts {
+	return kinds
+}
+
+func (r *reader) addLimit(f *File, n *yaml.Node, fields map[string]field) {
+	l, before, kinds := limit{at: r.at(n)}, len(r.errs), quotaKeys()
+	for _, key := range slices.Sorted(maps.Keys(entityKeys)) {
 		if fields[key].value == nil {
 			continue
 		}
@@ -247,5 +259,10 @@ func (r *reader) limit(n *yaml.Node) limit {
 	if len(r.errs) == before && l.Limits == (quota.Limits{}) {
 		r.failf(n, "a quota needs some of %s", strings.Join(kinds, ", "))
 	}
-	return l
+	if i := slices.IndexFunc(f.quotas, func(other limit) bool { return other.Entity == l.Entity }); i >= 0 {
+		r.failf(n, "the quotas of %s are also declared in line %d", l.Entity, f.quotas[i].at.line)
+	}
+	if !r.stopped() {
+		f.quotas = append(f.quotas, l)
+	}
 }

@@ -123,6 +123,7 @@ func TestTopicList(t *testing.T) {
 // FuzzParse checks that every valid file is written in a form that is read back unchanged.
 func FuzzParse(f *testing.F) {
 	f.Add(sample)
+	f.Add(strimziSample)
 	f.Add("topics: [&a {<<: [*a, *a]}]")
 	f.Add("a:1:1:compact,delete,b")
 	f.Fuzz(func(t *testing.T, text string) {
