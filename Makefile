@@ -47,7 +47,8 @@ build: ## the static binary, bin/sluice
 	$(GO) build -buildvcs=$(VCS) -o $(BIN) ./cmd/sluice
 
 run: build ## a broker on localhost:9092 that keeps its data
-	$(BIN) serve --override listeners=PLAINTEXT://localhost:9092
+	$(BIN) serve --override listeners=PLAINTEXT://localhost:9092 --override sluice.schema.registry.listeners=localhost:8081 \
+		--override sluice.schema.registry.port.fallback=true
 
 # With -vet=off, as verify has vetted all.
 test: build ## the tests that need only Go

@@ -81,7 +81,7 @@ func TestDemo(t *testing.T) {
 	s.await("/topics/orders/groups", "orders.eu header('region') = 'eu' eu-tax")
 	s.await("/groups/detail?name=nightly-report", "Stopped. The group has no members", "Last commit", " ago")
 	s.await("/topics/__consumer_offsets?filter=nightly-report", `{"type":"offset commit","group":"nightly-report","topic":"payments"`, `{"offset":10,`)
-	s.get("/brokers").want(200, "localhost:").lacks("[::]")
+	s.get("/brokers").want(200, "127.0.0.1:").lacks("[::]")
 	s.get("/security/acls").want(200, "User:eu-tax Allow Read")
 	s.post("/security/acls/create", "principal=ada", "role=producer", "resource=ordres").want(200, `did you mean "orders"`, `No SCRAM user is named "ada"`)
 

@@ -178,6 +178,9 @@ func (d *dialer) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 		return nil, errors.New("the listener may require a login (--user)") // This error is not retriable.
 	}
 	conn, err := d.open(ctx, addr)
+	if err != nil && errors.Is(ctx.Err(), context.Canceled) { // The client no longer needs the connection.
+		return nil, err
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.mu.addr == "" && err != nil && d.lost != nil {

@@ -17,6 +17,7 @@ func (e *env) configGetCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get (topic NAME | group NAME | broker [ID]) [KEY...]",
 		Short: "Show the non-default settings of a topic, group or broker",
+		Long:  "Without a broker ID, it shows the settings that have the same value on all running brokers.",
 		Example: `  sluice config get group workers
   sluice config get topic orders retention.ms segment.bytes
   sluice config get broker --all -o wide
@@ -59,6 +60,9 @@ func settingRows(found []settingRow, r resource, all bool) ([]settingRow, error)
 		if !slices.ContainsFunc(rows, func(row settingRow) bool { return row.Name == key }) {
 			if err := r.known(key); err != nil {
 				return nil, err
+			}
+			if r.target() == settings.Broker(-1) {
+				return nil, failf(exitNotFound, "the brokers report no common value of %q; give a broker ID", key)
 			}
 			return nil, failf(exitNotFound, "the broker does not report a setting named %q", key)
 		}

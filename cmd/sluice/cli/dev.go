@@ -25,6 +25,7 @@ type devFlags struct {
 	portSet   bool
 	readyFile string
 	demo      bool
+	host      string // of the default listeners; "" means all interfaces
 }
 
 func (e *env) devCommand() *cobra.Command {
@@ -33,9 +34,10 @@ func (e *env) devCommand() *cobra.Command {
 		Use:   "dev",
 		Short: "Run a temporary broker for development and tests",
 		Long: `Data is stored in a temporary directory with relaxed durability and is deleted on exit.
-Like Kafka, it listens on all interfaces without authentication; --override listeners=... restricts that.
+It has no authentication and listens on 127.0.0.1, or on the address in SLUICE_DEV_HOST. It listens on all interfaces
+in a container whose main process it is, or if advertised.listeners is set. --override listeners=... takes precedence.
 For test scripts, --ready-file writes a JSON file as soon as clients can connect:
-{"bootstrap":"localhost:41234","http":["http://127.0.0.1:41235/"],"schema_registry":["http://localhost:41236"],
+{"bootstrap":"127.0.0.1:41234","http":["http://127.0.0.1:41235/"],"schema_registry":["http://127.0.0.1:41236"],
 "cluster_id":"...","pid":4711}`,
 		Example: `  sluice dev
   sluice dev --demo                                 # sample traffic for the web console
@@ -61,6 +63,7 @@ func (e *env) dev(o devFlags) (err error) {
 	if err != nil {
 		return err
 	}
+	o.host = devHost(e.getenv("SLUICE_DEV_HOST"), os.Getpid(), given)
 	layers, err := o.layers(given)
 	if err != nil {
 		return err
@@ -81,12 +84,16 @@ func (e *env) dev(o devFlags) (err error) {
 	var shop *demo.Shop
 	if o.demo {
 		maps.Copy(layers[0].Values, demo.Settings())
-		freeDemoPorts(layers)
+		layers[0].Values["sluice.audit.log.file"] = filepath.Join(dir, "audit.log") // The demo's own changes would fill the terminal.
+		o.freeDemoPorts(layers)
 		defer func() { shop.Close() }()
 	}
 	return e.serve(broker{
 		layers: layers, dir: dir, log: e.logger(true), otherPort: "--port 19092, or --port 0 for a free port",
 		ready: func(s *screen) (err error) {
+			if !e.quiet {
+				s.text(e.stderr)
+			}
 			if o.demo {
 				if shop, err = demo.Start(e.ctx, s.bootstrap(), s.registry); err != nil {
 					return fmt.Errorf("--demo: %w", err)
@@ -110,6 +117,9 @@ func (o *devFlags) layers(given []config.Layer) ([]config.Layer, error) {
 	}}
 	maps.Copy(dev.Values, o.registry(given))
 	if !o.portSet {
+		if o.host != "" {
+			dev.Values["listeners"] = o.listener(o.port)
+		}
 		return append([]config.Layer{dev}, given...), nil
 	}
 	overrides := given[len(given)-1]
@@ -117,7 +127,7 @@ func (o *devFlags) layers(given []config.Layer) ([]config.Layer, error) {
 		return nil, usagef("--port and --override listeners cannot be combined")
 	}
 	port := config.Layer{Name: "--port", Values: map[string]string{
-		"listeners": fmt.Sprintf("PLAINTEXT://:%d", o.port),
+		"listeners": o.listener(o.port),
 	}}
 	if o.port == 0 {
 		dev.Values["sluice.http.listeners"] = "127.0.0.1:0" // many may run beside each other
@@ -137,8 +147,8 @@ func (o *devFlags) registry(given []config.Layer) map[string]string {
 		}
 		listeners, peer = cmp.Or(layer.Values["listeners"], listeners), cmp.Or(layer.Values["sluice.peer.listener"], peer)
 	}
-	if o.portSet {
-		listeners = fmt.Sprint("PLAINTEXT://:", o.port)
+	if o.portSet || listeners == "" {
+		listeners = o.listener(o.port)
 	}
 	host, port := "", usual
 	for listener := range strings.SplitSeq(listeners, ",") {
@@ -157,9 +167,8 @@ func (o *devFlags) registry(given []config.Layer) map[string]string {
 	return map[string]string{config.RegistryListenersKey: net.JoinHostPort(host, port), config.RegistryFallbackKey: "true"}
 }
 
-// devScreen prints the broker's addresses and what to try first.
+// devScreen prints the console's address and what to try first.
 func (e *env) devScreen(s *screen, layers []config.Layer, withDemo bool) {
-	s.text(e.stderr)
 	if static, _, err := config.NewStatic(layers...); err == nil && static.Get("sluice.console.enable") == "true" && len(s.http) > 0 {
 		writeTo(e.stderr, "Web console: %s\n", s.http[0])
 	}
@@ -173,7 +182,7 @@ func (e *env) devScreen(s *screen, layers []config.Layer, withDemo bool) {
 // recipes prints lines to paste into a second terminal.
 func (e *env) recipes(addr string) {
 	at := ""
-	if addr != "localhost:"+defaultPort {
+	if addr != "localhost:"+defaultPort && addr != devLoopback+":"+defaultPort {
 		at = " -b " + shellQuote(addr)
 	}
 	writeTo(e.stderr, `Data is deleted on exit (Ctrl-C). Try this in a second terminal:

@@ -39,7 +39,8 @@ func TestDev(t *testing.T) {
 		text, err := os.ReadFile(name)
 		return err == nil && json.Unmarshal(text, &ready) == nil
 	})
-	if !strings.HasPrefix(ready.Bootstrap, "localhost:") || len(ready.HTTP) != 1 || ready.PID != os.Getpid() ||
+	if !strings.HasPrefix(ready.Bootstrap, "127.0.0.1:") || !strings.HasPrefix(ready.Registry[0], "http://127.0.0.1:") ||
+		len(ready.HTTP) != 1 || ready.PID != os.Getpid() ||
 		ready.ClusterID == "" || len(ready.Listeners) != 1 {
 		t.Errorf("the ready file says %+v", ready)
 	}

@@ -12,6 +12,7 @@ import (
 
 func (e *env) groupListCommand() *cobra.Command {
 	var form string
+	var internal bool
 	var states, types []string
 	cmd := &cobra.Command{
 		Use:     "list",
@@ -37,7 +38,8 @@ func (e *env) groupListCommand() *cobra.Command {
 				}
 				var rows []groups.Group
 				for _, g := range found {
-					if wantedState(states, g.State) && wantedState(types, g.Type) {
+					hidden := g.Auxiliary() && !internal && isTable(form)
+					if !hidden && wantedState(states, g.State) && wantedState(types, g.Type) {
 						rows = append(rows, g)
 					}
 				}
@@ -51,6 +53,7 @@ func (e *env) groupListCommand() *cobra.Command {
 		},
 	}
 	outputFlag(cmd, &form, formTable)
+	cmd.Flags().BoolVarP(&internal, "internal", "i", false, "include the progress groups of redrive in a table")
 	cmd.Flags().StringSliceVar(&states, "state", nil, "only groups in these states: stable, empty, ...")
 	cmd.Flags().StringSliceVar(&types, "type", nil, "only groups of these types: classic, consumer, share, streams")
 	return cmd

@@ -27,6 +27,9 @@ const (
 
 var forms = []string{formTable, formWide, formJSON, formLines, formYAML, formName}
 
+// isTable reports whether a form is meant for people rather than programs.
+func isTable(form string) bool { return form == formTable || form == formWide }
+
 // outputFlag gives a command its -o. Verbs that change things print data only when it is asked for:
 // their default is "".
 func outputFlag(cmd *cobra.Command, form *string, otherwise string) {

@@ -168,8 +168,11 @@ func (e *env) globalFlags(root *cobra.Command) {
 	f.BoolVarP(&e.verbose, "verbose", "v", false, "enable verbose logging")
 	f.StringVar(&e.color, "color", "auto", "colored output: auto, always or never")
 	root.SetGlobalNormalizationFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		if name == "brokers" {
+		switch name {
+		case "brokers":
 			name = "bootstrap-server"
+		case "replication-factor":
+			name = "replicas"
 		}
 		return pflag.NormalizedName(name)
 	})

@@ -84,8 +84,13 @@ func newScreen(n *node.Node, static *config.Static, b broker, took time.Duration
 		s.http = append(s.http, scheme+localAddress(a)+"/")
 	}
 	s.security = securityOf(cfg, n.Broker().Authorizer != nil)
+	if slices.Contains(strings.Split(static.Get("super.users"), ";"), "User:ANONYMOUS") && strings.Contains(s.security, "no authentication") {
+		s.security = strings.Replace(s.security, aclsApply, "anonymous clients are super users", 1)
+	}
 	return s
 }
+
+const aclsApply = "ACLs control access"
 
 // localAddress is how a program on this machine reaches a bound address.
 func localAddress(a net.Addr) string {
@@ -123,7 +128,7 @@ func securityOf(cfg *config.Broker, acls bool) string {
 		text += ", no authentication on " + strings.Join(open, ", ") + ": "
 	}
 	if acls {
-		access = "ACLs control access"
+		access = aclsApply
 	}
 	return text + access
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -46,12 +47,15 @@ func (e *env) topicListCommand() *cobra.Command {
 				if err != nil {
 					return err
 				}
+				if !internal && isTable(form) {
+					rows = slices.DeleteFunc(rows, topics.Topic.Auxiliary)
+				}
 				return show(e, form, topicListing(), pattern.Select(rows))
 			})
 		},
 	}
 	outputFlag(cmd, &form, formTable)
-	cmd.Flags().BoolVarP(&internal, "internal", "i", false, "include internal topics")
+	cmd.Flags().BoolVarP(&internal, "internal", "i", false, "include internal topics, and _sluice_schemas in a table")
 	cmd.Flags().StringArrayVar(&match, "regex", nil, "only topics whose whole name matches this regular expression")
 	return cmd
 }

@@ -13,7 +13,7 @@ FROM scratch
 COPY --from=build /out/rootfs/ /
 LABEL org.opencontainers.image.title=Sluice org.opencontainers.image.licenses=Apache-2.0
 USER 65532:65532
-ENV PATH=/usr/bin XDG_DATA_HOME=/var/lib
+ENV PATH=/usr/bin XDG_DATA_HOME=/var/lib SLUICE_DEV_HOST=0.0.0.0
 EXPOSE 8080/tcp 9092/tcp
 VOLUME /var/lib/sluice
 STOPSIGNAL SIGTERM

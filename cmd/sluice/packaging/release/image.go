@@ -52,7 +52,7 @@ func imageConfig(b build) v1.Config {
 		Entrypoint: []string{"/usr/bin/sluice"},
 		Cmd:        []string{"serve", configFile},
 		// Unlike KAFKA_LOG_DIRS, XDG_DATA_HOME does not override log.dirs in a mounted configuration file.
-		Env:          []string{"PATH=/usr/bin", "XDG_DATA_HOME=" + path.Dir(dataDir)},
+		Env:          []string{"PATH=/usr/bin", "XDG_DATA_HOME=" + path.Dir(dataDir), "SLUICE_DEV_HOST=0.0.0.0"},
 		ExposedPorts: map[string]struct{}{"9092/tcp": {}, "8080/tcp": {}},
 		Volumes:      map[string]struct{}{dataDir: {}},
 		StopSignal:   "SIGTERM",

@@ -61,7 +61,10 @@ func Load(in Input) (Result, error) {
 			result.Warnings = append(result.Warnings, misspelt)
 		}
 	}
-	_, topicList, err := manifest.FromSettings(result.Static)
+	declared, topicList, err := manifest.FromSettings(result.Static)
+	for _, w := range cmp.Or(declared, &manifest.File{}).Warnings {
+		result.Warnings = append(result.Warnings, config.Warning{Key: manifest.FileKey, Text: w.Error()})
+	}
 	if topicList != nil && !in.Lint && hasData(result.Dir) { // Earlier releases ignored the list.
 		result.Warnings, topicList = append(result.Warnings, config.Warning{Key: manifest.TopicsKey, Text: "no topic is created: " + topicList.Error()}), nil
 	}
@@ -82,6 +85,7 @@ func translate(in Input) (Result, error) {
 		r.checkValues(result.Static)
 		r.checkReplication(result.Static)
 		r.checkImageDefaults(result.Static)
+		r.suggestRemote(result.Static)
 	}
 	result.Warnings = slices.Concat(r.refine(result.Warnings), r.warnings, linkedPartitions(result.Dir))
 	if !exists(result.Dir, MarkerFile) {

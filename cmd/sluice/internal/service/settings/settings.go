@@ -29,7 +29,7 @@ func Group(name string) Resource {
 	return Resource{kind: kmsg.ConfigResourceTypeGroupConfig, name: name}
 }
 
-// Broker returns the resource of a broker. The id -1 means all brokers for Alter, and the only broker for Describe.
+// Broker returns the resource of a broker. The id -1 means all brokers for Alter, and their common settings for Describe.
 func Broker(id int32) Resource { return Resource{kind: kmsg.ConfigResourceTypeBroker, broker: id} }
 
 // Parts returns the type of the resource, the name of a topic or group, and the id of a broker.
@@ -99,26 +99,32 @@ func (r Resource) describeGroup(ctx context.Context, c *service.Client) ([]kadm.
 }
 
 func (r Resource) describeBroker(ctx context.Context, c *service.Client) ([]kadm.Config, error) {
-	id, err := findBroker(ctx, c, r.broker)
-	if err != nil {
-		return nil, err
+	ids, err := findBrokers(ctx, c, r.broker)
+	var common []kadm.Config
+	for i, id := range ids {
+		own, err := Broker(id).only(c.Admin.DescribeBrokerConfigs(ctx, id))
+		if err != nil {
+			return nil, err
+		}
+		common = slices.DeleteFunc(own, func(a kadm.Config) bool {
+			return i > 0 && !slices.ContainsFunc(common, func(b kadm.Config) bool { return a.Key == b.Key && a.MaybeValue() == b.MaybeValue() })
+		})
 	}
-	return Broker(id).only(c.Admin.DescribeBrokerConfigs(ctx, id))
+	return common, err
 }
 
-func findBroker(ctx context.Context, c *service.Client, id int32) (int32, error) {
+// findBrokers returns the id if that broker exists, and all ids for -1.
+func findBrokers(ctx context.Context, c *service.Client, id int32) ([]int32, error) {
 	brokers, err := c.Admin.ListBrokers(ctx)
 	switch ids := brokers.NodeIDs(); {
 	case err != nil:
-		return 0, err
-	case id < 0 && len(ids) == 1:
-		return ids[0], nil
+		return nil, err
 	case id < 0:
-		return 0, service.Errorf(service.Invalid, "the cluster has %d brokers; specify one of %v", len(ids), ids)
+		return ids, nil
 	case !slices.Contains(ids, id):
-		return 0, service.Errorf(service.NotFound, "broker %d not found; available brokers are %v", id, ids)
+		return nil, service.Errorf(service.NotFound, "broker %d not found; available brokers are %v", id, ids)
 	}
-	return id, nil
+	return []int32{id}, nil
 }
 
 func (r Resource) only(found kadm.ResourceConfigs, err error) ([]kadm.Config, error) {
@@ -169,7 +175,7 @@ func (r Resource) alter(ctx context.Context, c *service.Client, changes []kadm.A
 	if r.broker < 0 {
 		return alterBroker(ctx, changes)
 	}
-	if _, err := findBroker(ctx, c, r.broker); err != nil {
+	if _, err := findBrokers(ctx, c, r.broker); err != nil {
 		return nil, err
 	}
 	return alterBroker(ctx, changes, r.broker)
