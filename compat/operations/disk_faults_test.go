@@ -79,15 +79,6 @@ func (d *faultyDisks) must(err error) {
 	}
 }
 
-func (d *faultyDisks) await(what string, done func() bool) {
-	d.Helper()
-	for end := time.Now().Add(90 * time.Second); !done(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			d.Fatalf("timed out waiting for %s", what)
-		}
-	}
-}
-
 // patientClient returns a client whose own timeouts outlast the test, so that only a broker can end its requests.
 func (d *faultyDisks) patientClient(opts ...kgo.Opt) *kgo.Client {
 	return d.Client(append(opts, kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
@@ -120,7 +111,7 @@ func TestFailoverOnSlowDisks(t *testing.T) {
 	d.Kill(victim)
 	d.must(toEachPartition(d.ctx, producer, "", 2))
 	retention := []kadm.AlterConfig{{Name: "retention.ms", Value: new("86400000")}}
-	d.await("a metadata change", func() bool {
+	site.Poll(d.T, "a metadata change", func() bool {
 		altered, err := d.admin.AlterTopicConfigs(d.ctx, retention, "t")
 		return err == nil && altered[0].Err == nil
 	})
@@ -198,14 +189,14 @@ func (w *workload) advances() {
 	w.Helper()
 	target := w.written.Load() + 2
 	for name, done := range w.progress {
-		w.await("the "+name, func() bool { return done.Load() >= target })
+		site.Poll(w.T, "the "+name, func() bool { return done.Load() >= target })
 	}
 }
 
 // idAt returns an id whose coordinator is a broker.
 func (d *faultyDisks) idAt(broker int, prefix string, find func(context.Context, ...string) kadm.FindCoordinatorResponses) (id string) {
 	n := 0
-	d.await("a coordinator on the broker", func() bool {
+	site.Poll(d.T, "a coordinator on the broker", func() bool {
 		n++
 		id = fmt.Sprint(prefix, n)
 		found := find(d.ctx, id)[id]
@@ -254,7 +245,7 @@ func TestClientsLeaveHungDisk(t *testing.T) {
 			end := d.inject(diskFault{broker: victim, ops: ops, delay: time.Hour})
 			defer end()
 			began, witness := time.Now(), d.Client().SeedBrokers()[victim%3]
-			d.await("leadership to move", func() bool { return !namesLeader(d.ctx, witness, victim) })
+			site.Poll(d.T, "leadership to move", func() bool { return !namesLeader(d.ctx, witness, victim) })
 			moved := time.Since(began)
 			w.advances()
 			t.Logf("leadership moved after %s, and all clients continued after %s", moved, time.Since(began))

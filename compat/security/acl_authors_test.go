@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
@@ -44,7 +45,7 @@ func (c aclCluster) settle() {
 // awaitDegraded waits for a finding of cluster health, which skips the checks that a slow broker does not answer.
 func (c aclCluster) awaitDegraded(finding string) {
 	c.t.Helper()
-	pollUntil(c.t, finding, func() bool { return c.trySluice("admin", 1, finding, "cluster health") == nil })
+	site.Poll(c.t, finding, func() bool { return c.trySluice("admin", 1, finding, "cluster health") == nil })
 }
 
 // view creates a view of all records as a user.
@@ -144,7 +145,7 @@ func (c aclCluster) testRetentionAuthor() {
 	admin := c.as("admin", leader)
 	c.as("admin", c.coordinator()).succeed(c.ids.request(kmsg.OffsetCommit, 2, values{"Group": "mail", "Generation": -1, "topics": list("mail"), "Offset": 2}))
 	admin.succeed(c.production("mail", "a", "b", "c"))
-	pollUntil(c.t, "the warning", func() bool {
+	site.Poll(c.t, "the warning", func() bool {
 		return strings.Contains(c.brokers[leader-1].Output(), "the author of the acked retention of topic mail may not delete")
 	})
 	start := func() int64 {
@@ -156,7 +157,7 @@ func (c aclCluster) testRetentionAuthor() {
 		c.t.Errorf("the stopped retention deleted up to offset %d", got)
 	}
 	c.sluice("admin", 0, "took over acked retention of topic mail", "acl take-over --topic mail")
-	pollUntil(c.t, "the deletion", func() bool { return start() == 2 })
+	site.Poll(c.t, "the deletion", func() bool { return start() == 2 })
 }
 
 func (c aclCluster) testFilterAuthor() {
@@ -242,14 +243,14 @@ func (c aclCluster) testLettersAuthor() {
 
 	c.rejectFirst("bills", leader)
 	const stopped = "lacks Write permission on topic dlq.bills"
-	pollUntil(c.t, "the warning", func() bool { return strings.Contains(c.brokers[leader-1].Output(), stopped) })
+	site.Poll(c.t, "the warning", func() bool { return strings.Contains(c.brokers[leader-1].Output(), stopped) })
 	c.awaitDegraded(`dead-lettering of group "bills" is stopped: its author "User:owner" ` + stopped)
 	letters := c.as("admin", lettersLeader)
 	if holds(letters.succeed(c.fetch("dlq.bills")), "rejected") {
 		c.t.Error("a dead letter was written for an author who cannot write")
 	}
 	c.grant("owner", acl.Write, acl.Topic("dlq.bills"))
-	pollUntil(c.t, "the dead letter", func() bool { return holds(letters.succeed(c.fetch("dlq.bills")), "rejected") })
+	site.Poll(c.t, "the dead letter", func() bool { return holds(letters.succeed(c.fetch("dlq.bills")), "rejected") })
 
 	c.sluice("admin", 0, `this stops dead-lettering of group "bills": its author "User:owner" lacks Read permission on topic bills`,
 		"acl delete --principal owner --topic bills --yes")
@@ -269,7 +270,7 @@ func (c aclCluster) testForgedLetters() {
 	c.rejectFirst("calls", leader)
 	c.grant("matcher", acl.All, acl.Topic("dlq.calls"))
 	forger := c.as("matcher", lettersLeader)
-	pollUntil(c.t, "the dead letter", func() bool { return holds(forger.succeed(c.fetch("dlq.calls")), "rejected") })
+	site.Poll(c.t, "the dead letter", func() bool { return holds(forger.succeed(c.fetch("dlq.calls")), "rejected") })
 	c.sluice("matcher", 5, "AUTHORIZATION_FAILED", "redrive dlq.calls")
 	c.sluice("admin", 0, "sent 1 record to calls", "redrive dlq.calls")
 

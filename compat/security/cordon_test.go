@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 // TestCordon cordons one of three brokers and restarts it.
@@ -35,7 +36,7 @@ func TestCordon(t *testing.T) {
 	_, err := admin.CreateTopic(t.Context(), 6, 1, nil, "narrow")
 	noError(t, err)
 	var topics kadm.TopicDetails
-	pollUntil(t, "the new topic", func() bool {
+	site.Poll(t, "the new topic", func() bool {
 		topics, err = admin.ListTopics(t.Context(), "narrow")
 		return err == nil && len(topics["narrow"].Partitions) == 6
 	})

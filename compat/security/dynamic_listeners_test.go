@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/testcert"
 )
 
@@ -53,7 +54,7 @@ func (s brokerSettings) listeners() string {
 // awaitServed waits until a new client of a listener is served, or is not.
 func awaitServed(t *testing.T, address string, want bool, opts ...kgo.Opt) {
 	t.Helper()
-	pollUntil(t, "the expected outcome of a connection to "+address, func() bool {
+	site.Poll(t, "the expected outcome of a connection to "+address, func() bool {
 		client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(address))...)
 		noError(t, err)
 		defer client.Close()
@@ -113,7 +114,7 @@ func TestDynamicListeners(t *testing.T) {
 
 	session := awaitLogin(t, login, plainLogin("new"), true)
 	s.alter("", "listeners", "listener.name.client.ssl.client.auth")
-	pollUntil(t, "the removed listener's connection to close", func() bool { return !session.served() })
+	site.Poll(t, "the removed listener's connection to close", func() bool { return !session.served() })
 	awaitServed(t, mutual, false, with)
 	awaitServed(t, n.Address(), true, without, plainAdmin)
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/testcert"
 )
 
@@ -25,7 +26,7 @@ func TestHTTPActsAsCallerOnEveryBroker(t *testing.T) {
 	audited := func(pattern string, on ...tlsNode) {
 		t.Helper()
 		event := regexp.MustCompile(`"principal":"User:alice","address":"127.0.0.1","listener":"HTTP".*` + pattern)
-		pollUntil(t, event.String(), func() bool {
+		site.Poll(t, event.String(), func() bool {
 			return slices.ContainsFunc(on, func(n tlsNode) bool { return event.MatchString(n.Output()) })
 		})
 	}

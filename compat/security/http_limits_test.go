@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/testcert"
 )
 
@@ -65,7 +66,7 @@ func TestHTTPQuotasAndFailedLogins(t *testing.T) {
 	web.basic("y:wrong").await("/api/v1/topics", 429, "sluice.http.max.failed.logins")
 	admin.expect("/api/v1/topics", 200, "")
 	dialFrames(t, c.brokers[0].Address()).login(plainLogin("z\u009b2J\u202e"), 2)
-	pollUntil(t, "the escaped name in the audit log", func() bool {
+	site.Poll(t, "the escaped name in the audit log", func() bool {
 		text, _ := os.ReadFile(audit)
 		return strings.Contains(string(text), `User:z\u009b2J\u202e`)
 	})
@@ -93,7 +94,7 @@ func TestBrokerWithoutControllerServesOnlySuperUsers(t *testing.T) {
 
 	nodes[1].Kill()
 	nodes[2].Kill()
-	pollUntil(t, "the rejection of alice", func() bool { return !served("alice") })
+	site.Poll(t, "the rejection of alice", func() bool { return !served("alice") })
 	alice.await(record, 503, "sluice.security.max.staleness.ms")
 	alice.await("/topics", 503, "sluice.security.max.staleness.ms")
 	if !served("admin") {
@@ -101,6 +102,6 @@ func TestBrokerWithoutControllerServesOnlySuperUsers(t *testing.T) {
 	}
 
 	tlsStart(t, nodes[1:])
-	pollUntil(t, "alice to be served again", func() bool { return served("alice") })
+	site.Poll(t, "alice to be served again", func() bool { return served("alice") })
 	alice.await(record, 200, "an order")
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto/testcert"
 	"github.com/sluicelog/sluice/txn/twophase"
@@ -64,7 +65,7 @@ func (c httpCaller) expect(request string, status int, text string) string {
 
 func (c httpCaller) await(request string, status int, text string) (body string) {
 	c.t.Helper()
-	pollUntil(c.t, request+" "+http.StatusText(status)+" "+text, func() bool {
+	site.Poll(c.t, request+" "+http.StatusText(status)+" "+text, func() bool {
 		var got int
 		got, body = c.send(request)
 		return got == status && strings.Contains(body, text)

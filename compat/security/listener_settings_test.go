@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/testcert"
 )
 
@@ -88,7 +89,7 @@ func TestConnectionLimits(t *testing.T) {
 	for range 30 {
 		dialFrames(t, b.Address())
 	}
-	pollUntil(t, "the IP quota", func() bool { return strings.Contains(b.Output(), "connection_creation_rate quota") })
+	site.Poll(t, "the IP quota", func() bool { return strings.Contains(b.Output(), "connection_creation_rate quota") })
 
 	address := strings.TrimPrefix(web.base, "http://")
 	oldest := dialFrames(t, address)
@@ -125,5 +126,5 @@ func TestWarningsAboutLocalUsers(t *testing.T) {
 	noError(t, os.Chmod(b.DataDir(), 0o755))
 	noError(t, os.Chmod(b.DataDir()+"/LOCK", 0o644))
 	b.Restart()
-	pollUntil(t, "the warning", func() bool { return strings.Contains(b.Output(), exposed) })
+	site.Poll(t, "the warning", func() bool { return strings.Contains(b.Output(), exposed) })
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
@@ -25,7 +26,7 @@ func throttled(resp kmsg.Response) bool {
 func (c aclCluster) awaitQuotas(entities int) {
 	for broker := range int32(3) {
 		admin := c.as("admin", broker+1)
-		pollUntil(c.t, "the quotas", func() bool {
+		site.Poll(c.t, "the quotas", func() bool {
 			return len(admin.call(&kmsg.DescribeClientQuotasRequest{}).(*kmsg.DescribeClientQuotasResponse).Entries) == entities
 		})
 	}
@@ -69,7 +70,7 @@ func TestQuotasOnThreeBrokers(t *testing.T) {
 	}
 	c.testLookupQuota(leader, fetch("metered"))
 	stranger := c.as("stranger", 1)
-	pollUntil(t, "the request quota", func() bool { return throttled(stranger.call(&kmsg.MetadataRequest{Version: 9})) })
+	site.Poll(t, "the request quota", func() bool { return throttled(stranger.call(&kmsg.MetadataRequest{Version: 9})) })
 	for _, family := range list("limit charged_total throttle_seconds_total") {
 		httpOf(t, c.brokers[leader-1]).expect("/metrics", http.StatusOK, "sluice_quota_"+family+`{entity="user=<default>",quota="producer_byte_rate"}`)
 	}
@@ -111,7 +112,7 @@ func (c aclCluster) testDeadLetterAuthor() {
 	worker.succeed(c.shareFetch("payroll", "salaries", 1, values{"MaxWaitMillis": 0,
 		"AcknowledgementBatches": []kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{{AcknowledgeTypes: []int8{reject}}}}))
 
-	pollUntil(c.t, "the warning", func() bool {
+	site.Poll(c.t, "the warning", func() bool {
 		return strings.Contains(c.brokers[leader-1].Output(), "lacks Read permission on topic salaries")
 	})
 	owner.expect(c.ids.request(kmsg.Fetch, 12, values{"topics": list("salaries")}), kerr.TopicAuthorizationFailed)
@@ -120,5 +121,5 @@ func (c aclCluster) testDeadLetterAuthor() {
 		c.t.Fatal("the record was copied for an author who cannot read it")
 	}
 	c.grant("owner", acl.Read, acl.Topic("salaries"))
-	pollUntil(c.t, "the dead letter", func() bool { return holds(owner.succeed(letters), "secret") })
+	site.Poll(c.t, "the dead letter", func() bool { return holds(owner.succeed(letters), "secret") })
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 const tlsAuthorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
@@ -74,18 +75,9 @@ func noError(t *testing.T, err error) {
 	}
 }
 
-func pollUntil(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(25 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for: %s", what)
-		}
-	}
-}
-
 func (n tlsNode) awaitLog(t *testing.T, text string) {
 	t.Helper()
-	pollUntil(t, text, func() bool { return strings.Contains(n.Output(), text) })
+	site.Poll(t, text, func() bool { return strings.Contains(n.Output(), text) })
 }
 
 func (n tlsNode) client(t *testing.T, config *tls.Config, opts ...kgo.Opt) *kgo.Client {
@@ -100,7 +92,7 @@ func (n tlsNode) client(t *testing.T, config *tls.Config, opts ...kgo.Opt) *kgo.
 // createOrders creates the topic "orders" on three brokers and writes a record.
 func createOrders(t *testing.T, client *kgo.Client) {
 	t.Helper()
-	pollUntil(t, "three brokers", func() bool {
+	site.Poll(t, "three brokers", func() bool {
 		_, err := kadm.NewClient(client).CreateTopic(t.Context(), 1, 3, nil, "orders")
 		return err == nil
 	})

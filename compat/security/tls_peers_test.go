@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/testcert"
 )
 
@@ -125,11 +126,11 @@ func TestPeerCertificateNeedsClusterAction(t *testing.T) {
 	noError(t, nodes[3].Launch())
 	nodes[0].awaitLog(t, "User:fourth")
 	nodes[3].awaitLog(t, "failed to authenticate with another broker")
-	pollUntil(t, "three brokers", brokers(3))
+	site.Poll(t, "three brokers", brokers(3))
 
 	revoke := grantLiteral(t, admin, kadm.NewACLs().Allow("User:fourth").Clusters().Operations(kadm.OpClusterAction))
 	noError(t, nodes[3].AwaitReady())
-	pollUntil(t, "the fourth broker joins", brokers(4))
+	site.Poll(t, "the fourth broker joins", brokers(4))
 	revoke()
-	pollUntil(t, "the fourth broker is disconnected", brokers(3))
+	site.Poll(t, "the fourth broker is disconnected", brokers(3))
 }

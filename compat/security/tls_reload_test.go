@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/testcert"
 )
 
@@ -26,7 +27,7 @@ import (
 func (n tlsNode) awaitHandshake(t *testing.T, client *tls.Config, accept func(tls.ConnectionState) bool) {
 	t.Helper()
 	for _, address := range []string{n.Address(), strings.TrimPrefix(n.https, "https://")} {
-		pollUntil(t, "the expected handshake on "+address, func() bool {
+		site.Poll(t, "the expected handshake on "+address, func() bool {
 			conn, err := tls.Dial("tcp", address, client)
 			if err != nil {
 				return false
