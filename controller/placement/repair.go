@@ -54,6 +54,9 @@ func (w *work) evacuate() {
 			return
 		default:
 			w.put(p, to, Move{Cause: w.leaving(broker), Broker: broker})
+			if slices.ContainsFunc(to, func(id kafkaproto.NodeID) bool { return w.leaving(id) != 0 }) {
+				held[w.whyStuck(p)]++
+			}
 		}
 	}
 	for _, why := range []Why{WhyLeaderless, WhyNoBroker, WhyNoSpace} {

@@ -92,7 +92,8 @@ func TestPlans(t *testing.T) {
 		},
 		{
 			"a drain with nowhere to go: the leaders go", Cluster{with(brokersIn("", ""), func(b []Broker) { b[0].Draining = true }), parts(5, ids{1, 2})}, limits(nil),
-			"t-0: [1 2] -> [2 1], copies nothing: broker 1 is draining",
+			"t-0: [1 2] -> [2 1], copies nothing: broker 1 is draining\n" +
+				"held: 1 partition needs reassignment, but every eligible broker already has a replica: add a broker",
 		},
 		{
 			"a drain with nowhere to go",

@@ -102,6 +102,9 @@ func (e *env) drain(ctx context.Context, c *client, o *moveFlags, brokers []int3
 		sizes := c.sizes(ctx)
 		next := reassign.PlanDrain(v.View, sizes, brokers)
 		p := pageOf(next.Plan, sizes)
+		if n := len(next.Staying); n > 0 && said == 0 && (o.dryRun || !next.Stuck()) {
+			e.say("warning: %s cannot leave broker %s: %s", count(int64(n), "partition"), ids(brokers), strings.Join(next.Obstacles(), "; "))
+		}
 		if o.dryRun {
 			if o.form == "" {
 				o.form = formTable

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/logdirs"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/controller/placement"
 )
 
 // Drain is the next step of a drain.
@@ -26,6 +28,12 @@ type Drain struct {
 	// Remaining is the number of replicas on the brokers. Unlike Left it includes, where the cluster reports them, those of
 	// canceled reassignments and the Hidden ones of topics that the user may not describe.
 	Remaining, Hidden int
+	// All has the moves of the whole drain that take a replica off the brokers, including those that are running.
+	All []Move
+	// Staying are the partitions that still have a replica on one of the brokers after those moves.
+	Staying []*cluster.Partition
+
+	reasons []string // for Staying
 }
 
 // PlanDrain is Next without the moves that do not concern the drained brokers.
@@ -39,7 +47,37 @@ func PlanDrain(v *cluster.View, sizes Sizes, brokers []int32) Drain {
 		d.Hidden += v.Assigned[id].Hidden
 	}
 	d.Moves = slices.DeleteFunc(d.Moves, func(m Move) bool { return !onDrained(m.From) })
+	whole := wholeDrain(v, sizes, brokers)
+	last := make(map[cluster.Name]Move)
+	for _, m := range whole.Moves {
+		last[m.Name()] = m
+	}
+	for _, p := range d.Left {
+		m, planned := last[p.Name]
+		if !planned {
+			m = Move{Topic: p.Topic, Partition: p.Number, From: p.Original(), To: p.Target()}.Weighed(sizes)
+		}
+		if onDrained(m.To) {
+			d.Staying = append(d.Staying, p)
+		}
+		if !onDrained(m.To) || planned && len(m.Added()) > 0 {
+			d.All = append(d.All, m)
+		}
+	}
+	d.reasons = whole.Held
 	return d
+}
+
+// wholeDrain is the balancer's plan without its limits and without balancing, once the running moves have finished.
+func wholeDrain(v *cluster.View, sizes Sizes, brokers []int32) Plan {
+	c, l := placementOf(v, sizes, brokers), placement.DefaultLimits()
+	l.Moves, l.Reorders, l.Bytes, l.Tolerance = math.MaxInt, math.MaxInt, math.MaxInt64, math.MaxInt32
+	for i := range c.Partitions {
+		c.Partitions[i].Moving = false
+	}
+	whole := placement.Next(c, l)
+	whole.Held = slices.DeleteFunc(whole.Held, func(h placement.Held) bool { return h.Why == placement.WhyNoMove || h.Why == placement.WhyBalanced })
+	return planOf(whole, sizes)
 }
 
 // Stuck reports whether replicas are left, and none of them is moving or can move.
@@ -48,12 +86,12 @@ func (d *Drain) Stuck() bool {
 		!slices.ContainsFunc(d.Moves, func(m Move) bool { return len(m.Added()) > 0 })
 }
 
-// Obstacles returns the reasons why a drain is stuck.
+// Obstacles returns the reasons why replicas stay.
 func (d *Drain) Obstacles() []string {
-	if len(d.Held) == 0 { // only the order of the replicas changes
-		return []string{"every other eligible broker already hosts these partitions: add a broker"}
+	if len(d.reasons) == 0 {
+		return d.Held
 	}
-	return d.Held
+	return d.reasons
 }
 
 // ConfirmEmpty checks brokers on which no replica remains, if the cluster does not count replicas. Metadata omits the

@@ -34,7 +34,10 @@ type Plan struct {
 // Next returns what the balancer would do if the given brokers were drained too. A view does not show how long a broker
 // has been down, so none counts as lost.
 func Next(v *cluster.View, sizes Sizes, draining []int32) Plan {
-	next := placement.Next(placementOf(v, sizes, draining), placement.DefaultLimits())
+	return planOf(placement.Next(placementOf(v, sizes, draining), placement.DefaultLimits()), sizes)
+}
+
+func planOf(next placement.Plan, sizes Sizes) Plan {
 	p := Plan{Moves: []Move{}, Held: []string{}, Before: next.Before, After: next.After}
 	for _, m := range next.Moves {
 		move := Move{Topic: m.Topic, Partition: m.Partition.Partition, From: convert[int32](m.From), To: convert[int32](m.To), Why: m.Reason()}
