@@ -33,6 +33,8 @@ type Mirror struct {
 	// Commit has the source's producer ids whose open transactions a forced promotion commits.
 	Commit []int64     `json:"commit,omitempty"`
 	Facts  MirrorFacts `json:"facts,omitzero"`
+	// Report has the notes and gaps of the promotion.
+	Report []mirrors.Note `json:"report,omitempty" level:"7"`
 }
 
 // MirrorFacts is what a mirror must remember about its source.

@@ -25,8 +25,11 @@ const (
 	Resume   Action = "resume"
 	Promote  Action = "promote"
 	Delete   Action = "delete"
-	// Check runs the checks of Promote and returns the status. It promotes nothing.
+	// Check runs the checks of Promote and returns the status. It promotes nothing. With Force, the status has the notes
+	// that a forced promotion would have now.
 	Check Action = "check"
+	// Preview connects to the source like Create and returns the status that the new mirror would have. It creates nothing.
+	Preview Action = "preview"
 )
 
 // Request is Mirrors, version 0.
@@ -36,14 +39,14 @@ type Request struct {
 	// Name may be empty for Describe, which then returns every mirror without its partitions.
 	Name string `json:"name,omitempty"`
 
-	// These are for Create and Alter. Alter keeps the settings that are nil.
+	// These are for Create, Preview and Alter. Alter keeps the settings that are nil.
 	Source   *Source `json:"source,omitempty"`
 	Topics   *string `json:"topics,omitempty"`   // a regular expression that matches whole names
 	Throttle *int64  `json:"throttle,omitempty"` // bytes per second for each broker; 0 is unlimited
 	ACLs     *bool   `json:"acls,omitempty"`
 	Groups   *bool   `json:"groups,omitempty"` // false copies neither positions nor settings of groups
 
-	// These are for Promote. Commit and Abort name open transactions by transactional id or producer id.
+	// These are for Promote and Check. Commit and Abort name open transactions by transactional id or producer id.
 	Force  bool     `json:"force,omitempty"`
 	Commit []string `json:"commit,omitempty"`
 	Abort  []string `json:"abort,omitempty"`

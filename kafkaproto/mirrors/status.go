@@ -46,6 +46,8 @@ type Status struct {
 	Gaps []Gap `json:"gaps,omitempty"`
 	// Repeats names the groups that receive records again after a promotion.
 	Repeats []Note `json:"repeats,omitempty"`
+	// Planned has, after Preview, the topics that the mirror would create, with their numbers of partitions.
+	Planned map[string]int `json:"planned,omitempty"`
 }
 
 // Partition is the progress of one partition. An unknown number is -1.

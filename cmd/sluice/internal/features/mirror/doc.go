@@ -3,7 +3,7 @@
 //	partition leader   records                      copier.go, fetch.go, cursor.go, begun.go, skip.go, horizon.go, producers.go
 //	group coordinator  group positions and settings groups*.go, positions.go, group_settings.go
 //	active controller  topics, settings and ACLs    topics.go, settings.go, facts.go, acls.go, chain.go
-//	any broker         requests and promotion       manage.go, gaps.go, promote.go, force.go, survey.go
+//	any broker         requests and promotion       manage.go, preview.go, gaps.go, promote.go, force.go, survey.go
 //
 // The metadata holds the mirrors and their topics. A partition's position is its log end. A compacted partition
 // also has a checkpoint in the metadata (M7), and an empty one has a mark there once it follows the source (M8).

@@ -48,18 +48,23 @@ func (t transaction) describe(facts meta.MirrorFacts) string {
 // force promotes what has been copied. The decisions are stored before the first marker is written, so that a repeated
 // attempt ends each transaction the same way in all partitions.
 func (p *promotion) force(ctx context.Context, req *mirrors.Request) error {
-	wasActive := p.m.State == mirrors.Active
-	if wasActive {
+	wasActive, settle := p.m.State == mirrors.Active, stepSettle
+	if p.dryRun {
+		if err := p.r.image.Load().FeatureLevel().Require(feature.Level7, "The preview of a forced promotion"); err != nil {
+			return err
+		}
+		settle = stepOpen
+	} else if wasActive {
 		if err := p.enter(ctx, mirrors.Paused); err != nil {
 			return err
 		}
 	}
-	settled, err := p.survey(ctx, stepSettle)
+	settled, err := p.survey(ctx, settle)
 	if err != nil {
 		return err
 	}
 	next := *p.m
-	if p.m.State == mirrors.Paused {
+	if p.m.State != mirrors.Promoting {
 		if next.Commit, err = decide(settled.Transactions, p.m.Facts, req); err != nil {
 			return err
 		}
@@ -72,10 +77,15 @@ func (p *promotion) force(ctx context.Context, req *mirrors.Request) error {
 		producers = append(producers, t.Producer)
 	}
 	slices.Sort(producers)
-	if settled, err = p.survey(ctx, stepSettle, slices.Compact(producers)...); err != nil {
+	if settled, err = p.survey(ctx, settle, slices.Compact(producers)...); err != nil {
 		return err
 	}
 	p.m, p.found = &next, slices.Concat(p.found, settled.Notes, losses(&next, settled))
+	if p.dryRun {
+		next.State = mirrors.Promoting
+		_, _ = p.judge(nil, nil)
+		return nil
+	}
 	if err := p.enter(ctx, mirrors.Promoting); err != nil {
 		return err
 	}
@@ -113,6 +123,9 @@ func (p *promotion) copyIfReachable(ctx context.Context, wasActive bool) {
 	}
 	if !wasActive {
 		p.found.warnf("", "", "the mirror was paused, so group offsets were not copied again; consumers may repeat records")
+		return
+	}
+	if p.dryRun {
 		return
 	}
 	p.found = slices.DeleteFunc(p.found, func(n mirrors.Note) bool { return n.Group != "" })

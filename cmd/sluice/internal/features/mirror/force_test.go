@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -45,5 +46,19 @@ func TestLossesReportSplitTransactions(t *testing.T) {
 		if len(found) != 1 || strings.Contains(found[0].Text, "may be split, because the source had ended it in b-0") != want {
 			t.Errorf("with %+v: %v", other, found)
 		}
+	}
+}
+
+func TestStoredReportIsBoundedUTF8(t *testing.T) {
+	var found notes
+	for range maxReportBytes / 1000 {
+		found.warnf("t", "\xff", "%s", strings.Repeat("x", 1000))
+	}
+	kept := reportOf(found, nil)
+	encoded, err := json.Marshal(kept)
+	check(t, err)
+	want := fmt.Sprint(len(found)-len(kept)+1, " more notes")
+	if last := kept[len(kept)-1].Text; !strings.HasPrefix(last, want) || kept[0].Group != "?" || len(encoded) > maxReportBytes*101/100 {
+		t.Errorf("kept %d bytes with the group %q, and the last note is %.40q", len(encoded), kept[0].Group, last)
 	}
 }

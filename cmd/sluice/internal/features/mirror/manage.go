@@ -49,7 +49,9 @@ func (s *Service) handle(ctx context.Context, actor audit.Actor, req *mirrors.Re
 		var all []mirrors.Status
 		for m := range s.image.Load().Mirrors() {
 			status := s.status(ctx, m, nil)
-			status.Partitions = nil
+			if status.Partitions = nil; m.State == mirrors.Promoted { // the report can be large
+				status.Notes, status.Repeats = nil, nil
+			}
 			all = append(all, status)
 		}
 		return all, nil
@@ -71,10 +73,12 @@ func (s *Service) handle(ctx context.Context, actor audit.Actor, req *mirrors.Re
 func (s *Service) handleOne(ctx context.Context, actor audit.Actor, req *mirrors.Request) (none mirrors.Status, err error) {
 	m := s.image.Load().Mirror(req.Name)
 	switch {
-	case req.Action == mirrors.Create && m != nil:
+	case (req.Action == mirrors.Create || req.Action == mirrors.Preview) && m != nil:
 		return none, kafkaproto.Faultf(kerr.DuplicateResource, "mirror %s already exists", m.Name)
 	case req.Action == mirrors.Create:
-		return s.configure(ctx, actor, req, meta.Mirror{Name: req.Name, State: mirrors.Active, Pattern: ".*"})
+		return s.create(ctx, actor, req)
+	case req.Action == mirrors.Preview:
+		return s.preview(ctx, actor, req)
 	case m == nil:
 		return none, kafkaproto.Faultf(kerr.ResourceNotFound, "mirror %.260q does not exist", req.Name)
 	case req.Action == mirrors.Describe, (req.Action == mirrors.Promote || req.Action == mirrors.Check) && m.State == mirrors.Promoted:
@@ -87,7 +91,7 @@ func (s *Service) handleOne(ctx context.Context, actor audit.Actor, req *mirrors
 	case m.State == mirrors.Promoting || m.State == mirrors.Promoted:
 		err = rejectf("mirror %s is %s and cannot copy again", m.Name, m.State)
 	case req.Action == mirrors.Alter:
-		return s.configure(ctx, actor, req, *m)
+		m, err = s.configure(ctx, actor, req, *m)
 	case req.Action == mirrors.Pause:
 		m, err = s.enter(ctx, m, mirrors.Paused)
 	case req.Action == mirrors.Resume:
@@ -124,26 +128,35 @@ func (s *Service) enter(ctx context.Context, m *meta.Mirror, state mirrors.State
 	return s.change(ctx, cmd)
 }
 
-// configure creates or alters a mirror.
-func (s *Service) configure(ctx context.Context, actor audit.Actor, req *mirrors.Request, next meta.Mirror) (none mirrors.Status, err error) {
+// newMirror returns a mirror with the default settings.
+func newMirror(name string) meta.Mirror {
+	return meta.Mirror{Name: name, State: mirrors.Active, Pattern: ".*"}
+}
+
+// configure stores a new or altered mirror.
+func (s *Service) configure(ctx context.Context, actor audit.Actor, req *mirrors.Request, next meta.Mirror) (m *meta.Mirror, err error) {
 	next.Source, next.Pattern = *cmp.Or(req.Source, &next.Source), *cmp.Or(req.Topics, &next.Pattern)
 	next.Throttle, next.ACLs = *cmp.Or(req.Throttle, &next.Throttle), *cmp.Or(req.ACLs, &next.ACLs)
 	next.NoGroups = !*cmp.Or(req.Groups, new(!next.NoGroups))
 	if req.Source != nil || req.Topics != nil || req.ACLs != nil || req.Groups != nil { // the caller must not borrow the owner's permissions
 		next.SetAuthor(authz.AuthorOf(s.o.Controller.Image(), actor))
 	}
-	if err = s.validate(&next); err == nil && (req.Source != nil || req.Action == mirrors.Create) {
+	if err = s.validate(&next); err == nil && (req.Source != nil || req.Action != mirrors.Alter) {
 		err = s.probe(ctx, &next)
 	}
 	if err != nil {
-		return none, err
+		return nil, err
 	}
-	m, err := s.change(ctx, meta.ChangeMirror{Mirror: next})
+	return s.change(ctx, meta.ChangeMirror{Mirror: next})
+}
+
+func (s *Service) create(ctx context.Context, actor audit.Actor, req *mirrors.Request) (none mirrors.Status, err error) {
+	m, err := s.configure(ctx, actor, req, newMirror(req.Name))
 	if err != nil {
 		return none, err
 	}
 	var found notes
-	if r, err := s.runner(m.Name); err == nil && req.Action == mirrors.Create {
+	if r, err := s.runner(m.Name); err == nil {
 		bounded, cancel := context.WithTimeout(ctx, requestTimeout/2) // the active controller creates any remaining topics
 		defer cancel()
 		found = r.syncMetadata(bounded, m)
@@ -192,7 +205,7 @@ func (s *Service) probe(ctx context.Context, m *meta.Mirror) error {
 // status surveys a mirror. That also waits until all brokers have applied its last change.
 func (s *Service) status(ctx context.Context, m *meta.Mirror, found notes) mirrors.Status {
 	all := s.survey(ctx, surveyRequest{Mirror: m.Name})
-	o := s.observe(m, all.Partitions, append(found, all.Notes...))
+	o := s.observe(m, all.Partitions, slices.Concat(found, all.Notes, m.Report))
 	if m.State == mirrors.Promoted {
 		return statusOf(m, o, nil)
 	}

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -14,6 +15,9 @@ import (
 
 // maxNotes limits the notes that a broker keeps about a mirror's topics, and about its groups.
 const maxNotes = 1000
+
+// maxReportBytes limits the stored report of a promotion, which then covers about 15,000 partitions.
+const maxReportBytes = 2 << 20
 
 // repeats marks a note about a group that receives records again. It is no gap.
 const repeats kind = "repeats"
@@ -74,6 +78,25 @@ func textOf(err error) string {
 		text = fault.Text
 	}
 	return fmt.Sprintf("%.500s", text)
+}
+
+// reportOf returns what the metadata keeps of a promotion. Its strings are UTF-8, although a source can choose them.
+func reportOf(found notes, gaps []mirrors.Gap) (kept notes) {
+	all := slices.DeleteFunc(slices.Clone(found), func(n mirrors.Note) bool { return n.Blocking }) // each is also a gap
+	for _, g := range gaps {
+		all.warnf(g.Topic, g.Group, "%s: %s (gap %s)", map[bool]string{true: "accepted", false: "forced"}[g.Accepted], g.Text, g.Name)
+	}
+	left := maxReportBytes
+	for i, n := range all {
+		n = mirrors.Note{Topic: strings.ToValidUTF8(n.Topic, "?"), Group: strings.ToValidUTF8(n.Group, "?"), Text: strings.ToValidUTF8(n.Text, "?")}
+		encoded, _ := json.Marshal(n) // no field can fail
+		if left -= len(encoded); left < 0 {
+			kept.warnf("", "", "%d more notes were only in the response to the promotion", len(all)-i)
+			break
+		}
+		kept = append(kept, n)
+	}
+	return kept
 }
 
 // noteBoard holds the notes of the last run of a periodic step.

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -30,6 +31,7 @@ type promotion struct {
 	r      *runner
 	m      *meta.Mirror
 	accept []string
+	dryRun bool // force stops before its first change
 	rows   []mirrors.Partition
 	found  notes
 	// ends is set by a forced promotion; see meta.ChangeMirror.
@@ -78,13 +80,19 @@ func (s *Service) promote(ctx context.Context, m *meta.Mirror, req *mirrors.Requ
 	return status, err
 }
 
-// check runs the checks of a planned promotion that need no pause. It copies only what the mirror copies anyway.
+// check runs the steps of a promotion that need no pause. It copies only what the mirror copies anyway.
 func (s *Service) check(ctx context.Context, m *meta.Mirror, req *mirrors.Request) (none mirrors.Status, err error) {
 	p := promotion{m: m, accept: req.Accept}
 	p.r, err = s.runner(m.Name)
 	switch err = cmp.Or(checkAccept(req.Accept), err); {
 	case err != nil:
 		return none, err
+	case req.Force:
+		p.dryRun = true
+		if err := p.force(ctx, req); err != nil {
+			return none, err
+		}
+		return statusOf(m, p.seen, p.gaps), nil
 	case m.State != mirrors.Active:
 		return none, rejectf("mirror %s is %s; sluice mirror status shows its last known gaps", m.Name, m.State)
 	}
@@ -103,6 +111,9 @@ func (p *promotion) judge(source *sourceEnds, open []transaction) (wait bool, er
 func (p *promotion) enter(ctx context.Context, state mirrors.State) error {
 	next := *p.m
 	next.State, next.PausedByPromotion = state, state == mirrors.Paused
+	if state == mirrors.Promoted && p.r.image.Load().FeatureLevel() >= feature.Level7 {
+		next.Report = reportOf(p.seen.found, p.gaps)
+	}
 	m, err := p.r.change(ctx, meta.ChangeMirror{Mirror: next, Ends: p.ends})
 	if err == nil {
 		p.m = m
@@ -231,7 +242,7 @@ func (p *promotion) finish(ctx context.Context) error {
 
 // settle waits until the partitions of a mirror that is not active are committed. It returns their open transactions,
 // and the last transactions of some more producers.
-func (r *runner) settle(ctx context.Context, m *meta.Mirror, led []*engine.Partition, also []int64) (all []transaction, err error) {
+func (r *runner) settle(ctx context.Context, m *meta.Mirror, led []*engine.Partition, also []int64) ([]transaction, error) {
 	for _, p := range led {
 		if err := awaitCommit(ctx, p, p.LogEnd()); err != nil {
 			return nil, err
@@ -245,6 +256,12 @@ func (r *runner) settle(ctx context.Context, m *meta.Mirror, led []*engine.Parti
 				return nil, err
 			}
 		}
+	}
+	return transactionsOf(led, also), nil
+}
+
+func transactionsOf(led []*engine.Partition, also []int64) (all []transaction) {
+	for _, p := range led {
 		for _, w := range p.Producers() {
 			if id := int64(w.Producer &^ foreignProducer); w.TxnFirstOffset >= 0 || slices.Contains(also, id) {
 				all = append(all, transaction{
@@ -254,5 +271,5 @@ func (r *runner) settle(ctx context.Context, m *meta.Mirror, led []*engine.Parti
 			}
 		}
 	}
-	return all, nil
+	return all
 }

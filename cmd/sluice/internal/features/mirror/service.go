@@ -38,6 +38,8 @@ type Service struct {
 	image atomic.Pointer[meta.Image] // the engine and the handlers have applied it
 	// appending is read-locked from the check of a mirror's version to the end of the append (M5).
 	appending sync.RWMutex
+	// draft is set in the copy that a preview uses. Its commands change only its own image.
+	draft bool
 
 	mu      sync.Mutex
 	runners map[string]*runner
@@ -164,6 +166,9 @@ func (s *Service) sleep(ctx context.Context, d time.Duration) bool {
 
 // submit runs a metadata command and returns once this broker has applied it.
 func (s *Service) submit(ctx context.Context, cmd meta.Command) (meta.Result, error) {
+	if s.draft {
+		return s.submitToDraft(ctx, cmd)
+	}
 	return async.Await(ctx, func(done func(meta.Result, error)) { s.o.Controller.Submit(cmd, done) })
 }
 

@@ -31,6 +31,7 @@ type step string
 
 const (
 	stepSettle      step = "settle"       // wait until the logs are committed, and report the open transactions
+	stepOpen        step = "open"         // report the open transactions and change nothing; needs feature level 7
 	stepGroups      step = "groups"       // copy the group offsets that are available
 	stepFinalGroups step = "final-groups" // copy all group offsets
 	stepEnd         step = "end"          // end the open transactions
@@ -42,7 +43,7 @@ type surveyRequest struct {
 	// Image is the metadata version that the broker must apply first.
 	Image int64 `json:"image"`
 	Step  step  `json:"step,omitempty"`
-	// Producers makes stepSettle also report these producers' last ended transactions.
+	// Producers makes stepSettle and stepOpen also report these producers' last ended transactions.
 	Producers []int64 `json:"producers,omitempty"`
 }
 
@@ -129,6 +130,8 @@ func (s *Service) respond(ctx context.Context, _ kafkaproto.NodeID, req surveyRe
 	case stepSettle:
 		one.Notes = r.groups.clamped()
 		one.Transactions, err = r.settle(ctx, m, led, req.Producers)
+	case stepOpen:
+		one.Notes, one.Transactions = r.groups.clamped(), transactionsOf(led, req.Producers)
 	case stepEnd:
 		err = r.endTransactions(ctx, m, led)
 	default:
