@@ -32,6 +32,7 @@ func TestPermissionsAndSessions(t *testing.T) {
 		"/topics/payroll", "/topics/payroll/lookup?key=k", "/topics/payroll/record?download=on", "/topics/public/settings",
 		"/groups/detail?name=payroll-readers", "/clients",
 		"/security", "/security/acls", "/security/authors", "/security/quotas", "/brokers/settings?name=1", "/mirrors",
+		"/mirrors/pause?name=m", "/mirrors/resume?name=m", "/mirrors/delete?name=m", "/object-storage",
 	} {
 		reader.get(path).want(403, "Access denied")
 	}
@@ -53,7 +54,10 @@ func TestPermissionsAndSessions(t *testing.T) {
 	nobody.post("/brokers/drain?name=1", "confirmed=").want(403, "AlterConfigs")
 	reader.post("/topics/public/replicas", "replicas=1").want(403)
 	reader.post("/brokers/drain?name=1", "confirmed=").want(403)
-	reader.post("/mirrors/create", "name=m", "from="+brokers[0].Address()).submit().want(403)
+	reader.post("/mirrors/create", "name=m", "from="+brokers[0].Address()).want(403, "Access denied")
+	reader.post("/mirrors/create", "name=m", "from="+brokers[0].Address(), "confirmed=").want(403, "Access denied")
+	reader.post("/queues/create", "name=mine").want(403)
+	reader.post("/security/quotas/edit", "user=reader", "quota=producer_byte_rate", "limit=1MB").want(403)
 	reader.get("/topics/public/delete").submit("typed=public").want(403)
 	reader.get("/topics/public/purge").submit("typed=public").want(403)
 
@@ -123,7 +127,9 @@ func TestRestrictingSettings(t *testing.T) {
 	}
 	s := with("sluice.http.read.only", "true")
 	crawl(s, func(d document) { d.want(200, "Read-only").lacks(`method="post"`) })
-	s.post("/topics/t/produce", "value=v").want(403, "read-only")
+	for _, path := range []string{"/topics/t/produce", "/queues/create", "/mirrors/create", "/mirrors/pause", "/mirrors/resume", "/mirrors/delete"} {
+		s.post(path, "name=n", "value=v").want(403, "read-only")
+	}
 	s.post("/topics/t/tail").want(200)
 
 	s = with("sluice.http.records", "none")

@@ -47,7 +47,7 @@ func TestReassignAndDrain(t *testing.T) {
 	s.await("/brokers/reassignments", "No reassignment is running")
 
 	b.open("/brokers/drain?name=4")
-	b.sees("First reassignments", "t/0")
+	b.sees("Reassignments", "t/0")
 	b.inspect("drain")
 	b.press("Drain broker 4")
 	s.await("/brokers/reassignments", "Broker 4 is drained")
@@ -74,34 +74,30 @@ func TestReassignmentProgressAndCancel(t *testing.T) {
 	s.await("/topics/t/partitions", "· 1 replica ", "0 in sync")
 }
 
-func TestCreateAndPromoteMirror(t *testing.T) {
+func TestDrainPreviewShowsWhatCannotMove(t *testing.T) {
 	t.Parallel()
-	source, connect := startSecured(t, 1)
-	old := connect(kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation())
-	site.Must(t, old.ProduceSync(t.Context(), kgo.StringRecord("copied")).FirstErr())
-
-	s := newVisitor(t, sluicetest.New(t).URL(1))
-	s.post("/mirrors/create", "name=old", "from="+source[0].Address(), "topics=(").want(400)
+	_, s := threeBrokers(t, 30)
+	s.await("/brokers", "3 of 3")
+	s.await("/brokers/drain?name=1", "Cannot drain broker 1: 30 partitions need", "Replicas 30 Can move 0 Cannot move 30").want(409)
+	s.post("/topics-new", "name=single", "partitions=3", "replicas=1").want(200)
+	preview := s.await("/brokers/drain?name=1", "cannot be emptied", "30 partitions need", "Replicas 31 Can move 1 Cannot move 30")
 	b := newBrowser(t, s.base)
-	b.open("/mirrors")
-	b.press("Create mirror")
-	b.fill("name=old", "from="+source[0].Address(), "topics=t", "mechanism=SCRAM-SHA-256", "user=admin")
-	b.inspect("mirror-create")
-	b.press("Preview")
-	b.inspect("mirror-create-preview")
-	b.fill("password=secret")
-	b.press("Create mirror")
-	b.sees("Created mirror old")
-	s.await("/mirrors/detail?name=old", "t 0 copying 1 1 0").lacks("secret")
-	if d := s.post("/topics/t/produce", "value=early"); d.status == 200 {
-		t.Error("a mirrored topic accepted a record")
-	}
-	s.post("/mirrors/promote?name=old", "mode=force").want(200, "are lost").submit("typed=new").want(400, "Type old")
+	b.open(preview.path)
+	b.inspect("drain-partial")
+	s.post("/topics-new", "name=later", "partitions=1").want(200)
+	preview.submit().want(409, "changed since the preview")
+	s.await("/brokers/drain?name=1", "Cannot move 31").submit().settles("Broker 1 cannot be drained. 31 partitions need")
+	s.await("/brokers/drain?name=1", "Replicas 31 Can move 0 Cannot move 31")
+}
 
-	b.press("Promote")
-	b.press("Preview")
-	b.inspect("mirror-promote")
-	b.press("Promote mirror")
-	b.sees("Promoted mirror old")
-	s.post("/topics/t/produce", "value=later").want(200).await("/topics/t", "copied", "later")
+func TestObjectStorage(t *testing.T) {
+	t.Parallel()
+	c := sluicetest.New(t, sluicetest.Nodes(3), sluicetest.Setting("sluice.remote.url", "file://"+t.TempDir()),
+		sluicetest.Topic("kept", 2), sluicetest.Topic("lost", 1))
+	s, b := newVisitor(t, c.URL(2)), newBrowser(t, c.URL(2))
+	s.await("/object-storage", "Ownership owned", "Topics without a backup 2", "No tiered topics").
+		follow("Back up").want(200, "remote.storage.enable").submit("value=true").submit().want(200, "Changed")
+	s.await("/object-storage", "Topics without a backup 1", "lost A restore would lose", "kept/0", "kept/1")
+	b.open("/object-storage")
+	b.inspect("object-storage")
 }

@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"fmt"
+	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
@@ -87,4 +89,40 @@ func TestStuckQueue(t *testing.T) {
 	site.Poll(t, "the report to end", func() bool { // a letter is readable before its writer has seen the acknowledgement
 		return !strings.Contains(admin.await("/queues/detail?name=workers", "Pending dead letters 1", "jobs/0@0").text(), "cannot write")
 	})
+}
+
+func TestCreateQueueLikeTheCLI(t *testing.T) {
+	t.Parallel()
+	c, s := threeBrokers(t, 1)
+	for _, field := range []string{"name=t", "lock=soon", "backoff=-1s", "held=-2", "settings=retention.policy=time", "settings=unknown=1"} {
+		if d := s.post("/queues/create", "name=jobs", field); d.status != 400 && d.status != 409 {
+			t.Errorf("%s: status %d", field, d.status)
+		}
+	}
+	b := newBrowser(t, s.base)
+	b.open("/queues")
+	b.press("Create queue")
+	b.fill("name=jobs")
+	b.inspect("queue-create")
+	b.press("Create queue")
+	b.sees("Created queue jobs", "3 replicas", "dlq.jobs", "Backlog")
+	s.await("/groups?internal=on", "sluice-redrive-dlq.jobs")
+	s.await("/groups", "jobs").lacks("sluice-redrive")
+	s.post("/schemas/register", "name=t-value", "type=AVRO", `schema="string"`).submit().want(200)
+	s.await("/topics?internal=on", "_sluice_schemas")
+	s.get("/topics").want(200, "dlq.jobs").lacks("_sluice_schemas")
+	b.open("/groups")
+	b.inspect("groups")
+	s.post("/queues/create", "name=tuned", "partitions=2", "key_order=on", "lock=45s", "deliveries=3", "backoff=1s", "max_backoff=1m", "held=4",
+		"delay_header=at", "settings=max.message.bytes=2000000").want(200, "Created queue tuned")
+
+	// The command rejects an existing queue whose settings differ from those that it would set.
+	for _, args := range []string{
+		"jobs", "tuned -p 2 --key-order --lock 45s --max-deliveries 3 --backoff 1s --max-backoff 1m --max-held 4 --delay-header at -c max.message.bytes=2000000",
+	} {
+		eventually(t, func() string {
+			out, _ := exec.Command(cluster.Binary(t), strings.Fields("queue create -b "+c.Bootstrap()[0]+" "+args)...).CombinedOutput()
+			return string(out)
+		}, "found the existing queue")
+	}
 }

@@ -78,6 +78,9 @@ func checkSchemaChanges(s *visitor, b *browser) {
 	s.get(subject).follow("Set compatibility").submit("level=NONE").want(200, "compatibility NONE")
 	s.post("/schemas/register", required...).want(200, `+ "name": "due"`).submit().want(200, "Version 2")
 
+	s.post("/schemas/register", "name=folder", "type=AVRO", `schema={"type":"array","items":"Note"}`, "references=Note=notes-value@1").submit().want(200)
+	s.get(subject).follow("Delete subject").submit().want(409, "cannot be deleted", "refers to it")
+	s.post("/schemas/delete?name=folder", "permanent=on").submit("typed=folder").want(200, "Deleted")
 	s.get(subject).follow("Delete version").submit().want(200, "soft-deletes").submit().want(200, "Deleted")
 	s.get(subject).want(200, "Version 1").lacks("due")
 	b.open(subject)

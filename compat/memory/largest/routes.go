@@ -85,6 +85,7 @@ var Routes = map[string]Route{
 	"/security/take-over": takesForm, "/brokers/reassignments": {}, "/brokers/drain": takesForm, "/mirrors/create": takesForm,
 	"/mirrors/promote": takesForm, "/topics/{topic}/reassign": takesForm, "/topics/{topic}/cancel-reassignment": takesForm,
 	"/topics/{topic}/replicas": takesLargeForm, "/schemas/register": takesLargeForm,
+	"/mirrors/pause": takesForm, "/mirrors/resume": takesForm, "/mirrors/delete": takesForm, "/queues/create": takesForm, "/object-storage": {},
 	"/schemas/compatibility": takesForm, "/schemas/delete": takesForm,
 
 	"GET /": inRegistry, "POST /": toRegistry, "GET /v1/metadata/id": inRegistry, "GET /v1/metadata/version": inRegistry,

@@ -112,6 +112,13 @@ func (t *table) add(cells ...cell) {
 	t.Rows = append(t.Rows, cells)
 }
 
+func (t *table) unlessEmpty() []block {
+	if len(t.Rows) == 0 {
+		return nil
+	}
+	return []block{t}
+}
+
 type cell struct {
 	Text, URL, Note, Class string
 	Label                  string // replaces the table head on a phone
@@ -119,6 +126,13 @@ type cell struct {
 	Links                  []link
 	Bar                    *bar
 	Spark                  *curve
+	Box                    *box
+}
+
+// box is a check box that is sent with a dialog's confirmation.
+type box struct {
+	Name, Value, Label string
+	Checked            bool
 }
 
 type bar struct{ Part, Whole int64 }
@@ -140,6 +154,14 @@ func (c cell) noting(note string) cell {
 }
 
 const pageSize = 50
+
+// firstPage is paginate for a preview, which has no URL for its other pages.
+func firstPage[T any](t *table, items []T) []T {
+	if len(items) > pageSize {
+		t.Footer = "The first " + count(pageSize) + " of " + count(len(items))
+	}
+	return items[:min(len(items), pageSize)]
+}
 
 // paginate returns the items of the requested page, and adds links to the neighbouring pages to the table.
 func paginate[T any](r *request, t *table, items []T) []T {

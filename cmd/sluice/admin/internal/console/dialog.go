@@ -22,6 +22,8 @@ type change struct {
 	// warning makes the user confirm the change, after seeing the effect.
 	warning string
 	effect  []block
+	// obstacle explains the error that plan returns with this change.
+	obstacle []block
 	// typed is a name that the user must type to confirm.
 	typed string
 	// secrets are asked for with the confirmation, so that no page has to carry them.
@@ -32,6 +34,8 @@ type change struct {
 	apply func() error
 	// done is shown on the page at next, or at dialog.back. apply may set both.
 	done, next string
+	// result, if apply sets it, is shown instead of that page, because no page keeps it.
+	result []block
 }
 
 const (
@@ -86,6 +90,9 @@ func serveDialog(open func(*request) (*dialog, error)) handler {
 		}
 		c, err := d.plan()
 		if err != nil {
+			if c != nil {
+				p.Blocks = append(c.obstacle, p.Blocks...)
+			}
 			return p, err
 		}
 		if c.warning != "" || !r.posted() {
@@ -97,7 +104,14 @@ func serveDialog(open func(*request) (*dialog, error)) handler {
 			return p, invalid("type %s to confirm", c.typed)
 		}
 		if err := c.apply(); err != nil {
+			if c.warning != "" { // apply may have updated the effect
+				p.Blocks = d.preview(r, c)
+			}
 			return p, err
+		}
+		if c.result != nil {
+			p.Blocks = append([]block{notice{Tone: good, Text: c.done}}, c.result...)
+			return p, nil
 		}
 		r.setCookie(flashCookie, shorten(c.done, 500))
 		return r.redirect(cmp.Or(c.next, d.back.URL))
@@ -105,10 +119,12 @@ func serveDialog(open func(*request) (*dialog, error)) handler {
 }
 
 func (d *dialog) preview(r *request, c *change) []block {
-	f := &form{URL: r.with(), Submit: d.title, Cancel: d.back.URL, Style: danger}
+	f := &form{ID: "confirmation", URL: r.with(), Submit: d.title, Cancel: d.back.URL, Style: danger}
 	f.Fields = []field{{Name: confirmedField, Type: hidden, Value: string(c.pinned)}}
 	for _, sent := range d.fields {
-		f.Fields = append(f.Fields, field{Name: sent.Name, Type: hidden, Value: sent.Value})
+		if sent.Type != password {
+			f.Fields = append(f.Fields, field{Name: sent.Name, Type: hidden, Value: sent.Value})
+		}
 	}
 	f.Fields = append(f.Fields, c.secrets...)
 	if c.typed != "" {

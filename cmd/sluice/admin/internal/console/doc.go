@@ -13,6 +13,7 @@
 //	    activity is filtered in request.activity.
 //	C2  Only a dialog changes the cluster, and only on a same-origin POST while the console is not read-only.
 //	C3  A destructive change shows its effect first. The confirmation applies to the offsets or IDs that were shown.
+//	    A preview comes from the code that plans the change, in package service or in the broker.
 //	C4  No string is marked as trusted HTML, and pages have no inline script or style.
 //
 // assets/htmx-2.0.11.min.js is dist/htmx.min.js of the npm package htmx.org, unchanged.

@@ -6,9 +6,9 @@ import (
 )
 
 type form struct {
-	URL, Submit, Cancel string
-	Style               style
-	Fields              []field
+	ID, URL, Submit, Cancel string
+	Style                   style
+	Fields                  []field
 }
 
 // toolbar is a form whose values are in the URL. Without Submit it applies as the user types.

@@ -21,12 +21,13 @@ func groupState(state string) badge {
 }
 
 func groupList(r *request) (*page, error) {
-	p := &page{Title: "Groups", Live: true, Toolbar: r.searchBox("Filter groups", sortField("lag"))}
+	p := &page{Title: "Groups", Live: true, Toolbar: r.searchBox("Filter groups", sortField("lag"),
+		field{Name: "internal", Label: "Show internal groups", Type: checkbox})}
 	all, err := groups.List(r.ctx, r.client)
 	if err != nil {
 		return p, err
 	}
-	all = slices.DeleteFunc(all, func(g groups.Group) bool { return !r.matches(g.Name) })
+	all = slices.DeleteFunc(all, func(g groups.Group) bool { return !r.matches(g.Name) || g.Auxiliary() && !r.has("internal") })
 	measured := all
 	if !r.has("sort") {
 		measured = paginate(r, &table{}, all)

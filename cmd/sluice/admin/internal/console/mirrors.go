@@ -2,9 +2,16 @@ package console
 
 import (
 	"cmp"
+	"errors"
+	"net/url"
 	"slices"
+	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
 
@@ -40,41 +47,60 @@ func mirrorList(r *request) (*page, error) {
 	return p.add(t), nil
 }
 
-// mirrorNotes lists the gaps first. The table of partitions shows the lag.
-func mirrorNotes(m *mirrors.Status) (all []cell) {
-	add := func(text string, badges ...badge) {
-		c := long(text)
-		c.Badges = badges
-		all = append(all, c)
+// mirror sends a request about one mirror. If gaps prevent a promotion, the status has them.
+func (r *request) mirror(req mirrors.Request) (mirrors.Status, error) {
+	m, err := mirrors.Do(r.ctx, r.client, &req)
+	if fault, ok := errors.AsType[*kafkaproto.Fault](err); ok && fault.Kafka != kerr.ClusterAuthorizationFailed {
+		err = service.Errorf(cmp.Or(map[*kerr.Error]service.Kind{
+			kerr.InvalidRequest: service.Invalid, kerr.NetworkException: service.Unavailable, kerr.DuplicateResource: service.Conflict,
+			kerr.PolicyViolation: service.Conflict, kerr.UnsupportedVersion: service.Conflict,
+		}[fault.Kafka], service.KindOf(err)), "%s", fault.Text)
 	}
-	for _, g := range m.Gaps {
-		if g.Accepted {
-			add(g.String()+" (gap "+g.Name+")", badge{"accepted", neutral})
-		} else if !g.Waiting {
-			add(g.String()+" (gap "+g.Name+")", badge{"blocks promotion", warn})
+	return m, err
+}
+
+// gapTable has a row for each gap. With boxes, the gaps that one name accepts share a row, which has a check box.
+func gapTable(t *table, gaps []mirrors.Gap, boxes bool) []block {
+	rows := map[string]int{}
+	for _, g := range gaps {
+		name, found := code(g.Name), long(sentence(g.Text)).noting("Remedy: "+g.Remedy+".")
+		switch kind, _, _ := strings.Cut(g.Name, ":"); {
+		case g.Waiting:
+			name.Badges = []badge{{"waiting", neutral}}
+		case !g.Acceptable:
+			name.Badges = []badge{{"must be fixed", bad}}
+		case !boxes:
+		case cmp.Or(rows[kind], rows[g.Name]) > 0:
+			earlier := &t.Rows[cmp.Or(rows[kind], rows[g.Name])-1][1]
+			earlier.Text += " " + sentence(g.String())
+			continue
+		default: // A browser would change the line breaks in a group's name.
+			name.Text, name.Box = "", &box{"accept", url.QueryEscape(g.Name), "Accept " + g.Name, g.Accepted}
+			rows[g.Name] = len(t.Rows) + 1
 		}
+		t.add(name, found)
 	}
+	return t.unlessEmpty()
+}
+
+// mirrorNotes omits the blocking notes, which are gaps too.
+func mirrorNotes(m *mirrors.Status) (all []cell) {
 	for _, n := range m.Repeats {
-		add(n.String(), badge{"repeats records", neutral})
+		all = append(all, cell{Text: n.String(), Class: "wrap", Badges: []badge{{"repeats records", neutral}}})
 	}
 	for _, n := range m.Notes {
 		if !n.Blocking {
-			add(n.String())
+			all = append(all, long(n.String()))
 		}
 	}
 	return all
 }
 
-func mirrorNoteTable(r *request, m *mirrors.Status) *table {
-	all := mirrorNotes(m)
-	if len(all) == 0 {
-		return nil
-	}
-	t := newTable("Notes", "Note")
-	for _, c := range paginate(r, t, all) {
+func noteTable(t *table, notes []cell) []block {
+	for _, c := range notes {
 		t.add(c)
 	}
-	return t
+	return t.unlessEmpty()
 }
 
 func mirrorStats(m *mirrors.Status) stats {
@@ -89,18 +115,31 @@ func mirrorStats(m *mirrors.Status) stats {
 }
 
 func mirrorDetail(r *request) (*page, error) {
-	m, err := mirrors.Get(r.ctx, r.client, r.get("name"))
+	m, err := r.mirror(mirrors.Request{Action: mirrors.Describe, Name: r.get("name")})
 	if err != nil {
 		return nil, err
 	}
 	p := &page{Title: m.Name, Subtitle: "From " + wording.SomeOf(m.From), Crumbs: []link{to("Mirrors", "/mirrors")}, Live: true}
-	if m.State != mirrors.Promoted {
-		p.Actions = r.changes(to("Promote", address("/mirrors/promote", "name", m.Name)).as(primary))
+	action := func(text string) link { return to(text, address("/mirrors/"+strings.ToLower(text), "name", m.Name)) }
+	gaps, notes := newTable("Gaps", "Gap", "Finding"), newTable("Notes", "Note")
+	if m.State == mirrors.Promoted {
+		p.Actions, p.Badges, p.Live = r.changes(action("Delete").as(danger)), []badge{mirrorState(&m)}, false
+		notes.Title, notes.Empty = "Report of the promotion", empty{"No notes are stored", "The topics are writable."}
+		noteTable(notes, paginate(r, notes, mirrorNotes(&m)))
+		return p.add(notes), nil
 	}
-	p.add(mirrorStats(&m))
-	if notes := mirrorNoteTable(r, &m); notes != nil {
-		p.add(notes)
+	if m.State == mirrors.Active {
+		p.Actions = r.changes(action("Pause"))
 	}
+	if m.State == mirrors.Paused || slices.ContainsFunc(m.Partitions, func(p mirrors.Partition) bool { return p.State == mirrors.Stopped }) {
+		p.Actions = append(p.Actions, r.changes(action("Resume"))...)
+	}
+	if m.PartitionCount == 0 {
+		p.Actions = append(p.Actions, r.changes(action("Delete").as(danger))...)
+	}
+	p.Actions = append(p.Actions, r.changes(action("Promote").as(primary))...)
+	m.Gaps = slices.DeleteFunc(m.Gaps, func(g mirrors.Gap) bool { return g.Waiting }) // The table of partitions shows the lag.
+	p.add(mirrorStats(&m)).add(gapTable(gaps, paginate(r, gaps, m.Gaps), false)...).add(noteTable(notes, paginate(r, notes, mirrorNotes(&m)))...)
 	t := newTable("Partitions", "Topic", "Partition", "State", "Copied to", "Source end", "Lag", "Last contact")
 	t.Empty = empty{Title: "No partitions are being copied"}
 	tones := map[mirrors.PartitionState]tone{mirrors.Copying: good, mirrors.Retrying: warn, mirrors.Stopped: bad}

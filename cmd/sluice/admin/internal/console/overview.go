@@ -8,7 +8,9 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/logdirs"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
@@ -49,6 +51,7 @@ func largest(report *activity.Report, metric activity.Metric) []string {
 	for _, s := range report.Series {
 		switch {
 		case s.Metric != metric || s.Topic == "" || span(s.Values) == 0:
+		case (groups.Group{Name: s.Group}).Auxiliary() || s.Group == "" && (topics.Topic{Name: s.Topic}).Auxiliary():
 		case metric == activity.Lag:
 			sums[s.Group] += s.Values[0]
 		default:

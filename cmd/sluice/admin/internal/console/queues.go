@@ -28,12 +28,13 @@ func queueTotal(report *activity.Report, group string) (total activity.QueuePart
 
 func queueList(r *request) (*page, error) {
 	p := &page{Title: "Queues", Live: true, Toolbar: r.searchBox("Filter queues")}
+	p.Actions = r.changes(to("Create queue", "/queues/create").as(primary))
 	all, err := queues.List(r.ctx, r.client)
 	if err != nil {
 		return p, err
 	}
 	t := newTable("", "Share group", "State", "Dead-letter topic", "In flight", "Pending dead letters", "Backlog")
-	t.Empty = r.nothing("No queues yet", "A share group consumes a topic as a work queue. Create one with sluice queue create NAME.")
+	t.Empty = r.nothing("No queues yet", "A share group consumes a topic as a work queue.")
 	shown := paginate(r, t, slices.DeleteFunc(all, func(q queues.Queue) bool { return !r.matches(q.Name) }))
 	query := activity.Query{Slots: sparkSlots}
 	for _, q := range shown {

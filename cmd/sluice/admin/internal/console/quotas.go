@@ -69,6 +69,9 @@ func setQuota(r *request) (*dialog, error) {
 		if err == nil && r.has("limit") {
 			ops, err = quotas.ParseSettings(entity, []string{r.get("quota") + "=" + r.get("limit")})
 		}
+		if err == nil {
+			err = quotas.Validate(r.ctx, r.client, entity, ops)
+		}
 		t := newTable("", "Applies to", "Quota", "New limit")
 		t.add(long(entity.String()), code(r.get("quota")), text(cmp.Or(r.get("limit"), "removed")))
 		return &change{

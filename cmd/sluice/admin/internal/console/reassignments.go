@@ -30,7 +30,7 @@ func reassignmentList(r *request) (*page, error) {
 	dirs := slices.Collect(maps.Values(diskUsage(r)))
 	for _, b := range v.Brokers {
 		if b.Draining {
-			p.add(drainNotice(v, b.ID))
+			p.add(drainNotice(v, logdirs.Sizes(r.ctx, r.client), b.ID))
 		}
 	}
 	t := newTable("", "Partition", "From", "To", "Copied", "")
@@ -46,15 +46,15 @@ func reassignmentList(r *request) (*page, error) {
 	return p.add(t), nil
 }
 
-func drainNotice(v *cluster.View, id int32) notice {
+func drainNotice(v *cluster.View, sizes reassign.Sizes, id int32) notice {
 	broker := "Broker " + digits(id)
-	switch d := reassign.PlanDrain(v, nil, []int32{id}); {
+	switch d := reassign.PlanDrain(v, sizes, []int32{id}); {
 	case d.Remaining == 0 && v.Assigned == nil:
 		return notice{info, broker + " may be drained.", "It has no replicas of the topics that you may describe. Checking the others " +
 			"needs the Describe permission on the cluster."}
 	case d.Remaining == 0:
 		return notice{good, broker + " is drained.", "It has no replicas. Stop it, and run sluice cluster remove " + digits(id) + "."}
-	case d.Stuck():
+	case d.Stuck() || len(d.Staying) > 0:
 		return notice{bad, broker + " cannot be drained.", sentence(strings.Join(d.Obstacles(), "; "))}
 	case !v.Balances:
 		return notice{bad, broker + " is not being drained.", "The balancer is disabled. Run sluice cluster drain " + digits(id) + " --wait."}
@@ -65,15 +65,12 @@ func drainNotice(v *cluster.View, id int32) notice {
 
 func moveTable(title string, all []reassign.Move) *table {
 	t := newTable(title, "Partition", "From", "To", "To copy")
-	for _, m := range all[:min(len(all), pageSize)] {
+	for _, m := range firstPage(t, all) {
 		copies := absent
 		if m.CopyBytes >= 0 {
 			copies = size(m.CopyBytes)
 		}
 		t.add(long(m.Name().String()), text(idList(m.From)), text(idList(m.To)), number(copies))
-	}
-	if len(all) > pageSize {
-		t.Footer = "The first " + count(pageSize) + " of " + count(len(all))
 	}
 	return t
 }
@@ -130,6 +127,9 @@ func reassignPartition(r *request) (*dialog, error) {
 			id, err := strconv.ParseInt(word, 10, 32)
 			if err != nil || v.Broker(int32(id)) == nil || slices.Contains(m.To, int32(id)) {
 				return nil, invalid("%.40q is not a broker of this cluster, or is listed twice", word)
+			}
+			if v.Broker(int32(id)).Cordoned && !slices.Contains(p.Replicas, int32(id)) {
+				return nil, service.Errorf(service.Conflict, "broker %d accepts no new replicas, because its log directory is cordoned", id)
 			}
 			m.To = append(m.To, int32(id))
 		}
@@ -203,19 +203,41 @@ func drainBroker(r *request) (*dialog, error) {
 		d.title, c.warning, c.done = "Undrain "+broker, "The broker can receive replicas and leaderships again.", "Undrained "+broker+"."
 		return d, nil
 	}
-	sizes := logdirs.Sizes(r.ctx, r.client)
-	next, bytes := reassign.PlanDrain(v, sizes, ids), int64(0)
-	if next.Stuck() {
-		return nil, service.Errorf(service.Conflict, "cannot drain %s: %s", broker, strings.Join(next.Obstacles(), "; "))
-	}
-	for _, p := range next.Left {
-		bytes += sizes[service.Partition(p.Name)]
-	}
-	c.warning = "The controller moves all replicas off this broker, and assigns it no new ones until you undrain it. Partitions stay available."
-	c.effect = []block{stats{{Label: "Replicas", Value: count(next.Remaining)}, {Label: "To copy", Value: size(bytes)}}}
-	if len(next.Moves) > 0 {
-		c.effect = append(c.effect, moveTable("First reassignments", next.Moves))
-	}
 	c.done, c.next = "Started to drain "+broker+".", reassignmentsURL
+	d.plan = func() (*change, error) { return c, previewDrain(r, c, v, ids[0]) }
 	return d, nil
+}
+
+func previewDrain(r *request, c *change, v *cluster.View, id int32) error {
+	d, bytes := reassign.PlanDrain(v, logdirs.Sizes(r.ctx, r.client), []int32{id}), int64(0)
+	for _, m := range d.All {
+		bytes += max(m.CopyBytes, 0)
+	}
+	staying, why := newTable("Replicas that cannot move", "Partition", "Replicas"), strings.Join(d.Obstacles(), "; ")
+	for _, p := range firstPage(staying, d.Staying) {
+		staying.add(long(p.String()), text(idList(p.Replicas)))
+	}
+	c.effect = slices.Concat([]block{stats{
+		{Label: "Replicas", Value: count(d.Remaining)}, {Label: "Can move", Value: count(len(d.All))},
+		{Label: "Cannot move", Value: count(len(d.Staying)), Tone: bad.when(len(d.Staying) > 0)}, {Label: "To copy", Value: size(bytes)},
+	}}, moveTable("Reassignments", d.All).unlessEmpty(), staying.unlessEmpty())
+	c.warning = "The controller moves all replicas off this broker, and assigns it no new ones until you undrain it. Partitions stay available."
+	switch {
+	case d.Stuck():
+		c.obstacle = c.effect
+		return service.Errorf(service.Conflict, "cannot drain broker %d: %s", id, why)
+	case len(d.Staying) > 0:
+		c.warning = "The broker cannot be emptied. " + sentence(why) + " Until then it keeps " + plural(len(d.Staying), "replica") +
+			", but gives up its leaderships and receives no new replicas."
+	}
+	if d.Hidden > 0 {
+		c.warning += " This preview omits " + plural(d.Hidden, "replica") + " of topics that you may not describe."
+	}
+	if !v.Balances {
+		c.warning += " The balancer is disabled, so nothing moves until you run sluice cluster drain " + digits(id) + " --wait."
+	}
+	if shown, err := pin(r, c, len(d.Staying)); err != nil || shown < len(d.Staying) {
+		return cmp.Or(err, errChanged("cluster"))
+	}
+	return nil
 }

@@ -12,9 +12,12 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
@@ -105,6 +108,9 @@ func render[T *frame | *recordList](r *request, status int, name string, data T)
 }
 
 func errorTitle(err error) string {
+	if slices.Contains([]*kerr.Error{kerr.PolicyViolation, kerr.TopicDeletionDisabled, kerr.SecurityDisabled}, service.CodeOf(err)) {
+		return "Rejected" // No permission would change the outcome.
+	}
 	return cmp.Or(map[int]string{
 		http.StatusBadRequest: "Invalid input", http.StatusForbidden: "Access denied", http.StatusNotFound: "Not found",
 		http.StatusConflict: "Conflict", http.StatusServiceUnavailable: "Unavailable",

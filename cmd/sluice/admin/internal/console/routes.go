@@ -17,6 +17,7 @@ var sections = []section{
 	{"Queues", "/queues", "M3 6v12M7 6v12M11 6v12M15 12h6M18 9l3 3-3 3"},
 	{"Transactions", "/transactions", "M4 8h16l-4-4M20 16H4l4 4"},
 	{"Mirrors", "/mirrors", "M12 3v18M8 7v10H2zM16 7v10h6z"},
+	{"Object storage", "/object-storage", "M4 6c0-4 16-4 16 0s-16 4-16 0l2 13c2 3 10 3 12 0l2-13"},
 	{"Brokers", "/brokers", "M4 4h16v6H4zM4 14h16v6H4zM7 7h1M7 17h1"},
 	{"Clients", "/clients", "M5 5h14v10H5zM2 19h20"},
 	{"Security", "/security", "M12 3l8 3c0 8-2 12-8 15-6-3-8-7-8-15zM9 12l2 2 4-5"},
@@ -47,6 +48,7 @@ func (c *Console) Register(mux *http.ServeMux) {
 		"/transactions":              transactions(transactionList),
 		"/mirrors":                   mirrorList,
 		"/mirrors/detail":            mirrorDetail,
+		"/object-storage":            objectStorage,
 		"/brokers":                   brokerList,
 		"/brokers/settings":          brokerSettings.list,
 		"/brokers/reassignments":     reassignmentList,
@@ -59,7 +61,19 @@ func (c *Console) Register(mux *http.ServeMux) {
 	} {
 		mux.Handle("GET "+path, c.private(h))
 	}
-	for path, h := range map[string]handler{
+	for path, h := range dialogs(records, transactions) {
+		mux.Handle("GET "+path, c.private(h))
+		mux.Handle("POST "+path, c.private(h))
+	}
+	mux.Handle("POST /topics/{topic}/tail", c.private(records(tail))) // The position can be too long for a URL.
+	mux.Handle("GET /login", c.public(logIn))
+	mux.Handle("POST /login", c.public(logIn))
+	mux.Handle("POST /logout", c.public(logOut))
+	mux.HandleFunc("GET /assets/{file}", serveAsset)
+}
+
+func dialogs(records, transactions func(handler) handler) map[string]handler {
+	return map[string]handler{
 		"/topics-new":                         serveDialog(createTopic),
 		"/topics/{topic}/produce":             records(serveDialog(produce)),
 		"/topics/{topic}/view":                serveDialog(createView),
@@ -76,6 +90,10 @@ func (c *Console) Register(mux *http.ServeMux) {
 		"/brokers/drain":                      serveDialog(drainBroker),
 		"/mirrors/create":                     serveDialog(createMirror),
 		"/mirrors/promote":                    serveDialog(promoteMirror),
+		"/mirrors/pause":                      serveDialog(switchMirror),
+		"/mirrors/resume":                     serveDialog(switchMirror),
+		"/mirrors/delete":                     serveDialog(switchMirror),
+		"/queues/create":                      serveDialog(createQueue),
 		"/groups/seek":                        serveDialog(seekGroup),
 		"/groups/delete-offsets":              serveDialog(deleteOffsets),
 		"/groups/delete":                      serveDialog(deleteGroup),
@@ -90,15 +108,7 @@ func (c *Console) Register(mux *http.ServeMux) {
 		"/security/acls/delete":               serveDialog(deleteACL),
 		"/security/take-over":                 serveDialog(takeOver),
 		"/security/quotas/edit":               serveDialog(setQuota),
-	} {
-		mux.Handle("GET "+path, c.private(h))
-		mux.Handle("POST "+path, c.private(h))
 	}
-	mux.Handle("POST /topics/{topic}/tail", c.private(records(tail))) // The position can be too long for a URL.
-	mux.Handle("GET /login", c.public(logIn))
-	mux.Handle("POST /login", c.public(logIn))
-	mux.Handle("POST /logout", c.public(logOut))
-	mux.HandleFunc("GET /assets/{file}", serveAsset)
 }
 
 // Overview returns the handler of the root page.

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"math"
 	"strings"
 
@@ -112,11 +113,13 @@ func deleteSchema(r *request) (*dialog, error) {
 			return nil, err
 		}
 		t, state := newTable("", "Subject", "Version", "Schema ID"), ""
+		var deleted []schemas.Version
 		for _, v := range versions {
 			if err := v.CheckOwn(); err != nil {
 				return nil, err
 			}
 			if number == 0 || v.Number == int(number) {
+				deleted = append(deleted, v)
 				t.add(long(v.Subject), text(digits(v.Number)), text(digits(v.ID)))
 				state += digits(v.Number) + ":" + digits(v.ID) + " "
 			}
@@ -132,7 +135,7 @@ func deleteSchema(r *request) (*dialog, error) {
 		if permanent {
 			c.warning, c.typed = "This permanently deletes the following. Consumers then cannot decode their records, unless another subject has the same schema.", subject
 		}
-		return c, unchanged(r, c, "subject", state)
+		return c, cmp.Or(unchanged(r, c, "subject", state), r.registry.CheckUnreferenced(r.ctx, deleted))
 	}
 	return d, err
 }

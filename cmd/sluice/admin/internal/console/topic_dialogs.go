@@ -24,9 +24,6 @@ func createTopic(r *request) (*dialog, error) {
 		{Name: "settings", Label: "Other settings", Type: textarea, Example: "retention.ms=86400000", Help: "One name=value per line."},
 	}}
 	d.plan = func() (*change, error) {
-		partitions, partitionsErr := r.integer("partitions", -1, 1, math.MaxInt32)
-		replicas, replicasErr := r.integer("replicas", -1, 1, math.MaxInt16)
-		pairs, err := r.pairs("settings")
 		values := map[string]string{}
 		if r.has("policy") {
 			values["cleanup.policy"] = r.get("policy")
@@ -34,17 +31,26 @@ func createTopic(r *request) (*dialog, error) {
 		if r.has("index") {
 			values["index.keys"] = "key"
 		}
-		for _, p := range pairs {
-			name := strings.TrimSpace(p.Name)
-			if _, repeated := values[name]; repeated {
-				return nil, invalid("the setting %s is given twice", name)
-			}
-			values[name] = strings.TrimSpace(p.Value)
-		}
-		spec := topics.Spec{Name: strings.TrimSpace(r.get("name")), Partitions: int32(partitions), Replicas: int16(replicas), Config: values}
-		return creation(r, "topic", spec), cmp.Or(partitionsErr, replicasErr, err)
+		spec, err := r.topicSpec(values)
+		return creation(r, "topic", spec), err
 	}
 	return d, nil
+}
+
+// topicSpec reads the fields name, partitions and replicas, and adds the field settings to the values.
+func (r *request) topicSpec(values map[string]string) (topics.Spec, error) {
+	partitions, partitionsErr := r.integer("partitions", -1, 1, math.MaxInt32)
+	replicas, replicasErr := r.integer("replicas", -1, 1, math.MaxInt16)
+	pairs, err := r.pairs("settings")
+	for _, p := range pairs {
+		name := strings.TrimSpace(p.Name)
+		if _, repeated := values[name]; repeated {
+			err = invalid("the setting %s is given twice", name)
+		}
+		values[name] = strings.TrimSpace(p.Value)
+	}
+	spec := topics.Spec{Name: strings.TrimSpace(r.get("name")), Partitions: int32(partitions), Replicas: int16(replicas), Config: values}
+	return spec, cmp.Or(partitionsErr, replicasErr, err)
 }
 
 func creation(r *request, kind string, spec topics.Spec) *change {

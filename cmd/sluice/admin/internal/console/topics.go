@@ -23,7 +23,7 @@ func topicList(r *request) (*page, error) {
 	}
 	t := newTable("", "Name", "Cleanup", "Partitions", "Replicas", "Records", "Size", "Produced")
 	t.Empty = r.nothing("No topics yet", "Create a topic, or run sluice dev --demo for sample data.")
-	all = slices.DeleteFunc(all, func(t topics.Topic) bool { return !r.matches(t.Name) })
+	all = slices.DeleteFunc(all, func(t topics.Topic) bool { return !r.matches(t.Name) || t.Auxiliary() && !r.has("internal") })
 	order := topicOrder(r, all)
 	slices.SortFunc(all, order)
 	var names []string

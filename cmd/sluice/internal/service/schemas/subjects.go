@@ -198,6 +198,19 @@ func (r *Registry) Delete(ctx context.Context, subject string, number int, perma
 	return about(subject, err)
 }
 
+// CheckUnreferenced fails if another schema refers to one of the versions, which Delete would then reject.
+func (r *Registry) CheckUnreferenced(ctx context.Context, versions []Version) error {
+	for _, v := range versions {
+		ids, _ := get[[]int](ctx, r, versionPath(v.Subject, v.Number)+"/referencedby") // Delete has the last word.
+		for _, id := range ids {
+			if !slices.ContainsFunc(versions, func(own Version) bool { return own.ID == id }) {
+				return service.Errorf(service.Conflict, "%s cannot be deleted, because the schema with ID %d refers to it", v.Label(), id)
+			}
+		}
+	}
+	return nil
+}
+
 // Compatibility returns the level that applies to a subject.
 func (r *Registry) Compatibility(ctx context.Context, subject string) (string, error) {
 	c, err := get[struct{ CompatibilityLevel string }](ctx, r, "/config/"+segment(subject)+"?defaultToGlobal=true")

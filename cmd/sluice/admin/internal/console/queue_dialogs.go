@@ -1,0 +1,54 @@
+package console
+
+import (
+	"cmp"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
+)
+
+func createQueue(r *request) (*dialog, error) {
+	d := &dialog{
+		title: "Create queue", back: to("Queues", "/queues"), about: "This creates a topic, a share group of the same name, and a dead-letter topic.",
+		fields: []field{
+			{Name: "name", Label: "Name", Required: true, Help: "Letters, digits, dots, underscores and hyphens."},
+			{Name: "partitions", Label: "Partitions", Type: numeric, Example: "Broker default"},
+			{Name: "replicas", Label: "Replication factor", Type: numeric, Example: "Broker default"},
+			{Name: "key_order", Label: "Deliver the jobs of a key one at a time, in order", Type: checkbox},
+			{Name: "lock", Label: "Time for a job", Example: "Broker default", Help: "A duration such as 45s."},
+			{Name: "deliveries", Label: "Deliveries before a job becomes a dead letter", Type: numeric, Example: "Broker default"},
+			{Name: "backoff", Label: "Delay before the first redelivery", Example: "None", Help: "It doubles with each delivery."},
+			{Name: "max_backoff", Label: "Longest delay before a redelivery", Example: "15m"},
+			{Name: "held", Label: "Jobs that a consumer may hold from each broker", Type: numeric, Example: "1", Help: "-1 removes the limit."},
+			{Name: "delay_header", Label: "Header with a job's earliest delivery time", Example: "None"},
+			{Name: "settings", Label: "Settings of the topic", Type: textarea, Example: "max.message.bytes=5000000", Help: "One name=value per line."},
+		},
+	}
+	d.plan = func() (*change, error) {
+		topic, err := r.topicSpec(map[string]string{})
+		deliveries, deliveriesErr := r.integer("deliveries", 0, 1, math.MaxInt32)
+		held, heldErr := r.integer("held", 0, -1, math.MaxInt32)
+		duration := func(name string) time.Duration {
+			d, malformed := time.ParseDuration(cmp.Or(strings.TrimSpace(r.get(name)), "0"))
+			if malformed != nil {
+				err = invalid("%s must be a duration such as 45s, not %.40q", name, r.get(name))
+			}
+			return d
+		}
+		spec := queues.Spec{
+			Topic: topic, KeyOrder: r.has("key_order"), DelayHeader: strings.TrimSpace(r.get("delay_header")), MaxDeliveries: int(deliveries),
+			MaxHeld: int(held), Lock: duration("lock"), Backoff: duration("backoff"), MaxBackoff: duration("max_backoff"),
+		}
+		c := &change{next: queueURL(topic.Name)}
+		c.apply = func() error {
+			q, err := queues.Create(r.ctx, r.client, spec, false)
+			c.done = map[bool]string{false: "Created", true: "Found the existing"}[q.Existed] + " queue " + q.Name + " with " +
+				plural(q.Partitions, "partition") + ", " + plural(q.Replicas, "replica") + " and the dead-letter topic " + q.DeadLetterTopic + "."
+			return err
+		}
+		return c, cmp.Or(err, deliveriesErr, heldErr)
+	}
+	return d, nil
+}
