@@ -90,7 +90,7 @@ func TestForcedPromotionKeepsItsReport(t *testing.T) {
 	s.post("/mirrors/create", "name=old", "from="+source.Bootstrap()[0]).submit().want(200)
 	page := s.await("/mirrors/detail?name=old", "State active Lag 0", "t 0 copying 1 1 0").path
 	source.Kill(1)
-	s.post("/mirrors/promote?name=old").want(409, "source must be fixed", "Remedy: restore the connection").lacks("Access denied")
+	s.post("/mirrors/promote?name=old").want(409, "source blocks unless forced", "Remedy: restore the connection").lacks("Access denied")
 	s.post("/mirrors/create", "name=new", "from="+source.Bootstrap()[0]).want(503, "Cannot read the source")
 
 	preview := s.post("/mirrors/promote?name=old", "mode=force", "abort=*").want(200)

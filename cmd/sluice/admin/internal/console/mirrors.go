@@ -68,7 +68,7 @@ func gapTable(t *table, gaps []mirrors.Gap, boxes bool) []block {
 		case g.Waiting:
 			name.Badges = []badge{{"waiting", neutral}}
 		case !g.Acceptable:
-			name.Badges = []badge{{"must be fixed", bad}}
+			name.Badges = []badge{{"blocks unless forced", bad}}
 		case !boxes:
 		case cmp.Or(rows[kind], rows[g.Name]) > 0:
 			earlier := &t.Rows[cmp.Or(rows[kind], rows[g.Name])-1][1]
