@@ -63,7 +63,7 @@ func (r *request) mirror(req mirrors.Request) (mirrors.Status, error) {
 func gapTable(t *table, gaps []mirrors.Gap, boxes bool) []block {
 	rows := map[string]int{}
 	for _, g := range gaps {
-		name, found := code(g.Name), long(sentence(g.Text)).noting("Remedy: "+g.Remedy+".")
+		name, found := code(g.Name), long(g.Text + ".").noting("Remedy: "+g.Remedy+".")
 		switch kind, _, _ := strings.Cut(g.Name, ":"); {
 		case g.Waiting:
 			name.Badges = []badge{{"waiting", neutral}}
@@ -72,7 +72,7 @@ func gapTable(t *table, gaps []mirrors.Gap, boxes bool) []block {
 		case !boxes:
 		case cmp.Or(rows[kind], rows[g.Name]) > 0:
 			earlier := &t.Rows[cmp.Or(rows[kind], rows[g.Name])-1][1]
-			earlier.Text += " " + sentence(g.String())
+			earlier.Text += " " + g.String() + "."
 			continue
 		default: // A browser would change the line breaks in a group's name.
 			name.Text, name.Box = "", &box{"accept", url.QueryEscape(g.Name), "Accept " + g.Name, g.Accepted}
