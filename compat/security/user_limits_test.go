@@ -100,6 +100,8 @@ func startLimitedCluster(t *testing.T) aclCluster {
 
 // TestUserLimits fills each kind of thing as one user. Another user and the operator still create theirs, and the
 // operator frees the first user's.
+//
+// Dynamic settings: sluice.user.max.bytes.
 func TestUserLimits(t *testing.T) {
 	t.Parallel()
 	c := startLimitedCluster(t)
@@ -144,5 +146,10 @@ func TestUserLimits(t *testing.T) {
 		})
 		c.as("admin", k.broker).succeed(k.free(k.user + "0"))
 		conn.succeed(next)
+	}
+	c.as("admin", 1).succeed(c.alteration(kmsg.ConfigResourceTypeBroker, "", "sluice.user.max.bytes=0"))
+	conn := c.as("offsets", c.coordinator())
+	for n := range 100 {
+		conn.succeed(kinds[0].create(fmt.Sprint("unlimited", n)))
 	}
 }

@@ -10,12 +10,15 @@ import (
 // limitedUser returns the user who is charged for what the request creates, or nil if there is no limit. A user who may
 // change the limit is exempt, and so is everybody without an authorizer. Records name their users from level 7.
 func (r *Request) limitedUser() *usage.User {
-	b, limit := r.broker, r.broker.Config.Layers().BrokerNumber("sluice.user.max.bytes")
-	if b.Authorizer == nil || limit == 0 || b.Controller.Image().FeatureLevel() < feature.Level7 ||
-		b.Authorizer.Permits(r.actor(), acl.AlterConfigs, acl.Cluster()) {
+	b := r.broker
+	if b.Authorizer == nil || b.Controller.Image().FeatureLevel() < feature.Level7 || b.Authorizer.Permits(r.actor(), acl.AlterConfigs, acl.Cluster()) {
 		return nil
 	}
-	if limit < 0 {
+	limit := b.Config.Layers().BrokerNumber("sluice.user.max.bytes")
+	switch limit {
+	case 0:
+		return nil
+	case -1:
 		limit = int64(memory.MaxDecoded() / 2)
 	}
 	warn := func(err error) { r.Conn.Warn("limit "+r.row.Name, "request rejected by a limit", "error", err) }
