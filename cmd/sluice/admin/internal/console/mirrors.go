@@ -63,7 +63,7 @@ func (r *request) mirror(req mirrors.Request) (mirrors.Status, error) {
 func gapTable(t *table, gaps []mirrors.Gap, boxes bool) []block {
 	rows := map[string]int{}
 	for _, g := range gaps {
-		name, found := code(g.Name), long(g.Text + ".").noting("Remedy: "+g.Remedy+".")
+		name, found := code(g.Name), long(g.Text+".").noting("Remedy: "+g.Remedy+".")
 		switch kind, _, _ := strings.Cut(g.Name, ":"); {
 		case g.Waiting:
 			name.Badges = []badge{{"waiting", neutral}}
