@@ -289,6 +289,8 @@ func (r *replicated) hearVote(m *transport.Message) {
 	case lead.Leader != noNode && r.e.isOver(r.p.id, lead.Leader, lead.Epoch):
 		_ = r.g.ForgetLeader()
 	case lead.Leader == noNode && m.Raft.Type == pb.MsgPreVote && !r.g.Standing() && !r.g.Electing() && r.g.Ahead(&m.Raft):
-		_ = r.g.Campaign() // refused when this replica is no voter
+		if r.election.prompts.allow(r.g.Role().Term) {
+			_ = r.g.Campaign() // refused when this replica is no voter
+		}
 	}
 }

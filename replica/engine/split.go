@@ -19,6 +19,22 @@ type election struct {
 	refused []uint64 // replicas that have voted for another
 	lostAt  int      // the tick at which it was seen to be lost; 0: it may still be won
 	retries int      // early retries since this replica last saw a leader
+	prompts prompts
+}
+
+// prompts counts the terms in which a lagging candidate made this replica campaign, since it last saw a leader. Such a
+// candidate prompts all other voters at once, so they could split every vote.
+type prompts struct {
+	term  uint64
+	count int
+}
+
+// allow reports whether the replica may campaign early in a term.
+func (p *prompts) allow(term uint64) bool {
+	if p.term != term {
+		p.term, p.count = term, p.count+1
+	}
+	return p.count <= maxEarlyRetries
 }
 
 // hearRefusal takes note of a vote that went to another. The caller holds mu.
@@ -27,7 +43,7 @@ func (x *election) hearRefusal(m *pb.Message) {
 		return
 	}
 	if x.term != m.Term {
-		*x = election{term: m.Term, retries: x.retries}
+		*x = election{term: m.Term, retries: x.retries, prompts: x.prompts}
 	}
 	if !slices.Contains(x.refused, m.From) {
 		x.refused = append(x.refused, m.From)
@@ -40,7 +56,7 @@ func (x *election) hearRefusal(m *pb.Message) {
 func (r *replicated) standAgain() {
 	x := &r.election
 	if r.g.Role().Leader != 0 {
-		x.retries = 0
+		x.retries, x.prompts = 0, prompts{}
 	}
 	if !r.g.Standing() || x.term != r.g.Role().Term || x.retries >= maxEarlyRetries || r.g.AwaitsVote() {
 		return
