@@ -400,12 +400,17 @@ func (w *World) quiet() {
 		w.disks()
 		w.pass(100 * time.Millisecond)
 	}
+	active := 0
+	if w.bucket != nil {
+		active = 1 // the owner's tokens keep the metadata log active
+	}
 	for _, b := range w.brokers {
-		for i := 0; w.queue != nil && i < 3 && b.engine.Active() > 0; i++ { // a queue wakes a leader briefly every 5 s
+		// A queue wakes a leader briefly every 5 s, and so does each backup of the offsets.
+		for i := 0; (w.queue != nil || w.bucket != nil) && i < 3 && b.engine.Active() > active; i++ {
 			w.disks()
 			w.pass(100 * time.Millisecond)
 		}
-		if n := b.engine.Active(); n > 1 || n > 0 && w.bucket == nil { // the owner's tokens keep the metadata log active
+		if n := b.engine.Active(); n > active {
 			w.fail("quiet", "%d groups get ticks on %d\n%s", n, b.node, w.state())
 		}
 	}
