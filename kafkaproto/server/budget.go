@@ -147,12 +147,16 @@ func (b *budget) advanceLocked() {
 	}
 }
 
-// displaces reports whether the slow sender of l must give way: to an owner that holds less, or, if it has stalled, to
-// any frame.
+// displaces reports whether the slow sender of l must give way to another owner: to one that holds less, or, if it has
+// stalled, to one that the end of l can help. An owner at its own limit gains only the right to overdraw.
 func (b *budget) displaces(l *lease, stalled bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return slices.ContainsFunc(b.mu.line, func(c *claim) bool { return stalled || c.l.account.Held() < l.account.Held() })
+	return slices.ContainsFunc(b.mu.line, func(c *claim) bool {
+		held := c.l.account.Held()
+		helps := b.mu.overdrawn == l || held+c.n <= memory.OwnerLimit(b.limit)
+		return c.l.account != l.account && (held < l.account.Held() || stalled && helps)
+	})
 }
 
 // inUse is the number of bytes held now.

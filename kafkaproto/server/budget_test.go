@@ -148,3 +148,30 @@ func TestBudgetLineLeft(t *testing.T) {
 		}
 	})
 }
+
+func TestSlowSenderGivesWayOnlyToAnotherUserWhoGains(t *testing.T) {
+	for _, c := range []struct {
+		name              string
+		waiter            int
+		held, wants       int64
+		overdrawn         bool
+		ifSlow, ifStalled bool
+	}{
+		{"the same user", 1, 0, 50, true, false, false},
+		{"a user that holds less", 2, 5, 50, false, true, true},
+		{"a user that holds more", 2, 20, 50, false, false, true},
+		{"a user at its own limit", 2, 70, 10, false, false, false},
+		{"a user that needs the right to overdraw", 2, 70, 10, true, false, true},
+	} {
+		b := &budget{limit: 100}
+		sender, waiter := &lease{account: b.open(user(1))}, &lease{account: b.open(user(c.waiter))}
+		b.addLocked(sender, 10)
+		b.addLocked(waiter, c.held)
+		if b.mu.line = []*claim{{l: waiter, n: c.wants}}; c.overdrawn {
+			b.mu.overdrawn = sender
+		}
+		if slow, stalled := b.displaces(sender, false), b.displaces(sender, true); slow != c.ifSlow || stalled != c.ifStalled {
+			t.Errorf("%s displaces a slow sender: %v, and a stalled one: %v", c.name, slow, stalled)
+		}
+	}
+}
