@@ -63,16 +63,25 @@ func TestCommandsNameTheTargetOfAnAlias(t *testing.T) {
 	})
 }
 
-// TestOwnTopicOpensNoOtherSubject has a user whose ACLs cover only the topic mine.
 func TestOwnTopicOpensNoOtherSubject(t *testing.T) {
 	t.Parallel()
+	guessFields(t, "pay-value", "pay", "*")
+}
+
+func TestOwnTopicOpensNoRecordName(t *testing.T) {
+	t.Parallel()
+	guessFields(t, "shop.Sale", "shop.Sale", "ANONYMOUS")
+}
+
+// guessFields has a user whose ACLs cover only the topic mine and its view, until a principal may describe the subject's resource.
+func guessFields(t *testing.T, subject, resource, principal string) {
 	s := site.StartWithRegistry(t, 1, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"allow.everyone.if.no.acl.found=true")
 	s.Sluice("topic create mine -p 1")
-	register(s, registryOf(s), "pay-value", saleSchemas[0])
+	register(s, registryOf(s), subject, saleSchemas[0])
 	register(s, registryOf(s), "mine-shared", sr.Schema{Schema: `"int"`})
-	s.Sluice("acl create --principal ANONYMOUS --operation all --topic mine")
-	s.Sluice("acl create --principal other --operation all --topic pay --topic mine-shared")
+	s.Sluice("acl create --principal ANONYMOUS --operation all --topic mine --topic guess")
+	s.Sluice("acl create --principal other --operation all --topic mine-shared --topic " + resource)
 	s.Expect(5, "needs Write permission on those names",
 		"topic alter mine -c confluent.value.subject.name.strategy=io.confluent.kafka.serializers.subject.TopicRecordNameStrategy")
 
@@ -87,7 +96,7 @@ func TestOwnTopicOpensNoOtherSubject(t *testing.T) {
 	if r := s.Try("consume guess -o 0 -e --timeout 1s"); r.Stdout != "" {
 		t.Errorf("a view confirms a field: %+v", r)
 	}
-	s.Sluice("acl create --principal * --operation describe --topic pay")
+	s.Sluice("acl create --principal " + principal + " --operation describe --topic " + resource)
 	s.Await("total", "get mine 7 --by field:$.total")
 	s.Await("total", "consume guess -o 0 -e")
 }

@@ -18,6 +18,7 @@ var identitySources = map[string][]string{
 		"cmd/sluice/api/29_describe_acls.go",            // the principal that a client wants explained
 		"cmd/sluice/internal/access/delegate/wire.go",   // decodes a forwarded caller
 		"cmd/sluice/internal/access/authz/jobs_wire.go", // decodes the author of another cluster's job
+		"cmd/sluice/internal/access/authz/indirect.go",  // the principals that ACLs name
 		"controller/meta/author.go",                     // decodes a stored author
 	},
 	"NewAuthor":   {"controller/meta/author.go"},

@@ -1,9 +1,12 @@
 package authz
 
 import (
+	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -36,6 +39,22 @@ func (a *Authorizer) Outlets(img *meta.Image, topic string) []string {
 		}
 	}
 	return all[1:]
+}
+
+// Readers returns an actor for each ACL that lets a principal read a topic. The zero actor stands for everyone.
+func (a *Authorizer) Readers(topic string) (all []audit.Actor) {
+	if a.Permits(audit.Actor{}, acl.Read, acl.Topic(topic)) {
+		return []audit.Actor{{}}
+	}
+	_, acls := a.current()
+	for _, b := range acls.Find(acl.Filter{Type: acl.TypeTopic, Name: &topic, Pattern: acl.Match, Operation: acl.AnyOperation, Permission: acl.Allow}) {
+		if b.Operation == acl.Read || b.Operation == acl.All {
+			host, _, _ := strings.Cut(b.Host, "/")
+			addr, _ := netip.ParseAddr(host) // An invalid address matches only ACLs for all hosts.
+			all = append(all, audit.Actor{Principal: acl.NewPrincipal(b.Principal), Addr: addr})
+		}
+	}
+	return all
 }
 
 // followNeed is the permission to change every subject and schema id, which a followed topic can do.

@@ -68,7 +68,8 @@ func (c *call) mayRead(d *meta.Schema) bool {
 	return false
 }
 
-var errOtherTopic = errors.New("only other topics have this schema: register it under a subject of this topic, or allow User:* to describe one of them")
+var errOtherTopic = errors.New("only other topics have this schema: register it under a subject of this topic, or allow User:* to describe one of them; " +
+	"for a record name, it suffices that all readers of this topic may describe that subject")
 
 // schemaFor returns the schema with which filters, indexes and lookups read a record of a topic. They serve all of the
 // topic's readers, so they must not confirm the field names of a schema that ACLs confine to other topics.
@@ -87,7 +88,7 @@ func (r *Registry) schemaFor(topic string, ref field.Ref) (*format.Schema, error
 	return r.o.Catalog.Compile(img.Schemas(), d)
 }
 
-// confined reports whether a definition has subjects, and all of them are private to topics whose records topic does not show.
+// confined reports whether a definition has subjects, and all of them are hidden from some readers of a topic.
 func (r *Registry) confined(img *meta.Image, d *meta.Schema, topic string) (used bool) {
 	if img.Schemas().LiveGUID(topic+"-value", d.GUID) || img.Schemas().LiveGUID(topic+"-key", d.GUID) {
 		return false
@@ -96,12 +97,24 @@ func (r *Registry) confined(img *meta.Image, d *meta.Schema, topic string) (used
 	for v := range img.Schemas().Uses(d) {
 		_, name := rules.Split(v.Subject)
 		owner := rules.SelectedBy(img, v.Subject) // It equals name for a record name, which any topic may use.
-		if owner == topic || owner == name || anyone.mayDescribe(v.Subject) || slices.Contains(r.o.Authorizer.Outlets(img, owner), topic) {
+		if owner == topic || anyone.mayDescribe(v.Subject) || slices.Contains(r.o.Authorizer.Outlets(img, owner), topic) ||
+			owner == name && r.readersMayDescribe(img, topic, v.Subject) {
 			return false
 		}
 		used = true
 	}
 	return used
+}
+
+// readersMayDescribe reports whether every principal that may read a topic or a view of it may describe a subject.
+func (r *Registry) readersMayDescribe(img *meta.Image, topic, subject string) bool {
+	readers := r.o.Authorizer.Readers(topic)
+	if t := img.Topic(topic); t != nil {
+		for _, view := range img.Views(t.ID) {
+			readers = append(readers, r.o.Authorizer.Readers(view.Name)...)
+		}
+	}
+	return !slices.ContainsFunc(readers, func(a audit.Actor) bool { return !(&call{registry: r, actor: a, image: img}).mayDescribe(subject) })
 }
 
 // mayFollowReference lets a caller read one version of a subject that it may not describe, if a schema that it may read
