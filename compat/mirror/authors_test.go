@@ -78,6 +78,30 @@ func TestCopiedJobsKeepTheirAuthors(t *testing.T) {
 			t.Errorf("naming another author without Alter on the cluster: %+v", r)
 		}
 	})
+	// No later step can set an author here, so the requests that create the jobs must name them.
+	t.Run("without an authorizer", func(t *testing.T) {
+		copied := maps.Clone(want)
+		delete(copied, "view view-stopped")
+		for job := range copied {
+			copied[job] = jobState{"User:copy", true}
+		}
+		applied, mirrored := site.Start(t, 1), site.Start(t, 1)
+		mirrored.Sluice("mirror create m --from " + old.Servers())
+		applied.Sluice("apply -f -", old.Sluice("export --only topics,queues,views"))
+		mirrored.Await("not copied, because the source has stopped this view", "mirror status m")
+		mirrored.Await("view-running", "topic list")
+		for _, name := range []string{"running", "stopped"} {
+			mirrored.Await("offset ?>= ?0", "config get group queue-"+name)
+		}
+		mirrored.Sluice("mirror pause m")
+		for _, s := range []*site.Site{applied, mirrored} {
+			s.Stop()
+			s.Brokers[0].Override("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+			s.Brokers[0].Override("super.users=User:ANONYMOUS")
+			s.Start()
+			securedSite{side: siteAt(t, s.Servers())}.awaitJobs(copied)
+		}
+	})
 	t.Run("mirror", func(t *testing.T) {
 		s := startSecured(t)
 		s.Sluice("mirror create m --acls --from " + old.Servers())

@@ -3,6 +3,7 @@ package api
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -20,10 +21,10 @@ func (b *Broker) createTopics(r *Request) {
 		return
 	}
 	cmd := meta.CreateTopics{ValidateOnly: req.ValidateOnly}
-	author := r.author(feature.Level6)
+	named := r.namedAuthors()
 	for i := range req.Topics {
 		cmd.Topics = append(cmd.Topics, newTopic(&req.Topics[i]))
-		cmd.Topics[i].Author = author
+		cmd.Topics[i].Author = named.of(feature.Level6, req.Topics[i].Topic, authz.View, authz.AckedRetention)
 	}
 	b.Controller.Submit(cmd, func(res meta.Result, err error) {
 		resp := kmsg.NewPtrCreateTopicsResponse()

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"errors"
 	"net/netip"
 	"slices"
 	"strings"
@@ -24,37 +23,57 @@ func (r *Request) author(needed feature.Level) *meta.Author {
 	if r.broker.Authorizer == nil || img.FeatureLevel() < needed {
 		return nil
 	}
-	if named, err := r.namedAuthor(); err == nil && r.permits(acl.Alter, acl.Cluster()) {
-		return named.Recorded(img)
-	}
 	return authz.AuthorOf(img, r.actor())
 }
 
-// namedAuthor returns the value of ext.Author, or ext.ErrAbsent.
-func (r *Request) namedAuthor() (j authz.Job, err error) {
-	const maxBytes = 8 << 10
-	req, ok := r.Body.(*kmsg.IncrementalAlterConfigsRequest)
-	if !ok || len(req.Resources) == 0 || !ext.Author.Has(&req.Resources[0].UnknownTags) {
-		return j, ext.ErrAbsent
-	}
-	if ext.Author.Size(&req.Resources[0].UnknownTags) <= maxBytes {
-		j, err = ext.Author.Query(&req.Resources[0].UnknownTags)
-	}
-	if _, invalid := netip.ParseAddr(j.Host); err != nil || !strings.Contains(j.Author, ":") || invalid != nil && j.Host != "" {
-		return j, kafkaproto.Faultf(kerr.InvalidRequest, "An author needs a principal of the form User:name, and its host must be an IP address.")
-	}
-	return j, nil
+// namedAuthors is the value of ext.Authors.
+type namedAuthors struct {
+	r    *Request
+	jobs []authz.Job
+	err  error
 }
 
-// checkNamedAuthor lets a client name another author only if it could give itself that user's permissions.
-func (r *Request) checkNamedAuthor() error {
-	switch named, err := r.namedAuthor(); {
-	case errors.Is(err, ext.ErrAbsent):
-		return nil
-	case err != nil, named.Author == r.Principal(), r.allow(acl.Alter, acl.Cluster()):
-		return err
+func (r *Request) namedAuthors() namedAuthors {
+	const maxBytes = 32 << 10
+	n, tags := namedAuthors{r: r}, new(kmsg.Tags)
+	switch req := r.Body.(type) {
+	case *kmsg.IncrementalAlterConfigsRequest:
+		if len(req.Resources) > 0 {
+			tags = &req.Resources[0].UnknownTags
+		}
+	case *kmsg.CreateTopicsRequest:
+		tags = &req.UnknownTags
 	}
-	return kafkaproto.Faultf(kerr.ClusterAuthorizationFailed, "Naming another user as the author needs Alter permission on the cluster.")
+	if size := ext.Authors.Size(tags); size < 0 {
+		return n
+	} else if size <= maxBytes {
+		n.jobs, n.err = ext.Authors.Query(tags)
+	}
+	if n.err != nil || n.jobs == nil || slices.ContainsFunc(n.jobs, func(j authz.Job) bool {
+		_, invalid := netip.ParseAddr(j.Host)
+		return !strings.Contains(j.Author, ":") || invalid != nil && j.Host != ""
+	}) {
+		n.jobs, n.err = nil, kafkaproto.Faultf(kerr.InvalidRequest, "An author needs a principal of the form User:name, and its host must be an IP address.")
+	}
+	return n
+}
+
+// check lets a client name another author only if it could give itself that user's permissions.
+func (n namedAuthors) check() error {
+	if slices.ContainsFunc(n.jobs, func(j authz.Job) bool { return j.Author != n.r.Principal() }) && !n.r.allow(acl.Alter, acl.Cluster()) {
+		return kafkaproto.Faultf(kerr.ClusterAuthorizationFailed, "Naming another user as the author needs Alter permission on the cluster.")
+	}
+	return n.err
+}
+
+// of returns the named author of a job, or else Request.author. A broker without an authorizer records a named author too.
+func (n namedAuthors) of(needed feature.Level, name string, kinds ...authz.JobKind) *meta.Author {
+	img := n.r.broker.Controller.Image()
+	i := slices.IndexFunc(n.jobs, func(j authz.Job) bool { return j.Name == name && slices.Contains(kinds, j.Kind) })
+	if i >= 0 && img.FeatureLevel() >= needed && n.r.permits(acl.Alter, acl.Cluster()) {
+		return n.jobs[i].Recorded(img)
+	}
+	return n.r.author(needed)
 }
 
 // startsJob reports whether a setting makes the broker read, write or delete records or schemas on the client's behalf.
@@ -76,20 +95,21 @@ func startsJob(target acl.ResourceType, name string, given *string) bool {
 	return false
 }
 
-// recordAuthors names the requester in each change that sets up a job, even if the value stays the same.
+// recordAuthors names the author in each change that sets up a job, even if the value stays the same.
 func (r *Request) recordAuthors(resources []meta.AlterResource) {
+	named := r.namedAuthors()
 	for i, res := range resources {
 		starts := func(target acl.ResourceType) bool {
 			return slices.ContainsFunc(res.Ops, func(op meta.AlterOp) bool { return op.Op != meta.OpDelete && startsJob(target, op.Name, op.Value) })
 		}
 		if res.Type == meta.ResourceGroup && r.setsFilter(res) {
-			resources[i].Author = r.author(feature.Level6)
+			resources[i].Author = named.of(feature.Level6, res.Name, authz.ShareFilter)
 		}
 		switch {
 		case res.Type == meta.ResourceGroup && starts(acl.TypeGroup):
-			resources[i].DeadLetterAuthor = r.author(feature.Level5)
+			resources[i].DeadLetterAuthor = named.of(feature.Level5, res.Name, authz.DeadLetters)
 		case res.Type == meta.ResourceTopic && starts(acl.TypeTopic):
-			resources[i].Author = r.author(feature.Level6)
+			resources[i].Author = named.of(feature.Level6, res.Name, authz.View, authz.AckedRetention)
 		case res.Type == meta.ResourceBroker && starts(acl.TypeCluster):
 			resources[i].Author = r.author(feature.Level7)
 		}

@@ -62,7 +62,7 @@ func alterConfigsRule(r *Request, req *kmsg.AlterConfigsRequest) kmsg.Response {
 
 func incrementalAlterConfigsRule(r *Request, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
 	type resource = kmsg.IncrementalAlterConfigsRequestResource
-	named := r.checkNamedAuthor()
+	named := r.namedAuthors().check()
 	check := func(c resource) error {
 		target := configResource(c.ResourceType, c.ResourceName)
 		err := cmp.Or(named, r.checkAlterConfigs(target))

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -94,8 +95,9 @@ func createTopicsRule(r *Request, req *kmsg.CreateTopicsRequest) kmsg.Response {
 			}
 		}
 	})
+	named := r.namedAuthors().check()
 	check := func(t kmsg.CreateTopicsRequestTopic) error {
-		err := r.checkCreate(t.Topic)
+		err := cmp.Or(named, r.checkCreate(t.Topic))
 		for i := 0; err == nil && i < len(t.Configs); i++ {
 			err = r.checkSetting(acl.Topic(t.Topic), t.Configs[i].Name, t.Configs[i].Value)
 		}

@@ -117,7 +117,7 @@ func auditedSetting(kind kmsg.ConfigResourceType, name string, value *string) st
 }
 
 func auditCreateTopics(r *Request, req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsResponse) {
-	settings := make(map[string][]string)
+	settings, named := make(map[string][]string), r.namedAuthors()
 	for _, t := range req.Topics {
 		for _, c := range t.Configs {
 			settings[t.Topic] = append(settings[t.Topic], auditedSetting(kmsg.ConfigResourceTypeTopic, c.Name, c.Value))
@@ -128,6 +128,7 @@ func auditCreateTopics(r *Request, req *kmsg.CreateTopicsRequest, resp *kmsg.Cre
 		for _, setting := range settings[t.Topic] {
 			r.changed(acl.Topic(t.Topic), t.ErrorCode, "SET %s", setting)
 		}
+		named.audit(t.Topic, func(detail string) { r.changed(acl.Topic(t.Topic), t.ErrorCode, "%s", detail) })
 		delete(settings, t.Topic)
 	}
 }
@@ -181,7 +182,7 @@ func auditAlterConfigs(r *Request, req *kmsg.AlterConfigsRequest, resp *kmsg.Alt
 }
 
 func auditIncrementalAlterConfigs(r *Request, req *kmsg.IncrementalAlterConfigsRequest, resp *kmsg.IncrementalAlterConfigsResponse) {
-	codes := make(map[describedResource]int16)
+	codes, named := make(map[describedResource]int16), r.namedAuthors()
 	for _, row := range resp.Resources {
 		codes[describedResource{row.ResourceType, row.ResourceName}] = row.ErrorCode
 	}
@@ -190,8 +191,14 @@ func auditIncrementalAlterConfigs(r *Request, req *kmsg.IncrementalAlterConfigsR
 		for _, c := range row.Configs {
 			r.changedConfig(of, codes[of], c.Op.String()+" "+auditedSetting(of.kind, c.Name, c.Value))
 		}
-		if named, err := r.namedAuthor(); err == nil {
-			r.changedConfig(of, codes[of], fmt.Sprintf("author %.300q", named.Author))
+		named.audit(row.ResourceName, func(detail string) { r.changedConfig(of, codes[of], detail) })
+	}
+}
+
+func (n namedAuthors) audit(name string, record func(detail string)) {
+	for _, j := range n.jobs {
+		if j.Name == name {
+			record(fmt.Sprintf("author %.300q of %.20s", j.Author, j.Kind))
 		}
 	}
 }

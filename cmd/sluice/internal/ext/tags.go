@@ -1,6 +1,9 @@
 package ext
 
 import (
+	"context"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
@@ -35,10 +38,25 @@ const (
 	Explain = Tag[Empty, authz.Explanation](authz.ExplainTag)
 	// Jobs is a tag of DescribeAcls.
 	Jobs = Tag[authz.JobQuery, authz.JobReport](authz.JobsTag)
-	// Author, in the first resource of IncrementalAlterConfigs, names the author of the jobs that the request sets up.
-	// Naming another user needs Alter on the cluster.
-	Author = Tag[authz.Job, Empty](authz.JobsTag)
+	// Authors, in CreateTopics or the first resource of IncrementalAlterConfigs, names the authors of the jobs that the
+	// request sets up. Naming another user needs Alter on the cluster.
+	Authors = Tag[[]authz.Job, Empty](authz.JobsTag)
 )
+
+type authorsKey struct{}
+
+// WithAuthors returns a context whose requests set up jobs for these authors, so that they never run as the client.
+func WithAuthors(ctx context.Context, jobs ...authz.Job) context.Context {
+	return context.WithValue(ctx, authorsKey{}, jobs)
+}
+
+// NameAuthors adds the context's authors of some topics or groups to the tags of a request.
+func NameAuthors(ctx context.Context, request *kmsg.Tags, names ...string) {
+	all, _ := ctx.Value(authorsKey{}).([]authz.Job)
+	if jobs := slices.DeleteFunc(slices.Clone(all), func(j authz.Job) bool { return !slices.Contains(names, j.Name) }); len(jobs) > 0 {
+		Authors.PutQuery(request, jobs)
+	}
+}
 
 // JobsRequest returns a request with the tag Jobs. A broker that ignores the tag finds few ACLs with its filter.
 func JobsRequest(q authz.JobQuery) *kmsg.DescribeACLsRequest {

@@ -58,6 +58,9 @@ func (s sourceJobs) author(img *meta.Image, j *authz.Job, current *meta.Author) 
 	if err != nil {
 		return cmp.Or(current, s.m.Author()), true, err
 	}
+	if s.r.o.Authorizer == nil && j.Author == "" { // as for work that is set up by hand
+		return nil, true, nil
+	}
 	author, runs = s.r.o.Authorizer.CopyAuthor(img, *j, current, s.m.Author())
 	return author, runs, nil
 }
@@ -66,7 +69,7 @@ func (s sourceJobs) author(img *meta.Image, j *authz.Job, current *meta.Author) 
 // not known to run on the source must not be created.
 func (s sourceJobs) ofTopic(img *meta.Image, name string, settings map[string]string, found *notes) (author *meta.Author, create bool) {
 	j, local := authz.Job{Kind: authz.View, Name: name, Target: settings[config.ViewSource]}, img.Topic(name)
-	if s.r.o.Authorizer == nil || j.Target == "" && settings[retentionPolicy] != acked {
+	if j.Target == "" && settings[retentionPolicy] != acked {
 		return nil, true
 	} else if j.Target == "" {
 		j.Kind = authz.AckedRetention
@@ -90,9 +93,6 @@ func (s sourceJobs) ofTopic(img *meta.Image, name string, settings map[string]st
 
 // ofGroup sets the authors of a change to a group's settings. If only an author differs, it repeats that setting.
 func (s sourceJobs) ofGroup(img *meta.Image, change *meta.AlterResource, found *notes) error {
-	if s.r.o.Authorizer == nil {
-		return nil
-	}
 	for _, job := range []struct {
 		kind    authz.JobKind
 		key     string

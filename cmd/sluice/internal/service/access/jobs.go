@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
@@ -108,9 +109,8 @@ func HandOver(ctx context.Context, c *service.Client, j authz.Job, dryRun bool) 
 	}
 	r, key, value, _ := setUp(j)
 	kind, name, _ := r.Parts()
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Resources, req.ValidateOnly = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kind, ResourceName: name}}, dryRun
-	if ext.Author.PutQuery(&req.Resources[0].UnknownTags, j); !dryRun {
+	req := groupadmin.AlterRequest(ext.WithAuthors(ctx, j), kind, name, nil, dryRun)
+	if !dryRun {
 		req.Resources[0].Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}}
 	}
 	return c.Do(ctx, func(c *service.Client) error {

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 )
 
@@ -37,15 +38,24 @@ var alterOps = map[kadm.IncrementalOp]kmsg.IncrementalAlterConfigOp{
 	kadm.AppendConfig: kmsg.IncrementalAlterConfigOpAppend, kadm.SubtractConfig: kmsg.IncrementalAlterConfigOpSubtract,
 }
 
-// AlterSettings applies all changes or none.
-func (a Admin) AlterSettings(ctx context.Context, group string, changes []kadm.AlterConfig, validateOnly bool) error {
-	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group}
+// AlterRequest returns the request that changes the settings of a topic or a group, with the context's authors.
+func AlterRequest(
+	ctx context.Context, kind kmsg.ConfigResourceType, name string, changes []kadm.AlterConfig, validateOnly bool,
+) *kmsg.IncrementalAlterConfigsRequest {
+	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
 	for _, c := range changes {
 		resource.Configs = append(resource.Configs,
 			kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: c.Name, Op: alterOps[c.Op], Value: c.Value})
 	}
 	req := &kmsg.IncrementalAlterConfigsRequest{ValidateOnly: validateOnly}
 	req.Resources = append(req.Resources, resource)
+	ext.NameAuthors(ctx, &req.Resources[0].UnknownTags, name) // The client drops the request's own tags when it routes the resources.
+	return req
+}
+
+// AlterSettings applies all changes or none.
+func (a Admin) AlterSettings(ctx context.Context, group string, changes []kadm.AlterConfig, validateOnly bool) error {
+	req := AlterRequest(ctx, kmsg.ConfigResourceTypeGroupConfig, group, changes, validateOnly)
 	return a.retrying(ctx, func(a Admin) error {
 		resp, err := req.RequestWith(ctx, a.cl)
 		if err != nil {

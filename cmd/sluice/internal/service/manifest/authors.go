@@ -92,13 +92,16 @@ func (r *reader) author(n *yaml.Node) author {
 	return a
 }
 
-// leftOut reports whether a view must not be created, because it would run until it has its author.
-func (p *planner) leftOut(view string) bool {
+// leftOut returns the reason why a view must not be created, or nil. Its author could be allowed until the ACLs are applied.
+func (p *planner) leftOut(view string) error {
 	i := slices.IndexFunc(p.file.authors, func(a author) bool { return a.Kind == authz.View && a.Name == view && a.Stopped != "" })
-	return i >= 0 && p.existing[view] == nil
+	if i < 0 || p.existing[view] != nil {
+		return nil
+	}
+	return p.file.authors[i].at.conflict("view %s is left out, because it was stopped: %s", view, p.file.authors[i].Stopped)
 }
 
-// authors gives each job its author, after the steps that create it or make the client its author.
+// authors checks that the client may name the authors, and sets those that no other step has set.
 func (p *planner) authors(ctx context.Context, c *service.Client) error {
 	report, err := access.Jobs(ctx, c, authz.JobQuery{MetadataOnly: true})
 	if access.ChecksNoAuthors(err) {
@@ -114,8 +117,7 @@ func (p *planner) authors(ctx context.Context, c *service.Client) error {
 		same := func(j authz.Job) bool { return j.Kind == a.Kind && j.Name == a.Name }
 		change := Change{Action: update, Kind: "author", Name: a.Name}.to(string(a.Kind), a.Author)
 		switch i := slices.IndexFunc(current, same); {
-		case a.Kind == authz.View && p.leftOut(a.Name):
-			p.Skipped = append(p.Skipped, a.at.conflict("view %s is left out, because it was stopped: %s", a.Name, a.Stopped))
+		case a.Kind == authz.View && p.leftOut(a.Name) != nil:
 			continue
 		case i >= 0 && current[i].Author == a.Author && current[i].Host == a.Host && !changed[a.Name]:
 			continue

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 )
@@ -35,6 +37,7 @@ type Plan struct {
 
 	cluster Cluster
 	steps   []plannedStep
+	named   []authz.Job // the file's authors
 	// failed holds the errors of the optional resources. Those have no further steps.
 	failed failures
 }
@@ -96,6 +99,9 @@ func (f *File) compare(ctx context.Context, c Cluster, only failures) (*Plan, er
 	}
 	for _, v := range f.views {
 		p.check(ctx, resource{kind: "view", name: v.Name}, func(ctx context.Context, c *service.Client) error { return p.view(ctx, c, v) })
+	}
+	for _, a := range f.authors {
+		p.named = append(p.named, a.Job)
 	}
 	if len(f.authors) > 0 {
 		p.check(ctx, resource{kind: "author"}, p.authors)
@@ -161,7 +167,7 @@ func (p *planner) add(at place, changes []Change, run step) {
 // Apply runs the steps and stops at the first failure of a resource that is not optional. Comparing and applying again
 // continues from there.
 func (p *Plan) Apply(ctx context.Context) error {
-	done := 0
+	ctx, done := ext.WithAuthors(ctx, p.named...), 0
 	for _, s := range p.steps {
 		if p.failed[s.of] != nil {
 			continue

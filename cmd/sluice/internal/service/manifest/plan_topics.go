@@ -229,7 +229,8 @@ func (p *planner) view(ctx context.Context, c *service.Client, v view) error {
 		}
 		return nil
 	}
-	if p.leftOut(v.Name) {
+	if reason := p.leftOut(v.Name); reason != nil {
+		p.Skipped = append(p.Skipped, reason)
 		return nil
 	}
 	if slices.ContainsFunc(p.file.views, func(other view) bool { return other.Name == v.Source }) {

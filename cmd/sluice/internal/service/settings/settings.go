@@ -7,9 +7,11 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 	"github.com/sluicelog/sluice/controller/config"
 )
@@ -162,15 +164,20 @@ func Alter(ctx context.Context, c *service.Client, r Resource, changes []kadm.Al
 }
 
 func (r Resource) alter(ctx context.Context, c *service.Client, changes []kadm.AlterConfig, dryRun bool) (kadm.AlterConfigsResponses, error) {
-	alterTopic, alterBroker := c.Admin.AlterTopicConfigs, c.Admin.AlterBrokerConfigs
+	alterBroker := c.Admin.AlterBrokerConfigs
 	if dryRun {
-		alterTopic, alterBroker = c.Admin.ValidateAlterTopicConfigs, c.Admin.ValidateAlterBrokerConfigs
+		alterBroker = c.Admin.ValidateAlterBrokerConfigs
 	}
 	if r.kind == kmsg.ConfigResourceTypeTopic {
 		if _, err := c.Topics(ctx, r.name); err != nil {
 			return nil, err
 		}
-		return alterTopic(ctx, changes, r.name)
+		resp, err := groupadmin.AlterRequest(ctx, r.kind, r.name, changes, dryRun).RequestWith(ctx, c)
+		if err != nil || len(resp.Resources) == 0 {
+			return nil, err
+		}
+		row := resp.Resources[0]
+		return kadm.AlterConfigsResponses{{Err: kerr.ErrorForCode(row.ErrorCode), ErrMessage: *cmp.Or(row.ErrorMessage, new(""))}}, nil
 	}
 	if r.broker < 0 {
 		return alterBroker(ctx, changes)

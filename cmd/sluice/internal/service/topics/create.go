@@ -6,10 +6,13 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -43,17 +46,9 @@ func Create(ctx context.Context, c *service.Client, spec Spec, dryRun bool) (Cre
 
 // CreateAll creates topics that differ from spec only in name, and waits briefly for their leaders.
 func CreateAll(ctx context.Context, c *service.Client, spec Spec, names []string, dryRun bool) []Created {
-	configs := make(map[string]*string)
-	for key, value := range spec.Config {
-		configs[key] = &value
-	}
-	create := (*kadm.Client).CreateTopics
-	if dryRun {
-		create = (*kadm.Client).ValidateCreateTopics
-	}
 	responses := kadm.CreateTopicResponses{}
 	errs := retryEach(ctx, c, names, func(c *service.Client, pending []string, errs map[string]error) error {
-		got, err := create(c.Admin, ctx, spec.Partitions, spec.Replicas, configs, pending...)
+		got, err := create(ctx, c, spec, pending, dryRun)
 		for name, r := range got {
 			responses[name], errs[name] = r, service.Explain("create topic "+name, r.Err, r.ErrMessage)
 		}
@@ -77,6 +72,37 @@ func CreateAll(ctx context.Context, c *service.Client, spec Spec, names []string
 		return hasLeaders(t)
 	})
 	return all
+}
+
+// create is kadm's CreateTopics with the context's authors.
+func create(ctx context.Context, c *service.Client, spec Spec, names []string, dryRun bool) (kadm.CreateTopicResponses, error) {
+	req, t := kmsg.NewPtrCreateTopicsRequest(), kmsg.CreateTopicsRequestTopic{NumPartitions: spec.Partitions, ReplicationFactor: spec.Replicas}
+	req.ValidateOnly = dryRun
+	if deadline, ok := ctx.Deadline(); ok {
+		req.TimeoutMillis = int32(min(max(time.Until(deadline).Milliseconds(), 1), math.MaxInt32))
+	}
+	for key, value := range spec.Config {
+		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
+	}
+	for _, t.Topic = range names {
+		req.Topics = append(req.Topics, t)
+	}
+	ext.NameAuthors(ctx, &req.UnknownTags, names...)
+	resp, err := req.RequestWith(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	all := kadm.CreateTopicResponses{}
+	for _, t := range resp.Topics {
+		all[t.Topic] = kadm.CreateTopicResponse{
+			Topic: t.Topic, ID: t.TopicID, Err: kerr.ErrorForCode(t.ErrorCode), ErrMessage: *cmp.Or(t.ErrorMessage, new("")),
+			NumPartitions: t.NumPartitions, ReplicationFactor: t.ReplicationFactor, Configs: make(map[string]kadm.Config),
+		}
+		for _, s := range t.Configs {
+			all[t.Topic].Configs[s.Name] = kadm.Config{Key: s.Name, Value: s.Value, Source: kmsg.ConfigSource(s.Source), Sensitive: s.IsSensitive}
+		}
+	}
+	return all, nil
 }
 
 // SetPartitions increases the number of partitions of a topic to total.
