@@ -65,6 +65,8 @@ type Controller struct {
 	stored atomic.Pointer[map[kafkaproto.NodeID]int64]
 	disks  atomic.Pointer[map[kafkaproto.NodeID]placement.Disk]
 
+	admission admission
+
 	mu struct {
 		sync.Mutex
 		queue  []request

@@ -32,7 +32,8 @@
 //
 //	Q1  A command is answered, and its image seen, when its records are synced (committed), never earlier.
 //	Q2  All records of a command lie in one batch: after a crash there are all or none.
-//	Q3  Commands that come while a sync runs share the next one; order is the order of arrival.
+//	Q3  Commands that come while a sync runs share the next one; order is the order of arrival. The commands of
+//	    clients arrive in turns (admission.go).
 //	Q4  Subscribers see every image in order, and before the commands behind it are answered.
 //	Q5  The log is kept from the older of two snapshots on, so that one damaged snapshot is survived.
 //	    On several brokers the leader's two count; a broker that lacks what was cut gets an image.

@@ -2,6 +2,7 @@ package share
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"math"
 	"slices"
@@ -48,10 +49,11 @@ type stall struct {
 	// scanLoading and collectLoading are set while that step waits for records that are being loaded.
 	scanLoading, collectLoading bool
 	filterHeld                  bool // see holdFilter
+	awaitsMemory                bool // for a fetch or a scan
 }
 
 func (s *stall) mayScan(now coord.Now) bool {
-	return now.Steady >= s.scanUntil && !s.scanLoading && !s.filterHeld
+	return now.Steady >= s.scanUntil && !s.scanLoading && !s.filterHeld && !s.awaitsMemory
 }
 
 // awaitLoad reports whether err means that records are being loaded. If so, *loading stays set until the load ends.
@@ -69,6 +71,31 @@ func (p *partition) afterLoad(pending *segment.PendingError, f func()) {
 	pending.Notify(func() { p.s.tasks.Go(func() { p.whileOpen(f) }) })
 }
 
+// afterMemory reports whether a read has found no memory. If so, it waits for that memory without the lock, passes f to
+// whileOpen and retries the waiting fetches. Their reads use the memory, so a full pool cannot starve them.
+func (p *partition) afterMemory(f func()) bool {
+	wait := p.reader.Turn.Missed(&p.mu)
+	return wait != nil && p.s.tasks.Go(func() {
+		wait(func(err error) {
+			p.whileOpen(func() {
+				if err != nil { // The fetch may have lost its connection, and would fail again at once.
+					p.stall.memoryUntil = p.s.now().Steady + memoryRetryMs
+				}
+				f()
+			})
+			p.serveWaiting()
+		})
+	})
+}
+
+// awaitMemory is awaitLoad for the memory of a fetch or a scan.
+func (p *partition) awaitMemory(err error) bool {
+	if errors.Is(err, source.ErrNoMemory) && !p.stall.awaitsMemory {
+		p.stall.awaitsMemory = p.afterMemory(func() { p.stall.awaitsMemory = false })
+	}
+	return errors.Is(err, source.ErrNoMemory) && p.stall.awaitsMemory
+}
+
 // acquisition is the records that one fetch locked in one partition.
 type acquisition struct {
 	lease   window.LeaseID
@@ -84,7 +111,9 @@ func (p *partition) acquire(x *exchange, d *source.Demand) (a acquisition, err e
 		return a, p.dropped
 	}
 	if p.window != nil && d != nil {
+		p.reader.Turn.Begin(x.request)
 		a, err = p.lockRecords(x.member, d)
+		p.reader.Turn.Begin(context.Background())
 	}
 	switch i := slices.Index(p.waiting.queue, x); {
 	case a.offsets == nil && err == nil:
@@ -102,7 +131,7 @@ func (p *partition) acquire(x *exchange, d *source.Demand) (a acquisition, err e
 
 func (p *partition) lockRecords(member string, d *source.Demand) (a acquisition, err error) {
 	now, want := p.s.now(), min(d.Records, p.window.FreeLocks())
-	if want == 0 || now.Steady < p.stall.memoryUntil {
+	if want == 0 || p.stall.awaitsMemory || now.Steady < p.stall.memoryUntil {
 		return a, nil
 	}
 	if p.canRelink(now) {
@@ -123,7 +152,7 @@ func (p *partition) lockRecords(member string, d *source.Demand) (a acquisition,
 	a.records.Release()
 	collectErr := err
 	switch {
-	case p.awaitLoad(err, &p.stall.collectLoading):
+	case p.awaitLoad(err, &p.stall.collectLoading), p.awaitMemory(err):
 		err = nil
 	case errors.Is(err, source.ErrNoMemory):
 		p.stall.memoryUntil, err = now.Steady+memoryRetryMs, nil
@@ -173,7 +202,7 @@ func (p *partition) checkFilterFields() error {
 }
 
 func (p *partition) noteRead(now coord.Now, err error) {
-	if err != nil && !p.awaitLoad(err, &p.stall.scanLoading) && !errors.Is(err, kerr.OffsetOutOfRange) {
+	if err != nil && !p.awaitLoad(err, &p.stall.scanLoading) && !p.awaitMemory(err) && !errors.Is(err, kerr.OffsetOutOfRange) {
 		p.warn("failed to read the log; the share group receives no later records until a retry succeeds", "error", err)
 		p.stall.scanErr, p.stall.scanUntil = err, now.Steady+scanRetryMs
 	}
@@ -204,7 +233,7 @@ func (p *partition) saturated() bool {
 
 // readyAt returns the monotonic time from which a fetch can make progress, or window.Never.
 func (p *partition) readyAt(now coord.Now) int64 {
-	if p.window.FreeLocks() == 0 || p.stall.collectLoading {
+	if p.window.FreeLocks() == 0 || p.stall.collectLoading || p.stall.awaitsMemory {
 		return window.Never
 	}
 	wait := int64(0)
@@ -237,9 +266,15 @@ func (p *partition) wake() {
 	}
 }
 
-// retryFetches serves the queue in order and stops when nothing is left, so that one record wakes one fetch.
 func (p *partition) retryFetches() {
 	wakes := p.waiting.wakes.Load()
+	if p.serveWaiting(); p.waiting.wakes.Add(-wakes) > 0 {
+		p.s.tasks.Go(p.retryFetches)
+	}
+}
+
+// serveWaiting serves the queue in order and stops when nothing is left, so that one record wakes one fetch.
+func (p *partition) serveWaiting() {
 	p.mu.Lock()
 	queue := slices.Clone(p.waiting.queue)
 	p.mu.Unlock()
@@ -251,9 +286,6 @@ func (p *partition) retryFetches() {
 			break
 		}
 		x.attempt(false)
-	}
-	if p.waiting.wakes.Add(-wakes) > 0 {
-		p.s.tasks.Go(p.retryFetches)
 	}
 }
 

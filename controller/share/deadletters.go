@@ -85,16 +85,19 @@ func (p *partition) advanceLetters(now coord.Now) int64 {
 	p.letters.busy = true
 	n := min(w.Dead-w.Parked, lettersPerRound)
 	p.whenDurable(func(err error) {
-		p.whileOpen(func() {
-			if err == nil {
-				err = p.sendLetters(n)
-			}
-			if err != nil && !errors.Is(err, errCreatingTopic) {
-				p.endRound(source.Letters{}, err)
-			}
-		})
+		p.whileOpen(func() { p.startRound(n, err) })
 	})
 	return window.Never
+}
+
+// startRound sends letters, unless err reports a failed checkpoint.
+func (p *partition) startRound(n int, err error) {
+	if err == nil {
+		err = p.sendLetters(n)
+	}
+	if err != nil && !errors.Is(err, errCreatingTopic) {
+		p.endRound(source.Letters{}, err)
+	}
 }
 
 // sendLetters writes letters for at most n records. Unless it fails, it ends the round later.
@@ -119,6 +122,10 @@ func (p *partition) sendLetters(n int) error {
 	})
 	if pending := segment.AsPending(err); pending != nil {
 		p.afterLoad(pending, func() { p.letters.busy = false })
+		return nil
+	}
+	if errors.Is(err, source.ErrNoMemory) && p.afterMemory(func() { p.startRound(n, nil) }) {
+		letters.Release()
 		return nil
 	}
 	end := func(err error) {

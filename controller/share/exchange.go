@@ -1,6 +1,7 @@
 package share
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"sync"
@@ -37,6 +38,7 @@ type slot struct {
 type exchange struct {
 	s *Service
 	sessionKey
+	request context.Context // of a fetch
 	deny    func(kafkaproto.TopicID) error
 	respond func([]*slot)
 	slots   map[kafkaproto.PartitionID]*slot
@@ -278,7 +280,7 @@ func (x *exchange) finishStep() {
 		}
 	}
 	respond := x.respond
-	x.slots, x.respond, x.deny = nil, nil, nil // the session keeps x
+	x.slots, x.respond, x.deny, x.request = nil, nil, nil, nil // the session keeps x
 	respond(slots)
 }
 

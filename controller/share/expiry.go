@@ -78,7 +78,7 @@ func (p *partition) advanceExpiry(now coord.Now) int64 {
 				return now.Steady + 1
 			}
 		}
-		if p.stall.scanLoading && p.window.NextScan() < e.target {
+		if (p.stall.scanLoading || p.stall.awaitsMemory) && p.window.NextScan() < e.target {
 			return window.Never
 		}
 		p.countExpired(p.window.Evict(e.target, now.Wall))

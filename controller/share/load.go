@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/controller/share/internal/window"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/segment"
+	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
@@ -115,7 +116,11 @@ func (p *partition) create(latest kafkaproto.Offset, stateLogEpoch kafkaproto.Le
 	case config.ResetEarliest:
 		head.Start = p.log.LogStart()
 	case config.ResetByDuration:
-		at, err := p.log.OffsetForTime(max(0, p.s.now().Wall-settings.ResetDuration.Milliseconds()), engine.ReadUncommitted)
+		search := store.TimeSearch{Log: p.log.Log(), Request: &p.reader.Turn}
+		at, err := search.OffsetForTime(max(0, p.s.now().Wall-settings.ResetDuration.Milliseconds()), p.log.HighWatermark())
+		if p.afterMemory(func() { p.create(latest, stateLogEpoch) }) {
+			return
+		}
 		if pending := segment.AsPending(err); pending != nil {
 			p.afterLoad(pending, func() { p.create(latest, stateLogEpoch) })
 			return

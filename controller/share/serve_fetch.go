@@ -1,6 +1,7 @@
 package share
 
 import (
+	"context"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,6 +26,11 @@ const (
 // Fetch handles a ShareFetch request that arrived on a connection. If deny is not nil, it is asked before every
 // acknowledgement and acquisition, and its error becomes that of the partition.
 func (s *Service) Fetch(conn uint64, req *kmsg.ShareFetchRequest, deny func(kafkaproto.TopicID) error, done func(*FetchResult)) {
+	s.FetchFor(context.Background(), conn, req, deny, done)
+}
+
+// FetchFor is Fetch for a context, which owns the memory for reading and ends the waits for it.
+func (s *Service) FetchFor(ctx context.Context, conn uint64, req *kmsg.ShareFetchRequest, deny func(kafkaproto.TopicID) error, done func(*FetchResult)) {
 	resp := kmsg.NewPtrShareFetchResponse()
 	resp.Version = req.Version
 	x, err := s.newExchange(req.GroupID, req.MemberID, deny)
@@ -33,6 +39,7 @@ func (s *Service) Fetch(conn uint64, req *kmsg.ShareFetchRequest, deny func(kafk
 			resp.AcquisitionLockTimeoutMillis = int32(s.settings(x.group).LockDuration.Milliseconds())
 			done(newFetchResult(resp, slots))
 		}
+		x.request = ctx
 		err = x.serveFetch(conn, req)
 	}
 	if err != nil {

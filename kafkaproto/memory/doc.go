@@ -17,7 +17,7 @@
 // without waiting, and Hold.Run starts its work again if that fails. A size larger than its whole
 // pool is granted when no other large size is, so every size can make progress.
 //
-// A parked request keeps its part of Requests. Callers therefore use ReserveContext with a deadline.
+// Only background work may wait without a deadline, and compat/tidy lists it. Work that holds a lock uses a Turn.
 //
 // The package starts no goroutines.
 package memory

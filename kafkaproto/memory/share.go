@@ -41,9 +41,9 @@ type Reservation struct {
 // NewSlots returns a Share that counts concurrent tasks instead of bytes. Each task reserves 1.
 func NewSlots(n int) *Share { return &Share{capacity: int64(n)} }
 
-// Reserve waits until n bytes are available and takes them. It is for the broker's own work, which cannot be rejected.
+// Reserve waits until n bytes are available and takes them. It is the only wait without a deadline, for background work.
 func (s *Share) Reserve(n int) Reservation {
-	r, _ := s.ReserveContext(context.Background(), n) // this context never ends
+	r, _ := s.ReserveWithin(context.Background(), n, 0) // this wait never fails
 	return r
 }
 
@@ -66,8 +66,12 @@ func (s *Share) TryReserveFor(ctx context.Context, n int) (Reservation, bool) {
 }
 
 // ReserveContext is like Reserve for the owner of a context, but returns the context's error if the context ends first.
+// If the context has no deadline, it returns ErrFull after 25 seconds.
 func (s *Share) ReserveContext(ctx context.Context, n int) (Reservation, error) {
-	return s.ReserveWithin(ctx, n, 0)
+	if _, ok := ctx.Deadline(); ok {
+		return s.ReserveWithin(ctx, n, 0)
+	}
+	return s.ReserveWithin(ctx, n, longWait)
 }
 
 // ReserveWithin is like ReserveContext, but returns ErrFull after a wait of patience, unless that is 0.
@@ -123,6 +127,9 @@ func (w *waiter) await(ctx context.Context, patience time.Duration) error {
 // ReserveFor is Reserve for the work of a request. It returns ErrFull if the request ends first, or if the share has no
 // room in time. In the latter case the request's Hold.Run returns ErrFull too. A request without a Hold waits longer.
 func (s *Share) ReserveFor(request context.Context, n int) (Reservation, error) {
+	if t, ok := request.(*Turn); ok {
+		return t.take(s, n)
+	}
 	hold, patience := HoldFrom(request), maxWait
 	if hold == nil {
 		patience = longWait

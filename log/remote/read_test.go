@@ -101,12 +101,12 @@ func TestTimeLookupsReadOneTableAndOneChunk(t *testing.T) {
 			}
 			r.reader.DropCache()
 		}
-		check("a later time", 0, 0, func() (reader.TimedOffset, error) { return p.OffsetForTime(2000, 2000) })
-		check("a time", 1255, 3, func() (reader.TimedOffset, error) { return p.OffsetForTime(1255, 2000) })
+		check("a later time", 0, 0, func() (reader.TimedOffset, error) { return p.OffsetForTime(t.Context(), 2000, 2000) })
+		check("a time", 1255, 3, func() (reader.TimedOffset, error) { return p.OffsetForTime(t.Context(), 1255, 2000) })
 		check("the largest", 1999, 3, func() (reader.TimedOffset, error) { return p.MaxTimestamp(2000) })
 		check("the largest below a limit", 1254, 3, func() (reader.TimedOffset, error) { return p.MaxTimestamp(1255) })
 		p.Start.Store(1251)
-		check("before the log start", 1251, 3, func() (reader.TimedOffset, error) { return p.OffsetForTime(0, 2000) })
+		check("before the log start", 1251, 3, func() (reader.TimedOffset, error) { return p.OffsetForTime(t.Context(), 0, 2000) })
 	})
 }
 
@@ -133,7 +133,7 @@ func TestLocalSegmentsWinWhereAnObjectOverlapsThem(t *testing.T) {
 			if len(found.Records) != 1 || strings.HasSuffix(found.Records[0].Location.Segment, ".data") != (off < 26) {
 				r.Errorf("offset %d: %+v", off, found.Records)
 			}
-			if at := must(settled(func() (reader.TimedOffset, error) { return p.OffsetForTime(int64(off), 60) })); at.Offset != off {
+			if at := must(settled(func() (reader.TimedOffset, error) { return p.OffsetForTime(t.Context(), int64(off), 60) })); at.Offset != off {
 				r.Errorf("time %d is at %+v", off, at)
 			}
 		}
@@ -191,7 +191,7 @@ func TestBadObjectFailsOnlyItsRange(t *testing.T) {
 				if found := p.findKey(3); len(found.Records) != 1 || len(found.Skipped) != 1 || found.Skipped[0].From != 10 || found.Skipped[0].To != c.to {
 					r.Errorf("a lookup finds %d records in %+v", len(found.Records), found.Partition)
 				}
-				if _, err := settled(func() (reader.TimedOffset, error) { return p.OffsetForTime(15, 30) }); !errors.Is(err, segment.ErrUnavailable) {
+				if _, err := settled(func() (reader.TimedOffset, error) { return p.OffsetForTime(t.Context(), 15, 30) }); !errors.Is(err, segment.ErrUnavailable) {
 					r.Errorf("a time lookup gives %v", err)
 				}
 				if err := remote.VerifyObject(r.Context(), r.store, p.manifest.Partition, p.manifest.Objects[1]); !remote.IsBad(err) || p.badKeys() != p.key(1) {

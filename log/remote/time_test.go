@@ -39,7 +39,7 @@ func TestLargestTimestampAfterEveryLogStart(t *testing.T) {
 							want = reader.TimedOffset{Offset: off, Timestamp: times[off], Found: true}
 						}
 					}
-					if got, err := settled(func() (reader.TimedOffset, error) { return p.MaxTimestamp(limit) }); err != nil || got != want {
+					if got, err := settled(func() (reader.TimedOffset, error) { return p.MaxTimestamp(t.Context(), limit) }); err != nil || got != want {
 						r.Fatalf("seed %d, offsets %d to %d of %v: %+v, %v; want %+v", seed, start, limit, times, got, err, want)
 					}
 				}

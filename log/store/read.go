@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sort"
@@ -146,8 +147,7 @@ func (l *Log) Aborted(from, to kafkaproto.Offset) ([]AbortedTxn, error) {
 // OffsetForTime finds the first record below limit with a timestamp of at least ts, exact to the
 // record (row 37).
 func (l *Log) OffsetForTime(ts int64, limit kafkaproto.Offset) (TimedOffset, error) {
-	t, err := retryRead(l, func() (reader.TimedOffset, error) { return l.reader().OffsetForTime(ts, limit) })
-	return TimedOffset(t), err
+	return TimeSearch{l, context.Background()}.OffsetForTime(ts, limit)
 }
 
 // RemoteTimestamp reports whether the record at off is only in object storage. If so, it returns a timestamp of that
@@ -161,7 +161,24 @@ var errStop = pace.ErrStop
 
 // MaxTimestamp finds the first record below limit with the largest timestamp (row 36, -3).
 func (l *Log) MaxTimestamp(limit kafkaproto.Offset) (TimedOffset, error) {
-	t, err := retryRead(l, func() (reader.TimedOffset, error) { return l.reader().MaxTimestamp(limit) })
+	return TimeSearch{l, context.Background()}.MaxTimestamp(limit)
+}
+
+// TimeSearch searches a log for a request, which owns the memory and ends the waits for it.
+type TimeSearch struct {
+	Log     *Log
+	Request context.Context
+}
+
+// OffsetForTime is Log.OffsetForTime for the request.
+func (s TimeSearch) OffsetForTime(ts int64, limit kafkaproto.Offset) (TimedOffset, error) {
+	t, err := retryRead(s.Log, func() (reader.TimedOffset, error) { return s.Log.reader().OffsetForTime(s.Request, ts, limit) })
+	return TimedOffset(t), err
+}
+
+// MaxTimestamp is Log.MaxTimestamp for the request.
+func (s TimeSearch) MaxTimestamp(limit kafkaproto.Offset) (TimedOffset, error) {
+	t, err := retryRead(s.Log, func() (reader.TimedOffset, error) { return s.Log.reader().MaxTimestamp(s.Request, limit) })
 	return TimedOffset(t), err
 }
 

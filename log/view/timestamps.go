@@ -6,6 +6,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/log/segment"
+	"github.com/sluicelog/sluice/log/store"
 )
 
 // OffsetForTime finds the first visible match with a timestamp of at least ts.
@@ -19,12 +20,13 @@ func (p *Partition) OffsetForTime(ts int64, readCommitted bool, src Source, b *B
 		if b.await() != nil {
 			return Found{}, ErrUnfinished
 		}
-		first, err := p.log.OffsetForTime(ts, src.limit(readCommitted))
+		search := store.TimeSearch{Log: p.log, Request: b.request()}
+		first, err := search.OffsetForTime(ts, src.limit(readCommitted))
 		for pending := segment.AsPending(err); pending != nil; pending = segment.AsPending(err) {
 			if b.awaitLoad(pending) != nil {
 				return Found{}, ErrUnfinished
 			}
-			first, err = p.log.OffsetForTime(ts, src.limit(readCommitted))
+			first, err = search.OffsetForTime(ts, src.limit(readCommitted))
 		}
 		if err != nil || !first.Found {
 			return first, err

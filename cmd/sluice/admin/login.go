@@ -128,7 +128,8 @@ func (s *Server) logIn(r *http.Request, b *api.Broker, c credentials) (id authn.
 		}
 	default:
 		verify = func() (err error) {
-			if id, err = users.VerifyPassword(memory.OwnerOf(authn.Anonymous.String(), addr), c.user, c.secret); err != nil {
+			ctx := memory.WithOwner(r.Context(), memory.OwnerOf(authn.Anonymous.String(), addr))
+			if id, err = users.VerifyPassword(ctx, c.user, c.secret); err != nil {
 				err = fmt.Errorf("user %.80q: %w", c.user, err)
 			}
 			return err
@@ -144,6 +145,8 @@ func (s *Server) logIn(r *http.Request, b *api.Broker, c credentials) (id authn.
 	case err == nil:
 		b.Logins.Add("HTTP", c.mechanism, authn.Succeeded)
 		return id, nil
+	case errors.Is(err, memory.ErrFull): // It counts as a failure, because the PLAIN passwords have been compared.
+		failure, rejected = err, rejectf(http.StatusServiceUnavailable, kerr.BrokerNotAvailable, "too many other logins are in progress; try again")
 	case restricted:
 		failure, rejected = err, unauthorized(invalidCredentials+"; if your Kafka listener requires a certificate, "+certificateAdvice)
 	default:

@@ -1,12 +1,14 @@
 package admin
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/view"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -163,7 +165,7 @@ func (s *scan) search(
 	if err != nil {
 		return 0, false, 0, err
 	}
-	decoded, err := b.Walk(batch.ReadLimit(), func(rec *batch.Record) (bool, error) {
+	decoded, err := b.WalkFor(&memory.Turn{Context: context.Background()}, batch.ReadLimit(), func(rec *batch.Record) (bool, error) {
 		if rec.Offset >= off {
 			ts, found = rec.Timestamp, true
 		}

@@ -137,7 +137,7 @@ func (op *produceOp) write(t *Topic, n int32, records []byte, now int64, inTxn b
 		return w
 	}
 	w.logStart, w.appendTime = w.p.LogStart(), adm.AppendTime
-	if w.err = checkCoordinatorRecords(t, adm.Batch); w.err != nil {
+	if w.err = checkCoordinatorRecords(op.context(), t, adm.Batch); w.err != nil {
 		return w
 	}
 	if w.err = checkStrictOrder(t, adm.Batch); w.err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/segment"
+	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/view"
 	"github.com/sluicelog/sluice/replica/engine"
 )
@@ -76,7 +77,7 @@ func (b *Broker) listAll(r *Request, req *kmsg.ListOffsetsRequest, budget *view.
 			}
 			var end listedEnd
 			if err == nil {
-				end, err = b.listOne(&rp, topic, p, engine.Isolation(req.IsolationLevel), r.Version, budget)
+				end, err = b.listOne(r, &rp, topic, p, engine.Isolation(req.IsolationLevel), budget)
 			}
 			rp.ErrorCode = kafkaproto.Code(err)
 			if segment.AsPending(err) != nil {
@@ -117,7 +118,7 @@ func (b *Broker) listLater(r *Request, req *kmsg.ListOffsetsRequest, resp *kmsg.
 		for _, l := range loading {
 			rp := &resp.Topics[l.topic].Partitions[l.partition]
 			end, err := whenLoaded(context.Background(), b, deadline, func() (listedEnd, error) {
-				return b.listOne(rp, l.t, l.ask, engine.Isolation(req.IsolationLevel), r.Version, nil)
+				return b.listOne(r, rp, l.t, l.ask, engine.Isolation(req.IsolationLevel), nil)
 			})
 			if rp.ErrorCode = kafkaproto.Code(err); end.p != nil {
 				end.topic, end.partition = l.topic, l.partition
@@ -159,8 +160,8 @@ func confirmEnds(ends []listedEnd, resp *kmsg.ListOffsetsResponse, then func()) 
 }
 
 func (b *Broker) listOne(
-	rp *kmsg.ListOffsetsResponseTopicPartition, t *Topic,
-	ask kmsg.ListOffsetsRequestTopicPartition, iso engine.Isolation, version int16, budget *view.Budget,
+	r *Request, rp *kmsg.ListOffsetsResponseTopicPartition, t *Topic,
+	ask kmsg.ListOffsetsRequestTopicPartition, iso engine.Isolation, budget *view.Budget,
 ) (end listedEnd, err error) {
 	p, err := t.led(ask.Partition)
 	if err != nil {
@@ -169,7 +170,7 @@ func (b *Broker) listOne(
 	if iso != engine.ReadUncommitted && iso != engine.ReadCommitted {
 		return end, kerr.InvalidRequest
 	}
-	if since, special := listSince[ask.Timestamp]; special && version < since || ask.Timestamp < listEarliestUpload {
+	if since, special := listSince[ask.Timestamp]; special && r.Version < since || ask.Timestamp < listEarliestUpload {
 		return end, kerr.UnsupportedVersion
 	}
 	if err := p.CheckEpoch(kafkaproto.LeaderEpoch(ask.CurrentLeaderEpoch)); err != nil {
@@ -180,12 +181,13 @@ func (b *Broker) listOne(
 	}
 	lead := p.Leadership()
 	if !lead.Ready { // its high watermark may trail what the leader before it has shown (KIP-207)
-		return end, notYet(version)
+		return end, notYet(r.Version)
 	}
 	atEnd := listedEnd{p: p, epoch: lead.Epoch}
 	if t.views != nil {
-		return atEnd, viewFault(b.listView(rp, t.views[ask.Partition], p, ask.Timestamp, iso, budget), version, budget)
+		return atEnd, viewFault(b.listView(rp, t.views[ask.Partition], p, ask.Timestamp, iso, budget), r.Version, budget)
 	}
+	search := store.TimeSearch{Log: p.Log(), Request: r.Conn.Context()}
 	switch ask.Timestamp {
 	case listLatest:
 		rp.Offset, rp.LeaderEpoch = int64(p.Limit(iso)), int32(lead.Epoch)
@@ -198,7 +200,7 @@ func (b *Broker) listOne(
 			rp.Offset, rp.LeaderEpoch = int64(off), int32(p.Log().EpochOf(off))
 		}
 	case listMaxTimestamp:
-		found, err := p.MaxTimestamp(iso)
+		found, err := search.MaxTimestamp(p.Limit(iso))
 		if err != nil {
 			return end, err
 		}
@@ -207,7 +209,7 @@ func (b *Broker) listOne(
 		}
 		return atEnd, nil
 	default:
-		found, err := p.OffsetForTime(ask.Timestamp, iso)
+		found, err := search.OffsetForTime(ask.Timestamp, p.Limit(iso))
 		if err != nil {
 			return end, err
 		}

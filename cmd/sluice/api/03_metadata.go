@@ -39,7 +39,7 @@ func (b *Broker) metadata(r *Request) {
 	for _, name := range missing {
 		cmd.Topics = append(cmd.Topics, b.autoCreated(name))
 	}
-	b.Controller.Submit(cmd, func(res meta.Result, err error) {
+	b.Controller.SubmitFor(r.memoryOwner(), cmd, func(res meta.Result, err error) {
 		r.auditAutoCreation(res)
 		r.chargeAutoCreation(res)
 		failed := make(map[string]error)

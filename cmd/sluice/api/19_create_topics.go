@@ -26,7 +26,7 @@ func (b *Broker) createTopics(r *Request) {
 		cmd.Topics = append(cmd.Topics, newTopic(&req.Topics[i]))
 		cmd.Topics[i].Author = named.of(feature.Level6, req.Topics[i].Topic, authz.View, authz.AckedRetention)
 	}
-	b.Controller.Submit(cmd, func(res meta.Result, err error) {
+	b.Controller.SubmitFor(r.memoryOwner(), cmd, func(res meta.Result, err error) {
 		resp := kmsg.NewPtrCreateTopicsResponse()
 		if err != nil {
 			for i := range req.Topics {

@@ -23,7 +23,7 @@ func (b *Broker) deleteTopics(r *Request) {
 		b.deletedTopics(r, refs, nil, kafkaproto.Faultf(code, "delete.topic.enable is false"))
 		return
 	}
-	b.Controller.Submit(meta.DeleteTopics{Topics: refs}, func(res meta.Result, err error) {
+	b.Controller.SubmitFor(r.memoryOwner(), meta.DeleteTopics{Topics: refs}, func(res meta.Result, err error) {
 		deleted, _ := res.(meta.DeleteTopicsResult)
 		b.deletedTopics(r, refs, deleted.Topics, err)
 	})

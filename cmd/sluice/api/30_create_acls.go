@@ -19,7 +19,7 @@ func (b *Broker) createACLs(r *Request) {
 	for _, c := range req.Creations {
 		cmd.Bindings = append(cmd.Bindings, authz.BindingOf(c))
 	}
-	b.submitACLs(cmd, func(res meta.Result, err error) {
+	b.submitACLs(r, cmd, func(res meta.Result, err error) {
 		resp := kmsg.NewPtrCreateACLsResponse()
 		if err != nil {
 			failCreateACLs(req, resp, err)
@@ -39,10 +39,10 @@ func failCreateACLs(req *kmsg.CreateACLsRequest, resp *kmsg.CreateACLsResponse, 
 }
 
 // submitACLs passes a change of the ACLs to the controller, unless this broker has no authorizer.
-func (b *Broker) submitACLs(cmd meta.Command, done func(meta.Result, error)) {
+func (b *Broker) submitACLs(r *Request, cmd meta.Command, done func(meta.Result, error)) {
 	if b.Authorizer == nil {
 		done(nil, errNoAuthorizer)
 		return
 	}
-	b.Controller.Submit(cmd, done)
+	b.Controller.SubmitFor(r.memoryOwner(), cmd, done)
 }

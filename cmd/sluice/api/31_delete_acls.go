@@ -22,7 +22,7 @@ func (b *Broker) deleteACLs(r *Request) {
 			Principal: f.Principal, Host: f.Host, Operation: acl.Operation(f.Operation), Permission: acl.Permission(f.PermissionType),
 		})
 	}
-	b.submitACLs(cmd, func(res meta.Result, err error) {
+	b.submitACLs(r, cmd, func(res meta.Result, err error) {
 		resp := kmsg.NewPtrDeleteACLsResponse()
 		if err != nil {
 			failDeleteACLs(req, resp, err)

@@ -42,7 +42,7 @@ func (b *Broker) alter(r *Request, cmd meta.AlterConfigs, done func([]meta.Alter
 		done(local)
 		return
 	}
-	b.Controller.Submit(cmd, func(res meta.Result, err error) {
+	b.Controller.SubmitFor(r.memoryOwner(), cmd, func(res meta.Result, err error) {
 		altered, _ := res.(meta.AlterConfigsResult)
 		if err != nil {
 			for _, a := range cmd.Resources {

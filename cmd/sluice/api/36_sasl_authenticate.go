@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 // saslAuthenticate handles key 36, versions 0 to 2: one message of a login. From version 1 the last response gives
@@ -25,7 +26,10 @@ func (b *Broker) saslAuthenticate(r *Request) {
 	}
 	challenge, err := b.stepLogin(r, r.Body.(*kmsg.SASLAuthenticateRequest).SASLAuthBytes)
 	resp.SASLAuthBytes, resp.ErrorMessage = challenge, new("")
-	if err != nil {
+	if errors.Is(err, memory.ErrFull) { // Clients retry after a disconnect, but not after a failed login.
+		r.NoReply()
+		return
+	} else if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = kerr.SaslAuthenticationFailed.Code, new(l.clientMessage(err))
 	} else if l.state == loggedIn && !l.expires.IsZero() {
 		resp.SessionLifetimeMillis = max(l.expires.Sub(b.Clock.Now()).Round(time.Millisecond).Milliseconds(), 1)

@@ -22,7 +22,7 @@ func (b *Broker) createPartitions(r *Request) {
 		}
 		cmd.Topics = append(cmd.Topics, g)
 	}
-	b.Controller.Submit(cmd, func(res meta.Result, err error) {
+	b.Controller.SubmitFor(r.memoryOwner(), cmd, func(res meta.Result, err error) {
 		grown, _ := res.(meta.CreatePartitionsResult)
 		if err != nil {
 			for _, t := range req.Topics {

@@ -41,7 +41,7 @@ func (b *Broker) createDelegationToken(r *Request) {
 		respond(nil, err)
 		return
 	}
-	b.Controller.Submit(meta.CreateDelegationToken{Token: token}, respond)
+	b.Controller.SubmitFor(r.memoryOwner(), meta.CreateDelegationToken{Token: token}, respond)
 }
 
 func (b *Broker) newToken(r *Request, ownerType, ownerName string) (token meta.DelegationToken, err error) {

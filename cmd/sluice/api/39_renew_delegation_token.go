@@ -33,13 +33,13 @@ func (b *Broker) setTokenExpiry(r *Request, mac []byte, periodMs int64, respond 
 	submit := func() {
 		id := b.Authn.Tokens().Find(b.Controller.Image(), mac)
 		command := meta.SetDelegationTokenExpiry{ID: id, Principal: r.Principal(), NowMs: b.nowMs(), PeriodMs: periodMs}
-		b.Controller.Submit(command, func(result meta.Result, err error) {
+		b.Controller.SubmitFor(r.memoryOwner(), command, func(result meta.Result, err error) {
 			changed, _ := result.(meta.DelegationTokenChanged)
 			finish(id, err, changed.ExpiryMs)
 		})
 	}
 	// The token may have been created through another broker a moment ago. An empty command updates the local image.
-	b.Controller.Submit(meta.AlterScramCredentials{}, func(_ meta.Result, err error) {
+	b.Controller.SubmitFor(r.memoryOwner(), meta.AlterScramCredentials{}, func(_ meta.Result, err error) {
 		if err != nil {
 			finish("", err, -1)
 			return

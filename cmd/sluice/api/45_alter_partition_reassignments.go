@@ -65,5 +65,5 @@ func (b *Broker) alterPartitionReassignments(r *Request) {
 		answer(nil, bad)
 		return
 	}
-	b.Controller.Submit(cmd, answer)
+	b.Controller.SubmitFor(r.memoryOwner(), cmd, answer)
 }

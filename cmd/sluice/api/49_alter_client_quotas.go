@@ -22,7 +22,7 @@ func (b *Broker) alterClientQuotas(r *Request) {
 			cmd.Changes, submitted = append(cmd.Changes, change), append(submitted, i)
 		}
 	}
-	b.Controller.Submit(cmd, func(result meta.Result, err error) {
+	b.Controller.SubmitFor(r.memoryOwner(), cmd, func(result meta.Result, err error) {
 		for n, i := range submitted {
 			if errs[i] = err; err == nil {
 				errs[i] = result.(meta.QuotasAltered).Changes[n].Err

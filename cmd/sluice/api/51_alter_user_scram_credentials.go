@@ -26,7 +26,7 @@ func (b *Broker) alterUserScramCredentials(r *Request) {
 		changes = append(changes, meta.ScramChange{Credential: authn.WithKeys(credential, u.SaltedPassword)})
 	}
 	r.Recycle()
-	b.Controller.Submit(meta.AlterScramCredentials{Changes: changes}, func(result meta.Result, err error) {
+	b.Controller.SubmitFor(r.memoryOwner(), meta.AlterScramCredentials{Changes: changes}, func(result meta.Result, err error) {
 		altered, _ := result.(meta.ScramCredentialsAltered)
 		if err != nil {
 			altered.Users = nil

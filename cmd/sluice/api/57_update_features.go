@@ -41,5 +41,5 @@ func (b *Broker) updateFeatures(r *Request) {
 		respond(nil, err)
 		return
 	}
-	b.Controller.Submit(cmd, respond)
+	b.Controller.SubmitFor(r.memoryOwner(), cmd, respond)
 }

@@ -27,5 +27,5 @@ func (b *Broker) unregisterBroker(r *Request) {
 		answer(nil, kafkaproto.Faultf(kerr.InvalidRequest, "broker %d is running: stop it first", id))
 		return
 	}
-	b.Controller.Submit(meta.UnregisterBroker{ID: id, IfEmpty: ifEmpty}, answer)
+	b.Controller.SubmitFor(r.memoryOwner(), meta.UnregisterBroker{ID: id, IfEmpty: ifEmpty}, answer)
 }

@@ -60,7 +60,7 @@ func (b *Broker) createStreamsTopics(r *Request, topics []kmsg.TopicInfo, done f
 		done(failure)
 		return
 	}
-	b.Controller.Submit(cmd, func(res meta.Result, err error) {
+	b.Controller.SubmitFor(r.memoryOwner(), cmd, func(res meta.Result, err error) {
 		r.auditAutoCreation(res)
 		created, _ := res.(meta.CreateTopicsResult)
 		for _, t := range created.Topics {

@@ -25,6 +25,6 @@ func (b *Broker) unregisterController(r *Request) {
 	case b.runs(id):
 		respond(nil, kafkaproto.Faultf(kerr.InvalidRequest, "controller %d is running: stop it first", id))
 	default:
-		b.Controller.Submit(meta.UnregisterBroker{ID: id, IfVersion: n.Version}, respond)
+		b.Controller.SubmitFor(r.memoryOwner(), meta.UnregisterBroker{ID: id, IfVersion: n.Version}, respond)
 	}
 }

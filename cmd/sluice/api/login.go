@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -163,7 +162,7 @@ func (b *Broker) stepLogin(r *Request, message []byte) (challenge []byte, err er
 		b.failLogin(r, l.rejection)
 		return nil, l.rejection
 	}
-	step := l.exchange(context.WithoutCancel(r.Conn.Context()), message)
+	step := l.exchange(r.Conn.Context(), message)
 	r.Recycle()
 	l.user = step.User
 	if step.Identity != nil {

@@ -1,6 +1,9 @@
 package api
 
 import (
+	"context"
+	"errors"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/controller/coord"
@@ -9,11 +12,12 @@ import (
 	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/txn/coordinator"
 )
 
 // checkCoordinatorRecords rejects a batch for an internal topic if its coordinator could not load it.
-func checkCoordinatorRecords(t *Topic, b batch.Batch) error {
+func checkCoordinatorRecords(ctx context.Context, t *Topic, b batch.Batch) error {
 	var check func(*coord.Record) error
 	switch t.Name {
 	case group.OffsetsTopic:
@@ -25,10 +29,12 @@ func checkCoordinatorRecords(t *Topic, b batch.Batch) error {
 	default:
 		return nil
 	}
-	err := b.Each(maxClientCoordinatorBatch, func(r *batch.Record) (bool, error) {
+	_, err := b.WalkFor(ctx, maxClientCoordinatorBatch, func(r *batch.Record) (bool, error) {
 		return true, check(&coord.Record{Key: r.Key, Value: r.Value})
 	})
-	if err != nil {
+	if errors.Is(err, memory.ErrFull) {
+		return kafkaproto.Faultf(kerr.NotEnoughReplicas, "%v", err)
+	} else if err != nil {
 		return kafkaproto.Faultf(kerr.InvalidRecord, "the coordinator of %s cannot read this batch: %v", t.Name, err)
 	}
 	return nil

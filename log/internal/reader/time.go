@@ -24,25 +24,28 @@ type TimedOffset struct {
 
 var errNoMemory = kafkaproto.Faultf(kerr.RequestTimedOut, "%v", memory.ErrFull)
 
-// visible is the offsets that a lookup may return.
-type visible struct{ start, limit kafkaproto.Offset }
+// visible is the offsets that a request may find.
+type visible struct {
+	start, limit kafkaproto.Offset
+	request      context.Context // owns the memory, and ends the waits for it
+}
 
 func (s visible) has(off kafkaproto.Offset) bool { return s.start <= off && off < s.limit }
 
 func (s visible) overlaps(info segments.Info) bool { return info.Next > s.start && info.Base < s.limit }
 
 // OffsetForTime finds the first record below limit with a timestamp of at least ts.
-func (r Reader) OffsetForTime(ts int64, limit kafkaproto.Offset) (TimedOffset, error) {
+func (r Reader) OffsetForTime(request context.Context, ts int64, limit kafkaproto.Offset) (TimedOffset, error) {
 	v := r.List.View()
 	var found TimedOffset
 	if more, err := v.WalkRemote(r.start(), limit, ts, func(src segments.Source) (more bool, err error) {
-		found, err = visible{r.start(), limit}.firstSince(src, ts)
+		found, err = visible{r.start(), limit, request}.firstSince(src, ts)
 		return !found.Found, err
 	}); !more {
 		return found, err
 	}
 	for i := range v.Len() {
-		span := visible{r.start(), limit}
+		span := visible{r.start(), limit, request}
 		if info := v.At(i).Info(); !span.overlaps(info) || info.MaxTimestamp < ts {
 			continue
 		}
@@ -59,7 +62,7 @@ func (s visible) firstSince(src segments.Source, ts int64) (TimedOffset, error) 
 		if err != nil || !found || h.BaseOffset >= s.limit {
 			return TimedOffset{}, err
 		}
-		t, err := firstInBatch(src, h, pos, func(r *batch.Record) bool { return r.Timestamp >= ts && s.has(r.Offset) })
+		t, err := s.firstInBatch(src, h, pos, func(r *batch.Record) bool { return r.Timestamp >= ts && s.has(r.Offset) })
 		if err != nil || t.Found {
 			return t, err
 		}
@@ -69,8 +72,8 @@ func (s visible) firstSince(src segments.Source, ts int64) (TimedOffset, error) 
 
 // firstInBatch returns the first record of the batch at pos that fits. An intact batch that cannot be decoded counts as
 // one record.
-func firstInBatch(src segments.Source, h batch.Header, pos int64, fits func(*batch.Record) bool) (TimedOffset, error) {
-	reserved, err := memory.Reads.ReserveFor(context.Background(), h.Size())
+func (s visible) firstInBatch(src segments.Source, h batch.Header, pos int64, fits func(*batch.Record) bool) (TimedOffset, error) {
+	reserved, err := memory.Reads.ReserveFor(s.request, h.Size())
 	if err != nil {
 		return TimedOffset{}, errNoMemory
 	}
@@ -80,7 +83,7 @@ func firstInBatch(src segments.Source, h batch.Header, pos int64, fits func(*bat
 		return TimedOffset{}, err
 	}
 	var t TimedOffset
-	_, err = b.WalkFor(context.Background(), batch.ReadLimit(), func(r *batch.Record) (bool, error) {
+	_, err = b.WalkFor(s.request, batch.ReadLimit(), func(r *batch.Record) (bool, error) {
 		if !fits(r) {
 			return true, nil
 		}
@@ -98,8 +101,8 @@ func firstInBatch(src segments.Source, h batch.Header, pos int64, fits func(*bat
 }
 
 // MaxTimestamp finds the first record below limit with the largest timestamp.
-func (r Reader) MaxTimestamp(limit kafkaproto.Offset) (TimedOffset, error) {
-	span, v := visible{r.start(), limit}, r.List.View()
+func (r Reader) MaxTimestamp(request context.Context, limit kafkaproto.Offset) (TimedOffset, error) {
+	span, v := visible{r.start(), limit, request}, r.List.View()
 	// A summary can have the timestamp of a record before the log start, or of a batch that compaction has emptied.
 	var outdated []segments.Info
 	for {
@@ -141,7 +144,7 @@ func (s visible) newestRecord(v *segments.View, outdated []segments.Info) (Timed
 	if err != nil {
 		return TimedOffset{}, nil, err
 	}
-	t, err := firstInBatch(best.src, b.Header(), pos, func(r *batch.Record) bool { return r.Timestamp == best.ts && s.has(r.Offset) })
+	t, err := s.firstInBatch(best.src, b.Header(), pos, func(r *batch.Record) bool { return r.Timestamp == best.ts && s.has(r.Offset) })
 	return t, &best.summary, err
 }
 
@@ -201,7 +204,7 @@ func (s visible) largest(src segments.Source) (ts int64, at kafkaproto.Offset, e
 			ts, at = h.MaxTimestamp, h.LastOffset()
 			return nil
 		}
-		_, err := firstInBatch(src, h, pos, func(r *batch.Record) bool {
+		_, err := s.firstInBatch(src, h, pos, func(r *batch.Record) bool {
 			if s.has(r.Offset) && r.Timestamp > ts {
 				ts, at = r.Timestamp, r.Offset
 			}

@@ -54,7 +54,7 @@ func (r *Reader) walkPart(one store.Range, wanted window.Range, visit func(batch
 	}
 	var more int
 	if e.covers(wanted) {
-		more, err = e.records.Walk(batch.ReadLimit(), func(rec *batch.Record) (bool, error) { return r.step(e.records, rec, visit) })
+		more, err = e.records.WalkFor(&r.Turn, batch.ReadLimit(), func(rec *batch.Record) (bool, error) { return r.step(e.records, rec, visit) })
 	} else {
 		more, err = r.walk(one, visit)
 	}

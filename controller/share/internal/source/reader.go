@@ -38,6 +38,8 @@ func (r Rules) decodes() bool { return r != Rules{ReadCommitted: r.ReadCommitted
 
 // Reader reads one log under fixed rules.
 type Reader struct {
+	// Turn takes the memory for batches without waiting, because the caller holds a lock.
+	Turn memory.Turn
 	// MalformedDelays counts the delay headers that could not be parsed.
 	MalformedDelays int64
 
@@ -60,6 +62,7 @@ type Reader struct {
 // NewReader fails if a filter does not compile. The readers of a broker share cached, the size of their excerpts.
 func NewReader(log *store.Log, rules Rules, cached *atomic.Int64) (*Reader, error) {
 	r := &Reader{log: log, rules: rules, reach: math.MaxInt32, excerpt: excerpt{total: cached, lastBatch: -1}}
+	r.Turn.Begin(context.Background())
 	for _, text := range []string{rules.ViewFilter, rules.GroupFilter} {
 		if text == "" {
 			continue
@@ -116,7 +119,7 @@ var batchBuffers bytebufferpool.Pool
 // walk decodes the batch in a range until visit returns false, and returns the work done. It fails with
 // INVALID_RECORD if the batch is intact but cannot be decoded.
 func (r *Reader) walk(one store.Range, visit func(batch.Batch, *batch.Record) bool) (int, error) {
-	reserved, err := memory.Reads.ReserveFor(context.Background(), one.Len)
+	reserved, err := memory.Reads.ReserveFor(&r.Turn, one.Len)
 	if err != nil {
 		return 0, ErrNoMemory
 	}
@@ -136,7 +139,7 @@ func (r *Reader) walk(one store.Range, visit func(batch.Batch, *batch.Record) bo
 		return 0, fmt.Errorf("read %s after offset %d: %w", r.log.TP(), one.First, err)
 	}
 	last := b.LastOffset()
-	decoded, err := b.WalkFor(context.Background(), batch.ReadLimit(), func(rec *batch.Record) (bool, error) {
+	decoded, err := b.WalkFor(&r.Turn, batch.ReadLimit(), func(rec *batch.Record) (bool, error) {
 		if rec.Offset > last { // an offset outside the batch belongs to another record
 			return true, nil
 		}

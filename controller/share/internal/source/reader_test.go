@@ -1,11 +1,13 @@
 package source
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -49,6 +51,12 @@ func TestQueueAndTimeSearchStopWaitingForMemory(t *testing.T) {
 			if at, err := log.OffsetForTime(0, 1); !errors.Is(err, kerr.RequestTimedOut) {
 				t.Errorf("the search by time got %+v, %v", at, err)
 			}
+			request, cancel := context.WithTimeout(t.Context(), time.Second)
+			started := time.Now()
+			if _, err := (store.TimeSearch{Log: log, Request: request}).MaxTimestamp(1); err == nil || time.Since(started) != time.Second {
+				t.Errorf("a search that ends after a second got %v after %v", err, time.Since(started))
+			}
+			cancel()
 			all.Release()
 			_, err = r.walk(one, visit)
 			must(err)

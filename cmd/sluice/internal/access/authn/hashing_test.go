@@ -1,18 +1,23 @@
 package authn
 
 import (
+	"context"
+	"errors"
 	"net/netip"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 func TestAddressesTakeTurnsAtHashing(t *testing.T) {
 	s := newService(t, plainJAAS+PlainModule+` required user_pat="p";`, `sluice.bootstrap.scram=SCRAM-SHA-256=[name=admin,password=a]`)
-	from := func(addr string) memory.Owner { return memory.OwnerOf(Anonymous.String(), netip.MustParseAddr(addr)) }
+	from := func(addr string) context.Context {
+		return memory.WithOwner(context.Background(), memory.OwnerOf(Anonymous.String(), netip.MustParseAddr(addr)))
+	}
 	synctest.Test(t, func(t *testing.T) {
 		const guesses = 100
 		s.hashing = memory.NewSlots(1)
@@ -35,5 +40,22 @@ func TestAddressesTakeTurnsAtHashing(t *testing.T) {
 		synctest.Wait()
 		busy.Release()
 		wg.Wait()
+	})
+}
+
+func TestWaitForHashingEnds(t *testing.T) {
+	s := newService(t, plainJAAS+PlainModule+` required user_pat="p";`, `sluice.bootstrap.scram=SCRAM-SHA-256=[name=admin,password=a]`)
+	synctest.Test(t, func(t *testing.T) {
+		s.hashing = memory.NewSlots(1)
+		s.hashing.Reserve(1)
+		for cancelAfter, want := range map[time.Duration]time.Duration{time.Second: time.Second, time.Hour: 25 * time.Second} {
+			ctx, cancel := context.WithCancel(t.Context())
+			timer, started := time.AfterFunc(cancelAfter, cancel), time.Now()
+			if _, err := s.VerifyPassword(ctx, "admin", "a"); !errors.Is(err, memory.ErrFull) || time.Since(started) != want {
+				t.Errorf("got %v after %v, want a full pool after %v", err, time.Since(started), want)
+			}
+			timer.Stop()
+			cancel()
+		}
 	})
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
-	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 const plainJAAS = "listener.name.sasl_plaintext.plain.sasl.jaas.config="
@@ -126,7 +125,7 @@ func TestVerifyPassword(t *testing.T) {
 		"pat:x": false, "admin:p": false, "broker:b": false, "empty:": false, "disabled:d": false, ":x": false,
 	} {
 		user, password, _ := strings.Cut(login, ":")
-		if identity, err := s.VerifyPassword(memory.Owner{}, user, password); (err == nil) != want || (identity.Principal.String() == "User:"+user) != want {
+		if identity, err := s.VerifyPassword(t.Context(), user, password); (err == nil) != want || (identity.Principal.String() == "User:"+user) != want {
 			t.Errorf("%s: got %+v, %v", login, identity, err)
 		}
 	}
@@ -141,7 +140,7 @@ func TestPasswordFailureHasReasonOnlyForTheAuditLog(t *testing.T) {
 		}
 	}
 	for user, reason := range map[string]string{"pat": "wrong password", "admin": "wrong password", "nobody": "unknown user"} {
-		_, err := s.VerifyPassword(memory.Owner{}, user, "x")
+		_, err := s.VerifyPassword(t.Context(), user, "x")
 		expect(err, reason)
 	}
 	expect(s.plain[0].step(t.Context(), []byte("\x00pat\x00x")).Err, "wrong password")

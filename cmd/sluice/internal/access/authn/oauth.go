@@ -118,7 +118,7 @@ func (v *oauthVerifier) step(ctx context.Context, message []byte) Step {
 	if !named && header != "n," || !strings.HasSuffix(rest, "\x01\x01") || !strings.EqualFold(scheme, "Bearer") {
 		return Step{Err: errors.New("malformed OAUTHBEARER message")}
 	}
-	identity, err := v.verify(ctx, strings.TrimSpace(token))
+	identity, err := v.verify(context.WithoutCancel(ctx), strings.TrimSpace(token))
 	if err != nil {
 		return Step{Err: err, Challenge: []byte(`{"status":"invalid_token"}`)}
 	}

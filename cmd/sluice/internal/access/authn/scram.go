@@ -61,9 +61,12 @@ func sign(newHash func() hash.Hash, key []byte, text string) []byte {
 	return mac.Sum(nil)
 }
 
-// withPassword cannot be canceled, because that would count as a failed login.
-func (s *Service) withPassword(client memory.Owner, c meta.ScramCredential, password string) (meta.ScramCredential, error) {
-	turn, _ := s.hashing.ReserveContext(memory.WithOwner(context.Background(), client), 1) // This context never ends.
+// withPassword returns memory.ErrFull if the context's owner gets no turn in time, or the context ends.
+func (s *Service) withPassword(ctx context.Context, c meta.ScramCredential, password string) (meta.ScramCredential, error) {
+	turn, err := s.hashing.ReserveContext(ctx, 1)
+	if err != nil {
+		return c, memory.ErrFull
+	}
 	defer turn.Release()
 	salted, err := SaltPassword(c, password)
 	return WithKeys(c, salted), err
@@ -87,16 +90,11 @@ func (s *Service) credential(mechanism meta.ScramMechanism, user string) meta.Sc
 	return found
 }
 
-func (s *Service) verifyScramPassword(client memory.Owner, mechanism meta.ScramMechanism, user, password string) bool {
-	want := s.credential(mechanism, user)
-	got, err := s.withPassword(client, want, password)
-	return err == nil && hmac.Equal(got.StoredKey, want.StoredKey)
-}
-
 // scramExchange is a SCRAM login with a password or a delegation token.
 type scramExchange struct {
 	service      *Service
-	client       memory.Owner
+	connection   context.Context
+	busy         error // of withPassword
 	mechanism    meta.ScramMechanism
 	conversation *scram.ServerConversation
 	useToken     bool
@@ -106,7 +104,7 @@ type scramExchange struct {
 
 func (x *scramExchange) step(ctx context.Context, message []byte) Step {
 	if x.conversation == nil {
-		x.client = memory.OwnerFrom(ctx)
+		x.connection = ctx
 		// Extensions follow the two fields of the GS2 header, the name and the nonce.
 		fields := strings.Split(string(message), ",")
 		x.useToken = slices.ContainsFunc(fields[min(4, len(fields)):], func(extension string) bool {
@@ -122,6 +120,8 @@ func (x *scramExchange) step(ctx context.Context, message []byte) Step {
 	challenge, err := x.conversation.Step(string(message))
 	step := Step{User: x.conversation.Username()}
 	switch authorizationID := x.conversation.AuthzID(); {
+	case x.busy != nil:
+		step.Err = x.busy
 	case err != nil: // the library's errors quote the message
 		step.Err = x.explain(challenge)
 	case authorizationID != "" && authorizationID != step.User:
@@ -164,13 +164,12 @@ func (x *scramExchange) lookup(name string) (scram.StoredCredentials, error) {
 	s := x.service
 	identity := Identity{Principal: userPrincipal(name), Mechanism: scramVariants[x.mechanism].name}
 	var c meta.ScramCredential
-	var err error
 	if x.useToken {
 		c = s.decoy(x.mechanism, "Token:"+name) // an equal salt would reveal that no user has this name
 		token, ok := s.image().DelegationToken(name)
 		identity.Principal, identity.TokenID, identity.Expires = acl.NewPrincipal(token.Owner), token.ID, time.UnixMilli(token.ExpiryMs)
 		if ok && s.tokens != nil && identity.Expires.After(s.clock.Now()) {
-			c, err = s.withPassword(x.client, c, base64.StdEncoding.EncodeToString(s.tokens.HMAC(name)))
+			c, x.busy = s.withPassword(x.connection, c, base64.StdEncoding.EncodeToString(s.tokens.HMAC(name)))
 		}
 	} else {
 		c = s.credential(x.mechanism, name)
@@ -181,5 +180,5 @@ func (x *scramExchange) lookup(name string) (scram.StoredCredentials, error) {
 	return scram.StoredCredentials{
 		KeyFactors: scram.KeyFactors{Salt: string(c.Salt), Iters: int(c.Iterations)},
 		StoredKey:  c.StoredKey, ServerKey: c.ServerKey,
-	}, err
+	}, x.busy
 }

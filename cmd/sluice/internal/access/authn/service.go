@@ -2,6 +2,7 @@ package authn
 
 import (
 	"context"
+	"crypto/hmac"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -140,8 +141,9 @@ func (s *Service) WithoutCertificate() (users *Service, restricted bool) {
 	return s.uncertified, true
 }
 
-// VerifyPassword accepts the PLAIN and SCRAM users that can log in on any listener. Clients take turns at hashing.
-func (s *Service) VerifyPassword(client memory.Owner, user, password string) (Identity, error) {
+// VerifyPassword accepts the PLAIN and SCRAM users that can log in on any listener. The owners of contexts take
+// turns at hashing, and the error is memory.ErrFull if that wait fails.
+func (s *Service) VerifyPassword(ctx context.Context, user, password string) (Identity, error) {
 	if s = s.current(); s == nil || password == "" {
 		return Identity{}, errPassword
 	}
@@ -154,7 +156,10 @@ func (s *Service) VerifyPassword(client memory.Owner, user, password string) (Id
 		known = known || listed
 	}
 	for _, mechanism := range s.scram {
-		if s.verifyScramPassword(client, mechanism, user, password) {
+		want := s.credential(mechanism, user)
+		if got, err := s.withPassword(ctx, want, password); errors.Is(err, memory.ErrFull) {
+			return Identity{}, err
+		} else if err == nil && hmac.Equal(got.StoredKey, want.StoredKey) {
 			return Identity{Principal: userPrincipal(user), Mechanism: scramVariants[mechanism].name}, nil
 		}
 	}

@@ -38,7 +38,7 @@ type Part struct {
 func start(env *host.Env) host.Part {
 	schemas := catalog.New(env.Controller.Image, env.Controller.Refresh)
 	p := &Part{env: env, Catalog: schemas, API: New(Options{
-		Image: env.Controller.Image, Submit: env.Controller.Submit, Catalog: schemas, Authorizer: env.Authorizer, Audit: env.Audit,
+		Image: env.Controller.Image, Submit: env.Controller.SubmitFor, Catalog: schemas, Authorizer: env.Authorizer, Audit: env.Audit,
 		Static: env.Config.Static(), Node: env.Controller.NodeID(),
 		Following: func(img *meta.Image) string { return changelog.Following(img, env.Config) },
 		ReadOnly:  env.Config.Static().Get("sluice.http.read.only") == "true",

@@ -19,6 +19,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
@@ -34,7 +35,7 @@ const (
 // Options are the parts of the broker that the registry uses.
 type Options struct {
 	Image   func() *meta.Image
-	Submit  func(meta.Command, func(meta.Result, error))
+	Submit  func(memory.Owner, meta.Command, func(meta.Result, error))
 	Catalog *catalog.Catalog
 	// Following returns the topic that the registry follows in an image, or "".
 	Following  func(*meta.Image) string
@@ -136,7 +137,7 @@ func (r *Registry) attempt(ctx context.Context, c *call, fresh bool) (outcome, e
 }
 
 func (r *Registry) submit(ctx context.Context, cmd meta.ChangeSchemas) (id int32, err error) {
-	result, err := task.Await(ctx, func(done func(meta.Result, error)) { r.o.Submit(cmd, done) })
+	result, err := task.Await(ctx, func(done func(meta.Result, error)) { r.o.Submit(memory.OwnerFrom(ctx), cmd, done) })
 	changed, _ := result.(meta.SchemasChanged)
 	return changed.ID, err
 }

@@ -72,14 +72,16 @@ func (c *controller) broker(t testing.TB, configure ...func(*Options)) broker {
 	var image atomic.Pointer[meta.Image]
 	var mu sync.Mutex
 	image.Store(c.image)
-	submit := func(cmd meta.Command, reply func(meta.Result, error)) {
+	submit := func(_ memory.Owner, cmd meta.Command, reply func(meta.Result, error)) {
 		mu.Lock()
 		img, result, err := c.do(cmd)
 		image.Store(img)
 		mu.Unlock()
 		reply(result, err)
 	}
-	refresh := func(done func(error)) { submit(meta.DeleteTopics{}, func(_ meta.Result, err error) { done(err) }) }
+	refresh := func(done func(error)) {
+		submit(memory.Owner{}, meta.DeleteTopics{}, func(_ meta.Result, err error) { done(err) })
+	}
 	o := Options{Image: image.Load, Submit: submit, Catalog: catalog.New(image.Load, refresh), Following: func(*meta.Image) string { return "" }}
 	for _, change := range configure {
 		change(&o)
