@@ -103,8 +103,8 @@ func TestTimeLookupsReadOneTableAndOneChunk(t *testing.T) {
 		}
 		check("a later time", 0, 0, func() (reader.TimedOffset, error) { return p.OffsetForTime(t.Context(), 2000, 2000) })
 		check("a time", 1255, 3, func() (reader.TimedOffset, error) { return p.OffsetForTime(t.Context(), 1255, 2000) })
-		check("the largest", 1999, 3, func() (reader.TimedOffset, error) { return p.MaxTimestamp(2000) })
-		check("the largest below a limit", 1254, 3, func() (reader.TimedOffset, error) { return p.MaxTimestamp(1255) })
+		check("the largest", 1999, 3, func() (reader.TimedOffset, error) { return p.MaxTimestamp(t.Context(), 2000) })
+		check("the largest below a limit", 1254, 3, func() (reader.TimedOffset, error) { return p.MaxTimestamp(t.Context(), 1255) })
 		p.Start.Store(1251)
 		check("before the log start", 1251, 3, func() (reader.TimedOffset, error) { return p.OffsetForTime(t.Context(), 0, 2000) })
 	})
@@ -137,7 +137,7 @@ func TestLocalSegmentsWinWhereAnObjectOverlapsThem(t *testing.T) {
 				r.Errorf("time %d is at %+v", off, at)
 			}
 		}
-		if at := must(settled(func() (reader.TimedOffset, error) { return p.MaxTimestamp(60) })); at.Offset != 59 {
+		if at := must(settled(func() (reader.TimedOffset, error) { return p.MaxTimestamp(t.Context(), 60) })); at.Offset != 59 {
 			r.Errorf("the largest timestamp is at %+v", at)
 		}
 	})
