@@ -38,6 +38,8 @@ type Options struct {
 	Workers     int          // of the coordinator
 	// Outage: what was written and not synced before this start may be gone (store.Outage).
 	Outage bool
+	// PurgeUsers is coordinator.Config.PurgeUsers.
+	PurgeUsers func() []string
 	// Ask, if set, replaces the blocking call to another broker. It calls done once, after it has returned.
 	Ask func(to kafkaproto.NodeID, method uint16, body []byte, done func([]byte, error))
 }
@@ -63,7 +65,7 @@ func Open(o Options) *Transactions {
 	})
 	t.Service = coordinator.New(coordinator.Options{
 		Clock: o.Clock, Logger: o.Logger, Config: coordinator.Config{
-			IDExpiry: o.Config.Txn.IDExpiry.Milliseconds(), TwoPhase: o.Config.Txn.TwoPhase,
+			IDExpiry: o.Config.Txn.IDExpiry.Milliseconds(), TwoPhase: o.Config.Txn.TwoPhase, PurgeUsers: o.PurgeUsers,
 			Relaxed: func(tp kafkaproto.TopicPartition) bool {
 				p := o.Engine.Get(tp.Topic, tp.Partition)
 				return p != nil && p.Relaxed()

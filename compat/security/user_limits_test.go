@@ -18,11 +18,18 @@ type limitedKind struct {
 	free   func(name string) kmsg.Request // sent by the operator
 	stored bool                           // the things outlive a restart
 	broker int32
+	code   *kerr.Error // POLICY_VIOLATION if nil
 }
 
-func (c aclCluster) limitedKinds() []limitedKind {
+func (c aclCluster) limitedKinds(leader int32) []limitedKind {
 	groups, source := c.coordinator(), list("source")
+	find := &kmsg.FindCoordinatorRequest{Version: 1, CoordinatorKey: "x", CoordinatorType: 1}
+	txns := c.as("admin", 1).succeed(find).(*kmsg.FindCoordinatorResponse).NodeID
+	c.as("admin", txns).succeed(c.ids.request(kmsg.InitProducerID, 2, values{"TransactionTimeoutMillis": 60_000}))
 	deleteGroup := func(name string) kmsg.Request { return &kmsg.DeleteGroupsRequest{Groups: list(name)} }
+	deleteTopic := func(name string) kmsg.Request {
+		return &kmsg.DeleteTopicsRequest{Version: 1, TopicNames: list(name), TimeoutMillis: 30_000}
+	}
 	consumer := func(name string, epoch int) kmsg.Request {
 		return c.ids.request(kmsg.ConsumerGroupHeartbeat, 1, values{"Group": name, "MemberID": shareMember, "MemberEpoch": epoch,
 			"RebalanceTimeoutMillis": 900_000, "topics": source, "Topics": []kmsg.ConsumerGroupHeartbeatRequestTopic{}})
@@ -30,12 +37,18 @@ func (c aclCluster) limitedKinds() []limitedKind {
 	share := func(name string, epoch int) kmsg.Request {
 		return c.ids.request(kmsg.ShareGroupHeartbeat, 1, values{"GroupID": name, "MemberID": shareMember, "MemberEpoch": epoch, "topics": source})
 	}
+	session := func(name string, epoch int) kmsg.Request {
+		return &kmsg.ShareFetchRequest{Version: 1, GroupID: &name, MemberID: new(shareMember), ShareSessionEpoch: int32(epoch)}
+	}
 	return []limitedKind{
 		{user: "offsets", broker: groups, stored: true, free: deleteGroup, create: func(name string) kmsg.Request {
 			return c.ids.request(kmsg.OffsetCommit, 7, values{"Group": name, "Generation": -1, "topics": source})
 		}},
 		{user: "metadata", broker: groups, stored: true, free: deleteGroup, create: func(name string) kmsg.Request {
 			return c.ids.request(kmsg.OffsetCommit, 7, values{"Group": name, "Generation": -1, "topics": source, "Metadata": strings.Repeat("m", 4000)})
+		}},
+		{user: "seeks", broker: groups, free: deleteGroup, create: func(name string) kmsg.Request {
+			return c.ids.request(kmsg.AlterShareGroupOffsets, 0, values{"GroupID": name, "topics": source})
 		}},
 		{user: "classic", broker: groups, create: func(name string) kmsg.Request {
 			return c.ids.request(kmsg.JoinGroup, 3, values{
@@ -56,11 +69,26 @@ func (c aclCluster) limitedKinds() []limitedKind {
 		}, free: func(name string) kmsg.Request {
 			return &kmsg.StreamsGroupHeartbeatRequest{Group: name, MemberID: shareMember, MemberEpoch: -1}
 		}},
+		{user: "sessions", broker: leader, code: kerr.ShareSessionLimitReached, create: func(name string) kmsg.Request { return session(name, 0) },
+			free: func(name string) kmsg.Request { return session(name, -1) }},
+		{user: "txns", broker: txns, stored: true, create: func(name string) kmsg.Request {
+			return c.ids.request(kmsg.InitProducerID, 2, values{"TransactionalID": name, "TransactionTimeoutMillis": 60_000})
+		}, free: func(string) kmsg.Request {
+			return c.alteration(kmsg.ConfigResourceTypeBroker, fmt.Sprint(txns), "sluice.transactional.id.purge.users=User:txns")
+		}},
+		{user: "topics", broker: 2, stored: true, free: deleteTopic, create: func(name string) kmsg.Request { return c.creation(name) }},
+		{user: "views", broker: 3, stored: true, free: deleteTopic, create: func(name string) kmsg.Request {
+			return c.creation(name, "view.source=source", "view.filter=key != '"+strings.Repeat("k", 2000)+"'")
+		}},
 	}
 }
 
 func (k limitedKind) rejected(summary string) bool {
-	return strings.Contains(summary, fmt.Sprint("ErrorCode=", kerr.PolicyViolation.Code))
+	code := kerr.PolicyViolation
+	if k.code != nil {
+		code = k.code
+	}
+	return strings.Contains(summary, fmt.Sprint("ErrorCode=", code.Code))
 }
 
 // fill creates things until the limit rejects one.
@@ -77,15 +105,15 @@ func (k limitedKind) fill(c aclCluster) {
 	}
 }
 
-func startLimitedCluster(t *testing.T) aclCluster {
-	users := list("other offsets metadata classic consumer share streams")
+func startLimitedCluster(t *testing.T) (c aclCluster, leader int32) {
+	users := list("other offsets metadata seeks classic consumer share streams sessions txns topics views")
 	var jaas string
 	for _, setting := range aclSettings(users...) {
 		if strings.Contains(setting, "jaas") {
 			jaas = setting
 		}
 	}
-	c := startACLCluster(t, jaas, "sluice.user.max.bytes=30000")
+	c = startACLCluster(t, jaas, "sluice.user.max.bytes=30000", "group.share.max.share.sessions=8")
 	var bindings []acl.Binding
 	for _, user := range users {
 		for _, r := range []acl.Resource{acl.Topic("*"), acl.Group("*"), acl.TransactionalID("*")} {
@@ -93,24 +121,23 @@ func startLimitedCluster(t *testing.T) aclCluster {
 		}
 	}
 	c.as("admin", 1).createACLs(bindings...)
-	c.awaitACLs("streams")
-	c.topic("source")
-	return c
+	c.awaitACLs("views")
+	return c, c.topic("source")
 }
 
 // TestUserLimits fills each kind of thing as one user. Another user and the operator still create theirs, and the
 // operator frees the first user's.
 //
-// Dynamic settings: sluice.user.max.bytes.
+// Dynamic settings: sluice.user.max.bytes, sluice.transactional.id.purge.users.
 func TestUserLimits(t *testing.T) {
 	t.Parallel()
-	c := startLimitedCluster(t)
-	kinds := c.limitedKinds()
+	c, leader := startLimitedCluster(t)
+	kinds := c.limitedKinds(leader)
 	for _, k := range kinds {
 		k.fill(c)
 		c.as("other", k.broker).succeed(k.create("other-" + k.user))
 		c.as("admin", k.broker).succeed(k.create("admin-" + k.user))
-		if !strings.Contains(c.brokers[k.broker-1].Output(), "sluice.user.max.bytes (30000") {
+		if k.broker == kinds[0].broker && !strings.Contains(c.brokers[k.broker-1].Output(), "sluice.user.max.bytes (30000") {
 			t.Errorf("%s: the log does not name the setting", k.user)
 		}
 		if !k.stored {
@@ -123,6 +150,11 @@ func TestUserLimits(t *testing.T) {
 			c.as(k.user, k.broker).succeed(k.create(k.user + "a"))
 		}
 	}
+	c.testFetchSessionLimit(leader)
+	grow := &kmsg.CreatePartitionsRequest{TimeoutMillis: 30_000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "source", Count: 3}}}
+	c.as("other", 1).expect(grow, kerr.PolicyViolation)
+	auto := &kmsg.MetadataRequest{Version: 4, AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("auto")}}}
+	c.as("topics", 1).expect(auto, kerr.PolicyViolation)
 
 	for _, b := range c.brokers {
 		b.Kill()
@@ -133,7 +165,7 @@ func TestUserLimits(t *testing.T) {
 	for _, b := range c.brokers {
 		failOn(t, b.AwaitReady())
 	}
-	for _, k := range c.limitedKinds() {
+	for _, k := range c.limitedKinds(leader) {
 		if !k.stored {
 			continue
 		}
@@ -151,5 +183,19 @@ func TestUserLimits(t *testing.T) {
 	conn := c.as("offsets", c.coordinator())
 	for n := range 100 {
 		conn.succeed(kinds[0].create(fmt.Sprint("unlimited", n)))
+	}
+}
+
+// testFetchSessionLimit checks that a user at the limit fetches without a session.
+func (c aclCluster) testFetchSessionLimit(leader int32) {
+	open := func(conn *aclConn) bool {
+		return conn.succeed(c.ids.request(kmsg.Fetch, 16, values{"topics": list("source"), "SessionEpoch": 0})).(*kmsg.FetchResponse).SessionID != 0
+	}
+	conn, n := c.as("sessions", leader), 0
+	for n < 100 && open(conn) {
+		n++
+	}
+	if n == 0 || n == 100 || !open(c.as("other", leader)) {
+		c.t.Errorf("the first user got %d fetch sessions, or the second none", n)
 	}
 }

@@ -84,9 +84,14 @@ var coordinatorKeys = []Key{
 			"producers are rejected with POLICY_VIOLATION until idle ones expire (producer.id.expiration.ms).",
 	},
 	{
+		Name: "sluice.transactional.id.purge.users", Type: String, Default: "", Update: Anywhere, Ours: true, FeatureLevel: 7,
+		Doc: "Users, as in User:alice;User:bob, whose transactional ids are removed whenever they have no transaction in " +
+			"progress. Set it briefly to free the ids of a user who has reached sluice.user.max.bytes.",
+	},
+	{
 		Name: "sluice.user.max.bytes", Type: Long, Default: "-1", Valid: between(-1, 1<<50), Update: Anywhere, Ours: true, FeatureLevel: 7,
-		Doc: "The memory that each kind of thing created by one user may take on a broker: groups, members and " +
-			"committed offsets. -1 is 1/16 of the memory limit, up to 512 MiB, and 0 is no limit. It does not apply " +
+		Doc: "The memory that each kind of thing created by one user may take on a broker: groups, members, offsets, " +
+			"transactional ids, topics and sessions. -1 is 1/16 of the memory limit, up to 512 MiB, and 0 is no limit. It does not apply " +
 			"without an authorizer, to users with AlterConfigs on the cluster, or below feature level 7.",
 	},
 	{

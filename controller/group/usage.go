@@ -5,8 +5,12 @@ import (
 	"github.com/sluicelog/sluice/controller/usage"
 )
 
-// sweepMs is how long a group or member that is gone may still be charged.
-const sweepMs = 2000
+const (
+	// sweepMs is how long a group or member that is gone may still be charged.
+	sweepMs = 2000
+	// shareStateBytes is charged to a share group for each partition of its topics.
+	shareStateBytes = 1024
+)
 
 func (c Client) member() shard.Client { return shard.Client{ID: c.ID, Host: c.Host} }
 
@@ -34,6 +38,30 @@ func (m *Machine) chargeMember(u *usage.User, group, member string, epoch int32,
 	return m.env.Charges.Charge(u, usage.Member, t, u.RequestBytes, m.hasMember(t))
 }
 
+// chargeShareTopics admits the delivery state that a share group will store for some topics.
+func (m *Machine) chargeShareTopics(u *usage.User, group string, topics []string) (err error) {
+	for i := 0; u != nil && err == nil && i < len(topics); i++ {
+		if _, n, ok := m.env.Topics().Topic(topics[i]); ok {
+			err = m.env.Charges.Charge(u, usage.Group, usage.Thing{ID: group, Name: topics[i]}, int(n)*shareStateBytes, m.find(group) != nil)
+		}
+	}
+	return err
+}
+
+// ChargeShareGroup admits a request that sets the offsets of a share group, and may create the group.
+func (s *Service) ChargeShareGroup(u *usage.User, group string, topics []string, done func(error)) {
+	if u == nil {
+		done(nil)
+		return
+	}
+	update(s, group, func(m *Machine) (none struct{}, err error) {
+		if err = m.chargeGroup(u, group, 0); err == nil {
+			err = m.chargeShareTopics(u, group, topics)
+		}
+		return none, err
+	}, func(_ struct{}, err error) { done(err) })
+}
+
 func (m *Machine) hasMember(t usage.Thing) bool {
 	g := m.find(t.ID)
 	return g != nil && g.HasMember(t.Name)
@@ -41,8 +69,9 @@ func (m *Machine) hasMember(t usage.Thing) bool {
 
 // sweepCharges frees the groups and members that are gone, or that a failed request never created.
 func (m *Machine) sweepCharges(*shard.Env) {
+	m.env.Charges.Sweep(usage.Group, func(t usage.Thing, _ string) bool { return m.find(t.ID) == nil })
 	m.env.Charges.Sweep(usage.Member, func(t usage.Thing, _ string) bool { return !m.hasMember(t) })
-	if m.env.Charges.Sweep(usage.Group, func(t usage.Thing, _ string) bool { return m.find(t.ID) == nil }) > 0 {
+	if m.env.Charges.Len(usage.Group) > 0 {
 		m.env.After(&m.sweep, sweepMs)
 	}
 }

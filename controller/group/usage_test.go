@@ -26,8 +26,7 @@ func TestPendingOffsetIsChargedUntilAborted(t *testing.T) {
 		replayed.ApplyMarker(marker)
 		replayed.Loaded(coord.Now{})
 		for _, m := range []*Machine{live, replayed} {
-			none := func(usage.Thing, string) bool { return false }
-			if groups, offsets := m.env.Charges.Sweep(usage.Group, none), m.env.Charges.Sweep(usage.Offset, none); groups != want || offsets != want {
+			if groups, offsets := m.env.Charges.Len(usage.Group), m.env.Charges.Len(usage.Offset); groups != want || offsets != want {
 				t.Errorf("commit %t: %d groups and %d offsets are charged", commit, groups, offsets)
 			}
 		}

@@ -67,7 +67,7 @@ func (r topicRecord) apply(i *Image) error {
 	}
 	i.addTopic(&Topic{
 		Name: r.Name, ID: tid, Version: r.Version, Config: r.Config,
-		Internal: IsInternal(r.Name), Partitions: r.Partitions, autoFailover: r.AutoFailover, author: r.Author,
+		Internal: IsInternal(r.Name), Partitions: r.Partitions, autoFailover: r.AutoFailover, author: r.Author, user: r.User,
 	})
 	return nil
 }
@@ -107,7 +107,7 @@ func (r partitionsRecord) apply(i *Image) error {
 	}
 	i.putTopic(t, &Topic{
 		Name: t.Name, ID: t.ID, Version: r.Version, Config: t.Config, Internal: t.Internal,
-		Partitions: slices.Concat(t.Partitions, r.Partitions),
+		Partitions: slices.Concat(t.Partitions, r.Partitions), user: r.User,
 	})
 	return nil
 }

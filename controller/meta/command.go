@@ -17,6 +17,9 @@ type CreateTopics struct {
 	// Internal is for the broker's own topics: they get 3 replicas where 3 are wanted and there are
 	// 3 brokers, else 1 (ruling 14).
 	Internal bool
+	// User, if set, is charged for the topics, which may take UserLimit bytes on each broker.
+	User      string `level:"7"`
+	UserLimit int64  `level:"7"`
 }
 
 // NewTopic is one topic to make.
@@ -79,6 +82,9 @@ type DeletedTopic struct {
 type CreatePartitions struct {
 	Topics       []GrowTopic
 	ValidateOnly bool
+	// User, if set, is charged for the topics, which may take UserLimit bytes on each broker.
+	User      string `level:"7"`
+	UserLimit int64  `level:"7"`
 }
 
 // GrowTopic sets a topic's new total number of partitions.

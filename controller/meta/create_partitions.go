@@ -1,6 +1,8 @@
 package meta
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -27,6 +29,11 @@ func (e *execution) createPartitions(c CreatePartitions) Result {
 			row.Err = kafkaproto.Faultf(kerr.PolicyViolation, "Topic %s is mirrored: add the partitions on its source.", g.Name)
 		default:
 			record, err := e.grow(g, &added)
+			if t := e.image.Topic(g.Name); err == nil && t.user == c.User {
+				err = chargeTopic(e, c.User, c.UserLimit, nil, record.Partitions)
+			} else if record.User = c.User; err == nil {
+				err = chargeTopic(e, c.User, c.UserLimit, t.Config, slices.Concat(t.Partitions, record.Partitions))
+			}
 			if row.Err = err; err == nil && !c.ValidateOnly {
 				e.emit(record)
 			}

@@ -131,6 +131,7 @@ type execution struct {
 
 	groupConfigGrowth int // bytes that the command has added to the group settings
 	newSubscriptions  int // client metrics subscriptions that the command has added
+	topicUsage        topicUsage
 }
 
 func (e *execution) emit(r ...Record) { e.records = append(e.records, r...) }

@@ -107,7 +107,7 @@ func (i *Image) NextProducerID() kafkaproto.ProducerID { return i.nextProducer }
 // putTopic adds a topic, or replaces old.
 func (i *Image) putTopic(old, t *Topic) {
 	if old != nil {
-		t.autoFailover = old.autoFailover
+		t.autoFailover, t.user = old.autoFailover, cmp.Or(t.user, old.user)
 		t.author = authorFor(t.Config, cmp.Or(t.author, old.author))
 	}
 	i.byName = i.byName.Set(t.Name, t)

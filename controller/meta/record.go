@@ -82,6 +82,7 @@ type (
 		// AutoFailover is the meaning of sluice.two.replica.failover=auto for this topic.
 		AutoFailover bool    `json:"autoFailover,omitempty" level:"5"`
 		Author       *Author `json:"author,omitempty" level:"6"`
+		User         string  `json:"user,omitempty" level:"7"` // whose limit the topic counts towards
 	}
 	// viewRecord makes a topic that shows records of another one.
 	viewRecord struct {
@@ -91,6 +92,7 @@ type (
 		Source  id                `json:"sourceId"`
 		Config  map[string]string `json:"config"`
 		Author  *Author           `json:"author,omitempty" level:"6"`
+		User    string            `json:"user,omitempty" level:"7"`
 	}
 	// partitionsRecord adds partitions to a topic that has First.
 	partitionsRecord struct {
@@ -98,6 +100,7 @@ type (
 		Version    int64      `json:"topicVersion"`
 		First      int32      `json:"firstPartition"`
 		Partitions partitions `json:"partitions"`
+		User       string     `json:"user,omitempty" level:"7"` // if set, takes over the topic's charge
 	}
 	// partitionChangeRecord changes the replicas of some partitions of a topic.
 	partitionChangeRecord struct {

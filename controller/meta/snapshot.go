@@ -45,12 +45,14 @@ func (i *Image) Snapshot() []Record {
 		}
 		records = append(records, topicRecord{
 			Name: t.Name, ID: id(t.ID), Version: t.Version, Partitions: t.Partitions, Config: t.Config,
-			AutoFailover: t.autoFailover, Author: t.author,
+			AutoFailover: t.autoFailover, Author: t.author, User: t.user,
 		})
 	}
 	for _, v := range i.views {
 		t := i.TopicByID(v)
-		records = append(records, viewRecord{Name: t.Name, ID: id(t.ID), Version: t.Version, Source: id(t.ViewOf), Config: t.Config, Author: t.author})
+		records = append(records, viewRecord{
+			Name: t.Name, ID: id(t.ID), Version: t.Version, Source: id(t.ViewOf), Config: t.Config, Author: t.author, User: t.user,
+		})
 	}
 	records = i.remote.appendSnapshot(records)
 	records = i.backups.appendSnapshot(records)

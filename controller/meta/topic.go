@@ -19,6 +19,7 @@ type Topic struct {
 
 	autoFailover bool // the topic was created at feature level 5 or later
 	author       *Author
+	user         string // the principal whose limit it counts towards, if any
 
 	settings atomic.Pointer[settings] // what Settings remembers
 }

@@ -44,7 +44,7 @@ func (r viewRecord) apply(i *Image) error {
 	case r.Version < 1 || source == nil || source.IsView():
 		return fmt.Errorf("view %s at version %d of topic id %s", r.Name, r.Version, kafkaproto.TopicID(r.Source))
 	}
-	i.addTopic(&Topic{Name: r.Name, ID: tid, Version: r.Version, Config: r.Config, ViewOf: source.ID, author: r.Author})
+	i.addTopic(&Topic{Name: r.Name, ID: tid, Version: r.Version, Config: r.Config, ViewOf: source.ID, author: r.Author, user: r.User})
 	i.views = append(slices.Clone(i.views), tid)
 	return nil
 }
@@ -97,7 +97,7 @@ func (e *execution) viewOr(r topicRecord) Record {
 		return r
 	}
 	source := e.image.Topic(r.Config[config.ViewSource])
-	return viewRecord{Name: r.Name, ID: r.ID, Version: r.Version, Config: r.Config, Source: id(source.ID), Author: r.Author}
+	return viewRecord{Name: r.Name, ID: r.ID, Version: r.Version, Config: r.Config, Source: id(source.ID), Author: r.Author, User: r.User}
 }
 
 // checkViewChange refuses what would make a view of a topic, or change what a view shows: its readers' offsets

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/controller/share/internal/source"
 	"github.com/sluicelog/sluice/controller/share/internal/state"
 	"github.com/sluicelog/sluice/controller/share/internal/window"
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/segment"
@@ -40,6 +41,7 @@ type exchange struct {
 	sessionKey
 	request context.Context // of a fetch
 	deny    func(kafkaproto.TopicID) error
+	user    *usage.User
 	respond func([]*slot)
 	slots   map[kafkaproto.PartitionID]*slot
 	pending atomic.Int32 // steps that the response waits for
@@ -225,7 +227,7 @@ func (x *exchange) poll(final bool) bool {
 func (x *exchange) acquire(sl *slot, d *source.Demand) {
 	for sl.err = x.deny(sl.id.Topic); sl.err == nil; sl.partition, sl.err = nil, nil {
 		if sl.partition == nil {
-			if sl.partition, sl.err = x.s.open(state.Key{Group: x.group, ID: sl.id}, true); sl.err != nil {
+			if sl.partition, sl.err = x.s.openBy(x.user, state.Key{Group: x.group, ID: sl.id}, true); sl.err != nil {
 				return
 			}
 		}
@@ -280,7 +282,7 @@ func (x *exchange) finishStep() {
 		}
 	}
 	respond := x.respond
-	x.slots, x.respond, x.deny, x.request = nil, nil, nil, nil // the session keeps x
+	x.slots, x.respond, x.deny, x.request, x.user = nil, nil, nil, nil, nil // the session keeps x
 	respond(slots)
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/controller/share/internal/source"
 	"github.com/sluicelog/sluice/controller/share/internal/state"
 	"github.com/sluicelog/sluice/controller/share/internal/window"
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/segment"
 	"github.com/sluicelog/sluice/log/store"
@@ -21,6 +22,10 @@ import (
 // open returns a share partition, which may still be loading. With create, a group that has no state for the
 // partition gets a start offset.
 func (s *Service) open(key state.Key, create bool) (*partition, error) {
+	return s.openBy(nil, key, create)
+}
+
+func (s *Service) openBy(u *usage.User, key state.Key, create bool) (*partition, error) {
 	if p := s.partitions.get(key); p != nil {
 		return p, nil
 	}
@@ -35,7 +40,7 @@ func (s *Service) open(key state.Key, create bool) (*partition, error) {
 	p.waiting.watcher, p.openedAt = engine.NewWatcher(p.wake), s.now().Steady
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if added, err := s.partitions.add(p); added != p {
+	if added, err := s.partitions.add(p, u); added != p {
 		return added, err
 	}
 	log.Watch(p.waiting.watcher)

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/controller/share/internal/state"
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -26,6 +27,11 @@ type partitions struct {
 	byGroup map[string]map[kafkaproto.PartitionID]*partition
 	count   int
 	closed  bool
+	charges usage.Book
+}
+
+func thingOf(key state.Key) usage.Thing {
+	return usage.Thing{ID: key.Group, Name: string(key.ID.Topic[:]), Partition: key.ID.Partition}
 }
 
 func (ps *partitions) get(key state.Key) *partition {
@@ -35,7 +41,7 @@ func (ps *partitions) get(key state.Key) *partition {
 }
 
 // add returns p, or the partition that already has its key.
-func (ps *partitions) add(p *partition) (*partition, error) {
+func (ps *partitions) add(p *partition, u *usage.User) (*partition, error) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	switch existing := ps.byGroup[p.key.Group][p.key.ID]; {
@@ -49,6 +55,9 @@ func (ps *partitions) add(p *partition) (*partition, error) {
 	case ps.byGroup == nil:
 		ps.byGroup = make(map[string]map[kafkaproto.PartitionID]*partition)
 	}
+	if err := ps.charges.Charge(u.InTable(maxOpenPartitions), usage.SharePartition, thingOf(p.key), 0, false); err != nil {
+		return nil, err
+	}
 	if ps.byGroup[p.key.Group] == nil {
 		ps.byGroup[p.key.Group] = make(map[kafkaproto.PartitionID]*partition)
 	}
@@ -61,6 +70,7 @@ func (ps *partitions) remove(key state.Key) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	ps.count--
+	ps.charges.Free(usage.SharePartition, thingOf(key))
 	if delete(ps.byGroup[key.Group], key.ID); len(ps.byGroup[key.Group]) == 0 {
 		delete(ps.byGroup, key.Group)
 	}

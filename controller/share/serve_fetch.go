@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/share/internal/source"
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -26,11 +27,13 @@ const (
 // Fetch handles a ShareFetch request that arrived on a connection. If deny is not nil, it is asked before every
 // acknowledgement and acquisition, and its error becomes that of the partition.
 func (s *Service) Fetch(conn uint64, req *kmsg.ShareFetchRequest, deny func(kafkaproto.TopicID) error, done func(*FetchResult)) {
-	s.FetchFor(context.Background(), conn, req, deny, done)
+	s.FetchFor(context.Background(), nil, conn, req, deny, done)
 }
 
-// FetchFor is Fetch for a context, which owns the memory for reading and ends the waits for it.
-func (s *Service) FetchFor(ctx context.Context, conn uint64, req *kmsg.ShareFetchRequest, deny func(kafkaproto.TopicID) error, done func(*FetchResult)) {
+// FetchFor is Fetch for a context, which owns the memory for reading and ends the waits for it, and within a user's limits.
+func (s *Service) FetchFor(
+	ctx context.Context, u *usage.User, conn uint64, req *kmsg.ShareFetchRequest, deny func(kafkaproto.TopicID) error, done func(*FetchResult),
+) {
 	resp := kmsg.NewPtrShareFetchResponse()
 	resp.Version = req.Version
 	x, err := s.newExchange(req.GroupID, req.MemberID, deny)
@@ -39,7 +42,7 @@ func (s *Service) FetchFor(ctx context.Context, conn uint64, req *kmsg.ShareFetc
 			resp.AcquisitionLockTimeoutMillis = int32(s.settings(x.group).LockDuration.Milliseconds())
 			done(newFetchResult(resp, slots))
 		}
-		x.request = ctx
+		x.request, x.user = ctx, u
 		err = x.serveFetch(conn, req)
 	}
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/controller/share/internal/state"
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -30,6 +31,8 @@ const (
 
 type sessionKey struct{ group, member string }
 
+func (k sessionKey) thing() usage.Thing { return usage.Thing{ID: k.group, Name: k.member} }
+
 type session struct {
 	sessionKey
 	conn       uint64
@@ -43,10 +46,11 @@ type session struct {
 
 // sessions is the share sessions of a broker.
 type sessions struct {
-	mu     sync.Mutex
-	byKey  map[sessionKey]*session
-	byConn map[uint64][]*session
-	closed bool
+	mu      sync.Mutex
+	byKey   map[sessionKey]*session
+	byConn  map[uint64][]*session
+	closed  bool
+	charges usage.Book
 }
 
 // sessionRequest is the part of a request that concerns its session.
@@ -92,19 +96,24 @@ func (ss *sessions) step(r sessionRequest, limit int) (sessionStep, error) {
 	if step.after, err = r.apply(step.before); err != nil {
 		return step, err
 	}
+	if r.fetch != nil && r.epoch == openEpoch {
+		if err := ss.charges.Charge(r.fetch.user.InTable(limit), usage.ShareSession, r.thing(), 0, s != nil); err != nil {
+			return step, kafkaproto.Faultf(kerr.ShareSessionLimitReached, "%s", *kafkaproto.Message(err))
+		}
+	}
 	if s != nil && r.fetch != nil {
 		step.superseded = s.fetch
 	}
 	if r.epoch == openEpoch {
 		if s != nil {
 			step.reconnected = s.conn != r.conn
-			ss.remove(s)
+			ss.unlink(s)
 		}
 		s = &session{sessionKey: r.sessionKey}
 		ss.add(s, r.conn)
 	} else if r.fetch != nil && s.conn != r.conn && (s.detached || s.quiet(r.now)) {
 		// Only a fetch names its connection. The end of the old connection may not have arrived yet.
-		ss.remove(s)
+		ss.unlink(s)
 		ss.add(s, r.conn)
 	}
 	s.heard = r.now
@@ -147,6 +156,12 @@ func (ss *sessions) add(s *session, conn uint64) {
 }
 
 func (ss *sessions) remove(s *session) {
+	ss.unlink(s)
+	ss.charges.Free(usage.ShareSession, s.thing())
+}
+
+// unlink removes a session that the caller replaces.
+func (ss *sessions) unlink(s *session) {
 	delete(ss.byKey, s.sessionKey)
 	if ss.byConn[s.conn] = slices.DeleteFunc(ss.byConn[s.conn], func(other *session) bool { return other == s }); len(ss.byConn[s.conn]) == 0 {
 		delete(ss.byConn, s.conn)

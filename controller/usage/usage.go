@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 const header = "sluice.user"
@@ -16,14 +17,19 @@ const header = "sluice.user"
 // Kind is a class of things with one allowance per user.
 type Kind struct {
 	name string
-	base int64 // approximate bytes of one thing, without its names and payload
+	base int64  // approximate bytes of one thing, without its names and payload
+	also string // another setting that the limit depends on
 }
 
 // The kinds.
 var (
-	Group  = &Kind{name: "groups", base: 1024}
-	Member = &Kind{name: "group members", base: 2048}
-	Offset = &Kind{name: "committed offsets", base: 256}
+	Group           = &Kind{name: "groups", base: 1024}
+	Member          = &Kind{name: "group members", base: 2048}
+	Offset          = &Kind{name: "committed offsets", base: 256}
+	TransactionalID = &Kind{name: "transactional ids", base: 512}
+	FetchSession    = &Kind{name: "fetch sessions", base: 512}
+	ShareSession    = &Kind{name: "share sessions", base: 1024, also: "group.share.max.share.sessions and "}
+	SharePartition  = &Kind{name: "share partitions", base: 2048}
 )
 
 // Thing identifies something within its Kind.
@@ -38,6 +44,18 @@ type User struct {
 	Limit        int64       // bytes of each Kind
 	RequestBytes int         // the size of the request, which bounds what a thing keeps of it
 	Warn         func(error) // logs a rejection, because many responses carry no message
+
+	floor int64
+}
+
+// InTable returns u with a minimum charge that keeps it to its share of a table with n slots.
+func (u *User) InTable(n int) *User {
+	if u == nil {
+		return nil
+	}
+	limited := *u
+	limited.floor = u.Limit / max(1, memory.OwnerLimit(int64(n)))
+	return &limited
 }
 
 type account struct {
@@ -92,11 +110,11 @@ func (b *Book) Charge(u *User, k *Kind, t Thing, payload int, exists bool) error
 	} else if exists {
 		limit *= 2
 	}
-	if b.put(t, charge{account{u.Name, k}, k.cost(t, payload)}, limit) {
+	if b.put(t, charge{account{u.Name, k}, max(u.floor, k.cost(t, payload))}, limit) {
 		return nil
 	}
 	err := kafkaproto.Faultf(kerr.PolicyViolation, "%s has reached its limit for %s on this broker: remove unused ones, "+
-		"or raise sluice.user.max.bytes (%d; 0 is no limit)", u.Name, k.name, u.Limit)
+		"or raise %ssluice.user.max.bytes (%d; 0 is no limit)", u.Name, k.name, k.also, u.Limit)
 	u.Warn(err)
 	return err
 }
@@ -129,15 +147,17 @@ func (b *Book) Free(k *Kind, t Thing) {
 	}
 }
 
-// Sweep frees the things of a Kind for which gone returns true, and returns the number that remain.
-func (b *Book) Sweep(k *Kind, gone func(t Thing, user string) bool) int {
+// Sweep frees the things of a Kind for which gone returns true.
+func (b *Book) Sweep(k *Kind, gone func(t Thing, user string) bool) {
 	for t, c := range b.charges[k] {
 		if gone(t, c.user) {
 			b.Free(k, t)
 		}
 	}
-	return len(b.charges[k])
 }
+
+// Len returns the number of charged things of a Kind.
+func (b *Book) Len(k *Kind) int { return len(b.charges[k]) }
 
 // Close frees everything.
 func (b *Book) Close() {

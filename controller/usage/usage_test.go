@@ -54,16 +54,27 @@ func TestLedgerSumsItsBooks(t *testing.T) {
 
 func TestReplayRestoresACharge(t *testing.T) {
 	var live, replayed Book
-	u := user("User:a", 300)
-	if err := live.Charge(u, Offset, Thing{ID: "x"}, 0, false); err != nil {
+	u := user("User:a", 600)
+	if err := live.Charge(u, TransactionalID, Thing{ID: "x"}, 0, false); err != nil {
 		t.Fatal(err)
 	}
-	replayed.Restore(Offset, Thing{ID: "x"}, 0, live.Headers(Offset, Thing{ID: "x"}))
-	err := replayed.Charge(u, Offset, Thing{ID: "y"}, 0, false)
+	replayed.Restore(TransactionalID, Thing{ID: "x"}, 0, live.Headers(TransactionalID, Thing{ID: "x"}))
+	err := replayed.Charge(u, TransactionalID, Thing{ID: "y"}, 0, false)
 	if !errors.Is(err, kerr.PolicyViolation) || !strings.Contains(err.Error(), "sluice.user.max.bytes") {
 		t.Errorf("got %v", err)
 	}
-	if err := replayed.Charge(nil, Offset, Thing{ID: "y"}, 0, false); err != nil || replayed.Headers(Offset, Thing{ID: "y"}) != nil {
+	if err := replayed.Charge(nil, TransactionalID, Thing{ID: "y"}, 0, false); err != nil || replayed.Headers(TransactionalID, Thing{ID: "y"}) != nil {
 		t.Errorf("a user without a limit was charged: %v", err)
+	}
+}
+
+func TestInTableLeavesAQuarter(t *testing.T) {
+	var b Book
+	u, n := user("User:a", 128<<20).InTable(2000), int32(0)
+	for b.Charge(u, ShareSession, Thing{Partition: n}, 0, false) == nil {
+		n++
+	}
+	if n != 1500 {
+		t.Errorf("one user has %d of 2000 slots", n)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -24,6 +25,7 @@ type initInput struct {
 	recoverOnly bool // see InitRequest
 	// fresh is an id to use if a new one is needed; NoProducerID: none was drawn.
 	fresh kafkaproto.ProducerID
+	user  *usage.User
 }
 
 // initOutput is what a producer gets. needID: ask again with a fresh id.
@@ -47,10 +49,13 @@ func (m *Machine) initProducer(in *initInput) initOutput {
 	if in.recoverOnly && (t == nil || t.status != Ongoing || !t.waits()) {
 		return refuseInit(kerr.TransactionalIDAuthorizationFailed)
 	}
+	if t == nil && in.fresh < 0 {
+		return initOutput{needID: true}
+	}
+	if m.charges.Charge(in.user, usage.TransactionalID, usage.Thing{ID: in.id}, 0, t != nil) != nil {
+		return refuseInit(kerr.PolicyViolation)
+	}
 	if t == nil {
-		if in.fresh < 0 {
-			return initOutput{needID: true}
-		}
 		t = newTxn(in.id, nil)
 		m.put(t, &state{producer: coord.Producer{ID: in.fresh}, next: none, previous: kafkaproto.NoProducerID,
 			lastEpoch: -1, timeout: in.timeout, started: -1})

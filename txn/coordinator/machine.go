@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -16,6 +17,8 @@ type Config struct {
 	Relaxed func(kafkaproto.TopicPartition) bool
 	// TwoPhase is transaction.two.phase.commit.enable. What was prepared before it was switched off still waits.
 	TwoPhase bool
+	// PurgeUsers returns the principals whose idle ids are removed. It may be nil.
+	PurgeUsers func() []string
 }
 
 // input is a request for one transactional id, or an event for all of a shard; see the *Input types.
@@ -49,6 +52,8 @@ type Machine struct {
 	unread map[string]bool
 	// foundTwoPhase, if set, is called when a loaded id uses two-phase commit.
 	foundTwoPhase func()
+	charges       usage.Book
+	purge         timer
 
 	// now and out belong to the call in progress.
 	now coord.Now
@@ -118,6 +123,7 @@ func (m *Machine) Apply(r *coord.Record) error {
 	delete(m.unread, id)
 	if r.Value == nil {
 		delete(m.ids, id)
+		m.charges.Free(usage.TransactionalID, usage.Thing{ID: id})
 		return nil
 	}
 	s, err := decodeState(r.Value)
@@ -130,6 +136,7 @@ func (m *Machine) Apply(r *coord.Record) error {
 	} else {
 		m.ids[id] = newTxn(id, s)
 	}
+	m.charges.Restore(usage.TransactionalID, usage.Thing{ID: id}, 0, r.Headers)
 	return nil
 }
 
@@ -146,6 +153,7 @@ func (m *Machine) Recovered() {
 // Loaded implements coord.Machine: what was decided before gets its markers.
 func (m *Machine) Loaded(now coord.Now) {
 	m.now = now
+	m.armPurge()
 	for _, id := range m.sorted() {
 		t := m.ids[id]
 		m.settle(t)
@@ -182,7 +190,8 @@ func (m *Machine) change(t *txn, s *state, write func(coord.Record)) {
 	goesOn := t.state != nil && t.status == Ongoing && s.status == Ongoing && t.timeout == s.timeout && !s.waits()
 	t.state = s
 	m.ids[t.id] = t
-	write(coord.Record{Key: encodeKey(t.id), Value: s.encode()})
+	write(coord.Record{Key: encodeKey(t.id), Value: s.encode(), Headers: m.charges.Headers(usage.TransactionalID, usage.Thing{ID: t.id})})
+	m.armPurge()
 	if !goesOn || !t.alarm.Armed() {
 		m.settle(t)
 	}
@@ -220,6 +229,7 @@ func (m *Machine) alarmed(t *txn) {
 		return
 	}
 	delete(m.ids, t.id)
+	m.charges.Free(usage.TransactionalID, usage.Thing{ID: t.id})
 	m.out.Write(coord.Record{Key: encodeKey(t.id)})
 }
 

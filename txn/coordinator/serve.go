@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -41,6 +42,7 @@ type InitRequest struct {
 	Keep      bool // of KIP-939: leave an open transaction to the asker
 	// RecoverOnly rejects the request unless a transaction is waiting for its second phase.
 	RecoverOnly bool
+	User        *usage.User // who is charged for the id; nil for no limit
 }
 
 // NoTimeout is the timeout of a transaction that only its owner ends.
@@ -59,7 +61,7 @@ func (s *Service) Init(req InitRequest, reply func(producer, ongoing coord.Produ
 			return
 		}
 		in := &initInput{id: req.ID, timeout: req.TimeoutMs, expected: req.Expected, keep: req.Keep,
-			recoverOnly: req.RecoverOnly, fresh: kafkaproto.NoProducerID}
+			recoverOnly: req.RecoverOnly, fresh: kafkaproto.NoProducerID, user: req.User}
 		var ask func()
 		ask = func() {
 			s.rt.Submit(partition, in, func(out any, err error) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
@@ -51,6 +52,7 @@ type Service struct {
 	home *coord.Home
 
 	foundTwoPhase atomic.Bool
+	ledger        usage.Ledger
 
 	mu struct {
 		sync.Mutex
@@ -75,6 +77,7 @@ func New(o Options) *Service {
 		NewMachine: func(int32) coord.Machine[input, any] {
 			m := NewMachine(o.Config)
 			m.foundTwoPhase = func() { s.foundTwoPhase.Store(true) }
+			m.charges.Ledger = &s.ledger
 			return m
 		},
 	})

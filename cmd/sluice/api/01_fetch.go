@@ -26,6 +26,9 @@ func (b *Broker) fetch(r *Request) {
 	b.Stats.All.FetchRequests.Add(1)
 	cfg := b.Config.Broker()
 	fc, err := b.sessions.begin(req, b.Clock.Now(), cfg.FetchSessionSlots)
+	if err == nil && fc.session != nil && len(req.Topics) > 0 {
+		err = b.sessions.charge(r.limitedUser(), fc, b.Clock.Now())
+	}
 	if err != nil {
 		resp := kmsg.NewPtrFetchResponse()
 		resp.ErrorCode = kafkaproto.Code(err)

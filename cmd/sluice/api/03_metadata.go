@@ -39,6 +39,7 @@ func (b *Broker) metadata(r *Request) {
 	for _, name := range missing {
 		cmd.Topics = append(cmd.Topics, b.autoCreated(name))
 	}
+	cmd.User, cmd.UserLimit = r.topicUser()
 	b.Controller.SubmitFor(r.memoryOwner(), cmd, func(res meta.Result, err error) {
 		r.auditAutoCreation(res)
 		r.chargeAutoCreation(res)
@@ -53,6 +54,9 @@ func (b *Broker) metadata(r *Request) {
 			for _, t := range res.(meta.CreateTopicsResult).Topics {
 				if t.Err != nil && kafkaproto.Code(t.Err) != kerr.TopicAlreadyExists.Code {
 					failed[t.Name] = t.Err
+				}
+				if kafkaproto.Code(t.Err) == kerr.PolicyViolation.Code {
+					r.warnLimit(t.Err)
 				}
 			}
 		}

@@ -21,6 +21,7 @@ func (b *Broker) createTopics(r *Request) {
 		return
 	}
 	cmd := meta.CreateTopics{ValidateOnly: req.ValidateOnly}
+	cmd.User, cmd.UserLimit = r.topicUser()
 	named := r.namedAuthors()
 	for i := range req.Topics {
 		cmd.Topics = append(cmd.Topics, newTopic(&req.Topics[i]))

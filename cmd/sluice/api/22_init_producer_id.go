@@ -69,7 +69,7 @@ func (b *Broker) initProducerID(r *Request) {
 	default:
 		b.Txns.Init(coordinator.InitRequest{
 			ID: *req.TransactionalID, TimeoutMs: timeout, Expected: expected, Keep: twoPhase.KeepPreparedTxn,
-			RecoverOnly: off && twoPhase.KeepPreparedTxn,
+			RecoverOnly: off && twoPhase.KeepPreparedTxn, User: r.limitedUser(),
 		}, answer)
 	}
 }

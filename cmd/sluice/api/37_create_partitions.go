@@ -12,6 +12,7 @@ import (
 func (b *Broker) createPartitions(r *Request) {
 	req := r.Body.(*kmsg.CreatePartitionsRequest)
 	cmd := meta.CreatePartitions{ValidateOnly: req.ValidateOnly}
+	cmd.User, cmd.UserLimit = r.topicUser()
 	for _, t := range req.Topics {
 		g := meta.GrowTopic{Name: t.Topic, Count: t.Count}
 		if t.Assignment != nil {

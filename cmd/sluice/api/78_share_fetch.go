@@ -14,7 +14,7 @@ import (
 // share group (KIP-932). Version 2 adds acquire modes (KIP-1206) and lock renewal (KIP-1222).
 func (b *Broker) shareFetch(r *Request) {
 	req := r.Body.(*kmsg.ShareFetchRequest)
-	b.Shares.FetchFor(r.Conn.Context(), r.Conn.ID(), req, r.shareCheck(req.GroupID), func(result *share.FetchResult) {
+	b.Shares.FetchFor(r.Conn.Context(), r.limitedUser(), r.Conn.ID(), req, r.shareCheck(req.GroupID), func(result *share.FetchResult) {
 		resp, leaders := result.Response, shareLeaders{b: b}
 		for _, t := range resp.Topics {
 			for i := range t.Partitions {

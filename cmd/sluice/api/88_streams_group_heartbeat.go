@@ -60,6 +60,7 @@ func (b *Broker) createStreamsTopics(r *Request, topics []kmsg.TopicInfo, done f
 		done(failure)
 		return
 	}
+	cmd.User, cmd.UserLimit = r.topicUser()
 	b.Controller.SubmitFor(r.memoryOwner(), cmd, func(res meta.Result, err error) {
 		r.auditAutoCreation(res)
 		created, _ := res.(meta.CreateTopicsResult)

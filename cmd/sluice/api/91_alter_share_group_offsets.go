@@ -7,13 +7,21 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 func (b *Broker) alterShareGroupOffsets(r *Request) {
 	req := r.Body.(*kmsg.AlterShareGroupOffsetsRequest)
 	req.Topics = withoutRepeats(req.Topics, func(t *kmsg.AlterShareGroupOffsetsRequestTopic) string { return t.Topic })
+	var topics []string
 	for i := range req.Topics {
 		t := &req.Topics[i]
+		topics = append(topics, t.Topic)
 		t.Partitions = withoutRepeats(t.Partitions, func(p *kmsg.AlterShareGroupOffsetsRequestTopicPartition) int32 { return p.Partition })
 	}
 	var denySkip func(string) error
 	if b.Authorizer != nil {
 		denySkip = func(topic string) error { return r.checkSkip(topic) }
 	}
-	b.Shares.AlterOffsetsChecked(req, denySkip, func(resp *kmsg.AlterShareGroupOffsetsResponse) { r.Respond(resp) })
+	b.Groups.ChargeShareGroup(r.limitedUser(), req.GroupID, topics, func(err error) {
+		if err != nil {
+			r.Respond(r.rejection(err))
+			return
+		}
+		b.Shares.AlterOffsetsChecked(req, denySkip, func(resp *kmsg.AlterShareGroupOffsetsResponse) { r.Respond(resp) })
+	})
 }

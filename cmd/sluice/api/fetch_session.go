@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -57,8 +58,9 @@ type fetchSession struct {
 // Ids are drawn at random: were they counted, a consumer that comes back after a restart of the
 // broker could hold the id, and the epoch, of another's new session.
 type sessionCache struct {
-	mu   sync.Mutex
-	byID map[int32]*fetchSession
+	mu      sync.Mutex
+	byID    map[int32]*fetchSession
+	charges usage.Book
 }
 
 const evictAfter = 2 * time.Minute
@@ -167,7 +169,7 @@ func (c *sessionCache) evictLocked(now time.Time) bool {
 	if oldest == nil || now.Sub(oldest.used) < evictAfter {
 		return false
 	}
-	delete(c.byID, oldest.id)
+	c.dropLocked(oldest.id)
 	return true
 }
 
@@ -242,8 +244,36 @@ func (s *fetchSession) putLocked(p *fetchPart) {
 
 func (c *sessionCache) drop(id int32) {
 	c.mu.Lock()
-	delete(c.byID, id)
+	c.dropLocked(id)
 	c.mu.Unlock()
+}
+
+func (c *sessionCache) dropLocked(id int32) {
+	delete(c.byID, id)
+	c.charges.Free(usage.FetchSession, usage.Thing{Partition: id})
+}
+
+// charge ends a session that has taken its user past the limit. The client then fetches without one.
+func (c *sessionCache) charge(u *usage.User, fc *fetchContext, now time.Time) error {
+	const partitionBytes = 192
+	if u == nil {
+		return nil
+	}
+	bytes := 0
+	for _, p := range fc.parts {
+		bytes += partitionBytes + len(p.topic)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byID[fc.id] == nil || c.charges.Charge(u, usage.FetchSession, usage.Thing{Partition: fc.id}, bytes, !fc.full) == nil {
+		return nil
+	}
+	c.dropLocked(fc.id)
+	c.evictLocked(now) // the user may have abandoned its other sessions
+	if fc.session, fc.id = nil, 0; !fc.full {
+		return kerr.FetchSessionIDNotFound
+	}
+	return nil
 }
 
 // Sessions counts the fetch sessions, for metrics.

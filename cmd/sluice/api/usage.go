@@ -21,6 +21,17 @@ func (r *Request) limitedUser() *usage.User {
 	case -1:
 		limit = int64(memory.MaxDecoded() / 2)
 	}
-	warn := func(err error) { r.Conn.Warn("limit "+r.row.Name, "request rejected by a limit", "error", err) }
-	return &usage.User{Name: r.actor().Principal.String(), Limit: limit, RequestBytes: r.size, Warn: warn}
+	return &usage.User{Name: r.actor().Principal.String(), Limit: limit, RequestBytes: r.size, Warn: r.warnLimit}
+}
+
+// topicUser is limitedUser for a command that creates topics or partitions.
+func (r *Request) topicUser() (name string, limit int64) {
+	if u := r.limitedUser(); u != nil {
+		return u.Name, u.Limit
+	}
+	return "", 0
+}
+
+func (r *Request) warnLimit(err error) {
+	r.Conn.Warn("limit "+r.row.Name, "request rejected by a limit", "api", r.row.Name, "error", err)
 }

@@ -3,6 +3,7 @@ package assembly
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -76,6 +77,9 @@ func openTransactions(b *Broker) shardedService {
 	}
 	if b.o.Simulation != nil {
 		o.Ask = b.o.Simulation.Ask
+	}
+	o.PurgeUsers = func() []string {
+		return strings.FieldsFunc(b.o.Config.Layers().BrokerText("sluice.transactional.id.purge.users"), func(r rune) bool { return r == ';' })
 	}
 	b.API.Txns = txn.Open(o)
 	return b.API.Txns
