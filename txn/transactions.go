@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -38,8 +39,9 @@ type Options struct {
 	Workers     int          // of the coordinator
 	// Outage: what was written and not synced before this start may be gone (store.Outage).
 	Outage bool
-	// PurgeUsers is coordinator.Config.PurgeUsers.
+	// PurgeUsers and User are those of coordinator.Config.
 	PurgeUsers func() []string
+	User       func(name string) *usage.User
 	// Ask, if set, replaces the blocking call to another broker. It calls done once, after it has returned.
 	Ask func(to kafkaproto.NodeID, method uint16, body []byte, done func([]byte, error))
 }
@@ -65,7 +67,7 @@ func Open(o Options) *Transactions {
 	})
 	t.Service = coordinator.New(coordinator.Options{
 		Clock: o.Clock, Logger: o.Logger, Config: coordinator.Config{
-			IDExpiry: o.Config.Txn.IDExpiry.Milliseconds(), TwoPhase: o.Config.Txn.TwoPhase, PurgeUsers: o.PurgeUsers,
+			IDExpiry: o.Config.Txn.IDExpiry.Milliseconds(), TwoPhase: o.Config.Txn.TwoPhase, PurgeUsers: o.PurgeUsers, User: o.User,
 			Relaxed: func(tp kafkaproto.TopicPartition) bool {
 				p := o.Engine.Get(tp.Topic, tp.Partition)
 				return p != nil && p.Relaxed()

@@ -72,7 +72,7 @@ func (c aclCluster) limitedKinds(leader int32) []limitedKind {
 		{user: "sessions", broker: leader, code: kerr.ShareSessionLimitReached, create: func(name string) kmsg.Request { return session(name, 0) },
 			free: func(name string) kmsg.Request { return session(name, -1) }},
 		{user: "txns", broker: txns, stored: true, create: func(name string) kmsg.Request {
-			return c.ids.request(kmsg.InitProducerID, 2, values{"TransactionalID": name, "TransactionTimeoutMillis": 60_000})
+			return c.ids.request(kmsg.InitProducerID, 2, values{"TransactionalID": name, "TransactionTimeoutMillis": 1000})
 		}, free: func(string) kmsg.Request {
 			return c.alteration(kmsg.ConfigResourceTypeBroker, fmt.Sprint(txns), "sluice.transactional.id.purge.users=User:txns")
 		}},

@@ -85,8 +85,8 @@ var coordinatorKeys = []Key{
 	},
 	{
 		Name: "sluice.transactional.id.purge.users", Type: String, Default: "", Update: Anywhere, Ours: true, FeatureLevel: 7,
-		Doc: "Users, as in User:alice;User:bob, whose transactional ids are removed whenever they have no transaction in " +
-			"progress. Set it briefly to free the ids of a user who has reached sluice.user.max.bytes.",
+		Doc: "Users, as in User:alice;User:bob, whose transactional ids are removed once they have had no transaction " +
+			"for their transaction timeout, or 15 minutes. Set it to free the ids of a user who has reached sluice.user.max.bytes.",
 	},
 	{
 		Name: "sluice.user.max.bytes", Type: Long, Default: "-1", Valid: between(-1, 1<<50), Update: Anywhere, Ours: true, FeatureLevel: 7,

@@ -46,6 +46,10 @@ func (m *Machine) commit(to coord.Ticket, in *commitInput) {
 		m.env.Out.Reply(to, kerr.PolicyViolation)
 		return
 	}
+	user := in.user
+	if user != nil && m.offsets.Has(in.group) { // a running consumer may be given further partitions
+		user = user.Established()
+	}
 	expires := int64(-1)
 	if in.retention >= 0 {
 		expires = m.env.Now.Wall + in.retention
@@ -58,7 +62,7 @@ func (m *Machine) commit(to coord.Ticket, in *commitInput) {
 			continue
 		}
 		key := offsets.Key{Group: in.group, Topic: p.Topic, Partition: p.Partition}
-		if codes[i] = kafkaproto.Code(m.offsets.Charge(in.user, key, p.Metadata)); codes[i] != 0 {
+		if codes[i] = kafkaproto.Code(m.offsets.Charge(user, key, p.Metadata, in.producer)); codes[i] != 0 {
 			continue
 		}
 		m.offsets.Write(key, &offsets.Value{

@@ -29,8 +29,10 @@ func (s *Service) ShareHeartbeat(c Client, req *kmsg.ShareGroupHeartbeatRequest,
 		if err := m.chargeMember(c.User, req.GroupID, req.MemberID, req.MemberEpoch, false); err != nil {
 			return nil, err
 		}
-		if err := m.chargeShareTopics(c.User, req.GroupID, req.SubscribedTopicNames); err != nil && req.MemberEpoch >= 0 {
-			return nil, err
+		if req.MemberEpoch >= 0 {
+			if err := m.chargeShareTopics(c.User, req.GroupID, req.SubscribedTopicNames); err != nil {
+				return nil, err
+			}
 		}
 		return m.share.Heartbeat(c.member(), req)
 	}, done)

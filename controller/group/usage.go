@@ -40,9 +40,12 @@ func (m *Machine) chargeMember(u *usage.User, group, member string, epoch int32,
 
 // chargeShareTopics admits the delivery state that a share group will store for some topics.
 func (m *Machine) chargeShareTopics(u *usage.User, group string, topics []string) (err error) {
+	if u != nil && m.find(group) != nil {
+		u = u.Established()
+	}
 	for i := 0; u != nil && err == nil && i < len(topics); i++ {
 		if _, n, ok := m.env.Topics().Topic(topics[i]); ok {
-			err = m.env.Charges.Charge(u, usage.Group, usage.Thing{ID: group, Name: topics[i]}, int(n)*shareStateBytes, m.find(group) != nil)
+			err = m.env.Charges.Charge(u, usage.Group, usage.Thing{ID: group, Name: topics[i]}, int(n)*shareStateBytes, false)
 		}
 	}
 	return err
@@ -67,9 +70,16 @@ func (m *Machine) hasMember(t usage.Thing) bool {
 	return g != nil && g.HasMember(t.Name)
 }
 
-// sweepCharges frees the groups and members that are gone, or that a failed request never created.
+// sweepCharges frees the groups, members and topics that are gone, or that a failed request never created.
 func (m *Machine) sweepCharges(*shard.Env) {
-	m.env.Charges.Sweep(usage.Group, func(t usage.Thing, _ string) bool { return m.find(t.ID) == nil })
+	m.env.Charges.Sweep(usage.Group, func(t usage.Thing, _ string) bool {
+		if t.Name != "" { // a topic of a share group
+			if _, _, ok := m.env.Topics().Topic(t.Name); !ok {
+				return true
+			}
+		}
+		return m.find(t.ID) == nil
+	})
 	m.env.Charges.Sweep(usage.Member, func(t usage.Thing, _ string) bool { return !m.hasMember(t) })
 	if m.env.Charges.Len(usage.Group) > 0 {
 		m.env.After(&m.sweep, sweepMs)

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/sluicelog/sluice/controller/coord"
@@ -29,6 +30,41 @@ func TestPendingOffsetIsChargedUntilAborted(t *testing.T) {
 			if groups, offsets := m.env.Charges.Len(usage.Group), m.env.Charges.Len(usage.Offset); groups != want || offsets != want {
 				t.Errorf("commit %t: %d groups and %d offsets are charged", commit, groups, offsets)
 			}
+			if m.env.Charges.Len(usage.Uncommitted) != 0 {
+				t.Errorf("commit %t: the transaction is still charged", commit)
+			}
+		}
+	}
+}
+
+func commitAdmitted(m *Machine, in commitInput, partition int32, metadata string) bool {
+	var e coord.Effects[any]
+	in.generation, in.retention, in.partitions = -1, -1, []shard.CommitPartition{{Topic: "t", Partition: partition, Metadata: metadata}}
+	m.Step(coord.Now{}, 1, &in, &e)
+	codes, ok := e.Replies[0].Out.([]int16)
+	return ok && codes[0] == 0
+}
+
+func TestRunningConsumerCommitsAtTheLimit(t *testing.T) {
+	m, u := NewMachine(DefaultConfig()), &usage.User{Name: "User:a", Limit: 4000, Warn: func(error) {}}
+	long := strings.Repeat("m", 3000)
+	commitAdmitted(m, commitInput{group: "old"}, 0, long) // before the limit
+	if !commitAdmitted(m, commitInput{group: "large", user: u}, 0, long) || commitAdmitted(m, commitInput{group: "new", user: u}, 0, long) {
+		t.Fatal("the limit does not admit exactly one large offset")
+	}
+	if !commitAdmitted(m, commitInput{group: "large", user: u}, 1, long) || commitAdmitted(m, commitInput{group: "large", user: u}, 2, long) {
+		t.Error("a group with offsets does not grow until twice the limit")
+	}
+	if !commitAdmitted(m, commitInput{group: "old", user: u}, 0, long) {
+		t.Error("an offset from before the limit cannot be committed")
+	}
+}
+
+func TestEachPendingCopyIsCharged(t *testing.T) {
+	m, u := NewMachine(DefaultConfig()), &usage.User{Name: "User:a", Limit: 4000, Warn: func(error) {}}
+	for p := (coord.Producer{}); commitAdmitted(m, commitInput{group: "g", user: u, producer: new(p)}, 0, ""); p.ID++ {
+		if p.ID > 100 {
+			t.Fatal("transactions hold copies of an offset without a limit")
 		}
 	}
 }

@@ -27,6 +27,7 @@ var (
 	Member          = &Kind{name: "group members", base: 2048}
 	Offset          = &Kind{name: "committed offsets", base: 256}
 	TransactionalID = &Kind{name: "transactional ids", base: 512}
+	Uncommitted     = &Kind{name: "open transactions", base: 256}
 	FetchSession    = &Kind{name: "fetch sessions", base: 512}
 	ShareSession    = &Kind{name: "share sessions", base: 1024, also: "group.share.max.share.sessions and "}
 	SharePartition  = &Kind{name: "share partitions", base: 2048}
@@ -36,6 +37,7 @@ var (
 type Thing struct {
 	ID, Name  string
 	Partition int32
+	Producer  kafkaproto.ProducerID // of a pending offset
 }
 
 // User is the sender of one request. A nil User has no limit and is not charged.
@@ -45,7 +47,23 @@ type User struct {
 	RequestBytes int         // the size of the request, which bounds what a thing keeps of it
 	Warn         func(error) // logs a rejection, because many responses carry no message
 
-	floor int64
+	floor       int64
+	established bool
+}
+
+// Limit returns the bytes that a value of sluice.user.max.bytes stands for, or 0 for no limit.
+func Limit(setting int64) int64 {
+	if setting < 0 {
+		return int64(memory.MaxDecoded() / 2)
+	}
+	return setting
+}
+
+// Established returns u with the allowance of a thing that exists, for new things that belong to one.
+func (u *User) Established() *User {
+	c := *u
+	c.established = true
+	return &c
 }
 
 // InTable returns u with a minimum charge that keeps it to its share of a table with n slots.
@@ -107,7 +125,7 @@ func (b *Book) Charge(u *User, k *Kind, t Thing, payload int, exists bool) error
 	limit := u.Limit
 	if exists && int64(payload) <= k.base {
 		limit = 0
-	} else if exists {
+	} else if exists || u.established {
 		limit *= 2
 	}
 	if b.put(t, charge{account{u.Name, k}, max(u.floor, k.cost(t, payload))}, limit) {
@@ -165,6 +183,9 @@ func (b *Book) Close() {
 		b.Sweep(k, func(Thing, string) bool { return true })
 	}
 }
+
+// Holder returns the user who is charged for a thing, or "".
+func (b *Book) Holder(k *Kind, t Thing) string { return b.charges[k][t].user }
 
 // Headers returns the headers for a record that stores a thing: none unless it is charged.
 func (b *Book) Headers(k *Kind, t Thing) []batch.RecordHeader {

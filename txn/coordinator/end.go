@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -68,6 +69,9 @@ func (m *Machine) add(in *addInput) *kerr.Error {
 	all = slices.Compact(all)
 	if t.status == Ongoing && len(all) == len(t.partitions) {
 		return nil
+	}
+	if m.chargePartitions(t, all) != nil {
+		return kerr.PolicyViolation
 	}
 	n := *t.state
 	n.partitions, n.version = all, in.version
@@ -272,6 +276,7 @@ func (m *Machine) complete(t *txn) {
 		put = m.put // markers that went out once more could end an old client's next transaction
 	}
 	put(t, &n)
+	m.charges.Free(usage.Uncommitted, usage.Thing{ID: t.id})
 	m.letIn(t)
 }
 

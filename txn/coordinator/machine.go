@@ -19,6 +19,8 @@ type Config struct {
 	TwoPhase bool
 	// PurgeUsers returns the principals whose idle ids are removed. It may be nil.
 	PurgeUsers func() []string
+	// User returns the limit for the open transactions of a principal. It may be nil, and may return nil.
+	User func(name string) *usage.User
 }
 
 // input is a request for one transactional id, or an event for all of a shard; see the *Input types.

@@ -4,7 +4,6 @@ import (
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
-	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 // limitedUser returns the user who is charged for what the request creates, or nil if there is no limit. A user who may
@@ -14,12 +13,9 @@ func (r *Request) limitedUser() *usage.User {
 	if b.Authorizer == nil || b.Controller.Image().FeatureLevel() < feature.Level7 || b.Authorizer.Permits(r.actor(), acl.AlterConfigs, acl.Cluster()) {
 		return nil
 	}
-	limit := b.Config.Layers().BrokerNumber("sluice.user.max.bytes")
-	switch limit {
-	case 0:
+	limit := usage.Limit(b.Config.Layers().BrokerNumber("sluice.user.max.bytes"))
+	if limit == 0 {
 		return nil
-	case -1:
-		limit = int64(memory.MaxDecoded() / 2)
 	}
 	return &usage.User{Name: r.actor().Principal.String(), Limit: limit, RequestBytes: r.size, Warn: r.warnLimit}
 }

@@ -3,6 +3,7 @@ package assembly
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/controller/share"
+	"github.com/sluicelog/sluice/controller/usage"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/txn"
@@ -79,7 +81,23 @@ func openTransactions(b *Broker) shardedService {
 		o.Ask = b.o.Simulation.Ask
 	}
 	o.PurgeUsers = func() []string {
-		return strings.FieldsFunc(b.o.Config.Layers().BrokerText("sluice.transactional.id.purge.users"), func(r rune) bool { return r == ';' })
+		users := strings.Split(b.o.Config.Layers().BrokerText("sluice.transactional.id.purge.users"), ";")
+		for i := range users {
+			users[i] = strings.TrimSpace(users[i])
+		}
+		return slices.DeleteFunc(users, func(user string) bool { return user == "" })
+	}
+	var warned atomic.Int64 // the minute of the last warning
+	warn := func(err error) {
+		if minute := b.o.Clock.Now().Unix() / 60; warned.Swap(minute) != minute {
+			b.o.Logger.Warn("request rejected by a limit", "error", err)
+		}
+	}
+	o.User = func(name string) *usage.User {
+		if limit := usage.Limit(b.o.Config.Layers().BrokerNumber("sluice.user.max.bytes")); limit > 0 {
+			return &usage.User{Name: name, Limit: limit, Warn: warn}
+		}
+		return nil
 	}
 	b.API.Txns = txn.Open(o)
 	return b.API.Txns

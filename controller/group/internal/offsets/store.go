@@ -65,9 +65,27 @@ func (k Key) thing() usage.Thing {
 	return usage.Thing{ID: k.Group, Name: k.Topic, Partition: k.Partition}
 }
 
-// Charge admits a commit of an offset with its metadata. The caller must write it.
-func (s *Store) Charge(u *usage.User, k Key, metadata string) error {
-	return s.env.Charges.Charge(u, usage.Offset, k.thing(), len(metadata), u != nil && (s.Committed(k) != nil || s.IsPending(k)))
+func (k Key) pendingThing(id kafkaproto.ProducerID) usage.Thing {
+	return usage.Thing{ID: k.Group, Name: k.Topic, Partition: k.Partition, Producer: id}
+}
+
+// Charge admits a commit of an offset with its metadata, in the transaction of p if that is set. The caller must write it.
+func (s *Store) Charge(u *usage.User, k Key, metadata string, p *coord.Producer) error {
+	if u == nil {
+		return nil
+	}
+	old, payload := s.Committed(k), len(metadata)
+	if old != nil && payload <= len(old.Metadata) {
+		payload = 0 // it takes no more memory, even if it was stored without a charge
+	}
+	exists := old != nil || s.IsPending(k)
+	err := s.env.Charges.Charge(u, usage.Offset, k.thing(), payload, exists)
+	if err == nil && p != nil { // every transaction keeps its own copy
+		if err = s.env.Charges.Charge(u, usage.Uncommitted, k.pendingThing(p.ID), len(metadata), false); err != nil && !exists {
+			s.env.Charges.Free(usage.Offset, k.thing())
+		}
+	}
+	return err
 }
 
 func (s *Store) forget(g *group) {
@@ -124,6 +142,7 @@ func (s *Store) applyOffset(k Key, v *Value, p *coord.Producer) {
 		s.env.Charges.Free(usage.Offset, k.thing())
 		for id, pending := range g.txns {
 			delete(pending, k)
+			s.env.Charges.Free(usage.Uncommitted, k.pendingThing(id))
 			if len(pending) == 0 {
 				s.closeTxn(g, id)
 			}
@@ -170,6 +189,7 @@ func (s *Store) ApplyMarker(mk coord.Marker) {
 		pending := g.txns[mk.Producer.ID]
 		s.closeTxn(g, mk.Producer.ID)
 		for k, o := range pending {
+			s.env.Charges.Free(usage.Uncommitted, k.pendingThing(mk.Producer.ID))
 			old := g.offsets[k.Topic][k.Partition]
 			if mk.Commit && (old == nil || old.seq < o.seq) {
 				g.put(k.Topic, k.Partition, o)
