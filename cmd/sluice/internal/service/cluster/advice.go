@@ -151,7 +151,7 @@ func (v *View) warnings() []Symptom {
 	if len(v.Brokers) < 2 {
 		return nil
 	}
-	if v.Sluice && len(v.Brokers) == 2 {
+	if v.Sluice && len(v.Brokers) == 2 && len(v.Controllers) == 0 {
 		add("with two brokers the controller has one voter and tolerates no failure of it; add a third broker", nil)
 	}
 	for _, g := range v.groupBy(v.fragility) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/controller/meta"
 )
 
 func TestHealth(t *testing.T) {
@@ -84,6 +85,30 @@ func TestHealth(t *testing.T) {
 			!strings.Contains(all, c.want) || strings.Contains(all, c.not) {
 			t.Errorf("%s: got %+v, want kinds %q, with %q and without %q", c.name, report, c.kinds, c.want, c.not)
 		}
+	}
+}
+
+func TestTwoBrokersNeedNoThirdBesideDedicatedControllers(t *testing.T) {
+	v := &View{Sluice: true, Brokers: []Broker{{ID: 1, State: Up}, {ID: 2, State: Up}}}
+	if got := v.Health().Warnings; len(got) != 1 {
+		t.Errorf("without controllers: got %+v", got)
+	}
+	v.Controllers = []ControllerStatus{{ID: 3, State: Up}, {ID: 4, State: Up}, {ID: 5, State: Up}}
+	if got := v.Health().Warnings; len(got) != 0 {
+		t.Errorf("with controllers: got %+v", got)
+	}
+}
+
+func TestNodeWarnsOncePerTopic(t *testing.T) {
+	n := &NodeView{view: View{Sluice: true, Brokers: []Broker{{ID: 1, State: Up}, {ID: 2, State: Up}}}, self: 2}
+	topic := &meta.Topic{Partitions: make([]meta.Partition, 100)}
+	for _, name := range []string{"a", "b"} {
+		for i := range int32(len(topic.Partitions)) {
+			n.AddPartition(&Partition{Name: Name{name, i}, Leader: 1, Replicas: []int32{1}, InSync: []int32{1}}, topic, 1, ext.ReplicaState{})
+		}
+	}
+	if len(n.Problems) != 2 || n.Problems[1].String() != "topics cannot tolerate a broker failure: b" {
+		t.Errorf("got %+v", n.Problems)
 	}
 }
 

@@ -16,6 +16,7 @@ type NodeView struct {
 	view     View
 	self     int32
 	unheard  map[int32]bool // brokers that the node does not hear, although they are not fenced
+	warned   [2]string      // the topic and the remedy of the last warning, which further partitions need not repeat
 	Problems []host.Problem
 }
 
@@ -64,7 +65,8 @@ func (n *NodeView) AddPartition(p *Partition, t *meta.Topic, minISR int, state e
 	if p.Leaderless() && slices.ContainsFunc(p.Replicas, func(id int32) bool { return n.unheard[id] }) {
 		n.Add(leaderUnknown, fmt.Sprintf("node %d does not hear the brokers that may lead partitions", n.self), p.String())
 	}
-	if remedy := n.view.fragility(p); remedy != "" && len(n.view.Brokers) > 1 {
+	if remedy := n.view.fragility(p); remedy != "" && len(n.view.Brokers) > 1 && n.warned != [2]string{p.Topic, remedy} {
+		n.warned = [2]string{p.Topic, remedy}
 		n.Problems = append(n.Problems, host.Problem{
 			Kind: noFaultTolerance, Severity: host.Warning, Text: "topics cannot tolerate a broker failure", Remedy: remedy, Topics: []string{p.Topic},
 		})
