@@ -27,6 +27,12 @@ func (g Grant) term(flag, plain string) string {
 	return plain
 }
 
+// Applies reports whether an ACL for an operation has an effect on a type of resource. As in Kafka, Delete on the cluster
+// covers the deletion of any topic, although it is not among the cluster's authorized operations.
+func Applies(op acl.Operation, t acl.ResourceType) bool {
+	return op == acl.All || op == acl.Delete && t == acl.TypeCluster || slices.Contains(t.Operations(), op)
+}
+
 func (g Grant) operationsOn(t acl.ResourceType) ([]acl.Operation, error) {
 	ops := slices.Clone(g.Operations)
 	if g.Producer && (t == acl.TypeTopic || t == acl.TypeTransactionalID) {
@@ -38,7 +44,7 @@ func (g Grant) operationsOn(t acl.ResourceType) ([]acl.Operation, error) {
 	if g.Consumer && (t == acl.TypeTopic || t == acl.TypeGroup) {
 		ops = append(ops, acl.Read)
 	}
-	if len(ops) == 0 || slices.ContainsFunc(ops, func(op acl.Operation) bool { return op != acl.All && !slices.Contains(t.Operations(), op) }) {
+	if len(ops) == 0 || slices.ContainsFunc(ops, func(op acl.Operation) bool { return !Applies(op, t) }) {
 		return nil, service.Errorf(service.Invalid, "a %s resource needs %s All or some of %v", t,
 			g.term("--operation with", "the operation"), t.Operations())
 	}

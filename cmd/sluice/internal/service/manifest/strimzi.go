@@ -11,7 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
 	"github.com/sluicelog/sluice/controller/meta"
 )
 
@@ -50,7 +50,7 @@ func (r *reader) kubernetes(f *File, n *yaml.Node, fields map[string]field, inLi
 		}
 		return count
 	}
-	if kind != "KafkaTopic" && kind != "KafkaUser" || !strings.HasPrefix(r.text(fields["apiVersion"]), "kafka.strimzi.io/") {
+	if kind != "KafkaTopic" && kind != "KafkaUser" || !strings.HasPrefix(r.required(n, fields, "apiVersion"), "kafka.strimzi.io/") {
 		f.warnf(r.at(n), "%.80s %.300q is not applied: only Strimzi's KafkaTopic and KafkaUser are", kind, r.text(metadata["name"]))
 		return 0
 	}
@@ -102,7 +102,7 @@ func (r *reader) strimziUser(f *File, n *yaml.Node, name string, spec map[string
 	r.choice(authorization["type"], "simple")
 	for _, rule := range r.items(authorization["acls"]) {
 		for _, g := range r.strimziRule(rule, "User:"+name) {
-			if g.Operation == acl.All || slices.Contains(g.Type.Operations(), g.Operation) {
+			if access.Applies(g.Operation, g.Type) {
 				f.acls = append(f.acls, g)
 			} else {
 				f.warnf(g.at, "%s is not applied, because a %s resource has no such operation", g.Operation, g.Type)

@@ -97,10 +97,23 @@ quotas:
 		"no certificate", "line 26: template", "line 32: Write is not applied", `password of KafkaUser "shop"`)
 }
 
+// Without this Deny, the user could delete every topic.
+func TestStrimziKeepsADenyOfDeleteOnTheCluster(t *testing.T) {
+	f, err := Parse("f", strings.NewReader(`{apiVersion: kafka.strimzi.io/v1, kind: KafkaUser, metadata: {name: ops}, spec: {authorization: {acls: [
+  {resource: {type: cluster}, operations: [All]}, {resource: {type: cluster}, operations: [Delete], type: deny}]}}}`))
+	if err != nil || len(f.acls) != 2 {
+		t.Fatalf("got %+v, %v", f, err)
+	}
+	if err := f.acls[1].check(); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestInvalidStrimziFiles(t *testing.T) {
 	for _, c := range [][3]string{
 		{"topicName: shop_orders\n", "name: x\n", `line 9: unknown key "name" in spec`},
 		{"spec:\n  authentication: {type: tls}", "specs:\n  authentication: {type: tls}", `unknown key "specs"`},
+		{"apiVersion: kafka.strimzi.io/v1beta2\nkind: KafkaUser", "kind: KafkaUser", "line 21: apiVersion is missing"},
 		{"{name: bare}", "{}", "line 14: name is missing"},
 		{"{name: bare}", "{name: bare, labels: {strimzi.io/cluster: other}}", `clusters "main" and "other"`},
 		{"6.048e+08", "9.223372036854776e+18", "line 12: Invalid value"},
