@@ -187,20 +187,25 @@ func (s *scheduler) responded(r *request, now time.Time, records int, lock time.
 	ses.lose(func(l *lease) bool { return slices.Contains(refused, l.partition) && slices.Contains(r.renewed, l) })
 }
 
-// withdraw takes back the acknowledgements for a partition that allows no renewal. Its jobs keep their locks, and its
-// outcomes are sent again. The attempts continue, because they reveal a broken connection.
-func (r *request) withdraw(partition int32, now time.Time) {
+// postpone takes back the renewals for a partition, whose jobs keep their locks until the present deadlines.
+func (r *request) postpone(partition int32, now time.Time) {
 	for _, l := range r.renewed {
 		if l.partition == partition {
 			l.renewAt = now.Add(maxRenewalInterval)
 		}
 	}
+	r.renewed = slices.DeleteFunc(r.renewed, func(l *lease) bool { return l.partition == partition })
+}
+
+// withdraw takes back the acknowledgements for a partition that allows no renewal. Its jobs keep their locks, and its
+// outcomes are sent again. The attempts continue, because they reveal a broken connection.
+func (r *request) withdraw(partition int32, now time.Time) {
+	r.postpone(partition, now)
 	for _, a := range r.acks {
 		if a.partition == partition && a.outcome != renew {
 			r.session.acks = append(r.session.acks, a)
 		}
 	}
-	r.renewed = slices.DeleteFunc(r.renewed, func(l *lease) bool { return l.partition == partition })
 	r.acks = slices.DeleteFunc(r.acks, func(a ack) bool { return a.partition == partition })
 }
 

@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"unicode"
 )
 
@@ -55,6 +58,22 @@ func TestSchedulerKeepsItsSlots(t *testing.T) {
 				}
 				sent = sent[1:]
 			}
+		}
+	}
+}
+
+func TestJobOutlivesARenewalThatIsNotStored(t *testing.T) {
+	for refusal, want := range map[*kerr.Error]bool{kerr.CoordinatorNotAvailable: true, kerr.InvalidRecordState: false, kerr.NotLeaderForPartition: false} {
+		deadline, alive := time.Now().Add(time.Minute), true
+		l := &lease{deadline: deadline, lose: func() { alive = false }}
+		r := &request{session: &session{leases: map[*lease]bool{l: true}}, renewed: []*lease{l}, sent: time.Now()}
+		w := &worker{Options: Options{Warn: t.Logf}, counts: Counts{}}
+		w.receive(t.Context(), response{request: r, ShareFetchResponse: &kmsg.ShareFetchResponse{
+			AcquisitionLockTimeoutMillis: 3600_000,
+			Topics:                       []kmsg.ShareFetchResponseTopic{{Partitions: []kmsg.ShareFetchResponseTopicPartition{{AcknowledgeErrorCode: refusal.Code}}}},
+		}})
+		if alive != want || !l.deadline.Equal(deadline) {
+			t.Errorf("after %s, the job is alive: %t, and its deadline has moved by %v", refusal.Message, alive, l.deadline.Sub(deadline))
 		}
 	}
 }

@@ -224,6 +224,9 @@ func (w *worker) receive(ctx context.Context, r response) {
 			} else if err != nil {
 				refused = append(refused, p.Partition)
 				w.unconfirmed(r.acks, &p.Partition, err)
+				if errors.Is(err, kerr.CoordinatorNotAvailable) { // The leader still has the locks, but could not store them.
+					r.postpone(p.Partition, now)
+				}
 			}
 			more, others, err := w.jobsOf(&p)
 			if jobs, ses.acks = append(jobs, more...), append(ses.acks, others...); err != nil {
