@@ -102,7 +102,7 @@ func (e *env) drain(ctx context.Context, c *client, o *moveFlags, brokers []int3
 		sizes := c.sizes(ctx)
 		next := reassign.PlanDrain(v.View, sizes, brokers)
 		p := pageOf(next.Plan, sizes)
-		if n := len(next.Staying); n > 0 && said == 0 && (o.dryRun || !next.Stuck()) {
+		if n := len(next.Staying); n > 0 && said == 0 && (o.dryRun || o.wait && !next.Stuck()) {
 			e.say("warning: %s cannot leave broker %s: %s", count(int64(n), "partition"), ids(brokers), strings.Join(next.Obstacles(), "; "))
 		}
 		if o.dryRun {
@@ -138,7 +138,7 @@ func (e *env) drain(ctx context.Context, c *client, o *moveFlags, brokers []int3
 		case said != left && !stuck:
 			e.say("%s; reassignment continues in the background", replicasLeft(&next, brokers))
 		}
-		if stuck {
+		if stuck || !o.wait && len(next.Staying) > 0 {
 			return v.keptBack(brokers, next.Obstacles())
 		}
 		said = left

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 )
 
 // TestClusterMoves is what is moved by hand. At its end a broker has lost its disk, and comes back with its old
@@ -22,6 +24,16 @@ func TestClusterMoves(t *testing.T) {
 	f.ok("", "local", "start", "4")
 	f.ok("", "cluster", "wait", "--healthy", "--nodes", "4", "--timeout", "10s")
 	f.ok("", "topic", "set-replicas", "orders", "4", "--wait", "--timeout", "10s")
+}
+
+func TestPartlyPossibleDrainFails(t *testing.T) {
+	t.Parallel()
+	f := group(t, 3)
+	f.ok("", words("topic create everywhere -p 1 -r 3")...)
+	f.ok("", words("topic create single -p 3 -r 1")...)
+	f.ok("", words("cluster wait --healthy --nodes 3 --timeout 20s")...)
+	f.failsWith("cluster drain 1", exitConflict, "cannot drain broker 1")
+	f.settled("with one replica on broker 1", func(p cluster.StatusReport) bool { return p.Brokers[0].Replicas == 1 })
 }
 
 func TestHiddenReplicasKeepABroker(t *testing.T) {
