@@ -52,8 +52,14 @@ func TestCreateAndPromoteMirror(t *testing.T) {
 	s.post("/mirrors/promote?name=old", "mode=force").want(200, "are lost").submit("typed=new").want(400, "Type old")
 	s.get("/mirrors/delete?name=old").want(409, "promote it first")
 
+	s.get("/topics/t/purge").want(409, "read-only until mirror old is promoted")
+	s.get("/topics/unrelated/purge").want(200, "permanently deletes")
+	b.open("/mirrors/pause?name=old")
+	b.inspect("mirror-pause")
 	paused := detail.follow("Pause").submit().want(200, "Paused mirror old", "State paused")
 	s.post("/mirrors/promote?name=old").want(409, "is paused").lacks("POLICY_VIOLATION")
+	b.open("/mirrors/resume?name=old")
+	b.inspect("mirror-resume")
 	paused.follow("Resume").submit().want(200, "Resumed mirror old").settles("t 0 copying")
 
 	b.open(detail.path)
@@ -72,6 +78,8 @@ func TestCreateAndPromoteMirror(t *testing.T) {
 	b.press("Promote mirror")
 	b.sees("Promoted mirror old", "Report of the promotion", "topic taken-2: accepted")
 	s.post("/topics/t/produce", "value=later").want(200).await("/topics/t", "copied", "later")
+	b.open("/mirrors/delete?name=old")
+	b.inspect("mirror-delete")
 	s.get(detail.path).follow("Delete").submit().want(200, "Deleted mirror old").settles("No mirrors")
 	s.await("/topics/t", "copied", "later")
 }

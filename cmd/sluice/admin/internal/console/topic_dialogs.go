@@ -105,7 +105,7 @@ func purgeTopic(r *request) (*dialog, error) {
 	topic, err := describeTopic(r)
 	return &dialog{title: "Purge topic", back: r.topicLink(), plan: func() (*change, error) {
 		trims, err := topics.PlanTrim(r.ctx, r.client, topic.Name, nil, offsets.Position{Whence: offsets.FromEnd})
-		if err != nil {
+		if err = cmp.Or(err, notMirrored(r, topic.Name)); err != nil {
 			return nil, err
 		}
 		c := &change{typed: topic.Name}
