@@ -63,31 +63,7 @@ func TestQueueCommands(t *testing.T) {
 		o.Sluice("queue delete closed --yes")
 		cleared()
 	})
-	o.step("stuck", func(o operator) {
-		const cause = `cannot write its dead letters (topic "dlq.stuck" needs`
-		o.Sluice("queue create stuck")
-		o.Sluice("topic alter dlq.stuck -c errors.deadletterqueue.group.enable=false")
-		o.Sluice("topic alter stuck -c retention.acked.groups=stuck,typo")
-		large := strings.Join(jobNames(0, 3000), "")
-		o.Sluice("produce stuck", large)
-		o.prints("consume stuck --share -g stuck -n 1 --ack reject", large)
-		for _, command := range []string{"cluster health", "group describe stuck", "queue describe stuck"} {
-			o.awaitOutput(command, cause)
-			o.awaitOutput(command, `group "typo" does not exist`)
-		}
-		o.fails("cluster health", 1, "degraded")
-		o.awaitOutput("queue list", "Stuck")
-		written, unblocked := o.Problem("dead_letters_stuck"), o.Problem("retention_blocked")
-		o.Sluice("topic alter dlq.stuck -c errors.deadletterqueue.group.enable=true -c max.message.bytes=1000")
-		o.awaitOutput("cluster health", "cannot be copied")
-		o.Sluice("topic alter dlq.stuck -c max.message.bytes=100000")
-		o.Sluice("topic alter stuck -c retention.acked.groups=stuck")
-		o.awaitStart("stuck", 1)
-		written()
-		unblocked()
-		o.awaitOutput("cluster health", "healthy:")
-		o.fails("queue delete stuck --yes", 4, "1 pending dead letter")
-	})
+	o.step("stuck", stuckQueue)
 	o.step("saturated", func(o operator) {
 		var jobs []string
 		for _, key := range jobNames(0, 110_000) {
@@ -114,38 +90,66 @@ func TestQueueCommands(t *testing.T) {
 		o.Sluice("redrive dlq.scattered")
 		o.prints("consume scattered --share -g scattered -e", jobs...)
 	})
-	o.step("chosen through failures", func(o operator) {
-		var jobs, chosen, rest []string
-		for i, job := range jobNames(0, 9000) {
-			jobs = append(jobs, strconv.Quote(job+string("abc"[i%3])))
-			switch i % 3 {
-			case 1:
-				chosen = append(chosen, jobs[i])
-			case 2:
-				rest = append(rest, jobs[i])
-			}
+	o.step("chosen through failures", redriveThroughFailures)
+}
+
+func stuckQueue(o operator) {
+	const cause = `cannot write its dead letters (topic "dlq.stuck" needs`
+	o.Sluice("queue create stuck")
+	o.Sluice("topic alter dlq.stuck -c errors.deadletterqueue.group.enable=false")
+	o.Sluice("topic alter stuck -c retention.acked.groups=stuck,typo")
+	large := strings.Join(jobNames(0, 3000), "")
+	o.Sluice("produce stuck", large)
+	o.prints("consume stuck --share -g stuck -n 1 --ack reject", large)
+	for _, command := range []string{"cluster health", "group describe stuck", "queue describe stuck"} {
+		o.awaitOutput(command, cause)
+		o.awaitOutput(command, `group "typo" does not exist`)
+	}
+	o.fails("cluster health", 1, "degraded")
+	o.awaitOutput("queue list", "Stuck")
+	written, unblocked := o.Problem("dead_letters_stuck"), o.Problem("retention_blocked")
+	o.Sluice("topic alter dlq.stuck -c errors.deadletterqueue.group.enable=true -c max.message.bytes=1000")
+	o.awaitOutput("cluster health", "cannot be copied")
+	o.Sluice("topic alter dlq.stuck -c max.message.bytes=100000")
+	o.Sluice("topic alter stuck -c retention.acked.groups=stuck")
+	o.awaitStart("stuck", 1)
+	written()
+	unblocked()
+	o.awaitOutput("cluster health", "healthy:")
+	o.fails("queue delete stuck --yes", 4, "1 pending dead letter")
+}
+
+func redriveThroughFailures(o operator) {
+	var jobs, chosen, rest []string
+	for i, job := range jobNames(0, 9000) {
+		jobs = append(jobs, strconv.Quote(job+string("abc"[i%3])))
+		switch i % 3 {
+		case 1:
+			chosen = append(chosen, jobs[i])
+		case 2:
+			rest = append(rest, jobs[i])
 		}
-		o.rejectedQueue("jobs", jobs)
-		o.Sluice("redrive dlq.jobs --discard --yes --filter " + endsIn("a"))
-		adm := kadm.NewClient(o.Connect())
-		written := func() int64 {
-			ends, _ := adm.ListEndOffsets(o.Context(), "jobs")
-			return ends["jobs"][0].Offset + ends["jobs"][1].Offset
-		}
-		redrive := "redrive dlq.jobs --filter " + endsIn("b")
-		before, command := written(), o.Command(redrive)
-		o.Must(command.Start())
-		o.Poll("the first records", func() bool { return written() > before })
-		o.Must(command.Process.Signal(syscall.SIGKILL))
-		o.Logf("killed after %d offsets: %v", written()-before, command.Wait())
-		o.killLeader("dlq.jobs")
-		o.Sluice(redrive)
-		o.Sluice(redrive)
-		o.awaitPending("jobs", len(rest))
-		o.prints("consume jobs --share -g jobs -e", chosen...)
-		o.Sluice("redrive dlq.jobs")
-		o.prints("consume jobs --share -g jobs -e", rest...)
-		o.awaitStart("dlq.jobs", int64(len(jobs)))
-		o.Sluice("queue delete jobs --yes")
-	})
+	}
+	o.rejectedQueue("jobs", jobs)
+	o.Sluice("redrive dlq.jobs --discard --yes --filter " + endsIn("a"))
+	adm := kadm.NewClient(o.Connect())
+	written := func() int64 {
+		ends, _ := adm.ListEndOffsets(o.Context(), "jobs")
+		return ends["jobs"][0].Offset + ends["jobs"][1].Offset
+	}
+	redrive := "redrive dlq.jobs --filter " + endsIn("b")
+	before, command := written(), o.Command(redrive)
+	o.Must(command.Start())
+	o.Poll("the first records", func() bool { return written() > before })
+	o.Must(command.Process.Signal(syscall.SIGKILL))
+	o.Logf("killed after %d offsets: %v", written()-before, command.Wait())
+	o.killLeader("dlq.jobs")
+	o.Sluice(redrive)
+	o.Sluice(redrive)
+	o.awaitPending("jobs", len(rest))
+	o.prints("consume jobs --share -g jobs -e", chosen...)
+	o.Sluice("redrive dlq.jobs")
+	o.prints("consume jobs --share -g jobs -e", rest...)
+	o.awaitStart("dlq.jobs", int64(len(jobs)))
+	o.Sluice("queue delete jobs --yes")
 }
