@@ -89,12 +89,17 @@ func TestCopiedJobsKeepTheirAuthors(t *testing.T) {
 		mirrored.Sluice("mirror create m --from " + old.Servers())
 		applied.Sluice("apply -f -", old.Sluice("export --only topics,queues,views"))
 		mirrored.Await("not copied, because the source has stopped this view", "mirror status m")
-		mirrored.Await("view-running", "topic list")
-		for _, name := range []string{"running", "stopped"} {
-			mirrored.Await("offset ?>= ?0", "config get group queue-"+name)
+		reapplied, remirrored := site.Start(t, 1), site.Start(t, 1)
+		reapplied.Sluice("apply -f -", applied.Sluice("export --only topics,queues,views"))
+		remirrored.Sluice("mirror create m --from " + applied.Servers())
+		for _, s := range []*site.Site{mirrored, remirrored} {
+			s.Await("view-running", "topic list")
+			for _, name := range []string{"running", "stopped"} {
+				s.Await("offset ?>= ?0", "config get group queue-"+name)
+			}
+			s.Sluice("mirror pause m")
 		}
-		mirrored.Sluice("mirror pause m")
-		for _, s := range []*site.Site{applied, mirrored} {
+		for _, s := range []*site.Site{applied, mirrored, reapplied, remirrored} {
 			s.Stop()
 			s.Brokers[0].Override("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
 			s.Brokers[0].Override("super.users=User:ANONYMOUS")

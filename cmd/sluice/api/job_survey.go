@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -27,6 +29,14 @@ func (b *Broker) reportJobs(r *Request, tags *kmsg.Tags) {
 		}
 		r.Respond(taggedACLsResponse(ext.Jobs, report))
 	})
+}
+
+// storedAuthors is the error of a broker without an authorizer. It lists the jobs that have authors, for exports and mirrors.
+func (b *Broker) storedAuthors(r *Request) kmsg.Response {
+	resp, jobs := r.rejection(errNoAuthorizer), b.Authorizer.Survey(b.Controller.Image(), authz.JobQuery{}, nil).Jobs()
+	report := authz.JobReport{Jobs: slices.DeleteFunc(jobs, func(j authz.Job) bool { return j.Author == "" })}
+	ext.Jobs.Put(&resp.(*kmsg.DescribeACLsResponse).UnknownTags, report)
+	return resp
 }
 
 // surveyJobs reads the topics of the groups that copy records, one group at a time. The survey is usable after an error too.

@@ -21,27 +21,32 @@ import (
 type sourceJobs struct {
 	r    *runner
 	m    *meta.Mirror
-	list func() (map[[2]string]authz.Job, error) // by kind and name; nil if the source records no authors
+	list func() (jobList, error)
+}
+
+type jobList struct {
+	jobs     map[[2]string]authz.Job // by kind and name
+	complete bool                    // A source without an authorizer lists only the jobs that have authors.
 }
 
 func (r *runner) sourceJobs(ctx context.Context, m *meta.Mirror, q authz.JobQuery) sourceJobs {
-	return sourceJobs{r, m, sync.OnceValues(func() (map[[2]string]authz.Job, error) {
+	return sourceJobs{r, m, sync.OnceValues(func() (all jobList, err error) {
 		resp, err := ext.JobsRequest(q).RequestWith(ctx, r.source)
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
 		}
 		switch {
-		case errors.Is(err, kerr.SecurityDisabled), err == nil && !ext.Jobs.Has(&resp.UnknownTags):
-			return nil, nil
 		case errors.Is(err, kerr.ClusterAuthorizationFailed):
-			return nil, errors.New("its author is hidden; grant the mirror's login Describe on the source's cluster")
-		case err != nil:
-			return nil, explain(err)
+			return all, errors.New("its author is hidden; grant the mirror's login Describe on the source's cluster")
+		case err != nil && !errors.Is(err, kerr.SecurityDisabled):
+			return all, explain(err)
+		case resp == nil || !ext.Jobs.Has(&resp.UnknownTags):
+			return all, nil
 		}
+		all = jobList{make(map[[2]string]authz.Job), err == nil}
 		report, err := ext.Jobs.Get(&resp.UnknownTags)
-		all := make(map[[2]string]authz.Job)
 		for _, j := range report.Jobs {
-			all[[2]string{string(j.Kind), j.Name}] = j
+			all.jobs[[2]string{string(j.Kind), j.Name}] = j
 		}
 		return all, err
 	})}
@@ -50,9 +55,9 @@ func (r *runner) sourceJobs(ctx context.Context, m *meta.Mirror, q authz.JobQuer
 // author returns the author for the copy of a job. Job.Stopped is set if the source has stopped the job.
 func (s sourceJobs) author(img *meta.Image, j *authz.Job, current *meta.Author) (author *meta.Author, runs bool, err error) {
 	all, err := s.list()
-	if source, ok := all[[2]string{string(j.Kind), j.Name}]; ok {
+	if source, ok := all.jobs[[2]string{string(j.Kind), j.Name}]; ok {
 		*j = source
-	} else if all != nil && j.Kind != authz.ShareFilter { // a filter is a job only under acked retention
+	} else if all.complete && j.Kind != authz.ShareFilter { // a filter is a job only under acked retention
 		err = errors.New("the source does not report its author yet; try again")
 	}
 	if err != nil {

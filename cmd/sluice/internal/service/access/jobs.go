@@ -26,10 +26,13 @@ import (
 var ErrNoJobs = errors.New("the broker does not report authors")
 
 // AskJobs sends one query to a broker.
-func AskJobs(ctx context.Context, broker kmsg.Requestor, q authz.JobQuery) (report authz.JobReport, err error) {
-	resp, err := ext.JobsRequest(q).RequestWith(ctx, broker)
-	if err != nil {
-		return report, err
+func AskJobs(ctx context.Context, broker kmsg.Requestor, q authz.JobQuery) (authz.JobReport, error) {
+	return reportOf(ext.JobsRequest(q).RequestWith(ctx, broker))
+}
+
+func reportOf(resp *kmsg.DescribeACLsResponse, failed error) (report authz.JobReport, err error) {
+	if failed != nil {
+		return report, failed
 	}
 	if err := responseError("list authors", resp.ErrorCode, resp.ErrorMessage); err != nil {
 		return report, err
@@ -43,6 +46,17 @@ func AskJobs(ctx context.Context, broker kmsg.Requestor, q authz.JobQuery) (repo
 // Jobs returns the views, acked retention, dead letters and mirrors with their authors.
 func Jobs(ctx context.Context, c *service.Client, q authz.JobQuery) (authz.JobReport, error) {
 	return service.Get(ctx, c, func(c *service.Client) (authz.JobReport, error) { return AskJobs(ctx, c, q) })
+}
+
+// JobsToCopy is like Jobs, but also returns the authors that a broker without an authorizer stores.
+func JobsToCopy(ctx context.Context, c *service.Client) (authz.JobReport, error) {
+	return service.Get(ctx, c, func(c *service.Client) (authz.JobReport, error) {
+		resp, err := ext.JobsRequest(authz.JobQuery{}).RequestWith(ctx, c)
+		if err == nil && resp.ErrorCode == kerr.SecurityDisabled.Code && ext.Jobs.Has(&resp.UnknownTags) {
+			resp.ErrorCode = 0
+		}
+		return reportOf(resp, err)
+	})
 }
 
 // ChecksNoAuthors reports whether an error of Jobs means that the broker has no authors to report.

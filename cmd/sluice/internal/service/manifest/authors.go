@@ -35,7 +35,7 @@ var authorKinds = []authz.JobKind{authz.View, authz.AckedRetention, authz.DeadLe
 
 // exportAuthors omits the running jobs of super users, for whom the user who applies the file stands in.
 func (f *File) exportAuthors(ctx context.Context, c *service.Client) error {
-	report, err := access.Jobs(ctx, c, authz.JobQuery{})
+	report, err := access.JobsToCopy(ctx, c)
 	for _, j := range report.Jobs {
 		if j.Author != "" && (!j.SuperUser || j.Stopped != "") {
 			f.authors = append(f.authors, author{Job: j})
