@@ -10,6 +10,8 @@ import (
 const (
 	// idleWait is the wait of a fetch while no broker has jobs. Acknowledgements for that broker wait as long.
 	idleWait = 100 * time.Millisecond
+	// gatherWait is how long the request after a fetch waits for running jobs, so that short jobs share one commit.
+	gatherWait = 2 * time.Millisecond
 	// failurePause follows a request that has failed.
 	failurePause = 250 * time.Millisecond
 	// maxRenewalInterval bounds the time in which a broken connection or a new leader goes unnoticed. It also keeps the
@@ -85,7 +87,7 @@ func (s *scheduler) next(now time.Time) (requests []*request) {
 	all := slices.SortedFunc(maps.Values(s.sessions), func(a, b *session) int {
 		return cmp.Or(a.fetchedAt.Compare(b.fetchedAt), cmp.Compare(a.broker, b.broker))
 	})
-	withJobs := 0
+	withJobs, ready := 0, 0
 	for _, ses := range all {
 		ses.lose(func(l *lease) bool { return !now.Before(l.deadline) })
 		for l := range ses.leases {
@@ -94,12 +96,14 @@ func (s *scheduler) next(now time.Time) (requests []*request) {
 			}
 		}
 		if ses.hasJobs && len(ses.wanted) > 0 {
-			withJobs++
+			if withJobs++; !ses.waits(now) {
+				ready++
+			}
 		}
 	}
-	share := (s.free + withJobs - 1) / max(withJobs, 1)
+	share := (s.free + ready - 1) / max(ready, 1)
 	for _, ses := range all {
-		if ses.busy || now.Before(ses.notBefore) {
+		if ses.waits(now) {
 			continue
 		}
 		r := &request{session: ses, epoch: ses.epoch, acks: ses.acks, sent: now}
@@ -120,6 +124,11 @@ func (s *scheduler) next(now time.Time) (requests []*request) {
 		}
 	}
 	return requests
+}
+
+// waits reports whether the session cannot send a request now.
+func (ses *session) waits(now time.Time) bool {
+	return ses.busy || now.Before(ses.notBefore) || ses.hasJobs && len(ses.leases) > 0 && now.Sub(ses.fetchedAt) < gatherWait
 }
 
 func (ses *session) mustRenew(now time.Time) bool {

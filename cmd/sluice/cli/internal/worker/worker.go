@@ -127,6 +127,8 @@ func Run(stop context.Context, o Options) (Counts, error) {
 func (w *worker) loop(ctx context.Context, stop <-chan struct{}, updates <-chan update) {
 	tick := time.NewTicker(idleWait)
 	defer tick.Stop()
+	gathered := time.NewTimer(gatherWait)
+	defer gathered.Stop()
 	checks, checking, checked := make(chan update, 1), false, time.Time{}
 	for !w.stopping || w.running > 0 || w.pending() {
 		for _, r := range w.next(time.Now()) {
@@ -140,6 +142,7 @@ func (w *worker) loop(ctx context.Context, stop <-chan struct{}, updates <-chan 
 		case <-stop:
 			w.stopping, stop = true, nil
 		case <-tick.C:
+		case <-gathered.C:
 		case u := <-updates:
 			if w.report(u.err); u.layout != nil {
 				w.assign(u.layout)
@@ -151,6 +154,7 @@ func (w *worker) loop(ctx context.Context, stop <-chan struct{}, updates <-chan 
 			}
 		case r := <-w.responses:
 			w.receive(ctx, r)
+			gathered.Reset(gatherWait)
 		case r := <-w.results:
 			w.finish(r)
 		}
