@@ -75,8 +75,7 @@ func (w *worker) jobsOf(p *kmsg.ShareFetchResponseTopicPartition) (jobs []Job, o
 	if len(p.AcquiredRecords) == 0 {
 		return nil, nil, failure(p.ErrorCode, p.ErrorMessage)
 	}
-	read, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: w.Topic, Partition: p.Partition, Offset: p.AcquiredRecords[0].FirstOffset},
-		&kmsg.FetchResponseTopicPartition{Partition: p.Partition, RecordBatches: p.Records}, kgo.DefaultDecompressor(), nil)
+	read := w.batches.decode(w.Topic, p.Partition, p.Records)
 	missing := gap
 	if read.Err != nil { // the records exist
 		missing = Release

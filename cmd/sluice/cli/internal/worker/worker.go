@@ -89,6 +89,7 @@ type worker struct {
 	Options
 	scheduler
 	member  member
+	batches batchCache
 	tasks   sync.WaitGroup
 	running int
 	counts  Counts
@@ -104,8 +105,8 @@ type worker struct {
 func Run(stop context.Context, o Options) (Counts, error) {
 	w := &worker{
 		Options: o, scheduler: scheduler{free: o.Concurrency, sessions: make(map[int32]*session)},
-		member: member{client: o.Client, group: o.Group, topic: o.Topic, id: rand.Text(), topicID: o.TopicID},
-		counts: make(Counts), warned: make(map[string]time.Time),
+		member:  member{client: o.Client, group: o.Group, topic: o.Topic, id: rand.Text(), topicID: o.TopicID},
+		batches: make(batchCache), counts: make(Counts), warned: make(map[string]time.Time),
 		stale: make(chan struct{}, 1), responses: make(chan response), results: make(chan result, o.Concurrency),
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(stop))
