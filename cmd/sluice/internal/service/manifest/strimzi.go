@@ -41,6 +41,11 @@ func (r *reader) choice(f field, values ...string) string {
 	return text
 }
 
+var strimziKinds = []string{
+	"Kafka", "KafkaBridge", "KafkaConnect", "KafkaConnector", "KafkaMirrorMaker", "KafkaMirrorMaker2", "KafkaNodePool", "KafkaRebalance",
+	"KafkaTopic", "KafkaUser",
+}
+
 // kubernetes reads a Kubernetes resource, or a list of them. It returns the number of Strimzi topics and users.
 func (r *reader) kubernetes(f *File, n *yaml.Node, fields map[string]field, inList bool) (count int) {
 	kind, metadata := r.required(n, fields, "kind"), r.mapping(fields["metadata"].value, "metadata")
@@ -49,6 +54,10 @@ func (r *reader) kubernetes(f *File, n *yaml.Node, fields map[string]field, inLi
 			count += r.kubernetes(f, item, r.mapping(item, "an item"), true)
 		}
 		return count
+	}
+	if strings.HasPrefix(r.text(fields["apiVersion"]), "kafka.strimzi.io/") && !slices.Contains(strimziKinds, kind) {
+		r.failf(n, "Strimzi has no kind %.80q; use KafkaTopic or KafkaUser, or remove the resource", kind)
+		return 0
 	}
 	if kind != "KafkaTopic" && kind != "KafkaUser" || !strings.HasPrefix(r.required(n, fields, "apiVersion"), "kafka.strimzi.io/") {
 		f.warnf(r.at(n), "%.80s %.300q is not applied: only Strimzi's KafkaTopic and KafkaUser are", kind, r.text(metadata["name"]))

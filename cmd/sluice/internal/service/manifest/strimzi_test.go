@@ -117,6 +117,7 @@ func TestInvalidStrimziFiles(t *testing.T) {
 		{"{name: bare}", "{}", "line 14: name is missing"},
 		{"{name: bare}", "{name: bare, labels: {strimzi.io/cluster: other}}", `clusters "main" and "other"`},
 		{"6.048e+08", "9.223372036854776e+18", "line 12: Invalid value"},
+		{"kind: KafkaUser", "kind: KafkaUsr", `Strimzi has no kind "KafkaUsr"`},
 		{"type: deny", "type: Deny", "line 31: type must be one of allow, deny"},
 		{"patternType: prefix", "patternType: prefixed", "line 30: patternType must be one of"},
 		{"type: tls}", "type: mtls}", "line 25: type must be one of"},
