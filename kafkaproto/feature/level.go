@@ -38,7 +38,8 @@ var summaries = [...]string{
 	Level5: "quotas; recovery of lost brokers; two-replica failover; write-ahead log; mirrors",
 	Level6: "relaying around failed links; log start markers; disk reports; large and chosen dead letters; complete promotions; schemas; " +
 		"authors; object storage; node roles",
-	Level7: "leader epochs of committed offsets and backups; cancelled restores; object repair by followers; rack-safe quorums",
+	Level7: "leader epochs of committed offsets and backups; cancelled restores; object repair by followers; rack-safe quorums; " +
+		"limits per user; reports of promotions",
 }
 
 // Newest returns the highest level that this release supports.
