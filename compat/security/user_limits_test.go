@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
 
 // limitedKind is a kind of thing that users create. Each has its own user, whose things start with the user's name.
@@ -77,6 +79,11 @@ func (c aclCluster) limitedKinds(leader int32) []limitedKind {
 			return c.alteration(kmsg.ConfigResourceTypeBroker, fmt.Sprint(txns), "sluice.transactional.id.purge.users=User:txns")
 		}},
 		{user: "topics", broker: 2, stored: true, free: deleteTopic, create: func(name string) kmsg.Request { return c.creation(name) }},
+		{user: "settings", broker: 2, stored: true, create: func(name string) kmsg.Request {
+			return c.alteration(kmsg.ConfigResourceTypeGroupConfig, name, "share.delay.header="+strings.Repeat("h", 2000))
+		}, free: func(name string) kmsg.Request {
+			return &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name}}}
+		}},
 		{user: "views", broker: 3, stored: true, free: deleteTopic, create: func(name string) kmsg.Request {
 			return c.creation(name, "view.source=source", "view.filter=key != '"+strings.Repeat("k", 2000)+"'")
 		}},
@@ -106,14 +113,14 @@ func (k limitedKind) fill(c aclCluster) {
 }
 
 func startLimitedCluster(t *testing.T) (c aclCluster, leader int32) {
-	users := list("other offsets metadata seeks classic consumer share streams sessions txns topics views")
+	users := list("other offsets metadata seeks classic consumer share streams sessions txns topics settings views")
 	var jaas string
 	for _, setting := range aclSettings(users...) {
 		if strings.Contains(setting, "jaas") {
 			jaas = setting
 		}
 	}
-	c = startACLCluster(t, jaas, "sluice.user.max.bytes=30000", "group.share.max.share.sessions=8")
+	c = startACLCluster(t, jaas, "sluice.user.max.bytes=30000", "group.share.max.share.sessions=8", "sluice.partition.max.producers=20")
 	var bindings []acl.Binding
 	for _, user := range users {
 		for _, r := range []acl.Resource{acl.Topic("*"), acl.Group("*"), acl.TransactionalID("*")} {
@@ -151,6 +158,7 @@ func TestUserLimits(t *testing.T) {
 		}
 	}
 	c.testFetchSessionLimit(leader)
+	c.testProducerLimit(leader)
 	grow := &kmsg.CreatePartitionsRequest{TimeoutMillis: 30_000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "source", Count: 3}}}
 	c.as("other", 1).expect(grow, kerr.PolicyViolation)
 	auto := &kmsg.MetadataRequest{Version: 4, AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("auto")}}}
@@ -198,4 +206,19 @@ func (c aclCluster) testFetchSessionLimit(leader int32) {
 	if n == 0 || n == 100 || !open(c.as("other", leader)) {
 		c.t.Errorf("the first user got %d fetch sessions, or the second none", n)
 	}
+}
+
+// testProducerLimit checks that a user gets three quarters of a partition's producer ids.
+func (c aclCluster) testProducerLimit(leader int32) {
+	write := func(id kafkaproto.ProducerID, sequence int32) kmsg.Request {
+		records := batchOf(batch.BuilderOptions{Producer: &batch.Producer{ID: id, BaseSequence: sequence}}, "k")
+		return c.ids.request(kmsg.Produce, 13, values{"topics": list("source"), "Acks": -1, "Records": records})
+	}
+	conn := c.as("txns", leader)
+	for id := range kafkaproto.ProducerID(15) {
+		conn.succeed(write(1000+id, 0))
+	}
+	conn.expect(write(2000, 0), kerr.PolicyViolation)
+	conn.succeed(write(1014, 1))
+	c.as("other", leader).succeed(write(2000, 0))
 }

@@ -32,6 +32,9 @@ func (e *execution) alterConfigs(c AlterConfigs) Result {
 		} else if record, row.Err = e.alter(r, c.Replace); row.Err == nil {
 			row.Err = e.checkMirroredSettings(r, record)
 		}
+		if g, ok := record.(groupConfigRecord); ok && row.Err == nil {
+			record, row.Err = chargeGroupConfig(e, c.User, c.UserLimit, g)
+		}
 		if row.Err == nil && record != nil && !c.ValidateOnly {
 			e.emit(record)
 		}

@@ -129,6 +129,9 @@ type AlterConfigs struct {
 	Resources    []AlterResource
 	ValidateOnly bool
 	Replace      bool
+	// User, if set, is charged for the settings of groups, which may take UserLimit bytes.
+	User      string `level:"7"`
+	UserLimit int64  `level:"7"`
 }
 
 // AlterResource changes one resource's settings, all or nothing.

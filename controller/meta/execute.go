@@ -132,6 +132,7 @@ type execution struct {
 	groupConfigGrowth int // bytes that the command has added to the group settings
 	newSubscriptions  int // client metrics subscriptions that the command has added
 	topicUsage        topicUsage
+	groupConfigUsage  int // bytes of group settings that the command's user is charged for; 0 until they are counted
 }
 
 func (e *execution) emit(r ...Record) { e.records = append(e.records, r...) }

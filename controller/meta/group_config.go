@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 const (
@@ -38,6 +39,7 @@ type groupConfig struct {
 	filterAuthor     *Author
 	mirrored         []string
 	exactFilter      bool
+	user             string // who is charged
 }
 
 // DeadLetterAuthor returns the client that last set a group's dead-letter settings, or nil if none was recorded.
@@ -107,6 +109,7 @@ type groupConfigRecord struct {
 	FilterAuthor     *Author  `json:"filterAuthor,omitempty" level:"6"`
 	Mirrored         []string `json:"mirrored,omitempty" level:"6"`
 	ExactFilter      bool     `json:"exactFilter,omitempty" level:"7"`
+	User             string   `json:"user,omitempty" level:"7"`
 }
 
 func (groupConfigRecord) form() (string, int) { return "GROUP_CONFIG_RECORD", 0 }
@@ -121,7 +124,7 @@ func (r groupConfigRecord) apply(i *Image) error {
 	} else {
 		i.groups.byID = i.groups.byID.Set(r.Group, &groupConfig{
 			id: r.Group, values: r.Config, deadLetterAuthor: r.DeadLetterAuthor, filterAuthor: r.FilterAuthor, mirrored: r.Mirrored,
-			exactFilter: r.ExactFilter,
+			exactFilter: r.ExactFilter, user: r.User,
 		})
 	}
 	return nil
@@ -166,4 +169,31 @@ func (e *execution) alterGroup(r AlterResource, replace bool) (Record, error) {
 	}
 	e.groupConfigGrowth += growth
 	return record, nil
+}
+
+// chargeGroupConfig charges a group's settings to the last limited user who enlarged them, unless that exceeds the user's limit.
+func chargeGroupConfig(e *execution, user string, limit int64, r groupConfigRecord) (Record, error) {
+	if old, ok := e.image.groups.byID.Get(r.Group); ok {
+		r.User = old.user
+	}
+	growth := r.growth(e.image)
+	if user == "" || growth <= 0 {
+		return r, nil
+	}
+	if r.User != user {
+		r.User, growth = user, groupConfigSize(r.Group, r.Config)
+	}
+	if e.groupConfigUsage == 0 {
+		for g := range e.image.groups.byID.All() {
+			if g.user == user {
+				e.groupConfigUsage += groupConfigSize(g.id, g.values)
+			}
+		}
+	}
+	if most := memory.OwnerLimit(maxGroupConfigBytes); int64(e.groupConfigUsage+growth) > min(limit, most) {
+		return nil, kafkaproto.Faultf(kerr.PolicyViolation, "%s would exceed its limit for group settings: delete those of unused groups, "+
+			"or raise sluice.user.max.bytes (%d; up to %d MiB apply to them, and 0 is no limit)", user, limit, most>>20)
+	}
+	e.groupConfigUsage += growth
+	return r, nil
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 func TestGroupSettings(t *testing.T) {
@@ -45,4 +46,37 @@ func TestGroupSettingsAreBounded(t *testing.T) {
 	rows := result.(AlterConfigsResult).Resources
 	checkErr(t, "below the limit", rows[1000].Err, "")
 	checkErr(t, "above the limit", rows[len(rows)-1].Err, "POLICY_VIOLATION")
+}
+
+func TestGroupSettingsOfAUserAreLimited(t *testing.T) {
+	m := newMachine(t, nil)
+	m.do(t, RegisterBroker{ID: 1, Directory: "dir1", Features: featureRanges(feature.Newest())})
+	m.do(t, setLevel(7, FeatureUpgrade))
+	resource := func(group string, bytes int) AlterResource {
+		return AlterResource{Type: ResourceGroup, Name: group, Ops: []AlterOp{{Name: "share.delay.header", Value: str(strings.Repeat("x", bytes))}}}
+	}
+	const rejected = "POLICY_VIOLATION"
+	for _, step := range []struct {
+		user, group string
+		bytes       int
+		want        string
+	}{
+		{"a", "a1", 11000, rejected}, {"a", "a1", 5000, ""}, {"a", "a1", 6000, ""}, {"a", "a2", 4000, rejected}, {"b", "b1", 4000, ""},
+		{"", "a1", 20000, ""}, {"a", "a2", 1, rejected}, {"a", "a1", 15000, ""}, // the operator's change leaves them with their user
+		{"b", "a1", 100, ""}, {"b", "a1", 6000, rejected}, {"b", "a1", 200, ""}, {"a", "a2", 9700, ""}, // another user takes them over
+	} {
+		cmd := AlterConfigs{Resources: []AlterResource{resource(step.group, step.bytes)}, User: step.user, UserLimit: 10000}
+		checkErr(t, fmt.Sprint(step), m.do(t, cmd).(AlterConfigsResult).Resources[0].Err, step.want)
+		var err error
+		if m.image, err = Load(m.image.Snapshot()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	flood := AlterConfigs{User: "c", UserLimit: 1 << 30}
+	for i := range maxGroupConfigBytes / 32000 {
+		flood.Resources = append(flood.Resources, resource(fmt.Sprint(i), 32000))
+	}
+	m.do(t, flood)
+	other := AlterConfigs{Resources: []AlterResource{resource("d1", 32000)}, User: "d", UserLimit: 1 << 30}
+	checkErr(t, "after a flood under a limit above that of all groups", m.do(t, other).(AlterConfigsResult).Resources[0].Err, "")
 }

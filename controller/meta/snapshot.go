@@ -30,7 +30,7 @@ func (i *Image) Snapshot() []Record {
 	for g := range i.groups.byID.All() {
 		records = append(records, groupConfigRecord{
 			Group: g.id, Config: g.values, DeadLetterAuthor: g.deadLetterAuthor, FilterAuthor: g.filterAuthor, Mirrored: g.mirrored,
-			ExactFilter: g.exactFilter,
+			ExactFilter: g.exactFilter, User: g.user,
 		})
 	}
 	for rule := range i.Quotas() {

@@ -32,6 +32,8 @@ type CheckOptions struct {
 	// examined the transaction when the log ended at Below.
 	Conditional bool
 	Below       kafkaproto.Offset
+	// Sender, if set, is for the Admit that precedes an append. Check ignores it.
+	Sender Sender
 }
 
 // Kind of a verdict.
@@ -215,10 +217,10 @@ type verification struct {
 }
 
 // BeginVerification notes that the coordinator is being asked about the batch, and gives the guard
-// to show to Check with it; 0 when no question is needed. epochBumps is true for transaction
+// to show to Check with it; 0 when no question is needed or Admit rejects it. epochBumps is true for transaction
 // version 2 (row 20).
 func (s *State) BeginVerification(b Batch, epochBumps bool, nowMs int64) Guard {
-	if s.HasOpenTxn(b.Producer, b.Epoch) {
+	if s.HasOpenTxn(b.Producer, b.Epoch) || s.Admit(b.Producer, b.Sender) != nil {
 		return 0
 	}
 	v, ok := s.verifications[b.Producer]

@@ -30,6 +30,8 @@
 //	    that one is refused. Kafka acknowledges it, and writes nothing.
 //	P7  Only Expire removes a committed producer. MaxProducers limits what a leader accepts from
 //	    clients; markers, followers and replay are never limited.
+//	P8  Once the table is half full, a user adds a producer only while it has added fewer than there
+//	    are free slots. It thus leaves half of them to others, also after a restart or a failover.
 //
 // # Compacted logs
 //

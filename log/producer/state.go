@@ -63,6 +63,8 @@ type Batch struct {
 	Transactional    bool
 	Marker           Marker
 	CoordinatorEpoch int32 // of a marker
+
+	Sender Sender // optional; only BeginVerification uses it
 }
 
 // Describe reads a batch's header, and the key and value of a control batch. A control batch that
@@ -215,6 +217,8 @@ type State struct {
 
 	verifications map[kafkaproto.ProducerID]verification
 	guards        Guard // the last one given
+
+	senders senders
 }
 
 // New makes an empty state.
@@ -422,6 +426,7 @@ func (s *State) Expire(nowMs int64) int {
 			delete(s.verifications, id)
 		}
 	}
+	s.freeSenders()
 	return before - len(s.producers)
 }
 

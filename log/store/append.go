@@ -148,6 +148,9 @@ func (l *Log) appendLocked(b batch.Batch, o *AppendOptions) (a Appended, rolled 
 func (l *Log) checkProducer(p producer.Batch, o *AppendOptions) (d Appended, dup bool, err error) {
 	l.prod.Lock()
 	defer l.prod.Unlock()
+	if err := l.prod.state.Admit(p.Producer, o.Producer.Sender); err != nil {
+		return d, false, err
+	}
 	v, err := l.prod.state.Check(p, o.Producer)
 	if err != nil || v.Kind != producer.Duplicate {
 		return d, false, err

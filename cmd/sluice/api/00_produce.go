@@ -150,6 +150,7 @@ func (op *produceOp) write(t *Topic, n int32, records []byte, now int64, inTxn b
 		}
 		o.Producer = producer.CheckOptions{Verify: true, Guard: op.txn.guards[w.p.TP()]}
 	}
+	o.Producer.Sender = op
 	if w.res, w.err = w.p.Append(adm.Batch, o); w.err != nil {
 		copy(records, header[:]) // as it came: it may be tried again
 		return w

@@ -27,7 +27,7 @@ func (b *Broker) fetch(r *Request) {
 	cfg := b.Config.Broker()
 	fc, err := b.sessions.begin(req, b.Clock.Now(), cfg.FetchSessionSlots)
 	if err == nil && fc.session != nil && len(req.Topics) > 0 {
-		err = b.sessions.charge(r.limitedUser(), fc, b.Clock.Now())
+		err = b.sessions.charge(r.sessionUser(), fc, b.Clock.Now())
 	}
 	if err != nil {
 		resp := kmsg.NewPtrFetchResponse()

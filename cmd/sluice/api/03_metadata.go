@@ -57,6 +57,7 @@ func (b *Broker) metadata(r *Request) {
 				}
 				if kafkaproto.Code(t.Err) == kerr.PolicyViolation.Code {
 					r.warnLimit(t.Err)
+					b.noteUserLimit(cmd.User, t.Err)
 				}
 			}
 		}

@@ -40,6 +40,7 @@ func (b *Broker) createTopics(r *Request) {
 			return
 		}
 		for _, t := range res.(meta.CreateTopicsResult).Topics {
+			b.noteUserLimit(cmd.User, t.Err)
 			resp.Topics = append(resp.Topics, b.createdTopic(t))
 		}
 		r.Respond(resp)

@@ -42,6 +42,7 @@ func (b *Broker) alter(r *Request, cmd meta.AlterConfigs, done func([]meta.Alter
 		done(local)
 		return
 	}
+	cmd.User, cmd.UserLimit = r.topicUser()
 	b.Controller.SubmitFor(r.memoryOwner(), cmd, func(res meta.Result, err error) {
 		altered, _ := res.(meta.AlterConfigsResult)
 		if err != nil {
@@ -49,6 +50,9 @@ func (b *Broker) alter(r *Request, cmd meta.AlterConfigs, done func([]meta.Alter
 				altered.Resources = append(altered.Resources,
 					meta.AlteredResource{Type: a.Type, Name: a.Name, Err: err})
 			}
+		}
+		for _, a := range altered.Resources {
+			b.noteUserLimit(cmd.User, a.Err)
 		}
 		done(append(altered.Resources, local...))
 	})

@@ -32,6 +32,7 @@ func (b *Broker) createPartitions(r *Request) {
 		}
 		resp := kmsg.NewPtrCreatePartitionsResponse()
 		for _, t := range grown.Topics {
+			b.noteUserLimit(cmd.User, t.Err)
 			rt := kmsg.NewCreatePartitionsResponseTopic()
 			rt.Topic = t.Name
 			rt.ErrorCode, rt.ErrorMessage = kafkaproto.Code(t.Err), kafkaproto.Message(t.Err)

@@ -65,6 +65,7 @@ func (b *Broker) createStreamsTopics(r *Request, topics []kmsg.TopicInfo, done f
 		r.auditAutoCreation(res)
 		created, _ := res.(meta.CreateTopicsResult)
 		for _, t := range created.Topics {
+			b.noteUserLimit(cmd.User, t.Err)
 			if t.Err != nil && !errors.Is(t.Err, kerr.TopicAlreadyExists) {
 				failure = cmp.Or(failure, fmt.Errorf("%s: %w", t.Name, t.Err))
 			}

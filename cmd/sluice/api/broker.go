@@ -103,6 +103,7 @@ type Broker struct {
 	lines      lines // producers that wait for a leader
 	loads      loadWaits
 	failures   failures
+	rejections rejections
 	running    tasks    // woken fetches
 	conns      sync.Map // of *ClientInfo
 	draining   atomic.Bool

@@ -116,8 +116,11 @@ func (r request) problem(err error) host.Problem {
 	return p
 }
 
-// FailingRequests returns a problem for each partition whose producers, consumers or queue keep getting the broker's errors.
-func (b *Broker) FailingRequests() []host.Problem { return b.failures.problems(b.Clock.Steady()) }
+// FailingRequests returns a problem for each partition whose producers, consumers or queue keep getting the broker's errors,
+// and for each limit that a user has reached.
+func (b *Broker) FailingRequests() []host.Problem {
+	return append(b.failures.problems(b.Clock.Steady()), b.rejections.problems(b.Clock.Steady(), b.Config.Layers())...)
+}
 
 func isBrokersFault(code int16) bool {
 	return code == kerr.KafkaStorageError.Code || code == kerr.CorruptMessage.Code || code == kerr.UnknownServerError.Code

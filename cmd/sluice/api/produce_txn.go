@@ -126,7 +126,7 @@ func (op *produceOp) question(req *kmsg.ProduceRequest, now int64) question {
 			}
 			guard := p.BeginVerification(producer.Batch{
 				Producer: h.ProducerID, Epoch: h.ProducerEpoch, BaseSequence: h.BaseSequence, LastOffsetDelta: h.LastOffsetDelta,
-				Transactional: true,
+				Transactional: true, Sender: op,
 			}, q.Version >= txnBumps, now)
 			if guard == 0 {
 				continue

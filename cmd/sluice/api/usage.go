@@ -1,8 +1,13 @@
 package api
 
 import (
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/usage"
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
@@ -17,15 +22,45 @@ func (r *Request) limitedUser() *usage.User {
 	if limit == 0 {
 		return nil
 	}
-	return &usage.User{Name: r.actor().Principal.String(), Limit: limit, RequestBytes: r.size, Warn: r.warnLimit}
+	return &usage.User{Name: r.actor().Principal.String(), Limit: limit, RequestBytes: r.size, Warn: r.limitReached}
 }
 
-// topicUser is limitedUser for a command that creates topics or partitions.
+// topicUser is limitedUser for a command that creates topics, partitions or group settings.
 func (r *Request) topicUser() (name string, limit int64) {
 	if u := r.limitedUser(); u != nil {
 		return u.Name, u.Limit
 	}
 	return "", 0
+}
+
+// sessionUser is limitedUser for a fetch session. A consumer works without one, so a rejection is no problem.
+func (r *Request) sessionUser() *usage.User {
+	u := r.limitedUser()
+	if u != nil {
+		u.Warn = r.warnLimit
+	}
+	return u
+}
+
+// LimitedUser implements producer.Sender.
+func (op *produceOp) LimitedUser() string {
+	name, _ := op.r.topicUser()
+	return name
+}
+
+// Rejected implements producer.Sender.
+func (op *produceOp) Rejected(err error) { op.b.LimitReached(err) }
+
+// noteUserLimit lists the controller's error as a problem if it reports the limit of a user. Such a message starts with the user.
+func (b *Broker) noteUserLimit(user string, err error) {
+	if user != "" && kafkaproto.Code(err) == kerr.PolicyViolation.Code && strings.HasPrefix(*kafkaproto.Message(err), user+" ") {
+		b.LimitReached(err)
+	}
+}
+
+func (r *Request) limitReached(err error) {
+	r.broker.LimitReached(err)
+	r.warnLimit(err)
 }
 
 func (r *Request) warnLimit(err error) {

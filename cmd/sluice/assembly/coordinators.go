@@ -89,6 +89,7 @@ func openTransactions(b *Broker) shardedService {
 	}
 	var warned atomic.Int64 // the minute of the last warning
 	warn := func(err error) {
+		b.API.LimitReached(err)
 		if minute := b.o.Clock.Now().Unix() / 60; warned.Swap(minute) != minute {
 			b.o.Logger.Warn("request rejected by a limit", "error", err)
 		}
