@@ -43,6 +43,10 @@ leadership after a restart. No data is copied.`,
 			}
 			return e.admin(func(ctx context.Context, c *client) error {
 				details, err := partitionDetails(ctx, c, args[:1])
+				// During an election, Metadata lists no replica as in sync.
+				for wait := firstLook; err == nil && details[0].Leader < 0 && wait <= lastLook && pause(ctx, wait); wait *= 2 {
+					details, err = partitionDetails(ctx, c, args[:1])
+				}
 				if err != nil {
 					return err
 				}
