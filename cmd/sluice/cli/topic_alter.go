@@ -72,7 +72,7 @@ func (e *env) topicAlterCommand() *cobra.Command {
 		Args:              e.minArgs(1, "a topic name"),
 		ValidArgsFunction: e.completeTopics,
 		Annotations:       map[string]string{clientVerb: "yes"},
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			if i := slices.IndexFunc(args, func(arg string) bool { return strings.Contains(arg, "=") }); i >= 0 {
 				return usagef("%q is not a topic name; to change a setting, write --config %s", args[i], shellArg(args[i]))
 			}
@@ -81,6 +81,11 @@ func (e *env) topicAlterCommand() *cobra.Command {
 				return err
 			}
 			return e.admin(func(ctx context.Context, c *client) error {
+				if cmd.Flag("regex").Value.String() == "true" {
+					if args, err = withoutViews(ctx, c, args); err != nil {
+						return err
+					}
+				}
 				return e.topicAlter(ctx, c, args, changes, a)
 			})
 		},

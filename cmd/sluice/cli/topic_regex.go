@@ -46,6 +46,19 @@ func (e *env) expandTopics(expressions []string) (pattern topics.Pattern, names 
 	return pattern, names, err
 }
 
+// withoutViews leaves out the views, whose settings cannot change, unless no other topic is among the names.
+func withoutViews(ctx context.Context, c *client, names []string) ([]string, error) {
+	views, err := topics.Views(ctx, c.service())
+	rest := slices.Clone(names)
+	for _, ofSource := range views {
+		rest = slices.DeleteFunc(rest, func(name string) bool { return slices.Contains(ofSource, name) })
+	}
+	if len(rest) == 0 {
+		return names, err
+	}
+	return rest, err
+}
+
 // discoveryInterval is the time between two searches for new topics.
 const discoveryInterval = 2 * time.Second
 
