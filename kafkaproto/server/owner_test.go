@@ -2,6 +2,7 @@ package server
 
 import (
 	"runtime"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,15 +32,16 @@ func TestSlowSenderGivesWay(t *testing.T) {
 				conn.want("done")
 				return conn
 			}
+			var senders sync.WaitGroup
 			for range 3 {
 				slow := login(1)
-				go func() {
+				senders.Go(func() {
 					_, err := slow.Write(frame(make([]byte, 16<<20))[:5<<20])
 					for i := 0; i < 10 && err == nil; i++ {
 						time.Sleep(time.Second)
 						_, err = slow.Write(make([]byte, c.perSecond))
 					}
-				}()
+				})
 				synctest.Wait()
 			}
 			other, started := login(2), time.Now()
@@ -47,7 +49,7 @@ func TestSlowSenderGivesWay(t *testing.T) {
 			if other.want("done"); time.Since(started) > c.within {
 				t.Errorf("%s: another user waited %v", c.name, time.Since(started))
 			}
-			time.Sleep(time.Minute)
+			senders.Wait()
 		})
 	}
 }
