@@ -400,13 +400,16 @@ func (w *World) quiet() {
 		w.disks()
 		w.pass(100 * time.Millisecond)
 	}
-	active := 0
+	active, grace := 0, 0
+	if w.queue != nil {
+		grace = 3 // a queue wakes a leader briefly every 5 s
+	}
 	if w.bucket != nil {
 		active = 1 // the owner's tokens keep the metadata log active
+		grace = 15 // a backup wakes a leader, and an upload after a late compaction is a write, followed by 10 ticks
 	}
 	for _, b := range w.brokers {
-		// A queue wakes a leader briefly every 5 s, and so does each backup of the offsets.
-		for i := 0; (w.queue != nil || w.bucket != nil) && i < 3 && b.engine.Active() > active; i++ {
+		for i := 0; i < grace && b.engine.Active() > active; i++ {
 			w.disks()
 			w.pass(100 * time.Millisecond)
 		}
