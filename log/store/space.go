@@ -130,20 +130,26 @@ func (l *Log) checkSpaceToReplicate(reserved bool, n int) error {
 
 // claim is the disk space that one snapshot has yet to write. Concurrent snapshots must fit together.
 type claim struct {
-	l    *Log
-	left int64
+	l        *Log
+	left     int64
+	reserved bool // it may use the reserve
 }
 
 // add claims n more bytes. The caller releases them, also after an error.
 func (c *claim) add(n int64) error {
 	c.left += n
-	return c.l.checkSpaceToReplicate(c.l.config.Load().Internal, int(c.l.store.space.claimed.Add(n)))
+	claimed := c.l.store.space.claimed.Add(n)
+	free, reserve := c.l.store.FreeSpace()
+	// A snapshot that is smaller than the log frees space. It is the only way to delete records that a trim has passed
+	// before this replica learned of their commit.
+	c.reserved = c.l.config.Load().Internal || free < reserve && claimed <= free/4 && c.left < c.l.Size()
+	return c.l.checkSpaceToReplicate(c.reserved, int(claimed))
 }
 
 // spend accounts for n bytes that are about to be written. It fails if other writers have taken the space meanwhile.
 func (c *claim) spend(n int64) error {
 	s := c.l.store
-	if free, reserve := s.FreeSpace(); free < reserve/2 && !c.l.config.Load().Internal {
+	if free, reserve := s.FreeSpace(); free < reserve/2 && !c.reserved {
 		c.l.store.aside.needsSpace(c.l.id)
 		return errDiskFull()
 	}

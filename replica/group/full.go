@@ -55,7 +55,7 @@ func (g *Group) notePartialWrite() {
 	}
 }
 
-// dropUnwritten forgets the blocked entries if their leader is gone, or is being replaced (P9).
+// dropUnwritten forgets the blocked entries if their leader is gone, or if it or they are being replaced (P9).
 func (g *Group) dropUnwritten(replaced bool) {
 	if len(g.blocked) == 0 {
 		return
