@@ -22,7 +22,7 @@ GO_DIRS := kafkaproto log replica controller txn cmd compat
 
 # What drives clients of others, or runs for long, has targets of its own.
 FOREIGN := /compat/(clients|bench|chaos|upgrade)(/|$$)
-E2E := $(addprefix ./compat/,combination operations queues security mirror console internaltopics memory prepared rolling scale schemas tiering transactions views) ./cmd/sluice/internal/features/objects/s3
+E2E := $(addprefix ./compat/,combination operations queues security mirror console internaltopics memory prepared rolling scale schemas tiering transactions views) ./cmd/sluice/internal/features/objects/objectstore
 PACKAGES = $(filter-out $(shell $(GO) list $(E2E)),$(shell $(GO) list ./... | grep -vE '$(FOREIGN)'))
 
 # Kafka's own tools: a script that runs each by its name, or a folder of kafka-*.sh.

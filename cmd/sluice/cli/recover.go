@@ -13,7 +13,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/unclean"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/s3"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/objectstore"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/salvage"
@@ -141,7 +141,7 @@ func (r *recovery) openBucket() (closeIdle func(), err error) {
 	}
 	loaded, err := r.brokerConfig(layers, "")
 	if err == nil {
-		r.bucket, closeIdle, err = s3.Open(loaded.Static)
+		r.bucket, closeIdle, err = objectstore.Open(loaded.Static)
 	}
 	if err != nil {
 		return nil, usagef("%w", err)

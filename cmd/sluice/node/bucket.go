@@ -1,7 +1,7 @@
 package node
 
 import (
-	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/s3"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/objectstore"
 	"github.com/sluicelog/sluice/log/bucket"
 )
 
@@ -14,7 +14,7 @@ type objectStore struct {
 // openBucket sends no request, so that the broker starts while the store is down. The ownership's first reading
 // reports a wrong setting.
 func (n *Node) openBucket() (err error) {
-	n.bucket.store, n.bucket.closeIdle, err = s3.Open(n.o.Static)
+	n.bucket.store, n.bucket.closeIdle, err = objectstore.Open(n.o.Static)
 	return err
 }
 

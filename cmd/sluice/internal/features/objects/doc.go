@@ -4,7 +4,7 @@
 //	tiering       uploads partitions
 //	backup        backs up the metadata and restores a cluster
 //	remoteadmin   status, verification, problems and metrics
-//	s3            the client
+//	objectstore   the clients
 //
 // The logs read objects while they recover, so a Storage exists before any feature starts. The features Uploads and
 // Backups then complete it.
