@@ -101,6 +101,7 @@ func TestLaxerNodeServesNoAdministration(t *testing.T) {
 	s.restartController("sluice.authorizer.check.nodes=false")
 	allowed(s.controller, "alice", "third")
 	s.restartController("super.users=User:admin")
+	health(0, `"healthy": ?true`)
 	if report := s.Sluice("cluster health -o json" + s.as("admin")); strings.Contains(report, "authorizer_") {
 		t.Errorf("the nodes agree, but health reports: %s", report)
 	}
