@@ -173,6 +173,12 @@ func generate(o loadOptions) (loadResult, error) {
 	return r, json.Unmarshal(out.Bytes(), &r)
 }
 
+// against directs the load at a topic of a system.
+func (o loadOptions) against(b *system, topic string) loadOptions {
+	o.Address, o.Topic, o.PIDs, o.Login, o.Dir = b.addresses(), topic, b.pids(), b.login, filepath.Dir(b.brokers[0].output)
+	return o
+}
+
 // measure runs the case's load once on a broker, after a fill where it reads. during, if not nil,
 // runs beside the measured load.
 func (c benchCase) measure(b *system, m mode, during func()) (r loadResult, err error) {
@@ -182,8 +188,7 @@ func (c benchCase) measure(b *system, m mode, during func()) (r loadResult, err 
 		}
 	}
 	err = b.withTopic(c.load.Partitions, m.config, func(topic string) error {
-		o := c.load
-		o.Address, o.Topic, o.PIDs, o.Login, o.Dir = b.addresses(), topic, b.pids(), b.login, filepath.Dir(b.brokers[0].output)
+		o := c.load.against(b, topic)
 		if o.Kind == "consume" {
 			o.Kind = "fill"
 			if _, err := generate(o); err != nil {
@@ -216,6 +221,12 @@ func warmUp(b *system, d time.Duration, chosen []experiment) error {
 		loads = append(loads, loadOptions{Kind: "txn", Partitions: 6, Size: 1024, PerCommit: 10, Spell: d})
 	}
 	for _, e := range chosen {
+		switch c := e.(type) {
+		case durabilityCase:
+			e = c.benchCase
+		case sustainedCase:
+			e = encodedLoads()[0]
+		}
 		if c, ok := e.(benchCase); ok && (c.load.Codec != "" || c.load.ByKey || c.load.PerBatch > 0) { // each has its own code to compile
 			if c.load.Spell = d / 6; !slices.Contains(loads, c.load) {
 				loads = append(loads, c.load)

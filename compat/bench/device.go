@@ -19,7 +19,7 @@ type deviceWrites struct{ Requests, Bytes int64 }
 var (
 	writesPerRecord = line{what: "device writes/record", format: "%.3f", less: true,
 		of: func(r loadResult) float64 { return float64(r.Device.Requests) / float64(r.Records) }}
-	writeAmplification = line{what: "device bytes/payload byte", format: "%.1f", less: true,
+	writeAmplification = line{what: "device bytes/payload byte", format: "%.2f", less: true,
 		of: func(r loadResult) float64 { return float64(r.Device.Bytes) / float64(r.Bytes) }}
 )
 
@@ -40,7 +40,7 @@ func awaitDiscards(dir string) {
 }
 
 // The columns of /proc/diskstats, from 0.
-const statWrites, statWrittenSectors, statDiscards = 7, 9, 14
+const statReadSectors, statWrites, statWrittenSectors, statDiscards = 5, 7, 9, 14
 
 func diskStat(dir string, column int) (n int64) {
 	var stat unix.Stat_t

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -51,29 +52,68 @@ func encoded(brokers int) []benchCase {
 	return all
 }
 
-// produceEncoded runs o.Waiting connections. Each sends acks=all requests of one batch to random partitions of one broker.
-func produceEncoded(o loadOptions) (loadResult, error) {
+// senders are o.Waiting connections. Each sends acks=all requests of one batch to random partitions of one broker.
+type senders struct {
+	o       loadOptions
+	pace    *schedule // nil: each request follows the previous response at once
+	records atomic.Int64
+	stopped atomic.Bool // also set by a connection that fails
+	running sync.WaitGroup
+	errs    []error
+}
+
+// senderTimeout limits the life of a connection. It is far longer than any load.
+const senderTimeout = 30 * time.Minute
+
+// startSenders starts the connections. The caller must call stop.
+func (o loadOptions) startSenders(pace *schedule) (*senders, error) {
 	requests, err := o.encodeRequests()
+	if err != nil {
+		return nil, err
+	}
+	s := &senders{o: o, pace: pace, errs: make([]error, o.Waiting)}
+	brokers := strings.Split(o.Address, ",")
+	for i := range s.errs {
+		if address := brokers[i%len(brokers)]; len(requests[address]) > 0 {
+			s.running.Go(func() {
+				if s.errs[i] = s.send(address, requests[address]); s.errs[i] != nil {
+					s.stopped.Store(true)
+				}
+			})
+		}
+	}
+	return s, nil
+}
+
+// bytes is the size of the acknowledged values.
+func (s *senders) bytes() int64 { return s.records.Load() * int64(s.o.Size) }
+
+// await polls until done returns true or a connection has failed.
+func (s *senders) await(done func() bool) {
+	for !s.stopped.Load() && !done() {
+		time.Sleep(5 * time.Millisecond)
+	}
+}
+
+// stop waits for the requests in flight.
+func (s *senders) stop() error {
+	s.stopped.Store(true)
+	s.running.Wait()
+	return cmp.Or(s.errs...)
+}
+
+// produceEncoded sends at the top rate for o.Spell.
+func produceEncoded(o loadOptions) (loadResult, error) {
+	load, err := o.startSenders(nil)
 	if err != nil {
 		return loadResult{}, err
 	}
-	var records atomic.Int64
-	var stop atomic.Bool
-	var senders sync.WaitGroup
-	brokers, errs := strings.Split(o.Address, ","), make([]error, o.Waiting)
-	for i := range errs {
-		if address := brokers[i%len(brokers)]; len(requests[address]) > 0 {
-			senders.Go(func() { errs[i] = o.sendEncoded(address, requests[address], &records, &stop) })
-		}
-	}
 	time.Sleep(o.Warm)
-	s, beginErr := o.begin(&records)
+	s, beginErr := o.begin(&load.records)
 	time.Sleep(o.Spell)
 	r, endErr := s.end()
-	stop.Store(true)
-	senders.Wait()
-	r.Batches, r.SentBatches = r.Records/int64(o.PerBatch), records.Load()/int64(o.PerBatch)
-	return r, errors.Join(beginErr, endErr, errors.Join(errs...))
+	r.Batches = r.Records / int64(o.PerBatch)
+	return r, errors.Join(beginErr, endErr, load.stop())
 }
 
 // encodedRequest is a request frame in two parts. The batch is shared, so that it stays in the processor's cache.
@@ -120,22 +160,27 @@ func (o loadOptions) awaitLeaders() (map[int32]string, error) {
 	}
 }
 
-// sendEncoded counts acknowledged records until stop is set. It skips a partition whose leader is not ready or has moved.
-func (o loadOptions) sendEncoded(address string, requests []encodedRequest, records *atomic.Int64, stop *atomic.Bool) error {
+// send counts acknowledged records until the senders stop or their schedule ends. It skips a partition whose leader
+// is not ready or has moved.
+func (s *senders) send(address string, requests []encodedRequest) error {
 	conn, err := net.DialTimeout("tcp", address, givenUp)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(o.Warm + o.Spell + givenUp)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(senderTimeout)); err != nil {
 		return err
 	}
 	// The error code follows the size, the correlation id, the topic with its array length, and the partition with its own.
-	codeAt := 4 + 4 + 4 + 2 + len(o.Topic) + 4 + 4
+	codeAt := 4 + 4 + 4 + 2 + len(s.o.Topic) + 4 + 4
 	in, response := bufio.NewReader(conn), make([]byte, codeAt+2)
 	var parts [2][]byte
 	var frame net.Buffers
-	for !stop.Load() {
+	for !s.stopped.Load() {
+		due, ok := s.pace.next()
+		if !ok {
+			break
+		}
 		req := requests[rand.IntN(len(requests))]
 		parts[0], parts[1] = req.head, req.batch
 		frame = parts[:]
@@ -150,7 +195,8 @@ func (o loadOptions) sendEncoded(address string, requests []encodedRequest, reco
 		}
 		switch err := kerr.ErrorForCode(int16(binary.BigEndian.Uint16(response[codeAt:]))); {
 		case err == nil:
-			records.Add(int64(o.PerBatch))
+			s.records.Add(int64(s.o.PerBatch))
+			s.pace.acknowledged(due)
 		case errors.Is(err, kerr.NotLeaderForPartition), errors.Is(err, kerr.UnknownTopicOrPartition):
 			time.Sleep(probeBackoff)
 		default:

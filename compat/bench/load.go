@@ -23,8 +23,9 @@ type loadOptions struct {
 	Topic       string
 	Partitions  int
 	Size        int           // bytes of a record's value
-	Rate        int           // records per second, e2e
+	Rate        int           // records per second, e2e and paced
 	Records     int64         // what the topic holds, consume
+	Bytes       int64         // of values: what sustained writes, and the most that refill writes or catch-up reads
 	Warm, Spell time.Duration // run before the measured spell, and the spell
 	Linger      time.Duration
 	Codec       string        // if set, values are JSON and batches are compressed with this codec
@@ -54,7 +55,10 @@ type loadResult struct {
 	HeapMB  float64 // growth of the broker's live heap
 	Device  deviceWrites
 
-	Batches, SentBatches int64 // of an encoded load: in the spell, and in all
+	Batches     int64   // of an encoded load
+	WorstSecond float64 // the fewest bytes acknowledged within one second, sustained
+	Consumed    int64   // bytes of values, catch-up
+	DeviceRead  int64   // bytes, catch-up
 }
 
 func (r loadResult) rate() float64     { return float64(r.Records) / r.Seconds }
@@ -68,7 +72,7 @@ func runLoad(in io.Reader, out io.Writer) error {
 	}
 	run := map[string]func(loadOptions) (loadResult, error){"produce": produce, "consume": consume, "e2e": endToEnd, "fill": fill,
 		"txn": transactions, "share": consumeShared, "settle": settle, "delay": consumeDelayed, "perf-test": perfTest,
-		"encoded": produceEncoded}[o.Kind]
+		"encoded": produceEncoded, "sustained": produceBytes, "refill": refill, "catch-up": catchUp, "paced": producePaced}[o.Kind]
 	if run == nil {
 		return fmt.Errorf("no kind of load %q", o.Kind)
 	}

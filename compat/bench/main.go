@@ -14,6 +14,8 @@
 //	M3  A figure is the median over the pairs, and so is its ratio; the spread of each is shown.
 //	M4  A topic's files are gone before the next run begins.
 //
+// With SLUICE_BIN set to a broker binary, a run compiles nothing. It must start within the repository.
+//
 // CPU seconds per GB hold on a noisy machine; rates and latencies are only worth their ratio. The
 // go benchmarks of this folder measure the same paths over loopback within one process, with
 // allocations.
@@ -52,6 +54,7 @@ type settings struct {
 	pairs, samples           int
 	warm, spell              time.Duration
 	kafka, apart             bool
+	sustained                sustainedSettings
 }
 
 func parse(args []string) (settings, error) {
@@ -69,7 +72,9 @@ func parse(args []string) (settings, error) {
 	f.DurationVar(&s.spell, "spell", 0, "longest measured time of one run; 0 is each case's own")
 	f.BoolVar(&s.kafka, "kafka", true, "run Kafka too")
 	f.BoolVar(&s.apart, "apart", false, "give each of several brokers a file system of its own, if the user may make one")
-	return s, f.Parse(args)
+	s.sustained.register(f)
+	err := f.Parse(args)
+	return s, err
 }
 
 // compare runs everything and prints the table.
@@ -118,6 +123,8 @@ func experiments() []experiment {
 	for _, c := range cases() {
 		all = append(all, c)
 	}
+	all = append(all, durabilityCases()...)
+	all = append(all, sustainedCase{})
 	all = append(all, mirrorCase{300_000}) // before the faults, from which Kafka recovers slowly
 	for _, c := range faultCases() {
 		all = append(all, c)
@@ -204,16 +211,10 @@ func (c benchCase) run(t *table, systems []*system, s settings) error {
 	for pair := range s.pairs {
 		for i, b := range systems {
 			m := []mode{c.ours, c.their}[i]
-			var during func()
-			if i == 0 && pair == 0 {
-				during = c.profiler(b, m, s)
-			}
-			r, err := c.measure(b, m, during)
+			r, err := c.runOnce(b, m, i == 0 && pair == 0, s)
 			if err != nil {
 				return err
 			}
-			progress("%s, %s %s: %.0f/s, %.2f CPU-s/GB, p50 %.2f p99 %.2f p99.9 %.2f ms", c.name, b.name, m.name,
-				r.rate(), r.cpuPerGB(), r.P50, r.P99, r.P999)
 			results[i] = append(results[i], r)
 		}
 	}
@@ -228,6 +229,20 @@ func (c benchCase) run(t *table, systems []*system, s settings) error {
 		}
 	}
 	return nil
+}
+
+// runOnce measures one run and reports it.
+func (c benchCase) runOnce(b *system, m mode, profiled bool, s settings) (loadResult, error) {
+	var during func()
+	if profiled {
+		during = c.profiler(b, m, s)
+	}
+	r, err := c.measure(b, m, during)
+	if err == nil {
+		progress("%s, %s %s: %.0f/s, %.2f CPU-s/GB, p50 %.2f p99 %.2f p99.9 %.2f ms", c.name, b.name, m.name,
+			r.rate(), r.cpuPerGB(), r.P50, r.P99, r.P999)
+	}
+	return r, err
 }
 
 // profiler returns what profiles a run of the case, or nil without -profiles.

@@ -3,26 +3,19 @@ package main
 import (
 	"context"
 	"errors"
-	"io/fs"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime/pprof"
 	"strconv"
-	"sync"
-	"sync/atomic"
-	"time"
+	"strings"
 
-	"golang.org/x/sys/unix"
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicelog/sluice/cmd/sluice/node"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/log/vfs"
-)
-
-const (
-	modelIOPS         = 3000
-	modelLatency      = time.Millisecond
-	modelRequestBytes = 256 << 10
 )
 
 // modelCase runs a broker in the driver's process on a model of a cloud volume. Kafka cannot run on it.
@@ -39,132 +32,91 @@ func modelCases() []experiment {
 	return all
 }
 
-func (c modelCase) key() string { return "MODEL of 3000 IOPS and 1 ms syncs: " + c.name }
+func (c modelCase) key() string { return "MODEL of 125 MB/s, 3000 IOPS and 1 ms syncs: " + c.name }
 func (modelCase) size() int     { return 1 }
 
 func (c modelCase) run(t *table, _ []*system, s settings) (err error) {
-	static, _, err := config.NewStatic(config.Layer{Name: "model", Values: map[string]string{
-		"listeners": "PLAINTEXT://127.0.0.1:0", "sluice.http.listeners": "127.0.0.1:0",
-	}})
+	values := map[string]string{
+		"listeners": "PLAINTEXT://127.0.0.1:0", "sluice.http.listeners": "127.0.0.1:0", "log.segment.delete.delay.ms": "1000",
+	}
+	for setting := range strings.SplitSeq(s.with, ",") {
+		if key, value, ok := strings.Cut(setting, "="); ok {
+			values[key] = value
+		}
+	}
+	static, _, err := config.NewStatic(config.Layer{Name: "model", Values: values})
 	if err != nil {
 		return err
 	}
-	model := &modelFS{dirty: map[string]int{}}
+	model, dir := &modelFS{}, filepath.Join(s.dir, "model")
 	n, err := node.Start(context.Background(), node.Options{
-		Static: static, Dir: filepath.Join(s.dir, "model"), Logger: slog.New(slog.DiscardHandler),
+		Static: static, Dir: dir, Logger: slog.New(slog.DiscardHandler),
 		WrapFS: func(under vfs.FS) vfs.FS { model.FS = under; return model },
 	})
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, n.Stop(context.Background())) }()
-	sys := &system{name: "model", brokers: []*broker{{address: n.Addrs()["PLAINTEXT"].String()}}}
-	var results []loadResult
-	for range s.pairs {
+	defer func() { err = errors.Join(err, n.Stop(context.Background()), os.RemoveAll(dir)) }()
+	sys := &system{name: "model", brokers: []*broker{{address: n.Addrs()["PLAINTEXT"].String()}}, dataDirs: []string{dir}}
+	var measured, whole []loadResult
+	for pair := range s.pairs {
 		if err := sys.withTopic(c.load.Partitions, strict.config, func(topic string) error {
-			o := s.shorten(c.load)
-			o.Address, o.Topic, o.PIDs = sys.addresses(), topic, strconv.Itoa(os.Getpid())
-			before := model.requests.Load()
-			r, err := generate(o)
-			r.Device.Requests = model.requests.Load() - before
-			results = append(results, r)
+			if pair == 0 && s.profiles != "" {
+				stop, err := profileDriver(filepath.Join(s.profiles, fileName("model "+c.name)+".pprof"))
+				if err != nil {
+					return err
+				}
+				defer stop()
+			}
+			r, all, err := measureModel(sys, &model.volume, s.shorten(c.load), topic)
+			measured, whole = append(measured, r), append(whole, all)
 			return err
 		}); err != nil {
 			return err
 		}
 	}
-	lines := []line{rate, cpuPerRecord, tail}
+	add := func(l line, results []loadResult) { t.add(c.key(), strict.name, "", l, [][]float64{l.ofEach(results)}) }
+	add(rate, measured)
+	add(cpuPerRecord, measured)
 	if c.load.PerBatch > 0 {
-		lines[2] = writesPerSentBatch
+		add(writesPerBatch, whole)
+	} else {
+		add(tail, measured)
 	}
-	for _, l := range lines {
-		t.add(c.key(), strict.name, "", l, [][]float64{l.ofEach(results)})
-	}
+	add(writeAmplification, whole)
 	return nil
 }
 
-// writesPerSentBatch includes the warm-up, because the driver counts the model's requests around the whole load.
-var writesPerSentBatch = line{what: writesPerBatch.what, format: writesPerBatch.format, less: true,
-	of: func(r loadResult) float64 { return float64(r.Device.Requests) / float64(r.SentBatches) }}
-
-// modelFS replaces syncs with the time that they would take on a volume with one queue and limited IOPS. Flushing a
-// file costs one request per modelRequestBytes. The model omits bandwidth limits and the file system's own journal.
-type modelFS struct {
-	vfs.FS
-	mu    sync.Mutex
-	dirty map[string]int // unflushed bytes by file name
-	idle  time.Time      // when the queue will be empty
-
-	requests atomic.Int64
-}
-
-// flush queues the writes of a file, or of all files if name is empty, and returns the time until they complete.
-func (m *modelFS) flush(name string) time.Duration {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if now := time.Now(); m.idle.Before(now) {
-		m.idle = now
+// measureModel runs a load. The second result has the volume's writes, which include the warm-up and all writeback
+// that was still due, and the records that caused them.
+func measureModel(sys *system, v *volume, o loadOptions, topic string) (measured, whole loadResult, err error) {
+	o.Address, o.Topic, o.PIDs = sys.addresses(), topic, strconv.Itoa(os.Getpid())
+	before := v.drain()
+	if measured, err = generate(o); err != nil {
+		return measured, whole, err
 	}
-	queue := func(name string) {
-		requests := (m.dirty[name] + modelRequestBytes - 1) / modelRequestBytes
-		m.requests.Add(int64(requests))
-		m.idle = m.idle.Add(time.Duration(requests) * time.Second / modelIOPS)
-		delete(m.dirty, name)
+	awaitBufferedAppends()
+	whole.Device = v.drain().since(before)
+	err = sys.administer(func(ctx context.Context, admin *kadm.Client) error {
+		ends, err := admin.ListEndOffsets(ctx, topic)
+		ends.Each(func(end kadm.ListedOffset) { whole.Records += end.Offset })
+		return errors.Join(err, ends.Error())
+	})
+	whole.Bytes, whole.Batches = whole.Records*int64(o.Size), whole.Records/int64(max(o.PerBatch, 1))
+	return measured, whole, err
+}
+
+// profileDriver writes a CPU profile of this process until stop is called.
+func profileDriver(name string) (stop func(), err error) {
+	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+		return nil, err
 	}
-	if queue(name); name == "" {
-		for name := range m.dirty {
-			queue(name)
-		}
-	}
-	return time.Until(m.idle)
-}
-
-// sync blocks its thread, as fdatasync does. Go's timers are too coarse for a millisecond.
-func (m *modelFS) sync(name string) error {
-	left := unix.NsecToTimespec(int64(max(m.flush(name), modelLatency)))
-	for {
-		if err := unix.Nanosleep(&left, &left); !errors.Is(err, unix.EINTR) {
-			return err
-		}
-	}
-}
-
-func (m *modelFS) markDirty(name string, bytes int) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.dirty[name] += bytes
-}
-
-func (m *modelFS) SyncFS(string) error { return m.sync("") }
-
-func (m *modelFS) SyncDir(dir string) error {
-	m.markDirty(dir, 1)
-	return m.sync(dir)
-}
-
-func (m *modelFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
-	f, err := m.FS.OpenFile(name, flag, perm)
+	f, err := os.Create(name)
 	if err != nil {
 		return nil, err
 	}
-	return modelFile{f, m}, nil
-}
-
-type modelFile struct {
-	vfs.File
-	model *modelFS
-}
-
-func (f modelFile) WriteAt(p []byte, off int64) (int, error) {
-	f.model.markDirty(f.Name(), len(p))
-	return f.File.WriteAt(p, off)
-}
-
-func (f modelFile) Reserve(off, n int64) error { return vfs.Reserve(f.File, off, n) }
-
-func (f modelFile) Sync() error { return f.model.sync(f.Name()) }
-
-func (f modelFile) StartWriteback(int64, int64) error {
-	f.model.flush(f.Name())
-	return nil
+	if err := pprof.StartCPUProfile(f); err != nil {
+		return nil, errors.Join(fmt.Errorf("profile: %w", err), f.Close())
+	}
+	return func() { pprof.StopCPUProfile(); f.Close() }, nil
 }

@@ -25,7 +25,7 @@ type system struct {
 	name     string
 	brokers  []*broker
 	login    login
-	dataDirs []string // of Sluice's brokers
+	dataDirs []string // log.dirs of each broker
 }
 
 // newSluice prepares brokers of the binary at path, each with its data in one of the directories. with
@@ -115,7 +115,7 @@ func newKafka(dir string, data []string) (s *system, err error) {
 			err = errors.Join(err, run("stop", home, "-9"))
 		}
 	}()
-	if err := run(append(start, "log.segment.delete.delay.ms=1000")...); err != nil {
+	if err := run(append(start, "log.segment.delete.delay.ms=1000", "log.initial.task.delay.ms=1000")...); err != nil {
 		return nil, fmt.Errorf("start Kafka: %w, see %s", err, log.Name())
 	}
 	s = &system{name: "Kafka"}
@@ -124,6 +124,7 @@ func newKafka(dir string, data []string) (s *system, err error) {
 		if err != nil {
 			return nil, err
 		}
+		s.dataDirs = append(s.dataDirs, filepath.Join(home, "data"))
 		s.brokers = append(s.brokers, &broker{
 			name: fmt.Sprint("Kafka ", i+1), address: net.JoinHostPort("127.0.0.1", strconv.Itoa(port+apart*i)),
 			argv: argv, env: []string{"KAFKA_LOG_LEVEL=INFO"}, output: filepath.Join(dir, fmt.Sprintf("kafka-%d.log", i+1)),
@@ -243,13 +244,41 @@ func (s *system) withTopic(partitions int, config map[string]string, f func(topi
 	}
 	time.Sleep(time.Duration(1000+partitions) * time.Millisecond)
 	runErr := f(topic)
-	if err := s.deleteTopic(topic); runErr == nil {
-		runErr = err
+	if err = s.deleteTopic(topic); err == nil {
+		err = s.awaitRemoval(topic)
 	}
-	time.Sleep(2500 * time.Millisecond)
 	syscall.Sync() // Otherwise the next run waits for the file system to free the blocks.
-	awaitDiscards(filepath.Dir(s.brokers[0].output))
-	return runErr
+	awaitDiscards(s.dataDirs[0])
+	return cmp.Or(runErr, err)
+}
+
+// partitionDirs lists the directories of a topic, including those that are renamed for deletion.
+func (s *system) partitionDirs(topic string) (dirs []string, err error) {
+	for _, data := range s.dataDirs {
+		entries, err := os.ReadDir(data)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range entries {
+			if strings.HasPrefix(e.Name(), topic+"-") {
+				dirs = append(dirs, filepath.Join(data, e.Name()))
+			}
+		}
+	}
+	return dirs, nil
+}
+
+// awaitRemoval waits until the brokers have removed the files of a deleted topic.
+func (s *system) awaitRemoval(topic string) error {
+	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+		dirs, err := s.partitionDirs(topic)
+		if err != nil || len(dirs) == 0 {
+			return err
+		}
+		if time.Since(began) > givenUp {
+			return fmt.Errorf("%s has not removed %s within %s", s.name, dirs[0], givenUp)
+		}
+	}
 }
 
 // createTopic makes a topic with a replica on each broker.
