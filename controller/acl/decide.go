@@ -1,9 +1,6 @@
 package acl
 
-import (
-	"net/netip"
-	"slices"
-)
+import "net/netip"
 
 // Policy holds the broker settings that take part in a decision.
 type Policy struct {
@@ -17,6 +14,7 @@ type Request struct {
 	Addr      netip.Addr
 	Operation Operation
 	Resource  Resource
+	Groups    Groups
 }
 
 // Reason is the kind of rule that decided a request.
@@ -54,7 +52,7 @@ func (d Decision) Rule() string {
 
 // Decide decides a request. A super user is always allowed; otherwise any matching Deny overrides every Allow.
 func (p Policy) Decide(s *Set, r Request) Decision {
-	if slices.Contains(p.SuperUsers, r.Principal) {
+	if (Principal{r.Principal, r.Groups}).ListedIn(p.SuperUsers) {
 		return Decision{Allowed: true, Reason: SuperUser}
 	}
 	d := Decision{Allowed: p.AllowIfNoACL, Reason: NoACL}
@@ -71,17 +69,24 @@ func (p Policy) Decide(s *Set, r Request) Decision {
 	return d
 }
 
-// matching visits the bindings of a resource pattern that match the principal, address and operation.
+// matching visits the bindings of a resource pattern that match the user or a group, the address and operation.
 func (r *Request) matching(tree *byPrincipal, visit func(*Binding)) {
 	addr := r.Addr.Unmap().WithZone("")
-	for _, principal := range [...]string{r.Principal, Everyone} {
-		for _, e := range tree.get(principal) {
+	match := func(entries []*entry) {
+		for _, e := range entries {
 			covers := e.Operation == All || e.Operation == r.Operation || e.Permission == Allow && e.Operation.implies(r.Operation)
 			if covers && (e.Host == Wildcard || e.hosts.Contains(addr)) {
 				visit(&e.Binding)
 			}
 		}
 	}
+	match(tree.get(r.Principal))
+	if !r.Groups.IsZero() {
+		if groups, ok := tree.below(GroupPrefix); ok {
+			r.Groups.each(func(name string) { match(groups.get(name)) })
+		}
+	}
+	match(tree.get(Everyone))
 }
 
 // AllowsAny reports whether the request would be allowed for at least one resource of its type, whatever the name.

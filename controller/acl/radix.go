@@ -44,6 +44,22 @@ func (n *radix[V]) get(key string) (found V) {
 	return found
 }
 
+// below returns the tree of the keys that start with prefix, without that prefix.
+func (n *radix[V]) below(prefix string) (tree radix[V], ok bool) {
+	for n != nil && len(n.label) < len(prefix) && strings.HasPrefix(prefix, n.label) {
+		prefix = prefix[len(n.label):]
+		at, found := n.search(prefix[0])
+		if !found {
+			return tree, false
+		}
+		n = n.children[at]
+	}
+	if n == nil || !strings.HasPrefix(n.label, prefix) {
+		return tree, false
+	}
+	return radix[V]{n.label[len(prefix):], n.value, n.children}, true
+}
+
 // with returns a tree in which key has the value v. A nil v removes the key.
 func (n *radix[V]) with(key string, v *V) *radix[V] {
 	if n == nil {

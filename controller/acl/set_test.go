@@ -47,14 +47,15 @@ func (m model) allows(p Policy, r Request) bool {
 			continue
 		}
 		found = true
-		if b.Principal != r.Principal && b.Principal != "User:*" || !slices.Contains(covered[b.Host], r.Addr.String()) {
+		member := slices.ContainsFunc(r.Groups.Names(), func(g string) bool { return b.Principal == "Group:"+g })
+		if b.Principal != r.Principal && b.Principal != "User:*" && !member || !slices.Contains(covered[b.Host], r.Addr.String()) {
 			continue
 		}
 		direct := b.Operation == All || b.Operation == r.Operation
 		deny = deny || b.Permission == Deny && direct
 		allow = allow || b.Permission == Allow && (direct || slices.Contains(impliedBy[r.Operation], b.Operation))
 	}
-	return r.Principal == "User:root" || allow && !deny || !found && p.AllowIfNoACL
+	return r.Principal == "User:root" || slices.Contains(r.Groups.Names(), "root") || allow && !deny || !found && p.AllowIfNoACL
 }
 
 // allowsAny tries every name that the generated bindings can tell apart.
@@ -84,9 +85,9 @@ func sameBindings(t *rapid.T, got, want []Binding) {
 }
 
 func compareQueries(t *rapid.T, s *Set, m model) {
-	p := Policy{SuperUsers: []string{"User:root"}, AllowIfNoACL: pick(t, false, true)}
+	p := Policy{SuperUsers: []string{"User:root", "Group:root"}, AllowIfNoACL: pick(t, false, true)}
 	r := Request{principals.Draw(t, "principal"), netip.MustParseAddr(pick(t, covered["*"]...)), pick(t, operations...),
-		Resource{pick(t, TypeTopic, TypeGroup), names.Draw(t, "name")}}
+		Resource{pick(t, TypeTopic, TypeGroup), names.Draw(t, "name")}, groupsOf(t, rapid.SliceOfN(groupNames, 0, 3).Draw(t, "groups")...)}
 	if d := p.Decide(s, r); d.Allowed != m.allows(p, r) || d.Binding != nil && d.Allowed != (model{*d.Binding}).allows(p, r) {
 		t.Fatalf("%+v: got %+v with %v", r, d, m)
 	}
@@ -103,7 +104,8 @@ func TestSetMatchesModel(t *testing.T) {
 		s, m := new(Set), model{}
 		for range 40 {
 			before, modelBefore := s, slices.Clone(m)
-			b := Binding{pick(t, TypeTopic, TypeGroup), names.Draw(t, "name"), pick(t, Literal, Prefixed), principals.Draw(t, "principal"),
+			b := Binding{pick(t, TypeTopic, TypeGroup), names.Draw(t, "name"), pick(t, Literal, Prefixed),
+				pick(t, principals.Draw(t, "principal"), "Group:"+groupNames.Draw(t, "group"), pick(t, "Gr:a", "Groups:a")),
 				hosts.Draw(t, "host"), pick(t, pick(t, operations...), All), pick(t, Allow, Allow, Deny)}
 			add := pick(t, true, true, false)
 			if len(m) > 0 && pick(t, !add, !add, add) {

@@ -78,7 +78,10 @@ func (s *Static) checkAuthorizer() (warnings []Warning, err error) {
 		if !strings.Contains(user, ":") {
 			return nil, fmt.Errorf("super.users: principal %q has no type; use the form User:name", user)
 		}
-		if strings.Contains(strings.ReplaceAll(user, " ", ""), ",User:") {
+		if user == "Group:*" || user == "Group:" {
+			return nil, fmt.Errorf("super.users: %q names no group; use the form Group:name", user)
+		}
+		if text := strings.ReplaceAll(user, " ", ""); strings.Contains(text, ",User:") || strings.Contains(text, ",Group:") {
 			warnings = append(warnings, Warning{Key: "super.users",
 				Text: fmt.Sprintf("super.users: %q is read as one principal; separate principals with semicolons", user)})
 		}

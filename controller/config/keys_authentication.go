@@ -23,6 +23,19 @@ var authenticationKeys = []Key{
 		Doc: "The secret that signs delegation tokens, the same on all brokers. Tokens are disabled without it.",
 	},
 	{
+		Name: "sluice.oauthbearer.groups.claim", Type: String, Default: "", Ours: true,
+		Doc: "The claim of an OAuth token that lists the user's groups for Group: ACLs: a name, or a path such as " +
+			"$.realm_access.roles. If empty, users have no groups.",
+	},
+	{
+		Name: "confluent.oauth.groups.claim.name", Type: String, Default: "", Ours: true, Hidden: true,
+		Doc: "A synonym of sluice.oauthbearer.groups.claim.",
+	},
+	{
+		Name: "sluice.oauthbearer.groups.filter", Type: String, Default: "", Ours: true,
+		Doc: "A regular expression, such as ^kafka-. A token's groups that contain no match are dropped.",
+	},
+	{
 		Name: "sluice.oauthbearer.lenient", Type: Bool, Default: "false", Ours: true,
 		Doc: "Whether to accept OAuth tokens that Kafka rejects for their signing key, an iat in the future or the form of a claim.",
 	},

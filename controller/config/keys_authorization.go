@@ -16,7 +16,7 @@ var authorizationKeys = []Key{
 	},
 	{
 		Name: "super.users", Type: String, Default: "", Hidden: true,
-		Doc: "The principals that bypass all ACLs, separated by semicolons, such as User:admin;User:CN=ops.",
+		Doc: "The principals that bypass all ACLs, separated by semicolons, such as User:admin;User:CN=ops;Group:sre.",
 	},
 	{
 		Name: "allow.everyone.if.no.acl.found", Type: Bool, Default: "false", Hidden: true,

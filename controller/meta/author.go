@@ -16,6 +16,8 @@ type Author struct {
 	Host      string `json:"host"`
 	// Scram is true if the principal was a SCRAM user at the time. Deleting that user then revokes the author.
 	Scram bool `json:"scram,omitempty" level:"6"`
+	// Groups are those of the request. They stay as they are when the user joins or leaves a group.
+	Groups acl.Groups `json:"groups,omitzero" level:"7"`
 }
 
 // NewAuthor returns the author that a client's change records at the current feature level. If the client logged in as a
@@ -31,11 +33,22 @@ func (i *Image) NewAuthor(principal string, addr netip.Addr, scram bool) *Author
 
 // AuthorFor is NewAuthor for a caller's whole identity.
 func (i *Image) AuthorFor(p acl.Principal, addr netip.Addr, scram bool) *Author {
-	return i.NewAuthor(p.String(), addr, scram)
+	a := i.NewAuthor(p.String(), addr, scram)
+	a.Groups = i.Effective(p).Groups()
+	return a
+}
+
+// Effective returns a principal as ACLs see it at the current feature level. Below level 7 it has no groups, because
+// an older broker would miss a Deny for them. A session keeps its groups, so that they apply from the finalization on.
+func (i *Image) Effective(p acl.Principal) acl.Principal {
+	if p.Groups().IsZero() || i != nil && i.FeatureLevel() >= feature.Level7 {
+		return p
+	}
+	return p.WithGroups(acl.Groups{})
 }
 
 // Identity returns the principal that AuthorFor recorded.
-func (a *Author) Identity() acl.Principal { return acl.NewPrincipal(a.Principal) }
+func (a *Author) Identity() acl.Principal { return acl.NewPrincipal(a.Principal).WithGroups(a.Groups) }
 
 // User returns the user name of the principal.
 func (a *Author) User() string { return strings.TrimPrefix(a.Principal, "User:") }
@@ -83,12 +96,12 @@ func (t *Topic) HasAckedRetention() bool { return isAcked(t.Config) }
 
 // Author returns the mirror's owner.
 func (m *Mirror) Author() *Author {
-	return &Author{Principal: m.Owner, Host: m.OwnerHost, Scram: m.OwnerScram}
+	return &Author{Principal: m.Owner, Host: m.OwnerHost, Scram: m.OwnerScram, Groups: m.OwnerGroups}
 }
 
 // SetAuthor changes the mirror's owner.
 func (m *Mirror) SetAuthor(a *Author) {
-	m.Owner, m.OwnerHost, m.OwnerScram = a.Principal, a.Host, a.Scram
+	m.Owner, m.OwnerHost, m.OwnerScram, m.OwnerGroups = a.Principal, a.Host, a.Scram, a.Groups
 }
 
 func isAcked(settings map[string]string) bool { return settings[config.RetentionPolicyKey] == "acked" }

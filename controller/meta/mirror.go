@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
@@ -30,6 +31,8 @@ type Mirror struct {
 	OwnerHost string `json:"ownerHost,omitempty"`
 	// OwnerScram is Author.Scram of the owner.
 	OwnerScram bool `json:"ownerScram,omitempty" level:"6"`
+	// OwnerGroups is Author.Groups of the owner.
+	OwnerGroups acl.Groups `json:"ownerGroups,omitzero" level:"7"`
 	// Commit has the source's producer ids whose open transactions a forced promotion commits.
 	Commit []int64     `json:"commit,omitempty"`
 	Facts  MirrorFacts `json:"facts,omitzero"`

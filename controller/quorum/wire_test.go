@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
@@ -26,6 +27,10 @@ func fill(rng *rand.Rand, v reflect.Value) {
 		return
 	}
 	if rng.IntN(5) == 0 {
+		return
+	}
+	if groups, ok := v.Addr().Interface().(*acl.Groups); ok {
+		*groups, _ = acl.NewGroups("ä<", fmt.Sprint("/team/", rng.IntN(9)))
 		return
 	}
 	switch v.Kind() {

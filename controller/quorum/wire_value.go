@@ -11,10 +11,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-var errorType = reflect.TypeFor[error]()
+var (
+	errorType  = reflect.TypeFor[error]()
+	groupsType = reflect.TypeFor[acl.Groups]() // travels as its JSON array
+)
 
 // flatten makes of a value what encoding/json writes: fields by name without those at their zero
 // value, errors as code and sentence, byte arrays in base64.
@@ -24,6 +28,9 @@ func flatten(v reflect.Value) (any, error) {
 			return nil, nil
 		}
 		return toWire(v.Interface().(error)), nil
+	}
+	if v.Type() == groupsType {
+		return v.Interface(), nil
 	}
 	switch v.Kind() {
 	case reflect.Struct:
@@ -105,6 +112,10 @@ func unflatten(tree any, v reflect.Value) error {
 	}
 	if v.Type() == errorType {
 		return unflattenError(tree, v)
+	}
+	if v.Type() == groupsType {
+		text, _ := json.Marshal(tree) // The tree was decoded from JSON.
+		return json.Unmarshal(text, v.Addr().Interface())
 	}
 	switch v.Kind() {
 	case reflect.Struct:

@@ -66,6 +66,14 @@ func anonymous(remoteAddr, route string) audit.Actor {
 	return audit.Actor{Principal: authn.Anonymous, Addr: remote.Addr().Unmap().WithZone(""), Listener: "HTTP", Request: route}
 }
 
+// effective returns a principal as ACLs see it at the cluster's feature level.
+func effective(b *api.Broker, p acl.Principal) acl.Principal {
+	if p.Groups().IsZero() {
+		return p
+	}
+	return b.Controller.Image().Effective(p)
+}
+
 // admit authenticates a request and checks that its caller may use the scope. Otherwise it responds and returns nil.
 func (s *Server) admit(w http.ResponseWriter, r *http.Request, in scope) *caller {
 	c, rejected := s.identify(r, in, s.o.Access.allowsHost(r))
@@ -94,7 +102,7 @@ func (s *Server) identify(r *http.Request, in scope, knownHost bool) (*caller, *
 	case rejected != nil:
 		return nil, rejected
 	case !id.Principal.IsZero():
-		c.actor.Principal, c.expires = id.Principal, id.Expires
+		c.actor.Principal, c.expires = effective(c.broker, id.Principal), id.Expires
 	case access.LoginRequired:
 		c.broker.Audit.AuthenticationFailed(c.actor, "none", "no credentials")
 		return nil, unauthorized("authentication is required: send %s, or set sluice.http.allow.anonymous=true on the broker", s.loginMethods())

@@ -118,7 +118,7 @@ func (h consoleHost) Connect(r *http.Request, u console.User) (*service.Client, 
 	if u.Principal != authn.Anonymous && h.s.lacksCertificate(r, src.Broker) { // A session does not replace the certificate.
 		return nil, service.Errorf(service.Denied, certificateRequired)
 	}
-	if err := src.Broker.Lease.Check(u.Principal); err != nil {
+	if err := src.Broker.Lease.Check(effective(src.Broker, u.Principal)); err != nil {
 		return nil, service.Errorf(service.Unavailable, "%w", err)
 	}
 	addr, hold := anonymous(r.RemoteAddr, r.Pattern).Addr, memory.HoldFrom(r.Context())
@@ -128,6 +128,9 @@ func (h consoleHost) Connect(r *http.Request, u console.User) (*service.Client, 
 // MayDescribe implements console.Host.
 func (h consoleHost) MayDescribe(r *http.Request, u console.User, resource acl.Resource) bool {
 	actor, src := anonymous(r.RemoteAddr, r.Pattern), h.s.source.Load()
-	actor.Principal = u.Principal
-	return src != nil && src.Broker.Authorizer.Permits(actor, acl.Describe, resource)
+	if src == nil {
+		return false
+	}
+	actor.Principal = effective(src.Broker, u.Principal)
+	return src.Broker.Authorizer.Permits(actor, acl.Describe, resource)
 }

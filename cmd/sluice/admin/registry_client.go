@@ -13,6 +13,6 @@ func (h consoleHost) Registry(r *http.Request, u console.User) (*schemas.Registr
 	if src == nil {
 		return nil, errNotServing
 	}
-	actor.Principal = u.Principal
+	actor.Principal = effective(src.Broker, u.Principal)
 	return schemas.InProcess(src.Broker.Registry.Transport(actor))
 }

@@ -15,6 +15,9 @@ func (r *Request) actor() audit.Actor {
 		return *r.owner
 	}
 	a := audit.Actor{Principal: r.Info().principal(), Listener: r.Conn.Listener().Name, ClientID: r.ClientID}
+	if !a.Principal.Groups().IsZero() {
+		a.Principal = r.broker.Controller.Image().Effective(a.Principal)
+	}
 	if tcp, ok := r.Conn.RemoteAddr().(*net.TCPAddr); ok {
 		a.Addr = tcp.AddrPort().Addr()
 	}

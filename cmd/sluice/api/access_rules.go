@@ -132,7 +132,7 @@ func (b *Broker) authorize(r *Request) bool {
 // rejectStale closes the connection of a client that an expired lease excludes. Clients then try other brokers, whereas
 // an authorization error would stop them.
 func (b *Broker) rejectStale(r *Request) bool {
-	err := b.Lease.Check(r.Info().principal())
+	err := b.Lease.Check(r.actor().Principal)
 	if err == nil || r.Info().login.state != loggedIn || r.Key == int16(kmsg.SASLHandshake) {
 		return false
 	}

@@ -29,6 +29,7 @@ type oauthVerifier struct {
 	clock     clock.Clock
 	audiences []string // empty accepts any
 	nameClaim string
+	groups    *GroupsClaim
 	skew      time.Duration
 }
 
@@ -41,7 +42,12 @@ func newOAuthVerifier(settings scope, keys *keySet, c clock.Clock) (*oauthVerifi
 			return nil, fmt.Errorf("set %s, or accept any value with %s=true", keys[0], keys[1])
 		}
 	}
+	groups, err := settings.groupsClaim()
+	if err != nil {
+		return nil, err
+	}
 	return &oauthVerifier{
+		groups:    groups,
 		keys:      keys,
 		issuer:    settings.get("sasl.oauthbearer.expected.issuer"),
 		lenient:   settings.static.Get(lenientKey) == "true",
@@ -96,7 +102,11 @@ func (v *oauthVerifier) identify(token signed, lenient bool) (Identity, error) {
 	case json.Unmarshal(c.all[v.nameClaim], &name) != nil || strings.TrimSpace(name) == "":
 		return Identity{}, fmt.Errorf("the token has no user name in its %s claim", v.nameClaim)
 	}
-	identity := Identity{Principal: userPrincipal(name), Mechanism: OAuthBearer, Expires: c.expiry}
+	groups, err := v.groups.Read(c.all)
+	if err != nil {
+		return Identity{}, fmt.Errorf("user %.200q: %w", name, err)
+	}
+	identity := Identity{Principal: userPrincipal(name).WithGroups(groups), Mechanism: OAuthBearer, Expires: c.expiry}
 	if !now.Before(c.expiry) {
 		identity.Expires = c.expiry.Add(v.skew)
 	}

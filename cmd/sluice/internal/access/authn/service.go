@@ -172,18 +172,24 @@ func (s *Service) AcceptsBearer() bool {
 	return s != nil && len(s.oauth) > 0
 }
 
-// VerifyBearer accepts the OAuth tokens that are valid on any listener.
+// VerifyBearer accepts the OAuth tokens that are valid on any listener. The listeners that read groups decide first, so
+// that another listener drops none.
 func (s *Service) VerifyBearer(ctx context.Context, token string) (Identity, error) {
 	if s = s.current(); s == nil || len(s.oauth) == 0 {
 		return Identity{}, fmt.Errorf("no listener has %s enabled", OAuthBearer)
 	}
 	var errs []error
-	for _, verifier := range s.oauth {
-		identity, err := verifier.verify(ctx, token)
-		if err == nil {
-			return identity, nil
+	for _, withGroups := range []bool{true, false} {
+		for _, verifier := range s.oauth {
+			if (verifier.groups != nil) != withGroups {
+				continue
+			}
+			identity, err := verifier.verify(ctx, token)
+			if err == nil || errors.Is(err, errGroups) {
+				return identity, err
+			}
+			errs = append(errs, err)
 		}
-		errs = append(errs, err)
 	}
 	return Identity{}, errors.Join(errs...)
 }

@@ -45,7 +45,9 @@ type Gateway struct {
 
 // Connect returns a client that the caller must close. It is cheap enough to be called for each HTTP request.
 func (g *Gateway) Connect(caller Caller) (*service.Client, error) {
-	if image := g.Broker.Controller.Image(); len(image.Nodes()) > 1 {
+	image := g.Broker.Controller.Image()
+	caller.Principal = image.Effective(caller.Principal)
+	if len(image.Nodes()) > 1 {
 		if err := image.FeatureLevel().Require(feature.Level5, "Administration over HTTP"); err != nil {
 			return nil, service.Codef(service.Unavailable, kerr.UnsupportedVersion, "%s", *kafkaproto.Message(err))
 		}

@@ -23,6 +23,8 @@ var (
 
 // encodeRequest returns the body of Method, in Kafka's primitive types:
 //
+//	groups     only if the caller has any, from feature level 7: an empty COMPACT_STRING, where older brokers
+//	           reject the request, and a JSON array as COMPACT_BYTES
 //	principal  COMPACT_STRING
 //	address    COMPACT_BYTES, 0, 4 or 16 of them
 //	expires    INT64, Unix milliseconds; 0 means never
@@ -34,14 +36,26 @@ func encodeRequest(caller Caller, request []byte) []byte {
 	if !caller.Expires.IsZero() {
 		expires = caller.Expires.UnixMilli()
 	}
-	body := kbin.AppendCompactString(nil, caller.Principal.String())
+	var body []byte
+	if groups := caller.Principal.Groups(); !groups.IsZero() {
+		names, _ := groups.MarshalJSON() // Encoding strings cannot fail.
+		body = kbin.AppendCompactBytes(kbin.AppendCompactString(nil, ""), names)
+	}
+	body = kbin.AppendCompactString(body, caller.Principal.String())
 	body = kbin.AppendCompactBytes(body, caller.Addr.AsSlice())
 	return append(kbin.AppendInt64(body, expires), s2.Encode(nil, request)...)
 }
 
 func decodeRequest(body []byte) (caller Caller, request []byte, err error) {
 	r := kbin.Reader{Src: body}
-	caller.Principal = acl.NewPrincipal(r.CompactString())
+	name, groups := r.CompactString(), acl.Groups{}
+	if name == "" {
+		if groups.UnmarshalJSON(r.CompactBytes()) != nil {
+			return Caller{}, nil, errMalformed
+		}
+		name = r.CompactString()
+	}
+	caller.Principal = acl.NewPrincipal(name).WithGroups(groups)
 	address := r.CompactBytes()
 	caller.Addr, _ = netip.AddrFromSlice(address)
 	if expires := r.Int64(); expires != 0 {
