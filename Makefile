@@ -38,7 +38,7 @@ export RAPID_SEED ?= 1
 export CGO_ENABLED := 0
 export GOFLAGS := $(GOFLAGS) -trimpath
 
-.PHONY: help build run test e2e verify generate tidy schema race lint lint-new apidiff upgrade fuzz fuzz-build bench bench-kafka diff compat chaos xa soak site dist dist-test clean
+.PHONY: help build run test e2e verify generate tidy schema race lint lint-new apidiff upgrade fuzz fuzz-build bench bench-kafka bench-manual diff compat chaos xa soak site dist dist-test clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | expand -t 14
@@ -110,6 +110,11 @@ bench: ## benchmarks with allocations
 
 bench-kafka: ## the same load on this broker and on Apache Kafka 4.4, as ratios (BENCH="-pairs 5 -only consume")
 	$(GO) run ./compat/bench $(BENCH)
+
+bench-manual: build ## the main rows of docs/benchmarks.md, in 25 minutes on an idle machine (BENCH="-only sustained")
+	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
+	$(if $(BENCH),,$(GO) test -c -o bin/api.test ./cmd/sluice/api && bin/api.test -test.run '^$$' -test.bench Validation -test.benchtime 50x -test.count 3)
+	SLUICE_BIN=$(abspath $(BIN)) bin/bench -manual -within 25m -spell 3s -warm 15s -samples 3 -catch-up 4s -paced 10s $(BENCH)
 
 diff: ## responses compared field by field with those recorded from Apache Kafka 4.4
 	$(GO) test -count=1 ./compat/diff

@@ -208,33 +208,44 @@ func (c benchCase) measure(b *system, m mode, during func()) (r loadResult, err 
 	return r, err
 }
 
-// warmUp brings Kafka's compiler to rest: at least d of produce and consume, and as much of transactions if they are
-// to be measured, since they have code of their own.
+// warmUp brings Kafka's compiler to rest: at least d of produce and consume, and the loads of ownCodeLoads.
 func warmUp(b *system, d time.Duration, chosen []experiment) error {
-	loads := []loadOptions{
+	return runUnmeasured(b, append([]loadOptions{
 		{Kind: "produce", Partitions: 64, Size: 1024, Linger: 5 * time.Millisecond, Spell: d / 2},
 		{Kind: "produce", Partitions: 1, Size: 1024, Linger: 5 * time.Millisecond, Spell: d / 6},
 		{Kind: "consume", Partitions: 64, Size: 1024, Records: 500_000, Linger: 5 * time.Millisecond, Spell: d / 6},
 		{Kind: "e2e", Partitions: 1, Size: 1024, Rate: 5000, Spell: d / 6},
-	}
-	if slices.ContainsFunc(chosen, func(e experiment) bool { c, ok := e.(benchCase); return ok && c.load.Kind == "txn" }) {
-		loads = append(loads, loadOptions{Kind: "txn", Partitions: 6, Size: 1024, PerCommit: 10, Spell: d})
-	}
+	}, ownCodeLoads(d, chosen)...))
+}
+
+// ownCodeLoads are the warm-ups for those of the chosen experiments that use code of their own in Kafka.
+func ownCodeLoads(d time.Duration, chosen []experiment) (loads []loadOptions) {
 	for _, e := range chosen {
+		var o loadOptions
 		switch c := e.(type) {
+		case benchCase:
+			o = c.load
 		case durabilityCase:
-			e = c.benchCase
+			o = c.load
 		case sustainedCase:
-			e = encodedLoads()[0]
+			o = encodedLoads()[0].load
 		}
-		if c, ok := e.(benchCase); ok && (c.load.Codec != "" || c.load.ByKey || c.load.PerBatch > 0) { // each has its own code to compile
-			if c.load.Spell = d / 6; !slices.Contains(loads, c.load) {
-				loads = append(loads, c.load)
-			}
-		} else if ok && c.load.Members > 0 && !slices.Contains(loads, c.load) { // and so has each group protocol
-			loads = append(loads, c.load)
+		switch {
+		case o.Kind == "txn":
+			o = loadOptions{Kind: "txn", Partitions: 6, Size: 1024, PerCommit: 10, Spell: d}
+		case o.Codec != "" || o.ByKey || o.PerBatch > 0:
+			o.Spell = d / 6
+		case o.Members == 0: // Each group protocol runs its whole load.
+			continue
+		}
+		if !slices.Contains(loads, o) {
+			loads = append(loads, o)
 		}
 	}
+	return loads
+}
+
+func runUnmeasured(b *system, loads []loadOptions) error {
 	for _, o := range loads {
 		if _, err := (benchCase{name: "warm-up", load: o}).measure(b, unsynced, nil); err != nil {
 			return err

@@ -53,7 +53,8 @@ type settings struct {
 	with, tier               string
 	pairs, samples           int
 	warm, spell              time.Duration
-	kafka, apart             bool
+	within                   time.Duration
+	kafka, apart, manual     bool
 	sustained                sustainedSettings
 }
 
@@ -72,6 +73,8 @@ func parse(args []string) (settings, error) {
 	f.DurationVar(&s.spell, "spell", 0, "longest measured time of one run; 0 is each case's own")
 	f.BoolVar(&s.kafka, "kafka", true, "run Kafka too")
 	f.BoolVar(&s.apart, "apart", false, "give each of several brokers a file system of its own, if the user may make one")
+	f.BoolVar(&s.manual, "manual", false, "measure the figures of the manual and print its rows; -only then chooses parts by name")
+	f.DurationVar(&s.within, "within", 0, "with -manual, skip the optional parts that would end later than this; 0 skips none")
 	s.sustained.register(f)
 	err := f.Parse(args)
 	return s, err
@@ -98,6 +101,9 @@ func compare(args []string) error {
 		return err
 	}
 	t := newTable(s)
+	if s.manual {
+		return s.runManual(t, path, only)
+	}
 	for _, n := range []int{1, 3} {
 		chosen := slices.DeleteFunc(experiments(), func(e experiment) bool {
 			return e.size() != n || !only.MatchString(e.key())
@@ -133,7 +139,7 @@ func experiments() []experiment {
 		all = append(all, c)
 	}
 	all = append(all, modelCases()...)
-	return append(all, floorCase{}, newDelayCase(), idleCase{3, 9_990}, quotaCase{}, tieringCase{}, bucketCase{}, securedCase{})
+	return append(all, floorCase{}, newDelayCase(), idleCase{3, 9_990}, quotaCase{}, tieringCase{}, uploadCase{}, bucketCase{}, securedCase{})
 }
 
 // runOn runs experiments on systems of n brokers each.
@@ -196,10 +202,16 @@ func progress(format string, args ...any) {
 func (c benchCase) key() string { return fmt.Sprintf("%s %s %s", c.name, c.ours.name, c.their.name) }
 func (c benchCase) size() int   { return c.brokers }
 
-// shorten applies -spell.
+// shorten applies -spell. With -manual it also limits the warm-up and the backlog of each run.
 func (s settings) shorten(o loadOptions) loadOptions {
 	if s.spell > 0 {
 		o.Spell = min(o.Spell, s.spell)
+	}
+	if s.manual && o.Kind != "share" { // Share consumers wait for their assignments.
+		o.Warm = min(o.Warm, time.Second+time.Duration(3*o.Partitions)*time.Millisecond)
+	}
+	if s.manual {
+		o.Records = min(o.Records, 1_000_000)
 	}
 	return o
 }

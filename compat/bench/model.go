@@ -37,7 +37,7 @@ func (modelCase) size() int     { return 1 }
 
 func (c modelCase) run(t *table, _ []*system, s settings) (err error) {
 	values := map[string]string{
-		"listeners": "PLAINTEXT://127.0.0.1:0", "sluice.http.listeners": "127.0.0.1:0", "log.segment.delete.delay.ms": "1000",
+		"listeners": "PLAINTEXT://127.0.0.1:0", "sluice.http.listeners": "127.0.0.1:0", "log.segment.delete.delay.ms": "200",
 	}
 	for setting := range strings.SplitSeq(s.with, ",") {
 		if key, value, ok := strings.Cut(setting, "="); ok {

@@ -100,9 +100,10 @@ func catchUp(o loadOptions) (loadResult, error) {
 func (o loadOptions) consumePart(ctx context.Context, consumer int, consumed *atomic.Int64) error {
 	from := map[int32]kgo.Offset{}
 	for partition := consumer; partition < o.Partitions; partition += catchUpConsumers {
-		from[int32(partition)] = kgo.NewOffset().AtStart()
+		from[int32(partition)] = kgo.NewOffset().At(0)
 	}
-	client, err := o.newClient(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{o.Topic: from}))
+	// Records count when their fetch is complete, so the default of 50 MB would be too coarse for a few seconds.
+	client, err := o.newClient(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{o.Topic: from}), kgo.FetchMaxBytes(8<<20))
 	if err != nil {
 		return err
 	}

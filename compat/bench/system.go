@@ -47,7 +47,7 @@ func newSluice(path, dir string, data []string, with string) (*system, error) {
 		s.dataDirs = append(s.dataDirs, filepath.Join(d, "sluice"))
 		overrides := []string{
 			fmt.Sprint("node.id=", i+1), "listeners=PLAINTEXT://" + b.address, "log.dirs=" + s.dataDirs[i],
-			"sluice.http.listeners=" + b.http, "log.segment.delete.delay.ms=1000",
+			"sluice.http.listeners=" + b.http, "log.segment.delete.delay.ms=200",
 		}
 		if len(data) > 1 {
 			overrides = append(overrides, "sluice.peer.listener="+seeds[i], "sluice.seeds="+strings.Join(seeds, ","))
@@ -115,7 +115,7 @@ func newKafka(dir string, data []string) (s *system, err error) {
 			err = errors.Join(err, run("stop", home, "-9"))
 		}
 	}()
-	if err := run(append(start, "log.segment.delete.delay.ms=1000", "log.initial.task.delay.ms=1000")...); err != nil {
+	if err := run(append(start, "log.segment.delete.delay.ms=200", "log.initial.task.delay.ms=1000")...); err != nil {
 		return nil, fmt.Errorf("start Kafka: %w, see %s", err, log.Name())
 	}
 	s = &system{name: "Kafka"}
@@ -242,8 +242,13 @@ func (s *system) withTopic(partitions int, config map[string]string, f func(topi
 	if err != nil {
 		return err
 	}
-	time.Sleep(time.Duration(1000+partitions) * time.Millisecond)
-	runErr := f(topic)
+	runErr := s.poll("the partitions of "+topic, func(ctx context.Context, admin *kadm.Client) (bool, error) {
+		ends, err := admin.ListEndOffsets(ctx, topic)
+		return len(ends[topic]) == partitions, cmp.Or(err, ends.Error())
+	})
+	if runErr == nil {
+		runErr = f(topic)
+	}
 	if err = s.deleteTopic(topic); err == nil {
 		err = s.awaitRemoval(topic)
 	}

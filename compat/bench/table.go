@@ -24,15 +24,32 @@ type table struct {
 
 func newTable(s settings) *table { return &table{s: s} }
 
-// add puts one line in.
-func (t *table) add(name, ours, their string, l line, figures [][]float64) {
-	show := func(format string, f []float64) string {
-		s := fmt.Sprintf(format, middle(f))
-		if len(f) > 1 {
-			s += fmt.Sprintf(" ("+format+"–"+format+")", slices.Min(f), slices.Max(f))
+// spread formats the median, and the least and the most of several figures.
+func (t *table) spread(format string, f []float64) string {
+	show := func(v float64) string {
+		if t.s.manual {
+			return groupDigits(fmt.Sprintf(format, v))
 		}
-		return s
+		return fmt.Sprintf(format, v)
 	}
+	if len(f) < 2 {
+		return show(middle(f))
+	}
+	return fmt.Sprintf("%s (%s–%s)", show(middle(f)), show(slices.Min(f)), show(slices.Max(f)))
+}
+
+// groupDigits puts commas between the thousands of a number.
+func groupDigits(number string) string {
+	whole, _, _ := strings.Cut(number, ".")
+	for at := len(whole) - 3; at > 0 && whole[at-1] != '-'; at -= 3 {
+		number = number[:at] + "," + number[at:]
+	}
+	return number
+}
+
+// add puts one line in. With -manual it also prints the line at once, in the form of the manual.
+func (t *table) add(name, ours, their string, l line, figures [][]float64) {
+	show := t.spread
 	kafka, ratio, goal, met := "", "", "", ""
 	judged := middle(figures[0])
 	if len(figures) > 1 {
@@ -41,6 +58,9 @@ func (t *table) add(name, ours, their string, l line, figures [][]float64) {
 			ratios[pair] = figures[0][pair] / figures[1][pair]
 		}
 		kafka, ratio = show(l.format, figures[1]), show("%.2f", ratios)
+		if fmt.Sprintf(l.format, slices.Min(figures[1])) == fmt.Sprintf(l.format, 0.0) {
+			ratio = ""
+		}
 		if !l.alone {
 			judged = middle(ratios)
 		}
@@ -58,7 +78,14 @@ func (t *table) add(name, ours, their string, l line, figures [][]float64) {
 	}
 	t.rows = append(t.rows, fmt.Sprintf("| %s | %s | %s | %s | %s | %s | %s | %s | %s | |",
 		name, l.what, ours, their, show(l.format, figures[0]), kafka, ratio, goal, met))
-	progress("%s", t.rows[len(t.rows)-1])
+	if !t.s.manual {
+		progress("%s", t.rows[len(t.rows)-1])
+		return
+	}
+	if kafka != "" {
+		ours += " / " + their
+	}
+	fmt.Printf("| %s | %s | %s | %s | %s | %s |\n", name, ours, l.what, show(l.format, figures[0]), kafka, ratio)
 }
 
 // setDeviceWrites fills the last column of the last line.
@@ -84,19 +111,25 @@ func middle(f []float64) float64 {
 	return (s[(len(s)-1)/2] + s[len(s)/2]) / 2
 }
 
-func (t *table) print(file string) error {
+// conditions describes the machine and the loads.
+func (t *table) conditions() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s, commit %s, %d cores, %s, %s. Median of %d runs each, in turn (least–most); Kafka 4.4.0 warmed up for %s.\n",
 		time.Now().UTC().Format("2006-01-02 15:04 UTC"), head(), runtime.NumCPU(), kernel(), runtime.Version(), t.s.pairs, t.s.warm)
 	fmt.Fprintf(&b, "Load: franz-go in a process of its own, no compression, acks=all, idempotent, round robin unless keyed, linger 5 ms (end to end and waiting clients: 0).\n")
 	fmt.Fprintf(&b, "Pre-encoded loads: 100 connections, one acks=all request in flight on each, 300 partitions, not idempotent.\n")
 	if t.s.spell > 0 {
-		fmt.Fprintf(&b, "Each run was measured for at most %s.\n", t.s.spell)
+		fmt.Fprintf(&b, "Each run was measured for at most %s, except in the sustained and upload cases.\n", t.s.spell)
 	}
 	if t.s.with != "" {
 		fmt.Fprintf(&b, "Sluice with %s.\n", t.s.with)
 	}
-	fmt.Fprintln(&b)
+	return b.String()
+}
+
+func (t *table) print(file string) error {
+	var b strings.Builder
+	fmt.Fprintln(&b, t.conditions())
 	fmt.Fprintf(&b, "| case | figure | sluice mode | Kafka mode | sluice | Kafka | ratio | goal | met | device writes/record, sluice and Kafka |\n|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, r := range t.rows {
 		fmt.Fprintln(&b, r)

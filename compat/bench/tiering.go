@@ -62,9 +62,7 @@ func (c tieringCase) run(t *table, systems []*system, s settings) (err error) {
 }
 
 func (c tieringCase) produce(t *table, systems []*system, store *objectStore, s settings) error {
-	load := benchCase{name: c.key(), load: s.shorten(loadOptions{
-		Kind: "produce", Partitions: 4, Size: 1024, Linger: 5 * time.Millisecond, Warm: 2 * time.Second, Spell: 6 * time.Second,
-	})}
+	load := benchCase{name: c.key(), load: s.shorten(tieringLoad)}
 	plain := map[string]string{"segment.bytes": tiered["segment.bytes"]}
 	expiring := maps.Clone(tiered) // deletes segments as fast as a tiered topic does
 	delete(expiring, "remote.storage.enable")
