@@ -28,6 +28,11 @@ func (b *broker) pid() int { return b.child.Process.Pid }
 
 // launch executes the broker.
 func (b *broker) launch() error {
+	free, err := net.Listen("tcp", b.address) // Otherwise the load would go to another process that has the port.
+	if err != nil {
+		return fmt.Errorf("%s: %w", b.name, err)
+	}
+	free.Close()
 	out, err := os.OpenFile(b.output, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		return err

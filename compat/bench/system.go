@@ -159,8 +159,8 @@ func commandLine(file string) ([]string, error) {
 }
 
 // nextPort is where the search for free ports goes on. It begins below those that the system gives to
-// outgoing connections.
-var nextPort = 27000
+// outgoing connections. A port is unused until its broker starts, so simultaneous runs begin at different places.
+var nextPort = 27000 + os.Getpid()%47*100
 
 // freePorts is the first of n ports in a row that nothing listens on and no earlier call has given.
 func freePorts(n int) (int, error) {
