@@ -35,13 +35,22 @@ func (d dir) file(ctx context.Context, key string) (string, error) {
 	return filepath.Join(string(d), filepath.FromSlash(key)), ctx.Err()
 }
 
-// absent returns meaning for the error of a missing file, provided that the root exists.
+// absent returns meaning for the error of a missing file, provided that the root exists and no symbolic link is broken.
 func (d dir) absent(err, meaning error) error {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if _, err := os.Stat(string(d)); err != nil {
 		return fmt.Errorf("the directory of sluice.remote.url is not available: %w", err)
+	}
+	if missing := new(fs.PathError); errors.As(err, &missing) {
+		for name := missing.Path; len(name) > len(d); name = filepath.Dir(name) {
+			if _, notLink := os.Readlink(name); notLink == nil {
+				if _, err := os.Stat(name); err != nil {
+					return fmt.Errorf("a symbolic link in the directory of sluice.remote.url is broken: %w", err)
+				}
+			}
+		}
 	}
 	return meaning
 }
@@ -156,6 +165,15 @@ func (d dir) walk(ctx context.Context, folder, prefix string, visit func(Item) e
 	entries, err := os.ReadDir(filepath.Join(string(d), filepath.FromSlash(folder)))
 	if err != nil {
 		return d.absent(err, nil)
+	}
+	for i, e := range entries { // Get follows links, so a listing must too
+		if e.Type() == fs.ModeSymlink && strings.HasPrefix(folder+e.Name(), prefix) && !strings.HasPrefix(folder+e.Name(), ".") {
+			target, err := os.Stat(filepath.Join(string(d), filepath.FromSlash(folder), e.Name()))
+			if err != nil {
+				return d.absent(err, err)
+			}
+			entries[i] = fs.FileInfoToDirEntry(target)
+		}
 	}
 	keyOf := func(e fs.DirEntry) string {
 		if e.IsDir() {
