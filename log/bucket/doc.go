@@ -3,6 +3,7 @@
 //
 //	owner                                          the token of the cluster that may write
 //	backups/SEQUENCE                               the cluster's metadata
+//	check/                                         objects that test the store, which a cluster ignores
 //	topics/TOPIC-ID/PARTITION/TERM-COUNTER.data    a range of offsets
 //	topics/TOPIC-ID/PARTITION/TERM-COUNTER.manifest
 //

@@ -14,6 +14,9 @@ const (
 	ManifestSuffix = ".manifest"
 )
 
+// CheckPrefix begins the keys of the objects that test a store. They hold no data, and an interrupted test leaves some behind.
+const CheckPrefix = "check/"
+
 // Partition identifies a partition in the bucket.
 type Partition struct {
 	Topic kafkaproto.TopicID

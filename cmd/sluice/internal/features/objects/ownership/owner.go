@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/sluicelog/sluice/log/bucket"
@@ -40,7 +41,7 @@ func (o owner) lease() time.Duration {
 type reading struct {
 	owner
 	missing bool // there is no owner object
-	empty   bool // nor any other object
+	empty   bool // nor any other object outside bucket.CheckPrefix
 }
 
 var errEnough = errors.New("end of the listing")
@@ -53,7 +54,12 @@ func read(ctx context.Context, store bucket.Store) (r reading, err error) {
 	if !errors.Is(err, bucket.ErrNotFound) {
 		return r, err
 	}
-	err = store.List(ctx, "", func(bucket.Item) error { return errEnough })
+	err = store.List(ctx, "", func(item bucket.Item) error {
+		if strings.HasPrefix(item.Key, bucket.CheckPrefix) {
+			return nil
+		}
+		return errEnough
+	})
 	if errors.Is(err, errEnough) {
 		return reading{missing: true}, nil
 	}

@@ -140,6 +140,8 @@ func failing(ops ...remotetest.Op) func(remotetest.Op, string) (f remotetest.Fau
 func TestOnlyANewEmptyPrefixIsClaimedAutomatically(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, other := new(remotetest.Bucket), new(remotetest.Bucket)
+		store.SetObject(bucket.CheckPrefix+"interrupted/empty", nil)
+		other.SetObject(bucket.CheckPrefix+"interrupted/empty", nil)
 		c := newCluster(t).start(store)
 		c.after(5*time.Second, Owned)
 		c.start(other).after(time.Hour, Missing)
