@@ -16,6 +16,7 @@ LINT := $(TOOLS)/$(LINT_VERSION)/golangci-lint
 APIDIFF_VERSION := v0.0.0-20261121134650-e1094eeca1b5
 APIDIFF := $(TOOLS)/$(APIDIFF_VERSION)/apidiff
 ZENSICAL := $(TOOLS)/zensical
+AZURITE := $(TOOLS)/azurite/node_modules/.bin/azurite-blob
 SLUICE_WEED ?= $(TOOLS)/seaweedfs/bin/weed
 
 GO_DIRS := kafkaproto log replica controller txn cmd compat
@@ -54,8 +55,8 @@ run: build ## a broker on localhost:9092 that keeps its data
 test: build ## the tests that need only Go
 	@SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off $(PACKAGES)
 
-e2e: build ## features end to end, on clusters of the built binary (needs Chromium, curl and SeaweedFS)
-	SLUICE_WEED=$(SLUICE_WEED) SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -parallel 4 -timeout 20m $(E2E)
+e2e: build $(AZURITE) ## features end to end, on clusters of the built binary (needs Chromium, curl, npm and SeaweedFS)
+	SLUICE_AZURITE=$(AZURITE) SLUICE_WEED=$(SLUICE_WEED) SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -parallel 4 -timeout 20m $(E2E)
 
 verify: ## formatting, vet, repository rules, generated docs
 	@out=$$(find $(GO_DIRS) -name '.?*' -prune -o -name '*.go' -print0 | xargs -0 gofmt -l); test -z "$$out" || { echo "not formatted by gofmt:"; echo "$$out"; exit 1; }
@@ -79,6 +80,10 @@ race: export GORACE ?= atexit_sleep_ms=0
 race: export CGO_ENABLED := 1
 race: ## the tests under the race detector (needs a C compiler)
 	@$(GO) test -vet=off -race -short -timeout 25m $(shell $(GO) list ./... | grep -v /compat/)
+
+$(AZURITE): log/remotetest/azurite/testdata/package-lock.json
+	mkdir -p $(TOOLS)/azurite && cp $< $(<D)/package.json $(<D)/.npmrc $(TOOLS)/azurite
+	cd $(TOOLS)/azurite && npm ci && touch $@
 
 $(LINT):
 	GOBIN=$(@D) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)

@@ -23,6 +23,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/restore"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
+	"github.com/sluicelog/sluice/log/remotetest/azurite"
 	"github.com/sluicelog/sluice/log/remotetest/seaweed"
 )
 
@@ -65,10 +66,15 @@ func (r *rig) backups() []string {
 	return keys
 }
 
-// TestRestoreDrill runs the commands of docs/backup.md on SeaweedFS. The cluster also has a compacted topic, and a
+// TestRestoreDrill runs the commands of docs/backup.md on SeaweedFS and on Azurite. The cluster also has a compacted topic, and a
 // prepared transaction on two replicas.
 func TestRestoreDrill(t *testing.T) {
 	t.Parallel()
+	t.Run("S3", func(t *testing.T) { t.Parallel(); restoreDrill(t, seaweed.Start(t).Settings("drill")) })
+	t.Run("Azure", func(t *testing.T) { t.Parallel(); restoreDrill(t, azurite.Start(t).Settings("drill")) })
+}
+
+func restoreDrill(t *testing.T, store []string) {
 	page, err := os.ReadFile("../../docs/backup.md")
 	site.Must(t, err)
 	_, section, _ := strings.Cut(string(page), "## Restore drill")
@@ -89,7 +95,7 @@ func TestRestoreDrill(t *testing.T) {
 		}
 		return string(out)
 	}
-	settings := slices.Concat(seaweed.Start(t).Settings("drill"), twoPhase)
+	settings := slices.Concat(store, twoPhase)
 	old := startOn(t, 3, "", settings...)
 	old.Sluice("cluster wait --nodes 3")
 	run(blocks[0][1], "OLD="+old.Servers())

@@ -17,37 +17,40 @@ const (
 var remoteKeys = []Key{
 	{
 		Name: RemoteURLKey, Type: String, Default: "", Ours: true, Valid: Valid{check: checkRemoteURL},
-		Doc: "The object storage, as s3://BUCKET/PREFIX or file:///DIRECTORY. It must be the same on all brokers and " +
-			"controllers. See docs/object-storage.md.",
+		Doc: "The object storage, as s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azblob://CONTAINER/PREFIX or file:///DIRECTORY. " +
+			"It must be the same on all brokers and controllers. See docs/object-storage.md.",
 	},
 	{
 		Name: "sluice.remote.endpoint", Type: String, Default: "", Ours: true, Valid: Valid{check: checkRemoteEndpoint},
-		Doc: "The S3 server, as https://HOST:PORT or http://HOST:PORT. If it is empty, Amazon S3 in sluice.remote.region is used.",
+		Doc: "The server, as https://HOST:PORT or http://HOST:PORT, for Azure with an optional path. If it is empty, the URL selects " +
+			"Amazon S3 in sluice.remote.region, Google Cloud Storage, or the Azure account.",
 	},
+	{Name: "sluice.remote.account", Type: String, Default: "", Ours: true, Doc: "The Azure storage account."},
 	{
 		Name: "sluice.remote.region", Type: String, Default: "us-east-1", Ours: true,
-		Doc: "The region of the bucket.",
+		Doc: "The region of an s3:// bucket.",
 	},
 	{
 		Name: "sluice.remote.path.style", Type: String, Default: "auto", Valid: oneOf("auto", "true", "false"), Ours: true,
-		Doc: "If true, the bucket is named in the path of a request, and if false in its host name. 'auto' uses the host " +
+		Doc: "If true, an s3:// bucket is named in the path of a request, and if false in its host name. 'auto' uses the host " +
 			"name for Amazon, Google and Alibaba, and the path otherwise.",
 	},
 	{
-		Name: "sluice.remote.credentials", Type: String, Default: "static", Valid: oneOf("static", "environment", "file", "iam"), Ours: true,
-		Doc: "The only source of S3 credentials: 'static' is sluice.remote.access.key.id and its secret, 'environment' is " +
-			"AWS_ACCESS_KEY_ID and its companions, 'file' is sluice.remote.credentials.file, and 'iam' is the role of the " +
-			"pod, task or instance.",
+		Name: "sluice.remote.credentials", Type: String, Default: "static", Ours: true,
+		Valid: oneOf("static", "environment", "file", "iam", "workload-identity"),
+		Doc: "The only source of credentials: 'static' is sluice.remote.access.key.id and its secret, 'environment' is " +
+			"AWS_ACCESS_KEY_ID and its companions, 'file' is sluice.remote.credentials.file, 'iam' is the identity of the " +
+			"pod, task or machine, and 'workload-identity' is that of a pod on Azure.",
 	},
 	{
 		Name: "sluice.remote.credentials.file", Type: String, Default: "", Ours: true,
-		Doc: "An AWS shared credentials file. Its default profile is read again every 10 seconds.",
+		Doc: "An AWS shared credentials file. Its default profile is read again every 10 seconds. For gs://, the JSON key of a service account.",
 	},
-	{Name: "sluice.remote.access.key.id", Type: Password, Null: true, Ours: true, Doc: "The static S3 access key."},
-	{Name: "sluice.remote.secret.access.key", Type: Password, Null: true, Ours: true, Doc: "The secret of the static S3 access key."},
+	{Name: "sluice.remote.access.key.id", Type: Password, Null: true, Ours: true, Doc: "The static access key of S3, or an HMAC key of Google."},
+	{Name: "sluice.remote.secret.access.key", Type: Password, Null: true, Ours: true, Doc: "The secret of the static access key, or the key of the Azure account."},
 	{
 		Name: "sluice.remote.ca.file", Type: String, Default: "", Ours: true,
-		Doc: "A PEM file with the CAs that verify the S3 server, instead of the system's.",
+		Doc: "A PEM file with the CAs that verify the object store, instead of the system's.",
 	},
 	{
 		Name: remoteDefaultKey, Type: Bool, Default: "false", Ours: true, Update: Anywhere, FeatureLevel: 6,

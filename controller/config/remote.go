@@ -1,10 +1,12 @@
 package config
 
 import (
+	"encoding/base64"
 	"math"
 	"net/url"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -13,9 +15,10 @@ import (
 type Remote struct {
 	URL       string // "": no object storage
 	Endpoint  string
+	Account   string // on Azure
 	Region    string
 	PathStyle string // auto, true or false
-	// Credentials is static, environment, file or iam.
+	// Credentials is static, environment, file, iam or workload-identity.
 	Credentials     string
 	CredentialsFile string
 	CAFile          string
@@ -42,6 +45,7 @@ func newRemote(r reader) Remote {
 	return Remote{
 		URL:             r.str("sluice.remote.url"),
 		Endpoint:        r.str("sluice.remote.endpoint"),
+		Account:         r.str("sluice.remote.account"),
 		Region:          r.str("sluice.remote.region"),
 		PathStyle:       r.str("sluice.remote.path.style"),
 		Credentials:     r.str("sluice.remote.credentials"),
@@ -62,7 +66,18 @@ var (
 	bucketName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{1,61}[A-Za-z0-9]$`)
 	keyPrefix  = regexp.MustCompile(`^[A-Za-z0-9._=/-]{0,512}$`)
 	regionName = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
+
+	containerName = regexp.MustCompile(`^[a-z0-9](-?[a-z0-9])+$`)
+	accountName   = regexp.MustCompile(`^[a-z0-9]{3,24}$`)
 )
+
+// remoteSchemes has, for each scheme of a URL, its sources of credentials and the settings that it rejects.
+var remoteSchemes = map[string]struct{ sources, unused []string }{
+	"file":   {[]string{"static", "environment", "file", "iam"}, []string{"account"}},
+	"s3":     {[]string{"static", "environment", "file", "iam"}, []string{"account"}},
+	"gs":     {[]string{"static", "file", "iam"}, []string{"account", "region", "path.style"}},
+	"azblob": {[]string{"static", "workload-identity", "iam"}, []string{"region", "path.style", "access.key.id"}},
+}
 
 // parseRemoteURL never quotes the value in its error, because a rejected URL may hold credentials.
 func parseRemoteURL(name, value string) (*url.URL, error) {
@@ -89,8 +104,11 @@ func checkRemoteURL(name, value string) error {
 	prefix := strings.TrimSuffix(u.Path, "/")
 	switch {
 	case u.Scheme == "file" && u.Host == "" && path.IsAbs(prefix):
-	case u.Scheme != "s3":
-		return sentence(name + " must be s3://BUCKET/PREFIX or file:///DIRECTORY")
+	case u.Scheme == "file" || remoteSchemes[u.Scheme].sources == nil:
+		return sentence(name + " must be s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azblob://CONTAINER/PREFIX or file:///DIRECTORY")
+	case u.Scheme == "azblob" && !(containerName.MatchString(u.Host) && bucketName.MatchString(u.Host)):
+		return sentence(name + " must begin with a container name of 3 to 63 lowercase letters, digits and single dashes; " +
+			"set the account in sluice.remote.account")
 	case !bucketName.MatchString(u.Host):
 		return sentence(name + " must begin with a bucket name; set the server in sluice.remote.endpoint")
 	case !keyPrefix.MatchString(prefix) || prefix != "" && path.Clean(prefix) != prefix || prefix == "/":
@@ -104,8 +122,8 @@ func checkRemoteEndpoint(name, value string) error {
 		return nil
 	}
 	u, err := parseRemoteURL(name, value)
-	if err == nil && (u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || strings.Trim(u.Path, "/") != "") {
-		return sentence(name + " must be https://HOST:PORT or http://HOST:PORT, without a path")
+	if err == nil && (u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "") {
+		return sentence(name + " must be https://HOST:PORT or http://HOST:PORT")
 	}
 	return err
 }
@@ -130,24 +148,47 @@ func (s *Static) checkRemote(add func(format string, args ...any)) []Warning {
 		add("sluice.remote.delete.delay.ms (%d) must exceed three times sluice.remote.owner.interval.ms (%d)",
 			r.DeleteDelay.Milliseconds(), r.OwnerInterval.Milliseconds())
 	}
-	if !strings.HasPrefix(strings.ToLower(r.URL), "s3:") {
-		return nil
-	}
-	id, secret := s.RemoteKeys()
-	switch {
-	case !regionName.MatchString(r.Region):
-		add("sluice.remote.region %.80q is not the name of a region", r.Region)
-	case r.Credentials == "static" && (id == "" || secret == ""):
-		add("sluice.remote.credentials=static needs sluice.remote.access.key.id and sluice.remote.secret.access.key")
-	case r.Credentials != "static" && id+secret != "":
-		add("sluice.remote.credentials=%s does not use sluice.remote.access.key.id and sluice.remote.secret.access.key: remove them", r.Credentials)
-	case (r.Credentials == "file") != (r.CredentialsFile != ""):
-		add("sluice.remote.credentials=file and sluice.remote.credentials.file must be set together")
+	scheme, _, _ := strings.Cut(strings.ToLower(r.URL), ":")
+	if fits, known := remoteSchemes[scheme]; known {
+		for _, name := range fits.unused {
+			if value, _, set := s.Lookup("sluice.remote." + name); set && value != "" {
+				add("sluice.remote.%s does not apply to a %s:// URL: remove it", name, scheme)
+			}
+		}
+		if !slices.Contains(fits.sources, r.Credentials) {
+			add("sluice.remote.credentials=%s does not apply to a %s:// URL: use one of %s", r.Credentials, scheme, strings.Join(fits.sources, ", "))
+		} else if scheme != "file" {
+			s.checkRemoteServer(r, scheme, add)
+		}
 	}
 	return nil
 }
 
-// RemoteKeys returns the static S3 credentials.
+func (s *Static) checkRemoteServer(r Remote, scheme string, add func(format string, args ...any)) {
+	id, secret := s.RemoteKeys()
+	endpoint, badEndpoint := url.Parse(r.Endpoint)
+	_, notBase64 := base64.StdEncoding.DecodeString(secret)
+	switch azure, static := scheme == "azblob", r.Credentials == "static"; {
+	case !azure && badEndpoint == nil && strings.Trim(endpoint.Path, "/") != "":
+		add("sluice.remote.endpoint can have a path only for an azblob:// URL")
+	case !regionName.MatchString(r.Region) && scheme == "s3":
+		add("sluice.remote.region %.80q is not the name of a region", r.Region)
+	case scheme == "gs" && r.OwnerInterval < 2*time.Second:
+		add("sluice.remote.owner.interval.ms must be at least 2000 for a gs:// URL, because Google allows one write per second to an object")
+	case azure && !accountName.MatchString(r.Account):
+		add("an azblob:// URL needs sluice.remote.account: the storage account's name, of 3 to 24 lowercase letters and digits")
+	case azure && static && (secret == "" || notBase64 != nil):
+		add("sluice.remote.credentials=static needs the account's key, in Base64, in sluice.remote.secret.access.key")
+	case !azure && static && (id == "" || secret == ""):
+		add("sluice.remote.credentials=static needs sluice.remote.access.key.id and sluice.remote.secret.access.key")
+	case !static && id+secret != "":
+		add("sluice.remote.credentials=%s does not use sluice.remote.access.key.id and sluice.remote.secret.access.key: remove them", r.Credentials)
+	case (r.Credentials == "file") != (r.CredentialsFile != ""):
+		add("sluice.remote.credentials=file and sluice.remote.credentials.file must be set together")
+	}
+}
+
+// RemoteKeys returns the static credentials of the object store.
 func (s *Static) RemoteKeys() (id, secret string) {
 	return s.Get("sluice.remote.access.key.id"), s.Get("sluice.remote.secret.access.key")
 }

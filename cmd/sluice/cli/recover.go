@@ -13,7 +13,6 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/unclean"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/datadir"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/objectstore"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/salvage"
@@ -135,18 +134,8 @@ func (r *recovery) openBucket() (closeIdle func(), err error) {
 	if r.properties != "" {
 		files = append(files, r.properties)
 	}
-	layers, err := r.layers(files, r.overrides)
-	if err != nil {
-		return nil, err
-	}
-	loaded, err := r.brokerConfig(layers, "")
-	if err == nil {
-		r.bucket, closeIdle, err = objectstore.Open(loaded.Static)
-	}
-	if err != nil {
-		return nil, usagef("%w", err)
-	}
-	return closeIdle, nil
+	r.bucket, closeIdle, err = r.openStore(files, r.overrides)
+	return closeIdle, err
 }
 
 // load opens a data directory or reads a survey.

@@ -19,14 +19,14 @@ import (
 func (e *env) remoteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remote",
-		Short: "Inspect, verify and claim the object storage",
+		Short: "Test, inspect, verify and claim the object storage",
 		Example: `  sluice remote status
   sluice remote verify orders
   sluice remote claim --dry-run`,
 		Args: cobra.ArbitraryArgs,
 		RunE: e.noun,
 	}
-	cmd.AddCommand(e.remoteStatusCommand(), e.remoteVerifyCommand(), e.remoteClaimCommand())
+	cmd.AddCommand(e.remoteCheckCommand(), e.remoteStatusCommand(), e.remoteVerifyCommand(), e.remoteClaimCommand())
 	return cmd
 }
 

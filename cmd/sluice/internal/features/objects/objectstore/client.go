@@ -21,14 +21,10 @@ import (
 	"github.com/sluicelog/sluice/log/bucket"
 )
 
-// client implements bucket.Store.
+// client implements bucket.Store with the protocol of S3, which Google also speaks.
 type client struct {
-	settings config.Remote
-	bucket   string
-	prefix   string // empty, or ends in a slash
-	endpoint string
-	keys     *keyCache
-	core     *minio.Core
+	service
+	core *minio.Core
 }
 
 func (c *client) connect(transport http.RoundTripper) error {
@@ -40,7 +36,7 @@ func (c *client) connect(transport http.RoundTripper) error {
 	u, err := url.Parse(c.endpoint)
 	if err == nil {
 		c.core, err = minio.NewCore(u.Host, &minio.Options{
-			Creds: credentials.New(provider{c.keys}), Secure: u.Scheme == "https", Transport: transport,
+			Creds: credentials.New(provider{c.keys}), Secure: u.Scheme == "https", Transport: s3Transport{transport, u.Hostname(), c.keys},
 			// With a region the client never asks for the bucket's location. MaxRetries counts attempts.
 			Region: c.settings.Region, MaxRetries: 1,
 			BucketLookup: map[string]minio.BucketLookupType{
@@ -85,11 +81,14 @@ func (p provider) RetrieveWithCredContext(*credentials.CredContext) (credentials
 
 func (p provider) Retrieve() (credentials.Value, error) {
 	k := p.cache.current()
+	if k.bearer != "" {
+		return credentials.Value{SignerType: credentials.SignatureAnonymous}, nil
+	}
 	return credentials.Value{AccessKeyID: k.id, SecretAccessKey: k.secret, SessionToken: k.token, SignerType: credentials.SignatureV4}, nil
 }
 
-// keySource returns the one source of credentials that the settings name.
-func keySource(settings config.Remote, static keys) func(context.Context) (keys, error) {
+// awsKeys returns the source of credentials that the settings name, which is not static.
+func (h host) awsKeys(settings config.Remote) keySource {
 	return func(ctx context.Context) (keys, error) {
 		var source credentials.Provider
 		switch settings.Credentials {
@@ -97,43 +96,32 @@ func keySource(settings config.Remote, static keys) func(context.Context) (keys,
 			source = &credentials.EnvAWS{}
 		case "file":
 			source = &credentials.FileAWSCredentials{Filename: settings.CredentialsFile, Profile: "default"}
-		case "iam":
-			source = &credentials.IAM{Region: settings.Region}
 		default:
-			return static, nil
+			source = &credentials.IAM{Region: settings.Region, Endpoint: h.metadata}
 		}
-		v, err := source.RetrieveWithCredContext(&credentials.CredContext{Client: &http.Client{Timeout: refreshTimeout}, Context: ctx})
+		v, err := source.RetrieveWithCredContext(&credentials.CredContext{Client: h.tokenClient(), Context: ctx})
 		if err != nil && settings.Credentials == "file" && !errors.As(err, new(*fs.PathError)) {
 			// The parser quotes the line that it rejects.
 			err = fmt.Errorf("%s has no valid [default] profile", settings.CredentialsFile)
 		}
-		return keys{v.AccessKeyID, v.SecretAccessKey, v.SessionToken, v.Expiration}, err
+		return keys{id: v.AccessKeyID, secret: v.SecretAccessKey, token: v.SessionToken, expires: v.Expiration}, err
 	}
 }
 
-// request runs one operation with valid keys, and explains its failure.
+// request is attempt for a call of minio-go.
 func (c *client) request(ctx context.Context, op, key string, do func() error) error {
-	if err := c.keys.await(ctx); err != nil {
-		return fmt.Errorf("%s %s: no keys from sluice.remote.credentials=%s: %w", op, key, c.settings.Credentials, err)
+	return c.attempt(ctx, op, key, func() error { return c.rejectionOf(do()) })
+}
+
+func (c *client) rejectionOf(err error) error {
+	var r minio.ErrorResponse
+	if !errors.As(err, &r) {
+		return err
 	}
-	used := c.keys.current()
-	err := do()
-	var response minio.ErrorResponse
-	switch {
-	case err == nil:
-		return nil
-	case ctx.Err() != nil:
-		return fmt.Errorf("%s %s: no response from sluice.remote.endpoint %s: %w", op, key, c.endpoint, context.Cause(ctx))
-	case !errors.As(err, &response):
-		if urlErr := new(*url.Error); errors.As(err, urlErr) {
-			err = (*urlErr).Err
-		}
-		return fmt.Errorf("%s %s at sluice.remote.endpoint %s: %w", op, key, c.endpoint, err)
-	case response.Code == minio.NoSuchKey:
-		return fmt.Errorf("%s: %w", key, bucket.ErrNotFound)
+	if r.StatusCode == http.StatusNotFound && r.XMLName.Local == "" { // minio-go has made up a code
+		r.Code, r.Message = "404", "the response is not an error of S3"
 	}
-	text := c.keys.current().redact(used.redact(response.Code + ": " + response.Error()))
-	return fmt.Errorf("%s %s: %s (%.200q)", op, key, c.diagnose(response), text)
+	return &rejection{status: r.StatusCode, missing: r.Code == minio.NoSuchKey, diagnosis: c.diagnose(r), text: r.Code + ": " + r.Error()}
 }
 
 // diagnose names the setting that explains a response.
@@ -141,6 +129,9 @@ func (c *client) diagnose(r minio.ErrorResponse) string {
 	id, secret := "sluice.remote.access.key.id", "sluice.remote.secret.access.key"
 	if from := "sluice.remote.credentials=" + c.settings.Credentials; c.settings.Credentials != "static" {
 		id, secret = "the access key from "+from, "the secret from "+from
+		if c.keys.current().bearer != "" {
+			id = "the token from " + from
+		}
 	}
 	switch {
 	case r.Region != "" && r.Region != c.settings.Region && r.StatusCode < http.StatusForbidden:
@@ -149,16 +140,18 @@ func (c *client) diagnose(r minio.ErrorResponse) string {
 		return "the server rejects sluice.remote.region " + c.settings.Region
 	case r.Code == minio.NoSuchBucket || r.Code == minio.InvalidBucketName:
 		return fmt.Sprintf("the bucket %s of sluice.remote.url does not exist at sluice.remote.endpoint %s", c.bucket, c.endpoint)
-	case r.Code == "InvalidAccessKeyId" || r.Code == "ExpiredToken" || r.Code == "InvalidToken":
+	case r.Code == "InvalidAccessKeyId" || r.Code == "ExpiredToken" || r.Code == "InvalidToken" || r.StatusCode == http.StatusUnauthorized:
 		return "the server rejects " + id
 	case r.Code == "SignatureDoesNotMatch":
 		return "the server rejects " + secret
 	case r.Code == "RequestTimeTooSkewed":
-		return "the clocks of this machine and the server disagree"
+		return clocksDisagree
+	case r.Code == "InvalidObjectState":
+		return "the object is archived, and cannot be read until it is restored"
 	case r.StatusCode == http.StatusForbidden:
 		return fmt.Sprintf("%s has no permission for this request in the bucket %s", id, c.bucket)
 	}
-	return fmt.Sprintf("status %d from sluice.remote.endpoint %s", r.StatusCode, c.endpoint)
+	return ""
 }
 
 func (c *client) Put(ctx context.Context, key string, body bucket.Body) error {
@@ -193,45 +186,42 @@ func (l *lentReader) end() {
 	l.r = nil
 }
 
-func (c *client) Get(ctx context.Context, key string, offset, length int64) (body io.ReadCloser, err error) {
-	var o minio.GetObjectOptions
-	switch {
-	case length >= 0:
-		o.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+max(length, 1)-1))
-	case offset > 0:
-		o.Set("Range", fmt.Sprintf("bytes=%d-", offset))
-	}
-	err = c.request(ctx, "get", key, func() (err error) {
-		var header http.Header
-		body, _, header, err = c.core.GetObject(ctx, c.bucket, c.prefix+key, o)
-		switch {
-		case minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable:
-			body, err = http.NoBody, nil
-		case err == nil && offset > 0 && header.Get("Content-Length") != "0" &&
-			!strings.HasPrefix(header.Get("Content-Range"), fmt.Sprintf("bytes %d-", offset)):
-			body.Close()
-			err = errors.New("the server ignored the requested range")
+func (c *client) Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error) {
+	return c.get(ctx, key, offset, length, func(span string) (io.ReadCloser, http.Header, error) {
+		var o minio.GetObjectOptions
+		if span != "" {
+			o.Set("Range", span)
 		}
-		return err
+		body, _, header, err := c.core.GetObject(ctx, c.bucket, c.prefix+key, o)
+		return body, header, c.rejectionOf(err)
 	})
-	if err != nil {
-		return nil, err
-	}
-	if length < 0 {
-		return body, nil
-	}
-	return struct {
-		io.Reader
-		io.Closer
-	}{io.LimitReader(body, length), body}, nil
 }
 
 func (c *client) Delete(ctx context.Context, key string) error {
-	err := c.request(ctx, "delete", key, func() error {
+	return c.request(ctx, "delete", key, func() error {
 		return c.core.RemoveObject(ctx, c.bucket, c.prefix+key, minio.RemoveObjectOptions{})
 	})
-	if errors.Is(err, bucket.ErrNotFound) {
-		return nil
-	}
-	return err
+}
+
+func (c *client) List(ctx context.Context, prefix string, visit func(bucket.Item) error) error {
+	ordered := true
+	return c.list(ctx, prefix, visit, func(ctx context.Context, l *listing) error {
+		if !ordered { // the rest of the listing is not what follows the last key
+			l.fatal = fmt.Errorf("list %s*: a page has failed, and sluice.remote.endpoint %s does not list in order", prefix, c.endpoint)
+			return nil
+		}
+		o := minio.ListObjectsOptions{Prefix: l.under, StartAfter: l.last, Recursive: true, FetchOwner: new(false)}
+		for item := range c.core.ListObjectsIter(ctx, c.bucket, o) {
+			switch {
+			case item.Err != nil:
+				return c.rejectionOf(item.Err)
+			case item.Key <= o.StartAfter && strings.HasPrefix(item.Key, l.under): // the server ignores start-after
+				continue
+			}
+			if ordered = ordered && item.Key > l.last; !l.add(bucket.Item{Key: item.Key, Size: item.Size, Modified: item.LastModified}) {
+				return nil
+			}
+		}
+		return ctx.Err() // the iterator ends silently with its context
+	})
 }

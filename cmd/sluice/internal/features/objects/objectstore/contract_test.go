@@ -1,17 +1,16 @@
 package objectstore
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/log/bucket"
@@ -19,8 +18,29 @@ import (
 	"github.com/sluicelog/sluice/log/remotetest/seaweed"
 )
 
+// loopback is a host without an environment or a metadata service, which rejects every other address.
+func loopback(t *testing.T) host {
+	return host{
+		getenv: func(string) string { return "" }, metadata: "http://metadata.invalid",
+		dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+			if !strings.HasPrefix(address, "127.0.0.1:") {
+				t.Errorf("a connection to %s", address)
+				return nil, errors.New("not dialed")
+			}
+			return new(net.Dialer).DialContext(ctx, network, address)
+		},
+	}
+}
+
 // open opens a store from key=value settings, of which a later one wins.
 func open(t *testing.T, settings ...string) bucket.Store {
+	t.Helper()
+	store, err := openOn(t, loopback(t), settings...)
+	must(t, err)
+	return store
+}
+
+func openOn(t *testing.T, h host, settings ...string) (bucket.Store, error) {
 	t.Helper()
 	values := map[string]string{}
 	for _, pair := range settings {
@@ -29,10 +49,11 @@ func open(t *testing.T, settings ...string) bucket.Store {
 	}
 	static, _, err := config.NewStatic(config.Layer{Name: "test", Values: values})
 	must(t, err)
-	store, closeIdle, err := Open(static)
-	must(t, err)
-	t.Cleanup(closeIdle)
-	return store
+	store, closeIdle, err := h.open(static)
+	if err == nil {
+		t.Cleanup(closeIdle)
+	}
+	return store, err
 }
 
 func must(t *testing.T, err error) {
@@ -47,9 +68,11 @@ func TestContract(t *testing.T) {
 	t.Run("memory", func(t *testing.T) { contract(t, new(remotetest.Bucket), 20) })
 	t.Run("directory", func(t *testing.T) { contract(t, open(t, "sluice.remote.url=file://"+t.TempDir()), 20) })
 	t.Run("S3 server", func(t *testing.T) {
+		t.Parallel()
 		server := seaweed.Start(t)
 		must(t, open(t, server.Settings("a/prefix2")...).Put(t.Context(), "neighbour", bucket.BodyOf([]byte("x"))))
-		contract(t, open(t, server.Settings("a/prefix")...), 1005) // more than a page
+		contract(t, open(t, server.Settings("a/prefix")...), checkObjects)
+		googleContracts(t, server)
 		for setting, want := range map[string]string{
 			"sluice.remote.url=s3://absent/a":        "the bucket absent of sluice.remote.url does not exist",
 			"sluice.remote.access.key.id=WRONG1":     "the server rejects sluice.remote.access.key.id",
@@ -61,6 +84,7 @@ func TestContract(t *testing.T) {
 			}
 		}
 	})
+	t.Run("Azurite", azureContracts)
 }
 
 func keysOf(t *testing.T, s bucket.Store, prefix string) (keys []string) {
@@ -75,66 +99,17 @@ func keysOf(t *testing.T, s bucket.Store, prefix string) (keys []string) {
 	return keys
 }
 
+// contract runs the steps of Check on an empty store, and adds what depends only on the client.
 func contract(t *testing.T, s bucket.Store, many int) {
 	ctx := t.Context()
-	if _, err := s.Get(ctx, "a/none", 0, -1); !errors.Is(err, bucket.ErrNotFound) || keysOf(t, s, "") != nil {
-		t.Fatalf("an empty store: %v, %v", err, keysOf(t, s, ""))
-	}
-	must(t, s.Delete(ctx, "a/none"))
-
-	data := bytes.Repeat([]byte("0123456789abcdefg"), 600_000)
-	size := int64(len(data))
-	must(t, s.Put(ctx, "a/1/x", bucket.BodyOf([]byte("replaced"))))
-	must(t, s.Put(ctx, "a/1/x", bucket.BodyOf(data)))
-	for _, r := range [][2]int64{{0, -1}, {0, 1}, {0, 0}, {5, 0}, {7, 9 << 20}, {size - 3, -1}, {size - 3, 100}, {size, 5}, {size + 9, -1}} {
-		body, err := s.Get(ctx, "a/1/x", r[0], r[1])
-		must(t, err)
-		got, err := io.ReadAll(body)
-		must(t, errors.Join(err, body.Close()))
-		want := data[min(r[0], size):]
-		if r[1] >= 0 {
-			want = want[:min(r[1], int64(len(want)))]
-		}
-		if !bytes.Equal(got, want) {
-			t.Errorf("range %v: got %d bytes, want %d", r, len(got), len(want))
+	for _, r := range (&checker{store: s, timeout: time.Minute, objects: many}).run(ctx) {
+		if r.Error != "" {
+			t.Errorf("%s: %s", r.Step, r.Error)
 		}
 	}
-
-	// A rejected write leaves the old object, or none.
-	for _, key := range []string{"a/1/x", "a/1/rejected"} {
-		wrong, short := bucket.BodyOf([]byte("abc")), bucket.BodyOf([]byte("abc"))
-		wrong.MD5[0]++
-		short.Reader = strings.NewReader("ab")
-		if s.Put(ctx, key, wrong) == nil || s.Put(ctx, key, short) == nil {
-			t.Errorf("%s: a body with the wrong digest or size was accepted", key)
-		}
-	}
-	must(t, s.Put(ctx, "a/10/y", bucket.BodyOf([]byte("yy"))))
 	must(t, s.Put(ctx, "owner", bucket.BodyOf(nil)))
-	x := fmt.Sprint("a/1/x=", size)
-	for prefix, want := range map[string][]string{
-		"": {x, "a/10/y=2", "owner=0"}, "a/1": {x, "a/10/y=2"}, "a/1/": {x}, "ow": {"owner=0"}, "a/2/": nil,
-	} {
-		if got := keysOf(t, s, prefix); !slices.Equal(got, want) {
-			t.Errorf("prefix %q: got %v, want %v", prefix, got, want)
-		}
-	}
-	must(t, s.Delete(ctx, "a/1/x"))
-	if _, err := s.Get(ctx, "a/1/x", 3, 4); !errors.Is(err, bucket.ErrNotFound) || keysOf(t, s, "a/1/") != nil {
-		t.Errorf("after the deletion: %v, %v", err, keysOf(t, s, "a/1/"))
-	}
-
-	var writers errgroup.Group
-	writers.SetLimit(8)
-	var want []string
-	for i := range many {
-		key := fmt.Sprintf("many/%05d", i)
-		want = append(want, key+"=1")
-		writers.Go(func() error { return s.Put(ctx, key, bucket.BodyOf([]byte("m"))) })
-	}
-	must(t, writers.Wait())
-	if got := keysOf(t, s, "many/"); !slices.Equal(got, want) {
-		t.Errorf("listed %d of %d objects, or out of order", len(got), len(want))
+	if got := keysOf(t, s, ""); !slices.Equal(got, []string{"owner=0"}) {
+		t.Errorf("the store has %v", got)
 	}
 	if err := s.List(ctx, "", func(bucket.Item) error { return io.EOF }); !errors.Is(err, io.EOF) {
 		t.Errorf("a listing that is stopped: %v", err)
@@ -161,6 +136,27 @@ func TestMissingDirectoryIsNotAnEmptyStore(t *testing.T) {
 	} {
 		if errors.Is(err, bucket.ErrNotFound) || !strings.Contains(fmt.Sprint(err), "sluice.remote.url") {
 			t.Errorf("got %v", err)
+		}
+	}
+}
+
+func TestDirectoryFollowsLinks(t *testing.T) {
+	dir, volume, ctx := t.TempDir(), t.TempDir(), t.Context()
+	must(t, os.Symlink(volume, dir+"/topics"))
+	s := open(t, "sluice.remote.url=file://"+dir)
+	must(t, s.Put(ctx, "topics/a/b", bucket.BodyOf([]byte("x"))))
+	if got := keysOf(t, s, ""); !slices.Equal(got, []string{"topics/a/b=1"}) {
+		t.Errorf("listed %v", got)
+	}
+	if _, err := s.Get(ctx, "topics/a/c", 0, -1); !errors.Is(err, bucket.ErrNotFound) {
+		t.Errorf("a missing object: %v", err)
+	}
+	must(t, os.RemoveAll(volume))
+	_, getErr := s.Get(ctx, "topics/a/b", 0, -1)
+	visit := func(bucket.Item) error { return nil }
+	for _, err := range []error{getErr, s.List(ctx, "", visit), s.List(ctx, "topics/a/", visit), s.Delete(ctx, "topics/a/b")} {
+		if errors.Is(err, bucket.ErrNotFound) || !strings.Contains(fmt.Sprint(err), "symbolic link") {
+			t.Errorf("with a broken link: %v", err)
 		}
 	}
 }

@@ -16,19 +16,20 @@ const (
 	retryEvery = time.Second
 )
 
-// keys are S3 credentials.
+// keys are a pair of keys with an optional session token, or an OAuth token.
 type keys struct {
 	id, secret, token string
+	bearer            string
 	expires           time.Time // zero: never
 }
 
 func (k keys) valid(now time.Time) bool {
-	return k.id != "" && k.secret != "" && (k.expires.IsZero() || now.Before(k.expires))
+	return (k.bearer != "" || k.id != "" && k.secret != "") && (k.expires.IsZero() || now.Before(k.expires))
 }
 
 // redact removes the keys from a text, as a server may repeat them in an error.
 func (k keys) redact(text string) string {
-	for _, value := range []string{k.token, k.secret, k.id} {
+	for _, value := range []string{k.bearer, k.token, k.secret, k.id} {
 		if value != "" {
 			text = strings.ReplaceAll(text, value, "[hidden]")
 		}
@@ -36,15 +37,18 @@ func (k keys) redact(text string) string {
 	return text
 }
 
+// keySource reads the credentials again.
+type keySource func(context.Context) (keys, error)
+
 // keyCache refreshes credentials in the background. A refresh that fails or hangs leaves the old keys in use until
 // they expire, and is repeated. minio-go's own cache would hold its lock during the refresh, and drop them.
 type keyCache struct {
-	fetch func(context.Context) (keys, error)
+	fetch keySource
 
 	mu         sync.Mutex
 	keys       keys
-	err        error // of the last refresh
-	next       time.Time
+	err        error         // of the last refresh
+	last, next time.Time     // when a refresh has ended, and is due
 	refreshing chan struct{} // nil if no refresh runs
 }
 
@@ -54,13 +58,26 @@ func (c *keyCache) current() keys {
 	return c.keys
 }
 
-// await returns once there are valid keys, or a refresh has failed.
-func (c *keyCache) await(ctx context.Context) error {
+// rejected starts a refresh, at most once in retryEvery, because the server has rejected the keys.
+func (c *keyCache) rejected() {
 	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.next = c.last.Add(retryEvery)
+	c.refreshIfDue()
+}
+
+// refreshIfDue needs the lock.
+func (c *keyCache) refreshIfDue() {
 	if c.refreshing == nil && !time.Now().Before(c.next) {
 		c.refreshing = make(chan struct{})
 		go c.refresh()
 	}
+}
+
+// await returns once there are valid keys, or a refresh has failed.
+func (c *keyCache) await(ctx context.Context) error {
+	c.mu.Lock()
+	c.refreshIfDue()
 	refreshing, valid := c.refreshing, c.keys.valid(time.Now())
 	c.mu.Unlock()
 	if valid {
@@ -84,7 +101,7 @@ func (c *keyCache) await(ctx context.Context) error {
 	return errNoKeys
 }
 
-var errNoKeys = errors.New("the access key or its secret is missing or has expired")
+var errNoKeys = errors.New("the key, its secret or the token is missing or has expired")
 
 func (c *keyCache) refresh() {
 	ctx, cancel := context.WithTimeout(context.Background(), refreshTimeout)
@@ -102,7 +119,7 @@ func (c *keyCache) refresh() {
 	if !c.keys.expires.IsZero() {
 		wait = max(c.keys.expires.Sub(now)/2, retryEvery)
 	}
-	c.next = now.Add(wait)
+	c.last, c.next = now, now.Add(wait)
 	close(c.refreshing)
 	c.refreshing = nil
 }

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/minio/minio-go/v7"
-
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/bucket"
@@ -20,23 +18,29 @@ const (
 	pageAttempts = 8
 	pageTimeout  = 15 * time.Second
 	pageBackoff  = 100 * time.Millisecond
+	// maxPageBytes is far more than 1,000 entries need.
+	maxPageBytes = 16 << 20
 )
+
+var errNoListing = errors.New("the response is not a complete page of a listing")
 
 // listing is a call of List.
 type listing struct {
-	*client
-	under string // the whole prefix
-	visit func(bucket.Item) error
-	last  string // the last key that the server has listed
-	fatal error
+	*service
+	under   string // the whole prefix
+	visit   func(bucket.Item) error
+	last    string // the last key that the server has listed
+	stalled *time.Timer
+	fatal   error
 }
 
-// List repeats a page that fails after the first one, because a caller could only start over.
-func (c *client) List(ctx context.Context, prefix string, visit func(bucket.Item) error) error {
-	l := &listing{client: c, under: c.prefix + prefix, visit: visit}
+// list implements List. It repeats a page that fails after the first one, because a caller could only start over.
+// Each call of more continues after the entries that it has added.
+func (s *service) list(ctx context.Context, prefix string, visit func(bucket.Item) error, more func(context.Context, *listing) error) error {
+	l := &listing{service: s, under: s.prefix + prefix, visit: visit}
 	for failures := 0; ; failures++ {
 		from := l.last
-		err := l.resume(ctx)
+		err := l.resume(ctx, more)
 		if l.last != from {
 			failures = 0
 		}
@@ -49,42 +53,28 @@ func (c *client) List(ctx context.Context, prefix string, visit func(bucket.Item
 	}
 }
 
-// resume lists the keys after the last one.
-func (l *listing) resume(ctx context.Context) error {
+func (l *listing) resume(ctx context.Context, more func(context.Context, *listing) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	from := l.last
-	stalled := time.AfterFunc(pageTimeout, func() { cancel(errors.New("a page of the listing has timed out")) })
-	defer stalled.Stop()
-	if from == "" {
-		stalled.Stop()
+	l.stalled = time.AfterFunc(pageTimeout, func() { cancel(errors.New("a page of the listing has timed out")) })
+	defer l.stalled.Stop()
+	if l.last == "" {
+		l.stalled.Stop()
 	}
-	return l.request(ctx, "list", strings.TrimPrefix(l.under, l.prefix)+"*", func() error {
-		o := minio.ListObjectsOptions{Prefix: l.under, StartAfter: from, Recursive: true, FetchOwner: new(false)}
-		for item := range l.core.ListObjectsIter(ctx, l.bucket, o) {
-			if item.Err != nil {
-				return item.Err
-			}
-			stalled.Stop()
-			if l.fatal = l.add(item, from); l.fatal != nil {
-				return nil
-			}
-			stalled.Reset(pageTimeout)
-		}
-		return ctx.Err() // the iterator ends silently with its context
-	})
+	return l.attempt(ctx, "list", strings.TrimPrefix(l.under, l.prefix)+"*", func() error { return more(ctx, l) })
 }
 
-func (l *listing) add(item minio.ObjectInfo, from string) error {
-	switch {
+// add takes an entry with its whole key, and reports whether the listing continues.
+func (l *listing) add(item bucket.Item) bool {
+	l.stalled.Stop()
+	defer l.stalled.Reset(pageTimeout)
+	switch l.last = item.Key; {
 	case !strings.HasPrefix(item.Key, l.under):
-		return fmt.Errorf("list %s*: sluice.remote.endpoint %s returned the key %.200q, which is outside that prefix; "+
+		l.fatal = fmt.Errorf("list %s*: sluice.remote.endpoint %s returned the key %.200q, which is outside that prefix; "+
 			"if the server encodes keys, use only letters, digits, dashes and slashes in sluice.remote.url", l.under, l.endpoint, item.Key)
-	case item.Key <= from: // the server ignores start-after
-		return nil
+	case !strings.HasSuffix(item.Key, "/"): // web consoles create an empty object for each folder
+		item.Key = item.Key[len(l.prefix):]
+		l.fatal = l.visit(item)
 	}
-	if l.last = item.Key; strings.HasSuffix(item.Key, "/") { // web consoles create an empty object for each folder
-		return nil
-	}
-	return l.visit(bucket.Item{Key: item.Key[len(l.prefix):], Size: item.Size, Modified: item.LastModified})
+	return l.fatal == nil
 }

@@ -1,0 +1,56 @@
+package objectstore
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/xml"
+	"fmt"
+	"io"
+	"net/http"
+)
+
+// s3Transport adds Google's token to the requests of minio-go. It also rejects the responses that minio-go would take
+// for a success or an empty listing, such as the HTML page of a proxy.
+type s3Transport struct {
+	next http.RoundTripper
+	host string // the only one that gets a token
+	keys *keyCache
+}
+
+func (t s3Transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if token := t.keys.current().bearer; token != "" && r.URL.Hostname() == t.host {
+		r = r.Clone(r.Context())
+		r.Header.Set("Authorization", "Bearer "+token)
+	}
+	resp, err := t.next.RoundTrip(r)
+	if err != nil || resp.StatusCode/100 != 2 {
+		return resp, err
+	}
+	switch status, lists := resp.StatusCode, r.URL.Query().Has("list-type"); {
+	case lists && status == http.StatusOK:
+		if err := checkPage(resp); err != nil {
+			return nil, err
+		}
+		return resp, nil
+	case status == http.StatusOK, status == http.StatusNoContent && r.Method == http.MethodDelete,
+		status == http.StatusPartialContent && r.Header.Get("Range") != "":
+		return resp, nil
+	}
+	resp.Body.Close()
+	return nil, fmt.Errorf("unexpected status %d", resp.StatusCode)
+}
+
+// checkPage replaces the body of a listing with a copy.
+func checkPage(resp *http.Response) error {
+	defer resp.Body.Close()
+	var page struct {
+		XMLName        xml.Name `xml:"ListBucketResult"`
+		CommonPrefixes []struct{ Prefix string }
+	}
+	data, err := io.ReadAll(io.LimitReader(resp.Body, maxPageBytes))
+	if err != nil || xml.Unmarshal(data, &page) != nil || len(page.CommonPrefixes) > 0 && page.CommonPrefixes[0].Prefix != "" {
+		return cmp.Or(err, errNoListing)
+	}
+	resp.Body = io.NopCloser(bytes.NewReader(data))
+	return nil
+}
