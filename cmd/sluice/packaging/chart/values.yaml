@@ -28,9 +28,21 @@ storage:
   # Defaults to the cluster's default storage class.
   className: ""
 
+# On AKS:
+#   objectStorage: {url: "azblob://container/prefix", account: acme, credentials: workload-identity}
+#   podLabels: {azure.workload.identity/use: "true"}
+#   serviceAccount: {annotations: {azure.workload.identity/client-id: CLIENT_ID}}
+# On GKE:
+#   objectStorage: {url: "gs://bucket/prefix", credentials: iam}
+#   serviceAccount: {annotations: {iam.gke.io/gcp-service-account: NAME@PROJECT.iam.gserviceaccount.com}}
+# On EKS:
+#   objectStorage: {url: "s3://bucket/prefix", region: eu-west-1, credentials: iam}
+#   serviceAccount: {annotations: {eks.amazonaws.com/role-arn: ROLE_ARN}}
 objectStorage:
-  # Such as s3://bucket/prefix. If empty, the other values have no effect.
+  # s3://bucket/prefix, gs://bucket/prefix or azblob://container/prefix. If empty, the other values have no effect.
   url: ""
+  # The storage account, for azblob.
+  account: ""
   # Empty values and 0 select the broker's defaults.
   endpoint: ""
   region: ""
@@ -38,9 +50,10 @@ objectStorage:
   uploadIntervalMs: 0
   # Whether new topics use the bucket.
   enableByDefault: false
-  # static, environment (see extraEnv), file or iam (see serviceAccount.annotations).
+  # static, environment (see extraEnv), file, iam or workload-identity (see the examples above).
   credentials: static
   # A Secret with the keys access-key-id and secret-access-key for static, or with the key credentials for file.
+  # For azblob, it has only secret-access-key, which is the account's key.
   existingSecret: ""
 
 peer:

@@ -3,6 +3,9 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -38,18 +41,21 @@ func TestChartValues(t *testing.T) {
 	for arg, message := range map[string]string{
 		"--set=image.repository=": "set image.repository",
 		`--set-json=config={"log.flush.interval.ms":9223372036854775807}`: "in quotes",
-		"--set=replicas=2":                                   "1 or at least 3",
-		"--set=tls.enable=true":                              "not allowed",
-		"--set=tls.enabled=true":                             "needs tls.existingSecret",
-		"--set=tls.clientAuth=required":                      "needs tls.enabled",
-		"--set=sasl.enabled=true":                            "needs sasl.existingSecret",
-		"--set=external.enabled=true":                        "must contain {id}",
-		`--set=config.log\.dirs=/data`:                       "remove log.dirs from config",
-		withExternal:                                         "full access",
-		"--set=console.enabled=true":                         "needs sasl.enabled",
-		"--set=controllers.replicas=2":                       "controllers/replicas",
-		"--set=objectStorage.url=s3://b":                     "needs objectStorage.existingSecret",
-		`--set=config.sluice\.remote\.secret\.access\.key=k`: "stored in a ConfigMap",
+		"--set=replicas=2":               "1 or at least 3",
+		"--set=tls.enable=true":          "not allowed",
+		"--set=tls.enabled=true":         "needs tls.existingSecret",
+		"--set=tls.clientAuth=required":  "needs tls.enabled",
+		"--set=sasl.enabled=true":        "needs sasl.existingSecret",
+		"--set=external.enabled=true":    "must contain {id}",
+		`--set=config.log\.dirs=/data`:   "remove log.dirs from config",
+		withExternal:                     "full access",
+		"--set=console.enabled=true":     "needs sasl.enabled",
+		"--set=controllers.replicas=2":   "controllers/replicas",
+		"--set=objectStorage.url=s3://b": "needs objectStorage.existingSecret",
+		"--set=objectStorage.url=gs://b": "needs objectStorage.existingSecret",
+		"--set=objectStorage.url=azblob://c,objectStorage.existingSecret=s":                                      "needs objectStorage.account",
+		"--set=objectStorage.url=azblob://c,objectStorage.account=a,objectStorage.credentials=workload-identity": "in podLabels",
+		`--set=config.sluice\.remote\.secret\.access\.key=k`:                                                     "stored in a ConfigMap",
 	} {
 		_, err := output(helmTemplate(t, arg))
 		contains(t, fmt.Sprint(err), message)
@@ -85,6 +91,25 @@ func TestChartObjectStorage(t *testing.T) {
 	lint, _ := h.command("sluice", "config", "lint", file).CombinedOutput()
 	if strings.Contains(string(lint), "sluice.remote.") {
 		t.Errorf("the broker objects to the settings:\n%s", lint)
+	}
+}
+
+// TestChartOnOtherClouds renders the manual's values.
+func TestChartOnOtherClouds(t *testing.T) {
+	t.Parallel()
+	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(read(t, "../../../../docs/azure-and-google-cloud.md"), -1)
+	for i, want := range [][]string{
+		{"url=azblob://sluice/production\n", "account=acme\n", "credentials=workload-identity\n", `"azure.workload.identity/use":"true"`},
+		{"url=gs://acme-sluice/production\n", "credentials=iam\n"},
+	} {
+		file := filepath.Join(t.TempDir(), "values.yaml")
+		check(t, os.WriteFile(file, []byte(examples[i][1]), 0o600))
+		m := render(t, "--values="+file)
+		contains(t, m["ConfigMap/sluice"].Data["server.properties"]+string(m["StatefulSet/sluice"].Spec.Template), want...)
+	}
+	m := render(t, "--set=objectStorage.url=azblob://sluice,objectStorage.account=acme,objectStorage.existingSecret=key")
+	if pod := string(m["StatefulSet/sluice"].Spec.Template); strings.Contains(pod, "access-key-id") || !strings.Contains(pod, "secret-access-key") {
+		t.Errorf("with the key of an Azure account, the pod is %s", pod)
 	}
 }
 

@@ -36,7 +36,7 @@ ssl.truststore.location: /etc/sluice/tls/ca.crt
 sluice.remote.url: {{ quote .url }}
 sluice.remote.credentials: {{ .credentials }}
 sluice.remote.storage.enable.default: {{ .enableByDefault }}
-{{- range $key, $value := dict "endpoint" .endpoint "region" .region "path.style" (toString .pathStyle) "upload.interval.ms" (int64 .uploadIntervalMs) }}
+{{- range $key, $value := dict "endpoint" .endpoint "account" .account "region" .region "path.style" (toString .pathStyle) "upload.interval.ms" (int64 .uploadIntervalMs) }}
 {{- if $value }}
 sluice.remote.{{ $key }}: {{ quote $value }}
 {{- end }}

@@ -33,8 +33,14 @@
 {{- fail "console.ingress needs console.enabled" }}
 {{- end }}
 {{- with .Values.objectStorage }}
-{{- if and (hasPrefix "s3" .url) (eq .credentials "static") (not .existingSecret) }}
+{{- if and (regexMatch "^(s3|gs|azblob):" .url) (eq .credentials "static") (not .existingSecret) }}
 {{- fail "objectStorage.credentials=static needs objectStorage.existingSecret" }}
+{{- end }}
+{{- if and (hasPrefix "azblob:" .url) (not .account) }}
+{{- fail "an azblob:// URL needs objectStorage.account" }}
+{{- end }}
+{{- if and .url (eq .credentials "workload-identity") (ne (toString (get $.Values.podLabels "azure.workload.identity/use")) "true") }}
+{{- fail "objectStorage.credentials=workload-identity needs azure.workload.identity/use: \"true\" in podLabels" }}
 {{- end }}
 {{- if and .existingSecret (not (has .credentials (list "static" "file"))) }}
 {{- fail "objectStorage.existingSecret needs objectStorage.credentials=static or file" }}

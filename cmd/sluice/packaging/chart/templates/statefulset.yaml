@@ -117,8 +117,10 @@ spec:
               value: ${dir:/etc/sluice/rack:rack}
             {{- end }}
             {{- if and $storageSecret (eq .Values.objectStorage.credentials "static") }}
+            {{- if not (hasPrefix "azblob:" .Values.objectStorage.url) }}
             - name: KAFKA_SLUICE_REMOTE_ACCESS_KEY_ID
               valueFrom: {secretKeyRef: {name: {{ quote $storageSecret }}, key: access-key-id}}
+            {{- end }}
             - name: KAFKA_SLUICE_REMOTE_SECRET_ACCESS_KEY
               valueFrom: {secretKeyRef: {name: {{ quote $storageSecret }}, key: secret-access-key}}
             {{- end }}
