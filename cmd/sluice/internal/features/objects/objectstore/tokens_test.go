@@ -273,3 +273,23 @@ func TestMetadataServiceHasNoProxy(t *testing.T) {
 		}
 	}
 }
+
+func TestRoleOfAnEC2Instance(t *testing.T) {
+	h := loopback(t)
+	h.metadata = serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/role") {
+			fmt.Fprint(w, `{"Code":"Success","AccessKeyId":"id","SecretAccessKey":"s","Token":"session","Expiration":"2999-01-01T00:00:00Z"}`)
+		} else {
+			fmt.Fprint(w, "role")
+		}
+	})
+	endpoint := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if !strings.Contains(r.Header.Get("Authorization"), "Credential=id/") || r.Header.Get("X-Amz-Security-Token") != "session" {
+			t.Errorf("the request has the headers %v", r.Header)
+		}
+		w.WriteHeader(http.StatusNoContent)
+	})
+	s, err := openOn(t, h, "sluice.remote.url=s3://bucket", "sluice.remote.credentials=iam", "sluice.remote.endpoint="+endpoint)
+	must(t, err)
+	must(t, s.Delete(t.Context(), "k"))
+}
