@@ -70,7 +70,7 @@ func (b *Broker) lookUpEarly(ctx context.Context, r *Request, previous <-chan st
 
 func (b *Broker) lookUp(ctx context.Context, r *Request) (*records.Response, error) {
 	req, started := r.Body.(*records.Request), b.Clock.Steady()
-	answer, err := b.findAs(ctx, r.actor(), req.Query, millis(req.TimeoutMillis))
+	answer, err := b.findAs(ctx, r.actor, req.Query, millis(req.TimeoutMillis))
 	if r.metering != nil {
 		r.chargeTime(started)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 var errNoAuthorizer = kafkaproto.Faultf(kerr.SecurityDisabled, "No Authorizer is configured on the broker: set authorizer.class.name.")
@@ -56,6 +57,17 @@ func describedACLs(bindings []acl.Binding) kmsg.Response {
 	return resp
 }
 
+// namedGroups returns the value of ext.MemberOf.
+func (b *Broker) namedGroups(tags *kmsg.Tags) (groups acl.Groups, err error) {
+	if err = ext.ErrAbsent; ext.MemberOf.Size(tags) <= maxNamedBytes {
+		groups, err = ext.MemberOf.Query(tags)
+	}
+	if err != nil {
+		return groups, kafkaproto.Faultf(kerr.InvalidRequest, "The groups must be a JSON array of at most 256 names and 16 KiB.")
+	}
+	return groups, b.Controller.Image().FeatureLevel().Require(feature.Level7, "A decision for groups")
+}
+
 func (b *Broker) explainDecision(r *Request, f acl.Filter) {
 	if f.Name == nil || !slices.Contains(f.Type.Operations(), f.Operation) {
 		r.Respond(r.rejection(kafkaproto.Faultf(kerr.InvalidRequest, "Name one resource and one of its operations: %v.", f.Type.Operations())))
@@ -64,6 +76,14 @@ func (b *Broker) explainDecision(r *Request, f acl.Filter) {
 	actor, resource := r.actor(), acl.Resource{Type: f.Type, Name: *f.Name}
 	if f.Principal != nil && *f.Principal != actor.Principal.String() {
 		actor.Principal = acl.NewPrincipal(*f.Principal)
+	}
+	if tags := &r.Body.(*kmsg.DescribeACLsRequest).UnknownTags; ext.MemberOf.Has(tags) {
+		groups, err := b.namedGroups(tags)
+		if err != nil {
+			r.Respond(r.rejection(err))
+			return
+		}
+		actor.Principal = actor.Principal.WithGroups(groups)
 	}
 	if f.Host != nil {
 		var err error
@@ -74,7 +94,7 @@ func (b *Broker) explainDecision(r *Request, f acl.Filter) {
 	}
 	d := b.Authorizer.Decide(actor, f.Operation, resource)
 	x := authz.Explanation{
-		Allowed: d.Allowed, Principal: actor.Principal.String(), Host: actor.Addr.Unmap().String(),
+		Allowed: d.Allowed, Principal: actor.Principal.String(), Groups: actor.Principal.Groups(), Host: actor.Addr.Unmap().String(),
 		Operation: f.Operation.String(), Resource: resource.String(), Reason: d.Reason, Rule: d.Rule(),
 	}
 	if img := b.Controller.Image(); d.Allowed && f.Operation == acl.Read && f.Type == acl.TypeTopic {

@@ -17,14 +17,21 @@ func (b *Broker) createACLs(r *Request) {
 	req := r.Body.(*kmsg.CreateACLsRequest)
 	var cmd meta.CreateACLs
 	for _, c := range req.Creations {
-		cmd.Bindings = append(cmd.Bindings, authz.BindingOf(c))
+		if authz.CheckGroup(c.Principal) == nil {
+			cmd.Bindings = append(cmd.Bindings, authz.BindingOf(c))
+		}
 	}
 	b.submitACLs(r, cmd, func(res meta.Result, err error) {
 		resp := kmsg.NewPtrCreateACLsResponse()
 		if err != nil {
 			failCreateACLs(req, resp, err)
 		} else {
-			for _, err := range res.(meta.CreateACLsResult).Errs {
+			errs := res.(meta.CreateACLsResult).Errs
+			for _, c := range req.Creations {
+				err := authz.CheckGroup(c.Principal)
+				if err == nil {
+					err, errs = errs[0], errs[1:]
+				}
 				row := appendNew(&resp.Results)
 				row.ErrorCode, row.ErrorMessage = kafkaproto.Code(err), cmp.Or(kafkaproto.Message(err), new(""))
 			}

@@ -26,6 +26,9 @@ func (r *Request) author(needed feature.Level) *meta.Author {
 	return authz.AuthorOf(img, r.actor())
 }
 
+// maxNamedBytes bounds a tag that names authors or groups. The three authors of a queue fit with the largest groups.
+const maxNamedBytes = 64 << 10
+
 // namedAuthors is the value of ext.Authors.
 type namedAuthors struct {
 	r    *Request
@@ -34,7 +37,6 @@ type namedAuthors struct {
 }
 
 func (r *Request) namedAuthors() namedAuthors {
-	const maxBytes = 32 << 10
 	n, tags := namedAuthors{r: r}, new(kmsg.Tags)
 	switch req := r.Body.(type) {
 	case *kmsg.IncrementalAlterConfigsRequest:
@@ -46,7 +48,7 @@ func (r *Request) namedAuthors() namedAuthors {
 	}
 	if size := ext.Authors.Size(tags); size < 0 {
 		return n
-	} else if size <= maxBytes {
+	} else if size <= maxNamedBytes {
 		n.jobs, n.err = ext.Authors.Query(tags)
 	}
 	if n.err != nil || n.jobs == nil || slices.ContainsFunc(n.jobs, func(j authz.Job) bool {
@@ -60,8 +62,17 @@ func (r *Request) namedAuthors() namedAuthors {
 
 // check lets a client name another author only if it could give itself that user's permissions.
 func (n namedAuthors) check() error {
-	if slices.ContainsFunc(n.jobs, func(j authz.Job) bool { return j.Author != n.r.Principal() }) && !n.r.allow(acl.Alter, acl.Cluster()) {
-		return kafkaproto.Faultf(kerr.ClusterAuthorizationFailed, "Naming another user as the author needs Alter permission on the cluster.")
+	own := n.r.actor().Principal
+	for _, j := range n.jobs {
+		switch {
+		case j.Author == own.String() && (j.Groups.IsZero() || j.Groups == own.Groups()):
+		case n.r.allow(acl.Alter, acl.Cluster()):
+			return nil
+		case j.Author == own.String():
+			return kafkaproto.Faultf(kerr.ClusterAuthorizationFailed, "Naming other groups than your own needs Alter permission on the cluster.")
+		default:
+			return kafkaproto.Faultf(kerr.ClusterAuthorizationFailed, "Naming another user as the author needs Alter permission on the cluster.")
+		}
 	}
 	return n.err
 }

@@ -104,8 +104,9 @@ func (op *fetchOp) authorizedTopic(part *fetchPart) (*Topic, error) {
 	return nil, kerr.TopicAuthorizationFailed
 }
 
-// findAs is Find for a client, which needs Read on the topic both before and after the search.
-func (b *Broker) findAs(ctx context.Context, actor audit.Actor, q records.Query, within time.Duration) (*records.Answer, error) {
+// findAs is Find for a client, which needs Read on the topic both before and after the search, during which
+// a re-authentication may replace its groups.
+func (b *Broker) findAs(ctx context.Context, actor func() audit.Actor, q records.Query, within time.Duration) (*records.Answer, error) {
 	name := q.Topic
 	if name == "" && b.Authorizer != nil {
 		id, err := kafkaproto.ParseTopicID(q.TopicID)
@@ -118,9 +119,9 @@ func (b *Broker) findAs(ctx context.Context, actor audit.Actor, q records.Query,
 		}
 		name = t.Name
 	}
-	if b.Authorizer.Allow(actor, acl.Read, acl.Topic(name)) {
+	if b.Authorizer.Allow(actor(), acl.Read, acl.Topic(name)) {
 		answer, err := b.Find(ctx, q, within)
-		if b.Authorizer.Allow(actor, acl.Read, acl.Topic(name)) {
+		if b.Authorizer.Allow(actor(), acl.Read, acl.Topic(name)) {
 			return answer, err
 		}
 	}

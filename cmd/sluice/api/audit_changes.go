@@ -198,7 +198,7 @@ func auditIncrementalAlterConfigs(r *Request, req *kmsg.IncrementalAlterConfigsR
 func (n namedAuthors) audit(name string, record func(detail string)) {
 	for _, j := range n.jobs {
 		if j.Name == name {
-			record(fmt.Sprintf("author %.300q of %.20s", j.Author, j.Kind))
+			record(fmt.Sprintf("author %.300q of %.20s%.1000s", j.Author, j.Kind, authz.InGroups(j.Groups)))
 		}
 	}
 }

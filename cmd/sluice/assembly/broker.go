@@ -156,6 +156,8 @@ func (b *Broker) Start() error {
 	if b.API.Authorizer == nil && b.Controller.Image().ACLs().Len() > 0 {
 		b.o.Logger.Warn("the cluster has ACLs, but this broker allows every request; set authorizer.class.name", "acls",
 			b.Controller.Image().ACLs().Len())
+	} else if n := authz.GroupACLs(b.Controller.Image().ACLs(), acl.AnyPermission); n > 0 {
+		b.o.Logger.Info("the cluster has ACLs for groups, which apply to the groups of sluice.oauthbearer.groups.claim", "acls", n)
 	}
 	if b.peers != nil {
 		b.API.Peers, b.API.Stream = clientPeers{b.peers.member}, b.Peers.OpenStream

@@ -51,7 +51,7 @@ func (f *aclFlags) register(cmd *cobra.Command, hostHelp string) {
 	resource := func(name, help string, of func(string) acl.Resource) {
 		text(name, help, func(value string) { f.resources = append(f.resources, of(value)) })
 	}
-	text("principal", "principal `name`: alice, User:alice or '*'", func(v string) { f.principals = append(f.principals, typedPrincipal(v)) })
+	text("principal", "principal `name`: alice, User:alice, Group:billing or '*'", func(v string) { f.principals = append(f.principals, typedPrincipal(v)) })
 	text("host", hostHelp, func(v string) { f.hosts = append(f.hosts, v) })
 	resource("topic", "resource: a topic or view `name`", acl.Topic)
 	resource("group", "resource: a group `id`", acl.Group)

@@ -24,7 +24,7 @@ func (s *jobSelection) register(cmd *cobra.Command) {
 	f.StringArrayVar(&s.topics, "topic", nil, "a view, a topic with acked retention, or the topic that the schema registry follows")
 	f.StringArrayVar(&s.groups, "group", nil, "a group with a dead-letter topic or a filter")
 	f.StringArrayVar(&s.mirrors, "mirror", nil, "a mirror")
-	f.StringArrayVar(&s.principals, "principal", nil, "only the work of this author")
+	f.StringArrayVar(&s.principals, "principal", nil, "only the work of this author, or of the authors in Group:NAME")
 	f.BoolVar(&s.noAuthor, "no-author", false, "only work without a recorded author")
 }
 
@@ -36,7 +36,9 @@ func (s *jobSelection) matches(j authz.Job) bool {
 		authz.View: s.topics, authz.AckedRetention: s.topics, authz.DeadLetters: s.groups, authz.ShareFilter: s.groups, authz.Mirror: s.mirrors,
 		authz.SchemaFollowing: s.topics,
 	}
-	author := j.Author == "" && s.noAuthor || slices.ContainsFunc(s.principals, func(p string) bool { return typedPrincipal(p) == j.Author })
+	author := j.Author == "" && s.noAuthor || slices.ContainsFunc(s.principals, func(p string) bool {
+		return acl.NewPrincipal(j.Author).WithGroups(j.Groups).ListedIn([]string{typedPrincipal(p)})
+	})
 	return (!s.byName() || slices.Contains(names[j.Kind], j.Name)) && (!s.byAuthor() || author)
 }
 
@@ -53,7 +55,7 @@ var jobListing = listing[authz.Job]{
 	columns: []column[authz.Job]{
 		{head: "KIND", cell: func(j authz.Job) string { return string(j.Kind) }},
 		{head: "NAME", cell: func(j authz.Job) string { return j.Name }},
-		{head: "AUTHOR", cell: func(j authz.Job) string { return cmp.Or(j.Author, "-") }},
+		{head: "AUTHOR", cell: func(j authz.Job) string { return cmp.Or(j.Author, "-") + authz.InGroups(j.Groups) }},
 		{head: "HOST", cell: func(j authz.Job) string { return cmp.Or(j.Host, "-") }, wide: true},
 		{head: "STATE", cell: func(j authz.Job) string {
 			if j.Stopped == "" {
@@ -70,7 +72,8 @@ func (e *env) aclAuthorsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "authors",
 		Short: "List views, acked retention, dead letters and mirrors with the users they run as",
-		Long:  "Brokers do this work with the permissions of its author, and stop when the author loses them or is deleted.",
+		Long: `Brokers do this work with the permissions of its author, and stop when the author loses them or is deleted.
+An author keeps the groups that it had when it set the work up.`,
 		Example: `  sluice acl authors
   sluice acl authors --no-author
   sluice acl authors --principal alice -o json`,

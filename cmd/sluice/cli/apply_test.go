@@ -68,7 +68,8 @@ func TestApplyAndExport(t *testing.T) {
 	f.applies(first+"views: [{name: v, source: nowhere, filter: key = 'a'}]", exitFailed, "line 3: ", "does not exist")
 	f.applies(first+"queues: [{name: orders}]", exitConflict, "line 3: cannot create queue orders")
 	f.applies(first+"queues: [{name: q, group_config: {share.record.lock.duration.ms: 99999999}}]", exitFailed, "line 3: ")
-	f.applies(first+"acls: [{principal: 'Group:x', topic: t, operations: Read}]", exitUsage, "line 3: principal")
+	f.applies(first+"acls: [{principal: 'Role:x', topic: t, operations: Read}]", exitUsage, "line 3: principal")
+	f.applies(first+"acls: [{principal: 'Group:*', topic: t, operations: Read}]", exitUsage, "line 3: ", "names no group")
 	f.denied("AlterConfigs", "--cluster", func() {
 		f.applies(first+"quotas: [{user: a, producer_byte_rate: 1}]", exitDenied, "line 3: alter the quotas")
 	})

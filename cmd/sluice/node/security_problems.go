@@ -4,9 +4,26 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
+
+// groupsProblem reports a node that ignores the groups of a token, although its settings or the ACLs rely on them.
+func (n *Node) groupsProblem(nodes authz.Nodes) (p host.Problem, found bool) {
+	p = host.Problem{Kind: "groups_unused", Severity: host.Warning}
+	reads := n.authn.ReadsGroups()
+	if nodes.Image.FeatureLevel() < feature.Level7 {
+		p.Text = fmt.Sprintf("node %d has a groups claim, but Group: ACLs match nobody below feature level 7", nodes.Self)
+		p.Remedy = "upgrade every broker, then run `sluice cluster upgrade`"
+		return p, reads || n.o.Static.Get("sluice.console.oidc.groups.claim") != "" || n.o.Static.Get(authn.GroupsClaimKey) != ""
+	}
+	p.Text = fmt.Sprintf("the cluster has Deny ACLs for groups, but node %d accepts OAuth tokens without reading their groups", nodes.Self)
+	p.Remedy = "set " + authn.GroupsClaimKey + " on every node, or delete these ACLs"
+	return p, !reads && n.authn.AcceptsBearer() && authz.GroupACLs(nodes.Image.ACLs(), acl.Deny) > 0
+}
 
 // securityProblems reports where this node admits more than the other nodes, or more than it is meant to in the end.
 func (n *Node) securityProblems() (all []host.Problem) {
@@ -20,6 +37,9 @@ func (n *Node) securityProblems() (all []host.Problem) {
 		})
 	}
 	own := n.o.Static.Authorization()
+	if p, ok := n.groupsProblem(nodes); ok && own.Enabled {
+		add(p)
+	}
 	if !own.Enabled && nodes.Lacking() {
 		add(host.Problem{
 			Kind: "authorizer_missing", Severity: host.Error, Text: nodes.WhyLacking() + ", so it enforces no ACLs",

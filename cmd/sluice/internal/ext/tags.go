@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
@@ -36,6 +37,8 @@ const (
 	FeatureStatus = Tag[Empty, feature.Status](feature.StatusTag)
 	// Explain is a tag of DescribeAcls.
 	Explain = Tag[Empty, authz.Explanation](authz.ExplainTag)
+	// MemberOf, with Explain, gives the groups of the principal.
+	MemberOf Tag[acl.Groups, Empty] = 0x51FC
 	// Jobs is a tag of DescribeAcls.
 	Jobs = Tag[authz.JobQuery, authz.JobReport](authz.JobsTag)
 	// Authors, in CreateTopics or the first resource of IncrementalAlterConfigs, names the authors of the jobs that the

@@ -99,7 +99,7 @@ func (g *GroupsClaim) names(claims map[string]json.RawMessage) (names []string, 
 
 // groupsClaim returns the claim of a scope. Of the two settings that name it, the one with the longer prefix wins.
 func (s scope) groupsClaim() (*GroupsClaim, error) {
-	for _, prefix := range []scope{s, {static: s.static, listener: s.listener}, {static: s.static}} {
+	for _, prefix := range []scope{s, {static: s.static, listener: s.listener, read: s.read}, {static: s.static, read: s.read}} {
 		for _, key := range []string{GroupsClaimKey, confluentGroupsKey} {
 			if claim, ok := prefix.own(key); ok {
 				return NewGroupsClaim(prefix.name(key), claim, GroupsFilterKey, s.get(GroupsFilterKey))

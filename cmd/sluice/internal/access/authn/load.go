@@ -142,6 +142,9 @@ func (s *Service) acceptUncertified(listener *Listener, plain []plainUsers, oaut
 func (l *loader) reportUnread(settings scope) {
 	unread := slices.DeleteFunc(settings.static.Names(), func(name string) bool {
 		key, known := config.BrokerKey(name)
+		if known && slices.Contains([]string{GroupsClaimKey, GroupsFilterKey, confluentGroupsKey}, key.Name) {
+			return settings.read[name] || name == key.Name // The console's login may use one without a prefix.
+		}
 		return !known || key.Inert || settings.read[name] ||
 			!strings.Contains(key.Name, "sasl.") && key.Name != "connections.max.reauth.ms"
 	})

@@ -1,6 +1,8 @@
 package authz
 
 import (
+	"strings"
+
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
@@ -22,6 +24,16 @@ func New(settings config.Authorization, acls func() *acl.Set, log *audit.Log) *A
 		return nil
 	}
 	return &Authorizer{acl.Policy{SuperUsers: settings.SuperUsers, AllowIfNoACL: settings.AllowIfNoACL}, acls, log, settings.IgnoreAuthors}
+}
+
+// GroupACLs counts the ACLs for groups of users that have a permission, which may be acl.AnyPermission.
+func GroupACLs(set *acl.Set, permission acl.Permission) (n int) {
+	for _, b := range set.Find(acl.Filter{Type: acl.AnyType, Pattern: acl.AnyPattern, Operation: acl.AnyOperation, Permission: permission}) {
+		if strings.HasPrefix(b.Principal, acl.GroupPrefix) {
+			n++
+		}
+	}
+	return n
 }
 
 var noACLs acl.Set

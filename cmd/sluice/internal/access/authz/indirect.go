@@ -101,7 +101,7 @@ func (a *Authorizer) CopyAuthor(img *meta.Image, source Job, current, owner *met
 		return !d.Allowed && d.Binding != nil
 	}
 	switch {
-	case original != nil && current != nil && original.Principal == current.Principal && original.Host == current.Host &&
+	case original != nil && current != nil && original.Identity() == current.Identity() && original.Host == current.Host &&
 		(current.Scram || !original.Scram):
 		author = current
 	case original != nil && (source.Stopped != "" || j.check(original, needs...) == nil || slices.ContainsFunc(needs, denied)):

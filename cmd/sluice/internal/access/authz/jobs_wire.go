@@ -50,7 +50,9 @@ type Job struct {
 	// Author is empty if none was recorded. Such a job is not checked.
 	Author string `json:"author"`
 	Host   string `json:"host,omitempty"`
-	// SuperUser is true if super.users lists the author.
+	// Groups are those that the author had when it set up the job.
+	Groups acl.Groups `json:"groups,omitzero"`
+	// SuperUser is true if super.users lists the author or one of those groups.
 	SuperUser bool `json:"super_user,omitempty"`
 	// Stopped is the reason why the job does not run, or empty.
 	Stopped string `json:"stopped,omitempty"`
@@ -80,7 +82,8 @@ func (j Job) Recorded(img *meta.Image) *meta.Author {
 		return nil
 	}
 	addr, _ := netip.ParseAddr(j.Host) // An invalid address matches only ACLs for all hosts.
-	return img.AuthorFor(acl.NewPrincipal(j.Author), addr, strings.HasPrefix(j.Stopped, "its author") && strings.HasSuffix(j.Stopped, deletedSuffix))
+	deleted := strings.HasPrefix(j.Stopped, "its author") && strings.HasSuffix(j.Stopped, deletedSuffix)
+	return img.AuthorFor(acl.NewPrincipal(j.Author).WithGroups(j.Groups), addr, deleted)
 }
 
 // State names the job with its author, or with the reason why it is stopped.
@@ -91,7 +94,15 @@ func (j Job) State() string {
 	case j.Author == "":
 		return fmt.Sprintf("%s has no recorded author", j)
 	}
-	return fmt.Sprintf("%s runs as %q", j, j.Author)
+	return fmt.Sprintf("%s runs as %q%s", j, j.Author, InGroups(j.Groups))
+}
+
+// InGroups returns the text that follows the name of a user with these groups. It is empty for none.
+func InGroups(groups acl.Groups) string {
+	if groups.IsZero() {
+		return ""
+	}
+	return " in groups " + strings.Join(groups.Names(), ", ")
 }
 
 // JobQuery asks for all jobs. With deleted ACLs or users, it asks for the running jobs that their deletion would stop.

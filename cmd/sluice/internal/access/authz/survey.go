@@ -80,7 +80,8 @@ func (s *Survey) all() (all []job) {
 
 func (s *Survey) describe(j job) Job {
 	if j.author != nil {
-		j.Author, j.Host, j.SuperUser = j.author.Principal, j.author.Host, j.author.Identity().ListedIn(s.now.policy.SuperUsers)
+		j.Author, j.Host, j.Groups = j.author.Principal, j.author.Host, j.author.Groups
+		j.SuperUser = j.author.Identity().ListedIn(s.now.policy.SuperUsers)
 	}
 	if s.query.AsCaller {
 		j.author = s.caller

@@ -1,9 +1,11 @@
 package authz
 
 import (
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/kafkaproto"
 )
 
 // ExplainTag is a tagged field of DescribeAcls. In a request it turns the filter into an operation to be decided,
@@ -14,6 +16,7 @@ const ExplainTag uint32 = 0x51F8
 type Explanation struct {
 	Allowed   bool       `json:"allowed"`
 	Principal string     `json:"principal"`
+	Groups    acl.Groups `json:"groups,omitzero"`
 	Host      string     `json:"host"`
 	Operation string     `json:"operation"`
 	Resource  string     `json:"resource"`
@@ -21,6 +24,14 @@ type Explanation struct {
 	Rule      string     `json:"rule"`
 	// Jobs perform the operation on the resource for their authors, such as the views of a topic.
 	Jobs []Job `json:"jobs,omitempty"`
+}
+
+// CheckGroup rejects a new ACL for a group without a name, or for all groups. Stored and copied ACLs may have one.
+func CheckGroup(principal string) error {
+	if principal == acl.GroupPrefix || principal == acl.GroupPrefix+acl.Wildcard {
+		return kafkaproto.Faultf(kerr.InvalidRequest, "Principal %q names no group; use Group:name, or %s for everyone", principal, acl.Everyone)
+	}
+	return nil
 }
 
 // BindingOf converts an entry of a CreateAcls request.

@@ -127,8 +127,15 @@ func DeleteACLs(ctx context.Context, c *service.Client, bindings []acl.Binding) 
 	return deleted, err
 }
 
-// Explain returns the decision of a broker's authorizer. An empty principal or host means the client's own.
-func Explain(ctx context.Context, c *service.Client, principal, host string, op acl.Operation, r acl.Resource) (x authz.Explanation, err error) {
+// Explain returns the decision of a broker's authorizer. An empty principal or host means the client's own. Without
+// memberOf, the client has the groups of its login, and another principal has none.
+func Explain(ctx context.Context, c *service.Client, principal, host string, op acl.Operation, r acl.Resource,
+	memberOf ...string,
+) (x authz.Explanation, err error) {
+	groups, err := acl.NewGroups(memberOf...)
+	if err != nil {
+		return x, service.Errorf(service.Invalid, "%v", err)
+	}
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.ResourceName = kmsg.ACLResourceType(r.Type), &r.Name
 	req.Operation, req.PermissionType = kmsg.ACLOperation(op), kmsg.ACLPermissionTypeAny
@@ -138,6 +145,9 @@ func Explain(ctx context.Context, c *service.Client, principal, host string, op 
 			return x, err
 		}
 		req.Principal = &principal
+	}
+	if !groups.IsZero() {
+		ext.MemberOf.PutQuery(&req.UnknownTags, groups)
 	}
 	if host != "" {
 		req.Host = &host
@@ -150,5 +160,8 @@ func Explain(ctx context.Context, c *service.Client, principal, host string, op 
 		return x, cmp.Or(responseError("explain", resp.ErrorCode, resp.ErrorMessage),
 			errors.New(`only a Sluice broker can explain a decision; "sluice acl list" shows the ACLs of a resource`))
 	}
-	return ext.Explain.Get(&resp.UnknownTags)
+	if x, err = ext.Explain.Get(&resp.UnknownTags); err == nil && !groups.IsZero() && x.Groups != groups {
+		err = errors.New("the broker ignored the groups, because its release has none; upgrade it")
+	}
+	return x, err
 }

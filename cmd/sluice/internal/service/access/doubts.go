@@ -26,6 +26,11 @@ func doubtName(what, name string) string {
 // DoubtACL explains why a valid ACL probably applies to no client, or returns "".
 func DoubtACL(b acl.Binding) string {
 	_, user, _ := strings.Cut(b.Principal, ":")
+	if isGroup := strings.HasPrefix(b.Principal, acl.GroupPrefix); isGroup && strings.HasSuffix(user, acl.Wildcard) {
+		return fmt.Sprintf("group %.300q is used literally, because groups have no wildcard", user)
+	} else if isGroup {
+		return cmp.Or(doubtName("group", user), doubtName("resource", b.Name))
+	}
 	if user != acl.Wildcard && strings.HasSuffix(user, acl.Wildcard) && !strings.Contains(user, "=") {
 		return fmt.Sprintf("user %.300q is used literally, because only '*' alone is a wildcard", user)
 	}

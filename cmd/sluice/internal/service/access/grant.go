@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -79,14 +80,19 @@ func (g Grant) validate() error {
 // checkPrincipal rejects a principal type that no login produces. A deny ACL for it would have no effect.
 func checkPrincipal(principal string) error {
 	kind, name, _ := strings.Cut(principal, ":")
-	if kind == "User" {
-		return nil
+	meant := "User:" + principal
+	for _, known := range []string{"User", "Group"} {
+		if strings.EqualFold(kind, known) {
+			meant = known + ":" + name
+		}
 	}
-	if !strings.EqualFold(kind, "User") {
-		name = principal
+	if meant != principal {
+		return service.Errorf(service.Invalid, "principal %q would match no client, because the types are User and Group: write %q", principal, meant)
 	}
-	return service.Errorf(service.Invalid, "principal %q would match no client, because every login has the type User: write %q",
-		principal, "User:"+name)
+	if err := authz.CheckGroup(principal); err != nil {
+		return service.Errorf(service.Invalid, "%s", *kafkaproto.Message(err))
+	}
+	return nil
 }
 
 // Bindings validates the grant and returns one ACL for each principal, host, resource and operation.

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
+	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
@@ -27,6 +28,7 @@ type authorEntry struct {
 	Kind      authz.JobKind `yaml:"kind"`
 	Name      string        `yaml:"name"`
 	Principal string        `yaml:"principal"`
+	Groups    []string      `yaml:"groups,omitempty,flow"`
 	Host      string        `yaml:"host,omitempty"`
 	Stopped   string        `yaml:"stopped,omitempty"`
 }
@@ -71,20 +73,24 @@ func (f *File) authorEntries(sections []string) (all []authorEntry) {
 	for _, a := range f.authors {
 		ofTopic := a.Kind == authz.View || a.Kind == authz.AckedRetention
 		if slices.Contains(sections, in[a.Name]) && (ofTopic || in[a.Name] == "queues" && slices.Contains(authorKinds, a.Kind)) {
-			all = append(all, authorEntry{a.Kind, a.Name, a.Author, a.Host, a.Stopped})
+			all = append(all, authorEntry{a.Kind, a.Name, a.Author, a.Groups.Names(), a.Host, a.Stopped})
 		}
 	}
 	return all
 }
 
 func (r *reader) author(n *yaml.Node) author {
-	fields := r.mapping(n, "an author", "kind", "name", "principal", "host", "stopped")
+	fields := r.mapping(n, "an author", "kind", "name", "principal", "groups", "host", "stopped")
 	a := author{authz.Job{
 		Kind: authz.JobKind(r.required(n, fields, "kind")), Name: r.required(n, fields, "name"), Author: r.required(n, fields, "principal"),
 		Host: r.text(fields["host"]), Stopped: r.text(fields["stopped"]),
 	}, r.at(n)}
 	if !strings.Contains(a.Author, ":") {
 		a.Author = "User:" + a.Author
+	}
+	var err error
+	if a.Groups, err = acl.NewGroups(r.texts(fields["groups"])...); err != nil {
+		r.failf(n, "%v", err)
 	}
 	if !slices.Contains(authorKinds, a.Kind) {
 		r.failf(n, "the kind of an author must be one of %s", authorKinds)
@@ -115,14 +121,14 @@ func (p *planner) authors(ctx context.Context, c *service.Client) error {
 	}
 	for _, a := range p.file.authors {
 		same := func(j authz.Job) bool { return j.Kind == a.Kind && j.Name == a.Name }
-		change := Change{Action: update, Kind: "author", Name: a.Name}.to(string(a.Kind), a.Author)
+		change := Change{Action: update, Kind: "author", Name: a.Name}.to(string(a.Kind), a.Author+authz.InGroups(a.Groups))
 		switch i := slices.IndexFunc(current, same); {
 		case a.Kind == authz.View && p.leftOut(a.Name) != nil:
 			continue
-		case i >= 0 && current[i].Author == a.Author && current[i].Host == a.Host && !changed[a.Name]:
+		case i >= 0 && current[i].Author == a.Author && current[i].Groups == a.Groups && current[i].Host == a.Host && !changed[a.Name]:
 			continue
 		case i >= 0:
-			change.From = &current[i].Author
+			change.From = new(current[i].Author + authz.InGroups(current[i].Groups))
 		case !changed[a.Name] && !p.pending[a.Name]:
 			return a.at.invalid("%s has no job of kind %s, and the file creates none", a.Name, a.Kind)
 		}
