@@ -10,6 +10,8 @@
 // offline action waits until the tiered topics have left the disks. A restore must bring back the exported settings, and
 // every record below the ends that it prints.
 //
+// A user whose only permissions are those of a group in an OAuth token creates the views and the mirror.
+//
 // An audit reads every topic and view with the sluice command, and compares it with the ledger. The ledger is a pure
 // checker (ledger.go and queues.go) with one rule: an acknowledged record is readable, or a rule that the user set
 // removed it, or sluice recover listed it as lost. Aborted and trimmed records must not appear. Under acked retention a

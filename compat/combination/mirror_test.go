@@ -23,13 +23,15 @@ func (w *world) startMirror(brokers int) {
 			w.do("config set topic " + t.name + " retention.ms=-1 retention.bytes=-1 delete.retention.ms=86400000")
 		}
 	}
-	storage := newObjectStorage(w.T, "sluice.remote.storage.enable.default=true", "log.local.retention.ms=500")
+	storage := newObjectStorage(w.T, append(aclSettings(w.T), "sluice.remote.storage.enable.default=true", "log.local.retention.ms=500")...)
 	controllerNodes, brokerNodes := cluster.NewSeparate(w.T, 1, brokers, cluster.Options{Overrides: storage.brokerSettings, Registry: true, ReadyWithin: site.Patience})
-	cluster.StartAll(w.T, slices.Concat(controllerNodes, brokerNodes))
 	w.standby = &standby{site.Of(w.T, brokerNodes...), storage}
 	w.standby.Timeout = w.Timeout
+	member := admitMember(w.standby.Site)
+	cluster.StartAll(w.T, slices.Concat(controllerNodes, brokerNodes))
 	w.standby.Healthy()
-	w.standby.Sluice("mirror create standby --from " + w.Servers())
+	grantMember(w.standby.Site, member)
+	member.Sluice("mirror create standby --from " + w.Servers())
 }
 
 // stall stops the producers, consumers and queues, and with them the mirror, until health names each topic on both clusters.

@@ -124,6 +124,7 @@ func (w *world) restore(brokers int, idle bool) *world {
 	for name := range w.seen {
 		r.seen[name] = &queueHistory{}
 	}
+	r.requireMembersViews()
 	r.requireExport(exported)
 	r.require(r.auditBucket())
 	return r

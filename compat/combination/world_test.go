@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
@@ -61,14 +62,17 @@ func logTo(t testing.TB) func(format string, args ...any) {
 
 // newWorld starts brokers and creates what the seed draws.
 func newWorld(t *testing.T, seed uint64, p plan, brokers int) *world {
-	log, storage := logTo(t), newObjectStorage(t)
+	log, storage := logTo(t), newObjectStorage(t, aclSettings(t)...)
 	w := &world{
-		Site: site.StartWithRegistry(t, brokers, storage.brokerSettings...), plan: p, objectStorage: storage,
+		Site: site.New(t, brokers, cluster.Options{Overrides: storage.brokerSettings, Registry: true}), plan: p, objectStorage: storage,
 		rng: stream(seed, "actions"), clientSeeds: stream(seed, "clients"),
 		ledger: newLedger(), seen: map[string]*queueHistory{}, log: log,
 	}
 	w.Timeout = site.Patience
+	member := admitMember(w.Site)
+	w.Start()
 	w.Healthy()
+	grantMember(w.Site, member)
 	w.do(fmt.Sprintf("topic create %s -p 1 -r %d%s", letterTopic, min(3, brokers), w.letters.words("-c ")))
 	w.registerSchemas()
 	for _, g := range w.groups {
@@ -78,7 +82,9 @@ func newWorld(t *testing.T, seed uint64, p plan, brokers int) *world {
 	for _, each := range w.topics {
 		w.do(fmt.Sprintf("topic create %s -p %d -r %d%s", each.name, partitionCount, min(each.replicas, brokers), each.settings.words("-c ")))
 		if w.ledger.rules[each.name] = each.rules(); each.view != nil {
-			w.do("topic create " + each.viewName() + each.view.words("-c "))
+			line := "topic create " + each.viewName() + each.view.words("-c ")
+			w.log("as a member: sluice %s", line)
+			member.Sluice(line)
 		}
 		if each.transactional {
 			w.log("%s is written in transactions", each.name)

@@ -41,7 +41,7 @@ func (s *Site) online(line string) []string {
 	if s.Timeout > 0 && !slices.ContainsFunc(args, func(a string) bool { return strings.HasPrefix(a, "--timeout") }) {
 		args = append(args, fmt.Sprint("--timeout=", s.Timeout))
 	}
-	return append(args, "-b", s.Servers())
+	return slices.Concat(args, s.login, []string{"-b", s.Servers()})
 }
 
 // Exec runs sluice with exactly these arguments and this standard input. Offline commands need it.

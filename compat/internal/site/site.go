@@ -25,6 +25,8 @@ type Site struct {
 	ClientOpts []kgo.Opt
 	// Timeout is the --timeout of commands that do not set one. Zero leaves the command's default.
 	Timeout time.Duration
+
+	login []string // the flags of As
 }
 
 // Of returns the site of brokers that the test created. More can be appended to Brokers.
