@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -14,15 +15,20 @@ import (
 // groupsProblem reports a node that ignores the groups of a token, although its settings or the ACLs rely on them.
 func (n *Node) groupsProblem(nodes authz.Nodes) (p host.Problem, found bool) {
 	p = host.Problem{Kind: "groups_unused", Severity: host.Warning}
-	reads := n.authn.ReadsGroups()
+	reads, hasLogin := n.authn.ReadsGroups(), n.o.Static.Get("sluice.console.oidc.issuer") != ""
+	loginClaim, _, own := n.o.Static.Lookup("sluice.console.oidc.groups.claim")
+	if !own {
+		loginClaim = cmp.Or(n.o.Static.Get(authn.GroupsClaimKey), n.o.Static.Get("confluent.oauth.groups.claim.name"))
+	}
 	if nodes.Image.FeatureLevel() < feature.Level7 {
 		p.Text = fmt.Sprintf("node %d has a groups claim, but Group: ACLs match nobody below feature level 7", nodes.Self)
 		p.Remedy = "upgrade every broker, then run `sluice cluster upgrade`"
-		return p, reads || n.o.Static.Get("sluice.console.oidc.groups.claim") != "" || n.o.Static.Get(authn.GroupsClaimKey) != ""
+		return p, reads || hasLogin && loginClaim != ""
 	}
 	p.Text = fmt.Sprintf("the cluster has Deny ACLs for groups, but node %d accepts OAuth tokens without reading their groups", nodes.Self)
 	p.Remedy = "set " + authn.GroupsClaimKey + " on every node, or delete these ACLs"
-	return p, !reads && n.authn.AcceptsBearer() && authz.GroupACLs(nodes.Image.ACLs(), acl.Deny) > 0
+	ignores := !reads && n.authn.AcceptsBearer() || hasLogin && loginClaim == ""
+	return p, ignores && authz.GroupACLs(nodes.Image.ACLs(), acl.Deny) > 0
 }
 
 // securityProblems reports where this node admits more than the other nodes, or more than it is meant to in the end.

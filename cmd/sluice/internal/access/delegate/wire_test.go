@@ -13,6 +13,8 @@ import (
 // level5Request is the frozen format of Method.
 const level5Request = "\x0bUser:alice" + "\x05\xc0\x00\x02\x07" + "\x00\x00\x00\x00\x00\x00\x03\xe8" + "\x03\x08abc"
 
+const level7Request = "\x01\x0a" + `["a","b"]` + level5Request
+
 func TestRequestFormat(t *testing.T) {
 	want := Caller{Principal: acl.NewPrincipal("User:alice"), Addr: netip.MustParseAddr("192.0.2.7"), Expires: time.UnixMilli(1000)}
 	if got := encodeRequest(want, []byte("abc")); string(got) != level5Request {
@@ -31,7 +33,19 @@ func TestRequestFormat(t *testing.T) {
 	}
 }
 
+func TestRequestWithGroups(t *testing.T) {
+	groups, err := acl.NewGroups("b", "a")
+	want := Caller{Principal: acl.NewPrincipal("User:alice").WithGroups(groups), Addr: netip.MustParseAddr("192.0.2.7"), Expires: time.UnixMilli(1000)}
+	if got := encodeRequest(want, []byte("abc")); string(got) != level7Request || err != nil {
+		t.Errorf("encoded %q, %v", got, err)
+	}
+	if got, _, err := decodeRequest([]byte(level7Request)); got != want || err != nil {
+		t.Errorf("decoded %v, %v", got, err)
+	}
+}
+
 func FuzzDecodeRequest(f *testing.F) {
+	f.Add([]byte(level7Request))
 	f.Add([]byte(level5Request))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		caller, request, err := decodeRequest(body)
