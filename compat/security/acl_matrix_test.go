@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
@@ -90,6 +91,8 @@ type aclMatrix struct {
 	admin *aclConn
 	users []string
 	conns []*aclConn
+	// newestOnly probes only the newest version of each API, except those whose probes change the records of a share group.
+	newestOnly bool
 }
 
 // create creates a topic unless it exists.
@@ -155,11 +158,15 @@ func startKafkaWithACLs(t *testing.T, settings []string) string {
 	return net.JoinHostPort("127.0.0.1", port)
 }
 
-func newACLMatrix(t *testing.T) *aclMatrix {
+// newACLMatrix gives the users their ACLs directly, or with an issuer through the groups of its tokens.
+func newACLMatrix(t *testing.T, issuer *site.Issuer) *aclMatrix {
 	users, bindings := matrixUsers()
 	settings := append(aclSettings(users...), "node.id=1", "delegation.token.secret.key=matrix")
 	for _, kind := range list("consumer share streams") {
 		settings = append(settings, "group."+kind+".session.timeout.ms=900000", "group."+kind+".max.session.timeout.ms=900000")
+	}
+	if issuer != nil {
+		settings, bindings = append(settings, memberSettings(issuer)...), forGroups(bindings)
 	}
 	var address string
 	if *recordACLs {
@@ -167,11 +174,15 @@ func newACLMatrix(t *testing.T) *aclMatrix {
 	} else {
 		address = cluster.Start(t, cluster.Options{Overrides: settings}).Address()
 	}
-	m := &aclMatrix{ids: topicIDs{}, admin: dialAs(t, address, "admin"), users: append(users, "admin")}
+	m := &aclMatrix{ids: topicIDs{}, admin: dialAs(t, address, "admin"), users: append(users, "admin"), newestOnly: issuer != nil}
 	m.admin.createACLs(bindings...)
 	m.createResources()
 	for _, user := range m.users {
-		m.conns = append(m.conns, dialAs(t, address, user))
+		if issuer == nil {
+			m.conns = append(m.conns, dialAs(t, address, user))
+		} else {
+			m.conns = append(m.conns, dialWithToken(t, address, issuer.Token(user, "everyone", "of-"+user)))
+		}
 	}
 	return m
 }
@@ -242,6 +253,9 @@ func (m *aclMatrix) each(t *testing.T, visit func(name, version string, row []st
 		probed = append(probed, p.key)
 		for _, api := range apis {
 			for v := max(api.MinVersion, p.since); api.ApiKey == p.key.Int16() && v <= api.MaxVersion; v++ {
+				if m.newestOnly && !slices.Contains([]kmsg.Key{kmsg.Produce, kmsg.ShareFetch, kmsg.ShareAcknowledge}, p.key) {
+					v = api.MaxVersion
+				}
 				visit(strings.TrimSuffix(p.key.Name()+"/"+p.variant, "/"), fmt.Sprint("v", v), m.run(p, v))
 			}
 		}
@@ -273,11 +287,15 @@ func (m *aclMatrix) record(t *testing.T) {
 // those recorded from Kafka.
 func TestACLMatrix(t *testing.T) {
 	t.Parallel()
-	m := newACLMatrix(t)
+	m := newACLMatrix(t, nil)
 	if *recordACLs {
 		m.record(t)
 		return
 	}
+	m.compare(t)
+}
+
+func (m *aclMatrix) compare(t *testing.T) {
 	recorded, reported, compared := readMatrix(t), map[string]int{}, 0
 	m.each(t, func(name, version string, row []string) {
 		want := recorded[name+" "+version]

@@ -1,0 +1,40 @@
+package upgrade
+
+import (
+	"testing"
+
+	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/site"
+)
+
+// TestGroupsOfUsersNeedLevel7 also rolls back after a member has become an author.
+func TestGroupsOfUsersNeedLevel7(t *testing.T) {
+	t.Parallel()
+	issuer, previous, current := site.NewIssuer(t), cluster.Release03Binary(t), cluster.Binary(t)
+	s := site.New(t, 1, cluster.Options{Binary: previous, Overrides: append(issuer.Settings(), "sluice.http.listeners=",
+		"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT", "sasl.enabled.mechanisms=OAUTHBEARER", "sluice.oauthbearer.groups.claim=groups",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:admin;Group:sre")})
+	run := func(binary string) {
+		s.Brokers[0].SetBinary(binary)
+		s.Start()
+	}
+	admin, member, sre := s.As(issuer, "admin", "staff"), s.As(issuer, "mia", "staff"), s.As(issuer, "sam", "sre")
+	run(previous)
+	run(current)
+	admin.Sluice("topic create t -p 1")
+	admin.Sluice("topic create v -c view.source=t -c view.filter=key='k'")
+	admin.Sluice("acl create --principal Group:staff --topic t --operation read")
+	run(previous)
+	run(current)
+	cleared := admin.Problem("groups_unused")
+	member.Expect(5, "", "consume -e t")
+	sre.Expect(5, "", "consume -e t")
+	admin.Expect(0, `User:admin +running`, "acl authors")
+	if r := admin.Try("acl explain --topic t --member-of staff"); r.Status == 0 {
+		t.Errorf("explain uses groups below level 7: %s", r.Stdout)
+	}
+	admin.Sluice("cluster upgrade")
+	cleared()
+	member.Sluice("consume -e t")
+	sre.Sluice("consume -e t")
+}
