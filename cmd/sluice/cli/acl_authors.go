@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -37,7 +38,8 @@ func (s *jobSelection) matches(j authz.Job) bool {
 		authz.SchemaFollowing: s.topics,
 	}
 	author := j.Author == "" && s.noAuthor || slices.ContainsFunc(s.principals, func(p string) bool {
-		return acl.NewPrincipal(j.Author).WithGroups(j.Groups).ListedIn([]string{typedPrincipal(p)})
+		group, isGroup := strings.CutPrefix(p, acl.GroupPrefix)
+		return typedPrincipal(p) == j.Author || isGroup && j.Groups.Has(group)
 	})
 	return (!s.byName() || slices.Contains(names[j.Kind], j.Name)) && (!s.byAuthor() || author)
 }
