@@ -76,9 +76,6 @@ func (r *replicated) ask(after *after) {
 
 // takeQuestions gives those of this round, once.
 func (r *replicated) takeQuestions() []question {
-	if r.spare == nil { // the end came outside of a round
-		return nil
-	}
 	questions := r.spare.questions
 	r.spare.questions = nil
 	return questions

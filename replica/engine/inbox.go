@@ -1,9 +1,23 @@
 package engine
 
 import (
+	"sync"
+
 	"github.com/sluicelog/sluice/replica/group"
 	"github.com/sluicelog/sluice/replica/transport"
 )
+
+// outbox holds the messages of a usual round. All groups share a few, which therefore stay in the processor's cache.
+type outbox [4]group.Outgoing
+
+var outboxes = sync.Pool{New: func() any { return new(outbox) }}
+
+func (o *outbox) release() {
+	for i := 0; i < len(o) && o[i].To != 0; i++ {
+		o[i] = group.Outgoing{}
+	}
+	outboxes.Put(o)
+}
 
 // wake has the engine run the group when something waits in its inbox.
 func (r *replicated) wake() {
@@ -50,10 +64,7 @@ func (r *replicated) take() bool {
 	if len(in.msgs)+len(in.proposals)+len(in.calls)+len(in.questions) == 0 && !in.tick && in.synced == 0 {
 		return false
 	}
-	if r.spare == nil {
-		r.spare = new(inbox)
-	}
-	s := r.spare
+	s := &r.spare
 	s.msgs, in.msgs = in.msgs, s.msgs[:0]
 	s.proposals, in.proposals = in.proposals, s.proposals[:0]
 	s.calls, in.calls = in.calls, s.calls[:0]

@@ -98,7 +98,7 @@ type replicated struct {
 	election  election
 	failover  failover
 	evidence  map[uint64]*evidence // of a leader
-	spare     *inbox               // what a round took; a group that rests has none
+	spare     inbox                // what a round took
 
 	placeEpoch kafkaproto.LeaderEpoch // of a managed group: the term that target is for
 	asked      []question             // of Confirm, by id
@@ -262,7 +262,7 @@ func (r *replicated) round(after *after) {
 
 // drop lets go of what a round took, done or not.
 func (r *replicated) drop() {
-	s := r.spare
+	s := &r.spare
 	for i := range s.msgs {
 		s.msgs[i].Release()
 		s.msgs[i] = transport.Message{}
@@ -278,7 +278,7 @@ func (r *replicated) drop() {
 		return
 	}
 	// A group that rests keeps no room for messages: there are thousands of its kind.
-	r.spare = nil
+	r.spare = inbox{}
 	r.in.Lock()
 	defer r.in.Unlock()
 	if in := &r.in; len(in.msgs)+len(in.proposals)+len(in.calls)+len(in.questions) == 0 {
@@ -289,7 +289,7 @@ func (r *replicated) drop() {
 // stepAll gives the group what came in, in the order that answers soonest: what is durable first.
 func (r *replicated) stepAll(after *after) {
 	defer r.rescue(after)
-	s := r.spare
+	s := &r.spare
 	if s.synced > 0 {
 		r.g.Observe(store.Event{Kind: store.Synced, Ticket: s.synced})
 	}
@@ -331,7 +331,9 @@ func (r *replicated) stepAll(after *after) {
 	for _, w := range s.proposals {
 		w.a, w.err = r.propose(w)
 	}
-	out := r.g.Flush()
+	buf := outboxes.Get().(*outbox)
+	defer buf.release()
+	out := r.g.FlushInto(buf[:])
 	for _, w := range s.proposals {
 		if w.done = true; w.o.All {
 			w.at.index = r.g.Tail()

@@ -92,10 +92,13 @@ func (p *Partition) committed(hw kafkaproto.Offset, after *after) {
 		return
 	}
 	p.hw.Store(int64(hw))
-	for _, w := range p.takeDue(hw, nil) {
+	var few [8]commitWait
+	for _, w := range p.takeDue(hw, few[:0]) {
 		after.add(func() { w.fn(nil) })
 	}
-	after.add(p.wake)
+	if p.watched() { // a later watcher reads the new high watermark (E4)
+		after.add(p.wake)
+	}
 }
 
 // takeDue appends to due the waits that a high watermark of hw ends, and forgets them.

@@ -42,6 +42,12 @@ func (p *Partition) Unwatch(w *Watcher) {
 	}
 }
 
+func (p *Partition) watched() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.mu.watchers) > 0
+}
+
 func (p *Partition) wake() {
 	p.mu.Lock()
 	if len(p.mu.watchers) == 0 {

@@ -3,7 +3,6 @@ package group
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 
@@ -75,13 +74,19 @@ func (g *Group) Flush() Output {
 		}
 		g.staged = nil
 	}
-	clear(g.arrived)
+	g.arrived.reset()
 	clear(g.proposed)
 	g.proposed = g.proposed[:0]
-	out := *g.out
+	out := g.out
 	out.HighWatermark, out.Role = g.hw, g.role
-	*g.out = Output{Truncated: -1}
+	g.out = Output{Truncated: -1}
 	return out
+}
+
+// FlushInto is Flush, but puts Output.Messages into the memory of buf.
+func (g *Group) FlushInto(buf []Outgoing) Output {
+	g.out.Messages = append(buf[:0], g.out.Messages...)
+	return g.Flush()
 }
 
 // requestVoteLater sends a vote request once the candidate's term is durable, and drops it if the term could not be
@@ -106,7 +111,11 @@ func (g *Group) answerDurable() {
 	for len(g.waiting) > 0 && g.waiting[0].ticket <= g.durable {
 		w := g.waiting[0]
 		g.waiting[0] = waiting{}
-		g.waiting = g.waiting[1:]
+		if len(g.waiting) == 1 {
+			g.waiting = g.waiting[:0] // the next write uses its place
+		} else {
+			g.waiting = g.waiting[1:]
+		}
 		g.respond(w.responses)
 	}
 	if len(g.waiting) == 0 {
@@ -188,7 +197,7 @@ func (g *Group) payload(e *pb.Entry) (batch.Batch, bool) {
 	if b, ok := g.held[k]; ok {
 		return b, true
 	}
-	if b, ok := g.arrived[k]; ok {
+	if b := g.arrived.get(k); b != nil {
 		return b, true
 	}
 	if p := g.proposal(d.Base, e.Term); p != nil {
@@ -244,7 +253,8 @@ func (g *Group) write(m *pb.Message) error {
 		m.Snapshot = nil // a retry must not install it again
 	}
 	if len(m.Entries) > 0 {
-		ents := make([]store.Entry, len(m.Entries))
+		var few [4]store.Entry
+		ents := slices.Grow(few[:0], len(m.Entries))
 		for i := range m.Entries {
 			ent, _, err := store.EntryOf(m.Entries[i])
 			if err != nil {
@@ -258,7 +268,7 @@ func (g *Group) write(m *pb.Message) error {
 				ent.Batch = b
 			}
 			onlyBatches = onlyBatches && ent.Kind == store.EntryData
-			ents[i] = ent
+			ents = append(ents, ent)
 		}
 		t, err := g.log.AppendEntries(ents)
 		if err != nil {
@@ -371,49 +381,6 @@ func (g *Group) saveConf() {
 	g.confAt = t
 }
 
-// calmTicks is for how long all is told at once after a change: who does not know yet that he may vote
-// would not take the lead when it is handed to him.
-const calmTicks = 20
-
-// canWait keeps a message that only tells a follower what is committed. Any other append to it says the
-// same, and takes its place.
-func (g *Group) canWait(m *pb.Message) bool {
-	if m.Type != pb.MsgApp || g.prompt {
-		return false
-	}
-	if len(m.Entries) > 0 || g.calm < calmTicks || !g.replicates(m.To) {
-		delete(g.late, m.To)
-		return false
-	}
-	if g.late == nil {
-		g.late = make(map[uint64]pb.Message)
-	}
-	g.late[m.To] = *m
-	return true
-}
-
-// replicates tells whether entries flow to a replica without waiting for its answers: one that is being
-// probed needs each message.
-func (g *Group) replicates(to uint64) (yes bool) {
-	g.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr raftProgress) {
-		yes = yes || id == to && isReplicating(pr)
-	})
-	return yes
-}
-
-// sendLate sends what could wait, if this replica leads still.
-func (g *Group) sendLate() {
-	if len(g.late) == 0 { // at nearly every tick
-		return
-	}
-	for _, to := range slices.Sorted(maps.Keys(g.late)) {
-		if m := g.late[to]; g.role.Leading && m.Term == g.role.Term {
-			g.send(m)
-		}
-	}
-	g.late = nil
-}
-
 // send gives a message to the driver, with the way to its payload.
 func (g *Group) send(m pb.Message) {
 	if m.Type == pb.MsgSnap {
@@ -434,11 +401,10 @@ func (g *Group) send(m pb.Message) {
 	}
 	msg := transport.Message{Group: g.id, Raft: m}
 	if m.Type == pb.MsgApp {
-		if p := payloadOf(g.log, m.Entries); p != nil {
+		if kept := g.keep(m.Entries, m.To); kept != nil {
+			msg.Payload = kept
+		} else if p := payloadOf(g.log, m.Entries); p != nil {
 			msg.Payload = p
-			if kept := g.keep(p, m.To); kept != nil {
-				msg.Payload = kept
-			}
 		}
 	}
 	g.out.Messages = append(g.out.Messages, Outgoing{To: m.To, Message: msg})

@@ -68,13 +68,13 @@ type Group struct {
 	id   kafkaproto.PartitionID
 	self uint64
 	rn   *raft.RawNode
-	out  *Output
+	out  Output
 
 	logger *slog.Logger
 
-	proposed  []proposed               // reserved, and not yet seen in a storage message
-	arrived   map[entryKey]batch.Batch // of the messages stepped since the last flush
-	hard      pb.HardState             // what was saved last
+	proposed  []proposed   // reserved, and not yet seen in a storage message
+	arrived   arrivals     // of the messages stepped since the last flush
+	hard      pb.HardState // what was saved last
 	conf      pb.ConfState
 	confAt    store.Ticket // of the write of conf
 	confIndex uint64       // of the entry that made it
@@ -97,9 +97,9 @@ type Group struct {
 	full      fullDisk
 
 	prompt bool
-	calm   int                   // ticks since the configuration or the leader changed
-	late   map[uint64]pb.Message // for a replica: what is committed, and nothing else
-	tail   uint64                // index of the last entry that raft gave to be written
+	calm   int          // ticks since the configuration or the leader changed
+	late   []lateCommit // at most one for each replica
+	tail   uint64       // index of the last entry that raft gave to be written
 }
 
 type entryKey struct{ index, term uint64 }
@@ -140,11 +140,11 @@ func New(c Config) (*Group, error) {
 	}
 	g := &Group{
 		log: c.Log, id: c.Log.ID(), self: c.Self, logger: c.Logger, hard: hs, conf: conf,
-		arrived: make(map[entryKey]batch.Batch), hw: c.Log.HighWatermark(),
+		hw:   c.Log.HighWatermark(),
 		role: Role{Term: hs.Term}, prompt: c.Prompt,
 		confIndex: st.ConfIndex(), exclusion: exclusion{essentialFrom: st.ConfIndex()},
 	}
-	g.out = &Output{Truncated: -1}
+	g.out = Output{Truncated: -1}
 	g.full = fullDisk{disk: c.Disk, electionTicks: orElse(c.ElectionTicks, 10), heartbeatTicks: orElse(c.HeartbeatTicks, 3)}
 	g.tail, _ = st.LastIndex() // it never fails
 	if g.rn, err = g.newRawNode(); err != nil {
@@ -321,56 +321,6 @@ func (g *Group) StepSnapshot(m pb.Message, staged *store.Staging) error {
 	g.staged = staged
 	if err := g.rn.Step(m); err != nil {
 		return fmt.Errorf("snapshot for %s: %w", g.log.TP(), err)
-	}
-	return nil
-}
-
-// takePayload checks the batches of a message and keeps them until raft asks for them (P2).
-func (g *Group) takePayload(m *transport.Message) error {
-	var parts [][]byte
-	if m.Payload != nil {
-		var err error
-		// A received payload lies in memory: its buffer lives until the next Flush has returned.
-		if parts, _, err = m.Payload.Load(); err != nil {
-			return fmt.Errorf("payload for %s: %w", g.log.TP(), err)
-		}
-	}
-	if len(parts) > 1 {
-		return fmt.Errorf("payload for %s comes in %d parts", g.log.TP(), len(parts))
-	}
-	var rest []byte
-	if len(parts) == 1 {
-		rest = parts[0]
-	}
-	for i := range m.Raft.Entries {
-		e := &m.Raft.Entries[i]
-		ent, d, err := store.EntryOf(*e)
-		if err != nil {
-			return err
-		}
-		if ent.Kind != store.EntryData {
-			continue
-		}
-		if uint32(len(rest)) < d.Size {
-			return kafkaproto.Corruptf("entry %d of %s: %d bytes for a batch of %d", e.Index, g.log.TP(), len(rest), d.Size)
-		}
-		b, err := batch.First(rest[:d.Size])
-		switch {
-		case err != nil:
-		case uint32(len(b)) != d.Size || b.BaseOffset() != d.Base || b.NextOffset() != d.Next() || uint64(b.LeaderEpoch()) != e.Term:
-			err = kafkaproto.Corruptf("the batch is at offset %d with epoch %d, its entry says %d with %d",
-				b.BaseOffset(), b.LeaderEpoch(), d.Base, e.Term)
-		default:
-			err = b.VerifyCRC()
-		}
-		if err != nil {
-			return fmt.Errorf("entry %d of %s: %w", e.Index, g.log.TP(), err)
-		}
-		g.arrived[entryKey{e.Index, e.Term}] = b
-		rest = rest[d.Size:]
-	}
-	if len(rest) > 0 {
-		return kafkaproto.Corruptf("%d bytes after the batches of a message for %s", len(rest), g.log.TP())
 	}
 	return nil
 }

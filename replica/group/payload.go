@@ -18,22 +18,35 @@ type keptPayload struct {
 	parts [][]byte
 	in    []Memory
 	size  int64
+
+	// The usual single batch needs no further allocation.
+	firstPart [1][]byte
+	firstIn   [1]Memory
 }
 
-// keep gives the payload p out of memory, if all of it was proposed just now and stays; nil: it does not.
+// keep gives the payload of entries out of memory, if all of it was proposed just now and stays; nil: it does not.
 // What is too large for one message is better read piece by piece, and who is no voter may have to wait.
-func (g *Group) keep(p *filePayload, to uint64) *keptPayload {
-	if p.size > largestKept || !slices.Contains(g.conf.Voters, to) {
+func (g *Group) keep(ents []pb.Entry, to uint64) *keptPayload {
+	if len(g.proposed) == 0 || !slices.Contains(g.conf.Voters, to) {
 		return nil
 	}
-	k := &keptPayload{size: p.size}
-	for i := range p.batches {
-		b := g.proposal(p.batches[i].Base, p.batches[i].term)
-		if b == nil || b.in == nil || !b.in.Keep() {
+	k := new(keptPayload)
+	k.parts, k.in = k.firstPart[:0], k.firstIn[:0]
+	for i := range ents {
+		d, ok := describe(&ents[i])
+		if !ok {
+			continue
+		}
+		k.size += int64(d.Size)
+		b := g.proposal(d.Base, d.term)
+		if k.size > largestKept || b == nil || b.in == nil || !b.in.Keep() {
 			k.Drop()
 			return nil
 		}
 		k.parts, k.in = append(k.parts, b.Batch), append(k.in, b.in)
+	}
+	if k.size == 0 {
+		return nil
 	}
 	return k
 }
@@ -68,21 +81,27 @@ type described struct {
 	term uint64
 }
 
+// describe returns false for an entry without a batch.
+func describe(e *pb.Entry) (described, bool) {
+	if e.Type != pb.EntryNormal || len(e.Data) == 0 {
+		return described{}, false
+	}
+	d, err := store.ParseDescriptor(e.Data) // it fails for a log start
+	return described{d, e.Term}, err == nil
+}
+
 // payloadOf gives the payload of entries, or nil when there is no batch among them.
 func payloadOf(l *store.Log, ents []pb.Entry) *filePayload {
 	var p *filePayload
 	for i := range ents {
-		if ents[i].Type != pb.EntryNormal || len(ents[i].Data) == 0 {
+		d, ok := describe(&ents[i])
+		if !ok {
 			continue
-		}
-		d, err := store.ParseDescriptor(ents[i].Data)
-		if err != nil {
-			continue // a log start
 		}
 		if p == nil {
 			p = &filePayload{log: l, batches: make([]described, 0, len(ents)-i)}
 		}
-		p.batches = append(p.batches, described{d, ents[i].Term})
+		p.batches = append(p.batches, d)
 		p.size += int64(d.Size)
 	}
 	return p

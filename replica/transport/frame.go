@@ -142,6 +142,7 @@ type frameReader struct {
 	r    *bufio.Reader
 	from *ahead // what r reads
 	a    allowed
+	head [headerSize]byte
 	body []byte
 	// stall is armed while a frame is incomplete.
 	stall *guard
@@ -187,9 +188,11 @@ func (f *frameReader) next() (frame, error) {
 	if _, err := f.r.Peek(1); err != nil {
 		return frame{}, err // between frames: the end
 	}
-	f.stall.arm()
+	if f.r.Buffered() < headerSize {
+		f.stall.arm()
+	}
 	defer f.stall.disarm()
-	var h [headerSize]byte
+	h := &f.head
 	if _, err := io.ReadFull(f.r, h[:]); err != nil {
 		return frame{}, unexpected(err)
 	}
@@ -200,7 +203,11 @@ func (f *frameReader) next() (frame, error) {
 	if cap(f.body) > keepBody {
 		f.body = nil
 	}
-	if f.body, err = readGrowing(f.r, f.body[:0], n, f.stall); err != nil {
+	stall := f.stall
+	if f.r.Buffered() >= n {
+		stall = nil // the read cannot wait, and a timer costs more than the copy
+	}
+	if f.body, err = readGrowing(f.r, f.body[:0], n, stall); err != nil {
 		return frame{}, err
 	}
 	want := binary.BigEndian.Uint32(h[12:])

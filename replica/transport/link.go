@@ -383,8 +383,7 @@ func (l *link) writeItem(w *frameWriter, it *item) error {
 			}
 		}
 	}
-	var dropped *droppedError
-	if errors.As(err, &dropped) {
+	if err != nil && errors.As(err, new(*droppedError)) {
 		l.dropMessage(&it.msg, err)
 		err = nil
 	}
