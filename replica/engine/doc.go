@@ -44,6 +44,8 @@
 //	    taken over, the partition stops reporting itself as the leader even if its group cannot run (disk.go).
 //	E17 Freeing space needs no free space. A leader accepts only the records that a majority can write (credit.go), and
 //	    resigns if it has others (shortage.go).
+//	E18 A leader's sync that cannot complete any wait gets no round of its own. The round for the next message or tick
+//	    takes it first.
 //
 // Lock order: Partition.form, replicated.mu, Partition.mu, the inbox, the log's locks. The leader table's lock, credit.mu and
 // replicated.leadMu may be taken under replicated.mu. Only a group's lock is held during disk I/O, and no lock during a

@@ -3,9 +3,20 @@ package engine
 import (
 	"sync"
 
+	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/replica/group"
 	"github.com/sluicelog/sluice/replica/transport"
 )
+
+// inbox is what one round takes.
+type inbox struct {
+	msgs      []transport.Message
+	proposals []*proposal
+	calls     []func(*group.Group)
+	questions []question
+	synced    store.Ticket
+	tick      bool
+}
 
 // outbox holds the messages of a usual round. All groups share a few, which therefore stay in the processor's cache.
 type outbox [4]group.Outgoing
@@ -64,6 +75,7 @@ func (r *replicated) take() bool {
 	if len(in.msgs)+len(in.proposals)+len(in.calls)+len(in.questions) == 0 && !in.tick && in.synced == 0 {
 		return false
 	}
+	r.syncCanWait.Store(false)
 	s := &r.spare
 	s.msgs, in.msgs = in.msgs, s.msgs[:0]
 	s.proposals, in.proposals = in.proposals, s.proposals[:0]

@@ -59,6 +59,7 @@ type replicated struct {
 
 	reassignment atomic.Pointer[reassignment] // nil in a managed group
 	resigned     atomic.Bool                  // lead was changed while the group was blocked
+	syncCanWait  atomic.Bool                  // Synced needs no round of its own (E18); take resets it under the inbox's lock
 
 	in struct {
 		sync.Mutex
@@ -107,16 +108,6 @@ type replicated struct {
 	handovers  []handover
 	held       map[uint64][]transport.Message // for replicas that are being added, until they may be sent
 	transfers  map[uint64]*transfer           // to the learners of the current configuration
-}
-
-// inbox is what one round takes.
-type inbox struct {
-	msgs      []transport.Message
-	proposals []*proposal
-	calls     []func(*group.Group)
-	questions []question
-	synced    store.Ticket
-	tick      bool
 }
 
 type proposal struct {
@@ -197,8 +188,11 @@ func (r *replicated) observe(ev store.Event) {
 	case store.Synced:
 		r.in.Lock()
 		r.in.synced = max(r.in.synced, ev.Ticket)
+		canWait := r.syncCanWait.Load()
 		r.in.Unlock()
-		r.e.enqueue(r)
+		if !canWait {
+			r.e.enqueue(r)
+		}
 	case store.Failed:
 		r.p.fail(errOffline(r.p.tp, ev.Err))
 		r.do(func(*group.Group) {}) // round gives up
@@ -340,6 +334,7 @@ func (r *replicated) stepAll(after *after) {
 		}
 	}
 	r.publish(&out, after)
+	r.syncCanWait.Store(len(s.proposals) > 0 && r.p.spread.Load() == everything && r.g.AwaitsFollowers())
 }
 
 func (r *replicated) propose(w *proposal) (store.Appended, error) {

@@ -25,6 +25,8 @@ type schedule struct {
 	queue   []*replicated
 	stopped bool
 	manual  bool
+	parked  int  // workers that wait for wake
+	waking  bool // one of them was signalled and has not run yet
 
 	postponed *postponed
 	workers   sync.WaitGroup
@@ -101,8 +103,17 @@ func (e *Engine) enqueue(r *replicated) {
 	}
 	e.sched.mu.Lock()
 	e.sched.queue = append(e.sched.queue, r)
+	e.sched.signalLocked()
 	e.sched.mu.Unlock()
-	e.sched.wake.Signal()
+}
+
+// signalLocked wakes one worker at a time. A worker that leaves groups in the queue wakes the next, so a blocked group
+// holds up no other, and a short burst does not wake them all.
+func (s *schedule) signalLocked() {
+	if len(s.queue) > 0 && s.parked > 0 && !s.waking {
+		s.waking = true
+		s.wake.Signal()
+	}
 }
 
 // next takes a group off the queue; nil when there is none and wait is false, or the engine stops.
@@ -111,7 +122,10 @@ func (e *Engine) next(wait bool) *replicated {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for len(s.queue) == 0 && wait && !s.stopped {
+		s.parked++
 		s.wake.Wait()
+		s.parked--
+		s.waking = false
 	}
 	if len(s.queue) == 0 || s.stopped && wait {
 		return nil
@@ -119,6 +133,7 @@ func (e *Engine) next(wait bool) *replicated {
 	r := s.queue[0]
 	s.queue[0] = nil
 	s.queue = s.queue[1:]
+	s.signalLocked()
 	return r
 }
 

@@ -26,6 +26,19 @@ func (g *Group) HasWork() bool {
 	return g.rn.HasReady() || len(g.waiting) > 0 && g.waiting[0].ticket <= g.durable
 }
 
+// AwaitsFollowers reports whether a sync of this leader has no effect until a follower responds, because it needs one
+// for a majority and none has acknowledged an uncommitted entry. Call it after Flush.
+func (g *Group) AwaitsFollowers() bool {
+	if !g.role.Ready || len(g.conf.Voters) < 2 || g.Excluded() != 0 || g.noteWaits || !g.ConfDurable() {
+		return false
+	}
+	commit, awaits := g.Commit(), true
+	g.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr raftProgress) {
+		awaits = awaits && (id == g.self || pr.Match <= commit)
+	})
+	return awaits
+}
+
 // Flush does what the calls since the last one have asked for: writes entries, gives messages, commits.
 // The output is the caller's.
 func (g *Group) Flush() Output {
