@@ -58,6 +58,9 @@ type Options struct {
 	// LagMax is how long a replica may have less than everything before it counts as out of sync
 	// (replica.lag.time.max.ms); 0: 30 s.
 	LagMax time.Duration
+	// LazyCommit is for a broker that sends no consumers to followers. Unless another batch follows, they then learn the
+	// high watermark from the next heartbeat, within 300 ms, and not from a message of its own within 100 ms.
+	LazyCommit bool
 	// Manual: no goroutine, no ticks; Tick and Run are the caller's.
 	Manual bool
 }
@@ -80,6 +83,7 @@ type Engine struct {
 
 	self         kafkaproto.NodeID
 	lagTicks     int
+	lazyCommit   bool
 	transport    Sender
 	files        Opener
 	tasks        tasks // fetches of files
@@ -114,7 +118,7 @@ func New(o Options) *Engine {
 	e := &Engine{store: o.Store, clock: o.Clock, log: o.Logger.With("component", "replica"),
 		self: o.Self, transport: o.Transport, files: o.Files, onLeadership: o.OnLeadership, onPlaced: o.OnPlaced,
 		onUnusable: o.OnUnusable, onEligible: o.OnEligible, onStranded: o.OnStranded, onShortage: o.OnShortage, mayRemove: o.MayRemove}
-	e.managed.mayVoteWith = o.MayVoteWith
+	e.managed.mayVoteWith, e.lazyCommit = o.MayVoteWith, o.LazyCommit
 	e.lagTicks = int(cmp.Or(o.LagMax, 30*time.Second) / tickEvery)
 	e.mu.byTP = make(map[kafkaproto.TopicPartition]*Partition)
 	e.mu.byID = make(map[kafkaproto.PartitionID]*Partition)

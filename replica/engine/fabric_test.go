@@ -130,6 +130,7 @@ func (b *testBroker) start() {
 		b.f.t.Fatal(err)
 	}
 	b.engine = New(Options{Store: b.store, Clock: clock.System, Logger: slog.New(slog.DiscardHandler), Self: b.node, Transport: b, Files: b, LagMax: 10 * time.Second,
+		LazyCommit: true,
 		OnStranded: func() { b.stranded.Add(1) },
 		OnPlaced: func(_ *Partition, on []Replica) {
 			b.f.mu.Lock()

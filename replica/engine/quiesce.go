@@ -253,7 +253,7 @@ func (e *Engine) Campaign(id kafkaproto.PartitionID, epoch kafkaproto.LeaderEpoc
 
 // mayRest tells whether the group needs no ticks. The caller holds mu.
 func (r *replicated) mayRest() bool {
-	if r.idle < quietAfter || r.g.Blocked() != nil || r.g.HasWork() || len(r.asked) > 0 {
+	if r.idle < quietAfter || r.g.Blocked() != nil || r.g.HasWork() || r.g.OwesCommit() || len(r.asked) > 0 {
 		return false
 	}
 	role := r.g.Role()

@@ -130,7 +130,7 @@ func (e *Engine) newReplicated(p *Partition, s *Spec) (*replicated, error) {
 	if err := p.log.StartReplica(s.firstConf(p.log, r.self)); err != nil {
 		return nil, err
 	}
-	g, err := group.New(group.Config{Log: p.log, Self: r.self, Logger: e.log, Prompt: s.Managed, Disk: r})
+	g, err := group.New(group.Config{Log: p.log, Self: r.self, Logger: e.log, Prompt: s.Managed, LazyCommit: e.lazyCommit, Disk: r})
 	if err != nil {
 		return nil, err
 	}

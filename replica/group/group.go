@@ -34,6 +34,8 @@ type Config struct {
 	// Prompt: followers are told at once of what is committed, as they make use of it. Else they hear of
 	// it with the next entries, and by the next tick at the latest: at low rates that is half of the messages.
 	Prompt bool
+	// LazyCommit extends that wait from the next tick to the next heartbeat, for followers that serve no consumers.
+	LazyCommit bool
 	// Disk reports whether the replica needs disk space although no write is blocked (P7). It may be nil.
 	Disk interface{ LacksSpace() bool }
 }
@@ -97,6 +99,7 @@ type Group struct {
 	full      fullDisk
 
 	prompt bool
+	lazy   bool
 	calm   int          // ticks since the configuration or the leader changed
 	late   []lateCommit // at most one for each replica
 	tail   uint64       // index of the last entry that raft gave to be written
@@ -141,7 +144,7 @@ func New(c Config) (*Group, error) {
 	g := &Group{
 		log: c.Log, id: c.Log.ID(), self: c.Self, logger: c.Logger, hard: hs, conf: conf,
 		hw:   c.Log.HighWatermark(),
-		role: Role{Term: hs.Term}, prompt: c.Prompt,
+		role: Role{Term: hs.Term}, prompt: c.Prompt, lazy: c.LazyCommit,
 		confIndex: st.ConfIndex(), exclusion: exclusion{essentialFrom: st.ConfIndex()},
 	}
 	g.out = Output{Truncated: -1}

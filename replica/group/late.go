@@ -15,34 +15,46 @@ const calmTicks = 20
 type lateCommit struct{ to, term, index, logTerm, commit uint64 }
 
 // canWait keeps a message that only tells a follower what is committed. Any other append to it says the
-// same, and takes its place.
+// same and takes its place, and so may a heartbeat.
 func (g *Group) canWait(m *pb.Message) bool {
+	if m.Type == pb.MsgHeartbeat { // its commit index is at most what the follower has acknowledged
+		g.late = slices.DeleteFunc(g.late, func(l lateCommit) bool { return l.to == m.To && l.index <= m.Commit })
+	}
 	if m.Type != pb.MsgApp || g.prompt {
 		return false
 	}
 	g.late = slices.DeleteFunc(g.late, func(l lateCommit) bool { return l.to == m.To })
-	if len(m.Entries) > 0 || g.calm < calmTicks || !g.replicates(m.To) {
+	if len(m.Entries) > 0 || g.calm < calmTicks || !isReplicating(g.progressOf(m.To)) { // a probe must not wait
 		return false
 	}
 	g.late = append(g.late, lateCommit{m.To, m.Term, m.Index, m.LogTerm, m.Commit})
 	return true
 }
 
-// replicates tells whether entries flow to a replica without waiting for its answers: one that is being
-// probed needs each message.
-func (g *Group) replicates(to uint64) (yes bool) {
+// progressOf returns the zero value for an unknown replica.
+func (g *Group) progressOf(to uint64) (p raftProgress) {
 	g.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr raftProgress) {
-		yes = yes || id == to && isReplicating(pr)
+		if id == to {
+			p = pr
+		}
 	})
-	return yes
+	return p
 }
 
-// sendLate sends what could wait, if this replica leads still.
+// sendLate sends what could wait, if this replica leads still. With LazyCommit it leaves to the next heartbeat what that
+// can replace. It cannot replace an append after an unacknowledged entry, with which Raft detects a lost message.
 func (g *Group) sendLate() {
-	for _, l := range g.late {
-		if g.role.Leading && l.term == g.role.Term {
-			g.send(pb.Message{Type: pb.MsgApp, From: g.self, To: l.to, Term: l.term, Index: l.index, LogTerm: l.logTerm, Commit: l.commit})
+	g.late = slices.DeleteFunc(g.late, func(l lateCommit) bool {
+		if !g.role.Leading || l.term != g.role.Term {
+			return true
 		}
-	}
-	g.late = g.late[:0]
+		if g.lazy && g.progressOf(l.to).Match >= l.index {
+			return false
+		}
+		g.send(pb.Message{Type: pb.MsgApp, From: g.self, To: l.to, Term: l.term, Index: l.index, LogTerm: l.logTerm, Commit: l.commit})
+		return true
+	})
 }
+
+// OwesCommit reports whether a follower has yet to be sent the commit index. The group needs ticks until then.
+func (g *Group) OwesCommit() bool { return len(g.late) > 0 }

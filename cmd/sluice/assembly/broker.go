@@ -104,6 +104,7 @@ func (b *Broker) OpenMetadata() error {
 	eo := engine.Options{
 		Store: b.Store, Clock: b.o.Clock, Logger: b.o.Logger, LagMax: b.o.Config.Broker().ReplicaLagMax,
 		Manual: b.o.Simulation != nil, OnLeadership: b.leadershipChanged, OnStranded: b.o.OnStranded,
+		LazyCommit: !b.o.Config.Broker().SelectByRack,
 	}
 	qo := quorum.Options{
 		Store: b.Store, FS: b.o.FS, Dir: b.o.Dir, Config: b.o.Config, Clock: b.o.Clock, Logger: b.o.Logger,
