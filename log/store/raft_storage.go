@@ -31,10 +31,15 @@ var _ raft.Storage = (*RaftStorage)(nil)
 // RaftStorage gives raft's view of the log; StartReplica must have been called.
 func (l *Log) RaftStorage() *RaftStorage {
 	if !l.raft.on.Load() {
-		panic("store: " + l.tp.String() + " is not in replicated mode")
+		panicNotReplicated(l)
 	}
 	return &RaftStorage{l}
 }
+
+// panicNotReplicated is separate so that RaftStorage is inlined, and its result need not be allocated.
+//
+//go:noinline
+func panicNotReplicated(l *Log) { panic("store: " + l.tp.String() + " is not in replicated mode") }
 
 // InitialState gives term, vote and commit index, with the commit index clamped to what the log
 // has: its own tail may be lost when the quorum did not need it, and raft panics on any other value.

@@ -66,7 +66,7 @@ func (l *Log) setRemote(p bucket.Pointer) bool {
 	if p.State != bucket.Off {
 		l.list.ExpectRemote()
 	}
-	l.remote.committed.Store(&p)
+	l.remote.committed.Store(new(p)) // &p would allocate in every call
 	return true
 }
 
