@@ -24,7 +24,7 @@ type browser struct {
 	base string
 }
 
-func newBrowser(t *testing.T, base string) *browser {
+func newBrowser(t *testing.T, base string, more ...chromedp.ExecAllocatorOption) *browser {
 	path, err := exec.LookPath(cmp.Or(os.Getenv("SLUICE_CHROMIUM"), "chromium"))
 	if err != nil && os.Getenv("CI") == "" {
 		cluster.SkipUnlessRequired(t, "install Chromium or set SLUICE_CHROMIUM: %v", err)
@@ -38,7 +38,7 @@ func newBrowser(t *testing.T, base string) *browser {
 		disable-component-update disable-sync disable-dev-shm-usage disable-extensions no-proxy-server`) {
 		opts = append(opts, chromedp.Flag(flag, true))
 	}
-	ctx, stop := chromedp.NewExecAllocator(context.Background(), opts...)
+	ctx, stop := chromedp.NewExecAllocator(context.Background(), append(opts, more...)...)
 	ctx, closeTab := chromedp.NewContext(ctx)
 	var listening sync.WaitGroup
 	t.Cleanup(func() {

@@ -20,18 +20,18 @@ import (
 )
 
 // startSecured starts brokers with SCRAM, ACLs and the super user admin.
-func startSecured(t *testing.T, n int) ([]*cluster.Broker, func(...kgo.Opt) *kgo.Client) {
+func startSecured(t *testing.T, n int, more ...string) ([]*cluster.Broker, func(...kgo.Opt) *kgo.Client) {
 	secret := filepath.Join(t.TempDir(), "secret")
 	site.Must(t, os.WriteFile(secret, []byte(strings.Repeat("0123456789abcdef", 4)), 0o600))
 	s := site.New(t, n, cluster.Options{
 		Registry: true,
 		Args:     []string{"--add-scram", "SCRAM-SHA-256=[name=admin,password=secret]"},
-		Overrides: []string{
+		Overrides: append([]string{
 			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:admin",
 			"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "sasl.enabled.mechanisms=SCRAM-SHA-256",
 			"sluice.peer.secret.file=" + secret, "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=1",
 			"share.coordinator.state.topic.num.partitions=1",
-		},
+		}, more...),
 	})
 	s.ClientOpts = []kgo.Opt{kgo.SASL(scram.Auth{User: "admin", Pass: "secret"}.AsSha256Mechanism())}
 	s.Start()

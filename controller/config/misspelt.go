@@ -15,6 +15,7 @@ var restrictions = map[string]string{
 	"sasl.enabled.mechanisms": "", "sasl.oauthbearer.expected.audience": "", "sasl.oauthbearer.expected.issuer": "",
 	"sluice.peer.secret.file": "", "sluice.security.max.staleness.ms": "0", "sluice.http.allowed.hosts": "*",
 	"sluice.http.read.only": "false", "sluice.http.metrics": "all", "sluice.http.records": "all", "sluice.http.transactions": "all",
+	"sluice.console.oidc.issuer": "", "sluice.console.oidc.allowed.groups": "", "sluice.console.oidc.groups.claim": "",
 }
 
 // maxTypos is the distance up to which an unknown key is taken for a restriction.

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/sso"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
@@ -27,6 +28,8 @@ type Access struct {
 	Principal func(*x509.Certificate) (string, error)
 	// SASL enables the Authorization header. Without SASL users the header is ignored, because a proxy may have set it.
 	SASL bool
+	// SingleSignOn, if set, lets the console's users log in through an OpenID Connect provider. Server.Stop closes it.
+	SingleSignOn *sso.Provider
 	// LoginRequired rejects anonymous callers.
 	LoginRequired bool
 	// ReadOnly is sluice.http.read.only.

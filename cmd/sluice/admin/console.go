@@ -29,6 +29,7 @@ func (s *Server) consoleRoutes(mux *http.ServeMux) {
 		c := console.New(console.Options{
 			Host: consoleHost{s}, Decoder: s.o.Console.Decoder, Logger: s.o.Logger, Version: s.o.Version, Login: a.SASL, ACLs: a.ACLs,
 			ReadOnly: a.ReadOnly, NoRecords: s.o.Records == RecordsNone, NoTransactions: a.Transactions == RecordsNone,
+			SingleSignOn: a.SingleSignOn,
 		})
 		c.Register(mux)
 		overview = c.Overview()
@@ -69,7 +70,7 @@ func (h consoleHost) Identify(r *http.Request) (console.User, error) {
 		return console.User{Principal: id.Principal, Expires: id.Expires}, nil
 	case !a.LoginRequired && (a.isLocal(r) || h.s.o.Console.AllowRemote):
 		return console.User{Principal: authn.Anonymous}, nil
-	case a.SASL:
+	case a.SASL || a.SingleSignOn != nil:
 		return console.User{}, console.ErrLoginRequired
 	case a.LoginRequired:
 		return console.User{}, service.Errorf(service.Denied, "the console requires a client certificate on an https:// listener")

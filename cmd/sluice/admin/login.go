@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"strconv"
 	"strings"
 	"time"
@@ -139,9 +140,7 @@ func (s *Server) logIn(r *http.Request, b *api.Broker, c credentials) (id authn.
 	switch wait, err := s.logins.Try(addr, c.user, verify); {
 	case wait > 0:
 		failure = fmt.Errorf("user %.80q: too many failed logins from this address", c.user)
-		rejected = rejectf(http.StatusTooManyRequests, kerr.ThrottlingQuotaExceeded, "too many failed logins from %s: try again "+
-			"later, or raise sluice.http.max.failed.logins on the broker", addr)
-		rejected.retryAfter = wait
+		rejected = tooManyFailures(addr, wait)
 	case err == nil:
 		b.Logins.Add("HTTP", c.mechanism, authn.Succeeded)
 		return id, nil
@@ -153,6 +152,13 @@ func (s *Server) logIn(r *http.Request, b *api.Broker, c credentials) (id authn.
 		failure, rejected = err, unauthorized(invalidCredentials)
 	}
 	return authn.Identity{}, failLogin(r, b, c.mechanism, failure, rejected)
+}
+
+func tooManyFailures(addr netip.Addr, wait time.Duration) *rejection {
+	rejected := rejectf(http.StatusTooManyRequests, kerr.ThrottlingQuotaExceeded, "too many failed logins from %s: try again "+
+		"later, or raise sluice.http.max.failed.logins on the broker", addr)
+	rejected.retryAfter = wait
+	return rejected
 }
 
 // failLogin counts, audits and delays a failed login.

@@ -100,6 +100,7 @@ func (s *Server) Stop(ctx context.Context) error {
 	defer cancel()
 	err := s.http.Stop(ctx)
 	s.Serve(nil)
+	s.o.Access.SingleSignOn.Close()
 	if s.o.Console != nil {
 		s.o.Console.Decoder.Close()
 	}

@@ -34,6 +34,7 @@ func (n *Node) startAdmin() error {
 	if o.Console, err = consoleOptions(n.o.Static); err != nil {
 		return err
 	}
+	access.SingleSignOn.Probe()
 	n.admin = admin.New(o)
 	err = n.admin.Start()
 	if _, _, set := n.o.Static.Lookup("sluice.http.listeners"); err == nil || set || len(n.admin.Addrs()) > 0 {

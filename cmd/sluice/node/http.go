@@ -11,15 +11,23 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/admin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/sso"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
 )
 
 // httpAccess translates the security settings for the HTTP listeners.
 func (n *Node) httpAccess(h config.HTTP) (admin.Access, error) {
 	cfg, static := n.config.Broker(), n.o.Static
+	provider, err := sso.Load(static, clock.System, n.o.Logger)
+	if err != nil {
+		return admin.Access{}, err
+	}
+	required := authn.Required(static) || provider != nil
 	a := admin.Access{
+		SingleSignOn:  provider,
 		SASL:          slices.ContainsFunc(cfg.Listeners, config.Listener.UsesSASL) || static.IsDedicatedController() && n.authn.HasUsers(),
-		LoginRequired: authn.Required(static) && !h.AllowAnonymous,
+		LoginRequired: required && !h.AllowAnonymous,
 		ReadOnly:      static.Get("sluice.http.read.only") == "true",
 		ACLs:          static.Authorization().Enabled,
 		Transactions:  h.Transactions, AllowedHosts: h.AllowedHosts, OwnHosts: ownHosts(cfg, h),
@@ -29,6 +37,9 @@ func (n *Node) httpAccess(h config.HTTP) (admin.Access, error) {
 		Metrics:         static.Get("sluice.http.metrics"),
 
 		AllowMissingCertificate: static.Get("sluice.http.allow.missing.certificate") == "true",
+	}
+	if provider != nil {
+		a.OwnHosts = append(a.OwnHosts, provider.Console().Hostname())
 	}
 	if authn.Required(static) && h.AllowAnonymous {
 		n.o.Logger.Warn("sluice.http.allow.anonymous=true: HTTP callers need no credentials, although Kafka clients do; unset it to require a login")

@@ -66,6 +66,7 @@ var Routes = map[string]Route{
 	"GET /api/v1/cluster/brokers/{broker}/config": {}, "PATCH /api/v1/cluster/brokers/{broker}/config": takesJSON,
 
 	"GET /assets/{file}": gets("/assets/console.js"), "GET /login": {}, "POST /login": takesJSON, "POST /logout": takesJSON,
+	"GET /login/start": {}, "GET /login/callback": {},
 	"/topics": {}, "/topics/{topic}/partitions": {}, "/topics/{topic}/groups": {}, "/topics/{topic}/settings": {},
 	"/topics/{topic}":        gets("/topics/history?limit=500", "/topics/packed?download=on"),
 	"/topics/{topic}/lookup": gets("/topics/large/lookup?key=k"),

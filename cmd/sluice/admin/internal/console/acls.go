@@ -122,7 +122,7 @@ func (r *request) grant() (access.Grant, error) {
 
 func createACLs(r *request) (*dialog, error) {
 	fields := slices.Concat([]field{
-		{Name: "principal", Label: "Principal", Required: true, Example: "User:billing"},
+		{Name: "principal", Label: "Principal", Required: true, Example: "User:billing or Group:payments"},
 		{Name: "role", Label: "Access", Choices: []choice{{"consumer", "Consume a topic"}, {"producer", "Produce to a topic"}, {"custom", "Other"}}},
 	}, operationFields(operations, "role=custom"), []field{
 		{Name: "resource", Label: "Topic or resource name", Help: "* matches every name."},
@@ -164,7 +164,7 @@ func unknownNames(r *request, g *access.Grant) (notices []block) {
 		names = append(names, u.Name)
 	}
 	if isUser && err == nil && !slices.Contains(append(names, "*", "ANONYMOUS"), name) {
-		notices = append(notices, notice{info, "Unknown user.", "Only a PLAIN, OAuth or certificate login can have this name. " +
+		notices = append(notices, notice{info, "Unknown user.", "Only a PLAIN, OAuth, single sign-on or certificate login can have this name. " +
 			sentence(fmt.Sprintf("no SCRAM user is named %q%s", name, wording.Suggest(name, names)))})
 	}
 	return notices

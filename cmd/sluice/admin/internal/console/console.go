@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/sso"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/decode"
@@ -34,7 +35,7 @@ var ErrLoginRequired = errors.New("a login is required")
 type User struct {
 	Principal acl.Principal
 	Expires   time.Time // zero if the credentials do not expire
-	// Revoked, if set, reports whether the user's password has changed since the login.
+	// Revoked, if set, reports whether the user's password has been set or changed since the login.
 	Revoked func() bool
 }
 
@@ -51,6 +52,11 @@ type Host interface {
 	LogIn(r *http.Request, c Credentials) (User, error)
 	// AcceptsTokens reports whether LogIn can verify OAuth tokens.
 	AcceptsTokens() bool
+	// StartSignOn returns the provider's URL for a login. It audits a failure.
+	StartSignOn(r *http.Request, login sso.Login) (string, error)
+	// FinishSignOn verifies the provider's callback. The login is zero if the browser has none with the callback's
+	// state. It audits and delays a failure.
+	FinishSignOn(r *http.Request, login sso.Login) (User, error)
 	// Connect returns a client that acts as the user.
 	Connect(r *http.Request, u User) (*service.Client, error)
 	// Registry returns the cluster's schema registry, which acts as the user.
@@ -67,8 +73,10 @@ type Options struct {
 	Decoder *decode.Decoder
 	Logger  *slog.Logger
 	Version string
-	// Login enables the login page.
+	// Login enables the login with a password or token.
 	Login bool
+	// SingleSignOn, if set, enables the login through a provider.
+	SingleSignOn *sso.Provider
 	// ACLs is set if the broker has an authorizer.
 	ACLs     bool
 	ReadOnly bool

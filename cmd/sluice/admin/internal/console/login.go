@@ -15,13 +15,20 @@ func (r *request) askForLogin() (*page, error) {
 }
 
 func logIn(r *request) (*page, error) {
-	if !r.console.o.Login {
+	o := &r.console.o
+	if !o.Login && o.SingleSignOn == nil {
 		return r.redirect("/")
 	}
 	if err := r.parseForm(maxLoginBytes); err != nil {
 		return nil, err
 	}
 	p := &page{Title: "Log in", Subtitle: "Use the credentials of a Kafka client."}
+	if o.SingleSignOn != nil {
+		p.Subtitle, p.Actions = "", []link{r.signOnLink(r.get("next"))}
+	}
+	if !o.Login {
+		return p, nil
+	}
 	tokens := r.console.o.Host.AcceptsTokens()
 	if tokens {
 		p.Tabs = []link{

@@ -38,6 +38,7 @@ type frame struct {
 	Sections                      []section
 	Section, URL                  string
 	User, Version, Flash          string
+	Groups                        []string
 	ReadOnly, CanLogIn, CanLogOut bool
 }
 
@@ -80,7 +81,7 @@ func (r *request) frame(p *page) *frame {
 	first, _, _ := strings.Cut(r.http.URL.Path[1:], "/")
 	f := &frame{
 		page: p, Section: "/" + strings.TrimSuffix(first, "-new"), URL: r.with(), User: r.user.Principal.String(), Version: o.Version,
-		ReadOnly: o.ReadOnly, CanLogIn: o.Login, CanLogOut: r.loggedIn,
+		ReadOnly: o.ReadOnly, CanLogIn: o.Login || o.SingleSignOn != nil, CanLogOut: r.loggedIn, Groups: r.user.Principal.Groups().Names(),
 	}
 	if f.User != "" {
 		f.Sections = sections

@@ -124,7 +124,9 @@ func (r *request) cookie(name string) string {
 }
 
 // setCookie deletes the cookie if the value is empty.
-func (r *request) setCookie(name, value string) {
+func (r *request) setCookie(name, value string) { http.SetCookie(r.w, r.newCookie(name, value)) }
+
+func (r *request) newCookie(name, value string) *http.Cookie {
 	c := &http.Cookie{
 		Name: r.cookieName(name), Value: url.QueryEscape(value), Path: "/", HttpOnly: true, SameSite: http.SameSiteLaxMode,
 		Secure: r.http.TLS != nil || strings.HasPrefix(r.http.Header.Get("Origin"), "https://"),
@@ -132,7 +134,7 @@ func (r *request) setCookie(name, value string) {
 	if value == "" {
 		c.MaxAge = -1
 	}
-	http.SetCookie(r.w, c)
+	return c
 }
 
 func (r *request) mayDescribe(resource acl.Resource) bool {

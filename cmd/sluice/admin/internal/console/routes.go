@@ -68,6 +68,8 @@ func (c *Console) Register(mux *http.ServeMux) {
 	mux.Handle("POST /topics/{topic}/tail", c.private(records(tail))) // The position can be too long for a URL.
 	mux.Handle("GET /login", c.public(logIn))
 	mux.Handle("POST /login", c.public(logIn))
+	mux.Handle("GET /login/start", c.public(startSignOn))
+	mux.Handle("GET /login/callback", c.public(finishSignOn))
 	mux.Handle("POST /logout", c.public(logOut))
 	mux.HandleFunc("GET /assets/{file}", serveAsset)
 }

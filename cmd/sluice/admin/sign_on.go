@@ -1,0 +1,80 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/sluicelog/sluice/cmd/sluice/admin/internal/console"
+	"github.com/sluicelog/sluice/cmd/sluice/api"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/sso"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
+)
+
+const (
+	openID = "OIDC"
+	// signOnUser stands for all users of the provider in the limit of failed logins.
+	signOnUser = "\x00" + openID
+)
+
+// StartSignOn implements console.Host.
+func (h consoleHost) StartSignOn(r *http.Request, login sso.Login) (string, error) {
+	src := h.s.source.Load()
+	if src == nil {
+		return "", errNotServing
+	}
+	target, err := h.s.o.Access.SingleSignOn.Start(ownedByAddress(r), login)
+	if err != nil {
+		return "", failSignOn(r, src.Broker, err)
+	}
+	return target, nil
+}
+
+// FinishSignOn implements console.Host.
+func (h consoleHost) FinishSignOn(r *http.Request, login sso.Login) (console.User, error) {
+	src := h.s.source.Load()
+	if src == nil {
+		return console.User{}, errNotServing
+	}
+	b, addr := src.Broker, anonymous(r.RemoteAddr, "").Addr
+	if h.s.lacksCertificate(r, b) {
+		return console.User{}, failSignOn(r, b, authn.ClientError(certificateRequired))
+	}
+	var id authn.Identity
+	var err error
+	wait, _ := h.s.logins.Try(addr, signOnUser, func() error {
+		id, err = h.s.o.Access.SingleSignOn.Finish(ownedByAddress(r), login, r.URL.Query(), b.Authn)
+		if errors.Is(err, authn.ErrProviderUnavailable) && r.Context().Err() == nil {
+			return nil // An outage must not lock out the passwords of this address. A caller that disconnects is no outage.
+		}
+		return err
+	})
+	switch {
+	case wait > 0:
+		return console.User{}, failLogin(r, b, openID, errors.New("too many failed logins from this address"), tooManyFailures(addr, wait)).forConsole()
+	case err != nil:
+		return console.User{}, failSignOn(r, b, err)
+	}
+	b.Logins.Add("HTTP", openID, authn.Succeeded)
+	return console.User{Principal: id.Principal, Expires: id.Expires, Revoked: func() bool { return b.Authn.IsLocal(id.Principal) }}, nil
+}
+
+// ownedByAddress lets the addresses take turns at the calls to the provider.
+func ownedByAddress(r *http.Request) context.Context {
+	return memory.WithOwner(r.Context(), memory.OwnerOf(authn.Anonymous.String(), anonymous(r.RemoteAddr, "").Addr))
+}
+
+// failSignOn audits the cause, and returns what the user may know of it.
+func failSignOn(r *http.Request, b *api.Broker, cause error) error {
+	failLogin(r, b, openID, cause, nil)
+	var public authn.ClientError
+	switch {
+	case errors.Is(cause, authn.ErrProviderUnavailable):
+		return service.Errorf(service.Unavailable, "%v; try again later. The broker's audit log has the reason", authn.ErrProviderUnavailable)
+	case errors.As(cause, &public):
+		return service.Errorf(service.Denied, "%v", public)
+	}
+	return service.Errorf(service.Denied, "the provider's response was not accepted. The broker's audit log has the reason")
+}
