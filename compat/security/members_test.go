@@ -125,7 +125,10 @@ func (c memberCluster) testAuthor() {
 	c.sre.Expect(0, `this stops view wages.eu`, "acl delete --principal Group:hr --dry-run")
 	c.changeACLs("create --principal Group:temps --topic wages --operation read --deny")
 	c.sre.Await("stopped: .*lacks Read permission on topic wages", "acl authors")
-	c.sre.Eventually(func() error { _, err := c.sre.Match(5, "AUTHORIZATION_FAILED|stopped", "consume -e wages.eu"); return err })
+	c.sre.Eventually(func() error {
+		_, err := c.sre.Match(5, "AUTHORIZATION_FAILED|stopped", "consume -e wages.eu")
+		return err
+	})
 
 	const explain = "acl explain --topic wages --operation read --principal hana"
 	c.sre.Expect(5, "no ACL of the resource", explain)
