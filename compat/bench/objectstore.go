@@ -1,8 +1,10 @@
 package main
 
 import (
+	"encoding/base64"
 	"encoding/xml"
 	"errors"
+	"hash/crc32"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -16,15 +18,24 @@ import (
 	"github.com/sluicelog/sluice/log/bucket"
 )
 
-const storeLatency = 30 * time.Millisecond
+const (
+	storeLatency = 30 * time.Millisecond
+	hollowBytes  = 65 << 20 // over half a segment, so that no merge reads such an object
+	crcHeader    = "X-Amz-Checksum-Crc32c"
+)
 
-// objectStore is a model of S3 over a directory. It delays each request, and neither checks digests nor syncs, so that
-// it takes little of the processors that the brokers need.
+var errBadDigest = errors.New("the body does not match its CRC")
+
+// objectStore is a model of S3 over a directory. It delays each request, and verifies a CRC as S3 does. It neither checks
+// an MD5 nor syncs, so that it takes little of the processors that the brokers need.
 type objectStore struct {
 	*httptest.Server
 	dir     string
 	gets    atomic.Int64 // of data objects
+	stored  atomic.Int64 // bytes
 	hanging sync.RWMutex
+	// hollow makes large objects sparse files, which cannot be read. Like a store on other machines, they take no memory here.
+	hollow atomic.Bool
 }
 
 func newObjectStore(dir string) (*objectStore, error) {
@@ -52,7 +63,7 @@ func (s *objectStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var err error
 	switch path := filepath.Join(s.dir, filepath.Clean(r.URL.Path)); {
 	case r.Method == http.MethodPut:
-		err = s.put(path, r.Body)
+		err = s.put(path, w, r)
 	case r.Method == http.MethodDelete:
 		if err = os.RemoveAll(path); err == nil {
 			w.WriteHeader(http.StatusNoContent)
@@ -69,20 +80,33 @@ func (s *objectStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if errors.Is(err, os.ErrNotExist) {
 		http.Error(w, "<Error><Code>NoSuchKey</Code></Error>", http.StatusNotFound)
+	} else if errors.Is(err, errBadDigest) {
+		http.Error(w, "<Error><Code>BadDigest</Code></Error>", http.StatusBadRequest)
 	} else if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 	}
 }
 
-func (s *objectStore) put(path string, body io.Reader) error {
+func (s *objectStore) put(path string, w http.ResponseWriter, r *http.Request) error {
 	f, err := os.CreateTemp(s.dir, "upload")
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(f, body)
+	sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+	to := io.MultiWriter(f, sum)
+	if s.hollow.Load() && r.ContentLength > hollowBytes && f.Truncate(r.ContentLength) == nil {
+		to = sum
+	}
+	_, err = io.CopyBuffer(to, r.Body, make([]byte, 256<<10))
+	if declared := r.Header.Get(crcHeader); err == nil && declared != "" {
+		if w.Header().Set(crcHeader, declared); declared != base64.StdEncoding.EncodeToString(sum.Sum(nil)) {
+			err = errBadDigest
+		}
+	}
 	if err = errors.Join(err, f.Close(), os.MkdirAll(filepath.Dir(path), 0o755)); err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
+	s.stored.Add(r.ContentLength)
 	return os.Rename(f.Name(), path)
 }
 

@@ -69,6 +69,7 @@ func (c tieringCase) produce(t *table, systems []*system, store *objectStore, s 
 	expiring["retention.bytes"] = "1"
 	rates, costs := make([][]float64, len(systems)), make([][]float64, len(systems))
 	uploading, hung, deleting := make([][]float64, len(systems)), [][]float64{nil}, [][]float64{nil}
+	uploaded, hollow := [][]float64{nil}, [][]float64{nil}
 	for pair := range s.pairs {
 		for i, sys := range systems {
 			var during func()
@@ -76,6 +77,7 @@ func (c tieringCase) produce(t *table, systems []*system, store *objectStore, s 
 				during = load.profiler(sys, strict, s)
 			}
 			without, err1 := load.measure(sys, mode{config: plain}, nil)
+			before := store.stored.Load()
 			with, err2 := load.measure(sys, mode{config: tiered}, during)
 			if err := errors.Join(err1, err2); err != nil {
 				return err
@@ -86,11 +88,18 @@ func (c tieringCase) produce(t *table, systems []*system, store *objectStore, s 
 			if uploading[i] = append(uploading[i], with.rate()/without.rate()); i > 0 {
 				continue
 			}
+			uploaded[0] = append(uploaded[0], float64(store.stored.Load()-before)/1e6/(load.load.Warm+load.load.Spell).Seconds())
 			expired, err := load.measure(sys, mode{config: expiring}, nil)
 			if err != nil {
 				return err
 			}
 			deleting[0] = append(deleting[0], with.rate()/expired.rate())
+			store.hollow.Store(true)
+			with, err = load.measure(sys, mode{config: tiered}, nil)
+			if store.hollow.Store(false); err != nil {
+				return err
+			}
+			hollow[0] = append(hollow[0], with.rate()/without.rate())
 			resume := store.hang()
 			with, err = load.measure(sys, mode{config: tiered}, nil)
 			if resume(); err != nil {
@@ -102,7 +111,9 @@ func (c tieringCase) produce(t *table, systems []*system, store *objectStore, s 
 	t.add(c.key(), strict.name, unsynced.name, rate, rates)
 	t.add(c.key(), strict.name, unsynced.name, cpu, costs)
 	t.add(c.key(), strict.name, unsynced.name, figure("produce rate, tiered / untiered", "%.2f").bound(0.9), uploading)
+	t.add(c.key(), strict.name, "", figure("uploads during those runs, MB/s", "%.0f"), uploaded)
 	t.add(c.key(), strict.name, "", figure("produce rate, tiered / untiered with retention", "%.2f"), deleting)
+	t.add(c.key(), strict.name, "", figure("produce rate, tiered to a store that keeps no bytes / untiered", "%.2f"), hollow)
 	t.add(c.key(), strict.name, "", figure("produce rate while the store hangs / untiered", "%.2f").bound(0.9), hung)
 	return nil
 }
