@@ -71,7 +71,8 @@ func walkWith(p []byte, count int32, base int64, s *Shortcut) (walked, bool) {
 		if !o.quick(p, o.end) && !o.read(p, o.end) {
 			return w, false
 		}
-		if s != nil && (o.headers != 0 || !s.Key.begins(p, o.keyAt, o.key) || !s.Value.begins(p, o.valueAt, o.value)) {
+		if s != nil && (o.headers != 0 || s.Key != nil && !s.accepts(s.Key, p, o.keyAt, o.key, true) ||
+			s.Value != nil && !s.accepts(s.Value, p, o.valueAt, o.value, false)) {
 			s = nil
 		}
 		order |= o.delta ^ i

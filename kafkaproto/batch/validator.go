@@ -22,15 +22,25 @@ type Validator interface {
 
 // Shortcut describes valid records: they have no headers, and their key and value are null or begin with a prefix. A
 // nil prefix allows any bytes. Checking it in the one pass over a batch costs far less than decoding each record.
-type Shortcut struct{ Key, Value *Prefix }
+type Shortcut struct {
+	Key, Value *Prefix
+	// Rest, if set, must also accept the bytes after each prefix.
+	Rest RestChecker
+}
+
+// RestChecker checks a key or value without its prefix. If it rejects one, Validate gets all records of the batch.
+type RestChecker interface {
+	AcceptsRest(rest []byte, inKey bool) bool
+}
+
+// accepts reports whether the size bytes at a position are null, or begin with the prefix and have a valid rest.
+func (s *Shortcut) accepts(want *Prefix, p []byte, at int, size int32, inKey bool) bool {
+	return size < 0 || int(size) >= len(want) && Prefix(p[at:]) == *want &&
+		(s.Rest == nil || s.Rest.AcceptsRest(p[at+len(want):at+int(size)], inKey))
+}
 
 // Prefix is the start of a key or value.
 type Prefix [5]byte
-
-// begins reports whether the size bytes at a position are null or begin with the prefix.
-func (want *Prefix) begins(p []byte, at int, size int32) bool {
-	return want == nil || size < 0 || int(size) >= len(want) && Prefix(p[at:]) == *want
-}
 
 // shortcut returns nil if every record must be validated, or none.
 func (c *Check) shortcut(b Batch, payload []byte) *Shortcut {

@@ -87,6 +87,15 @@ func (v *avroValidator) value(n *AvroNode, depth int) *FieldError {
 	return nil
 }
 
+// counts takes a record from the budget, as value would. Its caller can then save the call of value.
+func (v *avroValidator) counts(n *AvroNode) bool {
+	if n.Kind != AvroRecord || v.values <= 0 {
+		return false
+	}
+	v.values--
+	return true
+}
+
 // highBits has the bit of each byte that continues a varint, or that is clear in ASCII.
 const highBits = 0x8080808080808080
 
@@ -114,10 +123,20 @@ func (v *avroValidator) record(n *AvroNode, depth int) *FieldError {
 					at += size
 					continue
 				}
+			case AvroUnion:
+				if b := int(word&0x7f) / 2; word&0x81 == 0 && b < len(t.Branches) && t.Branches[b].Kind == AvroNull && v.values >= 2 {
+					at, v.values = at+1, v.values-2
+					continue
+				}
 			}
 		}
-		v.at = at
-		if err := v.value(t, depth+1); err != nil {
+		var err *FieldError
+		if v.at = at; v.counts(t) {
+			err = v.record(t, depth+1)
+		} else {
+			err = v.value(t, depth+1)
+		}
+		if err != nil {
 			return err.in(fields[i].Name)
 		}
 		at = v.at
@@ -156,7 +175,11 @@ func (v *avroValidator) blocks(n *AvroNode, depth int) *FieldError {
 		}
 		start := v.at
 		for ; count > 0; count, index = count-1, index+1 {
-			if err := v.item(n, index, depth+1); err != nil {
+			if n.Kind == AvroArray && v.counts(n.Items) {
+				if err := v.record(n.Items, depth+1); err != nil {
+					return err.at(index)
+				}
+			} else if err := v.item(n, index, depth+1); err != nil {
 				return err
 			}
 		}

@@ -36,6 +36,7 @@ type Batch struct {
 	inline       [2]accepted
 	keys, values usedSchemas
 	work, polled int
+	rest         avroRest
 }
 
 // accepted is a schema that an earlier record of the batch has used.
@@ -52,39 +53,61 @@ type accepted struct {
 const maxAccepted = 16
 
 // Validate implements batch.Validator.
-func (b *Batch) Validate(r *batch.Record) error {
+func (b *Batch) Validate(r *batch.Record) error { return b.check(r, b.Rules.Payload) }
+
+func (b *Batch) check(r *batch.Record, payload bool) error {
 	if b.Rules.Key != "" {
-		if err := b.part(r, true); err != nil {
+		if err := b.part(r, true, payload); err != nil {
 			return fmt.Errorf("key: %w", b.redact(r, true, err))
 		}
 	}
 	if b.Rules.Value != "" {
-		if err := b.part(r, false); err != nil {
+		if err := b.part(r, false, payload); err != nil {
 			return fmt.Errorf("value: %w", b.redact(r, false, err))
 		}
 	}
 	return nil
 }
 
-// Shortcut implements batch.Validator. Most batches use one schema, whose id alone decides.
+// Shortcut implements batch.Validator. Most batches use one schema for their keys, and one for their values.
 func (b *Batch) Shortcut(first *batch.Record) (s batch.Shortcut, ok bool) {
-	if b.Rules.Payload || first.HeaderCount() > 0 || b.Validate(first) != nil {
+	if first.HeaderCount() > 0 || b.check(first, false) != nil {
 		return s, false
 	}
 	for _, a := range b.accepted {
 		switch {
-		case a.perMessage || a.ref.ID == 0:
+		case a.perMessage || a.ref.ID == 0 || b.Rules.Payload && a.schema.Type() != format.Avro:
 			return s, false
 		case a.inKey:
-			s.Key = new(batch.Prefix(first.Key))
+			s.Key, b.rest.key = new(batch.Prefix(first.Key)), a.schema
 		default:
-			s.Value = new(batch.Prefix(first.Value))
+			s.Value, b.rest.value = new(batch.Prefix(first.Value)), a.schema
 		}
+	}
+	if b.Rules.Payload {
+		s.Rest = &b.rest
 	}
 	return s, (s.Key != nil) == (b.Rules.Key != "") && (s.Value != nil) == (b.Rules.Value != "")
 }
 
-func (b *Batch) part(r *batch.Record, inKey bool) error {
+// avroRest checks the payloads of a Shortcut.
+type avroRest struct {
+	key, value *format.Schema
+	work       int
+}
+
+// AcceptsRest implements batch.RestChecker. It leaves much work to Validate, which has the limits.
+func (a *avroRest) AcceptsRest(rest []byte, inKey bool) bool {
+	schema := a.value
+	if inKey {
+		schema = a.key
+	}
+	work, err := schema.ValidateFrame(&format.Frame{Body: rest})
+	a.work += work
+	return err == nil && a.work <= pollWork
+}
+
+func (b *Batch) part(r *batch.Record, inKey, payload bool) error {
 	frame, null, err := field.FrameOf(r, inKey)
 	if null || err != nil {
 		return err
@@ -95,7 +118,7 @@ func (b *Batch) part(r *batch.Record, inKey bool) error {
 			return err
 		}
 	}
-	if !b.Rules.Payload {
+	if !payload {
 		return nil
 	}
 	if b.work > maxWork {
