@@ -51,6 +51,8 @@ var outsideGate = map[string]string{
 	"cmd/sluice/cli/internal/unclean/bucket.go:download": "an earlier download of the same objects",
 	"cmd/sluice/internal/service":                        "a client",
 	"cmd/sluice/cli":                                     "a client, and the scratch directories of `dev` and `local`",
+
+	"cmd/sluice/internal/features/objects/objectstore/put.go:probeCRC": "the object that it has just written",
 }
 
 // TestDeletionsPassTheGate allows a call that can delete records only inside a function that is given to gate.Gate.Pass.

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"crypto/md5"
+	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"io"
 )
 
@@ -15,15 +17,18 @@ func BodyOf(data []byte) Body {
 
 // CopyTo writes the body to w, and fails unless it has its size and digest.
 func (b Body) CopyTo(w io.Writer) error {
-	digest := md5.New()
+	digest, name, want := md5.New(), "MD5", b.MD5[:]
+	if b.CRC32C != nil {
+		digest, name, want = crc32.New(crc32.MakeTable(crc32.Castagnoli)), "CRC-32C", binary.BigEndian.AppendUint32(nil, *b.CRC32C)
+	}
 	n, err := io.Copy(io.MultiWriter(w, digest), io.LimitReader(b.Reader, b.Size+1))
 	switch {
 	case err != nil:
 		return err
 	case n != b.Size:
 		return fmt.Errorf("the body does not have its declared size of %d bytes", b.Size)
-	case [md5.Size]byte(digest.Sum(nil)) != b.MD5:
-		return fmt.Errorf("the body does not have its declared MD5 %x", b.MD5)
+	case !bytes.Equal(digest.Sum(nil), want):
+		return fmt.Errorf("the body does not have its declared %s %x", name, want)
 	}
 	return nil
 }

@@ -54,6 +54,9 @@ func await(ctx context.Context, result <-chan error) error {
 	}
 }
 
+// VerifiesCRC is true, because a directory writes with Body.CopyTo.
+func (*detached) VerifiesCRC(context.Context) bool { return true }
+
 func (d *detached) Put(ctx context.Context, key string, body Body) error {
 	r, w := io.Pipe()
 	defer context.AfterFunc(ctx, func() { r.CloseWithError(noResponse(ctx)) })()

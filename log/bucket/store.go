@@ -34,6 +34,21 @@ type Body struct {
 	Reader io.Reader
 	Size   int64
 	MD5    [16]byte
+	// CRC32C, if set, is the digest instead of MD5. It is only for a store for which VerifiesCRC is true.
+	CRC32C *uint32
+}
+
+// CRCVerifier is a Store that may accept Body.CRC32C, which takes far less CPU than an MD5.
+type CRCVerifier interface {
+	// VerifiesCRC reports whether Put rejects a body that does not match its CRC32C. It may write to the store to find
+	// that out, and is false in case of doubt.
+	VerifiesCRC(ctx context.Context) bool
+}
+
+// VerifiesCRC is false for a store that is no CRCVerifier.
+func VerifiesCRC(ctx context.Context, s Store) bool {
+	v, ok := s.(CRCVerifier)
+	return ok && v.VerifiesCRC(ctx)
 }
 
 // Item is an entry of a listing.

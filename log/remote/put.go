@@ -7,6 +7,7 @@ import (
 	"crypto/md5"
 	"errors"
 	"fmt"
+	"hash"
 	"hash/crc32"
 	"io"
 	"iter"
@@ -26,9 +27,12 @@ import (
 type Input struct {
 	// The object covers the offsets from Base to before Next. Its first batch may begin before Base.
 	Base, Next kafkaproto.Offset
-	// Scan visits the same whole batches in order at each call, until visit returns an error. It is called twice, or four
-	// times if the key index is too large to keep in memory. No call outlasts PutObject.
+	// Scan visits the same whole batches in order at each call, until visit returns an error. It is called twice, or up to
+	// four times if the key index is too large to keep in memory. No call outlasts PutObject.
 	Scan func(visit func(batch.Batch) error) error
+	// Outline may have the headers of those batches. Scan is then called once, if there are no Fields and the store
+	// verifies a CRC.
+	Outline *Outline
 	// Aborted has every aborted transaction that overlaps the offsets. It may have others, and duplicates.
 	Aborted []segment.AbortedTxn
 	// Fields are indexed, with Schemas where they need one.
@@ -40,18 +44,22 @@ type Input struct {
 	ChunkBytes int
 }
 
-// PutObject writes a data object, and returns its entry for the manifest. A first pass over the batches verifies them
-// and computes the tables and the digest. A second one streams the request.
+// PutObject writes a data object, and returns its entry for the manifest. A request begins with the size and the digest
+// of its body. Unless those follow from the outline, a first pass over the batches computes them. The store compares
+// them with the last pass, which streams the request.
 func PutObject(ctx context.Context, store bucket.Store, p bucket.Partition, name bucket.Name, in Input) (bucket.Object, error) {
 	u := upload{Input: in, ctx: ctx, object: bucket.Object{
-		Name: name, Base: in.Base, Next: in.Next, MaxTimestamp: -1, MaxTimestampAt: in.Base,
-		FirstWrittenMs: in.FirstWrittenMs, WrittenMs: in.WrittenMs,
+		Name: name, Base: in.Base, Next: in.Next, FirstWrittenMs: in.FirstWrittenMs, WrittenMs: in.WrittenMs,
 	}}
-	digest, err := u.measure()
+	if !bucket.VerifiesCRC(ctx, store) {
+		u.md5 = md5.New()
+	}
+	body, err := u.measure()
 	if err == nil {
-		body := pull(u.write)
-		err = store.Put(ctx, p.DataKey(name), bucket.Body{Reader: body, Size: u.object.Size, MD5: digest})
-		err = cmp.Or(body.close(), err)
+		content := pull(u.write)
+		body.Reader = content
+		err = store.Put(ctx, p.DataKey(name), body)
+		err = cmp.Or(content.close(), err)
 	}
 	if err != nil {
 		return bucket.Object{}, fmt.Errorf("put %s: %w", p.DataKey(name), err)
@@ -59,13 +67,14 @@ func PutObject(ctx context.Context, store bucket.Store, p bucket.Partition, name
 	return u.object, nil
 }
 
-// upload is an object between the two passes.
+// upload is an object between the passes.
 type upload struct {
 	Input
 	ctx    context.Context
 	object bucket.Object
 	table  []byte
 	index  keptIndex
+	md5    hash.Hash // nil if the digest is a CRC
 }
 
 // scan visits the batches with their positions.
@@ -84,47 +93,56 @@ func (u *upload) scan(visit func(b batch.Batch, pos int64) error) error {
 // each step of a produce request wait for a time slice of the scheduler.
 var digesting = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
 
-// measure completes the object's description, and returns the digest of its content.
-func (u *upload) measure() (sum [md5.Size]byte, err error) {
-	o, digest := &u.object, md5.New()
+// measure completes the object's description, and returns the size and the digest of its content.
+func (u *upload) measure() (body bucket.Body, err error) {
 	if u.Base < 0 || u.Base >= u.Next {
-		return sum, fmt.Errorf("there are no offsets from %d to before %d", u.Base, u.Next)
+		return body, fmt.Errorf("there are no offsets from %d to before %d", u.Base, u.Next)
 	}
-	t := table{aborted: overlapping(u.Aborted, u.Base, u.Next)}
-	index, next := newIndexWriter(&u.index.filters, &u.index, u.Input), kafkaproto.Offset(0)
-	err = u.scan(func(b batch.Batch, pos int64) error {
-		if err := b.VerifyCRC(); err != nil {
-			return err
-		}
-		if o.Bytes = pos + int64(len(b)); o.Bytes > bucket.MaxObjectBytes {
-			return fmt.Errorf("the batches exceed %d bytes", int64(bucket.MaxObjectBytes))
-		}
-		if b.BaseOffset() < next || b.NextOffset() <= max(b.BaseOffset(), u.Base) || b.NextOffset() > u.Next {
-			return fmt.Errorf("the batch of offsets %d to %d is out of order, or outside of %d to %d", b.BaseOffset(), b.LastOffset(), u.Base, u.Next-1)
-		}
-		if next = b.NextOffset(); b.MaxTimestamp() > o.MaxTimestamp {
-			o.MaxTimestamp, o.MaxTimestampAt = b.MaxTimestamp(), b.LastOffset()
-		}
-		t.add(b, pos, cmp.Or(u.ChunkBytes, chunkBytes))
-		digesting <- struct{}{}
-		digest.Write(b)
-		<-digesting // before the index, which can wait for memory
-		return index.add(b, pos)
-	})
+	o, index := &u.object, newIndexWriter(&u.index.filters, &u.index, u.Input)
+	if u.Outline == nil || index != nil || u.md5 != nil {
+		err = u.firstPass(index)
+	}
+	if err == nil {
+		err = u.Outline.describe(o)
+	}
 	if err == nil {
 		err = index.close(o)
 	}
-	if err == nil {
-		u.table, err = t.encode(u.Base, u.Next)
+	if err != nil {
+		return body, err
 	}
-	if err == nil {
-		err = u.writeTables(digest)
+	t := table{chunks: u.Outline.chunks, aborted: overlapping(u.Aborted, u.Base, u.Next)}
+	if u.table, err = t.encode(u.Base, u.Next); err != nil {
+		return body, err
 	}
 	filters := u.index.filters.Bytes()
 	o.TableBytes, o.TableCRC = int64(len(u.table)), crc32.Checksum(u.table, castagnoli)
 	o.FilterBytes, o.FilterCRC, o.PostingsCRC = int64(len(filters)), crc32.Checksum(filters, castagnoli), u.index.crc
 	o.Size = o.Bytes + o.TableBytes + u.index.size + o.FilterBytes
-	return [md5.Size]byte(digest.Sum(nil)), err
+	if u.md5 == nil {
+		return bucket.Body{Size: o.Size, CRC32C: new(objectCRC(o, t.chunks))}, nil
+	}
+	err = u.writeTables(u.md5)
+	return bucket.Body{Size: o.Size, MD5: [md5.Size]byte(u.md5.Sum(nil))}, err
+}
+
+// firstPass verifies the batches, and adds them to a new outline, the MD5 and the index.
+func (u *upload) firstPass(index *indexWriter) error {
+	u.Outline = &Outline{chunkBytes: u.ChunkBytes}
+	return u.scan(func(b batch.Batch, pos int64) error {
+		if err := b.VerifyCRC(); err != nil {
+			return err
+		}
+		if u.Outline.Add(b.Header()); u.Outline.err != nil {
+			return u.Outline.err
+		}
+		if u.md5 != nil {
+			digesting <- struct{}{}
+			u.md5.Write(b)
+			<-digesting // before the index, which can wait for memory
+		}
+		return index.add(b, pos)
+	})
 }
 
 // overlapping selects the transactions that overlap a range, in the order of their markers.

@@ -127,7 +127,7 @@ func MergeInput(ctx context.Context, store bucket.Store, p bucket.Partition, obj
 // Between returns the part of an input from base to before next, which must be the end of a batch.
 func (in Input) Between(base, next kafkaproto.Offset) Input {
 	scan := in.Scan
-	in.Base, in.Next = base, next
+	in.Base, in.Next, in.Outline = base, next, nil
 	in.Scan = func(visit func(batch.Batch) error) error {
 		return scan(func(b batch.Batch) error {
 			if b.NextOffset() <= base || b.BaseOffset() >= next {

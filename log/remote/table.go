@@ -50,18 +50,6 @@ type table struct {
 	aborted []segment.AbortedTxn
 }
 
-// add appends a batch at pos to the last chunk, or to a new one if that would exceed limit.
-func (t *table) add(b batch.Batch, pos int64, limit int) {
-	if n := len(t.chunks); n == 0 || int(t.chunks[n-1].Size)+len(b) > limit {
-		t.chunks = append(t.chunks, chunk{First: b.BaseOffset(), Pos: uint32(pos), MaxTimestamp: -1, MaxTimestampAt: b.LastOffset()})
-	}
-	c := &t.chunks[len(t.chunks)-1]
-	c.Next, c.Size, c.CRC = b.NextOffset(), c.Size+uint32(len(b)), crc32.Update(c.CRC, castagnoli, b)
-	if b.MaxTimestamp() > c.MaxTimestamp {
-		c.MaxTimestamp, c.MaxTimestampAt = b.MaxTimestamp(), b.LastOffset()
-	}
-}
-
 // holding returns the index of the first chunk that ends after off.
 func (t *table) holding(off kafkaproto.Offset) int {
 	return sort.Search(len(t.chunks), func(i int) bool { return t.chunks[i].Next > off })

@@ -46,6 +46,11 @@ type uploadPart struct {
 // one. crossing are the transactions that cross from, as the previous Upload or the manifest lists them. Records below
 // the log start are available while their segment is. It waits for a sync and reads the batches' headers.
 func (l *Log) Uploadable(from, limit kafkaproto.Offset, maxBytes int64, crossing []bucket.Crossing) (*Upload, error) {
+	return ChooseUpload(l, from, limit, maxBytes, crossing, func(batch.Header) {})
+}
+
+// ChooseUpload is Log.Uploadable, and passes the header of each chosen batch to visit, in order.
+func ChooseUpload(l *Log, from, limit kafkaproto.Offset, maxBytes int64, crossing []bucket.Crossing, visit func(batch.Header)) (*Upload, error) {
 	limit = min(limit, l.HighWatermark(), l.FirstUndecided())
 	if err := l.Offline(); err != nil {
 		return nil, err
@@ -60,7 +65,7 @@ func (l *Log) Uploadable(from, limit kafkaproto.Offset, maxBytes int64, crossing
 	for _, c := range crossing {
 		open[c.Producer] = c
 	}
-	if err := u.choose(limit, maxBytes, open); err != nil {
+	if err := u.choose(limit, maxBytes, open, visit); err != nil {
 		return nil, u.failed(err)
 	}
 	if err := u.listAborted(open); err != nil {
@@ -79,7 +84,7 @@ func (l *Log) Uploadable(from, limit kafkaproto.Offset, maxBytes int64, crossing
 }
 
 // choose finds the end of the range, and updates the transactions that are open there.
-func (u *Upload) choose(limit kafkaproto.Offset, maxBytes int64, open map[kafkaproto.ProducerID]bucket.Crossing) error {
+func (u *Upload) choose(limit kafkaproto.Offset, maxBytes int64, open map[kafkaproto.ProducerID]bucket.Crossing, visit func(batch.Header)) error {
 	segs := u.l.list.Local()
 	at := segmentAt(segs, u.Base)
 	if at < 0 {
@@ -103,6 +108,7 @@ func (u *Upload) choose(limit kafkaproto.Offset, maxBytes int64, open map[kafkap
 			}
 			u.Base, u.Next, u.Bytes = min(u.Base, h.BaseOffset), h.NextOffset(), u.Bytes+int64(h.Size())
 			part.to += int64(h.Size())
+			visit(h)
 			if _, known := open[h.ProducerID]; h.IsControl() {
 				delete(open, h.ProducerID)
 			} else if h.IsTransactional() && !known {

@@ -3,7 +3,6 @@ package objectstore
 import (
 	"cmp"
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -11,7 +10,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -25,6 +23,7 @@ import (
 type client struct {
 	service
 	core *minio.Core
+	crc  crcProbe
 }
 
 func (c *client) connect(transport http.RoundTripper) error {
@@ -152,38 +151,6 @@ func (c *client) diagnose(r minio.ErrorResponse) string {
 		return fmt.Sprintf("%s has no permission for this request in the bucket %s", id, c.bucket)
 	}
 	return ""
-}
-
-func (c *client) Put(ctx context.Context, key string, body bucket.Body) error {
-	lent := &lentReader{r: body.Reader}
-	defer lent.end()
-	return c.request(ctx, "put", key, func() error {
-		// Content-MD5 is signed and protects the body, so it needs no chunked signature, which some servers lack.
-		_, err := c.core.PutObject(ctx, c.bucket, c.prefix+key, lent, body.Size, base64.StdEncoding.EncodeToString(body.MD5[:]), "",
-			minio.PutObjectOptions{DisableContentSha256: true})
-		return err
-	})
-}
-
-// lentReader ends the use of a body when Put returns. net/http may still read it after an early response.
-type lentReader struct {
-	mu sync.Mutex
-	r  io.Reader
-}
-
-func (l *lentReader) Read(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.r == nil {
-		return 0, fs.ErrClosed
-	}
-	return l.r.Read(p)
-}
-
-func (l *lentReader) end() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.r = nil
 }
 
 func (c *client) Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error) {

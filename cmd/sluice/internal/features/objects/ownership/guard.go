@@ -59,6 +59,11 @@ func (g *Guard) Put(ctx context.Context, key string, body bucket.Body) error {
 	return g.store.Put(ctx, key, body)
 }
 
+// VerifiesCRC implements bucket.CRCVerifier. It needs the lease, because it may write.
+func (g *Guard) VerifiesCRC(ctx context.Context) bool {
+	return g.Owned() && bucket.VerifiesCRC(ctx, g.store)
+}
+
 // Delete implements bucket.Store.
 func (g *Guard) Delete(ctx context.Context, key string) error {
 	if !g.Owned() {

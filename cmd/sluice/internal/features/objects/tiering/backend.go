@@ -10,6 +10,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
+	"github.com/sluicelog/sluice/log/store"
 )
 
 func (p *partition) refresh(ctx context.Context) error { return task.AwaitErr(ctx, p.s.o.Refresh) }
@@ -62,7 +63,8 @@ func (p *partition) copy(ctx context.Context, f *facts, s span, name func() buck
 	}
 	u := upload{end: s.from, crossing: s.crossing}
 	for u.end < s.to && (s.whole || len(u.objects) == 0) {
-		part, err := l.Uploadable(u.end, s.to, f.objectBytes, u.crossing)
+		outline := new(remote.Outline)
+		part, err := store.ChooseUpload(l, u.end, s.to, f.objectBytes, u.crossing, outline.Add)
 		switch {
 		case err != nil:
 			return u, err
@@ -72,7 +74,7 @@ func (p *partition) copy(ctx context.Context, f *facts, s span, name func() buck
 			return u, fmt.Errorf("the log has no batch from offset %d to before %d", u.end, s.to)
 		}
 		base := min(part.Base, u.end-s.skipped) // a span that skips offsets has one object
-		o, err := p.putObject(ctx, name(), remote.Input{Base: base, Next: part.Next, Scan: part.Scan, Aborted: part.Aborted})
+		o, err := p.putObject(ctx, name(), remote.Input{Base: base, Next: part.Next, Scan: part.Scan, Outline: outline, Aborted: part.Aborted})
 		if err != nil {
 			return u, err
 		}

@@ -117,6 +117,13 @@ func (r *requests) Put(ctx context.Context, key string, body bucket.Body) error 
 	return w.explain(err)
 }
 
+// VerifiesCRC implements bucket.CRCVerifier.
+func (r *requests) VerifiesCRC(ctx context.Context) bool {
+	w := r.watch(ctx)
+	defer w.end()
+	return bucket.VerifiesCRC(w.ctx, r.store)
+}
+
 // pacedBody does not count the wait for the disk or for the rate limit as a stall of the store.
 type pacedBody struct {
 	io.Reader
