@@ -68,6 +68,32 @@ func TestOnlyAMissingObjectIsNotFound(t *testing.T) {
 	}
 }
 
+// TestPageOfAProxyIsNoWrite has the page with which a firewall rejects a request, under status 200.
+func TestPageOfAProxyIsNoWrite(t *testing.T) {
+	t.Parallel()
+	for _, scheme := range schemes {
+		s, server := newScript(t, scheme)
+		for _, page := range []string{"<html><body>Request Rejected</body></html>", "<Error><Code>InternalError</Code></Error>", "{}"} {
+			server.respond(200, page, "X-Ms-Request-Id", "", "Last-Modified", "")
+			for op, err := range callAll(t, s) {
+				if err == nil || errors.Is(err, bucket.ErrNotFound) {
+					t.Errorf("%s %s, %q: %v", scheme, op, page, err)
+				}
+			}
+		}
+	}
+}
+
+func TestListingMayHaveAnotherRoot(t *testing.T) {
+	t.Parallel()
+	s, server := newScript(t, "s3")
+	server.respond(200, "<ListObjectsV2Output><IsTruncated>false</IsTruncated><Contents><Key>p/k</Key><Size>7</Size><LastModified>"+
+		time.Now().UTC().Format(time.RFC3339)+"</LastModified></Contents></ListObjectsV2Output>")
+	if got := keysOf(t, s, ""); !slices.Equal(got, []string{"k=7"}) {
+		t.Errorf("listed %q", got)
+	}
+}
+
 // script is a server that repeats one response.
 type script struct {
 	handler  atomic.Pointer[http.HandlerFunc]

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -32,6 +33,9 @@ func (t s3Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 		return resp, nil
+	case r.Method != http.MethodGet && resp.ContentLength != 0 && resp.Header.Get("Etag") == "" && status == http.StatusOK:
+		resp.Body.Close()
+		return nil, errors.New("the response has status 200, but is a page of something other than S3")
 	case status == http.StatusOK, status == http.StatusNoContent && r.Method == http.MethodDelete,
 		status == http.StatusPartialContent && r.Header.Get("Range") != "":
 		return resp, nil
@@ -44,11 +48,13 @@ func (t s3Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 func checkPage(resp *http.Response) error {
 	defer resp.Body.Close()
 	var page struct {
-		XMLName        xml.Name `xml:"ListBucketResult"`
+		XMLName        xml.Name
+		IsTruncated    *bool // marks a listing whose root has another name, which most clients ignore
 		CommonPrefixes []struct{ Prefix string }
 	}
 	data, err := io.ReadAll(io.LimitReader(resp.Body, maxPageBytes))
-	if err != nil || xml.Unmarshal(data, &page) != nil || len(page.CommonPrefixes) > 0 && page.CommonPrefixes[0].Prefix != "" {
+	if err != nil || xml.Unmarshal(data, &page) != nil || page.XMLName.Local != "ListBucketResult" && page.IsTruncated == nil ||
+		len(page.CommonPrefixes) > 0 && page.CommonPrefixes[0].Prefix != "" {
 		return cmp.Or(err, errNoListing)
 	}
 	resp.Body = io.NopCloser(bytes.NewReader(data))
