@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 // A single node returns to a backup of its disk, and so uses a term a second time for other records.
@@ -57,6 +59,28 @@ func TestBrokerStopsWhileTheDirectoryHangs(t *testing.T) {
 	r.Must(os.Remove(filepath.Join(dir, "owner")))
 	r.Start()
 	r.awaitUploadedTo("orders", 10)
+}
+
+// The empty directory under a mount point must get no object, although the lease is still running.
+func TestUnmountedDirectoryGetsNoRecords(t *testing.T) {
+	t.Parallel()
+	mounted, bare, link := t.TempDir(), t.TempDir(), filepath.Join(t.TempDir(), "mount")
+	show := func(dir string) {
+		site.Must(t, errors.Join(os.Symlink(dir, link+".new"), os.Rename(link+".new", link)))
+	}
+	show(mounted)
+	r := startOn(t, 1, link, "sluice.remote.owner.interval.ms=4000", "sluice.remote.delete.delay.ms=13000")
+	r.Await("ownership: +owned", "remote status")
+	show(bare)
+	r.Sluice("topic create orders -p 1 -c remote.storage.enable=true -c local.retention.ms=1")
+	r.Produce("orders", 0, 10)
+	r.Logs(1, "sluice.remote.url has no owner object; uploads")
+	if entries, err := os.ReadDir(bare); err != nil || len(entries) > 0 {
+		t.Errorf("the mount point has %v, %v", entries, err)
+	}
+	show(mounted)
+	r.awaitEvicted("orders")
+	r.Holds("orders", 0, 10)
 }
 
 // The leader is a new replica, so only a follower has the records when the bucket loses them with their manifest.

@@ -21,6 +21,8 @@
 //	O6  A claim ends the tenure of every node, because its fence outlasts their leases. Only the first claim of an
 //	    empty prefix has no fence.
 //	O7  The token of that claim grants no lease either, so a cluster never relies on a store that forbids overwrites.
+//	O8  A directory can be unmounted during a lease, and then looks empty. Its owner object is therefore read again
+//	    before each change, and after a listing or a missing object.
 //
 // Goroutines: two loops. Close cancels them and waits.
 package ownership

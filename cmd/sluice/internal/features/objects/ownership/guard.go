@@ -1,7 +1,9 @@
 package ownership
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"io"
 	"slices"
 	"sync/atomic"
@@ -18,6 +20,8 @@ type Guard struct {
 	store bucket.Store
 	clock clock.Clock
 	lease atomic.Pointer[lease]
+	// directory is set by Start, before the first lease.
+	directory bool
 }
 
 // lease is a token that was read. It is compared with the metadata at each use, because the image may lag the store.
@@ -51,10 +55,35 @@ func (g *Guard) Tenure() uint64 {
 	return l.tenure
 }
 
+var errUnmounted = errors.New("the directory of sluice.remote.url has lost its owner object; check that it is mounted")
+
+// mounted fails for a directory without an owner object (O8).
+func (g *Guard) mounted(ctx context.Context) error {
+	if !g.directory {
+		return nil
+	}
+	body, err := g.store.Get(ctx, ownerKey, 0, 0)
+	if errors.Is(err, bucket.ErrNotFound) {
+		return errUnmounted
+	} else if err != nil {
+		return err
+	}
+	return body.Close()
+}
+
+func (g *Guard) mayChange(ctx context.Context) error {
+	if g.Owned() {
+		if err := g.mounted(ctx); err != nil || g.Owned() { // a slow file system can outlast the lease
+			return err
+		}
+	}
+	return bucket.ErrNotOwner
+}
+
 // Put implements bucket.Store.
 func (g *Guard) Put(ctx context.Context, key string, body bucket.Body) error {
-	if !g.Owned() {
-		return bucket.ErrNotOwner
+	if err := g.mayChange(ctx); err != nil {
+		return err
 	}
 	return g.store.Put(ctx, key, body)
 }
@@ -66,18 +95,25 @@ func (g *Guard) VerifiesCRC(ctx context.Context) bool {
 
 // Delete implements bucket.Store.
 func (g *Guard) Delete(ctx context.Context, key string) error {
-	if !g.Owned() {
-		return bucket.ErrNotOwner
+	if err := g.mayChange(ctx); err != nil {
+		return err
 	}
 	return g.store.Delete(ctx, key)
 }
 
 // Get implements bucket.Store. It needs no lease.
 func (g *Guard) Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error) {
-	return g.store.Get(ctx, key, offset, length)
+	body, err := g.store.Get(ctx, key, offset, length)
+	if errors.Is(err, bucket.ErrNotFound) && g.Owned() {
+		err = cmp.Or(g.mounted(ctx), err)
+	}
+	return body, err
 }
 
 // List implements bucket.Store. It needs no lease.
 func (g *Guard) List(ctx context.Context, prefix string, visit func(bucket.Item) error) error {
-	return g.store.List(ctx, prefix, visit)
+	if err := g.store.List(ctx, prefix, visit); err != nil || !g.Owned() {
+		return err
+	}
+	return g.mounted(ctx)
 }

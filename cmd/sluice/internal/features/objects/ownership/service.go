@@ -10,6 +10,7 @@ import (
 	"io"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -71,6 +72,7 @@ func Start(g *Guard, o Options) *Service {
 		interval: o.Settings.OwnerInterval, lease: o.Settings.Lease(), started: now, inherited: o.Image().RemoteOwner().Tokens,
 	}}
 	s.last.Store(&outcome{ownedAt: now})
+	g.directory = strings.HasPrefix(strings.ToLower(o.Settings.URL), "file:")
 	s.tasks.Loop(s.round)(0)
 	s.tasks.Loop((&purger{o: &s.o, guard: g}).round)(0)
 	return s
@@ -137,7 +139,9 @@ func (s *Service) renew(ctx context.Context, r reading) (wrote bool, err error) 
 		s.o.Logger.Debug("failed to commit an ownership token", "error", err)
 		return false, nil
 	}
-	err = s.write(ctx, r, token, fence)
+	if err = s.write(ctx, r, token, fence); errors.Is(err, errUnmounted) { // the next reading reports it
+		return false, nil
+	}
 	return err == nil, err
 }
 
@@ -160,6 +164,9 @@ func (s *Service) write(ctx context.Context, r reading, token, fence string) err
 		Format: ownerFormat, Cluster: s.o.Image().ClusterID(), Token: token, WrittenMs: s.o.Clock.Now().UnixMilli(), Fence: fence,
 		LeaseMs: lease.Milliseconds(), First: r.empty && fence == "",
 	})
+	if err == nil && !r.missing {
+		err = s.guard.mounted(ctx)
+	}
 	if err != nil {
 		return err
 	}
