@@ -52,6 +52,8 @@ type Journal struct {
 	dir string
 	o   Options
 
+	onFailed func(error)
+
 	// syncMu holds back a second Sync, and what only a Sync does: removing files that a newer one
 	// replaced and making the reserve file. Taken before mu.
 	syncMu sync.Mutex
@@ -211,9 +213,14 @@ func (j *Journal) write(buf []byte) error {
 func (j *Journal) fail(err error) {
 	if j.mu.failed == nil {
 		j.mu.failed = fmt.Errorf("journal stopped: %w", err)
-		j.o.Logger.Error("journal stopped and accepts no writes; check the disk and restart the broker", "dir", j.dir, "error", err)
+		if j.onFailed != nil {
+			j.onFailed(j.mu.failed)
+		}
 	}
 }
+
+// OnFailed has fn called once if the journal stops. Call it before the journal is shared. fn runs under the journal's lock.
+func (j *Journal) OnFailed(fn func(error)) { j.onFailed = fn }
 
 // Sync makes everything appended before the call durable. Its error is final: every later call
 // fails with it (ruling 5). Appends go on while it runs.

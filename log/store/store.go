@@ -386,8 +386,8 @@ func (s *Store) syncNewDirs(logs []*Log) error {
 	return nil
 }
 
-// journalCommit appends records and makes them durable. A failed append changes nothing; a failed
-// sync stops the directory.
+// journalCommit appends records and makes them durable. A failed append that is undone changes nothing; any other
+// failure stops the directory.
 func (s *Store) journalCommit(recs []journal.Record) error {
 	if len(recs) == 0 {
 		return nil

@@ -40,7 +40,6 @@ func (r *recoveryPoints) write(p *Plan) {
 		r.written = now
 		if wrote, err := r.appendQueued(); err != nil {
 			r.o.Logger.Warn("failed to write recovery points; the next start will scan more; check the disk", "error", err)
-			p.Journal = true // if the journal has stopped, its sync fails and stops the data directory
 		} else if wrote && r.unsyncedSince.IsZero() {
 			r.unsyncedSince = now
 		}
