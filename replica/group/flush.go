@@ -376,6 +376,7 @@ func (g *Group) applyConf(e *pb.Entry) {
 	}
 	g.changeConf(cc, e.Index)
 	g.calm = 0
+	g.sendLate() // the followers may have committed the change before this leader could apply it
 	conf := g.conf
 	g.out.Conf = &conf
 	g.saveConf()

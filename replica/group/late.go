@@ -48,7 +48,7 @@ func (g *Group) sendLate() {
 		if !g.role.Leading || l.term != g.role.Term {
 			return true
 		}
-		if g.lazy && g.progressOf(l.to).Match >= l.index {
+		if g.lazy && g.calm >= calmTicks && g.progressOf(l.to).Match >= l.index {
 			return false
 		}
 		g.send(pb.Message{Type: pb.MsgApp, From: g.self, To: l.to, Term: l.term, Index: l.index, LogTerm: l.logTerm, Commit: l.commit})

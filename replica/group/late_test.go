@@ -100,3 +100,41 @@ func TestLeaderWithASlowDisk(t *testing.T) {
 	w.heal()
 	w.check()
 }
+
+// TestConfCommitIsNotPostponed covers a change that the followers commit before the leader's own sync. A replica that has
+// not applied its promotion would ignore a leadership transfer.
+func TestConfCommitIsNotPostponed(t *testing.T) {
+	w := newWorld(t, 1, 3)
+	defer w.close()
+	lead := w.calmLeader()
+	lead.group.lazy = true
+	const learner = 4
+	change := pb.ConfChangeV2{Changes: []pb.ConfChangeSingle{{Type: pb.ConfChangeAddLearnerNode, NodeID: learner}}}
+	if err := lead.group.ProposeConf(change); err != nil {
+		t.Fatal(err)
+	}
+	deliverAll := func() {
+		for w.flush(lead); ; {
+			i := slices.IndexFunc(w.net, func(x wire) bool { return x.to != learner })
+			if i < 0 {
+				return
+			}
+			to := w.member(w.net[i].to)
+			if w.deliver(i, false); to != lead {
+				to.store.StepSync()
+				w.flush(to)
+			}
+		}
+	}
+	deliverAll()
+	if g := lead.group; g.Commit() != g.Tail() || len(g.Conf().Learners) > 0 {
+		t.Fatalf("before its sync the leader has committed %d of %d entries and applied %v", g.Commit(), g.Tail(), g.Conf())
+	}
+	lead.store.StepSync()
+	deliverAll()
+	for _, m := range w.members {
+		if conf := m.group.Conf(); len(conf.Learners) != 1 {
+			t.Errorf("replica %d has the configuration %v", m.id, conf)
+		}
+	}
+}
