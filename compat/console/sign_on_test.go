@@ -202,6 +202,11 @@ func TestSingleSignOnAlone(t *testing.T) {
 	v.await("/topics", "Log in with single sign-on") // The session has ended.
 	site.Poll(t, "the limit of failed logins", func() bool { return v.get("/login/callback?state=x").status == http.StatusTooManyRequests })
 	s.audited("too many failed logins")
+	s.logIn("verified").want(200, "User:alice@example.com") // These failures lock out no other user behind the proxy.
+	site.Poll(t, "the limit of invented codes", func() bool {
+		return v.get(edited(t, s.callback(v, "verified"), "code", "invented")).status == http.StatusTooManyRequests
+	})
+	v.get(s.callback(v, "verified")).want(http.StatusTooManyRequests)
 	s.keptSecrets()
 
 	brokers[0].Override(oidc + "client.id=console")

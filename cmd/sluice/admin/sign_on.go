@@ -15,7 +15,7 @@ import (
 
 const (
 	openID = "OIDC"
-	// signOnUser stands for all users of the provider in the limit of failed logins.
+	// signOnUser has the allowance of failed logins that protects the provider from invented codes.
 	signOnUser = "\x00" + openID
 )
 
@@ -46,11 +46,15 @@ func (h consoleHost) FinishSignOn(r *http.Request, login sso.Login) (console.Use
 	var err error
 	wait, _ := h.s.logins.Try(addr, signOnUser, func() error {
 		id, err = h.s.o.Access.SingleSignOn.Finish(ownedByAddress(r), login, r.URL.Query(), b.Authn)
-		if errors.Is(err, authn.ErrProviderUnavailable) && r.Context().Err() == nil {
-			return nil // An outage must not lock out the passwords of this address. A caller that disconnects is no outage.
+		if errors.Is(err, sso.ErrCodeRejected) || r.Context().Err() != nil { // Disconnecting must not avoid the limit.
+			return err
 		}
-		return err
+		return nil
 	})
+	// Other failures count as those of a bearer token do: a reloaded page or a non-member must not lock out valid logins.
+	if wait == 0 && err != nil && !errors.Is(err, sso.ErrCodeRejected) && !errors.Is(err, authn.ErrProviderUnavailable) {
+		wait, _ = h.s.logins.Try(addr, "", func() error { return err })
+	}
 	switch {
 	case wait > 0:
 		return console.User{}, failLogin(r, b, openID, errors.New("too many failed logins from this address"), tooManyFailures(addr, wait)).forConsole()

@@ -29,6 +29,9 @@ const (
 
 const errNoLogin authn.ClientError = "this browser has no login with that state: it was used, is older than ten minutes, or cookies are blocked"
 
+// ErrCodeRejected marks a login whose code the provider did not exchange for a token.
+var ErrCodeRejected = errors.New("the provider rejected the code")
+
 // Login is what a browser keeps between Start and Finish.
 type Login struct{ State, Verifier string }
 
@@ -141,9 +144,10 @@ func exchangeError(err error) error {
 	}
 	status, code := rejected.Response.StatusCode, errorCode(rejected.ErrorCode)
 	err = fmt.Errorf("the token endpoint returned HTTP status %d with %s", status, code)
-	switch {
-	case status >= http.StatusInternalServerError || status == http.StatusTooManyRequests:
+	if status >= http.StatusInternalServerError || status == http.StatusTooManyRequests {
 		return unavailable(err)
+	}
+	switch err = fmt.Errorf("%w: %w", ErrCodeRejected, err); {
 	case code == "invalid_client" || code == "unauthorized_client":
 		return fmt.Errorf("%w; check %sclient.id and %[2]sclient.secret", err, prefix)
 	case code == "invalid_grant":
