@@ -40,6 +40,9 @@ func NewGroups(names ...string) (Groups, error) {
 // IsZero reports whether the set is empty.
 func (g Groups) IsZero() bool { return g.names == "" }
 
+// Size returns the number of bytes that the names take.
+func (g Groups) Size() int { return len(g.names) }
+
 // Names returns the sorted names, without GroupPrefix.
 func (g Groups) Names() (names []string) {
 	g.each(func(name string) { names = append(names, name) })

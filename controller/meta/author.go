@@ -50,6 +50,14 @@ func (i *Image) Effective(p acl.Principal) acl.Principal {
 // Identity returns the principal that AuthorFor recorded.
 func (a *Author) Identity() acl.Principal { return acl.NewPrincipal(a.Principal).WithGroups(a.Groups) }
 
+// groupBytes is what limits charge for an author, which may be nil. Every broker keeps a copy of its groups for each job.
+func (a *Author) groupBytes() int {
+	if a == nil {
+		return 0
+	}
+	return a.Groups.Size()
+}
+
 // User returns the user name of the principal.
 func (a *Author) User() string { return strings.TrimPrefix(a.Principal, "User:") }
 

@@ -30,9 +30,9 @@ func (e *execution) createPartitions(c CreatePartitions) Result {
 		default:
 			record, err := e.grow(g, &added)
 			if t := e.image.Topic(g.Name); err == nil && t.user == c.User {
-				err = chargeTopic(e, c.User, c.UserLimit, nil, record.Partitions)
+				err = chargeTopic(e, c.User, c.UserLimit, nil, nil, record.Partitions)
 			} else if record.User = c.User; err == nil {
-				err = chargeTopic(e, c.User, c.UserLimit, t.Config, slices.Concat(t.Partitions, record.Partitions))
+				err = chargeTopic(e, c.User, c.UserLimit, t.Config, t.author, slices.Concat(t.Partitions, record.Partitions))
 			}
 			if row.Err = err; err == nil && !c.ValidateOnly {
 				e.emit(record)

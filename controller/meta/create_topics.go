@@ -42,7 +42,7 @@ func (e *execution) createTopics(c CreateTopics) (Result, error) {
 		default:
 			record, err := e.newTopic(t, c.Internal)
 			if record.User = c.User; err == nil {
-				err = chargeTopic(e, c.User, c.UserLimit, record.Config, record.Partitions)
+				err = chargeTopic(e, c.User, c.UserLimit, record.Config, record.Author, record.Partitions)
 			}
 			if row.Err = err; err != nil {
 				break

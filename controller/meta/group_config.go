@@ -55,11 +55,11 @@ type resolvedGroup struct {
 	settings *config.GroupSettings
 }
 
-func groupConfigSize(group string, values map[string]string) int {
+func groupConfigSize(group string, values map[string]string, letters, filter *Author) int {
 	if len(values) == 0 {
 		return 0
 	}
-	size := groupConfigOverhead + len(group)
+	size := groupConfigOverhead + len(group) + letters.groupBytes() + filter.groupBytes()
 	for name, value := range values {
 		size += len(name) + len(value)
 	}
@@ -130,8 +130,12 @@ func (r groupConfigRecord) apply(i *Image) error {
 	return nil
 }
 
+func (r groupConfigRecord) size() int {
+	return groupConfigSize(r.Group, r.Config, r.DeadLetterAuthor, r.FilterAuthor)
+}
+
 func (r groupConfigRecord) growth(i *Image) int {
-	return groupConfigSize(r.Group, r.Config) - groupConfigSize(r.Group, i.GroupConfig(r.Group))
+	return r.size() - groupConfigSize(r.Group, i.GroupConfig(r.Group), i.DeadLetterAuthor(r.Group), i.FilterAuthor(r.Group))
 }
 
 func (e *execution) alterGroup(r AlterResource, replace bool) (Record, error) {
@@ -181,12 +185,12 @@ func chargeGroupConfig(e *execution, user string, limit int64, r groupConfigReco
 		return r, nil
 	}
 	if r.User != user {
-		r.User, growth = user, groupConfigSize(r.Group, r.Config)
+		r.User, growth = user, r.size()
 	}
 	if e.groupConfigUsage == 0 {
 		for g := range e.image.groups.byID.All() {
 			if g.user == user {
-				e.groupConfigUsage += groupConfigSize(g.id, g.values)
+				e.groupConfigUsage += groupConfigSize(g.id, g.values, g.deadLetterAuthor, g.filterAuthor)
 			}
 		}
 	}

@@ -18,8 +18,8 @@ const (
 // topicUsage is the memory that one user's topics take, by broker.
 type topicUsage map[kafkaproto.NodeID]int64
 
-func (u topicUsage) add(settings map[string]string, parts []Partition) {
-	u[everyBroker] += topicBytes
+func (u topicUsage) add(settings map[string]string, author *Author, parts []Partition) {
+	u[everyBroker] += topicBytes + int64(author.groupBytes())
 	for name, value := range settings {
 		u[everyBroker] += int64(len(name) + len(value))
 	}
@@ -34,7 +34,7 @@ func (u topicUsage) add(settings map[string]string, parts []Partition) {
 }
 
 // chargeTopic admits a topic or further partitions, unless they take a user past its limit on a broker. A command has one user.
-func chargeTopic(e *execution, user string, limit int64, settings map[string]string, parts []Partition) error {
+func chargeTopic(e *execution, user string, limit int64, settings map[string]string, author *Author, parts []Partition) error {
 	if user == "" {
 		return nil
 	}
@@ -42,12 +42,12 @@ func chargeTopic(e *execution, user string, limit int64, settings map[string]str
 		e.topicUsage = topicUsage{}
 		for t := range e.image.Topics() {
 			if t.user == user {
-				e.topicUsage.add(t.Config, t.Partitions)
+				e.topicUsage.add(t.Config, t.author, t.Partitions)
 			}
 		}
 	}
 	next := maps.Clone(e.topicUsage)
-	next.add(settings, parts)
+	next.add(settings, author, parts)
 	for broker, bytes := range next {
 		if bytes > max(limit, e.topicUsage[broker]) {
 			return kafkaproto.Faultf(kerr.PolicyViolation, "%s would exceed its limit for topics and partitions, %d replicas per broker: "+

@@ -2,10 +2,14 @@ package meta
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
@@ -39,4 +43,33 @@ func TestTopicsOfAUserAreLimited(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+}
+
+func TestGroupsOfAuthorsCountTowardsTheLimit(t *testing.T) {
+	const limit = 40 << 10 // Two authors fit.
+	groups, err := acl.NewGroups(strings.Repeat("g", 16<<10))
+	checkErr(t, "the largest groups", err, "")
+	author := &Author{Principal: "User:a", Groups: groups}
+	m := newMachine(t, nil)
+	m.do(t, RegisterBroker{ID: 1, Directory: "dir1", Features: featureRanges(feature.Newest())})
+	m.do(t, setLevel(7, FeatureUpgrade))
+	m.do(t, CreateTopics{Topics: []NewTopic{{Name: "t", Partitions: 1, Replication: -1}}})
+	alter := func(r AlterResource) error {
+		return m.do(t, AlterConfigs{Resources: []AlterResource{r}, User: "a", UserLimit: limit}).(AlterConfigsResult).Resources[0].Err
+	}
+	for i, want := range []string{"", "", "POLICY_VIOLATION"} {
+		view := NewTopic{Name: fmt.Sprint("v", i), Partitions: -1, Replication: -1, Author: author, Config: []ConfigValue{
+			{Name: config.ViewSource, Value: str("t")}, {Name: "view.filter", Value: str("key = 'k'")},
+		}}
+		checkErr(t, view.Name, m.do(t, CreateTopics{Topics: []NewTopic{view}, User: "a", UserLimit: limit}).(CreateTopicsResult).Topics[0].Err, want)
+		checkErr(t, fmt.Sprint("dead letters ", i), alter(AlterResource{
+			Type: ResourceGroup, Name: fmt.Sprint("d", i), DeadLetterAuthor: author, Ops: []AlterOp{{Name: config.DeadLetterTopicKey, Value: str("dlq.t")}},
+		}), want)
+		m.image, err = Load(m.image.Snapshot())
+		checkErr(t, "load", err, "")
+	}
+	filter := AlterResource{Type: ResourceGroup, Name: "f", Author: author, Ops: []AlterOp{{Name: config.ShareFilterKey, Value: str("key = 'k'")}}}
+	checkErr(t, "a filter", alter(filter), "POLICY_VIOLATION")
+	checkErr(t, "deletion", alter(AlterResource{Type: ResourceGroup, Name: "d0", Ops: []AlterOp{{Name: config.DeadLetterTopicKey, Op: OpDelete}}}), "")
+	checkErr(t, "a filter after the deletion", alter(filter), "")
 }
