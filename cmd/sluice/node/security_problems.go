@@ -15,7 +15,8 @@ import (
 // groupsProblem reports a node that ignores the groups of a token, although its settings or the ACLs rely on them.
 func (n *Node) groupsProblem(nodes authz.Nodes) (p host.Problem, found bool) {
 	p = host.Problem{Kind: "groups_unused", Severity: host.Warning}
-	reads, hasLogin := n.authn.ReadsGroups(), n.o.Static.Get("sluice.console.oidc.issuer") != ""
+	reads, ignores := n.authn.ReadsGroups()
+	hasLogin := n.o.Static.Get("sluice.console.oidc.issuer") != ""
 	loginClaim, _, own := n.o.Static.Lookup("sluice.console.oidc.groups.claim")
 	if !own {
 		loginClaim = cmp.Or(n.o.Static.Get(authn.GroupsClaimKey), n.o.Static.Get("confluent.oauth.groups.claim.name"))
@@ -26,9 +27,8 @@ func (n *Node) groupsProblem(nodes authz.Nodes) (p host.Problem, found bool) {
 		return p, reads || hasLogin && loginClaim != ""
 	}
 	p.Text = fmt.Sprintf("the cluster has Deny ACLs for groups, but node %d accepts OAuth tokens without reading their groups", nodes.Self)
-	p.Remedy = "set " + authn.GroupsClaimKey + " on every node, or delete these ACLs"
-	ignores := !reads && n.authn.AcceptsBearer() || hasLogin && loginClaim == ""
-	return p, ignores && authz.GroupACLs(nodes.Image.ACLs(), acl.Deny) > 0
+	p.Remedy = "set " + authn.GroupsClaimKey + " for every listener of every node, or delete these ACLs"
+	return p, (ignores || hasLogin && loginClaim == "") && authz.GroupACLs(nodes.Image.ACLs(), acl.Deny) > 0
 }
 
 // securityProblems reports where this node admits more than the other nodes, or more than it is meant to in the end.

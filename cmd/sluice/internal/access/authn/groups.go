@@ -109,8 +109,12 @@ func (s scope) groupsClaim() (*GroupsClaim, error) {
 	return NewGroupsClaim(GroupsClaimKey, "", GroupsFilterKey, s.get(GroupsFilterKey))
 }
 
-// ReadsGroups reports whether any listener takes groups from its tokens.
-func (s *Service) ReadsGroups() bool {
-	s = s.current()
-	return s != nil && slices.ContainsFunc(s.oauth, func(v *oauthVerifier) bool { return v.groups != nil })
+// ReadsGroups reports whether any listener takes groups from its tokens, and whether any ignores them.
+func (s *Service) ReadsGroups() (reads, ignores bool) {
+	if s = s.current(); s != nil {
+		for _, v := range s.oauth {
+			reads, ignores = reads || v.groups != nil, ignores || v.groups == nil
+		}
+	}
+	return reads, ignores
 }

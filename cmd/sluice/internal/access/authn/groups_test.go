@@ -89,6 +89,13 @@ func TestGroupsSettings(t *testing.T) {
 			t.Errorf("%s: got %s, %v; want %s", c.settings, got, err, c.want)
 		}
 	}
+	for setting, want := range map[string][2]bool{
+		GroupsClaimKey + "=": {false, true}, GroupsClaimKey + "=a": {true, false}, one + GroupsClaimKey + "=a": {true, true},
+	} {
+		if reads, ignores := newService(t, with(setting)...).ReadsGroups(); [2]bool{reads, ignores} != want {
+			t.Errorf("%s: reads groups %t, ignores them %t", setting, reads, ignores)
+		}
+	}
 	for _, setting := range []string{GroupsClaimKey + "=$.a[0]", GroupsClaimKey + "=$.", two + confluentGroupsKey + "=$['a']", GroupsFilterKey + "=("} {
 		if _, err := Check(newStatic(t, with(setting)...)); !strings.Contains(fmt.Sprint(err), strings.Split(setting, "=")[0]) {
 			t.Errorf("%s: got %v", setting, err)
