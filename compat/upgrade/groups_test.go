@@ -3,6 +3,11 @@ package upgrade
 import (
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
+
 	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
@@ -13,7 +18,8 @@ func TestGroupsOfUsersNeedLevel7(t *testing.T) {
 	issuer, previous, current := site.NewIssuer(t), cluster.Release03Binary(t), cluster.Binary(t)
 	s := site.New(t, 1, cluster.Options{Binary: previous, Overrides: append(issuer.Settings(), "sluice.http.listeners=",
 		"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT", "sasl.enabled.mechanisms=OAUTHBEARER", "sluice.oauthbearer.groups.claim=groups",
-		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:admin;Group:sre")})
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:admin;Group:sre",
+		"delegation.token.secret.key=members")})
 	run := func(binary string) {
 		s.Brokers[0].SetBinary(binary)
 		s.Start()
@@ -32,6 +38,11 @@ func TestGroupsOfUsersNeedLevel7(t *testing.T) {
 	admin.Expect(0, `User:admin +running`, "acl authors")
 	if r := admin.Try("acl explain --topic t --member-of staff"); r.Status == 0 {
 		t.Errorf("explain uses groups below level 7: %s", r.Stdout)
+	}
+	session := s.Connect(kgo.SASL(oauth.Auth{Token: issuer.Token("mia", "staff")}.AsMechanism()))
+	token, err := kmsg.NewPtrCreateDelegationTokenRequest().RequestWith(t.Context(), session)
+	if s.Must(err); token.ErrorCode != kerr.DelegationTokenRequestNotAllowed.Code {
+		t.Errorf("a delegation token, which would have no groups after the upgrade: error code %d", token.ErrorCode)
 	}
 	admin.Sluice("cluster upgrade")
 	cleared()

@@ -49,7 +49,7 @@ func (b *Broker) newToken(r *Request, ownerType, ownerName string) (token meta.D
 	switch {
 	case !r.mayManageTokens():
 		return token, kerr.DelegationTokenRequestNotAllowed
-	case owner == r.Principal() && !r.actor().Principal.Groups().IsZero():
+	case owner == r.Principal() && !r.Info().principal().Groups().IsZero(): // Also below level 7: a token outlasts the upgrade.
 		b.Audit.Denied(r.actor(), acl.CreateTokens.String(), acl.User(owner).String(), "a delegation token would drop the groups of this login")
 		return token, kerr.DelegationTokenRequestNotAllowed
 	case owner != r.Principal() && !r.allow(acl.CreateTokens, acl.User(owner)):
