@@ -1,11 +1,15 @@
 package api
 
 import (
+	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/access/audit"
+	"github.com/sluicelog/sluice/controller/acl"
 	records "github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/replica/engine"
@@ -103,6 +107,28 @@ func TestFindRecordsRefuses(t *testing.T) {
 		wantCode(t, x.say, resp.ErrorCode, x.want)
 		if resp.Answer != nil || resp.ErrorMessage == nil || !strings.Contains(*resp.ErrorMessage, x.say) {
 			t.Errorf("%+v says %v", x.q, resp.ErrorMessage)
+		}
+	}
+}
+
+func TestFindRecordsWhileAReauthenticationDropsAGroup(t *testing.T) {
+	r := newRig(t, rigOptions{config: map[string]string{
+		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "Group:sre",
+	}})
+	r.pairs(r.create("orders", 1), 0, 1000, "u1", "a")
+	sre, err := acl.NewGroups("sre")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for after, want := range map[acl.Groups]error{sre: nil, {}: kerr.TopicAuthorizationFailed} {
+		groups := sre
+		actor := func() (a audit.Actor) {
+			a.Principal, groups = acl.NewPrincipal("User:sam").WithGroups(groups), after
+			return a
+		}
+		answer, err := r.broker.findAs(t.Context(), actor, records.Query{Topic: "orders", Value: []byte("u1"), Latest: true}, time.Minute)
+		if !errors.Is(err, want) || (answer == nil) != (want != nil) {
+			t.Errorf("with groups %q after the search: %+v, %v", after.Names(), answer, err)
 		}
 	}
 }
