@@ -39,7 +39,7 @@ var summaries = [...]string{
 	Level6: "relaying around failed links; log start markers; disk reports; large and chosen dead letters; complete promotions; schemas; " +
 		"authors; object storage; node roles",
 	Level7: "leader epochs of committed offsets and backups; cancelled restores; object repair by followers; rack-safe quorums; " +
-		"limits per user; reports of promotions",
+		"limits per user; reports of promotions; groups of users",
 }
 
 // Newest returns the highest level that this release supports.
