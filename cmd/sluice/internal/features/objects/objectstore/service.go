@@ -127,7 +127,7 @@ type rangeReader struct {
 
 func (r *rangeReader) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
-	if r.due -= int64(n); err == io.EOF && r.due > 0 {
+	if r.due -= int64(n); errors.Is(err, io.EOF) && r.due > 0 {
 		err = fmt.Errorf("the response lacks the last %d bytes of the requested range", r.due)
 	}
 	return n, err
