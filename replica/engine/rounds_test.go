@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/sluicelog/sluice/log/vfs"
 )
 
 // TestLeaderSyncSharesRound checks E18. Only the responses of followers delay the commit.
@@ -13,7 +15,17 @@ func TestLeaderSyncSharesRound(t *testing.T) {
 		const delay = time.Millisecond
 		f.delay.Store(int64(delay))
 		began, r := time.Now(), p.rep.Load()
+		// A sync that ends during the proposal's round gets a round of its own, so this one ends after it.
+		proposed := make(chan struct{})
+		f.brokers[0].fs.(*vfs.ErrFS).Hook(func(op vfs.Op, _ string) error {
+			if op&(vfs.OpSync|vfs.OpSyncFS) != 0 {
+				<-proposed
+			}
+			return nil
+		})
 		_, fate := appendOne(t, p, "two")
+		synctest.Wait()
+		close(proposed)
 		synctest.Wait()
 		r.in.Lock()
 		if r.in.synced == 0 {
