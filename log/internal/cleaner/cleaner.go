@@ -180,9 +180,11 @@ func (c *Cleaner) CleanFilthiest() bool {
 	if err != nil {
 		return c.failed(best.log, err)
 	}
-	if best.from == best.to {
+	state := best.log.State()
+	if best.from == best.to && state.verified {
 		return true
 	}
+	state.verified = true
 	c.from[best.log.TP()] = end
 	c.writeCheckpoint()
 	return true

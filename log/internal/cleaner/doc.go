@@ -7,6 +7,8 @@
 //	    an expired tombstone goes even then, and its batch stays.
 //	L2  A pass covers only sealed segments below the last stable offset.
 //	L3  A corrupt batch is never copied. A malformed one is kept as it is.
+//	L4  A tombstone is removed only after the older records of its key. The checkpoint does not prove that, because a
+//	    less compacted copy may have replaced the log. The first pass over an opened log therefore maps every tombstone.
 //
 // Goroutines: one from Start to Stop.
 package cleaner

@@ -61,6 +61,7 @@ type Policy struct {
 type State struct {
 	Failed   bool                       // a pass failed, so the log is skipped until the next start
 	PassEnd  kafkaproto.Offset          // the current pass reads the records below it
+	verified bool                       // a pass has read the keys before the checkpoint
 	unreadTo kafkaproto.Offset          // malformed batches below it were reported
 	erases   bool                       // Policy.HasDeadline when horizons was filled
 	passedMs int64                      // when the last pass began

@@ -27,6 +27,7 @@ type pass struct {
 	// before and after are bytes of batches.
 	before int64
 	from   kafkaproto.Offset // first dirty offset
+	start  kafkaproto.Offset // first offset that is read into the map
 	end    kafkaproto.Offset // behind the last offset that is in the map
 	last   kafkaproto.Offset // the record in front of the active segment; -1: not in this pass
 	erase  bool              // an expired tombstone goes even if it is the last record
@@ -51,10 +52,14 @@ type pass struct {
 }
 
 func newPass(c *Cleaner, j Job) (*pass, error) {
+	start := j.from
+	if !j.log.State().verified { // invariant L4
+		start = min(start, j.log.StartOffset())
+	}
 	p := &pass{
-		c: c, log: j.log, from: j.from, end: j.to, last: -1, nowMs: c.env.NowMs(),
+		c: c, log: j.log, from: j.from, start: start, end: j.to, last: -1, nowMs: c.env.NowMs(),
 		erase: j.log.Policy().HasDeadline(),
-		keys:  newOffsetMap(c.o.Load().DedupeBytes, int64(j.to-j.from)),
+		keys:  newOffsetMap(c.o.Load().DedupeBytes, int64(j.to-start)),
 	}
 	p.horizonMs = c.env.LateMs() + j.log.Policy().DeleteRetention.Milliseconds()
 	for _, seg := range j.log.SegmentList() {
@@ -74,7 +79,7 @@ func (p *pass) fillMap() error {
 	p.txns.begin(txns)
 	full := false
 	for _, seg := range p.segs {
-		if seg.NextOffset() <= p.from {
+		if seg.NextOffset() <= p.start {
 			continue
 		}
 		_, err := seg.ScanFrom(0, func(b batch.Batch, _ int64) error {
@@ -94,7 +99,7 @@ func (p *pass) fillMap() error {
 	}
 	if full {
 		p.end = p.keys.latest + 1
-		if p.end <= p.from {
+		if p.end <= p.start {
 			return fmt.Errorf("log.cleaner.dedupe.buffer.size of %d bytes holds only %d keys",
 				p.c.o.Load().DedupeBytes, p.keys.max)
 		}
@@ -128,10 +133,12 @@ func (p *pass) mapBatch(b batch.Batch) (full bool, err error) {
 		return false, UnlessMalformed(err)
 	}
 	_, err = b.Walk(batch.ReadLimit(), func(r *batch.Record) (bool, error) {
-		if r.Offset < p.from || r.Offset >= p.end {
+		if r.Offset < p.start || r.Offset >= p.end {
 			return true, nil
 		}
-		if r.Key != nil && !p.keys.put(r.Key, r.Offset) {
+		// Values of the clean part take at most half of the map, so that a large log needs no extra passes.
+		skip := r.Offset < p.from && r.Value != nil && p.keys.n >= p.keys.max/2
+		if r.Key != nil && !skip && !p.keys.put(r.Key, r.Offset) {
 			full = true
 			return false, nil
 		}
