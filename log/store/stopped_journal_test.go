@@ -36,3 +36,17 @@ func TestStoppedJournalFailsDirectory(t *testing.T) {
 		t.Errorf("OnFailed got %v, and the log is offline with %v", failures, l.Offline())
 	}
 }
+
+// TestCloseReportsEveryFailedSync fails each sync of Close in turn. The last one is that of the journal's own Close.
+func TestCloseReportsEveryFailedSync(t *testing.T) {
+	for skip := 0; ; skip++ {
+		fsys := vfs.Inject(vfs.Memory())
+		s := openStore(t, testOptions(t, fsys, clock.NewManual(testStart)))
+		fsys.Add(vfs.Rule{Op: vfs.OpSync, Nth: skip + 1, Times: -1, Err: syscall.EIO})
+		if err := s.Close(); (err == nil) != (s.Err() == nil) {
+			t.Fatalf("after %d syncs Close returned %v, and the directory failed with %v", skip, err, s.Err())
+		} else if err == nil {
+			return
+		}
+	}
+}

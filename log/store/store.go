@@ -478,13 +478,14 @@ func (s *Store) closeClean() error {
 
 func (s *Store) closeFiles() error {
 	var errs []error
+	failed := s.Err() != nil // before the journal's last sync, which can fail too
 	if s.journal != nil {
 		errs = append(errs, s.journal.Close())
 	}
 	if s.lock != nil {
 		errs = append(errs, s.lock.Close())
 	}
-	if s.Err() != nil { // the journal has said so already
+	if failed { // the journal has said so already
 		return nil
 	}
 	return errors.Join(errs...)
