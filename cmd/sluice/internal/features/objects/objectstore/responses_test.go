@@ -84,6 +84,23 @@ func TestPageOfAProxyIsNoWrite(t *testing.T) {
 	}
 }
 
+// TestETagDoesNotProveAWrite has a static page, to which a web server adds the ETag of its file.
+func TestETagDoesNotProveAWrite(t *testing.T) {
+	t.Parallel()
+	s, server := newScript(t, "s3")
+	for body, stored := range map[string]bool{
+		"": true, "\n": true, "<PutObjectResponse><ETag>&#34;5f3a-2b&#34;</ETag></PutObjectResponse>": true,
+		"<html><body>Down for maintenance</body></html>": false, `{"status":"blocked"}`: false,
+	} {
+		for _, encoding := range []string{"identity", "chunked"} {
+			server.respond(200, body, "Etag", `"5f3a-2b"`, "Transfer-Encoding", encoding)
+			if err := s.Put(t.Context(), "k", bucket.BodyOf([]byte("x"))); (err == nil) != stored {
+				t.Errorf("%q, %s: %v", body, encoding, err)
+			}
+		}
+	}
+}
+
 func TestListingMayHaveAnotherRoot(t *testing.T) {
 	t.Parallel()
 	s, server := newScript(t, "s3")

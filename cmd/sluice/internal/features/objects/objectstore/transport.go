@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 )
 
 // s3Transport adds Google's token to the requests of minio-go. It also rejects the responses that minio-go would take
@@ -33,7 +34,7 @@ func (t s3Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 		return resp, nil
-	case r.Method != http.MethodGet && resp.ContentLength != 0 && resp.Header.Get("Etag") == "" && status == http.StatusOK:
+	case r.Method != http.MethodGet && status == http.StatusOK && isForeignPage(resp):
 		resp.Body.Close()
 		return nil, errors.New("the response has status 200, but is a page of something other than S3")
 	case status == http.StatusOK, status == http.StatusNoContent && r.Method == http.MethodDelete,
@@ -42,6 +43,14 @@ func (t s3Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	resp.Body.Close()
 	return nil, fmt.Errorf("unexpected status %d", resp.StatusCode)
+}
+
+// isForeignPage consumes the start of the body. S3 sends none after a write, and some imitations repeat the ETag in it.
+// The header alone proves nothing, because a web server adds it to a static page.
+func isForeignPage(resp *http.Response) bool {
+	etag := strings.Trim(resp.Header.Get("Etag"), `"`)
+	body, err := io.ReadAll(io.LimitReader(resp.Body, 4<<10))
+	return err != nil || len(bytes.TrimSpace(body)) > 0 && (etag == "" || !bytes.Contains(body, []byte(etag)))
 }
 
 // checkPage replaces the body of a listing with a copy.
