@@ -35,6 +35,9 @@ func (e *execution) alterConfigs(c AlterConfigs) Result {
 		if g, ok := record.(groupConfigRecord); ok && row.Err == nil {
 			record, row.Err = chargeGroupConfig(e, c.User, c.UserLimit, g)
 		}
+		if t, ok := record.(topicConfigRecord); ok && row.Err == nil && c.User != "" {
+			row.Err = chargeTopicConfig(e, c.UserLimit, e.image.Topic(r.Name), t)
+		}
 		if row.Err == nil && record != nil && !c.ValidateOnly {
 			e.emit(record)
 		}

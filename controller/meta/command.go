@@ -129,7 +129,8 @@ type AlterConfigs struct {
 	Resources    []AlterResource
 	ValidateOnly bool
 	Replace      bool
-	// User, if set, is charged for the settings of groups, which may take UserLimit bytes.
+	// User, if set, is charged for the settings of groups, which may take UserLimit bytes. That limit then also applies
+	// to the user of each topic.
 	User      string `level:"7"`
 	UserLimit int64  `level:"7"`
 }

@@ -131,7 +131,7 @@ type execution struct {
 
 	groupConfigGrowth int // bytes that the command has added to the group settings
 	newSubscriptions  int // client metrics subscriptions that the command has added
-	topicUsage        topicUsage
+	topicUsage        map[string]topicUsage
 	groupConfigUsage  int // bytes of group settings that the command's user is charged for; 0 until they are counted
 }
 

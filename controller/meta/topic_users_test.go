@@ -72,4 +72,15 @@ func TestGroupsOfAuthorsCountTowardsTheLimit(t *testing.T) {
 	checkErr(t, "a filter", alter(filter), "POLICY_VIOLATION")
 	checkErr(t, "deletion", alter(AlterResource{Type: ResourceGroup, Name: "d0", Ops: []AlterOp{{Name: config.DeadLetterTopicKey, Op: OpDelete}}}), "")
 	checkErr(t, "a filter after the deletion", alter(filter), "")
+
+	small := NewTopic{Name: "small", Partitions: -1, Replication: -1, Author: &Author{Principal: "User:a"}, Config: []ConfigValue{
+		{Name: config.ViewSource, Value: str("t")}, {Name: "view.filter", Value: str("key = 'k'")},
+	}}
+	checkErr(t, "no groups", m.do(t, CreateTopics{Topics: []NewTopic{small}, User: "a", UserLimit: limit}).(CreateTopicsResult).Topics[0].Err, "")
+	checkErr(t, "a larger author", alter(AlterResource{Type: ResourceTopic, Name: "small", Author: author}), "POLICY_VIOLATION")
+	longFilter := []AlterOp{{Name: "view.filter", Value: str("key = '" + strings.Repeat("k", 1000) + "'")}}
+	tight := AlterConfigs{Resources: []AlterResource{{Type: ResourceTopic, Name: "small", Author: small.Author, Ops: longFilter}}, User: "b", UserLimit: 36 << 10}
+	checkErr(t, "a longer filter from another user", m.do(t, tight).(AlterConfigsResult).Resources[0].Err, "POLICY_VIOLATION")
+	checkErr(t, "a smaller author", alter(AlterResource{Type: ResourceTopic, Name: "v0", Author: small.Author}), "")
+	checkErr(t, "a larger author that fits", alter(AlterResource{Type: ResourceTopic, Name: "small", Author: author}), "")
 }
