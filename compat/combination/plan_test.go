@@ -220,6 +220,16 @@ func (p plan) settingsOf(at partition) settings {
 	return p.topics[slices.IndexFunc(p.topics, func(t topic) bool { return t.name == at.topic })].settings
 }
 
+// withExpiry gives retention.ms to a topic that is not compacted, unless one has it. On a compacted topic it may never
+// remove a record: as in Kafka, each pass merges the oldest segment with newer ones, and the newest timestamp counts.
+func withExpiry(all []settings) []settings {
+	plain := slices.DeleteFunc(slices.Clone(all), func(s settings) bool { return compacts(s) || isQueue(s) })
+	if !slices.ContainsFunc(plain, is("retention.ms", "6000")) {
+		plain[slices.IndexFunc(plain, is("retention.bytes", unset))]["retention.ms"] = "6000"
+	}
+	return all
+}
+
 func drawPlan(seed uint64) plan {
 	rng := stream(seed, "topics")
 	p := plan{letters: settings{"errors.deadletterqueue.group.enable": "true"}}
@@ -227,7 +237,7 @@ func drawPlan(seed uint64) plan {
 	replicas := map[bool][]int{false: shuffled(rng, []int{1, 2, 3, 3, 3}), true: shuffled(rng, []int{2, 3})}
 	transactional := map[bool][]bool{false: shuffled(rng, []bool{true, true, false, false, false}), true: shuffled(rng, []bool{true, false})}
 	views, groups := shuffled(rng, []bool{true, true, true, true, false, false, false}), deal(seed, groupSettings, 4)
-	for i, s := range deal(seed, topicSettings, topicCount) {
+	for i, s := range withExpiry(deal(seed, topicSettings, topicCount)) {
 		queue := isQueue(s)
 		t := topic{name: fmt.Sprint("t", i), settings: s, replicas: replicas[queue][0], transactional: transactional[queue][0]}
 		replicas[queue], transactional[queue] = replicas[queue][1:], transactional[queue][1:]
