@@ -114,6 +114,7 @@ func (s *Store) findRun(l *Log, to salvage.Target) (keep keptRun, intact bool, e
 // rebuild reduces the source to one run and recovers it as if the journal had been lost.
 func (s *Store) rebuild(to salvage.Target, keep keptRun) (*Log, error) {
 	l, old := newLog(s, to.ID, to.TP), s.detach(to.ID)
+	s.cleaner.Forget(to.TP)
 	var err error
 	switch source := path.Join(s.o.Dir, to.Source); {
 	case to.Source == "":

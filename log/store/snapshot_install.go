@@ -129,6 +129,7 @@ func (l *Log) takeSnapshotFiles(s *Staging, old []*segment.Segment) {
 	l.refreshView()
 	l.store.janitor.forgetSeals(old)
 	l.setRemote(s.m.Remote)
+	l.clean.Replace()
 	l.list.Reset(s.segs...)
 	m.active, m.unsynced, m.dirDirty, m.checkpoint = s.segs[len(s.segs)-1], nil, false, 0
 	m.createdMs = l.store.steady.Millis()

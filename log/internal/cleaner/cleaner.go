@@ -51,10 +51,13 @@ func (c *Cleaner) Start() {
 	}
 }
 
-// Stop abandons the current pass and waits for the goroutine.
+// Stop abandons the current pass, waits for the goroutine, and removes the forgotten logs from the checkpoint.
 func (c *Cleaner) Stop() {
 	close(c.stop)
 	c.running.Wait()
+	if c.env.Err() == nil {
+		c.dropGone()
+	}
 }
 
 // Configure changes the rate within a second, and the other options from the next pass.
@@ -176,15 +179,17 @@ func (c *Cleaner) CleanFilthiest() bool {
 		return false
 	default:
 	}
+	state := best.log.State()
+	verified := state.verified == state.generation()
 	end, err := c.clean(*best)
 	if err != nil {
 		return c.failed(best.log, err)
 	}
-	state := best.log.State()
-	if best.from == best.to && state.verified {
+	if end < best.from {
+		state.resumeTo = best.from
+	} else if best.from == best.to && verified {
 		return true
 	}
-	state.verified = true
 	c.from[best.log.TP()] = end
 	c.writeCheckpoint()
 	return true
@@ -202,6 +207,9 @@ func (c *Cleaner) dropGone() {
 	gone := c.gone
 	c.gone = nil
 	c.mu.Unlock()
+	if c.from == nil && len(gone) > 0 {
+		c.from = readCleanerCheckpoint(c.env)
+	}
 	known := len(c.from)
 	for _, tp := range gone {
 		delete(c.from, tp)
@@ -271,7 +279,7 @@ func (c *Cleaner) Look(l Log) (Job, bool) {
 		return j, false
 	}
 	j.Ratio = float64(dirty) / float64(clean+dirty)
-	return j, j.Overdue || j.Ratio > cfg.MinCleanableRatio
+	return j, j.Overdue || j.Ratio > cfg.MinCleanableRatio || j.from < l.State().resumeTo
 }
 
 // clean runs one pass and gives the first offset that it left dirty.
@@ -294,7 +302,7 @@ func (c *Cleaner) clean(j Job) (kafkaproto.Offset, error) {
 		}
 	}
 	p.warnUnread()
-	j.log.State().passedMs = p.nowMs
+	j.log.State().passedMs, j.log.State().verified = p.nowMs, p.generation
 	c.env.Logger.Info("cleaned log", "partition", j.log.TP().String(), "from", int64(j.from), "to",
 		int64(p.end),
 		"keys", p.keys.n, "before", p.before, "after", p.after, "took",

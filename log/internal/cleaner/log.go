@@ -4,6 +4,7 @@ import (
 	"errors"
 	"iter"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -57,16 +58,23 @@ type Policy struct {
 	Output                                              segment.Options // for new segments
 }
 
-// State is what the cleaner remembers about one log. Only its goroutine uses it.
+// State is what the cleaner remembers about one log. Only its goroutine uses it, except for Replace.
 type State struct {
 	Failed   bool                       // a pass failed, so the log is skipped until the next start
 	PassEnd  kafkaproto.Offset          // the current pass reads the records below it
-	verified bool                       // a pass has read the keys before the checkpoint
+	verified int64                      // 1 + replaced, as of the last complete pass
+	replaced atomic.Int64               // the number of calls of Replace
+	resumeTo kafkaproto.Offset          // the checkpoint before a full map moved it back
 	unreadTo kafkaproto.Offset          // malformed batches below it were reported
 	erases   bool                       // Policy.HasDeadline when horizons was filled
 	passedMs int64                      // when the last pass began
 	horizons map[*segment.Segment]int64 // the earliest delete horizon of each clean segment
 }
+
+// Replace must be called before other segments take the place of the log's, and under the lock that Log.Swap takes.
+func (s *State) Replace() { s.replaced.Add(1) }
+
+func (s *State) generation() int64 { return 1 + s.replaced.Load() }
 
 // Env is the data directory that a cleaner works in.
 type Env struct {

@@ -32,8 +32,11 @@ type pass struct {
 	last   kafkaproto.Offset // the record in front of the active segment; -1: not in this pass
 	erase  bool              // an expired tombstone goes even if it is the last record
 	keys   *offsetMap
-	txns   cleanTxns
-	nowMs  int64
+	// generation is that of the log's segments. The values before from may take cleanKeys entries of the map.
+	generation int64
+	cleanKeys  int
+	txns       cleanTxns
+	nowMs      int64
 	// horizonMs is delete.retention.ms from now: what batches with tombstones or markers of empty
 	// transactions get as their delete horizon.
 	horizonMs int64
@@ -52,14 +55,9 @@ type pass struct {
 }
 
 func newPass(c *Cleaner, j Job) (*pass, error) {
-	start := j.from
-	if !j.log.State().verified { // invariant L4
-		start = min(start, j.log.StartOffset())
-	}
 	p := &pass{
-		c: c, log: j.log, from: j.from, start: start, end: j.to, last: -1, nowMs: c.env.NowMs(),
+		c: c, log: j.log, from: j.from, start: j.from, end: j.to, last: -1, nowMs: c.env.NowMs(),
 		erase: j.log.Policy().HasDeadline(),
-		keys:  newOffsetMap(c.o.Load().DedupeBytes, int64(j.to-start)),
 	}
 	p.horizonMs = c.env.LateMs() + j.log.Policy().DeleteRetention.Milliseconds()
 	for _, seg := range j.log.SegmentList() {
@@ -67,7 +65,36 @@ func newPass(c *Cleaner, j Job) (*pass, error) {
 			p.segs = append(p.segs, seg)
 		}
 	}
+	want := int64(j.to - j.from)
+	// The generation is read after the segments, so new segments never count as verified.
+	if p.generation = j.log.State().generation(); p.generation != j.log.State().verified { // invariant L4
+		clean, err := p.countClean()
+		if err != nil {
+			return nil, err
+		}
+		p.start, want = min(j.from, j.log.StartOffset()), want+clean
+	}
+	p.keys = newOffsetMap(c.o.Load().DedupeBytes, want)
+	if p.cleanKeys = p.keys.max; want > int64(p.keys.max) { // a large log must not need extra passes
+		p.cleanKeys /= 2
+	}
 	return p, nil
+}
+
+// countClean returns the number of records in the batches that start before the first dirty offset.
+func (p *pass) countClean() (records int64, err error) {
+	for _, seg := range p.segs {
+		if seg.BaseOffset() >= p.from || err != nil {
+			break
+		}
+		_, err = seg.ScanHeaders(0, func(h batch.Header, _ int64) error {
+			if h.BaseOffset < p.from {
+				records += max(int64(h.Count), 0)
+			}
+			return p.c.pace.Take(batch.HeaderSize)
+		})
+	}
+	return records, err
 }
 
 // fillMap reads the keys of the dirty part. When the map is full the pass ends there.
@@ -136,8 +163,7 @@ func (p *pass) mapBatch(b batch.Batch) (full bool, err error) {
 		if r.Offset < p.start || r.Offset >= p.end {
 			return true, nil
 		}
-		// Values of the clean part take at most half of the map, so that a large log needs no extra passes.
-		skip := r.Offset < p.from && r.Value != nil && p.keys.n >= p.keys.max/2
+		skip := r.Offset < p.from && r.Value != nil && p.keys.n >= p.cleanKeys
 		if r.Key != nil && !skip && !p.keys.put(r.Key, r.Offset) {
 			full = true
 			return false, nil

@@ -1,0 +1,189 @@
+package store
+
+import (
+	"fmt"
+	"path"
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/internal/cleaner"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// restartedLog is a compacted log that can restart with another checkpoint.
+type restartedLog struct {
+	t   *testing.T
+	fs  vfs.FS
+	clk *clock.Manual
+	s   *Store
+	l   *Log
+	cfg Config
+}
+
+func newRestartedLog(t *testing.T) *restartedLog {
+	r := &restartedLog{t: t, fs: vfs.Memory(), clk: clock.NewManual(testStart), cfg: compactConfig}
+	r.cfg.MinCleanableRatio = 0.5
+	r.open()
+	t.Cleanup(func() { closeStore(t, r.s) })
+	return r
+}
+
+func (r *restartedLog) open() {
+	r.s = openStore(r.t, testOptions(r.t, r.fs, r.clk))
+	r.l = openLog(r.t, r.s, 1, r.cfg)
+}
+
+func (r *restartedLog) put(k, v string) {
+	b := batch.NewBuilder(batch.BuilderOptions{})
+	var val []byte
+	if v != "" {
+		val = []byte(v)
+	}
+	b.Add(batch.Record{Timestamp: clock.Millis(r.clk.Now()), Key: []byte(k), Value: val})
+	appendTo(r.t, r.l, must(b.Build()))
+}
+
+func (r *restartedLog) fill(p string, n int, v string) {
+	for i := range n {
+		r.put(fmt.Sprint(p, i), v)
+	}
+	commitAll(r.t, r.l)
+	settle(r.s)
+}
+
+func (r *restartedLog) reopen(checkpoint int64) {
+	closeStore(r.t, r.s)
+	if checkpoint >= 0 {
+		text := fmt.Appendf(nil, "0\n1\n%s %d %d\n", r.l.tp.Topic, r.l.tp.Partition, checkpoint)
+		if err := vfs.WriteFileAtomic(r.fs, path.Join(r.s.o.Dir, "cleaner-offset-checkpoint"), text); err != nil {
+			r.t.Fatal(err)
+		}
+	}
+	r.open()
+}
+
+func (r *restartedLog) clean() (n int) {
+	for r.s.cleaner.CleanFilthiest() {
+		if n++; n > 200 {
+			r.t.Fatal("loop")
+		}
+	}
+	return n
+}
+
+func (r *restartedLog) has(k, v string) bool {
+	for _, x := range readAll(r.t, r.l, 0) {
+		if x.key == k && x.val == v {
+			return true
+		}
+	}
+	return false
+}
+
+func (r *restartedLog) active() int64 { s := r.l.list.Local(); return int64(s[len(s)-1].BaseOffset()) }
+
+// A command such as sluice recover closes the store without a round of the cleaner.
+func TestCloseForgetsCheckpointOfReplacedLog(t *testing.T) {
+	r := newRestartedLog(t)
+	r.put("gone", "secret")
+	r.put("gone", "")
+	r.fill("f", 30, "x")
+	r.reopen(r.active())
+	r.s.cleaner.Forget(r.l.tp)
+	r.reopen(-1)
+	if r.clean(); r.has("gone", "secret") {
+		t.Error("the deleted value is still there")
+	}
+}
+
+func TestFirstPassRemovesReplacedValues(t *testing.T) {
+	r := newRestartedLog(t)
+	r.cfg.MaxCompactionLag = time.Hour
+	r.put("k", "old")
+	r.fill("f", 200, "x")
+	r.put("k", "new")
+	r.fill("g", 20, "x")
+	r.reopen(r.active())
+	n := 0
+	for i := range 5 {
+		r.fill(fmt.Sprint("h", i), 20, "x")
+		r.clk.Advance(24 * time.Hour)
+		n += r.clean()
+	}
+	if r.has("k", "old") {
+		t.Errorf("replaced value is there after %d passes with the default map", n)
+	}
+}
+
+func TestFirstPassKeepsMinimumLag(t *testing.T) {
+	r := newRestartedLog(t)
+	r.put("d", "")
+	r.fill("f", 30, "x")
+	r.clean()
+	r.clk.Advance(48 * time.Hour)
+	r.cfg.MinCompactionLag = 24 * time.Hour
+	r.put("k", "young")
+	r.put("k", "younger")
+	r.fill("f", 30, "x")
+	r.reopen(r.active())
+	r.clean()
+	if !r.has("k", "young") {
+		t.Error("a record of age 0 was removed with min.compaction.lag.ms of a day")
+	}
+}
+
+func TestTombstonesExpireAfterFullMap(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		r := newRestartedLog(t)
+		r.fill("f", 300, "x")
+		r.fill("d", 40, "")
+		r.fill("g", 20, "x")
+		r.clean()
+		before := r.s.cleaner.FirstDirty(r.l.tp)
+		if restart {
+			r.reopen(-1)
+		}
+		r.s.SetCleaner(CleanerOptions{Enabled: true, DedupeBytes: 40 * cleaner.SlotBytes})
+		for range 5 {
+			r.clk.Advance(24 * time.Hour)
+			r.clean()
+		}
+		n := 0
+		for _, x := range readAll(t, r.l, 0) {
+			if x.null {
+				n++
+			}
+		}
+		if n > 0 {
+			t.Errorf("restart %v: the checkpoint went from %d to %d, and %d tombstones are left", restart, before, r.s.cleaner.FirstDirty(r.l.tp), n)
+		}
+	}
+}
+
+func TestFirstPassSizesMapByRecords(t *testing.T) {
+	r := newRestartedLog(t)
+	b := batch.NewBuilder(batch.BuilderOptions{})
+	b.Add(batch.Record{Timestamp: clock.Millis(r.clk.Now()), Key: []byte("a"), Value: []byte("v")})
+	b.SetLastOffsetDelta(5_000_000)
+	r.cfg.MinCleanableRatio = -1
+	r.l.SetConfig(r.cfg)
+	appendTo(t, r.l, must(b.Build()))
+	r.fill("f", 30, "x")
+	r.clean()
+	for _, restart := range []bool{false, true} {
+		if restart {
+			r.reopen(-1)
+		}
+		r.fill("f", 300, "x")
+		var m0, m1 runtime.MemStats
+		runtime.ReadMemStats(&m0)
+		n := r.clean()
+		runtime.ReadMemStats(&m1)
+		if allocated := m1.TotalAlloc - m0.TotalAlloc; n == 0 || allocated > 64<<20 {
+			t.Errorf("restart %v: %d passes allocated %d bytes", restart, n, allocated)
+		}
+	}
+}
