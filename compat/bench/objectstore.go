@@ -63,6 +63,7 @@ func (s *objectStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var err error
 	switch path := filepath.Join(s.dir, filepath.Clean(r.URL.Path)); {
 	case r.Method == http.MethodPut:
+		w.Header().Set("Etag", `"1"`)
 		err = s.put(path, w, r)
 	case r.Method == http.MethodDelete:
 		if err = os.RemoveAll(path); err == nil {

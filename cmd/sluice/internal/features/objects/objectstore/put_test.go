@@ -79,6 +79,7 @@ func (s *crcServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "<Error><Code>"+response.code+"</Code></Error>", http.StatusBadRequest)
 		return
 	}
+	w.Header().Set("Etag", `"1"`)
 	s.objects[key] = data
 }
 

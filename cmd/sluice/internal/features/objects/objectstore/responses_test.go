@@ -266,3 +266,14 @@ func TestEveryCallEndsWithItsContext(t *testing.T) {
 		cancel()
 	}
 }
+
+func TestWriteNeedsAnETag(t *testing.T) {
+	t.Parallel()
+	s, server := newScript(t, "s3")
+	for _, body := range []string{"", "\n"} {
+		server.respond(200, body, "Etag", "")
+		if err := s.Put(t.Context(), "k", bucket.BodyOf([]byte("x"))); err == nil {
+			t.Errorf("status 200 with the body %q and no ETag counts as stored", body)
+		}
+	}
+}

@@ -34,7 +34,7 @@ func (t s3Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 		return resp, nil
-	case r.Method != http.MethodGet && status == http.StatusOK && isForeignPage(resp):
+	case r.Method != http.MethodGet && status == http.StatusOK && isForeignPage(r, resp):
 		resp.Body.Close()
 		return nil, errors.New("the response has status 200, but is a page of something other than S3")
 	case status == http.StatusOK, status == http.StatusNoContent && r.Method == http.MethodDelete,
@@ -47,10 +47,13 @@ func (t s3Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // isForeignPage consumes the start of the body. S3 sends none after a write, and some imitations repeat the ETag in it.
 // The header alone proves nothing, because a web server adds it to a static page.
-func isForeignPage(resp *http.Response) bool {
+func isForeignPage(r *http.Request, resp *http.Response) bool {
 	etag := strings.Trim(resp.Header.Get("Etag"), `"`)
 	body, err := io.ReadAll(io.LimitReader(resp.Body, 4<<10))
-	return err != nil || len(bytes.TrimSpace(body)) > 0 && (etag == "" || !bytes.Contains(body, []byte(etag)))
+	if etag == "" {
+		return err != nil || len(body) > 0 || r.Method == http.MethodPut
+	}
+	return err != nil || len(bytes.TrimSpace(body)) > 0 && !bytes.Contains(body, []byte(etag))
 }
 
 // checkPage replaces the body of a listing with a copy.
