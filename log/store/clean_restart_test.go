@@ -1,9 +1,11 @@
 package store
 
 import (
+	"context"
 	"fmt"
+	"log/slog"
 	"path"
-	"runtime"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,24 +17,46 @@ import (
 
 // restartedLog is a compacted log that can restart with another checkpoint.
 type restartedLog struct {
-	t   *testing.T
-	fs  vfs.FS
-	clk *clock.Manual
-	s   *Store
-	l   *Log
-	cfg Config
+	t    *testing.T
+	fs   vfs.FS
+	clk  *clock.Manual
+	s    *Store
+	l    *Log
+	cfg  Config
+	maps mapSizes
+}
+
+// mapSizes is a log handler that keeps the size of the last pass's offset map.
+type mapSizes struct {
+	slog.Handler
+	last atomic.Int64
+}
+
+func (*mapSizes) Enabled(context.Context, slog.Level) bool { return true }
+func (m *mapSizes) WithAttrs([]slog.Attr) slog.Handler     { return m }
+
+func (m *mapSizes) Handle(ctx context.Context, r slog.Record) error {
+	for a := range r.Attrs {
+		if a.Key == "map" {
+			m.last.Store(a.Value.Int64())
+		}
+	}
+	return m.Handler.Handle(ctx, r)
 }
 
 func newRestartedLog(t *testing.T) *restartedLog {
 	r := &restartedLog{t: t, fs: vfs.Memory(), clk: clock.NewManual(testStart), cfg: compactConfig}
 	r.cfg.MinCleanableRatio = 0.5
+	r.maps.Handler = testLogger(t).Handler()
 	r.open()
 	t.Cleanup(func() { closeStore(t, r.s) })
 	return r
 }
 
 func (r *restartedLog) open() {
-	r.s = openStore(r.t, testOptions(r.t, r.fs, r.clk))
+	o := testOptions(r.t, r.fs, r.clk)
+	o.Logger = slog.New(&r.maps)
+	r.s = openStore(r.t, o)
 	r.l = openLog(r.t, r.s, 1, r.cfg)
 }
 
@@ -178,12 +202,12 @@ func TestFirstPassSizesMapByRecords(t *testing.T) {
 			r.reopen(-1)
 		}
 		r.fill("f", 300, "x")
-		var m0, m1 runtime.MemStats
-		runtime.ReadMemStats(&m0)
-		n := r.clean()
-		runtime.ReadMemStats(&m1)
-		if allocated := m1.TotalAlloc - m0.TotalAlloc; n == 0 || allocated > 64<<20 {
-			t.Errorf("restart %v: %d passes allocated %d bytes", restart, n, allocated)
+		r.maps.last.Store(0)
+		if n := r.clean(); n != 1 {
+			t.Fatalf("restart %v: %d passes", restart, n)
+		}
+		if size := r.maps.last.Load(); size == 0 || size > 1000*cleaner.SlotBytes {
+			t.Errorf("restart %v: the map of a log with a few hundred records took %d bytes", restart, size)
 		}
 	}
 }

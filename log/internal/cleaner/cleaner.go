@@ -305,7 +305,7 @@ func (c *Cleaner) clean(j Job) (kafkaproto.Offset, error) {
 	j.log.State().passedMs, j.log.State().verified = p.nowMs, p.generation
 	c.env.Logger.Info("cleaned log", "partition", j.log.TP().String(), "from", int64(j.from), "to",
 		int64(p.end),
-		"keys", p.keys.n, "before", p.before, "after", p.after, "took",
+		"keys", p.keys.n, "map", len(p.keys.slots)*SlotBytes, "before", p.before, "after", p.after, "took",
 		c.env.Clock.Now().Sub(begun).String())
 	return p.end, nil
 }
