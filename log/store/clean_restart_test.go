@@ -5,13 +5,17 @@ import (
 	"fmt"
 	"log/slog"
 	"path"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/log/internal/cleaner"
+	"github.com/sluicelog/sluice/log/salvage"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -47,7 +51,6 @@ func (m *mapSizes) Handle(ctx context.Context, r slog.Record) error {
 func newRestartedLog(t *testing.T) *restartedLog {
 	r := &restartedLog{t: t, fs: vfs.Memory(), clk: clock.NewManual(testStart), cfg: compactConfig}
 	r.cfg.MinCleanableRatio = 0.5
-	r.maps.Handler = testLogger(t).Handler()
 	r.open()
 	t.Cleanup(func() { closeStore(t, r.s) })
 	return r
@@ -55,6 +58,7 @@ func newRestartedLog(t *testing.T) *restartedLog {
 
 func (r *restartedLog) open() {
 	o := testOptions(r.t, r.fs, r.clk)
+	r.maps.Handler = o.Logger.Handler()
 	o.Logger = slog.New(&r.maps)
 	r.s = openStore(r.t, o)
 	r.l = openLog(r.t, r.s, 1, r.cfg)
@@ -175,13 +179,7 @@ func TestTombstonesExpireAfterFullMap(t *testing.T) {
 			r.clk.Advance(24 * time.Hour)
 			r.clean()
 		}
-		n := 0
-		for _, x := range readAll(t, r.l, 0) {
-			if x.null {
-				n++
-			}
-		}
-		if n > 0 {
+		if n := r.nulls(); n > 0 {
 			t.Errorf("restart %v: the checkpoint went from %d to %d, and %d tombstones are left", restart, before, r.s.cleaner.FirstDirty(r.l.tp), n)
 		}
 	}
@@ -210,4 +208,129 @@ func TestFirstPassSizesMapByRecords(t *testing.T) {
 			t.Errorf("restart %v: the map of a log with a few hundred records took %d bytes", restart, size)
 		}
 	}
+}
+
+func (r *restartedLog) nulls() (n int) {
+	for _, x := range readAll(r.t, r.l, r.l.StartOffset()) {
+		if x.null {
+			n++
+		}
+	}
+	return n
+}
+
+func (r *restartedLog) idle() {
+	for range 10 {
+		r.clk.Advance(24 * time.Hour)
+		r.clean()
+	}
+}
+
+func TestTombstonesExpireAfterInterruptedVerification(t *testing.T) {
+	r := newRestartedLog(t)
+	r.fill("f", 300, "x")
+	r.fill("d", 40, "")
+	r.fill("g", 20, "x")
+	r.clean()
+	before := r.s.cleaner.FirstDirty(r.l.tp)
+	r.reopen(-1)
+	r.s.SetCleaner(CleanerOptions{Enabled: true, DedupeBytes: 40 * cleaner.SlotBytes})
+	r.clk.Advance(24 * time.Hour)
+	r.s.cleaner.CleanFilthiest()
+	r.reopen(-1)
+	if r.idle(); r.nulls() > 0 {
+		t.Errorf("checkpoint %d -> %d, %d tombstones left", before, r.s.cleaner.FirstDirty(r.l.tp), r.nulls())
+	}
+}
+
+func TestTombstonesExpireAfterLongerMinLag(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		r := newRestartedLog(t)
+		r.put("d", "")
+		r.fill("f", 300, "x")
+		r.clk.Advance(48 * time.Hour)
+		r.fill("e", 20, "")
+		r.fill("g", 20, "x")
+		r.clean()
+		before := r.s.cleaner.FirstDirty(r.l.tp)
+		r.cfg.MinCompactionLag = 24 * time.Hour
+		if r.l.SetConfig(r.cfg); restart {
+			r.reopen(-1)
+		}
+		r.clk.Advance(2 * time.Hour)
+		r.clean()
+		if r.idle(); r.nulls() > 0 {
+			t.Errorf("restart %v: checkpoint %d -> %d, %d tombstones left", restart, before, r.s.cleaner.FirstDirty(r.l.tp), r.nulls())
+		}
+	}
+}
+
+func TestFirstPassKeepsYoungRecordBeforeOld(t *testing.T) {
+	r := newRestartedLog(t)
+	r.clk.Advance(48 * time.Hour)
+	r.cfg.MinCompactionLag = 24 * time.Hour
+	r.put("k", "young")
+	r.put("k", "younger")
+	noError(t, r.l.Roll())
+	r.fill("f", 0, "")
+	r.reopen(r.active())
+	for i := range 40 {
+		b := batch.NewBuilder(batch.BuilderOptions{})
+		b.Add(batch.Record{Timestamp: testStart.UnixMilli(), Key: fmt.Append(nil, i), Value: []byte("x")})
+		appendTo(t, r.l, must(b.Build()))
+	}
+	r.fill("f", 0, "")
+	if r.clean(); !r.has("k", "young") {
+		t.Error("a record of age 0 was removed")
+	}
+}
+
+func TestSalvageKeepsOtherCheckpoints(t *testing.T) {
+	r := newRestartedLog(t)
+	one := r.l
+	r.fill("f", 40, "x")
+	r.l = openLog(t, r.s, 2, r.cfg)
+	r.fill("f", 40, "x")
+	r.clean()
+	closeStore(t, r.s)
+	read := func() string { return string(must(vfs.ReadFile(r.fs, "/data/cleaner-offset-checkpoint", 1<<20))) }
+	before := read()
+	o := testOptions(t, r.fs, r.clk)
+	o.Manual, o.KeepOutage = true, true
+	s := openStore(t, o)
+	noError(t, s.Salvage(salvage.Target{ID: one.id, TP: one.tp, Term: 50, End: 20, Rest: "rest"}))
+	closeStore(t, s)
+	if after := read(); !strings.Contains(after, fmt.Sprint(r.l.tp.Topic, " ", r.l.tp.Partition, " ")) {
+		t.Errorf("before %q, after %q", before, after)
+	}
+}
+
+func TestFirstPassRespectsRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fsys := vfs.Inject(vfs.Memory())
+		r := &restartedLog{t: t, fs: fsys, clk: clock.NewManual(testStart), cfg: compactConfig}
+		r.cfg.SegmentBytes = 1_000_000
+		r.open()
+		value := strings.Repeat("x", 16<<10)
+		r.fill("f", 600, value)
+		r.clean()
+		r.reopen(-1)
+		r.fill("g", 70, value)
+		r.s.SetCleaner(CleanerOptions{Enabled: true, BytesPerSec: 2 << 20})
+		var reads atomic.Int64
+		fsys.Hook(func(op vfs.Op, name string) error {
+			if op == vfs.OpRead && strings.HasSuffix(name, ".log") {
+				reads.Add(1)
+			}
+			return nil
+		})
+		var pass sync.WaitGroup
+		pass.Go(func() { r.s.cleaner.CleanFilthiest() })
+		synctest.Wait() // the store's clock stands still
+		if n := reads.Load(); n == 0 || n > 2 {
+			t.Errorf("%d reads of about 1 MB in no time at 2 MiB/s", n)
+		}
+		closeStore(t, r.s)
+		pass.Wait()
+	})
 }

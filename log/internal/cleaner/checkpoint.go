@@ -52,12 +52,12 @@ func parseOffsets(text string, out map[kafkaproto.TopicPartition]kafkaproto.Offs
 	return nil
 }
 
-// writeCheckpoint replaces the file. Logs that are gone, or compacted no more, drop out.
+// writeCheckpoint replaces the file. Logs that are gone drop out.
 func (c *Cleaner) writeCheckpoint() {
 	var lines []string
 	for l := range c.env.Logs {
-		if off, ok := c.from[l.TP()]; ok && l.Policy().Compact {
-			lines = append(lines, fmt.Sprintf("%s %d %d", l.TP().Topic, l.TP().Partition, off))
+		if off, ok := c.from[l.TP()]; ok {
+			lines = append(lines, fmt.Sprintf("%s %d %d", l.TP().Topic, l.TP().Partition, max(off, l.State().resumeTo)))
 		}
 	}
 	sort.Strings(lines)

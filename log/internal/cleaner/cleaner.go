@@ -180,15 +180,19 @@ func (c *Cleaner) CleanFilthiest() bool {
 	default:
 	}
 	state := best.log.State()
-	verified := state.verified == state.generation()
+	verified, checkpoint := state.trusted(), c.from[best.log.TP()]
+	if checkpoint > best.log.EndOffset() { // it belongs to a log that is gone
+		checkpoint = 0
+	}
 	end, err := c.clean(*best)
 	if err != nil {
 		return c.failed(best.log, err)
 	}
-	if end < best.from {
-		state.resumeTo = best.from
-	} else if best.from == best.to && verified {
+	if best.from == best.to && verified {
 		return true
+	}
+	if !verified {
+		state.resumeTo = checkpoint
 	}
 	c.from[best.log.TP()] = end
 	c.writeCheckpoint()
@@ -259,7 +263,7 @@ func (c *Cleaner) Look(l Log) (Job, bool) {
 		next := segs[i+1].BaseOffset()
 		largest, _ := seg.LargestTimestamp()
 		if next > limit || !seg.Sealed() ||
-			cfg.MinCompactionLag > 0 && next > j.from &&
+			cfg.MinCompactionLag > 0 && (next > j.from || !l.State().trusted()) &&
 				largest > now-cfg.MinCompactionLag.Milliseconds() {
 			break
 		}

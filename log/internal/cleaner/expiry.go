@@ -47,8 +47,8 @@ func (c *Cleaner) cleanSegments(l Log) []*segment.Segment {
 	}
 	young := func(seg *segment.Segment) bool { // only a stale checkpoint calls such a segment clean
 		largest, _ := seg.LargestTimestamp()
-		lag, s := l.Policy().MinCompactionLag, l.State()
-		return lag > 0 && s.verified != s.generation() && largest > c.env.NowMs()-lag.Milliseconds()
+		lag := l.Policy().MinCompactionLag
+		return lag > 0 && !l.State().trusted() && largest > c.env.NowMs()-lag.Milliseconds()
 	}
 	n := 0
 	for n < len(segs)-1 && segs[n+1].BaseOffset() <= from && segs[n].Sealed() && !young(segs[n]) {

@@ -64,7 +64,7 @@ type State struct {
 	PassEnd  kafkaproto.Offset          // the current pass reads the records below it
 	verified int64                      // 1 + replaced, as of the last complete pass
 	replaced atomic.Int64               // the number of calls of Replace
-	resumeTo kafkaproto.Offset          // the checkpoint before a full map moved it back
+	resumeTo kafkaproto.Offset          // the checkpoint before the verifying pass moved it back
 	unreadTo kafkaproto.Offset          // malformed batches below it were reported
 	erases   bool                       // Policy.HasDeadline when horizons was filled
 	passedMs int64                      // when the last pass began
@@ -75,6 +75,9 @@ type State struct {
 func (s *State) Replace() { s.replaced.Add(1) }
 
 func (s *State) generation() int64 { return 1 + s.replaced.Load() }
+
+// trusted reports whether a pass has verified the checkpoint against the current segments.
+func (s *State) trusted() bool { return s.verified == s.generation() }
 
 // Env is the data directory that a cleaner works in.
 type Env struct {

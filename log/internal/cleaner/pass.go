@@ -91,7 +91,7 @@ func (p *pass) countClean() (records int64, err error) {
 			if h.BaseOffset < p.from {
 				records += max(int64(h.Count), 0)
 			}
-			return p.c.pace.Take(batch.HeaderSize)
+			return p.c.pace.Take(h.Size())
 		})
 	}
 	return records, err
