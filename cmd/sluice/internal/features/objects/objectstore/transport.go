@@ -36,7 +36,7 @@ func (t s3Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return resp, nil
 	case r.Method != http.MethodGet && status == http.StatusOK && isForeignPage(r, resp):
 		resp.Body.Close()
-		return nil, errors.New("the response has status 200, but is a page of something other than S3")
+		return nil, errors.New("the response has status 200, but lacks the ETag of an S3 write or is a page of something other than S3")
 	case status == http.StatusOK, status == http.StatusNoContent && r.Method == http.MethodDelete,
 		status == http.StatusPartialContent && r.Header.Get("Range") != "":
 		return resp, nil
