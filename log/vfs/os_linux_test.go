@@ -76,3 +76,24 @@ func TestSyncFailureReachesEveryCaller(t *testing.T) {
 		wantErr(t, guard.do(func(*os.File) error { return reported }, nil), unix.EIO)
 	}
 }
+
+// A child process has a copy of each descriptor from fork until exec.
+func TestCloseReleasesLockDespiteCopyOfDescriptor(t *testing.T) {
+	fsys, name := OS(), path.Join(t.TempDir(), "LOCK")
+	defer fsys.Close()
+	lock, err := fsys.Lock(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	inherited, err := unix.Dup(int(lock.(*dirLock).file.Fd()))
+	if err = errors.Join(err, lock.Close()); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = unix.Close(inherited) }()
+	if lock, err = fsys.Lock(name); err == nil {
+		err = lock.Close()
+	}
+	if err != nil {
+		t.Error(err)
+	}
+}

@@ -92,5 +92,7 @@ func (l *dirLock) Close() error {
 		delete(l.fs.mu.locks, l.dir)
 	}
 	l.fs.mu.Unlock()
+	// Closing is not enough while a forked child still has a copy of the descriptor.
+	_ = syscall.Flock(int(l.file.Fd()), syscall.LOCK_UN)
 	return l.file.Close()
 }
