@@ -22,7 +22,7 @@ func (s *side) compactAway(topic string, match func(*kgo.Record) bool) {
 
 func TestMissedTombstonesStopPartitions(t *testing.T) {
 	t.Parallel()
-	old, s := startSite(t, 1, "log.cleaner.backoff.ms=100"), startSite(t, 3, "default.replication.factor=3", "log.cleaner.backoff.ms=3600000")
+	old, s := startSite(t, 1, "log.cleaner.backoff.ms=100"), startSite(t, 3, "default.replication.factor=3", "log.cleaner.enable=false")
 	const short, long = 2000, 3600000
 	for topic, retention := range map[string]int{"tombstone": short, "marker": short, "quiet": short, "lowered": long, "timely": long} {
 		old.Sluice(fmt.Sprintf("topic create %s -p 1 -c cleanup.policy=compact -c segment.ms=100 -c min.cleanable.dirty.ratio=0.01 "+
