@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 )
 
 // Type is a group's protocol, as ListGroups spells it.
@@ -96,6 +97,9 @@ func (a Admin) List(ctx context.Context) ([]kadm.ListedGroup, error) {
 		found, err = a.adm.ListGroups(ctx)
 		return err
 	})
+	if err == nil {
+		err = memory.HoldFrom(ctx).Grow(len(found) * groupBytes)
+	}
 	return found.Sorted(), err
 }
 

@@ -16,15 +16,18 @@ import (
 
 // Describe returns one Group for each distinct name, sorted by name.
 func (a Admin) Describe(ctx context.Context, names ...string) ([]Group, error) {
-	if len(names) == 0 {
-		return nil, nil
-	}
 	var groups []Group
-	err := a.retrying(ctx, func(a Admin) (err error) {
-		groups, err = a.describe(ctx, names)
-		return err
+	err := a.inBatches(ctx, slices.Compact(slices.Sorted(slices.Values(names))), func(a Admin, batch []string) (size int, err error) {
+		found, err := a.describe(ctx, batch)
+		for _, g := range found {
+			groups, size = append(groups, g), size+g.bytes()
+		}
+		return size, err
 	})
-	return groups, ExplainDenial(err, "Describe", names...)
+	if err != nil {
+		return nil, ExplainDenial(err, "Describe", names...)
+	}
+	return groups, nil
 }
 
 // describe tries the API of each group type in turn. ListGroups would tell the type, but it needs every broker.

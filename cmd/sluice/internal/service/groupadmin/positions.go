@@ -58,15 +58,22 @@ func (a Admin) positions(ctx context.Context, groups []Group) (map[string]Positi
 		}
 	}
 	all := make(map[string]Positions)
-	return all, a.retrying(ctx, func(a Admin) error {
-		return cmp.Or(a.committedOffsets(ctx, committing, all), a.shareOffsets(ctx, sharing, all))
-	})
+	read := func(names []string, fetch func(Admin, context.Context, []string, map[string]Positions) error) error {
+		return a.inBatches(ctx, names, func(a Admin, batch []string) (size int, err error) {
+			err = fetch(a, ctx, batch, all)
+			for _, name := range batch {
+				size += all[name].bytes()
+			}
+			return size, err
+		})
+	}
+	if err := read(committing, Admin.committedOffsets); err != nil {
+		return all, err
+	}
+	return all, read(sharing, Admin.shareOffsets)
 }
 
 func (a Admin) committedOffsets(ctx context.Context, groups []string, into map[string]Positions) error {
-	if len(groups) == 0 {
-		return nil
-	}
 	for name, resp := range a.adm.FetchManyOffsets(ctx, groups...) {
 		if err := cmp.Or(resp.Err, resp.Fetched.Error()); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 			return fmt.Errorf("offsets of group %q: %w", name, err)
@@ -82,9 +89,6 @@ func (a Admin) committedOffsets(ctx context.Context, groups []string, into map[s
 }
 
 func (a Admin) shareOffsets(ctx context.Context, groups []string, into map[string]Positions) error {
-	if len(groups) == 0 {
-		return nil
-	}
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	for _, name := range groups {
 		req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
