@@ -34,7 +34,7 @@ func keepDoing(t *testing.T, step func(n int)) (stop func()) {
 
 func TestCutOver(t *testing.T) {
 	t.Parallel()
-	old, s := startSite(t, 3, "log.cleaner.backoff.ms=100", "log.retention.ms=-1"), startSite(t, 3, "log.cleaner.backoff.ms=3600000")
+	old, s := startSite(t, 3, "log.cleaner.backoff.ms=100", "log.retention.ms=-1"), startSite(t, 3, "log.cleaner.enable=false")
 	old.Sluice("topic create orders -p 2 -r 3 -c index.keys=key -c segment.ms=3600000")
 	old.Sluice("topic create a-view -c view.source=orders -c view.filter=key='k0-3'")
 	old.compacted("state")
@@ -111,7 +111,7 @@ func TestCutOver(t *testing.T) {
 	s.compactAndVerify("state")
 }
 
-// compactAndVerify checks that local compaction keeps the latest values of a copied topic, and that all files are intact.
+// compactAndVerify enables the cleaner. It checks that a copied topic keeps its latest values, and that all files are intact.
 func (s *side) compactAndVerify(topic string) {
 	latest := func() (string, int) {
 		records, values := s.committedRecords(topic), map[string]string{}
@@ -123,6 +123,10 @@ func (s *side) compactAndVerify(topic string) {
 	}
 	want, superseded := latest()
 	s.Sluice("config set broker log.cleaner.backoff.ms=100")
+	for _, b := range s.Brokers {
+		b.Override("log.cleaner.enable=true")
+		b.Restart()
+	}
 	s.Eventually(func() error {
 		s.Must(s.kafka.ProduceSync(s.T.Context(), &kgo.Record{Topic: topic, Key: []byte("roll"), Value: []byte("x")}).FirstErr())
 		if got, left := latest(); got != want || left >= superseded {

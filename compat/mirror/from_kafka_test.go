@@ -76,7 +76,7 @@ func startKafka(t *testing.T, settings ...string) (kafka *side, dir string) {
 }
 
 func TestFromKafka(t *testing.T) {
-	s := startSite(t, 3, "default.replication.factor=3", "log.cleaner.backoff.ms=3600000")
+	s := startSite(t, 3, "default.replication.factor=3", "log.cleaner.enable=false")
 	kafka, dir := startKafka(t, "log.cleaner.backoff.ms=200", "log.cleaner.dedupe.buffer.size=4000000", "log.initial.task.delay.ms=0",
 		"log.flush.start.offset.checkpoint.interval.ms=200") // or kill -9 undoes DeleteRecords
 	for _, topic := range []string{"words", "totals", "trimmed"} {
