@@ -261,10 +261,7 @@ func (c *Cleaner) Look(l Log) (Job, bool) {
 	j.to = j.from
 	for i, seg := range segs[:len(segs)-1] {
 		next := segs[i+1].BaseOffset()
-		largest, _ := seg.LargestTimestamp()
-		if next > limit || !seg.Sealed() ||
-			cfg.MinCompactionLag > 0 && (next > j.from || !l.State().trusted()) &&
-				largest > now-cfg.MinCompactionLag.Milliseconds() {
+		if next > limit || !seg.Sealed() || tooYoung(l, seg, next <= j.from, now) {
 			break
 		}
 		if next <= j.from {

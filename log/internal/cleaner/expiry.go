@@ -45,16 +45,26 @@ func (c *Cleaner) cleanSegments(l Log) []*segment.Segment {
 	if from > l.StableEnd() {
 		return nil
 	}
-	young := func(seg *segment.Segment) bool { // only a stale checkpoint calls such a segment clean
-		largest, _ := seg.LargestTimestamp()
-		lag := l.Policy().MinCompactionLag
-		return lag > 0 && !l.State().trusted() && largest > c.env.NowMs()-lag.Milliseconds()
-	}
-	n := 0
-	for n < len(segs)-1 && segs[n+1].BaseOffset() <= from && segs[n].Sealed() && !young(segs[n]) {
+	n, now := 0, c.env.NowMs()
+	for n < len(segs)-1 && segs[n+1].BaseOffset() <= from && segs[n].Sealed() && !tooYoung(l, segs[n], true, now) {
 		n++
 	}
 	return segs[:n]
+}
+
+// maxClockSkew is the default of message.timestamp.after.max.ms.
+const maxClockSkew = time.Hour
+
+// tooYoung reports whether min.compaction.lag.ms keeps a pass out of a segment. The lag also applies before the
+// checkpoint until a pass has verified it, because it may be stale. A timestamp far in the future does not count
+// there: the verifying pass would never run.
+func tooYoung(l Log, seg *segment.Segment, beforeCheckpoint bool, nowMs int64) bool {
+	largest, _ := seg.LargestTimestamp()
+	if beforeCheckpoint && (l.State().trusted() || largest > nowMs+maxClockSkew.Milliseconds()) {
+		return false
+	}
+	lag := l.Policy().MinCompactionLag
+	return lag > 0 && largest > nowMs-lag.Milliseconds()
 }
 
 // earliestHorizon returns when a pass can next remove something from the clean segments. It reads each segment once.
