@@ -14,7 +14,11 @@ type DeniedError struct {
 }
 
 func (e *DeniedError) Error() string {
-	resource := fmt.Sprintf("at least one of the groups %q", e.groups)
+	const few = 5
+	resource := fmt.Sprintf("at least one of the groups %q", e.groups[:min(len(e.groups), few)])
+	if len(e.groups) > few {
+		resource += fmt.Sprintf(" and %d more", len(e.groups)-few)
+	}
 	if len(e.groups) == 1 {
 		resource = fmt.Sprintf("group %q", e.groups[0])
 	}

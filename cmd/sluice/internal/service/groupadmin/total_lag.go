@@ -9,14 +9,14 @@ type Total struct {
 	Any, Unknown bool
 }
 
-// TotalLag sums the lag of each group in one topic, or in all if topic is empty. Unlike Lag, it needs neither time nor
-// memory for the partitions in which a group has no position.
-func (a Admin) TotalLag(ctx context.Context, groups []Group, topic string) (map[string]Total, error) {
+// TotalLag returns a function that sums the lag of each group in one topic, or in all if topic is empty. Unlike Lag, it
+// needs neither time nor memory for the partitions in which a group has no position.
+func (a Admin) TotalLag(ctx context.Context, groups []Group) (func(topic string) map[string]Total, error) {
 	positions, logs, err := a.positionsAndLogs(ctx, groups)
 	if err != nil {
 		return nil, err
 	}
-	return totalsOf(groups, topic, positions, logs), nil
+	return func(topic string) map[string]Total { return totalsOf(groups, topic, positions, logs) }, nil
 }
 
 func totalsOf(groups []Group, only string, positions map[string]Positions, logs logOffsets) map[string]Total {

@@ -41,10 +41,11 @@ func AddLag(ctx context.Context, c *service.Client, rows []Group) error {
 	if err != nil {
 		return err
 	}
-	totals, err := c.Groups().TotalLag(ctx, groups, "")
+	lagIn, err := c.Groups().TotalLag(ctx, groups)
 	if err != nil {
 		return err
 	}
+	totals := lagIn("")
 	for i, r := range rows {
 		rows[i].Lag = totals[r.Name].Known()
 	}

@@ -20,12 +20,13 @@ func OfTopics(ctx context.Context, c *service.Client, topics []string) (map[stri
 	if err != nil {
 		return nil, err
 	}
+	lagIn, err := c.Groups().TotalLag(ctx, described)
+	if err != nil {
+		return nil, err
+	}
 	found := make(map[string][]Group)
 	for _, topic := range topics {
-		totals, err := c.Groups().TotalLag(ctx, described, topic)
-		if err != nil {
-			return nil, err
-		}
+		totals := lagIn(topic)
 		for _, g := range all {
 			if total := totals[g.Name]; total.Any {
 				g.Lag = total.Known()
