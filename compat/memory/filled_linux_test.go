@@ -92,16 +92,18 @@ func (b filled) join() {
 func (b filled) storeTransactions() {
 	client := b.client()
 	for i := range 100 {
-		req := kmsg.NewPtrInitProducerIDRequest()
-		req.TransactionalID, req.TransactionTimeoutMillis = new(fmt.Sprintf("%010000d", i)), 60_000
-		site.Eventually(b.t, func() error { // The coordinator may still be loading.
-			resp, err := req.RequestWith(b.t.Context(), client)
-			if err != nil {
-				return err
-			}
-			return kerr.ErrorForCode(resp.ErrorCode)
-		})
+		site.Eventually(b.t, func() error { return b.initProducer(client, fmt.Sprintf("%010000d", i)) }) // The coordinator may still be loading.
 	}
+}
+
+func (b broker) initProducer(client kmsg.Requestor, id string) error {
+	req := kmsg.NewPtrInitProducerIDRequest()
+	req.TransactionalID, req.TransactionTimeoutMillis = &id, 60_000
+	resp, err := req.RequestWith(b.t.Context(), client)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.ErrorCode)
 }
 
 func (b filled) storeSchemas() {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/kafkaproto/phases"
 )
 
@@ -88,11 +89,33 @@ func (c *Client) Describe(ctx context.Context, ids ...string) ([]Transaction, er
 	return c.describe(ctx, ids, false)
 }
 
+const (
+	// idsPerRequest keeps a request within a small broker's decode limit.
+	idsPerRequest = 1000
+	// describedBytes is the memory that an id takes here and in the Kafka client. A broker charges it to its HTTP request.
+	describedBytes = 1 << 10
+)
+
 // describe asks for ids, and leaves out those that are gone if they may be.
 func (c *Client) describe(ctx context.Context, ids []string, mayBeGone bool) ([]Transaction, error) {
 	if len(ids) == 0 {
 		return nil, nil
 	}
+	if err := memory.HoldFrom(ctx).Grow(len(ids) * describedBytes); err != nil {
+		return nil, err
+	}
+	all := make([]Transaction, 0, len(ids))
+	for batch := range slices.Chunk(slices.Compact(slices.Sorted(slices.Values(ids))), idsPerRequest) {
+		found, err := c.describeBatch(ctx, batch, mayBeGone)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, found...)
+	}
+	return all, nil
+}
+
+func (c *Client) describeBatch(ctx context.Context, ids []string, mayBeGone bool) ([]Transaction, error) {
 	req := kmsg.NewPtrDescribeTransactionsRequest()
 	req.TransactionalIDs = ids
 	var resp *kmsg.DescribeTransactionsResponse

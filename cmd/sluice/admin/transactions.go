@@ -19,6 +19,7 @@ import (
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/memory"
 	"github.com/sluicelog/sluice/txn/coordinator"
 	"github.com/sluicelog/sluice/txn/twophase"
 )
@@ -34,7 +35,7 @@ const (
 // the cluster.
 func (s *Server) transactionRoutes(mux *http.ServeMux) {
 	for pattern, h := range map[string]relayed{
-		"GET /api/v1/transactions":                listTransactions,
+		"GET /api/v1/transactions":                transactionLister{memory.NewSlots(maxTransactionListings)}.list,
 		"GET /api/v1/transactions/{id}":           describeTransaction,
 		"POST /api/v1/transactions/{id}/prepare":  prepareTransaction,
 		"POST /api/v1/transactions/{id}/complete": completeTransaction,
@@ -119,25 +120,6 @@ func sayJSON(w http.ResponseWriter, status int, kind string, v any) {
 	w.Header().Set("Content-Type", kind)
 	w.WriteHeader(status)
 	_, _ = w.Write(text.Bytes()) // a peer that is gone needs no answer
-}
-
-// listTransactions takes ?state=prepared.
-func listTransactions(r *http.Request, c *caller) (any, error) {
-	state := r.URL.Query().Get("state")
-	if state != "" && state != "prepared" {
-		return nil, kafkaproto.Faultf(kerr.InvalidRequest, "state must be prepared or omitted, not %q", state)
-	}
-	found, err := c.broker.Txns.Relay.List(r.Context(), state != "")
-	if err != nil {
-		return nil, err
-	}
-	all := []twophase.Transaction{}
-	for _, d := range found {
-		if c.mayDescribe(acl.TransactionalID(d.ID)) {
-			all = append(all, c.visible(d))
-		}
-	}
-	return all, nil
 }
 
 func describeTransaction(r *http.Request, c *caller) (any, error) {

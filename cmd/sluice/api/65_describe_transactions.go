@@ -1,6 +1,7 @@
 package api
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -18,39 +19,55 @@ func (b *Broker) describeTransactions(r *Request) {
 	req.TransactionalIDs = withoutRepeats(req.TransactionalIDs, func(id *string) string { return *id })
 	resp := kmsg.NewPtrDescribeTransactionsResponse()
 	resp.TransactionStates = make([]kmsg.DescribeTransactionsResponseTransactionState, len(req.TransactionalIDs))
-	var wg sync.WaitGroup
 	for i, id := range req.TransactionalIDs {
 		s := &resp.TransactionStates[i]
 		s.Default()
-		s.TransactionalID = id
-		if id == "" {
-			s.ErrorCode = kerr.InvalidRequest.Code
-			continue
-		}
-		wg.Add(1)
-		b.Txns.Describe(id, func(d *coordinator.Description, err error) {
-			defer wg.Done()
-			if err != nil {
-				s.ErrorCode = kafkaproto.Code(err)
-				return
-			}
-			s.State, s.TimeoutMillis, s.StartTimestamp = d.Status.String(), d.TimeoutMs, d.StartedMs
-			s.ProducerID, s.ProducerEpoch = int64(d.Producer.ID), int16(d.Producer.Epoch)
-			for _, tp := range d.Partitions {
-				if n := len(s.Topics); n == 0 || s.Topics[n-1].Topic != tp.Topic {
-					s.Topics = append(s.Topics, kmsg.DescribeTransactionsResponseTransactionStateTopic{Topic: tp.Topic})
-				}
-				t := &s.Topics[len(s.Topics)-1]
-				t.Partitions = append(t.Partitions, tp.Partition)
-			}
-			if d.PreparedMs > 0 || len(d.Outcomes) > 0 {
-				s.UnknownTags.Set(phases.TagState, phasesOf(d).Append(nil))
-			}
-		})
+		s.TransactionalID, s.ErrorCode = id, kerr.CoordinatorNotAvailable.Code
 	}
 	b.spawn(func() {
-		wg.Wait()
+		for window := range slices.Chunk(resp.TransactionStates, describesAtOnce) {
+			var wg sync.WaitGroup
+			for i := range window {
+				b.describeTransaction(&window[i], &wg)
+			}
+			wg.Wait()
+			if slices.ContainsFunc(window, func(s describedTransaction) bool { return s.ErrorCode == kerr.CoordinatorNotAvailable.Code }) {
+				break // Each further window could wait for the same commit timeout.
+			}
+		}
 		r.Respond(resp)
+	})
+}
+
+// describesAtOnce keeps a large request from filling a coordinator's queue, which would reject the requests of all clients.
+const describesAtOnce = 500
+
+type describedTransaction = kmsg.DescribeTransactionsResponseTransactionState
+
+func (b *Broker) describeTransaction(s *describedTransaction, wg *sync.WaitGroup) {
+	if s.ErrorCode = 0; s.TransactionalID == "" {
+		s.ErrorCode = kerr.InvalidRequest.Code
+		return
+	}
+	wg.Add(1)
+	b.Txns.Describe(s.TransactionalID, func(d *coordinator.Description, err error) {
+		defer wg.Done()
+		if err != nil {
+			s.ErrorCode = kafkaproto.Code(err)
+			return
+		}
+		s.State, s.TimeoutMillis, s.StartTimestamp = d.Status.String(), d.TimeoutMs, d.StartedMs
+		s.ProducerID, s.ProducerEpoch = int64(d.Producer.ID), int16(d.Producer.Epoch)
+		for _, tp := range d.Partitions {
+			if n := len(s.Topics); n == 0 || s.Topics[n-1].Topic != tp.Topic {
+				s.Topics = append(s.Topics, kmsg.DescribeTransactionsResponseTransactionStateTopic{Topic: tp.Topic})
+			}
+			t := &s.Topics[len(s.Topics)-1]
+			t.Partitions = append(t.Partitions, tp.Partition)
+		}
+		if d.PreparedMs > 0 || len(d.Outcomes) > 0 {
+			s.UnknownTags.Set(phases.TagState, phasesOf(d).Append(nil))
+		}
 	})
 }
 
