@@ -56,11 +56,12 @@ func (c *Cleaner) cleanSegments(l Log) []*segment.Segment {
 const maxClockSkew = time.Hour
 
 // tooYoung reports whether min.compaction.lag.ms keeps a pass out of a segment. The lag also applies before the
-// checkpoint until a pass has verified it, because it may be stale. A timestamp far in the future does not count
-// there: the verifying pass would never run.
+// checkpoint until a pass has verified it, because it may be stale. A timestamp far in the future exempts its whole
+// segment there, also after the verification has moved the checkpoint back: no pass would ever get past it.
 func tooYoung(l Log, seg *segment.Segment, beforeCheckpoint bool, nowMs int64) bool {
 	largest, _ := seg.LargestTimestamp()
-	if beforeCheckpoint && (l.State().trusted() || largest > nowMs+maxClockSkew.Milliseconds()) {
+	s, future := l.State(), largest > nowMs+maxClockSkew.Milliseconds()
+	if beforeCheckpoint && s.trusted() || future && (beforeCheckpoint || seg.NextOffset() <= s.resumeTo) {
 		return false
 	}
 	lag := l.Policy().MinCompactionLag
