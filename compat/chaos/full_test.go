@@ -108,7 +108,10 @@ func TestUnequalDisksFill(t *testing.T) {
 				s.Must(errors.Join(fill(s.Path(2, fillerFile)), fill(s.Path(3, fillerFile))))
 				s.Must(write())
 			} else {
-				s.Poll("a rejected write", func() bool { return errors.Is(write(), kerr.KafkaStorageError) })
+				// The leader also rejects a write while it waits for a follower's next report of its remaining space.
+				s.Poll("a rejected write and a full disk", func() bool {
+					return errors.Is(write(), kerr.KafkaStorageError) && strings.Contains(s.Brokers[2].Output(), "disk is nearly full")
+				})
 			}
 			s.Logs(2, "disk is nearly full")
 			s.Logs(3, "disk is nearly full")
