@@ -27,6 +27,12 @@ import (
 	"github.com/sluicelog/sluice/log/remotetest/seaweed"
 )
 
+// awaitOwned waits until the cluster owns its prefix. A second cluster that starts before that may claim the empty prefix.
+func (r *rig) awaitOwned() {
+	r.T.Helper()
+	r.Await("ownership: owned", "remote status")
+}
+
 // awaitPlan waits until a restore would have these ends, by "topic-partition", and positions from after the call.
 func (r *rig) awaitPlan(ends map[string]int64) {
 	r.T.Helper()
@@ -104,6 +110,7 @@ func restoreDrill(t *testing.T, store []string) {
 	old.Sluice("topic create pair -p 1 -r 2 -c remote.storage.enable=true")
 	old.Produce("pair", 0, 5)
 	old.prepare("pair", "lost")
+	old.awaitOwned()
 	next := startOn(t, 3, "", settings...)
 	next.awaitPlan(map[string]int64{"drill-0": 3, "state-0": 2, "pair-0": 5})
 	old.killAll()
@@ -160,6 +167,7 @@ func TestRestoreOnFewerBrokers(t *testing.T) {
 	old.Sluice("config set broker message.max.bytes=2000000")
 	old.Sluice("acl create --principal alice --operation alter --cluster")
 
+	old.awaitOwned()
 	next := startWithRegistry(t, 1, old.dir, authorizer, "allow.everyone.if.no.acl.found=true")
 	next.awaitPlan(map[string]int64{"orders-0": 10, "jobs-0": 10, "state-0": 2, "aborted-0": 2, "committed-0": 2})
 	old.Expect(4, "not empty", "cluster restore --yes")
@@ -227,6 +235,7 @@ func TestRestoreAfterFailures(t *testing.T) {
 	old.Produce("orders", 0, 10)
 	old.Sluice("produce state -K :", "a:0", "b:1")
 	old.Sluice("consume orders -g readers -o start -n 6")
+	old.awaitOwned()
 	next := startOn(t, 3, old.dir)
 	next.Sluice("cluster wait --nodes 3")
 	next.awaitPlan(map[string]int64{"orders-0": 10, "state-0": 2})
@@ -280,6 +289,7 @@ func TestRestoreLosesPrefix(t *testing.T) {
 	old.Sluice("topic create state -p 1 -c cleanup.policy=compact")
 	old.Produce("orders", 0, 10)
 	old.Sluice("produce state -K :", "a:0", "b:1")
+	old.awaitOwned()
 	first, second := startOn(t, 1, old.dir), startOn(t, 1, old.dir)
 	first.awaitPlan(map[string]int64{"orders-0": 10, "state-0": 2})
 	state := old.topicID("state")
@@ -329,7 +339,7 @@ func TestRestoreKeepsTheBrokersRetention(t *testing.T) {
 	controllers[0].Kill()
 	controllers[0].Override("sluice.remote.url=file://" + dir)
 	cluster.StartAll(t, controllers)
-	old.Await("ownership: owned", "remote status")
+	old.awaitOwned()
 	old.Sluice("topic create orders -p 1 -c remote.storage.enable=true")
 	old.Produce("orders", 0, 3)
 	old.awaitUploadedTo("orders", 3)
@@ -352,6 +362,7 @@ func TestRestoreKeepsTheRetentionOfABrokerThatIsDown(t *testing.T) {
 	old.Healthy()
 	old.Sluice("topic create orders -p 1 -r 3 -c remote.storage.enable=true")
 	old.Produce("orders", 0, 3)
+	old.awaitOwned()
 	restored := startOn(t, 1, dir)
 	restored.awaitPlan(map[string]int64{"orders-0": 3})
 	old.Brokers[1].Kill()
