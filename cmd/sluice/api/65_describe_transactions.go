@@ -7,6 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/phases"
 	"github.com/sluicelog/sluice/txn/coordinator"
@@ -22,19 +24,14 @@ func (b *Broker) describeTransactions(r *Request) {
 	for i, id := range req.TransactionalIDs {
 		s := &resp.TransactionStates[i]
 		s.Default()
-		s.TransactionalID, s.ErrorCode = id, kerr.CoordinatorNotAvailable.Code
+		s.TransactionalID = id
+	}
+	partitions := int32(1)
+	if t := b.Controller.Image().Topic(meta.TransactionState); t != nil {
+		partitions = max(int32(len(t.Partitions)), 1)
 	}
 	b.spawn(func() {
-		for window := range slices.Chunk(resp.TransactionStates, describesAtOnce) {
-			var wg sync.WaitGroup
-			for i := range window {
-				b.describeTransaction(&window[i], &wg)
-			}
-			wg.Wait()
-			if slices.ContainsFunc(window, func(s describedTransaction) bool { return s.ErrorCode == kerr.CoordinatorNotAvailable.Code }) {
-				break // Each further window could wait for the same commit timeout.
-			}
-		}
+		describeInWindows(resp.TransactionStates, partitions, b.describeTransaction)
 		r.Respond(resp)
 	})
 }
@@ -44,8 +41,29 @@ const describesAtOnce = 500
 
 type describedTransaction = kmsg.DescribeTransactionsResponseTransactionState
 
+// describeInWindows skips the later ids of an unavailable partition, because each window could wait for its commit timeout.
+func describeInWindows(all []describedTransaction, partitions int32, describe func(*describedTransaction, *sync.WaitGroup)) {
+	unavailable := make(map[int32]bool)
+	for window := range slices.Chunk(all, describesAtOnce) {
+		var wg sync.WaitGroup
+		for i := range window {
+			if s := &window[i]; unavailable[coord.PartitionOf(s.TransactionalID, partitions)] {
+				s.ErrorCode = kerr.CoordinatorNotAvailable.Code
+			} else {
+				describe(s, &wg)
+			}
+		}
+		wg.Wait()
+		for _, s := range window {
+			if s.ErrorCode == kerr.CoordinatorNotAvailable.Code {
+				unavailable[coord.PartitionOf(s.TransactionalID, partitions)] = true
+			}
+		}
+	}
+}
+
 func (b *Broker) describeTransaction(s *describedTransaction, wg *sync.WaitGroup) {
-	if s.ErrorCode = 0; s.TransactionalID == "" {
+	if s.TransactionalID == "" {
 		s.ErrorCode = kerr.InvalidRequest.Code
 		return
 	}
