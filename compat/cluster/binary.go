@@ -88,7 +88,7 @@ func Main(m *testing.M) int {
 	if built.dir != "" {
 		os.RemoveAll(built.dir)
 	}
-	for _, dir := range []string{release01.dir, release02.dir, release03.dir} {
+	for _, dir := range []string{release01.dir, release02.dir, release03.dir, release04.dir} {
 		if dir != "" {
 			os.RemoveAll(dir)
 		}

@@ -26,6 +26,7 @@ var (
 	release01 = release{commit: "2d8f9d3", variable: "SLUICE_RELEASED_BIN"}
 	release02 = release{commit: "1348085", variable: "SLUICE_RELEASE_02_BIN"}
 	release03 = release{commit: "9a30bd80", variable: "SLUICE_RELEASE_03_BIN"}
+	release04 = release{commit: "30fe13f9", variable: "SLUICE_RELEASE_04_BIN"}
 )
 
 // ReleasedBinary returns the path of the binary of release 0.1, which has feature level 1. It builds the binary from git
@@ -45,6 +46,12 @@ func Release02Binary(t testing.TB) string {
 func Release03Binary(t testing.TB) string {
 	t.Helper()
 	return release03.binary(t)
+}
+
+// Release04Binary is ReleasedBinary for release 0.4, which has feature level 7. Its variable is SLUICE_RELEASE_04_BIN.
+func Release04Binary(t testing.TB) string {
+	t.Helper()
+	return release04.binary(t)
 }
 
 func (r *release) binary(t testing.TB) string {
