@@ -75,8 +75,8 @@ func (r topicRecord) apply(i *Image) error {
 func (i *Image) addTopic(t *Topic) {
 	i.putTopic(nil, t)
 	if collides(t.Name) {
-		names, _ := i.byFold.Get(folded(t.Name))
-		i.byFold = i.byFold.Set(folded(t.Name), append(slices.Clone(names), t.Name))
+		names, _ := treeGet(i.byFold, folded(t.Name))
+		i.byFold = treeSet(i.byFold, folded(t.Name), append(slices.Clone(names), t.Name))
 	}
 }
 
@@ -166,16 +166,16 @@ func (r removeTopicRecord) apply(i *Image) error {
 		return fmt.Errorf("topic %s has the view %s", t.Name, views[0].Name)
 	}
 	i.views = slices.DeleteFunc(slices.Clone(i.views), func(v kafkaproto.TopicID) bool { return v == t.ID })
-	i.byName = i.byName.Delete(t.Name)
-	i.byID = i.byID.Delete(t.ID)
-	i.mirrors.topics = i.mirrors.topics.Delete(t.Name)
+	i.byName = treeDelete(i.byName, t.Name)
+	i.byID = treeDelete(i.byID, t.ID)
+	i.mirrors.topics = treeDelete(i.mirrors.topics, t.Name)
 	i.count(t, nil)
 	i.addTombstone(t.ID)
 	if collides(t.Name) {
-		names, _ := i.byFold.Get(folded(t.Name))
+		names, _ := treeGet(i.byFold, folded(t.Name))
 		names = slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == t.Name })
-		if i.byFold = i.byFold.Delete(folded(t.Name)); len(names) > 0 {
-			i.byFold = i.byFold.Set(folded(t.Name), names)
+		if i.byFold = treeDelete(i.byFold, folded(t.Name)); len(names) > 0 {
+			i.byFold = treeSet(i.byFold, folded(t.Name), names)
 		}
 	}
 	return nil

@@ -66,7 +66,7 @@ func (t *Topic) Author() *Author { return t.author }
 
 // FilterAuthor returns the client that last set a group's share.filter, or nil if none was recorded.
 func (i *Image) FilterAuthor(group string) *Author {
-	if g, ok := i.groups.byID.Get(group); ok {
+	if g, ok := treeGet(i.groups.byID, group); ok {
 		return g.filterAuthor
 	}
 	return nil

@@ -48,7 +48,7 @@ func (s *backupState) appendSnapshot(records []Record) []Record {
 	if s.restore != nil {
 		records = append(records, restoreRecord{*s.restore})
 	}
-	for t := range s.topics.All() {
+	for t := range treeAll(s.topics) {
 		records = append(records, restoredTopicRecord{*t})
 	}
 	return records

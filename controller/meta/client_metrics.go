@@ -31,22 +31,22 @@ func (r clientMetricsRecord) apply(i *Image) error {
 	case r.Name == "":
 		return errors.New("empty subscription name")
 	case len(r.Config) == 0:
-		i.clientMetrics = i.clientMetrics.Delete(r.Name)
+		i.clientMetrics = treeDelete(i.clientMetrics, r.Name)
 	default:
-		i.clientMetrics = i.clientMetrics.Set(r.Name, r)
+		i.clientMetrics = treeSet(i.clientMetrics, r.Name, r)
 	}
 	return nil
 }
 
 // ClientMetrics returns the settings of a client metrics subscription. The map must not be changed.
 func (i *Image) ClientMetrics(name string) map[string]string {
-	r, _ := i.clientMetrics.Get(name)
+	r, _ := treeGet(i.clientMetrics, name)
 	return r.Config
 }
 
 // ClientMetricsNames returns the names of the client metrics subscriptions, in order.
 func (i *Image) ClientMetricsNames() (names []string) {
-	for r := range i.clientMetrics.All() {
+	for r := range treeAll(i.clientMetrics) {
 		names = append(names, r.Name)
 	}
 	return names
@@ -69,7 +69,7 @@ func (e *execution) alterClientMetrics(r AlterResource, replace bool) (Record, e
 		return nil, err
 	}
 	if old == nil {
-		if e.newSubscriptions++; e.image.clientMetrics.Len()+e.newSubscriptions > maxSubscriptions {
+		if e.newSubscriptions++; treeLen(e.image.clientMetrics)+e.newSubscriptions > maxSubscriptions {
 			return nil, kafkaproto.Faultf(kerr.PolicyViolation, "The cluster has the maximum of %d subscriptions.", maxSubscriptions)
 		}
 	}

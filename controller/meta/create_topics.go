@@ -142,7 +142,7 @@ func (e *execution) checkNewName(name string) error {
 	if e.image.Topic(name) != nil {
 		return kafkaproto.Faultf(kerr.TopicAlreadyExists, "Topic '%s' already exists.", name)
 	}
-	if others, ok := e.image.byFold.Get(folded(name)); ok && collides(name) {
+	if others, ok := treeGet(e.image.byFold, folded(name)); ok && collides(name) {
 		return kafkaproto.Faultf(kerr.InvalidTopicException,
 			"Topic '%s' collides with existing topic: %s", name, strings.Join(others, ", "))
 	}

@@ -52,11 +52,11 @@ func (DelegationTokenChanged) result()    {}
 
 // DelegationToken finds a token, which may have expired.
 func (i *Image) DelegationToken(id string) (DelegationToken, bool) {
-	return i.credentials.tokens.Get(id)
+	return treeGet(i.credentials.tokens, id)
 }
 
 // DelegationTokens iterates over all tokens, sorted by id. Some may have expired.
-func (i *Image) DelegationTokens() iter.Seq[DelegationToken] { return i.credentials.tokens.All() }
+func (i *Image) DelegationTokens() iter.Seq[DelegationToken] { return treeAll(i.credentials.tokens) }
 
 type (
 	tokenRecord struct {
@@ -74,7 +74,7 @@ func (r tokenRecord) apply(i *Image) error {
 	if r.ID == "" {
 		return errors.New("delegation token without an id")
 	}
-	i.credentials.tokens = i.credentials.tokens.Set(r.ID, r.DelegationToken)
+	i.credentials.tokens = treeSet(i.credentials.tokens, r.ID, r.DelegationToken)
 	return nil
 }
 
@@ -82,7 +82,7 @@ func (r removeTokenRecord) apply(i *Image) error {
 	if _, ok := i.DelegationToken(r.ID); !ok {
 		return fmt.Errorf("unknown delegation token %.80q", r.ID)
 	}
-	i.credentials.tokens = i.credentials.tokens.Delete(r.ID)
+	i.credentials.tokens = treeDelete(i.credentials.tokens, r.ID)
 	return nil
 }
 

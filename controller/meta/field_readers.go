@@ -103,7 +103,7 @@ func (i *Image) ReadsFields(topic string) (inKey, inValue bool) {
 			inKey, inValue = inKey || r.inKey, inValue || r.inValue
 		}
 	}
-	for g := range i.groups.byID.All() {
+	for g := range treeAll(i.groups.byID) {
 		if filter := g.values["share.filter"]; filter != "" {
 			key, value := filteredFields(filter)
 			inKey, inValue = inKey || key, inValue || value

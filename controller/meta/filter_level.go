@@ -42,7 +42,7 @@ func (e *execution) requireForSetting(level feature.Level, what string) error {
 // ExactFilter reports whether a client has changed a group's share.filter at feature level 7 or later. The author of any
 // other filter may rely on the comparisons of release 0.3.
 func (i *Image) ExactFilter(group string) bool {
-	g, ok := i.groups.byID.Get(group)
+	g, ok := treeGet(i.groups.byID, group)
 	return ok && g.exactFilter
 }
 

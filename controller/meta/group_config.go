@@ -44,7 +44,7 @@ type groupConfig struct {
 
 // DeadLetterAuthor returns the client that last set a group's dead-letter settings, or nil if none was recorded.
 func (i *Image) DeadLetterAuthor(group string) *Author {
-	if g, ok := i.groups.byID.Get(group); ok {
+	if g, ok := treeGet(i.groups.byID, group); ok {
 		return g.deadLetterAuthor
 	}
 	return nil
@@ -68,7 +68,7 @@ func groupConfigSize(group string, values map[string]string, letters, filter *Au
 
 // GroupConfig returns the overrides of a group. The map must not be changed.
 func (i *Image) GroupConfig(group string) map[string]string {
-	if g, ok := i.groups.byID.Get(group); ok {
+	if g, ok := treeGet(i.groups.byID, group); ok {
 		return g.values
 	}
 	return nil
@@ -77,7 +77,7 @@ func (i *Image) GroupConfig(group string) map[string]string {
 // GroupSettings returns the typed view of a group's settings. It is cached until the group's overrides
 // or the layers change.
 func (i *Image) GroupSettings(group string, layers *config.Layers) *config.GroupSettings {
-	g, ok := i.groups.byID.Get(group)
+	g, ok := treeGet(i.groups.byID, group)
 	if !ok {
 		return layers.Group(nil)
 	}
@@ -92,7 +92,7 @@ func (i *Image) GroupSettings(group string, layers *config.Layers) *config.Group
 // ConfiguredGroups yields the ids of the groups that have overrides, in order.
 func (i *Image) ConfiguredGroups() iter.Seq[string] {
 	return func(yield func(string) bool) {
-		for g := range i.groups.byID.All() {
+		for g := range treeAll(i.groups.byID) {
 			if !yield(g.id) {
 				return
 			}
@@ -120,9 +120,9 @@ func (r groupConfigRecord) apply(i *Image) error {
 	}
 	i.groups.bytes += r.growth(i)
 	if len(r.Config) == 0 {
-		i.groups.byID = i.groups.byID.Delete(r.Group)
+		i.groups.byID = treeDelete(i.groups.byID, r.Group)
 	} else {
-		i.groups.byID = i.groups.byID.Set(r.Group, &groupConfig{
+		i.groups.byID = treeSet(i.groups.byID, r.Group, &groupConfig{
 			id: r.Group, values: r.Config, deadLetterAuthor: r.DeadLetterAuthor, filterAuthor: r.FilterAuthor, mirrored: r.Mirrored,
 			exactFilter: r.ExactFilter, user: r.User,
 		})
@@ -177,7 +177,7 @@ func (e *execution) alterGroup(r AlterResource, replace bool) (Record, error) {
 
 // chargeGroupConfig charges a group's settings to the last limited user who enlarged them, unless that exceeds the user's limit.
 func chargeGroupConfig(e *execution, user string, limit int64, r groupConfigRecord) (Record, error) {
-	if old, ok := e.image.groups.byID.Get(r.Group); ok {
+	if old, ok := treeGet(e.image.groups.byID, r.Group); ok {
 		r.User = old.user
 	}
 	growth := r.growth(e.image)
@@ -188,7 +188,7 @@ func chargeGroupConfig(e *execution, user string, limit int64, r groupConfigReco
 		r.User, growth = user, r.size()
 	}
 	if e.groupConfigUsage == 0 {
-		for g := range e.image.groups.byID.All() {
+		for g := range treeAll(e.image.groups.byID) {
 			if g.user == user {
 				e.groupConfigUsage += groupConfigSize(g.id, g.values, g.deadLetterAuthor, g.filterAuthor)
 			}

@@ -76,21 +76,21 @@ func (i *Image) ClusterID() string { return i.clusterID }
 
 // Topic finds a topic by name; nil when there is none.
 func (i *Image) Topic(name string) *Topic {
-	t, _ := i.byName.Get(name)
+	t, _ := treeGet(i.byName, name)
 	return t
 }
 
 // TopicByID finds a topic by id; nil when there is none.
 func (i *Image) TopicByID(id kafkaproto.TopicID) *Topic {
-	t, _ := i.byID.Get(id)
+	t, _ := treeGet(i.byID, id)
 	return t
 }
 
 // Topics goes over all topics in the order of their names.
-func (i *Image) Topics() iter.Seq[*Topic] { return i.byName.All() }
+func (i *Image) Topics() iter.Seq[*Topic] { return treeAll(i.byName) }
 
 // TopicCount is the number of topics.
-func (i *Image) TopicCount() int { return i.byName.Len() }
+func (i *Image) TopicCount() int { return treeLen(i.byName) }
 
 // BrokerConfig gives the dynamic settings of a broker by its id in decimal; "" names the
 // cluster-wide defaults. The map must not be changed.
@@ -110,8 +110,8 @@ func (i *Image) putTopic(old, t *Topic) {
 		t.autoFailover, t.user = old.autoFailover, cmp.Or(t.user, old.user)
 		t.author = authorFor(t.Config, cmp.Or(t.author, old.author))
 	}
-	i.byName = i.byName.Set(t.Name, t)
-	i.byID = i.byID.Set(t.ID, t)
+	i.byName = treeSet(i.byName, t.Name, t)
+	i.byID = treeSet(i.byID, t.ID, t)
 	i.count(old, t)
 }
 

@@ -87,22 +87,22 @@ func newMirrorSet() mirrorSet {
 
 // Mirror returns a mirror, or nil.
 func (i *Image) Mirror(name string) *Mirror {
-	m, _ := i.mirrors.byName.Get(name)
+	m, _ := treeGet(i.mirrors.byName, name)
 	return m
 }
 
 // Mirrors yields all mirrors in the order of their names.
-func (i *Image) Mirrors() iter.Seq[*Mirror] { return i.mirrors.byName.All() }
+func (i *Image) Mirrors() iter.Seq[*Mirror] { return treeAll(i.mirrors.byName) }
 
 // Mirrored returns the link of a topic to its mirror, or nil if the topic is not mirrored.
 func (i *Image) Mirrored(topic string) *MirroredTopic {
-	t, _ := i.mirrors.topics.Get(topic)
+	t, _ := treeGet(i.mirrors.topics, topic)
 	return t
 }
 
 // MirroredBy returns the topics of a mirror in the order of their names.
 func (i *Image) MirroredBy(mirror string) []*MirroredTopic {
-	return slices.DeleteFunc(slices.Collect(i.mirrors.topics.All()), func(t *MirroredTopic) bool { return t.Mirror != mirror })
+	return slices.DeleteFunc(slices.Collect(treeAll(i.mirrors.topics)), func(t *MirroredTopic) bool { return t.Mirror != mirror })
 }
 
 type (
@@ -134,12 +134,12 @@ func (r mirrorRecord) apply(i *Image) error {
 	if err := r.check(); err != nil {
 		return err
 	}
-	i.mirrors.byName = i.mirrors.byName.Set(r.Name, &r.Mirror)
+	i.mirrors.byName = treeSet(i.mirrors.byName, r.Name, &r.Mirror)
 	if r.State != mirrors.Promoted {
 		return nil
 	}
 	for _, link := range i.MirroredBy(r.Name) {
-		i.mirrors.topics = i.mirrors.topics.Delete(link.Name)
+		i.mirrors.topics = treeDelete(i.mirrors.topics, link.Name)
 		if t := i.Topic(link.Name); t != nil { // a new version makes TopicChanges report the topic
 			if err := (topicConfigRecord{ID: id(t.ID), Version: t.Version + 1}).apply(i); err != nil {
 				return err
@@ -153,7 +153,7 @@ func (r removeMirrorRecord) apply(i *Image) error {
 	if i.Mirror(r.Name) == nil || len(i.MirroredBy(r.Name)) > 0 {
 		return fmt.Errorf("mirror %.260q does not exist or still has topics", r.Name)
 	}
-	i.mirrors.byName = i.mirrors.byName.Delete(r.Name)
+	i.mirrors.byName = treeDelete(i.mirrors.byName, r.Name)
 	return nil
 }
 
@@ -164,15 +164,15 @@ func (r mirroredTopicRecord) apply(i *Image) error {
 	if _, err := kafkaproto.ParseTopicID(r.SourceID); err != nil {
 		return err
 	}
-	i.mirrors.topics = i.mirrors.topics.Set(r.Name, &r.MirroredTopic)
+	i.mirrors.topics = treeSet(i.mirrors.topics, r.Name, &r.MirroredTopic)
 	return nil
 }
 
 func (s *mirrorSet) appendSnapshot(records []Record) []Record {
-	for m := range s.byName.All() {
+	for m := range treeAll(s.byName) {
 		records = append(records, mirrorRecord{*m})
 	}
-	for t := range s.topics.All() {
+	for t := range treeAll(s.topics) {
 		records = append(records, mirroredTopicRecord{*t})
 	}
 	return records

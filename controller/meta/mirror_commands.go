@@ -81,7 +81,7 @@ func (e *execution) changeMirror(c ChangeMirror) (Result, error) {
 		m.Facts = old.Facts
 	case e.image.Mirror(m.Name) != nil:
 		return nil, kafkaproto.Faultf(kerr.DuplicateResource, "mirror %s already exists", m.Name)
-	case e.image.mirrors.byName.Len() >= maxMirrors:
+	case treeLen(e.image.mirrors.byName) >= maxMirrors:
 		return nil, kafkaproto.Faultf(kerr.PolicyViolation, "the cluster has reached its limit of %d mirrors", maxMirrors)
 	}
 	links := e.image.MirroredBy(m.Name)

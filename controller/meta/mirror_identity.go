@@ -59,7 +59,7 @@ func (e *execution) recordSourceIDs(links []*MirroredTopic, ends map[string][]in
 
 // MirroredGroupSettings returns the sorted names of a group's overrides that a mirror set and no client has changed since.
 func (i *Image) MirroredGroupSettings(group string) []string {
-	if g, ok := i.groups.byID.Get(group); ok {
+	if g, ok := treeGet(i.groups.byID, group); ok {
 		return g.mirrored
 	}
 	return nil

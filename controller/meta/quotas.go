@@ -33,16 +33,16 @@ func (QuotasAltered) result() {}
 type quotaRules = tree[quota.Entity, *quota.Rule]
 
 // HasQuotas reports whether any client quota is set.
-func (i *Image) HasQuotas() bool { return i.quotas.Len() > 0 }
+func (i *Image) HasQuotas() bool { return treeLen(i.quotas) > 0 }
 
 // Quota implements quota.Store.
 func (i *Image) Quota(e quota.Entity) *quota.Rule {
-	rule, _ := i.quotas.Get(e)
+	rule, _ := treeGet(i.quotas, e)
 	return rule
 }
 
 // Quotas yields all rules, ordered by entity.
-func (i *Image) Quotas() iter.Seq[*quota.Rule] { return i.quotas.All() }
+func (i *Image) Quotas() iter.Seq[*quota.Rule] { return treeAll(i.quotas) }
 
 // quotaRecord replaces all quotas of an entity. Without values it removes the entity.
 type quotaRecord struct {
@@ -63,9 +63,9 @@ func (r quotaRecord) apply(i *Image) error {
 		}
 	}
 	if len(r.Values) == 0 {
-		i.quotas = i.quotas.Delete(r.Entity)
+		i.quotas = treeDelete(i.quotas, r.Entity)
 	} else {
-		i.quotas = i.quotas.Set(r.Entity, rule)
+		i.quotas = treeSet(i.quotas, r.Entity, rule)
 	}
 	return nil
 }
@@ -79,7 +79,7 @@ func (e *execution) alterQuotas(c AlterQuotas) (Result, error) {
 		copies[change.Entity]++
 	}
 	res := QuotasAltered{Changes: make([]struct{ Err error }, len(c.Changes))}
-	entities := e.image.quotas.Len()
+	entities := treeLen(e.image.quotas)
 	for n, change := range c.Changes {
 		var old quota.Limits
 		rule := e.image.Quota(change.Entity)

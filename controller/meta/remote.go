@@ -65,7 +65,7 @@ func newRemoteState() remoteState {
 func (i *Image) RemoteOwner() RemoteOwner { return i.remote.owner }
 
 // Purges goes over the pending purges in the order of their topic ids.
-func (i *Image) Purges() iter.Seq[Purge] { return i.remote.purges.All() }
+func (i *Image) Purges() iter.Seq[Purge] { return treeAll(i.remote.purges) }
 
 type (
 	// remoteOwnerRecord replaces the claim.
@@ -95,9 +95,9 @@ func (r remoteOwnerRecord) apply(i *Image) error {
 func (r purgeRecord) apply(i *Image) error {
 	topic := kafkaproto.TopicID(r.ID)
 	if r.Finished {
-		i.remote.purges = i.remote.purges.Delete(topic)
+		i.remote.purges = treeDelete(i.remote.purges, topic)
 	} else {
-		i.remote.purges = i.remote.purges.Set(topic, Purge{Topic: topic, Version: r.Version, PurgedMs: r.PurgedMs})
+		i.remote.purges = treeSet(i.remote.purges, topic, Purge{Topic: topic, Version: r.Version, PurgedMs: r.PurgedMs})
 	}
 	return nil
 }
@@ -106,7 +106,7 @@ func (s remoteState) appendSnapshot(records []Record) []Record {
 	if len(s.owner.Tokens) > 0 {
 		records = append(records, remoteOwnerRecord{s.owner})
 	}
-	for p := range s.purges.All() {
+	for p := range treeAll(s.purges) {
 		records = append(records, purgeRecord{ID: id(p.Topic), Version: p.Version, PurgedMs: p.PurgedMs})
 	}
 	return records
@@ -130,12 +130,12 @@ func (e *execution) changeRemote(c ChangeRemote) (Result, error) {
 		e.emit(remoteOwnerRecord{next})
 	}
 	for _, topic := range c.Purged {
-		if p, ok := e.image.remote.purges.Get(topic); ok {
+		if p, ok := treeGet(e.image.remote.purges, topic); ok {
 			e.emit(purgeRecord{ID: id(topic), Version: p.Version, PurgedMs: max(c.TimeMs, 1)})
 		}
 	}
 	for _, topic := range c.Finished {
-		if _, ok := e.image.remote.purges.Get(topic); ok {
+		if _, ok := treeGet(e.image.remote.purges, topic); ok {
 			e.emit(purgeRecord{ID: id(topic), Finished: true})
 		}
 	}

@@ -89,7 +89,7 @@ func (i *Image) Restoring() bool {
 }
 
 // RestoredTopics yields the topics of the restore in the order of their names, even those that were deleted since.
-func (i *Image) RestoredTopics() iter.Seq[*RestoredTopic] { return i.backups.topics.All() }
+func (i *Image) RestoredTopics() iter.Seq[*RestoredTopic] { return treeAll(i.backups.topics) }
 
 // CheckEmpty fails unless a restore may start in the cluster. Users, ACLs and settings may exist, because the
 // administrator needs them to connect.
@@ -105,7 +105,7 @@ func (i *Image) CheckEmpty() error {
 	case has != "":
 	case schemaBytes > 0:
 		has = "schemas"
-	case i.mirrors.byName.Len() > 0:
+	case treeLen(i.mirrors.byName) > 0:
 		has = "a mirror"
 	default:
 		return nil
@@ -140,7 +140,7 @@ func (r restoredTopicRecord) apply(i *Image) error {
 	if len(r.Seeds) == 0 {
 		return fmt.Errorf("restored topic %.260q has no partitions", r.Name)
 	}
-	i.backups.topics = i.backups.topics.Set(r.Name, &r.RestoredTopic)
+	i.backups.topics = treeSet(i.backups.topics, r.Name, &r.RestoredTopic)
 	return nil
 }
 
@@ -224,7 +224,7 @@ func (e *execution) changeRestore(c ChangeRestore) (Result, error) {
 	if err != nil || step == 0 || next.Stage != restore.Seeding {
 		return BackupChanged{}, err
 	}
-	if e.image.credentials.scram.Len() > 0 {
+	if treeLen(e.image.credentials.scram) > 0 {
 		err = e.ensureScramSeed()
 	}
 	return BackupChanged{}, cmp.Or(err, e.skipSchemaIDs(e.image.Schemas().counters))
@@ -283,7 +283,7 @@ func (e *execution) restoreRecord(text string) error {
 
 // restoreTopic places a topic on this cluster's brokers, with fewer replicas if there are fewer brokers.
 func (e *execution) restoreTopic(r topicRecord) (err error) {
-	restored, ok := e.image.backups.topics.Get(r.Name)
+	restored, ok := treeGet(e.image.backups.topics, r.Name)
 	if !ok || len(r.Partitions) == 0 {
 		return nil
 	}

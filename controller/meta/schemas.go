@@ -124,7 +124,7 @@ func (i *Image) Schemas() *Schemas { return cmp.Or(i.schemas, noSchemas) }
 
 // ByID returns a definition, even a hidden one. It returns nil if the id is unknown or its definition was purged.
 func (s *Schemas) ByID(context string, id int32) *Schema {
-	if d, _ := s.byID.Get(schemaKey{context, id}); d != nil && !d.Purged {
+	if d, _ := treeGet(s.byID, schemaKey{context, id}); d != nil && !d.Purged {
 		return d
 	}
 	return nil
@@ -143,7 +143,7 @@ func (s *Schemas) ByGUID(guid SchemaGUID) *Schema {
 // Matching yields the definitions whose GUID or NormalGUID is guid, by context and id. It includes hidden ones.
 func (s *Schemas) Matching(guid SchemaGUID) iter.Seq[*Schema] {
 	return func(yield func(*Schema) bool) {
-		for e := range s.byGUID.from(guidKey{guid: guid}) {
+		for e := range treeFrom(s.byGUID, guidKey{guid: guid}) {
 			if e.guid != guid || !yield(e.schema) {
 				return
 			}
@@ -153,14 +153,14 @@ func (s *Schemas) Matching(guid SchemaGUID) iter.Seq[*Schema] {
 
 // Hidden reports whether no version, live or soft-deleted, has the definition's id.
 func (s *Schemas) Hidden(d *Schema) bool {
-	v, ok := s.uses.ceiling(useKey{schema: d.key()})
+	v, ok := treeCeiling(s.uses, useKey{schema: d.key()})
 	return !ok || v.use().schema != d.key()
 }
 
 // Uses yields the live and soft-deleted versions that have the definition's id, by subject and version.
 func (s *Schemas) Uses(d *Schema) iter.Seq[SubjectVersion] {
 	return func(yield func(SubjectVersion) bool) {
-		for v := range s.uses.from(useKey{schema: d.key()}) {
+		for v := range treeFrom(s.uses, useKey{schema: d.key()}) {
 			if v.use().schema != d.key() || !yield(*v) {
 				return
 			}
@@ -172,7 +172,7 @@ func (s *Schemas) Uses(d *Schema) iter.Seq[SubjectVersion] {
 func (s *Schemas) Live(subject string, id int32) bool {
 	at := SubjectVersion{Subject: subject, ID: id}
 	for {
-		v, ok := s.uses.ceiling(at.use())
+		v, ok := treeCeiling(s.uses, at.use())
 		if !ok || v.ID != id || v.Subject != subject {
 			return false
 		}
@@ -196,7 +196,7 @@ func (s *Schemas) LiveGUID(subject string, guid SchemaGUID) bool {
 
 // Version returns one version of a subject, live or soft-deleted.
 func (s *Schemas) Version(subject string, version int32) (SubjectVersion, bool) {
-	if v, ok := s.versions.Get(versionKey{subject, version}); ok {
+	if v, ok := treeGet(s.versions, versionKey{subject, version}); ok {
 		return *v, true
 	}
 	return SubjectVersion{}, false
@@ -205,7 +205,7 @@ func (s *Schemas) Version(subject string, version int32) (SubjectVersion, bool) 
 // Versions yields the live and soft-deleted versions of a subject, newest first.
 func (s *Schemas) Versions(subject string) iter.Seq[SubjectVersion] {
 	return func(yield func(SubjectVersion) bool) {
-		for v := range s.versions.downFrom(versionKey{subject, math.MaxInt32}) {
+		for v := range treeDownFrom(s.versions, versionKey{subject, math.MaxInt32}) {
 			if v.Subject != subject || !yield(*v) {
 				return
 			}
@@ -227,7 +227,7 @@ func (s *Schemas) Latest(subject string) (SubjectVersion, bool) {
 func (s *Schemas) Subjects(prefix string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for at := prefix; ; {
-			v, ok := s.versions.ceiling(versionKey{subject: at})
+			v, ok := treeCeiling(s.versions, versionKey{subject: at})
 			if !ok || !strings.HasPrefix(v.Subject, prefix) || !yield(v.Subject) {
 				return
 			}
@@ -239,7 +239,7 @@ func (s *Schemas) Subjects(prefix string) iter.Seq[string] {
 // Referrers yields the definitions that reference a version, including hidden ones.
 func (s *Schemas) Referrers(v SubjectVersion) iter.Seq[*Schema] {
 	return func(yield func(*Schema) bool) {
-		for r := range s.referrers.from(referrerKey{target: v.key()}) {
+		for r := range treeFrom(s.referrers, referrerKey{target: v.key()}) {
 			if r.target != v.key() || !yield(s.ByID(r.referrer.context, r.referrer.id)) {
 				return
 			}
@@ -258,20 +258,20 @@ func (s *Schemas) Referenced(d *Schema, r SchemaReference) *Schema {
 
 // Settings returns the configuration and mode that are stored for exactly this subject.
 func (s *Schemas) Settings(subject string) SubjectSettings {
-	settings, _ := s.settings.Get(subject)
+	settings, _ := treeGet(s.settings, subject)
 	settings.Subject = subject
 	return settings
 }
 
 // AllSettings yields the stored settings, by subject.
-func (s *Schemas) AllSettings() iter.Seq[SubjectSettings] { return s.settings.All() }
+func (s *Schemas) AllSettings() iter.Seq[SubjectSettings] { return treeAll(s.settings) }
 
 // Invalid yields the definitions that were stored although they could not be parsed.
-func (s *Schemas) Invalid() iter.Seq[*Schema] { return s.invalid.All() }
+func (s *Schemas) Invalid() iter.Seq[*Schema] { return treeAll(s.invalid) }
 
 // HighestID returns the highest id that a context has ever bound, or 0.
 func (s *Schemas) HighestID(context string) int32 {
-	for d := range s.byID.downFrom(schemaKey{context, math.MaxInt32}) {
+	for d := range treeDownFrom(s.byID, schemaKey{context, math.MaxInt32}) {
 		if d.Context == context {
 			return d.ID
 		}
@@ -290,5 +290,5 @@ func (s *Schemas) Followed() (kafkaproto.TopicID, int64) {
 
 // Size returns the numbers of ids and versions, and the bytes that count towards MaxSchemaBytes.
 func (s *Schemas) Size() (ids, versions int, bytes int64) {
-	return s.byID.Len(), s.versions.Len(), s.bytes
+	return treeLen(s.byID), treeLen(s.versions), s.bytes
 }

@@ -12,7 +12,7 @@ const SchemasTopic = "_sluice_schemas"
 
 // VersionWith returns the newest live version of a subject that has an id, or else the newest soft-deleted one.
 func (s *Schemas) VersionWith(subject string, id int32) (found SubjectVersion, ok bool) {
-	for v := range s.uses.from(SubjectVersion{Subject: subject, ID: id}.use()) {
+	for v := range treeFrom(s.uses, SubjectVersion{Subject: subject, ID: id}.use()) {
 		if v.ID != id || v.Subject != subject {
 			break
 		}
@@ -25,7 +25,7 @@ func (s *Schemas) VersionWith(subject string, id int32) (found SubjectVersion, o
 
 // Bound returns the definition that an id is bound to, even a purged one, or nil.
 func (s *Schemas) Bound(context string, id int32) *Schema {
-	d, _ := s.byID.Get(schemaKey{context, id})
+	d, _ := treeGet(s.byID, schemaKey{context, id})
 	return d
 }
 
@@ -41,19 +41,19 @@ func (s *Schemas) With(c ChangeSchemas) (*Schemas, error) {
 // of the states comes from a snapshot.
 func (s *Schemas) Since(old *Schemas) ChangeSchemas {
 	c := ChangeSchemas{Epoch: old.Epoch()}
-	old.byID.diff(s.byID, func(before, after **Schema) {
+	treeDiff(old.byID, s.byID, func(before, after **Schema) {
 		if after != nil && (before == nil || (*before).Purged != (*after).Purged) {
 			c.Schemas = append(c.Schemas, **after)
 		}
 	})
-	old.versions.diff(s.versions, func(before, after **SubjectVersion) {
+	treeDiff(old.versions, s.versions, func(before, after **SubjectVersion) {
 		if after == nil {
 			c.Removed = append(c.Removed, **before)
 		} else if before == nil || **before != **after {
 			c.Updated = append(c.Updated, **after)
 		}
 	})
-	old.settings.diff(s.settings, func(before, after *SubjectSettings) {
+	treeDiff(old.settings, s.settings, func(before, after *SubjectSettings) {
 		if after == nil {
 			c.Settings = append(c.Settings, SubjectSettings{Subject: before.Subject})
 		} else if before == nil || *before != *after {

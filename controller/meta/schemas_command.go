@@ -75,7 +75,7 @@ func (e *execution) changeSchemas(c ChangeSchemas) (Result, error) {
 		return nil, err
 	}
 	for _, v := range c.Added {
-		if _, exists := s.versions.Get(v.key()); exists {
+		if _, exists := treeGet(s.versions, v.key()); exists {
 			return nil, errSchemasChanged()
 		}
 		if v.ID == 0 {
@@ -122,7 +122,7 @@ func (s *Schemas) bind(r *schemasRecord, schemas []Schema) (first int32, err err
 		if n == 0 {
 			first = d.ID
 		}
-		switch old, _ := s.byID.Get(d.key()); {
+		switch old, _ := treeGet(s.byID, d.key()); {
 		case old != nil && !old.SameDefinition(&d):
 			return 0, kafkaproto.Faultf(kerr.DuplicateResource, "id %d is bound to another schema", d.ID)
 		case old == nil || old.Purged:
@@ -200,7 +200,7 @@ func unnamedSchemas(img *Image, removed []SubjectVersion) map[int32]bool {
 		return nil
 	}
 	anySubject := img.anySetting(func(_, value string) bool { return strings.HasSuffix(value, ".RecordNameStrategy") })
-	for s := range img.schemas.settings.All() {
+	for s := range treeAll(img.schemas.settings) {
 		anySubject = anySubject || strings.Contains(s.Config, `"alias"`)
 	}
 	unnamed := make(map[int32]bool)
@@ -240,12 +240,12 @@ func (s *Schemas) purgeable(selected func(*Schema) bool) (purged []Schema) {
 			}
 		}
 	}
-	for d := range s.byID.All() {
+	for d := range treeAll(s.byID) {
 		if !s.Hidden(d) || !selected(d) {
 			keep(d)
 		}
 	}
-	for d := range s.byID.All() {
+	for d := range treeAll(s.byID) {
 		if !d.Purged && !needed[d] {
 			purged = append(purged, Schema{Context: d.Context, ID: d.ID, GUID: d.GUID, Type: d.Type, Purged: true})
 		}
@@ -274,7 +274,7 @@ func (i *Image) anySetting(matches func(name, value string) bool) bool {
 	for t := range i.Topics() {
 		found = found || mentions(t.Config)
 	}
-	for g := range i.groups.byID.All() {
+	for g := range treeAll(i.groups.byID) {
 		found = found || mentions(g.values)
 	}
 	for _, b := range i.brokers {

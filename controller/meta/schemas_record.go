@@ -51,8 +51,8 @@ func (r schemasRecord) apply(i *Image) error {
 			return fmt.Errorf("the settings of subject %.260q have %d bytes, and the limit is %d", settings.Subject, settings.size(), maxSettingsBytes)
 		}
 		s.bytes += settings.size() - s.Settings(settings.Subject).size()
-		if s.settings = s.settings.Delete(settings.Subject); settings.size() > 0 {
-			s.settings = s.settings.Set(settings.Subject, settings)
+		if s.settings = treeDelete(s.settings, settings.Subject); settings.size() > 0 {
+			s.settings = treeSet(s.settings, settings.Subject, settings)
 		}
 	}
 	for _, c := range r.Charges {
@@ -66,7 +66,7 @@ func (r schemasRecord) apply(i *Image) error {
 }
 
 func (s *Schemas) putSchema(d Schema) error {
-	old, _ := s.byID.Get(d.key())
+	old, _ := treeGet(s.byID, d.key())
 	switch {
 	case d.ID < 1:
 		return fmt.Errorf("invalid schema id %d", d.ID)
@@ -80,30 +80,30 @@ func (s *Schemas) putSchema(d Schema) error {
 		s.unindex(old)
 	}
 	s.bytes += d.size()
-	s.byID.put(d.key(), &d, s.loading)
+	treePut(&s.byID, d.key(), &d, s.loading)
 	if d.Purged {
 		return nil
 	}
-	s.byGUID.put(guidKey{d.GUID, &d}, guidKey{d.GUID, &d}, s.loading)
+	treePut(&s.byGUID, guidKey{d.GUID, &d}, guidKey{d.GUID, &d}, s.loading)
 	if d.NormalGUID != (SchemaGUID{}) {
-		s.byGUID.put(guidKey{d.NormalGUID, &d}, guidKey{d.NormalGUID, &d}, s.loading)
+		treePut(&s.byGUID, guidKey{d.NormalGUID, &d}, guidKey{d.NormalGUID, &d}, s.loading)
 	}
 	for _, r := range d.References {
 		key := referrerKey{d.Target(r).key(), d.key()}
-		s.referrers.put(key, key, s.loading)
+		treePut(&s.referrers, key, key, s.loading)
 	}
 	if d.Invalid != "" {
-		s.invalid.put(d.key(), &d, s.loading)
+		treePut(&s.invalid, d.key(), &d, s.loading)
 	}
 	return nil
 }
 
 func (s *Schemas) unindex(d *Schema) {
 	s.bytes -= d.size()
-	s.byGUID = s.byGUID.Delete(guidKey{d.GUID, d}).Delete(guidKey{d.NormalGUID, d})
-	s.invalid = s.invalid.Delete(d.key())
+	s.byGUID = treeDelete(treeDelete(s.byGUID, guidKey{d.GUID, d}), guidKey{d.NormalGUID, d})
+	s.invalid = treeDelete(s.invalid, d.key())
 	for _, r := range d.References {
-		s.referrers = s.referrers.Delete(referrerKey{d.Target(r).key(), d.key()})
+		s.referrers = treeDelete(s.referrers, referrerKey{d.Target(r).key(), d.key()})
 	}
 }
 
@@ -113,15 +113,15 @@ func (s *Schemas) putVersion(v SubjectVersion) error {
 	}
 	s.removeVersion(v.key())
 	s.bytes += v.size()
-	s.versions.put(v.key(), &v, s.loading)
-	s.uses.put(v.use(), &v, s.loading)
+	treePut(&s.versions, v.key(), &v, s.loading)
+	treePut(&s.uses, v.use(), &v, s.loading)
 	return nil
 }
 
 func (s *Schemas) removeVersion(key versionKey) {
-	if old, ok := s.versions.Get(key); ok {
+	if old, ok := treeGet(s.versions, key); ok {
 		s.bytes -= old.size()
-		s.versions, s.uses = s.versions.Delete(key), s.uses.Delete(old.use())
+		s.versions, s.uses = treeDelete(s.versions, key), treeDelete(s.uses, old.use())
 	}
 }
 
@@ -137,19 +137,19 @@ func (s *Schemas) appendSnapshot(records []Record) []Record {
 			records, schemas, versions, size = append(records, packSchemas(schemas, versions)), schemas[:0], versions[:0], 0
 		}
 	}
-	for d := range s.byID.All() {
+	for d := range treeAll(s.byID) {
 		schemas, size = append(schemas, d), size+d.size()
 		flushFrom(packedBytes)
 	}
-	for v := range s.versions.All() {
+	for v := range treeAll(s.versions) {
 		versions, size = append(versions, v), size+v.size()
 		flushFrom(packedBytes)
 	}
 	flushFrom(1)
-	for settings := range slices.Chunk(slices.Collect(s.settings.All()), 8) {
+	for settings := range slices.Chunk(slices.Collect(treeAll(s.settings)), 8) {
 		records = append(records, schemasRecord{Settings: settings})
 	}
-	for charges := range slices.Chunk(slices.Collect(s.charges.All()), 256) {
+	for charges := range slices.Chunk(slices.Collect(treeAll(s.charges)), 256) {
 		records = append(records, schemasRecord{Charges: charges})
 	}
 	if s.counters != (schemaCounters{}) {

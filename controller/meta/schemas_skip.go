@@ -25,7 +25,7 @@ func (e *execution) skipSchemaIDs(counters schemaCounters) error {
 		return err
 	}
 	highest := counters.IDFloor
-	for d := range e.image.Schemas().byID.All() {
+	for d := range treeAll(e.image.Schemas().byID) {
 		highest = max(highest, d.ID)
 	}
 	skip := schemaIDGap + int64(binary.BigEndian.Uint32(random[12:])%schemaIDSpread)

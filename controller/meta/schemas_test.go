@@ -226,7 +226,7 @@ func TestUserLimitAndPurge(t *testing.T) {
 		sums := make(map[string]int64)
 		s.EachCharge(func(user, _ string, bytes int64) { sums[user] += bytes })
 		for user, sum := range sums {
-			if n, _ := s.usage.Get(user); n != sum || s.usage.Len() != len(sums) {
+			if n, _ := treeGet(s.usage, user); n != sum || treeLen(s.usage) != len(sums) {
 				t.Errorf("%s is charged %d bytes, and the usage is %d", user, sum, n)
 			}
 		}

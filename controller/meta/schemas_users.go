@@ -29,17 +29,17 @@ type schemaCharge struct {
 
 func (s *Schemas) putCharge(c schemaCharge) {
 	add := func(user string, n int64) {
-		used, _ := s.usage.Get(user)
-		if s.usage = s.usage.Delete(user); used+n != 0 {
-			s.usage = s.usage.Set(user, used+n)
+		used, _ := treeGet(s.usage, user)
+		if s.usage = treeDelete(s.usage, user); used+n != 0 {
+			s.usage = treeSet(s.usage, user, used+n)
 		}
 	}
-	if old, ok := s.charges.Get(c.Of); ok {
-		s.charges = s.charges.Delete(c.Of)
+	if old, ok := treeGet(s.charges, c.Of); ok {
+		s.charges = treeDelete(s.charges, c.Of)
 		add(old.User, -old.Bytes)
 	}
 	if c.User != "" {
-		s.charges = s.charges.Set(c.Of, c)
+		s.charges = treeSet(s.charges, c.Of, c)
 		add(c.User, c.Bytes)
 	}
 }
@@ -49,7 +49,7 @@ func (s *Schemas) chargesFor(r *schemasRecord, user string) (charges []schemaCha
 	charge := func(of chargeKey, bytes int64) {
 		if user != "" && bytes > 0 {
 			charges = append(charges, schemaCharge{of, user, bytes})
-		} else if _, ok := s.charges.Get(of); ok {
+		} else if _, ok := treeGet(s.charges, of); ok {
 			charges = append(charges, schemaCharge{Of: of})
 		}
 	}
@@ -60,7 +60,7 @@ func (s *Schemas) chargesFor(r *schemasRecord, user string) (charges []schemaCha
 		charge(chargeKey{Name: v.Subject, Version: v.Version}, 0)
 	}
 	for _, v := range r.Versions {
-		if _, exists := s.versions.Get(v.key()); !exists {
+		if _, exists := treeGet(s.versions, v.key()); !exists {
 			charge(chargeKey{Name: v.Subject, Version: v.Version}, v.size())
 		}
 	}
@@ -72,7 +72,7 @@ func (s *Schemas) chargesFor(r *schemasRecord, user string) (charges []schemaCha
 
 // EachCharge calls fn for every entry that counts towards the limit of a user. The subject is "" for a definition.
 func (s *Schemas) EachCharge(fn func(user, subject string, bytes int64)) {
-	for c := range s.charges.All() {
+	for c := range treeAll(s.charges) {
 		if c.Of.ID > 0 {
 			c.Of.Name = ""
 		}
@@ -81,15 +81,15 @@ func (s *Schemas) EachCharge(fn func(user, subject string, bytes int64)) {
 }
 
 func (s *Schemas) userOf(d *Schema) string {
-	c, _ := s.charges.Get(chargeKey{Name: d.Context, ID: d.ID})
+	c, _ := treeGet(s.charges, chargeKey{Name: d.Context, ID: d.ID})
 	return c.User
 }
 
 // limitUser fails if a change has taken its user past the limit, and purging that user's hidden definitions does not help.
 func (e *execution) limitUser(before *Schemas, img *Image, c ChangeSchemas) error {
-	old, _ := before.usage.Get(c.User)
+	old, _ := treeGet(before.usage, c.User)
 	exceeds := func() bool {
-		used, _ := img.schemas.usage.Get(c.User)
+		used, _ := treeGet(img.schemas.usage, c.User)
 		return used > max(c.UserLimit, old)
 	}
 	if exceeds() {
@@ -112,7 +112,7 @@ func (e *execution) purgeSelected(s *Schemas, c ChangeSchemas) {
 	}
 	r := schemasRecord{Schemas: s.purgeable(selected)}
 	r.Charges = s.chargesFor(&r, "")
-	for d := range s.byID.All() {
+	for d := range treeAll(s.byID) {
 		if d.Purged && s.userOf(d) != "" && selected(d) {
 			r.Charges = append(r.Charges, schemaCharge{Of: chargeKey{Name: d.Context, ID: d.ID}})
 		}

@@ -88,12 +88,12 @@ func (c *credentials) appendSnapshot(records []Record) []Record {
 	if c.seed != nil {
 		records = append(records, scramSeedRecord{Seed: c.seed})
 	}
-	for user := range c.scram.All() {
+	for user := range treeAll(c.scram) {
 		for _, credential := range user {
 			records = append(records, scramRecord{credential})
 		}
 	}
-	for token := range c.tokens.All() {
+	for token := range treeAll(c.tokens) {
 		records = append(records, tokenRecord{token})
 	}
 	return records
@@ -101,12 +101,12 @@ func (c *credentials) appendSnapshot(records []Record) []Record {
 
 // ScramCredentials returns the credentials of a user. The caller must not change them.
 func (i *Image) ScramCredentials(user string) []ScramCredential {
-	all, _ := i.credentials.scram.Get(user)
+	all, _ := treeGet(i.credentials.scram, user)
 	return all
 }
 
 // ScramUsers iterates over the credentials of each user, sorted by name.
-func (i *Image) ScramUsers() iter.Seq[[]ScramCredential] { return i.credentials.scram.All() }
+func (i *Image) ScramUsers() iter.Seq[[]ScramCredential] { return treeAll(i.credentials.scram) }
 
 // ScramSeed returns a random secret that all brokers share, or nil if the cluster never had a SCRAM credential.
 // Brokers derive the salts of unknown users from it, so that a login does not reveal whether a user exists.
@@ -140,7 +140,7 @@ func (r scramRecord) apply(i *Image) error {
 	}
 	all := append(withoutMechanism(i.ScramCredentials(r.User), r.Mechanism), r.ScramCredential)
 	slices.SortFunc(all, func(a, b ScramCredential) int { return int(a.Mechanism - b.Mechanism) })
-	i.credentials.scram = i.credentials.scram.Set(r.User, all)
+	i.credentials.scram = treeSet(i.credentials.scram, r.User, all)
 	return nil
 }
 
@@ -150,9 +150,9 @@ func (r removeScramRecord) apply(i *Image) error {
 	case len(before):
 		return fmt.Errorf("user %.80q has no credential for mechanism %d", r.User, r.Mechanism)
 	case 0:
-		i.credentials.scram = i.credentials.scram.Delete(r.User)
+		i.credentials.scram = treeDelete(i.credentials.scram, r.User)
 	default:
-		i.credentials.scram = i.credentials.scram.Set(r.User, left)
+		i.credentials.scram = treeSet(i.credentials.scram, r.User, left)
 	}
 	return nil
 }
@@ -213,7 +213,7 @@ func (e *execution) alterScram(c AlterScramCredentials) (Result, error) {
 		counts[change.Credential.User]++
 	}
 	var res ScramCredentialsAltered
-	users := e.image.credentials.scram.Len()
+	users := treeLen(e.image.credentials.scram)
 	for _, change := range c.Changes {
 		row := AlteredUser{Name: change.Credential.User}
 		isNew := e.image.ScramCredentials(row.Name) == nil

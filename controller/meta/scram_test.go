@@ -101,7 +101,7 @@ func TestDelegationTokensAreBounded(t *testing.T) {
 	l.run(create("User:b", 10), nil)
 	l.run(create(string(make([]byte, maxTokenPrincipalBytes+1)), 10), kerr.InvalidRequest)
 	l.run(create("User:a", 11), nil)
-	if left := l.image.credentials.tokens.Len(); left != 2 {
+	if left := treeLen(l.image.credentials.tokens); left != 2 {
 		t.Errorf("%d tokens are left, want the 2 that have not expired", left)
 	}
 }

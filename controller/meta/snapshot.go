@@ -27,7 +27,7 @@ func (i *Image) Snapshot() []Record {
 		c := i.brokers[name]
 		records = append(records, brokerConfigRecord{Broker: name, Version: c.version, Set: c.values, FollowAuthor: c.followAuthor})
 	}
-	for g := range i.groups.byID.All() {
+	for g := range treeAll(i.groups.byID) {
 		records = append(records, groupConfigRecord{
 			Group: g.id, Config: g.values, DeadLetterAuthor: g.deadLetterAuthor, FilterAuthor: g.filterAuthor, Mirrored: g.mirrored,
 			ExactFilter: g.exactFilter, User: g.user,
@@ -36,7 +36,7 @@ func (i *Image) Snapshot() []Record {
 	for rule := range i.Quotas() {
 		records = append(records, quotaRecord{Entity: rule.Entity, Values: rule.Limits.Values()})
 	}
-	for subscription := range i.clientMetrics.All() {
+	for subscription := range treeAll(i.clientMetrics) {
 		records = append(records, subscription)
 	}
 	for t := range i.Topics() {

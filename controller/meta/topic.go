@@ -53,7 +53,7 @@ type Change struct{ Old, New *Topic }
 // deletions, then the rest. A topic made anew under its old name is a deletion and a creation.
 func TopicChanges(old, new *Image) []Change {
 	var deleted, rest []Change
-	old.byID.diff(new.byID, func(before, after **Topic) {
+	treeDiff(old.byID, new.byID, func(before, after **Topic) {
 		switch {
 		case after == nil:
 			deleted = append(deleted, Change{Old: *before})

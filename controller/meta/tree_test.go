@@ -21,10 +21,10 @@ func TestTreeModel(t *testing.T) {
 			key := rapid.IntRange(0, 20).Draw(t, "key")
 			next := version{last.tree, maps.Clone(last.model)}
 			if rapid.Bool().Draw(t, "set") {
-				next.tree = last.tree.Set(key, step)
+				next.tree = treeSet(last.tree, key, step)
 				next.model[key] = step
 			} else {
-				next.tree = last.tree.Delete(key)
+				next.tree = treeDelete(last.tree, key)
 				delete(next.model, key)
 			}
 			versions = append(versions, next)
@@ -34,12 +34,12 @@ func TestTreeModel(t *testing.T) {
 			var want []int
 			for _, k := range keys {
 				want = append(want, v.model[k])
-				if got, ok := v.tree.Get(k); !ok || got != v.model[k] {
+				if got, ok := treeGet(v.tree, k); !ok || got != v.model[k] {
 					t.Fatalf("key %d is %d, %v, want %d", k, got, ok, v.model[k])
 				}
 			}
-			if got := slices.Collect(v.tree.All()); !slices.Equal(got, want) || v.tree.Len() != len(want) {
-				t.Fatalf("values %v (%d), want %v", got, v.tree.Len(), want)
+			if got := slices.Collect(treeAll(v.tree)); !slices.Equal(got, want) || treeLen(v.tree) != len(want) {
+				t.Fatalf("values %v (%d), want %v", got, treeLen(v.tree), want)
 			}
 			checkShape(t, v.tree.root)
 		}
@@ -54,7 +54,7 @@ func TestTreeModel(t *testing.T) {
 			}
 			return -1
 		}
-		a.tree.diff(b.tree, func(old, new *int) {
+		treeDiff(a.tree, b.tree, func(old, new *int) {
 			if old != nil {
 				delete(patched, byValue(*old))
 			}
@@ -69,7 +69,7 @@ func TestTreeModel(t *testing.T) {
 		if !maps.Equal(patched, b.model) {
 			t.Fatalf("diff of %v and %v patches to %v", a.model, b.model, patched)
 		}
-		a.tree.diff(a.tree, func(old, new *int) { t.Fatal("a tree differs from itself") })
+		treeDiff(a.tree, a.tree, func(old, new *int) { t.Fatal("a tree differs from itself") })
 	})
 }
 
@@ -83,7 +83,7 @@ func checkShape(t *rapid.T, n *treeNode[int, int]) {
 		}
 		checkShape(t, c)
 	}
-	if n.size != n.left.count()+1+n.right.count() {
+	if n.size != nodeCount(n.left)+1+nodeCount(n.right) {
 		t.Fatalf("size %d", n.size)
 	}
 }
@@ -92,9 +92,9 @@ func checkShape(t *rapid.T, n *treeNode[int, int]) {
 func TestTreeSharing(t *testing.T) {
 	big := newTree[int, int]()
 	for k := range 10_000 {
-		big = big.Set(k, k)
+		big = treeSet(big, k, k)
 	}
-	next := big.Set(5000, -1).Delete(77)
+	next := treeDelete(treeSet(big, 5000, -1), 77)
 	nodes := map[*treeNode[int, int]]bool{}
 	var walk func(n *treeNode[int, int])
 	walk = func(n *treeNode[int, int]) {
@@ -119,7 +119,7 @@ func TestTreeSharing(t *testing.T) {
 		t.Errorf("two changes copied %d of 10000 nodes", fresh)
 	}
 	var changes [][2]*int
-	big.diff(next, func(old, new *int) { changes = append(changes, [2]*int{old, new}) })
+	treeDiff(big, next, func(old, new *int) { changes = append(changes, [2]*int{old, new}) })
 	differing := 0
 	for _, c := range changes {
 		if c[0] == nil || c[1] == nil || *c[0] != *c[1] {
