@@ -9,6 +9,7 @@ import (
 // methodless lists, by folder, the generic types that widely imported types contain. Go would compile each method of
 // each of their instances again in every importer.
 var methodless = map[string][]string{
+	"controller/acl":  {"radix"},
 	"controller/meta": {"tree", "treeNode"},
 }
 

@@ -80,13 +80,13 @@ func (r *Request) matching(tree *byPrincipal, visit func(*Binding)) {
 			}
 		}
 	}
-	match(tree.get(r.Principal))
+	match(radixGet(tree, r.Principal))
 	if !r.Groups.IsZero() {
-		if groups, ok := tree.below(GroupPrefix); ok {
-			r.Groups.each(func(name string) { match(groups.get(name)) })
+		if groups, ok := radixBelow(tree, GroupPrefix); ok {
+			r.Groups.each(func(name string) { match(radixGet(&groups, name)) })
 		}
 	}
-	match(tree.get(Everyone))
+	match(radixGet(tree, Everyone))
 }
 
 // AllowsAny reports whether the request would be allowed for at least one resource of its type, whatever the name.
@@ -102,7 +102,7 @@ func (p Policy) AllowsAny(s *Set, r Request) bool {
 		}
 		allowed = allowed || p.Decide(s, r).Allowed
 	}
-	s.byType[r.Resource.Type].each(func(named *patterns) {
+	radixEach(s.byType[r.Resource.Type], func(named *patterns) {
 		if !allowed {
 			r.matching(named.literal, try)
 			r.matching(named.prefixed, try)

@@ -6,18 +6,19 @@ import (
 )
 
 // radix is an immutable radix tree from strings to *V. The nil tree is empty.
+// It has no methods, because Go would compile them again in every package that uses a Set.
 type radix[V any] struct {
 	label    string      // the part of the key between the parent and this node
 	value    *V          // nil if no key ends here
 	children []*radix[V] // ordered by the first byte of their labels
 }
 
-func (n *radix[V]) search(first byte) (int, bool) {
+func radixSearch[V any](n *radix[V], first byte) (int, bool) {
 	return slices.BinarySearchFunc(n.children, first, func(c *radix[V], b byte) int { return int(c.label[0]) - int(b) })
 }
 
-// descend calls visit for each stored key that is a prefix of key, shortest first.
-func (n *radix[V]) descend(key string, visit func(v *V, exact bool)) {
+// radixDescend calls visit for each stored key that is a prefix of key, shortest first.
+func radixDescend[V any](n *radix[V], key string, visit func(v *V, exact bool)) {
 	for n != nil && strings.HasPrefix(key, n.label) {
 		key = key[len(n.label):]
 		if n.value != nil {
@@ -26,7 +27,7 @@ func (n *radix[V]) descend(key string, visit func(v *V, exact bool)) {
 		if key == "" {
 			return
 		}
-		at, ok := n.search(key[0])
+		at, ok := radixSearch(n, key[0])
 		if !ok {
 			return
 		}
@@ -34,9 +35,9 @@ func (n *radix[V]) descend(key string, visit func(v *V, exact bool)) {
 	}
 }
 
-// get returns the value of key, or the zero value.
-func (n *radix[V]) get(key string) (found V) {
-	n.descend(key, func(v *V, exact bool) {
+// radixGet returns the value of key, or the zero value.
+func radixGet[V any](n *radix[V], key string) (found V) {
+	radixDescend(n, key, func(v *V, exact bool) {
 		if exact {
 			found = *v
 		}
@@ -44,11 +45,11 @@ func (n *radix[V]) get(key string) (found V) {
 	return found
 }
 
-// below returns the tree of the keys that start with prefix, without that prefix.
-func (n *radix[V]) below(prefix string) (tree radix[V], ok bool) {
+// radixBelow returns the tree of the keys that start with prefix, without that prefix.
+func radixBelow[V any](n *radix[V], prefix string) (tree radix[V], ok bool) {
 	for n != nil && len(n.label) < len(prefix) && strings.HasPrefix(prefix, n.label) {
 		prefix = prefix[len(n.label):]
-		at, found := n.search(prefix[0])
+		at, found := radixSearch(n, prefix[0])
 		if !found {
 			return tree, false
 		}
@@ -60,10 +61,10 @@ func (n *radix[V]) below(prefix string) (tree radix[V], ok bool) {
 	return radix[V]{n.label[len(prefix):], n.value, n.children}, true
 }
 
-// with returns a tree in which key has the value v. A nil v removes the key.
-func (n *radix[V]) with(key string, v *V) *radix[V] {
+// radixWith returns a tree in which key has the value v. A nil v removes the key.
+func radixWith[V any](n *radix[V], key string, v *V) *radix[V] {
 	if n == nil {
-		return (&radix[V]{label: key, value: v}).compact()
+		return radixCompact(&radix[V]{label: key, value: v})
 	}
 	shared := 0
 	for shared < min(len(key), len(n.label)) && key[shared] == n.label[shared] {
@@ -77,20 +78,20 @@ func (n *radix[V]) with(key string, v *V) *radix[V] {
 	}
 	if key = key[shared:]; key == "" {
 		next.value = v
-		return next.compact()
+		return radixCompact(next)
 	}
-	at, ok := next.search(key[0])
+	at, ok := radixSearch(next, key[0])
 	if !ok {
 		next.children = slices.Insert(next.children, at, nil)
 	}
-	if next.children[at] = next.children[at].with(key, v); next.children[at] == nil {
+	if next.children[at] = radixWith(next.children[at], key, v); next.children[at] == nil {
 		next.children = slices.Delete(next.children, at, at+1)
 	}
-	return next.compact()
+	return radixCompact(next)
 }
 
-// compact removes a node that neither holds a value nor branches.
-func (n *radix[V]) compact() *radix[V] {
+// radixCompact removes a node that neither holds a value nor branches.
+func radixCompact[V any](n *radix[V]) *radix[V] {
 	switch {
 	case n.value != nil || len(n.children) > 1:
 		return n
@@ -101,8 +102,8 @@ func (n *radix[V]) compact() *radix[V] {
 	return nil
 }
 
-// each visits the values in the order of their keys.
-func (n *radix[V]) each(visit func(*V)) {
+// radixEach visits the values in the order of their keys.
+func radixEach[V any](n *radix[V], visit func(*V)) {
 	if n == nil {
 		return
 	}
@@ -110,6 +111,6 @@ func (n *radix[V]) each(visit func(*V)) {
 		visit(n.value)
 	}
 	for _, c := range n.children {
-		c.each(visit)
+		radixEach(c, visit)
 	}
 }

@@ -33,12 +33,12 @@ func (s *Set) With(b Binding) *Set { return s.update(b, true) }
 func (s *Set) Without(b Binding) *Set { return s.update(b, false) }
 
 func (s *Set) update(b Binding, add bool) *Set {
-	named := s.byType[b.Type].get(b.Name)
+	named := radixGet(s.byType[b.Type], b.Name)
 	tree := &named.literal
 	if b.Pattern == Prefixed {
 		tree = &named.prefixed
 	}
-	entries := (*tree).get(b.Principal)
+	entries := radixGet(*tree, b.Principal)
 	at := slices.IndexFunc(entries, func(e *entry) bool { return e.Binding == b })
 	next := *s
 	switch {
@@ -51,8 +51,8 @@ func (s *Set) update(b Binding, add bool) *Set {
 		entries = slices.Concat(entries[:at], entries[at+1:])
 		next.count--
 	}
-	*tree = (*tree).with(b.Principal, pointerIf(len(entries) > 0, entries))
-	next.byType[b.Type] = s.byType[b.Type].with(b.Name, pointerIf(named != patterns{}, named))
+	*tree = radixWith(*tree, b.Principal, pointerIf(len(entries) > 0, entries))
+	next.byType[b.Type] = radixWith(s.byType[b.Type], b.Name, pointerIf(named != patterns{}, named))
 	return &next
 }
 
@@ -66,7 +66,7 @@ func pointerIf[V any](keep bool, v V) *V {
 // applicable visits the non-empty resource patterns that apply to a resource.
 func (s *Set) applicable(r Resource, visit func(*byPrincipal)) {
 	names := s.byType[r.Type]
-	names.descend(r.Name, func(p *patterns, exact bool) {
+	radixDescend(names, r.Name, func(p *patterns, exact bool) {
 		if p.prefixed != nil {
 			visit(p.prefixed)
 		}
@@ -74,7 +74,7 @@ func (s *Set) applicable(r Resource, visit func(*byPrincipal)) {
 			visit(p.literal)
 		}
 	})
-	if wildcard := names.get(Wildcard).literal; wildcard != nil && r.Name != Wildcard {
+	if wildcard := radixGet(names, Wildcard).literal; wildcard != nil && r.Name != Wildcard {
 		visit(wildcard)
 	}
 }
@@ -88,7 +88,7 @@ func (s *Set) All() []Binding {
 func (s *Set) Find(f Filter) []Binding {
 	var found []Binding
 	collect := func(tree *byPrincipal) {
-		tree.each(func(entries *[]*entry) {
+		radixEach(tree, func(entries *[]*entry) {
 			for _, e := range *entries {
 				if f.matchesEntry(e.Binding) {
 					found = append(found, e.Binding)
@@ -104,11 +104,11 @@ func (s *Set) Find(f Filter) []Binding {
 		switch {
 		case f.Type != AnyType && f.Type != t:
 		case f.Name == nil:
-			s.byType[t].each(collectBoth)
+			radixEach(s.byType[t], collectBoth)
 		case f.Pattern == Match:
 			s.applicable(Resource{t, *f.Name}, collect)
 		default:
-			collectBoth(new(s.byType[t].get(*f.Name)))
+			collectBoth(new(radixGet(s.byType[t], *f.Name)))
 		}
 	}
 	return found
