@@ -69,6 +69,18 @@ type Counters struct {
 	Waiting atomic.Int64 // inputs without an answer now
 }
 
+// Runner has the methods of Runtime. A service keeps its runtime in a field of this type: with a field of type
+// *Runtime, Go compiles the runtime and its shards again in every package that uses the service.
+type Runner[In, Out any] interface {
+	Submit(partition int32, in In, done func(Out, error))
+	Load(partition int32)
+	Unload(partition int32, err error)
+	Inspect(partition int32, fn func(Machine[In, Out]), done func(bool))
+	Shards() []int32
+	Unreadable() error
+	Close()
+}
+
 // Runtime drives the shards of one coordinator.
 type Runtime[In, Out any] struct {
 	o      Options[In, Out]

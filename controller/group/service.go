@@ -95,10 +95,11 @@ type Options struct {
 // reply function, exactly once, perhaps before it returns and perhaps much later on another
 // goroutine. A request's memory may be used until then; what is kept longer is copied.
 type Service struct {
-	o       Options
-	log     *slog.Logger
-	rt      *coord.Runtime[input, any]
-	cluster cluster
+	o        Options
+	log      *slog.Logger
+	rt       coord.Runner[input, any]
+	counters *coord.Counters
+	cluster  cluster
 	// home is OffsetsTopic.
 	home    *coord.Home
 	closed  atomic.Bool
@@ -120,7 +121,7 @@ func New(o Options) *Service {
 	}
 	s := &Service{o: o, log: o.Logger.With("component", "group")}
 	s.cluster = clusterOf(&s.o)
-	s.rt = coord.New(coord.Options[input, any]{
+	rt := coord.New(coord.Options[input, any]{
 		Clock: o.Clock, Logger: s.log, Name: "group", Workers: o.Workers, Open: o.Open,
 		NewMachine: func(int32) coord.Machine[input, any] {
 			m := newMachine(o.Config, s.cluster)
@@ -129,6 +130,7 @@ func New(o Options) *Service {
 		},
 		CommitTimeout: time.Duration(o.Config.CommitTimeoutMs) * time.Millisecond,
 	})
+	s.rt, s.counters = rt, &rt.Counters
 	s.home = coord.NewHome(coord.HomeOptions{
 		Topic: OffsetsTopic, Partitions: s.partitions, Ensure: o.EnsureTopic, Inline: o.Workers == 0, Logger: s.log,
 	})
@@ -161,7 +163,7 @@ func (s *Service) Resign(partition int32) {
 }
 
 // Counters are the runtime's counters: loads, appends, drops.
-func (s *Service) Counters() *coord.Counters { return &s.rt.Counters }
+func (s *Service) Counters() *coord.Counters { return s.counters }
 
 // partitions is the number of partitions of OffsetsTopic; 0 when it is not there.
 func (s *Service) partitions() int32 {

@@ -20,7 +20,7 @@ type stateMachine = coord.Machine[state.Request, state.Response]
 // coordinator runs the shards of meta.ShareGroupState that this broker leads. One shard holds all state of a group.
 type coordinator struct {
 	s      *Service
-	shards *coord.Runtime[state.Request, state.Response]
+	shards coord.Runner[state.Request, state.Response]
 	home   *coord.Home
 }
 

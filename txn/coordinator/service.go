@@ -46,10 +46,11 @@ type Options struct {
 // For each partition of StateTopic that this broker leads it waits for decided transactions (T1) and sees to
 // their markers until all are written, however often that takes.
 type Service struct {
-	o    Options
-	log  *slog.Logger
-	rt   *coord.Runtime[input, any]
-	home *coord.Home
+	o        Options
+	log      *slog.Logger
+	rt       coord.Runner[input, any]
+	counters *coord.Counters
+	home     *coord.Home
 
 	foundTwoPhase atomic.Bool
 	ledger        usage.Ledger
@@ -72,7 +73,7 @@ const (
 func New(o Options) *Service {
 	s := &Service{o: o, log: o.Logger.With("component", "transactions")}
 	s.mu.led = make(map[int32]uint64)
-	s.rt = coord.New(coord.Options[input, any]{
+	rt := coord.New(coord.Options[input, any]{
 		Clock: o.Clock, Logger: s.log, Name: "transaction", Workers: o.Workers, Open: o.Open,
 		NewMachine: func(int32) coord.Machine[input, any] {
 			m := NewMachine(o.Config)
@@ -81,6 +82,7 @@ func New(o Options) *Service {
 			return m
 		},
 	})
+	s.rt, s.counters = rt, &rt.Counters
 	s.home = coord.NewHome(coord.HomeOptions{
 		Topic: StateTopic, Partitions: o.Partitions, Ensure: o.EnsureTopic, Inline: o.Workers == 0, Logger: s.log,
 	})
@@ -143,7 +145,7 @@ func (s *Service) Ready(done func(error)) { s.home.Ready(done) }
 func (s *Service) FoundTwoPhase() bool { return s.foundTwoPhase.Load() }
 
 // Counters are the runtime's counters: loads, appends, drops.
-func (s *Service) Counters() *coord.Counters { return &s.rt.Counters }
+func (s *Service) Counters() *coord.Counters { return s.counters }
 
 // attend waits for decided transactions of a shard, again and again.
 func (s *Service) attend(partition int32, term uint64, wait time.Duration) {
