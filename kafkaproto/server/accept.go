@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -9,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/network"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
@@ -32,7 +32,7 @@ func (s *Server) Start() error {
 	lc := net.ListenConfig{KeepAliveConfig: keepAlive}
 	for i := range s.opt.Listeners {
 		l := &s.opt.Listeners[i]
-		ln, err := lc.Listen(context.Background(), "tcp", l.Addr)
+		ln, err := network.Listen(s.opt.Network, lc, l.Addr)
 		if err != nil {
 			for name, ln := range s.mu.bound {
 				_ = ln.Close()

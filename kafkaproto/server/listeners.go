@@ -1,9 +1,10 @@
 package server
 
 import (
-	"context"
 	"fmt"
 	"net"
+
+	"github.com/sluicelog/sluice/kafkaproto/network"
 )
 
 func (l *Listener) check(nameTaken bool) error {
@@ -22,7 +23,7 @@ func (l *Listener) check(nameTaken bool) error {
 // must be called first.
 func (s *Server) AddListener(l Listener, maxOpen, perSecond int) error {
 	lc := net.ListenConfig{KeepAliveConfig: keepAlive}
-	ln, err := lc.Listen(context.Background(), "tcp", l.Addr)
+	ln, err := network.Listen(s.opt.Network, lc, l.Addr)
 	if err != nil {
 		return fmt.Errorf("server: listener %s: %w", l.Name, err)
 	}

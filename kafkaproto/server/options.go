@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/network"
 )
 
 // Protocols of a Listener, by Kafka's names.
@@ -69,6 +70,8 @@ type Options struct {
 	// Clock stamps Request.Received; default clock.System. Deadlines of sockets always follow the
 	// machine's clock.
 	Clock clock.Clock
+	// Network replaces the kernel's TCP; may be nil.
+	Network network.Network
 	// Logger takes the server's few lines; default none.
 	Logger *slog.Logger
 	// Handler serves the requests.

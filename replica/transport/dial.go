@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/network"
 )
 
 // keepAlive finds a machine that vanished without a word when nothing is sent to it.
@@ -36,7 +37,7 @@ func (t *TCP) dial(ctx context.Context, addr string, r role, security *Options) 
 		loss = stallTime
 	}
 	d := net.Dialer{KeepAliveConfig: keepAlive, Control: security.control(loss)}
-	conn, err := d.DialContext(ctx, "tcp", addr)
+	conn, err := network.Dial(ctx, t.opt.Network, d, addr)
 	if err != nil {
 		return nil, err
 	}

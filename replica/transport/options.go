@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/network"
 )
 
 // Options are the settings of a TCP. What is zero has a default, except as said.
@@ -72,6 +73,8 @@ type Options struct {
 
 	Clock  clock.Clock
 	Logger *slog.Logger
+	// Network replaces the kernel's TCP; may be nil.
+	Network network.Network
 
 	// BacklogBytes and BacklogMessages bound what waits for one peer: payloads on data connections
 	// (64 MiB, 16384); messages on the control connection have the same again.

@@ -49,7 +49,7 @@ type acceptance struct {
 func (a *acceptance) secure(p *party) (io.ReadWriter, error) {
 	in := a.in
 	in.conn, a.candidates = in.raw, in.t.opt.securities()
-	if _, ok := in.raw.(*net.TCPConn); ok {
+	if _, ok := in.raw.RemoteAddr().(*net.TCPAddr); ok {
 		addr := in.raw.RemoteAddr().String()
 		if !a.keep(func(s *Options) bool { return s.checkAddr(addr) == nil }) {
 			return nil, in.t.opt.checkAddr(addr)

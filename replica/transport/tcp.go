@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/feature"
+	"github.com/sluicelog/sluice/kafkaproto/network"
 )
 
 // TCP is the transport of a broker.
@@ -63,7 +64,7 @@ func NewTCP(opt Options) (*TCP, error) {
 		if opt.Sharing.ClientPort {
 			lc.Control = nil
 		}
-		ln, err := lc.Listen(context.Background(), "tcp", t.opt.Listen)
+		ln, err := network.Listen(opt.Network, lc, t.opt.Listen)
 		if err != nil {
 			return nil, fmt.Errorf("transport: %w", err)
 		}

@@ -17,7 +17,7 @@ import (
 func (s *Server) newHTTP() *httpserver.Server {
 	a := &s.o.Access
 	return httpserver.New(httpserver.Options{
-		Logger: s.o.Logger, TLS: a.TLS, MaxConns: a.MaxConns, WriteTimeout: a.WriteTimeout,
+		Logger: s.o.Logger, Network: s.o.Network, TLS: a.TLS, MaxConns: a.MaxConns, WriteTimeout: a.WriteTimeout,
 		AddressLimit: func(addr netip.Addr) (int, bool) {
 			if src := s.source.Load(); src != nil && src.Server != nil {
 				return src.Server.ConnLimit(addr)

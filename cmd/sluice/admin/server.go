@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/httpserver"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/network"
 )
 
 const (
@@ -32,6 +33,8 @@ type Options struct {
 	Addrs   []string // host:port or https://host:port; none serves nothing
 	Logger  *slog.Logger
 	Version string // of this build
+	// Network replaces the kernel's TCP; may be nil.
+	Network network.Network
 	// State tells how far the broker is; it may be called at any time, from any goroutine.
 	State func() State
 	// Problems, if set, returns the sorted problems of the node. Unless current is true, it must not wait.

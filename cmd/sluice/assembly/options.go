@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/network"
 	"github.com/sluicelog/sluice/kafkaproto/server"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/bucket"
@@ -35,6 +36,8 @@ type Options struct {
 	Random io.Reader
 	// Bucket is the object store, or nil if sluice.remote.url is not set.
 	Bucket bucket.Store
+	// Network replaces the kernel's TCP for the connections of mirrors. It may be nil.
+	Network network.Network
 	// Cluster is nil on a single-node broker.
 	Cluster *Cluster
 	// Simulation is nil unless the caller steps the broker. It requires Cluster.

@@ -66,18 +66,21 @@ func (e *env) serve(b broker) error {
 	if err := startup.Mark(b.dir, static.Get("sluice.data.world.readable") == "true"); err != nil {
 		return b.startError(static, err)
 	}
-	// Whoever read our output may leave: that must not stop a broker.
-	signal.Ignore(syscall.SIGPIPE)
-	defer signal.Reset(syscall.SIGPIPE)
-	var reload chan os.Signal
-	if static.UsesTLS() && b.ready == nil { // A dev broker stops with its terminal.
-		reload = reloadSignals()
-		defer signal.Stop(reload)
+	reload := e.surroundings.Hangups
+	if reload == nil {
+		// Whoever read our output may leave: that must not stop a broker.
+		signal.Ignore(syscall.SIGPIPE)
+		defer signal.Reset(syscall.SIGPIPE)
+		if static.UsesTLS() && b.ready == nil { // A dev broker stops with its terminal.
+			signals := reloadSignals()
+			defer signal.Stop(signals)
+			reload = signals
+		}
 	}
 	failed := make(chan error, 1)
 	started := time.Now()
 	n, err := node.Start(e.ctx, node.Options{
-		Static: static, Dir: b.dir, Logger: b.log, Version: version(),
+		Static: static, Dir: b.dir, Logger: b.log, Version: version(), WrapFS: e.surroundings.WrapFS, Machine: e.surroundings.Machine,
 		OnFailed: func(err error) {
 			select {
 			case failed <- err:

@@ -20,6 +20,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/keystore"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
+	"github.com/sluicelog/sluice/kafkaproto/network"
 )
 
 // defaultPort is what an address without a port means.
@@ -39,9 +40,10 @@ type client struct {
 
 // dialer opens connections for the client.
 type dialer struct {
-	tls   *tls.Config
-	seeds []string
-	login loginDetector
+	network network.Network
+	tls     *tls.Config
+	seeds   []string
+	login   loginDetector
 	// rejections has the reasons for which brokers have rejected records.
 	rejections records.Rejections
 	// lost is told of connections that fail, when it is set.
@@ -92,7 +94,7 @@ func (e *env) connect(ctx context.Context, opts ...kgo.Opt) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &dialer{seeds: e.seeds(props)}
+	d := &dialer{network: e.surroundings.Network, seeds: e.seeds(props)}
 	if d.tls, err = props.tls(e.login.ca); err != nil {
 		return nil, err
 	}
@@ -196,8 +198,7 @@ func (d *dialer) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 func (d *dialer) open(ctx context.Context, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	var nd net.Dialer
-	conn, err := nd.DialContext(ctx, "tcp", addr)
+	conn, err := network.Dial(ctx, d.network, net.Dialer{}, addr)
 	if err != nil || d.tls == nil {
 		return conn, err
 	}

@@ -67,7 +67,7 @@ func (o *decodeFlags) open(e *env, layout string) (recordDecoder, error) {
 	if o.raw {
 		return recordDecoder{}, usagef("--raw cannot be combined with --schema-registry or --schema-dir")
 	}
-	schemas, err := decode.New(decode.Options{Dir: o.dir, RegistryURL: o.registry, UserInfo: e.getenv(registryUserInfoVar)})
+	schemas, err := decode.New(decode.Options{Dir: o.dir, RegistryURL: o.registry, UserInfo: e.getenv(registryUserInfoVar), Network: e.surroundings.Network})
 	if err != nil {
 		return recordDecoder{}, usagef("%w", err)
 	}

@@ -47,7 +47,7 @@ func (e *env) tokenSource(props properties, jaas map[string]string) (func() (str
 	if endpoint == "" || grant.ClientID == "" {
 		return nil, usagef("no OAuth token: set SLUICE_TOKEN, --token-file, or %stoken.endpoint.url with a client id and secret", prefix)
 	}
-	httpClient, err := authn.ProviderClient(jaas)
+	httpClient, err := authn.ProviderClient(e.surroundings.Network, jaas)
 	if err != nil {
 		return nil, usagef("%s: %w", props.name, err)
 	}

@@ -54,7 +54,7 @@ The lock of a job is renewed while it runs. At SIGTERM or Ctrl-C the running job
 			case o.Timeout < 0:
 				return usagef("invalid --timeout %v: must not be negative", o.Timeout)
 			case o.post != "":
-				o.Handle, err = worker.Post(e.ctx, o.post, o.Concurrency, e.warn)
+				o.Handle, err = worker.Post(e.ctx, e.surroundings.Network, o.post, o.Concurrency, e.warn)
 			default:
 				o.Handle, err = worker.Program(args[1:], e.environ, e.stdout, e.stderr)
 			}

@@ -72,7 +72,7 @@ func (e *env) openStore(files, overrides []string) (store bucket.Store, closeIdl
 	}
 	loaded, err := e.brokerConfig(layers, "")
 	if err == nil {
-		store, closeIdle, err = objectstore.Open(loaded.Static)
+		store, closeIdle, err = objectstore.Open(loaded.Static, e.surroundings.Network)
 	}
 	if err != nil {
 		return nil, nil, usagef("%w", err)

@@ -25,6 +25,8 @@ type env struct {
 	now func() time.Time
 	// asked makes a test somebody who can be asked.
 	asked bool
+	// surroundings are zero unless the command shares its process.
+	surroundings Surroundings
 
 	globals
 }
@@ -83,12 +85,7 @@ func interrupts(ctx context.Context, signals <-chan os.Signal, cancel context.Ca
 
 // run is Main without the process: ctx stands for its signals.
 func run(ctx context.Context, args, environ []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	e := &env{
-		ctx: ctx, environ: environ, stdin: stdin, stdout: stdout, stderr: stderr, now: time.Now,
-	}
-	root := e.root()
-	root.SetArgs(args)
-	return e.exit(root.Execute())
+	return Surroundings{}.Run(ctx, args, environ, stdin, stdout, stderr)
 }
 
 func (e *env) root() *cobra.Command {

@@ -42,7 +42,7 @@ func (e *env) openRegistry(o registryFlags) (_ *schemas.Registry, err error) {
 	if err != nil {
 		return nil, err
 	}
-	endpoint.Timeout = e.timeout
+	endpoint.Timeout, endpoint.Network = e.timeout, e.surroundings.Network
 	r, err := schemas.Open(endpoint)
 	if err != nil || clusterID == "" {
 		return r, err

@@ -18,7 +18,7 @@ import (
 // loadAuthentication runs before the data directory is opened, so that a bad setting changes nothing.
 func (n *Node) loadAuthentication(ctx context.Context) (err error) {
 	n.authn, err = authn.Load(ctx, authn.Options{
-		Static: n.o.Static, Clock: clock.System, Logger: n.o.Logger.With("component", "authentication"),
+		Static: n.o.Static, Clock: clock.System, Network: n.o.Machine.Network, Logger: n.o.Logger.With("component", "authentication"),
 		Image: func() *meta.Image { return n.controller.Image() },
 	})
 	return err

@@ -14,7 +14,10 @@ type objectStore struct {
 // openBucket sends no request, so that the broker starts while the store is down. The ownership's first reading
 // reports a wrong setting.
 func (n *Node) openBucket() (err error) {
-	n.bucket.store, n.bucket.closeIdle, err = objectstore.Open(n.o.Static)
+	n.bucket.store, n.bucket.closeIdle, err = objectstore.Open(n.o.Static, n.o.Machine.Network)
+	if wrap := n.o.Machine.WrapBucket; wrap != nil && n.bucket.store != nil {
+		n.bucket.store = wrap(n.config.Broker().Remote.URL, n.bucket.store)
+	}
 	return err
 }
 

@@ -54,7 +54,7 @@ func seedsOf(s *config.Static, cfg *config.Broker) []string {
 // join finds the cluster, or founds it; when it returns this broker has a number.
 func (n *Node) join(ctx context.Context, fsys vfs.FS, joined bool) error {
 	cfg := n.config.Broker()
-	c := &cluster{seeds: seedsOf(n.o.Static, cfg), incarnation: uint64(clock.System.Now().UnixNano()), inviter: task.NewGroup(clock.System, nil)}
+	c := &cluster{seeds: seedsOf(n.o.Static, cfg), incarnation: uint64(clock.System.Now().UnixNano()), inviter: task.NewGroup(n.o.Machine.clock(), nil)}
 	var err error
 	if c.shared, err = n.chooseSharedPort(fsys, joined); err != nil {
 		return err
@@ -70,7 +70,7 @@ func (n *Node) join(ctx context.Context, fsys vfs.FS, joined bool) error {
 	}
 	defer lock.Close()
 	c.founding, err = quorum.NewFounding(quorum.FoundOptions{
-		FS: fsys, Dir: n.o.Dir, Static: n.o.Static, Seeds: c.seeds, Transport: c.tcp, Clock: clock.System,
+		FS: fsys, Dir: n.o.Dir, Static: n.o.Static, Seeds: c.seeds, Transport: c.tcp, Clock: n.o.Machine.clock(),
 		Logger: n.o.Logger, Peer: c.peer, Rack: cfg.Rack, Endpoints: n.endpoints(), Incarnation: c.incarnation,
 	})
 	if err != nil {
@@ -94,7 +94,7 @@ func (n *Node) clusterOptions() *assembly.Cluster {
 		OnChange: n.replication.BrokersChanged,
 		Attach: func(m *member.Member) {
 			n.engine = n.parts.Engine
-			n.replication.Start(clock.System, m.Up)
+			n.replication.Start(n.o.Machine.clock(), m.Up)
 			c.member.Store(m)
 		},
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authn"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/network"
 	"github.com/sluicelog/sluice/kafkaproto/server"
 )
 
@@ -39,6 +40,7 @@ type clientListeners struct {
 	authn     *authn.Service
 	keys      *keyring
 	log       *slog.Logger
+	network   network.Network
 	clustered func() bool
 	atStart   *config.Static
 	shared    sharedPort
@@ -52,7 +54,7 @@ type clientListeners struct {
 func newClientListeners(n *Node) *clientListeners {
 	return &clientListeners{
 		config: n.config, authn: n.authn, keys: n.keys, log: n.o.Logger, clustered: func() bool { return n.cluster != nil },
-		open: map[string]config.Listener{}, used: map[string]bool{},
+		network: n.o.Machine.Network, open: map[string]config.Listener{}, used: map[string]bool{},
 	}
 }
 
@@ -202,7 +204,7 @@ func (c *clientListeners) checkNew(listeners []config.Listener) error {
 			return fmt.Errorf("the broker has used %d listener names since it started; reuse a name or restart it", len(used))
 		}
 		used[l.Name] = true
-		probe, err := net.Listen("tcp", l.Addr())
+		probe, err := network.Listen(c.network, net.ListenConfig{}, l.Addr())
 		if err != nil {
 			return fmt.Errorf("listener %s: %w", l.Name, err)
 		}

@@ -1,11 +1,28 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/network"
+	"github.com/sluicelog/sluice/log/bucket"
 )
+
+// Machine is what a broker uses besides its data directory. A zero field means the real one.
+type Machine struct {
+	Network network.Network
+	// Clock drives replication, the logs and the features. Deadlines of connections follow package time.
+	Clock clock.Clock
+	// BootID changes when the page cache is lost.
+	BootID string
+	// WrapBucket wraps the store of sluice.remote.url, whose value it receives.
+	WrapBucket func(url string, store bucket.Store) bucket.Store
+}
+
+func (m Machine) clock() clock.Clock { return cmp.Or(m.Clock, clock.System) }
 
 // setDefaults fills in the options that an embedding program may omit.
 func (o *Options) setDefaults() (err error) {

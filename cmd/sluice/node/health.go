@@ -27,11 +27,11 @@ func (n *Node) startAdmin() error {
 	}
 	o := admin.Options{
 		Addrs: n.config.Broker().HTTPListeners, Logger: n.o.Logger.With("component", "http"),
-		Version: n.o.Version, State: n.health, Problems: n.allProblems, Restart: n.restart, Records: n.config.Broker().HTTPRecords,
+		Network: n.o.Machine.Network, Version: n.o.Version, State: n.health, Problems: n.allProblems, Restart: n.restart, Records: n.config.Broker().HTTPRecords,
 		MonitoringAddrs: h.MonitoringListeners, Access: access, KeyMaterial: n.keys.status,
 		MonitoringOnly: n.o.Static.IsDedicatedController(),
 	}
-	if o.Console, err = consoleOptions(n.o.Static); err != nil {
+	if o.Console, err = consoleOptions(n.o.Static, n.o.Machine.Network); err != nil {
 		return err
 	}
 	access.SingleSignOn.Probe()

@@ -19,7 +19,7 @@ import (
 // httpAccess translates the security settings for the HTTP listeners.
 func (n *Node) httpAccess(h config.HTTP) (admin.Access, error) {
 	cfg, static := n.config.Broker(), n.o.Static
-	provider, err := sso.Load(static, clock.System, n.o.Logger)
+	provider, err := sso.Load(static, clock.System, n.o.Machine.Network, n.o.Logger)
 	if err != nil {
 		return admin.Access{}, err
 	}

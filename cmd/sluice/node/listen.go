@@ -9,7 +9,6 @@ import (
 
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
-	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/server"
 )
 
@@ -22,7 +21,7 @@ func (n *Node) serve(ctx context.Context) error {
 		MaxConns: cfg.MaxConns, MaxConnsPerIP: cfg.MaxConnsPerIP, MaxConnsOf: n.connLimitsOf(cfg),
 		InflightBytes: max(cfg.InflightBytes, 0),
 		SendBuffer:    cfg.SendBuffer, RecvBuffer: cfg.ReceiveBuffer,
-		Clock: clock.System, Logger: n.o.Logger.With("component", "server"), Handler: n.broker,
+		Clock: n.o.Machine.clock(), Network: n.o.Machine.Network, Logger: n.o.Logger.With("component", "server"), Handler: n.broker,
 		Observer: &n.connections, OnHandshakeFailure: n.broker.HandshakeFailed, ThrottleAddress: n.broker.ThrottleAddress,
 	}
 	s, err := server.New(o)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +24,6 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/controller/quorum"
-	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/server"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
@@ -44,6 +44,8 @@ type Options struct {
 	OnFailed func(error)
 	// WrapFS, if set, wraps the file system of the data directory, for example to inject faults.
 	WrapFS func(vfs.FS) vfs.FS
+	// Machine lets a test replace the broker's other surroundings.
+	Machine Machine
 
 	fs vfs.FS // nil: the machine's
 }
@@ -175,7 +177,7 @@ func (n *Node) start(ctx context.Context) error {
 func (n *Node) assemble(ctx context.Context) error {
 	n.advertise = newAdvertiser(n.config.Broker(), n.keys)
 	o := assembly.Options{
-		Config: n.config, FS: n.o.fs, Dir: n.o.Dir, Clock: clock.System, Logger: n.o.Logger, Audit: n.audit,
+		Config: n.config, FS: n.o.fs, Dir: n.o.Dir, Clock: n.o.Machine.clock(), Network: n.o.Machine.Network, Logger: n.o.Logger, Audit: n.audit,
 		Endpoints: endpoints(n.config.Broker()), Advertise: n.advertise.address, TuneStore: n.tuneStore,
 		OnFailed: n.o.OnFailed, OnSettings: n.applySettings, Bucket: n.bucket.store,
 	}
@@ -206,7 +208,7 @@ func (n *Node) assemble(ctx context.Context) error {
 	n.broker, n.groups = n.parts.API, n.parts.API.Groups
 	n.broker.Authn, n.broker.RegistryURLs = n.authn, n.registryURLs
 	n.broker.ValidateTLS, n.broker.Loggers = n.listeners.validate, n.levels
-	n.prepared = &preparedWatch{clock: clock.System, log: n.o.Logger.With("component", "transactions"), ask: n.broker.Txns.Prepared}
+	n.prepared = &preparedWatch{clock: n.o.Machine.clock(), log: n.o.Logger.With("component", "transactions"), ask: n.broker.Txns.Prepared}
 	n.prepared.start()
 	n.broker.Health = health{n}
 	n.watchProgress()
@@ -216,7 +218,7 @@ func (n *Node) assemble(ctx context.Context) error {
 func (n *Node) openAudit() (err error) {
 	settings := n.o.Static.Authorization()
 	n.audit, err = audit.Open(audit.Options{
-		Clock: clock.System, Logger: n.o.Logger.With("component", "audit"), File: settings.AuditFile, MaxBytes: settings.AuditMaxBytes,
+		Clock: n.o.Machine.clock(), Logger: n.o.Logger.With("component", "audit"), File: settings.AuditFile, MaxBytes: settings.AuditMaxBytes,
 	})
 	return err
 }
@@ -224,7 +226,7 @@ func (n *Node) openAudit() (err error) {
 // tuneStore fits the store to this machine.
 func (n *Node) tuneStore(o *store.Options) {
 	cfg := n.config.Broker()
-	o.BootID = bootID()
+	o.BootID = cmp.Or(n.o.Machine.BootID, bootID())
 	o.MaxOpenFiles, o.MaxLogs = openFiles(cfg.MaxOpenFiles, vfs.FileLimit())
 	o.PageCache = pageCache(cfg.PageCache, os.DirFS("/"))
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
-	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -78,7 +77,7 @@ func (n *Node) listenForPeers(c *cluster) error {
 
 // peerOptions loads the credentials of the peer listener and chooses its address.
 func (n *Node) peerOptions(p *config.Peer, c *cluster) (o transport.Options, l config.Listener, err error) {
-	o = transport.Options{Node: transport.NoNode, Incarnation: c.incarnation, Clock: clock.System,
+	o = transport.Options{Node: transport.NoNode, Incarnation: c.incarnation, Clock: n.o.Machine.clock(), Network: n.o.Machine.Network,
 		Logger: n.o.Logger.With("component", "transport"), Member: c.admits, Seeds: c.seeds}
 	if err = n.securePeers(&o, p, c); err != nil {
 		return o, l, err

@@ -46,7 +46,7 @@ func (h heldOffset) holds() bool {
 
 // watchProgress starts to sample. From then on the node reports problems.
 func (n *Node) watchProgress() {
-	w := &progressWatch{clock: clock.System, config: n.config, engine: n.engine, tasks: task.NewGroup(clock.System, nil)}
+	w := &progressWatch{clock: n.o.Machine.clock(), config: n.config, engine: n.engine, tasks: task.NewGroup(n.o.Machine.clock(), nil)}
 	n.progress.Store(w)
 	w.tasks.Loop(func(context.Context) time.Duration {
 		w.sample()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/admin"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/network"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -61,7 +62,7 @@ func (n *Node) isSelf(ctx context.Context, addr string) (bool, error) {
 		if isOwnHost(ctx, addr) {
 			return true, nil
 		}
-		self, err := loopsBack(ctx, addr, n.config.Broker().Peer.Listener.Addr())
+		self, err := loopsBack(ctx, n.o.Machine.Network, addr, n.config.Broker().Peer.Listener.Addr())
 		if err == nil {
 			return self, nil
 		}
@@ -92,8 +93,8 @@ func isOwnHost(ctx context.Context, addr string) bool {
 
 // loopsBack reports whether a connection to addr arrives at the listen address, as it does through a proxy or a service
 // address. It returns an error unless something accepts the connection and keeps it open.
-func loopsBack(ctx context.Context, addr, listen string) (bool, error) {
-	socket, err := new(net.ListenConfig).Listen(ctx, "tcp", listen)
+func loopsBack(ctx context.Context, n network.Network, addr, listen string) (bool, error) {
+	socket, err := network.Listen(n, net.ListenConfig{}, listen)
 	if err != nil {
 		return false, err
 	}
@@ -107,7 +108,7 @@ func loopsBack(ctx context.Context, addr, listen string) (bool, error) {
 	})
 	defer serving.Wait()
 	defer func() { _ = socket.Close() }()
-	conn, err := (&net.Dialer{Timeout: probeTimeout}).DialContext(ctx, "tcp", addr)
+	conn, err := network.Dial(ctx, n, net.Dialer{Timeout: probeTimeout}, addr)
 	if err != nil {
 		return false, err
 	}

@@ -40,14 +40,14 @@ func TestLoopsBack(t *testing.T) {
 			_ = behind.Close()
 		}
 	})
-	if self, err := loopsBack(t.Context(), proxy, own); !self || err != nil {
+	if self, err := loopsBack(t.Context(), nil, proxy, own); !self || err != nil {
 		t.Errorf("through a proxy: %v, %v", self, err)
 	}
 	other := serveOnce(t, func(conn net.Conn) { _, _ = io.Copy(io.Discard, conn) })
-	if self, err := loopsBack(t.Context(), other, own); self || err != nil {
+	if self, err := loopsBack(t.Context(), nil, other, own); self || err != nil {
 		t.Errorf("another node: %v, %v", self, err)
 	}
-	if _, err := loopsBack(t.Context(), serveOnce(t, func(net.Conn) {}), own); err == nil {
+	if _, err := loopsBack(t.Context(), nil, serveOnce(t, func(net.Conn) {}), own); err == nil {
 		t.Error("a proxy without a backend was taken for a node")
 	}
 }

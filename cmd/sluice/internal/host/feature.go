@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/controller/share"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/network"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 	"github.com/sluicelog/sluice/log/gate"
 	"github.com/sluicelog/sluice/log/store"
@@ -25,7 +26,8 @@ import (
 type Env struct {
 	Clock      clock.Clock
 	Logger     *slog.Logger
-	Random     io.Reader // nil means crypto/rand
+	Random     io.Reader       // nil means crypto/rand
+	Network    network.Network // nil means the kernel's
 	Config     *config.Resolver
 	Gate       *gate.Gate
 	Store      *store.Store

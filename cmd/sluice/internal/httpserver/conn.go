@@ -120,7 +120,7 @@ func (c *conn) setDeadline(which *time.Time, t time.Time) error {
 
 // CloseWrite lets net/http deliver a rejection to a client that is still sending.
 func (c *conn) CloseWrite() error {
-	if tcp, ok := c.Conn.(*net.TCPConn); ok {
+	if tcp, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return tcp.CloseWrite()
 	}
 	return nil

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/httpserver/httpbudget"
+	"github.com/sluicelog/sluice/kafkaproto/network"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
@@ -29,6 +30,8 @@ const (
 // Options apply to all addresses of a Server.
 type Options struct {
 	Logger *slog.Logger
+	// Network replaces the kernel's TCP; may be nil.
+	Network network.Network
 	// TLS is used by the addresses that start with https://.
 	TLS *tls.Config
 	// MaxConns bounds the connections of each port; 0 means no limit.
@@ -76,7 +79,7 @@ func (s *Server) Listen(addr, setting string, site Site) (net.Addr, error) {
 	if encrypted && s.o.TLS == nil {
 		return nil, fmt.Errorf("HTTPS address %s (%s) has no certificate", addr, setting)
 	}
-	l, err := net.Listen("tcp", addr)
+	l, err := network.Listen(s.o.Network, net.ListenConfig{}, addr)
 	if errors.Is(err, syscall.EADDRINUSE) {
 		disabled := "it"
 		if site.Probes != nil {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/network"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
@@ -27,12 +28,14 @@ const (
 
 // Post returns a handler that sends each job to a web service. While the service accepts no connection, a job waits for
 // it until stop ends, so that an outage does not use up the deliveries of all jobs.
-func Post(stop context.Context, address string, concurrency int, warn func(string, ...any)) (Handler, error) {
+func Post(stop context.Context, n network.Network, address string, concurrency int, warn func(string, ...any)) (Handler, error) {
 	if u, err := url.Parse(address); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, errors.New("the URL must have the form http[s]://host[:port][/path]")
 	}
 	client := &http.Client{
-		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: concurrency, IdleConnTimeout: time.Minute},
+		Transport: &http.Transport{
+			Proxy: http.ProxyFromEnvironment, DialContext: network.ForHTTP(n), MaxIdleConnsPerHost: concurrency, IdleConnTimeout: time.Minute,
+		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	var down atomic.Bool

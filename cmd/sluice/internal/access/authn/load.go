@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
+	"github.com/sluicelog/sluice/kafkaproto/network"
 )
 
 // maxLoginBytes bounds the requests before authentication that carry no OAuth token.
@@ -35,11 +36,12 @@ var builtinClasses = map[string][]string{
 
 var loginModules = map[string]string{Plain: PlainModule, ScramSHA256: ScramModule, ScramSHA512: ScramModule, OAuthBearer: OAuthModule}
 
-// Options are what Load needs. All are required.
+// Options are what Load needs. All but Network are required.
 type Options struct {
-	Static *config.Static
-	Clock  clock.Clock
-	Logger *slog.Logger
+	Static  *config.Static
+	Clock   clock.Clock
+	Logger  *slog.Logger
+	Network network.Network
 	// Image returns the current metadata. Load does not call it.
 	Image func() *meta.Image
 }
@@ -79,6 +81,7 @@ func Check(static *config.Static) ([]config.Warning, error) {
 
 type loader struct {
 	service  *Service
+	network  network.Network
 	keySets  []*keySet
 	warnings []config.Warning
 }
@@ -88,6 +91,7 @@ func (l *loader) warn(settings scope, key, text string) {
 }
 
 func (l *loader) load(o Options) error {
+	l.network = o.Network
 	global := scope{static: o.Static, read: make(map[string]bool)}
 	s := &Service{
 		clock: o.Clock, image: o.Image, listeners: make(map[string]*Listener),
@@ -299,7 +303,7 @@ func (l *loader) oauth(settings scope, entries []JAASEntry) (*oauthVerifier, err
 			l.warn(settings, "sasl.jaas.config", "the JAAS option "+name+" is for unsigned tokens and has no effect")
 		}
 	}
-	client, err := ProviderClient(options)
+	client, err := ProviderClient(l.network, options)
 	if err != nil {
 		return nil, err
 	}
@@ -315,14 +319,14 @@ func (l *loader) oauth(settings scope, entries []JAASEntry) (*oauthVerifier, err
 
 // ProviderClient returns an HTTP client for an OAuth provider. As in Kafka, the ssl.* options of the JAAS entry
 // configure TLS. The client follows redirects only within the same scheme and host.
-func ProviderClient(jaasOptions map[string]string) (*http.Client, error) {
+func ProviderClient(n network.Network, jaasOptions map[string]string) (*http.Client, error) {
 	tlsConfig, err := keystore.ClientConfig(jaasOptions)
 	if err != nil {
 		return nil, fmt.Errorf("TLS options of the JAAS entry: %w", err)
 	}
 	return &http.Client{
 		Timeout:   providerTimeout,
-		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: tlsConfig, DisableKeepAlives: true},
+		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: network.ForHTTP(n), TLSClientConfig: tlsConfig, DisableKeepAlives: true},
 		CheckRedirect: func(next *http.Request, via []*http.Request) error {
 			if first := via[0].URL; len(via) > 5 || next.URL.Scheme != first.Scheme || next.URL.Host != first.Host {
 				return http.ErrUseLastResponse

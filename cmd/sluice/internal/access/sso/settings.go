@@ -17,6 +17,7 @@ import (
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/memory"
+	"github.com/sluicelog/sluice/kafkaproto/network"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
@@ -47,7 +48,7 @@ func (s settings) list(name string) (values []string) {
 }
 
 // Load checks the settings and logs its warnings, without contacting the provider. It returns nil if single sign-on is off.
-func Load(static *config.Static, c clock.Clock, logger *slog.Logger) (*Provider, error) {
+func Load(static *config.Static, c clock.Clock, n network.Network, logger *slog.Logger) (*Provider, error) {
 	s := settings{static}
 	if static.IsDedicatedController() {
 		return nil, nil
@@ -59,7 +60,7 @@ func Load(static *config.Static, c clock.Clock, logger *slog.Logger) (*Provider,
 		return nil, nil
 	}
 	console, redirectErr := s.console()
-	client, caErr := authn.ProviderClient(map[string]string{"ssl.ca.location": s.Get(caKey)})
+	client, caErr := authn.ProviderClient(n, map[string]string{"ssl.ca.location": s.Get(caKey)})
 	if caErr != nil {
 		caErr = fmt.Errorf("%sca.file: %w", prefix, cmp.Or(errors.Unwrap(errors.Unwrap(caErr)), caErr))
 	}

@@ -45,7 +45,7 @@ func load(t *testing.T, changes ...string) (*Provider, *bytes.Buffer, error) {
 		return nil, nil, err
 	}
 	var log bytes.Buffer
-	p, err := Load(static, clock.System, slog.New(slog.NewTextHandler(&log, nil)))
+	p, err := Load(static, clock.System, nil, slog.New(slog.NewTextHandler(&log, nil)))
 	t.Cleanup(p.Close)
 	return p, &log, err
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/keystore"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
+	"github.com/sluicelog/sluice/kafkaproto/network"
 )
 
 const (
@@ -33,7 +34,7 @@ const (
 )
 
 // connect returns a client for a source. It reads no file and opens no connection.
-func connect(name string, s mirrors.Source) (source, error) {
+func connect(n network.Network, name string, s mirrors.Source) (source, error) {
 	if len(s.Brokers) == 0 {
 		return source{}, errors.New("no source broker is given")
 	}
@@ -46,22 +47,19 @@ func connect(name string, s mirrors.Source) (source, error) {
 	opts := []kgo.Opt{
 		kgo.MaxVersions(ask.Versions()),
 		kgo.SeedBrokers(s.Brokers...), kgo.ClientID("sluice-mirror-" + name), kgo.DisableClientMetrics(),
-		kgo.DialTimeout(sourceTimeout), kgo.RetryTimeout(sourceTimeout), kgo.RequestRetries(3),
+		kgo.RetryTimeout(sourceTimeout), kgo.RequestRetries(3),
 		kgo.MetadataMinAge(100 * time.Millisecond), kgo.BrokerMaxReadBytes(maxResponseBytes),
 	}
+	var config *tls.Config
 	if s.TLS != nil {
-		config, err := keystore.Inline(*s.TLS).ClientConfig()
-		if err != nil {
+		var err error
+		if config, err = keystore.Inline(*s.TLS).ClientConfig(); err != nil {
 			return source{}, err
 		}
-		opts = append(opts, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
-			host, _, _ := net.SplitHostPort(address)
-			d := tls.Dialer{NetDialer: &net.Dialer{Timeout: sourceTimeout}, Config: keystore.ForHost(config, host)}
-			return d.DialContext(ctx, network, address)
-		}))
 	}
+	opts = append(opts, kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, n, config, address) }))
 	if s.SASL != nil {
-		mechanism, err := mechanismOf(s.SASL)
+		mechanism, err := mechanismOf(n, s.SASL)
 		if err != nil {
 			return source{}, err
 		}
@@ -71,7 +69,24 @@ func connect(name string, s mirrors.Source) (source, error) {
 	return source{client}, err
 }
 
-func mechanismOf(login *mirrors.SASL) (sasl.Mechanism, error) {
+// dial opens a connection to a source broker, with TLS unless config is nil.
+func dial(ctx context.Context, n network.Network, config *tls.Config, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
+	defer cancel()
+	conn, err := network.Dial(ctx, n, net.Dialer{}, address)
+	if err != nil || config == nil {
+		return conn, err
+	}
+	host, _, _ := net.SplitHostPort(address)
+	secured := tls.Client(conn, keystore.ForHost(config, host))
+	if err := secured.HandshakeContext(ctx); err != nil {
+		_ = conn.Close()
+		return nil, err
+	}
+	return secured, nil
+}
+
+func mechanismOf(n network.Network, login *mirrors.SASL) (sasl.Mechanism, error) {
 	if login.User == "" || login.Password == "" {
 		return nil, errors.New("SASL needs a user and a password, or an OAuth client id and secret")
 	}
@@ -84,19 +99,20 @@ func mechanismOf(login *mirrors.SASL) (sasl.Mechanism, error) {
 	case authn.ScramSHA512:
 		return auth.AsSha512Mechanism(), nil
 	case authn.OAuthBearer:
-		return clientCredentials(login)
+		return clientCredentials(n, login)
 	}
 	return nil, fmt.Errorf("SASL mechanism %.40q is not supported: use SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER", login.Mechanism)
 }
 
-func clientCredentials(login *mirrors.SASL) (sasl.Mechanism, error) {
+func clientCredentials(n network.Network, login *mirrors.SASL) (sasl.Mechanism, error) {
 	if !strings.HasPrefix(login.TokenURL, "https://") && !strings.HasPrefix(login.TokenURL, "http://") {
 		return nil, errors.New("sasl.oauthbearer.token.endpoint.url must be an HTTP or HTTPS URL")
 	}
 	grant := clientcredentials.Config{
 		TokenURL: login.TokenURL, ClientID: login.User, ClientSecret: login.Password, Scopes: strings.Fields(login.Scope),
 	}
-	tokens := grant.TokenSource(context.WithValue(context.Background(), oauth2.HTTPClient, &http.Client{Timeout: sourceTimeout}))
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: network.ForHTTP(n), DisableKeepAlives: true}
+	tokens := grant.TokenSource(context.WithValue(context.Background(), oauth2.HTTPClient, &http.Client{Timeout: sourceTimeout, Transport: transport}))
 	return oauth.Oauth(func(context.Context) (oauth.Auth, error) {
 		token, err := tokens.Token()
 		if err != nil { // the library's error quotes the response body, which may repeat the secret

@@ -20,7 +20,7 @@ func TestConnectOpensNoPaths(t *testing.T) {
 		"token": {SASL: &mirrors.SASL{Mechanism: "OAUTHBEARER", User: "u", Password: "p", TokenURL: "file:" + ca.File}},
 	} {
 		s.Brokers = []string{"source.invalid:9092"} // connect does not dial
-		if client, err := connect("m", s); err == nil {
+		if client, err := connect(nil, "m", s); err == nil {
 			client.Close()
 			t.Errorf("accepted a path as the %s", name)
 		}
@@ -38,7 +38,7 @@ func TestClientCredentials(t *testing.T) {
 	}))
 	defer provider.Close()
 	login := func(secret string) (string, error) {
-		mechanism, err := mechanismOf(&mirrors.SASL{Mechanism: "OAUTHBEARER", User: "id", Password: secret, TokenURL: provider.URL})
+		mechanism, err := mechanismOf(nil, &mirrors.SASL{Mechanism: "OAUTHBEARER", User: "id", Password: secret, TokenURL: provider.URL})
 		check(t, err)
 		_, message, err := mechanism.Authenticate(t.Context(), "")
 		return string(message), err

@@ -20,7 +20,7 @@ func (s *Service) preview(ctx context.Context, actor audit.Actor, req *mirrors.R
 		return none, err
 	}
 	r := &runner{Service: draft, name: m.Name, log: env.Logger}
-	if r.source, err = connect(m.Name, m.Source); err != nil {
+	if r.source, err = connect(s.o.Network, m.Name, m.Source); err != nil {
 		return none, err
 	}
 	defer r.source.Close()

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
+	"github.com/sluicelog/sluice/kafkaproto/network"
 )
 
 var (
@@ -26,6 +27,7 @@ type Options struct {
 	Dir         string
 	RegistryURL string
 	UserInfo    string // user:password for the registry
+	Network     network.Network
 }
 
 // source finds schemas in a directory, and then in a registry. Either may be nil.
@@ -44,7 +46,7 @@ func (o Options) open() (s source, err error) {
 	if o.RegistryURL == "" {
 		return s, nil
 	}
-	endpoint := schemas.Endpoint{URLs: []string{o.RegistryURL}, MaxResponse: schemas.MaxSchemaResponse}
+	endpoint := schemas.Endpoint{URLs: []string{o.RegistryURL}, MaxResponse: schemas.MaxSchemaResponse, Network: o.Network}
 	if o.UserInfo != "" {
 		if endpoint.Login, err = schemas.BasicLogin(o.UserInfo); err != nil {
 			return s, err

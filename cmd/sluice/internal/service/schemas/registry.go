@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/kafkaproto/network"
 )
 
 // The limits of a response, which the client reads into memory.
@@ -36,6 +37,8 @@ type Endpoint struct {
 	MaxResponse int64
 	// Transport, if set, replaces the network.
 	Transport http.RoundTripper
+	// Network is used without a Transport; nil means the kernel's.
+	Network network.Network
 }
 
 // Registry is a connection to a schema registry.
@@ -54,7 +57,9 @@ func Open(e Endpoint) (*Registry, error) {
 		}
 	}
 	if e.Transport == nil {
-		e.Transport = &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: e.TLS, IdleConnTimeout: time.Minute}
+		e.Transport = &http.Transport{
+			Proxy: http.ProxyFromEnvironment, DialContext: network.ForHTTP(e.Network), TLSClientConfig: e.TLS, IdleConnTimeout: time.Minute,
+		}
 	}
 	r := &Registry{http: &http.Client{
 		Transport: boundedTransport{e.Transport, cmp.Or(e.MaxResponse, maxResponse)}, Timeout: e.Timeout,

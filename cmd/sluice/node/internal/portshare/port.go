@@ -97,6 +97,9 @@ func (p *Port) route(conn net.Conn, k kind) {
 
 // peek classifies a connection without consuming its bytes. It waits for them until ctx ends.
 func peek(ctx context.Context, conn net.Conn) kind {
+	if p, ok := conn.(peeker); ok {
+		return peekInMemory(ctx, p)
+	}
 	socket, ok := conn.(syscall.Conn)
 	if !ok {
 		return undecided
@@ -129,6 +132,23 @@ func peek(ctx context.Context, conn net.Conn) kind {
 		_ = raw.Control(func(fd uintptr) { look(fd) }) // The deadline may have passed before the first look.
 	}
 	return result
+}
+
+// peeker is a connection of a test's network.
+type peeker interface {
+	// Peek waits until more than n bytes are unread, and returns them all.
+	Peek(ctx context.Context, n int) ([]byte, error)
+}
+
+func peekInMemory(ctx context.Context, conn peeker) kind {
+	for n := 0; n < maxPeek; {
+		first, err := conn.Peek(ctx, n)
+		n = min(len(first), maxPeek)
+		if result := classify(first[:n]); result != undecided || err != nil {
+			return result
+		}
+	}
+	return client
 }
 
 type accepted struct {

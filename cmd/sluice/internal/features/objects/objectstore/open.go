@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/network"
 	"github.com/sluicelog/sluice/log/bucket"
 )
 
@@ -27,8 +28,10 @@ type host struct {
 
 // Open returns the configured store, or nil if there is none, and a function that closes its idle connections. It
 // sends no request, so it fails only for a bad setting.
-func Open(static *config.Static) (store bucket.Store, closeIdle func(), err error) {
-	return host{getenv: os.Getenv, dial: (&net.Dialer{Timeout: 10 * time.Second, KeepAlive: 15 * time.Second}).DialContext}.open(static)
+func Open(static *config.Static, n network.Network) (store bucket.Store, closeIdle func(), err error) {
+	return host{getenv: os.Getenv, dial: func(ctx context.Context, _, address string) (net.Conn, error) {
+		return network.Dial(ctx, n, net.Dialer{Timeout: 10 * time.Second, KeepAlive: 15 * time.Second}, address)
+	}}.open(static)
 }
 
 func (h host) open(static *config.Static) (store bucket.Store, closeIdle func(), err error) {

@@ -1,0 +1,29 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"os"
+	"time"
+
+	"github.com/sluicelog/sluice/cmd/sluice/node"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// Surroundings let a test run commands and brokers inside its own process. A zero field means the real part.
+type Surroundings struct {
+	// Machine is that of a broker. Other commands use only its network.
+	node.Machine
+	// WrapFS wraps the file system of a broker's data directory.
+	WrapFS func(vfs.FS) vfs.FS
+	// Hangups replaces SIGHUP. If it is set, a broker leaves the signals of the process alone.
+	Hangups <-chan os.Signal
+}
+
+// Run is Main with these surroundings. The end of ctx replaces SIGTERM.
+func (s Surroundings) Run(ctx context.Context, args, environ []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	e := &env{ctx: ctx, environ: environ, stdin: stdin, stdout: stdout, stderr: stderr, now: time.Now, surroundings: s}
+	root := e.root()
+	root.SetArgs(args)
+	return e.exit(root.Execute())
+}
