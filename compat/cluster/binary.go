@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/sluicelog/sluice/compat/internal/process"
 )
 
 // BinaryVar names the environment variable that points at a binary built elsewhere; it saves the
@@ -44,6 +46,9 @@ func Root() string {
 // from SLUICE_BIN. It fails the test when the broker does not build.
 func Binary(t testing.TB) string {
 	t.Helper()
+	if process.Simulated() {
+		t.Fatal("a test in a bubble has no binary: use site.Command")
+	}
 	built.Lock()
 	defer built.Unlock()
 	if built.path == "" && built.err == nil {

@@ -1,10 +1,11 @@
 package cluster
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicelog/sluice/kafkaproto/ports"
+	"github.com/sluicelog/sluice/compat/internal/process"
 )
 
 // Options say how a broker is started. The zero value is `sluice serve` with node id 1 on a free
@@ -50,19 +51,13 @@ type Broker struct {
 	t       testing.TB
 	options Options
 	binary  string
-	child   *child
+	child   *process.Cmd
+	output  *os.File     // open from the first start until the test ends
 	pid     atomic.Int64 // the child's
 	http    string
 	peer    string
 	// registry is the address of the schema registry, or "".
 	registry string
-}
-
-// child is one execution of the binary. done is closed once the process is gone and err is set.
-type child struct {
-	command *exec.Cmd
-	done    chan struct{}
-	err     error
 }
 
 // Start builds the binary if need be, starts a broker and waits until it accepts a connection. The
@@ -77,7 +72,7 @@ func Start(t testing.TB, o Options) *Broker {
 // New makes a broker that does not run yet: Launch or Restart starts it.
 func New(t testing.TB, o Options) *Broker {
 	t.Helper()
-	if o.Binary == "" {
+	if o.Binary == "" && !process.Simulated() {
 		o.Binary = Binary(t)
 	}
 	b := &Broker{t: t, options: o.withDefaults(t), binary: o.Binary}
@@ -111,7 +106,7 @@ func (o Options) withDefaults(t testing.TB) Options {
 // FreeAddress returns a loopback address that nothing listens on.
 func FreeAddress(t testing.TB) string {
 	t.Helper()
-	return fmt.Sprint("127.0.0.1:", ports.Free(t, 1)[0])
+	return fmt.Sprint("127.0.0.1:", process.FreePort(t))
 }
 
 // Address is the host and port of the PLAINTEXT listener, as clients reach it.
@@ -174,30 +169,24 @@ func (b *Broker) Launch() error {
 			return err
 		}
 	}
-	output, err := os.OpenFile(filepath.Join(b.options.Dir, "broker.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		return err
+	if b.output == nil {
+		var err error
+		if b.output, err = os.OpenFile(filepath.Join(b.options.Dir, process.LogFile), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644); err != nil {
+			return err
+		}
 	}
-	defer output.Close()
-	line := slices.Concat(b.options.Within, []string{b.binary}, b.arguments())
-	command := exec.Command(line[0], line[1:]...)
-	command.Stdout, command.Stderr = output, output
-	command.Env = slices.Concat(os.Environ(), releaseEnv(b.binary), b.options.Env)
-	// The child dies with the test process even when that is killed.
-	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := command.Start(); err != nil {
+	if process.Simulated() && (b.binary != "" || len(b.options.Within) > 0) {
+		return errors.New("a broker in a bubble cannot run another program")
+	}
+	child := process.Command(context.Background(), append(slices.Clone(b.options.Within), b.binary), b.arguments()...)
+	child.Stdout, child.Stderr, child.DataDir = b.output, b.output, b.DataDir()
+	child.Env = slices.Concat(releaseEnv(b.binary), b.options.Env)
+	if err := child.Start(); err != nil {
 		return fmt.Errorf("start the broker: %w", err)
 	}
-	b.child = &child{command: command, done: make(chan struct{})}
-	b.pid.Store(int64(command.Process.Pid))
-	go b.child.wait()
+	b.child = child
+	b.pid.Store(int64(child.PID()))
 	return nil
-}
-
-// wait reaps the process; it is the child's only goroutine.
-func (c *child) wait() {
-	c.err = c.command.Wait()
-	close(c.done)
 }
 
 // AwaitReady returns once the client port accepts a connection, or an error once the child is gone
@@ -205,15 +194,15 @@ func (c *child) wait() {
 func (b *Broker) AwaitReady() error {
 	deadline := time.Now().Add(b.options.ReadyWithin)
 	for {
-		if c, err := net.DialTimeout("tcp", b.Address(), time.Second); err == nil {
+		if c, err := process.DialWith(context.Background(), net.Dialer{Timeout: time.Second}, b.Address()); err == nil {
 			ready := !b.options.SharedPort || servesKafka(c)
 			if err := c.Close(); ready {
 				return err
 			}
 		}
 		select {
-		case <-b.child.done:
-			return fmt.Errorf("the broker ended before it was ready: %w", b.child.err)
+		case <-b.child.Done():
+			return fmt.Errorf("the broker ended before it was ready: %w", b.child.Wait())
 		case <-time.After(5 * time.Millisecond):
 		}
 		if time.Now().After(deadline) {
@@ -228,7 +217,7 @@ func (b *Broker) Running() bool {
 		return false
 	}
 	select {
-	case <-b.child.done:
+	case <-b.child.Done():
 		return false
 	default:
 		return true
@@ -239,13 +228,13 @@ func (b *Broker) Running() bool {
 func (b *Broker) Kill() {
 	if b.Running() {
 		b.Signal(syscall.SIGKILL)
-		<-b.child.done
+		<-b.child.Done()
 	}
 }
 
 // Signal sends a signal to the child: SIGSTOP and SIGCONT pause and resume it.
 func (b *Broker) Signal(s syscall.Signal) {
-	if err := b.child.command.Process.Signal(s); err != nil && b.Running() {
+	if err := b.child.Signal(s); err != nil && b.Running() {
 		b.t.Fatalf("signal %v: %v", s, err)
 	}
 }
@@ -258,31 +247,30 @@ func (b *Broker) Stop() error {
 	}
 	b.Signal(syscall.SIGTERM)
 	select {
-	case <-b.child.done:
+	case <-b.child.Done():
 	case <-time.After(30 * time.Second):
 		b.Signal(syscall.SIGQUIT)
 		select {
-		case <-b.child.done:
+		case <-b.child.Done():
 		case <-time.After(5 * time.Second):
 		}
 		b.Kill()
 		return fmt.Errorf("the broker did not stop within 30 s of SIGTERM")
 	}
-	if b.child.err != nil {
-		return fmt.Errorf("the broker stopped with %w", b.child.err)
+	if err := b.child.Wait(); err != nil {
+		return fmt.Errorf("the broker stopped with %w", err)
 	}
 	return nil
 }
 
 // Wait blocks until the child has ended by itself and returns how it ended.
 func (b *Broker) Wait() error {
-	<-b.child.done
-	return b.child.err
+	return b.child.Wait()
 }
 
 // Output is all that the broker has printed, over all its restarts.
 func (b *Broker) Output() string {
-	out, err := os.ReadFile(filepath.Join(b.options.Dir, "broker.log"))
+	out, err := os.ReadFile(filepath.Join(b.options.Dir, process.LogFile))
 	if err != nil {
 		return ""
 	}
@@ -291,12 +279,11 @@ func (b *Broker) Output() string {
 
 func (b *Broker) cleanup() {
 	b.Kill()
+	if b.output == nil {
+		return
+	}
+	_ = b.output.Close()
 	if b.t.Failed() {
-		out := b.Output()
-		const shown = 16 << 10
-		if len(out) > shown {
-			out = "…" + out[len(out)-shown:]
-		}
-		b.t.Logf("output of the broker:\n%s", out)
+		process.Keep(b.t, b.options.Dir)
 	}
 }

@@ -1,6 +1,6 @@
 // Package cluster runs the real broker for the compatibility tests: it builds the sluice binary once
 // per test process, starts it as a child with its data in a temporary directory, and kills, stops
-// and restarts it.
+// and restarts it. Inside compat/internal/bubble, the same calls run the broker in the test's process.
 //
 //	test ──Start──▶ go build (once) ──▶ sluice serve ──▶ 127.0.0.1:port
 //	     ──Kill────▶ SIGKILL            same directory, same port

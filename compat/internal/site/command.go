@@ -3,14 +3,14 @@ package site
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
+	"testing"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/process"
 )
 
 // Result is the outcome of a sluice command.
@@ -29,10 +29,14 @@ func (r Result) Err() error {
 	return fmt.Errorf("sluice %s: exit status %d\n%s%s", strings.Join(r.Args, " "), r.Status, r.Stdout, r.Stderr)
 }
 
-func (s *Site) command(args []string) *exec.Cmd {
-	ctx, cancel := context.WithTimeout(s.T.Context(), Patience)
-	s.T.Cleanup(cancel)
-	return exec.CommandContext(ctx, cluster.Binary(s.T), args...)
+// Command returns sluice with exactly these arguments, for the test to start. It is killed after Patience.
+func Command(t testing.TB, args ...string) *process.Cmd {
+	ctx, cancel := context.WithTimeout(t.Context(), Patience)
+	t.Cleanup(cancel)
+	if process.Simulated() {
+		return process.Command(ctx, nil, args...)
+	}
+	return process.Command(ctx, []string{cluster.Binary(t)}, args...)
 }
 
 // online splits a line at spaces, and adds the site's addresses and timeout.
@@ -47,16 +51,17 @@ func (s *Site) online(line string) []string {
 // Exec runs sluice with exactly these arguments and this standard input. Offline commands need it.
 func (s *Site) Exec(input string, args ...string) Result {
 	var stdout, stderr strings.Builder
-	cmd := s.command(args)
+	cmd := Command(s.T, args...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &stdout, &stderr
-	if err := cmd.Run(); err != nil && !errors.As(err, new(*exec.ExitError)) {
+	if err := cmd.Start(); err != nil {
 		stderr.WriteString(err.Error())
 	}
-	return Result{args, stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
+	status := cmd.ExitCode()
+	return Result{args, stdout.String(), stderr.String(), status}
 }
 
 // Command returns a command against the site for the test to start. Arguments are separated by spaces.
-func (s *Site) Command(line string) *exec.Cmd { return s.command(s.online(line)) }
+func (s *Site) Command(line string) *process.Cmd { return Command(s.T, s.online(line)...) }
 
 // Try runs a command against the site, with lines as its input. Arguments are separated by spaces.
 func (s *Site) Try(line string, input ...string) Result {
@@ -80,7 +85,7 @@ func (s *Site) Match(status int, pattern, line string) (string, error) {
 	cmd := s.Command(line)
 	cmd.Stdin = strings.NewReader("input\n")
 	out, _ := cmd.CombinedOutput()
-	if got := cmd.ProcessState.ExitCode(); got != status || !regexp.MustCompile(pattern).Match(out) {
+	if got := cmd.ExitCode(); got != status || !regexp.MustCompile(pattern).Match(out) {
 		return "", fmt.Errorf("sluice %s: status %d, want %d and %q:\n%s", line, got, status, pattern, out)
 	}
 	return string(out), nil

@@ -1,6 +1,7 @@
 package site
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 )
@@ -29,7 +30,7 @@ func (s *Site) BackUp(dir string) (restore func()) {
 	}
 }
 
-// Corrupt inverts a byte in each file that matches. A negative position counts from the end.
+// Corrupt inverts a byte in each file that matches, in place, so a broker may be running. A negative position counts from the end.
 func (s *Site) Corrupt(pattern string, position int) {
 	s.T.Helper()
 	names, err := filepath.Glob(pattern)
@@ -40,8 +41,11 @@ func (s *Site) Corrupt(pattern string, position int) {
 		data, err := os.ReadFile(name)
 		s.Must(err)
 		if len(data) > 0 {
-			data[(len(data)+position)%len(data)] ^= 0xff
-			s.Must(os.WriteFile(name, data, 0o600))
+			at := (len(data) + position) % len(data)
+			f, err := os.OpenFile(name, os.O_WRONLY, 0)
+			s.Must(err)
+			_, err = f.WriteAt([]byte{^data[at]}, int64(at))
+			s.Must(errors.Join(err, f.Close()))
 		}
 	}
 }

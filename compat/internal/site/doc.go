@@ -1,4 +1,4 @@
-// Package site is the rig of the end-to-end tests. A Site is a cluster of processes from compat/cluster, with the
+// Package site is the rig of the end-to-end tests. A Site is a cluster from compat/cluster, on the binary or in a bubble, with the
 // operations that those tests share: run the sluice command, connect a client, poll for a condition, produce and verify
 // numbered records, and damage a data directory.
 //

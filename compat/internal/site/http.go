@@ -6,7 +6,8 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"time"
+
+	"github.com/sluicelog/sluice/compat/internal/process"
 )
 
 // Request sends an HTTP request to a URL without a scheme, and returns the status and the body of the response.
@@ -15,7 +16,7 @@ func Request(method, url, body string) (status int, text string, err error) {
 	if err != nil {
 		return 0, "", err
 	}
-	resp, err := (&http.Client{Timeout: time.Minute}).Do(req)
+	resp, err := process.HTTPClient(nil).Do(req)
 	if err != nil {
 		return 0, "", err
 	}

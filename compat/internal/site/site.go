@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/process"
 )
 
 // Site is a cluster, or a single broker, under test.
@@ -128,7 +129,7 @@ func (s *Site) Servers() string { return strings.Join(s.Seeds(), ",") }
 func (s *Site) Connect(opts ...kgo.Opt) *kgo.Client {
 	s.T.Helper()
 	base := []kgo.Opt{kgo.SeedBrokers(s.Seeds()...), kgo.MetadataMinAge(50 * time.Millisecond)}
-	c, err := kgo.NewClient(slices.Concat(base, s.ClientOpts, opts)...)
+	c, err := process.NewClient(slices.Concat(base, s.ClientOpts, opts)...)
 	s.Must(err)
 	s.T.Cleanup(c.Close)
 	return c

@@ -1,0 +1,71 @@
+package bubble
+
+import (
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/sluicelog/sluice/compat/internal/memnet"
+	"github.com/sluicelog/sluice/log/bucket"
+)
+
+// directory is a file:// store as a program reaches it: with latency, and not while it is paused or after its end.
+type directory struct {
+	store bucket.Store
+	path  string
+	p     *program
+}
+
+// wrapBucket leaves other stores alone, because they use the program's network.
+func (p *program) wrapBucket(url string, store bucket.Store) bucket.Store {
+	if path, ok := strings.CutPrefix(url, "file://"); ok {
+		return directory{store, path, p}
+	}
+	return store
+}
+
+func (d directory) send() error {
+	time.Sleep(memnet.Latency)
+	if d.p.awaitResume(); d.p.hasEnded() {
+		return errKilled
+	}
+	return nil
+}
+
+// Put gives the object the bubble's time.
+func (d directory) Put(ctx context.Context, key string, body bucket.Body) error {
+	if err := d.send(); err != nil {
+		return err
+	}
+	err := d.store.Put(ctx, key, body)
+	if err == nil {
+		_ = os.Chtimes(filepath.Join(d.path, key), time.Time{}, time.Now()) // It may have been deleted.
+	}
+	return err
+}
+
+func (d directory) Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error) {
+	if err := d.send(); err != nil {
+		return nil, err
+	}
+	return d.store.Get(ctx, key, offset, length)
+}
+
+func (d directory) List(ctx context.Context, prefix string, visit func(bucket.Item) error) error {
+	if err := d.send(); err != nil {
+		return err
+	}
+	return d.store.List(ctx, prefix, visit)
+}
+
+func (d directory) Delete(ctx context.Context, key string) error {
+	if err := d.send(); err != nil {
+		return err
+	}
+	return d.store.Delete(ctx, key)
+}
+
+func (d directory) VerifiesCRC(ctx context.Context) bool { return bucket.VerifiesCRC(ctx, d.store) }
