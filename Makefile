@@ -19,7 +19,7 @@ ZENSICAL := $(TOOLS)/zensical
 AZURITE := $(TOOLS)/azurite/node_modules/.bin/azurite-blob
 SLUICE_WEED ?= $(TOOLS)/seaweedfs/bin/weed
 
-GO_DIRS := kafkaproto log replica controller txn cmd compat
+GO_DIRS := docs kafkaproto log replica controller txn cmd compat
 
 # What drives clients of others, or runs for long, has targets of its own.
 FOREIGN := /compat/(clients|bench|chaos|upgrade)(/|$$)
@@ -116,7 +116,7 @@ bench: ## benchmarks with allocations
 bench-kafka: ## the same load on this broker and on Apache Kafka 4.4, as ratios (BENCH="-pairs 5 -only consume")
 	$(GO) run ./compat/bench $(BENCH)
 
-bench-manual: build ## the main rows of docs/benchmarks.md, in 25 minutes on an idle machine (BENCH="-only sustained")
+bench-manual: build ## the main rows of docs/reference/benchmarks.md, in 25 minutes on an idle machine (BENCH="-only sustained")
 	$(GO) build -buildvcs=false -o bin/bench ./compat/bench
 	$(if $(BENCH),,$(GO) test -c -o bin/api.test ./cmd/sluice/api && bin/api.test -test.run '^$$' -test.bench Validation -test.benchtime 50x -test.count 3)
 	SLUICE_BIN=$(abspath $(BIN)) bin/bench -manual -within 25m -spell 3s -warm 15s -samples 3 -catch-up 4s -paced 10s $(BENCH)
@@ -153,7 +153,7 @@ site: $(ZENSICAL)/installed ## the manual as a static website with search, in bi
 dist: ## archives, deb, rpm, images and the Helm chart, in dist/ (PLATFORMS=linux/amd64,darwin/arm64)
 	$(GO) -C cmd/sluice/packaging/release run . -platforms "$(PLATFORMS)"
 
-dist-test: ## install and run the host's packages, image and chart (as root; needs the tools in docs/testing.md)
+dist-test: ## install and run the host's packages, image and chart (as root; needs the tools in docs/contributing/testing.md)
 	PATH="$$PATH:$(TOOLS)/helm/bin:$(TOOLS)/kubernetes/bin:$(TOOLS)/prometheus/usr/bin" $(GO) -C cmd/sluice/packaging/release test -vet=off -count=1 -parallel 4 -timeout 20m .
 
 clean: ## remove build output

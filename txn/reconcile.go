@@ -32,7 +32,7 @@ func (t *Transactions) reconcile() {
 	<-done
 	log := t.o.Logger.With("component", "transactions")
 	if unread != nil {
-		log.Error("failed to read the whole transaction log; completed transactions may stay open; see docs/transactions.md",
+		log.Error("failed to read the whole transaction log; completed transactions may stay open; see `sluice docs develop/transactions`",
 			"error", unread)
 	}
 	for i, o := range open {

@@ -5,6 +5,11 @@ import (
 	"os"
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manual"
+	"github.com/sluicelog/sluice/docs"
 )
 
-func main() { os.Exit(cli.Main(os.Args[1:], os.Environ(), os.Stdin, os.Stdout, os.Stderr)) }
+func main() {
+	manual.Files = docs.Files
+	os.Exit(cli.Main(os.Args[1:], os.Environ(), os.Stdin, os.Stdout, os.Stderr))
+}

@@ -17,7 +17,7 @@ import (
 	"github.com/sluicelog/sluice/compat/cluster"
 )
 
-// What is done here about brokers that come and go is what docs/operations.md tells operators to do.
+// What is done here about brokers that come and go is what docs/reference/cluster.md tells operators to do.
 
 // wipe is a disk that is lost. Its broker comes back with an empty one, under a number that nobody had; then
 // the lost one is given up.

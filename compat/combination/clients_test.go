@@ -185,7 +185,7 @@ func (w *lossWorld) endTransactions() {
 	}
 }
 
-// abortHanging does what docs/transactions.md advises for the transactions whose end a recovery has lost.
+// abortHanging does what docs/develop/transactions.md advises for the transactions whose end a recovery has lost.
 func (w *lossWorld) abortHanging() error {
 	admin := kadm.NewClient(w.connector()())
 	defer admin.Close()

@@ -15,7 +15,7 @@ type standby struct {
 	objectStorage
 }
 
-// startMirror starts a standby of everything. As docs/migration.md advises, it first lifts the limits that could delete
+// startMirror starts a standby of everything. As docs/backup-and-migration/migrate.md advises, it first lifts the limits that could delete
 // records or tombstones before they are copied. Acked retention and compaction continue.
 func (w *world) startMirror(brokers int) {
 	for _, t := range w.topics {

@@ -93,7 +93,7 @@ func (w *world) recover(brokers []int, doomed []partition, flags ...string) (inc
 }
 
 // damageLogs damages all replicas of one partition of each topic, or all but one. Queues and transactional topics always
-// keep one, because a log that loses its end needs a seek or an abort from the operator (docs/recovery.md).
+// keep one, because a log that loses its end needs a seek or an abort from the operator (docs/operate/recover.md).
 func (w *world) damageLogs() {
 	placed := w.settle()
 	w.Stop()
@@ -144,7 +144,7 @@ func (w *world) damage(broker int, p partition) {
 	}
 }
 
-// loseDisks follows "Quorum loss" in docs/recovery.md. It spares one replica of each queue.
+// loseDisks follows "Quorum loss" in docs/operate/recover.md. It spares one replica of each queue.
 func (w *world) loseDisks() {
 	placed := w.settle()
 	var brokers []int

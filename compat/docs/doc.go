@@ -1,8 +1,8 @@
 // Package docs keeps the documentation true: parts of it are made from the code, the rest is run.
 //
-//	api.Supported, GAPS.md                  -> docs/compatibility.md
-//	controller/config                   -> docs/configuration.md
-//	admin.Families                      -> docs/metrics.md
+//	api.Supported, GAPS.md                  -> docs/reference/compatibility.md
+//	controller/config                   -> docs/reference/settings.md
+//	admin.Families                      -> docs/reference/metrics.md
 //	sh blocks of the task pages         -> run against a broker of this build
 //
 // A generated part stands between two marks in its document:

@@ -18,14 +18,14 @@ var parts = []struct {
 	document, name string
 	make           func() (string, error)
 }{
-	{"docs/compatibility.md", "apis", apiTable},
-	{"docs/compatibility.md", "gaps", gapsTable},
-	{"docs/configuration.md", "topic keys", topicKeys},
-	{"docs/configuration.md", "group keys", groupKeys},
-	{"docs/configuration.md", "own keys", ownKeys},
-	{"docs/configuration.md", "broker keys", brokerKeys},
-	{"docs/configuration.md", "keys without effect", inertKeys},
-	{"docs/metrics.md", "metrics", metricFamilies},
+	{"docs/reference/compatibility.md", "apis", apiTable},
+	{"docs/reference/compatibility.md", "gaps", gapsTable},
+	{"docs/reference/settings.md", "topic keys", topicKeys},
+	{"docs/reference/settings.md", "group keys", groupKeys},
+	{"docs/reference/settings.md", "own keys", ownKeys},
+	{"docs/reference/settings.md", "broker keys", brokerKeys},
+	{"docs/reference/settings.md", "keys without effect", inertKeys},
+	{"docs/reference/metrics.md", "metrics", metricFamilies},
 }
 
 // TestGenerated compares each generated part with what the code says now.

@@ -33,7 +33,7 @@ func documents(t *testing.T) []string {
 	return all
 }
 
-// TestLinksFromIndex checks that the index, which is also the site's navigation, has a row for every page.
+// TestLinksFromIndex checks that the index, which is also the site's navigation, has one row for every page.
 func TestLinksFromIndex(t *testing.T) {
 	index, err := os.ReadFile(filepath.Join(root, "docs", "README.md"))
 	if err != nil {
@@ -41,8 +41,8 @@ func TestLinksFromIndex(t *testing.T) {
 	}
 	for _, d := range documents(t) {
 		page, ok := strings.CutPrefix(d, filepath.Join(root, "docs")+"/")
-		if ok && page != "README.md" && !strings.Contains(string(index), "]("+page+") |") {
-			t.Errorf("docs/README.md has no row for %s", page)
+		if n := strings.Count(string(index), "]("+page+") |"); ok && page != "README.md" && n != 1 {
+			t.Errorf("docs/README.md has %d rows for %s", n, page)
 		}
 	}
 }

@@ -30,7 +30,7 @@ func startWithRegistry(t *testing.T, address string) *cluster.Broker {
 	}})
 }
 
-// TestMigrationGuide runs the commands of docs/migration.md. The source's _schemas has a record as Confluent's registry writes it.
+// TestMigrationGuide runs the commands of docs/backup-and-migration/migrate.md. The source's _schemas has a record as Confluent's registry writes it.
 func TestMigrationGuide(t *testing.T) {
 	t.Parallel()
 	old, next, dir := startWithRegistry(t, cluster.FreeAddress(t)), startWithRegistry(t, cluster.FreeAddress(t)), t.TempDir()
@@ -44,13 +44,13 @@ echo '{"keytype":"SCHEMA","subject":"orders-value","version":1,"magic":1}|` +
 	check := block{expect: []string{"42", "43"}, script: `sluice -b "$NEW" schema list
 echo '"long"' > next.avsc
 sluice -b "$NEW" schema register next-value next.avsc`}
-	for _, b := range slices.Concat([]block{setup}, mirrorBlocks(t, 5, "migration.md"), []block{check}) {
+	for _, b := range slices.Concat([]block{setup}, mirrorBlocks(t, 5, "backup-and-migration/migrate.md"), []block{check}) {
 		b.script = prelude + b.script
 		b.run(t, dir, old.Address())
 	}
 }
 
-// TestStandbyGuide runs the commands of docs/standby.md and docs/mirrors.md.
+// TestStandbyGuide runs the commands of docs/backup-and-migration/standby.md and docs/reference/mirrors.md.
 func TestStandbyGuide(t *testing.T) {
 	t.Parallel()
 	registry := cluster.FreeAddress(t)
@@ -63,7 +63,7 @@ sluice consume orders -g billing -n 4
 echo '"long"' > value.avsc
 sluice schema register before-value value.avsc
 until sluice topic list -i | grep _sluice_schemas; do sleep 0.1; done`}
-	for _, b := range append([]block{setup}, mirrorBlocks(t, 4, "standby.md", "mirrors.md")...) {
+	for _, b := range append([]block{setup}, mirrorBlocks(t, 4, "backup-and-migration/standby.md", "reference/mirrors.md")...) {
 		switch b.note {
 		case "run after: the primary stops":
 			block{script: prelude + `until sluice -b "$STANDBY" schema list | grep before-value; do sleep 0.1; done`}.run(t, dir, "")

@@ -31,10 +31,10 @@ type block struct {
 	expect []string // lines that the output must hold, in order
 }
 
-// TestReadme pastes the blocks of docs/tutorial.md into a shell, one after the other, against a broker of
+// TestReadme pastes the blocks of docs/start/tutorial.md into a shell, one after the other, against a broker of
 // this build, and looks for the output that the document shows.
 func TestReadme(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(root, "docs/tutorial.md"))
+	text, err := os.ReadFile(filepath.Join(root, "docs/start/tutorial.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,13 +63,13 @@ func TestReadme(t *testing.T) {
 			broker.Kill()
 			broker.Restart()
 		case b.note != "":
-			t.Fatalf("docs/tutorial.md:%d: what does %q mean?", b.line, b.note)
+			t.Fatalf("docs/start/tutorial.md:%d: what does %q mean?", b.line, b.note)
 		}
 		if missing := b.missing(); missing != "" {
 			if os.Getenv(allVar) != "" {
-				t.Errorf("docs/tutorial.md:%d: %s", b.line, missing)
+				t.Errorf("docs/start/tutorial.md:%d: %s", b.line, missing)
 			}
-			t.Logf("docs/tutorial.md:%d: left out: %s", b.line, missing)
+			t.Logf("docs/start/tutorial.md:%d: left out: %s", b.line, missing)
 			continue
 		}
 		b.run(t, dir, broker.Address())

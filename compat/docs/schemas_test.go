@@ -9,13 +9,13 @@ import (
 	"github.com/sluicelog/sluice/compat/cluster"
 )
 
-// TestSchemasGuide runs the commands of docs/schemas.md on one broker.
+// TestSchemasGuide runs the commands of docs/develop/schemas.md on one broker.
 func TestSchemasGuide(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("curl"); err != nil && os.Getenv(allVar) == "" {
 		cluster.SkipUnlessRequired(t, "%v", err)
 	}
-	text, err := os.ReadFile(filepath.Join(root, "docs/schemas.md"))
+	text, err := os.ReadFile(filepath.Join(root, "docs/develop/schemas.md"))
 	blocks := parseBlocks(string(text))
 	if len(blocks) < 4 {
 		t.Fatalf("found %d blocks: %v", len(blocks), err)

@@ -20,17 +20,17 @@ import (
 )
 
 func TestDeploymentGuide(t *testing.T) {
-	dir, blocks := clusterGuide(t, "deploy.md", 5)
+	dir, blocks := clusterGuide(t, "operate/deploy.md", 5)
 	for _, b := range blocks {
 		b.run(t, dir, "")
 	}
 }
 
-// TestSecurityGuide also gives the cluster a bucket, and runs docs/checklist.md before the last block stops it.
+// TestSecurityGuide also gives the cluster a bucket, and runs docs/operate/checklist.md before the last block stops it.
 func TestSecurityGuide(t *testing.T) {
 	t.Setenv("KAFKA_SLUICE_REMOTE_URL", "file://"+t.TempDir())
 	t.Setenv("KAFKA_SLUICE_REMOTE_UPLOAD_INTERVAL_MS", "1000")
-	dir, blocks := clusterGuide(t, "security.md", 6)
+	dir, blocks := clusterGuide(t, "security/setup.md", 6)
 	for i, b := range blocks {
 		if i == len(blocks)-1 {
 			runChecklist(t, dir)
@@ -41,7 +41,7 @@ func TestSecurityGuide(t *testing.T) {
 
 // runChecklist waits until each command of the checklist prints the texts that its row names.
 func runChecklist(t *testing.T, dir string) {
-	text, err := os.ReadFile(filepath.Join(root, "docs/checklist.md"))
+	text, err := os.ReadFile(filepath.Join(root, "docs/operate/checklist.md"))
 	rows := regexp.MustCompile("\\| `(sluice [^`]*)` \\| `([^|]*)` \\|").FindAllStringSubmatch(string(text), -1)
 	if len(rows) < 10 {
 		t.Fatalf("found %d commands: %v", len(rows), err)

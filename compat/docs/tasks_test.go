@@ -12,7 +12,7 @@ import (
 // TestTaskPages runs the commands of each page on a broker of its own. compat/clients/examples runs the client pages.
 func TestTaskPages(t *testing.T) {
 	t.Parallel()
-	for _, page := range []string{"cli.md", "filters.md", "groups.md", "lookup.md", "queues.md"} {
+	for _, page := range []string{"start/cli.md", "develop/topics.md", "operate/monitor.md", "develop/views.md", "develop/groups.md", "develop/lookup.md", "develop/queues.md"} {
 		t.Run(page, func(t *testing.T) {
 			t.Parallel()
 			text, err := os.ReadFile(filepath.Join(root, "docs", page))

@@ -130,7 +130,7 @@ func (s *side) checkImport(want []string) {
 
 func testImport(t *testing.T, kafkaDir, address string, want []string, open *kgo.Client) {
 	dir, secured, s := t.TempDir(), cluster.FreeAddress(t), siteAt(t, address)
-	s.Must(guideSteps(t, "import.md", "Steps", dir, "KAFKA_DATA="+kafkaDir+"/data")[0].Run())
+	s.Must(guideSteps(t, "backup-and-migration/migrate.md", "Import a Kafka data directory", dir, "KAFKA_DATA="+kafkaDir+"/data")[0].Run())
 	listeners := "listeners=PLAINTEXT://" + address + ",SASL_PLAINTEXT://" + secured
 	b := cluster.Start(t, cluster.Options{
 		Dir: dir, Address: address, ReadyWithin: site.Patience, Args: []string{filepath.Join(kafkaDir, "server.properties")},

@@ -68,7 +68,7 @@ func testMirrorMaker(t *testing.T, target string) {
 	source.write(source.kafka, "orders", 0, 8)
 	source.commit("billing", "orders", 8)
 
-	steps := guideSteps(t, "migration.md", "Leave Sluice", dir, "SLUICE="+source.Bootstrap, "TARGET="+target,
+	steps := guideSteps(t, "backup-and-migration/migrate.md", "Leave Sluice", dir, "SLUICE="+source.Bootstrap, "TARGET="+target,
 		"KAFKA_TOOL_FLAGS=-Xmx512M -XX:TieredStopAtLevel=1 -XX:+UseSerialGC")
 	source.Must(steps[0].Run())
 	file := filepath.Join(dir, "mm2.properties")

@@ -75,7 +75,7 @@ func TestHealthAdviceWithoutMajority(t *testing.T) {
 	s.Healthy()
 	s.Brokers[1].Kill()
 	s.Brokers[2].Kill()
-	s.reports("check that broker 2 is running", "check that broker 3 is running", `"Quorum loss" in docs/recovery.md`)
+	s.reports("check that broker 2 is running", "check that broker 3 is running", `"Quorum loss" in "sluice docs operate/recover"`)
 	s.Start(2, 3)
 	s.Logs(2, s.excerpt(`\| (recovered logs after[^|]*) \|`))
 	s.servedBy(2, 0, 100)

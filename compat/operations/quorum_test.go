@@ -15,7 +15,7 @@ import (
 
 // These tests carry out the manual's procedures without pauses. Only the manual's own commands wait.
 
-// steps returns the commands of a task in a table of docs/maintain.md, with the manual's node id replaced.
+// steps returns the commands of a task in a table of docs/operate/maintain.md, with the manual's node id replaced.
 func (s *rig) steps(task string, id int) []string {
 	s.T.Helper()
 	return s.commandsIn(s.excerpt(`\| `+regexp.QuoteMeta(task)+` \| (.*) \|`), id)
@@ -107,7 +107,7 @@ func TestManualReplacesTheOnlyController(t *testing.T) {
 
 func TestManualReplacesDisksInTurn(t *testing.T) {
 	s := newSite(t, 3)
-	page, err := os.ReadFile(filepath.Join(cluster.Root(), "docs", "recovery.md"))
+	page, err := os.ReadFile(filepath.Join(cluster.Root(), "docs", "operate/recover.md"))
 	s.Must(err)
 	_, section, _ := strings.Cut(string(page), "## Replace a disk\n\n")
 	list, _, _ := strings.Cut(section, "\n\n")

@@ -139,7 +139,7 @@ func (s *rig) checkRecovered(topic string, steps []recoveryStep, readable []batc
 	}
 }
 
-// TestRecoveryOfRandomDamage damages, removes and ages random files on three brokers, and follows docs/recovery.md.
+// TestRecoveryOfRandomDamage damages, removes and ages random files on three brokers, and follows docs/operate/recover.md.
 func TestRecoveryOfRandomDamage(t *testing.T) {
 	t.Parallel()
 	run := tier.Of(t, 2, 0)

@@ -15,7 +15,7 @@ import (
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
-// These tests run the procedures of docs/recovery.md.
+// These tests run the procedures of docs/operate/recover.md.
 
 // TestRecoveryIsAutomatic damages one broker after the other, so that in the end no original replica is left.
 func TestRecoveryIsAutomatic(t *testing.T) {

@@ -1,4 +1,4 @@
-// Package rolling restarts the brokers of a cluster one after the other, as docs/operations.md says, while
+// Package rolling restarts the brokers of a cluster one after the other, as docs/reference/cluster.md says, while
 // clients with their default settings write and read, and measures what those notice.
 //
 //	for each broker:  /api/v1/safe-to-restart is 200 ─▶ SIGTERM ─▶ start ─▶ /readyz is 200

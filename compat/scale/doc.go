@@ -1,4 +1,4 @@
-// Package scale tests the limits in docs/limits.md and measures how the broker's cost grows with its data. It runs
+// Package scale tests the limits in docs/reference/limits.md and measures how the broker's cost grows with its data. It runs
 // the built binary and uses franz-go as the client.
 //
 // BenchmarkScale loads one broker per workload and size, then measures start-up after SIGKILL, start-up after a

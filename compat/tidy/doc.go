@@ -5,8 +5,8 @@
 //
 // The rules:
 //
-//	imports_test.go  layers, the seven folders, packages that are not used here
-//	docs_test.go     a package comment in doc.go, a comment on each exported name
+//	imports_test.go  layers, who imports docs, packages that are not used here
+//	docs_test.go     a package comment in doc.go, a comment on each exported name, cited pages exist
 //	calls_test.go    clocks and sleeps only at the edges, no init
 //	sizes_test.go    functions of at most 70 lines and files of at most 500, by ratchet
 //	layout_test.go   the folders of cmd/sluice and their imports, shared mechanisms, types of at most 100 methods

@@ -2,7 +2,9 @@ package tidy
 
 import (
 	"go/ast"
+	"os"
 	"path"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -37,6 +39,36 @@ func TestPackageDocs(t *testing.T) {
 			t.Errorf("%s has no doc.go with a package comment", folder)
 		}
 	}
+}
+
+// TestCitedPagesExist checks every "sluice docs FOLDER/PAGE" and every path of a page. A message must use the command,
+// because an installation has no docs folder.
+func TestCitedPagesExist(t *testing.T) {
+	file := regexp.MustCompile(`\bdocs/([\w/-]+)\.md`)
+	cited := 0
+	err := walk(func(name string, text []byte) error {
+		if strings.HasSuffix(name, "manual/manual_test.go") { // It has the names of earlier releases.
+			return nil
+		}
+		for _, pattern := range []*regexp.Regexp{file, regexp.MustCompile(`sluice docs ([a-z-]+/[a-z0-9-]+)`)} {
+			for _, m := range pattern.FindAllSubmatch(text, -1) {
+				cited++
+				if _, err := os.Stat(root + "/docs/" + string(m[1]) + ".md"); err != nil {
+					t.Errorf("%s cites %s, which does not exist", name, m[0])
+				}
+			}
+		}
+		return nil
+	})
+	if err != nil || cited < 100 {
+		t.Fatalf("found %d citations: %v", cited, err)
+	}
+	short := regexp.MustCompile(`(?i:see|in) .{0,2}sluice docs [a-z][a-z-]*[^a-z/-]`)
+	inspectProduct(t, func(s *source, n ast.Node) {
+		if lit, ok := n.(*ast.BasicLit); ok && path.Base(s.folder) != "schematest" && (file.MatchString(lit.Value) || short.MatchString(lit.Value)) {
+			t.Errorf(`%s:%d: cite a page as "sluice docs FOLDER/PAGE"`, s.name, s.line(n.Pos()))
+		}
+	})
 }
 
 // TestExportedDocs wants a comment on each exported name.

@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-// TestEveryKindOfProblemIsDocumentedAndTested compares the kinds in the code, in docs/health.md, and in the tests that wait
+// TestEveryKindOfProblemIsDocumentedAndTested compares the kinds in the code, in docs/reference/health.md, and in the tests that wait
 // for a problem and its end.
 func TestEveryKindOfProblemIsDocumentedAndTested(t *testing.T) {
-	page, err := os.ReadFile(root + "/docs/health.md")
+	page, err := os.ReadFile(root + "/docs/reference/health.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,12 +38,12 @@ func TestEveryKindOfProblemIsDocumentedAndTested(t *testing.T) {
 	}
 	for _, kind := range slices.Concat(declared, tested) {
 		if !slices.Contains(documented, kind) && kind != "queues_unknown" { // of group describe
-			t.Errorf("docs/health.md lacks the kind %s", kind)
+			t.Errorf("docs/reference/health.md lacks the kind %s", kind)
 		}
 	}
 	for _, kind := range documented {
 		if !strings.Contains(string(product), `"`+kind+`"`) && !strings.HasPrefix(kind, "broker_") { // built from a broker's state
-			t.Errorf("docs/health.md has the kind %s, which nothing reports", kind)
+			t.Errorf("docs/reference/health.md has the kind %s, which nothing reports", kind)
 		}
 		if !slices.Contains(tested, kind) {
 			t.Errorf("kind %s needs a test that calls site.Site.Problem and follows the remedy", kind)

@@ -19,8 +19,9 @@ const (
 	module = "github.com/sluicelog/sluice"
 )
 
-// layers are the folders that hold Go code, in the order in which they may import: to the left.
-var layers = []string{"kafkaproto", "log", "replica", "controller", "txn", "cmd", "compat"}
+// layers are the folders that hold Go code, in the order in which they may import: to the left. Only main
+// packages import docs.
+var layers = []string{"docs", "kafkaproto", "log", "replica", "controller", "txn", "cmd", "compat"}
 
 // source is one Go file.
 type source struct {

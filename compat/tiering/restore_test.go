@@ -72,7 +72,7 @@ func (r *rig) backups() []string {
 	return keys
 }
 
-// TestRestoreDrill runs the commands of docs/backup.md on SeaweedFS and on Azurite. The cluster also has a compacted topic, and a
+// TestRestoreDrill runs the commands of docs/backup-and-migration/backup.md on SeaweedFS and on Azurite. The cluster also has a compacted topic, and a
 // prepared transaction on two replicas.
 func TestRestoreDrill(t *testing.T) {
 	t.Parallel()
@@ -81,7 +81,7 @@ func TestRestoreDrill(t *testing.T) {
 }
 
 func restoreDrill(t *testing.T, store []string) {
-	page, err := os.ReadFile("../../docs/backup.md")
+	page, err := os.ReadFile("../../docs/backup-and-migration/backup.md")
 	site.Must(t, err)
 	_, section, _ := strings.Cut(string(page), "## Restore drill")
 	section, _, _ = strings.Cut(section, "\n## ")

@@ -62,7 +62,7 @@ func (f *fleet) awaitHTTP(b *cluster.Broker, path string) {
 	}
 }
 
-// replace restarts a broker with another binary, following docs/upgrades.md. With crash it uses SIGKILL,
+// replace restarts a broker with another binary, following docs/operate/upgrade.md. With crash it uses SIGKILL,
 // so that the next binary runs recovery on the previous binary's files.
 func (f *fleet) replace(b *cluster.Broker, binary string, crash bool) {
 	f.T.Helper()

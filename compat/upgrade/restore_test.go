@@ -38,7 +38,7 @@ func (f *fleet) wantRestored(keys ...string) {
 	w.wantKeys(restoredTopic, 0, keys, w.appendEnd(restoredTopic, 0))
 }
 
-// TestDowngradeFromBackup follows "Rollback and downgrade" in docs/upgrades.md.
+// TestDowngradeFromBackup follows "Rollback and downgrade" in docs/operate/upgrade.md.
 func TestDowngradeFromBackup(t *testing.T) {
 	t.Parallel()
 	f := startUnfinalized(t)
@@ -62,7 +62,7 @@ func TestDowngradeFromBackup(t *testing.T) {
 	f.wantRestored("old", "backed up")
 }
 
-// TestQuorumLossBeforeFinalization follows "Recovery below level 5" in docs/upgrades.md.
+// TestQuorumLossBeforeFinalization follows "Recovery below level 5" in docs/operate/upgrade.md.
 func TestQuorumLossBeforeFinalization(t *testing.T) {
 	t.Parallel()
 	f := startUnfinalized(t)

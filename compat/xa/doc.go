@@ -12,7 +12,7 @@
 //	X2  Nothing is left prepared, on neither side, and no transaction is left open.
 //	X3  All transfers were made: a crash delays, and loses nothing.
 //
-// transfer is written to be read: it is the recipe of docs/transactions.md as a program. Postgres is the machine's
+// transfer is written to be read: it is the recipe of docs/develop/transactions.md as a program. Postgres is the machine's
 // own (Debian's package postgresql), started in a directory of the test's.
 //
 // Goroutines: one for each process, which waits for its end.

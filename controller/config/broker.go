@@ -230,7 +230,7 @@ func (b *Broker) readListeners(s *Static, r reader) {
 
 // socketBuffer is a setting of a socket's buffer. Kafka's default, which its server.properties spells out
 // too, leaves the buffer to the system, as -1 does: one of a fixed size does not grow with the load
-// (docs/decisions.md, "Socket buffers").
+// (docs/contributing/decisions.md, "Socket buffers").
 func (r reader) socketBuffer(name string) int {
 	if r.str(name) == r.fallback(name) {
 		return -1

@@ -4,7 +4,7 @@ package config
 var consoleKeys = []Key{
 	{
 		Name: "sluice.console.enable", Type: Bool, Default: "true", Ours: true,
-		Doc: "Whether sluice.http.listeners serve the web console. See docs/console.md.",
+		Doc: "Whether sluice.http.listeners serve the web console. See `sluice docs start/console`.",
 	},
 	{
 		Name: "sluice.console.allow.remote", Type: Bool, Default: "false", Ours: true,
@@ -30,7 +30,7 @@ var consoleKeys = []Key{
 	{
 		Name: "sluice.console.oidc.issuer", Type: String, Default: "", Ours: true,
 		Doc: "The issuer URL of an OpenID Connect provider. It enables single sign-on to the console, and HTTP callers must " +
-			"then log in. It must use https, except on loopback. See docs/single-sign-on.md.",
+			"then log in. It must use https, except on loopback. See `sluice docs security/single-sign-on`.",
 	},
 	{
 		Name: "sluice.console.oidc.client.id", Type: String, Default: "", Ours: true,

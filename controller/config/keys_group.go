@@ -34,7 +34,7 @@ var queueGroupKeys = []Key{
 	{
 		Name: "share.filter", Type: String, Default: "", Valid: orEmpty(filters()), Ours: true,
 		Doc: "The filter that selects the records to deliver, such as header('region') = 'eu'. The broker archives " +
-			"other records. See docs/filters.md.",
+			"other records. See `sluice docs develop/views`.",
 	},
 	{
 		Name: "share.member.max.record.locks", Type: Int, Default: "-1", Valid: atLeast(-1), Ours: true, FeatureLevel: 7,

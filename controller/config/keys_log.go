@@ -29,7 +29,7 @@ var logKeys = []Key{
 	{
 		Name: "log.cleaner.dedupe.buffer.size", Type: Long, Default: "134217728", Update: Anywhere,
 		Doc: "The size in bytes of the cleaner's map from key to latest offset. A small memory limit lowers the " +
-			"default: see docs/memory.md.",
+			"default: see `sluice docs reference/limits`.",
 	},
 	{
 		Name: "log.cleaner.delete.retention.ms", Type: Long, Default: "86400000",
@@ -191,7 +191,7 @@ var logKeys = []Key{
 		Name: "max.decompressed.message.bytes", Type: Int, Default: "2147483639",
 		Valid: between(1, 2147483639), Update: Anywhere,
 		Doc: "The maximum size of one record of a compressed batch after decompression. Whole batches have " +
-			"a limit too: see docs/memory.md.",
+			"a limit too: see `sluice docs reference/limits`.",
 	},
 	{
 		Name: "message.max.bytes", Type: Int, Default: "1048588", Valid: atLeast(0),
@@ -232,7 +232,7 @@ var logKeys = []Key{
 		Name: "sluice.memory.limit.bytes", Type: Long, Default: "-1", Valid: autoOrAtLeast(64 << 20), Ours: true,
 		FeatureLevel: 2,
 		Doc: "The memory that the broker may use. The budgets for requests and decompression derive from it. -1 " +
-			"detects it from GOMEMLIMIT, the cgroup, RLIMIT_AS and physical memory. See docs/memory.md.",
+			"detects it from GOMEMLIMIT, the cgroup, RLIMIT_AS and physical memory. See `sluice docs reference/limits`.",
 	},
 	{
 		Name: "sluice.disk.reserve.bytes", Type: Long, Default: "67108864", Valid: atLeast(0),
@@ -255,12 +255,12 @@ var logKeys = []Key{
 		Name: "sluice.index.memory.bytes", Type: Long, Default: "134217728", Valid: atLeast(1 << 20), Ours: true,
 		Doc: "The memory for the key indexes of all active segments, at about 8 bytes per key. Above it, the " +
 			"oldest active segment is rolled and its index is written to disk. A small memory limit lowers the " +
-			"default: see docs/memory.md.",
+			"default: see `sluice docs reference/limits`.",
 	},
 	{
 		Name: "sluice.wal.max.bytes", Type: Long, Default: "134217728", Valid: atLeast(0), Ours: true,
 		Doc: "The most disk space that the write-ahead log uses, and so the most that a start after a crash replays. " +
-			"0 disables the log, and other values count as at least 32 KiB. See docs/write-ahead-log.md.",
+			"0 disables the log, and other values count as at least 32 KiB. See `sluice docs contributing/write-ahead-log`.",
 	},
 	{
 		Name: "sluice.page.cache.bytes", Type: Long, Default: "-1", Valid: atLeast(-1), Ours: true,

@@ -147,7 +147,7 @@ var netKeys = []Key{
 	{
 		Name: "queued.max.request.bytes", Type: Long, Default: "-1",
 		Doc: "The maximum total size of the requests held in memory. -1 derives it from the memory limit: see " +
-			"docs/memory.md.",
+			"`sluice docs reference/limits`.",
 	},
 	{
 		Name: "quota.window.num", Type: Int, Default: "11", Valid: atLeast(1),
@@ -233,7 +233,7 @@ var netKeys = []Key{
 	{
 		Name: "sluice.peer.previous.file", Type: String, Null: true, Ours: true, Hidden: true,
 		Doc: "A properties file with the previous values of the peer security settings that a rolling restart changes. " +
-			"While it is set, brokers connect to each other with either. See docs/tls.md.",
+			"While it is set, brokers connect to each other with either. See `sluice docs security/tls`.",
 	},
 	{
 		Name: "sluice.peer.secret.file", Type: String, Null: true, Ours: true,
@@ -256,7 +256,7 @@ var netKeys = []Key{
 	{
 		Name: "socket.request.max.bytes", Type: Int, Default: "104857600", Valid: atLeast(1),
 		Doc: "The maximum size of a request. A larger request closes the connection. A small memory limit lowers " +
-			"the default: see docs/memory.md.",
+			"the default: see `sluice docs reference/limits`.",
 	},
 	{
 		Name: "socket.send.buffer.bytes", Type: Int, Default: "102400",

@@ -5,7 +5,7 @@ var registryKeys = []Key{
 	{
 		Name: RegistryListenersKey, Type: List, Default: "", Ours: true,
 		Doc: "The addresses of the schema registry's REST API, as host:port or https://host:port. An empty list disables the API. " +
-			"See docs/schemas.md.",
+			"See `sluice docs develop/schemas`.",
 	},
 	{
 		Name: RegistryFallbackKey, Type: Bool, Default: "false", Ours: true,

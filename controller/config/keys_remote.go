@@ -18,7 +18,7 @@ var remoteKeys = []Key{
 	{
 		Name: RemoteURLKey, Type: String, Default: "", Ours: true, Valid: Valid{check: checkRemoteURL},
 		Doc: "The object storage, as s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azblob://CONTAINER/PREFIX or file:///DIRECTORY. " +
-			"It must be the same on all brokers and controllers. See docs/object-storage.md.",
+			"It must be the same on all brokers and controllers. See `sluice docs backup-and-migration/tiering`.",
 	},
 	{
 		Name: "sluice.remote.endpoint", Type: String, Default: "", Ours: true, Valid: Valid{check: checkRemoteEndpoint},

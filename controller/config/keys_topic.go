@@ -41,7 +41,7 @@ var topicKeys = []Key{
 	},
 	{
 		Name: KeyValidationKey, Type: Bool, Default: "false", Ours: true, FeatureLevel: 6,
-		Doc: "If true, a produced key must be null or name a schema that is registered under its subject. See docs/schemas.md.",
+		Doc: "If true, a produced key must be null or name a schema that is registered under its subject. See `sluice docs develop/schemas`.",
 	},
 	{
 		Name: "confluent.key.subject.name.strategy", Type: String, Default: string(TopicName), Valid: subjectStrategies(),
@@ -50,7 +50,7 @@ var topicKeys = []Key{
 	},
 	{
 		Name: ValueValidationKey, Type: Bool, Default: "false", Ours: true, FeatureLevel: 6,
-		Doc: "If true, a produced value must be null or name a schema that is registered under its subject. See docs/schemas.md.",
+		Doc: "If true, a produced value must be null or name a schema that is registered under its subject. See `sluice docs develop/schemas`.",
 	},
 	{
 		Name: "confluent.value.subject.name.strategy", Type: String, Default: string(TopicName), Valid: subjectStrategies(),
@@ -127,7 +127,7 @@ var topicKeys = []Key{
 		Name: "max.decompressed.message.bytes", Type: Int, Default: "2147483639",
 		Valid: between(1, 2147483639), Aliases: []Alias{{Name: "max.decompressed.message.bytes"}},
 		Doc: "The maximum size of one record of a compressed batch after decompression. Whole batches have " +
-			"a limit too: see docs/memory.md.",
+			"a limit too: see `sluice docs reference/limits`.",
 	},
 	{
 		Name: "max.message.bytes", Type: Int, Default: "1048588", Valid: atLeast(0),
@@ -202,7 +202,7 @@ var topicKeys = []Key{
 	},
 	{
 		Name: RemoteEnableKey, Type: Bool, Default: "false",
-		Doc: "If true, the topic is uploaded to sluice.remote.url. See docs/object-storage.md.",
+		Doc: "If true, the topic is uploaded to sluice.remote.url. See `sluice docs backup-and-migration/tiering`.",
 	},
 	{
 		Name: "retention.acked.groups", Type: List, Default: "", Valid: ackedGroups(), Ours: true, FeatureLevel: 3,
@@ -228,7 +228,7 @@ var topicKeys = []Key{
 		FeatureLevel: 3,
 		Doc: "'limits' deletes records by age and size. 'acked' deletes them once all retention.acked.groups have " +
 			"finished with them; retention.ms and retention.bytes then apply only if set on the topic. See " +
-			"docs/queues.md.",
+			"`sluice docs develop/queues`.",
 	},
 	{
 		Name: "schema.validation.payload", Type: Bool, Default: "false", Ours: true, FeatureLevel: 6,
@@ -271,7 +271,7 @@ var topicKeys = []Key{
 		Name: "sluice.two.replica.failover", Type: String, Default: "auto", Valid: oneOf("auto", "true", "false"),
 		Ours: true, FeatureLevel: 5,
 		Doc: "If true and min.insync.replicas is 1, a partition with two replicas continues on one when the other " +
-			"fails. 'auto' means true for a topic created at feature level 5 or later. See docs/two-replicas.md.",
+			"fails. 'auto' means true for a topic created at feature level 5 or later. See `sluice docs reference/cluster`.",
 	},
 	{
 		Name: "unclean.leader.election.enable", Type: Bool, Default: "false", Inert: true,
@@ -281,7 +281,7 @@ var topicKeys = []Key{
 	{
 		Name: "view.filter", Type: String, Null: true, Valid: filters(), Hidden: true, Ours: true,
 		Doc: "The filter that selects the view's records from view.source, such as header('region') = 'eu'. It can " +
-			"be set only at topic creation. See docs/filters.md.",
+			"be set only at topic creation. See `sluice docs develop/views`.",
 	},
 	{
 		Name: "view.source", Type: String, Null: true, Hidden: true, Ours: true,

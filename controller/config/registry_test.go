@@ -121,7 +121,7 @@ func TestRegistryIsSound(t *testing.T) {
 	}
 }
 
-// TestDefaultsOfDesign is the table of kafka-protocol.md §4: what a topic and a broker get when
+// TestDefaultsOfDesign checks what a topic and a broker get when
 // nothing is set.
 func TestDefaultsOfDesign(t *testing.T) {
 	topic := `cleanup.policy=delete max.message.bytes=1048588 compression.type=producer

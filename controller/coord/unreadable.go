@@ -49,7 +49,7 @@ func SkipUnreadable(items []string, topic string, open func(int32) (Log, error))
 	}
 }
 
-const skippedBySetting = "skipping unreadable records listed in sluice.coordinator.skip.unreadable; their state is lost; see docs/transactions.md"
+const skippedBySetting = "skipping unreadable records listed in sluice.coordinator.skip.unreadable; their state is lost; see `sluice docs develop/transactions`"
 
 type skippingLog struct {
 	Log

@@ -12,8 +12,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// alterConfigs follows Kafka's checks and their order (kafka-protocol.md row 59 and its measured
-// corrections).
+// alterConfigs follows Kafka's checks and their order (docs/contributing/behaviour.md, row 59).
 func (e *execution) alterConfigs(c AlterConfigs) Result {
 	type resource struct {
 		kind ResourceType

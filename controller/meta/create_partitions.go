@@ -8,7 +8,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// createPartitions follows Kafka's checks and their order (kafka-protocol.md row 45). Topics that
+// createPartitions follows Kafka's checks and their order (docs/contributing/behaviour.md, row 45). Topics that
 // stand there twice get one row.
 func (e *execution) createPartitions(c CreatePartitions) Result {
 	copies := make(map[string]int, len(c.Topics))

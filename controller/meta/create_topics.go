@@ -18,7 +18,7 @@ import (
 // MaxPartitionsPerCommand bounds the partitions that one command makes, as Kafka does.
 const MaxPartitionsPerCommand = 10_000
 
-// createTopics follows Kafka's checks and their order (kafka-protocol.md row 43).
+// createTopics follows Kafka's checks and their order (docs/contributing/behaviour.md, row 43).
 func (e *execution) createTopics(c CreateTopics) (Result, error) {
 	copies := make(map[string]int, len(c.Topics))
 	for _, t := range c.Topics {

@@ -118,7 +118,7 @@ func TestRow43CreateTopics(t *testing.T) {
 }
 
 // TestRow43OneRequest: duplicates get one row, and names that collide inside one request are both
-// made (kafka-protocol.md §3b).
+// made.
 func TestRow43OneRequest(t *testing.T) {
 	m := newMachine(t, nil, 1)
 	var cmd CreateTopics

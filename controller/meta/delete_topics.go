@@ -6,7 +6,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
-// deleteTopics follows Kafka's checks and their order (kafka-protocol.md row 44). References that
+// deleteTopics follows Kafka's checks and their order (docs/contributing/behaviour.md, row 44). References that
 // stand there twice get one row.
 func (e *execution) deleteTopics(c DeleteTopics) Result {
 	copies := make(map[TopicRef]int, len(c.Topics))

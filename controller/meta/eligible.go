@@ -8,7 +8,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
-// Eligible names the replicas of a two-replica partition that may continue alone (docs/two-replicas.md).
+// Eligible names the replicas of a two-replica partition that may continue alone (docs/reference/cluster.md).
 type Eligible struct {
 	// Replicas holds at most two replica ids. An id is never reused, so it identifies an incarnation.
 	Replicas []uint64 `json:"replicaIds"`

@@ -63,7 +63,7 @@
 //	Q16 A broker that cannot apply a committed record publishes no further image, asks to be fenced and
 //	    reports the error through Failed and Options.OnFailed (failure.go).
 //	Q17 A broker that detects lost state (incarnation.go, selfcheck.go) durably retires its directory id and
-//	    rejoins under a new one (rejoin.go). docs/decisions.md has the safety argument.
+//	    rejoins under a new one (rejoin.go). docs/contributing/decisions.md has the safety argument.
 //	Q18 A dedicated controller is registered with its role from its first record on, so it never receives a replica (role.go).
 //
 // Pure parts: core (what becomes of commands), founding (the founders' agreement), placeReplicas.

@@ -39,9 +39,9 @@ func (c *Controller) fail(cause error) {
 	c.failed = fmt.Errorf("%w: %w", ErrMetadataFailed, cause)
 	close(c.hasFailed)
 	if lost, ok := errors.AsType[*StateLostError](cause); ok {
-		c.logger.Warn("this broker has lost state; it restarts and rejoins as a new incarnation; see docs/recovery.md", "error", lost.Reason)
+		c.logger.Warn("this broker has lost state; it restarts and rejoins as a new incarnation; see `sluice docs operate/recover`", "error", lost.Reason)
 	} else {
-		c.logger.Error("cannot apply the cluster metadata; this broker must stop; see docs/upgrades.md", "error", cause)
+		c.logger.Error("cannot apply the cluster metadata; this broker must stop; see `sluice docs operate/upgrade`", "error", cause)
 	}
 	if c.o.OnFailed != nil {
 		c.o.OnFailed(c.failed)

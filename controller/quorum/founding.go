@@ -84,7 +84,7 @@ func SeedsOf(asked []string, s *config.Static) []string {
 	return slices.Compact(seeds)
 }
 
-// founding is the founders' agreement (replication.md §6), pure. Each broker asks all seeds for their
+// founding is the founders' agreement, pure. Each broker asks all seeds for their
 // cards, round by round:
 //
 //	a seed is a member of a cluster ──► that named this one a founder: adopt; else join

@@ -52,7 +52,7 @@ func TestWantedIDs(t *testing.T) {
 }
 
 // TestForeignIDs: another id is refused before anything is written, with both ids, the place and
-// the way out (Q6; usability.md, top 30 #9).
+// the way out.
 func TestForeignIDs(t *testing.T) {
 	w := newWorld(t)
 	w.static["sluice.cluster.id"], w.static["node.id"] = clusterA, "7"

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// incarnationFile exists from feature level 5 on. docs/decisions.md describes it.
+	// incarnationFile exists from feature level 5 on. docs/contributing/decisions.md describes it.
 	incarnationFile     = "incarnation.json"
 	maxIncarnationBytes = 64 << 20
 	// maxRuns bounds the starts that a data directory remembers.
@@ -138,7 +138,7 @@ func (in *incarnation) stateLost(o Options, cause error, metadataOnly bool) erro
 	level, err := o.Store.RecordedLevel()
 	if err == nil && level < feature.Level5 {
 		return fmt.Errorf("this broker has lost state, and its data directory is below feature level 5, so it cannot rejoin "+
-			"automatically; replace this broker as if its disk were lost (docs/recovery.md): %w", cause)
+			"automatically; replace this broker as if its disk were lost (see `sluice docs operate/recover`): %w", cause)
 	}
 	if err == nil {
 		err = in.retire(o.Random, cause.Error(), metadataOnly)

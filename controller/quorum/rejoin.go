@@ -109,7 +109,7 @@ func (f *founding) wants() string {
 }
 
 const waitForOwnCluster = "%s belongs to another cluster than this data directory, which is kept unchanged; if empty " +
-	"controllers have bootstrapped that cluster, stop them and run `sluice recover` (docs/recovery.md)"
+	"controllers have bootstrapped that cluster, stop them and run `sluice recover` (see `sluice docs operate/recover`)"
 
 // clusterExists reports whether there is evidence of a cluster, although no member has responded.
 func (f *founding) clusterExists() bool {
@@ -122,7 +122,7 @@ func (f *founding) clusterExists() bool {
 }
 
 const waitForQuorum = "the cluster exists, but has not admitted this broker yet; if a majority of the brokers has lost " +
-	"state, run `sluice recover` (docs/recovery.md)"
+	"state, run `sluice recover` (see `sluice docs operate/recover`)"
 
 // admit registers a broker that asks to join. A new data directory replaces the one that is registered under its id.
 func (r *replicated) admit(j joining) (none meta.BrokerRegistered, err error) {
@@ -143,7 +143,7 @@ func (r *replicated) admit(j joining) (none meta.BrokerRegistered, err error) {
 		res, err := Call[meta.BrokerRegistered](c, register)
 		if j.New && errors.Is(err, kerr.DuplicateBrokerRegistration) {
 			err = kafkaproto.Faultf(kerr.DuplicateBrokerRegistration, "%s; below feature level 5 a broker cannot replace its "+
-				"data directory automatically (docs/recovery.md)", *kafkaproto.Message(err))
+				"data directory automatically (see `sluice docs operate/recover`)", *kafkaproto.Message(err))
 		}
 		return res, err
 	}

@@ -175,7 +175,7 @@ func (s *selfCheck) finishRegistration(done func(error)) {
 			err = next.save(c.o)
 		}
 		if err == nil {
-			c.logger.Warn("completed an unclean recovery; acknowledged records may be lost; see docs/recovery.md",
+			c.logger.Warn("completed an unclean recovery; acknowledged records may be lost; see `sluice docs operate/recover`",
 				"partitions", len(s.file.Recovery.Survivors))
 			s.recovered.Add(int64(len(s.file.Recovery.Survivors)))
 			s.file = next

@@ -1,5 +1,5 @@
 // Package feature defines the Sluice feature level, sluice.version, which gates every format that a
-// broker writes to disk or sends to a peer (docs/upgrades.md).
+// broker writes to disk or sends to a peer (docs/operate/upgrade.md).
 //
 // Each broker registers the levels that it supports. The cluster has one finalized level, which every
 // registered broker supports and which never decreases. A writer uses only formats at or below the

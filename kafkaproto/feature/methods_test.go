@@ -21,7 +21,7 @@ func TestGoldenMethods(t *testing.T) {
 		got[methodLevels[method]] += fmt.Sprintf(" %x", method)
 	}
 	if !maps.Equal(got, want) {
-		t.Errorf("methods by level: %v, want %v; a new method needs a new level (docs/format-changes.md)", got, want)
+		t.Errorf("methods by level: %v, want %v; a new method needs a new level (docs/contributing/format-changes.md)", got, want)
 	}
 }
 

@@ -1,5 +1,5 @@
 // Package memory is the process-wide memory budget. SetLimit divides the budget into pools, and code
-// takes from a pool before it allocates. docs/memory.md describes the limits that result.
+// takes from a pool before it allocates. docs/reference/limits.md describes the limits that result.
 //
 // There are two types of pool. A Share is for work whose size is known in advance. A Pool is for
 // requests whose size shows as they run, and whose memory then waits for a client.

@@ -1,5 +1,5 @@
 // Package restore defines RestoreCluster (API key 15003), which restores a cluster from object storage
-// (docs/backup.md).
+// (docs/backup-and-migration/backup.md).
 //
 // Any broker accepts the request. The body of the request and of the response is one JSON object.
 //

@@ -1,5 +1,5 @@
 // Package bucket defines what the parts of object storage share: the store, the names of objects, a partition's
-// manifest, and the pointer to it that the partition's Raft log commits. docs/object-storage.md describes the feature.
+// manifest, and the pointer to it that the partition's Raft log commits. docs/backup-and-migration/tiering.md describes the feature.
 //
 //	owner                                          the token of the cluster that may write
 //	backups/SEQUENCE                               the cluster's metadata

@@ -30,7 +30,7 @@
 //	    the torn end of what nobody was promised (ruling 4).
 //	J7  A failed sync is final (ruling 5). A failed write is not: the next one may succeed
 //	    (ruling 6).
-//	J8  RESET voids the SIDE and TRUNC records past it (rules R2, R4 of replication.md §1.5), and
+//	J8  RESET voids the SIDE and TRUNC records past it (rules R2, R4 of docs/contributing/decisions.md), and
 //	    TRUNC the SIDE records from its index on (R3), inside Apply: no reader sees them.
 //
 // What belongs to the store and not here: when a record must be synced before what (R1, R3, R4),

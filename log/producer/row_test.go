@@ -189,7 +189,7 @@ func TestRow14Sequence(t *testing.T) {
 	}
 }
 
-// TestRow14TransactionVersion2: only transactional batches must begin at 0 (§3b).
+// TestRow14TransactionVersion2: only transactional batches must begin at 0.
 func TestRow14TransactionVersion2(t *testing.T) {
 	s := New(Options{})
 	b := txn(data(1, 0, 7, 0, 1))

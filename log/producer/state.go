@@ -11,7 +11,7 @@ import (
 )
 
 // Retained is how many batches of a producer are known, so that a retry of any of them is found
-// (kafka-protocol.md row 13).
+// (docs/contributing/behaviour.md, row 13).
 const Retained = 5
 
 // Defaults of Options.

@@ -4,7 +4,7 @@
 //
 //	text --lex--> tokens --parse--> expression --compile--> tests <--Match-- record
 //
-//	header('region') = 'eu' AND json('$.total') > 100        docs/filters.md is the reference
+//	header('region') = 'eu' AND json('$.total') > 100        docs/develop/views.md is the reference
 //
 // Invariants:
 //

@@ -31,7 +31,7 @@ func (s *Store) noteAbsent(state *journal.State, dirs dirList) (recs []journal.R
 			recs = append(recs, journal.Record{Group: id, Body: journal.Drop{}})
 		default:
 			s.mu.absent[id] = lostDirectory(g)
-			s.log.Warn("the directory of a log in the journal is missing; the log is offline if it had records; see docs/recovery.md",
+			s.log.Warn("the directory of a log in the journal is missing; the log is offline if it had records; see `sluice docs operate/recover`",
 				"id", id.String(), "start", int64(g.LogStart()), "end", int64(max(g.Synced.Offset, g.Window.FirstOffset)))
 		}
 	}

@@ -96,7 +96,7 @@ func BenchmarkRead(b *testing.B) {
 	}
 }
 
-// TestAppendAllocs keeps the hot path free of garbage (performance.md §5.1).
+// TestAppendAllocs keeps the hot path free of garbage.
 func TestAppendAllocs(t *testing.T) {
 	s := openStore(t, testOptions(t, vfs.Memory(), clock.NewManual(testStart)))
 	defer closeStore(t, s)

@@ -223,7 +223,7 @@ func (l *Log) goOffline(err error) {
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		level = slog.LevelDebug
 	}
-	l.store.log.Log(context.Background(), level, "log is offline; this replica rejects reads and writes; see docs/recovery.md",
+	l.store.log.Log(context.Background(), level, "log is offline; this replica rejects reads and writes; see `sluice docs operate/recover`",
 		"partition", l.tp.String(), "error", err)
 	l.tell(Event{Kind: Failed, Offset: l.EndOffset(), Err: err})
 }

@@ -26,7 +26,7 @@ type opening struct {
 	sameBoot bool
 }
 
-// recover opens the journal and every log. Steps, with the rules of replication.md §1.5:
+// recover opens the journal and every log. Steps, with the rules of docs/contributing/decisions.md:
 //
 //  1. The journal: no-ops, marks, windows, swaps. A damaged one is set aside.
 //  2. After an unclean stop the write-ahead log is replayed, and everything is synced (R5) before it is read.
@@ -203,7 +203,7 @@ func (s *Store) openJournal(hasLogs bool) (*opening, error) {
 		if aside != nil {
 			return nil, fmt.Errorf("set corrupt journal aside: %w", aside)
 		}
-		s.log.Error("the journal is corrupt; leader epochs are rebuilt from the logs; check the disk and see docs/recovery.md", "error",
+		s.log.Error("the journal is corrupt; leader epochs are rebuilt from the logs; check the disk and see `sluice docs operate/recover`", "error",
 			err, "kept", names)
 		if j, _, err = journal.Open(s.fs, dir, s.journalOptions()); err != nil {
 			return nil, fmt.Errorf("begin new journal: %w", err)
@@ -213,7 +213,7 @@ func (s *Store) openJournal(hasLogs bool) (*opening, error) {
 		}
 		o.lost = true
 	} else if state.Fresh && hasLogs {
-		s.log.Error("the journal is missing; leader epochs are rebuilt from the logs; see docs/recovery.md")
+		s.log.Error("the journal is missing; leader epochs are rebuilt from the logs; see `sluice docs operate/recover`")
 		if err := s.noteJournalLoss(); err != nil {
 			return nil, errors.Join(fmt.Errorf("record the loss of the journal: %w", err), j.Close())
 		}

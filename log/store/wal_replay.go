@@ -74,12 +74,12 @@ func (r *walReplay) run() error {
 		return err
 	}
 	if len(report.Corrupt) == 0 {
-		s.log.Error("failed to replay the write-ahead log into unreadable segments; their replicas are offline; see docs/recovery.md",
+		s.log.Error("failed to replay the write-ahead log into unreadable segments; their replicas are offline; see `sluice docs operate/recover`",
 			"segments", len(report.Unreadable), "kept", kept)
 		return s.fs.SyncDir(s.o.Dir)
 	}
 	s.log.Error("the write-ahead log is corrupt, so acknowledged records may be missing; replicated partitions are rebuilt from "+
-		"other brokers, and other partitions go offline if they are known to lack records; see docs/recovery.md",
+		"other brokers, and other partitions go offline if they are known to lack records; see `sluice docs operate/recover`",
 		"error", report.Corrupt[0], "ranges", len(report.Corrupt), "kept", kept)
 	return s.fs.SyncDir(s.o.Dir)
 }

@@ -26,7 +26,7 @@ func (r *replicated) stopIfDiverged(m *pb.Message, after *after) bool {
 		return false
 	}
 	cause := fmt.Errorf("the leader has lost committed records: entry %d has term %d there and term %d here; this replica "+
-		"is rebuilt from the leader, and its files are kept in a directory named *-lost (docs/recovery.md)", index, theirs, ours)
+		"is rebuilt from the leader, and its files are kept in a directory named *-lost (see `sluice docs operate/recover`)", index, theirs, ours)
 	after.add(func() {
 		if err := r.p.log.MarkDiverged(cause); err != nil {
 			r.e.log.Error("failed to mark a replica that has diverged; it stays offline until a restart; check the disk",

@@ -15,7 +15,7 @@ import (
 //	voters A, B ── B fails ──► A claims ──► A excludes B, ──► B catches up ──► the leader commits a barrier
 //	eligible A, B              eligible A   and demotes it    and is promoted   on both; eligible A, B
 //
-// docs/decisions.md has the safety argument.
+// docs/contributing/decisions.md has the safety argument.
 
 // Failover is the controller's state of a partition with two replicas. It is zero for other partitions.
 type Failover struct {

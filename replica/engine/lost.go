@@ -49,7 +49,7 @@ func (s *Spec) withholdLost(l *store.Log, self uint64) bool {
 	lost := slices.Contains(s.Lost, self)
 	if lost {
 		l.MarkCorrupt(fmt.Errorf("%w with its broker's previous data directory; it is re-replicated if a majority is "+
-			"intact, and otherwise needs `sluice recover` (docs/recovery.md)", ErrLostEntries))
+			"intact, and otherwise needs `sluice recover` (see `sluice docs operate/recover`)", ErrLostEntries))
 	}
 	return lost
 }

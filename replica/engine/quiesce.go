@@ -16,8 +16,7 @@ import (
 const quietAfter = 10
 
 // quiet is which groups get ticks, and which brokers are known to live. A group in which nothing
-// happens gets neither ticks nor heartbeats: the liveness of whole brokers stands in for them
-// (replication.md §3.5).
+// happens gets neither ticks nor heartbeats: the liveness of whole brokers stands in for them.
 //
 //	active ── idle, all replicas have all, their brokers live ──► quiet
 //	   ▲                                                            │

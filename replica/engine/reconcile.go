@@ -34,7 +34,7 @@ func (r *replicated) assign(s *Spec) (changed bool) {
 	return true
 }
 
-// reconcile is the leader's way from the configuration in force to the target (replication.md §4):
+// reconcile is the leader's way from the configuration in force to the target:
 //
 //	files for what is long written, where that is much (files.go)
 //	      |

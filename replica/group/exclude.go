@@ -7,7 +7,7 @@ import (
 )
 
 // exclusion lets one of two voters commit without the other until it has demoted the other to a learner.
-// docs/decisions.md has the safety argument.
+// docs/contributing/decisions.md has the safety argument.
 type exclusion struct {
 	// peer is the voter that Raft treats as a learner although the log does not say so yet, or 0.
 	peer uint64

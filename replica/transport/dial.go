@@ -92,7 +92,7 @@ func (t *TCP) reportRejection(addr string, err error) {
 	persistent := t.secrets.of(addr).mismatches > 2 // A node that stops also closes a connection without a response.
 	if (why.unauthenticated() || untrusted || persistent) && t.strays.firstOf(addr) {
 		t.opt.Logger.Warn("failed to authenticate with another broker; check that both use TLS or neither does, the peer secret or "+
-			"SASL credentials, and the certificates; to change them in a running cluster, see docs/tls.md",
+			"SASL credentials, and the certificates; to change them in a running cluster, see `sluice docs security/tls`",
 			"addr", addr, "error", err)
 	}
 }

@@ -44,6 +44,6 @@ func TestGoldenFrames(t *testing.T) {
 	}
 	want, err := os.ReadFile("testdata/level1/frames.txt")
 	if err != nil || got.String() != string(want) {
-		t.Errorf("the peer protocol has changed, which needs a new feature level (docs/format-changes.md): %v\n%s", err, &got)
+		t.Errorf("the peer protocol has changed, which needs a new feature level (docs/contributing/format-changes.md): %v\n%s", err, &got)
 	}
 }

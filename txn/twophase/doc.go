@@ -8,7 +8,7 @@
 //	producer: EndTransaction     or, after a crash:
 //	Recover ────────► token ───► is it in the database? then End(true), else End(false)
 //
-// The example below is all of it. docs/transactions.md has the table of what happens at each crash, and
+// The example below is all of it. docs/develop/transactions.md has the table of what happens at each crash, and
 // compat/xa a service that does it with PREPARE TRANSACTION on the side of the database as well.
 //
 // Invariants:

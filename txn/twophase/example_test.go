@@ -29,7 +29,7 @@ func Example() {
 		}
 	}
 	ctx, brokers := context.Background(), kgo.SeedBrokers("localhost:9092")
-	db, err := sql.Open("pgx", "postgres://localhost/shop") // docs/transactions.md defines kafka_commits
+	db, err := sql.Open("pgx", "postgres://localhost/shop") // docs/develop/transactions.md defines kafka_commits
 	must(err)
 	phases, err := twophase.New(brokers)
 	must(err)

@@ -21,7 +21,7 @@
 //
 // Metric names are those that dashboards and alerts for Kafka ask for, where there is one; our own
 // begin with sluice_ and count in seconds and bytes. Families is the one list of them, including those that the
-// rows of features.All declare: the collector, its tests and docs/metrics.md come from it.
+// rows of features.All declare: the collector, its tests and docs/reference/metrics.md come from it.
 //
 // Invariants:
 //

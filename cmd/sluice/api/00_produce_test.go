@@ -216,7 +216,7 @@ func TestRow10OldVersions(t *testing.T) {
 }
 
 // TestRow11Acks takes -1, 0 and 1. With 0 nothing is ever answered, and any error closes; with
-// another value an unknown topic still has its own code (§3b).
+// another value an unknown topic still has its own code.
 func TestRow11Acks(t *testing.T) {
 	r := newRig(t, rigOptions{})
 	topic := r.create("t", 1)
@@ -265,7 +265,7 @@ func TestRow11Acks(t *testing.T) {
 	}
 }
 
-// TestRow12MinISR caps min.insync.replicas at the replication factor, as Kafka is seen to do (§3b).
+// TestRow12MinISR caps min.insync.replicas at the replication factor, as Kafka is seen to do.
 func TestRow12MinISR(t *testing.T) {
 	r := newRig(t, rigOptions{})
 	topic := r.create("t", 1, "min.insync.replicas", "2")

@@ -206,7 +206,7 @@ func (op *fetchOp) endLocked() {
 // readAll reads each partition in the session's order within the byte limits, and says whether
 // that is an answer: at once when there are min_bytes, when a partition is in error, has diverged,
 // or goes on in another segment, where waiting would bring nothing. A partition that is not known
-// does not end the wait beside one that is (§3b, row 28).
+// does not end the wait beside one that is (docs/contributing/behaviour.md, row 28).
 func (op *fetchOp) readAll() (enough bool) {
 	if op.results == nil {
 		op.results = make([]fetchResult, 0, len(op.fc.parts))

@@ -274,7 +274,7 @@ func TestRow24And25Isolation(t *testing.T) {
 }
 
 // TestRow31And32FetchUnknown names what is not known by the code of the request's version, with the
-// empty list that Kafka gives (§3b, row 25).
+// empty list that Kafka gives (docs/contributing/behaviour.md, row 25).
 func TestRow31And32FetchUnknown(t *testing.T) {
 	r := newRig(t, rigOptions{})
 	topic := r.create("t", 1)

@@ -147,7 +147,7 @@ func (b *Broker) metadataAnswer(
 		case byID && t.TopicID != [16]byte{}:
 			resp.Topics = append(resp.Topics, b.metadataByID(img, req, t.TopicID, r.Version))
 		case byID:
-			// ids and names mixed: only the ids are answered (§3b, row 31)
+			// ids and names mixed: only the ids are answered (docs/contributing/behaviour.md, row 31)
 		default:
 			name := unnull(t.Topic)
 			resp.Topics = append(resp.Topics, b.metadataByName(img, req, name, failed[name]))
@@ -221,7 +221,7 @@ func (b *Broker) metadataTopic(img *meta.Image, t *meta.Topic, wantOps bool) kms
 }
 
 // malformedTopics finds what Kafka refuses as a whole: topics by id before v12, and a topic with
-// neither name nor id (§3b, row 31).
+// neither name nor id (docs/contributing/behaviour.md, row 31).
 func malformedTopics(r *Request, req *kmsg.MetadataRequest) bool {
 	for i := range req.Topics {
 		hasID := req.Topics[i].TopicID != [16]byte{}

@@ -156,7 +156,7 @@ func TestRow39AutoCreate(t *testing.T) {
 }
 
 // TestRow31MetadataByID serves ids from version 12 on; where ids and names are mixed only the ids are
-// answered (§3b).
+// answered.
 func TestRow31MetadataByID(t *testing.T) {
 	r := newRig(t, rigOptions{})
 	topic := r.create("t", 1)

@@ -84,7 +84,7 @@ func TestRow54OffsetCommit(t *testing.T) {
 			{"stranger", "g", "m", generation, 0, kerr.UnknownMemberID},
 			{"nobody, though there are members", "g", "", -1, 0, kerr.UnknownMemberID},
 			{"nobody", "simple", "", -1, 4096, nil},
-			{"empty group id", "", "", -1, 0, nil}, // §3b
+			{"empty group id", "", "", -1, 0, nil},
 		} {
 			req := commitRequest(x.group, 7)
 			req.MemberID, req.Generation = x.member, x.generation

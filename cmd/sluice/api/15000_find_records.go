@@ -24,7 +24,7 @@ const (
 )
 
 // findRecords answers key 15000, version 0, which is ours: records by their key, by a header, by id or offset
-// (docs/lookup.md). Any broker takes it. It works off the connection's reader. ACL: Read Topic.
+// (docs/develop/lookup.md). Any broker takes it. It works off the connection's reader. ACL: Read Topic.
 func (b *Broker) findRecords(r *Request) {
 	info, done := r.Info(), make(chan struct{})
 	previous := info.lastLookup

@@ -11,7 +11,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
 
-// manageMirrors handles key 15001, version 0, which is a Sluice extension (docs/migration.md).
+// manageMirrors handles key 15001, version 0, which is a Sluice extension (docs/backup-and-migration/migrate.md).
 // ACL: Describe Cluster to describe mirrors, Alter Cluster for everything else.
 func (b *Broker) manageMirrors(r *Request) {
 	b.spawn(func() {

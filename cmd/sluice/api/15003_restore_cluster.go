@@ -7,7 +7,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/restore"
 )
 
-// restoreCluster handles key 15003, version 0, which is a Sluice extension (docs/backup.md).
+// restoreCluster handles key 15003, version 0, which is a Sluice extension (docs/backup-and-migration/backup.md).
 // ACL: Alter Cluster, and the permissions for everything that the backup holds.
 func (b *Broker) restoreCluster(r *Request) {
 	b.spawn(func() {

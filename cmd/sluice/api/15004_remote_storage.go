@@ -10,7 +10,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto/remotestorage"
 )
 
-// remoteStorage handles key 15004, version 0, which is a Sluice extension (docs/object-storage.md).
+// remoteStorage handles key 15004, version 0, which is a Sluice extension (docs/backup-and-migration/tiering.md).
 // ACL: Describe Cluster, which shows all topics as in DescribeLogDirs. Verifying a topic costs as much as reading it,
 // and needs Read Topic too. A claim needs Alter Cluster.
 func (b *Broker) remoteStorage(r *Request) {

@@ -10,7 +10,7 @@ import (
 )
 
 // createTopics answers key 19, versions 2 to 7: makes topics, all of them durable and open when
-// the answer goes out, so that the next request can use them (lessons.md 5).
+// the answer goes out, so that the next request can use them.
 //
 // v4 takes -1 for the broker's defaults, v5 returns the topic's settings, v7 its id. ACL: Create
 // Cluster, or Create on the topic.

@@ -25,7 +25,7 @@ const (
 // no election is left out of that answer.
 //
 // An unclean election finds nobody eligible: what a majority has lost is not given up by a request that
-// any tool sends (docs/compatibility.md).
+// any tool sends (docs/reference/compatibility.md).
 //
 // v0 knows preferred elections alone. ACL: Alter Cluster.
 func (b *Broker) electLeaders(r *Request) {

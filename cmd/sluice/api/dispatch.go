@@ -193,7 +193,7 @@ func (r *Request) readBody(body []byte) error {
 }
 
 // refuse closes the connection, as Kafka does, and says so once a minute for each API that a client's address asks
-// for: the client itself sees only an end of file (lessons.md 1), and most come again at once.
+// for: the client itself sees only an end of file, and most come again at once.
 func (b *Broker) refuse(r *Request, why string) {
 	info := r.Info()
 	r.Conn.Warn(kmsg.NameForKey(r.Key), "request rejected, connection closed; check the client's version and settings",

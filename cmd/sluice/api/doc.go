@@ -8,7 +8,7 @@
 // Invariants:
 //
 //	A1  Every API is one row of the table and one file; ApiVersions, metric labels and
-//	    docs/compatibility.md come from the row. What has no row is not advertised (GAPS.md).
+//	    docs/reference/compatibility.md come from the row. What has no row is not advertised (GAPS.md).
 //	A2  A handler answers exactly once: Respond, Nothing, or Close.
 //	A3  A handler runs on its connection's reader and does not wait: what must wait (commit,
 //	    new records, group members) is parked with a deadline and answered by who wakes it. One thing is

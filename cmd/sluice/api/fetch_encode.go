@@ -193,7 +193,7 @@ func (e *fetchEncoder) partition(op *fetchOp, r *fetchResult) {
 }
 
 // aborted writes the list for read_committed, and null for all others; for a partition that is not
-// known the list is empty (row 25 and §3b).
+// known the list is empty (docs/contributing/behaviour.md, row 25).
 func (e *fetchEncoder) aborted(r *fetchResult) {
 	if !r.unknown() && (!r.committed || r.code != 0) {
 		if e.flexible {

@@ -196,7 +196,7 @@ func (c *sessionCache) resume(
 			"fetch session %d changed between topic names and ids", s.id)
 	}
 	s.updateLocked(req, parts)
-	if len(s.order) == 0 { // forgetting the last partition ends the session (§3b, row 29)
+	if len(s.order) == 0 { // forgetting the last partition ends the session (docs/contributing/behaviour.md, row 29)
 		c.drop(s.id)
 		return &fetchContext{full: true}, nil
 	}

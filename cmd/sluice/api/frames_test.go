@@ -60,7 +60,7 @@ func TestRow65Idle(t *testing.T) {
 	})
 }
 
-// TestRow66Tolerated answers what is odd and can be read, as Kafka does (§3b).
+// TestRow66Tolerated answers what is odd and can be read, as Kafka does.
 func TestRow66Tolerated(t *testing.T) {
 	r := newRig(t, rigOptions{})
 	r.create("t", 1)

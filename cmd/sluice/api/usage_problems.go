@@ -44,7 +44,7 @@ func (r *rejections) problems(now time.Duration, settings *config.Layers) (all [
 		all = append(all, host.Problem{
 			Kind: "user_limit_reached", Severity: host.Error, Text: message,
 			Remedy: `change the setting with "sluice config set broker KEY=VALUE", or free what the user no longer needs; ` +
-				`see "Limits per user" in docs/limits.md`,
+				`see "Limits per user" in "sluice docs reference/limits"`,
 		})
 	}
 	return all

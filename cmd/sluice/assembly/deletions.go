@@ -50,7 +50,7 @@ func (b *Broker) finishDeletions() error {
 		case deleted[id.Topic]:
 			gone.deleted = append(gone.deleted, id)
 		default:
-			b.o.Logger.Warn("no topic in the metadata owns this log; it stays on disk and is not served; see docs/operations.md",
+			b.o.Logger.Warn("no topic in the metadata owns this log; it stays on disk and is not served; see `sluice docs operate/troubleshoot`",
 				"partition", l.TP().String(), "topic_id", id.Topic.String())
 		}
 	}

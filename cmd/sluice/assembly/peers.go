@@ -66,7 +66,7 @@ func (c *peers) open(eo engine.Options, qo quorum.Options) error {
 	}
 	log := b.Engine.ByID(spec.ID)
 	if err := log.Offline(); err != nil && !errors.Is(err, engine.ErrLostEntries) { // the controller handles that
-		return fmt.Errorf("the local copy is unusable; see \"Corruption\" in docs/recovery.md: %w", err)
+		return fmt.Errorf("the local copy is unusable; see \"Corruption\" in \"sluice docs operate/recover\": %w", err)
 	}
 	c.member.Start()
 	qc := quorum.Cluster{

@@ -19,7 +19,7 @@ func (e *env) clusterConfirmCommand() *cobra.Command {
 		Short: "Resume retention and compaction after a recovery or restore of the metadata",
 		Long: `Lost metadata can undo a change that was meant to keep records, such as a longer retention.ms. The brokers therefore
 delete nothing by a setting until you run this command. First check the settings of topics, groups and brokers,
-and repeat the lost changes. See docs/recovery.md.`,
+and repeat the lost changes. See "sluice docs operate/recover".`,
 		Example: `  sluice cluster confirm-settings
   sluice topic alter orders -c retention.ms=-1 && sluice cluster confirm-settings
   sluice cluster wait --healthy && sluice apply -f cluster.yaml && sluice cluster confirm-settings`,

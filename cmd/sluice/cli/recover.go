@@ -44,7 +44,7 @@ func (e *env) recoverCommand() *cobra.Command {
 copy and lists the offsets that are lost. Copies with other records are set aside, never deleted.
 A broker that is neither named nor in --lost counts as intact.
 Each DIR is the data directory of a stopped broker. For brokers on several machines, first write a --survey of each,
-then run the command on each machine with the surveys of the others. See docs/recovery.md.`,
+then run the command on each machine with the surveys of the others. See "sluice docs operate/recover".`,
 		Example: `  sluice recover /var/lib/sluice --dry-run
   sluice recover /var/lib/sluice --lost 2,3
   sluice recover /var/lib/sluice --adopt orders

@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/pflag"
 )
 
-const referencePage = "../../../docs/commands.md"
+const referencePage = "../../../docs/reference/commands.md"
 
-// TestGeneratedReference compares docs/commands.md with the commands. With -update it writes the page.
+// TestGeneratedReference compares docs/reference/commands.md with the commands. With -update it writes the page.
 func TestGeneratedReference(t *testing.T) {
 	e := &env{ctx: t.Context(), stdout: &buffer{}, stderr: &buffer{}}
 	want := reference(e.root())
@@ -23,14 +23,14 @@ func TestGeneratedReference(t *testing.T) {
 	}
 	got, err := os.ReadFile(referencePage)
 	if err != nil || string(got) != want {
-		t.Errorf("docs/commands.md differs from the commands (%v): run make generate", err)
+		t.Errorf("docs/reference/commands.md differs from the commands (%v): run make generate", err)
 	}
 }
 
 func reference(root *cobra.Command) string {
 	var b strings.Builder
 	b.WriteString("# Command reference\n\n`make generate` writes this page from the help texts. `sluice help COMMAND` adds examples, and " +
-		"[Command line](cli.md) covers\nconnections, offsets, output and exit codes.\n\n| command | purpose |\n| --- | --- |\n")
+		"[CLI reference](cli.md) covers\nconnections, offsets, output and exit codes.\n\n| command | purpose |\n| --- | --- |\n")
 	for _, cmd := range root.Commands() {
 		if cmd.IsAvailableCommand() {
 			fmt.Fprintf(&b, "| [`%s`](#%s) | %s |\n", cmd.Name(), cmd.Name(), cmd.Short)

@@ -25,7 +25,7 @@ func (n *Node) problems() []host.Problem {
 		if err != nil {
 			all = append(all, host.Problem{
 				Kind: "coordinator_unreadable", Severity: host.Error, Text: "a coordinator cannot load, so its clients wait: " + err.Error(),
-				Remedy: `see "Unreadable coordinator records" in docs/transactions.md`,
+				Remedy: `see "Unreadable coordinator records" in "sluice docs develop/transactions"`,
 			})
 		}
 	}

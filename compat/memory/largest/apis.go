@@ -151,7 +151,7 @@ func Fill(key, version int16, limit int) kmsg.Request {
 	return req
 }
 
-// The broker's estimates, as docs/memory.md gives them.
+// The broker's estimates, as docs/reference/limits.md gives them.
 const elementCost, stringCost = 512, 4
 
 func isArray(v reflect.Value) bool {

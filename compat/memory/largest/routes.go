@@ -76,6 +76,7 @@ var Routes = map[string]Route{
 	"/schemas": {}, "/schemas/subject": {}, "/topics/{topic}/schemas": {},
 	"/brokers": {}, "/brokers/settings": gets("/brokers/settings?name=1"), "/clients": {},
 	"/security": {}, "/security/acls": {}, "/security/explain": {}, "/security/quotas": {}, "/security/authors": {},
+	"/docs": gets("/docs?q=the"), "/docs/{page...}": gets("/docs/reference/settings"),
 
 	"/topics/{topic}/produce": takesLargeForm, "POST /topics/{topic}/tail": takesLargeForm, "/topics/{topic}/purge": takesLargeForm,
 	"/groups/seek": takesLargeForm, "/groups/delete-offsets": takesLargeForm, "/queues/redrive": takesLargeForm, "/queues/discard": takesLargeForm,

@@ -19,7 +19,7 @@ const (
 	Warning Severity = "warning"
 )
 
-// Problem is something that needs an operator. It never affects readiness. docs/health.md lists the kinds.
+// Problem is something that needs an operator. It never affects readiness. docs/reference/health.md lists the kinds.
 //
 // A client sees a problem if it may describe Group and at least one of Topics. A problem with neither needs Describe on
 // the cluster. Text and Remedy must therefore name no other topic or group. They must not name the reporting broker

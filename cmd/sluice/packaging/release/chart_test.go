@@ -97,7 +97,7 @@ func TestChartObjectStorage(t *testing.T) {
 // TestChartOnOtherClouds renders the manual's values.
 func TestChartOnOtherClouds(t *testing.T) {
 	t.Parallel()
-	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(read(t, "../../../../docs/azure-and-google-cloud.md"), -1)
+	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(read(t, "../../../../docs/backup-and-migration/clouds.md"), -1)
 	for i, want := range [][]string{
 		{"url=azblob://sluice/production\n", "account=acme\n", "credentials=workload-identity\n", `"azure.workload.identity/use":"true"`},
 		{"url=gs://acme-sluice/production\n", "credentials=iam\n"},

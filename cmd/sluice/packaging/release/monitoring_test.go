@@ -42,7 +42,7 @@ func TestQueries(t *testing.T) {
 	t.Parallel()
 	labels := make(map[string][]string)
 	suffixes := map[string][]string{"gauge": {""}, "counter": {""}, "summary": {"_sum", "_count"}, "histogram": {"_sum", "_count", "_bucket"}}
-	reference := read(t, filepath.Join(checkout.root, "docs/metrics.md"))
+	reference := read(t, filepath.Join(checkout.root, "docs/reference/metrics.md"))
 	for _, row := range regexp.MustCompile("`(\\w+)` \\| (\\w+) \\| ([^|]*) \\|").FindAllStringSubmatch(reference, -1) {
 		for _, suffix := range suffixes[row[2]] {
 			labels[row[1]+suffix] = strings.Split(row[3], ", ")

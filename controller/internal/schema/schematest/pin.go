@@ -35,7 +35,7 @@ func Pin(t *testing.T, name string, describe func(feature.Level) []string) {
 		}
 		want := strings.Split(strings.TrimSpace(string(content)), "\n")
 		if added, removed := without(got, want), without(want, got); len(added)+len(removed) > 0 {
-			t.Errorf("%s: level %d has changed. A released level is frozen: add a level (docs/format-changes.md). If the "+
+			t.Errorf("%s: level %d has changed. A released level is frozen: add a level (docs/contributing/format-changes.md). If the "+
 				"level is unreleased, delete the file and run the test again.\nadded: %q\nremoved: %q", file, level, added, removed)
 		}
 	}
@@ -53,5 +53,5 @@ func create(t *testing.T, file string, lines []string) {
 	if err := os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	t.Errorf("created %s: commit it only if that level is unreleased, otherwise add a level (docs/format-changes.md)", file)
+	t.Errorf("created %s: commit it only if that level is unreleased, otherwise add a level (docs/contributing/format-changes.md)", file)
 }

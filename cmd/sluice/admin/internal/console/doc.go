@@ -1,4 +1,4 @@
-// Package console is the web console. docs/console.md describes it for users.
+// Package console is the web console. docs/start/console.md describes it for users.
 //
 //	request ► Host.Check ► session or Host.Identify ► handler ► package service ► Kafka handlers
 //	                                                     ▼
@@ -14,7 +14,7 @@
 //	C2  Only a dialog changes the cluster, and only on a same-origin POST while the console is not read-only.
 //	C3  A destructive change shows its effect first. The confirmation applies to the offsets or IDs that were shown.
 //	    A preview comes from the code that plans the change, in package service or in the broker.
-//	C4  No string is marked as trusted HTML, and pages have no inline script or style.
+//	C4  Only the embedded manual is marked as trusted HTML, and pages have no inline script or style.
 //
 // assets/htmx-2.0.11.min.js is dist/htmx.min.js of the npm package htmx.org, unchanged.
 //

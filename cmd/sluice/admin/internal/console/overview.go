@@ -68,7 +68,7 @@ func healthNotices(h *cluster.HealthReport) []block {
 		summary.Tone, summary.Title = bad, "Degraded."
 	}
 	t := newTable("", "Finding", "Details")
-	add := func(b badge, s string) { t.add(badged(b), long(sentence(s))) }
+	add := func(b badge, s string) { t.add(badged(b), citing(sentence(s))) }
 	for _, s := range h.Degraded {
 		add(badge{"Problem", bad}, s.Text)
 	}

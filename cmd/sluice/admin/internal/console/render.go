@@ -36,7 +36,7 @@ var templates = sync.OnceValue(func() *template.Template {
 type frame struct {
 	*page
 	Sections                      []section
-	Section, URL                  string
+	Section, URL, Help            string
 	User, Version, Flash          string
 	Groups                        []string
 	ReadOnly, CanLogIn, CanLogOut bool
@@ -84,7 +84,7 @@ func (r *request) frame(p *page) *frame {
 		ReadOnly: o.ReadOnly, CanLogIn: o.Login || o.SingleSignOn != nil, CanLogOut: r.loggedIn, Groups: r.user.Principal.Groups().Names(),
 	}
 	if f.User != "" {
-		f.Sections = sections
+		f.Sections, f.Help = navigation(f.Section)
 	}
 	if flash := r.cookie(flashCookie); flash != "" && !r.background() {
 		f.Flash = flash

@@ -6,24 +6,24 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 )
 
-// section is an entry of the navigation. Icon is an SVG path in a 24 by 24 box.
-type section struct{ Text, URL, Icon string }
+// section is an entry of the navigation. Help names its page of the manual, and Icon is an SVG path in a 24 by 24 box.
+type section struct{ Text, URL, Help, Icon string }
 
 var sections = []section{
-	{"Overview", "/", "M3 13h4l3-8 4 14 3-6h4"},
-	{"Topics", "/topics", "M3 8l9-4 9 4-9 4zM3 12.5l9 4 9-4M3 17l9 4 9-4"},
-	{"Schemas", "/schemas", "M9 4C4 4 9 12 4 12c5 0 0 8 5 8M15 4c5 0 0 8 5 8-5 0 0 8-5 8"},
-	{"Groups", "/groups", "M6 8a3 3 0 1 0 6 0 3 3 0 0 0-6 0M3 20c0-7 12-7 12 0M16 5c3 1 3 5 0 6M18 15c2 1 3 2 3 5"},
-	{"Queues", "/queues", "M3 6v12M7 6v12M11 6v12M15 12h6M18 9l3 3-3 3"},
-	{"Transactions", "/transactions", "M4 8h16l-4-4M20 16H4l4 4"},
-	{"Mirrors", "/mirrors", "M12 3v18M8 7v10H2zM16 7v10h6z"},
-	{"Object storage", "/object-storage", "M4 6c0-4 16-4 16 0s-16 4-16 0l2 13c2 3 10 3 12 0l2-13"},
-	{"Brokers", "/brokers", "M4 4h16v6H4zM4 14h16v6H4zM7 7h1M7 17h1"},
-	{"Clients", "/clients", "M5 5h14v10H5zM2 19h20"},
-	{"Security", "/security", "M12 3l8 3c0 8-2 12-8 15-6-3-8-7-8-15zM9 12l2 2 4-5"},
+	{"Overview", "/", "start/console", "M3 13h4l3-8 4 14 3-6h4"},
+	{"Topics", "/topics", "develop/topics", "M3 8l9-4 9 4-9 4zM3 12.5l9 4 9-4M3 17l9 4 9-4"},
+	{"Schemas", "/schemas", "develop/schemas", "M9 4C4 4 9 12 4 12c5 0 0 8 5 8M15 4c5 0 0 8 5 8-5 0 0 8-5 8"},
+	{"Groups", "/groups", "develop/groups", "M6 8a3 3 0 1 0 6 0 3 3 0 0 0-6 0M3 20c0-7 12-7 12 0M16 5c3 1 3 5 0 6M18 15c2 1 3 2 3 5"},
+	{"Queues", "/queues", "develop/queues", "M3 6v12M7 6v12M11 6v12M15 12h6M18 9l3 3-3 3"},
+	{"Transactions", "/transactions", "develop/transactions", "M4 8h16l-4-4M20 16H4l4 4"},
+	{"Mirrors", "/mirrors", "backup-and-migration/migrate", "M12 3v18M8 7v10H2zM16 7v10h6z"},
+	{"Object storage", "/object-storage", "backup-and-migration/tiering", "M4 6c0-4 16-4 16 0s-16 4-16 0l2 13c2 3 10 3 12 0l2-13"},
+	{"Brokers", "/brokers", "operate/maintain", "M4 4h16v6H4zM4 14h16v6H4zM7 7h1M7 17h1"},
+	{"Clients", "/clients", "develop/clients", "M5 5h14v10H5zM2 19h20"},
+	{"Security", "/security", "security/acls", "M12 3l8 3c0 8-2 12-8 15-6-3-8-7-8-15zM9 12l2 2 4-5"},
 }
 
-// Register adds the console's routes, except the root, to a mux. Only topic names appear in paths: other names can be
+// Register adds the console's routes, except the root, to a mux. Only topics and pages appear in paths: other names can be
 // empty or "..", which browsers would rewrite.
 func (c *Console) Register(mux *http.ServeMux) {
 	records := unless(c.o.NoRecords, "sluice.http.records")
@@ -58,6 +58,8 @@ func (c *Console) Register(mux *http.ServeMux) {
 		"/security/explain":          explainAccess,
 		"/security/authors":          authorList,
 		"/security/quotas":           quotaList,
+		"/docs":                      manualIndex,
+		"/docs/{page...}":            manualPage,
 	} {
 		mux.Handle("GET "+path, c.private(h))
 	}

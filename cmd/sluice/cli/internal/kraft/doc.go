@@ -1,4 +1,4 @@
-// Package kraft imports the data directory of a single-broker Kafka cluster in KRaft mode (docs/migration.md).
+// Package kraft imports the data directory of a single-broker Kafka cluster in KRaft mode (docs/backup-and-migration/migrate.md).
 //
 //	Prepare      reads Kafka's metadata, verifies every log and drafts Sluice's metadata in memory
 //	Plan.Apply   converts the logs (convert.Conversion) and commits the draft (quorum.Draft)

@@ -1,5 +1,5 @@
 // Package unclean recovers partitions and metadata that have no intact majority, on the data directories of stopped
-// brokers (docs/recovery.md).
+// brokers (docs/operate/recover.md).
 //
 //	Open ► Survey of each broker ► NewPlan ► Directory.Apply on each broker ► meta.CompleteRecovery at the next start
 //

@@ -1,5 +1,5 @@
 // Package sso logs the console's users in with OpenID Connect's authorization code flow and PKCE.
-// docs/single-sign-on.md describes it for users.
+// docs/security/single-sign-on.md describes it for users.
 //
 //	Load ► Provider.Start ► the browser visits the provider ► Provider.Finish ► authn.IDTokens
 //

@@ -1,4 +1,4 @@
-// Package mirror copies topics from another Kafka-protocol cluster and keeps their offsets (docs/migration.md).
+// Package mirror copies topics from another Kafka-protocol cluster and keeps their offsets (docs/backup-and-migration/migrate.md).
 //
 //	partition leader   records                      copier.go, fetch.go, cursor.go, begun.go, skip.go, horizon.go, producers.go
 //	group coordinator  group positions and settings groups*.go, positions.go, group_settings.go

@@ -1,4 +1,4 @@
-// Package objects connects object storage to a broker (docs/object-storage.md, docs/backup.md).
+// Package objects connects object storage to a broker (docs/backup-and-migration/tiering.md, docs/backup-and-migration/backup.md).
 //
 //	ownership     keeps two clusters from writing one prefix
 //	tiering       uploads partitions

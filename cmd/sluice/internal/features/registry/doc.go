@@ -1,4 +1,4 @@
-// Package registry serves the schema registry's REST API (docs/schemas.md) from a broker's metadata image.
+// Package registry serves the schema registry's REST API (docs/develop/schemas.md) from a broker's metadata image.
 //
 //	request ──► route ──► ACLs ──► package rules, on one image ──► response
 //	                                   │ a command                     ▲

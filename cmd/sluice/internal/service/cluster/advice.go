@@ -77,7 +77,7 @@ func (v *View) brokerAdvice() []string {
 		out = append(out, "check the network connections between the brokers; the controller needs a majority of its voters")
 	}
 	if v.Sluice && 2*v.UpCount() <= len(v.Brokers) && len(v.Where((*Partition).Leaderless)) > 0 {
-		out = append(out, `if a majority of the brokers is permanently lost, see "Quorum loss" in docs/recovery.md`)
+		out = append(out, `if a majority of the brokers is permanently lost, see "Quorum loss" in "sluice docs operate/recover"`)
 	}
 	return out
 }
@@ -93,16 +93,16 @@ func (v *View) partitionAdvice(p *Partition) string {
 	case !v.Sluice:
 	case len(v.awaited(p)) > 0:
 		return "broker " + joinIDs(v.awaited(p)) + ` may have the only intact copy of %s: bring it online and check again; ` +
-			`only if it is permanently lost, see "Quorum loss" in docs/recovery.md`
+			`only if it is permanently lost, see "Quorum loss" in "sluice docs operate/recover"`
 	case v.needsRecovery(p):
 		return "too few replicas of %s are intact: stop broker " + joinIDs(slices.Sorted(slices.Values(p.Replicas))) +
-			`, run "sluice recover DIR..." on the data directories (may lose data) and restart; see docs/recovery.md`
+			`, run "sluice recover DIR..." on the data directories (may lose data) and restart; see "sluice docs operate/recover"`
 	case len(corrupt) > 0 && len(without(corrupt, p.state.Lost)) == 0:
 		return "wait until the lost replicas of %s are rebuilt; if there is no progress, check the broker logs"
 	case len(corrupt) > 0:
 		return "wait until the corrupt replicas of %s are rebuilt; if there is no progress, check the broker logs"
 	case len(without(p.Replicas, p.state.Lost)) == 0:
-		return `all replicas of %s are lost: once their brokers have rejoined, run "sluice recover" on them; see docs/recovery.md`
+		return `all replicas of %s are lost: once their brokers have rejoined, run "sluice recover" on them; see "sluice docs operate/recover"`
 	case v.awaitsSpace(p):
 		return "start every replica of %s; if that does not help, lower retention.bytes, delete a topic or enlarge the full disks"
 	case p.Leaderless() && len(p.state.Eligible) == 1:

@@ -66,7 +66,7 @@ func (v *View) controllerAdvice() (out []string) {
 		out = append(out, `stop no other node until "sluice cluster wait --healthy" returns; if that takes long, check the disk and the log of the new voter`)
 	}
 	if v.Controller < 0 && len(down) > 0 {
-		out = append(out, `if a majority of the controllers is permanently lost, see "Quorum loss" in docs/recovery.md`)
+		out = append(out, `if a majority of the controllers is permanently lost, see "Quorum loss" in "sluice docs operate/recover"`)
 	}
 	return out
 }

@@ -28,7 +28,7 @@ type HealthReport struct {
 
 // Symptom is one problem or risk.
 type Symptom struct {
-	// Kind is one of those in docs/health.md.
+	// Kind is one of those in docs/reference/health.md.
 	Kind string `json:"kind"`
 	Text string `json:"text"`
 	// Remedy is empty if the actions of Todo depend on several symptoms, or if Text has it.

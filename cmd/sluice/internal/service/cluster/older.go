@@ -61,7 +61,7 @@ func (r reported) askOlder(ctx context.Context, c *service.Client, v *View, brok
 		r[id] = append(r[id], ext.ApplyProblems(settings[unappliedKey])...)
 		for line := range strings.Lines(settings[registryFindingsKey]) {
 			r[id] = append(r[id], host.Problem{
-				Kind: "schema_registry", Severity: host.Warning, Text: "schema registry: " + strings.TrimSpace(line), Remedy: "see docs/schemas.md",
+				Kind: "schema_registry", Severity: host.Warning, Text: "schema registry: " + strings.TrimSpace(line), Remedy: `see "sluice docs develop/schemas"`,
 			})
 		}
 	}

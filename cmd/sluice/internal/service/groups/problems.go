@@ -26,7 +26,7 @@ const ackedGroupsKey = "retention.acked.groups"
 
 // Problem is a reason why a queue makes no progress, or why acked retention keeps its records.
 type Problem struct {
-	// Kind is one of those in docs/health.md, or queues_unknown.
+	// Kind is one of those in docs/reference/health.md, or queues_unknown.
 	Kind string `json:"kind"`
 	// Group is the group at fault, which for retention_blocked can differ from the described one.
 	Group      string   `json:"group"`

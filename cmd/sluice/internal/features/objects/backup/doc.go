@@ -1,5 +1,5 @@
 // Package backup writes the cluster's metadata and group positions to object storage, and restores a cluster from there
-// (docs/backup.md). FORMAT.md describes a backup.
+// (docs/backup-and-migration/backup.md). FORMAT.md describes a backup.
 //
 //	active controller   writes and expires backups      writer.go, catalog.go, file.go, settle.go
 //	                    takes the steps of a restore    restorer.go, stage.go, cancel.go

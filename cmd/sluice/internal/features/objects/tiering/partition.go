@@ -173,7 +173,7 @@ func (p *partition) run(ctx context.Context, next step, f *facts) {
 		log.Warn("a change in object storage failed; local records are kept, and the leader retries", "attempts", failures, "error", err)
 	case err != nil:
 	case p.m.stopped != "":
-		log.Error("uploads have stopped, because the bucket does not match the log; see docs/object-storage.md", "error", p.m.stopped)
+		log.Error("uploads have stopped, because the bucket does not match the log; see `sluice docs backup-and-migration/tiering`", "error", p.m.stopped)
 	case next == stepStale:
 		log.Warn("compaction can no longer wait for uploads; the backup is stale until it is renewed")
 	case failing:

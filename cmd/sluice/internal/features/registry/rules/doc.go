@@ -1,6 +1,6 @@
 // Package rules holds the rules of the schema registry as pure functions. Each reads one state of the registry, and
 // returns a result, an *Error, or the command that carries out a change. The caller submits the command, and repeats
-// the function on a newer state after a conflict. docs/schemas.md describes the rules for users.
+// the function on a newer state after a conflict. docs/develop/schemas.md describes the rules for users.
 //
 // Invariants:
 //

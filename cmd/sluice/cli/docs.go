@@ -1,0 +1,75 @@
+package cli
+
+import (
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/manual"
+)
+
+func (e *env) docsCommand() *cobra.Command {
+	var form string
+	var search bool
+	cmd := &cobra.Command{
+		Use:   "docs [PAGE | --search WORDS]",
+		Short: "List, print or search the pages of the manual",
+		Long:  "The manual is part of this binary. PAGE is a name from the list, or its last part. A page is printed as Markdown.",
+		Example: `  sluice docs
+  sluice docs operate/recover | less
+  sluice docs --search add broker`,
+		ValidArgsFunction: func(*cobra.Command, []string, string) (names []string, _ cobra.ShellCompDirective) {
+			pages, _ := manual.Pages() // Without a manual there is nothing to complete.
+			for _, p := range pages {
+				names = append(names, p.Name)
+			}
+			return names, cobra.ShellCompDirectiveNoFileComp
+		},
+		RunE: func(_ *cobra.Command, args []string) error {
+			switch {
+			case search:
+				return e.searchDocs(form, strings.Join(args, " "))
+			case len(args) > 0:
+				return e.printPage(strings.Join(args, " "))
+			}
+			pages, err := manual.Pages()
+			if err != nil {
+				return err
+			}
+			name := func(p manual.Page) string { return p.Name }
+			return show(e, form, listing[manual.Page]{name: name, columns: []column[manual.Page]{
+				{head: "PAGE", cell: name}, {head: "CONTENTS", cell: func(p manual.Page) string { return p.Summary }},
+			}}, pages)
+		},
+	}
+	cmd.Flags().BoolVarP(&search, "search", "s", false, "list the pages that contain all the words, task pages first")
+	outputFlag(cmd, &form, formTable)
+	return cmd
+}
+
+func (e *env) printPage(name string) error {
+	page, err := manual.Find(name)
+	if err != nil {
+		return err
+	}
+	text, err := page.Text("")
+	if err == nil {
+		_, err = io.WriteString(e.stdout, text)
+	}
+	return err
+}
+
+func (e *env) searchDocs(form, query string) error {
+	matches, err := manual.Search(query)
+	if err != nil {
+		return err
+	}
+	if len(matches) == 0 {
+		return failf(exitNotFound, "no page of the manual matches %q; try fewer words", query)
+	}
+	name := func(m manual.Match) string { return m.Name }
+	return show(e, form, listing[manual.Match]{name: name, columns: []column[manual.Match]{
+		{head: "PAGE", cell: name}, {head: "SECTION", cell: func(m manual.Match) string { return m.Section }},
+	}}, matches)
+}

@@ -1,0 +1,83 @@
+package manual
+
+import (
+	"embed"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/docs"
+)
+
+func TestMain(m *testing.M) {
+	Files = docs.Files
+	os.Exit(m.Run())
+}
+
+func TestFind(t *testing.T) {
+	cases := map[string]string{
+		"recover": "operate/recover", "operate/recover#corruption": "operate/recover", "docs/operate/recover.md": "operate/recover",
+		"recovery": "reference/recovery", "docs/recovery.md": "operate/recover", "TLS": "security/tls", "docs/tls.md": "security/tls",
+		"queues": "develop/queues", "docs/queues.md": "develop/queues", "memory": "reference/limits",
+	}
+	for old, name := range renamed {
+		cases["docs/"+old+".md"] = name
+	}
+	pages, err := Pages()
+	if len(pages) < 60 {
+		t.Fatalf("found %d pages: %v", len(pages), err)
+	}
+	for _, p := range pages {
+		cases[p.Name] = p.Name
+	}
+	for name, want := range cases {
+		if p, err := Find(name); p.Name != want {
+			t.Errorf("Find(%q) = %q, %v; want %q", name, p.Name, err, want)
+		}
+	}
+	for name, hint := range map[string]string{"bakup": `did you mean "backup"?`, "../go.mod": "--search", "": "--search"} {
+		if _, err := Find(name); service.KindOf(err) != service.NotFound || !strings.Contains(err.Error(), hint) {
+			t.Errorf("Find(%q): %v, want not found with %q", name, err, hint)
+		}
+	}
+}
+
+func TestSearch(t *testing.T) {
+	for query, want := range map[string]string{
+		"backup": "backup-and-migration/backup", "retention": "develop/topics", "monitoring": "operate/monitor", "TLS": "security/tls",
+		"add broker": "operate/maintain", "compaction": "develop/topics", "dead letter": "develop/queues", "socket.send.buffer.bytes": "reference/",
+	} {
+		matches, err := Search(query)
+		if len(matches) == 0 || !strings.HasPrefix(matches[0].Name, want) {
+			t.Errorf("Search(%q) = %v, %v; want %s first", query, matches, err, want)
+		}
+		for _, m := range matches {
+			if strings.HasPrefix(m.Name, "contributing/") {
+				t.Errorf("Search(%q) finds %s", query, m.Name)
+			}
+		}
+	}
+	for _, query := range []string{" ", strings.Repeat("a ", maxWords+1)} {
+		if _, err := Search(query); service.KindOf(err) != service.Invalid {
+			t.Errorf("Search(%q): %v, want invalid", query, err)
+		}
+	}
+}
+
+func TestTextLinksToNames(t *testing.T) {
+	text, err := Page{Name: "operate/monitor"}.Text("/m/")
+	for _, want := range []string{"](/m/reference/cluster#readiness)", "](/m/operate/kubernetes)", "monitoring/alerts.yaml` in the repository)"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("the page lacks %q: %v\n%s", want, err, text)
+		}
+	}
+}
+
+func TestWithoutManual(t *testing.T) {
+	Files = embed.FS{}
+	defer func() { Files = docs.Files }()
+	if _, err := Find("tls"); service.KindOf(err) != service.NotFound || !strings.Contains(err.Error(), "without the manual") {
+		t.Errorf("got %v", err)
+	}
+}

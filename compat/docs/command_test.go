@@ -1,0 +1,21 @@
+package docs
+
+import (
+	"testing"
+
+	"github.com/sluicelog/sluice/compat/cluster"
+)
+
+// TestDocsCommand runs the binary without a broker, and outside the repository.
+func TestDocsCommand(t *testing.T) {
+	block{script: "sluice() { '" + cluster.Binary(t) + `' "$@"; }
+sluice docs
+sluice docs recover
+sluice docs --search add broker
+sluice docs bakup || echo "status $?"
+sluice docs --search xyzzy || echo "status $?"
+sluice docs --search || echo "status $?"`, expect: []string{
+		"start/tutorial", "contributing/testing", "# Recover from lost disks", "](reference/recovery",
+		"operate/maintain", "Add, decommission or replace a broker", `did you mean "backup"?`, "status 3", "status 3", "status 2",
+	}}.run(t, t.TempDir(), "")
+}
