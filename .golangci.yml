@@ -4,7 +4,7 @@ version: "2"
 
 run:
   timeout: 40m
-  build-tags: [upgrade]
+  build-tags: [synctests, upgrade]
   modules-download-mode: readonly
 
 linters:

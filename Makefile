@@ -9,28 +9,46 @@ VCS := $(shell git -C $(CURDIR) status --porcelain >/dev/null 2>&1 && echo true 
 # Releases 0.1 to 0.4. Their API and data must keep working. Targets that use them need the git history.
 RELEASED := 2d8f9d3 1348085 9a30bd80 30fe13f9
 
-# Pinned tools, built on first use.
-TOOLS := $(abspath compat/.cache/tools)
+# Pinned tools, installed on first use. All checkouts share them, so each folder's name has the version.
+TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/sluice/tools
+checksum = $(firstword $(shell cksum <$(1)))
 LINT_VERSION := v2.15.0
-LINT := $(TOOLS)/$(LINT_VERSION)/golangci-lint
+LINT := $(TOOLS)/golangci-lint-$(LINT_VERSION)/golangci-lint
 APIDIFF_VERSION := v0.0.0-20261121134650-e1094eeca1b5
-APIDIFF := $(TOOLS)/$(APIDIFF_VERSION)/apidiff
-ZENSICAL := $(TOOLS)/zensical
-AZURITE := $(TOOLS)/azurite/node_modules/.bin/azurite-blob
-SLUICE_WEED ?= $(TOOLS)/seaweedfs/bin/weed
+APIDIFF := $(TOOLS)/apidiff-$(APIDIFF_VERSION)/apidiff
+ZENSICAL := $(TOOLS)/zensical-$(call checksum,compat/site/requirements.txt)
+AZURITE_PINS := log/remotetest/azurite/testdata
+AZURITE := $(TOOLS)/azurite-$(call checksum,$(AZURITE_PINS)/package-lock.json)
+# Later versions of SeaweedFS enable telemetry by default.
+SEAWEEDFS := $(TOOLS)/conda/seaweedfs-4.18
+KUBERNETES := $(TOOLS)/conda/kubernetes-1.34
+HELM := $(TOOLS)/conda/helm
+PROMETHEUS := $(TOOLS)/prometheus
+SLUICE_WEED ?= $(SEAWEEDFS)/bin/weed
 
 GO_DIRS := docs kafkaproto log replica controller txn cmd compat
 
 # What drives clients of others, or runs for long, has targets of its own.
 FOREIGN := /compat/(clients|bench|chaos|upgrade)(/|$$)
-E2E := $(addprefix ./compat/,combination operations queues security mirror console internaltopics memory prepared rolling scale schemas tiering transactions views) ./cmd/sluice/internal/features/objects/objectstore
-PACKAGES = $(filter-out $(shell $(GO) list $(E2E)),$(shell $(GO) list ./... | grep -vE '$(FOREIGN)'))
+# Most tests of these packages run whole clusters in process, in virtual time. The names of the others end in OnBinary.
+CLUSTER := $(addprefix ./compat/,combination operations queues security mirror schemas tiering views internaltopics transactions)
+# All tests of these need the built binary or another program.
+E2E := $(addprefix ./compat/,console memory prepared rolling scale crash diff docs) ./cmd/sluice/internal/features/objects/objectstore
+PACKAGES = $(filter-out $(shell $(GO) list $(CLUSTER) $(E2E)),$(shell $(GO) list ./... | grep -vE '$(FOREIGN)'))
+
+# The tests of CLUSTER that also run under the race detector: a pattern, and the packages in which it matches.
+RACE_SAMPLE :=
+RACE_SAMPLE_PACKAGES :=
+
+# franz-go needs this tag in a synctest bubble. The targets that test or vet many packages all set it, and so share what is compiled.
+TAG := synctests
+# With -vet=off, as verify has vetted all.
+TEST := $(GO) test -vet=off -tags $(TAG)
 
 # Kafka's own tools: a script that runs each by its name, or a folder of kafka-*.sh.
 KAFKA ?= $(abspath compat/kafka/kafka)
 
 FUZZTIME ?= 20s
-COUNT ?= 1
 
 # Property tests draw the same cases in every run. RAPID_SEED=0 draws new ones.
 export RAPID_SEED ?= 1
@@ -39,7 +57,7 @@ export RAPID_SEED ?= 1
 export CGO_ENABLED := 0
 export GOFLAGS := $(GOFLAGS) -trimpath
 
-.PHONY: help build run test e2e verify generate tidy schema race lint lint-new apidiff upgrade fuzz fuzz-build bench bench-kafka bench-manual diff compat chaos xa soak site dist dist-test clean
+.PHONY: help build run test cluster e2e stress verify generate tidy schema race race-build tools lint lint-new apidiff upgrade fuzz fuzz-build bench bench-kafka bench-manual diff compat chaos xa soak site dist dist-test clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | expand -t 14
@@ -51,18 +69,27 @@ run: build ## a broker on localhost:9092 that keeps its data
 	$(BIN) serve --override listeners=PLAINTEXT://localhost:9092 --override sluice.schema.registry.listeners=localhost:8081 \
 		--override sluice.schema.registry.port.fallback=true
 
-# With -vet=off, as verify has vetted all.
-test: build ## the tests that need only Go
-	@SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off $(PACKAGES)
+test: ## the tests that need only Go, with whole clusters for the main job
+	@$(TEST) $(PACKAGES)
 
-e2e: build $(AZURITE) ## features end to end, on clusters of the built binary (needs Chromium, curl, npm and SeaweedFS)
-	SLUICE_AZURITE=$(AZURITE) SLUICE_WEED=$(SLUICE_WEED) SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -parallel 4 -timeout 20m $(E2E)
+cluster: ## the features on whole clusters, in process and in virtual time
+	@$(TEST) -count=1 -timeout 20m -skip OnBinary $(CLUSTER)
+
+WITH_STORES = SLUICE_AZURITE=$(AZURITE)/node_modules/.bin/azurite-blob SLUICE_WEED=$(SLUICE_WEED)
+E2E_TEST = $(WITH_STORES) SLUICE_BIN=$(abspath $(BIN)) $(TEST) -count=1 -parallel 4 -timeout 20m
+
+e2e: build $(AZURITE)/installed ## features end to end, on clusters of the built binary (needs Chromium, curl, npm and SeaweedFS)
+	@$(E2E_TEST) -run OnBinary $(CLUSTER); status=$$?; $(E2E_TEST) $(E2E) && exit $$status
+
+stress: export PATTERN := $(value RUN)
+stress: ## repeat tests under CPU load (PKG=./log/store RUN=TestName; COUNT=30, LOAD=busy processes, one for each core)
+	@$(WITH_STORES) GO="$(GO)" GOFLAGS="$(GOFLAGS) -tags=$(TAG)" compat/stress.sh "$(PKG)" "$$PATTERN" $(or $(COUNT),30) $(LOAD)
 
 verify: ## formatting, vet, repository rules, generated docs
 	@out=$$(find $(GO_DIRS) -name '.?*' -prune -o -name '*.go' -print0 | xargs -0 gofmt -l); test -z "$$out" || { echo "not formatted by gofmt:"; echo "$$out"; exit 1; }
-	$(GO) vet ./...
-	$(GO) test -vet=off ./compat/tidy
-	$(GO) test -vet=off -run 'Generated|Links|Parse|Replace' ./compat/docs
+	$(GO) vet -tags $(TAG),kafka,upgrade ./...
+	$(TEST) ./compat/tidy
+	$(TEST) -run 'Generated|Links|Parse|Replace' ./compat/docs
 
 generate: ## regenerate the docs tables that derive from the code
 	$(GO) test -count=1 ./compat/docs -run TestGenerated -update
@@ -75,15 +102,38 @@ schema: ## regenerate the request layouts from Kafka's message definitions (need
 tidy: ## go.mod and go.sum hold what is imported, no more
 	$(GO) mod tidy -diff
 
+RACE_FLAGS := -race -gcflags=all=-dwarf=false
+RACE_PACKAGES = $(shell $(GO) list ./... | grep -v /compat/) ./compat/internal/bubble ./compat/mainjob
+RACE_TEST := $(TEST) $(RACE_FLAGS) -timeout 25m
+
 # By default, each test binary sleeps for a second before it exits.
 race: export GORACE ?= atexit_sleep_ms=0
-race: export CGO_ENABLED := 1
+race race-build: export CGO_ENABLED := 1
 race: ## the tests under the race detector (needs a C compiler)
-	@$(GO) test -vet=off -race -short -timeout 25m $(shell $(GO) list ./... | grep -v /compat/)
+	@$(RACE_TEST) -short $(RACE_PACKAGES); status=$$?; \
+	$(if $(RACE_SAMPLE_PACKAGES),$(RACE_TEST) -count=1 -run '$(RACE_SAMPLE)' -skip OnBinary $(RACE_SAMPLE_PACKAGES) &&) exit $$status
 
-$(AZURITE): log/remotetest/azurite/testdata/package-lock.json
-	mkdir -p $(TOOLS)/azurite && cp $< $(<D)/package.json $(<D)/.npmrc $(TOOLS)/azurite
-	cd $(TOOLS)/azurite && npm ci && touch $@
+race-build: ## only compile what make race needs
+	@$(GO) list -export -deps -test -tags $(TAG) $(RACE_FLAGS) $(RACE_PACKAGES) $(RACE_SAMPLE_PACKAGES) >/dev/null
+
+tools: $(addsuffix /installed,$(AZURITE) $(SEAWEEDFS) $(KUBERNETES) $(HELM) $(PROMETHEUS)) ## install the servers for e2e, compat and dist-test (needs npm, micromamba, apt and Maven)
+	test ! -f $(KAFKA) || $(KAFKA) install
+	KAFKA_VERSION=4.3.1 compat/kafka/kafka install
+
+$(SEAWEEDFS)/installed: SPEC = $(subst -,=,$(notdir $(SEAWEEDFS)))
+$(KUBERNETES)/installed: SPEC = $(subst -,-server=,$(notdir $(KUBERNETES))) etcd
+$(HELM)/installed: SPEC = kubernetes-helm
+$(TOOLS)/conda/%/installed:
+	rm -rf $(@D) && micromamba create -qy -p $(@D) -c conda-forge $(SPEC) && touch $@
+
+# The package is only unpacked, because installing it starts a service.
+$(PROMETHEUS)/installed:
+	rm -rf $(@D) && mkdir -p $(@D)
+	cd $(@D) && apt-get update -q && apt-get download -q prometheus && dpkg-deb -x prometheus_*.deb . && touch $@
+
+$(AZURITE)/installed:
+	mkdir -p $(@D) && cp $(addprefix $(AZURITE_PINS)/,package.json package-lock.json .npmrc) $(@D)
+	cd $(@D) && npm ci && touch $@
 
 $(LINT):
 	GOBIN=$(@D) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
@@ -111,7 +161,7 @@ fuzz-build: ## only compile the fuzz targets, into FUZZDIR, where make fuzz then
 	@GO="$(GO)" FUZZTIME="$(FUZZTIME)" compat/fuzz.sh build
 
 bench: ## benchmarks with allocations
-	$(GO) test -run '^$$' -bench . -benchmem -count $(COUNT) $(shell $(GO) list ./... | grep -v /compat/) ./compat/bench
+	$(GO) test -run '^$$' -bench . -benchmem -count $(or $(COUNT),1) $(shell $(GO) list ./... | grep -v /compat/) ./compat/bench
 
 bench-kafka: ## the same load on this broker and on Apache Kafka 4.4, as ratios (BENCH="-pairs 5 -only consume")
 	$(GO) run ./compat/bench $(BENCH)
@@ -133,14 +183,14 @@ xa: build ## two-phase commit with Postgres through kill -9 of each participant 
 soak: ## the randomized tests at full length (SOAK="-only kill")
 	$(GO) run ./compat/soak $(SOAK)
 
-compat: build ## third-party clients and tools against the built broker (installs them under compat/.cache)
+compat: build ## third-party clients and tools against the built broker (installs them under ~/.cache/sluice)
 	SLUICE_BIN=$(abspath $(BIN)) compat/run
 	@command -v java >/dev/null && test -e "$(KAFKA)" || { echo "!! SKIPPED tutorial: no JVM, or no Kafka's tools at $(KAFKA)"; exit 0; }; \
 	SLUICE_BIN=$(abspath $(BIN)) SLUICE_README="$(KAFKA)" $(GO) test -vet=off -count=1 -run Readme ./compat/docs
 
-$(ZENSICAL)/installed: compat/site/requirements.txt
+$(ZENSICAL)/installed:
 	rm -rf $(@D) && python3 -m venv $(@D)
-	$(@D)/bin/pip install -q --disable-pip-version-check -r $<
+	$(@D)/bin/pip install -q --disable-pip-version-check -r compat/site/requirements.txt
 	touch $@
 
 site: $(ZENSICAL)/installed ## the manual as a static website with search, in bin/site; fails on a broken link (needs Python 3)
@@ -154,7 +204,7 @@ dist: ## archives, deb, rpm, images and the Helm chart, in dist/ (PLATFORMS=linu
 	$(GO) -C cmd/sluice/packaging/release run . -platforms "$(PLATFORMS)"
 
 dist-test: ## install and run the host's packages, image and chart (as root; needs the tools in docs/contributing/testing.md)
-	PATH="$$PATH:$(TOOLS)/helm/bin:$(TOOLS)/kubernetes/bin:$(TOOLS)/prometheus/usr/bin" $(GO) -C cmd/sluice/packaging/release test -vet=off -count=1 -parallel 4 -timeout 20m .
+	PATH="$$PATH:$(HELM)/bin:$(KUBERNETES)/bin:$(PROMETHEUS)/usr/bin" $(GO) -C cmd/sluice/packaging/release test -vet=off -count=1 -parallel 4 -timeout 20m .
 
 clean: ## remove build output
 	rm -rf bin dist

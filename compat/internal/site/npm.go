@@ -14,7 +14,7 @@ import (
 )
 
 // NPM installs the packages that dir/package-lock.json pins, once for each lock file, and returns the directory in
-// compat/.cache that has their node_modules. Without npm it skips the test, unless skipping is forbidden.
+// the user's cache that has their node_modules. Without npm it skips the test, unless skipping is forbidden.
 func NPM(t testing.TB, dir string) string {
 	t.Helper()
 	for _, program := range []string{"node", "npm"} {
@@ -24,7 +24,9 @@ func NPM(t testing.TB, dir string) string {
 	}
 	pinned, err := os.ReadFile(filepath.Join(dir, "package-lock.json"))
 	Must(t, err)
-	to := filepath.Join(cluster.Root(), "compat", ".cache", "npm", fmt.Sprintf("%.8x", sha256.Sum256(pinned)))
+	cache, err := os.UserCacheDir()
+	Must(t, err)
+	to := filepath.Join(cache, "sluice", "npm", fmt.Sprintf("%.8x", sha256.Sum256(pinned)))
 	Must(t, os.MkdirAll(to, 0o755))
 	lock, err := os.Open(to)
 	Must(t, err)
