@@ -69,16 +69,32 @@ final class ShareConsumers {
     same(List.of(want), got);
   }
 
+  /**
+   * After a commit the client may fetch once more without a poll, which is another delivery of a released record. So the test
+   * receives the delivery that follows the first release, and sends the second release with the request that closes the session.
+   */
   private void acknowledgements() throws Exception {
     queue("outcomes", Map.of());
     broker.fill("outcomes", "ACCEPT", "RELEASE", "REJECT");
+    List<String> released = new ArrayList<>();
     try (KafkaShareConsumer<String, String> c = consumer("outcomes")) {
       expect(c, AcknowledgeType::valueOf, "ACCEPT 1", "RELEASE 1", "REJECT 1");
+      List<String> again = new ArrayList<>();
+      soon("the second delivery", PATIENCE, () -> {
+        for (ConsumerRecord<String, String> r : c.poll(Duration.ofMillis(100))) {
+          again.add(r.value() + " " + r.deliveryCount().orElseThrow());
+          c.acknowledge(r, AcknowledgeType.RELEASE);
+        }
+        return !again.isEmpty();
+      });
+      same(List.of("RELEASE 2"), again);
+      c.setAcknowledgementCommitCallback((offsets, error) -> released.add(offsets.values() + " " + error));
     }
+    same(List.of("[[1]] null"), released);
     broker.process("crash");
     broker.fill("outcomes", "last");
     try (KafkaShareConsumer<String, String> c = consumer("outcomes")) {
-      expect(c, value -> AcknowledgeType.ACCEPT, "RELEASE 2", "last 1");
+      expect(c, value -> AcknowledgeType.ACCEPT, "RELEASE 3", "last 1");
     }
   }
 
