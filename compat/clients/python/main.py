@@ -3,7 +3,6 @@
 What the library logs goes to standard error from the level $LOG on.
 """
 
-import faulthandler
 import logging
 import os
 import sys
@@ -29,7 +28,7 @@ def make(name, address):
 
 
 def main():
-    faulthandler.dump_traceback_later(100, exit=True)
+    scenario.watch()
     logging.basicConfig(level=os.environ.get("LOG", "CRITICAL"), format="%(asctime)s %(name)s %(message)s")
     name = sys.argv[1]
     failed = scenario.Scenario(name, make(name, os.environ["BROKER"])).run()

@@ -6,9 +6,11 @@ produce; reader; offset; join; close; with "transactions" also transactional, wh
 and close.
 """
 
+import faulthandler
 import os
 import re
 import subprocess
+import sys
 import threading
 import time
 import traceback
@@ -26,6 +28,11 @@ class Record(NamedTuple):
     time: Optional[int] = None  # in milliseconds; None: the client's own
     partition: int = 0
     offset: int = -1
+
+
+def watch():
+    """Ends the process with the stack of each thread, unless the next call comes within 100 s."""
+    faulthandler.dump_traceback_later(100, exit=True)
 
 
 def numbered(start, count, **more):
@@ -161,8 +168,8 @@ class Scenario:
             traceback.print_exc()
             print(f"FAIL {self.name} {name}: {type(e).__name__} {' '.join(str(e).split())}", flush=True)
             self.failed = True
-        if os.environ.get("TIMES"):
-            print(f"# {time.monotonic() - began:.1f} s", flush=True)
+        print(f"{time.monotonic() - began:.1f} s: {self.name} {name}", file=sys.stderr, flush=True)
+        watch()
 
     def again(self, verb):
         """Ends and starts the broker, until the client's admin calls, which may not try again, work."""
