@@ -94,7 +94,7 @@ linters:
       # Tests wait on real things at times, hold long tables and close without looking.
       - path: _test\.go$
         linters: [forbidigo, funlen, errcheck, exhaustive]
-      - path: ^(kafkaproto/(clock|server)|cmd|compat)/
+      - path: ^(kafkaproto/(clock|server|isolate|network/memnet)|cmd|compat)/
         linters: [forbidigo]
 
 formatters:

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/compat/internal/process"
+	"github.com/sluicelog/sluice/kafkaproto/isolate"
 )
 
 // Options say how a broker is started. The zero value is `sluice serve` with node id 1 on a free
@@ -171,7 +172,7 @@ func (b *Broker) Launch() error {
 	}
 	if b.output == nil {
 		var err error
-		if b.output, err = os.OpenFile(filepath.Join(b.options.Dir, process.LogFile), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644); err != nil {
+		if b.output, err = os.OpenFile(filepath.Join(b.options.Dir, isolate.LogFile), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644); err != nil {
 			return err
 		}
 	}
@@ -270,7 +271,7 @@ func (b *Broker) Wait() error {
 
 // Output is all that the broker has printed, over all its restarts.
 func (b *Broker) Output() string {
-	out, err := os.ReadFile(filepath.Join(b.options.Dir, process.LogFile))
+	out, err := os.ReadFile(filepath.Join(b.options.Dir, isolate.LogFile))
 	if err != nil {
 		return ""
 	}
@@ -284,6 +285,6 @@ func (b *Broker) cleanup() {
 	}
 	_ = b.output.Close()
 	if b.t.Failed() {
-		process.Keep(b.t, b.options.Dir)
+		isolate.Keep(b.t, b.options.Dir)
 	}
 }

@@ -12,7 +12,7 @@ import (
 var clocks = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "NewTimer", "NewTicker", "Tick"}
 
 // edges are the folders that may call them. All else is given a clock.Clock.
-var edges = []string{"kafkaproto/clock", "kafkaproto/server", "cmd", "compat"}
+var edges = []string{"kafkaproto/clock", "kafkaproto/server", "kafkaproto/isolate", "kafkaproto/network/memnet", "cmd", "compat"}
 
 // TestClocks keeps the machine's time out of the cores, which is what lets tests own it.
 func TestClocks(t *testing.T) {
@@ -40,7 +40,7 @@ func TestClocks(t *testing.T) {
 // TestPrinting keeps writes to the process's own streams out of all but commands and tests.
 func TestPrinting(t *testing.T) {
 	for _, s := range sources(t) {
-		if s.test || layer(s.folder) >= layer("cmd") {
+		if s.test || layer(s.folder) >= layer("cmd") || s.folder == "kafkaproto/isolate" { // It is part of a test's process.
 			continue
 		}
 		name, imported := importName(s.file, "fmt")

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicelog/sluice/compat/internal/memnet"
+	"github.com/sluicelog/sluice/kafkaproto/network/memnet"
 	"github.com/sluicelog/sluice/log/bucket"
 )
 

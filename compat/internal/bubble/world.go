@@ -12,10 +12,10 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli"
 	"github.com/sluicelog/sluice/cmd/sluice/node"
-	"github.com/sluicelog/sluice/compat/internal/memnet"
 	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/network"
+	"github.com/sluicelog/sluice/kafkaproto/network/memnet"
 )
 
 // clients is the host name of the test's own connections and of commands.

@@ -1,5 +1,5 @@
 //go:build !synctests
 
-package bubble
+package isolate
 
 const tagged = false

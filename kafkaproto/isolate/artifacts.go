@@ -1,4 +1,4 @@
-package process
+package isolate
 
 import (
 	"cmp"
@@ -22,7 +22,7 @@ const (
 // $SLUICE_ARTIFACTS, or else in the temporary directory.
 func Keep(t testing.TB, dir string) {
 	t.Helper()
-	root := ArtifactsDir()
+	root := artifactsDir()
 	_ = os.MkdirAll(root, 0o755) // MkdirTemp reports a failure.
 	to, err := os.MkdirTemp(root, strings.ReplaceAll(t.Name(), "/", "_")+"-")
 	if err != nil {
@@ -52,7 +52,6 @@ func Keep(t testing.TB, dir string) {
 	}
 }
 
-// ArtifactsDir is where Keep copies to.
-func ArtifactsDir() string {
+func artifactsDir() string {
 	return cmp.Or(os.Getenv("SLUICE_ARTIFACTS"), filepath.Join(os.TempDir(), "sluice-failures"))
 }
