@@ -12,6 +12,7 @@ ROOT = HERE.parents[1]
 DOCS = ROOT / "docs"
 LINK = re.compile(r"(?<=\]\()[^)#:\s]+(?=(?:#[^)]*)?\))")
 ITEM = re.compile(r"(?:-|\d+\.) ")
+UNSEARCHED = "---\nsearch: {exclude: true}\n---\n"
 
 
 def uri(path):
@@ -48,15 +49,20 @@ def pages():
         path = pending.pop()
         if path.suffix == ".md":
             text = path.read_text().replace("```\n\n```text\n", '```\n\n```text title="Output"\n')
-            yield path, LINK.sub(lambda m: relink(path, m[0]), convert_lists(text))
+            yield path, search_options(path) + LINK.sub(lambda m: relink(path, m[0]), convert_lists(text))
         else:
             yield path, source_page(path)
+
+
+def search_options(path):
+    """Returns front matter that keeps the pages for contributors out of the search."""
+    return "" if path.is_relative_to(DOCS) and path.parent.name != "contributing" else UNSEARCHED
 
 
 def source_page(path):
     """Shows a source file, or the names in a directory. The search leaves it out."""
     body = "\n".join(sorted(entry.name for entry in path.iterdir())) if path.is_dir() else path.read_text()
-    return f"---\nsearch: {{exclude: true}}\n---\n# {path.relative_to(ROOT)}\n\n````{path.suffix[1:]}\n{body}\n````\n"
+    return f"{UNSEARCHED}# {path.relative_to(ROOT)}\n\n````{path.suffix[1:]}\n{body}\n````\n"
 
 
 def convert_lists(text):
@@ -79,7 +85,7 @@ def convert_lists(text):
 
 if __name__ == "__main__":
     project = Path(sys.argv[1])
-    shutil.copytree(DOCS, project / "docs")
+    shutil.copytree(DOCS, project / "docs", ignore=shutil.ignore_patterns("*.go"))
     shutil.copy(HERE / "site.css", project / "docs")
     for page, text in pages():
         file = project / "docs" / uri(page)
