@@ -6,7 +6,7 @@ package docs
 
 import "embed"
 
-// Files holds the index, README.md, and the pages with their diagrams.
+// Files holds the index, README.md, and the pages with their images.
 //
-//go:embed README.md */*.md */*.svg
+//go:embed README.md */*.md */*.svg */*.png
 var Files embed.FS

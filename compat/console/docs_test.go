@@ -1,6 +1,7 @@
 package console
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -20,9 +21,7 @@ func TestManual(t *testing.T) {
 	s.get("/docs/..%2Fx.svg").want(404)
 	s.post("/docs").want(405)
 	s.get("/docs?q=%3Cscript%3Ealert(1)").want(200, "No matches").lacks("<script>alert")
-	if d := s.get("/docs/start/cluster.svg"); d.received.Get("Content-Type") != "image/svg+xml" {
-		t.Errorf("the diagram has status %d and the headers %v", d.status, d.received)
-	}
+	images := regexp.MustCompile(`<img src="([^"]*)" alt="[^"]`)
 	pages := map[string]document{}
 	var visit func(path string) document
 	visit = func(path string) document {
@@ -32,6 +31,11 @@ func TestManual(t *testing.T) {
 		d := s.get(path).want(200)
 		d.lacks(" style=")
 		pages[path] = d
+		for _, m := range images.FindAllStringSubmatch(d.body, -1) {
+			if image := s.get(m[1]); !strings.HasPrefix(image.received.Get("Content-Type"), "image/") {
+				t.Errorf("%s: the image %s has status %d", path, m[1], image.status)
+			}
+		}
 		for _, m := range links.FindAllStringSubmatch(d.body, -1) {
 			target, fragment, _ := strings.Cut(m[1], "#")
 			if !strings.HasPrefix(target, "/docs") && strings.Count(target, "/") > 1 {

@@ -3,6 +3,7 @@ package docs
 import (
 	"bufio"
 	"context"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,26 +26,55 @@ func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }
 
 // block is one fenced sh block of a document and the text block behind it, if any.
 type block struct {
+	page   string
 	line   int
 	note   string // the HTML comment on the line before
 	script string
 	expect []string // lines that the output must hold, in order
 }
 
-// TestReadme pastes the blocks of docs/start/tutorial.md into a shell, one after the other, against a broker of
-// this build, and looks for the output that the document shows.
+// firstSteps returns the blocks of the README, and of the pages that need one broker, in the order of the index.
+func firstSteps(t *testing.T, registry string) (blocks []block) {
+	read := func(page string) string {
+		text, err := os.ReadFile(filepath.Join(root, page))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.ReplaceAll(string(text), "http://localhost:8081", registry)
+	}
+	pages := []string{"README.md"}
+	for _, m := range regexp.MustCompile(`\]\((start/.*|develop/.*|operate/monitor.md)\) \|`).FindAllStringSubmatch(read("docs/README.md"), -1) {
+		pages = append(pages, "docs/"+m[1])
+	}
+	for _, page := range pages {
+		for _, b := range parseBlocks(read(page)) {
+			switch strings.TrimSuffix(filepath.Base(page), ".md") {
+			case "install": // The tests of packaging install each form.
+				continue
+			case "java", "python", "javascript", "go": // compat/clients/examples runs the programs. Their names must be free here.
+				b = block{line: b.line, script: strings.Join(creation.FindAllString(b.script, -1), "")}
+			}
+			if b.page = page; b.script != "" {
+				blocks = append(blocks, b)
+			}
+		}
+	}
+	if len(blocks) < 40 {
+		t.Fatalf("found %d blocks", len(blocks))
+	}
+	return blocks
+}
+
+var creation = regexp.MustCompile(`(?m)^sluice (topic|queue) create .*\n`)
+
+// TestReadme pastes the first steps into a shell, one after the other, against one broker of this build, and looks for
+// the output that the pages show.
 func TestReadme(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(root, "docs/start/tutorial.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	blocks := parseBlocks(string(text))
-	if len(blocks) < 5 {
-		t.Fatalf("%d blocks found", len(blocks))
-	}
-	broker := cluster.Start(t, cluster.Options{Overrides: []string{"group.initial.rebalance.delay.ms=0"}})
+	broker := cluster.Start(t, cluster.Options{Registry: true, Overrides: []string{"group.initial.rebalance.delay.ms=0"}})
+	blocks := firstSteps(t, broker.RegistryURL())
 	dir := t.TempDir()
-	if err := os.Symlink(cluster.Binary(t), filepath.Join(dir, "sluice")); err != nil {
+	bin := filepath.Join(dir, "bin")
+	if err := errors.Join(os.Mkdir(bin, 0o755), os.Symlink(cluster.Binary(t), filepath.Join(bin, "sluice"))); err != nil {
 		t.Fatal(err)
 	}
 	// "sluice local" keeps its cluster there, and what a failure leaves of it goes.
@@ -54,7 +84,7 @@ func TestReadme(t *testing.T) {
 			t.Errorf("sluice local down: %v\n%s", err, out)
 		}
 	})
-	t.Setenv("PATH", strings.Join([]string{dir, kafkaTools(t, blocks), os.Getenv("PATH")}, string(filepath.ListSeparator)))
+	t.Setenv("PATH", strings.Join([]string{bin, kafkaTools(t, blocks), os.Getenv("PATH")}, string(filepath.ListSeparator)))
 	for _, b := range blocks {
 		switch {
 		case strings.HasPrefix(b.note, "not run:"):
@@ -63,13 +93,13 @@ func TestReadme(t *testing.T) {
 			broker.Kill()
 			broker.Restart()
 		case b.note != "":
-			t.Fatalf("docs/start/tutorial.md:%d: what does %q mean?", b.line, b.note)
+			t.Fatalf("%s:%d: what does %q mean?", b.page, b.line, b.note)
 		}
 		if missing := b.missing(); missing != "" {
 			if os.Getenv(allVar) != "" {
-				t.Errorf("docs/start/tutorial.md:%d: %s", b.line, missing)
+				t.Errorf("%s:%d: %s", b.page, b.line, missing)
 			}
-			t.Logf("docs/start/tutorial.md:%d: left out: %s", b.line, missing)
+			t.Logf("%s:%d: left out: %s", b.page, b.line, missing)
 			continue
 		}
 		b.run(t, dir, broker.Address())
@@ -114,20 +144,20 @@ func (b block) run(t *testing.T, dir, address string) {
 	command.WaitDelay = time.Second
 	out, err := command.CombinedOutput()
 	if err != nil {
-		t.Fatalf("block at line %d: %v\n%s", b.line, err, out)
+		t.Fatalf("block at %s:%d: %v\n%s", b.page, b.line, err, out)
 	}
 	rest := string(out)
 	for _, want := range b.expect {
 		_, after, ok := strings.Cut(rest, want)
 		if !ok {
-			t.Fatalf("block at line %d: %q is not in the output, or not in this order:\n%s", b.line, want, out)
+			t.Fatalf("block at %s:%d: %q is not in the output, or not in this order:\n%s", b.page, b.line, want, out)
 		}
 		rest = after
 	}
 }
 
 // program finds the foreign programs that a block calls.
-var program = regexp.MustCompile(`(?m)(?:^|[|&;]\s*)(kcat|kafka-[a-z-]+\.sh|go|curl|jq)\s`)
+var program = regexp.MustCompile(`(?m)(?:^|[|&;]\s*|-- )(kcat|kafka-[a-z-]+\.sh|go|curl|jq|python3)\s`)
 
 // missing says why a block cannot be run here, "" when it can.
 func (b block) missing() string {
@@ -143,7 +173,7 @@ func (b block) missing() string {
 	return ""
 }
 
-// parseBlocks finds the sh blocks of a Markdown text.
+// parseBlocks finds the sh blocks of a Markdown text. A Python block that starts with its file's name writes that file.
 func parseBlocks(text string) []block {
 	var out []block
 	var open *block
@@ -166,8 +196,14 @@ func parseBlocks(text string) []block {
 				open = &out[len(out)-1]
 			}
 		case line == "```":
+			if fence == "file" {
+				open.script, open = open.script+"END\n", nil
+			}
 			fence = ""
-		case fence == "sh":
+		case fence == "python" && last == "```python" && strings.HasSuffix(line, ".py"):
+			out = append(out, block{line: n, script: "cat > " + strings.TrimPrefix(line, "# ") + " <<'END'\n"})
+			fence, open = "file", &out[len(out)-1]
+		case fence == "sh" || fence == "file":
 			open.script += line + "\n"
 		case fence == "text" && open != nil:
 			open.expect = append(open.expect, line)

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -26,7 +27,7 @@ func TestDeploymentGuide(t *testing.T) {
 	}
 }
 
-// TestSecurityGuide also gives the cluster a bucket, and runs docs/operate/checklist.md before the last block stops it.
+// TestSecurityGuide also gives the cluster a bucket and racks, and runs docs/operate/checklist.md before the last block stops it.
 func TestSecurityGuide(t *testing.T) {
 	t.Setenv("KAFKA_SLUICE_REMOTE_URL", "file://"+t.TempDir())
 	t.Setenv("KAFKA_SLUICE_REMOTE_UPLOAD_INTERVAL_MS", "1000")
@@ -35,28 +36,66 @@ func TestSecurityGuide(t *testing.T) {
 		if i == len(blocks)-1 {
 			runChecklist(t, dir)
 		}
+		b.script = strings.Replace(b.script, "node.id=$1\n", "node.id=$1\nbroker.rack=zone-$(echo $1 | tr 123 abc)\n", 1)
 		b.run(t, dir, "")
 	}
 }
 
-// runChecklist waits until each command of the checklist prints the texts that its row names.
-func runChecklist(t *testing.T, dir string) {
+// check is a row of the checklist: a command, the texts that it must print, and one that it must not.
+type check struct {
+	command, unwanted string
+	wanted            []string
+}
+
+func checklist(t *testing.T) (checks []check) {
 	text, err := os.ReadFile(filepath.Join(root, "docs/operate/checklist.md"))
-	rows := regexp.MustCompile("\\| `(sluice [^`]*)` \\| `([^|]*)` \\|").FindAllStringSubmatch(string(text), -1)
-	if len(rows) < 10 {
-		t.Fatalf("found %d commands: %v", len(rows), err)
+	for _, row := range regexp.MustCompile("\\| `(sluice [^`]*)` \\| `([^|]*)` \\|").FindAllStringSubmatch(string(text), -1) {
+		wanted, unwanted, _ := strings.Cut(row[2], "`, but not `")
+		checks = append(checks, check{strings.ReplaceAll(row[1], "server.properties", "server-1.properties"), unwanted, strings.Split(wanted, "`, `")})
 	}
-	for _, row := range rows {
-		script := "export SLUICE_COMMAND_CONFIG=admin.properties\n" + strings.ReplaceAll(row[1], "server.properties", "server-1.properties")
-		for _, want := range strings.Split(row[2], "`, `") {
-			site.Of(t).Eventually(func() error {
-				cmd := exec.CommandContext(t.Context(), "bash", "-c", script)
-				cmd.Dir = dir
-				if out, err := cmd.CombinedOutput(); !strings.Contains(strings.Join(strings.Fields(string(out)), " "), want) {
-					return errors.Join(fmt.Errorf("%s does not print %q:\n%s", row[1], want, out), err)
-				}
-				return nil
-			})
+	if rows := strings.Count(string(text), "| `sluice "); len(checks) < 9 || len(checks) != rows {
+		t.Fatalf("found %d checks in %d rows: %v", len(checks), rows, err)
+	}
+	return checks
+}
+
+// run returns an error unless the check passes.
+func (c check) run(t *testing.T, dir, prelude string) error {
+	cmd := exec.CommandContext(t.Context(), "bash", "-c", prelude+"\n"+c.command)
+	cmd.Dir = dir
+	out, err := cmd.CombinedOutput()
+	has := func(text string) bool { return strings.Contains(strings.Join(strings.Fields(string(out)), " "), text) }
+	if slices.ContainsFunc(c.wanted, func(text string) bool { return !has(text) }) || c.unwanted != "" && has(c.unwanted) {
+		return errors.Join(fmt.Errorf("%s must print %q, but not %q:\n%s", c.command, c.wanted, c.unwanted, out), err)
+	}
+	return nil
+}
+
+// runChecklist backs up every topic, and waits until each check passes. Before that, the unwanted texts must appear.
+func runChecklist(t *testing.T, dir string) {
+	const admin = "export SLUICE_COMMAND_CONFIG=admin.properties"
+	await := func(c check) { site.Of(t).Eventually(func() error { return c.run(t, dir, admin) }) }
+	for _, c := range checklist(t) {
+		if c.unwanted != "" {
+			await(check{command: c.command, wanted: []string{c.unwanted}})
+		}
+	}
+	await(check{command: "sluice topic alter --regex '.*' -c remote.storage.enable=true && echo tiered", wanted: []string{"tiered"}})
+	for _, c := range checklist(t) {
+		await(c)
+	}
+}
+
+// TestChecklistFails runs the checklist on a broker that is not fit for production.
+func TestChecklistFails(t *testing.T) {
+	t.Parallel()
+	broker, dir := cluster.Start(t, cluster.Options{Overrides: []string{"sluice.durability=relaxed", "broker.rack=zone-a"}}), t.TempDir()
+	prelude := "sluice() { '" + cluster.Binary(t) + "' \"$@\"; }\nexport SLUICE_BOOTSTRAP_SERVER=" + broker.Address() + "\n"
+	block{script: prelude + "sluice topic create orders; echo listeners=none > server-1.properties"}.run(t, dir, "")
+	for _, c := range checklist(t) {
+		// Only an earlier release starts a cluster that is not finalized.
+		if passes := c.run(t, dir, prelude) == nil; passes != strings.HasPrefix(c.command, "sluice cluster upgrade") {
+			t.Errorf("%s: passes is %v", c.command, passes)
 		}
 	}
 }

@@ -66,20 +66,20 @@ func manualIndex(r *request) (*page, error) {
 	return p, err
 }
 
-// manualPage shows a page of the manual, or sends one of its diagrams.
+// manualPage shows a page of the manual, or sends one of its images.
 func manualPage(r *request) (*page, error) {
 	name := r.http.PathValue("page")
-	if path.Ext(name) == ".svg" {
-		if diagram, err := fs.ReadFile(manual.Files, name); err == nil {
-			r.w.Header().Set("Content-Type", "image/svg+xml")
-			r.response = &response{status: http.StatusOK, body: diagram}
+	if err := memory.HoldFrom(r.ctx).Grow(manualBytes); err != nil {
+		return nil, err
+	}
+	if mediaType := map[string]string{".svg": "image/svg+xml", ".png": "image/png"}[path.Ext(name)]; mediaType != "" {
+		if image, err := fs.ReadFile(manual.Files, name); err == nil {
+			r.w.Header().Set("Content-Type", mediaType)
+			r.response = &response{status: http.StatusOK, body: image}
 			return nil, nil
 		}
 	}
 	found, err := manual.Find(name)
-	if err == nil {
-		err = memory.HoldFrom(r.ctx).Grow(manualBytes)
-	}
 	if err != nil {
 		return nil, err
 	}
