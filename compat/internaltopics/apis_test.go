@@ -15,6 +15,8 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/api"
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
@@ -89,6 +91,10 @@ type prober struct {
 	got     map[string]string
 }
 
+func newProber(t *testing.T) *prober {
+	return &prober{t: t, ids: map[string][16]byte{meta.ClusterMetadata: {15: 1}}, got: make(map[string]string)}
+}
+
 // everywhere sends a request to each broker and returns the sorted results, since leaders differ between runs.
 func (p *prober) everywhere(req kmsg.Request) string {
 	var all []string
@@ -100,31 +106,29 @@ func (p *prober) everywhere(req kmsg.Request) string {
 }
 
 // succeed repeats a request until one of the brokers responds without any error.
-func (p *prober) succeed(brokers []string, key kmsg.Key, version int16, f fields) kmsg.Response {
+func (p *prober) succeed(brokers []string, key kmsg.Key, version int16, f fields) (resp kmsg.Response) {
 	p.t.Helper()
-	last := ""
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+	site.Eventually(p.t, func() error {
 		for _, address := range brokers {
-			resp := send(p.t, address, build(int16(key), version, p.common, f))
-			if last = summary(resp); strings.Trim(last, "[0,]") == "" {
-				return resp
+			if resp = send(p.t, address, build(int16(key), version, p.common, f)); strings.Trim(summary(resp), "[0,]") == "" {
+				return nil
 			}
 		}
-	}
-	p.t.Fatalf("%s %v keeps failing: %s", key.Name(), f, last)
-	return nil
+		return fmt.Errorf("%s %v keeps failing: %s", key.Name(), f, summary(resp))
+	})
+	return resp
 }
 
 // createInternal creates the internal topics if needed and waits until every broker knows their new ids and leaders.
 func (p *prober) createInternal(deleted [16]byte) {
 	for kind, topic := range []string{meta.ConsumerOffsets, meta.TransactionState} {
-		for i := 0; i < len(p.brokers); {
-			p.succeed(p.brokers[i:i+1], kmsg.FindCoordinator, 2, fields{"CoordinatorKey": "k", "CoordinatorType": kind})
-			resp := send(p.t, p.brokers[i], build(int16(kmsg.Metadata), 12, fields{"Topic": topic})).(*kmsg.MetadataResponse)
-			if found := resp.Topics[0]; found.ErrorCode == 0 && found.TopicID != deleted {
+		for _, address := range p.brokers {
+			site.Poll(p.t, address+" to know "+topic, func() bool {
+				p.succeed([]string{address}, kmsg.FindCoordinator, 2, fields{"CoordinatorKey": "k", "CoordinatorType": kind})
+				found := send(p.t, address, build(int16(kmsg.Metadata), 12, fields{"Topic": topic})).(*kmsg.MetadataResponse).Topics[0]
 				p.ids[topic] = found.TopicID
-				i++
-			}
+				return found.ErrorCode == 0 && found.TopicID != deleted
+			})
 		}
 	}
 }
@@ -157,7 +161,7 @@ func (p *prober) createTopic(name string) {
 }
 
 // probe sends one API in its lowest and highest version, in each way that the version can name a topic.
-func (p *prober) probe(row api.Row, want map[string]string) {
+func (p *prober) probe(row api.Row) {
 	if strings.HasSuffix(row.Name, "Acls") {
 		return // an ACL names a pattern, and no topic is looked up
 	}
@@ -186,19 +190,8 @@ func (p *prober) probe(row api.Row, want map[string]string) {
 				sent = true
 				label := fmt.Sprintf("%s v%d %s by %s", row.Name, version, topic, by)
 				p.got[label] = p.everywhere(req)
-				if row.Name == "DeleteTopics" {
-					if strings.Contains(p.got[label], "[0]") {
-						p.createInternal(p.ids[topic])
-					}
-					continue
-				}
-				// A leader election on a busy machine changes the responses for a moment.
-				for try := 0; try < 20 && want[label] != "" && p.got[label] != want[label] && !p.t.Failed(); try++ {
-					time.Sleep(250 * time.Millisecond)
-					p.got[label] = p.everywhere(req)
-				}
-				if want != nil && p.got[label] != want[label] {
-					p.t.Fail()
+				if row.Name == "DeleteTopics" && strings.Contains(p.got[label], "[0]") {
+					p.createInternal(p.ids[topic])
 				}
 			}
 		}
@@ -209,12 +202,12 @@ func (p *prober) probe(row api.Row, want map[string]string) {
 }
 
 // run probes all APIs. Deletion comes last because it destroys the group and the transaction.
-func (p *prober) run(want map[string]string) {
+func (p *prober) run() {
 	p.setUp()
 	for _, deleting := range []bool{false, true} {
 		for _, row := range api.Supported {
 			if (row.Name == "DeleteTopics") == deleting {
-				p.probe(row, want)
+				p.probe(row)
 			}
 		}
 	}
@@ -235,10 +228,10 @@ func readResponses(t *testing.T, path string) map[string]string {
 }
 
 func TestEveryAPI(t *testing.T) {
-	p := &prober{t: t, ids: map[string][16]byte{meta.ClusterMetadata: {15: 1}}, got: make(map[string]string)}
 	if *record != "" {
+		p := newProber(t)
 		p.brokers = strings.Split(*record, ",")
-		p.run(nil)
+		p.run()
 		text := []byte("# Error codes of three Apache Kafka 4.4.0 brokers, outermost first. Written by -record.\n")
 		for _, label := range slices.Sorted(maps.Keys(p.got)) {
 			text = fmt.Appendf(text, "%s: %s\n", label, p.got[label])
@@ -248,30 +241,27 @@ func TestEveryAPI(t *testing.T) {
 		}
 		return
 	}
-	brokers := cluster.StartSeveral(t, 3, cluster.Options{Overrides: append([]string{"sluice.balancer.enable=false"}, settings...)})
-	for _, b := range brokers {
-		p.brokers = append(p.brokers, b.Address())
-	}
-	want := readResponses(t, golden)
-	maps.Copy(want, readResponses(t, "testdata/differences.txt"))
-	p.run(want)
-	for _, label := range slices.Sorted(maps.Keys(p.got)) {
-		if p.got[label] != want[label] {
-			t.Errorf("%s: %s, want %s", label, p.got[label], want[label])
-		}
-	}
-	if len(p.got) != len(want) {
-		t.Errorf("made %d requests, recorded are %d", len(p.got), len(want))
-	}
-	for _, b := range brokers {
-		b.Kill()
-	}
-	for _, step := range []func(*cluster.Broker) error{(*cluster.Broker).Launch, (*cluster.Broker).AwaitReady} {
+	bubble.Test(t, func(t *testing.T) {
+		p := newProber(t)
+		brokers := cluster.StartSeveral(t, 3, cluster.Options{Overrides: append([]string{"sluice.balancer.enable=false"}, settings...)})
 		for _, b := range brokers {
-			if err := step(b); err != nil {
-				t.Fatal(err)
+			p.brokers = append(p.brokers, b.Address())
+		}
+		want := readResponses(t, golden)
+		maps.Copy(want, readResponses(t, "testdata/differences.txt"))
+		p.run()
+		for _, label := range slices.Sorted(maps.Keys(p.got)) {
+			if p.got[label] != want[label] {
+				t.Errorf("%s: %s, want %s", label, p.got[label], want[label])
 			}
 		}
-	}
-	p.createTopic("after")
+		if len(p.got) != len(want) {
+			t.Errorf("made %d requests, recorded are %d", len(p.got), len(want))
+		}
+		for _, b := range brokers {
+			b.Kill()
+		}
+		cluster.StartAll(t, brokers)
+		p.createTopic("after")
+	})
 }

@@ -15,52 +15,54 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 // TestIdleTopicsEraseOnEveryReplica writes nothing after a deletion, so the Raft groups are quiescent when the limits pass.
 func TestIdleTopicsEraseOnEveryReplica(t *testing.T) {
-	t.Parallel()
-	s := site.Start(t, 3, "log.cleaner.backoff.ms=200", "log.retention.check.interval.ms=500")
-	s.Sluice("topic create compacted -p 1 -r 3 -c cleanup.policy=compact -c max.compaction.lag.ms=3000 -c delete.retention.ms=1000")
-	s.Sluice("topic create expiring -p 1 -r 3 -c retention.ms=5000")
-	s.Sluice("topic create rolling -p 1 -r 3 -c segment.ms=4000")
-	s.Healthy()
-	client := s.Connect(kgo.ProducerBatchCompression(kgo.NoCompression()))
-	for _, r := range []*kgo.Record{
-		{Topic: "compacted", Key: []byte("personal key"), Value: []byte("personal value")},
-		{Topic: "compacted", Key: []byte("other"), Value: []byte("stays")},
-		{Topic: "compacted", Key: []byte("personal key")},
-		{Topic: "expiring", Value: []byte("personal value")},
-		{Topic: "rolling", Value: []byte("stays")},
-	} {
-		s.Must(client.ProduceSync(t.Context(), r).FirstErr())
-	}
-	for broker := 1; broker <= 3; broker++ {
-		s.Eventually(func() error {
-			for _, topic := range []string{"compacted", "expiring", "rolling"} {
-				names, _ := filepath.Glob(s.Path(broker, topic+"-0", "*.log*"))
-				var stored []byte
-				for _, name := range names {
-					content, err := os.ReadFile(name)
-					if err != nil {
-						return err
+	bubble.Test(t, func(t *testing.T) {
+		s := site.Start(t, 3, "log.cleaner.backoff.ms=200", "log.retention.check.interval.ms=500")
+		s.Sluice("topic create compacted -p 1 -r 3 -c cleanup.policy=compact -c max.compaction.lag.ms=3000 -c delete.retention.ms=1000")
+		s.Sluice("topic create expiring -p 1 -r 3 -c retention.ms=5000")
+		s.Sluice("topic create rolling -p 1 -r 3 -c segment.ms=4000")
+		s.Healthy()
+		client := s.Connect(kgo.ProducerBatchCompression(kgo.NoCompression()))
+		for _, r := range []*kgo.Record{
+			{Topic: "compacted", Key: []byte("personal key"), Value: []byte("personal value")},
+			{Topic: "compacted", Key: []byte("other"), Value: []byte("stays")},
+			{Topic: "compacted", Key: []byte("personal key")},
+			{Topic: "expiring", Value: []byte("personal value")},
+			{Topic: "rolling", Value: []byte("stays")},
+		} {
+			s.Must(client.ProduceSync(t.Context(), r).FirstErr())
+		}
+		for broker := 1; broker <= 3; broker++ {
+			s.Eventually(func() error {
+				for _, topic := range []string{"compacted", "expiring", "rolling"} {
+					names, _ := filepath.Glob(s.Path(broker, topic+"-0", "*.log*"))
+					var stored []byte
+					for _, name := range names {
+						content, err := os.ReadFile(name)
+						if err != nil {
+							return err
+						}
+						stored = append(stored, content...)
 					}
-					stored = append(stored, content...)
+					first := filepath.Base(slices.Max(append(names, ""))) == "00000000000000000000.log"
+					if first || bytes.Contains(stored, []byte("personal")) || bytes.Contains(stored, []byte("stays")) == (topic == "expiring") {
+						return fmt.Errorf("broker %d has %q in %v", broker, stored, names)
+					}
 				}
-				first := filepath.Base(slices.Max(append(names, ""))) == "00000000000000000000.log"
-				if first || bytes.Contains(stored, []byte("personal")) || bytes.Contains(stored, []byte("stays")) == (topic == "expiring") {
-					return fmt.Errorf("broker %d has %q in %v", broker, stored, names)
-				}
-			}
-			return nil
-		})
-	}
-	s.Await(`^stays\n$`, "consume compacted -e -q")
-	s.Sluice("topic alter compacted --unset max.compaction.lag.ms") // The next pass would remove the empty batch.
-	s.Sluice("produce compacted -K:", "new:later")
-	s.Eventually(func() error { return fetchesRecord(s, "compacted", 2) })
-	s.Await(`^stays\nlater\n$`, "consume compacted -e -q")
+				return nil
+			})
+		}
+		s.Await(`^stays\n$`, "consume compacted -e -q")
+		s.Sluice("topic alter compacted --unset max.compaction.lag.ms") // The next pass would remove the empty batch.
+		s.Sluice("produce compacted -K:", "new:later")
+		s.Eventually(func() error { return fetchesRecord(s, "compacted", 2) })
+		s.Await(`^stays\nlater\n$`, "consume compacted -e -q")
+	})
 }
 
 // fetchesRecord requires that a fetch returns more than the empty batch of an erased record, past which kafkajs and
@@ -83,35 +85,36 @@ func fetchesRecord(s *site.Site, topic string, offset int64) error {
 
 // TestFullBrokerGetsNoNewPartitions makes a disk full with a reserve that exceeds it.
 func TestFullBrokerGetsNoNewPartitions(t *testing.T) {
-	t.Parallel()
-	s := site.Start(t, 3, "sluice.balancer.enable=false")
-	full := cluster.New(t, cluster.Options{ReadyWithin: site.Patience, Args: []string{"--seeds", s.Brokers[0].Peer()}, Overrides: []string{
-		"node.id=4", "sluice.peer.listener=" + cluster.FreeAddress(t), "sluice.balancer.enable=false",
-		"sluice.disk.reserve.bytes=1000000000000000000",
-	}})
-	cluster.StartAll(t, []*cluster.Broker{full})
-	client, attempt := s.Connect(kgo.MetadataMinAge(50*time.Millisecond)), 0
-	s.Poll("four brokers", func() bool {
-		known, err := site.Metadata(t.Context(), client)
-		return err == nil && len(known.Brokers) == 4
-	})
-	admin := kadm.NewClient(client)
-	s.Eventually(func() error { // The controller learns of the disk a moment after the broker has registered.
-		attempt++
-		name := fmt.Sprint("new", attempt)
-		if _, err := admin.CreateTopic(t.Context(), 4, 1, nil, name); err != nil {
-			return err
-		}
-		var topics kadm.TopicDetails
-		s.Poll("the new topic", func() bool {
-			topics, _ = admin.ListTopics(t.Context(), name)
-			return len(topics[name].Partitions) == 4
+	bubble.Test(t, func(t *testing.T) {
+		s := site.Start(t, 3, "sluice.balancer.enable=false")
+		full := cluster.New(t, cluster.Options{ReadyWithin: site.Patience, Args: []string{"--seeds", s.Brokers[0].Peer()}, Overrides: []string{
+			"node.id=4", "sluice.peer.listener=" + cluster.FreeAddress(t), "sluice.balancer.enable=false",
+			"sluice.disk.reserve.bytes=1000000000000000000",
+		}})
+		cluster.StartAll(t, []*cluster.Broker{full})
+		client, attempt := s.Connect(kgo.MetadataMinAge(50*time.Millisecond)), 0
+		s.Poll("four brokers", func() bool {
+			known, err := site.Metadata(t.Context(), client)
+			return err == nil && len(known.Brokers) == 4
 		})
-		for _, p := range topics[name].Partitions {
-			if slices.Contains(p.Replicas, 4) {
-				return fmt.Errorf("partition %d is on the full broker", p.Partition)
+		admin := kadm.NewClient(client)
+		s.Eventually(func() error { // The controller learns of the disk a moment after the broker has registered.
+			attempt++
+			name := fmt.Sprint("new", attempt)
+			if _, err := admin.CreateTopic(t.Context(), 4, 1, nil, name); err != nil {
+				return err
 			}
-		}
-		return nil
+			var topics kadm.TopicDetails
+			s.Poll("the new topic", func() bool {
+				topics, _ = admin.ListTopics(t.Context(), name)
+				return len(topics[name].Partitions) == 4
+			})
+			for _, p := range topics[name].Partitions {
+				if slices.Contains(p.Replicas, 4) {
+					return fmt.Errorf("partition %d is on the full broker", p.Partition)
+				}
+			}
+			return nil
+		})
 	})
 }

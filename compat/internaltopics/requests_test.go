@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
-	"net"
 	"reflect"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
@@ -90,7 +90,7 @@ func summary(resp kmsg.Response) string {
 // send makes one request on a new connection. It returns nil if the broker closes the connection.
 func send(t *testing.T, address string, req kmsg.Request) kmsg.Response {
 	t.Helper()
-	conn, err := net.Dial("tcp", address)
+	conn, err := process.Dial(address)
 	if err != nil {
 		t.Fatal(err)
 	}

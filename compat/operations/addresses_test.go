@@ -2,53 +2,55 @@ package operations
 
 import (
 	"fmt"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 // TestEveryAddressChanges restarts a cluster at new addresses, and then with its brokers at each other's addresses.
 // The fourth broker is not a seed.
 func TestEveryAddressChanges(t *testing.T) {
-	t.Parallel()
-	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir(), t.TempDir()}
-	var first, second []string
-	for range dirs {
-		first, second = append(first, cluster.FreeAddress(t)), append(second, cluster.FreeAddress(t))
-	}
-	rotated := []string{second[1], second[2], second[0], second[3]}
-	for round, peers := range [][]string{first, second, rotated} {
-		var brokers []*cluster.Broker
-		for i, dir := range dirs {
-			brokers = append(brokers, cluster.New(t, cluster.Options{Dir: dir, ReadyWithin: time.Minute, Overrides: []string{
-				fmt.Sprint("node.id=", i+1), "sluice.peer.listener=" + peers[i], "sluice.seeds=" + strings.Join(peers[:3], ","),
-				"sluice.http.listeners=", "broker.session.timeout.ms=3000",
-			}}))
+	bubble.Test(t, func(t *testing.T) {
+		dirs := []string{t.TempDir(), t.TempDir(), t.TempDir(), t.TempDir()}
+		var first, second []string
+		for range dirs {
+			first, second = append(first, cluster.FreeAddress(t)), append(second, cluster.FreeAddress(t))
 		}
-		cluster.StartAll(t, brokers)
-		sluice := func(stdin, args string) string {
-			t.Helper()
-			cmd := exec.Command(cluster.Binary(t), append(strings.Fields(args), "-q", "--timeout=1m", "-b", brokers[3].Address())...)
-			cmd.Stdin = strings.NewReader(stdin)
-			out, err := cmd.CombinedOutput()
-			if err != nil {
-				t.Fatalf("round %d: sluice %s: %v\n%s", round, args, err, out)
+		rotated := []string{second[1], second[2], second[0], second[3]}
+		for round, peers := range [][]string{first, second, rotated} {
+			var brokers []*cluster.Broker
+			for i, dir := range dirs {
+				brokers = append(brokers, cluster.New(t, cluster.Options{Dir: dir, ReadyWithin: time.Minute, Overrides: []string{
+					fmt.Sprint("node.id=", i+1), "sluice.peer.listener=" + peers[i], "sluice.seeds=" + strings.Join(peers[:3], ","),
+					"sluice.http.listeners=", "broker.session.timeout.ms=3000",
+				}}))
 			}
-			return string(out)
+			cluster.StartAll(t, brokers)
+			sluice := func(stdin, args string) string {
+				t.Helper()
+				cmd := site.Command(t, append(strings.Fields(args), "-q", "--timeout=1m", "-b", brokers[3].Address())...)
+				cmd.Stdin = strings.NewReader(stdin)
+				out, err := cmd.CombinedOutput()
+				if err != nil {
+					t.Fatalf("round %d: sluice %s: %v\n%s", round, args, err, out)
+				}
+				return string(out)
+			}
+			if round == 0 {
+				sluice("", "topic create orders -p 4 -r 3")
+			}
+			sluice("", "cluster wait --healthy")
+			sluice("0 order\n1 order\n2 order\n3 order\n", `produce orders -f %p\x20%v\n`)
+			if got, want := strings.Count(sluice("", "consume orders -e"), "order\n"), 4*(round+1); got != want {
+				t.Fatalf("round %d: consumed %d records, want %d", round, got, want)
+			}
+			for _, b := range brokers {
+				b.Kill()
+			}
 		}
-		if round == 0 {
-			sluice("", "topic create orders -p 4 -r 3")
-		}
-		sluice("", "cluster wait --healthy")
-		sluice("0 order\n1 order\n2 order\n3 order\n", `produce orders -f %p\x20%v\n`)
-		if got, want := strings.Count(sluice("", "consume orders -e"), "order\n"), 4*(round+1); got != want {
-			t.Fatalf("round %d: consumed %d records, want %d", round, got, want)
-		}
-		for _, b := range brokers {
-			b.Kill()
-		}
-	}
+	})
 }

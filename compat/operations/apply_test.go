@@ -7,11 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
-// TestApplyAtStartInCluster starts three brokers that apply the same file at the same time.
-func TestApplyAtStartInCluster(t *testing.T) {
+// TestApplyAtStartInClusterOnBinary starts three brokers that apply the same file at the same time.
+func TestApplyAtStartInClusterOnBinary(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "cluster.yaml")
 	site.Must(t, os.WriteFile(file, []byte(`
@@ -30,33 +32,34 @@ quotas: [{user: shop, producer_byte_rate: 1MiB}]
 
 // TestRestartWithUnappliedResources restarts a broker whose file would skip waiting jobs and names a changed queue.
 func TestRestartWithUnappliedResources(t *testing.T) {
-	t.Parallel()
-	file := filepath.Join(t.TempDir(), "cluster.yaml")
-	site.Must(t, os.WriteFile(file, []byte("queues: [{name: jobs, replicas: 3}, {name: mail, replicas: 3}]"), 0o600))
-	s := &rig{site.Start(t, 3, "sluice.apply.file="+file, "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")}
-	for _, b := range s.Brokers {
-		site.AwaitOutput(t, b, "applied the declared resources")
-	}
-	s.Sluice("produce jobs", site.Numbers(0, 10)...)
-	s.Sluice("topic create dlq.all -c errors.deadletterqueue.group.enable=true")
-	s.Sluice("config set group mail errors.deadletterqueue.topic.name=dlq.all")
-	s.Must(os.WriteFile(file, []byte("topics: [{name: later}]\nqueues: [{name: jobs, group_config: {share.filter: key = 'a'}}, {name: mail}]"), 0o600))
-	s.Stop(1)
-	s.Start(1)
-	s.reports("not applied: jobs: ", "group jobs then skips", "not applied: mail: ")
-	s.Responds(s.Brokers[0].HTTP(), "/readyz?verbose", http.StatusOK, "group jobs then skips")
-	s.Await(`later`, "topic list")
-	s.countsRecords("jobs", 10)
+	bubble.Test(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "cluster.yaml")
+		site.Must(t, os.WriteFile(file, []byte("queues: [{name: jobs, replicas: 3}, {name: mail, replicas: 3}]"), 0o600))
+		s := &rig{site.Start(t, 3, "sluice.apply.file="+file, "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")}
+		for _, b := range s.Brokers {
+			site.AwaitOutput(t, b, "applied the declared resources")
+		}
+		s.Sluice("produce jobs", site.Numbers(0, 10)...)
+		s.Sluice("topic create dlq.all -c errors.deadletterqueue.group.enable=true")
+		s.Sluice("config set group mail errors.deadletterqueue.topic.name=dlq.all")
+		s.Must(os.WriteFile(file, []byte("topics: [{name: later}]\nqueues: [{name: jobs, group_config: {share.filter: key = 'a'}}, {name: mail}]"), 0o600))
+		s.Stop(1)
+		s.Start(1)
+		s.reports("not applied: jobs: ", "group jobs then skips", "not applied: mail: ")
+		s.Responds(s.Brokers[0].HTTP(), "/readyz?verbose", http.StatusOK, "group jobs then skips")
+		s.Await(`later`, "topic list")
+		s.countsRecords("jobs", 10)
 
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPatch, "http://"+s.Brokers[0].HTTP()+"/api/v1/groups/jobs/config?dry_run=true",
-		strings.NewReader(`{"share.filter": "key = 'a'"}`))
-	s.Must(err)
-	resp, err := http.DefaultClient.Do(req)
-	s.Must(err)
-	defer resp.Body.Close()
-	if !strings.Contains(resp.Header.Get("Sluice-Deletes"), "group jobs then skips") {
-		t.Errorf("the HTTP API responds with %s and the headers %v", resp.Status, resp.Header)
-	}
-	defer s.Problem("not_applied")()
-	s.Must(os.WriteFile(file, []byte("topics: [{name: later}]"), 0o600))
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPatch, "http://"+s.Brokers[0].HTTP()+"/api/v1/groups/jobs/config?dry_run=true",
+			strings.NewReader(`{"share.filter": "key = 'a'"}`))
+		s.Must(err)
+		resp, err := process.HTTPClient(nil).Do(req)
+		s.Must(err)
+		defer resp.Body.Close()
+		if !strings.Contains(resp.Header.Get("Sluice-Deletes"), "group jobs then skips") {
+			t.Errorf("the HTTP API responds with %s and the headers %v", resp.Status, resp.Header)
+		}
+		defer s.Problem("not_applied")()
+		s.Must(os.WriteFile(file, []byte("topics: [{name: later}]"), 0o600))
+	})
 }

@@ -21,7 +21,8 @@ import (
 
 const syncOps = vfs.OpSync | vfs.OpSyncDir | vfs.OpSyncFS
 
-// faultyDisks is a cluster of three brokers whose disk operations can be delayed.
+// faultyDisks is a cluster of three brokers whose disk operations can be delayed. It needs the real clock, because brokers
+// hold mutexes while they sync.
 type faultyDisks struct {
 	*testing.T
 	*sluicetest.Cluster
@@ -100,9 +101,9 @@ func toEachPartition(ctx context.Context, cl *kgo.Client, key string, n int64) e
 	return cl.ProduceSync(ctx, records...).FirstErr()
 }
 
-// TestFailoverOnSlowDisks kills the controller while every sync takes longer than the election timeout. Both
+// TestFailoverOnSlowDisksOnBinary kills the controller while every sync takes longer than the election timeout. Both
 // the partitions and the metadata quorum need a new leader.
-func TestFailoverOnSlowDisks(t *testing.T) {
+func TestFailoverOnSlowDisksOnBinary(t *testing.T) {
 	d := newFaultyDisks(t)
 	producer := d.patientClient()
 	d.must(toEachPartition(d.ctx, producer, "", 1))
@@ -117,9 +118,9 @@ func TestFailoverOnSlowDisks(t *testing.T) {
 	})
 }
 
-// TestFirstTransactionOnSlowDisks commits a cluster's first transaction, which waits for the first elections of the
+// TestFirstTransactionOnSlowDisksOnBinary commits a cluster's first transaction, which waits for the first elections of the
 // transaction log.
-func TestFirstTransactionOnSlowDisks(t *testing.T) {
+func TestFirstTransactionOnSlowDisksOnBinary(t *testing.T) {
 	d := newFaultyDisks(t)
 	defer d.inject(diskFault{ops: syncOps, delay: 1100 * time.Millisecond})()
 	producer := d.patientClient(kgo.TransactionalID("first"), kgo.TransactionTimeout(3*time.Minute),
@@ -229,8 +230,8 @@ func (w *workload) start(broker int) {
 	}, kgo.ShareGroup(w.idAt(broker, "queue", w.admin.FindGroupCoordinators)))
 }
 
-// TestClientsLeaveHungDisk hangs the disk of a broker that is the controller, a leader and each client's coordinator.
-func TestClientsLeaveHungDisk(t *testing.T) {
+// TestClientsLeaveHungDiskOnBinary hangs the disk of a broker that is the controller, a leader and each client's coordinator.
+func TestClientsLeaveHungDiskOnBinary(t *testing.T) {
 	for name, ops := range map[string]vfs.Op{"syncs": syncOps, "writes": syncOps | vfs.OpWrite} {
 		t.Run(name, func(t *testing.T) {
 			d := newFaultyDisks(t)

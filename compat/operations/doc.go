@@ -1,2 +1,2 @@
-// Package operations runs operators' procedures against the built binary.
+// Package operations runs operators' procedures against whole clusters.
 package operations

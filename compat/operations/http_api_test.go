@@ -13,10 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/cluster"
-	"github.com/sluicelog/sluice/compat/sluicetest"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/process"
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
-func TestHTTPAPI(t *testing.T) {
+func TestHTTPAPIOnBinary(t *testing.T) {
 	t.Parallel()
 	brokers := cluster.StartSeveral(t, 3, cluster.Options{Overrides: []string{
 		"transaction.two.phase.commit.enable=true", "transaction.state.log.num.partitions=3", "offsets.topic.num.partitions=3",
@@ -71,7 +73,7 @@ func (c *apiClient) createTopics() {
 
 // blockAndCommit writes two records and a commit marker to each partition.
 func (c *apiClient) blockAndCommit(address string) {
-	producer, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.TransactionalID("tx"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	producer, err := process.NewClient(kgo.SeedBrokers(address), kgo.TransactionalID("tx"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	c.check(err)
 	defer producer.Close()
 	c.check(producer.BeginTransaction())
@@ -135,22 +137,24 @@ func (c *apiClient) changeGroups() {
 }
 
 func TestHTTPAPIGuards(t *testing.T) {
-	t.Parallel()
-	brokers := sluicetest.New(t, sluicetest.Topic("orders", 1), sluicetest.Setting("sluice.http.read.only", "true"),
-		sluicetest.Setting("sluice.http.records", "all"))
-	c := newAPIClient(t, brokers.URL(1))
-	for _, operation := range slices.Collect(maps.Keys(c.unused)) {
-		if !strings.HasPrefix(operation, "GET") {
-			c.expect(regexp.MustCompile(`{\w+}`).ReplaceAllString(operation, "orders"), 403, "sluice.http.read.only")
+	bubble.Test(t, func(t *testing.T) {
+		web := cluster.FreeAddress(t)
+		s := site.Start(t, 1, "sluice.http.listeners="+web, "sluice.http.read.only=true", "sluice.http.records=all")
+		s.Sluice("topic create orders -p 1")
+		c := newAPIClient(t, "http://"+web)
+		for _, operation := range slices.Collect(maps.Keys(c.unused)) {
+			if !strings.HasPrefix(operation, "GET") {
+				c.expect(regexp.MustCompile(`{\w+}`).ReplaceAllString(operation, "orders"), 403, "sluice.http.read.only")
+			}
 		}
-	}
-	proxied, fromPage := c.request("GET topics"), c.request("DELETE topics/orders")
-	proxied.Host = "192.0.2.1" // only the header, as a local proxy sends it for a remote caller
-	fromPage.Header.Set("Sec-Fetch-Site", "cross-site")
-	for req, want := range map[*http.Request]string{proxied: "must connect to localhost", fromPage: "browser"} {
-		if resp, body := c.send(req); resp.StatusCode != http.StatusForbidden || !strings.Contains(body, want) {
-			t.Errorf("got %d %s, want 403 with %q", resp.StatusCode, body, want)
+		proxied, fromPage := c.request("GET topics"), c.request("DELETE topics/orders")
+		proxied.Host = "192.0.2.1" // only the header, as a local proxy sends it for a remote caller
+		fromPage.Header.Set("Sec-Fetch-Site", "cross-site")
+		for req, want := range map[*http.Request]string{proxied: "must connect to localhost", fromPage: "browser"} {
+			if resp, body := c.send(req); resp.StatusCode != http.StatusForbidden || !strings.Contains(body, want) {
+				t.Errorf("got %d %s, want 403 with %q", resp.StatusCode, body, want)
+			}
 		}
-	}
-	c.expect("GET topics/orders", 200, `"records":0`)
+		c.expect("GET topics/orders", 200, `"records":0`)
+	})
 }

@@ -16,7 +16,6 @@ const noBalancer = "sluice.balancer.enable=false"
 
 // emptySite starts a cluster without topics.
 func emptySite(t *testing.T, size int, overrides ...string) *rig {
-	t.Parallel()
 	return &rig{site.Start(t, size, overrides...)}
 }
 

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -15,13 +16,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/getkin/kin-openapi/openapi3"
 	"github.com/getkin/kin-openapi/openapi3filter"
 	"github.com/getkin/kin-openapi/routers"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/process"
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 // apiClient sends requests to one broker and validates them, and the responses, against the document that it serves.
@@ -74,7 +76,7 @@ func (c *apiClient) request(line string) *http.Request {
 
 // send returns the response and its body, with JSON compacted.
 func (c *apiClient) send(req *http.Request) (*http.Response, string) {
-	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
+	resp, err := process.HTTPClient(nil).Transport.RoundTrip(req)
 	c.check(err)
 	body, err := io.ReadAll(resp.Body)
 	c.check(errors.Join(err, resp.Body.Close()))
@@ -87,18 +89,24 @@ func (c *apiClient) send(req *http.Request) (*http.Response, string) {
 
 // expect requires a status and a body that matches a pattern, and returns the pattern's last group. It repeats a GET,
 // because brokers learn of a change at different times.
-func (c *apiClient) expect(line string, status int, pattern string) string {
+func (c *apiClient) expect(line string, status int, pattern string) (group string) {
 	c.t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(50 * time.Millisecond) {
+	try := func() error {
 		resp, body := c.send(c.request(line))
 		c.validate(c.request(line), resp, body)
-		if match := regexp.MustCompile(pattern).FindStringSubmatch(body); match != nil && resp.StatusCode == status {
-			return match[len(match)-1]
+		match := regexp.MustCompile(pattern).FindStringSubmatch(body)
+		if match == nil || resp.StatusCode != status {
+			return fmt.Errorf("%.200s: got %d %s, want %d %s", line, resp.StatusCode, body, status, pattern)
 		}
-		if !strings.HasPrefix(line, "GET") || time.Now().After(deadline) {
-			c.t.Fatalf("%.200s: got %d %s, want %d %s", line, resp.StatusCode, body, status, pattern)
-		}
+		group = match[len(match)-1]
+		return nil
 	}
+	if strings.HasPrefix(line, "GET") {
+		site.Eventually(c.t, try)
+	} else {
+		c.check(try())
+	}
+	return group
 }
 
 func (c *apiClient) validate(req *http.Request, resp *http.Response, body string) {

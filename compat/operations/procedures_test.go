@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
@@ -37,44 +38,47 @@ func (s *rig) countsRecords(topic string, want int) {
 }
 
 func TestManualMembership(t *testing.T) {
-	s := emptySite(t, 3)
-	s.documented("config set broker sluice.balancer.enable=false")
-	s.Sluice("topic create orders -p 6 -r 3")
-	for p := range 6 {
-		s.Sluice(fmt.Sprint("produce orders -p ", p), site.Numbers(0, 10)...)
-	}
-	s.addBroker()
-	if plan := s.documented("cluster rebalance --dry-run"); !strings.Contains(plan, "would reassign") {
-		t.Errorf("the new broker gets no replicas:\n%s", plan)
-	}
-	s.Sluice("topic set-replicas orders 2 --wait")
-	s.documented("topic set-replicas orders 3 --wait")
-	s.documented("partition move orders/3 --to 4,2,1")
-	s.reports("all replicas in sync")
-	s.documented("partition leader orders/3 2")
-	s.Poll("broker 2 to lead", func() bool {
-		return strings.Contains(s.Sluice("topic replicas orders -o jsonl"), `"partition":3,"leader":2`)
-	})
-	s.documented("config set broker --unset sluice.balancer.enable")
-	s.documented("cluster drain 4 --wait")
-	s.Stop(4)
-	s.documented("cluster remove 4")
+	bubble.Test(t, func(t *testing.T) {
+		s := emptySite(t, 3)
+		s.documented("config set broker sluice.balancer.enable=false")
+		s.Sluice("topic create orders -p 6 -r 3")
+		for p := range 6 {
+			s.Sluice(fmt.Sprint("produce orders -p ", p), site.Numbers(0, 10)...)
+		}
+		s.addBroker()
+		if plan := s.documented("cluster rebalance --dry-run"); !strings.Contains(plan, "would reassign") {
+			t.Errorf("the new broker gets no replicas:\n%s", plan)
+		}
+		s.Sluice("topic set-replicas orders 2 --wait")
+		s.documented("topic set-replicas orders 3 --wait")
+		s.documented("partition move orders/3 --to 4,2,1")
+		s.reports("all replicas in sync")
+		s.documented("partition leader orders/3 2")
+		s.Poll("broker 2 to lead", func() bool {
+			return strings.Contains(s.Sluice("topic replicas orders -o jsonl"), `"partition":3,"leader":2`)
+		})
+		s.documented("config set broker --unset sluice.balancer.enable")
+		s.documented("cluster drain 4 --wait")
+		s.Stop(4)
+		s.documented("cluster remove 4")
 
-	s.Sluice("config set broker sluice.balancer.enable=false") // It would change the assignment that set-replicas waits for.
-	s.addBroker()
-	s.Sluice("topic set-replicas orders 2 --wait")
-	s.Sluice("cluster wait --healthy")
-	s.reports("all replicas in sync")
-	s.Brokers[2].Kill()
-	s.Sluice("config set broker --unset sluice.balancer.enable")
-	s.documented("cluster drain 3 --wait")
-	s.documented("cluster remove 3")
-	s.reports("healthy: 3 brokers up")
-	s.countsRecords("orders", 60)
+		s.Sluice("config set broker sluice.balancer.enable=false") // It would change the assignment that set-replicas waits for.
+		s.addBroker()
+		s.Sluice("topic set-replicas orders 2 --wait")
+		s.Sluice("cluster wait --healthy")
+		s.reports("all replicas in sync")
+		s.Brokers[2].Kill()
+		s.Sluice("config set broker --unset sluice.balancer.enable")
+		s.documented("cluster drain 3 --wait")
+		s.documented("cluster remove 3")
+		s.reports("healthy: 3 brokers up")
+		s.countsRecords("orders", 60)
+	})
 }
 
-// TestManualRollingRestart runs the manual's script. Its ssh runs locally, and its systemctl asks the test for the restart.
-func TestManualRollingRestart(t *testing.T) {
+// TestManualRollingRestartOnBinary runs the manual's script. Its ssh runs locally, and its systemctl asks the test for the restart.
+func TestManualRollingRestartOnBinary(t *testing.T) {
+	t.Parallel()
 	s := newSite(t, 3)
 	s.placeTopic("pair", "1,2")
 	script := fmt.Sprintf(`sluice() { %q -b %s "$@" >&2; }
@@ -105,8 +109,8 @@ exec 3>&1
 	s.Holds("pair", 0, 400)
 }
 
-// TestManualSystemdUnit runs the unit's ExecStart and plays systemd's part of Type=notify.
-func TestManualSystemdUnit(t *testing.T) {
+// TestManualSystemdUnitOnBinary runs the unit's ExecStart and plays systemd's part of Type=notify.
+func TestManualSystemdUnitOnBinary(t *testing.T) {
 	t.Parallel()
 	s, dir, address, web := &rig{site.Of(t)}, t.TempDir(), cluster.FreeAddress(t), cluster.FreeAddress(t)
 	s.Must(os.WriteFile(filepath.Join(dir, "server.properties"),
@@ -135,35 +139,38 @@ func TestManualSystemdUnit(t *testing.T) {
 }
 
 func TestManualKafkaConfiguration(t *testing.T) {
-	t.Parallel()
-	s, secret := &rig{site.Of(t)}, filepath.Join(t.TempDir(), "secret")
-	s.Must(os.WriteFile(secret, []byte("a secret that all three brokers share"), 0o600))
-	peers := []string{cluster.FreeAddress(t), cluster.FreeAddress(t), cluster.FreeAddress(t)}
-	for i, peer := range peers {
-		file, address := filepath.Join(t.TempDir(), "server.properties"), cluster.FreeAddress(t)
-		s.Must(os.WriteFile(file, fmt.Appendf(nil, "process.roles=broker,controller\ncontroller.listener.names=CONTROLLER\n"+
-			"controller.quorum.voters=1@%s,2@%s,3@%s\nsluice.peer.secret.file=%s\n", peers[0], peers[1], peers[2], secret), 0o600))
-		s.Brokers = append(s.Brokers, cluster.New(t, cluster.Options{Address: address, ReadyWithin: time.Minute, Args: []string{file},
-			Overrides: []string{
-				fmt.Sprint("node.id=", i+1), fmt.Sprintf("listeners=PLAINTEXT://%s,CONTROLLER://%s", address, peer), "sluice.http.listeners=",
-			}}))
-	}
-	s.Start(1, 2, 3)
-	s.placeTopic("t", "1,2,3")
-	s.servedBy(3, 0, 100)
+	bubble.Test(t, func(t *testing.T) {
+		s, secret := &rig{site.Of(t)}, filepath.Join(t.TempDir(), "secret")
+		s.Must(os.WriteFile(secret, []byte("a secret that all three brokers share"), 0o600))
+		peers := []string{cluster.FreeAddress(t), cluster.FreeAddress(t), cluster.FreeAddress(t)}
+		for i, peer := range peers {
+			file, address := filepath.Join(t.TempDir(), "server.properties"), cluster.FreeAddress(t)
+			s.Must(os.WriteFile(file, fmt.Appendf(nil, "process.roles=broker,controller\ncontroller.listener.names=CONTROLLER\n"+
+				"controller.quorum.voters=1@%s,2@%s,3@%s\nsluice.peer.secret.file=%s\n", peers[0], peers[1], peers[2], secret), 0o600))
+			s.Brokers = append(s.Brokers, cluster.New(t, cluster.Options{Address: address, ReadyWithin: time.Minute, Args: []string{file},
+				Overrides: []string{
+					fmt.Sprint("node.id=", i+1), fmt.Sprintf("listeners=PLAINTEXT://%s,CONTROLLER://%s", address, peer), "sluice.http.listeners=",
+				}}))
+		}
+		s.Start(1, 2, 3)
+		s.placeTopic("t", "1,2,3")
+		s.servedBy(3, 0, 100)
+	})
 }
 
 func TestManualRestoresPartitionMetadata(t *testing.T) {
-	s := newSite(t, 1)
-	s.Stop(1)
-	name := s.Path(1, "t-0", "partition.metadata")
-	content, err := os.ReadFile(name)
-	s.Must(err)
-	s.Must(os.Remove(name))
-	s.Start(1)
-	s.Logs(1, s.excerpt(`\| (directory has records[^|]*) \|`))
-	s.Stop(1)
-	s.Must(os.WriteFile(name, content, 0o600))
-	s.Start(1)
-	s.Holds("t", 0, 100)
+	bubble.Test(t, func(t *testing.T) {
+		s := newSite(t, 1)
+		s.Stop(1)
+		name := s.Path(1, "t-0", "partition.metadata")
+		content, err := os.ReadFile(name)
+		s.Must(err)
+		s.Must(os.Remove(name))
+		s.Start(1)
+		s.Logs(1, s.excerpt(`\| (directory has records[^|]*) \|`))
+		s.Stop(1)
+		s.Must(os.WriteFile(name, content, 0o600))
+		s.Start(1)
+		s.Holds("t", 0, 100)
+	})
 }

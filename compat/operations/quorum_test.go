@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
@@ -73,113 +74,123 @@ func (s *rig) replaceDisk(node *cluster.Broker) {
 }
 
 func TestManualReplacesControllers(t *testing.T) {
-	t.Parallel()
-	started, controllers := startSeparate(t, 3, 1)
-	s := &rig{started}
-	s.Healthy()
-	for _, c := range controllers {
-		s.replaceDisk(c)
-		s.follow(s.steps("replace a controller's disk", 0))
-	}
-	successor := s.addController(5, controllers[0].Address())
-	s.Must(controllers[0].Stop())
-	s.follow(s.steps("remove a controller", 2))
-	s.votersAre(3, 4, 5)
-	controllers[1].Kill()
-	s.hasQuorum("after")
-	successor.Kill()
-	s.reports("no controller is reachable")
+	bubble.Test(t, func(t *testing.T) {
+		started, controllers := startSeparate(t, 3, 1)
+		s := &rig{started}
+		s.Healthy()
+		for _, c := range controllers {
+			s.replaceDisk(c)
+			s.follow(s.steps("replace a controller's disk", 0))
+		}
+		successor := s.addController(5, controllers[0].Address())
+		s.Must(controllers[0].Stop())
+		s.follow(s.steps("remove a controller", 2))
+		s.votersAre(3, 4, 5)
+		controllers[1].Kill()
+		s.hasQuorum("after")
+		successor.Kill()
+		s.reports("no controller is reachable")
+	})
 }
 
 func TestManualReplacesTheOnlyController(t *testing.T) {
-	t.Parallel()
-	started, controllers := startSeparate(t, 1, 1)
-	s, old := &rig{started}, controllers[0]
-	for id := 2; id < 4; id++ {
-		next := s.addController(id+1, old.Address())
-		s.Must(old.Stop())
-		s.follow(s.steps("remove a controller", id))
-		s.votersAre(int32(id + 1))
-		old = next
-	}
-	s.hasQuorum("after")
+	bubble.Test(t, func(t *testing.T) {
+		started, controllers := startSeparate(t, 1, 1)
+		s, old := &rig{started}, controllers[0]
+		for id := 2; id < 4; id++ {
+			next := s.addController(id+1, old.Address())
+			s.Must(old.Stop())
+			s.follow(s.steps("remove a controller", id))
+			s.votersAre(int32(id + 1))
+			old = next
+		}
+		s.hasQuorum("after")
+	})
 }
 
 func TestManualReplacesDisksInTurn(t *testing.T) {
-	s := newSite(t, 3)
-	page, err := os.ReadFile(filepath.Join(cluster.Root(), "docs", "operate/recover.md"))
-	s.Must(err)
-	_, section, _ := strings.Cut(string(page), "## Replace a disk\n\n")
-	list, _, _ := strings.Cut(section, "\n\n")
-	s.Healthy()
-	for _, b := range s.Brokers {
-		s.replaceDisk(b)
-		s.follow(s.commandsIn(list, 0))
-	}
-	s.Brokers[0].Kill()
-	s.hasQuorum("after")
-	s.Holds("t", 0, 100)
+	bubble.Test(t, func(t *testing.T) {
+		s := newSite(t, 3)
+		page, err := os.ReadFile(filepath.Join(cluster.Root(), "docs", "operate/recover.md"))
+		s.Must(err)
+		_, section, _ := strings.Cut(string(page), "## Replace a disk\n\n")
+		list, _, _ := strings.Cut(section, "\n\n")
+		s.Healthy()
+		for _, b := range s.Brokers {
+			s.replaceDisk(b)
+			s.follow(s.commandsIn(list, 0))
+		}
+		s.Brokers[0].Kill()
+		s.hasQuorum("after")
+		s.Holds("t", 0, 100)
+	})
 }
 
 // TestManualDecommissionsDownToOneBroker ends with the removal of the only voter.
 func TestManualDecommissionsDownToOneBroker(t *testing.T) {
-	s := emptySite(t, 3)
-	s.Healthy()
-	for left := []int32{1, 2, 3}; len(left) > 1; {
-		_, leader, err := describeVoters(s.Site, seedOf(t, s.Seeds()[0]))
-		s.Must(err)
-		steps := s.steps("decommission (unregister) a broker", int(leader))
-		s.Sluice(steps[0])
-		s.Stop(int(leader))
-		s.follow(steps[1:])
-		left = slices.DeleteFunc(left, func(id int32) bool { return id == leader })
-	}
-	s.hasQuorum("after")
+	bubble.Test(t, func(t *testing.T) {
+		s := emptySite(t, 3)
+		s.Healthy()
+		for left := []int32{1, 2, 3}; len(left) > 1; {
+			_, leader, err := describeVoters(s.Site, seedOf(t, s.Seeds()[0]))
+			s.Must(err)
+			steps := s.steps("decommission (unregister) a broker", int(leader))
+			s.Sluice(steps[0])
+			s.Stop(int(leader))
+			s.follow(steps[1:])
+			left = slices.DeleteFunc(left, func(id int32) bool { return id == leader })
+		}
+		s.hasQuorum("after")
+	})
 }
 
 func TestManualSeparatesRoles(t *testing.T) {
-	s := newSite(t, 3)
-	s.addBroker()
-	var addresses []string
-	for id := 5; id <= 7; id++ {
-		addresses = append(addresses, s.addController(id, s.Brokers[0].Peer()).Address())
-	}
-	for _, b := range s.Brokers[:3] {
-		b.Override("process.roles=broker")
-		b.Override("sluice.seeds=" + strings.Join(addresses, ","))
-		b.Restart()
-		s.follow(s.steps("separate the roles of a cluster", 0))
-	}
-	s.votersAre(5, 6, 7)
-	s.Holds("t", 0, 100)
+	bubble.Test(t, func(t *testing.T) {
+		s := newSite(t, 3)
+		s.addBroker()
+		var addresses []string
+		for id := 5; id <= 7; id++ {
+			addresses = append(addresses, s.addController(id, s.Brokers[0].Peer()).Address())
+		}
+		for _, b := range s.Brokers[:3] {
+			b.Override("process.roles=broker")
+			b.Override("sluice.seeds=" + strings.Join(addresses, ","))
+			b.Restart()
+			s.follow(s.steps("separate the roles of a cluster", 0))
+		}
+		s.votersAre(5, 6, 7)
+		s.Holds("t", 0, 100)
 
-	s.follow(s.steps("turn a broker into a controller", 4))
-	s.Stop(4)
-	last := s.Brokers[3]
-	s.Brokers = s.Brokers[:3]
-	for _, setting := range []string{"process.roles=controller", "controller.listener.names=CONTROLLER", "listeners=CONTROLLER://" + last.Address(), "sluice.peer.listener="} {
-		last.Override(setting)
-	}
-	s.Must(last.Launch())
-	s.Await(`(?s)CONTROLLER +ADDRESS.*\n +4 [^\n]* up`, "cluster status")
-	s.Healthy()
+		s.follow(s.steps("turn a broker into a controller", 4))
+		s.Stop(4)
+		last := s.Brokers[3]
+		s.Brokers = s.Brokers[:3]
+		for _, setting := range []string{"process.roles=controller", "controller.listener.names=CONTROLLER", "listeners=CONTROLLER://" + last.Address(), "sluice.peer.listener="} {
+			last.Override(setting)
+		}
+		s.Must(last.Launch())
+		s.Await(`(?s)CONTROLLER +ADDRESS.*\n +4 [^\n]* up`, "cluster status")
+		s.Healthy()
+	})
 }
 
 // TestQuorumSurvivesARack grows a cluster whose first brokers are all in one rack.
 func TestQuorumSurvivesARack(t *testing.T) {
-	s := emptySite(t, 3, "broker.rack=a")
-	s.addBroker("broker.rack=b")
-	s.Healthy()
-	s.reports("does not survive the loss of rack a")
-	spread := s.Problem("quorum_in_one_rack")
-	s.addBroker("broker.rack=c")
-	s.Healthy()
-	spread()
-	if report := s.Sluice("cluster health"); strings.Contains(report, "loss of rack") {
-		t.Errorf("with three racks:\n%s", report)
-	}
-	for _, b := range s.Brokers[:3] {
-		b.Kill()
-	}
-	s.hasQuorum("after")
+	bubble.Test(t, func(t *testing.T) {
+		s := emptySite(t, 3, "broker.rack=a")
+		s.addBroker("broker.rack=b")
+		s.Healthy()
+		s.reports("does not survive the loss of rack a")
+		spread := s.Problem("quorum_in_one_rack")
+		s.addBroker("broker.rack=c")
+		s.Healthy()
+		spread()
+		if report := s.Sluice("cluster health"); strings.Contains(report, "loss of rack") {
+			t.Errorf("with three racks:\n%s", report)
+		}
+		for _, b := range s.Brokers[:3] {
+			b.Kill()
+		}
+		s.hasQuorum("after")
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 	"github.com/sluicelog/sluice/kafkaproto/tier"
@@ -146,34 +147,36 @@ func TestRecoveryOfRandomDamage(t *testing.T) {
 	t.Cleanup(func() { run.Report(t, "recoveries of three brokers from random damage") })
 	for seed := range run.Seeds() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			s, r := emptySite(t, 3, noBalancer), rand.New(rand.NewPCG(seed, 0))
-			written, age := s.writeRounds()
-			args := []string{"recover", "--yes", "-o", "json", "--adopt", "*", s.Path(1), s.Path(2), s.Path(3)}
-			for n := 1; n <= 3; n++ {
-				for range r.IntN(5) {
-					s.damageBroker(r, n, age[n-1])
+			bubble.Test(t, func(t *testing.T) {
+				s, r := emptySite(t, 3, noBalancer), rand.New(rand.NewPCG(seed, 0))
+				written, age := s.writeRounds()
+				args := []string{"recover", "--yes", "-o", "json", "--adopt", "*", s.Path(1), s.Path(2), s.Path(3)}
+				for n := 1; n <= 3; n++ {
+					for range r.IntN(5) {
+						s.damageBroker(r, n, age[n-1])
+					}
 				}
-			}
-			if r.IntN(3) == 0 {
-				s.Must(os.RemoveAll(s.Path(3)))
-				args = append(args[:len(args)-1], "--lost", "3")
-			}
-			for topic, batches := range written {
-				written[topic] = slices.DeleteFunc(batches, func(b batch.Batch) bool { return !s.onDisk(b, topic+"-0") })
-			}
-			out, err := s.run("", args...)
-			s.Must(err)
-			t.Log(strings.Join(strings.Fields(out), " "))
-			var steps []recoveryStep
-			s.Must(json.Unmarshal([]byte(out), &steps))
-			s.Start()
-			s.Healthy()
-			for n := 1; n <= 3; n++ {
-				s.Poll("the end of the rebuild", func() bool { return len(s.Files(n, "*-damaged")) == 0 })
-			}
-			for _, topic := range damagedTopics {
-				s.checkRecovered(topic, steps, written[topic])
-			}
+				if r.IntN(3) == 0 {
+					s.Must(os.RemoveAll(s.Path(3)))
+					args = append(args[:len(args)-1], "--lost", "3")
+				}
+				for topic, batches := range written {
+					written[topic] = slices.DeleteFunc(batches, func(b batch.Batch) bool { return !s.onDisk(b, topic+"-0") })
+				}
+				out, err := s.run("", args...)
+				s.Must(err)
+				t.Log(strings.Join(strings.Fields(out), " "))
+				var steps []recoveryStep
+				s.Must(json.Unmarshal([]byte(out), &steps))
+				s.Start()
+				s.Healthy()
+				for n := 1; n <= 3; n++ {
+					s.Poll("the end of the rebuild", func() bool { return len(s.Files(n, "*-damaged")) == 0 })
+				}
+				for _, topic := range damagedTopics {
+					s.checkRecovered(topic, steps, written[topic])
+				}
+			})
 		})
 	}
 }

@@ -18,6 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/testcert"
 )
@@ -34,7 +36,7 @@ func startSeparate(t *testing.T, controllerCount, brokerCount int, overrides ...
 // seedOf connects to one node only.
 func seedOf(t *testing.T, address string, opts ...kgo.Opt) *kgo.Broker {
 	t.Helper()
-	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(address))...)
+	c, err := process.NewClient(append(opts, kgo.SeedBrokers(address))...)
 	site.Must(t, err)
 	t.Cleanup(c.Close)
 	return c.SeedBrokers()[0]
@@ -77,7 +79,7 @@ func awaitVoters(s *site.Site, via *kgo.Broker, want ...int32) (leader int32) {
 	return leader
 }
 
-func TestDedicatedControllers(t *testing.T) {
+func TestDedicatedControllersOnBinary(t *testing.T) {
 	t.Parallel()
 	s, controllers := startSeparate(t, 3, 3, "offsets.topic.num.partitions=2")
 	s.Healthy()
@@ -159,39 +161,41 @@ func TestDedicatedControllers(t *testing.T) {
 // TestAllControllersLost recovers the metadata from a broker, although most nodes are intact. Before that, the empty
 // controller bootstraps a cluster with the same id, which the brokers must not follow.
 func TestAllControllersLost(t *testing.T) {
-	t.Parallel()
-	s, controllers := startSeparate(t, 1, 2, "sluice.cluster.id=4L6g3nShT-eMCtK--X86sw")
-	s.Healthy()
-	s.Sluice("topic create orders --replicas 2 --partitions 1")
-	s.Produce("orders", 0, 10)
-	s.Healthy()
-	controllers[0].Kill()
-	s.Must(os.RemoveAll(controllers[0].DataDir()))
-	for _, b := range s.Brokers {
-		b.Kill()
-	}
-	controllers[0].Restart()
-	s.Must(s.Brokers[0].Launch())
-	site.AwaitOutput(t, s.Brokers[0], "INCONSISTENT_CLUSTER_ID")
-	s.Brokers[0].Kill()
-	controllers[0].Kill()
-	s.Must(os.RemoveAll(controllers[0].DataDir()))
-	s.Must(s.Exec("", "recover", "--lost", "3", "--yes", s.Brokers[0].DataDir(), s.Brokers[1].DataDir()).Err())
-	s.Start()
-	controllers[0].Restart()
-	awaitVoters(s, seedOf(t, controllers[0].Address()), 3)
-	s.Healthy()
-	s.Holds("orders", 0, 10)
+	bubble.Test(t, func(t *testing.T) {
+		s, controllers := startSeparate(t, 1, 2, "sluice.cluster.id=4L6g3nShT-eMCtK--X86sw")
+		s.Healthy()
+		s.Sluice("topic create orders --replicas 2 --partitions 1")
+		s.Produce("orders", 0, 10)
+		s.Healthy()
+		controllers[0].Kill()
+		s.Must(os.RemoveAll(controllers[0].DataDir()))
+		for _, b := range s.Brokers {
+			b.Kill()
+		}
+		controllers[0].Restart()
+		s.Must(s.Brokers[0].Launch())
+		site.AwaitOutput(t, s.Brokers[0], "INCONSISTENT_CLUSTER_ID")
+		s.Brokers[0].Kill()
+		controllers[0].Kill()
+		s.Must(os.RemoveAll(controllers[0].DataDir()))
+		s.Must(s.Exec("", "recover", "--lost", "3", "--yes", s.Brokers[0].DataDir(), s.Brokers[1].DataDir()).Err())
+		s.Start()
+		controllers[0].Restart()
+		awaitVoters(s, seedOf(t, controllers[0].Address()), 3)
+		s.Healthy()
+		s.Holds("orders", 0, 10)
+	})
 }
 
 // TestFirstBroker has a broker that joins before the others.
 func TestFirstBroker(t *testing.T) {
-	t.Parallel()
-	s, _ := startSeparate(t, 1, 1, "default.replication.factor=3")
-	client := s.Connect()
-	if _, err := kadm.NewClient(client).CreateTopic(t.Context(), 1, -1, nil, "early"); !errors.Is(err, kerr.InvalidReplicationFactor) {
-		t.Errorf("a topic with the default of three replicas on one broker: %v", err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := startSeparate(t, 1, 1, "default.replication.factor=3")
+		client := s.Connect()
+		if _, err := kadm.NewClient(client).CreateTopic(t.Context(), 1, -1, nil, "early"); !errors.Is(err, kerr.InvalidReplicationFactor) {
+			t.Errorf("a topic with the default of three replicas on one broker: %v", err)
+		}
+	})
 }
 
 // TestControllerListenerSecurity checks that a controller listener is no way around the brokers' logins and ACLs.
@@ -204,93 +208,97 @@ func TestControllerListenerSecurity(t *testing.T) {
 		"sluice.peer.secret.file=" + secret, "sasl.enabled.mechanisms=PLAIN", "listener.name.plaintext." + users,
 	}
 	t.Run("anonymous", func(t *testing.T) {
-		t.Parallel()
-		s, controllers := startSeparate(t, 1, 1,
-			append(slices.Clip(common), "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT")...)
-		controller := seedOf(t, controllers[0].Address())
-		s.Poll("the controller to reject anonymous clients", func() bool {
-			_, err := describeControllers(t, controller)
-			return errors.Is(err, kerr.ClusterAuthorizationFailed)
+		bubble.Test(t, func(t *testing.T) {
+			s, controllers := startSeparate(t, 1, 1,
+				append(slices.Clip(common), "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT")...)
+			controller := seedOf(t, controllers[0].Address())
+			s.Poll("the controller to reject anonymous clients", func() bool {
+				_, err := describeControllers(t, controller)
+				return errors.Is(err, kerr.ClusterAuthorizationFailed)
+			})
+			if resp, err := kmsg.NewPtrAlterUserSCRAMCredentialsRequest().RequestWith(t.Context(), controller); err == nil {
+				t.Errorf("an anonymous client may change users: %+v", resp)
+			}
 		})
-		if resp, err := kmsg.NewPtrAlterUserSCRAMCredentialsRequest().RequestWith(t.Context(), controller); err == nil {
-			t.Errorf("an anonymous client may change users: %+v", resp)
-		}
 	})
 	t.Run("SASL", func(t *testing.T) {
-		t.Parallel()
-		_, controllers := startSeparate(t, 1, 0, append(slices.Clip(common), "listener.name.controller."+users,
-			"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT", "super.users=User:admin",
-			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")...)
-		for credentials, want := range map[[2]string]error{
-			{"admin", "a"}: nil, {"admin", "g"}: kerr.SaslAuthenticationFailed, {"guest", "g"}: kerr.ClusterAuthorizationFailed,
-		} {
-			login := plain.Auth{User: credentials[0], Pass: credentials[1]}
-			if _, err := describeControllers(t, seedOf(t, controllers[0].Address(), kgo.SASL(login.AsMechanism()))); !errors.Is(err, want) {
-				t.Errorf("%s with password %s: %v, want %v", login.User, login.Pass, err, want)
+		bubble.Test(t, func(t *testing.T) {
+			_, controllers := startSeparate(t, 1, 0, append(slices.Clip(common), "listener.name.controller."+users,
+				"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT", "super.users=User:admin",
+				"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")...)
+			for credentials, want := range map[[2]string]error{
+				{"admin", "a"}: nil, {"admin", "g"}: kerr.SaslAuthenticationFailed, {"guest", "g"}: kerr.ClusterAuthorizationFailed,
+			} {
+				login := plain.Auth{User: credentials[0], Pass: credentials[1]}
+				if _, err := describeControllers(t, seedOf(t, controllers[0].Address(), kgo.SASL(login.AsMechanism()))); !errors.Is(err, want) {
+					t.Errorf("%s with password %s: %v, want %v", login.User, login.Pass, err, want)
+				}
 			}
-		}
+		})
 	})
 }
 
 // TestSoleBootstrapServer starts nodes whose controller.quorum.bootstrap.servers has one entry.
 func TestSoleBootstrapServer(t *testing.T) {
-	t.Parallel()
-	node := func(id int, controller, entry string, more ...string) *cluster.Broker {
-		address := cluster.FreeAddress(t)
-		return cluster.New(t, cluster.Options{Address: address, ReadyWithin: site.Patience, Overrides: append(more,
-			fmt.Sprint("node.id=", id), "process.roles=broker,controller", "controller.listener.names=CONTROLLER", "sluice.http.listeners=",
-			"listeners=PLAINTEXT://"+address+",CONTROLLER://"+controller, "controller.quorum.bootstrap.servers="+entry)})
-	}
-	seed := cluster.FreeAddress(t)
-	first, second := node(1, seed, seed, "sluice.seeds="+seed), node(2, cluster.FreeAddress(t), seed)
-	site.Must(t, second.Launch())
-	site.AwaitOutput(t, second, "no cluster yet")
-	first.Restart()
-	site.Must(t, second.AwaitReady())
-	site.Of(t, first, second).Healthy()
-	second.Restart()
-	site.Of(t, first, second).Healthy()
-
-	host, err := os.Hostname()
-	site.Must(t, err)
-	own := cluster.FreeAddress(t)
-	single := node(1, own, strings.Replace(own, "127.0.0.1", host, 1))
-	single.Restart()
-	s := site.Of(t, single)
-	s.Healthy()
-	s.Eventually(func() error {
-		resp, err := describeControllers(t, seedOf(t, own))
-		if err == nil && (resp.ControllerID != 1 || len(resp.Brokers) != 1) {
-			err = fmt.Errorf("controllers of a single node: %+v", resp)
+	bubble.Test(t, func(t *testing.T) {
+		node := func(id int, controller, entry string, more ...string) *cluster.Broker {
+			address := cluster.FreeAddress(t)
+			return cluster.New(t, cluster.Options{Address: address, ReadyWithin: site.Patience, Overrides: append(more,
+				fmt.Sprint("node.id=", id), "process.roles=broker,controller", "controller.listener.names=CONTROLLER", "sluice.http.listeners=",
+				"listeners=PLAINTEXT://"+address+",CONTROLLER://"+controller, "controller.quorum.bootstrap.servers="+entry)})
 		}
-		return err
+		seed := cluster.FreeAddress(t)
+		first, second := node(1, seed, seed, "sluice.seeds="+seed), node(2, cluster.FreeAddress(t), seed)
+		site.Must(t, second.Launch())
+		site.AwaitOutput(t, second, "no cluster yet")
+		first.Restart()
+		site.Must(t, second.AwaitReady())
+		site.Of(t, first, second).Healthy()
+		second.Restart()
+		site.Of(t, first, second).Healthy()
+
+		host, err := os.Hostname()
+		site.Must(t, err)
+		own := cluster.FreeAddress(t)
+		single := node(1, own, strings.Replace(own, "127.0.0.1", host, 1))
+		single.Restart()
+		s := site.Of(t, single)
+		s.Healthy()
+		s.Eventually(func() error {
+			resp, err := describeControllers(t, seedOf(t, own))
+			if err == nil && (resp.ControllerID != 1 || len(resp.Brokers) != 1) {
+				err = fmt.Errorf("controllers of a single node: %+v", resp)
+			}
+			return err
+		})
 	})
 }
 
 // TestSharedTLSPorts replicates and serves clients over the same TLS ports.
 func TestSharedTLSPorts(t *testing.T) {
-	t.Parallel()
-	ca := testcert.NewCA(t)
-	controllers, brokers := cluster.NewSeparate(t, 1, 2, cluster.Options{Overrides: []string{
-		"listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:SSL", "ssl.keystore.location=" + ca.Issue(t, "node").File,
-		"ssl.truststore.location=" + ca.File,
-	}})
-	for _, node := range slices.Concat(controllers, brokers) {
-		site.Must(t, node.Launch())
-	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(brokers[0].Address()), kgo.DialTLSConfig(ca.Client()))
-	site.Must(t, err)
-	t.Cleanup(client.Close)
-	site.Eventually(t, func() error {
-		if _, err := kadm.NewClient(client).CreateTopic(t.Context(), 1, 2, nil, "orders"); !errors.Is(err, kerr.TopicAlreadyExists) {
-			return err
+	bubble.Test(t, func(t *testing.T) {
+		ca := testcert.NewCA(t)
+		controllers, brokers := cluster.NewSeparate(t, 1, 2, cluster.Options{Overrides: []string{
+			"listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:SSL", "ssl.keystore.location=" + ca.Issue(t, "node").File,
+			"ssl.truststore.location=" + ca.File,
+		}})
+		for _, node := range slices.Concat(controllers, brokers) {
+			site.Must(t, node.Launch())
 		}
-		return nil
-	})
-	site.Eventually(t, func() error { return client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr() })
-	controller := seedOf(t, controllers[0].Address(), kgo.DialTLSConfig(ca.Client()))
-	site.Poll(t, "the controller to reject a client without a certificate", func() bool {
-		_, err := describeControllers(t, controller)
-		return errors.Is(err, kerr.ClusterAuthorizationFailed)
+		client, err := process.NewClient(kgo.SeedBrokers(brokers[0].Address()), process.KafkaTLS(ca.Client()))
+		site.Must(t, err)
+		t.Cleanup(client.Close)
+		site.Eventually(t, func() error {
+			if _, err := kadm.NewClient(client).CreateTopic(t.Context(), 1, 2, nil, "orders"); !errors.Is(err, kerr.TopicAlreadyExists) {
+				return err
+			}
+			return nil
+		})
+		site.Eventually(t, func() error { return client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr() })
+		controller := seedOf(t, controllers[0].Address(), process.KafkaTLS(ca.Client()))
+		site.Poll(t, "the controller to reject a client without a certificate", func() bool {
+			_, err := describeControllers(t, controller)
+			return errors.Is(err, kerr.ClusterAuthorizationFailed)
+		})
 	})
 }

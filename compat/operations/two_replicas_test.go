@@ -4,12 +4,15 @@ import (
 	"net/http"
 	"os"
 	"testing"
+
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 )
 
-// TestTwoReplicasTolerateOneFailure fails each replica in turn.
+// TestTwoReplicasTolerateOneFailureOnBinary fails each replica in turn.
 //
 // Dynamic settings: sluice.two.replica.failover.
-func TestTwoReplicasTolerateOneFailure(t *testing.T) {
+func TestTwoReplicasTolerateOneFailureOnBinary(t *testing.T) {
+	t.Parallel()
 	s := emptySite(t, 3, noBalancer)
 	s.placeTopic("t", "1,2", "-c sluice.durability=relaxed")
 	s.placeTopic("orders", "1,2", "-c sluice.two.replica.failover=false")
@@ -38,27 +41,29 @@ func TestTwoReplicasTolerateOneFailure(t *testing.T) {
 }
 
 func TestTwoReplicasNeverContinueOnLostState(t *testing.T) {
-	s := emptySite(t, 3, noBalancer)
-	s.placeTopic("t", "1,2")
-	s.Brokers[0].Kill()
-	s.Must(os.RemoveAll(s.Path(1)))
-	s.Start(1)
-	s.servedBy(1, 0, 100)
+	bubble.Test(t, func(t *testing.T) {
+		s := emptySite(t, 3, noBalancer)
+		s.placeTopic("t", "1,2")
+		s.Brokers[0].Kill()
+		s.Must(os.RemoveAll(s.Path(1)))
+		s.Start(1)
+		s.servedBy(1, 0, 100)
 
-	// Broker 2 becomes the only voter, and then returns from a backup that lacks acknowledged records.
-	s.Stop(2)
-	restore := s.BackUp(s.Path(2))
-	s.Start(2)
-	s.Healthy()
-	s.Produce("t", 100, 200)
-	s.Stop(1)
-	s.Produce("t", 200, 300)
-	s.Brokers[1].Kill()
-	restore()
-	s.Start(1, 2)
-	s.reports("offline (no reachable leader): t/0", `stop broker 1,2, run "sluice recover DIR..."`)
-	s.Stop(1, 2)
-	s.recover("200", s.Path(1), s.Path(2))
-	s.Start(1, 2)
-	s.servedBy(2, 0, 200)
+		// Broker 2 becomes the only voter, and then returns from a backup that lacks acknowledged records.
+		s.Stop(2)
+		restore := s.BackUp(s.Path(2))
+		s.Start(2)
+		s.Healthy()
+		s.Produce("t", 100, 200)
+		s.Stop(1)
+		s.Produce("t", 200, 300)
+		s.Brokers[1].Kill()
+		restore()
+		s.Start(1, 2)
+		s.reports("offline (no reachable leader): t/0", `stop broker 1,2, run "sluice recover DIR..."`)
+		s.Stop(1, 2)
+		s.recover("200", s.Path(1), s.Path(2))
+		s.Start(1, 2)
+		s.servedBy(2, 0, 200)
+	})
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
-// TestWALRestoresSegments kills three brokers and empties their unsynced segments, as a power loss may.
-func TestWALRestoresSegments(t *testing.T) {
+// TestWALRestoresSegmentsOnBinary kills three brokers and empties their unsynced segments, as a power loss may.
+func TestWALRestoresSegmentsOnBinary(t *testing.T) {
 	t.Parallel()
 	const partitions = 20
 	brokers := cluster.StartSeveral(t, 3, cluster.Options{ReadyWithin: time.Minute})

@@ -17,15 +17,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/process"
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
 
 func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }
 
 const (
-	source   = "orders"
-	view     = "orders.eu"
-	patience = 90 * time.Second
+	source = "orders"
+	view   = "orders.eu"
 )
 
 type world struct {
@@ -38,36 +40,49 @@ type world struct {
 // TestGroupKeepsItsPlace follows a group with auto.offset.reset=latest, which skips records whenever it is reset.
 // Before each leader change it rests after a match that retention has deleted.
 func TestGroupKeepsItsPlace(t *testing.T) {
-	w := start(t)
-	w.produce("eu")
-	last := w.produce("eu")
-	w.consume(kgo.NewOffset().AtStart(), 0, 1)
-	afterChange := func(wantOffsets int64) {
-		t.Helper()
-		w.wantOffsets(wantOffsets)
-		last = w.produce("eu")
-		w.consume(kgo.NewOffset().AtEnd(), last)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		w := start(t)
+		w.produce("eu")
+		last := w.produce("eu")
+		w.consume(kgo.NewOffset().AtStart(), 0, 1)
+		afterChange := func(wantOffsets int64) {
+			t.Helper()
+			w.wantOffsets(wantOffsets)
+			last = w.produce("eu")
+			w.consume(kgo.NewOffset().AtEnd(), last)
+		}
 
-	t.Log("kill the leader")
-	w.expire(1, 2, 3)
+		t.Log("kill the leader")
+		w.expire(1, 2, 3)
+		first := w.leader()
+		w.brokers[first-1].Kill()
+		afterChange(last + 1)
+		w.wantOutOfRange(1)
+
+		t.Log("return to the former leader, which has never served the last match")
+		w.brokers[first-1].Restart()
+		w.reassign(first)
+		w.expire(first)
+		afterChange(last + 1)
+
+		t.Log("move to a replica that never held the deleted matches")
+		w.expire(first)
+		w.reassign(first%3 + 1)
+		afterChange(0)
+	})
+}
+
+// TestViewAndLookupOnBinary resumes a group on a view after kill -9, and then reads a record of 20 MB.
+func TestViewAndLookupOnBinary(t *testing.T) {
+	t.Parallel()
+	w := start(t)
+	w.produce("us")
+	w.consume(kgo.NewOffset().AtStart(), w.produce("eu"))
 	first := w.leader()
 	w.brokers[first-1].Kill()
-	afterChange(last + 1)
-	w.wantOutOfRange(1)
-
-	t.Log("return to the former leader, which has never served the last match")
+	w.consume(kgo.NewOffset().AtEnd(), w.produce("eu"))
 	w.brokers[first-1].Restart()
 	w.reassign(first)
-	w.expire(first)
-	afterChange(last + 1)
-
-	t.Log("move to a replica that never held the deleted matches")
-	w.expire(first)
-	w.reassign(first%3 + 1)
-	afterChange(0)
-
-	t.Log("read a record of 20 MB")
 	w.readLargeRecord()
 }
 
@@ -101,13 +116,9 @@ func (w *world) must(err error) {
 
 func (w *world) eventually(try func(context.Context) error) {
 	w.Helper()
-	ctx, cancel := context.WithTimeout(w.Context(), patience)
+	ctx, cancel := context.WithTimeout(w.Context(), site.Patience)
 	defer cancel()
-	for err := try(ctx); err != nil; err = try(ctx) {
-		if time.Sleep(20 * time.Millisecond); ctx.Err() != nil {
-			w.Fatal(err)
-		}
-	}
+	site.Eventually(w.T, func() error { return try(ctx) })
 }
 
 func (w *world) connect(opts ...kgo.Opt) *kgo.Client {
@@ -117,7 +128,7 @@ func (w *world) connect(opts ...kgo.Opt) *kgo.Client {
 			seeds = append(seeds, b.Address())
 		}
 	}
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(20*time.Millisecond),
+	client, err := process.NewClient(append(opts, kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(20*time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }), kgo.UnknownTopicRetries(-1))...)
 	w.must(err)
 	return client
@@ -135,7 +146,7 @@ func (w *world) consume(reset kgo.Offset, want ...int64) (records []*kgo.Record)
 	client := w.connect(kgo.ConsumerGroup("g"), kgo.ConsumeTopics(view), kgo.ConsumeResetOffset(reset),
 		kgo.DisableAutoCommit(), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(w.Context(), patience)
+	ctx, cancel := context.WithTimeout(w.Context(), site.Patience)
 	defer cancel()
 	var got []int64
 	for len(got) < len(want) && ctx.Err() == nil {
@@ -236,7 +247,7 @@ func (w *world) wantOutOfRange(offset int64) {
 	client := w.connect(kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{view: {0: kgo.NewOffset().At(offset)}}))
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(w.Context(), patience)
+	ctx, cancel := context.WithTimeout(w.Context(), site.Patience)
 	defer cancel()
 	if err := client.PollFetches(ctx).Err(); !errors.Is(err, kerr.OffsetOutOfRange) {
 		w.Errorf("fetch at %d: got %v", offset, err)
