@@ -77,6 +77,7 @@ func spawn(t *testing.T) {
 
 func run(t *testing.T, body func(t *testing.T)) {
 	debug.SetGCPercent(400) // The process is small and short-lived.
+	blockFinalizers()
 	var ticks atomic.Int64
 	go watch(&ticks) // It ends with the process.
 	began := time.Now().Truncate(time.Second).Add(time.Second)
@@ -103,6 +104,18 @@ func run(t *testing.T, body func(t *testing.T)) {
 		}()
 		body(t)
 	})
+}
+
+// blockFinalizers occupies the runtime's only finalizer goroutine permanently. That goroutine is outside the bubble, so
+// franz-go's finalizer, which closes a channel of its zstd decoder, would end the process.
+func blockFinalizers() {
+	blocked := make(chan struct{})
+	runtime.SetFinalizer(new(*int), func(**int) {
+		close(blocked)
+		select {}
+	})
+	runtime.GC()
+	<-blocked
 }
 
 // watch runs outside the bubble, and ends the process if the bubble's clock stops. It counts its own sleeps, so that a
