@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/compat/internal/process"
 )
 
 // Options say which clients run. The topics exist already.
@@ -155,7 +157,7 @@ func (l *Load) client(o ...kgo.Opt) (*kgo.Client, error) {
 		o = append(o, kgo.ProduceRequestTimeout(time.Second), kgo.RequestTimeoutOverhead(time.Second),
 			kgo.DialTimeout(time.Second))
 	}
-	return kgo.NewClient(append([]kgo.Opt{
+	return process.NewClient(append([]kgo.Opt{
 		kgo.SeedBrokers(l.o.Seeds...),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
 		kgo.MetadataMinAge(50 * time.Millisecond),

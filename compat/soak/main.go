@@ -129,7 +129,7 @@ func (p proof) run(seed uint64) (line string, ok bool) {
 	if err := os.MkdirAll(keep, 0o755); err != nil {
 		fmt.Fprintln(os.Stderr, "soak:", err)
 	}
-	command := exec.Command("go", "test", "-count=1", "-timeout=2h", "-v", "-artifacts", "-outputdir", keep, "-run", "^"+p.test+"$", ".")
+	command := exec.Command("go", "test", "-tags=synctests", "-count=1", "-timeout=2h", "-v", "-artifacts", "-outputdir", keep, "-run", "^"+p.test+"$", ".")
 	command.Dir = filepath.Join(cluster.Root(), p.pkg) // it may be a module of its own
 	command.Env = append(os.Environ(), fmt.Sprintf("%s=%d", tier.AmountVar, p.amount), fmt.Sprintf("%s=%d", tier.SeedVar, seed))
 	out, err := command.CombinedOutput()

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/kafkaproto/tier"
 )
 
@@ -25,7 +26,7 @@ var settings = []string{
 // start makes the topics and starts the clients.
 func start(t *testing.T, o Options, replicas int16) (*Load, *kadm.Client) {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(o.Seeds...))
+	cl, err := process.NewClient(kgo.SeedBrokers(o.Seeds...))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,8 +62,8 @@ func report(t *testing.T, found []Violation) {
 	}
 }
 
-// TestThreeBrokers: coordinators and leaders die and move while transactions go on. The amount is how often.
-func TestThreeBrokers(t *testing.T) {
+// TestThreeBrokersOnBinary: coordinators and leaders die and move while transactions go on. The amount is how often.
+func TestThreeBrokersOnBinary(t *testing.T) {
 	t.Parallel()
 	run := tier.Of(t, 2, uint64(time.Now().Unix()))
 	brokers := cluster.StartSeveral(t, 3, cluster.Options{Overrides: append(slices.Clone(settings),

@@ -13,6 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/process"
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/tier"
 )
 
@@ -46,7 +49,7 @@ var meddled = map[int16]int{
 
 func newMeddler(t *testing.T, to string, seed uint64) *meddler {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := process.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +95,7 @@ func (m *meddler) note(c net.Conn) (forget func()) {
 // serve is one connection of a client's.
 func (m *meddler) serve(c net.Conn) {
 	defer m.note(c)()
-	b, err := net.Dial("tcp", m.to)
+	b, err := process.Dial(m.to)
 	if err != nil {
 		return
 	}
@@ -162,7 +165,7 @@ func (m *meddler) later(frame []byte) {
 		case <-m.done:
 			return
 		}
-		b, err := net.Dial("tcp", m.to)
+		b, err := process.Dial(m.to)
 		if err != nil {
 			return
 		}
@@ -181,10 +184,9 @@ func (m *meddler) enough(run tier.Run, kinds ...kmsg.Key) bool {
 	return !slices.ContainsFunc(kinds, func(k kmsg.Key) bool { return m.kept[int16(k)] < max(5, int(run.Amount)) })
 }
 
-// delayed runs clients through a meddler, and gives what they saw. A slow machine has a minute more.
+// delayed runs clients through a meddler, and gives what they saw.
 func delayed(t *testing.T, run tier.Run, o Options) []Violation {
 	t.Helper()
-	t.Parallel() // it waits, mostly
 	address := cluster.FreeAddress(t)
 	m := newMeddler(t, address, run.Seed)
 	reach := m.front.Addr().String()
@@ -197,13 +199,8 @@ func delayed(t *testing.T, run tier.Run, o Options) []Violation {
 	if o.Old > 0 { // the others have no request for it
 		kinds = append(kinds, kmsg.AddPartitionsToTxn)
 	}
-	for late := time.Now().Add(time.Minute); !m.enough(run, kinds...) && time.Now().Before(late); {
-		time.Sleep(50 * time.Millisecond)
-	}
+	site.Poll(t, "enough delayed requests to prove anything", func() bool { return m.enough(run, kinds...) })
 	found := finish(t, l)
-	if !m.enough(run, kinds...) {
-		t.Error("too few requests were delayed to prove anything")
-	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	run.Report(t, "%d transactions committed, %d aborted, %d violations; delayed or repeated: %d ends of %d, %d additions of %d",
@@ -214,7 +211,9 @@ func delayed(t *testing.T, run tier.Run, o Options) []Violation {
 // TestDelayedRequests is the hazard of KAFKA-17754: a request of a transaction arrives when its producer is in a
 // later one. Clients of version 2 see nothing of it.
 func TestDelayedRequests(t *testing.T) {
-	report(t, delayed(t, tier.Of(t, 4, uint64(time.Now().Unix())), Options{Writers: 4, Copiers: 1}))
+	bubble.Test(t, func(t *testing.T) {
+		report(t, delayed(t, tier.Of(t, 4, uint64(time.Now().Unix())), Options{Writers: 4, Copiers: 1}))
+	})
 }
 
 // TestDelayedRequestsOfOldClients: clients of version 0 do not tell a late end from that of the present transaction,
@@ -222,15 +221,17 @@ func TestDelayedRequests(t *testing.T) {
 // later transaction, which is then acknowledged with the batch's offset ("late") and lost, as with Kafka: case
 // late/old-batch-late of compat/diff. Nothing else may come of it.
 func TestDelayedRequestsOfOldClients(t *testing.T) {
-	open := map[string]int{"aborted read": 0, "early read": 0, "late": 0, "lost": 0, "torn": 0}
-	var others []Violation
-	for _, v := range delayed(t, tier.Of(t, 4, uint64(time.Now().Unix())), Options{Writers: 4, Old: 4}) {
-		if _, ok := open[v.Rule]; ok {
-			open[v.Rule]++
-		} else {
-			others = append(others, v)
+	bubble.Test(t, func(t *testing.T) {
+		open := map[string]int{"aborted read": 0, "early read": 0, "late": 0, "lost": 0, "torn": 0}
+		var others []Violation
+		for _, v := range delayed(t, tier.Of(t, 4, uint64(time.Now().Unix())), Options{Writers: 4, Old: 4}) {
+			if _, ok := open[v.Rule]; ok {
+				open[v.Rule]++
+			} else {
+				others = append(others, v)
+			}
 		}
-	}
-	t.Logf("what late requests of old clients did: %v", open)
-	report(t, others)
+		t.Logf("what late requests of old clients did: %v", open)
+		report(t, others)
+	})
 }

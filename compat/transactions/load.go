@@ -5,12 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/compat/internal/process"
 )
 
 // Options say which clients run. The topics exist already, the second with as many partitions as the first.
@@ -102,10 +105,13 @@ func (l *Load) options() []kgo.Opt {
 		kgo.AlwaysRetryEOF(),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(200 * time.Millisecond),
 	}
+	dialer := net.Dialer{Timeout: 10 * time.Second}
 	if len(l.o.Seeds) > 1 {
-		o = append(o, kgo.ProduceRequestTimeout(time.Second), kgo.RequestTimeoutOverhead(time.Second), kgo.DialTimeout(time.Second))
+		o, dialer.Timeout = append(o, kgo.ProduceRequestTimeout(time.Second), kgo.RequestTimeoutOverhead(time.Second)), time.Second
 	}
-	return o
+	return append(o, kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {
+		return process.DialWith(ctx, dialer, address)
+	}))
 }
 
 // from are the offsets to read the partitions of a topic from.

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/compat/internal/queuecheck"
 )
 
@@ -41,8 +42,8 @@ func New(group, topic string, connect func(...kgo.Opt) *kgo.Client) *Consumer {
 	return c
 }
 
-func (c *Consumer) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, network, address)
+func (c *Consumer) dial(ctx context.Context, _, address string) (net.Conn, error) {
+	conn, err := process.DialWith(ctx, net.Dialer{Timeout: time.Second}, address)
 	if err != nil {
 		return nil, err
 	}
