@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 )
 
 const migrationPartitions = 6
@@ -95,28 +97,29 @@ func (g *migratingGroup) exports(series string) bool {
 
 // TestConsumerGroupMigration moves a running group to the consumer protocol and back, and kills its coordinator.
 func TestConsumerGroupMigration(t *testing.T) {
-	t.Parallel()
-	o := newOperator(t, 3, "offsets.topic.num.partitions=1", "group.consumer.assignment.interval.ms=100",
-		"group.consumer.min.heartbeat.interval.ms=100", "group.consumer.heartbeat.interval.ms=100")
-	o.Sluice(fmt.Sprint("topic create orders --partitions ", migrationPartitions))
-	g := &migratingGroup{
-		operator: o, producer: o.Connect(kgo.RecordPartitioner(kgo.ManualPartitioner())),
-		owners: map[int32]string{}, reads: map[string]int{},
-	}
-	stopClassic := g.start("classic")
-	g.expect("classic", 1)
-	stopByName := g.start("by name", kgo.ServerSideBalancer())
-	g.expect("consumer", 2)
+	bubble.Test(t, func(t *testing.T) {
+		o := newOperator(t, 3, "offsets.topic.num.partitions=1", "group.consumer.assignment.interval.ms=100",
+			"group.consumer.min.heartbeat.interval.ms=100", "group.consumer.heartbeat.interval.ms=100")
+		o.Sluice(fmt.Sprint("topic create orders --partitions ", migrationPartitions))
+		g := &migratingGroup{
+			operator: o, producer: o.Connect(kgo.RecordPartitioner(kgo.ManualPartitioner())),
+			owners: map[int32]string{}, reads: map[string]int{},
+		}
+		stopClassic := g.start("classic")
+		g.expect("classic", 1)
+		stopByName := g.start("by name", kgo.ServerSideBalancer())
+		g.expect("consumer", 2)
 
-	o.killLeader("__consumer_offsets")
-	stopByRegex := g.start("by regex", kgo.ServerSideBalancer(), kgo.ConsumeRegex(), kgo.ConsumeTopics("ord.*"))
-	g.expect("consumer", 3)
-	stopClassic()
-	g.expect("consumer", 2)
+		o.killLeader("__consumer_offsets")
+		stopByRegex := g.start("by regex", kgo.ServerSideBalancer(), kgo.ConsumeRegex(), kgo.ConsumeTopics("ord.*"))
+		g.expect("consumer", 3)
+		stopClassic()
+		g.expect("consumer", 2)
 
-	g.start("classic again")
-	g.expect("consumer", 3)
-	stopByName()
-	stopByRegex()
-	g.expect("classic", 1)
+		g.start("classic again")
+		g.expect("consumer", 3)
+		stopByName()
+		stopByRegex()
+		g.expect("classic", 1)
+	})
 }

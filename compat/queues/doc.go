@@ -1,3 +1,3 @@
-// Package queues tests group protocols and queues on the built binary with real clients.
-// `make e2e` runs it.
+// Package queues tests group protocols and queues with real clients, on clusters in a bubble. The tests that signal a
+// command or a job's program, or that need a job's program to take time, run on the built binary.
 package queues

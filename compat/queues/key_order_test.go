@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
@@ -32,40 +33,41 @@ func (o operator) moveLeader(topic string) {
 }
 
 func TestKeyWaitsForItsLockAfterALeaderChange(t *testing.T) {
-	t.Parallel()
-	const lock = 6 * time.Second
-	o := newOperator(t, 3, "sluice.balancer.enable=false", "group.share.min.record.lock.duration.ms=2000",
-		fmt.Sprint("group.share.record.lock.duration.ms=", lock.Milliseconds()))
-	for _, name := range []string{"moved", "killed"} {
-		o.step(name, func(o operator) {
-			o.Sluice("config set group " + name + " share.auto.offset.reset=earliest share.order=key share.delivery.count.limit=10")
-			o.Sluice("topic create -p 1 " + name)
-			o.Healthy()
-			holder := o.Connect(kgo.ShareGroup(name), kgo.ConsumeTopics(name))
-			o.Sluice("produce "+name, "no key")
-			nextRecords(o.Site, holder)[0].Ack(kgo.AckAccept)
-			o.Must(holder.FlushAcks(o.Context()))
+	bubble.Test(t, func(t *testing.T) {
+		const lock = 6 * time.Second
+		o := newOperator(t, 3, "sluice.balancer.enable=false", "group.share.min.record.lock.duration.ms=2000",
+			fmt.Sprint("group.share.record.lock.duration.ms=", lock.Milliseconds()))
+		for _, name := range []string{"moved", "killed"} {
+			o.step(name, func(o operator) {
+				o.Sluice("config set group " + name + " share.auto.offset.reset=earliest share.order=key share.delivery.count.limit=10")
+				o.Sluice("topic create -p 1 " + name)
+				o.Healthy()
+				holder := o.Connect(kgo.ShareGroup(name), kgo.ConsumeTopics(name))
+				o.Sluice("produce "+name, "no key")
+				nextRecords(o.Site, holder)[0].Ack(kgo.AckAccept)
+				o.Must(holder.FlushAcks(o.Context()))
 
-			lockEnd := time.Now().Add(lock) // or later
-			o.Sluice("produce -k account "+name, "open", "close")
-			for string(nextRecords(o.Site, holder)[0].Value) != "open" {
-				o.Log("a record was delivered again")
-			}
-			if name == "moved" {
-				o.moveLeader(name)
-			} else {
-				o.killLeader(name)
-			}
-			holder.Close() // the old leader can no longer release the lock
-			second := o.Connect(kgo.ShareGroup(name), kgo.ConsumeTopics(name))
-			if got := nextRecords(o.Site, second); len(got) != 1 || string(got[0].Value) != "open" || time.Now().Before(lockEnd) {
-				o.Fatalf("a second consumer received %q (%d records), %v before the lock ends", got[0].Value, len(got), time.Until(lockEnd))
-			}
-			for string(nextRecords(o.Site, second)[0].Value) != "close" {
-				o.Log("a record was delivered again")
-			}
-		})
-	}
+				lockEnd := time.Now().Add(lock) // or later
+				o.Sluice("produce -k account "+name, "open", "close")
+				for string(nextRecords(o.Site, holder)[0].Value) != "open" {
+					o.Log("a record was delivered again")
+				}
+				if name == "moved" {
+					o.moveLeader(name)
+				} else {
+					o.killLeader(name)
+				}
+				holder.Close() // the old leader can no longer release the lock
+				second := o.Connect(kgo.ShareGroup(name), kgo.ConsumeTopics(name))
+				if got := nextRecords(o.Site, second); len(got) != 1 || string(got[0].Value) != "open" || time.Now().Before(lockEnd) {
+					o.Fatalf("a second consumer received %q (%d records), %v before the lock ends", got[0].Value, len(got), time.Until(lockEnd))
+				}
+				for string(nextRecords(o.Site, second)[0].Value) != "close" {
+					o.Log("a record was delivered again")
+				}
+			})
+		}
+	})
 }
 
 // lastFetch is the time of a client's latest ShareFetch response, in epoch milliseconds.
@@ -78,22 +80,23 @@ func (f *lastFetch) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ ti
 }
 
 func TestLongLockOutlivesAnIdleConnection(t *testing.T) {
-	t.Parallel()
-	const idle = 11 * time.Second
-	o := newOperator(t, 1, "group.share.max.record.lock.duration.ms=600000")
-	o.Sluice("queue create videos --key-order --lock 10m --max-held -1")
-	o.Sluice("produce videos -k a", "first", "second")
-	var fetches lastFetch
-	worker := o.Connect(kgo.ShareGroup("videos"), kgo.ConsumeTopics("videos"), kgo.ConnIdleTimeout(idle), kgo.WithHooks(&fetches))
-	first := nextRecords(o.Site, worker)[0]
-	o.Sluice("produce videos -k b", "prefetched") // The client stops fetching once it has buffered a record.
-	o.Poll("the client to close its idle connection", func() bool { return time.Since(time.UnixMilli(fetches.Load())) > 2*idle+time.Second })
+	bubble.Test(t, func(t *testing.T) {
+		const idle = 11 * time.Second
+		o := newOperator(t, 1, "group.share.max.record.lock.duration.ms=600000")
+		o.Sluice("queue create videos --key-order --lock 10m --max-held -1")
+		o.Sluice("produce videos -k a", "first", "second")
+		var fetches lastFetch
+		worker := o.Connect(kgo.ShareGroup("videos"), kgo.ConsumeTopics("videos"), kgo.ConnIdleTimeout(idle), kgo.WithHooks(&fetches))
+		first := nextRecords(o.Site, worker)[0]
+		o.Sluice("produce videos -k b", "prefetched") // The client stops fetching once it has buffered a record.
+		o.Poll("the client to close its idle connection", func() bool { return time.Since(time.UnixMilli(fetches.Load())) > 2*idle+time.Second })
 
-	o.Sluice("produce videos -k c", "other")
-	o.prints("consume videos --share -g videos -n 1", "other")
-	first.Ack(kgo.AckAccept)
-	o.Must(worker.FlushAcks(o.Context()))
-	o.prints("consume videos --share -g videos -n 1", "second")
+		o.Sluice("produce videos -k c", "other")
+		o.prints("consume videos --share -g videos -n 1", "other")
+		first.Ack(kgo.AckAccept)
+		o.Must(worker.FlushAcks(o.Context()))
+		o.prints("consume videos --share -g videos -n 1", "second")
+	})
 }
 
 // BenchmarkKeyOrder compares franz-go's defaults, which fetch ahead, with its strict mode. One consumer works on ten

@@ -29,9 +29,11 @@ func newOperator(t *testing.T, brokers int, overrides ...string) operator {
 	}, overrides...)...)}
 }
 
-// step runs a subtest on the same cluster.
+// step logs a name and runs a part of a test. Its clients stay open until the test ends.
 func (o operator) step(name string, test func(operator)) {
-	o.Run(name, func(t *testing.T) { test(operator{t, o.For(t)}) })
+	o.Helper()
+	o.Log("step:", name)
+	test(o)
 }
 
 // prints checks the words that a command prints, in any order.

@@ -1,16 +1,17 @@
 package queues
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
@@ -46,51 +47,52 @@ func endsIn(suffix string) string { return "json('$')LIKE'%" + suffix + "'" }
 
 // Dynamic settings: group.share.max.record.lock.duration.ms.
 func TestQueueCommands(t *testing.T) {
-	t.Parallel()
-	o := newOperator(t, 3, "offset.metadata.max.bytes=600")
-	o.step("long locks", func(o operator) {
-		o.fails("queue create slow --lock 10m", 1, "config set broker group.share.max.record.lock.duration.ms=600000")
-		o.Sluice("config set broker group.share.max.record.lock.duration.ms=600000")
-		o.Sluice("queue create slow --lock 10m")
-		o.awaitOutput("queue describe slow -o json", `"share.record.lock.duration.ms": "600000"`)
-		o.Sluice("queue delete slow --yes")
+	bubble.Test(t, func(t *testing.T) {
+		o := newOperator(t, 3, "offset.metadata.max.bytes=600")
+		o.step("long locks", func(o operator) {
+			o.fails("queue create slow --lock 10m", 1, "config set broker group.share.max.record.lock.duration.ms=600000")
+			o.Sluice("config set broker group.share.max.record.lock.duration.ms=600000")
+			o.Sluice("queue create slow --lock 10m")
+			o.awaitOutput("queue describe slow -o json", `"share.record.lock.duration.ms": "600000"`)
+			o.Sluice("queue delete slow --yes")
+		})
+		o.step("killed deletion", func(o operator) {
+			o.Sluice("queue create closed")
+			o.Sluice("topic alter closed -c max.message.bytes=1") // as a killed "queue delete" leaves it
+			cleared := o.Problem("writes_failing")
+			o.fails("cluster health", 1, "a queue deletion has not finished")
+			o.Sluice("queue delete closed --yes")
+			cleared()
+		})
+		o.step("stuck", stuckQueue)
+		o.step("saturated", func(o operator) {
+			var jobs []string
+			for _, key := range jobNames(0, 110_000) {
+				jobs = append(jobs, key+":first", key+":second")
+			}
+			o.Sluice("queue create later --key-order --delay-header at")
+			o.Sluice("produce later -K: -H at=2200-01-01T00:00:00Z", jobs...)
+			worker := o.Connect(kgo.ShareGroup("later"), kgo.ConsumeTopics("later"))
+			for _, command := range []string{"cluster health", "group describe later", "queue describe later"} {
+				o.awaitOutput(command, `group "later" is saturated`)
+			}
+			defer o.Problem("queue_saturated")()
+			o.fails("queue delete later --force --yes", 4, "1 active member")
+			worker.Close()
+			o.awaitOutput("queue delete later --force --yes", "deleted queue later")
+		})
+		o.step("too scattered", func(o operator) {
+			random, jobs := rand.New(rand.NewPCG(1, 2)), jobNames(0, 6000)
+			for i := range jobs {
+				jobs[i] = strconv.Quote(jobs[i] + string("ab"[random.IntN(2)]))
+			}
+			o.rejectedQueue("scattered", jobs)
+			o.fails("redrive dlq.scattered --filter "+endsIn("a"), 4, "exceeds offset.metadata.max.bytes")
+			o.Sluice("redrive dlq.scattered")
+			o.prints("consume scattered --share -g scattered -e", jobs...)
+		})
+		o.step("chosen through failures", redriveThroughFailures)
 	})
-	o.step("killed deletion", func(o operator) {
-		o.Sluice("queue create closed")
-		o.Sluice("topic alter closed -c max.message.bytes=1") // as a killed "queue delete" leaves it
-		cleared := o.Problem("writes_failing")
-		o.fails("cluster health", 1, "a queue deletion has not finished")
-		o.Sluice("queue delete closed --yes")
-		cleared()
-	})
-	o.step("stuck", stuckQueue)
-	o.step("saturated", func(o operator) {
-		var jobs []string
-		for _, key := range jobNames(0, 110_000) {
-			jobs = append(jobs, key+":first", key+":second")
-		}
-		o.Sluice("queue create later --key-order --delay-header at")
-		o.Sluice("produce later -K: -H at=2200-01-01T00:00:00Z", jobs...)
-		worker := o.Connect(kgo.ShareGroup("later"), kgo.ConsumeTopics("later"))
-		for _, command := range []string{"cluster health", "group describe later", "queue describe later"} {
-			o.awaitOutput(command, `group "later" is saturated`)
-		}
-		defer o.Problem("queue_saturated")()
-		o.fails("queue delete later --force --yes", 4, "1 active member")
-		worker.Close()
-		o.awaitOutput("queue delete later --force --yes", "deleted queue later")
-	})
-	o.step("too scattered", func(o operator) {
-		random, jobs := rand.New(rand.NewPCG(1, 2)), jobNames(0, 6000)
-		for i := range jobs {
-			jobs[i] = strconv.Quote(jobs[i] + string("ab"[random.IntN(2)]))
-		}
-		o.rejectedQueue("scattered", jobs)
-		o.fails("redrive dlq.scattered --filter "+endsIn("a"), 4, "exceeds offset.metadata.max.bytes")
-		o.Sluice("redrive dlq.scattered")
-		o.prints("consume scattered --share -g scattered -e", jobs...)
-	})
-	o.step("chosen through failures", redriveThroughFailures)
 }
 
 func stuckQueue(o operator) {
@@ -132,17 +134,16 @@ func redriveThroughFailures(o operator) {
 	}
 	o.rejectedQueue("jobs", jobs)
 	o.Sluice("redrive dlq.jobs --discard --yes --filter " + endsIn("a"))
-	adm := kadm.NewClient(o.Connect())
-	written := func() int64 {
-		ends, _ := adm.ListEndOffsets(o.Context(), "jobs")
-		return ends["jobs"][0].Offset + ends["jobs"][1].Offset
-	}
+	ends, err := kadm.NewClient(o.Connect()).ListEndOffsets(o.Context(), "jobs")
+	o.Must(errors.Join(err, ends.Error()))
+	watcher := o.Connect(kgo.ConsumePartitions(ends.KOffsets()))
 	redrive := "redrive dlq.jobs --filter " + endsIn("b")
-	before, command := written(), o.Command(redrive)
+	command := o.Command(redrive)
 	o.Must(command.Start())
-	o.Poll("the first records", func() bool { return written() > before })
-	o.Must(command.Process.Signal(syscall.SIGKILL))
-	o.Logf("killed after %d offsets: %v", written()-before, command.Wait())
+	nextRecords(o.Site, watcher)
+	o.Must(command.Kill()) // It fails if the command has finished.
+	o.Logf("killed after its first records: %v", command.Wait())
+	watcher.Close()
 	o.killLeader("dlq.jobs")
 	o.Sluice(redrive)
 	o.Sluice(redrive)

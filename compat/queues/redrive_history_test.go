@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
@@ -48,34 +49,35 @@ func wantRedriven(s *site.Site, want ...string) {
 }
 
 func TestRedriveAfterOffsetsAreReused(t *testing.T) {
-	t.Parallel()
-	s := site.Start(t, 3, "default.replication.factor=3", "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1",
-		"transaction.state.log.num.partitions=1")
-	s.Sluice("queue create jobs -p 1")
-	s.Sluice("config set topic jobs retention.acked.groups=jobs,absent") // keeps the record that is to be lost
-	s.Sluice("config set topic dlq.jobs retention.acked.groups=sluice-redrive-dlq.jobs,absent")
+	bubble.Test(t, func(t *testing.T) {
+		s := site.Start(t, 3, "default.replication.factor=3", "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1",
+			"transaction.state.log.num.partitions=1")
+		s.Sluice("queue create jobs -p 1")
+		s.Sluice("config set topic jobs retention.acked.groups=jobs,absent") // keeps the record that is to be lost
+		s.Sluice("config set topic dlq.jobs retention.acked.groups=sluice-redrive-dlq.jobs,absent")
 
-	// Progress without an epoch, as a mirror or a restore writes it, covers offset 1, which the dead-letter topic then loses.
-	failJobs(s, 0, "first")
-	failJobs(s, 1, "copied")
-	var progress kadm.Offsets
-	progress.AddOffset("dlq.jobs", 0, 2, -1)
-	s.Must(kadm.NewClient(s.Connect()).CommitAllOffsets(t.Context(), "sluice-redrive-dlq.jobs", progress))
-	s.Healthy()
-	loseRecord(s, "dlq.jobs-0", "copied")
+		// Progress without an epoch, as a mirror or a restore writes it, covers offset 1, which the dead-letter topic then loses.
+		failJobs(s, 0, "first")
+		failJobs(s, 1, "copied")
+		var progress kadm.Offsets
+		progress.AddOffset("dlq.jobs", 0, 2, -1)
+		s.Must(kadm.NewClient(s.Connect()).CommitAllOffsets(t.Context(), "sluice-redrive-dlq.jobs", progress))
+		s.Healthy()
+		loseRecord(s, "dlq.jobs-0", "copied")
 
-	// Two jobs with one offset and one content are not repetitions of each other.
-	failJobs(s, 1, "twin")
-	s.Healthy()
-	loseRecord(s, "jobs-0", "twin")
-	failJobs(s, 2, "twin")
+		// Two jobs with one offset and one content are not repetitions of each other.
+		failJobs(s, 1, "twin")
+		s.Healthy()
+		loseRecord(s, "jobs-0", "twin")
+		failJobs(s, 2, "twin")
 
-	// The progress lists offset 3, which the dead-letter topic then loses.
-	failJobs(s, 3, "discarded")
-	s.Sluice("redrive dlq.jobs --offset 3 --discard --yes")
-	s.Healthy()
-	loseRecord(s, "dlq.jobs-0", "discarded")
-	failJobs(s, 3, "later")
+		// The progress lists offset 3, which the dead-letter topic then loses.
+		failJobs(s, 3, "discarded")
+		s.Sluice("redrive dlq.jobs --offset 3 --discard --yes")
+		s.Healthy()
+		loseRecord(s, "dlq.jobs-0", "discarded")
+		failJobs(s, 3, "later")
 
-	wantRedriven(s, "later", "twin", "twin")
+		wantRedriven(s, "later", "twin", "twin")
+	})
 }

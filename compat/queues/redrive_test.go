@@ -37,7 +37,7 @@ func (o operator) deleteFirstRecord(topic string) {
 	o.Must(errors.Join(err, deleted.Error()))
 }
 
-func TestRedrive(t *testing.T) {
+func TestRedriveOnBinary(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t, 3)
 	const everything = ` -f %p,%k,%v,%h{%k=%v}\n`
@@ -78,7 +78,7 @@ func TestRedrive(t *testing.T) {
 			before, command := written(), o.Command("redrive dlq.many -n 4000")
 			o.Must(command.Start())
 			o.Poll("the first records", func() bool { return written() > before+2 })
-			o.Must(command.Process.Signal(signal))
+			o.Must(command.Signal(signal))
 			o.Logf("%v after %d offsets: %v", signal, written()-before, command.Wait())
 		}
 		o.killLeader("dlq.many")

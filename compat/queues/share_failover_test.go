@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
@@ -130,48 +131,49 @@ func (o operator) produceNumbers(from, to int) {
 }
 
 func TestShareGroupsSurviveKills(t *testing.T) {
-	t.Parallel()
-	o := newOperator(t, 3, "num.partitions=3", "errors.deadletterqueue.auto.create.topics.enable=true",
-		"group.share.min.record.lock.duration.ms=2000", "group.share.record.lock.duration.ms=2000")
-	plain := &workLog{operator: o, group: "plain", seen: map[int]bool{}}
-	keyed := &workLog{operator: o, group: "keyed", seen: map[int]bool{}, ordered: true}
-	plain.configure()
-	keyed.configure("share.order=key", "share.delay.header=at", "share.release.backoff.ms=20",
-		"errors.deadletterqueue.topic.name=dlq.jobs", "errors.deadletterqueue.copy.record.enable=true")
-	o.Sluice("topic create jobs")
-	stops, total := []func(){plain.work(), keyed.work()}, 0
-	for _, b := range o.Brokers {
-		o.produceNumbers(total, total+failoverRound)
-		o.Poll("records before the kill", func() bool { return keyed.count() > total })
-		b.Kill()
-		total += failoverRound
-		o.Poll("all records with one broker down", func() bool { return plain.count() == total && keyed.count() == total })
-		b.Restart()
-	}
-	for i, w := range []*workLog{plain, keyed} {
-		w.awaitFinished(total)
-		stops[i]()
-	}
-	for _, b := range o.Brokers {
-		b.Kill()
-	}
-	cluster.StartAll(t, o.Brokers)
-	o.produceNumbers(total, total+failoverKeys)
-	o.Poll("the backlog metric without consumers", func() bool { return plain.backlog() == failoverKeys })
-	clear(plain.seen)
-	plain.work()
-	if plain.awaitFinished(total + failoverKeys); plain.count() != failoverKeys {
-		t.Errorf("got %d records after the restart, want only the %d new ones", plain.count(), failoverKeys)
-	}
-	letters, reader := map[int]bool{}, o.Connect(kgo.ConsumeTopics("dlq.jobs"))
-	ctx, cancel := context.WithTimeout(t.Context(), site.Patience)
-	defer cancel()
-	for ; len(letters) <= total/failoverPoison; o.Must(ctx.Err()) {
-		for _, r := range reader.PollFetches(ctx).Records() {
-			n, err := strconv.Atoi(string(r.Value))
-			if letters[n] = true; err != nil || n%failoverPoison != 0 {
-				t.Errorf("unexpected dead letter %q", r.Value)
+	bubble.Test(t, func(t *testing.T) {
+		o := newOperator(t, 3, "num.partitions=3", "errors.deadletterqueue.auto.create.topics.enable=true",
+			"group.share.min.record.lock.duration.ms=2000", "group.share.record.lock.duration.ms=2000")
+		plain := &workLog{operator: o, group: "plain", seen: map[int]bool{}}
+		keyed := &workLog{operator: o, group: "keyed", seen: map[int]bool{}, ordered: true}
+		plain.configure()
+		keyed.configure("share.order=key", "share.delay.header=at", "share.release.backoff.ms=20",
+			"errors.deadletterqueue.topic.name=dlq.jobs", "errors.deadletterqueue.copy.record.enable=true")
+		o.Sluice("topic create jobs")
+		stops, total := []func(){plain.work(), keyed.work()}, 0
+		for _, b := range o.Brokers {
+			o.produceNumbers(total, total+failoverRound)
+			o.Poll("records before the kill", func() bool { return keyed.count() > total })
+			b.Kill()
+			total += failoverRound
+			o.Poll("all records with one broker down", func() bool { return plain.count() == total && keyed.count() == total })
+			b.Restart()
+		}
+		for i, w := range []*workLog{plain, keyed} {
+			w.awaitFinished(total)
+			stops[i]()
+		}
+		for _, b := range o.Brokers {
+			b.Kill()
+		}
+		cluster.StartAll(t, o.Brokers)
+		o.produceNumbers(total, total+failoverKeys)
+		o.Poll("the backlog metric without consumers", func() bool { return plain.backlog() == failoverKeys })
+		clear(plain.seen)
+		plain.work()
+		if plain.awaitFinished(total + failoverKeys); plain.count() != failoverKeys {
+			t.Errorf("got %d records after the restart, want only the %d new ones", plain.count(), failoverKeys)
+		}
+		letters, reader := map[int]bool{}, o.Connect(kgo.ConsumeTopics("dlq.jobs"))
+		ctx, cancel := context.WithTimeout(t.Context(), site.Patience)
+		defer cancel()
+		for ; len(letters) <= total/failoverPoison; o.Must(ctx.Err()) {
+			for _, r := range reader.PollFetches(ctx).Records() {
+				n, err := strconv.Atoi(string(r.Value))
+				if letters[n] = true; err != nil || n%failoverPoison != 0 {
+					t.Errorf("unexpected dead letter %q", r.Value)
+				}
 			}
 		}
-	}
+	})
 }

@@ -19,7 +19,7 @@ const stubborn = `if [ $SLUICE_JOB_DELIVERY_COUNT = 1 ] && [ ! -e $D/pid ]; then
 fi
 if kill -0 $(cat $D/pid); then echo overlap; else echo alone; fi >>$D/log`
 
-func TestJobIsDeadBeforeItsLockExpires(t *testing.T) {
+func TestJobIsDeadBeforeItsLockExpiresOnBinary(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t, 1, shortLocks)
 	o.Sluice("queue create jobs -p 1 --lock 5s")
@@ -32,8 +32,8 @@ func TestJobIsDeadBeforeItsLockExpires(t *testing.T) {
 	}
 }
 
-// TestJobIsKilledWithItsConnection has a lock that outlasts the test, and a job that would report a period of grace.
-func TestJobIsKilledWithItsConnection(t *testing.T) {
+// TestJobIsKilledWithItsConnectionOnBinary has a lock that outlasts the test, and a job that would report a period of grace.
+func TestJobIsKilledWithItsConnectionOnBinary(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t, 1, "group.share.max.record.lock.duration.ms=3600000")
 	o.Sluice("queue create jobs -p 1 --lock 1h")

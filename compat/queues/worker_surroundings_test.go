@@ -3,7 +3,6 @@ package queues
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"strings"
@@ -11,91 +10,106 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 func TestQueueWorkWithoutRenewal(t *testing.T) {
-	t.Parallel()
-	o := newOperator(t, 1, shortLocks)
-	o.Sluice("queue create jobs -p 1 --lock 12s")
-	o.Sluice("config set group jobs share.renew.acknowledge.enable=false")
-	o.Sluice("produce jobs", "5") // the first renewal is due after 4 s
-	s := o.script(`sleep $(cat); echo $SLUICE_JOB_DELIVERY_COUNT >>$D/log`)
-	s.await(s.start("jobs --until-empty"), "accepted 1 job, released 0")
-	if got := strings.Join(s.lines("log"), ","); got != "1" {
-		t.Errorf("the runs were %s", got)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		o := newOperator(t, 1, shortLocks)
+		o.Sluice("queue create jobs -p 1 --lock 12s")
+		o.Sluice("config set group jobs share.renew.acknowledge.enable=false")
+		o.Sluice("produce jobs", "1")
+		var runs atomic.Int32
+		service := process.NewServer(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			time.Sleep(5 * time.Second) // the first renewal is due after 4 s
+			if count := r.Header.Get("Sluice-Job-Delivery-Count"); count != "1" {
+				t.Errorf("the job ran with the delivery count %q", count)
+			}
+			runs.Add(1)
+		}))
+		service.Start()
+		o.Expect(0, "accepted 1 job, released 0", "queue work jobs --until-empty --post "+service.URL)
+		if runs.Load() != 1 {
+			t.Errorf("the job ran %d times", runs.Load())
+		}
+	})
 }
 
 // awaitFailure waits until a worker exits with an error.
 func (s script) awaitFailure(flags, text string, after func()) {
 	s.Helper()
 	cmd := s.start(flags)
-	defer time.AfterFunc(site.Patience, func() { _ = cmd.Process.Kill() }).Stop()
 	after()
-	if err := cmd.Wait(); cmd.ProcessState.ExitCode() <= 0 || !strings.Contains(fmt.Sprint(cmd.Stderr), text) {
+	if err := cmd.Wait(); cmd.ExitCode() <= 0 || !strings.Contains(fmt.Sprint(cmd.Stderr), text) {
 		s.Fatalf("%v, want %q:\n%s", err, text, cmd.Stderr)
 	}
 }
 
 func TestQueueWorkEndsWithItsTopic(t *testing.T) {
-	t.Parallel()
-	o := newOperator(t, 1)
-	o.Sluice("topic create jobs -p 1")
-	o.Sluice("group seek jobs --share --to start --topic jobs")
-	o.Sluice("produce jobs", "1")
-	s := o.script(`cat >>$D/log`)
-	s.awaitFailure("jobs", "the topic was deleted", func() {
-		o.Poll("the job", func() bool { return len(s.lines("log")) > 0 })
-		o.Sluice("topic delete jobs --yes")
+	bubble.Test(t, func(t *testing.T) {
+		o := newOperator(t, 1)
+		o.Sluice("topic create jobs -p 1")
+		o.Sluice("group seek jobs --share --to start --topic jobs")
+		o.Sluice("produce jobs", "1")
+		s := o.script(`cat >>$D/log`)
+		s.awaitFailure("jobs", "the topic was deleted", func() {
+			o.Poll("the job", func() bool { return len(s.lines("log")) > 0 })
+			o.Sluice("topic delete jobs --yes")
+		})
 	})
 }
 
 // TestQueueWorkDecodes reaches the cluster's registry through a proxy that can fail the lookups of ids.
 func TestQueueWorkDecodes(t *testing.T) {
-	t.Parallel()
-	var registry atomic.Pointer[url.URL]
-	var deny, drop atomic.Bool
-	var dropped atomic.Int32
-	forward := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(registry.Load()) }}
-	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch lookup := strings.Contains(r.URL.Path, "/schemas/ids/"); {
-		case lookup && deny.Load():
-			w.WriteHeader(http.StatusForbidden)
-		case lookup && drop.Load():
-			dropped.Add(1)
-			panic(http.ErrAbortHandler)
-		default:
-			forward.ServeHTTP(w, r)
+	bubble.Test(t, func(t *testing.T) {
+		var registry atomic.Pointer[url.URL]
+		var deny, drop atomic.Bool
+		var dropped atomic.Int32
+		forward := &httputil.ReverseProxy{
+			Rewrite:   func(r *httputil.ProxyRequest) { r.SetURL(registry.Load()) },
+			Transport: process.HTTPClient(nil).Transport,
 		}
-	}))
-	defer proxy.Close()
-	o := operator{t, site.StartWithRegistry(t, 1, "sluice.schema.registry.advertised.url="+proxy.URL,
-		"offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")}
-	address, err := url.Parse(o.RegistryURLs()[0])
-	o.Must(err)
-	registry.Store(address)
-	o.Sluice("queue create avro -p 1 --max-deliveries 2")
-	o.Sluice("queue create json -p 1")
-	o.Sluice("schema register avro-key - --type avro", `"int"`)
-	o.Sluice("schema register avro-value - --type avro", `{"type":"array","items":"int"}`)
-	o.Sluice("schema register json-value - --type json", `{"type":"object"}`)
-	o.Sluice("produce avro -K: --key-schema latest --value-schema latest", "7:[1,2]")
-	o.Sluice("produce avro -K:", "mismatch:\x00\x00\x00\x00\x01\xff", "unknown:\x00\x00\x00\x00\x63", "plain:text")
-	o.Sluice("produce json --value-schema latest", `{"a":1}`)
+		proxy := process.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			switch lookup := strings.Contains(r.URL.Path, "/schemas/ids/"); {
+			case lookup && deny.Load():
+				w.WriteHeader(http.StatusForbidden)
+			case lookup && drop.Load():
+				dropped.Add(1)
+				panic(http.ErrAbortHandler)
+			default:
+				forward.ServeHTTP(w, r)
+			}
+		}))
+		proxy.Start()
+		o := operator{t, site.StartWithRegistry(t, 1, "sluice.schema.registry.advertised.url="+proxy.URL,
+			"offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")}
+		address, err := url.Parse(o.RegistryURLs()[0])
+		o.Must(err)
+		registry.Store(address)
+		o.Sluice("queue create avro -p 1 --max-deliveries 2")
+		o.Sluice("queue create json -p 1")
+		o.Sluice("schema register avro-key - --type avro", `"int"`)
+		o.Sluice("schema register avro-value - --type avro", `{"type":"array","items":"int"}`)
+		o.Sluice("schema register json-value - --type json", `{"type":"object"}`)
+		o.Sluice("produce avro -K: --key-schema latest --value-schema latest", "7:[1,2]")
+		o.Sluice("produce avro -K:", "mismatch:\x00\x00\x00\x00\x01\xff", "unknown:\x00\x00\x00\x00\x63", "plain:text")
+		o.Sluice("produce json --value-schema latest", `{"a":1}`)
 
-	s := o.script(`{ printf '%s %s ' "$SLUICE_JOB_KEY" $SLUICE_JOB_DELIVERY_COUNT; cat; echo; } >>$D/log`)
-	s.await(s.start("avro --until-empty"), "accepted 3 jobs, released 2")
-	deny.Store(true)
-	s.awaitFailure("json --until-empty", "status 403", func() {})
-	deny.Store(false)
-	drop.Store(true)
-	waiting := s.start("json --until-empty")
-	o.Poll("a failed lookup", func() bool { return dropped.Load() >= 2 }) // the HTTP client repeats one on a reused connection
-	drop.Store(false)
-	s.await(waiting, "waits for the schema registry")
-	want := "7 1 [1,2]|unknown 1 \x00\x00\x00\x00\x63|plain 1 text| 2 {\"a\":1}"
-	if got := strings.Join(s.lines("log"), "|"); got != want {
-		t.Errorf("the jobs got %q, want %q", got, want)
-	}
+		s := o.script(`{ printf '%s %s ' "$SLUICE_JOB_KEY" $SLUICE_JOB_DELIVERY_COUNT; cat; echo; } >>$D/log`)
+		s.await(s.start("avro --until-empty"), "accepted 3 jobs, released 2")
+		deny.Store(true)
+		s.awaitFailure("json --until-empty", "status 403", func() {})
+		deny.Store(false)
+		drop.Store(true)
+		waiting := s.start("json --until-empty")
+		o.Poll("a failed lookup", func() bool { return dropped.Load() >= 2 }) // the HTTP client repeats one on a reused connection
+		drop.Store(false)
+		s.await(waiting, "waits for the schema registry")
+		want := "7 1 [1,2]|unknown 1 \x00\x00\x00\x00\x63|plain 1 text| 2 {\"a\":1}"
+		if got := strings.Join(s.lines("log"), "|"); got != want {
+			t.Errorf("the jobs got %q, want %q", got, want)
+		}
+	})
 }

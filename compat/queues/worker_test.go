@@ -5,10 +5,8 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -21,6 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
@@ -43,17 +43,16 @@ func (s script) lines(file string) []string {
 	return strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' })
 }
 
-func (s script) start(flags string) *exec.Cmd {
+func (s script) start(flags string) *process.Cmd {
 	cmd := s.Command("queue work " + flags)
-	cmd.Args, cmd.Stderr, cmd.WaitDelay = append(cmd.Args, "--", "sh", filepath.Join(s.dir, "job")), new(bytes.Buffer), time.Second
+	cmd.Args, cmd.Stderr = append(cmd.Args, "--", "sh", filepath.Join(s.dir, "job")), new(bytes.Buffer)
 	s.Must(cmd.Start())
-	s.Cleanup(func() { _ = cmd.Process.Kill() })
+	s.Cleanup(func() { _ = cmd.Kill() })
 	return cmd
 }
 
-func (s script) await(cmd *exec.Cmd, text string) {
+func (s script) await(cmd *process.Cmd, text string) {
 	s.Helper()
-	defer time.AfterFunc(site.Patience, func() { _ = cmd.Process.Kill() }).Stop()
 	if err := cmd.Wait(); err != nil || !strings.Contains(fmt.Sprint(cmd.Stderr), text) {
 		s.Fatalf("%v, want %q:\n%s", err, text, cmd.Stderr)
 	}
@@ -61,14 +60,25 @@ func (s script) await(cmd *exec.Cmd, text string) {
 
 func TestQueueWork(t *testing.T) {
 	t.Parallel()
+	for name, check := range map[string]func(operator){
+		"fields": checkJobFields, "idle workers": checkIdleWorkers, "expiring locks": checkExpiringLocks, "post": checkPost,
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				o := newOperator(t, 3, shortLocks)
+				o.Healthy()
+				check(o)
+			})
+		})
+	}
+}
+
+func TestQueueWorkOnBinary(t *testing.T) {
+	t.Parallel()
 	o := newOperator(t, 3, shortLocks)
 	o.Healthy()
 	o.step("outcomes", checkOutcomes)
-	o.step("fields", checkJobFields)
 	o.step("renewal and stop", checkRenewalAndStop)
-	o.step("idle workers", checkIdleWorkers)
-	o.step("expiring locks", checkExpiringLocks)
-	o.step("post", checkPost)
 	o.step("mistakes", checkWorkerMistakes)
 }
 
@@ -107,7 +117,7 @@ func checkRenewalAndStop(o operator) {
 	s := o.script(`v=$(cat); echo "$v $SLUICE_JOB_DELIVERY_COUNT" >>$D/log; sleep $v`)
 	first := s.start("c")
 	o.Poll("the first job", func() bool { return len(s.lines("log")) > 0 })
-	o.Must(first.Process.Signal(syscall.SIGTERM))
+	o.Must(first.Signal(syscall.SIGTERM))
 	s.await(first, "accepted 1 job, released 0")
 	s.await(s.start("c --until-empty"), "accepted 1 job, released 0")
 	if got := strings.Join(s.lines("log"), ","); got != "5 1,0 1" {
@@ -160,10 +170,7 @@ func checkExpiringLocks(o operator) {
 func checkPost(o operator) {
 	o.Sluice("queue create e -p 1 --max-deliveries 2")
 	o.Sluice("produce e -K: -H Host=evil", " é:204", "k:422", "k:500", "k:302")
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	o.Must(err)
-	address := listener.Addr().String()
-	o.Must(listener.Close())
+	address := cluster.FreeAddress(o.T)
 	cmd, log := o.Command("queue work e --until-empty --concurrency 4 --post http://"+address+"/jobs"), filepath.Join(o.TempDir(), "log")
 	stderr, err := os.Create(log)
 	o.Must(err)
@@ -184,7 +191,7 @@ func checkPost(o operator) {
 		w.Header().Set("Location", "/elsewhere")
 		w.WriteHeader(status)
 	})}
-	listener, err = net.Listen("tcp", address)
+	listener, err := process.Listen(address)
 	o.Must(err)
 	go server.Serve(listener) // It ends with Close.
 	defer server.Close()
@@ -218,8 +225,8 @@ func checkWorkerMistakes(o operator) {
 	})
 }
 
-// TestQueueWorkThroughFailures kills jobs, workers and the leader. A job may run twice, but never after a later one of its key.
-func TestQueueWorkThroughFailures(t *testing.T) {
+// TestQueueWorkThroughFailuresOnBinary kills jobs, workers and the leader. A job may run twice, but never after a later one of its key.
+func TestQueueWorkThroughFailuresOnBinary(t *testing.T) {
 	t.Parallel()
 	const jobs, keys = 1000, 20
 	o := newOperator(t, 3, shortLocks)
@@ -232,14 +239,14 @@ func TestQueueWorkThroughFailures(t *testing.T) {
 	o.Sluice("produce jobs -K:", input...)
 	s := o.script(`read n; case $n-$SLUICE_JOB_DELIVERY_COUNT in *37-1) kill -9 $$;; esac; echo $n >>$D/log`)
 	const flags = "jobs --until-empty --concurrency 4"
-	workers, leader := []*exec.Cmd{s.start(flags), s.start(flags)}, o.Leader("jobs")
+	workers, leader := []*process.Cmd{s.start(flags), s.start(flags)}, o.Leader("jobs")
 	for step := range 6 {
 		o.Poll("progress", func() bool { return len(s.lines("log")) > 120*(step+1) })
 		if step == 2 {
 			leader.Kill()
 			continue
 		}
-		_ = workers[step%2].Process.Kill() // it may have finished
+		_ = workers[step%2].Kill() // it may have finished
 		_ = workers[step%2].Wait()
 		workers[step%2] = s.start(flags)
 	}
