@@ -19,9 +19,10 @@ import (
 
 // sourceJobs chooses the authors of copied jobs. It asks the source for its jobs at most once.
 type sourceJobs struct {
-	r    *runner
-	m    *meta.Mirror
-	list func() (jobList, error)
+	r       *runner
+	m       *meta.Mirror
+	listing networkLock // held while calling list
+	list    func() (jobList, error)
 }
 
 type jobList struct {
@@ -30,7 +31,7 @@ type jobList struct {
 }
 
 func (r *runner) sourceJobs(ctx context.Context, m *meta.Mirror, q authz.JobQuery) sourceJobs {
-	return sourceJobs{r, m, sync.OnceValues(func() (all jobList, err error) {
+	return sourceJobs{r, m, make(networkLock, 1), sync.OnceValues(func() (all jobList, err error) {
 		resp, err := ext.JobsRequest(q).RequestWith(ctx, r.source)
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
@@ -54,7 +55,9 @@ func (r *runner) sourceJobs(ctx context.Context, m *meta.Mirror, q authz.JobQuer
 
 // author returns the author for the copy of a job. Job.Stopped is set if the source has stopped the job.
 func (s sourceJobs) author(img *meta.Image, j *authz.Job, current *meta.Author) (author *meta.Author, runs bool, err error) {
+	s.listing.Lock()
 	all, err := s.list()
+	s.listing.Unlock()
 	if source, ok := all.jobs[[2]string{string(j.Kind), j.Name}]; ok {
 		*j = source
 	} else if all.complete && j.Kind != authz.ShareFilter { // a filter is a job only under acked retention

@@ -31,10 +31,17 @@ const (
 
 var errChanged = errors.New("the mirror has changed")
 
+// networkLock is a lock that is held across requests, with a capacity of 1. Unlike a sync.Mutex, it lets testing/synctest
+// advance time while a goroutine waits for it.
+type networkLock chan struct{}
+
+func (l networkLock) Lock()   { l <- struct{}{} }
+func (l networkLock) Unlock() { <-l }
+
 // groupSync is the state of copying the offsets of the groups that this broker coordinates.
 type groupSync struct {
 	// running is held from reading offsets to committing them, so that older offsets never replace newer ones.
-	running sync.Mutex
+	running networkLock
 
 	mu     sync.Mutex
 	copied map[string]map[kafkaproto.TopicPartition]copiedOffset // by group
