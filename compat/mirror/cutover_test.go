@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
-	"os/exec"
 	"strings"
 	"sync"
 	"testing"
@@ -16,7 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 // keepDoing calls step repeatedly until the returned function is called.
@@ -32,7 +30,7 @@ func keepDoing(t *testing.T, step func(n int)) (stop func()) {
 	return func() { cancel(); wg.Wait() }
 }
 
-func TestCutOver(t *testing.T) {
+func TestCutOverOnBinary(t *testing.T) {
 	t.Parallel()
 	old, s := startSite(t, 3, "log.cleaner.backoff.ms=100", "log.retention.ms=-1"), startSite(t, 3, "log.cleaner.enable=false")
 	old.Sluice("topic create orders -p 2 -r 3 -c index.keys=key -c segment.ms=3600000")
@@ -48,7 +46,7 @@ func TestCutOver(t *testing.T) {
 	if err := s.Connect().ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(); !errors.Is(err, kerr.PolicyViolation) {
 		t.Errorf("producing to a mirrored topic: %v", err)
 	}
-	produce := exec.CommandContext(t.Context(), cluster.Binary(t), "produce", "orders", "-b", s.Bootstrap)
+	produce := site.Command(t, "produce", "orders", "-b", s.Bootstrap)
 	produce.Stdin = strings.NewReader("rejected\n")
 	if out, err := produce.CombinedOutput(); err == nil || !strings.Contains(string(out), "read-only until mirror m is promoted") {
 		t.Errorf("sluice produce to a mirrored topic: %v\n%s", err, out)
@@ -136,94 +134,95 @@ func (s *side) compactAndVerify(topic string) {
 	})
 	for _, b := range s.Brokers {
 		s.Must(b.Stop())
-		if out, err := exec.Command(cluster.Binary(s.T), "log", "verify", b.DataDir()).CombinedOutput(); err != nil {
+		if out, err := site.Command(s.T, "log", "verify", b.DataDir()).CombinedOutput(); err != nil {
 			s.T.Errorf("log verify: %v\n%s", err, out)
 		}
 	}
 }
 
 func TestShareGroupOffsetsFollow(t *testing.T) {
-	t.Parallel()
-	old, s := startSite(t, 1), startSite(t, 1)
-	old.Sluice("topic create jobs -p 1")
-	old.write(old.kafka, "jobs", 0, 10)
-	old.Eventually(func() error {
-		resp, err := (&kmsg.AlterShareGroupOffsetsRequest{GroupID: "workers", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
-			{Topic: "jobs", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: 7}}},
-		}}).RequestWith(t.Context(), old.kafka)
-		if err != nil {
-			return err
-		}
-		return kerr.ErrorForCode(resp.ErrorCode)
+	bubble.Test(t, func(t *testing.T) {
+		old, s := startSite(t, 1), startSite(t, 1)
+		old.Sluice("topic create jobs -p 1")
+		old.write(old.kafka, "jobs", 0, 10)
+		old.Eventually(func() error {
+			resp, err := (&kmsg.AlterShareGroupOffsetsRequest{GroupID: "workers", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
+				{Topic: "jobs", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: 7}}},
+			}}).RequestWith(t.Context(), old.kafka)
+			if err != nil {
+				return err
+			}
+			return kerr.ErrorForCode(resp.ErrorCode)
+		})
+		s.Sluice("mirror create m --from " + old.Bootstrap)
+		s.Sluice("mirror promote m --yes")
+		s.Expect(0, "^7,8,9,", "consume jobs --share -g workers -n 3 -q -f %o,")
 	})
-	s.Sluice("mirror create m --from " + old.Bootstrap)
-	s.Sluice("mirror promote m --yes")
-	s.Expect(0, "^7,8,9,", "consume jobs --share -g workers -n 3 -q -f %o,")
 }
 
 func TestStandbyTakesOver(t *testing.T) {
-	t.Parallel()
-	primary, s := startSite(t, 1, "transaction.two.phase.commit.enable=true"), startSite(t, 3, "default.replication.factor=3")
-	primary.Sluice("topic create payments -p 2")
-	primary.Sluice("topic create clicks -p 1")
-	primary.begin("transfers", "payments", 0, 1)
-	primary.Sluice("txn prepare transfers")
-	primary.begin("other", "payments", 0)
-	primary.write(primary.kafka, "clicks", 0, 10)
-	s.Sluice("mirror create m --from " + primary.Bootstrap)
-	s.awaitCopy(primary, "payments")
-	s.awaitCopy(primary, "clicks")
+	bubble.Test(t, func(t *testing.T) {
+		primary, s := startSite(t, 1, "transaction.two.phase.commit.enable=true"), startSite(t, 3, "default.replication.factor=3")
+		primary.Sluice("topic create payments -p 2")
+		primary.Sluice("topic create clicks -p 1")
+		primary.begin("transfers", "payments", 0, 1)
+		primary.Sluice("txn prepare transfers")
+		primary.begin("other", "payments", 0)
+		primary.write(primary.kafka, "clicks", 0, 10)
+		s.Sluice("mirror create m --from " + primary.Bootstrap)
+		s.awaitCopy(primary, "payments")
+		s.awaitCopy(primary, "clicks")
 
-	s.Sluice("mirror alter m --throttle 1") // one batch, and then nothing for minutes
-	for range 20 {
-		primary.write(primary.kafka, "clicks", 0, 1)
-	}
-	primary.commit("reader", "clicks", 30)
-	s.Await(`clicks +0 +1[01] +30 `, "mirror status m")
-	resp, err := http.Get("http://" + s.Leader("clicks").HTTP() + "/metrics")
-	s.Must(err)
-	metrics, err := io.ReadAll(resp.Body)
-	s.Must(errors.Join(err, resp.Body.Close()))
-	for _, family := range []string{"lag_records gauge", "partition_failing gauge", "problems gauge", "fetched_bytes_total counter"} {
-		if !strings.Contains(string(metrics), "# TYPE sluice_mirror_"+family) {
-			t.Errorf("the metrics lack sluice_mirror_%s", family)
+		s.Sluice("mirror alter m --throttle 1") // one batch, and then nothing for minutes
+		for range 20 {
+			primary.write(primary.kafka, "clicks", 0, 1)
 		}
-	}
-	if !strings.Contains(string(metrics), `sluice_mirror_lag_records{mirror="m",partition="0",topic="clicks"} 20`) {
-		t.Error("the metrics do not show a lag of 20")
-	}
-	s.Eventually(func() error { return s.hasOffset("reader", "clicks", 10, -1) })
-	primary.Brokers[0].Kill()
+		primary.commit("reader", "clicks", 30)
+		s.Await(`clicks +0 +1[01] +30 `, "mirror status m")
+		metrics, err := site.Get(s.Leader("clicks").HTTP(), "/metrics")
+		s.Must(err)
+		for _, family := range []string{"lag_records gauge", "partition_failing gauge", "problems gauge", "fetched_bytes_total counter"} {
+			if !strings.Contains(metrics, "# TYPE sluice_mirror_"+family) {
+				t.Errorf("the metrics lack sluice_mirror_%s", family)
+			}
+		}
+		if !strings.Contains(metrics, `sluice_mirror_lag_records{mirror="m",partition="0",topic="clicks"} 20`) {
+			t.Error("the metrics do not show a lag of 20")
+		}
+		s.Eventually(func() error { return s.hasOffset("reader", "clicks", 10, -1) })
+		primary.Brokers[0].Kill()
 
-	s.Expect(4, "cannot read the source", "mirror promote m --yes")
-	s.Expect(4, `may be prepared: "other" .*"transfers"`, "mirror promote m --yes --force")
-	s.Expect(4, "may be prepared", "mirror delete m --yes")
-	s.Expect(0, `m +active`, "mirror list")
-	s.Expect(0, `(?s)offsets 10 to 29 are missing.*aborted the transaction of "other".*committed the transaction of "transfers".*offset 30 was clamped to 10`,
-		"mirror promote m --yes --force --commit transfers --abort *")
-	s.Leader("payments").Kill()
-	s.write(s.kafka, "payments", 0, 1)
-	if got := len(s.committedRecords("payments")); got != 11 {
-		t.Errorf("%d committed records, want the 10 prepared ones and a new one", got)
-	}
+		s.Expect(4, "cannot read the source", "mirror promote m --yes")
+		s.Expect(4, `may be prepared: "other" .*"transfers"`, "mirror promote m --yes --force")
+		s.Expect(4, "may be prepared", "mirror delete m --yes")
+		s.Expect(0, `m +active`, "mirror list")
+		s.Expect(0, `(?s)offsets 10 to 29 are missing.*aborted the transaction of "other".*committed the transaction of "transfers".*offset 30 was clamped to 10`,
+			"mirror promote m --yes --force --commit transfers --abort *")
+		s.Leader("payments").Kill()
+		s.write(s.kafka, "payments", 0, 1)
+		if got := len(s.committedRecords("payments")); got != 11 {
+			t.Errorf("%d committed records, want the 10 prepared ones and a new one", got)
+		}
+	})
 }
 
 // A single broker ends the transactions that its coordinator does not know when it starts. Mirrored ones must stay open.
 func TestOpenTransactionsSurviveRestart(t *testing.T) {
-	t.Parallel()
-	primary, s := startSite(t, 1), startSite(t, 1, "sluice.durability=relaxed")
-	primary.Sluice("topic create t -p 1")
-	first := primary.begin("first", "t", 0)
-	primary.begin("second", "t", 0)
-	s.Sluice("mirror create m --from " + primary.Bootstrap)
-	s.awaitCopy(primary, "t")
-	s.Brokers[0].Kill()
-	s.Brokers[0].Restart()
-	primary.Must(first.EndTransaction(t.Context(), kgo.TryCommit))
-	s.Await(`t +0 +11 +11 +0 +copying`, "mirror status m")
-	s.Expect(2, "--yes", "mirror delete m")
-	s.Expect(0, `aborted the transaction of producer \d+ .* from offset 5`, "mirror delete m --yes")
-	if got := len(s.committedRecords("t")); got != 5 {
-		t.Errorf("%d committed records, want 5", got)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		primary, s := startSite(t, 1), startSite(t, 1, "sluice.durability=relaxed")
+		primary.Sluice("topic create t -p 1")
+		first := primary.begin("first", "t", 0)
+		primary.begin("second", "t", 0)
+		s.Sluice("mirror create m --from " + primary.Bootstrap)
+		s.awaitCopy(primary, "t")
+		s.Brokers[0].Kill()
+		s.Brokers[0].Restart()
+		primary.Must(first.EndTransaction(t.Context(), kgo.TryCommit))
+		s.Await(`t +0 +11 +11 +0 +copying`, "mirror status m")
+		s.Expect(2, "--yes", "mirror delete m")
+		s.Expect(0, `aborted the transaction of producer \d+ .* from offset 5`, "mirror delete m --yes")
+		if got := len(s.committedRecords("t")); got != 5 {
+			t.Errorf("%d committed records, want 5", got)
+		}
+	})
 }

@@ -1,3 +1,3 @@
-// Package mirror tests moving data between clusters, on the built binary. The tests with the build tag "kafka" need
-// Apache Kafka; compat/clients/mirror runs them.
+// Package mirror tests moving data between clusters. The tests with the build tag "kafka" need Apache Kafka;
+// compat/clients/mirror runs them.
 package mirror

@@ -75,7 +75,7 @@ func startKafka(t *testing.T, settings ...string) (kafka *side, dir string) {
 	return siteAt(t, "127.0.0.1:"+port), dir
 }
 
-func TestFromKafka(t *testing.T) {
+func TestFromKafkaOnBinary(t *testing.T) {
 	s := startSite(t, 3, "default.replication.factor=3", "log.cleaner.enable=false")
 	kafka, dir := startKafka(t, "log.cleaner.backoff.ms=200", "log.cleaner.dedupe.buffer.size=4000000", "log.initial.task.delay.ms=0",
 		"log.flush.start.offset.checkpoint.interval.ms=200") // or kill -9 undoes DeleteRecords

@@ -24,8 +24,8 @@ import (
 
 var withAuthorizer = []string{"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"}
 
-// TestLeaveAndImport uses one Kafka broker, first as the target of MirrorMaker 2 and then as the source of imports.
-func TestLeaveAndImport(t *testing.T) {
+// TestLeaveAndImportOnBinary uses one Kafka broker, first as the target of MirrorMaker 2 and then as the source of imports.
+func TestLeaveAndImportOnBinary(t *testing.T) {
 	pair := []int{0, 0}
 	for pair[1] != pair[0]+1 {
 		pair = ports.Free(t, 2)

@@ -3,8 +3,6 @@ package mirror
 import (
 	"errors"
 	"io"
-	"net"
-	"os/exec"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,7 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/process"
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/mirrors"
 )
 
@@ -26,7 +26,7 @@ func (w gatedWriter) Write(p []byte) (int, error) { w.gate(); return w.Writer.Wr
 
 // startGatedSite starts a broker behind a proxy that calls gate before it forwards a request.
 func startGatedSite(t *testing.T, gate func()) *side {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := process.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func startGatedSite(t *testing.T, gate func()) *side {
 	s := startSite(t, 1, "advertised.listeners=PLAINTEXT://"+l.Addr().String())
 	wg.Go(func() {
 		for in, err := l.Accept(); err == nil; in, err = l.Accept() {
-			out, err := net.Dial("tcp", s.Bootstrap)
+			out, err := process.Dial(s.Bootstrap)
 			if err != nil {
 				_ = in.Close()
 				continue
@@ -62,9 +62,9 @@ func (s *side) interruptPromotion(killBroker, force bool) {
 		})
 		defer s.Brokers[0].Kill()
 	} else {
-		cli := exec.Command(cluster.Binary(s.T), "mirror", "promote", "m", "--yes", "-b", s.Bootstrap)
+		cli := site.Command(s.T, "mirror", "promote", "m", "--yes", "-b", s.Bootstrap)
 		s.Must(cli.Start())
-		defer func() { s.Must(cli.Process.Kill()); _ = cli.Wait() }()
+		defer func() { s.Must(cli.Kill()); _ = cli.Wait() }()
 	}
 	s.Await("a promotion paused the mirror", "mirror status m")
 }
@@ -73,56 +73,57 @@ func TestKilledPromotionIsRepeated(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ killBroker, force bool }{"cli": {}, "broker": {true, false}, "broker with force": {true, true}} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s := startSite(t, 3, "default.replication.factor=3")
-			var hold atomic.Bool // the source does not respond to a paused mirror, so the promotion cannot finish
-			watcher := s.Connect()
-			old := startGatedSite(t, func() {
-				for ; hold.Load() && t.Context().Err() == nil; time.Sleep(50 * time.Millisecond) {
-					if status, _ := mirrors.Get(t.Context(), watcher.Broker(1), "m"); status.State == mirrors.Active {
-						return
-					}
-				}
-			})
-			old.Sluice("topic create orders -p 3")
-			old.Must(old.begin("a", "orders", 0, 1, 2).EndTransaction(t.Context(), kgo.TryAbort))
-			old.Must(old.begin("b", "orders", 0, 1, 2).EndTransaction(t.Context(), kgo.TryCommit))
-			old.commit("billing", "orders", 7)
-			s.Sluice("mirror create m --from " + old.Bootstrap)
-			s.Sluice("mirror pause m")
-			s.Expect(4, "resume it first", "mirror promote m --yes")
-			s.Sluice("mirror resume m")
-			s.awaitCopy(old, "orders")
-
-			s.Eventually(func() error { return s.hasOffset("billing", "orders", 7, -1) })
-			hold.Store(true)
-			s.interruptPromotion(c.killBroker, c.force)
-			hold.Store(false)
-			offset, again := int64(7), "mirror promote m --yes"
-			if c.force {
-				again += " --force"
-				s.Eventually(func() error { // --force does not wait for elections
-					status, err := mirrors.Get(t.Context(), watcher, "m")
-					for _, p := range status.Partitions {
-						if p.Leader < 0 {
-							return errors.New("a partition has no leader")
+			bubble.Test(t, func(t *testing.T) {
+				s := startSite(t, 3, "default.replication.factor=3")
+				var hold atomic.Bool // the source does not respond to a paused mirror, so the promotion cannot finish
+				watcher := s.Connect()
+				old := startGatedSite(t, func() {
+					for ; hold.Load() && t.Context().Err() == nil; time.Sleep(50 * time.Millisecond) {
+						if status, _ := mirrors.Get(t.Context(), watcher.Broker(1), "m"); status.State == mirrors.Active {
+							return
 						}
 					}
-					return errors.Join(err, s.hasOffset("billing", "orders", offset, -1))
 				})
-			} else if c.killBroker { // the applications went back to the source
-				offset = 15
-				old.write(old.kafka, "orders", 0, 10)
-				old.commit("billing", "orders", offset)
-			}
-			s.Expect(0, "is promoted", again)
-			s.equals(old, false, "orders")
-			s.Must(s.hasOffset("billing", "orders", offset, -1))
-			s.Brokers[0].Restart()
-			s.Await("is promoted", again)
-			for p := range int32(3) {
-				s.write(s.kafka, "orders", p, 1)
-			}
+				old.Sluice("topic create orders -p 3")
+				old.Must(old.begin("a", "orders", 0, 1, 2).EndTransaction(t.Context(), kgo.TryAbort))
+				old.Must(old.begin("b", "orders", 0, 1, 2).EndTransaction(t.Context(), kgo.TryCommit))
+				old.commit("billing", "orders", 7)
+				s.Sluice("mirror create m --from " + old.Bootstrap)
+				s.Sluice("mirror pause m")
+				s.Expect(4, "resume it first", "mirror promote m --yes")
+				s.Sluice("mirror resume m")
+				s.awaitCopy(old, "orders")
+
+				s.Eventually(func() error { return s.hasOffset("billing", "orders", 7, -1) })
+				hold.Store(true)
+				s.interruptPromotion(c.killBroker, c.force)
+				hold.Store(false)
+				offset, again := int64(7), "mirror promote m --yes"
+				if c.force {
+					again += " --force"
+					s.Eventually(func() error { // --force does not wait for elections
+						status, err := mirrors.Get(t.Context(), watcher, "m")
+						for _, p := range status.Partitions {
+							if p.Leader < 0 {
+								return errors.New("a partition has no leader")
+							}
+						}
+						return errors.Join(err, s.hasOffset("billing", "orders", offset, -1))
+					})
+				} else if c.killBroker { // the applications went back to the source
+					offset = 15
+					old.write(old.kafka, "orders", 0, 10)
+					old.commit("billing", "orders", offset)
+				}
+				s.Expect(0, "is promoted", again)
+				s.equals(old, false, "orders")
+				s.Must(s.hasOffset("billing", "orders", offset, -1))
+				s.Brokers[0].Restart()
+				s.Await("is promoted", again)
+				for p := range int32(3) {
+					s.write(s.kafka, "orders", p, 1)
+				}
+			})
 		})
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 var quickShareGroups = []string{"group.share.min.heartbeat.interval.ms=300", "group.share.heartbeat.interval.ms=300"}
 
-func TestQueueMovesFromKafka(t *testing.T) {
+func TestQueueMovesFromKafkaOnBinary(t *testing.T) {
 	t.Parallel()
 	kafka, _ := startKafka(t, quickShareGroups...)
 	s := startSite(t, 3, append(quickShareGroups, "default.replication.factor=3")...)
@@ -24,7 +24,7 @@ func TestQueueMovesFromKafka(t *testing.T) {
 	moveQueue(kafka, s)
 }
 
-func TestQueueMovesFromSluice(t *testing.T) {
+func TestQueueMovesFromSluiceOnBinary(t *testing.T) {
 	t.Parallel()
 	primary := startSite(t, 1, quickShareGroups...)
 	primary.Sluice("config set group workers share.delay.header=at")

@@ -3,7 +3,6 @@ package mirror
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/testcert"
 )
@@ -57,53 +57,54 @@ func (s securedSite) revoke(b *kadm.ACLBuilder) {
 }
 
 func TestSecuredMirror(t *testing.T) {
-	t.Parallel()
-	old, s := startSecured(t), startSecured(t)
-	old.Sluice("topic create orders -p 1")
-	old.write(old.kafka, "orders", 0, 10)
-	old.grant(allow("copy", kadm.OpRead, kadm.OpDescribeConfigs).Topics("orders"))
-	old.grant(allow("copy", kadm.OpDescribe).Clusters())
-	old.grant(allow("app", kadm.OpRead).Topics("orders", "unrelated"))
-	s.grant(allow("local", kadm.OpRead).Topics("orders"))
+	bubble.Test(t, func(t *testing.T) {
+		old, s := startSecured(t), startSecured(t)
+		old.Sluice("topic create orders -p 1")
+		old.write(old.kafka, "orders", 0, 10)
+		old.grant(allow("copy", kadm.OpRead, kadm.OpDescribeConfigs).Topics("orders"))
+		old.grant(allow("copy", kadm.OpDescribe).Clusters())
+		old.grant(allow("app", kadm.OpRead).Topics("orders", "unrelated"))
+		s.grant(allow("local", kadm.OpRead).Topics("orders"))
 
-	operator, login := siteAt(t, s.secure), " --command-config "+s.properties
-	create := "mirror create m --acls --from " + old.secure + " --source-config " + old.properties + login
-	operator.Expect(5, "needs Describe", "mirror list"+login)
-	s.grant(allow("copy", kadm.OpDescribe).Clusters())
-	operator.Expect(5, "needs Alter", create)
-	s.grant(allow("copy", kadm.OpAlter).Clusters())
-	operator.Expect(0, "owner User:copy needs Create", create)
-	s.Must(os.Remove(old.properties))
-	s.grant(allow("copy", kadm.OpCreate, kadm.OpWrite).Topics("orders"))
-	s.awaitCopy(old.side, "orders")
-	s.Await("User:app", "acl list")
+		operator, login := siteAt(t, s.secure), " --command-config "+s.properties
+		create := "mirror create m --acls --from " + old.secure + " --source-config " + old.properties + login
+		operator.Expect(5, "needs Describe", "mirror list"+login)
+		s.grant(allow("copy", kadm.OpDescribe).Clusters())
+		operator.Expect(5, "needs Alter", create)
+		s.grant(allow("copy", kadm.OpAlter).Clusters())
+		operator.Expect(0, "owner User:copy needs Create", create)
+		s.Must(os.Remove(old.properties))
+		s.grant(allow("copy", kadm.OpCreate, kadm.OpWrite).Topics("orders"))
+		s.awaitCopy(old.side, "orders")
+		s.Await("User:app", "acl list")
 
-	old.Sluice("topic alter orders -c max.message.bytes=77777")
-	old.revoke(allow("app", kadm.OpRead).Topics("orders"))
-	s.Await("owner User:copy needs AlterConfigs", "mirror status m")
-	s.Eventually(func() error {
-		if out := s.Expect(0, "User:local", "acl list"); strings.Contains(out, "User:app") {
-			return fmt.Errorf("a revoked or unrelated ACL is here:\n%s", out)
+		old.Sluice("topic alter orders -c max.message.bytes=77777")
+		old.revoke(allow("app", kadm.OpRead).Topics("orders"))
+		s.Await("owner User:copy needs AlterConfigs", "mirror status m")
+		s.Eventually(func() error {
+			if out := s.Expect(0, "User:local", "acl list"); strings.Contains(out, "User:app") {
+				return fmt.Errorf("a revoked or unrelated ACL is here:\n%s", out)
+			}
+			return nil
+		})
+		old.revoke(allow("copy", kadm.OpRead).Topics("orders"))
+		s.Await("stopped: the source denies access", "mirror status m")
+		old.write(old.kafka, "orders", 0, 10)
+		old.grant(allow("copy", kadm.OpRead).Topics("orders"))
+		s.Brokers[0].Restart()
+		s.awaitCopy(old.side, "orders")
+
+		shown := s.Expect(0, "User:copy", "mirror status m -o json") + s.Brokers[0].Output()
+		logs, err := filepath.Glob(filepath.Join(s.Brokers[0].DataDir(), "__cluster_metadata-0", "*.log"))
+		s.Must(err)
+		dump, err := site.Command(t, "log", "dump", "--records", "--live", logs[0]).CombinedOutput()
+		if shown += string(dump); err != nil || !strings.Contains(shown, "MIRROR_RECORD") {
+			t.Fatalf("log dump: %v\n%s", err, dump)
 		}
-		return nil
+		for _, secret := range []string{sourcePassword, "PRIVATE KEY"} {
+			if strings.Contains(shown, secret) {
+				t.Errorf("the status, the broker's log or the dump contains %q", secret)
+			}
+		}
 	})
-	old.revoke(allow("copy", kadm.OpRead).Topics("orders"))
-	s.Await("stopped: the source denies access", "mirror status m")
-	old.write(old.kafka, "orders", 0, 10)
-	old.grant(allow("copy", kadm.OpRead).Topics("orders"))
-	s.Brokers[0].Restart()
-	s.awaitCopy(old.side, "orders")
-
-	shown := s.Expect(0, "User:copy", "mirror status m -o json") + s.Brokers[0].Output()
-	logs, err := filepath.Glob(filepath.Join(s.Brokers[0].DataDir(), "__cluster_metadata-0", "*.log"))
-	s.Must(err)
-	dump, err := exec.Command(cluster.Binary(t), "log", "dump", "--records", "--live", logs[0]).CombinedOutput()
-	if shown += string(dump); err != nil || !strings.Contains(shown, "MIRROR_RECORD") {
-		t.Fatalf("log dump: %v\n%s", err, dump)
-	}
-	for _, secret := range []string{sourcePassword, "PRIVATE KEY"} {
-		if strings.Contains(shown, secret) {
-			t.Errorf("the status, the broker's log or the dump contains %q", secret)
-		}
-	}
 }
