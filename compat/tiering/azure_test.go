@@ -21,8 +21,8 @@ import (
 	"github.com/sluicelog/sluice/log/remotetest/seaweed"
 )
 
-// TestMoveFromS3ToAzure restores a copy of a prefix in another cloud, and tiers the topic there while its leader is killed.
-func TestMoveFromS3ToAzure(t *testing.T) {
+// TestMoveFromS3ToAzureOnBinary restores a copy of a prefix in another cloud, and tiers the topic there while its leader is killed.
+func TestMoveFromS3ToAzureOnBinary(t *testing.T) {
 	t.Parallel()
 	from, to := seaweed.Start(t), azurite.Start(t)
 	old := startOn(t, 3, "", from.Settings("one")...)
@@ -71,8 +71,8 @@ func copyBucket(t *testing.T, from *seaweed.Server, to *azurite.Server) {
 	}
 }
 
-// TestRemoteCheckWithWorkloadIdentity runs the command as a pod on AKS would.
-func TestRemoteCheckWithWorkloadIdentity(t *testing.T) {
+// TestRemoteCheckWithWorkloadIdentityOnBinary runs the command as a pod on AKS would.
+func TestRemoteCheckWithWorkloadIdentityOnBinary(t *testing.T) {
 	t.Parallel()
 	login := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.FormValue("client_assertion") != "federated" || r.FormValue("client_id") != "right" {

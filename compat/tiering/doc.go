@@ -1,3 +1,3 @@
-// Package tiering tests object storage on the built binary: uploads, reads, ownership, backups and restore, against a
-// directory and against SeaweedFS. It contains only tests.
+// Package tiering tests object storage: uploads, reads, ownership, backups and restore. Tests in a bubble use a directory,
+// and those on the binary also use SeaweedFS and Azurite. It contains only tests.
 package tiering

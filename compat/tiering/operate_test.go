@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/admin"
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/log/remotetest/seaweed"
 )
@@ -24,8 +25,8 @@ func (u *uploaded) awaitUploaded() {
 	u.Await(fmt.Sprintf(`%s +0 +\d +\d+ +%d .* 0 B +0s +ok`, u.topic, u.end), "remote status "+u.topic)
 }
 
-// TestOperateOnS3 follows a tiered topic on three brokers and SeaweedFS through an outage and to its deletion.
-func TestOperateOnS3(t *testing.T) {
+// TestOperateOnS3OnBinary follows a tiered topic on three brokers and SeaweedFS through an outage and to its deletion.
+func TestOperateOnS3OnBinary(t *testing.T) {
 	t.Parallel()
 	server := seaweed.Start(t)
 	r := startOn(t, 3, "", server.Settings("clusters/one")...)
@@ -78,121 +79,125 @@ func TestOperateOnS3(t *testing.T) {
 }
 
 func TestVerifyFindsEveryBadObject(t *testing.T) {
-	t.Parallel()
-	r := start(t, 3)
-	u := r.newUploaded("orders", evicting)
-	u.write(1200, 1200)
-	u.awaitUploaded()
-	m := u.awaitManifest(u.complete)
-	r.awaitEvicted("orders")
-	r.Must(os.MkdirAll(filepath.Join(r.dir, "topics/stray/0"), 0o700))
-	r.Must(os.WriteFile(filepath.Join(r.dir, "topics/stray/0/x"), nil, 0o600))
-	r.Await("never deleted: stray\nchecked", "remote verify")
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 3)
+		u := r.newUploaded("orders", evicting)
+		u.write(1200, 1200)
+		u.awaitUploaded()
+		m := u.awaitManifest(u.complete)
+		r.awaitEvicted("orders")
+		r.Must(os.MkdirAll(filepath.Join(r.dir, "topics/stray/0"), 0o700))
+		r.Must(os.WriteFile(filepath.Join(r.dir, "topics/stray/0/x"), nil, 0o600))
+		r.Await("never deleted: stray\nchecked", "remote verify")
 
-	first := filepath.Join(r.dir, u.prefix.DataKey(m.Objects[0].Name))
-	fails := func(pattern, line string) {
-		t.Helper()
-		r.Eventually(func() error { _, err := r.Match(1, pattern, line); return err })
-	}
-	r.Corrupt(first, 5000)
-	fails(`(?s)bad: orders/0, offsets 0 to \d+: .*1 object missing or corrupt`, "remote verify")
-	r.Must(os.Remove(first))
-	fails(`bad: orders/0, offsets 0 to \d+: .*not found`, "remote verify orders")
-	r.Sluice("topic create plain")
-	r.Eventually(func() error { _, err := r.Match(3, "not tiered", "remote verify plain"); return err })
+		first := filepath.Join(r.dir, u.prefix.DataKey(m.Objects[0].Name))
+		fails := func(pattern, line string) {
+			t.Helper()
+			r.Eventually(func() error { _, err := r.Match(1, pattern, line); return err })
+		}
+		r.Corrupt(first, 5000)
+		fails(`(?s)bad: orders/0, offsets 0 to \d+: .*1 object missing or corrupt`, "remote verify")
+		r.Must(os.Remove(first))
+		fails(`bad: orders/0, offsets 0 to \d+: .*not found`, "remote verify orders")
+		r.Sluice("topic create plain")
+		r.Eventually(func() error { _, err := r.Match(3, "not tiered", "remote verify plain"); return err })
+	})
 }
 
 // TestCopiedDirectoryAndClaim starts a copy of a broker's data directory beside the original.
 func TestCopiedDirectoryAndClaim(t *testing.T) {
-	t.Parallel()
-	dir, audit := t.TempDir(), filepath.Join(t.TempDir(), "audit.log")
-	settings := slices.Concat(fast, []string{
-		"sluice.remote.url=file://" + dir, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-		"allow.everyone.if.no.acl.found=true",
-	})
-	original := site.Start(t, 1, settings...)
-	original.Sluice("topic create orders -p 1 " + evicting)
-	original.Produce("orders", 0, 10)
-	original.Await(`orders +0 +\d +0 +10 `, "remote status")
-	original.Stop()
-	http := cluster.FreeAddress(t)
-	twin := site.New(t, 1, cluster.Options{Overrides: append(settings, "sluice.audit.log.file="+audit, "sluice.http.listeners="+http)})
-	twin.Must(os.CopyFS(twin.Path(1), os.DirFS(original.Path(1))))
-	original.Start()
-	original.Await("ownership: owned", "remote status")
-	twin.Start()
-	twin.Produce("orders", 10, 15)
-	twin.Logs(1, "a copy of this one, owns sluice.remote.url")
-	twin.Expect(1, "(?s)object storage on broker .*sluice remote claim", "cluster health")
-	twin.Responds(http, "/readyz", 200, "[!] remote_unusable (error): another cluster")
-	claimed := twin.Problem("remote_unusable")
-	twin.Holds("orders", 0, 15)
-	twin.Expect(0, `(?s)ownership: foreign.*orders +0 +\d +0 +10 `, "remote status")
-	twin.Expect(2, "--yes", "remote claim --force") // the original may have replaced the copy's manifest
-	twin.Expect(0, "would claim file://", "remote claim --dry-run --force")
+	bubble.Test(t, func(t *testing.T) {
+		dir, audit := t.TempDir(), filepath.Join(t.TempDir(), "audit.log")
+		settings := slices.Concat(fast, []string{
+			"sluice.remote.url=file://" + dir, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+			"allow.everyone.if.no.acl.found=true",
+		})
+		original := site.Start(t, 1, settings...)
+		original.Sluice("topic create orders -p 1 " + evicting)
+		original.Produce("orders", 0, 10)
+		original.Await(`orders +0 +\d +0 +10 `, "remote status")
+		original.Stop()
+		http := cluster.FreeAddress(t)
+		twin := site.New(t, 1, cluster.Options{Overrides: append(settings, "sluice.audit.log.file="+audit, "sluice.http.listeners="+http)})
+		twin.Must(os.CopyFS(twin.Path(1), os.DirFS(original.Path(1))))
+		original.Start()
+		original.Await("ownership: owned", "remote status")
+		twin.Start()
+		twin.Produce("orders", 10, 15)
+		twin.Logs(1, "a copy of this one, owns sluice.remote.url")
+		twin.Expect(1, "(?s)object storage on broker .*sluice remote claim", "cluster health")
+		twin.Responds(http, "/readyz", 200, "[!] remote_unusable (error): another cluster")
+		claimed := twin.Problem("remote_unusable")
+		twin.Holds("orders", 0, 15)
+		twin.Expect(0, `(?s)ownership: foreign.*orders +0 +\d +0 +10 `, "remote status")
+		twin.Expect(2, "--yes", "remote claim --force") // the original may have replaced the copy's manifest
+		twin.Expect(0, "would claim file://", "remote claim --dry-run --force")
 
-	// A renewal by the original that is in flight can overwrite a claim, which the command then reports.
-	original.Stop()
-	twin.Must(os.Rename(dir+"/topics", dir+"/away"))
-	twin.Expect(4, "check the manifest of orders/0.*--force", "remote claim --yes")
-	twin.Must(os.Rename(dir+"/away", dir+"/topics"))
-	twin.Expect(0, "this cluster owns file://", "remote claim --yes --force")
-	claimed()
-	twin.Await(`orders +0 +\d +0 +15 `, "remote status")
-	original.Start()
-	original.Await("ownership: foreign", "remote status")
-	twin.Poll("the audit event", func() bool {
-		text, _ := os.ReadFile(audit)
-		return strings.Contains(string(text), "claim object storage")
-	})
+		// A renewal by the original that is in flight can overwrite a claim, which the command then reports.
+		original.Stop()
+		twin.Must(os.Rename(dir+"/topics", dir+"/away"))
+		twin.Expect(4, "check the manifest of orders/0.*--force", "remote claim --yes")
+		twin.Must(os.Rename(dir+"/away", dir+"/topics"))
+		twin.Expect(0, "this cluster owns file://", "remote claim --yes --force")
+		claimed()
+		twin.Await(`orders +0 +\d +0 +15 `, "remote status")
+		original.Start()
+		original.Await("ownership: foreign", "remote status")
+		twin.Poll("the audit event", func() bool {
+			text, _ := os.ReadFile(audit)
+			return strings.Contains(string(text), "claim object storage")
+		})
 
-	original.Sluice("acl create --principal other --operation read --topic orders")
-	original.Sluice("acl create --principal ANONYMOUS --operation describe --cluster")
-	original.Expect(5, "Alter permission on the cluster is missing", "remote claim --yes --force")
-	original.Expect(5, "Read permission on the topic is missing", "remote verify")
-	twin.Await("ownership: owned", "remote status")
+		original.Sluice("acl create --principal other --operation read --topic orders")
+		original.Sluice("acl create --principal ANONYMOUS --operation describe --cluster")
+		original.Expect(5, "Alter permission on the cluster is missing", "remote claim --yes --force")
+		original.Expect(5, "Read permission on the topic is missing", "remote verify")
+		twin.Await("ownership: owned", "remote status")
+	})
 }
 
 func TestForcedClaimOfAWrongPrefixKeepsEveryReplica(t *testing.T) {
-	t.Parallel()
-	r := start(t, 3)
-	r.Sluice("topic create orders -p 1 -r 3 -c remote.storage.enable=true")
-	r.Produce("orders", 0, 10)
-	r.awaitUploadedTo("orders", 10)
-	r.Healthy()
-	r.killAll()
-	r.dir = t.TempDir()
-	obstacle := filepath.Join(r.dir, "topics") // keeps the leader from uploading the records again
-	r.Must(os.WriteFile(obstacle, nil, 0o600))
-	for _, b := range r.Brokers {
-		b.Override("sluice.remote.url=file://" + r.dir)
-	}
-	r.Start()
-	r.Await("ownership: missing on broker 1, missing on broker 2, missing on broker 3", "remote status")
-	r.Sluice("config set topic orders local.retention.ms=1")
-	r.Sluice("remote claim --yes --force")
-	time.Sleep(time.Second) // five retention checks
-	for broker := 1; broker <= 3; broker++ {
-		if r.Files(broker, "orders-0/00000000000000000000.log") == nil {
-			t.Errorf("broker %d has deleted records that the prefix lacks", broker)
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 3)
+		r.Sluice("topic create orders -p 1 -r 3 -c remote.storage.enable=true")
+		r.Produce("orders", 0, 10)
+		r.awaitUploadedTo("orders", 10)
+		r.Healthy()
+		r.killAll()
+		r.dir = t.TempDir()
+		obstacle := filepath.Join(r.dir, "topics") // keeps the leader from uploading the records again
+		r.Must(os.WriteFile(obstacle, nil, 0o600))
+		for _, b := range r.Brokers {
+			b.Override("sluice.remote.url=file://" + r.dir)
 		}
-	}
-	r.Must(os.Remove(obstacle))
-	r.awaitEvicted("orders")
-	r.Holds("orders", 0, 10)
+		r.Start()
+		r.Await("ownership: missing on broker 1, missing on broker 2, missing on broker 3", "remote status")
+		r.Sluice("config set topic orders local.retention.ms=1")
+		r.Sluice("remote claim --yes --force")
+		time.Sleep(time.Second) // five retention checks
+		for broker := 1; broker <= 3; broker++ {
+			if r.Files(broker, "orders-0/00000000000000000000.log") == nil {
+				t.Errorf("broker %d has deleted records that the prefix lacks", broker)
+			}
+		}
+		r.Must(os.Remove(obstacle))
+		r.awaitEvicted("orders")
+		r.Holds("orders", 0, 10)
+	})
 }
 
 func TestBrokerStartsWithAWrongEndpoint(t *testing.T) {
-	t.Parallel()
-	endpoint := "http://" + cluster.FreeAddress(t)
-	r := startOn(t, 1, "", "sluice.remote.url=s3://bucket/prefix", "sluice.remote.endpoint="+endpoint,
-		"sluice.remote.access.key.id=id", "sluice.remote.secret.access.key=secret")
-	r.Logs(1, "sluice.remote.endpoint "+endpoint)
-	r.Sluice("topic create orders -p 1 " + evicting)
-	r.Produce("orders", 0, 10)
-	r.Holds("orders", 0, 10)
-	r.Expect(1, "failed to read from object storage", "cluster health")
-	if result := r.Try("remote verify --timeout=1s"); result.Status == 0 {
-		t.Errorf("verify succeeds without the store: %s", result.Stdout)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		endpoint := "http://" + cluster.FreeAddress(t)
+		r := startOn(t, 1, "", "sluice.remote.url=s3://bucket/prefix", "sluice.remote.endpoint="+endpoint,
+			"sluice.remote.access.key.id=id", "sluice.remote.secret.access.key=secret")
+		r.Logs(1, "sluice.remote.endpoint "+endpoint)
+		r.Sluice("topic create orders -p 1 " + evicting)
+		r.Produce("orders", 0, 10)
+		r.Holds("orders", 0, 10)
+		r.Expect(1, "failed to read from object storage", "cluster health")
+		if result := r.Try("remote verify --timeout=1s"); result.Status == 0 {
+			t.Errorf("verify succeeds without the store: %s", result.Stdout)
+		}
+	})
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
@@ -146,7 +148,7 @@ func newOrders(ctx context.Context, t *testing.T) (c *coldTopic, end int64) {
 	c = r.newColdTopic("orders", "-r 3 -c confluent.value.schema.validation=true -c index.keys=key,field:$.n")
 	c.awaitListed(-5, -1)
 	c.awaitListed(-6, -1)
-	registry, err := sr.NewClient(sr.URLs(r.RegistryURLs()...))
+	registry, err := sr.NewClient(sr.URLs(r.RegistryURLs()...), sr.HTTPClient(process.HTTPClient(nil)))
 	r.Must(err)
 	var schema sr.SubjectSchema
 	r.Eventually(func() (err error) {
@@ -173,86 +175,88 @@ func newOrders(ctx context.Context, t *testing.T) (c *coldTopic, end int64) {
 }
 
 func TestEveryReaderOfEvictedRecords(t *testing.T) {
-	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*site.Patience)
-	defer cancel()
-	c, end := newOrders(ctx, t)
-	one := c.all[357]
-	for timestamp, want := range map[int64]int64{-2: 0, -3: end - 1, -5: end - 1, -6: -1, c.all[57].Timestamp.UnixMilli(): 57} {
-		c.awaitListed(timestamp, want)
-	}
-	for broker := range 3 {
-		c.awaitFetched(broker+1, 0, end)
-	}
-	c.prints("consume orders -e", c.all, nil)
-	c.prints("consume orders -e --read-committed", c.committed, nil)
-
-	sameKey := func(r *kgo.Record) bool { return string(r.Key) == string(one.Key) }
-	isOne := func(r *kgo.Record) bool { return r == one }
-	c.prints("get orders k7 --history", c.committed, sameKey)
-	c.prints("get orders 357 --by field:$.n --history", c.committed, isOne)
-	c.Await(`(?s)"indexed": ?\[\s*\{.*"scanned": ?\[\]`, "get orders 357 --by field:$.n --history -o json")
-	var found *ask.Answer
-	c.Eventually(func() (err error) {
-		if found, err = ask.New(c.client).Ask(ctx, ask.Query{Topic: "orders", Field: "field:$.n", Value: []byte("357"), Limit: 1}); err == nil && len(found.Records) != 1 {
-			err = fmt.Errorf("found %+v", found)
+	bubble.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 5*site.Patience)
+		defer cancel()
+		c, end := newOrders(ctx, t)
+		one := c.all[357]
+		for timestamp, want := range map[int64]int64{-2: 0, -3: end - 1, -5: end - 1, -6: -1, c.all[57].Timestamp.UnixMilli(): 57} {
+			c.awaitListed(timestamp, want)
 		}
-		return err
+		for broker := range 3 {
+			c.awaitFetched(broker+1, 0, end)
+		}
+		c.prints("consume orders -e", c.all, nil)
+		c.prints("consume orders -e --read-committed", c.committed, nil)
+
+		sameKey := func(r *kgo.Record) bool { return string(r.Key) == string(one.Key) }
+		isOne := func(r *kgo.Record) bool { return r == one }
+		c.prints("get orders k7 --history", c.committed, sameKey)
+		c.prints("get orders 357 --by field:$.n --history", c.committed, isOne)
+		c.Await(`(?s)"indexed": ?\[\s*\{.*"scanned": ?\[\]`, "get orders 357 --by field:$.n --history -o json")
+		var found *ask.Answer
+		c.Eventually(func() (err error) {
+			if found, err = ask.New(c.client).Ask(ctx, ask.Query{Topic: "orders", Field: "field:$.n", Value: []byte("357"), Limit: 1}); err == nil && len(found.Records) != 1 {
+				err = fmt.Errorf("found %+v", found)
+			}
+			return err
+		})
+		c.Await(`357`, "message "+found.Records[0].ID.String())
+		c.Responds(c.Brokers[0].HTTP(), "/topics/orders/lookup?key=k7", 200, "8 versions")
+		c.Responds(c.Brokers[0].HTTP(), fmt.Sprint("/topics/orders/record?partition=0&offset=", one.Offset), 200, "357")
+
+		c.Sluice("topic create orders.k7 -c view.source=orders -c view.filter=key='k7'")
+		c.prints("consume orders.k7 -e --read-committed", c.committed, sameKey)
+		c.Sluice("config set group jobs share.auto.offset.reset=earliest share.isolation.level=read_committed")
+		c.prints(fmt.Sprint("consume orders --share -g jobs -n ", len(c.committed)), c.committed, nil)
+
+		// The copy is tiered too. After a restart it resumes without its store.
+		store := site.NewStore(t)
+		standby := startOn(t, 1, "", store.Settings()...)
+		standby.Sluice("mirror create primary --topics orders --from " + c.Servers())
+		standby.prints("consume orders -e --read-committed", c.committed, nil)
+		standby.Sluice("config set topic orders remote.storage.enable=true local.retention.ms=1")
+		standby.Poll("the eviction of all but the last records", func() bool {
+			files := standby.Files(1, "orders-0/*.log")
+			return len(files) == 2 && strings.HasSuffix(files[1], fmt.Sprintf("%020d.log", end))
+		})
+		standby.Stop(1)
+		store.Fail()
+		standby.Start(1)
+		later := c.write(ctx, c.producer(), int(binary.BigEndian.Uint32(one.Value[1:])))
+		standby.prints(fmt.Sprint("consume orders -e -o ", end), later, nil)
+		store.Heal()
+		c.committed = append(c.committed, later...)
+		standby.awaitEvicted("orders")
+		standby.prints("consume orders -e --read-committed", c.committed, nil)
+
+		c.Leader("orders").Kill()
+		c.prints("consume orders -e --read-committed", c.committed, nil)
+		c.prints("get orders k7 --history", c.committed, sameKey)
 	})
-	c.Await(`357`, "message "+found.Records[0].ID.String())
-	c.Responds(c.Brokers[0].HTTP(), "/topics/orders/lookup?key=k7", 200, "8 versions")
-	c.Responds(c.Brokers[0].HTTP(), fmt.Sprint("/topics/orders/record?partition=0&offset=", one.Offset), 200, "357")
-
-	c.Sluice("topic create orders.k7 -c view.source=orders -c view.filter=key='k7'")
-	c.prints("consume orders.k7 -e --read-committed", c.committed, sameKey)
-	c.Sluice("config set group jobs share.auto.offset.reset=earliest share.isolation.level=read_committed")
-	c.prints(fmt.Sprint("consume orders --share -g jobs -n ", len(c.committed)), c.committed, nil)
-
-	// The copy is tiered too. After a restart it resumes without its store.
-	store := site.NewStore(t)
-	standby := startOn(t, 1, "", store.Settings()...)
-	standby.Sluice("mirror create primary --topics orders --from " + c.Servers())
-	standby.prints("consume orders -e --read-committed", c.committed, nil)
-	standby.Sluice("config set topic orders remote.storage.enable=true local.retention.ms=1")
-	standby.Poll("the eviction of all but the last records", func() bool {
-		files := standby.Files(1, "orders-0/*.log")
-		return len(files) == 2 && strings.HasSuffix(files[1], fmt.Sprintf("%020d.log", end))
-	})
-	standby.Stop(1)
-	store.Fail()
-	standby.Start(1)
-	later := c.write(ctx, c.producer(), int(binary.BigEndian.Uint32(one.Value[1:])))
-	standby.prints(fmt.Sprint("consume orders -e -o ", end), later, nil)
-	store.Heal()
-	c.committed = append(c.committed, later...)
-	standby.awaitEvicted("orders")
-	standby.prints("consume orders -e --read-committed", c.committed, nil)
-
-	c.Leader("orders").Kill()
-	c.prints("consume orders -e --read-committed", c.committed, nil)
-	c.prints("get orders k7 --history", c.committed, sameKey)
 }
 
 // Dynamic settings: remote.log.manager.fetch.max.bytes.per.second, remote.log.index.file.cache.total.size.bytes.
 func TestReadLimitsChangeAtRunTime(t *testing.T) {
-	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*site.Patience)
-	defer cancel()
-	c := start(t, 1).newColdTopic("orders", "-c index.keys=key")
-	for producer := c.producer(); len(c.all) < 600; {
-		c.write(ctx, producer, 0)
-	}
-	c.awaitListed(-4, 600)
-	filters := func() int { return len(c.Files(1, "remote-log-index-cache/*")) }
-	c.Poll("filters on disk", func() bool { return c.Try("get orders absent").Status != 0 && filters() > 0 })
-	c.Sluice("config set broker remote.log.manager.fetch.max.bytes.per.second=1 remote.log.index.file.cache.total.size.bytes=1")
-	c.Poll("an empty cache of filters", func() bool { return filters() == 0 })
-	c.Poll("the only download that the rate allows", func() bool { next, _ := c.fetchFrom(1, 0); return next > 0 })
-	for range 3 {
-		if next, _ := c.fetchFrom(1, 599); next != 599 {
-			t.Fatal("a second chunk was downloaded at one byte per second")
+	bubble.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 5*site.Patience)
+		defer cancel()
+		c := start(t, 1).newColdTopic("orders", "-c index.keys=key")
+		for producer := c.producer(); len(c.all) < 600; {
+			c.write(ctx, producer, 0)
 		}
-	}
-	c.Sluice("config set broker remote.log.manager.fetch.max.bytes.per.second=1000000000")
-	c.awaitFetched(1, 0, 600)
+		c.awaitListed(-4, 600)
+		filters := func() int { return len(c.Files(1, "remote-log-index-cache/*")) }
+		c.Poll("filters on disk", func() bool { return c.Try("get orders absent").Status != 0 && filters() > 0 })
+		c.Sluice("config set broker remote.log.manager.fetch.max.bytes.per.second=1 remote.log.index.file.cache.total.size.bytes=1")
+		c.Poll("an empty cache of filters", func() bool { return filters() == 0 })
+		c.Poll("the only download that the rate allows", func() bool { next, _ := c.fetchFrom(1, 0); return next > 0 })
+		for range 3 {
+			if next, _ := c.fetchFrom(1, 599); next != 599 {
+				t.Fatal("a second chunk was downloaded at one byte per second")
+			}
+		}
+		c.Sluice("config set broker remote.log.manager.fetch.max.bytes.per.second=1000000000")
+		c.awaitFetched(1, 0, 600)
+	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/log/bucket"
 	"github.com/sluicelog/sluice/log/remote"
@@ -37,71 +38,72 @@ func (r *rig) newestManifest(p bucket.Partition) *bucket.Manifest {
 
 // TestRestoreGivesOnePast loses three brokers while open transactions hold up some uploads, and then damages the bucket.
 func TestRestoreGivesOnePast(t *testing.T) {
-	t.Parallel()
-	old := start(t, 3, "sluice.remote.storage.enable.default=true", "sluice.remote.delete.delay.ms=900000")
-	old.Sluice("cluster wait --nodes 3")
-	old.Sluice("topic create split unlisted lagging -p 1")
-	old.Sluice("topic create state -p 1 -c cleanup.policy=compact")
-	old.Sluice("queue create jobs -p 1 -c remote.storage.enable=true")
-	old.Sluice("queue create work -p 1 -c remote.storage.enable=true")
-	for _, topic := range []string{"split", "state"} {
-		old.Sluice("produce "+topic+" -K :", "a:0")
-		transfer, write := old.begin(topic, "transfer-"+topic)
-		_, interleave := old.begin(topic, "open-"+topic)
-		write("debit")
-		interleave("open")
-		write("credit")
-		old.Must(transfer.EndTransaction(t.Context(), kgo.TryCommit))
-	}
-	for _, end := range []int{3, 6} {
-		for _, topic := range []string{"unlisted", "lagging"} {
-			old.Produce(topic, end-3, end)
-			old.awaitUploadedTo(topic, int64(end))
+	bubble.Test(t, func(t *testing.T) {
+		old := start(t, 3, "sluice.remote.storage.enable.default=true", "sluice.remote.delete.delay.ms=900000")
+		old.Sluice("cluster wait --nodes 3")
+		old.Sluice("topic create split unlisted lagging -p 1")
+		old.Sluice("topic create state -p 1 -c cleanup.policy=compact")
+		old.Sluice("queue create jobs -p 1 -c remote.storage.enable=true")
+		old.Sluice("queue create work -p 1 -c remote.storage.enable=true")
+		for _, topic := range []string{"split", "state"} {
+			old.Sluice("produce "+topic+" -K :", "a:0")
+			transfer, write := old.begin(topic, "transfer-"+topic)
+			_, interleave := old.begin(topic, "open-"+topic)
+			write("debit")
+			interleave("open")
+			write("credit")
+			old.Must(transfer.EndTransaction(t.Context(), kgo.TryCommit))
 		}
-	}
+		for _, end := range []int{3, 6} {
+			for _, topic := range []string{"unlisted", "lagging"} {
+				old.Produce(topic, end-3, end)
+				old.awaitUploadedTo(topic, int64(end))
+			}
+		}
 
-	// The dead letters are redriven behind an open transaction, so they leave their topic and their successors are not uploaded.
-	old.Produce("jobs", 0, 5)
-	old.Sluice("consume jobs --share -g jobs --ack reject -n 5")
-	old.awaitUploadedTo("dlq.jobs", 5)
-	_, block := old.begin("jobs", "blocker")
-	block("open")
-	old.Sluice("redrive dlq.jobs")
-	old.Await("^$", "consume dlq.jobs -o start -e -q")
-	old.Produce("dlq.jobs", 100, 101) // an upload follows the deletion
-	old.awaitUploadedTo("dlq.jobs", 6)
-	old.failWithoutUpload("work")
-	for range 2 {
-		old.awaitPlan(map[string]int64{"split-0": 2, "state-0": 2}) // a drill
-	}
-	unlisted, lagging := old.partition("unlisted"), old.partition("lagging")
-	next := startOn(t, 3, old.dir)
-	old.killAll()
+		// The dead letters are redriven behind an open transaction, so they leave their topic and their successors are not uploaded.
+		old.Produce("jobs", 0, 5)
+		old.Sluice("consume jobs --share -g jobs --ack reject -n 5")
+		old.awaitUploadedTo("dlq.jobs", 5)
+		_, block := old.begin("jobs", "blocker")
+		block("open")
+		old.Sluice("redrive dlq.jobs")
+		old.Await("^$", "consume dlq.jobs -o start -e -q")
+		old.Produce("dlq.jobs", 100, 101) // an upload follows the deletion
+		old.awaitUploadedTo("dlq.jobs", 6)
+		old.failWithoutUpload("work")
+		for range 2 {
+			old.awaitPlan(map[string]int64{"split-0": 2, "state-0": 2}) // a drill
+		}
+		unlisted, lagging := old.partition("unlisted"), old.partition("lagging")
+		next := startOn(t, 3, old.dir)
+		old.killAll()
 
-	manifests, _ := filepath.Glob(filepath.Join(old.dir, unlisted.Prefix(), "*.manifest"))
-	objects := old.newestManifest(lagging).Objects
-	for _, name := range append(manifests, filepath.Join(old.dir, lagging.DataKey(objects[len(objects)-1].Name))) {
-		old.Must(os.Remove(name))
-	}
-	next.Sluice("cluster wait --nodes 3")
-	next.Expect(4, "leave out.*lagging-0.*--accept-loss", "cluster restore --yes")
-	next.cancelBlockedRestore(filepath.Join(old.dir, "topics"))
+		manifests, _ := filepath.Glob(filepath.Join(old.dir, unlisted.Prefix(), "*.manifest"))
+		objects := old.newestManifest(lagging).Objects
+		for _, name := range append(manifests, filepath.Join(old.dir, lagging.DataKey(objects[len(objects)-1].Name))) {
+			old.Must(os.Remove(name))
+		}
+		next.Sluice("cluster wait --nodes 3")
+		next.Expect(4, "leave out.*lagging-0.*--accept-loss", "cluster restore --yes")
+		next.cancelBlockedRestore(filepath.Join(old.dir, "topics"))
 
-	next.Expect(0, "(?s)not restored: deletions.*lagging-0.*partly uploaded.*split-0.*rebuilt.*unlisted-0", "cluster restore --yes --accept-loss")
-	next.Holds("unlisted", 0, 6)
-	next.Produce("lagging", int(objects[len(objects)-1].Base), 8)
-	next.Holds("lagging", 0, 8)
-	next.awaitUploadedTo("lagging", 8)
-	for _, topic := range []string{"split", "state"} {
-		next.Expect(0, "^0\n$", "consume "+topic+" -o start -e --read-committed -q")
-	}
-	next.Expect(0, "^0\n1\n2\n3\n4\n100\n$", "consume dlq.jobs -o start -e -q")
-	next.Try("redrive dlq.jobs") // it reports the record that is no dead letter
-	next.Expect(0, "^0\n1\n2\n3\n4\n$", "consume jobs --share -g jobs -n 5 -q")
-	next.Expect(0, "^0\n1\n4\n$", "consume work --share -g work -n 3 -q")
-	if staged := next.objects(".staged"); len(staged) > 0 {
-		t.Errorf("the restore has left %q", staged)
-	}
+		next.Expect(0, "(?s)not restored: deletions.*lagging-0.*partly uploaded.*split-0.*rebuilt.*unlisted-0", "cluster restore --yes --accept-loss")
+		next.Holds("unlisted", 0, 6)
+		next.Produce("lagging", int(objects[len(objects)-1].Base), 8)
+		next.Holds("lagging", 0, 8)
+		next.awaitUploadedTo("lagging", 8)
+		for _, topic := range []string{"split", "state"} {
+			next.Expect(0, "^0\n$", "consume "+topic+" -o start -e --read-committed -q")
+		}
+		next.Expect(0, "^0\n1\n2\n3\n4\n100\n$", "consume dlq.jobs -o start -e -q")
+		next.Try("redrive dlq.jobs") // it reports the record that is no dead letter
+		next.Expect(0, "^0\n1\n2\n3\n4\n$", "consume jobs --share -g jobs -n 5 -q")
+		next.Expect(0, "^0\n1\n4\n$", "consume work --share -g work -n 3 -q")
+		if staged := next.objects(".staged"); len(staged) > 0 {
+			t.Errorf("the restore has left %q", staged)
+		}
+	})
 }
 
 // failWithoutUpload rejects the uploaded jobs 0 and 1, whose dead letters wait behind an open transaction. Jobs 2 and 3 are
@@ -148,23 +150,24 @@ func (r *rig) cancelBlockedRestore(topics string) {
 
 // A backup relies on each dead letter reaching the bucket, however soon it is redriven.
 func TestDeadLettersAreUploadedBeforeDeletion(t *testing.T) {
-	t.Parallel()
-	r := start(t, 1, "sluice.remote.storage.enable.default=true")
-	r.Sluice("queue create jobs -p 1 -c remote.storage.enable=true")
-	for _, interval := range []string{"1000", "600000"} { // the first upload of a term is due at once
-		r.Sluice("config set broker sluice.remote.upload.interval.ms=" + interval)
-		r.Produce("jobs", 0, 1)
-		r.Sluice("consume jobs --share -g jobs --ack reject -n 1")
-		r.Await("^0\n$", "consume dlq.jobs -o start -e -q")
-		r.Sluice("redrive dlq.jobs")
-		r.Sluice("consume jobs --share -g jobs -n 1")
-		r.Await("^$", "consume jobs -o start -e -q")
-		if interval == "1000" {
-			r.Await("^$", "consume dlq.jobs -o start -e -q")
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 1, "sluice.remote.storage.enable.default=true")
+		r.Sluice("queue create jobs -p 1 -c remote.storage.enable=true")
+		for _, interval := range []string{"1000", "600000"} { // the first upload of a term is due at once
+			r.Sluice("config set broker sluice.remote.upload.interval.ms=" + interval)
+			r.Produce("jobs", 0, 1)
+			r.Sluice("consume jobs --share -g jobs --ack reject -n 1")
+			r.Await("^0\n$", "consume dlq.jobs -o start -e -q")
+			r.Sluice("redrive dlq.jobs")
+			r.Sluice("consume jobs --share -g jobs -n 1")
+			r.Await("^$", "consume jobs -o start -e -q")
+			if interval == "1000" {
+				r.Await("^$", "consume dlq.jobs -o start -e -q")
+			}
 		}
-	}
-	r.Expect(0, "^0\n$", "consume dlq.jobs -o start -e -q")
-	r.Sluice("config set broker sluice.remote.upload.interval.ms=1000")
-	r.awaitUploadedTo("dlq.jobs", 2)
-	r.Await("^$", "consume dlq.jobs -o start -e -q")
+		r.Expect(0, "^0\n$", "consume dlq.jobs -o start -e -q")
+		r.Sluice("config set broker sluice.remote.upload.interval.ms=1000")
+		r.awaitUploadedTo("dlq.jobs", 2)
+		r.Await("^$", "consume dlq.jobs -o start -e -q")
+	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
@@ -95,86 +96,89 @@ func (u *uploaded) readsToEnd() (start int) {
 }
 
 func TestUploadsSurviveKilledLeaders(t *testing.T) {
-	t.Parallel()
-	r := start(t, 3, twoPhase...)
-	r.failOverPair()
-	u := r.newUploaded("events", "-c remote.storage.enable=true -c local.retention.bytes=1")
-	for range 2 {
-		u.write(600, 10)
-		leader := r.Leader(u.topic)
-		leader.Kill()
-		u.write(300, 10)
-		leader.Restart()
-		r.Healthy()
-	}
-	m := u.awaitManifest(u.complete)
-	r.awaitEvicted(u.topic)
-	r.Leader(u.topic).Kill()
-	u.write(1, 10)
-	if start := u.readsToEnd(); start != 0 || m.Objects[0].Base != 0 {
-		t.Errorf("the log starts at %d, and the manifest is %+v", start, m)
-	}
-	u.awaitManifest(u.complete)
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 3, twoPhase...)
+		r.failOverPair()
+		u := r.newUploaded("events", "-c remote.storage.enable=true -c local.retention.bytes=1")
+		for range 2 {
+			u.write(600, 10)
+			leader := r.Leader(u.topic)
+			leader.Kill()
+			u.write(300, 10)
+			leader.Restart()
+			r.Healthy()
+		}
+		m := u.awaitManifest(u.complete)
+		r.awaitEvicted(u.topic)
+		r.Leader(u.topic).Kill()
+		u.write(1, 10)
+		if start := u.readsToEnd(); start != 0 || m.Objects[0].Base != 0 {
+			t.Errorf("the log starts at %d, and the manifest is %+v", start, m)
+		}
+		u.awaitManifest(u.complete)
+	})
 }
 
 // Dynamic settings: remote.storage.enable, remote.log.delete.on.disable, local.retention.bytes.
 func TestEnablingAndDisablingOnAnExistingTopic(t *testing.T) {
-	t.Parallel()
-	r := start(t, 3)
-	u := r.newUploaded("events", "")
-	u.write(900, 10)
-	r.Sluice("topic alter events -c remote.storage.enable=true -c local.retention.bytes=1")
-	u.awaitManifest(u.complete)
-	r.awaitEvicted(u.topic)
-	if start := u.readsToEnd(); start != 0 {
-		t.Fatalf("the tiered log starts at %d", start)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		r := start(t, 3)
+		u := r.newUploaded("events", "")
+		u.write(900, 10)
+		r.Sluice("topic alter events -c remote.storage.enable=true -c local.retention.bytes=1")
+		u.awaitManifest(u.complete)
+		r.awaitEvicted(u.topic)
+		if start := u.readsToEnd(); start != 0 {
+			t.Fatalf("the tiered log starts at %d", start)
+		}
 
-	r.Expect(1, "remote.log.delete.on.disable", "topic alter events -c remote.storage.enable=false")
-	r.Sluice("topic alter events -c remote.storage.enable=false -c remote.log.delete.on.disable=true")
-	u.awaitManifest(func(m *bucket.Manifest) bool { return m.State == bucket.Off })
-	u.write(10, 10)
-	if start := u.readsToEnd(); start == 0 || start > 900 {
-		t.Fatalf("without its objects, the log starts at %d", start)
-	}
+		r.Expect(1, "remote.log.delete.on.disable", "topic alter events -c remote.storage.enable=false")
+		r.Sluice("topic alter events -c remote.storage.enable=false -c remote.log.delete.on.disable=true")
+		u.awaitManifest(func(m *bucket.Manifest) bool { return m.State == bucket.Off })
+		u.write(10, 10)
+		if start := u.readsToEnd(); start == 0 || start > 900 {
+			t.Fatalf("without its objects, the log starts at %d", start)
+		}
 
-	r.Sluice("topic alter events -c remote.storage.enable=true")
-	u.write(600, 10)
-	u.awaitManifest(u.complete)
-	if start := u.readsToEnd(); start > 900 {
-		t.Errorf("after enabling again, the log starts at %d", start)
-	}
+		r.Sluice("topic alter events -c remote.storage.enable=true")
+		u.write(600, 10)
+		u.awaitManifest(u.complete)
+		if start := u.readsToEnd(); start > 900 {
+			t.Errorf("after enabling again, the log starts at %d", start)
+		}
+	})
 }
 
 func TestBackupOfACompactedTopicFollowsItsCleaning(t *testing.T) {
-	t.Parallel()
-	const keys = 10
-	r := start(t, 3, "log.cleaner.backoff.ms=200")
-	u := r.newUploaded("state", "-c cleanup.policy=compact -c min.cleanable.dirty.ratio=0.01 -c delete.retention.ms=1")
-	u.write(600, keys)
-	r.Sluice("topic alter state -c remote.storage.enable=true")
-	u.awaitManifest(u.complete)
-	u.send(&kgo.Record{Topic: u.topic, Key: []byte("9")})
-	u.end++
-	r.Leader(u.topic).Kill()
-	u.write(1500, keys-1)
+	bubble.Test(t, func(t *testing.T) {
+		const keys = 10
+		r := start(t, 3, "log.cleaner.backoff.ms=200")
+		u := r.newUploaded("state", "-c cleanup.policy=compact -c min.cleanable.dirty.ratio=0.01 -c delete.retention.ms=1")
+		u.write(600, keys)
+		r.Sluice("topic alter state -c remote.storage.enable=true")
+		u.awaitManifest(u.complete)
+		u.send(&kgo.Record{Topic: u.topic, Key: []byte("9")})
+		u.end++
+		r.Leader(u.topic).Kill()
+		u.write(1500, keys-1)
 
-	m := u.awaitManifest(func(m *bucket.Manifest) bool { return u.complete(m) && m.Pointer(0).Bytes < 3<<20 })
-	got, want := map[string]string{}, map[string]string{}
-	for _, o := range m.Objects {
-		r.Must(remote.ScanObject(t.Context(), u.store, u.prefix, o, func(b batch.Batch) error {
-			return b.Each(1<<20, func(rec *batch.Record) (bool, error) {
-				if got[string(rec.Key)] = strings.TrimSpace(string(rec.Value)); rec.Value == nil {
-					delete(got, string(rec.Key))
-				}
-				return true, nil
-			})
-		}))
-	}
-	for off := u.end - keys + 1; off < u.end; off++ {
-		want[strconv.Itoa(off%(keys-1))] = strconv.Itoa(off)
-	}
-	if m.State != bucket.Backup || !maps.Equal(got, want) {
-		t.Errorf("the backup %+v holds %v, want %v", m, got, want)
-	}
+		m := u.awaitManifest(func(m *bucket.Manifest) bool { return u.complete(m) && m.Pointer(0).Bytes < 3<<20 })
+		got, want := map[string]string{}, map[string]string{}
+		for _, o := range m.Objects {
+			r.Must(remote.ScanObject(t.Context(), u.store, u.prefix, o, func(b batch.Batch) error {
+				return b.Each(1<<20, func(rec *batch.Record) (bool, error) {
+					if got[string(rec.Key)] = strings.TrimSpace(string(rec.Value)); rec.Value == nil {
+						delete(got, string(rec.Key))
+					}
+					return true, nil
+				})
+			}))
+		}
+		for off := u.end - keys + 1; off < u.end; off++ {
+			want[strconv.Itoa(off%(keys-1))] = strconv.Itoa(off)
+		}
+		if m.State != bucket.Backup || !maps.Equal(got, want) {
+			t.Errorf("the backup %+v holds %v, want %v", m, got, want)
+		}
+	})
 }
