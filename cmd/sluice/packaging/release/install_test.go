@@ -50,7 +50,8 @@ func TestGoInstall(t *testing.T) {
 	dir := t.TempDir()
 	tool(t, "git", "clone", "--bare", checkout.root, dir+"/sluice.git")
 	tool(t, "git", "--git-dir", dir+"/sluice.git", "tag", version, "HEAD")
-	install := exec.Command("go", "install", "-modcacherw", module+"/cmd/sluice@"+version)
+	// Another version of the module shares nothing compiled with this checkout. The flags shorten its compilation.
+	install := exec.Command("nice", "go", "install", "-modcacherw", "-gcflags="+module+"/...=-l -dwarf=false", module+"/cmd/sluice@"+version)
 	install.Dir = dir
 	install.Env = append(install.Environ(), "GOBIN="+dir+"/bin", "GOMODCACHE="+dir+"/modules", "GONOPROXY="+module, "GOSUMDB=off",
 		"GOPROXY=file://"+tool(t, "go", "env", "GOMODCACHE")+"/cache/download", "GIT_ALLOW_PROTOCOL=file",
