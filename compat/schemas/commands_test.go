@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
@@ -18,7 +19,7 @@ func schemaFile(s *site.Site, name, text string) string {
 	return path
 }
 
-func TestSchemaCommands(t *testing.T) {
+func TestSchemaCommandsOnBinary(t *testing.T) {
 	t.Parallel()
 	s := site.StartWithRegistry(t, 3, fewShards...)
 	s.Healthy()
@@ -46,33 +47,34 @@ func TestSchemaCommands(t *testing.T) {
 }
 
 func TestSchemaCopy(t *testing.T) {
-	t.Parallel()
-	old, s, ctx := site.StartWithRegistry(t, 1, fewShards...), site.StartWithRegistry(t, 1, fewShards...), t.Context()
-	from := " --from " + old.RegistryURLs()[0]
-	for n, subject := range []string{"a/b", "a/b", "gone", ":.test:t-value"} {
-		register(old, registryOf(old), subject, numbered(n))
-	}
-	old.Sluice("schema register money " + schemaFile(old, "money.proto", `syntax = "proto3"; message Money { int64 cents = 1; }`))
-	old.Sluice("schema register invoice --compatibility FULL --reference money.proto=money " +
-		schemaFile(old, "invoice.proto", `syntax = "proto3"; import "money.proto"; message Invoice { Money total = 1; }`))
-	old.Sluice("schema delete a/b 1 --yes")
-	old.Sluice("schema delete gone --yes")
-	old.Must(registryOf(old).SetMode(ctx, sr.ModeReadOnly, "money")[0].Err)
+	bubble.Test(t, func(t *testing.T) {
+		old, s, ctx := site.StartWithRegistry(t, 1, fewShards...), site.StartWithRegistry(t, 1, fewShards...), t.Context()
+		from := " --from " + old.RegistryURLs()[0]
+		for n, subject := range []string{"a/b", "a/b", "gone", ":.test:t-value"} {
+			register(old, registryOf(old), subject, numbered(n))
+		}
+		old.Sluice("schema register money " + schemaFile(old, "money.proto", `syntax = "proto3"; message Money { int64 cents = 1; }`))
+		old.Sluice("schema register invoice --compatibility FULL --reference money.proto=money " +
+			schemaFile(old, "invoice.proto", `syntax = "proto3"; import "money.proto"; message Invoice { Money total = 1; }`))
+		old.Sluice("schema delete a/b 1 --yes")
+		old.Sluice("schema delete gone --yes")
+		old.Must(registryOf(old).SetMode(ctx, sr.ModeReadOnly, "money")[0].Err)
 
-	s.Expect(0, "would copy 6 versions, 2 soft deletes", "schema copy --dry-run"+from)
-	s.Expect(0, `^\[\]`, "schema list -o json")
-	s.Sluice("schema copy" + from)
-	awaitEqual(s, registryOf(s), registryOf(old))
-	s.Expect(0, "nothing to copy", "schema copy"+from)
-	level, mode := registryOf(s).Compatibility(ctx, "invoice")[0], registryOf(s).Mode(ctx, "money")[0]
-	if level.Level != sr.CompatFull || mode.Mode != sr.ModeReadOnly {
-		t.Errorf("got %+v and %+v", level, mode)
-	}
+		s.Expect(0, "would copy 6 versions, 2 soft deletes", "schema copy --dry-run"+from)
+		s.Expect(0, `^\[\]`, "schema list -o json")
+		s.Sluice("schema copy" + from)
+		awaitEqual(s, registryOf(s), registryOf(old))
+		s.Expect(0, "nothing to copy", "schema copy"+from)
+		level, mode := registryOf(s).Compatibility(ctx, "invoice")[0], registryOf(s).Mode(ctx, "money")[0]
+		if level.Level != sr.CompatFull || mode.Mode != sr.ModeReadOnly {
+			t.Errorf("got %+v and %+v", level, mode)
+		}
 
-	// Both registries now issue the same id for different schemas.
-	id := register(s, registryOf(s), "a/b", numbered(10))
-	register(old, registryOf(old), "later", numbered(11))
-	register(old, registryOf(old), "unaffected", numbered(12))
-	s.Expect(4, fmt.Sprint("id ", id, " of later version 1 is another schema"), "schema copy"+from)
-	s.Expect(3, "unaffected", "schema get unaffected")
+		// Both registries now issue the same id for different schemas.
+		id := register(s, registryOf(s), "a/b", numbered(10))
+		register(old, registryOf(old), "later", numbered(11))
+		register(old, registryOf(old), "unaffected", numbered(12))
+		s.Expect(4, fmt.Sprint("id ", id, " of later version 1 is another schema"), "schema copy"+from)
+		s.Expect(3, "unaffected", "schema get unaffected")
+	})
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
-func TestDemoStartsWithReadOnlyRegistry(t *testing.T) {
+func TestDemoStartsWithReadOnlyRegistryOnBinary(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), site.Patience)
 	defer cancel()

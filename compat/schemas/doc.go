@@ -1,2 +1,2 @@
-// Package schemas tests the schema registry on the built binary, with franz-go's registry client.
+// Package schemas tests the schema registry with whole brokers and franz-go's registry client.
 package schemas

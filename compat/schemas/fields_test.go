@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
@@ -91,7 +92,7 @@ func (r *keyReader) await(want string) {
 	})
 }
 
-func TestValidationAndFields(t *testing.T) {
+func TestValidationAndFieldsOnBinary(t *testing.T) {
 	t.Parallel()
 	s, ctx := startSales(t), t.Context()
 	s.Sluice("topic create sales -p 1 -r 3 -c confluent.value.schema.validation=true -c schema.validation.payload=true " +
@@ -163,53 +164,54 @@ func TestValidationAndFields(t *testing.T) {
 }
 
 func TestFieldsWaitForUnknownSchema(t *testing.T) {
-	t.Parallel()
-	s, ctx, schema := startSales(t), t.Context(), saleSchemas[0]
-	s.Sluice("topic create sales -p 1 -r 3")
-	importAs := func(id int, schema sr.Schema) {
-		s.Eventually(func() error {
-			registry := registryOf(s)
-			if err := registry.SetMode(sr.WithParams(ctx, sr.Force), sr.ModeImport, "sales-value")[0].Err; err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		s, ctx, schema := startSales(t), t.Context(), saleSchemas[0]
+		s.Sluice("topic create sales -p 1 -r 3")
+		importAs := func(id int, schema sr.Schema) {
+			s.Eventually(func() error {
+				registry := registryOf(s)
+				if err := registry.SetMode(sr.WithParams(ctx, sr.Force), sr.ModeImport, "sales-value")[0].Err; err != nil {
+					return err
+				}
+				_, err := registry.CreateSchemaWithIDAndVersion(ctx, "sales-value", schema, id, id)
 				return err
-			}
-			_, err := registry.CreateSchemaWithIDAndVersion(ctx, "sales-value", schema, id, id)
-			return err
-		})
-	}
-	importAs(1, schema)
-	producer := s.Connect(kgo.UnknownTopicRetries(-1))
-	for _, r := range []*kgo.Record{
-		sale("sales", schema, 1, 10, "c1"), sale("sales", saleSchemas[1], 77, 11, "c1"), sale("sales", schema, 1, 12, "c1"), sale("sales", schema, 1, 13, "c2"),
-	} {
-		s.Must(producer.ProduceSync(ctx, r).FirstErr())
-	}
-	const filter, lookup = "field('$.customer.id')='c1'", "get sales c1 --by field:$.customer.id --history"
-	s.Expect(1, "needs confluent.value.schema.validation=true", "topic create sales.c1 -c view.source=sales -c view.filter="+filter)
-	s.Sluice("config set topic sales confluent.value.schema.validation=true index.keys=field:$.customer.id")
-	s.Sluice("topic create sales.c1 -c view.source=sales -c view.filter=" + filter)
-	s.Sluice("config set group c1 share.auto.offset.reset=earliest share.filter=" + filter)
+			})
+		}
+		importAs(1, schema)
+		producer := s.Connect(kgo.UnknownTopicRetries(-1))
+		for _, r := range []*kgo.Record{
+			sale("sales", schema, 1, 10, "c1"), sale("sales", saleSchemas[1], 77, 11, "c1"), sale("sales", schema, 1, 12, "c1"), sale("sales", schema, 1, 13, "c2"),
+		} {
+			s.Must(producer.ProduceSync(ctx, r).FirstErr())
+		}
+		const filter, lookup = "field('$.customer.id')='c1'", "get sales c1 --by field:$.customer.id --history"
+		s.Expect(1, "needs confluent.value.schema.validation=true", "topic create sales.c1 -c view.source=sales -c view.filter="+filter)
+		s.Sluice("config set topic sales confluent.value.schema.validation=true index.keys=field:$.customer.id")
+		s.Sluice("topic create sales.c1 -c view.source=sales -c view.filter=" + filter)
+		s.Sluice("config set group c1 share.auto.offset.reset=earliest share.filter=" + filter)
 
-	// Nothing may remember the record as a miss, even through a crash of all brokers.
-	early := readKeys(s, "sales.c1")
-	early.await("10")
-	early.client.Close()
-	awaitKeys(s, 6, lookup, "10 12")
-	awaitKeys(s, 6, "view test sales "+filter+" --keep-undecodable --schema-registry "+s.RegistryURLs()[0], "10 12")
-	for _, b := range s.Brokers {
-		b.Kill()
-	}
-	s.Start()
-	s.Healthy()
-	view, queue := readKeys(s, "sales.c1"), readKeys(s, "sales", kgo.ShareGroup("c1"))
-	view.await("10")
-	queue.await("10")
-	awaitKeys(s, 6, lookup, "10 12")
-	imported := s.Problem("schema_missing")
-	s.Expect(1, "schema id 77.*: sales", "cluster health")
+		// Nothing may remember the record as a miss, even through a crash of all brokers.
+		early := readKeys(s, "sales.c1")
+		early.await("10")
+		early.client.Close()
+		awaitKeys(s, 6, lookup, "10 12")
+		awaitKeys(s, 6, "view test sales "+filter+" --keep-undecodable --schema-registry "+s.RegistryURLs()[0], "10 12")
+		for _, b := range s.Brokers {
+			b.Kill()
+		}
+		s.Start()
+		s.Healthy()
+		view, queue := readKeys(s, "sales.c1"), readKeys(s, "sales", kgo.ShareGroup("c1"))
+		view.await("10")
+		queue.await("10")
+		awaitKeys(s, 6, lookup, "10 12")
+		imported := s.Problem("schema_missing")
+		s.Expect(1, "schema id 77.*: sales", "cluster health")
 
-	importAs(77, saleSchemas[1])
-	view.await("10 11 12")
-	queue.await("10 11 12")
-	awaitKeys(s, 0, lookup, "10 11 12")
-	imported()
+		importAs(77, saleSchemas[1])
+		view.await("10 11 12")
+		queue.await("10 11 12")
+		awaitKeys(s, 0, lookup, "10 11 12")
+		imported()
+	})
 }

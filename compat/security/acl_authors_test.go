@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
@@ -21,19 +23,21 @@ import (
 // TestAuthors is the ACL matrix of the work that brokers do for a user. For each feature it has a user who lacks the
 // permission, an author who loses it, and a user who takes over. Package mirror has the rows of mirrors.
 func TestAuthors(t *testing.T) {
-	t.Parallel()
-	brokers := startACLCluster(t, "log.retention.check.interval.ms=200", "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512").brokers
-	for name, test := range map[string]func(aclCluster){
-		"view":            aclCluster.testViewAuthor,
-		"deleted user":    aclCluster.testDeletedAuthor,
-		"acked retention": aclCluster.testRetentionAuthor,
-		"share filter":    aclCluster.testFilterAuthor,
-		"open session":    aclCluster.testSessionOfDeletedUser,
-		"dead letters":    aclCluster.testLettersAuthor,
-		"forged letters":  aclCluster.testForgedLetters,
-	} {
-		t.Run(name, func(t *testing.T) { test(aclCluster{t, brokers, topicIDs{}}) })
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := startACLCluster(t, "log.retention.check.interval.ms=200", "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512")
+		for name, test := range map[string]func(){
+			"view":            c.testViewAuthor,
+			"deleted user":    c.testDeletedAuthor,
+			"acked retention": c.testRetentionAuthor,
+			"share filter":    c.testFilterAuthor,
+			"open session":    c.testSessionOfDeletedUser,
+			"dead letters":    c.testLettersAuthor,
+			"forged letters":  c.testForgedLetters,
+		} {
+			t.Log(name)
+			test()
+		}
+	})
 }
 
 // settle returns when every broker has applied all metadata changes so far.
@@ -198,7 +202,7 @@ func (c aclCluster) testSessionOfDeletedUser() {
 	leader := c.topic("keys")
 	c.sluice("admin", 0, "", "user create leaver")
 	c.grant("leaver", acl.All, acl.Topic("keys"), acl.Topic("keys-all"))
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.brokers[0].Address()), kgo.ConnIdleTimeout(15*time.Minute),
+	client, err := process.NewClient(kgo.SeedBrokers(c.brokers[0].Address()), kgo.ConnIdleTimeout(15*time.Minute),
 		kgo.SASL(scram.Auth{User: "leaver", Pass: "k:first order"}.AsSha512Mechanism()))
 	failOn(c.t, err)
 	defer client.Close()

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
@@ -64,17 +65,15 @@ func (c *aclConn) call(req kmsg.Request) kmsg.Response {
 }
 
 // until repeats a request until the summary of its response satisfies ok.
-func (c *aclConn) until(req kmsg.Request, ok func(summary string) bool) kmsg.Response {
+func (c *aclConn) until(req kmsg.Request, ok func(summary string) bool) (resp kmsg.Response) {
 	c.t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
-		resp := c.call(req)
-		if ok(summarize(resp)) {
-			return resp
+	site.Eventually(c.t, func() error {
+		if resp = c.call(req); !ok(summarize(resp)) {
+			return fmt.Errorf("%T: %s", req, summarize(resp))
 		}
-		if time.Now().After(deadline) {
-			c.t.Fatalf("%T: %s", req, summarize(resp))
-		}
-	}
+		return nil
+	})
+	return resp
 }
 
 // succeed repeats a request until its response has no error code.

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
 )
@@ -115,7 +116,7 @@ func holds(resp kmsg.Response, key string) bool {
 	return bytes.Contains(resp.AppendTo(nil), []byte("value of "+key))
 }
 
-func TestACLsOnThreeBrokers(t *testing.T) {
+func TestACLsOnThreeBrokersOnBinary(t *testing.T) {
 	t.Parallel()
 	brokers := startACLCluster(t).brokers
 	for name, test := range map[string]func(aclCluster){
@@ -179,38 +180,39 @@ func (c aclCluster) testJoinRevocation() {
 // TestACLsSurviveSnapshotAndRestart changes 10,000 ACLs while a broker is down. That broker must enforce them from
 // its first request on, and so must every broker after all were killed.
 func TestACLsSurviveSnapshotAndRestart(t *testing.T) {
-	t.Parallel()
-	c := startACLCluster(t, "metadata.log.max.record.bytes.between.snapshots=4096")
-	c.grant("reader", acl.Describe, acl.Topic("old"))
-	c.brokers[2].Kill()
-	var topics []acl.Resource
-	for n := range 10_000 {
-		topics = append(topics, acl.Topic(fmt.Sprint("topic-", n)))
-	}
-	c.grant("shop", acl.Describe, topics...)
-	c.revoke("reader", acl.Topic("old"))
-	check := func(broker int32) {
-		c.as("reader", broker).expect(c.ids.request(kmsg.Metadata, 9, values{"topics": list("old")}), kerr.TopicAuthorizationFailed)
-		c.as("shop", broker).expect(c.ids.request(kmsg.Metadata, 9, values{"topics": list("topic-9999")}), kerr.UnknownTopicOrPartition)
-	}
-	c.brokers[2].Restart()
-	check(3)
+	bubble.Test(t, func(t *testing.T) {
+		c := startACLCluster(t, "metadata.log.max.record.bytes.between.snapshots=4096")
+		c.grant("reader", acl.Describe, acl.Topic("old"))
+		c.brokers[2].Kill()
+		var topics []acl.Resource
+		for n := range 10_000 {
+			topics = append(topics, acl.Topic(fmt.Sprint("topic-", n)))
+		}
+		c.grant("shop", acl.Describe, topics...)
+		c.revoke("reader", acl.Topic("old"))
+		check := func(broker int32) {
+			c.as("reader", broker).expect(c.ids.request(kmsg.Metadata, 9, values{"topics": list("old")}), kerr.TopicAuthorizationFailed)
+			c.as("shop", broker).expect(c.ids.request(kmsg.Metadata, 9, values{"topics": list("topic-9999")}), kerr.UnknownTopicOrPartition)
+		}
+		c.brokers[2].Restart()
+		check(3)
 
-	c.as("admin", 1).until(kmsg.NewPtrApiVersionsRequest(), func(string) bool {
-		files, _ := filepath.Glob(filepath.Join(c.brokers[0].DataDir(), "*", "*.checkpoint"))
-		return slices.ContainsFunc(files, func(name string) bool {
-			snapshot, _ := os.ReadFile(name)
-			return bytes.Contains(snapshot, []byte("topic-9999"))
+		c.as("admin", 1).until(kmsg.NewPtrApiVersionsRequest(), func(string) bool {
+			files, _ := filepath.Glob(filepath.Join(c.brokers[0].DataDir(), "*", "*.checkpoint"))
+			return slices.ContainsFunc(files, func(name string) bool {
+				snapshot, _ := os.ReadFile(name)
+				return bytes.Contains(snapshot, []byte("topic-9999"))
+			})
 		})
+		for _, b := range c.brokers {
+			b.Kill()
+		}
+		cluster.StartAll(t, c.brokers)
+		for broker := range int32(3) {
+			check(broker + 1)
+		}
+		c.awaitACLs("shop")
+		c.sluice("admin", 0, "deleted 1000 ACLs", "acl delete --principal shop --yes")
+		c.sluice("admin", 3, "no ACL matches", "acl delete --principal reader --yes")
 	})
-	for _, b := range c.brokers {
-		b.Kill()
-	}
-	cluster.StartAll(t, c.brokers)
-	for broker := range int32(3) {
-		check(broker + 1)
-	}
-	c.awaitACLs("shop")
-	c.sluice("admin", 0, "deleted 1000 ACLs", "acl delete --principal shop --yes")
-	c.sluice("admin", 3, "no ACL matches", "acl delete --principal reader --yes")
 }

@@ -2,21 +2,20 @@ package security
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
@@ -114,14 +113,11 @@ func (c aclCluster) sluice(user string, status int, want, line string) {
 }
 
 func (c aclCluster) trySluice(user string, status int, want, line string) error {
-	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, cluster.Binary(c.t), append(list(line), "-b", c.brokers[0].Address(), "--user", user,
-		"--sasl-mechanism", "PLAIN", "--timeout", "30s")...)
+	cmd := site.Command(c.t, append(list(line), "-b", c.brokers[0].Address(), "--user", user, "--sasl-mechanism", "PLAIN", "--timeout", "30s")...)
 	cmd.Env, cmd.Stdin = []string{"SLUICE_PASSWORD=" + loginPassword}, strings.NewReader("k:first order\n")
 	out, _ := cmd.CombinedOutput() // the exit status is checked below
-	if got := strings.Join(strings.Fields(string(out)), " "); cmd.ProcessState.ExitCode() != status || !strings.Contains(got, want) {
-		return fmt.Errorf("sluice %s: %v, want status %d and %q in:\n%.2000s", line, cmd.ProcessState, status, want, out)
+	if got := strings.Join(strings.Fields(string(out)), " "); cmd.ExitCode() != status || !strings.Contains(got, want) {
+		return fmt.Errorf("sluice %s: status %d, want %d and %q in:\n%.2000s", line, cmd.ExitCode(), status, want, out)
 	}
 	return nil
 }
@@ -143,8 +139,8 @@ func (c aclCluster) testCommands() {
 	}
 	c.sluice("billing", 5, `the Read permission on group "other" is missing`, "consume orders -g other -n 1")
 	c.sluice("billing", 5, `the Describe permission on group "other" is missing`, "group describe other")
-	wait := exec.CommandContext(c.t.Context(), cluster.Binary(c.t), "cluster", "wait", "--healthy", "--timeout=30s", "-b", c.brokers[0].Address())
-	if out, err := wait.CombinedOutput(); wait.ProcessState.ExitCode() != 5 || !strings.Contains(string(out), "--user") {
+	wait := site.Command(c.t, "cluster", "wait", "--healthy", "--timeout=30s", "-b", c.brokers[0].Address())
+	if out, err := wait.CombinedOutput(); wait.ExitCode() != 5 || !strings.Contains(string(out), "--user") {
 		c.t.Errorf("cluster wait without a login: %v\n%s", err, out)
 	}
 	for _, line := range []string{"produce orders", "consume orders -g other -n 1", "acl create --principal billing --operation all --cluster"} {
@@ -174,56 +170,57 @@ func (c aclCluster) testCommands() {
 }
 
 func TestAuditLog(t *testing.T) {
-	t.Parallel()
-	file := filepath.Join(t.TempDir(), "audit.log")
-	b := cluster.Start(t, cluster.Options{Overrides: append(aclSettings("shop"), "sluice.audit.log.file="+file)})
-	c := aclCluster{t, []*cluster.Broker{b}, topicIDs{}}
-	admin, shop := c.as("admin", 1), c.as("shop", 1)
-	c.as("nobody", 1)
-	c.grant("shop", acl.Create, acl.Topic("t"))
-	shop.call(c.creation("t forged\nline", "retention.ms=5"))
-	shop.call(c.ids.request(kmsg.Metadata, 9, values{"Topics": nil}))
-	for range 3 {
-		shop.call(c.ids.request(kmsg.Produce, 9, values{"topics": list("t"), "Acks": 1}))
-	}
-	admin.call(c.ids.request(kmsg.CreatePartitions, 3, values{"ValidateOnly": true}))
-	admin.call(c.alteration(kmsg.ConfigResourceTypeBroker, "", "ssl.key.password="+loginPassword, "pasword="+loginPassword))
-	admin.call(c.alteration(kmsg.ConfigResourceTypeBrokerLogger, "1", "controller=DEBUG", "pasword="+loginPassword))
-	admin.call(c.alteration(kmsg.ConfigResourceTypeClientMetrics, "all", "interval.ms=1000"))
-	admin.succeed(upsertUsers(t, "carol"))
-	c.revoke("shop", acl.Topic("t"))
-	failOn(t, b.Stop())
+	bubble.Test(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "audit.log")
+		b := cluster.Start(t, cluster.Options{Overrides: append(aclSettings("shop"), "sluice.audit.log.file="+file)})
+		c := aclCluster{t, []*cluster.Broker{b}, topicIDs{}}
+		admin, shop := c.as("admin", 1), c.as("shop", 1)
+		c.as("nobody", 1)
+		c.grant("shop", acl.Create, acl.Topic("t"))
+		shop.call(c.creation("t forged\nline", "retention.ms=5"))
+		shop.call(c.ids.request(kmsg.Metadata, 9, values{"Topics": nil}))
+		for range 3 {
+			shop.call(c.ids.request(kmsg.Produce, 9, values{"topics": list("t"), "Acks": 1}))
+		}
+		admin.call(c.ids.request(kmsg.CreatePartitions, 3, values{"ValidateOnly": true}))
+		admin.call(c.alteration(kmsg.ConfigResourceTypeBroker, "", "ssl.key.password="+loginPassword, "pasword="+loginPassword))
+		admin.call(c.alteration(kmsg.ConfigResourceTypeBrokerLogger, "1", "controller=DEBUG", "pasword="+loginPassword))
+		admin.call(c.alteration(kmsg.ConfigResourceTypeClientMetrics, "all", "interval.ms=1000"))
+		admin.succeed(upsertUsers(t, "carol"))
+		c.revoke("shop", acl.Topic("t"))
+		failOn(t, b.Stop())
 
-	text, err := os.ReadFile(file)
-	failOn(t, err)
-	var got []string
-	for line := range bytes.Lines(text) {
-		var e struct {
-			Event, Principal, Address, Request, Resource, Detail, Error string
-			Count                                                       int
+		text, err := os.ReadFile(file)
+		failOn(t, err)
+		var got []string
+		for line := range bytes.Lines(text) {
+			var e struct {
+				Event, Principal, Address, Request, Resource, Detail, Error string
+				Count                                                       int
+			}
+			if failOn(t, json.Unmarshal(line, &e)); e.Address != "127.0.0.1" || bytes.Contains(line, []byte(loginPassword)) {
+				t.Errorf("event %s", line)
+			}
+			got = append(got, fmt.Sprintln(e.Count, e.Event, e.Principal, e.Request, e.Resource, e.Detail, e.Error))
 		}
-		if failOn(t, json.Unmarshal(line, &e)); e.Address != "127.0.0.1" || bytes.Contains(line, []byte(loginPassword)) {
-			t.Errorf("event %s", line)
+		want := []string{
+			"1 authentication_failure User:nobody",
+			`1 change User:admin CreateAcls Topic:t Allow "User:shop" from "*" to Create on Literal Topic "t"`,
+			"1 denial User:shop CreateTopics Topic:forged\nline the resource has no ACL",
+			"1 change User:shop CreateTopics Topic:t partitions 1, replicas 1",
+			`1 change User:shop CreateTopics Topic:t SET retention.ms="5"`,
+			"1 denial User:shop Produce Topic:t no ACL of the resource allows the operation",
+			`1 change User:admin IncrementalAlterConfigs Cluster:kafka-cluster BROKER "": SET ssl.key.password=[hidden]`,
+			`1 change User:admin IncrementalAlterConfigs Cluster:kafka-cluster BROKER "": SET pasword=[hidden] INVALID_REQUEST` + "\n",
+			`1 change User:admin IncrementalAlterConfigs Cluster:kafka-cluster BROKER_LOGGER "1": SET controller="DEBUG"`,
+			`1 change User:admin IncrementalAlterConfigs Cluster:kafka-cluster BROKER_LOGGER "1": SET pasword=[hidden]`,
+			`1 change User:admin IncrementalAlterConfigs Cluster:kafka-cluster CLIENT_METRICS "all": SET interval.ms="1000"`,
+			"1 change User:admin AlterUserScramCredentials User:carol SET SCRAM-SHA-256",
+			`1 change User:admin DeleteAcls Topic:t Allow "User:shop"`,
+			"2 denial User:shop Produce Topic:t",
 		}
-		got = append(got, fmt.Sprintln(e.Count, e.Event, e.Principal, e.Request, e.Resource, e.Detail, e.Error))
-	}
-	want := []string{
-		"1 authentication_failure User:nobody",
-		`1 change User:admin CreateAcls Topic:t Allow "User:shop" from "*" to Create on Literal Topic "t"`,
-		"1 denial User:shop CreateTopics Topic:forged\nline the resource has no ACL",
-		"1 change User:shop CreateTopics Topic:t partitions 1, replicas 1",
-		`1 change User:shop CreateTopics Topic:t SET retention.ms="5"`,
-		"1 denial User:shop Produce Topic:t no ACL of the resource allows the operation",
-		`1 change User:admin IncrementalAlterConfigs Cluster:kafka-cluster BROKER "": SET ssl.key.password=[hidden]`,
-		`1 change User:admin IncrementalAlterConfigs Cluster:kafka-cluster BROKER "": SET pasword=[hidden] INVALID_REQUEST` + "\n",
-		`1 change User:admin IncrementalAlterConfigs Cluster:kafka-cluster BROKER_LOGGER "1": SET controller="DEBUG"`,
-		`1 change User:admin IncrementalAlterConfigs Cluster:kafka-cluster BROKER_LOGGER "1": SET pasword=[hidden]`,
-		`1 change User:admin IncrementalAlterConfigs Cluster:kafka-cluster CLIENT_METRICS "all": SET interval.ms="1000"`,
-		"1 change User:admin AlterUserScramCredentials User:carol SET SCRAM-SHA-256",
-		`1 change User:admin DeleteAcls Topic:t Allow "User:shop"`,
-		"2 denial User:shop Produce Topic:t",
-	}
-	if !slices.EqualFunc(got, want, strings.HasPrefix) {
-		t.Errorf("audit log:\n%s", strings.Join(got, ""))
-	}
+		if !slices.EqualFunc(got, want, strings.HasPrefix) {
+			t.Errorf("audit log:\n%s", strings.Join(got, ""))
+		}
+	})
 }

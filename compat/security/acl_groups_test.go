@@ -1,13 +1,14 @@
 package security
 
 import (
+	"fmt"
 	"maps"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
@@ -81,7 +82,7 @@ func (c aclCluster) testRegexSubscription() {
 	req := &kmsg.ConsumerGroupHeartbeatRequest{Version: 1, Group: "regex", MemberID: shareMember, RebalanceTimeoutMillis: 60_000,
 		SubscribedTopicRegex: new("re-.*"), Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}
 	awaitOnly := func(topic string) {
-		for deadline := time.Now().Add(time.Minute); len(req.Topics) != 1 || req.Topics[0].TopicID != c.ids[topic]; time.Sleep(10 * time.Millisecond) {
+		site.Eventually(c.t, func() error {
 			resp := member.succeed(req).(*kmsg.ConsumerGroupHeartbeatResponse)
 			if req.MemberEpoch, req.SubscribedTopicRegex = resp.MemberEpoch, nil; resp.Assignment != nil {
 				req.Topics = req.Topics[:0]
@@ -89,10 +90,14 @@ func (c aclCluster) testRegexSubscription() {
 					req.Topics = append(req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic(t))
 				}
 			}
-			if len(req.Topics) > 1 || time.Now().After(deadline) {
+			if len(req.Topics) > 1 {
 				c.t.Fatalf("assigned %v, want only %s", req.Topics, topic)
 			}
-		}
+			if len(req.Topics) == 0 || req.Topics[0].TopicID != c.ids[topic] {
+				return fmt.Errorf("assigned %v, want %s", req.Topics, topic)
+			}
+			return nil
+		})
 	}
 	awaitOnly("re-a")
 	c.revoke("matcher", acl.Topic("re-a"))

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
@@ -286,13 +287,11 @@ func (m *aclMatrix) record(t *testing.T) {
 // TestACLMatrix sends every version of every API as users with each kind of ACL, and compares the responses with
 // those recorded from Kafka.
 func TestACLMatrix(t *testing.T) {
-	t.Parallel()
-	m := newACLMatrix(t, nil)
 	if *recordACLs {
-		m.record(t)
+		newACLMatrix(t, nil).record(t)
 		return
 	}
-	m.compare(t)
+	bubble.Test(t, func(t *testing.T) { newACLMatrix(t, nil).compare(t) })
 }
 
 func (m *aclMatrix) compare(t *testing.T) {

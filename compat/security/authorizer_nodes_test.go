@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
@@ -45,7 +47,7 @@ func (s securedSite) as(user string) string {
 
 // createVia creates a topic through one node, and returns the error and its message.
 func (s securedSite) createVia(node *cluster.Broker, user, topic string) (string, error) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(node.Address()), kgo.SASL(plain.Auth{User: user, Pass: user + "-pass"}.AsMechanism()))
+	client, err := process.NewClient(kgo.SeedBrokers(node.Address()), kgo.SASL(plain.Auth{User: user, Pass: user + "-pass"}.AsMechanism()))
 	s.Must(err)
 	defer client.Close()
 	req := kmsg.NewPtrCreateTopicsRequest()
@@ -66,59 +68,61 @@ func (s securedSite) restartController(settings ...string) {
 }
 
 func TestLaxerNodeServesNoAdministration(t *testing.T) {
-	t.Parallel()
-	s := startSecured(t, "authorizer.class.name=")
-	denied := func(user, remedy string) {
-		t.Helper()
-		if message, err := s.createVia(s.controller, user, "denied"); !errors.Is(err, kerr.TopicAuthorizationFailed) || !strings.Contains(message, remedy) {
-			t.Errorf("%s creates a topic through the controller: %v: %s", user, err, message)
+	bubble.Test(t, func(t *testing.T) {
+		s := startSecured(t, "authorizer.class.name=")
+		denied := func(user, remedy string) {
+			t.Helper()
+			if message, err := s.createVia(s.controller, user, "denied"); !errors.Is(err, kerr.TopicAuthorizationFailed) || !strings.Contains(message, remedy) {
+				t.Errorf("%s creates a topic through the controller: %v: %s", user, err, message)
+			}
 		}
-	}
-	allowed := func(node *cluster.Broker, user, topic string) {
-		t.Helper()
-		s.Eventually(func() error { _, err := s.createVia(node, user, topic); return err })
-	}
-	health := func(status int, pattern string) {
-		t.Helper()
-		s.Eventually(func() error { _, err := s.Match(status, pattern, "cluster health -o json"+s.as("admin")); return err })
-	}
-	allowed(s.broker, "admin", "first")
-	denied("alice", "authorizer.class.name")
-	denied("admin", "sluice.authorizer.check.nodes=false")
-	health(1, "authorizer_missing")
-	s.broker.Kill() // Its settings still count.
-	s.restartController()
-	denied("alice", "node 1 has one")
-	s.broker.Restart()
+		allowed := func(node *cluster.Broker, user, topic string) {
+			t.Helper()
+			s.Eventually(func() error { _, err := s.createVia(node, user, topic); return err })
+		}
+		health := func(status int, pattern string) {
+			t.Helper()
+			s.Eventually(func() error { _, err := s.Match(status, pattern, "cluster health -o json"+s.as("admin")); return err })
+		}
+		allowed(s.broker, "admin", "first")
+		denied("alice", "authorizer.class.name")
+		denied("admin", "sluice.authorizer.check.nodes=false")
+		health(1, "authorizer_missing")
+		s.broker.Kill() // Its settings still count.
+		s.restartController()
+		denied("alice", "node 1 has one")
+		s.broker.Restart()
 
-	s.restartController(strings.TrimSpace(tlsAuthorizer), "allow.everyone.if.no.acl.found=true")
-	denied("alice", "allow.everyone.if.no.acl.found of node 1")
-	allowed(s.controller, "admin", "second")
-	health(1, "authorizer_differs")
-	s.restartController("allow.everyone.if.no.acl.found=false", "super.users=User:admin;User:alice")
-	denied("alice", "super.users")
-	health(0, "authorizer_differs")
-	s.restartController("sluice.authorizer.check.nodes=false")
-	allowed(s.controller, "alice", "third")
-	s.restartController("super.users=User:admin")
-	health(0, `"healthy": ?true`)
-	if report := s.Sluice("cluster health -o json" + s.as("admin")); strings.Contains(report, "authorizer_") {
-		t.Errorf("the nodes agree, but health reports: %s", report)
-	}
+		s.restartController(strings.TrimSpace(tlsAuthorizer), "allow.everyone.if.no.acl.found=true")
+		denied("alice", "allow.everyone.if.no.acl.found of node 1")
+		allowed(s.controller, "admin", "second")
+		health(1, "authorizer_differs")
+		s.restartController("allow.everyone.if.no.acl.found=false", "super.users=User:admin;User:alice")
+		denied("alice", "super.users")
+		health(0, "authorizer_differs")
+		s.restartController("sluice.authorizer.check.nodes=false")
+		allowed(s.controller, "alice", "third")
+		s.restartController("super.users=User:admin")
+		health(0, `"healthy": ?true`)
+		if report := s.Sluice("cluster health -o json" + s.as("admin")); strings.Contains(report, "authorizer_") {
+			t.Errorf("the nodes agree, but health reports: %s", report)
+		}
 
-	s.restartController("authorizer.class.name=", "sluice.authorizer.check.nodes=true")
-	s.broker.Override("authorizer.class.name=")
-	s.broker.Restart()
-	allowed(s.controller, "alice", "fourth")
-	health(0, `"healthy": ?true`)
+		s.restartController("authorizer.class.name=", "sluice.authorizer.check.nodes=true")
+		s.broker.Override("authorizer.class.name=")
+		s.broker.Restart()
+		allowed(s.controller, "alice", "fourth")
+		health(0, `"healthy": ?true`)
+	})
 }
 
 func TestControllerAcceptsLoginsOverHTTP(t *testing.T) {
-	t.Parallel()
-	s := startSecured(t)
-	for login, want := range map[string]int{
-		"admin:admin-pass@": http.StatusOK, "alice:alice-pass@": http.StatusForbidden, "admin:wrong@": http.StatusUnauthorized, "": http.StatusForbidden,
-	} {
-		s.Responds(login+s.controller.HTTP(), "/metrics", want, "")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		s := startSecured(t)
+		for login, want := range map[string]int{
+			"admin:admin-pass@": http.StatusOK, "alice:alice-pass@": http.StatusForbidden, "admin:wrong@": http.StatusUnauthorized, "": http.StatusForbidden,
+		} {
+			s.Responds(login+s.controller.HTTP(), "/metrics", want, "")
+		}
+	})
 }

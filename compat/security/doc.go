@@ -1,3 +1,2 @@
-// Package security tests authentication and authorization on the built binary with real clients.
-// `make e2e` runs it.
+// Package security tests authentication and authorization with whole brokers and real clients.
 package security

@@ -2,7 +2,6 @@ package security
 
 import (
 	"errors"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/testcert"
 )
@@ -55,7 +56,7 @@ func (s brokerSettings) listeners() string {
 func awaitServed(t *testing.T, address string, want bool, opts ...kgo.Opt) {
 	t.Helper()
 	site.Poll(t, "the expected outcome of a connection to "+address, func() bool {
-		client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(address))...)
+		client, err := process.NewClient(append(opts, kgo.SeedBrokers(address))...)
 		noError(t, err)
 		defer client.Close()
 		_, err = client.SeedBrokers()[0].Request(t.Context(), kmsg.NewPtrMetadataRequest())
@@ -67,76 +68,78 @@ func awaitServed(t *testing.T, address string, want bool, opts ...kgo.Opt) {
 //
 // Dynamic settings: listeners, listener.security.protocol.map, ssl.client.auth, ssl.endpoint.identification.algorithm.
 func TestDynamicListeners(t *testing.T) {
-	t.Parallel()
-	ca := testcert.NewCA(t)
-	file := saslEverywhere + peerSecretSetting(t) + "ssl.keystore.location=" + ca.Issue(t, "broker").File + "\nssl.truststore.location=" + ca.File
-	nodes := tlsNodes(t, 3, file, file, file)
-	tlsStart(t, nodes)
-	n, certified := nodes[0], ca.Client(ca.Issue(t, "admin"))
-	with, without := kgo.DialTLSConfig(certified), kgo.DialTLSConfig(ca.Client())
-	client := n.client(t, certified, plainAdmin)
-	createOrders(t, client)
-	s := brokerSettings{t, kadm.NewClient(client)}
-	const protocols = "listener.security.protocol.map=CLIENT:SASL_SSL,CONTROLLER:SASL_SSL,MUTUAL:SSL,LOGIN:SASL_PLAINTEXT"
-	base, mutual, login := s.listeners(), cluster.FreeAddress(t), cluster.FreeAddress(t)
-	both := base + ",MUTUAL://" + mutual + ",LOGIN://" + login
+	bubble.Test(t, func(t *testing.T) {
+		ca := testcert.NewCA(t)
+		file := saslEverywhere + peerSecretSetting(t) + "ssl.keystore.location=" + ca.Issue(t, "broker").File + "\nssl.truststore.location=" + ca.File
+		nodes := tlsNodes(t, 3, file, file, file)
+		tlsStart(t, nodes)
+		n, certified := nodes[0], ca.Client(ca.Issue(t, "admin"))
+		with, without := process.KafkaTLS(certified), process.KafkaTLS(ca.Client())
+		client := n.client(t, certified, plainAdmin)
+		createOrders(t, client)
+		s := brokerSettings{t, kadm.NewClient(client)}
+		const protocols = "listener.security.protocol.map=CLIENT:SASL_SSL,CONTROLLER:SASL_SSL,MUTUAL:SSL,LOGIN:SASL_PLAINTEXT"
+		base, mutual, login := s.listeners(), cluster.FreeAddress(t), cluster.FreeAddress(t)
+		both := base + ",MUTUAL://" + mutual + ",LOGIN://" + login
 
-	s.alter("no security protocol", both)
-	s.alter("address already in use", protocols, base+",MUTUAL://"+nodes[1].Address())
-	s.alter("no private key", protocols, both, "listener.name.mutual.ssl.keystore.location="+ca.File)
-	s.alter("must not be HTTP", protocols+",HTTP:SSL", base+",HTTP://"+mutual)
-	s.alter("is advertised", strings.Replace(base, n.Address(), mutual, 1))
-	s.alter("controller listener", "listeners=CLIENT://"+n.Address())
-	s.alter("protocol cannot be updated", strings.Replace(protocols, "CLIENT:SASL_SSL", "CLIENT:SSL", 1))
-	s.alter("authenticate each other", "listener.name.controller.ssl.client.auth=none")
-	s.alter("authenticate each other", "ssl.endpoint.identification.algorithm=")
-	s.alter("ssl.engine.factory.class", "listener.name.client.ssl.engine.factory.class=com.example.Factory")
+		s.alter("no security protocol", both)
+		s.alter("address already in use", protocols, base+",MUTUAL://"+nodes[1].Address())
+		s.alter("no private key", protocols, both, "listener.name.mutual.ssl.keystore.location="+ca.File)
+		s.alter("must not be HTTP", protocols+",HTTP:SSL", base+",HTTP://"+mutual)
+		s.alter("is advertised", strings.Replace(base, n.Address(), mutual, 1))
+		s.alter("controller listener", "listeners=CLIENT://"+n.Address())
+		s.alter("protocol cannot be updated", strings.Replace(protocols, "CLIENT:SASL_SSL", "CLIENT:SSL", 1))
+		s.alter("authenticate each other", "listener.name.controller.ssl.client.auth=none")
+		s.alter("authenticate each other", "ssl.endpoint.identification.algorithm=")
+		s.alter("ssl.engine.factory.class", "listener.name.client.ssl.engine.factory.class=com.example.Factory")
 
-	s.alter("", protocols, both, "listener.name.mutual.ssl.endpoint.identification.algorithm=", "listener.name.login.plain.sasl.jaas.config="+
-		`org.apache.kafka.common.security.plain.PlainLoginModule required user_new="`+loginPassword+`";`)
-	n.awaitLog(t, "ssl.endpoint.identification.algorithm has no effect")
-	awaitServed(t, mutual, true, without)
-	awaitServed(t, n.Address(), true, without, plainAdmin)
-	s.alter("protocol cannot be updated", strings.Replace(protocols, "MUTUAL:SSL", "MUTUAL:PLAINTEXT", 1))
-	s.alter("", "listener.name.mutual.ssl.client.auth=required", "listener.name.client.ssl.client.auth=required")
-	enforced := func() {
+		s.alter("", protocols, both, "listener.name.mutual.ssl.endpoint.identification.algorithm=", "listener.name.login.plain.sasl.jaas.config="+
+			`org.apache.kafka.common.security.plain.PlainLoginModule required user_new="`+loginPassword+`";`)
+		n.awaitLog(t, "ssl.endpoint.identification.algorithm has no effect")
+		awaitServed(t, mutual, true, without)
+		awaitServed(t, n.Address(), true, without, plainAdmin)
+		s.alter("protocol cannot be updated", strings.Replace(protocols, "MUTUAL:SSL", "MUTUAL:PLAINTEXT", 1))
+		s.alter("", "listener.name.mutual.ssl.client.auth=required", "listener.name.client.ssl.client.auth=required")
+		enforced := func() {
+			awaitServed(t, mutual, true, with)
+			awaitServed(t, mutual, false, without)
+			awaitServed(t, n.Address(), false, without, plainAdmin)
+			awaitServed(t, login, true, kgo.SASL(plainLogin("new")))
+			awaitServed(t, login, false)
+			produceOrder(t, client)
+		}
+		enforced()
+		n.Kill()
+		n.Restart()
+		enforced()
+
+		session := awaitLogin(t, login, plainLogin("new"), true)
+		s.alter("", "listeners", "listener.name.client.ssl.client.auth")
+		site.Poll(t, "the removed listener's connection to close", func() bool { return !session.served() })
+		awaitServed(t, mutual, false, with)
+		awaitServed(t, n.Address(), true, without, plainAdmin)
+
+		s.alter("", both)
 		awaitServed(t, mutual, true, with)
-		awaitServed(t, mutual, false, without)
-		awaitServed(t, n.Address(), false, without, plainAdmin)
-		awaitServed(t, login, true, kgo.SASL(plainLogin("new")))
-		awaitServed(t, login, false)
-		produceOrder(t, client)
-	}
-	enforced()
-	n.Kill()
-	n.Restart()
-	enforced()
-
-	session := awaitLogin(t, login, plainLogin("new"), true)
-	s.alter("", "listeners", "listener.name.client.ssl.client.auth")
-	site.Poll(t, "the removed listener's connection to close", func() bool { return !session.served() })
-	awaitServed(t, mutual, false, with)
-	awaitServed(t, n.Address(), true, without, plainAdmin)
-
-	s.alter("", both)
-	awaitServed(t, mutual, true, with)
-	n.Kill()
-	occupied, err := net.Listen("tcp", login)
-	noError(t, err)
-	defer func() { _ = occupied.Close() }()
-	n.Restart()
-	n.awaitLog(t, "failed to open a listener")
-	awaitServed(t, mutual, true, with)
+		n.Kill()
+		occupied, err := process.Listen(login)
+		noError(t, err)
+		defer func() { _ = occupied.Close() }()
+		n.Restart()
+		n.awaitLog(t, "failed to open a listener")
+		awaitServed(t, mutual, true, with)
+	})
 }
 
 func TestDynamicListenersKeepHTTPLogin(t *testing.T) {
-	t.Parallel()
-	ca := testcert.NewCA(t)
-	nodes := tlsNodes(t, 1, mutualTLS(ca, ca.Issue(t, "broker"))+"listener.name.client.ssl.client.auth=requested")
-	tlsStart(t, nodes)
-	s := brokerSettings{t, kadm.NewClient(nodes[0].client(t, ca.Client(ca.Issue(t, "admin"))))}
-	s.alter("HTTP was started without a login", "listener.name.client.ssl.client.auth=required")
-	s.alter("HTTPS accepts the client certificates", "listener.name.client.ssl.client.auth=none")
-	s.alter("HTTP was started without a login", s.listeners()+",LOGIN://"+cluster.FreeAddress(t),
-		"listener.security.protocol.map=CLIENT:SSL,CONTROLLER:SSL,LOGIN:SASL_SSL")
+	bubble.Test(t, func(t *testing.T) {
+		ca := testcert.NewCA(t)
+		nodes := tlsNodes(t, 1, mutualTLS(ca, ca.Issue(t, "broker"))+"listener.name.client.ssl.client.auth=requested")
+		tlsStart(t, nodes)
+		s := brokerSettings{t, kadm.NewClient(nodes[0].client(t, ca.Client(ca.Issue(t, "admin"))))}
+		s.alter("HTTP was started without a login", "listener.name.client.ssl.client.auth=required")
+		s.alter("HTTPS accepts the client certificates", "listener.name.client.ssl.client.auth=none")
+		s.alter("HTTP was started without a login", s.listeners()+",LOGIN://"+cluster.FreeAddress(t),
+			"listener.security.protocol.map=CLIENT:SSL,CONTROLLER:SSL,LOGIN:SASL_SSL")
+	})
 }

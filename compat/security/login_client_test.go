@@ -11,6 +11,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net"
@@ -25,6 +26,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/sluicelog/sluice/compat/internal/process"
+	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 const (
@@ -49,7 +53,7 @@ type frameConn struct {
 
 func dialFrames(t *testing.T, address string) frameConn {
 	t.Helper()
-	c, err := net.Dial("tcp", address)
+	c, err := process.Dial(address)
 	failOn(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	return frameConn{c, t}
@@ -153,18 +157,16 @@ func tokenLogin(token *kmsg.CreateDelegationTokenResponse) scram.Auth {
 }
 
 // awaitLogin retries a login until it has the expected outcome, because brokers apply metadata asynchronously.
-func awaitLogin(t *testing.T, address string, mechanism sasl.Mechanism, accepted bool) frameConn {
+func awaitLogin(t *testing.T, address string, mechanism sasl.Mechanism, accepted bool) (c frameConn) {
 	t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(50 * time.Millisecond) {
-		c := dialFrames(t, address)
-		resp := c.login(mechanism, 2)
-		if c.served() == accepted {
-			return c
+	site.Eventually(t, func() error {
+		c = dialFrames(t, address)
+		if resp := c.login(mechanism, 2); c.served() != accepted {
+			return fmt.Errorf("login at %s: got %+v, want accepted=%t", address, resp, accepted)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("login at %s: got %+v, want accepted=%t", address, resp, accepted)
-		}
-	}
+		return nil
+	})
+	return c
 }
 
 func upsertUsers(t *testing.T, users ...string) *kmsg.AlterUserSCRAMCredentialsRequest {

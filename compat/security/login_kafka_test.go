@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/kafkaproto/testcert"
 )
 
@@ -128,9 +129,8 @@ func readLogins(t *testing.T, file string) map[string]string {
 	return results
 }
 
-// TestLoginsRow63 compares the responses of the SASL, SCRAM and token APIs with those of Kafka.
-func TestLoginsRow63(t *testing.T) {
-	t.Parallel()
+// runLogins returns the result of each case by its name.
+func runLogins(t *testing.T) map[string]string {
 	k := &loginComparison{
 		t: t, ca: testcert.NewCA(t), issuer: newJWTIssuer(t), results: make(map[string]string),
 		plaintext: cluster.FreeAddress(t), sasl: cluster.FreeAddress(t), reauth: cluster.FreeAddress(t), mutual: cluster.FreeAddress(t),
@@ -141,28 +141,35 @@ func TestLoginsRow63(t *testing.T) {
 	} {
 		cases()
 	}
-	names := slices.Sorted(maps.Keys(k.results))
+	return k.results
+}
+
+// TestLoginsRow63 compares the responses of the SASL, SCRAM and token APIs with those of Kafka.
+func TestLoginsRow63(t *testing.T) {
 	if *recordLogins {
+		results := runLogins(t)
 		text := "# Responses of Apache Kafka 4.4.0, from go test ./compat/security -run TestLogins -record-logins.\n"
-		for _, name := range names {
-			text += name + " => " + k.results[name] + "\n"
+		for _, name := range slices.Sorted(maps.Keys(results)) {
+			text += name + " => " + results[name] + "\n"
 		}
 		failOn(t, os.WriteFile(loginsGolden, []byte(text), 0o644))
 		return
 	}
-	want := readLogins(t, loginsGolden)
-	for name, ours := range readLogins(t, loginsDifferences) {
-		if want[name] == ours {
-			t.Errorf("%s is listed as a difference but equals Kafka's response", name)
+	bubble.Test(t, func(t *testing.T) {
+		results, want := runLogins(t), readLogins(t, loginsGolden)
+		for name, ours := range readLogins(t, loginsDifferences) {
+			if want[name] == ours {
+				t.Errorf("%s is listed as a difference but equals Kafka's response", name)
+			}
+			want[name] = ours
 		}
-		want[name] = ours
-	}
-	for _, name := range names {
-		if k.results[name] != want[name] {
-			t.Errorf("%s => %s\nwant %s", name, k.results[name], want[name])
+		for _, name := range slices.Sorted(maps.Keys(results)) {
+			if results[name] != want[name] {
+				t.Errorf("%s => %s\nwant %s", name, results[name], want[name])
+			}
 		}
-	}
-	if len(want) != len(names) {
-		t.Errorf("ran %d cases, but %d are recorded", len(names), len(want))
-	}
+		if len(want) != len(results) {
+			t.Errorf("ran %d cases, but %d are recorded", len(results), len(want))
+		}
+	})
 }

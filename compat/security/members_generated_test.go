@@ -13,6 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/compat/memory/largest"
 	"github.com/sluicelog/sluice/controller/acl"
@@ -25,11 +27,10 @@ import (
 // TestACLMatrixForGroups moves the rule of each user of the matrix to a group, and expects Kafka's responses for the
 // user. The Allows that a Deny overrides stay with the user.
 func TestACLMatrixForGroups(t *testing.T) {
-	t.Parallel()
 	if *recordACLs {
 		t.Skip("Kafka has no groups")
 	}
-	newACLMatrix(t, site.NewIssuer(t)).compare(t)
+	bubble.Test(t, func(t *testing.T) { newACLMatrix(t, site.NewIssuer(t)).compare(t) })
 }
 
 func forGroups(bindings []acl.Binding) []acl.Binding {
@@ -155,7 +156,7 @@ func (c memberCluster) request(method, url, body, token string) (status int, tex
 	failOn(c.t, err)
 	req.Header.Set("Authorization", "Bearer "+token)
 	req.Header.Set("Content-Type", "application/json")
-	resp, err := http.DefaultTransport.RoundTrip(req)
+	resp, err := process.HTTPClient(nil).Transport.RoundTrip(req)
 	failOn(c.t, err)
 	defer func() { _ = resp.Body.Close() }()
 	content, err := io.ReadAll(resp.Body)

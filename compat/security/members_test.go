@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/controller/acl"
 )
@@ -75,13 +76,14 @@ func (c memberCluster) bystander() int32 {
 }
 
 func TestGroupsOfUsers(t *testing.T) {
-	t.Parallel()
-	c := startMemberCluster(t, "connections.max.reauth.ms=600000")
-	c.testParkedFetch()
-	c.testAuthor()
-	c.testRejections()
-	c.testEveryAPI() // From here on, the denials exceed the audit log's limit per address.
-	c.testEveryRoute()
+	bubble.Test(t, func(t *testing.T) {
+		c := startMemberCluster(t, "connections.max.reauth.ms=600000")
+		c.testParkedFetch()
+		c.testAuthor()
+		c.testRejections()
+		c.testEveryAPI() // From here on, the denials exceed the audit log's limit per address.
+		c.testEveryRoute()
+	})
 }
 
 func (c memberCluster) testParkedFetch() {
@@ -182,8 +184,8 @@ func (c memberCluster) testRejections() {
 	}
 }
 
-// TestReauthenticationDropsGroup uses franz-go on one connection, and then restarts the broker without the claim.
-func TestReauthenticationDropsGroup(t *testing.T) {
+// TestReauthenticationDropsGroupOnBinary uses franz-go on one connection, and then restarts the broker without the claim.
+func TestReauthenticationDropsGroupOnBinary(t *testing.T) {
 	t.Parallel()
 	issuer := site.NewIssuer(t)
 	s := site.Start(t, 1, slices.Concat(aclSettings(), memberSettings(issuer), []string{"connections.max.reauth.ms=2500"})...)

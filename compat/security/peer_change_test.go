@@ -9,12 +9,14 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/testcert"
 )
@@ -24,6 +26,7 @@ type rollingCluster struct {
 	*site.Site
 	nodes     []*cluster.Broker // the controller, if any, is the first
 	listeners map[*cluster.Broker]string
+	written   atomic.Int64
 }
 
 func startRolling(t *testing.T, separate bool, settings ...string) *rollingCluster {
@@ -59,18 +62,26 @@ func (c *rollingCluster) underLoad(steps func()) {
 	var writer sync.WaitGroup
 	defer writer.Wait()
 	defer stop()
-	written := 0
 	writer.Go(func() {
 		for tick := time.Tick(20 * time.Millisecond); ctx.Err() == nil; <-tick {
-			record := &kgo.Record{Topic: "orders", Value: []byte(strconv.Itoa(written))}
-			if err := client.ProduceSync(context.Background(), record).FirstErr(); err != nil || record.Offset != int64(written) {
+			written := c.written.Load()
+			record := &kgo.Record{Topic: "orders", Value: []byte(strconv.FormatInt(written, 10))}
+			if err := client.ProduceSync(context.Background(), record).FirstErr(); err != nil || record.Offset != written {
 				c.T.Errorf("write %d: offset %d: %v", written, record.Offset, err)
 				return
 			}
-			written++
+			c.written.Add(1)
 		}
 	})
+	c.awaitWrite()
 	steps()
+}
+
+// awaitWrite waits until the producer of underLoad has written another record.
+func (c *rollingCluster) awaitWrite() {
+	c.T.Helper()
+	before := c.written.Load()
+	c.Poll("another write", func() bool { return c.written.Load() > before })
 }
 
 // roll restarts one node after the other with more settings, and waits for the cluster each time.
@@ -84,6 +95,7 @@ func (c *rollingCluster) roll(settings ...string) {
 		c.Must(b.Launch())
 		c.Responds(b.HTTP(), "/readyz", http.StatusOK, "")
 		c.Healthy()
+		c.awaitWrite()
 	}
 }
 
@@ -120,15 +132,16 @@ func TestTLSBetweenBrokersAsInKafka(t *testing.T) {
 	t.Parallel()
 	for _, separate := range []bool{false, true} {
 		t.Run(fmt.Sprint("separate=", separate), func(t *testing.T) {
-			t.Parallel()
-			c := startRolling(t, separate, secretFile(t, "only"))
-			c.underLoad(func() {
-				for b, listeners := range c.listeners {
-					b.Override(listeners + ",SSL://" + cluster.FreeAddress(t))
-				}
-				c.roll(append(peerStores(t), "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL")...)
-				c.roll("inter.broker.listener.name=SSL")
-				c.rejects("inter.broker.listener.name=PLAINTEXT", c.listeners[c.Brokers[2]])
+			bubble.Test(t, func(t *testing.T) {
+				c := startRolling(t, separate, secretFile(t, "only"))
+				c.underLoad(func() {
+					for b, listeners := range c.listeners {
+						b.Override(listeners + ",SSL://" + cluster.FreeAddress(t))
+					}
+					c.roll(append(peerStores(t), "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL")...)
+					c.roll("inter.broker.listener.name=SSL")
+					c.rejects("inter.broker.listener.name=PLAINTEXT", c.listeners[c.Brokers[2]])
+				})
 			})
 		})
 	}
@@ -157,67 +170,69 @@ func TestChangePeerSecurityByRollingRestart(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			c := startRolling(t, change.separate, slices.Concat(change.both, change.before)...)
-			c.underLoad(func() {
-				c.roll(append(change.after, "sluice.peer.previous.file="+tlsFile(t, strings.Join(change.before, "\n")))...)
-				finished := c.Problem("previous_peer_security")
-				c.roll("sluice.peer.previous.file=")
-				finished()
-				c.rejects(change.before...)
-			})
-			if name == "password" {
-				c.Poll("the audit event", func() bool {
-					return strings.Contains(c.Brokers[0].Output()[strings.LastIndex(c.Brokers[0].Output(), "listening for other"):], "authentication_failure")
+			bubble.Test(t, func(t *testing.T) {
+				c := startRolling(t, change.separate, slices.Concat(change.both, change.before)...)
+				c.underLoad(func() {
+					c.roll(append(change.after, "sluice.peer.previous.file="+tlsFile(t, strings.Join(change.before, "\n")))...)
+					finished := c.Problem("previous_peer_security")
+					c.roll("sluice.peer.previous.file=")
+					finished()
+					c.rejects(change.before...)
 				})
-			}
+				if name == "password" {
+					c.Poll("the audit event", func() bool {
+						return strings.Contains(c.Brokers[0].Output()[strings.LastIndex(c.Brokers[0].Output(), "listening for other"):], "authentication_failure")
+					})
+				}
+			})
 		})
 	}
 }
 
 func TestLintNamesPeerSettingsThatCannotWork(t *testing.T) {
-	t.Parallel()
-	ca := testcert.NewCA(t)
-	certificate := func(edit func(*x509.Certificate)) string {
-		return "ssl.keystore.location=" + ca.Issue(t, "broker", edit).File + "\n"
-	}
-	usage := func(u ...x509.ExtKeyUsage) string {
-		return certificate(func(c *x509.Certificate) { c.ExtKeyUsage = u })
-	}
-	base := certificate(func(*x509.Certificate) {}) + "ssl.truststore.location=" + ca.File + `
+	bubble.Test(t, func(t *testing.T) {
+		ca := testcert.NewCA(t)
+		certificate := func(edit func(*x509.Certificate)) string {
+			return "ssl.keystore.location=" + ca.Issue(t, "broker", edit).File + "\n"
+		}
+		usage := func(u ...x509.ExtKeyUsage) string {
+			return certificate(func(c *x509.Certificate) { c.ExtKeyUsage = u })
+		}
+		base := certificate(func(*x509.Certificate) {}) + "ssl.truststore.location=" + ca.File + `
 node.id=1
 listeners=PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093
 controller.listener.names=CONTROLLER
 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL
 controller.quorum.voters=1@localhost:9093,2@localhost:9193,3@localhost:9293
 `
-	secret := peerSecretSetting(t)
-	for _, c := range []struct {
-		settings string
-		status   int
-		want     string
-	}{
-		{"", 0, "0 warnings"},
-		{secret + usage(x509.ExtKeyUsageServerAuth), 0, "0 warnings"},
-		{secret + usage(), 0, "0 warnings"},
-		{usage(), 1, "does not name both usages"},
-		{usage(x509.ExtKeyUsageServerAuth), 1, "extendedKeyUsage = serverAuth, clientAuth, or set sluice.peer.secret.file"},
-		{secret + usage(x509.ExtKeyUsageClientAuth), 1, "not valid for servers"},
-		{secret + usage(x509.ExtKeyUsageServerAuth) + "ssl.client.auth=required", 1, "not valid for clients"},
-		{certificate(func(c *x509.Certificate) { c.DNSNames = []string{"other"} }), 1, "not valid for localhost"},
-		{certificate(func(c *x509.Certificate) { c.DNSNames = []string{"other"} }) + "ssl.endpoint.identification.algorithm=", 0, "0 warnings"},
-		{certificate(func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }), 1, "expired at"},
-		{certificate(func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour) }), 1, "not valid before"},
-		{"ssl.truststore.location=" + testcert.NewCA(t).File, 0, "its root CA"},
-		{"controller.quorum.voters=1@localhost:9999,2@localhost:9193", 0, "has a port on which it does not listen"},
-		{"controller.quorum.voters=1@localhost:9093,2@b.invalid:9093", 0, "listens for peers on loopback"},
-		{"sluice.peer.previous.file=" + tlsFile(t, "sluice.peer.secrets=x"), 1, `unknown key "sluice.peer.secrets"`},
-		{"sluice.peer.previous.file=" + tlsFile(t, "sluice.peer.secret.file="+tlsFile(t, "short")), 1, "needs at least 16"},
-		{"sluice.peer.previous.file=" + tlsFile(t, secret), 0, "remove sluice.peer.previous.file"},
-	} {
-		r := site.Of(t).Exec("", "config", "lint", "--data", t.TempDir(), tlsFile(t, base+c.settings))
-		if text := r.Stdout + r.Stderr; r.Status != c.status || !strings.Contains(text, c.want) {
-			t.Errorf("%s\nexit status %d, want %d and %q:\n%s", c.settings, r.Status, c.status, c.want, text)
+		secret := peerSecretSetting(t)
+		for _, c := range []struct {
+			settings string
+			status   int
+			want     string
+		}{
+			{"", 0, "0 warnings"},
+			{secret + usage(x509.ExtKeyUsageServerAuth), 0, "0 warnings"},
+			{secret + usage(), 0, "0 warnings"},
+			{usage(), 1, "does not name both usages"},
+			{usage(x509.ExtKeyUsageServerAuth), 1, "extendedKeyUsage = serverAuth, clientAuth, or set sluice.peer.secret.file"},
+			{secret + usage(x509.ExtKeyUsageClientAuth), 1, "not valid for servers"},
+			{secret + usage(x509.ExtKeyUsageServerAuth) + "ssl.client.auth=required", 1, "not valid for clients"},
+			{certificate(func(c *x509.Certificate) { c.DNSNames = []string{"other"} }), 1, "not valid for localhost"},
+			{certificate(func(c *x509.Certificate) { c.DNSNames = []string{"other"} }) + "ssl.endpoint.identification.algorithm=", 0, "0 warnings"},
+			{certificate(func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }), 1, "expired at"},
+			{certificate(func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour) }), 1, "not valid before"},
+			{"ssl.truststore.location=" + testcert.NewCA(t).File, 0, "its root CA"},
+			{"controller.quorum.voters=1@localhost:9999,2@localhost:9193", 0, "has a port on which it does not listen"},
+			{"controller.quorum.voters=1@localhost:9093,2@b.invalid:9093", 0, "listens for peers on loopback"},
+			{"sluice.peer.previous.file=" + tlsFile(t, "sluice.peer.secrets=x"), 1, `unknown key "sluice.peer.secrets"`},
+			{"sluice.peer.previous.file=" + tlsFile(t, "sluice.peer.secret.file="+tlsFile(t, "short")), 1, "needs at least 16"},
+			{"sluice.peer.previous.file=" + tlsFile(t, secret), 0, "remove sluice.peer.previous.file"},
+		} {
+			r := site.Of(t).Exec("", "config", "lint", "--data", t.TempDir(), tlsFile(t, base+c.settings))
+			if text := r.Stdout + r.Stderr; r.Status != c.status || !strings.Contains(text, c.want) {
+				t.Errorf("%s\nexit status %d, want %d and %q:\n%s", c.settings, r.Status, c.status, c.want, text)
+			}
 		}
-	}
+	})
 }

@@ -32,7 +32,7 @@ func (c aclCluster) awaitQuotas(entities int) {
 	}
 }
 
-func TestQuotasOnThreeBrokers(t *testing.T) {
+func TestQuotasOnThreeBrokersOnBinary(t *testing.T) {
 	t.Parallel()
 	c := startACLCluster(t)
 	c.sluice("admin", 0, "updated", "quota set default-user producer_byte_rate=1 consumer_byte_rate=1")

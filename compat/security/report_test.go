@@ -32,7 +32,7 @@ func unpack(t *testing.T, name string) map[string]string {
 	return files
 }
 
-func TestClusterReport(t *testing.T) {
+func TestClusterReportOnBinary(t *testing.T) {
 	t.Parallel()
 	s := startSecured(t, "sasl.oauthbearer.jwks.endpoint.url=https://user:canary@keys.invalid/jwks?token=canary", "our.own.token=canary",
 		"delegation.token.secret.key=canary", "ssl.key.password=canary")

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
@@ -82,8 +83,10 @@ func (n tlsNode) awaitLog(t *testing.T, text string) {
 
 func (n tlsNode) client(t *testing.T, config *tls.Config, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(n.Address()), kgo.DialTLSConfig(config),
-		kgo.MetadataMinAge(50*time.Millisecond), kgo.UnknownTopicRetries(-1))...)
+	if config != nil {
+		opts = append(opts, process.KafkaTLS(config))
+	}
+	client, err := process.NewClient(append(opts, kgo.SeedBrokers(n.Address()), kgo.MetadataMinAge(50*time.Millisecond), kgo.UnknownTopicRetries(-1))...)
 	noError(t, err)
 	t.Cleanup(client.Close)
 	return client

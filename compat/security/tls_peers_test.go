@@ -3,7 +3,6 @@ package security
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/testcert"
 )
@@ -37,9 +37,9 @@ func peerSecretSetting(t *testing.T) string {
 	return "sluice.peer.secret.file=" + tlsFile(t, "the secret of this test's brokers\n") + "\n"
 }
 
-// TestKafkaConfigurationStartsUnchanged uses a Latin-1 file, config providers, and stores that keytool wrote. Their
+// TestKafkaConfigurationStartsUnchangedOnBinary uses a Latin-1 file, config providers, and stores that keytool wrote. Their
 // certificate has no alternative names.
-func TestKafkaConfigurationStartsUnchanged(t *testing.T) {
+func TestKafkaConfigurationStartsUnchangedOnBinary(t *testing.T) {
 	t.Parallel()
 	stores := strings.NewReplacer(
 		"STORES", filepath.Join(cluster.Root(), "cmd/sluice/internal/access/keystore/testdata"),
@@ -74,7 +74,7 @@ ssl.truststore.password=${file:SECRETS:store}
 	properties := tlsFile(t, stores+`security.protocol=SASL_SSL
 sasl.mechanism=PLAIN
 sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="admin-pass";`)
-	out, err := exec.Command(cluster.Binary(t), "topic", "list", "-b", nodes[0].Address(), "--command-config", properties).CombinedOutput()
+	out, err := site.Command(t, "topic", "list", "-b", nodes[0].Address(), "--command-config", properties).CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "orders") {
 		t.Errorf("sluice topic list: %v\n%s", err, out)
 	}
@@ -84,18 +84,19 @@ sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule require
 }
 
 func TestPeersWithServerOnlyCertificates(t *testing.T) {
-	t.Parallel()
-	ca := testcert.NewCA(t)
-	id := ca.Issue(t, "broker", func(c *x509.Certificate) {
-		c.ExtKeyUsage, c.DNSNames, c.IPAddresses = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, []string{"other"}, nil
+	bubble.Test(t, func(t *testing.T) {
+		ca := testcert.NewCA(t)
+		id := ca.Issue(t, "broker", func(c *x509.Certificate) {
+			c.ExtKeyUsage, c.DNSNames, c.IPAddresses = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, []string{"other"}, nil
+		})
+		file := saslEverywhere + peerSecretSetting(t) +
+			"ssl.endpoint.identification.algorithm=\nssl.keystore.location=" + id.File + "\nssl.truststore.location=" + ca.File
+		nodes := tlsNodes(t, 3, file, file, file, file+"\nsluice.peer.secret.file="+tlsFile(t, "the secret of another cluster"))
+		tlsStart(t, nodes[:3])
+		createOrders(t, nodes[0].client(t, &tls.Config{RootCAs: ca.Pool(), ServerName: "other"}, plainAdmin))
+		noError(t, nodes[3].Launch())
+		nodes[3].awaitLog(t, "the secrets differ")
 	})
-	file := saslEverywhere + peerSecretSetting(t) +
-		"ssl.endpoint.identification.algorithm=\nssl.keystore.location=" + id.File + "\nssl.truststore.location=" + ca.File
-	nodes := tlsNodes(t, 3, file, file, file, file+"\nsluice.peer.secret.file="+tlsFile(t, "the secret of another cluster"))
-	tlsStart(t, nodes[:3])
-	createOrders(t, nodes[0].client(t, &tls.Config{RootCAs: ca.Pool(), ServerName: "other"}, plainAdmin))
-	noError(t, nodes[3].Launch())
-	nodes[3].awaitLog(t, "the secrets differ")
 }
 
 // mutualTLS configures a broker whose clients and peers log in with certificates.
@@ -108,29 +109,30 @@ ssl.keystore.location=` + id.File + "\nssl.truststore.location=" + ca.File + "\n
 }
 
 func TestPeerCertificateNeedsClusterAction(t *testing.T) {
-	t.Parallel()
-	ca := testcert.NewCA(t)
-	const open = "allow.everyone.if.no.acl.found=true\nbroker.session.timeout.ms=2000"
-	file := mutualTLS(ca, ca.Issue(t, "broker")) + open
-	// The fourth broker is not among the voters, so it must advertise the name in its certificate, not its IP address.
-	fourth := ca.Issue(t, "fourth", func(c *x509.Certificate) { c.IPAddresses = nil })
-	nodes := tlsNodes(t, 3, file, file, file, mutualTLS(ca, fourth)+open)
-	tlsStart(t, nodes[:3])
-	admin := nodes[0].client(t, ca.Client(ca.Issue(t, "admin")))
-	brokers := func(n int) func() bool {
-		return func() bool {
-			resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), admin.SeedBrokers()[0])
-			return err == nil && len(resp.Brokers) == n
+	bubble.Test(t, func(t *testing.T) {
+		ca := testcert.NewCA(t)
+		const open = "allow.everyone.if.no.acl.found=true\nbroker.session.timeout.ms=2000"
+		file := mutualTLS(ca, ca.Issue(t, "broker")) + open
+		// The fourth broker is not among the voters, so it must advertise the name in its certificate, not its IP address.
+		fourth := ca.Issue(t, "fourth", func(c *x509.Certificate) { c.IPAddresses = nil })
+		nodes := tlsNodes(t, 3, file, file, file, mutualTLS(ca, fourth)+open)
+		tlsStart(t, nodes[:3])
+		admin := nodes[0].client(t, ca.Client(ca.Issue(t, "admin")))
+		brokers := func(n int) func() bool {
+			return func() bool {
+				resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), admin.SeedBrokers()[0])
+				return err == nil && len(resp.Brokers) == n
+			}
 		}
-	}
-	noError(t, nodes[3].Launch())
-	nodes[0].awaitLog(t, "User:fourth")
-	nodes[3].awaitLog(t, "failed to authenticate with another broker")
-	site.Poll(t, "three brokers", brokers(3))
+		noError(t, nodes[3].Launch())
+		nodes[0].awaitLog(t, "User:fourth")
+		nodes[3].awaitLog(t, "failed to authenticate with another broker")
+		site.Poll(t, "three brokers", brokers(3))
 
-	revoke := grantLiteral(t, admin, kadm.NewACLs().Allow("User:fourth").Clusters().Operations(kadm.OpClusterAction))
-	noError(t, nodes[3].AwaitReady())
-	site.Poll(t, "the fourth broker joins", brokers(4))
-	revoke()
-	site.Poll(t, "the fourth broker is disconnected", brokers(3))
+		revoke := grantLiteral(t, admin, kadm.NewACLs().Allow("User:fourth").Clusters().Operations(kadm.OpClusterAction))
+		noError(t, nodes[3].AwaitReady())
+		site.Poll(t, "the fourth broker joins", brokers(4))
+		revoke()
+		site.Poll(t, "the fourth broker is disconnected", brokers(3))
+	})
 }

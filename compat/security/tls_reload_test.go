@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -19,6 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/kafkaproto/testcert"
 )
@@ -28,7 +29,7 @@ func (n tlsNode) awaitHandshake(t *testing.T, client *tls.Config, accept func(tl
 	t.Helper()
 	for _, address := range []string{n.Address(), strings.TrimPrefix(n.https, "https://")} {
 		site.Poll(t, "the expected handshake on "+address, func() bool {
-			conn, err := tls.Dial("tcp", address, client)
+			conn, err := process.DialTLS(t.Context(), address, client)
 			if err != nil {
 				return false
 			}
@@ -42,7 +43,7 @@ func presents(id *testcert.Identity) func(tls.ConnectionState) bool {
 	return func(s tls.ConnectionState) bool { return s.PeerCertificates[0].Equal(id.TLS.Leaf) }
 }
 
-func TestKeystoreReload(t *testing.T) {
+func TestKeystoreReloadOnBinary(t *testing.T) {
 	t.Parallel()
 	ca := testcert.NewCA(t)
 	first := ca.Issue(t, "broker")
@@ -78,75 +79,76 @@ func TestKeystoreReload(t *testing.T) {
 // ssl.keystore.certificate.chain, ssl.truststore.location, ssl.truststore.type, ssl.truststore.password,
 // ssl.truststore.certificates, ssl.enabled.protocols, ssl.cipher.suites, config.providers.
 func TestDynamicTLS(t *testing.T) {
-	t.Parallel()
-	ca, otherCA := testcert.NewCA(t), testcert.NewCA(t)
-	first, second := ca.Issue(t, "broker"), ca.Issue(t, "broker")
-	const prefix = "listener.name.client.ssl."
-	file := mutualTLS(ca, first) + prefix + "allow.dn.changes=true\n" + prefix + "allow.san.changes=true\n" +
-		"config.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider"
-	nodes := tlsNodes(t, 3, file, file, file)
-	tlsStart(t, nodes)
-	n, client := nodes[1], ca.Client(ca.Issue(t, "admin"))
-	admin := kadm.NewClient(n.client(t, client))
-	alter := func(rejection string, settings ...string) {
-		t.Helper()
-		var changes []kadm.AlterConfig
-		for _, setting := range settings {
-			name, value, _ := strings.Cut(setting, "=")
-			changes = append(changes, kadm.AlterConfig{Name: name, Value: &value})
+	bubble.Test(t, func(t *testing.T) {
+		ca, otherCA := testcert.NewCA(t), testcert.NewCA(t)
+		first, second := ca.Issue(t, "broker"), ca.Issue(t, "broker")
+		const prefix = "listener.name.client.ssl."
+		file := mutualTLS(ca, first) + prefix + "allow.dn.changes=true\n" + prefix + "allow.san.changes=true\n" +
+			"config.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider"
+		nodes := tlsNodes(t, 3, file, file, file)
+		tlsStart(t, nodes)
+		n, client := nodes[1], ca.Client(ca.Issue(t, "admin"))
+		admin := kadm.NewClient(n.client(t, client))
+		alter := func(rejection string, settings ...string) {
+			t.Helper()
+			var changes []kadm.AlterConfig
+			for _, setting := range settings {
+				name, value, _ := strings.Cut(setting, "=")
+				changes = append(changes, kadm.AlterConfig{Name: name, Value: &value})
+			}
+			results, err := admin.AlterBrokerConfigs(t.Context(), changes, 2)
+			noError(t, err)
+			if r := results[0]; rejection == "" && r.Err != nil ||
+				rejection != "" && (!errors.Is(r.Err, kerr.InvalidRequest) || !strings.Contains(r.ErrMessage, rejection)) {
+				t.Fatalf("%v: got %v %q, want %q", settings, r.Err, r.ErrMessage, cmp.Or(rejection, "success"))
+			}
 		}
-		results, err := admin.AlterBrokerConfigs(t.Context(), changes, 2)
-		noError(t, err)
-		if r := results[0]; rejection == "" && r.Err != nil ||
-			rejection != "" && (!errors.Is(r.Err, kerr.InvalidRequest) || !strings.Contains(r.ErrMessage, rejection)) {
-			t.Fatalf("%v: got %v %q, want %q", settings, r.Err, r.ErrMessage, cmp.Or(rejection, "success"))
+		const peerKeystore = "listener.name.controller.ssl.keystore.location="
+		alter("listener prefix", "ssl.keystore.location="+second.File)
+		alter("does not name a TLS listener", "listener.name.typo.ssl.keystore.location="+second.File)
+		alter("no private key", prefix+"keystore.location="+ca.File)
+		alter("PKCS11", prefix+"keystore.type=PKCS11")
+		alter("no such file", "config.providers=file", prefix+"keystore.location=${file:"+tlsFile(t, "k="+second.File)+":k}")
+		alter("ssl.allow.dn.changes", peerKeystore+ca.Issue(t, "other").File)
+		alter("ssl.allow.san.changes", peerKeystore+ca.Issue(t, "broker", func(c *x509.Certificate) { c.DNSNames = nil }).File)
+		alter("no longer trust each other", peerKeystore+otherCA.Issue(t, "broker").File)
+		n.awaitHandshake(t, client, presents(first))
+
+		alter("", peerKeystore+second.File, prefix+"keystore.key="+string(second.KeyPEM),
+			prefix+"keystore.certificate.chain="+string(second.CertPEM), prefix+"truststore.certificates="+string(ca.PEM)+string(otherCA.PEM),
+			prefix+"enabled.protocols=TLSv1.2", prefix+"cipher.suites=TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384")
+		updated := func(s tls.ConnectionState) bool {
+			return presents(second)(s) && s.CipherSuite == tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384
 		}
-	}
-	const peerKeystore = "listener.name.controller.ssl.keystore.location="
-	alter("listener prefix", "ssl.keystore.location="+second.File)
-	alter("does not name a TLS listener", "listener.name.typo.ssl.keystore.location="+second.File)
-	alter("no private key", prefix+"keystore.location="+ca.File)
-	alter("PKCS11", prefix+"keystore.type=PKCS11")
-	alter("no such file", "config.providers=file", prefix+"keystore.location=${file:"+tlsFile(t, "k="+second.File)+":k}")
-	alter("ssl.allow.dn.changes", peerKeystore+ca.Issue(t, "other").File)
-	alter("ssl.allow.san.changes", peerKeystore+ca.Issue(t, "broker", func(c *x509.Certificate) { c.DNSNames = nil }).File)
-	alter("no longer trust each other", peerKeystore+otherCA.Issue(t, "broker").File)
-	n.awaitHandshake(t, client, presents(first))
+		n.awaitHandshake(t, ca.Client(otherCA.Issue(t, "bob")), updated)
+		nodes[0].awaitHandshake(t, client, presents(first))
+		n.Kill()
+		n.Restart()
+		n.awaitHandshake(t, client, updated)
 
-	alter("", peerKeystore+second.File, prefix+"keystore.key="+string(second.KeyPEM),
-		prefix+"keystore.certificate.chain="+string(second.CertPEM), prefix+"truststore.certificates="+string(ca.PEM)+string(otherCA.PEM),
-		prefix+"enabled.protocols=TLSv1.2", prefix+"cipher.suites=TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384")
-	updated := func(s tls.ConnectionState) bool {
-		return presents(second)(s) && s.CipherSuite == tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384
-	}
-	n.awaitHandshake(t, ca.Client(otherCA.Issue(t, "bob")), updated)
-	nodes[0].awaitHandshake(t, client, presents(first))
-	n.Kill()
-	n.Restart()
-	n.awaitHandshake(t, client, updated)
-
-	admin = kadm.NewClient(n.client(t, client))
-	stores := filepath.Join(cluster.Root(), "cmd/sluice/internal/access/keystore/testdata")
-	alter("", prefix+"keystore.key=", prefix+"keystore.certificate.chain=", prefix+"truststore.certificates=",
-		prefix+"enabled.protocols=TLSv1.3", prefix+"keystore.type=JKS", prefix+"keystore.location="+stores+"/keytool.jks",
-		prefix+"keystore.password=store-pass", prefix+"key.password=key-pass", prefix+"truststore.type=PKCS12",
-		prefix+"truststore.location="+stores+"/trust.p12", prefix+"truststore.password=store-pass")
-	client = &tls.Config{InsecureSkipVerify: true, Certificates: client.Certificates}
-	n.awaitHandshake(t, client, func(s tls.ConnectionState) bool { return s.PeerCertificates[0].Subject.CommonName == "localhost" })
-	httpCaller{t: t, base: n.https, tls: client}.expect("/api/v1/transactions", 401, "")
-	if out := n.Output(); strings.Contains(out, "-pass") || strings.Contains(out, "PRIVATE KEY") {
-		t.Error("the broker logged a secret")
-	}
+		admin = kadm.NewClient(n.client(t, client))
+		stores := filepath.Join(cluster.Root(), "cmd/sluice/internal/access/keystore/testdata")
+		alter("", prefix+"keystore.key=", prefix+"keystore.certificate.chain=", prefix+"truststore.certificates=",
+			prefix+"enabled.protocols=TLSv1.3", prefix+"keystore.type=JKS", prefix+"keystore.location="+stores+"/keytool.jks",
+			prefix+"keystore.password=store-pass", prefix+"key.password=key-pass", prefix+"truststore.type=PKCS12",
+			prefix+"truststore.location="+stores+"/trust.p12", prefix+"truststore.password=store-pass")
+		client = &tls.Config{InsecureSkipVerify: true, Certificates: client.Certificates}
+		n.awaitHandshake(t, client, func(s tls.ConnectionState) bool { return s.PeerCertificates[0].Subject.CommonName == "localhost" })
+		httpCaller{t: t, base: n.https, tls: client}.expect("/api/v1/transactions", 401, "")
+		if out := n.Output(); strings.Contains(out, "-pass") || strings.Contains(out, "PRIVATE KEY") {
+			t.Error("the broker logged a secret")
+		}
+	})
 }
 
-func TestDataDirectoryModes(t *testing.T) {
+func TestDataDirectoryModesOnBinary(t *testing.T) {
 	t.Parallel()
 	run := func(dir string, wantReadable bool, overrides ...string) {
 		t.Helper()
 		b := cluster.Start(t, cluster.Options{
 			Dir: dir, Overrides: append(overrides, "sluice.http.listeners="), Within: []string{"sh", "-c", `umask 022; exec "$@"`, "sh"},
 		})
-		out, err := exec.Command(cluster.Binary(t), "topic", "create", fmt.Sprint("t", b.PID()), "-b", b.Address()).CombinedOutput()
+		out, err := site.Command(t, "topic", "create", fmt.Sprint("t", b.PID()), "-b", b.Address()).CombinedOutput()
 		if err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}

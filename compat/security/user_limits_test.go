@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
@@ -137,61 +138,62 @@ func startLimitedCluster(t *testing.T) (c aclCluster, leader int32) {
 //
 // Dynamic settings: sluice.user.max.bytes, sluice.transactional.id.purge.users.
 func TestUserLimits(t *testing.T) {
-	t.Parallel()
-	c, leader := startLimitedCluster(t)
-	kinds := c.limitedKinds(leader)
-	for _, k := range kinds {
-		k.fill(c)
-		c.as("other", k.broker).succeed(k.create("other-" + k.user))
-		c.as("admin", k.broker).succeed(k.create("admin-" + k.user))
-		if k.broker == kinds[0].broker && !strings.Contains(c.brokers[k.broker-1].Output(), "sluice.user.max.bytes (30000") {
-			t.Errorf("%s: the log does not name the setting", k.user)
-		}
-		if !k.stored {
-			c.as("admin", k.broker).succeed(k.free(k.user + "0"))
-		}
-	}
-	c.as("offsets", kinds[0].broker).succeed(kinds[0].create("offsets0")) // work continues at the limit
-	for _, k := range kinds {
-		if !k.stored {
-			c.as(k.user, k.broker).succeed(k.create(k.user + "a"))
-		}
-	}
-	c.testFetchSessionLimit(leader)
-	c.testProducerLimit(leader)
-	grow := &kmsg.CreatePartitionsRequest{TimeoutMillis: 30_000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "source", Count: 3}}}
-	c.as("other", 1).expect(grow, kerr.PolicyViolation)
-	auto := &kmsg.MetadataRequest{Version: 4, AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("auto")}}}
-	c.as("topics", 1).expect(auto, kerr.PolicyViolation)
-
-	for _, b := range c.brokers {
-		b.Kill()
-	}
-	for _, b := range c.brokers {
-		failOn(t, b.Launch())
-	}
-	for _, b := range c.brokers {
-		failOn(t, b.AwaitReady())
-	}
-	for _, k := range c.limitedKinds(leader) {
-		if !k.stored {
-			continue
-		}
-		conn, next := c.as(k.user, k.broker), k.create(k.user+"-next")
-		conn.until(next, func(summary string) bool {
-			if !strings.Contains(summary, "ErrorCode") {
-				t.Fatalf("%s: a restart has reset the limit", k.user)
+	bubble.Test(t, func(t *testing.T) {
+		c, leader := startLimitedCluster(t)
+		kinds := c.limitedKinds(leader)
+		for _, k := range kinds {
+			k.fill(c)
+			c.as("other", k.broker).succeed(k.create("other-" + k.user))
+			c.as("admin", k.broker).succeed(k.create("admin-" + k.user))
+			if k.broker == kinds[0].broker && !strings.Contains(c.brokers[k.broker-1].Output(), "sluice.user.max.bytes (30000") {
+				t.Errorf("%s: the log does not name the setting", k.user)
 			}
-			return k.rejected(summary)
-		})
-		c.as("admin", k.broker).succeed(k.free(k.user + "0"))
-		conn.succeed(next)
-	}
-	c.as("admin", 1).succeed(c.alteration(kmsg.ConfigResourceTypeBroker, "", "sluice.user.max.bytes=0"))
-	conn := c.as("offsets", c.coordinator())
-	for n := range 100 {
-		conn.succeed(kinds[0].create(fmt.Sprint("unlimited", n)))
-	}
+			if !k.stored {
+				c.as("admin", k.broker).succeed(k.free(k.user + "0"))
+			}
+		}
+		c.as("offsets", kinds[0].broker).succeed(kinds[0].create("offsets0")) // work continues at the limit
+		for _, k := range kinds {
+			if !k.stored {
+				c.as(k.user, k.broker).succeed(k.create(k.user + "a"))
+			}
+		}
+		c.testFetchSessionLimit(leader)
+		c.testProducerLimit(leader)
+		grow := &kmsg.CreatePartitionsRequest{TimeoutMillis: 30_000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "source", Count: 3}}}
+		c.as("other", 1).expect(grow, kerr.PolicyViolation)
+		auto := &kmsg.MetadataRequest{Version: 4, AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("auto")}}}
+		c.as("topics", 1).expect(auto, kerr.PolicyViolation)
+
+		for _, b := range c.brokers {
+			b.Kill()
+		}
+		for _, b := range c.brokers {
+			failOn(t, b.Launch())
+		}
+		for _, b := range c.brokers {
+			failOn(t, b.AwaitReady())
+		}
+		for _, k := range c.limitedKinds(leader) {
+			if !k.stored {
+				continue
+			}
+			conn, next := c.as(k.user, k.broker), k.create(k.user+"-next")
+			conn.until(next, func(summary string) bool {
+				if !strings.Contains(summary, "ErrorCode") {
+					t.Fatalf("%s: a restart has reset the limit", k.user)
+				}
+				return k.rejected(summary)
+			})
+			c.as("admin", k.broker).succeed(k.free(k.user + "0"))
+			conn.succeed(next)
+		}
+		c.as("admin", 1).succeed(c.alteration(kmsg.ConfigResourceTypeBroker, "", "sluice.user.max.bytes=0"))
+		conn := c.as("offsets", c.coordinator())
+		for n := range 100 {
+			conn.succeed(kinds[0].create(fmt.Sprint("unlimited", n)))
+		}
+	})
 }
 
 // testFetchSessionLimit checks that a user at the limit fetches without a session.
