@@ -7,22 +7,34 @@ import (
 	"testing"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/kafkaproto/tier"
 )
 
 func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }
 
-func TestCombinations(t *testing.T) {
-	t.Parallel()
-	run, records := tier.Of(t, 1, 1), int64(0)
+// eachSeed runs each seed in a bubble of its own. Unless the environment chooses others, the seeds are 1 to amount.
+func eachSeed(t *testing.T, amount uint64, play func(t *testing.T, seed uint64)) {
+	t.Helper()
+	run := tier.Of(t, amount, 1)
+	t.Cleanup(func() { run.Report(t, "seeds") })
 	for seed := range run.Seeds() {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			w := newWorld(t, seed, drawPlan(seed), 4)
-			w.play()
-			records += w.lastID.Load()
+			bubble.Test(t, func(t *testing.T) { play(t, seed) })
 		})
 	}
-	run.Report(t, "%d records", records)
+}
+
+func playCombination(t *testing.T, seed uint64) { newWorld(t, seed, drawPlan(seed), 4).play() }
+
+func TestCombinations(t *testing.T) {
+	t.Parallel()
+	eachSeed(t, 1, playCombination)
+}
+
+func TestCombinationsOnBinary(t *testing.T) {
+	t.Parallel()
+	playCombination(t, tier.Of(t, 1, 1).Seed)
 }
 
 // play spreads the online actions over one round for each offline action, and a last round that ends with a promotion.

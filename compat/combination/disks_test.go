@@ -1,29 +1,27 @@
+//go:build synctests
+
 package combination
 
 import (
-	"errors"
-	"os"
-	"syscall"
+	"io/fs"
+	"path/filepath"
 	"time"
 
 	"github.com/sluicelog/sluice/compat/cluster"
-	"github.com/sluicelog/sluice/compat/internal/site"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 )
 
 const diskReserve = 8 << 20
 
-// mountDisks gives each broker a small disk of another size. It reports false on a machine that does not allow mounts.
-func (w *lossWorld) mountDisks(s *site.Site) bool {
-	for i, size := range shuffled(w.rng, []int{64, 80, 112})[:len(s.Brokers)] {
-		b := s.Brokers[i]
-		s.Must(os.MkdirAll(b.DataDir(), 0o755))
-		if err := cluster.MountDisk(s.T, b.DataDir(), size); err != nil {
-			w.log("the disks will not fill, because that needs root: %v", err)
-			return false
+// usedBytes returns the size of a stopped broker's files.
+func (w *lossWorld) usedBytes(b *cluster.Broker) (total int64) {
+	w.Must(filepath.WalkDir(b.DataDir(), func(name string, e fs.DirEntry, err error) error {
+		if err == nil && !e.IsDir() {
+			total += w.size(name)
 		}
-		s.T.Cleanup(b.Kill) // before the disk is unmounted
-	}
-	return true
+		return err
+	}))
+	return total
 }
 
 // fillDisks lets another program leave each disk a different, small amount of space, which a producer then uses up.
@@ -34,22 +32,21 @@ func (w *lossWorld) fillDisks() {
 	}
 	w.Stop() // a running broker takes some seconds to notice the other program
 	began := time.Now()
-	for _, b := range w.brokers() {
-		var disk syscall.Statfs_t
-		w.Must(syscall.Statfs(w.Path(b), &disk))
-		f, err := os.Create(w.Path(b, "filler"))
-		w.Must(err)
-		size := int64(disk.Bavail)*disk.Bsize - diskReserve - pick[int64](w, 200<<10, 1<<20, 3<<20)
-		w.Must(errors.Join(syscall.Fallocate(int(f.Fd()), 0, 0, size), f.Close()))
+	for _, b := range w.Brokers {
+		left := diskReserve + pick[int64](w, 200<<10, 1<<20, 3<<20)
+		bubble.SetDisk(b, w.diskSizes[b], w.diskSizes[b]-w.usedBytes(b)-left)
 	}
 	w.Start()
 	w.Healthy()
 	s := pick(w, w.subjects...)
 	p := w.somePartitionOf(s)
-	for range 12 { // more than any disk has left
+	for i := 0; ; i++ {
+		if i == 12 { // more than any disk has left
+			w.T.Fatalf("%s still takes writes", p)
+		}
 		producer, jobs := w.newSender(2*time.Second), make([]*job, 8)
-		for i := range jobs {
-			jobs[i] = w.newJob(p, true, false, 50<<10)
+		for n := range jobs {
+			jobs[n] = w.newJob(p, true, false, 50<<10)
 		}
 		err := producer.send(jobs...)
 		if producer.stop(); err != nil {
@@ -77,8 +74,8 @@ func (w *lossWorld) fillDisks() {
 		}
 	}
 	w.audit()
-	for _, b := range w.brokers() {
-		w.Must(os.Remove(w.Path(b, "filler")))
+	for _, b := range w.Brokers {
+		bubble.SetDisk(b, w.diskSizes[b], 0)
 	}
 	w.disksFull = false
 	w.resume()

@@ -1,6 +1,7 @@
 // Package combination runs features together, because most faults lie where two of them meet. A seed draws the
-// settings of several topics and share groups, and the order of the operator's actions. Four brokers of the built binary
-// then serve franz-go producers and share consumers through those actions. The first round also has sluice queue work.
+// settings of several topics and share groups, and the order of the operator's actions. Four brokers then serve franz-go
+// producers and share consumers through those actions. The first round also has sluice queue work. Each seed runs in a
+// bubble of its own, and TestCombinationsOnBinary runs one on the built binary.
 //
 //	round:  load and online actions ─▶ audit ─▶ one offline action ─▶ audit
 //	last:   the same with a mirror; the offline action promotes it, and audits a restore of the primary
@@ -36,14 +37,12 @@
 // A job ends when a worker accepts it, the operator discards or trims it, a rule of the user removes it, or a command lists
 // its newest copy as lost. Until then it is readable or pending as a dead letter. A loss covers only earlier jobs, and a
 // restore none that the bucket has had. A setting that sluice apply accepts without asking covers no job that it would
-// remove at once. The run continues after a violation, which it prints with the job's story. The disks fill only where the
-// test may mount file systems.
+// remove at once. The run continues after a violation, which it prints with the job's story. Power loss and full disks are
+// those of package bubble, so TestLosses needs the build tag synctests.
 //
-// A seed fixes the settings and the actions, but not their timing. To repeat one:
+// A seed fixes the settings and the actions, but not their timing. To run 20 seeds from 7:
 //
-//	SLUICE_SOAK_SEED=7 SLUICE_SOAK_AMOUNT=1 go test -v -run TestCombinations ./compat/combination
-//
-// With -artifacts, a failed seed of TestLosses keeps the whole output of its brokers.
+//	SLUICE_SOAK_SEED=7 SLUICE_SOAK_AMOUNT=20 go test -tags synctests -v -run 'TestCombinations$|TestLosses' ./compat/combination
 //
 // Goroutines: each producer and consumer has one, and its round waits for it.
 package combination

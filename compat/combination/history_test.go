@@ -1,3 +1,5 @@
+//go:build synctests
+
 package combination
 
 import (
@@ -5,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +15,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 )
 
 // loss is a way of losing history, with the documented remedy. It ends with resume.
@@ -33,9 +38,9 @@ var losses = []loss{
 	{"corrupt the metadata", func(w *lossWorld) { w.corrupt(metadataLog) }, nil},
 	{"lose a journal", func(w *lossWorld) { w.removeFromABroker("journal") }, nil},
 	{"replace a disk", func(w *lossWorld) { w.removeFromABroker("*") }, func(w *lossWorld) bool { return len(w.Brokers) > 1 }},
-	{"lose power", (*lossWorld).losePower, func(w *lossWorld) bool { return len(w.Brokers) == 1 }},
+	{"lose power", (*lossWorld).losePower, nil},
 	{"make a small file unreadable", (*lossWorld).emptyASmallFile, nil},
-	{"fill the disks", (*lossWorld).fillDisks, func(w *lossWorld) bool { return w.smallDisks }},
+	{"fill the disks", (*lossWorld).fillDisks, nil},
 	{"restore", (*lossWorld).restoreFromBucket, nil},
 	{"force a promotion", (*lossWorld).forcePromotion, nil},
 }
@@ -45,6 +50,7 @@ type storedBatch struct {
 	file           string
 	position, size int64
 	base, end      int64 // offsets
+	intact         bool
 }
 
 func (w *lossWorld) batches(broker int, p partition) (batches []storedBatch) {
@@ -58,6 +64,7 @@ func (w *lossWorld) batches(broker int, p partition) (batches []storedBatch) {
 			if at += b.size; b.size < 61 || at > int64(len(data)) {
 				break
 			}
+			b.intact = binary.BigEndian.Uint32(data[b.position+17:]) == crc32.Checksum(data[b.position+21:at], crc32.MakeTable(crc32.Castagnoli))
 			batches = append(batches, b)
 		}
 	}
@@ -186,9 +193,15 @@ func (w *lossWorld) removeFromABroker(pattern string) {
 	w.confirmSettings() // a single node suspends retention after it has lost its journal
 }
 
-// losePower kills the broker and drops the last batches of each relaxed partition, as the user has allowed. If the broker
-// had synced them, that is a corruption, which sluice recover lists.
+// relaxedSync bounds the time for which a write to a relaxed partition stays unsynced (see the durability modes).
+const relaxedSync = 6 * time.Second
+
+// losePower cuts the power of all brokers, which must start without a recovery. Only a relaxed partition with one replica
+// may lose jobs: its recent ones, from the first batch that is not intact on the disk.
 func (w *lossWorld) losePower() {
+	var kept map[partition]int64
+	w.Eventually(func() (err error) { kept, err = w.list(w.Site, (*kadm.Client).ListEndOffsets); return err })
+	time.Sleep(relaxedSync)
 	relaxed := slices.DeleteFunc(slices.Clone(w.subjects), func(s *subject) bool { return tiered(s.config) })
 	for _, s := range relaxed {
 		if w.write(s); s.queue {
@@ -197,25 +210,22 @@ func (w *lossWorld) losePower() {
 	}
 	w.lastWrites()
 	topics := w.layout(w.Site)
-	w.crash()
-	var doomed []partition
+	bubble.PowerOff(w.T, w.Brokers...)
 	for _, s := range relaxed {
-		count := 1 + w.rng.IntN(12)
-		for n := range topics[s.name].Partitions {
-			p := partition{s.name, n}
-			all := w.batches(1, p)
-			if len(all) == 0 {
+		for n, detail := range topics[s.name].Partitions {
+			if len(detail.Replicas) > 1 {
 				continue
 			}
-			all = slices.DeleteFunc(slices.Clone(all), func(b storedBatch) bool { return b.file != all[len(all)-1].file })
-			first := all[max(0, len(all)-count)]
-			w.log("%s loses the offsets from %d", p, first.base)
-			w.Must(os.Truncate(first.file, first.position))
-			w.jobs.lose(fmt.Sprintf("power loss from %s@%d", p, first.base), false, func(at place) bool { return at.partition == p && at.marker >= first.base })
-			doomed = append(doomed, p)
+			p := partition{s.name, n}
+			for _, b := range w.batches(int(detail.Replicas[0]), p) {
+				if b.intact && b.base == kept[p] {
+					kept[p] = b.end
+				}
+			}
+			w.log("%s may lose the offsets from %d", p, kept[p])
+			w.jobs.lose(fmt.Sprintf("power loss from %s@%d", p, kept[p]), false, func(at place) bool { return at.partition == p && at.marker >= kept[p] })
 		}
 	}
-	w.recoverLogs([]int{1}, doomed...)
 	w.Start()
 	w.resume()
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/compat/internal/queuecheck"
 	"github.com/sluicelog/sluice/compat/internal/shareconsumer"
 	"github.com/sluicelog/sluice/compat/internal/site"
@@ -37,7 +38,7 @@ func (c *crew) stop() {
 func (w *world) connector() func(...kgo.Opt) *kgo.Client {
 	seeds := w.Seeds()
 	return func(opts ...kgo.Opt) *kgo.Client {
-		c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(seeds...), kgo.AlwaysRetryEOF(), kgo.DisableClientMetrics(),
+		c, err := process.NewClient(append(opts, kgo.SeedBrokers(seeds...), kgo.AlwaysRetryEOF(), kgo.DisableClientMetrics(),
 			kgo.MetadataMinAge(200*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 200 * time.Millisecond }))...)
 		if err != nil {
 			panic(err) // only invalid options fail

@@ -1,19 +1,19 @@
+//go:build synctests
+
 package combination
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/queuecheck"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/controller/config"
-	"github.com/sluicelog/sluice/kafkaproto/tier"
 )
 
 const (
@@ -32,14 +32,10 @@ var lossSettings = []string{
 // TestLosses makes a small cluster lose history in every way, and follows each job to its end.
 func TestLosses(t *testing.T) {
 	t.Parallel()
-	run := tier.Of(t, 3, 1)
-	t.Cleanup(func() { run.Report(t, "seeds") })
-	for seed := range run.Seeds() {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			t.Parallel()
-			newLossWorld(t, seed).play()
-		})
-	}
+	eachSeed(t, 3, func(t *testing.T, seed uint64) {
+		bubble.TrackWrites(seed)
+		newLossWorld(t, seed).play()
+	})
 }
 
 // subject is a queue or a plain topic, with the settings that the user wants it to have.
@@ -72,14 +68,13 @@ type lossWorld struct {
 	setUpEnd     int64           // of the metadata log, once it has all topics
 	stalled      map[string]bool // the queues that were reported as stuck
 	mayHang      bool            // a recovery may have left a hanging transaction
-	smallDisks   bool
+	diskSizes    map[*cluster.Broker]int64
 	disksFull    bool
-	everyBroker  []*cluster.Broker
 }
 
 // newLossWorld starts three brokers for every third seed, and otherwise one.
 func newLossWorld(t *testing.T, seed uint64) *lossWorld {
-	w := &lossWorld{world: &world{rng: stream(seed, "losses"), log: logTo(t)}, stalled: map[string]bool{}}
+	w := &lossWorld{world: &world{rng: stream(seed, "losses"), log: logTo(t)}, stalled: map[string]bool{}, diskSizes: map[*cluster.Broker]int64{}}
 	// With the longer interval, finished jobs are still in the log when it is damaged.
 	w.settings = append(slices.Clone(lossSettings), "log.retention.check.interval.ms="+pick(w, "300", "4000"))
 	w.objectStorage = newObjectStorage(t, w.settings...)
@@ -106,19 +101,14 @@ func newLossWorld(t *testing.T, seed uint64) *lossWorld {
 	return w
 }
 
-// newSite creates brokers whose whole output is kept as an artifact if the test fails.
+// newSite creates brokers, each with a small disk of another size.
 func (w *lossWorld) newSite(t testing.TB, brokers int, storage objectStorage) *site.Site {
 	s := site.New(t, brokers, cluster.Options{Overrides: storage.brokerSettings})
-	for _, b := range s.Brokers {
-		w.everyBroker = append(w.everyBroker, b)
-		name := filepath.Join(t.ArtifactDir(), fmt.Sprintf("broker-%d.log", len(w.everyBroker)))
-		t.Cleanup(func() {
-			if t.Failed() {
-				site.Must(t, os.WriteFile(name, []byte(b.Output()), 0o600))
-			}
-		})
+	sizes := shuffled(w.rng, []int64{64 << 20, 80 << 20, 112 << 20})
+	for i, b := range s.Brokers {
+		w.diskSizes[b] = sizes[i]
+		bubble.SetDisk(b, sizes[i], 0)
 	}
-	w.smallDisks = w.mountDisks(s)
 	return s
 }
 

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/sluicelog/sluice/compat/internal/process"
 )
 
 // A topic that validates holds JSON Schema records. Their schema id is in a header, so that the values remain text.
@@ -31,7 +33,7 @@ func (t topic) filter() string {
 
 // registerSchemas registers the one schema under the subject of each strategy.
 func (w *world) registerSchemas() {
-	registry, err := sr.NewClient(sr.URLs(w.RegistryURLs()...))
+	registry, err := sr.NewClient(sr.URLs(w.RegistryURLs()...), sr.HTTPClient(process.HTTPClient(nil)))
 	w.Must(err)
 	for _, t := range w.topics {
 		if !validates(t.settings) {

@@ -2,24 +2,24 @@ package combination
 
 import (
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
+	"io"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
+	"sync"
 	"time"
 
-	"github.com/sluicelog/sluice/compat/internal/site"
+	"github.com/sluicelog/sluice/compat/internal/process"
 )
 
 // withQueueWork runs sluice queue work on a queue of its own during some actions. Every job must run, and none after a later
 // job of its key.
 func withQueueWork(actions []action) []action {
 	const jobs, keys = 120, 6
-	var worker *exec.Cmd
-	var log string
+	var worker *process.Cmd
+	var mu sync.Mutex
+	var log []string
 	var said strings.Builder
 	start := func(w *world) {
 		w.do("queue create work -p 2 -r 3 --key-order --lock 4s --max-deliveries 10")
@@ -28,18 +28,32 @@ func withQueueWork(actions []action) []action {
 			input = append(input, fmt.Sprint(n%keys, ":", n))
 		}
 		w.Sluice("produce work -K:", input...)
-		worker, log = w.Command("queue work work --concurrency 3 --until-empty"), filepath.Join(w.T.TempDir(), "log")
-		worker.Args, worker.Stderr = append(worker.Args, "--", "sh", "-c", `sleep 0.1; echo $(cat) >>"$0"`, log), &said
+		service := process.NewServer(w.T, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			job, err := io.ReadAll(r.Body)
+			if err != nil {
+				return // the worker has given the job up
+			}
+			select {
+			case <-time.After(100 * time.Millisecond):
+				mu.Lock()
+				defer mu.Unlock()
+				log = append(log, string(job))
+			case <-r.Context().Done():
+			}
+		}))
+		service.Start()
+		worker = w.Command("queue work work --concurrency 3 --until-empty --post " + service.URL)
+		worker.Stderr = &said
 		w.Must(worker.Start())
-		w.T.Cleanup(func() { _ = worker.Process.Kill() })
 	}
 	finish := func(w *world) {
-		defer time.AfterFunc(site.Patience, func() { _ = worker.Process.Signal(syscall.SIGTERM) }).Stop()
-		w.Must(worker.Wait())
-		text, err := os.ReadFile(log)
-		w.Must(err)
+		if err := worker.Wait(); err != nil {
+			w.T.Fatalf("sluice queue work: %v\n%s", err, &said)
+		}
+		mu.Lock()
+		defer mu.Unlock()
 		var done [keys]int
-		for _, line := range strings.Fields(string(text)) {
+		for _, line := range log {
 			n, err := strconv.Atoi(line)
 			w.Must(err)
 			if next := done[n%keys]; n/keys != next && n/keys != next-1 {
