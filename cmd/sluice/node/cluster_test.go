@@ -15,7 +15,6 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
-	"github.com/sluicelog/sluice/kafkaproto/ports"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -56,7 +55,7 @@ func startSeveral(t *testing.T, n int, settings map[string]string) *several {
 
 // add makes a place for one more; start starts it.
 func (s *several) add() int {
-	free := ports.Free(s.t, 2)
+	free := freePorts(s.t, 2)
 	s.peers = append(s.peers, fmt.Sprint("127.0.0.1:", free[0]))
 	s.clients = append(s.clients, fmt.Sprint("127.0.0.1:", free[1]))
 	s.dirs = append(s.dirs, s.t.TempDir())
@@ -126,59 +125,61 @@ func (s *several) until(what string, ok func(img *meta.Image) bool) {
 // TestStopAndFence: the cluster is told of a broker that stops, fences it when it stays away, and takes it
 // back when it starts again.
 func TestStopAndFence(t *testing.T) {
-	t.Parallel() // it waits, mostly
-	s := startSeveral(t, 3, map[string]string{"broker.session.timeout.ms": "1500"})
-	const last = kafkaproto.NodeID(3)
-	state := func(stopping, fenced bool) func(img *meta.Image) bool {
-		return func(img *meta.Image) bool {
-			n := img.Node(last)
-			return n != nil && n.Stopping == stopping && n.Fenced == fenced
+	isolated(t, func(t *testing.T) {
+		s := startSeveral(t, 3, map[string]string{"broker.session.timeout.ms": "1500"})
+		const last = kafkaproto.NodeID(3)
+		state := func(stopping, fenced bool) func(img *meta.Image) bool {
+			return func(img *meta.Image) bool {
+				n := img.Node(last)
+				return n != nil && n.Stopping == stopping && n.Fenced == fenced
+			}
 		}
-	}
-	s.until("all are there", state(false, false))
-	s.stop(2)
-	if n := s.nodes[0].controller.Image().Node(last); !n.Stopping {
-		t.Error("the cluster was not told that it stops")
-	}
-	s.until("it is fenced", state(true, true))
-	s.start(2)
-	s.until("it is back", state(false, false))
+		s.until("all are there", state(false, false))
+		s.stop(2)
+		if n := s.nodes[0].controller.Image().Node(last); !n.Stopping {
+			t.Error("the cluster was not told that it stops")
+		}
+		s.until("it is fenced", state(true, true))
+		s.start(2)
+		s.until("it is back", state(false, false))
+	})
 }
 
 // TestWhoIsLeftNamesAll: a broker that has lost sight of the majority sends its clients to the others all
 // the same.
 func TestWhoIsLeftNamesAll(t *testing.T) {
-	t.Parallel() // it waits, mostly
-	s := startSeveral(t, 3, nil)
-	s.until("all are there", func(img *meta.Image) bool { return img.Node(3) != nil })
-	shown := func() int {
-		cl, err := kgo.NewClient(kgo.SeedBrokers(s.nodes[0].Addrs()["PLAINTEXT"].String()))
-		if err != nil {
-			t.Fatal(err)
+	isolated(t, func(t *testing.T) {
+		s := startSeveral(t, 3, nil)
+		s.until("all are there", func(img *meta.Image) bool { return img.Node(3) != nil })
+		shown := func() int {
+			cl, err := kgo.NewClient(kafkaDialer(), kgo.SeedBrokers(s.nodes[0].Addrs()["PLAINTEXT"].String()))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer cl.Close()
+			m, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), cl)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return len(m.Brokers)
 		}
-		defer cl.Close()
-		m, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), cl)
-		if err != nil {
-			t.Fatal(err)
+		// The others find out soon, not at once.
+		wantShown := func(when string, n int) {
+			t.Helper()
+			s.until(fmt.Sprint(n, " brokers are shown ", when), func(*meta.Image) bool { return shown() == n })
 		}
-		return len(m.Brokers)
-	}
-	// The others find out soon, not at once.
-	wantShown := func(when string, n int) {
-		t.Helper()
-		s.until(fmt.Sprint(n, " brokers are shown ", when), func(*meta.Image) bool { return shown() == n })
-	}
-	wantShown("when all live", 3)
-	s.stop(2)
-	wantShown("when one is away", 2)
-	s.stop(1)
-	wantShown("by the last one", 3)
+		wantShown("when all live", 3)
+		s.stop(2)
+		wantShown("when one is away", 2)
+		s.stop(1)
+		wantShown("by the last one", 3)
+	})
 }
 
 // client connects to all brokers that run.
 func (s *several) client(opts ...kgo.Opt) *kgo.Client {
 	s.t.Helper()
-	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(s.clients...), kgo.MetadataMinAge(100*time.Millisecond))...)
+	c, err := kgo.NewClient(append(opts, kafkaDialer(), kgo.SeedBrokers(s.clients...), kgo.MetadataMinAge(100*time.Millisecond))...)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -189,60 +190,61 @@ func (s *several) client(opts ...kgo.Opt) *kgo.Client {
 // TestJoinAndLose: a broker that joins gets its share, the replicas of one that is lost are made anew, and all
 // records are there.
 func TestJoinAndLose(t *testing.T) {
-	t.Parallel() // it waits, mostly
-	s := startSeveral(t, 3, map[string]string{
-		// A broker that is only slow is not lost: what moves then would have to move back.
-		"broker.session.timeout.ms": "5000", "sluice.balancer.lost.after.ms": "500", "offsets.topic.num.partitions": "1",
-	})
-	res, err := quorum.Call[meta.CreateTopicsResult](s.nodes[0].controller, meta.CreateTopics{
-		Topics: []meta.NewTopic{{Name: "t", Partitions: 8, Replication: 3}},
-	})
-	if err != nil || res.Topics[0].Err != nil {
-		t.Fatal(err, res)
-	}
-	const records = 400
-	c := s.client(kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
-	for n := range records {
-		c.Produce(t.Context(), kgo.StringRecord(fmt.Sprint(n)), func(_ *kgo.Record, err error) {
-			if err != nil {
-				t.Error(err)
-			}
+	isolated(t, func(t *testing.T) {
+		s := startSeveral(t, 3, map[string]string{
+			// A broker that is only slow is not lost: what moves then would have to move back.
+			"broker.session.timeout.ms": "5000", "sluice.balancer.lost.after.ms": "500", "offsets.topic.num.partitions": "1",
 		})
-	}
-	if err := c.Flush(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	// shared tells whether each of the brokers keeps so many replicas, and nothing moves.
-	shared := func(want ...int) func(img *meta.Image) bool {
-		return func(img *meta.Image) bool {
-			for i, replicas := range want {
-				if got, _ := img.ReplicasOn(kafkaproto.NodeID(i + 1)); got != replicas {
-					return false
-				}
-			}
-			for _, p := range img.Topic("t").Partitions {
-				if !p.Settled() {
-					return false
-				}
-			}
-			return true
+		res, err := quorum.Call[meta.CreateTopicsResult](s.nodes[0].controller, meta.CreateTopics{
+			Topics: []meta.NewTopic{{Name: "t", Partitions: 8, Replication: 3}},
+		})
+		if err != nil || res.Topics[0].Err != nil {
+			t.Fatal(err, res)
 		}
-	}
-	s.start(s.add())
-	s.until("the new broker has its share", shared(6, 6, 6, 6))
-	s.stop(1)
-	s.until("there are three replicas of all again", shared(8, 0, 8, 8))
+		const records = 400
+		c := s.client(kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+		for n := range records {
+			c.Produce(t.Context(), kgo.StringRecord(fmt.Sprint(n)), func(_ *kgo.Record, err error) {
+				if err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		if err := c.Flush(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		// shared tells whether each of the brokers keeps so many replicas, and nothing moves.
+		shared := func(want ...int) func(img *meta.Image) bool {
+			return func(img *meta.Image) bool {
+				for i, replicas := range want {
+					if got, _ := img.ReplicasOn(kafkaproto.NodeID(i + 1)); got != replicas {
+						return false
+					}
+				}
+				for _, p := range img.Topic("t").Partitions {
+					if !p.Settled() {
+						return false
+					}
+				}
+				return true
+			}
+		}
+		s.start(s.add())
+		s.until("the new broker has its share", shared(6, 6, 6, 6))
+		s.stop(1)
+		s.until("there are three replicas of all again", shared(8, 0, 8, 8))
 
-	r := s.client(kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	got := map[string]bool{}
-	for len(got) < records && t.Context().Err() == nil {
-		r.PollFetches(t.Context()).EachRecord(func(r *kgo.Record) { got[string(r.Value)] = true })
-	}
+		r := s.client(kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+		got := map[string]bool{}
+		for len(got) < records && t.Context().Err() == nil {
+			r.PollFetches(t.Context()).EachRecord(func(r *kgo.Record) { got[string(r.Value)] = true })
+		}
 
-	// The lost one comes back: what it had is of no use any more, and it gets a share again.
-	s.start(1)
-	s.until("nothing is left on its disk that is no replica", func(*meta.Image) bool {
-		return !slices.ContainsFunc(s.nodes[1].store.Logs(), func(l *store.Log) bool { return s.nodes[1].engine.ByID(l.ID()) == nil })
+		// The lost one comes back: what it had is of no use any more, and it gets a share again.
+		s.start(1)
+		s.until("nothing is left on its disk that is no replica", func(*meta.Image) bool {
+			return !slices.ContainsFunc(s.nodes[1].store.Logs(), func(l *store.Log) bool { return s.nodes[1].engine.ByID(l.ID()) == nil })
+		})
+		s.until("it has a share again", shared(6, 6, 6, 6))
 	})
-	s.until("it has a share again", shared(6, 6, 6, 6))
 }

@@ -150,133 +150,138 @@ func (s *damaging) healed(i int, replica uint64) {
 // TestDamagedReplicaHeals is G18: a bit flips in a sealed segment of the leader, then of a follower. Readers get all
 // records and writers go on; the damaged replica is made anew under another id, and can lead again.
 func TestDamagedReplicaHeals(t *testing.T) {
-	t.Parallel() // it waits, mostly
-	s := startDamaging(t, nil)
-	s.damage(0)
-	s.lead()
-	s.readAll()
-	s.write(1)
-	s.healed(0, 4)
-	s.lead()
+	isolated(t, func(t *testing.T) {
+		s := startDamaging(t, nil)
+		s.damage(0)
+		s.lead()
+		s.readAll()
+		s.write(1)
+		s.healed(0, 4)
+		s.lead()
 
-	s.damage(2)
-	s.notice(2)
-	s.write(1)
-	s.healed(2, 5)
+		s.damage(2)
+		s.notice(2)
+		s.write(1)
+		s.healed(2, 5)
 
-	s.lead()
-	s.cut(0)
-	s.write(1)
-	s.healed(0, 6)
-	s.lead()
-	s.readAll()
-	if voters := s.at(0).Members().Voters; !slices.Equal(voters, []uint64{2, 5, 6}) {
-		t.Errorf("voters %v", voters)
-	}
+		s.lead()
+		s.cut(0)
+		s.write(1)
+		s.healed(0, 6)
+		s.lead()
+		s.readAll()
+		if voters := s.at(0).Members().Voters; !slices.Equal(voters, []uint64{2, 5, 6}) {
+			t.Errorf("voters %v", voters)
+		}
+	})
 }
 
 // TestScrub: a bit flips under a follower that runs, in a segment that nobody reads. It is found all the same, and healed.
 func TestScrub(t *testing.T) {
-	t.Parallel() // it waits, mostly
-	s := startDamaging(t, map[string]string{"sluice.scrub.interval.ms": "100"})
-	f, err := os.OpenFile(s.segments(2)[0], os.O_RDWR, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	if _, err := f.WriteAt([]byte{1}, 300<<10); err != nil { // zeros were there
-		t.Fatal(err)
-	}
-	s.healed(2, 4)
+	isolated(t, func(t *testing.T) {
+		s := startDamaging(t, map[string]string{"sluice.scrub.interval.ms": "100"})
+		f, err := os.OpenFile(s.segments(2)[0], os.O_RDWR, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+		if _, err := f.WriteAt([]byte{1}, 300<<10); err != nil { // zeros were there
+			t.Fatal(err)
+		}
+		s.healed(2, 4)
+	})
 }
 
 // TestUnusableReplica: a follower's disk fails a write that cannot be taken back. Nothing is written behind that, so that
 // the replica lacks nothing more; but it counts as out of sync, until its broker was restarted.
 func TestUnusableReplica(t *testing.T) {
-	t.Parallel() // it waits, mostly
-	s := startDamaging(t, map[string]string{"sluice.http.listeners": "127.0.0.1:0"})
-	disk := vfs.Inject(vfs.OS())
-	s.stop(2)
-	s.disk = disk
-	s.start(2)
-	s.disk = nil
-	s.write(1)
-	s.lead()
-	want := map[string]float64{
-		"kafka_server_replicamanager_offlinereplicacount": 0, "kafka_server_replicamanager_underreplicatedpartitions": 0,
-		`kafka_topic_partition_in_sync_replica{partition="0",topic="t"}`: 3,
-	}
-	becomes(t, s.nodes, want, nil)
-	disk.Hook(func(op vfs.Op, name string) error {
-		if op&(vfs.OpWrite|vfs.OpTruncate) != 0 && strings.Contains(name, "/t-0/") {
-			return syscall.EIO
+	isolated(t, func(t *testing.T) {
+		s := startDamaging(t, map[string]string{"sluice.http.listeners": "127.0.0.1:0"})
+		disk := vfs.Inject(vfs.OS())
+		s.stop(2)
+		s.disk = disk
+		s.start(2)
+		s.disk = nil
+		s.write(1)
+		s.lead()
+		want := map[string]float64{
+			"kafka_server_replicamanager_offlinereplicacount": 0, "kafka_server_replicamanager_underreplicatedpartitions": 0,
+			`kafka_topic_partition_in_sync_replica{partition="0",topic="t"}`: 3,
 		}
-		return nil
+		becomes(t, s.nodes, want, nil)
+		disk.Hook(func(op vfs.Op, name string) error {
+			if op&(vfs.OpWrite|vfs.OpTruncate) != 0 && strings.Contains(name, "/t-0/") {
+				return syscall.EIO
+			}
+			return nil
+		})
+		s.write(1)
+		becomes(t, s.nodes, map[string]float64{
+			"kafka_server_replicamanager_offlinereplicacount": 1, "kafka_server_replicamanager_underreplicatedpartitions": 1,
+			`kafka_topic_partition_in_sync_replica{partition="0",topic="t"}`: 2,
+		}, nil)
+		if code, why := safeToRestart(t, s.nodes[1], ""); code == http.StatusOK {
+			t.Errorf("the only other replica can be spared: %+v", why)
+		}
+		if _, text := readyz(t, s.nodes[2]); !strings.Contains(text, "1 offline") {
+			t.Errorf("/readyz does not tell of it:\n%s", text)
+		}
+		s.stop(2)
+		s.start(2)
+		becomes(t, s.nodes, want, nil)
 	})
-	s.write(1)
-	becomes(t, s.nodes, map[string]float64{
-		"kafka_server_replicamanager_offlinereplicacount": 1, "kafka_server_replicamanager_underreplicatedpartitions": 1,
-		`kafka_topic_partition_in_sync_replica{partition="0",topic="t"}`: 2,
-	}, nil)
-	if code, why := safeToRestart(t, s.nodes[1], ""); code == http.StatusOK {
-		t.Errorf("the only other replica can be spared: %+v", why)
-	}
-	if _, text := readyz(t, s.nodes[2]); !strings.Contains(text, "1 offline") {
-		t.Errorf("/readyz does not tell of it:\n%s", text)
-	}
-	s.stop(2)
-	s.start(2)
-	becomes(t, s.nodes, want, nil)
 }
 
 // TestUnopenedReplica: a replica that cannot even be opened, on a broker that lives, counts as out of sync though nobody
 // writes, until its broker was restarted.
 func TestUnopenedReplica(t *testing.T) {
-	t.Parallel() // it waits, mostly
-	s := startDamaging(t, map[string]string{"sluice.http.listeners": "127.0.0.1:0"})
-	s.lead()
-	inSync := func(n float64) {
-		t.Helper()
-		becomes(t, s.nodes, map[string]float64{`kafka_topic_partition_in_sync_replica{partition="0",topic="t"}`: n}, nil)
-	}
-	inSync(3)
-	s.stop(2)
-	disk := vfs.Inject(vfs.OS())
-	disk.Hook(func(op vfs.Op, name string) error {
-		if op == vfs.OpOpen && strings.Contains(name, "/t-0/") {
-			return syscall.EIO
+	isolated(t, func(t *testing.T) {
+		s := startDamaging(t, map[string]string{"sluice.http.listeners": "127.0.0.1:0"})
+		s.lead()
+		inSync := func(n float64) {
+			t.Helper()
+			becomes(t, s.nodes, map[string]float64{`kafka_topic_partition_in_sync_replica{partition="0",topic="t"}`: n}, nil)
 		}
-		return nil
+		inSync(3)
+		s.stop(2)
+		disk := vfs.Inject(vfs.OS())
+		disk.Hook(func(op vfs.Op, name string) error {
+			if op == vfs.OpOpen && strings.Contains(name, "/t-0/") {
+				return syscall.EIO
+			}
+			return nil
+		})
+		s.disk = disk
+		s.start(2)
+		s.disk = nil
+		if s.at(2) != nil {
+			t.Fatal("the replica was opened")
+		}
+		for range 2 { // the first may be from before the leader has heard that the broker is back
+			inSync(2)
+			time.Sleep(time.Second) // one round of reports to the leader
+		}
+		s.stop(2)
+		s.start(2)
+		inSync(3)
 	})
-	s.disk = disk
-	s.start(2)
-	s.disk = nil
-	if s.at(2) != nil {
-		t.Fatal("the replica was opened")
-	}
-	for range 2 { // the first may be from before the leader has heard that the broker is back
-		inSync(2)
-		time.Sleep(time.Second) // one round of reports to the leader
-	}
-	s.stop(2)
-	s.start(2)
-	inSync(3)
 }
 
 // TestLostJournal: a broker of several that has forgotten its votes rejoins as a new incarnation, once.
 func TestLostJournal(t *testing.T) {
-	t.Parallel() // it waits, mostly
-	s := startSeveral(t, 3, nil)
-	old := s.nodes[2].controller.Identity()
-	s.stop(2)
-	if err := os.RemoveAll(filepath.Join(s.dirs[2], "journal")); err != nil {
-		t.Fatal(err)
-	}
-	s.start(2)
-	next := s.nodes[2].controller.Identity()
-	s.stop(2)
-	s.start(2)
-	if last := s.nodes[2].controller.Identity(); next.NodeID != old.NodeID || next.Directory == old.Directory || last != next {
-		t.Errorf("identities %+v, %+v, %+v", old, next, last)
-	}
+	isolated(t, func(t *testing.T) {
+		s := startSeveral(t, 3, nil)
+		old := s.nodes[2].controller.Identity()
+		s.stop(2)
+		if err := os.RemoveAll(filepath.Join(s.dirs[2], "journal")); err != nil {
+			t.Fatal(err)
+		}
+		s.start(2)
+		next := s.nodes[2].controller.Identity()
+		s.stop(2)
+		s.start(2)
+		if last := s.nodes[2].controller.Identity(); next.NodeID != old.NodeID || next.Directory == old.Directory || last != next {
+			t.Errorf("identities %+v, %+v, %+v", old, next, last)
+		}
+	})
 }

@@ -7,7 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"net/http"
 	"strings"
 	"sync"
 	"testing"
@@ -65,7 +64,7 @@ func startOn(t *testing.T, fsys vfs.FS, dir string, log io.Writer, settings map[
 		t.Fatal(err)
 	}
 	return Start(t.Context(), Options{
-		Static: static, Dir: dir, Logger: slog.New(slog.NewTextHandler(log, nil)), fs: fsys,
+		Static: static, Dir: dir, Logger: slog.New(slog.NewTextHandler(log, nil)), fs: fsys, Machine: Machine{Network: testNetwork},
 	})
 }
 
@@ -90,7 +89,7 @@ func stop(t *testing.T, n *Node) {
 
 func readyz(t *testing.T, n *Node) (int, string) {
 	t.Helper()
-	c := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	c := httpClient()
 	resp, err := c.Get("http://" + n.HTTPAddrs()[0].String() + "/readyz?verbose")
 	if err != nil {
 		t.Fatal(err)
@@ -198,7 +197,7 @@ func TestNotReadyWhenStopping(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := kgo.NewClient(kgo.SeedBrokers(n.Addrs()["PLAINTEXT"].String()))
+	c, err := kgo.NewClient(kafkaDialer(), kgo.SeedBrokers(n.Addrs()["PLAINTEXT"].String()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -231,7 +230,7 @@ func TestNotReadyWhenStopping(t *testing.T) {
 		t.Error(err)
 	}
 	fetching.Wait()
-	if c, err := net.Dial("tcp", n.HTTPAddrs()[0].String()); err == nil {
+	if c, err := dialTCP(n.HTTPAddrs()[0].String()); err == nil {
 		c.Close()
 		t.Error("the HTTP listener is still open")
 	}

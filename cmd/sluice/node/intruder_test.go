@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -19,7 +20,6 @@ import (
 
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
-	"github.com/sluicelog/sluice/kafkaproto/ports"
 	"github.com/sluicelog/sluice/replica/engine"
 	"github.com/sluicelog/sluice/replica/transport"
 )
@@ -37,7 +37,7 @@ type tap struct {
 
 func newTap(t *testing.T, to string) *tap {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := listenLoopback()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +61,7 @@ func newTap(t *testing.T, to string) *tap {
 
 func (x *tap) pass(c net.Conn) {
 	defer c.Close()
-	up, err := net.Dial("tcp", x.to)
+	up, err := dialTCP(x.to)
 	if err != nil {
 		return
 	}
@@ -107,7 +107,7 @@ func (deaf) Liveness(_ kafkaproto.NodeID, _ []byte)                {}
 
 func intruder(t *testing.T, o transport.Options) *transport.TCP {
 	t.Helper()
-	o.Listen = "127.0.0.1:0"
+	o.Listen, o.Network = "127.0.0.1:0", testNetwork
 	tr, err := transport.NewTCP(o)
 	if err != nil {
 		t.Fatal(err)
@@ -120,7 +120,7 @@ func intruder(t *testing.T, o transport.Options) *transport.TCP {
 // brokersOf gives two brokers with a secret, the first of them behind a tap, and a topic on both.
 func brokersOf(t *testing.T) ([]*Node, *tap) {
 	t.Helper()
-	free := ports.Free(t, 4)
+	free := freePorts(t, 4)
 	x := newTap(t, fmt.Sprint("127.0.0.1:", free[0]))
 	var files []string
 	for i, port := range free[:2] {
@@ -186,32 +186,35 @@ func attack(t *testing.T, tr *transport.TCP, victim *Node) {
 // TestIntruders: who can merely reach the port of the brokers cannot vote, append, read or register, and who
 // holds the secret without being a member can ask to join and nothing else.
 func TestIntruders(t *testing.T) {
-	nodes, x := brokersOf(t)
-	victim, cluster := nodes[0], nodes[0].ClusterID()
-	before := remains(victim)
-	good := transport.Options{ClusterID: cluster, Node: 99, Incarnation: 1 << 62, Secret: []byte(sharedSecret)}
-	for name, change := range map[string]func(*transport.Options){
-		"no secret":             func(o *transport.Options) { o.Secret = nil },
-		"another secret":        func(o *transport.Options) { o.Secret = []byte("what brokers shared") },
-		"another cluster":       func(o *transport.Options) { o.ClusterID = "vMa1NH_aR7uLxn2P_m5z3w" },
-		"no member":             func(*transport.Options) {},
-		"another broker's name": func(o *transport.Options) { o.Node = 2 },
-	} {
-		t.Run(name, func(t *testing.T) {
+	isolated(t, func(t *testing.T) {
+		nodes, x := brokersOf(t)
+		victim, cluster := nodes[0], nodes[0].ClusterID()
+		before := remains(victim)
+		good := transport.Options{ClusterID: cluster, Node: 99, Incarnation: 1 << 62, Secret: []byte(sharedSecret)}
+		for name, change := range map[string]func(*transport.Options){
+			"no secret":             func(o *transport.Options) { o.Secret = nil },
+			"another secret":        func(o *transport.Options) { o.Secret = []byte("what brokers shared") },
+			"another cluster":       func(o *transport.Options) { o.ClusterID = "vMa1NH_aR7uLxn2P_m5z3w" },
+			"no member":             func(*transport.Options) {},
+			"another broker's name": func(o *transport.Options) { o.Node = 2 },
+		} {
+			t.Log(name)
 			o := good
 			change(&o)
-			attack(t, intruder(t, o), victim)
-		})
-	}
-	t.Run("replay", func(t *testing.T) { replay(t, x) })
-	t.Run("join", func(t *testing.T) { joinAs(t, nodes) })
-	t.Run("flood", func(t *testing.T) { flood(t, victim) })
-	if after := remains(victim); after != before {
-		t.Errorf("before\n%s\nafter\n%s", before, after)
-	}
-	if !t.Failed() {
-		produce(t, nodes)
-	}
+			tr := intruder(t, o)
+			attack(t, tr, victim)
+			_ = tr.Close()
+		}
+		replay(t, x)
+		joinAs(t, nodes)
+		flood(t, victim)
+		if after := remains(victim); after != before {
+			t.Errorf("before\n%s\nafter\n%s", before, after)
+		}
+		if !t.Failed() {
+			produce(t, nodes)
+		}
+	})
 }
 
 // replay sends what a broker has sent, handshakes and all.
@@ -221,14 +224,14 @@ func replay(t *testing.T, x *tap) {
 		t.Fatalf("%d connections went through the tap", len(all))
 	}
 	for _, sent := range all {
-		c, err := net.Dial("tcp", x.to)
+		c, err := dialTCP(x.to)
 		if err != nil {
 			t.Fatal(err)
 		}
 		_, _ = c.Write(sent)
-		_ = c.(*net.TCPConn).CloseWrite()
+		_ = c.(interface{ CloseWrite() error }).CloseWrite()
 		_ = c.SetReadDeadline(time.Now().Add(20 * time.Second))
-		if _, err := io.Copy(io.Discard, c); errors.Is(err, context.DeadlineExceeded) {
+		if _, err := io.Copy(io.Discard, c); errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Error("the connection stays open")
 		}
 		_ = c.Close()
@@ -274,7 +277,7 @@ func joinAs(t *testing.T, nodes []*Node) {
 func flood(t *testing.T, victim *Node) {
 	at := victim.cluster.tcp.Addr().String()
 	for i := range 300 {
-		c, err := net.Dial("tcp", at)
+		c, err := dialTCP(at)
 		if err != nil {
 			t.Fatal(err)
 		}

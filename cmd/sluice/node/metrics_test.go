@@ -3,7 +3,6 @@ package node
 import (
 	"fmt"
 	"io"
-	"net/http"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,7 +15,7 @@ import (
 // scraped are the series of all brokers that run, summed, and those of one by "N series".
 func scraped(t *testing.T, nodes []*Node) map[string]float64 {
 	t.Helper()
-	c := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	c := httpClient()
 	sums := make(map[string]float64)
 	for _, n := range nodes {
 		if n == nil {
@@ -69,51 +68,52 @@ func becomes(t *testing.T, nodes []*Node, want, least map[string]float64) map[st
 // TestClusterMetrics: sums over the brokers are those of the cluster, while all are there, while one is away,
 // and when it is back.
 func TestClusterMetrics(t *testing.T) {
-	t.Parallel() // it waits, mostly
-	files := kafkaFiles(t, "localhost", "controller.quorum.voters")
-	for i := range files {
-		files[i] += "offsets.topic.num.partitions=4\n"
-	}
-	nodes, _ := fromFiles(t, files)
-	replicate(t, nodes)
-	const manager, controller = "kafka_server_replicamanager_", "kafka_controller_kafkacontroller_"
-	const partition = `{partition="0",topic="t"}`
-	well := map[string]float64{
-		controller + "activecontrollercount": 1, controller + "activebrokercount": 3, controller + "offlinepartitionscount": 0,
-		controller + "globalpartitioncount": 3, "kafka_brokers": 3, `kafka_topic_partitions{topic="t"}`: 3,
-		manager + "partitioncount": 9, manager + "leadercount": 3, manager + "underreplicatedpartitions": 0,
-		manager + "offlinereplicacount": 0, manager + "reassigningpartitions": 0,
-		"kafka_topic_partition_in_sync_replica" + partition: 3, "kafka_topic_partition_replicas" + partition: 3,
-		"kafka_cluster_partition_underreplicated" + partition: 0, `1 sluice_peer_up{node="3"}`: 1,
-	}
-	becomes(t, nodes, well, map[string]float64{
-		"kafka_controller_controllerstats_leaderelectionrateandtimems_count": 4, // of 3 partitions and the metadata
-		"kafka_server_brokertopicmetrics_replicationbytesin_total":           1,
-		`2 sluice_peer_sent_bytes_total{node="3"}`:                           1,
+	isolated(t, func(t *testing.T) {
+		files := kafkaFiles(t, "localhost", "controller.quorum.voters")
+		for i := range files {
+			files[i] += "offsets.topic.num.partitions=4\n"
+		}
+		nodes, _ := fromFiles(t, files)
+		replicate(t, nodes)
+		const manager, controller = "kafka_server_replicamanager_", "kafka_controller_kafkacontroller_"
+		const partition = `{partition="0",topic="t"}`
+		well := map[string]float64{
+			controller + "activecontrollercount": 1, controller + "activebrokercount": 3, controller + "offlinepartitionscount": 0,
+			controller + "globalpartitioncount": 3, "kafka_brokers": 3, `kafka_topic_partitions{topic="t"}`: 3,
+			manager + "partitioncount": 9, manager + "leadercount": 3, manager + "underreplicatedpartitions": 0,
+			manager + "offlinereplicacount": 0, manager + "reassigningpartitions": 0,
+			"kafka_topic_partition_in_sync_replica" + partition: 3, "kafka_topic_partition_replicas" + partition: 3,
+			"kafka_cluster_partition_underreplicated" + partition: 0, `1 sluice_peer_up{node="3"}`: 1,
+		}
+		becomes(t, nodes, well, map[string]float64{
+			"kafka_controller_controllerstats_leaderelectionrateandtimems_count": 4, // of 3 partitions and the metadata
+			"kafka_server_brokertopicmetrics_replicationbytesin_total":           1,
+			`2 sluice_peer_sent_bytes_total{node="3"}`:                           1,
+		})
+
+		gone := nodes[2]
+		nodes[2] = nil
+		stop(t, gone)
+		for range 20 {
+			produce(t, nodes)
+		}
+		becomes(t, nodes, map[string]float64{
+			manager + "partitioncount": 6, manager + "leadercount": 3, manager + "underreplicatedpartitions": 3,
+			manager + "underminisrpartitioncount": 0, "kafka_topic_partition_in_sync_replica" + partition: 2,
+			"kafka_cluster_partition_underreplicated" + partition: 1, controller + "activecontrollercount": 1,
+			controller + "offlinepartitionscount": 0, `1 sluice_peer_up{node="3"}`: 0,
+			`1 sluice_peer_up{node="2"}`: 1,
+		}, map[string]float64{ // who leads since does not know what the stopped one had before, and counts that, too
+			`sluice_peer_lag_records{node="3"}`: 20, manager + "isrshrinks_total": 3, `sluice_peer_lag_bytes{node="3"}`: 20 * 60})
+
+		var err error
+		if nodes[2], err = fromFile(t.Context(), t, gone.o.Dir, files[2], io.Discard); err != nil {
+			t.Fatal(err)
+		}
+		well[`sluice_peer_lag_records{node="3"}`], well[`sluice_peer_lag_seconds{node="3"}`] = 0, 0
+		becomes(t, nodes, well, map[string]float64{manager + "isrexpands_total": 3})
+		lagElsewhere(t, nodes)
 	})
-
-	gone := nodes[2]
-	nodes[2] = nil
-	stop(t, gone)
-	for range 20 {
-		produce(t, nodes)
-	}
-	becomes(t, nodes, map[string]float64{
-		manager + "partitioncount": 6, manager + "leadercount": 3, manager + "underreplicatedpartitions": 3,
-		manager + "underminisrpartitioncount": 0, "kafka_topic_partition_in_sync_replica" + partition: 2,
-		"kafka_cluster_partition_underreplicated" + partition: 1, controller + "activecontrollercount": 1,
-		controller + "offlinepartitionscount": 0, `1 sluice_peer_up{node="3"}`: 0,
-		`1 sluice_peer_up{node="2"}`: 1,
-	}, map[string]float64{ // who leads since does not know what the stopped one had before, and counts that, too
-		`sluice_peer_lag_records{node="3"}`: 20, manager + "isrshrinks_total": 3, `sluice_peer_lag_bytes{node="3"}`: 20 * 60})
-
-	var err error
-	if nodes[2], err = fromFile(t.Context(), t, gone.o.Dir, files[2], io.Discard); err != nil {
-		t.Fatal(err)
-	}
-	well[`sluice_peer_lag_records{node="3"}`], well[`sluice_peer_lag_seconds{node="3"}`] = 0, 0
-	becomes(t, nodes, well, map[string]float64{manager + "isrexpands_total": 3})
-	lagElsewhere(t, nodes)
 }
 
 // lagElsewhere: a group's coordinator tells its lag also of partitions that are on other brokers alone.

@@ -20,7 +20,6 @@ import (
 
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/quorum"
-	"github.com/sluicelog/sluice/kafkaproto/ports"
 	"github.com/sluicelog/sluice/replica/transport"
 )
 
@@ -90,15 +89,16 @@ func write(t *testing.T, name string, data ...[]byte) {
 // TestPeersTLS has brokers speak TLS by Kafka's settings, and gives them certificates of another authority
 // while they run.
 func TestPeersTLS(t *testing.T) {
-	old, next := newAuthority(t, "old"), newAuthority(t, "next")
-	dir := t.TempDir()
-	store, trust := filepath.Join(dir, "store.pem"), filepath.Join(dir, "trust.pem")
-	write(t, store, old.keystore(t, "old", nodeUsage...))
-	write(t, trust, old.pem)
-	free := ports.Free(t, 4)
-	var files []string
-	for i := range 2 {
-		files = append(files, fmt.Sprintf(`node.id=%d
+	isolated(t, func(t *testing.T) {
+		old, next := newAuthority(t, "old"), newAuthority(t, "next")
+		dir := t.TempDir()
+		store, trust := filepath.Join(dir, "store.pem"), filepath.Join(dir, "trust.pem")
+		write(t, store, old.keystore(t, "old", nodeUsage...))
+		write(t, trust, old.pem)
+		free := freePorts(t, 4)
+		var files []string
+		for i := range 2 {
+			files = append(files, fmt.Sprintf(`node.id=%d
 listeners=PLAINTEXT://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d
 controller.listener.names=CONTROLLER
 controller.quorum.voters=1@127.0.0.1:%d,2@127.0.0.1:%d
@@ -106,51 +106,54 @@ listener.security.protocol.map=CONTROLLER:SSL,PLAINTEXT:PLAINTEXT
 listener.name.controller.ssl.keystore.location=%s
 ssl.truststore.location=%s
 `, i+1, free[2+i], free[i], free[0], free[1], store, trust))
-	}
-	nodes, _ := fromFiles(t, files)
-	replicate(t, nodes)
+		}
+		nodes, _ := fromFiles(t, files)
+		replicate(t, nodes)
 
-	// presented is the name in the certificate that the first broker shows.
-	presented := func() string {
-		name := ""
-		c, err := tls.Dial("tcp", nodes[0].cluster.tcp.Addr().String(), &tls.Config{InsecureSkipVerify: true,
-			VerifyConnection: func(s tls.ConnectionState) error {
-				name = s.PeerCertificates[0].Subject.CommonName
-				return nil
-			}})
-		if err == nil {
-			_ = c.Close()
+		// presented is the name in the certificate that the first broker shows.
+		presented := func() string {
+			name := ""
+			c, err := dialTCP(nodes[0].cluster.tcp.Addr().String())
+			if err != nil {
+				return ""
+			}
+			defer c.Close()
+			_ = tls.Client(c, &tls.Config{InsecureSkipVerify: true,
+				VerifyConnection: func(s tls.ConnectionState) error {
+					name = s.PeerCertificates[0].Subject.CommonName
+					return nil
+				}}).Handshake() // The broker rejects a client without a certificate.
+			return name
 		}
-		return name
-	}
-	call := func() error {
-		_, err := nodes[0].cluster.tcp.CallAddr(t.Context(), nodes[1].cluster.tcp.Addr().String(), quorum.MethodFound, nil)
-		return err
-	}
-	if name := presented(); name != "old" || call() != nil {
-		t.Fatalf("certificate of %q, %v", name, call())
-	}
-	foreign := newAuthority(t, "foreign").keystore(t, "node", nodeUsage...)
-	cert, err := tls.X509KeyPair(foreign, foreign)
-	if err != nil {
-		t.Fatal(err)
-	}
-	trusts := x509.NewCertPool()
-	trusts.AppendCertsFromPEM(old.pem)
-	stranger := intruder(t, transport.Options{Node: transport.NoNode,
-		TLS: &tls.Config{Certificates: []tls.Certificate{cert}, ClientCAs: trusts}})
-	if _, err := stranger.CallAddr(t.Context(), nodes[0].cluster.tcp.Addr().String(), quorum.MethodFound, nil); err == nil {
-		t.Error("a certificate of another authority passes")
-	}
-	write(t, store, next.keystore(t, "next", nodeUsage...))
-	write(t, trust, next.pem)
-	deadline := time.Now().Add(10 * time.Second)
-	for presented() != "next" || call() != nil {
-		if time.Now().After(deadline) {
-			t.Fatalf("certificate of %q, %v", presented(), call())
+		call := func() error {
+			_, err := nodes[0].cluster.tcp.CallAddr(t.Context(), nodes[1].cluster.tcp.Addr().String(), quorum.MethodFound, nil)
+			return err
 		}
-		time.Sleep(50 * time.Millisecond)
-	}
+		if name := presented(); name != "old" || call() != nil {
+			t.Fatalf("certificate of %q, %v", name, call())
+		}
+		foreign := newAuthority(t, "foreign").keystore(t, "node", nodeUsage...)
+		cert, err := tls.X509KeyPair(foreign, foreign)
+		if err != nil {
+			t.Fatal(err)
+		}
+		trusts := x509.NewCertPool()
+		trusts.AppendCertsFromPEM(old.pem)
+		stranger := intruder(t, transport.Options{Node: transport.NoNode,
+			TLS: &tls.Config{Certificates: []tls.Certificate{cert}, ClientCAs: trusts}})
+		if _, err := stranger.CallAddr(t.Context(), nodes[0].cluster.tcp.Addr().String(), quorum.MethodFound, nil); err == nil {
+			t.Error("a certificate of another authority passes")
+		}
+		write(t, store, next.keystore(t, "next", nodeUsage...))
+		write(t, trust, next.pem)
+		deadline := time.Now().Add(10 * time.Second)
+		for presented() != "next" || call() != nil {
+			if time.Now().After(deadline) {
+				t.Fatalf("certificate of %q, %v", presented(), call())
+			}
+			time.Sleep(50 * time.Millisecond)
+		}
+	})
 }
 
 // TestPeerSettings: what a broker of several refuses to start with, and what it takes, by the sentences.

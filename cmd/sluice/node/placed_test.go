@@ -11,36 +11,38 @@ import (
 // TestPlacedBeforeShown: a partition may be where it is to be before its leader's broker shows the metadata that
 // say so, as these open other partitions first. The move ends all the same.
 func TestPlacedBeforeShown(t *testing.T) {
-	s := startSeveral(t, 3, nil)
-	ctl := s.nodes[0].controller
-	topic := meta.NewTopic{Name: "a", Partitions: -1, Replication: -1,
-		Assignment: []meta.Assignment{{Replicas: []kafkaproto.NodeID{1, 2, 3}}}}
-	if _, err := ctl.Do(meta.CreateTopics{Topics: []meta.NewTopic{topic}}); err != nil {
-		t.Fatal(err)
-	}
-	voters := func(img *meta.Image) int {
-		return len(s.nodes[0].engine.ByID(kafkaproto.PartitionID{Topic: img.Topic("a").ID}).Members().Voters)
-	}
-	s.until("led by the first", func(img *meta.Image) bool {
-		p := s.nodes[0].engine.ByID(kafkaproto.PartitionID{Topic: img.Topic("a").ID})
-		return p != nil && p.Leadership().Ready
-	})
-	ctl.Subscribe(func(old, img *meta.Image) {
-		if old.Topic("a") == nil || !old.Topic("a").Partitions[0].Settled() || img.Topic("a").Partitions[0].Settled() {
-			return
+	isolated(t, func(t *testing.T) {
+		s := startSeveral(t, 3, nil)
+		ctl := s.nodes[0].controller
+		topic := meta.NewTopic{Name: "a", Partitions: -1, Replication: -1,
+			Assignment: []meta.Assignment{{Replicas: []kafkaproto.NodeID{1, 2, 3}}}}
+		if _, err := ctl.Do(meta.CreateTopics{Topics: []meta.NewTopic{topic}}); err != nil {
+			t.Fatal(err)
 		}
-		for deadline := time.Now().Add(patience); voters(img) > 2 && time.Now().Before(deadline); {
-			time.Sleep(10 * time.Millisecond)
+		voters := func(img *meta.Image) int {
+			return len(s.nodes[0].engine.ByID(kafkaproto.PartitionID{Topic: img.Topic("a").ID}).Members().Voters)
 		}
-		time.Sleep(500 * time.Millisecond) // the leader's next ticks, in which it tells
-	})
-	res, err := ctl.Do(meta.AlterPartitionReassignments{Partitions: []meta.ReassignPartition{
-		{Topic: "a", Replicas: []kafkaproto.NodeID{1, 2}}}})
-	if err != nil || res.(meta.PartitionsReassigned).Partitions[0].Err != nil {
-		t.Fatal(res, err)
-	}
-	s.until("on two brokers", func(img *meta.Image) bool {
-		p := img.Topic("a").Partitions[0]
-		return p.Settled() && len(p.Replicas) == 2
+		s.until("led by the first", func(img *meta.Image) bool {
+			p := s.nodes[0].engine.ByID(kafkaproto.PartitionID{Topic: img.Topic("a").ID})
+			return p != nil && p.Leadership().Ready
+		})
+		ctl.Subscribe(func(old, img *meta.Image) {
+			if old.Topic("a") == nil || !old.Topic("a").Partitions[0].Settled() || img.Topic("a").Partitions[0].Settled() {
+				return
+			}
+			for deadline := time.Now().Add(patience); voters(img) > 2 && time.Now().Before(deadline); {
+				time.Sleep(10 * time.Millisecond)
+			}
+			time.Sleep(500 * time.Millisecond) // the leader's next ticks, in which it tells
+		})
+		res, err := ctl.Do(meta.AlterPartitionReassignments{Partitions: []meta.ReassignPartition{
+			{Topic: "a", Replicas: []kafkaproto.NodeID{1, 2}}}})
+		if err != nil || res.(meta.PartitionsReassigned).Partitions[0].Err != nil {
+			t.Fatal(res, err)
+		}
+		s.until("on two brokers", func(img *meta.Image) bool {
+			p := img.Topic("a").Partitions[0]
+			return p.Settled() && len(p.Replicas) == 2
+		})
 	})
 }

@@ -31,7 +31,7 @@ func startFaulty(t *testing.T) faultyNode {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { stop(t, n) })
-	client, err := kgo.NewClient(kgo.SeedBrokers(n.address()), kgo.DefaultProduceTopic("t"), kgo.MetadataMinAge(100*time.Millisecond))
+	client, err := kgo.NewClient(kafkaDialer(), kgo.SeedBrokers(n.address()), kgo.DefaultProduceTopic("t"), kgo.MetadataMinAge(100*time.Millisecond))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,37 +80,39 @@ func (n faultyNode) Problem(kind string) (cleared func()) {
 }
 
 func TestProblemOfAStalledDisk(t *testing.T) {
-	t.Parallel()
-	n, resume := startFaulty(t), make(chan struct{})
-	n.disk.Hook(func(op vfs.Op, _ string) error {
-		if op == vfs.OpSync || op == vfs.OpSyncFS {
-			<-resume
+	isolated(t, func(t *testing.T) {
+		n, resume := startFaulty(t), make(chan struct{})
+		n.disk.Hook(func(op vfs.Op, _ string) error {
+			if op == vfs.OpSync || op == vfs.OpSyncFS {
+				<-resume
+			}
+			return nil
+		})
+		succeeded := n.produce(time.Now())
+		responds, commits := n.Problem("disk_stalled"), n.Problem("commit_stalled")
+		if code, _ := readyz(t, n.Node); code != 200 {
+			t.Errorf("/readyz returns %d", code)
 		}
-		return nil
+		close(resume)
+		succeeded()
+		responds()
+		commits()
 	})
-	succeeded := n.produce(time.Now())
-	responds, commits := n.Problem("disk_stalled"), n.Problem("commit_stalled")
-	if code, _ := readyz(t, n.Node); code != 200 {
-		t.Errorf("/readyz returns %d", code)
-	}
-	close(resume)
-	succeeded()
-	responds()
-	commits()
 }
 
 func TestProblemOfFailingWrites(t *testing.T) {
-	t.Parallel()
-	n := startFaulty(t)
-	n.disk.Hook(func(op vfs.Op, name string) error {
-		if op == vfs.OpCreate && strings.Contains(name, "/t-0/") {
-			return syscall.EACCES
-		}
-		return nil
+	isolated(t, func(t *testing.T) {
+		n := startFaulty(t)
+		n.disk.Hook(func(op vfs.Op, name string) error {
+			if op == vfs.OpCreate && strings.Contains(name, "/t-0/") {
+				return syscall.EACCES
+			}
+			return nil
+		})
+		succeeded := n.produce(time.Now().Add(20 * time.Minute)) // It needs a new segment.
+		cleared := n.Problem("writes_failing")
+		n.disk.Clear()
+		succeeded()
+		cleared()
 	})
-	succeeded := n.produce(time.Now().Add(20 * time.Minute)) // It needs a new segment.
-	cleared := n.Problem("writes_failing")
-	n.disk.Clear()
-	succeeded()
-	cleared()
 }

@@ -78,7 +78,7 @@ func (r *racked) look(adm *kadm.Client) bool {
 
 func (r *racked) client(opts ...kgo.Opt) *kgo.Client {
 	r.t.Helper()
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(r.seed)}, opts...)...)
+	cl, err := kgo.NewClient(append([]kgo.Opt{kafkaDialer(), kgo.SeedBrokers(r.seed)}, opts...)...)
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -179,49 +179,51 @@ func (r *racked) describe(p *kmsg.FetchResponseTopicPartition) string {
 // TestRow68FetchFromFollowers holds what the leader and a follower answer against what Apache Kafka 4.4.0 answered to
 // the same requests, three brokers with the same settings.
 func TestRow68FetchFromFollowers(t *testing.T) {
-	r := startRacked(t)
-	adm := kadm.NewClient(r.client())
-	leader, follower, other, moon := &r.leader, &r.follower, &r.other, int32(99)
-	const nothing = "[-1 -1 -1] 0 bytes"
-	for _, f := range []fetching{
-		{what: "no rack", to: leader, version: 11, want: "[0 3 3] 210 bytes"},
-		{what: "its own rack", to: leader, version: 17, rack: leader, want: "[0 3 3] 210 bytes"},
-		{what: "a rack without brokers", to: leader, version: 17, rack: &moon, want: "[0 3 3] 210 bytes"},
-		{what: "a follower's rack", to: leader, version: 11, rack: follower, noEpoch: true, want: "go to follower [0 3 3] 0 bytes"},
-		{what: "at the end", to: leader, version: 17, rack: other, offset: 3, wait: time.Minute, want: "go to other [0 3 3] 0 bytes"},
-		{what: "committed", to: leader, version: 17, rack: follower, offset: 1, committed: true, want: "go to follower [0 3 3] 0 bytes"},
-		{what: "another last epoch", to: leader, version: 17, rack: follower, offset: 1, last: 5, want: "go to follower [0 3 3] 0 bytes"},
-		{what: "above the end", to: leader, version: 17, rack: follower, offset: 4, want: "OFFSET_OUT_OF_RANGE " + nothing},
-		{what: "an old epoch", to: leader, version: 17, rack: follower, epoch: -1, want: "FENCED_LEADER_EPOCH " + nothing + " led by leader"},
-		{what: "a new epoch", to: leader, version: 17, rack: follower, epoch: 1, want: "UNKNOWN_LEADER_EPOCH " + nothing},
+	isolated(t, func(t *testing.T) {
+		r := startRacked(t)
+		adm := kadm.NewClient(r.client())
+		leader, follower, other, moon := &r.leader, &r.follower, &r.other, int32(99)
+		const nothing = "[-1 -1 -1] 0 bytes"
+		for _, f := range []fetching{
+			{what: "no rack", to: leader, version: 11, want: "[0 3 3] 210 bytes"},
+			{what: "its own rack", to: leader, version: 17, rack: leader, want: "[0 3 3] 210 bytes"},
+			{what: "a rack without brokers", to: leader, version: 17, rack: &moon, want: "[0 3 3] 210 bytes"},
+			{what: "a follower's rack", to: leader, version: 11, rack: follower, noEpoch: true, want: "go to follower [0 3 3] 0 bytes"},
+			{what: "at the end", to: leader, version: 17, rack: other, offset: 3, wait: time.Minute, want: "go to other [0 3 3] 0 bytes"},
+			{what: "committed", to: leader, version: 17, rack: follower, offset: 1, committed: true, want: "go to follower [0 3 3] 0 bytes"},
+			{what: "another last epoch", to: leader, version: 17, rack: follower, offset: 1, last: 5, want: "go to follower [0 3 3] 0 bytes"},
+			{what: "above the end", to: leader, version: 17, rack: follower, offset: 4, want: "OFFSET_OUT_OF_RANGE " + nothing},
+			{what: "an old epoch", to: leader, version: 17, rack: follower, epoch: -1, want: "FENCED_LEADER_EPOCH " + nothing + " led by leader"},
+			{what: "a new epoch", to: leader, version: 17, rack: follower, epoch: 1, want: "UNKNOWN_LEADER_EPOCH " + nothing},
 
-		{what: "v10", to: follower, version: 10, want: "NOT_LEADER_FOR_PARTITION " + nothing},
-		{what: "v11", to: follower, version: 11, noEpoch: true, want: "[0 3 3] 210 bytes"},
-		{what: "v17", to: follower, version: 17, offset: 1, want: "[0 3 3] 140 bytes"},
-		{what: "the leader's rack", to: follower, version: 17, rack: leader, offset: 1, want: "[0 3 3] 140 bytes"},
-		{what: "the other's rack", to: follower, version: 17, rack: other, offset: 1, want: "[0 3 3] 140 bytes"},
-		{what: "committed", to: follower, version: 17, committed: true, want: "[0 3 3] 210 bytes aborted"},
-		{what: "at the end", to: follower, version: 17, offset: 3, wait: time.Second, want: "[0 3 3] 0 bytes", wantWaited: true},
-		// OFFSET_OUT_OF_RANGE in Kafka, at which a consumer may skip records that this follower has not got yet.
-		{what: "above the end", to: follower, version: 17, offset: 4, want: "OFFSET_NOT_AVAILABLE " + nothing},
-		{what: "another last epoch", to: follower, version: 17, offset: 1, last: 5, want: "OFFSET_NOT_AVAILABLE " + nothing},
-		{what: "an old epoch", to: follower, version: 17, epoch: -1, want: "FENCED_LEADER_EPOCH " + nothing + " led by leader"},
-		{what: "a new epoch", to: follower, version: 17, epoch: 1, want: "UNKNOWN_LEADER_EPOCH " + nothing},
-	} {
-		// A busy machine may elect another leader, or take a follower for one that lags, for a moment.
-		got, waited := r.fetch(f)
-		for range 20 {
-			if got == f.want && waited == f.wantWaited {
-				break
+			{what: "v10", to: follower, version: 10, want: "NOT_LEADER_FOR_PARTITION " + nothing},
+			{what: "v11", to: follower, version: 11, noEpoch: true, want: "[0 3 3] 210 bytes"},
+			{what: "v17", to: follower, version: 17, offset: 1, want: "[0 3 3] 140 bytes"},
+			{what: "the leader's rack", to: follower, version: 17, rack: leader, offset: 1, want: "[0 3 3] 140 bytes"},
+			{what: "the other's rack", to: follower, version: 17, rack: other, offset: 1, want: "[0 3 3] 140 bytes"},
+			{what: "committed", to: follower, version: 17, committed: true, want: "[0 3 3] 210 bytes aborted"},
+			{what: "at the end", to: follower, version: 17, offset: 3, wait: time.Second, want: "[0 3 3] 0 bytes", wantWaited: true},
+			// OFFSET_OUT_OF_RANGE in Kafka, at which a consumer may skip records that this follower has not got yet.
+			{what: "above the end", to: follower, version: 17, offset: 4, want: "OFFSET_NOT_AVAILABLE " + nothing},
+			{what: "another last epoch", to: follower, version: 17, offset: 1, last: 5, want: "OFFSET_NOT_AVAILABLE " + nothing},
+			{what: "an old epoch", to: follower, version: 17, epoch: -1, want: "FENCED_LEADER_EPOCH " + nothing + " led by leader"},
+			{what: "a new epoch", to: follower, version: 17, epoch: 1, want: "UNKNOWN_LEADER_EPOCH " + nothing},
+		} {
+			// A busy machine may elect another leader, or take a follower for one that lags, for a moment.
+			got, waited := r.fetch(f)
+			for range 20 {
+				if got == f.want && waited == f.wantWaited {
+					break
+				}
+				time.Sleep(200 * time.Millisecond)
+				r.look(adm)
+				got, waited = r.fetch(f)
 			}
-			time.Sleep(200 * time.Millisecond)
-			r.look(adm)
-			got, waited = r.fetch(f)
+			if got != f.want || waited != f.wantWaited {
+				t.Errorf("%s, %s: %s, waited %t\nwant %s", r.name(*f.to), f.what, got, waited, f.want)
+			}
 		}
-		if got != f.want || waited != f.wantWaited {
-			t.Errorf("%s, %s: %s, waited %t\nwant %s", r.name(*f.to), f.what, got, waited, f.want)
-		}
-	}
+	})
 }
 
 // reads counts the records' bytes that a client gets from each broker.
@@ -245,65 +247,68 @@ func (h *reads) of(n int32) int {
 // TestConsumeInRack: a consumer reads from the broker in its rack, gets each record as soon as that has
 // it, and goes on elsewhere when the broker stops.
 func TestConsumeInRack(t *testing.T) {
-	t.Parallel() // it waits, mostly
-	r := startRacked(t)
-	h := &reads{from: map[int32]int{}}
-	consumer := r.client(kgo.ConsumeTopics("t"), kgo.Rack(fmt.Sprint("rack", r.follower)), kgo.FetchMaxWait(20*time.Second),
-		kgo.WithHooks(h), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-		kgo.RecheckPreferredReplicaInterval(3*time.Second)) // this client asks the leader again no sooner, whatever happens
-	producer := r.client()
-	next := 0
-	poll := func(to int) {
-		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second) // less than a fetch may wait
-		defer cancel()
-		for next < to {
-			fetches := consumer.PollFetches(ctx)
-			if err := ctx.Err(); err != nil {
-				t.Fatalf("record %d: %v, read %v", next, err, h.from)
-			}
-			fetches.EachRecord(func(rec *kgo.Record) {
-				if string(rec.Value) != value(next) || rec.Offset != int64(next) {
-					t.Errorf("record %d is %q at offset %d", next, rec.Value, rec.Offset)
+	isolated(t, func(t *testing.T) {
+		r := startRacked(t)
+		h := &reads{from: map[int32]int{}}
+		consumer := r.client(kgo.ConsumeTopics("t"), kgo.Rack(fmt.Sprint("rack", r.follower)), kgo.FetchMaxWait(20*time.Second),
+			kgo.WithHooks(h), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+			kgo.RecheckPreferredReplicaInterval(3*time.Second)) // this client asks the leader again no sooner, whatever happens
+		producer := r.client()
+		next := 0
+		poll := func(to int) {
+			t.Helper()
+			ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second) // less than a fetch may wait
+			defer cancel()
+			for next < to {
+				fetches := consumer.PollFetches(ctx)
+				if err := ctx.Err(); err != nil {
+					t.Fatalf("record %d: %v, read %v", next, err, h.from)
 				}
-				next++
-			})
+				fetches.EachRecord(func(rec *kgo.Record) {
+					if string(rec.Value) != value(next) || rec.Offset != int64(next) {
+						t.Errorf("record %d is %q at offset %d", next, rec.Value, rec.Offset)
+					}
+					next++
+				})
+			}
 		}
-	}
-	poll(3)
-	for i := 3; i < 20; i++ {
-		r.produce(producer, i)
-		poll(i + 1)
-	}
-	if h.of(r.follower) != 20 {
-		t.Errorf("records read %v, broker %d is in the rack", h.from, r.follower)
-	}
-	stopped := r.nodes[r.follower-1]
-	stop(t, stopped)
-	r.nodes[r.follower-1] = nil
-	for i := 20; i < 30; i++ {
-		r.produce(producer, i)
-	}
-	poll(30)
-	if h.of(r.follower) != 20 || h.of(r.leader)+h.of(r.other) != 10 {
-		t.Errorf("records read %v, broker %d had stopped after 20", h.from, r.follower)
-	}
+		poll(3)
+		for i := 3; i < 20; i++ {
+			r.produce(producer, i)
+			poll(i + 1)
+		}
+		if h.of(r.follower) != 20 {
+			t.Errorf("records read %v, broker %d is in the rack", h.from, r.follower)
+		}
+		stopped := r.nodes[r.follower-1]
+		stop(t, stopped)
+		r.nodes[r.follower-1] = nil
+		for i := 20; i < 30; i++ {
+			r.produce(producer, i)
+		}
+		poll(30)
+		if h.of(r.follower) != 20 || h.of(r.leader)+h.of(r.other) != 10 {
+			t.Errorf("records read %v, broker %d had stopped after 20", h.from, r.follower)
+		}
+	})
 }
 
 // TestViewInRack: a view is read from the leader of its source, whatever the consumer's rack.
 func TestViewInRack(t *testing.T) {
-	r := startRacked(t)
-	_, err := kadm.NewClient(r.client()).CreateTopic(t.Context(), -1, -1, map[string]*string{
-		"view.source": kadm.StringPtr("t"), "view.filter": kadm.StringPtr("value = '" + value(1) + "'"),
-	}, "some")
-	if err != nil {
-		t.Fatal(err)
-	}
-	consumer := r.client(kgo.ConsumeTopics("some"), kgo.Rack(fmt.Sprint("rack", r.follower)), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	got := consumer.PollFetches(ctx)
-	if records := got.Records(); got.Err() != nil || len(records) != 1 || records[0].Offset != 1 {
-		t.Errorf("%d records, %v", len(records), got.Err())
-	}
+	isolated(t, func(t *testing.T) {
+		r := startRacked(t)
+		_, err := kadm.NewClient(r.client()).CreateTopic(t.Context(), -1, -1, map[string]*string{
+			"view.source": kadm.StringPtr("t"), "view.filter": kadm.StringPtr("value = '" + value(1) + "'"),
+		}, "some")
+		if err != nil {
+			t.Fatal(err)
+		}
+		consumer := r.client(kgo.ConsumeTopics("some"), kgo.Rack(fmt.Sprint("rack", r.follower)), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		got := consumer.PollFetches(ctx)
+		if records := got.Records(); got.Err() != nil || len(records) != 1 || records[0].Offset != 1 {
+			t.Errorf("%d records, %v", len(records), got.Err())
+		}
+	})
 }

@@ -17,40 +17,42 @@ import (
 // TestReopen: a partition that cannot be made with its topic is made once what was in the way is gone,
 // without a restart; until then /readyz tells of it, and the broker is ready.
 func TestReopen(t *testing.T) {
-	dir := t.TempDir()
-	n := running(t, dir)
-	obstacle := filepath.Join(dir, "t-1")
-	if err := os.WriteFile(obstacle, nil, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	res, err := quorum.Call[meta.CreateTopicsResult](n.controller, meta.CreateTopics{
-		Topics: []meta.NewTopic{{Name: "t", Partitions: 3, Replication: 1}},
-	})
-	if err != nil || res.Topics[0].Err != nil {
-		t.Fatal(err, res)
-	}
-	if n.engine.Get("t", 0) == nil || n.engine.Get("t", 1) != nil || n.engine.Get("t", 2) == nil {
-		t.Error("not only partition 1 is missing")
-	}
-	n.health() // the offsets are known to be loaded from here on
-	code, text := readyz(t, n)
-	if code != 200 || !strings.Contains(text, "[!] partitions: 1 failed to open and will be retried: ") {
-		t.Errorf("%d %s", code, text)
-	}
-	if err := os.Remove(obstacle); err != nil {
-		t.Fatal(err)
-	}
-	for deadline := time.Now().Add(20 * time.Second); n.partitionsNote() != ""; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal(n.partitionsNote())
+	isolated(t, func(t *testing.T) {
+		dir := t.TempDir()
+		n := running(t, dir)
+		obstacle := filepath.Join(dir, "t-1")
+		if err := os.WriteFile(obstacle, nil, 0o644); err != nil {
+			t.Fatal(err)
 		}
-	}
-	if p := n.engine.Get("t", 1); p == nil || p.Offline() != nil || n.broker.Topics()["t"].Partitions[1] != p {
-		t.Error("partition 1 is not served")
-	}
-	if code, text := readyz(t, n); code != 200 || !strings.Contains(text, "[+] partitions\n") {
-		t.Errorf("%d %s", code, text)
-	}
+		res, err := quorum.Call[meta.CreateTopicsResult](n.controller, meta.CreateTopics{
+			Topics: []meta.NewTopic{{Name: "t", Partitions: 3, Replication: 1}},
+		})
+		if err != nil || res.Topics[0].Err != nil {
+			t.Fatal(err, res)
+		}
+		if n.engine.Get("t", 0) == nil || n.engine.Get("t", 1) != nil || n.engine.Get("t", 2) == nil {
+			t.Error("not only partition 1 is missing")
+		}
+		n.health() // the offsets are known to be loaded from here on
+		code, text := readyz(t, n)
+		if code != 200 || !strings.Contains(text, "[!] partitions: 1 failed to open and will be retried: ") {
+			t.Errorf("%d %s", code, text)
+		}
+		if err := os.Remove(obstacle); err != nil {
+			t.Fatal(err)
+		}
+		for deadline := time.Now().Add(20 * time.Second); n.partitionsNote() != ""; time.Sleep(10 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatal(n.partitionsNote())
+			}
+		}
+		if p := n.engine.Get("t", 1); p == nil || p.Offline() != nil || n.broker.Topics()["t"].Partitions[1] != p {
+			t.Error("partition 1 is not served")
+		}
+		if code, text := readyz(t, n); code != 200 || !strings.Contains(text, "[+] partitions\n") {
+			t.Errorf("%d %s", code, text)
+		}
+	})
 }
 
 // TestOlderDirectoriesPutBack: an older copy of the metadata log is refused with a sentence, a flipped bit of

@@ -18,7 +18,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/controller/config"
-	"github.com/sluicelog/sluice/kafkaproto/ports"
 )
 
 // fromFile starts a broker as `sluice serve FILE` does. What it logs is kept.
@@ -39,7 +38,7 @@ func fromFile(ctx context.Context, t *testing.T, dir, file string, log io.Writer
 	if err != nil {
 		return nil, err
 	}
-	return Start(ctx, Options{Static: static, Dir: dir, Logger: logger})
+	return Start(ctx, Options{Static: static, Dir: dir, Logger: logger, Machine: Machine{Network: testNetwork}})
 }
 
 // fromFiles starts one broker for each file, all at once, as founders must be.
@@ -106,7 +105,7 @@ func produce(t *testing.T, nodes []*Node) {
 
 func client(t *testing.T, nodes []*Node) *kgo.Client {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(nodes[0].Addrs()["PLAINTEXT"].String()), kgo.DefaultProduceTopic("t"))
+	cl, err := kgo.NewClient(kafkaDialer(), kgo.SeedBrokers(nodes[0].Addrs()["PLAINTEXT"].String()), kgo.DefaultProduceTopic("t"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,7 +143,7 @@ log.retention.check.interval.ms=300000
 
 // kafkaFiles are those of three brokers at host; key is where they name each other.
 func kafkaFiles(t *testing.T, host, key string) []string {
-	free := ports.Free(t, 6)
+	free := freePorts(t, 6)
 	var seeds []string
 	for i := range 3 {
 		seed := fmt.Sprintf("%s:%d", host, free[3+i])
@@ -165,16 +164,18 @@ func kafkaFiles(t *testing.T, host, key string) []string {
 func TestKafkaFiles(t *testing.T) {
 	t.Parallel() // it waits, mostly
 	t.Run("voters", func(t *testing.T) {
-		nodes, _ := fromFiles(t, kafkaFiles(t, "localhost", "controller.quorum.voters"))
-		replicate(t, nodes)
-		for i, n := range nodes {
-			if id := n.controller.NodeID(); int(id) != i+1 {
-				t.Errorf("broker %d has the number %d", i+1, id)
+		isolated(t, func(t *testing.T) {
+			nodes, _ := fromFiles(t, kafkaFiles(t, "localhost", "controller.quorum.voters"))
+			replicate(t, nodes)
+			for i, n := range nodes {
+				if id := n.controller.NodeID(); int(id) != i+1 {
+					t.Errorf("broker %d has the number %d", i+1, id)
+				}
+				if host, _, _ := net.SplitHostPort(n.cluster.tcp.Addr().String()); host != "127.0.0.1" {
+					t.Errorf("without a secret it listens for others on %s", host)
+				}
 			}
-			if host, _, _ := net.SplitHostPort(n.cluster.tcp.Addr().String()); host != "127.0.0.1" {
-				t.Errorf("without a secret it listens for others on %s", host)
-			}
-		}
+		})
 	})
 	t.Run("bootstrap servers", func(t *testing.T) {
 		host := ownAddress(t)
