@@ -4,6 +4,7 @@ import "testing"
 
 // TestDiskFull: all that a producer sees of a full disk is that nothing is acknowledged, so health and produce name it.
 func TestDiskFull(t *testing.T) {
-	t.Parallel() // it waits most of the time
-	start(t, "sluice.disk.reserve.bytes=4611686018427387904").script("disk_full")
+	isolated(t, func(t *testing.T) {
+		start(t, "sluice.disk.reserve.bytes=4611686018427387904").script("disk_full")
+	})
 }

@@ -57,7 +57,7 @@ func tellers(t *testing.T, n int) []*teller {
 	all := make([]*teller, n)
 	for i := range all {
 		all[i] = &teller{others: all}
-		s, err := server.New(server.Options{Handler: all[i], Listeners: []server.Listener{
+		s, err := server.New(server.Options{Handler: all[i], Network: testSurroundings.Network, Listeners: []server.Listener{
 			{Name: "PLAINTEXT", Protocol: server.Plaintext, Addr: "127.0.0.1:0"},
 		}})
 		if err == nil {
@@ -74,19 +74,21 @@ func tellers(t *testing.T, n int) []*teller {
 
 // TestWaitForAll: the broker that is asked knows of three, and the second one hears of the third later.
 func TestWaitForAll(t *testing.T) {
-	all := tellers(t, 3)
-	second := all[1]
-	second.hears = 3
-	f := offline(t)
-	e := &env{ctx: t.Context(), environ: f.env, globals: globals{
-		bootstrap: []string{all[0].at.String()}, timeout: 10 * time.Second,
-	}}
-	what, err := e.look(t.Context(), func(*clusterView) string { return "" })
-	if want := "broker 2 lists brokers 1,2, but another broker lists 1,2,3"; err != nil || what != want {
-		t.Errorf("%q, %v; want %q", what, err, want)
-	}
-	f.ok("", "cluster", "wait", "--nodes", "3", "-b", all[0].at.String())
-	if n := second.asked.Load(); n != second.hears {
-		t.Errorf("it went on when the second broker had been asked %d times, not %d", n, second.hears)
-	}
+	isolated(t, func(t *testing.T) {
+		all := tellers(t, 3)
+		second := all[1]
+		second.hears = 3
+		f := offline(t)
+		e := &env{ctx: t.Context(), environ: f.env, surroundings: testSurroundings, globals: globals{
+			bootstrap: []string{all[0].at.String()}, timeout: 10 * time.Second,
+		}}
+		what, err := e.look(t.Context(), func(*clusterView) string { return "" })
+		if want := "broker 2 lists brokers 1,2, but another broker lists 1,2,3"; err != nil || what != want {
+			t.Errorf("%q, %v; want %q", what, err, want)
+		}
+		f.ok("", "cluster", "wait", "--nodes", "3", "-b", all[0].at.String())
+		if n := second.asked.Load(); n != second.hears {
+			t.Errorf("it went on when the second broker had been asked %d times, not %d", n, second.hears)
+		}
+	})
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"encoding/binary"
 	"io"
 	"net"
@@ -106,7 +107,7 @@ func readFrame(conn net.Conn) []byte {
 
 func (p *unreadyProxy) serve(client net.Conn, address string) {
 	defer client.Close()
-	broker, err := net.Dial("tcp", address)
+	broker, err := dialTCP(context.Background(), "tcp", address)
 	if err != nil {
 		return
 	}
@@ -124,42 +125,43 @@ func (p *unreadyProxy) serve(client net.Conn, address string) {
 }
 
 func TestGroupCommandsWaitForTheCoordinator(t *testing.T) {
-	t.Parallel()
-	codes := []*kerr.Error{kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress}
-	var commands sync.WaitGroup
-	for i, c := range [][2]string{
-		{"consume jobs -g new -e", "job"}, {"consume jobs -g new -n 1", "job"}, {"group describe old", "lag 0"},
-		{"group seek old --to start", "jobs"}, {"group delete old --yes", "deleted"}, {"queue create new", "created"},
-		{"queue describe jobs", "lag 1"}, {"queue delete jobs --force --yes", "deleted"}, {"consume jobs --share -g jobs -n 1", "job"},
-		{"queue work jobs --until-empty -- cat", "accepted 1 job"},
-	} {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		f := start(t, "advertised.listeners=PLAINTEXT://"+l.Addr().String(), "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")
-		p := &unreadyProxy{rejected: map[int16]int{}}
-		go func() {
-			for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-				go p.serve(conn, f.addr)
+	isolated(t, func(t *testing.T) {
+		codes := []*kerr.Error{kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress}
+		var commands sync.WaitGroup
+		for i, c := range [][2]string{
+			{"consume jobs -g new -e", "job"}, {"consume jobs -g new -n 1", "job"}, {"group describe old", "lag 0"},
+			{"group seek old --to start", "jobs"}, {"group delete old --yes", "deleted"}, {"queue create new", "created"},
+			{"queue describe jobs", "lag 1"}, {"queue delete jobs --force --yes", "deleted"}, {"consume jobs --share -g jobs -n 1", "job"},
+			{"queue work jobs --until-empty -- cat", "accepted 1 job"},
+		} {
+			l, err := listenLoopback()
+			if err != nil {
+				t.Fatal(err)
 			}
-		}()
-		f.env = append(f.env, "SLUICE_BOOTSTRAP_SERVER="+l.Addr().String())
-		f.ok("", words("queue create jobs -p 1")...)
-		f.ok("job\n", words("produce jobs")...)
-		f.ok("", words("group seek old --to end --topic jobs")...)
-		p.mu.Lock()
-		p.code = codes[i%len(codes)].Code
-		p.mu.Unlock()
-		commands.Go(func() {
-			r := f.run("", words(c[0])...)
+			defer l.Close()
+			f := start(t, "advertised.listeners=PLAINTEXT://"+l.Addr().String(), "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")
+			p := &unreadyProxy{rejected: map[int16]int{}}
+			go func() {
+				for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+					go p.serve(conn, f.addr)
+				}
+			}()
+			f.env = append(f.env, "SLUICE_BOOTSTRAP_SERVER="+l.Addr().String())
+			f.ok("", words("queue create jobs -p 1")...)
+			f.ok("job\n", words("produce jobs")...)
+			f.ok("", words("group seek old --to end --topic jobs")...)
 			p.mu.Lock()
-			defer p.mu.Unlock()
-			if r.code != 0 || !strings.Contains(r.out+r.errOut, c[1]) || len(p.rejected) == 0 {
-				t.Errorf("%s, after the rejections %v with code %d: exit %d\n%s%s", c[0], p.rejected, p.code, r.code, r.out, r.errOut)
-			}
-		})
-	}
-	commands.Wait()
+			p.code = codes[i%len(codes)].Code
+			p.mu.Unlock()
+			commands.Go(func() {
+				r := f.run("", words(c[0])...)
+				p.mu.Lock()
+				defer p.mu.Unlock()
+				if r.code != 0 || !strings.Contains(r.out+r.errOut, c[1]) || len(p.rejected) == 0 {
+					t.Errorf("%s, after the rejections %v with code %d: exit %d\n%s%s", c[0], p.rejected, p.code, r.code, r.out, r.errOut)
+				}
+			})
+		}
+		commands.Wait()
+	})
 }

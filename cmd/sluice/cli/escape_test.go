@@ -36,7 +36,7 @@ func checkEscaped(t *testing.T, args []string, output string) {
 // oddClient connects with oddText as its client id.
 func (f *fixture) oddClient(opts ...kgo.Opt) *kgo.Client {
 	f.t.Helper()
-	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(f.addr), kgo.ClientID(oddText))...)
+	cl, err := kgo.NewClient(append(opts, kafkaDialer(), kgo.SeedBrokers(f.addr), kgo.ClientID(oddText))...)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -58,110 +58,110 @@ func (f *fixture) createGroups(groups ...string) {
 }
 
 func TestCommandsEscapeUntrustedText(t *testing.T) {
-	data := t.TempDir()
-	f := startIn(t, data, "broker.rack="+oddText, "transaction.two.phase.commit.enable=true",
-		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
-	f.ok("secret", "user", "create", "odd\u202e") // The broker rejects control characters in user names.
-	f.ok("", "topic", "create", "orders")
-	f.ok("", "topic", "create", "view", "-c", "view.source=orders", "-c", "view.filter=key = '"+oddText+"'")
-	f.ok(oddText, "produce", "orders", "-D", "|", "-k", "k", "-H", oddText+"="+oddText)
-	inactive := oddText + "\xff"
-	f.createGroups(inactive)
-	member := f.oddClient(kgo.ConsumerGroup(oddText), kgo.ConsumeTopics("orders"))
-	if err := member.PollFetches(t.Context()).Err(); err != nil {
-		t.Fatal(err)
-	}
-	f.begin(oddText)
-
-	const detailed, all = "table wide json jsonl yaml", "table wide json jsonl yaml name"
-	for _, c := range []struct {
-		args  []string
-		forms string
-		code  int
-	}{
-		{[]string{"user", "list"}, all, 0},
-		{[]string{"user", "delete", "odd\u202e", "--yes"}, "", 0},
-		{[]string{"acl", "create", "--principal", oddText, "--consumer", "--group", oddText}, all, 0},
-		{[]string{"acl", "list"}, all, 0},
-		{[]string{"acl", "explain", "--principal", oddText, "--group", oddText}, detailed, 0},
-		{[]string{"acl", "delete", "--principal", oddText, "--yes"}, "", 0},
-		{[]string{"config", "set", "group", oddText, "share.auto.offset.reset=earliest"}, "", 0},
-		{[]string{"topic", "trim", "--regex", oddText, "--to", "end"}, "", exitUsage},
-		{[]string{"redrive", "orders", "--progress-group", oddText}, "", exitConflict},
-		{[]string{"group", "list"}, all, 0},
-		{[]string{"group", "describe", oddText, inactive}, all, 0},
-		{[]string{"group", "offsets", inactive}, "wide json jsonl yaml", 0},
-		{[]string{"group", "seek", inactive, "--to", "start"}, all, 0},
-		{[]string{"txn", "list"}, all, 0},
-		{[]string{"txn", "describe", oddText}, all, 0},
-		{[]string{"txn", "prepare", oddText}, detailed, 0},
-		{[]string{"topic", "describe", "view"}, detailed, 0},
-		{[]string{"config", "get", "topic", "view"}, detailed, 0},
-		{[]string{"config", "get", "broker"}, detailed, 0},
-		{[]string{"config", "print", "--override", "broker.rack=" + oddText}, detailed, 0},
-		{[]string{"config", "lint", "/dev/null", "--override", "num.partitions=" + oddText}, detailed, exitFailed},
-		{[]string{"cluster", "status"}, detailed, 0},
-		{[]string{"get", "orders", "k"}, detailed, 0},
-		{[]string{"message", "orders/0@0"}, detailed, 0},
-		{[]string{"consume", "orders", "-n", "1"}, "json jsonl", 0},
-		{[]string{"consume", "orders", "-n", "1", "-v", "-g", oddText + "2"}, "json", 0},
-		{[]string{"log", "dump", "--live", "--records", filepath.Join(data, "orders-0")}, "", 0},
-		{[]string{"view", "explain", "key = 'odd\x1b\u202e'"}, "", 0},
-		{[]string{"topic", "alter", "orders", "-c", "retention.ms=" + oddText}, "", exitFailed},
-		{[]string{"topic", "delete", "orders", "--dry-run"}, "", 0},
-		{[]string{"group", "delete", oddText, "--yes"}, "", exitConflict},
-		{[]string{"group", "delete-offsets", inactive, "-t", "orders"}, "", exitUsage},
-		{[]string{"group", "delete", inactive, "--yes"}, "", 0},
-		{[]string{"txn", "abort", oddText, "--yes"}, "", 0},
-	} {
-		for form := range strings.SplitSeq(c.forms, " ") {
-			args := slices.Clone(c.args)
-			if form != "" {
-				args = append(args, "-o", form)
-			}
-			r := f.run("", args...)
-			if r.code != c.code {
-				t.Errorf("%q: exit %d, want %d: %q", args, r.code, c.code, r.errOut)
-			}
-			checkEscaped(t, args, r.out+r.errOut)
+	isolated(t, func(t *testing.T) {
+		data := t.TempDir()
+		f := startIn(t, data, "broker.rack="+oddText, "transaction.two.phase.commit.enable=true",
+			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
+		f.ok("secret", "user", "create", "odd\u202e") // The broker rejects control characters in user names.
+		f.ok("", "topic", "create", "orders")
+		f.ok("", "topic", "create", "view", "-c", "view.source=orders", "-c", "view.filter=key = '"+oddText+"'")
+		f.ok(oddText, "produce", "orders", "-D", "|", "-k", "k", "-H", oddText+"="+oddText)
+		inactive := oddText + "\xff"
+		f.createGroups(inactive)
+		member := f.oddClient(kgo.ConsumerGroup(oddText), kgo.ConsumeTopics("orders"))
+		if err := member.PollFetches(t.Context()).Err(); err != nil {
+			t.Fatal(err)
 		}
-	}
+		f.begin(oddText)
+
+		const detailed, all = "table wide json jsonl yaml", "table wide json jsonl yaml name"
+		for _, c := range []struct {
+			args  []string
+			forms string
+			code  int
+		}{
+			{[]string{"user", "list"}, all, 0},
+			{[]string{"user", "delete", "odd\u202e", "--yes"}, "", 0},
+			{[]string{"acl", "create", "--principal", oddText, "--consumer", "--group", oddText}, all, 0},
+			{[]string{"acl", "list"}, all, 0},
+			{[]string{"acl", "explain", "--principal", oddText, "--group", oddText}, detailed, 0},
+			{[]string{"acl", "delete", "--principal", oddText, "--yes"}, "", 0},
+			{[]string{"config", "set", "group", oddText, "share.auto.offset.reset=earliest"}, "", 0},
+			{[]string{"topic", "trim", "--regex", oddText, "--to", "end"}, "", exitUsage},
+			{[]string{"redrive", "orders", "--progress-group", oddText}, "", exitConflict},
+			{[]string{"group", "list"}, all, 0},
+			{[]string{"group", "describe", oddText, inactive}, all, 0},
+			{[]string{"group", "offsets", inactive}, "wide json jsonl yaml", 0},
+			{[]string{"group", "seek", inactive, "--to", "start"}, all, 0},
+			{[]string{"txn", "list"}, all, 0},
+			{[]string{"txn", "describe", oddText}, all, 0},
+			{[]string{"txn", "prepare", oddText}, detailed, 0},
+			{[]string{"topic", "describe", "view"}, detailed, 0},
+			{[]string{"config", "get", "topic", "view"}, detailed, 0},
+			{[]string{"config", "get", "broker"}, detailed, 0},
+			{[]string{"config", "print", "--override", "broker.rack=" + oddText}, detailed, 0},
+			{[]string{"config", "lint", "/dev/null", "--override", "num.partitions=" + oddText}, detailed, exitFailed},
+			{[]string{"cluster", "status"}, detailed, 0},
+			{[]string{"get", "orders", "k"}, detailed, 0},
+			{[]string{"message", "orders/0@0"}, detailed, 0},
+			{[]string{"consume", "orders", "-n", "1"}, "json jsonl", 0},
+			{[]string{"consume", "orders", "-n", "1", "-v", "-g", oddText + "2"}, "json", 0},
+			{[]string{"log", "dump", "--live", "--records", filepath.Join(data, "orders-0")}, "", 0},
+			{[]string{"view", "explain", "key = 'odd\x1b\u202e'"}, "", 0},
+			{[]string{"topic", "alter", "orders", "-c", "retention.ms=" + oddText}, "", exitFailed},
+			{[]string{"topic", "delete", "orders", "--dry-run"}, "", 0},
+			{[]string{"group", "delete", oddText, "--yes"}, "", exitConflict},
+			{[]string{"group", "delete-offsets", inactive, "-t", "orders"}, "", exitUsage},
+			{[]string{"group", "delete", inactive, "--yes"}, "", 0},
+			{[]string{"txn", "abort", oddText, "--yes"}, "", 0},
+		} {
+			for form := range strings.SplitSeq(c.forms, " ") {
+				args := slices.Clone(c.args)
+				if form != "" {
+					args = append(args, "-o", form)
+				}
+				r := f.run("", args...)
+				if r.code != c.code {
+					t.Errorf("%q: exit %d, want %d: %q", args, r.code, c.code, r.errOut)
+				}
+				checkEscaped(t, args, r.out+r.errOut)
+			}
+		}
+	})
 }
 
 func TestGroupNamesStayDistinct(t *testing.T) {
-	f := start(t)
-	f.ok("", "topic", "create", "orders")
-	long := strings.Repeat("x", 30_000)
-	groups := []string{
-		"a", "a ", "a\u200b", "a\n", `a\n`, `"a\n"`, "a\xfe", "a\xff", "$(a)", "--yes", "größe", "my group",
-		long + "#1", long + "#2",
-	}
-	f.createGroups(groups...)
-	table, names := f.ok("", "group", "list"), f.ok("", "group", "list", "-o", "name")
-	_, rows, _ := strings.Cut(table, "\n")
-	for _, output := range []string{rows, names} {
-		distinct := slices.Compact(slices.Sorted(strings.Lines(output)))
-		if len(distinct) != len(groups) || strings.Count(output, "\n") != len(groups) {
-			t.Errorf("want one distinct line for each of %d groups, got %.80q", len(groups), distinct)
+	isolated(t, func(t *testing.T) {
+		f := start(t)
+		f.ok("", "topic", "create", "orders")
+		long := strings.Repeat("x", 30_000)
+		groups := []string{
+			"a", "a ", "a\u200b", "a\n", `a\n`, `"a\n"`, "a\xfe", "a\xff", "$(a)", "--yes", "größe", "my group",
+			long + "#1", long + "#2",
 		}
-	}
-	for row := range strings.Lines(rows) {
-		if len(row) > maxCellWidth+80 {
-			t.Errorf("a table row has %d bytes", len(row))
+		f.createGroups(groups...)
+		table, names := f.ok("", "group", "list"), f.ok("", "group", "list", "-o", "name")
+		_, rows, _ := strings.Cut(table, "\n")
+		for _, output := range []string{rows, names} {
+			distinct := slices.Compact(slices.Sorted(strings.Lines(output)))
+			if len(distinct) != len(groups) || strings.Count(output, "\n") != len(groups) {
+				t.Errorf("want one distinct line for each of %d groups, got %.80q", len(groups), distinct)
+			}
 		}
-	}
-	for _, name := range []string{"a ", `a\n`, "größe", long + "#1"} {
-		if !slices.Contains(strings.Split(names, "\n"), name) {
-			t.Errorf("-o name changed %.20q", name)
+		for row := range strings.Lines(rows) {
+			if len(row) > maxCellWidth+80 {
+				t.Errorf("a table row has %d bytes", len(row))
+			}
 		}
-	}
-	offered := ""
-	for try := 0; offered == "" && try < 20; try++ { // completion gives up quickly on a loaded machine
-		offered = f.completed("group", "describe", "")
-	}
-	if offered != "a größe my group" {
-		t.Errorf("completions are %.200q", offered)
-	}
+		for _, name := range []string{"a ", `a\n`, "größe", long + "#1"} {
+			if !slices.Contains(strings.Split(names, "\n"), name) {
+				t.Errorf("-o name changed %.20q", name)
+			}
+		}
+		if offered := f.completed("group", "describe", ""); offered != "a größe my group" {
+			t.Errorf("completions are %.200q", offered)
+		}
+	})
 }
 
 func TestPipedRecordsKeepTheirBytes(t *testing.T) {
@@ -190,21 +190,23 @@ func TestErrorTextKeepsOnlyJoinedLines(t *testing.T) {
 
 // TestSuggestedCommandRunsAsPrinted lets bash split a suggested command into arguments, and runs it.
 func TestSuggestedCommandRunsAsPrinted(t *testing.T) {
-	f := start(t)
-	f.ok("", "topic", "create", "orders")
-	groups := []string{"plain", "it's two", `$(echo a);"\*`, "--dry-run", "~", "{a,b}", oddText + "'\xff1"}
-	f.createGroups(groups...)
-	for _, group := range groups {
-		_, command, _ := strings.Cut(f.run("", "group", "delete-offsets", "--", group).errOut, "run: sluice group delete ")
-		out, err := exec.Command("bash", "-c", `printf '\0%s' `+command).Output()
-		if err != nil {
-			t.Fatalf("bash rejected %q: %v", command, err)
+	isolated(t, func(t *testing.T) {
+		f := start(t)
+		f.ok("", "topic", "create", "orders")
+		groups := []string{"plain", "it's two", `$(echo a);"\*`, "--dry-run", "~", "{a,b}", oddText + "'\xff1"}
+		f.createGroups(groups...)
+		for _, group := range groups {
+			_, command, _ := strings.Cut(f.run("", "group", "delete-offsets", "--", group).errOut, "run: sluice group delete ")
+			out, err := exec.Command("bash", "-c", `printf '\0%s' `+command).Output()
+			if err != nil {
+				t.Fatalf("bash rejected %q: %v", command, err)
+			}
+			f.ok("", append([]string{"group", "delete", "--yes"}, strings.Split(string(out), "\x00")[1:]...)...)
 		}
-		f.ok("", append([]string{"group", "delete", "--yes"}, strings.Split(string(out), "\x00")[1:]...)...)
-	}
-	if left := f.ok("", "group", "list", "-o", "name"); left != "" {
-		t.Errorf("groups were not deleted: %q", left)
-	}
+		if left := f.ok("", "group", "list", "-o", "name"); left != "" {
+			t.Errorf("groups were not deleted: %q", left)
+		}
+	})
 }
 
 func FuzzQuoting(f *testing.F) {

@@ -13,23 +13,24 @@ import (
 )
 
 func TestTablesHideAuxiliaryResources(t *testing.T) {
-	t.Parallel()
-	f := start(t, "sluice.schema.registry.listeners=127.0.0.1:0")
-	f.ok("", words("queue create jobs --replication-factor 1")...)
-	f.ok(`schemas: [{subject: s, type: avro, schema: '"string"'}]`, words("apply -f -")...)
-	for deadline := time.Now().Add(time.Minute); f.run("", words("topic describe _sluice_schemas")...).code != 0; time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the registry has not created its topic")
-		}
-	}
-	for list, name := range map[string]string{"topic list": "_sluice_schemas", "group list": "sluice-redrive-dlq.jobs"} {
-		for flags, shown := range map[string]bool{"": false, " -o wide": false, " --internal": true, " -o json": true, " -o name": true} {
-			if out := f.ok("", words(list+flags)...); strings.Contains(out, name) != shown || !strings.Contains(out, "jobs") {
-				t.Errorf("%s%s:\n%s", list, flags, out)
+	isolated(t, func(t *testing.T) {
+		f := start(t, "sluice.schema.registry.listeners=127.0.0.1:0")
+		f.ok("", words("queue create jobs --replication-factor 1")...)
+		f.ok(`schemas: [{subject: s, type: avro, schema: '"string"'}]`, words("apply -f -")...)
+		for deadline := time.Now().Add(time.Minute); f.run("", words("topic describe _sluice_schemas")...).code != 0; time.Sleep(20 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatal("the registry has not created its topic")
 			}
 		}
-	}
-	f.failsWith("topic create tiered -c remote.storage.enable=true", exitFailed, "Set sluice.remote.url")
+		for list, name := range map[string]string{"topic list": "_sluice_schemas", "group list": "sluice-redrive-dlq.jobs"} {
+			for flags, shown := range map[string]bool{"": false, " -o wide": false, " --internal": true, " -o json": true, " -o name": true} {
+				if out := f.ok("", words(list+flags)...); strings.Contains(out, name) != shown || !strings.Contains(out, "jobs") {
+					t.Errorf("%s%s:\n%s", list, flags, out)
+				}
+			}
+		}
+		f.failsWith("topic create tiered -c remote.storage.enable=true", exitFailed, "Set sluice.remote.url")
+	})
 }
 
 func TestApplyStrimzi(t *testing.T) {
@@ -97,21 +98,22 @@ func TestDemoPrintsItsBannerFirst(t *testing.T) {
 }
 
 func TestBrokersCannotBootstrapInOneDirectory(t *testing.T) {
-	t.Parallel()
-	f := offline(t)
-	var peers []string
-	for range 2 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
+	isolated(t, func(t *testing.T) {
+		f := offline(t)
+		var peers []string
+		for range 2 {
+			l, err := listenLoopback()
+			if err != nil {
+				t.Fatal(err)
+			}
+			peers = append(peers, l.Addr().String())
+			l.Close()
 		}
-		peers = append(peers, l.Addr().String())
-		l.Close()
-	}
-	serve := "serve --data " + f.dir + " --seeds " + strings.Join(peers, ",") +
-		" --override listeners=PLAINTEXT://127.0.0.1:0 --override sluice.http.listeners= --override sluice.peer.listener="
-	f.background(nil, words(serve+peers[0])...).await("bootstrap", func(_, said string) bool { return strings.Contains(said, "no cluster yet") })
-	f.failsWith(serve+peers[1], exitConflict, "data directory "+f.dir+" is in use by another broker")
+		serve := "serve --data " + f.dir + " --seeds " + strings.Join(peers, ",") +
+			" --override listeners=PLAINTEXT://127.0.0.1:0 --override sluice.http.listeners= --override sluice.peer.listener="
+		f.background(nil, words(serve+peers[0])...).await("bootstrap", func(_, said string) bool { return strings.Contains(said, "no cluster yet") })
+		f.failsWith(serve+peers[1], exitConflict, "data directory "+f.dir+" is in use by another broker")
+	})
 }
 
 func TestLintTranslatesTheTieredStoragePlugin(t *testing.T) {

@@ -2,4 +2,6 @@ package cli
 
 import "testing"
 
-func TestGet(t *testing.T) { start(t).script("get") }
+func TestGet(t *testing.T) {
+	isolated(t, func(t *testing.T) { start(t).script("get") })
+}

@@ -6,15 +6,17 @@ import (
 )
 
 func TestHealthcheck(t *testing.T) {
-	f := start(t)
-	r := f.run("", "healthcheck")
-	if r.code != 0 || r.out != "" || r.errOut != "healthy: 1 broker of cluster clusterclusterclusterA\n" {
-		t.Errorf("exit %d, %q, said %q", r.code, r.out, r.errOut)
-	}
-	// Container engines know 0 and 1 alone.
-	if r := f.run("", "healthcheck", "-b", "127.0.0.1:1"); r.code != 1 {
-		t.Errorf("no broker: exit %d, want 1", r.code)
-	}
+	isolated(t, func(t *testing.T) {
+		f := start(t)
+		r := f.run("", "healthcheck")
+		if r.code != 0 || r.out != "" || r.errOut != "healthy: 1 broker of cluster clusterclusterclusterA\n" {
+			t.Errorf("exit %d, %q, said %q", r.code, r.out, r.errOut)
+		}
+		// Container engines know 0 and 1 alone.
+		if r := f.run("", "healthcheck", "-b", "127.0.0.1:1"); r.code != 1 {
+			t.Errorf("no broker: exit %d, want 1", r.code)
+		}
+	})
 }
 
 // TestOwnListener finds the port of the broker that the same environment configures.

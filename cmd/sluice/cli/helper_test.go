@@ -54,7 +54,7 @@ func startIn(t *testing.T, data string, overrides ...string) *fixture {
 		t.Fatal(err)
 	}
 	n, err := node.Start(t.Context(), node.Options{
-		Static: static, Dir: data, Logger: slog.New(slog.DiscardHandler),
+		Static: static, Dir: data, Logger: slog.New(slog.DiscardHandler), Machine: testSurroundings.Machine,
 		OnFailed: func(err error) { t.Errorf("the data directory failed: %v", err) },
 	})
 	if err != nil {
@@ -111,7 +111,7 @@ func (f *fixture) ok(stdin string, args ...string) string {
 
 func (f *fixture) start(ctx context.Context, in io.Reader, out, errOut io.Writer, args ...string) int {
 	e := &env{
-		ctx: ctx, environ: f.env, stdin: in, stdout: out, stderr: errOut, now: time.Now, asked: f.asked,
+		ctx: ctx, environ: f.env, stdin: in, stdout: out, stderr: errOut, now: time.Now, asked: f.asked, surroundings: testSurroundings,
 	}
 	if f.now != nil {
 		e.now = f.now

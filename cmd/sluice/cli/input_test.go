@@ -80,58 +80,62 @@ func TestTextInputIgnoresReadBoundaries(t *testing.T) {
 }
 
 func TestClientProperties(t *testing.T) {
-	f := start(t)
-	f.ok("", "topic", "create", "orders", "-b", "PLAINTEXT://"+f.addr)
-	f.ok("done\n", "produce", "orders")
-	cl, err := kgo.NewClient(kgo.SeedBrokers(f.addr), kgo.TransactionalID("open"), kgo.DefaultProduceTopic("orders"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
-	if err := errors.Join(cl.BeginTransaction(), cl.ProduceSync(t.Context(), kgo.StringRecord("open")).FirstErr()); err != nil {
-		t.Fatal(err)
-	}
-	args := []string{"consume", "orders", "-e", "--command-config", f.inputFile("isolation.level=read_committed\ngroup.id=app\n")}
-	if r := f.run("", args...); r.out != "done\n" || !strings.Contains(r.errOut, "ignoring group.id") {
-		t.Errorf("read_committed: %+v", r)
-	}
-	if out := f.ok("", append(args, "-X", "isolation.level=read_uncommitted")...); out != "done\nopen\n" {
-		t.Errorf("-X does not override the file: %q", out)
-	}
-	f.expectExit(exitUsage, "security.protocol", "", "topic list -X security.protocl=SSL")
-	f.expectExit(exitUsage, "invalid linger.ms", "", "produce orders -X queue.buffering.max.ms=soon")
-	f.expectExit(0, "because security.protocol is PLAINTEXT", "", "topic list -X sasl.username=ada")
-	f.expectExit(0, "does not enable TLS", "", "topic list -b SSL://"+f.addr)
+	isolated(t, func(t *testing.T) {
+		f := start(t)
+		f.ok("", "topic", "create", "orders", "-b", "PLAINTEXT://"+f.addr)
+		f.ok("done\n", "produce", "orders")
+		cl, err := kgo.NewClient(kafkaDialer(), kgo.SeedBrokers(f.addr), kgo.TransactionalID("open"), kgo.DefaultProduceTopic("orders"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer cl.Close()
+		if err := errors.Join(cl.BeginTransaction(), cl.ProduceSync(t.Context(), kgo.StringRecord("open")).FirstErr()); err != nil {
+			t.Fatal(err)
+		}
+		args := []string{"consume", "orders", "-e", "--command-config", f.inputFile("isolation.level=read_committed\ngroup.id=app\n")}
+		if r := f.run("", args...); r.out != "done\n" || !strings.Contains(r.errOut, "ignoring group.id") {
+			t.Errorf("read_committed: %+v", r)
+		}
+		if out := f.ok("", append(args, "-X", "isolation.level=read_uncommitted")...); out != "done\nopen\n" {
+			t.Errorf("-X does not override the file: %q", out)
+		}
+		f.expectExit(exitUsage, "security.protocol", "", "topic list -X security.protocl=SSL")
+		f.expectExit(exitUsage, "invalid linger.ms", "", "produce orders -X queue.buffering.max.ms=soon")
+		f.expectExit(0, "because security.protocol is PLAINTEXT", "", "topic list -X sasl.username=ada")
+		f.expectExit(0, "does not enable TLS", "", "topic list -b SSL://"+f.addr)
+	})
 }
 
 func TestContexts(t *testing.T) {
-	secured := start(t, "listeners=SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms=SCRAM-SHA-256",
-		`sluice.bootstrap.scram=SCRAM-SHA-256=[name=ada,password=a\tb]`, "connection.failed.authentication.delay.ms=0")
-	open, f := start(t), offline(t)
-	kcat := f.inputFile("metadata.broker.list=" + secured.addr + "\r\nsecurity.protocol=sasl_plaintext\r\nsasl.username=ada\r\nsasl.password=a\\tb\r\n")
-	f.ok("", "context", "set", "kcat", "--command-config", kcat)
-	f.ok("", "context", "set", "flags", "-b", secured.addr, "--user", "ada", "--password-file", f.inputFile(utf8BOM+"a\\tb\r\n"))
-	f.ok("", "context", "use", "kcat")
-	f.ok("", "topic", "create", "orders")
-	f.expectExit(exitDenied, "authentication failed", "", "topic list -X pass=wrong")
-	f.expectExit(exitDenied, "white space", "", "topic list --password-file "+f.inputFile("a\\tb \n"))
-	if _, err := (&env{environ: f.env, globals: globals{source: propertySource{options: []string{"brokers="}}}}).clientProperties(); err == nil {
-		t.Error("a context without brokers falls back to the default address")
-	}
-	// These would fail if the current context's login went to the other cluster.
-	f.ok("", "topic", "list", "-b", open.addr)
-	f.ok("", "topic", "list", "-X", "brokers="+open.addr)
-	f.env = append(f.env, "SLUICE_BOOTSTRAP_SERVER="+open.addr)
-	f.expectExit(0, "orders", "", "topic list --context flags")
-	f.expectExit(exitNotFound, "does not exist", "", "topic list --context absent")
-	f.expectExit(exitUsage, "invalid context name", "", "context delete ../kcat")
-	if info, err := os.Stat(filepath.Join(f.dir, ".config/sluice/contexts/kcat.properties")); err != nil || info.Mode() != 0o600 {
-		t.Errorf("context file: %v, %v", info, err)
-	}
-	f.ok("", "context", "delete", "kcat")
-	if out := f.ok("", "context", "list", "-o", "name"); out != "flags\n" {
-		t.Errorf("contexts: %q", out)
-	}
+	isolated(t, func(t *testing.T) {
+		secured := start(t, "listeners=SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms=SCRAM-SHA-256",
+			`sluice.bootstrap.scram=SCRAM-SHA-256=[name=ada,password=a\tb]`, "connection.failed.authentication.delay.ms=0")
+		open, f := start(t), offline(t)
+		kcat := f.inputFile("metadata.broker.list=" + secured.addr + "\r\nsecurity.protocol=sasl_plaintext\r\nsasl.username=ada\r\nsasl.password=a\\tb\r\n")
+		f.ok("", "context", "set", "kcat", "--command-config", kcat)
+		f.ok("", "context", "set", "flags", "-b", secured.addr, "--user", "ada", "--password-file", f.inputFile(utf8BOM+"a\\tb\r\n"))
+		f.ok("", "context", "use", "kcat")
+		f.ok("", "topic", "create", "orders")
+		f.expectExit(exitDenied, "authentication failed", "", "topic list -X pass=wrong")
+		f.expectExit(exitDenied, "white space", "", "topic list --password-file "+f.inputFile("a\\tb \n"))
+		if _, err := (&env{environ: f.env, globals: globals{source: propertySource{options: []string{"brokers="}}}}).clientProperties(); err == nil {
+			t.Error("a context without brokers falls back to the default address")
+		}
+		// These would fail if the current context's login went to the other cluster.
+		f.ok("", "topic", "list", "-b", open.addr)
+		f.ok("", "topic", "list", "-X", "brokers="+open.addr)
+		f.env = append(f.env, "SLUICE_BOOTSTRAP_SERVER="+open.addr)
+		f.expectExit(0, "orders", "", "topic list --context flags")
+		f.expectExit(exitNotFound, "does not exist", "", "topic list --context absent")
+		f.expectExit(exitUsage, "invalid context name", "", "context delete ../kcat")
+		if info, err := os.Stat(filepath.Join(f.dir, ".config/sluice/contexts/kcat.properties")); err != nil || info.Mode() != 0o600 {
+			t.Errorf("context file: %v, %v", info, err)
+		}
+		f.ok("", "context", "delete", "kcat")
+		if out := f.ok("", "context", "list", "-o", "name"); out != "flags\n" {
+			t.Errorf("contexts: %q", out)
+		}
+	})
 }
 
 func TestTLSFailureIsNamed(t *testing.T) {

@@ -98,7 +98,7 @@ func TestLocal(t *testing.T) {
 	t.Parallel() // it waits most of the time
 	f := group(t, 3)
 	f.script("cluster")
-	f.ok("", "local", "kill", "3")
+	f.failsWith("local kill 3", 0, "killed broker 3 (process ")
 	f.settled("without broker 3", func(p cluster.StatusReport) bool {
 		return p.Partitions.Leaderless == 0 && p.Partitions.UnderReplicated == 2 && p.Brokers[2].State != cluster.Up
 	})

@@ -43,66 +43,68 @@ func (f *fixture) expectExit(code int, output, stdin, line string) {
 }
 
 func TestLoginSources(t *testing.T) {
-	t.Parallel()
-	ca := testcert.NewCA(t)
-	f := startWithSASL(t, t.TempDir(), "listeners=SASL_SSL://127.0.0.1:0", "ssl.keystore.location="+ca.Issue(t, "broker").File)
-	entry := authn.ScramModule + ` required username="admin" password="secret";`
-	java := "security.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-512\nssl.truststore.location=" + ca.File
-	librdkafka := secretFile(t, "security.protocol=sasl_ssl", "sasl.mechanisms=PLAIN", "ssl.ca.location="+ca.File,
-		"sasl.username=pat", "sasl.password=plain")
-	for _, line := range []string{
-		"user list --tls-ca " + ca.File + " --user admin --password-file " + secretFile(t, "secret\r", " "),
-		"SLUICE_USER=pat SLUICE_PASSWORD=plain SLUICE_TLS_CA=" + ca.File + " user list",
-		"user list --command-config " + secretFile(t, java, "sasl.jaas.config="+entry),
-		"KAFKA_OPTS=-Djava.security.auth.login.config=" + secretFile(t, "KafkaClient {", entry, "};") +
-			" user list --command-config " + secretFile(t, java),
-		"user list --command-config " + librdkafka,
-	} {
-		f.expectExit(0, "admin", "", line)
-	}
-	f.env = append(f.env, "SLUICE_COMMAND_CONFIG="+librdkafka)
-	f.expectExit(0, "", "", "topic create orders")
-	f.expectExit(0, "", "k:hello\n", "produce orders -K:")
-	f.expectExit(0, "hello", "", "get orders k")
-	f.expectExit(0, "", "", "cluster status")
-	f.expectExit(exitDenied, "PLAIN rejected the credentials", "", "SLUICE_PASSWORD=wrong consume orders")
-	f.expectExit(exitDenied, "OAUTHBEARER is not enabled", "", "SLUICE_TOKEN=abc topic list")
-	f.expectExit(exitUsage, `no password for user "other"`, "", "topic list --user other")
-	f.expectExit(exitUsage, "only the secret", "", "topic list --password-file "+librdkafka)
-	f.expectExit(exitUsage, "GSSAPI is not supported", "", "topic list --sasl-mechanism GSSAPI")
-	start(t).expectExit(exitUsage, "does not use SASL", "", "SLUICE_PASSWORD=x topic list --user admin")
+	isolated(t, func(t *testing.T) {
+		ca := testcert.NewCA(t)
+		f := startWithSASL(t, t.TempDir(), "listeners=SASL_SSL://127.0.0.1:0", "ssl.keystore.location="+ca.Issue(t, "broker").File)
+		entry := authn.ScramModule + ` required username="admin" password="secret";`
+		java := "security.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-512\nssl.truststore.location=" + ca.File
+		librdkafka := secretFile(t, "security.protocol=sasl_ssl", "sasl.mechanisms=PLAIN", "ssl.ca.location="+ca.File,
+			"sasl.username=pat", "sasl.password=plain")
+		for _, line := range []string{
+			"user list --tls-ca " + ca.File + " --user admin --password-file " + secretFile(t, "secret\r", " "),
+			"SLUICE_USER=pat SLUICE_PASSWORD=plain SLUICE_TLS_CA=" + ca.File + " user list",
+			"user list --command-config " + secretFile(t, java, "sasl.jaas.config="+entry),
+			"KAFKA_OPTS=-Djava.security.auth.login.config=" + secretFile(t, "KafkaClient {", entry, "};") +
+				" user list --command-config " + secretFile(t, java),
+			"user list --command-config " + librdkafka,
+		} {
+			f.expectExit(0, "admin", "", line)
+		}
+		f.env = append(f.env, "SLUICE_COMMAND_CONFIG="+librdkafka)
+		f.expectExit(0, "", "", "topic create orders")
+		f.expectExit(0, "", "k:hello\n", "produce orders -K:")
+		f.expectExit(0, "hello", "", "get orders k")
+		f.expectExit(0, "", "", "cluster status")
+		f.expectExit(exitDenied, "PLAIN rejected the credentials", "", "SLUICE_PASSWORD=wrong consume orders")
+		f.expectExit(exitDenied, "OAUTHBEARER is not enabled", "", "SLUICE_TOKEN=abc topic list")
+		f.expectExit(exitUsage, `no password for user "other"`, "", "topic list --user other")
+		f.expectExit(exitUsage, "only the secret", "", "topic list --password-file "+librdkafka)
+		f.expectExit(exitUsage, "GSSAPI is not supported", "", "topic list --sasl-mechanism GSSAPI")
+		start(t).expectExit(exitUsage, "does not use SASL", "", "SLUICE_PASSWORD=x topic list --user admin")
+	})
 }
 
 func TestUserCommands(t *testing.T) {
-	t.Parallel()
-	data := t.TempDir()
-	f := startWithSASL(t, data)
-	f.expectExit(exitUnreachable, "a login (--user)", "", "user list")
-	f.expectExit(exitUnreachable, "a login (--user)", "", "cluster status")
-	f.env = append(f.env, "SLUICE_USER=admin", "SLUICE_PASSWORD=secret")
-	// PLAIN without TLS is never chosen automatically.
-	f.expectExit(exitDenied, "authentication failed", "", "SLUICE_PASSWORD=plain user list --user pat")
-	f.expectExit(0, "admin", "", "SLUICE_PASSWORD=plain user list --user pat --sasl-mechanism plain")
+	isolated(t, func(t *testing.T) {
+		data := t.TempDir()
+		f := startWithSASL(t, data)
+		f.expectExit(exitUnreachable, "a login (--user)", "", "user list")
+		f.expectExit(exitUnreachable, "a login (--user)", "", "cluster status")
+		f.env = append(f.env, "SLUICE_USER=admin", "SLUICE_PASSWORD=secret")
+		// PLAIN without TLS is never chosen automatically.
+		f.expectExit(exitDenied, "authentication failed", "", "SLUICE_PASSWORD=plain user list --user pat")
+		f.expectExit(0, "admin", "", "SLUICE_PASSWORD=plain user list --user pat --sasl-mechanism plain")
 
-	f.expectExit(exitUsage, "one line", "", "user create alice")
-	f.expectExit(exitUsage, "4096 to 16384", "one", "user create alice --iterations 1")
-	f.expectExit(exitNotFound, "does not exist", "one", "user password alice")
-	f.expectExit(0, "created user alice (SCRAM-SHA-256,SCRAM-SHA-512)", "one\n", "user create alice --iterations 5000")
-	f.expectExit(exitConflict, "already exists", "two", "user create alice")
-	f.expectExit(0, "alice", "", "SLUICE_PASSWORD=one user list --user alice")
-	f.expectExit(0, "changed", "", "user password alice --new-password-file "+secretFile(t, "two"))
-	f.expectExit(exitDenied, "authentication failed", "", "SLUICE_PASSWORD=one user list --user alice")
-	f.expectExit(exitNotFound, `"bob" does not exist`, "", "user delete alice bob --yes")
-	f.expectExit(0, `"iterations": 5000`, "", "SLUICE_PASSWORD=two user list --user alice -o json")
-	f.expectExit(0, "deleted user alice", "", "user delete alice --yes")
-	f.expectExit(exitDenied, "authentication failed", "", "SLUICE_PASSWORD=two user list --user alice")
+		f.expectExit(exitUsage, "one line", "", "user create alice")
+		f.expectExit(exitUsage, "4096 to 16384", "one", "user create alice --iterations 1")
+		f.expectExit(exitNotFound, "does not exist", "one", "user password alice")
+		f.expectExit(0, "created user alice (SCRAM-SHA-256,SCRAM-SHA-512)", "one\n", "user create alice --iterations 5000")
+		f.expectExit(exitConflict, "already exists", "two", "user create alice")
+		f.expectExit(0, "alice", "", "SLUICE_PASSWORD=one user list --user alice")
+		f.expectExit(0, "changed", "", "user password alice --new-password-file "+secretFile(t, "two"))
+		f.expectExit(exitDenied, "authentication failed", "", "SLUICE_PASSWORD=one user list --user alice")
+		f.expectExit(exitNotFound, `"bob" does not exist`, "", "user delete alice bob --yes")
+		f.expectExit(0, `"iterations": 5000`, "", "SLUICE_PASSWORD=two user list --user alice -o json")
+		f.expectExit(0, "deleted user alice", "", "user delete alice --yes")
+		f.expectExit(exitDenied, "authentication failed", "", "SLUICE_PASSWORD=two user list --user alice")
 
-	dump := f.ok("", "log", "dump", "--live", "--records", filepath.Join(data, "__cluster_metadata-0"))
-	for _, field := range []string{"seed", "salt", "storedKey", "serverKey"} {
-		if all := strings.Count(dump, field+`\":`); all == 0 || strings.Count(dump, field+`\":\"[hidden]`) != all {
-			t.Errorf("the dump does not hide %s:\n%s", field, dump)
+		dump := f.ok("", "log", "dump", "--live", "--records", filepath.Join(data, "__cluster_metadata-0"))
+		for _, field := range []string{"seed", "salt", "storedKey", "serverKey"} {
+			if all := strings.Count(dump, field+`\":`); all == 0 || strings.Count(dump, field+`\":\"[hidden]`) != all {
+				t.Errorf("the dump does not hide %s:\n%s", field, dump)
+			}
 		}
-	}
+	})
 }
 
 func TestLintChecksAuthentication(t *testing.T) {

@@ -2,4 +2,6 @@ package cli
 
 import "testing"
 
-func TestMessage(t *testing.T) { start(t).script("message") }
+func TestMessage(t *testing.T) {
+	isolated(t, func(t *testing.T) { start(t).script("message") })
+}

@@ -2,4 +2,6 @@ package cli
 
 import "testing"
 
-func TestProduce(t *testing.T) { start(t).script("produce") }
+func TestProduce(t *testing.T) {
+	isolated(t, func(t *testing.T) { start(t).script("produce") })
+}

@@ -54,36 +54,39 @@ func TestMirrorRequestRetries(t *testing.T) {
 }
 
 func TestReassignmentWaitOutlastsRestart(t *testing.T) {
-	data := t.TempDir()
-	f := startIn(t, data, "node.id=1")
-	f.ok("", "topic", "create", "orders")
-	e := &env{ctx: t.Context(), environ: f.env, stderr: io.Discard}
-	e.timeout, e.bootstrap = time.Minute, []string{f.addr}
-	err := e.admin(func(ctx context.Context, c *client) error {
-		if _, err := c.brokers(ctx); err != nil {
-			return err
+	isolated(t, func(t *testing.T) {
+		data := t.TempDir()
+		f := startIn(t, data, "node.id=1")
+		f.ok("", "topic", "create", "orders")
+		e := &env{ctx: t.Context(), environ: f.env, surroundings: testSurroundings, stderr: io.Discard}
+		e.timeout, e.bootstrap = time.Minute, []string{f.addr}
+		err := e.admin(func(ctx context.Context, c *client) error {
+			if _, err := c.brokers(ctx); err != nil {
+				return err
+			}
+			f.stop()
+			done := make(chan error, 1)
+			go func() { done <- e.arrived(ctx, c, []moveRow{{Topic: "orders", To: []int32{1}}}) }()
+			for addr := ""; addr == "" && pause(ctx, firstLook); {
+				addr, _ = c.dialer.failed()
+			}
+			startIn(t, data, "node.id=1", "listeners=PLAINTEXT://"+f.addr)
+			return <-done
+		})
+		if err != nil {
+			t.Fatal(err)
 		}
-		f.stop()
-		done := make(chan error, 1)
-		go func() { done <- e.arrived(ctx, c, []moveRow{{Topic: "orders", To: []int32{1}}}) }()
-		for addr := ""; addr == "" && pause(ctx, firstLook); {
-			addr, _ = c.dialer.failed()
-		}
-		startIn(t, data, "node.id=1", "listeners=PLAINTEXT://"+f.addr)
-		return <-done
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func TestMissingLoginIsNotRetried(t *testing.T) {
-	t.Parallel()
-	f := startWithSASL(t, t.TempDir())
-	for _, command := range []string{"cluster status", "cluster health"} {
-		r := f.background(nil, strings.Fields(command+" --timeout 1h")...)
-		if code := r.wait(); code != exitUnreachable || !strings.Contains(r.errOut.String(), "a login (--user)") {
-			t.Errorf("%s: exit %d: %s", command, code, r.errOut.String())
+	isolated(t, func(t *testing.T) {
+		f := startWithSASL(t, t.TempDir())
+		for _, command := range []string{"cluster status", "cluster health"} {
+			r := f.background(nil, strings.Fields(command+" --timeout 1h")...)
+			if code := r.wait(); code != exitUnreachable || !strings.Contains(r.errOut.String(), "a login (--user)") {
+				t.Errorf("%s: exit %d: %s", command, code, r.errOut.String())
+			}
 		}
-	}
+	})
 }

@@ -4,4 +4,6 @@ import (
 	"testing"
 )
 
-func TestTopicTrim(t *testing.T) { start(t).script("topic_trim") }
+func TestTopicTrim(t *testing.T) {
+	isolated(t, func(t *testing.T) { start(t).script("topic_trim") })
+}

@@ -9,34 +9,38 @@ import (
 
 // TestTxn runs the verbs on transactions of a living producer.
 func TestTxn(t *testing.T) {
-	f := start(t, "transaction.two.phase.commit.enable=true")
-	f.now = func() time.Time { return time.Unix(0, 0) } // no time has passed
-	f.ok("", "topic", "create", "orders")
-	f.begin("payments")
-	cl := f.begin("transfers")
-	f.script("txn")
-	// Its own commit is the second phase as well.
-	if err := cl.EndTransaction(t.Context(), kgo.TryAbort); err != nil {
-		t.Fatal(err)
-	}
-	if got, want := f.ok("", "txn", "describe", "transfers"), "transfers: CompleteAbort, token 1:1, timeout 10m0s\n1:0 was aborted\n"; got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
+	isolated(t, func(t *testing.T) {
+		f := start(t, "transaction.two.phase.commit.enable=true")
+		f.now = func() time.Time { return time.Unix(0, 0) } // no time has passed
+		f.ok("", "topic", "create", "orders")
+		f.begin("payments")
+		cl := f.begin("transfers")
+		f.script("txn")
+		// Its own commit is the second phase as well.
+		if err := cl.EndTransaction(t.Context(), kgo.TryAbort); err != nil {
+			t.Fatal(err)
+		}
+		if got, want := f.ok("", "txn", "describe", "transfers"), "transfers: CompleteAbort, token 1:1, timeout 10m0s\n1:0 was aborted\n"; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
 }
 
 // TestTxnNotAllowed: without the setting nothing is prepared, and what hangs can be aborted.
 func TestTxnNotAllowed(t *testing.T) {
-	f := start(t)
-	f.now = func() time.Time { return time.Unix(0, 0) }
-	f.ok("", "topic", "create", "orders")
-	f.begin("transfers")
-	f.script("txn_off")
+	isolated(t, func(t *testing.T) {
+		f := start(t)
+		f.now = func() time.Time { return time.Unix(0, 0) }
+		f.ok("", "topic", "create", "orders")
+		f.begin("transfers")
+		f.script("txn_off")
+	})
 }
 
 // begin opens a transaction with a record in it.
 func (f *fixture) begin(id string) *kgo.Client {
 	f.t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(f.addr), kgo.TransactionalID(id), kgo.DefaultProduceTopic("orders"),
+	cl, err := kgo.NewClient(kafkaDialer(), kgo.SeedBrokers(f.addr), kgo.TransactionalID(id), kgo.DefaultProduceTopic("orders"),
 		kgo.TransactionTimeout(10*time.Minute))
 	if err != nil {
 		f.t.Fatal(err)
