@@ -57,7 +57,7 @@ export RAPID_SEED ?= 1
 export CGO_ENABLED := 0
 export GOFLAGS := $(GOFLAGS) -trimpath
 
-.PHONY: help build run test cluster e2e stress verify generate tidy schema race race-build tools lint lint-new apidiff upgrade fuzz fuzz-build bench bench-kafka bench-manual diff compat chaos xa soak site dist dist-test clean
+.PHONY: help build run test cluster e2e stress verify generate tidy schema race race-build tools lint lint-new apidiff upgrade upgrade-all archives fuzz fuzz-build bench bench-kafka bench-manual diff compat chaos xa soak site dist dist-test clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | expand -t 14
@@ -147,12 +147,18 @@ lint: $(LINT) ## golangci-lint on the whole module
 lint-new: $(LINT) ## golangci-lint on the files added since the first release
 	compat/lint.sh $(LINT) $(firstword $(RELEASED))
 
-apidiff: $(APIDIFF) ## check that the exported Go API is compatible with each release
-	GO="$(GO)" compat/apidiff.sh $(APIDIFF) $(RELEASED)
+apidiff: $(APIDIFF) ## check that the exported Go API is compatible with the latest release, and so with each
+	GO="$(GO)" compat/apidiff.sh $(APIDIFF) $(lastword $(RELEASED))
 
-upgrade: build ## rolling upgrade from each release and rollback, under load
-	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -timeout 15m ./compat/upgrade
-	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -tags upgrade ./compat/prepared
+upgrade: build ## rolling upgrade from the latest release and rollback, under load; opens the data of every release
+	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -parallel 4 -timeout 15m ./compat/upgrade
+
+upgrade-all: build ## before a release: also the tests that build the older releases (needs a JDK and Maven)
+	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -timeout 60m -tags upgrade ./compat/upgrade ./compat/prepared
+	SLUICE_BIN=$(abspath $(BIN)) REPAIR=1 compat/run import
+
+archives: build ## write a release's data to compat/upgrade/testdata, if it is not there (RELEASE=commit, by default the latest)
+	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -timeout 30m -tags upgrade -run TestNewArchives/$(or $(RELEASE),$(lastword $(RELEASED))) ./compat/upgrade -save
 
 fuzz: ## every fuzz target, for FUZZTIME each (20s)
 	@GO="$(GO)" FUZZTIME="$(FUZZTIME)" compat/fuzz.sh

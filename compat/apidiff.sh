@@ -29,7 +29,8 @@ trap 'rm -rf "$work"' EXIT
 "$apidiff" -m -w "$work/current" "$module"
 for base in "${@:2}"; do
   git archive --prefix="$base/" "$base" | tar -x -C "$work"
-  (cd "$work/$base" && "$apidiff" -m -w "$work/released" "$module")
+  # With the flags of compat/cluster/release.go, so that the release is compiled once.
+  (cd "$work/$base" && GOFLAGS="${GOFLAGS:-} '-gcflags=$module/...=-l -dwarf=false'" "$apidiff" -m -w "$work/released" "$module")
   # apidiff exits with 0 whatever it finds.
   changes=$("$apidiff" -m -incompatible "$work/released" "$work/current" 2> >(grep -v "^Ignoring internal package" >&2) | drop_moves)
   if [ -n "$changes" ]; then

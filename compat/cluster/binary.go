@@ -93,8 +93,8 @@ func Main(m *testing.M) int {
 	if built.dir != "" {
 		os.RemoveAll(built.dir)
 	}
-	for _, dir := range []string{release01.dir, release02.dir, release03.dir, release04.dir} {
-		if dir != "" {
+	for i := range releases {
+		if dir := releases[i].dir; dir != "" {
 			os.RemoveAll(dir)
 		}
 	}

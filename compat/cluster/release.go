@@ -22,36 +22,52 @@ type release struct {
 	built     atomic.Bool // path is set
 }
 
-var (
-	release01 = release{commit: "2d8f9d3", variable: "SLUICE_RELEASED_BIN"}
-	release02 = release{commit: "1348085", variable: "SLUICE_RELEASE_02_BIN"}
-	release03 = release{commit: "9a30bd80", variable: "SLUICE_RELEASE_03_BIN"}
-	release04 = release{commit: "30fe13f9", variable: "SLUICE_RELEASE_04_BIN"}
-)
+// releases has the commits of RELEASED in the Makefile. Release 0.n is at index n-1.
+var releases = [...]release{
+	{commit: "2d8f9d3", variable: "SLUICE_RELEASED_BIN"},
+	{commit: "1348085", variable: "SLUICE_RELEASE_02_BIN"},
+	{commit: "9a30bd80", variable: "SLUICE_RELEASE_03_BIN"},
+	{commit: "30fe13f9", variable: "SLUICE_RELEASE_04_BIN"},
+}
+
+// releaseFlags shorten the compilation of a release. compat/apidiff.sh has the same, so the two share what is compiled.
+const releaseFlags = "-gcflags=github.com/sluicelog/sluice/...=-l -dwarf=false"
 
 // ReleasedBinary returns the path of the binary of release 0.1, which has feature level 1. It builds the binary from git
 // history on first use, unless SLUICE_RELEASED_BIN is set.
 func ReleasedBinary(t testing.TB) string {
 	t.Helper()
-	return release01.binary(t)
+	return releases[0].binary(t)
 }
 
 // Release02Binary is ReleasedBinary for release 0.2, which has feature level 5. Its variable is SLUICE_RELEASE_02_BIN.
 func Release02Binary(t testing.TB) string {
 	t.Helper()
-	return release02.binary(t)
+	return releases[1].binary(t)
 }
 
 // Release03Binary is ReleasedBinary for release 0.3, which has feature level 6. Its variable is SLUICE_RELEASE_03_BIN.
 func Release03Binary(t testing.TB) string {
 	t.Helper()
-	return release03.binary(t)
+	return releases[2].binary(t)
 }
 
 // Release04Binary is ReleasedBinary for release 0.4, which has feature level 7. Its variable is SLUICE_RELEASE_04_BIN.
 func Release04Binary(t testing.TB) string {
 	t.Helper()
-	return release04.binary(t)
+	return releases[3].binary(t)
+}
+
+// BinaryOfRelease is ReleasedBinary for a commit of RELEASED in the Makefile.
+func BinaryOfRelease(t testing.TB, commit string) string {
+	t.Helper()
+	for i := range releases {
+		if releases[i].commit == commit {
+			return releases[i].binary(t)
+		}
+	}
+	t.Fatalf("release %s is missing from compat/cluster/release.go", commit)
+	return ""
 }
 
 func (r *release) binary(t testing.TB) string {
@@ -76,7 +92,7 @@ func (r *release) binary(t testing.TB) string {
 // handshake in between, the two brokers consider each other down until one restarts. With a single processor, the
 // goroutine that dials gets no thread of its own, and the registration runs when the dial first waits, at the latest.
 func releaseEnv(binary string) []string {
-	if release01.built.Load() && binary == release01.path {
+	if releases[0].built.Load() && binary == releases[0].path {
 		return []string{"GOMAXPROCS=1"}
 	}
 	return nil
@@ -88,7 +104,7 @@ func buildReleased(dir, commit string) (string, error) {
 		{"git", "-C", Root(), "archive", "-o", archive, commit},
 		{"tar", "-xf", archive},
 		// With -trimpath the build cache is independent of the temporary directory.
-		{"go", "build", "-trimpath", "-buildvcs=false", "-o", binary, "./cmd/sluice"},
+		{"go", "build", "-trimpath", "-buildvcs=false", releaseFlags, "-o", binary, "./cmd/sluice"},
 	} {
 		command := exec.Command(line[0], line[1:]...)
 		command.Dir, command.Env = dir, append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")

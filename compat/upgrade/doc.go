@@ -1,7 +1,10 @@
-// Package upgrade tests this release against releases 0.1 and 0.2, which it builds from git history: rolling
-// upgrades and rollbacks under load, finalization of the feature level, and brokers that meet metadata or
-// data directories that they cannot read.
+// Package upgrade tests this release against earlier ones: rolling upgrades and rollbacks under load, finalization of the
+// feature level, and brokers that meet metadata or data directories that they cannot read.
 //
-// `make upgrade` runs the tests, and `make test` does not. SLUICE_RELEASED_BIN and SLUICE_RELEASE_02_BIN name prebuilt
-// binaries of the two releases. Each test stops the processes and goroutines that it starts.
+// `make upgrade` builds only the latest release from git history. It also opens the archives in testdata, which hold the
+// files that each release wrote. `make archives` writes those of a new release.
+//
+// Tests that need the binary of an older release have the build tag "upgrade", and `make upgrade-all` runs them.
+// SLUICE_RELEASED_BIN (0.1), SLUICE_RELEASE_02_BIN and so on name prebuilt binaries. Each test stops the processes and
+// goroutines that it starts.
 package upgrade

@@ -1,12 +1,16 @@
 package upgrade
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
+	"maps"
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -107,13 +111,6 @@ func (f *fleet) upgrade(flags ...string) upgradeResult {
 	return result
 }
 
-func (f *fleet) wantBlocked(reason string) {
-	f.T.Helper()
-	if got := f.upgrade(); got.exit != 4 || got.Finalized > 1 || !strings.Contains(got.stderr, reason) {
-		f.T.Fatalf("cluster upgrade: %+v, want exit status 4 and %q", got, reason)
-	}
-}
-
 // wantLevel waits until no broker blocks an upgrade, and checks the finalized level.
 func (f *fleet) wantLevel(level int) {
 	f.T.Helper()
@@ -129,20 +126,6 @@ func (f *fleet) wantLevel(level int) {
 	}
 }
 
-// finalize raises the level from 1 to the newest, and checks that this is what enables a level 2 setting.
-func (f *fleet) finalize() {
-	f.T.Helper()
-	const setting = "sluice.compression.validate=false"
-	f.wantLevel(1)
-	if err := f.createTopic("gated", 1, setting); err == nil || !strings.Contains(err.Error(), "sluice cluster upgrade") {
-		f.T.Fatalf("a level 2 setting at level 1: %v", err)
-	}
-	if got := f.upgrade(); got.exit != 0 || got.Finalized != newest || !got.Upgraded {
-		f.T.Fatalf("cluster upgrade: %+v", got)
-	}
-	f.Must(f.createTopic("gated", 1, setting))
-}
-
 // wantExit starts a broker and expects it to exit with an error whose last line contains reason.
 func wantExit(t testing.TB, b *cluster.Broker, reason string) {
 	t.Helper()
@@ -152,4 +135,52 @@ func wantExit(t testing.TB, b *cluster.Broker, reason string) {
 	if !errors.As(err, new(*exec.ExitError)) || !strings.Contains(last, reason) {
 		t.Fatalf("start: %v, last line %q; want an exit with %q", err, last, reason)
 	}
+}
+
+// joiner creates a broker with an empty directory that joins through seed.
+func joiner(t *testing.T, id int, binary string, seed *cluster.Broker) *cluster.Broker {
+	return cluster.New(t, cluster.Options{Binary: binary, ReadyWithin: site.Patience, Overrides: []string{
+		fmt.Sprint("node.id=", id), "sluice.peer.listener=" + cluster.FreeAddress(t), "sluice.seeds=" + seed.Peer(),
+		"sluice.http.listeners=",
+	}})
+}
+
+// runWith runs a command of another release against the fleet.
+func (f *fleet) runWith(binary string, args ...string) {
+	f.T.Helper()
+	if out, err := exec.CommandContext(f.T.Context(), binary, append(args, "-b", f.Servers())...).CombinedOutput(); err != nil {
+		f.T.Fatalf("%v: %v\n%s", args, err, out)
+	}
+}
+
+// wantRollbackRejected checks that the previous release exits on a finalized data directory and changes
+// no file. It then starts the current release again.
+func (f *fleet) wantRollbackRejected(b *cluster.Broker, previous string) {
+	f.T.Helper()
+	f.awaitHTTP(b, "/api/v1/safe-to-restart")
+	f.Must(b.Stop())
+	before := digests(f.T, b.DataDir())
+	b.SetBinary(previous)
+	wantExit(f.T, b, "written by a newer release")
+	if after := digests(f.T, b.DataDir()); !maps.Equal(before, after) {
+		f.T.Fatalf("the previous release changed the data directory:\n%v\n%v", before, after)
+	}
+	b.SetBinary(cluster.Binary(f.T))
+	b.Restart()
+	f.awaitHTTP(b, "/readyz")
+	f.wantLevel(newest)
+}
+
+func digests(t testing.TB, dir string) map[string]string {
+	t.Helper()
+	sums := map[string]string{}
+	site.Must(t, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() || entry.Name() == "LOCK" {
+			return err
+		}
+		content, err := os.ReadFile(path)
+		sums[path[len(dir):]] = fmt.Sprintf("%.4x", sha256.Sum256(content))
+		return err
+	}))
+	return sums
 }

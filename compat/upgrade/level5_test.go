@@ -1,13 +1,13 @@
+//go:build upgrade
+
 package upgrade
 
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/sluicelog/sluice/compat/cluster"
-	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
 // level6Command needs feature level 6.
@@ -45,57 +45,4 @@ func TestUpgradeFromLevel5(t *testing.T) {
 			state.finish()
 		})
 	}
-}
-
-// level5State uses the formats of levels 2 to 5: a queue, a user, a quota, a mirror and a two-replica topic.
-type level5State struct {
-	*fleet
-	source   *site.Site // of the mirror
-	produced int        // to each topic
-	accepted []string
-}
-
-func startLevel5State(f *fleet, release string) *level5State {
-	s := &level5State{fleet: f, source: site.New(f.T, 1, cluster.Options{Binary: release, Overrides: []string{"sluice.http.listeners="}})}
-	s.source.Start()
-	s.source.Sluice("topic create mirrored -p 1")
-	f.Sluice("mirror create old --from " + s.source.Servers() + " --topics mirrored")
-	f.Sluice(fmt.Sprint("topic create pair -p 1 -r ", min(2, len(f.Brokers))))
-	f.Sluice("config set group workers share.auto.offset.reset=earliest")
-	f.Sluice("topic create jobs -p 1 -c retention.policy=acked -c retention.acked.groups=workers")
-	f.Sluice("user create alice", "secret")
-	f.Sluice("quota set user=alice producer_byte_rate=1MiB")
-	s.checkpoint()
-	return s
-}
-
-// checkpoint adds ten records to each topic, and finishes half as many jobs.
-func (s *level5State) checkpoint() {
-	s.T.Helper()
-	from := s.produced
-	s.produced += 10
-	s.source.Produce("mirrored", from, s.produced)
-	s.Produce("pair", from, s.produced)
-	s.Produce("jobs", from, s.produced)
-	s.work(5)
-}
-
-func (s *level5State) work(jobs int) {
-	s.T.Helper()
-	s.accepted = append(s.accepted, strings.Fields(s.Sluice(fmt.Sprint("consume jobs --share -g workers -n ", jobs)))...)
-}
-
-func (s *level5State) finish() {
-	s.T.Helper()
-	s.work(s.produced - len(s.accepted))
-	want := site.Numbers(0, s.produced)
-	slices.Sort(want)
-	if slices.Sort(s.accepted); !slices.Equal(s.accepted, want) {
-		s.T.Errorf("the workers accepted %v, want each of %d jobs once", s.accepted, s.produced)
-	}
-	s.Holds("pair", 0, s.produced)
-	s.Expect(0, "alice", "user list")
-	s.Expect(0, "alice", "quota list")
-	s.Sluice("mirror promote old --yes --accept producer-ids") // both clusters counted their ids from 0
-	s.Holds("mirrored", 0, s.produced)
 }

@@ -1,8 +1,9 @@
+//go:build upgrade
+
 package upgrade
 
 import (
 	"fmt"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -67,12 +68,4 @@ func TestProgressOfRelease03AfterALoss(t *testing.T) {
 	f.startAll()
 	f.Produce("letters", 10, 20)
 	f.Expect(0, `\b10 dead letters`, "redrive letters --discard --dry-run")
-}
-
-// runWith runs a command of another release against the fleet.
-func (f *fleet) runWith(binary string, args ...string) {
-	f.T.Helper()
-	if out, err := exec.CommandContext(f.T.Context(), binary, append(args, "-b", f.Servers())...).CombinedOutput(); err != nil {
-		f.T.Fatalf("%v: %v\n%s", args, err, out)
-	}
 }

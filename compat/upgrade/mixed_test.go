@@ -1,3 +1,5 @@
+//go:build upgrade
+
 package upgrade
 
 import (
@@ -12,14 +14,6 @@ import (
 	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
-
-// joiner creates a broker with an empty directory that joins through seed.
-func joiner(t *testing.T, id int, binary string, seed *cluster.Broker) *cluster.Broker {
-	return cluster.New(t, cluster.Options{Binary: binary, ReadyWithin: site.Patience, Overrides: []string{
-		fmt.Sprint("node.id=", id), "sluice.peer.listener=" + cluster.FreeAddress(t), "sluice.seeds=" + seed.Peer(),
-		"sluice.http.listeners=",
-	}})
-}
 
 // TestNewClusterRejectsPreviousRelease checks that a new cluster starts at the newest level.
 func TestNewClusterRejectsPreviousRelease(t *testing.T) {

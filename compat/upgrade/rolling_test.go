@@ -1,12 +1,11 @@
+//go:build upgrade
+
 package upgrade
 
 import (
-	"crypto/sha256"
 	"fmt"
-	"io/fs"
-	"maps"
 	"os"
-	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/sluicelog/sluice/compat/cluster"
@@ -82,34 +81,23 @@ func TestSingleBroker(t *testing.T) {
 	w.finish()
 }
 
-// wantRollbackRejected checks that the previous release exits on a finalized data directory and changes
-// no file. It then starts the current release again.
-func (f *fleet) wantRollbackRejected(b *cluster.Broker, previous string) {
+func (f *fleet) wantBlocked(reason string) {
 	f.T.Helper()
-	f.awaitHTTP(b, "/api/v1/safe-to-restart")
-	f.Must(b.Stop())
-	before := digests(f.T, b.DataDir())
-	b.SetBinary(previous)
-	wantExit(f.T, b, "written by a newer release")
-	if after := digests(f.T, b.DataDir()); !maps.Equal(before, after) {
-		f.T.Fatalf("the previous release changed the data directory:\n%v\n%v", before, after)
+	if got := f.upgrade(); got.exit != 4 || got.Finalized > 1 || !strings.Contains(got.stderr, reason) {
+		f.T.Fatalf("cluster upgrade: %+v, want exit status 4 and %q", got, reason)
 	}
-	b.SetBinary(cluster.Binary(f.T))
-	b.Restart()
-	f.awaitHTTP(b, "/readyz")
-	f.wantLevel(newest)
 }
 
-func digests(t testing.TB, dir string) map[string]string {
-	t.Helper()
-	sums := map[string]string{}
-	site.Must(t, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() || entry.Name() == "LOCK" {
-			return err
-		}
-		content, err := os.ReadFile(path)
-		sums[path[len(dir):]] = fmt.Sprintf("%.4x", sha256.Sum256(content))
-		return err
-	}))
-	return sums
+// finalize raises the level from 1 to the newest, and checks that this is what enables a level 2 setting.
+func (f *fleet) finalize() {
+	f.T.Helper()
+	const setting = "sluice.compression.validate=false"
+	f.wantLevel(1)
+	if err := f.createTopic("gated", 1, setting); err == nil || !strings.Contains(err.Error(), "sluice cluster upgrade") {
+		f.T.Fatalf("a level 2 setting at level 1: %v", err)
+	}
+	if got := f.upgrade(); got.exit != 0 || got.Finalized != newest || !got.Upgraded {
+		f.T.Fatalf("cluster upgrade: %+v", got)
+	}
+	f.Must(f.createTopic("gated", 1, setting))
 }

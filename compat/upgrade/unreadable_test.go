@@ -2,12 +2,11 @@ package upgrade
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,23 +15,16 @@ import (
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
-// binaryWithoutViews builds the current source without the record type for views. It stands for a release
-// that meets a record which the feature level failed to gate.
+// binaryWithoutViews copies the current binary with another name for the record type of views, which takes no compilation.
+// It stands for a release that meets a record which the feature level failed to gate.
 func binaryWithoutViews(t *testing.T) string {
 	t.Helper()
-	dir, original := t.TempDir(), filepath.Join(cluster.Root(), "controller", "meta", "record.go")
-	source, err := os.ReadFile(original)
+	original, err := os.ReadFile(cluster.Binary(t))
 	site.Must(t, err)
-	patched, overlay, binary := filepath.Join(dir, "record.go"), filepath.Join(dir, "overlay.json"), filepath.Join(dir, "sluice")
-	site.Must(t, os.WriteFile(patched, bytes.ReplaceAll(source, []byte(`"VIEW_RECORD"`), []byte(`"OTHER_RECORD"`)), 0o600))
-	replacements, err := json.Marshal(map[string]map[string]string{"Replace": {original: patched}})
-	site.Must(t, err)
-	site.Must(t, os.WriteFile(overlay, replacements, 0o600))
-	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-overlay", overlay, "-o", binary, "./cmd/sluice")
-	build.Dir, build.Env = cluster.Root(), append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	binary := filepath.Join(t.TempDir(), "sluice")
+	syscall.ForkLock.RLock() // a child that inherited the open file would make it busy
+	defer syscall.ForkLock.RUnlock()
+	site.Must(t, os.WriteFile(binary, bytes.ReplaceAll(original, []byte("VIEW_RECORD"), []byte("NONE_RECORD")), 0o700))
 	return binary
 }
 
