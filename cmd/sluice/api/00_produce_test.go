@@ -160,6 +160,8 @@ func TestRow06CompactedNullKey(t *testing.T) {
 		for _, e := range got.ErrorRecords {
 			if e.ErrorMessage == nil {
 				t.Error("a record error without a message")
+			} else if want := "Compacted topic cannot accept message without key in topic partition t-0."; *e.ErrorMessage != want {
+				t.Errorf("got %q, want %q", *e.ErrorMessage, want)
 			}
 			faulty = append(faulty, e.RelativeOffset)
 		}

@@ -26,7 +26,7 @@ func (op *produceOp) admit(t *Topic, n int32, records []byte, check batch.Check)
 	if postponed.precedes(id, records, check.NowMs) {
 		return batch.Admitted{}, nil, kafkaproto.Faultf(kerr.NotEnoughReplicas, "an earlier batch of this producer must be sent again first")
 	}
-	check.Request = op.context()
+	check.Request, check.Partition = op.context(), kafkaproto.TopicPartition{Topic: t.Name, Partition: n}
 	for final := op.refresh.done.Load(); ; final = true {
 		admitted, perRecord, unregistered, err := op.admitOnce(t, records, check)
 		if errors.Is(err, memory.ErrFull) {
