@@ -11,6 +11,7 @@ import (
 )
 
 // Surroundings let a test run commands and brokers inside its own process. A zero field means the real part.
+// The commands dev, local and kubernetes always use the kernel's network.
 type Surroundings struct {
 	// Machine is that of a broker. Other commands use only its network.
 	node.Machine
