@@ -80,7 +80,7 @@ func run(t *testing.T, body func(t *testing.T)) {
 	blockFinalizers()
 	var ticks atomic.Int64
 	go watch(&ticks) // It ends with the process.
-	began := time.Now().Truncate(time.Second).Add(time.Second)
+	began := time.Unix(time.Now().Unix()+1, 0)
 	defer func() {
 		// Killed processes may leave goroutines behind, as real ones do.
 		if p := recover(); p != nil && !strings.Contains(fmt.Sprint(p), "main bubble goroutine has exited") {
