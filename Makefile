@@ -53,9 +53,10 @@ FUZZTIME ?= 20s
 # Property tests draw the same cases in every run. RAPID_SEED=0 draws new ones.
 export RAPID_SEED ?= 1
 
-# The broker, its tests and vet share what is compiled.
+# The broker, its tests and vet share what is compiled. Debug information and the compiler's garbage collector would add a third
+# to the time. Stack traces and profiles do not need that information; for a debugger, use go build.
 export CGO_ENABLED := 0
-export GOFLAGS := $(GOFLAGS) -trimpath
+export GOFLAGS := $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=1GiB'
 
 .PHONY: help build run test cluster e2e stress verify generate tidy schema race race-build tools lint lint-new apidiff upgrade upgrade-all archives fuzz fuzz-build bench bench-kafka bench-manual diff compat chaos xa soak site dist dist-test clean
 
@@ -102,9 +103,8 @@ schema: ## regenerate the request layouts from Kafka's message definitions (need
 tidy: ## go.mod and go.sum hold what is imported, no more
 	$(GO) mod tidy -diff
 
-RACE_FLAGS := -race -gcflags=all=-dwarf=false
 RACE_PACKAGES = $(shell $(GO) list ./... | grep -v /compat/) ./compat/internal/bubble ./compat/mainjob
-RACE_TEST := $(TEST) $(RACE_FLAGS) -timeout 25m
+RACE_TEST := $(TEST) -race -timeout 25m
 
 # By default, each test binary sleeps for a second before it exits.
 race: export GORACE ?= atexit_sleep_ms=0
@@ -114,7 +114,7 @@ race: ## the tests under the race detector (needs a C compiler)
 	$(if $(RACE_SAMPLE_PACKAGES),$(RACE_TEST) -count=1 -run '$(RACE_SAMPLE)' -skip OnBinary $(RACE_SAMPLE_PACKAGES) &&) exit $$status
 
 race-build: ## only compile what make race needs
-	@$(GO) list -export -deps -test -tags $(TAG) $(RACE_FLAGS) $(RACE_PACKAGES) $(RACE_SAMPLE_PACKAGES) >/dev/null
+	@$(GO) list -export -deps -test -tags $(TAG) -race $(RACE_PACKAGES) $(RACE_SAMPLE_PACKAGES) >/dev/null
 
 tools: $(addsuffix /installed,$(AZURITE) $(SEAWEEDFS) $(KUBERNETES) $(HELM) $(PROMETHEUS)) ## install the servers for e2e, compat and dist-test (needs npm, micromamba, apt and Maven)
 	test ! -f $(KAFKA) || $(KAFKA) install
