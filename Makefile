@@ -37,8 +37,8 @@ E2E := $(addprefix ./compat/,console memory prepared rolling scale crash diff do
 PACKAGES = $(filter-out $(shell $(GO) list $(CLUSTER) $(E2E)),$(shell $(GO) list ./... | grep -vE '$(FOREIGN)'))
 
 # The tests of CLUSTER that also run under the race detector: a pattern, and the packages in which it matches.
-RACE_SAMPLE :=
-RACE_SAMPLE_PACKAGES :=
+RACE_SAMPLE := ShareGroupsSurviveKills|TestQueueCommands|StandbyTakesOver|SecuredMirror|UploadsSurviveKilledLeaders|RestoreAfterFailures|TestFailover
+RACE_SAMPLE_PACKAGES := $(addprefix ./compat/,queues mirror tiering schemas)
 
 # franz-go needs this tag in a synctest bubble. The targets that test or vet many packages all set it, and so share what is compiled.
 TAG := synctests
@@ -74,7 +74,7 @@ test: ## the tests that need only Go, with whole clusters for the main job
 	@$(TEST) $(PACKAGES)
 
 cluster: ## the features on whole clusters, in process and in virtual time
-	@$(TEST) -count=1 -timeout 20m -skip OnBinary $(CLUSTER)
+	@SLUICE_BIN=only-tests-named-OnBinary-may-use-it $(TEST) -count=1 -timeout 20m -skip OnBinary $(CLUSTER)
 
 WITH_STORES = SLUICE_AZURITE=$(AZURITE)/node_modules/.bin/azurite-blob SLUICE_WEED=$(SLUICE_WEED)
 E2E_TEST = $(WITH_STORES) SLUICE_BIN=$(abspath $(BIN)) $(TEST) -count=1 -parallel 4 -timeout 20m
@@ -103,7 +103,7 @@ schema: ## regenerate the request layouts from Kafka's message definitions (need
 tidy: ## go.mod and go.sum hold what is imported, no more
 	$(GO) mod tidy -diff
 
-RACE_PACKAGES = $(shell $(GO) list ./... | grep -v /compat/) ./compat/internal/bubble ./compat/mainjob
+RACE_PACKAGES = $(shell $(GO) list ./... | grep -v /compat/) ./compat/mainjob
 RACE_TEST := $(TEST) -race -timeout 25m
 
 # By default, each test binary sleeps for a second before it exits.
