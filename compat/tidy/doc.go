@@ -12,6 +12,7 @@
 //	layout_test.go   the folders of cmd/sluice and their imports, shared mechanisms, types of at most 100 methods
 //	api_test.go      handler files are the rows of the request table, each with its test
 //	words_test.go    paths of one machine, hosts of registries, marks of unfinished work
+//	binary_test.go   the number of each feature's tests on the binary, by ratchet
 //	generics_test.go no methods on generic types that every importer would compile again
 //
 // What broke a soft rule before the rule was there stands in testdata/ratchet.txt with its size: it

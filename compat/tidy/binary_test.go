@@ -1,0 +1,37 @@
+package tidy
+
+import (
+	"fmt"
+	"go/ast"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestFewTestsOnBinary keeps new tests of a feature in a bubble, and at least one on the binary. make cluster has no binary,
+// so a test that needs one must have the suffix.
+func TestFewTestsOnBinary(t *testing.T) {
+	makefile, err := os.ReadFile(filepath.Join(root, "Makefile"))
+	list := regexp.MustCompile(`(?m)^CLUSTER := \$\(addprefix \./compat/,(.*)\)$`).FindSubmatch(makefile)
+	if list == nil {
+		t.Fatalf("the Makefile has no list CLUSTER: %v", err)
+	}
+	counts := map[string]int{}
+	for _, s := range sources(t) {
+		for _, d := range s.file.Decls {
+			if f, ok := d.(*ast.FuncDecl); ok && strings.HasPrefix(f.Name.Name, "Test") && strings.HasSuffix(f.Name.Name, "OnBinary") {
+				counts[s.folder]++
+			}
+		}
+	}
+	for name := range strings.FieldsSeq(string(list[1])) {
+		switch folder := "compat/" + name; {
+		case counts[folder] == 0 && name != "internaltopics": // It is no feature.
+			t.Errorf("%s has no test on the binary", folder)
+		case counts[folder] > 1:
+			held.over(t, "binary", folder, counts[folder], fmt.Sprintf("%d tests on the binary; use bubble.Test unless the kernel is needed", counts[folder]))
+		}
+	}
+}
