@@ -150,7 +150,7 @@ lint-new: $(LINT) ## golangci-lint on the files added since the first release
 apidiff: $(APIDIFF) ## check that the exported Go API is compatible with the latest release, and so with each
 	GO="$(GO)" compat/apidiff.sh $(APIDIFF) $(lastword $(RELEASED))
 
-upgrade: build ## rolling upgrade from the latest release and rollback, under load; opens the data of every release
+upgrade: build ## rolling upgrade from the first and the latest release and rollback, under load; opens the data of every release
 	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -parallel 4 -timeout 15m ./compat/upgrade
 
 upgrade-all: build ## before a release: also the tests that build the older releases (needs a JDK and Maven)
