@@ -111,6 +111,27 @@ func TestAcknowledgedRecordsSurvive(t *testing.T) {
 	}
 }
 
+func TestPowerFailsDuringSync(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		bubble.TrackWrites(3)
+		s := site.Start(t, 1)
+		b := s.Brokers[0]
+		s.Sluice("topic create t -p 1")
+		var w writer
+		stop := w.start(s)
+		for n := 1; n <= 10; n++ {
+			w.await(s)
+			bubble.KillAtSync(b, n)
+			s.Poll("the sync", func() bool { return !b.Running() })
+			bubble.PowerOff(t, b)
+			s.Start()
+		}
+		w.await(s)
+		stop()
+		s.Holds("t", 0, w.count())
+	})
+}
+
 // A processor copies each record to another topic in a transaction, which also commits its group's offset.
 func TestTransactionsCopyExactlyOnce(t *testing.T) {
 	t.Parallel()

@@ -18,10 +18,12 @@ var errKilled = errors.New("the process has ended")
 // disk is the data directory as one run of a broker uses it. It changes the real files without syncing them. With a shadow,
 // it repeats each change and sync there, so that it knows what a power loss leaves.
 type disk struct {
-	real     vfs.FS
-	budget   *vfs.ErrFS   // over this disk
-	shadow   *vfs.PowerFS // may be nil
-	capacity atomic.Int64
+	real      vfs.FS
+	budget    *vfs.ErrFS   // over this disk
+	shadow    *vfs.PowerFS // may be nil
+	capacity  atomic.Int64
+	kill      func()
+	syncsLeft atomic.Int64 // the sync that takes it to 0 kills the broker instead
 
 	mu        sync.RWMutex // held shared during a call
 	unmounted bool
@@ -65,10 +67,13 @@ func (d *disk) change(call func(vfs.FS) error) error {
 	})
 }
 
-func (d *disk) sync(call func(vfs.FS) error) error {
+func (d *disk) sync(inShadow func() error) error {
+	if d.syncsLeft.Add(-1) == 0 {
+		d.kill()
+	}
 	return d.use(func() error {
 		if d.shadow != nil {
-			_ = call(d.shadow)
+			_ = inShadow()
 		}
 		return nil
 	})
@@ -105,11 +110,11 @@ func (d *disk) MkdirAll(name string, perm fs.FileMode) error {
 }
 
 func (d *disk) SyncDir(dir string) error {
-	return d.sync(func(f vfs.FS) error { return f.SyncDir(dir) })
+	return d.sync(func() error { return d.shadow.SyncDir(dir) })
 }
 
 func (d *disk) SyncFS(dir string) error {
-	return d.sync(func(f vfs.FS) error { return f.SyncFS(dir) })
+	return d.sync(func() error { return d.shadow.SyncFS(dir) })
 }
 
 func (d *disk) ReadDir(name string) (entries []fs.DirEntry, err error) {
@@ -181,11 +186,11 @@ func (f *file) Truncate(n int64) error {
 }
 
 func (f *file) Sync() error {
-	return f.disk.use(func() error {
-		if f.shadow != nil {
-			_ = f.shadow.Sync()
+	return f.disk.sync(func() error {
+		if f.shadow == nil {
+			return nil
 		}
-		return nil
+		return f.shadow.Sync()
 	})
 }
 

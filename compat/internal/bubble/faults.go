@@ -28,6 +28,10 @@ func PowerOff(t testing.TB, brokers ...*cluster.Broker) {
 	}
 }
 
+// KillAtSync kills a running broker as it begins its nth sync from now. What it has sent still arrives. Syncs take no time
+// in a bubble, so only this puts a PowerOff between a write and its sync.
+func KillAtSync(b *cluster.Broker, n int) { current.machine(b.DataDir()).killAtSync(n) }
+
 // Cut stops all bytes between a broker and some others until heal is called. Clients still reach both sides.
 func Cut(b *cluster.Broker, others ...*cluster.Broker) (heal func()) {
 	set := func(cut bool) {

@@ -1,6 +1,7 @@
 package bubble
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"github.com/sluicelog/sluice/log/vfs"
@@ -27,20 +29,36 @@ type machine struct {
 	disk              *disk // of the latest run
 }
 
-// mount returns the disk for a new run, and the machine's boot id. What the directory holds counts as synced.
-func (m *machine) mount() (*disk, string) {
+// mount returns the disk for a new run, and the machine's boot id. What an earlier run has not synced stays at risk.
+func (m *machine) mount(kill func()) (*disk, string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.disk = &disk{}
-	m.disk.budget = vfs.Inject(m.disk)
-	m.applyCapacity()
-	if m.powerSeed != nil {
-		m.disk.shadow = vfs.PowerLoss(*m.powerSeed + m.boots)
-		if err := errors.Join(copyTree(vfs.OS(), m.disk.shadow, m.dir), m.disk.shadow.SyncFS("/")); err != nil {
-			panic(err)
-		}
+	d := &disk{kill: kill}
+	d.budget = vfs.Inject(d)
+	if m.disk != nil && m.disk.shadow != nil {
+		d.shadow = m.disk.shadow.Crash(vfs.KillCrash)
+	} else if m.powerSeed != nil {
+		d.shadow = vfs.PowerLoss(*m.powerSeed + m.boots)
+		must(errors.Join(d.shadow.MkdirAll(m.dir, 0o750), d.shadow.SyncFS("/")))
 	}
-	return m.disk, fmt.Sprint("boot-", m.boots)
+	if d.shadow != nil {
+		must(copyChanges(vfs.OS(), d.shadow, m.dir))
+	}
+	m.disk = d
+	m.applyCapacity()
+	return d, fmt.Sprint("boot-", m.boots)
+}
+
+func must(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+func (m *machine) killAtSync(n int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.disk.syncsLeft.Store(int64(n))
 }
 
 func (m *machine) setCapacity(capacity, foreign int64) {
@@ -78,22 +96,36 @@ func (m *machine) losePower() error {
 	m.boots++
 	survivors := m.disk.shadow.Crash(vfs.PowerCrash)
 	m.disk = nil
-	return cmp.Or(os.RemoveAll(m.dir), copyTree(survivors, vfs.OS(), m.dir))
+	return cmp.Or(os.MkdirAll(m.dir, 0o750), copyChanges(survivors, vfs.OS(), m.dir))
 }
 
-// copyTree creates an empty directory if the source has none.
-func copyTree(from, to vfs.FS, dir string) error {
-	entries, err := from.ReadDir(dir)
+// copyChanges makes an existing directory equal to its source, and syncs only what it changes.
+func copyChanges(from, to vfs.FS, dir string) error {
+	want, err := from.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
-	err = cmp.Or(err, to.MkdirAll(dir, 0o750))
-	for _, e := range entries {
+	have, haveErr := to.ReadDir(dir)
+	err = cmp.Or(err, haveErr)
+	contains := func(list []fs.DirEntry, e fs.DirEntry) bool {
+		return slices.ContainsFunc(list, func(o fs.DirEntry) bool { return o.Name() == e.Name() && o.IsDir() == e.IsDir() })
+	}
+	changed := false
+	for _, e := range have {
+		if !contains(want, e) {
+			changed, err = true, cmp.Or(err, to.RemoveAll(filepath.Join(dir, e.Name())))
+		}
+	}
+	for _, e := range want {
+		changed = changed || !contains(have, e)
 		if name := filepath.Join(dir, e.Name()); e.IsDir() {
-			err = cmp.Or(err, copyTree(from, to, name))
+			err = cmp.Or(err, to.MkdirAll(name, 0o750), copyChanges(from, to, name))
 		} else {
 			err = cmp.Or(err, copyFile(from, to, name))
 		}
+	}
+	if changed {
+		err = cmp.Or(err, to.SyncDir(dir))
 	}
 	return err
 }
@@ -103,10 +135,13 @@ func copyFile(from, to vfs.FS, name string) error {
 	if err != nil {
 		return err
 	}
-	f, err := to.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o640)
+	if old, err := vfs.ReadFile(to, name, math.MaxInt32); err == nil && bytes.Equal(old, data) {
+		return nil
+	}
+	f, err := to.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o640)
 	if err != nil {
 		return err
 	}
 	_, err = f.WriteAt(data, 0)
-	return errors.Join(err, f.Close())
+	return errors.Join(err, f.Sync(), f.Close())
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -66,12 +67,13 @@ func (w *world) Start(c *process.Cmd) process.Running {
 		Machine: node.Machine{Network: p.host, Clock: pausableClock{clock.System, p}, WrapBucket: p.wrapBucket}, Hangups: p.hangups,
 	}
 	if c.DataDir != "" {
-		p.disk, surroundings.BootID = w.machine(c.DataDir).mount()
+		p.disk, surroundings.BootID = w.machine(c.DataDir).mount(func() { p.exit(-1) })
 		surroundings.WrapFS = p.disk.wrap
 	}
 	stdin := cmp.Or[io.Reader](c.Stdin, strings.NewReader(""))
-	args, environ, stdout, stderr := c.Args, append(os.Environ(), c.Env...), &output{p, c.Stdout}, &output{p, c.Stderr}
-	go func() { p.exit(surroundings.Run(ctx, args, environ, stdin, stdout, stderr)) }()
+	args, environ, stdout := c.Args, append(os.Environ(), c.Env...), &output{p, c.Stdout}
+	p.stderr = &output{p, c.Stderr}
+	go func() { p.exit(surroundings.Run(ctx, args, environ, stdin, stdout, p.stderr)) }()
 	return p
 }
 
@@ -92,6 +94,7 @@ type program struct {
 	disk      *disk // nil for a command
 	terminate context.CancelFunc
 	hangups   chan os.Signal
+	stderr    *output
 	writing   chan struct{} // a lock for the output, which may block
 	ended     chan struct{}
 
@@ -157,6 +160,10 @@ func (p *program) Signal(s syscall.Signal) error {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.setPaused(s == syscall.SIGSTOP)
+	case syscall.SIGQUIT:
+		dump := make([]byte, 16<<20)
+		_, _ = p.stderr.Write(dump[:runtime.Stack(dump, true)]) // The exit status reports the signal.
+		p.exit(2)
 	default:
 		p.exit(-1)
 	}
