@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicelog/sluice/compat/cluster"
 	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/controller/config"
 )
 
 const diskReserve = 8 << 20
@@ -40,7 +41,8 @@ func (w *lossWorld) fillDisks() {
 	w.Healthy()
 	s := pick(w, w.subjects...)
 	p := w.somePartitionOf(s)
-	for range 12 { // more than any disk has left, unless uploads or retention free space meanwhile
+	isFull := false
+	for range 12 { // more than any disk has left
 		producer, jobs := w.newSender(2*time.Second), make([]*job, 8)
 		for i := range jobs {
 			jobs[i] = w.newJob(p, true, false, 50<<10)
@@ -48,8 +50,12 @@ func (w *lossWorld) fillDisks() {
 		err := producer.send(jobs...)
 		if producer.stop(); err != nil {
 			w.log("%s takes no more: %v", p, err)
+			isFull = true
 			break
 		}
+	}
+	if !isFull && s.config[config.RemoteEnableKey] != "true" { // Uploads free space.
+		w.T.Fatalf("%s still takes writes", p)
 	}
 	if w.rng.IntN(2) == 0 {
 		w.log("restarting on the full disks")
