@@ -131,7 +131,7 @@ func (p proof) run(seed uint64) (line string, ok bool) {
 	}
 	command := exec.Command("go", "test", "-tags=synctests", "-count=1", "-timeout=2h", "-v", "-artifacts", "-outputdir", keep, "-run", "^"+p.test+"$", ".")
 	command.Dir = filepath.Join(cluster.Root(), p.pkg) // it may be a module of its own
-	command.Env = append(os.Environ(), fmt.Sprintf("%s=%d", tier.AmountVar, p.amount), fmt.Sprintf("%s=%d", tier.SeedVar, seed))
+	command.Env = append(os.Environ(), fmt.Sprintf("%s=%d", tier.AmountVar, p.amount), fmt.Sprintf("%s=%d", tier.SeedVar, seed), "SLUICE_ARTIFACTS="+keep)
 	out, err := command.CombinedOutput()
 	told, counted := reported(string(out), p.amount, seed)
 	result := "ok"
