@@ -19,7 +19,7 @@ func (s *Service) preview(ctx context.Context, actor audit.Actor, req *mirrors.R
 	if err != nil {
 		return none, err
 	}
-	r := &runner{Service: draft, name: m.Name, log: env.Logger}
+	r := draft.newRunner(m)
 	if r.source, err = connect(s.o.Network, m.Name, m.Source); err != nil {
 		return none, err
 	}

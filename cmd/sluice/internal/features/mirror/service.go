@@ -101,9 +101,14 @@ func (s *Service) imageChanged(_, img *meta.Image) {
 	}
 }
 
-func (s *Service) startLocked(m *meta.Mirror) {
+func (s *Service) newRunner(m *meta.Mirror) *runner {
 	r := &runner{Service: s, name: m.Name, settings: m.Source, log: s.o.Logger.With("mirror", m.Name)}
 	r.groups.running = make(networkLock, 1)
+	return r
+}
+
+func (s *Service) startLocked(m *meta.Mirror) {
+	r := s.newRunner(m)
 	var err error
 	if r.source, err = connect(s.o.Network, m.Name, m.Source); err != nil {
 		r.log.Error("the mirror cannot start; replace its connection settings with sluice mirror alter", "error", err)
