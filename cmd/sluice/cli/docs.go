@@ -26,10 +26,12 @@ func (e *env) docsCommand() *cobra.Command {
 			}
 			return names, cobra.ShellCompDirectiveNoFileComp
 		},
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case search:
 				return e.searchDocs(form, strings.Join(args, " "))
+			case len(args) > 0 && cmd.Flags().Changed("output"):
+				return usagef("a page is printed as Markdown; -o applies only to the list and to --search")
 			case len(args) > 0:
 				return e.printPage(strings.Join(args, " "))
 			}
