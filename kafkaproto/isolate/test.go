@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -62,7 +61,7 @@ func spawn(t *testing.T) {
 		"-test.run=" + strings.Join(levels, "/"), "-test.count=1", "-test.testlogfile=", fmt.Sprint("-test.v=", testing.Verbose()),
 	})...)
 	cmd.Env = append(os.Environ(), nameVar+"="+t.Name(), "TMPDIR="+dir, "GOTMPDIR="+dir, "SLUICE_ARTIFACTS="+artifactsDir())
-	cmd.SysProcAttr, cmd.WaitDelay = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}, time.Second
+	cmd.SysProcAttr, cmd.WaitDelay = endWithParent(), time.Second
 	out, err := cmd.CombinedOutput()
 	switch {
 	case !bytes.Contains(out, []byte(finished)):
