@@ -33,7 +33,7 @@ func crawl(s *visitor, visit func(document)) {
 	}
 }
 
-var topicAndQuery = regexp.MustCompile(`^(/topic)s/[^/?]+|\?.*`)
+var topicAndQuery = regexp.MustCompile(`^(/topic)s/[^/?]+|[?#].*`)
 
 func routeOf(path string) string { return topicAndQuery.ReplaceAllString(path, "$1") }
 
