@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -69,6 +70,9 @@ func (d *disk) change(call func(vfs.FS) error) error {
 
 func (d *disk) sync(inShadow func() error) error {
 	if d.syncsLeft.Add(-1) == 0 {
+		for range 1000 { // A response that was released too early gets out. A sleep would stop the clock under a mutex.
+			runtime.Gosched()
+		}
 		d.kill()
 	}
 	return d.use(func() error {

@@ -29,7 +29,7 @@ type machine struct {
 	disk              *disk // of the latest run
 }
 
-// mount returns the disk for a new run, and the machine's boot id. What an earlier run has not synced stays at risk.
+// mount returns the disk for a new run, and the machine's boot id. Bytes that an earlier run has not synced stay at risk.
 func (m *machine) mount(kill func()) (*disk, string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
