@@ -41,8 +41,12 @@ func (w *lossWorld) fillDisks() {
 	w.Healthy()
 	s := pick(w, w.subjects...)
 	p := w.somePartitionOf(s)
-	isFull := false
-	for range 12 { // more than any disk has left
+	isFull, isTiered := false, s.config[config.RemoteEnableKey] == "true"
+	rounds := 60 // more than any disk has left, and than other topics can free
+	if isTiered {
+		rounds = 12 // Its uploads may keep freeing space.
+	}
+	for range rounds {
 		producer, jobs := w.newSender(2*time.Second), make([]*job, 8)
 		for i := range jobs {
 			jobs[i] = w.newJob(p, true, false, 50<<10)
@@ -54,7 +58,7 @@ func (w *lossWorld) fillDisks() {
 			break
 		}
 	}
-	if !isFull && s.config[config.RemoteEnableKey] != "true" { // Uploads free space.
+	if !isFull && !isTiered {
 		w.T.Fatalf("%s still takes writes", p)
 	}
 	if w.rng.IntN(2) == 0 {
