@@ -55,8 +55,9 @@ export RAPID_SEED ?= 1
 
 # The broker, its tests and vet share what is compiled. Debug information and the compiler's garbage collector would add a third
 # to the time. Stack traces and profiles do not need that information; for a debugger, use go build.
+# Each compiler may take 1 GiB. The caller's GOFLAGS win, so GOFLAGS=-toolexec=env or -p=1 builds in less memory.
 export CGO_ENABLED := 0
-export GOFLAGS := $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=1GiB'
+export GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=1GiB' $(GOFLAGS)
 
 .PHONY: help build run test cluster e2e stress verify generate tidy schema race race-build tools lint lint-new apidiff upgrade upgrade-all archives fuzz fuzz-build bench bench-kafka bench-manual diff compat chaos xa soak site dist dist-test clean
 
