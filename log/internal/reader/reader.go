@@ -63,7 +63,8 @@ func readRemote(v *segments.View, off, limit kafkaproto.Offset, maxBytes int, mi
 // walk the list beside the records, so it must not be in the order of the markers.
 func (r Reader) Aborted(from, to kafkaproto.Offset) ([]segment.AbortedTxn, error) {
 	v, start := r.List.View(), r.start()
-	if v.IsRemote(from) && to <= start { // an empty list would show the aborted records that the caller has read
+	// The list is deleted with the records. Without it, the caller would show the aborted records that it has read.
+	if v.Find(from) < 0 && (!v.IsRemote(from) || to <= start) {
 		return nil, kafkaproto.Faultf(kerr.OffsetOutOfRange, "offset %d was deleted during the read", from)
 	}
 	var out []segment.AbortedTxn

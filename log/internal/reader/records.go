@@ -1,7 +1,10 @@
 package reader
 
 import (
+	"errors"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
@@ -41,5 +44,8 @@ func (r records) Tiers() ([]lookup.Group, []lookup.Segment) {
 
 func (r records) Aborted(b batch.Batch) (bool, error) {
 	list, err := r.reader.Aborted(b.BaseOffset(), b.NextOffset())
+	if errors.Is(err, kerr.OffsetOutOfRange) {
+		return false, lookup.ErrMoved
+	}
 	return slices.ContainsFunc(list, func(a segment.AbortedTxn) bool { return a.ProducerID == b.ProducerID() }), err
 }
