@@ -149,7 +149,7 @@ func (s *Segment) SyncAll() error {
 	s.flush.Lock()
 	defer s.flush.Unlock()
 	for _, ext := range extensions {
-		f, err := vfs.Open(s.fs, s.path(ext))
+		f, err := s.openFile(ext)
 		if errors.Is(err, fs.ErrNotExist) && ext != extLog {
 			continue
 		}

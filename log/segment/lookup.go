@@ -190,6 +190,9 @@ func (s *Segment) rebuildSealed(before int64, write bool) error {
 
 	s.flush.Lock()
 	defer s.flush.Unlock()
+	if s.closed.Load() { // The new files would outlive a removed segment.
+		return nil
+	}
 	s.flushed = flushed{}
 	snap := snapshot{
 		sum: b.summary(), offsets: b.mem.offsets.View(), times: b.mem.times.View(), rafts: b.mem.rafts.View(),

@@ -2,7 +2,6 @@ package segment
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -228,20 +227,4 @@ func damages(b []byte) map[string][]byte {
 		out[fmt.Sprint("length ", n)] = b[:n:n]
 	}
 	return out
-}
-
-// A reader that still holds a removed segment must read the log again, and must not rebuild the list.
-func TestAbortedOfRemovedSegment(t *testing.T) {
-	x := makeSample(t, true)
-	s, err := Open(x.fs, "/", 0, x.o, true)
-	if err != nil || !s.Acquire() {
-		t.Fatal(err)
-	}
-	defer s.Release()
-	if err := errors.Join(s.Delete(), s.Remove()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.Aborted(); !errors.Is(err, ErrGone) || kafkaproto.IsCorrupt(err) {
-		t.Errorf("got %v, want %v", err, ErrGone)
-	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
 	"path"
 	"sync"
 	"sync/atomic"
@@ -180,7 +181,11 @@ func (s *Segment) path(ext string) string {
 func (s *Segment) openFile(ext string) (vfs.File, error) {
 	s.names.RLock()
 	defer s.names.RUnlock()
-	return vfs.Open(s.fs, s.path(ext))
+	f, err := vfs.Open(s.fs, s.path(ext))
+	if errors.Is(err, os.ErrNotExist) && s.closed.Load() { // Remove does not wait for readers.
+		err = fmt.Errorf("%w: %w", ErrGone, err)
+	}
+	return f, err
 }
 
 // published is the end that readers may look at.

@@ -54,6 +54,9 @@ func (s *Segment) Aborted() ([]AbortedTxn, error) {
 func (s *Segment) SetAborted(txns []AbortedTxn) error {
 	s.flush.Lock()
 	defer s.flush.Unlock()
+	if s.closed.Load() {
+		return s.errorf("%w", ErrGone)
+	}
 	s.mu.Lock()
 	s.txnsLost = false
 	if sum := s.summary.Load(); sum == nil {

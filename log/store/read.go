@@ -59,8 +59,8 @@ func retryRead[T any](l *Log, read func() (T, error)) (T, error) {
 			return result, nil
 		}
 		if corrupt, ok := errors.AsType[*segments.AbortedListError](err); ok && corrupt.Segment != rebuilt {
-			rebuilt = corrupt.Segment
-			if err = l.rebuildAborted(rebuilt); err == nil {
+			if err = l.rebuildAborted(corrupt.Segment); err == nil {
+				rebuilt = corrupt.Segment
 				continue
 			}
 		}
