@@ -2,6 +2,7 @@ package isolate
 
 import (
 	"cmp"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -50,6 +51,23 @@ func Keep(t testing.TB, dir string) {
 	if err != nil {
 		t.Logf("failed to keep %s: %v", dir, err)
 	}
+}
+
+// Log returns a writer for the log of a broker in the test's process. The log is kept if the test fails.
+func Log(t testing.TB) io.Writer {
+	t.Helper()
+	dir := t.TempDir()
+	f, err := os.Create(filepath.Join(dir, LogFile))
+	if err != nil {
+		t.Errorf("failed to create a broker's log: %v", err)
+		return io.Discard
+	}
+	t.Cleanup(func() {
+		if _ = f.Close(); t.Failed() {
+			Keep(t, dir)
+		}
+	})
+	return f
 }
 
 func artifactsDir() string {

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/sluicelog/sluice/kafkaproto/isolate"
 )
 
 func TestReserveAllocatesUntilTruncate(t *testing.T) {
@@ -16,7 +18,7 @@ func TestReserveAllocatesUntilTruncate(t *testing.T) {
 	}
 	defer f.Close()
 	if err = Reserve(f, 0, n); errors.Is(err, ErrUnsupported) {
-		t.Skip("the temporary directory's file system cannot reserve space")
+		isolate.SkipUnlessRequired(t, "the temporary directory's file system cannot reserve space")
 	}
 	var reserved, trimmed unix.Stat_t
 	if err := errors.Join(err, unix.Stat(f.Name(), &reserved), f.Truncate(0), unix.Stat(f.Name(), &trimmed)); err != nil {

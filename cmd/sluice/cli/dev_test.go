@@ -65,9 +65,9 @@ func TestDev(t *testing.T) {
 
 // TestHangUp closes the terminal of a dev broker: it leaves as little behind as after Ctrl-C.
 func TestHangUp(t *testing.T) {
-	if signal.Ignored(syscall.SIGHUP) {
-		t.Skip("the tests run under nohup")
-	}
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP) // Under nohup, the signal would be ignored.
+	defer signal.Stop(hangups)
 	tmp := t.TempDir()
 	t.Setenv("TMPDIR", tmp)
 	name := filepath.Join(tmp, "ready.json")

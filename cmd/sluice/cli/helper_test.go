@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/node"
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/isolate"
 )
 
 // fixture is a broker in this process, and the environment of command lines that use it.
@@ -54,7 +55,7 @@ func startIn(t *testing.T, data string, overrides ...string) *fixture {
 		t.Fatal(err)
 	}
 	n, err := node.Start(t.Context(), node.Options{
-		Static: static, Dir: data, Logger: slog.New(slog.DiscardHandler), Machine: testSurroundings.Machine,
+		Static: static, Dir: data, Logger: slog.New(slog.NewTextHandler(isolate.Log(t), nil)), Machine: testSurroundings.Machine,
 		OnFailed: func(err error) { t.Errorf("the data directory failed: %v", err) },
 	})
 	if err != nil {

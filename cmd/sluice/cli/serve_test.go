@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicelog/sluice/kafkaproto/isolate"
 	"github.com/sluicelog/sluice/log/store"
 )
 
@@ -107,7 +108,7 @@ func TestNotify(t *testing.T) {
 	name := filepath.Join(f.dir, "notify")
 	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: name, Net: "unixgram"})
 	if err != nil {
-		t.Skipf("no datagram sockets here: %v", err)
+		isolate.SkipUnlessRequired(t, "no datagram sockets here: %v", err)
 	}
 	defer l.Close()
 	f.env = append(f.env, "NOTIFY_SOCKET="+name)

@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/controller/quorum"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/isolate"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -83,7 +83,7 @@ func (s *several) tryStart(i int) (*Node, error) {
 	for k, v := range s.settings {
 		values[k] = v
 	}
-	return startOn(s.t, s.disk, s.dirs[i], io.Discard, values)
+	return startOn(s.t, s.disk, s.dirs[i], isolate.Log(s.t), values)
 }
 
 func (s *several) stop(i int) {

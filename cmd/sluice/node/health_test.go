@@ -22,6 +22,7 @@ import (
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/kafkaproto/isolate"
 	"github.com/sluicelog/sluice/log/store"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -70,7 +71,7 @@ func startOn(t *testing.T, fsys vfs.FS, dir string, log io.Writer, settings map[
 
 func running(t *testing.T, dir string) *Node {
 	t.Helper()
-	n, err := start(t, dir, io.Discard, map[string]string{"sluice.http.listeners": "127.0.0.1:0"})
+	n, err := start(t, dir, isolate.Log(t), map[string]string{"sluice.http.listeners": "127.0.0.1:0"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/controller/config"
+	"github.com/sluicelog/sluice/kafkaproto/isolate"
 )
 
 // fromFile starts a broker as `sluice serve FILE` does. What it logs is kept.
@@ -209,7 +210,7 @@ func ownAddress(t *testing.T) string {
 			return n.IP.String()
 		}
 	}
-	t.Skip("this machine has no address but loopback")
+	isolate.SkipUnlessRequired(t, "this machine has no address but loopback")
 	return ""
 }
 

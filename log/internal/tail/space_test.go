@@ -1,11 +1,13 @@
 package tail
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"syscall"
 	"testing"
 
+	"github.com/sluicelog/sluice/kafkaproto/isolate"
 	"github.com/sluicelog/sluice/log/vfs"
 )
 
@@ -100,9 +102,10 @@ func TestReclaimFreesWhatAKillLeft(t *testing.T) {
 	defer func() { check(t, f.Close()) }()
 	_, err = f.WriteAt([]byte("kept"), 0)
 	check(t, err)
-	if err := vfs.Reserve(f, 4, maxReserve); err != nil {
-		t.Skip("the temporary directory's file system cannot reserve space:", err)
+	if err = vfs.Reserve(f, 4, maxReserve); errors.Is(err, vfs.ErrUnsupported) {
+		isolate.SkipUnlessRequired(t, "the temporary directory's file system cannot reserve space")
 	}
+	check(t, err)
 	before := vfs.HasReserved(f)
 	NewPool(0).Wrap(f).Reclaim()
 	if size, err := f.Size(); !before || vfs.HasReserved(f) || size != 4 {
