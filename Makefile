@@ -90,10 +90,11 @@ stress: ## repeat tests under CPU load (PKG=./log/store RUN=TestName; COUNT=30, 
 	@$(WITH_STORES) GO="$(GO)" GOFLAGS="$(GOFLAGS) -tags=$(TAG)" compat/stress.sh "$(PKG)" "$$PATTERN" $(or $(COUNT),30) $(LOAD)
 
 verify: ## formatting, vet, repository rules, generated docs
-	@out=$$(find $(GO_DIRS) -name '.?*' -prune -o -name '*.go' -print0 | xargs -0 gofmt -l); test -z "$$out" || { echo "not formatted by gofmt:"; echo "$$out"; exit 1; }
-	$(GO) vet -tags $(TAG),kafka,upgrade ./...
-	$(TEST) ./compat/tidy
-	$(TEST) -run 'Generated|Links|Parse|Replace|WordBudget' ./compat/docs
+	@status=0; \
+	out=$$(find $(GO_DIRS) -name '.?*' -prune -o -name '*.go' -print0 | xargs -0 gofmt -l); test -z "$$out" || { echo "not formatted by gofmt:"; echo "$$out"; status=1; }; \
+	$(GO) vet -tags $(TAG),kafka,upgrade ./... || status=1; \
+	$(TEST) ./compat/tidy || status=1; \
+	$(TEST) -run 'Generated|Links|Parse|Replace|WordBudget' ./compat/docs && exit $$status
 
 generate: ## regenerate the docs tables that derive from the code
 	$(GO) test -count=1 ./compat/docs -run TestGenerated -update
@@ -114,6 +115,7 @@ race: export GORACE ?= atexit_sleep_ms=0
 race race-build: export CGO_ENABLED := 1
 race: ## the tests under the race detector (needs a C compiler)
 	@$(RACE_TEST) -short $(RACE_PACKAGES); status=$$?; \
+	$(RACE_TEST) -tags $(TAG),invariants ./kafkaproto/batch || status=1; \
 	$(if $(RACE_SAMPLE_PACKAGES),$(RACE_TEST) -count=1 -run '$(RACE_SAMPLE)' -skip OnBinary $(RACE_SAMPLE_PACKAGES) &&) exit $$status
 
 race-build: ## only compile what make race needs
@@ -154,8 +156,8 @@ apidiff: $(APIDIFF) ## check that the exported Go API is compatible with the lat
 	GO="$(GO)" compat/apidiff.sh $(APIDIFF) $(lastword $(RELEASED))
 
 upgrade: build ## rolling upgrade from the first and the latest release and rollback, under load; opens the data of every release
-	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -parallel 4 -timeout 15m ./compat/upgrade
-	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -tags upgrade ./compat/prepared
+	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -parallel 4 -timeout 15m ./compat/upgrade; status=$$?; \
+	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -tags upgrade ./compat/prepared && exit $$status
 
 upgrade-all: build ## before a release: also the tests that build the older releases (needs a JDK and Maven)
 	SLUICE_BIN=$(abspath $(BIN)) $(GO) test -vet=off -count=1 -timeout 60m -tags upgrade ./compat/upgrade ./compat/prepared
@@ -194,9 +196,9 @@ soak: ## the randomized tests at full length (SOAK="-only kill")
 	$(GO) run ./compat/soak $(SOAK)
 
 compat: build ## third-party clients and tools against the built broker (installs them under ~/.cache/sluice)
-	SLUICE_BIN=$(abspath $(BIN)) compat/run
-	@command -v java >/dev/null && test -e "$(KAFKA)" || { echo "!! SKIPPED tutorial: no JVM, or no Kafka's tools at $(KAFKA)"; exit 0; }; \
-	SLUICE_BIN=$(abspath $(BIN)) SLUICE_README="$(KAFKA)" $(GO) test -vet=off -count=1 -run Readme ./compat/docs
+	@SLUICE_BIN=$(abspath $(BIN)) compat/run; status=$$?; \
+	command -v java >/dev/null && test -e "$(KAFKA)" || { echo "!! SKIPPED tutorial: no JVM, or no Kafka's tools at $(KAFKA)"; exit $$status; }; \
+	SLUICE_BIN=$(abspath $(BIN)) SLUICE_README="$(KAFKA)" $(GO) test -vet=off -count=1 -run Readme ./compat/docs && exit $$status
 
 $(ZENSICAL)/installed:
 	rm -rf $(@D) && python3 -m venv $(@D)
