@@ -31,9 +31,9 @@ GO_DIRS := doc.go docs kafkaproto log replica controller txn cmd compat
 # What drives clients of others, or runs for long, has targets of its own.
 FOREIGN := /compat/(clients|chaos|upgrade)(/|$$)
 # Most tests of these packages run whole clusters in process, in virtual time. The names of the others end in OnBinary.
-CLUSTER := $(addprefix ./compat/,combination operations queues security mirror schemas tiering views internaltopics transactions)
+CLUSTER := $(addprefix ./compat/,combination operations queues security mirror schemas tiering views internaltopics transactions prepared)
 # All tests of these need the built binary or another program.
-E2E := $(addprefix ./compat/,console memory prepared rolling scale crash diff docs) ./cmd/sluice/internal/features/objects/objectstore
+E2E := $(addprefix ./compat/,console memory rolling scale crash diff docs) ./cmd/sluice/internal/features/objects/objectstore
 PACKAGES = $(filter-out $(shell $(GO) list $(CLUSTER) $(E2E)),$(shell $(GO) list ./... | grep -vE '$(FOREIGN)'))
 
 # The tests of CLUSTER that also run under the race detector: a pattern, and the packages in which it matches.
@@ -77,13 +77,15 @@ test: ## the tests that need only Go, with whole clusters for the main job
 	@$(TEST) $(PACKAGES)
 
 cluster: ## the features on whole clusters, in process and in virtual time
-	@SLUICE_BIN=only-tests-named-OnBinary-may-use-it $(TEST) -count=1 -timeout 20m -skip OnBinary $(CLUSTER)
+	@export SLUICE_BIN=only-tests-named-OnBinary-may-use-it; \
+	$(TEST) -count=1 -timeout 20m -skip OnBinary $(CLUSTER); status=$$?; \
+	$(TEST) -count=1 -timeout 20m -run InBubble ./compat/console && exit $$status
 
 WITH_STORES = SLUICE_AZURITE=$(AZURITE)/node_modules/.bin/azurite-blob SLUICE_WEED=$(SLUICE_WEED)
 E2E_TEST = $(WITH_STORES) SLUICE_BIN=$(abspath $(BIN)) $(TEST) -count=1 -parallel 4 -timeout 20m
 
 e2e: build $(AZURITE)/installed ## features end to end, on clusters of the built binary (needs Chromium, curl, npm and SeaweedFS)
-	@$(E2E_TEST) -run OnBinary $(CLUSTER); status=$$?; $(E2E_TEST) $(E2E) && exit $$status
+	@$(E2E_TEST) -run OnBinary $(CLUSTER); status=$$?; $(E2E_TEST) -skip InBubble $(E2E) && exit $$status
 
 stress: export PATTERN := $(value RUN)
 stress: ## repeat tests under CPU load (PKG=./log/store RUN=TestName; COUNT=30, LOAD=busy processes, one for each core)

@@ -12,82 +12,85 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
-func TestInFlightRecords(t *testing.T) {
-	t.Parallel()
-	const page, jobs = "/queues/detail?name=workers", 600
-	brokers, connect := startSecured(t, 3)
-	admin, reader := newVisitor(t, "http://"+brokers[0].HTTP()), newVisitor(t, "http://"+brokers[1].HTTP())
-	admin.logIn("admin", "secret")
-	admin.await("/", "Healthy.", "3 of 3")
-	admin.post("/topics-new", "name=payroll", "partitions=1").want(200)
-	admin.post("/security/password", "name=reader", "password=one", "repeated=one").want(200)
-	admin.post("/security/acls/create", "principal=reader", "role=consumer", "resource=public", "group=workers").submit().want(200)
-	reader.logIn("reader", "one")
-	for name, value := range map[string]string{"share.auto.offset.reset": "earliest", "share.record.lock.duration.ms": "60000"} {
-		admin.post("/groups/settings/edit?name=workers&setting="+name, "value="+value).submit().want(200, "Changed")
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*site.Patience)
-	defer cancel()
-	producer := connect(kgo.DefaultProduceTopic("payroll"), kgo.ManualFlushing()) // One batch is acquired as a whole.
-	for i := range jobs {
-		producer.Produce(ctx, kgo.StringRecord(fmt.Sprint("job-", i)), nil)
-	}
-	site.Must(t, producer.Flush(ctx))
-	worker := connect(kgo.ShareGroup("workers"), kgo.ConsumeTopics("payroll"), kgo.ClientID(markup), kgo.FetchMaxWait(200*time.Millisecond))
-	held := worker.PollFetches(ctx).Records()
-	if len(held) != jobs {
-		t.Fatalf("acquired %d of %d records", len(held), jobs)
-	}
-
-	row := regexp.MustCompile(`payroll 0 7 1 </pre>.*? \S{22,} (\d+ s|1 min) payroll 0 8 1`)
-	for _, b := range brokers { // Two of them do not lead the partition.
-		s := newVisitor(t, "http://"+b.HTTP())
-		s.logIn("admin", "secret")
-		d := s.await(page, "1–50 of 500 whose locks expire first; 600 are in flight")
-		if !row.MatchString(d.text()) {
-			t.Fatalf("no row for offset 7 in: %.3000s", d.text())
+func TestInFlightRecordsInBubble(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const page, jobs = "/queues/detail?name=workers", 600
+		brokers, connect := startSecured(t, 3)
+		admin, reader := newVisitor(t, "http://"+brokers[0].HTTP()), newVisitor(t, "http://"+brokers[1].HTTP())
+		admin.logIn("admin", "secret")
+		admin.await("/", "Healthy.", "3 of 3")
+		admin.post("/topics-new", "name=payroll", "partitions=1").want(200)
+		admin.post("/security/password", "name=reader", "password=one", "repeated=one").want(200)
+		admin.post("/security/acls/create", "principal=reader", "role=consumer", "resource=public", "group=workers").submit().want(200)
+		reader.logIn("reader", "one")
+		for name, value := range map[string]string{"share.auto.offset.reset": "earliest", "share.record.lock.duration.ms": "60000"} {
+			admin.post("/groups/settings/edit?name=workers&setting="+name, "value="+value).submit().want(200, "Changed")
 		}
-		d.lacks("<img src=x")
-		d.follow("7").want(200, "job-7")
-	}
-	reader.get(page).want(403, "topics that the client may not describe").lacks("payroll")
-	admin.post("/security/acls/create", "principal=reader", "role=producer", "resource=payroll").submit().want(200)
-	reader.await(page, "payroll 0 7 1").follow("7").want(403) // Describe lists a record, but does not read it.
+		ctx, cancel := context.WithTimeout(t.Context(), 2*site.Patience)
+		defer cancel()
+		producer := connect(kgo.DefaultProduceTopic("payroll"), kgo.ManualFlushing()) // One batch is acquired as a whole.
+		for i := range jobs {
+			producer.Produce(ctx, kgo.StringRecord(fmt.Sprint("job-", i)), nil)
+		}
+		site.Must(t, producer.Flush(ctx))
+		worker := connect(kgo.ShareGroup("workers"), kgo.ConsumeTopics("payroll"), kgo.ClientID(markup), kgo.FetchMaxWait(200*time.Millisecond))
+		held := worker.PollFetches(ctx).Records()
+		if len(held) != jobs {
+			t.Fatalf("acquired %d of %d records", len(held), jobs)
+		}
 
-	for _, record := range held[1:] {
-		record.Ack(kgo.AckAccept)
-	}
-	held[0].Ack(kgo.AckRelease)
-	site.Must(t, worker.FlushAcks(ctx))
-	admin.await(page, "In flight 1 ", "payroll 0 0 2 </pre>").lacks("offset=7")
+		row := regexp.MustCompile(`payroll 0 7 1 </pre>.*? \S{22,} (\d+ s|1 min) payroll 0 8 1`)
+		for _, b := range brokers { // Two of them do not lead the partition.
+			s := newVisitor(t, "http://"+b.HTTP())
+			s.logIn("admin", "secret")
+			d := s.await(page, "1–50 of 500 whose locks expire first; 600 are in flight")
+			if !row.MatchString(d.text()) {
+				t.Fatalf("no row for offset 7 in: %.3000s", d.text())
+			}
+			d.lacks("<img src=x")
+			d.follow("7").want(200, "job-7")
+		}
+		reader.get(page).want(403, "topics that the client may not describe").lacks("payroll")
+		admin.post("/security/acls/create", "principal=reader", "role=producer", "resource=payroll").submit().want(200)
+		reader.await(page, "payroll 0 7 1").follow("7").want(403) // Describe lists a record, but does not read it.
+
+		for _, record := range held[1:] {
+			record.Ack(kgo.AckAccept)
+		}
+		held[0].Ack(kgo.AckRelease)
+		site.Must(t, worker.FlushAcks(ctx))
+		admin.await(page, "In flight 1 ", "payroll 0 0 2 </pre>").lacks("offset=7")
+	})
 }
 
-func TestStuckQueue(t *testing.T) {
-	t.Parallel()
-	brokers, connect := startSecured(t, 3)
-	admin := newVisitor(t, "http://"+brokers[0].HTTP())
-	admin.logIn("admin", "secret")
-	admin.await("/", "Healthy.", "3 of 3")
-	admin.post("/topics-new", "name=jobs", "partitions=1").want(200)
-	for name, value := range map[string]string{"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": "dlq.typo"} {
-		admin.post("/groups/settings/edit?name=workers&setting="+name, "value="+value).submit().want(200, "Changed")
-	}
-	admin.post("/topics/jobs/produce", "value=resize").want(200)
-	ctx, cancel := context.WithTimeout(t.Context(), site.Patience)
-	defer cancel()
-	worker := connect(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(200*time.Millisecond))
-	worker.PollRecords(ctx, 1).EachRecord(func(job *kgo.Record) { job.Ack(kgo.AckReject) })
-	site.Must(t, worker.FlushAcks(ctx))
-	for _, page := range []string{"/", "/groups/detail?name=workers", "/queues/detail?name=workers"} {
-		admin.await(page, "stay unfinished: jobs/0", `topic "dlq.typo" does not exist`)
-	}
-	admin.await("/queues", "Stuck")
-	admin.post("/topics-new", "name=dlq.typo", "settings=errors.deadletterqueue.group.enable=true").want(200)
-	site.Poll(t, "the report to end", func() bool { // a letter is readable before its writer has seen the acknowledgement
-		return !strings.Contains(admin.await("/queues/detail?name=workers", "Pending dead letters 1", "jobs/0@0").text(), "cannot write")
+func TestStuckQueueInBubble(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		brokers, connect := startSecured(t, 3)
+		admin := newVisitor(t, "http://"+brokers[0].HTTP())
+		admin.logIn("admin", "secret")
+		admin.await("/", "Healthy.", "3 of 3")
+		admin.post("/topics-new", "name=jobs", "partitions=1").want(200)
+		for name, value := range map[string]string{"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": "dlq.typo"} {
+			admin.post("/groups/settings/edit?name=workers&setting="+name, "value="+value).submit().want(200, "Changed")
+		}
+		admin.post("/topics/jobs/produce", "value=resize").want(200)
+		ctx, cancel := context.WithTimeout(t.Context(), site.Patience)
+		defer cancel()
+		worker := connect(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(200*time.Millisecond))
+		worker.PollRecords(ctx, 1).EachRecord(func(job *kgo.Record) { job.Ack(kgo.AckReject) })
+		site.Must(t, worker.FlushAcks(ctx))
+		for _, page := range []string{"/", "/groups/detail?name=workers", "/queues/detail?name=workers"} {
+			admin.await(page, "stay unfinished: jobs/0", `topic "dlq.typo" does not exist`)
+		}
+		admin.await("/queues", "Stuck")
+		admin.post("/topics-new", "name=dlq.typo", "settings=errors.deadletterqueue.group.enable=true").want(200)
+		site.Poll(t, "the report to end", func() bool { // a letter is readable before its writer has seen the acknowledgement
+			return !strings.Contains(admin.await("/queues/detail?name=workers", "Pending dead letters 1", "jobs/0@0").text(), "cannot write")
+		})
 	})
 }
 

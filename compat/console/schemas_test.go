@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
@@ -93,55 +95,56 @@ func checkSchemaChanges(s *visitor, b *browser) {
 	s.get(subject + "&version=1").want(404)
 }
 
-// TestSchemaPermissions writes a record whose schema belongs to a topic that the reader cannot describe.
-func TestSchemaPermissions(t *testing.T) {
-	t.Parallel()
-	brokers, connect := startSecured(t, 3)
-	admin, reader := newVisitor(t, "http://"+brokers[0].HTTP()), newVisitor(t, "http://"+brokers[0].HTTP())
-	admin.logIn("admin", "secret")
-	admin.await("/", "Healthy.", "3 of 3")
-	admin.post("/security/password", "name=reader", "password=one", "repeated=one").settles("SCRAM-SHA-256")
-	admin.post("/security/acls/create", "principal=reader", "role=consumer", "resource=public").submit().settles("User:reader Allow Read")
-	admin.post("/topics-new", "name=public", "partitions=1").want(200)
-	registry, err := sr.NewClient(sr.URLs(brokers[0].RegistryURL()), sr.BasicAuth("admin", "secret"))
-	site.Must(t, err)
-	doc, err := json.Marshal(markup)
-	site.Must(t, err)
-	for _, topic := range []string{"public", "payroll"} {
-		text := fmt.Sprintf(`{"type":"record","name":"R","doc":%s,"fields":[{"name":"of_%s","type":"int"}]}`, doc, topic)
-		registered, err := registry.CreateSchema(t.Context(), topic+"-value", sr.Schema{Schema: text})
+// TestSchemaPermissionsInBubble writes a record whose schema belongs to a topic that the reader cannot describe.
+func TestSchemaPermissionsInBubble(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		brokers, connect := startSecured(t, 3)
+		admin, reader := newVisitor(t, "http://"+brokers[0].HTTP()), newVisitor(t, "http://"+brokers[0].HTTP())
+		admin.logIn("admin", "secret")
+		admin.await("/", "Healthy.", "3 of 3")
+		admin.post("/security/password", "name=reader", "password=one", "repeated=one").settles("SCRAM-SHA-256")
+		admin.post("/security/acls/create", "principal=reader", "role=consumer", "resource=public").submit().settles("User:reader Allow Read")
+		admin.post("/topics-new", "name=public", "partitions=1").want(200)
+		registry, err := sr.NewClient(sr.URLs(brokers[0].RegistryURL()), sr.BasicAuth("admin", "secret"), sr.HTTPClient(process.HTTPClient(nil)))
 		site.Must(t, err)
-		record := &kgo.Record{Topic: "public", Value: []byte{0, 0, 0, 0, byte(registered.ID), 2}}
-		site.Must(t, connect(kgo.UnknownTopicRetries(-1)).ProduceSync(t.Context(), record).FirstErr())
-	}
-	admin.post("/topics/public/produce", "value=plain").want(200)
-	admin.await("/topics/public", `Avro {"of_public":1}`, `Avro {"of_payroll":1}`, "no schema plain")
-
-	reader.logIn("reader", "one")
-	reader.await("/topics/public", `{"of_public":1}`, "undecodable", "lacks the Describe permission").lacks("payroll")
-	for _, filter := range []string{"of_pay", "field('$.of_payroll') = 1"} {
-		reader.get("/topics/public?filter="+url.QueryEscape(filter)).want(200, "0 records of", "1 record could not be decoded")
-	}
-	reader.get("/schemas").want(200, "public-value").lacks("payroll")
-	reader.get("/schemas/subject?name=payroll-value").want(403)
-	reader.get("/schemas/subject?name=public-value").want(200, "of_public").lacks("<img src=x")
-
-	for body, want := range map[string]int{
-		`{"value_schema":"latest","records":[{"value":{"of_public":1}}]}`: http.StatusForbidden, // no Write
-		`{"value_schema":"id:2","records":[{"value":{}}]}`:                http.StatusForbidden, // not the error that names the field
-	} {
-		req, err := http.NewRequest(http.MethodPost, reader.base+"/api/v1/topics/public/records", strings.NewReader(body))
+		doc, err := json.Marshal(markup)
 		site.Must(t, err)
-		req.SetBasicAuth("reader", "one")
-		resp, err := http.DefaultClient.Do(req)
-		site.Must(t, err)
-		if site.Must(t, resp.Body.Close()); resp.StatusCode != want {
-			t.Errorf("%s: got status %d, want %d", body, resp.StatusCode, want)
+		for _, topic := range []string{"public", "payroll"} {
+			text := fmt.Sprintf(`{"type":"record","name":"R","doc":%s,"fields":[{"name":"of_%s","type":"int"}]}`, doc, topic)
+			registered, err := registry.CreateSchema(t.Context(), topic+"-value", sr.Schema{Schema: text})
+			site.Must(t, err)
+			record := &kgo.Record{Topic: "public", Value: []byte{0, 0, 0, 0, byte(registered.ID), 2}}
+			site.Must(t, connect(kgo.UnknownTopicRetries(-1)).ProduceSync(t.Context(), record).FirstErr())
 		}
-	}
+		admin.post("/topics/public/produce", "value=plain").want(200)
+		admin.await("/topics/public", `Avro {"of_public":1}`, `Avro {"of_payroll":1}`, "no schema plain")
 
-	// The commands find the registry without DescribeConfigs, and use the Kafka login there.
-	password := filepath.Join(t.TempDir(), "password")
-	site.Must(t, os.WriteFile(password, []byte("one"), 0o600))
-	site.Of(t, brokers...).Expect(0, `{"of_public":1}\n\x00\x00\x00\x00\x02\x02\n`, "consume public -e -q --user reader --password-file "+password)
+		reader.logIn("reader", "one")
+		reader.await("/topics/public", `{"of_public":1}`, "undecodable", "lacks the Describe permission").lacks("payroll")
+		for _, filter := range []string{"of_pay", "field('$.of_payroll') = 1"} {
+			reader.get("/topics/public?filter="+url.QueryEscape(filter)).want(200, "0 records of", "1 record could not be decoded")
+		}
+		reader.get("/schemas").want(200, "public-value").lacks("payroll")
+		reader.get("/schemas/subject?name=payroll-value").want(403)
+		reader.get("/schemas/subject?name=public-value").want(200, "of_public").lacks("<img src=x")
+
+		for body, want := range map[string]int{
+			`{"value_schema":"latest","records":[{"value":{"of_public":1}}]}`: http.StatusForbidden, // no Write
+			`{"value_schema":"id:2","records":[{"value":{}}]}`:                http.StatusForbidden, // not the error that names the field
+		} {
+			req, err := http.NewRequest(http.MethodPost, reader.base+"/api/v1/topics/public/records", strings.NewReader(body))
+			site.Must(t, err)
+			req.SetBasicAuth("reader", "one")
+			resp, err := process.HTTPClient(nil).Do(req)
+			site.Must(t, err)
+			if site.Must(t, resp.Body.Close()); resp.StatusCode != want {
+				t.Errorf("%s: got status %d, want %d", body, resp.StatusCode, want)
+			}
+		}
+
+		// The commands find the registry without DescribeConfigs, and use the Kafka login there.
+		password := filepath.Join(t.TempDir(), "password")
+		site.Must(t, os.WriteFile(password, []byte("one"), 0o600))
+		site.Of(t, brokers...).Expect(0, `{"of_public":1}\n\x00\x00\x00\x00\x02\x02\n`, "consume public -e -q --user reader --password-file "+password)
+	})
 }

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 )
 
@@ -261,22 +261,23 @@ func TestHangingProviderAffectsOnlyItsLogins(t *testing.T) {
 	s.keptSecrets()
 }
 
-func TestWrongSignOnSettingIsNamed(t *testing.T) {
-	t.Parallel()
-	settings := []string{oidc + "issuer=https://" + cluster.FreeAddress(t), oidc + "client.id=console", oidc + "redirect.url=https://" + consoleName}
-	s := site.New(t, 1, cluster.Options{Overrides: settings})
-	lint := []string{"config", "lint"}
-	for _, setting := range settings {
-		lint = append(lint, "--override", setting)
-	}
-	linted, lintErr := exec.Command(cluster.Binary(t), lint...).CombinedOutput()
-	site.Must(t, s.Brokers[0].Launch())
-	if startErr := s.Brokers[0].AwaitReady(); lintErr == nil || startErr == nil {
-		t.Fatalf("lint: %v, start: %v; want both to fail", lintErr, startErr)
-	}
-	for _, output := range []string{string(linted), s.Brokers[0].Output()} {
-		if !strings.Contains(output, oidc+"allowed.groups is not set") || !strings.Contains(output, oidc+"redirect.url must be") {
-			t.Errorf("a wrong setting is not named in: %s", output)
+func TestWrongSignOnSettingIsNamedInBubble(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		settings := []string{oidc + "issuer=https://" + cluster.FreeAddress(t), oidc + "client.id=console", oidc + "redirect.url=https://" + consoleName}
+		s := site.New(t, 1, cluster.Options{Overrides: settings})
+		lint := []string{"config", "lint"}
+		for _, setting := range settings {
+			lint = append(lint, "--override", setting)
 		}
-	}
+		linted, lintErr := site.Command(t, lint...).CombinedOutput()
+		site.Must(t, s.Brokers[0].Launch())
+		if startErr := s.Brokers[0].AwaitReady(); lintErr == nil || startErr == nil {
+			t.Fatalf("lint: %v, start: %v; want both to fail", lintErr, startErr)
+		}
+		for _, output := range []string{string(linted), s.Brokers[0].Output()} {
+			if !strings.Contains(output, oidc+"allowed.groups is not set") || !strings.Contains(output, oidc+"redirect.url must be") {
+				t.Errorf("a wrong setting is not named in: %s", output)
+			}
+		}
+	})
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/compat/sluicetest"
 )
@@ -48,7 +49,11 @@ func newVisitor(t testing.TB, base string) *visitor {
 	}
 	jar, err := cookiejar.New(nil)
 	site.Must(t, err)
-	return &visitor{t, strings.TrimSuffix(base, "/"), http.Client{Jar: jar}, http.Header{"Accept": {"text/html"}}}
+	client := http.Client{Jar: jar}
+	if process.Simulated() {
+		client.Transport = process.HTTPClient(nil).Transport
+	}
+	return &visitor{t, strings.TrimSuffix(base, "/"), client, http.Header{"Accept": {"text/html"}}}
 }
 
 type document struct {
@@ -147,6 +152,20 @@ func (d document) settles(want ...string) document {
 func (s *visitor) logIn(user, password string) {
 	s.t.Helper()
 	eventually(s.t, func() string { return s.post("/login", "user="+user, "password="+password).text() }, "User:"+user, "Busiest topics")
+}
+
+// startSingle returns a single-node broker with the schema registry, and its console.
+func startSingle(t *testing.T, settings ...string) (*site.Site, *visitor) {
+	address := cluster.FreeAddress(t)
+	return site.StartWithRegistry(t, 1, append(settings, "sluice.http.listeners="+address)...), newVisitor(t, "http://"+address)
+}
+
+// startThree is threeBrokers for a test in a bubble, where the sockets of sluicetest are not available.
+func startThree(t *testing.T, partitions int) (*site.Site, *visitor) {
+	c := site.StartWithRegistry(t, 3, "default.replication.factor=3")
+	s := newVisitor(t, "http://"+c.Brokers[1].HTTP())
+	s.post("/topics-new", "name=t", fmt.Sprint("partitions=", partitions)).want(200)
+	return c, s
 }
 
 // threeBrokers returns a cluster with the topic t, which all brokers know, and the console of one of them.

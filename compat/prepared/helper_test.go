@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/process"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/txn/twophase"
 )
@@ -52,7 +53,7 @@ func connect(t *testing.T, brokers ...*cluster.Broker) *clients {
 	c.kafka = c.Connect()
 	c.admin = kadm.NewClient(c.kafka)
 	var err error
-	c.phases, err = twophase.New(kgo.SeedBrokers(c.Seeds()...))
+	c.phases, err = twophase.New(kgo.SeedBrokers(c.Seeds()...), kgo.Dialer(process.DialContext))
 	c.Must(err)
 	t.Cleanup(c.phases.Close)
 	c.Poll("create the topic", func() bool {
@@ -132,7 +133,7 @@ func (c *clients) wantCommitted(values ...string) {
 	}
 }
 
-// single starts a single-node broker on dir and waits until it serves.
+// single starts a single-node broker on dir and waits until it serves. An empty binary means the current code.
 func single(t *testing.T, binary, dir string, more ...string) (c *clients, http string) {
 	http = cluster.FreeAddress(t)
 	overrides := append(append([]string{"sluice.http.listeners=" + http}, settings...), more...)

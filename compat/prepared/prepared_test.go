@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
 	"github.com/sluicelog/sluice/compat/internal/site"
 	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/txn/twophase"
@@ -44,7 +45,8 @@ func (c *clients) raceMarkers(partitions ...int) (committed []string) {
 }
 
 // Each broker leads one partition, so the coordinator is local for one marker and remote for two.
-func TestClientMarkers(t *testing.T) {
+// The race needs real time: in a bubble, a broker handles a request in no time.
+func TestClientMarkersOnBinary(t *testing.T) {
 	c := connect(t, cluster.StartSeveral(t, 3, cluster.Options{Overrides: settings})...)
 	hanging := c.hang()
 	prepared, forever := c.prepare("prepared"), c.begin("forever", kgo.TransactionTimeout(twophase.Forever))
@@ -76,7 +78,9 @@ func (c *clients) http(method, url, body string) (int, string) {
 	return status, text
 }
 
-func TestCompleteWithSettingOff(t *testing.T) { completeWithSettingOff(t, cluster.Binary(t)) }
+func TestCompleteWithSettingOff(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) { completeWithSettingOff(t, "") })
+}
 
 func completeWithSettingOff(t *testing.T, preparedBy string) {
 	dir := t.TempDir()
@@ -86,7 +90,7 @@ func completeWithSettingOff(t *testing.T, preparedBy string) {
 	c.begin("kip-939", kgo.TransactionTimeout(twophase.Forever))
 	c.Brokers[0].Kill()
 
-	c, address := single(t, cluster.Binary(t), dir, "transaction.two.phase.commit.enable=false")
+	c, address := single(t, "", dir, "transaction.two.phase.commit.enable=false")
 	half := c.begin("half")
 	c.want(c.phases.Complete(c.ctx, "half", half, true), twophase.ErrNotPrepared)
 	status, text := c.http("POST", address+"/api/v1/transactions/half/complete", fmt.Sprintf(`{"token":%q,"outcome":"commit"}`, half))
@@ -132,17 +136,19 @@ func (c *clients) wantGroupCoordinator() {
 }
 
 func TestClientCannotDisableCoordinator(t *testing.T) {
-	c, _ := single(t, cluster.Binary(t), t.TempDir())
-	token := c.prepare("a")
-	for topic, r := range newerRecords {
-		c.want(c.produceInternal(topic, r[0], r[1]), kerr.InvalidRecord)
-		c.want(c.produceInternal(topic, r[0], "junk"), kerr.InvalidRecord)
-		c.want(c.produceInternal(topic, "\x00\x63newer", r[1]), kerr.InvalidRecord)
-		c.Must(c.produceInternal(topic, "junk", r[1]))
-	}
-	c.Brokers[0].Kill()
-	c.Brokers[0].Restart()
-	c.Must(c.phases.Complete(c.ctx, "a", token, true))
-	c.wantCommitted("a")
-	c.wantGroupCoordinator()
+	bubble.Test(t, func(t *testing.T) {
+		c, _ := single(t, "", t.TempDir())
+		token := c.prepare("a")
+		for topic, r := range newerRecords {
+			c.want(c.produceInternal(topic, r[0], r[1]), kerr.InvalidRecord)
+			c.want(c.produceInternal(topic, r[0], "junk"), kerr.InvalidRecord)
+			c.want(c.produceInternal(topic, "\x00\x63newer", r[1]), kerr.InvalidRecord)
+			c.Must(c.produceInternal(topic, "junk", r[1]))
+		}
+		c.Brokers[0].Kill()
+		c.Brokers[0].Restart()
+		c.Must(c.phases.Complete(c.ctx, "a", token, true))
+		c.wantCommitted("a")
+		c.wantGroupCoordinator()
+	})
 }

@@ -17,7 +17,7 @@ import (
 
 func TestPreparedByRelease(t *testing.T) { completeWithSettingOff(t, cluster.ReleasedBinary(t)) }
 
-// The coordinator runs the previous release, and the other two brokers receive the markers.
+// The coordinator runs release 0.1, and the other two brokers receive the markers.
 func TestClientMarkersInMixedCluster(t *testing.T) {
 	c := connect(t, cluster.StartSeveral(t, 3, cluster.Options{Binary: cluster.ReleasedBinary(t), Overrides: append([]string{
 		"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
@@ -64,7 +64,7 @@ func TestRecordsAcceptedByReleaseLoad(t *testing.T) {
 	c.wantGroupCoordinator()
 }
 
-// The previous release stores any record, which stands in for a newer release here.
+// Release 0.1 stores any record, which stands in for a newer release here.
 func TestUnreadableRecordAndWayOut(t *testing.T) {
 	dir := t.TempDir()
 	c, _ := single(t, cluster.ReleasedBinary(t), dir)

@@ -35,3 +35,18 @@ func TestFewTestsOnBinary(t *testing.T) {
 		}
 	}
 }
+
+// TestBubbleSuffixOnlyInConsole finds a test that no target would run: make e2e skips the suffix in all its packages, and make
+// cluster selects it in one.
+func TestBubbleSuffixOnlyInConsole(t *testing.T) {
+	for _, s := range sources(t) {
+		if s.folder == "compat/console" {
+			continue
+		}
+		for _, d := range s.file.Decls {
+			if f, ok := d.(*ast.FuncDecl); ok && strings.HasPrefix(f.Name.Name, "Test") && strings.Contains(f.Name.Name, "InBubble") {
+				t.Errorf("%s: rename %s, because InBubble is reserved for compat/console", s.name, f.Name.Name)
+			}
+		}
+	}
+}
