@@ -32,7 +32,7 @@ GO_DIRS := doc.go docs kafkaproto log replica controller txn cmd compat
 FOREIGN := /compat/(clients|chaos|upgrade)(/|$$)
 # Most tests of these packages run whole clusters in process, in virtual time. The names of the others end in OnBinary.
 CLUSTER := $(addprefix ./compat/,combination operations queues security mirror schemas tiering views internaltopics transactions prepared)
-# All tests of these need the built binary or another program.
+# The tests of these need the built binary or another program, except the console's that are named …InBubble.
 E2E := $(addprefix ./compat/,console memory rolling scale crash diff docs) ./cmd/sluice/internal/features/objects/objectstore
 PACKAGES = $(filter-out $(shell $(GO) list $(CLUSTER) $(E2E)),$(shell $(GO) list ./... | grep -vE '$(FOREIGN)'))
 
