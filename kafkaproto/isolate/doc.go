@@ -9,5 +9,7 @@
 //   - No goroutine may wait for a mutex whose holder waits for the clock. franz-go needs the build tag synctests for that.
 //   - t.Run and t.Parallel are not available inside. Call Test in each subtest.
 //
+// Keep, Log and SkipUnlessRequired serve tests on real time too.
+//
 // Goroutines: two watch the clock, and end with the process.
 package isolate
