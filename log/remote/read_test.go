@@ -84,9 +84,14 @@ func TestReadCommittedLoadsOnlyTheTableOfItsObject(t *testing.T) {
 				r.Errorf("offsets %d to %d: %v after %d requests, want %v after %d", c.from, c.to, got, gets, c.want, c.gets)
 			}
 		}
-		p.Start.Store(10)
-		if got, err := p.Aborted(5, 10); err == nil {
-			r.Errorf("a read that retention has overtaken gets the list %v", got)
+		p.Start.Store(22)
+		for from := range kafkaproto.Offset(25) { // A read may begin before the log start, in the object that holds it.
+			for _, to := range []kafkaproto.Offset{from + 1, 40} {
+				got, err := settled(func() ([]segment.AbortedTxn, error) { return p.Aborted(from, to) })
+				if overtaken := from < 20 || to <= 22; overtaken != (err != nil) {
+					r.Errorf("offsets %d to %d of a log that starts at 22: %v, %v", from, to, got, err)
+				}
+			}
 		}
 	})
 }

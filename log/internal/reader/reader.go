@@ -63,10 +63,7 @@ func readRemote(v *segments.View, off, limit kafkaproto.Offset, maxBytes int, mi
 // walk the list beside the records, so it must not be in the order of the markers.
 func (r Reader) Aborted(from, to kafkaproto.Offset) ([]segment.AbortedTxn, error) {
 	v, start := r.List.View(), r.start()
-	// The list is deleted with the records. Without it, the caller would show the aborted records that it has read.
-	if v.Find(from) < 0 && (!v.IsRemote(from) || to <= start) {
-		return nil, kafkaproto.Faultf(kerr.OffsetOutOfRange, "offset %d was deleted during the read", from)
-	}
+	stored := v.Find(from) >= 0 || from >= to
 	var out []segment.AbortedTxn
 	complete := kafkaproto.Offset(r.LastAborted.Load()) < from
 	_, err := v.WalkRemote(max(from, start), to, segments.AnyTime, func(src segments.Source) (bool, error) {
@@ -76,11 +73,14 @@ func (r Reader) Aborted(from, to kafkaproto.Offset) ([]segment.AbortedTxn, error
 				out = append(out, a)
 			}
 		}
-		complete = complete || src.Info().Next >= to
+		stored, complete = stored || src.Info().Base <= from, complete || src.Info().Next >= to
 		return true, err
 	})
 	if err != nil {
 		return nil, err
+	}
+	if !stored { // The list is deleted with the records. Without it, the caller would show the aborted records that it has read.
+		return nil, kafkaproto.Faultf(kerr.OffsetOutOfRange, "offset %d was deleted during the read", from)
 	}
 	for i := max(v.Find(from), 0); i < v.Len() && !complete; i++ {
 		list, err := v.At(i).Aborted()
