@@ -106,10 +106,35 @@ func (m *compactionModel) check() {
 	}
 }
 
+// checkAborted requires an entry in the aborted list for each abort marker until its delete horizon, because a reader
+// may still hold the data that compaction has removed. An entry without its marker would hide the producer's later records.
+func (m *compactionModel) checkAborted() {
+	for _, seg := range m.l.list.Local() {
+		listed := map[kafkaproto.Offset]bool{}
+		for _, a := range must(seg.Aborted()) {
+			listed[a.LastOffset] = true
+		}
+		must(seg.ScanFrom(0, func(b batch.Batch, _ int64) error {
+			if !b.IsControl() || b.Count() == 0 || must(b.Marker()).Kind != batch.Abort {
+				return nil
+			}
+			if horizon, has := b.DeleteHorizon(); !listed[b.BaseOffset()] && (!has || horizon > clock.Millis(m.clk.Now())) {
+				m.t.Fatalf("the abort marker at %d is not listed", b.BaseOffset())
+			}
+			delete(listed, b.BaseOffset())
+			return nil
+		}))
+		if len(listed) > 0 {
+			m.t.Fatalf("listed abort markers are missing: %v", listed)
+		}
+	}
+}
+
 func (m *compactionModel) pass() bool {
 	cleaned := m.s.cleaner.CleanFilthiest()
 	if cleaned {
 		m.check()
+		m.checkAborted()
 	}
 	return cleaned
 }

@@ -285,7 +285,7 @@ func (p *pass) filter(b batch.Batch) error {
 		}
 		empty = m.empty
 		discard = empty && hasHorizon && horizon <= p.nowMs
-		if m.aborted != nil {
+		if m.aborted != nil && !discard {
 			if err := p.out.AppendAborted(*m.aborted); err != nil {
 				return err
 			}

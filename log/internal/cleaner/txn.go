@@ -74,8 +74,9 @@ func (t *cleanTxns) marker(b batch.Batch) (markerState, error) {
 	}
 	a := t.aborted[b.ProducerID()]
 	delete(t.aborted, b.ProducerID())
-	if a == nil || !a.seen {
+	if a == nil {
 		return markerState{empty: true}, nil
 	}
-	return markerState{aborted: &a.AbortedTxn}, nil
+	// The entry outlives the data, because a reader may still hold batches of the segment before compaction.
+	return markerState{empty: !a.seen, aborted: &a.AbortedTxn}, nil
 }
