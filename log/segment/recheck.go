@@ -30,6 +30,16 @@ func (r *Range) ReadBatches(p []byte) error {
 // Local reports whether the range is in a segment on this disk. Recheck verifies no other.
 func (r *Range) Local() bool { return r.from != nil }
 
+// Replaced reports whether the range's segment has left its log. The batches stay readable, but the log's aborted
+// transactions may no longer describe them. A reader checks this after it has listed those, and then reads again.
+func (r *Range) Replaced() bool {
+	if r.from == nil {
+		return false
+	}
+	log, ok := r.from.owner.(interface{ Holds(*Segment) bool })
+	return ok && !log.Holds(r.from)
+}
+
 // Recheck is for a reader that has found something implausible in the range, which a truncation can also cause. It reads
 // the range's blocks again. If they are corrupt, it takes the log offline and returns the error.
 func (r *Range) Recheck() error {

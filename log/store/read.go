@@ -210,3 +210,7 @@ func (l *Log) BeginVerification(p producer.Batch, epochBumps bool, nowMs int64) 
 type segmentOwner struct{ l *Log }
 
 func (o segmentOwner) Unreadable(err error) { _ = o.l.readFailed(err) }
+
+func (o segmentOwner) Holds(seg *segment.Segment) bool {
+	return findSegment(o.l.list.Local(), seg.BaseOffset()) == seg
+}

@@ -71,7 +71,7 @@ func TestRetentionDuringReadShowsNoAbortedRecord(t *testing.T) {
 	defer rg.Release()
 	records := l.reader().Records(l.EndOffset(), l.EndOffset())
 	b := must(records.Segments()[0].Batch(0, nil))
-	if list := must(l.Aborted(rg.First, rg.Next)); len(list) != 1 || !must(records.Aborted(b)) {
+	if list := must(l.Aborted(rg.First, rg.Next)); len(list) != 1 || !must(records.Aborted(b)) || rg.Replaced() {
 		t.Fatalf("before the deletion, the aborted transactions are %v", list)
 	}
 	l.dirMu.Lock()
@@ -81,6 +81,9 @@ func TestRetentionDuringReadShowsNoAbortedRecord(t *testing.T) {
 
 	if list, err := l.Aborted(rg.First, rg.Next); !errors.Is(err, kerr.OffsetOutOfRange) {
 		t.Errorf("a fetch gets %v, %v; want %v", list, err, kerr.OffsetOutOfRange)
+	}
+	if !rg.Replaced() {
+		t.Error("the range does not report that its segment has left")
 	}
 	if aborted, err := records.Aborted(b); !errors.Is(err, lookup.ErrMoved) {
 		t.Errorf("a lookup gets %v, %v; want %v", aborted, err, lookup.ErrMoved)

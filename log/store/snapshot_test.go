@@ -502,8 +502,13 @@ func TestAbortedAcrossLogStart(t *testing.T) {
 	defer closeStore(t, s)
 	appendEntries(t, l, ents[:2]) // it knows the transaction, and not its end
 	l.CommitEntries(2, 4)
+	held, old := must(l.Read(0, 1, 4, true)), l.list.Local()[0]
+	defer held.Release()
 	st, err := take(l, x, nil)
 	fsys.Hook(func(vfs.Op, string) error {
+		if installed := l.list.Local()[0] != old; held.Replaced() != installed { // also before its files are deleted
+			t.Errorf("the new segments are listed: %v; an old range is replaced: %v", installed, held.Replaced())
+		}
 		if l.LastStable(4) > 0 && l.lastAborted.Load() < 0 {
 			t.Error("what was aborted is shown before the list of it")
 		}

@@ -111,7 +111,10 @@ func (s *scan) locate(at kafkaproto.Offset, size int) (rg store.Range, gone abor
 		rg, err = log.Read(at, size, s.limit, true)
 	}
 	if err == nil && rg.Len > 0 {
-		gone.list, err = log.Aborted(rg.First, rg.Next)
+		if gone.list, err = log.Aborted(rg.First, rg.Next); err == nil && rg.Replaced() {
+			rg.Release()
+			return s.locate(at, size)
+		}
 	}
 	// Checked last: the list of aborted transactions is deleted with its segment.
 	if s.deleted && at < log.FirstStored() || !s.deleted && at < log.StartOffset() {

@@ -72,6 +72,10 @@ func (p *Partition) Read(
 			r.Range = store.Range{}
 			return r, errOffline(p.tp, err)
 		}
+		if rg.Replaced() {
+			r.Range.Release()
+			return p.Read(off, maxBytes, iso, minOne)
+		}
 	}
 	return r, nil
 }

@@ -63,8 +63,8 @@ func (s *scan) continues() bool { return s.want > 0 && s.work < workPerCall }
 func (s *scan) batches(rest store.Range) (err error) {
 	var aborts abortedTxns
 	if s.rules.ReadCommitted {
-		if aborts.upcoming, err = s.log.Aborted(rest.First, rest.Next); err != nil {
-			return err
+		if aborts.upcoming, err = s.log.Aborted(rest.First, rest.Next); err != nil || rest.Replaced() {
+			return err // Without an error, Scan reads again.
 		}
 	}
 	var buf, ahead []byte
