@@ -9,7 +9,7 @@
 //	docs_test.go     a package comment in doc.go, a comment on each exported name, cited pages exist
 //	calls_test.go    clocks and sleeps only at the edges, no init
 //	sizes_test.go    functions of at most 60 statements and files of at most 340, by ratchet
-//	layout_test.go   the folders of cmd/sluice and their imports, shared mechanisms, types of at most 100 methods
+//	layout_test.go   the folders of cmd/sluice and their imports, shared mechanisms
 //	api_test.go      handler files are the rows of the request table, each with its test
 //	words_test.go    paths of one machine, hosts of registries, marks of unfinished work
 //	binary_test.go   the number of each feature's tests on the binary, by ratchet

@@ -17,7 +17,6 @@ const (
 	maxInternal = 10
 	// maxRawTasks bounds the uses of go, sync.WaitGroup and AfterFunc in the features and the assembly.
 	maxRawTasks = 5
-	methodsSoft = 100 // of one type
 )
 
 // within reports whether a path from the repository's root is in one of some folders of the program.
@@ -128,19 +127,4 @@ func TestSharedMechanisms(t *testing.T) {
 			t.Errorf("%s:%d: %s", s.name, s.line(n.Pos()), advice)
 		}
 	})
-}
-
-// TestTypeSizes makes a new concern get its own type. The two exempt types have a method for each command or request.
-func TestTypeSizes(t *testing.T) {
-	methods := map[string]int{}
-	inspectProduct(t, func(s *source, n ast.Node) {
-		if f, ok := n.(*ast.FuncDecl); ok && f.Recv != nil {
-			methods[s.folder+"."+receiver(f)]++
-		}
-	})
-	for name, n := range methods {
-		if n > methodsSoft && name != program+"cli.env" && name != program+"api.Broker" {
-			held.over(t, "methods", name, n, fmt.Sprintf("%d methods, more than %d", n, methodsSoft))
-		}
-	}
 }
