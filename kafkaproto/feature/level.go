@@ -31,6 +31,8 @@ const (
 	Level8 Level = 8
 	// Level9 adds the formats of release 0.6, which block users and compress the write-ahead log.
 	Level9 Level = 9
+	// Level10 adds the rules and formats of release 0.8.
+	Level10 Level = 10
 )
 
 // summaries is the table of levels. A released level never changes.
@@ -47,6 +49,8 @@ var summaries = [...]string{
 	Level8: "a delay for acked retention; uploaded ends in backups; start offsets of listed groups; schema identity by meaning; " +
 		"no editable user names",
 	Level9: "blocked users; compressed write-ahead log; committed offsets that show whether a loss followed them, also in backups",
+
+	Level10: "internal topics with at least the replicas that their settings ask for",
 }
 
 // Newest returns the highest level that this release supports.
