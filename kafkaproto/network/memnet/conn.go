@@ -80,7 +80,7 @@ func (c *conn) send(p packet) {
 	if to.closed {
 		return
 	}
-	p.arrival = time.Now().Add(Latency)
+	p.arrival = time.Now().Add(c.host.net.latency(c.host, to.host))
 	if to.incoming, to.unread = append(to.incoming, p), to.unread+len(p.data); len(to.incoming) == 1 {
 		to.wakeAt(&to.arrived, p.arrival)
 	}
@@ -174,7 +174,7 @@ func (c *conn) Write(b []byte) (n int, err error) {
 	defer c.wake.L.Unlock()
 	for {
 		if c.peer.closed && c.brokenAt.IsZero() && !c.host.net.isCut(c.peer.host, c.host) {
-			c.brokenAt = time.Now().Add(2 * Latency) // The first write succeeds, and provokes a reset.
+			c.brokenAt = time.Now().Add(2 * c.host.net.latency(c.host, c.peer.host)) // The first write succeeds, and provokes a reset.
 		}
 		switch room := window - c.peer.unread; {
 		case c.closed:

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// Latency is the time that bytes take in one direction.
+// Latency is the time that bytes take in one direction, unless Network.SetLatencies lengthens it.
 const Latency = time.Millisecond
 
 var loopback = netip.AddrFrom4([4]byte{127, 0, 0, 1})
@@ -27,6 +27,7 @@ type Network struct {
 	cut       map[[2]string]bool
 	traffic   map[[2]string]Traffic
 	lastPort  uint16
+	latencies func(from, to string) time.Duration // nil if every link has Latency
 }
 
 // New returns a network without hosts.
@@ -58,6 +59,37 @@ func (n *Network) TakeTraffic() (since map[[2]string]Traffic) {
 // SetCut cuts or heals the direction from one host name to another. Bytes and connection attempts wait until it is healed.
 func (n *Network) SetCut(from, to string, cut bool) {
 	n.change(func() { n.cut[[2]string{from, to}] = cut })
+}
+
+// SetLatencies gives each direction between two host names its own latency, of at least Latency. Bytes that are already on
+// their way keep their time of arrival. The network calls latencies under its lock.
+func (n *Network) SetLatencies(latencies func(from, to string) time.Duration) {
+	n.change(func() { n.latencies = latencies })
+}
+
+func (n *Network) latency(from, to *Host) time.Duration {
+	if n.latencies == nil {
+		return Latency
+	}
+	return max(Latency, n.latencies(from.name, to.name))
+}
+
+// awaitHandshake waits for what distance adds to the round trip of TCP's handshake, or for the end of ctx.
+func (h *Host) awaitHandshake(ctx context.Context, addr netip.AddrPort) {
+	n := h.net
+	var added time.Duration
+	n.mu.Lock()
+	if l := n.find(addr); l != nil {
+		added = n.latency(h, l.host) + n.latency(l.host, h) - 2*Latency
+	}
+	n.mu.Unlock()
+
+	if added > 0 {
+		select {
+		case <-time.After(added):
+		case <-ctx.Done():
+		}
+	}
 }
 
 func (n *Network) change(apply func()) {
@@ -210,6 +242,7 @@ func (h *Host) Dial(ctx context.Context, dialer net.Dialer, address string) (net
 		source = local.AddrPort().Addr().Unmap()
 	}
 	time.Sleep(Latency) // A refusal takes time too, so that a retry loop lets the clock advance.
+	h.awaitHandshake(ctx, addr)
 	n := h.net
 	defer onDone(ctx, &n.changed)()
 	n.mu.Lock()

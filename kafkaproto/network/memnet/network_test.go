@@ -131,3 +131,33 @@ func TestKillClosesEverything(t *testing.T) {
 		want(t, "dial by the killed host", err, syscall.ENETUNREACH)
 	})
 }
+
+func TestLatencies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const roundTrip = 70 * time.Millisecond
+		n := New()
+		n.SetLatencies(func(from, to string) time.Duration {
+			if from == "far" || to == "far" {
+				return roundTrip / 2
+			}
+			return 0
+		})
+
+		for name, wanted := range map[string]time.Duration{"near": 2 * Latency, "far": roundTrip} {
+			began := time.Now()
+			client, server, _ := pair(t, n.Host(name), n.Host("server"))
+			if took := time.Since(began); took != wanted-Latency {
+				t.Errorf("%s: connecting took %v, want %v", name, took, wanted-Latency)
+			}
+
+			began = time.Now()
+			must(client.Write([]byte("a")))
+			want(t, "request", read(server), nil)
+			must(server.Write([]byte("b")))
+			want(t, "response", read(client), nil)
+			if took := time.Since(began); took != wanted {
+				t.Errorf("%s: a round trip took %v, want %v", name, took, wanted)
+			}
+		}
+	})
+}

@@ -1,0 +1,38 @@
+//go:build synctests
+
+package bubble
+
+import (
+	"time"
+
+	"github.com/sluicelog/sluice/compat/cluster"
+)
+
+// Distances gives the round trips of a bubble's links. A link takes at least 2 ms, which is also the default.
+type Distances struct {
+	// Brokers is the round trip between any two brokers.
+	Brokers time.Duration
+	// Clients is the round trip from the test's clients and commands to every broker.
+	Clients time.Duration
+	// Far lengthens the round trip between some brokers and all other brokers.
+	Far map[*cluster.Broker]time.Duration
+}
+
+// SetDistances replaces the round trips of all links, at once and after restarts. A test may call it before it starts brokers.
+func SetDistances(d Distances) {
+	far := map[string]time.Duration{}
+	for b, roundTrip := range d.Far {
+		far[b.DataDir()] = roundTrip
+	}
+
+	current.net.SetLatencies(func(from, to string) time.Duration {
+		switch {
+		case from == to:
+			return 0
+		case from == clients || to == clients:
+			return d.Clients / 2
+		default:
+			return max(d.Brokers, far[from], far[to]) / 2
+		}
+	})
+}
