@@ -50,6 +50,11 @@ func TestCommonQuestions(t *testing.T) {
 		"how do I add a user and give it access to one topic": "security/setup#4-create-a-user-and-grant-access",
 		"message too large error":                             "operate/troubleshoot#message-too-large",
 		"MESSAGE_TOO_LARGE":                                   "operate/troubleshoot#message-too-large",
+
+		"how do I speed up a partition reassignment that is taking forever": "operate/maintain#speed-up-a-partition-reassignment",
+		"GDPR request delete everything about one customer":                 "develop/topics#erase-a-key",
+		"how many brokers can die before I lose data":                       "start/concepts#how-many-brokers-can-fail",
+		"stop one noisy client from hogging the cluster":                    "security/quotas#quotas",
 	} {
 		matches, err := Search(question)
 		if err != nil {
