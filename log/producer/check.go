@@ -205,7 +205,7 @@ type Guard uint64
 
 // verification is a question to the coordinator: is this partition part of the producer's
 // transaction? It lasts until the transaction begins or ends here, so that an answer which arrives
-// after the transaction's end cannot begin another (KIP-890).
+// after the transaction's end cannot begin another (KIP-890). See also opensVerifiedEpoch.
 type verification struct {
 	guard  Guard
 	epoch  kafkaproto.ProducerEpoch
@@ -239,6 +239,23 @@ func (s *State) BeginVerification(b Batch, epochBumps bool, nowMs int64) Guard {
 	}
 	s.verifications[b.Producer] = v
 	return v.guard
+}
+
+// opensVerifiedEpoch reports whether a batch is the marker of the transaction before the one that is being verified.
+// Such a marker leaves the guard valid.
+//
+// With transaction version 2, the marker that ends a transaction of epoch e has epoch e+1, which the producer uses next.
+// The transaction that is being verified therefore ends with a marker of a later epoch, and that marker voids the guard.
+// So does a marker that ends no transaction of an earlier epoch here: a version 1 EndTxn keeps the epoch, and the batch
+// does not show which version ended it.
+func (s *State) opensVerifiedEpoch(o *op) bool {
+	endsEarlierEpoch := o.closes >= 0 && o.prev.epoch < o.b.Epoch
+	if !endsEarlierEpoch {
+		return false
+	}
+
+	v := s.verifications[o.b.Producer]
+	return v.bumps && v.epoch == o.b.Epoch
 }
 
 // checkVerified is row 19: a transactional batch begins a transaction here only with an answer of

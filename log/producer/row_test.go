@@ -433,3 +433,30 @@ func TestRow25AbortedTransactions(t *testing.T) {
 		t.Errorf("completed twice: %+v", got)
 	}
 }
+
+// TestGuardSurvivesOnlyItsEpochsMarker verifies a batch of epoch 1 while a marker arrives.
+func TestGuardSurvivesOnlyItsEpochsMarker(t *testing.T) {
+	for name, c := range map[string]struct {
+		open, bumps bool // a transaction of epoch 0 is open; the client has transaction version 2
+		marker      Batch
+		want        error
+	}{
+		"the previous transaction ends": {open: true, bumps: true, marker: marker(Commit, 1, 1, 1)},
+		"a later epoch":                 {open: true, bumps: true, marker: marker(Abort, 1, 2, 1), want: kerr.InvalidTxnState},
+		"nothing is open":               {bumps: true, marker: marker(Abort, 1, 1, 1), want: kerr.InvalidTxnState},
+		"version 1":                     {open: true, marker: marker(Abort, 1, 1, 1), want: kerr.InvalidTxnState},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := New(Options{})
+			if c.open {
+				s.Append(txn(data(1, 0, 0, 0, 1)), 0)
+			}
+			b := txn(data(1, 1, 0, 2, 1))
+			guard := s.BeginVerification(b, c.bumps, 0)
+			s.Append(c.marker, 0)
+			if _, err := s.Check(b, CheckOptions{Verify: true, Guard: guard}); !errors.Is(err, c.want) {
+				t.Errorf("got %v, want %v", err, c.want)
+			}
+		})
+	}
+}

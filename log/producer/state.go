@@ -272,7 +272,7 @@ func (s *State) Append(b Batch, nowMs int64) {
 	} else {
 		s.appendData(&e.view, b)
 	}
-	if b.Transactional || b.Marker != Data {
+	if (b.Transactional || b.Marker != Data) && !s.opensVerifiedEpoch(&o) {
 		s.endVerification(b.Producer)
 	}
 	e.active = max(e.active, nowMs)

@@ -194,6 +194,8 @@ var mutants = []mutant{
 	{"the cleaner removes the newest record of a key", "log/internal/cleaner/pass.go", "r.Offset >= p.keys.get(r.Key)", "r.Offset > p.keys.get(r.Key)", worlds(0)},
 	{"the cleaner lets aborted records supersede others", "log/internal/cleaner/pass.go", "	if p.txns.data(b) {\n		return false, nil\n	}\n", "",
 		worlds(9)},
+	{"a guard survives a marker of a later epoch", "log/producer/check.go", "v.epoch == o.b.Epoch", "v.epoch <= o.b.Epoch",
+		direct(simulator, "TestMarkerDuringVerification")},
 	{"the balancer does not unfence a broker", "controller/balancer/core.go", "Change: meta.UnfenceBroker", "Change: meta.FenceBroker",
 		direct("controller/balancer", "TestFence")},
 	{"a follower that keeps up under load leaves the ISR", "replica/engine/insync.go", "goal.index > 0 {", "false {",
