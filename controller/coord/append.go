@@ -164,7 +164,9 @@ func (s *shard[In, Out]) release() {
 		s.answer(&due[i])
 	}
 	// Also without replies: a lost append must be noticed (a session that ran out wrote it).
-	if hw < s.end {
+	if len(s.held) > 0 {
+		s.watch(s.held[0].end) // Later batches may commit up to a round trip later.
+	} else if hw < s.end {
 		s.watch(s.end)
 	}
 }

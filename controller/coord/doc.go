@@ -14,7 +14,8 @@
 //
 // Loading replays the partition from its log start to the log end found at the start, once that
 // end is committed. A short log is replayed before its first request is answered; during a long
-// one requests get COORDINATOR_LOAD_IN_PROGRESS, and other shards have their turns in between.
+// one other shards have their turns in between, and requests get COORDINATOR_LOAD_IN_PROGRESS, with
+// Options.WaitForLoad only after a bounded wait.
 //
 // Invariants:
 //

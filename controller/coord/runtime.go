@@ -37,6 +37,8 @@ type Options[In, Out any] struct {
 	CommitTimeout time.Duration
 	// LoadBytes is what is replayed before other shards have their turn; 0 is 1 MiB.
 	LoadBytes int
+	// WaitForLoad makes inputs wait for a shard that is loading, or whose leader is not ready yet; see parked.go.
+	WaitForLoad bool
 }
 
 func (o *Options[In, Out]) setDefaults() {
@@ -173,6 +175,7 @@ func (r *Runtime[In, Out]) Unload(partition int32, err error) {
 			s.wanted = false
 			r.unreadable.set(partition, nil)
 			s.drop(err)
+			s.rejectParked(len(s.parked), err)
 		})
 	}
 }

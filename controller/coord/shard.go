@@ -57,6 +57,7 @@ type shard[In, Out any] struct {
 	machine Machine[In, Out]
 	log     Log
 	load    load
+	parked  []parkedInput[In, Out] // wait for the load, in the order of arrival
 
 	tickets    map[Ticket]func(Out, error) // inputs the machine owes an answer
 	nextTicket Ticket
@@ -183,7 +184,7 @@ func (s *shard[In, Out]) run() {
 	for _, fn := range w.controls {
 		fn()
 	}
-	if len(w.inputs) > 0 {
+	if len(w.inputs) > 0 || len(s.parked) > 0 {
 		s.want()
 	}
 	if w.due {
@@ -193,6 +194,7 @@ func (s *shard[In, Out]) run() {
 	if s.state == loading {
 		s.loadSlice()
 	}
+	s.serveParked()
 	for i := range w.inputs {
 		s.step(&w.inputs[i])
 	}
@@ -205,7 +207,9 @@ func (s *shard[In, Out]) run() {
 func (s *shard[In, Out]) step(in *input[In, Out]) {
 	var none Out
 	if s.state != active {
-		in.done(none, s.refusal())
+		if !s.park(in) {
+			in.done(none, s.refusal())
+		}
 		return
 	}
 	if err := s.checkMarker(in.in); err != nil {
@@ -299,7 +303,7 @@ func (s *shard[In, Out]) arm() {
 	case s.state == unloaded && s.wanted:
 		at = s.retryAt
 	}
-	at = min(at, s.patience())
+	at = min(at, s.patience(), s.parkedDeadline())
 	if at >= s.armed {
 		return
 	}
@@ -378,6 +382,7 @@ func (s *shard[In, Out]) close(err error) {
 		s.timer.Stop()
 	}
 	s.drop(err)
+	s.rejectParked(len(s.parked), err)
 	for _, fn := range controls {
 		fn() // finds an unloaded shard
 	}

@@ -124,7 +124,7 @@ func New(o Options) *Service {
 	s := &Service{o: o, log: o.Logger.With("component", "group")}
 	s.cluster = clusterOf(&s.o)
 	rt := coord.New(coord.Options[input, any]{
-		Clock: o.Clock, Logger: s.log, Name: "group", Workers: o.Workers, Open: o.Open,
+		Clock: o.Clock, Logger: s.log, Name: "group", Workers: o.Workers, Open: o.Open, WaitForLoad: true,
 		NewMachine: func(partition int32) coord.Machine[input, any] {
 			m := newMachine(o.Config, s.cluster)
 			m.made, m.env.Charges.Ledger = s.Moment(), &s.ledger
