@@ -22,40 +22,6 @@ type addInput struct {
 
 func (*addInput) isInput() {}
 
-// latecomer is an addInput that waits until the markers of the transaction before are written.
-type latecomer struct {
-	to   coord.Ticket
-	in   *addInput
-	late timer
-}
-
-// addInTurn answers an addInput now, or once the transaction before is over. Whoever waits here need not ask
-// again and again, and his transaction begins in the batch that ends the one before.
-func (m *Machine) addInTurn(to coord.Ticket, in *addInput) {
-	t := m.ids[in.id]
-	if t == nil || !t.status.decided() || in.patience <= 0 {
-		m.out.Reply(to, m.add(in))
-		return
-	}
-	l := &latecomer{to: to, in: in}
-	l.late.Fire = func(m *Machine) {
-		t.queue = slices.DeleteFunc(t.queue, func(o *latecomer) bool { return o == l })
-		m.out.Reply(to, kerr.ConcurrentTransactions)
-	}
-	t.queue = append(t.queue, l)
-	m.timers.Set(&l.late, m.now.Steady+in.patience)
-}
-
-// letIn answers those who waited for the end of a transaction.
-func (m *Machine) letIn(t *txn) {
-	waited := t.queue
-	t.queue = nil
-	for _, l := range waited {
-		m.timers.Cancel(&l.late)
-		m.out.Reply(l.to, m.add(l.in))
-	}
-}
-
 func (m *Machine) add(in *addInput) *kerr.Error {
 	t, err := m.ours(in.id, in.producer)
 	if err != nil {
@@ -136,7 +102,8 @@ type endInput struct {
 	version  int16                 // transaction.version of the client: from 2 on the epoch is bumped
 	fresh    kafkaproto.ProducerID // as in initInput
 	// byToken: producer is the pair that the transaction was written with, whoever owns it now.
-	byToken bool
+	byToken  bool
+	patience int64 // as in addInput
 }
 
 func (*endInput) isInput() {}

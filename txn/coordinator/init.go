@@ -24,8 +24,9 @@ type initInput struct {
 	keep        bool
 	recoverOnly bool // see InitRequest
 	// fresh is an id to use if a new one is needed; NoProducerID: none was drawn.
-	fresh kafkaproto.ProducerID
-	user  *usage.User
+	fresh    kafkaproto.ProducerID
+	user     *usage.User
+	patience int64 // as in addInput
 }
 
 // initOutput is what a producer gets. needID: ask again with a fresh id.

@@ -38,7 +38,7 @@ type txn struct {
 	*state
 	// left are the partitions of a decided transaction that lack their marker.
 	left []kafkaproto.TopicPartition
-	// queue is who wants to begin the next transaction while this one is being ended.
+	// queue has the requests that wait until this transaction is complete.
 	queue []*latecomer
 	// alarm is the end of an open transaction's time, or of an idle id's.
 	alarm timer
@@ -79,13 +79,13 @@ func (m *Machine) Step(now coord.Now, to coord.Ticket, in input, e *coord.Effect
 	m.now, m.out = now, e
 	switch in := in.(type) {
 	case *initInput:
-		e.Reply(to, m.initProducer(in))
+		m.serveInTurn(to, in, in.id, now.Steady+in.patience)
 	case *addInput:
-		m.addInTurn(to, in)
+		m.serveInTurn(to, in, in.id, now.Steady+in.patience)
 	case *verifyInput:
 		e.Reply(to, m.verify(in))
 	case *endInput:
-		e.Reply(to, m.end(in))
+		m.serveInTurn(to, in, in.id, now.Steady+in.patience)
 	case *workInput:
 		if m.worker != 0 {
 			e.Reply(m.worker, []Work(nil)) // whoever asks again has given up on it
@@ -257,26 +257,24 @@ func (m *Machine) alarmed(t *txn) {
 // handOut tells the worker of what was decided. The answer is held until the decisions are committed (T1).
 func (m *Machine) handOut() {
 	var work []Work
-	for _, t := range m.ready {
-		if !t.status.decided() || m.ids[t.id] != t {
-			continue
-		}
-		if len(t.left) == 0 { // nothing was written
+	var unclaimed []*txn
+	for i := 0; i < len(m.ready); i++ { // A completion can decide the next transaction, which extends m.ready.
+		t := m.ready[i]
+		switch {
+		case !t.status.decided() || m.ids[t.id] != t:
+		case len(t.left) == 0: // nothing was written
 			m.complete(t)
-			continue
-		}
-		if m.worker != 0 {
+		case m.worker == 0:
+			unclaimed = append(unclaimed, t)
+		default:
 			work = append(work, Work{
 				ID: t.id, Producer: t.producer, Commit: t.status.commits(), Version: t.version, Partitions: slices.Clone(t.left),
 				decision: t.state,
 			})
 		}
 	}
-	if m.worker == 0 {
-		m.ready = slices.DeleteFunc(m.ready, func(t *txn) bool { return !t.status.decided() })
-		return
-	}
-	m.ready = m.ready[:0]
+
+	m.ready = append(m.ready[:0], unclaimed...)
 	if len(work) > 0 {
 		m.out.ReplyPatient(m.worker, work)
 		m.worker = 0

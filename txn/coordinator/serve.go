@@ -24,6 +24,11 @@ func fault(err *kerr.Error) error {
 	return err
 }
 
+// Patience is how long a request without a timeout waits for the markers of a transaction, before it gets
+// CONCURRENT_TRANSACTIONS. Markers take two round trips, and a failover if their leader has just died. The wait and the
+// commit after it stay below the 10 s for which the least patient client, franz-go, waits for a response.
+const Patience = 3 * time.Second
+
 // ask submits an input for a transactional id that has to be there already.
 func (s *Service) ask(id string, in input, done func(any, error)) {
 	n := s.o.Partitions()
@@ -49,7 +54,7 @@ type InitRequest struct {
 const NoTimeout = noTimeout
 
 // Init gives a producer its pair, and with Keep that of the transaction it is to end. Errors carry the
-// codes of row 17.
+// codes of row 17. It waits up to Patience for the end of the previous instance's transaction.
 func (s *Service) Init(req InitRequest, reply func(producer, ongoing coord.Producer, err error)) {
 	if len(req.ID) > MaxIDBytes {
 		reply(none, none, kafkaproto.Faultf(kerr.InvalidRequest, "the transactional id has %d bytes, the limit is %d", len(req.ID), MaxIDBytes))
@@ -61,7 +66,7 @@ func (s *Service) Init(req InitRequest, reply func(producer, ongoing coord.Produ
 			return
 		}
 		in := &initInput{id: req.ID, timeout: req.TimeoutMs, expected: req.Expected, keep: req.Keep,
-			recoverOnly: req.RecoverOnly, fresh: kafkaproto.NoProducerID, user: req.User}
+			recoverOnly: req.RecoverOnly, fresh: kafkaproto.NoProducerID, user: req.User, patience: Patience.Milliseconds()}
 		var ask func()
 		ask = func() {
 			s.rt.Submit(partition, in, func(out any, err error) {
@@ -123,7 +128,7 @@ func (s *Service) Verify(id string, p coord.Producer, partitions []kafkaproto.To
 }
 
 // End ends a producer's transaction and gives the pair to go on with. The answer comes when the decision
-// is durable; markers follow.
+// is durable; markers follow. It waits up to Patience for the markers of an earlier decision.
 func (s *Service) End(id string, p coord.Producer, commit bool, version int16, reply func(coord.Producer, error)) {
 	s.end(&endInput{id: id, producer: p, commit: commit, version: version}, reply)
 }
@@ -138,6 +143,7 @@ func (s *Service) Complete(id string, token coord.Producer, commit bool, reply f
 
 func (s *Service) end(in *endInput, reply func(coord.Producer, error)) {
 	in.fresh = kafkaproto.NoProducerID
+	in.patience = Patience.Milliseconds()
 	var ask func()
 	ask = func() {
 		s.ask(in.id, in, func(out any, err error) {

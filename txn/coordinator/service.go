@@ -74,7 +74,7 @@ func New(o Options) *Service {
 	s := &Service{o: o, log: o.Logger.With("component", "transactions")}
 	s.mu.led = make(map[int32]uint64)
 	rt := coord.New(coord.Options[input, any]{
-		Clock: o.Clock, Logger: s.log, Name: "transaction", Workers: o.Workers, Open: o.Open,
+		Clock: o.Clock, Logger: s.log, Name: "transaction", Workers: o.Workers, Open: o.Open, WaitForLoad: true,
 		NewMachine: func(int32) coord.Machine[input, any] {
 			m := NewMachine(o.Config)
 			m.foundTwoPhase = func() { s.foundTwoPhase.Store(true) }

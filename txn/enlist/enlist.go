@@ -3,6 +3,7 @@ package enlist
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -21,9 +22,13 @@ const (
 	// callVersion is the version of that request between brokers.
 	callVersion = 5
 
-	// Patience is how long a question waits while the transaction before is being ended; Kafka's
-	// add.partitions.to.txn.retry.backoff.max.ms.
-	Patience = 100 * time.Millisecond
+	// Patience is how long the coordinator holds a request while the previous transaction is being ended. It need not
+	// follow the round trip: the caller repeats the request until its own timeout.
+	Patience = time.Second
+
+	// maxCalls bounds the calls in flight to one broker. The transport accepts 128, and held requests must leave room for
+	// the markers that they wait for.
+	maxCalls = 112
 )
 
 // Options is what an Enlister is made of.
@@ -42,10 +47,15 @@ type Options struct {
 type Enlister struct {
 	o     Options
 	peers *peer.Caller
+
+	mu    sync.Mutex
+	calls map[kafkaproto.NodeID]int // in flight
 }
 
 // New makes an Enlister.
-func New(o Options) *Enlister { return &Enlister{o: o, peers: peer.NewCaller(o.Call, o.Ask)} }
+func New(o Options) *Enlister {
+	return &Enlister{o: o, peers: peer.NewCaller(o.Call, o.Ask), calls: make(map[kafkaproto.NodeID]int)}
+}
 
 // Close ends the questions that are on their way.
 func (e *Enlister) Close() { e.peers.Close() }
@@ -69,9 +79,31 @@ func (e *Enlister) Enlist(r Request, done func(error)) {
 		done(err)
 	case here:
 		e.local(r, done)
+	case !e.beginCall(n):
+		done(kafkaproto.Faultf(kerr.CoordinatorNotAvailable, "%d requests are waiting for the coordinator on node %d", maxCalls, n))
 	default:
-		e.remote(n, r, done)
+		e.remote(n, r, func(err error) {
+			e.endCall(n)
+			done(err)
+		})
 	}
+}
+
+// beginCall counts a call to a broker, unless maxCalls are in flight.
+func (e *Enlister) beginCall(to kafkaproto.NodeID) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.calls[to] >= maxCalls {
+		return false
+	}
+	e.calls[to]++
+	return true
+}
+
+func (e *Enlister) endCall(to kafkaproto.NodeID) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.calls[to]--
 }
 
 // local asks this broker's own coordinator.

@@ -45,8 +45,11 @@ func (b *Broker) produce(r *Request) {
 	op.timeline.unsynced.Store(1)
 	now := b.nowMs()
 	b.Stats.All.ProduceRequests.Add(1)
+	timeoutMs := req.TimeoutMillis
 	if req.TransactionID != nil {
+		began := b.Clock.Now()
 		op.txn = op.enlist(req, now)
+		timeoutMs = max(timeoutMs, 0) - int32(b.Clock.Now().Sub(began).Milliseconds())
 	}
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -72,7 +75,7 @@ func (b *Broker) produce(r *Request) {
 			op.appendTo(rp, topic, t.Partitions[j].Records, now, req.TransactionID != nil)
 		}
 	}
-	op.finishAppend(req.TimeoutMillis)
+	op.finishAppend(timeoutMs)
 }
 
 // produceOp is one produce request waiting for its partitions to be committed.

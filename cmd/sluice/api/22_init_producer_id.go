@@ -15,8 +15,8 @@ import (
 
 // initProducerID answers key 22, versions 0 to 5: a producer id that was never given before, with
 // epoch 0 (row 17, ruling 18); for a transactional id the pair of its next instance, once what the one
-// before left open is aborted. A prepared transaction is not: until somebody ends it the answer is
-// CONCURRENT_TRANSACTIONS.
+// before left open is aborted, which the request waits for. A prepared transaction is not: until somebody ends it
+// the answer is CONCURRENT_TRANSACTIONS.
 //
 // v3 brings the producer's current id and epoch, v4 PRODUCER_FENCED. v6 (KIP-939) is served while
 // transaction.two.phase.commit.enable is on: the next instance may keep an open transaction and end it itself.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/phases"
+	"github.com/sluicelog/sluice/txn/coordinator"
 )
 
 // addPartitionsBatch is the version from which on brokers ask for many transactions at once.
@@ -118,7 +119,7 @@ func (b *Broker) addToTxn(
 			})
 		})
 	default:
-		b.Txns.Add(t.TransactionalID, pair, tps, version, func(err error) {
+		b.Txns.AddWithin(coordinator.Patience, t.TransactionalID, pair, tps, version, func(err error) {
 			answer(func(_ int, tp kafkaproto.TopicPartition) int16 { return code(tp, err) })
 		})
 	}

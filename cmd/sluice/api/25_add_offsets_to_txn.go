@@ -7,6 +7,7 @@ import (
 	"github.com/sluicelog/sluice/controller/coord"
 	"github.com/sluicelog/sluice/controller/group"
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/txn/coordinator"
 )
 
 // addOffsetsToTxn answers key 25, versions 0 to 4: a transaction is going to commit offsets of a group, so
@@ -28,7 +29,7 @@ func (b *Broker) addOffsetsToTxn(r *Request) {
 			answer(err)
 			return
 		}
-		b.Txns.Add(req.TransactionalID, pairOf(req.ProducerID, req.ProducerEpoch),
+		b.Txns.AddWithin(coordinator.Patience, req.TransactionalID, pairOf(req.ProducerID, req.ProducerEpoch),
 			[]kafkaproto.TopicPartition{b.offsetsPartition(req.Group)}, txnOld, answer)
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/txn/coordinator"
 	"github.com/sluicelog/sluice/txn/enlist"
 )
 
@@ -43,21 +44,51 @@ func (b *Broker) txnOffsetCommit(r *Request) {
 			refuse(kafkaproto.Code(err))
 			return
 		}
-		tp, pair := b.offsetsPartition(req.Group), pairOf(req.ProducerID, req.ProducerEpoch)
-		if b.Engine.Get(tp.Topic, tp.Partition) == nil {
-			refuse(kerr.NotCoordinator.Code)
+		b.commitTxnOffsets(r, req, b.retriesFor(coordinator.Patience), refuse)
+	})
+}
+
+// commitTxnOffsets verifies the transaction and writes the offsets. It starts again after an error that passes, such as
+// a marker of the previous transaction between the two steps.
+func (b *Broker) commitTxnOffsets(r *Request, req *kmsg.TxnOffsetCommitRequest, retries *retries, refuse func(code int16)) {
+	tp := b.offsetsPartition(req.Group)
+	if b.Engine.Get(tp.Topic, tp.Partition) == nil {
+		refuse(kerr.NotCoordinator.Code)
+		return
+	}
+
+	again := func() { b.commitTxnOffsets(r, req, retries, refuse) }
+	verify := enlist.Request{
+		ID: req.TransactionalID, Producer: pairOf(req.ProducerID, req.ProducerEpoch),
+		Partitions: []kafkaproto.TopicPartition{tp}, Version: txnVersion(r.Version, txnOffsetCommitBumps),
+	}
+	asked := b.Groups.Moment()
+	b.Txns.Enlister.Enlist(verify, func(err error) {
+		if err != nil {
+			if !enlistMayRecover(err, verify.Version) || !retries.schedule(r, again) {
+				refuse(txnOffsetCode(err, r.Version))
+			}
 			return
 		}
-		asked := b.Groups.Moment()
-		b.Txns.Enlister.Enlist(enlist.Request{ID: req.TransactionalID, Producer: pair, Partitions: []kafkaproto.TopicPartition{tp},
-			Version: txnVersion(r.Version, txnOffsetCommitBumps)}, func(err error) {
-			if err != nil {
-				refuse(txnOffsetCode(err, r.Version))
-				return
+
+		b.Groups.TxnOffsetCommitBy(r.limitedUser(), req, asked, func(resp *kmsg.TxnOffsetCommitResponse) {
+			if !hasLoadInProgress(resp) || !retries.schedule(r, again) {
+				r.Respond(resp)
 			}
-			b.Groups.TxnOffsetCommitBy(r.limitedUser(), req, asked, func(resp *kmsg.TxnOffsetCommitResponse) { r.Respond(resp) })
 		})
 	})
+}
+
+// hasLoadInProgress reports whether the group coordinator has rejected the whole commit and expects a retry.
+func hasLoadInProgress(resp *kmsg.TxnOffsetCommitResponse) bool {
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode == kerr.CoordinatorLoadInProgress.Code {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // txnOffsetCode is the code for a partition that is not part of the transaction: version 4 brings one that

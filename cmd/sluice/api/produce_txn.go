@@ -4,6 +4,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,6 +19,14 @@ import (
 
 // produceAbortable is the version of Produce from which on a producer knows TRANSACTION_ABORTABLE.
 const produceAbortable = 11
+
+// The request's timeout bounds the wait for the coordinator, within these limits.
+const (
+	// leastEnlistWait lets a client with a tiny timeout, which is meant for lagging replicas, begin a transaction at all.
+	leastEnlistWait = time.Second
+	// longestEnlistWait is the usual request.timeout.ms. The request keeps its frame and the connection's reader so long.
+	longestEnlistWait = 30 * time.Second
+)
 
 // enlisted is what came of the question whether partitions are part of a transaction.
 type enlisted struct {
@@ -51,8 +60,8 @@ func ofOneProducer(req *kmsg.ProduceRequest) error {
 // question, so that one comes with the first batch of a transaction alone. The connection's reader waits for
 // the answer: what the producer sent behind this request must not overtake it.
 //
-// Markers of the transaction before may still be on their way: the coordinator answers when all are written. They
-// take the guards of the questions that were asked before them, which are asked again.
+// Markers of the transaction before may still be on their way: the coordinator answers when all are written. Until the
+// request's timeout, the leader asks again if a marker has voided a guard, or if the coordinator is busy or moving.
 func (op *produceOp) enlist(req *kmsg.ProduceRequest, now int64) (out enlisted) {
 	if err := op.r.checkTransaction(*req.TransactionID, false); err != nil {
 		return enlisted{all: err}
@@ -60,41 +69,83 @@ func (op *produceOp) enlist(req *kmsg.ProduceRequest, now int64) (out enlisted) 
 	if err := ofOneProducer(req); err != nil {
 		return enlisted{all: err}
 	}
-	until := op.b.Clock.Now().Add(enlist.Patience)
+
+	op.awaitLeaders(req)
 	q := op.question(req, now)
+	if len(q.Partitions) == 0 {
+		return enlisted{}
+	}
+
+	retries := op.b.retriesFor(min(max(millis(req.TimeoutMillis), leastEnlistWait), longestEnlistWait))
 	for len(q.Partitions) > 0 {
 		errs := make(map[kafkaproto.TopicPartition]error)
-		op.verify(q.Request, errs)
+		op.verify(q.Request, retries.until, errs)
 		again := op.question(req, now)
-		if len(errs) < len(q.Partitions) && !maps.Equal(q.guards, again.guards) { // a marker came in between
-			if op.b.Clock.Now().Before(until) {
-				q = again
-				continue
+
+		voided := len(errs) < len(q.Partitions) && !maps.Equal(q.guards, again.guards)
+		mayRecover := enlistMayRecover(errs[q.Partitions[0]], q.Version)
+		if (voided || mayRecover) && retries.wait(op.r) {
+			q = op.question(req, now)
+			continue
+		}
+
+		for _, tp := range q.Partitions {
+			if voided {
+				errs[tp] = kerr.ConcurrentTransactions
 			}
-			for _, tp := range q.Partitions {
-				errs[tp] = enlistFault(kerr.ConcurrentTransactions, op.r.Version)
-			}
+			errs[tp] = enlistFault(errs[tp], op.r.Version)
 		}
 		return enlisted{guards: q.guards, errs: errs}
 	}
 	return enlisted{}
 }
 
+// awaitLeaders waits while a partition of the request is electing its leader. Other batches wait in the partition's line,
+// but a transactional one can be verified only on the leader.
+func (op *produceOp) awaitLeaders(req *kmsg.ProduceRequest) {
+	if !op.anyElecting(req) {
+		return
+	}
+	retries := op.b.retriesFor(electionWithin)
+	for op.anyElecting(req) {
+		if !retries.wait(op.r) {
+			return
+		}
+	}
+}
+
+func (op *produceOp) anyElecting(req *kmsg.ProduceRequest) bool {
+	for i := range req.Topics {
+		t := &req.Topics[i]
+		topic, err := op.b.topic(t.Topic, t.TopicID, op.r.Version >= 13)
+		if err != nil {
+			continue
+		}
+		for j := range t.Partitions {
+			n := t.Partitions[j].Partition
+			if _, err := topic.led(n); errors.Is(err, kerr.NotLeaderForPartition) && op.b.electing(topic.PartitionID(n)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // verify asks the coordinator and records the error of each partition. The coordinator responds for all partitions at
 // once, so a request with some that were not added to the transaction is split until those are found.
-func (op *produceOp) verify(r enlist.Request, errs map[kafkaproto.TopicPartition]error) {
-	answered := make(chan error, 1)
-	op.b.Txns.Enlister.Enlist(r, func(err error) { answered <- err })
-	switch err := op.b.receive(answered); {
+func (op *produceOp) verify(r enlist.Request, until time.Time, errs map[kafkaproto.TopicPartition]error) {
+	verified := newOutcome()
+	op.b.Txns.Enlister.Enlist(r, verified.set)
+	switch err := op.r.awaitOutcome(verified, until, kerr.CoordinatorNotAvailable); {
 	case err == nil:
 	case errors.Is(err, kerr.InvalidTxnState) && r.Version < txnBumps && len(r.Partitions) > 1:
 		for half := range slices.Chunk(r.Partitions, (len(r.Partitions)+1)/2) {
 			r.Partitions = half
-			op.verify(r, errs)
+			op.verify(r, until, errs)
 		}
 	default:
 		for _, tp := range r.Partitions {
-			errs[tp] = enlistFault(err, op.r.Version)
+			errs[tp] = err
 		}
 	}
 }

@@ -42,6 +42,18 @@ func fencedCode(err error, version, from int16) int16 {
 	return kafkaproto.Code(err)
 }
 
+// enlistMayRecover reports whether the broker repeats a verification that has failed with err.
+//
+// A transaction version 1 client writes only after its partition was added. If a transaction is being ended then, it is the
+// write's own, and a retry could only verify the write against the next one.
+func enlistMayRecover(err error, version int16) bool {
+	if errors.Is(err, kerr.ConcurrentTransactions) {
+		return version >= txnBumps
+	}
+	return errors.Is(err, kerr.NotCoordinator) || errors.Is(err, kerr.CoordinatorNotAvailable) ||
+		errors.Is(err, kerr.CoordinatorLoadInProgress)
+}
+
 // writable refuses partitions that the metadata do not know, those of views, and those of internal topics
 // unless the request has a version that only Kafka's brokers send.
 func (b *Broker) writable(tp kafkaproto.TopicPartition, fromBroker bool) error {
