@@ -19,6 +19,17 @@ func (c *Controller) AwaitVersion(ctx context.Context, version int64) error {
 	})
 }
 
+// ReceivedVersion returns the version that Image will have once this broker has applied the changes that it has received
+// from the active controller. Another broker may have reported them to a client already. On the active controller, and
+// without one, it is the version of Image.
+func (c *Controller) ReceivedVersion() int64 {
+	applied := c.Image().Version()
+	if lead := c.Leadership(); lead.Leading || lead.Leader < 0 {
+		return applied
+	}
+	return max(applied, int64(c.rep.p.LogEnd()))
+}
+
 type versionWaiter struct {
 	version int64
 	reached func()

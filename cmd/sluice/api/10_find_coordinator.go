@@ -33,14 +33,35 @@ func (b *Broker) findCoordinator(r *Request) {
 	req := r.Body.(*kmsg.FindCoordinatorRequest)
 	switch kind := req.CoordinatorType; {
 	case kind == groupCoordinator:
-		b.Groups.Ready(func(err error) { b.coordinatorAnswer(r, req, err) })
+		b.Groups.Ready(func(err error) { b.answerOnceElected(r, req, group.OffsetsTopic, b.retriesFor(electionWithin), err) })
 	case kind == shareCoordinator && r.Version >= 6:
 		b.findShareCoordinators(r, req.CoordinatorKeys)
 	case kind == txnCoordinator:
-		b.Txns.Ready(func(err error) { b.coordinatorAnswer(r, req, err) })
+		b.Txns.Ready(func(err error) {
+			b.answerOnceElected(r, req, coordinator.StateTopic, b.retriesFor(electionWithin), err)
+		})
 	default:
 		b.coordinatorAnswer(r, req, kafkaproto.Faultf(kerr.InvalidRequest,
 			"coordinator type %d is not supported", req.CoordinatorType))
+	}
+}
+
+// answerOnceElected delays the response while a requested coordinator is being elected, as it is after the first caller
+// has created its topic.
+func (b *Broker) answerOnceElected(r *Request, req *kmsg.FindCoordinatorRequest, home string, retries *retries, err error) {
+	keys := req.CoordinatorKeys
+	if r.Version < findCoordinatorBatch {
+		keys = []string{req.CoordinatorKey}
+	}
+
+	t := b.Controller.Image().Topic(home)
+	electing := func(key string) bool {
+		id := kafkaproto.PartitionID{Topic: t.ID, Partition: coord.PartitionOf(key, int32(len(t.Partitions)))}
+		return !b.leads(id) && b.electing(id)
+	}
+	wait := err == nil && t != nil && len(t.Partitions) > 0 && slices.ContainsFunc(keys, electing)
+	if !wait || !retries.schedule(r, func() { b.answerOnceElected(r, req, home, retries, nil) }) {
+		b.coordinatorAnswer(r, req, err)
 	}
 }
 

@@ -105,6 +105,7 @@ type Broker struct {
 	topics     atomic.Pointer[topicTable]
 	sessions   sessionCache
 	leaderless leaderless
+	catchUp    catchUp
 	lines      lines // producers that wait for a leader
 	loads      loadWaits
 	failures   failures

@@ -130,6 +130,7 @@ func (b *Broker) Serve(sr *server.Request) {
 		r.Info().coordinated.Store(clock.Millis(b.Clock.Now()))
 	}
 	r.Info().activity.record(r)
+	b.catchUp.await(r)
 	r.Info().order.begin(r)
 	if b.hasQuotas() {
 		b.handleMetered(r)
