@@ -49,6 +49,11 @@ func (b *Broker) findCoordinator(r *Request) {
 // answerOnceElected delays the response while a requested coordinator is being elected, as it is after the first caller
 // has created its topic.
 func (b *Broker) answerOnceElected(r *Request, req *kmsg.FindCoordinatorRequest, home string, retries *retries, err error) {
+	if err != nil || b.Peers == nil {
+		b.coordinatorAnswer(r, req, err)
+		return
+	}
+
 	keys := req.CoordinatorKeys
 	if r.Version < findCoordinatorBatch {
 		keys = []string{req.CoordinatorKey}
@@ -59,9 +64,9 @@ func (b *Broker) answerOnceElected(r *Request, req *kmsg.FindCoordinatorRequest,
 		id := kafkaproto.PartitionID{Topic: t.ID, Partition: coord.PartitionOf(key, int32(len(t.Partitions)))}
 		return !b.leads(id) && b.electing(id)
 	}
-	wait := err == nil && t != nil && len(t.Partitions) > 0 && slices.ContainsFunc(keys, electing)
+	wait := t != nil && len(t.Partitions) > 0 && slices.ContainsFunc(keys, electing)
 	if !wait || !retries.schedule(r, func() { b.answerOnceElected(r, req, home, retries, nil) }) {
-		b.coordinatorAnswer(r, req, err)
+		b.coordinatorAnswer(r, req, nil)
 	}
 }
 
