@@ -50,7 +50,9 @@ var coordinatorKeys = []Key{
 	},
 	{
 		Name: "offsets.topic.replication.factor", Type: Short, Default: "3", Valid: atLeast(1),
-		Doc: "The replication factor of __consumer_offsets. It is 1 until the cluster has three brokers.",
+		Doc: "The replication factor of __consumer_offsets. An even value is rounded up if there is a broker for it, so 2 gives " +
+			"three replicas. With fewer brokers than the value, the topic has an odd number of replicas, and the balancer adds " +
+			"the others later. Below feature level 10, 2 gives one replica, and more than 3 gives three.",
 	},
 	{
 		Name: "offsets.topic.segment.bytes", Type: Int, Default: "104857600", Valid: atLeast(1),
@@ -130,7 +132,7 @@ var coordinatorKeys = []Key{
 	{
 		Name: "transaction.state.log.replication.factor", Type: Short, Default: "3",
 		Valid: atLeast(1),
-		Doc:   "The replication factor of __transaction_state. It is 1 until the cluster has three brokers.",
+		Doc:   "The replication factor of __transaction_state, with the rules of offsets.topic.replication.factor.",
 	},
 	{
 		Name: "transaction.state.log.segment.bytes", Type: Int, Default: "104857600",

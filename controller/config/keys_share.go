@@ -108,7 +108,7 @@ var shareKeys = []Key{
 	},
 	{
 		Name: "share.coordinator.state.topic.replication.factor", Type: Short, Default: "3", Valid: atLeast(1),
-		Doc: "The replication factor of __share_group_state. It is 1 until the cluster has three brokers.",
+		Doc: "The replication factor of __share_group_state, with the rules of offsets.topic.replication.factor.",
 	},
 	{
 		Name: "share.coordinator.state.topic.segment.bytes", Type: Int, Default: "104857600", Valid: atLeast(1),

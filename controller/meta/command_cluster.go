@@ -121,8 +121,8 @@ type ReplaceReplica struct {
 	Replica   uint64 // the damaged one's id; one that is there no more is answered as ReassignmentCompleted
 }
 
-// GrowInternalTopics gives internal topics of one replica three (ruling 14), where the settings ask
-// for three and three brokers are there. At most Max partitions at once; 0: all.
+// GrowInternalTopics adds replicas to the internal topics that were created with fewer than their settings and the
+// brokers now allow. At most Max partitions at once; 0: all.
 type GrowInternalTopics struct{ Max int }
 
 // FeatureUpgradeType says whether a level may become lower, with the numbers of UpdateFeatures.

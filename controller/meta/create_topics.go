@@ -197,9 +197,7 @@ func (e *execution) replication(t NewTopic, internal bool) (int, error) {
 		}
 	}
 	if internal {
-		if want = min(want, internalReplicas); want < internalReplicas || len(e.usable()) < internalReplicas {
-			want = 1
-		}
+		want = internalReplicas(e.image.FeatureLevel(), max(want, 1), len(e.usable()))
 	}
 	if want < 1 {
 		return 0, kafkaproto.Faultf(kerr.InvalidReplicationFactor,

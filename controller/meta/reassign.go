@@ -1,12 +1,10 @@
 package meta
 
 import (
-	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicelog/sluice/controller/placement"
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
@@ -172,48 +170,4 @@ func (p Partition) reached(voters, learners []uint64) (next Partition, ok bool) 
 		next.Replicas = append(next.Replicas, r)
 	}
 	return next, !slices.Equal(next.Replicas, p.Replicas) && next.check() == nil
-}
-
-// growInternalTopics is ruling 14: internal topics have one replica or three.
-func (e *execution) growInternalTopics(c GrowInternalTopics) Result {
-	var res PartitionsReassigned
-	changes := e.newChanges()
-	left := c.Max
-	if left == 0 {
-		left = math.MaxInt
-	}
-	if usable := e.usable(); len(usable) >= internalReplicas {
-		for _, topic := range [...]struct{ name, key string }{
-			{ConsumerOffsets, "offsets.topic.replication.factor"},
-			{TransactionState, "transaction.state.log.replication.factor"},
-			{ShareGroupState, "share.coordinator.state.topic.replication.factor"},
-		} {
-			if t := e.image.Topic(topic.name); t != nil && e.number(topic.key) >= internalReplicas {
-				res.Partitions = append(res.Partitions, e.growInternal(changes, t, usable, left-len(res.Partitions))...)
-			}
-		}
-	}
-	changes.emit()
-	return res
-}
-
-// internalReplicas is how many replicas an internal topic has that has more than one.
-const internalReplicas = 3
-
-func (e *execution) growInternal(
-	changes *changes, t *Topic, usable []placement.Broker, atMost int,
-) (rows []ReassignedPartition) {
-	have := targets(t)
-	for n, p := range t.Partitions {
-		if !p.Settled() || len(p.Replicas) >= internalReplicas || len(rows) >= atMost {
-			continue
-		}
-		have[n] = placement.Extend(usable, p.Target(), placement.Request{
-			Topic: t.Name, Have: have, Replication: internalReplicas,
-		})
-		next, _ := p.retarget(have[n])
-		changes.add(t, int32(n), next)
-		rows = append(rows, ReassignedPartition{Topic: t.Name, Partition: int32(n), Version: next.Version})
-	}
-	return rows
 }

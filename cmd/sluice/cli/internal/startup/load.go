@@ -53,6 +53,7 @@ func Load(in Input) (Result, error) {
 	if err != nil {
 		return result, err
 	}
+	result.Warnings = append(result.Warnings, result.Static.ReplicationWarnings(recordedLevel(result.Dir))...)
 	var errs []error
 	for _, misspelt := range result.Static.MisspeltRestrictions() {
 		if in.Lint || !hasData(result.Dir) {

@@ -214,3 +214,18 @@ func TestLiteralReadingWarnsOfOneReplica(t *testing.T) {
 		t.Errorf("got %v, %v", got.Warnings, err)
 	}
 }
+
+func TestFactorTwoWarnsBelowLevel10(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for format, want := range map[string]bool{"": true, "version: 9\n": true, "version: 10\n": false} {
+		write(t, "default/sluice.format", format)
+		result, err := load(t, "sluice.seeds=localhost:9093\noffsets.topic.replication.factor=2", "")
+		warned := false
+		for _, w := range result.Warnings {
+			warned = warned || strings.Contains(w.Text, "ONE REPLICA")
+		}
+		if err != nil || warned != want {
+			t.Errorf("%q: %v, %v", format, result.Warnings, err)
+		}
+	}
+}
