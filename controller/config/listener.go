@@ -163,7 +163,7 @@ func protocolOf(protocols map[string]string, name string) (string, error) {
 		return protocol, nil
 	case "":
 		return "", fmt.Errorf("no security protocol defined for listener %s: add it to "+
-			"listener.security.protocol.map", name)
+			"listener.security.protocol.map or, if it is the controller listener, to controller.listener.names", name)
 	default:
 		return "", fmt.Errorf("listener.security.protocol.map gives listener %s the unknown "+
 			"protocol %s", name, protocol)

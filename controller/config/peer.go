@@ -183,14 +183,14 @@ func (s *Static) checkPeers() ([]Warning, error) {
 		add("inter.broker.listener.name", "brokers replicate over the controller listener (%s://%s): %s serves only clients",
 			p.Listener.Name, p.Listener.Addr(), name)
 	}
-	// Kafka's stock server.properties has both at 1, for a broker that is alone.
-	for _, key := range []string{"offsets.topic.replication.factor", "transaction.state.log.replication.factor"} {
+	// Kafka's stock server.properties has these at 1, for a broker that is alone.
+	for _, key := range internalReplicationKeys {
 		if v, _, ok := s.Lookup(key); ok && v == "1" {
 			add(key, "%s=1: each partition is unavailable while its only broker is down; remove the setting to get "+
 				"three replicas as soon as there are three brokers", key)
 		}
 	}
-	return warnings, nil
+	return append(warnings, s.checkOwnSeed(p)...), nil
 }
 
 // Local reports whether an address, host:port or id@host:port, can only mean this machine.

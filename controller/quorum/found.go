@@ -62,6 +62,7 @@ type Founding struct {
 	history runHistory
 	// joinErrors holds the last error that was logged for each seed.
 	joinErrors map[string]string
+	stall      foundingStall
 }
 
 const (
@@ -150,6 +151,7 @@ func (f *Founding) HandleCall(_ context.Context, _ kafkaproto.NodeID, method uin
 // Run asks the seeds, round by round, until this broker is a member. The membership is durable then.
 func (f *Founding) Run(ctx context.Context) (Membership, error) {
 	began := f.o.Clock.Now()
+	f.stall.warnAt = f.o.Clock.Steady() + firstStallWarning
 	for backoff := firstPause; ; backoff = min(2*backoff, roundPause) {
 		f.mu.Lock()
 		m, addrs := f.mu.member, f.mu.machine.addresses()
@@ -182,6 +184,7 @@ func (f *Founding) Run(ctx context.Context) (Membership, error) {
 		case v.wait != "":
 			f.report(v.wait)
 		}
+		f.warnIfStalled()
 		if err := task.Sleep(ctx, f.o.Clock, backoff); err != nil {
 			return Membership{}, err
 		}
@@ -209,10 +212,12 @@ func (f *Founding) call(ctx context.Context, d time.Duration, addr string, metho
 func (f *Founding) ask(ctx context.Context, addrs []string) map[string]card {
 	var mu sync.Mutex
 	heard := make(map[string]card)
+	f.stall.failures = make([]seedFailure, len(addrs))
 	task.Parallel(ctx, len(addrs), func(i int) {
 		addr := addrs[i]
 		b, err := f.call(ctx, roundTimeout, addr, MethodFound, nil)
 		if err != nil {
+			f.stall.failures[i] = seedFailure{addr: addr, err: err}
 			return
 		}
 		c, err := decodeCard(b)
@@ -286,6 +291,7 @@ func (f *Founding) join(ctx context.Context, seeds []string) (*Membership, error
 				return nil, fmt.Errorf("join the cluster of %s: %w", addr, err)
 			}
 		}
+		f.stall.failures = append(f.stall.failures, seedFailure{addr: addr, err: err})
 		f.logJoinError(addr, err)
 	}
 	return nil, nil
