@@ -147,7 +147,7 @@ func (b *Broker) metadataAnswer(
 			// ids and names mixed: only the ids are answered (docs/contributing/behaviour.md, row 31)
 		default:
 			name := unnull(t.Topic)
-			resp.Topics = append(resp.Topics, b.metadataByName(img, req, name, failed[name]))
+			resp.Topics = append(resp.Topics, b.metadataByName(r, img, req, name, failed[name]))
 		}
 	}
 	return resp
@@ -174,7 +174,7 @@ func (b *Broker) metadataByID(
 }
 
 func (b *Broker) metadataByName(
-	img *meta.Image, req *kmsg.MetadataRequest, name string, failed error,
+	r *Request, img *meta.Image, req *kmsg.MetadataRequest, name string, failed error,
 ) kmsg.MetadataResponseTopic {
 	if t := img.Topic(name); t != nil {
 		return b.metadataTopic(img, t, req.IncludeTopicAuthorizedOperations)
@@ -192,6 +192,7 @@ func (b *Broker) metadataByName(
 		mt.ErrorCode = kerr.InvalidTopicException.Code
 	default:
 		mt.ErrorCode = kerr.UnknownTopicOrPartition.Code
+		r.topicMissing(req, name)
 	}
 	return mt
 }

@@ -11,6 +11,7 @@ import (
 
 	samples "github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/controller/acl"
+	"github.com/sluicelog/sluice/controller/meta"
 	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/server"
 )
@@ -129,6 +130,26 @@ func (r *Request) topicRejected(t *Topic, err error) {
 		message = *kafkaproto.Message(err)
 	}
 	r.rejected(acl.Topic(t.Name), code, message)
+}
+
+// topicMissing records a name that no topic has, if the client keeps asking for it.
+func (r *Request) topicMissing(req *kmsg.MetadataRequest, name string) {
+	b := r.broker
+	reason := "the client keeps asking for a topic that does not exist, and auto.create.topics.enable is false"
+	if b.Config.Broker().AutoCreateTopics {
+		if r.Version < 4 || req.AllowAutoTopicCreation { // The creation was denied, which the audit log reports.
+			return
+		}
+		reason = "the client keeps asking for a topic that does not exist, and does not allow its automatic creation"
+	}
+	if meta.IsInternal(name) || name == meta.SchemasTopic || r.hides(name) { // The broker creates the former when it needs them.
+		return
+	}
+
+	s := r.subject(samples.TopicMissing, kerr.UnknownTopicOrPartition.Message, acl.Topic(name))
+	if b.decisions.Persists(s, b.Clock) {
+		b.decide(s, reason, "correct the name in the client, or create the topic")
+	}
 }
 
 // TransactionTimedOut records that the coordinator has aborted a transaction and fenced its producer.

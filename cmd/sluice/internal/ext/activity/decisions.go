@@ -25,6 +25,7 @@ const (
 	GroupRebalanced   Kind = "group_rebalanced"
 	TopicCreated      Kind = "topic_created"
 	TopicDeleted      Kind = "topic_deleted"
+	TopicMissing      Kind = "topic_missing"
 	SettingIgnored    Kind = "setting_ignored"
 )
 
@@ -82,6 +83,7 @@ type Decisions struct {
 	bySubject map[Subject]*decided
 	added     map[Subject]int // in this interval, by kind and by kind and address
 	resetAt   time.Duration
+	repeats   repeats
 }
 
 type decided struct {

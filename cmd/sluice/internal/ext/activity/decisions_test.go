@@ -99,3 +99,23 @@ func TestRebalancesOfTwoCoordinators(t *testing.T) {
 		t.Errorf("%d and %d groups are kept", len(old.recent), len(old.older))
 	}
 }
+
+func TestOnlyLastingRepeatsPersist(t *testing.T) {
+	var l Decisions
+	c := clock.NewManual(time.Unix(1000, 0))
+	for i, step := range []struct {
+		after time.Duration
+		want  bool
+	}{{0, false}, {time.Second, false}, {time.Second, false}, {8 * time.Second, true}, {5 * time.Minute, true}, {time.Hour, false}, {time.Minute, false}} {
+		c.Advance(step.after)
+		if got := l.Persists(Subject{Resource: "a"}, c); got != step.want {
+			t.Errorf("step %d: got %v", i, got)
+		}
+	}
+
+	for i := range 3 * maxRepeats {
+		if l.Persists(Subject{Resource: strconv.Itoa(i)}, c) || len(l.repeats) > maxRepeats {
+			t.Fatalf("name %d persists, or %d are tracked", i, len(l.repeats))
+		}
+	}
+}
