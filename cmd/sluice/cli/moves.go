@@ -78,8 +78,9 @@ func (e *env) moving(cmd *cobra.Command, o *moveFlags, fn func(ctx context.Conte
 	return err
 }
 
-// carryOut shows moves or makes them, and waits for them if that is asked for.
-func (e *env) carryOut(ctx context.Context, c *client, o *moveFlags, moves []moveRow) error {
+// carryOut shows moves or makes them. If asked to, it waits for them, and for the running reassignments of whole topics.
+func (e *env) carryOut(ctx context.Context, c *client, o *moveFlags, moves []moveRow, topics ...string) error {
+	requested := slices.Clone(moves)
 	if len(moves) > 0 {
 		running := c.runningMoves(ctx, moves)
 		e.sayProgress(running)
@@ -109,11 +110,40 @@ func (e *env) carryOut(ctx context.Context, c *client, o *moveFlags, moves []mov
 	if err := show(e, o.form, moveListing(moves), moves); err != nil || !o.wait {
 		return err
 	}
-	if err := e.arrived(ctx, c, moves); err != nil || len(moves) == 0 {
+
+	earlier, err := c.earlierMoves(ctx, requested, topics)
+	if err != nil {
+		return err
+	}
+	o.awaited = slices.Concat(moves, earlier)
+	if err := e.arrived(ctx, c, o.awaited); err != nil || len(o.awaited) == 0 {
 		return err
 	}
 	e.say("done")
 	return nil
+}
+
+// earlierMoves returns the running reassignments that a command needs but has not started: those of the requested moves
+// that change nothing, and those of the topics' other partitions.
+func (c *client) earlierMoves(ctx context.Context, requested []moveRow, topics []string) (earlier []moveRow, _ error) {
+	running := make(cluster.Reassignments)
+	if err := c.each(ctx, func(b *kgo.Broker) error { return running.Load(ctx, b) }); err != nil {
+		return nil, err
+	}
+
+	for _, m := range requested {
+		if _, ok := running[m.Name()]; ok && slices.Equal(m.From, m.To) {
+			earlier = append(earlier, m)
+		}
+		delete(running, m.Name())
+	}
+	for name, p := range running {
+		if slices.Contains(topics, name.Topic) {
+			target := slices.DeleteFunc(p.Replicas, func(id int32) bool { return slices.Contains(p.RemovingReplicas, id) })
+			earlier = append(earlier, moveRow{Topic: name.Topic, Partition: name.Number, To: target})
+		}
+	}
+	return earlier, nil
 }
 
 // sayMoves names the first moves, and how many more there are.

@@ -38,7 +38,7 @@ and the reassignment continues after the command exits.`,
 				if err != nil {
 					return err
 				}
-				return e.carryOut(ctx, c, &o, moves)
+				return e.carryOut(ctx, c, &o, moves, topics...)
 			})
 		},
 	}
