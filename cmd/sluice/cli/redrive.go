@@ -51,6 +51,7 @@ such as an older or mirrored one, is therefore redriven only if --origin names i
 			if err := o.check(cmd.Flags().Changed); err != nil {
 				return err
 			}
+			e.noteFilterZone(o.choice.Filter)
 			return e.adminFor(0, func(ctx context.Context, c *client) error { return e.runRedrive(ctx, c, o) })
 		},
 	}

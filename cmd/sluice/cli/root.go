@@ -133,6 +133,7 @@ func (e *env) root() *cobra.Command {
 	root.AddCommand(e.recoverCommand(), e.remoteCommand(), e.schemaCommand(), e.docsCommand())
 	usageErrors(root)
 	acceptDurations(root)
+	e.explainZones(root)
 	return root
 }
 

@@ -40,6 +40,7 @@ func (e *env) withFilter(n int, what string) cobra.PositionalArgs {
 
 // warnOfFilter warns of a new filter that cannot read the values of a topic.
 func (e *env) warnOfFilter(topic, filter string) {
+	e.noteFilterZone(filter)
 	if schemas.ReadsOnlyJSON(filter) {
 		e.askRegistry(func(ctx context.Context, r *schemas.Registry) {
 			if warning := r.FilterWarning(ctx, topic, filter); warning != "" {
