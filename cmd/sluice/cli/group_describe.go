@@ -50,6 +50,9 @@ that of the first unfinished record, and the lag excludes later records that are
 func (e *env) groupPages(ctx context.Context, c *client, names []string) ([]groups.Detail, error) {
 	pages, err := groups.Diagnose(ctx, c.service(), names, e.now())
 	for _, page := range pages {
+		if uneven := page.UnevenAssignment(); uneven != "" {
+			e.say("note: group %s: %s", page.Name, uneven)
+		}
 		for _, r := range page.Partitions {
 			if r.End < 0 {
 				e.say("the lag of %s/%d is unknown: the partition is unavailable", r.Topic, r.Partition)

@@ -20,7 +20,45 @@ func slowAdvice(g *Detail, p *pace) string {
 	if limits := quotaText(g, p.throttles) + hotPartitionText(g); limits != "" {
 		return limits
 	}
+	if uneven := g.UnevenAssignment(); uneven != "" {
+		return " " + uneven
+	}
+	if idle, _ := g.idleMembers(); idle > 0 {
+		return fmt.Sprintf(" No partition is left for %d of %d members. Speed up the consumers, or add partitions.", idle, len(g.Members))
+	}
 	return " Speed up the consumers, or add more, up to one per partition."
+}
+
+// idleMembers counts the members without a partition, and the partitions of the busiest member. It counts nothing
+// during a rebalance, or if the group does not give each partition to one member.
+func (g *Detail) idleMembers() (idle, most int) {
+	if g.State != "Stable" || g.ProtocolType != "consumer" {
+		return 0, 0
+	}
+	for _, m := range g.Members {
+		most = max(most, m.Partitions)
+		if m.Partitions == 0 {
+			idle++
+		}
+	}
+	return idle, most
+}
+
+// UnevenAssignment explains why members are idle while another has several partitions. Otherwise it returns "".
+func (g *Detail) UnevenAssignment() string {
+	idle, most := g.idleMembers()
+	if idle == 0 || most < 2 {
+		return ""
+	}
+
+	advice := "Check that all members subscribe to the same topics."
+	if g.Protocol == "range" && g.Type == string(groupadmin.Consumer) {
+		advice = "Unless the consumers join topics by partition, set their group.remote.assignor to uniform."
+	} else if g.Protocol == "range" {
+		advice = "Unless the consumers join topics by partition, set their partition.assignment.strategy to the round-robin assignor."
+	}
+	return fmt.Sprintf("The %s assignor leaves %d of %d members idle while another has %d partitions, so more members would not help. %s",
+		g.Protocol, idle, len(g.Members), most, advice)
 }
 
 // quotaText names a quota that throttles the group's consumers. Like hotPartitionText, it returns "" or sentences to append.

@@ -72,3 +72,26 @@ func TestBlockerAlwaysHasAName(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceCountsIdleMembers(t *testing.T) {
+	for _, c := range []struct {
+		kind, state, assignor string
+		partitions            []int
+		want                  string
+	}{
+		{"classic", "Stable", "range", []int{2, 2, 0, 0}, "range assignor leaves 2 of 4 members idle"},
+		{"consumer", "Stable", "range", []int{2, 0}, "group.remote.assignor"},
+		{"classic", "Stable", "roundrobin", []int{2, 0}, "subscribe to the same topics"},
+		{"classic", "Stable", "range", []int{1, 1, 0}, "No partition is left for 1 of 3 members"},
+		{"classic", "Stable", "range", []int{2, 2}, "add more"},
+		{"consumer", "Reconciling", "uniform", []int{2, 0}, "add more"},
+	} {
+		g := &Detail{Type: c.kind, State: c.state, ProtocolType: "consumer", Protocol: c.assignor}
+		for _, n := range c.partitions {
+			g.Members = append(g.Members, Member{Partitions: n})
+		}
+		if got := slowAdvice(g, &pace{}); !strings.Contains(got, c.want) {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
