@@ -5,7 +5,10 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/redrive"
@@ -49,15 +52,25 @@ func (e *env) listLetters(ctx context.Context, c *client, o redrive.Options, for
 	if limit == 0 {
 		limit = defaultLetters
 	}
+
+	// Only a table is decoded. Its notes would name flags that this command lacks.
+	decoder := recordDecoder{
+		e: e, automatic: form == formTable || form == formWide, keep: true, atTerminal: isTerminal(e.stdout), told: true, toldOfGuess: true,
+	}
+	defer decoder.close()
+
 	var rows []letterRow
 	err := queues.Letters(ctx, c.service(), o, 0, 0, func(l redrive.Letter) bool {
 		if more = int64(len(rows)) == limit; more {
 			return false
 		}
+		record := originalOf(l, o.Topic)
+		_ = decoder.decode(record) // An automatic decoder never fails.
+
 		var row letterRow
-		row.Key, row.KeyEncoding = jsonText(l.Key)
-		row.Value, row.ValueEncoding = jsonText(l.Value)
-		l.Key, l.Value = nil, nil
+		row.Key, row.KeyEncoding = jsonText(record.Key)
+		row.Value, row.ValueEncoding = jsonText(record.Value)
+		l.Key, l.Value, l.Headers = nil, nil, nil
 		row.Letter = l
 		rows = append(rows, row)
 		return true
@@ -69,6 +82,19 @@ func (e *env) listLetters(ctx context.Context, c *client, o redrive.Options, for
 		e.say("more dead letters are pending; raise -n to list them")
 	}
 	return err
+}
+
+// originalOf returns a dead letter's record at its origin, because the schema's subject is named after that topic.
+func originalOf(l redrive.Letter, letterTopic string) *kgo.Record {
+	r := &kgo.Record{Key: l.Key, Value: l.Value, Headers: l.Headers}
+	topic, position, _ := strings.Cut(l.Origin, "/")
+	r.Topic = topic
+	if _, err := fmt.Sscanf(position, "%d@%d", &r.Partition, &r.Offset); err != nil || topic == "" {
+		r.Topic = letterTopic
+		r.Partition = l.Partition
+		r.Offset = l.Offset
+	}
+	return r
 }
 
 // discardLetters discards only what it has counted for the confirmation.

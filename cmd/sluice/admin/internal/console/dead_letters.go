@@ -159,6 +159,7 @@ func pendingLetters(r *request) (*page, error) {
 			return false
 		}
 		l.Key, l.Value = bytes.Clone(l.Key[:min(len(l.Key), inList.bytes)]), bytes.Clone(l.Value[:min(len(l.Value), inList.bytes)])
+		l.Headers = nil // They would hold on to the fetch response.
 		shown = append(shown, l)
 		return true
 	})

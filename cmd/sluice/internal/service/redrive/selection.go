@@ -85,6 +85,8 @@ type Letter struct {
 	FromBroker bool   `json:"from_broker"`
 	Key        []byte `json:"-"`
 	Value      []byte `json:"-"`
+	// Headers may name the schemas of Key and Value.
+	Headers []kgo.RecordHeader `json:"-"`
 }
 
 // LetterOf describes a record of a dead-letter topic. The last of repeated headers counts.
@@ -99,12 +101,12 @@ func LetterOf(r *kgo.Record) Letter {
 		Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UTC(), Group: about["group"],
 		Origin:     about["topic"] + "/" + about["partition"] + "@" + about["offset"],
 		Deliveries: about["delivery.count"], Reason: about["message"], Key: r.Key, Value: r.Value, FromBroker: fromBroker(r),
-		WorkerError: about["worker.error"],
+		WorkerError: about["worker.error"], Headers: r.Headers,
 	}
 }
 
 // List passes the selected pending dead letters to visit, by partition and offset, until it returns false. It skips
-// those before a position. Key and Value hold on to a whole fetch response.
+// those before a position. Key, Value and Headers hold on to a whole fetch response.
 func List(ctx context.Context, cl retry.Client, o Options, partition int32, offset int64, visit func(Letter) bool) error {
 	start, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
