@@ -172,6 +172,7 @@ func TestCreateThenWriteRoundTrips(t *testing.T) {
 		controller, err := d.admin.BrokerMetadata(ctx)
 		d.Must(err)
 		d.Brokers[int(controller.Controller)%3].Signal(syscall.SIGSTOP)
-		d.within("create beside a hung broker", 1, 10*time.Millisecond, func() { create("late") })
+		// The controller commits one batch at a time, so the creation may follow a batch of the brokers' own.
+		d.within("create beside a hung broker", 2, 10*time.Millisecond, func() { create("late") })
 	})
 }
