@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 )
@@ -74,7 +75,7 @@ func Get[T any](ctx context.Context, c *Client, attempt func(*Client) (T, error)
 
 // Optional returns a context for details that a result can omit, so that they cannot use up the caller's time.
 func Optional(ctx context.Context) (context.Context, context.CancelFunc) {
-	limit := 2 * time.Second
+	limit := roundtrip.Extend(ctx, 2*time.Second)
 	if deadline, ok := ctx.Deadline(); ok {
 		limit = min(limit, time.Until(deadline)/2)
 	}

@@ -6,5 +6,5 @@
 // tags of its result are the public format of the command line and the HTTP API. A destructive operation has a Plan
 // function that reports its effect and changes nothing.
 //
-// Goroutines: none beyond those of the Kafka client.
+// Goroutines: those of the Kafka client, and those of independent requests, for which an operation waits.
 package service
