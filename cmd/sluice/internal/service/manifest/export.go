@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/access"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/queues"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/quotas"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/config"
@@ -76,19 +77,27 @@ func (f *File) exportTopics(ctx context.Context, c Cluster) error {
 	if err := c.loadSettings(ctx, all, slices.Clone(names)); err != nil {
 		return err
 	}
-	deadLetters := make(map[string]bool)
-	for _, name := range names {
-		t := *all[name]
-		var state queues.State
-		if slices.Contains(strings.Split(t.Config[config.AckedGroupsKey], ","), name) {
-			err := c.run(ctx, func(ctx context.Context, c *service.Client) (err error) {
-				state, err = queues.Inspect(ctx, c, name)
-				return err
-			})
-			if err != nil && service.KindOf(err) != service.Conflict { // A group of another type has the topic's name.
-				return err
-			}
+	states, err := roundtrip.Map(ctx, names, func(ctx context.Context, name string) (state queues.State, err error) {
+		if !slices.Contains(strings.Split(all[name].Config[config.AckedGroupsKey], ","), name) {
+			return state, nil
 		}
+		err = c.run(ctx, func(ctx context.Context, c *service.Client) (err error) {
+			state, err = queues.Inspect(ctx, c, name)
+			return err
+		})
+		if service.KindOf(err) == service.Conflict { // A group of another type has the topic's name.
+			return state, nil
+		}
+		return state, err
+	})
+	if err != nil {
+		return err
+	}
+
+	deadLetters := make(map[string]bool)
+	for i, name := range names {
+		t := *all[name]
+		state := states[i]
 		switch t.Config = portable(t.Config); {
 		case state.Exists:
 			q := state.WithoutDefaults(name)

@@ -3,12 +3,10 @@ package manifest
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
-	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
 )
 
 // Change is one line of the difference between a file and a cluster.
@@ -65,6 +63,11 @@ type plannedStep struct {
 	at      place
 	changes int
 	run     step
+	// creates is set if the step only creates this topic or view, which has so many partitions.
+	creates    *topics.Spec
+	partitions int
+	// repeatable is set if the step succeeds when it is run again after a failure with an unknown outcome.
+	repeatable bool
 }
 
 // planner builds a Plan.
@@ -74,6 +77,8 @@ type planner struct {
 	existing map[string]*topic
 	// pending holds the topics that an earlier step creates or changes.
 	pending map[string]bool
+	// changed holds those of the resource that is being compared.
+	changed []string
 	// subjects holds the subjects that an earlier step changes. The cluster cannot yet check what depends on them.
 	subjects map[string]bool
 	errs     []error
@@ -93,15 +98,9 @@ func (f *File) compare(ctx context.Context, c Cluster, only failures) (*Plan, er
 		return nil, err
 	}
 	p.schemas(ctx) // first, because settings and filters of topics may need them
-	for _, t := range f.topics {
-		p.check(ctx, resource{"topic", t.Name, t.keepExisting}, func(ctx context.Context, c *service.Client) error { return p.topic(ctx, c, t) })
-	}
-	for _, q := range f.queues {
-		p.check(ctx, resource{kind: "queue", name: q.Topic.Name}, func(ctx context.Context, c *service.Client) error { return p.queue(ctx, c, q) })
-	}
-	for _, v := range f.views {
-		p.check(ctx, resource{kind: "view", name: v.Name}, func(ctx context.Context, c *service.Client) error { return p.view(ctx, c, v) })
-	}
+	checkAll(ctx, p, f.topics, func(t topic) resource { return resource{"topic", t.Name, t.keepExisting} }, (*planner).topic)
+	checkAll(ctx, p, f.queues, func(q queue) resource { return resource{kind: "queue", name: q.Topic.Name} }, (*planner).queue)
+	checkAll(ctx, p, f.views, func(v view) resource { return resource{kind: "view", name: v.Name} }, (*planner).view)
 	for _, a := range f.authors {
 		p.named = append(p.named, a.Job)
 	}
@@ -144,6 +143,10 @@ func (p *planner) check(ctx context.Context, r resource, s step) {
 	if p.current = r; err == nil {
 		err = p.cluster.run(ctx, s)
 	}
+	for _, name := range p.changed {
+		p.pending[name] = true
+	}
+	p.changed = nil
 	if service.KindOf(err) == service.Unavailable && p.only == nil || errors.Is(err, context.Canceled) {
 		p.halted = err
 	}
@@ -161,28 +164,29 @@ func (p *planner) check(ctx context.Context, r resource, s step) {
 
 // add appends a step, unless it has no changes.
 func (p *planner) add(at place, changes []Change, run step) {
-	if len(changes) > 0 {
-		p.Changes, p.steps = append(p.Changes, changes...), append(p.steps, plannedStep{p.current, at, len(changes), run})
-	}
+	p.addStep(changes, plannedStep{at: at, run: run})
 }
 
-// Apply runs the steps and stops at the first failure of a resource that is not optional. Comparing and applying again
-// continues from there.
-func (p *Plan) Apply(ctx context.Context) error {
-	ctx, done := ext.WithAuthors(ctx, p.named...), 0
-	for _, s := range p.steps {
-		if p.failed[s.of] != nil {
-			continue
-		}
-		switch err := s.at.wrap(p.cluster.run(ctx, s.run)); {
-		case err == nil:
-			done += s.changes
-		case p.optional(s.of):
-			p.failed[s.of] = err
-		default:
-			return fmt.Errorf("stopped after %d of %s; apply the file again to continue: %w", done,
-				wording.Count(int64(len(p.Changes)), "change"), err)
-		}
+// addRepeatable is add for a step that can run in parallel with those of other resources.
+func (p *planner) addRepeatable(at place, changes []Change, run step) {
+	p.addStep(changes, plannedStep{at: at, run: run, repeatable: true})
+}
+
+// addCreation is add for a new topic or view, which can share a request with others.
+func (p *planner) addCreation(at place, changes []Change, spec topics.Spec, partitions int) {
+	p.addStep(changes, plannedStep{at: at, creates: &spec, partitions: partitions, run: func(ctx context.Context, c *service.Client) error {
+		_, err := topics.Create(ctx, c, spec, false)
+		return err
+	}})
+}
+
+func (p *planner) addStep(changes []Change, s plannedStep) {
+	if len(changes) == 0 {
+		return
 	}
-	return nil
+
+	s.of = p.current
+	s.changes = len(changes)
+	p.Changes = append(p.Changes, changes...)
+	p.steps = append(p.steps, s)
 }

@@ -19,17 +19,22 @@ import (
 func (p *planner) quotas(ctx context.Context) {
 	var current quotas.Rules
 	loaded := false
-	for _, l := range p.file.quotas {
-		p.check(ctx, resource{kind: "quota", name: l.Entity.String()}, func(ctx context.Context, c *service.Client) (err error) {
-			if !loaded {
-				if current, err = quotas.List(ctx, c); err != nil {
-					return l.at.wrap(err)
-				}
-				loaded = true
+	of := func(l limit) resource { return resource{kind: "quota", name: l.Entity.String()} }
+	compare := func(p *planner, ctx context.Context, c *service.Client, l limit) (err error) {
+		if !loaded {
+			if current, err = quotas.List(ctx, c); err != nil {
+				return l.at.wrap(err)
 			}
-			return p.quota(ctx, c, l, current.Quota(l.Entity))
-		})
+			loaded = true
+		}
+		return p.quota(ctx, c, l, current.Quota(l.Entity))
 	}
+
+	rest := p.file.quotas
+	for ; len(rest) > 0 && !loaded; rest = rest[1:] { // Parallel comparisons must only read the list.
+		checkAll(ctx, p, rest[:1], of, compare)
+	}
+	checkAll(ctx, p, rest, of, compare)
 }
 
 func (p *planner) quota(ctx context.Context, c *service.Client, l limit, current *quota.Rule) error {
@@ -50,7 +55,7 @@ func (p *planner) quota(ctx context.Context, c *service.Client, l limit, current
 		return nil
 	}
 	changes, _ := base.differences("", current.Limits.Values(), l.Limits.Values())
-	p.add(l.at, changes, func(ctx context.Context, c *service.Client) error { return quotas.Alter(ctx, c, l.Entity, ops) })
+	p.addRepeatable(l.at, changes, func(ctx context.Context, c *service.Client) error { return quotas.Alter(ctx, c, l.Entity, ops) })
 	return l.at.wrap(quotas.Validate(ctx, c, l.Entity, ops))
 }
 

@@ -66,11 +66,8 @@ func (p *planner) topic(ctx context.Context, c *service.Client, t topic) error {
 	case err != nil:
 		return t.at.wrap(err)
 	}
-	p.pending[t.Name] = true
-	p.add(t.at, t.creation("topic", planned.Partitions, planned.Replicas), func(ctx context.Context, c *service.Client) error {
-		_, err := topics.Create(ctx, c, t.spec(), false)
-		return err
-	})
+	p.changed = append(p.changed, t.Name)
+	p.addCreation(t.at, t.creation("topic", planned.Partitions, planned.Replicas), t.spec(), planned.Partitions)
 	return nil
 }
 
@@ -96,7 +93,9 @@ func (p *planner) updateTopic(ctx context.Context, c *service.Client, kind strin
 		})
 	}
 	changes, ops := base.differences("", current.Config, t.Config)
-	p.pending[t.Name] = len(changes) > 0
+	if len(changes) > 0 {
+		p.changed = append(p.changed, t.Name)
+	}
 	return p.alterTopic(ctx, c, t.at, t.Name, changes, ops)
 }
 
@@ -141,13 +140,13 @@ func (p *planner) alter(ctx context.Context, c *service.Client, at place, r sett
 		return unconfirmedError{at.conflict("the settings would delete %s; correct the file, or confirm with sluice apply", strings.Join(lost, ", and "))}
 	}
 	p.Losses = append(p.Losses, lost...)
-	p.add(at, changes, func(ctx context.Context, c *service.Client) error { return settings.Alter(ctx, c, r, ops, false) })
+	p.addRepeatable(at, changes, func(ctx context.Context, c *service.Client) error { return settings.Alter(ctx, c, r, ops, false) })
 	return nil
 }
 
 // alterNew adds a step that changes the settings of a topic that an earlier step creates.
 func (p *planner) alterNew(at place, name string, changes []Change, ops []kadm.AlterConfig) {
-	p.add(at, changes, func(ctx context.Context, c *service.Client) error {
+	p.addRepeatable(at, changes, func(ctx context.Context, c *service.Client) error {
 		return runFresh(ctx, c, func(ctx context.Context, c *service.Client) error {
 			return settings.Alter(ctx, c, settings.Topic(name), ops, false)
 		})
@@ -172,8 +171,8 @@ func (p *planner) queue(ctx context.Context, c *service.Client, q queue) error {
 	}
 	base, current := Change{Action: update, Kind: "queue", Name: t.Name}, *p.existing[t.Name]
 	if current.Config = state.Topic; state.Incomplete {
-		p.pending[state.DeadLetterTopic] = true
-		p.add(t.at, []Change{base.to("state", "complete")}, finishQueue(t.Name))
+		p.changed = append(p.changed, state.DeadLetterTopic)
+		p.addRepeatable(t.at, []Change{base.to("state", "complete")}, finishQueue(t.Name))
 	}
 	if err := p.updateTopic(ctx, c, "queue", current, t); err != nil {
 		return err
@@ -203,9 +202,9 @@ func (p *planner) createQueue(ctx context.Context, c *service.Client, q queue, s
 	if err != nil {
 		return t.at.wrap(err)
 	}
-	p.pending[t.Name], p.pending[state.DeadLetterTopic] = true, true
+	p.changed = append(p.changed, t.Name, state.DeadLetterTopic)
 	base := Change{Action: create, Kind: "queue", Name: t.Name}
-	p.add(t.at, t.creation("queue", planned.Partitions, planned.Replicas), func(ctx context.Context, c *service.Client) error {
+	p.addRepeatable(t.at, t.creation("queue", planned.Partitions, planned.Replicas), func(ctx context.Context, c *service.Client) error {
 		_, err := queues.Create(ctx, c, spec, false)
 		return err
 	})
@@ -246,9 +245,6 @@ func (p *planner) view(ctx context.Context, c *service.Client, v view) error {
 		return v.at.wrap(err)
 	}
 	base := Change{Action: create, Kind: "view", Name: v.Name}
-	p.add(v.at, []Change{base.to("source", v.Source), base.to("filter", v.Filter)}, func(ctx context.Context, c *service.Client) error {
-		_, err := topics.Create(ctx, c, spec, false)
-		return err
-	})
+	p.addCreation(v.at, []Change{base.to("source", v.Source), base.to("filter", v.Filter)}, spec, 0) // A view has no logs to open.
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 )
 
@@ -212,6 +213,7 @@ func exportSchemas(ctx context.Context, c Cluster) (all []schemaEntry, err error
 	}
 	versions, err := registry.Live(ctx)
 	seen := make(map[string]bool)
+	var firsts []int // the first entry of each subject
 	for _, v := range versions {
 		e := schemaEntry{
 			Subject: v.Subject, Version: v.Number, ID: v.ID, Type: strings.ToLower(v.Format()),
@@ -221,11 +223,22 @@ func exportSchemas(ctx context.Context, c Cluster) (all []schemaEntry, err error
 			e.References = append(e.References, fmt.Sprint(ref.Name, "=", ref.Subject, "@", ref.Version))
 		}
 		if !seen[v.Subject] {
-			if e.Compatibility, err = registry.OwnCompatibility(ctx, v.Subject); err != nil {
-				return nil, err
-			}
+			firsts = append(firsts, len(all))
 		}
 		seen[v.Subject], all = true, append(all, e)
 	}
-	return all, err
+	if err != nil {
+		return nil, err
+	}
+
+	levels, err := roundtrip.Map(ctx, firsts, func(ctx context.Context, i int) (string, error) {
+		return registry.OwnCompatibility(ctx, all[i].Subject)
+	})
+	if err != nil {
+		return nil, err
+	}
+	for i, level := range levels {
+		all[firsts[i]].Compatibility = level
+	}
+	return all, nil
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 var errNoResult = errors.New("the broker returned no result for the topic")
@@ -50,13 +52,15 @@ func await(ctx context.Context, c *service.Client, names []string, visible func(
 	if len(names) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, propagationTimeout)
+	ctx, cancel := context.WithTimeout(ctx, roundtrip.Extend(ctx, propagationTimeout))
 	defer cancel()
-	for _, broker := range c.DiscoveredBrokers() {
-		for !reports(ctx, broker, names, visible) && ctx.Err() == nil {
+
+	brokers := c.DiscoveredBrokers()
+	task.Parallel(ctx, len(brokers), func(i int) {
+		for !reports(ctx, brokers[i], names, visible) && ctx.Err() == nil {
 			time.Sleep(propagationInterval)
 		}
-	}
+	})
 }
 
 func reports(ctx context.Context, broker *kgo.Broker, names []string, visible func(kmsg.MetadataResponseTopic) bool) bool {

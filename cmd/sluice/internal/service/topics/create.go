@@ -60,7 +60,12 @@ func Create(ctx context.Context, c *service.Client, spec Spec, dryRun bool) (Cre
 func CreateAll(ctx context.Context, c *service.Client, spec Spec, names []string, dryRun bool) []Created {
 	responses := kadm.CreateTopicResponses{}
 	errs := retryEach(ctx, c, names, func(c *service.Client, pending []string, errs map[string]error) error {
-		got, err := create(ctx, c, spec, pending, dryRun)
+		specs := make([]Spec, len(pending))
+		for i, name := range pending {
+			specs[i] = spec
+			specs[i].Name = name
+		}
+		got, err := create(ctx, c, specs, dryRun)
 		for name, r := range got {
 			responses[name], errs[name] = r, service.Explain("create topic "+name, r.Err, r.ErrMessage)
 		}
@@ -86,18 +91,35 @@ func CreateAll(ctx context.Context, c *service.Client, spec Spec, names []string
 	return all
 }
 
+// CreateBatch sends one request for different topics, and waits briefly for their leaders. It returns the names of those that it
+// has created. Create retries or explains any other.
+func CreateBatch(ctx context.Context, c *service.Client, specs []Spec) (created []string) {
+	responses, _ := create(ctx, c, specs, false) // After an error there are none.
+	for name, r := range responses {
+		if r.Err == nil {
+			created = append(created, name)
+		}
+	}
+
+	await(ctx, c, created, hasLeaders)
+	return created
+}
+
 // create is kadm's CreateTopics with the context's authors.
-func create(ctx context.Context, c *service.Client, spec Spec, names []string, dryRun bool) (kadm.CreateTopicResponses, error) {
-	req, t := kmsg.NewPtrCreateTopicsRequest(), kmsg.CreateTopicsRequestTopic{NumPartitions: spec.Partitions, ReplicationFactor: spec.Replicas}
+func create(ctx context.Context, c *service.Client, specs []Spec, dryRun bool) (kadm.CreateTopicResponses, error) {
+	req := kmsg.NewPtrCreateTopicsRequest()
 	req.ValidateOnly = dryRun
 	if deadline, ok := ctx.Deadline(); ok {
 		req.TimeoutMillis = int32(min(max(time.Until(deadline).Milliseconds(), 1), math.MaxInt32))
 	}
-	for key, value := range spec.Config {
-		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
-	}
-	for _, t.Topic = range names {
+	var names []string
+	for _, spec := range specs {
+		t := kmsg.CreateTopicsRequestTopic{Topic: spec.Name, NumPartitions: spec.Partitions, ReplicationFactor: spec.Replicas}
+		for key, value := range spec.Config {
+			t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
+		}
 		req.Topics = append(req.Topics, t)
+		names = append(names, spec.Name)
 	}
 	ext.NameAuthors(ctx, &req.UnknownTags, names...)
 	resp, err := req.RequestWith(ctx, c)

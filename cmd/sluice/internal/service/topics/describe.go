@@ -12,6 +12,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/logdirs"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/objects"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 	"github.com/sluicelog/sluice/controller/config"
@@ -69,14 +70,20 @@ func Describe(ctx context.Context, c *service.Client, names []string, include In
 	if err != nil {
 		return nil, err
 	}
-	logs, err := describeLogs(ctx, c, names, include.Storage)
-	if err != nil {
+
+	var logs logState
+	var configs configsByTopic
+	var logsErr, configsErr error
+	roundtrip.Together(
+		func() { logs, logsErr = describeLogs(ctx, c, names, include.Storage) },
+		func() {
+			configs, configsErr = service.Get(ctx, c, func(c *service.Client) (configsByTopic, error) { return describeConfigs(ctx, c, metadata) })
+		},
+	)
+	if err := cmp.Or(logsErr, configsErr); err != nil {
 		return nil, err
 	}
-	configs, err := service.Get(ctx, c, func(c *service.Client) (configsByTopic, error) { return describeConfigs(ctx, c, metadata) })
-	if err != nil {
-		return nil, err
-	}
+
 	if tiered := configs.tiered(); len(tiered) > 0 {
 		logs.tiers = objects.Tiers(ctx, c, tiered)
 	}
