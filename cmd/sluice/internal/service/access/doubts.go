@@ -3,11 +3,13 @@ package access
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/controller/acl"
 	"github.com/sluicelog/sluice/controller/quota"
 )
@@ -39,22 +41,37 @@ func DoubtACL(b acl.Binding) string {
 	return cmp.Or(doubtName("user", user), doubtName("resource", b.Name))
 }
 
+var errClosedByDefault = errors.New("a resource without ACLs is closed already")
+
 // WouldClose describes each resource that is open only by allow.everyone.if.no.acl.found, and that new ACLs close to other
 // users. It omits the resources for which the broker explains no decision.
 func WouldClose(ctx context.Context, c *service.Client, bindings []acl.Binding) (lines []string) {
 	ctx, cancel := service.Optional(ctx)
 	defer cancel()
 	seen := make(map[acl.Resource]bool)
+	var closing []acl.Binding
 	for _, b := range bindings {
-		r, operations := acl.Resource{Type: b.Type, Name: b.Name}, b.Type.Operations()
+		r := acl.Resource{Type: b.Type, Name: b.Name}
 		if seen[r] || b.Permission == acl.Block || b.Principal == acl.Everyone && b.Permission == acl.Allow && b.Operation == acl.All {
 			continue
 		}
 		seen[r] = true
-		switch x, err := Explain(ctx, c, acl.Everyone, "", operations[len(operations)-1], r); {
-		case err != nil || x.Reason == acl.NoACL && !x.Allowed:
-			return lines
-		case x.Reason == acl.NoACL:
+		closing = append(closing, b)
+	}
+
+	open, _ := roundtrip.Map(ctx, closing, func(ctx context.Context, b acl.Binding) (bool, error) { // An error ends the list.
+		operations := b.Type.Operations()
+		x, err := Explain(ctx, c, acl.Everyone, "", operations[len(operations)-1], acl.Resource{Type: b.Type, Name: b.Name})
+		if err != nil {
+			return false, err
+		}
+		if x.Reason == acl.NoACL && !x.Allowed {
+			return false, errClosedByDefault
+		}
+		return x.Reason == acl.NoACL, nil
+	})
+	for i, b := range closing[:len(open)] {
+		if open[i] {
 			lines = append(lines, fmt.Sprintf("%s %s %.300q gets its first ACL, so allow.everyone.if.no.acl.found stops applying to it and "+
 				"other users need an Allow; to cut off one user, block that user instead", b.Pattern, b.Type, b.Name))
 		}

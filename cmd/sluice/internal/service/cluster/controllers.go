@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,7 +21,7 @@ type ControllerStatus struct {
 const Down = "down"
 
 // loadControllers also corrects Controller: Metadata names a broker in place of a dedicated controller.
-func (v *View) loadControllers(ctx context.Context, resp *kmsg.DescribeClusterResponse) {
+func (v *View) loadControllers(resp *kmsg.DescribeClusterResponse) {
 	all, _ := ext.Controllers.Get(&resp.UnknownTags)
 	for _, c := range all {
 		row := ControllerStatus{ID: c.ID, Address: c.Address, Rack: c.Rack, State: Down, Active: c.Active}
@@ -34,9 +33,7 @@ func (v *View) loadControllers(ctx context.Context, resp *kmsg.DescribeClusterRe
 		}
 		v.Controllers = append(v.Controllers, row)
 	}
-	if ext.Controllers.Has(&resp.UnknownTags) { // The broker is Sluice, and the user may describe the cluster.
-		v.loadQuorum(ctx)
-	}
+	v.hasQuorum = ext.Controllers.Has(&resp.UnknownTags)
 }
 
 func (v *View) downControllers() (ids []int32) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 )
@@ -69,7 +70,10 @@ func Health(ctx context.Context, c *service.Client) (HealthReport, error) {
 
 // Overview returns the results of Status and Health from one inspection.
 func Overview(ctx context.Context, c *service.Client) (StatusReport, HealthReport, error) {
-	v, err := inspectSettled(ctx, c)
+	blockers := &blockerCheck{client: c}
+	defer blockers.stop()
+
+	v, err := inspectSettled(ctx, c, func(v *View) { blockers.start(ctx, v) })
 	if err != nil {
 		return StatusReport{}, HealthReport{}, err
 	}
@@ -80,7 +84,7 @@ func Overview(ctx context.Context, c *service.Client) (StatusReport, HealthRepor
 		listed = report.askBrokers(ctx, c, v)
 	}
 	if len(v.ackedGroups) > 0 { // This comes last, because it uses up the time if a coordinator is down.
-		report.addBlockers(ctx, c, v.ackedGroups)
+		report.addBlockers(blockers.result(ctx, v))
 	}
 	report.add(listed)
 	return v.status(), report, nil
@@ -273,8 +277,7 @@ func (v *View) works() string {
 }
 
 // addBlockers adds the groups that block acked retention.
-func (r *HealthReport) addBlockers(ctx context.Context, c *service.Client, groupsByTopic map[string][]string) {
-	blockers, err := c.Groups().Blockers(ctx, groupsByTopic)
+func (r *HealthReport) addBlockers(blockers []groupadmin.Blocker, err error) {
 	if err != nil {
 		r.Degraded = append(r.Degraded, Symptom{
 			Kind: "retention_unknown", Brokers: []int32{}, Partitions: []string{},

@@ -21,12 +21,14 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/clock"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
-// probeTimeout is how long a broker may take to report on itself before it counts as unreachable.
+// probeTimeout is how long a broker may take to report on itself before it counts as unreachable. The console knows no
+// round trip to add, but it needs only four to another broker, because it neither connects nor logs in.
 const probeTimeout = 2 * time.Second
 
 // maxObstacles keeps the message of a large cluster short.
@@ -34,20 +36,32 @@ const maxObstacles = 5
 
 // Inspect reads the metadata from the first seed that responds, and then probes every broker.
 func Inspect(ctx context.Context, c *service.Client) (*View, error) {
+	return inspect(ctx, c, func(*View) {})
+}
+
+// inspect calls loaded before it probes the brokers.
+func inspect(ctx context.Context, c *service.Client, loaded func(*View)) (*View, error) {
 	return retry.Value(ctx, func() (*View, error) {
 		b, err := fastestSeed(ctx, c)
 		if err != nil {
 			return nil, err
 		}
-		return inspectFrom(ctx, c, b)
+		return inspectFrom(ctx, c, b, loaded)
 	})
 }
 
-func inspectFrom(ctx context.Context, c *service.Client, source *kgo.Broker) (*View, error) {
+func inspectFrom(ctx context.Context, c *service.Client, source *kgo.Broker, loaded func(*View)) (*View, error) {
 	v, err := load(ctx, source)
 	if err != nil {
 		return nil, err
 	}
+	loaded(v)
+	roundtrip.Together(func() { v.loadQuorum(ctx) }, func() { v.probeBrokers(ctx, c) })
+	v.merge()
+	return v, ctx.Err()
+}
+
+func (v *View) probeBrokers(ctx context.Context, c *service.Client) {
 	task.Parallel(ctx, len(v.Brokers), func(i int) {
 		b := &v.Brokers[i]
 		if b.State == Missing {
@@ -59,8 +73,6 @@ func inspectFrom(ctx context.Context, c *service.Client, source *kgo.Broker) (*V
 			}
 		}
 	})
-	v.merge()
-	return v, ctx.Err()
 }
 
 // cause shortens the error of a failed connection.
@@ -109,7 +121,8 @@ func fastestSeed(ctx context.Context, c *service.Client) (*kgo.Broker, error) {
 // probe reads a broker's settings, free space and replicas. It connects by address, because a Kafka client does not know
 // fenced brokers.
 func (b *Broker) probe(whole context.Context, c *service.Client, partitions int) error {
-	ctx, cancel := context.WithTimeout(whole, probeTimeout)
+	limit := roundtrip.Extend(whole, probeTimeout)
+	ctx, cancel := context.WithTimeout(whole, limit)
 	defer cancel()
 	direct, err := c.With(kgo.SeedBrokers(b.Address))
 	if err != nil {
@@ -137,14 +150,15 @@ func (b *Broker) probe(whole context.Context, c *service.Client, partitions int)
 			}
 		}
 	}
-	b.probeDisk(ctx, at)
 	if partitions == 0 {
+		b.probeDisk(ctx, at)
 		return nil
 	}
 	// The broker has responded, and its next response takes longer with each partition.
-	ctx, cancel = context.WithTimeout(whole, probeTimeout+time.Duration(partitions)*time.Millisecond/2)
+	ctx, cancel = context.WithTimeout(whole, limit+time.Duration(partitions)*time.Millisecond/2)
 	defer cancel()
-	return b.probeReplicas(ctx, at)
+	roundtrip.Together(func() { b.probeDisk(ctx, at) }, func() { err = b.probeReplicas(ctx, at) })
+	return err
 }
 
 // probeDisk leaves the free space unknown if the broker does not report it or its reserve.
@@ -230,6 +244,10 @@ func (v *View) checkAt(ctx context.Context, at *kgo.Broker, b *Broker, check fun
 	if err != nil {
 		return "", err
 	}
+	other.loadQuorum(ctx)
+	if err := ctx.Err(); err != nil {
+		return "", err
+	}
 	all := func(*Broker) bool { return true }
 	if theirs, ours := other.brokerIDs(all), v.brokerIDs(all); !slices.Equal(theirs, ours) {
 		return fmt.Sprintf("broker %d lists brokers %s, but another broker lists %s", b.ID, joinIDs(theirs), joinIDs(ours)), nil
@@ -253,16 +271,17 @@ func (v *View) sharedBy(ctx context.Context, at *kgo.Broker, b *Broker) bool {
 	}
 	other := &View{Controller: v.Controller, Source: at}
 	other.loadBrokers(ctx, nil)
+	other.loadQuorum(ctx)
 	return other.Controller == v.Controller && slices.Equal(other.Controllers, v.Controllers) && reflect.DeepEqual(other.verdict, v.verdict) &&
 		slices.EqualFunc(other.Brokers, v.Brokers, func(a, b Broker) bool { return a.ID == b.ID && a.State == b.State })
 }
 
 // inspectSettled keeps looking for a moment while a failover may be in progress, and returns the best view. It rotates
 // through the brokers, because a partitioned broker sees all others as down.
-func inspectSettled(ctx context.Context, c *service.Client) (*View, error) {
-	moment, cancel := context.WithTimeout(ctx, probeTimeout)
+func inspectSettled(ctx context.Context, c *service.Client, loaded func(*View)) (*View, error) {
+	moment, cancel := context.WithTimeout(ctx, roundtrip.Extend(ctx, probeTimeout))
 	defer cancel()
-	best, err := Inspect(ctx, c)
+	best, err := inspect(ctx, c, loaded)
 	if err != nil || best.transientProblems() == 0 {
 		return best, err
 	}
@@ -270,7 +289,7 @@ func inspectSettled(ctx context.Context, c *service.Client) (*View, error) {
 	sources := append(c.DiscoveredBrokers(), best.Source)
 	for round := 0; best.transientProblems() > 0 && moment.Err() == nil; round++ {
 		task.Pause(clock.System, 50*time.Millisecond, moment.Done())
-		if v, err := inspectFrom(moment, c, sources[round%len(sources)]); err == nil && v.transientProblems() <= best.transientProblems() {
+		if v, err := inspectFrom(moment, c, sources[round%len(sources)], loaded); err == nil && v.transientProblems() <= best.transientProblems() {
 			best = v
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
@@ -59,7 +60,7 @@ func text(s *string) string {
 	return *s
 }
 
-// load reads the metadata of one broker.
+// load reads the metadata of one broker. The caller adds View.loadQuorum.
 func load(ctx context.Context, b *kgo.Broker) (*View, error) {
 	// Reassignments are listed before and after, because one may begin or end in between.
 	moves := make(Reassignments)
@@ -70,13 +71,27 @@ func load(ctx context.Context, b *kgo.Broker) (*View, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := moves.Load(ctx, b); err != nil {
+	v := &View{ID: text(meta.ClusterID), Controller: meta.ControllerID, Source: b, digest: ext.DigestOf(meta)}
+
+	var settings []kmsg.DescribeConfigsResponseResource
+	var movesErr, settingsErr error
+	roundtrip.Together(
+		func() { movesErr = moves.Load(ctx, b) },
+		func() { settings, settingsErr = topicSettings(ctx, b, meta.Topics) },
+		func() { v.loadBrokers(ctx, meta.Brokers) },
+	)
+	if err := cmp.Or(movesErr, v.addPartitions(meta.Topics, moves), settingsErr, v.addTopicSettings(settings)); err != nil {
 		return nil, err
 	}
-	v := &View{ID: text(meta.ClusterID), Controller: meta.ControllerID, Source: b, digest: ext.DigestOf(meta)}
-	for _, t := range meta.Topics {
+
+	v.addMissingBrokers()
+	return v, ctx.Err()
+}
+
+func (v *View) addPartitions(topics []kmsg.MetadataResponseTopic, moves Reassignments) error {
+	for _, t := range topics {
 		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
-			return nil, service.Explain("topic "+text(t.Topic), err, "")
+			return service.Explain("topic "+text(t.Topic), err, "")
 		}
 		for _, row := range t.Partitions {
 			p := Partition{
@@ -95,34 +110,37 @@ func load(ctx context.Context, b *kgo.Broker) (*View, error) {
 	slices.SortFunc(v.Partitions, func(a, b Partition) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
 	})
-	if err := v.loadTopicSettings(ctx); err != nil {
-		return nil, err
-	}
-	v.loadBrokers(ctx, meta.Brokers)
-	return v, ctx.Err()
+	return nil
 }
 
-// loadTopicSettings also drops the partitions of views, which have no replicas of their own.
-func (v *View) loadTopicSettings(ctx context.Context) error {
+// topicSettings returns the settings that a View needs, sorted by topic.
+func topicSettings(ctx context.Context, b *kgo.Broker, topics []kmsg.MetadataResponseTopic) ([]kmsg.DescribeConfigsResponseResource, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
-	for i, p := range v.Partitions {
-		if i == 0 || p.Topic != v.Partitions[i-1].Topic {
+	for _, t := range topics {
+		if len(t.Partitions) > 0 {
 			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
-				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: p.Topic,
+				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: text(t.Topic),
 				ConfigNames: []string{"min.insync.replicas", config.ViewSource, ackedGroupsKey},
 			})
 		}
 	}
 	if len(req.Resources) == 0 {
-		return nil
+		return nil, nil
 	}
-	resp, err := req.RequestWith(ctx, v.Source)
+	slices.SortFunc(req.Resources, func(a, b kmsg.DescribeConfigsRequestResource) int { return cmp.Compare(a.ResourceName, b.ResourceName) })
+
+	resp, err := req.RequestWith(ctx, b)
 	if err != nil {
-		return err
+		return nil, err
 	}
+	return resp.Resources, nil
+}
+
+// addTopicSettings also drops the partitions of views, which have no replicas of their own.
+func (v *View) addTopicSettings(settings []kmsg.DescribeConfigsResponseResource) error {
 	v.ackedGroups = make(map[string][]string)
 	minISR, views := make(map[string]int), make(map[string]bool)
-	for _, r := range resp.Resources {
+	for _, r := range settings {
 		if r.ErrorCode == kerr.TopicAuthorizationFailed.Code {
 			v.DeniedTopics = append(v.DeniedTopics, r.ResourceName)
 			continue
@@ -164,7 +182,7 @@ func (v *View) loadBrokers(ctx context.Context, fallback []kmsg.MetadataResponse
 	ext.ReplicaCounts.Ask(&req.UnknownTags)
 	ext.Retired.Ask(&req.UnknownTags)
 	if resp, err := req.RequestWith(ctx, v.Source); err == nil && resp.ErrorCode == 0 {
-		v.loadControllers(ctx, resp)
+		v.loadControllers(resp)
 		v.Assigned, _ = ext.ReplicaCounts.Get(&resp.UnknownTags)
 		v.retired, _ = ext.Retired.Get(&resp.UnknownTags)
 		for _, b := range resp.Brokers {
@@ -175,6 +193,11 @@ func (v *View) loadBrokers(ctx context.Context, fallback []kmsg.MetadataResponse
 			add(b.NodeID, b.Host, b.Port, b.Rack, false)
 		}
 	}
+	v.sortBrokers()
+}
+
+// addMissingBrokers adds the brokers that have replicas, but are not listed.
+func (v *View) addMissingBrokers() {
 	for _, p := range v.Partitions {
 		for _, id := range p.Replicas {
 			if v.Broker(id) == nil {
@@ -182,5 +205,9 @@ func (v *View) loadBrokers(ctx context.Context, fallback []kmsg.MetadataResponse
 			}
 		}
 	}
+	v.sortBrokers()
+}
+
+func (v *View) sortBrokers() {
 	slices.SortFunc(v.Brokers, func(a, b Broker) int { return cmp.Compare(a.ID, b.ID) })
 }

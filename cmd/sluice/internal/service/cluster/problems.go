@@ -15,6 +15,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/host"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
@@ -32,7 +33,7 @@ func (r *HealthReport) askBrokers(ctx context.Context, c *service.Client, v *Vie
 	if len(up) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, roundtrip.Extend(ctx, 2*probeTimeout))
 	defer cancel()
 	direct, err := c.With(kgo.SeedBrokers(seeds...))
 	if err != nil {

@@ -10,16 +10,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/controller/quorum"
 )
 
 // loadQuorum asks the active controller about its voters. It corrects Controller, because a broker without a vote keeps
 // naming the last leader for as long as that node runs.
 func (v *View) loadQuorum(ctx context.Context) {
-	if v.Controller < 0 {
+	if !v.hasQuorum || v.Controller < 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, roundtrip.Extend(ctx, probeTimeout))
 	defer cancel()
 	_, tp := quorum.MetadataPartition()
 	req := kmsg.NewPtrDescribeQuorumRequest()

@@ -33,6 +33,7 @@ type View struct {
 	Assigned ext.Counts
 
 	digest      ext.Digest
+	hasQuorum   bool // the source is Sluice, and the user may describe the cluster
 	verdict     quorum.Verdict
 	voters      int                 // of the controller quorum; 0 if unknown
 	retired     []int32             // see ext.Retired

@@ -1,9 +1,12 @@
 package groupadmin
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 )
 
 // Blocker is a listed group that stops acked retention in partitions that hold records, because it has no
@@ -18,25 +21,41 @@ type Blocker struct {
 func (a Admin) Blockers(ctx context.Context, groupsByTopic map[string][]string) ([]Blocker, error) {
 	names := slices.Concat(slices.Collect(maps.Values(groupsByTopic))...)
 	slices.Sort(names)
-	groups, err := a.Describe(ctx, slices.Compact(names)...)
-	if err != nil {
-		return nil, err
-	}
-	positions, err := a.positions(ctx, groups)
-	if err != nil {
-		return nil, err
-	}
 	topics := slices.Sorted(maps.Keys(groupsByTopic))
-	logs, err := a.logs(ctx, topics)
-	if err != nil {
+
+	var groups []Group
+	var positions map[string]Positions
+	var logs logOffsets
+	var err, logsErr error
+	roundtrip.Together(
+		func() {
+			if groups, err = a.Describe(ctx, slices.Compact(names)...); err == nil {
+				positions, err = a.positions(ctx, groups)
+			}
+		},
+		func() { logs, logsErr = a.logs(ctx, topics) },
+	)
+	if err := cmp.Or(err, logsErr); err != nil {
 		return nil, err
 	}
+	if len(blockersOf(groupsByTopic, groups, positions, logs)) == 0 {
+		return nil, nil
+	}
+
+	// A position can be past an end that was read before it.
+	if logs, err = a.logs(ctx, topics); err != nil {
+		return nil, err
+	}
+	return blockersOf(groupsByTopic, groups, positions, logs), nil
+}
+
+func blockersOf(groupsByTopic map[string][]string, groups []Group, positions map[string]Positions, logs logOffsets) []Blocker {
 	byName := make(map[string]Group, len(groups))
 	for _, g := range groups {
 		byName[g.Name] = g
 	}
 	var blockers []Blocker
-	for _, topic := range topics {
+	for _, topic := range slices.Sorted(maps.Keys(groupsByTopic)) {
 		for _, name := range groupsByTopic[topic] {
 			b := Blocker{Group: byName[name], Topic: topic}
 			for _, p := range logs.partitions(topic) {
@@ -50,5 +69,5 @@ func (a Admin) Blockers(ctx context.Context, groupsByTopic map[string][]string) 
 			}
 		}
 	}
-	return blockers, nil
+	return blockers
 }

@@ -12,6 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
+	"github.com/sluicelog/sluice/kafkaproto/task"
 )
 
 // Describe returns one Group for each distinct name, sorted by name.
@@ -36,7 +39,7 @@ func (a Admin) Describe(ctx context.Context, names ...string) ([]Group, error) {
 	return groups, nil
 }
 
-// describe tries the API of each group type in turn. ListGroups would tell the type, but it needs every broker.
+// describe tries the API of classic groups, and then those of the other types. ListGroups would tell the type, but it needs every broker.
 func (a Admin) describe(ctx context.Context, names []string, found map[string]Group) error {
 	if len(names) == 0 { // DescribeGroups would describe all.
 		return nil
@@ -63,8 +66,14 @@ func (a Admin) describe(ctx context.Context, names []string, found map[string]Gr
 			return err
 		}
 	}
-	for coordinator, names := range others {
-		if err := a.partial.fail(a.describeAt(ctx, coordinator, names, found), names...); err != nil {
+
+	coordinators := slices.Collect(maps.Keys(others))
+	responses := make([]typedResponses, len(coordinators))
+	task.Parallel(ctx, len(coordinators), func(i int) {
+		responses[i] = describeTypes(ctx, a.cl.Broker(int(coordinators[i])), others[coordinators[i]])
+	})
+	for i, id := range coordinators {
+		if err := a.partial.fail(a.addTyped(responses[i], id, others[id], found), others[id]...); err != nil {
 			return err
 		}
 	}
@@ -77,7 +86,7 @@ type described struct {
 	err error
 }
 
-var describers = []struct {
+var describers = [...]struct {
 	key      kmsg.Key
 	kind     Type
 	describe func(context.Context, kmsg.Requestor, []string) ([]described, error)
@@ -87,24 +96,43 @@ var describers = []struct {
 	{kmsg.StreamsGroupDescribe, Streams, describeStreamsGroups},
 }
 
-func (a Admin) describeAt(ctx context.Context, coordinator int32, names []string, found map[string]Group) error {
-	broker := a.cl.Broker(int(coordinator))
-	versions, err := apiVersions(ctx, broker)
-	if err != nil {
-		return err
+// typedResponses holds what one coordinator has returned for each of the describers.
+type typedResponses struct {
+	versions    *kmsg.ApiVersionsResponse
+	versionsErr error
+	groups      [len(describers)][]described
+	errs        [len(describers)]error
+}
+
+// describeTypes sends all requests at once. The client itself rejects those that the broker does not support.
+func describeTypes(ctx context.Context, broker kmsg.Requestor, names []string) (r typedResponses) {
+	steps := []func(){func() { r.versions, r.versionsErr = apiVersions(ctx, broker) }}
+	for i, d := range describers {
+		steps = append(steps, func() { r.groups[i], r.errs[i] = d.describe(ctx, broker, names) })
 	}
-	supported := kversion.FromApiVersionsResponse(versions)
-	for _, d := range describers {
+	roundtrip.Together(steps...)
+	return r
+}
+
+// addTyped takes each group from the first response that knows it.
+func (a Admin) addTyped(r typedResponses, coordinator int32, names []string, found map[string]Group) error {
+	if r.versionsErr != nil {
+		return r.versionsErr
+	}
+	supported := kversion.FromApiVersionsResponse(r.versions)
+	for i, d := range describers {
 		if len(names) == 0 || !supported.HasKey(d.key.Int16()) {
 			continue
 		}
-		groups, err := d.describe(ctx, broker, names)
-		if err != nil {
-			return err
+		if r.errs[i] != nil {
+			return r.errs[i]
 		}
+
+		unknown := names
 		names = nil
-		for _, g := range groups {
+		for _, g := range r.groups[i] {
 			switch {
+			case !slices.Contains(unknown, g.Name):
 			case errors.Is(g.err, kerr.GroupIDNotFound), errors.Is(g.err, kerr.UnsupportedVersion):
 				names = append(names, g.Name)
 			case g.err != nil:

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 )
 
 // PartitionLag is the progress of a group in one partition.
@@ -116,23 +117,25 @@ func (l logOffsets) bounds(p Partition) (start, end int64) {
 	if !hasFirst || !hasLast || first.Err != nil || last.Err != nil {
 		return -1, -1
 	}
-	return first.Offset, last.Offset
+	return min(first.Offset, last.Offset), last.Offset // The start may have been read later, after a deletion.
 }
 
 func (a Admin) logs(ctx context.Context, topics []string) (logs logOffsets, err error) {
 	if len(topics) == 0 {
 		return logs, nil
 	}
-	logs.starts, err = a.listAvailable(ctx, (*kadm.Client).ListStartOffsets, topics)
+
+	var endsErr error
+	roundtrip.Together(
+		func() { logs.starts, err = a.listAvailable(ctx, (*kadm.Client).ListStartOffsets, topics) },
+		func() { logs.ends, endsErr = a.listAvailable(ctx, (*kadm.Client).ListEndOffsets, topics) },
+	)
 	if errors.Is(err, kerr.TopicAuthorizationFailed) { // kadm fails all topics for one that is denied.
 		if allowed := a.withoutDenied(ctx, topics); len(allowed) < len(topics) {
 			return a.logs(ctx, allowed)
 		}
 	}
-	if err == nil {
-		logs.ends, err = a.listAvailable(ctx, (*kadm.Client).ListEndOffsets, topics)
-	}
-	return logs, err
+	return logs, cmp.Or(err, endsErr)
 }
 
 // withoutDenied returns the topics that the client may describe, or all if the request fails.

@@ -13,7 +13,8 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
 )
 
-// maxPatience bounds the time for which a list waits for its last groups.
+// maxPatience bounds the time for which a list waits for its last groups. It limits only repetitions, so a distant
+// broker still gets a whole attempt.
 const maxPatience = 5 * time.Second
 
 // partial collects the failures of single groups, so that a list still has the others.

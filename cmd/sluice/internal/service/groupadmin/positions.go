@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/kafkaproto/history"
 )
 
@@ -59,20 +60,31 @@ func (a Admin) positions(ctx context.Context, groups []Group) (map[string]Positi
 			committing = append(committing, g.Name)
 		}
 	}
-	all := make(map[string]Positions)
-	read := func(names []string, fetch func(Admin, context.Context, []string, map[string]Positions) error) error {
+
+	all, shared := make(map[string]Positions), make(map[string]Positions)
+	read := func(names []string, fetch func(Admin, context.Context, []string, map[string]Positions) error, into map[string]Positions) error {
 		return a.inBatches(ctx, names, func(a Admin, batch []string) (size int, err error) {
-			err = fetch(a, ctx, batch, all)
+			err = fetch(a, ctx, batch, into)
 			for _, name := range batch {
-				size += all[name].bytes()
+				size += into[name].bytes()
 			}
 			return size, err
 		})
 	}
-	if err := read(committing, Admin.committedOffsets); err != nil {
-		return all, err
+	if a.partial != nil { // Both kinds would record their failures in it.
+		if err := read(committing, Admin.committedOffsets, all); err != nil {
+			return all, err
+		}
+		return all, read(sharing, Admin.shareOffsets, all)
 	}
-	return all, read(sharing, Admin.shareOffsets)
+
+	var err, sharedErr error
+	roundtrip.Together(
+		func() { err = read(committing, Admin.committedOffsets, all) },
+		func() { sharedErr = read(sharing, Admin.shareOffsets, shared) },
+	)
+	maps.Copy(all, shared)
+	return all, cmp.Or(err, sharedErr)
 }
 
 func (a Admin) committedOffsets(ctx context.Context, groups []string, into map[string]Positions) error {

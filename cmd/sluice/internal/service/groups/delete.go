@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 )
 
 // Loss is the effect of deleting a group, or some of its offsets.
@@ -27,16 +28,15 @@ func PlanDelete(ctx context.Context, c *service.Client, names []string) ([]Loss,
 	if err != nil {
 		return nil, err
 	}
-	var losses []Loss
-	for _, g := range found {
+	losses, err := roundtrip.Map(ctx, found, func(ctx context.Context, g groupadmin.Group) (Loss, error) {
 		if err := RequireEmpty(c, g, "delete"); err != nil {
-			return nil, err
+			return Loss{}, err
 		}
 		positions, err := c.Groups().Positions(ctx, g)
-		if err = cmp.Or(err, ProtectProgress("delete", g.Name, positions.Topics()...)); err != nil {
-			return nil, err
-		}
-		losses = append(losses, Loss{g.Name, len(positions), len(positions.Topics())})
+		return Loss{g.Name, len(positions), len(positions.Topics())}, cmp.Or(err, ProtectProgress("delete", g.Name, positions.Topics()...))
+	})
+	if err != nil {
+		return nil, err
 	}
 	return losses, nil
 }

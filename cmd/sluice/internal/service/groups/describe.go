@@ -3,6 +3,7 @@ package groups
 import (
 	"context"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -10,6 +11,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 )
 
@@ -59,6 +61,11 @@ type Lag struct {
 
 // Describe returns the named groups, sorted by name. Time lags count from now.
 func Describe(ctx context.Context, c *service.Client, names []string, now time.Time) ([]Detail, error) {
+	return describe(ctx, c, names, now, func([]Detail) {})
+}
+
+// describe calls alongside with the groups' offsets, while it reads their details.
+func describe(ctx context.Context, c *service.Client, names []string, now time.Time, alongside func([]Detail)) ([]Detail, error) {
 	found, err := existing(ctx, c, names)
 	if err != nil {
 		return nil, explainMissing(ctx, c, found, err)
@@ -67,27 +74,62 @@ func Describe(ctx context.Context, c *service.Client, names []string, now time.T
 	if err != nil {
 		return nil, err
 	}
-	var details []Detail
+
+	var details, withProblems, plain []Detail // Each of the parallel steps has its own copy.
 	for _, g := range found {
-		d := detailOf(g, lags[g.Name])
-		behind := lagging{}
-		for i, row := range d.Partitions {
-			if row.Lag > 0 {
-				behind[service.Partition{Topic: row.Topic, Number: row.Partition}] = &d.Partitions[i]
-			} else if row.End >= 0 {
-				d.Partitions[i].LagMs = new(int64)
-			}
-		}
-		if len(behind) > 0 {
-			decided := behind.addBlockers(ctx, c)
-			maps.DeleteFunc(behind, func(p service.Partition, _ *Lag) bool { return decided[p] != nil })
-			decided.addTimeLag(ctx, c, now, kgo.ReadCommitted())
-			behind.addTimeLag(ctx, c, now, kgo.ReadUncommitted())
-		}
-		details = append(details, d)
+		details = append(details, detailOf(g, lags[g.Name]))
+		plain = append(plain, detailOf(g, lags[g.Name]))
 	}
-	addProblems(ctx, c, details)
+	withProblems = slices.Clone(plain)
+
+	roundtrip.Together(
+		func() {
+			roundtrip.Each(ctx, details, func(ctx context.Context, d *Detail) { d.addUnread(ctx, c, now) })
+		},
+		func() { addProblems(ctx, c, withProblems) },
+		func() { alongside(plain) },
+	)
+	for i := range details {
+		details[i].Problems = withProblems[i].Problems
+	}
 	return details, nil
+}
+
+// addUnread adds the time lags, and the open transactions that the group has not passed.
+func (g *Detail) addUnread(ctx context.Context, c *service.Client, now time.Time) {
+	behind := lagging{}
+	for i, row := range g.Partitions {
+		if row.Lag > 0 {
+			behind[service.Partition{Topic: row.Topic, Number: row.Partition}] = &g.Partitions[i]
+		} else if row.End >= 0 {
+			g.Partitions[i].LagMs = new(int64)
+		}
+	}
+	if len(behind) == 0 {
+		return
+	}
+
+	// Most partitions have no open transaction, so their reader starts before that is known.
+	committed, err := behind.reader(c, kgo.ReadCommitted())
+	decided := behind.addBlockers(ctx, c)
+	if err != nil {
+		return
+	}
+	defer committed.Close()
+
+	maps.DeleteFunc(behind, func(p service.Partition, _ *Lag) bool { return decided[p] != nil })
+	for p := range behind {
+		committed.PauseFetchPartitions(map[string][]int32{p.Topic: {p.Number}})
+	}
+	decided.addTimeLag(ctx, committed, now)
+	if len(behind) == 0 {
+		return
+	}
+
+	if uncommitted, err := behind.reader(c, kgo.ReadUncommitted()); err == nil {
+		defer uncommitted.Close()
+		behind.addTimeLag(ctx, uncommitted, now)
+	}
 }
 
 func detailOf(g groupadmin.Group, lags []groupadmin.PartitionLag) Detail {
@@ -120,11 +162,15 @@ func detailOf(g groupadmin.Group, lags []groupadmin.PartitionLag) Detail {
 // lagging holds the partitions in which a group has unread records.
 type lagging map[service.Partition]*Lag
 
-// addTimeLag reads the first unread record of each partition. The time lag stays unknown if that fails.
-func (l lagging) addTimeLag(ctx context.Context, c *service.Client, now time.Time, isolation kgo.IsolationLevel) {
-	if len(l) == 0 {
-		return
-	}
+// A fetch returns an oversized batch only for its first partition. These limits let one fetch cover many partitions with batches
+// of the usual size, and keep the response as small as one large batch.
+const (
+	firstBatchBytes   = 32 << 10
+	firstBatchesBytes = 1 << 20
+)
+
+// reader starts to fetch the first unread records. It has no fetch session, which would take a round trip to close.
+func (l lagging) reader(c *service.Client, isolation kgo.IsolationLevel) (*service.Client, error) {
 	from := make(map[string]map[int32]kgo.Offset)
 	for p, row := range l {
 		if from[p.Topic] == nil {
@@ -132,12 +178,12 @@ func (l lagging) addTimeLag(ctx context.Context, c *service.Client, now time.Tim
 		}
 		from[p.Topic][p.Number] = kgo.NewOffset().At(max(row.Committed, row.Start))
 	}
-	reader, err := c.With(kgo.ConsumePartitions(from), kgo.FetchMaxPartitionBytes(1), kgo.FetchMaxWait(100*time.Millisecond),
-		kgo.KeepControlRecords(), kgo.FetchIsolationLevel(isolation))
-	if err != nil {
-		return
-	}
-	defer reader.Close()
+	return c.With(kgo.ConsumePartitions(from), kgo.FetchMaxPartitionBytes(firstBatchBytes), kgo.FetchMaxBytes(firstBatchesBytes),
+		kgo.FetchMaxWait(100*time.Millisecond), kgo.KeepControlRecords(), kgo.FetchIsolationLevel(isolation), kgo.DisableFetchSessions())
+}
+
+// addTimeLag reads the first unread record of each partition. The time lag stays unknown if that fails.
+func (l lagging) addTimeLag(ctx context.Context, reader *service.Client, now time.Time) {
 	ctx, cancel := service.Optional(ctx)
 	defer cancel()
 	for pending := maps.Clone(l); len(pending) > 0 && ctx.Err() == nil; {

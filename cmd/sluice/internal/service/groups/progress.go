@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
 )
 
@@ -65,23 +66,41 @@ func (g *Detail) Explain(report *activity.Report, now time.Time) {
 
 // Diagnose is Describe with Detail.Progress. Apache Kafka and earlier releases report none.
 func Diagnose(ctx context.Context, c *service.Client, names []string, now time.Time) ([]Detail, error) {
-	details, err := Describe(ctx, c, names, now)
-	ctx, cancel := service.Optional(ctx)
-	defer cancel()
-	for i := range details {
-		g, req := &details[i], kmsg.NewPtrDescribeClusterRequest()
-		q := ext.ProgressQuery{Group: g.Name}
-		if g.Type == string(groupadmin.Share) {
-			q.Topics = g.Topics()
-		}
-		ext.Progress.PutQuery(&req.UnknownTags, q)
-		if resp, err := req.RequestWith(ctx, c.Broker(int(g.Coordinator))); err == nil {
-			if report, err := ext.Progress.Get(&resp.UnknownTags); err == nil {
-				g.Explain(&report, now)
-			}
+	var reports []*activity.Report
+	details, err := describe(ctx, c, names, now, func(groups []Detail) {
+		ctx, cancel := service.Optional(ctx)
+		defer cancel()
+		reports, _ = roundtrip.Map(ctx, groups, func(ctx context.Context, g Detail) (*activity.Report, error) { // No group fails.
+			return g.askProgress(ctx, c), nil
+		})
+	})
+
+	for i, report := range reports {
+		if report != nil {
+			details[i].Explain(report, now)
 		}
 	}
 	return details, err
+}
+
+// askProgress returns nil if the coordinator sends no report.
+func (g *Detail) askProgress(ctx context.Context, c *service.Client) *activity.Report {
+	q := ext.ProgressQuery{Group: g.Name}
+	if g.Type == string(groupadmin.Share) {
+		q.Topics = g.Topics()
+	}
+	req := kmsg.NewPtrDescribeClusterRequest()
+	ext.Progress.PutQuery(&req.UnknownTags, q)
+
+	resp, err := req.RequestWith(ctx, c.Broker(int(g.Coordinator)))
+	if err != nil {
+		return nil
+	}
+	report, err := ext.Progress.Get(&resp.UnknownTags)
+	if err != nil {
+		return nil
+	}
+	return &report
 }
 
 // Rate formats offsets per second.

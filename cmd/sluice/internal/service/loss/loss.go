@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/settings"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/kafkaproto/task"
@@ -66,7 +67,7 @@ func Of(ctx context.Context, c *service.Client, r settings.Resource, ops []kadm.
 // Estimate is Of for a change that a user has named explicitly. That change may be what repairs the cluster, so the check
 // takes at most half of the remaining time, and its failure becomes part of the result.
 func Estimate(ctx context.Context, c *service.Client, r settings.Resource, ops []kadm.AlterConfig) []string {
-	within := maxEstimate
+	within := roundtrip.Extend(ctx, maxEstimate)
 	if deadline, ok := ctx.Deadline(); ok {
 		within = min(within, time.Until(deadline)/2)
 	}

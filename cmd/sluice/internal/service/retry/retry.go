@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// The pauses follow a complete attempt, so they need not depend on the round trip.
 const (
 	firstBackoff = 50 * time.Millisecond
 	maxBackoff   = 500 * time.Millisecond

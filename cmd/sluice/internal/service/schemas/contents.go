@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 )
 
 // settings is the config of a subject or a registry, by the field names of a PUT request.
@@ -70,14 +72,12 @@ func (r *Registry) read(ctx context.Context, extra []string) (c contents, err er
 			extra = append(extra, scope)
 		}
 	}
-	for _, name := range slices.Concat(names, extra) {
-		if _, done := c.subjects[name]; !done {
-			if c.subjects[name], err = r.readSubject(ctx, name); err != nil {
-				return c, err
-			}
-		}
+	names = slices.Compact(slices.Sorted(slices.Values(slices.Concat(names, extra))))
+	read, err := roundtrip.Map(ctx, names, r.readSubject)
+	for i, s := range read {
+		c.subjects[names[i]] = s
 	}
-	return c, nil
+	return c, err
 }
 
 func (r *Registry) readSubject(ctx context.Context, name string) (s subjectContents, err error) {

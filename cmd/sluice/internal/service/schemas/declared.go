@@ -18,6 +18,7 @@ import (
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/registry/format"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 )
 
 // Levels are the compatibility levels.
@@ -121,11 +122,15 @@ func (r *Registry) Live(ctx context.Context) (ordered []Version, err error) {
 	if err != nil {
 		return nil, err
 	}
+	versions, err := roundtrip.Map(ctx, subjects, func(ctx context.Context, subject string) ([]Version, error) {
+		return optional(r.Versions(ctx, subject, false))
+	})
+	if err != nil {
+		return nil, err
+	}
 	waiting := make(map[string][]Version)
-	for _, subject := range subjects {
-		if waiting[subject], err = optional(r.Versions(ctx, subject, false)); err != nil {
-			return nil, err
-		}
+	for i, subject := range subjects {
+		waiting[subject] = versions[i]
 	}
 	var upTo func(subject string, number int)
 	upTo = func(subject string, number int) {

@@ -24,6 +24,9 @@ const (
 	MaxSchemaResponse = 8 << 20
 )
 
+// maxConnections bounds the parallel requests of a distant client, each of which needs its own connection.
+const maxConnections = 8
+
 // Endpoint describes how to reach a registry.
 type Endpoint struct {
 	// URLs are tried in order. All belong to the same registry.
@@ -59,6 +62,7 @@ func Open(e Endpoint) (*Registry, error) {
 	if e.Transport == nil {
 		e.Transport = &http.Transport{
 			Proxy: http.ProxyFromEnvironment, DialContext: network.ForHTTP(e.Network), TLSClientConfig: e.TLS, IdleConnTimeout: time.Minute,
+			MaxConnsPerHost: maxConnections, MaxIdleConnsPerHost: maxConnections,
 		}
 	}
 	r := &Registry{http: &http.Client{

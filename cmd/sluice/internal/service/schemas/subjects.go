@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 )
 
 // Latest stands for the newest version of a subject.
@@ -149,11 +150,11 @@ func (r *Registry) Versions(ctx context.Context, subject string, deleted bool) (
 	if err != nil {
 		return nil, err
 	}
-	versions := make([]Version, len(numbers))
+	versions, err := roundtrip.Map(ctx, numbers, func(ctx context.Context, number int) (Version, error) { return r.Version(ctx, subject, number) })
+	if err != nil {
+		return nil, err
+	}
 	for i, number := range numbers {
-		if versions[i], err = r.Version(ctx, subject, number); err != nil {
-			return nil, err
-		}
 		_, isLive := slices.BinarySearch(live, number)
 		versions[i].Deleted = !isLive
 	}
@@ -239,7 +240,7 @@ func (r *Registry) Newest(ctx context.Context, deleted bool) (newest []Version, 
 	if err != nil {
 		return nil, err
 	}
-	for _, subject := range subjects {
+	found, err := roundtrip.Map(ctx, subjects, func(ctx context.Context, subject string) (Version, error) {
 		v, err := optional(r.Version(ctx, subject, Latest))
 		if err == nil && v.Number == 0 && deleted {
 			var all []Version
@@ -247,9 +248,12 @@ func (r *Registry) Newest(ctx context.Context, deleted bool) (newest []Version, 
 				v = all[len(all)-1]
 			}
 		}
-		if err != nil {
-			return nil, err
-		}
+		return v, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, v := range found {
 		if v.Number != 0 { // otherwise it was deleted meanwhile
 			newest = append(newest, v)
 		}

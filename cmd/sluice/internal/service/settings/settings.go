@@ -13,6 +13,7 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groupadmin"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/retry"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/controller/config"
 )
 
@@ -120,17 +121,23 @@ func (r Resource) describeGroup(ctx context.Context, c *service.Client) ([]kadm.
 
 func (r Resource) describeBroker(ctx context.Context, c *service.Client) ([]kadm.Config, error) {
 	ids, err := findBrokers(ctx, c, r.broker)
+	if err != nil {
+		return nil, err
+	}
+	all, err := roundtrip.Map(ctx, ids, func(ctx context.Context, id int32) ([]kadm.Config, error) {
+		return Broker(id).only(c.Admin.DescribeBrokerConfigs(ctx, id))
+	})
+	if err != nil {
+		return nil, err
+	}
+
 	var common []kadm.Config
-	for i, id := range ids {
-		own, err := Broker(id).only(c.Admin.DescribeBrokerConfigs(ctx, id))
-		if err != nil {
-			return nil, err
-		}
+	for i, own := range all {
 		common = slices.DeleteFunc(own, func(a kadm.Config) bool {
 			return i > 0 && !slices.ContainsFunc(common, func(b kadm.Config) bool { return a.Key == b.Key && a.MaybeValue() == b.MaybeValue() })
 		})
 	}
-	return common, err
+	return common, nil
 }
 
 // findBrokers returns the id if that broker exists, and all ids for -1.
