@@ -14,6 +14,7 @@ import (
 	"github.com/sluicelog/sluice/kafkaproto"
 )
 
+// The timeout of methodActivity covers one round trip on an open link, and half of it is left for the broker's own work.
 var methodActivity = host.Method[activity.Query, activity.Report]{
 	ID: activity.Method, Request: host.JSON[activity.Query](), Response: host.JSON[activity.Report](), Timeout: time.Second,
 }

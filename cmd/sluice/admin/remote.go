@@ -19,6 +19,7 @@ import (
 // has no replica, what groups have not read yet: a list of asked, answered by one of told in the same order.
 const MethodUnread uint16 = 0x200
 
+// The timeout of methodUnread covers looksWithin, and one round trip on an open link.
 var methodUnread = host.Method[[]asked, []told]{ID: MethodUnread, Request: host.JSON[[]asked](), Response: host.JSON[[]told](), Timeout: time.Second}
 
 const (

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -17,8 +18,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/spare"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/keystore"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/kafkaproto/ask"
 	"github.com/sluicelog/sluice/kafkaproto/network"
 )
@@ -32,10 +35,11 @@ type client struct {
 	*kgo.Client
 	adm    *kadm.Client
 	dialer *dialer
-	opts   []kgo.Opt
-	// connectOpts is the part of opts that only reaches the cluster.
+	// connectOpts are the options that only reach the cluster.
 	connectOpts []kgo.Opt
 	timeout     time.Duration
+	// spares are closed with the client. They are nil near the cluster, and after a successor has taken them over.
+	spares *spare.Pool
 }
 
 // dialer opens connections for the client.
@@ -45,6 +49,7 @@ type dialer struct {
 	seeds   []string
 	login   loginDetector
 	silence silence
+	spares  *spare.Pool // nil near the cluster
 	// rejections has the reasons for which brokers have rejected records.
 	rejections records.Rejections
 	// lost is told of connections that fail, when it is set.
@@ -54,6 +59,8 @@ type dialer struct {
 		sync.Mutex
 		addr string // the last that failed; "" after a success
 		err  error
+		// hangsUp has the addresses that have been reported for closing connections. It is nil without reportOutages.
+		hangsUp map[string]bool
 	}
 }
 
@@ -103,28 +110,59 @@ func (e *env) connect(ctx context.Context, opts ...kgo.Opt) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := d.probe(ctx); err != nil {
+	conn, reached, err := d.probe(ctx)
+	if err != nil {
 		return nil, err
 	}
+
+	self := spare.Client{ID: props.get("client.id", "sluice"), Software: "sluice", Version: softwareVersion(version())}
+	if roundtrip.Far(ctx) {
+		d.spares = spare.NewPool(d.open, self, roundtrip.Of(ctx))
+		d.spares.Keep(d.seeds[reached], conn)
+		d.spares.Prepare(d.seeds[reached:])
+	} else if err := conn.Close(); err != nil {
+		return nil, err
+	}
+
 	base := []kgo.Opt{
-		kgo.SeedBrokers(d.seeds...), d.rejections.Dialer(d.dial), kgo.ClientID(props.get("client.id", "sluice")),
-		kgo.RetryTimeout(e.timeout), kgo.SoftwareNameAndVersion("sluice", softwareVersion(version())),
+		kgo.SeedBrokers(d.seeds...), d.rejections.Dialer(d.dial), kgo.ClientID(self.ID),
+		kgo.RetryTimeout(e.timeout), kgo.SoftwareNameAndVersion(self.Software, self.Version),
 		kgo.MaxVersions(ask.Versions()), kgo.WithHooks(&d.login),
 	}
 	if e.verbose {
 		base = append(base, kgo.WithLogger(kgo.BasicLogger(logLineWriter{e.stderr}, kgo.LogLevelInfo, nil)))
 	}
-	if base, err = e.logIn(ctx, base, mechanisms); err != nil {
+
+	first := &client{dialer: d, timeout: e.timeout, spares: d.spares}
+	defer func() { first.spares.Close() }()
+	if first.connectOpts, err = e.logIn(ctx, base, mechanisms); err != nil {
 		return nil, err
 	}
-	base = append(base, opts...)
-	cl, err := kgo.NewClient(base...)
-	if err != nil {
+	c, err := first.successor(opts...)
+	if err == nil && d.spares != nil {
+		d.spares.Discover(c.SeedBrokers()[reached])
+	}
+	return c, err
+}
+
+// successor returns a client with other options, which repeats neither the probe nor the choice of a login. It takes over the spares.
+func (c *client) successor(opts ...kgo.Opt) (*client, error) {
+	next := *c
+	var err error
+	if next.Client, err = kgo.NewClient(slices.Concat(c.connectOpts, opts)...); err != nil {
 		return nil, usagef("%w", err)
 	}
-	adm := kadm.NewClient(cl)
-	adm.SetTimeoutMillis(int32(e.timeout.Milliseconds()))
-	return &client{Client: cl, adm: adm, dialer: d, opts: base, connectOpts: base[:len(base)-len(opts)], timeout: e.timeout}, nil
+	next.adm = kadm.NewClient(next.Client)
+	next.adm.SetTimeoutMillis(int32(c.timeout.Milliseconds()))
+
+	c.spares = nil
+	return &next, nil
+}
+
+// Close closes the client's connections, after it has left its group.
+func (c *client) Close() {
+	c.Client.Close()
+	c.spares.Close()
 }
 
 // admin runs fn with a client and a bound on its time, and explains what went wrong.
@@ -152,16 +190,17 @@ func (e *env) requestOverhead() time.Duration {
 	return min(max(e.timeout/4, 100*time.Millisecond), 10*time.Second)
 }
 
-// probe tries the seeds in turn and is content with the first that accepts.
-func (d *dialer) probe(ctx context.Context) error {
+// probe tries the seeds in turn. It returns a connection to the first that accepts, and its index.
+func (d *dialer) probe(ctx context.Context) (net.Conn, int, error) {
 	var errs, handshakes []string
-	for _, addr := range d.seeds {
-		conn, err := d.open(ctx, addr)
+	for i, addr := range d.seeds {
+		conn, took, err := d.openTimed(ctx, addr)
 		if err == nil {
-			return conn.Close()
+			roundtrip.Note(ctx, took)
+			return conn, i, nil
 		}
 		if ctx.Err() != nil && errors.Is(ctx.Err(), context.Canceled) {
-			return ctx.Err()
+			return nil, 0, ctx.Err()
 		}
 		errs = append(errs, fmt.Sprintf("%s: %s", addr, why(err)))
 		if errors.Is(err, errHandshake) {
@@ -169,9 +208,9 @@ func (d *dialer) probe(ctx context.Context) error {
 		}
 	}
 	if len(handshakes) > 0 {
-		return failf(exitUnreachable, "%w with %s", errHandshake, strings.Join(handshakes, "; "))
+		return nil, 0, failf(exitUnreachable, "%w with %s", errHandshake, strings.Join(handshakes, "; "))
 	}
-	return failf(exitUnreachable, "cannot connect to a broker at %s; "+
+	return nil, 0, failf(exitUnreachable, "cannot connect to a broker at %s; "+
 		"start one with \"sluice serve\", or specify another with -b host:port", strings.Join(errs, "; "))
 }
 
@@ -183,7 +222,11 @@ func (d *dialer) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	if err := d.silence.check(addr); err != nil {
 		return nil, err
 	}
-	conn, err := d.open(ctx, addr)
+	var err error
+	conn := d.spares.Take(ctx, addr)
+	if conn == nil {
+		conn, err = d.open(ctx, addr)
+	}
 	if err != nil && errors.Is(ctx.Err(), context.Canceled) { // The client no longer needs the connection.
 		return nil, err
 	}
@@ -194,14 +237,20 @@ func (d *dialer) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	}
 	d.mu.addr, d.mu.err = addr, err
 	if err == nil {
-		d.mu.addr, conn = "", &watchedConn{Conn: conn, silence: &d.silence, addr: addr}
+		d.mu.addr, conn = "", &watchedConn{Conn: conn, silence: &d.silence, addr: addr, firstRead: d.noteFirstRead}
 	}
 	return conn, err
 }
 
-func (d *dialer) open(caller context.Context, addr string) (net.Conn, error) {
-	limit := 10 * time.Second
-	if len(d.seeds) > 1 { // Leave time for the others.
+func (d *dialer) open(ctx context.Context, addr string) (net.Conn, error) {
+	conn, _, err := d.openTimed(ctx, addr)
+	return conn, err
+}
+
+// openTimed also returns the time that TCP took.
+func (d *dialer) openTimed(caller context.Context, addr string) (net.Conn, time.Duration, error) {
+	limit := 10 * time.Second // TCP and TLS take at most three round trips.
+	if len(d.seeds) > 1 {     // Leave time for the others.
 		limit = d.silence.of(addr).limit
 	}
 	ctx, cancel := context.WithTimeout(caller, limit)
@@ -211,17 +260,19 @@ func (d *dialer) open(caller context.Context, addr string) (net.Conn, error) {
 			d.silence.note(addr, limit)
 		}
 	}()
+	began := time.Now()
 	conn, err := network.Dial(ctx, d.network, net.Dialer{}, addr)
+	took := time.Since(began)
 	if err != nil || d.tls == nil {
-		return conn, err
+		return conn, took, err
 	}
 	host, _, _ := net.SplitHostPort(addr)
 	secured := tls.Client(conn, keystore.ForHost(d.tls, host))
 	if err := secured.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()
-		return nil, fmt.Errorf("%w: %w", errHandshake, err)
+		return nil, took, fmt.Errorf("%w: %w", errHandshake, err)
 	}
-	return secured, nil
+	return secured, took, nil
 }
 
 // errHandshake marks a failure after the TCP connection was established.

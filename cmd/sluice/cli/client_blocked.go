@@ -11,6 +11,7 @@ import (
 )
 
 const (
+	// whyBlockedTimeout covers at most four round trips, without a login.
 	whyBlockedTimeout = 2 * time.Second
 	// maxBlockedResponse is far more than a reason with the longest name needs.
 	maxBlockedResponse = 64 << 10

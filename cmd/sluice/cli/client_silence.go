@@ -26,7 +26,8 @@ type silent struct {
 // maxSilence is the longest wait, unless the first one is longer.
 const maxSilence = 10 * time.Second
 
-// silenceLimit is just below the timeout of a request, which would otherwise end the wait first.
+// silenceLimit is just below the timeout of a request, which would otherwise end the wait first. The wait
+// covers one response, or TCP and TLS, so its minimum suits any distance.
 func (e *env) silenceLimit() time.Duration { return max(e.requestOverhead()*9/10, 2*time.Second) }
 
 func (s *silence) of(addr string) silent {
@@ -59,9 +60,11 @@ type watchedConn struct {
 	silence *silence
 	addr    string
 	hasRead bool
+	// firstRead, if set, receives the outcome of the first read.
+	firstRead func(addr string, err error)
 }
 
-func (c *watchedConn) Read(p []byte) (int, error) {
+func (c *watchedConn) Read(p []byte) (n int, err error) {
 	if !c.hasRead {
 		c.hasRead = true
 		limit := c.silence.of(c.addr).limit
@@ -69,6 +72,9 @@ func (c *watchedConn) Read(p []byte) (int, error) {
 			c.silence.note(c.addr, limit)
 			_ = c.SetReadDeadline(time.Now()) // It fails only if the connection is closed.
 		}).Stop()
+		if c.firstRead != nil {
+			defer func() { c.firstRead(c.addr, err) }()
+		}
 	}
 	return c.Conn.Read(p)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/cli/internal/worker"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 )
 
 // clusterIDTimeout is short, because the id only improves a message.
@@ -17,7 +18,7 @@ const clusterIDTimeout = 2 * time.Second
 // watchClusterID returns a function that replaces the error of a vanished topic, if the client has since reached another cluster.
 func (e *env) watchClusterID(c *client) func(error) error {
 	read := func() string {
-		ctx, cancel := context.WithTimeout(e.ctx, clusterIDTimeout)
+		ctx, cancel := context.WithTimeout(e.ctx, roundtrip.Extend(e.ctx, clusterIDTimeout))
 		defer cancel()
 		resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, c.Client)
 		if err != nil || resp.ClusterID == nil {

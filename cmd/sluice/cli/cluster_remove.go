@@ -14,7 +14,8 @@ import (
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 )
 
-// noticeWithin is how long a broker may take to notice that a controller has stopped.
+// noticeWithin is how long a broker may take to notice that a controller has stopped. It limits only repetitions, so a
+// distant user still gets a whole inspection.
 const noticeWithin = 3 * time.Second
 
 func (e *env) clusterRemoveCommand() *cobra.Command {

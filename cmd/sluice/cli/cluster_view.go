@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// lookBound limits one inspection of the cluster when another will follow.
+	// lookBound limits one inspection of the cluster when another will follow. A wait doubles it when it has been too short.
 	lookBound = 5 * time.Second
 )
 

@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 )
 
-// completionBound is how long a shell may be kept waiting for names.
+// completionBound is how long a shell may be kept waiting for names, in addition to the round trips.
 const completionBound = 300 * time.Millisecond
 
 // minArgs wants at least n arguments and says what they are.
@@ -43,8 +45,13 @@ func (e *env) completeGroups(_ *cobra.Command, args []string, _ string) ([]strin
 
 func (e *env) complete(args []string, names func(context.Context, *client) ([]string, error)) (
 	[]string, cobra.ShellCompDirective) {
-	ctx, cancel := context.WithTimeout(e.ctx, completionBound)
+	ctx, cancel := context.WithCancel(e.ctx)
 	defer cancel()
+	defer time.AfterFunc(completionBound, func() { // By now a reachable seed has accepted, so its distance is known.
+		pause(ctx, roundtrip.Extend(ctx, 0))
+		cancel()
+	}).Stop()
+
 	c, err := e.connect(ctx)
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp

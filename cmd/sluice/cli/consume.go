@@ -152,23 +152,33 @@ func (e *env) consume(o *consumeFlags, topics []string) error {
 		return e.consumeShare(o, topics, p)
 	}
 	var r reader
+	var reading *client
 	if err := e.admin(func(ctx context.Context, c *client) error {
-		if o.group != "" {
-			r, err = groupReader(ctx, c, o, topics)
+		if r, err = e.planReader(ctx, c, o, topics); err != nil || r.finished() {
 			return err
 		}
-		spans, err := o.resolve(ctx, c, topics)
-		if err != nil {
-			return err
-		}
-		e.warnSkipped(o, spans)
-		r = directReader(o, spans)
-		return nil
-	}); err != nil {
+		reading, err = c.successor(r.opts...)
+		return err
+	}); err != nil || reading == nil {
 		return err
 	}
+	defer reading.Close()
+
 	r.failures = e.newPollFailures(o)
-	return r.run(e, p)
+	return r.run(e, reading, p)
+}
+
+func (e *env) planReader(ctx context.Context, c *client, o *consumeFlags, topics []string) (reader, error) {
+	if o.group != "" {
+		return groupReader(ctx, c, o, topics)
+	}
+
+	spans, err := o.resolve(ctx, c, topics)
+	if err != nil {
+		return reader{}, err
+	}
+	e.warnSkipped(o, spans)
+	return directReader(o, spans), nil
 }
 
 func (o *consumeFlags) resolve(ctx context.Context, c *client, topics []string) (offsets.Spans, error) {

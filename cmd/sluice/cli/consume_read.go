@@ -19,7 +19,7 @@ import (
 )
 
 // idleEnd is how long a bounded read waits before it checks for an end that no record marks: compaction may have taken
-// the last records of the range away.
+// the last records of the range away. The check asks the leader, so a slow fetch cannot end the range early.
 const idleEnd = time.Second
 
 // reader reads the ranges of partitions that are still open, or those that a group gives it.
@@ -112,24 +112,14 @@ func groupReader(ctx context.Context, c *client, o *consumeFlags, topics []strin
 }
 
 // run reads and prints until nothing is left to come.
-func (r *reader) run(e *env, p *printer) error {
-	if r.finished() {
-		return nil
-	}
-	c, err := e.connect(e.ctx, r.opts...)
-	if err != nil {
-		return err
-	}
-	defer c.CloseAllowingRebalance()
+func (r *reader) run(e *env, c *client, p *printer) error {
 	r.progress = e.startProgress("consuming", "record", true)
 	defer r.progress.stop()
 	r.progress.total.Store(r.expected())
 	r.failures.say = r.progress.say
-	c.dialer.lost = func(addr string, err error) {
-		r.progress.say("%s is unreachable (%s); retrying", addr, why(err))
-	}
+	c.dialer.reportOutages(r.progress.say)
 	explainChange := e.watchClusterID(c)
-	err = explainChange(r.poll(e, c, p))
+	err := explainChange(r.poll(e, c, p))
 	if r.group != nil {
 		err = errors.Join(err, r.commit(e, c))
 	}

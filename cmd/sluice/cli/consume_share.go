@@ -61,13 +61,29 @@ type shareReader struct {
 
 func (e *env) consumeShare(o *consumeFlags, topics []string, p *printer) error {
 	r := &shareReader{e: e, o: o, printer: p, left: cmp.Or(o.count, math.MaxInt64)}
-	if err := e.admin(func(ctx context.Context, c *client) error { return r.prepare(ctx, c, topics) }); err != nil {
+	var c *client
+	if err := e.admin(func(ctx context.Context, admin *client) (err error) {
+		if err = r.prepare(ctx, admin, topics); err == nil {
+			c, err = admin.successor(r.options(topics)...)
+		}
+		return err
+	}); err != nil {
 		return err
 	}
+	defer c.Close()
+
 	if isPipe(e.stdout) && cmp.Or(o.ack, "accept") == "accept" {
 		e.say("warning: a record is accepted when it enters the pipe, so it is lost if the reader fails; "+
 			"to run a program for each job, use: sluice queue work %s -- PROGRAM", shellArg(o.group))
 	}
+	e.stderr = sharedWriter(e.stderr) // The client reports outages from its own goroutines.
+	c.dialer.reportOutages(e.say)
+	explainChange := e.watchClusterID(c)
+	return c.explain(errors.Join(explainChange(r.poll(c)), r.flush(c)))
+}
+
+func (r *shareReader) options(topics []string) []kgo.Opt {
+	o := r.o
 	opts := []kgo.Opt{
 		kgo.ShareGroup(o.group), kgo.ConsumeTopics(topics...), kgo.FetchMaxWait(sharePollWait), kgo.KeepRetryableFetchErrors(),
 		kgo.ShareMaxRecords(int32(min(r.left, maxShareRecords))), kgo.MetadataMinAge(groupMetadataAge),
@@ -80,13 +96,7 @@ func (e *env) consumeShare(o *consumeFlags, topics []string, p *printer) error {
 	if o.count > 0 { // no prefetching, because every acquisition counts as a delivery
 		opts = append(opts, kgo.ShareMaxRecordsStrict())
 	}
-	c, err := e.connect(e.ctx, opts...)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	explainChange := e.watchClusterID(c)
-	return c.explain(errors.Join(explainChange(r.poll(c)), r.flush(c)))
+	return opts
 }
 
 func isPipe(stream io.Writer) bool {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/groups"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 )
 
 func (e *env) groupDeleteCommand() *cobra.Command {
@@ -55,12 +56,19 @@ func groupLosses(ctx context.Context, c *client, names []string) ([]string, erro
 func (e *env) groupDelete(c *client, names []string) error {
 	ctx, cancel := context.WithTimeout(e.ctx, e.timeout)
 	defer cancel()
+
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	var errs []error
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
-		err := groups.Delete(ctx, c.service(), name)
-		if errs = append(errs, err); err == nil {
-			e.say("deleted group %s", name)
+	for some := range slices.Chunk(names, roundtrip.Width(ctx)) {
+		outcomes, _ := roundtrip.Map(ctx, some, func(ctx context.Context, name string) (outcome, _ error) { // A failure stops no other group.
+			return groups.Delete(ctx, c.service(), name), nil
+		})
+		for i, err := range outcomes {
+			if err == nil {
+				e.say("deleted group %s", some[i])
+			}
 		}
+		errs = append(errs, outcomes...)
 	}
 	return errors.Join(errs...)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/records"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 )
 
@@ -193,7 +194,7 @@ func (e *env) untaken(c *client, topic string, partition int32, err error) error
 	if err == nil || codeOf(err) != exitUnreachable {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(e.ctx), lookBound)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(e.ctx), roundtrip.Extend(e.ctx, lookBound))
 	defer cancel()
 	v, lost := viewCluster(ctx, c)
 	if lost != nil || !v.Reachable() {

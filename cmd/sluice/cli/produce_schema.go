@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/schemas"
 )
 
@@ -143,7 +144,7 @@ func (e *env) hasSubject(subject string) (found bool) {
 
 // askRegistry calls ask if the cluster's registry can be reached soon. It prints nothing.
 func (e *env) askRegistry(ask func(context.Context, *schemas.Registry)) {
-	ctx, cancel := context.WithTimeout(e.ctx, subjectWait)
+	ctx, cancel := context.WithTimeout(e.ctx, roundtrip.Extend(e.ctx, subjectWait))
 	defer cancel()
 	silent := *e
 	silent.ctx, silent.quiet, silent.verbose = ctx, true, false

@@ -135,6 +135,7 @@ func (e *env) queueWork(o *workFlags) error {
 	if o.untilEmpty {
 		o.Empty = func(ctx context.Context) (bool, error) { return o.empty(ctx, c, e.timeout) }
 	}
+	c.dialer.reportOutages(e.warnIfHeard)
 	explainChange := e.watchClusterID(c)
 	done, err := worker.Run(e.ctx, o.Options)
 	err = explainChange(err)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/cmd/sluice/node"
 	"github.com/sluicelog/sluice/log/vfs"
 )
@@ -23,7 +24,7 @@ type Surroundings struct {
 
 // Run is Main with these surroundings. The end of ctx replaces SIGTERM.
 func (s Surroundings) Run(ctx context.Context, args, environ []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	e := &env{ctx: ctx, environ: environ, stdin: stdin, stdout: stdout, stderr: stderr, now: time.Now, surroundings: s}
+	e := &env{ctx: roundtrip.Measuring(ctx), environ: environ, stdin: stdin, stdout: stdout, stderr: stderr, now: time.Now, surroundings: s}
 	root := e.root()
 	root.SetArgs(args)
 	return e.exit(root.Execute())

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/offsets"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/service/roundtrip"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/topics"
 )
 
@@ -53,16 +54,17 @@ func (e *env) topicTrimCommand() *cobra.Command {
 }
 
 func (e *env) topicTrim(c *client, o topicTrim, names []string, to offsets.Position) error {
-	var plan []topics.Trim
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
-		if err := e.timed(func(ctx context.Context) error {
-			trims, err := topics.PlanTrim(ctx, c.service(), name, o.partitions, to)
-			plan = append(plan, trims...)
-			return err
-		}); err != nil {
-			return err
-		}
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	plans, err := roundtrip.Map(e.ctx, names, func(ctx context.Context, name string) ([]topics.Trim, error) {
+		ctx, cancel := context.WithTimeout(ctx, e.timeout)
+		defer cancel()
+		return topics.PlanTrim(ctx, c.service(), name, o.partitions, to)
+	})
+	if err != nil {
+		return err
 	}
+
+	plan := slices.Concat(plans...)
 	var what []string
 	for _, t := range plan {
 		if t.To > t.From {

@@ -15,6 +15,7 @@ import (
 )
 
 const (
+	// leaveTimeout covers one request on an open connection. If that is lost, the session expires instead.
 	leaveTimeout = 2 * time.Second
 	// checkInterval separates two calls of Options.Empty.
 	checkInterval = 250 * time.Millisecond
