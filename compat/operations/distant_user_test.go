@@ -88,8 +88,8 @@ func countRoundTrips(t *testing.T, brokers int) {
 		{"topic list", "jobs", 3},
 		{"topic describe t", "12 records", 7},
 		{"group list", `modern +Empty +consumer +consumer +11\n`, 15},
-		{"group describe classic", `lag 11\n[^?]*$`, 11},
-		{"group describe modern", `lag 11\n[^?]*$`, 12},
+		{"group describe classic", `lag 11\n[^?]*$`, 12}, // One is for a progress query that must be repeated.
+		{"group describe modern", `lag 11\n[^?]*$`, 13},
 		{"cluster status", "all replicas in sync", 9},
 		{"cluster health", "^healthy", 11},
 		{"consume t -n 5", `^([ab]\n){5}$`, 11},

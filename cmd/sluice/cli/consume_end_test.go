@@ -133,7 +133,12 @@ func TestConsumeFailsIfItsTopicIsReplaced(t *testing.T) {
 		}
 		r := directReader(o, offsets.Spans{{Topic: "orders"}: {From: 0, To: 5}}) // as if the other records were still to be fetched
 		r.failures = e.newPollFailures(o)
-		if err := r.run(e, p); codeOf(err) != exitNotFound {
+		reading, err := e.connect(e.ctx, r.opts...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer reading.Close()
+		if err := r.run(e, reading, p); codeOf(err) != exitNotFound {
 			t.Errorf("the read has ended with %v", err)
 		}
 	})

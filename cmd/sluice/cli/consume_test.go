@@ -92,7 +92,12 @@ func TestConsumeCompactedEnd(t *testing.T) {
 		}
 		// As if offset 3, which the log does not hold, had been there when the range was made.
 		r := directReader(o, offsets.Spans{{Topic: "orders"}: {From: 0, To: 4}})
-		if err := r.run(e, p); err != nil {
+		reading, err := e.connect(e.ctx, r.opts...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer reading.Close()
+		if err := r.run(e, reading, p); err != nil {
 			t.Fatal(err)
 		}
 		if out.String() != "1\n2\n3\n" {

@@ -2,6 +2,7 @@ package groups
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -66,25 +67,35 @@ func (g *Detail) Explain(report *activity.Report, now time.Time) {
 
 // Diagnose is Describe with Detail.Progress. Apache Kafka and earlier releases report none.
 func Diagnose(ctx context.Context, c *service.Client, names []string, now time.Time) ([]Detail, error) {
-	var reports []*activity.Report
+	// A broker of release 0.7 can read the query from a buffer that a parallel request has overwritten. It then sends no report, or
+	// that of the other query. So only a single query overlaps with other requests, and it is repeated alone if it fails.
+	var early *activity.Report
 	details, err := describe(ctx, c, names, now, func(groups []Detail) {
-		ctx, cancel := service.Optional(ctx)
-		defer cancel()
-		reports, _ = roundtrip.Map(ctx, groups, func(ctx context.Context, g Detail) (*activity.Report, error) { // No group fails.
-			return g.askProgress(ctx, c), nil
-		})
+		if len(groups) == 1 && roundtrip.Far(ctx) {
+			early, _ = groups[0].askProgress(ctx, c)
+		}
 	})
+	if early != nil {
+		details[0].Explain(early, now)
+		return details, err
+	}
 
-	for i, report := range reports {
-		if report != nil {
+	for i := range details {
+		report, failure := details[i].askProgress(ctx, c)
+		if errors.Is(failure, context.DeadlineExceeded) { // Each further group could wait as long.
+			break
+		}
+		if failure == nil {
 			details[i].Explain(report, now)
 		}
 	}
 	return details, err
 }
 
-// askProgress returns nil if the coordinator sends no report.
-func (g *Detail) askProgress(ctx context.Context, c *service.Client) *activity.Report {
+func (g *Detail) askProgress(ctx context.Context, c *service.Client) (*activity.Report, error) {
+	ctx, cancel := service.Optional(ctx)
+	defer cancel()
+
 	q := ext.ProgressQuery{Group: g.Name}
 	if g.Type == string(groupadmin.Share) {
 		q.Topics = g.Topics()
@@ -94,13 +105,13 @@ func (g *Detail) askProgress(ctx context.Context, c *service.Client) *activity.R
 
 	resp, err := req.RequestWith(ctx, c.Broker(int(g.Coordinator)))
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	report, err := ext.Progress.Get(&resp.UnknownTags)
 	if err != nil {
-		return nil
+		return nil, err
 	}
-	return &report
+	return &report, nil
 }
 
 // Rate formats offsets per second.
