@@ -21,7 +21,8 @@ import (
 //	16  beat:    u32 age of the last ended sync, ms | u8 flags: 1 = send a digest, 2 = its disk is
 //	         full, 4 = it does not hear the receiver, 8 = it has a failed link | u64 from | u64 to |
 //	         optionally u64 free bytes of the disk | u64 its reserve, 0 if not reported |
-//	         optionally u64 wall clock, ms since 1970
+//	         optionally u64 wall clock, ms since 1970 |
+//	         optionally u32 uptime, µs | i32 node whose uptime is echoed, or -1 | u32 the echo (roundtrip.go)
 //	    digest:  u32 digest id | u32 part | u8 flags: 1 = last part | u64 seq
 //	    relayed: i32 origin | i32 target
 //	 H  items; in a relayed frame, the origin's beat or digest part
@@ -37,6 +38,7 @@ const (
 	beatHeader   = commonHeader + 4 + 1 + 8 + 8
 	spaceHeader  = beatHeader + 8 + 8
 	clockHeader  = spaceHeader + 8
+	timingHeader = clockHeader + 4 + 4 + 4
 	digestHeader = commonHeader + 4 + 4 + 1 + 8
 	relayHeader  = commonHeader + 4 + 4
 
@@ -80,6 +82,7 @@ type frame struct {
 	diskAge  uint32 // ms
 	space    Space
 	wallMs   int64 // 0 if not reported
+	timing   timing
 	wants    bool
 	full     bool
 	unheard  bool
@@ -218,6 +221,14 @@ func (f *frame) header(b []byte) error {
 	if h >= clockHeader {
 		f.wallMs = int64(min(binary.BigEndian.Uint64(b[spaceHeader:]), uint64(maxWallMs)))
 	}
+	if h >= timingHeader {
+		f.timing = timing{
+			present: true,
+			sent:    stamp(binary.BigEndian.Uint32(b[clockHeader:])),
+			node:    kafkaproto.NodeID(binary.BigEndian.Uint32(b[clockHeader+4:])),
+			echo:    stamp(binary.BigEndian.Uint32(b[clockHeader+8:])),
+		}
+	}
 	if f.from > f.to {
 		return malformed("changes from %d to %d", f.from, f.to)
 	}
@@ -342,7 +353,7 @@ func (w *writer) beat(disk disk, from, to uint64) []byte {
 	}
 	binary.BigEndian.PutUint64(w.buf[commonHeader+5:], from)
 	binary.BigEndian.PutUint64(w.buf[commonHeader+13:], to)
-	var more [clockHeader - beatHeader]byte
+	var more [timingHeader - beatHeader]byte
 	h := beatHeader
 	if disk.space.Reserve != 0 {
 		binary.BigEndian.PutUint64(more[:], uint64(disk.space.Free))
@@ -352,6 +363,12 @@ func (w *writer) beat(disk disk, from, to uint64) []byte {
 	if disk.wallMs > 0 {
 		binary.BigEndian.PutUint64(more[spaceHeader-beatHeader:], uint64(disk.wallMs))
 		h = clockHeader
+	}
+	if t := disk.timing; t.present {
+		binary.BigEndian.PutUint32(more[clockHeader-beatHeader:], uint32(t.sent))
+		binary.BigEndian.PutUint32(more[clockHeader-beatHeader+4:], uint32(t.node))
+		binary.BigEndian.PutUint32(more[clockHeader-beatHeader+8:], uint32(t.echo))
+		h = timingHeader
 	}
 	binary.BigEndian.PutUint16(w.buf[2:], uint16(h))
 	return slices.Insert(w.buf, beatHeader, more[:h-beatHeader]...)

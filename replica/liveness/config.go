@@ -41,7 +41,7 @@ type Config struct {
 	ExitAfter   time.Duration // and makes the process exit: 20 s
 	DigestEvery time.Duration // 10 s
 	RequestGap  time.Duration // least time between two digests that a peer asked for: 1 s
-	RankStep    time.Duration // how long each rank waits before it campaigns: 75 ms
+	RankStep    time.Duration // how long each rank waits before it campaigns, besides two round trips: 75 ms
 	Jitter      time.Duration // below RankStep: 25 ms
 	ForgetAfter time.Duration // how long entries of a deleted topic are refused: 10 min
 

@@ -39,6 +39,11 @@
 // A beat carries its sender's wall clock, which older releases skip. Clocks returns the estimates. No decision of the
 // machine depends on them.
 //
+// # Round trips
+//
+// Beats also measure the round trip to each peer from release 0.8 (roundtrip.go). Only the times of campaigns follow it.
+// Distance delays all beats alike, so it does not lengthen the silence between two.
+//
 // # The leader table
 //
 // A broker tells only of groups that it leads itself: term, in-sync set, and the number of the change,

@@ -44,6 +44,8 @@ type planned struct {
 	at   time.Time
 	e    *entry
 	term kafkaproto.LeaderEpoch
+	// again is the delay after which the campaign is repeated, or zero.
+	again time.Duration
 }
 
 // campaigns is a heap by time.
@@ -65,8 +67,15 @@ func (c *campaigns) Pop() any {
 	return p
 }
 
+// nearby is the round trip below which voters learn of a death at about the same time.
+const nearby = 5 * time.Millisecond
+
 // plan puts a campaign for a group that has lost its leader at this broker's rank among the voters
 // that are left, steps further back.
+//
+// A voter learns of a death 1.5 of its round trips to the leader later: the connection breaks, and the next is refused.
+// Two voters therefore learn of it up to 1.5 of their own round trips apart. The step between ranks covers that, and the
+// half that a pre-vote travels. A voter that does not know yet ignores the pre-vote, so it is repeated once it must know.
 func (m *Machine) plan(now time.Time, e *entry, steps int) {
 	if e.queued {
 		return
@@ -76,13 +85,21 @@ func (m *Machine) plan(now time.Time, e *entry, steps int) {
 	if !ok {
 		return
 	}
-	at := now.Add(time.Duration(rank+steps)*m.cfg.RankStep + time.Duration(m.cfg.Random.Int64N(int64(m.cfg.Jitter))))
+
+	trip := m.quorumRoundTrip(voters)
+	step := m.cfg.RankStep + 2*trip
+	jitter := time.Duration(m.cfg.Random.Int64N(int64(m.cfg.Jitter)))
+	c := planned{at: now.Add(time.Duration(rank+steps)*step + jitter), e: e, term: e.term}
+	if trip >= nearby {
+		c.again = trip + m.cfg.Jitter // by then an answered pre-vote has raised the term, which voids the repetition
+	}
+
 	e.queued = true
 	queue := &m.ordinary
 	if urgent {
 		queue = &m.urgent
 	}
-	heap.Push(queue, planned{at: at, e: e, term: e.term})
+	heap.Push(queue, c)
 }
 
 // rank is how many voters are to try before this one: those that are up, in the order given, the ones
@@ -109,7 +126,7 @@ func (m *Machine) rank(e *entry, voters []kafkaproto.NodeID) (int, bool) {
 func (m *Machine) campaign(now time.Time) {
 	for len(m.urgent) > 0 && !m.urgent[0].at.After(now) {
 		if c := heap.Pop(&m.urgent).(planned); m.due(c) {
-			m.out.Campaigns = append(m.out.Campaigns, Campaign{Group: c.e.group, Term: c.term})
+			m.launch(now, c, &m.urgent)
 		}
 	}
 	for len(m.ordinary) > 0 && !m.ordinary[0].at.After(now) {
@@ -123,7 +140,15 @@ func (m *Machine) campaign(now time.Time) {
 		}
 		heap.Pop(&m.ordinary)
 		m.due(c)
-		m.out.Campaigns = append(m.out.Campaigns, Campaign{Group: c.e.group, Term: c.term})
+		m.launch(now, c, &m.ordinary)
+	}
+}
+
+// launch lets a campaign leave, and puts its repetition into the queue.
+func (m *Machine) launch(now time.Time, c planned, queue *campaigns) {
+	m.out.Campaigns = append(m.out.Campaigns, Campaign{Group: c.e.group, Term: c.term})
+	if c.again > 0 {
+		heap.Push(queue, planned{at: now.Add(c.again), e: c.e, term: c.term})
 	}
 }
 

@@ -23,10 +23,17 @@ type disk struct {
 	full   bool
 	space  Space
 	wallMs int64 // the sender's wall clock, which every beat carries too
+	timing timing
 }
 
 func (m *Machine) disk(now time.Time) disk {
-	return disk{uint32(min(max(now.Sub(m.diskEnded).Milliseconds(), 0), math.MaxUint32)), m.full, m.space, now.UnixMilli()}
+	return disk{
+		age:    uint32(min(max(now.Sub(m.diskEnded).Milliseconds(), 0), math.MaxUint32)),
+		full:   m.full,
+		space:  m.space,
+		wallMs: now.UnixMilli(),
+		timing: timing{present: true, sent: stampOf(now.Sub(m.began)), node: noEcho},
+	}
 }
 
 // beatAll tells all peers that this broker lives, and its changes since the last time, in as
@@ -52,8 +59,9 @@ func (m *Machine) beatAll(now time.Time) {
 func (m *Machine) changes(now time.Time) [][]byte {
 	var frames [][]byte
 	disk := m.disk(now)
+	disk.timing.node, disk.timing.echo = m.nextEcho(now)
 	from, to := m.flushed, m.flushed
-	most := m.cfg.MaxFrame - (clockHeader - beatHeader)
+	most := m.cfg.MaxFrame - (timingHeader - beatHeader)
 	w := newWriter(kindBeat, m.cfg.Incarnation, m.sizeHint(len(m.pending)))
 	for i, c := range m.pending {
 		if it, current := c.item(m.self); current && !w.add(it, most) {
@@ -87,7 +95,7 @@ func (e *entry) item() item {
 }
 
 // sizeHint is about what n items take, at most a frame.
-func (m *Machine) sizeHint(n int) int { return min(n*40+clockHeader-beatHeader, m.cfg.MaxFrame) }
+func (m *Machine) sizeHint(n int) int { return min(n*40+timingHeader-beatHeader, m.cfg.MaxFrame) }
 
 // sendDigest tells a peer all led groups as they are now. It is encoded at once: a list that changed
 // between the parts might lack a group that is led.

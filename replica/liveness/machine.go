@@ -51,6 +51,7 @@ type Machine struct {
 	space     Space
 
 	detour detour
+	echoed int // the index in members of the peer that was echoed last
 
 	scratch  []kafkaproto.NodeID
 	counters Counters
@@ -70,6 +71,7 @@ type peer struct {
 	settled     bool // sent a whole digest or was found down: clients need not wait for it
 	heard       time.Time
 	clock       peerClock
+	roundTrip   roundTrip
 	link
 
 	led []*entry // entries that name it as leader and were not resigned
@@ -128,6 +130,9 @@ func (m *Machine) SetPeers(now time.Time, nodes []kafkaproto.NodeID) {
 		}
 		if p.hasSpace {
 			m.out.Space = append(m.out.Space, PeerSpace{Node: p.node})
+		}
+		if p.roundTrip.estimate() > 0 {
+			m.out.RoundTrips = append(m.out.RoundTrips, PeerRoundTrip{Node: p.node})
 		}
 		*p = peer{node: p.node, led: p.led}
 	}

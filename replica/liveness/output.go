@@ -1,6 +1,10 @@
 package liveness
 
-import "github.com/sluicelog/sluice/kafkaproto"
+import (
+	"time"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+)
 
 // Output is what the driver must do, in the order of the fields; within a field in the order given.
 type Output struct {
@@ -14,6 +18,9 @@ type Output struct {
 	Campaigns []Campaign
 	Wakes     []Wake
 	Transfers []Transfer
+
+	// RoundTrips are the estimates that have changed, limited to what a wait may follow.
+	RoundTrips []PeerRoundTrip
 
 	Quorum   QuorumChange
 	Admitted bool // set once: clients may be served
@@ -60,6 +67,12 @@ type Space struct{ Free, Reserve int64 }
 type PeerSpace struct {
 	Node kafkaproto.NodeID
 	Space
+}
+
+// PeerRoundTrip is the network's round trip to a peer. Zero means unknown.
+type PeerRoundTrip struct {
+	Node      kafkaproto.NodeID
+	RoundTrip time.Duration
 }
 
 // Reason is why a peer is down.

@@ -33,6 +33,7 @@ func (m *Machine) adopt(now time.Time, p *peer, incarnation uint64) {
 		m.down(now, p, Restarted)
 	}
 	p.incarnation, p.clock.windowEnds = incarnation, time.Time{}
+	p.roundTrip.heardAt = time.Time{} // the new process has another uptime
 	p.have, p.digest, p.part, p.broken, p.through, p.whole, p.granted = 0, 0, 0, false, false, false, false
 }
 
@@ -99,6 +100,7 @@ func (m *Machine) Receive(now time.Time, from kafkaproto.NodeID, body []byte) er
 func (m *Machine) beat(now time.Time, p *peer, f *frame) {
 	p.stalled = m.diskStalled(f)
 	m.noteClock(now, p, f)
+	m.noteTiming(now, p, f.timing)
 	m.noteLink(now, p, f)
 	why := NoReason
 	if m.stalls(f) {
