@@ -15,8 +15,8 @@ const caughtUpTicks = 10
 // Replication is a leader's verdict on its replicas. All health checks are based on it.
 type Replication struct {
 	// CaughtUp lists the brokers whose replicas have caught up, the leader's included. Such a replica is a voter, has
-	// responded since its broker last came up, and holds what was committed a tick ago, or a second ago if it is
-	// making progress. In a two-replica partition
+	// responded since its broker last came up, and holds what was committed a tick and a round trip ago, or a second
+	// earlier if it is making progress. In a two-replica partition
 	// with failover it is also eligible. The ISR is more lenient: it tolerates replica.lag.time.max.ms of lag, and a new
 	// leader starts with all voters in it.
 	CaughtUp []kafkaproto.NodeID
@@ -51,7 +51,7 @@ func (r *replicated) hasCaughtUp(id uint64, p *group.Progress) (caughtUp bool, s
 		}
 		ev.responded = false
 	}
-	current, advanced := p.Match > 0 && p.Match >= r.committed, p.Match > ev.match
+	current, advanced := p.Match > 0 && p.Match >= r.dueFrom(id), p.Match > ev.match
 	if ev.match = p.Match; current {
 		ev.validTo = r.ticks + caughtUpTicks
 	}

@@ -46,10 +46,13 @@
 //	    resigns if it has others (shortage.go).
 //	E18 A leader's sync that cannot complete any wait gets no round of its own. The round for the next message or tick
 //	    takes it first.
+//	E19 The backlog of a lagging follower passes through a window of its broker, so that the follower's commit rounds
+//	    stay short. New records bypass the window, so the follower gains at any write rate (backlog.go).
+//	E20 A follower that keeps up counts as caught up at any distance (distance.go).
 //
-// Lock order: Partition.form, replicated.mu, Partition.mu, the inbox, the log's locks. The leader table's lock, credit.mu and
-// replicated.leadMu may be taken under replicated.mu. Only a group's lock is held during disk I/O, and no lock during a
-// callback.
+// Lock order: Partition.form, replicated.mu, Partition.mu, the inbox, the log's locks. The leader table's lock, credit.mu,
+// distances.mu, the windows' locks and replicated.leadMu may be taken under replicated.mu. Only a group's lock is held
+// during disk I/O, and no lock during a callback.
 //
 // Goroutines: with a transport, the workers and the ticker. Tasks such as receiving a snapshot have one each. Close waits
 // for all of them. Everything else runs on the callers' goroutines and on the store's committer.

@@ -104,6 +104,8 @@ type Engine struct {
 	sched        schedule
 	quiet        quiet
 	turns        turns
+	distances    distances
+	windows      windows
 	catchUp      throttle // of what is sent to replicas that are being added
 	fetched      throttle // of the files that are fetched for those here
 	keepsLeaders atomic.Bool
@@ -122,6 +124,7 @@ func New(o Options) *Engine {
 		self: o.Self, transport: o.Transport, files: o.Files, onLeadership: o.OnLeadership, onPlaced: o.OnPlaced,
 		onUnusable: o.OnUnusable, onEligible: o.OnEligible, onStranded: o.OnStranded, onShortage: o.OnShortage, mayRemove: o.MayRemove}
 	e.managed.mayVoteWith, e.lazyCommit, e.mayReplace = o.MayVoteWith, o.LazyCommit, o.MayReplace
+	e.windows.e = e
 	e.lagTicks = int(cmp.Or(o.LagMax, 30*time.Second) / tickEvery)
 	e.mu.byTP = make(map[kafkaproto.TopicPartition]*Partition)
 	e.mu.byID = make(map[kafkaproto.PartitionID]*Partition)

@@ -88,7 +88,8 @@ func (r *replicated) lookAtLag(after *after) {
 		}
 	})
 	r.note()
-	r.lastAt, r.committed = last, committed
+	r.lastAt = last
+	r.commits.add(commitPoint{index: committed, end: r.g.HighWatermark()})
 	for _, n := range *r.voters.Load() {
 		if in[n] {
 			inSync = append(inSync, n)

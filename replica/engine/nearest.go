@@ -30,7 +30,9 @@ func (p *Partition) Nearest(near []kafkaproto.NodeID, off kafkaproto.Offset) (ka
 	}
 	r.g.Progress(func(id uint64, pr group.Progress) {
 		n, known := r.nodes[id]
-		if known && could(n) && (pr.Match > most || pr.Match == most && n > best) && r.g.Reaches(pr.Match, off) {
+		better := known && could(n) && (pr.Match > most || pr.Match == most && n > best)
+		// Under load a distant follower trails by more entries than Reaches looks at.
+		if better && (r.commits.reaches(pr.Match, off) || r.g.Reaches(pr.Match, off)) {
 			best, most = n, pr.Match
 		}
 	})

@@ -26,7 +26,7 @@ func (r *replicated) giveBack() {
 		return
 	}
 	r.g.Progress(func(id uint64, p group.Progress) {
-		if id == to && !p.Learner && r.isNear(&p) {
+		if id == to && !p.Learner && r.isNear(id, &p) {
 			r.ledSince = r.ticks // asked for once; raft gives it up after an election timeout
 			r.e.inTurn(r, func(g *group.Group) bool {
 				if !g.Role().Leading || r.preferred() != to {

@@ -138,16 +138,18 @@ func (r *replicated) change(changes ...pb.ConfChangeSingle) {
 	r.changeAt = r.g.Tail() + 1
 }
 
-// isNear tells whether a replica has what was committed a tick ago: it is as far as those that count, whose
+// isNear tells whether a replica has what is due from it: it is as far as those that count, whose
 // own writes are on their way, too. A number of entries would say nothing: at a high rate all lack many, at
 // a low one a few can be seconds.
-func (r *replicated) isNear(p *group.Progress) bool { return p.Replicating && p.Match >= r.committed }
+func (r *replicated) isNear(id uint64, p *group.Progress) bool {
+	return p.Replicating && p.Match >= r.dueFrom(id)
+}
 
 // caughtUp tells whether all of ids can vote without holding up anybody who writes.
 func (r *replicated) caughtUp(ids []uint64) bool {
 	n := 0
 	r.g.Progress(func(id uint64, p group.Progress) {
-		if slices.Contains(ids, id) && r.isNear(&p) {
+		if slices.Contains(ids, id) && r.isNear(id, &p) {
 			n++
 		}
 	})
@@ -163,7 +165,7 @@ func (r *replicated) successor() uint64 {
 		if id == r.self || i < 0 || p.Learner || !p.Active || r.unfit[id] || r.e.isDead(r.nodes[id]) {
 			return
 		}
-		has := r.hasRoom(r.nodes[id]) && r.isNear(&p)
+		has := r.hasRoom(r.nodes[id]) && r.isNear(id, &p)
 		if best == 0 || has && !room || has == room && (p.Match > most || p.Match == most && i < at) {
 			best, at, most, room = id, i, p.Match, has
 		}

@@ -87,7 +87,7 @@ type replicated struct {
 	unfit     map[uint64]bool              // of a leader: replicas that are out of use
 	goals     map[uint64]logEnd            // of a leader: the log end that each replica is to reach next
 	lastAt    uint64                       // the last index at the tick before
-	committed uint64                       // of a leader: the commit index at the tick before
+	commits   commitHistory                // of a leader
 	changeAt  uint64                       // of a leader: up to which entry a change of the configuration may be under way
 	widening  widening
 	unsettled unsettled
@@ -106,7 +106,8 @@ type replicated struct {
 	askedID    uint64                 // of the last round of them
 	pointer    *question              // of CommitRemote
 	handovers  []handover
-	held       map[uint64][]transport.Message // for replicas that are being added, until they may be sent
+	held       map[uint64][]transport.Message // for replicas that are throttled or lag, until they may be sent
+	backlogs   map[uint64]*backlog            // of the followers that lag
 	transfers  map[uint64]*transfer           // to the learners of the current configuration
 }
 
@@ -300,6 +301,7 @@ func (r *replicated) stepAll(after *after) {
 	}
 	for i := range s.msgs {
 		r.noteResponse(&s.msgs[i].Raft)
+		r.acknowledgeBacklog(&s.msgs[i].Raft)
 		if r.stopIfRolledBack(&s.msgs[i].Raft, after) || r.stopIfDiverged(&s.msgs[i].Raft, after) {
 			return
 		}
@@ -389,7 +391,8 @@ func (r *replicated) publish(out *group.Output, after *after) {
 		}
 		if lead.Leading {
 			r.caughtAt, r.lastAt, r.ledSince = make(map[uint64]int), 0, r.ticks
-			r.committed, r.widening, r.unsettled = r.g.Tail(), widening{}, unsettled{}
+			r.commits.reset(commitPoint{index: r.g.Tail(), end: out.HighWatermark})
+			r.widening, r.unsettled = widening{}, unsettled{}
 			r.changeAt = 0
 			r.heardAt, r.goals = make(map[uint64]int), make(map[uint64]logEnd)
 			lead.InSync = r.fit(*r.voters.Load()) // each gets the time of lagTicks to prove it
@@ -462,6 +465,7 @@ func (r *replicated) ticked(after *after) {
 		r.giveBack()
 	}
 	r.sendAllHeld()
+	r.tickBacklogs()
 	if r.mayRest() {
 		r.e.rest(r)
 	}

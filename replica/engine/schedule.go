@@ -16,6 +16,7 @@ import (
 )
 
 // tickEvery is one tick of raft: elections begin after ten to twenty without a leader.
+// That need not follow the distance: an election takes two round trips, and heartbeats arrive as often as they are sent.
 const tickEvery = 100 * time.Millisecond
 
 // schedule runs groups that have something to do. No group has a goroutine of its own.
@@ -71,6 +72,7 @@ func (e *Engine) ticked() {
 // Tick lets one tick pass in every group that is not quiet.
 func (e *Engine) Tick() {
 	e.tickTurns()
+	e.windows.tick()
 	e.quiet.mu.Lock()
 	active := make([]*replicated, 0, len(e.quiet.active))
 	for r := range e.quiet.active {

@@ -39,7 +39,8 @@ const (
 const shipTicks = 100
 
 // announceTicks is how long a leader waits for a replica to open the stream. The announcement may have been lost, or
-// ignored by a replica that was busy, so Raft then repeats it.
+// ignored by a replica that was busy, so Raft then repeats it. A distant replica is too late for it, which
+// does no harm: it ignores the repetition, and its stream continues.
 const announceTicks = 3
 
 // ship tells a replica that it must fetch files.

@@ -85,7 +85,9 @@ func (r *replicated) standAgain() {
 			before++
 		}
 	}
-	if r.ticks-x.lostAt >= 2*before {
+	// Candidates learn of the split up to a round trip apart, and a pre-vote travels for half of one.
+	step := 2 + ticksOf(r.e.distances.farthest()*3/2)
+	if r.ticks-x.lostAt >= step*before {
 		x.lostAt = 0
 		x.retries++
 		_ = r.g.Campaign() // refused when this replica is no voter

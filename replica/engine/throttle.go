@@ -14,7 +14,7 @@ import (
 )
 
 // throttle bounds what this broker sends to replicas that are being added, in bytes per second over all
-// partitions (KIP-73). What replicas need that count, voters, is never held back, except in a snapshot. A replica that
+// partitions (KIP-73). It does not apply to voters, except in a snapshot. A replica that
 // restores redundancy is limited only in its backlog (restore.go).
 type throttle struct {
 	bound atomic.Bool // there is one
@@ -68,21 +68,30 @@ func (t *throttle) take(now time.Time, size int64, first bool) bool {
 const throttled = 64 << 10
 
 // send gives a message to the transport, or keeps it while the share of those that are being added is used
-// up. What is kept counts as on its way for raft, which sends no more than its window. An append without
-// entries behind those that are kept says nothing new. The caller holds mu.
+// up, or the window of a backlog is full. What is kept counts as on its way for raft, which sends no more than its window.
+// An append without entries behind those that are kept says nothing new. The caller holds mu.
 func (r *replicated) send(to uint64, m *transport.Message) {
 	node, ok := r.nodes[to]
+	if ok && m.Raft.Type == pb.MsgApp && r.isBacklog(to, m) {
+		r.beginBacklog(to, m)
+	}
+
 	held := len(r.held[to]) > 0
 	switch {
 	case !ok:
 		m.Drop()
-	case m.Raft.Type != pb.MsgApp, !held && !r.throttles(to), !held && len(m.Raft.Entries) == 0:
+	case m.Raft.Type != pb.MsgApp, !held && !r.throttles(to) && r.backlogs[to] == nil, !held && len(m.Raft.Entries) == 0:
 		r.e.transport.Send(node, *m)
 	case len(m.Raft.Entries) > 0: // in their order
 		if r.held == nil {
 			r.held = make(map[uint64][]transport.Message)
 		}
-		r.held[to] = append(withoutFrom(r.held[to], m.Raft.Index), transport.Split(*m, throttled)...)
+		piece := int64(backlogPiece)
+		if r.throttles(to) {
+			piece = throttled
+		}
+		r.g.ReadFromLog(m) // a held message must not keep a client's request in memory
+		r.held[to] = append(withoutFrom(r.held[to], m.Raft.Index), transport.Split(*m, piece)...)
 		r.sendHeld(to)
 	}
 }
@@ -105,7 +114,18 @@ func (r *replicated) throttles(to uint64) bool {
 // sendHeld sends a replica what may be sent by now. The caller holds mu.
 func (r *replicated) sendHeld(to uint64) {
 	held, bound := r.held[to], r.throttles(to)
-	for len(held) > 0 && (!bound || r.transferTo(to).pass(sizeOf(&held[0]))) {
+	b := r.backlogs[to]
+	for len(held) > 0 {
+		if b != nil && !b.mayPass() {
+			break
+		}
+		if bound && !r.transferTo(to).pass(sizeOf(&held[0])) {
+			break
+		}
+
+		if b != nil {
+			b.passed(&held[0])
+		}
 		r.e.transport.Send(r.nodes[to], held[0])
 		held = held[1:]
 	}
@@ -114,21 +134,24 @@ func (r *replicated) sendHeld(to uint64) {
 	}
 }
 
+// dropHeld discards what is held for a replica. The caller holds mu.
+func (r *replicated) dropHeld(to uint64) {
+	withoutFrom(r.held[to], 0)
+	delete(r.held, to)
+	r.endBacklog(to)
+}
+
 // sendAllHeld is a tick for what is held back. The caller holds mu.
 func (r *replicated) sendAllHeld() {
 	if len(r.held) == 0 { // at nearly every tick
 		return
 	}
-	if !r.g.Role().Leading {
-		for _, held := range r.held {
-			for i := range held {
-				held[i].Drop()
-			}
-		}
-		r.held = nil
-	}
 	for _, to := range slices.Sorted(maps.Keys(r.held)) {
-		r.sendHeld(to)
+		if _, member := r.nodes[to]; member && r.g.Role().Leading {
+			r.sendHeld(to)
+		} else {
+			r.dropHeld(to)
+		}
 	}
 }
 

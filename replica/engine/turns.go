@@ -2,6 +2,7 @@ package engine
 
 import (
 	"sync"
+	"time"
 
 	"github.com/sluicelog/sluice/replica/group"
 )
@@ -29,6 +30,9 @@ const (
 	// wait besides: a broker that stops has only so long.
 	turnsAtOnce = 16
 	turnsShare  = 100
+	// turnsRoundTrip is the distance for which another turnsAtOnce are allowed. A transfer spends up to three round
+	// trips on the wire, where it needs neither a processor nor a disk.
+	turnsRoundTrip = 10 * time.Millisecond
 	// turnTicks is when raft has given up a transfer.
 	turnTicks = 10
 	awaits    = -1
@@ -54,7 +58,8 @@ func (e *Engine) inTurn(r *replicated, begin func(*group.Group) bool) bool {
 
 // nextTurns begins as many as there is room for. A group's lock may be held.
 func (e *Engine) nextTurns() {
-	for _, x := range e.turns.next() {
+	atOnce := turnsAtOnce * (1 + int(e.distances.farthest()/turnsRoundTrip))
+	for _, x := range e.turns.next(atOnce) {
 		x.r.do(func(g *group.Group) {
 			if !x.begin(g) {
 				e.endTurn(x.r)
@@ -63,10 +68,10 @@ func (e *Engine) nextTurns() {
 	}
 }
 
-func (t *turns) next() []turn {
+func (t *turns) next(atOnce int) []turn {
 	t.Lock()
 	defer t.Unlock()
-	n := max(0, min(len(t.waiting), turnsAtOnce+len(t.waiting)/turnsShare-(len(t.all)-len(t.waiting))))
+	n := max(0, min(len(t.waiting), atOnce+len(t.waiting)/turnsShare-(len(t.all)-len(t.waiting))))
 	begun := t.waiting[:n:n]
 	if t.waiting = t.waiting[n:]; len(t.waiting) == 0 {
 		t.waiting = nil

@@ -126,7 +126,9 @@ type waiting struct {
 }
 
 const (
-	maxEntryBytes  = 8 << 10 // of descriptors in one message: about 250 batches
+	maxEntryBytes = 8 << 10 // of descriptors in one message: about 250 batches
+	// maxInflight need not follow the distance. Once it is reached, entries wait for up to a round trip and then share
+	// a message, so a follower still receives 16,000 batches in each round trip.
 	maxInflight    = 64
 	maxReadyCommit = 1 << 20
 )

@@ -52,6 +52,14 @@ func (g *Group) keep(ents []pb.Entry, to uint64) *keptPayload {
 	return k
 }
 
+// ReadFromLog makes an append that has to wait take its batches from the log, and releases the memory that it has kept.
+func (g *Group) ReadFromLog(m *transport.Message) {
+	if kept, ok := m.Payload.(*keptPayload); ok {
+		kept.Drop()
+		m.Payload = payloadOf(g.log, m.Raft.Entries)
+	}
+}
+
 // largestKept is what a message may have to be sent as it is.
 const largestKept = 1 << 20
 

@@ -185,6 +185,12 @@ func (m *Member) handOn(out *liveness.Output) {
 	for _, p := range out.Space {
 		m.engine.BrokerSpace(p.Node, p.Free, p.Reserve)
 	}
+	for _, p := range out.RoundTrips {
+		m.engine.BrokerRoundTrip(p.Node, p.RoundTrip)
+		if tcp, ok := m.o.Transport.(roundTripFollower); ok {
+			tcp.SetRoundTrip(p.Node, p.RoundTrip)
+		}
+	}
 	for _, c := range out.Campaigns {
 		m.engine.Campaign(c.Group, c.Term)
 	}

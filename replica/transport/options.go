@@ -94,6 +94,7 @@ type Options struct {
 	listener net.Listener
 }
 
+// None of these follows the distance. A handshake with TLS takes four round trips, and the others allow for more.
 const (
 	dialTime      = 3 * time.Second        // for dialling and the handshake
 	handshakeTime = 10 * time.Second       // for the handshake of who dialled us

@@ -21,7 +21,10 @@ type PeerStats struct {
 }
 
 // traffic counts what goes to and comes from one node, over all connections.
-type traffic struct{ sent, received, dropped atomic.Int64 }
+type traffic struct {
+	sent, received, dropped atomic.Int64
+	roundTrip               atomic.Int64 // a time.Duration
+}
 
 // traffics keeps the counts when a peer's connections are made anew, or its address changes.
 type traffics struct {

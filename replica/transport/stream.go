@@ -14,7 +14,7 @@ import (
 )
 
 // window is the most bytes of a stream that are sent and not yet read: what a stream whose reader is
-// slow can hold of the memory, and no more of the connection.
+// slow can hold of the memory, and no more of the connection. It is wider for a distant peer (widen.go).
 const window = 16 * chunkSize
 
 // stream is the reading end. Chunks come in by the link's reader, bytes leave by Read, which gives
@@ -29,6 +29,10 @@ type stream struct {
 	// owed is what was read and not credited yet; head is the chunk that is being read. Read's alone.
 	owed int
 	head []byte
+
+	// TCP.mu guards these.
+	widened int // the credit beyond the first window
+	closed  bool
 
 	mu struct {
 		sync.Mutex
@@ -143,6 +147,7 @@ func (s *stream) credit() {
 	if !task.Pause(t.opt.Clock, t.recvRate.take(s.owed), s.ctx.Done()) {
 		return // abandon tells Read
 	}
+	s.owed += s.widen()
 	s.mu.Lock()
 	s.mu.room += s.owed
 	s.mu.Unlock()
@@ -156,6 +161,7 @@ func (s *stream) credit() {
 func (s *stream) Close() error {
 	s.stop()
 	s.abandon(ErrClosed)
+	s.narrow()
 	return nil
 }
 
@@ -184,7 +190,7 @@ func (in *inbound) credit(id uint64, n int64) error {
 	}
 	s.mu.Lock()
 	s.mu.credit += n
-	over := s.mu.credit > window
+	over := s.mu.credit > maxWindow
 	s.mu.Unlock()
 	if over {
 		return in.fail("more credit for a stream than its window")

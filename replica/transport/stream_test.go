@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/feature"
 )
 
 // source is a stream's reader that tells what became of it.
@@ -237,4 +238,33 @@ func TestStreamsResumeAfterAFailedDial(t *testing.T) {
 			t.Errorf("afterwards: %q, %v", got, err)
 		}
 	})
+}
+
+func TestWindowWidensForADistantPeerFromLevel10(t *testing.T) {
+	for level, want := range map[feature.Level]int64{feature.Level9: 2 * window, feature.Level10: window + maxWindow} {
+		synctest.Test(t, func(t *testing.T) {
+			src := &source{Reader: endless{}}
+			b := &recorder{stream: func(context.Context, kafkaproto.NodeID, uint16, []byte) (io.ReadCloser, error) { return src, nil }}
+			one, _, stop := pipes(t, &recorder{}, b, nil)
+			defer stop()
+			one.SetPeers(map[kafkaproto.NodeID]Peer{2: {Addr: "127.0.0.1:1", Level: level}})
+			one.SetRoundTrip(2, 150*time.Millisecond)
+
+			r, err := one.OpenStream(t.Context(), 2, 1, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := io.ReadFull(r, make([]byte, window)); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			if got := src.read.Load(); got != want {
+				t.Errorf("at level %d, %d bytes were sent, want %d", level, got, want)
+			}
+			_ = r.Close()
+			if one.mu.widened != 0 {
+				t.Errorf("a closed stream keeps %d bytes", one.mu.widened)
+			}
+		})
+	}
 }

@@ -49,6 +49,7 @@ type TCP struct {
 		seen    map[kafkaproto.NodeID][]uint64 // incarnations, in the order in which they were admitted
 		level   feature.Level                  // finalized; 0 if unknown
 		joins   int
+		widened int // the sum of stream.widened
 		closed  bool
 
 		incarnation uint64 // of this node
