@@ -184,6 +184,7 @@ var brokerFamilies = []Family{
 
 	// Of a broker with peers; node is the other one.
 	{"sluice_peer_up", Gauge, "1 while the peer is connected.", byNode},
+	{"sluice_peer_round_trip_seconds", Gauge, "The network's round trip to the peer: the shortest of the last seconds.", byNode},
 	{"sluice_peer_sent_bytes_total", Counter, "Bytes sent to the peer.", byNode},
 	{"sluice_peer_received_bytes_total", Counter, "Bytes received from the peer.", byNode},
 	{"sluice_peer_waiting_bytes", Gauge, "Bytes queued for the peer.", byNode},

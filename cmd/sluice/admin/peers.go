@@ -71,6 +71,11 @@ func (c *collector) collectPeers(s *sink) {
 			in, out = in+p.Received, out+p.Sent
 		}
 	}
+	if c.Broker.RoundTrips != nil {
+		for _, r := range c.Broker.RoundTrips() {
+			s.set("sluice_peer_round_trip_seconds", r.Ms/1000, strconv.Itoa(int(r.Node)))
+		}
+	}
 	s.set("kafka_server_brokertopicmetrics_replicationbytesin_total", float64(in))
 	s.set("kafka_server_brokertopicmetrics_replicationbytesout_total", float64(out))
 }

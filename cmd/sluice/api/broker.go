@@ -86,6 +86,8 @@ type Broker struct {
 	Obstacles func(context.Context) []string
 	// Latency returns the recent produce latency. It may be nil.
 	Latency func() samples.Latency
+	// RoundTrips returns the measured round trips to other nodes. It may be nil.
+	RoundTrips func() []samples.RoundTrip
 	// Unapplied returns one line for each declared resource that the broker has failed to apply. It may be nil.
 	Unapplied func() string
 

@@ -16,6 +16,9 @@ func (b *Broker) tagLatency(r *Request, request, response *kmsg.Tags) {
 	report := ext.LatencyReport{Denied: !r.permits(acl.Describe, acl.Cluster())}
 	if !report.Denied {
 		report.Latency = b.Latency()
+		if b.RoundTrips != nil {
+			report.RoundTrips = b.RoundTrips()
+		}
 	}
 	ext.Latency.Put(response, report)
 }

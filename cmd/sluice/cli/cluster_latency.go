@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -25,6 +26,7 @@ MEAN is the sum of four parts. SYNC is the wait for the broker's own disk, and R
 followers. QUOTA is the delay that a quota imposes on the client. OTHER is the rest, such as validation, a lack of
 CPU, or an election.
 DISK is the mean duration of one sync, including those that the broker makes as a follower.
+NETWORK is the round trip to each other node, as node:time. A replicated write takes at least one.
 The command fails if a listed broker does not report, after it has shown the others.`,
 		Example: `  sluice cluster latency
   sluice cluster latency -b broker-1:9092
@@ -70,8 +72,21 @@ func latencyListing() listing[cluster.BrokerLatency] {
 			{head: "QUOTA", cell: func(l row) string { return latencyText(l.QuotaMs, l.Requests) }},
 			{head: "OTHER", cell: func(l row) string { return latencyText(l.OtherMs, l.Requests) }},
 			{head: "DISK", cell: func(l row) string { return latencyText(l.DiskSyncMs, l.DiskSyncs) }},
+			{head: "NETWORK", cell: func(l row) string { return roundTripsText(l.RoundTrips) }},
 		},
 	}
+}
+
+func roundTripsText(all []activity.RoundTrip) string {
+	if len(all) == 0 {
+		return "-"
+	}
+
+	texts := make([]string, len(all))
+	for i, r := range all {
+		texts[i] = fmt.Sprintf("%d:%s", r.Node, r.Text())
+	}
+	return strings.Join(texts, ",")
 }
 
 func latencyText(ms float64, samples int64) string {

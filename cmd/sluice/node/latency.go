@@ -38,6 +38,17 @@ func (w *writeWatch) sample(context.Context) time.Duration {
 // latency returns the recent produce latency. It is zero until the node samples.
 func (w *writeWatch) latency() activity.Latency { return w.history.Latency(w.counters()) }
 
+// roundTrips returns the measured round trips to the other nodes that are up.
+func (n *Node) roundTrips() (all []activity.RoundTrip) {
+	if n.cluster == nil {
+		return nil
+	}
+	for _, p := range n.cluster.member.Load().RoundTrips() {
+		all = append(all, activity.RoundTrip{Node: int32(p.Node), Ms: float64(p.RoundTrip) / float64(time.Millisecond)})
+	}
+	return all
+}
+
 // problems states the severity, because a broker of an older release takes an unknown kind from a controller for an error.
 func (w *writeWatch) problems() []host.Problem {
 	l := w.latency()

@@ -225,6 +225,7 @@ func (n *Node) assemble(ctx context.Context) error {
 	n.broker.Health, n.broker.Obstacles = health{n}, n.obstacles
 	n.writes.n = n
 	n.broker.Latency = n.writes.latency
+	n.broker.RoundTrips = n.roundTrips
 	n.startRehearsals()
 	n.logins.start(n.authn)
 	n.watchProgress()

@@ -192,7 +192,15 @@ func (n *Node) askNodes(ctx context.Context, without kafkaproto.NodeID, wanted f
 			nodes = append(nodes, o.ID)
 		}
 	}
-	return methodWithout.CallAll(ctx, n.parts.Peers, nodes, without)
+
+	// The response may be held for rehearsalPatience, which leaves too little of askWithin for a distant node.
+	var farthest time.Duration
+	for _, r := range n.roundTrips() {
+		farthest = max(farthest, time.Duration(r.Ms*float64(time.Millisecond)))
+	}
+	method := methodWithout
+	method.Timeout += min(farthest, askWithin)
+	return method.CallAll(ctx, n.parts.Peers, nodes, without)
 }
 
 // unled looks for the partitions on a broker that no leader speaks for: those that nobody leads, and those

@@ -9,4 +9,6 @@ const Latency Tag[Empty, LatencyReport] = 0x5347
 type LatencyReport struct {
 	Latency activity.Latency `json:"latency"`
 	Denied  bool             `json:"denied,omitempty"`
+	// RoundTrips is absent before release 0.8.
+	RoundTrips []activity.RoundTrip `json:"round_trips,omitempty"`
 }

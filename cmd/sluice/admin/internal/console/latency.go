@@ -1,8 +1,12 @@
 package console
 
 import (
+	"cmp"
+	"fmt"
 	"math"
+	"slices"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext/activity"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/cluster"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/wording"
@@ -12,7 +16,8 @@ import (
 // latencyTable shows the recent produce latency of the brokers that are up and respond promptly.
 func latencyTable(r *request, status *cluster.StatusReport) *table {
 	t := newTable("Produce latency, last 30 seconds",
-		"Broker", "Requests", "p99, at most", "Mean", "Waiting for sync", "For replicas", "For a quota", "Other", "One disk sync")
+		"Broker", "Requests", "p99, at most", "Mean", "Waiting for sync", "For replicas", "For a quota", "Other", "One disk sync",
+		"Longest round trip")
 	t.Empty = empty{"Latency is not available", "It needs the Describe permission on the cluster."}
 	if !r.mayDescribe(acl.Cluster()) {
 		return t
@@ -39,9 +44,17 @@ func latencyTable(r *request, status *cluster.StatusReport) *table {
 		}
 		t.add(brokerCell(l.Broker), number(count(l.Requests)), latencyCell(math.Ceil(l.P99Ms), l.Requests), latencyCell(l.MeanMs, l.Requests),
 			latencyCell(l.SyncMs, l.Requests), latencyCell(l.ReplicasMs, l.Requests), latencyCell(l.QuotaMs, l.Requests),
-			latencyCell(l.OtherMs, l.Requests), disk)
+			latencyCell(l.OtherMs, l.Requests), disk, roundTripCell(l.RoundTrips))
 	}
 	return t
+}
+
+func roundTripCell(all []activity.RoundTrip) cell {
+	if len(all) == 0 {
+		return number(absent)
+	}
+	longest := slices.MaxFunc(all, func(a, b activity.RoundTrip) int { return cmp.Compare(a.Ms, b.Ms) })
+	return number(fmt.Sprintf("%s to %d", longest.Text(), longest.Node))
 }
 
 func latencyCell(ms float64, samples int64) cell {

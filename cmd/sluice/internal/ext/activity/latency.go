@@ -1,6 +1,7 @@
 package activity
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"sync"
@@ -30,6 +31,20 @@ type Latency struct {
 	DiskSyncMs float64 `json:"disk_sync_ms"`
 	// DiskSlow is true while the broker warns of its disk.
 	DiskSlow bool `json:"disk_slow"`
+}
+
+// RoundTrip is the network's round trip from a broker to another node.
+type RoundTrip struct {
+	Node int32   `json:"node"`
+	Ms   float64 `json:"ms"`
+}
+
+// Text returns the duration, with a decimal only where that matters.
+func (r RoundTrip) Text() string {
+	if r.Ms < 10 {
+		return fmt.Sprintf("%gms", max(math.Round(r.Ms*10)/10, 0.1))
+	}
+	return fmt.Sprintf("%.0fms", r.Ms)
 }
 
 // ProduceTimes are counters over the produce requests since a broker's start.

@@ -18,6 +18,8 @@ import (
 type BrokerLatency struct {
 	Broker int32 `json:"broker"`
 	activity.Latency
+	// RoundTrips omits the nodes that are down, and is empty unless both ends run release 0.8 or later.
+	RoundTrips []activity.RoundTrip `json:"round_trips,omitempty"`
 }
 
 // Latencies returns the latency of those brokers that report it, and an error for each of the others.
@@ -35,7 +37,7 @@ func Latencies(ctx context.Context, c *service.Client, brokers []int32) (all []B
 		case errs[i] != nil:
 			missing = append(missing, fmt.Errorf("the latency of broker %d is missing: %w", id, errs[i]))
 		default:
-			all = append(all, BrokerLatency{Broker: id, Latency: reports[i].Latency})
+			all = append(all, BrokerLatency{Broker: id, Latency: reports[i].Latency, RoundTrips: reports[i].RoundTrips})
 		}
 	}
 	return all, missing

@@ -1,0 +1,104 @@
+//go:build synctests
+
+package operations
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicelog/sluice/compat/cluster"
+	"github.com/sluicelog/sluice/compat/internal/bubble"
+	"github.com/sluicelog/sluice/compat/internal/site"
+)
+
+const acrossAnOcean = 150 * time.Millisecond
+
+// placeFar puts some brokers across an ocean, and waits until the round trips of the start are forgotten.
+func placeFar(brokers ...*cluster.Broker) {
+	far := map[*cluster.Broker]time.Duration{}
+	for _, b := range brokers {
+		far[b] = acrossAnOcean
+	}
+	bubble.SetDistances(bubble.Distances{Far: far})
+	time.Sleep(11 * time.Second)
+}
+
+func TestDistantFailoverTakesOneTerm(t *testing.T) {
+	for name, c := range map[string]struct {
+		firstFar int
+		replicas string
+	}{
+		"all apart":             {firstFar: 0, replicas: "1,2,3"},
+		"the successor is near": {firstFar: 2, replicas: "1,2,3"},
+		"the successor is far":  {firstFar: 2, replicas: "1,3,2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				s := emptySite(t, 3)
+				var topics []string
+				for i := range 6 {
+					topics = append(topics, fmt.Sprint("t", i))
+					s.placeTopic(topics[i], c.replicas)
+				}
+				s.leadAll(1, topics...)
+				placeFar(s.Brokers[c.firstFar:]...)
+
+				client := s.Connect(kgo.SeedBrokers(s.Brokers[1].Address())).SeedBrokers()[0]
+				epochs := func() map[string]int32 {
+					metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), client)
+					s.Must(err)
+					all := map[string]int32{}
+					for _, topic := range metadata.Topics {
+						if p := topic.Partitions[0]; p.Leader > 0 && s.Brokers[p.Leader-1].Running() {
+							all[*topic.Topic] = p.LeaderEpoch
+						}
+					}
+					return all
+				}
+				before := epochs()
+				s.Brokers[0].Kill()
+				time.Sleep(6 * acrossAnOcean)
+
+				after := epochs()
+				for _, topic := range topics {
+					if after[topic] != before[topic]+1 {
+						t.Errorf("%s went from epoch %d to %d", topic, before[topic], after[topic])
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestDistantFollowerIsShownAndCaughtUpUnderLoad(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := emptySite(t, 3)
+		s.placeTopic("t", "1,2,3")
+		s.leadAll(1, "t")
+		placeFar(s.Brokers[2])
+
+		s.Expect(0, `(?m)^ *1 .* 2:2ms,3:150ms$`, "cluster latency")
+		s.Responds(s.Brokers[0].HTTP(), "/brokers", http.StatusOK, "150ms to 3")
+		if metrics := s.GetAll("/metrics"); strings.Count(metrics, `sluice_peer_round_trip_seconds{node="3"} 0.15`) != 2 {
+			t.Errorf("want two brokers 150 ms from broker 3:\n%s", metrics)
+		}
+
+		client := s.Connect(kgo.ProducerLinger(0))
+		for i := range 300 {
+			client.Produce(t.Context(), &kgo.Record{Topic: "t"}, nil)
+			time.Sleep(10 * time.Millisecond)
+			if i < 200 || i%20 != 0 {
+				continue
+			}
+			if text, err := site.Get(s.Brokers[1].HTTP(), "/api/v1/safe-to-restart"); err != nil {
+				t.Fatalf("a follower that keeps up blocks a restart: %s: %v", text, err)
+			}
+		}
+	})
+}
