@@ -25,14 +25,5 @@ func SetDistances(d Distances) {
 		far[b.DataDir()] = roundTrip
 	}
 
-	current.net.SetLatencies(func(from, to string) time.Duration {
-		switch {
-		case from == to:
-			return 0
-		case from == clients || to == clients:
-			return d.Clients / 2
-		default:
-			return max(d.Brokers, far[from], far[to]) / 2
-		}
-	})
+	current.setRoundTrips(d.Brokers, d.Clients, far)
 }

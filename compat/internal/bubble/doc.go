@@ -13,7 +13,7 @@
 //
 // Faults: Broker.Kill; Broker.Signal with SIGSTOP and SIGCONT; KillAtSync; PowerOff; Cut; SetDisk; SlowSyncs; SetClock; StallUploads;
 // Site.Corrupt; site.Store. After Broker.SeparateWAL: PowerOffDisks; SetWALDisk; FailWALDisk.
-// SetDistances places brokers and clients apart. RecordStores keeps every change of a bucket.
+// SetDistances and Layouts place brokers and clients apart. RecordStores keeps every change of a bucket.
 //
 // Package isolate lists what a test in a bubble must not do.
 //
