@@ -31,7 +31,7 @@
 //
 // Scripts add schedules that random faults rarely produce: membership.go, stale_leader.go, pairs.go and lost_state.go.
 // The worlds of outage.go instead have one lasting fault that a guarantee tolerates. In those of full_disks.go unequal
-// disks fill. Those of controllers.go have three dedicated controllers.
+// disks fill. Those of controllers.go have three dedicated controllers, and in those of distance.go the brokers are far apart.
 //
 // # Invariants
 //

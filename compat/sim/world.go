@@ -309,7 +309,7 @@ func (w *World) fate(p transport.Packet) transport.Fate {
 	w.atWord(p)
 	delay := func() time.Duration { return time.Duration(w.rng.IntN(400)) * time.Microsecond }
 	if w.healing {
-		return transport.Fate{Delays: []time.Duration{delay()}}
+		return transport.Fate{Delays: []time.Duration{delay() + w.distance(p)}}
 	}
 	f := transport.Fate{Late: w.rng.IntN(2) == 0}
 	switch {
@@ -327,6 +327,9 @@ func (w *World) fate(p transport.Packet) transport.Fate {
 	}
 	if w.chance(w.mood.Repeat) {
 		f.Delays = append(f.Delays, time.Duration(w.rng.IntN(100))*time.Millisecond)
+	}
+	for i := range f.Delays {
+		f.Delays[i] += w.distance(p)
 	}
 	return f
 }
