@@ -60,18 +60,19 @@ func (m *meter) queue(group, topic, letters string, isFirst bool) {
 	}
 	m.Must(finish(kgo.AckAccept))
 
+	// A checkpoint takes two round trips if the coordinator is on another broker, and may wait for the one in flight.
 	for _, status := range []kgo.AckStatus{kgo.AckAccept, kgo.AckRelease, kgo.AckReject} {
 		time.Sleep(4 * m.roundTrip) // No earlier checkpoint is still in flight.
 		value := fmt.Sprint(group, status)
 		m.within(3, group+": from a producer to a worker", func() error { return cmp.Or(produce([]byte(value)), take(value)) })
 		switch status {
 		case kgo.AckRelease:
-			m.within(4, group+": release and deliver again", func() error { return cmp.Or(finish(status), take(value)) })
+			m.within(6, group+": release and deliver again", func() error { return cmp.Or(finish(status), take(value)) })
 			m.Must(finish(kgo.AckAccept))
 		case kgo.AckReject:
-			m.within(4.5, group+": from a rejection to its dead letter", func() error { return cmp.Or(finish(status), m.arrives(reader, value)) })
+			m.within(6.5, group+": from a rejection to its dead letter", func() error { return cmp.Or(finish(status), m.arrives(reader, value)) })
 		default:
-			m.within(2, group+": accept", func() error { return finish(status) })
+			m.within(4, group+": accept", func() error { return finish(status) })
 		}
 	}
 }

@@ -116,6 +116,7 @@ func (m *meter) lookups() {
 		}
 	}
 	for id := range len(m.Brokers) {
+		m.within(4, "a broker's first lookup, which opens its connections for streams", lookUp(id+1, false, partitions))
 		m.within(1, "a key's history in all partitions", lookUp(id+1, false, partitions))
 		m.within(1, "a key's latest record", lookUp(id+1, true, 1))
 	}
