@@ -15,7 +15,7 @@ import (
 const DeferTag uint32 = 0x51EA
 
 // maxDeferredMs is the age of an uncommitted acknowledgement at which responses wait for their commits again. It bounds
-// the finished work that a leader change repeats.
+// the finished work that a leader change repeats, so it does not grow with the round trip.
 const maxDeferredMs = 100
 
 // mayDefer reports whether a response may precede the commit of acknowledgements. Only accepts qualify: a release must

@@ -78,7 +78,7 @@ func (p *partition) load(missing func()) {
 func (p *partition) reload() { p.load(func() { p.drop(errReopen) }) }
 
 // request sends a request about the partition and retries while its destination is unavailable. It calls then with
-// the lock held, unless the partition has been dropped.
+// the lock held, unless the partition has been dropped. Its second only spaces the checks for that, and ends no call.
 func (p *partition) request(r state.Request, then func(state.Response)) {
 	if r.Op != state.List {
 		r.Key = p.key

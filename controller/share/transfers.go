@@ -14,7 +14,7 @@ import (
 
 const (
 	partBytes = 512 << 10
-	// transferIdleMs is how long an incomplete batch waits for its next part.
+	// transferIdleMs is how long an incomplete batch waits for its next part, which follows after one round trip.
 	transferIdleMs = 10_000
 )
 

@@ -36,7 +36,8 @@ const (
 	// findTransfer is how long after the deadline a leader that is alive may take to send its results, which can be
 	// large. It is less than the 10 s that franz-go adds to a request's timeout by default.
 	findTransfer = 7 * time.Second
-	// findTries is how often a leader is asked that does not answer, or does not lead any more.
+	// findTries is how often a leader is asked that does not answer, or does not lead any more. Each try takes a
+	// round trip, so the time for all of them grows with the distance.
 	findTries = 5
 	// findMost and findBytes bound the records of one answer.
 	findMost  = 1000

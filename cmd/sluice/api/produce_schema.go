@@ -85,7 +85,8 @@ func (*detached) Done() <-chan struct{}       { return nil }
 func (*detached) Err() error                  { return nil }
 func (d *detached) Value(key any) any         { return (*server.Conn)(d).Context().Value(key) }
 
-// schemaRefreshWait bounds the wait for a refresh, well below the request timeout of clients.
+// schemaRefreshWait bounds the wait for a refresh, well below the request timeout of clients. A refresh takes two round
+// trips, and may wait for the one before it.
 const schemaRefreshWait = 5 * time.Second
 
 // schemaRefresh is the one refresh of a produce request.

@@ -48,7 +48,8 @@ type Method[Q, R any] struct {
 	ID       uint16
 	Request  Codec[Q]
 	Response Codec[R]
-	// Timeout bounds both the call and its handler. It is required.
+	// Timeout bounds both the call and its handler. It is required. A call takes one round trip, or two through a relay,
+	// and the first stream to a broker four. A second therefore covers the 150 ms that are tested.
 	Timeout time.Duration
 	// StreamLimit, if set, makes the response a stream of at most so many bytes. A call is limited to transport.MaxCall.
 	StreamLimit int64

@@ -17,9 +17,11 @@ import (
 )
 
 const (
+	// callsPerLane need not grow with the round trip, because each call carries all requests that have queued.
 	callsPerLane = 4
-	firstRetry   = 10 * time.Millisecond
-	lastRetry    = 250 * time.Millisecond
+	// firstRetry and lastRetry bound the pause after a response, so they need not cover a round trip.
+	firstRetry = 10 * time.Millisecond
+	lastRetry  = 250 * time.Millisecond
 )
 
 // ErrClosed is the result of the requests that Close interrupts.

@@ -26,7 +26,8 @@ import (
 const (
 	// requestTimeout bounds the time that a request parses, compares and waits for the active controller.
 	requestTimeout = 25 * time.Second
-	// freshWithin is how long a read waits for a refresh before it uses the local image (S2).
+	// freshWithin is how long a read waits for a refresh before it uses the local image (S2). A refresh takes two
+	// round trips, and may wait for the one before it.
 	freshWithin = 2 * time.Second
 	// retryPause separates two attempts to reach the active controller.
 	retryPause = 50 * time.Millisecond
