@@ -12,6 +12,8 @@ type FieldError struct {
 	// Path has the form $.customer.tags[2]. It is $ for the whole value.
 	Path   string
 	Reason string
+	// Undecided is true if the payload may match, because the schema has a pattern that cannot be evaluated.
+	Undecided bool
 }
 
 // Error returns the path and the reason.

@@ -32,6 +32,9 @@ type jsonSchema struct {
 	patternSize int
 	// unsupported is a pattern that cannot be evaluated, or "".
 	unsupported string
+	// hasSpaceClass is true if a pattern has \s or \S. The schema that Parse returns then has wide.
+	hasSpaceClass bool
+	wide          *wideReading
 }
 
 // jsonLoader replaces the library's loader, which reads files. It serves only the references.
@@ -43,6 +46,7 @@ type jsonLoader struct {
 	patterns   map[string]*jsonPattern
 	size       int // of the patterns
 	repair     func(location string, resource any)
+	wideSpaces bool // \s is that of ECMA-262
 }
 
 func (s *Schema) parseJSON(text string, references []Reference) error {
@@ -51,33 +55,48 @@ func (s *Schema) parseJSON(text string, references []Reference) error {
 	if err != nil {
 		return err
 	}
-	var names []string
 	for _, r := range references {
 		if err := checkJSON([]byte(r.Text), jsonLevels); err != nil {
 			return fmt.Errorf("reference %.100q: %w", r.Name, err)
 		}
-		names = append(names, strings.TrimSuffix(r.Name, "#"))
 	}
-	l := &jsonLoader{names: names, references: references, patterns: map[string]*jsonPattern{}}
-	if s.json, err = l.compile(d); err != nil {
-		flawed := false
-		l = &jsonLoader{names: names, references: references, patterns: map[string]*jsonPattern{}}
-		l.repair = func(location string, resource any) { flawed = !repairJSON(resource) && location == jsonRoot || flawed }
-		repaired, repairedErr := l.compile(d)
-		if !flawed {
-			err = repairedErr
-		}
-		if err != nil {
-			s.flaw = errors.New(clip(strings.NewReplacer(jsonRoot+"#", "#", jsonBase, "", "\n", " ").Replace(err.Error()), 1000))
-		}
-		if s.json = repaired; repairedErr != nil {
-			return s.flaw
-		}
+	if s.json, s.flaw = compileJSON(d, references, false); s.json == nil {
+		return s.flaw
+	}
+	if s.json.hasSpaceClass {
+		s.json.wide = newWideReading(d, text, references)
 	}
 	s.canonical = string(d.append(nil, jsonStyle{}))
 	s.recordName, _ = d.string("title")
 	s.identify(s.canonical)
 	return nil
+}
+
+// compileJSON returns a schema together with its flaw, or only an error.
+func compileJSON(d *document, references []Reference, wideSpaces bool) (*jsonSchema, error) {
+	var names []string
+	for _, r := range references {
+		names = append(names, strings.TrimSuffix(r.Name, "#"))
+	}
+	newLoader := func() *jsonLoader {
+		return &jsonLoader{names: names, references: references, patterns: map[string]*jsonPattern{}, wideSpaces: wideSpaces}
+	}
+	s, err := newLoader().compile(d)
+	if err == nil {
+		return s, nil
+	}
+
+	flawed := false
+	l := newLoader()
+	l.repair = func(location string, resource any) { flawed = !repairJSON(resource) && location == jsonRoot || flawed }
+	repaired, repairedErr := l.compile(d)
+	if !flawed {
+		err = repairedErr
+	}
+	if err != nil {
+		err = errors.New(clip(strings.NewReplacer(jsonRoot+"#", "#", jsonBase, "", "\n", " ").Replace(err.Error()), 1000))
+	}
+	return repaired, err
 }
 
 // clip shortens a text in the middle, because a reason usually comes last.
@@ -118,6 +137,7 @@ func (l *jsonLoader) compile(d *document) (*jsonSchema, error) {
 		if p.re == nil {
 			s.unsupported = source
 		}
+		s.hasSpaceClass = s.hasSpaceClass || strings.Contains(source, `\s`) || strings.Contains(source, `\S`)
 	}
 	s.patternSize = l.size
 	*l = jsonLoader{} // The compiled schema retains l.pattern.
@@ -195,15 +215,24 @@ func (l *jsonLoader) scan(d *document, location string) error {
 // jsonPattern is a regular expression of a schema. A schema may use features that RE2 lacks, such as backreferences.
 // It can then be registered and compared, but a value that reaches the pattern cannot be validated.
 type jsonPattern struct {
-	source string
-	re     interface{ MatchString(string) bool } // nil if the pattern cannot be evaluated
-	size   int
+	source     string
+	re         interface{ MatchString(string) bool } // nil if the pattern cannot be evaluated
+	size       int
+	wideSpaces bool
+}
+
+// translated returns the pattern in RE2's syntax.
+func (p *jsonPattern) translated() string {
+	if p.wideSpaces {
+		return widenSpaces(translatePattern(p.source))
+	}
+	return translatePattern(p.source)
 }
 
 // compileLookarounds compiles a pattern that RE2 has rejected, if it needs only lookaround and fits the limit. It
 // returns the size that it has used.
 func (p *jsonPattern) compileLookarounds(limit int) int {
-	tree, lookarounds := parseLookarounds(translatePattern(p.source))
+	tree, lookarounds := parseLookarounds(p.translated())
 	if tree == nil {
 		return 0
 	}
@@ -250,7 +279,8 @@ func (l *jsonLoader) pattern(source string) (jsonschema.Regexp, error) {
 	if len(source) > maxPatternBytes {
 		return nil, errors.New("a pattern is longer than 16 KiB")
 	}
-	p, translated := &jsonPattern{source: source}, translatePattern(source)
+	p := &jsonPattern{source: source, wideSpaces: l.wideSpaces}
+	translated := p.translated()
 	tree, err := syntax.Parse(translated, syntax.Perl)
 	if err == nil && l.patterns != nil {
 		var runes int
@@ -259,7 +289,7 @@ func (l *jsonLoader) pattern(source string) (jsonschema.Regexp, error) {
 			return nil, errors.New("the patterns of the schema are too large: use maxLength in place of large repeat counts")
 		}
 		var re *regexp.Regexp
-		if re, err = regexp.Compile(withFewCaptures(translated, tree)); err == nil {
+		if re, err = compileRE2(withFewCaptures(translated, tree), p.size, runes); err == nil {
 			p.re = re
 		}
 	}

@@ -198,7 +198,9 @@ func (m *jsonMeter) match(pattern jsonschema.Regexp, text string) *FieldError {
 		return m.spend(1 + len(text)/16)
 	}
 	if p.re == nil {
-		return fieldErrorf("the pattern %.100q cannot be checked: remove backreferences, possessive quantifiers and large repeat counts from it", p.source)
+		failure := fieldErrorf("the pattern %.100q cannot be checked: remove backreferences, possessive quantifiers and large repeat counts from it", p.source)
+		failure.Undecided = true
+		return failure
 	}
 	return m.spend(p.steps(text))
 }

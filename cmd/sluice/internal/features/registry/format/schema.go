@@ -246,7 +246,7 @@ func (s *Schema) ValidateWithin(ctx context.Context, f *Frame) (work int, err er
 	case Avro:
 		return s.avro.validate(f.Body)
 	case JSON:
-		return s.json.validate(ctx, f.Body)
+		return s.json.validateEither(ctx, f.Body)
 	}
 	indexes, payload, err := f.Protobuf()
 	if err != nil {
