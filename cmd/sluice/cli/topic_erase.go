@@ -162,7 +162,7 @@ func (e *env) reportNeverFound(check *erasure.Check, o *topicErase) error {
 			return usagef("key %q was not found, and begins or ends with white space; remove that, or pass the exact key with --key-format hex", name)
 		}
 	}
-	if err := check.Keys.CheckQuotes(); err != nil {
+	if err := check.Keys.CheckNeverFound(); err != nil {
 		return err
 	}
 	if len(missing) > 0 {
@@ -273,6 +273,13 @@ func (e *env) showAwaited(o *topicErase, remnants []erasure.Remnant, next time.D
 		return
 	}
 	e.say("waiting for %s; the next check is in %s", count(int64(len(remnants)), "place"), wording.ExactMillis(next.Round(time.Second).Milliseconds()))
+	remnants = slices.Clone(remnants)
+	for i, r := range remnants {
+		if o.compacted && r.Key >= 0 && r.GoneByMs == 0 && r.Note == "" {
+			remnants[i].Note = "only a deadline (max.compaction.lag.ms) bounds this wait"
+		}
+	}
+
 	progress := *e
 	progress.stdout = e.stderr
 	_ = showRemnants(&progress, o, formTable, remnants) // A closed terminal does not end the wait.

@@ -15,6 +15,8 @@ import (
 
 const removeIt = "a recovery set it aside, and it cannot be searched; remove it when you no longer need it"
 
+const removeWAL = removeIt + "; it can have records of any topic"
+
 // isSetAside reports whether a file of a partition's directory is a truncated tail, or an unfinished copy of one.
 func isSetAside(name string) bool { return strings.Contains(name, ".cut") }
 
@@ -43,13 +45,13 @@ func (p *page) reportKeptWAL(partition int32) {
 	}
 	for _, name := range p.list(partition, p.env.Dir) {
 		if isCorruptWAL(name) {
-			p.add(needsAction(partition, "directory "+name, removeIt))
+			p.add(needsAction(partition, "directory "+name, removeWAL))
 		}
 	}
 	if dir := p.env.Config.Broker().WALDir; dir != "" {
 		for _, name := range p.list(partition, dir) {
 			if isCorruptWAL(name) {
-				p.add(needsAction(partition, "directory "+name+" in sluice.wal.dir", removeIt))
+				p.add(needsAction(partition, "directory "+name+" in sluice.wal.dir", removeWAL))
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/backup"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/features/objects/tiering"
 	"github.com/sluicelog/sluice/controller/config"
 	"github.com/sluicelog/sluice/controller/meta"
@@ -85,7 +86,7 @@ func (p *page) searchPartitionObjects(ctx context.Context, partition int32) erro
 		}
 		s := scan{page: p, like: compacted}
 		if markers.IsLate(o.name) {
-			s.like = needsAction(partition, "late object", "a restore has left it out; run sluice remote prune")
+			s.like = needsAction(partition, "late object", "a restore has left it out; run sluice remote prune "+p.topic.Name)
 		}
 		err := remote.ScanItem(ctx, p.Objects, where, o.name, o.Size, s.visitor(ctx))
 		if errors.Is(err, bucket.ErrNotFound) { // Its records may be in a later object, which the next page lists.
@@ -128,7 +129,13 @@ func (p *page) searchOwnerless(ctx context.Context) error {
 	for purge := range p.env.Controller.Image().Purges() {
 		purges[purge.Topic] = purge
 	}
+	names := backup.Names{Store: p.Objects, Image: p.env.Controller.Image(), Need: p.Need}
 	for _, o := range objects {
+		owner := names.Of(ctx, o.where.Topic, o.Modified)
+		if owner != "" && owner != p.topic.Name {
+			continue
+		}
+
 		purge, deleted := purges[o.where.Topic]
 		goesSoon := deleted && purge.PurgedMs == 0 // The second pass comes a day later.
 		if !p.Administrator {
@@ -136,15 +143,20 @@ func (p *page) searchOwnerless(ctx context.Context) error {
 			f.NeedsAction = !goesSoon
 			p.add(f)
 		} else if p.due(ctx, 0, ownerlessStep+o.Key) {
-			p.searchOwnerlessObject(ctx, o, goesSoon)
+			p.searchOwnerlessObject(ctx, o, owner, goesSoon)
 		}
 	}
 	return nil
 }
 
-func (p *page) searchOwnerlessObject(ctx context.Context, o object, goesSoon bool) {
-	remedy := "run sluice remote prune --topic-id=" + o.where.Topic.String()
-	like := needsAction(0, "object of an unknown topic", "it may be an earlier topic of this name; "+remedy)
+func (p *page) searchOwnerlessObject(ctx context.Context, o object, owner string, goesSoon bool) {
+	remedy := "run sluice remote prune --topic-id=" + o.where.Topic.String() + ", which deletes all records of that topic"
+	if owner == "" {
+		remedy += "; it may be another topic, such as one that a restore excluded, so first make sure that it had this name"
+	} else {
+		remedy += ", an earlier " + owner
+	}
+	like := needsAction(0, "object of an unknown topic", remedy)
 	if goesSoon {
 		like = ask.Finding{
 			Place: "object of a deleted topic", WithinMs: p.env.Config.Broker().Remote.DeleteDelay.Milliseconds(), Note: "wait, or " + remedy,

@@ -8,7 +8,8 @@
 //	    renames files only in the order of suffixes. A search goes in both those directions.
 //	E3  Each request searches at least one file, so the pages end.
 //	E4  An object does not name its topic, so one without a topic may belong to an earlier topic of the same name. It is
-//	    a finding only if it has a value of a key, or cannot be searched.
+//	    a finding only if it has a value of a key, or cannot be searched, and no backup gives it another name.
+//	E5  A key with a JSON Schema is compared by value, so each of its spellings is a finding.
 //
 // It starts no goroutine.
 package erasure

@@ -48,6 +48,9 @@ func (s *scan) visit(b batch.Batch, r *batch.Record) error {
 	}
 
 	key, wanted := s.page.keys[string(r.Key)]
+	if !wanted && r.Value != nil {
+		return s.noteSpelling(b, r)
+	}
 	if !wanted {
 		return nil
 	}
@@ -62,13 +65,17 @@ func (s *scan) visit(b batch.Batch, r *batch.Record) error {
 	return s.noteNewest(b, r, key)
 }
 
-// noteSchema lets the client verify that it has encoded its keys with every schema in use.
-func (s *scan) noteSchema(r *batch.Record) {
-	var header []byte
+// keyHeader returns the header that names the schema of a record's key, or nil.
+func keyHeader(r *batch.Record) (header []byte) {
 	for value := range r.HeaderValues(format.KeyHeader) {
 		header = value
 	}
+	return header
+}
 
+// noteSchema lets the client verify that it has encoded its keys with every schema in use.
+func (s *scan) noteSchema(r *batch.Record) {
+	header := keyHeader(r)
 	result := &s.page.result
 	frame, err := format.ParseFrame(r.Key, header)
 	if err != nil {

@@ -54,14 +54,15 @@ type Search struct {
 // page is the work on one request.
 type page struct {
 	Search
-	env      *host.Env
-	topic    *meta.Topic
-	settings *config.Topic
-	keys     map[string]int
-	newest   map[partitionKey]int // indexes of result.Newest
-	began    time.Duration
-	last     string // the cursor of the latest step
-	result   ask.FileResult
+	env       *host.Env
+	topic     *meta.Topic
+	settings  *config.Topic
+	keys      map[string]int
+	newest    map[partitionKey]int // indexes of result.Newest
+	began     time.Duration
+	last      string // the cursor of the latest step
+	result    ask.FileResult
+	spellings spellings
 }
 
 // Search returns one page of findings.
@@ -75,6 +76,9 @@ func (f *Files) Search(ctx context.Context, s Search) (*ask.FileResult, error) {
 	}
 	for i, key := range s.Keys {
 		p.keys[string(key)] = i
+	}
+	if err := p.wantSpellings(); err != nil {
+		return nil, err
 	}
 	p.newest = make(map[partitionKey]int)
 	p.result.SetAside = true

@@ -1,6 +1,7 @@
 package erasure
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service/keyforms"
@@ -66,13 +67,13 @@ func (k *Keys) checkTypes() error {
 	return nil
 }
 
-// CheckQuotes fails if a key that was never found may be a string with a schema that has lost its quotes.
-func (k *Keys) CheckQuotes() error {
+// CheckNeverFound fails if a key that was never found matches no schema, or may be a string that has lost its quotes.
+func (k *Keys) CheckNeverFound() error {
 	if k.mapper == nil {
 		return nil
 	}
 	for _, i := range k.NeverFound() {
-		if err := k.mapper.CheckQuotes(k.named[i]); err != nil {
+		if err := cmp.Or(k.mapper.CheckQuotes(k.named[i]), k.mapper.CheckAccepted(k.named[i])); err != nil {
 			return err
 		}
 	}

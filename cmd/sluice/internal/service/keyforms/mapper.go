@@ -213,6 +213,24 @@ func (m *Mapper) CheckQuotes(text []byte) error {
 	return nil
 }
 
+// CheckAccepted fails if all keys have schemas, and none accepts a text. Forms cannot tell that of a JSON Schema, because
+// a producer may have stored a key without validating it.
+func (m *Mapper) CheckAccepted(text []byte) error {
+	accepts := func(e *encoder) bool {
+		if e.schema.Type() != format.JSON {
+			bodies, _ := e.bodiesAmong(text, m.encoders)
+			return len(bodies) > 0
+		}
+		_, err := e.schema.Encode(text, "")
+		failure, ok := errors.AsType[*format.FieldError](err)
+		return err == nil || (ok && failure.Undecided)
+	}
+	if m.OnlySchemas() && !slices.ContainsFunc(m.encoders, accepts) {
+		return m.reject(text, ErrNoMatch)
+	}
+	return nil
+}
+
 // CheckOneType fails if the stored forms of a text are keys of different types, such as a customer and an order with
 // the same number.
 func (m *Mapper) CheckOneType(text []byte, stored [][]byte) error {

@@ -1,0 +1,96 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/sluicelog/sluice/controller/meta"
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/bucket"
+)
+
+const (
+	// A bucket can have thousands of backups, so Names reads few for each id and in all.
+	maxReadsPerID, maxReads = 4, 32
+	// decodedCopies estimates the memory of a backup and its image, relative to its compressed size.
+	decodedCopies = 32
+)
+
+// Names finds the topics of ids that the metadata no longer has. It serves one request.
+type Names struct {
+	Store bucket.Store
+	Image *meta.Image
+	// Need is called with the memory for a backup.
+	Need func(bytes int) error
+
+	unread []bucket.Item
+	reads  int
+	known  map[kafkaproto.TopicID]string
+}
+
+// Of returns the topic of an id that had an upload at some time, or "" if the backups that it could read lack the id.
+func (n *Names) Of(ctx context.Context, id kafkaproto.TopicID, uploaded time.Time) string {
+	if n.known == nil {
+		n.known = make(map[kafkaproto.TopicID]string)
+		_ = n.Store.List(ctx, keyPrefix, func(item bucket.Item) error { // After a failure, fewer ids have a name.
+			if _, ok := parseKey(item.Key); ok {
+				n.unread = append(n.unread, item)
+			}
+			return nil
+		})
+	}
+	if topic, tried := n.known[id]; tried {
+		return topic
+	}
+
+	n.sortByRelevance(uploaded)
+	n.known[id] = ""
+	for range min(maxReadsPerID, maxReads-n.reads, len(n.unread)) {
+		n.read(ctx, n.unread[0])
+		n.unread = n.unread[1:]
+		if n.known[id] != "" {
+			break
+		}
+	}
+	return n.known[id]
+}
+
+// sortByRelevance puts the last inherited backup first, which has the topics that the restore excluded. The others follow
+// by their distance from an upload.
+func (n *Names) sortByRelevance(uploaded time.Time) {
+	var inherited int64
+	if restore := n.Image.Restore(); restore != nil {
+		inherited = restore.Inherited
+	}
+	first := name{sequence: inherited, series: n.Image.LastBackup().Series}.key()
+
+	distance := func(item bucket.Item) time.Duration {
+		if item.Key == first {
+			return -1
+		}
+		return item.Modified.Sub(uploaded).Abs()
+	}
+	slices.SortStableFunc(n.unread, func(a, b bucket.Item) int { return cmp.Compare(distance(a), distance(b)) })
+}
+
+func (n *Names) read(ctx context.Context, item bucket.Item) {
+	n.reads++
+	if n.Need(decodedCopies*int(min(item.Size, maxFileSize))) != nil {
+		return
+	}
+	backup, _ := parseKey(item.Key) // Of has checked it.
+	f, err := readBackup(ctx, n.Store, backup)
+	if err != nil {
+		return
+	}
+	img, err := f.image()
+	if err != nil {
+		return
+	}
+
+	for topic := range img.Topics() {
+		n.known[topic.ID] = topic.Name
+	}
+}
