@@ -18,7 +18,9 @@ type broker struct {
 	name    string
 	address string
 	http    string // address of the profiles, ours alone
+	far     string // address of a listener behind the link, with -distances
 	argv    []string
+	format  []string // the command that prepares an empty data directory, if it needs one
 	env     []string
 	output  string
 	child   *exec.Cmd

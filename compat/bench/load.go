@@ -39,6 +39,7 @@ type loadOptions struct {
 	Commit      time.Duration // a transaction lasts that long, txn; 0: until it has PerCommit records
 	PerCommit   int64
 	Every       time.Duration // a transaction begins that long after the one before, txn; 0: as soon as that is over
+	Offsets     bool          // each transaction also commits a consumed offset, remote-txn
 	Members     int           // consumers, share and settle
 	Assigned    int           // partitions that the consumer reads, trickle
 	HTTP        string        // the broker's HTTP address, delay
@@ -75,7 +76,7 @@ func runLoad(in io.Reader, out io.Writer) error {
 	run := map[string]func(loadOptions) (loadResult, error){"produce": produce, "consume": consume, "e2e": endToEnd, "fill": fill,
 		"txn": transactions, "share": consumeShared, "settle": settle, "delay": consumeDelayed, "perf-test": perfTest,
 		"encoded": produceEncoded, "sustained": produceBytes, "refill": refill, "catch-up": catchUp, "paced": producePaced,
-		"trickle": trickle}[o.Kind]
+		"trickle": trickle, "remote-txn": remoteTransactions}[o.Kind]
 	if run == nil {
 		return fmt.Errorf("no kind of load %q", o.Kind)
 	}

@@ -17,13 +17,15 @@
 // With -volume, each broker's file system is on a device with the limits of a cloud volume, which a process
 // `bench device` serves from memory. With -full, such a broker has thousands of partitions and segments.
 //
+// With -distances, the driver runs in a network namespace of its own, and delays the packets between the brokers.
+//
 // With SLUICE_BIN set to a broker binary, a run compiles nothing. It must start within the repository.
 //
 // CPU seconds per GB hold on a noisy machine; rates and latencies are only worth their ratio. The
 // go benchmarks of this folder measure the same paths over loopback within one process, with
 // allocations.
 //
-// Goroutines: the load generator's sender; none in the driver beside the download of profiles.
+// Goroutines: the load generator's sender; in the driver, the download of profiles, and the two of a link.
 package main
 
 import (
@@ -34,6 +36,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"syscall"
 	"time"
 )
 
@@ -61,6 +64,7 @@ type settings struct {
 	within                   time.Duration
 	kafka, apart, manual     bool
 	readme                   bool
+	distances                distances
 	full                     fullSettings
 	sustained                sustainedSettings
 	steady                   steadySettings
@@ -85,6 +89,7 @@ func parse(args []string) (settings, error) {
 	f.BoolVar(&s.manual, "manual", false, "measure the figures of the manual and print its rows; -only then chooses parts by name")
 	f.DurationVar(&s.within, "within", 0, "with -manual, skip the optional parts that would end later than this; 0 skips none")
 	f.BoolVar(&s.readme, "readme", false, "like -manual, but only the README's rows for a local disk, each with its own number of pairs")
+	f.Var(&s.distances, "distances", "run the cases at a distance, with these round trips between brokers: milliseconds, with commas")
 	s.full.register(f)
 	s.sustained.register(f)
 	s.steady.register(f)
@@ -106,7 +111,10 @@ func compare(args []string) error {
 		return err
 	}
 	if s.volume.on && s.volume.device.MiBps > 0 && os.Getenv(ownMountsVar) == "" {
-		return withOwnMounts()
+		return inNamespace(syscall.CLONE_NEWNS, ownMountsVar)
+	}
+	if len(s.distances) > 0 && os.Getenv(ownNetworkVar) == "" {
+		return inNamespace(syscall.CLONE_NEWNET, ownNetworkVar)
 	}
 	if s.dir == "" {
 		if s.dir, err = os.MkdirTemp("", "sluice-bench-"); err != nil {
@@ -119,6 +127,9 @@ func compare(args []string) error {
 		return err
 	}
 	t := newTable(s)
+	if len(s.distances) > 0 {
+		return s.runDistances(t, path, only)
+	}
 	if s.full.on {
 		return s.runFull(t, path, only)
 	}

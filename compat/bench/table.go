@@ -126,7 +126,11 @@ func (t *table) conditions() string {
 	}
 	fmt.Fprintf(&b, "; Kafka 4.4.0 warmed up for %s.\n", t.s.warm)
 	fmt.Fprintf(&b, "Load: franz-go in a process of its own, no compression, acks=all, idempotent, round robin unless keyed, linger 5 ms (end to end and waiting clients: 0).\n")
-	fmt.Fprintf(&b, "Pre-encoded loads: 100 connections, one acks=all request in flight on each, 300 partitions, not idempotent.\n")
+	if len(t.s.distances) > 0 {
+		fmt.Fprintln(&b, distanceConditions())
+	} else {
+		fmt.Fprintf(&b, "Pre-encoded loads: 100 connections, one acks=all request in flight on each, 300 partitions, not idempotent.\n")
+	}
 	if t.s.spell > 0 {
 		fmt.Fprintf(&b, "Each run was measured for at most %s, except in the sustained and upload cases.\n", t.s.spell)
 	}

@@ -14,14 +14,15 @@ import (
 // ownMountsVar is set in a driver that has its own mount namespace.
 const ownMountsVar = "SLUICE_BENCH_OWN_MOUNTS"
 
-// withOwnMounts repeats this command in a new mount namespace. Its mounts then end with it, and no other process keeps them busy.
-func withOwnMounts() error {
+// inNamespace repeats this command in a new namespace, with a variable set that tells it so. Its mounts or network devices
+// then end with it, and no other process keeps them busy.
+func inNamespace(kind uintptr, variable string) error {
 	runtime.LockOSThread() // The parent-death signal follows the thread.
 	c := exec.Command(os.Args[0], os.Args[1:]...)
-	c.Env, c.Stdout, c.Stderr = append(os.Environ(), ownMountsVar+"=1"), os.Stdout, os.Stderr
-	c.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
+	c.Env, c.Stdout, c.Stderr = append(os.Environ(), variable+"=1"), os.Stdout, os.Stderr
+	c.SysProcAttr = &syscall.SysProcAttr{Unshareflags: kind, Pdeathsig: syscall.SIGKILL}
 	if err := c.Run(); err != nil {
-		return fmt.Errorf("run in a new mount namespace: %w", err)
+		return fmt.Errorf("run in a new namespace: %w", err)
 	}
 	return nil
 }
