@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// compactionLease bounds the age of the source's settings by which a copy is compacted.
+	// compactionLease bounds the age of the source's settings by which a copy is compacted. It must not grow with distance.
+	// A renewal takes three round trips, so above 330 ms compaction pauses between renewals, and stops at 1 s.
 	compactionLease   = 3 * time.Second
 	compactionRenewal = time.Second
 	compactionTimeout = 10 * time.Second

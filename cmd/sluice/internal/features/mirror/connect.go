@@ -30,7 +30,8 @@ import (
 const ClientIDPrefix = "sluice-mirror-"
 
 const (
-	// sourceTimeout bounds connecting to a source broker, and the retries of a request.
+	// sourceTimeout bounds connecting to a source broker, and the retries of a request. It holds over 30 round trips
+	// of 150 ms, and a handshake with TLS takes three.
 	sourceTimeout = 5 * time.Second
 	// maxResponseBytes leaves room for the largest batch that can be replicated.
 	maxResponseBytes = 130 << 20

@@ -24,6 +24,7 @@ const (
 	// scanInterval is how often a copier looks for partitions whose leadership has changed.
 	scanInterval = 200 * time.Millisecond
 	// routeInterval is how often it reads the source's leaders and end offsets, and retries failed partitions.
+	// Both intervals are pauses between steps, so distance cannot make them expire.
 	routeInterval = time.Second
 )
 
@@ -45,6 +46,7 @@ type task struct {
 	settle kafkaproto.Offset
 	// described is the source's policy, read at the cursor's first gap.
 	described *compaction
+	turn      turn
 
 	// copier.mu guards these. Only the copier sets route, and only the fetcher clears it.
 	route   *route
@@ -78,6 +80,8 @@ type copier struct {
 	fetchers map[int32]bool
 	bytes    int64         // fetched since the start
 	paidAt   time.Duration // when the throttle allows the next fetch, by the monotonic clock
+	// roundTrip is the shortest recent response time of the source; 0 until it has responded.
+	roundTrip time.Duration
 }
 
 func newCopier(r *runner) *copier { return &copier{r: r, fetchers: make(map[int32]bool)} }
@@ -130,7 +134,11 @@ func (c *copier) refresh(ctx context.Context, img *meta.Image, m *meta.Mirror, t
 	for _, t := range tasks {
 		names = append(names, t.p.TP().Topic)
 	}
+	asked := c.r.o.Clock.Steady()
 	topics, failure := c.r.source.catalog(bounded, m, slices.Compact(names))
+	if failure == nil {
+		c.observeRoundTrip(c.r.o.Clock.Steady() - asked)
+	}
 	var reachable []kafkaproto.TopicPartition
 	for _, t := range tasks {
 		tp := t.p.TP()
@@ -156,6 +164,16 @@ func (c *copier) refresh(ctx context.Context, img *meta.Image, m *meta.Mirror, t
 			t.horizon.observe(meta.MirrorCheckpoint{Offset: int64(end), TimeMs: askedMs, RetentionMs: compactionOf(t.p).retentionMs}, t.p.HighWatermark())
 		}
 	}
+}
+
+// observeRoundTrip follows a shorter response time at once. A longer one may be load or a handshake, so it counts slowly.
+func (c *copier) observeRoundTrip(took time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.roundTrip > 0 {
+		took = min(took, c.roundTrip+c.roundTrip/8)
+	}
+	c.roundTrip = took
 }
 
 // storeProgress submits one command for each topic in due, which set completes. The next refresh retries a failure.

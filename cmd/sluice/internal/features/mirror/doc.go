@@ -1,6 +1,6 @@
 // Package mirror copies topics from another Kafka-protocol cluster and keeps their offsets (docs/backup-and-migration/migrate.md).
 //
-//	partition leader   records                      copier.go, fetch.go, cursor.go, begun.go, skip.go, horizon.go, producers.go
+//	partition leader   records                      copier.go, fetch.go, window.go, cursor.go, begun.go, skip.go, horizon.go, producers.go
 //	group coordinator  group positions and settings groups*.go, positions.go, group_settings.go
 //	active controller  topics, settings and ACLs    topics.go, settings.go, facts.go, acls.go, chain.go
 //	any broker         requests and promotion       manage.go, preview.go, gaps.go, promote.go, force.go, survey.go

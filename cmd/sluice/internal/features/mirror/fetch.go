@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -24,11 +25,14 @@ import (
 )
 
 const (
+	// fetchWaitMillis runs on the source, so distance does not shorten it.
 	fetchWaitMillis = 250
-	// fetchBudget is shared by the fetchers of a mirror. Each may request at least partitionBytes.
+	// fetchBudget is shared by the fetchers of a mirror. Each may request at least partitionBytes, and more from a
+	// distant source (window.go).
 	fetchBudget    = 6 << 20
 	partitionBytes = 1 << 20
-	// commitWait is how long a partition that is slow to commit delays the others of its fetcher.
+	// commitWait is how long a partition that is slow to commit delays the others of its fetcher. A slower
+	// commit fails nothing: the partition joins a later fetch.
 	commitWait = 100 * time.Millisecond
 	// batchesPerAppend limits the time for which one append holds the Raft group's lock.
 	batchesPerAppend = 512
@@ -38,29 +42,43 @@ const (
 
 // fetchFrom fetches from one source broker until no task is routed there.
 func (c *copier) fetchFrom(ctx context.Context, broker int32) {
-	for round := 0; ctx.Err() == nil; round++ {
-		tasks, budget, delay := c.tasksOf(broker)
+	var w window
+	defer c.r.windows.grant(&w, 0)
+
+	for round := 1; ctx.Err() == nil; round++ {
+		tasks, budget, delay := c.tasksOf(broker, &w)
 		if len(tasks) == 0 {
 			return
 		}
 		if delay > 0 {
 			c.r.sleep(ctx, min(delay, scanInterval))
-			round--
 			continue
 		}
+		routed := len(tasks)
 		if tasks = slices.DeleteFunc(tasks, func(t *task) bool { return !c.prepare(ctx, t) }); len(tasks) == 0 {
 			c.r.sleep(ctx, commitWait/10)
 			continue
 		}
-		// The source fills a response in request order, and only the first batch may exceed the limits.
-		first := round % len(tasks)
-		c.fetch(ctx, broker, slices.Concat(tasks[first:], tasks[:first]), budget)
+
+		orderByTurn(tasks)
+		plan := fetchPlan{broker: broker, round: round, tasks: tasks, budget: budget, partial: len(tasks) < routed}
+		c.fetch(ctx, plan, &w)
 	}
+}
+
+// fetchPlan is one request of a fetcher.
+type fetchPlan struct {
+	broker int32
+	round  int
+	tasks  []*task
+	budget int32
+	// partial means that a task is left out until its commit or download has finished.
+	partial bool
 }
 
 // tasksOf returns the tasks of a fetcher, how many bytes it may request and how long the throttle delays it. If there
 // is no task, the fetcher must end.
-func (c *copier) tasksOf(broker int32) (tasks []*task, budget int32, delay time.Duration) {
+func (c *copier) tasksOf(broker int32, w *window) (tasks []*task, budget int32, delay time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, t := range c.tasks {
@@ -79,19 +97,25 @@ func (c *copier) tasksOf(broker int32) (tasks []*task, budget int32, delay time.
 	slices.SortFunc(tasks, func(a, b *task) int {
 		return cmp.Or(cmp.Compare(a.p.TP().Topic, b.p.TP().Topic), cmp.Compare(a.p.TP().Partition, b.p.TP().Partition))
 	})
-	bytes := int64(max(fetchBudget/len(c.fetchers), partitionBytes))
+
+	usual := int64(max(fetchBudget/len(c.fetchers), partitionBytes))
+	bytes := w.want(usual, c.roundTrip)
 	if rate := tasks[0].mirror.Throttle; rate > 0 {
-		bytes, delay = min(bytes, rate/4+1), c.paidAt-c.r.o.Clock.Steady()
+		// A response takes a few round trips, so a smaller burst would stay below the throttle.
+		burst := max(time.Second/4, 4*c.roundTrip)
+		bytes = min(bytes, int64(float64(min(rate, math.MaxInt32))*burst.Seconds())+1)
+		delay = c.paidAt - c.r.o.Clock.Steady()
 	}
+	bytes = min(bytes, usual) + c.r.windows.grant(w, bytes-usual)
 	return tasks, int32(bytes), delay
 }
 
-// charge counts fetched bytes against the throttle.
-func (c *copier) charge(bytes int, rate int64) {
+// charge counts fetched bytes against the throttle. The time that their response took counts as paid.
+func (c *copier) charge(bytes int, rate int64, took time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.bytes += int64(bytes); rate > 0 {
-		c.paidAt = max(c.paidAt, c.r.o.Clock.Steady()-scanInterval) + time.Duration(bytes)*time.Second/time.Duration(rate)
+		c.paidAt = max(c.paidAt, c.r.o.Clock.Steady()-max(scanInterval, took)) + time.Duration(bytes)*time.Second/time.Duration(rate)
 	}
 }
 
@@ -107,6 +131,7 @@ func (c *copier) prepare(ctx context.Context, t *task) bool {
 			return false
 		}
 		t.cursor, t.settle, t.described = opened, opened.end, nil
+		t.turn = turn{} // Another fetcher counts other rounds.
 	}
 	return t.p.HighWatermark() >= t.settle
 }
@@ -125,17 +150,22 @@ type fetchByName struct{ *kmsg.FetchRequest }
 // MaxVersion implements kmsg.Request.
 func (fetchByName) MaxVersion() int16 { return fetchByID - 1 }
 
-func fetchRequest(tasks []*task, budget int32) kmsg.Request {
+func fetchRequest(plan fetchPlan) kmsg.Request {
 	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID, req.SessionEpoch, req.MinBytes, req.MaxBytes, req.MaxWaitMillis = -1, -1, 1, budget, fetchWaitMillis
-	for _, t := range tasks {
+	req.ReplicaID, req.SessionEpoch, req.MinBytes, req.MaxBytes, req.MaxWaitMillis = -1, -1, 1, plan.budget, fetchWaitMillis
+	if plan.partial { // The missing task should not wait for a long poll of idle ones.
+		req.MaxWaitMillis = int32(commitWait.Milliseconds() / 2)
+	}
+
+	limit := partitionLimit(plan.tasks, plan.budget)
+	for _, t := range plan.tasks {
 		tp := t.p.TP()
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != tp.Topic {
 			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: tp.Topic, TopicID: t.route.topicID})
 		}
 		topic, p := &req.Topics[len(req.Topics)-1], kmsg.NewFetchRequestTopicPartition()
 		p.Partition, p.FetchOffset, p.CurrentLeaderEpoch = tp.Partition, int64(t.cursor.next), t.route.epoch
-		p.PartitionMaxBytes = max(partitionBytes, budget/int32(len(tasks)))
+		p.PartitionMaxBytes = limit
 		topic.Partitions = append(topic.Partitions, p)
 	}
 	if slices.ContainsFunc(req.Topics, func(t kmsg.FetchRequestTopic) bool { return t.TopicID == [16]byte{} }) {
@@ -145,8 +175,11 @@ func fetchRequest(tasks []*task, budget int32) kmsg.Request {
 }
 
 // fetch copies one response.
-func (c *copier) fetch(ctx context.Context, broker int32, tasks []*task, budget int32) {
-	raw, err := c.r.source.Broker(int(broker)).Request(ctx, fetchRequest(tasks, budget))
+func (c *copier) fetch(ctx context.Context, plan fetchPlan, w *window) {
+	tasks := plan.tasks
+	asked := c.r.o.Clock.Steady()
+	raw, err := c.r.source.Broker(int(plan.broker)).Request(ctx, fetchRequest(plan))
+	took := c.r.o.Clock.Steady() - asked
 	resp, _ := raw.(*kmsg.FetchResponse)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
@@ -157,22 +190,34 @@ func (c *copier) fetch(ctx context.Context, broker int32, tasks []*task, budget 
 		}
 		return
 	}
-	parts := make(map[fetchKey]*kmsg.FetchResponseTopicPartition, len(tasks))
-	for _, topic := range resp.Topics {
-		for i, p := range topic.Partitions {
-			parts[fetchKey{topic.Topic, topic.TopicID, p.Partition}] = &topic.Partitions[i]
+
+	parts, bytes := partsOf(resp, tasks)
+	c.charge(bytes, tasks[0].mirror.Throttle, took)
+	if !plan.partial || bytes >= int(plan.budget/2) { // Without its busy partition, a response says nothing about the link.
+		w.observe(bytes, took)
+	}
+
+	// One lookup serves all partitions. Those of a new mirror are often all out of range.
+	var doubted []kafkaproto.TopicPartition
+	for _, t := range tasks {
+		if parts[t] != nil && isOutOfRange(t, parts[t]) {
+			doubted = append(doubted, t.p.TP())
 		}
 	}
+	boundsOf := c.r.source.bounds(ctx, doubted)
+
 	unsettled := make(map[*engine.Partition]kafkaproto.Offset)
 	for _, t := range tasks {
-		key := fetchKey{topic: t.p.TP().Topic, partition: t.p.TP().Partition}
-		if resp.Version >= fetchByID {
-			key.topic, key.id = "", t.route.topicID
-		}
-		if parts[key] == nil { // a throttled response has no partitions
+		part := parts[t]
+		if part == nil { // a throttled response has no partitions
 			continue
 		}
-		if err := c.take(ctx, t, parts[key]); err != nil {
+		err := c.take(ctx, t, part, boundsOf)
+		if len(part.RecordBatches) > 0 {
+			t.turn = turn{round: plan.round, bytes: len(part.RecordBatches)}
+		}
+		t.turn.behind = int64(t.cursor.next) < part.HighWatermark
+		if err != nil {
 			c.fail(ctx, t, err)
 		} else if t.p.HighWatermark() < t.settle {
 			unsettled[t.p] = t.settle
@@ -185,18 +230,44 @@ func (c *copier) fetch(ctx context.Context, broker int32, tasks []*task, budget 
 	}
 }
 
+// partsOf returns the part of a response for each task, and the size of all records.
+func partsOf(resp *kmsg.FetchResponse, tasks []*task) (parts map[*task]*kmsg.FetchResponseTopicPartition, bytes int) {
+	byKey := make(map[fetchKey]*kmsg.FetchResponseTopicPartition, len(tasks))
+	for _, topic := range resp.Topics {
+		for i, p := range topic.Partitions {
+			byKey[fetchKey{topic.Topic, topic.TopicID, p.Partition}] = &topic.Partitions[i]
+			bytes += len(p.RecordBatches)
+		}
+	}
+
+	parts = make(map[*task]*kmsg.FetchResponseTopicPartition, len(tasks))
+	for _, t := range tasks {
+		key := fetchKey{topic: t.p.TP().Topic, partition: t.p.TP().Partition}
+		if resp.Version >= fetchByID {
+			key.topic, key.id = "", t.route.topicID
+		}
+		parts[t] = byKey[key]
+	}
+	return parts, bytes
+}
+
+// isOutOfRange reports whether a task's position seems to be outside the source's log.
+func isOutOfRange(t *task, part *kmsg.FetchResponseTopicPartition) bool {
+	endsEarlier := part.ErrorCode == 0 && kafkaproto.Offset(part.HighWatermark) < t.cursor.end
+	return endsEarlier || part.ErrorCode == kerr.OffsetOutOfRange.Code
+}
+
 func awaitCommit(ctx context.Context, p *engine.Partition, end kafkaproto.Offset) error {
 	return async.AwaitErr(ctx, func(done func(error)) { p.WhenCommitted(end, done) })
 }
 
 // take appends one partition's part of a response.
-func (c *copier) take(ctx context.Context, t *task, part *kmsg.FetchResponseTopicPartition) error {
-	c.charge(len(part.RecordBatches), t.mirror.Throttle)
+func (c *copier) take(ctx context.Context, t *task, part *kmsg.FetchResponseTopicPartition, boundsOf boundsLookup) error {
 	source := bounds{kafkaproto.Offset(part.LogStartOffset), kafkaproto.Offset(part.HighWatermark)}
 	switch err := kerr.ErrorForCode(part.ErrorCode); {
-	case errors.Is(err, kerr.OffsetOutOfRange), err == nil && source.end < t.cursor.end:
+	case isOutOfRange(t, part):
 		// A new leader's high watermark may lag in Fetch, but not in ListOffsets (KIP-207).
-		if source, err = c.r.source.bounds(ctx, t.p.TP()); err != nil {
+		if source, err = boundsOf(t.p.TP()); err != nil {
 			return err
 		}
 		tried := t.cursor.next
@@ -247,13 +318,27 @@ func (c *copier) write(t *task, batches []batch.Batch, start kafkaproto.Offset) 
 	if !c.r.isCurrent(t.mirror) {
 		return errChanged
 	}
-	for chunk := range slices.Chunk(batches, batchesPerAppend) {
+	for len(batches) > 0 {
+		chunk := nextAppend(batches)
+		batches = batches[len(chunk):]
 		if err := t.p.AppendMirrored(chunk, t.epoch); err != nil {
 			// Deleting may be what frees the disk.
 			return errors.Join(err, followStart(t.p, start))
 		}
 	}
 	return followStart(t.p, start)
+}
+
+// nextAppend returns the first batches, up to batchesPerAppend of them and about fetchBudget bytes.
+func nextAppend(batches []batch.Batch) []batch.Batch {
+	bytes := 0
+	for i, b := range batches {
+		if i == batchesPerAppend || bytes >= fetchBudget {
+			return batches[:i]
+		}
+		bytes += len(b)
+	}
+	return batches
 }
 
 // followStart deletes by a rule, because lost metadata may have undone a promotion.

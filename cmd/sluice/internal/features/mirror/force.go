@@ -113,10 +113,11 @@ func (p *promotion) force(ctx context.Context, req *mirrors.Request) error {
 // copyIfReachable copies the group offsets a last time, if the source responds. A paused mirror does not notice that
 // the source has lost records, so the source's positions might finish records that only the copy has.
 func (p *promotion) copyIfReachable(ctx context.Context, wasActive bool) {
-	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
-	defer cancel()
-	p.found = p.r.survey(ctx, surveyRequest{Mirror: p.m.Name}).Notes
-	if _, err := p.r.source.catalog(ctx, p.m, []string{}); err != nil {
+	probing, stopProbing := context.WithTimeout(ctx, sourceTimeout)
+	defer stopProbing()
+	p.found = p.r.survey(probing, surveyRequest{Mirror: p.m.Name}).Notes
+	asked := p.r.o.Clock.Steady()
+	if _, err := p.r.source.catalog(probing, p.m, []string{}); err != nil {
 		p.found = slices.DeleteFunc(p.found, func(n mirrors.Note) bool {
 			k, _ := classify(n)
 			return n.Topic == "" && n.Group == "" && (k == "" || k == gapSource)
@@ -132,6 +133,12 @@ func (p *promotion) copyIfReachable(ctx context.Context, wasActive bool) {
 	if p.dryRun {
 		return
 	}
+
+	// These round trips suffice for about 2,000 groups on each broker. The promotion keeps half of its time.
+	const roundTrips = 100
+	roundTrip := p.r.o.Clock.Steady() - asked
+	ctx, cancel := context.WithTimeout(ctx, min(sourceTimeout+roundTrips*roundTrip, requestTimeout/2))
+	defer cancel()
 	p.found = slices.DeleteFunc(p.found, func(n mirrors.Note) bool { return n.Group != "" })
 	p.found = append(p.found, p.r.checkGroupsVisible(ctx, p.m)...)
 	p.copyGroups(ctx, stepGroups)

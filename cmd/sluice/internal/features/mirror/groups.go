@@ -25,7 +25,8 @@ import (
 
 const (
 	shareType = "share"
-	// coordinatorWait is how long one copy waits for coordinators that are being created, elected or loaded.
+	// coordinatorWait is how long one copy waits for coordinators that are being created, elected or loaded. They are
+	// local, and the next copy continues.
 	coordinatorWait = 15 * time.Second
 )
 

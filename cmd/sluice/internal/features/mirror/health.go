@@ -14,7 +14,8 @@ import (
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
-// stallAfter is how long a partition may go without a successful fetch before that is a problem.
+// stallAfter is how long a partition may go without a successful fetch before that is a problem. At any distance, a
+// fetch is sized to take at most maxResponseTime.
 const stallAfter = 15 * time.Second
 
 var (

@@ -20,10 +20,12 @@ import (
 	"github.com/sluicelog/sluice/replica/engine"
 )
 
-// quietPeriod is how long the source must take no write before a promotion.
+// quietPeriod is how long the source must take no write before a promotion. Distance only lengthens the time between
+// the two readings.
 const quietPeriod = 3 * time.Second
 
-// takeOverWait is how long a promotion waits for an earlier one, which may still be running.
+// takeOverWait is how long a promotion waits for an earlier one, which may still be running. A slower one is fenced, and
+// its checks are repeated.
 const takeOverWait = 5 * time.Second
 
 // promotion is one attempt to promote a mirror. It pauses the mirror for its last checks, and resumes it if they fail.

@@ -39,8 +39,9 @@ type Service struct {
 	// appending is read-locked from the check of a mirror's version to the end of the append (M5).
 	appending sync.RWMutex
 	// draft is set in the copy that a preview uses. Its commands change only its own image.
-	draft  bool
-	leases compactionLeases
+	draft   bool
+	leases  compactionLeases
+	windows windowPool
 
 	mu      sync.Mutex
 	runners map[string]*runner

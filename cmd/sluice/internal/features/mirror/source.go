@@ -132,11 +132,22 @@ func (s source) offsets(ctx context.Context, at position, partitions ...kafkapro
 	return found, nil
 }
 
-func (s source) bounds(ctx context.Context, tp kafkaproto.TopicPartition) (bounds, error) {
-	start, err := s.offsets(ctx, logStart, tp)
-	if err != nil {
-		return bounds{}, err
+// boundsLookup returns the bounds of a partition, or why they could not be read.
+type boundsLookup func(kafkaproto.TopicPartition) (bounds, error)
+
+// bounds reads the bounds of some partitions in two round trips.
+func (s source) bounds(ctx context.Context, partitions []kafkaproto.TopicPartition) boundsLookup {
+	starts, startErr := s.offsets(ctx, logStart, partitions...)
+	ends, endErr := s.offsets(ctx, highWatermark, partitions...)
+	return func(tp kafkaproto.TopicPartition) (bounds, error) {
+		start, ok := starts[tp]
+		if !ok {
+			return bounds{}, startErr
+		}
+		end, ok := ends[tp]
+		if !ok {
+			return bounds{}, endErr
+		}
+		return bounds{start: start, end: end}, nil
 	}
-	end, err := s.offsets(ctx, highWatermark, tp)
-	return bounds{start[tp], end[tp]}, err
 }

@@ -20,7 +20,7 @@ var method = host.Method[surveyRequest, report]{
 }
 
 const (
-	// statusTimeout is how long a survey without a step waits for a broker.
+	// statusTimeout is how long a survey without a step waits for a broker. It takes one round trip within this cluster.
 	statusTimeout = 5 * time.Second
 	// maxSurveyBytes limits one broker's response.
 	maxSurveyBytes = 256 << 20

@@ -22,7 +22,8 @@ import (
 	async "github.com/sluicelog/sluice/kafkaproto/task"
 )
 
-// perRequest is how many topics or groups are read from the source at once, and then applied in parallel.
+// perRequest is how many topics or groups are read from the source at once, and then applied in parallel. Each such
+// step takes about four round trips, so requestTimeout holds 10,000 groups of one broker at 150 ms.
 const perRequest = 100
 
 // compilePattern returns an expression that matches whole names.
