@@ -157,6 +157,9 @@ func archiveSettings(release int, host, bucket string) []string {
 	if release >= firstWithCompressedWAL {
 		settings = append(settings, "sluice.wal.compression=always")
 	}
+	if release >= firstWithCaches {
+		settings = append(settings, "sluice.scrub.interval.ms=2000")
+	}
 	return settings
 }
 

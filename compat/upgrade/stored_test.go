@@ -44,6 +44,7 @@ var kinds = []kind{
 	{"a blocked user", 6, false, writeBlock, checkBlock, resumeBlock},
 	{"commits of listed groups", 6, false, writeListedGroups, checkListedGroups, resumeListedGroups},
 	{"a compressed write-ahead log", firstWithCompressedWAL, false, createCompressible, checkCompressible, resumeCompressible},
+	{"a catalog and the scrub's position", firstWithCaches, false, writeCataloged, checkCataloged, resumeCataloged},
 	{"the last records", 1, false, createLast, checkLast, resumeLast},
 }
 
