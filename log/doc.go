@@ -9,6 +9,10 @@
 //	keyindex   from keys to batches
 //	lookup     finds records by key or offset, through small interfaces
 //	store      all logs of a data directory: recovery, committer, retention, cleaner
+//	gate       decides every deletion of records
+//	headroom   divides the disk reserve among the kinds of batches
+//	salvage    the values that the store and an unclean recovery exchange
+//	convert    turns a Kafka data directory into a store
 //	selector   the language of filters
 //	view       a partition that shows the records of another one which a filter matches
 //	bucket     the object store, names, manifests and the pointer
