@@ -98,11 +98,18 @@ func (j *Journal) roll() error {
 	return nil
 }
 
+// SetLowDisk says whether disk space is short. The journal then begins the next file as soon as the current one
+// outgrows the reserve file, instead of at Options.FileBytes.
+func (j *Journal) SetLowDisk(low bool) { j.lowDisk.Store(low) }
+
 // mustRoll reports whether n more bytes need another file: the current one is as large as it should
 // be, or its zeros are used up, the disk is full, and the reserve file is there to go on in.
 func (j *Journal) mustRoll(n int64) bool {
 	cur := &j.mu.cur
 	if cur.off+n > j.mu.rollAt {
+		return true
+	}
+	if j.lowDisk.Load() && j.mu.reserve > 0 && cur.off+n > j.mu.reserveSize {
 		return true
 	}
 	if cur.off+n <= cur.size || j.mu.reserve == 0 {

@@ -58,7 +58,8 @@ type Journal struct {
 	// replaced and making the reserve file. Taken before mu.
 	syncMu sync.Mutex
 
-	synced atomic.Uint64 // a Pos
+	synced  atomic.Uint64 // a Pos
+	lowDisk atomic.Bool
 
 	mu struct {
 		sync.Mutex

@@ -318,12 +318,17 @@ func (s *Segment) Release() {
 }
 
 // Close flushes the indexes of an active segment and lets the files go with the last reader.
-func (s *Segment) Close() error {
+func (s *Segment) Close() error { return s.close(true) }
+
+// CloseUnflushed is Close without writing index files, for a low disk. The next Open rebuilds the missing entries.
+func (s *Segment) CloseUnflushed() error { return s.close(false) }
+
+func (s *Segment) close(flush bool) error {
 	if s.closed.Swap(true) {
 		return s.errorf("%w", ErrGone)
 	}
 	err := s.WriteBuffered()
-	if err == nil && s.ready.Load() && !s.sealed.Load() && !s.broken.Load() {
+	if err == nil && flush && s.ready.Load() && !s.sealed.Load() && !s.broken.Load() {
 		err = s.flushIndexes()
 	}
 	s.Release()

@@ -66,6 +66,13 @@ func (b *sealBacklog) heldBy(l *Log) int {
 	return b.byLog[l]
 }
 
+// diskBytes estimates the disk space that sealing the segments will take.
+func (b *sealBacklog) diskBytes() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return int64(b.total) * logFilesBytes
+}
+
 func (b *sealBacklog) full() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -2,6 +2,7 @@ package store
 
 import (
 	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/log/index"
 	"github.com/sluicelog/sluice/log/journal"
 	"github.com/sluicelog/sluice/log/segment"
 )
@@ -141,6 +142,9 @@ func freeIndexes(l *Log) error {
 	}
 	active := segs[len(segs)-1]
 	segment.TakeHeaders(active)
+	if l.admit(keepsLimit, indexBytes(active)) != nil {
+		return nil
+	}
 	_, err := segment.StageFlush(active)
 	return err
 }
@@ -152,6 +156,9 @@ func writeCatalog(l *Log) error {
 
 	segs := l.list.Local()
 	if l.Offline() != nil || !segment.CatalogDue(segs) {
+		return nil
+	}
+	if l.admit(savesTime, logFilesBytes+int64(len(segs))*index.SummarySize) != nil {
 		return nil
 	}
 	return segment.WriteCatalog(l.store.fs, l.dir, segs)

@@ -15,9 +15,10 @@ const (
 	bytesPerCheapCheckpoint = 16 << 20
 	// minFreedBytes is the least heap for which index entries are written without a checkpoint.
 	minFreedBytes = 4 << 10
-	// bytesPerProducer is how much a log must have grown for each producer whose state a checkpoint writes: about
-	// eight times the size of that state.
-	bytesPerProducer = 2 << 10
+	// producerStateBytes is about the size of one producer's state on disk.
+	producerStateBytes = 256
+	// bytesPerProducer is how much a log must have grown for each producer whose state a checkpoint writes.
+	bytesPerProducer = 8 * producerStateBytes
 )
 
 // diskLoad is how much the commits need the disk.
@@ -27,6 +28,7 @@ const (
 	diskIdle diskLoad = iota
 	diskBusy
 	diskSaturated
+	diskReserved // only the reserve is free
 )
 
 // checkpointPolicy decides which logs get a checkpoint. One takes about ten device writes however much it covers, so
@@ -56,6 +58,13 @@ func totalCost(logs []logBacklog) (bytes int64) {
 	return bytes
 }
 
+func totalHeap(logs []logBacklog) (bytes int64) {
+	for _, b := range logs {
+		bytes += b.heapBytes
+	}
+	return bytes
+}
+
 // needsHeaders reports whether the backlog is spread over so many logs that a few checkpoints cannot bring it within the
 // budget. It reorders logs.
 func (p checkpointPolicy) needsHeaders(logs []logBacklog) bool {
@@ -78,6 +87,8 @@ func (p checkpointPolicy) limits(load diskLoad) (count int, minBytes int64) {
 		return 250, p.bytes / 2048
 	case diskBusy:
 		return 25, p.bytes / 2048
+	case diskReserved:
+		return 0, 0
 	default:
 		return 15, p.bytes / 512
 	}
@@ -87,10 +98,7 @@ func (p checkpointPolicy) limits(load diskLoad) (count int, minBytes int64) {
 // heap. waiting is the number of earlier checkpoints that are not finished. It reorders logs.
 func (p checkpointPolicy) choose(logs []logBacklog, load diskLoad, waiting int) (checkpoint, free []*Log) {
 	bytes := totalCost(logs)
-	var heapBytes int64
-	for _, b := range logs {
-		heapBytes += b.heapBytes
-	}
+	heapBytes := totalHeap(logs)
 
 	count, minBytes := p.limits(load)
 	sortByCost(logs)

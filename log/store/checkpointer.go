@@ -17,6 +17,15 @@ const (
 	checkpointRetry = 30 * time.Second
 	// catalogsAtOnce is how many catalogs one pass writes. All are due after an upgrade.
 	catalogsAtOnce = 100
+	// minPassGap keeps the policy's limits at one pass per second, although rolls and deletions also wake the janitor.
+	// It is below tickEvery, because a tick that follows a late one comes early, and must not be skipped.
+	minPassGap = tickEvery * 9 / 10
+	// idleShare: the disk is idle if a second appends less than one in this many bytes of the budget, by default 1 MiB.
+	// Few commits then wait behind a checkpoint's syncs.
+	idleShare = 128
+	// headersShare: headers are cached whenever one in this many bytes of the budget has been appended. Each write costs a
+	// sync, so it is not done in every pass, and three quarters of the budget remain for the batches without cached headers.
+	headersShare = 4
 )
 
 // checkpointer bounds what the next start must read, and the heap of the indexes. It runs on the janitor's goroutine.
@@ -51,7 +60,7 @@ func newCheckpointer(s *Store) *checkpointer {
 // pass does the work of one tick. An idle store looks at its logs less often.
 func (c *checkpointer) pass() {
 	now := c.s.clock.Steady()
-	if now-c.passedAt < tickEvery*9/10 {
+	if now-c.passedAt < minPassGap {
 		return
 	}
 	c.passedAt = now
@@ -73,7 +82,7 @@ func (c *checkpointer) load() diskLoad {
 	before := c.appended
 	c.appended = c.s.wal.appended.Load()
 	switch {
-	case c.appended-before < c.policy.bytes/128:
+	case c.appended-before < c.policy.bytes/idleShare:
 		return diskIdle
 	case c.s.committer.Saturated():
 		return diskSaturated
@@ -100,9 +109,16 @@ func (c *checkpointer) begin(load diskLoad) {
 
 	c.headers.discount(backlogs)
 	c.cacheHeaders(backlogs)
+	if c.s.admit(savesTime, c.unwrittenBytes()+logFilesBytes) != nil {
+		load = diskReserved
+	}
+
 	checkpoint, free := c.policy.choose(backlogs, load, len(c.waiting))
 	c.chose = len(checkpoint)+len(c.waiting) > 0
 	for _, l := range checkpoint {
+		if !c.fits(backlogOf(l)) {
+			continue
+		}
 		begun, err := beginCheckpoint(l)
 		if begun != nil {
 			c.waiting = append(c.waiting, begun)
@@ -114,6 +130,28 @@ func (c *checkpointer) begin(load diskLoad) {
 	}
 }
 
+// unwrittenBytes estimates the disk space that the waiting checkpoints have yet to take.
+func (c *checkpointer) unwrittenBytes() (n int64) {
+	for _, w := range c.waiting {
+		n += w.producers.diskBytes()
+	}
+	return n
+}
+
+// fits reports whether the disk has space for one more checkpoint.
+func (c *checkpointer) fits(b logBacklog) bool {
+	if b.log == nil { // it has gone offline since it was chosen
+		return false
+	}
+
+	purpose := savesTime
+	if c.policy.overdue(b.bytes) {
+		purpose = keepsLimit
+	}
+	n := logFilesBytes + b.heapBytes + int64(b.producers)*producerStateBytes
+	return b.log.admit(purpose, c.unwrittenBytes()+n) == nil
+}
+
 // cacheHeaders writes the recent headers if checkpoints alone would cost too much. A low disk keeps none.
 func (c *checkpointer) cacheHeaders(backlogs []logBacklog) {
 	var err error
@@ -123,9 +161,11 @@ func (c *checkpointer) cacheHeaders(backlogs []logBacklog) {
 			segment.TakeHeaders(b.seg) // nothing else frees them before the log's checkpoint
 		}
 		err = c.headers.clear()
-	case c.appended-c.cachedAt >= c.policy.bytes/4 && c.policy.needsHeaders(backlogs):
+	case c.appended-c.cachedAt >= c.policy.bytes/headersShare && c.policy.needsHeaders(backlogs):
 		c.cachedAt = c.appended
-		err = c.headers.write(backlogs)
+		if err = c.s.admit(savesTime, totalHeap(backlogs)); err == nil {
+			err = c.headers.write(backlogs)
+		}
 	}
 	if err != nil && c.warning.allow(c.s.clock.Now(), warnEvery) {
 		c.s.log.Warn("failed to update the cache of batch headers; recovery after a crash may take longer; check the disk", "error", err)

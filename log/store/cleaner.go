@@ -48,6 +48,8 @@ func (l cleanerLog) StableEnd() kafkaproto.Offset {
 
 func (l cleanerLog) RollIfAged() error { return l.rollIfAged() }
 
+func (l cleanerLog) Admit(n int) error { return l.admit(freesSpace, logFilesBytes+int64(n)) }
+
 func (l cleanerLog) Policy() cleaner.Policy {
 	allowed := l.Gate().Allows(l.compactionReason()) // before the settings, which change before they are confirmed
 	timeKnown := l.store.nowMs() != 0                // a pass stores when tombstones expire

@@ -51,6 +51,8 @@
 //	    pointer and the new local start are durable first, and OnRemote has received the pointer.
 //	S15 A log that may have lost committed records durably begins a term above all that it has used, before its next
 //	    append. It skips salvage.TermGap terms, unless the journal knows them all, as after an outage.
+//	S16 Files that no client has requested, and whose number or size grows with the logs, pass admit first
+//	    (housekeeping.go). They never use up the reserve.
 //
 // Lock order: Log.remote.mu, Store.mu, janitor.sealing, Log.dirMu, Log.keys.mu, Log.mu, Log.prod, the segments' own. The locks of
 // packages commit, wal and segments come after Log.mu. Observers are called without locks. Only StartSolo holds the

@@ -21,8 +21,8 @@ type KeyOptions struct {
 
 func newKeyer(s *Store) *indexer.Indexer {
 	o := s.o.Keys
-	return indexer.New(indexer.Env{Clock: s.clock, Logger: s.log, Err: s.Err, Schemas: s.o.Schemas, Priority: s.priority},
-		indexer.Options{BytesPerSec: o.BytesPerSec, Memory: o.Memory, Part: o.part})
+	env := indexer.Env{Clock: s.clock, Logger: s.log, Err: s.Err, Schemas: s.o.Schemas, Priority: s.priority, Admit: s.admitKeyIndex}
+	return indexer.New(env, indexer.Options{BytesPerSec: o.BytesPerSec, Memory: o.Memory, Part: o.part})
 }
 
 // KeyIndexes tells how much memory the indexes of active segments take, in bytes, and how many sealed segments

@@ -341,7 +341,7 @@ func (l *Log) shut(err error) {
 	}
 	l.announceRemote(false)
 	for _, s := range segs {
-		if err := s.Close(); err != nil {
+		if err := l.closeSegment(s); err != nil {
 			l.store.log.Warn("failed to close a segment; synced records are unaffected; check the disk if this recurs",
 				"partition", l.tp.String(), "error", err)
 		}

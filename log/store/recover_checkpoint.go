@@ -45,7 +45,8 @@ func (r *logRecovery) noteCheckpoint(producersAt kafkaproto.Offset) (err error) 
 		m.checkpoint, err = m.active.Lookup(producersAt)
 	}
 
-	if _, heapBytes := segment.Unflushed(m.active); heapBytes > maxRecoveredIndexBytes {
+	_, heapBytes := segment.Unflushed(m.active)
+	if heapBytes > maxRecoveredIndexBytes && r.l.admit(keepsLimit, indexBytes(m.active)) == nil {
 		_, _ = segment.StageFlush(m.active) // after a failure the entries stay in memory, and the checkpointer reports it
 	}
 	return err

@@ -162,8 +162,7 @@ func (l *Log) deleteSegments(nowMs int64) error {
 	if recs == nil {
 		return nil
 	}
-	// What goes is what a lost producer state would be made again from. A full disk is no reason to keep it.
-	if err := l.syncSidecar(l.snapshotNow()); err != nil && !vfs.IsNoSpace(err) {
+	if err := l.saveProducers(segs[:n]); err != nil {
 		return unlessStopped(err)
 	}
 	why := gate.BeforeStart(segs[n-1].NextOffset(), l.decidedStart())

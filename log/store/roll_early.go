@@ -37,12 +37,21 @@ func (c *Config) segmentLimit() int64 {
 func (l *Log) rollIfAged() error {
 	c := l.config.Load()
 	l.mu.Lock()
-	first, filled := l.mu.active.FirstTimestamp()
+	active := l.mu.active
+	first, filled := active.FirstTimestamp()
 	aged := l.store.steady.Millis()-l.mu.createdMs > c.rollAge().Milliseconds()
 	l.mu.Unlock()
 	// After a restart createdMs is the time of the last write, which is too late for a deadline.
 	overdue := c.Compact && c.MaxCompactionLag > 0 && first >= 0 && l.store.nowMs()-first > c.MaxCompactionLag.Milliseconds()
 	if !filled || !aged && !overdue {
+		return nil
+	}
+
+	purpose := savesTime // retention rolls an expired segment itself
+	if c.Compact {
+		purpose = keepsLimit
+	}
+	if l.admit(purpose, l.store.janitor.backlog.diskBytes()+indexBytes(active)) != nil {
 		return nil
 	}
 	if err := l.Roll(); !vfs.IsNoSpace(err) {

@@ -61,6 +61,9 @@ func (l *Log) writeSidecar(sc sidecar) {
 	if sc.ours == nil || sc.cuts != l.raft.cuts { // cuts change under dirMu
 		return
 	}
+	if l.admit(savesTime, sc.diskBytes()) != nil {
+		return
+	}
 	fsys := vfs.FS(unsynced{l.store.fs})
 	if l.config.Load().Compact {
 		fsys = l.store.fs
@@ -261,6 +264,10 @@ func (l *Log) importProducers(state *producer.State, start,
 func (l *Log) writeEpochs() {
 	l.epochsQueued.Store(false) // a change from here on is written again
 	l.markStart(false)
+	_, err := l.store.fs.Stat(path.Join(l.dir, segment.EpochFile))
+	if err != nil && l.admit(savesTime, logFilesBytes) != nil { // an existing file is overwritten in place
+		return
+	}
 	if err := segment.WriteEpochs(l.store.fs, l.dir, l.keptEpochs()); err != nil {
 		l.store.log.Warn("failed to write the leader epoch checkpoint; the file is stale until its next write; check the disk",
 			"partition", l.tp.String(), "error", err)
@@ -306,6 +313,12 @@ func (l *Log) writeSidecars() {
 	sc := l.takeSnapshotLocked(end)
 	l.prod.Unlock()
 	l.mu.Unlock()
+	if l.admit(savesTime, indexBytes(active)) != nil {
+		if l.epochsQueued.Load() {
+			l.writeEpochs()
+		}
+		return
+	}
 	if err := l.flushIndexes(active); err != nil {
 		l.store.log.Warn("failed to write indexes; recovery will rebuild them", "partition", l.tp.String(), "error", err)
 		return

@@ -205,6 +205,7 @@ func (s *space) refresh(st *Store, now time.Time) {
 	s.used.Store(0)
 	s.allowance.Store(new(free - st.o.Reserve))
 	s.tight.Store(free/2 < st.o.Reserve)
+	st.journal.SetLowDisk(s.tight.Load())
 	low := free < st.o.Reserve
 	if s.low.Swap(low) == low {
 		return

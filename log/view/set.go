@@ -139,6 +139,10 @@ func (s *Set) saveAll() {
 		return cmp.Or(bytes.Compare(a.id.Topic[:], b.id.Topic[:]), cmp.Compare(a.id.Partition, b.id.Partition))
 	})
 	for _, p := range parts {
+		// A new file takes a block, and thousands of them the disk's reserve. A later pass writes it.
+		if p.log.LowDisk() && !s.hasFile(p.id) {
+			continue
+		}
 		p.save()
 	}
 	if alive != nil {
@@ -151,6 +155,11 @@ func (s *Set) saveAll() {
 
 func (s *Set) file(id kafkaproto.PartitionID) string {
 	return path.Join(s.o.Dir, Dir, id.Topic.String()+"-"+strconv.Itoa(int(id.Partition))+".view")
+}
+
+func (s *Set) hasFile(id kafkaproto.PartitionID) bool {
+	_, err := s.o.FS.Stat(s.file(id))
+	return err == nil
 }
 
 // sweep removes the files of views that are gone.

@@ -259,6 +259,9 @@ func (p *pass) write() error {
 	if err := p.c.pace.Take(len(p.buf)); err != nil {
 		return err
 	}
+	if err := p.log.Admit(len(p.buf)); err != nil {
+		return err
+	}
 	err := p.writer.Write(len(p.buf), func() error { return p.out.Append(p.buf, 0) })
 	p.buf = p.buf[:0]
 	return err

@@ -101,11 +101,22 @@ func (l *Log) lacksKeys(seg *segment.Segment, fields []keyindex.Field) bool {
 
 // writeKeys begins an index file that takes turns with commits.
 func (k *Indexer) writeKeys(seg *segment.Segment, fields []keyindex.Field) (*segment.KeyWriter, error) {
+	if err := k.env.Admit(keyindex.BlockSize); err != nil { // before the segment is read in vain
+		return nil, err
+	}
 	w, err := seg.WriteKeys(fields)
 	if err == nil {
 		w.Pace(k.env.Priority)
 	}
 	return w, err
+}
+
+// writePart adds a table to an index file, if the disk can spare about as much as the table takes in memory.
+func (k *Indexer) writePart(w *segment.KeyWriter, table *keyindex.Table) error {
+	if err := k.env.Admit(table.Bytes()); err != nil {
+		return err
+	}
+	return w.Add(table)
 }
 
 func (k *Indexer) begin(l *Log, seg *segment.Segment, fields []keyindex.Field) {
@@ -147,7 +158,7 @@ func (b *keyBuild) read() error {
 
 // flush writes the table as a part of the file.
 func (b *keyBuild) flush() error {
-	err := b.w.Add(&b.table)
+	err := b.l.indexer.writePart(b.w, &b.table)
 	b.table.Reset()
 	return err
 }

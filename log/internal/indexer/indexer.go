@@ -59,6 +59,9 @@ func New(env Env, o Options) *Indexer {
 	if env.Schemas == nil {
 		k.env.Schemas = func(string) selector.Schemas { return nil }
 	}
+	if env.Admit == nil {
+		k.env.Admit = func(int64) error { return nil }
+	}
 	if k.o.BytesPerSec == 0 {
 		k.o.BytesPerSec = 50 << 20
 	}
@@ -278,7 +281,7 @@ func (k *Indexer) grow(l *Log, g *growingKeys) (grown, error) {
 func (k *Indexer) seal(l *Log, g *growingKeys) {
 	w, err := k.writeKeys(g.seg, g.keys.fields)
 	if err == nil {
-		if err = w.Add(&g.table); err == nil {
+		if err = k.writePart(w, &g.table); err == nil {
 			err = w.Commit()
 		} else {
 			err = errors.Join(err, w.Abort())

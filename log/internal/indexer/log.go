@@ -39,6 +39,8 @@ type Env struct {
 	Priority *pace.Priority
 	// Err returns the reason if the directory has stopped.
 	Err func() error
+	// Admit, if set, returns an error that satisfies vfs.IsNoSpace if the disk cannot spare n more bytes.
+	Admit func(n int64) error
 	// Schemas, if set, returns the schemas for the records of a topic.
 	Schemas func(topic string) selector.Schemas
 }

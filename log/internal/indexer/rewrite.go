@@ -80,7 +80,7 @@ func (r *Rewrite) flush() (err error) {
 		}
 	}
 	defer r.table.Reset()
-	return r.w.Add(&r.table)
+	return r.indexer.writePart(r.w, &r.table)
 }
 
 // Commit finishes the file. The segment must be sealed.

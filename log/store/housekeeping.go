@@ -1,0 +1,113 @@
+package store
+
+import (
+	"fmt"
+	"syscall"
+
+	"github.com/sluicelog/sluice/log/segment"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// logFilesBytes is what the small files of one log take when they are new: five indexes, two files of producer state and
+// the epochs, at a block of 4 KiB each. With thousands of logs that exceeds the reserve.
+const logFilesBytes = 8 * 4 << 10
+
+// errReserved satisfies vfs.IsNoSpace, so that housekeeping treats the reserve as it treats the end of the disk.
+var errReserved = fmt.Errorf("the remaining disk space is reserved (sluice.disk.reserve.bytes): %w", syscall.ENOSPC)
+
+// housekeeping is the purpose of a write that no client has requested. It decides how much of the reserve the write may use.
+type housekeeping uint8
+
+const (
+	// savesTime writes what a start or a lookup can also compute from the segments. It leaves the whole reserve.
+	savesTime housekeeping = iota
+	// keepsLimit holds the heap, the length of a recovery or a compaction deadline. It leaves the half that followers use.
+	keepsLimit
+	// freesSpace precedes a deletion. It leaves a quarter, like dead letters, so that internal logs can still grow.
+	freesSpace
+)
+
+// floor returns the free space that must remain.
+func (h housekeeping) floor(reserve int64) int64 {
+	switch h {
+	case savesTime:
+		return reserve
+	case keepsLimit:
+		return reserve / 2
+	default:
+		return reserve / 4
+	}
+}
+
+// admit returns errReserved unless housekeeping may take n more bytes of the disk. It asks the file system, because the
+// estimate in space counts only batches, and one pass over all logs can use up the reserve before the next refresh.
+func (s *Store) admit(h housekeeping, n int64) error {
+	if s.o.Reserve <= 0 {
+		return nil
+	}
+
+	free, err := s.fs.Free(s.o.Dir)
+	if err != nil {
+		return nil //nolint:nilerr // space.refresh reports it, and appends go on too.
+	}
+	if free/2 < s.o.Reserve && !s.space.tight.Load() {
+		s.space.exhausted() // or producers would keep an allowance that housekeeping has spent
+	}
+	if free-n < h.floor(s.o.Reserve) {
+		return errReserved
+	}
+	return nil
+}
+
+// admit is Store.admit, but exempts internal logs. The reserve exists for them, and only their compaction keeps it free.
+func (l *Log) admit(h housekeeping, n int64) error {
+	if l.config.Load().Internal {
+		return nil
+	}
+	return l.store.admit(h, n)
+}
+
+// admitKeyIndex also takes n from the producers' allowance, because an index can be larger than the reserve.
+func (s *Store) admitKeyIndex(n int64) error {
+	err := s.admit(savesTime, n)
+	if err == nil {
+		s.space.written.Add(n)
+		s.space.used.Add(n)
+	}
+	return err
+}
+
+// indexBytes estimates the disk space for writing a segment's indexes, and the other small files of its log.
+func indexBytes(seg *segment.Segment) int64 {
+	_, heapBytes := segment.Unflushed(seg)
+	return logFilesBytes + heapBytes
+}
+
+// diskBytes estimates the disk space for writing the producer state, and the indexes that must precede it.
+func (sc sidecar) diskBytes() int64 { return logFilesBytes + int64(len(sc.ours)+len(sc.kafka)) }
+
+// saveProducers durably writes the producer state before the segments that could rebuild it are deleted. Lack of space
+// is no reason to keep them. The caller holds dirMu.
+func (l *Log) saveProducers(deleted []*segment.Segment) error {
+	sc := l.snapshotNow()
+	growth := sc.diskBytes()
+	for _, seg := range deleted {
+		growth -= seg.Size()
+	}
+	if growth > 0 && l.admit(freesSpace, growth) != nil {
+		return nil
+	}
+
+	if err := l.syncSidecar(sc); !vfs.IsNoSpace(err) {
+		return err
+	}
+	return nil
+}
+
+// closeSegment closes a segment. On a low disk it leaves the indexes of an active one to the next start.
+func (l *Log) closeSegment(seg *segment.Segment) error {
+	if !seg.Sealed() && l.admit(savesTime, indexBytes(seg)) != nil {
+		return seg.CloseUnflushed()
+	}
+	return seg.Close()
+}

@@ -1,0 +1,325 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicelog/sluice/kafkaproto"
+	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/kafkaproto/clock"
+	"github.com/sluicelog/sluice/log/journal"
+	"github.com/sluicelog/sluice/log/keyindex"
+	"github.com/sluicelog/sluice/log/vfs"
+)
+
+// blockDisk gives each file whole blocks, as a real file system does, and notes the least free space that it has had.
+// It rejects no write.
+type blockDisk struct {
+	vfs.FS
+
+	mu           sync.Mutex
+	taken        map[string]int64
+	free, lowest int64
+}
+
+func (d *blockDisk) setFree(n int64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.free = n
+	d.lowest = n
+}
+
+func (d *blockDisk) Free(string) (int64, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return max(d.free, 0), nil
+}
+
+// account charges the current sizes of some files.
+func (d *blockDisk) account(names ...string) {
+	const block = 4 << 10
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, name := range names {
+		var size int64
+		if info, err := d.Stat(name); err == nil {
+			size = (info.Size() + block - 1) / block * block
+		}
+		d.free -= size - d.taken[name]
+		d.taken[name] = size
+	}
+	d.lowest = min(d.lowest, d.free)
+}
+
+func (d *blockDisk) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	f, err := d.FS.OpenFile(name, flag, perm)
+	if err != nil || flag == os.O_RDONLY {
+		return f, err
+	}
+	return blockFile{File: f, disk: d}, nil
+}
+
+func (d *blockDisk) Rename(from, to string) error {
+	defer d.account(from, to)
+	return d.FS.Rename(from, to)
+}
+
+func (d *blockDisk) Remove(name string) error {
+	defer d.account(name)
+	return d.FS.Remove(name)
+}
+
+type blockFile struct {
+	vfs.File
+	disk *blockDisk
+}
+
+func (f blockFile) WriteAt(p []byte, off int64) (int, error) {
+	defer f.disk.account(f.Name())
+	return f.File.WriteAt(p, off)
+}
+
+// crowdedStore has many logs without index files, and one internal log.
+type crowdedStore struct {
+	t       *testing.T
+	disk    *blockDisk
+	clk     *clock.Manual
+	config  Config
+	reserve int64
+
+	s        *Store
+	logs     []*Log
+	internal *Log
+}
+
+// newCrowdedStore has the default reserve for 4,000 logs, and proportionally less for fewer.
+func newCrowdedStore(t *testing.T, logs int, c Config) *crowdedStore {
+	r := &crowdedStore{
+		t: t, disk: &blockDisk{FS: vfs.Memory(), taken: make(map[string]int64), free: 1 << 40}, clk: clock.NewManual(testStart),
+		config: c, reserve: int64(logs) * 16 << 10, logs: make([]*Log, logs),
+	}
+	r.open()
+	t.Cleanup(func() { _ = r.s.Close() })
+	return r
+}
+
+func (r *crowdedStore) open() {
+	o := testOptions(r.t, r.disk, r.clk)
+	o.Manual = true
+	o.Reserve = r.reserve
+	o.CheckpointBytes = 256 << 10
+	o.RetentionInterval = time.Second
+	r.s = openStore(r.t, o)
+
+	for i := range r.logs {
+		id := kafkaproto.PartitionID{Topic: testID(1).Topic, Partition: int32(i)}
+		r.logs[i] = must(r.s.OpenLog(id, kafkaproto.TopicPartition{Topic: "events", Partition: int32(i)}, r.config))
+		noError(r.t, r.logs[i].Offline())
+	}
+	noError(r.t, r.s.StartSolo(r.logs...))
+	r.internal = openLog(r.t, r.s, 2, Config{Internal: true, Compact: true})
+}
+
+// fill gives each log a record of an idempotent producer, and then leaves a little more than the reserve free.
+func (r *crowdedStore) fill() {
+	for _, l := range r.logs {
+		appendTo(r.t, l, produced(1, 0, false, strings.Repeat("v", 1000)))
+	}
+	r.commit()
+	r.disk.setFree(r.reserve + r.reserve/16)
+}
+
+func (r *crowdedStore) commit() {
+	for _, l := range r.s.Logs() {
+		r.s.committer.enqueue(l)
+	}
+	r.s.StepSync()
+	for _, l := range r.s.Logs() {
+		l.Commit(l.SyncedOffset())
+	}
+}
+
+// run lets all background work go on for some passes, while the internal log takes commits.
+func (r *crowdedStore) run(passes int, each time.Duration) {
+	for range passes {
+		r.clk.Advance(each)
+		appendTo(r.t, r.internal, keyed(clock.Millis(r.clk.Now()), "group", []string{"offset"}))
+		r.commit()
+		r.s.Step()
+		for r.s.StepCleaner() {
+		}
+	}
+}
+
+// wantFree allows for what the journal and the internal log take.
+func (r *crowdedStore) wantFree(least int64) {
+	r.t.Helper()
+	if r.disk.lowest < least-r.reserve/16 {
+		r.t.Fatalf("the free space fell to %d bytes, want about %d of the reserve of %d", r.disk.lowest, least, r.reserve)
+	}
+}
+
+func (r *crowdedStore) count(pattern string) (files int) {
+	for _, l := range r.logs {
+		for _, e := range must(r.disk.ReadDir(l.dir)) {
+			if must(path.Match(pattern, e.Name())) {
+				files++
+			}
+		}
+	}
+	return files
+}
+
+func TestCheckpointsOfThousandsOfLogsLeaveTheReserve(t *testing.T) {
+	r := newCrowdedStore(t, 4000, Config{})
+	r.fill()
+	r.run(20, time.Second)
+	r.wantFree(r.reserve)
+
+	closeStore(t, r.s)
+	r.open()
+	r.run(2, time.Second)
+	r.wantFree(r.reserve)
+	for _, l := range r.logs {
+		if !repeatBatch(l).Duplicate || len(readAll(t, l, 0)) != 1 {
+			t.Fatalf("%s has lost its record or its producer", l.tp)
+		}
+	}
+
+	before := r.count("*.raftindex")
+	r.disk.setFree(1 << 40)
+	r.run(3, time.Second)
+	if after := r.count("*.raftindex"); after <= before {
+		t.Errorf("%d logs have index files with free space, and %d had them without", after, before)
+	}
+}
+
+// repeatBatch repeats the batch of crowdedStore.fill.
+func repeatBatch(l *Log) Appended {
+	return must(l.Append(produced(1, 0, false, strings.Repeat("v", 1000)), AppendOptions{}))
+}
+
+func TestHousekeepingStopsAtItsFloor(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		config  Config
+		purpose housekeeping
+	}{
+		{"segment.ms", Config{SegmentAge: time.Minute}, savesTime},
+		{"producer expiry", Config{ProducerExpiry: time.Minute}, savesTime},
+		{"compaction deadline", Config{Compact: true, MaxCompactionLag: time.Minute, SegmentAge: time.Minute}, freesSpace},
+		{"retention of small logs", Config{Delete: true, RetentionAge: time.Minute}, freesSpace},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := newCrowdedStore(t, 500, c.config)
+			r.fill()
+			r.run(8, 30*time.Second)
+			r.wantFree(c.purpose.floor(r.reserve))
+
+			for _, l := range r.logs {
+				if c.config.RetentionAge > 0 && l.Size() > 0 {
+					t.Fatalf("%s keeps %d expired bytes", l.tp, l.Size())
+				}
+			}
+		})
+	}
+}
+
+func TestTopicDeletionLeavesTheReserve(t *testing.T) {
+	r := newCrowdedStore(t, 500, Config{})
+	r.fill()
+	for _, l := range r.logs {
+		l.shut(ErrClosed)
+	}
+	r.wantFree(r.reserve)
+}
+
+func TestAbortedTransactionsSurviveAStopOnALowDisk(t *testing.T) {
+	r := newCrowdedStore(t, 100, Config{})
+	l := r.logs[0]
+	for pid := range kafkaproto.ProducerID(2) {
+		appendTo(t, l, produced(pid+1, 0, true, "aborted"))
+		mark(t, l, batch.Abort, pid+1)
+		r.commit()
+		if pid == 0 {
+			checkpointNow(t, l)
+		}
+	}
+	r.disk.setFree(r.reserve / 2)
+	closeStore(t, r.s)
+
+	r.open()
+	r.commit()
+	if aborted := must(r.logs[0].abortedIn(r.logs[0].mu.active)); len(aborted) != 2 {
+		t.Errorf("the aborted transactions are %v, want two", aborted)
+	}
+}
+
+// writeKeys appends a sealed segment of about 2 MB with some distinct keys.
+func (r *crowdedStore) writeKeys(distinct int) *Log {
+	l := r.logs[0]
+	for i := range 200 {
+		b := batch.NewBuilder(batch.BuilderOptions{})
+		for j := range 500 {
+			b.Add(batch.Record{Timestamp: 1, Key: fmt.Appendf(nil, "%08d", (500*i+j)%distinct), Value: []byte("value")})
+		}
+		appendTo(r.t, l, must(b.Build()))
+	}
+	noError(r.t, l.Roll())
+	r.commit()
+	r.s.janitor.sealReady()
+	return l
+}
+
+func TestKeyIndexWaitsForSpace(t *testing.T) {
+	r := newCrowdedStore(t, 50, Config{Keys: []keyindex.Field{keyindex.Key}})
+	r.writeKeys(1 << 20)
+	r.disk.setFree(r.reserve + r.reserve/16)
+	r.run(5, time.Minute)
+	r.wantFree(r.reserve)
+
+	r.disk.setFree(1 << 40)
+	r.run(5, time.Minute)
+	if n := r.count("*.keyindex"); n != 1 {
+		t.Errorf("%d key indexes with free space, want 1", n)
+	}
+}
+
+func TestCompactionOnAFullDisk(t *testing.T) {
+	for distinct, shrinks := range map[int]bool{1000: true, 1 << 20: false} {
+		r := newCrowdedStore(t, 100, Config{Compact: true})
+		l := r.writeKeys(distinct)
+		before := l.Size()
+		r.disk.setFree(r.reserve - 1)
+		r.run(2, time.Minute)
+
+		r.wantFree(r.reserve / 4)
+		if shrinks != (l.Size() < before/2) || l.clean.Failed {
+			t.Errorf("%d keys: the log went from %d to %d bytes; failed: %t", distinct, before, l.Size(), l.clean.Failed)
+		}
+	}
+}
+
+func TestJournalLeavesTheReserve(t *testing.T) {
+	r := newCrowdedStore(t, 50, Config{})
+	r.fill()
+	r.disk.setFree(r.reserve - 1)
+	r.run(1, time.Minute)
+	if _, err := r.logs[0].Append(values(1, "v"), AppendOptions{}); !errors.Is(err, kerr.KafkaStorageError) {
+		t.Fatalf("the disk is not full: %v", err)
+	}
+
+	for term := range uint64(20_000) { // elections of a partition, which write more than the reserve
+		noError(t, r.s.journalCommit([]journal.Record{{Group: testID(9), Body: journal.HardState{Term: term + 1}}}))
+	}
+	r.wantFree(r.reserve * 3 / 4)
+}
