@@ -17,3 +17,13 @@ type cacheFS struct {
 func (c cacheFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
 	return c.store.Load().Background(c.FS).OpenFile(name, flag, perm)
 }
+
+// Free leaves out the reserve, which can exceed the free space at which the cache empties itself.
+func (c cacheFS) Free(dir string) (int64, error) {
+	free, err := c.FS.Free(dir)
+	if s := c.store.Load(); s != nil {
+		_, reserve := s.FreeSpace()
+		free -= reserve
+	}
+	return max(free, 0), err
+}
