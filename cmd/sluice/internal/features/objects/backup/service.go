@@ -20,6 +20,7 @@ import (
 
 const (
 	// storeTimeout bounds a request for a backup or a manifest, and commandTimeout one to the controller or a peer.
+	// Those take a few round trips, so it need not follow the distance.
 	storeTimeout   = time.Minute
 	commandTimeout = 30 * time.Second
 	// pollInterval separates two looks at something that sends no event.

@@ -28,7 +28,7 @@ const (
 	requestTimeout = 20 * time.Second
 	// retryEvery is the longest time between readings without a lease.
 	retryEvery = 2 * time.Second
-	// refreshTimeout bounds the wait for the metadata after an unknown token.
+	// refreshTimeout bounds the wait for the metadata after an unknown token. It allows for 20 round trips of 150 ms.
 	refreshTimeout = 3 * time.Second
 	// readBackAfter follows a write that may grant the first lease.
 	readBackAfter = 20 * time.Millisecond

@@ -15,6 +15,7 @@ import (
 )
 
 // method reads a node's attachment. Its timeout is well within the time that a health check waits for a broker.
+// It need not follow the distance: the call takes one round trip, and a controller that misses it is asked again.
 var method = host.Method[struct{}, attachment]{
 	ID: 0x631, Request: host.Binary[struct{}](), Response: host.JSON[attachment](), Timeout: time.Second,
 }
