@@ -16,6 +16,7 @@ func TestFillingDiskIsAWarningUntilWritesFail(t *testing.T) {
 		bubble.SetDisk(b, 20e9, 19e9)
 		cleared := s.Problem("disk_filling")
 		s.Expect(0, "warning: the disk of node 1 can take less than 2.0 GB more", "cluster health")
+		s.Await(`records are rejected \(9\d\d\.\d MB left\)`, "cluster health")
 		s.Healthy()
 		s.Responds(b.HTTP(), "/readyz", http.StatusOK, "")
 		s.Responds(b.HTTP(), "/metrics", http.StatusOK, `sluice_volume_size_bytes{volume="data"} 2e+10`)

@@ -38,6 +38,7 @@ type Monitor struct {
 	walDir  string
 	sharing Sharing
 	last    atomic.Pointer[sample]
+	warned  bool // of the current shortage; only measure uses it
 }
 
 // sample has nil for a volume that is not configured or could not be measured.
@@ -76,9 +77,24 @@ func (m *Monitor) measure() {
 	if s.data != nil {
 		logs := m.env.Store.Logs()
 		s.headroom = max(s.data.free+uploadedBytes(logs)-m.env.Config.Broker().DiskReserve, 0)
-		s.filling = isFilling(s.data.size, s.headroom, func() int64 { return storedBytes(logs) })
+		stored := func() int64 { return storedBytes(logs) }
+		s.filling = isFilling(s.data.size, s.headroom, stored)
+		m.warnOnce(s, stored)
 	}
 	m.last.Store(s)
+}
+
+// warnOnce logs the start of a shortage. It ends only with a quarter more headroom than the threshold, so that a disk
+// on which retention and producers alternate is not reported again and again.
+func (m *Monitor) warnOnce(s *sample, stored func() int64) {
+	switch {
+	case s.filling && !m.warned:
+		m.warned = true
+		m.env.Logger.Warn("the disk is filling up; records are rejected once the headroom is used; free or add disk space",
+			"dir", m.env.Dir, "headroom", s.headroom, "size", s.data.size)
+	case !isFilling(s.data.size, s.headroom/5*4, stored):
+		m.warned = false
+	}
 }
 
 // volumeOf does not log a failure, because the store reports one of the data directory and a missing write-ahead log.
@@ -109,16 +125,16 @@ func (m *Monitor) Collect(sink host.Sink) {
 	}
 }
 
-// Problems implements host.Part. The texts hold no current figure, because every broker repeats those of a dedicated
-// controller, and only equal texts are merged.
+// Problems implements host.Part.
 func (m *Monitor) Problems() (all []host.Problem) {
 	node := fmt.Sprint("node ", m.env.Controller.NodeID())
 	if s := m.last.Load(); s.filling && !m.env.Store.LowOnSpace() { // A full disk is an error of its own.
-		all = append(all, host.Problem{
-			Kind:   "disk_filling",
-			Text:   fmt.Sprintf("the disk of %s can take less than %s more before records are rejected", node, wording.Bytes(lowMark(s.data.size))),
-			Remedy: fmt.Sprintf(host.FreeSpace, node),
-		})
+		text := fmt.Sprintf("the disk of %s can take less than %s more before records are rejected", node, wording.Bytes(lowMark(s.data.size)))
+		// Every broker repeats the problems of a dedicated controller, and only equal texts are merged.
+		if !m.env.Config.Static().IsDedicatedController() {
+			text += fmt.Sprintf(" (%s left)", wording.Bytes(s.headroom))
+		}
+		all = append(all, host.Problem{Kind: "disk_filling", Text: text, Remedy: fmt.Sprintf(host.FreeSpace, node)})
 	}
 
 	if m.sharing != "" {
