@@ -19,18 +19,18 @@ import (
 func remoteTransactions(o loadOptions) (loadResult, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), o.Warm+o.Spell+givenUp)
 	defer cancel()
-	session, err := o.remoteSession(ctx)
+	w, err := o.newTransactor(ctx)
 	if err != nil {
 		return loadResult{}, err
 	}
-	defer session.Close()
+	defer w.client.Close()
 
 	value := o.values()[0]
 	var committed atomic.Int64
 	repeat := func(d time.Duration) (took []float64, err error) {
 		for began := time.Now(); len(took) == 0 || time.Since(began) < d; {
 			start := time.Now()
-			if err := o.transactOne(ctx, session, value); err != nil {
+			if err := w.transact(ctx, value); err != nil {
 				return nil, err
 			}
 			committed.Add(1)
@@ -54,8 +54,14 @@ func remoteTransactions(o loadOptions) (loadResult, error) {
 	return r, errors.Join(err, endErr)
 }
 
-// remoteSession returns the client of remoteTransactions. With o.Offsets, it consumes a backlog in its own topic.
-func (o loadOptions) remoteSession(ctx context.Context) (*kgo.GroupTransactSession, error) {
+// transactor is the client of remoteTransactions.
+type transactor struct {
+	client *kgo.Client
+	// session consumes a backlog in the client's own topic. It is nil in a load without offsets.
+	session *kgo.GroupTransactSession
+}
+
+func (o loadOptions) newTransactor(ctx context.Context) (*transactor, error) {
 	client, err := o.newClient()
 	if err != nil {
 		return nil, err
@@ -76,7 +82,8 @@ func (o loadOptions) remoteSession(ctx context.Context) (*kgo.GroupTransactSessi
 		kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
 	}
 	if !o.Offsets {
-		return kgo.NewGroupTransactSession(opts...)
+		producer, err := kgo.NewClient(opts...)
+		return &transactor{client: producer}, err
 	}
 
 	group, _, err := nameAwayFrom(ctx, admin.FindGroupCoordinators, o.Topic, coordinator)
@@ -88,7 +95,11 @@ func (o loadOptions) remoteSession(ctx context.Context) (*kgo.GroupTransactSessi
 	if _, err := fill(o); err != nil {
 		return nil, err
 	}
-	return kgo.NewGroupTransactSession(append(opts, kgo.ConsumerGroup(group), kgo.ConsumeTopics(o.Topic))...)
+	session, err := kgo.NewGroupTransactSession(append(opts, kgo.ConsumerGroup(group), kgo.ConsumeTopics(o.Topic))...)
+	if err != nil {
+		return nil, err
+	}
+	return &transactor{client: session.Client(), session: session}, nil
 }
 
 // nameAwayFrom returns a name whose coordinator is not the broker at an address, and the address of that coordinator.
@@ -106,24 +117,26 @@ func nameAwayFrom(ctx context.Context, find func(context.Context, ...string) kad
 	return "", "", fmt.Errorf("find a coordinator other than %s: %w", avoid, cmp.Or(err, ctx.Err()))
 }
 
-func (o loadOptions) transactOne(ctx context.Context, session *kgo.GroupTransactSession, value []byte) error {
-	if o.Offsets {
-		if err := session.PollRecords(ctx, 1).Err(); err != nil {
+func (w *transactor) transact(ctx context.Context, value []byte) error {
+	begin := w.client.BeginTransaction
+	if w.session != nil {
+		begin = w.session.Begin
+		if err := w.session.PollRecords(ctx, 1).Err(); err != nil {
 			return err
 		}
 	}
 
-	if err := session.Begin(); err != nil {
+	if err := begin(); err != nil {
 		return err
 	}
-	if err := session.ProduceSync(ctx, &kgo.Record{Value: value}).FirstErr(); err != nil {
+	if err := w.client.ProduceSync(ctx, &kgo.Record{Value: value}).FirstErr(); err != nil {
 		return err
 	}
-	if !o.Offsets {
-		return session.Client().EndTransaction(ctx, kgo.TryCommit)
+	if w.session == nil {
+		return w.client.EndTransaction(ctx, kgo.TryCommit)
 	}
 
-	committed, err := session.End(ctx, kgo.TryCommit)
+	committed, err := w.session.End(ctx, kgo.TryCommit)
 	if err == nil && !committed {
 		return errors.New("a rebalance aborted the transaction")
 	}
