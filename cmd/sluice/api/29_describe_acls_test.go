@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/access/authz"
+	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/controller/acl"
 )
 
@@ -23,4 +24,16 @@ func TestDescribeACLsGroupsByPattern(t *testing.T) {
 	wantCode(t, "explain without a resource", ask[*kmsg.DescribeACLsResponse](c, req, 3).ErrorCode, kerr.InvalidRequest)
 	req.ResourceType = 99
 	wantCode(t, "unknown type", ask[*kmsg.DescribeACLsResponse](c, req, 1).ErrorCode, kerr.InvalidRequest)
+}
+
+// The rig overwrites each recycled frame, as the request of another connection does.
+func TestTaggedFieldOutlivesDecoding(t *testing.T) {
+	r := authorizerRig(t, true)
+	req := &kmsg.DescribeACLsRequest{
+		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: new("t"), ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+		Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAny,
+	}
+	ext.Explain.Ask(&req.UnknownTags)
+	req.UnknownTags.Set(uint32(ext.MemberOf), []byte(`["readers"]`))
+	wantCode(t, "explain for a group", ask[*kmsg.DescribeACLsResponse](r.dial(), req, 3).ErrorCode, nil)
 }

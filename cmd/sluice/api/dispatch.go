@@ -123,7 +123,7 @@ func (b *Broker) Serve(sr *server.Request) {
 		b.refuse(r, fmt.Sprintf("cannot decode %s version %d: %v", row.Name, h.version, err))
 		return
 	}
-	if !row.keeps {
+	if !row.keeps && !r.tagged {
 		sr.Recycle()
 	}
 	if row.coordinated {
@@ -174,14 +174,15 @@ func (r *Request) decode(body []byte) error {
 			return err
 		}
 	}
-	cost, err := schema.Check(r.Key, r.Version, body)
+	memory, err := schema.Check(r.Key, r.Version, body)
 	if err != nil {
 		return err
 	}
-	if cost <= unreservedCost {
+	r.tagged = memory.Tagged
+	if memory.Cost <= unreservedCost {
 		return r.readBody(body)
 	}
-	if err := r.Reserve(weighted(r.Key, cost)); err != nil {
+	if err := r.Reserve(weighted(r.Key, memory.Cost)); err != nil {
 		return err
 	}
 	err = r.readBody(body)

@@ -31,6 +31,7 @@ type Request struct {
 	owner    *audit.Actor   // set, without a connection, for a change that a mirror makes
 	answered chan struct{}  // closed with the response, if later requests wait for it
 	flexible bool
+	tagged   bool // the body has tagged fields, which point into the frame
 	size     int
 	recorded atomic.Pointer[sync.Map] // the resources whose rejection is already in the list of decisions
 }

@@ -32,24 +32,31 @@ var (
 	errNull      = errors.New("null is not allowed")
 )
 
-// Check validates a request body, which starts after the header's tagged fields. It returns an
-// estimate of the bytes that the decoded request and its response need in addition to the frame.
+// Memory describes what a decoded request needs.
+type Memory struct {
+	// Cost estimates the bytes of the decoded request and its response, in addition to the frame.
+	Cost int64
+	// Tagged is true if the request has tagged fields. kmsg leaves those that it does not know in the frame.
+	Tagged bool
+}
+
+// Check validates a request body, which starts after the header's tagged fields.
 // Like Kafka, it ignores bytes after the last field.
 //
 // A request for an API that Kafka does not define is only estimated, from its length.
-func Check(key, version int16, body []byte) (int64, error) {
+func Check(key, version int16, body []byte) (Memory, error) {
 	if key < 0 || int(key) >= len(requests) {
-		return int64(len(body)) * opaqueCost, nil
+		return Memory{Cost: int64(len(body)) * opaqueCost}, nil
 	}
 	layout := &requests[key]
 	if !layout.valid.contains(version) {
-		return 0, fmt.Errorf("no schema for API key %d version %d", key, version)
+		return Memory{}, fmt.Errorf("no schema for API key %d version %d", key, version)
 	}
 	s := scanner{rest: body, version: version, flexible: layout.flexible.contains(version)}
 	if err := s.structure(layout.fields); err != nil {
-		return 0, err
+		return Memory{}, err
 	}
-	return s.cost, nil
+	return Memory{Cost: s.cost, Tagged: s.tagged}, nil
 }
 
 // scanner consumes an encoded request.
@@ -58,6 +65,7 @@ type scanner struct {
 	version  int16
 	flexible bool
 	cost     int64
+	tagged   bool
 }
 
 func (s *scanner) structure(fields []field) error {
@@ -131,6 +139,7 @@ func (s *scanner) tags(fields []field) error {
 		return fmt.Errorf("%d tagged fields exceed the limit of %d", count, maxTags)
 	}
 	s.cost += int64(count) * tagCost
+	s.tagged = s.tagged || count > 0
 	for range count {
 		if err := s.taggedField(fields); err != nil {
 			return err

@@ -167,7 +167,7 @@ func FuzzCheck(f *testing.F) {
 		f.Add(req.Key(), req.GetVersion(), req.AppendTo(nil))
 	}
 	f.Fuzz(func(t *testing.T, key, version int16, body []byte) {
-		cost, err := schema.Check(key, version, body)
+		memory, err := schema.Check(key, version, body)
 		req := kmsg.RequestForKey(key)
 		if err != nil || req == nil || version > req.MaxVersion() {
 			return
@@ -176,8 +176,8 @@ func FuzzCheck(f *testing.F) {
 		if req.ReadFrom(body) != nil {
 			return
 		}
-		if size := heapBytes(reflect.ValueOf(req)); size > cost {
-			t.Fatalf("%s v%d decodes to %d bytes; the estimate is %d", kmsg.NameForKey(key), version, size, cost)
+		if size := heapBytes(reflect.ValueOf(req)); size > memory.Cost {
+			t.Fatalf("%s v%d decodes to %d bytes; the estimate is %d", kmsg.NameForKey(key), version, size, memory.Cost)
 		}
 	})
 }
