@@ -22,9 +22,14 @@ const (
 	// callVersion is the version of that request between brokers.
 	callVersion = 5
 
-	// Patience is how long the coordinator holds a request while the previous transaction is being ended. It need not
-	// follow the round trip: the caller repeats the request until its own timeout.
-	Patience = time.Second
+	// Patience is Kafka's add.partitions.to.txn.retry.backoff.max.ms.
+	//
+	// Deprecated: No wait uses it, because it is too short for distant brokers.
+	Patience = 100 * time.Millisecond
+
+	// holdFor is how long the coordinator holds a request while the previous transaction is being ended. That takes two
+	// round trips. It need not follow a longer one: the caller repeats the request until its own timeout.
+	holdFor = 500 * time.Millisecond
 
 	// maxCalls bounds the calls in flight to one broker. The transport accepts 128, and held requests must leave room for
 	// the markers that they wait for.
@@ -109,7 +114,7 @@ func (e *Enlister) endCall(to kafkaproto.NodeID) {
 // local asks this broker's own coordinator.
 func (e *Enlister) local(r Request, done func(error)) {
 	if r.Version >= 2 {
-		e.o.Coordinator.AddWithin(Patience, r.ID, r.Producer, r.Partitions, r.Version, done)
+		e.o.Coordinator.AddWithin(holdFor, r.ID, r.Producer, r.Partitions, r.Version, done)
 		return
 	}
 	e.o.Coordinator.Verify(r.ID, r.Producer, r.Partitions, func(in []bool, err error) {

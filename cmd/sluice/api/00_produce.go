@@ -50,6 +50,7 @@ func (b *Broker) produce(r *Request) {
 		began := b.Clock.Now()
 		op.txn = op.enlist(req, now)
 		timeoutMs = max(timeoutMs, 0) - int32(b.Clock.Now().Sub(began).Milliseconds())
+		now = b.nowMs() // The wait for the coordinator must not age a log append time.
 	}
 	for i := range req.Topics {
 		t := &req.Topics[i]

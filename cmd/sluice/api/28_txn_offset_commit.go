@@ -44,25 +44,34 @@ func (b *Broker) txnOffsetCommit(r *Request) {
 			refuse(kafkaproto.Code(err))
 			return
 		}
-		b.commitTxnOffsets(r, req, b.retriesFor(coordinator.Patience), refuse)
+		b.commitTxnOffsets(r, req, b.Groups.Moment(), b.retriesFor(coordinator.Patience), refuse)
 	})
 }
 
 // commitTxnOffsets verifies the transaction and writes the offsets. It starts again after an error that passes, such as
-// a marker of the previous transaction between the two steps.
-func (b *Broker) commitTxnOffsets(r *Request, req *kmsg.TxnOffsetCommitRequest, retries *retries, refuse func(code int16)) {
+// a marker of the previous transaction between the two steps. The group rejects the offsets after a marker later than asked.
+//
+// A version 1 client keeps its epoch, so its offsets must not pass a marker: they would join the next transaction (G11).
+func (b *Broker) commitTxnOffsets(r *Request, req *kmsg.TxnOffsetCommitRequest, asked uint64, retries *retries, refuse func(code int16)) {
 	tp := b.offsetsPartition(req.Group)
 	if b.Engine.Get(tp.Topic, tp.Partition) == nil {
 		refuse(kerr.NotCoordinator.Code)
 		return
 	}
 
-	again := func() { b.commitTxnOffsets(r, req, retries, refuse) }
 	verify := enlist.Request{
 		ID: req.TransactionalID, Producer: pairOf(req.ProducerID, req.ProducerEpoch),
 		Partitions: []kafkaproto.TopicPartition{tp}, Version: txnVersion(r.Version, txnOffsetCommitBumps),
 	}
-	asked := b.Groups.Moment()
+	bumps := verify.Version >= txnBumps
+	again := func() {
+		next := asked
+		if bumps {
+			next = b.Groups.Moment()
+		}
+		b.commitTxnOffsets(r, req, next, retries, refuse)
+	}
+
 	b.Txns.Enlister.Enlist(verify, func(err error) {
 		if err != nil {
 			if !enlistMayRecover(err, verify.Version) || !retries.schedule(r, again) {
@@ -72,7 +81,7 @@ func (b *Broker) commitTxnOffsets(r *Request, req *kmsg.TxnOffsetCommitRequest, 
 		}
 
 		b.Groups.TxnOffsetCommitBy(r.limitedUser(), req, asked, func(resp *kmsg.TxnOffsetCommitResponse) {
-			if !hasLoadInProgress(resp) || !retries.schedule(r, again) {
+			if !bumps || !hasLoadInProgress(resp) || !retries.schedule(r, again) {
 				r.Respond(resp)
 			}
 		})

@@ -28,6 +28,10 @@ const (
 	longestEnlistWait = 30 * time.Second
 )
 
+// stuckMarkerPause follows a request that the coordinator has held in vain. Without it, the producers behind one partition
+// without a leader would occupy all calls to their coordinator.
+const stuckMarkerPause = 500 * time.Millisecond
+
 // enlisted is what came of the question whether partitions are part of a transaction.
 type enlisted struct {
 	guards map[kafkaproto.TopicPartition]producer.Guard
@@ -76,7 +80,8 @@ func (op *produceOp) enlist(req *kmsg.ProduceRequest, now int64) (out enlisted) 
 		return enlisted{}
 	}
 
-	retries := op.b.retriesFor(min(max(millis(req.TimeoutMillis), leastEnlistWait), longestEnlistWait))
+	// The Java client gives up on a connection after the same timeout, so the response must come a little earlier.
+	retries := op.b.retriesFor(min(max(millis(req.TimeoutMillis)/10*9, leastEnlistWait), longestEnlistWait))
 	for len(q.Partitions) > 0 {
 		errs := make(map[kafkaproto.TopicPartition]error)
 		op.verify(q.Request, retries.until, errs)
@@ -84,9 +89,16 @@ func (op *produceOp) enlist(req *kmsg.ProduceRequest, now int64) (out enlisted) 
 
 		voided := len(errs) < len(q.Partitions) && !maps.Equal(q.guards, again.guards)
 		mayRecover := enlistMayRecover(errs[q.Partitions[0]], q.Version)
+		if errors.Is(errs[q.Partitions[0]], kerr.ConcurrentTransactions) {
+			retries.pause = stuckMarkerPause
+		}
 		if (voided || mayRecover) && retries.wait(op.r) {
-			q = op.question(req, now)
-			continue
+			next := op.question(req, now)
+			if q.mayRepeatAs(next) {
+				q = next
+				continue
+			}
+			voided = true
 		}
 
 		for _, tp := range q.Partitions {
@@ -98,6 +110,12 @@ func (op *produceOp) enlist(req *kmsg.ProduceRequest, now int64) (out enlisted) 
 		return enlisted{guards: q.guards, errs: errs}
 	}
 	return enlisted{}
+}
+
+// mayRepeatAs reports whether a batch may be verified again, with the guards of next. A version 1 client keeps its epoch, so
+// after a marker the coordinator would verify the batch against the next transaction (G11).
+func (q question) mayRepeatAs(next question) bool {
+	return q.Version >= txnBumps || maps.Equal(q.guards, next.guards)
 }
 
 // awaitLeaders waits while a partition of the request is electing its leader. Other batches wait in the partition's line,

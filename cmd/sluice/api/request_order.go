@@ -32,6 +32,8 @@ func orderingOf(body kmsg.Request) ordering {
 		*kmsg.RemoveRaftVoterRequest, *kmsg.RenewDelegationTokenRequest, *kmsg.ExpireDelegationTokenRequest,
 		*kmsg.DeleteGroupsRequest, *kmsg.AlterShareGroupOffsetsRequest, *kmsg.DeleteShareGroupOffsetsRequest:
 		changes = true
+	case *kmsg.TxnOffsetCommitRequest: // The broker may repeat it, and must not overwrite a later commit.
+		changes = true
 	case *mirrors.Request:
 		changes = req.Action != mirrors.Describe && req.Action != mirrors.Check && req.Action != mirrors.Preview
 	case *restore.Request:

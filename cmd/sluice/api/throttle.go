@@ -24,8 +24,9 @@ const maxConnectionDelay = time.Second
 // metering is the quota state of a request. A request of a client without quotas has none.
 type metering struct {
 	throttle.Account
-	kind     quota.Kind  // the quota that throttles the response in addition to request time
-	onReader atomic.Bool // the connection's reader is in the handler and measures its time
+	kind     quota.Kind    // the quota that throttles the response in addition to request time
+	onReader atomic.Bool   // the connection's reader is in the handler and measures its time
+	waited   time.Duration // by the reader in Request.block, which is not request time
 
 	// An HTTP caller is delayed before its request is handled, and any other client after the response.
 	delegated bool
@@ -72,7 +73,7 @@ func (b *Broker) handleMetered(r *Request) {
 	m.onReader.Store(true)
 	b.handle(r)
 	m.onReader.Store(false)
-	r.chargeTime(started)
+	r.chargeTime(started + m.waited)
 }
 
 // chargeTime charges a metered request for the time since started, unless the reader is measuring that time too.

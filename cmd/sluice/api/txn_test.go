@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"testing"
 	"time"
 
@@ -8,7 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicelog/sluice/controller/coord"
+	"github.com/sluicelog/sluice/kafkaproto"
 	"github.com/sluicelog/sluice/kafkaproto/batch"
+	"github.com/sluicelog/sluice/log/producer"
 	"github.com/sluicelog/sluice/txn/coordinator"
 	"github.com/sluicelog/sluice/txn/marker"
 )
@@ -20,7 +23,8 @@ type writer struct {
 	topic *Topic
 	id    string
 	coord.Producer
-	seq int32
+	seq       int32
+	timeoutMs int32 // of Produce, unless it is 0
 }
 
 // newWriter makes a topic and a producer that writes to it.
@@ -49,6 +53,7 @@ func (w *writer) produce(version int16) *kmsg.ProduceResponseTopicPartition {
 		Producer: &batch.Producer{ID: w.ID, Epoch: w.Epoch, BaseSequence: w.seq}}, 10, 10)
 	req := produceRequest(w.topic, -1, b, 0)
 	req.TransactionID = &w.id
+	req.TimeoutMillis = cmp.Or(w.timeoutMs, req.TimeoutMillis)
 	p := &ask[*kmsg.ProduceResponse](w.c, req, version).Topics[0].Partitions[0]
 	if p.ErrorCode == 0 {
 		w.seq += 2
@@ -135,7 +140,7 @@ type silent struct{ marker.Peers }
 // given an id by them. That one is asked to try again, and not told that its id is nobody's.
 func TestFirstTransaction(t *testing.T) {
 	r := newRig(t, rigOptions{peers: silent{}})
-	w := &writer{t: t, c: r.dial(), topic: r.create("t", 2), id: "x", Producer: coord.Producer{ID: 1000}}
+	w := &writer{t: t, c: r.dial(), topic: r.create("t", 2), id: "x", Producer: coord.Producer{ID: 1000}, timeoutMs: 1}
 	wantCode(t, "produce", w.produce(9).ErrorCode, kerr.NotEnoughReplicas)
 	wantCode(t, "produce", w.produce(12).ErrorCode, kerr.NotEnoughReplicas)
 }
@@ -154,5 +159,22 @@ func TestRow19VerifiesEachPartition(t *testing.T) {
 		got := ask[*kmsg.ProduceResponse](w.c, req, version).Topics[0].Partitions
 		wantCode(t, "the added partition", got[0].ErrorCode, nil)
 		wantCode(t, "the other partition", got[1].ErrorCode, want)
+	}
+}
+
+// A marker has replaced the guard. Only version 2 can tell the batch's transaction from the next one.
+func TestVersion1BatchIsNotVerifiedAcrossAMarker(t *testing.T) {
+	guarded := func(version int16, guard producer.Guard) question {
+		q := question{guards: map[kafkaproto.TopicPartition]producer.Guard{{Topic: "t"}: guard}}
+		q.Version = version
+		return q
+	}
+	for version, want := range map[int16]bool{txnOld: false, txnBumps: true} {
+		if !guarded(version, 1).mayRepeatAs(guarded(version, 1)) {
+			t.Errorf("version %d is not verified again with the same guard", version)
+		}
+		if got := guarded(version, 1).mayRepeatAs(guarded(version, 2)); got != want {
+			t.Errorf("version %d is verified again after a marker: %v, want %v", version, got, want)
+		}
 	}
 }
