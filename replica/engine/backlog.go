@@ -80,6 +80,35 @@ func (r *replicated) endBacklog(to uint64) {
 	}
 }
 
+// dropBacklog discards the pieces of a follower that cannot acknowledge them, because they would occupy the window until
+// they expire. The caller holds mu.
+func (r *replicated) dropBacklog(to uint64) {
+	if r.backlogs[to] != nil {
+		r.dropHeld(to)
+	}
+}
+
+// holdsTooMuch reports whether an append is beyond what a backlog may hold in memory. The caller holds mu, and has held appends.
+func (r *replicated) holdsTooMuch(to uint64, m *transport.Message) bool {
+	b := r.backlogs[to]
+	return b != nil && m.Raft.Index > r.held[to][0].Raft.Index+b.window.heldShare()
+}
+
+// commitsNeed reports whether writes wait for a follower, because too few other voters are available. Its backlog is then
+// an outage, and takes no turns. The caller holds mu.
+func (r *replicated) commitsNeed(to uint64) bool {
+	available, votes := 1, false
+	for _, p := range *r.peers.Load() {
+		switch {
+		case p.ID == to:
+			votes = true
+		case !r.e.isDead(p.Node) && !r.unfit[p.ID]:
+			available++
+		}
+	}
+	return votes && available < r.required()
+}
+
 // mayPass reports whether a piece may be sent now. If not, the follower is queued for a turn.
 func (b *backlog) mayPass() bool {
 	written := b.lane.r.p.written.Load()

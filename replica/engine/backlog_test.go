@@ -2,6 +2,7 @@ package engine
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -57,6 +58,78 @@ func TestBacklogStaysWithinTheWindow(t *testing.T) {
 			})
 		})
 	}
+}
+
+// returnFollower lets broker 3 miss some batches and return with slow syncs, once prepare has run. It calls sent under the
+// group's lock for each append to that broker, and waits until the broker has caught up.
+func returnFollower(t *testing.T, f *fabric, p *Partition, size, missed int, prepare func(), sent func(m *transport.Message)) {
+	t.Helper()
+	f.allUp()
+	f.isolate(3, true)
+	value := strings.Repeat("x", size)
+	for range missed {
+		mustCommit(t, p, value)
+	}
+	time.Sleep(2 * time.Second)
+	defer f.slowSyncs(2*tickEvery, 3)()
+
+	prepare()
+	f.mu.Lock()
+	f.drops = func(to kafkaproto.NodeID, m *transport.Message) bool {
+		if to == 3 && m.Payload != nil {
+			sent(m)
+		}
+		return false
+	}
+	f.mu.Unlock()
+	f.isolate(3, false)
+
+	for ticks := 0; f.at(3).LogEnd() < p.LogEnd(); ticks++ {
+		if ticks == 50 {
+			t.Fatalf("the follower is at %d of %d", f.at(3).LogEnd(), p.LogEnd())
+		}
+		time.Sleep(tickEvery)
+		synctest.Wait()
+	}
+}
+
+func TestBacklogThatCommitsNeedTakesNoTurns(t *testing.T) {
+	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
+		const size = 200 << 10
+		r := p.rep.Load()
+		var most atomic.Int64
+		returnFollower(t, f, p, size, 100, func() { r.e.BrokerDown(2) }, func(m *transport.Message) {
+			last := m.Raft.Index + uint64(len(m.Raft.Entries))
+			most.Store(max(most.Load(), int64(last-r.progressOf(30).Match)*size))
+		})
+		if most.Load() <= 2*sharedWindow {
+			t.Errorf("only %d bytes were unacknowledged, want the whole backlog", most.Load())
+		}
+	})
+}
+
+func TestBacklogHoldsOnlyItsShareOfEntries(t *testing.T) {
+	onThree(t, func(t *testing.T, f *fabric, p *Partition) {
+		r := p.rep.Load()
+		shrink := func() {
+			w := r.e.windows.of(3)
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.maxHeld = 1
+		}
+
+		var most atomic.Int64
+		returnFollower(t, f, p, 16<<10, 1000, shrink, func(*transport.Message) {
+			var held int64
+			for _, m := range r.held[30] {
+				held += int64(len(m.Raft.Entries))
+			}
+			most.Store(max(most.Load(), held))
+		})
+		if n := most.Load(); n == 0 || n > 300 { // One append of Raft has about 250.
+			t.Errorf("the leader held %d entries, want those of one append", n)
+		}
+	})
 }
 
 func TestWindowTakesTurns(t *testing.T) {

@@ -30,7 +30,21 @@ func (d *distances) of(n kafkaproto.NodeID) time.Duration {
 	return d.to[n]
 }
 
-func (d *distances) farthest() (roundTrip time.Duration) {
+// nearest returns the shortest round trip that is known, or zero.
+func (d *distances) nearest() (roundTrip time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, to := range d.to {
+		if to > 0 && (roundTrip == 0 || to < roundTrip) {
+			roundTrip = to
+		}
+	}
+	return roundTrip
+}
+
+// LongestRoundTrip returns the longest round trip that BrokerRoundTrip has reported for any broker, or zero.
+func (e *Engine) LongestRoundTrip() (roundTrip time.Duration) {
+	d := &e.distances
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, to := range d.to {

@@ -491,6 +491,7 @@ func (r *replicated) unreachable(to kafkaproto.NodeID) {
 		for id, node := range r.nodes {
 			if node == to {
 				g.ReportUnreachable(id)
+				r.dropBacklog(id)
 			}
 		}
 	})

@@ -50,6 +50,7 @@ func (r *replicated) ship(m pb.Message) {
 		r.g.ReportSnapshot(m.To, false)
 		return
 	}
+	r.dropBacklog(m.To)
 	if r.throttles(m.To) {
 		r.transferTo(m.To) // the entries after the snapshot count from now
 	}

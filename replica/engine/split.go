@@ -2,6 +2,7 @@ package engine
 
 import (
 	"slices"
+	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 )
@@ -75,6 +76,13 @@ func (r *replicated) standAgain() {
 	if x.lostAt == 0 {
 		x.lostAt = r.ticks
 	}
+	var roundTrip time.Duration
+	for _, n := range *r.voters.Load() {
+		if r.e.lives(n) {
+			roundTrip = max(roundTrip, r.e.distances.of(n))
+		}
+	}
+
 	before := 0
 	for _, n := range *r.voters.Load() {
 		if n == r.e.self {
@@ -86,7 +94,7 @@ func (r *replicated) standAgain() {
 		}
 	}
 	// Candidates learn of the split up to a round trip apart, and a pre-vote travels for half of one.
-	step := 2 + ticksOf(r.e.distances.farthest()*3/2)
+	step := 2 + ticksOf(roundTrip*3/2)
 	if r.ticks-x.lostAt >= step*before {
 		x.lostAt = 0
 		x.retries++

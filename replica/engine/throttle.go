@@ -82,6 +82,8 @@ func (r *replicated) send(to uint64, m *transport.Message) {
 		m.Drop()
 	case m.Raft.Type != pb.MsgApp, !held && !r.throttles(to) && r.backlogs[to] == nil, !held && len(m.Raft.Entries) == 0:
 		r.e.transport.Send(node, *m)
+	case held && r.holdsTooMuch(to, m):
+		m.Drop() // The follower rejects the gap, and Raft sends from there again.
 	case len(m.Raft.Entries) > 0: // in their order
 		if r.held == nil {
 			r.held = make(map[uint64][]transport.Message)
@@ -115,6 +117,9 @@ func (r *replicated) throttles(to uint64) bool {
 func (r *replicated) sendHeld(to uint64) {
 	held, bound := r.held[to], r.throttles(to)
 	b := r.backlogs[to]
+	if b != nil && r.commitsNeed(to) {
+		b = nil
+	}
 	for len(held) > 0 {
 		if b != nil && !b.mayPass() {
 			break
@@ -147,7 +152,7 @@ func (r *replicated) sendAllHeld() {
 		return
 	}
 	for _, to := range slices.Sorted(maps.Keys(r.held)) {
-		if _, member := r.nodes[to]; member && r.g.Role().Leading {
+		if _, member := r.nodes[to]; member && r.g.Role().Leading && !r.unfit[to] {
 			r.sendHeld(to)
 		} else {
 			r.dropHeld(to)

@@ -30,7 +30,7 @@ const (
 	// wait besides: a broker that stops has only so long.
 	turnsAtOnce = 16
 	turnsShare  = 100
-	// turnsRoundTrip is the distance for which another turnsAtOnce are allowed. A transfer spends up to three round
+	// turnsRoundTrip is the distance to the nearest broker for which another turnsAtOnce are allowed. A transfer spends up to three round
 	// trips on the wire, where it needs neither a processor nor a disk.
 	turnsRoundTrip = 10 * time.Millisecond
 	// turnTicks is when raft has given up a transfer.
@@ -58,7 +58,7 @@ func (e *Engine) inTurn(r *replicated, begin func(*group.Group) bool) bool {
 
 // nextTurns begins as many as there is room for. A group's lock may be held.
 func (e *Engine) nextTurns() {
-	atOnce := turnsAtOnce * (1 + int(e.distances.farthest()/turnsRoundTrip))
+	atOnce := turnsAtOnce * (1 + int(e.distances.nearest()/turnsRoundTrip))
 	for _, x := range e.turns.next(atOnce) {
 		x.r.do(func(g *group.Group) {
 			if !x.begin(g) {

@@ -12,7 +12,9 @@ const (
 	// syncs it in 64 ms.
 	sharedWindow = 8 << 20
 	// minWindow is the smallest share. Below it, the fixed cost of a sync would limit the rate.
-	minWindow = 1 << 20
+	minWindow = 2 << 20
+	// heldEntries is what the backlogs that wait for one window share. A held entry takes about 90 bytes.
+	heldEntries = 64 << 10
 	// windowRate is in bytes per second. The window grows by what a link of this rate holds in a round trip.
 	windowRate = 128 << 20
 	// flightTicks is after how long an unacknowledged piece counts as lost. It is far above any round trip.
@@ -47,6 +49,7 @@ type window struct {
 
 	mu      sync.Mutex
 	limit   int64
+	maxHeld uint64 // entries
 	used    int64
 	flights []flight
 	waiting []lane
@@ -61,7 +64,7 @@ func (ws *windows) of(n kafkaproto.NodeID) *window {
 		return ws.all[i]
 	}
 
-	w := &window{node: n, limit: limit, queued: make(map[lane]bool)}
+	w := &window{node: n, limit: limit, maxHeld: heldEntries, queued: make(map[lane]bool)}
 	ws.all = append(ws.all, w)
 	return w
 }
@@ -103,6 +106,13 @@ func (w *window) admit(l lane, hasTurn bool) bool {
 		w.waiting = append(w.waiting, l)
 	}
 	return false
+}
+
+// heldShare returns how many entries one more backlog may hold.
+func (w *window) heldShare() uint64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.maxHeld / uint64(len(w.waiting)+1)
 }
 
 func (w *window) add(l lane, last uint64, size int64) {
