@@ -33,12 +33,14 @@ func (b *Broker) findCoordinator(r *Request) {
 	req := r.Body.(*kmsg.FindCoordinatorRequest)
 	switch kind := req.CoordinatorType; {
 	case kind == groupCoordinator:
-		b.Groups.Ready(func(err error) { b.answerOnceElected(r, req, group.OffsetsTopic, b.retriesFor(electionWithin), err) })
+		b.Groups.Ready(func(err error) {
+			b.answerOnceElected(r, req, group.OffsetsTopic, b.retriesFor(b.atDistance(electionWithin)), err)
+		})
 	case kind == shareCoordinator && r.Version >= 6:
 		b.findShareCoordinators(r, req.CoordinatorKeys)
 	case kind == txnCoordinator:
 		b.Txns.Ready(func(err error) {
-			b.answerOnceElected(r, req, coordinator.StateTopic, b.retriesFor(electionWithin), err)
+			b.answerOnceElected(r, req, coordinator.StateTopic, b.retriesFor(b.atDistance(electionWithin)), err)
 		})
 	default:
 		b.coordinatorAnswer(r, req, kafkaproto.Faultf(kerr.InvalidRequest,

@@ -16,7 +16,7 @@ import (
 // Clients ask when they hear of a new leader, and may wait for seconds until they ask again: who comes before it is
 // ready is answered when it is.
 func (b *Broker) offsetForLeaderEpoch(r *Request) {
-	b.answerEpochEnds(r, b.Clock.Now().Add(electionPatience))
+	b.answerEpochEnds(r, b.Clock.Now().Add(b.atDistance(electionPatience)))
 }
 
 func (b *Broker) answerEpochEnds(r *Request, until time.Time) {

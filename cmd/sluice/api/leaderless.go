@@ -19,7 +19,7 @@ const (
 	// electionLook lies between two looks for a leader.
 	electionLook = 10 * time.Millisecond
 	// electionHeld is how long an answer about many partitions waits for the last of them: who asks may need
-	// another one, which has its leader already.
+	// another one, which has its leader already. It need not follow the distance, because the answer then names the likely leader.
 	electionHeld = 150 * time.Millisecond
 	// electionPatience is how long a request for one partition waits for its leader: clients may give up after a
 	// second, and lose more time by that than by another question.
@@ -29,6 +29,14 @@ const (
 	// electionOver: who has not been asked for that long without a leader may be in another election.
 	electionOver = 10 * time.Second
 )
+
+// electionRoundTrips is what distance adds to a change of leader: the pre-vote, the vote and the first commit.
+const electionRoundTrips = 3
+
+// atDistance extends a wait for an election between near brokers by the measured round trips.
+func (b *Broker) atDistance(wait time.Duration) time.Duration {
+	return wait + electionRoundTrips*b.Engine.LongestRoundTrip()
+}
 
 // leaderless notes since when partitions are seen without a leader.
 type leaderless struct {
@@ -45,7 +53,7 @@ type seenSince struct {
 // young takes note of a partition without a leader, and tells whether it may have one soon. epoch is that of
 // the last leader known: behind a later one it is another election, however soon after the one before, as when
 // brokers are restarted one after the other.
-func (e *leaderless) young(now time.Time, id kafkaproto.PartitionID, epoch kafkaproto.LeaderEpoch) bool {
+func (e *leaderless) young(now time.Time, id kafkaproto.PartitionID, epoch kafkaproto.LeaderEpoch, within time.Duration) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	x, ok := e.seen[id]
@@ -63,7 +71,7 @@ func (e *leaderless) young(now time.Time, id kafkaproto.PartitionID, epoch kafka
 		e.seen = make(map[kafkaproto.PartitionID]seenSince)
 	}
 	e.seen[id] = x
-	return now.Sub(x.since) < electionWithin
+	return now.Sub(x.since) < within
 }
 
 // electing tells whether another broker may lead a partition soon, and none is known to do so now. What is led here is
@@ -80,7 +88,7 @@ func (b *Broker) electing(id kafkaproto.PartitionID) bool {
 	if ok && lead.Node != b.NodeID {
 		return false
 	}
-	return b.leaderless.young(b.Clock.Now(), id, lead.Term)
+	return b.leaderless.young(b.Clock.Now(), id, lead.Term, b.atDistance(electionWithin))
 }
 
 // nameLikely names as the leader of partitions that may have one soon who stands for election first, which is not the

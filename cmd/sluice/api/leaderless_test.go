@@ -108,7 +108,7 @@ func TestElectionsInARow(t *testing.T) {
 		{100 * time.Millisecond, 2, true}, {electionOver + 1, 2, true},
 	} {
 		at = at.Add(c.after)
-		if got := e.young(at, id, c.epoch); got != c.young {
+		if got := e.young(at, id, c.epoch, electionWithin); got != c.young {
 			t.Errorf("after %s, epoch %d: %v", at.Sub(time.Unix(0, 0)), c.epoch, got)
 		}
 	}

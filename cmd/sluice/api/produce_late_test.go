@@ -112,7 +112,7 @@ func produceDuringElection(t *testing.T, timestamps batch.TimestampType) {
 		t.Error("the line is not over")
 	}
 	epoch, later := r.broker.Engine.ByID(id).Leadership().Epoch, r.broker.Clock.Now().Add(2*electionWithin)
-	if !r.broker.leaderless.young(later, id, epoch) {
+	if !r.broker.leaderless.young(later, id, epoch, electionWithin) {
 		t.Error("once this broker has led for a while, nobody waits for the next one")
 	}
 	done := make(chan struct{})

@@ -124,7 +124,7 @@ func (op *produceOp) awaitLeaders(req *kmsg.ProduceRequest) {
 	if !op.anyElecting(req) {
 		return
 	}
-	retries := op.b.retriesFor(electionWithin)
+	retries := op.b.retriesFor(op.b.atDistance(electionWithin))
 	for op.anyElecting(req) {
 		if !retries.wait(op.r) {
 			return

@@ -43,6 +43,15 @@ func TestLeaderNotReady(t *testing.T) {
 		if took := time.Since(began); got.EndOffset != -1 || took != electionPatience {
 			t.Errorf("after %s: %+v", took, got)
 		}
+
+		r.broker.Engine.BrokerRoundTrip(8, 50*time.Millisecond)
+		began = time.Now()
+		ask[*kmsg.OffsetForLeaderEpochResponse](c, epochEnd, 4)
+		if took, want := time.Since(began), electionPatience+150*time.Millisecond; took != want {
+			t.Errorf("with brokers 50 ms apart, the request waits for %s, want %s", took, want)
+		}
+		r.broker.Engine.BrokerRoundTrip(8, 0)
+
 		wantCode(t, "latest offset", c.listOne(9, listRequest(topic, 0, listLatest)).ErrorCode, kerr.OffsetNotAvailable)
 		wantCode(t, "fetch above the end", c.fetchOne(10, asking{topic: topic, offset: 4}).ErrorCode, kerr.OffsetNotAvailable)
 		below := asking{topic: topic, offset: -1} // The log is empty.
