@@ -119,7 +119,6 @@ func (e *env) connect(ctx context.Context, opts ...kgo.Opt) (*client, error) {
 	if roundtrip.Far(ctx) {
 		d.spares = spare.NewPool(d.open, self, roundtrip.Of(ctx))
 		d.spares.Keep(d.seeds[reached], conn)
-		d.spares.Prepare(d.seeds[reached:])
 	} else if err := conn.Close(); err != nil {
 		return nil, err
 	}

@@ -61,8 +61,8 @@ func (p *Pool) Keep(addr string, conn net.Conn) {
 	p.startLocked(addr, func(context.Context, string) (net.Conn, error) { return conn, nil })
 }
 
-// Prepare opens spares for addresses, unless there are too many.
-func (p *Pool) Prepare(addrs []string) {
+// prepare opens spares for addresses, unless there are too many.
+func (p *Pool) prepare(addrs []string) {
 	if len(addrs) > maxAddresses {
 		return
 	}
@@ -98,7 +98,7 @@ func (p *Pool) Discover(seed kmsg.Requestor) {
 		}
 
 		close(p.discovered)
-		p.Prepare(addrs)
+		p.prepare(addrs)
 	})
 }
 
@@ -133,7 +133,15 @@ func (p *Pool) pop(addr string) *spare {
 	}
 	s := p.spares[addr][0]
 	p.spares[addr] = p.spares[addr][1:]
-	p.startLocked(addr, p.open)
+
+	// Until a broker has responded, franz-go does not retry a connection that was closed at a limit.
+	select {
+	case <-p.discovered:
+		if _, known := p.brokers[addr]; known {
+			p.startLocked(addr, p.open)
+		}
+	default:
+	}
 	return s
 }
 

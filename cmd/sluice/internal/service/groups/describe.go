@@ -64,6 +64,9 @@ func Describe(ctx context.Context, c *service.Client, names []string, now time.T
 	return describe(ctx, c, names, now, func([]Detail) {})
 }
 
+// readersAtOnce bounds the groups whose time lags are read in parallel, because each opens its own connections.
+const readersAtOnce = 4
+
 // describe calls alongside with the groups' offsets, while it reads their details.
 func describe(ctx context.Context, c *service.Client, names []string, now time.Time, alongside func([]Detail)) ([]Detail, error) {
 	found, err := existing(ctx, c, names)
@@ -84,7 +87,9 @@ func describe(ctx context.Context, c *service.Client, names []string, now time.T
 
 	roundtrip.Together(
 		func() {
-			roundtrip.Each(ctx, details, func(ctx context.Context, d *Detail) { d.addUnread(ctx, c, now) })
+			for some := range slices.Chunk(details, readersAtOnce) {
+				roundtrip.Each(ctx, some, func(ctx context.Context, d *Detail) { d.addUnread(ctx, c, now) })
+			}
 		},
 		func() { addProblems(ctx, c, withProblems) },
 		func() { alongside(plain) },
@@ -110,7 +115,7 @@ func (g *Detail) addUnread(ctx context.Context, c *service.Client, now time.Time
 	}
 
 	// Most partitions have no open transaction, so their reader starts before that is known.
-	committed, err := behind.reader(c, kgo.ReadCommitted())
+	committed, err := behind.reader(ctx, c, kgo.ReadCommitted())
 	decided := behind.addBlockers(ctx, c)
 	if err != nil {
 		return
@@ -126,7 +131,7 @@ func (g *Detail) addUnread(ctx context.Context, c *service.Client, now time.Time
 		return
 	}
 
-	if uncommitted, err := behind.reader(c, kgo.ReadUncommitted()); err == nil {
+	if uncommitted, err := behind.reader(ctx, c, kgo.ReadUncommitted()); err == nil {
 		defer uncommitted.Close()
 		behind.addTimeLag(ctx, uncommitted, now)
 	}
@@ -170,7 +175,7 @@ const (
 )
 
 // reader starts to fetch the first unread records. It has no fetch session, which would take a round trip to close.
-func (l lagging) reader(c *service.Client, isolation kgo.IsolationLevel) (*service.Client, error) {
+func (l lagging) reader(ctx context.Context, c *service.Client, isolation kgo.IsolationLevel) (*service.Client, error) {
 	from := make(map[string]map[int32]kgo.Offset)
 	for p, row := range l {
 		if from[p.Topic] == nil {
@@ -178,7 +183,13 @@ func (l lagging) reader(c *service.Client, isolation kgo.IsolationLevel) (*servi
 		}
 		from[p.Topic][p.Number] = kgo.NewOffset().At(max(row.Committed, row.Start))
 	}
-	return c.With(kgo.ConsumePartitions(from), kgo.FetchMaxPartitionBytes(firstBatchBytes), kgo.FetchMaxBytes(firstBatchesBytes),
+
+	// A near reader, such as the console in its broker, takes one batch at a time, because it decompresses all that it fetches.
+	perPartition := int32(1)
+	if roundtrip.Far(ctx) {
+		perPartition = firstBatchBytes
+	}
+	return c.With(kgo.ConsumePartitions(from), kgo.FetchMaxPartitionBytes(perPartition), kgo.FetchMaxBytes(firstBatchesBytes),
 		kgo.FetchMaxWait(100*time.Millisecond), kgo.KeepControlRecords(), kgo.FetchIsolationLevel(isolation), kgo.DisableFetchSessions())
 }
 

@@ -2,8 +2,11 @@ package manifest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicelog/sluice/cmd/sluice/internal/ext"
 	"github.com/sluicelog/sluice/cmd/sluice/internal/service"
@@ -94,11 +97,26 @@ func (p *Plan) createTogether(ctx context.Context, batch []remaining) {
 
 	ctx, cancel := context.WithTimeout(ctx, p.cluster.Timeout)
 	defer cancel()
-	created := topics.CreateBatch(ctx, p.cluster.Client, specs)
+	created, unsure := topics.CreateBatch(ctx, p.cluster.Client, specs)
 	for i, r := range batch {
-		if spec := r.steps[0].creates; spec != nil && slices.Contains(created, spec.Name) {
+		switch spec := r.steps[0].creates; {
+		case spec == nil:
+		case slices.Contains(created, spec.Name):
 			batch[i].advance()
+		case slices.Contains(unsure, spec.Name):
+			batch[i].steps = slices.Clone(r.steps)
+			batch[i].steps[0].run = unlessCreated(r.steps[0].run)
 		}
+	}
+}
+
+// unlessCreated repeats a creation that a request without a response may have done.
+func unlessCreated(create step) step {
+	return func(ctx context.Context, c *service.Client) error {
+		if err := create(ctx, c); !errors.Is(err, kerr.TopicAlreadyExists) {
+			return err
+		}
+		return nil
 	}
 }
 
@@ -115,7 +133,7 @@ func (p *Plan) runInParallel(ctx context.Context, batch []remaining) {
 		return
 	}
 
-	_, _ = roundtrip.Map(ctx, ready, func(ctx context.Context, r *remaining) (struct{}, error) { // runInTurn repeats a failed step.
+	_, _ = roundtrip.TryMap(ctx, ready, func(ctx context.Context, r *remaining) (struct{}, error) { // runInTurn repeats a failed step.
 		for ; len(r.steps) > 0 && r.steps[0].repeatable; r.advance() {
 			run := r.steps[0].run
 			if err := p.cluster.run(ctx, run); err != nil {

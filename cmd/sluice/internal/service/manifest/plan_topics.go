@@ -140,7 +140,11 @@ func (p *planner) alter(ctx context.Context, c *service.Client, at place, r sett
 		return unconfirmedError{at.conflict("the settings would delete %s; correct the file, or confirm with sluice apply", strings.Join(lost, ", and "))}
 	}
 	p.Losses = append(p.Losses, lost...)
-	p.addRepeatable(at, changes, func(ctx context.Context, c *service.Client) error { return settings.Alter(ctx, c, r, ops, false) })
+	p.addStep(changes, plannedStep{
+		at:         at,
+		run:        func(ctx context.Context, c *service.Client) error { return settings.Alter(ctx, c, r, ops, false) },
+		repeatable: len(lost) == 0, // A step that deletes records must wait until all earlier ones have succeeded.
+	})
 	return nil
 }
 

@@ -23,9 +23,21 @@ func Width(ctx context.Context) int {
 	return min(int(Of(ctx)/workPerItem), maxWidth)
 }
 
-// Map calls f for independent items. Like a loop, it returns the first error in the order of the items, and the results that
-// precede it. It starts no item after a failure, but later items may have run already.
+// Map calls f for independent items that can be repeated. Like a loop, it returns the first error in the order of the items, and
+// the results that precede it. Parallel requests can meet a quota or a connection limit that a loop would not, so after a
+// failure it continues one at a time, from the failed item.
 func Map[T, R any](ctx context.Context, items []T, f func(context.Context, T) (R, error)) ([]R, error) {
+	results, err := TryMap(ctx, items, f)
+	if err == nil || ctx.Err() != nil || min(Width(ctx), len(items)) == 1 {
+		return results, err
+	}
+
+	rest, err := TryMap(context.WithValue(ctx, nestedKey{}, true), items[len(results):], f)
+	return append(results, rest...), err
+}
+
+// TryMap is Map without a second attempt. It starts no item after a failure, but later items may have run already.
+func TryMap[T, R any](ctx context.Context, items []T, f func(context.Context, T) (R, error)) ([]R, error) {
 	results := make([]R, len(items))
 	errs := make([]error, len(items))
 

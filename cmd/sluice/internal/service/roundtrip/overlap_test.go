@@ -49,3 +49,23 @@ func TestWidthFollowsTheDistance(t *testing.T) {
 		})
 	}
 }
+
+func TestMapFinishesInTurnUnderALimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		slot := make(chan struct{}, 1)
+		items := []int{0, 1, 2, 3, 4, 5, 6, 7}
+		got, err := Map(at(t.Context(), 100*time.Millisecond), items, func(_ context.Context, n int) (int, error) {
+			select {
+			case slot <- struct{}{}:
+			default:
+				return 0, fmt.Errorf("item %d: too many requests", n)
+			}
+			time.Sleep(time.Second)
+			<-slot
+			return n, nil
+		})
+		if !slices.Equal(got, items) || err != nil {
+			t.Errorf("got %v, %v", got, err)
+		}
+	})
+}

@@ -92,17 +92,20 @@ func CreateAll(ctx context.Context, c *service.Client, spec Spec, names []string
 }
 
 // CreateBatch sends one request for different topics, and waits briefly for their leaders. It returns the names of those that it
-// has created. Create retries or explains any other.
-func CreateBatch(ctx context.Context, c *service.Client, specs []Spec) (created []string) {
+// has created, and of those that it may have created. Create retries or explains any other.
+func CreateBatch(ctx context.Context, c *service.Client, specs []Spec) (created, unsure []string) {
 	responses, _ := create(ctx, c, specs, false) // After an error there are none.
-	for name, r := range responses {
-		if r.Err == nil {
-			created = append(created, name)
+	for _, spec := range specs {
+		switch r, responded := responses[spec.Name]; {
+		case !responded, errors.Is(r.Err, kerr.RequestTimedOut):
+			unsure = append(unsure, spec.Name)
+		case r.Err == nil:
+			created = append(created, spec.Name)
 		}
 	}
 
 	await(ctx, c, created, hasLeaders)
-	return created
+	return created, unsure
 }
 
 // create is kadm's CreateTopics with the context's authors.
