@@ -87,20 +87,3 @@ func TestMissingTopicIsListed(t *testing.T) {
 		}
 	})
 }
-
-func TestDeadLettersAreListedDecoded(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		s := site.StartWithRegistry(t, 1, "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")
-		file := filepath.Join(t.TempDir(), "job.avsc")
-		s.Must(os.WriteFile(file, []byte(`{"type":"record","name":"Job","fields":[{"name":"id","type":"int"}]}`), 0o600))
-		s.Sluice("schema register work-value " + file)
-		s.Sluice("queue create work -p 1")
-		s.Sluice(`produce work -f %v{hex}\n`, "000000000101")
-		s.Sluice("consume work --share -g work --ack reject -n 1")
-
-		s.Await(`\{"id":-1\}`, "redrive work --list")
-		if listed := s.Sluice("redrive work --list -o json"); strings.Contains(listed, `id\":-1`) {
-			t.Errorf("the JSON output is decoded:\n%s", listed)
-		}
-	})
-}

@@ -53,10 +53,10 @@ func (e *env) listLetters(ctx context.Context, c *client, o redrive.Options, for
 		limit = defaultLetters
 	}
 
-	// Only a table is decoded. Its notes would name flags that this command lacks.
-	decoder := recordDecoder{
-		e: e, automatic: form == formTable || form == formWide, keep: true, atTerminal: isTerminal(e.stdout), told: true, toldOfGuess: true,
-	}
+	// Only a table on a terminal is decoded, because a script may read any other output. The decoder's notes would name flags
+	// that this command lacks.
+	shown := (form == formTable || form == formWide) && isTerminal(e.stdout)
+	decoder := recordDecoder{e: e, automatic: shown, keep: true, atTerminal: shown, told: true, toldOfGuess: true}
 	defer decoder.close()
 
 	var rows []letterRow
