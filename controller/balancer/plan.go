@@ -121,7 +121,7 @@ func (p *planner) cluster(now time.Time, s sight, l *loads) placement.Cluster {
 	return c
 }
 
-// grow gives internal topics their three replicas once three brokers are there (ruling 14).
+// grow gives internal topics the replicas that their settings ask for, once there are enough brokers.
 func grow(s sight, atMost int) []decision {
 	if atMost <= 0 {
 		return nil
@@ -130,7 +130,7 @@ func grow(s sight, atMost int) []decision {
 	if records, _, err := s.image.Execute(cmd, s.env); err != nil || len(records) == 0 {
 		return nil
 	}
-	return []decision{{cmd, []string{"raising the replication factor of internal topics to 3: three brokers are available"}}}
+	return []decision{{cmd, []string{"raising the replication factor of internal topics: enough brokers are available"}}}
 }
 
 // move carries out a plan, and says why there is no more to it.
