@@ -46,6 +46,7 @@ var proofs = []proof{
 	{"brokers together under faults", "./compat/sim", "TestWorlds", 10000, 1},
 	{"queues under faults", "./compat/sim", "TestQueues", 2000, 1},
 	{"lost disks and older copies", "./compat/sim", "TestLostState", 2000, 1},
+	{"distant brokers", "./compat/sim", "TestDistantBrokers", 500, 1},
 	{"two disks", "./compat/sim", "TestTwoDisks", 1000, 1},
 	{"bad sectors", "./compat/sim", "TestBadSectors", 600, 1},
 	{"unclean recovery from damaged copies", "./cmd/sluice/cli/internal/unclean", "TestDamagedCopies", 10000, 1},
