@@ -2,6 +2,7 @@ package tiering
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/sluicelog/sluice/compat/internal/bubble"
@@ -13,14 +14,18 @@ func TestErasureComparesJSONKeysByValue(t *testing.T) {
 		register(s, "people-key", "json", `{"type":"object","required":["id"]}`)
 		s.Sluice("topic create people -p 2" + quickErasure + "3000")
 		stored := fmt.Sprintf("0000000001%x", `{"\u0069d":9007199254740993.0}`)
-		s.Sluice(`produce people -f %k{hex}:%v\n`, stored+":secret")
+		s.Sluice(`produce people -f %k{hex}:%v\n -p 0`, stored+":secret")
+		s.Sluice(`produce people -f %k{hex}:%v\n -p 1`, fmt.Sprintf("0000000001%x:secret", `{"id":90071992547409930e-1}`))
 		s.Sluice("produce people -K| --key-schema latest", `{"id":8}|stays`)
 
 		const erase = `topic erase people {"id":9007199254740993}`
 		s.Expect(2, "matches no schema", "topic erase people 7 --check")
 		s.Expect(0, "no value", `topic erase people {"id":9007199254740992} --check`)
-		s.Expect(1, "another spelling.*--key-format hex "+stored, erase+eraseAndWait)
-		s.Expect(0, `(?s)wrote 1 tombstone.*no value`, "topic erase people --key-format hex "+stored+eraseAndWait)
+		s.Expect(1, "never: no tombstone", erase+" --check")
+		s.Expect(0, `(?s)wrote 2 tombstones.*no value`, erase+eraseAndWait)
+		if values := s.Sluice("consume people -e"); strings.TrimSpace(values) != "stays" {
+			t.Errorf("the topic has %q", values)
+		}
 		s.Expect(0, "no value", erase+eraseAndWait)
 		s.Expect(0, "stays", `get people {"id":8}`)
 	})

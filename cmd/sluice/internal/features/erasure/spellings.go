@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// maxSpellings bounds the findings of a page for other spellings. One suffices to fail a check.
+	// maxSpellings bounds the findings of a page for other spellings.
 	maxSpellings = pageFindings
 	// maxShownKey bounds the stored bytes in a finding.
 	maxShownKey = 1 << 10
@@ -81,7 +81,7 @@ func (s *scan) noteSpelling(b batch.Batch, r *batch.Record) error {
 	f.Key = key
 	if f.NeedsTombstone { // A tombstone for the requested bytes would not remove this value.
 		remedy := "a long key has the same JSON value; erase it with --key-format hex"
-		if len(r.Key) <= maxShownKey {
+		if len(r.Key) <= maxShownKey { // Clients read the bytes from this text.
 			remedy = fmt.Sprintf("the key is stored in another spelling; erase it with --key-format hex %x", r.Key)
 		}
 		f = needsAction(f.Partition, f.Place, remedy)
@@ -90,6 +90,9 @@ func (s *scan) noteSpelling(b batch.Batch, r *batch.Record) error {
 	if at := fmt.Sprint(f); !p.spellings.reported[at] {
 		p.spellings.reported[at] = true
 		p.add(f)
+	}
+	if len(p.spellings.reported) == maxSpellings {
+		p.add(needsAction(f.Partition, f.Place, "the keys have too many spellings; name fewer keys"))
 	}
 	return nil
 }

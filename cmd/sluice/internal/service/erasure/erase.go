@@ -102,6 +102,12 @@ func (c *Check) Tombstones(ctx context.Context) (all []Tombstone, err error) {
 		return nil, err
 	}
 	unled := slices.DeleteFunc(slices.Sorted(maps.Keys(c.ends)), s.isLed)
+	if len(unled) > 0 && len(trimmed) == 0 && c.Keys.byValue() { // A lookup finds no other spelling, which may be only in the bucket.
+		if s, err = c.survey(ctx, false); err != nil {
+			return nil, err
+		}
+		unled = slices.DeleteFunc(slices.Sorted(maps.Keys(c.ends)), s.isLed)
+	}
 	c.ends = nil // A check must cover the tombstones.
 
 	for form, stored := range c.Keys.forms {

@@ -17,13 +17,18 @@ type Keys struct {
 	forms   [][]byte
 	owners  []int
 	formsOf [][][]byte // by named key
+	// spellings has the stored keys in which brokers have found the JSON value of a named key.
+	spellings map[int][][]byte
 	// found has the forms of which a search has seen a value or a tombstone.
 	found map[string]bool
 }
 
 // NewKeys returns keys that are stored as they are, or with a mapper in any of their forms.
 func NewKeys(named [][]byte, mapper *keyforms.Mapper) *Keys {
-	return &Keys{named: named, mapper: mapper, formsOf: make([][][]byte, len(named)), found: make(map[string]bool)}
+	return &Keys{
+		named: named, mapper: mapper, formsOf: make([][][]byte, len(named)),
+		spellings: make(map[int][][]byte), found: make(map[string]bool),
+	}
 }
 
 // expand adds the forms that the mapper knows by now. An error means that the topic may have further ones.
@@ -41,6 +46,7 @@ func (k *Keys) expand() (added bool, uncertain error) {
 				uncertain = err
 			}
 		}
+		k.formsOf[i] = append(k.formsOf[i], k.spellings[i]...)
 		for _, form := range k.formsOf[i] {
 			if !known[string(form)] {
 				known[string(form)] = true

@@ -109,6 +109,12 @@ func (c *Check) surveyOnce(ctx context.Context, leadersOnly bool) (*survey, erro
 		result := c.search(ctx, bucketSearcher, noBroker, ask.FileQuery{Keys: c.Keys.forms, Ends: ends, Bucket: true})
 		c.merge(ctx, s, noBroker, &result)
 	}
+
+	if !leadersOnly && c.Keys.byValue() {
+		for _, broker := range layout.up {
+			s.sightings = append(s.sightings, c.comparingBytes(ctx, c.Client.Broker(int(broker)), broker)...)
+		}
+	}
 	return s, ctx.Err()
 }
 
@@ -116,6 +122,9 @@ func (c *Check) surveyOnce(ctx context.Context, leadersOnly bool) (*survey, erro
 func (c *Check) merge(ctx context.Context, s *survey, broker int32, result *ask.FileResult) {
 	incomplete := make(map[int32]bool)
 	for _, f := range result.Findings {
+		if c.Keys.learnSpelling(f) { // The survey is repeated with that form, unless it has it.
+			continue
+		}
 		if f.Key >= 0 {
 			c.Keys.found[string(c.Keys.forms[f.Key])] = true
 			f.NeedsAction = f.NeedsAction || f.WithinMs < 0 && f.Note != "" // Release 0.6 has only the note.
@@ -147,7 +156,12 @@ func (c *Check) merge(ctx context.Context, s *survey, broker int32, result *ask.
 func (c *Check) search(ctx context.Context, to kmsg.Requestor, broker int32, q ask.FileQuery) ask.FileResult {
 	all := ask.FileResult{Broker: noBroker}
 	for keys, first := q.Keys, 0; ; {
-		q.Keys = keys[first:min(first+ask.MaxFileKeys, len(keys))]
+		indexes, next := c.Keys.batch(first, len(keys))
+		q.Keys = make([][]byte, len(indexes))
+		for i, form := range indexes {
+			q.Keys[i] = keys[form]
+		}
+
 		page, err := c.searchPage(ctx, to, &q)
 		misdirected := err == nil && broker != noBroker && int32(page.Broker) != broker
 		if misdirected {
@@ -165,9 +179,9 @@ func (c *Check) search(ctx context.Context, to kmsg.Requestor, broker int32, q a
 			return all
 		}
 
-		appendPage(&all, page, first)
+		appendPage(&all, page, indexes)
 		if q.Next = page.Next; q.Next == "" {
-			first += ask.MaxFileKeys
+			first = next
 		}
 		if q.Next == "" && first >= len(keys) {
 			return all
@@ -175,16 +189,16 @@ func (c *Check) search(ctx context.Context, to kmsg.Requestor, broker int32, q a
 	}
 }
 
-// appendPage adds a page whose keys begin at an index of the forms.
-func appendPage(all, page *ask.FileResult, first int) {
+// appendPage adds a page whose keys have some indexes of the forms.
+func appendPage(all, page *ask.FileResult, indexes []int) {
 	for _, f := range page.Findings {
 		if f.Key >= 0 {
-			f.Key += first
+			f.Key = indexes[f.Key]
 		}
 		all.Findings = append(all.Findings, f)
 	}
 	for _, r := range page.Newest {
-		r.Key += first
+		r.Key = indexes[r.Key]
 		all.Newest = append(all.Newest, r)
 	}
 	all.Broker = page.Broker

@@ -170,6 +170,11 @@ func (m *Mapper) add(ctx context.Context, registry *schemas.Registry, v schemas.
 // OnlySchemas reports whether every key that the mapper has seen with a value names a schema.
 func (m *Mapper) OnlySchemas() bool { return len(m.seen) > 0 && !m.plain }
 
+// HasJSONSchema reports whether a stored key or the topic's subject has a JSON Schema.
+func (m *Mapper) HasJSONSchema() bool {
+	return slices.ContainsFunc(m.encoders, func(e *encoder) bool { return e.schema.Type() == format.JSON })
+}
+
 // Forms returns the text, followed by its other forms. An error means that the topic may store the key in yet another
 // form, or wraps ErrNoMatch. The forms are valid also then.
 func (m *Mapper) Forms(text []byte) ([][]byte, error) {
