@@ -139,8 +139,9 @@ func TestErasureRejectsAnAmbiguousKey(t *testing.T) {
 
 		register(s, "spaced-key", "json", `{"type":"object"}`)
 		s.Sluice(`produce spaced -f %k{hex}:%v\n`, fmt.Sprintf("0000000005%x:secret", `{"id": 7}`))
-		s.Expect(2, "white space", `topic erase spaced {"id":7} --check`)
-		s.Must(s.Exec("", "topic", "erase", "spaced", `{"id": 7}`, "--yes", "--wait", "-b", s.Servers()).Err())
+		s.Expect(2, "white space", `get spaced {"id":7}`)
+		s.Expect(1, "never: no tombstone", `topic erase spaced {"id":7} --check`)
+		s.Expect(0, `(?s)wrote 1 tombstone.*no value`, `topic erase spaced {"id":7}`+eraseAndWait)
 		if values := s.Sluice("consume spaced -e"); strings.Contains(values, "secret") {
 			t.Errorf("the topic has %q", values)
 		}

@@ -110,10 +110,13 @@ func (c *Check) surveyOnce(ctx context.Context, leadersOnly bool) (*survey, erro
 		c.merge(ctx, s, noBroker, &result)
 	}
 
-	if !leadersOnly && c.Keys.byValue() {
+	if c.Keys.byValue() {
+		var unable []sighting
 		for _, broker := range layout.up {
-			s.sightings = append(s.sightings, c.comparingBytes(ctx, c.Client.Broker(int(broker)), broker)...)
+			unable = append(unable, c.comparingBytes(ctx, c.Client.Broker(int(broker)), broker)...)
 		}
+		s.sightings = append(s.sightings, unable...)
+		c.Keys.mapper.FindsSpellings = len(unable) == 0
 	}
 	return s, ctx.Err()
 }

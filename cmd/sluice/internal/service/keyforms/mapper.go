@@ -28,6 +28,8 @@ type Mapper struct {
 	Topic string
 	// Registry may be called repeatedly, and keeps the ownership of its result.
 	Registry func() (*schemas.Registry, error)
+	// FindsSpellings is true if the caller finds the other spellings of a JSON value itself.
+	FindsSpellings bool
 
 	// seen has the schemas that stored keys name. plain is true if the key of a value names none.
 	seen       []ask.KeySchema
@@ -194,7 +196,7 @@ func (m *Mapper) Forms(text []byte) ([][]byte, error) {
 		reason = cmp.Or(m.doubt, uncertain)
 	case len(encoded) == 0 && !m.plain:
 		reason = ErrNoMatch
-	case m.spaced && isCompact(text):
+	case m.spaced && isCompact(text) && !m.FindsSpellings:
 		reason = errors.New("a producer of the topic writes JSON with white space; copy the key exactly as consume prints it")
 	}
 	if reason == nil {
