@@ -35,6 +35,9 @@ const electionRoundTrips = 3
 
 // atDistance extends a wait for an election between near brokers by the measured round trips.
 func (b *Broker) atDistance(wait time.Duration) time.Duration {
+	if b.Peers == nil {
+		return wait
+	}
 	return wait + electionRoundTrips*b.Engine.LongestRoundTrip()
 }
 
